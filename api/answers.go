@@ -9,7 +9,7 @@ import (
 	"gavel/internal/assured"
 )
 
-// Given lists the builds of which this account may have been given a result.
+// Given lists the builds whose results this account may have received.
 func (c *Client) Given(ctx context.Context, in *gavelv1.GivenRequest) (all *gavelv1.GivenBuilds, err error) {
 	err = c.conn.each(ctx, gavelv1.Answers_Given_FullMethodName, 0, func(ctx context.Context, conn *grpc.ClientConn, opts []grpc.CallOption) error {
 		ctx, cancel := context.WithCancel(ctx)
@@ -23,8 +23,9 @@ func (c *Client) Given(ctx context.Context, in *gavelv1.GivenRequest) (all *gave
 	return all, err
 }
 
-// Record tells the farm what this account does with the result of its build, so that gavel confirm knows it.
-// early says that it hands the builder's result out before the verdict. Otherwise it keeps a contradicted one back.
+// Record tells the farm what this account did with a build's result, so that gavel confirm can check the result
+// later. If `early` is true, the account passed the builder's result to a client before the verdict. If `early` is
+// false, the account held the result back because other machines contradicted it.
 func (c *Client) Record(ctx context.Context, build []byte, early bool) error {
 	_, err := gavelv1.NewAnswersClient(c.conn).Record(ctx, &gavelv1.RecordRequest{Build: build, Early: early})
 	return err

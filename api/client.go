@@ -18,47 +18,50 @@ import (
 	"gavel/raftfsm/wire"
 )
 
-// reconnect says how soon a broken connection is tried again. The pauses are short,
-// because the calls that use the connection already pause between rounds.
+// reconnect is gRPC's backoff for reopening a broken connection. Its pauses are short, because the client also
+// pauses between the retries of each call.
 var reconnect = backoff.Config{BaseDelay: backoffFirst, Multiplier: 2, Jitter: 0.2, MaxDelay: time.Second}
 
-// Options say where a farm is and who calls.
+// Options holds the address of a farm and the identity of the caller.
 type Options struct {
-	// Endpoints are HOST:PORT of coordinators, at least one. Those that the farm
-	// itself names are tried after them.
+	// Endpoints lists at least one coordinator, as HOST:PORT. The addresses that
+	// the farm reports are tried after these.
 	Endpoints []string
-	// Signer signs commands and tokens; nil calls anonymously, which only Info allows.
+	// Signer signs commands and tokens. If Signer is nil, calls are anonymous. The farm accepts only Info from an
+	// anonymous caller.
 	Signer Signer
 	// Cluster is the id of the only cluster that the client accepts; zero accepts any.
 	Cluster [32]byte
-	// CoordinatorKeys are the keys whose receipts the client accepts: PKIX DER, from a
-	// genesis that the caller trusts. After a change of members it accepts those of the roster
-	// that follows from them. Without them the client accepts the keys that Info
-	// names. A receipt then proves to others only as much as they trust that Info.
+	// CoordinatorKeys are the coordinators' public keys, in PKIX DER. The client accepts only receipts that one of
+	// these keys has signed. Take the keys from a trusted genesis. After a membership change, the client accepts
+	// the keys of the new roster (member list) if the old keys have signed that roster. If the field is empty, the
+	// client uses the keys that the server reports in Info, so a receipt is only as trustworthy as that server.
 	CoordinatorKeys [][]byte
-	// ReadGenesis returns the id of a genesis' cluster and the keys of its coordinators. If it
-	// is set, Cluster must be too. A coordinator then shows by a fresh signature that it is of
-	// that cluster before anything else is sent to it, and CoordinatorKeys are those of the
-	// genesis.
+	// ReadGenesis parses a genesis and returns the cluster's id and the coordinators' keys. If ReadGenesis is set,
+	// Cluster must be set too. Each coordinator must then sign a challenge to prove its membership before the
+	// client sends anything else. CoordinatorKeys are then taken from the genesis.
 	ReadGenesis func(genesis []byte) (cluster [32]byte, coordinators [][]byte, err error)
-	// Patience bounds how long a call goes on while no coordinator can serve it;
-	// 0 is DefaultPatience.
+	// Patience is how long a call is retried while no coordinator can serve it. 0
+	// means DefaultPatience.
 	Patience time.Duration
-	// Secure refuses coordinators on other machines that speak plain text, as those of earlier
-	// releases do. ReadGenesis does too.
+	// Secure makes the client refuse plain-text connections to other machines. Coordinators of earlier releases
+	// use plain text, so they are refused too. Setting ReadGenesis implies Secure.
 	Secure bool
-	// Dial opens a connection to HOST:PORT; TCP unless set.
+	// Dial opens a connection to HOST:PORT. If Dial is nil, the client uses TCP.
 	Dial func(ctx context.Context, address string) (net.Conn, error)
-	// Follow has the client ask for changes of members every second, so that it outlives all
-	// coordinators that it began with. Other clients learn of changes when they connect or call Info.
+	// Follow makes the client poll for membership changes every second, so the client keeps working even if all
+	// original coordinators are replaced. Without Follow, the client learns of changes only when it connects or
+	// calls Info.
 	Follow bool
-	// Rosters are the changes of members that an earlier client gave to Remember. The client tries the
-	// newest members too, and refuses removed ones.
+	// Rosters are the membership changes that an earlier client passed to Remember. The client also dials the
+	// members of the newest roster, and refuses removed members.
 	Rosters build.Rosters
-	// Remember, unless nil, is called with all changes of members whenever there are more.
+	// Remember, unless nil, is called with the full list of rosters whenever the list grows.
 	Remember func(build.Rosters)
-	// Recoveries, unless nil, returns the ids of the recoveries that the caller accepts. The client refuses a
-	// farm with another one that is not in Rosters, with a *build.UnacceptedError. It asks anew each time.
+	// Recoveries, unless nil, returns the ids of the farm recoveries that the caller accepts. A recovery replaces
+	// the farm's coordinators after too many were lost. If the farm reports a recovery that is neither in this
+	// list nor in Rosters, the client fails with a *build.UnacceptedError. The client does not cache the list: it
+	// calls Recoveries each time it checks a recovery.
 	Recoveries func() []build.ID
 }
 
@@ -69,34 +72,34 @@ type Client struct {
 	turns       *turns
 	farm        gavelv1.FarmClient
 	signer      Signer
-	readGenesis func([]byte) ([32]byte, [][]byte, error) // nil: servers need not show who they are
-	remembered  build.Rosters                            // unchecked
+	readGenesis func([]byte) ([32]byte, [][]byte, error) // nil if servers need not prove their identity
+	remembered  build.Rosters                            // from Options.Rosters; not verified
 	remember    func(build.Rosters)
 	recoveries  func() []build.ID
-	unfollow    func() // ends watch and follow and waits for them; nil if they do not run
+	unfollow    func() // stops the watch and follow goroutines and waits for them; nil if they do not run
 
 	adopting sync.Mutex // held while rosters are added
 
-	mu       sync.Mutex          // guards what follows
-	founders []build.Coordinator // ids and keys of the genesis; nil: the client believes Info
+	mu       sync.Mutex          // guards the fields below
+	founders []build.Coordinator // ids and keys from the genesis; nil if the client trusts Info
 	rosters  build.Rosters
 	account  [32]byte // zero until it is known
 	cluster  [32]byte
 	info     *gavelv1.InfoResponse
-	asked    time.Time // when info came
+	asked    time.Time // when info was received
 }
 
-// Dial finds a coordinator that answers and learns which cluster it is of. It
-// gives up with ErrNoCluster when ctx ends or patience does.
+// Dial finds a coordinator that answers and learns its cluster. It fails with
+// ErrNoCluster when ctx ends or Patience runs out.
 func Dial(ctx context.Context, o Options) (*Client, error) {
 	if len(o.Endpoints) == 0 || len(o.Endpoints) > MaxEndpoints {
-		return nil, fmt.Errorf("%d endpoints given, want 1 to %d: name a farm with --farm DIR", len(o.Endpoints), MaxEndpoints)
+		return nil, fmt.Errorf("%d endpoints given, want 1 to %d: choose a farm with --farm DIR", len(o.Endpoints), MaxEndpoints)
 	}
 	if o.Patience == 0 {
 		o.Patience = DefaultPatience
 	}
 	if o.ReadGenesis != nil && o.Cluster == [32]byte{} {
-		return nil, errors.New("a genesis can only be checked against a cluster's id: set Cluster")
+		return nil, errors.New("Options.ReadGenesis is set, but Options.Cluster is empty: the genesis cannot be checked without a cluster id")
 	}
 	c := &Client{turns: newTurns(), signer: o.Signer, cluster: o.Cluster, readGenesis: o.ReadGenesis, remembered: o.Rosters, remember: o.Remember, recoveries: o.Recoveries}
 	c.conn = newFailover(append([]string(nil), o.Endpoints...), o.Patience, o.Dial, c.greet)
@@ -130,10 +133,9 @@ func (c *Client) Close() error {
 	return c.conn.close()
 }
 
-// Account is the id of the signer's account, which is the hash of the account's first
-// key. If the signer's key replaced that one, only the farm knows the account, so Account
-// asks it once. A farm gains nothing by a false answer, because it accepts commands for an
-// account from that account's own key only.
+// Account returns the id of the signer's account. The id is the hash of the account's first key, which may since
+// have been replaced, so Account asks the farm and caches the answer. A false answer cannot make the client act
+// for another account, because a command is valid only if it is signed with that account's key.
 func (c *Client) Account(ctx context.Context) ([32]byte, error) {
 	c.mu.Lock()
 	known := c.account
@@ -142,14 +144,14 @@ func (c *Client) Account(ctx context.Context) ([32]byte, error) {
 		return known, nil
 	}
 	if c.signer == nil {
-		return known, errors.New("nobody's account: no key was given")
+		return known, errors.New("the account is unknown, because no key was given")
 	}
 	self, err := c.farm.Self(ctx, &gavelv1.SelfRequest{})
 	switch {
 	case err != nil:
-		return known, fmt.Errorf("asking whose key this is: %w", err)
+		return known, fmt.Errorf("looking up the key's account: %w", err)
 	case len(self.Account) != 32:
-		return known, fmt.Errorf("asking whose key this is: an account id of %d bytes", len(self.Account))
+		return known, fmt.Errorf("looking up the key's account: the account id has %d bytes, want 32", len(self.Account))
 	}
 	known = [32]byte(self.Account)
 	if self.Known {
@@ -160,23 +162,23 @@ func (c *Client) Account(ctx context.Context) ([32]byte, error) {
 	return known, nil
 }
 
-// Cluster is the id of the cluster, its genesis' digest.
+// Cluster returns the cluster's id, which is the digest of its genesis.
 func (c *Client) Cluster() [32]byte {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.cluster
 }
 
-// Farm makes the plain calls of the contract; unary ones fail over and are
-// repeated while no coordinator can serve them.
+// Farm returns the gRPC client of the Farm service. Its unary calls fail over,
+// and are retried while no coordinator can serve them.
 func (c *Client) Farm() gavelv1.FarmClient { return c.farm }
 
-// CASConn carries the calls of a content-addressed storage client: ByteStream
-// and ContentAddressableStorage are served by every coordinator.
+// CASConn returns a connection for a client of content-addressed storage. Every
+// coordinator serves ByteStream and ContentAddressableStorage.
 func (c *Client) CASConn() grpc.ClientConnInterface { return c.conn }
 
-// Info asks the farm anew. It returns an error if another cluster answers than the one
-// that was dialled.
+// Info fetches fresh information from the farm. It returns an error if the answer is
+// from a different cluster than the one that was dialled.
 func (c *Client) Info(ctx context.Context) (*gavelv1.InfoResponse, error) {
 	info, err := c.farm.Info(ctx, &gavelv1.InfoRequest{})
 	if err != nil {
@@ -189,18 +191,19 @@ func (c *Client) Info(ctx context.Context) (*gavelv1.InfoResponse, error) {
 	return info, nil
 }
 
-// asking is the error of an Info that failed.
+// The function asking adds context to the error of a failed Info call.
 func asking(err error) error {
 	if errors.Is(err, ErrStranger) || Unaccepted(err) {
 		return err
 	}
-	return fmt.Errorf("asking the farm for its particulars: %w", err)
+	return fmt.Errorf("asking for the farm's information: %w", err)
 }
 
-// changesIn checks that an answer is of the expected cluster, and adopts its changes of members.
+// changesIn checks that info is from the expected cluster, and stores the membership changes that info lists.
+// `grown` is true if any change was new to the client.
 func (c *Client) changesIn(info *gavelv1.InfoResponse) (grown bool, err error) {
 	if len(info.Cluster) != 32 {
-		return false, fmt.Errorf("what answers is no gavel coordinator: its cluster id has %d bytes; check the endpoints", len(info.Cluster))
+		return false, fmt.Errorf("the server is not a gavel coordinator: its cluster id has %d bytes, want 32; check the endpoints", len(info.Cluster))
 	}
 	id := [32]byte(info.Cluster)
 	c.mu.Lock()
@@ -208,12 +211,12 @@ func (c *Client) changesIn(info *gavelv1.InfoResponse) (grown bool, err error) {
 	expected := c.cluster
 	c.mu.Unlock()
 	if expected != id {
-		return false, fmt.Errorf("what answers is cluster %x, expected %x: do the endpoints belong to another farm?", id[:4], expected[:4])
+		return false, fmt.Errorf("the server belongs to cluster %x, expected %x: the endpoints may belong to another farm", id[:4], expected[:4])
 	}
 	return c.adopt(id, 0, info.RosterChanges)
 }
 
-// learn keeps what a coordinator says of the farm.
+// learn stores a coordinator's Info and the addresses in it.
 func (c *Client) learn(info *gavelv1.InfoResponse) {
 	var addresses []string
 	for _, m := range info.Coordinators {
@@ -225,7 +228,8 @@ func (c *Client) learn(info *gavelv1.InfoResponse) {
 	c.info, c.asked = info, time.Now()
 }
 
-// recent returns an Info of at most infoMaxAge and how old it is.
+// recent returns the cached Info response and its age. If the response is older than infoMaxAge, recent fetches a
+// new one.
 func (c *Client) recent(ctx context.Context) (*gavelv1.InfoResponse, time.Duration, error) {
 	c.mu.Lock()
 	info, age := c.info, time.Since(c.asked)
@@ -237,8 +241,8 @@ func (c *Client) recent(ctx context.Context) (*gavelv1.InfoResponse, time.Durati
 	return info, 0, err
 }
 
-// FarmMillis is the farm's time when it last answered Info, at most ten minutes ago. The
-// farm's time now is later, so use FarmMillis only for deadlines that are minutes away.
+// FarmMillis returns the farm time from the last Info, which is up to ten minutes old. The current farm time is
+// later, so use FarmMillis only for deadlines that are minutes away.
 func (c *Client) FarmMillis(ctx context.Context) (int64, error) {
 	info, _, err := c.recent(ctx)
 	if err != nil {
@@ -247,22 +251,22 @@ func (c *Client) FarmMillis(ctx context.Context) (int64, error) {
 	return info.FarmMillis, nil
 }
 
-// Do signs and sends a command under a fresh random request id, and returns
-// when it is applied. See DoAs for the errors.
+// Do signs and sends a command under a fresh random request id, and waits until the farm has applied the command.
+// See DoAs for the errors.
 func (c *Client) Do(ctx context.Context, kind build.Type, payload wire.Record) (*gavelv1.Receipt, error) {
 	var request [16]byte
 	if _, err := rand.Read(request[:]); err != nil {
-		return nil, fmt.Errorf("making a request id: %w", err)
+		return nil, fmt.Errorf("generating a request id: %w", err)
 	}
 	return c.DoAs(ctx, request, kind, payload)
 }
 
-// DoAs is Do under a request id that the caller chose, so that it can repeat
-// the command after its own restart. After a *RefusedError nothing was changed. After
-// ErrOutcomeUnknown the command may have been applied. After any other error nothing was sent.
+// DoAs is like Do, but the caller chooses the request id, and so can repeat the command after a restart. A
+// *RefusedError means that nothing was changed. ErrOutcomeUnknown means that the command may have been applied.
+// Any other error means that nothing was sent.
 func (c *Client) DoAs(ctx context.Context, request [16]byte, kind build.Type, payload wire.Record) (*gavelv1.Receipt, error) {
 	if c.signer == nil {
-		return nil, fmt.Errorf("a %s command must be signed: no key was given", kind)
+		return nil, fmt.Errorf("a %s command must be signed, but no key was given", kind)
 	}
 	info, age, err := c.recent(ctx)
 	if err != nil {
@@ -275,7 +279,7 @@ func (c *Client) DoAs(ctx context.Context, request [16]byte, kind build.Type, pa
 		return receipt, err
 	}
 	// A coordinator that has just restarted may have answered Info with an old farm time.
-	// Every command signed by that time has expired before it is sent.
+	// A command based on that time is already expired, so retry with a fresh time.
 	fresh, infoErr := c.Info(ctx)
 	if infoErr != nil || fresh.FarmMillis <= until {
 		return receipt, err
@@ -283,7 +287,7 @@ func (c *Client) DoAs(ctx context.Context, request [16]byte, kind build.Type, pa
 	return c.send(ctx, request, kind, payload, fresh, fresh.FarmMillis+commandValidity.Milliseconds())
 }
 
-// send signs a command that is valid until a farm time, sends it and checks the receipt.
+// send signs a command that expires at the farm time `until`, sends it and checks the receipt.
 func (c *Client) send(ctx context.Context, request [16]byte, kind build.Type, payload wire.Record, info *gavelv1.InfoResponse, until int64) (*gavelv1.Receipt, error) {
 	account, err := c.Account(ctx)
 	if err != nil {
@@ -296,7 +300,7 @@ func (c *Client) send(ctx context.Context, request [16]byte, kind build.Type, pa
 	}
 	raw := wire.Encode(&command)
 	receipt, err := c.farm.Send(ctx, &gavelv1.SendRequest{Command: raw})
-	if err == nil && c.removed(receipt.Coordinator) { // meanwhile: a member gives a receipt for the same command
+	if err == nil && c.removed(receipt.Coordinator) { // the receipt's signer has since left the cluster, so get a new receipt from a current member
 		receipt, err = c.farm.Send(ctx, &gavelv1.SendRequest{Command: raw})
 	}
 	if err != nil {
@@ -315,7 +319,8 @@ func (c *Client) send(ctx context.Context, request [16]byte, kind build.Type, pa
 	return receipt, nil
 }
 
-// sendError says what is known of a command whose sending failed.
+// sendError wraps the error of a failed send. It adds ErrOutcomeUnknown if the
+// command may have been applied.
 func sendError(kind build.Type, err error) error {
 	if retryable(err) || isCut(err) {
 		return fmt.Errorf("sending a %s command: %w: %w", kind, ErrOutcomeUnknown, err)

@@ -1,8 +1,6 @@
-// Package api talks to a gavel cluster. It owns the tokens that say who calls, and a
-// client that signs commands, goes on to another coordinator when one does not answer,
-// and repeats a request under the same id until it knows the outcome. It never decides
-// anything, and keeps neither the farm's state, except for the last Info, nor keys, which
-// stay with a Signer. The client may repeat every call without harm: the farm applies a
-// command once for each sender and request id, and all other calls only read, or store
-// content under its own digest.
+// Package api is the client of a gavel cluster. It defines the tokens that identify callers. Its Client signs
+// commands, fails over between coordinators, and repeats a request under the same id until the outcome is known.
+// The package makes no decisions, holds no keys (a Signer does), and keeps no farm state except the last Info. The
+// client may safely repeat every call: the farm applies a command once for each sender and request id, and all
+// other calls only read data or store content under the content's digest.
 package api

@@ -118,7 +118,7 @@ func TestEarlierReleases(t *testing.T) {
 			afar(&o, farm.address)
 			c, err := Dial(t.Context(), o)
 			if only {
-				if err == nil || !strings.Contains(err.Error(), "must speak TLS") {
+				if err == nil || !strings.Contains(err.Error(), "does not use TLS, which this farm requires") {
 					t.Errorf("a client that knows %s: %v", knows, err)
 				}
 				continue

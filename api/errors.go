@@ -11,22 +11,22 @@ import (
 )
 
 var (
-	// ErrNoCluster says that no coordinator answered, or none that has a leader. Try again
-	// when the farm runs.
+	// ErrNoCluster says that no coordinator answered, or that the cluster has no leader. Try again when the farm
+	// is running.
 	ErrNoCluster = errors.New("no coordinator of this farm answers")
-	// ErrOutcomeUnknown says that a command may or may not have been applied.
-	// Repeat it with the same request id, or look at the state it would change.
+	// ErrOutcomeUnknown says that a command may or may not have been applied. Repeat the command with the same
+	// request id, or check whether the state has changed.
 	ErrOutcomeUnknown = errors.New("outcome unknown")
 )
 
-// Unaccepted reports whether an error says that the farm was recovered, and that the recovery's id is not
-// among Options.Recoveries. Nothing but a question was sent.
+// Unaccepted reports whether err says that the farm was recovered and that the recovery's id is not in
+// Options.Recoveries. In that case the client has sent nothing but an Info request.
 func Unaccepted(err error) bool { return errors.As(err, new(*build.UnacceptedError)) }
 
-// RefusedError is a command that the farm refused: nothing was changed by it.
+// RefusedError says that the farm refused a command. The command changed nothing.
 type RefusedError struct {
 	Code   build.Code
-	Detail string // a sentence for a person
+	Detail string // a human-readable reason
 }
 
 func (e *RefusedError) Error() string {
@@ -36,7 +36,7 @@ func (e *RefusedError) Error() string {
 	return e.Detail
 }
 
-// retryable says whether another coordinator, or the same one later, may serve the call.
+// retryable reports whether another coordinator, or the same one later, may serve the call.
 // Unavailable comes from a node that cannot be reached. Aborted comes from a node that has
 // no leader, or that lost its leader during the call.
 func retryable(err error) bool {

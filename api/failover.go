@@ -23,28 +23,28 @@ import (
 	"gavel/raftfsm/build"
 )
 
-// failover is a grpc.ClientConnInterface over several coordinators. If one coordinator
-// cannot serve a unary call, failover repeats the call at the next, until patience ends.
-// It opens streams in the same way, but the caller must reopen a stream that breaks later.
+// failover is a grpc.ClientConnInterface over several coordinators. If one coordinator cannot serve a unary call,
+// failover retries the call at the next one, for up to f.patience. Opening a stream is retried in the same way,
+// but the caller must reopen a stream that breaks later.
 type failover struct {
 	patience time.Duration
 	dialer   func(ctx context.Context, address string) (net.Conn, error)
-	// greet asks a coordinator who it is. An error means that no call may go to it.
+	// greet checks a coordinator's identity. If the check fails, no call may go to that coordinator.
 	greet     func(context.Context, *link) error
 	keepalive keepalive.ClientParameters
 	secure    bool // coordinators on other machines must speak TLS
 	given     int  // how many of the endpoints the caller gave
 
-	mu        sync.Mutex // guards what follows
-	racing    *race      // nil while none is on
+	mu        sync.Mutex // guards the fields below
+	racing    *race      // the running search for a coordinator that answers, or nil
 	endpoints []string
-	conns     []*link                     // nil until a coordinator answered there
-	current   int                         // where one answered last
-	doubted   map[int]bool                // a call there ran out of time
-	replaced  []*link                     // broken ones, oldest first
-	fallbacks map[string]*secure.Fallback // by endpoint
+	conns     []*link                     // indexed like endpoints; conns[i] is nil until a coordinator has answered at endpoints[i]
+	current   int                         // index of the endpoint that answered last
+	doubted   map[int]bool                // endpoints at which a call timed out
+	replaced  []*link                     // broken connections, oldest first
+	fallbacks map[string]*secure.Fallback // plain-text fallback for each endpoint
 	creds     *Credentials                // nil for anonymous callers and until the cluster is known
-	members   []build.Coordinator         // who may be called; nil until members change
+	members   []build.Coordinator         // the coordinators that may be called; nil (any) until the membership changes
 	closed    bool
 }
 
@@ -65,9 +65,10 @@ func (f *failover) authenticate(c *Credentials) {
 	f.creds = c
 }
 
-// pick returns a connection to a coordinator that answers, where it stands and what to add to
-// calls. It leaves out endpoints that the caller has tried, and takes limit at most. One race is on
-// at a time, and all calls that need a connection meanwhile share its result.
+// pick returns a connection to a coordinator that answers, the endpoint's index, and the call options. It skips
+// the endpoints that were already tried, and waits no longer than limit. If no connection is ready, pick starts a
+// race: it contacts the endpoints in parallel and uses the first that answers. Only one race runs at a time, and
+// all waiting calls share its result.
 func (f *failover) pick(ctx context.Context, method string, tried map[int]bool, limit time.Duration) (*link, int, []grpc.CallOption, error) {
 	late := time.NewTimer(limit)
 	defer late.Stop()
@@ -84,7 +85,7 @@ func (f *failover) pick(ctx context.Context, method string, tried map[int]bool, 
 				return nil, 0, nil, err
 			}
 			if conn, at, opts, err = f.take(method, tried); conn == nil && err == nil {
-				err = status.Error(codes.Unavailable, "the connection broke at once")
+				err = status.Error(codes.Unavailable, "the connection broke right after it was opened")
 			}
 			return conn, at, opts, err
 		}
@@ -101,7 +102,7 @@ func (f *failover) pick(ctx context.Context, method string, tried map[int]bool, 
 	}
 }
 
-// take is pick without waiting: the connection is nil if none is ready.
+// take is like pick, but does not wait. The connection is nil if none is ready.
 func (f *failover) take(method string, tried map[int]bool) (*link, int, []grpc.CallOption, error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -112,14 +113,14 @@ func (f *failover) take(method string, tried map[int]bool) (*link, int, []grpc.C
 	switch {
 	case f.creds == nil || conn == nil || method == gavelv1.Farm_Info_FullMethodName:
 		return conn, at, nil, nil
-	case method == gavelv1.Membership_Backup_FullMethodName: // its token is for this coordinator alone
+	case method == gavelv1.Membership_Backup_FullMethodName: // a backup's token is valid for this coordinator only
 		who := cmp.Or(conn.who.Load(), new(build.ID))
 		return conn, at, []grpc.CallOption{grpc.PerRPCCredentials(NewCredentials(f.creds.cluster, AudienceNode(*who), f.creds.signer))}, nil
 	}
 	return conn, at, f.credentials(), nil
 }
 
-// credentials returns what signs a call in. The caller holds f.mu.
+// credentials returns the options that authenticate a call. The caller holds f.mu.
 func (f *failover) credentials() []grpc.CallOption {
 	if f.creds == nil {
 		return nil
@@ -127,8 +128,8 @@ func (f *failover) credentials() []grpc.CallOption {
 	return []grpc.CallOption{grpc.PerRPCCredentials(f.creds)}
 }
 
-// fallback is how to go on with a coordinator of an earlier release, nil if that is not allowed. The
-// caller holds f.mu.
+// fallback returns the plain-text fallback for a coordinator of an earlier release, or nil if plain
+// text is forbidden. The caller holds f.mu.
 func (f *failover) fallback(endpoint string) *secure.Fallback {
 	if f.secure {
 		return nil
@@ -139,10 +140,10 @@ func (f *failover) fallback(endpoint string) *secure.Fallback {
 	return f.fallbacks[endpoint]
 }
 
-// dial prepares a connection. The caller holds f.mu.
+// dial creates a gRPC client for an endpoint, but does not connect yet. The caller holds f.mu.
 func (f *failover) dial(endpoint string) (*link, error) {
 	fallback := f.fallback(endpoint)
-	server := onlyOnce(secure.Dialing(endpoint, nil, fallback)) // greet checks who it is
+	server := onlyOnce(secure.Dialing(endpoint, nil, fallback)) // greet checks the server's identity later
 	options := []grpc.DialOption{
 		grpc.WithTransportCredentials(server),
 		grpc.WithKeepaliveParams(f.keepalive),
@@ -161,31 +162,31 @@ func (f *failover) dial(endpoint string) (*link, error) {
 	return &link{ClientConn: conn, socket: server}, nil
 }
 
-// doubt has the next call ask again who answers, because a call at this endpoint ran out of time.
+// doubt marks an endpoint at which a call timed out. The next call then looks
+// for a responsive coordinator again.
 func (f *failover) doubt(at int) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.doubted[at] = true
 }
 
-// known is how many endpoints there are now.
+// known returns how many endpoints there are now.
 func (f *failover) known() int {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	return len(f.endpoints)
 }
 
-// each runs try on one coordinator after another until it succeeds, or fails with an error
-// that no other coordinator would change. perTry limits how long one try takes, unless it
-// is 0; a try that takes longer counts as unavailable.
+// each calls `try` on one coordinator after another, until a call succeeds or fails with an error that is not
+// retryable. perTry is the timeout for each call; 0 means no timeout. A call that times out counts as unavailable.
 func (f *failover) each(ctx context.Context, method string, perTry time.Duration, try func(context.Context, *grpc.ClientConn, []grpc.CallOption) error) error {
 	deadline := time.Now().Add(f.patience)
 	pause := backoffFirst
-	tried := make(map[int]bool) // in this round
-	var last error              // the last one after which another coordinator may still succeed
+	tried := make(map[int]bool) // endpoints tried in this round
+	var last error              // the last retryable error
 	for {
 		limit := min(infoTimeout, max(time.Until(deadline), raceHeadStart))
-		if len(tried) > 0 { // others answer: do not wait long for one that may be gone
+		if len(tried) > 0 { // the endpoints tried so far are reachable and can be retried, so wait only briefly for the rest
 			limit = min(limit, raceHeadStart+2*pause)
 		}
 		conn, at, opts, err := f.pick(ctx, method, tried, limit)
@@ -207,7 +208,9 @@ func (f *failover) each(ctx context.Context, method string, perTry time.Duration
 			tried[at] = true
 			roundEnds = len(tried) >= f.known()
 		}
-		// An answer says more than that others did not answer, or that the last try had too little time.
+		// Choose the error to report if the call finally fails. An error that a coordinator sent is more useful
+		// than pick's error that no coordinator answered. The last try may also time out only because the deadline
+		// shortened it (`hurried`), so its error does not replace an earlier one.
 		hurried := last != nil && limit < infoTimeout && !time.Now().Before(deadline)
 		if picked || len(tried) == 0 && !cas.StoreFailed(last) && !isUnfit(last) && !hurried {
 			last = err
@@ -228,8 +231,8 @@ func (f *failover) each(ctx context.Context, method string, perTry time.Duration
 // errSlow says that a try took too long.
 var errSlow = status.Error(codes.Unavailable, "no answer in time")
 
-// shareOf is how long one try may take: half of what the caller has left at most, so that another
-// coordinator can still answer.
+// shareOf returns the time limit for one try. It is at most half of the caller's remaining time,
+// so that another coordinator can still answer.
 func shareOf(ctx context.Context, perTry time.Duration) time.Duration {
 	if deadline, ok := ctx.Deadline(); ok && perTry > 0 {
 		return min(perTry, time.Until(deadline)/2)
@@ -250,8 +253,8 @@ func attempt(ctx context.Context, limit time.Duration, try func(context.Context)
 	return err
 }
 
-// unservedError ends a call that no coordinator could serve; it unwraps to
-// ErrNoCluster and to the last answer.
+// unservedError is the error of a call that no coordinator could serve. It
+// wraps ErrNoCluster and the last error.
 type unservedError struct {
 	endpoints []string
 	last      error
@@ -276,8 +279,8 @@ func (e *unservedError) Error() string {
 
 func (e *unservedError) Unwrap() []error { return []error{ErrNoCluster, e.last} }
 
-// GRPCStatus tells gRPC clients that use this connection, such as the blob store's, not to
-// repeat the call: it was already repeated until patience ended.
+// GRPCStatus returns a status that stops gRPC clients, such as the blob store client, from retrying the call. The
+// call has already been retried for the whole of failover.patience.
 func (e *unservedError) GRPCStatus() *status.Status {
 	s := status.New(codes.DeadlineExceeded, e.Error()).Proto()
 	s.Details = status.Convert(e.last).Proto().GetDetails() // for cas.StoreFailed
@@ -290,8 +293,9 @@ func (f *failover) giveUp(last error) error {
 	return &unservedError{endpoints: append([]string(nil), f.endpoints...), last: last}
 }
 
-// tryLimit says how long one try of a unary method may take; 0 is no limit. Methods such
-// as Deliver, which reads every output, may need long, and keepalive finds dead connections.
+// tryLimit returns the timeout for one try of a unary method, or 0 for no timeout. Most methods have no timeout,
+// because they can take long; Deliver, for example, reads every output. Keepalive detects dead connections
+// instead.
 func tryLimit(method string) time.Duration {
 	switch method {
 	case gavelv1.Farm_Info_FullMethodName:
@@ -309,7 +313,7 @@ func (f *failover) Invoke(ctx context.Context, method string, args, reply any, o
 	})
 }
 
-// reach returns when a coordinator answers.
+// reach waits until a coordinator answers.
 func (f *failover) reach(ctx context.Context) error {
 	return f.each(ctx, gavelv1.Farm_Info_FullMethodName, 0, func(context.Context, *grpc.ClientConn, []grpc.CallOption) error { return nil })
 }

@@ -11,9 +11,9 @@ import (
 	"gavel/internal/retry"
 )
 
-// follow asks for changes of members until ctx ends. A removed coordinator may not know of its
-// removal, or may hide it. So the others are asked too: now and then, and whenever the one in use has
-// no leader or does not answer.
+// follow polls for membership changes until ctx ends. A removed coordinator may not know that it was removed, or
+// may hide the fact. So follow also asks the other coordinators periodically, and whenever the current one has no
+// leader or does not answer.
 func (c *Client) follow(ctx context.Context) {
 	for turn := 1; retry.Pause(ctx, followEvery); turn++ {
 		c.conn.mu.Lock()
@@ -27,33 +27,36 @@ func (c *Client) follow(ctx context.Context) {
 	}
 }
 
-// reconnect greets the coordinators once. Their answers have the changes of members.
+// reconnect makes one attempt to connect to a coordinator. Connecting calls Info, whose response includes the
+// membership changes.
 func (c *Client) reconnect(ctx context.Context) {
-	_, _, _, _ = c.conn.pick(ctx, gavelv1.Farm_Info_FullMethodName, nil, infoTimeout) // the next turn tries again
+	_, _, _, _ = c.conn.pick(ctx, gavelv1.Farm_Info_FullMethodName, nil, infoTimeout) // after a failure, follow tries again at its next poll
 }
 
-// askRosters adopts the changes that one coordinator names, and reports whether it seems up to date.
+// askRosters adopts the membership changes that one coordinator reports. It returns true if that coordinator seems
+// up to date.
 func (c *Client) askRosters(ctx context.Context, conn *link) bool {
 	ctx, cancel := context.WithTimeout(ctx, infoTimeout)
 	defer cancel()
 	known := len(c.Rosters())
 	answer, err := gavelv1.NewHistoryClient(conn).Rosters(ctx, &gavelv1.RostersRequest{Known: uint64(known)})
 	if err != nil {
-		return status.Code(err) == codes.Unimplemented // members do not change while an earlier release is one
+		return status.Code(err) == codes.Unimplemented // an earlier release lacks this call, but then the membership cannot change either
 	}
 	_, err = c.adopt(c.Cluster(), known, answer.Changes)
 	return err == nil && answer.Led
 }
 
-// survey asks at all endpoints. A client that checks the signatures of rosters can take them from
-// anybody. Other clients ask first whether the server is of their cluster.
+// survey asks all endpoints for membership changes. A client that knows the genesis keys can verify the rosters'
+// signatures, so it accepts rosters from any server. A client without those keys first checks that the server
+// belongs to the expected cluster.
 func (c *Client) survey(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, infoTimeout)
 	defer cancel()
 	c.mu.Lock()
 	checks := c.founders != nil
 	c.mu.Unlock()
-	all, _, _ := c.conn.entrants(nil) // after an error there are none
+	all, _, _ := c.conn.entrants(nil) // the list is empty after an error
 	var asking sync.WaitGroup
 	for _, e := range all {
 		asking.Go(func() {
@@ -61,7 +64,7 @@ func (c *Client) survey(ctx context.Context) {
 			if checks {
 				c.askRosters(ctx, e.conn)
 			} else {
-				_ = c.greet(ctx, e.conn) // the others count
+				_ = c.greet(ctx, e.conn) // ignore a failure, because other endpoints may answer
 			}
 		})
 	}

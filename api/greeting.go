@@ -18,27 +18,28 @@ import (
 	"gavel/raftfsm/wire"
 )
 
-// challengeBytes is the length of a challenge.
+// challengeBytes is the length of a challenge: the random bytes that a coordinator signs to prove its identity.
 const challengeBytes = 32
 
-// ErrStranger says that a server did not show that it is a coordinator of the expected cluster.
-// Nothing but the question was sent to it.
-var ErrStranger = errors.New("this server does not show that it is the expected farm")
+// ErrStranger says that a server did not prove that it is a coordinator of the expected cluster. The client has
+// sent that server nothing but an Info request.
+var ErrStranger = errors.New("this server does not prove that it is the expected farm")
 
-// greetingBytes is H("greeting" ‖ cluster ‖ coordinator ‖ challenge).
+// greetingBytes returns the message that a coordinator signs to answer a challenge: H("greeting" ‖ cluster ‖
+// coordinator ‖ challenge).
 func greetingBytes(cluster, coordinator [32]byte, challenge []byte) []byte {
 	h := wire.NewHasher("greeting").Fixed(cluster).Fixed(coordinator).Fixed([32]byte(challenge)).Sum()
 	return h[:]
 }
 
-// Greet signs a caller's challenge, so that info shows which coordinator answers. Without a
-// challenge it does nothing.
+// Greet signs a caller's challenge and stores the signature in info, to prove which coordinator is answering.
+// Greet does nothing if the challenge is empty.
 func Greet(info *gavelv1.InfoResponse, signer Signer, challenge []byte) error {
 	if len(challenge) == 0 {
 		return nil
 	}
 	if len(challenge) != challengeBytes {
-		return status.Errorf(codes.InvalidArgument, "a challenge of %d bytes, want %d", len(challenge), challengeBytes)
+		return status.Errorf(codes.InvalidArgument, "the challenge has %d bytes, want %d", len(challenge), challengeBytes)
 	}
 	id := build.AccountID(signer.PublicPKIX())
 	signature, err := signer.Sign(greetingBytes([32]byte(info.Cluster), id, challenge))
@@ -49,14 +50,14 @@ func Greet(info *gavelv1.InfoResponse, signer Signer, challenge []byte) error {
 	return nil
 }
 
-// greet asks one coordinator for the farm's particulars, before any other call goes to it. If the
-// client knows how to read a genesis, the coordinator must show that it is a member now.
+// greet makes the first call to a coordinator, which is always Info. If ReadGenesis is set, the coordinator must
+// prove that it is a current member.
 func (c *Client) greet(ctx context.Context, conn *link) error {
 	in := &gavelv1.InfoRequest{}
 	if c.readGenesis != nil {
 		in.Challenge = make([]byte, challengeBytes)
 		if _, err := rand.Read(in.Challenge); err != nil {
-			return fmt.Errorf("making a challenge: %w", err)
+			return fmt.Errorf("generating a challenge: %w", err)
 		}
 	}
 	var server peer.Peer
@@ -74,7 +75,7 @@ func (c *Client) greet(ctx context.Context, conn *link) error {
 		return err
 	}
 	id, err := c.identify(info, in.Challenge, &server)
-	if err != nil && grown { // the members that it has named are asked next
+	if err != nil && grown { // the server failed the check but reported new members; Unavailable makes the caller try those
 		return status.Error(codes.Unavailable, err.Error())
 	}
 	if err != nil {
@@ -85,8 +86,8 @@ func (c *Client) greet(ctx context.Context, conn *link) error {
 	return nil
 }
 
-// identify returns which of the present coordinators answered. The id is zero for one of an earlier
-// release that was sent no challenge.
+// identify returns the id of the coordinator that answered, which must be a current member. The id is zero if the
+// coordinator runs an earlier release and was sent no challenge.
 func (c *Client) identify(info *gavelv1.InfoResponse, challenge []byte, server *peer.Peer) (id [32]byte, err error) {
 	copy(id[:], info.Coordinator)
 	members := c.members()
@@ -105,26 +106,27 @@ func (c *Client) identify(info *gavelv1.InfoResponse, challenge []byte, server *
 		members = coordinatorKeys(info)
 	}
 	if members[id] == nil && (len(info.Coordinator) > 0 || len(c.Rosters()) > 0) {
-		return id, fmt.Errorf("%w: it is none of the farm's coordinators, or not yet", ErrStranger)
+		return id, fmt.Errorf("%w: it is not one of the farm's coordinators, or has not finished joining", ErrStranger)
 	}
 	return id, nil
 }
 
-// recognise checks that the coordinator which gave an answer is at the other end of the connection, and
-// not behind somebody who passes the answer on.
+// recognise checks that the TLS certificate belongs to the coordinator that answered Info. This detects a man in
+// the middle that relays a real coordinator's answer.
 func (c *Client) recognise(who secure.Identity, info *gavelv1.InfoResponse, members map[[32]byte][]byte) error {
 	switch {
 	case !bytes.Equal(who.Cluster[:], info.Cluster):
-		return fmt.Errorf("%w: its certificate is for cluster %x, and it answers for another; check the address", ErrStranger, who.Cluster[:4])
+		return fmt.Errorf("%w: its certificate is for cluster %x, but it answers for another cluster; check the address", ErrStranger, who.Cluster[:4])
 	case c.readGenesis != nil && !bytes.Equal(who.Coordinator[:], info.Coordinator):
-		return fmt.Errorf("%w: the coordinator that answers is not the one that encrypts the connection, so somebody on the way can read it; use another network or address", ErrStranger)
+		return fmt.Errorf("%w: the TLS certificate and the reply are from different coordinators, so a man in the middle may read the traffic; use another network or address", ErrStranger)
 	case members != nil && members[who.Coordinator] == nil:
-		return fmt.Errorf("%w: its certificate is signed by the key %x, which is none of the farm's coordinators; check the address", ErrStranger, who.Coordinator[:4])
+		return fmt.Errorf("%w: its certificate is signed by the key %x, which belongs to none of the farm's coordinators; check the address", ErrStranger, who.Coordinator[:4])
 	}
 	return nil
 }
 
-// meet checks that an answer has the genesis of the expected cluster, and trusts its keys from then on.
+// meet checks that info contains the expected cluster's genesis. From then on, the client trusts the coordinator
+// keys in that genesis.
 func (c *Client) meet(info *gavelv1.InfoResponse) error {
 	expected := c.Cluster()
 	cluster, keys, err := c.readGenesis(info.Genesis)
@@ -132,9 +134,9 @@ func (c *Client) meet(info *gavelv1.InfoResponse) error {
 	case err != nil:
 		return fmt.Errorf("%w: %w", ErrStranger, err)
 	case cluster != expected || len(keys) == 0:
-		return fmt.Errorf("%w: it has the genesis of cluster %x, expected %x", ErrStranger, cluster[:4], expected[:4])
+		return fmt.Errorf("%w: its genesis belongs to cluster %x, but this client expects cluster %x", ErrStranger, cluster[:4], expected[:4])
 	case len(info.Signature) == 0:
-		return fmt.Errorf("%w: it signs no challenge. Coordinators of earlier releases cannot: start the newest one on them", ErrStranger)
+		return fmt.Errorf("%w: it did not sign the challenge. If the farm's coordinators run an earlier release, upgrade them", ErrStranger)
 	}
 	c.anchor(keys)
 	return nil

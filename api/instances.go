@@ -1,5 +1,5 @@
 package api
 
-// ImagesInstance is the REAPI instance name under which coordinators keep the
-// blobs of images, apart from everything that builds are made of.
+// ImagesInstance is the REAPI instance name for the blobs of images.
+// Coordinators keep them separate from the inputs and outputs of builds.
 const ImagesInstance = "images"

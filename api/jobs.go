@@ -13,12 +13,13 @@ import (
 	"gavel/raftfsm/wire"
 )
 
-// Jobs makes the calls of the service for CI jobs.
+// Jobs returns the gRPC client of the service for CI jobs.
 func (c *Client) Jobs() gavelv1.JobsClient { return gavelv1.NewJobsClient(c.conn) }
 
 // ReserveToken binds a CI system's token to the client's key. It returns nil only if a majority of the
-// coordinators has signed that, so that the token can then be shown to any of them. The client must know
-// the coordinators from a genesis.
+// coordinators has signed the reservation. The token is then safe to send to any coordinator, because no other key
+// can use it. To check the signatures, the client needs the coordinators' keys from a genesis (see
+// Options.ReadGenesis).
 func (c *Client) ReserveToken(ctx context.Context, use *build.TokenUse) error {
 	if _, err := c.Do(ctx, build.TypeReserveToken, use); err != nil {
 		return err
@@ -44,8 +45,8 @@ func signedByMajority(members map[[32]byte][]byte, msg []byte, vouches [][]byte)
 	return nil
 }
 
-// IssuerError is the answer of a coordinator that cannot reach a token's issuer. The client tries the
-// other coordinators.
+// IssuerError returns the error that a coordinator sends when it cannot reach the issuer of a CI token. A client
+// that gets this error tries the other coordinators.
 func IssuerError(cause error) error {
 	s := status.New(codes.Aborted, cause.Error())
 	if marked, err := s.WithDetails(&gavelv1.IssuerUnreachable{}); err == nil {

@@ -11,16 +11,18 @@ import (
 	"google.golang.org/grpc/status"
 )
 
-// unfitPrefix begins the message of Unfit.
+// unfitPrefix is the prefix of Unfit's error message.
 const unfitPrefix = "this coordinator serves no clients now: "
 
-// Unfit returns the status with which a coordinator turns a client away, so that it goes to another.
+// Unfit returns the gRPC error that a coordinator sends when it cannot serve clients for now. A client that gets
+// this error tries another coordinator.
 func Unfit(why string) error { return status.Error(codes.Unavailable, unfitPrefix+why) }
 
 func isUnfit(err error) bool { return strings.HasPrefix(status.Convert(err).Message(), unfitPrefix) }
 
-// leaving is a stream that moves its client on to another coordinator if this one cannot serve
-// it. Only the caller can repeat a stream, and it would come to the same coordinator again.
+// The type leaving wraps a stream. If the coordinator is still connected but fails the stream with a retryable
+// error, leaving switches the client to another coordinator. The stream's caller does the retry, and without the
+// switch that retry would reach the same coordinator again.
 type leaving struct {
 	grpc.ClientStream
 	ctx  context.Context
@@ -35,7 +37,7 @@ func (l leaving) RecvMsg(m any) error {
 		at := slices.IndexFunc(l.from.conns, func(c *link) bool { return c != nil && c.ClientConn == l.conn })
 		l.from.mu.Unlock()
 		if at >= 0 && l.from.known() > 1 {
-			_, _, _, _ = l.from.pick(l.ctx, "", map[int]bool{at: true}, infoTimeout) // if no other answers, this one stays
+			_, _, _, _ = l.from.pick(l.ctx, "", map[int]bool{at: true}, infoTimeout) // if no other coordinator answers, keep this one
 		}
 	}
 	return err

@@ -3,75 +3,79 @@ package api
 import "time"
 
 const (
-	// MaxTokenLifetime limits how long a thief can use a token taken from one call.
+	// MaxTokenLifetime limits how long a stolen token can be used.
 	MaxTokenLifetime = 10 * time.Minute
 	// maxClockSkew is how far a caller's clock may run ahead of a coordinator's.
 	maxClockSkew = 2 * time.Minute
-	// maxTokenBytes limits the metadata that a coordinator decodes for callers it does not
-	// know. A token has less than 400 bytes.
+	// maxTokenBytes limits how much metadata a coordinator decodes for an unauthenticated caller. A token has less
+	// than 400 bytes.
 	maxTokenBytes = 2048
-	// maxKeyBytes is far above a PKIX DER Ed25519 (44) or P-256 (91) key.
+	// maxKeyBytes is far above the PKIX DER size of an Ed25519 key (44 bytes) or a P-256 key (91 bytes).
 	maxKeyBytes = 512
 	// maxAudienceBytes fits "node/" and an id in hex.
 	maxAudienceBytes = 128
 
-	// DefaultPatience is how long a call goes on while no coordinator can serve
-	// it: above an election and a node's restart.
+	// DefaultPatience is how long a call is retried while no coordinator can
+	// serve it. It is longer than an election or a node's restart.
 	DefaultPatience = 30 * time.Second
-	// sendTimeout bounds one try to have a command applied; the next try repeats
-	// the same bytes elsewhere.
+	// sendTimeout limits one try to send a command. The next try sends the same
+	// bytes to another coordinator.
 	sendTimeout = 10 * time.Second
-	// infoTimeout bounds one try of Info: a hung node must not hold up a client.
+	// infoTimeout limits one Info call, so that a hung node cannot block a client.
 	infoTimeout = 3 * time.Second
-	// backoff between rounds over all endpoints, doubled from the first to the last.
+	// backoffFirst and backoffLast are the first and the longest pause between
+	// rounds over all endpoints. The pause doubles each round.
 	backoffFirst = 50 * time.Millisecond
 	backoffLast  = 2 * time.Second
-	// raceHeadStart is how long the coordinator that answered last has before others are asked,
-	// as RFC 8305 recommends.
+	// raceHeadStart is how long the client waits for the coordinator that answered last, before it also contacts
+	// the others. RFC 8305 (Happy Eyeballs) recommends this value.
 	raceHeadStart = 250 * time.Millisecond
-	// maxReplaced limits how many broken connections are kept for calls that may end in order.
+	// maxReplaced limits how many broken connections stay open so that their calls can finish.
 	maxReplaced = 8
-	// keepaliveTime and keepaliveTimeout say when a coordinator that sends nothing counts as
-	// gone, although its machine answers. gRPC raises the former to at least 10 s. It also
-	// ends a connection if the other machine has not acknowledged data for keepaliveTimeout.
+	// keepaliveTime and keepaliveTimeout decide when a silent coordinator counts as gone,
+	// even if its machine still answers. gRPC raises keepaliveTime to at least 10 s. gRPC
+	// also closes a connection if sent data stays unacknowledged for keepaliveTimeout.
 	keepaliveTime    = 10 * time.Second
 	keepaliveTimeout = 2 * time.Second
-	// probeEvery is how often the kernel asks the machine at the other end of an idle
-	// connection whether it is there. So a machine that vanishes is noticed within 3 s, and a
-	// worker can renew its assignment, which lasts 4.5 or 5 s, at another coordinator.
+	// probeEvery is the interval of TCP keepalive probes on an idle connection. A vanished machine is thus noticed
+	// within 3 s. An assignment lasts 4.5 or 5 s, so a worker still has time to renew it at another coordinator.
 	probeEvery = time.Second
-	// silenceLimit is how long a coordinator may leave a question that costs nothing without an answer. A
-	// client leaves it after two such questions, if another coordinator answers.
+	// silenceLimit is how long a coordinator may take to answer a health check. After two missed checks,
+	// a client switches to another coordinator if one answers.
 	silenceLimit = time.Second
 
-	// spreadBytes is the size from which a transfer of blobs goes to the coordinators in turn. Smaller ones have
-	// few of the bytes, and builds wait for them one after another: a second try would cost more than it saves.
+	// spreadBytes is the minimum size of a blob transfer that may go to any coordinator, for load balancing.
+	// Smaller transfers always use the client's current coordinator. They are a small part of the traffic, so
+	// balancing them gains little. But builds wait for them one after another, so each failed try at another
+	// coordinator would delay a build.
 	spreadBytes = 256 << 10
-	// restTime is how long a coordinator gets no transfers after a failure, or a greeting that took too long.
+	// restTime is how long a coordinator gets no blob transfers after it has failed a transfer or was slow to
+	// connect.
 	restTime = 10 * time.Second
 
-	// followEvery is how often a client that follows the members asks for changes, in a call of a few
-	// bytes. It asks all coordinators each surveyTurns times, which takes new connections.
+	// followEvery is how often a client with Options.Follow polls for membership changes. A poll costs only a few
+	// bytes. Once in surveyTurns polls, the client asks all coordinators, which needs new connections.
 	followEvery = time.Second
 	surveyTurns = 60
 
 	// commandValidity is how long a command is valid: long enough for retries, and short
 	// enough that nobody can replay the command much later.
 	commandValidity = 5 * time.Minute
-	// infoMaxAge keeps ValidUntil below the hour that the farm allows, however
-	// little farm time passed since Info was asked for.
+	// infoMaxAge is how long a cached Info is used. A command's expiry is the farm time in that Info, plus the
+	// Info's age, plus commandValidity. The farm refuses an expiry more than an hour ahead. Limiting the age keeps
+	// the expiry within that hour, even if farm time has stood still since the Info.
 	infoMaxAge = 10 * time.Minute
 
-	// MaxMessageBytes bounds a gRPC message that a coordinator takes: CAS batches
-	// of 4 MiB and their framing.
+	// MaxMessageBytes is the largest gRPC message that a coordinator accepts. It fits a CAS batch of 4 MiB and its
+	// framing.
 	MaxMessageBytes = 4<<20 + 64<<10
-	// MaxListMessageBytes takes its place for the requests of the Remote Execution API that list blobs, such as
-	// a result with 100,000 outputs.
+	// MaxListMessageBytes replaces MaxMessageBytes for Remote Execution API requests that list blobs, such as a
+	// result with 100,000 outputs.
 	MaxListMessageBytes = 24 << 20
-	// MaxAnswerBytes bounds what a coordinator answers: the statements of a result
-	// of very many files, or a ledger of very many accounts.
+	// MaxAnswerBytes limits a coordinator's response. It fits the statements of a
+	// result with very many files, or a ledger with very many accounts.
 	MaxAnswerBytes = 64 << 20
-	// MaxEndpoints limits how many endpoints a client tries. A cluster has few coordinators,
-	// and each may be named twice.
+	// MaxEndpoints limits how many endpoints a client tries. A cluster has few coordinators, but each may be
+	// listed under two addresses.
 	MaxEndpoints = 64
 )

@@ -11,12 +11,12 @@ import (
 	gavelv1 "gavel/api/gavel/v1"
 )
 
-// Producers lists the steps that made files.
+// Producers lists the build steps that produced the given files.
 func (c *Client) Producers(ctx context.Context, in *gavelv1.ProducersRequest) (*gavelv1.ProducersResponse, error) {
 	return askLineage(ctx, c, gavelv1.Lineage_Producers_FullMethodName, gavelv1.LineageClient.Producers, in)
 }
 
-// StepEvidence returns what a proof needs of some steps.
+// StepEvidence returns the evidence that a proof needs for the given steps.
 func (c *Client) StepEvidence(ctx context.Context, in *gavelv1.EvidenceRequest) (*gavelv1.EvidenceResponse, error) {
 	return askLineage(ctx, c, gavelv1.Lineage_Evidence_FullMethodName, gavelv1.LineageClient.Evidence, in)
 }
@@ -26,10 +26,17 @@ func (c *Client) Recall(ctx context.Context, in *gavelv1.RecallRequest) (*gavelv
 	return askLineage(ctx, c, gavelv1.Lineage_Recall_FullMethodName, gavelv1.LineageClient.Recall, in)
 }
 
-// Provenance makes the calls of the service that signs statements about steps and files.
+// Provenance returns the gRPC client of the service that signs statements about
+// steps and files.
 func (c *Client) Provenance() gavelv1.ProvenanceClient { return gavelv1.NewProvenanceClient(c.conn) }
 
-// askLineage merges the messages of a stream. If the stream breaks, it begins again at another coordinator.
+// Explain says why a build, or the actions of one build tool invocation, ran again.
+func (c *Client) Explain(ctx context.Context, in *gavelv1.ExplainRequest) (*gavelv1.Explanation, error) {
+	return gavelv1.NewExplainerClient(c.conn).Explain(ctx, in)
+}
+
+// askLineage calls a streaming method of the Lineage service and merges the messages into one response. If the
+// stream breaks, askLineage restarts the call at another coordinator.
 func askLineage[In, Out any, P interface {
 	*Out
 	proto.Message

@@ -14,17 +14,17 @@ import (
 type link struct {
 	*grpc.ClientConn
 	socket once
-	who    atomic.Pointer[build.ID] // set by the greeting, unless the server does not say it
+	who    atomic.Pointer[build.ID] // the server's id, set by Client.greet; nil if the server does not report it
 }
 
-// among reports whether the server is one of members. Without members, any server is.
+// among reports whether the server is in members. It returns true if members is nil.
 func (l *link) among(members []build.Coordinator) bool {
 	who := l.who.Load()
 	return members == nil || who != nil && build.MemberIndex(members, *who) >= 0
 }
 
-// only lets calls go to members alone, and breaks the connections to other servers. Calls and streams
-// on those end as if the server had gone, so they go on at a member.
+// The method only restricts calls to the given members, and breaks the connections to other servers. Calls and
+// streams on those connections fail as if the server were gone, and are then retried at a member.
 func (f *failover) only(members []build.Coordinator) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -36,8 +36,8 @@ func (f *failover) only(members []build.Coordinator) {
 	}
 }
 
-// learn adds endpoints that the cluster names, after those that the caller gave. When the list is
-// full, they take the places of learned ones that are neither named nor in use.
+// learn appends the endpoints that the cluster reports to those that the caller gave. If the list is full, a new
+// endpoint replaces a learned one that is no longer reported and not in use.
 func (f *failover) learn(endpoints []string) {
 	f.mu.Lock()
 	defer f.mu.Unlock()

@@ -14,8 +14,8 @@ import (
 	gavelv1 "gavel/api/gavel/v1"
 )
 
-// Published reads a file of the farm's transparency log, unchecked. It stops as soon as it has more
-// than limit bytes. The error wraps fs.ErrNotExist if there is no such file.
+// Published reads a file of the farm's transparency log, without verifying it. Reading stops as soon as more than
+// limit bytes have arrived. The error wraps fs.ErrNotExist if there is no such file.
 func (c *Client) Published(ctx context.Context, path string, limit int64) (content []byte, err error) {
 	err = c.conn.each(ctx, gavelv1.History_Published_FullMethodName, 0, func(ctx context.Context, conn *grpc.ClientConn, opts []grpc.CallOption) error {
 		ctx, cancel := context.WithCancel(ctx)

@@ -13,22 +13,23 @@ import (
 	"google.golang.org/grpc/status"
 )
 
-// entrant is a coordinator that is asked whether it answers.
+// entrant is one of the parallel connection attempts in a race.
 type entrant struct {
-	at   int // in the list of endpoints
+	at   int // index in the list of endpoints
 	conn *link
-	open bool // the connection was there before, and calls may use it
+	open bool // the connection existed before the race, and calls may be using it
 	err  error
 }
 
-// race is one that is on, or was.
+// race is one round of parallel connection attempts to the coordinators. The first coordinator that answers wins.
 type race struct {
 	without map[int]bool  // endpoints that are not asked
-	over    chan struct{} // closed when it is
-	err     error         // why nobody won, for all calls that asked the same; read after over
+	over    chan struct{} // closed when the race ends
+	err     error         // set if all attempts failed; the waiting calls read it after over is closed
 }
 
-// join returns the race that is on. If there is none, the caller must run the one that it returns.
+// join returns the running race. If no race is running, join creates one and returns own = true. The caller must
+// then run that race.
 func (f *failover) join(tried map[int]bool) (r *race, own bool) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -39,7 +40,8 @@ func (f *failover) join(tried map[int]bool) (r *race, own bool) {
 	return f.racing, true
 }
 
-// finish ends a race. Its error is for others too, unless its own caller stopped it.
+// finish ends a race and wakes the calls that wait for it. `whole` is false if the call that started the race was
+// cancelled. The waiting calls then do not get err, because the cancellation does not apply to them.
 func (f *failover) finish(r *race, err error, whole bool) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -50,7 +52,7 @@ func (f *failover) finish(r *race, err error, whole bool) {
 	close(r.over)
 }
 
-// asked reports whether a race asked all endpoints but those that a caller has tried.
+// asked reports whether the race included every endpoint that the caller has not tried.
 func (r *race) asked(tried map[int]bool) bool {
 	for at := range r.without {
 		if !tried[at] {
@@ -60,8 +62,8 @@ func (r *race) asked(tried map[int]bool) bool {
 	return true
 }
 
-// ready returns a connection that can be used now, and where it stands. It prefers the current
-// one, and leaves out endpoints that the caller has tried.
+// ready returns a connection that can be used now, and the index of its endpoint. It prefers
+// the current endpoint, and skips those already tried.
 func (f *failover) ready(tried map[int]bool) (*link, int) {
 	for i := range f.endpoints {
 		at := (f.current + i) % len(f.endpoints)
@@ -73,10 +75,9 @@ func (f *failover) ready(tried map[int]bool) (*link, int) {
 	return nil, 0
 }
 
-// run asks all endpoints at once that the caller has not tried, and goes on with the first that
-// answers. So an endpoint whose machine is gone costs no time. The one that answered last has a
-// short head start, as in RFC 8305. No greeting goes on after run has returned, because a
-// greeting changes what the client knows and calls Options.Remember.
+// run contacts all untried endpoints in parallel and uses the first that answers, so a dead endpoint causes no
+// delay. The endpoint that answered last gets a short head start, as in RFC 8305. run returns only after all its
+// f.greet calls have ended, because f.greet changes the client's state and calls Options.Remember.
 func (f *failover) run(caller context.Context, tried map[int]bool, limit time.Duration) error {
 	var greetings sync.WaitGroup
 	defer greetings.Wait()
@@ -86,7 +87,7 @@ func (f *failover) run(caller context.Context, tried map[int]bool, limit time.Du
 	if err != nil {
 		return err
 	}
-	answers := make(chan entrant, len(waiting)) // has room for those that answer too late
+	answers := make(chan entrant, len(waiting)) // buffered, so that late answers do not block
 	var running, lost []entrant
 	start := func(group []entrant) {
 		for _, e := range group {
@@ -127,7 +128,8 @@ func (f *failover) run(caller context.Context, tried map[int]bool, limit time.Du
 	return f.nobody(lost, len(tried) > 0)
 }
 
-// entrants returns the endpoints to ask, each with a connection.
+// entrants returns one connection attempt for each untried endpoint. headStart is how long the first attempt
+// should run before the others start.
 func (f *failover) entrants(tried map[int]bool) (all []entrant, headStart time.Duration, err error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -143,7 +145,7 @@ func (f *failover) entrants(tried map[int]bool) (all []entrant, headStart time.D
 		e.open = e.conn != nil && e.conn.GetState() == connectivity.Ready
 		if !e.open {
 			var bad error
-			if e.conn, bad = f.dial(f.endpoints[at]); bad != nil { // it is no address: the others count
+			if e.conn, bad = f.dial(f.endpoints[at]); bad != nil { // not a valid address; the other endpoints still race
 				err = status.Errorf(codes.Unavailable, "%s: %v", f.endpoints[at], bad)
 				continue
 			}
@@ -159,14 +161,15 @@ func (f *failover) entrants(tried map[int]bool) (all []entrant, headStart time.D
 	return all, headStart, err
 }
 
-// drop closes the connection of a loser, unless calls may use it.
+// drop closes the connection of an attempt that is no longer needed. A connection that existed before the race
+// stays open, because calls may be using it.
 func (e entrant) drop() {
 	if !e.open {
-		_ = e.conn.Close() // nothing was sent over it but a question
+		_ = e.conn.Close() // no call but the initial Info has used this connection
 	}
 }
 
-// win takes the winner's connection into use, and closes those of the others.
+// win makes the winner's connection the current one, and closes the losers' connections.
 func (f *failover) win(winner entrant, all []entrant) {
 	for _, e := range all {
 		if e.at != winner.at {
@@ -187,8 +190,9 @@ func (f *failover) win(winner entrant, all []entrant) {
 	delete(f.doubted, winner.at)
 }
 
-// replace puts a connection aside that has broken. A coordinator that stops in order still ends
-// the calls that it has, so the connection is closed only after some others.
+// replace moves a broken connection to f.replaced without closing it, because a coordinator that shuts down
+// gracefully still finishes the calls in progress. The connection is closed after maxReplaced more connections
+// have been replaced.
 func (f *failover) replace(old *link) {
 	if old == nil {
 		return
@@ -200,9 +204,9 @@ func (f *failover) replace(old *link) {
 	}
 }
 
-// nobody returns the error of a race that nobody won. Another try can succeed, unless all that
-// were asked gave an answer that stays the same, such as that they are of another cluster, and there
-// are no others that the caller has tried.
+// The method nobody returns the error to report when all parallel connection attempts have failed. The error is
+// normally retryable. It is permanent if every attempt failed with a permanent error, such as "wrong cluster", and
+// the caller has tried no other endpoints (`others` is false). An unaccepted recovery is always a permanent error.
 func (f *failover) nobody(lost []entrant, others bool) error {
 	slices.SortFunc(lost, func(a, b entrant) int { return a.at - b.at })
 	f.mu.Lock()
@@ -210,7 +214,7 @@ func (f *failover) nobody(lost []entrant, others bool) error {
 	var why []string
 	final := !others
 	for _, e := range lost {
-		if Unaccepted(e.err) { // the coordinators that do not answer are gone for good
+		if Unaccepted(e.err) { // do not retry: the farm was recovered, so the coordinators that did not answer are gone for good
 			return e.err
 		}
 		text := status.Convert(e.err).Message()

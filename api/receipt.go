@@ -10,19 +10,20 @@ import (
 	"gavel/raftfsm/wire"
 )
 
-// ErrReceipt is wrapped by the error for a receipt that does not prove what it says. Do not
-// rely on that answer; ask another coordinator.
-var ErrReceipt = errors.New("receipt does not hold")
+// ErrReceipt is wrapped by the error for an invalid receipt. Do not rely on that answer;
+// ask another coordinator.
+var ErrReceipt = errors.New("the receipt is invalid")
 
-// receiptBytes is H("receipt" ‖ cluster ‖ coordinator ‖ command digest ‖ index ‖ code ‖ subject).
+// receiptBytes returns the message that a coordinator signs for a receipt: H("receipt" ‖ cluster ‖ coordinator ‖
+// command digest ‖ index ‖ code ‖ subject).
 func receiptBytes(cluster [32]byte, r *gavelv1.Receipt) []byte {
 	h := wire.NewHasher("receipt").Fixed(cluster).Fixed([32]byte(r.Coordinator)).Fixed([32]byte(r.CommandDigest)).
 		U64(r.Index).U64(uint64(r.Code)).Fixed([32]byte(r.Subject)).Sum()
 	return h[:]
 }
 
-// NewReceipt signs what became of a command. Index is 0 where it was refused
-// without being proposed.
+// NewReceipt signs the outcome of a command. index is the command's position in the Raft log, or 0 if the command
+// was refused before it was proposed to Raft.
 func NewReceipt(cluster [32]byte, signer Signer, command []byte, index uint64, outcome build.Outcome) (*gavelv1.Receipt, error) {
 	digest, coordinator := sha256.Sum256(command), build.AccountID(signer.PublicPKIX())
 	r := &gavelv1.Receipt{
@@ -36,19 +37,19 @@ func NewReceipt(cluster [32]byte, signer Signer, command []byte, index uint64, o
 	return r, nil
 }
 
-// VerifyReceipt checks that r is about command and signed by one of keys (PKIX
-// DER, by coordinator id). Detail is for people and not covered.
+// VerifyReceipt checks that r is the receipt for command, and that one of keys has signed r. keys maps coordinator
+// ids to public keys in PKIX DER. The signature does not cover r.Detail, which is only a human-readable message.
 func VerifyReceipt(cluster [32]byte, keys map[[32]byte][]byte, command []byte, r *gavelv1.Receipt) error {
 	digest := sha256.Sum256(command)
 	if len(r.GetCommandDigest()) != 32 || len(r.GetSubject()) != 32 || len(r.GetCoordinator()) != 32 {
-		return fmt.Errorf("%w: malformed", ErrReceipt)
+		return fmt.Errorf("%w: its command digest, subject or coordinator id is not 32 bytes long", ErrReceipt)
 	}
 	if [32]byte(r.CommandDigest) != digest {
 		return fmt.Errorf("%w: it is for command %x, not %x", ErrReceipt, r.CommandDigest[:4], digest[:4])
 	}
 	key, ok := keys[[32]byte(r.Coordinator)]
 	if !ok {
-		return fmt.Errorf("%w: signed by %x, who is no coordinator of this cluster", ErrReceipt, r.Coordinator[:4])
+		return fmt.Errorf("%w: signed by %x, which is not a coordinator of this cluster", ErrReceipt, r.Coordinator[:4])
 	}
 	if err := wire.VerifySignature(key, receiptBytes(cluster, r), r.Signature); err != nil {
 		return fmt.Errorf("%w: %w", ErrReceipt, err)

@@ -9,19 +9,19 @@ import (
 	"gavel/raftfsm/wire"
 )
 
-// ErrForked says that a server names other changes of members than the client knows. Either removed
-// coordinators pose as the farm, or the farm was put back to an older copy of its directories.
-var ErrForked = errors.New("its changes of members contradict those that are known here")
+// ErrForked says that a server's rosters contradict those that the client knows. Either removed
+// coordinators pose as the farm, or the farm was restored from an older copy of its directories.
+var ErrForked = errors.New("the server's membership changes contradict those that this client knows")
 
-// Rosters returns the farm's changes of members, as far as the client knows them. They are checked if
-// Options had CoordinatorKeys or ReadGenesis. The caller must not change them.
+// Rosters returns the farm's membership changes that the client knows of. They are verified if Options had
+// CoordinatorKeys or ReadGenesis. The caller must not modify them.
 func (c *Client) Rosters() build.Rosters {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.rosters
 }
 
-// Addresses returns Endpoints, and after them those of the newest of Rosters.
+// Addresses returns Endpoints, followed by the addresses in the newest roster.
 func (o *Options) Addresses() []string {
 	all := slices.Clone(o.Endpoints)
 	for _, a := range addressesOf(o.Rosters) {
@@ -43,8 +43,9 @@ func addressesOf(chain build.Rosters) (out []string) {
 	return out
 }
 
-// anchor sets the keys of the genesis, once. From then on the client believes only rosters that follow
-// from them, also among those that it remembers.
+// anchor stores the coordinator keys from the genesis as the root of trust; only the first call has an effect.
+// From then on the client accepts a roster only if a chain of signatures leads from those keys to the roster. The
+// rosters in Options.Rosters must pass the same check.
 func (c *Client) anchor(keys [][]byte) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -60,7 +61,8 @@ func (c *Client) anchor(keys [][]byte) {
 	}
 }
 
-// members returns the keys of the present coordinators by id, or nil if only Info names them.
+// members returns the keys of the current coordinators by id. It returns nil if the client has neither genesis
+// keys nor rosters; the caller must then use the keys from Info.
 func (c *Client) members() (keys map[[32]byte][]byte) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -73,7 +75,7 @@ func (c *Client) members() (keys map[[32]byte][]byte) {
 	return keys
 }
 
-// removed reports whether a coordinator was a member and is none now.
+// removed reports whether a coordinator is a former member.
 func (c *Client) removed(id []byte) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -84,8 +86,8 @@ func (c *Client) removed(id []byte) bool {
 	return was && build.MemberIndex(c.rosters.Newest(nil), build.ID(id)) < 0
 }
 
-// adopt takes the changes of members that a server names after the first known ones, and reports
-// whether any was new. The client never goes back to an earlier roster, but by a recovery that it accepts.
+// adopt adds the rosters that a server reports, and returns true if any was new. `changes` omits the first `known`
+// rosters. The client never goes back to an earlier roster, except through an accepted recovery.
 func (c *Client) adopt(cluster [32]byte, known int, changes [][]byte) (grown bool, err error) {
 	c.adopting.Lock()
 	defer c.adopting.Unlock()
@@ -110,13 +112,15 @@ func (c *Client) adopt(cluster [32]byte, known int, changes [][]byte) (grown boo
 	return true, nil
 }
 
-// extend returns a chain with the changes that follow its first known rosters, or nil if none is new. Without
-// founders it checks only the signatures of recoveries. A recovery replaces the rosters that the farm has lost.
+// extend decodes `changes` and appends them to the first `known` rosters of `have`. It returns nil if no change is
+// new. If founders (the genesis keys) is nil, only the signatures of recoveries are checked. The changes may
+// contradict `have` only if they include a newer recovery, because a recovered farm may have lost its latest
+// rosters.
 func extend(cluster [32]byte, founders []build.Coordinator, have build.Rosters, known int, changes [][]byte) (chain build.Rosters, _ error) {
 	if n := known + len(changes); n > build.MaxRosters {
-		return nil, fmt.Errorf("it names %d changes of members, and a farm has at most %d", n, build.MaxRosters)
+		return nil, fmt.Errorf("the server lists %d membership changes, but a farm can have at most %d", n, build.MaxRosters)
 	}
-	if known > len(have) { // a recovery has shortened the chain since the question
+	if known > len(have) { // the client adopted a recovery, and so a shorter roster list, while the request was in flight
 		return nil, nil
 	}
 	chain, same := slices.Clip(have[:known]), known
@@ -127,7 +131,7 @@ func extend(cluster [32]byte, founders []build.Coordinator, have build.Rosters, 
 		switch {
 		case err != nil:
 		case r.Version != uint64(at)+1:
-			err = fmt.Errorf("roster %d stands in its place", r.Version)
+			err = fmt.Errorf("the version is %d, want %d", r.Version, at+1)
 		case same == at && at < len(have) && r.ID(cluster) == have[at].ID(cluster):
 			r, same = have[at], at+1
 		case founders != nil || r.Recovery != nil:
@@ -147,7 +151,7 @@ func extend(cluster [32]byte, founders []build.Coordinator, have build.Rosters, 
 	return chain, nil
 }
 
-// unaccepted returns an error if a chain has another recovery than the client knows, and the caller has not accepted it.
+// unaccepted returns an error if a chain contains a new recovery that the caller has not accepted.
 func (c *Client) unaccepted(cluster [32]byte, have, chain build.Rosters) error {
 	if chain.LastRecovery() == nil {
 		return nil

@@ -12,8 +12,8 @@ import (
 	"gavel/internal/retry"
 )
 
-// watch breaks connections to coordinators that have stopped answering, until ctx ends. The kernel of a
-// stopped or hung process keeps its connections open, so streams on them would wait for gRPC's keepalive.
+// watch closes connections to coordinators that have stopped answering, until ctx ends. If a process is stopped or
+// hung, the kernel keeps its connections open. Without watch, streams would block until gRPC's keepalive fails.
 func (f *failover) watch(ctx context.Context) {
 	for retry.Pause(ctx, probeEvery) {
 		f.mu.Lock()
@@ -33,7 +33,7 @@ func (f *failover) watch(ctx context.Context) {
 	}
 }
 
-// answers reports whether a server gives any answer in time.
+// The function answers reports whether a server responds to a health check within silenceLimit.
 func answers(ctx context.Context, conn grpc.ClientConnInterface) bool {
 	ctx, cancel := context.WithTimeout(ctx, silenceLimit)
 	defer cancel()
@@ -41,13 +41,15 @@ func answers(ctx context.Context, conn grpc.ClientConnInterface) bool {
 	return !isCut(err) && !retryable(err)
 }
 
-// otherAnswers reports whether there is a coordinator to go to. If none answers, this machine may be the slow one.
+// otherAnswers reports whether a coordinator other than endpoint `but` answers. If none does, the fault may be on
+// this machine and not at that endpoint.
 func (f *failover) otherAnswers(ctx context.Context, but int) bool {
 	other, _, _, err := f.pick(ctx, "", map[int]bool{but: true}, infoTimeout)
 	return err == nil && answers(ctx, other)
 }
 
-// answersAnew asks over a new connection, because an upload may fill the old one.
+// answersAnew checks a server over a new connection, because an upload may be
+// saturating the old one.
 func (f *failover) answersAnew(ctx context.Context, at int) bool {
 	f.mu.Lock()
 	conn, err := f.dial(f.endpoints[at])

@@ -11,15 +11,15 @@ import (
 	"google.golang.org/grpc/credentials"
 )
 
-// dialTCP opens a connection that the kernel ends soon after the other machine has vanished, even
-// if nothing is sent over it.
+// dialTCP opens a connection with TCP keepalive, so that the kernel soon notices a vanished peer even if the
+// connection is idle.
 func dialTCP(ctx context.Context, address string) (net.Conn, error) {
 	d := net.Dialer{KeepAliveConfig: net.KeepAliveConfig{Enable: true, Idle: probeEvery, Interval: probeEvery, Count: 2}}
 	return d.DialContext(ctx, "tcp", address)
 }
 
-// once lets a gRPC connection reach a server only once. gRPC would connect again by itself after a
-// break, to a server that has not shown who it is.
+// The type once wraps transport credentials so that a gRPC client can connect only once. Otherwise gRPC would
+// reconnect automatically, and nobody would check the new server's identity.
 type once struct {
 	credentials.TransportCredentials
 	used *atomic.Pointer[net.Conn]
@@ -30,13 +30,13 @@ func onlyOnce(c credentials.TransportCredentials) once { return once{c, new(atom
 // cut breaks the connection.
 func (o once) cut() {
 	if c := o.used.Load(); c != nil {
-		_ = (*c).Close() // it may have broken before
+		_ = (*c).Close() // the connection may already be broken
 	}
 }
 
-var errBroken = errors.New("the connection broke, and another one takes its place")
+var errBroken = errors.New("the connection broke and is being replaced")
 
-// dial returns a dialer that opens nothing any more after that.
+// dial wraps `open` in a dialer that fails after the first connection.
 func (o once) dial(open func(context.Context, string) (net.Conn, error)) func(context.Context, string) (net.Conn, error) {
 	return func(ctx context.Context, address string) (net.Conn, error) {
 		if o.used.Load() != nil {
@@ -46,8 +46,8 @@ func (o once) dial(open func(context.Context, string) (net.Conn, error)) func(co
 	}
 }
 
-// ClientHandshake implements credentials.TransportCredentials. gRPC calls it for each connection that
-// it has opened, also through a proxy.
+// ClientHandshake implements credentials.TransportCredentials. gRPC calls it for each new connection, including
+// connections through a proxy.
 func (o once) ClientHandshake(ctx context.Context, authority string, c net.Conn) (net.Conn, credentials.AuthInfo, error) {
 	if !o.used.CompareAndSwap(nil, &c) {
 		return nil, nil, errBroken
@@ -60,8 +60,7 @@ func (o once) Clone() credentials.TransportCredentials {
 	return once{o.TransportCredentials.Clone(), o.used}
 }
 
-// proxied reports whether the environment names a proxy for an endpoint. gRPC then connects
-// through it.
+// proxied reports whether the environment names a proxy for an endpoint. If so, gRPC connects through that proxy.
 func proxied(endpoint string) bool {
 	proxy, err := http.ProxyFromEnvironment(&http.Request{URL: &url.URL{Scheme: "https", Host: endpoint}})
 	return proxy != nil || err != nil

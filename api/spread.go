@@ -17,15 +17,15 @@ import (
 	"gavel/cas"
 )
 
-// BlobConn is CASConn, but large transfers of blobs go to all coordinators in turn. Another coordinator
-// may not know yet what the caller may read or write, so CASConn's has the last word: a call that fails elsewhere is
-// repeated there. Only the caller can repeat an upload by ByteStream, and gets UNAVAILABLE for that. A stream must
-// send its first message before other goroutines use it.
+// BlobConn is like CASConn, but spreads large blob transfers over all coordinators, round-robin. The chosen
+// coordinator may not know the caller's permissions yet, so a failed call is retried at the coordinator that
+// CASConn uses. A ByteStream upload is not retried: it fails with UNAVAILABLE, and the caller must repeat it. Send
+// a stream's first message before sharing the stream with other goroutines.
 func (c *Client) BlobConn() grpc.ClientConnInterface { return spreading{c} }
 
 type spreading struct{ *Client }
 
-// The methods of ByteStream that carry blobs.
+// These are the ByteStream methods that carry blobs.
 const (
 	readMethod  = "/google.bytestream.ByteStream/Read"
 	writeMethod = "/google.bytestream.ByteStream/Write"
@@ -43,7 +43,7 @@ func (s spreading) Invoke(ctx context.Context, method string, in, out any, opts 
 		for _, d := range q.Digests {
 			size += d.GetSizeBytes()
 		}
-	case *bspb.QueryWriteStatusRequest: // the upload goes on where this call is answered
+	case *bspb.QueryWriteStatusRequest: // the upload must resume at the coordinator that answers this call
 		s.turns.keepUploads()
 	}
 	if o := s.otherFor(ctx, size); o != nil {
@@ -59,7 +59,8 @@ func (s spreading) Invoke(ctx context.Context, method string, in, out any, opts 
 	return s.conn.Invoke(ctx, method, in, out, opts...)
 }
 
-// otherFor returns who moves so many bytes, or nil for the client's own coordinator.
+// otherFor chooses a coordinator for a transfer of this size. It returns nil if the transfer should use the
+// client's own coordinator, which is the one that serves all other calls.
 func (s spreading) otherFor(ctx context.Context, size int64) *other {
 	if size < spreadBytes {
 		return nil
@@ -67,7 +68,8 @@ func (s spreading) otherFor(ctx context.Context, size int64) *other {
 	return s.inTurn(ctx)
 }
 
-// failed lets a coordinator rest, unless the error is about one blob or the caller has gone.
+// The method failed handles a transfer error from coordinator o. It pauses transfers to o, unless the error
+// concerns only one blob or the caller has cancelled.
 func (s spreading) failed(o *other, err error) {
 	if code := status.Code(err); code != codes.NotFound && code != codes.PermissionDenied && code != codes.Canceled {
 		s.turns.rest(o.address)
@@ -89,7 +91,8 @@ func firstFailure(answer any) error {
 	return nil
 }
 
-// keepUploads has the next uploads go to the client's own coordinator, because one of them repeats another.
+// keepUploads makes all uploads use the client's own coordinator for restTime. It is called when an upload is
+// about to be retried or resumed. That upload cannot be told apart from the others, so all are redirected.
 func (t *turns) keepUploads() {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -113,7 +116,8 @@ func (s spreading) NewStream(ctx context.Context, desc *grpc.StreamDesc, method 
 	return &transfer{from: s, ctx: ctx, open: open, upload: method == writeMethod}, nil
 }
 
-// transfer is a stream of ByteStream. It is opened with its first message, which has the blob's size.
+// transfer is a ByteStream stream. It is opened only when its first message is
+// sent, because that message has the blob's size.
 type transfer struct {
 	from   spreading
 	ctx    context.Context
@@ -121,17 +125,18 @@ type transfer struct {
 	upload bool
 
 	stream  grpc.ClientStream
-	err     error             // of opening it
-	at      *other            // nil at the client's own coordinator
-	request *bspb.ReadRequest // of a download, until its first bytes have come
+	err     error             // the error from opening the stream
+	at      *other            // nil if the stream goes to the client's own coordinator
+	request *bspb.ReadRequest // a download's request, kept until the first bytes arrive
 }
 
-// begin opens the stream, unless it was. first is its first message, or nil.
+// begin opens the stream if it is not open yet. `first` is the stream's first
+// message, or nil.
 func (t *transfer) begin(first any) error {
 	if t.stream != nil || t.err != nil {
 		return t.err
 	}
-	var of cas.Resource // a name that is no blob's has the size 0
+	var of cas.Resource // an invalid name gives the size 0
 	switch q := first.(type) {
 	case *bspb.ReadRequest:
 		name, _ := cas.PlainName(q.ResourceName)
@@ -175,10 +180,10 @@ func (t *transfer) RecvMsg(m any) error {
 	}
 	t.from.failed(t.at, err)
 	switch {
-	case t.upload && status.Code(err) != codes.InvalidArgument: // which every coordinator says of wrong content
+	case t.upload && status.Code(err) != codes.InvalidArgument: // InvalidArgument means wrong content, which every coordinator refuses
 		t.from.turns.keepUploads()
-		return status.Errorf(codes.Unavailable, "the coordinator at %s did not take the blob, so send it again: %s", t.at.address, status.Convert(err).Message())
-	case request == nil: // a caller goes on with a download that broke off
+		return status.Errorf(codes.Unavailable, "the coordinator at %s did not accept the blob, so upload the blob again: %s", t.at.address, status.Convert(err).Message())
+	case request == nil: // the caller resumes an interrupted download itself
 		return err
 	}
 	if err := t.beginAtOwn(); err != nil {

@@ -16,15 +16,15 @@ import (
 	"gavel/internal/retry"
 )
 
-// isCut says that a call ended because its caller's context did.
+// isCut reports whether a call ended because its context was cancelled or timed out.
 func isCut(err error) bool {
 	code := status.Code(err)
 	return code == codes.Canceled || code == codes.DeadlineExceeded
 }
 
-// receive reads a server stream to its end. If the stream breaks because its coordinator
-// is gone, receive opens it again at another. It yields an error if the server refuses, if
-// ctx ends, or if no message came before patience ended.
+// receive reads a server stream to its end. If the stream breaks because the coordinator is gone, receive reopens
+// the stream at another coordinator. It yields an error if the server refuses, if ctx ends, or if a broken stream
+// delivers no message within `patience`.
 func receive[M any](ctx context.Context, patience time.Duration, open func(context.Context) (grpc.ServerStreamingClient[M], error), yield func(*M, error) bool) {
 	ctx, cancel := context.WithCancel(ctx) // ends the stream when the consumer stops
 	defer cancel()
@@ -59,16 +59,15 @@ func receive[M any](ctx context.Context, patience time.Duration, open func(conte
 	}
 }
 
-// WatchBuild yields a build as it stands and after every change, until it has
-// settled; then the sequence ends. While no coordinator answers it waits, and yields one
-// error when patience ends.
+// WatchBuild yields a build's current state, and again after every change. The sequence ends when the build has
+// settled. If no coordinator answers, WatchBuild retries for Options.Patience and then yields one error.
 func (c *Client) WatchBuild(ctx context.Context, id [32]byte) iter.Seq2[*gavelv1.Build, error] {
 	return func(yield func(*gavelv1.Build, error) bool) {
 		var version uint64
 		receive(ctx, c.conn.patience, func(ctx context.Context) (grpc.ServerStreamingClient[gavelv1.Build], error) {
 			return c.farm.WatchBuild(ctx, &gavelv1.GetBuildRequest{Build: id[:]})
 		}, func(b *gavelv1.Build, err error) bool {
-			// A coordinator that lags may answer after one that did not: never go back.
+			// After a failover, a lagging coordinator may send an older version. Skip it.
 			if err == nil && b.Version < version {
 				return true
 			}
@@ -81,8 +80,8 @@ func (c *Client) WatchBuild(ctx context.Context, id [32]byte) iter.Seq2[*gavelv1
 	}
 }
 
-// Work yields all assignments of this worker, at once and after every change. While no
-// coordinator answers it waits until ctx ends. After an error it yields nothing more.
+// Work yields this worker's full list of assignments, first immediately and then after every change. If no
+// coordinator answers, Work retries until ctx ends. An error ends the sequence.
 func (c *Client) Work(ctx context.Context) iter.Seq2[*gavelv1.Assignments, error] {
 	return func(yield func(*gavelv1.Assignments, error) bool) {
 		receive(ctx, 0, func(ctx context.Context) (grpc.ServerStreamingClient[gavelv1.Assignments], error) {
@@ -91,12 +90,12 @@ func (c *Client) Work(ctx context.Context) iter.Seq2[*gavelv1.Assignments, error
 	}
 }
 
-// ReadLog yields the chunks of a build's log in order, each once, and with
-// follow goes on until no more can come. When a build is assigned to another worker, the
-// chunks of that worker's log follow from offset 0, under another assignment.
+// ReadLog yields the chunks of a build's log in order, each once. With `follow` it
+// waits for new chunks until the log is complete. If the build moves to another
+// worker, that worker's chunks follow from offset 0, under another assignment.
 func (c *Client) ReadLog(ctx context.Context, id [32]byte, follow bool) iter.Seq2[*gavelv1.LogChunk, error] {
 	return func(yield func(*gavelv1.LogChunk, error) bool) {
-		next := make(map[string]uint64) // by assignment: what came before a stream broke is not repeated
+		next := make(map[string]uint64) // each assignment's next expected offset, used to skip chunks that a reconnect repeats
 		receive(ctx, c.conn.patience, func(ctx context.Context) (grpc.ServerStreamingClient[gavelv1.LogChunk], error) {
 			return c.farm.ReadLog(ctx, &gavelv1.ReadLogRequest{Build: id[:], Follow: follow})
 		}, func(chunk *gavelv1.LogChunk, err error) bool {
@@ -112,9 +111,8 @@ func (c *Client) ReadLog(ctx context.Context, id [32]byte, follow bool) iter.Seq
 	}
 }
 
-// AppendLog adds sealed chunks to the log of a build, the first numbered first,
-// and returns how many the farm now holds. Chunks it already has are passed
-// over, so a caller that does not know what arrived sends them again.
+// AppendLog adds encrypted chunks to a build's log, and returns how many chunks the farm now holds. `first` is the
+// number of the first chunk. The farm ignores chunks that it already has, so a caller may safely send them again.
 func (c *Client) AppendLog(ctx context.Context, build, assignment [32]byte, first uint64, chunks [][]byte) (uint64, error) {
 	var held uint64
 	err := c.conn.each(ctx, gavelv1.Farm_AppendLog_FullMethodName, 0, func(ctx context.Context, conn *grpc.ClientConn, opts []grpc.CallOption) error {
@@ -127,7 +125,7 @@ func (c *Client) AppendLog(ctx context.Context, build, assignment [32]byte, firs
 		for i, data := range chunks {
 			err := stream.Send(&gavelv1.AppendLogRequest{Build: build[:], Lease: assignment[:], Offset: first + uint64(i), Data: data})
 			if errors.Is(err, io.EOF) {
-				break // the server ended the stream; its reason comes next
+				break // the server ended the stream; the reason is read below
 			}
 			if err != nil {
 				return err

@@ -17,24 +17,24 @@ import (
 	"gavel/raftfsm/wire"
 )
 
-// tokenKey is the metadata key under which a token travels.
+// tokenKey is the gRPC metadata key for a token.
 const tokenKey = "gavel-token"
 
 // AudienceFarm is the audience of tokens for the Farm service and the CAS of any coordinator.
 const AudienceFarm = "farm"
 
-// AudienceNode is the audience of tokens for the Node service and the backup of one
-// coordinator, so that it cannot pass such a token on to another.
+// AudienceNode returns the token audience for one coordinator's Node service and backup. A coordinator that
+// receives such a token cannot reuse it at another coordinator.
 func AudienceNode(coordinator [32]byte) string { return "node/" + hex.EncodeToString(coordinator[:]) }
 
-// Signer signs for an account: Ed25519 over msg, or ECDSA P-256 in ASN.1 over
-// its SHA-256. The account is the SHA-256 of PublicPKIX.
+// Signer signs for an account, with Ed25519 over msg or with ECDSA P-256 (ASN.1) over the SHA-256 of msg. The
+// account id is the SHA-256 of PublicPKIX.
 type Signer interface {
 	PublicPKIX() []byte
 	Sign(msg []byte) ([]byte, error)
 }
 
-// Token says who calls. A coordinator can check it without looking anything up, because the
+// Token identifies a caller. A coordinator can check it without any lookup, because the
 // account is the hash of the key that signed the token.
 type Token struct {
 	Cluster           [32]byte
@@ -45,7 +45,7 @@ type Token struct {
 	Signature         []byte
 }
 
-// Code is the canonical encoding.
+// Code encodes or decodes a token in the canonical wire format.
 func (t *Token) Code(c *wire.Coder) {
 	c.Bytes32(&t.Cluster)
 	c.Bytes32(&t.Account)
@@ -55,7 +55,8 @@ func (t *Token) Code(c *wire.Coder) {
 	c.Blob(&t.Signature, build.MaxSignatureBytes)
 }
 
-// signingBytes is H("token" ‖ cluster ‖ account ‖ key ‖ expires ‖ audience).
+// signingBytes returns the message that the token's key signs: H("token" ‖ cluster ‖ account ‖ key ‖ expires ‖
+// audience).
 func (t *Token) signingBytes() []byte {
 	h := wire.NewHasher("token").Fixed(t.Cluster).Fixed(t.Account).Var(t.Key).I64(t.ExpiresWallMillis).Text(t.Audience).Sum()
 	return h[:]
@@ -64,18 +65,18 @@ func (t *Token) signingBytes() []byte {
 // errToken is wrapped by every refusal of a token.
 var errToken = errors.New("token refused")
 
-// check holds a token against what this coordinator expects.
+// check compares a token with this coordinator's cluster, audience and clock.
 func (t *Token) check(cluster [32]byte, audience string, now time.Time) error {
 	left := time.Duration(t.ExpiresWallMillis-now.UnixMilli()) * time.Millisecond
 	switch {
 	case t.Cluster != cluster:
-		return fmt.Errorf("%w: it is for cluster %x, this is %x", errToken, t.Cluster[:4], cluster[:4])
+		return fmt.Errorf("%w: it is for cluster %x, but this is cluster %x", errToken, t.Cluster[:4], cluster[:4])
 	case t.Audience != audience:
-		return fmt.Errorf("%w: it is for %q, not for %q", errToken, t.Audience, audience)
+		return fmt.Errorf("%w: its audience is %q, want %q", errToken, t.Audience, audience)
 	case left < -maxClockSkew:
 		return fmt.Errorf("%w: it expired %v ago by the coordinator's clock, which says %s; check this machine's clock, and the coordinator's", errToken, (-left).Round(time.Second), now.UTC().Format(time.RFC3339))
 	case left > MaxTokenLifetime+maxClockSkew:
-		return fmt.Errorf("%w: it expires in %v by the coordinator's clock, which says %s, and at most %v are allowed; check this machine's clock, and the coordinator's", errToken, left.Round(time.Second), now.UTC().Format(time.RFC3339), MaxTokenLifetime)
+		return fmt.Errorf("%w: it expires in %v by the coordinator's clock, which says %s, but the longest lifetime allowed is %v; check this machine's clock, and the coordinator's", errToken, left.Round(time.Second), now.UTC().Format(time.RFC3339), MaxTokenLifetime)
 	case build.AccountID(t.Key) != t.Account:
 		return fmt.Errorf("%w: its account is not the hash of its key", errToken)
 	}
@@ -85,14 +86,13 @@ func (t *Token) check(cluster [32]byte, audience string, now time.Time) error {
 	return nil
 }
 
-// Authenticate returns the AccountID of the key that signed the token of an incoming call.
-// That is the id of the key's account, unless the key replaced an earlier key of an
-// account: then only the farm state knows whose it is. Errors are gRPC statuses of code
-// Unauthenticated.
+// Authenticate checks an incoming call's token, and returns the AccountID of the key that signed it. This id is
+// usually the id of the key's account. If the key replaced an earlier key, only the farm state knows the account.
+// Errors are gRPC statuses with the code Unauthenticated.
 func Authenticate(ctx context.Context, cluster [32]byte, audience string, now time.Time) ([32]byte, error) {
 	values := metadata.ValueFromIncomingContext(ctx, tokenKey)
 	if len(values) != 1 {
-		return [32]byte{}, status.Errorf(codes.Unauthenticated, "%d values of %q in the call's metadata, want one: this call needs a key", len(values), tokenKey)
+		return [32]byte{}, status.Errorf(codes.Unauthenticated, "the call's metadata has %d values of %q, want one: this call needs a key", len(values), tokenKey)
 	}
 	t, err := parseToken(values[0])
 	if err == nil {
@@ -111,7 +111,7 @@ func HasToken(ctx context.Context) bool {
 
 func parseToken(text string) (*Token, error) {
 	if len(text) > maxTokenBytes {
-		return nil, fmt.Errorf("%w: %d bytes, at most %d", errToken, len(text), maxTokenBytes)
+		return nil, fmt.Errorf("%w: it has %d bytes, but at most %d are allowed", errToken, len(text), maxTokenBytes)
 	}
 	raw, err := base64.RawURLEncoding.Strict().DecodeString(text)
 	if err != nil {
@@ -124,15 +124,16 @@ func parseToken(text string) (*Token, error) {
 	return &t, nil
 }
 
-// Credentials are per-RPC credentials that mint tokens for one cluster and
-// audience and use each for half its life: a signer may be a remote KMS.
+// Credentials are per-RPC credentials that create tokens for one cluster and
+// audience. They reuse each token for half its lifetime, because signing may
+// need a call to a remote KMS.
 type Credentials struct {
 	cluster  [32]byte
 	audience string
 	signer   Signer
 	now      func() time.Time
 
-	mu      sync.Mutex // guards what follows, and keeps minting to one at a time
+	mu      sync.Mutex // guards the fields below; held while a token is signed
 	text    string
 	refresh time.Time
 }
@@ -160,6 +161,6 @@ func (c *Credentials) GetRequestMetadata(context.Context, ...string) (map[string
 	return map[string]string{tokenKey: c.text}, nil
 }
 
-// RequireTransportSecurity lets tokens travel over the plain connections of a
-// farm on one machine. A token is valid for one cluster and for minutes only.
+// RequireTransportSecurity returns false, so that tokens work on the unencrypted connections of a one-machine
+// farm. The harm from a stolen token is limited, because a token is valid for only one cluster and a few minutes.
 func (c *Credentials) RequireTransportSecurity() bool { return false }

@@ -6,15 +6,15 @@ import (
 	"gavel/raftfsm/wire"
 )
 
-// maxGoodTokens bounds the tokens that are remembered, with some 250 bytes each.
+// maxGoodTokens limits the cache of verified tokens. Each takes about 250 bytes.
 const maxGoodTokens = 1 << 14
 
-// goodTokens are the tokens whose signatures this process has verified. A client sends the same token
-// with each call for minutes. Expiry and audience are checked at each call all the same. The key is the
-// hash of all fields, followed by the signature.
-var goodTokens, _ = lru.New[string, struct{}](maxGoodTokens) // fails only without a size
+// goodTokens caches the tokens whose signatures this process has verified. The cache saves work because a client
+// sends the same token with each call for minutes. Expiry and audience are still checked at each call. The cache
+// key is the hash of the token's fields, followed by the signature.
+var goodTokens, _ = lru.New[string, struct{}](maxGoodTokens) // fails only if the size is not positive
 
-// verifySignature checks a token's signature, unless it was found good before.
+// verifySignature checks a token's signature, unless the token is in goodTokens.
 func (t *Token) verifySignature() error {
 	signed := t.signingBytes()
 	name := string(signed) + string(t.Signature)

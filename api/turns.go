@@ -14,19 +14,20 @@ import (
 	"gavel/raftfsm/build"
 )
 
-// turns gives each coordinator in turn a share of a client's blobs. The client's own coordinator is the
-// one that failover uses. It is mostly the leader, which answers a greeting first.
+// The type turns spreads a client's blob transfers over the coordinators, round-robin. In this file, the client's
+// "own" coordinator is the one that serves all other calls. That is usually the leader, because the leader is the
+// fastest to answer the initial Info call.
 type turns struct {
 	mu      sync.Mutex
-	next    uint32               // begins anywhere, so that clients with one large blob differ
-	resting map[string]time.Time // by address: until when a coordinator loses its turns
-	// uploadsStay is until when all uploads go to the client's own coordinator.
+	next    uint32               // starts at a random value, so that clients with one large blob use different coordinators
+	resting map[string]time.Time // maps a coordinator's address to the time until which it is skipped
+	// uploadsStay is the time until which all uploads go to the client's own coordinator.
 	uploadsStay time.Time
 }
 
 func newTurns() *turns { return &turns{next: rand.Uint32(), resting: map[string]time.Time{}} }
 
-// rest takes a coordinator's turns away for a while.
+// rest excludes a coordinator from blob transfers for restTime.
 func (t *turns) rest(address string) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -39,7 +40,8 @@ func (t *turns) wake(address string) {
 	delete(t.resting, address)
 }
 
-// take returns the coordinator whose turn it is. Those that rest are passed over.
+// take returns the next coordinator in the round-robin, skipping those that rest has excluded. It returns nil if
+// no coordinator is left.
 func (t *turns) take(all []*gavelv1.Coordinator) *gavelv1.Coordinator {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -52,7 +54,8 @@ func (t *turns) take(all []*gavelv1.Coordinator) *gavelv1.Coordinator {
 	return nil
 }
 
-// other is a connection to a coordinator that is not the client's own. Its calls do not fail over.
+// The type other is a connection to a coordinator that is not the client's own. Calls on this connection do not
+// fail over.
 type other struct {
 	conn    *link
 	address string
@@ -67,8 +70,9 @@ func (o *other) NewStream(ctx context.Context, desc *grpc.StreamDesc, method str
 	return o.conn.NewStream(ctx, desc, method, slices.Concat(o.opts, opts)...)
 }
 
-// InTurn returns a connection to the coordinator whose turn it is to move blobs, for calls that must all reach the
-// same one. They do not fail over: repeat them on CASConn. ok is false if it is the turn of CASConn's coordinator.
+// InTurn returns a connection to the next coordinator in the round-robin for blob transfers. Use the connection
+// for calls that must all reach the same coordinator. These calls do not fail over, so repeat them on CASConn
+// after an error. ok is false if the next coordinator is the one that CASConn uses.
 func (c *Client) InTurn(ctx context.Context) (conn grpc.ClientConnInterface, ok bool) {
 	if o := c.inTurn(ctx); o != nil {
 		return o, true
@@ -76,7 +80,7 @@ func (c *Client) InTurn(ctx context.Context) (conn grpc.ClientConnInterface, ok 
 	return nil, false
 }
 
-// inTurn is InTurn, with nil for the client's own coordinator.
+// inTurn is like InTurn, but returns nil for the client's own coordinator.
 func (c *Client) inTurn(ctx context.Context) *other {
 	c.mu.Lock()
 	all := c.info.GetCoordinators()
@@ -90,7 +94,7 @@ func (c *Client) inTurn(ctx context.Context) *other {
 		return nil
 	}
 	if conn == nil {
-		c.turns.rest(m.Address) // so other calls do not wait for it meanwhile
+		c.turns.rest(m.Address) // other calls skip the coordinator while this call connects
 		if conn = c.conn.connect(ctx, m.Address); conn == nil {
 			return nil
 		}
@@ -101,8 +105,8 @@ func (c *Client) inTurn(ctx context.Context) *other {
 	return &other{conn, m.Address, c.conn.credentials()}
 }
 
-// linkTo returns the connection to a coordinator, if one is ready. own says that calls go there anyway, or
-// that failover must first find out where they go.
+// linkTo returns the connection to coordinator m, if one is ready. `own` is true if m is the client's own
+// coordinator, or if failover has not chosen a coordinator yet.
 func (f *failover) linkTo(m *gavelv1.Coordinator) (_ *link, own bool) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -110,7 +114,7 @@ func (f *failover) linkTo(m *gavelv1.Coordinator) (_ *link, own bool) {
 	if current == nil || f.endpoints[at] == m.Address {
 		return nil, true
 	}
-	if who := current.who.Load(); who != nil && *who == build.AccountID(m.PublicKey) { // under another address
+	if who := current.who.Load(); who != nil && *who == build.AccountID(m.PublicKey) { // the same coordinator under another address
 		return nil, true
 	}
 	return f.readyAt(slices.Index(f.endpoints, m.Address)), false
@@ -124,8 +128,9 @@ func (f *failover) readyAt(at int) *link {
 	return f.conns[at]
 }
 
-// connect greets the coordinator at an endpoint, and keeps the connection without making it the current one. So it
-// is watched and closed like the others. It returns nil unless the coordinator answers soon.
+// connect opens a connection to address and checks the coordinator's identity. The connection is stored in
+// f.conns, so that it is health-checked and closed like the others, but it does not become the current one.
+// connect returns nil unless the coordinator answers within raceHeadStart.
 func (f *failover) connect(ctx context.Context, address string) *link {
 	f.mu.Lock()
 	conn, err := f.dial(address)
@@ -140,7 +145,7 @@ func (f *failover) connect(ctx context.Context, address string) *link {
 	defer f.mu.Unlock()
 	at := slices.Index(f.endpoints, address)
 	if err != nil || f.closed || at < 0 || f.readyAt(at) != nil {
-		_ = conn.Close() // nothing was sent over it but a question
+		_ = conn.Close() // no call but the initial Info has used this connection
 	} else {
 		f.replace(f.conns[at])
 		f.conns[at] = conn

@@ -8,17 +8,17 @@ import (
 	"gavel/api/secure"
 )
 
-// firstPatience is how long WindowLogin waits for the first endpoint before another may answer.
+// firstPatience is how long WindowLogin waits for the first endpoint before it tries the others.
 const firstPatience = 2 * time.Second
 
-// WindowLogin asks for a link to a coordinator's pages. A login counts at one coordinator, so it asks
-// the first endpoint if that answers: the pages then have the same address every day.
+// WindowLogin asks for a link to a coordinator's pages. A login is valid at only one coordinator.
+// WindowLogin prefers the first endpoint, so that the pages have the same address every day.
 func (c *Client) WindowLogin(ctx context.Context, in *gavelv1.WindowLoginRequest) (*gavelv1.WindowLoginResponse, error) {
 	c.pickFirst(ctx)
 	return gavelv1.NewWindowClient(c.conn).Login(ctx, in)
 }
 
-// Pages returns the address of the pages to which WindowLogin logs in, or "" if there are none.
+// Pages returns the address of the web pages that WindowLogin gives access to, or "" if there are none.
 func (c *Client) Pages(ctx context.Context) (string, error) {
 	c.pickFirst(ctx)
 	info, err := c.Info(ctx)
@@ -30,5 +30,5 @@ func (c *Client) pickFirst(ctx context.Context) {
 	for at := 1; at < c.conn.known(); at++ {
 		others[at] = true
 	}
-	_, _, _, _ = c.conn.pick(ctx, gavelv1.Window_Login_FullMethodName, others, firstPatience) // the one that is picked gets the next call
+	_, _, _, _ = c.conn.pick(ctx, gavelv1.Window_Login_FullMethodName, others, firstPatience) // the next call goes to the picked coordinator
 }

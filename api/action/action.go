@@ -1,9 +1,7 @@
-// Package action is how a build is written as a REAPI Action and Command, read
-// back, and stated in a provenance. It stores, fetches and runs nothing. It
-// keeps two invariants: what Encode writes Decode reads, byte for byte the same
-// again; and Provenance is a function of the action, the record and the result
-// alone, so that the worker that signs and every coordinator that checks derive
-// the same statement.
+// Package action encodes a build as a REAPI Action and Command, decodes those messages, and describes the
+// build in a provenance statement. The package stores, fetches and runs nothing. Encoding a decoded action
+// gives the same bytes again. A provenance depends only on the action, the build's record and the result, so
+// the worker that signs the statement and every coordinator that checks it derive the same bytes.
 package action
 
 import (
@@ -26,56 +24,58 @@ import (
 	"gavel/verify/attest"
 )
 
-// SourceDateEpoch is the time of every input and of SOURCE_DATE_EPOCH, unless
-// the build's own environment says otherwise: 1980-01-01 UTC in seconds, the
-// earliest that a zip archive can hold.
+// SourceDateEpoch is the timestamp of every input and the default of
+// SOURCE_DATE_EPOCH. It is 1980-01-01 UTC in seconds, the earliest time that a
+// zip archive can hold.
 const SourceDateEpoch = 315_532_800
 
-// LaterInputEpoch is the time of every input of an Action with LaterInputs: two days
-// after SourceDateEpoch, which is 1979 west of Greenwich, where zip refuses it.
+// LaterInputEpoch is the timestamp of every input if Action.LaterInputs is set. It is two days after
+// SourceDateEpoch. The later time is needed because SourceDateEpoch is still in 1979 in time zones west of
+// Greenwich, and zip rejects that year.
 const LaterInputEpoch = SourceDateEpoch + 2*24*60*60
 
-// The platform properties there are. Limits are decimal numbers.
+// These are the supported platform properties. Limits are decimal numbers.
 const (
 	propertyRoot   = "root"   // "host" or an image's config digest
 	propertyMemory = "memory" // bytes
 	propertyCPUs   = "cpus"   // CPUs, at most three decimals
 	propertyPids   = "pids"   // processes
 	propertyDisk   = "disk"   // bytes
-	propertySource = "source" // git+URL@COMMIT: the commit whose tree the input root is
-	// propertyOutputs is "anew" where an output that lies among the inputs, and that
-	// the command does not touch, counts as not made.
+	propertySource = "source" // git+URL@COMMIT: the commit whose tree is the input root
+	// propertyOutputs is "anew" if Action.Anew is set. An output that exists among
+	// the inputs then counts as made only if the command touches it.
 	propertyOutputs = "outputs"
 	outputsAnew     = "anew"
-	// propertyInputs is "later" where inputs are dated from LaterInputEpoch.
+	// propertyInputs is "later" if the inputs have the timestamp LaterInputEpoch.
 	propertyInputs = "inputs"
 	inputsLater    = "later"
 	propertyAnnex  = "annex" // annexStreams, or annexReports for a test
 	annexStreams   = "streams"
 	annexReports   = "reports"
-	// propertyPaths is "root" where outputs are relative to the input root.
+	// propertyPaths is "root" if outputs are relative to the input root.
 	propertyPaths  = "paths"
 	pathsRoot      = "root"
-	propertyReport = "report" // once for each of Reports
-	// propertyScratch is "disk" where the command writes to the worker's disk.
+	propertyReport = "report" // given once for each path in Action.Reports
+	// propertyScratch is "disk" if the command writes to the worker's disk.
 	propertyScratch = "scratch"
 	scratchDisk     = "disk"
 )
 
-// withheldSalt begins the salt of an action whose command and environment its
-// requester withholds from what is published; 32 random bytes follow. Workers and
-// coordinators see all of it, as they see the action. Other salts mean nothing here.
+// withheldSalt is the prefix of an action's salt if the requester withholds the
+// command and environment from publication. 32 random bytes follow. Workers and
+// coordinators still see the whole action. Other salts have no special meaning.
 const withheldSalt = "gavel/v1/withheld\x00"
 
-// ErrMalformed is wrapped where an action cannot be built as it is written: its
-// requester must write it differently.
-var ErrMalformed = errors.New("not an action this farm can build")
+// ErrMalformed is wrapped if an action cannot be built as written. The
+// requester must change the action.
+var ErrMalformed = errors.New("this farm cannot build the action")
 
-// Action is what is to be built. Zero limits mean the sandbox's defaults.
+// Action is a command with its inputs, environment, image and limits. Zero
+// limits mean the sandbox's defaults.
 type Action struct {
-	Digest    cas.Digest // of the encoded Action; set by Encode and Decode
-	Command   cas.Digest // of the encoded Command; set by Encode and Decode
-	InputRoot cas.Digest // of the root Directory
+	Digest    cas.Digest // digest of the encoded Action; set by Encode and Decode
+	Command   cas.Digest // digest of the encoded Command; set by Encode and Decode
+	InputRoot cas.Digest // digest of the root Directory
 
 	Argv          []string
 	Env           []attest.EnvVar // sorted by name, none twice
@@ -84,46 +84,50 @@ type Action struct {
 	Root          string          // "host" or an image's config digest
 	TimeoutMillis int64
 	Limits        attest.Limits
-	Source        string // attest.ParseSource's form; empty for none
-	// Dependencies are the packages among the inputs, sorted by URL, and DependencyRoot the
-	// directory that has them. If it is set, the input root is as attest.SourceDir says. Workers
-	// that do not know it refuse the action, so it is for farms under build.RulesDependencies.
+	Source        string // the source commit as git+URL@COMMIT; empty for none
+	// Dependencies are the packages among the inputs, sorted by URL. DependencyRoot is the directory that contains
+	// them. If DependencyRoot is set, the input root consists of attest.SourceDir and attest.DependenciesDir.
+	// Older workers refuse such an action, so set these fields only under build.RulesDependencies.
 	Dependencies   []attest.Dependency
 	DependencyRoot cas.Digest
-	// Anew says that an output which lies among the inputs counts as made only if the
-	// command touches it. Actions of releases that did not know it go on without.
+	// Anew says that an output that is also an input counts as made only if the command touches the file. Anew is
+	// false for actions from releases that lack this field.
 	Anew bool
-	// LaterInputs says that inputs are dated from LaterInputEpoch, not from
-	// SourceDateEpoch. Workers that do not know it refuse the action, so it is for farms
-	// under build.RulesStated.
+	// LaterInputs gives the inputs the timestamp LaterInputEpoch instead of SourceDateEpoch. Older workers refuse
+	// such an action, so set this field only under build.RulesStated.
 	LaterInputs bool
-	// Salt is random where command and environment are withheld from the published
-	// provenance, which then holds a commitment under it; nil where they are not.
+	// Salt is set, to random bytes, if the command and environment are withheld.
+	// The published provenance then has only a salted commitment to them.
 	Salt *[32]byte
-	// Silo, unless empty, tells this action from others that are the same in all else. It is the salt of the encoded
-	// action, unless Salt is set.
+	// Silo, unless empty, gives this action a different digest from otherwise identical actions, so that they
+	// do not share cached results. If Salt is nil, Encode writes Silo into the salt field of the REAPI
+	// Action.
 	Silo string
-	// Annexed says that a run leaves an annex (docs/reference/PROTOCOL.md, 7.10), that the command need not make its
-	// outputs, and that it gets SIGTERM and a grace at its time limit. It is for farms under build.RuleAnnex.
+	// Annexed says that a run produces an annex: a blob beside the result that describes the run's stdout,
+	// stderr and reports (docs/reference/PROTOCOL.md, 7.10). With Annexed, the command may omit outputs, and
+	// it gets SIGTERM and a grace period at its time limit. Set Annexed only if the farm's rules include
+	// build.RuleAnnex.
 	Annexed bool
-	// Test says that all outputs are reports: they stand in the annex, and only the exit status is compared.
-	// It needs Annexed.
+	// Test says that the action is a test. Its outputs are treated as reports: they go into the annex, and
+	// only the exit status is compared between workers. Test requires Annexed.
 	Test bool
-	// OutputsAtRoot says that Outputs are relative to the input root and not to WorkDir, and that "." may be
-	// one. It needs Annexed.
+	// OutputsAtRoot says that Outputs are relative to the input root and not to WorkDir, and that "." may be an
+	// output. OutputsAtRoot requires Annexed.
 	OutputsAtRoot bool
-	// Reports are paths beside Outputs, sorted, that the command may make. They stand in the annex and are not compared.
-	// The command must make its Outputs then. They need Annexed, and exclude Test, whose Outputs are its reports.
+	// Reports are optional output paths in addition to Outputs, sorted. They go into the annex and are not
+	// compared between workers. If Reports is not empty, the command must make all its Outputs. Reports
+	// requires Annexed, and cannot be combined with Test, because a test's Outputs are already reports.
 	Reports []string
-	// OnDisk says that what the command writes lies on the worker's disk, and not in its memory. It is for farms under rules 9.
+	// OnDisk says that the command's files are written to the worker's disk
+	// instead of memory. Use it only under rules 9 or newer.
 	OnDisk bool
 
-	command []byte // the encoded Command, of an action with a Salt
-	asked   *asked // nil unless it is a client's, and Annexed
+	command []byte // the encoded Command; used only if Salt is set
+	asked   *asked // the outputs as the REAPI client wrote them; set only if Annexed
 }
 
-// InputEpoch is the time of the inputs, in seconds since 1970, but for those whose own
-// order in time matters.
+// InputEpoch returns the timestamp of the inputs, in seconds since 1970. A single input file can have a later
+// timestamp (tree.Entry.OffsetSeconds), so that tools such as make see which files are newer.
 func (a *Action) InputEpoch() int64 {
 	if a.LaterInputs {
 		return LaterInputEpoch
@@ -131,8 +135,9 @@ func (a *Action) InputEpoch() int64 {
 	return SourceDateEpoch
 }
 
-// Withheld opens the commitment that stands for the command in the provenance of
-// an encoded or decoded action; nil where it is not withheld.
+// Withheld returns the salt and the encoded command, or nil if the command is not withheld. The provenance
+// has only a hash of these two values (the commitment), so they are needed to prove which command ran. The
+// action must have been encoded or decoded.
 func (a *Action) Withheld() *attest.Withheld {
 	if a.Salt == nil {
 		return nil
@@ -140,7 +145,7 @@ func (a *Action) Withheld() *attest.Withheld {
 	return &attest.Withheld{Salt: *a.Salt, Command: a.command}
 }
 
-// Encode returns the REAPI messages, canonical, and sets their digests.
+// Encode returns the canonical REAPI messages, and sets their digests in a.
 func (a *Action) Encode() (action, command []byte, err error) {
 	if err := a.validate(); err != nil {
 		return nil, nil, fmt.Errorf("%w: %w", ErrMalformed, err)
@@ -221,7 +226,8 @@ func (a *Action) platform() *repb.Platform {
 	return p
 }
 
-// CommandDigest reads which command an encoded action is for, so that it can be fetched.
+// CommandDigest returns the digest of an encoded action's command, so that the
+// command can be fetched.
 func CommandDigest(action []byte) (cas.Digest, error) {
 	var m repb.Action
 	if err := cas.Unmarshal(action, &m); err != nil {
@@ -229,12 +235,13 @@ func CommandDigest(action []byte) (cas.Digest, error) {
 	}
 	d, err := cas.FromProto(m.CommandDigest)
 	if err != nil {
-		return cas.Digest{}, fmt.Errorf("%w: command: %w", ErrMalformed, err)
+		return cas.Digest{}, fmt.Errorf("%w: invalid command digest: %w", ErrMalformed, err)
 	}
 	return d, nil
 }
 
-// ReadCommand reads the arguments and the environment of an encoded command alone.
+// ReadCommand reads the arguments and the environment from an encoded command,
+// without its action.
 func ReadCommand(command []byte) (argv []string, env []attest.EnvVar, err error) {
 	var c repb.Command
 	if err := cas.Unmarshal(command, &c); err != nil {
@@ -266,13 +273,13 @@ func (a *Action) decode(action, command []byte) error {
 	}
 	named, err := cas.FromProto(m.CommandDigest)
 	if err != nil {
-		return fmt.Errorf("command: %w", err)
+		return fmt.Errorf("invalid command digest: %w", err)
 	}
 	if named != a.Command {
-		return fmt.Errorf("the action names command %s, this is %s", named, a.Command)
+		return fmt.Errorf("the action expects the command digest %s, but the given command has the digest %s", named, a.Command)
 	}
 	if a.InputRoot, err = cas.FromProto(m.InputRootDigest); err != nil {
-		return fmt.Errorf("input root: %w", err)
+		return fmt.Errorf("invalid input root digest: %w", err)
 	}
 	a.WorkDir = c.WorkingDirectory
 	if a.Argv, a.Env, err = ReadCommand(command); err != nil {
@@ -309,7 +316,7 @@ func (a *Action) readSalt(salt []byte) error {
 	}
 	a.Salt = new([32]byte)
 	if len(rest) != len(a.Salt) {
-		return fmt.Errorf("a salt of %d bytes that withholds the command, want %d", len(rest), len(a.Salt))
+		return fmt.Errorf("the salt of a withheld command has %d bytes, want %d", len(rest), len(a.Salt))
 	}
 	*a.Salt = [32]byte(rest)
 	return nil
@@ -338,36 +345,36 @@ func (a *Action) readPlatform(platform *repb.Platform) error {
 			a.Limits.CPUMillis, err = thousandths(p.Value)
 		case propertyOutputs:
 			if a.Anew = p.Value == outputsAnew; !a.Anew {
-				err = fmt.Errorf("%q: want %s", p.Value, outputsAnew)
+				err = fmt.Errorf("invalid value %q: want %s", p.Value, outputsAnew)
 			}
 		case propertyInputs:
 			if a.LaterInputs = p.Value == inputsLater; !a.LaterInputs {
-				err = fmt.Errorf("%q: want %s", p.Value, inputsLater)
+				err = fmt.Errorf("invalid value %q: want %s", p.Value, inputsLater)
 			}
 		case propertyAnnex:
 			if a.Annexed, a.Test = true, p.Value == annexReports; !a.Test && p.Value != annexStreams {
-				err = fmt.Errorf("%q: want %s or %s", p.Value, annexStreams, annexReports)
+				err = fmt.Errorf("invalid value %q: want %s or %s", p.Value, annexStreams, annexReports)
 			}
 		case propertyPaths:
 			if a.OutputsAtRoot = p.Value == pathsRoot; !a.OutputsAtRoot {
-				err = fmt.Errorf("%q: want %s", p.Value, pathsRoot)
+				err = fmt.Errorf("invalid value %q: want %s", p.Value, pathsRoot)
 			}
 		case propertyReport:
 			a.Reports = append(a.Reports, p.Value)
 		case propertyScratch:
 			if a.OnDisk = p.Value == scratchDisk; !a.OnDisk {
-				err = fmt.Errorf("%q: want %s", p.Value, scratchDisk)
+				err = fmt.Errorf("invalid value %q: want %s", p.Value, scratchDisk)
 			}
 		case propertyRows:
 			if n := a.Rows(); n == 0 || strconv.Itoa(n) != p.Value {
-				err = fmt.Errorf("%q does not fit the command", p.Value)
+				err = fmt.Errorf("the value is %q, but the shift's command declares %d actions", p.Value, n)
 			}
 		case propertyDependencies:
 			a.DependencyRoot, err = cas.ParseDigest(p.Value)
 		case propertyDependency:
 			err = a.readDependency(p.Value)
 		default:
-			err = errors.New("this farm knows root, memory, cpus, pids, disk, inputs, outputs, source, dependencies and dependency")
+			err = errors.New("unknown property; the known properties are root, memory, cpus, pids, disk, inputs, outputs, source, dependencies and dependency")
 		}
 		if err != nil {
 			return fmt.Errorf("platform property %q: %w", p.Name, err)
@@ -401,25 +408,25 @@ func thousandths(s string) (int64, error) {
 	return int64(micro / 1000), nil
 }
 
-// validate checks what every worker would trip over.
+// validate refuses an action that no worker could run.
 func (a *Action) validate() error {
 	if len(a.Argv) == 0 || a.Argv[0] == "" {
 		return errors.New("the command is empty")
 	}
 	if a.Root == "" {
-		return errors.New("no platform root named: want \"host\" or an image digest")
+		return errors.New("the platform root is missing: want \"host\" or an image digest")
 	}
 	if a.TimeoutMillis <= 0 {
-		return fmt.Errorf("a timeout of %d ms", a.TimeoutMillis)
+		return fmt.Errorf("the timeout is %d ms, want more than 0", a.TimeoutMillis)
 	}
 	if l := a.Limits; min(l.MemoryBytes, l.CPUMillis, l.Pids, l.DiskBytes) < 0 {
-		return errors.New("a limit is negative")
+		return errors.New("the memory, cpus, pids or disk limit is negative")
 	}
 	if (a.Test || a.OutputsAtRoot) && !a.Annexed {
-		return errors.New("a test, or outputs at the input root, need an annex")
+		return errors.New("the action is a test or has outputs at the input root, but lacks the annex property, which such actions require")
 	}
 	if strings.HasPrefix(a.Silo, withheldSalt) {
-		return errors.New("the silo looks like the salt of a withheld command")
+		return errors.New("the action's salt begins with a prefix that only withheld commands may use")
 	}
 	if a.Source != "" {
 		if _, _, err := attest.ParseSource(a.Source); err != nil {
@@ -434,7 +441,7 @@ func (a *Action) validate() error {
 	}
 	for i, v := range a.Env {
 		if v.Name == "" || strings.ContainsAny(v.Name, "=\x00") || strings.ContainsRune(v.Value, 0) {
-			return fmt.Errorf("environment variable %q has no usable name or a NUL in its value", v.Name)
+			return fmt.Errorf("environment variable %q has an invalid name, or a NUL in its value", v.Name)
 		}
 		if i > 0 && a.Env[i-1].Name >= v.Name {
 			return fmt.Errorf("environment variable %q is out of order or given twice", v.Name)

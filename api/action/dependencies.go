@@ -9,14 +9,14 @@ import (
 	"gavel/verify/attest"
 )
 
-// The platform properties of a build with dependencies. Farms under build.RulesDependencies know
-// them.
+// These are the platform properties of a build with dependencies. They need
+// build.RulesDependencies.
 const (
 	propertyDependencies = "dependencies" // digest of attest.DependenciesDir, as HASH/SIZE
 	propertyDependency   = "dependency"   // URL HASH/SIZE; once for each package
 )
 
-// listed returns a dependency as the value of its property.
+// The function listed formats a dependency as a value of propertyDependency.
 func listed(d attest.Dependency) string {
 	return d.URL + " " + cas.OfSum(d.Digest.SHA256, d.Digest.SizeBytes).String()
 }
@@ -31,23 +31,22 @@ func (a *Action) readDependency(value string) error {
 	return nil
 }
 
-// checkDependencies checks the form of a build with dependencies. Whether they are among the
-// inputs is checked by whoever has these (see Absent).
+// checkDependencies checks the form of an action's dependencies. It does not check that they
+// are among the inputs; Absent does that.
 func (a *Action) checkDependencies() error {
 	if a.DependencyRoot == (cas.Digest{}) {
 		if len(a.Dependencies) > 0 {
-			return errors.New("dependencies are listed, but not the directory that has them")
+			return errors.New("the action lists dependencies, but the digest of their directory is missing")
 		}
 		return nil
 	}
 	if first, _, _ := strings.Cut(a.WorkDir, "/"); first != attest.SourceDir {
-		return fmt.Errorf("the working directory %q is not in %s, beside the dependencies", a.WorkDir, attest.SourceDir)
+		return fmt.Errorf("the working directory %q must be in %s, because the action has dependencies", a.WorkDir, attest.SourceDir)
 	}
 	return attest.CheckDependencies(a.Dependencies)
 }
 
-// Absent returns the first dependency that is not among the files of the tree under InputRoot, or
-// nil.
+// Absent returns the first dependency that is not in files, or nil. files lists all files below InputRoot.
 func (a *Action) Absent(files []cas.Digest) *attest.Dependency {
 	have := make(map[attest.Digest]bool, len(files))
 	for _, f := range files {

@@ -18,29 +18,30 @@ import (
 // ForeignTimeout is the time limit of an action whose client gave none.
 const ForeignTimeout = 10 * 60 * 1000
 
-// foreignIgnored are platform properties of other farms that change nothing here. What they
-// ask for is what every worker has, or is not this farm's to decide.
+// foreignIgnored lists platform properties that other farms use and this farm ignores. Each is either met by every
+// worker or does not apply here.
 var foreignIgnored = map[string][]string{
 	"osfamily": {"linux", ""}, "os": {"linux", ""}, "isa": {"x86-64", "x86_64", "amd64", ""}, "arch": {"amd64", "x86_64", "x86-64", ""},
 	"dockernetwork": {"off", "standard", ""}, "pool": nil, "cache-silo-key": nil,
 }
 
-// Place is what the platform of a client's action means on a farm.
+// Place holds the settings that a farm derives from the platform properties of a client's action.
 type Place struct {
 	Root   string          // "host" or an image's config digest
-	Env    []attest.EnvVar // of the image; the command's own variables replace them
+	Env    []attest.EnvVar // the image's variables; the command's own variables override them
 	Limits attest.Limits
-	// TimeoutMillis is the time limit of an action that has none, and MaxTimeoutMillis the longest that it may have.
+	// TimeoutMillis is the default time limit of an action. MaxTimeoutMillis is the longest limit allowed.
 	TimeoutMillis, MaxTimeoutMillis int64
-	Silo                            string   // keeps its results apart from those of other silos
-	Pool, Kind                      string   // that must build it; empty is the order's pool, and any kind of machines
-	Warnings                        []string // about properties that have no effect, for the client
+	Silo                            string   // a cache namespace; actions in different silos do not share results
+	Pool, Kind                      string   // the required pool and machine kind; by default the pool of the client's order, and any kind
+	Warnings                        []string // warnings for the client about ignored properties
 }
 
 // Routed reports whether the platform asks for a pool or a kind of machines.
 func (p Place) Routed() bool { return p.Pool != "" || p.Kind != "" }
 
-// Foreign is ForeignAt as the releases up to c4bcb39 have it, whose proxies still offer results to the cache.
+// Foreign is like ForeignAt, but converts the action as releases up to c4bcb39 did. Proxies of those releases
+// still offer results to the action cache, so the farm must be able to repeat their conversion.
 func Foreign(action, command []byte) (*Action, error) {
 	a, err := ForeignAt(action, command, build.RulesGuarded, func(p *repb.Platform) (Place, error) {
 		a := Action{Root: build.PlatformHost}
@@ -57,9 +58,10 @@ func Foreign(action, command []byte) (*Action, error) {
 	return a, err
 }
 
-// ForeignAt reads an action as any client of REAPI v2 writes it, such as Bazel, and returns it as a farm with these
-// rules builds it. The same bytes and the same place always give the same action, so that a client's action and the
-// farm's can be compared. Errors are those of place, or wrap ErrMalformed.
+// ForeignAt converts an action from a REAPI v2 client, such as Bazel, into the Action that a farm builds
+// under the given rules. The callback `place` derives the farm's settings from the client's platform
+// properties. The same bytes and settings always give the same Action, so a caller can check that a farm's
+// action matches a client's. Errors come from the callback, or wrap ErrMalformed.
 func ForeignAt(action, command []byte, rules build.Rules, place func(*repb.Platform) (Place, error)) (*Action, error) {
 	var m repb.Action
 	var c repb.Command
@@ -89,7 +91,7 @@ func ForeignAt(action, command []byte, rules build.Rules, place func(*repb.Platf
 func foreign(m *repb.Action, c *repb.Command, rules build.Rules, at Place) (a *Action, err error) {
 	a = &Action{Argv: c.Arguments, TimeoutMillis: at.TimeoutMillis, Root: at.Root, Limits: at.Limits, Annexed: rules.Has(build.RuleAnnex)}
 	if a.InputRoot, err = cas.FromProto(m.InputRootDigest); err != nil {
-		return nil, fmt.Errorf("input root: %w", err)
+		return nil, fmt.Errorf("invalid input root digest: %w", err)
 	}
 	if len(m.Salt) > 0 || at.Silo != "" {
 		sum := wire.NewHasher("silo").Text(string(m.Salt)).Text(at.Silo).Sum()
@@ -104,10 +106,10 @@ func foreign(m *repb.Action, c *repb.Command, rules build.Rules, at Place) (a *A
 		}
 	}
 	if a.TimeoutMillis > at.MaxTimeoutMillis {
-		return nil, fmt.Errorf("the timeout is %d ms, at most %d on this farm: ask for less, or its admin allows up to 24h with gavel platform limits --max-timeout", a.TimeoutMillis, at.MaxTimeoutMillis)
+		return nil, fmt.Errorf("the timeout is %d ms, but this farm allows at most %d ms: use a shorter timeout, or ask the admin to allow up to 24h with gavel platform limits --max-timeout", a.TimeoutMillis, at.MaxTimeoutMillis)
 	}
 	if i := slices.IndexFunc(a.Argv, func(arg string) bool { return strings.ContainsRune(arg, 0) }); i >= 0 {
-		return nil, fmt.Errorf("argument %d of the command has a NUL", i)
+		return nil, fmt.Errorf("argument %d of the command contains a NUL byte", i)
 	}
 	if a.WorkDir = path.Clean(c.WorkingDirectory); a.WorkDir == "." {
 		a.WorkDir = ""
@@ -118,7 +120,7 @@ func foreign(m *repb.Action, c *repb.Command, rules build.Rules, at Place) (a *A
 	if err := a.declare(c); err != nil {
 		return nil, err
 	}
-	a.Test = a.Annexed && a.runsTest() // before the image's variables, which all its actions have
+	a.Test = a.Annexed && a.runsTest() // runsTest must not see the image's variables, which are added below
 	further := at.Env
 	if a.Annexed && a.Root != build.PlatformHost {
 		further = slices.Concat(further, imageLocale)
@@ -132,8 +134,8 @@ func foreign(m *repb.Action, c *repb.Command, rules build.Rules, at Place) (a *A
 	return a, nil
 }
 
-// imageLocale replaces the sandbox's LC_ALL in an image. If the image lacks that locale, bash would write a warning to
-// standard error, and it says nothing about LANG.
+// imageLocale sets LANG and clears the sandbox's LC_ALL for actions that run in an image. The image may lack
+// the locale. Bash prints a warning if LC_ALL names a missing locale, but not if LANG names one.
 var imageLocale = []attest.EnvVar{{Name: "LANG", Value: "C.UTF-8"}, {Name: "LC_ALL"}}
 
 func (a *Action) readForeignPlatform(platform *repb.Platform) error {
@@ -153,13 +155,13 @@ func (a *Action) readForeignPlatform(platform *repb.Platform) error {
 				digest = strings.TrimPrefix(p.Value, "docker://")
 			}
 			if !strings.HasPrefix(digest, "sha256:") {
-				return fmt.Errorf("the platform property %s=%s names no image by its digest: want docker://sha256:…, as gavel image list shows it for the images of this farm", p.Name, p.Value)
+				return fmt.Errorf("the platform property %s=%s must name an image by its digest, as docker://sha256:…; gavel image list shows the digests of this farm's images", p.Name, p.Value)
 			}
 			own.Properties = append(own.Properties, &repb.Platform_Property{Name: propertyRoot, Value: digest})
 		case propertyRoot, propertyMemory, propertyCPUs, propertyPids, propertyDisk:
 			own.Properties = append(own.Properties, &repb.Platform_Property{Name: name, Value: p.Value})
 		default:
-			return fmt.Errorf("the platform property %q is unknown here; this farm knows container-image, memory, cpus, pids and disk", p.Name)
+			return fmt.Errorf("the platform property %q is unknown; this farm supports container-image, memory, cpus, pids and disk", p.Name)
 		}
 	}
 	return a.readPlatform(own)

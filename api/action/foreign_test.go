@@ -85,7 +85,7 @@ func TestForeignActionsThatCannotBeBuilt(t *testing.T) {
 		"out of order or given": func(_ *repb.Action, c *repb.Command) {
 			c.EnvironmentVariables = []*repb.Command_EnvironmentVariable{{Name: "A"}, {Name: "A"}}
 		},
-		"no usable name or a NUL": func(_ *repb.Action, c *repb.Command) {
+		"an invalid name, or a NUL": func(_ *repb.Action, c *repb.Command) {
 			c.EnvironmentVariables = []*repb.Command_EnvironmentVariable{{Name: ""}}
 		},
 	} {

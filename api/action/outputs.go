@@ -15,30 +15,32 @@ import (
 )
 
 const (
-	// maxForeignOutputs is how many outputs the sandbox takes. A command may name each in two lists.
+	// maxForeignOutputs is the sandbox's limit on the number of outputs. A command may list each output twice.
 	maxForeignOutputs = 125_000
-	// maxPlainOutputs is the same for an action without an annex.
+	// maxPlainOutputs replaces maxForeignOutputs for an action without an annex.
 	maxPlainOutputs = 10_000
 )
 
-// NeedsRules9 ends the refusal of an action that only a farm with annexes builds.
+// NeedsRules9 is appended to the error if an action needs an annex and the farm's rules have none.
 const NeedsRules9 = "that needs rules 9, which the farm's admin turns on with `gavel cluster rules newest`"
 
-// asked is how a client asked for the outputs of an annexed action. The farm's action does not hold it, so clients that
-// spell the same outputs differently get the same build.
+// The type asked records the output paths exactly as a REAPI client wrote them, for an action with an annex.
+// These spellings are not encoded in the farm's action, so clients that write the same outputs differently
+// get the same build.
 type asked struct {
-	outputs     []askedOutput // sorted by spelled
-	directories bool          // it wants Directory messages beside each Tree
+	outputs     []askedOutput // sorted by the field `spelled`
+	directories bool          // the client wants Directory messages in addition to each Tree
 }
 
 // askedOutput is one output of a client.
 type askedOutput struct {
-	spelled string // by the client
-	path    string // among the action's Outputs
+	spelled string // the path as the client wrote it
+	path    string // the path in the action's Outputs
 	in      lists
 }
 
-// lists says which of a command's lists have an output.
+// The type lists is a bit set. It says which fields of a REAPI Command name an output: output_paths,
+// output_files or output_directories.
 type lists uint8
 
 const (
@@ -47,11 +49,12 @@ const (
 	inDirectories
 )
 
-// declare sets the outputs of a client's command. WorkDir and Annexed are set.
+// declare sets the outputs from a client's command. WorkDir and Annexed must already be set.
 func (a *Action) declare(c *repb.Command) error {
 	outputs := declared(c)
-	// Any output below a working directory may be or hold a link that leads above it. Results are trees, and no link
-	// may leave a tree.
+	// An output may be, or contain, a symlink that points above the working directory. But symlinks must stay
+	// inside the result's tree. So if the action has its own working directory, make the output paths
+	// relative to the input root.
 	a.OutputsAtRoot = a.Annexed && a.WorkDir != "" && len(outputs) > 0
 	a.Outputs = nil
 	for i := range outputs {
@@ -60,11 +63,11 @@ func (a *Action) declare(c *repb.Command) error {
 		whole := path.Join(a.WorkDir, o.path)
 		switch {
 		case path.IsAbs(o.path):
-			return fmt.Errorf("output path %q is absolute: name it relative to the working directory", o.spelled)
+			return fmt.Errorf("output path %q is absolute: give a path relative to the working directory", o.spelled)
 		case climbs(whole):
 			return fmt.Errorf("output path %q is not a clean relative path: it leads out of the input root", o.spelled)
 		case !a.Annexed && (o.path == "." || climbs(o.path)):
-			return fmt.Errorf("output path %q does not lie below the working directory; %s", o.spelled, NeedsRules9)
+			return fmt.Errorf("output path %q is not below the working directory; %s", o.spelled, NeedsRules9)
 		case a.OutputsAtRoot || whole == ".":
 			a.OutputsAtRoot, o.path = true, whole
 		}
@@ -73,23 +76,24 @@ func (a *Action) declare(c *repb.Command) error {
 	slices.Sort(a.Outputs)
 	switch a.Outputs = slices.Compact(a.Outputs); {
 	case len(a.Outputs) > maxForeignOutputs:
-		return fmt.Errorf("%d declared outputs, at most %d: declare their directory instead", len(a.Outputs), maxForeignOutputs)
+		return fmt.Errorf("the command declares %d outputs, but at most %d are allowed: declare their directory instead", len(a.Outputs), maxForeignOutputs)
 	case a.Annexed:
 		format := c.OutputDirectoryFormat
 		a.asked = &asked{outputs, format == repb.Command_DIRECTORY_ONLY || format == repb.Command_TREE_AND_DIRECTORY}
 	case len(a.Outputs) > maxPlainOutputs:
-		return fmt.Errorf("%d declared outputs, more than %d; %s", len(a.Outputs), maxPlainOutputs, NeedsRules9)
+		return fmt.Errorf("the command declares %d outputs, which is more than %d; %s", len(a.Outputs), maxPlainOutputs, NeedsRules9)
 	case proto.Size(c) > cas.MaxCommandBytes:
 		return fmt.Errorf("the command has more than %d bytes; %s", cas.MaxCommandBytes, NeedsRules9)
 	}
 	return nil
 }
 
-// climbs returns whether a clean path leads above its beginning.
+// climbs reports whether a clean path leads above its starting directory.
 func climbs(p string) bool { return p == ".." || strings.HasPrefix(p, "../") }
 
-// declared returns the outputs of a command, which clients name in one list or, before REAPI 2.1, in two. Some send
-// all three, and the old ones then only say what the client expects at a link.
+// The function declared returns the outputs that a command declares. Since REAPI 2.1 clients send one list of
+// paths; older clients send a list of files and a list of directories. If a client sends all three lists, the
+// two old lists only say whether a symlink should point to a file or to a directory.
 func declared(c *repb.Command) []askedOutput {
 	in := make(map[string]lists, len(c.OutputPaths))
 	//lint:ignore SA1019 clients of REAPI 2.0 have two lists
@@ -118,7 +122,7 @@ func (a *Action) OutputBase() string {
 
 func (a *Action) checkOutputs() error {
 	if a.OutputsAtRoot && a.Anew {
-		return errors.New("outputs at the input root cannot be made anew")
+		return errors.New("an action with outputs at the input root cannot also require its outputs to be recreated")
 	}
 	for i, p := range a.Outputs {
 		everything := p == "." && a.OutputsAtRoot

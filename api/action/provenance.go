@@ -6,20 +6,21 @@ import (
 	"gavel/verify/attest"
 )
 
-// Author is who built, as the farm's record has it.
+// Author describes the worker that ran a build, as the farm has recorded it.
 type Author struct {
 	Cluster, Build build.ID
 	Worker         *build.Worker
-	Role           attest.Role // of a panel's seat: validator
-	Simulated      bool        // as in genesis
-	Warm           bool        // as in its opening
-	Form           attest.Form // of the statement: attest.FormUnder the build's rules
+	Role           attest.Role // a member of a panel has the role validator
+	Simulated      bool        // copied from the genesis
+	Warm           bool        // the worker reports that it reused directories from earlier builds
+	Form           attest.Form // the statement's format version: attest.FormUnder(the build's rules)
 	// The author's wall clock in milliseconds since 1970.
 	StartedWallMillis, FinishedWallMillis int64
 }
 
-// AuthorOf is the author of an opened attempt at a build: the worker as it was when
-// it committed, in the role that its seat has.
+// AuthorOf returns the Author of an attempt whose worker has revealed its result. The Author has the class
+// that the worker had when it committed to the result. The role is builder for seat 0 of the first round, and
+// validator for every other attempt.
 func AuthorOf(cluster, of build.ID, a *build.Attempt, worker build.Worker, simulated bool) Author {
 	worker.Class = a.Class
 	by := Author{
@@ -32,9 +33,10 @@ func AuthorOf(cluster, of build.ID, a *build.Attempt, worker build.Worker, simul
 	return by
 }
 
-// Provenance is what the author states about a result of this action, which was
-// encoded or decoded. Worker and coordinators derive the same from the same bytes;
-// what is withheld is so by the action itself.
+// Provenance returns the author's statement about a result of this action. The
+// action must have been encoded or decoded. The worker and the coordinators derive
+// the same statement from the same bytes, because the action itself says whether
+// its command is withheld.
 func (a *Action) Provenance(by Author, result *build.Manifest) *attest.Provenance {
 	p := &attest.Provenance{
 		Cluster: by.Cluster, Build: by.Build, Role: by.Role, Simulated: by.Simulated, Form: by.Form, Warm: by.Warm,

@@ -9,13 +9,13 @@ import (
 	"gavel/raftfsm/build"
 )
 
-// MaxReports is how many reports an action may declare beside its outputs. More belong in a directory.
+// MaxReports is the maximum number of reports that an action may declare. For more, declare their directory.
 const MaxReports = 100
 
-// Declared returns all paths that are collected after the command: the outputs, and then the reports.
+// Declared returns all paths that are collected after the command has run: first the outputs, then the reports.
 func (a *Action) Declared() []string { return slices.Concat(a.Outputs, a.Reports) }
 
-// NotCompared returns the declared paths, sorted, that are no part of the result.
+// NotCompared returns the declared paths, sorted, that are not part of the result.
 func (a *Action) NotCompared() []string {
 	if a.Test {
 		return a.Outputs
@@ -23,12 +23,13 @@ func (a *Action) NotCompared() []string {
 	return a.Reports
 }
 
-// Overlap returns an error if a report is an output, holds one or lies inside one.
+// Overlap returns an error if a report is also an output, contains an output,
+// or is inside one.
 func Overlap(outputs, reports []string) error {
 	for _, r := range reports {
 		for _, o := range outputs {
 			if o == r || strings.HasPrefix(r, o+"/") || strings.HasPrefix(o, r+"/") {
-				return fmt.Errorf("the report %q and the output %q overlap, and all of an output is compared", r, o)
+				return fmt.Errorf("the report %q and the output %q overlap, which is not allowed, because workers compare outputs but not reports", r, o)
 			}
 		}
 	}
@@ -40,9 +41,9 @@ func (a *Action) checkReports() error {
 	case len(a.Reports) == 0:
 		return nil
 	case !a.Annexed || a.Test || a.OutputsAtRoot || a.Rows() > 0:
-		return errors.New("reports need an annex, and an action that is no test, no shift and has no outputs at the input root")
+		return errors.New("an action with reports needs an annex, must not be a test or a shift, and must not have outputs at the input root")
 	case len(a.Reports) > MaxReports:
-		return fmt.Errorf("%d reports, at most %d: declare their directory instead", len(a.Reports), MaxReports)
+		return fmt.Errorf("the action declares %d reports, but at most %d are allowed: declare their directory instead", len(a.Reports), MaxReports)
 	}
 	for i, p := range a.Reports {
 		if !build.CleanPath(p) || i > 0 && a.Reports[i-1] >= p {

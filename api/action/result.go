@@ -16,16 +16,19 @@ import (
 	"gavel/raftfsm/build"
 )
 
-// maxTreeEntries bounds the entries of all Trees of a result. Each output directory repeats those below it.
+// maxTreeEntries limits the entries of all Trees of a result. The Tree of each
+// output directory repeats all entries below it.
 const maxTreeEntries = 10 * build.MaxOutputs
 
-// ErrOutputType is wrapped where a command succeeded, and made a file where its client declared a directory.
-// REAPI answers that with FAILED_PRECONDITION. A directory in place of a file is delivered, because genrules of Bazel 4 make those.
-var ErrOutputType = errors.New("an output has another type than was declared")
+// ErrOutputType is wrapped if a successful command made a file where the client declared a directory. REAPI
+// requires FAILED_PRECONDITION in that case. A directory in place of a file is accepted, because Bazel 4 genrules
+// produce such outputs.
+var ErrOutputType = errors.New("an output does not have its declared type")
 
-// Result returns the manifest of a result as REAPI has it, and the Tree and Directory messages that it names.
-// Outputs that were not made are absent, as REAPI wants it. An action without an annex has the same result as in the
-// releases up to c4bcb39, because their proxies and coordinators compare results.
+// Result converts a manifest to a REAPI ActionResult. It also returns the Tree and Directory messages that
+// the ActionResult refers to. Outputs that were not made are absent, as REAPI requires. For an action without
+// an annex, the ActionResult is the same as in releases up to c4bcb39, because proxies and coordinators of
+// those releases compare it with the one that they compute.
 func (a *Action) Result(m *build.Manifest) (*repb.ActionResult, map[cas.Digest][]byte, error) {
 	r := &results{ActionResult: &repb.ActionResult{ExitCode: exitCode(m)}, manifest: m, asked: a.asked, sorted: a.Annexed, blobs: map[cas.Digest][]byte{}}
 	if r.asked == nil {
@@ -42,17 +45,17 @@ func (a *Action) Result(m *build.Manifest) (*repb.ActionResult, map[cas.Digest][
 	return r.ActionResult, r.blobs, nil
 }
 
-// results is an ActionResult that is being made.
+// The type results holds an ActionResult while it is being built.
 type results struct {
 	*repb.ActionResult
 	manifest *build.Manifest
 	asked    *asked
-	sorted   bool // Trees have parents before their children, and not the order of their digests
+	sorted   bool // Trees list parents before their children, instead of in order of digests
 	blobs    map[cas.Digest][]byte
-	entries  int // of all Trees
+	entries  int // number of entries in all Trees
 }
 
-// from returns the place of the first output whose path is not before p, and whether it is p.
+// The method from returns the index of the first output whose path is >= p, and whether that path equals p.
 func (r *results) from(p string) (int, bool) {
 	return slices.BinarySearchFunc(r.manifest.Outputs, p, func(o build.Output, p string) int { return strings.Compare(o.Path, p) })
 }
@@ -67,13 +70,14 @@ func (r *results) add(out askedOutput) error {
 	}
 	switch {
 	case o.Type == build.OutputFile && out.in == inDirectories:
-		if m.Status == build.StatusExited && r.ExitCode == 0 { // else the command's own failure says more
-			return fmt.Errorf("%w: %q is a file, and the command lists it in output_directories", ErrOutputType, out.spelled)
+		if m.Status == build.StatusExited && r.ExitCode == 0 { // if the command failed, report that failure and not the wrong type
+			return fmt.Errorf("%w: %q is a file, but the command lists it in output_directories", ErrOutputType, out.spelled)
 		}
 	case o.Type == build.OutputFile:
 		r.OutputFiles = append(r.OutputFiles, &repb.OutputFile{Path: out.spelled, Digest: cas.OfSum(o.Digest, int64(o.Size)).Proto(), IsExecutable: o.Executable})
 	case o.Type == build.OutputSymlink:
-		// Clients of REAPI 2.0 read only the old lists, and some that send the old lists read only the new one.
+		// Add the symlink to both the new list and one of the old lists. Clients of REAPI 2.0 read only the
+		// old lists, and some clients declare outputs in the old lists but read only the new list.
 		r.OutputSymlinks = append(r.OutputSymlinks, &repb.OutputSymlink{Path: out.spelled, Target: o.Target})
 		//lint:ignore SA1019 see above
 		old, directories := &r.OutputFileSymlinks, &r.OutputDirectorySymlinks
@@ -94,11 +98,11 @@ func (r *results) addDirectory(out askedOutput) error {
 	if out.path != "." {
 		prefix = out.path + "/"
 		first, _ := r.from(prefix)
-		end, _ := r.from(out.path + "0") // the character after the slash
+		end, _ := r.from(out.path + "0") // '0' is the character after '/'
 		below = below[first:end]
 	}
 	if r.entries += len(below); r.entries > maxTreeEntries {
-		return fmt.Errorf("%w: the output directories hold more than %d entries together; declare fewer that lie inside each other", cas.ErrTooLarge, maxTreeEntries)
+		return fmt.Errorf("%w: the output directories hold more than %d entries together; declare fewer nested output directories", cas.ErrTooLarge, maxTreeEntries)
 	}
 	root, encoded, err := tree.Directories(entriesOf(below, prefix))
 	if err != nil {
@@ -110,7 +114,7 @@ func (r *results) addDirectory(out askedOutput) error {
 			return err
 		}
 	}
-	// A Tree is its root as field 1, and each other directory as field 2.
+	// In an encoded Tree, field 1 is the root and field 2 is repeated for each other directory.
 	raw := protowire.AppendBytes(protowire.AppendTag(nil, 1, protowire.BytesType), encoded[root])
 	for _, d := range children {
 		if d != root {
@@ -122,14 +126,14 @@ func (r *results) addDirectory(out askedOutput) error {
 	o := &repb.OutputDirectory{Path: out.spelled, TreeDigest: d.Proto(), IsTopologicallySorted: r.sorted}
 	if r.asked.directories {
 		o.RootDirectoryDigest = root.Proto()
-		delete(encoded, cas.Empty) // every store has it
+		delete(encoded, cas.Empty) // every store has the empty blob
 		maps.Copy(r.blobs, encoded)
 	}
 	r.OutputDirectories = append(r.OutputDirectories, o)
 	return nil
 }
 
-// entriesOf returns outputs as entries of a tree, without the beginning that all their paths have.
+// entriesOf converts outputs to entries of a tree, and strips prefix from their paths.
 func entriesOf(outputs []build.Output, prefix string) []tree.Entry {
 	entries := make([]tree.Entry, len(outputs))
 	for i := range outputs {
@@ -148,7 +152,7 @@ func entriesOf(outputs []build.Output, prefix string) []tree.Entry {
 	return entries
 }
 
-// parentsFirst lists each directory once, after all that hold it.
+// parentsFirst lists each directory once, after all directories that contain it.
 func parentsFirst(root cas.Digest, encoded map[cas.Digest][]byte) (order []cas.Digest, _ error) {
 	seen := make(map[cas.Digest]bool, len(encoded))
 	var visit func(cas.Digest) error
@@ -175,7 +179,8 @@ func parentsFirst(root cas.Digest, encoded map[cas.Digest][]byte) (order []cas.D
 	return order, err
 }
 
-// exitCode is the command's, or what a shell makes of a signal, or of a limit.
+// exitCode returns the command's exit code. For a signal or a limit it returns
+// the code that a shell would report.
 func exitCode(m *build.Manifest) int32 {
 	switch m.Status {
 	case build.StatusSignaled:

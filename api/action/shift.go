@@ -15,22 +15,21 @@ import (
 	"gavel/verify/attest"
 )
 
-// A shift is an action that stands for many short ones of the same account, its rows. The farm
-// decides about all of them at once: one worker runs them, and validators run them again. Each row
-// runs in its own sandbox, with its own inputs, as if it had been alone.
+// A shift is one action that stands for many short actions of the same account, called its rows.
+// The farm handles all rows at once: one worker runs them, and validators run them again. Each row
+// runs in its own sandbox, with its own inputs, as if it were alone.
 //
-// The input root of a shift has a file with the encoded rows, and a directory for each row's
-// inputs. Its result has a file that says how each row ended, and a directory for each row's
-// outputs.
+// A shift's input root contains a file with the encoded rows, and one input directory per row. A shift's result
+// contains a file that says how each row ended, and one output directory per row.
 
 const (
-	// MaxRowsAtOnce bounds the rows that a worker runs at the same time. Each needs a sandbox, which takes
-	// as long to make as some rows take to run.
+	// MaxRowsAtOnce limits how many rows a worker runs at the same time. Each row needs a sandbox, and creating a
+	// sandbox takes as long as running a short row.
 	MaxRowsAtOnce = 8
 	// shiftCommand is the first argument of every shift; the number of rows is the second. No
 	// program has this name.
 	shiftCommand = attest.ShiftCommand
-	propertyRows = "rows" // the same number; workers that know no shifts refuse the property
+	propertyRows = "rows" // the number of rows; workers without support for shifts refuse this property
 
 	// MaxRows is how many rows a shift can have.
 	MaxRows = attest.MaxRows
@@ -40,7 +39,7 @@ const (
 	rowsFile    = "rows"
 	endsFile    = attest.EndsSubject
 	rowsOutputs = "outputs"
-	// maxRowsBytes bounds the encoded rows.
+	// maxRowsBytes is the maximum total size of the encoded rows.
 	maxRowsBytes = 32 << 20
 )
 
@@ -56,18 +55,19 @@ func (a *Action) Rows() int {
 	return n
 }
 
-// checkShift returns an error if an action uses the name of shifts and is none.
+// checkShift returns an error if an action uses the command name of shifts but
+// is not a valid shift.
 func (a *Action) checkShift() error {
 	if len(a.Argv) == 0 || a.Argv[0] != shiftCommand {
 		return nil
 	}
 	if a.Rows() == 0 || len(a.Env) > 0 || a.WorkDir != "" || a.Test || a.OutputsAtRoot || !slices.Equal(a.Outputs, []string{endsFile, rowsOutputs}) {
-		return fmt.Errorf("the farm itself uses the command %s, for many actions that it builds at once; give yours another name", shiftCommand)
+		return fmt.Errorf("the command name %s is reserved for the farm's batches of actions; give your command another name", shiftCommand)
 	}
 	return nil
 }
 
-// row is an action and its command as the blob of rows has them.
+// row is an encoded action and its command, as stored in the file of rows.
 type row struct{ action, command []byte }
 
 func (r *row) Code(c *wire.Coder) {
@@ -82,26 +82,28 @@ func (r *rows) Code(c *wire.Coder) { wire.Records(c, (*[]row)(r), MaxRows) }
 // nameOf returns the name of a row's directories.
 func nameOf(row int) string { return fmt.Sprintf("%04d", row) }
 
-// NewShift returns the shift of actions with the same root, annexed all or none, and the blobs that it needs besides
-// their input roots. Its time limit is RowMillis for each row.
+// NewShift returns a shift of the given actions, and the blobs that the shift needs besides the actions' input
+// roots. The actions must have the same Root, and either all or none must be Annexed. The shift's time limit is
+// RowMillis times the number of rows.
 func NewShift(of []*Action) (*Action, map[cas.Digest][]byte, error) {
 	return NewShiftWithin(of, int64(len(of))*RowMillis)
 }
 
-// NewShiftWithin is NewShift with a time limit for all rows together. A builder that may leave rows out begins
-// none after half of it, so the limit should be well above twice the time that the rows usually take.
+// NewShiftWithin is like NewShift, but takes one time limit for all rows together. Choose a limit well above
+// twice the rows' usual total time, because a builder that is allowed to skip rows starts no new row after
+// half of the limit.
 func NewShiftWithin(of []*Action, timeoutMillis int64) (*Action, map[cas.Digest][]byte, error) {
 	if len(of) == 0 || len(of) > MaxRows {
-		return nil, nil, fmt.Errorf("%w: a shift of %d actions, want 1 to %d", ErrMalformed, len(of), MaxRows)
+		return nil, nil, fmt.Errorf("%w: the shift has %d actions, want 1 to %d", ErrMalformed, len(of), MaxRows)
 	}
 	if timeoutMillis < 1 || timeoutMillis > build.MaxTimeoutMillis {
-		return nil, nil, fmt.Errorf("%w: a shift with a time limit of %d ms, want 1 to %d", ErrMalformed, timeoutMillis, build.MaxTimeoutMillis)
+		return nil, nil, fmt.Errorf("%w: the shift's time limit is %d ms, want 1 to %d ms", ErrMalformed, timeoutMillis, build.MaxTimeoutMillis)
 	}
 	encoded := make(rows, len(of))
 	root := &tree.Directory{}
 	for i, a := range of {
 		if a.Root != of[0].Root || a.Rows() > 0 || a.Annexed != of[0].Annexed {
-			return nil, nil, fmt.Errorf("%w: actions that cannot be in one shift", ErrMalformed)
+			return nil, nil, fmt.Errorf("%w: the actions of one shift must have the same platform and annex setting, and must not be shifts themselves", ErrMalformed)
 		}
 		var err error
 		if encoded[i].action, encoded[i].command, err = a.Encode(); err != nil {
@@ -115,7 +117,7 @@ func NewShiftWithin(of []*Action, timeoutMillis int64) (*Action, map[cas.Digest]
 	}
 	list := wire.Encode(&encoded)
 	if len(list) > maxRowsBytes {
-		return nil, nil, fmt.Errorf("%w: a shift whose actions have %d bytes, at most %d", ErrMalformed, len(list), maxRowsBytes)
+		return nil, nil, fmt.Errorf("%w: the shift's actions total %d bytes, but at most %d are allowed", ErrMalformed, len(list), maxRowsBytes)
 	}
 	name, err := tree.NewComponent(rowsFile)
 	if err != nil {
@@ -137,7 +139,7 @@ func NewShiftWithin(of []*Action, timeoutMillis int64) (*Action, map[cas.Digest]
 	return s, map[cas.Digest][]byte{cas.Of(list): list, s.InputRoot: directory, s.Digest: action, s.Command: command}, nil
 }
 
-// ReadRows returns the actions of a shift. read returns a blob after checking its digest.
+// ReadRows returns the actions of a shift. `read` returns a blob after checking its digest.
 func (a *Action) ReadRows(read func(cas.Digest) ([]byte, error)) ([]*Action, error) {
 	raw, err := read(a.InputRoot)
 	if err != nil {
@@ -145,11 +147,11 @@ func (a *Action) ReadRows(read func(cas.Digest) ([]byte, error)) ([]*Action, err
 	}
 	root, err := tree.ParseDirectory(raw)
 	if err != nil {
-		return nil, fmt.Errorf("%w: the inputs of a shift: %w", ErrMalformed, err)
+		return nil, fmt.Errorf("%w: reading the shift's inputs: %w", ErrMalformed, err)
 	}
 	n := a.Rows()
 	if len(root.Files) != 1 || root.Files[0].Name.String() != rowsFile || root.Files[0].Digest.Size > maxRowsBytes || len(root.Directories) != n || n == 0 {
-		return nil, fmt.Errorf("%w: the inputs are not those of a shift of %d actions", ErrMalformed, n)
+		return nil, fmt.Errorf("%w: the input tree does not match a shift of %d actions", ErrMalformed, n)
 	}
 	list, err := read(root.Files[0].Digest)
 	if err != nil {
@@ -157,10 +159,10 @@ func (a *Action) ReadRows(read func(cas.Digest) ([]byte, error)) ([]*Action, err
 	}
 	var encoded rows
 	if err := wire.Decode(list, &encoded); err != nil {
-		return nil, fmt.Errorf("%w: the list of a shift's actions: %w", ErrMalformed, err)
+		return nil, fmt.Errorf("%w: reading the shift's action list: %w", ErrMalformed, err)
 	}
 	if len(encoded) != n {
-		return nil, fmt.Errorf("%w: %d actions in a shift of %d", ErrMalformed, len(encoded), n)
+		return nil, fmt.Errorf("%w: the list has %d actions, but the shift declares %d", ErrMalformed, len(encoded), n)
 	}
 	out := make([]*Action, n)
 	for i, r := range encoded {
@@ -170,27 +172,26 @@ func (a *Action) ReadRows(read func(cas.Digest) ([]byte, error)) ([]*Action, err
 		}
 		d := root.Directories[i]
 		if one.Rows() > 0 || one.Root != a.Root || one.Annexed != a.Annexed || d.Name.String() != nameOf(i) || d.Digest != one.InputRoot {
-			return nil, fmt.Errorf("%w: action %d of the shift does not belong there", ErrMalformed, i)
+			return nil, fmt.Errorf("%w: action %d does not match its shift's platform, annex setting or inputs", ErrMalformed, i)
 		}
 		out[i] = one
 	}
 	return out, nil
 }
 
-// RowInputs returns where a row's inputs lie in the inputs of its shift, and RowOutputs where its
-// outputs lie in the outputs.
+// RowInputs returns a row's input directory, relative to the shift's input root.
 func RowInputs(row int) string { return nameOf(row) }
 
-// RowOutputs returns the directory of a row's outputs. See RowInputs.
+// RowOutputs returns a row's output directory in the shift's result.
 func RowOutputs(row int) string { return rowsOutputs + "/" + nameOf(row) }
 
-// Joined returns the result of a shift whose rows have the given results, and the content of the
-// file that says how each ended. A row that hit a limit is left out: it stands there without outputs.
+// Joined combines the rows' results into the shift's result. It also returns the content of EndsFile, which says
+// how each row ended. A row that hit a limit is listed in EndsFile but has no outputs.
 func Joined(results []*build.Manifest) (m *build.Manifest, ends []byte, err error) {
 	m = &build.Manifest{Status: build.StatusExited}
 	var text strings.Builder
 	for i, r := range results {
-		fmt.Fprintf(&text, "%s %s %d\n", nameOf(i), r.Status, r.ExitCode+r.Signal) // one of them is 0
+		fmt.Fprintf(&text, "%s %s %d\n", nameOf(i), r.Status, r.ExitCode+r.Signal) // ExitCode or Signal is 0
 		for _, o := range r.Outputs {
 			o.Path = RowOutputs(i) + "/" + o.Path
 			m.Outputs = append(m.Outputs, o)
@@ -209,11 +210,11 @@ func Joined(results []*build.Manifest) (m *build.Manifest, ends []byte, err erro
 // EndsFile is the path of the file that Joined makes.
 const EndsFile = endsFile
 
-// Split returns the results of a shift's rows. It is the inverse of Joined, so a row that was left
-// out has a status that is a ResourceLimit. read returns a blob after checking its digest.
+// Split returns the results of a shift's rows. It is the inverse of Joined, so a row that hit a limit has a
+// ResourceLimit status and no outputs. `read` returns a blob after checking the blob's digest.
 func Split(m *build.Manifest, rows int, read func(cas.Digest) ([]byte, error)) ([]*build.Manifest, error) {
 	if m.Status != build.StatusExited || m.ExitCode != 0 || len(m.Outputs) == 0 || m.Outputs[0].Path != endsFile || m.Outputs[0].Size > attest.MaxEndsBytes {
-		return nil, errors.New("this is no result of a shift")
+		return nil, errors.New("the shift's result is invalid: the shift did not succeed, or its file of exit statuses is missing or too large")
 	}
 	ends, err := read(cas.OfSum(m.Outputs[0].Digest, int64(m.Outputs[0].Size)))
 	if err != nil {
@@ -221,7 +222,7 @@ func Split(m *build.Manifest, rows int, read func(cas.Digest) ([]byte, error)) (
 	}
 	lines := strings.Split(strings.TrimSuffix(string(ends), "\n"), "\n")
 	if len(lines) != rows {
-		return nil, fmt.Errorf("the result of a shift of %d actions says how %d ended", rows, len(lines))
+		return nil, fmt.Errorf("the shift has %d actions, but its result has %d exit statuses", rows, len(lines))
 	}
 	out := make([]*build.Manifest, rows)
 	rest := m.Outputs[1:]
@@ -244,12 +245,12 @@ func Split(m *build.Manifest, rows int, read func(cas.Digest) ([]byte, error)) (
 		}
 	}
 	if len(rest) > 0 {
-		return nil, fmt.Errorf("the result of a shift has the output %q of no action", rest[0].Path)
+		return nil, fmt.Errorf("the shift's result has the output %q, which belongs to no action", rest[0].Path)
 	}
 	return out, nil
 }
 
-// RowDigests returns the digest of each row of a shift, given the result of each.
+// RowDigests returns one digest per row. results[i] is the result of rows[i].
 func RowDigests(rows []*Action, results []*build.Manifest) []build.ID {
 	out := make([]build.ID, len(rows))
 	for i, r := range rows {
@@ -273,5 +274,5 @@ func readEnd(row int, line string) (*build.Manifest, error) {
 		}
 		return &build.Manifest{Status: s, ExitCode: uint32(n)}, nil
 	}
-	return nil, fmt.Errorf("the result of a shift says %q of action %d", line, row)
+	return nil, fmt.Errorf("the shift's result has the invalid exit status %q for action %d", line, row)
 }

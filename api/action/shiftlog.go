@@ -7,10 +7,10 @@ import (
 	"time"
 )
 
-// A shift's log has the text of each row behind a line that says how long the text is.
+// In a shift's log, each row's text follows a header line that gives the text's length.
 const rowLine = "gavel: action %d took %d ms and printed %d bytes (%08x)\n"
 
-// RowLog is what one row of a shift printed.
+// RowLog is the output of one row of a shift.
 type RowLog struct {
 	Took time.Duration
 	Text []byte
@@ -26,9 +26,9 @@ func checksum(row int, took time.Duration, text []byte) uint32 {
 	return crc32.Update(crc32.ChecksumIEEE(fmt.Append(nil, row, took.Milliseconds())), crc32.IEEETable, text)
 }
 
-// ReadRowLogs returns the text of each row by its number, and the row that came last, or -1. A row
-// whose text is not complete is left out. What stands between rows, such as that another worker began
-// again, is ignored.
+// ReadRowLogs returns the rows' logs by row number. last is the number of the last row in the log, or -1. Rows
+// with incomplete text are skipped. So is text between rows, such as a note that another worker restarted the
+// shift.
 func ReadRowLogs(log []byte) (found map[int]RowLog, last int) {
 	found, last = make(map[int]RowLog), -1
 	for {
@@ -46,10 +46,10 @@ func ReadRowLogs(log []byte) (found map[int]RowLog, last int) {
 		head := string(log[:end+1])
 		log = log[end+1:]
 		if _, err := fmt.Sscanf(head, rowLine, &row, &ms, &size, &sum); err != nil || size < 0 || row < 0 || row >= MaxRows {
-			continue // it belongs to something else
+			continue // this line is not a row's header
 		}
 		last = row
-		delete(found, row) // of an earlier try
+		delete(found, row) // drop the text of an earlier try
 		took := time.Duration(ms) * time.Millisecond
 		if size >= len(log) || checksum(row, took, log[:size]) != sum {
 			continue // a part of the log is missing here

@@ -8,8 +8,9 @@ import (
 	"gavel/verify/attest"
 )
 
-// runsTest reports whether a client's action runs a test. It looks at the action alone, because a request's metadata
-// is no part of what is signed and cached. Each sign is one that the client sets for tests only.
+// runsTest reports whether a client's action runs a test. It recognises a test by the variables, arguments
+// and outputs that each client uses only for tests. The request's metadata is not used, because it is neither
+// signed nor cached with the action.
 func (a *Action) runsTest() bool {
 	env := func(name string) string {
 		if i := slices.IndexFunc(a.Env, func(v attest.EnvVar) bool { return v.Name == name }); i >= 0 {

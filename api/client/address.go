@@ -16,8 +16,8 @@ import (
 	"gavel/internal/recoveries"
 )
 
-// toAddress connects to a farm of which this machine has no file. Whoever answers there must show
-// that it is the farm that the key or gavel login names.
+// toAddress connects to a farm by its address, without a farm directory. The expected farm id comes from the key
+// or from gavel login, and the server must prove that it belongs to that farm.
 func toAddress(ctx context.Context, at *access.Place, named string) (*Farm, error) {
 	text := named
 	if text == "" {
@@ -27,7 +27,7 @@ func toAddress(ctx context.Context, at *access.Place, named string) (*Farm, erro
 		return nil, refusal.Because(at.LoginErr)
 	}
 	if text == "" {
-		return nil, refusal.Malformed("which key speaks for you at %s? Set GAVEL_KEY to a line that `gavel keys export` printed, or log in with `gavel login %s`", at, at)
+		return nil, refusal.Malformed("no key is set for the farm at %s. Set GAVEL_KEY to a line that `gavel keys export` printed, or log in with `gavel login %s`", at, at)
 	}
 	key, err := access.LoadKey(ctx, text)
 	if err != nil {
@@ -38,15 +38,15 @@ func toAddress(ctx context.Context, at *access.Place, named string) (*Farm, erro
 		return nil, refusal.Because(at.LoginErr)
 	}
 	if cluster == [32]byte{} {
-		return nil, refusal.Because(fmt.Errorf("the key in %s does not say which farm must answer at %s, so anybody could. Nothing was sent. "+
-			"`gavel login %s --key %s --cluster ID` remembers it; `gavel cluster status` prints the ID where the farm is", key.File, at, at, key.File))
+		return nil, refusal.Because(fmt.Errorf("the key in %s has no farm id, so the identity of the server at %s cannot be checked. Nothing was sent. Run `gavel "+
+			"login %s --key %s --cluster ID`; `gavel cluster status` prints the ID on the farm's machine", key.File, at, at, key.File))
 	}
 	o := api.Options{Endpoints: at.Addresses, Signer: key, Cluster: cluster, ReadGenesis: access.ReadGenesis}
 	kept := access.Keep(cluster)
-	kept.Follow(&o, nil) // a user who cannot write there asks the farm each time
+	kept.Follow(&o, nil) // if the rosters cannot be saved, the client asks the farm for them each time
 	o.Recoveries = func() [][32]byte { return append(recoveries.Accepted(), at.Recoveries...) }
 	if err := reachable(ctx, o.Addresses()); err != nil {
-		return nil, refusal.NoFarm(fmt.Errorf("no farm answers at %s (%w). Is the address right, and does the farm listen on it (`gavel up --listen`)?", at, err))
+		return nil, refusal.NoFarm(fmt.Errorf("no farm answers at %s (%w). Is the address right, and does the farm listen on that address (`gavel up --listen`)?", at, err))
 	}
 	c, err := api.Dial(ctx, o)
 	if errors.Is(err, api.ErrStranger) || api.Unaccepted(err) {

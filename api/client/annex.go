@@ -13,28 +13,29 @@ import (
 	"gavel/raftfsm/build"
 )
 
-// notComparedDir is where Download writes the files of an annex.
+// notComparedDir is the subdirectory into which Download writes a result's annex: the files, such as test reports,
+// that are not compared between machines.
 const notComparedDir = "not-compared"
 
-// Stream is standard output or standard error of a command of Bazel or another client.
+// Stream is the stdout or stderr of a command that Bazel or another REAPI client submitted.
 type Stream struct {
 	Name string `json:"name"`          // stdout or stderr
-	Row  *int   `json:"row,omitempty"` // of a shift
+	Row  *int   `json:"row,omitempty"` // the action's index in a shift (a batch of actions)
 	Size uint64 `json:"size"`
 	// Compared says that other machines printed the same bytes.
 	Compared bool `json:"compared"`
-	// Cut says that the command printed more than the farm keeps.
+	// Cut says that the stream was truncated, because it exceeded the farm's size limit.
 	Cut bool `json:"cut,omitempty"`
 }
 
-// readAnnex returns the streams of a delivered result that are not empty, and the files that are not compared. Those
-// of a shift have the paths that outputs of their rows would have.
+// readAnnex returns a delivered result's non-empty stdout and stderr streams, and the files that were not compared
+// between machines. For a shift, each file's path starts with the output directory of the file's row.
 func readAnnex(ctx context.Context, from *client.Client, b *gavelv1.Build) (streams []Stream, files []build.Output, err error) {
 	if len(b.Annex) == 0 {
 		return nil, nil, nil
 	}
 	if len(b.Annex) != len(build.ID{}) || b.AnnexBytes > annex.MaxBytes {
-		return nil, nil, fmt.Errorf("reading the result: its annex has a digest of %d bytes and %d bytes", len(b.Annex), b.AnnexBytes)
+		return nil, nil, fmt.Errorf("reading the result: its annex is invalid (digest length %d, size %d bytes)", len(b.Annex), b.AnnexBytes)
 	}
 	raw, err := cas.ReadAll(ctx, from, cas.OfSum(build.ID(b.Annex), int64(b.AnnexBytes)))
 	if err != nil {
@@ -65,7 +66,7 @@ func readAnnex(ctx context.Context, from *client.Client, b *gavelv1.Build) (stre
 	return streams, files, nil
 }
 
-// withNotCompared returns a manifest that also has files of an annex, below a directory of their own.
+// withNotCompared returns a manifest that also has the files of an annex, below notComparedDir.
 func withNotCompared(m *build.Manifest, files []build.Output) *build.Manifest {
 	out := &build.Manifest{Outputs: slices.Clone(m.Outputs)}
 	for _, f := range files {
@@ -76,7 +77,7 @@ func withNotCompared(m *build.Manifest, files []build.Output) *build.Manifest {
 	return out
 }
 
-// regular lists the regular files among outputs.
+// The function regular returns the regular files among outputs.
 func regular(outputs []build.Output) (out []Output) {
 	for _, o := range outputs {
 		if o.Type == build.OutputFile {

@@ -22,8 +22,8 @@ import (
 	"gavel/verify/dossier"
 )
 
-// fetchAttestations fetches a build's attestations. While patience lasts, it waits until
-// workers with a different result have uploaded theirs, and until the log has the build.
+// fetchAttestations fetches a build's attestations. Until the context `patience` is done, it waits for the build
+// to appear in the log, and for workers to upload results that differ.
 func fetchAttestations(ctx, patience context.Context, f *Farm, b *gavelv1.Build) (*gavelv1.AttestationsResponse, error) {
 	for {
 		answer, err := f.Farm().Attestations(ctx, &gavelv1.GetBuildRequest{Build: b.Id})
@@ -37,7 +37,8 @@ func fetchAttestations(ctx, patience context.Context, f *Farm, b *gavelv1.Build)
 	}
 }
 
-// expectedAttestations counts the opened results, without those of the recheck round.
+// expectedAttestations returns how many attestations a build should have: one for each attempt whose result was
+// revealed, except attempts in the recheck round.
 func expectedAttestations(b *gavelv1.Build) (n int) {
 	for _, a := range b.Attempts {
 		if len(a.Result) > 0 && a.Round != build.RoundRecheck.String() {
@@ -49,8 +50,8 @@ func expectedAttestations(b *gavelv1.Build) (n int) {
 
 // savedEvidence says where a build's attestations were saved.
 type savedEvidence struct {
-	bundles []string // of the workers that built, in the order of their attempts
-	summary string   // of the verification summary; empty if the log has none
+	bundles []string // bundles of the workers that built, in the order of their attempts
+	summary string   // the verification summary's path; empty if the log has none
 }
 
 // saveAttestations keeps a build's attestations in the farm's directory.
@@ -58,15 +59,14 @@ func saveAttestations(ctx, patience context.Context, f *Farm, b *gavelv1.Build) 
 	return saveAttestationsTo(ctx, patience, f, b, f.Dir.Attestations(hex.EncodeToString(b.Id)))
 }
 
-// saveAttestationsTo fetches a build's attestations and writes them into dir, each as
-// NAME.sigstore.json with NAME.pub, and the log's files about the build. So they can be
-// verified without the farm. If it is called again, only the log's proofs change, because they
-// belong to a newer checkpoint.
+// saveAttestationsTo fetches a build's attestations and writes them into dir, so that they can be verified without
+// the farm. Each attestation is saved as NAME.sigstore.json and NAME.pub. The log's files about the build are
+// saved too. A second call changes only the log proofs, which then refer to a newer checkpoint.
 func saveAttestationsTo(ctx, patience context.Context, f *Farm, b *gavelv1.Build, dir string) (*savedEvidence, error) {
 	out := &savedEvidence{bundles: []string{}}
 	got, err := fetchAttestations(ctx, patience, f, b)
 	if b.Verdict == build.Cancelled.String() && status.Code(err) == codes.PermissionDenied {
-		return out, nil // the admin may cancel another's build, and no worker has stated anything about it
+		return out, nil // the admin may cancel another account's build, which then has no attestations
 	}
 	if err != nil || len(got.Attestations) == 0 && !got.Logged {
 		return out, err
@@ -84,18 +84,18 @@ func saveAttestationsTo(ctx, patience context.Context, f *Farm, b *gavelv1.Build
 		}
 	}
 	for _, a := range got.Attestations {
-		if !raftfsm.ValidName(a.Name) { // it becomes a file's name
-			return nil, fmt.Errorf("saving the attestations: %q is not a valid name of a worker", a.Name)
+		if !raftfsm.ValidName(a.Name) { // the name becomes a file name
+			return nil, fmt.Errorf("saving the attestations: %q is not a valid worker name", a.Name)
 		}
 		name := a.Name
 		if name+dossier.BundleSuffix == dossier.FileSummary || name+".pub" == dossier.FileClusterKey {
-			name += "-worker" // these two names belong to the cluster's files
+			name += "-worker" // avoid a clash with the file name of the summary or of the cluster key
 		}
 		save(name+dossier.BundleSuffix, a.Bundle)
 		save(name+".pub", a.PublicKey)
 		out.bundles = append(out.bundles, filepath.Join(abs, name+dossier.BundleSuffix))
 	}
-	for name, content := range map[string]string{ // order does not matter: each is a file
+	for name, content := range map[string]string{ // each is a separate file, so the order does not matter
 		dossier.FileSummary: got.SummaryBundle, dossier.FileEnvelope: got.SummaryEnvelope, dossier.FileTranscript: string(got.Transcript),
 		dossier.FileTrustedRoot: got.TrustedRoot, dossier.FileGenesis: string(got.Genesis), dossier.FileClusterKey: got.ClusterKey,
 		dossier.FileManifest: string(got.Manifest), dossier.FileStatus: got.Status, dossier.FileEnds: fetchEnds(ctx, f, got.Manifest),
@@ -111,8 +111,9 @@ func saveAttestationsTo(ctx, patience context.Context, f *Farm, b *gavelv1.Build
 	return out, nil
 }
 
-// fetchEnds returns the output of a shift that says which of its rows failed. Summaries under rules before 9
-// lack that. It returns "" if no row failed or the farm does not give the file; gavel verify then asks for it.
+// fetchEnds returns a shift's ends file, which says which rows failed. The file is needed because verification
+// summaries from before rules 9 do not list the failed rows. fetchEnds returns "" if no row failed or if the farm
+// does not provide the file. In the second case, gavel verify asks the user for the file.
 func fetchEnds(ctx context.Context, f *Farm, manifest []byte) string {
 	var m build.Manifest
 	if wire.Decode(manifest, &m) != nil {

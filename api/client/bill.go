@@ -9,24 +9,26 @@ import (
 	"gavel/raftfsm/escrow"
 )
 
-// Bill is what a build of a rate pool has cost. A run earns ⌊Rate · CPUMillis · (FixedMillis + PaidMillis) / 10⁶⌋.
-// Amounts are micro-credits.
+// Bill is the itemised cost of a build in a rate pool. A run earns ⌊Rate · CPUMillis · (FixedMillis + PaidMillis)
+// / 10⁶⌋. Amounts are micro-credits.
 type Bill struct {
-	CPUMillis   int64      `json:"cpu_millis"`   // thousandths of a core, for which each run is paid
-	FixedMillis int64      `json:"fixed_millis"` // paid for each run beside its time
+	CPUMillis   int64      `json:"cpu_millis"`   // the CPU share that each run is paid for, in thousandths of a core
+	FixedMillis int64      `json:"fixed_millis"` // extra time that is paid for each run
 	Lines       []BillLine `json:"lines"`
-	Total       int64      `json:"total"` // that the requester paid
+	Total       int64      `json:"total"` // the amount that the requester paid
 }
 
 // BillLine is one run of a build.
 type BillLine struct {
 	Worker string `json:"worker"`
 	Role   string `json:"role"` // builder, validator, recheck or panel
-	Rate   int64  `json:"rate"` // for a core-second
-	// WorkedMillis is the time that the worker has reported. PaidMillis follows from the others' times and the declared one.
+	Rate   int64  `json:"rate"` // price of a core-second
+	// WorkedMillis is the run time that the worker reported. PaidMillis is the time that the worker is paid for.
+	// It is derived from the other workers' reported times and from the time that the requester declared.
 	WorkedMillis int64 `json:"worked_millis"`
 	PaidMillis   int64 `json:"paid_millis"`
-	// Earned is the product, and Paid what the worker got. They differ after a dispute, and for varied builds.
+	// Earned is the result of the formula in Bill, and Paid is the amount that the worker received. They differ
+	// after a dispute, and for builds whose validators vary the environment.
 	Earned int64 `json:"earned"`
 	Paid   int64 `json:"paid"`
 }
@@ -59,7 +61,8 @@ func NewBill(b *gavelv1.Build) *Bill {
 	return bill
 }
 
-// Product writes how a line's pay is computed, such as "0.02 × 1 core × (5.012 s + 0.02 s) = 0.10064".
+// Product formats the calculation of a line's pay, such as "0.02 × 1 core ×
+// (5.012 s + 0.02 s) = 0.10064".
 func (b *Bill) Product(l BillLine) string {
 	text := fmt.Sprintf("%s × %s × (%s s + %s s) = %s", escrow.Credits(l.Rate), cores(b.CPUMillis), thousandths(l.PaidMillis), thousandths(b.FixedMillis), escrow.Credits(l.Earned))
 	if l.Paid != l.Earned {

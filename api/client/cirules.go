@@ -34,14 +34,14 @@ type CIRule struct {
 	Payer        string   `json:"payer"`
 	Budget       *int64   `json:"budget"` // in micro-credits
 	LifeMillis   int64    `json:"lifetime_millis"`
-	// These are those of build.CIDemands.
+	// These fields match those of build.CIDemands.
 	Environment     string `json:"environment,omitempty"`
 	Workflow        string `json:"workflow,omitempty"`
 	Protected       bool   `json:"protected,omitempty"`
 	UnprotectedTags bool   `json:"unprotected_tags,omitempty"`
 }
 
-// AddCIRule adds a rule, as the admin.
+// AddCIRule adds a rule. It needs the admin's key.
 func (f *Farm) AddCIRule(ctx context.Context, o *CIRule) error {
 	o.Issuer = cmp.Or(strings.TrimSuffix(o.Issuer, "/"), openid.PublicIssuer(o.System))
 	if o.System == build.GitHub && o.Workflow != "" && !strings.Contains(o.Workflow, "/") {
@@ -60,7 +60,7 @@ func (f *Farm) AddCIRule(ctx context.Context, o *CIRule) error {
 		return err
 	}
 	if r.Demands != (build.CIDemands{}) && !build.Rules(info.Rules).Has(build.RuleJobsProven) {
-		return refusal.Because(fmt.Errorf("--environment, --workflow, --protected and --unprotected-tags need the market's rules %d, and the farm is under rules %d: its admin switches with `gavel cluster rules newest`", build.RuleJobsProven.Since(), info.Rules))
+		return refusal.Because(fmt.Errorf("--environment, --workflow, --protected and --unprotected-tags need market rules %d, but the farm uses rules %d: the admin can switch with `gavel cluster rules newest`", build.RuleJobsProven.Since(), info.Rules))
 	}
 	payer, err := accountNamed(accounts, o.Payer)
 	if err != nil {
@@ -79,7 +79,7 @@ func (f *Farm) AddCIRule(ctx context.Context, o *CIRule) error {
 	return err
 }
 
-// RemoveCIRule removes a rule and ends its jobs, as the admin.
+// RemoveCIRule removes a rule and ends the rule's jobs. It needs the admin's key.
 func (f *Farm) RemoveCIRule(ctx context.Context, name string) error {
 	if _, err := f.takesNewcomers(ctx, ciRules); err != nil {
 		return err
@@ -88,7 +88,7 @@ func (f *Farm) RemoveCIRule(ctx context.Context, name string) error {
 	return err
 }
 
-// CIRules lists the rules by name, for the admin.
+// CIRules lists the rules, sorted by name. It needs the admin's key.
 func (f *Farm) CIRules(ctx context.Context) ([]CIRule, error) {
 	_, accounts, err := f.administered(ctx, ciRules)
 	if err != nil {
@@ -96,13 +96,13 @@ func (f *Farm) CIRules(ctx context.Context) ([]CIRule, error) {
 	}
 	answer, err := f.Jobs().Rules(ctx, &gavelv1.JobRulesRequest{})
 	if err != nil {
-		return nil, fmt.Errorf("asking for the rules: %w", refusal.Plain(err))
+		return nil, fmt.Errorf("fetching the CI rules: %w", refusal.Plain(err))
 	}
 	out := []CIRule{}
 	for _, raw := range answer.Rules {
 		var r build.CIRule
 		if err := wire.Decode(raw, &r); err != nil {
-			return nil, fmt.Errorf("reading a rule: %w", err)
+			return nil, fmt.Errorf("reading a CI rule: %w", err)
 		}
 		shown := CIRule{
 			Name: r.Name, System: r.System, Issuer: r.Issuer, Repository: r.Repository, RepositoryID: r.RepositoryID,

@@ -16,20 +16,19 @@ import (
 	"gavel/verify/diff"
 )
 
-// DiffAnswer is what diff prints as JSON.
+// DiffAnswer is the JSON output of gavel diff.
 type DiffAnswer struct {
 	// Build is the build's id in hex; empty for two paths.
 	Build string `json:"build,omitempty"`
 	Same  bool   `json:"same"`
-	// Comparisons are of the delivered result with each other one; of two paths there
-	// is one.
+	// Comparisons compare the delivered result with each other result. For two paths
+	// there is one comparison.
 	Comparisons []*diff.Report `json:"comparisons"`
-	// Missing are the workers whose results differ but cannot be compared, because they were
-	// not uploaded.
+	// Missing lists the workers whose results differ but were not uploaded, and so cannot be compared.
 	Missing []string `json:"missing,omitempty"`
 }
 
-// DiffBuild compares the results of a build that differ.
+// DiffBuild compares a build's differing results.
 func DiffBuild(ctx context.Context, farm, key, name string, o diff.Options) (*DiffAnswer, error) {
 	f, err := ConnectKey(ctx, farm, key)
 	if err != nil {
@@ -55,18 +54,18 @@ func DiffBuild(ctx context.Context, farm, key, name string, o diff.Options) (*Di
 	return answer, err
 }
 
-// compareBuild compares the first result with one of each group of other results. It waits a
-// while for workers to upload theirs.
+// compareBuild compares the first result with each distinct other result. It waits up to
+// EvidencePatience for workers to upload their results.
 func compareBuild(ctx context.Context, store cas.Store, b *gavelv1.Build, o diff.Options) (*DiffAnswer, error) {
 	return CompareResults(ctx, store, b, o, EvidencePatience)
 }
 
-// CompareResults is DiffBuild for a build and a store at hand. It waits at most so long for results
-// that are not uploaded yet.
+// CompareResults is like DiffBuild, for a build and a store that the caller already has. It waits
+// up to the given time for results that are not uploaded yet.
 func CompareResults(ctx context.Context, store cas.Store, b *gavelv1.Build, o diff.Options, wait time.Duration) (*DiffAnswer, error) {
 	a, others := sides(b)
 	if a == nil {
-		return nil, fmt.Errorf("build %x is %s and has no results to compare yet: `gavel status` shows how far it is", b.Id[:6], b.State)
+		return nil, fmt.Errorf("build %x is %s and has no results to compare yet: `gavel status` shows its progress", b.Id[:6], b.State)
 	}
 	answer := &DiffAnswer{Build: hex.EncodeToString(b.Id), Same: len(others) == 0, Comparisons: []*diff.Report{}}
 	patience, cancel := context.WithTimeout(ctx, wait)
@@ -109,8 +108,8 @@ func namesOf(parties []*party) string {
 	return strings.Join(names, ", ")
 }
 
-// compareParties compares a's result with the group's. While patience lasts, it tries again if
-// a file is missing. After that, the error wraps cas.ErrNotFound.
+// compareParties compares the result of party a with the group's result. If a file is missing, it retries until
+// the context `patience` is done. The error then wraps cas.ErrNotFound.
 func compareParties(ctx, patience context.Context, store cas.Store, a *party, group []*party, o diff.Options) (*diff.Report, error) {
 	for {
 		r, err := compareOnce(ctx, store, a, group, o)
@@ -122,14 +121,14 @@ func compareParties(ctx, patience context.Context, store cas.Store, a *party, gr
 
 func compareOnce(ctx context.Context, store cas.Store, a *party, group []*party, o diff.Options) (*diff.Report, error) {
 	if !a.read(ctx, store) {
-		return nil, fmt.Errorf("the result of %s: %w", a.name, cas.ErrNotFound)
+		return nil, fmt.Errorf("reading the result from %s: %w", a.name, cas.ErrNotFound)
 	}
-	for _, p := range group { // their manifests are equal, but each worker uploads to its own place
+	for _, p := range group { // any worker's manifest will do, but some workers may not have uploaded theirs yet
 		if p.read(ctx, store) {
 			return diff.Results(ctx, a.name, namesOf(group), a.manifest, p.manifest, opener(store), o)
 		}
 	}
-	return nil, fmt.Errorf("the result of %s: %w", namesOf(group), cas.ErrNotFound)
+	return nil, fmt.Errorf("reading the result from %s: %w", namesOf(group), cas.ErrNotFound)
 }
 
 // opener reads outputs from a store.

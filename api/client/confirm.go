@@ -16,18 +16,19 @@ import (
 	"gavel/raftfsm/build"
 )
 
-// Confirmed is what became of the results that an account was given.
+// Confirmed reports whether the results that an account received turned out to be correct.
 type Confirmed struct {
 	// Early says whether the farm gives results before their verdicts.
 	Early bool `json:"early"`
-	// Builds are how many were looked at. One build can have many actions.
+	// Builds is the number of builds that were checked. One build can have many actions.
 	Builds int `json:"builds"`
-	// Fallen are the results that did not hold, and what was built with them. Each comes after the
-	// one that it was built with.
+	// Fallen lists the refuted results and the results that were built from them. A result is listed after the
+	// result that it depends on.
 	Fallen []Fallen `json:"fallen"`
-	// Unchecked is how many actions give another result each time, or on each machine. Nothing confirms theirs.
+	// Unchecked is the number of actions whose result differs on each run or on
+	// each machine. Their results cannot be confirmed.
 	Unchecked int `json:"unchecked,omitempty"`
-	// NotReproducible are these actions.
+	// NotReproducible lists the actions that Unchecked counts.
 	NotReproducible []Unconfirmed `json:"not_reproducible,omitempty"`
 	// NotRebuilt are the results that nobody built again.
 	NotRebuilt []Unconfirmed `json:"not_rebuilt,omitempty"`
@@ -35,14 +36,15 @@ type Confirmed struct {
 	Uploads []UsedUpload `json:"uploads,omitempty"`
 	// Nothing says that the account was given no result at all, not even from the cache.
 	Nothing bool `json:"nothing,omitempty"`
-	// Keyless says that programs without a key on this machine were given results that may not hold. They have
-	// another account, which was not looked at.
+	// Keyless says that programs on this machine called the farm without a key and received results that may be
+	// wrong. Such programs use another account, which this check did not cover.
 	Keyless bool `json:"keyless,omitempty"`
-	// Partial says that a coordinator began its record of cache hits within that time, such as at its upgrade.
+	// Partial says that a coordinator's record of cache hits does not cover the whole period, for example because
+	// the coordinator was upgraded.
 	Partial bool `json:"partial,omitempty"`
 }
 
-// Fallen is a result that a client was given and that did not hold.
+// Fallen is a result that a client received and that was later refuted.
 type Fallen struct {
 	Build string `json:"build"`
 	// Action is the number of the action if the build had several, or -1.
@@ -51,19 +53,22 @@ type Fallen struct {
 	Command []string `json:"command"`
 	Outputs []string `json:"outputs"`
 	Verdict string   `json:"verdict"`
-	// With is the input for which the result falls, if other machines agree with the result itself.
+	// With is the name of the refuted input file that this result was built from. The field is set if other
+	// machines reproduced the result, which means that only the input is at fault.
 	With string `json:"with,omitempty"`
-	// Direct is set if the result was a direct answer. Build then is the one that has another result, or
-	// empty if the farm could not build the action, and Verdict is that build's.
+	// Direct is set if the result was a direct answer: one worker's result, handed out before the farm built the
+	// action. Build and Verdict then describe the later build that got a different result. Build is empty if the
+	// farm could not build the action.
 	Direct *DirectAnswer `json:"direct,omitempty"`
-	// WithdrawnBy is the challenge that refuted the result, if one did.
+	// WithdrawnBy is the challenge that refuted the result, if any.
 	WithdrawnBy string `json:"withdrawn_by,omitempty"`
-	// Upload is set if a client has uploaded the result. Build then is the verified one that contradicts it, and
-	// Command and Outputs may be cut short.
+	// Upload is set if a client uploaded the result. Build is then the verified build that contradicts the upload,
+	// and Command and Outputs may be truncated.
 	Upload *WithdrawnUpload `json:"upload,omitempty"`
 }
 
-// Unconfirmed is a result that nothing refutes and no other machine confirms. Its fields are those of Fallen.
+// Unconfirmed is a result that is neither refuted nor confirmed by another
+// machine. Its fields mean the same as in Fallen.
 type Unconfirmed struct {
 	Build   string   `json:"build"`
 	Action  int      `json:"action"`
@@ -71,13 +76,14 @@ type Unconfirmed struct {
 	Outputs []string `json:"outputs"`
 }
 
-// Add adds what became of another account's results.
+// Add merges the findings for another account into c.
 func (c *Confirmed) Add(o *Confirmed) {
 	c.Early, c.Builds, c.Unchecked = c.Early || o.Early, c.Builds+o.Builds, c.Unchecked+o.Unchecked
 	c.Uploads = append(c.Uploads, o.Uploads...)
 	c.Nothing, c.Keyless, c.Partial = c.Nothing && o.Nothing, c.Keyless && o.Keyless, c.Partial || o.Partial
 	for _, x := range o.Fallen {
-		// Both accounts hear of an upload that one has made and the other's build has withdrawn.
+		// Skip duplicates. If one account's build withdraws the other's upload,
+		// both accounts report it.
 		if x.Upload == nil || !slices.ContainsFunc(c.Fallen, func(y Fallen) bool { return y.Upload != nil && *y.Upload == *x.Upload }) {
 			c.Fallen = append(c.Fallen, x)
 		}
@@ -85,10 +91,10 @@ func (c *Confirmed) Add(o *Confirmed) {
 	c.NotReproducible, c.NotRebuilt = append(c.NotReproducible, o.NotReproducible...), append(c.NotRebuilt, o.NotRebuilt...)
 }
 
-// Confirm waits until all builds that this account had in the last while have a verdict. Meanwhile their
-// rebuilds come before first runs. It returns the results that did not hold although the account may have been
-// given them, those that were built with them, and those that nobody has confirmed. It returns an error if a
-// coordinator or a build is missing.
+// Confirm waits until all of this account's builds in the given recent period have a verdict. While Confirm waits,
+// the farm runs the rebuilds that verify those builds before new builds. Confirm returns the refuted results that
+// the account may have received, the results built from them, and the results that nobody has confirmed. It
+// returns an error if a coordinator or a build is missing.
 func (f *Farm) Confirm(ctx context.Context, since time.Duration) (*Confirmed, error) {
 	begun := time.Now()
 	info, err := f.Info(ctx)
@@ -97,14 +103,14 @@ func (f *Farm) Confirm(ctx context.Context, since time.Duration) (*Confirmed, er
 	}
 	defer f.hurry(ctx, build.Rules(info.Rules))()
 	from := info.FarmMillis - since.Milliseconds()
-	answers, err := f.refutedAnswers(ctx, from) // first, because it waits until their builds have ended
+	answers, err := f.refutedAnswers(ctx, from) // call this first, because it waits until the direct answers have been rebuilt
 	if err != nil {
 		return nil, err
 	}
 	out := &Confirmed{Early: info.Early || answers.GetDirect()}
 	list, err := f.Given(ctx, &gavelv1.GivenRequest{WindowMillis: since.Milliseconds() + time.Since(begun).Milliseconds()})
 	if status.Code(err) == codes.Unimplemented {
-		return nil, refusal.Because(errors.New("the farm runs an earlier release, which does not record the results that it gives: upgrade its coordinators"))
+		return nil, refusal.Because(errors.New("the farm runs an earlier release, which does not record the results that it hands out: upgrade its coordinators"))
 	}
 	if err != nil {
 		return nil, refusal.Plain(err)
@@ -134,13 +140,14 @@ func (f *Farm) Confirm(ctx context.Context, since time.Duration) (*Confirmed, er
 	return out, nil
 }
 
-// ended waits for the verdicts of the builds whose results this account may have, and returns them, the oldest
-// first. unrecorded says that the farm may have given early answers before it kept a record of them.
+// The method ended waits for the verdict of each build whose result this account may have received. It returns
+// those builds, oldest first. `unrecorded` says that the farm may have handed out results before their verdicts
+// without recording that it did so.
 func (f *Farm) ended(ctx context.Context, list []*gavelv1.GivenBuild, unrecorded bool) (out []*givenBuild, err error) {
 	for _, g := range list {
 		b, early := g.Build, g.Early || unrecorded && f.owns(g.Build)
 		if !early && b.Verdict == "" {
-			continue // nobody has its result
+			continue // nobody has received this build's result
 		}
 		if b, err = f.verdictOf(ctx, b); err != nil {
 			return nil, err
@@ -151,7 +158,7 @@ func (f *Farm) ended(ctx context.Context, list []*gavelv1.GivenBuild, unrecorded
 	return out, nil
 }
 
-// verdictOf waits for a build's verdict, and for its result if it delivers one.
+// verdictOf waits for a build's verdict and, if the build delivers a result, for that result.
 func (f *Farm) verdictOf(ctx context.Context, b *gavelv1.Build) (*gavelv1.Build, error) {
 	ended := func() bool { return b.State == build.Settled.String() || b.State == build.Pricing.String() }
 	if ended() {
@@ -165,5 +172,5 @@ func (f *Farm) verdictOf(ctx context.Context, b *gavelv1.Build) (*gavelv1.Build,
 			return b, nil
 		}
 	}
-	return nil, errors.New("the farm stopped reporting before the build had a verdict")
+	return nil, errors.New("the farm stopped sending status updates before the build had a verdict")
 }

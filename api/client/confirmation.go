@@ -20,22 +20,23 @@ import (
 	"gavel/raftfsm/build"
 )
 
-// givenBuild is a build that has ended, and of which an account may have been given a result.
+// givenBuild is a finished build whose result the account may have received.
 type givenBuild struct {
 	*gavelv1.Build
 	assurance assurance.Assurance
 	early     bool // the account may have read the builder's result before the verdict
-	recorded  bool // a coordinator has recorded that it did
-	withheld  bool // the account's front end has kept the contradicted result back
+	recorded  bool // a coordinator has recorded such an early read
+	withheld  bool // the result was contradicted, and the account's REAPI front end did not hand it out
 
-	actions []numbered        // nil if the account cannot read them
-	results []*build.Manifest // the delivered result of each action; nil if there is none to read
+	actions []numbered        // nil if the account cannot read the actions
+	results []*build.Manifest // the delivered result of each action; nil if no result can be read
 }
 
-// whole stands for all rows of a build together, and for the action of a build that is no shift.
+// The constant whole is a row number that stands for an entire build: all rows of a shift, or the single action of
+// any other build.
 const whole = -1
 
-// of returns how well a row of the delivered result was checked.
+// The method `of` returns the assurance of one row of the delivered result: how well other machines checked it.
 func (b *givenBuild) of(row int) assurance.Assurance {
 	if row == whole || b.RowChecks == nil {
 		return b.assurance
@@ -43,7 +44,8 @@ func (b *givenBuild) of(row int) assurance.Assurance {
 	return assured.OfRow(b.Build, row)
 }
 
-// lacks returns why a delivered row is not one that other machines confirm, or nil.
+// lacks returns nil if other machines confirm a delivered row. Otherwise the error says why the row is
+// unconfirmed.
 func (b *givenBuild) lacks(row int) error { return b.of(row).Meets(assurance.Order{Confirmations: 1}) }
 
 // refuted reports whether the farm delivered a row that must not be used.
@@ -51,20 +53,21 @@ func (b *givenBuild) refuted(row int) bool {
 	return b.Delivered && b.of(row).Meets(assurance.Order{}) != nil
 }
 
-// keptBack reports whether no client got a delivered row. No front end hands out a row of a shift that is
-// contradicted or has no verdict.
+// keptBack reports whether the farm delivered a row, but no client received it. REAPI front ends never hand out a
+// shift's row that is contradicted or has no verdict.
 func (b *givenBuild) keptBack(row int) bool {
 	a := b.of(row)
-	a.Withdrawn = false // that came later
+	a.Withdrawn = false // ignore a withdrawal: it comes later, when clients may already have the row
 	return b.withheld && b.RowChecks == nil || row != whole && a.Meets(assurance.Order{}) != nil
 }
 
-// random reports whether a row gives another result each time, or on each machine.
+// The method random reports whether a row is not reproducible: its result differs on each run or on each machine.
 func (b *givenBuild) random(row int) bool {
 	return errors.Is(b.lacks(row), assurance.ErrNotReproducible)
 }
 
-// doubted lists the attempts of builders whose results may have been given early, and that no verdict stands by.
+// doubted lists the builder's attempts whose result may have been handed out before the verdict, and which the
+// verdict then did not confirm.
 func (b *givenBuild) doubted() (out []*gavelv1.Attempt) {
 	for _, a := range b.Attempts {
 		builder := a.Round == build.RoundFirst.String() && a.Seat == 0 && len(a.Commitment) > 0
@@ -75,7 +78,7 @@ func (b *givenBuild) doubted() (out []*gavelv1.Attempt) {
 	return out
 }
 
-// suspect reports whether the account may have a result of the build that other machines do not confirm.
+// suspect reports whether the account may have received an unconfirmed result from this build.
 func (b *givenBuild) suspect() bool {
 	return b.Delivered && b.lacks(whole) != nil || len(b.doubted()) > 0
 }
@@ -86,19 +89,20 @@ type blobSource interface {
 	cas.Fetcher
 }
 
-// confirmation finds the results that nobody has confirmed, and follows them through later builds.
+// confirmation finds refuted and unconfirmed results, and traces refuted files
+// through later builds.
 type confirmation struct {
 	store     blobSource
 	hasDirect bool // the farm gives direct answers
-	// held are the results with a verdict, encoded, by action. An action without a verdict in one build
-	// may have one in a later.
+	// held maps each action to the set of its results (encoded manifests) that a verdict has accepted. The set
+	// covers all builds, because an action that gets no verdict in one build may get one in a later build.
 	held    map[cas.Digest]map[string]bool
-	rebuilt map[cas.Digest]map[string]bool // those of held that others have built again
-	varied  map[cas.Digest]bool            // further actions that nothing confirms; see stands
-	differs map[cas.Digest]bool            // actions that give another result each time: gavel flaky lists them
-	wrong   map[cas.Digest]string          // files that did not hold, and files that were built with them: their names
-	named   map[place]bool                 // those that are refuted
-	listed  map[cas.Digest]bool            // the actions among refuted
+	rebuilt map[cas.Digest]map[string]bool // the results in held that other machines have rebuilt
+	varied  map[cas.Digest]bool            // actions whose verified builds disagree with each other; see stands
+	differs map[cas.Digest]bool            // actions whose result differs on each run; gavel flaky lists them
+	wrong   map[cas.Digest]string          // file name by digest, for refuted files and files built from them
+	named   map[place]bool                 // the refuted actions, by build and row
+	listed  map[cas.Digest]bool            // the actions that the field `refuted` already lists
 
 	refuted                     []Fallen
 	notRebuilt, notReproducible []Unconfirmed
@@ -111,13 +115,14 @@ func newConfirmation(store blobSource) *confirmation {
 	}
 }
 
-// place is an action of a build.
+// place identifies one action of a build.
 type place struct {
 	build  string
 	number int
 }
 
-// look judges builds, the oldest first, and direct answers that the farm did not confirm.
+// look finds the refuted and unconfirmed results. It checks the builds in `given`, oldest first, and the direct
+// answers that the farm did not confirm.
 func (c *confirmation) look(ctx context.Context, given []*givenBuild, direct []*gavelv1.FallenAnswer) error {
 	if len(direct)+len(c.wrong) == 0 && !c.hasDirect && !slices.ContainsFunc(given, (*givenBuild).suspect) {
 		return nil
@@ -125,25 +130,26 @@ func (c *confirmation) look(ctx context.Context, given []*givenBuild, direct []*
 	each := func(do func(context.Context, *givenBuild) error) error {
 		for _, b := range given {
 			if err := do(ctx, b); err != nil {
-				return fmt.Errorf("looking at build %x: %w", b.Id[:6], refusal.Plain(err))
+				return fmt.Errorf("checking build %x: %w", b.Id[:6], refusal.Plain(err))
 			}
 		}
 		return nil
 	}
-	if err := each(c.learn); err != nil { // all that holds is known before anything is judged
+	if err := each(c.learn); err != nil { // collect all valid results before judging any
 		return err
 	}
 	slices.SortStableFunc(direct, func(a, b *gavelv1.FallenAnswer) int { return cmp.Compare(a.GivenMillis, b.GivenMillis) })
 	for _, a := range direct {
 		if err := c.direct(ctx, a); err != nil {
-			return fmt.Errorf("looking at a direct answer of %s: %w", a.WorkerName, refusal.Plain(err))
+			return fmt.Errorf("checking a direct answer from %s: %w", a.WorkerName, refusal.Plain(err))
 		}
 	}
 	if err := each(c.judge); err != nil {
 		return err
 	}
-	// An action with a direct answer may be built after one that used its output, so builds are looked at until
-	// nothing more falls.
+	// A direct answer is handed out before its action is built, so the build that used an output may come before
+	// the build that produced it. One pass in build order can therefore miss results. Repeat the pass until it
+	// refutes nothing new.
 	for before := -1; before != len(c.named) && len(c.wrong) > 0; {
 		before = len(c.named)
 		if err := each(c.inherit); err != nil {
@@ -154,12 +160,12 @@ func (c *confirmation) look(ctx context.Context, given []*givenBuild, direct []*
 	return nil
 }
 
-// learn reads the actions and results of a build, and notes those that hold.
+// learn reads the actions and results of a build, and records the valid results.
 func (c *confirmation) learn(ctx context.Context, b *givenBuild) (err error) {
 	if b.actions, err = c.actions(ctx, b.Build); err == nil && b.Delivered {
 		b.results, err = c.results(ctx, b.Manifest, b.ManifestBytes, b.actions)
 	}
-	if errors.Is(err, cas.ErrNotFound) { // it is older than what the farm keeps, or another account's
+	if errors.Is(err, cas.ErrNotFound) { // the farm has deleted the blob, or it belongs to another account
 		b.actions, b.results = nil, nil
 		return nil
 	}
@@ -170,7 +176,7 @@ func (c *confirmation) learn(ctx context.Context, b *givenBuild) (err error) {
 		switch {
 		case b.refuted(a.number):
 		case b.random(a.number):
-			if len(b.actions) == 1 || b.RowChecks != nil { // before rules 9 nothing says which row it is
+			if len(b.actions) == 1 || b.RowChecks != nil { // before rules 9, the farm does not record which row of a shift differs
 				c.differs[a.Digest] = true
 			}
 		case b.results != nil:
@@ -180,7 +186,8 @@ func (c *confirmation) learn(ctx context.Context, b *givenBuild) (err error) {
 	return nil
 }
 
-// hold notes the result that a build has delivered for an action.
+// hold adds the result that a build delivered for an action to c.held, and also to c.rebuilt if other machines
+// confirmed that result.
 func (c *confirmation) hold(b *givenBuild, a numbered, m *build.Manifest) {
 	d := a.Digest
 	if c.held[d] == nil {
@@ -193,9 +200,12 @@ func (c *confirmation) hold(b *givenBuild, a numbered, m *build.Manifest) {
 	}
 }
 
-// stands reports whether nothing speaks against what the builder of b has made of an action. If other machines
-// have contradicted it, only a verified build can restore it. An action that writes the time of day may agree within
-// each later build. So if results in b changed, two verified builds with different results also show that this action does.
+// stands reports whether m, the builder's result for an action of build b, can still be trusted. If other machines
+// contradicted m, then m is trusted only if a verified build has the same result.
+//
+// There is one exception. An action that writes the time of day can pass verification when its runs are close
+// together, yet give another result in the next build. So if the results within b varied, and two verified builds
+// of the action also disagree, stands marks the action as not reproducible and returns true.
 func (c *confirmation) stands(b *givenBuild, a numbered, m *build.Manifest) bool {
 	d, result, contradicted := a.Digest, m.Bytes(), b.Delivered && !b.random(a.number)
 	if c.rebuilt[d][string(result)] || c.held[d][string(result)] && !contradicted || c.differs[d] {
@@ -208,7 +218,7 @@ func (c *confirmation) stands(b *givenBuild, a numbered, m *build.Manifest) bool
 	return false
 }
 
-// judge notes the results of a build that may have been given and did not hold.
+// judge records the refuted results of a build that the account may have received.
 func (c *confirmation) judge(ctx context.Context, b *givenBuild) error {
 	if b.actions == nil {
 		if b.refuted(whole) && !b.keptBack(whole) || len(b.doubted()) > 0 {
@@ -218,7 +228,7 @@ func (c *confirmation) judge(ctx context.Context, b *givenBuild) error {
 	}
 	for i, m := range b.results {
 		a := b.actions[i]
-		overtaken := errors.Is(b.lacks(whole), assurance.ErrNotRebuilt) && len(c.rebuilt[a.Digest]) == 1 // by a verified build of the action
+		overtaken := errors.Is(b.lacks(whole), assurance.ErrNotRebuilt) && len(c.rebuilt[a.Digest]) == 1 // a verified build of the same action exists
 		if (b.refuted(a.number) && !b.keptBack(a.number) || overtaken) && succeeded(m) && !c.stands(b, a, m) {
 			c.fell(b, a, m, "")
 		}
@@ -233,7 +243,7 @@ func (c *confirmation) judge(ctx context.Context, b *givenBuild) error {
 		case err == nil:
 		case !errors.Is(err, cas.ErrNotFound):
 			return err
-		case b.recorded, len(a.Manifest) == 0: // it is gone, or the opening that it left with the farm was another
+		case b.recorded, len(a.Manifest) == 0: // the builder's result was deleted or never validly revealed, so report every action
 			for _, of := range b.actions {
 				c.fell(b, of, &build.Manifest{}, "")
 			}
@@ -251,7 +261,7 @@ func succeeded(m *build.Manifest) bool {
 	return m.Status == build.StatusMissingOutput || m.Status == build.StatusExited && m.ExitCode == 0
 }
 
-// inherit notes the results of a build that were made from a file that did not hold.
+// inherit records the results of a build that were made from a refuted file.
 func (c *confirmation) inherit(ctx context.Context, b *givenBuild) error {
 	for i, m := range b.results {
 		if c.named[place{string(b.Id), b.actions[i].number}] {
@@ -271,7 +281,8 @@ func (c *confirmation) inherit(ctx context.Context, b *givenBuild) error {
 	return nil
 }
 
-// fell notes a result that does not hold, because of an input if one is named.
+// The method fell records a refuted result. `with` names the refuted input that made the result wrong, or is
+// empty.
 func (c *confirmation) fell(b *givenBuild, a numbered, m *build.Manifest, with string) {
 	at := place{string(b.Id), a.number}
 	if !c.named[at] && (with == "" || !c.listed[a.Digest]) { // an action may have been built several times
@@ -284,7 +295,7 @@ func (c *confirmation) fell(b *givenBuild, a numbered, m *build.Manifest, with s
 	c.spoil(m)
 }
 
-// spoil notes that the files of a result are wrong.
+// spoil adds a result's non-empty output files to c.wrong, so that results built from those files are refuted too.
 func (c *confirmation) spoil(m *build.Manifest) {
 	for i := range m.Outputs {
 		if o := &m.Outputs[i]; o.Type == build.OutputFile && o.Size > 0 {
@@ -293,7 +304,8 @@ func (c *confirmation) spoil(m *build.Manifest) {
 	}
 }
 
-// listUnconfirmed lists each action once whose result is not refuted and was not confirmed either.
+// listUnconfirmed lists the actions whose results are neither refuted nor
+// confirmed. It lists each action once.
 func (c *confirmation) listUnconfirmed(given []*givenBuild) {
 	seen := map[cas.Digest]bool{}
 	add := func(to *[]Unconfirmed, b *givenBuild, a numbered) {
@@ -311,7 +323,8 @@ func (c *confirmation) listUnconfirmed(given []*givenBuild) {
 			add(&c.notRebuilt, b, unknownAction)
 		}
 		for i, m := range b.results {
-			// A direct answer stands if two verified builds of its action differ, but neither confirms it.
+			// If two verified builds of an action differ, the action's direct answer is neither refuted nor
+			// confirmed.
 			switch d := b.actions[i].Digest; {
 			case c.differs[d], c.varied[d], c.hasDirect && len(c.rebuilt[d]) > 1:
 				add(&c.notReproducible, b, b.actions[i])
@@ -322,13 +335,13 @@ func (c *confirmation) listUnconfirmed(given []*givenBuild) {
 	}
 }
 
-// numbered is an action with its number in a build that has several, or -1.
+// The type numbered pairs an action with its row number. The number is -1 if the build is not a shift.
 type numbered struct {
 	*action.Action
 	number int
 }
 
-// unknownAction stands for the actions of a build that the account cannot read.
+// unknownAction is a placeholder for actions that the account cannot read.
 var unknownAction = numbered{&action.Action{Argv: []string{}, Outputs: []string{}}, -1}
 
 // actions returns the actions of a build.
@@ -345,7 +358,7 @@ func (c *confirmation) actions(ctx context.Context, b *gavelv1.Build) ([]numbere
 	return out, err
 }
 
-// results returns the result of each action of a build. A shift that failed as a whole has none.
+// results returns one result per action of a build. It returns no results for a shift that failed as a whole.
 func (c *confirmation) results(ctx context.Context, manifest []byte, size uint64, of []numbered) ([]*build.Manifest, error) {
 	m, err := readManifest(ctx, c.store, manifest, size)
 	switch {

@@ -15,8 +15,8 @@ import (
 	"gavel/cas"
 )
 
-// DirectAnswer is what a worker has signed when it gave a direct answer; see api.DirectAnswerBytes. All but
-// Worker is in hexadecimal.
+// DirectAnswer is the data that a worker signed when it answered an action directly, before the farm built the
+// action; see api.DirectAnswerBytes. All fields except Worker are hexadecimal.
 type DirectAnswer struct {
 	Worker    string `json:"worker"`
 	WorkerID  string `json:"worker_id"`
@@ -25,11 +25,11 @@ type DirectAnswer struct {
 	Signature string `json:"signature"`
 }
 
-// refutedAnswers waits until the farm has built the actions of this account's direct answers since a farm
-// time, and returns the answers that did not hold.
+// refutedAnswers returns the refuted direct answers that this account got after the farm time `since`. It first
+// waits until the farm has rebuilt the answered actions.
 func (f *Farm) refutedAnswers(ctx context.Context, since int64) (*gavelv1.FallenAnswers, error) {
 	found, err := gavelv1.NewDirectClient(f.CASConn()).Fallen(ctx, &gavelv1.FallenRequest{SinceMillis: since})
-	// An earlier release has no direct answers, and neither has a key without an account.
+	// Earlier releases give no direct answers, and a key without an account has received none.
 	if code := status.Code(err); code == codes.Unimplemented || code == codes.PermissionDenied {
 		return nil, nil
 	}
@@ -39,20 +39,21 @@ func (f *Farm) refutedAnswers(ctx context.Context, since int64) (*gavelv1.Fallen
 	return found, nil
 }
 
-// direct notes a direct answer that did not hold.
+// The method direct adds a refuted direct answer to c.refuted, unless a later build confirmed the answer or the
+// action is not reproducible.
 func (c *confirmation) direct(ctx context.Context, a *gavelv1.FallenAnswer) error {
 	if len(a.ActionDigest) != 32 {
-		return fmt.Errorf("its action has a digest of %d bytes", len(a.ActionDigest))
+		return fmt.Errorf("the action digest has %d bytes, want 32", len(a.ActionDigest))
 	}
 	d := cas.OfSum([32]byte(a.ActionDigest), int64(a.ActionBytes))
 	if c.differs[d] {
-		return nil // it is named as not reproducible
+		return nil // the action is listed as not reproducible instead
 	}
 	x := Fallen{Build: hex.EncodeToString(a.Build), Action: int(a.Row), Verdict: a.Verdict, Direct: &DirectAnswer{
 		Worker: a.WorkerName, WorkerID: hex.EncodeToString(a.Worker), Action: d.Hash,
 		Manifest: hex.EncodeToString(a.ManifestDigest), Signature: hex.EncodeToString(a.Signature),
 	}}
-	// The answer is named even if the farm no longer has its blobs.
+	// Report the answer even if the farm no longer has its blobs.
 	of, err := stored.Action(ctx, storedReader{c.store}, d)
 	if err == nil {
 		x.Command, x.Outputs = of.Argv, of.Outputs
@@ -61,7 +62,7 @@ func (c *confirmation) direct(ctx context.Context, a *gavelv1.FallenAnswer) erro
 	}
 	m, err := readManifest(ctx, c.store, a.ManifestDigest, a.ManifestBytes)
 	if err == nil && c.rebuilt[d][string(m.Bytes())] {
-		return nil // a later build has confirmed it
+		return nil // a later build has confirmed the answer
 	}
 	if err == nil {
 		c.spoil(m)

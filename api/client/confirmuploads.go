@@ -12,10 +12,10 @@ import (
 
 // UsedUpload is a result that a client has uploaded to the action cache, and that a look-up has returned.
 type UsedUpload struct {
-	Uploader string   `json:"uploader"`      // the name of its account
-	Action   string   `json:"action_digest"` // as the client named the action: HASH/SIZE
+	Uploader string   `json:"uploader"`      // the name of the uploader's account
+	Action   string   `json:"action_digest"` // the action digest that the client sent, as HASH/SIZE
 	Instance string   `json:"instance,omitempty"`
-	Outputs  []string `json:"outputs"` // the first few
+	Outputs  []string `json:"outputs"` // only the first few outputs
 }
 
 // WithdrawnUpload is an upload that a verified build contradicts. Its first fields are those of UsedUpload.
@@ -26,7 +26,7 @@ type WithdrawnUpload struct {
 	Why      string `json:"why"` // the first difference
 }
 
-// sortUploads parts the uploads that were withdrawn from those that no build has judged.
+// sortUploads separates the withdrawn uploads from those that no build has checked.
 func sortUploads(all []*gavelv1.UploadedResult) (withdrawn []Fallen, used []UsedUpload) {
 	withdrawn = []Fallen{}
 	for _, u := range all {
@@ -43,13 +43,14 @@ func sortUploads(all []*gavelv1.UploadedResult) (withdrawn []Fallen, used []Used
 	return withdrawn, used
 }
 
-// spoilUploads notes the files of withdrawn uploads, so that look finds what the farm has built from them.
+// spoilUploads marks the files of withdrawn uploads as wrong, so that c.look finds the results that were built
+// from those files.
 func (c *confirmation) spoilUploads(all []*gavelv1.UploadedResult) error {
 	for _, u := range all {
 		for _, f := range u.Wrong {
 			d, err := cas.ParseDigest(f.Digest)
 			if err != nil {
-				return fmt.Errorf("the farm names a file of the upload of %s: %w", u.UploaderName, err)
+				return fmt.Errorf("reading a file digest in an upload by %s: %w", u.UploaderName, err)
 			}
 			c.wrong[d] = f.Path
 		}
@@ -57,8 +58,8 @@ func (c *confirmation) spoilUploads(all []*gavelv1.UploadedResult) error {
 	return nil
 }
 
-// WithdrawnUploads lists the uploads of this account and its team that were withdrawn in the last while. The admin gets
-// those of all accounts, without their commands.
+// WithdrawnUploads lists the uploads of this account and its team that were withdrawn in the given recent period.
+// For the admin, it lists the withdrawn uploads of all accounts, but omits the commands.
 func (f *Farm) WithdrawnUploads(ctx context.Context, since time.Duration) ([]Fallen, error) {
 	list, err := f.Given(ctx, &gavelv1.GivenRequest{WindowMillis: since.Milliseconds(), Withdrawn: true})
 	if err != nil {

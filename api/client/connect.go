@@ -1,7 +1,7 @@
 // Package client is how a Go program uses a farm: it submits a directory to be built, waits,
-// downloads what came out, and says what became of it. The commands of gavel do all that
-// through this package. It never prints: what a person may want to know goes to the farm's
-// Say and Moving. Errors of package refusal mean that nothing was submitted or changed.
+// downloads the outputs, and reports the result. The gavel commands use this package too. It
+// never prints: messages and progress go to the callbacks Say and Moving of a Farm. Errors
+// of package refusal mean that nothing was submitted or changed.
 //
 //	farm, err := client.Connect(ctx, "farm")
 //	order, err := client.NewOrder("src", []string{"make"}, "app")
@@ -43,19 +43,20 @@ type Signer = access.Signer
 // Farm is a connection to a farm, with the account for which it sends commands.
 type Farm struct {
 	*api.Client
-	// Dir is the farm's directory. Of a farm that was named by its address, it is the directory
-	// in which this user's attestations are kept.
+	// Dir is the farm's directory. If the farm was given by its address, Dir is the directory for this user's
+	// attestations.
 	Dir  farmdir.Dir
 	File *farmdir.File
 	// logKey is the path of the key to which this account's logs are encrypted. The file may
-	// not exist yet. If the key came as a line, lineLogKey was in it.
+	// not exist yet. If the account's key came as an exported line, lineLogKey is the log
+	// key from that line.
 	logKey     string
 	lineLogKey *seal.PrivateKey
 	again      string // see Again
 	// account is the account to which the signing key belongs.
 	account [32]byte
 	signer  api.Signer
-	// Observer is told what happens during calls. Set it before the first call.
+	// Observer receives messages and progress during calls. Set it before the first call.
 	upload.Observer
 }
 
@@ -65,25 +66,25 @@ func (f *Farm) Signer() api.Signer { return f.signer }
 // owns reports whether this account submitted a build.
 func (f *Farm) owns(b *gavelv1.Build) bool { return bytes.Equal(b.Requester, f.account[:]) }
 
-// hidden explains why a blob of a build was not found: only the account that submitted the
-// build can see it.
+// The method hidden replaces a "not found" error for a blob of another account's build. The new error explains
+// that only the account that submitted the build can see the blob. Other errors are returned unchanged.
 func (f *Farm) hidden(b *gavelv1.Build, err error) error {
 	if !errors.Is(err, cas.ErrNotFound) || f.owns(b) {
 		return err
 	}
-	return refusal.Because(fmt.Errorf("build %x was submitted with another key, and only that account can see its results: give that key with --key", b.Id[:6]))
+	return refusal.Because(fmt.Errorf("build %x was submitted with another key, and only that key's account can see the results: give that key with --key", b.Id[:6]))
 }
 
-// Connect connects to a farm, as the owner of the key in $GAVEL_KEY, or else as its requester. farm
-// is the farm's directory, or one or more addresses with commas between them. If it is empty, the
-// farm is that of $GAVEL_FARM, else ./farm, else that of gavel login.
+// Connect connects to a farm with the key in $GAVEL_KEY, or else with the farm's requester key. `farm` is the
+// farm's directory, or a comma-separated list of addresses. If `farm` is empty, Connect tries $GAVEL_FARM, then
+// ./farm, then the farm that gavel login saved.
 func Connect(ctx context.Context, farm string) (*Farm, error) {
 	return ConnectKey(ctx, farm, "")
 }
 
-// ConnectAs connects as the owner of a key in the farm's directory keys/, or as Connect does if
-// name is empty. If the farm is named by its address, the key is that of $GAVEL_KEY or gavel login.
-// $GAVEL_KEY also stands in for a key that the directory lacks, as that of a coordinator that has joined.
+// ConnectAs connects with the named key from keys/ in the farm's directory. If name is empty, ConnectAs acts like
+// Connect. If the farm is given by its address, the key comes from $GAVEL_KEY or gavel login. $GAVEL_KEY is also
+// used if the directory lacks the key, as on a coordinator that joined later.
 func ConnectAs(ctx context.Context, farm, name string) (*Farm, error) {
 	at, err := access.Locate(farm)
 	if err != nil {
@@ -98,8 +99,8 @@ func ConnectAs(ctx context.Context, farm, name string) (*Farm, error) {
 	return ConnectKey(ctx, farm, at.Dir.Key(name))
 }
 
-// ConnectKey connects as the owner of a key: a file, a line of gavel keys export, or a key in a KMS.
-// If key is empty, it is that of $GAVEL_KEY, else that of gavel login or of the farm's requester.
+// ConnectKey connects with a key, which is a file, a line from gavel keys export, or a key in a KMS. If key is
+// empty, ConnectKey uses $GAVEL_KEY, or else the key that gavel login saved or the farm's requester key.
 func ConnectKey(ctx context.Context, farm, key string) (*Farm, error) {
 	at, err := access.Locate(farm)
 	if err != nil {
@@ -108,7 +109,7 @@ func ConnectKey(ctx context.Context, farm, key string) (*Farm, error) {
 	return ConnectAt(ctx, at, key)
 }
 
-// ConnectAt is ConnectKey for a farm that was located.
+// ConnectAt is like ConnectKey, for a farm that is already located.
 func ConnectAt(ctx context.Context, at *access.Place, key string) (*Farm, error) {
 	connect := toDir
 	if at.Dir == "" {
@@ -127,9 +128,9 @@ func ConnectAt(ctx context.Context, at *access.Place, key string) (*Farm, error)
 	return f, nil
 }
 
-// Again has the flags with which another command reaches the same farm with the same key, each with
-// a space before it. Settings that commands find by themselves are not among them, and neither is
-// the text of a key.
+// Again returns the flags that another gavel command needs in order to reach the same farm with the same key. Each
+// flag has a leading space. The result omits settings that commands find by themselves, and never includes a
+// secret key.
 func (f *Farm) Again() string { return f.again }
 
 // ConnectAdmin connects as the owner of a key, or as the farm's admin if key is empty.
@@ -140,7 +141,7 @@ func ConnectAdmin(ctx context.Context, farm, key string) (*Farm, error) {
 	return ConnectAs(ctx, farm, farmdir.KeyAdmin)
 }
 
-// toDir connects to the farm of a directory.
+// toDir connects to a farm that is given by its directory.
 func toDir(ctx context.Context, at *access.Place, named string) (*Farm, error) {
 	dir := at.Dir
 	file, err := dir.Read()
@@ -148,7 +149,7 @@ func toDir(ctx context.Context, at *access.Place, named string) (*Farm, error) {
 		return nil, err
 	}
 	if named == "" && file.Requester.Key == "" {
-		return nil, refusal.Because(fmt.Errorf("%s has no requester's key: nothing was sent. Give a key with --key or in GAVEL_KEY", dir))
+		return nil, refusal.Because(fmt.Errorf("%s has no requester key: nothing was sent. Give a key with --key or in GAVEL_KEY", dir))
 	}
 	key, err := access.LoadKey(ctx, cmp.Or(named, file.Requester.Key))
 	if errors.Is(err, fs.ErrPermission) && (named == "" || named == file.Requester.Key) {
@@ -165,12 +166,12 @@ func toDir(ctx context.Context, at *access.Place, named string) (*Farm, error) {
 		return nil, err
 	}
 	if key.Cluster != [32]byte{} && key.Cluster != o.Cluster {
-		return nil, refusal.Because(fmt.Errorf("the key is for farm %x, and the farm in %s is %x. Nothing was sent. Give a key of that farm with --key", key.Cluster[:4], dir, o.Cluster[:4]))
+		return nil, refusal.Because(fmt.Errorf("the key is for farm %x, but the farm in %s is %x. Nothing was sent. Use --key with a key for the farm in that directory", key.Cluster[:4], dir, o.Cluster[:4]))
 	}
-	dir.Follow(&o, nil) // a user who may not write there asks the farm each time
+	dir.Follow(&o, nil) // ignore errors from caching the rosters in dir: the next client can ask the farm again
 	o.Recoveries = func() [][32]byte { return append(recoveries.Accepted(string(dir)), at.Recoveries...) }
 	if err := reachable(ctx, o.Addresses()); err != nil {
-		return nil, refusal.NoFarm(fmt.Errorf("the farm in %s does not answer at %s (%w). Everything that it accepted is safe in its directory. Start it with `%s`",
+		return nil, refusal.NoFarm(fmt.Errorf("the farm in %s does not answer at %s (%w). All accepted work is safe in that directory. Start the farm with `%s`",
 			dir, strings.Join(o.Addresses(), ", "), err, dir.Start()))
 	}
 	c, err := api.Dial(ctx, o)
@@ -187,13 +188,12 @@ func toDir(ctx context.Context, at *access.Place, named string) (*Farm, error) {
 	return f, nil
 }
 
-// ReachTimeout limits how long gavel tries to reach a farm that refuses connections at all its
-// addresses. Calls to a farm wait longer, but people should soon be told that a farm is not
-// running.
+// ReachTimeout limits how long gavel tries to reach a farm that refuses connections at all its addresses. It is
+// shorter than the timeout for calls, so that users learn quickly that the farm is not running.
 const ReachTimeout = 3 * time.Second
 
-// reachable returns as soon as one endpoint accepts a connection. It asks all at the same time, so
-// one whose machine is gone costs nothing.
+// reachable returns as soon as one endpoint accepts a connection. It tries all endpoints in
+// parallel, so a dead machine causes no delay.
 func reachable(ctx context.Context, endpoints []string) error {
 	ctx, cancel := context.WithTimeout(ctx, ReachTimeout)
 	defer cancel()
@@ -201,7 +201,7 @@ func reachable(ctx context.Context, endpoints []string) error {
 	for _, e := range endpoints {
 		go func() { answers <- accepted(ctx, e) }()
 	}
-	last := errors.New("farm.json names no endpoint")
+	last := errors.New("farm.json lists no endpoint")
 	for range endpoints {
 		if last = <-answers; last == nil {
 			return nil
@@ -210,7 +210,8 @@ func reachable(ctx context.Context, endpoints []string) error {
 	return last
 }
 
-// accepted returns when an endpoint accepts a connection, or why it did not until ctx ended.
+// The function accepted dials an endpoint repeatedly until the endpoint accepts a connection. If ctx ends first,
+// the function returns the last error.
 func accepted(ctx context.Context, endpoint string) error {
 	var last error
 	for {
@@ -227,12 +228,12 @@ func accepted(ctx context.Context, endpoint string) error {
 	}
 }
 
-// blobs is the farm's blob store as this account sees it.
+// blobs returns the farm's blob store as this account sees it.
 func (f *Farm) blobs() (*client.Client, error) {
 	return client.New([]grpc.ClientConnInterface{f.BlobConn()}, client.Options{})
 }
 
-// images is the farm's store of images.
+// images returns the farm's store of images.
 func (f *Farm) images() (*client.Client, error) {
 	return client.New([]grpc.ClientConnInterface{f.BlobConn()}, client.Options{Instance: api.ImagesInstance})
 }

@@ -16,7 +16,7 @@ type DeadLink struct {
 	Target string `json:"target"`
 }
 
-// DeadLinks returns the links of a result whose targets are not in it.
+// DeadLinks returns the symlinks in a result that point to a path outside the result.
 func DeadLinks(m *build.Manifest) (dead []DeadLink) {
 	there, links := map[string]bool{".": true}, map[string]string{}
 	for _, o := range m.Outputs {
@@ -38,10 +38,10 @@ func DeadLinks(m *build.Manifest) (dead []DeadLink) {
 	return dead
 }
 
-// followed returns the path to which a link leads, over other links too. For links that form a
-// circle it returns the link itself, because they were dead in the build too.
+// The function followed resolves a chain of symlinks and returns the final target. For a symlink loop it returns p
+// itself, so the link is not reported: it was already broken during the build, and no extra --output would fix it.
 func followed(links map[string]string, p string) string {
-	const most = 40 // links that Linux follows
+	const most = 40 // the most links that Linux follows
 	begun, at, rest := p, ".", strings.Split(p, "/")
 	for n := 0; len(rest) > 0; {
 		next := path.Join(at, rest[0])
@@ -59,7 +59,7 @@ func followed(links map[string]string, p string) string {
 	return at
 }
 
-// DeadLinkLines returns advice for some of the links: which --output to add.
+// DeadLinkLines returns advice on which --output to add, for the first few links.
 func DeadLinkLines(dead []DeadLink) (lines []string) {
 	for _, l := range dead[:min(len(dead), words.ShownPaths)] {
 		lines = append(lines, fmt.Sprintf("the link %s leads to nothing in the result, because its target is not an --output. If the command makes the target, add --output %s", diff.QuoteWhole(l.Path), diff.QuoteWhole(l.Target)))

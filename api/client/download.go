@@ -26,15 +26,16 @@ func CheckTarget(dir string) error {
 	case errors.Is(err, fs.ErrNotExist):
 		return nil
 	case err != nil:
-		return refusal.Because(fmt.Errorf("reading %s: %w. Nothing was written. Name another directory with -o", dir, err))
+		return refusal.Because(fmt.Errorf("reading %s: %w. Nothing was written. Choose another directory with -o", dir, err))
 	case len(entries) > 0:
-		return refusal.Because(fmt.Errorf("%s is not empty: nothing was written. Name a new or empty directory with -o", dir))
+		return refusal.Because(fmt.Errorf("%s is not empty: nothing was written. Choose a new or empty directory with -o", dir))
 	}
 	return nil
 }
 
-// Download writes the outputs of a build into the directory to, which must be new or empty. It writes a
-// withdrawn result too, as evidence, and then returns an error. Reports go below not-compared.
+// Download writes the outputs of a build into the given directory, which must be new or empty. If the result was
+// withdrawn, Download still writes it as evidence, and then returns an error. Reports go into the subdirectory
+// not-compared.
 func (f *Farm) Download(ctx context.Context, id [32]byte, to string) error {
 	if err := CheckTarget(to); err != nil {
 		return err
@@ -45,12 +46,12 @@ func (f *Farm) Download(ctx context.Context, id [32]byte, to string) error {
 	}
 	switch {
 	case b.State != build.Settled.String() && b.State != build.Pricing.String():
-		return fmt.Errorf("build %x is %s, so there is nothing to download yet. `gavel status` shows how far it is", id[:6], b.State)
+		return fmt.Errorf("build %x is %s, so there is nothing to download yet. `gavel status` shows its progress", id[:6], b.State)
 	case !b.Delivered:
-		return fmt.Errorf("build %x ended %s and delivered nothing: %s", id[:6], b.Verdict, b.Reason)
+		return fmt.Errorf("build %x ended with the verdict %s and delivered nothing: %s", id[:6], b.Verdict, b.Reason)
 	}
 	if err := assured.Contradicted(b); err != nil {
-		return fmt.Errorf("build %x is not handed out: %w. Submit it again", id[:6], err)
+		return fmt.Errorf("build %x cannot be downloaded: %w. Submit the build again", id[:6], err)
 	}
 	store, err := f.blobs()
 	if err != nil {
@@ -73,7 +74,7 @@ func (f *Farm) Download(ctx context.Context, id [32]byte, to string) error {
 	err = tree.Download(ctx, store, entries, to, tree.Options{Progress: progress.Show, Alone: true})
 	progress.End(err == nil)
 	if errors.Is(err, cas.ErrNotFound) && f.owns(b) {
-		return fmt.Errorf("outputs of build %x have left the farm's store, which keeps them as --retain and --store-size allow. Submit it again (%w)", id[:6], err)
+		return fmt.Errorf("outputs of build %x were removed from the farm's store because of the farm's --retain or --store-size limit. Submit the build again (%w)", id[:6], err)
 	}
 	if err != nil {
 		return f.hidden(b, err)
@@ -86,7 +87,7 @@ func (f *Farm) Download(ctx context.Context, id [32]byte, to string) error {
 		f.Tell("%s", line)
 	}
 	if len(b.WithdrawnBy) > 0 {
-		return fmt.Errorf("do not use these files: this result was withdrawn later, because challenge %x found another one", b.WithdrawnBy)
+		return fmt.Errorf("do not use these files: this result was withdrawn later, because challenge %x found a different result", b.WithdrawnBy)
 	}
 	return nil
 }

@@ -82,7 +82,7 @@ func ExampleNewOrder() {
 	_, err := client.NewOrder("src", []string{"make"}, "../app")
 	var r *refusal.Error
 	fmt.Println(errors.As(err, &r), err)
-	// Output: true --output "../app": want a path inside DIR, relative to it
+	// Output: true --output "../app": want a path inside DIR, relative to DIR
 }
 
 // The program in the manual is the one that is compiled here, and does what it says.

@@ -8,15 +8,15 @@ import (
 	gavelv1 "gavel/api/gavel/v1"
 )
 
-// Expected is a published digest beside the result's.
+// Expected is a published digest, and whether the result matches it.
 type Expected struct {
 	Path   string        `json:"path"`
 	Digest digest.Digest `json:"digest"` // as published
-	Match  bool          `json:"match"`  // of a delivered result: whether its file at that path has it
+	Match  bool          `json:"match"`  // the delivered file at this path has this digest
 }
 
-// expect compares the delivered outputs with the published digests. Before there is a result,
-// nothing matches, and this does not count as an error.
+// expect compares the delivered outputs with the published digests. If the build has no result yet, no digest
+// matches, which is not an error.
 func (r *Report) expect(published []*gavelv1.Expected) {
 	for _, e := range published {
 		x := Expected{Path: e.Path, Digest: SHA256(e.Digest)}

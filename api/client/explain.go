@@ -19,8 +19,8 @@ import (
 const (
 	// EvidencePatience is how long gavel waits for workers to upload a result that differs.
 	EvidencePatience = 5 * time.Second
-	// shownPatience is the same for a build that settled some time ago. Its missing results
-	// will hardly be uploaded any more.
+	// shownPatience is the shorter wait that Farm.Report uses instead of EvidencePatience. The build has usually
+	// settled some time ago by then, so results that are still missing will probably never be uploaded.
 	shownPatience = time.Second
 	evidenceEvery = 200 * time.Millisecond
 )
@@ -44,8 +44,8 @@ func explain(ctx context.Context, store cas.Store, b *gavelv1.Build) string {
 	return ""
 }
 
-// sides returns one opened result, the delivered one if there is one, and all results that
-// differ from it.
+// sides splits a build's revealed results for comparison. `a` is the reference: the delivered result if possible,
+// or else the first one. `others` holds all results that differ from `a`.
 func sides(b *gavelv1.Build) (a *party, others []*party) {
 	var opened []*party
 	for _, t := range b.Attempts {
@@ -72,7 +72,8 @@ func sides(b *gavelv1.Build) (a *party, others []*party) {
 	return a, others
 }
 
-// compareSides returns "" until the manifests of two results can be read.
+// compareSides describes the difference between two results. It returns ""
+// while their manifests cannot be read.
 func compareSides(ctx context.Context, store cas.Store, a *party, others []*party) string {
 	if !a.read(ctx, store) {
 		return ""
@@ -99,8 +100,8 @@ func compareSides(ctx context.Context, store cas.Store, a *party, others []*part
 	return ""
 }
 
-// causeAt returns a sentence about why the files at path differ, or "" if no cause can be
-// proven in this time. gavel diff takes longer and says more.
+// causeAt returns a sentence about why the files at path differ, or "" if a quick comparison proves no cause.
+// gavel diff takes longer and says more.
 func causeAt(ctx context.Context, store cas.Store, a, b *build.Manifest, path string) string {
 	only := func(m *build.Manifest) *build.Manifest {
 		out := &build.Manifest{Status: build.StatusExited}

@@ -22,12 +22,11 @@ import (
 const (
 	notExecutable = 126
 	notFound      = 127
-	// A shell exits with bySignal plus the signal's number after a command that was ended by a
-	// signal.
+	// If a signal ends a command, the shell exits with bySignal plus the signal number.
 	bySignal = 128
 )
 
-// explainEnd adds to the beginning of the reason how a command failed.
+// explainEnd prefixes the report's reason with a description of how the command failed.
 func (r *Report) explainEnd(b *gavelv1.Build) {
 	if !b.Delivered {
 		return
@@ -73,8 +72,8 @@ func exited(code uint32) string {
 	return text
 }
 
-// endedBy returns the name of the signal that ended a result's command, or a command that it
-// ran in a shell.
+// endedBy returns the name of the signal that ended the build's command. An exit status of 128+N also counts as
+// signal N, because a shell exits with that status when the signal kills a program that the shell ran.
 func endedBy(b *gavelv1.Build) string {
 	switch b.Status {
 	case build.StatusSignaled.String():
@@ -85,7 +84,7 @@ func endedBy(b *gavelv1.Build) string {
 	return ""
 }
 
-// unmade names the outputs that a command did not make, and says what can be done.
+// unmade returns a message that lists the outputs that the command did not create, with advice.
 func (r *Report) unmade() string {
 	text := "the command exited but did not make an --output"
 	switch n := len(r.MissingOutputs); n {
@@ -108,7 +107,7 @@ func (r *Report) unmade() string {
 	return text
 }
 
-// instead returns an output that was made and has the same file name as a missing one, or "".
+// The method instead returns an existing output that has the same base name as the missing output, or "".
 func (r *Report) instead(missing string) string {
 	for _, o := range r.Outputs {
 		if path.Base(o.Path) == path.Base(missing) {
@@ -133,8 +132,7 @@ func missingOutputs(ctx context.Context, store *client.Client, b *gavelv1.Build,
 	return undelivered(storedAction(ctx, store, b).Outputs, m)
 }
 
-// commandNotFound returns the command of a build that ended because a program was not found,
-// and nil for other builds.
+// commandNotFound returns the build's command if it failed because a program was not found, and nil otherwise.
 func commandNotFound(ctx context.Context, store *client.Client, b *gavelv1.Build) []string {
 	if b.Status != build.StatusExited.String() || b.ExitCode != notFound {
 		return nil

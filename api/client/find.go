@@ -1,30 +1,34 @@
 package client
 
 import (
+	"cmp"
 	"context"
 	"encoding/hex"
 	"errors"
 	"fmt"
+	"maps"
+	"slices"
 	"strings"
 
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/api/refusal"
 	"gavel/cas"
+	"gavel/internal/shortid"
 )
 
 const (
-	// MinBuildPrefix is how many hex digits of its id name a build at least.
+	// MinBuildPrefix is the minimum number of hex digits in a short build id.
 	MinBuildPrefix = 8
-	// ListedBuilds is among how many builds one is looked for by its first digits: the farm
-	// lists no more at once.
+	// ListedBuilds is the maximum number of builds that the farm lists at once.
 	ListedBuilds = 500
 )
 
-// ShortID is the beginning of a build's id, as people are shown it. Every command accepts it.
+// ShortID returns the prefix of a build's id that is shown to people. Every
+// command accepts it.
 func ShortID(id string) string { return id[:min(len(id), MinBuildPrefix+4)] }
 
-// OnBuild connects to the farm of dir, as the owner of a key file or as the requester, and
-// calls do with the build that is named.
+// OnBuild connects to the farm in dir and calls `do` with the named build. If key is empty, OnBuild connects as
+// the requester.
 func OnBuild(ctx context.Context, dir, key, name string, do func(f *Farm, id [32]byte) error) error {
 	f, err := ConnectKey(ctx, dir, key)
 	if err != nil {
@@ -43,31 +47,54 @@ func OnBuild(ctx context.Context, dir, key, name string, do func(f *Farm, id [32
 	return err
 }
 
-// Build finds a build by its id in hex, or by the first digits of the id if only one build has
-// them.
+// Build finds a build by its id in hex, or by a unique prefix of the id.
 func (f *Farm) Build(ctx context.Context, text string) ([32]byte, error) {
 	text = strings.ToLower(text)
 	if raw, err := hex.DecodeString(text); err == nil && len(raw) == 32 {
 		return [32]byte(raw), nil
 	}
 	if len(text) < MinBuildPrefix || len(text) >= 64 || strings.Trim(text, "0123456789abcdef") != "" {
-		return [32]byte{}, refusal.Malformed("%q is not the id of a build: give its 64 hex digits, or at least the first %d", text, MinBuildPrefix)
+		return [32]byte{}, refusal.Malformed("%q is not a build id: give its 64 hex digits, or at least the first %d", text, MinBuildPrefix)
 	}
-	list, err := f.Farm().ListBuilds(ctx, &gavelv1.ListBuildsRequest{Limit: ListedBuilds})
+	found, err := f.buildsWithPrefix(ctx, f.Farm(), text)
 	if err != nil {
 		return [32]byte{}, fmt.Errorf("looking for build %s: %w", text, refusal.Plain(err))
 	}
-	var found [][]byte
-	for _, b := range list.Builds {
-		if strings.HasPrefix(hex.EncodeToString(b.Id), text) {
-			found = append(found, b.Id)
+	ids := slices.Sorted(maps.Keys(found))
+	switch len(ids) {
+	case 0:
+		return [32]byte{}, refusal.Because(fmt.Errorf("no listed build has an id that begins with %s: check the digits, or give the whole id if the build is old", text))
+	case 1:
+		return f.Build(ctx, ids[0])
+	}
+	for i, id := range ids {
+		ids[i] += "  " + found[id]
+	}
+	return [32]byte{}, refusal.Because(shortid.Ambiguous("builds", text, ids))
+}
+
+// buildsWithPrefix returns the builds whose ids begin with `digits`, each with a short description. It searches
+// the saved attestations and the farm's build list. It stops after the first page that has a matching build of
+// this account. A match from another account does not end the search: that account could have chosen its build's
+// id prefix on purpose, to be mistaken for this account's build.
+func (f *Farm) buildsWithPrefix(ctx context.Context, farm gavelv1.FarmClient, digits string) (map[string]string, error) {
+	found := map[string]string{}
+	for skip, own := uint32(0), false; !own; skip += ListedBuilds {
+		list, err := farm.ListBuilds(ctx, &gavelv1.ListBuildsRequest{Limit: ListedBuilds, Skip: skip})
+		if err != nil {
+			return nil, err
+		}
+		for _, b := range list.Builds {
+			if id := hex.EncodeToString(b.Id); len(b.Id) == 32 && strings.HasPrefix(id, digits) {
+				found[id], own = cmp.Or(b.Verdict, b.State)+", of "+b.RequesterName, own || f.owns(b)
+			}
+		}
+		if len(list.Builds) < ListedBuilds {
+			break
 		}
 	}
-	switch len(found) {
-	case 0:
-		return [32]byte{}, refusal.Because(fmt.Errorf("none of the newest %d builds begins with %s: give the whole id for an older one", len(list.Builds), text))
-	case 1:
-		return [32]byte(found[0]), nil
+	for _, id := range shortid.InDir(f.Dir.Attestations(""), digits) {
+		found[id] = cmp.Or(found[id], "an older build")
 	}
-	return [32]byte{}, refusal.Because(fmt.Errorf("%d builds begin with %s: give more digits", len(found), text))
+	return found, nil
 }

@@ -18,25 +18,26 @@ import (
 
 // Flaky is an action that did not give the same result on every machine.
 type Flaky struct {
-	// Action is its digest in hex. Command and Outputs are empty if the farm no longer has it.
-	// Outputs are those that differ, or all if the results can no longer be compared.
+	// Action is the action's digest in hex. Command and Outputs are empty if the farm no
+	// longer has the action. Outputs lists the outputs that differ, or all outputs if the
+	// results can no longer be compared.
 	Action  string   `json:"action"`
 	Command []string `json:"command"`
 	Outputs []string `json:"outputs"`
-	// Build is the newest build in which its results differed, and Builds how many there were
-	// of those that the farm lists.
+	// Build is the newest build in which the results differed. Builds counts all such builds in the farm's build
+	// list.
 	Build   string `json:"build"`
 	Builds  int    `json:"builds"`
 	Verdict string `json:"verdict"`
-	// Causes are why its results differ, as far as they could be compared.
+	// Causes explains why the results differ. It covers only results that could be compared.
 	Causes []diff.Cause `json:"causes"`
 }
 
-// flakyPatience is how long to wait for a result that was not uploaded. Those of old builds may
-// never be.
+// flakyPatience is how long to wait for a result that is not uploaded yet. The results of old
+// builds may never arrive.
 const flakyPatience = 2 * time.Second
 
-// Flaky lists this account's actions of the newest builds whose results differed, the newest first.
+// Flaky lists this account's actions whose results differed in recent builds, newest first.
 func (f *Farm) Flaky(ctx context.Context, o diff.Options) ([]*Flaky, error) {
 	own, err := f.ownBuilds(ctx)
 	if err != nil {
@@ -60,7 +61,7 @@ func (f *Farm) Flaky(ctx context.Context, o diff.Options) ([]*Flaky, error) {
 			defer cancel()
 			answer, err := compareBuild(bounded, store, b, o)
 			if err != nil {
-				return nil // what is left of its results cannot be compared
+				return nil // the remaining files are not enough for a comparison
 			}
 			return answer.Comparisons
 		})
@@ -77,7 +78,8 @@ func (f *Farm) Flaky(ctx context.Context, o diff.Options) ([]*Flaky, error) {
 	return found, nil
 }
 
-// differing returns the rows of a shift whose results differ. Where these are not known it returns the build's action.
+// differing returns the rows of a shift whose results differ. If those rows are
+// unknown, it returns the build's action.
 func differing(ctx context.Context, store blobSource, b *gavelv1.Build) ([]numbered, error) {
 	if len(b.DifferingRows) > 0 {
 		rows, err := newConfirmation(store).actions(ctx, b)
@@ -95,7 +97,7 @@ func differing(ctx context.Context, store blobSource, b *gavelv1.Build) ([]numbe
 	return []numbered{{a, whole}}, err
 }
 
-// explain notes the outputs of a row that differ, and why.
+// explain records which outputs of a row differ, and why.
 func (x *Flaky) explain(reports []*diff.Report, row int) {
 	prefix := ""
 	if row != whole {
@@ -119,6 +121,6 @@ func (x *Flaky) explain(reports []*diff.Report, row int) {
 	case len(differ) > 0:
 		x.Outputs = differ
 	case row != whole && slices.ContainsFunc(reports, func(r *diff.Report) bool { return slices.ContainsFunc(r.Differences, ends) }):
-		x.Outputs, x.Causes = []string{string(result.ExitCode)}, []diff.Cause{diff.Unknown} // as for an action that is built alone
+		x.Outputs, x.Causes = []string{string(result.ExitCode)}, []diff.Cause{diff.Unknown} // only the exit status differs; report it as for an action outside a shift
 	}
 }

@@ -18,27 +18,28 @@ import (
 )
 
 const (
-	// MaxReusableLife bounds how long a reusable invitation is valid.
+	// MaxReusableLife is the maximum lifetime of a reusable invitation.
 	MaxReusableLife = 365 * 24 * time.Hour
-	// DefaultLinger is how long builds wait for the workers of a reusable invitation, and how long the farm keeps the
-	// record of one that has gone.
+	// DefaultLinger is the default for Reuse.Wait and Reuse.ForgetAfter.
 	DefaultLinger = 10 * time.Minute
 )
 
-// Reuse makes a worker's invitation good for any number of machines.
+// Reuse makes a worker's invitation valid for any number of machines.
 type Reuse struct {
-	AtOnce      int           // how many of them may be there at once
-	Wait        time.Duration // how long a build waits for them; 0 is DefaultLinger
-	ForgetAfter time.Duration // after how long the record of a gone one expires; 0 is DefaultLinger
-	// Payee names the account that gets such a worker's own credits. Farm.Invite sets it to the sponsor if it is empty.
+	AtOnce      int           // how many of the machines may be present at once
+	Wait        time.Duration // how long a build waits for such a machine; 0 means DefaultLinger
+	ForgetAfter time.Duration // how long the farm remembers a worker that has left; 0 means DefaultLinger
+	// Payee names the account that gets an expired worker's remaining credits. If Payee is empty, Farm.Invite uses
+	// the sponsor.
 	Payee string
 }
 
-// attended is administered for a farm that has build.RuleAttendance.
+// attended checks that the caller is the admin and that the farm's rules include build.RuleAttendance. It returns
+// the farm's accounts. `what` names the feature in error messages.
 func (f *Farm) attended(ctx context.Context, what string) ([]*gavelv1.Account, error) {
 	info, accounts, err := f.administered(ctx, what)
 	if err == nil && !build.Rules(info.Rules).Has(build.RuleAttendance) {
-		err = refusal.Because(fmt.Errorf("%s need the market's rules %d, and the farm is under rules %d: its admin switches with `gavel cluster rules newest`", what, build.RuleAttendance.Since(), info.Rules))
+		err = refusal.Because(fmt.Errorf("%s need market rules %d, but the farm uses rules %d: the admin can switch with `gavel cluster rules newest`", what, build.RuleAttendance.Since(), info.Rules))
 	}
 	return accounts, err
 }
@@ -66,9 +67,10 @@ func (f *Farm) reuse(ctx context.Context, v *invitation.Invitation, o *Invite) e
 	return err
 }
 
-// RevokeInvitation has an invitation admit nobody any more. Machines that have joined stay. It needs the admin's key.
+// RevokeInvitation revokes an invitation, so that no more machines can use it. Machines that have joined stay in
+// the farm. The call needs the admin's key.
 func (f *Farm) RevokeInvitation(ctx context.Context, v *invitation.Invitation) error {
-	_, err := f.attended(ctx, "revocations of invitations")
+	_, err := f.attended(ctx, "invitation revocations")
 	if err == nil {
 		_, err = f.Do(ctx, build.TypeReusable, &build.Reusable{Invitation: v.JoinInvitation})
 	}
@@ -77,20 +79,20 @@ func (f *Farm) RevokeInvitation(ctx context.Context, v *invitation.Invitation) e
 
 // WorkerID returns the account of a worker that the admin wants to manage. It needs the admin's key.
 func (f *Farm) WorkerID(ctx context.Context, name string) (id [32]byte, err error) {
-	accounts, err := f.attended(ctx, "commands about the workers of others")
+	accounts, err := f.attended(ctx, "commands that manage another account's worker")
 	if err != nil {
 		return id, err
 	}
 	a, err := accountNamed(accounts, name)
 	if err == nil && a.Role != escrow.Worker.String() {
-		err = refusal.Because(errors.New(name + " is no worker: gavel worker list shows them"))
+		err = refusal.Because(errors.New(name + " is not a worker: gavel worker list shows the workers"))
 	}
 	copy(id[:], a.GetId())
 	return id, err
 }
 
-// AwaitUnneeded returns once no build needs a worker that the admin has drained or removed. seen is told at each
-// change how many do.
+// AwaitUnneeded waits until no build needs a worker that the admin has drained or removed. It calls
+// `seen` whenever the number of such builds changes.
 func (f *Farm) AwaitUnneeded(ctx context.Context, worker [32]byte, seen func(builds int)) error {
 	for last := 0; ; {
 		all, err := f.Workers(ctx)

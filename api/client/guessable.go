@@ -8,7 +8,9 @@ import (
 	"gavel/verify/attest"
 )
 
-// noteGuessable says what of a delivered result can be guessed. It reads a shift's ends if their digest does not tell them.
+// noteGuessable records which runs in a delivered result produced no output bytes. A validator could guess such a
+// result without building. For a shift, noteGuessable needs the ends file, which says how each row ended. It
+// downloads that file unless the digest alone shows that all rows succeeded.
 func (r *Report) noteGuessable(ctx context.Context, store cas.Store, m *build.Manifest) (err error) {
 	var ends attest.Ends
 	if digest, ok := attest.ShiftEnds(attest.SubjectsOf(m)); ok {

@@ -9,15 +9,18 @@ import (
 	"gavel/raftfsm/build"
 )
 
-// The pauses between two commands that hurry an account's builds. The shifts of direct answers are submitted up to
-// a second after the answers, and second tries later still. Each command stays in the farm's log.
+// hurryFirst and hurryMost are the first and the longest pause between two hurry commands. The command is repeated
+// because new builds may appear after it: the farm submits the build that checks a direct answer up to a second
+// after giving the answer, and may resubmit that build later. The pause grows because each command takes permanent
+// space in the farm's log.
 const (
 	hurryFirst = 200 * time.Millisecond
 	hurryMost  = 2 * time.Second
 )
 
-// hurry tells the farm again and again, until stop is called, that somebody waits for the verdicts of all builds
-// of this account. A farm with earlier rules defers no rebuild, and is told nothing.
+// hurry asks the farm not to defer the rebuilds that verify this account's builds, because somebody is waiting for
+// the verdicts. It repeats the request until `stop` is called. Older rules never defer rebuilds, so under those
+// rules hurry does nothing.
 func (f *Farm) hurry(ctx context.Context, rules build.Rules) (stop func()) {
 	if !rules.Has(build.RuleIdleRebuilds) {
 		return func() {}
@@ -26,7 +29,7 @@ func (f *Farm) hurry(ctx context.Context, rules build.Rules) (stop func()) {
 	var sender sync.WaitGroup
 	sender.Go(func() {
 		for pause := (retry.Backoff{First: hurryFirst, Most: hurryMost}); ; {
-			_, _ = f.Do(ctx, build.TypeHurry, &build.Hurry{}) // without it the verdicts only come later
+			_, _ = f.Do(ctx, build.TypeHurry, &build.Hurry{}) // a failure only delays the verdicts
 			if !pause.Pause(ctx) {
 				return
 			}

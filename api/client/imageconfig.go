@@ -13,8 +13,8 @@ import (
 	"gavel/verify/attest"
 )
 
-// surround adds the image's environment to the action, so that every worker, and everybody who
-// builds again, uses the same. Values of --env override the image's.
+// surround copies the image's environment variables into the action, so that every worker and every later rebuild
+// uses the same values. A variable set with --env overrides the image's value.
 func (f *Farm) surround(ctx context.Context, o *Order) error {
 	if o.Action.Root == sandbox.HostRoot {
 		return nil
@@ -35,7 +35,8 @@ func (f *Farm) surround(ctx context.Context, o *Order) error {
 	return nil
 }
 
-// take adds an image's variables and working directory to the action.
+// take adds an image's environment variables to the action. If the command's program is not in o.Dir, take may
+// also change the program's path to one in the image's working directory.
 func (o *Order) take(s ociimage.Surroundings, say func(format string, args ...any)) {
 	a := &o.Action
 	given := func(name string) bool {

@@ -17,21 +17,22 @@ import (
 	"gavel/api/refusal"
 	"gavel/cas"
 	"gavel/cas/tree"
+	"gavel/internal/shortid"
 	"gavel/sandbox"
 )
 
-// withoutPassword matches the user and password in the address of a mirror or registry. They
-// are removed, because everybody can see an image's source.
+// withoutPassword matches the user and password in the address of a mirror or registry. Both are removed, because
+// an image's source is public.
 var withoutPassword = regexp.MustCompile(`://[^/@\s]*@`)
 
-// PutImage uploads the parts of an image that the farm does not have, and names the image. If
-// gavel image gc removed a part in the meantime, it uploads again.
+// PutImage uploads the parts of an image that the farm does not have, and names the image. If gavel image gc
+// removed a part in the meantime, PutImage uploads that part again.
 func (f *Farm) PutImage(ctx context.Context, name, source string, img sandbox.Image) (*gavelv1.Image, error) {
 	return f.PutImageWithManifests(ctx, name, source, img, nil)
 }
 
-// PutImageWithManifests is PutImage with the OCI manifests and indexes that lead to the image. Their digests then
-// name it too.
+// PutImageWithManifests is like PutImage, and also stores the OCI manifests and indexes that point to the image.
+// The image can then also be looked up by a manifest or index digest.
 func (f *Farm) PutImageWithManifests(ctx context.Context, name, source string, img sandbox.Image, manifests [][]byte) (*gavelv1.Image, error) {
 	store, err := f.images()
 	if err != nil {
@@ -64,7 +65,7 @@ func (f *Farm) PutImageWithManifests(ctx context.Context, name, source string, i
 		case codes.OK:
 			return added, nil
 		case codes.Unavailable, codes.DeadlineExceeded, codes.Canceled, codes.Unknown:
-			return nil, fmt.Errorf("adding the image: %w", refusal.Plain(err)) // the farm may have done it
+			return nil, fmt.Errorf("adding the image: %w", refusal.Plain(err)) // the farm may have added the image anyway
 		}
 		return nil, refusal.Because(fmt.Errorf("the image was not added: %w", refusal.Plain(err)))
 	}
@@ -99,9 +100,8 @@ func (f *Farm) uploadMissing(ctx context.Context, name string, store cas.Uploade
 	return err
 }
 
-// resolveImage returns the digest of an image, and its size in the farm's store. The size is 0
-// for host, and for a digest that the store does not have, because then workers must have the
-// image already.
+// resolveImage returns an image's digest and its size in the farm's store. The size is 0 for "host". It is also 0
+// for a digest that is not in the store, because workers must then have the image already.
 func (f *Farm) resolveImage(ctx context.Context, ref string) (root string, bytes uint64, err error) {
 	if ref == sandbox.HostRoot {
 		return ref, 0, nil
@@ -111,7 +111,7 @@ func (f *Farm) resolveImage(ctx context.Context, ref string) (root string, bytes
 	switch {
 	case err == nil:
 		return found.Digest, found.Bytes, nil
-	case sandbox.ValidRoot(ref) && errors.As(err, &none): // the farm answered, and it does not have the image
+	case sandbox.ValidRoot(ref) && errors.As(err, &none): // the farm answered that it does not have the image
 		return ref, 0, nil
 	}
 	return "", 0, err
@@ -119,6 +119,11 @@ func (f *Farm) resolveImage(ctx context.Context, ref string) (root string, bytes
 
 func (f *Farm) FindImage(ctx context.Context, ref string) (*gavelv1.Image, error) {
 	r, err := f.Farm().Images(ctx, &gavelv1.ImagesRequest{Image: ref})
+	if digits := strings.TrimPrefix(ref, "sha256:"); status.Code(err) == codes.NotFound && shortid.Valid(digits) && !sandbox.ValidRoot(ref) {
+		if img, err := f.imageWithPrefix(ctx, strings.ToLower(digits)); img != nil || err != nil {
+			return img, err
+		}
+	}
 	if status.Code(err) == codes.NotFound {
 		return nil, refusal.Because(refusal.Plain(err))
 	}
@@ -126,7 +131,28 @@ func (f *Farm) FindImage(ctx context.Context, ref string) (*gavelv1.Image, error
 		return nil, fmt.Errorf("asking for image %s: %w", ref, refusal.Plain(err))
 	}
 	if len(r.Images) != 1 {
-		return nil, errors.New("the farm did not answer with one image")
+		return nil, errors.New("the farm did not answer with exactly one image")
 	}
 	return r.Images[0], nil
+}
+
+// imageWithPrefix returns the image whose digest begins with `digits`, or nil if there is none.
+func (f *Farm) imageWithPrefix(ctx context.Context, digits string) (*gavelv1.Image, error) {
+	all, err := f.Farm().Images(ctx, &gavelv1.ImagesRequest{})
+	if err != nil {
+		return nil, fmt.Errorf("asking for images: %w", refusal.Plain(err))
+	}
+	var found []string
+	for _, img := range all.Images {
+		if strings.HasPrefix(img.Digest, "sha256:"+digits) {
+			found = append(found, img.Digest)
+		}
+	}
+	switch len(found) {
+	case 0:
+		return nil, nil
+	case 1:
+		return f.FindImage(ctx, found[0])
+	}
+	return nil, refusal.Because(shortid.Ambiguous("images", digits, found))
 }

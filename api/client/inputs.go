@@ -22,7 +22,7 @@ import (
 	"gavel/sandbox"
 )
 
-// AttestationsDir is the directory with the attestations, in a directory of inputs.
+// AttestationsDir is the subdirectory in which DownloadInputs saves the attestations.
 const AttestationsDir = "attestations"
 
 // storedReader reads small blobs of the farm.
@@ -38,16 +38,16 @@ func (r storedReader) Read(ctx context.Context, d cas.Digest) ([]byte, error) {
 	return io.ReadAll(in)
 }
 
-// DownloadInputs writes all that anybody needs to build again: in an OCI layout the action,
-// its command, the input tree and the image; the manifest of the delivered result, to compare
-// with; and the attestations. It does not fetch again what is there already.
+// DownloadInputs writes everything that is needed to repeat a build into dir: the action, the command, the input
+// tree, and the image as an OCI layout. It also writes the attestations, and the delivered result's manifest for
+// comparison. Files that dir already has are not fetched again.
 func (f *Farm) DownloadInputs(ctx context.Context, id [32]byte, dir string) error {
 	b, err := f.Farm().GetBuild(ctx, &gavelv1.GetBuildRequest{Build: id[:]})
 	if err != nil {
 		return fmt.Errorf("asking for build %x: %w", id[:6], refusal.Plain(err))
 	}
 	if len(b.ActionDigest) != 32 {
-		return fmt.Errorf("the farm does not know the action of build %x", id[:6])
+		return fmt.Errorf("the farm sent no valid action digest for build %x", id[:6])
 	}
 	store, err := f.blobs()
 	if err != nil {
@@ -82,16 +82,16 @@ func (f *Farm) DownloadInputs(ctx context.Context, id [32]byte, dir string) erro
 	return nil
 }
 
-// gone explains why the farm does not have a blob any more.
+// The function gone adds the likely reasons to a "blob not found" error.
 func gone(err error) error {
 	if errors.Is(err, cas.ErrNotFound) {
-		return fmt.Errorf("%w: the farm keeps inputs only for as long as its --retain says, and shows them only to the account that submitted the build", err)
+		return fmt.Errorf("%w: the farm keeps inputs only for its --retain period, and shows them only to the account that submitted the build", err)
 	}
 	return refusal.Plain(err)
 }
 
-// fetchInputs fetches the blobs that the layout in does not have, and returns the number of
-// different files in the tree.
+// fetchInputs fetches the blobs that are missing from the layout, and returns the number of
+// distinct files in the tree.
 func fetchInputs(ctx context.Context, store *client.Client, in *layout.Dir, b *gavelv1.Build) (files int, err error) {
 	a, err := stored.Action(ctx, storedReader{store}, cas.OfSum([32]byte(b.ActionDigest), int64(b.ActionBytes)))
 	if err != nil {
@@ -114,8 +114,8 @@ func fetchInputs(ctx context.Context, store *client.Client, in *layout.Dir, b *g
 	return len(loaded.Files()), store.Fetch(ctx, missing, put)
 }
 
-// storedImage opens an image of the farm's store by its root, and checks that it has this
-// root. found is nil if the store does not have the image.
+// storedImage opens the image with the digest `root` in the farm's store, and verifies that digest. `found` is nil
+// if the store does not have the image.
 func (f *Farm) storedImage(ctx context.Context, root string) (img sandbox.Image, found *gavelv1.Image, err error) {
 	found, err = f.FindImage(ctx, root)
 	var none *refusal.Error
@@ -133,13 +133,13 @@ func (f *Farm) storedImage(ctx context.Context, root string) (img sandbox.Image,
 		return img, nil, fmt.Errorf("fetching image %s: %w", root, refusal.Plain(err))
 	}
 	if img.Root() != root {
-		return img, nil, fmt.Errorf("the farm sent image %s for %s", img.Root(), root)
+		return img, nil, fmt.Errorf("the farm sent image %s instead of %s", img.Root(), root)
 	}
 	return img, found, nil
 }
 
-// writeImage adds an image of the farm's store to a layout. If only workers have the image, it
-// is left out, and a message says so.
+// writeImage copies an image from the farm's store into a layout. If only workers have the image, writeImage skips
+// it and tells the user.
 func (f *Farm) writeImage(ctx context.Context, dir, root string) error {
 	img, found, err := f.storedImage(ctx, root)
 	if err != nil {
@@ -153,11 +153,11 @@ func (f *Farm) writeImage(ctx context.Context, dir, root string) error {
 	return refusal.Plain(ociimage.WriteLayout(ctx, dir, img))
 }
 
-// imageIn opens an image as the farm describes it.
+// imageIn opens the image that the farm's record `found` describes.
 func imageIn(ctx context.Context, store cas.Store, found *gavelv1.Image) (sandbox.Image, error) {
 	name, err := digest.Parse(found.Digest)
 	if err != nil {
-		return sandbox.Image{}, fmt.Errorf("the farm names image %q: %w", found.Digest, err)
+		return sandbox.Image{}, fmt.Errorf("the farm sent the invalid image digest %q: %w", found.Digest, err)
 	}
 	config, err := cas.NewDigest(name.Encoded(), int64(found.ConfigBytes))
 	if err != nil {
@@ -166,7 +166,7 @@ func imageIn(ctx context.Context, store cas.Store, found *gavelv1.Image) (sandbo
 	var layers []cas.Digest
 	for _, l := range found.Layers {
 		if len(l.Digest) != 32 {
-			return sandbox.Image{}, errors.New("the farm names a layer without a digest")
+			return sandbox.Image{}, errors.New("the farm sent an image layer without a valid digest")
 		}
 		layers = append(layers, cas.OfSum([32]byte(l.Digest), int64(l.Bytes)))
 	}

@@ -16,26 +16,27 @@ import (
 )
 
 const (
-	// DefaultLoan is the stake that an invited worker is lent. The first credits of one coordinator
-	// are enough for twenty workers.
+	// DefaultLoan is the stake that is lent to an invited worker. The credits that one coordinator starts with are
+	// enough for twenty such loans.
 	DefaultLoan = 500 * escrow.One
-	// MaxInvitationLife bounds how long the farm state remembers a used invitation.
+	// MaxInvitationLife is the maximum lifetime of a single-use invitation. It limits how long the farm state must
+	// remember a used invitation.
 	MaxInvitationLife = 30 * 24 * time.Hour
 )
 
-// Invite says whom the admin invites.
+// Invite holds the options of an invitation.
 type Invite struct {
 	Role     escrow.Role // Coordinator or Worker
 	Operator string
 	Life     time.Duration
-	// The rest is for a worker. Farm.Invite fills in what is not set.
+	// The remaining fields apply only to workers. Farm.Invite fills in the unset ones.
 	Pool    string
 	Stake   *escrow.Credits
 	Sponsor string // an account's name
-	Reuse   *Reuse // nil if it is good once
+	Reuse   *Reuse // nil for a single-use invitation
 }
 
-// Invite makes an invitation. It needs the admin's key, and changes nothing in the farm unless it is reusable.
+// Invite creates an invitation. It needs the admin's key. Only a reusable invitation changes the farm state.
 func (f *Farm) Invite(ctx context.Context, o *Invite) (*invitation.Invitation, error) {
 	most := MaxInvitationLife
 	if o.Reuse != nil {
@@ -52,7 +53,7 @@ func (f *Farm) Invite(ctx context.Context, o *Invite) (*invitation.Invitation, e
 	if o.Role == escrow.Worker {
 		if ledger, err := f.Farm().Accounts(ctx, &gavelv1.AccountsRequest{}); err != nil {
 			return nil, fmt.Errorf("asking for the accounts: %w", refusal.Plain(err))
-		} else if ledger.Treasurer != "" && o.Sponsor == "" { // a lent stake is money, so none is lent unasked
+		} else if ledger.Treasurer != "" && o.Sponsor == "" { // credits are real money here, so lend none by default
 			o.Stake = cmp.Or(o.Stake, new(escrow.Credits))
 		}
 		if err := o.ofWorker(&v, info.Pools, accounts); err != nil {
@@ -70,7 +71,7 @@ func (f *Farm) Invite(ctx context.Context, o *Invite) (*invitation.Invitation, e
 	return made, nil
 }
 
-// Addresses lists where the coordinators say that they are.
+// Addresses lists the addresses that the coordinators report.
 func (f *Farm) Addresses(ctx context.Context) ([]string, error) {
 	info, err := f.Info(ctx)
 	return f.addresses(info), err
@@ -88,16 +89,18 @@ func (f *Farm) addresses(info *gavelv1.InfoResponse) (all []string) {
 	return all
 }
 
-// takesNewcomers describes the farm, if it has build.RuleNewcomers. what names the feature that needs it.
+// takesNewcomers returns the farm's Info, or an error if the farm lacks
+// build.RuleNewcomers. The parameter `what` names the feature for that error.
 func (f *Farm) takesNewcomers(ctx context.Context, what string) (*gavelv1.InfoResponse, error) {
 	info, err := f.Info(ctx)
 	if err == nil && !build.Rules(info.Rules).Has(build.RuleNewcomers) {
-		return nil, refusal.Because(fmt.Errorf("%s need the market's rules %d, and the farm is under rules %d: its admin switches with `gavel cluster rules newest`", what, build.RuleNewcomers.Since(), max(1, info.Rules)))
+		return nil, refusal.Because(fmt.Errorf("%s need market rules %d, but the farm uses rules %d: the admin can switch with `gavel cluster rules newest`", what, build.RuleNewcomers.Since(), max(1, info.Rules)))
 	}
 	return info, refusal.Plain(err)
 }
 
-// administered is takesNewcomers for the admin alone, with the farm's accounts.
+// administered checks that the caller is the admin and that the farm's rules include build.RuleNewcomers. It
+// returns the farm's Info and accounts. `what` names the feature in error messages.
 func (f *Farm) administered(ctx context.Context, what string) (*gavelv1.InfoResponse, []*gavelv1.Account, error) {
 	info, err := f.takesNewcomers(ctx, what)
 	if err != nil {
@@ -112,21 +115,22 @@ func (f *Farm) administered(ctx context.Context, what string) (*gavelv1.InfoResp
 		return nil, nil, fmt.Errorf("asking for the accounts: %w", refusal.Plain(err))
 	}
 	if !slices.ContainsFunc(ledger.Accounts, func(a *gavelv1.Account) bool { return a.Role == escrow.Admin.String() && slices.Equal(a.Id, own[:]) }) {
-		return nil, nil, refusal.Because(fmt.Errorf("%s need the admin's key, and this is another one: give it with --key", what))
+		return nil, nil, refusal.Because(fmt.Errorf("%s need the admin's key, but a different key was used: give the admin's key with --key", what))
 	}
 	return info, ledger.Accounts, nil
 }
 
-// ofWorker sets pool, stake and sponsor.
+// ofWorker sets the pool, stake and sponsor of the worker invitation v. It fills in defaults for those that o
+// leaves unset.
 func (o *Invite) ofWorker(v *build.JoinInvitation, pools []*gavelv1.Pool, accounts []*gavelv1.Account) error {
 	i := slices.IndexFunc(pools, func(p *gavelv1.Pool) bool { return o.Pool == "" || p.Name == o.Pool })
 	if i < 0 {
-		return refusal.Because(fmt.Errorf("there is no pool %q: `gavel pool list` shows them", o.Pool))
+		return refusal.Because(fmt.Errorf("there is no pool %q: `gavel pool list` shows the pools", o.Pool))
 	}
 	o.Pool, v.Pool = pools[i].Name, pools[i].Name
 	if pools[i].Lane == build.LaneHouse.String() {
 		if o.Stake != nil && *o.Stake != 0 || o.Sponsor != "" {
-			return refusal.Because(fmt.Errorf("pool %q is private and takes no stake: leave --stake and --sponsor out", o.Pool))
+			return refusal.Because(fmt.Errorf("pool %q is private, so its workers need no stake: leave --stake and --sponsor out", o.Pool))
 		}
 		o.Stake = new(escrow.Credits)
 	}
@@ -140,15 +144,15 @@ func (o *Invite) ofWorker(v *build.JoinInvitation, pools []*gavelv1.Pool, accoun
 		return err
 	}
 	if has := escrow.Credits(sponsor.Available); has < v.Stake {
-		return refusal.Because(fmt.Errorf("the sponsor %[1]s has %[2]s credits available, and the stake is %[3]s: give a smaller --stake or another --sponsor, or run `gavel account mint %[1]s %[3]s` (with a treasurer: deposit or transfer)", sponsor.Name, has, v.Stake))
+		return refusal.Because(fmt.Errorf("the sponsor %[1]s has %[2]s credits available, but the stake is %[3]s: give a smaller --stake or another --sponsor, or run `gavel account mint %[1]s %[3]s` (if the farm has a treasurer, use deposit or transfer instead of mint)", sponsor.Name, has, v.Stake))
 	}
 	o.Sponsor = sponsor.Name
 	copy(v.Sponsor[:], sponsor.Id)
 	return nil
 }
 
-// findSponsor finds an account by its name. Without a name it is the richest of those that belong to the
-// farm itself, so that no user's credits are lent unasked.
+// findSponsor finds an account by its name. Without a name it picks the richest of the farm's own
+// accounts, so that a user's credits are never lent by default.
 func findSponsor(accounts []*gavelv1.Account, name string) (*gavelv1.Account, error) {
 	if name != "" {
 		return accountNamed(accounts, name)
@@ -157,7 +161,7 @@ func findSponsor(accounts []*gavelv1.Account, name string) (*gavelv1.Account, er
 		return !slices.Contains([]string{escrow.Treasury.String(), escrow.Admin.String(), escrow.Coordinator.String()}, a.Role)
 	})
 	if len(own) == 0 {
-		return nil, errors.New("the farm lists no treasury")
+		return nil, errors.New("the farm's account list has no treasury account")
 	}
 	return slices.MaxFunc(own, func(a, b *gavelv1.Account) int { return cmp.Compare(a.Available, b.Available) }), nil
 }
@@ -166,11 +170,11 @@ func accountNamed(accounts []*gavelv1.Account, name string) (*gavelv1.Account, e
 	if i := slices.IndexFunc(accounts, func(a *gavelv1.Account) bool { return a.Name == name }); i >= 0 {
 		return accounts[i], nil
 	}
-	return nil, refusal.Because(fmt.Errorf("there is no account %q: `gavel account` lists them", name))
+	return nil, refusal.Because(fmt.Errorf("there is no account %q: `gavel account` lists the accounts", name))
 }
 
-// JoinWorker has the farm admit this connection's key as a worker. It is safe to call again. private
-// says that the worker's pool has no prices.
+// JoinWorker asks the farm to admit this connection's key as a worker. It is safe to call again. `private` reports
+// whether the worker's pool has no prices.
 func (f *Farm) JoinWorker(ctx context.Context, v *invitation.Invitation, name, machine string) (private bool, err error) {
 	info, err := f.Info(ctx)
 	if err != nil {
@@ -180,7 +184,7 @@ func (f *Farm) JoinWorker(ctx context.Context, v *invitation.Invitation, name, m
 	return slices.ContainsFunc(info.Pools, func(p *gavelv1.Pool) bool { return p.Name == v.Pool && p.Lane == build.LaneHouse.String() }), err
 }
 
-// Loan returns who has lent a worker its stake, and how much of that is not yet repaid.
+// Loan returns the sponsor of a worker's stake, and the amount that the worker still owes.
 func (f *Farm) Loan(ctx context.Context, worker string) (sponsor string, amount escrow.Credits, err error) {
 	ledger, err := f.Farm().Accounts(ctx, &gavelv1.AccountsRequest{})
 	if err != nil {

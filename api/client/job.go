@@ -20,17 +20,17 @@ import (
 	"gavel/raftfsm/build"
 )
 
-// The environment variables from which a job gets its token.
+// A CI job gets its token through these environment variables.
 const (
 	gitLabToken   = "GAVEL_ID_TOKEN"
 	gitHubURL     = "ACTIONS_ID_TOKEN_REQUEST_URL"
 	gitHubRequest = "ACTIONS_ID_TOKEN_REQUEST_TOKEN"
 )
 
-// gitHubTimeout bounds the request for a token.
+// gitHubTimeout is the timeout for requesting a token from GitHub.
 const gitHubTimeout = 30 * time.Second
 
-// NewJobKey makes a key for a CI job, as a line that ConnectKey takes.
+// NewJobKey creates a key for a CI job, as a line of text that ConnectKey accepts.
 func NewJobKey(cluster [32]byte) (string, error) {
 	_, private, err := ed25519.GenerateKey(nil)
 	if err != nil {
@@ -43,7 +43,7 @@ func NewJobKey(cluster [32]byte) (string, error) {
 	return access.Line(private, cluster, log)
 }
 
-// StartJob exchanges the OpenID token of the CI job that this process runs in for an account of this
+// StartJob sends the current CI job's OpenID token to the farm. In exchange, the farm creates an account for this
 // connection's key.
 func (f *Farm) StartJob(ctx context.Context) (*gavelv1.ExchangeResponse, error) {
 	if _, err := f.takesNewcomers(ctx, "CI jobs"); err != nil {
@@ -57,7 +57,7 @@ func (f *Farm) StartJob(ctx context.Context) (*gavelv1.ExchangeResponse, error) 
 	return f.Jobs().Exchange(ctx, &gavelv1.ExchangeRequest{Token: token, Key: key})
 }
 
-// jobToken returns a token that is good for this key alone.
+// jobToken returns a token that is valid only for this key.
 func (f *Farm) jobToken(ctx context.Context, key []byte) (string, error) {
 	if token := strings.TrimSpace(os.Getenv(gitLabToken)); token != "" {
 		claims, err := openid.Read(token)
@@ -67,7 +67,7 @@ func (f *Farm) jobToken(ctx context.Context, key []byte) (string, error) {
 		return token, f.ReserveToken(ctx, new(claims.Use(key)))
 	}
 	if os.Getenv(gitHubURL) == "" {
-		return "", refusal.Because(errors.New("this job has no OpenID token. At GitHub, give it the permission `id-token: write`, which a pull request from a fork does not get. At GitLab, name " + gitLabToken + " under `id_tokens`"))
+		return "", refusal.Because(errors.New("this job has no OpenID token. On GitHub, give the job the permission `id-token: write`, which a pull request from a fork does not get. On GitLab, declare " + gitLabToken + " under `id_tokens`"))
 	}
 	token, err := askGitHub(ctx, openid.Audience(build.GitHub, f.Cluster(), key))
 	if err != nil {
@@ -91,7 +91,7 @@ func askGitHub(ctx context.Context, audience string) (string, error) {
 	}
 	defer r.Body.Close()
 	if r.StatusCode != http.StatusOK {
-		return "", fmt.Errorf("the answer is %s", r.Status)
+		return "", fmt.Errorf("the HTTP status is %s", r.Status)
 	}
 	var answer struct{ Value string }
 	err = json.NewDecoder(io.LimitReader(r.Body, 2*openid.MaxTokenBytes)).Decode(&answer)

@@ -19,10 +19,10 @@ func notYours(dir farmdir.Dir, key string) error {
 
 // notAdmin returns the error for a user who cannot read the admin's key in the farm's directory.
 func notAdmin(err error) error {
-	return fmt.Errorf("only the farm's admin may do this, and the admin's key cannot be used: %w. Nothing was sent. Ask the farm's owner to do it, or give the admin's key with --key", err)
+	return fmt.Errorf("only the farm's admin may run this command, but the admin's key cannot be used: %w. Nothing was sent. Ask the farm's owner to run the command, or give the admin's key with --key", err)
 }
 
-// sealsTo returns the public half of LogKey.
+// sealsTo returns the public key to which this account's build logs are encrypted; see LogKey.
 func (f *Farm) sealsTo() (public [32]byte, err error) {
 	k, err := f.LogKey()
 	if err != nil {
@@ -31,9 +31,9 @@ func (f *Farm) sealsTo() (public [32]byte, err error) {
 	return k.Public(), nil
 }
 
-// LogKey returns the key to which logs of this account's builds are encrypted. An account whose
-// key is a file has a log key beside it. If the user may not read the farm's log key, this key is
-// made here.
+// LogKey returns the private key that decrypts this account's build logs. If the account's key is a file, LogKey
+// looks for a log key file beside it, and then for the farm's shared log key. If the farm has no shared log key or
+// the user may not read it, LogKey creates the account's own log key file.
 func (f *Farm) LogKey() (*seal.PrivateKey, error) {
 	if f.lineLogKey != nil {
 		return f.lineLogKey, nil
@@ -48,7 +48,7 @@ func (f *Farm) LogKey() (*seal.PrivateKey, error) {
 		}
 	}
 	if err != nil {
-		return nil, refusal.Because(fmt.Errorf("no key for the build's log: %w. Nothing was submitted", err))
+		return nil, refusal.Because(fmt.Errorf("loading the key for the build's log: %w. Nothing was submitted", err))
 	}
 	return k, nil
 }

@@ -10,18 +10,18 @@ import (
 	"gavel/raftfsm/build"
 )
 
-// SetKind says what kind of machine the workers of these names are. An empty kind takes theirs
-// away. It needs the admin's key, and changes all of the workers or none.
+// SetKind sets the machine kind of the named workers, or clears it if kind is empty. The call needs the admin's
+// key, and changes all of the workers or none.
 func (f *Farm) SetKind(ctx context.Context, kind string, names ...string) error {
 	if len(names) > build.MaxKindWorkers {
-		return refusal.Because(fmt.Errorf("%d workers are too many at once: name at most %d", len(names), build.MaxKindWorkers))
+		return refusal.Because(fmt.Errorf("%d workers were given, but one command accepts at most %d", len(names), build.MaxKindWorkers))
 	}
 	info, err := f.Info(ctx)
 	if err != nil {
 		return refusal.Plain(err)
 	}
 	if !build.Rules(info.Rules).Has(build.RuleKinds) {
-		return refusal.Because(fmt.Errorf("kinds of machines need rules %d: switch the farm with gavel cluster rules newest", build.RuleKinds.Since()))
+		return refusal.Because(fmt.Errorf("machine kinds need rules %d: switch the farm with gavel cluster rules newest", build.RuleKinds.Since()))
 	}
 	ids, err := f.workerIDs(ctx, names...)
 	if err != nil {
@@ -31,7 +31,7 @@ func (f *Farm) SetKind(ctx context.Context, kind string, names ...string) error 
 	return err
 }
 
-// workerIDs returns the accounts of the workers of these names.
+// workerIDs returns the account ids of the named workers.
 func (f *Farm) workerIDs(ctx context.Context, names ...string) (ids []build.ID, _ error) {
 	all, err := f.Workers(ctx)
 	if err != nil {
@@ -40,21 +40,22 @@ func (f *Farm) workerIDs(ctx context.Context, names ...string) (ids []build.ID, 
 	for _, name := range names {
 		i := slices.IndexFunc(all, func(w *Worker) bool { return w.Name == name })
 		if i < 0 {
-			return nil, refusal.Because(fmt.Errorf("the farm has no worker %q: gavel worker list shows those that have registered", name))
+			return nil, refusal.Because(fmt.Errorf("the farm has no worker %q: gavel worker list shows the registered workers", name))
 		}
 		id, err := hex.DecodeString(all[i].ID)
 		if err != nil || len(id) != len(build.ID{}) {
-			return nil, fmt.Errorf("the farm gave worker %q the malformed id %q", name, all[i].ID)
+			return nil, fmt.Errorf("the farm lists worker %q with the malformed id %q", name, all[i].ID)
 		}
 		ids = append(ids, build.ID(id))
 	}
 	return ids, nil
 }
 
-// SmallKind says that a worker's kind has too few domains in a pool to take staked work there.
+// SmallKind names a pool that gives no staked work to a worker's machine kind, because too few independent
+// operators or machines (domains) have that kind.
 type SmallKind struct {
 	Pool    string `json:"pool"`
-	Domain  string `json:"domain"` // what the pool counts: operator or machine
+	Domain  string `json:"domain"` // the pool's unit of independence: operator or machine
 	Domains uint32 `json:"domains"`
 	Needed  uint32 `json:"needed"`
 }

@@ -4,39 +4,57 @@ import (
 	"context"
 	"encoding/hex"
 	"fmt"
+	"time"
 
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/api/refusal"
+	"gavel/internal/overview"
 	"gavel/raftfsm/build"
 )
 
-// Listed is a build in the list of a whole farm, as anybody may see it.
+// Listed is the public view of a build in the farm-wide build list.
 type Listed struct {
 	Build     string `json:"build"`
 	Requester string `json:"requester"`
 	Pool      string `json:"pool"`
-	// State says how far the build is, and Verdict how it ended. Verdict is empty before that.
+	// State is the build's current state, and Verdict says how it ended. Verdict
+	// is empty until then.
 	State   string `json:"state"`
 	Verdict string `json:"verdict"`
 	// Status is how the command of the delivered result ended, and ExitCode its exit status.
 	Status   string  `json:"status,omitempty"`
 	ExitCode *uint32 `json:"exit_code,omitempty"`
 	Worker   string  `json:"worker,omitempty"` // the builder
-	// RunMillis is how long the command took. Doing says what happens to a build that is not
-	// over, and for how long.
+	// RunMillis is how long the command took. Doing describes an unfinished build's current step and how long that
+	// step has lasted.
 	RunMillis int64  `json:"run_millis,omitempty"`
 	Doing     string `json:"doing,omitempty"`
+	// Submitted is estimated from farm time, which stands still while a farm is down.
+	Submitted time.Time `json:"-"`
+
+	view *gavelv1.Build
 }
 
-// List returns the newest builds of all accounts, at most n, the newest first. With running
-// set, it leaves out those that have settled. The farm lists no build for ever.
+// OverviewOf returns the overview of a build that List has returned: whether the command succeeded, and how well
+// other machines checked the result. The overview includes the command only if this account may read the command.
+func (f *Farm) OverviewOf(ctx context.Context, l *Listed) *overview.Overview {
+	return f.overviewOf(ctx, l.view)
+}
+
+// submittedAt estimates the time of day at which a build was submitted.
+func submittedAt(b *gavelv1.Build, farmMillis int64) time.Time {
+	return time.Now().Add(time.Duration(b.SubmittedMillis-farmMillis) * time.Millisecond)
+}
+
+// List returns up to n of the newest builds of all accounts, newest first. If `running` is true, settled builds
+// are omitted. The farm does not list old builds.
 func (f *Farm) List(ctx context.Context, n int, running bool) ([]*Listed, error) {
 	info, err := f.Info(ctx)
 	if err != nil {
 		return nil, fmt.Errorf("asking for the farm's time: %w", refusal.Plain(err))
 	}
 	out, seen := []*Listed{}, make(map[string]bool)
-	for skip := uint32(0); ; skip += maxListedBuilds / 2 { // pages overlap, as new builds come meanwhile
+	for skip := uint32(0); ; skip += maxListedBuilds / 2 { // pages overlap, because new builds may arrive meanwhile
 		list, err := f.Farm().ListBuilds(ctx, &gavelv1.ListBuildsRequest{Limit: maxListedBuilds, Skip: skip})
 		if err != nil {
 			return nil, fmt.Errorf("asking for the farm's builds: %w", refusal.Plain(err))
@@ -59,7 +77,7 @@ func (f *Farm) List(ctx context.Context, n int, running bool) ([]*Listed, error)
 func listed(b *gavelv1.Build, farmMillis int64) *Listed {
 	l := &Listed{
 		Build: hex.EncodeToString(b.Id), Requester: b.RequesterName, Pool: b.Pool, State: b.State, Verdict: b.Verdict, Status: b.Status, Worker: b.Winner, RunMillis: b.RunMillis,
-		Doing: sinceWhen(b, farmMillis),
+		Doing: sinceWhen(b, farmMillis), Submitted: submittedAt(b, farmMillis), view: b,
 	}
 	if why := b.GetWaiting().GetReasons(); len(why) > 0 {
 		l.Doing = why[0]

@@ -17,7 +17,7 @@ import (
 type LogPart struct {
 	Text  []byte
 	First bool // the first part from this builder
-	Anew  bool // the parts before came from another builder, which gave up
+	Anew  bool // the earlier parts came from another builder, which gave up
 }
 
 // OpenLog decrypts a build's log with the first of the user's keys that fits.
@@ -35,7 +35,7 @@ func (f *Farm) OpenLog(ctx context.Context, id [32]byte, followIt bool) iter.Seq
 				return
 			}
 			if len(chunk.Lease) != 32 {
-				yield(LogPart{}, fmt.Errorf("reading the log: a chunk names a lease of %d bytes", len(chunk.Lease)))
+				yield(LogPart{}, fmt.Errorf("reading the log: a chunk's assignment id has %d bytes, want 32", len(chunk.Lease)))
 				return
 			}
 			part := LogPart{First: chunk.Offset == 0, Anew: assignment != nil && !bytes.Equal(assignment, chunk.Lease)}
@@ -66,15 +66,15 @@ func (f *Farm) OpenLog(ctx context.Context, id [32]byte, followIt bool) iter.Seq
 	}
 }
 
-// logKeys returns the keys that decrypt this account's logs: its own, and that of the farm's
-// requester. Earlier releases encrypted the logs of all accounts in this directory to the
-// requester's key.
+// logKeys returns the keys that may decrypt this account's logs: the account's own log key and the log key of the
+// farm's requester. The second is included because earlier releases encrypted logs to it for all accounts in the
+// farm's directory.
 func (f *Farm) logKeys() (found []*seal.PrivateKey, err error) {
 	if f.lineLogKey != nil {
 		return []*seal.PrivateKey{f.lineLogKey}, nil
 	}
 	for _, path := range []string{f.logKey, f.File.Requester.LogKey} {
-		if path == "" { // a farm that was named by its address
+		if path == "" { // a farm that was given by its address has no requester key
 			continue
 		}
 		k, kerr := seal.ReadKey(path)
@@ -91,5 +91,5 @@ func (f *Farm) logKeys() (found []*seal.PrivateKey, err error) {
 	if len(found) > 0 {
 		return found, nil
 	}
-	return nil, refusal.Because(fmt.Errorf("there is no key to decrypt the log: %w. Give the --key with which the build was submitted", err))
+	return nil, refusal.Because(fmt.Errorf("there is no key to decrypt the log: %w. Use the --key that the build was submitted with", err))
 }

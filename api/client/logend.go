@@ -12,14 +12,14 @@ import (
 )
 
 const (
-	// shownLineBytes limits how much of one line of a failed build's log is shown.
+	// shownLineBytes is the length at which lines from a failed build's log are truncated.
 	shownLineBytes = 400
-	// logPatience is how long a report waits for a log that is long, or that the builder still
-	// sends.
+	// logPatience is how long a report waits for a log that is long, or that the builder is still sending.
 	logPatience = 5 * time.Second
 )
 
-// explainLog adds the end of a failed build's log to its report, and returns the cause that the log shows.
+// explainLog adds the last lines of a failed build's log to the report, and returns the cause of failure that it
+// finds in them.
 func (r *Report) explainLog(ctx context.Context, f *Farm, store *client.Client, b *gavelv1.Build) (cause string) {
 	end := f.logEnd(ctx, [32]byte(b.Id))
 	r.LogEnd = readable(end.Lines(ShownLogLines))
@@ -30,8 +30,8 @@ func (r *Report) explainLog(ctx context.Context, f *Farm, store *client.Client, 
 	})
 }
 
-// logEnd returns the last lines of a build's log. If the log cannot be read in time, it
-// returns none, because the report should not wait for it.
+// logEnd returns the last lines of a build's log. It gives up after logPatience, so that a slow log does not delay
+// the report.
 func (f *Farm) logEnd(ctx context.Context, id [32]byte) *Tail {
 	ctx, cancel := context.WithTimeout(ctx, logPatience)
 	defer cancel()
@@ -66,7 +66,7 @@ func readable(lines []string) (out []string) {
 // Tail keeps the end of a log.
 type Tail struct{ buf bytes.Buffer }
 
-const tailBytes = 8 << 10 // some hundred lines, of which a person is shown the last
+const tailBytes = 8 << 10 // a few hundred lines; only the last ones are shown
 
 func (t *Tail) Write(p []byte) (int, error) {
 	t.buf.Write(p)

@@ -32,11 +32,11 @@ import (
 )
 
 const (
-	// DefaultMaxPrice is the most that a builder is paid if the order has no other amount.
+	// DefaultMaxPrice is the maximum payment to a builder, unless the order sets one.
 	DefaultMaxPrice = sizing.FlatPrice
-	// DefaultTimeout is how long a command may run if the order has no other limit.
+	// DefaultTimeout is the command's time limit, unless the order sets one.
 	DefaultTimeout = 10 * time.Minute
-	// DefaultValidators is how many validators build again if the order has no other number.
+	// DefaultValidators is the number of validators, unless the order sets one.
 	DefaultValidators = 2
 	// deadlineMillis is how long, in farm time, a build may wait for an award.
 	deadlineMillis = 3_600_000
@@ -45,60 +45,66 @@ const (
 // Order is a build to submit. NewOrder makes one with the usual terms.
 type Order struct {
 	Dir    string
-	Whole  bool         // upload all of dir unchanged; gavel made this directory from published files
+	Whole  bool         // upload all of Dir unchanged; set when gavel itself created Dir from published files
 	Action reapi.Action // command, outputs, environment, image and limits
 
-	// Git uploads the files that git tracks or does not ignore, and a small .git. Every clone of a commit then
-	// gives the same inputs, and the commit's time is SOURCE_DATE_EPOCH. Outside a checkout no file counts as ignored.
+	// Git limits the upload to the files that git tracks or does not ignore, plus a small .git directory. Every
+	// clone of a commit then gives the same inputs, and SOURCE_DATE_EPOCH is the commit time. Outside a git
+	// checkout, no file is ignored.
 	Git bool
 
-	// Locks are lock files in Dir, such as go.sum. What they name is downloaded with the user's own
-	// settings, checked, and put where the tools find it. If Locks is nil, those at the top of Dir
-	// count that belong to the command. An empty list stands for none.
+	// Locks are lock files in Dir, such as go.sum. Their packages are downloaded with the user's
+	// own settings, verified, and placed where the tools find them. If Locks is nil, the lock files
+	// at the top of Dir that match the command are used. An empty list means none.
 	Locks []string
-	// NeedPackages refuses the order if Locks is nil and the packages of a lock file that belongs to the
-	// command cannot be brought. Otherwise that build goes on without them.
+	// NeedPackages applies if Locks is nil and the packages of a detected lock file cannot be downloaded. If true,
+	// the order is refused. If false, the build continues without those packages.
 	NeedPackages bool
-	// Fetch are files that the build gets besides. They are downloaded and checked in the same way.
+	// Fetch lists extra files for the build. They are downloaded and verified like packages.
 	Fetch []deps.File
-	// Products are paths in Dir where builds leave results. Of what is there, only files that git tracks are uploaded.
+	// Products are the paths in Dir to which builds write their results. Below these paths, only files that git
+	// tracks are uploaded.
 	Products []string
-	// Made are results of other builds that this one gets in Dir.
+	// Made lists results of other builds that are added to this build's Dir.
 	Made []upload.Made
 
 	// Reports are paths relative to Dir that are kept if the command makes them, and are not compared.
 	Reports []string
-	// Warm are directories below the command's home, as CleanWarm reads them, that each worker keeps for this account.
+	// Warm lists directories below the command's home that each worker keeps for
+	// this account. CleanWarm defines their format.
 	Warm []string
-	// Once asks for no rebuild at all. Every pool allows that for a test, and a private one for any build.
+	// Once runs the command only once, with no rebuild to verify the result. All pools allow this for a test (a
+	// command without outputs). Private pools allow it for any build.
 	Once bool
 
-	Pool       string // empty: the farm's first
-	Validators uint32 // how many others build it again
-	SamplePPM  uint32 // the chance that it is built again at all, in millionths; 0: always
+	Pool       string // empty means the farm's first pool
+	Validators uint32 // how many other workers rebuild the action
+	SamplePPM  uint32 // the probability of a rebuild, in millionths; 0 means always
 	Vary       build.Dimensions
-	Expect     []build.Expected // published digests of its outputs
+	Expect     []build.Expected // published digests of the outputs
 	Cached     bool             // accept an earlier verified result of this account
 
-	// ExpectTime is how long the command will run. If it is 0, Place takes it from the account's earlier builds of the
-	// command. It is no part of the action, and farms before rules 9 are not told.
+	// ExpectTime is the command's expected run time. If it is 0, Place estimates the time from the account's
+	// earlier builds of the command. ExpectTime is not part of the action, and is not sent to farms with rules
+	// before 9.
 	ExpectTime time.Duration
 
-	// Amounts are in micro-credits; nil leaves them to the pool's rules.
+	// These amounts are in micro-credits. nil selects the pool's default.
 	MaxPrice, Budget, ValueAtRisk, Priority *escrow.Credits
-	// WorthPerMinute is how much less the result is worth for each minute that it takes. It needs a pool with auctions.
+	// WorthPerMinute is how much value the result loses for each minute that the build takes. The pool must have
+	// auctions.
 	WorthPerMinute *escrow.Credits
 }
 
 // Placed is an order that the farm has accepted.
 type Placed struct {
-	ID      [32]byte         // of the build
-	Pool    *gavelv1.Pool    // that has it
-	Receipt *gavelv1.Receipt // the farm's signature that it accepted the build
+	ID      [32]byte         // the build's id
+	Pool    *gavelv1.Pool    // the build's pool
+	Receipt *gavelv1.Receipt // the farm's signed receipt for the build
 }
 
 // NewOrder returns an order to run command on the files in dir. The outputs, paths relative to
-// dir, are the result. Without any the order is a test: its exit status is the result.
+// dir, are the result. An order without outputs is a test, and its exit status is the result.
 func NewOrder(dir string, command []string, outputs ...string) (*Order, error) {
 	clean, err := cleanPaths("output", outputs)
 	if err != nil {
@@ -116,7 +122,7 @@ func (o *Order) check() error {
 		return err
 	}
 	if len(o.Action.Argv) == 0 || o.Action.Argv[0] == "" {
-		return refusal.Malformed("the order has no command: nothing was submitted")
+		return refusal.Malformed("the build has no command: nothing was submitted")
 	}
 	if timeout := o.Action.TimeoutMillis; o.ExpectTime < 0 || o.ExpectTime.Milliseconds() > timeout {
 		return refusal.Malformed("--expect-time %s: want more than 0 and at most the --timeout of %s", words.Lasting(o.ExpectTime), words.LastingMillis(timeout))
@@ -127,8 +133,8 @@ func (o *Order) check() error {
 	return o.CheckReports()
 }
 
-// OneWord returns advice if the first word of a command has spaces in it, as in -- "make all".
-// It returns "" if there are no spaces, or if dir has a file of that name.
+// OneWord returns advice if the first word of a command contains spaces, as in -- "make all". It returns "" if
+// there are no spaces, or if dir has a file of that name.
 func OneWord(dir string, command []string) string {
 	if len(command) == 0 || len(strings.Fields(command[0])) < 2 {
 		return ""
@@ -142,7 +148,7 @@ func OneWord(dir string, command []string) string {
 	}
 	shown, instead := diff.Quote(word), strings.Join(strings.Fields(word), " ")
 	if shown != word || strings.ContainsAny(word, "|&;<>()$`'*?[]{}#~=!") {
-		instead = "sh -c '…'" // only a shell understands it, or it is too long to repeat
+		instead = "sh -c '…'" // the word needs a shell, or is too long to repeat
 	}
 	if shown == word {
 		shown = `"` + word + `"`
@@ -155,22 +161,22 @@ func checkDir(dir string) error {
 	info, err := os.Stat(dir)
 	switch {
 	case errors.Is(err, os.ErrNotExist):
-		return refusal.Because(fmt.Errorf("there is no directory %s: nothing was submitted. Name the directory to build before --", dir))
+		return refusal.Because(fmt.Errorf("there is no directory %s: nothing was submitted. Give the directory to build before the -- separator", dir))
 	case err != nil:
 		return refusal.Because(fmt.Errorf("reading the directory to build: %w. Nothing was submitted", err))
 	case !info.IsDir():
-		return refusal.Because(fmt.Errorf("%s is not a directory: nothing was submitted. Name the directory to build before --", dir))
+		return refusal.Because(fmt.Errorf("%s is not a directory: nothing was submitted. Give the directory to build before the -- separator", dir))
 	}
 	return farmdir.CheckSources(dir)
 }
 
-// cleanPaths returns the values of a flag as an action has them.
+// cleanPaths cleans and sorts the values of a flag, as an action requires.
 func cleanPaths(flag string, list []string) ([]string, error) {
 	var out []string
 	for _, p := range list {
 		clean := path.Clean(filepath.ToSlash(p))
 		if p == "" || !build.CleanPath(clean) {
-			return nil, refusal.Malformed("--%s %q: want a path inside DIR, relative to it", flag, p)
+			return nil, refusal.Malformed("--%s %q: want a path inside DIR, relative to DIR", flag, p)
 		}
 		out = append(out, clean)
 	}
@@ -178,8 +184,8 @@ func cleanPaths(flag string, list []string) ([]string, error) {
 	return slices.Compact(out), nil
 }
 
-// Submit uploads the inputs, submits the build and returns its id. If it is called again with
-// the same order, it submits another build.
+// Submit uploads the inputs, submits the build and returns the build's id. Each call submits a new build, even for
+// the same order.
 func (f *Farm) Submit(ctx context.Context, o *Order) ([32]byte, error) {
 	placed, err := f.Place(ctx, o)
 	if err != nil {
@@ -188,13 +194,14 @@ func (f *Farm) Submit(ctx context.Context, o *Order) ([32]byte, error) {
 	return placed.ID, nil
 }
 
-// Place is Submit for whoever needs more than the build's id. It does not change the order.
+// Place is like Submit, but also returns the pool and the receipt. It does not
+// change the order.
 func (f *Farm) Place(ctx context.Context, order *Order) (*Placed, error) {
 	d, err := f.draft(ctx, order)
 	if err != nil {
 		return nil, err
 	}
-	o, info, terms, pool, own := d.order, d.info, d.terms, d.pool, order.Action.Env // own is what the user set
+	o, info, terms, pool, own := d.order, d.info, d.terms, d.pool, order.Action.Env // own holds the variables that the user set
 	if terms.LogKey, err = f.sealsTo(); err != nil {
 		return nil, err
 	}
@@ -252,17 +259,16 @@ func choosePool(pools []*gavelv1.Pool, name string) (*gavelv1.Pool, error) {
 		}
 		names = append(names, p.Name)
 	}
-	return nil, refusal.Malformed("there is no pool %q on this farm: there are %s", name, strings.Join(names, ", "))
+	return nil, refusal.Malformed("there is no pool %q on this farm: the pools are %s", name, strings.Join(names, ", "))
 }
 
-// price returns the most that the winner is paid: the amount in the order, or else a default
-// for the pool's lane. A lottery has no prices. In a batch pool the default is the highest
-// price that the reserve allows.
+// price returns the maximum payment to the winner: the amount in the order, or else a default for the pool's lane.
+// A lottery has no prices. In a batch pool the default is the highest price that the reserve allows.
 func (o *Order) price(pool *gavelv1.Pool) (escrow.Credits, error) {
 	switch pool.Lane {
 	case build.LaneLottery.String():
 		if o.MaxPrice != nil {
-			return 0, refusal.Malformed("pool %s has no prices, because its slots go to tickets: leave --max-price out", pool.Name)
+			return 0, refusal.Malformed("pool %s has no prices, because a lottery assigns its slots: leave --max-price out", pool.Name)
 		}
 		return 0, nil
 	case build.LaneBatch.String():
@@ -274,14 +280,13 @@ func (o *Order) price(pool *gavelv1.Pool) (escrow.Credits, error) {
 	return *o.MaxPrice, nil
 }
 
-// batchPrice returns the highest price of a build in a batch pool, or --max-price if it is
-// higher.
+// batchPrice returns the highest price that a build can have in a batch pool, or --max-price if that is higher.
 func (o *Order) batchPrice(pool string, rules *build.BatchRules) (escrow.Credits, error) {
 	most := rules.Most(o.Action.TimeoutMillis)
-	why, cheaper := fmt.Sprintf("the reserve of pool %s", pool), ""
+	why, cheaper := fmt.Sprintf("the reserve price of pool %s", pool), ""
 	if rules.Metered {
 		timeout := words.LastingMillis(o.Action.TimeoutMillis)
-		why = fmt.Sprintf("what a build of pool %s can cost: its reserve of %s a core-second for all of --timeout %s", pool, rules.Reserve, timeout)
+		why = fmt.Sprintf("the most that a build can cost in pool %s (the reserve price of %s per core-second for the full --timeout of %s)", pool, rules.Reserve, timeout)
 		cheaper = ", or a shorter --timeout"
 	}
 	switch {
@@ -295,14 +300,14 @@ func (o *Order) batchPrice(pool string, rules *build.BatchRules) (escrow.Credits
 	return *o.MaxPrice, nil
 }
 
-// Terms returns the terms that the requester signs, and the pool. What is known only after the upload is
-// still missing. It knows no earlier builds, so without ExpectTime it expects a second.
+// Terms returns the terms that the requester signs, and the pool. Fields that depend on the upload are
+// not set yet. Terms does not look at earlier builds, so without ExpectTime it assumes one second.
 func (o *Order) Terms(info *gavelv1.InfoResponse, logKey [32]byte) (*build.Terms, *gavelv1.Pool, error) {
 	pool, err := choosePool(info.Pools, o.Pool)
 	if err != nil {
 		return nil, nil, err
 	}
-	e := sizing.Estimate{Millis: shortGuess.Milliseconds(), Guess: pool.Lane != build.LaneRate.String()} // the sampling rate stays
+	e := sizing.Estimate{Millis: shortGuess.Milliseconds(), Guess: pool.Lane != build.LaneRate.String()} // not a guess in a rate pool, where a guess would force a rebuild regardless of SamplePPM
 	t, err := o.terms(info, pool, o.expects(e))
 	if t != nil {
 		t.LogKey = logKey
@@ -360,7 +365,7 @@ func (o *Order) terms(info *gavelv1.InfoResponse, pool *gavelv1.Pool, e sizing.E
 	return t, o.worth(t, pool)
 }
 
-// given returns an amount, or 0 for nil.
+// The function given returns *amount, or 0 if amount is nil.
 func given(amount *escrow.Credits) escrow.Credits {
 	if amount == nil {
 		return 0

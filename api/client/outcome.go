@@ -4,21 +4,21 @@ import (
 	"gavel/raftfsm/build"
 )
 
-// These are the exit statuses of gavel. ExitStatus of a build's report returns them too, so
-// that a program that uses this package can end as gavel submit does.
+// These are the exit statuses of gavel. Report.ExitStatus returns them too, so that a
+// program that uses this package can exit like gavel submit.
 const (
-	ExitDone       = 0 // a verified result of a command that succeeded; of other subcommands: it is done
+	ExitDone       = 0 // the command succeeded and its result is verified, or another subcommand succeeded
 	ExitFailed     = 1 // the build's command failed, or its result depends on the environment, or the subcommand failed
 	ExitUsage      = 2 // bad usage, or refused before anything ran
 	ExitUnverified = 3 // a build without a verified result
 	ExitNoFarm     = 4 // no farm answers
 	ExitUnexpected = 5 // a verified result that differs from the published digest
-	// ExitInterrupted says that a signal ended the command. A build that was submitted goes on. It
-	// is what shells report for Ctrl-C.
+	// ExitInterrupted says that a signal ended the command. A submitted build continues. Shells
+	// report the same status for Ctrl-C.
 	ExitInterrupted = 130
 )
 
-// ExitStatus is the exit status that submit ends with.
+// ExitStatus returns the exit status that submit ends with.
 func (r *Report) ExitStatus(warn bool) int {
 	if r.Contradicted || r.WithdrawnBy != "" || r.Stopped() {
 		return ExitUnverified

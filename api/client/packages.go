@@ -21,17 +21,18 @@ import (
 	"gavel/verify/attest"
 )
 
-// maxPackages keeps an action with all its packages below cas.MaxActionBytes, at some 120 bytes each.
+// maxPackages keeps an action with all its packages below cas.MaxActionBytes.
+// Each package takes about 120 bytes.
 const maxPackages = 7000
 
-// brought is what a build gets besides its directory.
+// The type brought holds the downloaded packages and files that a build gets in addition to its directory.
 type brought struct {
-	set   *deps.Set // what lock files name; nil for nothing
+	set   *deps.Set // the packages from the lock files; may be nil
 	files []deps.Here
 }
 
-// bring downloads what the lock files of an order name, and the files that it fetches. It returns
-// nil if there is nothing. rules are those of the farm.
+// bring downloads the packages in an order's lock files, and the files in the order's Fetch list. It returns nil
+// if there is nothing to download. `rules` is the farm's rules version.
 func (f *Farm) bring(ctx context.Context, o *Order, rules build.Rules) (*brought, error) {
 	locks, found, err := o.lockFiles(f.Tell)
 	toolchain := ""
@@ -42,11 +43,11 @@ func (f *Farm) bring(ctx context.Context, o *Order, rules build.Rules) (*brought
 		return nil, err
 	}
 	if o.Action.Source != "" && len(o.Fetch) > 0 {
-		return nil, refusal.Malformed("--source and --fetch exclude each other: with --source the build's files are exactly the commit's")
+		return nil, refusal.Malformed("--source and --fetch cannot be used together: --source allows only the files in the commit")
 	}
 	dir, err := deps.CacheDir()
 	if err != nil {
-		return nil, refusal.Because(fmt.Errorf("there is no place for downloaded packages: %w. Nothing was submitted", err))
+		return nil, refusal.Because(fmt.Errorf("the cache directory for downloaded packages cannot be used: %w. Nothing was submitted", err))
 	}
 	web := fetch.New(dir)
 	observer := deps.Observer{Say: f.Tell, Moving: func(p fetch.Progress) {
@@ -57,13 +58,13 @@ func (f *Farm) bring(ctx context.Context, o *Order, rules build.Rules) (*brought
 	if out.files, err = deps.Files(ctx, web, o.Fetch, observer); err != nil {
 		return nil, err
 	}
-	named := "go.sum" // which a user can name to make an error of a missing toolchain
+	named := "go.sum" // the lock file that messages suggest for --lock; go.sum if only a Go toolchain is needed
 	if len(locks) > 0 {
 		named = locks[0]
 	}
 	if found && len(locks)+len(toolchain) > 0 {
 		if where := o.namesWorkRoot(); where != "" && o.NeedPackages {
-			return nil, refusal.Because(fmt.Errorf("%s names a path in %s, and with the packages of %s the directory is in %[2]s/%[4]s: change the path and name the lock file, or give --lock %[5]s. Nothing was submitted", where, sandbox.WorkRoot, named, attest.SourceDir, deps.None))
+			return nil, refusal.Because(fmt.Errorf("%s names a path in %s, but a build with packages from %s has its sources in %[2]s/%[4]s: change the path and give the lock file with --lock, or give --lock %[5]s. Nothing was submitted", where, sandbox.WorkRoot, named, attest.SourceDir, deps.None))
 		} else if where != "" {
 			f.Tell("%s names a path in %s, so the build gets no packages: with --lock %s the directory is in %s/%s", where, sandbox.WorkRoot, named, sandbox.WorkRoot, attest.SourceDir)
 			locks, toolchain = nil, ""
@@ -76,7 +77,8 @@ func (f *Farm) bring(ctx context.Context, o *Order, rules build.Rules) (*brought
 		err = o.statable(rules)
 	}
 	if err != nil && found && !o.NeedPackages && ctx.Err() == nil && !errors.Is(err, fetch.ErrReplaced) {
-		// The directory or the image may have the packages, as before gavel brought any.
+		// Continue without the packages, because the directory or the image may already contain them. With earlier
+		// releases, users had to supply packages in that way.
 		f.Tell("the build gets no packages, because %s. It goes on with what %s and the image have; --lock %s makes this an error",
 			strings.TrimSuffix(err.Error(), ". Nothing was submitted"), o.Dir, named)
 		out.set, err = &deps.Set{}, nil
@@ -85,7 +87,7 @@ func (f *Farm) bring(ctx context.Context, o *Order, rules build.Rules) (*brought
 		return nil, err
 	}
 	if n := len(out.set.Packages) + len(out.files); n > maxPackages {
-		return nil, refusal.Because(fmt.Errorf("the build needs %d packages, and at most %d can be listed: vendor them, and give --lock %s. Nothing was submitted", n, maxPackages, deps.None))
+		return nil, refusal.Because(fmt.Errorf("the build needs %d packages, but the limit is %d: vendor them, and give --lock %s. Nothing was submitted", n, maxPackages, deps.None))
 	}
 	if out.set.Empty() && len(out.files) == 0 {
 		return nil, nil
@@ -93,8 +95,9 @@ func (f *Farm) bring(ctx context.Context, o *Order, rules build.Rules) (*brought
 	return out, nil
 }
 
-// namesWorkRoot says which part of an order names a path in sandbox.WorkRoot, or returns "". Commands
-// start there, but for builds with packages.
+// namesWorkRoot returns the part of an order (the command or a variable) that mentions a path in sandbox.WorkRoot,
+// or "". The sources are normally in that directory. A build with packages moves them to a subdirectory, which
+// would break such a path.
 func (o *Order) namesWorkRoot() string {
 	if slices.ContainsFunc(o.Action.Argv, sandbox.NamesWorkRoot) {
 		return "the command"
@@ -107,7 +110,8 @@ func (o *Order) namesWorkRoot() string {
 	return ""
 }
 
-// lockFiles returns the lock files of an order. found says that nobody named them.
+// lockFiles returns the lock files of an order. `found` says that they were
+// detected automatically.
 func (o *Order) lockFiles(say func(string, ...any)) (locks []string, found bool, err error) {
 	switch {
 	case o.Whole:
@@ -123,23 +127,24 @@ func (o *Order) lockFiles(say func(string, ...any)) (locks []string, found bool,
 	return locks, false, err
 }
 
-// statable refuses an order whose attestation would say that the inputs are a commit's files, on
-// a farm whose rules know no packages beside them.
+// statable refuses an order with both a source commit and packages if the farm's rules do not support the
+// combination. Under those rules, the attestation would wrongly say that the inputs are only the commit's files.
 func (o *Order) statable(rules build.Rules) error {
 	if o.Action.Source == "" || rules.Has(build.RulePackagesListed) {
 		return nil
 	}
-	return refusal.Because(fmt.Errorf("this farm has rules %d, and a commit can be built with packages since rules %d: switch it with gavel cluster rules newest, or leave --source out. Nothing was submitted", max(rules, build.RulesFirst), build.RulePackagesListed.Since()))
+	return refusal.Because(fmt.Errorf("this farm uses rules %d, but building a commit with packages needs rules %d: switch the farm with gavel cluster rules newest, or leave --source out. Nothing was submitted", max(rules, build.RulesFirst), build.RulePackagesListed.Since()))
 }
 
-// place uploads packages and puts them beside the action's inputs, which are uploaded already.
-// given are variables that the user set, which count more. It returns the size of the packages.
+// place uploads packages and adds them to the action's inputs, which are already uploaded. `given` holds the
+// user's environment variables, which override those that the packages need. place returns the packages' total
+// size.
 func (f *Farm) place(ctx context.Context, a *reapi.Action, b *brought, given []attest.EnvVar, store cas.Uploader, rules build.Rules) (int64, error) {
 	var root cas.Digest
 	var totals tree.Totals
 	var err error
 	if b.set.Empty() {
-		root = cas.Empty // every store has it
+		root = cas.Empty // every store has the empty blob
 	} else {
 		progress := &upload.Transfer{To: &f.Observer, Verb: upload.Uploading, Dir: "packages"}
 		root, totals, err = b.set.Upload(ctx, store, progress.Show)
@@ -178,7 +183,7 @@ func (f *Farm) place(ctx context.Context, a *reapi.Action, b *brought, given []a
 	return totals.Bytes, nil
 }
 
-// added returns the fetched files as the upload takes them.
+// added returns the fetched files in the form that the upload needs.
 func (b *brought) added() (out []upload.Added) {
 	if b == nil {
 		return nil

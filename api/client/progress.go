@@ -10,11 +10,11 @@ import (
 	"gavel/raftfsm/build"
 )
 
-// Passed formats the time that something has lasted, as "for 1m20s".
+// Passed formats an elapsed time, such as "for 1m20s".
 func Passed(d time.Duration) string { return "for " + words.Lasting(max(0, d).Truncate(time.Second)) }
 
-// Doing returns what happens to a build now, and since which farm time. It returns nothing for
-// a build that is over.
+// Doing describes a build's current step, and returns the farm time at which the step began.
+// It returns nothing for a finished build.
 func Doing(b *gavelv1.Build) (what string, sinceMillis int64) {
 	switch b.State {
 	case build.Queued.String():
@@ -49,7 +49,7 @@ func Doing(b *gavelv1.Build) (what string, sinceMillis int64) {
 	return "the farm has been comparing the results", sinceMillis
 }
 
-// sinceWhen returns what happens to a build now and for how long, by the farm's clock.
+// sinceWhen describes a build's current step and how long that step has lasted, in farm time.
 func sinceWhen(b *gavelv1.Build, farmMillis int64) string {
 	what, since := Doing(b)
 	if what == "" || since <= 0 || farmMillis < since {

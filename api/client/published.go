@@ -14,9 +14,9 @@ import (
 	"gavel/verify/tlog"
 )
 
-// TransparencyLog returns the farm's log, read over this connection. Coordinators of earlier releases
-// do not serve it there, and none does for a key without an account. The log is then read from the
-// URL that the farm names, or is nil if the farm names none.
+// TransparencyLog returns a source for the farm's log. The source normally reads over this connection. If the
+// coordinators run an earlier release, or the key has no account, the source reads from the farm's log URL
+// instead. If that URL is needed and the farm has none, the source is nil.
 func (f *Farm) TransparencyLog(ctx context.Context) (tlog.Source, error) {
 	log := published{f.Client}
 	switch _, err := log.Read(ctx, evidence.GenesisPath, raftfsm.MaxGenesisBytes); status.Code(err) {

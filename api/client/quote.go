@@ -14,38 +14,41 @@ import (
 	"gavel/raftfsm/wire"
 )
 
-// salesAsked is how many of a pool's newest builds say what its builders are paid.
+// salesAsked is how many of a pool's newest builds are used to estimate a builder's price.
 const salesAsked = 5
 
-// Quote is what a build will cost. Amounts are micro-credits, and all are 0 in a private pool.
+// Quote is the estimated cost of a build. Amounts are micro-credits, and all
+// are 0 in a private pool.
 type Quote struct {
 	Pool string `json:"pool"`
 	Lane string `json:"lane"`
-	// Expected is Builder + Validators + Fees. Most is what the build costs at worst, with a dispute, and Escrow what
-	// is taken from the account until it has settled.
+	// Expected is Builder + Validators + Fees. Most is the worst-case cost, with a dispute. Escrow is the amount that
+	// is held from the account until the build has settled.
 	Expected   int64 `json:"expected"`
 	Builder    int64 `json:"builder"`
-	Validators int64 `json:"validators"` // on average, if only some builds are built again
+	Validators int64 `json:"validators"` // an average, if the pool rebuilds only a sample
 	Fees       int64 `json:"fees"`
 	Most       int64 `json:"most"`
 	Escrow     int64 `json:"escrow"`
-	// PriceKnown is false if the pool has had no sale or no ask yet. Builder is then the most that a builder can get.
+	// PriceKnown is false if there is no price to estimate from: the pool has had no paid build, or no worker has
+	// offered a price yet. Builder is then the maximum payment to a builder.
 	PriceKnown bool `json:"price_known"`
-	// Rate and ValidatorRate are for a core-second, in a rate pool.
+	// Rate and ValidatorRate are prices per core-second in a rate pool.
 	Rate          int64 `json:"rate,omitempty"`
 	ValidatorRate int64 `json:"validator_rate,omitempty"`
 
 	// ExpectedMillis is how long the command is expected to run. Basis is "given", "earlier builds" or "guess".
 	ExpectedMillis int64  `json:"expected_millis"`
 	Basis          string `json:"basis"`
-	CPUMillis      int64  `json:"cpu_millis,omitempty"` // thousandths of a core that a rate pool is paid for
-	LimitMillis    int64  `json:"limit_millis"`         // after which a run is stopped
+	CPUMillis      int64  `json:"cpu_millis,omitempty"` // the thousandths of a core that a rate pool charges for
+	LimitMillis    int64  `json:"limit_millis"`         // the time after which a run is stopped
 	TimeoutMillis  int64  `json:"timeout_millis"`
-	SamplePPM      uint32 `json:"sample_ppm"` // the chance that it is built again
+	SamplePPM      uint32 `json:"sample_ppm"` // the probability of a rebuild, in millionths
 }
 
-// Quote says what an order will cost. It uploads and submits nothing. Prices come from settled builds and from asks that
-// are open, so a quote says nothing about a sealed one.
+// Quote estimates the cost of an order. It uploads and submits nothing. Prices come from settled builds and from
+// workers' asks (price offers) that are already public, so a quote reveals nothing about an ask that is still
+// sealed.
 func (f *Farm) Quote(ctx context.Context, order *Order) (*Quote, error) {
 	d, err := f.draft(ctx, order)
 	if err != nil {
@@ -57,7 +60,7 @@ func (f *Farm) Quote(ctx context.Context, order *Order) (*Quote, error) {
 	}
 	var market build.Market
 	if len(pools.Pools) != 1 || wire.Decode(pools.Pools[0].Rules, d.rules) != nil || wire.Decode(pools.Pools[0].Market, &market) != nil {
-		return nil, fmt.Errorf("this gavel cannot read the rules of pool %s: use the farm's release", d.pool.Name)
+		return nil, fmt.Errorf("this gavel release cannot read the rules of pool %s: use the same gavel release as the farm", d.pool.Name)
 	}
 	t := d.terms
 	if err := t.Validate(sizing.Params(d.info), d.rules); err != nil {
@@ -82,7 +85,7 @@ func (f *Farm) Quote(ctx context.Context, order *Order) (*Quote, error) {
 	return q, nil
 }
 
-// quoteRate prices a draft by the standing asks of the workers that are there.
+// quoteRate estimates a draft's price from the available workers' standing asks.
 func (f *Farm) quoteRate(ctx context.Context, d *draft, market *build.Market, q *Quote) error {
 	list, err := f.Farm().Workers(ctx, &gavelv1.WorkersRequest{})
 	if err != nil {
@@ -98,7 +101,7 @@ func (f *Farm) quoteRate(ctx context.Context, d *draft, market *build.Market, q 
 	return nil
 }
 
-// quoteFlat prices a draft by the newest builds of its pool.
+// quoteFlat estimates a draft's price from the pool's newest builds.
 func (f *Farm) quoteFlat(ctx context.Context, d *draft, q *Quote) error {
 	list, err := f.Farm().ListBuilds(ctx, &gavelv1.ListBuildsRequest{Limit: salesAsked, SoldIn: d.pool.Name})
 	if err != nil {
@@ -107,7 +110,7 @@ func (f *Farm) quoteFlat(ctx context.Context, d *draft, q *Quote) error {
 	unpaid := func(b *gavelv1.Build) bool {
 		return b.Pool != d.pool.Name || b.Payment <= 0 || b.State != build.Settled.String()
 	}
-	sales := slices.DeleteFunc(list.Builds, unpaid) // a farm of an earlier release lists all builds
+	sales := slices.DeleteFunc(list.Builds, unpaid) // filter here too, because earlier releases ignore SoldIn
 	usual := func(figure func(*gavelv1.Build) int64, most escrow.Credits) escrow.Credits {
 		var all []int64
 		for _, b := range sales {
@@ -125,7 +128,7 @@ func (f *Farm) quoteFlat(ctx context.Context, d *draft, q *Quote) error {
 	case d.rules.Lane == build.LaneLottery:
 		q.Builder, q.PriceKnown = int64(min(params.ValidatorFee, params.UploadFee)), true
 	default:
-		if own := slices.DeleteFunc(slices.Clone(d.earlier), unpaid); len(own) > 0 { // workers may bid by the size
+		if own := slices.DeleteFunc(slices.Clone(d.earlier), unpaid); len(own) > 0 { // prefer the same command's price, because bids may depend on the build's size
 			sales = own[:1]
 		}
 		q.Builder = int64(usual((*gavelv1.Build).GetPayment, t.Reserve))

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"time"
 
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/api/refusal"
@@ -18,22 +19,24 @@ import (
 // Recent is a build in a list.
 type Recent struct {
 	Build string `json:"build"`
-	// Verdict is empty while there is none, and State says how far the build is.
+	// State is the build's current state. Verdict is empty until the build has a verdict.
 	State   string `json:"state"`
 	Verdict string `json:"verdict"`
 	// Stopped says that a rate pool ended the command before its timeout.
 	Stopped bool `json:"stopped,omitempty"`
-	// ExitCode is the command's, if a result was delivered.
+	// ExitCode is the command's exit code, if a result was delivered.
 	ExitCode *uint32 `json:"exit_code,omitempty"`
 	// Command and Outputs are empty if the farm no longer has them.
 	Command []string `json:"command"`
 	Outputs []string `json:"outputs"`
-	// Overview has the outcome and the trust, as the window shows them.
+	// Overview has the build's outcome and trust, as the farm's web pages show them.
 	Overview *overview.Overview `json:"overview"`
+	// Submitted is estimated from farm time, which stands still while a farm is down.
+	Submitted time.Time `json:"-"`
 }
 
-// Recent lists this account's newest builds of those that the farm lists, at most n, the newest
-// first.
+// Recent returns up to n of this account's newest builds, newest first. It sees only the builds
+// that the farm still lists.
 func (f *Farm) Recent(ctx context.Context, n int) ([]*Recent, error) {
 	own, err := f.ownBuilds(ctx)
 	if err != nil {
@@ -43,9 +46,13 @@ func (f *Farm) Recent(ctx context.Context, n int) ([]*Recent, error) {
 	if err != nil {
 		return nil, err
 	}
+	info, err := f.Info(ctx)
+	if err != nil {
+		return nil, fmt.Errorf("asking for the farm's time: %w", refusal.Plain(err))
+	}
 	out := []*Recent{}
 	for _, b := range own[:min(n, len(own))] {
-		r := &Recent{Build: hex.EncodeToString(b.Id), State: b.State, Verdict: b.Verdict}
+		r := &Recent{Build: hex.EncodeToString(b.Id), State: b.State, Verdict: b.Verdict, Submitted: submittedAt(b, info.FarmMillis)}
 		if r.Stopped = b.Status == sizing.Stopped; b.Delivered && !r.Stopped {
 			r.ExitCode = &b.ExitCode
 		}
@@ -61,7 +68,8 @@ func (f *Farm) Recent(ctx context.Context, n int) ([]*Recent, error) {
 	return out, nil
 }
 
-// overviewOf returns the overview of a build. If the store fails, it lacks the name and the command.
+// overviewOf returns the overview of a build. If the store fails, the overview
+// lacks the name and the command.
 func (f *Farm) overviewOf(ctx context.Context, b *gavelv1.Build) *overview.Overview {
 	facts := &overview.Facts{Build: b}
 	if store, err := f.blobs(); err == nil {
@@ -70,10 +78,10 @@ func (f *Farm) overviewOf(ctx context.Context, b *gavelv1.Build) *overview.Overv
 	return facts.Whole()
 }
 
-// maxListedBuilds is the most that a farm lists.
+// maxListedBuilds is the largest number of builds that a farm lists at once.
 const maxListedBuilds = 500
 
-// ownBuilds returns this account's builds of those that the farm lists, the newest first.
+// ownBuilds returns this account's builds from the farm's build list, newest first.
 func (f *Farm) ownBuilds(ctx context.Context) ([]*gavelv1.Build, error) {
 	list, err := f.Farm().ListBuilds(ctx, &gavelv1.ListBuildsRequest{Limit: maxListedBuilds})
 	if err != nil {
@@ -82,8 +90,8 @@ func (f *Farm) ownBuilds(ctx context.Context) ([]*gavelv1.Build, error) {
 	return slices.DeleteFunc(list.Builds, func(b *gavelv1.Build) bool { return !f.owns(b) }), nil
 }
 
-// asked returns the command and the outputs of a build. Both are empty if the farm no longer has its
-// action.
+// The function asked returns a build's command and declared outputs. Both are empty if the farm no longer has the
+// build's action.
 func asked(ctx context.Context, from storedReader, b *gavelv1.Build) (command, outputs []string, err error) {
 	a, err := stored.Action(ctx, from, cas.OfSum([32]byte(b.ActionDigest), int64(b.ActionBytes)))
 	if errors.Is(err, cas.ErrNotFound) {

@@ -25,19 +25,20 @@ import (
 	"gavel/raftfsm/wire"
 )
 
-// Report is what submit and status print as JSON. Amounts are micro-credits. Builds of a
-// private pool have none.
+// Report is the JSON output of gavel submit and gavel status. Amounts are micro-credits.
+// Builds of a private pool have no amounts.
 type Report struct {
 	Build   string `json:"build"`
 	State   string `json:"state"`
 	Verdict string `json:"verdict"`
-	// Status is how the delivered result's command ended: exited, signaled,
-	// timeout, out-of-memory or missing-output; empty without a result. It is stopped if a rate pool ended the
-	// command before its timeout: see [Farm.Finish].
+	// Status says how the delivered result's command ended: exited, signaled, timeout, out-of-memory or
+	// missing-output. Status is empty if there is no result, and "stopped" if a rate pool ended the command before
+	// its timeout; see [Farm.Finish].
 	Status string `json:"status"`
 	Reason string `json:"reason"`
 	Winner string `json:"winner"`
-	// Undrawn says that no draw chose Winner: the terms named it, because it had given direct answers.
+	// Undrawn says that no random draw chose Winner. The build's terms named Winner as the builder, because that
+	// worker had already given direct answers for the build's actions.
 	Undrawn    bool     `json:"undrawn,omitempty"`
 	Price      *int64   `json:"price,omitempty"`
 	Payment    *int64   `json:"payment,omitempty"`
@@ -46,29 +47,33 @@ type Report struct {
 	Validators []Seat   `json:"validators"`
 	Panel      []Seat   `json:"panel"`
 	Outputs    []Output `json:"outputs"`
-	// NotCompared are the reports, and what a command left at its time limit. One machine made them, and no
-	// attestation covers them.
+	// NotCompared lists the reports, and the files that a command had written when it timed out. These files come
+	// from a single machine, and no attestation covers them.
 	NotCompared []Output `json:"not_compared,omitempty"`
-	// Tests is what the JUnit reports among them say. MissingReports are declared reports that the command did not make.
+	// Tests summarises the JUnit reports in NotCompared. MissingReports lists
+	// declared reports that the command did not make.
 	Tests          *Tests   `json:"tests,omitempty"`
 	MissingReports []string `json:"missing_reports,omitempty"`
-	// Warm are the workers that had warm directories. WarmOnly says that no other has the delivered result.
+	// Warm lists the workers that had warm directories. WarmOnly says that only
+	// those workers produced the delivered result.
 	Warm     []string `json:"warm,omitempty"`
 	WarmOnly bool     `json:"warm_only,omitempty"`
-	// Poisoned are warm workers that got another result when they built again cold, and have removed their cache.
-	// A build that is not deterministic looks the same.
+	// Poisoned lists the workers that got one result with their warm cache and another when they rebuilt without
+	// it. These workers have deleted their warm cache. A non-deterministic build causes the same symptom.
 	Poisoned []string `json:"poisoned,omitempty"`
-	// Streams are what the commands of a Remote Execution client printed, without those that are empty.
+	// Streams lists the non-empty stdout and stderr streams. It is set for commands from a Remote Execution
+	// client.
 	Streams []Stream `json:"streams,omitempty"`
 	// Expected are the digests that submit --expect named.
 	Expected []Expected `json:"expected,omitempty"`
 	ExitCode uint32     `json:"exit_code"`
-	// Signal names the signal that ended the command, or one that it ran in a shell.
+	// Signal names the signal that ended the command. If the command is a shell, this may be the signal that ended
+	// a program that the shell ran.
 	Signal string `json:"signal,omitempty"`
-	// MissingOutputs are declared outputs that the command, which succeeded, did not make.
+	// MissingOutputs lists the declared outputs that a successful command did not make.
 	MissingOutputs []string `json:"missing_outputs,omitempty"`
-	// Guessable says that the command left no output with any bytes, so that rebuilds prove little. Of a shift,
-	// GuessableRows are the rows that left none.
+	// Guessable says that the command produced no output bytes. A validator could then guess the result without
+	// building, so its agreement proves little. For a shift, GuessableRows lists the rows that produced no bytes.
 	Guessable     bool     `json:"guessable,omitempty"`
 	GuessableRows []uint32 `json:"guessable_rows,omitempty"`
 	// DeadLinks are outputs that are links to a path that is not an output.
@@ -76,18 +81,17 @@ type Report struct {
 	// LogEnd has the last lines that a failed command printed.
 	LogEnd       []string `json:"log_end,omitempty"`
 	Attestations []string `json:"attestations"`
-	// Summary is the cluster's own statement on the build, once the log has it.
+	// Summary is the path of the cluster's verification summary. It is empty until the build is in the log.
 	Summary string `json:"summary,omitempty"`
-	// WithdrawnBy is the challenge that refuted the result later. It is empty if the result
-	// stands.
+	// WithdrawnBy is the challenge that later refuted the result, if any.
 	WithdrawnBy string `json:"withdrawn_by,omitempty"`
-	// Contradicted says that more machines contradict the builder's result than confirm it. It is not
-	// handed out, so the report has no outputs.
+	// Contradicted says that more machines contradict the builder's result than confirm it. The
+	// result is not handed out, so the report has no outputs.
 	Contradicted bool `json:"contradicted,omitempty"`
-	// Waiting are sentences that say why a queued build has no builder yet.
+	// Waiting explains, in sentences, why a queued build has no builder yet.
 	Waiting []string `json:"waiting,omitempty"`
-	// Token is the id of the token for which a coordinator submitted the build. It is empty if the
-	// requester signed the build.
+	// Token is set if a coordinator submitted the build for a token's holder, and is that token's id. It is empty
+	// if the requester signed the build.
 	Token string `json:"token,omitempty"`
 	Pool  string `json:"pool"`
 	Lane  string `json:"lane"`
@@ -95,53 +99,55 @@ type Report struct {
 	Bids []Bid `json:"bids,omitempty"`
 	// Finish is set after the verdict if the requester pays for speed.
 	Finish *Finish `json:"finish,omitempty"`
-	// Priority is the most that was offered to move up in the queue, and PriorityCharge is
-	// what it cost.
+	// Priority is the highest amount offered for moving up in the queue. PriorityCharge is
+	// the amount charged.
 	Priority       int64  `json:"priority,omitempty"`
 	PriorityCharge int64  `json:"priority_charge,omitempty"`
-	Epoch          uint64 `json:"epoch,omitempty"` // of a batch pool
-	Seal           uint64 `json:"seal,omitempty"`  // the draw signature from which its draws follow
-	Slot           uint64 `json:"slot,omitempty"`  // of a lottery
+	Epoch          uint64 `json:"epoch,omitempty"` // set in a batch pool
+	Seal           uint64 `json:"seal,omitempty"`  // identifies the draw signature that seeds the build's random draws
+	Slot           uint64 `json:"slot,omitempty"`  // set in a lottery
 
-	// ExpectedMillis is the time that the terms declare, and Bill what a settled build of a rate pool has cost.
+	// ExpectedMillis is the time that the terms declare. Bill is the cost of a settled build in a rate pool.
 	ExpectedMillis int64 `json:"expected_millis,omitempty"`
 	Bill           *Bill `json:"bill,omitempty"`
-	// Replaces are the stopped builds of the same submission, oldest first. They were paid too.
+	// Replaces lists the stopped builds that this build replaces, oldest first. The requester paid for those too.
 	Replaces []*Report `json:"replaces,omitempty"`
 
-	// Fined are workers whose result differed from the one that a panel chose, in a build that
-	// may depend on chance.
+	// Fined lists the workers whose result differed from the panel's choice, in a build that may be
+	// non-deterministic.
 	Fined []Fine `json:"fined,omitempty"`
-	// KindsLeftOut are kinds of machines that took no part, because they have too few domains.
+	// KindsLeftOut lists the machine kinds that were excluded because they have too few domains (operators or
+	// machines).
 	KindsLeftOut []string `json:"kinds_left_out,omitempty"`
 
-	// Varied is what validators were asked to vary. DependsOn is what of it changed the result
-	// for some of them; it is set after the verdict.
+	// Varied lists the dimensions that validators were asked to vary. DependsOn lists the
+	// dimensions that changed a validator's result, and is set after the verdict.
 	Varied    []string     `json:"varied,omitempty"`
 	DependsOn []Dependence `json:"depends_on,omitempty"`
 
-	// Overview has the outcome and the trust, as the window shows them. [NewReport] leaves it out.
+	// Overview has the build's outcome and trust, as the farm's web pages show them. [NewReport] does not set this
+	// field.
 	Overview *overview.Overview `json:"overview,omitempty"`
 
-	Command   []string `json:"-"` // of a build that ended because something was not found
+	Command   []string `json:"-"` // set if the build failed because a program was not found
 	Slashed   []string `json:"-"`
 	Delivered bool     `json:"-"`
-	Unsaved   bool     `json:"-"` // the attestations: this user may not write to their directory
-	Reused    bool     `json:"-"` // an earlier build answered the submission; gavel submit sets it
-	Doing     string   `json:"-"` // what happens to a build that is not over, and for how long
+	Unsaved   bool     `json:"-"` // the attestations were not saved, because this user may not write to their directory
+	Reused    bool     `json:"-"` // an earlier build's result was reused; gavel submit sets it
+	Doing     string   `json:"-"` // an unfinished build's current step, and how long that step has lasted
 }
 
-// Fine is a part of its stake that a worker lost.
+// Fine is an amount of stake that a worker lost.
 type Fine struct {
 	Worker string `json:"worker"`
 	Amount int64  `json:"amount"` // micro-credits
-	// LackedBytes says that it had the delivered result's digest, and not its files.
+	// LackedBytes says that the worker had the delivered result's digest, but not its files.
 	LackedBytes bool `json:"lacked_bytes,omitempty"`
 }
 
-// fines returns what workers of a build paid for the others' work and to the treasury. It
-// leaves out workers that were slashed. Silent workers and defaulters pay under other
-// purposes.
+// fines returns the amounts that a build's workers paid to the treasury or for other workers' runs. It omits
+// slashed workers. Workers that were silent or defaulted do not appear either, because the switch below does not
+// match the Purpose of their transfers.
 func fines(b *gavelv1.Build) (out []Fine) {
 	for _, a := range b.Attempts {
 		if slices.Contains(b.Slashed, a.Worker) || slices.ContainsFunc(out, func(f Fine) bool { return f.Worker == a.Worker }) {
@@ -168,9 +174,10 @@ type Bid struct {
 	Worker       string `json:"worker"`
 	Price        int64  `json:"price"`
 	FinishMillis int64  `json:"finish_millis"`
-	Finished     bool   `json:"finished,omitempty"` // commits to a finished result
+	Finished     bool   `json:"finished,omitempty"` // the bid offers a result that the worker already has
 	Defaulted    bool   `json:"defaulted,omitempty"`
-	// Score is what its finish is worth, less its price. It is set if the requester pays for speed.
+	// Score is the value that the requester puts on the bid's finish time, minus the bid's price. Score is set if
+	// the requester pays for speed.
 	Score *int64 `json:"score,omitempty"`
 }
 
@@ -178,16 +185,17 @@ type Bid struct {
 type Seat struct {
 	Worker   string        `json:"worker"`
 	Operator string        `json:"operator"`
-	Digest   digest.Digest `json:"digest"` // of its result; empty if it opened none
-	Agreed   bool          `json:"agreed"` // with the delivered result
-	// LackedBytes says that it had the delivered result's digest and not its files. It has not agreed then.
+	Digest   digest.Digest `json:"digest"` // digest of the worker's result; empty if the worker opened no result
+	Agreed   bool          `json:"agreed"` // the worker's result equals the delivered one
+	// LackedBytes says that the worker had the delivered result's digest, but not the files. Such a worker does
+	// not count as agreeing.
 	LackedBytes bool `json:"lacked_bytes,omitempty"`
-	// Kind is its kind of machine. KindPanel says that it was asked because a machine of that
-	// kind had an odd result.
+	// Kind is the worker's machine kind. KindPanel says that the worker was on a panel of machines of that kind,
+	// which was called because one such machine got a result that differed from the others.
 	Kind      string `json:"kind,omitempty"`
 	KindPanel bool   `json:"kind_panel,omitempty"`
-	// Finding is the result of its varied builds ("same", "depends", …). Tried is what it
-	// varied, and DependsOn is what changes its result on its own.
+	// Finding is the outcome of the worker's varied builds ("same", "depends", …). Tried lists the dimensions that
+	// the worker varied. DependsOn lists the dimensions that changed the result when varied one at a time.
 	Finding   string   `json:"finding,omitempty"`
 	Tried     []string `json:"tried,omitempty"`
 	DependsOn []string `json:"depends_on,omitempty"`
@@ -198,8 +206,7 @@ type Output struct {
 	Path   string        `json:"path"`
 	Digest digest.Digest `json:"digest"`
 	Size   uint64        `json:"size"`
-	// ExpectedMatch says whether the file has the published digest. It is absent if there is
-	// none.
+	// ExpectedMatch says whether the file has the published digest. It is nil if no digest was published.
 	ExpectedMatch *bool `json:"expected_match,omitempty"`
 }
 
@@ -235,8 +242,8 @@ func NewReport(b *gavelv1.Build) *Report {
 	return r
 }
 
-// Seats lists the seats of a round, without the builder's. If a worker was replaced, it lists
-// the last one in the seat.
+// Seats lists the validators or panel members of one round, in seat order, without the builder. If a worker was
+// replaced, its seat shows the last replacement.
 func Seats(b *gavelv1.Build, round build.Round) []Seat {
 	bySeat := make(map[uint32]Seat)
 	var order []uint32
@@ -265,8 +272,8 @@ func SHA256(sum []byte) digest.Digest {
 	return digest.NewDigestFromBytes(digest.SHA256, sum)
 }
 
-// Gather adds to a settled build's report what is in the store: outputs, attestations, and why
-// results differ.
+// Gather creates the report of a settled build. It fetches the output list, saves the attestations, and explains
+// why results differ. It waits up to `wait` for attestations and results that are not available yet.
 func Gather(ctx context.Context, f *Farm, b *gavelv1.Build, wait time.Duration) (*Report, error) {
 	r := NewReport(b)
 	store, err := f.blobs()
@@ -312,14 +319,16 @@ func Gather(ctx context.Context, f *Farm, b *gavelv1.Build, wait time.Duration) 
 	return r, nil
 }
 
-// notWritable reports whether an error says that this user has no directory there: it is another
-// user's, cannot be written to, or is none, such as below a home directory /dev/null.
+// notWritable reports whether an error means that this user cannot write to a directory. The
+// directory may belong to another user, be read-only, or not be a directory, as with the home
+// directory /dev/null.
 func notWritable(err error) bool {
 	return errors.Is(err, fs.ErrPermission) || errors.Is(err, syscall.EROFS) || errors.Is(err, syscall.ENOTDIR)
 }
 
-// Tell adds to the reason how the command failed, what to do if nobody bid, and on what the
-// result depends. It also compares the outputs with the published digests.
+// Tell extends the report's reason. It adds how the command failed, advice if nobody bid,
+// and the dimensions that the result depends on. It also compares the outputs with the
+// published digests.
 func (r *Report) Tell(b *gavelv1.Build) {
 	if r.expect(b.Expected); r.Stopped() {
 		return
@@ -330,8 +339,8 @@ func (r *Report) Tell(b *gavelv1.Build) {
 	r.explainVaried()
 }
 
-// exitCode returns the command's exit status. If the command did not exit by itself, it
-// returns what a shell or timeout(1) would return, so that it does not look like success.
+// exitCode returns the command's exit status. If the command was killed, exitCode returns the status that a shell
+// or timeout(1) would report, so that the build does not look successful.
 func exitCode(b *gavelv1.Build) uint32 {
 	switch b.Status {
 	case build.StatusTimeout.String():
@@ -344,7 +353,8 @@ func exitCode(b *gavelv1.Build) uint32 {
 	return b.ExitCode
 }
 
-// explainLabel adds that nobody built the result again, which the verdict does not say.
+// explainLabel prefixes the reason with "unverified" if nobody rebuilt the result, because the verdict's name
+// alone does not say so.
 func (r *Report) explainLabel(b *gavelv1.Build) {
 	switch {
 	case r.Verdict != build.Unsampled.String():
@@ -364,14 +374,15 @@ func sentences(a, b string) string {
 	return a + ". " + strings.ToUpper(b[:1]) + b[1:]
 }
 
-// maxManifestBytes limits what is read into memory. It is enough for 200,000 outputs.
+// maxManifestBytes limits the size of a manifest that is read into memory. It
+// is enough for 200,000 outputs.
 const maxManifestBytes = 256 << 20
 
-// readManifest reads the manifest of a result. Only the requester may, and only after it was
-// stored.
+// readManifest reads the manifest of a result. The manifest must already be stored, and only the requester may
+// read it.
 func readManifest(ctx context.Context, from cas.Store, sum []byte, size uint64) (*build.Manifest, error) {
 	if len(sum) != 32 || size > maxManifestBytes {
-		return nil, fmt.Errorf("reading the result: its manifest has a digest of %d bytes and %d bytes", len(sum), size)
+		return nil, fmt.Errorf("reading the result: its manifest is invalid (digest length %d, size %d bytes)", len(sum), size)
 	}
 	r, err := from.Open(ctx, cas.OfSum([32]byte(sum), int64(size)))
 	if err != nil {

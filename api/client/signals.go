@@ -2,7 +2,8 @@ package client
 
 import "fmt"
 
-// linuxSignals are the signals that end builds. This machine may number its own differently.
+// linuxSignals maps Linux's signal numbers to names. Builds run on Linux, and
+// this machine may number signals differently.
 var linuxSignals = map[uint32]struct{ name, means string }{
 	1: {"SIGHUP", "hangup"}, 2: {"SIGINT", "interrupt"}, 3: {"SIGQUIT", "quit"},
 	4: {"SIGILL", "illegal instruction"}, 5: {"SIGTRAP", "trace/breakpoint trap"}, 6: {"SIGABRT", "aborted"},
@@ -20,7 +21,7 @@ var linuxSignals = map[uint32]struct{ name, means string }{
 // signalName returns a signal's name, such as SIGSEGV, or "" if there is no such signal.
 func signalName(number uint32) string { return linuxSignals[number].name }
 
-// signalText names a signal for a person.
+// signalText returns a human-readable description of a signal.
 func signalText(number uint32) string {
 	s, ok := linuxSignals[number]
 	if !ok {

@@ -16,15 +16,17 @@ import (
 )
 
 const (
-	// firstGuess is what the first build of a command declares. It is generous, because a stop wastes the whole run.
+	// firstGuess is the run time that is declared for a command with no earlier builds. The value is generous,
+	// because a rate pool stops a build that runs far longer than declared, and the whole run is then wasted.
 	firstGuess = time.Minute
-	// shortGuess is what Order.Terms declares, whose callers build many small actions and know better.
+	// shortGuess is the run time that Order.Terms declares by default. It is short because callers of Terms build
+	// many small actions.
 	shortGuess = time.Second
-	// earlierAsked is how many earlier builds of a command are looked at.
+	// earlierAsked is how many earlier builds of a command are used to estimate its run time.
 	earlierAsked = 16
 )
 
-// The sources of an expected time.
+// These are the possible sources of an expected time.
 const (
 	basisGiven   = "given"
 	basisEarlier = "earlier builds"
@@ -33,19 +35,19 @@ const (
 
 // draft is an order with its terms, before anything is uploaded.
 type draft struct {
-	order      *Order // a copy, with what its image adds
+	order      *Order // a copy of the order, with the image's settings added
 	info       *gavelv1.InfoResponse
 	pool       *gavelv1.Pool
 	rules      *build.Pool
 	terms      *build.Terms
 	imageBytes uint64
 
-	earlier  []*gavelv1.Build // of its command, newest first
+	earlier  []*gavelv1.Build // earlier builds of the same command, newest first
 	estimate sizing.Estimate
 	basis    string
 }
 
-// tooLow says that a named amount does not cover a size.
+// tooLow is the error for an order whose maximum price or budget is too low for the build's declared size.
 type tooLow struct{ error }
 
 // draft finds an order's image, pool and size. It changes nothing on the farm.
@@ -56,7 +58,7 @@ func (f *Farm) draft(ctx context.Context, order *Order) (d *draft, err error) {
 	o := new(*order)
 	o.Action.Env, o.Action.Argv = slices.Clone(o.Action.Env), slices.Clone(o.Action.Argv)
 	if o.Action.Salt != nil {
-		o.Withhold() // a salt hides one build's command only
+		o.Withhold() // use a new salt, because each salt may hide only one build's command
 	}
 	d = &draft{order: o}
 	if d.info, err = f.Info(ctx); err != nil {
@@ -80,12 +82,12 @@ func (f *Farm) draft(ctx context.Context, order *Order) (d *draft, err error) {
 		return nil, err
 	}
 	if d.terms, err = o.terms(d.info, d.pool, d.estimate); errors.As(err, new(tooLow)) {
-		err = refusal.Because(fmt.Errorf("%v. Give more, leave it out, or name a shorter --expect-time or --timeout", err))
+		err = refusal.Because(fmt.Errorf("%v. Raise that amount, omit its flag, or give a shorter --expect-time or --timeout", err))
 	}
 	return d, err
 }
 
-// expects returns the time that the order names, or else an estimate.
+// expects returns the order's ExpectTime as an estimate. If ExpectTime is not set, it returns `otherwise`.
 func (o *Order) expects(otherwise sizing.Estimate) sizing.Estimate {
 	if o.ExpectTime > 0 {
 		return sizing.Estimate{Millis: max(1, o.ExpectTime.Milliseconds())}
@@ -93,8 +95,8 @@ func (o *Order) expects(otherwise sizing.Estimate) sizing.Estimate {
 	return otherwise
 }
 
-// estimate finds how long a draft's command will run. The farm is the only record of earlier builds, so every machine
-// of an account finds the same.
+// estimate predicts how long a draft's command will run. It uses only the farm's record of earlier builds, so all
+// machines of an account get the same estimate.
 func (f *Farm) estimate(ctx context.Context, d *draft) error {
 	a := &d.order.Action
 	d.estimate, d.basis = d.order.expects(sizing.Estimate{Millis: firstGuess.Milliseconds(), Guess: true}), basisGuess
@@ -109,7 +111,8 @@ func (f *Farm) estimate(ctx context.Context, d *draft) error {
 	if err != nil {
 		return fmt.Errorf("asking for earlier builds of the command: %w", refusal.Plain(err))
 	}
-	// Another pool may have other machines, and gives a build other cores.
+	// Prefer builds of the same pool. Another pool may have other machines and
+	// other core counts.
 	d.earlier = slices.DeleteFunc(slices.Clone(list.Builds), func(b *gavelv1.Build) bool { return b.Pool != d.pool.Name })
 	for _, builds := range [][]*gavelv1.Build{d.earlier, list.Builds} {
 		if e, known := sizing.Expect(builds, sizing.Of(a, nil).CPUMillis); known {
@@ -119,18 +122,21 @@ func (f *Farm) estimate(ctx context.Context, d *draft) error {
 			break
 		}
 	}
-	// A run that nobody repeats is paid for its declared time, and a stop costs no dispute.
+	// If earlier builds ran with a warm cache, declare enough time for a cold run, so that the rate pool does not
+	// stop one. A warm order without rebuilds is exempt: it is charged for all of its declared time, and stopping
+	// it causes no dispute between workers.
 	if d.rules.Lane == build.LaneRate && !(d.order.Once && len(d.order.Warm) > 0) {
 		d.estimate.Millis = max(d.estimate.Millis, slowestWarm(d.earlier))
 	}
 	if d.basis == basisEarlier && d.rules.Lane == build.LaneRate && d.estimate.Millis > firstGuess.Milliseconds() &&
 		!slices.ContainsFunc(list.Builds, func(b *gavelv1.Build) bool { return bytes.Equal(b.Requester, f.account[:]) }) {
-		d.estimate.Guess = true // another CI job may run the same command in a larger project
+		d.estimate.Guess = true // the long times are all from other accounts, such as a CI job of a larger project
 	}
 	return nil
 }
 
-// guessed says what follows in a rate pool from a size that is a guess.
+// guessed returns a message that tells the user that the run time was guessed, and how that affects the build in a
+// rate pool.
 func (d *draft) guessed() string {
 	text := fmt.Sprintf("no earlier build says how long this command takes, so pool %s is told %s (--expect-time)", d.pool.Name, words.LastingMillis(d.terms.Size.Millis))
 	if d.order.Once {

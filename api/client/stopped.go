@@ -18,17 +18,18 @@ import (
 	"gavel/raftfsm/wire"
 )
 
-// Stopped reports whether a rate pool ended the command before its timeout, because it ran far longer than declared.
-// The build was paid and has no result.
+// Stopped reports whether a rate pool ended the command before its timeout, because the command ran far longer
+// than declared. The requester paid for the build but got no result.
 func (r *Report) Stopped() bool { return r.Status == sizing.Stopped }
 
 func stopReason(b *gavelv1.Build) string {
 	return fmt.Sprintf("pool %s stopped the command after %s, because it was expected to take %s", b.Pool, words.LastingMillis(b.LimitMillis), words.LastingMillis(b.Size.GetMillis()))
 }
 
-// Finish is Wait for a build that a rate pool may stop. It submits a stopped build again with a longer time, up to its
-// timeout, and returns the report of the last one. The order's MaxPrice holds for each build, and its Budget for all
-// together. If they or the account's credits allow no further build, the report is that of the stopped one.
+// Finish is like Wait, for a build that a rate pool may stop. Finish resubmits a stopped build with a longer
+// declared time, up to the build's timeout, and returns the last build's report. The order's MaxPrice limits each
+// build, and its Budget limits their total cost. If these limits or the account's credits allow no further build,
+// Finish returns the stopped build's report.
 func (f *Farm) Finish(ctx context.Context, id [32]byte, seen func(*gavelv1.Build)) (*Report, error) {
 	var replaces []*Report
 	for {
@@ -41,7 +42,7 @@ func (f *Farm) Finish(ctx context.Context, id [32]byte, seen func(*gavelv1.Build
 		if err != nil {
 			return nil, err
 		}
-		if !r.Stopped() || !f.owns(last) || len(last.Order) > 0 || last.Size.GetRows() > 0 { // a front end retries its own
+		if !r.Stopped() || !f.owns(last) || len(last.Order) > 0 || last.Size.GetRows() > 0 { // a REAPI front end resubmits its own stopped builds, so leave those alone
 			r.Replaces = replaces
 			return r, nil
 		}
@@ -58,9 +59,10 @@ func (f *Farm) Finish(ctx context.Context, id [32]byte, seen func(*gavelv1.Build
 	}
 }
 
-// replace returns the build that takes the place of a stopped one, and submits it if nobody has. The farm has its inputs.
+// replace returns the replacement for a stopped build, and submits the replacement if none exists yet. The inputs
+// are already uploaded.
 func (f *Farm) replace(ctx context.Context, stopped *gavelv1.Build) (id [32]byte, err error) {
-	request := wire.NewHasher("replace").Var(stopped.Id).Sum() // two callers at once make one build
+	request := wire.NewHasher("replace").Var(stopped.Id).Sum() // a fixed request id, so that two concurrent callers create only one build
 	own, err := f.ownBuilds(ctx)
 	if err != nil {
 		return id, err
@@ -86,7 +88,7 @@ func (f *Farm) replace(ctx context.Context, stopped *gavelv1.Build) (id [32]byte
 	return [32]byte(receipt.Subject), nil
 }
 
-// larger returns the terms of a stopped build with a longer time.
+// The function larger returns a stopped build's terms, changed to declare a longer run time.
 func larger(stopped *gavelv1.Build, info *gavelv1.InfoResponse) (*build.Terms, error) {
 	t := new(build.Terms)
 	if err := wire.Decode(stopped.Terms, t); err != nil {
@@ -105,7 +107,7 @@ func larger(stopped *gavelv1.Build, info *gavelv1.InfoResponse) (*build.Terms, e
 		return nil, tooLow{err}
 	}
 	caps.Mark(t, rules)
-	// The deadline stays the same for a while, so that two callers sign the same terms.
+	// Round the deadline to a step, so that two concurrent callers sign the same terms.
 	const step = deadlineMillis / 4
 	t.DeadlineMillis = stopped.SettledMillis + max(0, info.FarmMillis-stopped.SettledMillis)/step*step + deadlineMillis
 	return t, nil

@@ -8,15 +8,14 @@ import (
 	"gavel/raftfsm/build"
 )
 
-// Reinstate ends the suspension of the worker of this name, and clears its penalty points. It needs
-// the admin's key.
+// Reinstate ends the named worker's suspension and clears the worker's penalty points. It needs the admin's key.
 func (f *Farm) Reinstate(ctx context.Context, name string) error {
 	info, err := f.Info(ctx)
 	if err != nil {
 		return refusal.Plain(err)
 	}
 	if !build.Rules(info.Rules).Has(build.RuleSuspension) {
-		return refusal.Because(fmt.Errorf("no worker is suspended: that needs rules %d, and the farm has rules %d", build.RuleSuspension.Since(), max(1, info.Rules)))
+		return refusal.Because(fmt.Errorf("no worker is suspended: suspensions need rules %d, but the farm uses rules %d", build.RuleSuspension.Since(), max(1, info.Rules)))
 	}
 	ids, err := f.workerIDs(ctx, name)
 	if err != nil {

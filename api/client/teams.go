@@ -19,22 +19,24 @@ import (
 type Team struct {
 	Name     string   `json:"name"`
 	Accounts []string `json:"accounts"`
-	CIRules  []string `json:"ci_rules"` // whose jobs are members
-	// Operator says that the requesters of the operator with the team's name are members.
+	CIRules  []string `json:"ci_rules"` // the CI rules whose jobs are members
+	// Operator says that the team is named after an operator and includes all of that operator's requesters.
 	Operator bool `json:"operator"`
-	// SharedUploads says that a result which a member uploads answers the whole team. SetTeam does not change it.
+	// SharedUploads says that results uploaded by a member are shared with the whole team. SetTeam ignores this
+	// field.
 	SharedUploads bool `json:"shared_uploads"`
 }
 
-// withoutTeams returns the error of a call that a farm of an earlier release does not know.
+// withoutTeams converts the error of a call. It explains the error if the
+// farm's release does not support teams.
 func withoutTeams(err error) error {
 	if status.Code(err) == codes.Unimplemented {
-		return refusal.Because(errors.New("the farm runs an earlier release, which has neither teams nor uploads: upgrade its coordinators"))
+		return refusal.Because(errors.New("the farm runs an earlier release, which supports neither teams nor uploads: upgrade its coordinators"))
 	}
 	return refusal.Plain(err)
 }
 
-// Teams lists this account's team, and for the admin all teams, with all their members.
+// Teams returns this account's team and its members. For the admin, it returns all teams.
 func (f *Farm) Teams(ctx context.Context) ([]Team, error) {
 	answer, err := gavelv1.NewAnswersClient(f.CASConn()).Teams(ctx, &gavelv1.TeamsRequest{})
 	if err != nil {
@@ -47,10 +49,10 @@ func (f *Farm) Teams(ctx context.Context) ([]Team, error) {
 	return all, nil
 }
 
-// SetTeam replaces the members of a team, as the admin.
+// SetTeam replaces the members of a team. It needs the admin's key.
 func (f *Farm) SetTeam(ctx context.Context, t Team) error {
 	if len(t.Accounts) > build.MaxTeamAccounts || len(t.CIRules) > build.MaxTeamRules {
-		return refusal.Malformed("a team lists at most %d accounts and %d rules for CI", build.MaxTeamAccounts, build.MaxTeamRules)
+		return refusal.Malformed("the team has %d accounts and %d CI rules, but the limits are %d and %d", len(t.Accounts), len(t.CIRules), build.MaxTeamAccounts, build.MaxTeamRules)
 	}
 	ledger, err := f.Farm().Accounts(ctx, &gavelv1.AccountsRequest{})
 	if err != nil {
@@ -71,12 +73,13 @@ func (f *Farm) SetTeam(ctx context.Context, t Team) error {
 	return f.changeTeam(ctx, build.TypeTeam, &build.SetTeam{Name: t.Name, Members: m})
 }
 
-// RemoveTeam removes all that the admin has said about a team, as the admin.
+// RemoveTeam removes the admin's settings for a team. It needs the admin's key.
 func (f *Farm) RemoveTeam(ctx context.Context, name string) error {
 	return f.changeTeam(ctx, build.TypeTeam, &build.SetTeam{Name: name, Remove: true})
 }
 
-// ShareUploads says whether a result that a member uploads answers the whole team, as the admin.
+// ShareUploads sets whether results uploaded by a member are shared with the
+// whole team. It needs the admin's key.
 func (f *Farm) ShareUploads(ctx context.Context, team string, shared bool) error {
 	return f.changeTeam(ctx, build.TypeTeamUploads, &build.SetTeamUploads{Name: team, Shared: shared})
 }

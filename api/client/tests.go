@@ -17,17 +17,19 @@ import (
 	"gavel/verify/diff"
 )
 
-// These limits apply to all JUnit reports of one build together. Java writes a file for each class.
+// These limits apply to all JUnit reports of one build together. The file limit is high because Java tools write
+// one report for each test class.
 const (
 	maxJUnitFiles = 5000
 	maxJUnitBytes = 4 * junit.MaxBytes
 	junitAtOnce   = 16
 )
 
-// Tests is what the JUnit reports of a build say. One machine wrote them, and they decide nothing.
+// Tests summarises the JUnit reports of a build. The reports come from a single machine and do not affect the
+// verdict.
 type Tests struct {
 	junit.Counts
-	// Unread says of each report that is not counted why it is not.
+	// Unread gives the reason for each report that could not be counted.
 	Unread []string `json:"unread,omitempty"`
 }
 
@@ -58,9 +60,9 @@ func readTests(ctx context.Context, from cas.Store, files []build.Output) *Tests
 		}
 		r := &report{Output: f}
 		if f.Size > junit.MaxBytes {
-			r.err = fmt.Errorf("it has %d bytes, at most %d are read", f.Size, junit.MaxBytes)
+			r.err = fmt.Errorf("the report has %d bytes, but gavel reads at most %d", f.Size, junit.MaxBytes)
 		} else if total += f.Size; total > maxJUnitBytes || len(all) >= maxJUnitFiles {
-			r.err = fmt.Errorf("at most %d reports and %d bytes are read", maxJUnitFiles, maxJUnitBytes)
+			r.err = fmt.Errorf("the reports are too many or too large: gavel reads at most %d reports and %d bytes", maxJUnitFiles, maxJUnitBytes)
 		}
 		all = append(all, r)
 	}
@@ -91,14 +93,15 @@ func readTests(ctx context.Context, from cas.Store, files []build.Output) *Tests
 	return t
 }
 
-// CheckReports refuses reports that are no paths in the directory, or that overlap an output.
+// CheckReports refuses reports that are not paths inside the directory, or that
+// overlap an output.
 func (o *Order) CheckReports() error {
 	reports, err := cleanPaths("report", o.Reports)
 	if err != nil {
 		return err
 	}
 	if len(reports) > reapi.MaxReports {
-		return refusal.Malformed("--report is given %d times, at most %d: name their directory instead", len(reports), reapi.MaxReports)
+		return refusal.Malformed("--report is given %d times, but at most %d are allowed: give the reports' directory instead", len(reports), reapi.MaxReports)
 	}
 	if err := reapi.Overlap(o.Action.Outputs, reports); err != nil {
 		return refusal.Malformed("%v: write the report to another directory", err)
@@ -106,12 +109,13 @@ func (o *Order) CheckReports() error {
 	return nil
 }
 
-// declare writes the reports of a checked order into its action, which is a test if it has no outputs.
+// declare copies the order's report paths into the order's action, and marks an action without outputs as a test.
+// The order must already have passed check.
 func (o *Order) declare(rules build.Rules) error {
 	a := &o.Action
 	if !rules.Has(build.RuleAnnex) {
 		if a.OnDisk = false; len(o.Reports) > 0 || len(o.Warm) > 0 || o.Once {
-			return refusal.Because(errors.New("this farm knows no --report, --warm or --verify never: " + reapi.NeedsRules9))
+			return refusal.Because(errors.New("this farm does not support --report, --warm or --verify never: " + reapi.NeedsRules9))
 		}
 		return nil
 	}
@@ -124,17 +128,18 @@ func (o *Order) declare(rules build.Rules) error {
 	return err
 }
 
-// verifyNever has terms ask for no rebuild, if the order says so and the pool allows it.
+// verifyNever implements --verify never. If o.Once is set and the pool allows it, verifyNever changes t to request
+// no rebuild.
 func (o *Order) verifyNever(t *build.Terms, private bool) error {
 	switch {
 	case !o.Once:
 		return nil
 	case o.Vary != 0 || o.ValueAtRisk != nil:
-		return refusal.Malformed("--verify never excludes --vary and --value-at-risk, which need rebuilds")
+		return refusal.Malformed("--verify never cannot be combined with --vary or --value-at-risk, which need rebuilds")
 	case !o.Action.Test && !private:
-		return refusal.Malformed("--verify never: pool %s has prices, so only a test, which has no --output, may go without rebuilds. Sample instead, such as with --verify 5%%", t.Pool)
+		return refusal.Malformed("--verify never: pool %s has prices, so only a test (a command without --output) may skip rebuilds. Rebuild only a sample instead, for example with --verify 5%%", t.Pool)
 	}
-	if t.SamplePPM, t.Once = 0, !o.Action.Test; private { // with prices, the stake and a challenge's panel follow from it
+	if t.SamplePPM, t.Once = 0, !o.Action.Test; private { // in a priced pool, Validators stays unchanged, because it determines the stake and a challenge's panel
 		t.Validators = 1
 	}
 	return nil

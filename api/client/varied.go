@@ -9,7 +9,7 @@ import (
 	"gavel/raftfsm/build"
 )
 
-// DimensionWords describe each dimension of the environment for people.
+// DimensionWords maps each dimension of the environment to a human-readable name.
 var DimensionWords = map[string]string{
 	"path": "the build path", "hostname": "the host name", "uid": "the user id", "umask": "the umask", "locale": "the locale",
 	"timezone": "the time zone", "clock": "the clock", "cpus": "the number of CPUs", "order": "the directory order", "addresses": "address randomisation",
@@ -18,8 +18,8 @@ var DimensionWords = map[string]string{
 // Dependence is a dimension of the environment that changes the result.
 type Dependence struct {
 	Dimension string `json:"dimension"`
-	Found     uint32 `json:"found"` // validators whose result it changed
-	Tried     uint32 `json:"tried"` // of so many that varied it
+	Found     uint32 `json:"found"` // number of validators whose result changed with this dimension
+	Tried     uint32 `json:"tried"` // number of validators that varied this dimension
 }
 
 func dependences(b *gavelv1.Build) []Dependence {
@@ -33,8 +33,8 @@ func dependences(b *gavelv1.Build) []Dependence {
 	return out
 }
 
-// dependent reports whether a validator found that the environment changes the result, or that
-// the result changes by itself.
+// dependent reports whether a validator found that the result depends on the environment, or differs between runs
+// even in the same environment.
 func (r *Report) dependent() bool {
 	for _, s := range r.Varying() {
 		switch s.Finding {
@@ -45,7 +45,8 @@ func (r *Report) dependent() bool {
 	return false
 }
 
-// unexplored reports whether no validator could say if the environment changes the result.
+// unexplored reports whether validators were asked to vary the environment, but none could tell whether the
+// environment affects the result.
 func (r *Report) unexplored() bool {
 	if len(r.Varied) == 0 || r.dependent() {
 		return false
@@ -58,7 +59,8 @@ func (r *Report) unexplored() bool {
 	return true
 }
 
-// Varying returns the seats that were asked to vary something.
+// Varying returns the validators and panel members if the build asked them to vary the environment, and nil
+// otherwise.
 func (r *Report) Varying() []Seat {
 	if len(r.Varied) == 0 {
 		return nil
@@ -66,14 +68,13 @@ func (r *Report) Varying() []Seat {
 	return slices.Concat(r.Validators, r.Panel)
 }
 
-// Failed reports whether the command of the delivered result failed. Then validators vary
-// nothing.
+// Failed reports whether the delivered result's command failed. Validators do not vary the environment of a failed
+// command.
 func (r *Report) Failed() bool {
 	return r.Status != "" && !r.Stopped() && Failure(r.Status, r.ExitCode) != ""
 }
 
-// explainVaried adds to the reason on what the result depends, according to the validators
-// that could find out.
+// explainVaried extends the reason with the dimensions that changed the validators' results.
 func (r *Report) explainVaried() {
 	var on []string
 	for _, d := range r.DependsOn {

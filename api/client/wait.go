@@ -15,8 +15,8 @@ import (
 	"gavel/verify/dossier"
 )
 
-// Wait waits until a build has a result, and returns its report. It calls seen, which may be
-// nil, for each change of the build.
+// Wait waits until a build has a result, and returns its report. It calls `seen`, which may
+// be nil, for each change of the build.
 func (f *Farm) Wait(ctx context.Context, id [32]byte, seen func(*gavelv1.Build)) (*Report, error) {
 	var last *gavelv1.Build
 	following, lost := context.WithCancelCause(ctx)
@@ -37,24 +37,23 @@ func (f *Farm) Wait(ctx context.Context, id [32]byte, seen func(*gavelv1.Build))
 		}
 	}
 	if last == nil {
-		return nil, errors.New("the farm did not show the build")
+		return nil, errors.New("the farm's answer lacks the build's state")
 	}
 	if following.Err() != nil {
 		return nil, context.Cause(following)
 	}
 	if last.State != build.Settled.String() && last.State != build.Pricing.String() {
-		// The stream ends at the context's deadline, which the context itself may notice a
-		// moment later.
+		// The stream ends at the context's deadline, but the context may expire a moment later.
 		if !retry.Pause(following, time.Second) {
 			return nil, context.Cause(following)
 		}
-		return nil, errors.New("the farm stopped reporting before the build had a result")
+		return nil, errors.New("the farm stopped sending status updates before the build had a result")
 	}
 	return Gather(ctx, f, last, EvidencePatience)
 }
 
-// cutOff returns the reason why a context ended, if err is what its deadline did to a stream. The
-// other side may end the stream a moment before the context does.
+// cutOff returns the context's cause if err comes from the context's deadline, and otherwise err.
+// The server may end a stream a moment before the context itself expires.
 func cutOff(ctx context.Context, err error) error {
 	if deadline, ok := ctx.Deadline(); !ok || time.Until(deadline) > deadlineSlack {
 		return err
@@ -63,18 +62,19 @@ func cutOff(ctx context.Context, err error) error {
 	return context.Cause(ctx)
 }
 
-// deadlineSlack is longer than a stream ends before its deadline on a busy machine.
+// deadlineSlack is the margin that cutOff allows: a stream error that comes at most this long before the context's
+// deadline counts as a timeout.
 const deadlineSlack = 100 * time.Millisecond
 
-// majorityInterval is the time between two questions whether the farm has a leader. If it has
-// none for majorityPatience, people are told. An election takes only a second or two.
+// majorityInterval is the time between two checks that the farm has a leader. If the farm has no leader for
+// majorityPatience, the wait fails with an error. An election takes only a second or two.
 const (
 	majorityInterval = 3 * time.Second
 	majorityPatience = 30 * time.Second
 )
 
-// watchMajority ends a wait that would never end: a coordinator that has lost the others
-// always shows the last state that it knew.
+// watchMajority cancels a wait when the farm has lost its majority. An isolated
+// coordinator keeps showing its last known state, so the wait would never end.
 func (f *Farm) watchMajority(ctx context.Context, lost context.CancelCauseFunc) {
 	since := time.Now()
 	for ctx.Err() == nil {
@@ -103,7 +103,7 @@ func (f *Farm) Report(ctx context.Context, id [32]byte) (*Report, error) {
 	}
 	r := NewReport(b)
 	r.Overview = f.overviewOf(ctx, b)
-	if info, err := f.Info(ctx); err == nil { // the rest of the report does not need it
+	if info, err := f.Info(ctx); err == nil { // ignore an error, because the rest of the report does not need Info
 		r.Doing = sinceWhen(b, info.FarmMillis)
 		r.Waiting = f.whyWaits(ctx, b, info)
 	}
@@ -115,10 +115,10 @@ func (f *Farm) Report(ctx context.Context, id [32]byte) (*Report, error) {
 // Publish the file only if the answer is Confirmed.
 func (f *Farm) Verify(ctx context.Context, r *Report, file string) (*dossier.Report, error) {
 	if r.Unsaved {
-		return nil, refusal.Because(fmt.Errorf("the attestations of build %s are not saved, because you may not write to the directory for them: DownloadInputs writes them to a directory of your own", r.Build))
+		return nil, refusal.Because(fmt.Errorf("the attestations of build %s are not saved, because you may not write to the attestation directory: use DownloadInputs to save them in a directory of your own", r.Build))
 	}
 	if r.Summary == "" {
-		return nil, refusal.Because(fmt.Errorf("build %s has no summary yet: the log publishes it a moment after the build has settled", r.Build))
+		return nil, refusal.Because(fmt.Errorf("build %s has no summary yet: the log publishes the summary a moment after the build has settled", r.Build))
 	}
 	cluster := f.Cluster()
 	request := dossier.Request{Bundle: r.Summary, File: file, Cluster: hex.EncodeToString(cluster[:]), Recoveries: [][32]byte{f.Rosters().RecoveryID(cluster)}}

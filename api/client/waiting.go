@@ -14,11 +14,12 @@ import (
 	"gavel/raftfsm/escrow"
 )
 
-// maxNamedWorkers is how many workers a sentence names.
+// maxNamedWorkers is the maximum number of worker names in one message.
 const maxNamedWorkers = 5
 
-// whyWaits says why a build does not go on. A store that does not work holds up every build. The coordinators of
-// earlier releases give no reasons; for a build without a builder they follow from what the farm lists.
+// whyWaits returns the reasons why a build makes no progress. A broken store delays every build. Coordinators of
+// earlier releases give no reasons. In that case, if the build has no builder, whyWaits derives the reasons from
+// the farm's worker, account and build lists.
 func (f *Farm) whyWaits(ctx context.Context, b *gavelv1.Build, info *gavelv1.InfoResponse) []string {
 	if info.StoreOutage && b.State != build.Settled.String() {
 		return []string{f.storeTrouble(ctx) + "; no deadline passes until it works again"}
@@ -46,7 +47,7 @@ func (f *Farm) whyWaits(ctx context.Context, b *gavelv1.Build, info *gavelv1.Inf
 
 // storeTrouble says which store of the farm does not work.
 func (f *Farm) storeTrouble(ctx context.Context) string {
-	cluster, _ := f.Farm().Cluster(ctx, &gavelv1.ClusterRequest{}) // without an answer the sentence is general
+	cluster, _ := f.Farm().Cluster(ctx, &gavelv1.ClusterRequest{}) // if this fails, the general sentence below is used
 	for _, n := range cluster.GetNodes() {
 		if n.StoreTrouble != "" {
 			return n.StoreTrouble
@@ -55,8 +56,9 @@ func (f *Farm) storeTrouble(ctx context.Context) string {
 	return "the farm's store is full or unavailable"
 }
 
-// WhyQueued says in sentences why a queued build has no builder yet, from the lists of a farm of an earlier
-// release. Newer farms hide who is busy, and give their own reasons in Report.Waiting.
+// WhyQueued explains why a queued build has no builder yet, on a farm of an earlier release. It uses the given
+// worker, account and build lists. Newer farms hide which workers are busy, and give their own reasons in
+// Report.Waiting.
 func WhyQueued(b *gavelv1.Build, info *gavelv1.InfoResponse, workers []*gavelv1.Worker, accounts []*gavelv1.Account, queue []*gavelv1.Build) []string {
 	if info.Handover == raftfsm.HandoverDraining.String() {
 		return []string{"the coordinators change their group key, and begin no build until those under way have ended"}
@@ -84,7 +86,7 @@ func WhyQueued(b *gavelv1.Build, info *gavelv1.InfoResponse, workers []*gavelv1.
 			}
 		}
 		if before == 0 {
-			return nil // it is about to begin
+			return nil // the build is about to begin
 		}
 		return []string{fmt.Sprintf("%s of pool %s can take it, and %s before it", words.Count(free, "free worker"), b.Pool, areOr(before, "build"))}
 	}
@@ -97,7 +99,7 @@ func WhyQueued(b *gavelv1.Build, info *gavelv1.InfoResponse, workers []*gavelv1.
 	return out
 }
 
-// What keeps a worker from a build, the most passing first.
+// These are the reasons why a worker does not take a build, ordered from temporary to lasting.
 const (
 	isBusy      = "busy with other builds"
 	isLeased    = "leased to somebody else"
@@ -112,7 +114,7 @@ const (
 
 var hindrances = []string{isBusy, isLeased, hasNoStake, isDraining, isAbsent, isSuspended, isYours, hasNoImage, isRareKind}
 
-// hindrance says why a worker does not take a build now, or "".
+// hindrance returns the reason why a worker cannot take a build now, or "" if there is none.
 func hindrance(b *gavelv1.Build, w *gavelv1.Worker, accounts []*gavelv1.Account) string {
 	offers := build.Worker{Platforms: w.Platforms}
 	operator, stake := "", int64(0)
@@ -147,7 +149,7 @@ func hindrance(b *gavelv1.Build, w *gavelv1.Worker, accounts []*gavelv1.Account)
 	return ""
 }
 
-// serving are the workers of a pool, or of the one whose workers it shares.
+// The function serving returns a pool's workers. If the pool shares another pool's workers, those are included.
 func serving(pool string, pools []*gavelv1.Pool, workers []*gavelv1.Worker) (out []*gavelv1.Worker) {
 	from := []string{pool}
 	for _, p := range pools {

@@ -12,7 +12,7 @@ import (
 	"gavel/raftfsm/draw"
 )
 
-// CleanWarm reads directories as --warm takes them, ~/DIR or /tmp/DIR, and returns them as terms have them.
+// CleanWarm converts the arguments of --warm (~/DIR or /tmp/DIR) to the paths that build.Terms stores.
 func CleanWarm(list []string) (dirs []string, err error) {
 	for _, given := range list {
 		dir := given
@@ -23,8 +23,8 @@ func CleanWarm(list []string) (dirs []string, err error) {
 		}
 		dir, ok := strings.CutPrefix(path.Clean(dir), "/tmp/")
 		if !ok {
-			return nil, refusal.Malformed("--warm %q: want a directory below the build's home, which is /tmp, such as /tmp/.cache/go-build. "+
-				"Put ~/… in quotes, or your shell replaces ~. Move a cache there that lies in DIR, such as with --env CARGO_TARGET_DIR=/tmp/target", given)
+			return nil, refusal.Malformed("--warm %q: want a directory below the build's home, which is /tmp, such as /tmp/.cache/go-build. Put ~/… in quotes, or your "+
+				"shell replaces ~. If the cache is in DIR, move the cache to /tmp, for example with --env CARGO_TARGET_DIR=/tmp/target", given)
 		}
 		dirs = append(dirs, dir)
 	}
@@ -41,15 +41,16 @@ func (o *Order) warm(t *build.Terms, private bool) (err error) {
 	case len(o.Warm) == 0:
 		return nil
 	case o.Vary != 0 || o.ValueAtRisk != nil:
-		return refusal.Malformed("--warm excludes --vary and --value-at-risk: build cold for them")
+		return refusal.Malformed("--warm cannot be combined with --vary or --value-at-risk: leave --warm out")
 	case !private && t.SamplePPM > 0 && t.SamplePPM < draw.PPM:
-		return refusal.Malformed("--warm needs --verify 100%% in pool %s, because a warm builder risks no stake", t.Pool)
+		return refusal.Malformed("--warm needs --verify 100%% in pool %s, because a worker loses no stake for a wrong result from a warm cache", t.Pool)
 	}
 	t.Warm, err = CleanWarm(o.Warm)
 	return err
 }
 
-// noteWarm says who was warm, and who got another result cold.
+// noteWarm records which workers built with a warm cache, and which of those got a different result when they
+// rebuilt without the cache.
 func (r *Report) noteWarm(b *gavelv1.Build) {
 	limited := func(a *gavelv1.Attempt) bool {
 		return a.Status == build.StatusTimeout.String() || a.Status == build.StatusOOM.String()
@@ -68,11 +69,13 @@ func (r *Report) noteWarm(b *gavelv1.Build) {
 	r.WarmOnly = assured.Of(b).Warm
 }
 
-// NeedsCold reports whether warm directories may have kept a build from a verified result. Submit it again without them.
+// NeedsCold reports whether warm directories may have prevented a verified result. If so, submit the build again
+// without warm directories.
 func (r *Report) NeedsCold() bool { return len(r.Poisoned) > 0 && r.Verdict != build.Judged.String() }
 
-// slowestWarm returns the longest run of earlier builds if one of them was warm, and otherwise 0. Any worker may be cold
-// next time, and a rate pool would stop a run that takes so much longer than the last.
+// slowestWarm returns the longest run time among the earlier builds, or 0 if none of them used a warm cache. The
+// caller declares at least this time. The next run may have no cache, and a rate pool would stop that run if the
+// declared time came from a fast, warm run.
 func slowestWarm(earlier []*gavelv1.Build) (millis int64) {
 	warm := false
 	for _, b := range earlier {
@@ -85,7 +88,7 @@ func slowestWarm(earlier []*gavelv1.Build) (millis int64) {
 	if !warm {
 		return 0
 	}
-	if len(earlier) == earlierAsked { // the last cold run may be older than all of them
+	if len(earlier) == earlierAsked { // the list may be truncated and lack the last cold run, so keep the time declared last
 		return max(millis, earlier[0].Size.GetMillis())
 	}
 	return millis

@@ -11,8 +11,8 @@ import (
 	"gavel/api/refusal"
 )
 
-// WindowLink returns a one-time link to a coordinator's pages. With logs, that coordinator gets the
-// secret LogKey, and can then read all logs that are encrypted to it.
+// WindowLink returns a one-time login link to a coordinator's web pages. If `logs` is true, WindowLink sends the
+// secret LogKey to that coordinator, which can then read all logs that are encrypted to that key.
 func (f *Farm) WindowLink(ctx context.Context, logs bool) (*gavelv1.WindowLoginResponse, error) {
 	request := &gavelv1.WindowLoginRequest{}
 	if logs {
@@ -24,7 +24,7 @@ func (f *Farm) WindowLink(ctx context.Context, logs bool) (*gavelv1.WindowLoginR
 	}
 	answer, err := f.WindowLogin(ctx, request)
 	if status.Code(err) == codes.Unimplemented {
-		return nil, refusal.Because(errors.New("this coordinator has no pages: start the newest release of gavel on it"))
+		return nil, refusal.Because(errors.New("this coordinator serves no web pages: upgrade it to the newest gavel release"))
 	}
 	if err != nil {
 		return nil, refusal.Plain(err)

@@ -11,17 +11,19 @@ import (
 	"gavel/api/client/farmdir"
 )
 
-// Withhold chooses a random salt for the commitment that replaces command and environment.
+// Withhold hides the order's command and environment in the attestations, which show a salted hash of them
+// instead. Each call chooses a new random salt.
 func (o *Order) Withhold() {
 	o.Action.Salt = new([32]byte)
 	_, _ = rand.Read(o.Action.Salt[:]) // never fails
 }
 
-// withheldName is the file, beside a build's attestations, that shows what was withheld.
+// withheldName is the name of the file that reveals a withheld command. It is
+// saved beside the build's attestations.
 const withheldName = "withheld.json"
 
-// keepWithheld writes the file that shows a withheld command. If this fails, the build goes
-// on, because the farm's copy of the action has the salt too.
+// keepWithheld writes the file that reveals a withheld command. If writing fails, the build continues, because the
+// farm's copy of the action has the salt too.
 func (f *Farm) keepWithheld(o *Order, id [32]byte) {
 	w := o.Action.Withheld()
 	if w == nil {

@@ -20,7 +20,7 @@ import (
 
 // Worker is a worker in a list.
 type Worker struct {
-	ID       string `json:"id"` // of its account
+	ID       string `json:"id"` // the id of the worker's account
 	Name     string `json:"name"`
 	Operator string `json:"operator"`
 	Machine  string `json:"machine"`
@@ -29,27 +29,29 @@ type Worker struct {
 	// State is idle, busy, draining (it takes no new work), absent (it does not answer),
 	// suspended, or removed.
 	State     string   `json:"state"`
-	Busy      uint32   `json:"busy"` // assignments that it has not answered yet
+	Busy      uint32   `json:"busy"` // assignments that the worker has not answered yet
 	Slots     uint32   `json:"slots"`
 	Platforms []string `json:"platforms"`
-	// SeatsHidden says that State and Busy leave out what it validates for other accounts.
+	// SeatsHidden says that State and Busy do not count the validations that the worker runs for other accounts.
 	SeatsHidden bool `json:"seats_hidden,omitempty"`
-	// Kind is what kind of machine the admin says it is. KindTooSmall lists the pools in which
-	// that kind takes no staked work.
+	// Kind is the kind of machine that the admin has assigned. KindTooSmall lists the pools in
+	// which that kind gets no staked work.
 	Kind         string      `json:"kind,omitempty"`
 	KindTooSmall []SmallKind `json:"kind_too_small,omitempty"`
-	// Suspended says that private pools give it work only where a verdict needs it, because of wrong results.
-	// Reinstate is the command that ends that. PenaltyBuild is the build that added to its PenaltyPoints last.
+	// Suspended says that the worker sent wrong results. Private pools then use the worker only if no verdict is
+	// possible without that worker. Reinstate holds the gavel command line that ends the suspension. PenaltyBuild
+	// is the last build that increased PenaltyPoints.
 	Suspended     bool   `json:"suspended,omitempty"`
 	Reinstate     string `json:"reinstate,omitempty"`
 	PenaltyPoints uint32 `json:"penalty_points,omitempty"`
 	PenaltyBuild  string `json:"penalty_build,omitempty"`
-	// OutvotedShifts counts the builds in which its direct answers were outvoted. LastOutvotedShift is the last.
+	// OutvotedShifts counts the builds in which the worker's direct answers were
+	// outvoted. LastOutvotedShift is the last such build.
 	OutvotedShifts    uint32 `json:"outvoted_shifts,omitempty"`
 	LastOutvotedShift string `json:"last_outvoted_shift,omitempty"`
-	// DrainedByAdmin says that it takes no work until the admin allows it.
+	// DrainedByAdmin says that the worker takes no work until the admin resumes it.
 	DrainedByAdmin bool `json:"drained_by_admin,omitempty"`
-	// TwinWallMillis is when two processes last ran with its key.
+	// TwinWallMillis is the last wall-clock time at which two processes used the worker's key at once.
 	TwinWallMillis int64 `json:"twin_wall_millis,omitempty"`
 
 	minFee  int64
@@ -76,13 +78,13 @@ func workerState(w *gavelv1.Worker) string {
 		return WorkerDraining
 	case w.Suspended:
 		return WorkerSuspended
-	case w.Engaged >= max(1, w.Slots): // an older coordinator tells no slots
+	case w.Engaged >= max(1, w.Slots): // an older coordinator does not report slots
 		return WorkerBusy
 	}
 	return WorkerIdle
 }
 
-// byNumber has worker-2 before worker-10.
+// byNumber compares names so that worker-2 sorts before worker-10.
 func byNumber(a, b string) int { return cmp.Or(cmp.Compare(len(a), len(b)), cmp.Compare(a, b)) }
 
 // Workers lists all registered workers, sorted by name.
@@ -112,8 +114,8 @@ func (f *Farm) Workers(ctx context.Context) ([]*Worker, error) {
 	return out, nil
 }
 
-// withoutWorkers corrects the refusal of a build by a farm that has no worker at all, as a new one.
-// The farm's own sentence advises another platform.
+// withoutWorkers rewrites the error of a refused build if the farm has no workers at all, which is usual for a new
+// farm. The farm's own message wrongly suggests another platform.
 func (f *Farm) withoutWorkers(ctx context.Context, err error) error {
 	if refused, ok := errors.AsType[*api.RefusedError](err); !ok || refused.Code != build.CodePlatform {
 		return err
@@ -125,8 +127,8 @@ func (f *Farm) withoutWorkers(ctx context.Context, err error) error {
 	return &api.RefusedError{Code: build.CodePlatform, Detail: "the farm has no workers. Its admin invites one with `gavel cluster invite --worker --operator NAME`"}
 }
 
-// Itself returns the worker whose key this connection has, or an error if that is not the
-// worker called name.
+// Itself returns the worker that owns this connection's key. It returns an error if that worker is not called
+// `name`.
 func (f *Farm) Itself(ctx context.Context, name string) (*Worker, error) {
 	all, err := f.Workers(ctx)
 	if err != nil {
@@ -135,31 +137,32 @@ func (f *Farm) Itself(ctx context.Context, name string) (*Worker, error) {
 	for _, w := range all {
 		if w.ID == hex.EncodeToString(f.account[:]) {
 			if w.Name != name {
-				return nil, refusal.Because(fmt.Errorf("this is the key of %s, not of %s: nothing was done", w.Name, name))
+				return nil, refusal.Because(fmt.Errorf("the given key belongs to %s, not to %s: nothing was done", w.Name, name))
 			}
 			return w, nil
 		}
 	}
-	return nil, refusal.Because(fmt.Errorf("the farm has no worker with this key: nothing was done. On the machine of %s, name its directory with --farm. If that machine is lost, the admin runs `gavel worker remove %[1]s` (since rules 9) or `gavel keys revoke %[1]s`", name))
+	return nil, refusal.Because(fmt.Errorf("the farm has no worker with this key: nothing was done. Run the command on the machine of %s, with --farm set to the worker's directory. If that machine is lost, the admin runs `gavel worker remove %[1]s` (since rules 9) or `gavel keys revoke %[1]s`", name))
 }
 
-// Drain has the worker of this connection take no new work, or take work again.
+// Drain stops this connection's worker from taking new work. If drain is false,
+// it lets the worker take work again.
 func (f *Farm) Drain(ctx context.Context, w *Worker, drain bool) error {
 	platforms := w.Platforms
 	if !drain && len(platforms) == 0 {
-		return refusal.Because(fmt.Errorf("%s was removed and offers nothing: start its process again first", w.Name))
+		return refusal.Because(fmt.Errorf("%s was removed and cannot be resumed: restart the worker's process first", w.Name))
 	}
 	if !drain && w.DrainedByAdmin {
-		return refusal.Because(fmt.Errorf("the admin has drained %s, so only the admin's key lets it work again", w.Name))
+		return refusal.Because(fmt.Errorf("the admin has drained %s, so only the admin's key can resume the worker", w.Name))
 	}
 	_, err := f.Do(ctx, build.TypeUpdate, &build.Update{Platforms: platforms, MinFee: escrow.Credits(w.minFee), Draining: drain})
 	return err
 }
 
-// AwaitIdle returns once w, the worker of this connection, has no part in a build any more and can
-// get none, so that its process can end without harm. It must take no new work already: builds that
-// had begun before may still draw it. seen is told at each change how many builds it has a part in,
-// and in how many others it may get one.
+// AwaitIdle waits until no build needs w, this connection's worker, so that the worker's process can end safely.
+// The worker must already be draining. Even so, builds that began before the drain may still choose the worker in
+// a random draw. At each change, `seen` gets two counts: the builds that the worker takes part in, and the builds
+// that may still choose the worker.
 func (f *Farm) AwaitIdle(ctx context.Context, w *Worker, seen func(part, may int)) error {
 	begun, err := f.begun(ctx, w)
 	if err != nil {
@@ -177,7 +180,8 @@ func (f *Farm) AwaitIdle(ctx context.Context, w *Worker, seen func(part, may int
 	}
 }
 
-// begun lists the builds that may draw a worker although it takes no new work.
+// The method begun lists the builds that have already begun, and so may still choose the draining worker w in a
+// random draw.
 func (f *Farm) begun(ctx context.Context, w *Worker) ([][32]byte, error) {
 	info, err := f.Info(ctx)
 	if err != nil {
@@ -190,8 +194,8 @@ func (f *Farm) begun(ctx context.Context, w *Worker) ([][32]byte, error) {
 	return mayDraw(w, info.Pools, running), nil
 }
 
-// mayDraw returns those builds of a worker's pools whose auction was opened before now: who may be
-// drawn for them was settled then.
+// mayDraw returns the builds in a worker's pools whose auction has already opened. A build's eligible workers are
+// fixed when its auction opens.
 func mayDraw(w *Worker, pools []*gavelv1.Pool, running []*Listed) (ids [][32]byte) {
 	for _, b := range running {
 		serves := slices.ContainsFunc(pools, func(p *gavelv1.Pool) bool { return p.Name == b.Pool && (p.Name == w.Pool || p.Shares == w.Pool) })
@@ -202,10 +206,10 @@ func mayDraw(w *Worker, pools []*gavelv1.Pool, running []*Listed) (ids [][32]byt
 	return ids
 }
 
-// awaitOver returns once a build has settled, or waits for another auction.
+// awaitOver waits until a build has settled or is queued for another auction.
 func (f *Farm) awaitOver(ctx context.Context, id [32]byte) error {
 	for b, err := range f.WatchBuild(ctx, id) {
-		if status.Code(err) == codes.NotFound { // it has been over for long
+		if status.Code(err) == codes.NotFound { // the build ended long ago
 			return nil
 		}
 		if err != nil {
@@ -218,13 +222,13 @@ func (f *Farm) awaitOver(ctx context.Context, id [32]byte) error {
 	return ctx.Err()
 }
 
-// awaitNone returns once nothing is asked of the worker.
+// awaitNone waits until the worker has no duties.
 func (f *Farm) awaitNone(ctx context.Context, seen func(builds int)) error {
 	last := 0
 	for ctx.Err() == nil {
 		for a, err := range f.Work(ctx) {
 			if err != nil {
-				return fmt.Errorf("asking what the worker still has to do: %w", refusal.Plain(err))
+				return fmt.Errorf("asking for the worker's open assignments: %w", refusal.Plain(err))
 			}
 			n := needed(a)
 			if n == 0 {
@@ -239,15 +243,15 @@ func (f *Farm) awaitNone(ctx context.Context, seen func(builds int)) error {
 	return ctx.Err()
 }
 
-// needed counts the builds that still need a worker. A bid or an ask that it has sealed is one of
-// them: if the worker does not open it, it loses its bond.
+// The function needed counts the builds that still need a worker. Each sealed bid or ask counts as a build too,
+// because the worker loses its bond if it leaves before revealing that bid or ask.
 func needed(a *gavelv1.Assignments) int {
 	builds := make(map[string]bool)
 	for _, l := range a.Leases {
 		builds[string(l.Build)] = true
 	}
 	for _, u := range a.Uploads {
-		if !u.Evidence { // that only explains a difference
+		if !u.Evidence { // skip evidence uploads, because they only explain a difference
 			builds[string(u.Build)] = true
 		}
 	}
@@ -267,15 +271,15 @@ func needed(a *gavelv1.Assignments) int {
 	return max(len(builds), len(a.Reveals))
 }
 
-// Remove takes the worker of this connection out of the farm: it offers nothing any more, and
-// its free stake goes back to its account, which returns how much that is. It must be idle.
+// Remove takes this connection's worker out of the farm. The worker then offers no platforms, and its free stake
+// returns to its account. Remove returns the amount of that stake. The worker must be idle.
 func (f *Farm) Remove(ctx context.Context, w *Worker) (escrow.Credits, error) {
 	if _, err := f.Do(ctx, build.TypeUpdate, &build.Update{MinFee: escrow.Credits(w.minFee), Draining: true}); err != nil {
 		return 0, err
 	}
 	answer, err := f.Farm().Accounts(ctx, &gavelv1.AccountsRequest{})
 	if err != nil {
-		return 0, fmt.Errorf("asking for its stake: %w", refusal.Plain(err))
+		return 0, fmt.Errorf("asking for the worker's stake: %w", refusal.Plain(err))
 	}
 	for _, a := range answer.Accounts {
 		if hex.EncodeToString(a.Id) == w.ID && a.Stake > 0 {

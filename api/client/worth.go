@@ -10,13 +10,13 @@ import (
 	"gavel/raftfsm/escrow"
 )
 
-// worth makes the value of terms fall with time, if the order says by how much.
+// worth makes the build's value in t fall over time, if the order sets WorthPerMinute.
 func (o *Order) worth(t *build.Terms, pool *gavelv1.Pool) error {
 	if o.WorthPerMinute == nil {
 		return nil
 	}
 	if lane, _ := build.ParseLane(pool.Lane); !lane.Auctions() {
-		return refusal.Malformed("--worth-per-minute needs a pool with an auction for each build (lane spot or lease), and pool %s has the lane %s: leave it out, or choose another --pool", pool.Name, pool.Lane)
+		return refusal.Malformed("--worth-per-minute needs a pool with an auction for each build (lane spot or lease), but pool %s has the lane %s: leave the flag out, or choose another --pool", pool.Name, pool.Lane)
 	}
 	if err := CheckAmount("worth-per-minute", *o.WorthPerMinute, 0, MaxAmount); err != nil {
 		return err
@@ -25,11 +25,12 @@ func (o *Order) worth(t *build.Terms, pool *gavelv1.Pool) error {
 	return nil
 }
 
-// startMillis is the time for the auction and the inputs, which counts beside the command's.
+// startMillis is the time allowed for the auction and for fetching inputs, in addition to the command's run time.
 const startMillis = 60_000
 
-// falling returns the steps of most − perMinute · t, until that is 0 or t is lastMillis. Step i begins at a time that grows with
-// i², so that short builds are told apart although there are few steps.
+// The function falling returns a step function that approximates `most` − perMinute · t, where t is the elapsed
+// time. The steps end when the value reaches 0 or t reaches lastMillis. The start time of step i grows with i², so
+// the early steps are narrow enough to distinguish short builds.
 func falling(most, perMinute escrow.Credits, lastMillis int64) auction.ValueFunction {
 	v := auction.Constant(most)
 	if perMinute <= 0 || most <= 0 {
@@ -53,10 +54,11 @@ func falling(most, perMinute escrow.Credits, lastMillis int64) auction.ValueFunc
 	return v
 }
 
-// Finish is when the winner of an auction had its result, and what that was worth to a requester who pays for speed.
+// Finish holds the time at which an auction's winner finished, and what that finish time is worth to a requester
+// who pays for speed.
 type Finish struct {
 	Millis int64 `json:"millis"` // since bidding opened
-	Worth  int64 `json:"worth"`  // in micro-credits; the payment is this less the report's reference
+	Worth  int64 `json:"worth"`  // in micro-credits; the payment is Worth minus the report's Reference
 }
 
 func finishOf(b *gavelv1.Build) *Finish {

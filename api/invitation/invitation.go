@@ -30,7 +30,7 @@ const (
 )
 
 // ErrMistyped says that an invitation was mistyped or cut off.
-var ErrMistyped = errors.New("the invitation is not intact: some of its characters are missing or wrong. Copy the whole line again that `gavel cluster invite` printed")
+var ErrMistyped = errors.New("the invitation is not intact: some of its characters are missing or wrong. Copy the whole line from `gavel cluster invite` again")
 
 // Invitation is the admin's statement, with what its holder needs to use it.
 type Invitation struct {
@@ -47,15 +47,15 @@ type Invitation struct {
 // New makes a one-time key, puts it into the statement, and has the admin sign that.
 func New(statement build.JoinInvitation, addresses []string, signAsAdmin func(msg []byte) ([]byte, error)) (*Invitation, error) {
 	if len(addresses) == 0 || len(addresses) > maxAddresses {
-		return nil, fmt.Errorf("an invitation has 1 to %d addresses, not %d", maxAddresses, len(addresses))
+		return nil, fmt.Errorf("the invitation has %d addresses, want 1 to %d", len(addresses), maxAddresses)
 	}
 	for _, a := range addresses {
 		if len(a) > maxAddressBytes {
-			return nil, fmt.Errorf("an address has at most %d bytes, not %d", maxAddressBytes, len(a))
+			return nil, fmt.Errorf("an address has %d bytes, but at most %d are allowed", len(a), maxAddressBytes)
 		}
 	}
 	if len(statement.Operator) > build.MaxNameBytes || len(statement.Pool) > build.MaxNameBytes {
-		return nil, fmt.Errorf("the names of operator and pool have at most %d bytes", build.MaxNameBytes)
+		return nil, fmt.Errorf("operator and pool names may have at most %d bytes", build.MaxNameBytes)
 	}
 	v := &Invitation{JoinInvitation: statement, Addresses: addresses}
 	rand.Read(v.seed[:])

@@ -29,7 +29,7 @@ func CheckIssuer(issuer string) error {
 	u, err := url.Parse(issuer)
 	if err != nil || len(issuer) > build.MaxCITextBytes || u.Host == "" || u.User != nil || strings.ContainsAny(issuer, "?#") ||
 		u.Scheme != "https" && (u.Scheme != "http" || !net.ParseIP(u.Hostname()).IsLoopback()) {
-		return fmt.Errorf("the issuer %.80q: want a URL such as https://gitlab.example.com; http is only for a loopback address", issuer)
+		return fmt.Errorf("invalid issuer %.80q: want a URL such as https://gitlab.example.com; http is only for a loopback address", issuer)
 	}
 	return nil
 }
@@ -46,23 +46,23 @@ var (
 func CheckRule(r *build.CIRule) error {
 	switch {
 	case r.System != build.GitHub && r.System != build.GitLab:
-		return fmt.Errorf("the CI system %.40q: want github or gitlab", r.System)
+		return fmt.Errorf("unknown CI system %.40q: want github or gitlab", r.System)
 	case len(r.Name) > build.MaxCINameBytes:
-		return fmt.Errorf("a rule's name has at most %d characters", build.MaxCINameBytes)
+		return fmt.Errorf("the rule's name is too long: the limit is %d characters", build.MaxCINameBytes)
 	case !repositories.MatchString(r.Repository) || len(r.Repository) > build.MaxCITextBytes:
-		return fmt.Errorf("the repository %.80q: want its path without the host, such as acme/app", r.Repository)
+		return fmt.Errorf("invalid repository %.80q: want its path without the host, such as acme/app", r.Repository)
 	case !numbers.MatchString(r.RepositoryID):
 		return fmt.Errorf("the repository's id %.40q is not a number", r.RepositoryID)
 	case len(r.Refs) == 0 && !r.PullRequests:
 		return errors.New("the rule would accept no job: give --branch, --tag or --pull-requests")
 	case len(r.Refs) > build.MaxCIRefs:
-		return fmt.Errorf("a rule has at most %d branches and tags", build.MaxCIRefs)
+		return fmt.Errorf("the rule has %d branches and tags, but at most %d are allowed", len(r.Refs), build.MaxCIRefs)
 	case r.LifeMillis < 1000 || r.LifeMillis > build.MaxJobMillis:
 		return errors.New("the lifetime of a job's key must be between 1s and 6h")
 	}
 	for _, ref := range r.Refs {
 		if !refs.MatchString(ref) || len(ref) > build.MaxCITextBytes {
-			return fmt.Errorf("%.80q is not a branch or tag: want its name, or the beginning of names and a *", ref)
+			return fmt.Errorf("%.80q is not a branch or tag: want a name, or a prefix followed by *", ref)
 		}
 	}
 	return cmp.Or(checkDemands(r), CheckIssuer(r.Issuer))
@@ -77,11 +77,11 @@ func checkDemands(r *build.CIRule) error {
 	}
 	switch {
 	case d.Workflow != "" && (!fs.ValidPath(d.Workflow) || strings.Contains(d.Workflow, "@") || r.System == build.GitHub && !workflows.MatchString(d.Workflow)):
-		return fmt.Errorf("the workflow %.80q: want the path of its file in the repository, such as .github/workflows/release.yml or .gitlab-ci.yml", d.Workflow)
+		return fmt.Errorf("invalid workflow %.80q: want the workflow file's path in the repository, such as .github/workflows/release.yml or .gitlab-ci.yml", d.Workflow)
 	case d.Protected && d.UnprotectedTags:
-		return errors.New("give either --protected or --unprotected-tags")
+		return errors.New("--protected and --unprotected-tags cannot be combined")
 	case d.Protected && len(r.Refs) == 0:
-		return errors.New("--protected is about branches and tags: give --branch or --tag")
+		return errors.New("--protected applies to branches and tags: give --branch or --tag")
 	case d.UnprotectedTags && (r.System != build.GitLab || !slices.ContainsFunc(r.Refs, isTag)):
 		return errors.New("--unprotected-tags needs --gitlab and --tag")
 	}
@@ -145,14 +145,14 @@ func (j job) meets(r *build.CIRule) error {
 	sameEnvironment := d.Environment == j.environment || r.System == build.GitHub && strings.EqualFold(d.Environment, j.environment)
 	switch {
 	case d.Environment != "" && !sameEnvironment:
-		return fmt.Errorf("the rule for %s demands another environment than this job's, %q", j.repository, j.environment)
+		return fmt.Errorf("the rule for %s does not allow this job's environment, %q", j.repository, j.environment)
 	case d.Workflow != "" && d.Workflow != j.workflow:
-		return fmt.Errorf("the rule for %s demands another workflow than this job's, %q", j.repository, j.workflow)
+		return fmt.Errorf("the rule for %s does not allow this job's workflow, %q", j.repository, j.workflow)
 	case j.isolated || j.protected:
 	case d.Protected:
-		return fmt.Errorf("the rule for %s demands a protected branch or tag, and %q is not protected", j.repository, j.ref)
+		return fmt.Errorf("the rule for %s requires a protected branch or tag, but %q is not protected", j.repository, j.ref)
 	case r.System == build.GitLab && isTag(j.ref) && !d.UnprotectedTags:
-		return fmt.Errorf("%q is not protected, so every developer of %s can make it. Protect the tag at GitLab, or get a rule with --unprotected-tags", j.ref, j.repository)
+		return fmt.Errorf("%q is not protected, so any developer of %s can create this tag. Protect the tag in GitLab, or ask the admin for a rule with --unprotected-tags", j.ref, j.repository)
 	}
 	return nil
 }
@@ -164,17 +164,17 @@ func (j job) isOf(pattern string) bool {
 
 // Match returns the first of the rules that accepts a job, and whether the job is isolated.
 func (c *Claims) Match(rules []*build.CIRule) (rule *build.CIRule, isolated bool, err error) {
-	err = fmt.Errorf("no rule names the repository %q of %s", cmp.Or(c.Repository, c.JobProject, c.Project), c.Issuer)
+	err = fmt.Errorf("no CI rule allows the repository %q from issuer %s", cmp.Or(c.Repository, c.JobProject, c.Project), c.Issuer)
 	var unmet error // says more than the mismatch of any other rule
 	for _, r := range rules {
 		switch j := c.job(r.System); {
 		case r.Issuer != c.Issuer || !strings.EqualFold(r.Repository, j.repository) || CheckRule(r) != nil:
 		case r.RepositoryID != "" && r.RepositoryID != j.repositoryID:
-			err = fmt.Errorf("the rule for %s is for a repository with another id than %s", j.repository, j.repositoryID)
+			err = fmt.Errorf("the rule for %s does not match the job's repository id %s", j.repository, j.repositoryID)
 		case j.isolated && !r.PullRequests:
-			err = fmt.Errorf("a job of the event %q may run code from outside, and no rule for %s has --pull-requests", j.event, j.repository)
+			err = fmt.Errorf("a job triggered by the event %q may run untrusted code, and no rule for %s has --pull-requests", j.event, j.repository)
 		case !j.isolated && !slices.ContainsFunc(r.Refs, j.isOf):
-			err = fmt.Errorf("no rule for %s names %q", j.repository, j.ref)
+			err = fmt.Errorf("no rule for %s allows the branch or tag %q", j.repository, j.ref)
 		case j.meets(r) != nil:
 			unmet = j.meets(r)
 		default:

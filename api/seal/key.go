@@ -77,15 +77,15 @@ func (k *PrivateKey) MarshalPEM() ([]byte, error) {
 func ParsePEM(data []byte) (*PrivateKey, error) {
 	block, err := typed.PEM(data)
 	if err != nil {
-		return nil, fmt.Errorf("%w; a PEM block %s is wanted", err, pemType)
+		return nil, fmt.Errorf("%w; want a PEM block of type %s", err, pemType)
 	}
 	text, err := typed.Text(data)
 	if err != nil || block.Type != pemType || bytes.Count(text, []byte("-----")) != 4 || !bytes.HasSuffix(bytes.TrimSpace(text), []byte("-----")) {
-		return nil, errors.New("not one PEM block of type PRIVATE KEY")
+		return nil, errors.New("the file must contain exactly one PEM block of type PRIVATE KEY")
 	}
 	parsed, err := x509.ParsePKCS8PrivateKey(block.Bytes)
 	if err != nil {
-		return nil, fmt.Errorf("parsing a PKCS #8 key: %w; put back a copy of the file: nothing else opens what was encrypted to this key", typed.DamagedPEM(block, err))
+		return nil, fmt.Errorf("parsing a PKCS #8 key: %w; restore the file from a backup: only this key can decrypt the data that was encrypted to it", typed.DamagedPEM(block, err))
 	}
 	key, ok := parsed.(*ecdh.PrivateKey)
 	if !ok || key.Curve() != ecdh.X25519() {
@@ -104,7 +104,7 @@ func WriteKey(path string, k *PrivateKey) error {
 	}
 	file := durable.File{Temp: ".key-*", New: true}
 	if err := file.Write(path, data); errors.Is(err, fs.ErrExist) {
-		return fmt.Errorf("key %w: %s; name another or move it away", fs.ErrExist, path)
+		return fmt.Errorf("key %w: %s; choose another path, or move the existing file away", fs.ErrExist, path)
 	} else if err != nil {
 		return fmt.Errorf("writing key %s: %w", path, err)
 	}

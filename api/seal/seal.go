@@ -18,13 +18,13 @@ import (
 )
 
 // ErrOpen says that a message was not sealed for this key and place, or was changed since.
-var ErrOpen = errors.New("sealed message does not open")
+var ErrOpen = errors.New("the sealed message cannot be decrypted")
 
 // Lodgement seals an opening to every coordinator of the cluster, which must be
 // sorted by id, and returns the canonical build.Lodgement that a Commit carries.
 func Lodgement(coordinators []build.Coordinator, cluster, buildID, assignment, commitment build.ID, opening *build.Opening) ([]byte, error) {
 	if len(coordinators) == 0 || len(coordinators) > MaxCoordinators {
-		return nil, fmt.Errorf("sealing an opening to %d coordinators, want 1 to %d", len(coordinators), MaxCoordinators)
+		return nil, fmt.Errorf("cannot encrypt a commitment's opening for %d coordinators: want 1 to %d", len(coordinators), MaxCoordinators)
 	}
 	info := build.LodgeInfo(cluster, buildID, assignment, commitment)
 	plain := wire.Encode(opening)
@@ -32,7 +32,7 @@ func Lodgement(coordinators []build.Coordinator, cluster, buildID, assignment, c
 	for i := range coordinators {
 		c := &coordinators[i]
 		if i > 0 && wire.Compare32(coordinators[i-1].ID, c.ID) >= 0 {
-			return nil, fmt.Errorf("sealing an opening: coordinator %s is out of order", c.Name)
+			return nil, fmt.Errorf("encrypting a commitment's opening: the coordinator list is not sorted by id at %s", c.Name)
 		}
 		sealed, err := sealTo(c.SealKey, info, plain)
 		if err != nil {
@@ -45,7 +45,7 @@ func Lodgement(coordinators []build.Coordinator, cluster, buildID, assignment, c
 		most = build.MaxShiftLodgedBytes
 	}
 	if len(lodged) > most {
-		return nil, fmt.Errorf("an opening sealed to %d coordinators takes %d bytes, at most %d fit in a commit", len(coordinators), len(lodged), most)
+		return nil, fmt.Errorf("a commitment's opening encrypted for %d coordinators has %d bytes, but at most %d fit in a commit command", len(coordinators), len(lodged), most)
 	}
 	return lodged, nil
 }
@@ -60,7 +60,7 @@ func OpenLodgement(key *PrivateKey, index, count int, cluster, buildID, assignme
 		return nil, fmt.Errorf("%w: %w", ErrOpen, err)
 	}
 	if len(l.Sealed) != count || index < 0 || index >= count {
-		return nil, fmt.Errorf("%w: %d messages lodged, want %d, of which number %d", ErrOpen, len(l.Sealed), count, index)
+		return nil, fmt.Errorf("%w: the commitment has %d sealed messages; want %d, and one at index %d", ErrOpen, len(l.Sealed), count, index)
 	}
 	plain, err := open(key, build.LodgeInfo(cluster, buildID, assignment, commitment), l.Sealed[index])
 	if err != nil {
@@ -79,7 +79,7 @@ func OpenLodgement(key *PrivateKey, index, count int, cluster, buildID, assignme
 // reorder a log or mix two.
 func Log(to [32]byte, buildID, assignment build.ID, sequence uint64, plain []byte) ([]byte, error) {
 	if len(plain) > MaxLogChunkBytes {
-		return nil, fmt.Errorf("a log chunk of %d bytes, at most %d can be sealed", len(plain), MaxLogChunkBytes)
+		return nil, fmt.Errorf("a log chunk has %d bytes, but at most %d can be sealed", len(plain), MaxLogChunkBytes)
 	}
 	sealed, err := sealTo(to[:], logInfo(buildID, assignment, sequence), plain)
 	if err != nil {
@@ -91,7 +91,7 @@ func Log(to [32]byte, buildID, assignment build.ID, sequence uint64, plain []byt
 // OpenLog decrypts what Log made. The error wraps ErrOpen.
 func OpenLog(key *PrivateKey, buildID, assignment build.ID, sequence uint64, sealed []byte) ([]byte, error) {
 	if len(sealed) > MaxSealedLogChunkBytes {
-		return nil, fmt.Errorf("%w: log chunk %d has %d bytes, at most %d are possible", ErrOpen, sequence, len(sealed), MaxSealedLogChunkBytes)
+		return nil, fmt.Errorf("%w: log chunk %d has %d bytes, but at most %d are allowed", ErrOpen, sequence, len(sealed), MaxSealedLogChunkBytes)
 	}
 	plain, err := open(key, logInfo(buildID, assignment, sequence), sealed)
 	if err != nil {

@@ -33,7 +33,7 @@ var (
 func NewCertificate(cluster [32]byte, identity Signer) (*tls.Certificate, error) {
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	if err != nil {
-		return nil, fmt.Errorf("making a TLS key: %w", err)
+		return nil, fmt.Errorf("generating a TLS key: %w", err)
 	}
 	public, err := x509.MarshalPKIXPublicKey(key.Public())
 	if err != nil {
@@ -50,7 +50,7 @@ func NewCertificate(cluster [32]byte, identity Signer) (*tls.Certificate, error)
 	}
 	der, err := x509.CreateCertificate(rand.Reader, template, template, key.Public(), key)
 	if err != nil {
-		return nil, fmt.Errorf("making a TLS certificate: %w", err)
+		return nil, fmt.Errorf("creating a TLS certificate: %w", err)
 	}
 	return &tls.Certificate{Certificate: [][]byte{der}, PrivateKey: key}, nil
 }

@@ -13,8 +13,8 @@ import (
 // A server answered TLS with something else: errPlain if it must speak TLS, and errPlainNext if the next
 // connection is in plain text.
 var (
-	errPlain     = errors.New("it speaks plain text, and between machines this farm must speak TLS; check the address, and start the newest release there")
-	errPlainNext = errors.New("it speaks plain text, as earlier releases do, and is asked again that way")
+	errPlain     = errors.New("the server does not use TLS, which this farm requires between machines; check the address, and upgrade the server to the newest release")
+	errPlainNext = errors.New("the server uses plain text, as earlier releases do; the client will retry without TLS")
 )
 
 // client is the credentials of gRPC connections to one server.
@@ -58,7 +58,7 @@ func (c *client) ClientHandshake(ctx context.Context, _ string, raw net.Conn) (n
 
 // ServerHandshake implements credentials.TransportCredentials.
 func (*client) ServerHandshake(net.Conn) (net.Conn, credentials.AuthInfo, error) {
-	return nil, nil, errors.New("these credentials are for clients")
+	return nil, nil, errors.New("client credentials cannot be used for a server handshake")
 }
 
 // Info implements credentials.TransportCredentials.

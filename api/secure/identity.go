@@ -11,7 +11,7 @@ import (
 )
 
 // ErrStranger says that the other side of a connection is not a coordinator that may be there.
-var ErrStranger = errors.New("this is not the expected coordinator")
+var ErrStranger = errors.New("the server is not the expected coordinator")
 
 // Identity is whom a certificate speaks for.
 type Identity struct {
@@ -29,7 +29,7 @@ func Only(cluster [32]byte, coordinators ...[32]byte) Accept {
 		case i.Cluster != cluster:
 			return fmt.Errorf("%w: its certificate is for cluster %x, expected %x; check the address", ErrStranger, i.Cluster[:4], cluster[:4])
 		case !slices.Contains(coordinators, i.Coordinator):
-			return fmt.Errorf("%w: its certificate is signed by the key %x, which is not the one that the roster names; check the address", ErrStranger, i.Coordinator[:4])
+			return fmt.Errorf("%w: its certificate is signed by the key %x, which is not this coordinator's key in the roster; check the address", ErrStranger, i.Coordinator[:4])
 		}
 		return nil
 	}
@@ -39,7 +39,7 @@ func Only(cluster [32]byte, coordinators ...[32]byte) Accept {
 // side has the certificate's key.
 func identify(c tls.ConnectionState) (Identity, error) {
 	if len(c.PeerCertificates) == 0 {
-		return Identity{}, fmt.Errorf("%w: it shows no certificate", ErrStranger)
+		return Identity{}, fmt.Errorf("%w: it sent no certificate", ErrStranger)
 	}
 	certificate := c.PeerCertificates[0]
 	for _, e := range certificate.Extensions {
@@ -47,7 +47,7 @@ func identify(c tls.ConnectionState) (Identity, error) {
 			return readVoucher(e.Value, certificate.RawSubjectPublicKeyInfo)
 		}
 	}
-	return Identity{}, fmt.Errorf("%w: its certificate is not one of a coordinator; does something on the way, such as a proxy, replace certificates?", ErrStranger)
+	return Identity{}, fmt.Errorf("%w: its certificate is not a coordinator's; check whether a proxy replaces certificates", ErrStranger)
 }
 
 // AuthInfo is what gRPC knows of an encrypted connection.

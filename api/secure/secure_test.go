@@ -98,7 +98,7 @@ func TestCertificates(t *testing.T) {
 		"a right certificate":                {certificate(t, cluster, right), ""},
 		"one of another cluster":             {certificate(t, [32]byte{8}, right), "is for cluster 08000000, expected 07000000"},
 		"a forged signature":                 {certificate(t, cluster, forger), "no coordinator has signed"},
-		"an identity outside of the genesis": {certificate(t, cluster, other), "not the one that the roster names"},
+		"an identity outside of the genesis": {certificate(t, cluster, other), "not this coordinator's key in the roster"},
 	} {
 		near, far := afar(t)
 		go func() {
@@ -188,7 +188,7 @@ func TestMutual(t *testing.T) {
 	}{
 		"a coordinator":          {certificate(t, cluster, two), ""},
 		"nobody":                 {nil, "didn't provide a certificate"},
-		"one of another genesis": {certificate(t, cluster, stranger), "not the one that the roster names"},
+		"one of another genesis": {certificate(t, cluster, stranger), "not this coordinator's key in the roster"},
 	} {
 		near, far := afar(t)
 		heard := make(chan error, 1)

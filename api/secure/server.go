@@ -34,7 +34,7 @@ func (s server) ServerHandshake(raw net.Conn) (net.Conn, credentials.AuthInfo, e
 
 // ClientHandshake implements credentials.TransportCredentials.
 func (server) ClientHandshake(context.Context, string, net.Conn) (net.Conn, credentials.AuthInfo, error) {
-	return nil, nil, errors.New("these credentials are for servers")
+	return nil, nil, errors.New("server credentials cannot be used for a client handshake")
 }
 
 // Info implements credentials.TransportCredentials.

@@ -15,7 +15,7 @@ import (
 const recordHandshake = 0x16
 
 // ErrPlainRefused says that a connection in plain text came from another machine.
-var ErrPlainRefused = errors.New("plain text from another machine is refused, because this farm's setting \"secure\" is on; start the newest release of gavel there")
+var ErrPlainRefused = errors.New("plain text from another machine is refused, because this farm's setting \"secure\" is on; upgrade that machine to the newest release of gavel")
 
 // Door takes connections of one protocol at one port, in TLS and in plain text. It tells them apart by
 // their first byte.

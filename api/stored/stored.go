@@ -15,7 +15,7 @@ import (
 )
 
 // ErrRefused is wrapped by errors about what was stored, rather than about reading it.
-var ErrRefused = errors.New("it cannot be used")
+var ErrRefused = errors.New("the stored data cannot be used")
 
 // Reader reads a small blob and checks its digest.
 type Reader interface {
@@ -45,7 +45,7 @@ func Action(ctx context.Context, from Reader, digest cas.Digest) (*action.Action
 
 func small(ctx context.Context, from Reader, d cas.Digest, limit int64) ([]byte, error) {
 	if d.Size > limit {
-		return nil, fmt.Errorf("%w: %s has %d bytes, at most %d", ErrRefused, d, d.Size, limit)
+		return nil, fmt.Errorf("%w: %s has %d bytes, but at most %d are allowed", ErrRefused, d, d.Size, limit)
 	}
 	return from.Read(ctx, d)
 }
@@ -54,7 +54,7 @@ func small(ctx context.Context, from Reader, d cas.Digest, limit int64) ([]byte,
 // It reads only the config. The sandbox checks the layers against it.
 func Image(ctx context.Context, from cas.Store, config cas.Digest, layers []cas.Digest) (sandbox.Image, error) {
 	if config.Size > sandbox.MaxImageConfigBytes {
-		return sandbox.Image{}, fmt.Errorf("%w: the image's config has %d bytes, at most %d are allowed", ErrRefused, config.Size, sandbox.MaxImageConfigBytes)
+		return sandbox.Image{}, fmt.Errorf("%w: the image's config has %d bytes, but at most %d are allowed", ErrRefused, config.Size, sandbox.MaxImageConfigBytes)
 	}
 	r, err := from.Open(ctx, config)
 	if err != nil {

@@ -28,6 +28,14 @@ type Facts struct {
 	Rows []*build.Manifest
 }
 
+// Blobs is a store as a stored.Reader.
+type Blobs struct{ cas.Opener }
+
+// Read reads a small blob whole.
+func (b Blobs) Read(ctx context.Context, d cas.Digest) ([]byte, error) {
+	return cas.ReadAll(ctx, b.Opener, d)
+}
+
 // Read reads the facts of a build. A file that the store lacks or hides is no error. After an error the facts
 // have what was read before it.
 func Read(ctx context.Context, from stored.Reader, b *gavelv1.Build) (*Facts, error) {

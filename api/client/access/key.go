@@ -70,7 +70,7 @@ func LoadKey(ctx context.Context, text string) (*Key, error) {
 	}
 	if !strings.Contains(text, "://") {
 		if _, err := os.Stat(text); err != nil && secretRather(text) {
-			return nil, errors.New("the key is neither a file nor a whole line of `gavel keys export`. It is not shown here, because it may be secret")
+			return nil, errors.New("the key is neither a file nor a whole line printed by `gavel keys export`. The value is not shown here, because it may be secret")
 		}
 		if key, err := lineIn(text); key != nil || err != nil {
 			return key, err
@@ -129,10 +129,10 @@ func Export(ctx context.Context, path string, cluster [32]byte) (string, error) 
 		return "", err
 	}
 	if keys.Encrypted(raw) {
-		return "", fmt.Errorf("%s is protected by a passphrase, and a line cannot be: make another key for this with `gavel keys new`", path)
+		return "", fmt.Errorf("%s is protected by a passphrase, but an exported key cannot have a passphrase: create a separate key to export with `gavel keys new`", path)
 	}
 	if strings.Contains(path, "://") {
-		return "", errors.New("a key in a KMS cannot leave it: make another key for this with `gavel keys new`")
+		return "", errors.New("a key in a KMS cannot be exported: create a separate key to export with `gavel keys new`")
 	}
 	if _, err := keys.Load(ctx, path); err != nil {
 		return "", err

@@ -36,7 +36,7 @@ const (
 )
 
 // ErrLine says that a key's line was mistyped or cut off.
-var ErrLine = errors.New("the key is not intact: some of its characters are missing or wrong. It is not shown here, because it is secret. Copy the whole line again that `gavel keys export` printed")
+var ErrLine = errors.New("the key is not intact: some of its characters are missing or wrong. It is not shown here, because it is secret. Copy the whole line from `gavel keys export` again")
 
 // lines finds keys in a text, also parts of them.
 var lines = regexp.MustCompile(`(?i)` + linePrefix + `[A-Za-z0-9_=-]*`)

@@ -26,7 +26,7 @@ type Login struct {
 func loginPath() (string, error) {
 	dir, err := os.UserConfigDir()
 	if err != nil {
-		return "", fmt.Errorf("there is no directory for your configuration: %w", err)
+		return "", fmt.Errorf("finding your configuration directory: %w", err)
 	}
 	return filepath.Join(dir, "gavel", "login.json"), nil
 }
@@ -49,7 +49,7 @@ func ReadLogin() (*Login, error) {
 		err = bad
 	}
 	if err != nil {
-		return nil, fmt.Errorf("reading what `gavel login` remembered: %s: %w. `gavel logout` forgets it", path, err)
+		return nil, fmt.Errorf("reading the saved login: %s: %w. Run `gavel logout` to remove the saved login", path, err)
 	}
 	return l, nil
 }
@@ -61,7 +61,7 @@ func (l *Login) cluster() (id [32]byte, err error) { return ParseCluster(l.Clust
 func ParseCluster(text string) (id [32]byte, err error) {
 	raw, err := hex.DecodeString(text)
 	if err != nil || len(raw) != len(id) {
-		return id, errors.New("a farm's id has 64 hexadecimal digits, as `gavel cluster status` prints it")
+		return id, errors.New("the farm id must be 64 hexadecimal digits; `gavel cluster status` prints the id")
 	}
 	return [32]byte(raw), nil
 }

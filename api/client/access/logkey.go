@@ -28,7 +28,7 @@ func LogKeyAt(path string) (*seal.PrivateKey, error) {
 		return seal.ReadKey(path)
 	}
 	if err != nil {
-		return nil, fmt.Errorf("making %s, which opens the logs: %w. Copy your --key to a directory of your own", path, err)
+		return nil, fmt.Errorf("creating the log key %s: %w. Copy your --key file to a directory that you can write to", path, err)
 	}
 	return k, nil
 }

@@ -76,11 +76,11 @@ func Check(dir string, given []string) ([]string, error) {
 		}
 		clean := path.Clean(filepath.ToSlash(local))
 		if name == "" || !filepath.IsLocal(clean) {
-			return nil, refusal.Malformed("--lock %q: want a lock file in DIR, by its path relative to DIR", name)
+			return nil, refusal.Malformed("--lock %q: want the path of a lock file, relative to DIR", name)
 		}
 		info, err := os.Stat(filepath.Join(dir, clean))
 		if err != nil {
-			return nil, refusal.Malformed("--lock %s: %s has no such file", name, dir)
+			return nil, refusal.Malformed("--lock %s: the directory %s has no such file", name, dir)
 		}
 		if info.IsDir() {
 			if in := locksIn(dir, clean); len(in) > 0 {
@@ -89,7 +89,7 @@ func Check(dir string, given []string) ([]string, error) {
 			}
 		}
 		if familyOf(clean) == "" {
-			return nil, refusal.Malformed("--lock %s: it is no lock file that gavel can read. These are %s", name, Known())
+			return nil, refusal.Malformed("--lock %s: gavel cannot read this kind of lock file. The supported kinds are %s", name, Known())
 		}
 		if !slices.Contains(out, clean) {
 			out = append(out, clean)
@@ -294,7 +294,7 @@ func (s *Set) Apply(a *action.Action, given []attest.EnvVar) {
 func (s *Set) Upload(ctx context.Context, to cas.Uploader, report func(tree.Progress)) (root cas.Digest, totals tree.Totals, err error) {
 	root, lists, err := tree.Directories(s.entries)
 	if err != nil {
-		return root, totals, fmt.Errorf("the packages cannot be laid out: %w", err)
+		return root, totals, fmt.Errorf("the packages cannot be arranged as inputs: %w", err)
 	}
 	blobs := map[cas.Digest]cas.Blob{}
 	for d, raw := range lists {
@@ -349,5 +349,5 @@ func (s *Set) explain(err error) error {
 	for d := range s.open {
 		s.web.Recheck(d)
 	}
-	return refusal.Because(errors.New("a file in gavel's cache of packages was damaged, and is removed now: submit again, and it is downloaded anew. Nothing was submitted"))
+	return refusal.Because(errors.New("a file in gavel's package cache was damaged and has been removed: submit again to download it. Nothing was submitted"))
 }

@@ -74,7 +74,7 @@ func TestCheck(t *testing.T) {
 		t.Errorf("got %q, %v; want %q", got, err, want)
 	}
 	for given, says := range map[string]string{
-		"": "want a lock file in DIR", "../go.sum": "want a lock file in DIR", "Cargo.lock": "has no such file", "Makefile": "go.sum, package-lock.json, pnpm-lock.yaml, yarn.lock, Cargo.lock, requirements.txt, uv.lock, poetry.lock or *.wrap",
+		"": "want the path of a lock file, relative to DIR", "../go.sum": "want the path of a lock file, relative to DIR", "Cargo.lock": "has no such file", "Makefile": "go.sum, package-lock.json, pnpm-lock.yaml, yarn.lock, Cargo.lock, requirements.txt, uv.lock, poetry.lock or *.wrap",
 	} {
 		var refused *refusal.Error
 		if _, err := Check(dir, []string{given}); !errors.As(err, &refused) || !refused.Malformed || !strings.Contains(err.Error(), says) {
@@ -166,13 +166,13 @@ func TestParseFile(t *testing.T) {
 		}
 	}
 	for text, says := range map[string]string{
-		"https://example.org/x":                               "no =sha256:",
+		"https://example.org/x":                               "lacks =sha256:",
 		"https://example.org/x=sha256:abc":                    "hex",
 		"example.org/x=sha256:" + sum:                         "https://",
-		"https://example.org/=sha256:" + sum:                  "no path",
-		"https://example.org/x=sha256:" + sum + "=../x":       "no path",
-		"https://example.org/x=sha256:" + sum + "=":           "no path",
-		"https://u:secret@example.org/x=sha256:" + sum + "=/": "no path",
+		"https://example.org/=sha256:" + sum:                  "not a valid path",
+		"https://example.org/x=sha256:" + sum + "=../x":       "not a valid path",
+		"https://example.org/x=sha256:" + sum + "=":           "not a valid path",
+		"https://u:secret@example.org/x=sha256:" + sum + "=/": "not a valid path",
 	} {
 		_, err := ParseFile(text)
 		if err == nil || !strings.Contains(err.Error(), says) || strings.Contains(err.Error(), "secret") {

@@ -42,7 +42,7 @@ func ParseFile(text string) (File, error) {
 		at--
 	}
 	if at < 0 {
-		return bad("it has no =sha256:… with the file's digest, without which nobody knows the right file")
+		return bad("it lacks =sha256:…, which gavel needs to check the file")
 	}
 	f := File{URL: text[:at]}
 	digest, place, given := strings.Cut(text[at+len(kind):], "=")
@@ -58,7 +58,7 @@ func ParseFile(text string) (File, error) {
 		f.Path = path.Base(u.Path)
 	}
 	if given && place == "" || !fs.ValidPath(f.Path) || f.Path == "." {
-		return bad("%q is no path for the file inside DIR", f.Path)
+		return bad("%q is not a valid path inside DIR", f.Path)
 	}
 	return f, nil
 }

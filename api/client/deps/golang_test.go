@@ -67,7 +67,7 @@ func TestToolchain(t *testing.T) {
 	if said := goIn(t, s, t.TempDir(), "go1.99.1", "version"); !strings.Contains(said, "the stand-in") {
 		t.Errorf("go version says %q", said)
 	}
-	if _, err := BringWith(t.Context(), fetch.New(t.TempDir()), t.TempDir(), nil, "go1.99.2", Observer{}); err == nil || !strings.Contains(err.Error(), "go1.99.2, which cannot be had") {
+	if _, err := BringWith(t.Context(), fetch.New(t.TempDir()), t.TempDir(), nil, "go1.99.2", Observer{}); err == nil || !strings.Contains(err.Error(), "go1.99.2, which cannot be fetched") {
 		t.Errorf("a release that does not exist: %v", err)
 	}
 }

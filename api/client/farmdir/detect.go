@@ -100,5 +100,5 @@ func CheckSources(dir string) error {
 	if !part {
 		return nil
 	}
-	return refusal.Because(errors.New(diff.QuoteWhole(dir) + " is the directory of a farm, or part of one: every builder would get the farm's private keys. Nothing was submitted. Name the directory with your sources. It may contain a farm's directory, which is not uploaded"))
+	return refusal.Because(errors.New(diff.QuoteWhole(dir) + " is the directory of a farm, or part of one: every builder would get the farm's private keys. Nothing was submitted. Give your source directory instead. A farm's directory inside your sources is fine, because it is not uploaded"))
 }

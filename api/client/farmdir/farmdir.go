@@ -108,12 +108,12 @@ func (d Dir) Read() (*File, error) {
 			next += fmt.Sprintf(". If %s is an address, add the port: %s:7300", d, d)
 		}
 		if strings.Contains(string(d), "://") {
-			next = "A farm's address is HOST:PORT and no URL, such as farm.example:7300"
+			next = "A farm's address is HOST:PORT, such as farm.example:7300, and not a URL"
 		}
 		return nil, refusal.NoFarm(fmt.Errorf("there is no farm in %s: nothing was sent. %s", d, next))
 	}
 	if errors.Is(err, fs.ErrPermission) {
-		return nil, refusal.Because(fmt.Errorf("you may not read the farm's settings: %w. Nothing was sent. The farm's owner can allow it with `chmod 755 %s`; keys and blobs stay private", err, d))
+		return nil, refusal.Because(fmt.Errorf("you may not read the farm's settings: %w. Nothing was sent. The farm's owner can grant access with `chmod 755 %s`; keys and blobs stay private", err, d))
 	}
 	if err != nil {
 		return nil, refusal.Because(fmt.Errorf("reading the farm's settings: %w", err))

@@ -9,7 +9,7 @@ import (
 // GAVEL_FARM=https://farm.example:7300 was answered with the advice to start a farm in that directory.
 func TestAMistypedAddressIsExplained(t *testing.T) {
 	for named, want := range map[Dir]string{
-		"https://farm.example:7300": "HOST:PORT and no URL", "farm.example": "add the port", "nowhere": "gavel up --dir nowhere",
+		"https://farm.example:7300": "HOST:PORT, such as farm.example:7300, and not a URL", "farm.example": "add the port", "nowhere": "gavel up --dir nowhere",
 	} {
 		if _, err := named.Read(); !strings.Contains(fmt.Sprint(err), want) {
 			t.Errorf("%s: %v", named, err)

@@ -46,7 +46,7 @@ func Addresses(text string) (all []string) {
 
 // NoneNamed is the error if nothing names a farm.
 func NoneNamed() error {
-	return refusal.Malformed("no farm is named: give --farm, or set GAVEL_FARM, to the farm's directory, which is the one of `gavel up --dir`, or to its address, such as farm.example:7300. `gavel login` remembers an address")
+	return refusal.Malformed("no farm is named: set --farm or GAVEL_FARM to the farm's directory (as in `gavel up --dir`) or to its address, such as farm.example:7300. `gavel login` saves an address for later commands")
 }
 
 // Find returns the directory of the farm that --farm, $GAVEL_FARM or the current directory
@@ -57,7 +57,7 @@ func Find(flag string) (Dir, error) {
 		return "", NoneNamed()
 	}
 	if Addresses(named) != nil {
-		return "", refusal.Malformed("%s is a farm's address, and this needs the farm's directory: run it on the farm's machine, with --farm DIR", named)
+		return "", refusal.Malformed("%s is a farm's address, but this command needs the farm's directory: run the command on the farm's machine, with --farm DIR", named)
 	}
 	return Dir(named), nil
 }

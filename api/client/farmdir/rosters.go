@@ -55,5 +55,5 @@ func (d Dir) Advise(err error) error {
 	if err == nil || len(d.Remembered()) == 0 || !strings.Contains(err.Error(), api.ErrStranger.Error()) {
 		return err // the error of several servers has only their words
 	}
-	return fmt.Errorf("%w. If the farm was put back to an older copy of its directories, delete %s", err, d.Rosters())
+	return fmt.Errorf("%w. If the farm was restored from an older copy of its directories, delete %s", err, d.Rosters())
 }

@@ -52,7 +52,7 @@ func lookGo(t *tree, file string) *Project {
 		})
 	}
 	if len(g.packages) == 0 {
-		g.fail("%s is there, but no Go files", file)
+		g.fail("%s exists, but there are no Go files", file)
 		return nil
 	}
 	p := &Project{Tools: []Tool{tool("go", g.version)}}
@@ -82,7 +82,7 @@ func (g *goProject) workspace() {
 	for _, use := range work.Use {
 		dir := path.Clean(use.Path)
 		if !fs.ValidPath(dir) {
-			g.fail("go.work uses %s, which is outside of this directory and is not uploaded: submit a directory that has all of the workspace", use.Path)
+			g.fail("go.work uses %s, which is outside of this directory and is not uploaded: submit a directory that contains the whole workspace", use.Path)
 			return
 		}
 		g.module(dir)
@@ -109,7 +109,7 @@ func (g *goProject) module(dir string) {
 	g.modules[dir] = mod
 	for _, r := range mod.Replace {
 		if r.New.Version == "" && (path.IsAbs(r.New.Path) || !fs.ValidPath(path.Join(dir, r.New.Path))) {
-			g.fail("%s replaces %s by %s, which is outside of this directory and is not uploaded: submit a directory that has both", name, r.Old.Path, r.New.Path)
+			g.fail("%s replaces %s by %s, which is outside of this directory and is not uploaded: submit a directory that contains both modules", name, r.Old.Path, r.New.Path)
 		}
 	}
 }
@@ -166,7 +166,7 @@ func (g *goProject) dependencies(p *Project) {
 		}
 		p.Locks = []string{g.first("go.work", "go.sum")} // that of a workspace leads to those of its modules
 		if sum := path.Join(dir, "go.sum"); !g.isFile(sum) && !g.isFile("go.work.sum") {
-			g.fail("%s needs other modules, but there is no %s: run `go mod tidy` first, which writes it", path.Join(dir, "go.mod"), sum)
+			g.fail("%s needs other modules, but there is no %s: run `go mod tidy` first to create that file", path.Join(dir, "go.mod"), sum)
 		}
 	}
 }

@@ -49,7 +49,7 @@ func lookJava(t *tree, file string) *Project {
 	p.Tools = []Tool{tool("mvn", ""), tool("javac", numbers.FindString(release))}
 	p.Outputs = t.archives(".", top, 0)
 	if !t.isDir(mavenRepository) {
-		p.unfit = fmt.Errorf("gavel cannot bring the packages that Maven downloads: run `mvn -Dmaven.repo.local=%s package` here first, which puts them into %s, and then gavel init again", mavenRepository, mavenRepository)
+		p.unfit = fmt.Errorf("gavel cannot fetch the packages that Maven downloads: run `mvn -Dmaven.repo.local=%s package` here first to download them into %s, and then run gavel init again", mavenRepository, mavenRepository)
 	}
 	return p
 }
@@ -122,7 +122,7 @@ func lookGradle(t *tree, file string) *Project {
 		}
 	}
 	if !t.isDir(gradleHome) {
-		p.unfit = fmt.Errorf("gavel cannot bring the packages that Gradle downloads: run `%s --gradle-user-home %s assemble` here first, which puts them into %s, and then gavel init again", program, gradleHome, gradleHome)
+		p.unfit = fmt.Errorf("gavel cannot fetch the packages that Gradle downloads: run `%s --gradle-user-home %s assemble` here first to download them into %s, and then run gavel init again", program, gradleHome, gradleHome)
 	}
 	return p
 }

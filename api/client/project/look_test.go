@@ -38,9 +38,9 @@ func TestOddFiles(t *testing.T) {
 		name, says string
 		put        func(at string) error
 	}{
-		{"a pipe", "nothing here says", func(at string) error { return syscall.Mkfifo(at, 0o600) }},
-		{"a directory", "nothing here says", func(at string) error { return os.Mkdir(at, 0o755) }},
-		{"a link out of the directory", "nothing here says", func(at string) error { return os.Symlink("/etc/passwd", at) }},
+		{"a pipe", "cannot tell how to build", func(at string) error { return syscall.Mkfifo(at, 0o600) }},
+		{"a directory", "cannot tell how to build", func(at string) error { return os.Mkdir(at, 0o755) }},
+		{"a link out of the directory", "cannot tell how to build", func(at string) error { return os.Symlink("/etc/passwd", at) }},
 		{"a program", "reading Makefile: it is not plain text: it is a program", func(at string) error { return os.WriteFile(at, []byte("\x7fELF"), 0o644) }},
 		{"an endless file", "Makefile is larger than 16 MiB", func(at string) error {
 			f, err := os.Create(at)
@@ -65,7 +65,7 @@ func TestOddFiles(t *testing.T) {
 func TestLookWithOutputs(t *testing.T) {
 	dir := t.TempDir()
 	files.Write(t, dir, map[string]string{"build.sh": "./compile\n"})
-	if _, err := project.Look(dir); err == nil || !strings.Contains(err.Error(), "name them with --output") {
+	if _, err := project.Look(dir); err == nil || !strings.Contains(err.Error(), "list the output files with --output") {
 		t.Errorf("without outputs: %v", err)
 	}
 	if p, err := project.Look(dir, "app"); err != nil || project.Line(p.Submit("-d", "c")) != "--image c --output app ./-d -- sh build.sh" {

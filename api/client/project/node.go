@@ -138,22 +138,22 @@ func (n *nodeProject) manager() (name, lock string) {
 	return name, lock
 }
 
-// locks adds the lock file, or says why gavel cannot bring the packages.
+// locks adds the lock file, or says why gavel cannot fetch the packages.
 func (n *nodeProject) locks(p *Project, manager, lock string) {
 	// No command of npm helps with bun and Yarn 2 or newer. It does not know their versions, and it
 	// rewrites every yarn.lock in the format of Yarn 1.
-	const cannot = "gavel cannot bring the packages that %s names%s: run %s in the project, which leaves %[1]s as it is. " +
+	const cannot = "gavel cannot fetch the packages that %s names%s: run %s in the project, which leaves %[1]s as it is. " +
 		"Then node_modules is uploaded with the sources. Name the command yourself: gavel submit --lock none --output PATH DIR -- COMMAND"
 	switch {
 	case lock == "":
 		// Without --prefix, npm in a member of a workspace writes the lock files at the workspace's top.
-		p.unfit = errors.New("package.json needs other packages, but there is no package-lock.json, which says exactly which. " +
-			"If the project is a member of a workspace, name the workspace's directory instead, which has the lock file. " +
-			"Only if it is not: run `npm install --package-lock-only --prefix .` in the project first, which chooses versions and writes one")
+		p.unfit = errors.New("package.json needs other packages, but there is no package-lock.json. If the project is a member of " +
+			"a workspace, give the workspace's directory instead, which has the lock file. Otherwise run `npm " +
+			"install --package-lock-only --prefix .` in the project first to write the lock file")
 	case manager == "bun":
 		p.unfit = fmt.Errorf(cannot, lock, "", "`bun install --frozen-lockfile`")
 	case lock == "yarn.lock" && n.ofYarn2(): // by default it writes no node_modules
-		p.unfit = fmt.Errorf(cannot, lock, ", because it is of Yarn 2 or newer", "`YARN_NODE_LINKER=node-modules yarn install --immutable`")
+		p.unfit = fmt.Errorf(cannot, lock, ", because it was written by Yarn 2 or newer", "`YARN_NODE_LINKER=node-modules yarn install --immutable`")
 	default:
 		p.Locks = []string{lock}
 	}

@@ -111,10 +111,10 @@ func look(files fs.FS, outputs []string) (*Project, error) {
 	}
 	if best == nil {
 		if file := (&tree{files: files}).first("Dockerfile", "Containerfile"); file != "" {
-			return nil, fmt.Errorf("only %s says how this is built, and gavel does not run such a file, because builds have no network and no container engine. "+
-				"Add an image with its tools (gavel image add), and give its build steps as the command: gavel submit --image NAME --output PATH DIR -- COMMAND", file)
+			return nil, fmt.Errorf("only %s describes the build, and gavel cannot run that file, because builds have no network and no container engine. Add an image with the "+
+				"build tools (gavel image add), and give the file's build steps as the command: gavel submit --image NAME --output PATH DIR -- COMMAND", file)
 		}
-		return nil, fmt.Errorf("nothing here says how it is built: there is none of the files %s. Name the command yourself: gavel submit --output PATH DIR -- COMMAND", strings.Join(wanted, ", "))
+		return nil, fmt.Errorf("gavel cannot tell how to build this directory: there is none of the files %s. Name the command yourself: gavel submit --output PATH DIR -- COMMAND", strings.Join(wanted, ", "))
 	}
 	return best.complete(from, others, outputs)
 }
@@ -128,7 +128,7 @@ func (p *Project) complete(from string, others, outputs []string) (*Project, err
 		p.Outputs = outputs
 	}
 	if len(p.Outputs) == 0 {
-		return nil, fmt.Errorf("%s does not show which files `%s` writes: name them with --output", from, Line(p.Command))
+		return nil, fmt.Errorf("%s does not show which files `%s` writes: list the output files with --output", from, Line(p.Command))
 	}
 	p.File = from
 	p.Others = others

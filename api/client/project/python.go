@@ -88,10 +88,10 @@ func installed(t *tree) *Project {
 		Outputs: []string{out}, Locks: []string{file}, Tools: []Tool{tool("pip", ""), tool("python3", "")}, weak: true,
 		Notes: []string{"there is no pyproject.toml or setup.py, so the result is the directory with the packages of " + file},
 	}
-	const bareFile = "%s has packages without a hash, so nobody can check what is downloaded"
+	const bareFile = "%s has packages without a hash, so the downloads cannot be checked"
 	switch {
 	case !some:
-		p.unfit = fmt.Errorf("%s names no package", file)
+		p.unfit = fmt.Errorf("%s lists no package", file)
 	case bare && file == hashedRequirements:
 		p.unfit = fmt.Errorf(bareFile, file)
 	case bare:
@@ -105,7 +105,7 @@ func lookDebian(t *tree, file string) *Project {
 	for line := range strings.Lines(t.text(file)) {
 		if name, ok := strings.CutPrefix(line, "Source:"); ok && plain(strings.TrimSpace(name)) {
 			name = strings.TrimSpace(name)
-			return &Project{weak: true, unfit: fmt.Errorf("this is the source of the Debian package %s, which has a command of its own: `gavel rebuild deb --local %s` builds it as the archive did", name, name)}
+			return &Project{weak: true, unfit: fmt.Errorf("this directory is the source of the Debian package %s, so use `gavel rebuild deb --local %s`, which builds the package as the Debian archive did", name, name)}
 		}
 	}
 	return nil

@@ -87,8 +87,8 @@ func lookRust(t *tree, file string) *Project {
 		}
 	case c.outside:
 		// In a member of a workspace, cargo generate-lockfile would update every version in the workspace's lock file.
-		t.fail("Cargo.toml needs other crates, but there is no Cargo.lock, which says exactly which: run `cargo fetch` in the project first, which chooses versions and writes one. " +
-			"If the project is a member of a workspace, name the workspace's directory instead, which has the lock file")
+		t.fail("Cargo.toml needs other crates, but there is no Cargo.lock: run `cargo fetch` in the project first to create that file. If " +
+			"the project is a member of a workspace, give the workspace's directory instead, which has the lock file")
 	}
 	names := c.programs
 	if len(names) == 0 {
@@ -140,7 +140,7 @@ func (c *crates) members() {
 	for _, pattern := range patterns {
 		dirs, err := fs.Glob(c.files, path.Clean(pattern))
 		if err != nil {
-			c.fail("Cargo.toml has a pattern of members that is not well-formed: %q", pattern)
+			c.fail("Cargo.toml has a malformed members pattern: %q", pattern)
 		}
 		for _, dir := range dirs {
 			name := path.Join(dir, "Cargo.toml")

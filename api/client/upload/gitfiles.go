@@ -71,9 +71,9 @@ func (s *selection) withoutGitCredentials(entries []tree.Entry, exact bool) ([]t
 	case len(g.refused) == 0:
 		return kept, nil
 	case exact:
-		return nil, refusal.Because(fmt.Errorf("there are credentials for git in %s, and this build must get every file unchanged. Nothing was submitted. Remove the credentials, and replace them if they were committed", words.Paths(g.refused)))
+		return nil, refusal.Because(fmt.Errorf("there are credentials for git in %s, and gavel cannot strip them, because this build needs every file unchanged. Nothing was submitted. Remove the credentials, and replace them if they were committed", words.Paths(g.refused)))
 	}
-	return nil, refusal.Because(fmt.Errorf("credentials for git are committed in %s, so the repository's history has them too. Nothing was submitted. Replace the credentials and remove them from the file. If they are made up for a test, add this line to %s: !/%s",
+	return nil, refusal.Because(fmt.Errorf("credentials for git are committed in %s, so the repository's history has them too. Nothing was submitted. Replace the credentials and remove them from the file. If they are dummy values for a test, add this line to %s: !/%s",
 		words.Paths(g.refused), IgnoreName, pathOr(g.refused[0], "PATH")))
 }
 

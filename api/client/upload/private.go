@@ -56,13 +56,13 @@ func RefusePrivate(source string) error {
 		return nil
 	})
 	if private := slices.Concat(s.farms, s.keys); err == nil && len(private) > 0 {
-		err = fmt.Errorf("it contains %s: a farm's directory, or gavel's private keys", words.Paths(private))
+		err = fmt.Errorf("the image contains a farm's directory or gavel's private keys at %s", words.Paths(private))
 	}
 	if err == nil && len(s.credentials) > 0 {
 		err = fmt.Errorf("there are credentials for git in %s", words.Paths(s.credentials))
 	}
 	if err != nil {
-		return refusal.Because(fmt.Errorf("reading the image %s: %w. Everybody who may submit builds could read them. Nothing was added. Move them to another place and try again", source, err))
+		return refusal.Because(fmt.Errorf("reading the image %s: %w. Everybody who may submit builds could read those files. Nothing was added. Move them to another place and try again", source, err))
 	}
 	return nil
 }

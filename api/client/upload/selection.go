@@ -290,7 +290,7 @@ func ReadPatterns(name string, clean func([]byte) ([]byte, error), parse func([]
 		}
 	}
 	if err == nil && !info.Mode().IsRegular() {
-		err = errors.New("it is not a file")
+		err = errors.New("not a regular file")
 	}
 	var content []byte
 	if err == nil {

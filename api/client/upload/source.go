@@ -53,7 +53,7 @@ func (o *Inputs) checkout(ctx context.Context, progress func(tree.Progress)) ([]
 		return nil, nil, refusal.Malformed("--source: %v", err)
 	}
 	if gitconfig.InText(repository) == gitconfig.Found {
-		return nil, nil, refusal.Malformed("--source: the URL has a token before its @, but it will be published: give the URL without it")
+		return nil, nil, refusal.Malformed("--source: the URL will be published, but has a token before its @: remove the token")
 	}
 	root, err := source.Tree(ctx, o.Dir, commit)
 	if err != nil {

@@ -59,7 +59,7 @@ func (o *Inputs) Upload(ctx context.Context, store cas.Uploader, strangers bool)
 	}
 	entries, s, err := pick(ctx, progress.Show)
 	if errors.Is(err, fs.ErrPermission) {
-		err = refusal.Because(fmt.Errorf("%w. Nothing was submitted. To leave it out, name it in %s", err, IgnoreName))
+		err = refusal.Because(fmt.Errorf("%w. Nothing was submitted. To skip the unreadable path, list it in %s", err, IgnoreName))
 	}
 	if err != nil {
 		return tree.Totals{}, err
@@ -122,7 +122,7 @@ func (o *Inputs) add(s *selection, entries []tree.Entry) ([]tree.Entry, error) {
 			if entries[at].Digest == a.Digest {
 				continue
 			}
-			return nil, refusal.Because(fmt.Errorf("%s has another %s already: give another path for the file that is fetched. Nothing was submitted", o.Dir, a.Path))
+			return nil, refusal.Because(fmt.Errorf("the directory %s already has a file %s with different content: give another path for the fetched file. Nothing was submitted", o.Dir, a.Path))
 		}
 		entries = slices.Insert(entries, at, tree.Entry{Path: a.Path, Type: tree.File, Digest: a.Digest})
 		s.instead[a.Path] = tree.Instead{File: a.Local}

@@ -39,6 +39,7 @@ const (
 	InvocationNote_KIND_TEST        InvocationNote_Kind = 9 // detail is how the test of target ended, such as "passed"
 	InvocationNote_KIND_CONSOLE     InvocationNote_Kind = 10
 	InvocationNote_KIND_CAUGHT      InvocationNote_Kind = 11 // beside an action's note: detail names the workers that sent a wrong result
+	InvocationNote_KIND_VERIFIED    InvocationNote_Kind = 12 // an early answer has its verdict; times has step, verify_millis and confirmations
 )
 
 // Enum value maps for InvocationNote_Kind.
@@ -56,6 +57,7 @@ var (
 		9:  "KIND_TEST",
 		10: "KIND_CONSOLE",
 		11: "KIND_CAUGHT",
+		12: "KIND_VERIFIED",
 	}
 	InvocationNote_Kind_value = map[string]int32{
 		"KIND_UNSPECIFIED": 0,
@@ -70,6 +72,7 @@ var (
 		"KIND_TEST":        9,
 		"KIND_CONSOLE":     10,
 		"KIND_CAUGHT":      11,
+		"KIND_VERIFIED":    12,
 	}
 )
 
@@ -241,22 +244,27 @@ func (*NoteResponse) Descriptor() ([]byte, []int) {
 }
 
 type InvocationNote struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Kind          InvocationNote_Kind    `protobuf:"varint,1,opt,name=kind,proto3,enum=gavel.v1.InvocationNote_Kind" json:"kind,omitempty"`
-	Invocation    string                 `protobuf:"bytes,2,opt,name=invocation,proto3" json:"invocation,omitempty"`
-	Target        string                 `protobuf:"bytes,3,opt,name=target,proto3" json:"target,omitempty"`
-	Mnemonic      string                 `protobuf:"bytes,4,opt,name=mnemonic,proto3" json:"mnemonic,omitempty"`
-	Output        string                 `protobuf:"bytes,5,opt,name=output,proto3" json:"output,omitempty"` // the first one
-	Detail        string                 `protobuf:"bytes,6,opt,name=detail,proto3" json:"detail,omitempty"`
-	Build         []byte                 `protobuf:"bytes,7,opt,name=build,proto3" json:"build,omitempty"`
-	RunMillis     int64                  `protobuf:"varint,8,opt,name=run_millis,json=runMillis,proto3" json:"run_millis,omitempty"`          // of the command, the test or the invocation; 0 if it is not known
-	AnswerMillis  int64                  `protobuf:"varint,9,opt,name=answer_millis,json=answerMillis,proto3" json:"answer_millis,omitempty"` // from the request to the answer
-	Row           *uint32                `protobuf:"varint,370,opt,name=row,proto3,oneof" json:"row,omitempty"`                               // the action's number in its build, if that is a shift
-	Console       []byte                 `protobuf:"bytes,371,opt,name=console,proto3" json:"console,omitempty"`                              // a part of what Bazel printed, encrypted to a log key of the account
-	Order         []byte                 `protobuf:"bytes,372,opt,name=order,proto3" json:"order,omitempty"`                                  // the standing order that has that log key; empty for the account's own key
-	Sequence      int64                  `protobuf:"varint,373,opt,name=sequence,proto3" json:"sequence,omitempty"`                           // of the part, which Bazel may send twice
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	state           protoimpl.MessageState `protogen:"open.v1"`
+	Kind            InvocationNote_Kind    `protobuf:"varint,1,opt,name=kind,proto3,enum=gavel.v1.InvocationNote_Kind" json:"kind,omitempty"`
+	Invocation      string                 `protobuf:"bytes,2,opt,name=invocation,proto3" json:"invocation,omitempty"`
+	Target          string                 `protobuf:"bytes,3,opt,name=target,proto3" json:"target,omitempty"`
+	Mnemonic        string                 `protobuf:"bytes,4,opt,name=mnemonic,proto3" json:"mnemonic,omitempty"`
+	Output          string                 `protobuf:"bytes,5,opt,name=output,proto3" json:"output,omitempty"` // the first one
+	Detail          string                 `protobuf:"bytes,6,opt,name=detail,proto3" json:"detail,omitempty"`
+	Action          []byte                 `protobuf:"bytes,390,opt,name=action,proto3" json:"action,omitempty"`                               // the hash of the action, as Bazel names it
+	ActionBytes     int64                  `protobuf:"varint,391,opt,name=action_bytes,json=actionBytes,proto3" json:"action_bytes,omitempty"` // and its size
+	Blake3          bool                   `protobuf:"varint,392,opt,name=blake3,proto3" json:"blake3,omitempty"`                              // the hash is by BLAKE3, not SHA-256
+	Build           []byte                 `protobuf:"bytes,7,opt,name=build,proto3" json:"build,omitempty"`
+	RunMillis       int64                  `protobuf:"varint,8,opt,name=run_millis,json=runMillis,proto3" json:"run_millis,omitempty"`                       // of the command, the test or the invocation; 0 if it is not known
+	AnswerMillis    int64                  `protobuf:"varint,9,opt,name=answer_millis,json=answerMillis,proto3" json:"answer_millis,omitempty"`              // from the request to the answer
+	Row             *uint32                `protobuf:"varint,370,opt,name=row,proto3,oneof" json:"row,omitempty"`                                            // the action's number in its build, if that is a shift
+	Console         []byte                 `protobuf:"bytes,371,opt,name=console,proto3" json:"console,omitempty"`                                           // a part of what Bazel printed, encrypted to a log key of the account
+	Order           []byte                 `protobuf:"bytes,372,opt,name=order,proto3" json:"order,omitempty"`                                               // the standing order that has that log key; empty for the account's own key
+	Sequence        int64                  `protobuf:"varint,373,opt,name=sequence,proto3" json:"sequence,omitempty"`                                        // of the part, which Bazel may send twice
+	AskedWallMillis int64                  `protobuf:"varint,400,opt,name=asked_wall_millis,json=askedWallMillis,proto3" json:"asked_wall_millis,omitempty"` // when the request came, by the front end's clock
+	Times           *ActionTimes           `protobuf:"bytes,401,opt,name=times,proto3" json:"times,omitempty"`                                               // of an action that a worker has run
+	unknownFields   protoimpl.UnknownFields
+	sizeCache       protoimpl.SizeCache
 }
 
 func (x *InvocationNote) Reset() {
@@ -331,6 +339,27 @@ func (x *InvocationNote) GetDetail() string {
 	return ""
 }
 
+func (x *InvocationNote) GetAction() []byte {
+	if x != nil {
+		return x.Action
+	}
+	return nil
+}
+
+func (x *InvocationNote) GetActionBytes() int64 {
+	if x != nil {
+		return x.ActionBytes
+	}
+	return 0
+}
+
+func (x *InvocationNote) GetBlake3() bool {
+	if x != nil {
+		return x.Blake3
+	}
+	return false
+}
+
 func (x *InvocationNote) GetBuild() []byte {
 	if x != nil {
 		return x.Build
@@ -380,6 +409,105 @@ func (x *InvocationNote) GetSequence() int64 {
 	return 0
 }
 
+func (x *InvocationNote) GetAskedWallMillis() int64 {
+	if x != nil {
+		return x.AskedWallMillis
+	}
+	return 0
+}
+
+func (x *InvocationNote) GetTimes() *ActionTimes {
+	if x != nil {
+		return x.Times
+	}
+	return nil
+}
+
+// ActionTimes places an action in the waterfall of its invocation.
+type ActionTimes struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Step          uint64                 `protobuf:"fixed64,1,opt,name=step,proto3" json:"step,omitempty"`                                    // random; it names this run of the action
+	After         uint64                 `protobuf:"fixed64,2,opt,name=after,proto3" json:"after,omitempty"`                                  // the step that made the last of its inputs, or 0
+	FetchMillis   int64                  `protobuf:"varint,3,opt,name=fetch_millis,json=fetchMillis,proto3" json:"fetch_millis,omitempty"`    // from the assignment to the command's start
+	VerifyMillis  int64                  `protobuf:"varint,4,opt,name=verify_millis,json=verifyMillis,proto3" json:"verify_millis,omitempty"` // from the builder's commitment, or from an early answer, to the delivery
+	Early         bool                   `protobuf:"varint,5,opt,name=early,proto3" json:"early,omitempty"`                                   // the answer came before the verdict
+	Confirmations uint32                 `protobuf:"varint,6,opt,name=confirmations,proto3" json:"confirmations,omitempty"`                   // how many other machines got the same result
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ActionTimes) Reset() {
+	*x = ActionTimes{}
+	mi := &file_gavel_v1_invocations_proto_msgTypes[4]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ActionTimes) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ActionTimes) ProtoMessage() {}
+
+func (x *ActionTimes) ProtoReflect() protoreflect.Message {
+	mi := &file_gavel_v1_invocations_proto_msgTypes[4]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ActionTimes.ProtoReflect.Descriptor instead.
+func (*ActionTimes) Descriptor() ([]byte, []int) {
+	return file_gavel_v1_invocations_proto_rawDescGZIP(), []int{4}
+}
+
+func (x *ActionTimes) GetStep() uint64 {
+	if x != nil {
+		return x.Step
+	}
+	return 0
+}
+
+func (x *ActionTimes) GetAfter() uint64 {
+	if x != nil {
+		return x.After
+	}
+	return 0
+}
+
+func (x *ActionTimes) GetFetchMillis() int64 {
+	if x != nil {
+		return x.FetchMillis
+	}
+	return 0
+}
+
+func (x *ActionTimes) GetVerifyMillis() int64 {
+	if x != nil {
+		return x.VerifyMillis
+	}
+	return 0
+}
+
+func (x *ActionTimes) GetEarly() bool {
+	if x != nil {
+		return x.Early
+	}
+	return false
+}
+
+func (x *ActionTimes) GetConfirmations() uint32 {
+	if x != nil {
+		return x.Confirmations
+	}
+	return 0
+}
+
 var File_gavel_v1_invocations_proto protoreflect.FileDescriptor
 
 const file_gavel_v1_invocations_proto_rawDesc = "" +
@@ -391,7 +519,7 @@ const file_gavel_v1_invocations_proto_rawDesc = "" +
 	"\vPassedNotes\x12\x18\n" +
 	"\aaccount\x18\x01 \x01(\fR\aaccount\x12/\n" +
 	"\x05notes\x18\x02 \x01(\v2\x19.gavel.v1.InvocationNotesR\x05notes\"\x0e\n" +
-	"\fNoteResponse\"\xe9\x04\n" +
+	"\fNoteResponse\"\xad\x06\n" +
 	"\x0eInvocationNote\x121\n" +
 	"\x04kind\x18\x01 \x01(\x0e2\x1d.gavel.v1.InvocationNote.KindR\x04kind\x12\x1e\n" +
 	"\n" +
@@ -400,7 +528,10 @@ const file_gavel_v1_invocations_proto_rawDesc = "" +
 	"\x06target\x18\x03 \x01(\tR\x06target\x12\x1a\n" +
 	"\bmnemonic\x18\x04 \x01(\tR\bmnemonic\x12\x16\n" +
 	"\x06output\x18\x05 \x01(\tR\x06output\x12\x16\n" +
-	"\x06detail\x18\x06 \x01(\tR\x06detail\x12\x14\n" +
+	"\x06detail\x18\x06 \x01(\tR\x06detail\x12\x17\n" +
+	"\x06action\x18\x86\x03 \x01(\fR\x06action\x12\"\n" +
+	"\faction_bytes\x18\x87\x03 \x01(\x03R\vactionBytes\x12\x17\n" +
+	"\x06blake3\x18\x88\x03 \x01(\bR\x06blake3\x12\x14\n" +
 	"\x05build\x18\a \x01(\fR\x05build\x12\x1d\n" +
 	"\n" +
 	"run_millis\x18\b \x01(\x03R\trunMillis\x12#\n" +
@@ -408,7 +539,9 @@ const file_gavel_v1_invocations_proto_rawDesc = "" +
 	"\x03row\x18\xf2\x02 \x01(\rH\x00R\x03row\x88\x01\x01\x12\x19\n" +
 	"\aconsole\x18\xf3\x02 \x01(\fR\aconsole\x12\x15\n" +
 	"\x05order\x18\xf4\x02 \x01(\fR\x05order\x12\x1b\n" +
-	"\bsequence\x18\xf5\x02 \x01(\x03R\bsequence\"\xd6\x01\n" +
+	"\bsequence\x18\xf5\x02 \x01(\x03R\bsequence\x12+\n" +
+	"\x11asked_wall_millis\x18\x90\x03 \x01(\x03R\x0faskedWallMillis\x12,\n" +
+	"\x05times\x18\x91\x03 \x01(\v2\x15.gavel.v1.ActionTimesR\x05times\"\xe9\x01\n" +
 	"\x04Kind\x12\x14\n" +
 	"\x10KIND_UNSPECIFIED\x10\x00\x12\x0f\n" +
 	"\vKIND_CACHED\x10\x01\x12\x0e\n" +
@@ -424,8 +557,16 @@ const file_gavel_v1_invocations_proto_rawDesc = "" +
 	"\tKIND_TEST\x10\t\x12\x10\n" +
 	"\fKIND_CONSOLE\x10\n" +
 	"\x12\x0f\n" +
-	"\vKIND_CAUGHT\x10\vB\x06\n" +
-	"\x04_row2\x7f\n" +
+	"\vKIND_CAUGHT\x10\v\x12\x11\n" +
+	"\rKIND_VERIFIED\x10\fB\x06\n" +
+	"\x04_row\"\xbb\x01\n" +
+	"\vActionTimes\x12\x12\n" +
+	"\x04step\x18\x01 \x01(\x06R\x04step\x12\x14\n" +
+	"\x05after\x18\x02 \x01(\x06R\x05after\x12!\n" +
+	"\ffetch_millis\x18\x03 \x01(\x03R\vfetchMillis\x12#\n" +
+	"\rverify_millis\x18\x04 \x01(\x03R\fverifyMillis\x12\x14\n" +
+	"\x05early\x18\x05 \x01(\bR\x05early\x12$\n" +
+	"\rconfirmations\x18\x06 \x01(\rR\rconfirmations2\x7f\n" +
 	"\vInvocations\x129\n" +
 	"\x04Note\x12\x19.gavel.v1.InvocationNotes\x1a\x16.gavel.v1.NoteResponse\x125\n" +
 	"\x04Pass\x12\x15.gavel.v1.PassedNotes\x1a\x16.gavel.v1.NoteResponseB\x1cZ\x1agavel/api/gavel/v1;gavelv1b\x06proto3"
@@ -443,27 +584,29 @@ func file_gavel_v1_invocations_proto_rawDescGZIP() []byte {
 }
 
 var file_gavel_v1_invocations_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_gavel_v1_invocations_proto_msgTypes = make([]protoimpl.MessageInfo, 4)
+var file_gavel_v1_invocations_proto_msgTypes = make([]protoimpl.MessageInfo, 5)
 var file_gavel_v1_invocations_proto_goTypes = []any{
 	(InvocationNote_Kind)(0), // 0: gavel.v1.InvocationNote.Kind
 	(*InvocationNotes)(nil),  // 1: gavel.v1.InvocationNotes
 	(*PassedNotes)(nil),      // 2: gavel.v1.PassedNotes
 	(*NoteResponse)(nil),     // 3: gavel.v1.NoteResponse
 	(*InvocationNote)(nil),   // 4: gavel.v1.InvocationNote
+	(*ActionTimes)(nil),      // 5: gavel.v1.ActionTimes
 }
 var file_gavel_v1_invocations_proto_depIdxs = []int32{
 	4, // 0: gavel.v1.InvocationNotes.notes:type_name -> gavel.v1.InvocationNote
 	1, // 1: gavel.v1.PassedNotes.notes:type_name -> gavel.v1.InvocationNotes
 	0, // 2: gavel.v1.InvocationNote.kind:type_name -> gavel.v1.InvocationNote.Kind
-	1, // 3: gavel.v1.Invocations.Note:input_type -> gavel.v1.InvocationNotes
-	2, // 4: gavel.v1.Invocations.Pass:input_type -> gavel.v1.PassedNotes
-	3, // 5: gavel.v1.Invocations.Note:output_type -> gavel.v1.NoteResponse
-	3, // 6: gavel.v1.Invocations.Pass:output_type -> gavel.v1.NoteResponse
-	5, // [5:7] is the sub-list for method output_type
-	3, // [3:5] is the sub-list for method input_type
-	3, // [3:3] is the sub-list for extension type_name
-	3, // [3:3] is the sub-list for extension extendee
-	0, // [0:3] is the sub-list for field type_name
+	5, // 3: gavel.v1.InvocationNote.times:type_name -> gavel.v1.ActionTimes
+	1, // 4: gavel.v1.Invocations.Note:input_type -> gavel.v1.InvocationNotes
+	2, // 5: gavel.v1.Invocations.Pass:input_type -> gavel.v1.PassedNotes
+	3, // 6: gavel.v1.Invocations.Note:output_type -> gavel.v1.NoteResponse
+	3, // 7: gavel.v1.Invocations.Pass:output_type -> gavel.v1.NoteResponse
+	6, // [6:8] is the sub-list for method output_type
+	4, // [4:6] is the sub-list for method input_type
+	4, // [4:4] is the sub-list for extension type_name
+	4, // [4:4] is the sub-list for extension extendee
+	0, // [0:4] is the sub-list for field type_name
 }
 
 func init() { file_gavel_v1_invocations_proto_init() }
@@ -478,7 +621,7 @@ func file_gavel_v1_invocations_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_gavel_v1_invocations_proto_rawDesc), len(file_gavel_v1_invocations_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   4,
+			NumMessages:   5,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -71,7 +71,7 @@ func (b *build) replace(c *crate, project *settings, inBuild *route, k kind) (*r
 		set(&b.settings.Source, name, t)
 	}
 	if last := names[len(names)-1]; b.attached[last] != r {
-		return nil, fmt.Errorf("cargo's settings take it from %s, and those for another lock file take other files from there: submit them as two builds", last)
+		return nil, fmt.Errorf("two lock files need different files from cargo's source %s: submit them as two builds", last)
 	}
 	return r, nil
 }

@@ -59,7 +59,7 @@ var rustVersion = regexp.MustCompile(`^[0-9]+(\.[0-9]+){0,2}$`)
 // indexed returns the line for a crate, as the index of its registry has it.
 func (m *manifest) indexed(c *crate) ([]byte, error) {
 	if m.Package.Name != c.name || m.Package.Version != c.version {
-		return nil, fmt.Errorf("its Cargo.toml is that of %.100q", m.Package.Name+" "+m.Package.Version)
+		return nil, fmt.Errorf("its Cargo.toml describes a different crate, %.100q", m.Package.Name+" "+m.Package.Version)
 	}
 	e := entry{Name: c.name, Version: c.version, Needs: []need{}, Sum: c.sum.Hex, Features: map[string][]string{}, Links: m.Package.Links}
 	if rustVersion.MatchString(m.Package.RustVersion) {
@@ -101,7 +101,7 @@ func (e *entry) need(all needs, target string, c *crate) error {
 		for _, name := range slices.Sorted(maps.Keys(group.table)) {
 			n, err := readNeed(name, group.table[name], c)
 			if err != nil {
-				return fmt.Errorf("its Cargo.toml: %s: %w", name, err)
+				return fmt.Errorf("dependency %s in its Cargo.toml: %w", name, err)
 			}
 			if n.Kind = group.kind; target != "" {
 				n.Target = &target
@@ -147,7 +147,7 @@ func readNeed(name string, value any, c *crate) (*need, error) {
 			}
 		}
 	default:
-		return nil, fmt.Errorf("a dependency must have a version")
+		return nil, fmt.Errorf("the version is missing")
 	}
 	if n.Wanted == "" {
 		n.Wanted = "*"

@@ -146,12 +146,12 @@ func TestCratesThatCannotBeUsed(t *testing.T) {
 		file []byte
 		want string
 	}{
-		{nil, "it is not packed with gzip"},
-		{pack("x-1.0.0/Cargo.toml", "")[:40], "it is damaged"},
-		{pack("x-1.0.0/src/lib.rs", ""), "it has no Cargo.toml"},
+		{nil, "the archive is not a gzip file"},
+		{pack("x-1.0.0/Cargo.toml", "")[:40], "the archive is damaged"},
+		{pack("x-1.0.0/src/lib.rs", ""), "the archive has no Cargo.toml"},
 		{pack("x-1.0.0/Cargo.toml", "a"), "its Cargo.toml: line 1: "},
-		{pack("x-1.0.0/Cargo.toml", "[package]\nname = 'y'\nversion = '1.0.0'"), `its Cargo.toml is that of "y 1.0.0"`},
-		{pack("x-1.0.0/Cargo.toml", "[package]\nname = 'x'\nversion = '1.0.0'\n[dependencies]\ny = 3"), "its Cargo.toml: y: a dependency must have a version"},
+		{pack("x-1.0.0/Cargo.toml", "[package]\nname = 'y'\nversion = '1.0.0'"), `its Cargo.toml describes a different crate, "y 1.0.0"`},
+		{pack("x-1.0.0/Cargo.toml", "[package]\nname = 'x'\nversion = '1.0.0'\n[dependencies]\ny = 3"), "dependency y in its Cargo.toml: the version is missing"},
 	} {
 		m, err := unpackManifest(bytes.NewReader(c.file), "x-1.0.0")
 		if err == nil {

@@ -114,7 +114,7 @@ func parseLock(text io.Reader, name string) ([]*crate, error) {
 		return nil, err
 	}
 	if len(all.Package) == 0 && all.Root == nil {
-		return nil, errors.New("it names no package, not even the project: restore it from version control")
+		return nil, errors.New("the file lists no package, not even the project: restore the file from version control")
 	}
 	var out []*crate
 	for _, p := range all.Patch.Unused {
@@ -144,7 +144,7 @@ func (p *lockPackage) identity() (*crate, error) {
 		return nil, nil
 	}
 	if !crateName.MatchString(p.Name) || !crateVersion.MatchString(p.Version) {
-		return nil, fmt.Errorf("%.100q is not a name and version of a crate", p.Name+" "+p.Version)
+		return nil, fmt.Errorf("%.100q is not a valid crate name and version", p.Name+" "+p.Version)
 	}
 	c := &crate{name: p.Name, version: p.Version, source: p.Source, needs: p.Dependencies}
 	var err error
@@ -167,9 +167,9 @@ func (p *lockPackage) crate(sums map[string]string) (*crate, error) {
 	}
 	switch sum {
 	case "":
-		return nil, fmt.Errorf("%s has no hash: type `cargo fetch` in the project, which adds the hash and keeps the version", c.label())
+		return nil, fmt.Errorf("%s has no hash: run `cargo fetch` in the project, which adds the hash and keeps the version", c.label())
 	case "<none>":
-		return nil, fmt.Errorf("%s has no hash, because it was locked without a registry: remove its line with <none> and type `cargo fetch` in the project, which adds the hash and keeps the version", c.label())
+		return nil, fmt.Errorf("%s has no hash, because it was locked without a registry: remove its line with <none> and run `cargo fetch` in the project, which adds the hash and keeps the version", c.label())
 	}
 	if c.sum, err = fetch.ParseHex(fetch.SHA256, sum); err != nil {
 		return nil, fmt.Errorf("%s: %w", c.label(), err)

@@ -91,18 +91,18 @@ func TestLockFilesThatCannotBeUsed(t *testing.T) {
 		narrow.Write([]byte{byte(u), byte(u >> 8)})
 	}
 	for text, want := range map[string]string{
-		"":                                       "names no package, not even the project: restore it",
-		narrow.String():                          "not encoded in UTF-8, and cargo reads nothing else",
-		one:                                      "x 1.0.0 has no hash: type `cargo fetch`",
-		one + "checksum = '<none>'":              "remove its line with <none> and type `cargo fetch`",
-		one + "checksum = 'abcd'":                "x 1.0.0: a sha256 has 32 bytes, this one has 2",
-		one + "<<<<<<< HEAD\n":                   "line 5 begins with <<<<<<<: it has a merge conflict of git",
-		one + "checksum = 1":                     "line 5: package.checksum has another type",
+		"":                                       "lists no package, not even the project: restore the file",
+		narrow.String():                          "not encoded in UTF-8, which cargo requires",
+		one:                                      "x 1.0.0 has no hash: run `cargo fetch`",
+		one + "checksum = '<none>'":              "remove its line with <none> and run `cargo fetch`",
+		one + "checksum = 'abcd'":                "x 1.0.0: the sha256 hash has 2 bytes, want 32",
+		one + "<<<<<<< HEAD\n":                   "line 5 begins with <<<<<<<: the file has a git merge conflict",
+		one + "checksum = 1":                     "line 5: package.checksum has the wrong type",
 		one + "checksum = ":                      "line 5: ",
-		strings.Replace(one, "'x'", "''", 1):     `" 1.0.0" is not a name and version of a crate`,
-		strings.Replace(one, "'x'", "'../x'", 1): `"../x 1.0.0" is not a name and version of a crate`,
-		strings.Replace(one, "1.0.0", "1", 1):    `"x 1" is not a name and version of a crate`,
-		strings.Replace(one, "registry+", "svn+", 1): "is not a source that cargo writes",
+		strings.Replace(one, "'x'", "''", 1):     `" 1.0.0" is not a valid crate name and version`,
+		strings.Replace(one, "'x'", "'../x'", 1): `"../x 1.0.0" is not a valid crate name and version`,
+		strings.Replace(one, "1.0.0", "1", 1):    `"x 1" is not a valid crate name and version`,
+		strings.Replace(one, "registry+", "svn+", 1): "is not a valid cargo source",
 		strings.Replace(one, "https://", "", 1):      "is not a URL such as",
 	} {
 		if _, err := parseLock(strings.NewReader(text), "Cargo.lock"); err == nil || !strings.Contains(err.Error(), want) {

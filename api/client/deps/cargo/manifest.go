@@ -49,23 +49,23 @@ func readManifest(path, stem string) (*manifest, error) {
 func unpackManifest(packed io.Reader, stem string) (*manifest, error) {
 	unpacked, err := gzip.NewReader(packed)
 	if err != nil {
-		return nil, fmt.Errorf("it is not packed with gzip: %w", err)
+		return nil, fmt.Errorf("the archive is not a gzip file: %w", err)
 	}
 	archive := tar.NewReader(io.LimitReader(unpacked, maxUnpackedBytes))
 	for {
 		entry, err := archive.Next()
 		if errors.Is(err, io.EOF) {
-			return nil, errors.New("it has no Cargo.toml")
+			return nil, errors.New("the archive has no Cargo.toml")
 		}
 		if err != nil {
-			return nil, fmt.Errorf("it is damaged: %w", err)
+			return nil, fmt.Errorf("the archive is damaged: %w", err)
 		}
 		if strings.TrimPrefix(entry.Name, "./") != stem+"/Cargo.toml" {
 			continue
 		}
 		var m manifest
 		if err := readTOML(archive, &m); err != nil {
-			return nil, fmt.Errorf("its Cargo.toml: %w", err)
+			return nil, fmt.Errorf("reading its Cargo.toml: %w", err)
 		}
 		if m.Package.Name == "" {
 			m.Package = m.Project

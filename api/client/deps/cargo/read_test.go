@@ -97,7 +97,7 @@ func TestRegistryBesideCratesIO(t *testing.T) {
 	settings := registry.CargoConfig(url) + "[registries.my-company]\nindex = '" + index + "'\n"
 	t.Run("without a token", func(t *testing.T) {
 		user(t, map[string]string{".cargo/config.toml": settings})
-		if err := fails(t, write(t, project), "Cargo.lock"); !strings.Contains(err, "Cargo.lock names inner 0.1.0: ") || !strings.Contains(err, "type `cargo login --registry my-company`") {
+		if err := fails(t, write(t, project), "Cargo.lock"); !strings.Contains(err, "Cargo.lock names inner 0.1.0: ") || !strings.Contains(err, "run `cargo login --registry my-company`") {
 			t.Error(err)
 		}
 	})
@@ -145,7 +145,7 @@ func TestFilesOfCargo(t *testing.T) {
 	home := map[string]string{".cargo/config.toml": mirror}
 	user(t, home)
 	// Several crates are asked for at once, and the message names the one that failed first.
-	want := regexp.MustCompile("^Cargo\\.lock names (\\S+) (\\S+), and its file (\\S+)\\.crate cannot be had: the index of the registry https://git\\.example\\.com/index is a git repository.*type `cargo fetch --locked`")
+	want := regexp.MustCompile("^Cargo\\.lock names (\\S+) (\\S+), but the package's file (\\S+)\\.crate cannot be fetched: the index of the registry https://git\\.example\\.com/index is a git repository.*run `cargo fetch --locked`")
 	if err := fails(t, write(t, project), "Cargo.lock"); err == "" {
 		t.Error("a git index is read")
 	} else if said := want.FindStringSubmatch(err); said == nil || said[1]+"-"+said[2] != said[3] {
@@ -172,7 +172,7 @@ func TestLocalRegistry(t *testing.T) {
 	}
 	dir := write(t, map[string]string{"Cargo.lock": registry.CargoLock("app", "0.1.0", r)})
 	at := user(t, home)
-	if err := fails(t, dir, "Cargo.lock"); !strings.Contains(err, "left-1.0.0.crate cannot be had: file://"+at+"/mirror/left-1.0.0.crate") {
+	if err := fails(t, dir, "Cargo.lock"); !strings.Contains(err, "left-1.0.0.crate cannot be fetched: file://"+at+"/mirror/left-1.0.0.crate") {
 		t.Error(err)
 	}
 	home["mirror/left-1.0.0.crate"] = string(r.Crate("left", "1.0.0"))

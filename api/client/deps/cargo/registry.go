@@ -53,14 +53,14 @@ func (s *settings) downloads(ctx context.Context, web *fetch.Client, at source) 
 		text, err = web.Get(ctx, []fetch.Source{config}, maxIndexConfigBytes)
 	}
 	if err != nil {
-		return nil, fmt.Errorf("its config.json cannot be had: %w", err)
+		return nil, fmt.Errorf("its config.json cannot be fetched: %w", err)
 	}
 	var says struct {
 		Downloads string `json:"dl"`
 		Private   bool   `json:"auth-required"`
 	}
 	if err := json.Unmarshal(text, &says); err != nil || says.Downloads == "" {
-		return nil, fmt.Errorf("its config.json does not say where crates are: is %s/ the URL of an index?", at)
+		return nil, fmt.Errorf("its config.json has no download URL for crates: is %s/ an index URL?", at)
 	}
 	d := &downloads{template: says.Downloads, via: via}
 	if !says.Private {
@@ -77,11 +77,11 @@ func (s *settings) downloads(ctx context.Context, web *fetch.Client, at source) 
 
 func (s *settings) noToken(at source, err error) error {
 	if !errors.Is(err, errNoToken) {
-		return fmt.Errorf("it wants a token: %w", err)
+		return fmt.Errorf("the registry needs a token: %w", err)
 	}
 	name := "NAME"
 	if names := s.names(at); len(names) > 0 {
 		name = names[0]
 	}
-	return fmt.Errorf("it wants a token, and %w: type `cargo login --registry %s`", err, name)
+	return fmt.Errorf("the registry needs a token, but %w: run `cargo login --registry %s`", err, name)
 }

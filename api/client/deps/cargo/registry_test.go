@@ -95,7 +95,7 @@ func TestNotAnIndex(t *testing.T) {
 	defer server.Close()
 	user(t, nil)
 	_, err := (&settings{}).downloads(context.Background(), client(t), source{kind: sparse, at: server.URL})
-	if err == nil || !strings.Contains(err.Error(), "does not say where crates are: is "+server.URL+"/ the URL of an index?") {
+	if err == nil || !strings.Contains(err.Error(), "has no download URL for crates: is "+server.URL+"/ an index URL?") {
 		t.Error(err)
 	}
 }

@@ -48,7 +48,7 @@ func (r *replica) index(got []fetch.Got, into map[string][]byte) error {
 			lines[c], err = m.indexed(c)
 		}
 		if err != nil {
-			return fmt.Errorf("%s names %s, and its file cannot be used: %w", c.lock, c.label(), err)
+			return fmt.Errorf("%s names %s, whose file cannot be used: %w", c.lock, c.label(), err)
 		}
 	}
 	for name, text := range indexFiles(lines) {

@@ -111,5 +111,5 @@ func (t *sourceTable) place() (source, error) {
 	case 1:
 		return all[0], nil
 	}
-	return source{}, fmt.Errorf("it names two places, %s and %s, and cargo allows one", all[0], all[1])
+	return source{}, fmt.Errorf("the section sets both %s and %s, but cargo allows only one location", all[0], all[1])
 }

@@ -113,7 +113,7 @@ func (s *settings) read(dir, name string, trusted bool) error {
 // readSettings reads one file and those that it includes, which count less.
 func readSettings(path string, trusted bool, depth int) (*settings, error) {
 	if depth > maxIncludes {
-		return nil, fmt.Errorf("%s is included by files that include each other", path)
+		return nil, fmt.Errorf("%s is part of an include cycle", path)
 	}
 	one := &settings{}
 	if err := readFile(path, one); err != nil {

@@ -34,9 +34,9 @@ func TestSettings(t *testing.T) {
 		"the token of another":         {map[string]string{home: "[registries.my-reg]\nindex = 'https://other.com/i'\ntoken = 'a'"}, "", theToken, errNoToken.Error()},
 		"a token that a command prints": {map[string]string{home: "[registries.my-reg]\nindex = 'https://e.com/i'\ncredential-provider = ['cargo:token-from-stdout', 'sh', '-c', 'echo $0 $CARGO_REGISTRY_NAME_OPT', '{index_url}']"},
 			"", theToken, "https://e.com/i my-reg"},
-		"a command that fails":          {map[string]string{home: "[registries.my-reg]\nindex = 'https://e.com/i'\n[registry]\nglobal-credential-providers = ['cargo:token-from-stdout cat /absent']"}, "", theToken, "cat, which prints it, fails: exit status 1: cat: /absent: No such file or directory"},
-		"a command of the project":      {map[string]string{project: "[registries.my-reg]\nindex = 'https://e.com/i'\ncredential-provider = 'cargo:token-from-stdout touch DIR/ran'"}, "", theToken, "the project's settings name a command that prints it, and gavel runs none that comes with a project: move credential-provider to your own settings"},
-		"a token in the desktop's keys": {map[string]string{home: "[registries.my-reg]\nindex = 'https://e.com/i'\ncredential-provider = 'cargo:libsecret'"}, "", theToken, "cargo:libsecret has it, and only cargo can ask that: type `cargo fetch --locked` in the project and submit again, then the crates are taken from cargo's own files"},
+		"a command that fails":          {map[string]string{home: "[registries.my-reg]\nindex = 'https://e.com/i'\n[registry]\nglobal-credential-providers = ['cargo:token-from-stdout cat /absent']"}, "", theToken, "the token command cat failed: exit status 1: cat: /absent: No such file or directory"},
+		"a command of the project":      {map[string]string{project: "[registries.my-reg]\nindex = 'https://e.com/i'\ncredential-provider = 'cargo:token-from-stdout touch DIR/ran'"}, "", theToken, "the project's settings specify a command that prints the token, but gavel does not run commands from a project: move credential-provider to your own settings"},
+		"a token in the desktop's keys": {map[string]string{home: "[registries.my-reg]\nindex = 'https://e.com/i'\ncredential-provider = 'cargo:libsecret'"}, "", theToken, "only cargo can get the token from the credential provider cargo:libsecret: run `cargo fetch --locked` in the project and submit again; gavel then uses cargo's cache"},
 		"the last provider first":       {map[string]string{home: "[registries.my-reg]\nindex = 'https://e.com/i'\ntoken = 'a'\n[registry]\nglobal-credential-providers = ['cargo:token', 'cargo:token-from-stdout echo b']"}, "", theToken, "b"},
 		"included files":                {map[string]string{home: "include = ['one.toml', { path = '../two.toml' }, { path = 'none.toml', optional = true }]\n[http]\ncainfo = 'a'", "home/.cargo/one.toml": proxy("one"), "home/two.toml": proxy("two") + "cainfo = 'b'"}, "", func(s *settings) string { return s.HTTP.Proxy + " " + s.HTTP.CAInfo }, "two DIR/home/a"},
 	} {
@@ -87,14 +87,14 @@ func theToken(s *settings) string {
 func TestSettingsThatCannotBeUsed(t *testing.T) {
 	for text, want := range map[string]string{
 		"[http":                     "config.toml: line 1: ",
-		"[http]\nproxy = 1":         "config.toml: line 2: http.proxy has another type",
-		"include = 'config.toml'":   "config.toml is included by files that include each other",
+		"[http]\nproxy = 1":         "config.toml: line 2: http.proxy has the wrong type",
+		"include = 'config.toml'":   "config.toml is part of an include cycle",
 		"include = 3":               "include must be a list of paths",
 		"include = ['absent.toml']": "absent.toml: no such file",
 		"[source.crates-io]\nreplace-with = 'a'\n[source.a]\nregistry = 'https://a.com'\nreplace-with = 'crates-io'": "cargo's settings replace [source.crates-io] with itself",
-		"[source.crates-io]\nreplace-with = 'a'\n[source.a]\nregistry = 'https://a.com'\ndirectory = 'd'":            "cargo's settings: [source.a]: it names two places, https://a.com and ",
+		"[source.crates-io]\nreplace-with = 'a'\n[source.a]\nregistry = 'https://a.com'\ndirectory = 'd'":            "cargo's settings: [source.a]: the section sets both https://a.com and ",
 		"[source.crates-io]\nreplace-with = 'a'\n[source.a]\nregistry = 'a.com'":                                     `cargo's settings: [source.a]: "a.com" is not a URL`,
-		"[source.crates-io]\nreplace-with = 'a'":                                                                     "replace its registry with a, and do not say where that is: add [source.a]",
+		"[source.crates-io]\nreplace-with = 'a'":                                                                     "replace the crate's registry with the undefined source a: add [source.a]",
 	} {
 		user(t, map[string]string{".cargo/config.toml": text})
 		dir := write(t, map[string]string{"Cargo.lock": "[[package]]\nname = 'x'\nversion = '1.0.0'\nsource = 'registry+https://github.com/rust-lang/crates.io-index'\nchecksum = '" + fmt.Sprintf("%064d", 0) + "'"})

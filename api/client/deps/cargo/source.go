@@ -57,7 +57,7 @@ func parseSource(text string) (source, error) {
 		u.RawQuery = ""
 		return gitAt(u.String(), ref)
 	}
-	return source{}, fmt.Errorf("%.100q is not a source that cargo writes", text)
+	return source{}, fmt.Errorf("%.100q is not a valid cargo source", text)
 }
 
 // registryAt returns the registry whose index has a URL. Sparse ones begin with sparse+.

@@ -31,7 +31,7 @@ func (s *supply) add(ctx context.Context, crates []*crate) error {
 		return s.own(end)
 	}
 	if crates[0].unused {
-		return fmt.Errorf("it is a patch that no package needs, and cargo wants to read it from %s all the same: remove it from [patch] in Cargo.toml, type `cargo fetch`, and submit again", from)
+		return fmt.Errorf("the crate is an unused patch, but cargo still reads it from %s: remove the crate from [patch] in Cargo.toml, run `cargo fetch`, and submit again", from)
 	}
 	here, err := s.user.route(from)
 	if err != nil {
@@ -41,7 +41,7 @@ func (s *supply) add(ctx context.Context, crates []*crate) error {
 	switch here.end.kind {
 	case "":
 		last := here.names[len(here.names)-1]
-		return fmt.Errorf("cargo's settings replace its registry with %s, and do not say where that is: add [source.%s]", last, last)
+		return fmt.Errorf("cargo's settings replace the crate's registry with the undefined source %s: add [source.%s]", last, last)
 	case git:
 		return s.fromGit(crates)
 	case directory:
@@ -87,7 +87,7 @@ func (s *supply) own(at source) error {
 	if at.kind == localRegistry {
 		how = "cargo local-registry --sync Cargo.lock " + name
 	}
-	return fmt.Errorf("the project's cargo settings take it from %s, which is not there: type `%s`", name, how)
+	return fmt.Errorf("the project's cargo settings say that the crate is in %s, which does not exist: run `%s`", name, how)
 }
 
 // packed adds the files of crates as registries have them.
@@ -125,7 +125,7 @@ func (s *supply) locate(ctx context.Context, at source, files []*fetch.File, of 
 	case at.kind == gitIndex && at != cratesIO:
 		for _, f := range files {
 			f.Otherwise = func(context.Context) (string, error) {
-				return "", fmt.Errorf("the index of the registry %s is a git repository, and only cargo reads those: type `cargo fetch --locked` in the project and submit again, then the file is taken from cargo's own", at)
+				return "", fmt.Errorf("the index of the registry %s is a git repository, which only cargo can read: run `cargo fetch --locked` in the project and submit again; gavel then uses cargo's cache", at)
 			}
 		}
 		return nil
@@ -139,7 +139,7 @@ func (s *supply) locate(ctx context.Context, at source, files []*fetch.File, of 
 	}
 	from, err := s.user.downloads(ctx, s.web, at)
 	if err != nil {
-		return fmt.Errorf("asking its registry %s: %w", at, err)
+		return fmt.Errorf("querying the crate's registry %s: %w", at, err)
 	}
 	for _, f := range files {
 		f.From = []fetch.Source{from.of(of.crates[f])}

@@ -28,14 +28,14 @@ func readTOML(from io.Reader, into any) error {
 		return err
 	}
 	if len(raw) > maxTextBytes {
-		return fmt.Errorf("it is larger than %d MiB", maxTextBytes>>20)
+		return fmt.Errorf("the file is larger than %d MiB", maxTextBytes>>20)
 	}
 	text, err := typed.Text(raw)
 	if err != nil {
 		return err
 	}
 	if !utf8.Valid(raw) || bytes.IndexByte(raw, 0) >= 0 {
-		return errors.New("it is not encoded in UTF-8, and cargo reads nothing else: save it as UTF-8")
+		return errors.New("the file is not encoded in UTF-8, which cargo requires: save it as UTF-8")
 	}
 	return locktext.TOML(text, into)
 }

@@ -12,7 +12,7 @@ import (
 )
 
 // errNoToken says that the settings have no token for a registry.
-var errNoToken = errors.New("your cargo settings have no token for it")
+var errNoToken = errors.New("your cargo settings have no token for this registry")
 
 // names returns the names under which the settings know a registry. The environment's come first.
 func (s *settings) names(at source) []string {
@@ -79,9 +79,9 @@ func provide(ctx context.Context, provider []string, name string, r *registryDat
 	case len(provider) == 0 || provider[0] == "cargo:token":
 		return r.Token, nil
 	case provider[0] != "cargo:token-from-stdout" || len(provider) == 1:
-		return "", fmt.Errorf("%s has it, and only cargo can ask that: type `cargo fetch --locked` in the project and submit again, then the crates are taken from cargo's own files", provider[0])
+		return "", fmt.Errorf("only cargo can get the token from the credential provider %s: run `cargo fetch --locked` in the project and submit again; gavel then uses cargo's cache", provider[0])
 	case r.Provider != nil && !r.trusted:
-		return "", fmt.Errorf("the project's settings name a command that prints it, and gavel runs none that comes with a project: move credential-provider to your own settings")
+		return "", fmt.Errorf("the project's settings specify a command that prints the token, but gavel does not run commands from a project: move credential-provider to your own settings")
 	}
 	args := slices.Clone(provider[2:])
 	for i := range args {
@@ -94,7 +94,7 @@ func provide(ctx context.Context, provider []string, name string, r *registryDat
 	out, err := command.Output()
 	if err != nil {
 		line, _, _ := strings.Cut(strings.TrimSpace(complaint.String()), "\n")
-		return "", fmt.Errorf("%s, which prints it, fails: %w: %.200s", provider[1], err, line)
+		return "", fmt.Errorf("the token command %s failed: %w: %.200s", provider[1], err, line)
 	}
 	return strings.TrimSpace(string(out)), nil
 }

@@ -25,12 +25,12 @@ const checksumFile = ".cargo-checksum.json"
 func (s *supply) unpacked(dir string, crates []*crate, to *replica) error {
 	places, err := vendored(dir)
 	if err != nil {
-		return fmt.Errorf("reading %s, from which cargo's settings take it: %w", dir, err)
+		return fmt.Errorf("reading the source directory %s from cargo's settings: %w", dir, err)
 	}
 	for _, c := range crates {
 		at, ok := places[c.stem()]
 		if !ok {
-			return fmt.Errorf("cargo's settings take %s from %s, which does not have it: type `cargo vendor --locked` there anew", c.label(), dir)
+			return fmt.Errorf("cargo's settings say that %s is in %s, but that directory lacks the crate: run `cargo vendor --locked` again to update the directory", c.label(), dir)
 		}
 		if err := c.sameAs(at); err != nil {
 			return err
@@ -57,7 +57,7 @@ func vendored(dir string) (map[string]string, error) {
 			continue // such as a README
 		}
 		if err != nil {
-			return nil, fmt.Errorf("the Cargo.toml of %s: %w", e.Name(), err)
+			return nil, fmt.Errorf("reading the Cargo.toml of %s: %w", e.Name(), err)
 		}
 		out[m.Package.Name+"-"+m.Package.Version] = at
 	}
@@ -77,7 +77,7 @@ func (c *crate) sameAs(dir string) error {
 		return fmt.Errorf("%s: %w", filepath.Join(dir, checksumFile), err)
 	}
 	if c.sum.Hex != "" && has.Package != c.sum.Hex {
-		return fmt.Errorf("%s has %s with the hash %.100q, and the lock file wants %s", dir, c.label(), has.Package, c.sum.Hex)
+		return fmt.Errorf("%s has %s with the hash %.100q, but the lock file expects %s", dir, c.label(), has.Package, c.sum.Hex)
 	}
 	return nil
 }

@@ -32,7 +32,7 @@ func TestVendoredInProject(t *testing.T) {
 	r, _ := serve(t, crates[0])
 	user(t, nil)
 	project := map[string]string{"app/Cargo.lock": registry.CargoLock("app", "0.1.0", r), ".cargo/config.toml": vendor}
-	if err := fails(t, write(t, project), "app/Cargo.lock"); !strings.Contains(err, "app/Cargo.lock names left 1.0.0: the project's cargo settings take it from vendor, which is not there") {
+	if err := fails(t, write(t, project), "app/Cargo.lock"); !strings.Contains(err, "app/Cargo.lock names left 1.0.0: the project's cargo settings say that the crate is in vendor, which does not exist") {
 		t.Error(err)
 	}
 	maps.Copy(project, vendoredFiles(r, "vendor/left", crates[0]))
@@ -49,7 +49,7 @@ func TestVendoredOutside(t *testing.T) {
 	maps.Copy(home, vendoredFiles(r, "vendor/left", crates[1]))
 	dir := write(t, map[string]string{"Cargo.lock": registry.CargoLock("app", "0.1.0", r)})
 	user(t, home)
-	if err := fails(t, dir, "Cargo.lock"); !strings.Contains(err, "vendor, which does not have it") {
+	if err := fails(t, dir, "Cargo.lock"); !strings.Contains(err, "vendor, but that directory lacks the crate") {
 		t.Error(err)
 	}
 	maps.Copy(home, vendoredFiles(r, "vendor/left-1.0.0", crates[0]))
@@ -101,7 +101,7 @@ func TestFromGit(t *testing.T) {
 	}
 	project["Cargo.lock"] = strings.Replace(lock, "[[package]]\nname = 'fork'", "[[patch.unused]]\nname = 'fork'", 1)
 	delete(project, ".cargo/config.toml")
-	if err := fails(t, write(t, project), "Cargo.lock"); !strings.Contains(err, "it is a patch that no package needs") {
+	if err := fails(t, write(t, project), "Cargo.lock"); !strings.Contains(err, "the crate is an unused patch") {
 		t.Error(err)
 	}
 }

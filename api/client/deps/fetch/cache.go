@@ -73,7 +73,7 @@ func (c *Client) adopt(f *File, from string) (Got, error) {
 		return Got{}, err
 	}
 	if !info.Mode().IsRegular() {
-		return Got{}, fmt.Errorf("%s is not a file", from)
+		return Got{}, fmt.Errorf("%s is not a regular file", from)
 	}
 	temporary, err := c.temporary()
 	if err != nil {

@@ -42,10 +42,10 @@ func NewCommit(address, id string) (*Commit, error) {
 	} else if _, err := url.Parse(address); err == nil && repositoryURL.MatchString(address) {
 		c.URLs = []string{address}
 	} else {
-		return nil, fmt.Errorf("%.200q is no address of a git repository: want https://, ssh://, git:// or file://", Shown(address))
+		return nil, fmt.Errorf("%.200q is not the address of a git repository: want https://, ssh://, git:// or file://", Shown(address))
 	}
 	if !commitID.MatchString(c.ID) {
-		return nil, fmt.Errorf("it comes from git at %.50q, and only all 40 digits of a commit's id say exactly which files these are", id)
+		return nil, fmt.Errorf("the git commit %.50q is not a full id: want all 40 digits", id)
 	}
 	return c, nil
 }
@@ -112,7 +112,7 @@ func (c *Commit) submodule(dir, address, id string) (*Commit, error) {
 			return nil, fmt.Errorf("its submodule %s: %w", dir, err)
 		}
 		if one.local() && !c.local() {
-			return nil, fmt.Errorf("its submodule %s names a directory of this machine", dir)
+			return nil, fmt.Errorf("its submodule %s points to a local directory", dir)
 		}
 		out.URLs = append(out.URLs, one.URLs...)
 	}

@@ -44,7 +44,7 @@ func (c *Client) Fetch(ctx context.Context, files []*File, progress func(Progres
 	return out, err
 }
 
-var errTooLarge = fmt.Errorf("it is larger than %d GiB", int64(MaxFileBytes)>>30)
+var errTooLarge = fmt.Errorf("the file is larger than %d GiB", int64(MaxFileBytes)>>30)
 
 // meter adds up the progress of all downloads.
 type meter struct {
@@ -71,7 +71,7 @@ func (c *Client) bring(ctx context.Context, f *File, m *meter) (Got, error) {
 			return got, nil
 		}
 	}
-	err := fmt.Errorf("no registry is set for it: it %w", ErrAbsent)
+	err := fmt.Errorf("the file %w, because no registry is configured for it", ErrAbsent)
 	for _, s := range f.From {
 		var got Got
 		if got, err = c.download(ctx, f, s, m); err == nil {
@@ -101,11 +101,11 @@ func (c *Client) bring(ctx context.Context, f *File, m *meter) (Got, error) {
 
 // failed names package, file and lock file.
 func (f *File) failed(err error) error {
-	return fmt.Errorf("%s names %s, and its file %s cannot be had: %w", f.Lock, f.Label, f.Name, err)
+	return fmt.Errorf("%s names %s, but the package's file %s cannot be fetched: %w", f.Lock, f.Label, f.Name, err)
 }
 
 // ErrReplaced says that a registry has another file than the one that the lock file names.
-var ErrReplaced = errors.New("it was replaced after the lock file was written, or the lock file was changed")
+var ErrReplaced = errors.New("the published file was replaced after the lock file was written, or the lock file was changed")
 
 // explain says what it means that a file is not the one that the lock file names.
 func (f *File) explain(err error, from string, page bool) error {
@@ -115,9 +115,9 @@ func (f *File) explain(err error, from string, page bool) error {
 	}
 	switch {
 	case page:
-		return fmt.Errorf("what came%s is a web page and not the file: does a proxy, or a page to log in, answer in the registry's place?", from)
+		return fmt.Errorf("the download%s is a web page, not the file: check whether a proxy or a login page answers instead of the registry", from)
 	case errors.As(err, &other):
-		return fmt.Errorf("%w: the file%s has the hash %s, and %s says %s", ErrReplaced, from, other.has, f.Lock, other.want)
+		return fmt.Errorf("%w: the file%s has the hash %s, but %s expects %s", ErrReplaced, from, other.has, f.Lock, other.want)
 	}
 	return fmt.Errorf("the file%s cannot be used: %w", from, err)
 }
@@ -125,7 +125,7 @@ func (f *File) explain(err error, from string, page bool) error {
 // download gets a file from one source. What is there of an earlier attempt is not sent again.
 func (c *Client) download(ctx context.Context, f *File, s Source, m *meter) (Got, error) {
 	if len(f.Sums) == 0 {
-		return Got{}, errors.New("the lock file has no hash for it")
+		return Got{}, errors.New("the lock file has no hash for this file")
 	}
 	part, err := c.part(f.Sums[0])
 	if err != nil {
@@ -230,7 +230,7 @@ func (p *part) tell(m *meter, whole int64) {
 func (c *Client) part(s Sum) (*part, error) {
 	dir := filepath.Join(c.dir, partsDir)
 	if err := os.MkdirAll(dir, 0o700); err != nil {
-		return nil, fmt.Errorf("making the cache: %w", err)
+		return nil, fmt.Errorf("creating the cache directory: %w", err)
 	}
 	// Windows can rename an open file only if it was opened through a Root.
 	root, err := os.OpenRoot(dir)

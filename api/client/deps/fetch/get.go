@@ -19,13 +19,13 @@ import (
 )
 
 // ErrAbsent says that a registry answered that it does not have what was asked for.
-var ErrAbsent = errors.New("is not there")
+var ErrAbsent = errors.New("is not available")
 
 // ErrUnknown says that a registry wants to know who asks (401).
 var ErrUnknown = errors.New("wants credentials")
 
 // errSilent says that a registry has sent nothing for the client's Patience.
-var errSilent = errors.New("the registry is silent")
+var errSilent = errors.New("the registry does not answer")
 
 // answerError is the error for an answer that has not what was asked for.
 type answerError struct {
@@ -71,7 +71,7 @@ func lasting(err error) bool {
 // Get returns a small document, such as a registry's index, of at most limit bytes. Its sources
 // are tried in order. The error wraps ErrAbsent if none has it.
 func (c *Client) Get(ctx context.Context, from []Source, limit int64) ([]byte, error) {
-	err := fmt.Errorf("no registry is set for it: it %w", ErrAbsent)
+	err := fmt.Errorf("the file %w, because no registry is configured for it", ErrAbsent)
 	for _, s := range from {
 		var content []byte
 		err = c.again(ctx, func(ctx context.Context) error {
@@ -136,7 +136,7 @@ func (c *Client) open(ctx context.Context, s Source, at int64, validator string)
 	}
 	request, err := http.NewRequestWithContext(ctx, http.MethodGet, s.URL, nil)
 	if err != nil { // its text has the URL, which may have a password
-		return fail(errors.New("your settings have an address for it that is not a URL"))
+		return fail(errors.New("the address in your settings is not a URL"))
 	}
 	maps.Copy(request.Header, s.Header)
 	request.Header.Set("User-Agent", "gavel")
@@ -152,7 +152,7 @@ func (c *Client) open(ctx context.Context, s Source, at int64, validator string)
 		if errors.As(err, &inner) {
 			err = inner.Err
 		}
-		return fail(fmt.Errorf("asking %s: %w", host(s.URL), err))
+		return fail(fmt.Errorf("sending a request to %s: %w", host(s.URL), err))
 	}
 	got := &start{size: answer.ContentLength, etag: strongETag(answer.Header), page: strings.Contains(answer.Header.Get("Content-Type"), "html")}
 	switch {

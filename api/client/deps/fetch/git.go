@@ -38,7 +38,7 @@ func (c *Client) packedCommit(ctx context.Context, commit *Commit) (p *packed, f
 		return p, false, nil
 	}
 	if err := os.MkdirAll(filepath.Dir(record), 0o700); err != nil {
-		return nil, false, fmt.Errorf("making the cache: %w", err)
+		return nil, false, fmt.Errorf("creating the cache directory: %w", err)
 	}
 	dir, err := os.MkdirTemp(filepath.Dir(record), "new-*")
 	if err != nil {
@@ -152,7 +152,7 @@ func (r repository) submodules(ctx context.Context, id string, to *packed) error
 		}
 	}
 	if len(names) > maxCommits {
-		return fmt.Errorf("it has more than %d submodules", maxCommits)
+		return fmt.Errorf("the repository has more than %d submodules", maxCommits)
 	}
 	for _, name := range names {
 		dir := settings[name+".path"]

@@ -27,10 +27,10 @@ func (r *Repositories) Add(ctx context.Context, web *Client, commits []*Commit) 
 	for queue := slices.Clone(commits); len(queue) > 0; queue = queue[1:] {
 		c := queue[0]
 		failed := func(err error) error {
-			return fmt.Errorf("%s names %s, and its commit %.12s of %s cannot be had: %w", c.Lock, c.Label, c.ID, c.shown(), err)
+			return fmt.Errorf("%s names %s, but commit %.12s cannot be fetched from %s: %w", c.Lock, c.Label, c.ID, c.shown(), err)
 		}
 		if r.commits = append(r.commits, c); len(r.commits)+len(queue) > maxCommits+1 {
-			return nil, fmt.Errorf("%s names more than %d packages and submodules from git", c.Lock, maxCommits)
+			return nil, fmt.Errorf("%s needs too many git packages and submodules: the limit is %d", c.Lock, maxCommits)
 		}
 		p, fresh, err := web.packedCommit(ctx, c)
 		if err != nil {

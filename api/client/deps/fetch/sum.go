@@ -45,7 +45,7 @@ func NewSum(kind Kind, sum []byte) (Sum, error) {
 		want = h().Size()
 	}
 	if len(sum) != want {
-		return Sum{}, fmt.Errorf("a %s has %d bytes, this one has %d", kind, want, len(sum))
+		return Sum{}, fmt.Errorf("the %s hash has %d bytes, want %d", kind, len(sum), want)
 	}
 	return Sum{kind, hex.EncodeToString(sum)}, nil
 }
@@ -54,7 +54,7 @@ func NewSum(kind Kind, sum []byte) (Sum, error) {
 func ParseHex(kind Kind, text string) (Sum, error) {
 	raw, err := hex.DecodeString(text)
 	if err != nil {
-		return Sum{}, fmt.Errorf("%.100q is not a %s in hex", text, kind)
+		return Sum{}, fmt.Errorf("%.100q is not a %s hash in hex", text, kind)
 	}
 	return NewSum(kind, raw)
 }
@@ -63,7 +63,7 @@ func ParseHex(kind Kind, text string) (Sum, error) {
 func ParseBase64(kind Kind, text string) (Sum, error) {
 	raw, err := base64.StdEncoding.DecodeString(text)
 	if err != nil {
-		return Sum{}, fmt.Errorf("%.100q is not a %s in base64", text, kind)
+		return Sum{}, fmt.Errorf("%.100q is not a %s hash in base64", text, kind)
 	}
 	return NewSum(kind, raw)
 }
@@ -88,7 +88,7 @@ func (k Kind) of(path string) (Sum, error) {
 	case GoZip:
 		text, err := dirhash.HashZip(path, dirhash.Hash1)
 		if err != nil {
-			return Sum{}, fmt.Errorf("it is not a zip file: %w", err)
+			return Sum{}, fmt.Errorf("the module archive is not a zip file: %w", err)
 		}
 		return ParseBase64(k, text[len("h1:"):])
 	case GoMod:
@@ -118,7 +118,7 @@ func (m *mismatch) Error() string { return fmt.Sprintf("it has %s, not %s", m.ha
 // match returns which of the hashes a file has. The error is a *mismatch if it has none.
 func match(path string, sums []Sum) (Sum, error) {
 	if len(sums) == 0 {
-		return Sum{}, errors.New("the lock file has no hash for it")
+		return Sum{}, errors.New("the lock file has no hash for this file")
 	}
 	has := map[Kind]Sum{}
 	for _, s := range sums {

@@ -40,14 +40,14 @@ func (t *transports) client(v Via) (*http.Client, error) {
 	if v.CAFile != "" {
 		pem, err := os.ReadFile(v.CAFile)
 		if err != nil {
-			return nil, fmt.Errorf("reading the certificates that your settings name: %w", err)
+			return nil, fmt.Errorf("reading the certificates from your settings: %w", err)
 		}
 		pool, err := x509.SystemCertPool()
 		if err != nil {
 			pool = x509.NewCertPool()
 		}
 		if !pool.AppendCertsFromPEM(pem) {
-			return nil, fmt.Errorf("%s, which your settings name, has no certificate in PEM", v.CAFile)
+			return nil, fmt.Errorf("the file %s from your settings has no PEM certificate", v.CAFile)
 		}
 		own.TLSClientConfig = &tls.Config{RootCAs: pool}
 	}
@@ -68,10 +68,10 @@ func (t *transports) client(v Via) (*http.Client, error) {
 func redirected(next *http.Request, before []*http.Request) error {
 	from, to := before[0].URL, next.URL
 	if len(before) > maxRedirects {
-		return fmt.Errorf("it leads from one address to another, more than %d times", maxRedirects)
+		return fmt.Errorf("the server redirects more than %d times", maxRedirects)
 	}
 	if to.Scheme != from.Scheme && to.Scheme != "http" && to.Scheme != "https" {
-		return fmt.Errorf("it leads to an address of the kind %s", to.Scheme)
+		return fmt.Errorf("the server redirects to the unsupported URL scheme %s", to.Scheme)
 	}
 	next.Header.Del("Referer")
 	if to.Hostname() != from.Hostname() || from.Scheme == "https" && to.Scheme != "https" {

@@ -20,7 +20,10 @@ import (
 // project writes files, and has the go command's settings name nothing of this machine.
 func testProject(t *testing.T, tree map[string]string) string {
 	t.Helper()
-	t.Setenv("HOME", t.TempDir())
+	home := t.TempDir()
+	t.Setenv("HOME", home)
+	// With telemetry on, go starts a process that may still write into home after the test.
+	files.Write(t, home, map[string]string{".config/go/telemetry/mode": "off"})
 	for _, name := range []string{"GOPROXY", "GOPRIVATE", "GONOPROXY", "GOMODCACHE", "GOPATH", "GOWORK", "GOAUTH", "NETRC", "XDG_CONFIG_HOME"} {
 		t.Setenv(name, "")
 	}

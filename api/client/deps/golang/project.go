@@ -46,7 +46,7 @@ func (p *project) read(name string, limit int64) ([]byte, error) {
 	defer f.Close()
 	raw, err := io.ReadAll(io.LimitReader(f, limit+1))
 	if err == nil && int64(len(raw)) > limit {
-		err = fmt.Errorf("it has more than %d bytes", limit)
+		err = fmt.Errorf("the file is larger than %d bytes", limit)
 	}
 	if err == nil {
 		raw, err = typed.Text(raw)
@@ -115,9 +115,9 @@ func (p *project) module(dir, given string) ([]listed, error) {
 	}
 	switch {
 	case text == nil && mod == nil:
-		return nil, fmt.Errorf("%s is not there", given)
+		return nil, fmt.Errorf("%s does not exist", given)
 	case text == nil && len(mod.Require) > 0:
-		return nil, fmt.Errorf("%s is not there, and without it nothing says which modules are the right ones: run go mod tidy", name)
+		return nil, fmt.Errorf("%s is missing, so the modules cannot be checked: run go mod tidy", name)
 	}
 	l := listed{name: name}
 	if l.entries, err = parseSum(name, text); err != nil {
@@ -178,7 +178,7 @@ func (p *project) workspace(ctx context.Context, dir string) ([]listed, error) {
 		return nil, err
 	}
 	if len(work.Use) > maxUsed {
-		return nil, fmt.Errorf("%s uses %d modules, at most %d can be read", name, len(work.Use), maxUsed)
+		return nil, fmt.Errorf("%s uses %d modules, but gavel reads at most %d", name, len(work.Use), maxUsed)
 	}
 	sums := []string{path.Join(dir, "go.work.sum")}
 	for _, u := range work.Use {

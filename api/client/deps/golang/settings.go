@@ -83,7 +83,7 @@ type proxy struct {
 }
 
 // errNoProxy is the error for a module that must be downloaded, if nothing says from where.
-var errNoProxy = errors.New("GOPROXY is not set, and this machine has no Go toolchain that names a default: set GOPROXY to the URL of a module proxy, or install Go")
+var errNoProxy = errors.New("GOPROXY is not set, and this machine has no Go toolchain to supply a default: set GOPROXY to the URL of a module proxy, or install Go")
 
 // goproxy returns the user's GOPROXY, or else the default in the toolchain's go.env, or "".
 func (s *settings) goproxy(ctx context.Context) string {
@@ -124,7 +124,7 @@ func (s *settings) proxies(text string) (list []proxy, off bool, err error) {
 		default:
 			if !strings.Contains(word, "://") {
 				if strings.HasPrefix(word, ".") || filepath.IsAbs(word) || !strings.Contains(word, ".") {
-					return nil, false, fmt.Errorf("GOPROXY has %.200q, which is neither a URL, nor direct or off", word)
+					return nil, false, fmt.Errorf("GOPROXY has %.200q, which is not a URL, \"direct\" or \"off\"", word)
 				}
 				word = "https://" + word
 			}
@@ -162,14 +162,14 @@ type downloaded struct{ Zip, GoMod, Sum, Error string }
 func download(ctx context.Context, v module.Version) (answer downloaded, err error) {
 	tool, err := exec.LookPath("go")
 	if err != nil {
-		return answer, errors.New("no proxy has it, and its repository can only be asked by the go command, which is not installed here")
+		return answer, errors.New("no proxy has the module, and fetching it from its repository needs the go command, which is not installed")
 	}
 	c := exec.CommandContext(ctx, tool, "mod", "download", "-json", v.Path+"@"+v.Version)
 	c.Dir = "/" // no go.mod may say more about it, and other users can write to a temporary directory
 	c.Env = append(os.Environ(), "GOWORK=off", "GO111MODULE=on", "GOFLAGS=-mod=mod")
 	out, err := c.Output()
 	if jerr := json.Unmarshal(out, &answer); jerr != nil {
-		return answer, fmt.Errorf("no proxy has it, and go mod download failed: %w", cmp.Or(said(err), jerr))
+		return answer, fmt.Errorf("no proxy has the module, and go mod download failed: %w", cmp.Or(said(err), jerr))
 	}
 	if answer.Error != "" {
 		return answer, fmt.Errorf("go mod download: %s", strings.Join(strings.Fields(answer.Error), " "))

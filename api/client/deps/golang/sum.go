@@ -29,7 +29,7 @@ func parseSum(name string, text []byte) ([]entry, error) {
 			return nil, bad("git has left a conflict there: resolve it, and run go mod tidy")
 		}
 		if len(fields) != 3 {
-			return nil, bad("it is not a module, its version and its hash")
+			return nil, bad("want a module, its version and its hash")
 		}
 		e := entry{Version: module.Version{Path: fields[0], Version: fields[1]}}
 		e.Version.Version, e.mod = strings.CutSuffix(e.Version.Version, "/go.mod")

@@ -28,7 +28,7 @@ func Toolchain(ctx context.Context, name, at string) (*fetch.Wanted, error) {
 		sum, err = fetch.ParseBase64(fetch.GoZip, strings.TrimPrefix(got.Sum, "h1:"))
 	}
 	if err != nil {
-		return nil, fmt.Errorf("GOTOOLCHAIN names %s, which cannot be had: %w", name, err)
+		return nil, fmt.Errorf("GOTOOLCHAIN names %s, which cannot be fetched: %w", name, err)
 	}
 	return &fetch.Wanted{Env: environment(at), Files: []*fetch.File{{
 		Package: purl(v), Label: name, Name: v.Version + ".zip", Lock: "GOTOOLCHAIN", Sums: []fetch.Sum{sum},

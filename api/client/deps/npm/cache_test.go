@@ -57,7 +57,7 @@ func TestIntegrity(t *testing.T) {
 	weak := fetch.Sum{Kind: fetch.SHA1, Hex: strings.Repeat("00", 20)}.String()
 	for text, want := range map[string]string{
 		strong: strong, weak: weak, weak + " " + strong: strong, strong + "?option": strong, "md5-abc " + weak: weak,
-		"": "empty", "md5-abc": "want sha512", "sha512-AAAA": "64 bytes", "sha512-ä": "base64",
+		"": "empty", "md5-abc": "want sha512", "sha512-AAAA": "3 bytes, want 64", "sha512-ä": "base64",
 		"sha1-AAAAAAAAAAAAAAAAAAAAAAAAAAB=": "changed by hand",
 	} {
 		sum, err := parseIntegrity(text)

@@ -24,7 +24,7 @@ func integrityOf(s fetch.Sum) string {
 func parseIntegrity(text string) (fetch.Sum, error) {
 	words := strings.Fields(text)
 	if len(words) == 0 {
-		return fetch.Sum{}, errors.New("it is empty")
+		return fetch.Sum{}, errors.New("the value is empty")
 	}
 	for _, kind := range kinds {
 		for _, word := range words {
@@ -35,10 +35,10 @@ func parseIntegrity(text string) (fetch.Sum, error) {
 			hash, _, _ = strings.Cut(hash, "?") // options, which mean nothing yet
 			sum, err := fetch.ParseBase64(kind, hash)
 			if err == nil && integrityOf(sum) != string(kind)+"-"+hash {
-				err = fmt.Errorf("%.100q was changed by hand: npm compares it as text, and %s has the same bytes", word, integrityOf(sum))
+				err = fmt.Errorf("%.100q was changed by hand: npm compares hashes as text, and writes this hash as %s", word, integrityOf(sum))
 			}
 			return sum, err
 		}
 	}
-	return fetch.Sum{}, fmt.Errorf("%.100q has no hash of a kind that is safe: want sha512", text)
+	return fetch.Sum{}, fmt.Errorf("%.100q has no secure hash: want sha512", text)
 }

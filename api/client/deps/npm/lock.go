@@ -67,7 +67,7 @@ func parseLock(raw []byte) (*lock, error) {
 		return nil, err
 	}
 	if conflict.Match(text) {
-		return nil, errors.New(`it has the marks of a merge conflict: resolve the conflict first`)
+		return nil, errors.New(`the file has merge conflict markers: resolve the conflict first`)
 	}
 	var whole struct {
 		LockfileVersion json.RawMessage `json:"lockfileVersion"`
@@ -78,12 +78,12 @@ func parseLock(raw []byte) (*lock, error) {
 		return nil, err
 	}
 	if !json.Valid(bytes.TrimPrefix(raw, []byte("\ufeff"))) { // as npm reads it
-		return nil, errors.New("npm cannot read it as it is saved, such as in UTF-16: save it as UTF-8")
+		return nil, errors.New("npm cannot read the file's encoding, which may be UTF-16: save it as UTF-8")
 	}
 	l := &lock{}
 	switch {
 	case !present(whole.LockfileVersion):
-		return nil, errors.New(`it has no lockfileVersion, so it is not a lock file of npm 5 or later`)
+		return nil, errors.New(`the file has no lockfileVersion, so it was not written by npm 5 or later`)
 	case present(whole.Packages):
 		err = l.readPackages(whole.Packages)
 	case present(whole.Dependencies):
@@ -100,7 +100,7 @@ func present(value json.RawMessage) bool { return len(value) > 0 && string(value
 func (l *lock) readPackages(raw json.RawMessage) error {
 	var packages map[string]object
 	if err := json.Unmarshal(raw, &packages); err != nil {
-		return fmt.Errorf("its packages are not what npm writes: %w", err)
+		return fmt.Errorf("its packages are not in npm's format: %w", err)
 	}
 	for where, o := range packages {
 		if where == "" {
@@ -154,10 +154,10 @@ var (
 func (l *lock) readDependencies(raw json.RawMessage, below string, depth int) error {
 	var dependencies map[string]object
 	if err := json.Unmarshal(raw, &dependencies); err != nil {
-		return fmt.Errorf("its dependencies are not what npm writes: %w", err)
+		return fmt.Errorf("its dependencies are not in npm's format: %w", err)
 	}
 	if depth > maxDepth {
-		return fmt.Errorf("it nests packages more than %d deep", maxDepth)
+		return fmt.Errorf("the file nests packages more than %d deep", maxDepth)
 	}
 	for _, name := range slices.Sorted(maps.Keys(dependencies)) {
 		o := dependencies[name]

@@ -65,7 +65,7 @@ func TestLockFilesAsPeopleSaveThem(t *testing.T) {
 		w := &ways[i]
 		odd := bytes.ContainsAny(w.Raw, "\x00\x1a") || bytes.Count(w.Raw, []byte("\ufeff")) > 1
 		if w.Cause == "" && odd {
-			w.Cause = "npm cannot read it as it is saved"
+			w.Cause = "npm cannot read the file's encoding"
 		}
 	}
 	typedtest.Hold(t, ways, func(raw []byte) (string, error) {
@@ -81,8 +81,8 @@ func TestWhatIsNoLockFile(t *testing.T) {
 	for text, want := range map[string]string{
 		`{"name": "x", "dependencies": {"a": "^1.0.0"}}`:                             "no lockfileVersion",
 		"{\n<<<<<<< HEAD\n\"lockfileVersion\": 3,\n=======\n>>>>>>> other\n}":        "merge conflict",
-		`{"lockfileVersion": 3, "packages": []}`:                                     "packages are not what npm writes",
-		`{"lockfileVersion": 1, "dependencies": {"a": "1"}}`:                         "dependencies are not what npm writes",
+		`{"lockfileVersion": 3, "packages": []}`:                                     "packages are not in npm's format",
+		`{"lockfileVersion": 1, "dependencies": {"a": "1"}}`:                         "dependencies are not in npm's format",
 		`{"lockfileVersion": 1, "dependencies": ` + nested(maxDepth+2) + `}`:         "deep",
 		`{"lockfileVersion": 3, "packages": {"node_modules/a": {"version": "1.0.0"}`: "ends in the middle",
 	} {

@@ -68,16 +68,16 @@ func parsePnpm(text []byte) (documents []*yaml.Node, err error) {
 		documents = append(documents, n.Content...)
 	}
 	if len(documents) == 0 {
-		return nil, errors.New("it is empty: `pnpm install` writes it")
+		return nil, errors.New("the file is empty: run `pnpm install` to generate it")
 	}
 	top := documents[len(documents)-1]
 	switch version := field(top, "lockfileVersion").Value; {
 	case !regexp.MustCompile(`^[569](\.\d+)?$`).MatchString(version):
-		return nil, fmt.Errorf("its lockfileVersion is %.20q, and gavel reads 5, 6 and 9", version)
+		return nil, fmt.Errorf("its lockfileVersion is %.20q, but gavel reads only versions 5, 6 and 9", version)
 	case len(field(field(field(documents[0], "importers"), "."), "configDependencies").Content) > 0:
-		return nil, errors.New("it has configDependencies, which pnpm takes from a registry only: upload node_modules with the project, and give --lock none")
+		return nil, errors.New("the file has configDependencies, which pnpm can only download from a registry: upload node_modules with the project, and give --lock none")
 	case version[0] == '9' && len(field(top, "packages").Content) > len(field(top, "snapshots").Content):
-		return nil, errors.New("it has fewer snapshots than packages, so it was cut off or edited: restore it from version control")
+		return nil, errors.New("the file has fewer snapshots than packages, so it was cut off or edited: restore it from version control")
 	}
 	return documents, nil
 }
@@ -174,19 +174,19 @@ func (r *reading) resolution(e *entry, n *yaml.Node) error {
 		e.resolved = field(n, "repo").Value + "#" + field(n, "commit").Value
 		return r.clone(e, n)
 	case kind != "":
-		return fmt.Errorf("it is of the type %.30q, which gavel cannot bring: take it from the image instead", kind)
+		return fmt.Errorf("gavel cannot fetch a package of type %.30q: install the package in the build's image instead", kind)
 	case host != "": // pnpm prepares such an archive as it does a clone
 		return r.clone(e, n)
 	case integrity == "":
-		return errors.New("its resolution has no integrity, without which a file cannot be checked: `pnpm install --fix-lockfile` adds it")
+		return errors.New("its resolution has no integrity hash, which gavel needs to check the file: run `pnpm install --fix-lockfile` to add the field")
 	case !source.MatchString(e.resolved) && !staysBelow(cmp.Or(e.resolved, tarballOf("", e.name, e.version))):
-		return errors.New("its name, version or tarball leads out of the registry: restore the file from version control")
+		return errors.New("its name, version or tarball points outside the registry: restore the file from version control")
 	case e.resolved != "" && !source.MatchString(e.resolved):
 		e.resolved = r.registry(e.name) + strings.TrimPrefix(e.resolved, "/")
 	}
 	sum, err := parseIntegrity(integrity)
 	if err != nil {
-		return fmt.Errorf("its integrity: %w", err)
+		return fmt.Errorf("invalid integrity hash: %w", err)
 	}
 	place := path.Join("pnpm", sum.Hex[:40]+".tgz")
 	if err := r.file(e, sum, place); err != nil {

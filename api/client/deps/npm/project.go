@@ -47,11 +47,11 @@ func (r *reading) local(e *entry) error {
 		return nil
 	}
 	if e.integrity == "" {
-		return fmt.Errorf("it is the file %s outside the project, and the lock file has no hash for it: put it into the project, and write its new path into package.json and the lock file", at)
+		return fmt.Errorf("its file %s is outside the project and has no hash in the lock file: move the file into the project, and update its path in package.json and the lock file", at)
 	}
 	sum, err := parseIntegrity(e.integrity)
 	if err != nil {
-		return fmt.Errorf("its integrity: %w", err)
+		return fmt.Errorf("invalid integrity hash: %w", err)
 	}
 	place := contentPath(sum)
 	if r.places[place] != nil {
@@ -70,7 +70,7 @@ func (r *reading) local(e *entry) error {
 // npm install: it can choose other versions, and it rewrites a yarn.lock in the same directory.
 func (r *reading) mistakes() error {
 	if len(r.bare) > 0 {
-		return fmt.Errorf("%s no integrity, without which a file cannot be checked: \"npm view %s dist.integrity\" prints it. Add it as \"integrity\" to the entry %q, and do the same for others like it",
+		return fmt.Errorf("%s no integrity hash, which gavel needs to check the file: \"npm view %s dist.integrity\" prints the hash. Add the hash as \"integrity\" to the entry %q, and do the same for similar entries",
 			several(r.bare, "has", "have"), strings.Replace(r.bare[0].label(), " ", "@", 1), r.bare[0].where)
 	}
 	return nil

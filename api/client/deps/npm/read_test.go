@@ -284,7 +284,7 @@ func TestMistakes(t *testing.T) {
 		{lockOf(`"node_modules/a": {"version": "1.0.0", "resolved": "git+ssh://git:secret@github.com/acme/a.git#0b30afb"}`), []string{"a 1.0.0", "all 40 digits"}},
 		{lockOf(`"node_modules/a": {"version": "1.0.0", "integrity": "md5-x"}`), []string{"a 1.0.0", "want sha512"}},
 		{lockOf(`"node_modules/a": {"integrity": "` + registry.NPMIntegrity(nil) + `"}`), []string{"neither a version nor a URL"}},
-		{lockOf(`"node_modules/a": {"resolved": "file:../a.tgz"}`), []string{"a: it is the file", "put it into the project"}},
+		{lockOf(`"node_modules/a": {"resolved": "file:../a.tgz"}`), []string{"a: its file", "is outside the project", "move the file into the project"}},
 		{"", []string{"package-lock.json", "empty"}},
 	} {
 		_, project := alone(t, map[string]string{"project/package-lock.json": c.lock})

@@ -88,10 +88,10 @@ func (r *reading) add(e *entry) error {
 	}
 	sum, err := parseIntegrity(integrity)
 	if err != nil {
-		return fmt.Errorf("its integrity: %w", err)
+		return fmt.Errorf("invalid integrity hash: %w", err)
 	}
 	if e.resolved == "" && e.version == "" {
-		return fmt.Errorf("it has neither a version nor a URL: restore the entry %q of %s from version control", e.where, r.name)
+		return fmt.Errorf("the package has neither a version nor a URL: restore the entry %q of %s from version control", e.where, r.name)
 	}
 	r.release(e, sum, asks)
 	if !suits {
@@ -172,7 +172,7 @@ func (r *reading) ask(ctx context.Context, f *fetch.File, e *entry) (string, err
 		} `json:"versions"`
 	}
 	if err := json.Unmarshal(text, &document); err != nil {
-		return "", fmt.Errorf("%s does not answer as a registry of npm: %w", fetch.Shown(from.URL), err)
+		return "", fmt.Errorf("%s does not answer like an npm registry: %w", fetch.Shown(from.URL), err)
 	}
 	address := document.Versions[e.version].Dist.Tarball
 	if address == "" {

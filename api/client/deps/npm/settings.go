@@ -174,7 +174,7 @@ func (s *settings) cache() string {
 func readSmall(f *os.File, limit int64) ([]byte, error) {
 	raw, err := io.ReadAll(io.LimitReader(f, limit+1))
 	if err == nil && int64(len(raw)) > limit {
-		return nil, fmt.Errorf("%s has more than %d MB", f.Name(), limit>>20)
+		return nil, fmt.Errorf("%s is larger than %d MB", f.Name(), limit>>20)
 	}
 	return raw, err
 }

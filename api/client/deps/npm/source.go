@@ -63,7 +63,7 @@ func (s *settings) replaced(address string) (string, error) {
 	}
 	own, err := url.Parse(s.registry(""))
 	if err != nil || own.Host == "" {
-		return "", fmt.Errorf("npm's setting registry is %q, which is not a URL", fetch.Shown(s.registry("")))
+		return "", fmt.Errorf("npm's registry setting is %q, which is not a URL", fetch.Shown(s.registry("")))
 	}
 	if at = strings.TrimPrefix(at, old); !strings.HasPrefix(at, own.EscapedPath()) {
 		at = strings.TrimRight(own.EscapedPath(), "/") + at
@@ -141,7 +141,7 @@ func (s *settings) login(at string) (http.Header, error) {
 	}
 	plain, err := base64.RawStdEncoding.DecodeString(strings.TrimRight(password, "="))
 	if err != nil {
-		return nil, fmt.Errorf("npm's setting %s_password is not in base64: \"npm login\" writes it anew", at)
+		return nil, fmt.Errorf("npm's setting %s_password is not in base64: run \"npm login\" to set it again", at)
 	}
 	return fetch.Basic(user, string(plain)), nil
 }

@@ -14,8 +14,8 @@ import (
 // mirrorDir is Yarn's offline mirror, in which it looks for a package's file before it downloads it.
 const mirrorDir = "yarn"
 
-var errYarn2 = errors.New("it is of Yarn 2 or newer, whose checksums are those of archives that Yarn makes itself, so gavel cannot check the packages. " +
-	"Run `YARN_ENABLE_GLOBAL_CACHE=false yarn install --immutable` in the project, upload .yarn/cache with it, and give --lock none")
+var errYarn2 = errors.New("the lock file is from Yarn 2 or newer, which hashes its own repacked archives, so gavel cannot check the packages. Run " +
+	"`YARN_ENABLE_GLOBAL_CACHE=false yarn install --immutable` in the project, upload .yarn/cache with the project, and give --lock none")
 
 var (
 	yarnHead  = regexp.MustCompile(`^"?(@?[^@"\s,]+)(?:@([^",]*))?.*:$`)
@@ -46,7 +46,7 @@ func parseYarn(text string) (entries []entry, err error) {
 		}
 		field := yarnField.FindStringSubmatch(line)
 		if field == nil || len(entries) == 0 {
-			return nil, fmt.Errorf("line %d is not as Yarn writes it, with two blanks before each field and straight quotes: restore the file from version control", i+1)
+			return nil, fmt.Errorf("line %d is not in Yarn's format, which has two spaces before each field and straight quotes: restore the file from version control", i+1)
 		}
 		e := &entries[len(entries)-1]
 		if into := map[string]*string{"version": &e.version, "resolved": &e.resolved, "integrity": &e.integrity}[field[1]]; into != nil {
@@ -55,7 +55,7 @@ func parseYarn(text string) (entries []entry, err error) {
 		list = strings.HasSuffix(line, ":")
 	}
 	if len(entries) == 0 && !strings.Contains(text, "yarn lockfile v1") {
-		return nil, errors.New("it is empty: `yarn install` writes it")
+		return nil, errors.New("the file is empty: run `yarn install` to generate it")
 	}
 	return entries, nil
 }
@@ -97,7 +97,7 @@ func (r *reading) mirror(e *entry) error {
 	u, err := url.Parse(e.resolved)
 	switch {
 	case err != nil || e.resolved == "":
-		return errors.New("it has no URL after resolved: `yarn install` adds it")
+		return errors.New("its resolved field has no URL: run `yarn install` to add one")
 	case u.Scheme != "https" && u.Scheme != "http":
 		r.link(e) // a tarball among the project's files, or in its own mirror
 		return nil
@@ -107,7 +107,7 @@ func (r *reading) mirror(e *entry) error {
 		name = scope[1] + "-" + name
 	}
 	if name == "." || name == ".." || name == "/" {
-		return fmt.Errorf("%s names no file", fetch.Shown(e.resolved))
+		return fmt.Errorf("the URL %s does not end in a file name", fetch.Shown(e.resolved))
 	}
 	place := path.Join(mirrorDir, name)
 	r.Env["YARN_YARN_OFFLINE_MIRROR"] = path.Join(r.at, mirrorDir)
@@ -124,10 +124,10 @@ func (r *reading) mirror(e *entry) error {
 	case u.Fragment != "":
 		sum, err = fetch.ParseHex(fetch.SHA1, u.Fragment)
 	default:
-		err = errors.New("there is none: `yarn install --update-checksums` adds it")
+		err = errors.New("the hash is missing: run `yarn install --update-checksums` to add it")
 	}
 	if err != nil {
-		return fmt.Errorf("its hash: %w", err)
+		return fmt.Errorf("reading the package's hash: %w", err)
 	}
 	if u.Fragment = ""; u.Host == "registry.yarnpkg.com" { // another name of npm's, for which the user's registry stands in
 		u.Host = "registry.npmjs.org"

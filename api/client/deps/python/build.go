@@ -46,7 +46,7 @@ func (f *finder) isolation(ctx context.Context, dir string, locks []string, file
 	for _, g := range got {
 		text, err := projectFile(g.Path, g.Name)
 		if err != nil {
-			return false, "", fmt.Errorf("%s names %s, and its source archive %s cannot be read: %w", g.Lock, g.Label, g.Name, err)
+			return false, "", fmt.Errorf("%s names %s, whose source archive %s cannot be read: %w", g.Lock, g.Label, g.Name, err)
 		}
 		needs, _ := buildNeeds(text)
 		lacks := lacking(needs, chosen)

@@ -38,7 +38,7 @@ func (f *finder) choose(ctx context.Context, q *requirement, c *scope) (*choice,
 			case ctx.Err() != nil:
 				return nil, ctx.Err()
 			case err != nil && failed == nil:
-				failed = fmt.Errorf("its file %s cannot be had: %w", o.file.name, err)
+				failed = fmt.Errorf("the package's file %s cannot be fetched: %w", o.file.name, err)
 			case known:
 				out.take(o)
 			}
@@ -50,7 +50,7 @@ func (f *finder) choose(ctx context.Context, q *requirement, c *scope) (*choice,
 	if failed == nil {
 		failed = q.missing(there, wanted)
 	}
-	return nil, fmt.Errorf("%s names %s, and %w", q.place(), q.label(), failed)
+	return nil, fmt.Errorf("%s names %s, but %w", q.place(), q.label(), failed)
 }
 
 func (o *offer) format() format {
@@ -102,19 +102,19 @@ func (q *requirement) missing(there *found, wanted format) error {
 	}
 	switch {
 	case len(hashed) > 0 && wanted != either:
-		return fmt.Errorf("the options --no-binary and --only-binary leave none of its files: %s", words.Paths(hashed))
+		return fmt.Errorf("the options --no-binary and --only-binary exclude all its files: %s", words.Paths(hashed))
 	case len(hashed) > 0:
-		return fmt.Errorf("none of its files is for this build's Python on Linux and %s: %s", machine(), words.Paths(hashed))
+		return fmt.Errorf("none of its files suits this build's Python version on Linux/%s: %s", machine(), words.Paths(hashed))
 	case there.err != nil:
 		return there.err
 	case len(named) > 0:
-		return replaced{fmt.Errorf("no file on %s has one of its hashes. %s are there now: the files were replaced or removed after the lock file was written", where, words.Paths(named))}
+		return replaced{fmt.Errorf("no file on %s has a hash from the lock file. The index now has %s: the files were replaced or removed after the lock file was written", where, words.Paths(named))}
 	case len(there.looked) == 0:
-		return errors.New("your settings of pip name no place to look for it (no-index)")
+		return errors.New("your pip settings specify no index to search (no-index)")
 	case there.absent == len(there.looked):
-		return fmt.Errorf("%s does not know this package: does it come from an index that your settings of pip do not name?", where)
+		return fmt.Errorf("%s does not list this package: check whether the package comes from an index that is missing in your pip settings", where)
 	}
-	return fmt.Errorf("%s has no file of this version: it was removed after the lock file was written, or comes from another index", where)
+	return fmt.Errorf("%s has no file of this version: the version was removed after the lock file was written, or comes from another index", where)
 }
 
 // replaced is the error for files that an index has no longer. It counts as fetch.ErrReplaced.

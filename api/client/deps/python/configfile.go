@@ -76,7 +76,7 @@ func parseConfig(raw []byte) (map[string]string, error) {
 		}
 		at := strings.IndexAny(t, "=:")
 		if in == "" || at <= 0 {
-			return nil, fmt.Errorf("line %d is neither a [section] nor a setting such as index-url = https://… in one", i+1)
+			return nil, fmt.Errorf("line %d is neither a [section] nor a setting inside a section, such as index-url = https://…", i+1)
 		}
 		key = in + "." + optionName(t[:at])
 		out[key] = strings.TrimSpace(t[at+1:])

@@ -112,7 +112,7 @@ func (o *found) add(q *requirement, at string, links []link, err error) {
 		return
 	}
 	if err != nil && o.err == nil {
-		o.err = fmt.Errorf("looking for it on %s: %w", host(at), err)
+		o.err = fmt.Errorf("looking for the package on %s: %w", host(at), err)
 	}
 	for _, l := range links {
 		if file, ok := parseFile(q.name, l.name); ok && sameVersion(q.version, file.version) {
@@ -149,7 +149,7 @@ func (f *finder) links(ctx context.Context, at string) ([]link, error) {
 	at = located(at)
 	u, err := url.Parse(at)
 	if err != nil {
-		return nil, errors.New("its address is not a URL")
+		return nil, errors.New("the index address is not a URL")
 	}
 	if u.Scheme != "file" {
 		if l, ok := newLink(at, u); ok {

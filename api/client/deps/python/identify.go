@@ -87,7 +87,7 @@ func (f *finder) keep(ctx context.Context, o *offer, content []byte) error {
 		err = cerr
 	}
 	if err != nil {
-		return fmt.Errorf("writing it to the disk: %w", err)
+		return fmt.Errorf("writing the file to disk: %w", err)
 	}
 	_, err = f.web.Fetch(ctx, []*fetch.File{{Name: o.file.name, Sums: slices.Clone(o.sums), Local: []string{temporary.Name()}}}, nil)
 	return err

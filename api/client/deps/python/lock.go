@@ -112,7 +112,7 @@ func (r *reader) line(name string, l line, made pythons, constraint bool) error 
 	}
 	// pip starts from where the command runs, which may be the file's own directory.
 	if beside := path.Join(path.Dir(name), q.path); q.path != "" && !filepath.IsLocal(q.path) && (path.IsAbs(q.path) || !filepath.IsLocal(beside)) {
-		return fail(fmt.Errorf("names %s, which is outside of the project, so that the build does not have it", q.path))
+		return fail(fmt.Errorf("names %s, which is outside of the project and is not uploaded", q.path))
 	}
 	q.lock, q.line, q.constraint = name, l.number, constraint
 	q.made = made
@@ -160,10 +160,10 @@ func (r *reader) options(name string, o *options, made pythons, fail func(error)
 		}
 		at := path.Join(path.Dir(name), target)
 		if path.IsAbs(target) || !filepath.IsLocal(at) {
-			return fail(fmt.Errorf("includes %s, which is outside of the project, so that the build does not have it", target))
+			return fail(fmt.Errorf("includes %s, which is outside of the project and is not uploaded", target))
 		}
 		if _, err := os.Stat(filepath.Join(r.dir, at)); errors.Is(err, fs.ErrNotExist) {
-			return fail(fmt.Errorf("includes %s, and the project has no such file", at))
+			return fail(fmt.Errorf("includes %s, but the project has no such file", at))
 		}
 		if err := r.file(at, made, i == 1); err != nil {
 			return err
@@ -235,7 +235,7 @@ func refuse(bare []*requirement) error {
 	}
 	others := ""
 	if names := slices.CompactFunc(slices.Clone(bare), func(a, b *requirement) bool { return a.name == b.name }); len(names) > 1 {
-		others = fmt.Sprintf(", as it names %d more", len(names)-1)
+		others = fmt.Sprintf(" (and %d more with missing versions or hashes)", len(names)-1)
 	}
-	return fmt.Errorf("%s names %s without %s%s, and gavel downloads only files whose hash it knows: write a new file with pip-compile --generate-hashes --allow-unsafe --output-file NEW %s, and name it with --lock and in the command", q.place(), q.label(), lacks, others, q.lock)
+	return fmt.Errorf("%s names %s without %s%s, but gavel downloads only files with a known hash: write a new file with pip-compile --generate-hashes --allow-unsafe --output-file NEW %s, and use the new file in --lock and in the command", q.place(), q.label(), lacks, others, q.lock)
 }

@@ -68,14 +68,14 @@ func parseMarker(text string) (marker, error) {
 	for rest := strings.TrimSpace(text); rest != ""; rest = strings.TrimSpace(rest) {
 		found := markerToken.FindStringSubmatch(rest)
 		if found == nil {
-			return nil, fmt.Errorf("%.50q is not part of a marker", rest)
+			return nil, fmt.Errorf("%.50q is not valid marker syntax", rest)
 		}
 		p.tokens = append(p.tokens, found[1])
 		rest = rest[len(found[0]):]
 	}
 	m, err := p.either()
 	if err == nil && len(p.tokens) > 0 {
-		err = fmt.Errorf("%q stands where the marker should end", p.tokens[0])
+		err = fmt.Errorf("unexpected %q at the end of the marker", p.tokens[0])
 	}
 	return m, err
 }
@@ -122,7 +122,7 @@ func (p *markerParser) both() (marker, error) {
 func (p *markerParser) one() (marker, error) {
 	if p.is("(") {
 		if p.depth++; p.depth > maxNesting {
-			return nil, errors.New("the marker has too many parentheses")
+			return nil, errors.New("the marker has too many nested parentheses")
 		}
 		m, err := p.either()
 		if err == nil && !p.is(")") {
@@ -140,7 +140,7 @@ func (p *markerParser) one() (marker, error) {
 		operator = "not in"
 	}
 	if !slices.Contains([]string{"==", "===", "!=", "<", "<=", ">", ">=", "~=", "in", "not in"}, operator) {
-		return nil, fmt.Errorf("%q is not a comparison", operator)
+		return nil, fmt.Errorf("%q is not a comparison operator", operator)
 	}
 	right, err := parseOperand(p.next())
 	if err != nil {
@@ -168,7 +168,7 @@ func parseOperand(token string) (operand, error) {
 	}
 	_, known := fixed[name]
 	if !known && !slices.Contains([]string{"python_version", "python_full_version", "implementation_version", "platform_release", "platform_version"}, name) {
-		return operand{}, fmt.Errorf("%q is not a variable of markers", token)
+		return operand{}, fmt.Errorf("%q is not a marker variable", token)
 	}
 	return operand{variable: name}, nil
 }

@@ -46,12 +46,12 @@ func TestMarkers(t *testing.T) {
 	for text, says := range map[string]string{
 		`python_version`:                  `"" is not a comparison`,
 		`python_version >`:                "ends too early",
-		`python_version > '3`:             "is not part of a marker",
-		`python_version > '3' extra`:      "where the marker should end",
+		`python_version > '3`:             "is not valid marker syntax",
+		`python_version > '3' extra`:      "at the end of the marker",
 		`(os_name == "nt"`:                "lacks a closing parenthesis",
 		`os_name = "nt"`:                  "is not a comparison",
-		`os_nam == "nt"`:                  "is not a variable",
-		strings.Repeat("(", 1000) + "'a'": "too many parentheses",
+		`os_nam == "nt"`:                  "is not a marker variable",
+		strings.Repeat("(", 1000) + "'a'": "too many nested parentheses",
 	} {
 		if _, err := parseMarker(text); err == nil || !strings.Contains(err.Error(), says) {
 			t.Errorf("%.50s: %v, want %q", text, err, says)

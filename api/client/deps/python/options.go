@@ -85,7 +85,7 @@ func parseLine(text string) (asked string, o options, err error) {
 	asked = strings.TrimSpace(strings.Join(words[:at], " "))
 	args, err := shellquote.Split(strings.Join(words[at:], " "))
 	if err != nil {
-		return asked, o, errors.New("a quotation mark or a backslash has nothing behind it")
+		return asked, o, errors.New("a quotation mark is not closed, or the line ends with a backslash")
 	}
 	f := o.flags()
 	for _, a := range args {

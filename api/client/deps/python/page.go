@@ -30,7 +30,7 @@ const accept = "application/vnd.pypi.simple.v1+json, application/vnd.pypi.simple
 func parsePage(content []byte, at string) ([]link, error) {
 	base, err := url.Parse(at)
 	if err != nil {
-		return nil, errors.New("its address is not a URL")
+		return nil, errors.New("the index page's address is not a URL")
 	}
 	if text := bytes.TrimLeft(content, " \t\r\n\ufeff"); len(text) > 0 && text[0] == '{' {
 		return parseDocument(text, base)
@@ -53,10 +53,10 @@ func parseDocument(text []byte, base *url.URL) ([]link, error) {
 		} `json:"files"`
 	}
 	if err := json.Unmarshal(text, &document); err != nil {
-		return nil, fmt.Errorf("it is not a list of files: %w", err)
+		return nil, fmt.Errorf("the index page is not a list of files: %w", err)
 	}
 	if v := document.Meta.Version; v != "" && !strings.HasPrefix(v, "1.") {
-		return nil, fmt.Errorf("it has version %.20s of the simple API, and gavel knows version 1", v)
+		return nil, fmt.Errorf("the index uses simple API version %.20s, but gavel supports only version 1", v)
 	}
 	var out []link
 	for _, f := range document.Files {

@@ -55,7 +55,7 @@ func TestPages(t *testing.T) {
 			t.Errorf("%s: got\n%swant\n%s", name, &got, c[1])
 		}
 	}
-	for text, says := range map[string]string{`{"files": 1}`: "not a list of files", `{"meta":{"api-version":"2.0"}}`: "version 2.0 of the simple API"} {
+	for text, says := range map[string]string{`{"files": 1}`: "not a list of files", `{"meta":{"api-version":"2.0"}}`: "simple API version 2.0"} {
 		if _, err := parsePage([]byte(text), "https://h/"); err == nil || !strings.Contains(err.Error(), says) {
 			t.Errorf("%s: %v", text, err)
 		}

@@ -46,9 +46,9 @@ func parsePoetry(text []byte) (out []locked, requires string, err error) {
 	switch major, _, _ := strings.Cut(all.Metadata.Version, "."); major {
 	case "1", "2":
 	case "":
-		return nil, "", errors.New("it has no lock-version at its end, so it was cut off or edited: restore it from version control")
+		return nil, "", errors.New("the file has no lock-version at its end, so it was cut off or edited: restore it from version control")
 	default:
-		return nil, "", fmt.Errorf("its lock-version is %.20q, and gavel reads 1 and 2", all.Metadata.Version)
+		return nil, "", fmt.Errorf("its lock-version is %.20q, but gavel reads only versions 1 and 2", all.Metadata.Version)
 	}
 	files := map[string][]lockedFile{}
 	for name, list := range all.Metadata.Files {

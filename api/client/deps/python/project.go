@@ -59,7 +59,7 @@ func (f *finder) readProject(dir, name string, s settings, set pythons) (*lock, 
 	}
 	for _, p := range list {
 		if !safeName.MatchString(p.name) {
-			return nil, fmt.Errorf("%s has a package with the name %.100q, which no package can have: restore the file from version control", name, p.name)
+			return nil, fmt.Errorf("%s has a package with the invalid name %.100q: restore the file from version control", name, p.name)
 		}
 		if err := l.add(p, set); err != nil {
 			return nil, fmt.Errorf("%s names %s %s: %w", name, p.name, p.version, err)
@@ -108,7 +108,7 @@ func (l *lock) add(p locked, set pythons) error {
 				parsed = packageFile{name: file.Name}
 			}
 			if !safeName.MatchString(file.Name) {
-				return fmt.Errorf("%.100q is not the name of a package's file", file.Name)
+				return fmt.Errorf("%.100q is not a package file name", file.Name)
 			}
 			q.offers = append(q.offers, &offer{link: link{name: file.Name, url: file.URL, sums: []fetch.Sum{sum}}, file: parsed, places: []string{file.URL}})
 		}
@@ -119,9 +119,9 @@ func (l *lock) add(p locked, set pythons) error {
 	case len(q.sums) > 0:
 		l.packages = append(l.packages, q)
 	case unhashed != nil:
-		return fmt.Errorf("gavel downloads only files whose hash it knows, and %w", unhashed)
+		return fmt.Errorf("the package has no usable hash, so gavel cannot check the download: %w", unhashed)
 	default:
-		return fmt.Errorf("it has no files with hashes: write %s anew", l.name)
+		return fmt.Errorf("the package has no files with hashes: generate %s again", l.name)
 	}
 	return nil
 }

@@ -20,7 +20,7 @@ func Read(ctx context.Context, web *fetch.Client, dir string, locks []string, at
 	set := every
 	if version := own["python-version"]; version != "" {
 		if set, err = parseRelease(version); err != nil {
-			return nil, fmt.Errorf("your settings of pip have a python-version that cannot be used: %w", err)
+			return nil, fmt.Errorf("your pip settings have an invalid python-version: %w", err)
 		}
 	}
 	f := newFinder(web, own)

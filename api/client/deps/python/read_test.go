@@ -177,16 +177,16 @@ func TestWhichFiles(t *testing.T) {
 func TestWhatCannotBeHad(t *testing.T) {
 	r, url := index(t, nil, projects()...)
 	for text, says := range map[string]string{
-		"pure==1.0 " + hashed:                                "requirements.txt line 1 names pure 1.0, and no file on 127.0.0.1:PORT has one of its hashes. pure-1.0-py3-none-any.whl, pure-1.0.tar.gz are there now: the files were replaced or removed",
-		"pure==9.0 " + hashed:                                "pure 9.0, and 127.0.0.1:PORT has no file of this version",
-		"absent==1.0 " + hashed:                              "absent 1.0, and 127.0.0.1:PORT does not know this package",
-		r.Locked("pywin32", "306"):                           "pywin32 306, and none of its files is for this build's Python on Linux and " + machine() + ": pywin32-306-cp311-cp311-win_amd64.whl",
-		madeWith311 + r.Locked("modest", "1.0"):              "none of its files is for this build's Python",
-		"--only-binary :all:\n" + r.Locked("archive", "0.1"): "the options --no-binary and --only-binary leave none of its files: archive-0.1.tar.gz",
-		"--no-index\npure==1.0 " + hashed:                    "name no place to look for it",
-		"-i " + url + "/broken\npure==1.0 " + hashed:         "does not know this package",
-		"-i http://127.0.0.1:1/\npure==1.0 " + hashed:        "looking for it on 127.0.0.1:1: asking 127.0.0.1:1:",
-		"p @ " + url + "/files/absent.zip " + hashed:         "absent.zip cannot be had",
+		"pure==1.0 " + hashed:                                "requirements.txt line 1 names pure 1.0, but no file on 127.0.0.1:PORT has a hash from the lock file. The index now has pure-1.0-py3-none-any.whl, pure-1.0.tar.gz: the files were replaced or removed",
+		"pure==9.0 " + hashed:                                "pure 9.0, but 127.0.0.1:PORT has no file of this version",
+		"absent==1.0 " + hashed:                              "absent 1.0, but 127.0.0.1:PORT does not list this package",
+		r.Locked("pywin32", "306"):                           "pywin32 306, but none of its files suits this build's Python version on Linux/" + machine() + ": pywin32-306-cp311-cp311-win_amd64.whl",
+		madeWith311 + r.Locked("modest", "1.0"):              "none of its files suits this build's Python",
+		"--only-binary :all:\n" + r.Locked("archive", "0.1"): "the options --no-binary and --only-binary exclude all its files: archive-0.1.tar.gz",
+		"--no-index\npure==1.0 " + hashed:                    "specify no index to search",
+		"-i " + url + "/broken\npure==1.0 " + hashed:         "does not list this package",
+		"-i http://127.0.0.1:1/\npure==1.0 " + hashed:        "looking for the package on 127.0.0.1:1: sending a request to 127.0.0.1:1:",
+		"p @ " + url + "/files/absent.zip " + hashed:         "absent.zip cannot be fetched",
 	} {
 		_, _, err := bring(t, client(t), text)
 		says = strings.ReplaceAll(says, "127.0.0.1:PORT", strings.TrimPrefix(url, "http://"))

@@ -60,7 +60,7 @@ var (
 // names of environment variables instead of their values.
 func parseRequirement(text, plain string) (*requirement, error) {
 	if strings.HasSuffix(text, `\`) {
-		return nil, errors.New("has a blank behind the backslash at its end, so that pip does not join it with the next line: remove the blank")
+		return nil, errors.New("has a space after its final backslash, so pip does not join it with the next line: remove the space")
 	}
 	if isTarget(text) {
 		q := &requirement{}
@@ -68,7 +68,7 @@ func parseRequirement(text, plain string) (*requirement, error) {
 	}
 	found := named.FindStringSubmatch(text)
 	if found == nil {
-		return nil, fmt.Errorf("has %.100q, which is not the name of a package", fetch.Shown(text))
+		return nil, fmt.Errorf("has %.100q, which is not a package name", fetch.Shown(text))
 	}
 	q := &requirement{name: pypi.CanonPackageName(found[1])}
 	rest := found[2]
@@ -79,7 +79,7 @@ func parseRequirement(text, plain string) (*requirement, error) {
 	exact, condition, _ := strings.Cut(rest, ";")
 	exact = strings.TrimSpace(exact)
 	if exact != "" && !strings.ContainsAny(exact[:1], "(<>=!~") {
-		return nil, fmt.Errorf("names %s, and %.50q behind it is not a version such as ==1.2", found[1], exact)
+		return nil, fmt.Errorf("names %s followed by %.50q, which is not a version such as ==1.2", found[1], exact)
 	}
 	if v := pinned.FindStringSubmatch(exact); v != nil {
 		q.version = v[1]
@@ -108,7 +108,7 @@ func (q *requirement) take(target, plain string) error {
 	}
 	switch {
 	case versioned: // also a commit: pip clones with a filter, which does not end for a repository without history
-		return fmt.Errorf("takes %s from a repository of %s, and pip accepts no such package beside hashes: name a release by its version, or its archive by address and hash", q.label(), system)
+		return fmt.Errorf("installs %s from a %s repository, which pip does not allow in a file with hashes: give a release version, or an archive's URL and hash", q.label(), system)
 	case scheme == "http", scheme == "https":
 		q.url, q.plainURL = target, plain
 		if file, ok := parseFile(q.name, fileName(target)); ok {
@@ -117,7 +117,7 @@ func (q *requirement) take(target, plain string) error {
 	case scheme == "file", scheme == "":
 		q.path, _, _ = strings.Cut(strings.TrimPrefix(strings.TrimPrefix(target, "file:"), "//"), "#")
 	default:
-		return fmt.Errorf("takes %s from an address that begins with %s, and pip knows only http, https and file", q.label(), scheme)
+		return fmt.Errorf("installs %s from a URL with the scheme %s, but pip supports only http, https and file", q.label(), scheme)
 	}
 	q.condition = strings.TrimSpace(condition)
 	return nil

@@ -31,7 +31,7 @@ func readSettings() (settings, error) {
 			found, err = parseConfig(raw)
 		}
 		if err != nil {
-			return nil, fmt.Errorf("reading your settings of pip in %s: %w", name, err)
+			return nil, fmt.Errorf("reading your pip settings in %s: %w", name, err)
 		}
 		maps.Copy(merged, found)
 	}
@@ -76,7 +76,7 @@ func readLimited(name string, limit int64) ([]byte, error) {
 	defer f.Close()
 	raw, err := io.ReadAll(io.LimitReader(f, limit+1))
 	if err == nil && int64(len(raw)) > limit {
-		err = fmt.Errorf("it has more than %d MB", limit>>20)
+		err = fmt.Errorf("the file is larger than %d MB", limit>>20)
 	}
 	return raw, err
 }

@@ -43,10 +43,10 @@ func parseUV(text []byte) (out []locked, requires string, err error) {
 		return nil, "", err
 	}
 	if all.Version != 1 {
-		return nil, "", errors.New("it does not begin with version = 1, which is the only version that gavel reads")
+		return nil, "", errors.New("the file does not begin with version = 1, which is the only version that gavel reads")
 	}
 	if len(all.Former) > 0 {
-		return nil, "", errors.New("it is of uv before 0.3: `uv lock` writes it anew")
+		return nil, "", errors.New("the file was written by a uv older than 0.3: run `uv lock` to regenerate it")
 	}
 	needed, err := uvNeeded(all.Packages)
 	if err != nil {
@@ -59,7 +59,7 @@ func parseUV(text []byte) (out []locked, requires string, err error) {
 		}
 		switch {
 		case len(p.Source) == 0:
-			err = errors.New("it has no source")
+			err = errors.New("the package has no source")
 		case l.needed == 0:
 			continue
 		case p.own():
@@ -67,7 +67,7 @@ func parseUV(text []byte) (out []locked, requires string, err error) {
 		case p.Source["git"] != "":
 			l.commit, err = fetch.ParseCommit(p.Source["git"])
 		case p.Source["url"] != "":
-			err = errors.New("it is named by its URL, from which uv installs nothing without a network: put the file into the project, and name it by its path")
+			err = errors.New("the package is specified by a URL, but uv cannot install from a URL without a network: put the file into the project, and refer to the file by its path")
 		}
 		if err != nil {
 			return nil, "", fmt.Errorf("%s %s: %w", p.Name, p.Version, err)
@@ -105,7 +105,7 @@ func uvNeeded(packages []uvPackage) (map[string]pythons, error) {
 	for _, name := range slices.Sorted(maps.Keys(edges)) {
 		for _, e := range edges[name] {
 			if _, there := edges[e.Name]; !there {
-				return nil, fmt.Errorf("%s needs %s, which it does not have: it was cut off or edited, so restore it from version control", name, e.Name)
+				return nil, fmt.Errorf("%s needs %s, but the lock file has no entry for that package: the file was cut off or edited, so restore it from version control", name, e.Name)
 			}
 			if _, known := holds[e.Marker]; !known {
 				holds[e.Marker] = mayHold(e.Marker)

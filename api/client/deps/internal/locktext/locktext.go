@@ -36,7 +36,7 @@ func Read(path string) (text []byte, recoded bool, err error) {
 		return nil, false, err
 	}
 	if len(raw) > MaxBytes {
-		return nil, false, fmt.Errorf("it is larger than %d MiB", MaxBytes>>20)
+		return nil, false, fmt.Errorf("the file is larger than %d MiB", MaxBytes>>20)
 	}
 	if text, err = typed.Text(raw); err != nil {
 		return nil, false, err
@@ -52,7 +52,7 @@ func Conflict(text []byte) error {
 	if at == nil {
 		return nil
 	}
-	return fmt.Errorf("line %d begins with %s: it has a merge conflict of git, which must be resolved first", 1+bytes.Count(text[:at[0]], []byte("\n")), text[at[0]:at[0]+7])
+	return fmt.Errorf("line %d begins with %s: the file has a git merge conflict, which must be resolved first", 1+bytes.Count(text[:at[0]], []byte("\n")), text[at[0]:at[0]+7])
 }
 
 // mistakes are what editors and web pages put into a text, and what parsers name badly.
@@ -86,7 +86,7 @@ func TOML(text []byte, into any) error {
 	}
 	number, _ := at.Position()
 	if strings.Contains(err.Error(), "cannot decode") { // the rest of that text is about Go
-		return fmt.Errorf("line %d: %s has another type than it must have", number, strings.Join(at.Key(), "."))
+		return fmt.Errorf("line %d: %s has the wrong type", number, strings.Join(at.Key(), "."))
 	}
 	return fmt.Errorf("line %d: %s%s", number, strings.TrimPrefix(err.Error(), "toml: "), Mistake(text))
 }

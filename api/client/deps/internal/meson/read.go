@@ -107,7 +107,7 @@ func parse(text string) (*wrap, error) {
 			w.kind = head[1]
 		case last != "" && indented > depth:
 			if last != "diff_files" { // the only list
-				return nil, fmt.Errorf("line %d is indented, so Meson takes it for a part of %s: remove the blanks", i+1, last)
+				return nil, fmt.Errorf("line %d is indented, so Meson reads it as part of %s: remove the indentation", i+1, last)
 			}
 		case line[0] == '[':
 			return w, nil
@@ -116,16 +116,16 @@ func parse(text string) (*wrap, error) {
 		default:
 			last, depth = strings.ToLower(pair[1]), indented
 			if _, twice := w.values[last]; twice {
-				return nil, fmt.Errorf("line %d: %s is there twice", i+1, last)
+				return nil, fmt.Errorf("line %d: %s is set twice", i+1, last)
 			}
 			if strings.HasPrefix(pair[2], `"`) || strings.HasPrefix(pair[2], "'") {
-				return nil, fmt.Errorf("line %d: Meson takes the quotes for a part of %s: remove them", i+1, last)
+				return nil, fmt.Errorf("line %d: Meson reads the quotes as part of %s: remove them", i+1, last)
 			}
 			w.values[last] = pair[2]
 		}
 	}
 	if w.kind == "" {
-		return nil, errors.New("it is empty: want [wrap-file] or [wrap-git]")
+		return nil, errors.New("the file is empty: want [wrap-file] or [wrap-git]")
 	}
 	return w, nil
 }
@@ -152,11 +152,11 @@ func (w *wrap) cache() string {
 func (w *wrap) add(to *fetch.Wanted) error {
 	switch directory := w.values["directory"]; {
 	case directory != "" && !isName(directory):
-		return fmt.Errorf("its directory %.100q is a path, and must be a name", directory)
+		return fmt.Errorf("its directory %.100q is a path, but must be a single directory name", directory)
 	case w.kind == "redirect" || w.vendored(): // a redirect leads into a subproject that is there already
 		return nil
 	case w.kind != "file" && w.kind != "git":
-		return fmt.Errorf("it is a wrap-%s, and gavel brings only a wrap-file or a wrap-git", w.kind)
+		return fmt.Errorf("the wrap type is wrap-%s, but gavel supports only wrap-file and wrap-git", w.kind)
 	}
 	var files []*fetch.File
 	for _, part := range []string{"source", "patch"} {
@@ -177,7 +177,7 @@ func (w *wrap) add(to *fetch.Wanted) error {
 		c.Package, c.Label, c.Lock = "pkg:generic/"+url.QueryEscape(w.name), w.name, w.lock
 		to.Commits = append(to.Commits, c)
 	} else if w.values["source_filename"] == "" {
-		return errors.New("it has no source_filename")
+		return errors.New("the wrap has no source_filename")
 	}
 	to.Files = append(to.Files, files...)
 	return nil
@@ -192,14 +192,14 @@ func isName(text string) bool {
 func (w *wrap) file(part string) (*fetch.File, error) {
 	name := w.values[part+"_filename"]
 	if !isName(name) {
-		return nil, fmt.Errorf("its %s_filename %.100q is not the name of a file", part, name)
+		return nil, fmt.Errorf("its %s_filename %.100q is not a file name", part, name)
 	}
 	if w.values[part+"_hash"] == "" {
-		return nil, fmt.Errorf("it has no %s_hash, without which a file cannot be checked", part)
+		return nil, fmt.Errorf("the wrap has no %s_hash, so gavel cannot check the download", part)
 	}
 	sum, err := fetch.ParseHex(fetch.SHA256, w.values[part+"_hash"])
 	if err != nil {
-		return nil, fmt.Errorf("its %s_hash: %w", part, err)
+		return nil, fmt.Errorf("invalid %s_hash: %w", part, err)
 	}
 	f := &fetch.File{
 		Package: fetch.Generic(name, w.values[part+"_url"], sum), Label: w.name, Name: name, Lock: w.lock, Sums: []fetch.Sum{sum},

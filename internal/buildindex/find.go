@@ -1,0 +1,136 @@
+package buildindex
+
+import (
+	"context"
+	"encoding/binary"
+	"time"
+
+	"gavel/raftfsm"
+	"gavel/raftfsm/build"
+	"gavel/raftfsm/wire"
+)
+
+// Found is the answer to one search.
+type Found struct {
+	Hits []*Hit // the newest first
+	// Older is the cursor with which the search goes on, or 0 if no older build can match.
+	Older uint64
+	// Searched counts the builds that were looked at, and Reached is when the oldest of them settled.
+	Searched int
+	Reached  time.Time
+}
+
+// dateSlack is how much earlier or later than its date a build may have settled and still be found by that date.
+const dateSlack = 24 * time.Hour
+
+// Find returns at most limit builds of the log. It begins at a cursor of service.Server.Settled. The work of one call is
+// bounded, so it may return fewer builds although older ones match.
+func (x *Index) Find(ctx context.Context, q *Query, before uint64, limit int) (*Found, error) {
+	before, last, err := x.span(ctx, q, before)
+	if err != nil {
+		return nil, err
+	}
+	select {
+	case x.turns <- struct{}{}:
+		defer func() { <-x.turns }()
+	case <-ctx.Done():
+		return nil, ctx.Err()
+	}
+	out, entries := new(Found), entryReader{Index: x}
+	for began, reads := time.Now(), 0; len(out.Hits) < limit && out.Searched < maxScanned && reads < maxRead; {
+		e, err := entries.before(ctx, before)
+		if err != nil {
+			return nil, err
+		}
+		if e != nil && !q.mayMatch(e, x.withdrawn) {
+			before, out.Reached = e.Older, time.UnixMilli(e.SettledMillis)
+		} else if before, err = x.readOne(ctx, q, before, out); err != nil {
+			return nil, err
+		} else if reads++; time.Since(began) > searchTime {
+			reads = maxRead
+		}
+		if out.Searched++; before <= last || !q.From.IsZero() && out.Reached.Before(q.From.Add(-dateSlack)) {
+			return out, nil
+		}
+	}
+	out.Older = before
+	return out, nil
+}
+
+// readOne adds the build at a cursor if it matches, and returns the next cursor.
+func (x *Index) readOne(ctx context.Context, q *Query, before uint64, out *Found) (older uint64, _ error) {
+	page, older, err := x.Farm.Settled(before, 1)
+	if err != nil || len(page) == 0 {
+		return 0, err
+	}
+	out.Reached = time.UnixMilli(page[0].WallMillis)
+	h, err := x.Match(ctx, q, page[0])
+	if h != nil {
+		out.Hits = append(out.Hits, h)
+	}
+	return older, err
+}
+
+// span narrows a search by the counts of workers and hours. It returns the cursor at which the search begins, and
+// the one at which it ends.
+func (x *Index) span(ctx context.Context, q *Query, before uint64) (begin, end uint64, _ error) {
+	if q.Worker != (build.ID{}) && x.Current(ctx) {
+		w, err := x.Worker(q.Worker)
+		if err != nil {
+			return 0, 0, err
+		}
+		if w.Builds > 0 && (before == 0 || before > w.last) {
+			before = w.last + 1
+		}
+		end = w.first
+	}
+	if q.Until.IsZero() || before != 0 {
+		return before, end, nil
+	}
+	hours, err := x.Hours(ctx)
+	latest := q.Until.Add(dateSlack)
+	if len(hours) == 0 || !hours[len(hours)-1].Start.After(latest) {
+		return 0, end, err
+	}
+	for i, h := range hours {
+		if i == 0 || !h.Start.After(latest) { // hours before the first may have been removed
+			before = max(before, h.last+1)
+		}
+	}
+	return before, end, err
+}
+
+func (x *Index) withdrawn(id build.ID) (is bool) {
+	x.Farm.FSM.Read(func(st *raftfsm.State) { _, is = st.Withdrawn(id) })
+	return is
+}
+
+// entryReader reads entries a block at a time.
+type entryReader struct {
+	*Index
+	block   uint64 // the number of the block in entries, plus 1
+	entries [blockItems][]byte
+}
+
+// before returns the entry of the item before a cursor, or nil if the index has none.
+func (r *entryReader) before(ctx context.Context, cursor uint64) (*entry, error) {
+	if cursor == 0 {
+		return nil, nil
+	}
+	item := cursor - 1
+	if block := item / blockItems; r.block != block+1 {
+		r.block, r.entries = block+1, [blockItems][]byte{}
+		err := r.scan(ctx, blockPrefix(block), func(key, value []byte) {
+			if len(key) == 9 {
+				r.entries[binary.BigEndian.Uint64(key[1:])%blockItems] = value
+			}
+		})
+		if err != nil {
+			return nil, err
+		}
+	}
+	if e := new(entry); wire.Decode(r.entries[item%blockItems], e) == nil && e.Older < cursor {
+		return e, nil
+	}
+	return nil, nil
+}

@@ -1,0 +1,44 @@
+// Package shortid matches the first digits of an id, as people type them, with whole ids. It never chooses
+// between two ids that both match. An id that a user trusts, such as a cluster's, must not be short.
+package shortid
+
+import (
+	"fmt"
+	"os"
+	"slices"
+	"strings"
+)
+
+const (
+	// MinDigits is the shortest id. With fewer digits, ids of one farm would often begin alike.
+	MinDigits = 8
+	// wholeDigits is the length of an id.
+	wholeDigits = 64
+	// shownCandidates keeps an error on one screen.
+	shownCandidates = 8
+)
+
+// Valid reports whether a word is an id, or enough of its first digits.
+func Valid(word string) bool {
+	return len(word) >= MinDigits && len(word) <= wholeDigits && strings.Trim(strings.ToLower(word), "0123456789abcdef") == ""
+}
+
+// InDir returns the names in a directory that are whole ids and begin with the digits.
+func InDir(dir, digits string) (ids []string) {
+	entries, _ := os.ReadDir(dir) // a directory that cannot be read has no id
+	for _, e := range entries {
+		if name := e.Name(); len(name) == wholeDigits && Valid(name) && strings.HasPrefix(name, strings.ToLower(digits)) {
+			ids = append(ids, name)
+		}
+	}
+	return ids
+}
+
+// Ambiguous returns the error for a word that matches several things. Each candidate begins with its id.
+func Ambiguous(things, word string, candidates []string) error {
+	lines := slices.Clone(candidates[:min(len(candidates), shownCandidates)])
+	if more := len(candidates) - len(lines); more > 0 {
+		lines = append(lines, fmt.Sprintf("and %d more", more))
+	}
+	return fmt.Errorf("%d %s match %s. Give one of these ids:\n  %s", len(candidates), things, word, strings.Join(lines, "\n  "))
+}
