@@ -8,8 +8,8 @@ import (
 	"gavel/raftfsm/escrow"
 )
 
-// Amount is an amount of credits, written as a decimal string such as "1.25". It is
-// read from a JSON number in plain digits too.
+// Amount is an amount of credits, written as a decimal string such as "1.25". A
+// JSON number in plain digits is accepted too.
 type Amount escrow.Credits
 
 // MarshalText writes the amount as decimal credits.
@@ -25,8 +25,8 @@ func (a *Amount) UnmarshalText(text []byte) error {
 	return nil
 }
 
-// UnmarshalJSON reads decimal credits, with quotes or without. A number is read by its
-// digits and never becomes a float.
+// UnmarshalJSON reads decimal credits, with quotes or without. A number is parsed as text, never as
+// a float.
 func (a *Amount) UnmarshalJSON(raw []byte) error {
 	if string(raw) == "null" {
 		return nil
@@ -40,7 +40,7 @@ func (a *Amount) UnmarshalJSON(raw []byte) error {
 	return a.UnmarshalText([]byte(text))
 }
 
-// Wants describes the accepted spelling, for error messages.
+// Wants describes the accepted format, for error messages.
 func (*Amount) Wants() string {
 	return fmt.Sprintf(`an amount of credits in plain digits, with a point and at most six decimals, such as "1.25", up to %s`, escrow.MaxCredits)
 }

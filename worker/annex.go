@@ -15,12 +15,13 @@ import (
 	"gavel/raftfsm/wire"
 )
 
-// Spool is the directory to which the blobs of the job's annex go.
+// Spool returns the directory for the blobs of the job's annex.
 func (j *Job) Spool() annex.Spool { return spoolIn(j.Dir) }
 
 func spoolIn(dir string) annex.Spool { return annex.Spool(filepath.Join(dir, spoolName)) }
 
-// emptySpool returns the job's spool without what an earlier try left, or "" if the job leaves no annex.
+// emptySpool deletes the files that an earlier try left in the job's spool, and returns the spool.
+// It returns "" if the job produces no annex.
 func (j *Job) emptySpool(a *action.Action) (annex.Spool, error) {
 	if !a.Annexed || !j.Direct && !j.Rules.Has(build.RuleAnnex) {
 		return "", nil
@@ -28,8 +29,10 @@ func (j *Job) emptySpool(a *action.Action) (annex.Spool, error) {
 	return j.Spool(), os.RemoveAll(string(j.Spool()))
 }
 
-// closeAnnex encrypts the streams of a product's annex where the assignment asks for it, writes the annex into the job's
-// directory, and returns what the opening says of it. results are those of a shift's rows, if it has them.
+// closeAnnex writes a product's annex into the job's directory and returns the summary of that annex, which
+// goes into the build.Opening. If the assignment has an encryption key, closeAnnex first encrypts the
+// command's console output in the annex. For a shift, the argument `results` holds the result of each row, or
+// is nil if the shift ended without row results.
 func closeAnnex(l assignment, j *Job, p *Product, results []*build.Manifest) (build.Annexed, error) {
 	if p.Annex == nil {
 		return build.Annexed{}, nil
@@ -41,13 +44,15 @@ func closeAnnex(l assignment, j *Job, p *Product, results []*build.Manifest) (bu
 		results = annex.Failed(len(actions))
 	}
 	var err error
-	if l.sealTo != nil && !l.again { // nobody asks a recheck for its annex
+	if l.sealTo != nil && !l.again { // the farm never asks for a recheck's annex, so it needs no encryption
 		err = j.Spool().Seal(p.Annex, *l.sealTo)
 	}
-	// The requester chose the key, or a challenge has none. The worker must still commit, so it keeps the streams back.
+	// ErrKey means that the encryption key is unusable: the requester chose a bad one, or the build is a
+	// challenge and has no key. The worker must still commit to a result, so it leaves the console output out
+	// of the annex.
 	keptBack := errors.Is(err, annex.ErrKey)
 	if err != nil && !keptBack {
-		return build.Annexed{}, fmt.Errorf("encrypting what the command printed: %w", err)
+		return build.Annexed{}, fmt.Errorf("encrypting the command's console output: %w", err)
 	}
 	for i := 0; keptBack && i < len(p.Annex.Runs); i++ {
 		for _, s := range p.Annex.Runs[i].Streams() {
@@ -55,7 +60,7 @@ func closeAnnex(l assignment, j *Job, p *Product, results []*build.Manifest) (bu
 		}
 	}
 	if err := os.WriteFile(filepath.Join(j.Dir, annexName), wire.Encode(p.Annex), 0o600); err != nil {
-		return build.Annexed{}, fmt.Errorf("keeping the annex: %w", err)
+		return build.Annexed{}, fmt.Errorf("storing the annex: %w", err)
 	}
 	return p.Annex.Claim(actions, results, func(int) bool { return keptBack }), nil
 }
@@ -64,10 +69,10 @@ func closeAnnex(l assignment, j *Job, p *Product, results []*build.Manifest) (bu
 type parcel struct {
 	manifest *build.Manifest
 	annex    *annex.Annex // nil if there is none
-	dir      string       // of its job, or where it is kept
+	dir      string       // the job's directory, or the directory where the result is kept
 }
 
-// parcel returns the result that is kept for an assignment.
+// The method parcel reads an assignment's stored result from disk.
 func (k *kept) parcel(assignment build.ID) (p parcel, err error) {
 	if p.manifest, _, err = k.open(assignment); err != nil {
 		return p, err
@@ -86,7 +91,7 @@ func (k *kept) parcel(assignment build.ID) (p parcel, err error) {
 
 func (p parcel) outputs() string { return filepath.Join(p.dir, outputsName) }
 
-// encodedAnnex returns nil if there is no annex.
+// encodedAnnex returns the encoded annex, or nil if there is none.
 func (p parcel) encodedAnnex() []byte {
 	if p.annex == nil {
 		return nil
@@ -119,12 +124,13 @@ func (p parcel) upload(ctx context.Context, to cas.Uploader) error {
 		err = to.Upload(ctx, blobs, func(cas.Digest) {})
 	}
 	if err != nil {
-		return fmt.Errorf("uploading the blobs of the annex: %w", err)
+		return fmt.Errorf("uploading the annex's blobs: %w", err)
 	}
 	return nil
 }
 
-// smallBlobs returns the contents of as many blobs as one call takes, and whether there are more.
+// smallBlobs returns the contents of as many output files and annex blobs as fit into one RPC
+// (earlyFileBytes). It also reports whether any did not fit.
 func (p parcel) smallBlobs() (files [][]byte, more bool, err error) {
 	if files, more, err = smallFiles(p.manifest, p.outputs()); err != nil {
 		return nil, false, err
@@ -140,7 +146,7 @@ func (p parcel) smallBlobs() (files [][]byte, more bool, err error) {
 		}
 		raw, err := spoolIn(p.dir).Read(d)
 		if err != nil {
-			return nil, false, fmt.Errorf("reading a blob of the annex: %w", err)
+			return nil, false, fmt.Errorf("reading an annex blob: %w", err)
 		}
 		room, files = room-d.Size, append(files, raw)
 	}

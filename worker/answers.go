@@ -15,49 +15,55 @@ import (
 	"gavel/worker/engine"
 )
 
-// A direct answer is the builder's run of a row. The worker keeps its result until the farm assigns the shift.
-// The outputs stay in the work directory in which they were made, and the rest is in memory. So a restart
-// loses them, and the worker runs those rows again.
+// A direct answer is the result of an action that the worker ran at a coordinator's request, without an
+// assignment. The farm later assigns the same action to this worker as one row of a shift (a batch of
+// actions). The worker keeps the answer until then, so that it need not run the row again. The output files
+// stay in their work directory, and the rest of the answer is in memory. A restart therefore loses the
+// answers, and the worker runs those rows again.
 const (
-	// maxAnswers is many times what a client can be given before its shifts are assigned.
+	// maxAnswers is the maximum number of kept answers. An answer is kept only until its shift is assigned,
+	// and a client gets far fewer answers than this in that time.
 	maxAnswers = 4096
-	// maxAnswerBytes bounds the outputs on the disk. A byte in memory counts as memoryWeight of them.
+	// maxAnswerBytes limits the size of the kept answers. A byte in memory counts
+	// as memoryWeight bytes on disk.
 	maxAnswerBytes = 512 << 20
 	memoryWeight   = 16
-	// answerAge is enough for a coordinator to restart and submit the shift.
+	// answerAge is how long an answer is kept. That is long enough for a coordinator to restart and
+	// submit the shift.
 	answerAge = time.Hour
 )
 
-// answerKey says for whom a result may be used.
+// answerKey identifies a result by its action and by the account that may use the result.
 type answerKey struct {
 	account string
 	action  cas.Digest
 }
 
-// answer is the result of a direct answer.
+// answer is the kept result of an action that the worker answered directly.
 type answer struct {
 	engine.EndedRow
-	dir               string // of its job
+	dir               string // the job's directory
 	class             string
 	started, finished time.Time
 	ran               time.Duration
 	bytes             uint64
 }
 
-// answers are the kept results of direct answers.
+// answers holds the direct answers that the worker keeps.
 type answers struct {
 	mu    sync.Mutex
-	byKey *simplelru.LRU[answerKey, *answer] // oldest first: no use makes one newer
+	byKey *simplelru.LRU[answerKey, *answer] // oldest first; a lookup does not change the order
 	bytes uint64
 }
 
 func newAnswers() *answers {
 	k := new(answers)
-	k.byKey, _ = simplelru.NewLRU(maxAnswers+1, func(_ answerKey, a *answer) { k.bytes -= a.bytes }) // fails only without a size
+	k.byKey, _ = simplelru.NewLRU(maxAnswers+1, func(_ answerKey, a *answer) { k.bytes -= a.bytes }) // fails only if the size is not positive
 	return k
 }
 
-// keep takes over the directory of a direct answer's job. An earlier answer to the same action goes.
+// keep stores a direct answer and takes over its job's directory. It replaces
+// an earlier answer to the same action.
 func (k *answers) keep(j *Job, p *Product, log []byte) {
 	a := &answer{
 		EndedRow: engine.EndedRow{Result: p.Manifest, Log: action.RowLog{Took: p.Finished.Sub(p.Started), Text: log}},
@@ -80,21 +86,21 @@ func (k *answers) keep(j *Job, p *Product, log []byte) {
 	k.tidy(p.Finished)
 }
 
-// remove takes an answer out; k.mu is held. It returns nil if there is none.
+// remove removes an answer and returns it, or nil if there is none. The caller holds k.mu.
 func (k *answers) remove(key answerKey) *answer {
 	a, _ := k.byKey.Peek(key)
 	k.byKey.Remove(key)
 	return a
 }
 
-// discard deletes the files of an answer, which may be nil.
+// discard deletes an answer's files. It does nothing if a is nil.
 func (a *answer) discard() {
 	if a != nil {
-		_ = os.RemoveAll(a.dir) // the next start removes what stays
+		_ = os.RemoveAll(a.dir) // the next start removes any leftovers
 	}
 }
 
-// tidy deletes the oldest answers until the rest is within the limits.
+// tidy deletes the oldest answers until the rest are within the limits.
 func (k *answers) tidy(now time.Time) {
 	for {
 		k.mu.Lock()
@@ -110,7 +116,8 @@ func (k *answers) tidy(now time.Time) {
 	}
 }
 
-// cover reports whether every row has an answer that was made with the tools of a class.
+// cover reports whether each of the rows has its own kept answer for this account, built while the worker had
+// the given class.
 func (k *answers) cover(account, class string, rows []*action.Action) bool {
 	k.mu.Lock()
 	defer k.mu.Unlock()
@@ -124,19 +131,19 @@ func (k *answers) cover(account, class string, rows []*action.Action) bool {
 	return true
 }
 
-// answeredRows are the rows of a shift that need no run.
+// answeredRows are the rows of a shift that already have a direct answer, and so need not run again.
 type answeredRows struct {
 	ended             map[int]engine.EndedRow
 	times             rowTimes
-	started, finished time.Time // of the first and of the last
+	started, finished time.Time // start of the first row and end of the last
 }
 
-// use moves the outputs of the rows that have answers to their places in a job's directory, and forgets those answers.
+// use moves the outputs of answered rows into the job's directory, and forgets those answers.
 func (k *answers) use(account, class string, rows []*action.Action, job string) (answeredRows, error) {
 	dir := filepath.Join(job, outputsName)
 	out := answeredRows{ended: map[int]engine.EndedRow{}, times: rowTimes{}}
 	if err := os.MkdirAll(filepath.Dir(filepath.Join(dir, action.RowOutputs(0))), 0o755); err != nil {
-		return out, fmt.Errorf("making the directory of the rows: %w", err)
+		return out, fmt.Errorf("creating the directory for the shift's rows: %w", err)
 	}
 	for i, r := range rows {
 		k.mu.Lock()
@@ -157,7 +164,7 @@ func (k *answers) use(account, class string, rows []*action.Action, job string) 
 	return out, nil
 }
 
-// widen makes the times of a shift's product those from the start of its first row to the end of its last.
+// widen extends p's start and finish times to include the rows that were answered earlier.
 func (r answeredRows) widen(p *Product, rows int) {
 	if len(r.ended) > 0 {
 		p.Started = r.started
@@ -167,7 +174,8 @@ func (r answeredRows) widen(p *Product, rows int) {
 	}
 }
 
-// useAnswers returns what puts the kept answers into an assignment's shift, or nil if it may have none.
+// useAnswers returns a function that moves the kept answers into an
+// assignment's shift. It returns nil if the shift has no direct answers.
 func (w *workshop) useAnswers(l assignment) func([]*action.Action, string) (answeredRows, error) {
 	if !l.answered {
 		return nil
@@ -177,8 +185,8 @@ func (w *workshop) useAnswers(l assignment) func([]*action.Action, string) (answ
 	}
 }
 
-// slotsFor returns the slots in whose queue an assignment waits. A shift whose rows all have answers runs nothing,
-// so it gets a slot of its own.
+// slotsFor returns the set of slots in which an assignment must wait for its turn. This is normally w.slots.
+// If all rows of a shift have direct answers, no command will run, so slotsFor returns a new, free slot.
 func (w *workshop) slotsFor(ctx context.Context, l assignment) *slots {
 	if !l.answered {
 		return w.slots
@@ -189,7 +197,7 @@ func (w *workshop) slotsFor(ctx context.Context, l assignment) *slots {
 		rows, err = a.ReadRows(func(d cas.Digest) ([]byte, error) { return w.blobs.Read(ctx, d) })
 	}
 	if err != nil || !w.answers.cover(l.account, w.classes.beginBuild()(), rows) {
-		return w.slots // the build in the slot reports the error
+		return w.slots // the build reports any error once it has a slot
 	}
 	return newSlots(1)
 }

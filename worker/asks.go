@@ -17,12 +17,12 @@ import (
 // built nothing yet. Most actions there are small.
 const defaultUnitMillis = 250
 
-// askRecord is a sealed ask with all that is needed to open it later.
+// askRecord is a sealed ask with the data needed to open it later.
 type askRecord struct {
 	Price      escrow.Credits
 	Capacity   uint64
 	Nonce      build.ID
-	WallMillis int64 // when it was written; old records are deleted
+	WallMillis int64 // when the record was written; old records are deleted
 }
 
 func (r *askRecord) Code(c *wire.Coder) {
@@ -32,22 +32,23 @@ func (r *askRecord) Code(c *wire.Coder) {
 	c.I64(&r.WallMillis)
 }
 
-// standing holds the prices that a worker asks in batch and rate pools.
+// The type standing holds the prices and the capacity for the worker's standing asks (offers) in batch and
+// rate pools.
 type standing struct {
-	action   *escrow.Credits // for an action; nil means the worker's flat price
-	second   *escrow.Credits // for a core-second; nil means its price for a second, or else its flat price
-	rate     *escrow.Credits // for a core-second of a rate pool; nil means no ask
-	capacity uint64          // units in one epoch; 0 means as many as it can finish
+	action   *escrow.Credits // price per action; nil means the worker's flat price
+	second   *escrow.Credits // price per core-second; nil means the worker's price per second, or else its flat price
+	rate     *escrow.Credits // price per core-second in a rate pool; nil means no ask
+	capacity uint64          // units per epoch; 0 means as many as the worker can finish
 	slots    int
 }
 
-// capacityOf returns how many units the worker offers for one epoch. That is the configured
-// number, or else what it can finish in an epoch, judged by how long past builds took. If
-// it offered more, work would wait for it while other workers are idle, because the farm
-// fills the cheapest ask first.
+// capacityOf returns how many units the worker offers for one epoch. The default is the
+// number that it can finish in an epoch, estimated from past builds. The farm fills the
+// cheapest ask first, so a larger offer would make work wait for this worker while others
+// are idle.
 func (b *bidder) capacityOf(d *gavelv1.AskDuty) (uint64, error) {
 	if d.Rate {
-		return 1, nil // a rate is for all of the worker's slots
+		return 1, nil // a rate applies to all of the worker's slots
 	}
 	if b.standing.capacity > 0 {
 		return b.standing.capacity, nil
@@ -60,12 +61,13 @@ func (b *bidder) capacityOf(d *gavelv1.AskDuty) (uint64, error) {
 	return uint64(min(max(1, fits), build.MaxCapacity)), nil
 }
 
-// askKey names an ask in the state database: one for each pool and epoch.
+// askKey returns the key of an ask in the state database. There is one ask for
+// each pool and epoch.
 func (b *bidder) askKey(pool string, epoch uint64) build.ID {
 	return wire.NewHasher("ask-key").Fixed(b.farm).Text(pool).U64(epoch).Sum()
 }
 
-// asking returns the least price for one unit of a pool. It returns false if none is
+// The method asking returns the worker's minimum price for one unit of a pool. It returns false if no price is
 // configured.
 func (b *bidder) asking(d *gavelv1.AskDuty) (escrow.Credits, bool, error) {
 	if d.Rate {
@@ -86,8 +88,9 @@ func (b *bidder) asking(d *gavelv1.AskDuty) (escrow.Credits, bool, error) {
 	return max(0, price), err == nil, err
 }
 
-// rateIn returns the worker's rate for a rate pool. It asks a rate above the validators' too, because the farm
-// would otherwise draw it as a validator.
+// rateIn returns the worker's rate for a rate pool. A rate above the validators' rate wins no work, but rateIn
+// still returns it. If the worker made no ask, the farm would draw it as a validator, at the validators' lower
+// rate.
 func (b *bidder) rateIn(d *gavelv1.AskDuty) (escrow.Credits, bool) {
 	rate, why := b.standing.rate, ""
 	switch {
@@ -105,7 +108,8 @@ func (b *bidder) rateIn(d *gavelv1.AskDuty) (escrow.Credits, bool) {
 	return *rate, true
 }
 
-// outdated says that another rate than the configured one stands for this worker in a rate pool.
+// outdated reports whether the rate that the farm has on record for this worker in a rate pool differs from
+// the configured rate.
 func (b *bidder) outdated(d *gavelv1.AskDuty) bool {
 	if d.Standing == nil {
 		return false
@@ -115,9 +119,9 @@ func (b *bidder) outdated(d *gavelv1.AskDuty) bool {
 }
 
 // seal writes a standing ask for the next epoch of a pool to the state database and then
-// sends its commitment. After a crash it sends the same ask again, because an ask that
-// cannot be opened costs its bond. If the free stake does not cover the bond at the moment,
-// the error wraps errWaits. After any other refusal the worker makes no ask for this epoch.
+// sends its commitment. After a crash, seal sends the same ask again, because the worker loses its
+// bond if it cannot open an ask. If the free stake does not cover the bond at the moment, the error
+// wraps errWaits. After any other refusal the worker makes no ask for this epoch.
 func (b *bidder) seal(ctx context.Context, d *gavelv1.AskDuty, stake escrow.Credits) error {
 	log := b.log.With("pool", d.Pool, "epoch", d.Epoch)
 	price, known, err := b.asking(d)
@@ -129,7 +133,7 @@ func (b *bidder) seal(ctx context.Context, d *gavelv1.AskDuty, stake escrow.Cred
 		return nil
 	}
 	if bond := escrow.Credits(d.Bond); bond > stake {
-		return fmt.Errorf("sealing an ask in pool %q: %w for stake: the bond is %s credits, the free stake %s", d.Pool, errWaits, bond, stake)
+		return fmt.Errorf("submitting a sealed offer to pool %q: %w for stake: the offer needs a bond of %s credits, but the free stake is only %s", d.Pool, errWaits, bond, stake)
 	}
 	key := b.askKey(d.Pool, d.Epoch)
 	var r askRecord
@@ -144,7 +148,7 @@ func (b *bidder) seal(ctx context.Context, d *gavelv1.AskDuty, stake escrow.Cred
 		}
 		r = askRecord{Price: price, Capacity: capacity, WallMillis: time.Now().UnixMilli()}
 		if _, err := rand.Read(r.Nonce[:]); err != nil {
-			return fmt.Errorf("making a nonce: %w", err)
+			return fmt.Errorf("generating a nonce: %w", err)
 		}
 		if err := b.stateDB.Put(shelfAsks, key, &r); err != nil {
 			return err
@@ -154,7 +158,7 @@ func (b *bidder) seal(ctx context.Context, d *gavelv1.AskDuty, stake escrow.Cred
 	m := &build.PlaceAsk{Pool: d.Pool, Epoch: d.Epoch, Commitment: build.AskCommitment(b.farm, market, d.Epoch, b.id, r.Price, r.Capacity, r.Nonce)}
 	if _, err := b.cluster.Do(ctx, build.TypeAsk, m); err != nil {
 		if stakeShort(err) {
-			return fmt.Errorf("sealing an ask in pool %q: %w for stake: %w", d.Pool, errWaits, err)
+			return fmt.Errorf("submitting a sealed offer to pool %q: %w for stake: %w", d.Pool, errWaits, err)
 		}
 		if refused(err) {
 			log.Warn("standing ask refused", "why", err)
@@ -166,7 +170,7 @@ func (b *bidder) seal(ctx context.Context, d *gavelv1.AskDuty, stake escrow.Cred
 	return nil
 }
 
-// open sends the opening of an epoch's ask, as the state database has it.
+// open reads an epoch's ask from the state database and reveals it to the farm.
 func (b *bidder) open(ctx context.Context, pool string, epoch uint64) error {
 	log := b.log.With("pool", pool, "epoch", epoch)
 	var r askRecord
@@ -190,10 +194,11 @@ func (b *bidder) open(ctx context.Context, pool string, epoch uint64) error {
 	return nil
 }
 
-// askedAsks adds a duty for each ask that a pool wants sealed or opened.
+// askedAsks adds a duty for each ask that the worker must seal or open.
 func (w *worker) askedAsks(ds []duty, a *gavelv1.Assignments) []duty {
-	// A metered pool pays by the time that a build takes, so under older rules no build may slow
-	// another down.
+	// A metered pool pays by a build's duration, and a build in an extra slot would slow the other builds
+	// down. So the worker grants no extra slots in such a pool. This has an effect only under rules older than
+	// build.RuleSeatsBeside.
 	w.workshop.neighbours.close(slices.ContainsFunc(a.Asks, func(d *gavelv1.AskDuty) bool { return d.Metered && !d.Rate }))
 	for _, d := range a.Asks {
 		if !d.Sealed || w.bidder.outdated(d) {

@@ -27,24 +27,25 @@ type assignment struct {
 	builder       bool
 	again         bool
 	rules         build.Rules
-	runs          uint32 // how often a recheck may build, at most
+	runs          uint32 // the maximum number of runs in a recheck
 	vary          build.Dimensions
 	started       bool
 	logKey        build.ID
-	sealTo        *build.ID // the key for the streams of an annex; nil in a private pool
+	sealTo        *build.ID // the key that encrypts the annex's streams; nil in a private pool
 	timeoutMillis int64
-	leftMillis    int64 // until it expires, counted from when it was received
+	leftMillis    int64 // time from when the worker received the assignment until it expires
 	account       string
 	isolated      bool   // the result must not be sold again
-	roster        uint64 // of the coordinators under whom the build began
+	roster        uint64 // the coordinators' roster when the build began
 	early         bool   // deliver the result right after the commitment
-	answered      bool   // this worker has given direct answers for the rows
+	answered      bool   // this worker has already run the shift's rows as direct answers
 	salts         bool   // the opening needs a salted digest
 	rows          rowOrders
 	allowance     allowance
 	warm          warmOrder
 	bidMillis     int64 // the declared time, if this worker has won the build's auction
-	// due, unless nil, ends when a deferred assignment becomes an ordinary one.
+	// The context `due` is cancelled when the farm stops deferring the assignment, so that the build can no
+	// longer wait for idle time. The field is nil if the assignment is not deferred.
 	due context.Context
 }
 
@@ -66,18 +67,18 @@ func assignmentOf(m *gavelv1.Lease, farmMillis int64) (assignment, error) {
 	}
 	if l.builder {
 		if err := idOf(m.LogKey, &l.logKey); err != nil {
-			return l, fmt.Errorf("log key: %w", err)
+			return l, fmt.Errorf("reading the assignment's log key: %w", err)
 		}
 	}
 	if len(m.SealTo) > 0 {
 		l.sealTo = new(build.ID)
 		if err := idOf(m.SealTo, l.sealTo); err != nil {
-			return l, fmt.Errorf("log key: %w", err)
+			return l, fmt.Errorf("reading the assignment's sealing key: %w", err)
 		}
 	}
 	l.action = cas.OfSum(action, int64(m.ActionBytes))
 	if l.timeoutMillis <= 0 {
-		return l, fmt.Errorf("a lease of %d ms", l.timeoutMillis)
+		return l, fmt.Errorf("the assignment has an invalid timeout of %d ms", l.timeoutMillis)
 	}
 	return l, l.action.Validate()
 }
@@ -105,9 +106,8 @@ type workshop struct {
 	metrics    metrics
 }
 
-// serve builds an assignment and commits to the result. A result that an earlier process or
-// try finished is not built again. It returns nil when nothing more is to be done for the
-// assignment.
+// serve builds an assignment and commits to the result. It reuses a result that an earlier
+// process or try has finished. It returns nil when the assignment needs no more work.
 func (w *workshop) serve(ctx context.Context, l assignment) error {
 	defer w.renew(ctx, l)()
 	var r attemptRecord
@@ -133,15 +133,17 @@ func (w *workshop) serve(ctx context.Context, l assignment) error {
 	if err = w.commit(ctx, l, &r); errors.Is(err, errUnfit) {
 		return w.abandon(ctx, l, err)
 	}
-	// The farm stops asking for the assignment when it has the commitment, and that news may overtake the receipt.
+	// The farm withdraws the assignment once it has the commitment. The withdrawal may cancel ctx before the
+	// receipt arrives. commit then fails although the farm has the commitment, so deliver the result in that
+	// case too.
 	if l.early && (err == nil || errors.Is(context.Cause(ctx), errNotAsked)) {
 		w.deliverEarly(ctx, l, &r)
 	}
 	return err
 }
 
-// fulfil makes the result to commit to. It builds, or takes the finished result that the
-// winning bid offered.
+// fulfil produces the result to commit to. It runs the build, unless this worker won the auction by offering a
+// result that it already had.
 func (w *workshop) fulfil(ctx context.Context, l assignment, r *attemptRecord) error {
 	if l.builder && !l.again {
 		f, found, err := w.sold(l.build)
@@ -155,8 +157,9 @@ func (w *workshop) fulfil(ctx context.Context, l assignment, r *attemptRecord) e
 	return w.produce(ctx, l, r)
 }
 
-// produce builds, in a slot, an extra slot or idle time, and writes all that is needed to commit to
-// r and to the state database. An error that wraps errUnfit means that another worker should try.
+// produce runs the build in a slot, in an extra slot or in idle time. It saves the data for the
+// commitment in r and in the state database. An error that wraps errUnfit means that another worker
+// should try.
 func (w *workshop) produce(ctx context.Context, l assignment, r *attemptRecord) error {
 	place := w.slotsFor(ctx, l).queueWhen(ctx, l.due)
 	defer place.leave()
@@ -190,14 +193,14 @@ func (w *workshop) produce(ctx context.Context, l assignment, r *attemptRecord) 
 	j.class = class()
 	var nonce build.ID
 	if _, err := rand.Read(nonce[:]); err != nil {
-		return fmt.Errorf("making a nonce: %w", err)
+		return fmt.Errorf("generating a nonce: %w", err)
 	}
 	if err := w.conclude(l, j, p, nonce, r); err != nil {
 		return err
 	}
 	w.noteOverrun(l, p)
 	if l.runs > 1 || slotted.IsZero() || p.Action != nil && p.Action.Rows() > 0 {
-		return nil // not a usual duration: several builds, one that others slowed down, or a shift
+		return nil // do not learn from this duration: the job ran several times, began outside the slots, or was a shift
 	}
 	if err := w.estimates.learn(l.action.Sum(), l.platform, (time.Since(slotted) - p.Varying - p.Fetching - p.Lost).Milliseconds()); err != nil {
 		w.log.Warn("duration is not remembered", "why", err)
@@ -212,13 +215,13 @@ func (w *workshop) inSlot(ctx context.Context, l assignment, j *Job) (*Product, 
 		j.Log, end = w.openLog(l)
 	}
 	p, err := w.repeat(ctx, l, j)
-	end(ctx, err == nil) // must come before the state database has the result; from then on no process opens the log again
+	end(ctx, err == nil) // end the log before the result is saved; after that, a restarted worker would not reopen the log
 	return p, err
 }
 
-// repeat executes j. A recheck is executed up to l.runs times, until a result differs from
-// the first one that this worker committed to. Such a result shows that the build depends
-// on chance, and clears workers whose result differed by accident.
+// repeat executes j. For a recheck, it runs the job up to l.runs times, and stops when a result differs from
+// the one that this worker committed to earlier. Such a difference shows that the build is nondeterministic.
+// The farm then does not blame workers for disagreeing.
 func (w *workshop) repeat(ctx context.Context, l assignment, j *Job) (*Product, error) {
 	first, known := build.ID{}, false
 	if l.runs > 1 {
@@ -255,7 +258,7 @@ func (w *workshop) repeat(ctx context.Context, l assignment, j *Job) (*Product, 
 	}
 }
 
-// try executes j and repeats it up to runTries times after errors that may pass.
+// try executes j. After an error that may be temporary it retries, up to runTries tries in all.
 func (w *workshop) try(ctx context.Context, j *Job) (*Product, error) {
 	wait := retryFirst
 	for n := 1; ; n++ {
@@ -264,10 +267,10 @@ func (w *workshop) try(ctx context.Context, j *Job) (*Product, error) {
 			return p, err
 		}
 		if cas.StoreFailed(err) {
-			n, wait = n-1, retryFirst // this is no fault of this machine
+			n, wait = n-1, retryFirst // a store failure is not this machine's fault, so the try does not count
 		}
 		if n == runTries {
-			return nil, fmt.Errorf("%w: after %d tries: %w", errUnfit, n, err)
+			return nil, fmt.Errorf("%w: all %d tries failed: %w", errUnfit, n, err)
 		}
 		w.log.Warn("building failed, tries again", "build", full(j.Build), "lease", short(j.Lease), "why", err)
 		if !retry.Pause(ctx, wait) {
@@ -277,10 +280,9 @@ func (w *workshop) try(ctx context.Context, j *Job) (*Product, error) {
 	}
 }
 
-// openLog begins the log of the assignment. If the farm or this machine has an earlier
-// part, the log continues after it. The caller must call end after the last write, with
-// whether there is a result. end does not wait: the rest of the log is sent in the
-// background.
+// openLog opens the assignment's log. If the farm or this machine has an earlier part of the log,
+// new text is appended to that part. The caller must call end after the last write, and pass
+// whether there is a result. end does not block: the rest of the log is sent in the background.
 func (w *workshop) openLog(l assignment) (log io.Writer, end func(ctx context.Context, built bool)) {
 	s, again, err := w.logs.open(l)
 	if err != nil {
@@ -299,8 +301,8 @@ func (w *workshop) openLog(l assignment) (log io.Writer, end func(ctx context.Co
 	}
 }
 
-// begin tells the farm in the background that the command begins. It sets done once the
-// farm has answered.
+// begin tells the farm in the background that the command is starting. The returned function waits for the
+// farm's answer and then sets *done. If *done is already set, begin sends nothing.
 func (w *workshop) begin(ctx context.Context, l assignment, done *bool) (wait func() error) {
 	if *done {
 		return func() error { return nil }
@@ -314,8 +316,8 @@ func (w *workshop) begin(ctx context.Context, l assignment, done *bool) (wait fu
 	}
 }
 
-// conclude makes the commitment to a product: the opening with the given nonce, its
-// signature and its encrypted copy for the coordinators. All is on disk when it returns.
+// conclude prepares the commitment to a product. It creates and signs the opening with the given
+// nonce, and encrypts a copy for the coordinators. All of this is on disk when conclude returns.
 func (w *workshop) conclude(l assignment, j *Job, p *Product, nonce build.ID, r *attemptRecord) error {
 	o := build.Opening{
 		Summary: p.Manifest.Summarise(), StartedWallMillis: p.Started.UnixMilli(), FinishedWallMillis: p.Finished.UnixMilli(), Nonce: nonce,
@@ -344,7 +346,7 @@ func (w *workshop) conclude(l assignment, j *Job, p *Product, nonce build.ID, r 
 		LeftOut: leftOut, Opening: o, LeaseMillis: l.timeoutMillis, WallMillis: time.Now().UnixMilli(),
 	}
 	if leftOut != "" || l.rows.plan != "" || p.Annex != nil || p.Warm {
-		r.Action = build.ID{} // it cannot be sold: it lacks the outputs of some rows, its streams are for one key, or it was warm
+		r.Action = build.ID{} // never offer this result in a bid: it may lack rows, has an annex for one requester, or used a warm cache
 	}
 	return w.stateDB.Put(shelfAttempts, j.Lease, r)
 }
@@ -359,14 +361,15 @@ func (w *workshop) commit(ctx context.Context, l assignment, r *attemptRecord) e
 	return nil
 }
 
-// abandon gives the assignment up, so that the farm need not wait until it expires.
+// abandon returns the assignment to the farm, so that the farm need not wait for the assignment to
+// expire.
 func (w *workshop) abandon(ctx context.Context, l assignment, why error) error {
 	w.log.Error("gives the assignment up", "build", full(l.build), "lease", short(l.id), "why", why)
 	return w.insist(ctx, build.TypeAbandon, &build.LeaseRef{Build: l.build, Lease: l.id}, l)
 }
 
-// insist sends a command until it is applied or refused for good. A refusal is only logged,
-// since the worker can do nothing about it. The only error is that of ctx.
+// insist sends a command until the farm applies it or refuses it permanently. A refusal is
+// only logged, because the worker can do nothing about it. insist fails only when ctx ends.
 func (w *workshop) insist(ctx context.Context, kind build.Type, m wire.Record, l assignment) error {
 	backoff := retry.Backoff{First: retryFirst, Most: retryMost}
 	for {

@@ -17,32 +17,35 @@ import (
 )
 
 const (
-	// defaultGraceSeconds leaves time for the goodbye before Kubernetes kills a pod, which it does after 30 s.
+	// defaultGraceSeconds leaves time to say goodbye to the farm before Kubernetes kills the pod,
+	// which happens after 30 s.
 	defaultGraceSeconds = 25
 	maxGraceSeconds     = 24 * 3600
-	// farewellPatience is how long an idle worker that ends waits for a farm to which it has no connection, and for the
-	// receipt of its goodbye. slowPatience is how long it waits for a farm that is connected, but has not heard of the drain.
+	// farewellPatience is how long an idle worker waits at exit for a connection to the farm, and for the farm to
+	// acknowledge its goodbye. slowPatience is how long the worker waits for a connected farm to acknowledge the drain.
 	farewellPatience = 2 * time.Second
 	slowPatience     = 10 * time.Second
-	// drainLook is how often a draining worker looks whether it is done.
+	// drainLook is how often a draining worker checks whether it is done.
 	drainLook = 20 * time.Millisecond
 )
 
 var (
-	errDisplaced = errors.New("another process has started with this worker's key, so this one ends. Give each worker a key of its own: gavel worker join with a new --dir")
-	errExpired   = errors.New("the farm no longer has this worker: its admin has removed it, or it was away for too long. It needs to join again (gavel worker join)")
+	errDisplaced = errors.New("another process has started with this worker's key, so this process exits. Each worker needs its own key: run gavel worker join with a new --dir")
+	errExpired   = errors.New("this worker is no longer registered with the farm: it was removed by the admin, or was offline for too long. Run gavel worker join again")
 )
 
-// attendance is what a process knows of its own coming and going.
+// attendance tracks this process's arrival at the farm and its departure.
 type attendance struct {
 	process [16]byte
-	// arrival is the farm's list from before this process arrived, nil until it has.
+	// arrival is the list of duties that the worker had when it announced this process to the farm
+	// (build.Arrive). The field is nil until the farm has accepted that command.
 	arrival atomic.Pointer[gavelv1.Assignments]
 	leaving atomic.Bool
-	ends    chan error // takes why the process must end
+	ends    chan error // receives the reason why the process must end
 }
 
-// askedAttendance adds the duties by which this process arrives and leaves. It also finds out that it must end.
+// askedAttendance adds the duties that announce this process's arrival and
+// departure. It also detects when the process must end.
 func (w *worker) askedAttendance(ds []duty, a *gavelv1.Assignments) []duty {
 	at, before, now := &w.attendance, w.attendance.arrival.Load(), a.Attendance
 	end := func(why error) {
@@ -52,7 +55,7 @@ func (w *worker) askedAttendance(ds []duty, a *gavelv1.Assignments) []duty {
 		}
 	}
 	switch told, _ := w.hasTold(); {
-	case now == nil: // the farm's rules are older
+	case now == nil: // the farm's rules are too old to track when workers start and stop
 	case now.Expired || before != nil && !a.Registered && a.FarmMillis > before.FarmMillis:
 		end(errExpired)
 	case told == 0 || !a.Registered:
@@ -75,12 +78,13 @@ func (w *worker) askedAttendance(ds []duty, a *gavelv1.Assignments) []duty {
 
 func (w *worker) leave(ctx context.Context, step build.LeaveStep) error {
 	if _, err := w.cluster.Do(ctx, build.TypeLeave, &build.Leave{Process: w.attendance.process, Step: step}); err != nil {
-		return fmt.Errorf("telling the farm that this worker ends: %w", err)
+		return fmt.Errorf("telling the farm that this worker is stopping: %w", err)
 	}
 	return nil
 }
 
-// attend returns when the process should end. The error says why, unless its host or ctx wanted that.
+// attend blocks until the process should end, and returns the reason. It returns nil if the host
+// program asked the worker to leave, or if ctx ended.
 func (w *worker) attend(ctx context.Context) (why error) {
 	select {
 	case <-ctx.Done():
@@ -108,8 +112,8 @@ func (w *worker) attend(ctx context.Context) (why error) {
 	return why
 }
 
-// drain takes no new work, and returns when no build needs the worker any more or the grace time is over. heard says
-// that a goodbye is worth a try.
+// drain stops taking new work, and waits until no build needs the worker or the grace time is over. The result
+// `heard` is true if the farm seems reachable, so that the caller should send a goodbye.
 func (w *worker) drain(ctx context.Context) (heard bool) {
 	grace := time.Duration(*w.config.GraceSeconds) * time.Second
 	w.attendance.leaving.Store(true)
@@ -143,7 +147,8 @@ func (w *worker) drain(ctx context.Context) (heard bool) {
 	}
 }
 
-// needs says that a build needs the worker, or that the worker has a sealed bid or ask to open.
+// The function needs reports whether a build still depends on this worker, or the worker has a sealed bid or
+// ask to open.
 func needs(a *gavelv1.Assignments) bool {
 	return a.Attendance.GetNeeding() > 0 || len(a.Leases)+len(a.Reveals) > 0 ||
 		slices.ContainsFunc(a.Auctions, (*gavelv1.Auction).GetCommitted) ||

@@ -15,26 +15,26 @@ import (
 )
 
 // bidder places sealed bids and opens them. It writes a bid to the state database before it sends
-// the commitment, and never changes the record afterwards. Two commitments to one auction,
-// or one that cannot be opened, would cost the bond.
+// the commitment, and never changes the record afterwards. The worker would lose its bond if it
+// sent two commitments to one auction, or could not open its commitment.
 type bidder struct {
 	id        build.ID
-	farm      build.ID // the cluster
+	farm      build.ID // the cluster's id
 	cluster   Farm
 	stateDB   records
 	kept      *kept
 	estimates estimator
 	price     pricer // nil in a private pool
 	standing  standing
-	finished  *escrow.Credits // price of a result that it has already; nil means that it bids only to build
+	finished  *escrow.Credits // price of a result that the worker already has; if nil, the worker bids only to build
 	offers    func(platform string) bool
-	offered   func() []string // platforms
-	class     func() string   // the worker's present one
+	offered   func() []string // returns the offered platforms
+	class     func() string   // returns the worker's current class
 	log       *slog.Logger
-	unasked   sync.Map // by rate pool: the worker has said why it gets no work there
+	unasked   sync.Map // rate pools for which the worker has logged why it gets no work
 }
 
-// call is one open auction, decoded and checked.
+// A call (a call for bids) is one open auction, decoded and checked.
 type call struct {
 	auction, build, action   build.ID
 	platform                 string
@@ -43,9 +43,9 @@ type call struct {
 	timeoutMillis            int64
 	declaredMillis           int64 // 0 if the terms declare no size
 	inputBytes               uint64
-	reserve, bond, stake     escrow.Credits // since rules 8 the bond is 0, so stake that other builds hold stops no bid
+	reserve, bond, stake     escrow.Credits // bond is 0 from rules version 8 on, so a worker can bid even with no free stake
 	farmMillis, openedMillis int64
-	unstarted                int // assignments that wait or run
+	unstarted                int // the number of waiting or running assignments
 	slots                    int
 }
 
@@ -59,7 +59,7 @@ func callOf(a *gavelv1.Auction, farmMillis int64, stake escrow.Credits, unstarte
 	return c, err
 }
 
-// bid places the worker's bid, or says in the log why it does not bid.
+// bid places the worker's bid, or logs why the worker does not bid.
 func (b *bidder) bid(ctx context.Context, c call) error {
 	var r bidRecord
 	found, err := b.stateDB.Get(shelfBids, c.auction, &r)
@@ -99,7 +99,7 @@ func (b *bidder) commitment(auction build.ID, r *bidRecord, result build.ID) bui
 	return build.BidCommitment(b.farm, auction, b.id, r.Price, r.FinishMillis, result, r.Nonce)
 }
 
-// decide fills r, or returns why the worker does not bid.
+// decide fills r with a new bid, or returns why the worker does not bid.
 func (b *bidder) decide(c call, r *bidRecord) (why string, err error) {
 	switch {
 	case !b.offers(c.platform):
@@ -127,13 +127,14 @@ func (b *bidder) decide(c call, r *bidRecord) (why string, err error) {
 		FinishMillis: max(0, c.farmMillis-c.openedMillis) + auctionMillis + estimate,
 	}
 	if _, err := rand.Read(r.Nonce[:]); err != nil {
-		return "", fmt.Errorf("making a nonce: %w", err)
+		return "", fmt.Errorf("generating a nonce: %w", err)
 	}
 	return "", nil
 }
 
-// terms returns the price of a bid and how long the worker needs from the award to its
-// commitment. Its own earlier builds may tell the time, but never the price: the next build may be far longer.
+// The method terms returns the price of a bid, and the time that the worker expects to need from winning to
+// committing. That time may be estimated from earlier builds. The price never depends on such an estimate,
+// because this build may take far longer than the earlier ones.
 func (b *bidder) terms(c call, sells bool) (price escrow.Credits, millis int64, err error) {
 	if sells {
 		return *b.finished, finishMillis, nil
@@ -151,7 +152,7 @@ func (b *bidder) terms(c call, sells bool) (price escrow.Credits, millis int64, 
 	return price, millis + int64(c.inputBytes/fetchBytesPerMilli), err
 }
 
-// reveal opens the bid of an auction, from the state database.
+// reveal reads an auction's bid from the state database and reveals it to the farm.
 func (b *bidder) reveal(ctx context.Context, auction build.ID) error {
 	var r bidRecord
 	found, err := b.stateDB.Get(shelfBids, auction, &r)

@@ -10,29 +10,31 @@ import (
 	"gavel/raftfsm/escrow"
 )
 
-// The farm records a result under the class that its worker has when the commitment arrives. The
-// result's signed statement must name the same class, and caches take it for the tools that made the
-// result. So a result gets its class when it is built, and is committed to only while the farm has
-// that class. If the tools have changed since, the worker declares the result's class for the
-// commitment, and the present one right afterwards.
+// The farm records a result under the class that the worker has when the commitment arrives. The
+// result's signed statement must name the same class, and caches use the class to identify the tools
+// that made the result. So the worker determines a result's class at build time, and commits only
+// while the farm has that class on record. If the tools have changed since, the worker declares the
+// old class, commits, and then declares the current class again.
 
-// classes tells a workshop under which class it builds.
+// The interface classes tells a workshop which class to record for each build.
 type classes interface {
-	// beginBuild is called before a build, and the returned function after it. That returns the result's class.
+	// beginBuild is called before a build. Call the returned function after the
+	// build to get the result's class.
 	beginBuild() (class func() string)
-	// asClass calls commit while the farm has a class for this worker. The error wraps errUnfit if
-	// the farm refuses the class.
+	// asClass calls commit while the farm has the given class on record for this worker. The error
+	// wraps errUnfit if the farm refuses the class.
 	asClass(ctx context.Context, class string, commit func() error) error
 }
 
-// rules returns the rules of the farm, as far as the worker has heard.
+// rules returns the farm's rules as the worker last received them.
 func (w *worker) rules() build.Rules { return build.Rules(w.latest.Load().GetRules()) }
 
-// class returns the class for the tools that the worker has seen last.
+// class returns the class for the tools that the worker saw most recently.
 func (w *worker) class() string { return w.toolbox.last.Load().class(w.rules()) }
 
-// beginBuild implements classes. If the tools change during a build, it may have used old and new
-// ones. Its result gets a stamp that no machine has, so that no cache serves it.
+// beginBuild implements classes. If the tools change during a build, the build may have used both
+// old and new ones. The result's class then gets a random stamp that no machine has, so that no
+// cache serves the result.
 func (w *worker) beginBuild() func() string {
 	t := w.toolbox.look()
 	return func() string {
@@ -47,7 +49,7 @@ func (w *worker) beginBuild() func() string {
 
 // asClass implements classes.
 func (w *worker) asClass(ctx context.Context, class string, commit func() error) error {
-	if class == "" { // an earlier release built the result, and its classes have no stamp
+	if class == "" { // an earlier release stored this result; in that release, the class was just the tools' fingerprint
 		class = w.toolbox.last.Load().fingerprint
 	}
 	w.declaring.RLock()
@@ -69,16 +71,16 @@ func (w *worker) asClass(ctx context.Context, class string, commit func() error)
 	return commit()
 }
 
-// hasDeclared returns the class that the farm has, or "" if that is unknown, and how often this
-// process has declared one.
+// hasDeclared returns the class that the farm has on record, or "" if that is unknown. It also
+// returns how many times this process has declared a class.
 func (w *worker) hasDeclared() (class string, times uint64) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	return w.declared, w.declarations
 }
 
-// declare registers the worker with a class. For a worker that it knows, the farm leaves stake,
-// assignments and draining as they are. w.declaring is held.
+// declare registers the worker with a class. If the worker is already registered, its stake,
+// assignments and draining state do not change. The caller holds w.declaring.
 func (w *worker) declare(ctx context.Context, class string) error {
 	platforms, _ := w.offered()
 	c := &w.config
@@ -97,21 +99,21 @@ func (w *worker) declare(ctx context.Context, class string) error {
 		return nil
 	}
 	if !refused(err) {
-		w.declared = "" // the command may have been applied
+		w.declared = "" // the farm may have applied the command despite the error, so the class on record is unknown
 	}
-	return fmt.Errorf("registering in pool %q as %q of operator %q with a stake of %s credits: %w", c.Pool, c.Name, c.Operator, escrow.Credits(c.Stake), err)
+	return fmt.Errorf("registering in pool %q as worker %q (operator %q, stake %s credits): %w", c.Pool, c.Name, c.Operator, escrow.Credits(c.Stake), err)
 }
 
-// declarePresent declares the present class. If the pool does not admit it, the farm keeps a class
-// that is no longer true. The worker then offers no platform, so that it gets no work.
-// w.declaring is held.
+// declarePresent declares the current class. If the pool does not admit that class, the farm keeps
+// the outdated one. The worker then offers no platform, and so gets no work. The caller holds
+// w.declaring.
 func (w *worker) declarePresent(ctx context.Context) error {
 	err := w.declare(ctx, w.class())
 	if a := w.latest.Load(); refused(err) && a.Registered && !w.withdrawn {
 		_, failed := w.cluster.Do(ctx, build.TypeUpdate, &build.Update{MinFee: escrow.Credits(w.config.MinFee), Draining: a.Draining})
 		w.withdrawn = failed == nil
 		w.mu.Lock()
-		w.declared = "" // so that it registers and offers again, also if the old class returns
+		w.declared = "" // forces a new registration and offer, even if the old class returns
 		w.mu.Unlock()
 	}
 	return err
@@ -122,7 +124,7 @@ func (w *worker) redeclare(ctx context.Context) error {
 	w.declaring.Lock()
 	defer w.declaring.Unlock()
 	if declared, _ := w.hasDeclared(); declared == w.class() {
-		return nil // a commitment has declared it meanwhile
+		return nil // asClass has declared the class meanwhile
 	}
 	if err := w.declarePresent(ctx); err != nil {
 		return err

@@ -12,26 +12,24 @@ import (
 	"gavel/raftfsm/wire"
 )
 
-// Farm takes a worker's commands and reports what the farm asks of it. Each call tries the
-// coordinators in turn until one answers or the call's own time limit is over.
+// Farm accepts a worker's commands and reports the worker's duties. Each call tries the
+// coordinators in turn until one answers or the call times out.
 type Farm interface {
 	// Do signs and sends a command; see api.Client.Do for the errors.
 	Do(ctx context.Context, kind build.Type, payload wire.Record) (*gavelv1.Receipt, error)
-	// Work yields the full list of what is asked of this worker, at once and after every
-	// change.
+	// Work yields the full list of this worker's duties, at once and after every change.
 	Work(ctx context.Context) iter.Seq2[*gavelv1.Assignments, error]
-	// AppendLog adds sealed chunks to a log; first is the number of the first one. It
-	// returns how many chunks the farm then holds. Chunks that the farm has already are
-	// ignored.
+	// AppendLog adds encrypted chunks to a log; `first` is the number of the first one. It returns how many
+	// chunks the farm then holds. The farm ignores chunks that it already has.
 	AppendLog(ctx context.Context, build, assignment [32]byte, first uint64, chunks [][]byte) (uint64, error)
-	// Deliver reports that the outputs of an assignment are uploaded. It returns when the
-	// coordinators have found them.
+	// Deliver reports that the outputs of an assignment are uploaded. It returns when the coordinators
+	// have found the outputs in the store.
 	Deliver(ctx context.Context, build, assignment [32]byte) error
-	// Rules returns the rules of the market under which builds are submitted now.
+	// Rules returns the market rules that apply to new builds.
 	Rules(ctx context.Context) (build.Rules, error)
 }
 
-// farmClient is the cluster behind an api.Client.
+// farmClient implements Farm with an api.Client.
 type farmClient struct{ *api.Client }
 
 // Deliver implements Farm.
@@ -55,15 +53,15 @@ func (f farmClient) Rules(ctx context.Context) (build.Rules, error) {
 	return build.Rules(info.Rules), nil
 }
 
-// stakeShort reports whether a command was refused because the free stake is too small. The
-// farm may accept it once other bonds are returned.
+// stakeShort reports whether a command was refused because the free stake is too small. The farm
+// may accept the command once other bonds are returned.
 func stakeShort(err error) bool {
 	var r *api.RefusedError
 	return errors.As(err, &r) && r.Code == build.CodeStakeShort
 }
 
-// refused reports whether the farm refused a command for good, so that sending it again is
-// useless.
+// refused reports whether the farm refused a command permanently, so that sending it again
+// is useless.
 func refused(err error) bool {
 	var r *api.RefusedError
 	if !errors.As(err, &r) {

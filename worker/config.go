@@ -26,7 +26,7 @@ const (
 	SandboxOCI    = engine.OCI
 )
 
-// Sandboxes are all kinds.
+// Sandboxes lists all kinds of sandbox.
 var Sandboxes = engine.Kinds
 
 // The values of Config.Misbehave.
@@ -48,101 +48,106 @@ type Config struct {
 	// Dir is the worker's own directory, for its state database, caches, outputs and log. Only one
 	// process may use it at a time.
 	Dir string `json:"dir"`
-	// Endpoints are coordinators, as HOST:PORT. One that answers is enough.
+	// Endpoints lists coordinators, as HOST:PORT. Only one of them needs to answer.
 	Endpoints []string `json:"endpoints"`
-	// Cluster is the id of the farm, as "gavel cluster status" prints it. Whoever answers at
-	// Endpoints must then show that it is a coordinator of that farm. Without it, a worker on
-	// another machine encrypts what it sends, but cannot know who reads it.
+	// Cluster is the id of the farm, as "gavel cluster status" prints it. The servers at
+	// Endpoints must then prove that they are coordinators of that farm. If Cluster is not set, a
+	// worker on another machine encrypts its traffic but cannot authenticate the server.
 	Cluster string `json:"cluster,omitempty"`
 	// KeyFile is the worker's signing key: a file made by "gavel keys", or a KMS URI.
 	KeyFile string `json:"key_file"`
 
 	// Pool is the pool that the worker works in.
 	Pool string `json:"pool"`
-	// Operator is the worker's operator, whom the farm's administrator has admitted.
+	// Operator is the worker's operator. The farm's admin must have admitted the operator.
 	Operator string `json:"operator"`
-	// Machine is the machine that the worker runs on, admitted with the operator.
+	// Machine is the machine that the worker runs on. The admin must have admitted this machine for
+	// the operator.
 	Machine string `json:"machine"`
 
 	// Sandbox is "native" (the default), "docker", or "oci".
 	Sandbox string `json:"sandbox,omitempty"`
-	// Runtime is an OCI runtime. For the sandbox "docker" it is one that the Docker engine
-	// knows, such as "runsc". For the sandbox "oci" it is a program of this machine, such
-	// as "crun".
+	// Runtime is an OCI runtime. For the "docker" sandbox, give a runtime that the Docker engine
+	// knows, such as "runsc". For the "oci" sandbox, give a program on this machine, such as "crun".
 	Runtime string `json:"runtime,omitempty"`
 	// SpareContainer makes the sandbox "docker" keep one started container for the next
 	// build of the same kind. Such a build starts several times faster. An idle worker then
 	// shows a container in docker ps.
 	SpareContainer bool `json:"spare_container,omitempty"`
-	// ImageBytes bounds the images that the worker keeps, unpacked or in the Docker engine;
-	// 32 GiB unless set.
+	// ImageBytes limits the size of the images that the worker keeps, unpacked or in the
+	// Docker engine. The default is 32 GiB.
 	ImageBytes int64 `json:"image_bytes,omitempty"`
 
 	// Price is a flat price for a build, in credits. It may be below 0.
 	Price *Amount `json:"price,omitempty"`
-	// PricePerSecond is a price for a second of building, in credits. It counts for a build's declared
-	// time, or else its time limit. Do not set both Price and PricePerSecond. A private pool needs neither.
+	// PricePerSecond is a price for a second of building, in credits. It is multiplied by a build's
+	// declared time, or else by the build's time limit. Do not set both Price and PricePerSecond. A
+	// private pool needs neither.
 	PricePerSecond *Amount `json:"price_per_second,omitempty"`
 	// Ask is the price of an action in a batch pool, in credits. Unless set, it is Price, or PricePerSecond for one second.
 	Ask *Amount `json:"ask,omitempty"`
 	// AskPerSecond is the price of a core-second in a metered batch pool. Unless set, it is Price or PricePerSecond.
 	AskPerSecond *Amount `json:"ask_per_second,omitempty"`
-	// Rate is the price of a core-second in rate pools. Unless set, it follows from MachineCost, or is AskPerSecond,
-	// PricePerSecond, or 0.015 credits for a worker with only a flat price.
+	// Rate is the price of a core-second in rate pools. Unless set, it is computed from MachineCost. Without
+	// MachineCost, the default is AskPerSecond or PricePerSecond, or 0.015 credits for a worker with only a flat
+	// price.
 	Rate *Amount `json:"rate,omitempty"`
-	// MachineCost is what the machine costs an hour. Set it in place of Rate.
+	// MachineCost is the hourly cost of the machine. Set it instead of Rate.
 	MachineCost *Machine `json:"machine_cost,omitempty"`
-	// AskCapacity is how many actions the worker takes in one epoch, at most 2^32. Unless
-	// set, it takes as many as it can finish, judged by how long past builds took.
+	// AskCapacity is how many actions the worker takes in one epoch, at most 2^32. By default the
+	// worker takes as many as it can finish, estimated from past builds.
 	AskCapacity uint64 `json:"ask_capacity,omitempty"`
 	// FinishedPrice is the price of a result that the worker already has, in credits. If an
-	// auction is for an action whose outputs the worker still keeps, its bid offers this
+	// auction is for an action whose outputs the worker still keeps, the worker's bid offers this
 	// result at once. Unless set, the worker bids only to build.
 	FinishedPrice *Amount `json:"finished_price,omitempty"`
-	// Stake is the stake that the worker puts up when it registers, in credits. Its account
-	// must cover the stake. Each build locks a part of it.
+	// Stake is the stake that the worker puts up when it registers, in credits. The worker's account
+	// must cover this amount. Each build locks part of the stake.
 	Stake Amount `json:"stake,omitempty"`
-	// MaxStake is how much of its stake the worker puts at risk for one build, in credits; all
-	// of it unless set. It is not asked for builds that need more.
+	// MaxStake is the most stake that the worker risks on one build, in credits. The default is the
+	// whole stake. The worker gets no builds that need more than MaxStake.
 	MaxStake Amount `json:"max_stake,omitempty"`
-	// MinFee is the least fee for which the worker validates, in credits.
+	// MinFee is the lowest fee for which the worker validates, in credits.
 	MinFee Amount `json:"min_fee,omitempty"`
 
 	// Slots is how many builds the worker runs at once; 1 unless set.
 	Slots int `json:"slots,omitempty"`
-	// ExtraSeats is how many builds may run in addition to those in slots: builds
-	// that the worker must validate while all slots are taken. 4 unless set, 0 for none.
+	// ExtraSeats is how many additional validations may run while all slots are taken.
+	// The default is 4, and 0 allows none.
 	ExtraSeats *int `json:"extra_seats,omitempty"`
-	// MemoryBytes is how much memory the builds of this worker may use together, by their
-	// limits. A build that does not fit waits. Unless set, it is what the machine has free when
-	// the worker starts, and at least 2 GiB for each slot.
+	// MemoryBytes limits the sum of the memory limits of all running builds. A build that does
+	// not fit waits. The default is the machine's free memory when the worker starts, but at
+	// least 2 GiB for each slot.
 	MemoryBytes int64 `json:"memory_bytes,omitempty"`
-	// CacheBytes bounds each of three caches: the trees of inputs, their blobs, and the
-	// outputs that the worker keeps until they are asked for. 4 GiB unless set.
+	// CacheBytes limits each of three caches: input trees, input blobs, and outputs
+	// that wait for upload. The default is 4 GiB.
 	CacheBytes int64 `json:"cache_bytes,omitempty"`
-	// WarmBytes bounds the caches that the worker keeps between builds with --warm. 16 GiB unless set, 0 for none.
+	// WarmBytes limits the size of the caches that the worker keeps between builds with --warm. The default is
+	// 16 GiB, and 0 keeps none.
 	WarmBytes *int64 `json:"warm_bytes,omitempty"`
-	// StoreSize sets those of CacheBytes, ImageBytes and WarmBytes that are not set: bytes such as "100GB", or a share of the disk
-	// such as "50%". Images get three eighths of it, and warm caches two. Trees of inputs, their blobs and kept outputs get one each.
+	// StoreSize is the total for CacheBytes, ImageBytes and WarmBytes: bytes such as "100GB", or a share of the disk such as "50%".
+	// It applies to those keys that are not set. Images get 3/8 of the total, and warm caches get 2/8. Input trees, input
+	// blobs and kept outputs get 1/8 each.
 	StoreSize string `json:"store_size,omitempty"`
-	// GraceSeconds is how long the worker goes on with its builds after SIGTERM; 25 unless set.
+	// GraceSeconds is how long the worker continues its builds after SIGTERM; 25 unless set.
 	GraceSeconds *int `json:"grace_seconds,omitempty"`
-	// LogFile gets a line for each event; worker.log in Dir unless set. "-" is standard error.
+	// LogFile is the worker's log, with one line for each event. The default is
+	// worker.log in Dir, and "-" is standard error.
 	LogFile string `json:"log_file,omitempty"`
-	// LogFormat is "text" (the default) or "json", and LogLevel the least important lines that
-	// are written: "debug", "info" (the default), "warn" or "error".
+	// LogFormat is "text" (the default) or "json". LogLevel is the lowest level that is
+	// logged: "debug", "info" (the default), "warn" or "error".
 	LogFormat string `json:"log_format,omitempty"`
 	LogLevel  string `json:"log_level,omitempty"`
 	// MetricsListen is the HOST:PORT on which the worker answers HTTP requests for /metrics,
-	// /healthz, /readyz and /debug/pprof/. Empty answers none. MetricsRemote allows an address
-	// that other machines reach.
+	// /healthz, /readyz and /debug/pprof/. If it is empty, these paths are not served.
+	// MetricsRemote allows an address that other machines can reach.
 	MetricsListen string `json:"metrics_listen,omitempty"`
 	MetricsRemote bool   `json:"metrics_remote,omitempty"`
 
 	// Host is the program that runs the worker.
 	Host daemon.Host `json:"-"`
 
-	notes []string // about the configuration's file, for the log
+	notes []string // remarks on the configuration file, to be logged
 
 	// Misbehave makes the worker cheat, as gavel up --misbehave does. It works only on a simulated farm.
 	//
@@ -150,9 +155,8 @@ type Config struct {
 	Misbehave string `json:"misbehave,omitempty"`
 }
 
-// ReadConfig reads a JSON file in any encoding that editors commonly write. It refuses
-// unknown keys and keys that occur twice. Relative paths in it count from its directory; see
-// settle.
+// ReadConfig reads a JSON file in any encoding that editors commonly write. It refuses unknown keys and keys
+// that occur twice. Paths are relative to the file's directory; see Config.settle.
 func ReadConfig(path string) (Config, error) {
 	f, err := os.Open(path)
 	if err != nil {
@@ -172,11 +176,11 @@ func ReadConfig(path string) (Config, error) {
 
 func parseConfig(data []byte) (Config, error) { return parseConfigIn("", data) }
 
-// parseConfigIn reads the content of a file in dir.
+// parseConfigIn parses the content of a configuration file that is in dir.
 func parseConfigIn(dir string, data []byte) (Config, error) {
 	var c Config
 	if len(data) > maxConfigBytes {
-		return c, fmt.Errorf("it is larger than %d bytes", maxConfigBytes)
+		return c, fmt.Errorf("the file is larger than %d bytes", maxConfigBytes)
 	}
 	lines, err := typed.JSON(data, &c, typed.Options{})
 	if err != nil {
@@ -203,7 +207,7 @@ func (c Config) withDefaults() Config {
 	if c.GraceSeconds == nil {
 		c.GraceSeconds = new(defaultGraceSeconds)
 	}
-	size, _ := c.storeBytes() // validate reports an error
+	size, _ := c.storeBytes() // validate reports any error
 	c.CacheBytes = cmp.Or(c.CacheBytes, size/8, 4<<30)
 	c.ImageBytes = cmp.Or(c.ImageBytes, size/8*3, 32<<30)
 	if c.WarmBytes == nil {
@@ -260,7 +264,7 @@ func (c Config) validate() error {
 	case *c.GraceSeconds < 0 || *c.GraceSeconds > maxGraceSeconds:
 		return typed.At("grace_seconds", "is %d, want 0 to %d", *c.GraceSeconds, maxGraceSeconds)
 	case c.AskCapacity > build.MaxCapacity:
-		return typed.At("ask_capacity", "is %d; the farm takes asks for at most %d actions of an epoch", c.AskCapacity, uint64(build.MaxCapacity))
+		return typed.At("ask_capacity", "is %d; an ask may offer at most %d actions per epoch", c.AskCapacity, uint64(build.MaxCapacity))
 	case c.MemoryBytes < 0:
 		return typed.At("memory_bytes", "is %d, which is negative", c.MemoryBytes)
 	case *c.WarmBytes < 0:

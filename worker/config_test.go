@@ -134,7 +134,7 @@ func TestSecondWorkerLearnsWhereTheFirstRuns(t *testing.T) {
 		t.Fatal(err)
 	}
 	_, err = lockDir(dir)
-	if want := fmt.Sprintf("runs already, as process %d in %s", os.Getpid(), dir); err == nil || !strings.Contains(err.Error(), want) {
+	if want := fmt.Sprintf("is already running as process %d in %s", os.Getpid(), dir); err == nil || !strings.Contains(err.Error(), want) {
 		t.Errorf("%v, want %q in it", err, want)
 	}
 	if err := first.Close(); err != nil {

@@ -9,8 +9,8 @@ import (
 	"gavel/cas/inputs"
 )
 
-// content reads the farm's store as far as this worker may, through a local cache of input
-// trees.
+// content reads blobs from the farm's store, if this worker may see them. It caches input trees
+// locally.
 type content struct {
 	cas.Uploader
 	fetcher cas.Fetcher

@@ -9,8 +9,8 @@ import (
 	"gavel/sandbox"
 )
 
-// deferrals are the assignments that the farm has deferred, each with a context that ends when it is due: when the
-// farm has made it an ordinary one. They belong to the worker's loop.
+// deferrals are the assignments that the farm has deferred. Each has a context that ends when the farm makes the
+// assignment due. Only the worker's loop uses this map.
 type deferrals map[build.ID]deferral
 
 type deferral struct {
@@ -18,8 +18,10 @@ type deferral struct {
 	end context.CancelFunc
 }
 
-// follow returns the deferrals of a new list, and makes all others due. A varied build is never deferred, because
-// its runs together have a time limit that forgives nothing.
+// follow takes the farm's newest list of assignments and returns the deferred ones. An assignment that was
+// deferred before, but is not deferred in this list, becomes due. A build that also runs in varied
+// environments is never treated as deferred. Its runs share one fixed time limit, which they could exceed at
+// low priority.
 func (before deferrals) follow(leases []*gavelv1.Lease) deferrals {
 	now := deferrals{}
 	for _, l := range leases {
@@ -41,7 +43,8 @@ func (before deferrals) follow(leases []*gavelv1.Lease) deferrals {
 	return now
 }
 
-// await returns when a deferred assignment is due, or at once for a nil context. The only error is that of ctx.
+// await waits until a deferred assignment is due. It returns at once if `due`
+// is nil, and fails only when ctx ends.
 func await(ctx, due context.Context) error {
 	if due != nil {
 		select {
@@ -52,13 +55,15 @@ func await(ctx, due context.Context) error {
 	return ctx.Err()
 }
 
-// renew sends the heartbeats of an assignment until stop is called. A deferred one needs none until it is due.
+// renew sends the heartbeats of an assignment until `stop` is called. A deferred assignment needs
+// no heartbeats until it is due.
 func (w *workshop) renew(ctx context.Context, l assignment) (stop func()) {
 	ctx, cancel := context.WithCancel(ctx)
 	var beating sync.WaitGroup
 	beating.Go(func() {
 		if await(ctx, l.due) == nil {
-			// After a restart the assignment may be about to expire.
+			// After a restart the assignment may be about to expire. So send the first heartbeat early if less
+			// than half of the timeout is left.
 			defer heartbeat{diskBound{w.cluster, w.disk}, w.log}.start(ctx, l.build, l.id, l.timeoutMillis, l.due == nil && l.leftMillis < l.timeoutMillis/2)()
 			<-ctx.Done()
 		}
@@ -69,9 +74,10 @@ func (w *workshop) renew(ctx context.Context, l assignment) (stop func()) {
 	}
 }
 
-// inIdleTime builds a job that has a turn in idle time. If its assignment becomes due meanwhile, the build goes on,
-// and moves to its slot like one in an extra slot. It returns nil and no error if the caller must build, and
-// then only when the assignment is due.
+// inIdleTime runs a job in idle time, if j.idle is set. If the assignment becomes due meanwhile, the build
+// continues and moves to its slot, like a build in an extra slot. If the job did not run in idle time, or must
+// run again, inIdleTime waits until the assignment is due and returns nil, nil. The caller must then run the
+// build.
 func (w *workshop) inIdleTime(ctx context.Context, l assignment, j *Job, place *place, begin func(context.Context) func() error) (p *Product, err error) {
 	if j.idle != nil {
 		w.log.Info("builds in idle time", "build", full(l.build), "lease", short(l.id))
@@ -86,7 +92,7 @@ func (w *workshop) inIdleTime(ctx context.Context, l assignment, j *Job, place *
 	return p, err
 }
 
-// yielding is a runner whose commands have the lowest priority until a context ends.
+// The type yielding is a runner whose commands have the lowest priority until a context ends.
 type yielding struct {
 	sandbox.Runner
 	until context.Context

@@ -24,15 +24,16 @@ import (
 const (
 	// directMembersEvery is how often a worker that gives direct answers asks who the coordinators are.
 	directMembersEvery = time.Minute
-	// directLogBytes and directManifestBytes bound a direct answer, with earlyFileBytes, so that it fits into one
-	// message. An action with more takes the usual way.
+	// directLogBytes, directManifestBytes and earlyFileBytes keep a direct answer within one message. An action
+	// with a larger result is built the usual way.
 	directLogBytes      = 1 << 20
 	directManifestBytes = 256 << 10
 )
 
 // answerer gives direct answers: it runs a short action at once when a coordinator asks and a slot is free.
-// The farm state knows nothing of that, so only the coordinator that asks lets it read the inputs.
-// The result is kept for the shift that follows; see answers.go.
+// The farm state has no record of the action yet, so the worker can read the inputs only from the coordinator
+// that asked. The worker keeps the result until the farm assigns the action as part of a shift; see
+// answers.go.
 type answerer struct {
 	farm     *api.Client
 	workshop *workshop
@@ -41,7 +42,7 @@ type answerer struct {
 
 type directStream = grpc.BidiStreamingClient[gavelv1.DirectAnswer, gavelv1.DirectCall]
 
-// run offers the worker to every coordinator until ctx ends.
+// run offers direct answers to every coordinator until ctx ends.
 func (d *answerer) run(ctx context.Context) error {
 	var serving sync.WaitGroup
 	defer serving.Wait()
@@ -71,7 +72,7 @@ func (d *answerer) run(ctx context.Context) error {
 	}
 }
 
-// offer serves one coordinator until ctx ends.
+// offer answers the calls of one coordinator until ctx ends, and reconnects when the stream breaks.
 func (d *answerer) offer(ctx context.Context, address string) {
 	conn, closeIt := d.farm.Only(address)
 	defer func() { _ = closeIt() }() // no call is under way
@@ -88,7 +89,7 @@ func (d *answerer) offer(ctx context.Context, address string) {
 	}
 }
 
-// serve answers the calls of one stream, until it breaks.
+// serve answers the calls on one stream until the stream breaks.
 func (d *answerer) serve(ctx context.Context, conn grpc.ClientConnInterface) error {
 	store, err := client.New([]grpc.ClientConnInterface{conn}, client.Options{})
 	if err != nil {
@@ -103,7 +104,7 @@ func (d *answerer) serve(ctx context.Context, conn grpc.ClientConnInterface) err
 		return err
 	}
 	calls := make(chan *gavelv1.DirectCall)
-	go func() { // when the coordinator gives up, the command is ended
+	go func() { // cancels the command when the coordinator gives up
 		defer close(calls)
 		for {
 			call, err := stream.Recv()
@@ -126,7 +127,7 @@ func (d *answerer) serve(ctx context.Context, conn grpc.ClientConnInterface) err
 	return context.Cause(ctx)
 }
 
-// answer answers a call, and the one to upload that may follow.
+// answer answers one call, and the upload request that may follow it.
 func (d *answerer) answer(ctx context.Context, stream directStream, calls <-chan *gavelv1.DirectCall, call *gavelv1.DirectCall, from blobs) error {
 	var id build.ID
 	_, _ = rand.Read(id[:]) // never fails
@@ -136,7 +137,7 @@ func (d *answerer) answer(ctx context.Context, stream directStream, calls <-chan
 	}
 	p, said, err := d.execute(ctx, call, j)
 	if err != nil {
-		defer os.RemoveAll(j.Dir) // the next start removes what stays
+		defer os.RemoveAll(j.Dir) // the next start removes any leftovers
 		return stream.Send(&gavelv1.DirectAnswer{Declined: err.Error()})
 	}
 	last := said
@@ -152,11 +153,11 @@ func (d *answerer) answer(ctx context.Context, stream directStream, calls <-chan
 			return errors.Join(err, os.RemoveAll(j.Dir))
 		}
 	}
-	d.workshop.answers.keep(j, p, said.Log) // first, because the shift may follow the last message at once
+	d.workshop.answers.keep(j, p, said.Log) // keep before sending, because the shift may be assigned right after the last message
 	return stream.Send(last)
 }
 
-// execute runs the action of a call, and returns its result and the signed answer.
+// execute runs the action of a call, and returns the result and the signed answer.
 func (d *answerer) execute(ctx context.Context, call *gavelv1.DirectCall, j *Job) (*Product, *gavelv1.DirectAnswer, error) {
 	w := d.workshop
 	var sum build.ID
@@ -167,7 +168,7 @@ func (d *answerer) execute(ctx context.Context, call *gavelv1.DirectCall, j *Job
 	place := w.slots.queue(ctx)
 	defer place.leave()
 	if !place.ready() {
-		return nil, nil, errors.New("no slot is free")
+		return nil, nil, errors.New("no build slot is free")
 	}
 	log := new(boundedLog)
 	j.Log = log
@@ -183,18 +184,18 @@ func (d *answerer) execute(ctx context.Context, call *gavelv1.DirectCall, j *Job
 	case m.Status != build.StatusExited || m.ExitCode != 0:
 		return nil, nil, errors.New("the command did not succeed")
 	case log.cut || len(said.Manifest)+len(said.Annex) > directManifestBytes:
-		return nil, nil, errors.New("the command printed too much, or made too many files")
+		return nil, nil, errors.New("the command's log or list of outputs is too large for a direct answer")
 	}
 	if said.Files, said.More, err = result.smallBlobs(); err != nil {
 		return nil, nil, err
 	}
 	if said.Signature, err = w.attester.signer.Sign(api.DirectAnswerBytes(w.farm, w.id, sum, cas.Of(said.Manifest).Sum())); err != nil {
-		return nil, nil, fmt.Errorf("signing: %w", err)
+		return nil, nil, fmt.Errorf("signing the direct answer: %w", err)
 	}
 	return p, said, nil
 }
 
-// boundedLog keeps up to directLogBytes.
+// boundedLog is a log that keeps at most directLogBytes.
 type boundedLog struct {
 	text []byte
 	cut  bool

@@ -13,9 +13,9 @@ import (
 	"gavel/raftfsm/wire"
 )
 
-// A worker whose disk is full offers no platform, so it gets no work. One whose disk is full or hangs
-// renews no assignment, so others get what it cannot finish. A disk that is only slow is back before an
-// assignment expires.
+// A worker with a full disk offers no platform, so it gets no new work. If the disk is full or hangs,
+// the worker also stops renewing its assignments, so that other workers take them over. A disk that is
+// merely slow recovers before an assignment expires.
 
 // diskFault returns why the worker cannot work with its disk, or nil.
 func diskFault(p *diskprobe.Probe) error {
@@ -25,7 +25,7 @@ func diskFault(p *diskprobe.Probe) error {
 	return cmp.Or(p.Hung(diskHungLimit), p.Failure())
 }
 
-// diskBound is a Farm that gets no commands while the disk has a fault. Heartbeats go through it.
+// diskBound wraps a Farm and sends no commands while the disk has a fault. Heartbeats use it.
 type diskBound struct {
 	Farm
 	disk *diskprobe.Probe
@@ -39,7 +39,8 @@ func (f diskBound) Do(ctx context.Context, kind build.Type, payload wire.Record)
 	return f.Farm.Do(ctx, kind, payload)
 }
 
-// watchDisk changes the worker's offer and its readiness with its disk, until ctx ends.
+// watchDisk updates the worker's offer and readiness when the disk's health
+// changes, until ctx ends.
 func (w *worker) watchDisk(ctx context.Context) {
 	var probing sync.WaitGroup
 	defer probing.Wait()
@@ -64,7 +65,7 @@ func (w *worker) watchDisk(ctx context.Context) {
 	}
 }
 
-// freeRoom removes the warm caches and empties the cache of inputs if the disk is full.
+// freeRoom frees space if the disk is full: it removes the warm caches and empties the input cache.
 func (w *worker) freeRoom(ctx context.Context) {
 	if w.disk.Failure() == nil {
 		return
@@ -82,7 +83,7 @@ func (w *worker) freeRoom(ctx context.Context) {
 	}
 }
 
-// showReady says that the worker takes builds, or what its disk lacks.
+// showReady sets the worker's status to ready, or to waiting if the disk has a fault.
 func (w *worker) showReady() {
 	if fault := diskFault(&w.disk); fault != nil {
 		w.progress.Set(daemon.Waiting, "it takes no work: "+fault.Error())

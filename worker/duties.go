@@ -10,13 +10,12 @@ import (
 	"gavel/raftfsm/build"
 )
 
-// errNotAsked is the cause with which a task is cancelled when the farm no longer asks for
-// it.
-var errNotAsked = errors.New("the farm no longer asks for this")
+// errNotAsked is the cancellation cause of a task that the farm no longer asks for.
+var errNotAsked = errors.New("the farm no longer needs this work")
 
-// errWaits is wrapped when a task must wait for something that is no fault, such as free
-// stake. The task is tried again as after a fault, but logged only once.
-var errWaits = errors.New("waits")
+// errWaits marks a task that must wait for a normal condition, such as free stake. The
+// task is retried like a failed one, but logged only once.
+var errWaits = errors.New("the worker is waiting")
 
 type dutyKind string
 
@@ -45,7 +44,7 @@ type dutyKey struct {
 	id   build.ID
 }
 
-// duty is something asked of the worker now.
+// duty is one current request of the farm to the worker.
 type duty struct {
 	key dutyKey
 	// once means that the duty is done after its first success. Other duties are repeated
@@ -54,15 +53,16 @@ type duty struct {
 	run  func(context.Context) error
 }
 
-// task is a duty under way, waiting for its next try, or done and still asked for.
+// task is the state of a duty: running, waiting for its next try, or done but
+// still requested.
 type task struct {
 	running   bool
 	done      bool
-	cancel    context.CancelCauseFunc // while running
-	unwanted  bool                    // cancelled; it is removed when it has ended
+	cancel    context.CancelCauseFunc // set while the task runs
+	unwanted  bool                    // the task was cancelled, and is removed once it ends
 	waits     bool                    // the last try ended in errWaits
 	failures  int
-	notBefore time.Time // of the next try
+	notBefore time.Time // earliest time of the next try
 }
 
 // duties keeps one task for each duty that the farm asks for, and no others.
@@ -79,8 +79,8 @@ func newDuties(log *slog.Logger, wake func()) *duties {
 	return &duties{log: log, wake: wake, tasks: make(map[dutyKey]*task)}
 }
 
-// follow starts the tasks that are new or due again, and cancels those that are not in
-// asked. It returns the time until the next task is due, or 0 if none waits.
+// follow starts the tasks that are new or due again, and cancels those that are no
+// longer requested. It returns the time until the next task is due, or 0 if no task is waiting.
 func (d *duties) follow(ctx context.Context, asked []duty) time.Duration {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -121,7 +121,7 @@ func (d *duties) follow(ctx context.Context, asked []duty) time.Duration {
 	return next
 }
 
-// begin runs a; d.mu is held.
+// begin starts a duty in the background. The caller holds d.mu.
 func (d *duties) begin(ctx context.Context, a duty, t *task) {
 	ctx, cancel := context.WithCancelCause(ctx)
 	t.running, t.done, t.cancel = true, false, cancel
@@ -166,7 +166,7 @@ func (d *duties) busy(kind dutyKind) int {
 	return n
 }
 
-// wait returns when everything under way has ended.
+// wait blocks until all running tasks have ended.
 func (d *duties) wait() { d.group.Wait() }
 
 // did reports whether a duty has succeeded since it was first asked for.

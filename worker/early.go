@@ -19,17 +19,18 @@ import (
 	"gavel/worker/engine"
 )
 
-// earlyTimeout bounds the delivery of a result before its verdict. After that the requester has the
-// result from the usual delivery.
+// earlyTimeout limits the time to deliver a result before its verdict. After this timeout, the
+// requester gets the result by the usual delivery.
 const earlyTimeout = time.Minute
 
-// earlyFileBytes is how much of the outputs is sent with the call, in place of uploads of its own.
+// earlyFileBytes is how many bytes of outputs are sent inline with the call,
+// without a separate upload.
 const earlyFileBytes = 1 << 20
 
 // earlyTaker is a Farm that takes results before the verdict.
 type earlyTaker interface {
 	DeliverEarly(ctx context.Context, in *gavelv1.DeliverEarlyRequest) (delivered bool, err error)
-	// UploadEarly delivers a result whose outputs did not all come with DeliverEarly.
+	// UploadEarly delivers a result whose outputs did not all fit into DeliverEarly.
 	UploadEarly(ctx context.Context, in *gavelv1.DeliverEarlyRequest, upload func(cas.Uploader) error) error
 }
 
@@ -39,8 +40,9 @@ func (f farmClient) DeliverEarly(ctx context.Context, in *gavelv1.DeliverEarlyRe
 	return r.GetDelivered(), err
 }
 
-// UploadEarly implements earlyTaker. Only a coordinator that was told of the result takes its outputs, so they
-// all go to one: that whose turn it is, or else the worker's own.
+// UploadEarly implements earlyTaker. A coordinator accepts outputs only after a DeliverEarly call has told it
+// about the result, so all outputs go to one coordinator. UploadEarly first tries the next coordinator in
+// rotation. If that fails, it uses the worker's usual coordinator.
 func (f farmClient) UploadEarly(ctx context.Context, in *gavelv1.DeliverEarlyRequest, upload func(cas.Uploader) error) error {
 	if conn, ok := f.InTurn(ctx); ok {
 		if _, err := gavelv1.NewFarmClient(conn).DeliverEarly(ctx, in); err == nil && uploadEarly(ctx, conn, 1, in, upload) == nil {
@@ -60,19 +62,20 @@ func uploadEarly(ctx context.Context, conn grpc.ClientConnInterface, attempts in
 	}
 	r, err := gavelv1.NewFarmClient(conn).DeliverEarly(ctx, in)
 	if err == nil && !r.Delivered {
-		err = errors.New("the farm does not find the outputs")
+		err = errors.New("the farm did not find the outputs in its store")
 	}
 	return err
 }
 
-// deliverEarly gives the requester the result that this worker has just committed to. If it fails, the
-// requester waits for the verdict, so the failure is only logged.
+// deliverEarly gives the requester the result that this worker has just committed to. A failure is
+// only logged, because the requester can still wait for the verdict.
 func (w *workshop) deliverEarly(ctx context.Context, l assignment, r *attemptRecord) {
 	to, ok := w.cluster.(earlyTaker)
 	if !ok {
 		return
 	}
-	// The farm no longer asks for the assignment, which ends ctx. Only the end of the process counts.
+	// After the commitment the farm withdraws the assignment, which cancels ctx.
+	// Ignore that cancellation, and stop only when the process ends.
 	early, cancel := context.WithTimeout(context.WithoutCancel(ctx), earlyTimeout)
 	defer cancel()
 	defer context.AfterFunc(ctx, func() {
@@ -102,7 +105,7 @@ func (w *workshop) sendEarly(ctx context.Context, to earlyTaker, l assignment, r
 	return to.UploadEarly(ctx, in, func(store cas.Uploader) error { return p.upload(ctx, store) })
 }
 
-// uploadOutputs uploads the files of a result, which lie in dir.
+// uploadOutputs uploads the output files of a result from dir.
 func uploadOutputs(ctx context.Context, to cas.Uploader, m *build.Manifest, dir string) error {
 	if err := tree.UploadFiles(ctx, to, dir, engine.Entries(m), tree.Options{Limits: tree.Limits{Entries: build.MaxOutputs}}); err != nil {
 		return fmt.Errorf("uploading the outputs: %w", err)
@@ -110,7 +113,8 @@ func uploadOutputs(ctx context.Context, to cas.Uploader, m *build.Manifest, dir 
 	return nil
 }
 
-// smallFiles returns the contents of as many outputs as one call takes, and whether there are more.
+// smallFiles returns the contents of as many output files as fit into one RPC (earlyFileBytes). It also
+// reports whether any did not fit.
 func smallFiles(m *build.Manifest, dir string) (files [][]byte, more bool, err error) {
 	root, err := os.OpenRoot(dir)
 	if err != nil {

@@ -9,17 +9,17 @@ import (
 	"gavel/raftfsm/escrow"
 )
 
-// estimator guesses how long a build that declares no size will take, for a bid's finish and an ask's capacity. The guess is the median of the same
-// action's past durations, or else of the platform's, or else defaultEstimateMillis, and
-// never more than the build's timeout. It can use nothing but the action's digest, because
-// a worker may not read an action before it is assigned.
+// estimator predicts the duration of a build that declares no size. The finish time of a bid and the capacity
+// of an ask are based on it. The estimate is the median of the action's past durations, or else the platform's
+// median, or else defaultEstimateMillis. It never exceeds the build's timeout. The estimator knows an action
+// only by its digest, because a worker may not read an action before it is assigned.
 type estimator struct{ rs records }
 
 func platformKey(platform string) build.ID {
 	return sha256.Sum256([]byte("platform/" + platform))
 }
 
-// estimate returns the expected milliseconds from a free slot to a commitment.
+// estimate returns the expected time in milliseconds from getting a slot to committing.
 func (e estimator) estimate(action build.ID, platform string, timeoutMillis int64) (int64, error) {
 	guess := int64(defaultEstimateMillis)
 	for _, key := range []build.ID{action, platformKey(platform)} {
@@ -36,8 +36,9 @@ func (e estimator) estimate(action build.ID, platform string, timeoutMillis int6
 	return min(guess, timeoutMillis), nil
 }
 
-// promise returns the time that a bid promises. The worker's own time for the same action comes before the declared
-// one, which is the same for all bidders. Otherwise a faster machine could never win by its speed.
+// The method promise returns the build time to state in a bid. If the worker has built the action before, this
+// is the measured time, not the time that the requester declared. The declared time is the same for all
+// bidders, so it would never let a faster machine win.
 func (e estimator) promise(c call) (int64, error) {
 	known, err := e.rs.Get(shelfDurations, c.action, new(durationRecord))
 	if err != nil || !known && c.declaredMillis > 0 {
@@ -46,8 +47,8 @@ func (e estimator) promise(c call) (int64, error) {
 	return e.estimate(c.action, c.platform, c.timeoutMillis)
 }
 
-// usual returns how many milliseconds a build takes on the slowest of some platforms: the
-// median of past builds, or defaultUnitMillis if there are none.
+// The method usual returns the median build time on the slowest of the given platforms, in milliseconds.
+// Without past builds it returns defaultUnitMillis.
 func (e estimator) usual(platforms []string) (int64, error) {
 	slowest := int64(0)
 	for _, p := range platforms {
@@ -82,8 +83,8 @@ func (e estimator) learn(action build.ID, platform string, millis int64) error {
 	return nil
 }
 
-// forget deletes durations beyond estimateActions. The records are in order of their
-// digests, so the deleted ones are as good as random.
+// forget limits the number of duration records to estimateActions, by deleting the last ones. Records are
+// sorted by digest, so the deleted ones are effectively random.
 func (e estimator) forget() error {
 	var keys []build.ID
 	err := e.rs.Each(shelfDurations, func(key build.ID, _ []byte) error {
@@ -107,13 +108,13 @@ type pricer interface {
 	Price(millis int64) (escrow.Credits, error)
 }
 
-// flatPrice is the same for every build.
+// flatPrice is a price that is the same for every build.
 type flatPrice escrow.Credits
 
 // Price implements pricer.
 func (p flatPrice) Price(int64) (escrow.Credits, error) { return escrow.Credits(p), nil }
 
-// secondPrice is a rate for a second.
+// secondPrice is a price per second.
 type secondPrice escrow.Credits
 
 // Price implements pricer; it rounds up, so that a bid covers its cost.

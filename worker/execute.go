@@ -18,17 +18,17 @@ import (
 	"gavel/worker/engine"
 )
 
-// errUnfit is wrapped by errors that a retry on this worker cannot solve. The worker then
-// gives the assignment up.
+// errUnfit is wrapped by errors that a retry on this worker cannot fix. The worker then abandons
+// the assignment.
 var errUnfit = engine.ErrUnfit
 
-// blobs reads what an assignment lets this worker see, and uploads outputs.
+// The interface blobs reads the blobs that an assignment lets this worker see, and uploads outputs.
 type blobs interface {
-	// Read returns a small blob, verified.
+	// Read returns a small blob after verifying its digest.
 	Read(ctx context.Context, d cas.Digest) ([]byte, error)
-	// Tree returns a read-only directory with the tree under root. Owners are as the
-	// sandbox needs them, and file times are epoch, in seconds since 1970. The directory
-	// stays until release is called.
+	// Tree returns a read-only directory with the tree under root. The files have the owner that the
+	// sandbox needs. Their times are set to epoch, which is in seconds since 1970. The directory stays
+	// until release is called.
 	Tree(ctx context.Context, root cas.Digest, epoch int64) (dir string, release func(), err error)
 	// Files returns the files of the tree under root.
 	Files(ctx context.Context, root cas.Digest) ([]cas.Digest, error)
@@ -42,59 +42,61 @@ type Job struct {
 	Platform     string
 	Builder      bool
 	Again        bool
-	Rules        build.Rules      // of the build; they decide the form of the statement
+	Rules        build.Rules      // the build's rules, which decide the statement's form
 	Vary         build.Dimensions // dimensions to vary in additional builds; 0 means no such builds
-	// Account says whose build it is. Empty means that the farm does not say.
+	// Account identifies the build's requester. It is empty if the farm does not reveal the requester.
 	Account string
 	// Dir is used by this job alone. Outputs go to Dir/outputs.
 	Dir string
-	// Log takes what the command prints.
+	// Log receives the command's output.
 	Log io.Writer
-	// Begin tells the farm that the command begins. It returns at once; wait returns when
+	// Begin tells the farm that the command is starting. It returns at once; wait returns when
 	// the farm has answered.
 	Begin func(ctx context.Context) (wait func() error)
 
-	// Direct says that the job is for a direct answer. It has no build yet, and Build and Lease are random.
+	// Direct says that the job is for a direct answer. Such a job has no build yet, so Build and Lease are
+	// random.
 	Direct bool
 
-	class  string    // of the worker, for the tools that made the result
-	beside bool      // it begins in an extra slot
-	idle   *idleTurn // nil unless it begins in idle time
-	from   blobs     // where its inputs are, if not where all others are
-	// answered, unless nil, moves the outputs of a shift's rows that have direct answers into the job's directory.
+	class  string    // the worker's class (which identifies its tools) when the result was built
+	beside bool      // the job begins in an extra slot
+	idle   *idleTurn // nil unless the job begins in idle time
+	from   blobs     // the source of the job's inputs; nil for the usual source
+	// The function `answered` finds the rows of a shift that already have a direct answer, and moves their
+	// outputs into the job's directory. The field may be nil.
 	answered  func(rows []*action.Action, dir string) (answeredRows, error)
-	rows      rowOrders // of a shift
+	rows      rowOrders // set only for a shift
 	allowance allowance
 	warm      warmOrder
 }
 
-// Outputs is the directory to which the command's outputs go.
+// Outputs returns the directory for the command's outputs.
 func (j *Job) Outputs() string { return filepath.Join(j.Dir, outputsName) }
 
 // Product is the result of a job.
 type Product struct {
 	Action   *action.Action
 	Manifest *build.Manifest
-	// Annex is nil unless the action asks for one. Its blobs are in the job's Spool, and none is encrypted yet.
+	// Annex is nil unless the action asks for one. Its blobs are in the job's Spool, and are not encrypted yet.
 	Annex *annex.Annex
-	// Started and Finished are the wall clock before and after the command.
+	// Started and Finished are the wall-clock times before and after the command.
 	Started, Finished time.Time
-	// Findings are what the builds in other environments showed. Varying is how long those
-	// builds took.
+	// Findings are the results of rebuilding in varied environments. Varying is how long
+	// those builds took.
 	Findings build.Findings
 	Varying  time.Duration
-	// Fetching is how long the download of the image took. It is not part of the build's
-	// usual duration, because the next build finds the image here.
+	// Fetching is how long the download of the image took. It does not count towards the build's usual
+	// duration, because the worker keeps the image for the next build.
 	Fetching time.Duration
-	// Lost is how long the command may have been held up by builds in extra slots.
+	// Lost is how long the command may have been delayed by builds in extra slots.
 	Lost time.Duration
 	// Salted is the salted digest of the outputs. If an executor leaves it zero, the worker hashes the job's Outputs.
 	Salted build.ID
 	// Warm says that the command had warm directories.
 	Warm bool
 
-	ran   time.Duration // the command itself, without its sandbox; of a shift, all rows together
-	shift *shiftRows    // nil for any other action
+	ran   time.Duration // the command's run time without sandbox setup; for a shift, the sum over all rows
+	shift *shiftRows    // nil unless the action is a shift
 }
 
 // Executor builds a job.
@@ -102,19 +104,19 @@ type Executor interface {
 	Execute(ctx context.Context, j *Job) (*Product, error)
 }
 
-// sandboxed is the honest Executor. It fetches the inputs, runs the command and reads the
-// outputs.
+// The type sandboxed is the default Executor. It fetches the inputs, runs the command in a sandbox and reads
+// the outputs.
 type sandboxed struct {
 	blobs  blobs
 	runner sandbox.Runner
-	images *imageFetcher // nil where the runner takes no images
-	caches *warm.Store   // nil where builds are always cold
+	images *imageFetcher // nil if the runner does not accept images
+	caches *warm.Store   // nil if builds are always cold
 	log    *slog.Logger
-	// neighbours count the commands that run at the same time.
+	// neighbours tracks the commands that run at the same time.
 	neighbours  *neighbours
 	memory      *memory
-	rowsAtOnce  int // of a shift, if there is memory for them
-	otherBuilds int // that may run beside one, in slots, extra ones too
+	rowsAtOnce  int // how many rows of a shift run in parallel, if memory allows
+	otherBuilds int // how many other builds may run at the same time, including extra slots
 }
 
 // Execute implements Executor. An error that wraps errUnfit must not be retried.
@@ -133,14 +135,14 @@ func (s *sandboxed) Execute(ctx context.Context, j *Job) (*Product, error) {
 		return nil, err
 	}
 	if a.Root != j.Platform {
-		return nil, fmt.Errorf("%w: the assignment is for platform %s and the action for %s", errUnfit, j.Platform, a.Root)
+		return nil, fmt.Errorf("%w: the assignment is for platform %s, but the action is for %s", errUnfit, j.Platform, a.Root)
 	}
-	if j.Direct { // nobody waits for a download, and only an assignment lets the worker read an image
+	if j.Direct { // a direct answer cannot wait for a download, and reading an image needs an assignment
 		if lacks, err := s.images.lacks(ctx, a.Root); err != nil || lacks {
-			return nil, cmp.Or(err, fmt.Errorf("image %s is not fetched yet", a.Root))
+			return nil, cmp.Or(err, fmt.Errorf("image %s has not been fetched yet", a.Root))
 		}
 	}
-	if a.Rows() > 0 { // a shift is always cold
+	if a.Rows() > 0 { // a shift never uses warm caches
 		if err := s.images.ensure(ctx, a.Root); err != nil {
 			return nil, err
 		}
@@ -188,7 +190,7 @@ func (s *sandboxed) Execute(ctx context.Context, j *Job) (*Product, error) {
 	s.log.Info("command ended", "build", full(j.Build), "lease", short(j.Lease), "status", engine.Statuses[res.Status],
 		"exit_code", res.ExitCode, "setup_us", res.SetupNanos/1000, "run_us", res.RunNanos/1000)
 	if len(res.Notes) > 0 {
-		_, _ = j.Log.Write(res.Remarks()) // a log that takes no more does not end the build
+		_, _ = j.Log.Write(res.Remarks()) // a failed log write does not fail the build
 	}
 	if spool != "" {
 		p.Annex = &annex.Annex{Runs: []annex.Run{res.Run}}
@@ -202,8 +204,8 @@ func (s *sandboxed) Execute(ctx context.Context, j *Job) (*Product, error) {
 	return p, err
 }
 
-// checkDependencies refuses an action that lists a package which is not among its inputs, because
-// this worker will sign that it was.
+// checkDependencies refuses an action that lists a package which is not among its inputs.
+// Otherwise this worker would sign a false statement.
 func (s *sandboxed) checkDependencies(ctx context.Context, a *action.Action) error {
 	if len(a.Dependencies) == 0 {
 		return nil
@@ -213,7 +215,7 @@ func (s *sandboxed) checkDependencies(ctx context.Context, a *action.Action) err
 		return fmt.Errorf("listing the input tree: %w", err)
 	}
 	if absent := a.Absent(files); absent != nil {
-		return fmt.Errorf("%w: the action lists %s, which is not among its inputs", errUnfit, absent.URL)
+		return fmt.Errorf("%w: the action declares the dependency %s, which is not among its inputs", errUnfit, absent.URL)
 	}
 	return nil
 }

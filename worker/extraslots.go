@@ -9,26 +9,27 @@ import (
 	"gavel/worker/engine"
 )
 
-// A machine that is drawn to validate may be busy with a long build, and the verdict would wait for that. So while a
-// validation waits for a slot, the worker runs it in an extra slot, beside the builds in its slots.
+// A machine that is drawn to validate may be busy with a long build, which would delay the verdict. So the worker runs a
+// waiting validation in an extra slot, alongside the builds in its normal slots.
 //
-// Under build.RuleSeatsBeside the farm gives all of them more time meanwhile, and a validation of any kind and length
-// runs to its end there. Under older rules only a quick one does. If it is not quick, or hits a limit, the worker stops
-// it and runs it again in the slot. The worker then tells the farm that the build has begun only when this can no longer
-// happen, because the farm bounds the build's time from then on.
+// Under build.RuleSeatsBeside the farm gives all these builds more time, and every validation may finish in
+// the extra slot. Under older rules, only a quick validation may finish there. The worker stops a validation
+// that is slow or hits a limit, and restarts it in a normal slot. The farm counts a build's time limit from
+// the moment when the worker reports the start. So the worker delays that report until the build can no longer
+// be restarted.
 
-// errNotQuick is why a build in an extra slot is stopped when its time there is over.
-var errNotQuick = errors.New("the build takes longer than is allowed in an extra seat")
+// errNotQuick is the cancellation cause of a build that has used up its time in an extra slot.
+var errNotQuick = errors.New("the build exceeded the time limit for extra build slots")
 
-// beside builds in an extra slot if one is free before the slot is. It returns nil and no
-// error if the caller must build in the slot.
+// The method beside runs a validation in an extra slot, if one becomes free before a normal slot does. It
+// returns nil, nil if the caller must build in a normal slot.
 func (w *workshop) beside(ctx context.Context, l assignment, j *Job, place *place, begin func(context.Context) func() error) (*Product, error) {
 	if l.builder || place.ready() {
 		return nil, nil
 	}
 	a, err := engine.FetchAction(ctx, w.blobs, l.action)
 	if err != nil {
-		return nil, nil // the build in the slot fetches it again and reports the error
+		return nil, nil // the build fetches the action again in a normal slot, and reports the error then
 	}
 	limits, since := l.allowance.limits(a), time.Now()
 	for look := extraLook; ; look = min(2*look, extraLookMost) {
@@ -40,7 +41,7 @@ func (w *workshop) beside(ctx context.Context, l assignment, j *Job, place *plac
 				return w.outside(ctx, j, place, sync.OnceValue(func() error { return begin(ctx)() }), leave, most)
 			}
 			go func() {
-				<-place.granted // the slot has come, or the build has ended
+				<-place.granted // a normal slot is granted, or the build has ended
 				leave()
 			}()
 			j.Begin = begin
@@ -56,9 +57,9 @@ func (w *workshop) beside(ctx context.Context, l assignment, j *Job, place *plac
 	}
 }
 
-// outside builds outside the slots: in an extra slot for at most the given time, or with 0 in idle
-// time. If the slot becomes free meanwhile, the build moves to the slot: its time there is not
-// limited, and leave gives back the place that it had.
+// The method outside runs a build without a normal slot: in an extra slot with the time limit `most`, or in
+// idle time if `most` is 0. If a normal slot becomes free meanwhile, the build moves there. The time limit
+// then no longer applies, and the method calls `leave` to free the extra slot or idle turn.
 func (w *workshop) outside(ctx context.Context, j *Job, place *place, begun func() error, leave func(), most time.Duration) (*Product, error) {
 	run, stop := context.WithCancelCause(ctx)
 	defer stop(nil)
@@ -82,24 +83,24 @@ func (w *workshop) outside(ctx context.Context, j *Job, place *place, begun func
 		case e := <-ended:
 			switch {
 			case e.err != nil && ctx.Err() == nil && !kept:
-				return nil, nil // not quick, or short of memory that it has in the slot
+				return nil, nil // the build was too slow, or lacked memory that a normal slot would provide
 			case e.err != nil:
 				return nil, e.err
 			case !kept && e.p.Manifest.Status.ResourceLimit():
-				return nil, nil // perhaps for lack of memory
+				return nil, nil // the command hit a limit, perhaps for lack of memory, so run it again in a normal slot
 			case !kept && j.idle != nil:
-				return e.p, nil // the farm takes the commitment of a rebuild without a start
+				return e.p, nil // the farm accepts a rebuild's commitment without a start command
 			}
 			return e.p, begun()
 		case <-granted:
 			if granted = nil; place.ready() {
 				kept = true
 				leave()
-				go func() { _ = begun() }() // the call at the end of the build repeats it if it fails
+				go func() { _ = begun() }() // if this fails, the call at the end of the build retries it
 			}
 		case <-over:
 			if !kept {
-				granted = nil // the slot is used by the next try
+				granted = nil // this run is being stopped, so leave the slot for the next run
 				stop(errNotQuick)
 			}
 		}

@@ -15,7 +15,7 @@ import (
 	"gavel/verify/keys"
 )
 
-// acceptPause is how often a worker looks whether the farm's recovery is accepted.
+// acceptPause is how often a worker checks whether the farm's recovery has been accepted.
 const acceptPause = 2 * time.Second
 
 // dial connects to the farm. It retries until a coordinator answers or ctx ends.
@@ -32,7 +32,7 @@ func dial(ctx context.Context, c Config, signer *keys.Signer, log *slog.Logger) 
 	dir.Follow(&o, func(err error) { log.Warn("the present coordinators will not be known after a restart", "why", err) })
 	for {
 		farm, err := api.Dial(ctx, o)
-		if api.Unaccepted(err) { // it goes on by itself once somebody has accepted the recovery
+		if api.Unaccepted(err) { // the worker continues by itself once somebody accepts the recovery
 			log.Warn("the worker waits", "why", err, "for this worker alone", "gavel cluster accept ID --dir "+c.Dir)
 			if retry.Pause(ctx, acceptPause) {
 				continue
@@ -58,7 +58,8 @@ func ownAccount(ctx context.Context, farm *api.Client, log *slog.Logger) (build.
 	}
 }
 
-// recovered reports whether the farm was recovered since the last call. Its time may have gone back then.
+// recovered reports whether the farm was recovered since the last call. A
+// recovery may set farm time back.
 func (w *worker) recovered() bool {
 	farm, ok := w.cluster.(rosterSource)
 	if !ok {

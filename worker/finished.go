@@ -14,16 +14,16 @@ import (
 	"gavel/worker/engine"
 )
 
-// finishedRecord is stored by auction when a bid offers a result that the worker has
-// already. It names the assignment that made the result and the nonce of the commitment in
+// finishedRecord records a promise: a bid that offers a result that the worker already has. The record's key
+// is the auction id. The record names the assignment that made the result, and the nonce of the commitment in
 // the bid. If the bid wins, the worker must commit to exactly this result.
 type finishedRecord struct {
 	Build       build.ID
 	From        build.ID // assignment that made the result
-	Nonce       build.ID // of the commitment to the result, not of the bid
+	Nonce       build.ID // the nonce of the commitment to the result, not the bid's nonce
 	Commitment  build.ID
-	UntilMillis int64 // the result is kept at least until then, wall time
-	WallMillis  int64 // when it was written; old records are deleted
+	UntilMillis int64 // wall-clock time until which the result must be kept
+	WallMillis  int64 // when the record was written; old records are deleted
 }
 
 func (r *finishedRecord) Code(c *wire.Coder) {
@@ -35,12 +35,12 @@ func (r *finishedRecord) Code(c *wire.Coder) {
 	c.I64(&r.WallMillis)
 }
 
-// finishMillis is how long the winner needs to commit to a finished result: it reads the
-// result, signs and sends one command.
+// finishMillis is how long the winner needs to commit to a finished result. The winner only reads
+// the result, signs it and sends one command.
 const finishMillis = 200
 
-// awardWithin returns how long after a bid the farm may still award the build to it,
-// because earlier winners failed. It is never longer than the bid itself is remembered.
+// awardWithin returns the longest expected delay between placing a bid and winning the build. The delay can be
+// long, because the farm gives the build to the next bidder when a winner fails. The result is at most bidAge.
 func (c *call) awardWithin() time.Duration {
 	longest := bidAge.Milliseconds()
 	moving := min(int64(c.inputBytes>>20+1)*promiseMillisPerMB, longest)
@@ -48,8 +48,8 @@ func (c *call) awardWithin() time.Duration {
 	return time.Duration(min(promiseMargin.Milliseconds()+promiseStints*stint, longest)) * time.Millisecond
 }
 
-// resoldAs is the action for which an assignment's result may be offered again. It is zero for an
-// isolated build, whose result is never offered.
+// resoldAs returns the action digest under which later bids may offer this assignment's result. It returns
+// zero for an isolated build, whose result is never offered.
 func (l *assignment) resoldAs() build.ID {
 	if l.isolated {
 		return build.ID{}
@@ -57,9 +57,9 @@ func (l *assignment) resoldAs() build.ID {
 	return l.action.Sum()
 }
 
-// offer adds a finished result to a bid, if the worker has one and sells results. It first
-// deletes what earlier tries and auctions promised for the same build, because those bids
-// were not sent or did not win.
+// offer adds a finished result to a bid, if the worker has such a result and sells finished results. It first
+// deletes the finishedRecords of earlier bids for the same build, because those bids were not sent or did not
+// win.
 func (b *bidder) offer(c call) (sells bool, err error) {
 	if err := b.withdraw(c.build); err != nil {
 		return false, err
@@ -70,19 +70,19 @@ func (b *bidder) offer(c call) (sells bool, err error) {
 	now := time.Now()
 	r := finishedRecord{Build: c.build, UntilMillis: now.Add(c.awardWithin()).UnixMilli(), WallMillis: now.UnixMilli()}
 	if _, err := rand.Read(r.Nonce[:]); err != nil {
-		return false, fmt.Errorf("making a nonce: %w", err)
+		return false, fmt.Errorf("generating a nonce: %w", err)
 	}
 	return b.kept.promise(c.auction, c.action, b.class(), &r, now, func(o *build.Opening) (_ build.ID, err error) {
 		sold := build.Opening{Summary: o.Summary, Nonce: r.Nonce, StartedWallMillis: o.StartedWallMillis, FinishedWallMillis: o.FinishedWallMillis, Rows: o.Rows}
 		sold.Work.Millis = workMillis(c.rules, ranFor(o))
-		if c.rules.Has(build.RuleSaltedOutputs) { // a pool with auctions has prices
+		if c.rules.Has(build.RuleSaltedOutputs) { // only pools with prices need a salted digest, and every pool with auctions has prices
 			sold.Work.Salted, err = b.kept.salted(r.From, build.Salt(b.farm, c.build, b.id))
 		}
 		return sold.Commitment(b.farm, b.id, c.build), err
 	})
 }
 
-// withdraw deletes the results promised for a build.
+// withdraw deletes the finishedRecords of this worker's bids for a build. The results themselves stay on disk.
 func (b *bidder) withdraw(id build.ID) error {
 	var stale []build.ID
 	err := eachPromise(b.stateDB, func(auction build.ID, f *finishedRecord) {
@@ -96,7 +96,7 @@ func (b *bidder) withdraw(id build.ID) error {
 	return b.stateDB.Delete(shelfFinished, stale...)
 }
 
-// eachPromise calls fn for every promised result.
+// eachPromise calls fn for every finishedRecord in the state database.
 func eachPromise(rs records, fn func(auction build.ID, f *finishedRecord)) error {
 	return rs.Each(shelfFinished, func(key build.ID, raw []byte) error {
 		var f finishedRecord
@@ -108,16 +108,16 @@ func eachPromise(rs records, fn func(auction build.ID, f *finishedRecord)) error
 	})
 }
 
-// promised returns the commitment to a finished result that the bid of an auction contains,
-// or zeros if the bid is to build.
+// The method promised returns the commitment to the finished result that an auction's bid offers. It returns
+// zeros if the bid offers a new build.
 func (b *bidder) promised(auction build.ID) (build.ID, error) {
 	var r finishedRecord
 	_, err := b.stateDB.Get(shelfFinished, auction, &r)
 	return r.Commitment, err
 }
 
-// sold returns the finished result that the winning bid of a build offered, if it offered
-// one.
+// The method sold reports whether this worker's bid for a build offered a result that the worker already had.
+// If so, it also returns the record of that offer.
 func (w *workshop) sold(id build.ID) (r finishedRecord, found bool, err error) {
 	err = eachPromise(w.stateDB, func(_ build.ID, f *finishedRecord) {
 		if f.Build == id {
@@ -127,9 +127,9 @@ func (w *workshop) sold(id build.ID) (r finishedRecord, found bool, err error) {
 	return r, found, err
 }
 
-// handOver fills the record of a commitment for an assignment that was won with a finished
-// result, without building. If the result is gone, the error wraps errUnfit, because the
-// worker may commit to nothing else.
+// handOver prepares the commitment for an assignment that was won with a finished result.
+// It builds nothing. If the result is gone, the error wraps errUnfit, because the worker
+// may not commit to any other result.
 func (w *workshop) handOver(ctx context.Context, l assignment, f *finishedRecord, r *attemptRecord) error {
 	var from attemptRecord
 	found, err := w.stateDB.Get(shelfAttempts, f.From, &from)
@@ -137,11 +137,11 @@ func (w *workshop) handOver(ctx context.Context, l assignment, f *finishedRecord
 		return err
 	}
 	if !found {
-		return fmt.Errorf("%w: the finished result that the bid offered was deleted", errUnfit)
+		return fmt.Errorf("%w: the worker's bid offered a cached result, but that result has been deleted", errUnfit)
 	}
 	m, outputs, err := w.kept.open(f.From)
 	if err != nil {
-		return fmt.Errorf("%w: the finished result that the bid offered cannot be read: %w", errUnfit, err)
+		return fmt.Errorf("%w: the worker's bid offered a cached result, but that result cannot be read: %w", errUnfit, err)
 	}
 	j := &Job{Lease: l.id, Build: l.build, Action: l.action, Platform: l.platform, Builder: true, Rules: l.rules, Dir: w.kept.work(l.id), class: from.Class}
 	if err := os.RemoveAll(j.Dir); err != nil {
@@ -164,7 +164,7 @@ func (w *workshop) handOver(ctx context.Context, l assignment, f *finishedRecord
 	}
 	p := &Product{Action: a, Manifest: m, Started: time.UnixMilli(from.Opening.StartedWallMillis), Finished: time.UnixMilli(from.Opening.FinishedWallMillis)}
 	p.ran = ranFor(&from.Opening)
-	if len(from.Opening.Rows) > 0 { // the commitment in the bid covers them
+	if len(from.Opening.Rows) > 0 { // the commitment in the bid includes the row digests, so the new opening needs them too
 		p.shift = new(shiftRows)
 		if p.shift.actions, err = a.ReadRows(func(d cas.Digest) ([]byte, error) { return w.blobs.Read(ctx, d) }); err != nil {
 			return err

@@ -9,21 +9,25 @@ import (
 	"gavel/raftfsm/build"
 )
 
-// heartbeat tells the farm regularly that this worker still works on an assignment.
+// heartbeat tells the farm regularly that this worker is still working on an assignment.
 type heartbeat struct {
 	cluster Farm
 	log     *slog.Logger
 }
 
-// outage is how much of an assignment's timeout is left when a heartbeat is sent. In that time a worker notices that
-// its coordinator's machine has vanished, and reaches another.
+// The constant outage is the time that a worker needs to notice that its coordinator's machine is down and to
+// reach another coordinator. Heartbeats are sent at least this long before the assignment would expire, if the
+// timeout allows.
 const outage = 3300 * time.Millisecond
 
-// soonBeat is longer than most deliveries take, which then need no heartbeat.
+// soonBeat is the delay before the first heartbeat of an assignment that may expire soon. Most
+// deliveries finish sooner and need no heartbeat.
 const soonBeat = 100 * time.Millisecond
 
-// beatEvery is the time between two heartbeats: a third of the timeout, or less if that leaves time for
-// an outage. Each heartbeat stays in the farm's log, so timeouts too short for an outage get no more.
+// beatEvery returns the time between two heartbeats. This is a third of the timeout, or less if the worker
+// would otherwise have no time to switch to another coordinator (see outage). If that would mean more than one
+// heartbeat a second, the interval stays at a third, because each heartbeat adds a permanent entry to the
+// farm's log.
 func beatEvery(timeout time.Duration) time.Duration {
 	if spare := timeout - outage; spare >= time.Second {
 		return min(timeout/3, spare)
@@ -31,9 +35,9 @@ func beatEvery(timeout time.Duration) time.Duration {
 	return max(timeout/3, 10*time.Millisecond)
 }
 
-// start sends a heartbeat at least three times in each timeoutMillis until stop is called. stop
-// waits until the last heartbeat has ended. With soon the first is sent after soonBeat, for
-// assignments that may be about to expire.
+// start sends a heartbeat at least three times in each timeoutMillis until `stop` is called.
+// `stop` waits until the last heartbeat has ended. If soon is set, the first heartbeat is sent
+// after soonBeat. Set soon for assignments that may be about to expire.
 func (h heartbeat) start(ctx context.Context, buildID, assignment build.ID, timeoutMillis int64, soon bool) (stop func()) {
 	ctx, cancel := context.WithCancel(ctx)
 	ended := make(chan struct{})
@@ -57,8 +61,8 @@ func (h heartbeat) start(ctx context.Context, buildID, assignment build.ID, time
 	}
 }
 
-// once sends one heartbeat. It gives up early enough for another try, perhaps through
-// another coordinator, before the assignment expires.
+// The method once sends one heartbeat. It gives up early enough for another try, perhaps through another
+// coordinator, before the assignment expires.
 func (h heartbeat) once(ctx context.Context, buildID, assignment build.ID, left time.Duration) error {
 	ctx, cancel := context.WithTimeout(ctx, max(left, time.Second))
 	defer cancel()

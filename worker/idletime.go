@@ -9,24 +9,26 @@ import (
 	"gavel/internal/retry"
 )
 
-// idleTime decides when the rebuilds that the farm has deferred may run. Their commands have the lowest priority,
-// but fetching, sandboxes and the farm's own work for them cannot. So a rebuild starts only when the machine has had
-// processors to spare for a while, which the gaps between first runs do not count as. It holds no slot.
+// idleTime decides when deferred rebuilds may run. Their commands have the lowest priority, but their
+// downloads, sandbox setup and the farm's own work have normal priority. So a rebuild starts only after the
+// machine has had idle processors for a while. The short gaps between first runs (builds that are not
+// deferred) are not enough. A rebuild in idle time holds no slot.
 //
-// The kernel does not say which of the busy processors only run rebuilds. So a rebuild goes on to its next row,
-// and hands its turn to the next rebuild, only while its last look holds. The rebuilds of all workers of a machine
-// then pause together, and the next look sees what others want of it.
+// The kernel counts a processor that runs a rebuild as busy, so rebuilds must pause while idle time is
+// measured. A rebuild may start its next row, or hand its turn to the next rebuild, only while its last
+// measurement is recent. When that measurement expires, the rebuilds of all workers on the machine pause
+// together. The next measurement then sees only the other load.
 type idleTime struct {
 	machine    machine
 	processors int
 	slots      *slots
 
-	door     chan struct{}  // holds a token while one rebuild looks for idle time; the others queue in order
+	door     chan struct{}  // a lock: one rebuild at a time checks for idle time, and the others queue in order
 	turns    chan struct{}  // holds a token for each rebuild that has begun
-	handover chan *idleTurn // rebuilds that have ended, for the one at the door
+	handover chan *idleTurn // passes the turn of a finished rebuild to the rebuild that holds the door lock
 }
 
-// newIdleTime lets as many rebuilds run as there are slots.
+// newIdleTime returns an idleTime that runs at most one rebuild per slot.
 func newIdleTime(m machine, s *slots, size int) *idleTime {
 	return &idleTime{
 		machine: m, processors: runtime.NumCPU(), slots: s,
@@ -34,20 +36,22 @@ func newIdleTime(m machine, s *slots, size int) *idleTime {
 	}
 }
 
-// idleTurn is one rebuild's use of idle time.
+// idleTurn is the permission for one rebuild to run in idle time.
 type idleTurn struct {
 	time *idleTime
-	// low ends when the rebuild needs the usual priority, patient when it may pause no longer.
+	// The context `low` ends when the rebuild needs normal priority. The context `patient` ends when the
+	// rebuild may no longer pause.
 	low, patient context.Context
 	raise        context.CancelFunc
 	ended        sync.Once
-	endedAt      time.Time // set before it is handed over
+	endedAt      time.Time // set before the turn is handed over
 
 	mu   sync.Mutex
-	seen time.Time // when the machine last had processors to spare; by mu
+	seen time.Time // when the machine last had idle processors; guarded by mu
 }
 
-// enter waits for a turn. It returns nil if the rebuild becomes due first, or ctx ends.
+// enter waits until a rebuild may run in idle time, and returns its turn. It returns nil if the rebuild
+// becomes due first, or ctx ends.
 func (i *idleTime) enter(ctx, due context.Context) *idleTurn {
 	t := &idleTurn{time: i}
 	t.low, t.raise = context.WithCancel(ctx)
@@ -88,20 +92,20 @@ func (i *idleTime) takeTurn() bool {
 	}
 }
 
-// untilLook is the time until a look ends. All workers of a machine end theirs together, so that none takes the
-// others' rebuilds for first runs.
+// untilLook returns the time until the current idle measurement ends. All workers on a machine end their
+// measurements together, so that no worker mistakes another worker's rebuilds for first runs.
 func untilLook() time.Duration {
 	return time.Until(time.Now().Add(idleLook / 2).Truncate(idleLook).Add(idleLook))
 }
 
-// look begins to watch the machine for a rebuild that waits since a time. The function that it returns says whether
-// the machine has had processors to spare until then.
+// look starts an idle measurement for a rebuild that has waited since the given time. The returned function ends
+// the measurement and reports whether the machine had enough idle processors.
 func (i *idleTime) look(since time.Time) func() bool {
 	begun, taken := time.Now(), i.slots.taken.Load()
 	before, unknown := i.machine.Idle()
 	return func() bool {
 		after, err := i.machine.Idle()
-		if unknown != nil || err != nil { // such as in a container with some of the processors
+		if unknown != nil || err != nil { // for example in a container that has only some of the processors
 			return i.slots.taken.Load() == taken && i.slots.busy.Load() == 0
 		}
 		need := min(idleProcessors, idleShare*float64(i.processors))
@@ -112,7 +116,8 @@ func (i *idleTime) look(since time.Time) func() bool {
 	}
 }
 
-// spare ends a look, and notes it if it has found processors to spare.
+// The method spare ends an idle measurement. If there were idle processors, it records the time and returns
+// true.
 func (t *idleTurn) spare(look func() bool) bool {
 	if !look() {
 		return false
@@ -123,14 +128,14 @@ func (t *idleTurn) spare(look func() bool) bool {
 	return true
 }
 
-// undisturbed says that the last look still holds.
+// undisturbed reports whether the last idle measurement is still recent enough.
 func (t *idleTurn) undisturbed() bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	return time.Since(t.seen) < idleLookHolds
 }
 
-// pause returns when the rebuild may go on to its next row. A nil turn never pauses.
+// pause waits until the rebuild may start its next row. A nil turn never pauses.
 func (t *idleTurn) pause() {
 	if t == nil || t.undisturbed() {
 		return
@@ -142,11 +147,12 @@ func (t *idleTurn) pause() {
 	}
 }
 
-// end gives the turn back, and the rebuild the usual priority if it still runs. It may be called again.
+// end releases the turn. A rebuild that is still running gets normal priority. Calling end again is
+// safe.
 func (t *idleTurn) end() {
 	t.ended.Do(func() {
 		next := t.time.handover
-		if t.patient.Err() != nil { // it has not ended in idle time
+		if t.patient.Err() != nil { // the rebuild did not finish in idle time
 			next = nil
 		}
 		t.raise()

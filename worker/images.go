@@ -17,7 +17,8 @@ import (
 	"gavel/worker/engine"
 )
 
-// imageFetcher copies images from the farm's store into this worker's sandbox, each once.
+// imageFetcher copies images from the farm's store into this worker's sandbox. It copies each image
+// only once.
 type imageFetcher struct {
 	// find asks the farm for the config and layers of an image.
 	find  func(ctx context.Context, root string) (*gavelv1.Image, error)
@@ -26,7 +27,7 @@ type imageFetcher struct {
 	log   *slog.Logger
 }
 
-// farmImages finds images by an api.Client.
+// farmImages returns a function that looks up images through an api.Client.
 func farmImages(c *api.Client) func(context.Context, string) (*gavelv1.Image, error) {
 	return func(ctx context.Context, root string) (*gavelv1.Image, error) {
 		r, err := c.Farm().Images(ctx, &gavelv1.ImagesRequest{Image: root})
@@ -34,7 +35,7 @@ func farmImages(c *api.Client) func(context.Context, string) (*gavelv1.Image, er
 			return nil, err
 		}
 		if len(r.Images) != 1 {
-			return nil, fmt.Errorf("the farm answers with %d images", len(r.Images))
+			return nil, fmt.Errorf("the farm returned %d images, want 1", len(r.Images))
 		}
 		return r.Images[0], nil
 	}
@@ -47,13 +48,13 @@ func (f *imageFetcher) lacks(ctx context.Context, root string) (bool, error) {
 	}
 	here, err := f.taker.Roots(ctx)
 	if err != nil {
-		return false, fmt.Errorf("asking the sandbox for its roots: %w", err)
+		return false, fmt.Errorf("listing the sandbox's root file systems: %w", err)
 	}
 	return !slices.Contains(here, root), nil
 }
 
-// ensure fetches the image root unless the sandbox has it. An error wraps errUnfit if the
-// image itself is at fault.
+// ensure fetches the image named root, unless the sandbox already has it. An error wraps errUnfit
+// if the image itself is at fault.
 func (f *imageFetcher) ensure(ctx context.Context, root string) error {
 	if lacks, err := f.lacks(ctx, root); err != nil || !lacks {
 		return err
@@ -65,7 +66,7 @@ func (f *imageFetcher) ensure(ctx context.Context, root string) error {
 	}
 	got, err := f.taker.TakeImage(ctx, img)
 	if err == nil && got != root {
-		err = fmt.Errorf("%w: the farm sent image %s", errUnfit, got)
+		err = fmt.Errorf("%w: the farm sent image %s instead of the requested image", errUnfit, got)
 	}
 	if err != nil {
 		if errors.Is(err, sandbox.ErrRefused) {
@@ -77,9 +78,9 @@ func (f *imageFetcher) ensure(ctx context.Context, root string) error {
 	return nil
 }
 
-// image describes the image that the farm has under a name. The worker trusts the name
-// alone: the config must have that digest, and the sandbox checks the layers against the
-// config.
+// image looks up an image by name in the farm. The worker trusts only the name. The
+// config must have the digest in that name, and the sandbox checks the layers against
+// the config.
 func (f *imageFetcher) image(ctx context.Context, root string) (sandbox.Image, int64, error) {
 	found, err := f.find(ctx, root)
 	if err != nil {
@@ -96,7 +97,7 @@ func (f *imageFetcher) image(ctx context.Context, root string) (sandbox.Image, i
 	layers, total := make([]cas.Digest, 0, len(found.Layers)), config.Size
 	for _, l := range found.Layers {
 		if len(l.Digest) != 32 {
-			return sandbox.Image{}, 0, errors.New("the farm names a layer without a digest")
+			return sandbox.Image{}, 0, errors.New("the farm returned an image layer without a valid digest")
 		}
 		layers = append(layers, cas.OfSum([32]byte(l.Digest), int64(l.Bytes)))
 		total += int64(l.Bytes)

@@ -18,35 +18,34 @@ import (
 	"gavel/worker/engine"
 )
 
-// The names in a work directory, and in the kept directory it becomes.
+// These are the file names in a work directory. They stay the same when the directory moves to
+// DIR/kept.
 const (
 	outputsName  = "outputs"
-	variedName   = "varied" // outputs of a varied build, deleted after it
+	variedName   = "varied" // a varied build's outputs, deleted when that build ends
 	manifestName = "manifest"
 	annexName    = "annex"
 	spoolName    = "spool" // the blobs of the annex
 )
 
-// kept stores the outputs of builds that the worker committed to, until the farm asks for
-// them or can no longer do so. Each result is made in DIR/work and then moved to
-// DIR/kept/ASSIGNMENT. A crash between this move and the write of the state database record leaves a
-// directory without a record. The next start deletes the directory, and the worker builds
-// again.
+// The type kept is the worker's result store. It holds the outputs of builds that the worker committed to, for
+// as long as the farm may ask for them. Each result is made in DIR/work and then moved to DIR/kept/ASSIGNMENT.
+// A crash after this move, but before the record is written to the state database, leaves a directory without
+// a record. The next start deletes the directory, and the worker builds again.
 type kept struct {
 	dir     string
 	limit   int64 // bytes
 	stateDB records
 	log     *slog.Logger
 
-	// mu is held while a bid chooses a result to promise, and while tidy chooses results
-	// and deletes their records. Otherwise tidy could delete a result that was just
-	// promised.
+	// mu is held while the worker chooses a stored result to offer in a bid, and while tidy chooses results
+	// and deletes their records. Otherwise tidy could delete a result that a bid has just offered.
 	mu      sync.Mutex
-	gone    map[build.ID]time.Time // assignments that the farm no longer names, and since when; by mu
-	awarded map[build.ID]time.Time // by auction: when the farm last named the build of a promised result as assigned to this worker; by mu
+	gone    map[build.ID]time.Time // when the farm stopped listing each assignment; guarded by mu
+	awarded map[build.ID]time.Time // by auction won with a stored result: when the farm last listed the award; guarded by mu
 }
 
-// openKept creates the directories and deletes what a crash left in them.
+// openKept creates the directories and deletes leftovers from a crash.
 func openKept(dir string, limit int64, rs records, log *slog.Logger) (*kept, error) {
 	k := &kept{dir: dir, limit: limit, stateDB: rs, log: log}
 	if err := engine.ClearDir(filepath.Join(dir, "work")); err != nil {
@@ -54,7 +53,7 @@ func openKept(dir string, limit int64, rs records, log *slog.Logger) (*kept, err
 	}
 	disk.Spread(filepath.Join(dir, "work"))
 	if err := os.MkdirAll(filepath.Join(dir, "kept"), 0o700); err != nil {
-		return nil, fmt.Errorf("making the directory of kept outputs: %w", err)
+		return nil, fmt.Errorf("creating the directory for kept outputs: %w", err)
 	}
 	records := make(map[string]bool)
 	err := rs.Each(shelfAttempts, func(key build.ID, _ []byte) error {
@@ -89,7 +88,7 @@ func (k *kept) bytes() (sum int64, err error) {
 	return sum, err
 }
 
-// work returns the directory in which an assignment is built.
+// The method work returns the directory in which an assignment is built.
 func (k *kept) work(assignment build.ID) string {
 	return filepath.Join(k.dir, "work", hex.EncodeToString(assignment[:]))
 }
@@ -102,13 +101,13 @@ func (k *kept) path(assignment build.ID) string {
 func (k *kept) keep(assignment build.ID, m *build.Manifest) error {
 	work, place := k.work(assignment), k.path(assignment)
 	if err := os.WriteFile(filepath.Join(work, manifestName), m.Bytes(), 0o600); err != nil {
-		return fmt.Errorf("keeping the manifest: %w", err)
+		return fmt.Errorf("storing the manifest: %w", err)
 	}
 	if err := os.RemoveAll(place); err != nil {
 		return fmt.Errorf("replacing an earlier result: %w", err)
 	}
 	if err := os.Rename(work, place); err != nil {
-		return fmt.Errorf("keeping the outputs: %w", err)
+		return fmt.Errorf("storing the outputs: %w", err)
 	}
 	return nil
 }
@@ -126,17 +125,16 @@ func (k *kept) open(assignment build.ID) (*build.Manifest, string, error) {
 	return &m, filepath.Join(k.path(assignment), outputsName), nil
 }
 
-// result is one kept result, as drop considers it.
+// result is one kept result with its assignment's id.
 type result struct {
 	assignment build.ID
 	attemptRecord
 }
 
-// tidy deletes results that the farm can no longer ask for, and then the oldest others
-// until the rest is within the limits. It keeps each result whose assignment or build the
-// farm still names, and each that a bid promised. Files are deleted after the records and
-// without the lock, so that bids need not wait. A crash in between leaves directories
-// without records.
+// tidy deletes the results that the farm can no longer ask for. It then deletes the oldest remaining results
+// until the rest fit the limits. A result is kept if the farm still lists its assignment or build, or if a bid
+// has offered the result. Files are deleted after the records and without the lock, so that bids need not
+// wait. A crash in between leaves directories without records, which the next start deletes.
 func (k *kept) tidy(now time.Time, asked, busy map[build.ID]bool) error {
 	dropped, err := k.drop(now, asked, busy)
 	for i := range dropped {
@@ -150,7 +148,7 @@ func (k *kept) tidy(now time.Time, asked, busy map[build.ID]bool) error {
 	return err
 }
 
-// drop deletes the records of the results that are to go, and returns these results.
+// drop chooses the results to remove, deletes their records, and returns them.
 func (k *kept) drop(now time.Time, asked, busy map[build.ID]bool) (dropped []result, err error) {
 	k.mu.Lock()
 	defer k.mu.Unlock()

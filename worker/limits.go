@@ -2,150 +2,154 @@ package worker
 
 import "time"
 
-// Bounds on what a worker reads, holds and waits for.
+// These are the worker's limits on sizes, counts and waits.
 const (
 	// diskSpareBytes is the free space below which a worker takes no work. diskHungLimit is how long a small
-	// write without a sync may take before the worker stops renewing its assignments, and diskLookEvery how
-	// often it looks at both.
+	// write without a sync may take before the worker stops renewing its assignments. diskLookEvery is how
+	// often the worker checks both.
 	diskSpareBytes = 16 << 20
 	diskHungLimit  = 3 * time.Second
 	diskLookEvery  = 250 * time.Millisecond
 
 	maxConfigBytes = 64 << 10
 
-	// maxTasks bounds the tasks at one time. If the farm asks for more, the worker begins
-	// the rest when earlier tasks are done.
+	// maxTasks is the maximum number of tasks at one time. If the farm asks for more, the worker
+	// begins the rest when earlier tasks are done.
 	maxTasks = 1024
 
-	// uploadsAtOnce is how many uploads run at the same time, so that a large one does not
-	// make another miss its deadline.
+	// uploadsAtOnce is how many uploads run at the same time, so that a large upload does not make
+	// another upload miss its deadline.
 	uploadsAtOnce = 2
 
-	// logAssignmentBytes bounds what all tries of one assignment print together. It is more than
-	// one try may print (sandbox.DefaultLimits) and less than the 96 MiB of sealed chunks
-	// that the farm keeps. The last try may always print logAssignmentLeastBytes.
+	// logAssignmentBytes limits the total log output of all tries of one assignment. It is above the limit for
+	// one try (sandbox.DefaultLimits), and below the 96 MiB of encrypted chunks that the farm keeps. A new try
+	// may always print logAssignmentLeastBytes, even if earlier tries have used up the limit.
 	logAssignmentBytes      = 72 << 20
 	logAssignmentLeastBytes = 4 << 20
-	// logChunkBytes is the size of a full chunk before it is sealed. The sealed chunk must
-	// stay below seal.MaxSealedLogChunkBytes.
+	// logChunkBytes is the size of a full log chunk before encryption. The encrypted chunk must stay below
+	// seal.MaxSealedLogChunkBytes.
 	logChunkBytes = 48 << 10
-	// logChunksAtOnce bounds one call to AppendLog to about a megabyte.
+	// logChunksAtOnce limits one AppendLog call to about a megabyte.
 	logChunksAtOnce = 20
-	// logGather is how long a line waits for more lines. A person who follows the log does
-	// not notice it, and a build that prints all the time sends only ten chunks a second.
+	// logGather is how long the worker waits for more lines before it sends a chunk. A
+	// reader does not notice the delay, and a build that prints constantly sends only ten
+	// chunks a second.
 	logGather = 100 * time.Millisecond
-	// logGather grows by 1/logGatherShare of the log's age. So the log of a build that runs
-	// for a week has at most 65 thousand chunks, whose seals take 3 MB.
+	// The wait before each chunk is logGather plus the log's age divided by logGatherShare. So the log of a
+	// build that runs for a week has at most 65 thousand chunks, and encrypting them adds 3 MB.
 	logGatherShare = 10_000
-	// logRetryMost is the longest pause between tries to send a log. Readers of a log wait
-	// longer than this for its end.
+	// logRetryMost is the longest pause between tries to send a log. Clients that follow a log wait longer
+	// than this for its end.
 	logRetryMost = 2 * time.Second
-	// logPatience is for how long the worker tries to send the end of a log before it
-	// deletes it.
+	// logPatience is how long the worker tries to send the end of a log before it
+	// deletes the log.
 	logPatience = 24 * time.Hour
 
-	// maxExtraSlots bounds the builds in extra slots, since each may need as much memory
-	// and processor time as a build in a slot.
+	// maxExtraSlots is the maximum number of extra slots. A build in an extra slot may need as much
+	// memory and processor time as a build in a normal slot.
 	maxExtraSlots = 8
-	// defaultExtraSlots lets a quick validation pass a few long ones that run beside the slots already.
+	// defaultExtraSlots is large enough that a quick validation need not wait for
+	// a few long ones in extra slots.
 	defaultExtraSlots = 4
-	// extraPatience is how long a validation waits for a slot before it joins a crowded machine.
+	// extraPatience is how long a validation waits for a normal slot before it
+	// takes an extra slot on a busy machine.
 	extraPatience = 3 * time.Second
-	// extraMost is how long a build may take in an extra slot under older rules. With less than extraLeast
-	// available the worker does not start one. A build that waits looks for a free one
-	// after extraLook, then after twice as long each time, up to extraLookMost.
+	// extraMost is how long a build may run in an extra slot under older rules. The worker starts no such
+	// build if the running builds can afford less than extraLeast of further delay. A waiting build checks for
+	// a free extra slot after extraLook, and doubles that pause each time, up to extraLookMost.
 	extraMost     = 10 * time.Second
 	extraLeast    = 2 * time.Second
 	extraLook     = 50 * time.Millisecond
 	extraLookMost = time.Second
-	// lostMost is how much time a build may lose to builds in extra slots under older rules.
-	// Its time limit grows by as much. The farm allows the limit and a grace, one minute by default, in
-	// which the worker must also commit to the result.
+	// lostMost is the longest delay that builds in extra slots may cause to another build under older rules.
+	// The worker extends that build's time limit by the delay, but the farm waits only for the original limit
+	// plus a grace period (one minute by default). Both the delay and the commitment must fit into that
+	// period.
 	lostMost = 30 * time.Second
-	// sharedLeast is the least time limit of a build beside which extra slots are given at once. A
-	// build with a shorter limit ends soon anyway.
+	// Extra slots are granted at once only if every running build has a time limit of at least
+	// sharedLeast. A build with a shorter limit ends soon anyway.
 	sharedLeast = time.Minute
 
-	// idleLook is how long a deferred rebuild watches the machine at a time. It is far longer than the gap between
-	// two actions of a chain, and twenty times the unit in which the kernel counts idle time.
+	// idleLook is the length of one idle measurement before a deferred rebuild. It is far longer than the gap
+	// between two actions that run one after the other, and twenty times the unit in which the kernel counts
+	// idle time.
 	idleLook = 200 * time.Millisecond
-	// idleProcessors is how many processors must have been idle then: one for the rebuild's command, and half of
-	// one for its work that has the usual priority. A machine that has too few for that needs idleShare of its own.
+	// idleProcessors is how many processors must be idle during a measurement: one for the rebuild's command, and
+	// half a processor for the rebuild's work at normal priority. On a smaller machine, idleShare of the
+	// processors must be idle.
 	idleProcessors = 1.5
 	idleShare      = 0.75
-	// A rebuild that has waited for idlePatience needs only idleLeast processors. So a machine that is never quite
-	// idle works its backlog off long before the farm's bound, where first runs would wait.
+	// A rebuild that has waited for idlePatience needs only idleLeast idle processors. So a machine that is never
+	// fully idle still clears its backlog early. Otherwise the backlog would reach the farm's limit and delay
+	// first runs.
 	idlePatience = 15 * time.Second
 	idleLeast    = 0.5
-	// idleLookHolds is how long a rebuild goes on after a look. First runs may have come since, also to another
-	// worker of the machine.
+	// idleLookHolds is how long an idle measurement stays valid. After that, first runs may have started on
+	// this worker or on another worker of the machine.
 	idleLookHolds = 800 * time.Millisecond
 
-	// runTries is how often the worker tries an assignment if the sandbox or a download
-	// fails. Then it gives the assignment up, so that another worker can take it.
+	// runTries is how many times the worker tries an assignment if the sandbox or a download fails. Then the
+	// worker abandons the assignment, so that another worker can take over.
 	runTries = 3
 
-	// rootsEvery is how often the runner is asked which roots it offers.
+	// rootsEvery is how often the runner is asked which root file systems it offers.
 	rootsEvery = 30 * time.Second
-	// toolsSettle is how long the worker lets a change of the machine's tools finish before it looks. The
-	// time doubles up to toolsSettleMost, until nothing has changed for toolsQuiet.
+	// toolsSettle is how long the worker waits before it reads the machine's tools after they change. The
+	// wait doubles up to toolsSettleMost, and is reset when nothing has changed for toolsQuiet.
 	toolsSettle     = 25 * time.Millisecond
 	toolsSettleMost = 8 * time.Second
 	toolsQuiet      = 2 * time.Second
 	// housekeepEvery is how often outputs that are no longer wanted are removed.
 	housekeepEvery = time.Minute
 
-	// retryFirst and retryMost are the pauses between tries of a task.
+	// retryFirst and retryMost are the first and the longest pause between tries of a task.
 	retryFirst = 200 * time.Millisecond
 	retryMost  = 10 * time.Second
-	// repeatAfter is when a task that succeeded is done again if the farm still asks for
-	// it. The farm's list may have been older than the success.
+	// repeatAfter is how long the worker waits before it repeats a successful task that
+	// the farm still lists. The farm may have made the list before the task succeeded.
 	repeatAfter = 5 * time.Second
 
-	// keptAfterSettled is how long outputs stay after the farm stopped naming their build.
-	// The list may have come from a coordinator that lags behind.
+	// keptAfterSettled is how long outputs stay after the farm stopped listing their
+	// build. The list may have come from a coordinator that lags behind.
 	keptAfterSettled = 10 * time.Minute
-	// keptBuilds bounds the number of kept results.
+	// keptBuilds is the maximum number of kept results.
 	keptBuilds = 4096
 
 	// bidAge is how long the nonce of a bid is kept. No build waits longer for an award,
 	// even with a week of outages.
 	bidAge = 8 * 24 * time.Hour
 
-	// promiseMargin is the least time for which a promised result is kept. The auction, the
-	// reveals, failing auctioneers and the graces take a minute or two; this is many times
-	// that.
+	// promiseMargin is the minimum time for which the worker keeps a finished result after offering it in a
+	// bid. The auction, the reveals, auctioneer failures and grace periods take only a minute or two.
 	promiseMargin = time.Hour
-	// promiseStints is how many full build times may pass between a bid and its award. If
-	// the winner fails, the next bidder gets the award, at the latest after the winner
-	// waited for one build time and ran for another. Several such failures in a row are not
-	// covered.
+	// promiseStints is how many full build times may pass between a bid and its award. A
+	// winner may wait for one build time and run for another before it fails, and then the
+	// next bidder gets the award. Several such failures in a row are not covered.
 	promiseStints = 2
-	// promiseMillisPerMB is how much each MB of input adds to a build's time, as by default
-	// in a farm.
+	// promiseMillisPerMB is how much each MB of input adds to a build's time. The value matches a
+	// farm's default.
 	promiseMillisPerMB = 1000
 
-	// askAge is how long the nonce of a sealed ask is kept. An ask is valid until its pool
-	// has work, which may take long.
+	// askAge is how long the nonce of a sealed ask is kept. An ask stays valid until its pool has work, and a
+	// pool may be idle for a long time.
 	askAge = 366 * 24 * time.Hour
 
-	// estimateSamples is how many past durations the median is taken of. The worker
-	// remembers estimateActions actions, and estimates others from all builds of the
-	// platform.
+	// estimateSamples is how many past durations go into a median. estimateActions is how many actions
+	// the worker keeps durations for. Other actions are estimated from all builds on the platform.
 	estimateSamples = 9
 	estimateActions = 4096
 
 	// defaultEstimateMillis is the assumed duration of a build while the worker has no past
-	// builds to go by: half a minute, as for an ordinary compilation.
+	// builds. Half a minute is typical for a compilation.
 	defaultEstimateMillis = 30_000
 	// fetchBytesPerMilli is how fast a worker expects to get a build's inputs: 50 MB a second.
 	fetchBytesPerMilli = 50_000
-	// auctionMillis is the time from the start of the bidding to the award with the default
+	// auctionMillis is the time from the start of bidding to the award, with the default auction
 	// windows.
 	auctionMillis = 1_000
 
-	// feedPause is how long a worker waits after it lost the connection over which the farm
-	// says what it asks.
+	// feedPause is how long a worker waits before it reconnects to the farm's stream of
+	// duties.
 	feedPause = time.Second
 
 	// maxLogFileBytes is the size at which the log file is renamed to NAME.1.

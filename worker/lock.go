@@ -11,12 +11,12 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// lockPatience is how long to wait for a worker that is just ending. The kernel drops its
-// lock when its process ends.
+// lockPatience is how long to wait for a worker that is exiting. The kernel releases the lock when
+// that worker's process ends.
 const lockPatience = 2 * time.Second
 
 // lockDir makes this process the only worker in dir until the returned file is closed. The
-// file contains the process id, which the error for a second worker names.
+// file contains the process id, so that a second worker can name the first one in its error.
 func lockDir(dir string) (*os.File, error) {
 	f, err := os.OpenFile(filepath.Join(dir, "worker.lock"), os.O_RDWR|os.O_CREATE, 0o644)
 	if err != nil {
@@ -30,8 +30,8 @@ func lockDir(dir string) (*os.File, error) {
 	}
 	if errors.Is(err, unix.EWOULDBLOCK) {
 		pid := make([]byte, 20)
-		n, _ := f.ReadAt(pid, 0) // shorter, or empty for a moment
-		return nil, errors.Join(fmt.Errorf("this worker runs already, as process %s in %s: stop that one first, or give this one a name, a key and a directory of its own",
+		n, _ := f.ReadAt(pid, 0) // the file may be shorter, or briefly empty
+		return nil, errors.Join(fmt.Errorf("this worker is already running as process %s in %s: stop that process first, or give this worker its own name, key and directory",
 			strings.TrimSpace(string(pid[:n])), dir), f.Close())
 	}
 	if err == nil {

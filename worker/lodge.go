@@ -11,29 +11,30 @@ import (
 	"gavel/verify/dossier"
 )
 
-// lodger encrypts an opening to the coordinators under whom an assignment's build began. See
-// seal.Lodgement.
+// A lodger encrypts an opening (the data behind a commitment) for the coordinators. The recipients are the
+// coordinators that the farm had when the build began. See seal.Lodgement.
 type lodger func(l assignment, commitment build.ID, o *build.Opening) ([]byte, error)
 
-// rosterSource knows a farm's changes of members, and learns of new ones from Info.
+// rosterSource provides a farm's rosters. Calling Info fetches new ones.
 type rosterSource interface {
 	Rosters() build.Rosters
 	Info(context.Context) (*gavelv1.InfoResponse, error)
 }
 
-// foundersOf returns the coordinators of the genesis in info.
+// foundersOf returns the coordinators that are listed in the farm's genesis file.
 func foundersOf(info *gavelv1.InfoResponse) ([]build.Coordinator, error) {
 	g, err := dossier.ReadGenesis(info.Genesis)
 	if err != nil {
 		return nil, err
 	}
 	if g.Digest() != build.ID(info.Cluster) {
-		return nil, errors.New("the coordinator sent the genesis of another farm")
+		return nil, errors.New("the coordinator sent a genesis file that belongs to another farm")
 	}
 	return g.Coordinators, nil
 }
 
-// lodgerFor returns the lodger of a farm. Until ctx ends, it asks for rosters that it does not know.
+// lodgerFor returns the lodger of a farm. The lodger fetches unknown rosters,
+// and works until ctx ends.
 func lodgerFor(ctx context.Context, cluster build.ID, founders []build.Coordinator, farm rosterSource) lodger {
 	return func(l assignment, commitment build.ID, o *build.Opening) ([]byte, error) {
 		if l.roster > uint64(len(farm.Rosters())) {
@@ -43,7 +44,7 @@ func lodgerFor(ctx context.Context, cluster build.ID, founders []build.Coordinat
 		}
 		members := farm.Rosters().At(l.roster, founders)
 		if members == nil {
-			return nil, fmt.Errorf("the build began under roster %d of the coordinators, and the farm does not show that roster", l.roster)
+			return nil, fmt.Errorf("the build began under coordinator roster %d, but the farm does not list that roster", l.roster)
 		}
 		return seal.Lodgement(members, cluster, l.build, l.id, commitment, o)
 	}

@@ -13,45 +13,45 @@ import (
 	"gavel/raftfsm/build"
 )
 
-// logSpool stores the log of one assignment on this machine's disk until the farm has it.
-// The file is a head and then chunks, each after its length in four bytes, big-endian. The
-// first chunk is empty, and another empty one marks the end of the log. Nothing is fsynced.
-// After a kill the file is complete. After a power cut the machine has another boot id, and
+// logSpool stores the log of one assignment on this machine's disk until the farm has the whole
+// log. The file has a header and then chunks, each with a 4-byte big-endian length prefix. The
+// first chunk is empty, and another empty one marks the end of the log. Nothing is fsynced. If the
+// process is killed, the file loses nothing. After a power cut the machine has a new boot id, and
 // the worker sends nothing from the old file.
 type logSpool struct {
 	path  string
 	file  *os.File
-	whole bool // the log had its end when the file was opened
+	whole bool // the log was complete when the file was opened
 
-	mu   sync.Mutex // guards what follows
+	mu   sync.Mutex // guards the fields below
 	head logHead
-	size int64 // of the head and all complete chunks
-	torn bool  // a failed write may have left a part of a chunk behind them
+	size int64 // size of the header and all complete chunks
+	torn bool  // a failed write may have left a partial chunk at the end
 }
 
-// logHead is what the next process needs to continue the log.
+// logHead is the spool's header. The next process needs it to continue the log.
 type logHead struct {
 	Boot              [36]byte // as in /proc/sys/kernel/random/boot_id
 	Build, Lease, Key build.ID
-	// Second is the number that the second chunk has at the farm, 0 until it is known. The
-	// first has number 0. The numbers between them belong to an earlier spool that was
-	// lost.
+	// Second is the sequence number under which the farm stores this file's second chunk, or 0 until that
+	// number is known. The first chunk always has number 0, so Second is normally 1. It is higher if the farm
+	// already has chunks from an earlier spool file that was lost.
 	Second uint64
 }
 
 const logHeadBytes = int64(36 + 3*32 + 8)
 
-// errOtherBoot is returned for a spool from before the machine was started.
-var errOtherBoot = errors.New("this log was written before the machine was started")
+// errOtherBoot is returned for a spool that was written before the machine's last boot.
+var errOtherBoot = errors.New("the log file may be incomplete, because the machine has rebooted since the file was written")
 
-// createSpool begins a log. It replaces a file at path.
+// createSpool begins a log. It replaces any file at path.
 func createSpool(path string, head logHead) (*logSpool, error) {
 	if err := os.MkdirAll(filepath.Dir(path), 0o700); err != nil {
-		return nil, fmt.Errorf("making the directory of logs: %w", err)
+		return nil, fmt.Errorf("creating the log directory: %w", err)
 	}
 	f, err := os.OpenFile(path, os.O_RDWR|os.O_CREATE|os.O_TRUNC, 0o600)
 	if err != nil {
-		return nil, fmt.Errorf("making a log's file: %w", err)
+		return nil, fmt.Errorf("creating the log file: %w", err)
 	}
 	s := &logSpool{path: path, file: f, head: head, size: logHeadBytes}
 	if s.head.Boot, err = thisBoot(); err == nil {
@@ -60,7 +60,7 @@ func createSpool(path string, head logHead) (*logSpool, error) {
 		}
 	}
 	if err != nil {
-		return nil, errors.Join(fmt.Errorf("making a log's file: %w", err), s.remove())
+		return nil, errors.Join(fmt.Errorf("creating the log file: %w", err), s.remove())
 	}
 	return s, nil
 }
@@ -91,7 +91,7 @@ func openSpool(path string) (*logSpool, error) {
 		err = f.Truncate(s.size)
 	}
 	if err != nil {
-		return nil, errors.Join(fmt.Errorf("reading a log's file: %w", err), f.Close())
+		return nil, errors.Join(fmt.Errorf("reading the log file: %w", err), f.Close())
 	}
 	return s, nil
 }
@@ -110,8 +110,8 @@ func (s *logSpool) writeHead() error {
 	return err
 }
 
-// setSecond stores the number of the second chunk at the farm. It must be called before
-// that chunk is sealed.
+// setSecond records the farm's sequence number for the second chunk. It must be called before that chunk is
+// encrypted.
 func (s *logSpool) setSecond(n uint64) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -119,11 +119,11 @@ func (s *logSpool) setSecond(n uint64) error {
 	return s.writeHead()
 }
 
-// add appends a chunk. If it fails, readers see nothing of the chunk.
+// add appends a chunk. If the write fails, readers see no part of the chunk.
 func (s *logSpool) add(chunk []byte) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.torn { // without this, the rest of the broken chunk could be read as chunks after a shorter one
+	if s.torn { // remove the partial chunk; if the new chunk is shorter, the leftover bytes would be read as chunks
 		if err := s.file.Truncate(s.size); err != nil {
 			return err
 		}
@@ -146,7 +146,7 @@ func (s *logSpool) chunk(at int64) ([]byte, error) {
 	}
 	n := binary.BigEndian.Uint32(length[:])
 	if n > logChunkBytes {
-		return nil, fmt.Errorf("a chunk of %d bytes", n)
+		return nil, fmt.Errorf("a log chunk has an invalid size of %d bytes", n)
 	}
 	chunk := make([]byte, n)
 	if n == 0 {
@@ -156,7 +156,7 @@ func (s *logSpool) chunk(at int64) ([]byte, error) {
 	return chunk, err
 }
 
-// bytes returns the size of the head and all complete chunks.
+// bytes returns the size of the header and all complete chunks.
 func (s *logSpool) bytes() int64 {
 	s.mu.Lock()
 	defer s.mu.Unlock()

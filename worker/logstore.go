@@ -16,13 +16,13 @@ import (
 	"gavel/raftfsm/build"
 )
 
-// logStore stores the build logs that the farm does not have in full yet. Each is a file in
-// dir, named after its assignment. The files survive the assignment and the process.
+// logStore stores the build logs that are not yet completely sent to the farm. Each is a file in
+// dir, named after its assignment. The files outlive the assignment and the process.
 type logStore struct {
 	dir     string
 	cluster Farm
 	log     *slog.Logger
-	ctx     context.Context // of all sending
+	ctx     context.Context // all sending stops when ctx ends
 	stop    context.CancelFunc
 
 	mu      sync.Mutex
@@ -39,8 +39,8 @@ func (b *logStore) path(assignment build.ID) string {
 	return filepath.Join(b.dir, hex.EncodeToString(assignment[:]))
 }
 
-// open begins the log of an assignment. If an earlier try or process left a part of it, the
-// log continues after that part and again is true.
+// open begins the log of an assignment. If an earlier try or process left part of the log, the
+// log continues after that part and `again` is true.
 func (b *logStore) open(l assignment) (s *logStream, again bool, err error) {
 	b.mu.Lock()
 	earlier := b.streams[l.id]
@@ -114,7 +114,7 @@ func (b *logStore) resume() error {
 	return errors.Join(failures...)
 }
 
-// tidy deletes unfinished logs of assignments that the farm no longer names.
+// tidy deletes unfinished logs of assignments that the farm no longer lists.
 func (b *logStore) tidy(now time.Time, asked map[build.ID]bool) error {
 	names, err := b.names()
 	if err != nil {
@@ -142,7 +142,7 @@ func (b *logStore) sends(assignment build.ID) bool {
 func (b *logStore) names() ([]string, error) {
 	entries, err := os.ReadDir(b.dir)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return nil, fmt.Errorf("reading the directory of logs: %w", err)
+		return nil, fmt.Errorf("reading the log directory: %w", err)
 	}
 	names := make([]string, 0, len(entries))
 	for _, e := range entries {
@@ -151,7 +151,7 @@ func (b *logStore) names() ([]string, error) {
 	return names, nil
 }
 
-// close ends all sending. What was not sent stays on disk.
+// close stops all sending. Unsent chunks stay on disk.
 func (b *logStore) close() {
 	b.stop()
 	b.sending.Wait()

@@ -14,29 +14,30 @@ import (
 	"gavel/sandbox"
 )
 
-// logStream sends a build's log to the farm. It gathers the text into chunks, keeps them on
-// this machine's disk until the farm has them, seals each to the requester and sends them
-// in order. A write never waits for the farm and never fails, so a slow or absent farm
-// neither delays the build nor shortens its log.
+// logStream sends a build's log to the farm. It collects the text into chunks and keeps
+// them on disk until the farm has them. It encrypts each chunk for the requester and sends
+// the chunks in order. A write never waits for the farm and never fails, so a slow or
+// absent farm neither delays the build nor shortens its log.
 type logStream struct {
-	*sandbox.CappedLog // bounds what all tries of an assignment print together
+	*sandbox.CappedLog // limits the total output across an assignment's tries
 
 	spool  *logSpool
 	seal   func(sequence uint64, plain []byte) ([]byte, error)
 	append func(ctx context.Context, first uint64, chunks [][]byte) (held uint64, err error)
 	began  time.Time
-	ready  chan struct{} // holds a token when there is something to do
+	ready  chan struct{} // signals that there is work to do
 	ended  chan struct{} // closed when nothing more is sent
 	stop   context.CancelFunc
 
 	mu      sync.Mutex
-	pending []byte // less than a chunk
-	lost    int64  // bytes that could not be written to disk since the last note about it
+	pending []byte // text that does not fill a chunk yet
+	lost    int64  // bytes that could not be written to disk and are not yet reported in the log
 	closed  bool   // the log is complete
 	refused bool   // the farm accepts no more of this log; the rest is dropped
 }
 
-// startLog sends what is in spool, and then what is written to the stream.
+// startLog returns a stream that sends the spool's chunks first, and then all
+// text written to the stream.
 func startLog(ctx context.Context, spool *logSpool, seal func(uint64, []byte) ([]byte, error),
 	send func(context.Context, uint64, [][]byte) (uint64, error)) *logStream {
 	ctx, stop := context.WithCancel(ctx)
@@ -46,7 +47,7 @@ func startLog(ctx context.Context, spool *logSpool, seal func(uint64, []byte) ([
 	return l
 }
 
-// logTaker is where a stream's CappedLog writes to.
+// logTaker is the writer behind a stream's CappedLog.
 type logTaker struct{ *logStream }
 
 // Write writes full chunks to disk and keeps the rest in memory. It never fails.
@@ -64,8 +65,8 @@ func (t logTaker) Write(p []byte) (int, error) {
 	return len(p), nil
 }
 
-// keep writes the first n pending bytes as a chunk; l.mu is held. If the disk does not
-// accept them, a note in the log says how many bytes are missing at this place.
+// keep writes the first n pending bytes as a chunk. If the disk write fails, a note in
+// the log later says how many bytes are missing. The caller holds l.mu.
 func (l *logStream) keep(n int) {
 	if n == 0 {
 		return
@@ -86,7 +87,7 @@ func (l *logStream) signal() {
 	}
 }
 
-// finish marks the end of the log. Sending goes on in the background.
+// finish marks the end of the log. Sending continues in the background.
 func (l *logStream) finish() {
 	l.End()
 	l.mu.Lock()
@@ -99,7 +100,7 @@ func (l *logStream) finish() {
 	l.signal()
 }
 
-// leave writes the rest to disk and stops sending, so that the next process can continue
+// leave writes the pending text to disk and stops sending, so that the next process can continue
 // the log.
 func (l *logStream) leave() {
 	l.End()
@@ -112,14 +113,14 @@ func (l *logStream) leave() {
 
 // position is the place of a chunk in a spool.
 type position struct {
-	index uint64 // of the chunk there
+	index uint64 // the chunk's index in the spool
 	at    int64
 }
 
 func (l *logStream) run(ctx context.Context) {
 	defer close(l.ended)
 	defer l.stop()
-	next, known := position{at: logHeadBytes}, false // known: the farm holds exactly the chunks before next
+	next, known := position{at: logHeadBytes}, false // if known is true, the farm holds exactly the chunks before next
 	var closedAt time.Time
 	backoff := retry.Backoff{First: retryFirst, Most: logRetryMost}
 	for ctx.Err() == nil {
@@ -149,7 +150,7 @@ func (l *logStream) run(ctx context.Context) {
 			backoff.Pause(ctx)
 		}
 	}
-	_ = l.spool.close() // all is in the file
+	_ = l.spool.close() // everything is already written to the file
 }
 
 func (l *logStream) isClosed() bool {
@@ -158,9 +159,9 @@ func (l *logStream) isClosed() bool {
 	return l.closed
 }
 
-// gather waits for something to send. It then waits a little longer for more lines, so that
-// a build that prints all the time has few chunks; the older the log, the longer it waits.
-// The end of the log is sent at once. All chunks before sent have been sent.
+// gather batches log lines. It waits until there is something to send. It then waits briefly for more lines,
+// so that a build that prints constantly needs few chunks. The wait grows with the log's age. The end of the
+// log is sent at once. `sent` is the spool offset up to which all chunks are sent.
 func (l *logStream) gather(ctx context.Context, sent int64) {
 	select {
 	case <-l.ready:
@@ -171,7 +172,7 @@ func (l *logStream) gather(ctx context.Context, sent int64) {
 	defer t.Stop()
 	for waits := true; waits && !l.isClosed() && l.spool.bytes() == sent; {
 		select {
-		case <-l.ready: // more is there, or the end
+		case <-l.ready: // more text or the end has arrived
 		case <-t.C:
 			waits = false
 		case <-ctx.Done():
@@ -183,8 +184,8 @@ func (l *logStream) gather(ctx context.Context, sent int64) {
 	l.keep(len(l.pending))
 }
 
-// read returns the next chunks, not sealed, and the position after them. As long as it is
-// unknown what the farm holds, it returns only the first chunk.
+// read returns the next chunks, unencrypted, and the position after them. If `known`
+// is false, it returns only the spool's first chunk.
 func (l *logStream) read(from position, known bool) (batch [][]byte, after position, err error) {
 	most := logChunksAtOnce
 	if !known {
@@ -201,9 +202,9 @@ func (l *logStream) read(from position, known bool) (batch [][]byte, after posit
 	return batch, from, nil
 }
 
-// offer sends a batch once. While it is unknown what the farm holds, the batch is only the
-// first chunk, which is empty. The farm ignores it if it has it, and answers how many
-// chunks it holds.
+// offer encrypts a batch of chunks and tries once to send it. `known` is false while the worker does not know
+// how many chunks the farm has. The batch is then only the empty first chunk, which is sent to find that out.
+// The farm ignores a chunk that it already has, and answers with the number of chunks that it holds.
 func (l *logStream) offer(ctx context.Context, next, after position, known bool, batch [][]byte) (position, bool, error) {
 	first := uint64(0)
 	if known {
@@ -226,13 +227,13 @@ func (l *logStream) offer(ctx context.Context, next, after position, known bool,
 		after, err = l.goOn(held, after)
 		return after, err == nil, err
 	case held < first+uint64(len(batch)):
-		return next, false, errors.New("the farm holds less of the log than it was sent")
+		return next, false, errors.New("the farm has fewer log chunks than this worker sent")
 	}
 	return after, true, nil
 }
 
-// goOn returns the position of the first chunk that the farm does not hold. second is the
-// position of the second chunk.
+// goOn returns the position of the first chunk that the farm does not hold. `second` is the
+// position of the spool's second chunk.
 func (l *logStream) goOn(held uint64, second position) (position, error) {
 	if l.spool.head.Second == 0 {
 		if err := l.spool.setSecond(max(held, 1)); err != nil {
@@ -243,7 +244,7 @@ func (l *logStream) goOn(held uint64, second position) (position, error) {
 	for end := l.spool.bytes(); l.spool.head.Second+next.index-1 < held; next.index++ {
 		chunk, err := l.spool.chunk(next.at)
 		if err != nil || next.at >= end {
-			return next, status.Errorf(codes.InvalidArgument, "the farm holds %d chunks of a log that has fewer (%v)", held, err)
+			return next, status.Errorf(codes.InvalidArgument, "the farm has %d log chunks, more than this worker can read from its log file (read error: %v)", held, err)
 		}
 		next.at += 4 + int64(len(chunk))
 	}
@@ -259,13 +260,13 @@ func closedForGood(err error) bool {
 	return errors.Is(err, errSpoolBroken)
 }
 
-// errSpoolBroken is returned if a log's file was cut or deleted, or its disk is broken.
-var errSpoolBroken = errors.New("reading a log's file")
+// errSpoolBroken is returned if a log file was truncated or deleted, or the disk has failed.
+var errSpoolBroken = errors.New("reading the log file")
 
-// drop deletes what is stored of the log, and ignores what is written from now on.
+// drop deletes the log's spool and ignores all further writes.
 func (l *logStream) drop() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.refused, l.pending = true, nil
-	_ = l.spool.remove() // if this fails, tidy deletes it later
+	_ = l.spool.remove() // if this fails, tidy deletes the file later
 }

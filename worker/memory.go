@@ -12,25 +12,26 @@ import (
 	"gavel/worker/load"
 )
 
-// memory is what the commands of this worker may use together, each as much as its own limit says.
-// A command that does not fit waits, in order of arrival, so that small ones cannot hold a large
-// one up for ever. One that would never fit runs alone.
+// memory is the memory budget that all commands of this worker share. Each command reserves as much
+// as its memory limit. Commands that do not fit wait in order of arrival, so that small ones cannot
+// starve a large one. A command that exceeds the whole budget runs alone.
 type memory struct {
 	sem   *semaphore.Weighted
 	total int64
 	slots int64
 
 	mu       sync.Mutex
-	rebuilds map[*idleTurn]bool // those in idle time that hold some; by mu
+	rebuilds map[*idleTurn]bool // rebuilds in idle time that hold memory; guarded by mu
 }
 
-// newMemory returns a memory of so many bytes. 0 is what the machine has free now, and at least as
-// much as a build without a limit of its own may use in every slot, so that such builds never wait.
+// newMemory returns a budget of total bytes. If total is 0, it uses the machine's free memory. The
+// budget is then at least the default memory limit times the number of slots, so that builds with
+// the default limit never wait.
 func newMemory(total int64, slots int) (*memory, error) {
 	if total == 0 {
 		var err error
 		if total, err = (load.Machine{}).FreeBytes(); err != nil {
-			return nil, fmt.Errorf("finding out how much memory builds may use: %w. Set memory_bytes in the worker's configuration", err)
+			return nil, fmt.Errorf("determining the memory available for builds: %w. Set memory_bytes in the worker's configuration", err)
 		}
 		total = max(total, int64(slots)*sandbox.DefaultLimits.MemoryBytes)
 	}
@@ -51,8 +52,9 @@ func (m *memory) take(ctx context.Context, limit int64) (release func(), err err
 	return func() { m.sem.Release(n) }, nil
 }
 
-// tryOrRaise takes n bytes if they are free. Otherwise the caller will wait for the rebuilds that hold memory, so
-// these get the usual priority and pause no more.
+// tryOrRaise reserves n bytes if they are free. Otherwise the caller will have to wait for the idle-time
+// rebuilds that hold memory. So tryOrRaise speeds those rebuilds up: it gives them normal priority and ends
+// their pauses.
 func (m *memory) tryOrRaise(n int64) bool {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -65,8 +67,8 @@ func (m *memory) tryOrRaise(n int64) bool {
 	return false
 }
 
-// takeFor is take for a build that may run in idle time, with t nil for any other. In idle time it never queues,
-// because first runs would queue behind it.
+// takeFor is like take, for a build that may run in idle time. t is nil for other builds. A build in idle time
+// polls for free memory and does not join the queue, where it would hold up more urgent builds.
 func (m *memory) takeFor(ctx context.Context, t *idleTurn, limit int64) (release func(), err error) {
 	n := min(limit, m.total)
 	for patient := t != nil; patient; patient = retry.Pause(t.patient, idleLook) {
@@ -82,8 +84,8 @@ func (m *memory) takeFor(ctx context.Context, t *idleTurn, limit int64) (release
 	return m.take(ctx, limit)
 }
 
-// lend gives n bytes to a rebuild in idle time. It leaves enough for a build without a limit of its own in every
-// slot, unless no rebuild could run then.
+// lend reserves n bytes for a rebuild in idle time. If other rebuilds hold memory, lend leaves enough free
+// for each slot to run a build with the default memory limit.
 func (m *memory) lend(t *idleTurn, n int64) bool {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -99,8 +101,9 @@ func (m *memory) lend(t *idleTurn, n int64) bool {
 	return true
 }
 
-// takeFree takes memory for up to most commands with this limit, as far as it is free and nobody waits for
-// it. It leaves enough for so many other builds without a limit of their own.
+// takeFree reserves memory for up to `most` commands with this limit, without waiting. It takes only free
+// memory that nobody is waiting for. It leaves enough free for `others` builds with the default memory
+// limit.
 func (m *memory) takeFree(limit int64, most, others int) (n int, release func()) {
 	left := int64(others) * sandbox.DefaultLimits.MemoryBytes
 	for n < most && m.sem.TryAcquire(limit+left) {

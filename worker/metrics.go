@@ -12,15 +12,15 @@ import (
 	"gavel/sandbox"
 )
 
-// metrics are what others watch a worker by. The zero value counts nothing.
+// metrics holds a worker's Prometheus metrics. The zero value counts nothing.
 type metrics struct {
 	registry *watch.Registry
 	built    *prometheus.CounterVec
 	setup    prometheus.Observer
 }
 
-// startBounds are in seconds: the native sandbox starts in milliseconds, a container may
-// take seconds.
+// startBounds are the histogram bounds for sandbox starts, in seconds. The native
+// sandbox starts in milliseconds, and a container may take seconds.
 var startBounds = []float64{0.001, 0.0025, 0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1, 2.5, 5, 10}
 
 func newMetrics(c *Config) (m metrics) {
@@ -40,19 +40,19 @@ func newMetrics(c *Config) (m metrics) {
 	for _, outcome := range []string{
 		endDone, endFailed, endGivenUp, build.StatusSignaled.String(), build.StatusTimeout.String(), build.StatusOOM.String(), build.StatusMissingOutput.String(),
 	} {
-		m.built.WithLabelValues(outcome) // so that the first of each counts as an increase
+		m.built.WithLabelValues(outcome) // start at 0, so that the first build shows as an increase
 	}
 	return m
 }
 
-// What became of an assignment, beside the other ends of a command.
+// These outcome labels are used in addition to the names of build.Status.
 const (
 	endDone    = "done"
-	endFailed  = "failed" // with another exit status than 0
+	endFailed  = "failed" // the exit status was not 0
 	endGivenUp = "given-up"
 )
 
-// watch adds the metrics that the parts of a worker know.
+// watch adds the metrics that are read from the worker's parts.
 func (m metrics) watch(w *worker, inputs func() int64) {
 	r := m.registry
 	if r == nil {
@@ -94,7 +94,7 @@ func (m metrics) count(outcome string) {
 	}
 }
 
-// timed is a runner whose starts are measured.
+// The type timed is a runner that records how long each sandbox takes to start.
 type timed struct {
 	sandbox.Runner
 	metrics metrics
@@ -109,7 +109,7 @@ func (t timed) Run(ctx context.Context, s sandbox.Spec) (sandbox.Result, error) 
 	return res, err
 }
 
-// serve lets others watch the worker until the returned function is called.
+// serve serves the metrics and health checks until the returned function is called.
 func (m metrics) serve(c *Config, p *daemon.Progress) (stop func() error, err error) {
 	if c.MetricsListen == "" {
 		return func() error { return nil }, nil

@@ -10,37 +10,35 @@ import (
 	"gavel/worker/load"
 )
 
-// neighbours tracks the commands that run on this worker at the same time. For each it
-// knows how much time the command may have lost to builds in extra slots, and it decides
-// whether another build may have an extra slot.
+// The type neighbours tracks the commands that run on this worker at the same time. It measures how long
+// builds in extra slots may have delayed each command (the command's lost time), and decides whether another
+// build may have an extra slot.
 //
-// No command loses time while a processor is idle. If the machine's processors were idle
-// for i in total during a time d, a command lost at most d - i/processors. The worker
-// counts this upper limit, although the real loss is often smaller. While it shares, the kernel gives
-// each command an equal part of that time, so only the part of those in extra slots counts as lost. The farm adds as much
-// to their bounds.
+// No command loses time while a processor is idle. If the processors' total idle time during an interval d was i, a
+// command lost at most d - i/processors. The worker counts this upper limit, although the real loss is often smaller.
+// When shares is set, the worker counts only the extra slots' share of that time, because the kernel divides processor
+// time equally among commands. The farm extends the builds' deadlines by the same amount.
 type neighbours struct {
 	slots      int
-	extraSlots int // extra ones
+	extraSlots int // the number of extra slots
 	machine    machine
 
 	mu      sync.Mutex
-	running map[*turn]sandbox.Limits // by the turn of each command; by mu
-	extra   int                      // builds in extra slots; by mu
-	granted int64                    // bytes of memory that those may need; by mu
-	closed  bool                     // no extra slot is given; by mu
-	shares  bool                     // all assignments are under build.RuleSeatsBeside; by mu
-	lost    time.Duration            // that a command could have lost up to since; by mu
-	since   time.Time                // by mu
-	idle    time.Duration            // idle time of the machine at since; by mu
+	running map[*turn]sandbox.Limits // the limits of each running command; guarded by mu
+	extra   int                      // builds in extra slots; guarded by mu
+	granted int64                    // bytes of memory that builds in extra slots may need; guarded by mu
+	closed  bool                     // no new extra slots are granted; guarded by mu
+	shares  bool                     // all assignments are under build.RuleSeatsBeside; guarded by mu
+	lost    time.Duration            // total time that a command could have lost up to the last measurement; guarded by mu
+	since   time.Time                // time of the last measurement; guarded by mu
+	idle    time.Duration            // the machine's idle time at the last measurement; guarded by mu
 }
 
-// machine reads how busy the machine is.
+// machine reports the machine's free memory and idle time.
 type machine interface {
 	// FreeBytes returns the memory that new processes can have without swapping.
 	FreeBytes() (int64, error)
-	// Idle returns how long the processors have been idle, added up over all. It only
-	// grows.
+	// Idle returns the total idle time of all processors. It never decreases.
 	Idle() (time.Duration, error)
 }
 
@@ -48,15 +46,15 @@ func newNeighbours(slots, extraSlots int) *neighbours {
 	return &neighbours{slots: slots, extraSlots: extraSlots, machine: load.Machine{}, running: make(map[*turn]sandbox.Limits)}
 }
 
-// turn is one running command.
+// A turn is the record of one running command.
 type turn struct {
 	n     *neighbours
-	spare time.Duration // how much time it may lose
-	from  time.Duration // n.lost when it began
+	spare time.Duration // the longest delay that extra slots are allowed to cause to this command
+	from  time.Duration // n.lost when the command began
 }
 
-// begin registers a running command and how much time it may lose to extra slots. The
-// limits must be complete.
+// begin registers a running command and how much time it may lose to extra slots. The limits must
+// have their defaults filled in.
 func (n *neighbours) begin(l sandbox.Limits, spare time.Duration) *turn {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -81,15 +79,15 @@ func (t *turn) end() {
 	delete(t.n.running, t)
 }
 
-// settle adds the time lost since the last call; n.mu is held. Without a build in an extra slot
-// nothing is lost, and the kernel is not asked.
+// settle adds to n.lost the delay that extra slots may have caused since the last measurement. If no extra
+// slot is in use, no time is lost, so settle does not query the kernel. The caller holds n.mu.
 func (n *neighbours) settle() {
 	if n.extra > 0 {
 		n.measure()
 	}
 }
 
-// measure is settle, and always notes from when later losses count.
+// measure is like settle, but always starts a new measuring interval.
 func (n *neighbours) measure() {
 	now := time.Now()
 	idle, err := n.machine.Idle()
@@ -106,20 +104,22 @@ func (n *neighbours) measure() {
 	n.since, n.idle = now, idle
 }
 
-// crowded returns for how much of a time at most no processor was idle, from the idle time of all together.
+// The function crowded returns the longest time that all processors can have been busy at once during an
+// interval of length d. The parameter idle is the sum of their idle times in that interval.
 func crowded(d, idle time.Duration) time.Duration {
 	return max(0, d-max(0, idle/time.Duration(runtime.NumCPU())))
 }
 
-// withWait adds to a lost time how long at most a command at the lowest priority has waited for a processor, from
-// now until the context ends. The caller must call stop in the end.
+// withWait measures the delay of a command that runs at the lowest priority. Such a command may have to wait
+// whenever no processor is idle. The returned function `both` returns lost() plus that waiting time, counted
+// from now until the context ends. The caller must call `stop` when it is done.
 func (n *neighbours) withWait(lost func() time.Duration, until context.Context) (both func() time.Duration, stop func() bool) {
 	begun := time.Now()
 	before, unknown := n.machine.Idle()
 	measure := func() time.Duration {
 		idle, err := n.machine.Idle()
 		if unknown != nil || err != nil {
-			idle = before // as in measure
+			idle = before // count no idle time, so the loss is not underestimated
 		}
 		return crowded(time.Since(begun), idle-before)
 	}
@@ -132,8 +132,8 @@ func (n *neighbours) withWait(lost func() time.Duration, until context.Context) 
 	}, context.AfterFunc(until, func() { inAll() })
 }
 
-// total returns the time that a command could have lost since the start. The difference
-// between two calls is what a command that ran in between may have lost.
+// total returns a running total of the delay that extra slots may have caused since the worker started. To get
+// the delay of one command, call total before and after the command and subtract.
 func (n *neighbours) total() time.Duration {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -141,14 +141,14 @@ func (n *neighbours) total() time.Duration {
 	return n.lost
 }
 
-// close forbids new extra slots, or allows them again.
+// close sets whether new extra slots are refused.
 func (n *neighbours) close(closed bool) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	n.closed = closed
 }
 
-// share says whether the farm gives all assignments more time while they run beside each other.
+// share records whether the farm extends the deadlines of all assignments that run at the same time.
 func (n *neighbours) share(shares bool) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -156,11 +156,14 @@ func (n *neighbours) share(shares bool) {
 	n.shares = shares
 }
 
-// extraSlot gives a build with these limits an extra slot for at most the returned time, or with 0 for as long as it
-// takes. It returns nil for leave if none is free, or if the machine has too little memory for the limits of all running
-// builds. A worker that does not share also refuses a build of several runs, and any if a running build could hit its
-// time limit. One that shares lets these and every second extra slot wait for extraPatience, since short builds are done
-// sooner one after the other.
+// extraSlot grants an extra slot to a build with the limits l. `most` is the longest time that the build may stay, or 0
+// for no limit. `leave` is nil if no extra slot is free, or if the machine lacks the memory for the limits of all
+// running builds.
+//
+// extraSlot also refuses if the build needs several runs, or if the added load could make a running build hit
+// its time limit. If n.shares is set, these two refusals end once the build has waited for extraPatience. A
+// build must also wait for extraPatience if an extra slot is already in use, because short builds finish
+// sooner when they run one after another.
 func (n *neighbours) extraSlot(l sandbox.Limits, waited time.Duration, oneRun bool) (leave func(), most time.Duration) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -171,7 +174,7 @@ func (n *neighbours) extraSlot(l sandbox.Limits, waited time.Duration, oneRun bo
 	n.measure()
 	most = extraMost
 	own := l.WithDefaults().MemoryBytes
-	bytes := own + n.granted // this counts memory that running builds use already, which errs on the safe side
+	bytes := own + n.granted // this also counts memory that running builds already use, which errs on the safe side
 	for t, limits := range n.running {
 		most = min(most, t.spare-(n.lost-t.from))
 		bytes += limits.MemoryBytes

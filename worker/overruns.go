@@ -7,17 +7,18 @@ import (
 	"gavel/raftfsm/wire"
 )
 
-// A flat pool does not stop a build at its declared size, so a requester could declare little and get a low bid for
-// a long build. The worker notes each account that did so, and bids for its builds by their time limits for a while.
+// A flat pool does not stop a build at its declared size. So a requester could declare a small size and get a
+// low bid for a long build. The worker remembers each account that did so, and for a while computes its bids
+// for that account from the build's time limit instead of the declared time.
 const (
-	// A build has overrun if it took overrunMultiple times its declared time, and overrunLeast or more. A rate
-	// pool with the default rules stops it there.
+	// A build has overrun if it took at least overrunMultiple times its declared time and at least
+	// overrunLeast. A rate pool with the default rules stops a build at that point.
 	overrunMultiple = 4
 	overrunLeast    = 10 * time.Second
 	overrunAge      = 24 * time.Hour
 )
 
-// overrunRecord says when a build of an account last took far longer than it had declared.
+// overrunRecord says when one of an account's builds last took far longer than its declared time.
 type overrunRecord struct{ WallMillis int64 }
 
 func (r *overrunRecord) Code(c *wire.Coder) { c.I64(&r.WallMillis) }
@@ -26,7 +27,8 @@ func (r *overrunRecord) written() time.Time { return time.UnixMilli(r.WallMillis
 
 func accountKey(account string) build.ID { return wire.NewHasher("overrun").Text(account).Sum() }
 
-// noteOverrun remembers the account of an assignment that was won by its declared time and took far longer.
+// noteOverrun remembers an account if the worker priced its build by the
+// declared time and the build took far longer.
 func (w *workshop) noteOverrun(l assignment, p *Product) {
 	if l.bidMillis <= 0 || p.ran-p.Lost < max(overrunLeast, overrunMultiple*time.Duration(l.bidMillis)*time.Millisecond) {
 		return
@@ -38,8 +40,8 @@ func (w *workshop) noteOverrun(l assignment, p *Product) {
 	}
 }
 
-// pricedMillis returns the time that a price per second is multiplied with: the declared one if the worker believes
-// it, or else the time limit.
+// pricedMillis returns the time by which a price per second is multiplied. It is the declared time, or the time
+// limit if no time is declared or the account has recently overrun.
 func (b *bidder) pricedMillis(c call) (int64, error) {
 	var r overrunRecord
 	found, err := b.stateDB.Get(shelfOverruns, accountKey(c.account), &r)

@@ -9,29 +9,28 @@ import (
 	"gavel/daemon"
 )
 
-// settle makes the configuration's relative paths absolute. They count from dir, the directory
-// of its file, so that it does not matter where the worker is started.
+// settle makes the configuration's relative paths absolute. They are relative to dir, the
+// directory of the configuration file, so the working directory does not matter.
 //
-// Earlier releases counted them from the directory where the worker was started. A worker that
-// was set up so has its files there and none beside the configuration. It goes on with them, and
-// its log says so.
+// Earlier releases resolved them against the working directory. If a worker's files exist only in
+// the working directory, the worker keeps using them and logs a note.
 func (c *Config) settle(dir string) error {
 	for _, p := range []struct {
 		key     string
 		path    *string
-		witness string // the file in it that shows that it is in use
+		witness string // a file below path that exists if the path is in use
 	}{{"dir", &c.Dir, stateDBName}, {"key_file", &c.KeyFile, ""}, {"log_file", &c.LogFile, ""}} {
 		path := *p.path
 		if path == "" || path == daemon.Stderr || filepath.IsAbs(path) || strings.Contains(path, "://") {
-			continue // missing, standard error, or a key in a KMS
+			continue // the path is unset, absolute, standard error or a KMS key
 		}
 		beside, err := filepath.Abs(filepath.Join(dir, path))
 		if err != nil {
-			return fmt.Errorf("finding %s: %w", path, err)
+			return fmt.Errorf("resolving path %s: %w", path, err)
 		}
 		here, err := filepath.Abs(path)
 		if err != nil {
-			return fmt.Errorf("finding %s: %w", path, err)
+			return fmt.Errorf("resolving path %s: %w", path, err)
 		}
 		*p.path = beside
 		if !exists(filepath.Join(beside, p.witness)) && exists(filepath.Join(here, p.witness)) {

@@ -7,9 +7,9 @@ import (
 	"gavel/raftfsm/wire"
 )
 
-// promise records that the bid of an auction offers the newest kept result of an action.
-// The result is then kept for as long as r says. It returns false if there is no such
-// result, or if all promised results together would exceed the limits.
+// The method promise reserves the newest stored result of an action, so that the worker can offer that result
+// in a bid for the given auction. The result is then not deleted before r.UntilMillis. The method returns
+// false if there is no such result, or if all reserved results together would exceed the size or count limit.
 func (k *kept) promise(auction, action build.ID, class string, r *finishedRecord, now time.Time, commit func(*build.Opening) (build.ID, error)) (bool, error) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
@@ -33,9 +33,9 @@ func (k *kept) promise(auction, action build.ID, class string, r *finishedRecord
 	return true, k.stateDB.Put(shelfFinished, auction, r)
 }
 
-// newest finds the newest kept result of an action whose command exited by itself. A
-// command that hit a limit here may end differently on another machine. A result of another
-// class was made with other tools than validators have now.
+// The method newest finds the most recent stored result of an action that was built under the given class.
+// Results of other classes were made with different tools than the validators have now. The method also skips
+// commands that hit a limit, because they may end differently on another machine.
 func (k *kept) newest(action build.ID, class string) (assignment build.ID, r attemptRecord, found bool, err error) {
 	err = k.stateDB.Each(shelfAttempts, func(key build.ID, raw []byte) error {
 		var a attemptRecord
@@ -50,8 +50,8 @@ func (k *kept) newest(action build.ID, class string) (assignment build.ID, r att
 	return assignment, r, found, err
 }
 
-// fits reports whether the promised results stay within the limits with one more. tidy may
-// not delete promised results, so this is their only bound. k.mu is held.
+// The method fits reports whether one more result can be reserved for a bid within the size and count limits.
+// tidy never deletes reserved results, so only this check limits them. The caller holds k.mu.
 func (k *kept) fits(assignment build.ID, now time.Time) (bool, error) {
 	pins, err := k.pinned(now)
 	if err != nil {
@@ -73,8 +73,8 @@ func (k *kept) fits(assignment build.ID, now time.Time) (bool, error) {
 	return bytes <= k.limit && len(pins) <= keptBuilds, err
 }
 
-// pinned returns the assignments whose results are promised in auctions that the worker may
-// still win, or has won. k.mu is held.
+// The method pinned returns the assignments whose results must not be deleted, because they were offered in
+// auctions that the worker may still win, or has won. The caller holds k.mu.
 func (k *kept) pinned(now time.Time) (map[build.ID]bool, error) {
 	out := make(map[build.ID]bool)
 	err := eachPromise(k.stateDB, func(auction build.ID, f *finishedRecord) {
@@ -85,9 +85,10 @@ func (k *kept) pinned(now time.Time) (map[build.ID]bool, error) {
 	return out, err
 }
 
-// release deletes promises whose build is over: it was assigned to this worker, and the
-// farm has not named it for keptAfterSettled. The farm does not name builds that other
-// workers won, so their promises are kept until UntilMillis. k.mu is held.
+// release deletes the finishedRecords of builds that are over, so that tidy may delete the results that they
+// reserved. A build counts as over if it was assigned to this worker and the farm has not listed it for
+// keptAfterSettled. The farm does not list builds that other workers won, so the results offered for those
+// builds stay reserved until UntilMillis. The caller holds k.mu.
 func (k *kept) release(now time.Time, busy map[build.ID]bool) error {
 	awarded := make(map[build.ID]time.Time)
 	var over []build.ID

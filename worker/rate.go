@@ -11,20 +11,20 @@ import (
 )
 
 const (
-	// defaultRate is what a worker with only a flat price asks for a core-second in a rate pool. It is three
-	// quarters of the validators' default rate.
+	// defaultRate is the price of a core-second in a rate pool for a worker that has only a flat price. It
+	// is three quarters of the validators' default rate.
 	defaultRate escrow.Credits = 15_000
-	// defaultUsePercent is the share of its time in which a machine is assumed to have paid work.
+	// defaultUsePercent is the percentage of time that a machine is assumed to spend on paid work.
 	defaultUsePercent = 50
 )
 
-// Machine says what a machine costs. The rate that covers this cost follows from it.
+// Machine describes the cost of a machine. The worker computes its rate from this cost.
 type Machine struct {
-	// CostPerHour is what the machine costs an hour, whether it works or not.
+	// CostPerHour is the machine's hourly cost, whether it is busy or idle.
 	CostPerHour Amount `json:"cost_per_hour"`
-	// Cores is the number of its cores; those of this machine unless set.
+	// Cores is the number of cores. The default is this machine's core count.
 	Cores int `json:"cores,omitempty"`
-	// UsePercent is the share of the time in which the cores have paid work; 50 unless set.
+	// UsePercent is the percentage of time that the cores spend on paid work; 50 unless set.
 	UsePercent int `json:"use_percent,omitempty"`
 }
 
@@ -38,17 +38,17 @@ func (m Machine) WithDefaults() Machine {
 func (m Machine) Rate() (escrow.Credits, error) {
 	switch m = m.WithDefaults(); {
 	case m.CostPerHour <= 0:
-		return 0, fmt.Errorf("the cost of an hour is %s credits, want more than 0", escrow.Credits(m.CostPerHour))
+		return 0, fmt.Errorf("the hourly cost is %s credits, want more than 0", escrow.Credits(m.CostPerHour))
 	case m.Cores < 1 || m.Cores > build.MaxCPUMillis/1000:
 		return 0, fmt.Errorf("the machine has %d cores, want 1 to %d", m.Cores, build.MaxCPUMillis/1000)
 	case m.UsePercent < 1 || m.UsePercent > 100:
-		return 0, fmt.Errorf("the machine is in use %d %% of the time, want 1 to 100", m.UsePercent)
+		return 0, fmt.Errorf("the machine is in use %d %% of the time, want 1 to 100 %%", m.UsePercent)
 	}
 	return escrow.Credits(m.CostPerHour).MulDivCeil(100, 3600*int64(m.Cores*m.UsePercent))
 }
 
-// rate returns what the worker asks for a core-second in rate pools, or nil if it has no price at all. The
-// configuration is valid.
+// rate returns the worker's price for a core-second in rate pools, or nil if it has no price at all. The
+// configuration must be valid.
 func (c *Config) rate() *escrow.Credits {
 	if c.MachineCost != nil {
 		rate, _ := c.MachineCost.Rate()

@@ -12,12 +12,13 @@ import (
 	"gavel/raftfsm/escrow"
 )
 
-// rulesLook is how often a worker asks under which rules the farm is, while it waits for
-// newer ones. Only a command is an entry of the farm's log.
+// rulesLook is how often a worker polls the farm's rules while it waits for an upgrade.
+// Polling adds nothing to the farm's log, unlike retrying a command.
 const rulesLook = 10 * time.Second
 
-// limitRisk tells the farm how much of its stake the worker puts at risk for one build. Farms
-// under rules before build.RulesSecured do not know the command, and ask it for any build.
+// limitRisk tells the farm how much of its stake the worker puts at risk for one build. Farms with
+// rules older than build.RulesSecured do not support the command, and may give the worker any
+// build.
 func (w *worker) limitRisk(ctx context.Context) error {
 	most := escrow.Credits(w.config.MaxStake)
 	_, err := w.cluster.Do(ctx, build.TypeLimit, &build.Limit{Most: most})
@@ -37,7 +38,7 @@ func (w *worker) limitRisk(ctx context.Context) error {
 	return nil
 }
 
-// limitLater is limitRisk once the farm's rules know the command.
+// limitLater waits until the farm's rules support a stake limit, and then calls limitRisk.
 func (w *worker) limitLater(ctx context.Context) error {
 	if err := w.awaitRule(ctx, build.RuleStakeLimit); err != nil {
 		return err
@@ -45,7 +46,7 @@ func (w *worker) limitLater(ctx context.Context) error {
 	return w.limitRisk(ctx)
 }
 
-// awaitRule returns when the farm's rules have a rule.
+// awaitRule waits until the farm's rules include rule.
 func (w *worker) awaitRule(ctx context.Context, rule build.Rule) error {
 	for {
 		if rules, err := w.cluster.Rules(ctx); err == nil && rules.Has(rule) {

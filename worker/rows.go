@@ -12,16 +12,17 @@ import (
 	"gavel/worker/engine"
 )
 
-// rowOrders say what a job does with the rows of a shift.
+// rowOrders tells a job which rows of a shift to run.
 type rowOrders struct {
 	plan        build.RowPlan
 	mayLeaveOut bool
-	first       []engine.EndedRow // in a recheck: this worker's first result of each row; nil runs them again
-	firstTimes  rowTimes          // how long those ran
+	first       []engine.EndedRow // in a recheck: this worker's first result of each row; if nil, all rows run again
+	firstTimes  rowTimes          // the run times of those first results
 }
 
-// ended returns the rows of a shift that need no run: the given ones, those that are left out, and those of which a
-// recheck keeps the first result. The outputs of the last are not there, because nobody asks a recheck for them.
+// The method ended returns the rows of a shift that need not run. These are the rows in `given`, the rows that
+// the plan leaves out, and the rows for which a recheck reuses this worker's first result. Rows of the last
+// kind have no output files, because a recheck's outputs are never requested.
 func (o *rowOrders) ended(rows int, given map[int]engine.EndedRow) map[int]engine.EndedRow {
 	out := map[int]engine.EndedRow{}
 	maps.Copy(out, given)
@@ -38,7 +39,7 @@ func (o *rowOrders) ended(rows int, given map[int]engine.EndedRow) map[int]engin
 // shiftRows are the actions of a shift that was run.
 type shiftRows struct{ actions []*action.Action }
 
-// splitIn returns the result of each row of a shift whose outputs lie in dir.
+// splitIn returns each row's result for a shift whose outputs are in dir.
 func splitIn(dir string, m *build.Manifest, rows int) ([]*build.Manifest, error) {
 	return action.Split(m, rows, func(d cas.Digest) ([]byte, error) {
 		ends, err := os.ReadFile(filepath.Join(dir, action.EndsFile))
@@ -49,13 +50,13 @@ func splitIn(dir string, m *build.Manifest, rows int) ([]*build.Manifest, error)
 	})
 }
 
-// describe adds the row digests and the annex of a product to its opening. It returns the rows that the job's worker
-// has left out by itself. A shift that ended without results of its rows has no digests and leaves nothing out.
+// describe adds a product's row digests and annex to its opening. It returns the rows that this worker chose to
+// leave out. A shift that ended without row results has no digests and leaves nothing out.
 func describe(l assignment, j *Job, p *Product, o *build.Opening) (leftOut build.RowPlan, err error) {
 	var results []*build.Manifest
 	if p.shift != nil && j.Rules.Has(build.RuleRowsCompared) && p.Manifest.Status == build.StatusExited && p.Manifest.ExitCode == 0 {
 		if results, err = splitIn(j.Outputs(), p.Manifest, len(p.shift.actions)); err != nil {
-			return "", fmt.Errorf("reading the rows of the shift's result: %w", err)
+			return "", fmt.Errorf("reading the shift's row results: %w", err)
 		}
 		if o.Rows = action.RowDigests(p.shift.actions, results); j.rows.mayLeaveOut {
 			leftOut = build.LeavingOut(results)
@@ -65,7 +66,8 @@ func describe(l assignment, j *Job, p *Product, o *build.Opening) (leftOut build
 	return leftOut, err
 }
 
-// firstRows returns the result and the run of each row that is kept for an assignment, or nil if they cannot be read.
+// firstRows reads the stored result of an earlier assignment of a shift, for reuse in a recheck. For each row
+// it returns the result and the annex.Run. It returns nil if the stored result cannot be read.
 func (k *kept) firstRows(assignment build.ID, rows int) (out []engine.EndedRow) {
 	p, err := k.parcel(assignment)
 	var results []*build.Manifest

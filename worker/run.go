@@ -28,11 +28,11 @@ import (
 	"gavel/worker/engine"
 )
 
-// Run runs a worker until ctx ends, and then returns nil. Running commands are then killed,
-// and the next Run in the same directory starts them again. After c.Host.Leave it ends its builds
-// first, within its grace time. While no coordinator answers, Run waits. It returns an error if
-// the configuration, the machine or the farm makes work impossible, or if another process
-// starts with its key.
+// Run runs a worker until ctx ends, and then returns nil. Running commands are then killed, and
+// the next Run in the same directory starts them again. After c.Host.Leave, the worker finishes its
+// builds within the grace time, and then Run returns. While no coordinator answers, Run waits. It
+// returns an error if the configuration, the machine or the farm makes work impossible, or if
+// another process starts with the worker's key.
 func Run(ctx context.Context, c Config) error {
 	return RunWith(ctx, c, nil)
 }
@@ -45,16 +45,16 @@ func RunWith(ctx context.Context, c Config, replace func(*Parts) error) (err err
 		return fmt.Errorf("checking the worker's configuration: %w", err)
 	}
 	if c.Misbehave != "" {
-		return errors.New(`checking the worker's configuration: "misbehave" is set, but this worker is always honest; remove the key, or start the worker with gavel/lab/kit/cheat`)
+		return errors.New(`checking the worker's configuration: "misbehave" is set, but this worker program does not support it; remove the setting, or start the worker with gavel/lab/kit/cheat`)
 	}
 	if c.Dir, err = filepath.Abs(c.Dir); err != nil {
-		return fmt.Errorf("finding the worker's directory: %w", err)
+		return fmt.Errorf("resolving the worker's directory: %w", err)
 	}
 	if err := format.Check(format.Worker(c.Dir)...); err != nil {
 		return err
 	}
 	if err := os.MkdirAll(filepath.Join(c.Dir, "sandbox"), 0o755); err != nil {
-		return fmt.Errorf("making the worker's directory: %w", err)
+		return fmt.Errorf("creating the worker's directory: %w", err)
 	}
 	var closers []func() error
 	defer func() {
@@ -86,7 +86,7 @@ func RunWith(ctx context.Context, c Config, replace func(*Parts) error) (err err
 	opened := make(chan struct{})
 	go func() {
 		select {
-		case <-c.Host.Leave: // it has nothing to drain yet
+		case <-c.Host.Leave: // there is nothing to drain yet
 			cancel()
 		case <-opened:
 		}
@@ -114,8 +114,8 @@ func RunWith(ctx context.Context, c Config, replace func(*Parts) error) (err err
 	return nil
 }
 
-// open makes the parts of a worker. It starts the sandbox first, because the sandbox may
-// start copies of this process, which is still small then.
+// open creates the parts of a worker. It starts the sandbox first, because the sandbox
+// may fork this process, which is cheaper while the process is small.
 func open(ctx context.Context, c Config, log *slog.Logger, progress *daemon.Progress, counts metrics, replace func(*Parts) error, closers *[]func() error) (*worker, error) {
 	signer, err := keys.Load(ctx, c.KeyFile)
 	if err != nil {
@@ -147,7 +147,8 @@ func open(ctx context.Context, c Config, log *slog.Logger, progress *daemon.Prog
 		return nil, err
 	}
 	*closers = append(*closers, farm.Close)
-	// Farm time stands still during an outage, so waiting costs nothing, and giving up costs a fine.
+	// If the farm's store is unreachable, the worker waits instead of abandoning its assignments, which would
+	// cost a fine. Waiting costs nothing, because farm time stops during an outage.
 	outage := func(why error) { log.Warn("waits for the farm's store", "why", why) }
 	store, err := client.New([]grpc.ClientConnInterface{farm.BlobConn()}, client.Options{Outage: outage})
 	if err != nil {
@@ -188,13 +189,14 @@ func openRunner(ctx context.Context, c Config, owner build.ID) (sandbox.Runner, 
 	})
 }
 
-// commandKey makes a signing key an api.Signer.
+// commandKey adapts a signing key to api.Signer.
 type commandKey struct{ *keys.Signer }
 
 // PublicPKIX implements api.Signer.
 func (k commandKey) PublicPKIX() []byte { return k.Public }
 
-// assemble completes a worker with what the farm says, after it has checked the pool.
+// assemble fetches the farm's Info, checks the pool, and sets up the remaining
+// parts of the worker.
 func (w *worker) assemble(ctx context.Context, signer *keys.Signer, from blobs, farm *api.Client, replace func(*Parts) error) error {
 	c := &w.config
 	info, err := farm.Info(ctx)
@@ -226,7 +228,7 @@ func (w *worker) assemble(ctx context.Context, signer *keys.Signer, from blobs, 
 	}, replace)
 }
 
-// connect lets replace change the parts and then connects them.
+// connect calls replace, which may swap parts, and then wires the parts together.
 func (w *worker) connect(farm build.ID, rs records, from blobs, to Farm, lodge lodger, a *attester, replace func(*Parts) error) error {
 	c := &w.config
 	w.farm = farm
@@ -280,7 +282,7 @@ func checkPool(info *gavelv1.InfoResponse, name string) error {
 		}
 		names = append(names, p.Name)
 	}
-	return fmt.Errorf("the farm has no pool %q; it has: %s", name, strings.Join(names, ", "))
+	return fmt.Errorf("the farm has no pool %q; its pools are: %s", name, strings.Join(names, ", "))
 }
 
 func (w *worker) logStart() {

@@ -8,8 +8,8 @@ import (
 	"gavel/raftfsm/build"
 )
 
-// saltedIn returns the salted digest of outputs that lie in dir. It fails if a file is not the manifest's, because
-// the farm fines a wrong digest.
+// saltedIn returns the salted digest of the outputs in dir. It fails if a file does not match the manifest,
+// because the farm fines a wrong digest.
 func saltedIn(ctx context.Context, dir string, m *build.Manifest, salt build.ID) (build.ID, error) {
 	sums, err := salted.Sums(ctx, m, salted.InDir(dir), salt)
 	if err != nil {
@@ -18,7 +18,8 @@ func saltedIn(ctx context.Context, dir string, m *build.Manifest, salt build.ID)
 	return sums[0], nil
 }
 
-// salt sets the salted digest of a product, if its assignment needs one and its executor has not given one.
+// salt sets the salted digest of a product, if the assignment needs that digest and the executor has not
+// set it.
 func (w *workshop) salt(ctx context.Context, l assignment, j *Job, p *Product) (err error) {
 	if l.salts && p.Salted == (build.ID{}) {
 		p.Salted, err = saltedIn(ctx, j.Outputs(), p.Manifest, build.Salt(w.farm, l.build, w.id))
@@ -29,7 +30,7 @@ func (w *workshop) salt(ctx context.Context, l assignment, j *Job, p *Product) (
 	return err
 }
 
-// salted returns the salted digest of the result that is kept for an assignment.
+// The method salted returns the salted digest of an assignment's stored result.
 func (k *kept) salted(assignment, salt build.ID) (build.ID, error) {
 	m, outputs, err := k.open(assignment)
 	if err != nil {

@@ -12,11 +12,12 @@ import (
 	"gavel/worker/engine"
 )
 
-// rowsAhead is how many rows of a shift have their inputs before their turn.
+// rowsAhead is how many rows of a shift get their inputs in advance.
 const rowsAhead = 3
 
-// rowsAtOnce returns how many rows of a shift run at the same time: one on each processor of a slot. If those are
-// several, one more fills the time in which the others wait for their sandboxes.
+// rowsAtOnce returns how many rows of a shift run at the same time: one for each processor that a slot has.
+// With several processors it adds one more row, to use the time that the other rows spend waiting for their
+// sandboxes.
 func rowsAtOnce(slots int) int {
 	processors := runtime.GOMAXPROCS(0) / slots
 	if processors < 2 {
@@ -70,7 +71,7 @@ func (s *sandboxed) shift(ctx context.Context, j *Job, a *action.Action, runner 
 	ahead := s.materialiseAhead(ctx, toRun)
 	defer func() {
 		cancel()
-		for l := range ahead { // those that were not used
+		for l := range ahead { // release the inputs that were not used
 			l.release()
 		}
 	}()
@@ -91,7 +92,7 @@ func (s *sandboxed) shift(ctx context.Context, j *Job, a *action.Action, runner 
 		Inputs: func(ctx context.Context, _ int) (string, func(), error) {
 			j.idle.pause()
 			select {
-			case l, ok := <-ahead: // rows come in their order
+			case l, ok := <-ahead: // rows arrive in order
 				if !ok {
 					return "", nil, context.Cause(ctx)
 				}
@@ -120,7 +121,7 @@ type rowInputs struct {
 	err     error
 }
 
-// materialiseAhead materialises the inputs of the rows in their order, a few before they are taken.
+// materialiseAhead materialises the inputs of the rows in order, a few rows before they are needed.
 func (s *sandboxed) materialiseAhead(ctx context.Context, rows []*action.Action) <-chan rowInputs {
 	out := make(chan rowInputs, rowsAhead)
 	go func() {

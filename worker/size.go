@@ -17,13 +17,15 @@ import (
 	"gavel/worker/engine"
 )
 
-// The least that a sandbox runs with. A smaller declaration gets this much.
+// These are the smallest limits that a sandbox runs with. A smaller declared
+// size is raised to them.
 const (
 	leastCPUMillis   = 10
 	leastMemoryBytes = 16 << 20
 )
 
-// allowance is how much of the machine a run is paid for in a rate pool. A zero field bounds nothing.
+// allowance is the share of the machine that a rate pool pays for in one run. A
+// zero field means no limit.
 type allowance struct{ millis, cpuMillis, memoryBytes int64 }
 
 func allowanceOf(m *gavelv1.Lease) allowance {
@@ -33,7 +35,7 @@ func allowanceOf(m *gavelv1.Lease) allowance {
 	}
 }
 
-// lower returns the lower of two bounds, of which 0 is none.
+// lower returns the lower of two limits. 0 means no limit.
 func lower(a, b int64) int64 {
 	if a == 0 || b == 0 {
 		return max(a, b)
@@ -41,8 +43,8 @@ func lower(a, b int64) int64 {
 	return min(a, b)
 }
 
-// narrow returns limits that are within the allowance. The command sees as many processors as without it, so its
-// result is the same unless it hits a limit.
+// narrow reduces l to fit the allowance. The command still sees the same number of processors, so its result
+// does not change unless it hits a limit.
 func (a allowance) narrow(l sandbox.Limits) sandbox.Limits {
 	l = l.WithDefaults()
 	l.TimeMillis = lower(l.TimeMillis, a.millis)
@@ -55,21 +57,23 @@ func (a allowance) narrow(l sandbox.Limits) sandbox.Limits {
 	return l
 }
 
-// limits returns the complete limits of an action's command.
+// limits returns the limits of an action's command, with the defaults filled in.
 func (a allowance) limits(of *action.Action) sandbox.Limits {
 	return a.narrow(engine.Spec(of, "", "").Limits)
 }
 
-// sized is the runner of one job. It keeps each command within the job's allowance, and notes how long it ran.
+// The type sized is the sandbox runner of one job. It keeps each command within the job's allowance, and
+// records each command's run time.
 type sized struct {
 	sandbox.Runner
 	allowance allowance
-	// heldUp is set for a shift, whose rows share the allowed time. It is how long commands were held up so far.
+	// heldUp returns how long commands were delayed so far. heldUp is set only for a shift, whose rows
+	// share the allowed time.
 	heldUp func() time.Duration
 
 	mu    sync.Mutex
-	ran   map[string]time.Duration // by the command's output directory; by mu
-	spent time.Duration            // by the rows of a shift, without their sandboxes and what held them up; by mu
+	ran   map[string]time.Duration // run times, by the command's output directory; guarded by mu
+	spent time.Duration            // total run time of a shift's rows, without sandbox setup and delays; guarded by mu
 }
 
 // Run implements sandbox.Runner.
@@ -103,20 +107,21 @@ func (r *sized) Run(ctx context.Context, s sandbox.Spec) (sandbox.Result, error)
 	return res, err
 }
 
-// took returns how long the command with this output directory ran.
+// The method took returns how long the command with this output directory ran.
 func (r *sized) took(outputs string) time.Duration {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return r.ran[outputs]
 }
 
-// rowTimes are how long the commands of a shift's rows ran, by row. They are kept beside the shift's result, for a
-// recheck that does not run all rows again.
+// rowTimes holds the run time of each row in a shift. The times are kept with the shift's result, because a
+// recheck may not run all rows again.
 type rowTimes map[int]time.Duration
 
 const rowTimesName = "times"
 
-// ofRows returns the times of a job's rows: those that ran now, and the earlier ones of the others.
+// ofRows returns the run times of a job's rows. A row that did not run in this job keeps the run time of its
+// direct answer or its first run.
 func (r *sized) ofRows(j *Job, rows int, given rowTimes) rowTimes {
 	out := rowTimes{}
 	maps.Copy(out, given)
@@ -143,19 +148,20 @@ func (r *rowTimesRecord) Code(c *wire.Coder) {
 	wire.List(c, &r.Nanos, build.MaxRows, func(c *wire.Coder, v *int64) { c.I64(v) })
 }
 
-// write stores the times of so many rows in a job's directory.
+// write stores the times of all rows in a job's directory.
 func (t rowTimes) write(dir string, rows int) error {
 	r := rowTimesRecord{make([]int64, rows)}
 	for i := range r.Nanos {
 		r.Nanos[i] = int64(t[i])
 	}
 	if err := os.WriteFile(filepath.Join(dir, rowTimesName), wire.Encode(&r), 0o600); err != nil {
-		return fmt.Errorf("keeping the times of the rows: %w", err)
+		return fmt.Errorf("saving the shift's action durations: %w", err)
 	}
 	return nil
 }
 
-// readRowTimes returns none if the file is lost. The recheck then reports only the rows that it runs.
+// readRowTimes reads the row times from dir, or returns nil if the file is lost. A recheck then reports the
+// run time only of the rows that it runs again.
 func readRowTimes(dir string) rowTimes {
 	var r rowTimesRecord
 	if raw, err := os.ReadFile(filepath.Join(dir, rowTimesName)); err != nil || wire.Decode(raw, &r) != nil {
@@ -168,7 +174,9 @@ func readRowTimes(dir string) rowTimes {
 	return out
 }
 
-// workMillis is a command's time as an opening states it under some rules: rounded, and at least 1.
+// workMillis returns a command's run time for an opening: rounded to
+// milliseconds, and at least 1. It returns 0 under rules that do not record the
+// time.
 func workMillis(rules build.Rules, ran time.Duration) uint32 {
 	if !rules.Has(build.RuleDeclaredSize) {
 		return 0
@@ -176,7 +184,8 @@ func workMillis(rules build.Rules, ran time.Duration) uint32 {
 	return uint32(min(max(1, ran.Round(time.Millisecond).Milliseconds()), build.MaxTimeoutMillis))
 }
 
-// ranFor returns how long the run of an opening took. Under older rules it has only the wall clock.
+// ranFor returns the run time that an opening states. Under older rules an
+// opening has only wall clock times.
 func ranFor(o *build.Opening) time.Duration {
 	if o.Work.Millis > 0 {
 		return time.Duration(o.Work.Millis) * time.Millisecond

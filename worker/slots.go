@@ -7,12 +7,12 @@ import (
 	"golang.org/x/sync/semaphore"
 )
 
-// slots bounds how many commands run at once. Those that wait get their slot in order of
-// arrival, so that later wins cannot hold a validation up for ever.
+// slots limits how many commands run at once. Waiting builds get their slots in order of
+// arrival, so that builds that the worker wins later cannot starve a validation.
 type slots struct {
 	sem   *semaphore.Weighted
-	busy  atomic.Int64 // for those who watch the worker
-	taken atomic.Int64 // how often a slot was taken
+	busy  atomic.Int64 // slots in use
+	taken atomic.Int64 // how many times a slot was taken
 }
 
 func newSlots(n int) *slots { return &slots{sem: semaphore.NewWeighted(int64(n))} }
@@ -45,17 +45,17 @@ func (s *slots) release() {
 
 // place is a place in the queue for a slot, and later the slot itself.
 type place struct {
-	joined  chan struct{} // closed when it is in the queue, or has the slot
-	granted chan struct{} // closed when the slot is there, or waiting has failed
+	joined  chan struct{} // closed once the build is in the queue or has a slot
+	granted chan struct{} // closed once the slot is granted or waiting has failed
 	err     error         // why waiting failed; read after granted is closed
 	cancel  context.CancelFunc
 	slots   *slots
 }
 
-// queue takes a place in the queue. The caller must give it back with leave.
+// queue takes a place in the queue. The caller must release the place with leave.
 func (s *slots) queue(ctx context.Context) *place { return s.queueWhen(ctx, nil) }
 
-// queueWhen is queue for a deferred assignment, which joins the queue when it is due.
+// queueWhen is like queue, but a deferred assignment joins the queue only when it is due.
 func (s *slots) queueWhen(ctx, due context.Context) *place {
 	ctx, cancel := context.WithCancel(ctx)
 	p := &place{joined: make(chan struct{}), granted: make(chan struct{}), cancel: cancel, slots: s}
@@ -84,7 +84,7 @@ func (p *place) join(ctx context.Context) {
 	}()
 }
 
-// ready reports whether the slot is there.
+// ready reports whether the slot has been granted.
 func (p *place) ready() bool {
 	select {
 	case <-p.granted:

@@ -15,33 +15,34 @@ import (
 	"gavel/raftfsm/wire"
 )
 
-// owedRecord says that a worker registered without its stake, because its account did not
-// have it, and has yet to deposit it. It outlives a restart.
+// owedRecord records that a worker registered without its stake, because its account
+// lacked the credits. The worker must still deposit the stake. The record survives a
+// restart.
 type owedRecord struct{ Request [16]byte }
 
 // Code is the canonical encoding.
 func (r *owedRecord) Code(c *wire.Coder) { c.Bytes16(&r.Request) }
 
 const (
-	// depositFirst and depositMost limit the time between two tries to deposit a stake. Each
-	// try that the farm refuses is an entry of its log.
+	// depositFirst and depositMost are the shortest and longest pause between two tries to deposit a
+	// stake. Each try that the farm refuses adds an entry to the farm's log.
 	depositFirst = 5 * time.Second
 	depositMost  = 5 * time.Minute
 )
 
-// shortOfFunds says that an account cannot pay for a command.
+// shortOfFunds reports whether the farm refused a command because the account cannot pay.
 func shortOfFunds(err error) bool {
 	var r *api.RefusedError
 	return errors.As(err, &r) && r.Code == build.CodeFunds
 }
 
-// owedKey is the key of the record: another farm or account has another one.
+// owedKey returns the key of the owedRecord. It differs for each farm and account.
 func (w *worker) owedKey() build.ID {
 	return wire.NewHasher("owed stake").Fixed(w.farm).Fixed(build.AccountID(w.key)).Sum()
 }
 
-// registerWithout registers a worker whose account does not have the stake. A new worker's
-// account is opened by its registration, so it can only be given credits afterwards.
+// registerWithout registers a worker whose account cannot cover the stake. A new worker's account
+// is created by registration, so it cannot receive credits before then.
 func (w *worker) registerWithout(ctx context.Context, m *build.Register) error {
 	stake := m.Stake
 	m.Stake = 0
@@ -57,8 +58,8 @@ func (w *worker) registerWithout(ctx context.Context, m *build.Register) error {
 	return nil
 }
 
-// owes says whether a stake has yet to be deposited. Once the account has any, whoever
-// deposited it, the worker adds nothing by itself.
+// The method owes reports whether the worker must still deposit its stake. Once the account has any stake,
+// from any source, the worker deposits no more.
 func (w *worker) owes(a *gavelv1.Assignments) bool {
 	found, err := w.records.Get(shelfOwed, w.owedKey(), new(owedRecord))
 	if !found || err != nil {
@@ -73,8 +74,8 @@ func (w *worker) owes(a *gavelv1.Assignments) bool {
 	return true
 }
 
-// deposit puts up the stake that the account lacked before. A repeated deposit has the same
-// request id, so that the farm carries it out once.
+// deposit deposits the stake that the account could not cover at registration. Retries use the same
+// request id, so that the farm applies the deposit only once.
 func (w *worker) deposit(ctx context.Context) error {
 	var owed owedRecord
 	if found, err := w.records.Get(shelfOwed, w.owedKey(), &owed); !found || err != nil {
@@ -89,13 +90,13 @@ func (w *worker) deposit(ctx context.Context) error {
 		err = fmt.Errorf("%w for credits: %w", errWaits, err)
 	}
 	if err != nil {
-		return fmt.Errorf("depositing the stake of %s credits, which `gavel account mint %s %s` gives the account: %w", stake, w.config.Name, stake, err)
+		return fmt.Errorf("depositing the stake of %s credits (`gavel account mint %s %s` adds the credits to the account): %w", stake, w.config.Name, stake, err)
 	}
 	w.log.Info("deposited the stake", "stake", stake)
 	return w.records.Delete(shelfOwed, w.owedKey())
 }
 
-// untilDeposit is how long to wait before the next try: the longer, the more tries were in vain.
+// untilDeposit returns the pause before the next try. The pause doubles after each failed try.
 func (w *worker) untilDeposit() time.Duration {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -104,7 +105,7 @@ func (w *worker) untilDeposit() time.Duration {
 	return wait
 }
 
-// repeat sends a command that must be carried out once, however often it is sent.
+// repeat sends a command with a fixed request id, so that the farm applies it only once.
 func (w *worker) repeat(ctx context.Context, request [16]byte, kind build.Type, m wire.Record) error {
 	if c, ok := w.cluster.(interface {
 		DoAs(ctx context.Context, request [16]byte, kind build.Type, payload wire.Record) (*gavelv1.Receipt, error)

@@ -30,10 +30,10 @@ const (
 // stateDBName is the state database's file in the worker's directory.
 const stateDBName = "journal.db"
 
-// records stores what a worker must not lose.
+// records is the worker's durable store.
 type records interface {
-	// Put stores r under key and replaces an earlier record. If it returns nil, the record
-	// survives a crash of the machine. If it fails, the record may or may not be stored.
+	// Put stores r under key and replaces an earlier record. If Put returns nil, the record
+	// survives a crash of the machine. If Put fails, the record may or may not be stored.
 	Put(s shelf, key build.ID, r wire.Record) error
 	// Get fills r and returns whether there was a record.
 	Get(s shelf, key build.ID, r wire.Record) (bool, error)
@@ -44,13 +44,13 @@ type records interface {
 	Each(s shelf, fn func(key build.ID, raw []byte) error) error
 }
 
-// bidRecord is a bid with all that is needed to open it later.
+// bidRecord is a bid with the data needed to open it later.
 type bidRecord struct {
 	Build        build.ID
 	Price        escrow.Credits
 	FinishMillis int64
 	Nonce        build.ID
-	WallMillis   int64 // when it was written; old records are deleted
+	WallMillis   int64 // when the record was written; old records are deleted
 }
 
 func (r *bidRecord) Code(c *wire.Coder) {
@@ -61,19 +61,19 @@ func (r *bidRecord) Code(c *wire.Coder) {
 	c.I64(&r.WallMillis)
 }
 
-// attemptRecord is the finished build of an assignment, with all that is needed to send the
+// attemptRecord describes an assignment's finished build. It has the data needed to send the
 // same commitment again and to upload the outputs.
 type attemptRecord struct {
 	Build      build.ID
 	Action     build.ID
 	Builder    bool
-	Class      string // that the statement names; empty in records of data format 9 and older
+	Class      string // the class in the statement; empty in records of data format 9 and older
 	Commitment build.ID
 	Lodged     []byte
-	LeftOut    build.RowPlan // as in the commit
+	LeftOut    build.RowPlan // as sent in the commit command
 	Opening    build.Opening
-	// LeaseMillis is for how long the farm gave the assignment at a time. The upload is
-	// given for as long.
+	// LeaseMillis is the assignment's heartbeat timeout. The upload has the same
+	// timeout.
 	LeaseMillis int64
 	WallMillis  int64
 }
@@ -81,8 +81,8 @@ type attemptRecord struct {
 // The flags of an attemptRecord.
 const (
 	flagBuilder = 1 << iota
-	flagClass   // the class follows
-	flagLeftOut // the rows that are left out follow
+	flagClass   // the encoding includes Class
+	flagLeftOut // the encoding includes LeftOut
 )
 
 func (r *attemptRecord) Code(c *wire.Coder) {
@@ -106,7 +106,7 @@ func (r *attemptRecord) Code(c *wire.Coder) {
 		r.LeftOut.Code(c)
 	}
 	if flags > flagBuilder|flagClass|flagLeftOut || flags&flagClass != 0 && r.Class == "" || flags&flagLeftOut != 0 && r.LeftOut == "" {
-		c.Refuse("flags %#x with the class %q", flags, r.Class)
+		c.Refuse("the record's flags %#x are unknown or do not match its fields (class %q)", flags, r.Class)
 	}
 	r.Builder = flags&flagBuilder != 0
 	c.Bytes32(&r.Commitment)
@@ -134,7 +134,7 @@ type stateDB struct{ db *bolt.DB }
 func openStateDB(path string) (*stateDB, error) {
 	db, err := bolt.Open(path, 0o600, &bolt.Options{Timeout: 2 * time.Second, FreelistType: bolt.FreelistMapType})
 	if errors.Is(err, bolterrors.ErrTimeout) {
-		return nil, fmt.Errorf("opening the journal %s: another process holds it; is this worker running already?", path)
+		return nil, fmt.Errorf("opening the journal %s: another process has locked the file; is this worker running already?", path)
 	}
 	if err != nil {
 		return nil, fmt.Errorf("opening the journal %s: %w", path, err)
@@ -202,13 +202,13 @@ func (j *stateDB) Each(s shelf, fn func(key build.ID, raw []byte) error) error {
 	err := j.db.View(func(tx *bolt.Tx) error {
 		return tx.Bucket([]byte(s)).ForEach(func(k, v []byte) error {
 			if len(k) != len(build.ID{}) {
-				return fmt.Errorf("a key of %d bytes", len(k))
+				return fmt.Errorf("a key has an invalid length of %d bytes", len(k))
 			}
 			return fn(build.ID(k), bytes.Clone(v))
 		})
 	})
 	if err != nil {
-		return fmt.Errorf("walking the %s of the journal: %w", s, err)
+		return fmt.Errorf("listing the journal's %s records: %w", s, err)
 	}
 	return nil
 }
@@ -220,7 +220,7 @@ func (j *stateDB) Close() error {
 	return nil
 }
 
-// dated is a record that says when it was written.
+// A dated value is a record that says when it was written.
 type dated interface {
 	wire.Record
 	written() time.Time
@@ -230,7 +230,7 @@ func (r *bidRecord) written() time.Time      { return time.UnixMilli(r.WallMilli
 func (r *askRecord) written() time.Time      { return time.UnixMilli(r.WallMillis) }
 func (r *finishedRecord) written() time.Time { return time.UnixMilli(r.WallMillis) }
 
-// forget deletes the records of a shelf that are older than age.
+// forget deletes the records in a shelf (a database bucket) that are older than age.
 func forget[R dated](rs records, s shelf, blank func() R, now time.Time, age time.Duration) error {
 	var old []build.ID
 	err := rs.Each(s, func(key build.ID, raw []byte) error {
@@ -249,7 +249,7 @@ func forget[R dated](rs records, s shelf, blank func() R, now time.Time, age tim
 	return rs.Delete(s, old...)
 }
 
-// forgetPromises deletes old bids, asks, overruns and promised results.
+// forgetPromises deletes old bids, asks, overruns and finishedRecords.
 func forgetPromises(rs records, now time.Time) error {
 	return errors.Join(
 		forget(rs, shelfBids, func() *bidRecord { return new(bidRecord) }, now, bidAge),

@@ -16,12 +16,12 @@ import (
 type attester struct {
 	farm      build.ID
 	simulated bool
-	self      *build.Worker // name and operator as it registers them
+	self      *build.Worker // this worker's name and operator, as registered
 	signer    *keys.Signer
 	log       *slog.Logger
 }
 
-// sign returns the signature of the statement. It returns none if the result contains
+// sign returns the signature of the statement. It returns nil if the result contains
 // something that a statement cannot express.
 func (a *attester) sign(j *Job, p *Product, o *build.Opening) ([]byte, error) {
 	statement, err := a.statement(j, p, o)
@@ -30,7 +30,7 @@ func (a *attester) sign(j *Job, p *Product, o *build.Opening) ([]byte, error) {
 		return nil, nil
 	}
 	if err != nil {
-		return nil, fmt.Errorf("stating the provenance: %w", err)
+		return nil, fmt.Errorf("writing the provenance statement: %w", err)
 	}
 	return attest.Sign(statement, a.signer)
 }

@@ -7,19 +7,19 @@ import (
 	"gavel/sandbox"
 )
 
-// forgiving is a runner that extends a command's time limit by the time that the command
-// lost to builds in extra slots, so that none hits its limit because of them. The farm
-// allows for this: an assignment is valid for the limit and a grace. A command at the lowest
-// priority loses time to every other process, and all of that is added: the farm bounds a rebuild
-// only from when it is due, and again from when it has its slot.
+// The type forgiving is a runner that extends a command's time limit by the time lost to builds in extra
+// slots, so that those builds never cause a timeout. The farm allows for this with a grace period after the
+// limit. A command at the lowest priority loses time to every other process, and all that time is added too.
+// This is safe because the farm's deadline for a rebuild starts only when the rebuild is due, and restarts
+// when the rebuild gets a slot.
 type forgiving struct {
 	sandbox.Runner
 	neighbours *neighbours
 }
 
-// Run implements sandbox.Runner. The limits in s must be complete.
+// Run implements sandbox.Runner. s.Limits must have its defaults filled in.
 func (f forgiving) Run(ctx context.Context, s sandbox.Spec) (sandbox.Result, error) {
-	spare := time.Duration(0) // no new extra slot is given beside it; the limit still grows by what running ones cost
+	spare := time.Duration(0) // the delay that this command can afford; 0 holds back new extra slots, but not those already in use
 	if s.Limits.Timeout() >= sharedLeast || s.Yield != nil {
 		spare = lostMost
 	}

@@ -18,13 +18,13 @@ import (
 	"gavel/worker/engine"
 )
 
-// tools describes a machine at one time.
+// tools is a snapshot of the machine's tools.
 type tools struct {
 	fingerprint string // from engine.Fingerprint
-	stamp       string // from toolstamp; empty if builds see nothing of the machine
+	stamp       string // from toolstamp; empty if builds cannot see the machine's tools
 }
 
-// class returns the class that a worker with these tools declares under some rules.
+// class returns the class that a worker with these tools declares under the given rules.
 func (t tools) class(rules build.Rules) string {
 	if t.stamp == "" || !rules.Has(build.RuleToolsStamped) {
 		return t.fingerprint
@@ -32,20 +32,20 @@ func (t tools) class(rules build.Rules) string {
 	return build.Stamped(t.fingerprint, t.stamp)
 }
 
-// toolbox knows the present tools of the worker's machine.
+// toolbox tracks the current tools of the worker's machine.
 type toolbox struct {
 	stamp       func() string
 	fingerprint func() (string, error)
-	wait        func(context.Context) bool // until stamp may have changed; false if the context has ended
+	wait        func(context.Context) bool // blocks until stamp may have changed; returns false if the context has ended
 	walk        func(context.Context)      // looks for changes that stamp misses, until the context ends
 	changed     func()
 	log         *slog.Logger
 
-	mu   sync.Mutex // held while last is renewed
+	mu   sync.Mutex // held while last is updated
 	last atomic.Pointer[tools]
 }
 
-// look returns the present tools. It is cheap unless they have changed.
+// look returns the current tools. It is cheap unless they have changed.
 func (b *toolbox) look() tools {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -63,8 +63,8 @@ func (b *toolbox) look() tools {
 	return t
 }
 
-// watch looks at the tools until ctx ends. Each change becomes an entry of the farm's log, so it
-// looks less often while they keep changing.
+// watch checks the tools for changes until ctx ends. The worker reports each change to the farm, which adds an
+// entry to the farm's log. So watch checks less often while the tools keep changing.
 func (b *toolbox) watch(ctx context.Context) {
 	gap := toolsSettle
 	for quiet := time.Now(); b.wait(ctx); quiet = time.Now() {
@@ -77,7 +77,8 @@ func (b *toolbox) watch(ctx context.Context) {
 	}
 }
 
-// openToolbox reads the machine's tools. It watches them if the runner shows them to builds.
+// openToolbox reads the machine's tools. If builds can use these tools, it also watches for
+// changes.
 func (w *worker) openToolbox(ctx context.Context, runner sandbox.Runner) (closeIt func() error, err error) {
 	host, shown := runner.(*native.Runner)
 	b := &toolbox{
@@ -94,14 +95,14 @@ func (w *worker) openToolbox(ctx context.Context, runner sandbox.Runner) (closeI
 		b.stamp, b.wait, b.walk = watcher.Stamp, watcher.Wait, watcher.Walk
 		closeIt = func() error { watcher.Close(); return nil }
 	}
-	t := tools{stamp: b.stamp()} // first, so that a change in between is noticed
+	t := tools{stamp: b.stamp()} // read the stamp first, so that a change during fingerprint is noticed
 	t.fingerprint, err = b.fingerprint()
 	b.last.Store(&t)
 	w.toolbox = b
 	return closeIt, err
 }
 
-// toolsRecord holds toolstamp's times. There is one, under the zero key.
+// toolsRecord holds toolstamp's times. There is only one such record, under the zero key.
 type toolsRecord toolstamp.Times
 
 // Code is the canonical encoding.
@@ -127,11 +128,12 @@ func (w *worker) watchTools(host *native.Runner) (*toolstamp.Watcher, error) {
 		Trees: view.Trees, Path: filepath.SplitList(sandbox.SearchPath), Fixed: view.Etc, Log: w.log,
 		Quick: map[string]int{
 			"/usr": 2, "/usr/local": 3, "/etc/alternatives": 1,
-			// The databases of dpkg, apk, pacman and rpm. Their other files change when somebody only asks.
+			// These are the databases of dpkg, apk, pacman and rpm. The other files of these package managers
+			// are not listed, because they change even on a read-only query.
 			"/var/lib/dpkg/status": 0, "/lib/apk/db/installed": 0, "/var/lib/pacman/local": 1,
 			"/var/lib/rpm/rpmdb.sqlite": 0, "/var/lib/rpm/Packages": 0, "/var/lib/rpm/Packages.db": 0,
 		},
-		Marks: []string{format.Name, "genesis.bin"}, // of a node's directory, and of a farm's
+		Marks: []string{format.Name, "genesis.bin"}, // files that mark a node's directory and a farm's directory
 		Skip:  []string{logFile, logFile + ".1"},
 		Save:  func(t toolstamp.Times) error { return w.records.Put(shelfTools, build.ID{}, (*toolsRecord)(&t)) },
 	}

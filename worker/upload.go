@@ -18,7 +18,7 @@ import (
 // upload is the farm's request, after the verdict, to upload the outputs of a result.
 type upload struct {
 	assignment, build, result build.ID
-	evidence                  bool // outputs that only explain why results differ
+	evidence                  bool // the outputs serve only to explain why results differ
 }
 
 func uploadOf(m *gavelv1.Upload) (upload, error) {
@@ -46,14 +46,14 @@ type deliverer struct {
 // Upload implements uploader.
 func (d *deliverer) Upload(ctx context.Context, u upload) error {
 	if cached, ok := d.blobs.(*content); ok && u.evidence {
-		cached.cache.Distrust() // results differ, and a damaged input here would make them differ again and again
+		cached.cache.Distrust() // the results differ, and a damaged cached input could be the cause
 	}
 	if !u.evidence {
 		var r attemptRecord
 		if found, err := d.stateDB.Get(shelfAttempts, u.assignment, &r); err != nil {
 			return err
 		} else if found {
-			// The delivery is an assignment too, which needs heartbeats.
+			// The farm expects heartbeats during the delivery too, as it does during the build.
 			defer heartbeat{diskBound{d.cluster, d.disk}, d.log}.start(ctx, u.build, u.assignment, r.LeaseMillis, true)()
 		}
 	}
@@ -76,7 +76,7 @@ func (d *deliverer) Upload(ctx context.Context, u upload) error {
 		return err
 	}
 	err = d.cluster.Deliver(ctx, u.build, u.assignment)
-	for cas.StoreFailed(err) && retry.Pause(ctx, retryFirst) { // here, so that the heartbeats go on
+	for cas.StoreFailed(err) && retry.Pause(ctx, retryFirst) { // retry here, so that the heartbeats continue
 		err = d.cluster.Deliver(ctx, u.build, u.assignment)
 	}
 	if err != nil {
@@ -86,7 +86,8 @@ func (d *deliverer) Upload(ctx context.Context, u upload) error {
 	return nil
 }
 
-// send uploads the manifest and the annex first, because the farm's store accepts only blobs that they name.
+// send uploads a result. The manifest and the annex go first, because the
+// farm's store accepts only the blobs that these two list.
 func (d *deliverer) send(ctx context.Context, p parcel) error {
 	var lists []cas.Blob
 	for _, raw := range [][]byte{p.manifest.Bytes(), p.encodedAnnex()} {

@@ -19,23 +19,22 @@ import (
 	"gavel/worker/engine"
 )
 
-// variable names the field of sandbox.Variation for each dimension.
+// The map `variable` maps each dimension to the name of its sandbox.Variation field.
 var variable = map[build.Dimensions]string{
 	build.VaryPath: "WorkRoot", build.VaryHostname: "Hostname", build.VaryUID: "UID", build.VaryUmask: "Umask", build.VaryLocale: "Locale",
 	build.VaryTimeZone: "TimeZone", build.VaryClock: "Clock", build.VaryCPUs: "CPUs", build.VaryOrder: "ReverseOrder", build.VaryAddresses: "FixedAddresses",
 }
 
-// The values that a validator chooses from. All differ from the fixed environment. The
-// choice follows from the assignment, so that validators usually differ from each other
-// too.
+// A validator chooses from these values. All differ from the fixed environment. The
+// choice depends on the assignment, so validators usually differ from each other too.
 var (
 	variedUmasks = []uint32{0o077, 0o027, 0o002}
-	// variedLocales need not be installed. Without them programs use the plain C locale,
+	// variedLocales need not be installed. If a locale is missing, programs use the plain C locale,
 	// which is not UTF-8.
 	variedLocales = []string{"et_EE.UTF-8", "tr_TR.UTF-8", "fr_CH.UTF-8"}
-	// variedZones lie west of Greenwich. SOURCE_DATE_EPOCH is midnight UTC, so the date is
-	// different there. They are written as rules, because images without zone data know no
-	// names.
+	// variedZones lie west of Greenwich. SOURCE_DATE_EPOCH is midnight UTC, so its date is different
+	// in these zones. The zones are written as TZ rules, because zone names do not work in images
+	// without zone data.
 	variedZones = []string{"GVL+11:30", "GVM+9", "GVN+6:45"}
 )
 
@@ -45,30 +44,30 @@ var (
 const (
 	day        = 24 * 60 * 60
 	clockAhead = 397*day + 5*3600 + 17*60 + 43
-	// A clock that stands still shows noon (UTC) of the next day. What is valid today, such
-	// as a certificate, is mostly still valid then, and all varied zones have the same date.
-	// So a difference in the date comes from the clock and not from the zone.
+	// A stopped clock shows noon (UTC) of the next day. Most things that are valid today,
+	// such as certificates, are still valid then. All varied zones have the same date at
+	// that time, so a different date comes from the clock and not from the zone.
 	clockHeldAhead  = day
 	clockHeldOffset = 12 * 3600
 	clockHeldStep   = 60 * 60 // seconds for which the clock stands still
 
-	// Varied user ids are variedUIDs numbers from firstVariedUID on.
+	// Varied user ids start at firstVariedUID. There are variedUIDs of them.
 	variedUIDs     = 50_000
 	firstVariedUID = 1_000
 )
 
-// environments makes the environments for one assignment. The values follow from the
-// assignment, so that a repeated build uses the same ones. Only clocks follow from the
-// current time.
+// environments makes the varied environments for one assignment. The values are
+// derived from the assignment, so that a repeated build uses the same values. Only
+// clocks depend on the current time.
 type environments struct {
 	seed     build.ID
 	fixedCPU int // how many CPUs the fixed environment shows
-	machine  int // how many there are
+	machine  int // how many CPUs the machine has
 	now      int64
 }
 
-// able returns the dimensions in dims that this machine and its sandbox can vary. cannot
-// names the fields that the sandbox cannot vary.
+// The method able returns the dimensions in dims that this machine and its sandbox can vary. `cannot` lists
+// the fields that the sandbox cannot vary.
 func (e environments) able(dims build.Dimensions, cannot []string) build.Dimensions {
 	var able build.Dimensions
 	dims.Each(func(one build.Dimensions) {
@@ -91,7 +90,7 @@ func (e environments) otherCPUs() int {
 	return 0
 }
 
-// varied returns the fixed environment with dims changed.
+// The method varied returns the fixed (standard) build environment with the dimensions in dims changed.
 func (e environments) varied(dims build.Dimensions) sandbox.Variation {
 	v := e.vary(sandbox.Variation{}, dims)
 	if dims&build.VaryClock != 0 {
@@ -101,9 +100,8 @@ func (e environments) varied(dims build.Dimensions) sandbox.Variation {
 	return v
 }
 
-// still returns an environment with as little chance as possible: the clock stands still
-// and addresses are not random, as far as the machine can do that. In this environment dims
-// are changed.
+// The method still returns a controlled environment with the dimensions in dims changed. To remove randomness,
+// it stops the clock and turns off address randomisation, if the machine can do that.
 func (e environments) still(dims, able build.Dimensions) sandbox.Variation {
 	v := e.vary(sandbox.Variation{}, dims)
 	if able&build.VaryClock != 0 {
@@ -114,11 +112,11 @@ func (e environments) still(dims, able build.Dimensions) sandbox.Variation {
 		v.Clock = &sandbox.Clock{StartSeconds: start, StepSeconds: clockHeldStep}
 	}
 	v.FixedAddresses = able&build.VaryAddresses != 0 && dims&build.VaryAddresses == 0
-	v.CopiedInputs = true // needed to vary user and order; set always, so that builds differ in nothing else
+	v.CopiedInputs = true // varying the user id or file order needs copied inputs; always copy, so that all builds are comparable
 	return v
 }
 
-// vary sets the dimensions that are varied in the same way in every environment.
+// vary changes the dimensions in dims, except for the clock and address randomisation, which the callers set.
 func (e environments) vary(v sandbox.Variation, dims build.Dimensions) sandbox.Variation {
 	name := hex.EncodeToString(e.seed[:4])
 	pick := func(at, n int) int { return int(e.seed[at]) % n }
@@ -147,18 +145,18 @@ func (e environments) vary(v sandbox.Variation, dims build.Dimensions) sandbox.V
 	return v
 }
 
-// errLimit is returned if a varied build hit a limit, or if no time is left for another. It
-// is then unknown how the build would have ended.
-var errLimit = errors.New("a varied build hit a limit")
+// errLimit is returned if a varied build hit a limit, or if no time is left for another build. The
+// build's outcome is then unknown.
+var errLimit = errors.New("a rebuild with a changed environment hit a time or resource limit")
 
-// explore builds once more in another environment. If the result differs, it finds out
+// explore builds once more in another environment. If the result differs, explore finds out
 // which dimensions the result depends on.
 func (s *sandboxed) explore(ctx context.Context, j *Job, a *action.Action, spec sandbox.Spec, fixed *build.Manifest) (build.Findings, error) {
 	if fixed.Status != build.StatusExited || fixed.ExitCode != 0 {
 		return build.Findings{}, nil // a failed build has no outputs to compare
 	}
-	// The limit is below the time of the assignment, so that the fixed build's result can
-	// always be committed to.
+	// This timeout is shorter than the assignment's time limit, so the worker always has time to commit to the
+	// result from the fixed environment.
 	ctx, cancel := context.WithTimeoutCause(ctx, time.Duration(build.VariedBuilds-1)*j.allowance.narrow(spec.Limits).Timeout(), errLimit)
 	defer cancel()
 	e := environments{
@@ -173,7 +171,7 @@ func (s *sandboxed) explore(ctx context.Context, j *Job, a *action.Action, spec 
 		build: func(v sandbox.Variation) (build.ID, error) { return s.rebuild(ctx, j, a, spec, v) }}
 	f, err := search.findings()
 	if err != nil && (ctx.Err() == nil || errors.Is(context.Cause(ctx), errLimit)) {
-		// The fixed build has succeeded. A failure here only makes the report about varying
+		// The build in the fixed environment has succeeded. A failure here only leaves the variation report
 		// incomplete.
 		s.log.Warn("varying the environment failed", "build", full(j.Build), "lease", short(j.Lease), "why", err)
 		f, err = build.Findings{Finding: build.FindUnfinished, Tried: search.tried}, nil
@@ -187,7 +185,7 @@ func (s *sandboxed) explore(ctx context.Context, j *Job, a *action.Action, spec 
 // rebuild runs a job's command in another environment and returns its result's digest.
 func (s *sandboxed) rebuild(ctx context.Context, j *Job, a *action.Action, spec sandbox.Spec, v sandbox.Variation) (build.ID, error) {
 	spec.Variation, spec.OutputDir, spec.Log = v, filepath.Join(j.Dir, variedName), nil
-	defer os.RemoveAll(spec.OutputDir) // if this fails, it is deleted with the job's directory
+	defer os.RemoveAll(spec.OutputDir) // if this fails, the outputs are deleted with the job's directory
 	var res sandbox.Result
 	wait := retryFirst
 	for n := 1; ; n++ {
@@ -222,10 +220,10 @@ type search struct {
 	build       func(sandbox.Variation) (build.ID, error)
 }
 
-// findings makes one build if the result depends on nothing, and at most build.VariedBuilds
-// − 1 otherwise. It names a dimension only if changing it alone changed the result. It
-// compares in the still environment, and checks with equal builds before and after that the
-// result is stable there.
+// The method findings runs the search. It needs one build if the result depends on nothing, and at most
+// build.VariedBuilds − 1 otherwise. It names a dimension only if changing that dimension alone changed the
+// result. It compares builds in the controlled environment that s.still returns. Before and after the
+// comparison, a build with no dimension changed confirms that the result is stable in that environment.
 func (s *search) findings() (build.Findings, error) {
 	f := build.Findings{Tried: s.tried}
 	if s.tried == 0 {

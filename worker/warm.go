@@ -10,13 +10,14 @@ import (
 	"gavel/sandbox"
 )
 
-// warmOrder names the directories that a worker may keep for an assignment, and for whom.
+// warmOrder lists the cache directories that an assignment lets the worker keep between builds, and their
+// owner.
 type warmOrder struct {
 	owner string
 	dirs  []string
 }
 
-// openWarm returns the worker's warm caches, or nil if it always builds cold.
+// openWarm returns the worker's warm caches, or nil if the worker always builds cold.
 func (w *worker) openWarm() (*warm.Store, error) {
 	c, d := &w.config, w.runner.Describe()
 	if !d.Warm {
@@ -26,8 +27,9 @@ func (w *worker) openWarm() (*warm.Store, error) {
 	return warm.Open(filepath.Join(c.Dir, "warm"), *c.WarmBytes, d.InputUID)
 }
 
-// warmUp gives spec the job's warm directories if it can, because a cold run is always right. A recheck is cold, and
-// removes the cache, which may have caused it. Call done after the command, with whether it ran to its end.
+// warmUp adds the job's warm directories to spec. If that fails, the command runs cold, which is always
+// correct. A recheck runs cold and deletes the cache, because the cache may be the reason why the workers'
+// results differed. Call `done` after the command, and pass whether the command ran to completion.
 func (s *sandboxed) warmUp(ctx context.Context, j *Job, spec *sandbox.Spec) (done func(ran bool)) {
 	nothing := func(bool) {}
 	if len(j.warm.dirs) == 0 {
@@ -39,11 +41,11 @@ func (s *sandboxed) warmUp(ctx context.Context, j *Job, spec *sandbox.Spec) (don
 			fmt.Fprintf(j.Log, "gavel: %s: %v\n", what, why)
 		}
 	}
-	const cold = "the command runs cold"
+	const cold = "the command runs without its warm cache"
 	key := warm.Key{Owner: j.warm.owner, Image: spec.Root, Dirs: j.warm.dirs, Bytes: spec.Limits.WithDefaults().DiskBytes}
 	switch {
 	case s.caches == nil:
-		say(cold, errors.New("this worker has no root, or another sandbox than "+SandboxNative))
+		say(cold, errors.New("warm caches need a worker that runs as root with --sandbox "+SandboxNative))
 		return nothing
 	case j.Again:
 		say("the warm cache is not removed", s.caches.Remove(key))

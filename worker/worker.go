@@ -21,7 +21,7 @@ import (
 	"gavel/sandbox"
 )
 
-// worker does what the farm asks of it.
+// worker carries out the farm's requests.
 type worker struct {
 	config   Config
 	key      []byte // PKIX DER
@@ -29,8 +29,8 @@ type worker struct {
 	farm     build.ID // the cluster's id
 	cluster  Farm
 	runner   sandbox.Runner
-	caches   *warm.Store   // nil where builds are always cold
-	images   *imageFetcher // nil where the runner takes no images
+	caches   *warm.Store   // nil if builds are always cold
+	images   *imageFetcher // nil if the runner does not accept images
 	bidder   *bidder
 	workshop *workshop
 	direct   *answerer // nil if the farm is not reached through an api.Client
@@ -44,28 +44,29 @@ type worker struct {
 	metrics  metrics
 	disk     diskprobe.Probe
 
-	deferred   deferrals // by loop
+	deferred   deferrals // used only by loop
 	attendance attendance
-	recovery   [96]byte // the group key of the farm's newest recovery; by follow
+	recovery   [96]byte // the group key of the farm's newest recovery; used only by follow
 
-	wake   chan struct{}                       // holds a token when loop has something to do
-	latest atomic.Pointer[gavelv1.Assignments] // the newest by farm time
+	wake   chan struct{}                       // signals that loop has work to do
+	latest atomic.Pointer[gavelv1.Assignments] // the newest list of duties, by farm time
 
-	connected atomic.Bool // the farm says what it asks
-	unlimited atomic.Bool // the farm's rules did not know max_stake
-	hostNamed atomic.Bool // this process has told the farm on which machine it runs
+	connected atomic.Bool // the stream of duties from the farm is open
+	unlimited atomic.Bool // the farm's rules did not support max_stake
+	hostNamed atomic.Bool // this process has told the farm which machine it runs on
 
-	// declaring is held while a class is declared, and for reading while a result is committed to.
+	// declaring is write-locked while the worker declares a class, and
+	// read-locked while it commits to a result.
 	declaring sync.RWMutex
-	withdrawn bool // the farm has refused the class, and knows that nothing is offered; by declaring
+	withdrawn bool // the farm refused the class, so the worker withdrew its platforms; guarded by declaring
 
 	mu           sync.Mutex
 	platforms    []string      // platforms offered now, sorted
-	offer        uint64        // grows whenever platforms change
-	depositWait  time.Duration // before the next try to deposit a stake
-	told         uint64        // the offer that the farm knows; 0 before this process has registered
-	declared     string        // the class that the farm has; "" if that is unknown
-	declarations uint64        // how often this process has declared a class
+	offer        uint64        // the offer's version number; incremented whenever platforms changes
+	depositWait  time.Duration // the pause before the next try to deposit a stake
+	told         uint64        // the last offer number sent to the farm; 0 before this process has registered
+	declared     string        // the class that the farm has on record; "" if unknown
+	declarations uint64        // how many times this process has declared a class
 }
 
 // nudge makes loop check for work.
@@ -76,13 +77,13 @@ func (w *worker) nudge() {
 	}
 }
 
-// loop does what the farm asks until ctx ends. It then waits until all running tasks have
-// ended.
+// loop carries out the farm's requests until ctx ends. It then waits for all running
+// tasks to end.
 func (w *worker) loop(ctx context.Context) {
 	if err := w.workshop.logs.resume(); err != nil {
 		w.log.Warn("the rest of earlier logs is lost", "why", err)
 	}
-	defer w.workshop.logs.close() // after all builds have ended
+	defer w.workshop.logs.close() // runs after all builds have ended
 	var background sync.WaitGroup
 	background.Go(func() { w.follow(ctx) })
 	background.Go(func() { w.watchRoots(ctx) })
@@ -109,7 +110,7 @@ func (w *worker) loop(ctx context.Context) {
 	background.Wait()
 }
 
-// follow receives what the farm asks and reconnects when the connection ends.
+// follow receives the farm's lists of duties, and reconnects when the stream ends.
 func (w *worker) follow(ctx context.Context) {
 	for ctx.Err() == nil {
 		for a, err := range w.cluster.Work(ctx) {
@@ -131,9 +132,8 @@ func (w *worker) follow(ctx context.Context) {
 	}
 }
 
-// hear stores a new list of what the farm asks. It ignores one that is older than the
-// present list, because a coordinator that lags behind may not know of recent assignments
-// yet.
+// hear stores a new list of duties. It ignores a list that is older than the current one,
+// because a lagging coordinator may not know of recent assignments yet.
 func (w *worker) hear(a *gavelv1.Assignments) {
 	if have := w.latest.Load(); !w.recovered() && have != nil && a.FarmMillis < have.FarmMillis {
 		w.log.Info("old assignments passed over", "farm_ms", a.FarmMillis, "have_ms", have.FarmMillis)
@@ -143,11 +143,11 @@ func (w *worker) hear(a *gavelv1.Assignments) {
 	w.nudge()
 }
 
-// asked turns the farm's list into duties. It logs and ignores malformed entries.
+// The method asked turns the farm's list of requests into duties. It logs and ignores malformed entries.
 func (w *worker) asked(a *gavelv1.Assignments) []duty {
 	var ds []duty
-	// The worker registers once in each process, because class, slots or fee may have
-	// changed.
+	// The worker registers once in each process, because its class, slots or fee may have changed since the
+	// last start.
 	if told, offer := w.hasTold(); !a.Registered || told == 0 {
 		ds = append(ds, duty{key: dutyKey{kind: dutyRegister}, run: w.register})
 	} else if declared, times := w.hasDeclared(); declared != w.class() {
@@ -216,8 +216,8 @@ func (w *worker) askedBids(ds []duty, a *gavelv1.Assignments) []duty {
 	return ds
 }
 
-// askedUploads puts deliveries first. Outputs that only explain a difference are uploaded
-// after all deliveries.
+// askedUploads adds the upload duties. Evidence uploads, which only help to explain why results differ, wait
+// until all other uploads are done.
 func (w *worker) askedUploads(ds []duty, a *gavelv1.Assignments) []duty {
 	var evidence []duty
 	delivering := w.duties.busy(dutyDeliver) > 0
@@ -242,10 +242,10 @@ func (w *worker) askedUploads(ds []duty, a *gavelv1.Assignments) []duty {
 	return append(ds, evidence...)
 }
 
-// takesBuilds is what people read of a worker that the farm knows.
+// takesBuilds is the status text of a registered worker.
 const takesBuilds = "it takes builds"
 
-// EventRegistered is the log's message when the farm knows that a worker is there.
+// EventRegistered is the message that the worker logs after it has registered.
 const EventRegistered = "registered"
 
 // register registers the worker with its stake.
@@ -271,22 +271,23 @@ func (w *worker) register(ctx context.Context) error {
 	return nil
 }
 
-// hasTold returns the number of the last offer sent to the farm, and of the present one.
+// hasTold returns the number of the last offer sent to the farm, and the number
+// of the current offer.
 func (w *worker) hasTold() (told, offer uint64) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	return w.told, w.offer
 }
 
-// hello tells the farm that the worker is there and which platforms it offers.
+// hello tells the farm that the worker is online and which platforms it offers.
 func (w *worker) hello(ctx context.Context) error {
 	if err := w.disk.Hung(diskHungLimit); err != nil {
-		return fmt.Errorf("%w until the disk works: %w", errWaits, err)
+		return fmt.Errorf("%w for its disk to respond: %w", errWaits, err)
 	}
 	platforms, offer := w.offered()
 	m := &build.Update{Platforms: platforms, MinFee: escrow.Credits(w.config.MinFee), Draining: w.latest.Load().Draining}
 	if _, err := w.cluster.Do(ctx, build.TypeUpdate, m); err != nil {
-		return fmt.Errorf("telling the farm what is offered: %w", err)
+		return fmt.Errorf("sending this worker's offer to the farm: %w", err)
 	}
 	w.mu.Lock()
 	w.told = offer
@@ -311,7 +312,7 @@ func (w *worker) offers(platform string) bool {
 func (w *worker) readRoots(ctx context.Context) error {
 	roots, err := w.runner.Roots(ctx)
 	if err != nil {
-		return fmt.Errorf("asking the sandbox for its roots: %w", err)
+		return fmt.Errorf("listing the sandbox's root file systems: %w", err)
 	}
 	roots = slices.Clone(roots)
 	if w.images != nil {
@@ -360,8 +361,8 @@ func (w *worker) housekeep(ctx context.Context) {
 	}
 }
 
-// named returns the assignments and builds in the farm's list. Their results are asked for,
-// or may still be.
+// The function named returns the assignments and builds in the farm's list. The farm has asked for their
+// results, or may still ask.
 func named(a *gavelv1.Assignments) (assignments, builds map[build.ID]bool) {
 	assignments, builds = make(map[build.ID]bool), make(map[build.ID]bool)
 	add := func(to map[build.ID]bool, raw []byte) {

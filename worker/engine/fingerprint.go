@@ -37,7 +37,7 @@ func Fingerprint(ctx context.Context, sandboxName string, host bool) (string, er
 	}
 	var uts unix.Utsname
 	if err := unix.Uname(&uts); err != nil {
-		return "", fmt.Errorf("asking for the kernel's version: %w", err)
+		return "", fmt.Errorf("reading the kernel version: %w", err)
 	}
 	parts := []string{
 		runtime.GOOS, runtime.GOARCH, cpuLevel(flags), "cpu-" + digest8(strings.Join(flags, " ")),

@@ -31,7 +31,7 @@ var Statuses = map[sandbox.Status]build.Status{
 func Manifest(ctx context.Context, res sandbox.Result, dir string, declared []string) (m *build.Manifest, note string, err error) {
 	status, ok := Statuses[res.Status]
 	if !ok {
-		return nil, "", fmt.Errorf("the sandbox returned the unknown status %d", res.Status)
+		return nil, "", fmt.Errorf("the sandbox returned unknown status %d", res.Status)
 	}
 	m = &build.Manifest{Status: status}
 	switch status {
@@ -159,7 +159,7 @@ func (l *lister) add(p string) error {
 		e.Type = tree.Symlink
 		e.Target, err = l.root.Readlink(p)
 	default:
-		err = fmt.Errorf("%q is a %v; outputs may only be files, directories and symbolic links", p, info.Mode())
+		err = fmt.Errorf("%q has file mode %v, but outputs may only be files, directories and symbolic links", p, info.Mode())
 	}
 	if err != nil {
 		return err

@@ -41,7 +41,7 @@ func ClearDir(dir string) error {
 		return fmt.Errorf("emptying a work directory: %w", err)
 	}
 	if err := os.MkdirAll(dir, 0o755); err != nil {
-		return fmt.Errorf("making a work directory: %w", err)
+		return fmt.Errorf("creating a work directory: %w", err)
 	}
 	return nil
 }

@@ -78,7 +78,7 @@ func openOCI(ctx context.Context, asked string, c oci.Config) (sandbox.Runner, e
 		failures = append(failures, err)
 	}
 	if len(failures) == 0 {
-		return nil, fmt.Errorf("%w: no OCI runtime is installed: install crun, runc or runsc, or name one by runtime", sandbox.ErrUnavailable)
+		return nil, fmt.Errorf("%w: no OCI runtime is installed: install crun, runc or runsc, or set runtime in the worker's configuration", sandbox.ErrUnavailable)
 	}
 	return nil, errors.Join(failures...)
 }

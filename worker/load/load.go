@@ -43,7 +43,7 @@ func (Machine) FreeBytes() (int64, error) {
 func (Machine) TotalBytes() (int64, error) {
 	raw, err := os.ReadFile("/proc/meminfo")
 	if err != nil {
-		return 0, fmt.Errorf("reading the size of the memory: %w", err)
+		return 0, fmt.Errorf("reading the memory size: %w", err)
 	}
 	return bytesOf(raw, "MemTotal")
 }
@@ -57,13 +57,13 @@ func (Machine) Idle() (time.Duration, error) {
 		return 0, fmt.Errorf("reading the idle time: %w", err)
 	}
 	if all, own := bytes.Count(raw, []byte("\ncpu")), runtime.NumCPU(); all != own {
-		return 0, fmt.Errorf("this process has %d of %d processors: %w", own, all, ErrShared)
+		return 0, fmt.Errorf("only %d of the machine's %d processors are available: %w", own, all, ErrShared)
 	}
 	return idle(raw)
 }
 
 // ErrShared is wrapped if this process may not use all processors of the machine.
-var ErrShared = errors.New("the idle time of the whole machine does not apply to it")
+var ErrShared = errors.New("the machine's idle time does not apply to a process that is limited to some of the processors")
 
 func freeBytes(meminfo []byte) (int64, error) { return bytesOf(meminfo, "MemAvailable") }
 
@@ -83,7 +83,7 @@ func idle(stat []byte) (time.Duration, error) {
 	line, _, _ := bytes.Cut(stat, []byte("\n"))
 	f := bytes.Fields(line)
 	if len(f) < 6 || string(f[0]) != "cpu" {
-		return 0, errors.New("/proc/stat does not begin with the times of all processors")
+		return 0, errors.New("/proc/stat does not begin with a valid cpu line")
 	}
 	var sum int64
 	for _, field := range f[4:6] {

@@ -63,10 +63,10 @@ func (p *Plan) manifest(ctx context.Context) (*build.Manifest, error) {
 	}
 	m := new(build.Manifest)
 	if err := wire.Decode(raw, m); err != nil {
-		return nil, fmt.Errorf("%w: the stated result's manifest: %w", ErrInputs, err)
+		return nil, fmt.Errorf("%w: decoding the manifest of the statement's result: %w", ErrInputs, err)
 	}
 	if s := m.Summarise(); s.Digest() != p.Recipe.ResultDigest {
-		return nil, fmt.Errorf("%w: the statement contradicts itself: its manifest is not that of its result", ErrInputs)
+		return nil, fmt.Errorf("%w: the statement contradicts itself: the manifest does not match the result", ErrInputs)
 	}
 	return m, nil
 }

@@ -57,7 +57,7 @@ func Open(ctx context.Context, r *attest.Recipe, in *layout.Dir) (*Plan, error) 
 		return nil, unusable("the action, or its command", err)
 	}
 	if what := contradiction(r, a); what != "" {
-		return nil, fmt.Errorf("%w: the statement contradicts itself: its %s is not that of the action %s which it names", ErrInputs, what, a.Digest)
+		return nil, fmt.Errorf("%w: the statement contradicts itself: its %s does not match action %s", ErrInputs, what, a.Digest)
 	}
 	p, err := New(ctx, a, in)
 	if p != nil {
@@ -78,7 +78,7 @@ func New(ctx context.Context, a *action.Action, in *layout.Dir) (*Plan, error) {
 		return nil, unusable("the input tree", err)
 	}
 	if absent := a.Absent(p.tree.Files()); absent != nil {
-		return nil, fmt.Errorf("%w: the action lists %s, which is not among its inputs", ErrInputs, absent.URL)
+		return nil, fmt.Errorf("%w: the action declares the dependency %s, which is not among its inputs", ErrInputs, absent.URL)
 	}
 	p.Files, p.Bytes = int64(len(p.tree.Files())), p.tree.Totals.Bytes
 	findings, err := in.Check(ctx, p.tree.Files())

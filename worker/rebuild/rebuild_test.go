@@ -315,7 +315,7 @@ func TestRebuildOfAWithheldCommand(t *testing.T) {
 		"source":           `"uri":"` + source + `"},"source→"uri":"` + strings.Replace(source, "0a", "0b", 1) + `"},"source`,
 	} {
 		f.bundle = f.state(replace, built.Manifest)
-		if _, _, err := f.rebuild(catRunner{}, false); !errors.Is(err, ErrInputs) || !strings.Contains(err.Error(), "its "+what+" is not that of the action") {
+		if _, _, err := f.rebuild(catRunner{}, false); !errors.Is(err, ErrInputs) || !strings.Contains(err.Error(), "its "+what+" does not match action") {
 			t.Errorf("another %s: %v", what, err)
 		}
 	}

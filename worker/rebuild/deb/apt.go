@@ -53,7 +53,7 @@ func open(ctx context.Context, root, dir string, progress func(string)) (*Apt, e
 	}
 	progress("fetching the archive's lists of packages and sources")
 	if _, err := a.run(ctx, "", "apt-get", "update", "--error-on=any"); err != nil {
-		return nil, fmt.Errorf("reading the archives that this machine's apt sources name: %w; if an archive is gone, take it out of /etc/apt/sources.list or sources.list.d (archive.debian.org keeps Debian's old releases)", err)
+		return nil, fmt.Errorf("reading the archives in this machine's apt sources: %w; if an archive no longer exists, remove it from /etc/apt/sources.list or sources.list.d (archive.debian.org keeps Debian's old releases)", err)
 	}
 	return a, nil
 }
@@ -98,7 +98,7 @@ type bounded struct {
 
 func (b *bounded) Write(p []byte) (int, error) {
 	if b.left -= len(p); b.left < 0 {
-		return 0, errors.New("the program printed too much")
+		return 0, errors.New("the program's output exceeds the size limit")
 	}
 	return b.w.Write(p)
 }

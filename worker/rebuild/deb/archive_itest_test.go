@@ -85,7 +85,7 @@ func TestPackageOfAMirrorlistWhoseSourceIsGone(t *testing.T) {
 func TestArchiveThatIsGoneIsSaidInOneLine(t *testing.T) {
 	gone := filepath.Join(t.TempDir(), "gone")
 	_, err := machine(t, "deb [arch=amd64 trusted=yes] file:"+gone+" stable main\n")
-	if err == nil || !strings.Contains(err.Error(), gone) || !strings.Contains(err.Error(), "take it out of /etc/apt/sources.list") || strings.ContainsAny(err.Error(), "\n") || strings.Contains(err.Error(), "Ign:") {
+	if err == nil || !strings.Contains(err.Error(), gone) || !strings.Contains(err.Error(), "remove it from /etc/apt/sources.list") || strings.ContainsAny(err.Error(), "\n") || strings.Contains(err.Error(), "Ign:") {
 		t.Errorf("%v", err)
 	}
 }

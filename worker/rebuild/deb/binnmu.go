@@ -62,7 +62,7 @@ func (a *Apt) fetchEntry(ctx context.Context, p *Package, dir string) error {
 		return fmt.Errorf("reading the archive's %s: %w: %s", p.File, broken, lastLines(failed.String()))
 	}
 	if err != nil {
-		return fmt.Errorf("%w: %s is a rebuild of %s by the archive, whose additional changelog entry is needed to repeat it: %w in the archive's %s; choose a version without a suffix such as +b1, or another package of the source %s",
+		return fmt.Errorf("%w: version %s is a binary-only rebuild of version %s, and its changelog entry is required but cannot be read (%w) from %s; choose a version without a suffix such as +b1, or another package built from source package %s",
 			ErrPackage, p.Version, p.SourceVersion, err, p.File, p.Source)
 	}
 	return os.WriteFile(filepath.Join(dir, entryFile), entry, 0o644)
@@ -75,7 +75,7 @@ func findEntry(files io.Reader, head string) ([]byte, error) {
 	for {
 		h, err := r.Next()
 		if errors.Is(err, io.EOF) {
-			return nil, errors.New("there is no such entry")
+			return nil, errors.New("entry not found")
 		}
 		if err != nil {
 			return nil, err

@@ -46,6 +46,6 @@ func departed(p *Package, has []string) error {
 	if len(has) > 0 {
 		others = "only " + strings.Join(has, ", ")
 	}
-	return fmt.Errorf("%w: it has no source %s %s, %s; rebuild a package whose source is there, or add an archive that keeps old sources to the machine's apt sources",
+	return fmt.Errorf("%w: apt finds no source %s %s, %s; rebuild a package whose source is still available, or configure apt with an archive that keeps old source packages",
 		ErrSource, p.Source, p.SourceVersion, others)
 }

@@ -23,7 +23,7 @@ func (a *Apt) FindMirror(ctx context.Context, p *Package) error {
 	}
 	list, err := a.mirrorlist(ctx, strings.TrimSuffix(at, "/"))
 	if err != nil {
-		return fmt.Errorf("reading apt's list of mirrors %s: %w", p.Mirror, err)
+		return fmt.Errorf("reading apt's mirror list %s: %w", p.Mirror, err)
 	}
 	architecture := p.Architecture
 	if architecture == "all" {
@@ -31,7 +31,7 @@ func (a *Apt) FindMirror(ctx context.Context, p *Package) error {
 	}
 	mirror := pickMirror(list, architecture)
 	if mirror == "" {
-		return fmt.Errorf("%w: apt's list of mirrors %s has no complete mirror with an http, https or file address; choose an image to build in with --image", ErrPackage, p.Mirror)
+		return fmt.Errorf("%w: apt's mirror list %s has no complete mirror with an http, https or file address; choose an image to build in with --image", ErrPackage, p.Mirror)
 	}
 	p.Mirror = mirror
 	return nil
@@ -53,11 +53,11 @@ func (a *Apt) mirrorlist(ctx context.Context, at string) (string, error) {
 			return "", err
 		}
 	default:
-		return "", fmt.Errorf("gavel cannot read such a list by %q, only by file, copy, http and https", scheme)
+		return "", fmt.Errorf("gavel cannot read a mirror list over %q, only over file, copy, http and https", scheme)
 	}
 	info, err := os.Stat(path)
 	if err == nil && info.Size() > maxSourcesBytes {
-		err = fmt.Errorf("%s has %d bytes, at most %d", path, info.Size(), maxSourcesBytes)
+		err = fmt.Errorf("%s has %d bytes, at most %d are allowed", path, info.Size(), maxSourcesBytes)
 	}
 	if err != nil {
 		return "", err

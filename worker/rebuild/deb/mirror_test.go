@@ -68,7 +68,7 @@ func TestDepartedSource(t *testing.T) {
 `
 	has := versions(madison, "foo", "Sources")
 	err := departed(&Package{Source: "foo", SourceVersion: "1.0-1"}, has)
-	if len(has) != 1 || !strings.Contains(err.Error(), "no source foo 1.0-1, only 1.0-2; rebuild") || !strings.Contains(err.Error(), "keeps old sources") || strings.Contains(err.Error(), "\n") {
+	if len(has) != 1 || !strings.Contains(err.Error(), "no source foo 1.0-1, only 1.0-2; rebuild") || !strings.Contains(err.Error(), "keeps old source packages") || strings.Contains(err.Error(), "\n") {
 		t.Errorf("%q: %v", has, err)
 	}
 }

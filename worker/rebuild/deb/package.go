@@ -25,7 +25,7 @@ var (
 
 // ErrPackage is wrapped if the archive does not have the package, or the package cannot be
 // rebuilt.
-var ErrPackage = errors.New("the archive has no such package")
+var ErrPackage = errors.New("the package cannot be rebuilt")
 
 // Package is a binary package of the archive and the source that it was built from.
 type Package struct {
@@ -56,7 +56,7 @@ func (a *Apt) Find(ctx context.Context, name, version string) (*Package, error) 
 	}
 	out, err := a.run(ctx, "", "apt-cache", "show", "--no-all-versions", query)
 	if err != nil {
-		return nil, fmt.Errorf("%w: %w", ErrPackage, err)
+		return nil, fmt.Errorf("%w: looking up %s in the archive: %w", ErrPackage, query, err)
 	}
 	known, err := a.run(ctx, "", "apt-cache", "madison", name)
 	if err != nil {
@@ -70,7 +70,7 @@ func (a *Apt) Find(ctx context.Context, name, version string) (*Package, error) 
 		return nil, fmt.Errorf("%w: reading the archive's record of %s: %w", ErrPackage, query, err)
 	}
 	if p.Name != name || version != "" && p.Version != version {
-		return nil, fmt.Errorf("%w: asked for %s, apt answers with %s=%s", ErrPackage, query, p.Name, p.Version)
+		return nil, fmt.Errorf("%w: asked apt for %s, but got %s=%s", ErrPackage, query, p.Name, p.Version)
 	}
 	if p.Mirror, p.Suite, err = origin(known, p.Version); err != nil {
 		return nil, err
@@ -95,7 +95,7 @@ func (a *Apt) baseSuite(ctx context.Context, p *Package) error {
 			return nil
 		}
 	}
-	return fmt.Errorf("%w: %s is in suite %s, which needs the suite %s, but this machine's apt sources do not have that", ErrPackage, p.Name, p.Suite, suite)
+	return fmt.Errorf("%w: %s is in suite %s, which needs suite %s, but that suite is missing from this machine's apt sources", ErrPackage, p.Name, p.Suite, suite)
 }
 
 // additions are the endings of suites that only add to another. A longer ending comes
@@ -138,20 +138,20 @@ func parsePackage(stanza string) (*Package, error) {
 		form  *regexp.Regexp
 	}{{p.Name, nameForm}, {p.Source, nameForm}, {p.Version, versionForm}, {p.SourceVersion, versionForm}, {p.Architecture, nameForm}} {
 		if !x.form.MatchString(x.value) {
-			return nil, fmt.Errorf("%q is not a valid name or version", x.value)
+			return nil, fmt.Errorf("%q is not a valid package name, version or architecture", x.value)
 		}
 	}
 	if !strings.HasSuffix(p.File, ".deb") || !build.CleanPath(p.File) {
-		return nil, fmt.Errorf("its file name %q is invalid", p.File)
+		return nil, fmt.Errorf("the package's file name %q is invalid", p.File)
 	}
 	// The pool's file is named as dpkg-deb names it, without an epoch.
 	sum, err := hex.DecodeString(field["SHA256"])
 	if err != nil || len(sum) != len(p.SHA256) {
-		return nil, fmt.Errorf("its SHA256 %q is invalid", field["SHA256"])
+		return nil, fmt.Errorf("the package's SHA256 %q is invalid", field["SHA256"])
 	}
 	copy(p.SHA256[:], sum)
 	if _, err := fmt.Sscan(field["Size"], &p.Bytes); err != nil || p.Bytes <= 0 {
-		return nil, fmt.Errorf("its size %q is invalid", field["Size"])
+		return nil, fmt.Errorf("the package's size %q is invalid", field["Size"])
 	}
 	return p, nil
 }
@@ -182,7 +182,7 @@ func origin(madison, version string) (mirror, suite string, err error) {
 		suite := where[1][:max(0, strings.LastIndexByte(where[1], '/'))]
 		return where[0], suite, nil
 	}
-	return "", "", fmt.Errorf("%w: apt does not say where version %s comes from", ErrPackage, version)
+	return "", "", fmt.Errorf("%w: apt lists no mirror for version %s", ErrPackage, version)
 }
 
 // Fetch downloads the package's source with apt, which checks the signatures. It goes to
@@ -191,21 +191,21 @@ func origin(madison, version string) (mirror, suite string, err error) {
 func (a *Apt) Fetch(ctx context.Context, p *Package, dir string) error {
 	to := filepath.Join(dir, filepath.FromSlash(workDir))
 	if err := os.MkdirAll(to, 0o755); err != nil {
-		return fmt.Errorf("fetching a source: %w", err)
+		return fmt.Errorf("fetching the source package: %w", err)
 	}
 	known, err := a.run(ctx, "", "apt-cache", "madison", p.Source)
 	if err != nil {
-		return fmt.Errorf("looking for a source: %w", err)
+		return fmt.Errorf("looking for the source package: %w", err)
 	}
 	if has := versions(known, p.Source, "Sources"); !slices.Contains(has, p.SourceVersion) {
 		return departed(p, has)
 	}
 	a.progress(fmt.Sprintf("fetching the source %s %s", p.Source, p.SourceVersion))
 	if _, err := a.run(ctx, to, "apt-get", "source", "--download-only", "--only-source", p.Source+"="+p.SourceVersion); err != nil {
-		return fmt.Errorf("fetching a source: %w; if the mirror does not have that file, try again later or name another in the machine's apt sources", err)
+		return fmt.Errorf("fetching the source package: %w; if the mirror does not have that file, try again later or set another mirror in the machine's apt sources", err)
 	}
 	if _, err := os.Stat(filepath.Join(to, p.description())); err != nil {
-		return fmt.Errorf("fetching a source: apt fetched no %s: %w", p.description(), err)
+		return fmt.Errorf("fetching the source package: apt did not download %s: %w", p.description(), err)
 	}
 	if p.binNMU() != "" {
 		return a.fetchEntry(ctx, p, to)

@@ -42,7 +42,7 @@ func copySources(root, dir string) error {
 		path := filepath.Join(root, sourcesDir, e.Name())
 		info, err := os.Stat(path)
 		if err == nil && info.Size() > maxSourcesBytes {
-			err = fmt.Errorf("%s has %d bytes, at most %d", path, info.Size(), maxSourcesBytes)
+			err = fmt.Errorf("%s has %d bytes, at most %d are allowed", path, info.Size(), maxSourcesBytes)
 		}
 		if err != nil {
 			return err

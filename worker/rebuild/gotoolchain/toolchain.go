@@ -49,7 +49,7 @@ type Toolchain struct {
 func Fetch(ctx context.Context, version, goos, goarch string) (*Toolchain, error) {
 	version = strings.TrimPrefix(version, "go")
 	if !versionForm.MatchString(version) {
-		return nil, fmt.Errorf("%w: %q is not a complete version of Go; want one such as 1.26.8, and not older than 1.21, because older releases cannot be reproduced", ErrToolchain, version)
+		return nil, fmt.Errorf("%w: %q is not a supported Go version; give a complete version such as 1.26.8. Releases before 1.21 cannot be reproduced", ErrToolchain, version)
 	}
 	t := &Toolchain{Version: version, OS: goos, Arch: goarch}
 	dir, err := os.MkdirTemp("", "gavel-toolchain-")
@@ -75,20 +75,20 @@ func Fetch(ctx context.Context, version, goos, goarch string) (*Toolchain, error
 	case ctx.Err() != nil:
 		return nil, ctx.Err()
 	case err != nil && broken == nil && m.Error != "":
-		return nil, fmt.Errorf("%w: the go command says %s", ErrToolchain, lastLines(m.Error))
+		return nil, fmt.Errorf("%w: the go command failed: %s", ErrToolchain, lastLines(m.Error))
 	case err != nil:
 		return nil, fmt.Errorf("%w: %w", ErrToolchain, err)
 	case broken != nil || m.Zip == "" || m.Sum == "":
-		return nil, fmt.Errorf("%w: the go command says %s", ErrToolchain, lastLines(out))
+		return nil, fmt.Errorf("%w: unexpected output from the go command: %s", ErrToolchain, lastLines(out))
 	}
 	t.zip, t.Sum = m.Zip, m.Sum
 	// The go command checked the module only when it downloaded it, which may be long ago.
 	sum, err := dirhash.HashZip(t.zip, dirhash.Hash1)
 	if err != nil {
-		return nil, fmt.Errorf("%w: reading its module: %w", ErrToolchain, err)
+		return nil, fmt.Errorf("%w: reading the toolchain module: %w", ErrToolchain, err)
 	}
 	if sum != t.Sum {
-		return nil, fmt.Errorf("%w: %s has the sum %s, want %s; run go clean -modcache and try again", ErrToolchain, t.zip, sum, t.Sum)
+		return nil, fmt.Errorf("%w: %s has checksum %s, want %s; run go clean -modcache and try again", ErrToolchain, t.zip, sum, t.Sum)
 	}
 	return t, nil
 }
@@ -112,7 +112,7 @@ func run(ctx context.Context, dir string, env []string, args ...string) (string,
 		return "", ctx.Err()
 	}
 	if err == nil && out.Len() > maxAnswerBytes {
-		err = errors.New("the go command printed too much")
+		err = errors.New("the go command's output exceeds the size limit")
 	}
 	if err != nil {
 		return out.String(), fmt.Errorf("go %s: %w: %s", strings.Join(args, " "), err, lastLines(failed.String()+out.String()))
@@ -138,7 +138,7 @@ func program(name string) bool {
 func (t *Toolchain) Unpack(ctx context.Context, dir string) ([]build.Expected, error) {
 	r, err := zip.OpenReader(t.zip)
 	if err != nil {
-		return nil, fmt.Errorf("%w: reading its module: %w", ErrToolchain, err)
+		return nil, fmt.Errorf("%w: reading the toolchain module: %w", ErrToolchain, err)
 	}
 	defer r.Close()
 	if err := os.MkdirAll(dir, 0o755); err != nil {
@@ -151,12 +151,12 @@ func (t *Toolchain) Unpack(ctx context.Context, dir string) ([]build.Expected, e
 	defer root.Close()
 	var published []build.Expected
 	if len(r.File) > maxFiles {
-		return nil, fmt.Errorf("%w: its module has %d files, at most %d", ErrToolchain, len(r.File), maxFiles)
+		return nil, fmt.Errorf("%w: the toolchain module has %d files, at most %d are allowed", ErrToolchain, len(r.File), maxFiles)
 	}
 	for _, f := range r.File {
 		name, ok := strings.CutPrefix(f.Name, t.module()+"/")
 		if !ok || !build.CleanPath(name) || ctx.Err() != nil {
-			return nil, errors.Join(ctx.Err(), fmt.Errorf("%w: its module has a file with the invalid name %q", ErrToolchain, f.Name))
+			return nil, errors.Join(ctx.Err(), fmt.Errorf("%w: the toolchain module has a file with the invalid name %q", ErrToolchain, f.Name))
 		}
 		t.Files++
 		if program(name) {
@@ -173,7 +173,7 @@ func (t *Toolchain) Unpack(ctx context.Context, dir string) ([]build.Expected, e
 	}
 	slices.SortFunc(published, func(a, b build.Expected) int { return strings.Compare(a.Path, b.Path) })
 	if len(published) == 0 || len(published) > build.MaxExpected {
-		return nil, fmt.Errorf("%w: its module has %d programs, want 1 to %d", ErrToolchain, len(published), build.MaxExpected)
+		return nil, fmt.Errorf("%w: the toolchain module has %d programs, want 1 to %d", ErrToolchain, len(published), build.MaxExpected)
 	}
 	return published, nil
 }
@@ -190,7 +190,7 @@ func source(name string) string {
 // content opens a file of the module. It fails if the module is larger than maxBytes.
 func (t *Toolchain) content(f *zip.File) (io.ReadCloser, error) {
 	if t.Bytes += int64(f.UncompressedSize64); f.UncompressedSize64 > maxBytes || t.Bytes > maxBytes {
-		return nil, fmt.Errorf("%w: its module has more than %d bytes", ErrToolchain, int64(maxBytes))
+		return nil, fmt.Errorf("%w: the toolchain module has more than %d bytes", ErrToolchain, int64(maxBytes))
 	}
 	return f.Open() // the reader returns at most the declared size and checks the checksum
 }

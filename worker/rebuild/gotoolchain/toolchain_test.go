@@ -121,7 +121,7 @@ func TestFetchRepeatsWhatTheGoCommandSays(t *testing.T) {
 	t.Setenv("GOPROXY", "file://"+filepath.ToSlash(proxy))
 	t.Setenv("GOMODCACHE", t.TempDir())
 	_, err := Fetch(t.Context(), "1.26.8", "linux", "amd64")
-	if !errors.Is(err, ErrToolchain) || strings.Contains(err.Error(), `"Error"`) || !strings.Contains(err.Error(), "the go command says golang.org/toolchain@v0.0.1-go1.26.8.linux-amd64: reading file://") {
+	if !errors.Is(err, ErrToolchain) || strings.Contains(err.Error(), `"Error"`) || !strings.Contains(err.Error(), "the go command failed: golang.org/toolchain@v0.0.1-go1.26.8.linux-amd64: reading file://") {
 		t.Errorf("%v", err)
 	}
 }
