@@ -7,6 +7,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	gavelv1 "gavel/api/gavel/v1"
+	"gavel/internal/reapi/buildevents"
 	"gavel/raftfsm/wire"
 )
 
@@ -47,6 +48,7 @@ type head struct {
 	FirstMillis, LastMillis, StateMillis int64
 	TookMillis, Bytes                    int64
 	Cached, Built, Failed, Differing     int64
+	Caught                               int64 // is encoded only if it is not 0
 }
 
 // Code is the canonical encoding.
@@ -58,6 +60,9 @@ func (h *head) Code(c *wire.Coder) {
 	}
 	for _, n := range []*int64{&h.FirstMillis, &h.LastMillis, &h.StateMillis, &h.TookMillis, &h.Bytes, &h.Cached, &h.Built, &h.Failed, &h.Differing} {
 		c.I64(n)
+	}
+	if c.More(h.Caught != 0) {
+		c.I64(&h.Caught)
 	}
 }
 
@@ -91,9 +96,12 @@ func (h *head) count(n *gavelv1.InvocationNote, room int64) (listed bool) {
 	case gavelv1.InvocationNote_KIND_FAILED:
 		h.Failed++
 	case gavelv1.InvocationNote_KIND_DIFFERS:
-		h.Differing++
+		if h.Differing++; refutes(n) {
+			h.State = buildevents.Failed
+		}
 		return h.Bytes < room
 	case gavelv1.InvocationNote_KIND_CAUGHT:
+		h.Caught++
 		return h.Bytes < room
 	case gavelv1.InvocationNote_KIND_CONSOLE:
 		return h.Bytes < room-room/4

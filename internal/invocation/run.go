@@ -6,6 +6,7 @@ import (
 	"cmp"
 	"maps"
 	"slices"
+	"strings"
 	"time"
 
 	gavelv1 "gavel/api/gavel/v1"
@@ -30,15 +31,19 @@ type Run struct {
 	First, Last            time.Time // of its notes
 	// How many actions there were of each kind. One that differs is also counted as built or failed.
 	Cached, Built, Failed, Differing int
+	// Caught counts the actions of which a result was rejected.
+	Caught int
 
 	// Store.Load fills the lists.
 	Actions                                 []*gavelv1.InvocationNote // in the order of their answers
 	Slowest, Failures, Differences, Catches []*gavelv1.InvocationNote // the first ones
 	Targets, Tests                          []*gavelv1.InvocationNote // those that failed first, then by name
 	Console                                 []*gavelv1.InvocationNote // in order
+	Refutations                             []*gavelv1.InvocationNote // all wrong results that Bazel was given; they fail the run
 
-	stateAt time.Time
-	bytes   int64
+	verified map[uint64]*gavelv1.ActionTimes // of early answers, by their steps
+	stateAt  time.Time
+	bytes    int64
 }
 
 // Outcome says whether the run worked. It is empty if Bazel sent no events and no action has failed.
@@ -56,6 +61,12 @@ func (r *Run) Outcome() overview.Outcome {
 	return ""
 }
 
+// Jobs reports whether the invocation is a gavel run. Each of its jobs is a build.
+func (r *Run) Jobs() bool { return strings.HasPrefix(r.ID, buildevents.JobsPrefix) }
+
+// CachedFailure reports whether a note is about a job whose failure came from the cache.
+func CachedFailure(n *gavelv1.InvocationNote) bool { return n.Detail == buildevents.CachedFailure }
+
 // Bad reports whether a note is about an action, a target or a test that failed.
 func Bad(n *gavelv1.InvocationNote) bool {
 	switch n.Kind {
@@ -67,7 +78,12 @@ func Bad(n *gavelv1.InvocationNote) bool {
 	return n.Kind == gavelv1.InvocationNote_KIND_FAILED
 }
 
-// final reports whether Bazel has said how a run ended. No later note changes that.
+// refutes reports whether a note says that Bazel was given a wrong result.
+func refutes(n *gavelv1.InvocationNote) bool {
+	return n.Kind == gavelv1.InvocationNote_KIND_DIFFERS && n.Detail == buildevents.NotConfirmed
+}
+
+// final reports whether Bazel has said how a run ended. Only a refuted answer changes that.
 func final(state string) bool { return state == buildevents.Succeeded || state == buildevents.Failed }
 
 // add counts what one coordinator was told.
@@ -79,12 +95,12 @@ func (r *Run) add(h *head) {
 	if last.After(r.Last) {
 		r.Last = last
 	}
-	if h.State != "" && !final(r.State) && (final(h.State) || stateAt.After(r.stateAt)) {
+	if h.State == buildevents.Failed || h.State != "" && !final(r.State) && (final(h.State) || stateAt.After(r.stateAt)) {
 		r.State, r.stateAt = h.State, stateAt
 	}
 	r.Command, r.Commit, r.TookMillis = cmp.Or(r.Command, h.Command), cmp.Or(r.Commit, h.Commit), max(r.TookMillis, h.TookMillis)
 	r.Cached, r.Built, r.Failed, r.Differing = r.Cached+int(h.Cached), r.Built+int(h.Built), r.Failed+int(h.Failed), r.Differing+int(h.Differing)
-	r.bytes += h.Bytes
+	r.Caught, r.bytes = r.Caught+int(h.Caught), r.bytes+h.Bytes
 }
 
 // list sorts notes into the lists. Bazel sends events again after a broken connection, and these count once.
@@ -100,6 +116,7 @@ func (r *Run) list(notes []*gavelv1.InvocationNote) {
 			of[n.Target] = n
 		}
 	}
+	r.verified = map[uint64]*gavelv1.ActionTimes{}
 	for _, n := range notes {
 		switch n.Kind {
 		case gavelv1.InvocationNote_KIND_CACHED, gavelv1.InvocationNote_KIND_BUILT:
@@ -108,7 +125,11 @@ func (r *Run) list(notes []*gavelv1.InvocationNote) {
 			r.Actions = append(r.Actions, n)
 			single(&r.Failures, n)
 		case gavelv1.InvocationNote_KIND_DIFFERS:
-			single(&r.Differences, n)
+			if single(&r.Differences, n); refutes(n) {
+				r.Refutations = append(r.Refutations, n)
+			}
+		case gavelv1.InvocationNote_KIND_VERIFIED:
+			r.verified[n.Times.GetStep()] = n.Times
 		case gavelv1.InvocationNote_KIND_CAUGHT:
 			single(&r.Catches, n)
 		case gavelv1.InvocationNote_KIND_TARGET:

@@ -146,9 +146,12 @@ func (s *Store) List(ctx context.Context, id string) ([]*Run, error) {
 			r.State = buildevents.Ended // the proxy or the coordinator that Bazel spoke to has died
 		}
 	}
-	return slices.SortedFunc(maps.Values(runs), func(a, b *Run) int {
-		return cmp.Or(b.First.Compare(a.First), cmp.Compare(a.ID, b.ID), wire.Compare32(a.Account, b.Account))
-	}), err
+	return slices.SortedFunc(maps.Values(runs), NewestFirst), err
+}
+
+// NewestFirst orders runs by their first notes. It returns 0 only for the same run.
+func NewestFirst(a, b *Run) int {
+	return cmp.Or(b.First.Compare(a.First), cmp.Compare(a.ID, b.ID), wire.Compare32(a.Account, b.Account))
 }
 
 // Load fills the lists of a run that List has returned.

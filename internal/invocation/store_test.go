@@ -9,6 +9,7 @@ import (
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/internal/overview"
 	"gavel/internal/reapi/buildevents"
+	"gavel/raftfsm/wire"
 )
 
 type note = gavelv1.InvocationNote
@@ -91,5 +92,17 @@ func TestTidyRemovesExpiredRunsAndBatchesWithoutAHead(t *testing.T) {
 	}
 	if rows, _ := stored(t, s); rows != 2 || len(load(t, s, "kept").Actions) != 1 {
 		t.Errorf("%d rows stay, want the head and the batch of one run", rows)
+	}
+}
+
+func TestAHeadReadsWithAndWithoutItsCatches(t *testing.T) {
+	h := &head{Batches: 1, ID: "run", Built: 3, Caught: 2}
+	counted := wire.Encode(h)
+	if got := readHead(counted); *got != *h {
+		t.Errorf("the head reads as %+v", got)
+	}
+	h.Caught = 0
+	if got := readHead(counted[:len(counted)-8]); *got != *h {
+		t.Errorf("a head that ends before the count reads as %+v", got)
 	}
 }

@@ -134,7 +134,7 @@ func (s *Server) about(ctx context.Context, in interface {
 		return q, status.Error(codes.PermissionDenied, "your key has no account in this farm; ask its admin for one")
 	}
 	if q.Instance = in.GetInstanceName(); len(q.Instance) > maxInstanceBytes {
-		return q, status.Errorf(codes.InvalidArgument, "the instance name has %d bytes, at most %d", len(q.Instance), maxInstanceBytes)
+		return q, status.Errorf(codes.InvalidArgument, "the instance name has %d bytes, at most %d are allowed", len(q.Instance), maxInstanceBytes)
 	}
 	d, blake3, err := frontend.ActionOf(in.GetActionDigest(), in.GetDigestFunction())
 	if err != nil {
@@ -146,7 +146,7 @@ func (s *Server) about(ctx context.Context, in interface {
 	} else if q.Action = d; claim != "" {
 		q.claimed = true
 		if q.Blake3, err = cas.ParseDigest(claim); err != nil {
-			return q, status.Errorf(codes.InvalidArgument, "the action's name by BLAKE3: %v", err)
+			return q, status.Errorf(codes.InvalidArgument, "the action's BLAKE3 digest: %v", err)
 		}
 	}
 	return q, nil
@@ -248,7 +248,7 @@ func (s *Server) UpdateActionResult(ctx context.Context, in *repb.UpdateActionRe
 	case q.origin == assured.Client && s.config.Note != nil:
 		return s.take(ctx, q, in.ActionResult)
 	case q.origin == assured.Client || q.Action == cas.Digest{}:
-		return nil, status.Error(codes.PermissionDenied, "the action cache takes only results that this farm delivered, and has them already")
+		return nil, status.Error(codes.PermissionDenied, "the action cache takes only results that this farm delivered, and the farm stores those automatically")
 	}
 	q.anyInstance = q.origin == assured.Unnamed && q.Instance == ""
 	return in.ActionResult, s.Keep(ctx, q, nil, in.ActionResult)

@@ -388,7 +388,10 @@ func TestTheCacheJudgesByTheRow(t *testing.T) {
 		if err := w.update(); err != nil {
 			t.Fatalf("%s: %v", name, err)
 		}
-		_, own := w.get(owner)
+		r, own := w.get(owner)
+		if marked := pipeline.IsNotReproducible(r); marked != (name == "flaky") {
+			t.Errorf("%s: marked as not reproducible: %v", name, marked)
+		}
 		_, others := w.get(other)
 		if (own == nil) != c.own || (others == nil) != c.others {
 			t.Errorf("%s: its owner gets %v, and others %v", name, own, others)

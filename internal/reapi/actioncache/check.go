@@ -29,7 +29,7 @@ type checked struct {
 	public bool
 }
 
-var errOtherAction = errors.New("the build that it names was of another action")
+var errOtherAction = errors.New("the build that the result refers to ran a different action")
 
 // said returns the fields of a result's metadata that are kept: no text that a client may choose.
 func said(m *repb.ExecutedActionMetadata) *repb.ExecutedActionMetadata {
@@ -44,7 +44,7 @@ func said(m *repb.ExecutedActionMetadata) *repb.ExecutedActionMetadata {
 // translated the action. row is the action's number if the build is a shift, or -1.
 func (s *Server) check(ctx context.Context, caller build.ID, d cas.Digest, p *pipeline.Prepared, b *build.Build, row int, r *repb.ActionResult) (*checked, error) {
 	if b.Requester != caller || b.State != build.Settled && b.State != build.Pricing {
-		return nil, errors.New("the build that it names is not yours, or has no result yet")
+		return nil, errors.New("the build that the result refers to is not yours, or has no result yet")
 	}
 	if p != nil {
 		return s.compare(ctx, caller, p, b, row, r)
@@ -86,7 +86,7 @@ func (s *Server) compare(ctx context.Context, caller build.ID, p *pipeline.Prepa
 		got.StderrRaw = nil
 	}
 	if !proto.Equal(got, want) || run != nil && !(inlines(r.StdoutRaw, run.Stdout) && inlines(r.StderrRaw, run.Stderr)) {
-		return nil, errors.New("the build that it names delivered something else")
+		return nil, errors.New("the build that the result refers to delivered a different result")
 	}
 	got.StdoutRaw, got.StderrRaw, got.ExecutionMetadata = r.StdoutRaw, r.StderrRaw, said(r.ExecutionMetadata)
 	c := &checked{Prepared: p, result: got, public: m.Status == build.StatusExited}
@@ -105,7 +105,7 @@ func (s *Server) compare(ctx context.Context, caller build.ID, p *pipeline.Prepa
 	if missing, err := s.config.Blobs.View(caller).Missing(ctx, digestsOf(c.streams)); err != nil {
 		return nil, err
 	} else if len(missing) > 0 {
-		return nil, fmt.Errorf("its stream %s is not uploaded", missing[0])
+		return nil, fmt.Errorf("its stdout or stderr blob %s has not been uploaded", missing[0])
 	}
 	c.public = c.public && !p.Action.Test && hasAll(m, p.Action.Outputs)
 	pipeline.Describe(got.ExecutionMetadata, false, pipeline.ComparedOf(p.Action, m, b.StreamsCompared(), row))

@@ -50,7 +50,7 @@ func digestsOf(blobs []blob) (ds []cas.Digest) {
 // coordinator of a release mirrors the entry and gives it to nobody.
 func wrapped(r wire.Record) []byte { return wire.Append([]byte{0}, r) }
 
-var errNotWrapped = errors.New("the entry has a bare result")
+var errNotWrapped = errors.New("the cache entry's result lacks its prefix byte")
 
 // unwrap reads what wrapped has made.
 func (e *entry) unwrap(r wire.Record) error {

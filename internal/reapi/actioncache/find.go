@@ -83,7 +83,7 @@ func (c *Config) give(ctx context.Context, to reader, q Query, o assurance.Order
 	blobs := slices.Concat(e.Blobs, k.Streams)
 	if k.Owner != to.id && !c.inTeam(to, k.author) {
 		if !e.Verified || to.Outsider || q.Action == (cas.Digest{}) {
-			return nil, nil, errors.New("it is not for strangers")
+			return nil, nil, errors.New("the result is not shared with other accounts")
 		}
 		if err := c.Blobs.Holds(ctx, to.id, q.Action); err != nil {
 			return nil, nil, err
@@ -102,6 +102,15 @@ func (c *Config) give(ctx context.Context, to reader, q Query, o assurance.Order
 	}
 	if len(r.ExecutionMetadata.AuxiliaryMetadata) == 0 { // it was kept by a release, or under rules without an annex
 		pipeline.Describe(r.ExecutionMetadata, false, nil)
+	}
+	if !e.Verified { // the build decides, because entries of releases have no mark
+		b, err := c.Build(ctx, id)
+		if err != nil {
+			return nil, nil, err
+		}
+		if b.RowAssurance(row).Verdict == assurance.NotReproducible {
+			pipeline.MarkNotReproducible(r.ExecutionMetadata)
+		}
 	}
 	return r, k, c.Blobs.Share(ctx, to.id, digestsOf(blobs))
 }
@@ -134,7 +143,7 @@ func (c *Config) sameRoute(ctx context.Context, to reader, k placed) error {
 	}
 	at, err := c.Platforms(to.account).Place(ctx, asked)
 	if err == nil && routeOf(at) != k.route {
-		err = errors.New("its platform means something else now")
+		err = errors.New("the farm's platform settings for this action have changed")
 	}
 	return err
 }

@@ -71,12 +71,12 @@ func (s *Server) Keep(ctx context.Context, q Query, prepared *pipeline.Prepared,
 // terms, and may have left the route out.
 func builtAt(b *build.Build, at action.Place) error {
 	if at.Pool != "" && at.Pool != b.Terms.Pool || at.Kind != "" && at.Kind != b.Terms.Kind {
-		return errors.New("the build that it names ran on other machines than its platform asks for")
+		return errors.New("the build that the result refers to ran on machines that do not match the action's platform")
 	}
 	return nil
 }
 
-var errDoNotCache = errors.New("it has do_not_cache, so no result of it is kept")
+var errDoNotCache = errors.New("the action sets do_not_cache, so its result is not kept")
 
 // unclaimed returns a query without a name by BLAKE3 that is not the action's.
 func (s uploads) unclaimed(ctx context.Context, q Query) Query {
@@ -100,7 +100,7 @@ func (s entries) store(ctx context.Context, who reader, q Query, c *checked, ver
 		e.Result = wrapped(k)
 	}
 	if err != nil || failed != nil || e.Result == nil || len(e.Result) > maxResultBytes {
-		return status.Errorf(codes.InvalidArgument, "a result of %d bytes, at most %d", len(k.Result), maxResultBytes)
+		return status.Errorf(codes.InvalidArgument, "the result has %d bytes, but at most %d are allowed", len(k.Result), maxResultBytes)
 	}
 	var all []string
 	for _, n := range q.names() {
@@ -126,7 +126,7 @@ func (s entries) store(ctx context.Context, who reader, q Query, c *checked, ver
 // outcomeOf returns what an account's build has made of an action, although that is not kept. r names the build.
 func (s *Server) outcomeOf(ctx context.Context, who reader, d cas.Digest, p *pipeline.Prepared, b *build.Build, row int, r *repb.ActionResult) (*outcome, error) {
 	if b.Requester != who.account {
-		return nil, errors.New("the build is another account's")
+		return nil, errors.New("the build belongs to another account")
 	}
 	if p == nil && s.config.Platforms == nil {
 		return nil, nil

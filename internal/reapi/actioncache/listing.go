@@ -155,7 +155,7 @@ func (w *walk) result(r *repb.ActionResult) error {
 	for _, p := range []*repb.Digest{r.StdoutDigest, r.StderrDigest} {
 		if p.GetHash() != "" || p.GetSizeBytes() != 0 { // some clients leave an empty message for no output
 			if _, err := w.need(p); err != nil {
-				return fmt.Errorf("a stream: %w", err)
+				return fmt.Errorf("stdout or stderr: %w", err)
 			}
 		}
 	}
@@ -225,7 +225,7 @@ func (w *walk) add(p string, x leaf) error {
 		return malformed("only a directory may have an empty path")
 	}
 	if old, twice := w.leaves[p]; twice && old != x {
-		return malformed("%.200q has two contents", p)
+		return malformed("%.200q is listed twice with different contents", p)
 	}
 	w.leaves[p] = x
 	return w.count(int64(len(p)))
@@ -273,7 +273,7 @@ func (w *walk) output(p string, d *repb.OutputDirectory) error {
 			return err
 		}
 		if said, _ := parseDigest(d.RootDirectoryDigest, w.blake3); said != digestOf(root, w.blake3) {
-			return malformed("its root directory is not that of its tree")
+			return malformed("its root directory does not match its tree")
 		}
 	}
 	root, err := w.read(d.RootDirectoryDigest)
@@ -290,11 +290,11 @@ func (w *walk) split(raw []byte) (root []byte, children map[cas.Digest][]byte, _
 	for len(raw) > 0 {
 		number, kind, n := protowire.ConsumeTag(raw)
 		if n < 0 || kind != protowire.BytesType {
-			return nil, nil, malformed("its tree is no Tree message")
+			return nil, nil, malformed("its tree is not a Tree message")
 		}
 		value, size := protowire.ConsumeBytes(raw[n:])
 		if size < 0 || number != rootField && number != childField {
-			return nil, nil, malformed("its tree is no Tree message")
+			return nil, nil, malformed("its tree is not a Tree message")
 		}
 		if raw = raw[n+size:]; number == rootField {
 			if root != nil { // a client would merge them, and get files that were never compared

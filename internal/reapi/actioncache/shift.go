@@ -48,7 +48,7 @@ func (s *shifts) put(id build.ID, of *shift) {
 func (s *Server) result(ctx context.Context, caller build.ID, b *build.Build, a *action.Action, row int) (*build.Manifest, error) {
 	i := int(b.Uploader)
 	if i >= len(b.Attempts) || !b.Attempts[i].Stored {
-		return nil, errors.New("the build that it names delivered nothing")
+		return nil, errors.New("the build that the result refers to delivered nothing")
 	}
 	if row < 0 && a.Digest.Sum() != b.Terms.ActionDigest {
 		return nil, errOtherAction
@@ -119,7 +119,7 @@ func (s *Server) run(ctx context.Context, caller build.ID, b *build.Build, a *ac
 func (s *Server) runs(ctx context.Context, caller build.ID, b *build.Build, least int) ([]annex.Run, error) {
 	named := b.DeliveredAnnex()
 	if named == nil {
-		return nil, errors.New("the build that it names delivered no annex")
+		return nil, errors.New("the build that the result refers to delivered no annex")
 	}
 	raw, err := s.reader(ctx, caller)(annex.Digest(named))
 	if err != nil {

@@ -123,7 +123,7 @@ func outline(ctx context.Context, to cas.Store, n name, r *repb.ActionResult) er
 		}
 		d := digestOf(*p.raw, n.blake3)
 		if said := *p.digest; said != nil && (said.Hash != d.Hash || said.SizeBytes != d.Size) {
-			return cas.Malformed(fmt.Errorf("the inline content of %s does not have its digest", p.name))
+			return cas.Malformed(fmt.Errorf("the inline content of %s does not match its digest", p.name))
 		}
 		if err := to.Put(ctx, d, bytes.NewReader(*p.raw)); err != nil {
 			return err

@@ -99,5 +99,5 @@ func (s *Server) fail(ctx context.Context, err error) error {
 		return status.Error(codes.InvalidArgument, err.Error())
 	}
 	s.config.Log.Error("a call of the Remote Asset API failed", "error", err)
-	return status.Error(codes.Internal, "the farm's store of assets failed; try again, and ask its operator if it persists")
+	return status.Error(codes.Internal, "the farm's asset store failed; try again, and ask the farm's operator if the error persists")
 }

@@ -58,7 +58,7 @@ func (s *Server) push(ctx context.Context, q pushRequest, content *repb.Digest, 
 	if ok, err := about.matches(ctx, view, r.content); err != nil {
 		return err
 	} else if !ok {
-		return invalid("blob %s does not have the checksum that %s gives", r.content, checksumQualifier)
+		return invalid("blob %s does not match the checksum in %s", r.content, checksumQualifier)
 	}
 	var names []build.ID
 	for _, uri := range about.uris {
@@ -75,7 +75,7 @@ func recordOf(q pushRequest, content *repb.Digest, who caller) (*record, error) 
 	blobs := q.GetReferencesBlobs()
 	all := slices.Concat([]*repb.Digest{content}, blobs, q.GetReferencesDirectories())
 	if n := len(all) - 1; n > maxReferences {
-		return nil, invalid("the request has %d references, at most %d: put them into a directory", n, maxReferences)
+		return nil, invalid("the request has %d references, but the limit is %d: put them into a directory", n, maxReferences)
 	}
 	ds := make([]cas.Digest, len(all))
 	for i, p := range all {

@@ -50,7 +50,7 @@ func (r *record) Code(c *wire.Coder) {
 	wire.List(c, &r.blobs, maxReferences, codeDigest)
 	wire.List(c, &r.directories, maxReferences, codeDigest)
 	if r.pushedMicros <= 0 {
-		c.Refuse("a record needs the time of its push")
+		c.Refuse("the record has no push time")
 	}
 }
 
@@ -63,7 +63,7 @@ func codeDigest(c *wire.Coder, d *cas.Digest) {
 	c.I64(&size)
 	if c.Decoding() {
 		if *d = cas.OfSum(sum, size); d.Validate() != nil {
-			c.Refuse("%s is no digest", d)
+			c.Refuse("%s is not a digest", d)
 		}
 	}
 }
@@ -146,7 +146,7 @@ func (rs *Records) hasRoom(ctx context.Context, key string) error {
 	n := 0
 	return rs.shelf.Table.Scan(ctx, raw[:shardBytes], func(rows.Row) error {
 		if n++; n >= maxPerShard {
-			return status.Errorf(codes.ResourceExhausted, "the account or its team has pushed some %d names, which is the limit; unused ones go with their blobs", 256*maxPerShard)
+			return status.Errorf(codes.ResourceExhausted, "the account or its team has reached the limit of about %d pushed asset names. An unused name is removed when its blobs are removed", 256*maxPerShard)
 		}
 		return nil
 	})

@@ -63,13 +63,13 @@ func invalid(format string, args ...any) error {
 func subjectOf(q request, directory bool) (s subject, err error) {
 	s = subject{instance: q.GetInstanceName(), directory: directory, uris: q.GetUris(), qualifiers: map[string]string{}}
 	if len(s.uris) == 0 || len(s.uris) > maxURIs || slices.Contains(s.uris, "") {
-		return s, invalid("a request needs 1 to %d URIs, and none may be empty; this one has %d", maxURIs, len(s.uris))
+		return s, invalid("a request needs 1 to %d URIs, and none may be empty; this request has %d", maxURIs, len(s.uris))
 	}
 	_, fetchesBlob := q.(*rapb.FetchBlobRequest)
 	switch f := q.GetDigestFunction(); {
 	case f == repb.DigestFunction_UNKNOWN, f == repb.DigestFunction_SHA256, f == repb.DigestFunction_BLAKE3 && fetchesBlob:
 	default:
-		return s, invalid("digest function %v is not offered for this call, use SHA256", f)
+		return s, invalid("digest function %v is not supported for this call: use SHA256", f)
 	}
 	for _, one := range q.GetQualifiers() {
 		if _, twice := s.qualifiers[one.GetName()]; twice {
@@ -144,7 +144,7 @@ func parseChecksums(sri string) (all []checksum, err error) {
 		}
 	}
 	if len(all) == 0 {
-		return nil, invalid("%s %.200q has no checksum by sha256, sha384, sha512 or sha1", checksumQualifier, sri)
+		return nil, invalid("%s %.200q has no sha256, sha384, sha512 or sha1 checksum", checksumQualifier, sri)
 	}
 	return all, nil
 }

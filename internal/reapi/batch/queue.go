@@ -12,7 +12,7 @@ import (
 const maxWaiting = 100_000
 
 // ErrCrowded is the error of Add when too many rows wait.
-var ErrCrowded = errors.New("too many actions wait for this account")
+var ErrCrowded = errors.New("this account has too many waiting actions")
 
 // Row is an action that waits for its build.
 type Row struct {

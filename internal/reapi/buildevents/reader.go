@@ -21,6 +21,9 @@ const (
 	Ended     = "ended" // Bazel did not say how
 )
 
+// NotConfirmed is the detail of a note of KIND_DIFFERS if Bazel was given a wrong result before the verdict.
+const NotConfirmed = "the early answer was not confirmed"
+
 // A front end repeats the state Running every Heartbeat while Bazel is connected. An invocation without a note for
 // Silence has ended.
 const (

@@ -59,7 +59,7 @@ func (q asker) Ask(ctx context.Context, a *action.Action, client cas.Digest) (_ 
 		return nil, fmt.Errorf("asking %s: %w", w.name, err)
 	}
 	if said.Declined != "" {
-		return nil, fmt.Errorf("%s declines: %.200q", w.name, said.Declined)
+		return nil, fmt.Errorf("%s declined the action: %.200q", w.name, said.Declined)
 	}
 	g := &pipeline.Given{
 		Client: client, Action: a.Digest, Manifest: new(build.Manifest), Worker: w.worker, WorkerName: w.name, Signature: said.Signature,

@@ -22,7 +22,7 @@ func (d *Workers) Fallen(ctx context.Context, in *gavelv1.FallenRequest) (*gavel
 	}
 	defer leave()
 	if !d.farm.Known(account) {
-		return nil, status.Error(codes.PermissionDenied, "only keys with an account of this farm are given direct answers")
+		return nil, status.Error(codes.PermissionDenied, "only keys with an account in this farm get direct answers")
 	}
 	out, err := d.fallen(ctx, account, in.SinceMillis)
 	if err != nil || d.farm.Members == nil {
@@ -35,7 +35,7 @@ func (d *Workers) Fallen(ctx context.Context, in *gavelv1.FallenRequest) (*gavel
 			return nil, err
 		}
 		if err != nil {
-			silent = status.Errorf(codes.FailedPrecondition, "%s does not say which of its direct answers held: start it, and try again (%s)", p.Name, status.Convert(err).Message())
+			silent = status.Errorf(codes.FailedPrecondition, "%s did not report which of its direct answers were confirmed: check that it is running, and try again (%s)", p.Name, status.Convert(err).Message())
 		}
 		out.Answers, out.Direct = append(out.Answers, theirs.GetAnswers()...), out.Direct || theirs.GetDirect()
 	}
@@ -63,7 +63,7 @@ func (d *Workers) FallenHere(ctx context.Context, in *gavelv1.FallenRequest) (*g
 		return nil, err
 	}
 	if len(in.Account) != len(build.ID{}) {
-		return nil, status.Errorf(codes.InvalidArgument, "an account id of %d bytes, want 32", len(in.Account))
+		return nil, status.Errorf(codes.InvalidArgument, "the account id has %d bytes, want 32", len(in.Account))
 	}
 	return d.fallen(ctx, build.ID(in.Account), in.SinceMillis)
 }
@@ -74,7 +74,7 @@ func (d *Workers) fallen(ctx context.Context, account build.ID, since int64) (*g
 	}
 	out, err := d.book.Fallen(ctx, account, since)
 	if errors.Is(err, answers.ErrUntended) {
-		return nil, status.Errorf(codes.FailedPrecondition, "%s gave answers before its last start, and cannot have them confirmed now: its log says why", d.farm.Name)
+		return nil, status.Errorf(codes.FailedPrecondition, "%s cannot confirm the answers that it gave before its last start: see its log for the reason", d.farm.Name)
 	}
 	if err != nil {
 		return nil, status.FromContextError(err).Err()

@@ -58,7 +58,7 @@ func (d *Workers) Serve(stream grpc.BidiStreamingServer[gavelv1.DirectAnswer, ga
 		return status.Error(codes.PermissionDenied, "only workers of a private pool give direct answers")
 	}
 	if !d.farm.Direct {
-		return status.Error(codes.FailedPrecondition, "this coordinator gives no direct answers")
+		return status.Error(codes.FailedPrecondition, "direct answers are turned off on this coordinator")
 	}
 	h := &hand{worker: worker, calls: make(chan *gavelv1.DirectCall), answers: make(chan *gavelv1.DirectAnswer)}
 	h.ctx, h.drop = context.WithCancel(stream.Context())
@@ -122,7 +122,7 @@ func (h *hand) call(ctx context.Context, call *gavelv1.DirectCall, limit time.Du
 		case a := <-answers:
 			return a, nil
 		case <-h.ctx.Done():
-			return nil, errors.New("the worker has gone")
+			return nil, errors.New("the worker has disconnected")
 		case <-ctx.Done():
 			h.drop()
 			return nil, context.Cause(ctx)

@@ -68,7 +68,7 @@ func (b builds) Watch(stream grpc.BidiStreamingServer[gavelv1.WatchRequest, gave
 		mu.Unlock()
 		if !begins {
 			if stop(); len(q.Build) > 0 {
-				return status.Errorf(codes.InvalidArgument, "want a new tag, a build id of 32 bytes, and at most %d watches", 2*raftfsm.MaxUnderWay)
+				return status.Errorf(codes.InvalidArgument, "a watch needs an unused tag and a build id of 32 bytes, and at most %d watches may be open", 2*raftfsm.MaxUnderWay)
 			} else if old != nil {
 				old()
 			}

@@ -12,12 +12,13 @@ import (
 	"gavel/internal/assurance"
 	"gavel/internal/assured"
 	"gavel/internal/reapi/actioncache"
+	"gavel/internal/reapi/frontend"
 	"gavel/internal/reapi/pipeline"
 	"gavel/raftfsm/build"
 )
 
 // errNoKey tells how to use the Remote Execution API from elsewhere.
-var errNoKey = status.Error(codes.Unauthenticated, "this call has no key. Programs of the farm's own machine need none if the farm is private. Everywhere else send a token of gavel keys token, or run gavel proxy and give its address instead of this one")
+var errNoKey = status.Error(codes.Unauthenticated, "this call has no key. Only programs on a private farm's own machine may call without a key. Send a token from gavel keys token, or run gavel proxy and connect to the proxy instead")
 
 // source names an order, and makes it when its pipeline starts.
 type source struct {
@@ -59,7 +60,7 @@ func (d *Door) recorded(o answers.Order) (source, error) {
 		return d.recordedStanding(o)
 	}
 	if d.Local == nil {
-		return source{}, status.Error(codes.FailedPrecondition, "local_key is not set any more")
+		return source{}, status.Error(codes.FailedPrecondition, "these answers were served to callers without a key, but local_key is not set any more")
 	}
 	return source{load: d.localOrder}, nil
 }
@@ -95,7 +96,7 @@ func (c notedCache) GetActionResult(ctx context.Context, q *repb.GetActionResult
 	r, err := c.Server.GetActionResult(ctx, q)
 	if err == nil {
 		if s, err := c.door.session(ctx); err == nil {
-			s.Notes.Cached(ctx, r)
+			frontend.NoteHit(ctx, s.Notes, q, r)
 		}
 	}
 	return r, err

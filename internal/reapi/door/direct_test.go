@@ -48,7 +48,7 @@ func TestWhichDirectAnswersAreTaken(t *testing.T) {
 	}{
 		{signed("w2", m, output), "signature"},
 		{signed(worker, &build.Manifest{Status: build.StatusExited, ExitCode: 1}), "did not succeed"},
-		{signed(worker, m), "did not come with it"},
+		{signed(worker, m), "was not sent"},
 		{&gavelv1.DirectAnswer{Declined: "it is busy"}, "it is busy"},
 		{signed(worker, m, output), ""},
 	} {

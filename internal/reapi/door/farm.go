@@ -96,7 +96,7 @@ func (f *farm) ReadLog(ctx context.Context, id [32]byte, follow bool) iter.Seq2[
 	})
 }
 
-var errEnough = errors.New("the reader has had enough")
+var errEnough = errors.New("the reader stopped reading")
 
 // sequence yields the messages of a stream, and then its error.
 func sequence[M any](stream func(send func(*M) error) error) iter.Seq2[*M, error] {

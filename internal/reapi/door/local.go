@@ -72,7 +72,7 @@ func (d *Door) Keyless(ctx context.Context) (build.ID, bool) {
 func (d *Door) neighbour(ctx context.Context) (*caller, error) {
 	uid, err := localuser.Caller(ctx)
 	if err != nil {
-		return nil, status.Errorf(codes.Unauthenticated, "this call has no key, and the farm cannot find out which user makes it: %v. Run gavel proxy, and give its address instead of this one", err)
+		return nil, status.Errorf(codes.Unauthenticated, "this call has no key, and the farm cannot find out which user is calling: %v. Run gavel proxy and connect to the proxy instead", err)
 	}
 	account, err := d.localAccount()
 	if err != nil {

@@ -94,7 +94,7 @@ func (d *Door) recordedStanding(r answers.Order) (source, error) {
 	var o build.StandingOrder
 	var known bool
 	if d.Farm.FSM.Read(func(st *raftfsm.State) { o, known = st.StandingOrder(r.ID) }); !known {
-		return source{}, errors.New("their token has ended too long ago")
+		return source{}, errors.New("the token that received these answers has expired, and the farm no longer has its record")
 	}
 	logKey, err := seal.NewKey([]byte(r.LogKey))
 	return source{r.ID, func() (*order, error) { return d.standing(r.ID, &o, logKey), nil }}, err

@@ -19,10 +19,10 @@ const renamesAtOnce = 24
 // ActionOf reads the name of the action that a request is about.
 func ActionOf(p *repb.Digest, f repb.DigestFunction_Value) (d cas.Digest, blake3 bool, err error) {
 	if f != repb.DigestFunction_UNKNOWN && f != repb.DigestFunction_SHA256 && f != repb.DigestFunction_BLAKE3 {
-		return d, false, status.Errorf(codes.InvalidArgument, "digest function %v is not offered, use SHA256 or BLAKE3", f)
+		return d, false, status.Errorf(codes.InvalidArgument, "digest function %v is not supported: use SHA256 or BLAKE3", f)
 	}
 	if d, err = cas.FromProto(p); err != nil {
-		return d, false, status.Errorf(codes.InvalidArgument, "action: %v", err)
+		return d, false, status.Errorf(codes.InvalidArgument, "invalid action digest: %v", err)
 	}
 	return d, f == repb.DigestFunction_BLAKE3, nil
 }
@@ -44,7 +44,7 @@ func Untranslated(ctx context.Context, log *slog.Logger, err error) error {
 		return status.FromContextError(ctx.Err()).Err()
 	}
 	log.Error("translating names of blobs", "error", err)
-	return status.Error(codes.Internal, "the farm cannot translate names by BLAKE3; ask its operator")
+	return status.Error(codes.Internal, "the farm cannot translate BLAKE3 digests; ask its operator")
 }
 
 // rename calls the session's Rename when it is its turn.

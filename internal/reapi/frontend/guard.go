@@ -86,7 +86,7 @@ func (c guardCodec) Unmarshal(data mem.BufferSlice, to any) (err error) {
 		return c.CodecV2.Unmarshal(data, to)
 	}
 	if data.Len() > api.MaxMessageBytes && !listsBlobs(m) {
-		refuse(m, status.Newf(codes.ResourceExhausted, "the message has %d bytes, at most %d", data.Len(), api.MaxMessageBytes))
+		refuse(m, status.Newf(codes.ResourceExhausted, "the message has %d bytes, at most %d are allowed", data.Len(), api.MaxMessageBytes))
 		return nil
 	}
 	of := m.ProtoReflect().Descriptor()

@@ -28,7 +28,7 @@ func reservedIn(name string) string {
 // checkInstance refuses the name of an instance that cannot begin the names of blobs and operations.
 func checkInstance(name string) error {
 	if len(name) > maxInstanceBytes {
-		return status.Errorf(codes.InvalidArgument, "the instance name has %d bytes, at most %d", len(name), maxInstanceBytes)
+		return status.Errorf(codes.InvalidArgument, "the instance name has %d bytes, at most %d are allowed", len(name), maxInstanceBytes)
 	}
 	if word := reservedIn(name); word != "" {
 		return status.Errorf(codes.InvalidArgument, "the instance name %q has the segment %q, which the Remote Execution API reserves: choose another name", name, word)

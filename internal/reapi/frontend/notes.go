@@ -65,10 +65,13 @@ func Bounded(n *gavelv1.InvocationNote) *gavelv1.InvocationNote {
 	}
 	out := &gavelv1.InvocationNote{
 		Kind: n.Kind, Invocation: cut(n.Invocation), Target: cut(n.Target), Mnemonic: cut(n.Mnemonic), Output: cut(n.Output), Detail: cut(n.Detail),
-		RunMillis: n.RunMillis, AnswerMillis: n.AnswerMillis, Row: n.Row, Sequence: n.Sequence,
+		RunMillis: n.RunMillis, AnswerMillis: n.AnswerMillis, Row: n.Row, Sequence: n.Sequence, AskedWallMillis: n.AskedWallMillis, Times: copyTimes(n.Times),
 	}
 	if len(n.Build) == 32 {
 		out.Build = n.Build
+	}
+	if len(n.Action) == 32 && n.ActionBytes > 0 {
+		out.Action, out.ActionBytes, out.Blake3 = n.Action, n.ActionBytes, n.Blake3
 	}
 	if len(n.Console) <= buildevents.MaxSealedBytes && len(n.Order) <= 32 {
 		out.Console, out.Order = n.Console, n.Order
@@ -116,16 +119,40 @@ func (n *Notes) Flush() {
 }
 
 // Cached notes that the action cache answered the call of ctx with a result.
-func (n *Notes) Cached(ctx context.Context, r *repb.ActionResult) {
-	n.add(noteOf(gavelv1.InvocationNote_KIND_CACHED, metadataOf(ctx), r))
+func (n *Notes) Cached(ctx context.Context, r *repb.ActionResult) { NoteHit(ctx, n, nil, r) }
+
+// NoteHit is Notes.Cached with the request, which names the action.
+func NoteHit(ctx context.Context, n *Notes, q *repb.GetActionResultRequest, r *repb.ActionResult) {
+	m := metadataOf(ctx)
+	note := noteOf(gavelv1.InvocationNote_KIND_CACHED, m, r)
+	if d, blake3, err := ActionOf(q.GetActionDigest(), q.GetDigestFunction()); err == nil {
+		named{action: d, blake3: blake3}.addTo(note)
+	}
+	n.add(note)
+	n.stillDiffers(m, r)
+}
+
+// addTo names the action in its note, so that a later run can be compared with it.
+func (n named) addTo(note *gavelv1.InvocationNote) {
+	note.Action, note.ActionBytes, note.Blake3 = new(n.action.Sum())[:], n.action.Size, n.blake3
+}
+
+// stillDiffers notes a result from the cache that did not reproduce when it was built.
+func (n *Notes) stillDiffers(m *repb.RequestMetadata, r *repb.ActionResult) {
+	if pipeline.IsNotReproducible(r) {
+		note := noteOf(gavelv1.InvocationNote_KIND_DIFFERS, m, r)
+		note.Detail = "from the cache; its results differed when it was built"
+		n.add(note)
+	}
 }
 
 // whenVerified notes an action whose results differ, or of which a result was rejected, when its answer has a verdict.
-func (n *Notes) whenVerified(m *repb.RequestMetadata, a pipeline.Answer) {
+// It also notes how long the verdict of an early answer took.
+func (n *Notes) whenVerified(m *repb.RequestMetadata, a pipeline.Answer, step uint64) {
 	note := func(final pipeline.Answer) {
 		differs := noteOf(gavelv1.InvocationNote_KIND_DIFFERS, m, a.Result)
 		if final.Refuted {
-			differs.Detail = "the early answer was not confirmed"
+			differs.Detail = buildevents.NotConfirmed
 		} else if final.Assurance.Verdict == assurance.NotReproducible {
 			differs.Detail = final.Build.Verdict
 		}
@@ -145,26 +172,35 @@ func (n *Notes) whenVerified(m *repb.RequestMetadata, a pipeline.Answer) {
 		note(a)
 	} else if n != nil {
 		go func() { // it ends with the pipeline
+			answered := time.Now()
 			if final, err := a.Final(); err == nil {
 				note(final)
+				times := &gavelv1.ActionTimes{Step: step, VerifyMillis: time.Since(answered).Milliseconds()}
+				if !final.Refuted {
+					times.Confirmations = uint32(final.Assurance.Confirmations)
+				}
+				n.add(&gavelv1.InvocationNote{Kind: gavelv1.InvocationNote_KIND_VERIFIED, Invocation: m.GetToolInvocationId(), Times: times})
 			}
 		}()
 	}
 }
 
 // answered notes how an operation ended whose answer a client has got.
-func (n *Notes) answered(m *repb.RequestMetadata, op *operation, after time.Duration) {
+func (n *Notes) answered(m *repb.RequestMetadata, op *operation, asked time.Time) {
 	op.mu.Lock()
-	answer, id, ran, output := op.response, op.Build, op.ran, op.output
+	answer, id, runMillis, times, output := op.response, op.Build, op.runMillis, op.times, op.output
 	op.mu.Unlock()
 	note := noteOf(gavelv1.InvocationNote_KIND_BUILT, m, answer.Result)
-	note.RunMillis, note.AnswerMillis, note.Output = ran.Milliseconds(), after.Milliseconds(), cmp.Or(note.Output, output)
+	note.RunMillis, note.AnswerMillis, note.Output = runMillis, time.Since(asked).Milliseconds(), cmp.Or(note.Output, output)
+	note.AskedWallMillis, note.Times = asked.UnixMilli(), times
+	op.addTo(note)
 	if note.Build == nil && id != [32]byte{} {
 		note.Build = id[:]
 	}
 	switch end := status.FromProto(answer.Status); {
 	case answer.CachedResult:
 		note.Kind = gavelv1.InvocationNote_KIND_CACHED
+		n.stillDiffers(m, answer.Result)
 	case end.Code() == codes.FailedPrecondition && len(answer.Status.Details) > 0:
 		return // the client uploads what is missing and asks again
 	case end.Code() != codes.OK:

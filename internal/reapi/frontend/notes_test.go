@@ -29,6 +29,9 @@ func (r *rig) noted(want ...string) {
 	defer r.mu.Unlock()
 	var got []string
 	for _, n := range r.notes {
+		if n.Kind == gavelv1.InvocationNote_KIND_VERIFIED {
+			continue // see TestTimesAreNoted
+		}
 		got = append(got, strings.Join(strings.Fields(fmt.Sprint(n.Invocation, " ", n.Kind, " ", n.Target, " ", n.Output, " ", len(n.Build), " ", n.Detail)), " "))
 	}
 	if r.notes = nil; !slices.EqualFunc(got, want, strings.HasPrefix) {
@@ -57,6 +60,51 @@ func TestWhatIsNotedOfActions(t *testing.T) {
 		r.run(ctx, job{Name: "e"})
 		r.noted("run KIND_FAILED //t 32 build ")
 	})
+}
+
+// A result that did not reproduce once came from the cache without any mark.
+func TestResultFromTheCacheStaysNotReproducible(t *testing.T) {
+	onFarm(t, func(r *rig) {
+		ctx, flaky := within(r.Context(), "//t"), job{Name: "a", Flaky: assurance.NotReproducible}
+		for _, cached := range []bool{false, true} {
+			if got := r.run(ctx, flaky); got.CachedResult != cached || !strings.HasPrefix(got.Message, notReproducible) {
+				t.Errorf("from the cache %v, want %v; the message is %q", got.CachedResult, cached, got.Message)
+			}
+			if got := r.run(r.Context(), job{Name: "b"}); strings.Contains(got.Message, notReproducible) {
+				t.Errorf("a reproducible result has the message %q", got.Message)
+			}
+		}
+		r.noted("run KIND_DIFFERS", "run KIND_BUILT", "run KIND_DIFFERS //t out/a 32 from the cache", "run KIND_CACHED")
+	})
+}
+
+func TestTimesAreNoted(t *testing.T) {
+	for _, early := range []bool{false, true} {
+		onFarm(t, func(r *rig) {
+			r.farm.Set(func(s *fakefarm.Settings) { s.Early = early })
+			time.Sleep(time.Minute)
+			r.run(r.Context(), job{Name: "asks the farm again"})
+			for _, j := range []job{{Name: "a", Takes: 3 * time.Second}, {Name: "other"}, {Name: "b", Input: fakefarm.Right("a")}} {
+				r.run(within(r.Context(), j.Name), j)
+			}
+			time.Sleep(time.Minute)
+			r.mu.Lock()
+			defer r.mu.Unlock()
+			of, confirmed := map[string]*gavelv1.InvocationNote{}, 0
+			for _, n := range r.notes {
+				if of[n.Target] = n; n.Times.GetConfirmations() > 0 {
+					confirmed++
+				}
+			}
+			a, b := of["a"], of["b"]
+			if b.Times.After != a.Times.Step || of["other"].Times.After != 0 || b.AskedWallMillis < a.AskedWallMillis+a.AnswerMillis {
+				r.Errorf("b must follow a, and other nothing: %v", r.notes)
+			}
+			if a.RunMillis/1000 != 3 || a.Times.Early != early || (a.Times.VerifyMillis == 0) != early || confirmed != 3 {
+				r.Errorf("with early answers %t the notes are %v", early, r.notes)
+			}
+		})
+	}
 }
 
 func TestBuildEvents(t *testing.T) {

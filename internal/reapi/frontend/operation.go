@@ -14,6 +14,7 @@ import (
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/anypb"
 
+	gavelv1 "gavel/api/gavel/v1"
 	"gavel/internal/reapi/pipeline"
 	"gavel/raftfsm/build"
 )
@@ -26,7 +27,7 @@ const (
 	aliveEvery = 10 * time.Second
 )
 
-var errAbandoned = fmt.Errorf("%w: nobody has followed it for %v", pipeline.ErrCancelled, abandonedAfter)
+var errAbandoned = fmt.Errorf("%w: no client has watched it for %v", pipeline.ErrCancelled, abandonedAfter)
 
 // operation is the execution of one action, which clients follow.
 type operation struct {
@@ -37,7 +38,8 @@ type operation struct {
 	mu sync.Mutex // guards what follows
 	pipeline.Progress
 	response  *repb.ExecuteResponse // nil until it has ended
-	ran       time.Duration         // its command, if it was built alone
+	runMillis int64                 // of its command
+	times     *gavelv1.ActionTimes  // nil unless a worker has run it
 	output    string                // the first one that its action declares
 	changed   chan struct{}         // closed at the next change
 	followers int
@@ -69,18 +71,16 @@ func (op *operation) progress() pipeline.Progress {
 	return op.Progress
 }
 
-// took notes the build that has answered.
-func (op *operation) took(a pipeline.Answer) {
+// took notes the build that has answered, and its times.
+func (op *operation) took(a pipeline.Answer, times *gavelv1.ActionTimes, runMillis int64) {
 	op.mu.Lock()
 	defer op.mu.Unlock()
+	op.times, op.runMillis = times, runMillis
 	if outputs := a.Of.Action.Outputs; len(outputs) > 0 {
 		op.output = outputs[0]
 	}
 	if op.Build = (build.ID{}); a.Build != nil {
 		op.Build, op.Shared = build.ID(a.Build.Id), a.Row >= 0
-		if !op.Shared {
-			op.ran = a.Took()
-		}
 	}
 }
 

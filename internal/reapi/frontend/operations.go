@@ -77,7 +77,7 @@ func (s *Server) WaitOperation(ctx context.Context, q *longrunningpb.WaitOperati
 		return nil, err
 	}
 	if !op.join(true) {
-		return nil, status.Errorf(codes.NotFound, "operation %q ended, because nobody followed it", q.Name)
+		return nil, status.Errorf(codes.NotFound, "operation %q ended, because no client watched it", q.Name)
 	}
 	if q.Timeout != nil {
 		var cancel context.CancelFunc
@@ -131,7 +131,7 @@ func (s *Server) ReadStdout(q *bspb.ReadRequest, to bspb.ByteStream_ReadServer) 
 		return status.Errorf(codes.NotFound, "there is no stream %.100q", q.ResourceName)
 	}
 	if q.ReadOffset < 0 {
-		return status.Errorf(codes.OutOfRange, "offset %d is below zero", q.ReadOffset)
+		return status.Errorf(codes.OutOfRange, "offset %d is negative", q.ReadOffset)
 	}
 	skip := q.ReadOffset
 	return session.Pipeline.ReadLog(to.Context(), [32]byte(raw), func(text []byte, anew bool) error {

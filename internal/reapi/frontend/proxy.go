@@ -71,7 +71,7 @@ func (p *Proxy) GetActionResult(ctx context.Context, q *repb.GetActionResultRequ
 	}
 	r, err := p.results.GetActionResult(assured.WithOrder(assured.AsClient(ctx), session.Pipeline.Order()), q)
 	if err == nil {
-		session.Notes.Cached(ctx, r)
+		NoteHit(ctx, session.Notes, q, r)
 	}
 	return r, err
 }

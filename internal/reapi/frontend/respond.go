@@ -24,23 +24,35 @@ import (
 // maxRemarksBytes bounds the remarks in an answer's message. Its server log has all.
 const maxRemarksBytes = 8 << 10
 
+// notReproducible is a remark on a result, also if it comes from the cache.
+const notReproducible = "This result is not reproducible: the same inputs gave different results. gavel flaky names the cause\n"
+
 // respond executes an action and returns what its client is told.
 func (s *Server) respond(ctx context.Context, session *Session, op *operation, a pipeline.Action) *repb.ExecuteResponse {
+	began := time.Now()
 	answer, err := s.execute(ctx, session, a, op.blake3)
 	out, remarks := &repb.ExecuteResponse{Result: answer.Result, CachedResult: answer.Cached}, ""
 	row := -1
 	switch cause := context.Cause(ctx); {
 	case err == nil && answer.Cached:
+		if pipeline.IsNotReproducible(answer.Result) {
+			id, row, _ := pipeline.BuildOf(answer.Result.ExecutionMetadata.Worker) // without a build there is no link
+			out.Message = strings.TrimSpace(notReproducible + session.whereToLook(id, row, a.Metadata))
+		}
 		return out
 	case err == nil:
-		op.took(answer)
+		times, runMillis := s.timesOf(session, a.Metadata.GetToolInvocationId(), answer, began)
+		op.took(answer, times, runMillis)
 		row = answer.Row
-		session.Notes.whenVerified(a.Metadata, answer)
+		session.Notes.whenVerified(a.Metadata, answer, times.Step)
 		if err, remarks = answer.Fault(), remarksOn(answer); answer.RemarksDigest.Size > 0 {
 			out.ServerLogs = map[string]*repb.LogFile{"gavel": {Digest: answer.RemarksDigest.Proto(), HumanReadable: true}}
 		}
 		if answer.Of.Action.Test && err == nil && remarks == "" && answer.Result.ExitCode != 0 {
 			return out // Bazel would write a message into the test's log
+		}
+		if pipeline.IsNotReproducible(answer.Result) {
+			remarks += notReproducible
 		}
 		for _, warning := range answer.Of.Place.Warnings {
 			remarks += warning + "\n"
@@ -50,7 +62,7 @@ func (s *Server) respond(ctx context.Context, session *Session, op *operation, a
 	case errors.Is(err, cas.ErrNotFound):
 		err = status.Error(codes.FailedPrecondition, err.Error())
 	case s.ctx.Err() != nil:
-		err = status.Error(codes.Unavailable, "the server stops; try again")
+		err = status.Error(codes.Unavailable, "the server is stopping; try again")
 	}
 	where := session.whereToLook(op.progress().Build, row, a.Metadata)
 	out.Status, out.Message = statusOf(err).Proto(), strings.TrimSpace(remarks+where)

@@ -58,7 +58,7 @@ func (s *sealedStreams) read(q *bspb.ReadRequest, to bspb.ByteStream_ReadServer)
 		return true, status.Errorf(codes.OutOfRange, "the offset %d lies outside blob %s", q.ReadOffset, resource.Digest)
 	}
 	if q.ReadLimit < 0 || zstd && q.ReadLimit != 0 {
-		return true, status.Errorf(codes.InvalidArgument, "a read limit of %d; a compressed read takes none", q.ReadLimit)
+		return true, status.Errorf(codes.InvalidArgument, "a compressed read must not have a read limit, but the limit is %d", q.ReadLimit)
 	}
 	if plain = plain[q.ReadOffset:]; q.ReadLimit > 0 {
 		plain = plain[:min(q.ReadLimit, int64(len(plain)))]

@@ -51,20 +51,21 @@ type Session struct {
 type Server struct {
 	repb.UnimplementedExecutionServer
 	longrunningpb.UnimplementedOperationsServer
-	admit   func(context.Context) (*Session, error)
-	onClose func()
-	ops     operations
-	sealed  sealedStreams
-	renames *semaphore.Weighted // of renamesAtOnce
-	ctx     context.Context     // of all operations
-	stop    context.CancelFunc
-	work    sync.WaitGroup
+	admit     func(context.Context) (*Session, error)
+	onClose   func()
+	ops       operations
+	sealed    sealedStreams
+	producers producers
+	renames   *semaphore.Weighted // of renamesAtOnce
+	ctx       context.Context     // of all operations
+	stop      context.CancelFunc
+	work      sync.WaitGroup
 }
 
 // New makes a server. admit returns the session of a call, or why it has none. Close calls onClose when no operation
 // runs any more.
 func New(admit func(context.Context) (*Session, error), onClose func()) *Server {
-	s := &Server{admit: admit, onClose: onClose, ops: operations{byKey: map[key]*operation{}}, renames: semaphore.NewWeighted(renamesAtOnce)}
+	s := &Server{admit: admit, onClose: onClose, ops: operations{byKey: map[key]*operation{}}, producers: newProducers(), renames: semaphore.NewWeighted(renamesAtOnce)}
 	s.ctx, s.stop = context.WithCancel(context.Background())
 	return s
 }
@@ -93,7 +94,7 @@ func (s *Server) Execute(q *repb.ExecuteRequest, stream grpc.ServerStreamingServ
 		return err
 	}
 	if q.InstanceName == api.ImagesInstance {
-		return status.Errorf(codes.InvalidArgument, "the instance %q holds the farm's images and executes nothing: choose another instance name", q.InstanceName)
+		return status.Errorf(codes.InvalidArgument, "the instance %q is reserved for the farm's images and cannot execute actions: choose another instance name", q.InstanceName)
 	}
 	n := named{instance: q.InstanceName, action: d, blake3: blake3}
 	return s.attend(session, n, pipeline.Action{Fresh: q.SkipCacheLookup, Priority: q.GetExecutionPolicy().GetPriority()}, stream)
@@ -139,7 +140,7 @@ func (s *Server) attend(session *Session, n named, a pipeline.Action, stream grp
 	}
 	err := op.follow(stream.Context(), stream.Send)
 	if err == nil {
-		session.Notes.answered(a.Metadata, op, time.Since(began))
+		session.Notes.answered(a.Metadata, op, began)
 	}
 	return err
 }

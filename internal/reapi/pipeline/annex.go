@@ -17,30 +17,31 @@ import (
 	"gavel/raftfsm/build"
 )
 
-// MaxInlineBytes bounds the bytes of both streams together that come within a result, besides their digests. Programs
-// that were written against a release read them there.
+// MaxInlineBytes limits the total size of stdout and stderr that a result carries inline, in addition to their
+// digests. Clients written for earlier releases read the inline copies.
 const MaxInlineBytes = 1 << 20
 
-// Opener returns the bytes of a stream that the store has only encrypted.
+// Opener returns the plain bytes of a stream that the store has only in encrypted form.
 type Opener func(context.Context) ([]byte, error)
 
-// ResultOf returns what a command left as REAPI has it, with the Tree messages that it names, and all its files. run is
-// nil on a farm whose rules have no annex.
+// ResultOf converts a command's result to a REAPI ActionResult. It also returns the Tree messages that the result
+// refers to, and all its files. `run` is nil on a farm whose rules have no annex.
 func ResultOf(a *action.Action, m *build.Manifest, run *annex.Run) (r *repb.ActionResult, trees map[cas.Digest][]byte, files []cas.Digest, err error) {
-	if run != nil && len(m.Outputs) == 0 { // reports, or what a command left at its time limit
+	if run != nil && len(m.Outputs) == 0 { // use the annex's files: test reports, or what the command had written when it timed out
 		m = &build.Manifest{Status: m.Status, ExitCode: m.ExitCode, Signal: m.Signal, Outputs: run.Files}
 	}
 	if r, trees, err = a.Result(m); err != nil || run == nil {
 		return r, trees, filesOf(m), err
 	}
 	r.StdoutDigest, r.StderrDigest = run.Stdout.Plain.Digest().Proto(), run.Stderr.Plain.Digest().Proto()
-	if m.Status == build.StatusMissingOutput { // also for a client that does not look at the answer's status
+	if m.Status == build.StatusMissingOutput { // a client that ignores the response's status must still see a failure
 		r.ExitCode = 1
 	}
 	return r, trees, filesOf(m), nil
 }
 
-// readAnnex returns the runs of a build's action, one for each row.
+// readAnnex reads a build's annex and returns its run records: one for each row of a shift, or one for a lone
+// action.
 func (f *farm) readAnnex(ctx context.Context, a *action.Action, b *gavelv1.Build) ([]annex.Run, error) {
 	if len(b.Annex) != len(build.ID{}) {
 		return nil, status.Errorf(codes.Internal, "build %x was delivered without an annex", b.Id)
@@ -51,7 +52,7 @@ func (f *farm) readAnnex(ctx context.Context, a *action.Action, b *gavelv1.Build
 	}
 	x, err := annex.Decode(raw)
 	if err == nil && len(x.Runs) != max(1, a.Rows()) {
-		err = fmt.Errorf("it has %d runs", len(x.Runs))
+		err = fmt.Errorf("it has %d runs, want %d", len(x.Runs), max(1, a.Rows()))
 	}
 	if err != nil {
 		return nil, status.Errorf(codes.Internal, "the annex of build %x: %v", b.Id, err)
@@ -59,11 +60,11 @@ func (f *farm) readAnnex(ctx context.Context, a *action.Action, b *gavelv1.Build
 	return x.Runs, nil
 }
 
-// addStreams gives an answer what its command printed, and gavel's remarks. It returns the blobs of these that the
-// store has.
+// addStreams adds the command's stdout and stderr and gavel's remarks to an answer. It returns the digests of the
+// streams that are stored unencrypted.
 //
-// A priced pool stores them encrypted. They are stored in the clear only if the coordinators have the key too, or for
-// the action cache, which has always had what a successful command printed, up to MaxInlineBytes.
+// A priced pool stores the streams encrypted. addStreams also stores a plain copy if the coordinators have the key, or
+// if the action cache needs the copy. The cache holds the output of a successful command, up to MaxInlineBytes.
 func (t *translate) addStreams(ctx context.Context, a Action, answer *Answer) (stored []cas.Digest, err error) {
 	r, run, room := answer.Result, answer.run, uint64(MaxInlineBytes)
 	forCache := r.ExitCode == 0 && !a.cacheless && run.Stdout.Plain.Size+run.Stderr.Plain.Size <= room
@@ -80,15 +81,15 @@ func (t *translate) addStreams(ctx context.Context, a Action, answer *Answer) (s
 		open := func(ctx context.Context) ([]byte, error) {
 			raw, err := t.store.patiently(ctx, s.Stored().Digest(), 2*annex.MaxStreamBytes)
 			if err != nil {
-				return nil, fmt.Errorf("reading what the command printed: %w", err)
+				return nil, fmt.Errorf("reading the command's output: %w", err)
 			}
 			return s.Open(t.key, raw)
 		}
 		secret := sealed && t.ownKey && !s.cached
 		var plain []byte
 		if fits || sealed && !secret {
-			if plain, err = open(ctx); errors.Is(err, annex.ErrGarbled) { // clients try again after this code
-				return nil, status.Errorf(codes.Unavailable, "%s: %v. Its worker is at fault: execute the action again", answer.source(), err)
+			if plain, err = open(ctx); errors.Is(err, annex.ErrGarbled) { // clients retry after Unavailable
+				return nil, status.Errorf(codes.Unavailable, "%s: %v. The worker is at fault: execute the action again", answer.source(), err)
 			} else if err != nil {
 				return nil, err
 			}
@@ -112,17 +113,17 @@ func (t *translate) addStreams(ctx context.Context, a Action, answer *Answer) (s
 	return stored, err
 }
 
-// Fault returns why a command that has ended gives no result that a client may use, or nil. The client gets what
-// there is all the same.
+// Fault returns the reason why a finished command's result is unusable, or nil. The client still gets the
+// partial result.
 func (a Answer) Fault() error {
 	switch {
-	case a.Manifest.Status == build.StatusTimeout: // Siso tries again after any other text
+	case a.Manifest.Status == build.StatusTimeout: // keep this message: Siso retries if it differs
 		return status.Error(codes.DeadlineExceeded, "execution timeout exceeded")
 	case a.run == nil:
 	case a.Manifest.Status == build.StatusMissingOutput:
-		return status.Errorf(codes.FailedPrecondition, "the command made an output that this farm does not take: %s", bytes.TrimSpace(a.Remarks))
+		return status.Errorf(codes.FailedPrecondition, "the command made an output that this farm does not accept: %s", bytes.TrimSpace(a.Remarks))
 	case a.Result.ExitCode == 0 && (a.run.Stdout.Cut || a.run.Stderr.Cut):
-		return status.Errorf(codes.FailedPrecondition, "the command printed more than %d MiB to one stream, and the rest is lost: have it write to an output", annex.MaxStreamBytes>>20)
+		return status.Errorf(codes.FailedPrecondition, "the command printed more than %d MiB to stdout or stderr, and the rest is lost: write to an output file instead", annex.MaxStreamBytes>>20)
 	}
 	return nil
 }

@@ -2,7 +2,9 @@ package pipeline
 
 import (
 	"fmt"
+	"slices"
 	"strconv"
+	"strings"
 
 	repb "github.com/bazelbuild/remote-apis/build/bazel/remote/execution/v2"
 	"google.golang.org/protobuf/types/known/anypb"
@@ -12,13 +14,15 @@ import (
 	"gavel/raftfsm/build"
 )
 
-// Compared says which parts of a result other machines have checked. The rest is one worker's word, whatever the verdict.
+// Compared says which parts of a result other machines have checked. The other
+// parts come from one worker and are unchecked, whatever the verdict.
 type Compared struct {
-	Stdout, Stderr bool // other machines printed the same
-	Reports        bool // the outputs are not compared: they are a test's reports, or what a command left at a limit
+	Stdout, Stderr bool // other machines printed the same bytes
+	Reports        bool // the outputs were not compared, because they are test reports or the command hit a limit
 }
 
-// ComparedOf returns that for one result. all is its build's streams_compared, and row its number in a shift, or -1.
+// ComparedOf returns the compared parts of one result. `all` is the build's
+// streams_compared field. row is the action's number in a shift, or -1.
 func ComparedOf(a *action.Action, m *build.Manifest, all []byte, row int) *Compared {
 	var streams byte
 	if row = max(0, row); row < len(all) {
@@ -27,11 +31,12 @@ func ComparedOf(a *action.Action, m *build.Manifest, all []byte, row int) *Compa
 	return &Compared{streams&annex.StdoutCompared != 0, streams&annex.StderrCompared != 0, a.Test || m.Status.ResourceLimit()}
 }
 
-// Describe sets the auxiliary metadata of a result whose worker is set: where its proof is, whether it is provisional,
-// and what was compared, unless c is nil. docs/reference/PROTOCOL.md lists the properties.
+// Describe sets a result's auxiliary metadata: the location of the proof, whether the result is provisional, and (if c
+// is not nil) which parts were compared. m.Worker must already be set. docs/reference/PROTOCOL.md lists the properties.
 //
-// The message is REAPI's Platform, a sorted list of names and values. Protobuf's JSON printers fail on an Any whose type
-// they lack, and every client that has ActionResult has Platform.
+// The metadata is a REAPI Platform message, a sorted list of names and values. A message type of our own would
+// break clients, because protobuf's JSON printers fail on an Any of an unknown type. But every client that knows
+// ActionResult also knows Platform.
 func Describe(m *repb.ExecutedActionMetadata, provisional bool, c *Compared) {
 	list := new(repb.Platform)
 	add := func(name, value string) {
@@ -50,4 +55,33 @@ func Describe(m *repb.ExecutedActionMetadata, provisional bool, c *Compared) {
 	}
 	packed, _ := anypb.New(list) // fails only for text that is not UTF-8
 	m.AuxiliaryMetadata = []*anypb.Any{packed}
+}
+
+// reproducibleProperty is "false" for a result that does not reproduce. Other results do not have this property.
+const reproducibleProperty = "gavel-reproducible"
+
+// described returns the properties that Describe has set.
+func described(m *repb.ExecutedActionMetadata) *repb.Platform {
+	list := new(repb.Platform)
+	if all := m.GetAuxiliaryMetadata(); len(all) > 0 {
+		_ = all[0].UnmarshalTo(list) // an uploaded result may hold a different message type
+	}
+	return list
+}
+
+// MarkNotReproducible adds a property to the metadata from Describe, saying
+// that the result does not reproduce.
+func MarkNotReproducible(m *repb.ExecutedActionMetadata) {
+	list := described(m)
+	list.Properties = append(list.Properties, &repb.Platform_Property{Name: reproducibleProperty, Value: "false"})
+	slices.SortFunc(list.Properties, func(a, b *repb.Platform_Property) int { return strings.Compare(a.Name, b.Name) })
+	packed, _ := anypb.New(list) // fails only for text that is not UTF-8
+	m.AuxiliaryMetadata = []*anypb.Any{packed}
+}
+
+// IsNotReproducible reports whether MarkNotReproducible has marked the result.
+func IsNotReproducible(r *repb.ActionResult) bool {
+	return slices.ContainsFunc(described(r.GetExecutionMetadata()).Properties, func(p *repb.Platform_Property) bool {
+		return p.Name == reproducibleProperty && p.Value == "false"
+	})
 }

@@ -23,15 +23,15 @@ import (
 )
 
 const (
-	// directBelow is how many actions may wait for the farm while the next one gets a direct answer. Many actions at
-	// once cost less in a shift.
+	// A new action gets a direct answer only while fewer than directBelow actions are in flight. With more
+	// actions, a shift is cheaper.
 	directBelow = 8
-	// directWithin is how long an action may take at worst to get a direct answer.
+	// directWithin is the longest expected run time of an action that gets a direct answer.
 	directWithin = 500 * time.Millisecond
 )
 
-// batcher gives the farm as many builds as it has room for. Short actions share a shift, and a lone action is a
-// batch of one.
+// batcher submits as many builds as the farm has room for. It combines short actions into one build, called a
+// shift. An action that is built alone is handled as a batch with one row.
 type batcher struct {
 	next    Executor
 	order   *standing
@@ -42,30 +42,32 @@ type batcher struct {
 	changed chan struct{} // wakes dispatch
 	crowded chan struct{} // wakes reportDemand
 
-	mu      sync.Mutex // guards what follows, and the rows' field batch
+	mu      sync.Mutex // guards the fields below, and row.batch
 	queue   *batch.Queue
 	means   *batch.Means
-	waiting map[*row]bool // the rows in queue for which a client waits
+	waiting map[*row]bool // the queued rows that a client waits for
 }
 
 // row is an action in the queue.
 type row struct {
 	Action
-	done  chan outcome // takes one value
-	batch *flight      // nil while it waits
+	done  chan outcome // buffers one value
+	batch *flight      // nil while the row is queued
 }
 
-// outcome is what a build did for a row. If again is not 0, the row needs another build of at most so many rows.
+// outcome is the result of one build for a row. If the field `again` is not 0, the row must be built again, in a
+// batch of at most that many rows.
 type outcome struct {
 	answer Answer
 	err    error
 	again  int
-	seen   batch.Estimate // how long it took; zero if that is not known
-	outran time.Duration  // unless 0, it was stopped after this time
-	final  func() outcome // in place of answer.Final
+	seen   batch.Estimate // how long the row took; zero if unknown
+	outran time.Duration  // if not 0, the row was stopped after this time
+	final  func() outcome // waits for the outcome with the verdict; nil unless the answer is provisional
 }
 
-// flight is a batch at the farm. It is cancelled when the last of its rows is not wanted any more.
+// flight is a batch that is in flight, which means that the farm is building it. The build is cancelled when no
+// client waits for any of the rows.
 type flight struct {
 	wanted int
 	cancel context.CancelCauseFunc
@@ -89,7 +91,8 @@ func keyOf(a Action) batch.Key {
 	return k
 }
 
-// quiet reports whether an action is short and few others wait for the farm.
+// quiet reports whether a direct answer is worthwhile: the action is known to be short, and few other actions are
+// in flight.
 func (b *batcher) quiet(a Action) bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -97,7 +100,7 @@ func (b *batcher) quiet(a Action) bool {
 	return !b.alone && known && e.Takes < directWithin && b.queue.InFlight() < directBelow
 }
 
-// change changes the queue, and has dispatch look at it.
+// change calls do under the lock, and then wakes dispatch.
 func (b *batcher) change(do func()) {
 	b.mu.Lock()
 	do()
@@ -116,7 +119,7 @@ func (b *batcher) Execute(ctx context.Context, a Action) (Answer, error) {
 	return b.finish(ctx, a, b.try(ctx, a, action.MaxRows))
 }
 
-// finish has an action built until it has an answer or an error.
+// finish retries an action until it has an answer or an error.
 func (b *batcher) finish(ctx context.Context, a Action, o outcome) (Answer, error) {
 	for a.builder = (build.ID{}); o.again > 0; {
 		a.outran = max(a.outran, o.outran)
@@ -129,7 +132,8 @@ func (b *batcher) finish(ctx context.Context, a Action, o outcome) (Answer, erro
 	return o.answer, o.err
 }
 
-// try has an action wait for one build of at most so many rows.
+// try queues an action for one build, and waits for the outcome. The parameter
+// `most` limits the rows of that build.
 func (b *batcher) try(ctx context.Context, a Action, most int) (o outcome) {
 	a.report(Progress{Stage: repb.ExecutionStage_QUEUED})
 	r := &row{Action: a, done: make(chan outcome, 1)}
@@ -174,7 +178,7 @@ func (b *batcher) dispatch() {
 			pause = time.Until(wake)
 		}
 		if b.queue.InFlight() > 0 {
-			pause = min(pause, InfoFor) // workers may have come
+			pause = min(pause, InfoFor) // more workers may have arrived
 		}
 		b.mu.Unlock()
 		if !retry.PauseOr(b.tasks.ctx, pause, b.changed) {
@@ -183,7 +187,7 @@ func (b *batcher) dispatch() {
 	}
 }
 
-// start has the farm build a batch. b.mu is held.
+// start submits a batch to the farm in the background. The caller holds b.mu.
 func (b *batcher) start(queued []*batch.Row) {
 	ctx, cancel := context.WithCancelCause(b.tasks.ctx)
 	f, rows := &flight{len(queued), cancel}, make([]*row, len(queued))
@@ -208,7 +212,7 @@ func (b *batcher) start(queued []*batch.Row) {
 	})
 }
 
-// outcomes divides the answer of a build among its rows, and learns from it.
+// outcomes divides the answer of a build among its rows, and updates the time estimates.
 func (b *batcher) outcomes(rows []*row, whole Answer, err error) []outcome {
 	if err != nil {
 		o := outcome{err: err}

@@ -9,18 +9,18 @@ import (
 	"gavel/raftfsm/escrow"
 )
 
-// budget is what a standing order may spend in all. Each build holds the most that it can cost,
-// until it is known what it did cost. A build that fits only then waits.
+// budget is the total that a standing order may spend. Each build reserves its maximum cost until the actual cost
+// is known. If too few credits are left for that, the build waits until other builds release enough credits.
 type budget struct {
-	limit escrow.Credits // 0 is none
+	limit escrow.Credits // 0 means no limit
 
-	mu      sync.Mutex // guards what follows
+	mu      sync.Mutex // guards the fields below
 	spent   escrow.Credits
 	held    escrow.Credits
-	changed chan struct{} // closed, and replaced, when something is given back
+	changed chan struct{} // closed and replaced when credits are released
 }
 
-// hold takes the most that a build can cost. Call spend once with what it did cost.
+// hold reserves a build's maximum cost. Call spend once with the actual cost.
 func (b *budget) hold(ctx context.Context, most escrow.Credits) error {
 	for {
 		b.mu.Lock()
@@ -32,7 +32,7 @@ func (b *budget) hold(ctx context.Context, most escrow.Credits) error {
 		}
 		b.mu.Unlock()
 		if most > left {
-			return orderError{refusedError{fmt.Sprintf("the standing order has %s credits left, and this action may cost %s: start gavel proxy again with a larger --total, or have fewer machines build again (--validators, --verify 5%%)", left, most)}}
+			return orderError{refusedError{fmt.Sprintf("the standing order has %s credits left, and this action may cost %s: start gavel proxy again with a larger --total, or ask for fewer rebuilds (--validators, --verify 5%%)", left, most)}}
 		}
 		select {
 		case <-changed:
@@ -51,7 +51,7 @@ func (b *budget) spend(most, cost escrow.Credits) {
 	b.changed = make(chan struct{})
 }
 
-// costOf is what a settled build took from its requester.
+// costOf returns the amount that a settled build's requester paid.
 func costOf(b *gavelv1.Build) (cost escrow.Credits) {
 	for _, t := range b.Transfers {
 		if t.From == b.RequesterName {

@@ -9,18 +9,21 @@ import (
 	"gavel/internal/assurance"
 )
 
-// Cache is the farm's action cache, for the user of an action.
+// Cache is the farm's action cache. Each call acts for the account that requested the action.
 type Cache interface {
 	Lookup(ctx context.Context, a Action, o assurance.Order) (*repb.ActionResult, error)
-	// Keep offers a result. The farm keeps it if the build that it names delivered exactly that.
+	// Keep offers a result to the cache. The result's metadata identifies a build, and the farm caches the result
+	// only if that build delivered exactly this result.
 	Keep(ctx context.Context, a Action, r *repb.ActionResult) error
 }
 
-// Unkept is the exit code of an offer that only names a build, such as one that failed. The cache keeps nothing of it,
-// and compares the results that clients have uploaded with the build's.
+// Unkept is a special exit code for a result that is passed to Keep but must not be cached, for example because
+// its build failed. Such a result only identifies a build. The cache then checks the results that clients have
+// uploaded for the action against that build's result.
 const Unkept = -1
 
-// cache answers from the action cache, and offers it each result that has a verdict.
+// cache answers actions from the action cache, and offers the cache each result
+// that has a verdict.
 type cache struct {
 	next    Executor
 	results Cache
@@ -57,14 +60,14 @@ func (c *cache) Execute(ctx context.Context, a Action) (Answer, error) {
 
 func (c *cache) keep(ctx context.Context, a Action, answer Answer) {
 	if a.Prepared = answer.Of; !answer.keepable() {
-		if !a.cacheless && answer.Fault() == nil { // a farm of an earlier release refuses this
+		if !a.cacheless && answer.Fault() == nil { // farms on earlier releases refuse this call
 			_ = c.results.Keep(ctx, a, &repb.ActionResult{ExitCode: Unkept, ExecutionMetadata: answer.Result.ExecutionMetadata})
 		}
 		return
 	}
 	if err := c.results.Keep(ctx, a, answer.Result); err != nil {
 		c.log.Warn("a result is not in the action cache", "action", a.Name, "why", err)
-	} else if answer.earlier { // its build may be older than gavel confirm looks, and a hit is recorded
+	} else if answer.earlier { // the lookup records a cache hit, so that gavel confirm checks this build even if it is old
 		_, _ = c.results.Lookup(ctx, a, c.order())
 	}
 }

@@ -9,10 +9,11 @@ import (
 	"gavel/internal/retry"
 )
 
-// Demand tells the farm what waits at a front end, so that it can ask for more workers.
+// Demand reports a front end's queued actions to the farm, so that the farm can
+// ask for more workers.
 type Demand func(context.Context, *gavelv1.DemandReport) error
 
-// count notes that a row begins or ends to wait. b.mu is held.
+// count records that a row starts or stops waiting. The caller holds b.mu.
 func (b *batcher) count(r *row, waits bool) {
 	switch {
 	case waits && r.builder == [32]byte{}:
@@ -26,7 +27,8 @@ func (b *batcher) count(r *row, waits bool) {
 	}
 }
 
-// reportDemand tells the farm every InfoFor what waits, until the pipeline stops. It rests while nothing waits.
+// reportDemand reports the waiting actions to the farm every InfoFor, until the
+// pipeline stops. It sleeps while no action waits.
 func (b *batcher) reportDemand(tell Demand) {
 	source := rand.Uint64()
 	for {
@@ -40,17 +42,17 @@ func (b *batcher) reportDemand(tell Demand) {
 			if len(slots) == 0 && !told {
 				break
 			}
-			told = len(slots) > 0 // an empty report takes the last one back
+			told = len(slots) > 0 // when the queue becomes empty, send one empty report to cancel the previous report
 			ctx, cancel := context.WithTimeout(b.tasks.ctx, tellTimeout)
 			if err := tell(ctx, &gavelv1.DemandReport{Source: source, Slots: slots}); err != nil {
-				b.log.Debug("the farm was not told what waits", "why", err) // one of an earlier release does not listen
+				b.log.Debug("the farm was not told what waits", "why", err) // farms on earlier releases do not support demand reports
 			}
 			cancel()
 		}
 	}
 }
 
-// slotsWanted counts the runs of the waiting actions, by pool.
+// slotsWanted returns the number of slots that the waiting actions need in each pool, including rebuilds.
 func (b *batcher) slotsWanted() map[string]uint32 {
 	terms, _ := b.order.usual()
 	runs, slots := uint32(b.order.capacity().Runs), map[string]uint32{}

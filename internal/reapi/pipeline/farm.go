@@ -27,19 +27,21 @@ import (
 )
 
 const (
-	// earlyPatience is how long after its commitment a builder's result may take. If it does not come, its client waits
-	// for the verdict, and the rebuilds must not wait for idle time.
+	// earlyPatience is how long to wait for the early result once the builder has committed. After that the client
+	// must wait for the verdict, so the farm is told to start the rebuilds at once instead of waiting for idle
+	// workers.
 	earlyPatience = 2 * time.Second
-	// callsAtOnce bounds the submissions, and the logs that are read, at the same time. An account may have 64 calls
-	// at a coordinator, and at one of an earlier release 64 streams.
+	// callsAtOnce limits concurrent submissions, and also concurrent log reads. A coordinator allows 64 concurrent
+	// calls per account. Earlier releases also allow only 64 streams.
 	callsAtOnce = 32
-	// tellTimeout bounds a command that nobody waits for.
+	// tellTimeout is the timeout for sending a command that no client waits for.
 	tellTimeout = 10 * time.Second
-	// insistFor is how long a command that must arrive is sent again. The farm forgets a build some time after its end.
+	// insistFor is how long farm.insist retries a command about a build. Retrying forever would not help, because
+	// the farm forgets a build some time after the build ends.
 	insistFor = time.Hour
 )
 
-// ErrCancelled is the cause of a context whose action nobody wants any more.
+// ErrCancelled is the cancellation cause of a context whose action is no longer wanted.
 var ErrCancelled = errors.New("the client cancelled the action")
 
 // farm submits an action, which may be a shift, and waits for its result.
@@ -68,7 +70,8 @@ func (f *farm) Execute(ctx context.Context, a Action) (Answer, error) {
 	return f.build(ctx, a, assured.MaxResubmissions)
 }
 
-// build submits an action, and again so many times if its result is not checked as well as the order asks.
+// build submits an action. If the result is not checked as well as the order
+// requires, it resubmits the action up to `again` times.
 func (f *farm) build(ctx context.Context, a Action, again int) (Answer, error) {
 	id, order := a.earlier, f.orderNow(a)
 	if a.earlier == (build.ID{}) {
@@ -82,7 +85,7 @@ func (f *farm) build(ctx context.Context, a Action, again int) (Answer, error) {
 		again = 0
 	}
 	conclude := func(ctx context.Context, b *gavelv1.Build, early Answer) (Answer, error) {
-		if b.Status == sizing.Stopped && a.Action.Rows() == 0 { // split finds the slow rows of a shift
+		if b.Status == sizing.Stopped && a.Action.Rows() == 0 { // for a shift, split finds the slow rows instead
 			return Answer{}, stoppedError{time.Duration(b.LimitMillis) * time.Millisecond}
 		}
 		err := deliverable(b, order)
@@ -94,7 +97,7 @@ func (f *farm) build(ctx context.Context, a Action, again int) (Answer, error) {
 				f.log.Warn("the farm has no record that a result was kept back", "build", fmt.Sprintf("%x", id), "why", err)
 			}
 		}
-		if !b.Delivered || again == 0 || a.Action.Rows() > 0 { // the rows of a shift are tried in smaller ones
+		if !b.Delivered || again == 0 || a.Action.Rows() > 0 { // the rows of a shift are retried in smaller shifts
 			return Answer{}, err
 		}
 		f.log.Warn("an action is submitted again", "why", status.Convert(err).Message())
@@ -104,7 +107,7 @@ func (f *farm) build(ctx context.Context, a Action, again int) (Answer, error) {
 	var early Answer
 	b, err := f.await(ctx, a, id)
 	if err == nil && isEarly(b) {
-		if early, err = f.read(ctx, a, b, Answer{}); err != nil || early.cut || failed(early.Manifest) { // nobody may have it
+		if early, err = f.read(ctx, a, b, Answer{}); err != nil || early.cut || failed(early.Manifest) { // this result must not be handed out early
 			a.provisional = false
 			f.tell(build.RuleIdleRebuilds, build.TypeHurry, &build.Hurry{Build: id})
 			b, err = f.await(ctx, a, id)
@@ -131,17 +134,18 @@ func (f *farm) build(ctx context.Context, a Action, again int) (Answer, error) {
 	return answer, nil
 }
 
-// isEarly reports whether a build has no verdict yet, but a result that its builder has committed to.
+// isEarly reports whether a build has no verdict yet, but has a result that its builder has committed to.
 func isEarly(b *gavelv1.Build) bool { return len(b.EarlyManifest) > 0 }
 
 // failed reports whether a command has not succeeded.
 func failed(m *build.Manifest) bool { return m.Status != build.StatusExited || m.ExitCode != 0 }
 
-// settled reports whether the cost of a build is known, and ended whether its result is.
+// settled reports whether the cost of a build is known. ended reports whether
+// its result is known.
 func settled(b *gavelv1.Build) bool { return b.State == build.Settled.String() }
 func ended(b *gavelv1.Build) bool   { return settled(b) || b.State == build.Pricing.String() }
 
-// await follows a build until it has a result that the action takes.
+// await follows a build until it ends, or until it has an early result if a.provisional is set.
 func (f *farm) await(ctx context.Context, a Action, id build.ID) (*gavelv1.Build, error) {
 	started, committed := false, false
 	hurry := time.AfterFunc(math.MaxInt64, func() { f.tell(build.RuleIdleRebuilds, build.TypeHurry, &build.Hurry{Build: id}) })
@@ -159,11 +163,11 @@ func (f *farm) await(ctx context.Context, a Action, id build.ID) (*gavelv1.Build
 	})
 }
 
-// watch returns the first view of a build that is enough.
+// watch returns the first view of a build for which the function `enough` returns true.
 func (f *farm) watch(ctx context.Context, id build.ID, enough func(*gavelv1.Build) bool) (*gavelv1.Build, error) {
 	for {
 		for b, err := range f.to.WatchBuild(ctx, id) {
-			if status.Code(err) == codes.ResourceExhausted { // another process with this key has many streams
+			if status.Code(err) == codes.ResourceExhausted { // the account is at its stream limit, because of another process with this key
 				break
 			}
 			if err != nil || enough(b) {
@@ -176,8 +180,8 @@ func (f *farm) watch(ctx context.Context, id build.ID, enough func(*gavelv1.Buil
 	}
 }
 
-// verdict is watch for a build that no client waits for, however long the farm is away. It returns an error if the
-// farm does not know the build or its account any more.
+// The method verdict is like watch, for a build that no client waits for. It retries for as long as the farm is
+// unreachable. It returns an error if the farm no longer knows the build or the account.
 func (f *farm) verdict(id build.ID, enough func(*gavelv1.Build) bool) (*gavelv1.Build, error) {
 	for {
 		b, err := f.watch(f.tasks.ctx, id, enough)
@@ -190,7 +194,7 @@ func (f *farm) verdict(id build.ID, enough func(*gavelv1.Build) bool) (*gavelv1.
 	}
 }
 
-// deliverable returns nil if a client may have the result of a build that has ended.
+// deliverable returns nil if the result of a finished build may be given to a client.
 func deliverable(b *gavelv1.Build, o assurance.Order) error {
 	if b.Delivered {
 		if err := assured.Of(b).Meets(o); err != nil {
@@ -198,10 +202,10 @@ func deliverable(b *gavelv1.Build, o assurance.Order) error {
 		}
 		return nil
 	}
-	if b.Reason == build.ReasonNoWorkers { // each further try would wait as long
+	if b.Reason == build.ReasonNoWorkers { // a retry would wait just as long
 		return orderError{refusedError{fmt.Sprintf("build %x ended %s: %s", b.Id, b.Verdict, b.Reason)}}
 	}
-	code, hint := codes.FailedPrecondition, "" // Bazel does not try again
+	code, hint := codes.FailedPrecondition, "" // Bazel does not retry after FailedPrecondition
 	switch b.Verdict {
 	case build.NoBids.String():
 		if code = codes.Unavailable; b.Lane != build.LaneRate.String() {
@@ -215,7 +219,8 @@ func deliverable(b *gavelv1.Build, o assurance.Order) error {
 	return status.Errorf(code, "build %x ended %s: %s%s", b.Id, b.Verdict, b.Reason, hint)
 }
 
-// read returns the result of a build. What an early answer has of it is not read again.
+// read returns the result of a build. `early` is the answer that was read before the verdict, if any. Its
+// manifest, annex and log are reused where they still apply.
 func (f *farm) read(ctx context.Context, a Action, b *gavelv1.Build, early Answer) (answer Answer, err error) {
 	answer = Answer{Assurance: assured.Of(b), Build: b, Row: -1, Manifest: early.Manifest, log: early.log, runs: early.runs}
 	sum, size := b.Manifest, b.ManifestBytes
@@ -253,7 +258,8 @@ func (f *farm) read(ctx context.Context, a Action, b *gavelv1.Build, early Answe
 	return answer, nil
 }
 
-// tell sends a command once, if the farm has the rule for it. It reports whether another try may succeed.
+// tell sends a command to the farm once, without retries. It sends nothing unless the farm's rules include `rule`.
+// tell reports whether a retry may succeed.
 func (f *farm) tell(rule build.Rule, kind build.Type, payload wire.Record) (again bool) {
 	if !build.Rules(f.lastInfo().Rules).Has(rule) {
 		return false
@@ -267,7 +273,7 @@ func (f *farm) tell(rule build.Rule, kind build.Type, payload wire.Record) (agai
 	return mayPass(err)
 }
 
-// insist is tell for a command that must arrive, and counts only once. Further tries are made in the background.
+// insist is like tell, for an idempotent command that must arrive. It retries in the background.
 func (f *farm) insist(rule build.Rule, kind build.Type, payload wire.Record) {
 	if !f.tell(rule, kind, payload) {
 		return
@@ -280,7 +286,7 @@ func (f *farm) insist(rule build.Rule, kind build.Type, payload wire.Record) {
 	})
 }
 
-// mayPass reports whether a call has failed for a reason that may be gone at the next try.
+// mayPass reports whether a call failed for a temporary reason.
 func mayPass(err error) bool {
 	if refused, ok := errors.AsType[*api.RefusedError](err); ok {
 		return refused.Code == build.CodeBusy || refused.Code == build.CodeNotReady

@@ -19,25 +19,25 @@ import (
 )
 
 const (
-	// maxLogBytes is the most of a command's output that is shown, and maxShiftLogBytes the same for all actions of
-	// a shift together. The whole log is at the farm.
+	// maxLogBytes limits how much of a command's output is shown. maxShiftLogBytes is the limit for all actions of
+	// a shift together. The farm has the whole log.
 	maxLogBytes      = 1 << 20
 	maxShiftLogBytes = 64 << 20
-	// maxEndBytes is how much of the end of a longer one is shown if the command did not end well.
+	// maxEndBytes is the size of the tail that is also shown if a failed command's log exceeds the limit.
 	maxEndBytes = 64 << 10
 	// logPatience is how long to wait for more of the log once a build has ended.
 	logPatience = 3 * time.Second
 )
 
-// logs reads what the commands of an order print.
+// logs reads the output of an order's commands.
 type logs struct {
 	farm    Farm
 	key     *seal.PrivateKey
-	streams *semaphore.Weighted // for the logs of builds that have ended
+	streams *semaphore.Weighted // limits the streams that read the logs of finished builds
 	log     *slog.Logger
 }
 
-// follow is Pipeline.ReadLog.
+// follow implements Pipeline.ReadLog.
 func (l *logs) follow(ctx context.Context, id build.ID, take func(text []byte, anew bool) error) error {
 	var assignment []byte
 	for chunk, err := range l.farm.ReadLog(ctx, id, true) {
@@ -45,7 +45,7 @@ func (l *logs) follow(ctx context.Context, id build.ID, take func(text []byte, a
 			return err
 		}
 		if len(chunk.Lease) != len(id) {
-			return status.Errorf(codes.Internal, "a chunk names an assignment of %d bytes", len(chunk.Lease))
+			return status.Errorf(codes.Internal, "a log chunk's assignment id has %d bytes, want 32", len(chunk.Lease))
 		}
 		plain, err := seal.OpenLog(l.key, id, build.ID(chunk.Lease), chunk.Offset, chunk.Data)
 		if err != nil {
@@ -60,15 +60,15 @@ func (l *logs) follow(ctx context.Context, id build.ID, take func(text []byte, a
 	return nil
 }
 
-// printed is what a command printed: the beginning, and after what is left out, the end, where the
-// worker says what became of the command.
+// printed holds the beginning and the end of a command's output. The end matters because the
+// worker appends a note on how the command ended.
 type printed struct {
 	begin, end []byte
-	left       int // bytes between them
-	most       int // of begin
+	left       int // bytes dropped between begin and end
+	most       int // the size limit of begin
 }
 
-// add appends what has come.
+// add appends new output.
 func (p *printed) add(more []byte) {
 	room := min(p.most-len(p.begin), len(more))
 	p.begin = append(p.begin, more[:room]...)
@@ -86,11 +86,11 @@ func (p *printed) bytes() []byte {
 	return fmt.Appendf(p.begin, "\ngavel: %d bytes are left out here; gavel logs has all\n%s", p.left, p.end)
 }
 
-// errEnough ends the reading of a log that is longer than what is shown.
+// errEnough stops reading a log at the size limit.
 var errEnough = errors.New("enough")
 
-// read returns what a command printed: the first most bytes and, if all is true, the end too. cut says that it did
-// not come in time.
+// read returns a command's output, up to `most` bytes. If `all` is true, it adds the end of the output too. `cut`
+// is true if part of the log could not be read in time.
 func (l *logs) read(ctx context.Context, id build.ID, all bool, most int) (text []byte, cut bool) {
 	if l.streams.Acquire(ctx, 1) != nil {
 		return nil, true
@@ -104,7 +104,7 @@ func (l *logs) read(ctx context.Context, id build.ID, all bool, most int) (text 
 	take := func(more []byte, anew bool) error {
 		patience.Reset(logPatience)
 		if anew {
-			p = printed{most: most} // its worker died, and another one began again
+			p = printed{most: most} // the worker died, and another worker restarted the command
 		}
 		if p.add(more); !all && len(p.end) > 0 {
 			p.end = nil
@@ -122,14 +122,14 @@ func (l *logs) read(ctx context.Context, id build.ID, all bool, most int) (text 
 	return p.bytes(), cut
 }
 
-// addLog gives an answer the log of its command as standard output. Rules 8 and older have no annex, so there only the
-// log says whether an output was refused.
+// addLog sets an answer's stdout to the command's log. Rules 8 and older have no annex, so addLog parses the log
+// to learn whether the worker refused an output file.
 func (a *Answer) addLog() error {
 	if a.Result.StdoutRaw = a.log; a.Manifest.Status != build.StatusMissingOutput {
 		return nil
 	}
 	if a.cut {
-		return status.Errorf(codes.Unavailable, "%s has not all outputs, and its log, which says why, has not come", a.source())
+		return status.Errorf(codes.Unavailable, "%s lacks some outputs, and the log that would explain why has not arrived", a.source())
 	}
 	refused, rest := whyMissing(a.log)
 	if refused {
@@ -141,7 +141,7 @@ func (a *Answer) addLog() error {
 	return nil
 }
 
-// By these lines at the end of a log the worker tells what is missing of a result.
+// The worker reports missing outputs with these lines at the end of a log.
 var (
 	fromWorker = []byte("gavel: ")
 	notMade    = []byte("gavel: the output ")
@@ -149,12 +149,12 @@ var (
 	untouched  = []byte("lay in DIR already")
 )
 
-// whyMissing reads why a result has not all declared outputs. refused says that the command made
-// one that the farm does not take, such as a link out of the build: the action must fail then. An
-// output that the command did not make may be one that it need not make, so others say whether
-// that matters; rest is the log without what says so.
+// whyMissing parses a log to find out why declared outputs are missing. refused says that the command
+// made an output that the farm does not accept, such as a link that points outside the build. The action must
+// then fail. An output that was not made may be optional, so the client decides whether that
+// matters. rest is the log without the lines about outputs that were not made.
 func whyMissing(log []byte) (refused bool, rest []byte) {
-	var notes [][]byte // that stay, the last first
+	var notes [][]byte // the worker's lines that are kept, last first
 	for len(log) > 0 {
 		start := bytes.LastIndexByte(log[:len(log)-1], '\n') + 1
 		at := bytes.Index(log[start:], fromWorker)
@@ -170,7 +170,7 @@ func whyMissing(log []byte) (refused bool, rest []byte) {
 		}
 		log = log[:start+at]
 		if at > 0 {
-			break // the command printed the beginning of this line
+			break // the note follows the command's own output on this line, so there are no earlier notes
 		}
 	}
 	slices.Reverse(notes)

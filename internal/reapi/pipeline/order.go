@@ -13,25 +13,25 @@ import (
 	"gavel/raftfsm/draw"
 )
 
-// InfoFor is how long the farm's word about its pools and its platforms is used.
+// InfoFor is how long the farm's Info, with its pools and platforms, is cached.
 const InfoFor = time.Second
 
-// standing says what an order means on the farm as it is now.
+// standing combines a standing order with the farm's cached Info, to derive the terms and limits that apply now.
 type standing struct {
 	Order
 	to     Farm
 	tasks  *tasks
 	heard  atomic.Pointer[heard]
-	asking atomic.Bool // in the background
+	asking atomic.Bool // a background refresh is running
 }
 
-// heard is what the farm has said about itself, and when.
+// heard is the farm's last Info and the time when it arrived.
 type heard struct {
 	info *gavelv1.InfoResponse
 	at   time.Time
 }
 
-// info returns an answer of at most InfoFor.
+// info returns an Info that is no older than InfoFor.
 func (s *standing) info(ctx context.Context) (*gavelv1.InfoResponse, error) {
 	if h := s.heard.Load(); h != nil && time.Since(h.at) < InfoFor {
 		return h.info, nil
@@ -43,12 +43,12 @@ func (s *standing) info(ctx context.Context) (*gavelv1.InfoResponse, error) {
 	return info, err
 }
 
-// lastInfo returns the last answer without waiting, because cached results are served while the farm has no leader.
-// If that answer is old, the next one is asked for.
+// lastInfo returns the cached Info. It never waits for the farm, because the action cache must keep working while
+// the farm has no leader. If the Info is old, lastInfo starts a refresh in the background.
 func (s *standing) lastInfo() *gavelv1.InfoResponse {
 	h := s.heard.Load()
 	if time.Since(h.at) >= InfoFor && s.tasks.ctx.Err() == nil && !s.asking.Swap(true) {
-		go func() { // it ends with the pipeline
+		go func() { // ends with the pipeline
 			defer s.asking.Store(false)
 			_, _ = s.info(s.tasks.ctx)
 		}()
@@ -56,7 +56,8 @@ func (s *standing) lastInfo() *gavelv1.InfoResponse {
 	return h.info
 }
 
-// usual returns the terms of an ordinary action, and their pool. Without them nothing is built either.
+// The method usual returns the terms and the pool for an action that asks for no special platform. If s.Terms
+// fails, no action can be built, and usual returns default terms and a nil pool.
 func (s *standing) usual() (*build.Terms, *gavelv1.Pool) {
 	info := s.lastInfo()
 	t, err := s.Terms(info, &action.Action{Root: build.PlatformHost, TimeoutMillis: action.ForeignTimeout})
@@ -66,7 +67,7 @@ func (s *standing) usual() (*build.Terms, *gavelv1.Pool) {
 	return t, poolNamed(info, t.Pool)
 }
 
-// order returns how well a result must be checked.
+// The method order returns the checks that a result must have passed, such as the number of confirmations.
 func (s *standing) order() assurance.Order {
 	t, _ := s.usual()
 	o := t.Order()
@@ -74,7 +75,8 @@ func (s *standing) order() assurance.Order {
 	return o
 }
 
-// orderNow is order for a build from before, whose tools may have changed since.
+// orderNow is like order, but is used to judge an earlier build of the action. It also requires the tools that the
+// pool has now, which may have changed since that build.
 func (s *standing) orderNow(a Action) assurance.Order {
 	o := s.order().For(a.isTest(), a.Place.Pool, a.Place.Kind)
 	o.Tools = poolNamed(s.lastInfo(), o.Pool).GetTools()
@@ -83,7 +85,8 @@ func (s *standing) orderNow(a Action) assurance.Order {
 
 func (s *standing) expired() bool { return !s.Until.IsZero() && time.Now().After(s.Until) }
 
-// givesEarly reports whether the order takes answers before the verdict and its pool gives them.
+// givesEarly reports whether the order accepts answers before the verdict and
+// its pool gives them.
 func (s *standing) givesEarly() bool {
 	if !s.Provisional || s.expired() {
 		return false
@@ -92,7 +95,8 @@ func (s *standing) givesEarly() bool {
 	return s.lastInfo().Early && private(pool)
 }
 
-// capacity returns the pool's slots. A farm of an earlier release names only its workers.
+// capacity returns the pool's number of slots, and how many runs each build needs. Farms on earlier releases do
+// not report slots, so the number of workers is used instead.
 func (s *standing) capacity() batch.Capacity {
 	t, pool := s.usual()
 	return batch.Capacity{Slots: int(max(pool.GetSlots(), pool.GetWorkers())), Runs: 1 + int(uint64(t.Validators)*uint64(t.SamplePPM)/draw.PPM)}

@@ -2,8 +2,8 @@
 //
 //	cache( translate( provisional( resume( batch( farm )))))
 //
-// The order and its pool decide which stages apply, never the way by which a client came. Only farm submits and waits.
-// No answer leaves before its verdict unless the [Record] has it.
+// Only the order and its pool decide which stages apply, no matter how the client connected. Only the farm stage
+// submits builds and waits for them. An answer is returned before its verdict only after the [Record] has stored it.
 package pipeline
 
 import (
@@ -30,41 +30,43 @@ import (
 	"gavel/raftfsm/wire"
 )
 
-// Executor is a stage. If ctx ends with the cause ErrCancelled, the farm gives the action up.
+// Executor is one stage of the pipeline. If ctx ends with the cause
+// ErrCancelled, the farm cancels the action.
 type Executor interface {
 	Execute(ctx context.Context, a Action) (Answer, error)
 }
 
-// Action is what a client wants executed. Stages fill in what the next ones need.
+// Action is a client's request to execute an action. Each stage fills in the
+// fields that later stages need.
 type Action struct {
-	Name     cas.Digest // as the client has it, by SHA-256
-	Blake3   cas.Digest // the client's own name of it, if that is by BLAKE3
-	Instance string     // the client's instance name; each has its own cached results
+	Name     cas.Digest // the SHA-256 digest of the client's action
+	Blake3   cas.Digest // the client's own digest of the action, if it uses BLAKE3
+	Instance string     // the client's instance name; each instance has its own cached results
 	User     *User      // nil for a caller with all rights of the account
-	Fresh    bool       // no result from before counts
-	Resumed  bool       // the client waits for an execution that this process does not know, so any result of it counts
+	Fresh    bool       // do not reuse any earlier result
+	Resumed  bool       // the client is resuming an execution that this process did not start, and accepts its result even if it failed
 	Priority int32
 	Metadata *repb.RequestMetadata
 	Progress func(Progress) // may be nil
 
 	*Prepared
-	provisional bool          // an answer before the verdict is welcome
-	verified    bool          // others build it again, however seldom the order has them do it
-	tests       bool          // it is a shift of tests
-	given       *Given        // the answer that its client has already
-	builder     build.ID      // the worker that has run it, or zero
-	earlier     build.ID      // a build to follow in place of a new one, or zero
-	kept        chan struct{} // closed when the cache has been offered its result
+	provisional bool          // an answer before the verdict is acceptable
+	verified    bool          // always rebuild the action, whatever the order's sampling rate
+	tests       bool          // the action is a shift of tests
+	given       *Given        // a provisional answer that an earlier process gave to the client
+	builder     build.ID      // the worker that gave a direct answer, or zero
+	earlier     build.ID      // an existing build to follow instead of submitting a new one, or zero
+	kept        chan struct{} // closed when the result has been offered to the cache
 
-	rows     []*action.Action // of a shift
-	expected sizing.Estimate  // how long its build will run
-	outran   time.Duration    // unless 0, a run of it was stopped after this time
+	rows     []*action.Action // set for a shift
+	expected sizing.Estimate  // how long the build is expected to run
+	outran   time.Duration    // if not 0, an earlier run was stopped after this time
 }
 
-// Progress says where an action is.
+// Progress describes an action's current execution stage.
 type Progress struct {
 	Stage  repb.ExecutionStage_Value
-	Build  build.ID // zero until it is submitted
+	Build  build.ID // zero until the action is submitted
 	Shared bool     // the build is a shift
 }
 
@@ -77,55 +79,58 @@ func (a Action) report(p Progress) {
 // Answer is the result of an action.
 type Answer struct {
 	Result    *repb.ActionResult
-	Cached    bool // then only Result is set
+	Cached    bool // if true, only Result is set
 	Of        *Prepared
 	Assurance assurance.Assurance
 	Manifest  *build.Manifest
 	Build     *gavelv1.Build // nil for a direct answer
-	Row       int            // its number in a shift, or -1
-	// Final waits for the answer that has a verdict. It is nil if this one has. All calls return the same.
+	Row       int            // the action's number in a shift, or -1
+	// Final waits for the answer with the verdict. It is nil if this answer
+	// already has a verdict. All calls return the same answer.
 	Final func() (Answer, error)
-	// Refuted says that the answer that came before this one did not hold.
+	// Refuted is set in a final answer if the provisional answer for the same action was wrong.
 	Refuted bool
-	// Remarks are gavel's own lines about the run, and RemarksDigest names them.
+	// Remarks are gavel's own messages about the run. RemarksDigest is their digest.
 	Remarks       []byte
 	RemarksDigest cas.Digest
-	// Sealed are the streams that the store has only encrypted, by their digests.
+	// Sealed has the streams that the store holds only in encrypted form, by digest.
 	Sealed map[cas.Digest]Opener
 
-	run     *annex.Run  // nil under rules without an annex, which have log instead
-	runs    []annex.Run // of a shift's rows
+	run     *annex.Run  // nil if the farm's rules have no annex; log is then used instead
+	runs    []annex.Run // the runs of a shift's rows
 	log     []byte
-	cut     bool   // a part of the log did not come
-	direct  *Given // in place of Build
-	earlier bool   // another process submitted its build
+	cut     bool   // part of the log did not arrive
+	direct  *Given // set instead of Build for a direct answer
+	earlier bool   // another process submitted the build
 }
 
-// Order is what all actions of a pipeline are built under.
+// Order holds the terms and limits for all actions of a pipeline.
 type Order struct {
-	// Terms returns pool, validators and prices of an action. Its digest and its size are filled in later.
+	// Terms returns the pool, validators and prices for an action. The action's digest and size are filled in later.
 	Terms       func(*gavelv1.InfoResponse, *action.Action) (*build.Terms, error)
-	Caps        sizing.Caps      // of one build in a rate pool, whose amounts follow from each build's size
+	Caps        sizing.Caps      // limits for one build in a rate pool, where amounts depend on the build's size
 	Total       escrow.Credits   // the most that all actions may cost together; 0 is no limit
-	Until       time.Time        // when it expires; zero is never
-	LogKey      *seal.PrivateKey // opens the logs of its builds
-	Alone       bool             // no actions share a shift
-	Provisional bool             // it takes answers before the verdict, where the pool gives them
-	TestsOnce   bool             // nobody runs a test again
-	// Validators, unless nil, fits the validators of a routed action to the number of domains that can build it.
+	Until       time.Time        // when the order expires; zero means never
+	LogKey      *seal.PrivateKey // decrypts the logs of the order's builds
+	Alone       bool             // build each action alone, never in a shift
+	Provisional bool             // accept answers before the verdict, if the pool gives them
+	TestsOnce   bool             // do not run tests again
+	// Validators, unless nil, returns the number of validators for an action whose platform
+	// names a pool or a kind. domains is the number of domains that can build the action.
 	Validators func(domains uint32) uint32
 }
 
-// Farm builds for the order's account. api.Client implements it, and so does a coordinator for itself.
+// Farm runs builds for the order's account. It is implemented by api.Client,
+// and by a coordinator for the coordinator's own front end.
 type Farm interface {
 	Info(ctx context.Context) (*gavelv1.InfoResponse, error)
-	// Do sends a command. After an *api.RefusedError nothing has changed.
+	// Do sends a command. An *api.RefusedError means that the command changed nothing.
 	Do(ctx context.Context, kind build.Type, payload wire.Record) (*gavelv1.Receipt, error)
 	WatchBuild(ctx context.Context, id [32]byte) iter.Seq2[*gavelv1.Build, error]
 	ReadLog(ctx context.Context, id [32]byte, follow bool) iter.Seq2[*gavelv1.LogChunk, error]
 }
 
-// Config is what New needs.
+// Config holds the arguments of New.
 type Config struct {
 	Order  Order
 	Farm   Farm
@@ -134,14 +139,16 @@ type Config struct {
 	Record Record
 	Direct Direct // nil if there are no direct answers
 	Demand Demand // may be nil
-	// OwnKey says that the coordinators lack the order's LogKey, so the store must not get what it opens.
+	// OwnKey says that the coordinators lack the order's LogKey. Command output that was encrypted for this key is
+	// then not stored as plaintext, unless the action cache needs it (see addStreams).
 	OwnKey bool
-	// Recent lists the account's newest builds, with all whose submission the farm has taken.
+	// Recent lists the account's newest builds. The list must include every
+	// recent build whose submission the farm has accepted.
 	Recent func(context.Context) ([]*gavelv1.Build, error)
 	Log    *slog.Logger
 }
 
-// Pipeline is all stages of an order.
+// Pipeline is the chain of stages that executes an order's actions.
 type Pipeline struct {
 	first   Executor
 	batcher *batcher
@@ -149,7 +156,8 @@ type Pipeline struct {
 	tasks   *tasks
 }
 
-// New makes a pipeline, and has the answers confirmed that the record has open.
+// New creates a pipeline, and starts to confirm the provisional answers that an earlier process left unconfirmed
+// in c.Record.
 func New(ctx context.Context, c Config) (*Pipeline, error) {
 	t := new(tasks)
 	t.ctx, t.stop = context.WithCancel(context.Background())
@@ -161,7 +169,7 @@ func New(ctx context.Context, c Config) (*Pipeline, error) {
 	}
 	b := newBatcher(f, f.standing, store, t, c)
 	var next Executor = &resume{next: b, farm: f, recent: c.Recent, order: f.order, store: store, tasks: t, turn: semaphore.NewWeighted(1)}
-	refuted, _ := lru.New[cas.Digest, build.ID](maxRefuted) // it fails only without a size
+	refuted, _ := lru.New[cas.Digest, build.ID](maxRefuted) // fails only if the size is not positive
 	next = &provisional{next: next, refuted: refuted, record: c.Record, direct: c.Direct, quiet: b.quiet, farm: f, store: store, tasks: t, log: c.Log}
 	next = &translate{next: next, store: store, info: f.info, key: c.Order.LogKey, ownKey: c.OwnKey, tasks: t, turns: semaphore.NewWeighted(translationsAtOnce)}
 	p := &Pipeline{first: &cache{next: next, results: c.Cache, order: f.order, tasks: t, log: c.Log}, batcher: b, farm: f, tasks: t}
@@ -182,8 +190,8 @@ func (p *Pipeline) Execute(ctx context.Context, a Action) (Answer, error) {
 // Order returns how well a cached result must be checked.
 func (p *Pipeline) Order() assurance.Order { return p.farm.order() }
 
-// ReadLog calls take with all that the command of a build prints, as it comes. anew says that the text is the
-// first of another worker, which replaces one that died.
+// ReadLog calls take with the output of a build's command as it arrives. anew is true for the first text from
+// a new worker, after the previous worker died.
 func (p *Pipeline) ReadLog(ctx context.Context, id build.ID, take func(text []byte, anew bool) error) error {
 	return p.farm.logs.follow(ctx, id, take)
 }
@@ -191,13 +199,13 @@ func (p *Pipeline) ReadLog(ctx context.Context, id build.ID, take func(text []by
 // Idle reports whether no action is under way and no answer waits for its verdict.
 func (p *Pipeline) Idle() bool { return p.tasks.active.Load() == 0 }
 
-// Close stops the work in the background. The farm goes on with its builds. Calls of Execute must have ended.
+// Close stops the background work. Submitted builds continue on the farm. All Execute calls must have returned.
 func (p *Pipeline) Close() {
 	p.tasks.stop()
 	p.tasks.all.Wait()
 }
 
-// tasks is the work that outlasts a client's call.
+// tasks tracks background work that outlasts a client's call.
 type tasks struct {
 	ctx    context.Context // ends with the pipeline
 	stop   context.CancelFunc
@@ -213,7 +221,7 @@ func (t *tasks) run(task func()) {
 	})
 }
 
-// wait calls a function in the background, and returns when that or ctx has ended.
+// wait calls f in the background, and returns when f has returned or ctx has ended.
 func wait[T any](ctx context.Context, t *tasks, f func() (T, error)) (none T, _ error) {
 	var value T
 	ended := make(chan error, 1)
@@ -230,8 +238,8 @@ func wait[T any](ctx context.Context, t *tasks, f func() (T, error)) (none T, _ 
 	}
 }
 
-// once is sync.OnceValues for a function that waits long. Its callers wait on a channel, because the clock of
-// testing/synctest stands still while one waits for a mutex.
+// once is like sync.OnceValues, for a function that blocks for a long time. Its callers wait on a channel,
+// because the clock of testing/synctest does not advance while a goroutine waits for a mutex.
 func once[T any](f func() (T, error)) func() (T, error) {
 	turn, first := make(chan struct{}, 1), sync.OnceValues(f)
 	return func() (T, error) {

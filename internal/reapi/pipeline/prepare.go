@@ -14,26 +14,28 @@ import (
 	"gavel/internal/reapi/platform"
 )
 
-// outputWeight is how many inputs an output counts for in a shift. A shift's result holds a fifth as many entries as its
-// inputs, so an action with very many outputs leaves no room for others, and cannot make their shift fail.
+// outputWeight is used to measure a shift's size: each output counts as this many inputs, because a shift may have
+// only a fifth as many result entries as input entries. With this weight, an action with very many outputs gets
+// its own shift, so it cannot make other actions fail.
 const outputWeight = 5
 
 // Prepared is a client's action as the farm builds it.
 type Prepared struct {
 	Action     *action.Action
 	InputBytes int64
-	Platform   *repb.Platform        // as the client wrote it
-	Place      action.Place          // what that means on this farm
-	Blobs      map[cas.Digest][]byte // of the action, that the client did not upload
-	inputs     int64                 // files, directories and links, and outputWeight for each output
-	files      func() []cas.Digest   // among the inputs
-	cacheless  bool                  // its result must not be kept
+	Platform   *repb.Platform        // the platform as the client sent it
+	Place      action.Place          // Platform translated to this farm's image, pool and limits
+	Blobs      map[cas.Digest][]byte // the action's blobs that the client did not upload
+	inputs     int64                 // the number of input files, directories and links, plus outputWeight per output
+	files      func() []cas.Digest   // returns the input files
+	inputTree  *tree.Tree            // the input tree as the client sent it
+	cacheless  bool                  // the result must not be cached
 }
 
-// Prepare translates an encoded action and its command. The same bytes give the same action
-// while their platform means the same. The directories that lead to its outputs are added to the inputs, because REAPI promises
-// them to the command. If an input is missing, the error wraps cas.ErrNotFound, and if the action
-// cannot be built as it is written, action.ErrMalformed.
+// Prepare translates an encoded action and its command. The same bytes give the same action unless the farm's
+// platform settings change. The parent directories of the outputs are added to the inputs, because REAPI promises that they
+// exist. The error wraps cas.ErrNotFound if an input is missing, and action.ErrMalformed if the action cannot be built as
+// written.
 func Prepare(ctx context.Context, from cas.Fetcher, on platform.Farm, raw, command []byte) (*Prepared, error) {
 	var asked *repb.Platform
 	var at action.Place
@@ -52,7 +54,7 @@ func Prepare(ctx context.Context, from cas.Fetcher, on platform.Farm, raw, comma
 	return p, err
 }
 
-// PrepareAsReleased is Prepare as the releases up to c4bcb39 have it.
+// PrepareAsReleased is Prepare with the behaviour of releases up to c4bcb39.
 func PrepareAsReleased(ctx context.Context, from cas.Fetcher, raw, command []byte) (*Prepared, error) {
 	a, err := action.Foreign(raw, command)
 	if err != nil {
@@ -61,7 +63,7 @@ func PrepareAsReleased(ctx context.Context, from cas.Fetcher, raw, command []byt
 	return withInputs(ctx, from, a, raw)
 }
 
-// withInputs reads the inputs of a translated action; raw is the client's.
+// withInputs reads the inputs of a translated action. raw is the client's encoded action.
 func withInputs(ctx context.Context, from cas.Fetcher, a *action.Action, raw []byte) (*Prepared, error) {
 	inputs, err := tree.Load(ctx, from, a.InputRoot, tree.Limits{})
 	if err != nil {
@@ -72,7 +74,7 @@ func withInputs(ctx context.Context, from cas.Fetcher, a *action.Action, raw []b
 	}
 	// A missing working directory is added if the command has outputs.
 	if is := inputs.TypeOf(a.WorkDir); a.WorkDir != "" && is != tree.Dir && (is != 0 || len(a.Outputs) == 0) {
-		return nil, fmt.Errorf("%w: the working directory %q is no directory of the inputs", action.ErrMalformed, a.WorkDir)
+		return nil, fmt.Errorf("%w: the working directory %q is not a directory in the input root", action.ErrMalformed, a.WorkDir)
 	}
 	leading := []string{}
 	if a.OutputsAtRoot && a.WorkDir != "" {
@@ -80,14 +82,14 @@ func withInputs(ctx context.Context, from cas.Fetcher, a *action.Action, raw []b
 	}
 	for _, out := range a.Outputs {
 		if _, err := tree.NewComponent(path.Base(out)); err != nil && out != "." {
-			return nil, fmt.Errorf("%w: an output: %w", action.ErrMalformed, err)
+			return nil, fmt.Errorf("%w: invalid output path: %w", action.ErrMalformed, err)
 		}
 		if above := path.Dir(path.Join(a.OutputBase(), out)); above != "." {
 			leading = append(leading, above)
 		}
 	}
 	var m repb.Action
-	p := &Prepared{Action: a, InputBytes: inputs.Totals.Bytes, inputs: inputs.Totals.Entries + outputWeight*int64(len(a.Outputs)), files: inputs.Files, cacheless: proto.Unmarshal(raw, &m) != nil || m.DoNotCache}
+	p := &Prepared{Action: a, InputBytes: inputs.Totals.Bytes, inputs: inputs.Totals.Entries + outputWeight*int64(len(a.Outputs)), files: inputs.Files, inputTree: inputs, cacheless: proto.Unmarshal(raw, &m) != nil || m.DoNotCache}
 	if a.InputRoot, p.Blobs, err = inputs.WithDirectories(leading); err != nil {
 		return nil, fmt.Errorf("%w: %w", action.ErrMalformed, err)
 	}
@@ -96,7 +98,7 @@ func withInputs(ctx context.Context, from cas.Fetcher, a *action.Action, raw []b
 		return nil, err
 	}
 	if len(rawCommand) > cas.MaxWideCommandBytes {
-		return nil, fmt.Errorf("%w: with its outputs named from the input root the command has %d bytes, at most %d: declare their directory instead", action.ErrMalformed, len(rawCommand), cas.MaxWideCommandBytes)
+		return nil, fmt.Errorf("%w: with output paths relative to the input root, the command has %d bytes, but the limit is %d: declare the outputs' directory instead", action.ErrMalformed, len(rawCommand), cas.MaxWideCommandBytes)
 	}
 	p.Blobs[cas.Of(rawAction)], p.Blobs[cas.Of(rawCommand)] = rawAction, rawCommand
 	return p, nil

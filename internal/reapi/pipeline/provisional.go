@@ -25,83 +25,90 @@ import (
 )
 
 const (
-	// maxOpen bounds the answers of an order that wait for their verdicts. Further actions wait for their own.
+	// maxOpen limits an order's provisional answers that wait for their verdicts.
+	// Further actions get no provisional answer.
 	maxOpen = 20_000
-	// maxRefuted bounds the files that are remembered as refuted.
+	// maxRefuted limits how many refuted files are remembered. These are the output files of provisional answers
+	// that turned out to be wrong.
 	maxRefuted = 100_000
-	// confirmTries is how often a build may fail to give a verified result for an answer. Each time the pause before
-	// the next is longer by confirmPause. After that the answer counts as not confirmed.
+	// After confirmTries builds without a verified result, an answer counts as not confirmed.
+	// The pause between tries grows by confirmPause each time.
 	confirmTries = 4
 	confirmPause = 10 * time.Second
-	// opinionPause is the time between two builds that contradict an answer. An action that writes the time of day
-	// then has another result in each.
+	// opinionPause is the pause before a second rebuild, after the first rebuild has contradicted a provisional
+	// answer. Without the pause, an action that writes the time of day could give the same result in both
+	// rebuilds, and a correct answer would be refuted.
 	opinionPause = time.Second
 )
 
-// Given is an answer that a client has before its verdict. An early answer is what the builder of a build has
-// committed to. A direct answer is what a worker has signed before the farm heard of the action.
+// Given is an answer that a client received before its verdict. An early answer is the result that a build's
+// builder has committed to. A direct answer is a result that a worker signed before the farm knew of the
+// action.
 type Given struct {
-	Record   uint64     // its number
-	Client   cas.Digest // the action as the client has it
-	Action   cas.Digest // as the farm builds it
+	Record   uint64     // the answer's number in the Record
+	Client   cas.Digest // the digest of the client's action
+	Action   cas.Digest // the digest of the farm's action
 	Manifest *build.Manifest
-	Build    build.ID // of an early answer; the rest is of a direct one
+	Build    build.ID // set for an early answer; the fields below are for a direct answer
 
 	Worker     build.ID
 	WorkerName string
 	Signature  []byte
 	Log        []byte        // not recorded
 	Took       time.Duration // not recorded
-	Run        *annex.Run    // not recorded; nil unless the action is annexed. Its blobs are in the store
+	Run        *annex.Run    // not recorded; nil unless the action has an annex. The run's blobs are in the store
 }
 
-// Outcome is what the farm has found about a given answer.
+// Outcome is the farm's finding about a provisional answer.
 type Outcome struct {
-	// Held says that the farm has the same result, or that the action has another result each time.
+	// Held is true if the answer was not refuted: either the farm got the same result, or the action gives a
+	// different result each time.
 	Held bool
-	// Build has built the action; nil if the farm could not. Row is the action's number in it, or -1.
+	// Build is the build that ran the action, or nil if the farm could not build
+	// it. Row is the action's number in that build, or -1.
 	Build *gavelv1.Build
 	Row   int
 }
 
-// Record is the durable record of an order's answers that have no verdict yet. gavel confirm waits for them.
+// Record is the durable record of an order's answers that have no verdict yet. gavel confirm waits for these verdicts.
 type Record interface {
-	// Open returns when the answer is on the disk.
+	// Open records an answer, and returns once it is on disk.
 	Open(ctx context.Context, g *Given) error
 	Close(g *Given, o Outcome) error
 	// Unconfirmed returns the answers that an earlier process has left open. The caller must close them.
 	Unconfirmed() []*Given
-	// Withhold notes that the contradicted result of a build was kept back.
+	// Withhold records that a build's result was not given to the client, because another worker got a different
+	// result.
 	Withhold(ctx context.Context, of build.ID) error
 }
 
-// Direct gets direct answers.
+// Direct asks workers for direct answers.
 type Direct interface {
 	// Idle reports whether some worker could run an action with the given root now.
 	Idle(root string) bool
-	// Ask has an idle worker run an action whose blobs are in the store; client is the digest by which the client
-	// named it. When Ask returns, the outputs are in the store. Only a command that has succeeded gives an answer.
+	// Ask runs an action on an idle worker. The action's blobs must be in the store. client is the client's digest
+	// of the action. When Ask returns, the outputs are in the store. Only a successful command gives an answer.
 	Ask(ctx context.Context, a *action.Action, client cas.Digest) (*Given, error)
 }
 
-// provisional gives answers before their verdict, and finds out whether they hold.
+// provisional gives answers before their verdict, and later checks whether they were right.
 type provisional struct {
 	next   Executor
 	record Record
 	direct Direct            // may be nil
-	quiet  func(Action) bool // whether a direct answer is worth it
+	quiet  func(Action) bool // reports whether a direct answer is worthwhile
 	farm   *farm
 	store  *blobs
 	tasks  *tasks
 	log    *slog.Logger
 
 	open    atomic.Int64
-	refuted *lru.Cache[cas.Digest, build.ID] // files that a client was given and that did not hold: their builds
+	refuted *lru.Cache[cas.Digest, build.ID] // maps each wrong output file that a client received to its build
 }
 
 // Execute implements Executor.
 func (p *provisional) Execute(ctx context.Context, a Action) (Answer, error) {
-	if a.given != nil { // by an earlier process
+	if a.given != nil { // an earlier process gave this answer
 		return p.give(a, a.given, Answer{Manifest: a.given.Manifest, Row: -1, direct: a.given}), nil
 	}
 	if err := p.admit(a); err != nil {
@@ -126,20 +133,21 @@ func (p *provisional) Execute(ctx context.Context, a Action) (Answer, error) {
 	return answer, err
 }
 
-// admit refuses an action that would build on a result that did not hold.
+// admit refuses an action that has a refuted result among its inputs.
 func (p *provisional) admit(a Action) error {
 	if p.refuted.Len() == 0 {
 		return nil
 	}
 	for _, d := range a.files() {
 		if id, ok := p.refuted.Peek(d); ok {
-			return status.Errorf(codes.FailedPrecondition, "the input %s is a result of build %x that other machines did not confirm: remove what was built with it (bazel clean) and build again", d, id)
+			return status.Errorf(codes.FailedPrecondition, "the input %s comes from build %x, whose result other machines did not confirm: remove the outputs that depend on this input (bazel clean) and build again", d, id)
 		}
 	}
 	return nil
 }
 
-// ask returns a direct answer, or nil if there is none now.
+// ask runs the action on an idle worker and returns that direct answer. It returns nil if a direct answer is not
+// possible or not worthwhile now.
 func (p *provisional) ask(ctx context.Context, a Action) *Given {
 	if p.direct == nil || !a.provisional || a.Resumed || a.Place.Routed() || !p.quiet(a) || !p.direct.Idle(a.Action.Root) {
 		return nil
@@ -155,8 +163,9 @@ func (p *provisional) ask(ctx context.Context, a Action) *Given {
 	return g
 }
 
-// mayGive records an answer if a client may have it before the verdict. A failure must be confirmed first, so that
-// one bad machine fails nobody's build, and so must a file that was refuted before.
+// mayGive reports whether a client may have an answer before the verdict, and records the answer if so. The result
+// of a failed command must wait for its verdict, so that one bad machine cannot fail anybody's build. A result
+// that contains a previously refuted file must wait too.
 func (p *provisional) mayGive(ctx context.Context, a Action, g *Given) bool {
 	is := assurance.Assurance{Failed: failed(g.Manifest), Withdrawn: slices.ContainsFunc(filesOf(g.Manifest), p.refuted.Contains)}
 	if is.Meets(assurance.Order{Provisional: a.provisional, Succeeded: true}) != nil {
@@ -170,11 +179,11 @@ func (p *provisional) mayGive(ctx context.Context, a Action, g *Given) bool {
 	return err == nil
 }
 
-// give returns a recorded answer, and has it confirmed in the background.
+// give returns a recorded answer, and starts to confirm it in the background.
 func (p *provisional) give(a Action, g *Given, answer Answer) Answer {
 	a.provisional, a.Progress = false, nil
 	first := answer.Final
-	if first == nil { // the worker of a direct answer is the builder of its shift
+	if first == nil { // a direct answer has no build yet, so submit one with the answer's worker as the builder
 		bound := a
 		bound.builder, bound.Fresh = g.Worker, true
 		first = func() (Answer, error) { return p.next.Execute(p.tasks.ctx, bound) }
@@ -183,19 +192,19 @@ func (p *provisional) give(a Action, g *Given, answer Answer) Answer {
 	p.open.Add(1)
 	p.tasks.run(func() {
 		defer p.open.Add(-1)
-		_, _ = answer.Final() // confirm logs what fails
+		_, _ = answer.Final() // confirm logs its errors
 	})
 	return answer
 }
 
-// confirm returns the answer that holds, and closes the record. If the pipeline stops first, the record stays open
-// for the next process.
+// confirm returns the final answer and closes the record. If the pipeline stops first, the record stays open for
+// the next process.
 func (p *provisional) confirm(a Action, g *Given, first func() (Answer, error)) (Answer, error) {
 	final, against, err := p.judge(a, g, first)
 	switch {
 	case err != nil && p.tasks.ctx.Err() != nil:
 		return final, err
-	case err != nil: // it may be right all the same: gavel confirm names it
+	case err != nil: // the answer may still be right; gavel confirm lists it
 		p.log.Warn("a result that a client was given early was not confirmed", "action", a.Name, "why", err)
 	case final.Refuted:
 		p.log.Error("a client was given a result early that did not hold", "action", a.Name, "instead", against.source())
@@ -208,7 +217,7 @@ func (p *provisional) confirm(a Action, g *Given, first func() (Answer, error)) 
 		}
 	}
 	p.tasks.run(func() {
-		<-a.kept // a client may go on as soon as gavel confirm returns
+		<-a.kept // close the record only after the result was offered to the cache: gavel confirm then returns, and the next build may expect a hit
 		if lost := p.record.Close(g, Outcome{Held: err == nil && !final.Refuted, Build: against.Build, Row: against.Row}); lost != nil {
 			p.log.Warn("an answer is confirmed again after the next start", "action", a.Name, "why", lost)
 		}
@@ -216,8 +225,9 @@ func (p *provisional) confirm(a Action, g *Given, first func() (Answer, error)) 
 	return final, err
 }
 
-// judge builds an action until it is known whether its answer holds. Its own build refutes an early answer.
-// Otherwise that takes two verified builds that agree; against is the first of them.
+// judge rebuilds an action until it is known whether the provisional answer was right. An early answer is
+// refuted if the verdict of its own build contradicts it. Otherwise an answer is refuted only if two verified
+// builds contradict it and agree with each other. `against` is the first of those builds.
 func (p *provisional) judge(a Action, g *Given, first func() (Answer, error)) (final, against Answer, err error) {
 	a.Fresh, a.Resumed, a.verified = true, false, true
 	final, err = first()
@@ -226,14 +236,14 @@ func (p *provisional) judge(a Action, g *Given, first func() (Answer, error)) (f
 			return final, final, nil
 		}
 		if err == nil {
-			err = final.Assurance.Meets(assurance.Order{Confirmations: 1}) // else it is one worker's word against another's
+			err = final.Assurance.Meets(assurance.Order{Confirmations: 1}) // an unconfirmed rebuild proves nothing: either of the two workers could be wrong
 		}
 		wait := opinionPause
 		switch {
 		case err != nil:
 			wait = time.Duration(failures) * confirmPause
 			failures++
-		case build.ID(final.Build.Id) == g.Build: // its own verdict has outvoted the builder
+		case build.ID(final.Build.Id) == g.Build: // the build's own verdict has outvoted the builder
 			final.Refuted = true
 			return final, final, nil
 		case against.Build == nil:
@@ -250,7 +260,7 @@ func (p *provisional) judge(a Action, g *Given, first func() (Answer, error)) (f
 
 func same(a, b *build.Manifest) bool { return bytes.Equal(a.Bytes(), b.Bytes()) }
 
-// refute notes that the files of wrong are refuted, but for those that right has too.
+// refute marks the files of `wrong` as refuted, except those that are also in `right`.
 func (p *provisional) refute(wrong *Given, right Answer) {
 	id := cmp.Or(wrong.Build, build.ID(right.Build.Id))
 	for _, d := range scope.Without(filesOf(wrong.Manifest), filesOf(right.Manifest)) {
@@ -259,14 +269,14 @@ func (p *provisional) refute(wrong *Given, right Answer) {
 	p.clear(right)
 }
 
-// clear notes that the files of an answer with a verdict are not refuted.
+// clear removes an answer's files from the refuted set. The answer must have a verdict.
 func (p *provisional) clear(right Answer) {
 	for _, d := range filesOf(right.Manifest) {
 		p.refuted.Remove(d)
 	}
 }
 
-// reconfirm has an answer of an earlier process confirmed.
+// reconfirm confirms an answer that an earlier process gave.
 func (p *Pipeline) reconfirm(g *Given, c Config) {
 	for ctx := p.tasks.ctx; ; {
 		_, err := p.first.Execute(ctx, Action{Name: g.Client, Fresh: true, Resumed: true, given: g})

@@ -8,8 +8,8 @@ import (
 	"gavel/cas/tree"
 )
 
-// Repeat builds an action of the farm again, past the cache and every earlier build, and waits for its verdict. Its
-// inputs must be in the store. An empty pool is the order's. The answer has no Result.
+// Repeat builds one of the farm's actions again and waits for its verdict. It ignores the cache and all earlier
+// builds. The action's inputs must be in the store. An empty pool means the order's pool. The answer has no Result.
 func (p *Pipeline) Repeat(ctx context.Context, raw, command []byte, pool string) (Answer, error) {
 	p.tasks.active.Add(1)
 	defer p.tasks.active.Add(-1)
@@ -25,7 +25,8 @@ func (p *Pipeline) Repeat(ctx context.Context, raw, command []byte, pool string)
 		Action: of, Place: action.Place{Pool: pool}, Blobs: map[cas.Digest][]byte{of.Digest: raw, of.Command: command},
 		InputBytes: inputs.Totals.Bytes, inputs: inputs.Totals.Entries + outputWeight*int64(len(of.Outputs)),
 	}}
-	// The attestation of a shift would not state a commit, packages, reports or a withheld command.
+	// An action with a source commit, packages, reports or a withheld command must be built alone, because a
+	// shift's attestation cannot record these.
 	if of.Source != "" || of.DependencyRoot != (cas.Digest{}) || of.Salt != nil || len(of.Reports) > 0 {
 		return p.batcher.finish(ctx, a, outcome{again: 1})
 	}

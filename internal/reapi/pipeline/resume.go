@@ -20,20 +20,22 @@ import (
 )
 
 const (
-	// MaxRecent is how many of an account's newest builds are looked at.
+	// MaxRecent is how many of an account's newest builds are searched.
 	MaxRecent = 500
-	// tailMillis is how long before the account's last submission a build may have settled whose result a process
-	// that died has not put into the cache.
+	// A process can die before it caches its last results, so recently settled builds are resumed too.
+	// tailMillis is how far to look back from the account's last submission.
 	tailMillis = 2 * 60_000
-	// runningFor is how long after a look at the farm a build that ran then counts as the client's own execution.
+	// runningFor applies to a build that was still running when the list of builds was fetched. For this long
+	// after the fetch, a request for the same action is treated as resuming that build.
 	runningFor = 5 * time.Minute
-	// readsAtOnce bounds the builds whose actions are read at the same time.
+	// readsAtOnce is the maximum number of builds whose actions are read concurrently.
 	readsAtOnce = 16
 )
 
-// resume gives an action the result of a build that the account has submitted already, so that nothing is paid twice.
-// The farm is the record of those builds. It is asked at the first action, for an execution that this process does
-// not know, and after the farm was out of reach.
+// resume is the stage that answers an action from a build that the account has already submitted, so that the
+// account does not pay for the action twice. It fetches the list of those builds from the farm in three cases: for
+// the first action, when a client resumes an execution that this process does not know, and after the farm was
+// unreachable.
 type resume struct {
 	next, farm Executor
 	recent     func(context.Context) ([]*gavelv1.Build, error)
@@ -41,27 +43,27 @@ type resume struct {
 	store      *blobs
 	tasks      *tasks
 
-	stale  atomic.Bool         // the next action must look
-	turn   *semaphore.Weighted // guards what follows, and is held while the farm is asked
-	looked time.Time           // when the last look began
+	stale  atomic.Bool         // the next action must fetch the list again
+	turn   *semaphore.Weighted // guards the fields below, and is held while the farm is asked
+	looked time.Time           // when the last lookup began
 	rows   map[build.ID]*earlier
 }
 
-// earlier is an action in such a build.
+// The type earlier describes one action of a build that the account has already submitted.
 type earlier struct {
 	build *gavelv1.Build
-	row   int                       // -1 if it was built alone
-	all   func() ([]outcome, error) // waits for the answers of all its actions
-	used  atomic.Bool               // a client has waited for it to the end
+	row   int                       // -1 if the action was built alone
+	all   func() ([]outcome, error) // waits for the answers of all actions in the build
+	used  atomic.Bool               // a client has received the answer
 }
 
 // Execute implements Executor.
 func (r *resume) Execute(ctx context.Context, a Action) (answer Answer, err error) {
-	if a.User != nil { // a build does not say for which user it runs
+	if a.User != nil { // a build does not record its user, so a user's action cannot resume a build
 		return r.next.Execute(ctx, a)
 	}
 	defer func() {
-		if errors.Is(err, api.ErrOutcomeUnknown) || errors.Is(err, api.ErrNoCluster) { // its build may run
+		if errors.Is(err, api.ErrOutcomeUnknown) || errors.Is(err, api.ErrNoCluster) { // the action's build may be running
 			r.stale.Store(true)
 		}
 	}()
@@ -73,21 +75,22 @@ func (r *resume) Execute(ctx context.Context, a Action) (answer Answer, err erro
 		return r.next.Execute(ctx, a)
 	}
 	a.report(Progress{repb.ExecutionStage_EXECUTING, build.ID(e.build.Id), e.row >= 0})
-	all, err := wait(ctx, r.tasks, e.all) // others may want the build, so this client does not cancel it
+	all, err := wait(ctx, r.tasks, e.all) // other clients may want the build, so this client must not cancel it
 	if errors.Is(err, api.ErrNoCluster) || err != nil && ctx.Err() != nil {
 		return Answer{}, err
 	}
 	if e.used.Store(true); err == nil {
 		answer = all[max(0, e.row)].answer
 	}
-	if m := answer.Manifest; m == nil || !own && failed(m) { // a failure is not repeated
+	if m := answer.Manifest; m == nil || !own && failed(m) { // do not reuse an earlier failure
 		return r.next.Execute(ctx, a)
 	}
 	answer.earlier = true
 	return answer, nil
 }
 
-// find returns the earlier build of an action, if it has one. own says that it is the execution that the client waits for.
+// find returns the earlier build of an action, if there is one. `own` is true if the client is resuming this very
+// build. The build's result is then used even if the command failed or a.Fresh is set.
 func (r *resume) find(ctx context.Context, a Action) (e *earlier, own bool, err error) {
 	asked := time.Now()
 	if err := r.turn.Acquire(ctx, 1); err != nil {
@@ -109,7 +112,7 @@ func (r *resume) find(ctx context.Context, a Action) (e *earlier, own bool, err 
 	return e, a.Resumed || ran && !a.verified && a.builder == build.ID{}, nil
 }
 
-// look reads the actions of the builds that run or have just settled.
+// look returns the actions of the account's builds that are running or have just settled, by action digest.
 func (r *resume) look(ctx context.Context) (map[build.ID]*earlier, error) {
 	builds, err := r.recent(ctx)
 	if err != nil {
@@ -126,10 +129,10 @@ func (r *resume) look(ctx context.Context) (map[build.ID]*earlier, error) {
 			return nil
 		}
 		of, actions, err := r.actionsOf(ctx, b)
-		if errors.Is(err, api.ErrNoCluster) || cas.StoreFailed(err) { // the next action looks again
+		if errors.Is(err, api.ErrNoCluster) || cas.StoreFailed(err) { // the next action tries again
 			return err
 		}
-		if err != nil { // it is gone from the store, or a challenge of another account's build
+		if err != nil { // the action is gone from the store, or the build challenges another account's build
 			return ctx.Err()
 		}
 		all := once(func() ([]outcome, error) {
@@ -157,7 +160,8 @@ func (r *resume) look(ctx context.Context) (map[build.ID]*earlier, error) {
 	return rows, nil
 }
 
-// actionsOf returns the action of a build, and its rows or else the action itself.
+// actionsOf returns the action of a build, and its rows. If the action is not a
+// shift, rows has only the action itself.
 func (r *resume) actionsOf(ctx context.Context, b *gavelv1.Build) (of *action.Action, rows []*action.Action, err error) {
 	if len(b.ActionDigest) != len(build.ID{}) {
 		return nil, nil, cas.ErrNotFound

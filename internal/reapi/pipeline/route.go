@@ -20,8 +20,8 @@ func poolNamed(info *gavelv1.InfoResponse, name string) *gavelv1.Pool {
 
 func private(p *gavelv1.Pool) bool { return p.GetLane() == build.LaneHouse.String() }
 
-// route moves the order's terms to the pool and the kind that an action's platform asks for. The price and the
-// budget never rise. An order for a private pool never reaches a pool with prices, where strangers read the inputs.
+// route changes t to use the pool and kind that an action's platform asks for. The price and the budget never rise.
+// An order for a private pool is never routed to a pool with prices, because strangers could read the inputs.
 func (o *Order) route(info *gavelv1.InfoResponse, t *build.Terms, at action.Place) error {
 	from := poolNamed(info, t.Pool)
 	to := from
@@ -35,11 +35,11 @@ func (o *Order) route(info *gavelv1.InfoResponse, t *build.Terms, at action.Plac
 	case private(to):
 		t.Reserve, t.Budget, t.Priority, t.ValueAtRisk, t.Value = 0, 0, 0, 0, auction.ValueFunction{}
 	case private(from):
-		return fmt.Errorf("the action's platform asks for pool %s, which has prices, and this order is for the private pool %s and may spend nothing: use gavel proxy or gavel keys token with --pool %[1]s and --total", to.Name, from.Name)
+		return fmt.Errorf("the action's platform asks for pool %s, which has prices, but this proxy or token is for the private pool %s and may spend nothing: use gavel proxy or gavel keys token with --pool %[1]s and --total", to.Name, from.Name)
 	case to.Lane == build.LaneLottery.String():
 		t.Budget, t.Reserve, t.Value = t.Budget-t.Reserve, 0, auction.Constant(0)
 	case from.GetLane() == build.LaneLottery.String():
-		return fmt.Errorf("the action's platform asks for pool %s, and this order is for the lottery %s and offers no price: use gavel proxy or gavel keys token with --pool %[1]s", to.Name, from.Name)
+		return fmt.Errorf("the action's platform asks for pool %s, but this proxy or token is for the lottery pool %s and offers no price: use gavel proxy or gavel keys token with --pool %[1]s", to.Name, from.Name)
 	}
 	if t.Pool, t.Kind = to.Name, at.Kind; o.Validators != nil {
 		domains := to.Domains

@@ -7,11 +7,11 @@ import (
 	"gavel/raftfsm/build"
 )
 
-// shiftMillis is the time limit of a shift whose rows together have a longer one. A shift usually takes two seconds
-// at most, and stakes follow the limit.
+// shiftMillis caps the time limit of a shift. The cap is low because a longer limit needs a larger stake, and a
+// shift usually takes two seconds at most.
 const shiftMillis = 3 * action.RowMillis
 
-// groupOf returns what the actions of one shift have in common.
+// groupOf returns a key that is equal for actions that may share a shift.
 func groupOf(a Action, limits build.Size) string {
 	return fmt.Sprintf("%q %q %s %t %t %x %t %t %v", a.Place.Pool, a.Place.Kind, a.Action.Root, a.Action.Annexed, a.Action.Test, a.builder, a.provisional, a.verified, limits)
 }
@@ -19,7 +19,8 @@ func groupOf(a Action, limits build.Size) string {
 // isTest reports whether an action is a test, or a shift of tests.
 func (a Action) isTest() bool { return a.tests || a.Action.Test }
 
-// inShift returns how many rows their shift has, or 0 for a lone action. One with a direct answer always needs a shift.
+// inShift returns the number of rows in the shift to submit, or 0 if `rows` is a single action that is submitted
+// as it is. An action that got a direct answer is always submitted in a shift, even if it is the only row.
 func inShift(rows []*row) int {
 	if len(rows) == 1 && rows[0].builder == (build.ID{}) {
 		return 0
@@ -27,7 +28,7 @@ func inShift(rows []*row) int {
 	return len(rows)
 }
 
-// shiftOf returns the action that stands for rows.
+// shiftOf returns the action to submit for rows: a shift, or the lone action itself.
 func shiftOf(rows []*row) (Action, error) {
 	first := rows[0]
 	if inShift(rows) == 0 {
@@ -43,14 +44,14 @@ func shiftOf(rows []*row) (Action, error) {
 	}
 	p := &Prepared{Action: a, Blobs: blobs, Place: first.Place}
 	for d := range blobs {
-		if d != a.Digest && d != a.Command && d != a.InputRoot { // the file in the input root
+		if d != a.Digest && d != a.Command && d != a.InputRoot { // d is the rows file in the input root
 			p.InputBytes += d.Size
 		}
 	}
 	for _, r := range rows {
 		p.InputBytes += r.InputBytes
 		for d, raw := range r.Blobs {
-			if d != r.Action.Action.Digest && d != r.Action.Action.Command { // the shift has these two
+			if d != r.Action.Action.Digest && d != r.Action.Action.Command { // the shift's rows file already contains the action and its command
 				blobs[d] = raw
 			}
 		}

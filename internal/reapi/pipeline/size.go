@@ -11,16 +11,18 @@ import (
 	"gavel/raftfsm/build"
 )
 
-// unknownTakes is declared for an action of a kind that has never run. Most actions are short, and a guess is sampled,
-// so its pay follows the true time.
+// unknownTakes is the time declared for a kind of action that has never run. The value is low because most actions
+// are short. In a rate pool, a build with a guessed time is rebuilt unless its sampling rate is 0. The builder is
+// then paid for the actual time, not for the guess.
 const unknownTakes = time.Second
 
-// stoppedError says that a rate pool has stopped a build after so long. No client ever sees it.
+// stoppedError says that a rate pool stopped a build after the given time.
+// Clients never see this error.
 type stoppedError struct{ after time.Duration }
 
 func (e stoppedError) Error() string { return fmt.Sprintf("the pool stopped it after %v", e.after) }
 
-// expect returns how long the rows of one build will run together. b.mu is held.
+// expect estimates the total run time of one build's rows. The caller holds b.mu.
 func (b *batcher) expect(rows []*row) sizing.Estimate {
 	if outran := rows[0].outran; outran > 0 && len(rows) == 1 {
 		return sizing.After(outran.Milliseconds())
@@ -38,9 +40,10 @@ func (b *batcher) expect(rows []*row) sizing.Estimate {
 	return sizing.Estimate{Millis: sum.Round(time.Millisecond).Milliseconds(), Guess: 2*guessed > sum}
 }
 
-// learnTimes notes how long the rows of a build ran. The annex has each row's time with its sandbox, and the builder's
-// opening their sum without, by which a pool pays. Both are the builder's word, so they are weighed by the times of the
-// validators. b.mu is held.
+// learnTimes records how long the rows of a build ran. The annex has each row's time, including the sandbox
+// overhead. The builder's opening has the total time without that overhead, and a pool pays for this total. Both
+// numbers are only the builder's claims, so learnTimes corrects them with the validators' times. The caller holds
+// b.mu.
 func (b *batcher) learnTimes(rows []*row, whole Answer, out []outcome) {
 	took := func(r *annex.Run) float64 { return float64(min(r.TookMillis, build.MaxTimeoutMillis)) }
 	var all, ran float64
@@ -49,7 +52,7 @@ func (b *batcher) learnTimes(rows []*row, whole Answer, out []outcome) {
 			all, ran = all+t, ran+1
 		}
 	}
-	if ran == 0 { // rules without an annex have no sizes either
+	if ran == 0 { // rules that have no annex do not use declared sizes either
 		return
 	}
 	own := all
@@ -66,7 +69,7 @@ func (b *batcher) learnTimes(rows []*row, whole Answer, out []outcome) {
 	weight := own / commands * b.means.Weigh(whole.Build.Winner, time.Duration(own)*time.Millisecond, time.Duration(othersRan(whole.Build))*time.Millisecond)
 	for i, r := range rows {
 		run := out[i].answer.run
-		if whole.Build.Status == sizing.Stopped && i < len(whole.runs) && !whole.runs[i].EndedShift { // it has no answer, but ran to its end
+		if whole.Build.Status == sizing.Stopped && i < len(whole.runs) && !whole.runs[i].EndedShift { // the row has no answer, but ran to its end
 			run = &whole.runs[i]
 		}
 		if run != nil && run.TookMillis > 0 {
@@ -75,8 +78,8 @@ func (b *batcher) learnTimes(rows []*row, whole Answer, out []outcome) {
 	}
 }
 
-// othersRan returns the mean time of the validators that got a build's result, or 0. One of them can overstate its
-// time, so each counts at most twice the shortest.
+// othersRan returns the mean run time of the validators that agreed with the result, or 0. A validator can overstate its
+// time, so each time is capped at twice the shortest.
 func othersRan(b *gavelv1.Build) (sum int64) {
 	var times []int64
 	var least int64
@@ -93,13 +96,14 @@ func othersRan(b *gavelv1.Build) (sum int64) {
 	return sum / int64(max(1, len(times)))
 }
 
-// declare puts the size of an action into its terms, and the amounts that follow from it. from is the order's own pool.
+// declare sets an action's size in its terms, and the amounts that depend on
+// the size. `from` is the order's own pool.
 func (o *Order) declare(info *gavelv1.InfoResponse, t *build.Terms, from string, a Action) error {
 	pool, caps := sizing.Rules(poolNamed(info, t.Pool)), o.Caps
 	switch own := poolNamed(info, from); {
 	case pool.Lane == 0 || !build.Rules(info.Rules).Has(build.RuleDeclaredSize):
 		return nil
-	case own.GetLane() != build.LaneRate.String(): // the amounts of a flat order never rise
+	case own.GetLane() != build.LaneRate.String(): // the order is for a flat-price pool, so its price and budget are the caps
 		caps = sizing.Caps{Price: new(t.Reserve), Budget: new(t.Budget)}
 	case pool.Lane != build.LaneRate && pool.Lane != build.LaneHouse:
 		flatTerms(t, pool, sizing.Params(info), caps)
@@ -109,12 +113,13 @@ func (o *Order) declare(info *gavelv1.InfoResponse, t *build.Terms, from string,
 	}
 	t.Size = build.Size{}
 	if err := sizing.Declare(t, pool, sizing.Of(a.Action, a.rows), a.expected, caps); err != nil {
-		return fmt.Errorf("%w: give gavel proxy or gavel keys token a larger --max-price, --budget or --total", err)
+		return fmt.Errorf("%w: run gavel proxy or gavel keys token with a larger --max-price, --budget or --total", err)
 	}
 	return nil
 }
 
-// flatTerms gives terms of a rate pool's order the amounts that they need in a flat pool.
+// flatTerms sets a fixed price and budget in t. flatTerms is used when an order is for a rate pool, but the action
+// is routed to a pool that does not pay by time.
 func flatTerms(t *build.Terms, pool *build.Pool, farm *build.Params, caps sizing.Caps) {
 	switch t.Reserve = sizing.FlatPrice; {
 	case pool.Lane == build.LaneLottery:
@@ -127,8 +132,9 @@ func flatTerms(t *build.Terms, pool *build.Pool, farm *build.Params, caps sizing
 	}
 }
 
-// limitsOf returns what the actions of one shift must have in common in a rate pool, where each row is paid for the
-// cores and the memory of the largest.
+// limitsOf returns an action's size if the action runs in a rate pool, and the zero size otherwise. Only actions
+// of equal size may share a shift, because a rate pool charges each row for the cores and memory of the largest
+// row.
 func (s *standing) limitsOf(a Action) (size build.Size) {
 	_, pool := s.usual()
 	if a.Place.Pool != "" {

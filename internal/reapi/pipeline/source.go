@@ -16,23 +16,24 @@ import (
 	"gavel/raftfsm/build"
 )
 
-// workerPrefix begins the name of the worker in a result. A build has several workers, and what
-// they have in common is the build.
+// workerPrefix is the prefix of REAPI's worker field in a result's metadata. A build has several workers, so the
+// field names the build instead.
 const workerPrefix = "gavel build "
 
-// directPrefix begins the name of the worker in a direct answer, which has no build yet.
+// directPrefix is the prefix of the worker field in a direct answer, which has no build yet.
 const directPrefix = "gavel direct answer of "
 
-// WorkerOf names a build where REAPI names a worker.
+// WorkerOf returns the value of REAPI's worker field for a build.
 func WorkerOf(id [32]byte) string { return workerPrefix + hex.EncodeToString(id[:]) }
 
-// rowInfix stands between a build and the number of an action that it has built with others.
+// rowInfix separates a build's id from the number of a row in its shift.
 const rowInfix = " action "
 
-// RowOf names an action of a shift where REAPI names a worker.
+// RowOf returns the value of REAPI's worker field for an action in a shift.
 func RowOf(id [32]byte, row int) string { return WorkerOf(id) + rowInfix + strconv.Itoa(row) }
 
-// BuildOf returns the build that WorkerOf or RowOf named. row is -1 if it was WorkerOf.
+// BuildOf parses a value from WorkerOf or RowOf, and returns the build id and the row number. row is -1 for a
+// value from WorkerOf.
 func BuildOf(worker string) (id [32]byte, row int, err error) {
 	name, number, inShift := strings.Cut(worker, rowInfix)
 	row = -1
@@ -41,12 +42,12 @@ func BuildOf(worker string) (id [32]byte, row int, err error) {
 	}
 	raw, bad := hex.DecodeString(strings.TrimPrefix(name, workerPrefix))
 	if err != nil || bad != nil || len(raw) != len(id) || !strings.HasPrefix(worker, workerPrefix) || inShift && (row < 0 || row >= action.MaxRows) {
-		return id, 0, fmt.Errorf("%.100q names no build of this farm", worker)
+		return id, 0, fmt.Errorf("the result's worker field %.100q does not identify a build of this farm", worker)
 	}
 	return [32]byte(raw), row, nil
 }
 
-// source names where an answer comes from, where REAPI names a worker.
+// source returns the value of REAPI's worker field for an answer.
 func (a Answer) source() string {
 	switch {
 	case a.direct != nil:
@@ -66,14 +67,15 @@ func (a Answer) Took() time.Duration {
 	return time.Duration(max(1, millis)) * time.Millisecond
 }
 
-// keepable reports whether the action cache may have an answer.
+// keepable reports whether an answer may be stored in the action cache.
 func (a Answer) keepable() bool {
 	_, stdout := a.Sealed[cas.Digest{Hash: a.Result.StdoutDigest.GetHash(), Size: a.Result.StdoutDigest.GetSizeBytes()}]
 	_, stderr := a.Sealed[cas.Digest{Hash: a.Result.StderrDigest.GetHash(), Size: a.Result.StderrDigest.GetSizeBytes()}]
 	return a.Result.ExitCode == 0 && !a.Of.cacheless && a.Fault() == nil && !stdout && !stderr
 }
 
-// metadata says who made a result and when, by this machine's clock.
+// metadata returns an answer's REAPI execution metadata: where the result came from, and the time of each step.
+// The times are converted from farm time to this machine's clock.
 func (a Answer) metadata(now time.Time) *repb.ExecutedActionMetadata {
 	b := a.Build
 	if a.direct != nil {
@@ -84,7 +86,7 @@ func (a Answer) metadata(now time.Time) *repb.ExecutedActionMetadata {
 		return timestamppb.New(now.Add(time.Duration(farmMillis-last) * time.Millisecond))
 	}
 	started := b.StartedMillis
-	if a.run != nil { // a row took only a part of its shift's time, and clients show this as a test's duration
+	if a.run != nil { // use the row's own time, not its shift's, because clients show this time as a test's duration
 		started = max(b.AwardedMillis, b.CommittedMillis-int64(min(a.run.TookMillis, build.MaxTimeoutMillis)))
 	}
 	return &repb.ExecutedActionMetadata{

@@ -11,9 +11,10 @@ import (
 	"gavel/raftfsm/build"
 )
 
-// split divides the answer of a shift; rows is 0 for a lone action. A row that hit a limit, or whose own result is not
-// good enough, is tried again alone. One that ends the whole shift is named by the annex, or is the last in the log. If nothing says which row
-// has failed the shift, all are tried again in smaller ones.
+// split divides the answer of a shift among its rows. rows is 0 for a lone action. A row is retried alone if it
+// hit a limit or its result is not checked well enough. If a limit ended the whole shift, the annex says which row
+// caused that. Without an annex, the last row in the log is assumed to be the cause. If the row is unknown, all
+// rows are retried in smaller shifts.
 func split(ctx context.Context, store *blobs, whole Answer, rows int) []outcome {
 	if rows == 0 {
 		return []outcome{{answer: whole, seen: batch.Estimate{Adds: whole.Took(), Takes: whole.Took()}}}
@@ -40,7 +41,7 @@ func split(ctx context.Context, store *blobs, whole Answer, rows int) []outcome 
 			limit = results[i].Status
 		}
 		const rowLimit = action.RowMillis * time.Millisecond
-		switch own := limit == build.StatusOOM || log.Took >= rowLimit/2; { // else it is the shift's time that ran out
+		switch own := limit == build.StatusOOM || log.Took >= rowLimit/2; { // if own is false, the shift hit the limit, not the row
 		case limit.ResourceLimit() && own && (err == nil || i == last && !whole.cut):
 			out[i].again, out[i].seen = 1, batch.Estimate{Adds: rowLimit, Takes: rowLimit}
 			if limit == build.StatusTimeout {
@@ -62,7 +63,8 @@ func split(ctx context.Context, store *blobs, whole Answer, rows int) []outcome 
 	return out
 }
 
-// rowLogs returns the rows of a shift that have run, by their numbers, and the one that may have ended it, or -1.
+// rowLogs returns the rows of a shift that have run, by number. `last` is the
+// row that may have ended the shift, or -1.
 func (a Answer) rowLogs() (ran map[int]action.RowLog, last int) {
 	if a.runs == nil {
 		return action.ReadRowLogs(a.log)

@@ -17,14 +17,16 @@ import (
 )
 
 const (
-	// maxKnownBytes bounds the blobs that are kept in memory, because the input trees of one invocation have most of
-	// their directories in common.
+	// maxKnownBytes limits the in-memory cache of directories. The cache helps because the input trees of one
+	// invocation share most of their directories.
 	maxKnownBytes = 64 << 20
-	// storePatience is how long the store may fail to give a part of a build. It outlasts the restart of a coordinator.
+	// storePatience is how long to retry reading a build's result. It is longer
+	// than a coordinator takes to restart.
 	storePatience = time.Minute
 )
 
-// Readable is the store as somebody sees it: a blob that they may not read is missing.
+// Readable is one reader's view of the store. A blob that the reader may not
+// read counts as missing.
 type Readable interface {
 	cas.Fetcher
 	Missing(ctx context.Context, ds []cas.Digest) ([]cas.Digest, error)
@@ -35,7 +37,7 @@ type Store interface {
 	Readable
 	// PutAll stores small blobs.
 	PutAll(ctx context.Context, blobs map[cas.Digest][]byte) error
-	// Image finds an image by the name that a client gives it. See platform.Images.
+	// Image looks up an image by the name that a client uses. See platform.Images.
 	Image(ctx context.Context, name string) (platform.Image, error)
 }
 
@@ -58,7 +60,7 @@ type UserBlobs interface {
 type blobs struct {
 	Store
 
-	mu    sync.Mutex // guards what follows
+	mu    sync.Mutex // guards the fields below
 	known map[cas.Digest][]byte
 	bytes int64
 }
@@ -83,7 +85,7 @@ func (b *blobs) Fetch(ctx context.Context, ds []cas.Digest, sink func(cas.Digest
 		}
 		b.mu.Lock()
 		if b.bytes += d.Size; b.bytes > maxKnownBytes || b.known == nil {
-			b.known, b.bytes = map[cas.Digest][]byte{}, d.Size // to fetch them again is cheap
+			b.known, b.bytes = map[cas.Digest][]byte{}, d.Size // clear the cache, because fetching again is cheap
 		}
 		b.known[d] = raw
 		b.mu.Unlock()
@@ -94,7 +96,7 @@ func (b *blobs) Fetch(ctx context.Context, ds []cas.Digest, sink func(cas.Digest
 // read returns a blob of at most limit bytes.
 func (b *blobs) read(ctx context.Context, d cas.Digest, limit int64) (raw []byte, err error) {
 	if d.Size > limit {
-		return nil, status.Errorf(codes.InvalidArgument, "blob %s is larger than %d bytes", d, limit)
+		return nil, status.Errorf(codes.InvalidArgument, "blob %s is larger than the limit of %d bytes", d, limit)
 	}
 	err = b.Store.Fetch(ctx, []cas.Digest{d}, func(_ cas.Digest, r io.Reader) (err error) {
 		raw, err = io.ReadAll(r)
@@ -103,13 +105,14 @@ func (b *blobs) read(ctx context.Context, d cas.Digest, limit int64) (raw []byte
 	return raw, err
 }
 
-// reader returns patiently for the manifest of a build and the parts of a shift.
+// reader returns a function that reads a build's manifest or a part of a
+// shift, using b.patiently.
 func (b *blobs) reader(ctx context.Context) func(cas.Digest) ([]byte, error) {
 	return func(d cas.Digest) ([]byte, error) { return b.patiently(ctx, d, build.MaxManifestBytes) }
 }
 
-// patiently is read for a part of a result. It tries again while the store fails, because the build would otherwise
-// be paid twice.
+// patiently is like read, for a part of a result. It retries while the store fails, because after an error the
+// client would run the action again and pay a second time.
 func (b *blobs) patiently(ctx context.Context, d cas.Digest, limit int64) ([]byte, error) {
 	for begun := time.Now(); ; {
 		raw, err := b.read(ctx, d, limit)

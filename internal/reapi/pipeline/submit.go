@@ -16,27 +16,29 @@ import (
 )
 
 const (
-	// workersPatience is how long an action waits if too few workers are there. They may only have lost their
-	// coordinators for a moment.
+	// workersPatience is how long an action waits if too few workers are available. Workers may be only briefly
+	// disconnected from their coordinators.
 	workersPatience = 5 * time.Second
-	// submitTimeout bounds a submission. Its client's leaving does not end it, or nobody would know the build to cancel.
+	// submitTimeout is the timeout for a submission. A submission continues when its client
+	// disconnects, because otherwise nobody would know which build to cancel.
 	submitTimeout = 2 * time.Minute
 )
 
-// refusedError says that the farm does not take an action, perhaps because an input is missing.
+// refusedError says that the farm refuses an action, perhaps because an input is missing.
 type refusedError struct{ detail string }
 
 func (e refusedError) Error() string { return e.detail }
 
-// GRPCStatus gives it the code after which Bazel does not try again.
+// GRPCStatus returns the code FailedPrecondition, after which Bazel does not retry.
 func (e refusedError) GRPCStatus() *status.Status {
 	return status.New(codes.FailedPrecondition, e.detail)
 }
 
-// orderError says that the order is spent or has expired, or that its pool has no workers, so a smaller shift would be refused too.
+// orderError says that the order has run out of credits or has expired, or that its pool has no workers. The
+// actions are not retried in smaller shifts, because those would be refused too.
 type orderError struct{ refusedError }
 
-// submit submits an action within the order's budget, and waits while the farm has no room for it.
+// submit submits an action within the order's budget, and retries while the farm is busy.
 func (f *farm) submit(ctx context.Context, a Action) (*build.Terms, build.ID, error) {
 	for begun, hope := time.Now(), true; ; {
 		terms, err := f.terms(ctx, a)
@@ -60,7 +62,7 @@ func (f *farm) submit(ctx context.Context, a Action) (*build.Terms, build.ID, er
 				f.budget.spend(most, cost)
 			})
 		case errors.Is(err, api.ErrOutcomeUnknown):
-			f.budget.spend(most, most) // it may run
+			f.budget.spend(most, most) // the build may be running, so count its maximum cost
 		default:
 			f.budget.spend(most, 0)
 		}
@@ -70,8 +72,8 @@ func (f *farm) submit(ctx context.Context, a Action) (*build.Terms, build.ID, er
 		case refused == nil:
 			return terms, id, err
 		case refused.Code == build.CodeBusy, refused.Code == build.CodeNotReady:
-		case refused.Code == build.CodeFunds && (hope || f.unsettled.Load() > 0): // what other builds may cost comes back, but for what they do cost
-			hope = f.unsettled.Load() > 0 // one more try, because a receipt or a settlement may be on its way
+		case refused.Code == build.CodeFunds && (hope || f.unsettled.Load() > 0): // other builds will return the unspent part of their escrow
+			hope = f.unsettled.Load() > 0 // once no build is unsettled, try once more: a receipt or a settlement may still be in transit
 		case refused.Code == build.CodeFunds:
 			return nil, id, orderError{refusedError{refused.Detail}}
 		case (refused.Code == build.CodeTooFew || refused.Code == build.CodePlatform && terms.Platform == build.PlatformHost) && time.Since(begun) < workersPatience:
@@ -111,7 +113,7 @@ func (f *farm) terms(ctx context.Context, a Action) (*build.Terms, error) {
 		return nil, status.Error(codes.FailedPrecondition, err.Error())
 	}
 	t.ActionDigest, t.ActionBytes, t.InputBytes = a.Action.Digest.Sum(), uint64(a.Action.Digest.Size), uint64(a.InputBytes)
-	if strings.HasPrefix(a.Action.Root, "sha256:") { // it counts as input, because a worker may have to fetch it
+	if strings.HasPrefix(a.Action.Root, "sha256:") { // the image counts as input, because a worker may have to fetch it
 		image, err := f.store.Image(ctx, a.Action.Root)
 		if err != nil {
 			return nil, err
@@ -144,7 +146,7 @@ func (f *farm) send(ctx context.Context, a Action, terms *build.Terms) (id build
 		return id, err
 	}
 	if len(receipt.Subject) != len(id) {
-		return id, status.Error(codes.Internal, "the farm's receipt names no build")
+		return id, status.Error(codes.Internal, "the farm's receipt has no valid build id")
 	}
 	return build.ID(receipt.Subject), nil
 }

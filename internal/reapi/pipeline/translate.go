@@ -20,27 +20,29 @@ import (
 	"gavel/cas"
 	"gavel/cas/scope"
 	"gavel/cas/tree"
+	"gavel/internal/assurance"
 	"gavel/internal/reapi/platform"
 	"gavel/raftfsm/build"
 )
 
 const (
-	// maxMissingNamed bounds the missing blobs that one answer names: about 1 MiB, so that every client takes the
-	// answer. The client uploads them and hears of the next.
+	// maxMissingNamed limits the number of missing blobs that one error lists. A full list is about 1 MiB, which
+	// every client accepts. The client uploads the listed blobs, and retries, and the next error lists more.
 	maxMissingNamed = 10_000
-	// translationsAtOnce bounds the actions whose input trees are read at the same time, because a tree may be large.
+	// translationsAtOnce is the maximum number of input trees that are read concurrently. A tree may be large.
 	translationsAtOnce = 28
 )
 
-// translate makes an action of the farm of a client's action, and a client's result of the farm's.
+// translate converts a client's action to the farm's form, and the farm's
+// result back to the client's form.
 type translate struct {
 	next   Executor
 	store  *blobs
 	info   func(context.Context) (*gavelv1.InfoResponse, error)
-	key    *seal.PrivateKey // opens the streams of a priced pool
-	ownKey bool             // the coordinators lack it
+	key    *seal.PrivateKey // decrypts the streams of a priced pool
+	ownKey bool             // the coordinators do not have the key above
 	tasks  *tasks
-	turns  *semaphore.Weighted // of translationsAtOnce
+	turns  *semaphore.Weighted // limits translations to translationsAtOnce
 }
 
 // Execute implements Executor.
@@ -69,14 +71,14 @@ func (t *translate) Execute(ctx context.Context, a Action) (Answer, error) {
 	return t.compose(ctx, a, answer)
 }
 
-// prepare translates an action. Its user must have the action and all its inputs. The farm checks only that the
-// account has them, so a user could otherwise name another's file by its digest and have a command copy it.
+// prepare translates an action. It checks that the user owns the action and all its inputs, because the farm
+// checks only the account. Otherwise a user could name another user's file by its digest and copy it with a command.
 func (t *translate) prepare(ctx context.Context, a Action) (p *Prepared, err error) {
 	if err := t.turns.Acquire(ctx, 1); err != nil {
 		return nil, err
 	}
 	defer t.turns.Release(1)
-	info, err := t.info(ctx) // an older answer could have an older table of platforms
+	info, err := t.info(ctx) // not lastInfo, which could have an outdated table of platforms
 	if err != nil {
 		return nil, err
 	}
@@ -93,20 +95,22 @@ func (t *translate) prepare(ctx context.Context, a Action) (p *Prepared, err err
 	if err == nil {
 		p, err = Prepare(ctx, t.store, platform.Of(info, t.image), raw, command)
 	}
-	if errors.Is(err, cas.ErrNotFound) { // the action is there, and a directory is not
+	if errors.Is(err, cas.ErrNotFound) { // the action exists, but an input directory is missing
 		err = t.lacking(ctx, a, err)
 	}
 	return p, err
 }
 
-// image finds an image for prepare. It gives up its turn meanwhile, because the farm may take minutes to pull one.
+// image finds an image for prepare. It releases the translation slot during the lookup,
+// because the farm may take minutes to pull the image.
 func (t *translate) image(ctx context.Context, name string) (platform.Image, error) {
 	t.turns.Release(1)
-	defer t.turns.Acquire(context.WithoutCancel(ctx), 1) // it fails only when its context ends
+	defer t.turns.Acquire(context.WithoutCancel(ctx), 1) // Acquire fails only when its context ends
 	return t.store.Image(ctx, name)
 }
 
-// readAction reads an action and its command. What is missing is said in REAPI's own way.
+// readAction reads an action and its command. It reports a missing blob in the
+// form that REAPI prescribes.
 func readAction(ctx context.Context, from *blobs, d cas.Digest) (raw, command []byte, err error) {
 	if raw, err = from.read(ctx, d, cas.MaxActionBytes); err == nil {
 		if d, err = action.CommandDigest(raw); err == nil {
@@ -119,7 +123,8 @@ func readAction(ctx context.Context, from *blobs, d cas.Digest) (raw, command []
 	return raw, command, err
 }
 
-// lacking names the inputs of an action that are missing, or else returns why.
+// The method lacking returns an error that lists the missing inputs of an action. If no input is missing, it
+// returns the error `why`.
 func (t *translate) lacking(ctx context.Context, a Action, why error) error {
 	var m repb.Action
 	if raw, err := t.store.read(ctx, a.Name, cas.MaxActionBytes); err != nil || proto.Unmarshal(raw, &m) != nil {
@@ -143,8 +148,8 @@ func (t *translate) lacking(ctx context.Context, a Action, why error) error {
 	return why
 }
 
-// Missing tells a client which blobs it must upload, in the form that REAPI prescribes. Of very many it
-// names the first.
+// Missing tells a client which blobs it must upload, in the form that REAPI prescribes. It lists at
+// most maxMissingNamed of them.
 func Missing(blake3 bool, ds ...cas.Digest) error {
 	detail := &errdetails.PreconditionFailure{}
 	for _, d := range ds[:min(len(ds), maxMissingNamed)] {
@@ -157,7 +162,7 @@ func Missing(blake3 bool, ds ...cas.Digest) error {
 	return s.Err()
 }
 
-// compose sets the result of an answer, and lets the action's user read its blobs.
+// compose sets answer.Result, and lets the action's user read the result's blobs.
 func (t *translate) compose(ctx context.Context, a Action, answer Answer) (Answer, error) {
 	r, trees, blobs, err := ResultOf(a.Action, answer.Manifest, answer.run)
 	if err != nil {
@@ -175,6 +180,9 @@ func (t *translate) compose(ctx context.Context, a Action, answer Answer) (Answe
 		streams, err = t.addStreams(ctx, a, &answer)
 	}
 	Describe(r.ExecutionMetadata, answer.direct != nil || isEarly(answer.Build), compared)
+	if answer.Assurance.Verdict == assurance.NotReproducible {
+		MarkNotReproducible(r.ExecutionMetadata)
+	}
 	if err == nil && len(trees) > 0 {
 		err = t.store.PutAll(ctx, trees)
 	}
@@ -187,7 +195,7 @@ func (t *translate) compose(ctx context.Context, a Action, answer Answer) (Answe
 	return answer, nil
 }
 
-// filesOf returns the digests of the files of a result that are not empty.
+// filesOf returns the digests of a result's non-empty files.
 func filesOf(m *build.Manifest) (out []cas.Digest) {
 	for i := range m.Outputs {
 		if o := &m.Outputs[i]; o.Type == build.OutputFile && o.Size > 0 {

@@ -31,7 +31,7 @@ type Image struct {
 func ImageReference(name string) (ociimage.Reference, error) {
 	ref, err := ociimage.ParseReference(name)
 	if err != nil {
-		return ref, status.Errorf(codes.InvalidArgument, "container-image is %v", err)
+		return ref, status.Errorf(codes.InvalidArgument, "the container-image property is %v", err)
 	}
 	return ref, nil
 }

@@ -78,7 +78,7 @@ func (a *amounts) take(row *build.PlatformRow, text string) error {
 		n, err = millis(text)
 		a.most.TimeMillis = lower(a.most.TimeMillis, n)
 	default:
-		err = fmt.Errorf("this gavel does not know the meaning %q: use the farm's release", row.Means)
+		err = fmt.Errorf("this gavel does not know the property meaning %q: use the same gavel release as the farm", row.Means)
 	}
 	if err == nil {
 		err = asked.Validate()
@@ -91,7 +91,7 @@ func (a *amounts) take(row *build.PlatformRow, text string) error {
 func (a *amounts) settle(farm build.PlatformLimits, at *action.Place) error {
 	memory := cmp.Or(a.most.MemoryBytes, max(farm.MemoryBytes, a.minMemory))
 	if farm.MaxMemoryBytes > 0 && memory > farm.MaxMemoryBytes {
-		return fmt.Errorf("the platform asks for %d bytes of memory, and this farm allows %d. Ask for less, or the farm's admin runs: gavel platform limits --max-memory %[1]d", memory, farm.MaxMemoryBytes)
+		return fmt.Errorf("the platform asks for %d bytes of memory, but this farm allows %d. Ask for less memory, or ask the farm's admin to run: gavel platform limits --max-memory %[1]d", memory, farm.MaxMemoryBytes)
 	}
 	at.Limits.MemoryBytes, at.Limits.DiskBytes = a.most.MemoryBytes, a.most.DiskBytes
 	at.Limits.CPUMillis, at.Limits.Pids = a.most.CPUMillis, a.most.Pids

@@ -45,7 +45,7 @@ func Of(info *gavelv1.InfoResponse, images Images) Farm {
 func SettingsOf(info *gavelv1.InfoResponse) (s build.Platforms, err error) {
 	if len(info.Platforms) > 0 {
 		if err = wire.Decode(info.Platforms, &s); err != nil {
-			err = fmt.Errorf("this gavel cannot read the farm's table of platform properties, so use the farm's release: %w", err)
+			err = fmt.Errorf("this gavel cannot read the farm's table of platform properties, so use the same gavel release as the farm: %w", err)
 		}
 	}
 	return s, err
@@ -88,7 +88,7 @@ type reading struct {
 // read fills in all of r.at but the image.
 func (r *reading) read(properties []*repb.Platform_Property) error {
 	if len(properties) > maxProperties {
-		return fmt.Errorf("the platform has %d properties, at most %d", len(properties), maxProperties)
+		return fmt.Errorf("the platform has %d properties, at most %d are allowed", len(properties), maxProperties)
 	}
 	for _, p := range properties {
 		if err := r.take(p.GetName(), p.GetValue()); err != nil {
@@ -107,7 +107,7 @@ func (r *reading) read(properties []*repb.Platform_Property) error {
 func (r *reading) take(name, value string) (err error) {
 	row := find(r.Settings.Rows, name, value)
 	if row == nil {
-		return fmt.Errorf("the platform property %.100q is unknown on this farm. If it changes nothing, %s; gavel platform set --help has the other meanings", name, r.admin("set", name, "ignore"))
+		return fmt.Errorf("the platform property %.100q is unknown on this farm. If it does not affect results, %s; gavel platform set --help lists the other ways to treat a property", name, r.admin("set", name, "ignore"))
 	}
 	to := cmp.Or(row.To, value)
 	if to == "" { // clients unset a property in this way
@@ -132,7 +132,7 @@ func (r *reading) take(name, value string) (err error) {
 			i = slices.IndexFunc(r.Pools, func(pool string) bool { return strings.EqualFold(pool, to) })
 		}
 		if i < 0 {
-			return fmt.Errorf("the platform property %.100q names no pool of this farm, which has %s. Name one of them, or %s", property, strings.Join(r.Pools, ", "), r.mend(property))
+			return fmt.Errorf("the platform property %.100q names an unknown pool. This farm has %s. Name one of them, or %s", property, strings.Join(r.Pools, ", "), r.mend(property))
 		}
 		err = route(&r.at.Pool, r.Pools[i], "pool")
 	case build.MeansKind:
@@ -149,10 +149,10 @@ func (r *reading) take(name, value string) (err error) {
 // route sets a pool or a kind, unless another one is set.
 func route(set *string, to, what string) error {
 	if len(to) > build.MaxNameBytes {
-		return fmt.Errorf("the name of a %s has at most %d bytes", what, build.MaxNameBytes)
+		return fmt.Errorf("the %s name is longer than the limit of %d bytes", what, build.MaxNameBytes)
 	}
 	if *set != "" && *set != to {
-		return fmt.Errorf("it asks for the %s %q, and another property for %q: leave one out", what, to, *set)
+		return fmt.Errorf("it asks for the %s %q, but another property asks for %q: leave one out", what, to, *set)
 	}
 	*set = to
 	return nil

@@ -119,9 +119,9 @@ func TestRefusals(t *testing.T) {
 		"memory=lots":                "such as 512MiB",
 		"memory=0":                   "such as 512MiB",
 		"memory=-4GB":                "such as 512MiB",
-		"memory=4096":                "ask for 16777216",
+		"memory=4096":                "must be 16777216",
 		"EstimatedMemory=9999999TB":  "such as 512MiB",
-		"min-mem=100TB":              "ask for 16777216",
+		"min-mem=100TB":              "must be 16777216",
 		"cpus=0.0001":                "three decimals",
 		"pids=1k":                    "whole number",
 		"default-timeout=25h":        "at most 24h",
@@ -186,7 +186,7 @@ func TestTheAdminsRows(t *testing.T) {
 		}
 	}
 	refused(t, f, "recycle-runner=true", "admin has decided")
-	refused(t, f, "Pool=tpu", "names no pool")
+	refused(t, f, "Pool=tpu", "names an unknown pool")
 }
 
 func TestTheAdminsLimits(t *testing.T) {

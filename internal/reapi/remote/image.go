@@ -76,7 +76,7 @@ func (i images) released(ctx context.Context, ref ociimage.Reference) (platform.
 		case err != nil:
 			return platform.Image{}, err
 		case len(found.Images) != 1:
-			return platform.Image{}, status.Errorf(codes.Internal, "the farm answers with %d images for %s", len(found.Images), name)
+			return platform.Image{}, status.Errorf(codes.Internal, "the farm's answer has %d images for %s, want 1", len(found.Images), name)
 		default:
 			return i.describe(ctx, found.Images[0])
 		}

@@ -1,0 +1,92 @@
+package frontend
+
+import (
+	"cmp"
+	"hash/maphash"
+	"math/rand/v2"
+	"path"
+	"time"
+
+	lru "github.com/hashicorp/golang-lru/v2"
+
+	gavelv1 "gavel/api/gavel/v1"
+	"gavel/cas/tree"
+	"gavel/internal/reapi/pipeline"
+	"gavel/raftfsm/build"
+)
+
+// maxProduced bounds the paths and digests of outputs that are remembered, to about 15 MB. An action waits for
+// recent outputs, so the old ones are not missed.
+const maxProduced = 1 << 17
+
+// producer is the action that made an output.
+type producer struct {
+	step  uint64
+	ended time.Time
+}
+
+// producers remembers which action of an invocation made an output. It is safe for concurrent use.
+type producers struct {
+	seed   maphash.Seed
+	byHash *lru.Cache[uint64, producer]
+}
+
+func newProducers() producers {
+	byHash, _ := lru.New[uint64, producer](maxProduced) // it fails only without a size
+	return producers{maphash.MakeSeed(), byHash}
+}
+
+// invocationKey names an invocation among those of all sessions.
+type invocationKey struct {
+	session build.ID
+	id      string
+}
+
+// record remembers the outputs of an action that was asked for at began. It returns the action's new step number,
+// and that of the action whose output was the last of its inputs to be ready, or 0.
+//
+// An input is found by its path. If none is, a digest counts too, because a test has its files at other paths.
+func (p producers) record(of invocationKey, a pipeline.Answer, began time.Time) (step, after uint64) {
+	base := maphash.Comparable(p.seed, of)
+	hash := func(name string) uint64 { return base ^ maphash.String(p.seed, name) }
+	var byPath, byDigest producer
+	later := func(latest *producer, name string) {
+		if found, ok := p.byHash.Peek(hash(name)); ok && !found.ended.After(began) && found.ended.After(latest.ended) {
+			*latest = found
+		}
+	}
+	a.WalkInputs(func(e tree.Entry) {
+		if later(&byPath, e.Path); byPath.step == 0 && e.Digest.Size > 0 {
+			later(&byDigest, e.Digest.Hash)
+		}
+	})
+	made := producer{rand.Uint64() | 1, time.Now()}
+	for _, output := range a.Of.Action.Outputs {
+		p.byHash.Add(hash(path.Join(a.Of.Action.OutputBase(), output)), made)
+	}
+	for _, f := range a.Result.GetOutputFiles() {
+		p.byHash.Add(hash(f.GetDigest().GetHash()), made)
+	}
+	return made.step, cmp.Or(byPath.step, byDigest.step)
+}
+
+// timesOf measures an answer that is not from the cache. It also returns how long the command ran.
+func (s *Server) timesOf(session *Session, invocation string, a pipeline.Answer, began time.Time) (_ *gavelv1.ActionTimes, runMillis int64) {
+	phases := a.Phases(time.Since(began).Milliseconds())
+	t := &gavelv1.ActionTimes{FetchMillis: phases.FetchMillis, VerifyMillis: phases.VerifyMillis, Early: a.Final != nil}
+	if !t.Early {
+		t.Confirmations = uint32(a.Assurance.Confirmations)
+	}
+	if session.Notes != nil && invocation != "" {
+		t.Step, t.After = s.producers.record(invocationKey{session.ID, invocation}, a, began)
+	}
+	return t, phases.RunMillis
+}
+
+// copyTimes returns the known fields of t, or nil.
+func copyTimes(t *gavelv1.ActionTimes) *gavelv1.ActionTimes {
+	if t == nil {
+		return nil
+	}
+	return &gavelv1.ActionTimes{Step: t.Step, After: t.After, FetchMillis: t.FetchMillis, VerifyMillis: t.VerifyMillis, Early: t.Early, Confirmations: t.Confirmations}
+}
