@@ -15,8 +15,9 @@ import (
 	"gavel/raftfsm/wire"
 )
 
-// Old builds are in the coordinators' archives and in no snapshot. A candidate copies them, or the farm
-// would forget them when its last old member is replaced.
+// Old builds are stored in the coordinators' archives, not in snapshots. So a candidate (a coordinator
+// that is joining) copies the archives. Otherwise the farm would lose those builds once all its old
+// members are replaced.
 
 // ReadArchive implements gavelv1.MembershipServer.
 func (e *entrance) ReadArchive(ctx context.Context, in *gavelv1.ReadArchiveRequest) (*gavelv1.ReadArchiveResponse, error) {
@@ -30,8 +31,9 @@ func (e *entrance) ReadArchive(ctx context.Context, in *gavelv1.ReadArchiveReque
 	return &gavelv1.ReadArchiveResponse{Records: records}, nil
 }
 
-// archiveCopier returns a function that copies the archives of all members, because each may have gaps.
-// A majority must answer. A second call continues where the first has stopped.
+// archiveCopier returns a function that copies the other members' archives into this node's archive. The
+// function asks every member, because each archive may have gaps, and it fails unless a majority of them
+// answer. A second call resumes where the first call stopped.
 func (n *node) archiveCopier() func(context.Context) error {
 	next := make(map[build.ID]uint64)
 	return func(ctx context.Context) error {
@@ -54,7 +56,8 @@ func (n *node) archiveCopier() func(context.Context) error {
 	}
 }
 
-// copyArchive copies a peer's builds from a sequence number on, and returns the number to continue at.
+// copyArchive copies a peer's builds, starting at the given sequence number. It
+// returns the number at which the next call should continue.
 func copyArchive(ctx context.Context, peer gavelv1.MembershipClient, from uint64, to *duty.Archive) (uint64, error) {
 	for {
 		bounded, cancel := context.WithTimeout(ctx, archivePageTimeout)
@@ -73,7 +76,7 @@ func copyArchive(ctx context.Context, peer gavelv1.MembershipClient, from uint64
 		}
 		next := builds[len(builds)-1].Sequence + 1
 		if next <= from {
-			return from, errors.New("it sends builds that were not asked for")
+			return from, errors.New("the peer sent builds that were not requested")
 		}
 		if err := to.Put(builds); err != nil {
 			return from, err

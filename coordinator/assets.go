@@ -8,7 +8,7 @@ import (
 	"gavel/raftfsm/build"
 )
 
-// assetServer makes the Remote Asset API. It has the callers of the Remote Execution API.
+// assetServer creates the Remote Asset API server. It authenticates callers as the Remote Execution API does.
 func (n *node) assetServer(files *stores, reapi *door.Door) *asset.Server {
 	sizeOf := func(_ build.ID, hash string) (int64, bool, error) { return files.here.blobs.SizeOf(hash) }
 	if remote.Is(n.config.Store) {

@@ -32,14 +32,15 @@ import (
 )
 
 const (
-	backupPartBytes = 256 << 10        // of one message
-	backupPatience  = 30 * time.Second // for a node that is catching up
+	backupPartBytes = 256 << 10        // the size of one message
+	backupPatience  = 30 * time.Second // how long a backup waits for this node to catch up
 )
 
 // Backup implements gavelv1.MembershipServer.
 func (e *entrance) Backup(_ *gavelv1.BackupRequest, out grpc.ServerStreamingServer[gavelv1.BackupPart]) error {
 	n, ctx := e.node, out.Context()
-	// Every coordinator sees the admin's tokens for the farm, and must not get another's keys with one.
+	// Accept only a token that is addressed to this node, not a farm-wide token. Every coordinator sees the
+	// admin's farm-wide tokens, and could reuse one of them to fetch this node's keys.
 	key, err := api.Authenticate(ctx, n.cluster, api.AudienceNode(e.self), time.Now())
 	if err != nil {
 		return err
@@ -56,11 +57,11 @@ func (e *entrance) Backup(_ *gavelv1.BackupRequest, out grpc.ServerStreamingServ
 	})
 	switch {
 	case !allowed:
-		return status.Error(codes.PermissionDenied, "only the admin and the coordinators may take a backup: give such a key with --key")
+		return status.Error(codes.PermissionDenied, "only the admin and the coordinators may take a backup: pass the admin's key or a coordinator's key with --key")
 	case !restorable:
-		return status.Errorf(codes.FailedPrecondition, "a backup needs a group key and rules %d: run gavel cluster rules newest first, or copy the stopped farm's directories", build.RuleRecovery.Since())
+		return status.Errorf(codes.FailedPrecondition, "a backup needs rules version %d or later, and a farm that has generated its group key: run gavel cluster rules newest first, or copy the stopped farm's directories", build.RuleRecovery.Since())
 	case !e.backingUp.TryLock():
-		return status.Errorf(codes.ResourceExhausted, "%s is writing another backup: try again when that has ended", n.config.Name)
+		return status.Errorf(codes.ResourceExhausted, "%s is writing another backup: try again after that backup ends", n.config.Name)
 	}
 	defer e.backingUp.Unlock()
 	n.log.Info("writes a backup, which has the cluster's key", "for", fmt.Sprintf("%x", caller[:6]))
@@ -89,16 +90,18 @@ type backupWriter struct {
 	*node
 	*backup.Writer
 	head    backup.Head
-	local   bool   // it has the keys of this machine's programs, which other coordinators must not get
-	scratch string // a copy of a database, which a slow reader must not keep from growing
+	local   bool   // include the keys of this machine's programs; other coordinators must not get them
+	scratch string // temporary file for a database copy; streaming the live database to a slow client would stop it from growing
 }
 
-// writeBackup copies the farm as it is at one entry. Files that name builds are copied before that entry, so they
-// name no later build. Files that builds name are copied after it, so none is missing.
+// writeBackup writes a backup of the farm as it was at one Raft entry. The farm keeps running, so the
+// order of the steps matters. Files that refer to builds are copied before the farm state, so they mention
+// no build that the copied state lacks. The store is copied after the state, so it has every file that
+// those builds need.
 func (n *node) writeBackup(ctx context.Context, to io.Writer, local bool) (err error) {
 	w := &backupWriter{node: n, local: local, scratch: filepath.Join(n.config.Dir, ".backup"), head: backup.Head{Cluster: fmt.Sprintf("%x", n.cluster), Coordinator: n.config.Name}}
 	defer os.Remove(w.scratch)
-	if err := os.RemoveAll(w.engines()); err != nil { // a crash may have left it
+	if err := os.RemoveAll(w.engines()); err != nil { // a crash may have left this directory behind
 		return err
 	}
 	defer os.RemoveAll(w.engines())
@@ -113,7 +116,7 @@ func (n *node) writeBackup(ctx context.Context, to io.Writer, local bool) (err e
 	return w.End(&w.head)
 }
 
-// awaitWhole returns when this node has all that the farm has acknowledged.
+// awaitWhole waits until this node has all data that the farm has acknowledged.
 func (w *backupWriter) awaitWhole(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, backupPatience)
 	defer cancel()
@@ -127,7 +130,8 @@ func (w *backupWriter) awaitWhole(ctx context.Context) error {
 	return err
 }
 
-// addSettings adds genesis, configuration, and the keys that are not this node's own.
+// addSettings adds the genesis, the configuration, the cluster keys and, if w.local is set, the keys of
+// this machine's programs. The node's own signing key and encryption key are left out.
 func (w *backupWriter) addSettings(context.Context) error {
 	c := new(w.config)
 	if !w.local {
@@ -155,7 +159,7 @@ func (w *backupWriter) addSettings(context.Context) error {
 	return nil
 }
 
-// addRecords adds the files that name builds.
+// addRecords adds the files that refer to builds.
 func (w *backupWriter) addRecords(ctx context.Context) error {
 	for name, copyTo := range map[string]func(string) error{"archive.db": w.archive.CopyTo, "answers.db": w.answers.Book.CopyTo} {
 		if err := copyTo(w.scratch); err != nil {
@@ -168,7 +172,7 @@ func (w *backupWriter) addRecords(ctx context.Context) error {
 	return w.saveActions(ctx)
 }
 
-// addState adds the farm state and the transparency log of one entry.
+// addState adds the farm state and the transparency log, both as of the same entry.
 func (w *backupWriter) addState(context.Context) (err error) {
 	var frozen *publish.Frozen
 	entry, hash, state := w.fsm.SnapshotWith(func(s *raftfsm.State) {

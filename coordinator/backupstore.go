@@ -16,15 +16,18 @@ import (
 // backupBatchRows is how many cache entries a backup writes at once.
 const backupBatchRows = 1024
 
-// engines is the directory for copies of the engine. It is on the engine's disk, so a copy may consist of hard links.
+// engines returns the directory for temporary copies of the engine, the store's key-value database. The
+// directory is on the same disk as the engine, so a copy can use hard links.
 func (w *backupWriter) engines() string { return filepath.Join(w.stores.dir, ".backup") }
 
-// saveActions sets the action cache aside. Its entries name builds, so they must be older than the farm state.
+// saveActions makes a temporary copy of the action cache. Cache entries refer
+// to builds, so this copy must be taken before the farm state is copied.
 func (w *backupWriter) saveActions(ctx context.Context) error {
 	return w.with("actions", func(saved *kv.DB) error { return copyActions(ctx, w.stores.here.db, saved) })
 }
 
-// with opens an engine below engines.
+// The method with opens the database `name` in the directory w.engines(), passes the database to `use`,
+// and then closes it.
 func (w *backupWriter) with(name string, use func(*kv.DB) error) error {
 	db, err := kv.Open(filepath.Join(w.engines(), name), kv.Options{Log: w.log})
 	if err != nil {
@@ -33,12 +36,12 @@ func (w *backupWriter) with(name string, use func(*kv.DB) error) error {
 	return errors.Join(use(db), db.Close())
 }
 
-// addStore adds the store, but for what is on its way into it.
+// addStore adds the store, except for uploads and image pulls that are still in progress.
 func (w *backupWriter) addStore(ctx context.Context) error {
 	if remote.Is(w.config.Store) {
 		w.head.Service = w.config.Store
 	}
-	if err := errors.Join(w.moveAgain(ctx, w.stores), w.stores.mirror.CopyAll(ctx)); err != nil { // a write may have reached the others alone
+	if err := errors.Join(w.moveAgain(ctx, w.stores), w.stores.mirror.CopyAll(ctx)); err != nil { // first fetch the data that only other coordinators have so far
 		w.head.Lacks = err.Error()
 	}
 	if err := w.copyEngine(ctx); err != nil {
@@ -52,7 +55,8 @@ func (w *backupWriter) addStore(ctx context.Context) error {
 	})
 }
 
-// copyEngine copies the engine as it is now, with the action cache of saveActions.
+// copyEngine copies the store's database as it is now. It then replaces the action cache in that copy with
+// the earlier version that saveActions saved.
 func (w *backupWriter) copyEngine(ctx context.Context) error {
 	if err := w.stores.here.db.CopyTo(filepath.Join(w.engines(), "all")); err != nil {
 		return err
@@ -69,7 +73,8 @@ func copyActions(ctx context.Context, from, to *kv.DB) error {
 	return eachAction(ctx, from, to, func(b *kv.Batch, key, value []byte) { b.Set(kv.Actions, key, value) })
 }
 
-// eachAction makes a change in one engine for each cache entry of another.
+// eachAction calls change for each action cache entry in the source engine, and
+// writes the resulting batches to the target engine.
 func eachAction(ctx context.Context, from, to *kv.DB, change func(b *kv.Batch, key, value []byte)) error {
 	b := new(kv.Batch)
 	err := from.Scan(ctx, kv.Actions, nil, func(key, value []byte) (err error) {

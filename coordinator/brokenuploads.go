@@ -10,15 +10,17 @@ import (
 )
 
 const (
-	// brokenAfter is when an upload to a bucket counts as broken. No upload from a coordinator's disk
-	// takes so long, and no clock is so wrong.
+	// brokenAfter is the age at which an unfinished upload to a bucket counts as broken. The value is far
+	// above the duration of any real upload, and far above any clock skew.
 	brokenAfter = 24 * time.Hour
-	// brokenEvery is how often a coordinator looks for such uploads, in one request.
+	// brokenEvery is how often a coordinator looks for broken uploads. Each check
+	// takes one request.
 	brokenEvery = time.Hour
 )
 
-// removeBrokenUploads removes the parts of broken uploads from a service that has such parts, until ctx ends. It is no
-// part of the sweep, because a farm that keeps its blobs for ever has none.
+// removeBrokenUploads regularly removes the parts of broken uploads until ctx ends, if the service
+// supports that. The sweeper, which deletes unused blobs, cannot do this job: it does not run in a farm
+// that keeps its blobs forever.
 func removeBrokenUploads(ctx context.Context, from remote.Service, log *slog.Logger) {
 	bucket, ok := from.(interface {
 		RemoveBroken(ctx context.Context, before time.Time) (uploads int, err error)

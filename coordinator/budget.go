@@ -23,16 +23,18 @@ import (
 )
 
 const (
-	// cacheLease is the lease of a blob that is only a copy of one in a service.
+	// cacheLease is how long a blob is safe from eviction if it is only a cached copy from a storage service.
 	cacheLease = time.Second
-	// indexPatience is how long the index of files may take to catch up, and indexWait how long an eviction waits for that.
+	// indexPatience is how long the file index may take to catch up. indexWait is how long an eviction
+	// waits for the index.
 	indexPatience = time.Minute
 	indexWait     = time.Second
-	// knownName is an empty file in the node's directory. Its modification time is budget.Needs.Known.
+	// knownName is the name of an empty file in the node's directory. The file's
+	// modification time stores budget.Needs.Known.
 	knownName = "needs-known"
 )
 
-// limits are the keys of a configuration that bound the store.
+// limits holds the parsed configuration keys that limit the store.
 type limits struct {
 	size        budget.Size
 	lease, logs time.Duration
@@ -51,10 +53,10 @@ func (c *Config) limits() (l limits, err error) {
 	return l, nil
 }
 
-// reserves returns the reserves for the disks of the node and of its store.
+// reserves returns the space reserves on the node's disk and on the store's disk.
 func (c *Config) reserves() []budget.Reserve { return budget.Reserves(c.Dir, c.StoreDir()) }
 
-// reserved returns how much room the reserves hold.
+// reserved returns the total size of the disk reserves.
 func (c *Config) reserved() (bytes int64) {
 	for _, r := range c.reserves() {
 		bytes += r.Bytes()
@@ -62,8 +64,9 @@ func (c *Config) reserved() (bytes int64) {
 	return bytes
 }
 
-// openBudget makes the budget of a store that is about to be opened. Without "store_size" a blob is leased for as
-// long as "retain" says, so a full disk evicts only what a sweep would remove.
+// openBudget creates the store's budget (its size limit and blob lease). Call it before the store is
+// opened. A lease is the time after a blob's last use in which the blob cannot be evicted. Without
+// "store_size", the lease equals "retain", so even a full disk evicts only blobs that have expired anyway.
 func (n *node) openBudget(s *stores) error {
 	l, err := n.config.limits()
 	if err != nil {
@@ -86,7 +89,8 @@ func (n *node) openBudget(s *stores) error {
 	return nil
 }
 
-// recordUse returns how often the store must record that a blob is used.
+// recordUse returns the interval at which the store must update the last-use time of a blob that is in
+// use.
 func (s *stores) recordUse() time.Duration {
 	every := budget.UseEvery(s.budget.Config().Lease)
 	if s.retain > 0 {
@@ -95,13 +99,15 @@ func (s *stores) recordUse() time.Duration {
 	return every
 }
 
-// bounded reports whether the budget decides which of the farm's blobs stay.
+// bounded reports whether the local store has a size limit and is the farm's real blob store. It returns
+// false if the local store is only a cache of a storage service.
 func (n *node) bounded(s *stores) bool {
 	return s.budget.Config().Bytes > 0 && !remote.Is(n.config.Store)
 }
 
-// unswept returns the hashes of the blobs that a sweep leaves, and counts as used. With a budget these are not the
-// results of settled builds, whose leases would never end.
+// unswept returns the hashes of the blobs that a sweep must not delete. The sweep also marks these blobs
+// as used. So if the store has a size limit, unswept omits the results of settled builds: they would
+// otherwise always look recently used, and could never be evicted.
 func (n *node) unswept(ctx context.Context) (map[string]bool, error) {
 	s := n.stores
 	if !n.bounded(s) {
@@ -115,7 +121,8 @@ func (n *node) unswept(ctx context.Context) (map[string]bool, error) {
 	return hashes, err
 }
 
-// wanted returns mirror.Mirror.Wanted. What the store has evicted is not copied back from those that still have it.
+// wanted returns the function for mirror.Mirror.Wanted. The function stops the
+// mirror from copying evicted items back from other coordinators.
 func (n *node) wanted(s *stores) func(shelf string) func(mirror.Stamp) bool {
 	if !n.bounded(s) {
 		return nil
@@ -135,7 +142,8 @@ func (n *node) wanted(s *stores) func(shelf string) func(mirror.Stamp) bool {
 	}
 }
 
-// beginEvicting starts the evictor and the reserves. It needs the index of files, and must come before the mirror runs.
+// beginEvicting starts the evictor and the disk reserves. Call it after the file index is open and
+// before the mirror runs.
 func (n *node) beginEvicting(s *stores, results *actioncache.Server) {
 	e := s.evictor
 	e.Store = linked{s.here.blobs, n.config.linkedBlobs()}
@@ -164,7 +172,9 @@ func (n *node) beginEvicting(s *stores, results *actioncache.Server) {
 	}
 }
 
-// rooms is budget.Evictor.Rooms. What the log needs is evidence, and so are the cache hits of CI jobs.
+// rooms returns disk usage in bytes for budget.Evictor.Rooms. `kept` is the size of the blobs that the
+// transparency log needs, plus the recorded cache hits of CI jobs. `small` is the size of the small blobs
+// in the database.
 func (s *stores) rooms(ctx context.Context) (kept, small int64, err error) {
 	sharers := int64(s.budget.Config().Sharers)
 	rows := func(first, last kv.Table) int64 {
@@ -178,10 +188,11 @@ func (s *stores) rooms(ctx context.Context) (kept, small int64, err error) {
 	return kept, small, err
 }
 
-// needs returns the function that says what must stay in a store. It proposes nothing and calls nobody. While the
-// node is behind or its index is, the time of its last complete knowledge stands still, and with it the end of leases.
+// needs returns a function that lists the blobs that must stay in the store. The function makes no Raft
+// proposal and no remote call. While the node or its file index is still catching up, the list may be
+// incomplete. Needs.Known then does not advance, so no further blobs become old enough to evict.
 func (n *node) needs(s *stores) func(context.Context) (budget.Needs, error) {
-	if s.budget.Config().Lease == 0 { // every blob stays for ever
+	if s.budget.Config().Lease == 0 { // every blob stays forever
 		return func(context.Context) (budget.Needs, error) { return budget.Needs{}, nil }
 	}
 	k := &knowledge{path: filepath.Join(n.config.Dir, knownName), asked: make(chan struct{}, 1), moved: make(chan struct{}, 1)}
@@ -196,16 +207,19 @@ func (n *node) needs(s *stores) func(context.Context) (budget.Needs, error) {
 	}
 }
 
-// knowledge is when a node last knew all builds and their evidence. It lasts over a start, and needs no room on the disk.
+// knowledge records the last time at which this node was up to date, that is, knew all builds and the
+// blobs that their proofs need. The time is saved as an empty file's modification time, so it survives a
+// restart and needs no disk space.
 type knowledge struct {
 	path         string
-	asked, moved chan struct{} // each has at most one token
+	asked, moved chan struct{} // each buffers at most one signal
 
 	mu sync.Mutex
 	at time.Time // guarded by mu
 }
 
-// run moves the time whenever it is asked to and complete agrees, until ctx ends.
+// run serves the requests from refresh until ctx ends. For each request it calls complete, and if the
+// result is true, it sets k.at to the time at which that call began.
 func (k *knowledge) run(ctx context.Context, complete func() bool) {
 	if info, err := os.Stat(k.path); err == nil && info.ModTime().Before(time.Now()) {
 		k.set(info.ModTime())
@@ -218,7 +232,7 @@ func (k *knowledge) run(ctx context.Context, complete func() bool) {
 		}
 		if began := time.Now(); complete() {
 			k.set(began)
-			if os.WriteFile(k.path, nil, 0o600) == nil { // without the file a start only evicts later
+			if os.WriteFile(k.path, nil, 0o600) == nil { // if this fails, eviction only starts later after a restart
 				_ = os.Chtimes(k.path, began, began)
 			}
 		}
@@ -232,7 +246,7 @@ func (k *knowledge) set(at time.Time) {
 	k.at = at
 }
 
-// refresh returns the time, after a short wait for a newer one.
+// refresh asks the run loop to update k.at, waits up to indexWait for the update, and returns k.at.
 func (k *knowledge) refresh(ctx context.Context) time.Time {
 	select {
 	case <-k.moved:
@@ -245,7 +259,7 @@ func (k *knowledge) refresh(ctx context.Context) time.Time {
 	return k.at
 }
 
-// linkedBlobs returns the directories in which other coordinators have hard links of this one's large blobs.
+// linkedBlobs returns the directories in which other coordinators have hard links to this coordinator's large blobs.
 func (c *Config) linkedBlobs() (dirs []string) {
 	if c.sharedDir() == "" {
 		return nil
@@ -258,8 +272,9 @@ func (c *Config) linkedBlobs() (dirs []string) {
 	return dirs
 }
 
-// linked is a store whose large blobs leave the other stores with it. Their room is free only then, also if one of
-// those coordinators is stopped. All links of a file have the same last use.
+// linked is a store that also removes other coordinators' hard links when it evicts a large blob. Disk space is
+// freed only when all links are gone, and a stopped coordinator cannot remove its own link. All links of a file
+// share one last-use time.
 type linked struct {
 	*disk.Store
 	others []string

@@ -9,20 +9,24 @@ import (
 	"gavel/raftfsm"
 )
 
-// copying is something that a candidate must have from the others before it counts.
+// copying is one kind of data that a candidate must copy from the members
+// before it becomes a member.
 type copying struct {
 	what string // such as "the blobs"
 	copy func(context.Context) error
 }
 
-// beforeCounting registers, while the node starts, something that it must copy if it is a candidate.
-// The function is called after the node has caught up with Raft's log, and again until it returns nil.
+// beforeCounting registers data that the node must copy if it is a candidate. Call it while the node
+// starts. The copy function runs after the node has caught up with Raft's log, and is retried until it
+// returns nil.
 func (n *node) beforeCounting(what string, copy func(context.Context) error) {
 	n.copies = append(n.copies, copying{what, copy})
 }
 
-// announce tells the farm that this candidate is ready, each time that it has copied everything. Of a
-// member of the genesis it tells the addresses, once the members change.
+// announce reports to the farm until ctx ends. If this node is a candidate, announce copies the members'
+// data and then reports that the node is ready. If the node is already a member, announce reports the
+// node's addresses when they differ from those in the farm state, but only once the membership has changed
+// or begun to change.
 func (m *membership) announce(ctx context.Context, duties *duty.Duties) {
 	n, at := m.node, m.configured[m.self]
 	trouble := n.warner("cannot tell the farm yet that this node is ready")
@@ -65,7 +69,7 @@ func (m *membership) copyAll(ctx context.Context) error {
 	return nil
 }
 
-// begin starts the loops. Raft runs by then.
+// begin starts the membership loops. Raft must already be running.
 func (m *membership) begin(duties *duty.Duties) {
 	m.node.begin(m.follow)
 	m.node.begin(m.reconfigure)

@@ -15,19 +15,19 @@ import (
 	"gavel/internal/retry"
 )
 
-// catchUp tracks whether this node has caught up since it started. After a restart Raft
-// applies the log entry by entry, and until that is done the node's state is old: an answer
-// from it could deny what the farm has already confirmed. So until then the node refuses
-// clients, which go to another coordinator. It always serves its peers, because it needs
-// them to catch up. The same holds later, while the node is fenced.
+// catchUp tracks whether this node has caught up since it started. After a restart Raft replays the log
+// entry by entry. Until the replay ends, the node's state is stale and could contradict answers that the
+// farm has already given. So the node refuses clients, and they go to another coordinator. The node also
+// refuses clients while it is fenced, that is, while its health monitor reports it unfit to serve. The
+// node always serves its peers, because it needs them to catch up.
 type catchUp struct {
 	reached atomic.Bool
 	raft    atomic.Pointer[consensus.Node] // set when await begins
 	fenced  func() error                   // see vitals.Monitor.Fenced; set before the node serves
 }
 
-// await returns once this node has applied all that was committed when it was
-// called, or ctx has ended.
+// await waits until this node has applied all entries that were committed
+// before the call, or until ctx ends.
 func (c *catchUp) await(ctx context.Context, raft *consensus.Node) {
 	c.raft.Store(raft)
 	for ctx.Err() == nil {
@@ -43,9 +43,9 @@ func (c *catchUp) await(ctx context.Context, raft *consensus.Node) {
 }
 
 // errBehind tells a client to ask another coordinator.
-var errBehind = status.Error(codes.Unavailable, "this coordinator has just started and is still catching up; try again, or ask another one")
+var errBehind = status.Error(codes.Unavailable, "this coordinator has just started and is still catching up; try again, or ask another coordinator")
 
-// behind returns the reason for which a client is refused.
+// behind returns the error for clients while the node is catching up.
 func (c *catchUp) behind() error {
 	if raft := c.raft.Load(); raft != nil {
 		if missing := raft.Missing(); len(missing) > 0 {
@@ -55,8 +55,8 @@ func (c *catchUp) behind() error {
 	return errBehind
 }
 
-// alwaysServed reports whether a method is served by a node whose state may be old. Info is, because
-// clients use it to find the coordinators.
+// alwaysServed reports whether the node serves a method even while its state may be stale. Info is
+// always served, because clients use it to find the coordinators.
 func alwaysServed(method string) bool {
 	service, _, _ := strings.Cut(strings.TrimPrefix(method, "/"), "/")
 	switch service {
@@ -66,7 +66,7 @@ func alwaysServed(method string) bool {
 	return method == gavelv1.Farm_Info_FullMethodName || method == gavelv1.Membership_Introduce_FullMethodName || strings.HasPrefix(service, "grpc.health.")
 }
 
-// refusal returns why the node serves no client now, or nil.
+// refusal returns the reason why the node refuses clients now, or nil if it serves them.
 func (c *catchUp) refusal() error {
 	if !c.reached.Load() {
 		return c.behind()
@@ -77,8 +77,8 @@ func (c *catchUp) refusal() error {
 	return nil
 }
 
-// refuses returns why a method is refused now, or nil. A fenced node still says what is wrong with it, and
-// who the members are.
+// refuses returns the reason why a method is refused now, or nil. A fenced (unhealthy) node still serves
+// the calls that report its faults and list the members.
 func (c *catchUp) refuses(method string) error {
 	err := c.refusal()
 	if err == nil || alwaysServed(method) || c.reached.Load() && (method == gavelv1.Farm_Cluster_FullMethodName || method == gavelv1.History_Rosters_FullMethodName) {
@@ -87,7 +87,7 @@ func (c *catchUp) refuses(method string) error {
 	return err
 }
 
-// unary is the interceptor for plain calls.
+// unary is the interceptor for unary calls.
 func (c *catchUp) unary(ctx context.Context, in any, call *grpc.UnaryServerInfo, next grpc.UnaryHandler) (any, error) {
 	if err := c.refuses(call.FullMethod); err != nil {
 		return nil, err

@@ -1,8 +1,7 @@
-// Package coordinator assembles one node of a farm's cluster from Raft, the duties of a
-// coordinator and the gRPC service. It owns the node's configuration and files, its
-// connections to its peers, and the order in which its parts start and stop. It makes no
-// decisions itself and never changes the farm state. A part starts after everything that it
-// needs, and stops before it.
+// Package coordinator assembles one node of a farm's cluster from Raft, the duties of a coordinator
+// and the gRPC service. It owns the node's configuration and files, its connections to its peers, and
+// the order in which its parts start and stop. It makes no decisions itself and never changes the farm
+// state. Each part starts after its dependencies and stops before them.
 package coordinator
 
 import (
@@ -36,39 +35,41 @@ type Config struct {
 	Genesis string `json:"genesis"`
 	// Key is this node's signing key: a file, or a KMS key by its URI.
 	Key string `json:"key"`
-	// ClusterKey is the cluster's signing key: a file, or a KMS URI. Every coordinator has
-	// a copy. It signs checkpoints of the log and verification summaries.
+	// ClusterKey is the cluster's signing key: a file, or a KMS URI. Every coordinator has a copy. The key
+	// signs checkpoints of the log and verification summaries.
 	ClusterKey string `json:"cluster_key"`
 	// NextClusterKey is the cluster's next signing key. It replaces ClusterKey after `gavel
 	// keys rotate`, so that the log continues without a pause.
 	NextClusterKey string `json:"next_cluster_key,omitempty"`
 	// LogListen is the HOST:PORT on which the transparency log and the pages are served, over HTTP
-	// and HTTPS; empty serves the log to other coordinators only.
+	// and HTTPS. If it is empty, the log is served to other coordinators only.
 	LogListen string `json:"log_listen,omitempty"`
-	// LogURL is the address at which others reach LogListen; http:// and LogListen unless
-	// set.
+	// LogURL is the address at which others reach LogListen. The default is http://
+	// followed by LogListen.
 	LogURL string `json:"log_url,omitempty"`
-	// HistoryStore is a bucket for old bundles of the log: s3://BUCKET[/PREFIX]?endpoint=URL. They move
-	// there HistoryAfter after they were packed. That is written like Retain, and the default is "30d".
+	// HistoryStore is a bucket for old bundles of the log: s3://BUCKET[/PREFIX]?endpoint=URL. HistoryAfter
+	// is the age at which a packed bundle moves to that bucket. It has the same format as Retain, and the
+	// default is "30d".
 	HistoryStore string `json:"history_store,omitempty"`
 	HistoryAfter string `json:"history_after,omitempty"`
 	// Witnesses are asked to cosign the log's checkpoints (C2SP tlog-witness). The log does
 	// not wait for a witness that does not answer.
 	Witnesses []Witness `json:"witnesses,omitempty"`
-	// LocalKey is the key of an account for programs of this machine that have none, such as
-	// Bazel, and LocalLogKey the one that opens the logs of its builds. They build in the
-	// private pool. Empty serves no such programs.
+	// LocalKey is the account key for programs on this machine that have no key of their
+	// own, such as Bazel. LocalLogKey decrypts the logs of that account's builds. These
+	// programs build in the private pool. Without LocalKey the node does not serve them.
 	LocalKey    string `json:"local_key,omitempty"`
 	LocalLogKey string `json:"local_log_key,omitempty"`
-	// LocalVerifyPPM is the chance, in millionths, that an action of those programs is built again.
-	// 0 means always.
+	// LocalVerifyPPM is the chance, in millionths, that an action of a program that uses LocalKey
+	// is built again. 0 means always.
 	LocalVerifyPPM uint32 `json:"local_verify_ppm,omitempty"`
-	// LocalTestsOnce says that nobody runs the tests of those programs again.
+	// LocalTestsOnce turns off the second run of tests for programs that use LocalKey.
 	LocalTestsOnce bool `json:"local_tests_once,omitempty"`
-	// LocalEarly gives those programs results that have no verdict yet.
+	// LocalEarly returns a result as soon as its builder has finished, before validators have checked it.
+	// This setting applies only to programs that use LocalKey.
 	LocalEarly bool `json:"local_early,omitempty"`
-	// LocalDirect gives those programs results of short actions straight from an idle worker, before the
-	// farm has heard of them. It includes LocalEarly.
+	// LocalDirect sends short actions of programs that use LocalKey straight to an idle worker. The result
+	// is returned before the farm records the build. LocalDirect implies LocalEarly.
 	LocalDirect bool `json:"local_direct,omitempty"`
 	// SealKey is the file with this node's X25519 key, to which openings and
 	// shares are encrypted.
@@ -77,56 +78,59 @@ type Config struct {
 	// s3://BUCKET[/PREFIX]?endpoint=URL or grpc://HOST:PORT[/INSTANCE]. With a service, logs and
 	// records are in "store" below Dir, and are mirrored.
 	Store string `json:"store"`
-	// Mirror says that no other coordinator names the directory Store. Without it the node has its
-	// store in coordinators/NAME below it. Coordinators copy to each other what they store in either case.
+	// Mirror says that no other coordinator uses the directory Store. If Mirror is false, the node keeps
+	// its store in the subdirectory coordinators/NAME. Coordinators copy their data to each other in
+	// either case.
 	Mirror bool `json:"mirror,omitempty"`
 	// Retain is how long unused blobs stay in Store: inputs, and outputs of builds that are
-	// no longer in the farm state. "forever", days such as "30d" (the default), or hours
-	// such as "36h".
+	// no longer in the farm state. Write "forever", days such as "30d" (the default), or
+	// hours such as "36h".
 	Retain string `json:"retain,omitempty"`
-	// RetainProofs is how long after a build Store keeps what proofs need of it: actions, commands and
-	// the lists of input files. It is written like Retain, and the default is "365d".
+	// RetainProofs is how long after a build Store keeps the data that proofs need: actions, commands and
+	// input file lists. It has the same format as Retain, and the default is "365d".
 	RetainProofs string `json:"retain_proofs,omitempty"`
-	// RetainLogs is how long Store keeps what a build printed. It is written like Retain, and the default is "forever".
+	// RetainLogs is how long Store keeps build logs. It has the same format as Retain, and the default is "forever".
 	RetainLogs string `json:"retain_logs,omitempty"`
-	// StoreSize is how much the store's directory may take: bytes such as "200GB", a share of its disk such as "25%",
-	// or "unlimited" (the default). The least recently used blobs go first, also before Retain has passed.
+	// StoreSize is the size limit of the store's directory: bytes such as "200GB", a share of its disk such as "25%",
+	// or "unlimited" (the default). The least recently used blobs are evicted first, even before Retain has passed.
 	StoreSize string `json:"store_size,omitempty"`
-	// StoreLease is how long a blob stays in spite of StoreSize after it was stored, read or reported as present.
-	// The default is "3h".
+	// StoreLease is how long a blob is safe from eviction after it was stored, read or reported as present.
+	// The lease takes precedence over StoreSize. The default is "3h".
 	StoreLease string `json:"store_lease,omitempty"`
-	// Listen is the HOST:PORT that gRPC listens on; empty is the address in Peers.
+	// Listen is the HOST:PORT that gRPC listens on. The default is this node's address in Peers.
 	Listen string `json:"listen,omitempty"`
-	// RaftListen is the HOST:PORT that Raft listens on; empty is the address in Peers.
+	// RaftListen is the HOST:PORT that Raft listens on. The default is this
+	// node's Raft address in Peers.
 	RaftListen string `json:"raft_listen,omitempty"`
-	// Secure refuses plain text from other machines, and never speaks it with them. Without it
-	// the node also serves programs of releases that knew no TLS, and other coordinators of them.
+	// Secure requires TLS on all connections to and from other machines. If Secure is false, the node also
+	// talks to clients and coordinators of old releases that have no TLS.
 	Secure bool `json:"secure,omitempty"`
-	// TLSCertificate and TLSKey are PEM files with the operator's certificate for other programs than
-	// gavel, such as Bazel. The node reads them again when they change. Without them such programs get
-	// self-signed.crt in Dir.
+	// TLSCertificate and TLSKey are PEM files with the operator's certificate for programs other than
+	// gavel, such as Bazel. The node reloads the files when they change. If they are not set, the node
+	// presents self-signed.crt in Dir to such programs.
 	TLSCertificate string `json:"tls_certificate,omitempty"`
 	TLSKey         string `json:"tls_key,omitempty"`
-	// Peers are this node and the coordinators of the genesis. The addresses of those that joined
-	// later are in the farm state.
+	// Peers lists this node and the coordinators of the genesis. The addresses of coordinators
+	// that joined later are in the farm state.
 	Peers []Peer `json:"peers"`
-	// Prepared says that gavel cluster init or join made Dir. The node then need not be in the genesis,
+	// Prepared says that gavel cluster init or join created Dir. The node then need not be in the genesis,
 	// and never starts with an empty Dir.
 	//
-	// Programs call PrepareDir for that.
+	// Go programs prepare Dir with PrepareDir.
 	Prepared bool `json:"prepared,omitempty"`
-	// Farm is a directory in whose farm.json the node keeps the addresses of all coordinators.
+	// Farm is a farm's directory. The node keeps all coordinators' addresses up to date in that
+	// directory's farm.json.
 	Farm string `json:"farm,omitempty"`
-	// LogFile is the file to which the node's log is appended; node.log in Dir unless set. "-"
-	// is standard error.
+	// LogFile is the file to which the node's log is appended. The default is node.log in Dir,
+	// and "-" is standard error.
 	LogFile string `json:"log_file,omitempty"`
-	// LogFormat is "text" (the default) or "json", and LogLevel the least important lines that
-	// are written: "debug", "info" (the default), "warn" or "error".
+	// LogFormat is "text" (the default) or "json". LogLevel is the lowest level that is
+	// logged: "debug", "info" (the default), "warn" or "error".
 	LogFormat string `json:"log_format,omitempty"`
 	LogLevel  string `json:"log_level,omitempty"`
-	// MetricsListen is the HOST:PORT on which the node answers HTTP requests for /metrics,
-	// /healthz, /readyz and /debug/pprof/. Empty answers none. MetricsRemote allows an address
-	// that other machines reach.
+	// MetricsListen is the HOST:PORT on which the node answers HTTP requests for /metrics, /healthz,
+	// /readyz and /debug/pprof/. If it is empty, these paths are not served. MetricsRemote allows
+	// MetricsListen to be an address that other machines can reach.
 	MetricsListen string `json:"metrics_listen,omitempty"`
 	MetricsRemote bool   `json:"metrics_remote,omitempty"`
 
@@ -138,7 +142,7 @@ type Config struct {
 type Witness struct {
 	// Name is the name of the witness's key on checkpoints.
 	Name string `json:"name"`
-	// Key is the file with its public key in PEM.
+	// Key is the PEM file with the witness's public key.
 	Key string `json:"key"`
 	// URL is the address to which add-checkpoint requests go.
 	URL string `json:"url"`
@@ -148,9 +152,9 @@ type Witness struct {
 type Peer struct {
 	// Name is the coordinator's name.
 	Name string `json:"name"`
-	// Address is the HOST:PORT of its gRPC.
+	// Address is the HOST:PORT of the coordinator's gRPC server.
 	Address string `json:"address"`
-	// RaftAddress is the HOST:PORT of its Raft.
+	// RaftAddress is the HOST:PORT on which the coordinator's Raft listens.
 	RaftAddress string `json:"raft_address"`
 }
 
@@ -171,7 +175,8 @@ func LoadConfig(path string) (Config, error) {
 			*p = filepath.Join(base, *p)
 		}
 	}
-	// A value that is not an existing file is a KMS URI and stays as it is.
+	// Make a relative key path absolute only if the file exists. Any other value may be a KMS URI, and stays
+	// as it is.
 	for _, key := range []*string{&c.Key, &c.ClusterKey, &c.NextClusterKey} {
 		if file := filepath.Join(base, *key); *key != "" && !filepath.IsAbs(*key) && exists(file) {
 			*key = file
@@ -196,7 +201,7 @@ func exists(path string) bool {
 func readBounded(path string, limit int64) ([]byte, error) {
 	info, err := os.Stat(path)
 	if err == nil && info.Size() > limit {
-		err = fmt.Errorf("%s has %d bytes, at most %d", path, info.Size(), limit)
+		err = fmt.Errorf("%s has %d bytes, at most %d are allowed", path, info.Size(), limit)
 	}
 	if err != nil {
 		return nil, err
@@ -277,7 +282,7 @@ func (c *Config) self() Peer {
 	return Peer{}
 }
 
-// Addresses returns where others reach this node.
+// Addresses returns the addresses at which others reach this node.
 func (c *Config) Addresses() build.Addresses {
 	at := build.Addresses{API: c.self().Address, Raft: c.self().RaftAddress}
 	if u, err := url.Parse(c.logURL()); err == nil {
@@ -286,8 +291,9 @@ func (c *Config) Addresses() build.Addresses {
 	return at
 }
 
-// PrepareDir makes the directory of a new node. Call it only before the node's key is made: a key that
-// has voted must never get an empty log.
+// PrepareDir creates a new node's directory with an empty Raft log. Call it only before the node's key is
+// created. A node that has voted must never restart with an empty log, because it could vote twice in one
+// election.
 func PrepareDir(dir string) error { return consensus.Prepare(filepath.Join(dir, "raft")) }
 
 // LoadGenesis reads a genesis file in canonical encoding and checks its signature.
@@ -306,8 +312,8 @@ func LoadGenesis(path string) (*raftfsm.Genesis, error) {
 	return g, nil
 }
 
-// WriteGenesis writes a new genesis file. It never replaces one, because the genesis of a
-// cluster cannot change. A crash leaves either no file at path or a complete one.
+// WriteGenesis writes a new genesis file. It never overwrites an existing file, because the genesis of
+// a cluster cannot change. A crash leaves either no file at path or a complete one.
 func WriteGenesis(path string, g *raftfsm.Genesis) error {
 	if err := g.Validate(); err != nil {
 		return fmt.Errorf("writing genesis: %w", err)

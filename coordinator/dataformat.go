@@ -6,12 +6,13 @@ import (
 	"gavel/internal/format"
 )
 
-// marked lists the node's directories that have a mark. Earlier releases look for that of a shared directory.
+// The method marked lists the directories in which the node writes a marker with its data format version.
+// The list includes the shared store directory, because earlier releases look for the marker there.
 func (c *Config) marked() []string {
 	return append(format.Coordinator(c.Dir, cmp.Or(c.sharedDir(), c.StoreDir())), c.StoreDir())
 }
 
-// checkFormat refuses a node if one of its directories has a newer data format. It writes nothing.
+// checkFormat returns an error if one of the node's directories has a newer data format. It writes nothing.
 func (c *Config) checkFormat() error {
 	dirs := c.marked()
 	if c.Farm != "" {
@@ -26,7 +27,7 @@ func (n *node) markFormat() error {
 	if err := format.Mark(c.marked()...); err != nil || c.Farm == "" {
 		return err
 	}
-	if err := format.Mark(c.Farm); err != nil { // the node keeps only farm.json there, and works without it
+	if err := format.Mark(c.Farm); err != nil { // the node keeps only farm.json in c.Farm, and works without the mark
 		n.log.Warn("the farm's directory has no mark of its data format", "why", err)
 	}
 	return nil

@@ -17,11 +17,12 @@ import (
 	"gavel/verify/keys"
 )
 
-// early reports whether private pools give results before the verdict.
+// early reports whether builds in private pools return their results before validators have checked them.
 func (c *Config) early() bool { return c.LocalEarly || c.LocalDirect }
 
-// openAnswers opens the record of the results that this coordinator gives. It must come before Raft's
-// directory is made, which shows that the coordinator has run before.
+// openAnswers opens the database of results that this coordinator has handed out. Call it before Raft's
+// directory is created: openAnswers takes the existence of that directory as the sign that the coordinator
+// has run before.
 func (n *node) openAnswers() error {
 	book, err := answers.Open(filepath.Join(n.config.Dir, "answers.db"), exists(filepath.Join(n.config.Dir, "raft")))
 	if err != nil {
@@ -54,7 +55,8 @@ func (n *node) openDoor(files *stores) (*door.Door, error) {
 	return d, nil
 }
 
-// local loads the account of this machine's programs, or returns nil if they have none.
+// The method local loads the account for programs on this machine that have no key of their own, such as
+// Bazel. It returns nil if no such account is configured.
 func (c *Config) local() (*door.Local, error) {
 	if c.LocalKey == "" {
 		return nil, nil
@@ -68,8 +70,8 @@ func (c *Config) local() (*door.Local, error) {
 		return nil, fmt.Errorf("loading the log key of this machine's programs: %w", err)
 	}
 	id, _ := os.ReadFile("/etc/machine-id") // a container may have none
-	host, _ := os.Hostname()                // if either changes, users upload their inputs again
-	// gavel up puts the key into keys/ of the farm's directory.
+	host, _ := os.Hostname()                // a changed id or host name only means that users must upload their inputs again
+	// gavel up stores the key in FARM/keys/, so the farm's directory is two levels above the key file.
 	flags := " --farm " + shellquote.Join(filepath.Dir(filepath.Dir(c.LocalKey))) + " --key " + shellquote.Join(c.LocalKey)
 	return &door.Local{Key: commandKey{key}, LogKey: logKey, VerifyPPM: c.LocalVerifyPPM, TestsOnce: c.LocalTestsOnce, Machine: string(id) + host, Flags: flags}, nil
 }

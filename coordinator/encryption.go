@@ -17,13 +17,13 @@ import (
 	"gavel/raftfsm/build"
 )
 
-// encryption is how a node speaks to other machines.
+// encryption holds the node's TLS settings for connections with other machines.
 type encryption struct {
 	certificate *tls.Certificate
 	operator    *tlsfiles.Pair // nil if the operator has given no certificate
 	cluster     build.ID
-	keys        [][]byte // of the members of the genesis, in PKIX DER
-	only        bool     // plain text is for this machine
+	keys        [][]byte // the public keys of the genesis members, in PKIX DER
+	only        bool     // allow plain text only within this machine
 	log         *slog.Logger
 }
 
@@ -42,7 +42,8 @@ func newEncryption(c *Config, g *raftfsm.Genesis, signer api.Signer, log *slog.L
 	return e, err
 }
 
-// mux takes connections from others. If accept is not nil, callers in TLS must pass it.
+// mux returns a multiplexer for incoming TLS and plain connections. The function accept, if not nil,
+// decides which TLS callers are admitted.
 func (e *encryption) mux(p secure.Protocol, accept secure.Accept) *secure.Door {
 	d := secure.NewDoor(p, e.certificate, accept)
 	d.Secure = e.only
@@ -50,8 +51,10 @@ func (e *encryption) mux(p secure.Protocol, accept secure.Accept) *secure.Door {
 	return d
 }
 
-// grpcMux takes gRPC connections. Other programs than gavel get the operator's certificate, or else a
-// self-signed one that lasts. That one has no voucher, so its key on disk cannot speak for the node.
+// grpcMux returns the multiplexer for incoming gRPC connections. Programs other than gavel are shown the
+// operator's certificate, or a self-signed certificate from disk if the operator gave none. The
+// self-signed certificate is not signed with the node's identity key, so stealing its key file is not
+// enough to impersonate the node to gavel.
 func (e *encryption) grpcMux(c *Config) (*secure.Door, error) {
 	d := e.mux(secure.GRPC, nil)
 	if e.operator != nil {
@@ -64,7 +67,8 @@ func (e *encryption) grpcMux(c *Config) (*secure.Door, error) {
 	return d, err
 }
 
-// plain reports that a connection to a coordinator is in plain text. It is nil if none may be.
+// plain returns a function that warns that a connection to a coordinator is not encrypted. If unencrypted
+// connections are forbidden, plain returns nil.
 func (e *encryption) plain(name, what string) func() {
 	if e.only {
 		return nil
@@ -74,7 +78,7 @@ func (e *encryption) plain(name, what string) func() {
 	}
 }
 
-// toPeer is the option for gRPC connections to a coordinator.
+// toPeer returns the option for gRPC connections to a coordinator.
 func (e *encryption) toPeer(m members.Member) grpc.DialOption {
 	var fallback *secure.Fallback
 	if report := e.plain(m.Name, "gRPC"); report != nil {

@@ -11,8 +11,8 @@ import (
 	"gavel/verify/tlog"
 )
 
-// openEvidence opens this node's transparency log and serves it. It must be called before
-// the first entry is applied.
+// openEvidence opens this node's transparency log and serves the log. Call openEvidence before the
+// first entry is applied.
 func (n *node) openEvidence(ctx context.Context, g *raftfsm.Genesis, signer *keys.Signer, links *peers, files *stores) error {
 	for _, ref := range []string{n.config.ClusterKey, n.config.NextClusterKey} {
 		if ref == "" {

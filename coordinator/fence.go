@@ -13,10 +13,11 @@ import (
 	"gavel/internal/watch"
 )
 
-// syncBounds are in seconds. The last ones are where a disk costs the lead.
+// syncBounds are the histogram bounds for disk syncs, in seconds. A sync as slow as the highest bounds
+// can cost the node its Raft leadership.
 var syncBounds = []float64{0.001, 0.005, 0.025, 0.1, 0.25, 0.5, 1, 2, 5}
 
-// openVitals prepares the watch over this node and its peers.
+// openVitals creates the monitor that checks the health of this node and its peers.
 func (n *node) openVitals(raft *consensus.Node) {
 	n.vitals.Store(vitals.New(vitals.Config{
 		Members: n.links.Set, Raft: raft, Hashes: &n.hashes, Mismatches: &n.found.mismatches,
@@ -36,7 +37,8 @@ func (n *node) openVitals(raft *consensus.Node) {
 	}
 }
 
-// watchVitals runs that watch. If it finds this node's state wrong, the node stops and starts again.
+// watchVitals runs the health monitor. If the monitor finds that this node's
+// state is wrong, the node restarts.
 func (n *node) watchVitals(ctx context.Context) {
 	if err := n.vitals.Load().Run(ctx); err != nil {
 		select {
@@ -52,17 +54,18 @@ func (n *node) faults() (all []string, differs bool) {
 	return slices.Concat(all, n.scrubber.faults(), n.evidence.Faults()), differs
 }
 
-// callers has the open connections of gRPC. A node that turns clients away closes them, because a call
-// that waits for a hung disk cannot be cancelled. Its peers connect again at once.
+// The type callers tracks the open gRPC connections, so that the node can close them all when it starts
+// refusing clients. Closing is the only way to release a client whose call waits for a hung disk, because
+// such a call cannot be cancelled. The node's peers are disconnected too, but reconnect at once.
 type callers struct {
 	credentials.TransportCredentials
-	open sync.Map // of *caller
+	open sync.Map // the keys are *caller
 }
 
-// caller is one of these connections.
+// caller is one open gRPC connection.
 type caller struct {
 	net.Conn
-	raw net.Conn // below TLS, so that closing it never waits
+	raw net.Conn // the connection below TLS; closing it never blocks
 	of  *callers
 }
 
@@ -84,6 +87,6 @@ func (c *caller) Close() error {
 
 func (c *callers) cut() {
 	for conn := range c.open.Range {
-		_ = conn.(*caller).raw.Close() // it may have broken before
+		_ = conn.(*caller).raw.Close() // the connection may already be broken
 	}
 }

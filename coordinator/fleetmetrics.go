@@ -8,10 +8,11 @@ import (
 	"gavel/raftfsm"
 )
 
-// twinsShown is how long a metric counts a worker after two processes ran with its key.
+// twinsShown is how long the metric gavel_worker_twins counts a worker after two processes were seen
+// running with that worker's key.
 const twinsShown = time.Hour
 
-// watchFleet adds the metrics by which a fleet of workers is scaled and watched.
+// watchFleet adds the metrics for scaling and monitoring a fleet of workers.
 func (n *node) watchFleet() {
 	r := n.metrics.registry
 	if r == nil {

@@ -10,8 +10,8 @@ import (
 	"gavel/raftfsm/build"
 )
 
-// grantees are the accounts whose grants stay: those that are open, and those whose inputs a challenge
-// builds again.
+// grantees returns the accounts whose grants (rights to read blobs) must not be removed: all open
+// accounts, and the accounts that own the inputs of a running challenge.
 func grantees(fsm *raftfsm.FSM) map[build.ID]bool {
 	stay := map[build.ID]bool{}
 	fsm.Read(func(st *raftfsm.State) {
@@ -25,10 +25,11 @@ func grantees(fsm *raftfsm.FSM) map[build.ID]bool {
 	return stay
 }
 
-// sweepGrants removes the old grants of all other accounts, which CI jobs have left. Grants of kept
-// blobs stay, because statements are derived with the requester's rights.
+// sweepGrants removes the old grants of accounts that are not in the set `stay`. CI jobs leave such grants
+// behind. Grants for blobs that the transparency log needs are never removed, because the coordinator
+// reads those blobs with the requester's rights when it derives a build's statements.
 func (s *stores) sweepGrants(ctx context.Context, stay map[build.ID]bool, before time.Time) error {
-	families := make(map[scope.Family]bool, len(stay)) // an account's users stay with it
+	families := make(map[scope.Family]bool, len(stay)) // the users of an account keep their grants too
 	for account := range stay {
 		families[scope.FamilyOf(account)] = true
 	}

@@ -11,7 +11,8 @@ import (
 	"gavel/verify/typed"
 )
 
-// historyStore returns where old bundles of the log move, or nil, and after how long; 0 is never.
+// historyStore returns the bucket for old log bundles (nil if none is configured) and the age at which
+// a bundle moves to the bucket. An age of 0 means never.
 func (c *Config) historyStore() (*remote.Address, time.Duration, error) {
 	if c.HistoryStore == "" && c.HistoryAfter != "" {
 		return nil, 0, typed.At("history_after", `needs a bucket in "history_store"`)
@@ -20,7 +21,7 @@ func (c *Config) historyStore() (*remote.Address, time.Duration, error) {
 		return nil, 0, nil
 	}
 	at, err := remote.Parse(c.HistoryStore)
-	if err != nil || at.Scheme != "s3" { // the text is not repeated, because it may have a password
+	if err != nil || at.Scheme != "s3" { // the error omits the value, which may contain a password
 		return nil, 0, typed.At("history_store", "is invalid: want s3://BUCKET[/PREFIX]?endpoint=https://HOST[&region=REGION], without credentials")
 	}
 	after, err := retention.Parse(c.HistoryAfter)
@@ -30,14 +31,14 @@ func (c *Config) historyStore() (*remote.Address, time.Duration, error) {
 	return &at, after, nil
 }
 
-// openHistoryStore prepares the connection to the bucket of old bundles, if there is one.
+// openHistoryStore opens the bucket for old log bundles, if a bucket is configured.
 func (n *node) openHistoryStore() (history.Bucket, time.Duration, error) {
 	at, after, err := n.config.historyStore()
 	if at == nil {
 		return nil, 0, err
 	}
 	if n.in.OpenBucket == nil {
-		return nil, 0, errors.New("this program has no client of S3 for history_store; see Surroundings.OpenBucket")
+		return nil, 0, errors.New("this program has no S3 client for history_store; see Surroundings.OpenBucket")
 	}
 	service, err := n.in.OpenBucket(*at, 0)
 	if err != nil {
@@ -46,7 +47,7 @@ func (n *node) openHistoryStore() (history.Bucket, time.Duration, error) {
 	n.onStop(service.Close)
 	bucket, ok := service.(history.Bucket)
 	if !ok {
-		return nil, 0, fmt.Errorf("opening history_store %s: the client of Surroundings.OpenBucket, a %T, keeps only blobs", at, service)
+		return nil, 0, fmt.Errorf("opening history_store %s: Surroundings.OpenBucket returned a %T, which can store only blobs", at, service)
 	}
 	return bucket, after, nil
 }

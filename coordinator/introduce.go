@@ -22,9 +22,10 @@ import (
 	"gavel/raftfsm/wire"
 )
 
-// A node that was away while members changed refuses the new ones, and may know no address that still
-// answers. So each node shows the signed rosters to its peers when it has a new one, and again and
-// again while it has no leader. A removed node learns from the answers that it can stop.
+// A node that was offline while the members changed does not know the new members, so it refuses their
+// connections. All the members that it does know may be gone. So each node sends the signed rosters
+// (member lists) to its peers whenever it gets a new roster. A node without a leader resends them
+// regularly. A removed node learns from the answers that it can stop.
 
 // ErrRemoved means that the admin has removed this coordinator from the cluster.
 var ErrRemoved = errors.New("this coordinator was removed from the cluster. To use the machine again, run gavel cluster join with a new invitation and an empty directory")
@@ -32,7 +33,7 @@ var ErrRemoved = errors.New("this coordinator was removed from the cluster. To u
 // removedName is the file that a node leaves in its directory when it learns of its removal.
 const removedName = "removed"
 
-// Removed reports whether the node of a directory has stopped because it was removed.
+// Removed reports whether the node in dir has stopped because it was removed.
 func Removed(dir string) bool { return exists(filepath.Join(dir, removedName)) }
 
 // MarkRemoved makes Removed true for a directory.
@@ -48,19 +49,20 @@ func (e *entrance) Introduce(ctx context.Context, in *gavelv1.IntroduceRequest) 
 	}
 	malformed := e.chain.Take(in.Rosters)
 	if !e.chain.Names(caller) && !e.everJoined(caller) {
-		return nil, status.Error(codes.PermissionDenied, "only coordinators of this cluster may call this")
+		return nil, status.Error(codes.PermissionDenied, "only coordinators of this cluster may call this method")
 	}
 	if malformed != nil {
 		return nil, status.Error(codes.InvalidArgument, malformed.Error())
 	}
 	current, listed := e.raft.Load().LeadsCurrent(), false
-	_ = e.refresh() // follow reports it
+	_ = e.refresh() // the follow loop repeats the refresh and logs any error
 	e.node.fsm.Read(func(s *raftfsm.State) { _, listed = s.Member(caller) })
 	_, needed := e.node.links.Peer(caller)
 	return &gavelv1.IntroduceResponse{Rosters: e.chain.Encode(), Dismissed: current && !listed && !needed}, nil
 }
 
-// everJoined reports whether an account is a coordinator's, also that of a removed candidate.
+// everJoined reports whether an account belongs to a coordinator, including a
+// removed candidate.
 func (m *membership) everJoined(id build.ID) (joined bool) {
 	m.node.fsm.Read(func(s *raftfsm.State) {
 		a, ok := s.Account(id)
@@ -71,7 +73,7 @@ func (m *membership) everJoined(id build.ID) (joined bool) {
 
 // introduce exchanges rosters with the peers until ctx ends or the leader dismisses this node.
 func (m *membership) introduce(ctx context.Context) {
-	shown := make(map[build.ID]int) // how many rosters each peer has taken
+	shown := make(map[build.ID]int) // how many rosters each peer has accepted
 	doubt := m.node.warner("a peer says that the farm was recovered without this coordinator, by a key that is not known here as the admin's; if that is true, stop this one for good")
 	for {
 		changed := m.node.links.Changed()
@@ -91,19 +93,20 @@ func (m *membership) introduce(ctx context.Context) {
 				continue
 			}
 			shown[others[i].ID] = version
-			// The word of one peer does not stop a node that the newest roster names.
+			// Decide whether this node must stop. A peer's Dismissed flag alone is not enough: the newest roster must
+			// also omit this node.
 			var why error
 			switch r := m.recoveryOf(others[i].ID, a); {
 			case r != nil && m.isAdmin(r.Recovery.AdminKey):
-				why = fmt.Errorf("the admin has recovered the farm from %s, so %w", others[i].Name, ErrRemoved)
+				why = fmt.Errorf("the admin has recovered the farm from coordinator %s, so %w", others[i].Name, ErrRemoved)
 			case r != nil:
-				shown[others[i].ID] = -1 // it is asked again
-				doubt(fmt.Errorf("%s names recovery %x", others[i].Name, r.ID(m.node.cluster)))
+				shown[others[i].ID] = -1 // ask this peer again
+				doubt(fmt.Errorf("coordinator %s reports a farm recovery (id %x) that is not confirmed", others[i].Name, r.ID(m.node.cluster)))
 			case a.Dismissed && build.MemberIndex(m.chain.Rosters().Newest(m.founders), m.self) < 0:
 				why = ErrRemoved
 			}
 			if why != nil {
-				_ = MarkRemoved(m.node.config.Dir) // without it, the node learns it again
+				_ = MarkRemoved(m.node.config.Dir) // if this fails, the peers report the removal again after a restart
 				select {
 				case m.node.failed <- why:
 				case <-ctx.Done():
@@ -117,8 +120,10 @@ func (m *membership) introduce(ctx context.Context) {
 	}
 }
 
-// recoveryOf returns a recovery from a peer that the peer itself shows and this node lacks, or nil. The word of
-// others does not count: the recovery of a backup, made for practice, must not stop the farm.
+// recoveryOf checks whether the farm was recovered from the given peer without this node's knowledge. If
+// so, it returns the recovery roster from the peer's answer, and otherwise nil. Such a roster can stop
+// this node. So recoveryOf ignores rosters that the peer only relays from another node: they may come from
+// a test restore of a backup.
 func (m *membership) recoveryOf(peer build.ID, answer *gavelv1.IntroduceResponse) *build.Roster {
 	var theirs build.Rosters
 	if wire.Decode(answer.Rosters, &theirs) != nil {
@@ -131,8 +136,8 @@ func (m *membership) recoveryOf(peer build.ID, answer *gavelv1.IntroduceResponse
 	return r
 }
 
-// isAdmin reports whether a key is the admin's in the farm state here. A node that has had no leader since its
-// start may not have applied the last change of that key.
+// isAdmin reports whether a key is the admin key in this node's farm state. The answer may be out of date:
+// a node that has had no leader since it started may not have applied the latest change of the admin key.
 func (m *membership) isAdmin(key []byte) (is bool) {
 	m.node.fsm.Read(func(s *raftfsm.State) {
 		account, current, _ := s.KeyOwner(build.AccountID(key))
@@ -141,7 +146,8 @@ func (m *membership) isAdmin(key []byte) (is bool) {
 	return is
 }
 
-// introduceTo returns nil if the peer gives no usable answer, as one of an earlier release does.
+// introduceTo exchanges rosters with one peer. It returns nil if the answer is
+// unusable, for example because the peer runs an earlier release.
 func (m *membership) introduceTo(ctx context.Context, p members.Peer) *gavelv1.IntroduceResponse {
 	ctx, cancel := context.WithTimeout(ctx, introduceTimeout)
 	defer cancel()
@@ -149,6 +155,6 @@ func (m *membership) introduceTo(ctx context.Context, p members.Peer) *gavelv1.I
 	if err != nil || m.chain.Take(answer.Rosters) != nil && m.recoveryOf(p.ID, answer) == nil {
 		return nil
 	}
-	_ = m.refresh() // follow reports it
+	_ = m.refresh() // the follow loop repeats the refresh and logs any error
 	return answer
 }

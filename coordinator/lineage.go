@@ -8,18 +8,18 @@ import (
 	"gavel/internal/lineage/index"
 )
 
-// retainProofs is Config.RetainProofs unless that is set.
+// retainProofs is the default of Config.RetainProofs.
 const retainProofs = "365d"
 
-// proofsRetained returns how long the evidence of steps is kept; 0 is for ever.
+// proofsRetained returns how long the data for proofs is kept. 0 means forever.
 func (c *Config) proofsRetained() (time.Duration, error) {
 	return retention.Parse(firstOf(c.RetainProofs, retainProofs))
 }
 
 func (c *Config) lineageFile() string { return filepath.Join(c.Dir, "lineage.db") }
 
-// openLineage opens the index of files and keeps it up to date. It must come before the sweeper, which it keeps
-// from the evidence of steps.
+// openLineage opens the file index and keeps the index up to date. It also wraps files.swept, so that the
+// sweeper does not delete data that proofs need. So call openLineage before the sweeper starts.
 func (n *node) openLineage(files *stores) error {
 	retain, err := n.config.proofsRetained()
 	if err != nil {

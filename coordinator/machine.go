@@ -15,16 +15,15 @@ import (
 // machine makes raftfsm.FSM usable by hashicorp/raft.
 type machine struct {
 	*raftfsm.FSM
-	// durable returns once everything that the transparency log needs from the entries up
-	// to index is on disk. It is called before each snapshot, because Raft deletes the
-	// entries that a snapshot covers.
+	// durable waits until everything that the Raft entries up to index added to the transparency log is on
+	// disk. It is called before each snapshot, because Raft deletes the entries that a snapshot covers.
 	durable func(index uint64) error
 	hashes  *vitals.Hashes
 }
 
 var _ consensus.FSM = machine{}
 
-// Apply carries out one entry and returns []build.Outcome, one for each command.
+// Apply applies one entry and returns []build.Outcome, one for each command.
 func (m machine) Apply(l *raft.Log) any {
 	defer exitAtOtherDraft()
 	outcomes := m.FSM.Apply(l.Index, l.Data)
@@ -32,8 +31,9 @@ func (m machine) Apply(l *raft.Log) any {
 	return outcomes
 }
 
-// exitAtOtherDraft ends the process with one sentence in place of a stack trace. Raft cannot be told that
-// an entry failed, and an orderly stop would take a snapshot that passes over it.
+// exitAtOtherDraft turns a raftfsm.OtherDraft panic into a one-line error and exits the process at once.
+// There is no gentler way: Raft cannot be told that applying an entry failed, and an orderly stop would
+// take a snapshot that treats the entry as applied.
 func exitAtOtherDraft() {
 	switch p := recover().(type) {
 	case nil:
@@ -59,13 +59,14 @@ func (m machine) Restore(r io.ReadCloser) error {
 	return err
 }
 
-// persisted is an encoded snapshot that is to be written.
+// persisted is an encoded snapshot that is not written yet.
 type persisted struct {
 	raw     []byte
 	durable func() error
 }
 
-// Persist waits for durable and then writes the snapshot.
+// Persist calls p.durable, which waits until the transparency log's data is on disk, and then writes the
+// snapshot.
 func (p persisted) Persist(sink raft.SnapshotSink) error {
 	err := p.durable()
 	if err == nil {

@@ -16,7 +16,7 @@ import (
 	"gavel/raftfsm/build"
 )
 
-// membership makes a node's peers and Raft's configuration follow the rosters.
+// membership keeps a node's peers and Raft's configuration in sync with the rosters.
 type membership struct {
 	node       *node
 	self       build.ID
@@ -24,11 +24,11 @@ type membership struct {
 	configured map[build.ID]build.Addresses
 	chain      *members.Chain
 	raft       atomic.Pointer[consensus.Node] // nil until Raft runs
-	copying    atomic.Pointer[string]         // what this node does as a candidate
-	refreshing sync.Mutex                     // so that an older reading never replaces a newer one
+	copying    atomic.Pointer[string]         // the candidate's current activity, for status messages
+	refreshing sync.Mutex                     // keeps an older list of peers from replacing a newer one
 }
 
-// openMembership finds out who the coordinators were when the node stopped.
+// openMembership loads the coordinators that the node knew when it last stopped.
 func (n *node) openMembership(g *raftfsm.Genesis, self build.ID) (err error) {
 	c := &n.config
 	m := &membership{node: n, self: self, founders: g.Coordinators, configured: make(map[build.ID]build.Addresses)}
@@ -40,7 +40,7 @@ func (n *node) openMembership(g *raftfsm.Genesis, self build.ID) (err error) {
 			return err
 		}
 		if len(c.Peers) != len(g.Coordinators) {
-			return fmt.Errorf("%d peers are configured, the genesis names %d coordinators; those that joined later need no entry", len(c.Peers), len(g.Coordinators))
+			return fmt.Errorf("%d peers are configured, but the genesis lists %d coordinators; coordinators that joined later need no entry in peers", len(c.Peers), len(g.Coordinators))
 		}
 	}
 	for _, f := range g.Coordinators {
@@ -57,10 +57,10 @@ func (n *node) openMembership(g *raftfsm.Genesis, self build.ID) (err error) {
 	return m.refresh()
 }
 
-// joined reports whether this node came after the genesis.
+// joined reports whether this node joined the cluster after the genesis.
 func (m *membership) joined() bool { return build.MemberIndex(m.founders, m.self) < 0 }
 
-// restored reports whether a recovery has made this node a member.
+// restored reports whether this node is the coordinator from which the farm was once recovered.
 func (m *membership) restored() bool {
 	return slices.ContainsFunc(m.chain.Rosters(), func(r build.Roster) bool { return r.Recovery != nil && r.Members[0].ID == m.self })
 }
@@ -85,8 +85,8 @@ func (m *membership) refresh() error {
 	return m.node.links.Replace(k.Members())
 }
 
-// follow refreshes the peers whenever the farm state changes. An entry for the state also follows each
-// change of Raft's configuration.
+// follow refreshes the peers whenever the farm state changes. This also covers changes of Raft's
+// configuration, because each such change is followed by a state machine entry.
 func (m *membership) follow(ctx context.Context) {
 	trouble := m.node.warner("cannot reach all coordinators")
 	for {
@@ -98,7 +98,7 @@ func (m *membership) follow(ctx context.Context) {
 	}
 }
 
-// wantedServers returns the configuration that Raft should have by the farm state.
+// wantedServers returns the Raft configuration that the farm state calls for.
 func (m *membership) wantedServers() (want []consensus.Seat) {
 	var listed []raftfsm.Member
 	m.node.fsm.Read(func(s *raftfsm.State) { listed = s.Members() })
@@ -108,7 +108,7 @@ func (m *membership) wantedServers() (want []consensus.Seat) {
 	return want
 }
 
-// raftMatches reports whether Raft has that configuration.
+// raftMatches reports whether Raft's configuration equals wantedServers.
 func (m *membership) raftMatches() bool {
 	have, want := m.raft.Load().Seats(), m.wantedServers()
 	return len(have) == len(want) && !slices.ContainsFunc(want, func(w consensus.Seat) bool {
@@ -135,8 +135,10 @@ func (m *membership) reconfigure(ctx context.Context) {
 	}
 }
 
-// companyMark is a file beside the keys of a coordinator that is alone in its genesis and that gavel
-// cluster init did not make. It says that others have joined, so an empty directory is a lost one.
+// companyMark returns the path of a marker file beside the node's keys. The file records that other
+// coordinators have joined this one. If the file exists and the node's directory is empty, the node has
+// lost its data and must not start. A node writes the file only if the node is the sole member of the
+// genesis and was not set up by gavel cluster init.
 func (c *Config) companyMark() string { return c.SealKey + ".joined" }
 
 func (m *membership) markCompany() error {
@@ -150,7 +152,8 @@ func (m *membership) markCompany() error {
 	return nil
 }
 
-// changing says what a change of members waits for, or "" if none is under way.
+// changing describes the step that a membership change is waiting for. It returns "" if no change is
+// under way.
 func (m *membership) changing() (what string) {
 	if own := m.copying.Load(); own != nil {
 		return *own
@@ -174,20 +177,20 @@ func (m *membership) changing() (what string) {
 	return what
 }
 
-// storeBehind reports whether this node has yet to compare its store with the others' after a change
-// of members. A removal that is under way counts as such a change.
+// storeBehind reports whether this node must still compare its store with its peers' stores after a
+// membership change. A removal that is under way counts as such a change.
 func (m *membership) storeBehind() bool {
 	var removing, changed bool
 	m.node.fsm.Read(func(s *raftfsm.State) {
 		removing = slices.ContainsFunc(s.Members(), func(l raftfsm.Member) bool { return l.Standing == raftfsm.StandingRemoving })
 		changed = s.RosterVersion() > 0
 	})
-	_ = m.refresh() // so that the mirror knows of that roster; follow reports an error
+	_ = m.refresh() // the mirror needs the new roster; the follow loop logs any error
 	return removing || changed && !m.node.stores.mirror.Compared()
 }
 
-// keepFarmFile keeps the members' addresses in farm.json, so that commands which name this directory
-// find the farm after this node has stopped.
+// keepFarmFile keeps the members' addresses up to date in farm.json. Commands that use this farm
+// directory can then find the farm after this node has stopped.
 func (m *membership) keepFarmFile(ctx context.Context) {
 	trouble := m.node.warner("cannot write the coordinators' addresses")
 	for {
@@ -220,7 +223,7 @@ func writeEndpoints(dir farmdir.Dir, endpoints []string) error {
 	return farmdir.WriteJSON(dir.File(), file)
 }
 
-// warner returns a function that logs an error unless it is nil or the same as the one before.
+// warner returns a function that logs each non-nil error, unless the error repeats the previous one.
 func (n *node) warner(message string) func(error) {
 	last := ""
 	return func(err error) {

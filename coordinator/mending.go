@@ -17,20 +17,21 @@ import (
 	"gavel/internal/retry"
 )
 
-// A node whose state differs from that of the majority notes this on disk, stops, and starts again in the
-// same process. It then sets aside all that followed from its state, and gets it from the others as a new
-// member does. Its keys, its shares, its votes and its blobs stay.
+// If a node's state differs from the majority's, the node writes a marker file and restarts within the
+// same process. The node then moves aside all data derived from its state, and copies that data from its
+// peers as a new member would. It keeps its keys, shares, votes and blobs.
 
-// findings counts what the nodes of one process have found wrong.
+// findings counts state mismatches and damaged items, across all restarts of
+// the node within one process.
 type findings struct{ mismatches, damaged atomic.Uint64 }
 
-// oddMark is a file that says that the state in the node's directory is wrong.
+// oddMark returns the path of the file that marks the node's state as wrong.
 func (c *Config) oddMark() string { return filepath.Join(c.Dir, "state-is-wrong") }
 
 // StateIsWrong reports whether a stopped node will drop its state at its next start.
 func (c *Config) StateIsWrong() bool { return exists(c.oddMark()) }
 
-// runMending runs a node, and starts it again each time that its state was wrong.
+// runMending runs a node, and restarts the node whenever its state is found to be wrong.
 func runMending(ctx context.Context, c Config, in Surroundings) error {
 	var found findings
 	var mended time.Time
@@ -40,23 +41,23 @@ func runMending(ctx context.Context, c Config, in Surroundings) error {
 			return err
 		}
 		if time.Since(mended) < mendedLasts {
-			return fmt.Errorf("%w. It has just taken its state from the others and differs again: check this machine's memory, and that all run the same release", err)
+			return fmt.Errorf("%w. The state was just copied from the other coordinators and differs again: check this machine's memory, and check that all coordinators run the same release", err)
 		}
 		mended = time.Now()
 	}
 }
 
-// markOdd notes that the state is wrong, and gives the lead away.
+// markOdd marks the state as wrong on disk and gives up Raft's leadership.
 func (n *node) markOdd(why error) error {
 	n.members.raft.Load().Resign()
 	n.log.Error("this coordinator sets its state aside, and takes that of the others", "why", why)
 	if err := (durable.File{}).Write(n.config.oddMark(), []byte(why.Error()+"\n")); err != nil {
-		return fmt.Errorf("noting that the state is wrong: %w", err)
+		return fmt.Errorf("marking the state as wrong: %w", err)
 	}
 	return nil
 }
 
-// setAside moves files of the node's directory to damaged/, where they replace those of the last time.
+// setAside moves files from the node's directory to damaged/, replacing older files of the same names.
 func (c *Config) setAside(paths ...string) error {
 	place := filepath.Join(c.Dir, "damaged")
 	if err := os.MkdirAll(place, 0o700); err != nil {
@@ -64,7 +65,7 @@ func (c *Config) setAside(paths ...string) error {
 	}
 	for _, path := range paths {
 		if !exists(path) {
-			continue // a start that crashed has moved it
+			continue // an earlier start moved the file and then crashed
 		}
 		to := filepath.Join(place, filepath.Base(path))
 		if err := errors.Join(os.RemoveAll(to), os.Rename(path, to), durable.SyncDir(c.Dir)); err != nil {
@@ -74,26 +75,29 @@ func (c *Config) setAside(paths ...string) error {
 	return nil
 }
 
-// evidenceFiles are the index of files, the outbox and the log. The index goes first, because it was made from the
-// others. After a crash between the last two moves the log is ahead of the outbox, which does no harm.
+// evidenceFiles returns the paths of the file index, the outbox (evidence.db) and the transparency log, in
+// the order in which they are moved aside. The index is first, because it is derived from the other two. A
+// crash after the outbox has moved leaves the log ahead of a new, empty outbox, which is harmless.
 func (c *Config) evidenceFiles() []string {
 	return []string{c.lineageFile(), filepath.Join(c.Dir, "evidence.db"), publish.LogDir(c.Dir)}
 }
 
 func (c *Config) archiveFile() string { return filepath.Join(c.Dir, "archive.db") }
 
-// discardState sets aside what followed from a wrong state, but for Raft's files (consensus.Config.Discard).
+// discardState moves aside the files derived from a wrong state. Raft's files
+// are handled by consensus.Config.Discard.
 func (n *node) discardState() error {
 	if n.odd = exists(n.config.oddMark()); !n.odd {
 		return nil
 	}
 	if !n.hasCompany() {
-		return fmt.Errorf("%s says that the state is wrong, and no other coordinator has one: remove that file, or restore a backup", n.config.oddMark())
+		return fmt.Errorf("the file %s marks this node's state as corrupt, and no other coordinator has a copy: remove that file, or restore a backup", n.config.oddMark())
 	}
 	return n.config.setAside(append(n.config.evidenceFiles(), n.config.archiveFile())...)
 }
 
-// finishDiscard removes the mark once Raft's files are gone too, and copies the archive of builds again.
+// finishDiscard removes the file that marks the state as wrong. Call it after Raft has discarded its files
+// too. It also starts copying the archive of builds from the other members.
 func (n *node) finishDiscard() error {
 	if !n.odd {
 		return nil
@@ -109,7 +113,7 @@ func (n *node) finishDiscard() error {
 	return durable.SyncDir(n.config.Dir)
 }
 
-// hasCompany reports whether another member has what this node has.
+// hasCompany reports whether there is another member to copy the state from.
 func (n *node) hasCompany() bool {
 	for _, p := range n.links.Others() {
 		if p.Standing == members.Counting {

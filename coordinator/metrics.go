@@ -20,7 +20,7 @@ import (
 	"gavel/raftfsm/build"
 )
 
-// metrics are what others watch a coordinator by. The zero value counts nothing.
+// metrics holds a coordinator's Prometheus metrics. The zero value counts nothing.
 type metrics struct {
 	registry *watch.Registry
 	calls    *prometheus.CounterVec
@@ -28,20 +28,23 @@ type metrics struct {
 	settled  *prometheus.CounterVec
 	queued   *prometheus.HistogramVec
 	lookups  *prometheus.CounterVec
-	synced   func(time.Duration) // of a write to Raft's log; may be nil
+	synced   func(time.Duration) // records the duration of a write to Raft's log; may be nil
 
 	mu   sync.Mutex
 	ends []build.ID    // builds that have settled and are not counted yet
-	news chan struct{} // has a token while there are any
+	news chan struct{} // signals that ends is not empty
 }
 
-// callBounds are in seconds. Streams last as long as their callers want.
+// callBounds are the histogram bounds for gRPC calls, in seconds. The highest bounds are for streams,
+// which stay open as long as the caller wants.
 var callBounds = []float64{0.001, 0.005, 0.025, 0.1, 0.5, 2.5, 10, 60}
 
-// queueBounds are in seconds. A build may wait minutes for a machine that is rented first.
+// queueBounds are the histogram bounds for queue time, in seconds. A build may
+// wait minutes while a machine is being rented.
 var queueBounds = []float64{0.1, 0.5, 1, 2.5, 5, 15, 30, 60, 120, 300, 900, 3600}
 
-// lookupResults are the answers of the action cache that count. Errors are neither hits nor misses.
+// lookupResults maps the action cache's status codes to metric labels. Errors
+// are neither hits nor misses.
 var lookupResults = map[codes.Code]string{codes.OK: "hit", codes.NotFound: "miss"}
 
 func newMetrics(c *Config) *metrics {
@@ -58,7 +61,7 @@ func newMetrics(c *Config) *metrics {
 	m.synced = func(took time.Duration) { syncs.Observe(took.Seconds()) }
 	m.settled = m.registry.Counter("gavel_settled_builds_total", "Builds that have settled since this coordinator caught up, by verdict.", "verdict")
 	for verdict := build.Agreed; verdict <= build.NoBids; verdict++ {
-		m.settled.WithLabelValues(verdict.String()) // so that the first of each counts as an increase
+		m.settled.WithLabelValues(verdict.String()) // start at 0, so that the first build shows as an increase
 	}
 	m.queued = m.registry.Histogram("gavel_queue_seconds", "Farm time from a build's submission until it had a builder or ended without one, by pool. A build counts when it settles.", queueBounds, "pool")
 	m.lookups = m.registry.Counter("gavel_action_cache_lookups_total", "Questions of clients to the action cache, by result: hit or miss.", "result")
@@ -68,13 +71,13 @@ func newMetrics(c *Config) *metrics {
 	return m
 }
 
-// unary is the interceptor that counts plain calls.
+// unary is the interceptor that counts unary calls.
 func (m *metrics) unary(ctx context.Context, in any, call *grpc.UnaryServerInfo, next grpc.UnaryHandler) (any, error) {
 	began := time.Now()
 	out, err := next(ctx, in)
 	m.called(call.FullMethod, began, err)
 	if _, lookup := in.(*repb.GetActionResultRequest); lookup && m.registry != nil {
-		// A proxy asks once more before it executes an action, which would count each miss twice.
+		// A proxy repeats the lookup before it executes an action. Skip that lookup, so that a miss counts only once.
 		origin, _ := assured.OriginOf(ctx)
 		if result, counts := lookupResults[status.Code(err)]; counts && origin != assured.Execute {
 			m.lookups.WithLabelValues(result).Inc()
@@ -100,7 +103,8 @@ func (m *metrics) called(method string, began time.Time, err error) {
 	m.calls.WithLabelValues(method, status.Code(err).String()).Inc()
 }
 
-// applied remembers which builds an entry has settled. The state is locked meanwhile.
+// The method applied queues the builds that a Raft entry has settled, for countSettled to count. It is
+// called with the state locked.
 func (m *metrics) applied(a *raftfsm.Applied) {
 	if m.registry == nil || len(a.Transcripts) == 0 {
 		return
@@ -129,7 +133,7 @@ func (n *node) countSettled(ctx context.Context) {
 		n.metrics.ends = nil
 		n.metrics.mu.Unlock()
 		if !n.catchUp.reached.Load() {
-			continue // these were counted before the node was started
+			continue // these builds were counted before the restart
 		}
 		n.fsm.Read(func(st *raftfsm.State) {
 			for _, id := range ends {
@@ -142,7 +146,7 @@ func (n *node) countSettled(ctx context.Context) {
 	}
 }
 
-// queueSeconds is how long a settled build waited for its builder.
+// queueSeconds returns how long a settled build waited for its builder.
 func queueSeconds(b *build.Build) float64 {
 	until := b.VerdictAt
 	if len(b.Attempts) > 0 {
@@ -151,7 +155,7 @@ func queueSeconds(b *build.Build) float64 {
 	return float64(max(0, until-b.SubmittedAt)) / 1000
 }
 
-// watchRaft adds the metrics of the node and of the farm's state, and lets others read them.
+// watchRaft adds the metrics of the node and of the farm state, and starts serving them.
 func (n *node) watchRaft(raft *consensus.Node) error {
 	r := n.metrics.registry
 	if r == nil {
@@ -194,7 +198,8 @@ func (n *node) watchRaft(raft *consensus.Node) error {
 	return err
 }
 
-// alive says what is wrong if this process must be started again. It hangs if the state does.
+// alive is the liveness check: it returns an error if this process needs a restart. It takes the farm
+// state's lock on purpose, so that the check hangs if that lock is stuck.
 func (n *node) alive(raft *consensus.Node) error {
 	n.fsm.Applied()
 	if raft.Status().State == "shutdown" {
@@ -241,7 +246,7 @@ func (n *node) oldestByPool(set watch.Set) {
 		}
 		for _, p := range st.Pools() {
 			set(float64(millis[p.Name])/1000, p.Name)
-			n.metrics.queued.WithLabelValues(p.Name) // so that a pool's first build counts as an increase
+			n.metrics.queued.WithLabelValues(p.Name) // create the series at 0, so that a pool's first build shows as an increase
 		}
 	})
 }

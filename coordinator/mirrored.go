@@ -20,10 +20,10 @@ import (
 	"gavel/internal/retry"
 )
 
-// tidyImagesEvery is how often a node removes the layers that no image names.
+// tidyImagesEvery is how often a node removes the layers that no image refers to.
 const tidyImagesEvery = time.Hour
 
-// openMirror replaces the stores of this machine by those of all coordinators.
+// openMirror wraps this machine's stores so that they are mirrored across all coordinators.
 func (n *node) openMirror(s *stores) error {
 	c := mirror.Config{
 		Members: n.links.Set, Disk: health.New(s.dir+" of "+n.config.Name, n.log), Place: "a mirrored directory", Log: n.log,
@@ -44,7 +44,8 @@ func (n *node) openMirror(s *stores) error {
 		}
 		return b
 	}
-	// Shelves are compared in this order: first what the log and running builds need.
+	// The mirror compares each kind of data with the peers in the order in which the kinds are added here.
+	// Data that the transparency log and running builds need comes first.
 	s.accounts = m.Grants(s.here.accounts)
 	s.served.Kept = blobs("kept", s.here.kept, 0, nil)
 	s.registry.Collected = func(ctx context.Context, freed func(hash string, used time.Time) bool) error {
@@ -54,8 +55,8 @@ func (n *node) openMirror(s *stores) error {
 	if err := s.registry.Mirror(context.Background(), m); err != nil {
 		return err
 	}
-	// Images stay out of a service: all requesters may read them, and a CAS need not keep its
-	// instances apart.
+	// Images are never kept in a storage service. Every requester may read images, and on a CAS server that
+	// does not isolate its instances, that right could extend to other blobs.
 	s.imageBlobs = blobs("layers", s.here.imageBlobs, 0, s.registry.Needed)
 	if c.Service == nil {
 		s.served.Store = blobs("blobs", s.here.blobs, s.retain, nil)
@@ -66,20 +67,22 @@ func (n *node) openMirror(s *stores) error {
 	return n.shareOldStore(s)
 }
 
-// openRemote puts the blobs into a service, which need not run yet.
+// openRemote sets up a storage service as the store for blobs. The service need
+// not be running yet.
 func (n *node) openRemote(s *stores, c *mirror.Config) error {
 	at, err := remote.Parse(n.config.Store)
 	if err != nil {
 		return err
 	}
-	// The place has no host, because machines may reach one service by different addresses.
+	// c.Place identifies the store to the other coordinators. It omits the service's address, because machines
+	// may reach the same service by different addresses.
 	var service remote.Service
 	switch {
 	case at.Scheme != "s3":
 		c.Place = fmt.Sprintf("instance %q of a CAS", at.Path)
 		service, err = remote.OpenREAPI(at)
 	case n.in.OpenBucket == nil:
-		err = errors.New("this program has no client of S3; see Surroundings.OpenBucket")
+		err = errors.New("this program has no S3 client; see Surroundings.OpenBucket")
 	default:
 		c.Place = "s3://" + path.Join(at.Host, at.Path)
 		service, err = n.in.OpenBucket(at, retention.UseEvery(s.retain))
@@ -101,7 +104,7 @@ func (n *node) openRemote(s *stores, c *mirror.Config) error {
 	return nil
 }
 
-// serveMirror begins to mirror.
+// serveMirror registers the mirror's gRPC service and starts the store's background loops.
 func (n *node) serveMirror(g *grpc.Server) {
 	s := n.stores
 	s.mirror.Register(g, n.service.Coordinator)

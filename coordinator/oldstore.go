@@ -20,8 +20,8 @@ const (
 	// movedMark is a file in a coordinator's store. It says that the coordinator no longer needs the old
 	// store in the shared directory.
 	movedMark = "moved"
-	// leaveEvery is how often a node looks whether the others have left that store, and leaveAgain its pause after
-	// a failure.
+	// leaveEvery is how often a node checks whether the others have stopped using the old store. leaveAgain is the
+	// pause after a failure.
 	leaveEvery = time.Second
 	leaveAgain = time.Minute
 )
@@ -30,7 +30,8 @@ func (n *node) moveTarget(d *directory) oldstore.Target {
 	return oldstore.Target{DB: d.db, Blobs: d.blobs, Kept: d.kept, Layers: d.imageBlobs, Log: n.log}
 }
 
-// moveOldStore takes over what an earlier release has stored, before anything is served.
+// moveOldStore migrates the data that an earlier release stored. It runs before
+// the node serves anything.
 func (n *node) moveOldStore(ctx context.Context, s *stores) error {
 	if err := oldstore.Move(ctx, s.dir, n.moveTarget(&s.here)); err != nil {
 		return err
@@ -54,12 +55,13 @@ func (c *Config) needsSharedStore() bool {
 
 func (n *node) linkSharedFiles() error {
 	if err := shared.LinkFiles(n.config.Store, n.config.StoreDir()); err != nil {
-		return fmt.Errorf("taking over the logs and images in %s: %w", n.config.Store, err)
+		return fmt.Errorf("migrating the logs and images in %s: %w", n.config.Store, err)
 	}
 	return nil
 }
 
-// moveAgain takes over what earlier releases have written to the shared directory since the start.
+// moveAgain migrates the data that earlier releases have written to the shared
+// directory since this node started.
 func (n *node) moveAgain(ctx context.Context, s *stores) error {
 	if !n.config.needsSharedStore() {
 		return nil
@@ -99,8 +101,10 @@ func (n *node) leaveOldStore(ctx context.Context) {
 	}
 }
 
-// leave takes the steps that are possible now, and names the coordinators that it waits for. A coordinator that
-// mirrors has ended its earlier release. When all do, the old store gets nothing more that a new one lacks.
+// leave advances the migration from the old shared store as far as possible, and returns the coordinators
+// that the migration is waiting for. Only upgraded coordinators mirror their stores. So once all
+// coordinators mirror, the old store gets no data that is missing from the new stores, and one last copy
+// from it is enough.
 func (n *node) leave(ctx context.Context) (awaited []string, err error) {
 	c, s := &n.config, n.stores
 	if c.needsSharedStore() {

@@ -27,11 +27,11 @@ import (
 	"gavel/raftfsm/wire"
 )
 
-// peers holds this node's connections to the other coordinators. The token of each call is
-// valid for that one coordinator only.
+// peers holds this node's connections to the other coordinators. Each call's token is valid only for
+// the coordinator that is called.
 type peers struct{ *members.Set }
 
-// newPeers returns the peers of a node that knows nobody yet.
+// newPeers returns an empty set of peers for this node.
 func newPeers(c *Config, g *raftfsm.Genesis, signer api.Signer, e *encryption, dialing grpc.DialOption) *peers {
 	id := build.AccountID(signer.PublicPKIX())
 	self := members.Member{ID: id, Name: c.Name, Address: c.self().Address, RaftID: members.RaftID(g.Coordinators, id), RaftAddress: c.self().RaftAddress}
@@ -46,7 +46,7 @@ func newPeers(c *Config, g *raftfsm.Genesis, signer api.Signer, e *encryption, d
 	})}
 }
 
-// find returns this node or another by its id in Raft.
+// find looks up a coordinator by its Raft id. The result may be this node.
 func (p *peers) find(id string) (consensus.Peer, bool) {
 	m, others := p.Now()
 	for _, o := range others {
@@ -66,7 +66,7 @@ func addressOf(c *Config, name string) (Peer, error) {
 			return p, nil
 		}
 	}
-	return Peer{}, fmt.Errorf("coordinator %q of the genesis is not among the peers", name)
+	return Peer{}, fmt.Errorf("coordinator %q is in the genesis but not among the configured peers", name)
 }
 
 func (p *peers) node(match func(members.Peer) bool) (gavelv1.NodeClient, error) {
@@ -75,7 +75,7 @@ func (p *peers) node(match func(members.Peer) bool) (gavelv1.NodeClient, error) 
 			return peer.Node, nil
 		}
 	}
-	return nil, errors.New("this is not a coordinator of the cluster")
+	return nil, errors.New("the requested peer is not a coordinator of this cluster")
 }
 
 // Forward implements consensus.Forwarder.
@@ -188,7 +188,7 @@ func (p *peers) LoggedBuilds(ctx context.Context, at build.ID, from, to uint64) 
 	out := make([]publish.LoggedBuild, len(answer.Builds))
 	for i, b := range answer.Builds {
 		if len(b.Build) != 32 {
-			return nil, errors.New("the peer's answer is malformed: a build id is not of 32 bytes")
+			return nil, errors.New("the peer's answer is malformed: a build id is not 32 bytes long")
 		}
 		out[i].Item, out[i].Build = b.Item, build.ID(b.Build)
 		if err := wire.Decode(b.Place, &out[i].Place); err != nil {

@@ -16,10 +16,10 @@ func raftLog(to *slog.Logger) hclog.Logger {
 	return log
 }
 
-// levels are those of Raft's lines.
+// levels maps Raft's log levels to slog's.
 var levels = map[hclog.Level]slog.Level{hclog.Debug: slog.LevelDebug, hclog.Info: slog.LevelInfo, hclog.Warn: slog.LevelWarn, hclog.Error: slog.LevelError}
 
-// raftLines writes each line of Raft's into another log.
+// raftLines forwards Raft's log lines to a slog.Logger.
 type raftLines struct{ to *slog.Logger }
 
 // Accept implements hclog.SinkAdapter.

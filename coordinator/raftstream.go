@@ -15,30 +15,31 @@ import (
 	"gavel/coordinator/members"
 )
 
-// raftStream connects this node's Raft with the others over TCP, in TLS between machines.
+// raftStream connects this node's Raft with the others over TCP. Connections between machines use TLS.
 type raftStream struct {
 	net.Listener
-	address    net.Addr // at which the others reach this node
+	address    net.Addr // the address at which the others reach this node
 	mux        *secure.Door
 	caller     secure.Caller
 	encryption *encryption
 	peers      *members.Set
-	warned     sync.Map // has the ids of the peers whose plain text is in the log
+	warned     sync.Map // ids of the peers whose use of plain text was already logged
 }
 
-// advertised is an address as others dial it. A name in it is not resolved: a pod's name resolves only
-// some time after its start, and then to another address than before.
+// advertised is an address in the form that other nodes dial. Its host name stays unresolved, because
+// a pod's name starts to resolve only some time after the pod starts, and its address changes with
+// each restart.
 type advertised string
 
 func (advertised) Network() string  { return "tcp" }
 func (a advertised) String() string { return string(a) }
 
-// listenRaft listens for the Rafts of the other coordinators.
+// listenRaft listens for Raft connections from the other coordinators.
 func listenRaft(c *Config, e *encryption, peers *members.Set) (*raftStream, error) {
 	self := c.self().RaftAddress
 	host, _, err := net.SplitHostPort(self)
 	if err != nil || host == "" || net.ParseIP(host).IsUnspecified() {
-		return nil, fmt.Errorf("others cannot reach this node at the raft_address %s: write the address of this machine, and what to listen on into raft_listen", self)
+		return nil, fmt.Errorf("others cannot reach this node at the raft_address %s: set raft_address to this machine's address, and raft_listen to the address to listen on", self)
 	}
 	s := &raftStream{address: advertised(self), encryption: e, peers: peers}
 	s.mux = e.mux(secure.Raft, s.accept)
@@ -52,10 +53,10 @@ func listenRaft(c *Config, e *encryption, peers *members.Set) (*raftStream, erro
 	return s, nil
 }
 
-// Addr implements net.Listener. Raft tells it to the others.
+// Addr implements net.Listener. Raft advertises this address to the other nodes.
 func (s *raftStream) Addr() net.Addr { return s.address }
 
-// Accept implements net.Listener. It never waits for what the other side says.
+// Accept implements net.Listener. It never waits for data from the other side.
 func (s *raftStream) Accept() (net.Conn, error) {
 	conn, err := s.Listener.Accept()
 	if err != nil {
@@ -69,14 +70,15 @@ func (s *raftStream) Dial(to raft.ServerAddress, timeout time.Duration) (net.Con
 	others := s.peers.Others()
 	i := slices.IndexFunc(others, func(p members.Peer) bool { return p.RaftAddress == string(to) })
 	if i < 0 {
-		return nil, errors.New("no coordinator is known to have its Raft at " + string(to))
+		return nil, errors.New("no known coordinator has the Raft address " + string(to))
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), timeout)
 	defer cancel()
 	return s.caller.Connect(ctx, string(to), secure.Only(s.encryption.cluster, others[i].ID), s.plain(others[i].Member))
 }
 
-// plain reports once that a peer speaks plain text. It is nil if the peer must speak TLS.
+// plain returns a function that logs, once per peer, that the peer uses plain
+// text. It returns nil if the peer must use TLS.
 func (s *raftStream) plain(m members.Member) func() {
 	report := s.encryption.plain(m.Name, "Raft")
 	if report == nil {
@@ -92,7 +94,7 @@ func (s *raftStream) plain(m members.Member) func() {
 // accept admits the coordinators that this node knows now.
 func (s *raftStream) accept(who secure.Identity) error {
 	if _, known := s.peers.Peer(who.Coordinator); !known || who.Cluster != s.encryption.cluster {
-		return fmt.Errorf("%w: the key %x is none of this cluster's present coordinators", secure.ErrStranger, who.Coordinator[:4])
+		return fmt.Errorf("%w: the key %x does not belong to a current coordinator of this cluster", secure.ErrStranger, who.Coordinator[:4])
 	}
 	return nil
 }

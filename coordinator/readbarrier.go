@@ -10,10 +10,11 @@ import (
 	"gavel/internal/retry"
 )
 
-// fresh is the interceptor that has this node know as much as the leader before it answers Info. A client
-// asks that first, and each process of a user may speak to another coordinator. Without the wait,
-// `gavel status` could deny what the command before it has reported. A node that turns clients away answers late
-// instead, because a client goes on with the coordinator that answers first.
+// The method fresh is an interceptor that makes this node catch up with the leader before answering Info,
+// which is every client's first call. Two commands of one user may reach different coordinators, so
+// without the wait, `gavel status` could miss the effect of the previous command. A fenced (unhealthy)
+// node does not catch up. It delays its answer instead, so that the client picks a healthy coordinator
+// that answers sooner.
 func (n *node) fresh(ctx context.Context, in any, call *grpc.UnaryServerInfo, next grpc.UnaryHandler) (any, error) {
 	switch {
 	case call.FullMethod != gavelv1.Farm_Info_FullMethodName:
@@ -25,8 +26,9 @@ func (n *node) fresh(ctx context.Context, in any, call *grpc.UnaryServerInfo, ne
 	return next(ctx, in)
 }
 
-// followLeader returns when this node has applied what the leader had when it was called. If no
-// leader answers in time, clients get what is known here: nothing new can be confirmed then.
+// followLeader waits until this node has applied the entries that the leader had at the time of the call.
+// If no leader answers in time, followLeader returns and clients see the local state. That is acceptable,
+// because nothing new can be committed without a leader.
 func (n *node) followLeader(ctx context.Context) {
 	raft := n.catchUp.raft.Load()
 	if raft == nil || raft.Leads() {
@@ -43,6 +45,6 @@ func (n *node) followLeader(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, freshLimit)
 	defer cancel()
 	if there, err := peer.Status(ctx, &gavelv1.StatusRequest{}); err == nil {
-		_ = n.fsm.WaitApplied(ctx, there.Index) // it ends with ctx
+		_ = n.fsm.WaitApplied(ctx, there.Index) // WaitApplied fails only when ctx ends
 	}
 }

@@ -13,8 +13,8 @@ import (
 	"gavel/daemon"
 )
 
-// watchReadiness reports the node as healthy when it has caught up, hears a leader, has no fault, and the
-// key generation is done.
+// watchReadiness reports the node as healthy once key generation is done and the node has caught up, is
+// in contact with a leader and has no fault.
 func (n *node) watchReadiness(ctx context.Context) {
 	ready := false
 	look := time.NewTicker(readinessEvery)
@@ -33,18 +33,19 @@ func (n *node) watchReadiness(ctx context.Context) {
 			n.log.Info("readiness changed", "ready", ready, "why", sentence)
 		}
 		if ready {
-			changed = nil // the ticker is soon enough for a lost leader or a removal
+			changed = nil // stop waking at each state change; the ticker notices a lost leader or a removal soon enough
 		}
 		select {
 		case <-changed:
-		case <-look.C: // a change of leader does not change the state
+		case <-look.C: // poll too, because a change of leader does not change the farm state
 		case <-ctx.Done():
 			return
 		}
 	}
 }
 
-// condition says what the node waits for, judged by what it tells its clients.
+// condition returns the node's readiness and a sentence that explains it. info
+// is the node's own answer to Info.
 func (n *node) condition(info *gavelv1.InfoResponse, err error) (daemon.Condition, string) {
 	if err != nil {
 		return daemon.Waiting, status.Convert(err).Message()

@@ -33,6 +33,7 @@ import (
 	"gavel/coordinator/window"
 	"gavel/daemon"
 	"gavel/internal/answers"
+	"gavel/internal/explain/explainer"
 	"gavel/internal/lineage/index"
 	provenance "gavel/internal/lineage/provenance/signer"
 	"gavel/internal/localuser"
@@ -43,11 +44,11 @@ import (
 	"gavel/verify/keys"
 )
 
-// Run starts a node and runs it until ctx ends or the admin removes it. It then closes everything
-// and returns nil. If the node cannot start or continue, it returns the reason.
+// Run starts a node and runs until ctx ends or the admin removes the node. Run then closes everything
+// and returns nil. If the node cannot start or continue, Run returns the reason.
 func Run(ctx context.Context, c Config) error { return RunIn(ctx, c, Surroundings{}) }
 
-// RunIn is Run in other surroundings than this machine's network and disk.
+// RunIn is like Run, but uses the network and disk given by `in`.
 func RunIn(ctx context.Context, c Config, in Surroundings) error {
 	if err := c.validate(); err != nil {
 		return fmt.Errorf("starting coordinator: %w", err)
@@ -84,7 +85,7 @@ func runOnce(ctx context.Context, c Config, in Surroundings, found *findings) er
 	return errors.Join(err, n.stop())
 }
 
-// node is a running coordinator. closers undo what start did, the last one first.
+// node is a running coordinator. Its closers run in reverse order when it stops.
 type node struct {
 	config     Config
 	in         Surroundings
@@ -96,6 +97,7 @@ type node struct {
 	service    *service.Server
 	answers    *answers.Server
 	lineage    *index.Server
+	provenance *provenance.Server
 	window     atomic.Pointer[window.Window] // nil while the node starts
 	links      *peers
 	stores     *stores
@@ -110,19 +112,19 @@ type node struct {
 	callers    callers
 	scrubber   scrubber
 	found      *findings
-	odd        bool // it has started without the state that it had
+	odd        bool // the node discarded a wrong state at this start
 	copies     []copying
 	progress   *daemon.Progress
 	metrics    *metrics
-	failed     chan error // why the node cannot go on
+	failed     chan error // receives the error that stops the node
 	closers    []func() error
 
-	clusterKeys []*keys.Signer // the present one, and perhaps the next
+	clusterKeys []*keys.Signer // the current key, followed by the next key if one is configured
 }
 
 func (n *node) onStop(f func() error) { n.closers = append(n.closers, f) }
 
-// stop closes everything in reverse order and returns what went wrong.
+// stop closes everything in reverse order and returns the joined errors.
 func (n *node) stop() error {
 	var errs []error
 	for i := len(n.closers) - 1; i >= 0; i-- {
@@ -131,13 +133,13 @@ func (n *node) stop() error {
 	return errors.Join(errs...)
 }
 
-// commandKey makes a signing key an api.Signer.
+// commandKey adapts a signing key to api.Signer.
 type commandKey struct{ *keys.Signer }
 
 // PublicPKIX implements api.Signer.
 func (k commandKey) PublicPKIX() []byte { return k.Public }
 
-// start starts a node. If it fails, it stops the parts that were already started.
+// start starts a node. On failure, it stops the parts that were already started.
 func start(ctx context.Context, c Config, in Surroundings, found *findings) (_ *node, err error) {
 	n := &node{config: c, in: in, found: found, progress: daemon.NewProgress(c.Host), metrics: newMetrics(&c), failed: make(chan error, 2)}
 	defer func() {
@@ -152,7 +154,7 @@ func start(ctx context.Context, c Config, in Surroundings, found *findings) (_ *
 		r.Release()
 	}
 	if err := os.MkdirAll(c.Dir, 0o700); err != nil {
-		return nil, fmt.Errorf("making the node's directory: %w", err)
+		return nil, fmt.Errorf("creating the node's directory: %w", err)
 	}
 	file, log, err := c.log().Open(c.Host.Reopen)
 	if err != nil {
@@ -211,7 +213,7 @@ func start(ctx context.Context, c Config, in Surroundings, found *findings) (_ *
 	if err := n.watchRaft(raft); err != nil {
 		return nil, err
 	}
-	if n.grpcMux, err = n.encryption.grpcMux(&c); err != nil { // it writes to Dir, which Raft has locked by now
+	if n.grpcMux, err = n.encryption.grpcMux(&c); err != nil { // grpcMux writes to Dir, so it must run after Raft has locked out other processes
 		return nil, err
 	}
 	return n, n.openService(g, signer, links, files, raft)
@@ -222,12 +224,12 @@ func isMember(g *raftfsm.Genesis, name string, id build.ID) error {
 	for i := range g.Coordinators {
 		if m := &g.Coordinators[i]; m.Name == name {
 			if m.ID != id {
-				return fmt.Errorf("the signing key is not the one that the genesis names for %s", name)
+				return fmt.Errorf("the signing key does not match the key of coordinator %s in the genesis", name)
 			}
 			return nil
 		}
 	}
-	return fmt.Errorf("the genesis names no coordinator %q", name)
+	return fmt.Errorf("coordinator %q is not listed in the genesis", name)
 }
 
 func firstOf(a, b string) string {
@@ -260,7 +262,7 @@ func (n *node) openConsensus(g *raftfsm.Genesis, links *peers) (*consensus.Node,
 			})
 			return left
 		},
-		// No deadline may pass while workers can neither fetch nor deliver, or cannot reach the leader.
+		// Deadlines pause while workers cannot fetch or deliver files, or cannot reach the leader.
 		Paused: func() bool {
 			v := n.vitals.Load()
 			return n.stores.Outage() != nil || v != nil && v.Deaf()
@@ -353,16 +355,17 @@ func (n *node) openService(g *raftfsm.Genesis, signer *keys.Signer, links *peers
 	}
 	n.beginEvicting(files, reapi.Cache)
 	n.begin(n.expireLogs)
+	n.provenance = provenance.New(n.service, n.lineage.InProcess, n.clusterKeys)
 	n.openWindow()
 	n.serve(reapi, server.New(server.Config{
 		Instance: server.Instance{Store: files.served, Access: files.access.Access()}, AccountFrom: reapi.Caller, Log: n.log,
 		Instances: map[string]server.Instance{api.ImagesInstance: {Store: files.imageBlobs, Access: files.access.ImageAccess()}},
-		Executes:  true, // to a program without a key Execute says what to do; a client that sees false does not ask
+		Executes:  true, // always true, so that a client without a key calls Execute and gets instructions in the error
 		Uploads:   reapi.Cache.TakesUploads,
 		Names:     files.names,
 		Stream:    reapi.Stream, ReadsAtOnce: files.readsAtOnce,
 	}))
-	n.begin(n.service.CallRoll) // it stops before the server does, whose end is no worker's doing
+	n.begin(n.service.CallRoll) // stops before the gRPC server, so that workers cut off by the shutdown do not count as absent
 	n.watchFleet()
 	n.beforeCounting("the archive of builds", n.archiveCopier())
 	n.beforeCounting("the blobs", files.mirror.CopyAll)
@@ -399,7 +402,8 @@ func (n *node) serve(reapi *door.Door, storage *server.Server) {
 	n.vitals.Load().Register(g)
 	gavelv1.RegisterAnswersServer(g, n.answers)
 	gavelv1.RegisterLineageServer(g, n.lineage)
-	gavelv1.RegisterProvenanceServer(g, provenance.New(n.service, n.lineage.InProcess, n.clusterKeys))
+	gavelv1.RegisterExplainerServer(g, explainer.New(n.service))
+	gavelv1.RegisterProvenanceServer(g, n.provenance)
 	gavelv1.RegisterMembershipServer(g, &entrance{membership: n.members})
 	gavelv1.RegisterStoreServer(g, storeService{node: n})
 	storage.Register(g)

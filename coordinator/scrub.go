@@ -13,21 +13,21 @@ import (
 	"gavel/internal/retry"
 )
 
-// scrubber reads all blobs and tiles of this machine again and again, and replaces damaged ones by the
-// copies of peers.
+// scrubber repeatedly reads all blobs and transparency log tiles on this machine, and replaces damaged
+// ones with copies from peers.
 type scrubber struct {
 	mu    sync.Mutex
 	lost  map[cas.Digest]scrubbed // damaged blobs that no peer has sent yet; guarded by mu
 	tiles error                   // why damaged tiles are not replaced yet; guarded by mu
 }
 
-// scrubbed is a store on this machine, and the one through which its blobs are fetched from peers.
+// The type scrubbed pairs a local store with its mirrored view, which fetches missing blobs from peers.
 type scrubbed struct {
 	here *disk.Store
 	all  cas.Store
 }
 
-// scrub makes passes until ctx ends.
+// scrub checks the stores, pass after pass, until ctx ends.
 func (n *node) scrub(ctx context.Context) {
 	s, trouble := n.stores, n.warner("the scrub could not read everything")
 	pace := func(bytes int64) bool {
@@ -73,11 +73,12 @@ func (s *scrubber) lose(d cas.Digest, at scrubbed) {
 	}
 }
 
-// fetch gets a blob from a peer. A file that was cut short has told a wrong size:
-// the mirror's next comparison brings its blob.
+// fetch replaces a damaged blob with a peer's copy. The size in d comes from the damaged file, so the
+// fetch fails if that file was truncated. The mirror then restores the blob when it next compares this
+// store with the peers' stores.
 func (s *scrubber) fetch(ctx context.Context, d cas.Digest, at scrubbed) {
 	if r, err := at.all.Open(ctx, d); err == nil {
-		_ = r.Close() // Open has made the copy
+		_ = r.Close() // no need to read: Open has already copied the blob to the local store
 	}
 	if _, found, _ := at.here.SizeOf(d.Hash); found {
 		s.mu.Lock()
@@ -86,7 +87,7 @@ func (s *scrubber) fetch(ctx context.Context, d cas.Digest, at scrubbed) {
 	}
 }
 
-// faults says what is damaged and not mended.
+// faults describes the damage that is not repaired yet.
 func (s *scrubber) faults() (all []string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

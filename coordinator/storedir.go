@@ -7,7 +7,7 @@ import (
 	"gavel/internal/format"
 )
 
-// StoreDir returns the directory with what the node stores on its own machine. No other process uses it.
+// StoreDir returns the directory of the node's local store. No other process uses it.
 func (c *Config) StoreDir() string {
 	switch {
 	case remote.Is(c.Store):
@@ -18,8 +18,9 @@ func (c *Config) StoreDir() string {
 	return c.Store
 }
 
-// sharedDir returns the directory in which this node and others have a store each, or "". A store stays
-// where it is when "mirror" changes.
+// sharedDir returns the directory that holds the stores of this node and of others, or "" if there is
+// none. If this node already has a store, its location decides, so that changing the "mirror" setting does
+// not move the store.
 func (c *Config) sharedDir() string {
 	if !remote.Is(c.Store) && (exists(c.storeOf(c.Name)) || !c.Mirror && !exists(format.Engine(c.Store))) {
 		return c.Store
@@ -27,7 +28,7 @@ func (c *Config) sharedDir() string {
 	return ""
 }
 
-// storeOf returns where a coordinator has its store in a shared directory.
+// storeOf returns the path of a coordinator's store in a shared directory.
 func (c *Config) storeOf(name string) string {
 	return filepath.Join(format.Stores(c.Store), name)
 }

@@ -15,8 +15,9 @@ import (
 	"gavel/verify/tlog"
 )
 
-// A store is measured by listing it, which takes minutes if it is large. The pause after that is
-// measurePauseFactor times as long, so that measuring takes at most a hundredth of the time.
+// Measuring a store means listing all its files, which takes minutes for a large store. The pause
+// after a measurement is measurePauseFactor times as long as the measurement. So the node spends at
+// most 1% of its time measuring.
 const (
 	measureEvery       = time.Minute
 	measurePauseFactor = 100
@@ -32,20 +33,21 @@ type sizedDir string
 
 // Size implements sized.
 func (d sizedDir) Size(ctx context.Context) (bytes int64, err error) {
-	err = disk.Walk(ctx, string(d)+"/", func(_ string, info fs.FileInfo) error { // the slash follows a link to the store
+	err = disk.Walk(ctx, string(d)+"/", func(_ string, info fs.FileInfo) error { // the trailing slash makes Walk follow a symlink to the store
 		bytes += info.Size()
 		return nil
 	})
 	return bytes, err
 }
 
-// watchStoreSize measures the store in the background. A place that cannot be measured has no value.
+// watchStoreSize measures the store in the background. The metric omits a directory or bucket that
+// cannot be measured.
 func (n *node) watchStoreSize(r *watch.Registry) {
 	places := map[string]sized{"directory": sizedDir(n.stores.dir)}
 	if bucket, ok := n.stores.swept.(sized); ok {
 		places["bucket"] = bucket
 	}
-	var sizes sync.Map // of int64, by place
+	var sizes sync.Map // place name to size in bytes (int64)
 	for name, place := range places {
 		n.begin(func(ctx context.Context) {
 			for pause := time.Duration(0); ctx.Err() == nil; retry.Pause(ctx, pause) {

@@ -32,7 +32,7 @@ type stores struct {
 	retain time.Duration
 	here   directory
 
-	// These are mirrored, or in a service.
+	// The following stores are mirrored, or kept in a storage service.
 	served     service.Store
 	imageBlobs service.ImageStore
 	accounts   scope.Access
@@ -46,20 +46,20 @@ type stores struct {
 
 	budget     *budget.Budget
 	evictor    *budget.Evictor
-	sweeper    *retention.Sweeper // nil if blobs stay for ever
+	sweeper    *retention.Sweeper // nil if blobs stay forever
 	retainLogs time.Duration
 
-	readsAtOnce int // of a batch
+	readsAtOnce int // how many blobs of a batch are read in parallel
 	access      *service.Blobs
 	mirror      *mirror.Mirror
-	results     *actioncache.Entries // of the action cache
+	results     *actioncache.Entries // the entries of the action cache
 }
 
-// directory is what this machine has.
+// directory holds the stores on this machine's disk.
 type directory struct {
 	db         *kv.DB
-	blobs      *disk.Store // without the blobs that are kept for the log
-	kept       *disk.Store // what the log needs
+	blobs      *disk.Store // all blobs except those in kept
+	kept       *disk.Store // the blobs that the transparency log needs
 	imageBlobs *disk.Store
 	accounts   *scope.Accounts
 }
@@ -131,12 +131,12 @@ func (n *node) openDirectory(dir string, use time.Duration, gate disk.Gate) (d d
 	}
 	d.blobs = open(kv.Blobs, "blobs", disk.Options{RecordUse: use, Gate: gate})
 	d.kept = open(kv.KeptBlobs, "kept", disk.Options{})
-	d.imageBlobs = open(kv.ImageLayers, "layers", disk.Options{RecordUse: tidyImagesEvery, Gate: gate}) // so that a layer stays which an upload has found present
+	d.imageBlobs = open(kv.ImageLayers, "layers", disk.Options{RecordUse: tidyImagesEvery, Gate: gate}) // record uses, so that a layer is not removed just after an upload skipped it as already present
 	d.accounts = scope.NewAccounts(d.db)
 	return d, err
 }
 
-// beginSweeping starts the sweeper, which regularly deletes unused blobs and results of actions.
+// beginSweeping starts the sweeper, which regularly deletes unused blobs and action results.
 func (n *node) beginSweeping(files *stores, results *actioncache.Server, raft *consensus.Node) error {
 	if files.retain == 0 {
 		return nil
@@ -148,10 +148,10 @@ func (n *node) beginSweeping(files *stores, results *actioncache.Server, raft *c
 		},
 		Needed: func(ctx context.Context) (map[string]bool, error) {
 			if err := files.mirror.LearnUses(ctx); err != nil {
-				return nil, fmt.Errorf("cannot learn what is in use at other coordinators: %w", err)
+				return nil, fmt.Errorf("cannot ask the other coordinators which blobs are in use: %w", err)
 			}
-			// The state must contain everything that any coordinator has confirmed before
-			// now.
+			// Catch up with the leader first, so that the local state has every build that any coordinator has
+			// accepted so far.
 			if _, _, err := raft.Propose(ctx, nil); err != nil {
 				return nil, fmt.Errorf("cannot confirm with the leader which builds are running: %w", err)
 			}

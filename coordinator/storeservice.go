@@ -19,7 +19,7 @@ import (
 	"gavel/raftfsm/build"
 )
 
-// expireLogsEvery is how often the logs of builds are checked for their age.
+// expireLogsEvery is how often a node looks for expired build logs.
 const expireLogsEvery = time.Hour
 
 // storeService implements gavelv1.StoreServer.
@@ -41,11 +41,12 @@ func (s storeService) Collect(ctx context.Context, in *gavelv1.StoreCollectReque
 	}, func(peer gavelv1.StoreClient) (*gavelv1.StoreReports, error) { return peer.Collect(ctx, in) })
 }
 
-// everywhere makes this node's report, and for the admin asks the others for theirs.
+// The method everywhere runs `here` to produce this node's store report. If the caller is the admin, it
+// also runs `there` for each other coordinator and adds their reports.
 func (s storeService) everywhere(ctx context.Context, here func(*gavelv1.StoreReport) error, there func(gavelv1.StoreClient) (*gavelv1.StoreReports, error)) (*gavelv1.StoreReports, error) {
 	n := s.node
 	var peers []members.Peer
-	if _, err := n.service.Coordinator(ctx); err != nil { // a coordinator's token is for this node, and Caller refuses it
+	if _, err := n.service.Coordinator(ctx); err != nil { // checked first, because Caller refuses a coordinator's token
 		caller, err := n.service.Caller(ctx)
 		if err != nil {
 			return nil, err
@@ -53,7 +54,7 @@ func (s storeService) everywhere(ctx context.Context, here func(*gavelv1.StoreRe
 		var admin bool
 		n.fsm.Read(func(st *raftfsm.State) { admin = caller == build.AccountID(st.Genesis().AdminKey) })
 		if !admin {
-			return nil, status.Error(codes.PermissionDenied, "only the admin may look at the stores and free room in them: give that key with --key")
+			return nil, status.Error(codes.PermissionDenied, "only the admin may inspect or clean up the stores: give the admin's key with --key")
 		}
 		peers = n.links.Set.Others()
 	}
@@ -94,7 +95,8 @@ func (n *node) reportStore(ctx context.Context, r *gavelv1.StoreReport) error {
 	return nil
 }
 
-// collect evicts first, because only that works on a full disk and without a leader.
+// collect frees space in this node's store. It evicts blobs before it runs the sweeper, because eviction
+// works even on a full disk and without a leader, and the sweeper does not.
 func (n *node) collect(ctx context.Context, all bool, r *gavelv1.StoreReport) error {
 	s := n.stores
 	evicted, err := s.evictor.Collect(ctx, all)
@@ -107,7 +109,7 @@ func (n *node) collect(ctx context.Context, all bool, r *gavelv1.StoreReport) er
 	return errors.Join(err, n.evidence.Tidy(ctx))
 }
 
-// expireLogs removes the old logs of builds and the old cache hits of CI jobs, until ctx ends.
+// expireLogs removes old build logs and the old cache hits of CI jobs, until ctx ends.
 func (n *node) expireLogs(ctx context.Context) {
 	for retry.Pause(ctx, expireLogsEvery) {
 		if _, err := n.stores.logs.Expire(ctx, time.Now()); err != nil && ctx.Err() == nil {

@@ -15,27 +15,27 @@ import (
 	"gavel/raftfsm"
 )
 
-// Surroundings are what a node reaches beyond its own process. A field that is nil is this
-// machine's. Simulations replace them.
+// Surroundings holds the functions through which a node uses the network and the disk. A nil field
+// selects this machine's default. Simulations set the fields.
 type Surroundings struct {
 	// Listen listens for gRPC on a HOST:PORT.
 	Listen func(address string) (net.Listener, error)
 	// UserOf returns the id of the user at the other end of a connection that Listen has accepted.
 	UserOf func(net.Conn) (uint32, error)
-	// Dial connects to the gRPC of another coordinator.
+	// Dial connects to another coordinator's gRPC server.
 	Dial func(ctx context.Context, address string) (net.Conn, error)
-	// Stream listens for Raft on a HOST:PORT and connects to the Rafts of others.
+	// Stream listens for Raft connections on a HOST:PORT and dials the other nodes.
 	Stream func(address string) (raft.StreamLayer, error)
 	// OpenDisk opens Raft's log.
 	OpenDisk func(raftboltdb.Options) (consensus.Disk, error)
-	// OpenBucket opens a store in S3: s3.Open of cas/remote/s3. With nil there is no such store, so
-	// that only programs that want the client of S3 link it.
+	// OpenBucket opens a store in S3. Set it to s3.Open of cas/remote/s3. If it is nil, S3 is not
+	// supported, and the program need not link the S3 client.
 	OpenBucket func(at remote.Address, recordUse time.Duration) (remote.Service, error)
 	// Applied is called after each entry, in order and with the state locked.
 	Applied func(fsm *raftfsm.FSM, a raftfsm.Applied)
 }
 
-// dialing is the option for connections to other coordinators.
+// dialing returns the option for connections to other coordinators.
 func (s Surroundings) dialing() grpc.DialOption {
 	if s.Dial == nil {
 		return grpc.EmptyDialOption{}
@@ -43,7 +43,7 @@ func (s Surroundings) dialing() grpc.DialOption {
 	return grpc.WithContextDialer(s.Dial)
 }
 
-// orMachine fills in what is not replaced.
+// orMachine fills nil fields with this machine's defaults.
 func (s Surroundings) orMachine() Surroundings {
 	if s.Listen == nil {
 		s.Listen = func(address string) (net.Listener, error) { return net.Listen("tcp", address) }

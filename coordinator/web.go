@@ -12,25 +12,28 @@ import (
 
 	"gavel/api/secure"
 	"gavel/coordinator/window"
+	"gavel/internal/buildindex"
+	"gavel/internal/lineage/provenance/signer"
 )
 
 type connectionKey struct{}
 
-// serveWeb serves the transparency log over HTTP and HTTPS, and the window once it is open.
+// serveWeb serves the transparency log over HTTP and HTTPS, and also serves the farm's web pages once
+// openWindow has run.
 func (n *node) serveWeb() error {
 	if n.config.LogListen == "" {
 		return nil
 	}
 	listener, err := net.Listen("tcp", n.config.LogListen)
 	if err != nil {
-		return fmt.Errorf("listening for readers of the log: %w; is another farm running on this port?", err)
+		return fmt.Errorf("listening for HTTP requests for the log: %w; is another farm running on this port?", err)
 	}
 	logOnly := n.evidence.Files()
 	serve := func(out http.ResponseWriter, r *http.Request) {
-		r = r.WithContext(r.Context()) // a copy: net/http does not know of the mux's TLS
+		r = r.WithContext(r.Context()) // copy r to set r.TLS; net/http leaves it nil, because the mux handles TLS
 		r.TLS = secure.TLSState(r.Context().Value(connectionKey{}).(net.Conn))
 		if w := n.window.Load(); w != nil {
-			w.ServeHTTP(out, r)
+			w.ServeHTTP(out, r.WithContext(signer.With(r.Context(), n.provenance)))
 		} else {
 			logOnly.ServeHTTP(out, r)
 		}
@@ -44,7 +47,8 @@ func (n *node) serveWeb() error {
 	}
 	// The log is public and signed, so even a secure farm serves it in plain text too.
 	mux := secure.NewDoor(secure.HTTP, n.encryption.certificate, nil)
-	// With any other URL, gavel login --web prints the fingerprint of the coordinator's usual certificate.
+	// Use the operator's certificate only if LogURL is an https URL. With any other URL, gavel login --web
+	// prints the fingerprint of the coordinator's own certificate, so browsers must be shown that certificate.
 	if operator := n.encryption.operator; operator != nil && strings.HasPrefix(n.config.LogURL, "https:") {
 		mux.Foreign = operator.Current
 	}
@@ -57,14 +61,21 @@ func (n *node) serveWeb() error {
 	return nil
 }
 
-// openWindow adds the pages to what serveWeb serves.
+// openWindow adds the farm's web pages (package window) to the web server.
 func (n *node) openWindow() {
+	room := n.stores.budget.Config()
+	builds := buildindex.New(buildindex.Config{
+		Farm: n.service, Files: n.evidence.Files(), DB: n.stores.here.db, Logged: n.evidence.LoggedBuilds, Store: n.stores.served,
+		BudgetBytes: room.Bytes / int64(room.Sharers), Full: n.vitals.Load().Full,
+	})
+	n.begin(func(ctx context.Context) { builds.Run(ctx, n.log) })
 	n.window.Store(window.New(window.Config{
 		Farm:  n.service,
 		Files: n.evidence.Files(),
 		Log:   n.log,
 		Made:  n.lineage.Made,
 
+		Builds:      builds,
 		Certificate: n.encryption.certificate.Certificate[0],
 		Behind:      n.catchUp.refusal,
 	}))

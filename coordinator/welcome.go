@@ -35,9 +35,9 @@ func (e *entrance) Welcome(ctx context.Context, _ *gavelv1.WelcomeRequest) (*gav
 	listed := false
 	n.fsm.Read(func(s *raftfsm.State) { who, listed = s.Member(caller) })
 	if !listed || who.Standing != raftfsm.StandingCandidate {
-		return nil, status.Error(codes.PermissionDenied, "only a coordinator that has just joined this cluster may call this")
+		return nil, status.Error(codes.PermissionDenied, "only a coordinator that has just joined this cluster may call this method")
 	}
-	_ = e.refresh() // follow reports it
+	_ = e.refresh() // the follow loop repeats the refresh and logs any error
 	out := &gavelv1.WelcomeResponse{Rosters: e.chain.Encode()}
 	if remote.Is(n.config.Store) {
 		out.Store = n.config.Store
@@ -62,7 +62,9 @@ func (e *entrance) Welcome(ctx context.Context, _ *gavelv1.WelcomeRequest) (*gav
 	return out, nil
 }
 
-// sealClusterKey seals a key file as it is, with its passphrase if it has one, or the URI of a key.
+// sealClusterKey encrypts a cluster key for a joining coordinator. For a key file it encrypts the file's
+// bytes as they are, so a passphrase on the file still protects the key. For a KMS key it encrypts only
+// the URI.
 func sealClusterKey(ref string, cluster build.ID, to *build.Coordinator) (_ []byte, err error) {
 	key := []byte(ref)
 	if !strings.Contains(ref, "://") {

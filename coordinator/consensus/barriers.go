@@ -5,15 +5,18 @@ import (
 	"time"
 )
 
-// barriers bounds how many entries without commands this node asks for. Anybody can cause a barrier,
-// by a token that is no good or the id of a build that does not exist, and each entry stays in the log
-// for ever. Barriers that wait share one entry, also with commands, which never wait for them.
+// barriers limits the rate at which this node proposes barriers. A barrier is a Raft entry without
+// commands, which a node uses to catch up before it answers. The limit is needed because any client can
+// cause a barrier, by sending an invalid token or an unknown build id, and each barrier adds an entry to
+// the log. Barriers that wait at the same time share one entry. That entry may also carry commands, but
+// the limit never delays commands.
 type barriers struct {
-	hurry chan struct{} // buffered; signals that a call was queued which must not wait
-	spent time.Time     // until when earlier barriers have used their share; only used by hold
+	hurry chan struct{} // buffered; signals that a queued call must not wait
+	spent time.Time     // rate limiter: each barrier moves this time forward; used only by hold
 }
 
-// queued is told of each call that was queued.
+// queued is called for each call that enters the queue. If the call must not be delayed, queued ends the
+// wait in hold.
 func (b *barriers) queued(c *call) {
 	if c.mayWait() {
 		return
@@ -24,7 +27,7 @@ func (b *barriers) queued(c *call) {
 	}
 }
 
-// hold returns when the entry that begins with a call may be proposed.
+// hold waits until the entry that starts with the call `first` may be proposed.
 func (b *barriers) hold(ctx context.Context, first *call) {
 	if !first.mayWait() {
 		return
@@ -46,5 +49,6 @@ func (b *barriers) hold(ctx context.Context, first *call) {
 	b.spent = b.spent.Add(barrierEvery)
 }
 
-// mayWait reports whether a call is a barrier of this node. One that was forwarded has waited at its own.
+// mayWait reports whether the rate limit may delay a call, which is true only for this node's own
+// barriers. A forwarded barrier has already waited at the node that sent it.
 func (c *call) mayWait() bool { return len(c.commands) == 0 && !c.direct }

@@ -11,13 +11,14 @@ import (
 	bolterrors "go.etcd.io/bbolt/errors"
 )
 
-// errEntry is wrapped when an entry on disk is not the one that was written.
+// errEntry is wrapped if an entry on disk differs from the entry that was written.
 var errEntry = errors.New("damaged entry")
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
-// checksummed stores each entry with a CRC-32C in its field Extensions, which earlier releases ignore.
-// Their own entries have none, and are read unchecked. The checksum never leaves this node.
+// checksummed stores each entry with a CRC-32C in the Extensions field, which earlier releases ignore.
+// Entries from those releases have no checksum, and are read unchecked. The checksum never leaves this
+// node.
 type checksummed struct{ Disk }
 
 func checksumOf(l *raft.Log) []byte {
@@ -41,7 +42,7 @@ func (c checksummed) StoreLogs(logs []*raft.Log) error {
 // GetLog implements raft.LogStore.
 func (c checksummed) GetLog(index uint64, l *raft.Log) (err error) {
 	defer func() {
-		if p := recover(); p != nil { // bbolt panics at a damaged page
+		if p := recover(); p != nil { // bbolt panics on a damaged page
 			err = fmt.Errorf("%w %d: %v", errEntry, index, p)
 		}
 	}()

@@ -9,15 +9,15 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// notifier remembers what each follower has heard from this leader. At intervals raft tells the
-// followers the newest commit index, whether or not it has changed. A message that says nothing new is therefore answered here, unless
-// the follower's last answer is older than repeatAfter. So raft may believe for that long that a
-// follower is there which is not: its lease must have this much room (raft.VerifyLeader, which
-// gavel does not use, would not be exact). Heartbeats have a path of their own and are always
-// sent.
+// notifier remembers the last message that each follower accepted from this leader, in order to skip
+// redundant messages. Raft sends the commit index to the followers at intervals, even if the index has not
+// changed. The notifier does not send such a message, and gives raft a copy of the follower's last answer
+// instead, if that answer is newer than repeatAfter. So raft may consider a dead follower alive for up to
+// repeatAfter, and the leader's lease must allow for that delay. For the same reason raft.VerifyLeader
+// would be inexact, but gavel does not call it. Heartbeats are always sent.
 //
-// A message with news is sent here at once. Raft would wait for its interval, and so would the
-// callers of a follower, and all that a follower does for the farm.
+// The notifier also sends a new commit index at once. Raft would wait for its next interval, and that would delay
+// each follower's clients and duties.
 type notifier struct {
 	mu        sync.Mutex
 	last      map[raft.ServerID]heard
@@ -27,17 +27,18 @@ type notifier struct {
 // position names an entry of the log.
 type position struct{ term, index uint64 }
 
-// heard is the last message that a follower has accepted, and its answer.
+// heard is the last message that a follower has accepted, with the follower's answer.
 type heard struct {
 	term, entry, commit uint64
 	answer              raft.AppendEntriesResponse
 	at                  time.Time
-	again               raft.AppendEntriesRequest // the message without its entries, as if they had been sent before
+	again               raft.AppendEntriesRequest // the message without its entries, and with PrevLogEntry moved past them; used to send a new commit index
 	target              raft.ServerAddress
-	telling             bool // a message with news is under way
+	telling             bool // a new commit index is being sent
 }
 
-// answered gives the follower's last answer again if the message says nothing new.
+// The method answered checks whether m would tell the follower nothing new. If so, it copies the
+// follower's last answer into `answer` and returns true, and m need not be sent.
 func (t *notifier) answered(id raft.ServerID, m *raft.AppendEntriesRequest, answer *raft.AppendEntriesResponse) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -49,7 +50,7 @@ func (t *notifier) answered(id raft.ServerID, m *raft.AppendEntriesRequest, answ
 	return true
 }
 
-// hears notes a message that was sent at a time, and its answer.
+// hears records a message, its send time, and the follower's answer.
 func (t *notifier) hears(id raft.ServerID, target raft.ServerAddress, m *raft.AppendEntriesRequest, answer *raft.AppendEntriesResponse, sent time.Time) {
 	if m.PrevLogEntry == 0 && len(m.Entries) == 0 {
 		return // a heartbeat, or an empty log
@@ -66,17 +67,18 @@ func (t *notifier) hears(id raft.ServerID, target raft.ServerAddress, m *raft.Ap
 	}
 	before := t.last[id]
 	if before.term == m.Term && before.entry > again.PrevLogEntry {
-		return // a newer message was faster
+		return // the answer to a newer message arrived first
 	}
 	t.last[id] = heard{term: m.Term, entry: again.PrevLogEntry, commit: m.LeaderCommitIndex, answer: *answer, at: sent, again: again, target: target, telling: before.telling}
 }
 
-// news returns a message for a follower that does not know yet what is committed of its entries.
-// The caller must send it and then call news again.
+// news returns a message with the new commit index for a follower that has not received that index yet. If
+// ok is true, the caller must send the message and then call news again with sent set to true.
 //
-// Only an entry of the term in which the follower listened says something about the follower's log.
-// A later leader may have replaced entries that this node had sent. A follower that has not heard of
-// that leader would believe the old term's message, and apply what was never committed.
+// There is a message only if the committed entry has the same term as the last message that the follower
+// accepted. If the terms differ, a later leader may have replaced the entries that this node had sent. A
+// follower that has not heard of that leader would still accept a message of the old term, and would apply
+// the replaced entries, which were never committed.
 func (t *notifier) news(id raft.ServerID, sent bool) (m raft.AppendEntriesRequest, target raft.ServerAddress, ok bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -91,7 +93,7 @@ func (t *notifier) news(id raft.ServerID, sent bool) (m raft.AppendEntriesReques
 	return m, h.target, h.telling
 }
 
-// commits tells the followers that an entry is committed. Entries come in their order.
+// commits tells the followers that an entry is committed. Call it in log order.
 func (t transport) commits(entry position) {
 	t.notifier.mu.Lock()
 	t.notifier.committed = entry
@@ -102,7 +104,7 @@ func (t transport) commits(entry position) {
 	}
 }
 
-// tell sends news to one follower in the background, if there are any.
+// tell sends the commit index to one follower in the background, if the index has advanced.
 func (t transport) tell(id raft.ServerID) {
 	m, target, ok := t.notifier.news(id, false)
 	if !ok {
@@ -119,7 +121,8 @@ func (t transport) tell(id raft.ServerID) {
 	}()
 }
 
-// reached returns the last entry of a follower that has accepted a message of this term lately.
+// reached returns a follower's last entry, if the follower has recently
+// accepted a message of this term.
 func (t *notifier) reached(id raft.ServerID, term uint64, within time.Duration) (entry uint64, ok bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -127,19 +130,19 @@ func (t *notifier) reached(id raft.ServerID, term uint64, within time.Duration) 
 	return h.entry, known && h.term == term && time.Since(h.at) < within
 }
 
-// forget has the next message to a follower sent, whatever it says.
+// forget drops a follower's record, so that the next message to it is always sent.
 func (t *notifier) forget(id raft.ServerID) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	delete(t.last, id)
 }
 
-// AppendEntries sends entries and what is committed to a follower; see notifier.
+// AppendEntries sends entries and the commit index to a follower; see notifier.
 //
-// A follower of hashicorp/raft commits all that it has, up to the commit index in a message, and
-// not only what the message has compared. If it has other entries behind those, from a leader that
-// could not commit them, it applies them and differs from the others for ever. So the commit index
-// never goes beyond what the message covers.
+// A hashicorp/raft follower commits all its entries up to a message's commit index, even entries that the
+// message has not shown to match the leader's log. Those entries may be stale, left by an earlier leader
+// that could not commit them. The follower would apply them, and its state would differ from the other
+// nodes' forever. So AppendEntries caps the commit index at the last entry that the message covers.
 func (t transport) AppendEntries(id raft.ServerID, target raft.ServerAddress, m *raft.AppendEntriesRequest, answer *raft.AppendEntriesResponse) error {
 	covered := *m
 	covered.LeaderCommitIndex = min(m.LeaderCommitIndex, m.PrevLogEntry+uint64(len(m.Entries)))
@@ -149,7 +152,7 @@ func (t transport) AppendEntries(id raft.ServerID, target raft.ServerAddress, m 
 	}
 	err := t.send(id, target, m, answer)
 	if err == nil && len(m.Entries) > 0 {
-		t.tell(id) // a majority may have been faster than this follower
+		t.tell(id) // a majority may have committed the entries before this follower got them
 	}
 	return err
 }

@@ -9,18 +9,18 @@ import (
 	"gavel/raftfsm/build"
 )
 
-// A restart applies every entry after the newest snapshot again, and checks each command's
-// signature again. Raft counts entries between two snapshots, but an entry may hold hundreds of
-// commands. So a node counts commands, and takes a snapshot when they would take several times
-// as long to apply again as the snapshot takes.
+// A restart replays every entry after the newest snapshot, and checks each command's signature again.
+// Raft schedules snapshots by the number of entries, but an entry may hold hundreds of commands. So a
+// node counts commands instead. The node takes a snapshot when a replay of the commands would take
+// several times as long as writing the snapshot.
 
-// counted counts the commands that were applied since the start or the last snapshot. It tells the
-// followers that an entry is committed before it applies it.
+// The type counted wraps the FSM, and counts the commands that were applied since the start or the last
+// snapshot. Before applying an entry, it tells the followers that the entry is committed.
 type counted struct {
 	FSM
 	commits  func(position)
 	commands atomic.Int64
-	due      chan struct{} // has a token when there are enough for a snapshot
+	due      chan struct{} // signals that a snapshot is due
 	enough   atomic.Int64
 }
 
@@ -30,7 +30,8 @@ func newCounted(fsm FSM, commits func(position)) *counted {
 	return c
 }
 
-// commandsOf returns how many commands are worth a snapshot of so many bytes.
+// commandsOf returns after how many commands the next snapshot is due, given the size of the last
+// snapshot.
 func commandsOf(bytes int64) int64 { return snapshotCommands + bytes/snapshotBytesPerCommand }
 
 // Apply implements raft.FSM.
@@ -58,8 +59,8 @@ func (n *Node) compact(ctx context.Context) {
 	}
 }
 
-// snapshot takes a snapshot, unless ctx ends first. A failure is logged by raft, and the next
-// try comes after as many commands again.
+// snapshot takes a snapshot, unless ctx ends first. If the snapshot fails, raft logs the error, and
+// the next try comes after the usual number of commands.
 func (n *Node) snapshot(ctx context.Context) {
 	n.counted.commands.Store(0)
 	taken := make(chan error, 1)
@@ -72,13 +73,11 @@ func (n *Node) snapshot(ctx context.Context) {
 	case <-ctx.Done():
 		return
 	}
-	if kept, err := n.store.snapshots.List(); err == nil && len(kept) > 0 {
-		n.counted.enough.Store(commandsOf(kept[0].Size))
-	}
+	n.counted.enough.Store(commandsOf(n.store.files.lastBytes.Load()))
 }
 
-// rest takes a last snapshot before the node stops, so that the next start need not apply what
-// came after the one before.
+// The method rest takes a last snapshot before the node stops, so that the next start has no entries to
+// replay.
 func (n *Node) rest() {
 	if !n.founding.done() || n.counted.commands.Load() == 0 {
 		return

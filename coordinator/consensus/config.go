@@ -36,64 +36,67 @@ type Forwarder interface {
 // Peer is a member of the cluster.
 type Peer struct {
 	Name     string // the addresses may change, the name must not
-	RaftAddr string // host:port at which the others reach its Raft
-	GRPCAddr string // host:port of its API
-	ID       string // its Raft server id, if that is not Name
+	RaftAddr string // host:port at which the others reach the member's Raft
+	GRPCAddr string // host:port of the member's API
+	ID       string // the member's Raft server id, if it differs from Name
 }
 
 // RaftID returns the member's Raft server id.
 func (p Peer) RaftID() string { return cmp.Or(p.ID, p.Name) }
 
-// Config is what Open needs.
+// Config holds the arguments of Open.
 type Config struct {
 	// Dir holds the Raft log and the snapshots. It belongs to one process at a time.
 	Dir string
 	// Name is the name of this node in Peers.
 	Name string
-	// Bind is the host:port to listen on for Raft; empty takes the RaftAddr of
+	// Bind is the host:port to listen on for Raft. The default is the RaftAddr of
 	// this node's own entry in Peers.
 	Bind string
-	// Peers lists the members that found the cluster, with this node. It must be the same on each
-	// of them. A node that joins lists only itself.
+	// Peers lists the founding members of the cluster, including this node. It must be the same
+	// on each of them. A node that joins later lists only itself.
 	Peers []Peer
-	// Find returns the present member with a Raft id. If it is nil, the members are Peers for ever.
+	// Find returns the current member with the given Raft id. If Find is nil, the members are always Peers.
 	Find func(id string) (Peer, bool)
-	// Joins says that this node founds no cluster, and waits until a leader sends it the log.
+	// Joins says that this node joins an existing cluster. The node waits for a leader to send the log.
 	Joins bool
-	// Prepared refuses an empty Dir that Prepare did not make. Joins does too.
+	// Prepared makes Open refuse an empty Dir that Prepare did not create. Joins implies Prepared.
 	Prepared bool
-	// Recovered refuses the messages of nodes that Find does not know, also in plain text.
+	// Recovered says that the farm was recovered after a loss of coordinators. The node then refuses messages
+	// from nodes that Find does not know, even over plain-text connections, where TLS does not check the
+	// sender.
 	Recovered bool
-	// Discard drops the log and the snapshots, because the state that follows from them is wrong. The
-	// leader sends them again.
+	// Discard drops the log and the snapshots, because the state derived from them is wrong. The leader
+	// then resends the data.
 	Discard bool
-	// Synced, if set, is told how long each write to the log took.
+	// Synced, if set, is called with the duration of each write to the log.
 	Synced func(time.Duration)
 	FSM    FSM
 	// Forwarder is used by a follower to reach the leader.
 	Forwarder Forwarder
-	// Pending reports whether the applied state waits for a certain farm time. The leader
-	// sends ticks only then.
+	// Pending reports whether the applied state has a deadline in farm time. The leader sends regular
+	// ticks only while Pending returns true.
 	Pending func() bool
-	// Due, if set, returns the farm time that is left until then. Ticks are rarer while that is long
-	// and no commands come.
+	// Due, if set, returns the farm time left until the next deadline. The leader sends fewer ticks while
+	// the deadline is far off and no commands arrive.
 	Due func() time.Duration
 	// Paused, if set, reports whether farm time must stand still. Ticks then add no time.
 	Paused func() bool
-	// Tick is how late a deadline may be noticed, and how old farm time may be for a command.
+	// Tick is the interval between ticks, the Raft entries that advance farm time. It limits how late a
+	// deadline is noticed, and how far farm time can lag when a command is applied.
 	Tick time.Duration
 	// Timing is DefaultTiming unless set.
 	Timing Timing
 	// Log receives Raft's own log; nil discards it.
 	Log hclog.Logger
-	// Stream connects the nodes' Rafts; TCP unless set. A simulation sets it.
+	// Stream carries Raft's connections between nodes. The default is TCP. A simulation sets it.
 	Stream raft.StreamLayer
-	// OpenDisk opens the file of log and votes; raftboltdb.New unless set. A simulation
-	// sets it.
+	// OpenDisk opens the file with the log and the votes. The default is
+	// raftboltdb.New. A simulation sets it.
 	OpenDisk func(raftboltdb.Options) (Disk, error)
 }
 
-// Disk keeps the log, the term and the votes. What it has returned from is on disk.
+// Disk stores the log, the term and the votes. A write is on disk when its method returns.
 type Disk interface {
 	raft.LogStore
 	raft.StableStore
@@ -104,16 +107,16 @@ func openBolt(o raftboltdb.Options) (Disk, error) { return raftboltdb.New(o) }
 
 // Timing says how long nodes wait for each other.
 type Timing struct {
-	// Election is how long a follower hears nothing before it asks for votes, and how long
-	// it then waits for them. Each wait is randomly extended to at most twice the time.
+	// Election is how long a follower waits for the leader before it starts an election. It is also how
+	// long the node then waits for votes. Each wait is a random time between Election and twice Election.
 	Election time.Duration
 	// Lease is how long a leader continues without an answer from a majority.
 	Lease time.Duration
 }
 
-// DefaultTiming suits nodes on one machine or in one building. Builds may take processor
-// time from the nodes, so shorter times would cause needless elections, and each costs a
-// second without decisions.
+// DefaultTiming suits nodes on one machine or in one building. Builds may take processor time from the
+// nodes, so shorter times would cause needless elections, and each election costs a second without
+// decisions.
 var DefaultTiming = Timing{Election: time.Second, Lease: 750 * time.Millisecond}
 
 func (c *Config) validate() error {
@@ -124,20 +127,20 @@ func (c *Config) validate() error {
 			return fmt.Errorf("peer name %q is empty or occurs twice", p.Name)
 		}
 		seen[p.Name] = true
-		if _, _, err := net.SplitHostPort(p.RaftAddr); err != nil { // the name of a lost machine may not resolve
+		if _, _, err := net.SplitHostPort(p.RaftAddr); err != nil { // only split the address, because the name of a lost machine may not resolve
 			return fmt.Errorf("raft address of peer %s: %w", p.Name, err)
 		}
 		self = self || p.Name == c.Name
 	}
 	switch {
 	case !self:
-		return fmt.Errorf("node %q is not among its own peers", c.Name)
+		return fmt.Errorf("node %q is missing from the list of peers, which must include the node itself", c.Name)
 	case len(c.Peers) > maxPeers:
-		return fmt.Errorf("%d peers, at most %d", len(c.Peers), maxPeers)
+		return fmt.Errorf("%d peers, at most %d are allowed", len(c.Peers), maxPeers)
 	case c.Dir == "" || c.FSM == nil || c.Forwarder == nil || c.Pending == nil:
-		return errors.New("a directory, a state machine, its pending times and a forwarder are needed")
+		return errors.New("the Raft configuration needs a directory, a state machine, a Pending function and a forwarder")
 	case c.Tick <= 0:
-		return fmt.Errorf("a tick of %v, want above 0", c.Tick)
+		return fmt.Errorf("the tick interval is %v, but must be positive", c.Tick)
 	}
 	return nil
 }
@@ -152,7 +155,7 @@ func (c *Config) peer(name string) (Peer, bool) {
 	return Peer{}, false
 }
 
-// find returns the present member with a Raft id.
+// find returns the current member with the given Raft id.
 func (c *Config) find(id string) (Peer, bool) {
 	if c.Find != nil {
 		return c.Find(id)

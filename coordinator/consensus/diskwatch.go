@@ -8,13 +8,13 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// watchedDisk knows whether writes hang or fail, and which damaged entries raft has met.
+// watchedDisk tracks whether writes hang or fail, and whether raft has read a damaged entry.
 type watchedDisk struct {
 	Disk
 	synced func(time.Duration) // may be nil
-	rotten chan struct{}       // has a token after raft has met a damaged entry
+	rotten chan struct{}       // signals that raft has read a damaged entry
 
-	mu       sync.Mutex // guards what follows
+	mu       sync.Mutex // guards the fields below
 	writing  int
 	moved    time.Time // when a write last ended, or began on an idle disk
 	failure  error
@@ -41,8 +41,9 @@ func (d *watchedDisk) write(do func() error) error {
 	return err
 }
 
-// trouble returns for how long the disk has finished no write although one waits, and why a write has
-// failed lately. A success does not end a failure, because a full disk still takes some small writes.
+// trouble returns how long a pending write has been stalled, and the error of a recently failed
+// write. A later success does not clear the error, because a full disk still accepts some small
+// writes.
 func (d *watchedDisk) trouble() (stalled time.Duration, failure error) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -55,8 +56,9 @@ func (d *watchedDisk) trouble() (stalled time.Duration, failure error) {
 	return stalled, failure
 }
 
-// GetLog implements raft.LogStore. To raft a damaged entry is a missing one, so a leader sends a snapshot
-// in its place. Scrub takes one that covers the entry.
+// GetLog implements raft.LogStore. It reports a damaged entry as missing, so that raft, if it leads, sends
+// the follower a snapshot instead of that entry. GetLog also wakes Node.scrub, which takes a new snapshot
+// that covers the entry.
 func (d *watchedDisk) GetLog(index uint64, l *raft.Log) error {
 	err := d.Disk.GetLog(index, l)
 	if !errors.Is(err, errEntry) {

@@ -15,10 +15,10 @@ import (
 	"gavel/internal/retry"
 )
 
-// A node must not lose its votes and the entries that it confirmed, because others have
-// counted them. A node with an empty directory is either new or has lost everything, and
-// only its peers can tell which. A new cluster therefore starts in three stages. Before the
-// last stage no member votes, is counted or follows a leader:
+// A node must not lose its votes and the entries that it confirmed, because others have counted them.
+// A node with an empty directory is either new or has lost everything, and only its peers can tell the
+// two cases apart. A new cluster therefore starts in three stages. Before the last stage no member
+// votes, is counted or follows a leader:
 //
 //	blank    the node has no data, and asks every peer for its stage
 //	pledged  every peer has answered, and none has taken part in an election, so there is no
@@ -30,7 +30,7 @@ import (
 // other node still has its disk. The stages cost no extra time, because the key generation
 // needs every coordinator anyway.
 const (
-	stageFounded = 0 // also the value for clusters of releases that had no stages
+	stageFounded = 0 // also the value read if no stage is stored, as in clusters of earlier releases
 	stageBlank   = 1
 	stagePledged = 2
 )
@@ -40,9 +40,9 @@ var foundingKey = []byte("GavelFounding")
 
 // ErrForgotten means that this node has taken part in the cluster and has lost its
 // directory or the log in it.
-var ErrForgotten = errors.New("this coordinator has taken part in the cluster before, and its directory has no log of that. " +
-	"It does not start, because it could vote a second time, and commands that the farm has acknowledged would be lost. " +
-	`The other coordinators go on without it. To replace it, see "A coordinator lost its disk" in docs/guides/operating/TROUBLE.md`)
+var ErrForgotten = errors.New("this coordinator has taken part in the cluster before, but its Raft log is missing. The coordinator does not start, because it " +
+	"could vote a second time, and commands that the farm has acknowledged would be lost. The other coordinators go on " +
+	"without it. To replace it, see \"A coordinator lost its disk\" in docs/guides/operating/TROUBLE.md")
 
 // errFounding is the answer to raft's messages before the cluster is founded.
 var errFounding = errors.New("the cluster is not founded yet, because some members have not started")
@@ -56,10 +56,10 @@ type founding struct {
 	bolt   raft.StableStore
 	log    hclog.Logger
 	stage  atomic.Uint64
-	said   string // the missing members in the last log message
+	said   string // the last logged list of missing members
 
 	mu    sync.Mutex
-	heard map[string]uint64 // the highest answer of each peer, by name; by mu
+	heard map[string]uint64 // the highest answer of each peer, by name; guarded by mu
 }
 
 func newFounding(c *Config, bolt raft.StableStore) (*founding, error) {
@@ -79,8 +79,8 @@ func newFounding(c *Config, bolt raft.StableStore) (*founding, error) {
 	return f, nil
 }
 
-// begin makes an empty node blank. A node without peers stays founded, because nobody else
-// has counted its votes.
+// begin puts an empty node into the blank stage. A node without peers skips the stages and counts as
+// founded, because no other node can depend on its earlier votes.
 func (f *founding) begin() error {
 	if len(f.peers) == 0 {
 		return nil
@@ -88,7 +88,7 @@ func (f *founding) begin() error {
 	return f.enter(stageBlank)
 }
 
-// enter writes the stage to disk before it tells anybody.
+// enter writes the stage to disk before any peer can see the new stage.
 func (f *founding) enter(stage uint64) error {
 	if err := f.bolt.SetUint64(foundingKey, stage); err != nil {
 		return fmt.Errorf("writing the cluster's founding stage: %w", err)
@@ -99,15 +99,16 @@ func (f *founding) enter(stage uint64) error {
 
 func (f *founding) done() bool { return f.stage.Load() == stageFounded }
 
-// A node answers a question with a term: 0 if it is blank, 1 if it has pledged, and
-// otherwise raft's own term, which is above 1 from the first election on.
+// A node reports its founding stage in the term field of a pre-vote response. The value is 0 if the node
+// is blank and 1 if it has pledged. Otherwise the value is raft's current term, which is above 1 from the
+// first election on.
 const (
 	answerBlank   = 0
 	answerPledged = 1
 )
 
-// standing returns this node's answer. Once the cluster is founded, it waits for raft to
-// start.
+// standing returns this node's stage, encoded as a term, for a peer that asks. If the cluster is founded, standing
+// waits for raft to start.
 func (f *founding) standing(term func() uint64) uint64 {
 	switch f.stage.Load() {
 	case stageBlank:
@@ -118,8 +119,9 @@ func (f *founding) standing(term func() uint64) uint64 {
 	return max(answerPledged, term())
 }
 
-// A question is a pre-vote request for term 0, for which no node can be elected. Every
-// release answers it with its term and changes nothing.
+// isQuestion reports whether m asks for this node's stage. Such a question is a pre-vote request for
+// term 0, in which no node can be elected. A node of any release replies with its current term and
+// changes no state.
 func isQuestion(m *raft.RequestPreVoteRequest) bool { return m.Term == 0 }
 
 // ask asks every peer once. It returns when all have answered or askTimeout is over. Later
@@ -155,9 +157,8 @@ func (f *founding) hear(peer string, term uint64) {
 	f.heard[peer] = max(f.heard[peer], term)
 }
 
-// advance moves to the next stage if the answers since this node started allow it. Old
-// answers stay valid: if this node has lost data, it had made its promises before it lost
-// them.
+// advance moves to the next stage if the peers' answers allow it. Any answer since this node started will
+// do, however old: if the node has lost votes or entries, it lost them before it started.
 func (f *founding) advance() error {
 	missing := f.missing()
 	blank, led := 0, ""
@@ -173,7 +174,7 @@ func (f *founding) advance() error {
 	f.mu.Unlock()
 	if f.stage.Load() == stageBlank {
 		if led != "" {
-			return fmt.Errorf("%w (%s knows the cluster)", ErrForgotten, led)
+			return fmt.Errorf("%w (%s has already taken part in an election)", ErrForgotten, led)
 		}
 		if len(missing) > 0 {
 			f.say(missing)
@@ -184,7 +185,8 @@ func (f *founding) advance() error {
 		}
 		f.log.Info("every member is there, and there is no cluster yet")
 	}
-	// A peer that has taken part in an election had received every pledge.
+	// A peer takes part in an election only after all members have pledged. So one such peer is enough to show
+	// that the cluster is founded.
 	if f.stage.Load() == stagePledged && (led != "" || len(missing) == 0 && blank == 0) {
 		if err := f.enter(stageFounded); err != nil {
 			return err
@@ -215,8 +217,8 @@ func (f *founding) say(missing []string) {
 	}
 }
 
-// look asks the peers once before raft runs. A node that lost its disk usually finds out
-// here.
+// look asks the peers once for their founding stages, before raft runs. A node that lost its disk usually
+// detects the loss here.
 func (f *founding) look(t transport) error {
 	if f.done() {
 		return nil
@@ -225,8 +227,8 @@ func (f *founding) look(t transport) error {
 	return f.advance()
 }
 
-// run asks until the cluster is founded, ctx ends, or it turns out that this node has lost
-// its disk.
+// run polls the peers until the cluster is founded, ctx ends, or the answers show that this node has
+// lost its disk.
 func (f *founding) run(ctx context.Context, t transport) error {
 	backoff := retry.Backoff{First: askFirst, Most: askMost}
 	for !f.done() {

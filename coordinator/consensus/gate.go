@@ -8,8 +8,8 @@ import (
 )
 
 // gate sits between raft and its transport. It holds messages back in both directions until
-// the cluster is founded (founding.go). While raft installs a snapshot, it answers
-// heartbeats in raft's place (installing.go).
+// the cluster is founded (founding.go). While raft installs a snapshot, the gate answers
+// heartbeats itself (installing.go).
 type gate struct {
 	transport
 	rpcs   chan raft.RPC // the messages for raft
@@ -18,14 +18,14 @@ type gate struct {
 
 	founding *founding
 	store    *store
-	owing    atomic.Bool // the log is shorter than it once was (mending.go)
+	owing    atomic.Bool // true from dropping damaged entries until the log has its old length again (mending.go)
 
 	running chan struct{} // closed once raft is set
-	raft    *raft.Raft    // read after running
+	raft    *raft.Raft    // read only after running is closed
 
 	mu         sync.Mutex
-	installing *installation // nil while there is none; guarded by mu
-	turned     chan struct{} // closed at the next change of installing; guarded by mu
+	installing *installation // nil unless raft is installing a snapshot; guarded by mu
+	turned     chan struct{} // closed when the installing field next changes; guarded by mu
 }
 
 func newGate(t transport, f *founding, st *store) *gate {
@@ -47,8 +47,9 @@ func (g *gate) attach(r *raft.Raft) {
 // Consumer implements raft.Transport.
 func (g *gate) Consumer() <-chan raft.RPC { return g.rpcs }
 
-// RequestPreVote implements raft.WithPreVote. Raft asks for votes only after a majority of
-// pre-votes, so the refusal here prevents every election. A node that cannot write leaves the lead to others.
+// RequestPreVote implements raft.WithPreVote. It sends nothing before the cluster is founded, or while
+// this node's disk fails. That keeps the node from starting an election, because raft starts one only
+// after it has won a majority of pre-votes.
 func (g *gate) RequestPreVote(id raft.ServerID, target raft.ServerAddress, args *raft.RequestPreVoteRequest, resp *raft.RequestPreVoteResponse) error {
 	if _, failure := g.store.bolt.trouble(); !g.founding.done() || failure != nil {
 		return nil // not granted
@@ -62,8 +63,8 @@ func (g *gate) Close() error {
 	return g.transport.Close()
 }
 
-// receive passes messages on. Each has its own goroutine, so that one that waits for raft
-// does not delay the others.
+// receive dispatches incoming messages. Each message gets its own goroutine, so that a message that
+// waits for raft does not delay the others.
 func (g *gate) receive() {
 	for {
 		select {
@@ -112,7 +113,7 @@ func (g *gate) take(rpc raft.RPC) {
 	}
 }
 
-// answer tells a peer this node's stage.
+// answer replies to a peer with this node's founding stage.
 func (g *gate) answer(rpc raft.RPC) {
 	rpc.Respond(&raft.RequestPreVoteResponse{RPCHeader: header(), Term: g.founding.standing(g.term)}, nil)
 }

@@ -8,12 +8,12 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// Health is what a node knows of its own part in Raft. Reading it waits neither for a disk nor for raft.
+// Health describes a node's own Raft health. Reading it never blocks on the disk or on raft.
 type Health struct {
-	Leader  string        // the Raft id of the leader, if this node leads or has heard it within an election timeout
-	Stalled time.Duration // for how long a write has been waiting for the disk
-	Failure error         // of a write in the last seconds
-	Waiting time.Duration // for how long commands have been proposed here without one being decided
+	Leader  string        // the Raft id of the leader, if this node leads or has heard from the leader within an election timeout
+	Stalled time.Duration // how long a write has been waiting for the disk
+	Failure error         // the error from a write that failed in the last few seconds
+	Waiting time.Duration // how long commands have been proposed here without any being committed
 }
 
 // Health returns the node's present health.
@@ -28,10 +28,11 @@ func (n *Node) Health() (h Health) {
 	return h
 }
 
-// undecided measures a run of batches without a decision. The run also ends when callers stop trying.
+// The type undecided measures for how long this node has been proposing batches without committing any.
+// Such a period ends when a batch commits, or when no batch is proposed for triesApart.
 type undecided struct {
 	mu           sync.Mutex
-	since, ended time.Time // since is zero outside a run, and ended while a batch is under way
+	since, ended time.Time // since is zero outside such a period; ended is zero while a batch is in flight
 }
 
 func (u *undecided) begin() {
@@ -64,13 +65,15 @@ func (u *undecided) duration() time.Duration {
 	return time.Since(u.since)
 }
 
-// A leader whose disk hangs commits nothing, and cannot hand the lead over, because raft's main loop
-// waits for the disk. Its heartbeats come from other goroutines, and would keep the followers from
-// electing another. So the gate holds them back.
+// errSilent is returned in place of sending a message while this node leads and its disk hangs. Such a
+// leader commits nothing, and cannot hand over leadership, because raft's main loop waits for the disk.
+// But other goroutines would still send heartbeats, and these would keep the followers from electing a new
+// leader. So the gate blocks the heartbeats.
 
-var errSilent = errors.New("this leader's disk does not answer, so it lets the others elect a new one")
+var errSilent = errors.New("this leader's disk does not answer, so the leader steps down")
 
-// silent reports whether the disk hangs, and the other voters are a majority without this node.
+// silent reports whether this node must stop acting as leader. That is the case if its disk hangs and the
+// other voters can form a majority without it.
 func (g *gate) silent() bool {
 	if stalled, _ := g.store.bolt.trouble(); stalled < stallElections*g.founding.config.Timing.Election {
 		return false

@@ -10,19 +10,20 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// A node keeps snapshotsKept snapshots, so that it can start if the newest is unreadable.
-// An older snapshot is only useful with all log entries after it, because raft panics at
-// the first missing one. Raft by itself keeps only Config.TrailingLogs entries, however
-// many lie between two snapshots.
+// A node keeps snapshotsKept snapshots, so that it can start if the newest is unreadable. An older
+// snapshot is only useful with all log entries after it, because raft panics at the first missing one.
+// By default, raft keeps only Config.TrailingLogs entries, even if more entries lie between two
+// snapshots.
 
-// reaching is a log that keeps all entries since the oldest kept snapshot.
+// The type reaching wraps the Raft log so that compaction keeps all entries after the oldest stored
+// snapshot.
 type reaching struct {
 	Disk
 	snapshots raft.SnapshotStore
 }
 
-// DeleteRange implements raft.LogStore. Raft deletes the end of the log if it conflicts
-// with the leader's, and the beginning if a snapshot covers it.
+// DeleteRange implements raft.LogStore. Raft deletes the log's tail if the tail conflicts with the
+// leader's log. It deletes the log's head once a snapshot covers those entries.
 func (r reaching) DeleteRange(first, last uint64) error {
 	end, err := r.LastIndex()
 	if err != nil {
@@ -43,9 +44,10 @@ func (r reaching) DeleteRange(first, last uint64) error {
 	return r.Disk.DeleteRange(first, last)
 }
 
-// newest shows raft only the newest snapshot. If the state machine refuses an undamaged
-// snapshot, this release is older than the snapshot. Raft must not use an older snapshot
-// then, because this release would apply the rest of the log wrongly.
+// The type newest is a snapshot store that lists only the newest snapshot, so that raft cannot fall back
+// to an older one. If the state machine refuses an undamaged snapshot, a newer release wrote that
+// snapshot. Starting from an older snapshot would be unsafe, because this release would apply the later
+// log entries wrongly.
 type newest struct{ raft.SnapshotStore }
 
 // List implements raft.SnapshotStore.
@@ -54,13 +56,13 @@ func (n newest) List() ([]*raft.SnapshotMeta, error) {
 	return all[:min(1, len(all))], err
 }
 
-// errDamaged means that a node cannot start from what it has on disk.
-var errDamaged = errors.New("the snapshots are damaged, and the log does not reach back far enough to do without them. " +
-	`See "A coordinator lost its disk" in docs/guides/operating/TROUBLE.md`)
+// errDamaged means that a node cannot start from the data on its disk.
+var errDamaged = errors.New("the snapshots are damaged, and the log is too short to restore the state without " +
+	"them. See \"A coordinator lost its disk\" in docs/guides/operating/TROUBLE.md")
 
-// setAside moves unreadable snapshots away if an older one and the log can replace them, so
-// that they are neither counted as kept nor sent to others. If nothing can replace them, it
-// changes nothing and returns an error.
+// setAside moves unreadable snapshots to the directory damaged/, so that they are neither counted toward
+// snapshotsKept nor sent to peers. It does so only if the state can be rebuilt from an older snapshot and
+// the log. Otherwise setAside changes nothing and returns an error.
 func setAside(dir string, snapshots raft.SnapshotStore, entries raft.LogStore, log hclog.Logger) error {
 	all, err := snapshots.List()
 	if err != nil {
@@ -93,11 +95,11 @@ func setAside(dir string, snapshots raft.SnapshotStore, entries raft.LogStore, l
 	}
 	place := filepath.Join(dir, "damaged")
 	if err := os.MkdirAll(place, 0o700); err != nil {
-		return fmt.Errorf("setting a damaged snapshot aside: %w", err)
+		return fmt.Errorf("moving a damaged snapshot aside: %w", err)
 	}
 	for _, s := range damaged {
 		if err := os.Rename(filepath.Join(dir, "snapshots", s.ID), filepath.Join(place, s.ID)); err != nil {
-			return fmt.Errorf("setting a damaged snapshot aside: %w", err)
+			return fmt.Errorf("moving a damaged snapshot aside: %w", err)
 		}
 		log.Warn("a damaged snapshot is set aside; an older one and the log replace it", "id", s.ID, "in", place)
 	}

@@ -7,16 +7,16 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// While a follower's raft receives and restores a snapshot, it does nothing else.
-// Heartbeats would wait, and a leader that needs this follower for its majority would step
-// down after Timing.Lease. So the gate answers the heartbeats meanwhile. It changes nothing
-// in raft, and it answers only for the term in which raft accepted the snapshot. Raft
-// cannot enter another term before the snapshot is done.
+// While a follower's raft receives and restores a snapshot, it does nothing else. Heartbeats would
+// wait, and a leader that needs this follower for its majority would step down after Timing.Lease. So
+// the gate answers the heartbeats meanwhile. The gate changes nothing in raft, and answers only for
+// the term in which raft accepted the snapshot. Raft cannot enter another term before the snapshot is
+// done.
 
 // installation is a snapshot that raft is installing.
 type installation struct{ term uint64 }
 
-// install passes a snapshot to raft and tracks when raft begins and ends to install it.
+// install passes a snapshot to raft and tracks when raft starts and finishes installing it.
 func (g *gate) install(rpc raft.RPC, m *raft.InstallSnapshotRequest) {
 	in := &installation{term: m.Term}
 	reply := make(chan raft.RPCResponse, 1)
@@ -29,8 +29,9 @@ func (g *gate) install(rpc raft.RPC, m *raft.InstallSnapshotRequest) {
 	}
 }
 
-// watched calls began before its first byte is read. Raft reads after it has accepted the
-// leader's term, or to discard a snapshot that it refused.
+// The type watched is a reader that calls the function `began` before the first read. Raft reads a
+// snapshot both to install it and to discard it after refusing it, so `began` must tell the two cases
+// apart.
 type watched struct {
 	io.Reader
 	once  sync.Once
@@ -42,10 +43,11 @@ func (w *watched) Read(p []byte) (int, error) {
 	return w.Reader.Read(p)
 }
 
-// begin is called by raft's main loop, so the term cannot change meanwhile.
+// begin records that raft has started to install a snapshot. It runs in raft's main loop, so the term
+// cannot change during the call.
 func (g *gate) begin(in *installation) {
 	if g.term() != in.term {
-		return // raft refused the snapshot, because its leader is no longer the leader
+		return // raft refused the snapshot, because its sender is no longer the leader
 	}
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -62,7 +64,7 @@ func (g *gate) end(in *installation) {
 	}
 }
 
-// turn wakes the heartbeats that wait; g.mu is held.
+// turn wakes the waiting heartbeats. The caller must hold g.mu.
 func (g *gate) turn() {
 	close(g.turned)
 	g.turned = make(chan struct{})
@@ -82,8 +84,8 @@ func isHeartbeat(m *raft.AppendEntriesRequest) bool {
 	return len(m.Entries) == 0 && m.PrevLogEntry == 0 && m.PrevLogTerm == 0 && m.LeaderCommitIndex == 0
 }
 
-// heartbeat lets raft answer. If raft is installing a snapshot of the same leader, it
-// answers itself.
+// heartbeat passes a heartbeat to raft. While raft is installing a snapshot from the
+// same leader, the gate answers instead.
 func (g *gate) heartbeat(rpc raft.RPC, m *raft.AppendEntriesRequest) {
 	for {
 		g.mu.Lock()

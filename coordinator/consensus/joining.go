@@ -9,14 +9,15 @@ import (
 	raftboltdb "github.com/hashicorp/raft-boltdb/v2"
 )
 
-// The stages of founding.go need a fixed list of peers. A node that joins has none, and neither has
-// one that founds a cluster alone. Their log is therefore made once, before their key. A key whose
-// log is missing has lost its disk, and no peer needs to be asked.
+// founding.go detects a lost disk by asking a fixed list of peers. A node that joins has no such list, and
+// neither does a node that founds a cluster alone. Such a node uses another check: it creates its log
+// once, before it creates its key. So if the key exists and the log is missing, the node knows that it has
+// lost its disk, without asking any peer.
 
 // preparedKey marks a stable store that Prepare made.
 var preparedKey = []byte("GavelPrepared")
 
-// Prepare makes the empty log of a node in dir. Call it only before the node's key is made.
+// Prepare creates a node's empty log in dir. Call it only before the node's key is created.
 func Prepare(dir string) error {
 	st, err := openStore(dir, openBolt, hclog.NewNullLogger())
 	if err != nil {
@@ -24,7 +25,7 @@ func Prepare(dir string) error {
 	}
 	used, err := raft.HasExistingState(st.log, st.bolt, st.snapshots)
 	if err == nil && used {
-		err = fmt.Errorf("%s has the log of another coordinator", dir)
+		err = fmt.Errorf("%s already contains another coordinator's Raft log", dir)
 	}
 	if err == nil {
 		err = st.bolt.SetUint64(preparedKey, 1)
@@ -44,16 +45,17 @@ func checkPrepared(st *store) error {
 	return nil
 }
 
-var errUnlisted = errors.New("this node has no seat in the cluster, and does not vote")
+var errUnlisted = errors.New("this node is not a Raft member of the cluster, and does not vote")
 
-// vote passes on a request for a vote or a pre-vote.
+// vote forwards a vote or pre-vote request to raft.
 //
-// A new node may have the address of a lost one, so it votes for nobody before it is in Raft's configuration.
+// A node that joins does not vote until it is in Raft's configuration. It may have taken over the address
+// of a lost node, and receive requests that are meant for that node.
 //
-// hashicorp/raft refuses candidates that are no voters in its own configuration. A node that was away
-// while members changed would never vote for a new one, and a majority that needs it would stay
-// without a leader. The Raft paper has no such rule. So a known member's request gets the id of a
-// voter. Raft uses the id for this check alone, and records the vote by the address.
+// hashicorp/raft refuses candidates that are not voters in its own configuration. A node that was offline
+// while members changed would then never vote for a new member, and a majority that needs its vote would have
+// no leader. The Raft paper has no such rule. So if a known member sends the request, this method replaces
+// the sender's id with a voter's id. Raft uses the id only for this check, and records the vote by address.
 func (g *gate) vote(rpc raft.RPC, h *raft.RPCHeader) {
 	select {
 	case <-g.running:

@@ -3,24 +3,25 @@ package consensus
 import "time"
 
 const (
-	// maxPeers is the number of coordinators for which one opening can be encrypted
-	// (build.MaxLodgedBytes). Raft would be slow with more.
+	// maxPeers is the maximum number of coordinators. A worker encrypts the opening of its commitment for each
+	// coordinator, and more copies would not fit in build.MaxLodgedBytes. Raft would also be slow with more
+	// nodes.
 	maxPeers = 9
 
-	// maxEntryBytes bounds the commands of one Raft entry, so that a local disk and network
-	// take it in a few milliseconds.
+	// maxEntryBytes limits the total size of the commands in one Raft entry, so that a local disk and
+	// network can handle the entry in a few milliseconds.
 	maxEntryBytes = 1 << 20
 
 	// commandOverheadBytes is the size of an encoded command without payload and signature,
 	// rounded up.
 	commandOverheadBytes = 96
 
-	// maxQueuedCalls bounds the proposals that wait while an entry is in flight.
-	// Each holds at most maxEntryBytes, in practice a few hundred bytes.
+	// maxQueuedCalls is the maximum number of proposals that wait while an entry is in flight. Each holds
+	// at most maxEntryBytes, in practice a few hundred bytes.
 	maxQueuedCalls = 4096
 
-	// After barrierBurst entries without commands, a node asks for one more every barrierEvery. That is
-	// as many as there are ticks in a busy farm.
+	// A node may propose a burst of barrierBurst barriers (entries without commands), and after that one
+	// barrier per barrierEvery. A busy farm writes ticks at the same rate.
 	barrierBurst = 64
 	barrierEvery = 100 * time.Millisecond
 
@@ -28,98 +29,100 @@ const (
 	// full if the disk does not respond.
 	enqueueTimeout = 5 * time.Second
 
-	// forwardTimeout bounds one forwarded batch. A change of leader ends it sooner.
+	// forwardTimeout is the timeout for forwarding one batch. A leader change ends the call sooner.
 	forwardTimeout = 10 * time.Second
 
-	// transportTimeout bounds reads and writes between nodes. A snapshot gets more,
-	// in proportion to its size.
+	// transportTimeout is the timeout for reads and writes between nodes. A snapshot gets more time, in
+	// proportion to its size.
 	transportTimeout = 5 * time.Second
 
 	// transportPool is how many idle connections to one peer are kept.
 	transportPool = 3
 
-	// maxTickMillis bounds the time that one tick adds. Otherwise all assignments would
-	// expire at once after the leader's process was paused.
+	// maxTickMillis limits the farm time that one tick adds. Otherwise all assignments would expire at
+	// once after the leader's process was paused.
 	maxTickMillis = 1000
 
-	// lazyTicks is after how many intervals a tick comes although no deadline is due and no command has
-	// come, so that readers see farm time go on.
+	// lazyTicks is the number of tick intervals after which a tick is sent even if no deadline is due and no
+	// command has arrived. Clients that read the state then still see farm time advance.
 	lazyTicks = 5
 
-	// clockAge is how old the state's wall time may be when a command is proposed. If it is
-	// older, the leader first sends a tick, because there are no regular ticks while
-	// nothing waits for a time.
+	// clockAge is how old the wall-clock time in the state may be when a command is proposed. If that time is
+	// older, the leader first sends a tick to update it. The time can get old because regular ticks stop while
+	// no deadline is pending.
 	clockAge = time.Second
 
-	// commitsInLease is how often in a leader's lease, at most, raft tells the followers the commit index. That
-	// matters only if the message that the notifier sends at once was lost, and it shows that a follower is still there.
+	// commitsInLease is the maximum number of times that raft sends the commit index to the followers during one leader
+	// lease. These messages make up for a lost message from the notifier, and show that a follower is still alive.
 	commitsInLease = 4
 
-	// repeatAfter is after how long a follower is told again what it has heard already. It is
+	// repeatAfter is how long the notifier suppresses redundant messages to a follower. It is
 	// far below the difference between the election timeout and the leader's lease.
 	repeatAfter = 50 * time.Millisecond
 
-	// maxAppendEntries bounds the entries in one message to a follower that is behind. Such
+	// maxAppendEntries is the maximum number of entries in one message to a follower that is behind. Such
 	// a message has at most maxAppendEntries × maxEntryBytes.
 	maxAppendEntries = 64
 
-	// Raft checks every snapshotInterval, or up to twice that, whether to take a snapshot.
-	// It takes one after snapshotThreshold entries, which are some minutes of ticks. A
-	// restart replays at most that many, in about a second. trailingLogs entries before the
-	// first snapshot are kept for followers that were away for a short time. Later the log
-	// reaches back to the snapshot before the newest.
+	// Raft checks every snapshotInterval, plus a random delay of up to one more interval, whether a
+	// snapshot is due. A snapshot is due after snapshotThreshold entries, which is a few minutes of ticks.
+	// A restart replays at most that many entries, in about a second. After the first snapshot, the log
+	// keeps trailingLogs older entries for followers that were briefly offline. After later snapshots, it
+	// keeps all entries since the second-newest snapshot.
 	snapshotInterval  = 30 * time.Second
 	snapshotThreshold = 4096
 	trailingLogs      = 2048
 
-	// A snapshot is also taken after snapshotCommands commands, and one more for each
-	// snapshotBytesPerCommand bytes of the last snapshot. To apply a command again takes some
-	// 0.1 ms of processor time, to write a megabyte of snapshot some 20 ms. So snapshots cost a
-	// tenth of what the commands do.
+	// A snapshot is also taken after snapshotCommands commands, plus one for each snapshotBytesPerCommand
+	// bytes of the last snapshot. Replaying a command takes about 0.1 ms of processor time, and writing a
+	// megabyte of snapshot takes about 20 ms. So snapshots cost a tenth as much as the commands.
 	snapshotCommands        = 512
 	snapshotBytesPerCommand = 512
 
-	// restTimeout bounds the snapshot that a node takes when it stops.
+	// restTimeout is the timeout for the snapshot that a node takes when it stops.
 	restTimeout = 2 * time.Second
 
-	// snapshotsKept is two, so that an older snapshot is there if the newest is unreadable.
+	// snapshotsKept is two, so that an older snapshot is available if the newest is unreadable.
 	snapshotsKept = 2
 
-	// logCacheEntries keeps the newest entries in memory for replication.
+	// logCacheEntries is how many recent entries are kept in memory for replication.
 	logCacheEntries = 256
 
-	// askTimeout bounds one round of questions before the cluster is founded. Running peers
-	// answer in milliseconds. askFirst and askMost are the shortest and longest pause
-	// between rounds.
+	// askTimeout is the timeout for one round of polling the peers before the cluster is founded. Running
+	// peers answer in milliseconds. askFirst and askMost are the shortest and longest pause between
+	// rounds.
 	askTimeout = time.Second
 	askFirst   = 20 * time.Millisecond
 	askMost    = time.Second
 
-	// writePause is the pause before a write of term or votes that failed is tried again.
+	// writePause is the pause before a failed write of the term or a vote is retried.
 	writePause = 200 * time.Millisecond
 
-	// stallElections is for how many election timeouts a leader's write may hang before the leader falls
-	// silent. A follower's write that takes one such timeout already costs the leader that follower.
+	// stallElections is how many election timeouts a leader's disk write may hang before the leader stops
+	// sending messages. A follower gets less time: if its write hangs for one election timeout, the leader
+	// loses contact with it.
 	stallElections = 2
 
-	// failureLasts is for how long a write that failed counts as a fault of the disk.
+	// failureLasts is how long a failed write counts as a fault of the disk.
 	failureLasts = 5 * time.Second
 
-	// triesApart is the longest pause between two tries of a caller that still waits for a decision.
+	// triesApart is the longest pause between two failed proposals that Health.Waiting still counts as one
+	// continuous wait.
 	triesApart = 2 * time.Second
 
-	// never is the election timeout of a node whose log is shorter than it once was, and repayEvery how
-	// often that node looks at its log.
+	// The constant never is an election timeout so long that it disables elections. A node uses it after
+	// dropping damaged log entries, until the leader has resent them. repayEvery is how often the node checks
+	// whether the entries are back.
 	never      = 100 * 365 * 24 * time.Hour
 	repayEvery = 100 * time.Millisecond
 
-	// maxDamagedRun bounds how far beyond a damaged entry the log is searched for further ones.
+	// maxDamagedRun limits how far past a damaged entry the log is searched for more damage.
 	maxDamagedRun = 1 << 16
 
-	// scrubEvery is the pause between two readings of the newest snapshot and the entries after it.
+	// scrubEvery is the pause between two checks of the newest snapshot and the entries after it.
 	scrubEvery = time.Minute
 
-	// lockTimeout is how long to wait for a log that another process holds. A killed
-	// process releases it sooner.
+	// lockTimeout is how long to wait for a log that another process holds. A killed process releases its
+	// lock within this time.
 	lockTimeout = 5 * time.Second
 )

@@ -15,16 +15,16 @@ import (
 	"gavel/internal/retry"
 )
 
-// A node drops what is damaged in its log, and the leader sends it again. But leaders have counted the
-// dropped entries for their majorities. So the node first notes how far its log reached: it owes the
-// cluster a log of that length. It never votes for a candidate with less, and it does not stand for
-// election before it has as much again. Its term and its vote stay. See Alagappan et al., "Protocol-Aware
-// Recovery for Consensus-Based Storage", FAST 2018.
+// A node drops the damaged part of its log, and the leader resends that part. But leaders have already
+// counted the dropped entries toward their majorities. So the node first records how far its log reached,
+// and it "owes" the cluster a log of that length. The node never votes for a candidate with a shorter
+// log, and does not stand for election until its own log is that long again. It keeps its term and its
+// vote. See Alagappan et al., "Protocol-Aware Recovery for Consensus-Based Storage", FAST 2018.
 
-// owedKey is the key in the stable store of the furthest position that the log had before entries were dropped.
+// owedKey is the stable store's key for the furthest position that the log reached before entries were dropped.
 var owedKey = []byte("GavelOwed")
 
-// termKey is raft's own key of the present term.
+// termKey is raft's own key for the current term.
 var termKey = []byte("CurrentTerm")
 
 // before reports whether a log that ends at p is older than one that ends at q (Raft, section 5.4.1).
@@ -39,17 +39,18 @@ func (p position) orLater(q position) position {
 	return p
 }
 
-// survey is what a reading of the whole log has found.
+// survey is the result of checking the log for damage; see readLog.
 type survey struct {
 	first, last uint64
-	covered     uint64   // by the newest snapshot
-	end         position // of the log or the snapshot; no earlier than the true one if the last entry is damaged
-	old, fresh  uint64   // the last damaged entry that the snapshot covers and the first that it does not; 0 if none
-	why         error    // of one of them
-	others      int      // voters beside this node in the newest configuration that is readable; -1 without one
+	covered     uint64   // the last index that the newest snapshot covers
+	end         position // the end of the log or the snapshot; an upper bound if the last entry is damaged
+	old, fresh  uint64   // the last damaged entry that the snapshot covers, and the first damaged entry after the snapshot; 0 if none
+	why         error    // the error of one of those entries
+	others      int      // other voters in the newest readable configuration; -1 if there is no such configuration
 }
 
-// readLog reads the entries from an index on. Those that raft deletes meanwhile are no damage.
+// readLog reads the entries starting at the given index. Entries that raft
+// deletes meanwhile do not count as damaged.
 func (s *store) readLog(from uint64, self string) (v survey, err error) {
 	log := s.bolt.Disk
 	kept, err := s.snapshots.List()
@@ -76,7 +77,7 @@ func (s *store) readLog(from uint64, self string) (v survey, err error) {
 			}
 			continue
 		case errors.Is(err, raft.ErrLogNotFound):
-			if i <= v.covered { // a snapshot from the leader leaves a gap
+			if i <= v.covered { // not damage: installing a snapshot from the leader leaves a gap in the log
 				continue
 			}
 			err = fmt.Errorf("%w %d: it is missing", errEntry, i)
@@ -113,13 +114,13 @@ func bounds(log raft.LogStore) (first, last uint64, err error) {
 	return first, last, err
 }
 
-// mend checks the log and the snapshots before raft reads them, and drops what is damaged. A node that
-// has no other voter to get it from changes nothing and fails. A crash at any step leaves damage that the
-// next start finds again.
+// mend checks the log and the snapshots before raft reads them, and drops the damaged parts. If no other
+// voter can resend those parts, mend changes nothing and fails. After a crash at any step, the next
+// start finds the damage again.
 func (s *store) mend(c *Config) error {
-	if raw, _ := s.bolt.Get(owedKey); len(raw) > 0 { // a missing key is an error
+	if raw, _ := s.bolt.Get(owedKey); len(raw) > 0 { // Get returns an error for a missing key, so ignore it
 		if _, err := fmt.Sscan(string(raw), &s.owed.term, &s.owed.index); err != nil {
-			return fmt.Errorf("reading how far the raft log once reached: %w", err)
+			return fmt.Errorf("reading the raft log's former last index: %w", err)
 		}
 	}
 	lost := setAside(c.Dir, s.files, s.bolt, c.Log)
@@ -162,7 +163,7 @@ func (s *store) drop(c *Config, v survey, all bool) error {
 	}
 	s.owed = s.owed.orLater(v.end)
 	if err := s.bolt.Set(owedKey, fmt.Append(nil, s.owed.term, s.owed.index)); err != nil {
-		return fmt.Errorf("noting how far the raft log reached: %w", err)
+		return fmt.Errorf("saving the raft log's last index: %w", err)
 	}
 	if all {
 		v.fresh, v.old = v.first, 0
@@ -178,7 +179,7 @@ func (s *store) drop(c *Config, v survey, all bool) error {
 		err = replaceDir(filepath.Join(c.Dir, "snapshots"), filepath.Join(place, "snapshots"))
 	}
 	if err != nil {
-		return fmt.Errorf("dropping what is damaged of the raft log: %w", err)
+		return fmt.Errorf("dropping the damaged part of the raft log: %w", err)
 	}
 	return nil
 }
@@ -195,7 +196,7 @@ func copyFile(from, to string) error {
 	})
 }
 
-// replaceDir moves a directory to another place, and leaves an empty one.
+// replaceDir renames dir to aside, and creates an empty dir in its place.
 func replaceDir(dir, aside string) error {
 	if err := os.RemoveAll(aside); err != nil {
 		return err
@@ -203,7 +204,8 @@ func replaceDir(dir, aside string) error {
 	return errors.Join(os.Rename(dir, aside), os.Mkdir(dir, 0o755), durable.SyncDir(filepath.Dir(dir)))
 }
 
-// owes reports whether the log is shorter than it once was.
+// owes reports whether the node is still missing entries that it dropped as damaged, that is, whether its
+// log is still shorter than before.
 func (s *store) owes() bool {
 	if s.owed == (position{}) {
 		return false
@@ -212,8 +214,10 @@ func (s *store) owes() bool {
 	return err != nil || v.fresh > 0 || v.end.before(s.owed)
 }
 
-// repay lets raft stand for elections again when the log is as long as it was. Until then its timeouts
-// never end. To hold back its requests would not do: in an old part of the log it may be the only voter.
+// repay waits until the log is as long as it was before damaged entries were dropped, and then lets raft
+// stand for election again. Until then, raft's election timeouts are disabled. Blocking only this node's
+// vote requests would not be enough: an old configuration in the log may name this node as the only voter,
+// and the node would then elect itself.
 func (n *Node) repay(ctx context.Context) {
 	for n.store.owes() {
 		if !retry.Pause(ctx, repayEvery) {
@@ -223,17 +227,19 @@ func (n *Node) repay(ctx context.Context) {
 	rc := n.raft.ReloadableConfig()
 	rc.HeartbeatTimeout, rc.ElectionTimeout = n.config.Timing.Election, n.config.Timing.Election
 	if err := n.raft.ReloadConfig(rc); err != nil {
-		n.failed <- fmt.Errorf("taking part in elections again: %w", err)
+		n.failed <- fmt.Errorf("re-enabling elections: %w", err)
 		return
 	}
 	n.gate.owing.Store(false)
 	n.config.Log.Info("the log is whole again")
 }
 
-var errOwed = errors.New("this node has dropped damaged entries, and votes only for a log that reaches as far as its own did")
+var errOwed = errors.New("this node has dropped damaged log entries, so it votes only for a candidate whose log also covers those entries")
 
-// voteOwing answers a request for a vote if raft cannot judge it, and reports whether it did. While its
-// timeouts never end, raft keeps its last leader for ever, and would refuse all others for that reason.
+// voteOwing handles vote requests on a node that has dropped damaged entries, and reports whether it has
+// answered the request. It refuses a candidate whose log is older than this node's log was before the
+// drop. It also works around raft's disabled timeouts: without them, raft believes that its last leader is
+// still alive, and would refuse all other candidates.
 func (g *gate) voteOwing(rpc raft.RPC) bool {
 	leaderless := g.owing.Load() && time.Since(g.raft.LastContact()) > g.founding.config.Timing.Election
 	var theirs position
@@ -256,8 +262,8 @@ func (g *gate) voteOwing(rpc raft.RPC) bool {
 	return false
 }
 
-// scrub reads the log and the newest snapshot now and then, and when raft has met a damaged entry. The
-// state in memory is still right, so a new snapshot replaces what is damaged.
+// scrub checks the log and the newest snapshot regularly, and whenever raft has read a damaged entry.
+// The state in memory is still correct, so a new snapshot replaces the damaged data.
 func (n *Node) scrub(ctx context.Context) {
 	for retry.PauseOr(ctx, scrubEvery, n.store.bolt.rotten) {
 		if why := n.store.damage(); why != nil && ctx.Err() == nil {
@@ -265,11 +271,12 @@ func (n *Node) scrub(ctx context.Context) {
 			n.config.Log.Error("the disk has damaged data; a new snapshot replaces it", "why", why)
 			n.snapshot(ctx)
 		}
-		retry.Pause(ctx, n.config.Timing.Election) // raft meets the same entry again and again
+		retry.Pause(ctx, n.config.Timing.Election) // limit the rate of checks, because raft may report the same damaged entry again and again
 	}
 }
 
-// damage returns why a start would not get the state from the newest snapshot and the log, or nil.
+// damage returns the reason why a restart could not restore the state from the
+// newest snapshot and the log, or nil.
 func (s *store) damage() error {
 	kept, err := s.snapshots.List()
 	var covered uint64
@@ -285,13 +292,13 @@ func (s *store) damage() error {
 		v, err = s.readLog(covered+1, "")
 	}
 	if now, _ := s.snapshots.List(); len(now) > 0 && now[0].Index != covered {
-		return nil // raft has taken a snapshot meanwhile, and deleted what it covers
+		return nil // raft has taken a snapshot meanwhile, and deleted the entries that it covers
 	}
-	if _, last, _ := bounds(s.bolt); err == nil && v.fresh > 0 && v.fresh <= last { // a new leader may have cut the log
+	if _, last, _ := bounds(s.bolt); err == nil && v.fresh > 0 && v.fresh <= last { // a new leader may have truncated the log
 		return v.why
 	}
 	return err
 }
 
-// Damages counts how often this node has found its log or its snapshots damaged since Open.
+// Damages returns how many times this node has found its log or its snapshots damaged since Open.
 func (n *Node) Damages() uint64 { return n.store.damaged.Load() }

@@ -3,10 +3,9 @@
 // farm time. It never looks into commands or state beyond the FSM interface, and never
 // repeats a proposal by itself.
 //
-// It guarantees to callers: outcomes come from an entry that a majority has on disk and
-// this node has applied. After ErrNoLeader, ErrBusy or ErrRefused nothing was proposed.
-// Only the leader sends ticks. It sends them while the state waits for a time, and before
-// the first command after a pause.
+// Outcomes always come from an entry that a majority has on disk and this node has applied. After
+// ErrNoLeader, ErrBusy or ErrRefused nothing was proposed. Only the leader sends ticks. It sends them
+// while the state has a pending deadline, and before the first command after a pause.
 package consensus
 
 import (
@@ -40,7 +39,7 @@ type Node struct {
 	loops     sync.WaitGroup
 	ticks     atomic.Uint64 // ticks proposed by this process
 	ticker    *ticker
-	currentIn atomic.Uint64 // the last term in which LeadsCurrent has applied an entry
+	currentIn atomic.Uint64 // the last term in which LeadsCurrent confirmed that this node is up to date
 
 	observer     *raft.Observer
 	observations chan raft.Observation
@@ -49,13 +48,13 @@ type Node struct {
 	changed chan struct{} // closed at the next change of leader; guarded by mu
 
 	once   sync.Once
-	closed error // what Close returns; set by once
+	closed error // the result of Close; set by once
 }
 
-// Open starts this node. It reads the files in Dir and forms a new cluster if there is
-// none. A crash during Open leaves either no cluster or the one in Peers, which is the same
-// on every node. The error wraps ErrForgotten if Dir is empty although the peers already
-// have a cluster. If no peer answers yet, this error comes later through Failed.
+// Open starts this node. It reads the files in Dir and forms a new cluster if none exists yet. A crash
+// during Open leaves either no cluster or the one in Peers, which is the same on every node. The error
+// wraps ErrForgotten if Dir is empty although the peers already have a cluster. If no peer answers
+// yet, this error comes later through Failed.
 func Open(c Config) (*Node, error) {
 	if c.Timing == (Timing{}) {
 		c.Timing = DefaultTiming
@@ -114,12 +113,12 @@ func Open(c Config) (*Node, error) {
 // that it must not take part. The caller must then close the node.
 func (n *Node) Failed() <-chan error { return n.failed }
 
-// Missing returns the members that have not answered yet. The cluster is founded when each
-// has started once.
+// Missing returns the members that have not answered yet. The cluster is founded when every member has
+// started once.
 func (n *Node) Missing() []string { return n.founding.missing() }
 
-// found writes the first Raft configuration if this node has none, and checks whether the
-// node may take part.
+// The function found founds the cluster: it writes the first Raft configuration if this node has none. It
+// returns ErrForgotten if the node's files show that the node has lost its log.
 func found(c *Config, st *store, trans transport) (*founding, error) {
 	f, err := newFounding(c, st.bolt)
 	if err != nil {
@@ -133,7 +132,7 @@ func found(c *Config, st *store, trans transport) (*founding, error) {
 	if err != nil {
 		return nil, fmt.Errorf("reading the raft log: %w", err)
 	}
-	if st.owed != (position{}) { // the log may be empty, but term and vote are there
+	if st.owed != (position{}) { // damaged entries were dropped; even if the log is now empty, the term and the vote are intact
 		return f, nil
 	}
 	if last == 0 && (c.Joins || c.Prepared) {
@@ -195,9 +194,9 @@ func (n *Node) LeaderName() string {
 	return leader.Name
 }
 
-// watchLeader wakes the goroutines that wait for a change of leader. If raft drops an
-// observation because the channel is full, nothing is lost, because the ones in the channel
-// wake the same goroutines.
+// watchLeader wakes the goroutines that wait for a change of leader. If raft drops an observation
+// because the channel is full, nothing is lost, because the queued observations wake the same
+// goroutines.
 func (n *Node) watchLeader() {
 	for {
 		select {
@@ -229,12 +228,12 @@ func (n *Node) Leader() (Peer, bool) {
 	return n.config.find(string(id))
 }
 
-// Leads reports whether this node believes that it is the leader. There may already be a
-// newer one.
+// Leads reports whether this node believes that it is the leader. Another node may already have become
+// leader.
 func (n *Node) Leads() bool { return n.raft.State() == raft.Leader && !n.gate.silent() }
 
-// Status is this node's own view of the cluster. It has no applied index: raft counts an
-// entry as applied too early, and the FSM knows the right one.
+// Status is this node's own view of the cluster. It has no applied index, because raft counts an entry as
+// applied before the FSM has finished applying it. Get the applied index from the FSM.
 type Status struct {
 	State  string // leader, follower, candidate or shutdown
 	Term   uint64
@@ -248,7 +247,7 @@ func (n *Node) Status() Status {
 	switch n.raft.State() {
 	case raft.Leader:
 		if s.State = "leader"; n.gate.silent() {
-			s.State = "follower" // as it will be when its disk answers
+			s.State = "follower" // this node will step down once its disk responds
 		}
 	case raft.Follower:
 		s.State = "follower"
@@ -268,8 +267,8 @@ func (n *Node) Close() error {
 		n.cancel()
 		n.store.stable.close()
 		n.raft.DeregisterObserver(n.observer)
-		// Raft must stop first, because it answers the entry that batchLoop may wait for.
-		// It also closes the transport.
+		// Raft must stop first, because batchLoop may be waiting for raft to answer an entry. Shutdown also
+		// closes the transport.
 		err := n.raft.Shutdown().Error()
 		close(n.stopped)
 		n.loops.Wait()

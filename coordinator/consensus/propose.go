@@ -13,16 +13,18 @@ import (
 	"gavel/raftfsm/wire"
 )
 
-// The errors of Propose.
+// These are the errors of Propose.
 var (
-	// ErrNoLeader: nothing was proposed. Try again, here or at another node.
+	// ErrNoLeader means that nothing was proposed. Try again, here or at another node.
 	ErrNoLeader = errors.New("the cluster has no leader at the moment")
-	// ErrBusy: nothing was proposed, because too much is waiting. Try again later.
+	// ErrBusy means that nothing was proposed, because too many calls are
+	// waiting. Try again later.
 	ErrBusy = errors.New("too many commands are waiting")
-	// ErrOutcomeUnknown: the commands may or may not be applied, now or later.
-	// Send the same commands, with the same request ids, again.
+	// ErrOutcomeUnknown means that the commands may or may not be applied, now or
+	// later. Send the same commands again, with the same request ids.
 	ErrOutcomeUnknown = errors.New("the outcome is unknown")
-	// ErrRefused: nothing was proposed, and never will be: the call itself is wrong.
+	// ErrRefused means that nothing was proposed, because the call itself is
+	// invalid. A retry will not help.
 	ErrRefused = errors.New("commands not proposed")
 )
 
@@ -30,8 +32,8 @@ var (
 type call struct {
 	commands []build.Command
 	bytes    int
-	direct   bool        // another node forwarded it, so it must not be forwarded again
-	settled  atomic.Bool // set first by either the batch that takes the call or the caller that stops waiting
+	direct   bool        // another node forwarded the call, so it must not be forwarded again
+	settled  atomic.Bool // set by whichever comes first: the batch that takes the call, or the caller that stops waiting
 	reply    chan reply  // buffered, gets one reply
 }
 
@@ -42,12 +44,11 @@ type reply struct {
 	err       error
 }
 
-// Propose proposes commands and returns their outcomes and the Raft index at which they
-// were applied, once this node has applied them too. A follower forwards them to the
-// leader. Commands of concurrent callers may share a Raft entry, but the commands of one
-// call are never split. A call without commands is a barrier: it returns once this node has
-// applied all that was committed before. Errors wrap ErrNoLeader, ErrBusy,
-// ErrOutcomeUnknown or ErrRefused, or ctx's error if nothing was proposed.
+// Propose proposes commands and waits until this node has applied them. It returns their outcomes and
+// their Raft index. A follower forwards the commands to the leader. Commands of concurrent callers may
+// share a Raft entry, but the commands of one call are never split. A call without commands is a
+// barrier: it returns once this node has applied all entries committed before the call. Errors wrap
+// ErrNoLeader, ErrBusy, ErrOutcomeUnknown or ErrRefused, or ctx's error if nothing was proposed.
 func (n *Node) Propose(ctx context.Context, commands []build.Command) ([]build.Outcome, uint64, error) {
 	r, err := n.enqueue(ctx, commands, false)
 	if err != nil {
@@ -55,14 +56,14 @@ func (n *Node) Propose(ctx context.Context, commands []build.Command) ([]build.O
 	}
 	if r.forwarded {
 		if err := n.config.FSM.WaitApplied(ctx, r.index); err != nil {
-			return nil, 0, fmt.Errorf("%w: applied by the leader at index %d, but not here yet: %w", ErrOutcomeUnknown, r.index, err)
+			return nil, 0, fmt.Errorf("%w: the leader applied the commands at index %d, but this node has not applied them yet: %w", ErrOutcomeUnknown, r.index, err)
 		}
 	}
 	return r.outcomes, r.index, nil
 }
 
-// ProposeHere is Propose for commands that another node forwarded. If this node does not
-// lead, it returns ErrNoLeader instead of forwarding them again.
+// ProposeHere is like Propose, for commands that another node forwarded. If this node is not the
+// leader, ProposeHere returns ErrNoLeader instead of forwarding them again.
 func (n *Node) ProposeHere(ctx context.Context, commands []build.Command) ([]build.Outcome, uint64, error) {
 	r, err := n.enqueue(ctx, commands, true)
 	return r.outcomes, r.index, err
@@ -108,7 +109,7 @@ func (n *Node) enqueue(ctx context.Context, commands []build.Command, direct boo
 // measure checks that the commands can be encoded and fit into one entry.
 func (c *call) measure() error {
 	if len(c.commands) > build.MaxBatch {
-		return fmt.Errorf("%d commands in one call, at most %d", len(c.commands), build.MaxBatch)
+		return fmt.Errorf("%d commands in one call, at most %d are allowed", len(c.commands), build.MaxBatch)
 	}
 	for i := range c.commands {
 		m := &c.commands[i]
@@ -116,18 +117,18 @@ func (c *call) measure() error {
 			return errors.New("only the leader may propose ticks")
 		}
 		if len(m.Payload) > build.MaxPayloadBytes || len(m.Signature) > build.MaxSignatureBytes {
-			return fmt.Errorf("a %v of %d bytes with a signature of %d is too large", m.Type, len(m.Payload), len(m.Signature))
+			return fmt.Errorf("the %v command is too large: its payload has %d bytes (limit %d), and its signature has %d (limit %d)", m.Type, len(m.Payload), build.MaxPayloadBytes, len(m.Signature), build.MaxSignatureBytes)
 		}
 		c.bytes += commandOverheadBytes + len(m.Payload) + len(m.Signature)
 	}
 	if c.bytes > maxEntryBytes {
-		return fmt.Errorf("%d bytes of commands in one call, at most %d", c.bytes, maxEntryBytes)
+		return fmt.Errorf("%d bytes of commands in one call, at most %d are allowed", c.bytes, maxEntryBytes)
 	}
 	return nil
 }
 
-// batchLoop proposes one batch after the other until the node stops. While one entry is in
-// flight, the next batch collects.
+// batchLoop proposes one batch after the other until the node stops. While one entry is in flight, new
+// calls queue up for the next batch.
 func (n *Node) batchLoop() {
 	defer close(n.batching)
 	var first *call
@@ -148,8 +149,8 @@ func (n *Node) batchLoop() {
 	}
 }
 
-// gather collects the waiting calls up to the limits of an entry, and returns the call that
-// did not fit. It drops calls whose callers stopped waiting.
+// gather builds a batch from the waiting calls, up to the size limits of one Raft entry. It returns the
+// batch and the first call that did not fit, if any. It drops calls whose callers stopped waiting.
 func (n *Node) gather(first *call) (batch []*call, next *call) {
 	commands, bytes := 0, 0
 	for c := first; ; {
@@ -169,8 +170,7 @@ func (n *Node) gather(first *call) (batch []*call, next *call) {
 	}
 }
 
-// decide proposes one batch itself if this node leads, and otherwise forwards it to the
-// leader.
+// decide proposes one batch if this node is the leader. Otherwise it forwards the batch to the leader.
 func (n *Node) decide(batch []*call) {
 	if n.raft.State() == raft.Leader {
 		n.undecided.begin()
@@ -187,7 +187,7 @@ func (n *Node) decide(batch []*call) {
 			own = append(own, c)
 		}
 	}
-	answer(direct, nil, 0, false, fmt.Errorf("%w: node %s does not lead", ErrNoLeader, n.config.Name))
+	answer(direct, nil, 0, false, fmt.Errorf("%w: node %s is not the leader", ErrNoLeader, n.config.Name))
 	if len(own) > 0 {
 		n.undecided.begin()
 		outcomes, index, err := n.forward(concat(own))
@@ -196,21 +196,21 @@ func (n *Node) decide(batch []*call) {
 	}
 }
 
-// leadInTime is lead, with a tick before the commands if farm time is old.
+// leadInTime is like lead, but first proposes a tick if farm time is stale.
 func (n *Node) leadInTime(commands []build.Command) ([]build.Outcome, uint64, error) {
 	stale, age := n.ticker.stale()
 	if len(commands) == 0 || !stale {
 		return n.lead(commands)
 	}
 	tick := n.ticker.take(false)
-	if age > clockAge { // by such an old wall time an expired invitation would still count
+	if age > clockAge { // wait for the tick, or the commands might see an old time and accept an expired invitation
 		if err := n.tick(tick); err != nil {
 			n.ticker.lost()
 			return nil, 0, fmt.Errorf("%w: the wall time could not be updated: %v", ErrNoLeader, err)
 		}
 		return n.lead(commands)
 	}
-	ticked := n.apply(n.tickOf(tick)) // without waiting, so that both reach the disks together
+	ticked := n.apply(n.tickOf(tick)) // do not wait, so that the tick and the commands reach the disks together
 	outcomes, index, err := n.lead(commands)
 	if n.await(ticked) != nil {
 		n.ticker.lost()
@@ -259,13 +259,13 @@ func (n *Node) lead(commands []build.Command) ([]build.Outcome, uint64, error) {
 	return outcomes, future.Index(), nil
 }
 
-// apply gives Raft commands as one entry.
+// apply submits commands to Raft as one entry.
 func (n *Node) apply(commands []build.Command) raft.ApplyFuture {
 	return n.raft.Apply(wire.Encode(&build.Batch{Commands: commands}), enqueueTimeout)
 }
 
-// await is future.Error, but it also ends when the node stops. Raft never answers for an
-// entry that was committed and not yet applied when raft shut down.
+// await is like future.Error, but also returns when the node stops. Raft never resolves the future of
+// an entry that was committed and not yet applied when raft shut down.
 func (n *Node) await(future raft.Future) error {
 	answer := make(chan error, 1)
 	go func() { answer <- future.Error() }()
@@ -304,12 +304,12 @@ func (n *Node) forward(commands []build.Command) ([]build.Outcome, uint64, error
 	case err != nil:
 		return nil, 0, fmt.Errorf("forwarding to %s: %w: %w", leader.Name, ErrOutcomeUnknown, err)
 	case len(outcomes) != len(commands):
-		return nil, 0, fmt.Errorf("forwarding to %s: %w: %d outcomes for %d commands", leader.Name, ErrOutcomeUnknown, len(outcomes), len(commands))
+		return nil, 0, fmt.Errorf("forwarding to %s: %w: the leader returned %d outcomes for %d commands", leader.Name, ErrOutcomeUnknown, len(outcomes), len(commands))
 	}
 	return outcomes, index, nil
 }
 
-// whileLeading returns when this node knows of another leader, or ctx ends.
+// whileLeading blocks until this node no longer sees `leader` as the leader, or until ctx ends.
 func (n *Node) whileLeading(ctx context.Context, leader Peer) {
 	for {
 		changed := n.LeaderChanged()
@@ -324,14 +324,14 @@ func (n *Node) whileLeading(ctx context.Context, leader Peer) {
 	}
 }
 
-// tick proposes a tick without the queue, so that it neither waits for other commands nor
-// is forwarded.
+// tick proposes a tick directly. The tick bypasses the queue, so it never waits for other commands and
+// is never forwarded.
 func (n *Node) tick(t build.Tick) error {
 	_, _, err := n.lead(n.tickOf(t))
 	return err
 }
 
-// tickOf returns the entry of a tick. Its request id consists of the term and a counter, which is
+// tickOf returns the entry of a tick. The request id is the term followed by a counter, so it is
 // unique without randomness.
 func (n *Node) tickOf(t build.Tick) []build.Command {
 	c := build.Command{Version: build.Version, Type: build.TypeTick, Payload: wire.Encode(&t)}

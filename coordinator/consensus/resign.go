@@ -6,11 +6,12 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// Resign hands the lead to another voter before a planned stop, so that the cluster need not wait for
-// an election timeout. It reports whether it did, and takes at most as long as that timeout.
+// Resign hands leadership to another voter before a planned stop, so that the cluster need not wait
+// for an election timeout. Resign reports whether the transfer succeeded, and takes at most one
+// election timeout.
 func (n *Node) Resign() bool { return n.HandOver(func(string) bool { return true }) }
 
-// HandOver is Resign to a voter whose Raft id suits.
+// HandOver is like Resign, but picks a voter only if suits returns true for that voter's Raft id.
 func (n *Node) HandOver(suits func(id string) bool) bool {
 	ctx, cancel := context.WithTimeout(n.ctx, n.config.Timing.Election)
 	defer cancel()
@@ -25,7 +26,7 @@ func (n *Node) HandOver(suits func(id string) bool) bool {
 		select {
 		case err := <-done:
 			if err == nil {
-				return n.awaitSuccessor(ctx) // it may need this node's vote
+				return n.awaitSuccessor(ctx) // the successor may need this node's vote
 			}
 		case <-ctx.Done():
 			return false

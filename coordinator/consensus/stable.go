@@ -9,9 +9,9 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// steadfast keeps the term and the votes. Raft ends the whole process with a trace if it
-// cannot write its term, as when the disk is full. So a write that fails is tried again until
-// it succeeds. Meanwhile this node is silent, and the others go on without it.
+// The type steadfast stores the term and the votes, and retries a failed write until it succeeds. The
+// retries are needed because raft panics if it cannot write its term, for example on a full disk. While a
+// write is retried, this node answers no Raft messages, and the other nodes continue without it.
 type steadfast struct {
 	raft.StableStore
 	log    hclog.Logger
@@ -23,7 +23,7 @@ func newSteadfast(s raft.StableStore, log hclog.Logger) *steadfast {
 	return &steadfast{StableStore: s, log: log, closed: make(chan struct{})}
 }
 
-// close ends the writes that are tried again.
+// close stops the retries of failed writes.
 func (s *steadfast) close() { s.once.Do(func() { close(s.closed) }) }
 
 // Set implements raft.StableStore.
@@ -32,8 +32,9 @@ func (s *steadfast) Set(key, value []byte) error {
 	return nil
 }
 
-// SetUint64 implements raft.StableStore. A value that is there already is not written: Raft sets
-// its term at the start in the caller's goroutine, which must not wait for a full disk.
+// SetUint64 implements raft.StableStore. It skips a write that would not change the value. The reason is
+// that raft rewrites its current term at startup, and on a full disk the retries of that write would block
+// Open forever.
 func (s *steadfast) SetUint64(key []byte, value uint64) error {
 	if old, err := s.GetUint64(key); err == nil && old == value {
 		return nil
@@ -57,8 +58,9 @@ func (s *steadfast) insist(write func() error) {
 		select {
 		case <-time.After(writePause):
 		case <-s.closed:
-			// Raft must neither go on without the write nor see an error. It calls only from
-			// its own goroutines, whose ends it waits for.
+			// The node is stopping. Returning nil would let raft continue without the write, and an error would make
+			// raft panic, so end the goroutine instead. Only raft's own goroutines reach this point, and raft waits
+			// for them to end.
 			runtime.Goexit()
 		}
 	}

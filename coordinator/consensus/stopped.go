@@ -10,7 +10,7 @@ import (
 	raftboltdb "github.com/hashicorp/raft-boltdb/v2"
 )
 
-// Stopped is the log of a node that does not run. No node can start on it until Close.
+// Stopped is the log of a node that is not running. No node can open the log until Close is called.
 type Stopped struct{ st *store }
 
 // OpenStopped opens the files in a node's Config.Dir.
@@ -28,7 +28,7 @@ func OpenStopped(dir string) (*Stopped, error) {
 // Close closes the files.
 func (s *Stopped) Close() error { return s.st.bolt.Close() }
 
-// Seed gives an empty log the state after an entry, as its snapshot.
+// Seed adds a snapshot to an empty log. The snapshot holds the state after the entry at index.
 func (s *Stopped) Seed(self Peer, index uint64, state io.Reader) error {
 	_, encoder := raft.NewInmemTransport("")
 	sink, err := s.st.snapshots.Create(raft.SnapshotVersionMax, index, 1, alone(self), index, encoder)
@@ -45,8 +45,9 @@ func alone(self Peer) raft.Configuration {
 	return raft.Configuration{Servers: []raft.Server{{ID: raft.ServerID(self.RaftID()), Address: raft.ServerAddress(self.RaftID() + "@" + self.RaftAddr)}}}
 }
 
-// Replay restores the newest snapshot and applies all later entries, also those that this node does not
-// know to be committed: the farm may have acknowledged them. It returns the index and term of the log's end.
+// Replay restores the newest snapshot and applies all later entries. It includes entries that this node does
+// not know to be committed, because the farm may have acknowledged them. It returns the index and term of
+// the log's end.
 func (s *Stopped) Replay(restore func(io.Reader) error, apply func(index uint64, data []byte)) (index, term uint64, _ error) {
 	kept, err := s.st.snapshots.List()
 	if err != nil {
@@ -65,7 +66,7 @@ func (s *Stopped) Replay(restore func(io.Reader) error, apply func(index uint64,
 	last, err := s.st.log.LastIndex()
 	for ; err == nil && index < last; index++ {
 		var l raft.Log
-		if err = s.st.bolt.Disk.GetLog(index+1, &l); err == nil && l.Type == raft.LogCommand { // s.st.log calls a damaged entry missing
+		if err = s.st.bolt.Disk.GetLog(index+1, &l); err == nil && l.Type == raft.LogCommand { // not s.st.log, which reports a damaged entry as missing
 			apply(l.Index, l.Data)
 		}
 		term = l.Term
@@ -76,8 +77,9 @@ func (s *Stopped) Replay(restore func(io.Reader) error, apply func(index uint64,
 	return index, term, nil
 }
 
-// GoOnAlone appends two entries to the end that Replay has returned: a configuration with this node alone,
-// and data. A crash leaves both or neither. The node commits them at its next start.
+// GoOnAlone makes this node the cluster's only member. It appends two entries after the index that Replay
+// returned: a Raft configuration with only this node, and an entry with the given data. A crash leaves
+// both entries or neither. The node commits them at its next start.
 func (s *Stopped) GoOnAlone(self Peer, index, term uint64, data []byte) error {
 	seen, err := s.st.bolt.GetUint64(termKey)
 	if err != nil && !errors.Is(err, raftboltdb.ErrKeyNotFound) {
@@ -98,8 +100,9 @@ func (s *Stopped) GoOnAlone(self Peer, index, term uint64, data []byte) error {
 
 var errFormer = errors.New("the cluster was recovered without this node")
 
-// former reports whether a message comes from a node that a recovery has left behind. Such nodes may still
-// have a majority of their own, and their leader would overwrite the recovery.
+// The method former reports whether a message comes from a former member, which was left out when the farm
+// was recovered. Former members may still form a majority of the old cluster, and their leader would
+// overwrite the recovered log.
 func (g *gate) former(rpc raft.RPC) bool {
 	c := g.founding.config
 	m, ok := rpc.Command.(raft.WithRPCHeader)

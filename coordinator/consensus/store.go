@@ -14,14 +14,14 @@ import (
 	bolterrors "go.etcd.io/bbolt/errors"
 )
 
-// store holds a node's files: DIR/raft.db with log and votes, and DIR/snapshots.
+// store holds a node's files: DIR/raft.db with the log and the votes, and DIR/snapshots.
 type store struct {
-	path      string // of raft.db
+	path      string // the path of raft.db
 	bolt      *watchedDisk
 	stable    *steadfast
-	log       raft.LogStore      // bolt through reaching, with a cache of the newest entries
-	snapshots raft.SnapshotStore // the newest of files
-	files     raft.SnapshotStore
+	log       raft.LogStore      // bolt, wrapped in reaching and a cache of the newest entries
+	snapshots raft.SnapshotStore // wraps the files field, and lists only the newest snapshot
+	files     *compressed
 	owed      position // see mending.go; it does not change once raft runs
 	damaged   atomic.Uint64
 }
@@ -48,10 +48,11 @@ func openStore(dir string, open func(raftboltdb.Options) (Disk, error), log hclo
 		return nil, fmt.Errorf("opening the raft log %s: %w", path, err)
 	}
 	bolt := &watchedDisk{Disk: checksummed{file}, rotten: make(chan struct{}, 1)}
-	snapshots, err := raft.NewFileSnapshotStoreWithLogger(dir, snapshotsKept, log)
+	files, err := raft.NewFileSnapshotStoreWithLogger(dir, snapshotsKept, log)
 	if err != nil {
 		return nil, errors.Join(fmt.Errorf("opening the snapshots in %s: %w", dir, err), bolt.Close())
 	}
+	snapshots := &compressed{SnapshotStore: files}
 	cache, err := raft.NewLogCache(logCacheEntries, reaching{bolt, snapshots})
 	if err != nil {
 		return nil, errors.Join(fmt.Errorf("caching the raft log: %w", err), bolt.Close())

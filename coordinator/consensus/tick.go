@@ -8,12 +8,12 @@ import (
 	"gavel/raftfsm/build"
 )
 
-// ticker advances farm time while this node leads and the state waits for a time. It
-// measures with the monotonic clock, so a wrong or corrected wall clock has no effect. Time
-// without a leader is not counted.
+// ticker advances farm time while this node leads and the state has a pending deadline. It measures
+// with the monotonic clock, so a wrong or corrected wall clock has no effect. Time without a leader is
+// not counted.
 //
-// Each tick is an entry on every disk, so ticks come only where they matter: at a deadline, before
-// commands, and after lazyTicks intervals without either.
+// Each tick writes an entry to every node's disk. So the ticker sends one only at a deadline, before
+// commands, or after lazyTicks intervals with no deadline and no command.
 type ticker struct {
 	interval time.Duration
 	pending  func() bool
@@ -23,9 +23,9 @@ type ticker struct {
 	leading  <-chan bool // receives true or false when this node gains or loses the lead
 	propose  func(build.Tick) error
 
-	mu   sync.Mutex // guards what follows
-	last time.Time  // up to which ticks have counted; zero during a pause, when a tick adds no time
-	sent time.Time  // of the last tick
+	mu   sync.Mutex // guards the fields below
+	last time.Time  // ticks have added the elapsed time up to this moment; zero while the ticker is paused
+	sent time.Time  // when the last tick was sent
 }
 
 // run sends ticks until ctx ends.
@@ -68,7 +68,7 @@ func (t *ticker) pause() {
 // untilNext returns how long the next tick can wait if no command comes.
 func (t *ticker) untilNext() time.Duration {
 	gap := t.interval
-	if t.due != nil && (t.paused == nil || !t.paused()) { // the tick after an outage counts all of its gap
+	if t.due != nil && (t.paused == nil || !t.paused()) { // keep the gap short during an outage, because the first tick afterwards adds the whole gap to farm time
 		gap = max(t.interval, min(t.due(), lazyTicks*t.interval, maxTickMillis*time.Millisecond/2))
 	}
 	t.mu.Lock()
@@ -79,8 +79,9 @@ func (t *ticker) untilNext() time.Duration {
 	return time.Until(t.last.Add(gap))
 }
 
-// stale reports whether commands need a tick before them, and how old the last one is. During a pause a tick adds no
-// farm time, and only updates the wall time that the state records for them.
+// stale reports whether a tick must be proposed before the next commands, and returns the age of the last
+// tick. While the ticker is paused, such a tick adds no farm time. It only updates the wall-clock time
+// that the state records for the commands.
 func (t *ticker) stale() (stale bool, age time.Duration) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -88,8 +89,8 @@ func (t *ticker) stale() (stale bool, age time.Duration) {
 	return age > clockAge || !t.last.IsZero() && age >= t.interval, age
 }
 
-// take returns a tick for the time since the last one, which the caller must propose. If resume is set, it ends a
-// pause.
+// take returns a tick that covers the time since the previous tick. The caller must propose the new tick. If
+// resume is true, the tick ends a pause.
 func (t *ticker) take(resume bool) build.Tick {
 	stands := t.paused != nil && t.paused()
 	t.mu.Lock()
@@ -108,7 +109,8 @@ func (t *ticker) take(resume bool) build.Tick {
 	return tick
 }
 
-// lost notes that a tick may not have been applied, so that the next commands get another.
+// The method lost records that a tick may not have been applied, so that a new tick is proposed before the
+// next commands.
 func (t *ticker) lost() {
 	t.mu.Lock()
 	defer t.mu.Unlock()

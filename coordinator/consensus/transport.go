@@ -8,8 +8,8 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// transport is raft's own transport without its separate path for heartbeats, and without
-// messages that say nothing new (notifier).
+// transport is raft's own transport with two changes. It has no separate path for
+// heartbeats, and it drops redundant messages (see notifier).
 //
 // Raft gives NetworkTransport a handler that answers heartbeats on the connection's
 // goroutine and not in the main loop (hashicorp/raft issue 695, open in v1.8.0). A
@@ -19,8 +19,8 @@ import (
 // loop's queue, and the main loop steps down first. A heartbeat may then wait for a disk
 // write, which takes far less than the election timeout.
 //
-// The concrete type is embedded and not the interface, because raft finds pre-vote and
-// Close by type assertion and would silently work without them.
+// This struct embeds the concrete type instead of the interface, because raft finds pre-vote and Close
+// by type assertion and would silently work without them.
 type transport struct {
 	*raft.NetworkTransport
 	notifier *notifier
@@ -33,12 +33,12 @@ func newsOnly(n *raft.NetworkTransport) transport {
 // SetHeartbeatHandler ignores the handler; see transport.
 func (transport) SetHeartbeatHandler(func(raft.RPC)) {}
 
-// addressBook finds the addresses of members. The Raft log contains old addresses, which may be
-// another node's by now.
+// addressBook finds the addresses of members. The Raft log contains old addresses, which may now
+// belong to other nodes.
 type addressBook struct{ config *Config }
 
-// ServerAddr implements raft.ServerAddressProvider. It returns no error, because raft would then
-// take the address in its log.
+// ServerAddr implements raft.ServerAddressProvider. It never returns an error, because raft would then
+// fall back to the old address in the Raft log.
 func (b addressBook) ServerAddr(id raft.ServerID) (raft.ServerAddress, error) {
 	if p, ok := b.config.find(string(id)); ok {
 		return raft.ServerAddress(p.RaftAddr), nil
@@ -49,10 +49,10 @@ func (b addressBook) ServerAddr(id raft.ServerID) (raft.ServerAddress, error) {
 func newTransport(c *Config, log hclog.Logger) (transport, error) {
 	config := &raft.NetworkTransportConfig{
 		ServerAddressProvider: addressBook{c}, Logger: log, MaxPool: transportPool, Timeout: transportTimeout,
-		// One message at a time goes to a follower. With more, raft v1.7.3 can wait for ever: if a
-		// follower answers an error while the queue of answers is full, nobody empties it. That
-		// follower gets no entries any more, and the node cannot stop. Nothing is lost by it,
-		// because a node proposes one entry at a time.
+		// Send only one message at a time to a follower. With more, raft v1.7.3 can deadlock: if a
+		// follower returns an error while the queue of answers is full, nobody empties the queue.
+		// That follower then gets no more entries, and the node cannot stop. The limit costs
+		// nothing, because a node proposes one entry at a time.
 		MaxRPCsInFlight: 1,
 	}
 	if config.Stream = c.Stream; config.Stream != nil {

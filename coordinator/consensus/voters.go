@@ -10,7 +10,7 @@ import (
 // Seat is a server in Raft's configuration: a voter, or a node that only gets the log.
 type Seat struct {
 	ID, RaftAddr string
-	Votes        bool // a learner gets the log and counts for nothing
+	Votes        bool // false for a learner, which gets the log but has no vote
 }
 
 // Seats returns the newest configuration in this node's log.
@@ -30,7 +30,7 @@ func serverOf(servers []Seat, id string) (Seat, bool) {
 	return Seat{}, false
 }
 
-// move is one change of the configuration. Raft is safe only with one at a time.
+// move is one change of the configuration. Raft is safe only if changes happen one at a time.
 type move string
 
 const (
@@ -42,9 +42,10 @@ const (
 	yield   move = "handing the lead to"
 )
 
-// nextMove returns what leader must do next to come from one configuration to another. follows
-// reports whether a node answers and has nearly all of the log. No move leaves the voters without a
-// majority of such nodes, because nothing could undo it.
+// nextMove returns the leader's next step from the current configuration (have) towards the wanted one
+// (want). `follows` reports whether a node is responsive and has nearly all of the log. After every step,
+// such nodes must still hold a majority of the votes, because a cluster without a majority could not undo
+// the step.
 func nextMove(leader string, have, want []Seat, follows func(id string) bool) (move, Seat) {
 	for _, h := range have {
 		if _, wanted := serverOf(want, h.ID); !wanted && !h.Votes {
@@ -86,9 +87,9 @@ func majorityWithout(id, leader string, servers []Seat, follows func(string) boo
 	return 2*there > voters
 }
 
-// Reseat makes one change that brings Raft's configuration closer to what want returns, if this node
-// leads. It reports whether it made one. want must read the applied state. A new node is a learner
-// first, and a leader that is to lose its vote hands the lead over.
+// Reseat makes one change that brings Raft's configuration closer to the result of `want`, if this
+// node leads. It reports whether the configuration changed. `want` must read the applied state. A new
+// node starts as a learner. A leader that must lose its vote hands over leadership first.
 func (n *Node) Reseat(want func() []Seat) (moved bool, err error) {
 	next := func() (move, Seat) { return nextMove(n.config.id(), n.Seats(), want(), n.follows) }
 	if !n.Leads() {
@@ -98,8 +99,9 @@ func (n *Node) Reseat(want func() []Seat) (moved bool, err error) {
 		return false, nil
 	}
 	m, s := next()
-	// Raft refuses two nodes with one address, and a new machine may take that of a lost one. The
-	// transport does not read the address here, but asks Config.Find.
+	// Raft refuses two nodes with the same address, but a new machine may reuse the address of a lost one. So
+	// a new node's address gets its id as a prefix. The prefix does no harm, because the transport takes
+	// addresses from Config.Find.
 	id, address := raft.ServerID(s.ID), raft.ServerAddress(s.RaftAddr)
 	var done raft.Future
 	switch m {
@@ -119,7 +121,7 @@ func (n *Node) Reseat(want func() []Seat) (moved bool, err error) {
 	}
 	err = n.await(done)
 	if err == nil && m != yield {
-		_, _, err = n.lead(nil) // raft takes no snapshot until an entry for the state follows the change
+		_, _, err = n.lead(nil) // raft takes no snapshot after a configuration change until a state machine entry follows
 	}
 	if err != nil {
 		return false, fmt.Errorf("%s %s: %w", m, s.ID, err)
@@ -127,8 +129,9 @@ func (n *Node) Reseat(want func() []Seat) (moved bool, err error) {
 	return true, nil
 }
 
-// LeadsCurrent reports whether this node leads and has applied all that earlier leaders committed.
-// The first call in a term waits for an entry.
+// LeadsCurrent reports whether this node leads and has applied all entries that earlier leaders committed.
+// To be sure of that, the first call in each term proposes an empty entry and waits until that entry is
+// applied.
 func (n *Node) LeadsCurrent() bool {
 	term := n.raft.CurrentTerm()
 	if n.Leads() && n.currentIn.Load() != term {
@@ -139,7 +142,7 @@ func (n *Node) LeadsCurrent() bool {
 	return n.Leads() && n.currentIn.Load() == n.raft.CurrentTerm()
 }
 
-// follows reports whether a node has answered this leader lately, and lacks at most one message.
+// follows reports whether a node has recently answered this leader and is at most one message behind.
 func (n *Node) follows(id string) bool {
 	entry, ok := n.notifier.reached(raft.ServerID(id), n.raft.CurrentTerm(), n.config.Timing.Lease)
 	return ok && entry+maxAppendEntries >= n.raft.LastIndex()

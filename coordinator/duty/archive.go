@@ -68,7 +68,7 @@ func (a *Archive) Put(builds []*build.Build) error {
 		order.FillPercent = 0.9 // builds settle nearly in their order
 		for _, b := range builds {
 			if b.State != build.Settled {
-				return fmt.Errorf("build %s is %v, only settled builds are archived", short(b.ID), b.State)
+				return fmt.Errorf("build %s is %v, but only settled builds can be archived", short(b.ID), b.State)
 			}
 			if old, err := a.get(tx, b.ID); err == nil && old.Version >= b.Version || versions[b.ID] > b.Version {
 				continue

@@ -93,7 +93,7 @@ func (s blocks) record(tx *bbolt.Tx, id ID) ([]byte, error) {
 	}
 	b, err := s.read(tx, n)
 	if err == nil && b[id] == nil {
-		err = fmt.Errorf("block %d lacks it", n)
+		err = fmt.Errorf("block %d does not contain the build", n)
 	}
 	return b[id], err
 }

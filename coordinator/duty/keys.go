@@ -220,7 +220,7 @@ func (k *keeper) storedDeal(path string, of *Generation, receivers []hpke.Public
 		return nil, err
 	}
 	if deal.Dealer != k.member(of) {
-		return nil, errors.New("the stored dealing is another member's")
+		return nil, errors.New("the stored key generation data belongs to another coordinator")
 	}
 	return deal, deal.Verify(of.Ceremony)
 }
@@ -234,7 +234,7 @@ func (k *keeper) check(ctx context.Context, of *Generation) error {
 		}
 		var deal beacon.Deal
 		if err := wire.Decode(raw, &deal); err != nil {
-			return fmt.Errorf("reading the deal of %s: %w", of.Members[i].Name, err)
+			return fmt.Errorf("reading the key shares dealt by %s: %w", of.Members[i].Name, err)
 		}
 		switch _, err := beacon.OpenShare(of.Ceremony, &deal, k.member(of), k.d.config.SealKey.HPKE()); {
 		case errors.Is(err, beacon.ErrBadShare):
@@ -252,11 +252,11 @@ func (k *keeper) check(ctx context.Context, of *Generation) error {
 func (k *keeper) justify(ctx context.Context, of *Generation, accuser uint32, next bool) error {
 	data, err := os.ReadFile(k.dealingPath(next))
 	if err != nil {
-		return fmt.Errorf("answering a complaint of %s: %w", of.Members[accuser-1].Name, err)
+		return fmt.Errorf("answering a complaint from %s: %w", of.Members[accuser-1].Name, err)
 	}
 	dealing, err := beacon.ParseDealing(data)
 	if err != nil {
-		return fmt.Errorf("answering a complaint of %s: %w", of.Members[accuser-1].Name, err)
+		return fmt.Errorf("answering a complaint from %s: %w", of.Members[accuser-1].Name, err)
 	}
 	j, err := dealing.Justify(accuser)
 	if err != nil {
@@ -280,7 +280,7 @@ func (k *keeper) settle(of *Generation, next bool) error {
 			k.d.log.Warn("computing the beacon share again", "error", err)
 		}
 		if share, err = k.openShares(of); err != nil {
-			return fmt.Errorf("computing the beacon share: %w; this node cannot sign draws", err)
+			return fmt.Errorf("computing the beacon share: %w; this node cannot help to sign the beacon's random draws", err)
 		}
 		file := beacon.ShareFile{Ceremony: of.Ceremony, Group: of.Group.Key, Share: share}
 		if err := writeSecret(k.sharePath(next), file.Bytes()); err != nil {
@@ -312,7 +312,7 @@ func (k *keeper) recall(of *Generation) error {
 	}
 	share, err := k.openShares(of)
 	if err != nil {
-		return fmt.Errorf("computing the share of a replaced group key: %w; this node cannot sign for the builds that began under it", err)
+		return fmt.Errorf("computing the share of a replaced group key: %w; this node cannot sign for the builds that began under that key", err)
 	}
 	k.hold(of, share)
 	return nil
@@ -353,7 +353,7 @@ func (k *keeper) readShare(path string, of *Generation) (beacon.Share, error) {
 		return beacon.Share{}, err
 	}
 	if f.Ceremony != of.Ceremony || f.Group != of.Group.Key || f.Share.Index != k.member(of) {
-		return beacon.Share{}, errors.New("the stored share belongs to another key")
+		return beacon.Share{}, errors.New("the stored key share belongs to a different group key")
 	}
 	return f.Share, f.Share.Check(of.Group.Shares[k.member(of)-1])
 }

@@ -48,10 +48,10 @@ func (d *Duties) decrypt(o lodgement) (*build.Opening, error) {
 		return nil, err
 	}
 	if opening.Commitment(d.cluster, o.Worker, o.Build) != o.Commitment {
-		return nil, fmt.Errorf("%w: it contains another result or nonce", errNoMatch)
+		return nil, fmt.Errorf("%w: the decrypted result or nonce differs from the committed one", errNoMatch)
 	}
 	if what := opening.Unknown(o.Rules); what != "" {
-		return nil, fmt.Errorf("%w: it has %s, which the build's rules do not know", errNoMatch, what)
+		return nil, fmt.Errorf("%w: the opening contains %s, which the build's rules do not allow", errNoMatch, what)
 	}
 	return opening, nil
 }
@@ -89,14 +89,14 @@ func (d *Duties) open(ctx context.Context, o lodgement) {
 func (d *Duties) VouchMismatch(ctx context.Context, buildID, assignment ID) ([]byte, error) {
 	o, ok := d.lodgements(d.look())[assignmentKey{buildID, assignment}]
 	if !ok {
-		return nil, errors.New("this coordinator's state does not allow the opening of this assignment now")
+		return nil, errors.New("this coordinator's farm state does not yet allow decrypting the assignment's result")
 	}
 	var err error
 	if e := d.compute(ctx, func() { _, err = d.decrypt(o) }); e != nil {
 		return nil, e
 	}
 	if err == nil {
-		return nil, errors.New("on this coordinator the opening matches its commitment")
+		return nil, errors.New("this coordinator cannot confirm a mismatch: the opening matches its commitment")
 	}
 	if !errors.Is(err, errNoMatch) {
 		return nil, err

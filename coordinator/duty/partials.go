@@ -122,7 +122,7 @@ func (d *Duties) TakePartial(from ID, demand raftfsm.Demand, p beacon.Partial) e
 			return nil
 		}
 	}
-	return fmt.Errorf("%s sent a partial signature of member %d, and is that in no group that this coordinator knows", short(from), p.Index)
+	return fmt.Errorf("%s sent a partial signature as member %d, but does not have that member number in any signing group known to this coordinator", short(from), p.Index)
 }
 
 // keyedDemand is a demand with the group key that must sign it. If a market's demand is still open
@@ -225,7 +225,7 @@ func (d *Duties) combine(ctx context.Context, group *beacon.Group, members []bui
 	for {
 		parts, arrived, ok := d.partials.get(demand, members)
 		if !ok {
-			return beacon.Signature{}, errors.New("no longer demanded")
+			return beacon.Signature{}, errors.New("the signature is no longer needed")
 		}
 		parts = slices.DeleteFunc(parts, func(p beacon.Partial) bool { return wrong[p.Index] == p })
 		if len(parts) >= beacon.Threshold(len(members)) {

@@ -37,7 +37,7 @@ func (d *Duties) number(members []build.Coordinator) uint32 {
 func (d *Duties) checkSealKey(members []build.Coordinator) error {
 	public := d.config.SealKey.Public()
 	if n := d.number(members); n != 0 && string(public[:]) != string(members[n-1].SealKey) {
-		return fmt.Errorf("the sealing key of coordinator %s is not the one in the genesis or roster: check the file that seal_key names", members[n-1].Name)
+		return fmt.Errorf("the sealing key of coordinator %s is not the one in the genesis or roster: check the seal_key file", members[n-1].Name)
 	}
 	return nil
 }

@@ -16,7 +16,7 @@ func (d *Duties) propose(ctx context.Context, t build.Type, payload wire.Record)
 	defer cancel()
 	c := build.Command{Version: build.Version, Type: t, Payload: wire.Encode(payload)}
 	if _, err := rand.Read(c.Request[:]); err != nil {
-		return fmt.Errorf("making a request id: %w", err)
+		return fmt.Errorf("generating a request id: %w", err)
 	}
 	if t.Signed() {
 		c.Sender = d.config.Self
@@ -32,7 +32,7 @@ func (d *Duties) propose(ctx context.Context, t build.Type, payload wire.Record)
 		return fmt.Errorf("proposing a %v: %w", t, err)
 	}
 	if o := outcomes[0]; o.Code != build.Done {
-		return fmt.Errorf("a %v was refused (code %d): %s", t, o.Code, o.Detail)
+		return fmt.Errorf("the %v command was refused (code %d): %s", t, o.Code, o.Detail)
 	}
 	return nil
 }

@@ -17,10 +17,10 @@ var ErrNotStored = errors.New("the outputs are not stored")
 
 // errRevoked is why a coordinator with a revoked key is not asked: its signature would not
 // count.
-var errRevoked = errors.New("its key was revoked")
+var errRevoked = errors.New("the coordinator's key was revoked")
 
 // errNewRoster says that the members have changed, so the signatures must be gathered again.
-var errNewRoster = errors.New("the members have changed")
+var errNewRoster = errors.New("the set of coordinators changed while their signatures were being collected")
 
 // VouchStored signs that the outputs of an assignment are in the store. It does so only if
 // this node's own applied state knows the result and its own check finds the outputs.
@@ -60,7 +60,7 @@ func (d *Duties) deliverable(buildID, assignment ID) (*build.Build, int, error) 
 	}
 	attempt := slices.IndexFunc(b.Attempts, func(a build.Attempt) bool { return a.Lease(b.ID) == assignment })
 	if attempt < 0 || b.Attempts[attempt].State != build.AttemptOpened || b.Verdict == 0 {
-		return nil, 0, errors.New("no outputs of this assignment are to be delivered now")
+		return nil, 0, errors.New("this assignment is not expected to deliver outputs now")
 	}
 	return b, attempt, nil
 }
@@ -103,7 +103,7 @@ func (d *Duties) collectStored(ctx context.Context, members []build.Coordinator,
 		if now, ok := d.config.Source.Build(buildID); ok && now.Attempts[attempt].Stored {
 			return nil
 		} else if ok && len(now.Attempts) != len(b.Attempts) {
-			return fmt.Errorf("%w: validators were drawn meanwhile", ErrNotStored)
+			return fmt.Errorf("%w: new validators were chosen for the build while signatures were being collected", ErrNotStored)
 		}
 		if !d.isRoster(members) {
 			return errNewRoster
@@ -159,7 +159,7 @@ func (d *Duties) collect(ctx context.Context, members []build.Coordinator, kind 
 			}
 			vouches = append(vouches, build.Vouch{Coordinator: members[a.from].ID, Signature: a.sig})
 		case <-ctx.Done():
-			return nil, fmt.Errorf("%d of %d coordinators vouch, %d are needed: %w", len(vouches), len(members), t, errors.Join(append(reasons, ctx.Err())...))
+			return nil, fmt.Errorf("%d of %d coordinators have signed, but %d are needed: %w", len(vouches), len(members), t, errors.Join(append(reasons, ctx.Err())...))
 		}
 	}
 	slices.SortFunc(vouches, func(a, b build.Vouch) int { return wire.Compare32(a.Coordinator, b.Coordinator) })

@@ -65,7 +65,7 @@ func (r *Registry) Allow(ctx context.Context, text string, withdraw bool) error 
 		case withdraw:
 			return errors.Join(r.remove(r.allowedFile(prefix)), disk.SyncDir(filepath.Join(r.dir, "allowed")))
 		case !there && len(all) >= maxAllowed:
-			return fmt.Errorf("%w: %d registries are allowed, which is the most: gavel image disallow takes one back", ErrFull, len(all))
+			return fmt.Errorf("%w: the limit of %d allowed registries is reached: remove one with gavel image disallow", ErrFull, len(all))
 		}
 		return r.set(r.allowedFile(prefix), allowance{prefix})
 	})

@@ -70,7 +70,7 @@ func (r *Registry) Collect(ctx context.Context, c Collection) (gone []*Image, er
 func (r *Registry) unusedFor(img *Image, long time.Duration) (bool, error) {
 	info, err := os.Lstat(r.recordFile(img.Config.Hash))
 	if err != nil {
-		return false, fmt.Errorf("looking at an image's last use: %w", err)
+		return false, fmt.Errorf("reading an image's last-use time: %w", err)
 	}
 	return time.Since(info.ModTime()) >= long, nil
 }
@@ -79,7 +79,7 @@ func (r *Registry) forget(gone []*Image) error {
 	for _, img := range gone {
 		r.known.Remove(img.Config.Hash)
 		if err := r.remove(r.recordFile(img.Config.Hash)); err != nil && !errors.Is(err, fs.ErrNotExist) {
-			return fmt.Errorf("removing the record of an image: %w", err)
+			return fmt.Errorf("removing an image record: %w", err)
 		}
 	}
 	return disk.SyncDir(filepath.Join(r.dir, "records"))

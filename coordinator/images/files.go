@@ -42,7 +42,7 @@ func (r *Registry) record(hash string) (*Image, error) {
 func (r *Registry) names() ([]name, error) {
 	files, err := os.ReadDir(filepath.Join(r.dir, "names"))
 	if err != nil {
-		return nil, fmt.Errorf("listing the names of images: %w", err)
+		return nil, fmt.Errorf("listing image names: %w", err)
 	}
 	var all []name
 	for _, f := range files {
@@ -68,7 +68,7 @@ func (r *Registry) read(file string, v any) error {
 		err = json.Unmarshal(b, v)
 	}
 	if err != nil {
-		return fmt.Errorf("reading the registry of images: %s: %w", filepath.Base(file), err)
+		return fmt.Errorf("reading the image registry: %s: %w", filepath.Base(file), err)
 	}
 	return nil
 }
@@ -80,7 +80,7 @@ func (r *Registry) write(file string, v any) error {
 		err = durable.File{Temp: ".new-*", Mode: 0o644}.Write(file, b)
 	}
 	if err != nil {
-		return fmt.Errorf("writing the registry of images: %w", err)
+		return fmt.Errorf("writing the image registry: %w", err)
 	}
 	return nil
 }

@@ -56,7 +56,7 @@ func (r *Registry) Mirror(ctx context.Context, with *mirror.Mirror) error {
 	m := &mirrored{registry: r, revisions: map[string]revision{}}
 	for _, kind := range []string{"records", "names", "allowed"} {
 		if err := m.load(ctx, kind); err != nil {
-			return fmt.Errorf("opening the registry of images: %w", err)
+			return fmt.Errorf("opening the image registry: %w", err)
 		}
 	}
 	m.shelf, r.mirrored = with.Add("images", m, 0), m
@@ -247,7 +247,7 @@ func (m *mirrored) Put(ctx context.Context, items []mirror.Item) error {
 		}
 		v, ok := decodeRevision(item.Key, raw)
 		if !ok {
-			return fmt.Errorf("the change of %.80q in the registry of images is malformed", item.Key)
+			return fmt.Errorf("the update of %.80q in the image registry is malformed", item.Key)
 		}
 		m.mu.Lock()
 		old := m.revisions[item.Key]

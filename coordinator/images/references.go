@@ -48,7 +48,7 @@ func (r *Registry) keep(img *Image, by [32]byte, used time.Time) error {
 			old.Manifests = slices.DeleteFunc(old.Manifests, func(x Manifest) bool { return x == own[0] })
 		}
 		if len(old.Manifests) >= maxManifests {
-			return fmt.Errorf("%w: image %s has the digests of %d manifests already", ErrFull, old.Root(), maxManifests)
+			return fmt.Errorf("%w: image %s already has the maximum of %d manifest digests", ErrFull, old.Root(), maxManifests)
 		}
 		old.Manifests, changed = append(old.Manifests, m), true
 	}

@@ -123,7 +123,7 @@ type knownImage struct {
 func Open(dir string) (*Registry, error) {
 	for _, d := range []string{dir, filepath.Join(dir, "records"), filepath.Join(dir, "names"), filepath.Join(dir, "allowed")} {
 		if err := os.MkdirAll(d, 0o755); err != nil {
-			return nil, fmt.Errorf("opening the registry of images: %w", err)
+			return nil, fmt.Errorf("opening the image registry: %w", err)
 		}
 	}
 	known, _ := lru.New[string, knownImage](maxImages) // both fail only without a size
@@ -140,7 +140,7 @@ func (r *Registry) change(ctx context.Context, f func() error) error {
 	defer r.changing.Unlock()
 	lock, err := os.OpenFile(filepath.Join(r.dir, "lock"), os.O_CREATE|os.O_RDWR, 0o644)
 	if err != nil {
-		return fmt.Errorf("locking the registry of images: %w", err)
+		return fmt.Errorf("locking the image registry: %w", err)
 	}
 	defer lock.Close() // this also releases the lock
 	for {
@@ -149,11 +149,11 @@ func (r *Registry) change(ctx context.Context, f func() error) error {
 			break
 		}
 		if !retry.Pause(ctx, lockPoll) {
-			return fmt.Errorf("waiting for the registry of images: %w", ctx.Err())
+			return fmt.Errorf("waiting for the image registry: %w", ctx.Err())
 		}
 	}
 	if err != nil {
-		return fmt.Errorf("locking the registry of images: %w", err)
+		return fmt.Errorf("locking the image registry: %w", err)
 	}
 	if err := f(); err != nil {
 		return err
@@ -223,7 +223,7 @@ func mayTake(all []name, n string, by [32]byte, admin bool) error {
 		}
 	}
 	if len(all) >= maxNames || own >= maxAccountNames {
-		return fmt.Errorf("%w: there are %d names, %d of them this account's; the farm keeps %d, and %d of one account: gavel image rm takes some away",
+		return fmt.Errorf("%w: the farm has %d image names, and %d belong to this account; the limits are %d per farm and %d per account. Remove some names with gavel image rm",
 			ErrFull, len(all), own, maxNames, maxAccountNames)
 	}
 	return nil
@@ -242,7 +242,7 @@ func (r *Registry) roomFor(by [32]byte) error {
 		}
 	}
 	if len(all) >= maxImages || own >= maxAccountImages {
-		return fmt.Errorf("%w: there are %d, %d of them this account's; the farm keeps %d, and %d of one account: gavel image rm and gc remove some",
+		return fmt.Errorf("%w: the farm has %d images, and %d belong to this account; the limits are %d per farm and %d per account. Remove some images with gavel image rm, then run gavel image gc",
 			ErrFull, len(all), own, maxImages, maxAccountImages)
 	}
 	return nil
@@ -267,7 +267,7 @@ func (r *Registry) Unname(ctx context.Context, n string, by [32]byte, admin bool
 		}
 		root = "sha256:" + x.Hash
 		if err := r.remove(r.nameFile(x.Name)); err != nil {
-			return fmt.Errorf("removing the name of an image: %w", err)
+			return fmt.Errorf("removing an image name: %w", err)
 		}
 		return disk.SyncDir(filepath.Join(r.dir, "names"))
 	})

@@ -20,7 +20,7 @@ import (
 )
 
 // ErrUnreachable says that the token could not be checked, because its issuer gave no keys.
-var ErrUnreachable = errors.New("the coordinator cannot get the issuer's keys")
+var ErrUnreachable = errors.New("the coordinator cannot fetch the issuer's keys")
 
 // Checker checks tokens. The zero value is ready, and safe for concurrent use.
 type Checker struct {
@@ -43,7 +43,7 @@ func (c *Checker) CheckRun(ctx context.Context, cluster build.ID, rules []*build
 	}
 	issuer := claims.Issuer
 	if !slices.ContainsFunc(rules, func(r *build.CIRule) bool { return r.Issuer == issuer }) || openid.CheckIssuer(issuer) != nil {
-		return nil, nil, nil, fmt.Errorf("no rule names the issuer %.80q: the farm's admin adds rules with gavel ci add", issuer)
+		return nil, nil, nil, fmt.Errorf("no CI rule accepts tokens from the issuer %.80q: the farm's admin adds rules with gavel ci add", issuer)
 	}
 	checked, err := c.verify(ctx, issuer, token, now)
 	if err != nil {
@@ -59,7 +59,7 @@ func (c *Checker) CheckRun(ctx context.Context, cluster build.ID, rules []*build
 	}
 	// With a second audience, another service would get a token that is good here.
 	if want := openid.Audience(rule.System, cluster, key); !slices.Equal(checked.Audience, []string{want}) {
-		return nil, nil, nil, fmt.Errorf("the token has the audience %q, and this farm wants only %q", checked.Audience, want)
+		return nil, nil, nil, fmt.Errorf("the token has the audience %q, but this farm accepts only %q", checked.Audience, want)
 	}
 	job := &build.StartJob{TokenUse: claims.Use(key), Rule: rule.ID(), Isolated: isolated}
 	if job.ExpiresWallMillis <= now.UnixMilli() {

@@ -39,7 +39,7 @@ type document struct {
 // get returns a document of the issuer's own host.
 func (s *site) get(q *http.Request, now time.Time) ([]byte, error) {
 	if !strings.HasPrefix(s.issuer+"/", q.URL.Scheme+"://"+q.URL.Host+"/") {
-		return nil, fmt.Errorf("the keys are on another host than the issuer %s, and only that is contacted", s.issuer)
+		return nil, fmt.Errorf("issuer %s serves its keys from another host, but the farm contacts only the issuer's own host", s.issuer)
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -63,7 +63,7 @@ func fetch(q *http.Request) ([]byte, error) {
 	}
 	defer r.Body.Close()
 	if r.StatusCode != http.StatusOK {
-		return nil, fmt.Errorf("the answer has status %d", r.StatusCode)
+		return nil, fmt.Errorf("the response has HTTP status %d", r.StatusCode)
 	}
 	return io.ReadAll(io.LimitReader(r.Body, maxDocumentBytes))
 }

@@ -50,7 +50,7 @@ func OpenChain(dir string, g *raftfsm.Genesis) (*Chain, error) {
 		err = c.rosters.CheckAccepting(0, c.cluster, c.founders, c.rosters.RecoveryID(c.cluster))
 	}
 	if err != nil {
-		return nil, fmt.Errorf("reading %s: %w. Replace it with that file of another coordinator", c.path, err)
+		return nil, fmt.Errorf("reading %s: %w. Replace it with a copy from another coordinator", c.path, err)
 	}
 	return c, nil
 }

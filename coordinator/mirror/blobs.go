@@ -50,6 +50,11 @@ func (b *Blobs) Open(ctx context.Context, d cas.Digest) (io.ReadCloser, error) {
 	return r, b.shelf.named(err)
 }
 
+// ReadMany implements bulk.Reader for the blobs of this machine.
+func (b *Blobs) ReadMany(ctx context.Context, ds []cas.Digest) map[cas.Digest][]byte {
+	return b.here.ReadMany(ctx, ds)
+}
+
 // Put implements cas.Store.
 func (b *Blobs) Put(ctx context.Context, d cas.Digest, r io.Reader) error {
 	return b.PutNoting(ctx, d, r, nil)

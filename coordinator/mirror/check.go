@@ -40,10 +40,10 @@ func (m *Mirror) check(ctx context.Context, of members.Peer) (any, error) {
 	case m.shares(err):
 		err = nil
 	case status.Code(err) == codes.Unimplemented:
-		err = fmt.Errorf("%s runs an earlier release that does not mirror its store; upgrade it", of.Name)
+		err = fmt.Errorf("%s runs an earlier release that does not mirror its store; upgrade that coordinator", of.Name)
 		trouble = err.Error()
 	case err == nil && a.Place != m.config.Place:
-		err = fmt.Errorf("%s has the blobs in %s, and this coordinator in %s; give all the same --store", of.Name, a.Place, m.config.Place)
+		err = fmt.Errorf("%s stores blobs in %s, but this coordinator stores them in %s; give all coordinators the same --store", of.Name, a.Place, m.config.Place)
 		trouble = err.Error()
 	}
 	m.peer(of.ID, func(p *peerState) {

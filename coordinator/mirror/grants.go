@@ -34,7 +34,7 @@ func parseGrant(key string) ([32]byte, cas.Digest, error) {
 	first, rest, _ := strings.Cut(key, "/")
 	account, err := hex.DecodeString(first)
 	if err != nil || len(account) != 32 {
-		return [32]byte{}, cas.Digest{}, fmt.Errorf("%.80q is not the key of a grant", key)
+		return [32]byte{}, cas.Digest{}, fmt.Errorf("%.80q is not a grant key", key)
 	}
 	d, err := cas.ParseDigest(rest)
 	return [32]byte(account), d, err

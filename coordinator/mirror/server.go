@@ -34,14 +34,14 @@ func (s *server) admit(ctx context.Context, name string, keys int) (*Shelf, buil
 		return nil, id, err
 	}
 	if keys > maxKeys {
-		return nil, id, status.Errorf(codes.InvalidArgument, "%d keys in one call, at most %d", keys, maxKeys)
+		return nil, id, status.Errorf(codes.InvalidArgument, "%d keys in one call, at most %d are allowed", keys, maxKeys)
 	}
 	for _, shelf := range s.mirror.allShelves() {
 		if shelf.name == name {
 			return shelf, id, nil
 		}
 	}
-	return nil, id, status.Errorf(codes.FailedPrecondition, "this coordinator does not mirror %.40q; its blobs are in %s", name, s.mirror.config.Place)
+	return nil, id, status.Errorf(codes.FailedPrecondition, "this coordinator does not mirror items of kind %.40q; it stores its blobs in %s", name, s.mirror.config.Place)
 }
 
 func (s *server) Check(ctx context.Context, q *gavelv1.MirrorCheckRequest) (*gavelv1.MirrorCheckResponse, error) {
@@ -86,7 +86,7 @@ func (s *server) Take(ctx context.Context, q *gavelv1.MirrorItems) (*gavelv1.Mir
 	}
 	whole, err := shelf.unpack(ctx, from, q)
 	if err == nil && !whole {
-		err = status.Error(codes.NotFound, "the caller no longer has what it offers")
+		err = status.Error(codes.NotFound, "the caller no longer has the items that it offered")
 	}
 	return &gavelv1.MirrorTakeResponse{}, err
 }

@@ -124,7 +124,7 @@ func (s *Shelf) have(ctx context.Context, keys []string) *round[[]uint64] {
 			return make([]uint64, len(keys)), nil // level has copied what it has
 		}
 		if err == nil && len(a.Versions) != len(keys) {
-			err = fmt.Errorf("it answers with %d versions for %d keys", len(a.Versions), len(keys))
+			err = fmt.Errorf("the peer returned %d versions for %d keys", len(a.Versions), len(keys))
 		}
 		return a.GetVersions(), err
 	})

@@ -94,7 +94,7 @@ func (s *Shelf) pull(ctx context.Context, from members.Peer, keys []string, enou
 			return err
 		}
 		if n := len(batch.Items); n == 0 || n > len(keys) {
-			return fmt.Errorf("it answers with %d items for %d keys", n, len(keys))
+			return fmt.Errorf("the peer returned %d items for %d keys", n, len(keys))
 		}
 		keys, batch.Enough = keys[len(batch.Items):], enough
 		if _, err := s.unpack(ctx, from, batch); err != nil {
@@ -183,7 +183,7 @@ func Bytes(content []byte) (io.ReadCloser, int64, error) {
 func (i Item) ReadAll(limit int64) ([]byte, error) {
 	raw, err := io.ReadAll(io.LimitReader(i.Content, limit+1))
 	if int64(len(raw)) > limit {
-		return nil, fmt.Errorf("%s is %w: at most %d bytes", i.Key, cas.ErrTooLarge, limit)
+		return nil, fmt.Errorf("%s is %w: the limit is %d bytes", i.Key, cas.ErrTooLarge, limit)
 	}
 	return raw, err
 }

@@ -58,7 +58,7 @@ func (p *Publisher) Freeze(s *raftfsm.State) (_ *Frozen, err error) {
 func (f *Frozen) Save(w *backup.Writer, h *backup.Head, scratch string) error {
 	defer f.p.packer.backups.Add(-1)
 	if err := errors.Join(f.tx.CopyFile(scratch, 0o600), f.tx.Rollback()); err != nil {
-		return fmt.Errorf("copying the journal of evidence: %w", err)
+		return fmt.Errorf("copying the evidence journal: %w", err)
 	}
 	logged, err := filesOfBuilds(scratch)
 	if err != nil {
@@ -103,7 +103,7 @@ func filesOfBuilds(outbox string) (paths map[string]bool, err error) {
 		return tx.Bucket(bucketBuilds).ForEach(func(id, raw []byte) error {
 			var place Place
 			if err := wire.Decode(raw, &place); err != nil || len(id) != len(ID{}) {
-				return errors.New("the journal of evidence has a damaged record of a build")
+				return errors.New("the evidence journal has a damaged build record")
 			}
 			paths[evidence.TranscriptPath(place.Transcript)], paths[evidence.SummaryPath(ID(id))] = true, true
 			return nil
@@ -160,7 +160,7 @@ func RestoreLog(dir, leaves string, h *backup.Head) error {
 		}
 	}
 	if size, root := log.Sealed(); size != h.Leaves || fmt.Sprintf("%x", root) != h.Root {
-		return fmt.Errorf("the transparency log in the backup is damaged: its %d leaves have the root %x, want %d with %s", size, root, h.Leaves, h.Root)
+		return fmt.Errorf("the transparency log in the backup is damaged: it has %d leaves and root hash %x, want %d leaves and root hash %s", size, root, h.Leaves, h.Root)
 	}
 	return nil
 }
@@ -181,9 +181,9 @@ func StandsAlone(dir string, from, last uint64, extent raftfsm.Extent) (err erro
 	case err != nil:
 		return err
 	case at.Index > last || at.Logged > extent.Items:
-		return errors.New("its transparency log is ahead of its Raft log")
+		return errors.New("the coordinator's transparency log is ahead of its Raft log")
 	case at.Index < from || gap || beheaded != nil || extent.First != 0 && extent.First <= at.Index && len(open) == 0:
-		return errors.New("it had not caught up with the transparency log")
+		return errors.New("the backup was written before its coordinator had caught up with the transparency log")
 	}
 	return nil
 }

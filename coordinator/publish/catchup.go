@@ -19,7 +19,7 @@ import (
 // node got a snapshot in place of entries. It accepts a peer's log only if a majority has
 // cosigned it and this node's own log is its beginning.
 func (p *Publisher) catchUp(ctx context.Context, at position) error {
-	errs := []error{fmt.Errorf("this node missed items of the log from %d on, and no peer gave them", at.Logged)}
+	errs := []error{fmt.Errorf("this node is missing log item %d and all later items, and no peer sent them", at.Logged)}
 	for _, m := range p.peers() {
 		err := p.takeOver(ctx, at, peerLog{p.config.Peers, m.ID})
 		if err == nil {
@@ -60,7 +60,7 @@ func (p *Publisher) takeOver(ctx context.Context, at position, from peerLog) err
 		return err
 	}
 	if to.Logged == at.Logged {
-		return errors.New("the peer does not publish the next missing items yet")
+		return errors.New("the peer has not published the next missing items yet")
 	}
 	builds, err := p.copyBuilds(ctx, at, spans, from)
 	if err != nil {
@@ -89,7 +89,7 @@ func (p *Publisher) readMissed(ctx context.Context, at position, from peerLog) (
 		return nil, err
 	}
 	if opened.Size <= at.Leaves {
-		return nil, fmt.Errorf("its log has %d leaves and this node's %d; it must have more", opened.Size, at.Leaves)
+		return nil, fmt.Errorf("the peer's log has only %d leaves, so it is not ahead of this node's %d", opened.Size, at.Leaves)
 	}
 	reader, err := tlog.NewReader(ctx, from, opened.Checkpoint)
 	if err != nil {
@@ -203,7 +203,7 @@ func (p *Publisher) copyBuilds(ctx context.Context, at position, spans []span, f
 			}
 		}
 		if len(listed) == 0 || listed[0].Item != item {
-			return nil, fmt.Errorf("it does not say which build leaf %d is about", spans[i].first)
+			return nil, fmt.Errorf("the peer does not say which build leaf %d belongs to", spans[i].first)
 		}
 		if err := p.copyBuild(ctx, &listed[0], &spans[i], from); err != nil {
 			return nil, fmt.Errorf("build %x: %w", listed[0].Build, err)
@@ -251,7 +251,7 @@ func readBuild(b *LoggedBuild, at *span, read func(path string, limit int64, che
 			return err
 		}
 		if t.Build.ID != b.Build {
-			return fmt.Errorf("its transcript is of build %x", t.Build.ID)
+			return fmt.Errorf("the transcript belongs to build %x, want build %x", t.Build.ID, b.Build)
 		}
 		return checkPlace(b, at, t)
 	})
@@ -264,7 +264,7 @@ func readBuild(b *LoggedBuild, at *span, read func(path string, limit int64, che
 	content, _, _ := evidence.DeliveredManifest(&t.Build)
 	err = take(evidence.ManifestPath(content), tlog.MaxFileBytes, func(raw []byte) error {
 		if sha256.Sum256(raw) != content {
-			return fmt.Errorf("its manifest is not %x", content)
+			return fmt.Errorf("the manifest does not match its expected digest %x", content)
 		}
 		return nil
 	})
@@ -275,14 +275,14 @@ func readBuild(b *LoggedBuild, at *span, read func(path string, limit int64, che
 func checkPlace(b *LoggedBuild, at *span, t *build.Transcript) error {
 	of, delivered, _ := at.build()
 	if b.Place.First != at.first || b.Place.Summary != delivered || len(b.Place.Attempts) != len(at.leaves)-1 {
-		return fmt.Errorf("the build has %d leaves from leaf %d on, but the peer names others", len(at.leaves), at.first)
+		return fmt.Errorf("the build has %d leaves, starting at leaf %d, but the peer lists different leaves", len(at.leaves), at.first)
 	}
 	if of != nil && (ID(of.Build) != b.Build || ID(of.Transcript) != b.Place.Transcript) {
-		return fmt.Errorf("leaf %d is about build %s", at.first, of.Build)
+		return fmt.Errorf("leaf %d belongs to a different build, %s", at.first, of.Build)
 	}
 	for i, attempt := range b.Place.Attempts {
 		if int64(attempt) >= int64(len(t.Build.Attempts)) || at.leaves[i].Record == nil || !bytes.Equal(at.leaves[i].Record.Signature, t.Build.Attempts[attempt].Opening.Signature) {
-			return fmt.Errorf("leaf %d is not of its attempt %d", at.first+uint64(i), attempt)
+			return fmt.Errorf("leaf %d does not belong to attempt %d of the build", at.first+uint64(i), attempt)
 		}
 	}
 	return nil
@@ -296,14 +296,14 @@ func checkSummary(b *LoggedBuild, at *span, envelope []byte) error {
 	}
 	record := at.leaves[len(at.leaves)-1].Record
 	if err := record.Check(statement); err != nil {
-		return fmt.Errorf("its summary: %w", err)
+		return fmt.Errorf("reading the summary: %w", err)
 	}
 	s, err := attest.ParseSummary(statement)
 	if err != nil {
-		return fmt.Errorf("its summary: %w", err)
+		return fmt.Errorf("reading the summary: %w", err)
 	}
 	if !bytes.Equal(sig, record.Signature) || s.Build != b.Build || s.Transcript != b.Place.Transcript {
-		return errors.New("its summary belongs to another build")
+		return errors.New("the summary belongs to another build")
 	}
 	return nil
 }

@@ -34,7 +34,7 @@ func (p *Publisher) CaughtUp() error {
 	case err != nil:
 		return err
 	case gap || at.Items < items || at.Logged < p.goal.Load():
-		return fmt.Errorf("the transparency log here has %d of %d items", at.Logged, items)
+		return fmt.Errorf("the transparency log here has only %d of %d items", at.Logged, items)
 	case at.Leaves > 0 && p.log().Published().Size == 0:
 		return errors.New("the transparency log here has no checkpoint yet")
 	}
@@ -47,7 +47,7 @@ func (p *Publisher) CaughtUp() error {
 	}
 	first, err := p.outbox.entries(open, open)
 	if err == nil && open != 0 && len(first) == 0 {
-		err = errors.New("the transparency log here lacks entries of the present epoch")
+		err = errors.New("the transparency log here lacks entries of the current epoch")
 	}
 	return err
 }

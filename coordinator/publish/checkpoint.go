@@ -244,14 +244,14 @@ func (p *Publisher) Cosign(ctx context.Context, note []byte) ([]byte, error) {
 			continue
 		}
 		if c.size > p.log().Size() {
-			return nil, fmt.Errorf("%w: this node cosigned a log of %d leaves and now has %d", ErrInconsistent, c.size, p.log().Size())
+			return nil, fmt.Errorf("%w: this node cosigned a log of %d leaves, but its log now has only %d", ErrInconsistent, c.size, p.log().Size())
 		}
 		root, err := p.log().RootAt(c.size)
 		if err != nil {
 			return nil, err
 		}
 		if root != c.root {
-			return nil, fmt.Errorf("%w: for %d leaves this node has the root %x, but the checkpoint has %x", ErrInconsistent, c.size, root, c.root)
+			return nil, fmt.Errorf("%w: at log size %d, the root hash is %x on this node, but %x in the checkpoint", ErrInconsistent, c.size, root, c.root)
 		}
 	}
 	if opened.Size > last.Size {
@@ -294,7 +294,7 @@ func (o *outbox) lastCosigned() (c cosigned, err error) {
 		return nil
 	})
 	if err != nil {
-		return c, fmt.Errorf("reading what was cosigned last: %w", err)
+		return c, fmt.Errorf("reading the last cosigned checkpoint: %w", err)
 	}
 	return c, nil
 }
@@ -302,7 +302,7 @@ func (o *outbox) lastCosigned() (c cosigned, err error) {
 func (o *outbox) setCosigned(c *cosigned) error {
 	err := o.db.Update(func(tx *bbolt.Tx) error { return tx.Bucket(bucketMeta).Put(keyCosigned, wire.Encode(c)) })
 	if err != nil {
-		return fmt.Errorf("keeping what was cosigned: %w", err)
+		return fmt.Errorf("saving the cosigned checkpoint: %w", err)
 	}
 	return nil
 }

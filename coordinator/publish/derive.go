@@ -85,7 +85,7 @@ func (p *Publisher) derive(ctx context.Context, item *raftfsm.Item, clusterKey [
 		leaf, err := evidence.HandoverLeaf(item.Handover)
 		return &derived{leaves: [][]byte{leaf}}, err
 	}
-	return nil, errors.New("deriving leaves: an item of no known kind")
+	return nil, errors.New("deriving leaves: an item has an unknown kind")
 }
 
 func (p *Publisher) deriveCertified(ctx context.Context, item *raftfsm.CertifiedItem, clusterKey []byte) (*derived, error) {
@@ -150,7 +150,7 @@ func (p *Publisher) deriveCertified(ctx context.Context, item *raftfsm.Certified
 func (p *Publisher) readEnds(ctx context.Context, requester ID, d cas.Digest) ([]byte, error) {
 	r, ok := p.config.Blobs.(endsReader)
 	if !ok {
-		return nil, fmt.Errorf("%w: this node's Config.Blobs, a %T, cannot read outputs. Give it the method Ends of service.Blobs", cas.ErrNotFound, p.config.Blobs)
+		return nil, fmt.Errorf("%w: this node's Config.Blobs, a %T, cannot read outputs. It must implement the Ends method of service.Blobs", cas.ErrNotFound, p.config.Blobs)
 	}
 	return r.Ends(ctx, requester, d)
 }

@@ -96,7 +96,7 @@ func (o *outbox) nextEpoch() (e *raftfsm.EpochItem, err error) {
 		return wire.Decode(raw, e)
 	})
 	if err != nil {
-		return nil, fmt.Errorf("reading the journal of evidence: %w", err)
+		return nil, fmt.Errorf("reading the evidence journal: %w", err)
 	}
 	return e, nil
 }
@@ -115,7 +115,7 @@ func (o *outbox) entries(first, last uint64) (out evidence.EpochEntries, err err
 		return nil
 	})
 	if err != nil {
-		return nil, fmt.Errorf("reading the journal of evidence: %w", err)
+		return nil, fmt.Errorf("reading the evidence journal: %w", err)
 	}
 	return out, nil
 }
@@ -129,7 +129,7 @@ func (o *outbox) shown(e *raftfsm.EpochItem) error {
 		return tx.Bucket(bucketEpochs).Delete(number(e.Number))
 	})
 	if err != nil {
-		return fmt.Errorf("writing the journal of evidence: %w", err)
+		return fmt.Errorf("writing the evidence journal: %w", err)
 	}
 	return nil
 }

@@ -35,7 +35,7 @@ func (h *heldEpoch) check(e *raftfsm.EpochItem) error {
 
 // held returns a canonical heldEpoch. The error wraps fs.ErrNotExist unless the outbox has all of it.
 func (o *outbox) held(epoch string) ([]byte, error) {
-	missing := fmt.Errorf("epoch %q is not held here: %w", epoch, fs.ErrNotExist)
+	missing := fmt.Errorf("epoch %q is not stored on this coordinator: %w", epoch, fs.ErrNotExist)
 	n, err := strconv.ParseUint(epoch, 10, 64)
 	if err != nil {
 		return nil, missing
@@ -84,7 +84,7 @@ func readHeld(raw, leaf []byte) (*heldEpoch, error) {
 		return nil, err
 	}
 	if own, err := evidence.EpochLeaf(&h.Item); err != nil || string(own) != string(leaf) {
-		return nil, fmt.Errorf("the peer holds another epoch %d than the log has", h.Item.Number)
+		return nil, fmt.Errorf("the peer's copy of epoch %d does not match that epoch's leaf in the log", h.Item.Number)
 	}
 	return h, h.check(&h.Item)
 }

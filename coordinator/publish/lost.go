@@ -19,9 +19,9 @@ type lostError struct {
 }
 
 func (e *lostError) Error() string {
-	return fmt.Sprintf("the store lacks %s of build %x, so no later build gets attestations. "+
-		"Have %s run the same gavel submit again, with the same files and flags and without --cache: the log then goes on by itself. "+
-		"If that is not possible, as for actions of Bazel, restore an earlier backup with gavel restore", e.what, e.build, e.requester)
+	return fmt.Sprintf("the store lacks %s of build %x, so no later build gets attestations. Ask %s to run the same gavel "+
+		"submit again, with the same files and flags and without --cache: the log then continues. If that is "+
+		"not possible, as for actions of Bazel, restore an earlier backup with gavel restore", e.what, e.build, e.requester)
 }
 
 func (e *lostError) Unwrap() error { return e.cause }

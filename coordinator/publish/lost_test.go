@@ -51,7 +51,7 @@ func TestALogThatWaitsForALostBlobSaysSo(t *testing.T) {
 	other.stalled.Store(&s)
 	other.noteStall(s.lost)
 	said := strings.Join(other.Faults(), "")
-	for _, want := range []string{"lacks the manifest of the result of build", `Have the account "`, "gavel submit", "gavel restore"} {
+	for _, want := range []string{"lacks the manifest of the result of build", `Ask the account "`, "gavel submit", "gavel restore"} {
 		if !strings.Contains(said, want) {
 			t.Errorf("%q is not in %q", want, said)
 		}

@@ -65,7 +65,7 @@ func (p *Publisher) peers() (out []build.Coordinator) {
 	return slices.DeleteFunc(out, func(m build.Coordinator) bool { return m.ID == p.config.Self })
 }
 
-var errUnnamed = errors.New("the farm state here does not name this coordinator: it has not reached its joining yet, or the coordinator was removed")
+var errUnnamed = errors.New("this coordinator is not listed in its own farm state: the coordinator is still catching up, or was removed")
 
 // named reports whether the state has this node as a member or a candidate.
 func (p *Publisher) named() (is bool) {

@@ -77,10 +77,10 @@ type outbox struct {
 func openOutbox(path string, clusterKey []byte) (*outbox, error) {
 	db, err := bbolt.Open(path, 0o600, &bbolt.Options{Timeout: lockTimeout})
 	if errors.Is(err, bolterrors.ErrTimeout) {
-		return nil, fmt.Errorf("opening the journal of evidence %s: another process holds it; stop that node first", path)
+		return nil, fmt.Errorf("opening the evidence journal %s: another process holds it; stop that node first", path)
 	}
 	if err != nil {
-		return nil, fmt.Errorf("opening the journal of evidence %s: %w", path, err)
+		return nil, fmt.Errorf("opening the evidence journal %s: %w", path, err)
 	}
 	o := &outbox{db: db, update: db.Update, written: position{Key: clusterKey}, news: make(chan struct{}, 1), done: make(chan struct{})}
 	o.turned = sync.NewCond(&o.mu)
@@ -96,7 +96,7 @@ func openOutbox(path string, clusterKey []byte) (*outbox, error) {
 		return nil
 	})
 	if err != nil {
-		return nil, errors.Join(fmt.Errorf("reading the journal of evidence %s: %w", path, err), db.Close())
+		return nil, errors.Join(fmt.Errorf("reading the evidence journal %s: %w", path, err), db.Close())
 	}
 	o.taken = o.written.Index
 	go o.write()
@@ -171,9 +171,9 @@ func (o *outbox) durable(index uint64) error {
 	case o.written.Index >= min(index, o.taken):
 		return nil
 	case o.err != nil:
-		return fmt.Errorf("keeping evidence: %w", o.err)
+		return fmt.Errorf("saving evidence: %w", o.err)
 	}
-	return errors.New("keeping evidence: the node stops")
+	return errors.New("saving evidence: the node is stopping")
 }
 
 // position returns the position on disk.
@@ -215,7 +215,7 @@ func (o *outbox) write() {
 		o.mu.Lock()
 		o.err = nil
 		if err != nil {
-			o.err = fmt.Errorf("writing the journal of evidence: %w", err)
+			o.err = fmt.Errorf("writing the evidence journal: %w", err)
 			o.queue, o.due = append(batch, o.queue...), true
 		} else {
 			o.written.Index, o.written.Chain, o.written.Items = at.Index, at.Chain, at.Items
@@ -345,7 +345,7 @@ func (o *outbox) logged(to position, first uint64, leaves [][]byte, builds []Log
 		return tx.Bucket(bucketMeta).Put(keyPosition, wire.Encode(&at))
 	})
 	if err != nil {
-		return fmt.Errorf("writing the journal of evidence: %w", err)
+		return fmt.Errorf("writing the evidence journal: %w", err)
 	}
 	o.mu.Lock()
 	o.written.Logged, o.written.Leaves, o.written.Key = to.Logged, to.Leaves, to.Key

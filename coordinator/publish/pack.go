@@ -38,7 +38,7 @@ func (k *packer) change(do func() error) error {
 }
 
 // errLater says that a range cannot be packed yet.
-var errLater = errors.New("it waits for a backup, or for an epoch that has secrets")
+var errLater = errors.New("packing must wait until a running backup ends, or until an epoch's secrets may be published")
 
 // packHistory packs each range when it is full, and tidies the log now and then, until ctx ends.
 func (p *Publisher) packHistory(ctx context.Context) {

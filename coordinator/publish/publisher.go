@@ -274,7 +274,7 @@ func (p *Publisher) advance(to position, first uint64, leaves [][]byte, builds [
 	return nil
 }
 
-var errNoCopy = errors.New("this node has no copy of it")
+var errNoCopy = errors.New("this node has no copy of the cluster's current key")
 
 // clusterSigner returns this node's copy of the cluster's key with this public part.
 func (p *Publisher) clusterSigner(pkix []byte) (*keys.Signer, error) {
@@ -283,7 +283,7 @@ func (p *Publisher) clusterSigner(pkix []byte) (*keys.Signer, error) {
 			return s, nil
 		}
 	}
-	return nil, fmt.Errorf("the cluster's key is now %s, and %w; set cluster_key or next_cluster_key in the node's configuration to its file", keys.Fingerprint(keys.ID(pkix)), errNoCopy)
+	return nil, fmt.Errorf("the cluster's key has changed to %s, but %w; in the node's configuration, set cluster_key or next_cluster_key to the path of that key's file", keys.Fingerprint(keys.ID(pkix)), errNoCopy)
 }
 
 // transcriptBytes returns a transcript from this node's outbox or from a peer. It checks

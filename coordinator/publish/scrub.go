@@ -70,7 +70,7 @@ func (s *bundleScrub) mend(ctx context.Context, n uint64, damage error) error {
 		least = (n + 1) * history.RangeLeaves
 	}
 	if err := s.pack(ctx, n, least); err != nil {
-		return fmt.Errorf("%w; packing it again: %v", damage, err)
+		return fmt.Errorf("%w; repacking the bundle failed: %v", damage, err)
 	}
 	s.mended = append(s.mended, history.Path(n))
 	return nil

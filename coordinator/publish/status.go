@@ -51,7 +51,7 @@ func (p *Publisher) statusAt(ctx context.Context, size uint64) error {
 		return err
 	}
 	if outdated {
-		return fmt.Errorf("the log has events after the %d leaves of the checkpoint", size)
+		return fmt.Errorf("the checkpoint at log size %d is out of date: the log has newer events", size)
 	}
 	key := p.outbox.position().Key
 	signer, err := p.clusterSigner(key)
@@ -105,7 +105,7 @@ func (p *Publisher) events(from, to uint64) (list []evidence.Event, beyond bool,
 		return nil
 	})
 	if err != nil {
-		return nil, false, fmt.Errorf("reading the journal of evidence: %w", err)
+		return nil, false, fmt.Errorf("reading the evidence journal: %w", err)
 	}
 	return list, beyond, nil
 }
@@ -144,10 +144,10 @@ func (p *Publisher) cosignStatus(ctx context.Context, note []byte) ([]byte, erro
 		return nil, err
 	}
 	if outdated {
-		return nil, fmt.Errorf("cosigning: the status list covers %d leaves, and the log has later events; ask again with a newer list", opened.Size)
+		return nil, fmt.Errorf("cosigning: the status list covers only %d leaves, but the log has later events; ask again with a newer list", opened.Size)
 	}
 	if sha256.Sum256(list) != opened.Root {
-		return nil, fmt.Errorf("%w: for %d leaves this node has another status list", ErrInconsistent, opened.Size)
+		return nil, fmt.Errorf("%w: at log size %d, this node has a different status list", ErrInconsistent, opened.Size)
 	}
 	return p.cosign(origin, opened.Size, note)
 }
@@ -160,7 +160,7 @@ func (p *Publisher) cosign(origin string, size uint64, note []byte) ([]byte, err
 	}
 	self := build.MemberIndex(members, p.config.Self)
 	if self < 0 {
-		return nil, fmt.Errorf("cosigning: this coordinator is not in the roster that is in force at %d leaves", size)
+		return nil, fmt.Errorf("cosigning: this coordinator is not in the roster for log size %d", size)
 	}
 	return tlog.Cosign(note, tlog.CosignerName(origin, members[self].Name), time.Now().Unix(), p.config.Signer.Sign, p.config.Signer.Public)
 }

@@ -43,7 +43,7 @@ type Sweeper struct{ config Config }
 // New makes a sweeper.
 func New(c Config) (*Sweeper, error) {
 	if c.Retain < Least {
-		return nil, fmt.Errorf("unused blobs would be kept for only %v; want at least %v, or forever", c.Retain, Least)
+		return nil, fmt.Errorf("the retention period for unused blobs is only %v; want at least %v, or forever", c.Retain, Least)
 	}
 	if c.Now == nil {
 		c.Now = time.Now
@@ -124,7 +124,7 @@ func Parse(text string) (time.Duration, error) {
 	}
 	d, err := typed.Duration(text)
 	if err != nil || d < Least {
-		return 0, fmt.Errorf("%q does not say how long to keep files; want forever, days such as 30d, or hours such as 36h, at least %v", text, Least)
+		return 0, fmt.Errorf("%q is not a valid retention period; want forever, days such as 30d, or hours such as 36h, at least %v", text, Least)
 	}
 	return d, nil
 }

@@ -18,7 +18,8 @@ type listing struct {
 	annex bool
 }
 
-// listingsOf returns the manifest of an opening, and its annex if it has one.
+// listingsOf returns the digests of the manifest and, if there is one, the annex of the result that a worker has
+// revealed in o.
 func listingsOf(o *build.Opening) []listing {
 	out := []listing{{Digest: manifestDigest(&o.Summary)}}
 	if o.Annex.Present() {
@@ -27,7 +28,7 @@ func listingsOf(o *build.Opening) []listing {
 	return out
 }
 
-// listed returns the blobs that a listing names, if the account may read it.
+// listed returns the digests in a listing, if the account may read that listing.
 func (b *Blobs) listed(ctx context.Context, account build.ID, l listing) ([]cas.Digest, error) {
 	return l.read(ctx, b.View(account))
 }
@@ -48,7 +49,7 @@ func (l listing) read(ctx context.Context, from cas.Store) ([]cas.Digest, error)
 	return filesOf(m), nil
 }
 
-// filesOf returns the contents of a manifest's files.
+// filesOf returns the digests of a manifest's files.
 func filesOf(m *build.Manifest) (out []cas.Digest) {
 	for i := range m.Outputs {
 		if o := &m.Outputs[i]; o.Type == build.OutputFile {
@@ -66,8 +67,9 @@ func readAnnex(ctx context.Context, from cas.Store, d cas.Digest) (*annex.Annex,
 	return annex.Decode(raw)
 }
 
-// checkOpening returns an error if an opening has row digests or an annex that do not fit its action and what its
-// worker has uploaded. Readers rely on both, once a result is stored.
+// checkOpening returns an error if an opening's row digests or annex do not match the build's action and the
+// worker's upload. The check must happen before the result counts as stored, because readers then trust these
+// digests and the annex.
 func (b *Blobs) checkOpening(ctx context.Context, of *build.Build, worker build.ID, o *build.Opening, u *uploadedResult) error {
 	if len(o.Rows) == 0 && !of.Rules.Has(build.RuleAnnex) {
 		return nil
@@ -77,7 +79,7 @@ func (b *Blobs) checkOpening(ctx context.Context, of *build.Build, worker build.
 		return err
 	}
 	if wanted := a.Annexed && of.Rules.Has(build.RuleAnnex); wanted != o.Annex.Present() {
-		return errors.New("the opening lacks the annex that its action asks for, or has one that it does not ask for")
+		return errors.New("the opening lacks an annex that the action requires, or has an annex that the action does not allow")
 	}
 	if len(o.Rows) == 0 && !o.Annex.Present() {
 		return nil
@@ -102,8 +104,9 @@ func isPrivate(st *raftfsm.State, name string) bool {
 	return ok && pool.Lane == build.LaneHouse
 }
 
-// checkOnce refuses terms without rebuilds for anything but tests, unless they insist. So a program that forgets to set
-// the sampling rate gets no unchecked build.
+// checkOnce refuses terms with a sampling rate of 0, unless t.Once is set or all the actions are tests. A rate of
+// 0 means that no validator rebuilds the action. Without this check, a program that forgot to set the rate would
+// get an unchecked build.
 func (b *Blobs) checkOnce(ctx context.Context, t *build.Terms, a *action.Action) build.Outcome {
 	if t.SamplePPM > 0 || t.Once {
 		return build.Outcome{}
@@ -117,7 +120,7 @@ func (b *Blobs) checkOnce(ctx context.Context, t *build.Terms, a *action.Action)
 	}
 	for _, one := range actions {
 		if !one.Test {
-			return build.Refuse(build.CodeRefused, "a sampling rate of 0 ppm, want 1 to 1000000: only tests may go without rebuilds")
+			return build.Refuse(build.CodeRefused, "the sampling rate is 0 ppm, want 1 to 1000000: only tests may skip rebuilds")
 		}
 	}
 	return build.Outcome{}

@@ -20,15 +20,15 @@ import (
 	"gavel/verify/keys"
 )
 
-// Attestations returns the signed statements of a decided build, one for each opened
-// attempt of the first round or a panel whose result the requester can read. Only the
-// requester and the coordinators may read them, because they contain the command and
-// environment.
+// Attestations returns the signed statements of a decided build. There is one statement for each worker that
+// revealed a result in the first round or on a panel, if the requester can read that result. Only the requester
+// and the coordinators may read the statements, because they contain the command and environment.
 func (s *Server) Attestations(ctx context.Context, in *gavelv1.GetBuildRequest) (*gavelv1.AttestationsResponse, error) {
 	return s.attestations(ctx, in.Build, s.Evidence.Lookup)
 }
 
-// Statements is Attestations without anything from the log, so its cost does not grow with the log.
+// Statements is like Attestations, but reads nothing from the log, so its cost
+// does not grow with the log.
 func (s *Server) Statements(ctx context.Context, id []byte) ([]*gavelv1.Attestation, error) {
 	out, err := s.attestations(ctx, id, func(build.ID) (*publish.Logged, error) { return nil, nil })
 	return out.GetAttestations(), err
@@ -42,13 +42,13 @@ func (s *Server) attestations(ctx context.Context, id []byte, lookup func(build.
 	defer leave()
 	var may bool
 	s.FSM.Read(func(st *raftfsm.State) { may = caller == b.Requester || st.ShareIndex(caller) != 0 })
-	if !may || b.Contest != nil && caller == b.Requester && caller != b.Inputs() { // whoever challenges a build may not read its statements
+	if !may || b.Contest != nil && caller == b.Requester && caller != b.Inputs() { // a challenger may not read the challenged build's statements
 		return nil, status.Error(codes.PermissionDenied, "only the build's requester may read its statements, because they contain the command and environment")
 	}
 	return s.attested(ctx, b, lookup)
 }
 
-// Attested is Attestations for a caller whose right to them is known.
+// Attested is like Attestations, for a caller whose permission is already checked.
 func (s *Server) Attested(ctx context.Context, b *build.Build) (*gavelv1.AttestationsResponse, error) {
 	return s.attested(ctx, b, s.Evidence.Lookup)
 }
@@ -69,7 +69,7 @@ func (s *Server) attested(ctx context.Context, b *build.Build, lookup func(build
 	}
 	a, err := s.Blobs.Action(ctx, b.Inputs(), cas.OfSum(b.Terms.ActionDigest, int64(b.Terms.ActionBytes)))
 	if errors.Is(err, cas.ErrNotFound) && logged != nil {
-		return out, nil // the store was lost, but the log still has its part
+		return out, nil // the store has lost the action, so return only the transparency log's data
 	}
 	if cas.StoreFailed(err) {
 		return nil, err
@@ -101,7 +101,7 @@ func (s *Server) attested(ctx context.Context, b *build.Build, lookup func(build
 	return out, nil
 }
 
-// showLogged adds what the transparency log contains about a build.
+// showLogged adds the transparency log's data about a build.
 func (s *Server) showLogged(out *gavelv1.AttestationsResponse, logged *publish.Logged) error {
 	var g *raftfsm.Genesis
 	s.FSM.Read(func(st *raftfsm.State) { g = st.Genesis() })
@@ -131,8 +131,8 @@ func (s *Server) showLogged(out *gavelv1.AttestationsResponse, logged *publish.L
 	return nil
 }
 
-// attestation derives the statement that the author signed, and bundles it with the
-// signature and, if there is one, its log entry.
+// The method attestation reconstructs the statement that the attempt's worker signed. It bundles the statement
+// with the signature and the log entry, if any.
 func (s *Server) attestation(ctx context.Context, a *action.Action, b *build.Build, attempt *build.Attempt, entry *attest.LogEntry, gone departed) (*gavelv1.Attestation, error) {
 	m, err := s.Blobs.Manifest(ctx, b.Inputs(), manifestDigest(&attempt.Opening.Summary))
 	if err != nil {
@@ -170,9 +170,8 @@ func (s *Server) attestation(ctx context.Context, a *action.Action, b *build.Bui
 	}, nil
 }
 
-// assemble bundles a statement with its author's signature and, if there is one, its log
-// entry. known lists the keys that the author had when it committed; the bundle contains
-// the one that made the signature.
+// assemble bundles a statement with its author's signature and the log entry, if any. `known` lists the keys that
+// the author had when it committed to the result. The bundle contains the key that made the signature.
 func assemble(statement, signature []byte, known [][]byte, entry *attest.LogEntry) (bundle, pkix []byte, err error) {
 	for _, pkix := range known {
 		var public crypto.PublicKey

@@ -7,7 +7,7 @@ import (
 	"gavel/raftfsm/wire"
 )
 
-// showSize fills the declared size, and what a bill of a rate pool is computed from.
+// showSize fills in the declared size, and, in a rate pool, the values from which the bill is computed.
 func showSize(v *gavelv1.Build, b *build.Build, pool *build.Pool) {
 	s := b.Terms.Size
 	if v.LimitMillis = pool.LimitMillis(&b.Terms); s.Declared() {
@@ -23,7 +23,8 @@ func showSize(v *gavelv1.Build, b *build.Build, pool *build.Pool) {
 	}
 }
 
-// showWork fills the times of an attempt. It is called only after the verdict.
+// showWork fills in how long an attempt ran, and for how much of that time the worker is paid. It is called only
+// after the verdict.
 func showWork(s *gavelv1.Attempt, b *build.Build, a *build.Attempt, d directory) {
 	if a.State == build.AttemptOpened {
 		s.WorkedMillis = int64(a.Opening.Work.Millis)

@@ -17,11 +17,11 @@ import (
 	"gavel/raftfsm/escrow"
 )
 
-// Blobs is the farm's store with the rules about who may read and write what. A requester
-// may store anything, and reads what it stored and what was delivered to it. A worker reads
-// the blobs of the actions that it is assigned, and stores only the outputs that the farm
-// asks it to upload, or that it has committed to or signed where private pools give results early. So
-// no other output is in the store before the verdict.
+// Blobs is the farm's store with its access rules. A requester may store anything, and may read its own uploads
+// and its delivered results. A worker may read the blobs of its assigned actions, and may store only the outputs
+// that the farm requests. If the farm returns results before the verdict in private pools, a worker may also store
+// the outputs of such a result, once it has committed to the result or signed it. No other output reaches the
+// store before the verdict.
 type Blobs struct {
 	store      Store
 	accounts   *scope.Users // the blobs that each account uploaded or was granted
@@ -30,7 +30,8 @@ type Blobs struct {
 	fsm        *raftfsm.FSM
 	reaches    *scope.Reaches
 
-	// Room, unless nil, returns an error if the store has no room for a client's upload. Set it before the first one.
+	// Room, unless nil, returns an error if the store has no room for a client's
+	// upload. Set it before the first upload.
 	Room func(context.Context, cas.Digest) error
 
 	early   earlyResults
@@ -38,20 +39,20 @@ type Blobs struct {
 	salts   saltPasses
 
 	rights *lru.Cache[build.ID, *rights]         // by account
-	sets   *lru.Cache[listing, map[blobKey]bool] // the blobs of listings that are being uploaded
+	sets   *lru.Cache[listing, map[blobKey]bool] // the blobs that each manifest or annex names, cached during uploads
 
 	commands *lru.Cache[cas.Digest, command] // by action
 }
 
-// rights is what an account may do, by the farm state at an index.
+// rights holds an account's permissions, derived from the farm state at one Raft index.
 type rights struct {
 	index   uint64
 	actions []assignedAction
-	uploads []listing // that it is asked to upload
-	images  []string  // platforms of its assignments
+	uploads []listing // the manifests and annexes of the results that the account must upload
+	images  []string  // the platforms of the account's assignments
 	worker  bool
-	job     bool // of a CI system
-	writes  bool // whether it may store anything, as a requester or admin
+	job     bool // the account belongs to a CI job
+	writes  bool // the account is a requester or an admin, and may store anything
 }
 
 // blobKey is a digest without pointers, which saves memory and the garbage collector's time.
@@ -68,18 +69,18 @@ type assignedAction struct {
 	action    cas.Digest
 }
 
-// ImageStore stores the images' blobs, apart from those of builds, so that blobs that no
-// image needs can be deleted. disk.Store implements it.
+// ImageStore stores the images' blobs. These blobs are kept apart from build blobs, so that unused
+// image blobs can be deleted. disk.Store implements it.
 type ImageStore interface {
 	cas.Store
 	Collect(ctx context.Context, unwanted func(hash string, info fs.FileInfo) bool, dry bool) (blobs int, bytes int64, err error)
 }
 
-// NewBlobs adds the rules to a store. accounts records on disk which blobs each account
+// NewBlobs adds the access rules to a store. accounts records on disk which blobs each account
 // uploaded or was granted. registry lists the images, whose blobs are in imageBlobs.
 func NewBlobs(store Store, accounts scope.Access, registry *images.Registry, imageBlobs ImageStore, fsm *raftfsm.FSM) *Blobs {
 	users := &scope.Users{Access: accounts}
-	derived, _ := lru.New[build.ID, *rights](maxRights) // they fail only without a size
+	derived, _ := lru.New[build.ID, *rights](maxRights) // these fail only if the size is not positive
 	sets, _ := lru.New[listing, map[blobKey]bool](maxUploadSets)
 	commands, _ := lru.New[cas.Digest, command](maxCommands)
 	return &Blobs{
@@ -88,12 +89,12 @@ func NewBlobs(store Store, accounts scope.Access, registry *images.Registry, ima
 	}
 }
 
-// Access returns the rules for the gRPC server of the blob store.
+// Access returns the access rules for the blob store's gRPC server.
 func (b *Blobs) Access() scope.Access {
 	return scope.WithLeases(b.accounts, b.mayRead, b.mayWrite)
 }
 
-// mayRead reports whether d belongs to an action that the account is assigned.
+// mayRead reports whether d belongs to an action assigned to the account.
 func (b *Blobs) mayRead(ctx context.Context, account [32]byte, d cas.Digest) (bool, error) {
 	r := b.rightsOf(account)
 	for _, l := range append(b.errands.actionsOf(account), r.actions...) {
@@ -115,7 +116,7 @@ func (b *Blobs) mayWrite(ctx context.Context, account [32]byte, d cas.Digest) er
 		return b.room(ctx, d)
 	}
 	if !r.worker {
-		return fmt.Errorf("%w: only requesters and workers with a result to deliver store blobs: open an account first", scope.ErrDenied)
+		return fmt.Errorf("%w: this key may not store blobs. Only requesters, and workers that must deliver a result, may store them: open an account first", scope.ErrDenied)
 	}
 	uploads := slices.Concat(b.errands.uploadsOf(account), b.earlyUploads(account), r.uploads)
 	for _, l := range uploads {
@@ -132,7 +133,7 @@ func (b *Blobs) mayWrite(ctx context.Context, account [32]byte, d cas.Digest) er
 			return nil
 		}
 	}
-	return fmt.Errorf("%w: no result that this worker is asked to upload names blob %s (upload the manifest before its blobs)", scope.ErrDenied, d)
+	return fmt.Errorf("%w: blob %s does not belong to a result that this worker must upload (upload the manifest before its blobs)", scope.ErrDenied, d)
 }
 
 func (b *Blobs) room(ctx context.Context, d cas.Digest) error {
@@ -142,14 +143,14 @@ func (b *Blobs) room(ctx context.Context, d cas.Digest) error {
 	return b.Room(ctx, d)
 }
 
-// rightsOf returns an account's rights. It derives them once for each index of the state.
+// rightsOf returns an account's rights. The rights are cached until this node applies the next Raft entry.
 func (b *Blobs) rightsOf(account build.ID) *rights {
 	account = b.AccountOf(account)
 	index, _ := b.fsm.Applied()
 	if known, ok := b.rights.Get(account); ok && known.index == index {
 		return known
 	}
-	r := &rights{index: index} // if the state is newer already, the rights are derived again next time
+	r := &rights{index: index} // if an entry is applied meanwhile, this index is stale and the next call derives the rights again
 	b.fsm.Read(func(st *raftfsm.State) { r.derive(st, account) })
 	b.rights.Add(account, r)
 	return r
@@ -188,7 +189,7 @@ func manifestDigest(of *build.Summary) cas.Digest {
 	return cas.OfSum(of.Content, int64(of.ManifestBytes))
 }
 
-// outputs returns the blobs in a listing that the account has uploaded.
+// outputs returns the set of blobs that a listing names. The account must have uploaded the listing.
 func (b *Blobs) outputs(ctx context.Context, account build.ID, l listing) (map[blobKey]bool, error) {
 	if set, ok := b.sets.Get(l); ok {
 		return set, nil

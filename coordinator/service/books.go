@@ -14,7 +14,7 @@ type booksServer struct {
 	*Server
 }
 
-// Read returns the caller's part of the books.
+// Read returns the part of the farm's accounting records that the caller may see.
 func (s booksServer) Read(ctx context.Context, in *gavelv1.BooksRequest) (out *gavelv1.BooksResponse, _ error) {
 	caller, err := s.Caller(ctx)
 	if err != nil {

@@ -14,7 +14,7 @@ import (
 	"gavel/raftfsm/wire"
 )
 
-// GetBuild returns the present view of a build, and why it waits.
+// GetBuild returns the current view of a build, and the reasons why it is waiting.
 func (s *Server) GetBuild(ctx context.Context, in *gavelv1.GetBuildRequest) (*gavelv1.Build, error) {
 	caller, b, leave, err := s.ask(ctx, s.pending, in.Build)
 	if err != nil {
@@ -26,7 +26,7 @@ func (s *Server) GetBuild(ctx context.Context, in *gavelv1.GetBuildRequest) (*ga
 	return v, nil
 }
 
-// ViewFor returns a caller's view of a build. The caller of ViewFor must have its own copy of b.
+// ViewFor returns a caller's view of a build. The argument b must be a copy that is not shared with the farm state.
 func (s *Server) ViewFor(caller build.ID, b *build.Build) *gavelv1.Build {
 	var v *gavelv1.Build
 	index, _ := s.FSM.Applied()
@@ -36,8 +36,8 @@ func (s *Server) ViewFor(caller build.ID, b *build.Build) *gavelv1.Build {
 	return v
 }
 
-// WatchBuild sends a build at once and after every change that the caller may see, until it
-// has settled. It skips states that pass faster than the caller reads.
+// WatchBuild sends a build's view at once, and again after every change that the caller may see, until
+// the build has settled. It skips intermediate states if the caller reads too slowly.
 func (s *Server) WatchBuild(in *gavelv1.GetBuildRequest, stream grpc.ServerStreamingServer[gavelv1.Build]) error {
 	caller, b, leave, err := s.ask(stream.Context(), s.streams, in.Build)
 	if err != nil {
@@ -47,7 +47,8 @@ func (s *Server) WatchBuild(in *gavelv1.GetBuildRequest, stream grpc.ServerStrea
 	return s.watch(stream.Context(), caller, b, stream.Send)
 }
 
-// FollowBuild is WatchBuild for an account. The caller bounds how many run at once.
+// FollowBuild is like WatchBuild, for a given account. The caller must limit the number of concurrent
+// calls.
 func (s *Server) FollowBuild(ctx context.Context, account, id build.ID, send func(*gavelv1.Build) error) error {
 	b, err := s.find(ctx, id)
 	if err != nil {
@@ -89,13 +90,13 @@ func (s *Server) watch(ctx context.Context, caller build.ID, b *build.Build, sen
 	}
 }
 
-// changedView returns the view of a build in the state if it differs from last, else nil.
+// changedView returns a build's current view from the farm state, or nil if the view equals `last`.
 func (s *Server) changedView(caller, id build.ID, last *gavelv1.Build) (now *gavelv1.Build, err error) {
 	s.FSM.Read(func(st *raftfsm.State) {
 		b, ok := st.Build(id)
 		if !ok {
 			if last != nil {
-				err = status.Error(codes.Aborted, "the build has moved to the archive: ask again")
+				err = status.Error(codes.Aborted, "the build has moved to the archive: repeat the request")
 			}
 			return
 		}
@@ -109,7 +110,8 @@ func (s *Server) changedView(caller, id build.ID, last *gavelv1.Build) (now *gav
 		return nil, err
 	}
 	if last != nil {
-		// A change that the caller may not see must not cause a message either.
+		// Send nothing if only the Raft index differs. A message would tell the caller that a hidden part of the
+		// build has changed.
 		now.RaftIndex = last.RaftIndex
 		if proto.Equal(now, last) {
 			return nil, nil

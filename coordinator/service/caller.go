@@ -10,12 +10,13 @@ import (
 
 type callerKey struct{}
 
-// loggedKey names the *atomic.Pointer[build.Build] that holds what findLogged has read last for a context.
+// loggedKey is the context key of an *atomic.Pointer[build.Build] that caches
+// the last build that findLogged read.
 type loggedKey struct{}
 
-// As returns a context for calls from inside this process on behalf of a key, which is named by its
-// AccountID. The caller has checked who holds the key. Every call still looks up the key's account, so
-// a revoked key is refused. The zero id stands for a reader without an account.
+// As returns a context for in-process calls on behalf of a key. The argument `key` is the AccountID of that key.
+// Authenticate the key's holder before you call As. Every call still looks up the key's account, so a revoked key
+// is refused. The zero id stands for a reader without an account.
 func As(ctx context.Context, key build.ID) context.Context {
 	ctx = context.WithValue(ctx, loggedKey{}, new(atomic.Pointer[build.Build]))
 	return context.WithValue(ctx, callerKey{}, key)

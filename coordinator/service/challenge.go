@@ -10,8 +10,8 @@ import (
 	"gavel/raftfsm/wire"
 )
 
-// checkChallenge checks what Apply cannot check: that the inputs of the old build are still
-// in the store, so that a panel can build it again.
+// checkChallenge checks that the inputs of the challenged build are still in the store, so that a panel can repeat
+// the build. The check is made here because the state machine's Apply has no access to the store.
 func (s *Server) checkChallenge(ctx context.Context, m *build.Command) (build.Outcome, error) {
 	var p build.Challenge
 	if err := wire.Decode(m.Payload, &p); err != nil {
@@ -26,7 +26,7 @@ func (s *Server) checkChallenge(ctx context.Context, m *build.Command) (build.Ou
 		}
 	})
 	if known || outcome.Code != build.Done {
-		return outcome, nil // a repeated challenge names the same build
+		return outcome, nil // a challenge that was sent before needs no check: it gets the same build again
 	}
 	_, outcome, err := s.runnable(ctx, &build.Terms{Pool: claim.Pool, Platform: claim.Platform})
 	if err != nil || outcome.Code != build.Done {
@@ -37,13 +37,14 @@ func (s *Server) checkChallenge(ctx context.Context, m *build.Command) (build.Ou
 		return build.Outcome{}, nil
 	}
 	if outcome, err = submissionError(ctx, err); err == nil {
-		outcome = build.Refuse(build.CodeRefused, "the build's inputs are no longer all in the farm's store, so no worker could build it again (gavel rebuild can use inputs from elsewhere): %s", outcome.Detail)
+		outcome = build.Refuse(build.CodeRefused, "some of the build's inputs are no longer in the farm's store, so no worker can run the build again (gavel rebuild can use inputs from elsewhere): %s", outcome.Detail)
 	}
 	return outcome, err
 }
 
-// showContest adds the challenge of a result, and whether the result was withdrawn. Members
-// of the panel must not see the challenge, because they could then repeat the old result.
+// showContest adds a build's challenge to the view, and says whether the result was withdrawn. Members of the
+// panel must not see the challenge, because they could then copy the challenged result instead of running the
+// build.
 func showContest(v *gavelv1.Build, b *build.Build, d directory) {
 	if w, ok := d.Withdrawn(b.ID); ok {
 		v.WithdrawnBy = raw(w.Challenge)

@@ -38,12 +38,12 @@ func readManifest(ctx context.Context, from cas.Store, d cas.Digest) (*build.Man
 	return &m, nil
 }
 
-// Stored checks that the outputs of an opened attempt are in the store and were all
-// uploaded by the attempt's worker. It then keeps the blobs of its statement and lets the
-// requester read the outputs. The worker must have uploaded the blobs itself, because
-// otherwise it could name the digest of somebody else's blob as an output and so reveal
-// that blob. A crash in between may leave some of the outputs readable, which the requester
-// may read after the verdict anyway.
+// Stored checks that the outputs of an opened attempt are in the store, and that the attempt's worker
+// uploaded all of them. Stored then copies the blobs of the attempt's statement to the kept store, and
+// lets the requester read the outputs. The worker must have uploaded the blobs itself. Otherwise a
+// worker could reveal another account's blob by listing that blob's digest as an output. A crash
+// during the call may leave some outputs readable. That is harmless, because the requester may read
+// them after the verdict anyway.
 func (b *Blobs) Stored(ctx context.Context, of *build.Build, attempt int) error {
 	a := &of.Attempts[attempt]
 	if of.Verdict == 0 || a.State != build.AttemptOpened {
@@ -65,22 +65,22 @@ func (b *Blobs) Stored(ctx context.Context, of *build.Build, attempt int) error 
 	return nil
 }
 
-// checkedRows returns the rows of a shift and their results, or an error if the opening's row digests are not theirs.
-// All rows of a shift that failed as a whole count as stopped at a limit.
+// checkedRows returns the rows of a shift and their results, or an error if the opening's row digests do not match
+// them. If the whole shift failed, each row gets a result which says that the row was stopped at a resource limit.
 func (b *Blobs) checkedRows(ctx context.Context, shift *action.Action, worker build.ID, o *build.Opening, m *build.Manifest) ([]*action.Action, []*build.Manifest, error) {
 	rows, err := shift.ReadRows(func(d cas.Digest) ([]byte, error) { return cas.ReadAll(ctx, b.store, d) })
 	if err != nil {
-		return nil, nil, fmt.Errorf("reading the rows that the opening has digests of: %w", err)
+		return nil, nil, fmt.Errorf("reading the shift's rows to check their digests: %w", err)
 	}
 	if len(o.Rows) == 0 && (m.Status != build.StatusExited || m.ExitCode != 0) {
 		return rows, annex.Failed(len(rows)), nil
 	}
 	results, err := action.Split(m, len(rows), func(d cas.Digest) ([]byte, error) { return b.Ends(ctx, worker, d) })
 	if err != nil {
-		return nil, nil, fmt.Errorf("reading the rows that the opening has digests of: %w", err)
+		return nil, nil, fmt.Errorf("reading the shift's rows to check their digests: %w", err)
 	}
 	if !slices.Equal(o.Rows, action.RowDigests(rows, results)) {
-		return nil, nil, errors.New("the row digests in the opening are not those of the manifest")
+		return nil, nil, errors.New("the row digests in the opening do not match the manifest")
 	}
 	return rows, results, nil
 }
@@ -99,7 +99,7 @@ func (e *missingError) Error() string {
 type uploadedResult struct {
 	manifest *build.Manifest
 	annex    *annex.Annex // nil if there is none
-	blobs    []cas.Digest // these two, and all that they name
+	blobs    []cas.Digest // the manifest, the annex, and all blobs that they list
 }
 
 // uploaded returns the result of an opening, if the worker has uploaded all of its blobs.
@@ -110,7 +110,7 @@ func (b *Blobs) uploaded(ctx context.Context, worker build.ID, o *build.Opening)
 		return nil, err
 	}
 	if u.manifest.Summarise() != o.Summary {
-		return nil, fmt.Errorf("manifest %s is not the one that was committed to", digest)
+		return nil, fmt.Errorf("manifest %s does not match the worker's commitment", digest)
 	}
 	u.blobs = append(filesOf(u.manifest), digest)
 	if o.Annex.Present() {
@@ -131,8 +131,8 @@ func (b *Blobs) uploaded(ctx context.Context, worker build.ID, o *build.Opening)
 	return u, nil
 }
 
-// Deliver checks that the outputs of an assignment are uploaded. It returns when enough
-// coordinators have signed this. It may be repeated.
+// Deliver checks that the outputs of an assignment are uploaded. It returns when enough coordinators
+// have signed that the outputs are stored. The call is safe to repeat.
 func (s *Server) Deliver(ctx context.Context, in *gavelv1.DeliverRequest) (*gavelv1.DeliverResponse, error) {
 	caller, err := s.Caller(ctx)
 	if err != nil {
@@ -171,13 +171,14 @@ func (s *Server) Deliver(ctx context.Context, in *gavelv1.DeliverRequest) (*gave
 		return nil, status.Errorf(codes.FailedPrecondition, "the outputs are not complete: %v", err)
 	}
 	if err := s.Duties.CollectStored(ctx, id, lease); err != nil {
-		return nil, status.Errorf(codes.Aborted, "gathering the coordinators' signatures: %v: repeat it", err)
+		return nil, status.Errorf(codes.Aborted, "gathering the coordinators' signatures: %v: try again", err)
 	}
 	return &gavelv1.DeliverResponse{Stored: true}, nil
 }
 
-// opened returns a decided build and the index of the caller's attempt. It waits a little,
-// because this coordinator may be behind the one that asked the worker for the outputs.
+// The method opened returns a build and the index of the worker's attempt, once the build has a verdict and the
+// worker has revealed its result. It waits briefly for that, because this coordinator may lag behind the
+// coordinator that asked the worker for the outputs.
 func (s *Server) opened(ctx context.Context, id, lease, worker build.ID) (*build.Build, int, error) {
 	patience := time.NewTimer(appearTimeout)
 	defer patience.Stop()
@@ -199,7 +200,7 @@ func (s *Server) opened(ctx context.Context, id, lease, worker build.ID) (*build
 		select {
 		case <-changed:
 		case <-patience.C:
-			return nil, 0, status.Error(codes.FailedPrecondition, "no outputs of this assignment are to be delivered now")
+			return nil, 0, status.Error(codes.FailedPrecondition, "this assignment is not expected to deliver outputs now")
 		case <-ctx.Done():
 			return nil, 0, status.FromContextError(ctx.Err()).Err()
 		}

@@ -15,16 +15,18 @@ import (
 )
 
 const (
-	// demandLasts is how long a front end's report counts. It reports every second while actions wait.
+	// demandLasts is how long a front end's report is valid. A front end reports
+	// every second while actions wait.
 	demandLasts = 3 * time.Second
-	// maxReporting bounds the accounts whose reports count, and maxSources the front ends of each.
+	// maxReporting is the maximum number of accounts whose reports count. maxSources is the maximum number
+	// of front ends per account.
 	maxReporting = 1024
 	maxSources   = 64
-	// maxReportedSlots bounds what one report adds to a pool.
+	// maxReportedSlots limits the slots that one report adds to a pool.
 	maxReportedSlots = 1 << 16
 )
 
-// demand holds what waits at the front ends that talk to this coordinator.
+// demand holds the reports of queued actions from the front ends that use this coordinator.
 type demand struct {
 	mu      sync.Mutex
 	reports map[build.ID]map[uint64]report // by account and source
@@ -40,7 +42,7 @@ type demandServer struct {
 	server *Server
 }
 
-// Report takes the report of a front end away from the coordinators.
+// Report accepts the report of a front end that runs outside the coordinators.
 func (d demandServer) Report(ctx context.Context, in *gavelv1.DemandReport) (*gavelv1.DemandResponse, error) {
 	caller, err := d.server.Caller(ctx)
 	if err != nil {
@@ -49,11 +51,12 @@ func (d demandServer) Report(ctx context.Context, in *gavelv1.DemandReport) (*ga
 	return &gavelv1.DemandResponse{}, d.server.TakeDemand(caller, in)
 }
 
-// TakeDemand takes the report of an account's front end. Actions wait there only behind builds of the account. So the
-// report of an account without any is ignored, and nobody has machines started for nothing.
+// TakeDemand accepts the report of an account's front end. A front end queues actions only while the account has
+// builds in progress. So a report from an account without builds is ignored, and cannot cause machines to be started
+// needlessly.
 func (s *Server) TakeDemand(account build.ID, in *gavelv1.DemandReport) error {
 	if len(in.Slots) > raftfsm.MaxPools {
-		return status.Errorf(codes.InvalidArgument, "a report about %d pools, at most %d", len(in.Slots), raftfsm.MaxPools)
+		return status.Errorf(codes.InvalidArgument, "the report covers %d pools, at most %d are allowed", len(in.Slots), raftfsm.MaxPools)
 	}
 	r := report{map[string]uint32{}, s.now()}
 	s.FSM.Read(func(st *raftfsm.State) {
@@ -73,7 +76,7 @@ func (s *Server) TakeDemand(account build.ID, in *gavelv1.DemandReport) error {
 		return nil
 	}
 	if _, known := own[in.Source]; !known && len(own) >= maxSources || own == nil && len(d.reports) >= maxReporting {
-		return later(codes.ResourceExhausted, "this coordinator counts the queues of %d accounts, and %d of each", maxReporting, maxSources)
+		return later(codes.ResourceExhausted, "too many queue reports: this coordinator tracks at most %d accounts, with at most %d sources each", maxReporting, maxSources)
 	}
 	if own == nil {
 		own = map[uint64]report{}
@@ -83,7 +86,7 @@ func (s *Server) TakeDemand(account build.ID, in *gavelv1.DemandReport) error {
 	return nil
 }
 
-// forget drops old reports. d.mu is held.
+// forget drops old reports. The caller must hold d.mu.
 func (d *demand) forget(now time.Time) {
 	maps.DeleteFunc(d.reports, func(_ build.ID, own map[uint64]report) bool {
 		maps.DeleteFunc(own, func(_ uint64, r report) bool { return now.Sub(r.at) >= demandLasts })
@@ -91,7 +94,7 @@ func (d *demand) forget(now time.Time) {
 	})
 }
 
-// sum adds the reports up, by pool.
+// sum returns the total number of reported slots for each pool.
 func (d *demand) sum(now time.Time) map[string]uint64 {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -107,8 +110,8 @@ func (d *demand) sum(now time.Time) map[string]uint64 {
 	return sum
 }
 
-// SlotsWanted returns for each pool how many slots it could use now: for its builds, and for the actions that wait at
-// the front ends of all coordinators that answer.
+// SlotsWanted returns how many slots each pool could use now. It counts the pool's builds and the actions queued at
+// the front ends of all reachable coordinators.
 func (s *Server) SlotsWanted(ctx context.Context) (wanted map[string]uint64) {
 	queued := s.demand.sum(s.now())
 	for _, answer := range s.askPeers(ctx, &gavelv1.StatusRequest{Queued: true}) {

@@ -8,10 +8,12 @@ import (
 	"gavel/raftfsm/wire"
 )
 
-// departed has those parties of a settled build whose records the farm state has closed.
+// departed holds the names and keys of a settled build's workers, by id. It is needed when some of these workers
+// have since been removed from the farm state.
 type departed map[build.ID]build.Party
 
-// anyDeparted says that a settled build names a worker whom the farm state no longer has.
+// anyDeparted reports whether a settled build names a worker that is no longer
+// in the farm state.
 func anyDeparted(st *raftfsm.State, b *build.Build) bool {
 	return b.State == build.Settled && slices.ContainsFunc(b.Named(), func(id build.ID) bool {
 		_, known := st.Worker(id)
@@ -19,7 +21,8 @@ func anyDeparted(st *raftfsm.State, b *build.Build) bool {
 	})
 }
 
-// departedOf reads them from the build's transcript in the log. It returns none if the log does not have that.
+// departedOf reads a build's workers from the build's transcript in the transparency log. It returns nothing if
+// all these workers are still in the farm state, or if the log lacks the transcript.
 func (s *Server) departedOf(b *build.Build) departed {
 	var some bool
 	if s.FSM.Read(func(st *raftfsm.State) { some = anyDeparted(st, b) }); !some {
@@ -43,7 +46,8 @@ func (s *Server) departedOf(b *build.Build) departed {
 	return out
 }
 
-// withDeparted is a directory that also knows the departed workers of one build.
+// withDeparted is a directory that can also look up those workers of one build that have been removed from the
+// farm state.
 type withDeparted struct {
 	directory
 	of      *build.Build
@@ -58,8 +62,8 @@ func (d withDeparted) Worker(id build.ID) (*build.Worker, bool) {
 	return d.directory.Worker(id)
 }
 
-// Name implements directory. A worker keeps the name under which it worked. Lists do not read the log, so they call
-// a departed worker by its id.
+// Name implements directory. A removed worker is shown with the name that it had during the build. That name comes
+// from the transparency log. Build lists do not read the log, so they show the worker's id instead.
 func (d withDeparted) Name(id build.ID) string {
 	if w, ok := d.Worker(id); ok {
 		return w.Name

@@ -11,7 +11,8 @@ import (
 	"gavel/raftfsm/build"
 )
 
-// command is what the history of a command needs to know of an action.
+// command holds the facts about an action that are needed to find earlier
+// builds of the same command.
 type command struct {
 	key      build.ID // sizing.Key; zero if the store has lost the action
 	withheld bool
@@ -24,8 +25,9 @@ type candidate struct {
 	own    bool
 }
 
-// earlierBuilds lists the caller's decided builds of one command, newest first. A CI job has a new account each time,
-// so it also gets those of other jobs whose commands are public.
+// earlierBuilds lists the caller's decided builds of one command, newest first. A CI job has a new account each
+// time, so a job's list also includes the builds of other jobs, except builds whose commands are withheld from the
+// public.
 func (s *Server) earlierBuilds(ctx context.Context, key []byte, limit int) (*gavelv1.ListBuildsResponse, error) {
 	caller, leave, err := s.admit(ctx, s.pending)
 	if err != nil {
@@ -59,8 +61,9 @@ func (s *Server) earlierBuilds(ctx context.Context, key []byte, limit int) (*gav
 	return out, nil
 }
 
-// candidates returns the builds that an account's history may have, newest first. The farm state forgets the rule of a
-// job whose account is closed, so all closed accounts count.
+// candidates returns the builds that may belong to an account's history, newest first. For a CI job these include
+// the builds of running jobs with the same CI rule. They also include the builds of all finished jobs, because the
+// farm state no longer knows which rule a finished job had.
 func candidates(st *raftfsm.State, account build.ID) (out []candidate) {
 	job, isJob := st.Job(account)
 	for _, b := range st.Builds() {
@@ -79,7 +82,7 @@ func candidates(st *raftfsm.State, account build.ID) (out []candidate) {
 	return out
 }
 
-// commandOf reads an action that the farm has accepted, and remembers its command.
+// commandOf reads an action that the farm has accepted, and returns and caches the facts about its command.
 func (b *Blobs) commandOf(ctx context.Context, d cas.Digest) (c command) {
 	var a *action.Action
 	raw, encoded, err := readEncoded(ctx, b.store, d)

@@ -19,24 +19,23 @@ import (
 	"gavel/raftfsm/wire"
 )
 
-// earlyResults are results that builders have committed to and that their requesters can read
-// before the verdict. The commitment is in the farm state, so a builder cannot tell its requester
-// one thing and the validators another. They are forgotten when this process ends: whoever waits
-// for one then waits for the verdict.
+// earlyResults holds the results that requesters can read before the verdict. The builder's commitment is already
+// in the farm state, so the builder cannot give the requester one result and the validators another. The results
+// are held only in memory. If this process restarts, a waiting client gets its result only with the verdict.
 type earlyResults struct {
 	mu     sync.Mutex
 	builds map[build.ID]early
-	stayed int // how many were left when those of ended builds were last forgotten
+	stayed int // number of results that remained after the last cleanup
 }
 
-// early is such a result.
+// early is one result that its requester may read before the verdict.
 type early struct {
 	worker   build.ID
 	listings []listing // the manifest, and the annex if there is one
 	ready    bool      // all outputs are in the store
 }
 
-// maxEarly is how many more results are noted before those of ended builds are forgotten.
+// maxEarly is how many results are added before the next cleanup drops the results of decided builds.
 const maxEarly = 1024
 
 func (e *earlyResults) of(id build.ID) (early, bool) {
@@ -46,7 +45,7 @@ func (e *earlyResults) of(id build.ID) (early, bool) {
 	return r, ok
 }
 
-// put remembers a result, and returns the builds of all if they have become many.
+// put stores a result. If a cleanup is due, put returns the build ids of all stored results.
 func (e *earlyResults) put(id build.ID, r early) (many []build.ID) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
@@ -71,7 +70,8 @@ func (e *earlyResults) forget(ids []build.ID) {
 	e.stayed = len(e.builds)
 }
 
-// committedBy lists what a worker has committed to and not uploaded yet: its listings, by build.
+// committedBy returns the manifest and annex of each result that a worker has committed to but has not completely
+// uploaded. The map's keys are build ids.
 func (e *earlyResults) committedBy(worker build.ID) map[build.ID][]listing {
 	e.mu.Lock()
 	defer e.mu.Unlock()
@@ -94,8 +94,9 @@ func (b *Blobs) earlyUploads(worker build.ID) (out []listing) {
 	return out
 }
 
-// remember notes an early result, and forgets those of ended builds if there are many. The lock of the
-// results must not be held while the farm state is read, because readers of the state take it.
+// remember stores an early result, and occasionally drops the results of decided builds. The method must not hold
+// b.early.mu while it reads the farm state. Other code takes the two locks in the opposite order, so that could
+// deadlock.
 func (b *Blobs) remember(id build.ID, r early) {
 	if many := b.early.put(id, r); len(many) > 0 {
 		b.early.forget(slices.DeleteFunc(many, func(id build.ID) bool { return !b.decided(id) }))
@@ -111,7 +112,8 @@ func (b *Blobs) decided(id build.ID) (decided bool) {
 	return decided
 }
 
-// askEarly asks a worker of a private pool for early results and direct answers, if this farm gives them.
+// askEarly sets the flags in `a` that ask a worker of a private pool to deliver its results before the verdict,
+// and to give direct answers. Each flag is set only if this farm has enabled that feature.
 func (s *Server) askEarly(st *raftfsm.State, worker build.ID, a *gavelv1.Assignments) *gavelv1.Assignments {
 	if !s.Early {
 		return a
@@ -126,14 +128,14 @@ func (s *Server) askEarly(st *raftfsm.State, worker build.ID, a *gavelv1.Assignm
 	return a
 }
 
-// earlyResult returns the manifest and the annex that a caller can read before the verdict, if it can.
+// earlyResult returns a build's manifest and annex, and reports whether the caller may read them before the verdict.
 func (s *Server) earlyResult(caller build.ID, b *build.Build) (listings []listing, ok bool) {
 	r, _ := s.Blobs.early.of(b.ID)
 	a := b.Builder()
 	return r.listings, r.ready && b.Verdict == 0 && caller == b.Requester && a != nil && a.Worker == r.worker
 }
 
-// view returns what a caller may see of a build.
+// view returns the part of a build that a caller may see.
 func (s *Server) view(caller build.ID, b *build.Build, st *raftfsm.State) *gavelv1.Build {
 	return s.viewWith(nil, caller, b, st)
 }
@@ -149,15 +151,17 @@ func (s *Server) viewWith(gone departed, caller build.ID, b *build.Build, st *ra
 	return v
 }
 
-// DeliverEarly stores what a builder has committed to, and lets its requester read it. Outputs that
-// do not come with the call must have been uploaded; the worker may do so after the first call.
+// DeliverEarly stores the result that a builder has committed to, and lets the requester read it. Outputs that are
+// not in the call must be uploaded separately. The first call permits that upload, and the worker calls
+// DeliverEarly again when the upload is done.
 func (s *Server) DeliverEarly(ctx context.Context, in *gavelv1.DeliverEarlyRequest) (*gavelv1.DeliverEarlyResponse, error) {
 	caller, b, leave, err := s.ask(ctx, s.pending, in.Build)
 	if err != nil {
 		return nil, err
 	}
 	defer leave()
-	// Others are refused before their opening is looked at. This node may be behind, so it asks again below.
+	// Refuse other workers before decoding their opening. This node may be
+	// behind, so the check is repeated below.
 	if assignment, err := id32("lease", in.Lease); err == nil {
 		if a := attemptFor(b, assignment, caller); a != nil && a.Worker != caller {
 			return nil, errOtherWorker
@@ -205,19 +209,19 @@ func (s *Server) DeliverEarly(ctx context.Context, in *gavelv1.DeliverEarlyReque
 	return &gavelv1.DeliverEarlyResponse{Delivered: true}, nil
 }
 
-// tellEarly makes a result known to whoever watches its build.
+// tellEarly stores an early result and wakes the watchers of its build.
 func (s *Server) tellEarly(id build.ID, r early) {
 	s.Blobs.remember(id, r)
 	s.FSM.Wake(id)
 }
 
-// committed returns a running build of a private pool, its builder's attempt, and the opening that
-// matches the attempt's commitment. It waits a little for the commitment, because this coordinator
-// may be behind.
+// The method committed checks that an opening matches the commitment of a build's builder. The build must be in a
+// private pool and have no verdict yet. The method returns the build, the builder's attempt and the decoded
+// opening. It waits briefly for the commitment, because this coordinator may be behind.
 func (s *Server) committed(ctx context.Context, caller build.ID, rawBuild, rawAssignment, opening []byte) (*build.Build, *build.Attempt, *build.Opening, error) {
 	fail := func(err error) (*build.Build, *build.Attempt, *build.Opening, error) { return nil, nil, nil, err }
 	if !s.Early {
-		return fail(status.Error(codes.FailedPrecondition, "this farm gives no results before the verdict"))
+		return fail(status.Error(codes.FailedPrecondition, "this farm does not return results before the verdict"))
 	}
 	id, err := id32("build", rawBuild)
 	if err != nil {
@@ -229,7 +233,7 @@ func (s *Server) committed(ctx context.Context, caller build.ID, rawBuild, rawAs
 	}
 	o := &build.Opening{}
 	if err := wire.Decode(opening, o); err != nil {
-		return fail(status.Errorf(codes.InvalidArgument, "the opening: %v", err))
+		return fail(status.Errorf(codes.InvalidArgument, "decoding the commitment's opening: %v", err))
 	}
 	ctx, cancel := context.WithTimeout(ctx, appearTimeout)
 	defer cancel()
@@ -250,14 +254,14 @@ func (s *Server) committed(ctx context.Context, caller build.ID, rawBuild, rawAs
 			a := attemptFor(b, assignment, caller)
 			switch {
 			case !house:
-				return fail(status.Error(codes.FailedPrecondition, "only private pools give results before the verdict"))
+				return fail(status.Error(codes.FailedPrecondition, "only private pools return results before the verdict"))
 			case b.Verdict != 0:
-				return fail(status.Error(codes.FailedPrecondition, "the build has a verdict"))
+				return fail(status.Error(codes.FailedPrecondition, "the build already has a verdict"))
 			case a != nil && (a.Round != build.RoundFirst || a.Seat != 0):
-				return fail(status.Error(codes.PermissionDenied, "only the builder delivers before the verdict"))
+				return fail(status.Error(codes.PermissionDenied, "only the builder may deliver outputs before the verdict"))
 			case a != nil && a.Commitment != build.ID{}:
 				if a.Commitment != o.Commitment(s.cluster, a.Worker, id) {
-					return fail(status.Error(codes.InvalidArgument, "the result is not the one that was committed to"))
+					return fail(status.Error(codes.InvalidArgument, "the result does not match the worker's commitment"))
 				}
 				return b, a, o, nil
 			}
@@ -265,24 +269,24 @@ func (s *Server) committed(ctx context.Context, caller build.ID, rawBuild, rawAs
 		select {
 		case <-changed:
 		case <-ctx.Done():
-			return fail(status.Error(codes.FailedPrecondition, "this coordinator knows no commitment of the assignment"))
+			return fail(status.Error(codes.FailedPrecondition, "this coordinator has not received the worker's commitment for the assignment"))
 		}
 	}
 }
 
-// takeEarly stores the manifest, the annex and the files that come with a call.
+// takeEarly stores the manifest, the annex and the files included in a DeliverEarly request.
 func (b *Blobs) takeEarly(ctx context.Context, worker build.ID, o *build.Opening, in *gavelv1.DeliverEarlyRequest) error {
 	var m build.Manifest
 	if err := wire.Decode(in.Manifest, &m); err != nil {
 		return err
 	}
 	if m.Summarise() != o.Summary {
-		return errors.New("the manifest is not the one that was committed to")
+		return errors.New("the manifest does not match the worker's commitment")
 	}
 	var x *annex.Annex
 	if o.Annex.Present() {
 		if cas.Of(in.Annex) != annex.Digest(&o.Annex) {
-			return errors.New("the annex is not the one that was committed to")
+			return errors.New("the annex does not match the worker's commitment")
 		}
 		var err error
 		if x, err = annex.Decode(in.Annex); err != nil {
@@ -296,8 +300,8 @@ func (b *Blobs) takeEarly(ctx context.Context, worker build.ID, o *build.Opening
 	return errors.Join(scope.NewView(b.store, b.accounts, worker).PutAll(ctx, blobs)...)
 }
 
-// contentsOf returns a manifest, an annex unless it is nil, and files that came with them as blobs. The two must name
-// all of the files. whole says that they name no others.
+// contentsOf returns the blobs for a manifest, an optional annex, and the files sent with them. Every file must be
+// listed in the manifest or the annex. `whole` reports whether all listed files were sent.
 func contentsOf(m *build.Manifest, x *annex.Annex, files [][]byte) (blobs []cas.Content, whole bool, err error) {
 	named, listings := filesOf(m), [][]byte{m.Bytes()}
 	if x != nil {
@@ -310,14 +314,14 @@ func contentsOf(m *build.Manifest, x *annex.Annex, files [][]byte) (blobs []cas.
 	for i, raw := range append(listings, files...) {
 		d := cas.Of(raw)
 		if _, ok := came[d]; !ok && i >= len(listings) {
-			return nil, false, errors.New("the manifest does not name a file that came with it")
+			return nil, false, errors.New("the request contains a file that is not in the manifest")
 		}
 		came[d], blobs = true, append(blobs, cas.Content{Digest: d, Data: raw})
 	}
 	return blobs, !slices.ContainsFunc(named, func(d cas.Digest) bool { return !came[d] }), nil
 }
 
-// Early takes over a result that another coordinator has delivered. This node checks the opening
+// Early accepts a result that was delivered to another coordinator. This node checks the opening
 // against the commitment itself.
 func (n *node) Early(ctx context.Context, in *gavelv1.EarlyRequest) (*gavelv1.EarlyResponse, error) {
 	if _, err := n.Coordinator(ctx); err != nil {

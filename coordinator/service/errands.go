@@ -13,16 +13,17 @@ import (
 	"gavel/raftfsm/build"
 )
 
-// Errand is an action that a worker runs for a direct answer. The farm state does not know of it, so only
-// this coordinator lets the worker read its inputs and store its outputs.
+// Errand is a worker's temporary permission to read an action's inputs and store its outputs. The worker needs it
+// for a direct answer, in which it runs the action before any build is submitted. The farm state has no record of
+// such an action, so the permission is valid only at this coordinator.
 type Errand struct {
 	blobs  *Blobs
 	worker build.ID
 	assignedAction
-	result *build.Opening // its summary and annex; nil unless the worker is to upload its files; guarded by errands.mu
+	result *build.Opening // the result's summary and annex; set only while the worker must upload files; guarded by errands.mu
 }
 
-// errands are those that have not ended.
+// errands holds the workers' temporary permissions (see Errand) that have not been revoked yet.
 type errands struct {
 	mu sync.Mutex
 	of map[build.ID][]*Errand // by worker
@@ -54,8 +55,9 @@ func InPrivatePool(st *raftfsm.State, account build.ID) bool {
 	return ok && isPrivate(st, w.Pool)
 }
 
-// Errand lets a worker read the blobs of a requester's action, until the errand is ended. The requester must have
-// all of them, because the worker may have those of other accounts in its cache.
+// Errand lets a worker read the blobs of a requester's action, until End is called on the returned value. The
+// requester must own all the blobs. Otherwise the action could name another account's blob, and read it from the
+// worker's cache.
 func (b *Blobs) Errand(ctx context.Context, worker, requester build.ID, action cas.Digest) (*Errand, error) {
 	if err := b.Holds(ctx, requester, action); err != nil {
 		return nil, err
@@ -70,7 +72,7 @@ func (b *Blobs) Errand(ctx context.Context, worker, requester build.ID, action c
 	return x, nil
 }
 
-// End takes the worker's rights away.
+// End revokes the worker's access to the action's inputs and outputs.
 func (x *Errand) End() {
 	e := &x.blobs.errands
 	e.mu.Lock()
@@ -80,13 +82,14 @@ func (x *Errand) End() {
 	}
 }
 
-// Deliver stores a result for the requester. files are contents of outputs. If there are others, upload must
-// have the worker upload them; otherwise it is nil.
+// Deliver stores a result for the requester. The parameter `files` holds the contents of output files. If some
+// outputs are not in `files`, pass an `upload` function that makes the worker upload them. Otherwise pass nil.
 func (x *Errand) Deliver(ctx context.Context, m *build.Manifest, files [][]byte, upload func() error) error {
 	return x.DeliverAnnexed(ctx, m, nil, files, upload)
 }
 
-// DeliverAnnexed is Deliver for a result that may have an annex, whose blobs count as outputs.
+// DeliverAnnexed is like Deliver, for a result that may have an annex. The
+// annex's blobs count as outputs.
 func (x *Errand) DeliverAnnexed(ctx context.Context, m *build.Manifest, beside *annex.Annex, files [][]byte, upload func() error) error {
 	b := x.blobs
 	contents, whole, err := contentsOf(m, beside, files)
@@ -95,7 +98,7 @@ func (x *Errand) DeliverAnnexed(ctx context.Context, m *build.Manifest, beside *
 	}
 	if upload == nil {
 		if !whole {
-			return errors.New("the manifest names a file that did not come with it")
+			return errors.New("the manifest lists a file that was not sent")
 		}
 		return errors.Join(scope.NewView(b.store, b.accounts, x.requester).PutAll(ctx, contents)...)
 	}

@@ -21,7 +21,7 @@ import (
 // shortID returns an id as it appears in the log.
 func shortID(id build.ID) string { return hex.EncodeToString(id[:6]) }
 
-// Info returns what a client must know before it can sign commands.
+// Info returns the facts about the farm that a client needs before it can sign commands.
 func (s *Server) Info(ctx context.Context, in *gavelv1.InfoRequest) (*gavelv1.InfoResponse, error) {
 	if _, remote := grpc.Method(ctx); remote && !s.joined() {
 		return nil, status.Errorf(codes.Unavailable, "%s is not a member of the cluster yet, or is starting", s.Name)
@@ -83,7 +83,8 @@ func (s *Server) addressOf(coordinator build.ID) string {
 	return ""
 }
 
-// showMachines adds the kinds and the memory of a pool's present workers.
+// showMachines adds two facts about a pool to out: how many domains have each kind of machine, and the smallest
+// and largest memory size among the workers. It skips absent and draining workers.
 func showMachines(st *raftfsm.State, p *build.Pool, out *gavelv1.Pool) {
 	out.KindDomains = map[string]uint32{}
 	counted := map[[2]string]bool{}
@@ -126,7 +127,9 @@ func showPool(p *build.Pool, workers []*build.Worker, suspended func(build.ID) b
 	return out
 }
 
-// Accounts returns all accounts, with the escrows of builds and the treasury. Stake that hidden seats hold is shown as free.
+// Accounts returns all accounts, including the treasury and each build's escrow. If a worker's stake is held for a
+// validation that the caller may not see, that stake is shown as free, so that the amount does not reveal who
+// validates.
 func (s *Server) Accounts(ctx context.Context, _ *gavelv1.AccountsRequest) (*gavelv1.AccountsResponse, error) {
 	caller, err := s.Caller(ctx)
 	if err != nil {
@@ -156,7 +159,8 @@ func (s *Server) Accounts(ctx context.Context, _ *gavelv1.AccountsRequest) (*gav
 	return out, nil
 }
 
-// Workers lists registered workers, sorted by id. Their load leaves out the seats that are hidden from the caller.
+// Workers lists registered workers, sorted by id. Each worker's load omits the validator seats that are hidden
+// from the caller.
 func (s *Server) Workers(ctx context.Context, _ *gavelv1.WorkersRequest) (*gavelv1.WorkersResponse, error) {
 	caller, err := s.Caller(ctx)
 	if err != nil {
@@ -193,8 +197,8 @@ func leasedTo(w *build.Worker) []byte {
 	return raw(w.LeasedTo)
 }
 
-// Cluster asks every coordinator for its status. One that does not answer within a second
-// is listed as unreachable.
+// Cluster asks every coordinator for its status. A coordinator that does not answer
+// within a second is listed as unreachable.
 func (s *Server) Cluster(ctx context.Context, _ *gavelv1.ClusterRequest) (*gavelv1.ClusterResponse, error) {
 	if _, err := s.Caller(ctx); err != nil {
 		return nil, err

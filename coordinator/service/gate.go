@@ -13,7 +13,7 @@ import (
 	"gavel/raftfsm/build"
 )
 
-// gate bounds how many calls run at once, for each account and for all together.
+// gate limits the number of concurrent calls, per account and in total.
 type gate struct {
 	what           string
 	each, everyone int
@@ -27,10 +27,10 @@ func newGate(what string, each, everyone int) *gate {
 	return &gate{what: what, each: each, everyone: everyone, by: make(map[[32]byte]int)}
 }
 
-// gatePause is after how long a call that was refused may be tried again.
+// gatePause is how long a refused caller should wait before it retries.
 const gatePause = time.Second
 
-// later is a refusal that says when to come back, as gRPC clients read it.
+// The function later returns a gRPC error with a RetryInfo detail, which tells gRPC clients when to retry.
 func later(code codes.Code, format string, args ...any) error {
 	s, err := status.Newf(code, format, args...).WithDetails(&errdetails.RetryInfo{RetryDelay: durationpb.New(gatePause)})
 	if err != nil {
@@ -39,15 +39,15 @@ func later(code codes.Code, format string, args ...any) error {
 	return s.Err()
 }
 
-// enter registers a call, or refuses it. The caller must call leave once.
+// enter registers a call, or refuses it. The caller must call `leave` once.
 func (g *gate) enter(account [32]byte) (leave func(), err error) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	if g.by[account] >= g.each {
-		return nil, later(codes.ResourceExhausted, "this account has %d %s running; wait until some have ended", g.each, g.what)
+		return nil, later(codes.ResourceExhausted, "this account has reached its limit of %d concurrent %s; wait until some have ended", g.each, g.what)
 	}
 	if g.total >= g.everyone {
-		return nil, later(codes.Aborted, "this coordinator has %d %s running; try another coordinator, or try again later", g.everyone, g.what)
+		return nil, later(codes.Aborted, "this coordinator has reached its limit of %d concurrent %s; try another coordinator, or try again later", g.everyone, g.what)
 	}
 	g.total++
 	g.by[account]++
@@ -61,8 +61,8 @@ func (g *gate) enter(account [32]byte) (leave func(), err error) {
 	}, nil
 }
 
-// enter registers a call at g. Anyone can make new keys, so all callers without an account
-// share one bound. They can displace each other, but no requester and no worker.
+// enter registers a call at g. Anyone can make new keys, so all callers without an account share one
+// limit. Such callers can block each other, but cannot block requesters or workers.
 func (s *Server) enter(g *gate, caller [32]byte) (leave func(), err error) {
 	if !s.Known(caller) {
 		caller = [32]byte{}
@@ -70,7 +70,8 @@ func (s *Server) enter(g *gate, caller [32]byte) (leave func(), err error) {
 	return g.enter(caller)
 }
 
-// admit begins a call. It returns the caller and the function that ends the call at g.
+// admit authenticates a call and counts it against g's limits. It returns the caller, and a function to call when
+// the call ends.
 func (s *Server) admit(ctx context.Context, g *gate) (caller build.ID, leave func(), err error) {
 	if caller, err = s.Caller(ctx); err == nil {
 		leave, err = s.enter(g, caller)
@@ -78,13 +79,14 @@ func (s *Server) admit(ctx context.Context, g *gate) (caller build.ID, leave fun
 	return caller, leave, err
 }
 
-// Admit begins a call that may last long. It returns the caller and the function that ends the call.
+// Admit authenticates a long-running call and counts it against the stream limits. It returns the caller, and a
+// function to call when the call ends.
 func (s *Server) Admit(ctx context.Context) (caller build.ID, leave func(), err error) {
 	return s.admit(ctx, s.streams)
 }
 
-// ask begins a call about one build. It returns the caller, the build and the function that
-// ends the call at g. If there is an error, the call has already ended.
+// The method ask is like admit, for a call about one build. It also looks up the build, whose id is `of`. Do not
+// call `leave` if ask returns an error.
 func (s *Server) ask(ctx context.Context, g *gate, of []byte) (caller build.ID, b *build.Build, leave func(), err error) {
 	if caller, err = s.Caller(ctx); err != nil {
 		return caller, nil, nil, err

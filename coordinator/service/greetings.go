@@ -7,16 +7,17 @@ import (
 	"google.golang.org/grpc/codes"
 )
 
-// greetings bounds how many challenges a coordinator signs whose key is in a KMS: anybody may send one,
-// and each signature is a call there, which may cost money. With a key in a file it is nil, and bounds
-// nothing, because such a signature costs less than the rest of the answer.
+// greetings is a rate limiter for the challenges that a coordinator signs to prove its identity to clients. The
+// limit applies if the signing key is in a KMS, because anybody may send a challenge, and each signature is a KMS
+// call that may cost money. If the key is in a file, the *greetings is nil and sets no limit, because a local
+// signature costs less than the rest of the answer.
 type greetings struct {
 	mu      sync.Mutex
 	running int
-	paid    time.Time // until when the signatures given so far use up greetingEvery each
+	paid    time.Time // rate limiter: each signature moves this time forward by greetingEvery
 }
 
-// enter registers a signature, or refuses it. The caller must call leave once.
+// enter registers a signature, or refuses it. The caller must call `leave` once.
 func (g *greetings) enter(now time.Time) (leave func(), err error) {
 	if g == nil {
 		return func() {}, nil
@@ -27,7 +28,7 @@ func (g *greetings) enter(now time.Time) (leave func(), err error) {
 		g.paid = now
 	}
 	if g.running >= greetingsAtOnce || g.paid.Sub(now) > (greetingsInTurn-1)*greetingEvery {
-		return nil, later(codes.Unavailable, "too many callers ask this coordinator to show who it is: try again, or ask another one")
+		return nil, later(codes.Unavailable, "this coordinator is busy with too many identity checks: try again, or ask another coordinator")
 	}
 	g.running++
 	g.paid = g.paid.Add(greetingEvery)

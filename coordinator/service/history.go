@@ -16,20 +16,20 @@ import (
 	"gavel/verify/tlog"
 )
 
-// history serves what the farm has signed of its past.
+// history serves the farm's signed rosters and its transparency log.
 type history struct {
 	gavelv1.UnimplementedHistoryServer
 	*Server
 }
 
-// Rosters returns the changes of members that the caller does not have.
+// Rosters returns the roster changes that the caller does not have yet.
 func (h history) Rosters(_ context.Context, in *gavelv1.RostersRequest) (*gavelv1.RostersResponse, error) {
 	out := &gavelv1.RostersResponse{Led: h.Consensus.Status().Leader.Name != ""}
 	h.FSM.Read(func(st *raftfsm.State) { out.Changes = rosterChanges(st, in.Known) })
 	return out, nil
 }
 
-// rosterChanges returns the canonical rosters after the first known ones.
+// rosterChanges returns the encoded rosters, skipping the first `known` ones.
 func rosterChanges(st *raftfsm.State, known uint64) (out [][]byte) {
 	chain := st.Rosters()
 	for i := known; i < uint64(len(chain)); i++ {
@@ -38,14 +38,14 @@ func rosterChanges(st *raftfsm.State, known uint64) (out [][]byte) {
 	return out
 }
 
-// joined reports whether the state here has a roster with this coordinator. Until then a client could
-// not tell it from a stranger, and would give up instead of waiting.
+// joined reports whether this node's state has a roster that includes this coordinator. Until then a
+// client would not recognise this coordinator as a member, and would give up instead of waiting.
 func (s *Server) joined() (is bool) {
 	s.FSM.Read(func(st *raftfsm.State) { is = st.Rosters().Names(s.id, st.Genesis().Coordinators) })
 	return is
 }
 
-// showCoordinators returns the present roster, with the addresses that the state has.
+// showCoordinators returns the current roster, with the addresses from the farm state.
 func showCoordinators(st *raftfsm.State) (out []*gavelv1.Coordinator) {
 	for _, c := range st.Coordinators() {
 		m, _ := st.Member(c.ID)
@@ -56,7 +56,7 @@ func showCoordinators(st *raftfsm.State) (out []*gavelv1.Coordinator) {
 	return out
 }
 
-// Published sends a file of the log that everybody may see.
+// Published sends a public file of the transparency log.
 func (h history) Published(in *gavelv1.PublishedRequest, out grpc.ServerStreamingServer[gavelv1.PublishedPart]) error {
 	caller, leave, err := h.admit(out.Context(), h.pending)
 	if err != nil {
@@ -64,14 +64,14 @@ func (h history) Published(in *gavelv1.PublishedRequest, out grpc.ServerStreamin
 	}
 	defer leave()
 	if !h.Known(caller) {
-		return status.Error(codes.PermissionDenied, "only keys with an account of this farm may read its log here")
+		return status.Error(codes.PermissionDenied, "reading the log through this API requires an account in this farm")
 	}
 	raw, err := tlog.ReadPublished(h.Evidence.ReadFile, in.Path)
 	if errors.Is(err, fs.ErrNotExist) || errors.Is(err, tlog.ErrMalformed) {
 		return status.Error(codes.NotFound, "no such file in the log")
 	}
 	if err != nil {
-		h.Log.Warn("the log cannot be read", "error", err) // the cause has paths of this machine
+		h.Log.Warn("the log cannot be read", "error", err) // the error contains local paths, so only log it
 		return status.Error(codes.Unavailable, "the log cannot be read at the moment")
 	}
 	for part := range slices.Chunk(raw, logFilePartBytes) {

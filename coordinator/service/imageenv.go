@@ -10,15 +10,17 @@ import (
 	"gavel/verify/attest"
 )
 
-// withoutImageEnv returns an action without the variables that look secret and come from its image, such as the GPG_KEY
-// of many public images. They hide nothing from a worker, which gets the image's config too. img may be nil.
+// withoutImageEnv returns a copy of an action without the environment variables that the image itself sets, so
+// that the check for secrets skips them. Many public images set variables that look secret, such as GPG_KEY, but a
+// worker can read those in the image's config anyway. The action is returned unchanged if img is nil or no
+// variable looks secret.
 func (b *Blobs) withoutImageEnv(ctx context.Context, a *action.Action, img *images.Image) *action.Action {
 	if img == nil || !slices.ContainsFunc(a.Env, func(v attest.EnvVar) bool { return looksSecret(v.Name, v.Value) != "" }) {
 		return a
 	}
 	config, err := readBlob(ctx, b.imageBlobs, img.Config, maxImageConfigBytes)
 	if err != nil {
-		return a // all its variables are checked
+		return a // without the config, all variables are checked
 	}
 	image, _ := ociimage.SurroundingsOf(config) // a malformed config has no variables
 	own := *a

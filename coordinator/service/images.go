@@ -26,7 +26,8 @@ import (
 	"gavel/raftfsm/escrow"
 )
 
-// noImagesForJobs is a refusal. An image's name would outlive the job, and other accounts build with it.
+// noImagesForJobs is the refusal for a CI job that adds or removes an image. Jobs may not do that, because the
+// change would outlast the job and affect other accounts that build with the image.
 const noImagesForJobs = "a CI job can use the farm's images, but cannot add or remove one; do that with a lasting key"
 
 // imageOwner returns the calling account and whether it is an admin. Only requesters and
@@ -45,7 +46,7 @@ func (s *Server) imageOwner(ctx context.Context) (id build.ID, admin bool, err e
 		}
 	})
 	if role != escrow.Requester && role != escrow.Admin {
-		return id, false, status.Error(codes.PermissionDenied, "only requesters and admins can have images; open an account first (gavel account open)")
+		return id, false, status.Error(codes.PermissionDenied, "only requesters and admins can own images; open an account first (gavel account open)")
 	}
 	return id, role == escrow.Admin, nil
 }
@@ -83,18 +84,18 @@ func imageOf(q *gavelv1.PutImageRequest) (*images.Image, error) {
 	hash, ok := trimSHA256(q.Digest)
 	config, err := cas.NewDigest(hash, int64(q.ConfigBytes))
 	if !ok || err != nil {
-		return nil, status.Errorf(codes.InvalidArgument, "%q is not the digest of an image's config, or %d is not its size", q.Digest, q.ConfigBytes)
+		return nil, status.Errorf(codes.InvalidArgument, "the image config's digest %q or size %d is invalid", q.Digest, q.ConfigBytes)
 	}
 	if len(q.Layers) > maxImageLayers {
-		return nil, status.Errorf(codes.InvalidArgument, "the image has %d layers, at most %d", len(q.Layers), maxImageLayers)
+		return nil, status.Errorf(codes.InvalidArgument, "the image has %d layers, at most %d are allowed", len(q.Layers), maxImageLayers)
 	}
 	if len(q.Manifests) > ociimage.MaxManifests || slices.ContainsFunc(q.Manifests, func(m []byte) bool { return len(m) > ociimage.MaxManifestBytes }) {
-		return nil, status.Errorf(codes.InvalidArgument, "an image may come with %d manifests of at most %d bytes", ociimage.MaxManifests, ociimage.MaxManifestBytes)
+		return nil, status.Errorf(codes.InvalidArgument, "an image may have at most %d manifests, each of at most %d bytes", ociimage.MaxManifests, ociimage.MaxManifestBytes)
 	}
 	img := &images.Image{Config: config, Source: q.Source}
 	for i, l := range q.Layers {
 		if len(l.Digest) != 32 || l.Bytes > cas.MaxBlobBytes {
-			return nil, status.Errorf(codes.InvalidArgument, "layer %d has no digest, or more than %d bytes", i+1, int64(cas.MaxBlobBytes))
+			return nil, status.Errorf(codes.InvalidArgument, "layer %d has no valid digest, or is larger than %d bytes", i+1, int64(cas.MaxBlobBytes))
 		}
 		img.Layers = append(img.Layers, cas.OfSum([32]byte(l.Digest), int64(l.Bytes)))
 	}
@@ -109,19 +110,19 @@ func trimSHA256(text string) (string, bool) {
 	return text[len(prefix):], true
 }
 
-// platforms matches the platforms that a config may name. They are shown to other users, so
-// other text is refused.
+// platforms matches the platforms that a config may name. Platforms are shown to other users, so other
+// text is refused.
 var platforms = regexp.MustCompile(`^[a-z0-9]{1,32}/[a-z0-9_]{1,32}$`)
 
-// checkImage checks that an image is complete in the store of images and that its config
-// names exactly its layers. It returns the image's platform.
+// checkImage checks that an image has all its blobs in the image store, and that the config lists
+// exactly the image's layers. It returns the image's platform.
 func (b *Blobs) checkImage(ctx context.Context, img *images.Image) (string, error) {
 	missing, err := b.imageBlobs.Missing(ctx, img.Blobs())
 	if err != nil {
 		return "", fmt.Errorf("looking for the image's blobs: %w", err)
 	}
 	if len(missing) > 0 {
-		return "", status.Errorf(codes.FailedPrecondition, "%d blobs of the image are not uploaded (to instance %q), the first is %s: upload them and try again", len(missing), api.ImagesInstance, missing[0])
+		return "", status.Errorf(codes.FailedPrecondition, "%d blobs of the image are not uploaded to instance %q (the first is %s): upload them and try again", len(missing), api.ImagesInstance, missing[0])
 	}
 	raw, err := readBlob(ctx, b.imageBlobs, img.Config, maxImageConfigBytes)
 	if err != nil {
@@ -129,7 +130,7 @@ func (b *Blobs) checkImage(ctx context.Context, img *images.Image) (string, erro
 	}
 	var c imagespec.Image
 	if err := json.Unmarshal(raw, &c); err != nil {
-		return "", status.Errorf(codes.InvalidArgument, "the image's config is not JSON as OCI has it: %v", err)
+		return "", status.Errorf(codes.InvalidArgument, "the image's config is not valid OCI JSON: %v", err)
 	}
 	named := make([]string, 0, len(img.Layers))
 	for _, d := range c.RootFS.DiffIDs {
@@ -140,11 +141,11 @@ func (b *Blobs) checkImage(ctx context.Context, img *images.Image) (string, erro
 		given = append(given, "sha256:"+d.Hash)
 	}
 	if !slices.Equal(named, given) {
-		return "", status.Errorf(codes.InvalidArgument, "the image's config names other layers than the request; name each layer by the digest of its uncompressed archive")
+		return "", status.Errorf(codes.InvalidArgument, "the layers in the image's config differ from those in the request; identify each layer by the digest of its uncompressed archive")
 	}
 	platform := c.OS + "/" + c.Architecture
 	if !platforms.MatchString(platform) {
-		return "", status.Error(codes.InvalidArgument, "the image's config does not name a system and an architecture as in the OCI specification, such as linux and amd64")
+		return "", status.Error(codes.InvalidArgument, "the image's config does not specify a valid OCI operating system and architecture, such as linux and amd64")
 	}
 	return platform, nil
 }
@@ -153,7 +154,7 @@ func (b *Blobs) checkImage(ctx context.Context, img *images.Image) (string, erro
 func imageError(err error) error {
 	switch {
 	case errors.Is(err, images.ErrNotFound):
-		return status.Error(codes.NotFound, err.Error()+"; gavel image list shows what there is")
+		return status.Error(codes.NotFound, err.Error()+"; gavel image list shows the farm's images")
 	case errors.Is(err, images.ErrTaken):
 		return status.Error(codes.PermissionDenied, err.Error())
 	case errors.Is(err, images.ErrFull):
@@ -201,8 +202,9 @@ func (s *Server) Images(ctx context.Context, q *gavelv1.ImagesRequest) (*gavelv1
 	return out, nil
 }
 
-// findImage returns the image with a name or digest, with all its names. A digest alone is a config's, because
-// workers ask so for the root of a build.
+// findImage returns the image with the given name or digest, and lists all names of that image. A digest without a
+// repository name is taken as the digest of the image's config, because that is how workers identify a build's
+// image.
 func (s *Server) findImage(caller build.ID, name string) (*gavelv1.Image, error) {
 	img, err := s.Blobs.images.Find(name)
 	if ref, bad := ociimage.ParseReference(name); errors.Is(err, images.ErrNotFound) && bad == nil && ref.Digest != name {
@@ -249,8 +251,8 @@ func (s *Server) RemoveImage(ctx context.Context, q *gavelv1.RemoveImageRequest)
 	return &gavelv1.RemoveImageResponse{Digest: root}, nil
 }
 
-// CollectImages implements the Farm service. An account collects images that it added
-// itself. An admin collects all.
+// CollectImages implements the Farm service. An account can garbage-collect only the images that it
+// added. An admin can collect any image.
 func (s *Server) CollectImages(ctx context.Context, q *gavelv1.CollectImagesRequest) (*gavelv1.CollectImagesResponse, error) {
 	id, admin, err := s.imageOwner(ctx)
 	if err != nil {
@@ -273,7 +275,7 @@ func (s *Server) CollectImages(ctx context.Context, q *gavelv1.CollectImagesRequ
 		Sweep: func(needed, gone map[string]bool) error {
 			// Finish the collection even if the caller leaves.
 			n, bytes, err := s.Blobs.imageBlobs.Collect(context.WithoutCancel(ctx), func(hash string, info fs.FileInfo) bool {
-				// A blob that no image names may belong to an image that is being uploaded.
+				// A blob that no image refers to may belong to an image that is being uploaded.
 				return !needed[hash] && (gone[hash] || info.ModTime().Before(old))
 			}, q.DryRun)
 			out.Blobs, out.Bytes = uint64(n), uint64(bytes)
@@ -291,7 +293,7 @@ func (s *Server) CollectImages(ctx context.Context, q *gavelv1.CollectImagesRequ
 	return out, nil
 }
 
-// TidyImages removes this machine's blobs that no image names and no upload may need.
+// TidyImages removes the local image blobs that no image refers to, unless an upload in progress may need them.
 func (b *Blobs) TidyImages(ctx context.Context) error {
 	old := time.Now().Add(-uploadTime)
 	if err := b.images.Refresh(ctx); err != nil {
@@ -305,7 +307,7 @@ func (b *Blobs) TidyImages(ctx context.Context) error {
 }
 
 // livePlatforms returns the images that running builds need. It first waits until this
-// node's state contains everything that any coordinator has confirmed before the call.
+// node's state contains all entries that were committed before the call.
 func (s *Server) livePlatforms(ctx context.Context) (map[string]bool, error) {
 	if _, _, err := s.Consensus.Propose(ctx, nil); err != nil {
 		return nil, status.Errorf(codes.Unavailable, "cannot confirm with the leader which builds are running: %v; try again", err)
@@ -319,8 +321,8 @@ func (s *Server) livePlatforms(ctx context.Context) (map[string]bool, error) {
 	return live, nil
 }
 
-// ImageAccess returns the rules for the gRPC server of the images' blobs. Whoever may
-// submit builds may write and read all of them. A worker reads the images of its
+// ImageAccess returns the access rules for the gRPC server that serves image blobs. Any account that
+// may submit builds may read and write all image blobs. A worker may read the images of its
 // assignments.
 func (b *Blobs) ImageAccess() scope.Access { return imageAccess{b} }
 
@@ -343,7 +345,7 @@ func (a imageAccess) MayWrite(ctx context.Context, account [32]byte, d cas.Diges
 	if a.blobs.rightsOf(account).writes {
 		return a.blobs.room(ctx, d)
 	}
-	return fmt.Errorf("%w: only requesters and admins can have images; open an account first", scope.ErrDenied)
+	return fmt.Errorf("%w: only requesters and admins can own images; open an account first", scope.ErrDenied)
 }
 
 // Grant implements scope.Access. It does nothing, because images' blobs do not belong to
@@ -358,7 +360,7 @@ func (b *Blobs) assignedImage(ctx context.Context, platforms []string, d cas.Dig
 			img, err = b.images.Fetch(ctx, p)
 		}
 		if errors.Is(err, images.ErrNotFound) {
-			continue // the host's root, or an image of the worker's own engine
+			continue // the build runs on the host, or in an image that only the worker's container engine has
 		}
 		if err != nil {
 			return false, err

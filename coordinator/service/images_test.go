@@ -177,11 +177,11 @@ func TestImagesThatAreNotWhatTheySay(t *testing.T) {
 		code   codes.Code
 		says   string
 	}{
-		"name":            {func(q *gavelv1.PutImageRequest) { q.Name = "../x" }, codes.InvalidArgument, "not a name"},
-		"digest":          {func(q *gavelv1.PutImageRequest) { q.Digest = "x" }, codes.InvalidArgument, "not the digest of an image's config"},
+		"name":            {func(q *gavelv1.PutImageRequest) { q.Name = "../x" }, codes.InvalidArgument, "not an image name"},
+		"digest":          {func(q *gavelv1.PutImageRequest) { q.Digest = "x" }, codes.InvalidArgument, `the image config's digest "x" or size`},
 		"size":            {func(q *gavelv1.PutImageRequest) { q.ConfigBytes++ }, codes.FailedPrecondition, "not uploaded"},
-		"layers' order":   {func(q *gavelv1.PutImageRequest) { q.Layers[0], q.Layers[1] = q.Layers[1], q.Layers[0] }, codes.InvalidArgument, "other layers"},
-		"a layer missing": {func(q *gavelv1.PutImageRequest) { q.Layers = q.Layers[:1] }, codes.InvalidArgument, "other layers"},
+		"layers' order":   {func(q *gavelv1.PutImageRequest) { q.Layers[0], q.Layers[1] = q.Layers[1], q.Layers[0] }, codes.InvalidArgument, "differ from those in the request"},
+		"a layer missing": {func(q *gavelv1.PutImageRequest) { q.Layers = q.Layers[:1] }, codes.InvalidArgument, "differ from those in the request"},
 		"layer's digest":  {func(q *gavelv1.PutImageRequest) { q.Layers[0].Digest = nil }, codes.InvalidArgument, "layer 1"},
 		"layer's size":    {func(q *gavelv1.PutImageRequest) { q.Layers[0].Bytes = 1 << 60 }, codes.InvalidArgument, "layer 1"},
 		"not uploaded":    {func(q *gavelv1.PutImageRequest) { q.Layers[0].Digest[0]++ }, codes.FailedPrecondition, "not uploaded"},

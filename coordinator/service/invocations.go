@@ -15,13 +15,13 @@ import (
 	"gavel/raftfsm/build"
 )
 
-// invocations takes notes about runs of Bazel.
+// invocations implements the service that receives notes about Bazel invocations.
 type invocations struct {
 	gavelv1.UnimplementedInvocationsServer
 	*Server
 }
 
-// Note takes notes about the caller's invocations.
+// Note accepts notes about the caller's invocations.
 func (s invocations) Note(ctx context.Context, in *gavelv1.InvocationNotes) (*gavelv1.NoteResponse, error) {
 	caller, leave, err := s.admit(ctx, s.pending)
 	if err != nil {
@@ -31,7 +31,7 @@ func (s invocations) Note(ctx context.Context, in *gavelv1.InvocationNotes) (*ga
 	return &gavelv1.NoteResponse{}, s.TakeNotes(ctx, caller, in)
 }
 
-// Pass takes notes that another coordinator was given.
+// Pass accepts notes that another coordinator forwards.
 func (s invocations) Pass(ctx context.Context, in *gavelv1.PassedNotes) (*gavelv1.NoteResponse, error) {
 	from, err := s.Coordinator(ctx)
 	if err != nil {
@@ -44,7 +44,8 @@ func (s invocations) Pass(ctx context.Context, in *gavelv1.PassedNotes) (*gavelv
 	return &gavelv1.NoteResponse{}, s.keepNotes(ctx, account, from, in.Notes)
 }
 
-// TakeNotes keeps an account's notes and passes them on, because its reader may ask any coordinator.
+// TakeNotes stores an account's notes and forwards them to the other coordinators, because a reader
+// may ask any coordinator.
 func (s *Server) TakeNotes(ctx context.Context, account build.ID, in *gavelv1.InvocationNotes) error {
 	if err := s.keepNotes(ctx, account, s.id, in); err != nil || s.Members == nil || s.Bazel.Mirrored() {
 		return err
@@ -53,7 +54,7 @@ func (s *Server) TakeNotes(ctx context.Context, account build.ID, in *gavelv1.In
 	defer cancel()
 	var calls sync.WaitGroup
 	for _, p := range s.Members.Others() {
-		calls.Go(func() { // a coordinator that is away misses them
+		calls.Go(func() { // an unreachable coordinator misses the notes
 			_, _ = gavelv1.NewInvocationsClient(p.Conn).Pass(ctx, &gavelv1.PassedNotes{Account: account[:], Notes: in})
 		})
 	}
@@ -64,10 +65,10 @@ func (s *Server) TakeNotes(ctx context.Context, account build.ID, in *gavelv1.In
 // keepNotes stores the notes that an account gave to a coordinator.
 func (s *Server) keepNotes(ctx context.Context, account, coordinator build.ID, in *gavelv1.InvocationNotes) error {
 	if !s.Known(account) {
-		return status.Error(codes.PermissionDenied, "only keys with an account of this farm may send notes")
+		return status.Error(codes.PermissionDenied, "sending invocation notes requires an account in this farm")
 	}
 	if in.GetBatch() == 0 || len(in.Notes) > frontend.MaxNotes {
-		return status.Errorf(codes.InvalidArgument, "want a batch number and at most %d notes", frontend.MaxNotes)
+		return status.Errorf(codes.InvalidArgument, "the request needs a batch number and may have at most %d notes", frontend.MaxNotes)
 	}
 	bounded := &gavelv1.InvocationNotes{Batch: in.Batch}
 	for _, n := range in.Notes {
@@ -76,8 +77,8 @@ func (s *Server) keepNotes(ctx context.Context, account, coordinator build.ID, i
 	var who raftfsm.Teammate
 	s.FSM.Read(func(st *raftfsm.State) { who = st.Teammate(account, "") })
 	if err := s.Bazel.Take(ctx, invocation.Teller{Account: account, Name: who.Name, Rule: who.Rule}, coordinator, bounded, s.now()); err != nil {
-		s.Log.Debug("notes are lost", "why", err) // the engine warns of a disk that fails
-		return status.Error(codes.Unavailable, "this coordinator's store takes no notes now")
+		s.Log.Debug("notes are lost", "why", err) // the storage engine already logs a warning about a failing disk
+		return status.Error(codes.Unavailable, "this coordinator cannot store notes at the moment")
 	}
 	return nil
 }
@@ -85,8 +86,9 @@ func (s *Server) keepNotes(ctx context.Context, account, coordinator build.ID, i
 // Invocation is one run of Bazel.
 type Invocation = invocation.Run
 
-// TeamInvocations returns the runs with an id, or all if id is empty, that the caller or its team has told. The
-// newest comes first, and their lists are not loaded. An isolated CI job sees only its own.
+// TeamInvocations returns the runs with the given id that the caller or its team has reported, newest first. If
+// id is empty, it returns all runs of the caller and the team. It does not load each run's action lists. An
+// isolated CI job sees only its own runs.
 func (s *Server) TeamInvocations(ctx context.Context, id string) ([]*Invocation, error) {
 	caller, err := s.Caller(ctx)
 	if err != nil || caller == (build.ID{}) {
@@ -102,10 +104,10 @@ func (s *Server) TeamInvocations(ctx context.Context, id string) ([]*Invocation,
 	return runs, err
 }
 
-// maxInvocations bounds what Invocations returns.
+// maxInvocations limits the number of runs that Invocations returns.
 const maxInvocations = 50
 
-// Invocations returns the caller's own newest runs of Bazel, with their lists.
+// Invocations returns the caller's newest Bazel runs, including their action lists.
 func (s *Server) Invocations(ctx context.Context) (own []Invocation, _ error) {
 	caller, err := s.Caller(ctx)
 	if err != nil {

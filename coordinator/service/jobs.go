@@ -20,7 +20,7 @@ import (
 	"gavel/raftfsm/wire"
 )
 
-// jobVouchTimeout is enough for another coordinator to ask an issuer for two documents.
+// jobVouchTimeout gives another coordinator enough time to fetch two documents from a token issuer.
 const jobVouchTimeout = 15 * time.Second
 
 // jobs implements the Jobs service.
@@ -29,7 +29,7 @@ type jobs struct {
 	*Server
 }
 
-// Rules lists the rules for the admin.
+// Rules lists the CI rules. Only the admin may call it.
 func (j *jobs) Rules(ctx context.Context, _ *gavelv1.JobRulesRequest) (*gavelv1.JobRulesResponse, error) {
 	caller, err := j.Caller(ctx)
 	if err != nil {
@@ -51,7 +51,8 @@ func (j *jobs) Rules(ctx context.Context, _ *gavelv1.JobRulesRequest) (*gavelv1.
 	return out, nil
 }
 
-// ciRules returns the rules after this node has applied all that was committed before.
+// ciRules returns the CI rules, after this node has applied all entries
+// committed before the call.
 func (s *Server) ciRules(ctx context.Context) (rules []*build.CIRule, err error) {
 	if _, _, err = s.propose(ctx, nil); err == nil {
 		s.FSM.Read(func(st *raftfsm.State) { rules = st.CIRules() })
@@ -59,21 +60,22 @@ func (s *Server) ciRules(ctx context.Context) (rules []*build.CIRule, err error)
 	return rules, err
 }
 
-// admitKey begins a call that only the owner of a key may make.
+// admitKey is like admit, but refuses the call unless it was made with the given key.
 func (j *jobs) admitKey(ctx context.Context, key []byte) (leave func(), err error) {
 	caller, leave, err := j.admit(ctx, j.pending)
 	if err == nil && caller != build.AccountID(key) {
 		leave()
-		return nil, status.Error(codes.PermissionDenied, "the request names another key than that of this call")
+		return nil, status.Error(codes.PermissionDenied, "the key in the request is not the key that made this call")
 	}
 	return leave, err
 }
 
-// Reserved has t coordinators confirm a reservation.
+// Reserved collects a threshold of coordinator signatures which confirm that a CI token is reserved for the
+// caller's key.
 func (j *jobs) Reserved(ctx context.Context, in *gavelv1.ReservedRequest) (*gavelv1.ReservedResponse, error) {
 	var use build.TokenUse
 	if wire.Decode(in.Use, &use) != nil {
-		use = build.TokenUse{} // it is refused for its key
+		use = build.TokenUse{} // admitKey then refuses the empty key
 	}
 	leave, err := j.admitKey(ctx, use.Key)
 	if err != nil {
@@ -95,7 +97,8 @@ func (j *jobs) Reserved(ctx context.Context, in *gavelv1.ReservedRequest) (*gave
 	return out, nil
 }
 
-// checkReserved returns what this node signs if the farm state has a reservation.
+// checkReserved checks that the farm state has a token reservation, and returns the message that this
+// node signs to confirm the reservation.
 func (s *Server) checkReserved(ctx context.Context, use *build.TokenUse) (msg []byte, err error) {
 	if _, _, err := s.propose(ctx, nil); err != nil {
 		return nil, err
@@ -103,12 +106,12 @@ func (s *Server) checkReserved(ctx context.Context, use *build.TokenUse) (msg []
 	var reserved bool
 	s.FSM.Read(func(st *raftfsm.State) { reserved = st.TokenReserved(use) })
 	if !reserved {
-		return nil, status.Error(codes.PermissionDenied, "the token is not reserved for this key")
+		return nil, status.Error(codes.PermissionDenied, "the CI token is not reserved for the caller's key")
 	}
 	return use.ReservedBytes(s.cluster), nil
 }
 
-// checkToken returns the job that a token allows for a key, by this node's own check.
+// checkToken verifies a token on this node, and returns the job that the token authorises for the given key.
 func (s *Server) checkToken(ctx context.Context, token string, key []byte) (*build.StartJob, error) {
 	rules, err := s.ciRules(ctx)
 	if err != nil {
@@ -116,21 +119,22 @@ func (s *Server) checkToken(ctx context.Context, token string, key []byte) (*bui
 	}
 	job, rule, run, err := s.issuers.CheckRun(ctx, s.cluster, rules, token, key, s.now())
 	switch {
-	case ctx.Err() != nil: // enough others have answered
+	case ctx.Err() != nil: // the call was cancelled, usually because enough other coordinators have answered
 		return nil, status.FromContextError(ctx.Err()).Err()
 	case errors.Is(err, issuers.ErrUnreachable):
 		s.Log.Warn("a CI job's token cannot be checked", "error", err)
 		return nil, api.IssuerError(err)
 	case err != nil:
 		return nil, status.Error(codes.PermissionDenied, err.Error())
-	case rule.System != build.GitHub: // the audience does not name the key
+	case rule.System != build.GitHub: // the token's audience does not name the key, so check that the token was reserved for this key
 		_, err = s.checkReserved(ctx, &job.TokenUse)
 	}
 	var proven bool
 	if s.FSM.Read(func(st *raftfsm.State) { proven = st.Rules().Has(build.RuleJobsProven) }); err != nil || !proven {
 		return job, err
 	}
-	// The run is kept before this node vouches for its digest, so the log never names a run that nobody has.
+	// `run` holds the token's verified claims. Store them before this node signs their digest, so that the log
+	// never refers to claims that were not stored.
 	if job.Run, err = s.Runs.Put(ctx, run); err != nil {
 		s.Log.Warn("the claims of a CI job cannot be kept", "error", err)
 		return nil, status.Errorf(codes.Aborted, "%s cannot store the job's claims: try again", s.Name)
@@ -138,8 +142,8 @@ func (s *Server) checkToken(ctx context.Context, token string, key []byte) (*bui
 	return job, nil
 }
 
-// NoteHit records that an account was given a result from the action cache, if it is a CI job's and not isolated. row is the
-// result's number in a shift, or -1.
+// NoteHit records that a CI job received a result from the action cache. It ignores other accounts and isolated jobs. row is
+// the result's number in a shift, or -1.
 func (s *Server) NoteHit(account, of build.ID, row int) {
 	var job raftfsm.Job
 	s.FSM.Read(func(st *raftfsm.State) { job, _ = st.Job(account) })
@@ -148,7 +152,7 @@ func (s *Server) NoteHit(account, of build.ID, row int) {
 	}
 }
 
-// Exchange opens a job's account. The token itself never enters the log.
+// Exchange checks a CI job's token and creates an account for the job. The token is never written to the log.
 func (j *jobs) Exchange(ctx context.Context, in *gavelv1.ExchangeRequest) (*gavelv1.ExchangeResponse, error) {
 	leave, err := j.admitKey(ctx, in.Key)
 	if err != nil {
@@ -175,7 +179,7 @@ func (j *jobs) Exchange(ctx context.Context, in *gavelv1.ExchangeRequest) (*gave
 	return out, nil
 }
 
-// start sends the command as this coordinator.
+// start proposes the StartJob command, signed by this coordinator.
 func (j *jobs) start(ctx context.Context, start *build.StartJob) (err error) {
 	m := &build.Command{Version: build.Version, Type: build.TypeStartJob, Sender: j.id, Payload: wire.Encode(start)}
 	rand.Read(m.Request[:])
@@ -193,7 +197,8 @@ func (j *jobs) start(ctx context.Context, start *build.StartJob) (err error) {
 	}
 }
 
-// vouchJob signs for another coordinator what this one has checked itself.
+// vouchJob checks a token or a reservation at another coordinator's request, and returns this node's
+// signature if the check passes.
 func (s *Server) vouchJob(ctx context.Context, in *gavelv1.VouchRequest) (*gavelv1.VouchResponse, error) {
 	var use build.TokenUse
 	err := wire.Decode(in.Use, &use)
@@ -214,14 +219,15 @@ func (s *Server) vouchJob(ctx context.Context, in *gavelv1.VouchRequest) (*gavel
 	return &gavelv1.VouchResponse{Coordinator: raw(s.id), Signature: signature}, err
 }
 
-// vouchAnswer is one coordinator's signature, or why there is none.
+// vouchAnswer is one coordinator's signature, or the error that prevented it.
 type vouchAnswer struct {
 	build.Vouch
 	name string
 	err  error
 }
 
-// gather returns the signatures of t members over msg, ascending. This node has checked msg already.
+// gather asks the coordinators to sign msg, and returns once the threshold number of them have signed. The
+// signatures are sorted by coordinator. This node signs without a check, so the caller must have checked msg.
 func (j *jobs) gather(ctx context.Context, msg []byte, ask *gavelv1.VouchRequest) ([]build.Vouch, error) {
 	ctx, cancel := context.WithTimeout(ctx, jobVouchTimeout)
 	defer cancel()
@@ -251,10 +257,11 @@ func (j *jobs) gather(ctx context.Context, msg []byte, ask *gavelv1.VouchRequest
 			return vouches, nil
 		}
 	}
-	return nil, status.Errorf(codes.Aborted, "%d coordinators must accept the token, and %d did (%s)", t, len(vouches), strings.Join(reasons, "; "))
+	return nil, status.Errorf(codes.Aborted, "%d coordinators must accept the token, but only %d did (%s)", t, len(vouches), strings.Join(reasons, "; "))
 }
 
-// memberKey is the key of a coordinator whose signature counts now, or nil.
+// memberKey returns a coordinator's public key, or nil if the coordinator is not a current member or its key is
+// revoked.
 func (j *jobs) memberKey(id build.ID) (key []byte) {
 	j.FSM.Read(func(st *raftfsm.State) {
 		if a, ok := st.Account(id); ok && st.ShareIndex(id) != 0 && !st.KeyRevoked(id) {

@@ -1,22 +1,25 @@
 package service
 
 import (
-	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"io"
+	"maps"
+	"slices"
 
 	"gavel/api/action"
 	"gavel/cas"
 	"gavel/cas/scope"
+	"gavel/internal/bulk"
 	"gavel/raftfsm/build"
 	"gavel/verify/attest"
 )
 
-// Store is the farm's store together with the blobs that are kept when it is swept. Open
-// finds both. Missing ignores the kept ones, so that a requester uploads swept inputs
-// again.
+// Store combines the farm's store with Kept, a permanent store that is never garbage-collected. Open finds blobs
+// in both. Missing looks only at the farm's store, so that a requester uploads an input again after garbage
+// collection has deleted it there.
 type Store struct {
 	cas.Store
 	Kept cas.Store
@@ -35,6 +38,11 @@ func (s Store) Open(ctx context.Context, d cas.Digest) (io.ReadCloser, error) {
 	return r, missing
 }
 
+// ReadMany implements bulk.Reader.
+func (s Store) ReadMany(ctx context.Context, ds []cas.Digest) map[cas.Digest][]byte {
+	return bulk.Forward(ctx, s.Store, ds)
+}
+
 // PutAll implements cas.Batcher.
 func (s Store) PutAll(ctx context.Context, blobs []cas.Content) []error {
 	return cas.PutAll(ctx, s.Store, blobs)
@@ -45,11 +53,12 @@ func (s Store) PutNoting(ctx context.Context, d cas.Digest, r io.Reader, note fu
 	return cas.PutNoting(ctx, s.Store, d, r, note)
 }
 
-// keep copies the blobs from which the statement about a result is derived (action, command,
-// manifest, and the ends of a shift with a failed row) to the store that is never swept. Coordinators do this before they sign
-// that the result is stored, and so before the build settles. The transparency log then
-// never waits for a swept blob, and the statements of old builds stay available. An action
-// that cannot be decoded is refused, because the log would wait for it for ever.
+// keep copies the blobs that are needed to derive a result's signed statement to the permanent store (Store.Kept),
+// which is never garbage-collected. These blobs are the action, the command, the manifest and, if a row of a shift
+// failed, the shift's exit status file. Coordinators call keep before they sign that the result is stored, and so
+// before the build settles. The transparency log then never waits for a deleted blob, and the statements of old
+// builds stay available. keep refuses an action that cannot be decoded, because the log would wait for that action
+// forever.
 func (b *Blobs) keep(ctx context.Context, of *build.Build, m *build.Manifest) error {
 	a, blobs, err := b.actionOf(ctx, of)
 	if err != nil {
@@ -59,21 +68,32 @@ func (b *Blobs) keep(ctx context.Context, of *build.Build, m *build.Manifest) er
 	if o := attest.EndsToRead(m); o != nil && a.Rows() > 0 {
 		ends, err := cas.ReadAll(ctx, b.store, cas.OfSum(o.Digest, int64(o.Size)))
 		if err != nil {
-			return fmt.Errorf("reading how the rows of the shift ended: %w", err)
+			return fmt.Errorf("reading the exit statuses of the shift's actions: %w", err)
 		}
 		blobs = append(blobs, ends)
 	}
-	for _, raw := range blobs {
-		d := cas.Of(raw)
-		missing, err := b.store.Kept.Missing(ctx, []cas.Digest{d})
-		if err == nil && len(missing) > 0 {
-			err = b.store.Kept.Put(ctx, d, bytes.NewReader(raw))
-		}
-		if err != nil {
-			return fmt.Errorf("keeping the blobs of the statement: %w", err)
-		}
+	if err := putMissing(ctx, b.store.Kept, blobs); err != nil {
+		return fmt.Errorf("retaining the statement's blobs: %w", err)
 	}
 	return nil
+}
+
+// putMissing stores the blobs that a store lacks. It makes one batched lookup and one batched write, because each
+// call to the store waits for other coordinators.
+func putMissing(ctx context.Context, to cas.Store, blobs [][]byte) error {
+	content := map[cas.Digest][]byte{}
+	for _, raw := range blobs {
+		content[cas.Of(raw)] = raw
+	}
+	missing, err := to.Missing(ctx, slices.Collect(maps.Keys(content)))
+	if err != nil || len(missing) == 0 {
+		return err
+	}
+	batch := make([]cas.Content, len(missing))
+	for i, d := range missing {
+		batch[i] = cas.Content{Digest: d, Data: content[d]}
+	}
+	return cmp.Or(cas.PutAll(ctx, to, batch)...)
 }
 
 // actionOf returns the action of a build, and the blobs of the action and its command.
@@ -83,12 +103,13 @@ func (b *Blobs) actionOf(ctx context.Context, of *build.Build) (a *action.Action
 		a, err = action.Decode(raw, command)
 	}
 	if err != nil {
-		return nil, nil, fmt.Errorf("reading the action that the result is of: %w", err)
+		return nil, nil, fmt.Errorf("reading the result's action: %w", err)
 	}
 	return a, [][]byte{raw, command}, nil
 }
 
-// Ends reads the output of a shift that says how its rows ended, if the account may read it.
+// Ends reads a shift's exit status file, which says how each row ended. The account must have read
+// access to the file.
 func (b *Blobs) Ends(ctx context.Context, account build.ID, d cas.Digest) ([]byte, error) {
 	return readBlob(ctx, scope.NewView(b.store, b.accounts, account), d, attest.MaxEndsBytes)
 }

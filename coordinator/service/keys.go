@@ -19,17 +19,17 @@ import (
 // have this name.
 const clusterName = "cluster"
 
-// accountOf returns the account to which a key belongs. key is the key's AccountID. A
-// revoked or replaced key is an error. An unknown key may be used to open an account, whose
-// id is then that of the key.
+// accountOf returns the account to which a key belongs. key is the key's AccountID. A revoked or replaced key is
+// an error. For an unknown key, accountOf returns the key's own id, because an account opened with that key gets
+// this id.
 func accountOf(fsm *raftfsm.FSM, key build.ID) (account build.ID, err error) {
 	fsm.Read(func(st *raftfsm.State) {
 		owner, current, known := st.KeyOwner(key)
 		switch {
 		case known && !current && st.KeyRevoked(owner):
-			err = status.Errorf(codes.Unauthenticated, "the key of %s was revoked: the admin can put a new one in its place (gavel keys rotate)", st.Name(owner))
+			err = status.Errorf(codes.Unauthenticated, "the key of %s was revoked: the admin can replace it (gavel keys rotate)", st.Name(owner))
 		case known && !current:
-			err = status.Errorf(codes.Unauthenticated, "%s has another key%s; use that key: pass it with --key, or replace the old key file with it (gavel keys history %s shows both)", st.Name(owner), since(st, owner, key), st.Name(owner))
+			err = status.Errorf(codes.Unauthenticated, "%s has another key%s, so the key that you used no longer works. Pass the new key with --key, or copy it over the old key file (gavel keys history %s shows both keys)", st.Name(owner), since(st, owner, key), st.Name(owner))
 		case known:
 			account = owner
 		default:
@@ -39,7 +39,8 @@ func accountOf(fsm *raftfsm.FSM, key build.ID) (account build.ID, err error) {
 	return account, err
 }
 
-// since returns when a key was replaced, if the state still has that.
+// since returns " since " and the time at which a key was replaced, or "" if
+// the state no longer has that time.
 func since(st *raftfsm.State, owner, key build.ID) string {
 	for _, e := range st.KeyEvents(owner) {
 		if !e.Revoked && build.AccountID(e.OldKey) == key {
@@ -49,9 +50,9 @@ func since(st *raftfsm.State, owner, key build.ID) string {
 	return ""
 }
 
-// Self returns the account of the caller's key. An unknown key may have replaced another a
-// moment ago. So Self looks again after this node has applied everything that was committed
-// before.
+// Self returns the account of the caller's key. If this node does not know the key, the node may not have applied
+// a recent key rotation yet. In that case Self repeats the lookup after this node has applied all entries
+// committed before the call.
 func (s *Server) Self(ctx context.Context, _ *gavelv1.SelfRequest) (*gavelv1.SelfResponse, error) {
 	account, err := s.Caller(ctx)
 	if err != nil {
@@ -79,8 +80,8 @@ func (s *Server) hasAccount(id build.ID) (known bool) {
 	return known
 }
 
-// Keys returns the history of keys. Every key may ask, a revoked one too, because its owner
-// must be able to find out.
+// Keys returns the history of keys. Even a caller with a revoked key may call Keys, so that the key's owner can
+// learn of the revocation.
 func (s *Server) Keys(ctx context.Context, in *gavelv1.KeysRequest) (*gavelv1.KeysResponse, error) {
 	if _, err := api.Authenticate(ctx, s.cluster, api.AudienceFarm, s.now()); err != nil {
 		return nil, err
@@ -99,7 +100,7 @@ func (s *Server) Keys(ctx context.Context, in *gavelv1.KeysRequest) (*gavelv1.Ke
 		}
 	})
 	if in.Name != "" && len(out.Keys) == 0 {
-		return nil, status.Errorf(codes.NotFound, "there is no account %q here: gavel account lists all", in.Name)
+		return nil, status.Errorf(codes.NotFound, "there is no account %q here: gavel account lists the accounts", in.Name)
 	}
 	slices.SortFunc(out.Keys, func(a, b *gavelv1.KeyHistory) int { return bytes.Compare(a.Account, b.Account) })
 	return out, nil

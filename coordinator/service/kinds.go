@@ -6,7 +6,8 @@ import (
 	"gavel/raftfsm/build"
 )
 
-// showKinds adds to a list of workers their kinds, and the pools in which a kind is too small.
+// showKinds adds each worker's machine kind to the worker list. For each worker it also lists the priced pools in
+// which too few domains have machines of that kind.
 func showKinds(st *raftfsm.State, list []*gavelv1.Worker) {
 	pools, counted := st.Pools(), map[string]*build.Census{}
 	for _, v := range list {

@@ -8,49 +8,52 @@ import (
 )
 
 const (
-	// maxCommandBytes bounds a command as received: the payload and its frame.
+	// maxCommandBytes is the maximum size of a received command: the payload and its frame.
 	maxCommandBytes = build.MaxPayloadBytes + 1024
-	// maxForwarded bounds the commands of one forwarded call. It is the most that fits into
-	// one entry.
+	// maxForwarded is the maximum number of commands in one forwarded call. More would not fit into one
+	// Raft entry.
 	maxForwarded = 512
 
-	// maxPurposeBytes is the longest purpose that build.Beacon allows.
+	// maxPurposeBytes is the maximum length of the purpose string in a build.Beacon.
 	maxPurposeBytes = 32
 
-	// maxPending is how many calls of one account may wait for Raft or for disks, and
-	// maxStreams how many streams it may have. Honest clients need fewer, and one client
-	// cannot block the others. Each gavel submit that waits has a stream.
+	// maxPending is how many calls of one account may wait for Raft or for disks.
+	// maxStreams is how many streams one account may have. Honest clients need fewer,
+	// and the limits keep one client from blocking the others. Each waiting gavel submit
+	// has a stream.
 	maxPending = 64
 	maxStreams = 512
-	// maxPendingAll and maxStreamsAll bound them for all accounts together. Each worker has up to two streams.
+	// maxPendingAll and maxStreamsAll limit the calls and streams of all accounts
+	// together. Each worker has up to two streams.
 	maxPendingAll = 2048
 	maxStreamsAll = 64 * maxStreams
 
-	// greetingsAtOnce bounds how many challenges are signed at once with a key in a KMS. Over
-	// time one is signed each greetingEvery, and after a quiet time greetingsInTurn without a
-	// pause.
+	// greetingsAtOnce limits how many challenges are signed in parallel with a key in a KMS.
+	// The sustained rate is one signature per greetingEvery, with bursts of up to
+	// greetingsInTurn.
 	greetingsAtOnce = 8
 	greetingEvery   = 100 * time.Millisecond
 	greetingsInTurn = 64
 
-	// proposeTimeout bounds how long a command is proposed, with elections. After that the
-	// client tries another coordinator.
+	// proposeTimeout limits how long a proposal may take, including elections. After that
+	// the client tries another coordinator.
 	proposeTimeout = 8 * time.Second
 	// proposePause is the pause between two tries while there is no leader.
 	proposePause = 100 * time.Millisecond
-	// statusTimeout bounds the call to one peer for its status.
+	// statusTimeout is the timeout for a status call to one peer.
 	statusTimeout = time.Second
-	// appearTimeout is how long to wait for a build that this node does not know yet,
-	// because the coordinator that told the client of it may be ahead.
+	// appearTimeout is how long to wait for a build that this node does not know yet, because the
+	// coordinator that told the client about the build may be ahead of this node.
 	appearTimeout = 2 * time.Second
-	// deliverTimeout bounds a Deliver, in which t coordinators check some GiB of outputs.
+	// deliverTimeout is the timeout for a Deliver call, in which a threshold of coordinators may have to
+	// check several GiB of outputs.
 	deliverTimeout = 5 * time.Minute
 
-	// maxListed bounds the builds in one answer of ListBuilds.
+	// maxListed is the maximum number of builds in a ListBuilds response.
 	maxListed     = 500
 	defaultListed = 50
-	// maxCommands bounds the actions whose commands are remembered; the farm state keeps half as many settled builds.
-	// maxCommandsRead bounds how many one call reads from the store.
+	// maxCommands is the size of the cache that maps actions to commands. The size is twice the number of settled
+	// builds that the farm state retains. maxCommandsRead limits how many actions one call reads from the store.
 	maxCommands     = 8192
 	maxCommandsRead = 256
 
@@ -60,40 +63,41 @@ const (
 	// maxImageConfigBytes and maxImageLayers are Docker's own limits.
 	maxImageConfigBytes = 4 << 20
 	maxImageLayers      = 127
-	// uploadTime is how long the upload of an image may take. Older blobs that no image
-	// names may be deleted.
+	// uploadTime is how long the upload of an image may take. Older blobs that no image refers to may be
+	// deleted.
 	uploadTime = 24 * time.Hour
 	// maxUploadSets is how many decoded manifests are cached while their outputs are
 	// uploaded.
 	maxUploadSets = 32
-	// maxRights bounds the cached rights of accounts; deriving them again is cheap.
+	// maxRights is the maximum number of accounts whose rights are cached. Deriving the rights again is cheap.
 	maxRights = 4096
 
-	// maxLogChunkBytes is the largest sealed chunk.
+	// maxLogChunkBytes is the maximum size of an encrypted log chunk.
 	maxLogChunkBytes = seal.MaxSealedLogChunkBytes
-	// maxLogBytes bounds the log of one assignment on disk. A worker sends up to 72 MiB,
-	// and a little more after a restart. Sealing and record lengths add a few MB.
+	// maxLogBytes is the maximum size of one assignment's log file. A worker sends up to 72 MiB, and a little more
+	// after a restart. Encryption and the chunks' length prefixes add a few MB.
 	maxLogBytes = 96 << 20
-	// maxLogEnds bounds for how many logs the position of the end is cached.
+	// maxLogEnds limits the number of logs whose end position is cached.
 	maxLogEnds = 4096
 	// logPoll is how often a followed log is checked for new chunks, because another
 	// coordinator's process may write them.
 	logPoll = 200 * time.Millisecond
-	// logPollFirst is the first pause after a chunk. Each further one is twice as long, up to
+	// logPollFirst is the first polling pause after a chunk. The pause then doubles, up to
 	// logPoll.
 	logPollFirst = 5 * time.Millisecond
-	// logQuiet is after how long without a new chunk a followed log counts as complete once
-	// the builder has committed, if the log does not mark its end.
+	// logQuiet applies when a reader follows a log that has no end marker. Once the builder has committed,
+	// the log counts as complete after this long without a new chunk.
 	logQuiet = time.Second
-	// logRest is how long to wait for the next chunk after the command has ended, if the
-	// log marks its end. The worker tries every two seconds.
+	// logRest is how long to wait for the next chunk after the command has ended, if the log uses an end marker.
+	// This allows for several tries, because a worker resends a failed chunk every two seconds.
 	logRest = 10 * time.Second
-	// logGone is after how long without a chunk a reader no longer waits for the rest.
+	// logGone applies after the command has ended. If the log file was last written at least this long ago, a
+	// reader does not wait for the end marker.
 	logGone = time.Minute
-	// logAfterVerdict is for how long after the verdict the builder may still add to the
+	// logAfterVerdict is how long after the verdict the builder may still add to the
 	// log.
 	logAfterVerdict = 24 * time.Hour
 
-	// logFilePartBytes bounds one message when a peer reads a file of the transparency log.
+	// logFilePartBytes is the maximum message size when a peer reads a file of the transparency log.
 	logFilePartBytes = 1 << 20
 )

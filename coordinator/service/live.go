@@ -8,8 +8,8 @@ import (
 	"gavel/raftfsm/build"
 )
 
-// UnderWay counts the builds that have not settled, by the state that the caller may see. It returns
-// the oldest of them, at most each of one state.
+// UnderWay counts the unsettled builds by state, using the states that the caller may see. It also
+// returns the oldest builds in each state, at most `each` per state.
 func (s *Server) UnderWay(ctx context.Context, each int) (oldest []*gavelv1.Build, counts map[string]int, err error) {
 	caller, err := s.Caller(ctx)
 	if err != nil {
@@ -27,7 +27,7 @@ func (s *Server) UnderWay(ctx context.Context, each int) (oldest []*gavelv1.Buil
 	return oldest, counts, nil
 }
 
-// Show is GetBuild for a record that was read already, such as one of the log.
+// Show is like GetBuild, for a record that the caller already has, such as one from the log.
 func (s *Server) Show(ctx context.Context, b *build.Build) (*gavelv1.Build, error) {
 	caller, err := s.Caller(ctx)
 	if err != nil {

@@ -14,7 +14,7 @@ import (
 // expiryPage is how many names are listed at once.
 const expiryPage = 1024
 
-// Expire removes the logs that were last written more than Retain before now, and returns how many.
+// Expire removes the logs that were last written more than Retain before now, and returns the number removed.
 func (l *Logs) Expire(ctx context.Context, now time.Time) (logs int, err error) {
 	if l.Retain == 0 {
 		return 0, nil
@@ -43,7 +43,8 @@ func (l *Logs) Expire(ctx context.Context, now time.Time) (logs int, err error) 
 	return logs, err
 }
 
-// expire removes a log that was last written before a time, or all such logs of a directory, and that with the last.
+// expire removes the log at path if it was last written before the given time. If path is a directory,
+// expire removes the old logs inside, and then removes the directory if no log remains.
 func (l *Logs) expire(path string, before time.Time) (logs int, err error) {
 	info, err := os.Lstat(path)
 	if err != nil || !info.IsDir() && !info.ModTime().Before(before) {
@@ -67,7 +68,7 @@ func (l *Logs) expire(path string, before time.Time) (logs int, err error) {
 		}
 	}
 	if logs > 0 && logs == len(files) {
-		_ = os.Remove(path) // it fails if a new log has begun in it
+		_ = os.Remove(path) // this fails if a new log was started in the directory
 	}
 	return logs, nil
 }

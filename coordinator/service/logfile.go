@@ -23,30 +23,30 @@ import (
 )
 
 // Logs stores the encrypted logs of builds in a directory that the coordinators of a farm
-// mirror. The file BUILD/ASSIGNMENT contains the chunks, each after its length in four bytes,
-// big-endian. Nothing is fsynced. A power cut may lose the end of a log, but no proof and
-// no payment depends on logs.
+// mirror. The file BUILD/ASSIGNMENT contains the chunks, each with a 4-byte big-endian length
+// prefix. Nothing is fsynced. A power cut may lose the end of a log, but no proof and no
+// payment depends on logs.
 type Logs struct {
-	// Retain is how long a log stays after its last write; 0 is for ever. Set it before Mirror.
+	// Retain is how long a log stays after its last write; 0 is forever. Set it before Mirror.
 	Retain time.Duration
-	// Flat gives new logs the file BUILD.ASSIGNMENT, which saves a directory for each build. Releases up to
-	// c4bcb39 do not find these.
+	// Flat stores each new log in the file BUILD.ASSIGNMENT, so a build needs no directory of its own.
+	// Releases up to c4bcb39 do not find these files.
 	Flat bool
 
 	dir    string
 	ends   *logEnds
-	copies *mirror.Shelf // nil unless they are mirrored
+	copies *mirror.Shelf // nil unless the logs are mirrored
 }
 
-// logEnds caches where each log ended when this process last wrote to it, by path, so that
-// a long log is not read again for every call. Other processes may have appended since.
-// Earlier chunks never change.
+// logEnds maps a log's path to the log's end position after this process's last write, so that a long log is not
+// read again for every call. Other processes may have appended since then, so a writer reads on from the cached
+// position. That is safe because the chunks before it never change.
 type logEnds = lru.Cache[string, logEnd]
 
-// logEnd is a place in a log's file where a chunk ends.
+// logEnd is a position in a log file where a chunk ends.
 type logEnd struct {
-	chunks uint64 // before it
-	size   int64  // size of these chunks
+	chunks uint64 // number of chunks before this position
+	size   int64  // total size of those chunks
 }
 
 // OpenLogs opens the directory and creates it if necessary.
@@ -62,7 +62,7 @@ func (l *Logs) path(id, assignment build.ID) string {
 	return l.pathOf(logKey(id, assignment))
 }
 
-// pathOf returns the file that a log has, or would get.
+// pathOf returns the path of a log file, whether or not the file exists yet.
 func (l *Logs) pathOf(key string) string {
 	nested, flat := filepath.Join(l.dir, key), filepath.Join(l.dir, strings.Replace(key, "/", ".", 1))
 	if _, err := os.Lstat(flat); err == nil {
@@ -74,9 +74,9 @@ func (l *Logs) pathOf(key string) string {
 	return flat
 }
 
-// logWriter appends to the log of one assignment. Another process may append to the same
-// log: if a worker loses its coordinator, it continues at the next one, while the first may
-// still be writing its last chunks.
+// logWriter appends to the log of one assignment. Another process may append to the same log: if a
+// worker loses its coordinator, the worker switches to another coordinator, while the first
+// coordinator may still be writing the last chunks.
 type logWriter struct {
 	logEnd
 	copies            *mirror.Shelf
@@ -95,7 +95,7 @@ func (l *Logs) writer(id, assignment build.ID) (*logWriter, error) {
 	if err != nil {
 		return nil, err
 	}
-	end, _ := l.ends.Get(path) // an end that is not known is found by reading
+	end, _ := l.ends.Get(path) // if the end is not cached, it is found by reading the file
 	w := &logWriter{copies: l.copies, ends: l.ends, path: path, build: id, assignment: assignment, file: f, logEnd: end}
 	if info, err := f.Stat(); err == nil && info.Size() < w.size { // somebody removed the log
 		w.logEnd = logEnd{}
@@ -111,7 +111,7 @@ func (w *logWriter) close() {
 	w.ends.Add(w.path, w.logEnd)
 }
 
-// locked runs do while no other process writes.
+// locked calls `do` with the log file locked against other processes.
 func (w *logWriter) locked(do func() error) error {
 	if err := unix.Flock(int(w.file.Fd()), unix.LOCK_EX); err != nil {
 		return fmt.Errorf("locking log: %w", err)
@@ -120,8 +120,8 @@ func (w *logWriter) locked(do func() error) error {
 	return do()
 }
 
-// catchUp counts the chunks that others have written, and cuts off an incomplete one that a
-// crash left.
+// catchUp counts the chunks that other processes have written, and truncates an incomplete chunk left
+// by a crash.
 func (w *logWriter) catchUp() error {
 	r := logReader{file: w.file, logEnd: w.logEnd}
 	for {
@@ -144,11 +144,11 @@ func (w *logWriter) catchUp() error {
 	return err
 }
 
-// append writes the chunk with number offset, unless the log has it. Errors are gRPC
+// append writes the chunk at the given offset, unless the log already has that chunk. Errors are gRPC
 // statuses.
 func (w *logWriter) append(offset uint64, data []byte) error {
 	if len(data) == 0 || len(data) > maxLogChunkBytes {
-		return status.Errorf(codes.InvalidArgument, "a log chunk of %d bytes, want 1 to %d", len(data), maxLogChunkBytes)
+		return status.Errorf(codes.InvalidArgument, "the log chunk has %d bytes, want 1 to %d", len(data), maxLogChunkBytes)
 	}
 	return w.locked(func() error {
 		if err := w.catchUp(); err != nil {
@@ -158,9 +158,9 @@ func (w *logWriter) append(offset uint64, data []byte) error {
 		case offset < w.chunks:
 			return nil
 		case offset > w.chunks:
-			return status.Errorf(codes.OutOfRange, "chunk %d of the log was sent, but chunk %d is the next one; continue with that", offset, w.chunks)
+			return status.Errorf(codes.OutOfRange, "log chunk %d is out of order: resume at chunk %d", offset, w.chunks)
 		case w.size+int64(len(data)) > maxLogBytes:
-			return status.Errorf(codes.FailedPrecondition, "the log has reached %d bytes; the rest is dropped", int64(maxLogBytes))
+			return status.Errorf(codes.FailedPrecondition, "the log has reached its limit of %d bytes; the rest is dropped", int64(maxLogBytes))
 		}
 		record := append(binary.BigEndian.AppendUint32(nil, uint32(len(data))), data...)
 		if err := w.write(record); err != nil {
@@ -170,7 +170,7 @@ func (w *logWriter) append(offset uint64, data []byte) error {
 	})
 }
 
-// write adds a chunk with its length. The log is locked, and the writer is at its end.
+// write appends a length-prefixed chunk. The log must be locked, and the writer must be at the end of the log.
 func (w *logWriter) write(record []byte) error {
 	if _, err := w.file.WriteAt(record, w.size); err != nil {
 		return err
@@ -180,17 +180,18 @@ func (w *logWriter) write(record []byte) error {
 	return nil
 }
 
-// logDamage is the byte of a log's file from which on it cannot be read.
+// logDamage is the error for a damaged log file. Its value is the offset of the
+// first unreadable byte.
 type logDamage int64
 
 func (d logDamage) Error() string { return fmt.Sprintf("log is damaged at byte %d", int64(d)) }
 
-// logReader reads the log of one assignment from the start, while it may still grow.
+// logReader reads the log of one assignment from the start, even while the log is still growing.
 type logReader struct {
 	logEnd // the position after the last chunk that was read
 	file   *os.File
-	// begun is true if the first chunk is empty, which means that the log marks its end.
-	// ended is true if the last chunk read after it is empty too. See seal.EmptyLog.
+	// begun is true if the first chunk is empty, which means that the log will mark its end. ended is true
+	// if the last chunk read is empty and is not the first chunk. See seal.EmptyLog.
 	begun, ended bool
 }
 
@@ -217,7 +218,7 @@ func (r *logReader) idle() time.Duration {
 	return time.Since(info.ModTime())
 }
 
-// next returns the next complete chunk and its number. data is nil if there is none yet.
+// next returns the next complete chunk and its number. data is nil if no complete chunk is available yet.
 func (r *logReader) next() (offset uint64, data []byte, err error) {
 	var head [4]byte
 	if n, err := r.file.ReadAt(head[:], r.size); n < len(head) {

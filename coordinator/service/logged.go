@@ -8,8 +8,9 @@ import (
 	"gavel/raftfsm/build"
 )
 
-// PublicAttestations returns the part of Attestations that the transparency log shows to everybody:
-// all but the workers' statements. It is empty if the log does not have the build.
+// PublicAttestations returns the part of Attestations that the transparency log shows to everybody,
+// which is everything except the workers' statements. It is empty if the log does not have the
+// build.
 func (s *Server) PublicAttestations(id build.ID) (*gavelv1.AttestationsResponse, error) {
 	out := &gavelv1.AttestationsResponse{}
 	logged, err := s.Evidence.Lookup(id)

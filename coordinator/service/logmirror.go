@@ -19,15 +19,15 @@ import (
 	"gavel/raftfsm/build"
 )
 
-// Mirror has the logs mirrored. Call it before they are used.
+// Mirror adds the logs to the mirror m. Call it before the logs are used.
 func (l *Logs) Mirror(m *mirror.Mirror) { l.copies = m.Add("logs", l.Shelf(), l.Retain) }
 
-// Shelf returns the logs as a mirror reads and writes them.
+// Shelf returns the interface through which a mirror reads and writes the logs.
 func (l *Logs) Shelf() mirror.Local { return localLogs{l} }
 
 func logKey(id, assignment build.ID) string { return fmt.Sprintf("%x/%x", id[:], assignment[:]) }
 
-// fetch copies what other coordinators have more of a log.
+// fetch copies the missing chunks of a log from other coordinators.
 func (l *Logs) fetch(ctx context.Context, id, assignment build.ID) error {
 	if l.copies == nil {
 		return nil
@@ -35,7 +35,8 @@ func (l *Logs) fetch(ctx context.Context, id, assignment build.ID) error {
 	return l.copies.Fetch(ctx, logKey(id, assignment))
 }
 
-// spread returns when a majority of the coordinators has as much of a log as this one.
+// spread waits until a majority of the coordinators has every chunk in this coordinator's copy of a
+// log.
 func (l *Logs) spread(ctx context.Context, w *logWriter) error {
 	if l.copies == nil {
 		return nil
@@ -43,8 +44,9 @@ func (l *Logs) spread(ctx context.Context, w *logWriter) error {
 	return l.copies.Spread(ctx, logKey(w.build, w.assignment))
 }
 
-// fetch copies the build's logs from other coordinators. They send new chunks by themselves, so
-// this is needed only for chunks that did not arrive. If it fails, the reader gets what is here.
+// fetch copies the build's logs from other coordinators. Coordinators push new chunks to each other,
+// so a fetch is needed only for chunks that did not arrive. If the fetch fails, the reader gets only
+// the local chunks.
 func (f *follower) fetch(ctx context.Context, running bool) {
 	if f.server.Logs.copies == nil || running && time.Since(f.fetched) < logQuiet {
 		return
@@ -59,16 +61,17 @@ func (f *follower) fetch(ctx context.Context, running bool) {
 	f.fetched = time.Now()
 }
 
-// localLogs is a mirror.Local whose keys are BUILD/ASSIGNMENT. The version of a log is the size of its
-// complete chunks. A chunk that a worker sends twice is sealed twice, but has the same size.
+// localLogs is a mirror.Local whose keys are BUILD/ASSIGNMENT. The version of a log is the size of its complete
+// chunks. If a worker sends a chunk to two coordinators, it encrypts the chunk twice. The two copies then differ
+// in their bytes but not in their size, so versions stay comparable.
 type localLogs struct{ logs *Logs }
 
 var logKeys = regexp.MustCompile(`^[0-9a-f]{64}/[0-9a-f]{64}$`)
 
-// open returns the writer of a log. Without create it returns cas.ErrNotFound if there is no log.
+// open returns the writer of a log. If the log does not exist and `create` is false, open returns cas.ErrNotFound.
 func (l localLogs) open(key string, create bool) (*logWriter, error) {
 	if !logKeys.MatchString(key) {
-		return nil, fmt.Errorf("%.80q is not the key of a log", key)
+		return nil, fmt.Errorf("%.80q is not a log key", key)
 	}
 	both, _ := hex.DecodeString(key[:64] + key[65:])
 	id, assignment := build.ID(both[:32]), build.ID(both[32:])
@@ -90,7 +93,7 @@ func (l localLogs) Version(key string, _ time.Time) (uint64, error) {
 	return uint64(w.size), nil
 }
 
-// Estimate implements mirror.Estimator, because Version reads a log.
+// Estimate implements mirror.Estimator. It is cheaper than Version, which reads the log.
 func (l localLogs) Estimate(key string) uint64 {
 	if logKeys.MatchString(key) {
 		if info, err := os.Lstat(l.logs.pathOf(key)); err == nil {
@@ -127,8 +130,9 @@ func (l localLogs) Put(_ context.Context, items []mirror.Item) error {
 	return nil
 }
 
-// extend appends the chunks that the log lacks. r is another copy of its file from byte at on. If a
-// builder has sent different logs to two coordinators, each keeps its own.
+// extend appends the chunks that the log lacks. r reads another copy of the log file, starting at the
+// offset `at`. If a builder sent different logs to two coordinators, each coordinator keeps the
+// version that it received.
 func (w *logWriter) extend(at uint64, r io.Reader) error {
 	for {
 		var head [4]byte

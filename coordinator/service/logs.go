@@ -16,9 +16,9 @@ import (
 	"gavel/raftfsm/build"
 )
 
-// AppendLog adds encrypted chunks to a build's log. Only the builder may do so, from its
-// award to one day after the verdict, because the verdict does not wait for the log. Chunks
-// that the log has already are ignored.
+// AppendLog adds encrypted chunks to a build's log. Only the builder may call it, from the time of its assignment
+// until one day after the verdict. The extra day is needed because the verdict may come before the log is
+// complete. Chunks that the log has already are ignored.
 func (s *Server) AppendLog(stream grpc.ClientStreamingServer[gavelv1.AppendLogRequest, gavelv1.AppendLogResponse]) error {
 	caller, leave, err := s.admit(stream.Context(), s.streams)
 	if err != nil {
@@ -57,7 +57,9 @@ func (s *Server) AppendLog(stream grpc.ClientStreamingServer[gavelv1.AppendLogRe
 			return err
 		}
 		if w == nil {
-			// A worker sends the first chunk to learn how many the farm has, also after OutOfRange.
+			// A worker sends chunk 0 to learn how many chunks the farm has. The worker also sends chunk 0 after an
+			// OutOfRange error. In both cases this coordinator's copy may be behind, so fetch the missing chunks
+			// from the other coordinators first.
 			if m.Offset == 0 {
 				if err := s.Logs.fetch(stream.Context(), id, assignment); err != nil {
 					return err
@@ -75,8 +77,8 @@ func (s *Server) AppendLog(stream grpc.ClientStreamingServer[gavelv1.AppendLogRe
 	}
 }
 
-// mayLog returns an error unless the caller is the builder of the build, or was when it
-// committed.
+// mayLog returns an error unless the caller is the build's builder, or was the builder when it
+// committed to a result.
 func (s *Server) mayLog(ctx context.Context, caller, id, assignment build.ID) (err error) {
 	var now int64
 	known := false
@@ -105,19 +107,18 @@ func writesLog(b *build.Build, worker, assignment build.ID, now int64) error {
 	a := attemptFor(b, assignment, worker)
 	switch {
 	case a == nil && b.Verdict == 0:
-		return status.Errorf(codes.Aborted, "lease %x is not known here", assignment[:6])
+		return status.Errorf(codes.Aborted, "assignment %x is not known here", assignment[:6])
 	case a == nil || a.Worker != worker || a.Round != build.RoundFirst || a.Seat != 0:
-		return status.Error(codes.PermissionDenied, "only the builder writes a build's log")
+		return status.Error(codes.PermissionDenied, "only the builder may write a build's log")
 	case b.Verdict != 0 && now-b.VerdictAt > logAfterVerdict.Milliseconds(), !a.Active() && a.State != build.AttemptCommitted && a.State != build.AttemptOpened:
 		return status.Error(codes.FailedPrecondition, "the build's log is closed")
 	}
 	return nil
 }
 
-// ReadLog sends a build's encrypted log to its requester. With follow it continues until
-// the log is complete. After the command has ended, it waits for the rest of the log for as
-// long as new chunks arrive. If the first builder failed, the log of the next one follows,
-// again from offset 0.
+// ReadLog sends a build's encrypted log to its requester. If `follow` is set, ReadLog continues until
+// the log is complete. After the command has ended, ReadLog keeps waiting as long as new chunks
+// arrive. If the first builder failed, the next builder's log follows, again from offset 0.
 func (s *Server) ReadLog(in *gavelv1.ReadLogRequest, stream grpc.ServerStreamingServer[gavelv1.LogChunk]) error {
 	ctx := stream.Context()
 	caller, b, leave, err := s.ask(ctx, s.streams, in.Build)
@@ -128,7 +129,8 @@ func (s *Server) ReadLog(in *gavelv1.ReadLogRequest, stream grpc.ServerStreaming
 	return s.sendLog(ctx, caller, b, in.Follow, stream.Send)
 }
 
-// FollowLog is ReadLog for an account. The caller bounds how many run at once.
+// FollowLog is like ReadLog, for a given account. The caller must limit the number of concurrent
+// calls.
 func (s *Server) FollowLog(ctx context.Context, account, id build.ID, follow bool, send func(*gavelv1.LogChunk) error) error {
 	b, err := s.find(ctx, id)
 	if err != nil {
@@ -151,7 +153,7 @@ type follower struct {
 	server  *Server
 	build   *build.Build
 	readers map[build.ID]*logReader // by assignment
-	quiet   time.Time               // since when the builder has ended and no chunk has come; set by run
+	quiet   time.Time               // when the builder ended or the last chunk arrived, whichever is later; set by run
 	fetched time.Time               // when other coordinators were last asked
 }
 
@@ -196,21 +198,20 @@ func (f *follower) run(ctx context.Context, follow bool, send func(*gavelv1.LogC
 	}
 }
 
-// running reports whether a builder is at work or still to be found.
+// running reports whether a builder is running or is still to be chosen.
 func (f *follower) running() bool {
 	a := f.build.Builder()
 	return f.build.Verdict == 0 && (a == nil || a.Active())
 }
 
-// over reports whether the log of an ended command is complete, or no more of it is
-// expected.
+// The method over reports whether the log of an ended command is complete, or no more chunks are expected.
 func (f *follower) over(follow bool) bool {
 	quiet := f.server.now().Sub(f.quiet)
 	if a := f.build.Builder(); a != nil {
 		if r := f.readers[a.Lease(f.build.ID)]; r != nil && r.begun {
 			gone := logGone
 			if f.build.Verdict == build.Cancelled {
-				gone = logQuiet // its builder was stopped, and does not mark the end
+				gone = logQuiet // a cancelled builder does not mark the end of its log
 			}
 			return r.ended || quiet >= logRest || r.idle() >= gone
 		}

@@ -15,7 +15,7 @@ import (
 	"gavel/raftfsm/build"
 )
 
-// peers returns the other coordinators, of every standing.
+// peers returns all other coordinators, including those that are joining or leaving.
 func (s *Server) peers() []Peer {
 	if s.Members == nil {
 		return s.Peers
@@ -27,8 +27,8 @@ func (s *Server) peers() []Peer {
 	return out
 }
 
-// Coordinator returns which coordinator makes a call, by a token that is valid for this one alone.
-// Candidates and members that are leaving are coordinators too. The error is a gRPC status.
+// Coordinator returns the coordinator that makes a call. The call's token must be addressed to
+// this node. Candidates and leaving members count as coordinators. The error is a gRPC status.
 func (s *Server) Coordinator(ctx context.Context) (build.ID, error) {
 	id, err := api.Authenticate(ctx, s.cluster, api.AudienceNode(s.id), s.now())
 	if err != nil {
@@ -44,12 +44,13 @@ func (s *Server) Coordinator(ctx context.Context) (build.ID, error) {
 		s.FSM.Read(func(st *raftfsm.State) { known = st.ShareIndex(id) != 0 })
 	}
 	if !known {
-		return id, status.Error(codes.PermissionDenied, "only coordinators of this cluster may call this")
+		return id, status.Error(codes.PermissionDenied, "only coordinators of this cluster may call this method")
 	}
 	return id, nil
 }
 
-// place adds to a coordinator's status how far it belongs to the cluster, as this node sees it.
+// The method place adds two facts to a coordinator's status n: its membership state, and whether it votes in Raft.
+// Both come from this node's view of the cluster.
 func (s *Server) place(id build.ID, n *gavelv1.NodeStatus) {
 	n.Id, n.Standing = raw(id), raftfsm.StandingLeaving.String()
 	var seat string

@@ -13,10 +13,11 @@ import (
 	"gavel/raftfsm/build"
 )
 
-// Needed returns the hashes of the blobs that must stay, however old they are: the inputs
-// and results of running builds, also before their verdict, and the delivered results of builds that are still in the
-// farm state, because those can answer a later submission. It fails if any blob cannot be
-// read, because the sweeper would otherwise delete blobs that are in use.
+// Needed returns the hashes of the blobs that must stay, however old they are. These are the inputs and results of
+// running builds, even before their verdict. They also include the delivered results of builds that are still in
+// the farm state, because a later submission can reuse those results. Needed fails if it cannot read a blob that
+// it needs for this list, because with an incomplete list the garbage collector would delete blobs that are in
+// use.
 func (b *Blobs) Needed(ctx context.Context) (map[string]bool, error) {
 	blobs, err := b.inUse(ctx, b.store, true, func(a assignedAction) (*scope.Set, error) { return b.reaches.Of(ctx, a.requester, a.action) })
 	if err != nil {
@@ -29,9 +30,10 @@ func (b *Blobs) Needed(ctx context.Context) (map[string]bool, error) {
 	return hashes, nil
 }
 
-// InUse is Needed for an eviction, which asks no other machine: it reads actions and manifests from here. It passes
-// over a build whose action is not complete here, so that one missed blob does not fill the disk. Without settled it
-// leaves out the results of settled builds.
+// InUse is like Needed, but is used to evict blobs from this machine's disk. It asks no other machine, and reads
+// actions and manifests from the local store `here`. It skips a build whose action is incomplete locally, so that
+// one missing blob cannot stop eviction and fill the disk. If `settled` is false, InUse omits the results of
+// settled builds.
 func (b *Blobs) InUse(ctx context.Context, here cas.Store, settled bool) (map[cas.Digest]bool, error) {
 	return b.inUse(ctx, here, settled, func(a assignedAction) (*scope.Set, error) {
 		set, err := scope.Named(ctx, here, a.action, tree.DefaultLimits)
@@ -72,7 +74,7 @@ func (b *Blobs) inUse(ctx context.Context, from cas.Store, settled bool, inputs 
 	}
 	for _, l := range listings {
 		named, err := l.read(ctx, from)
-		if err != nil && !errors.Is(err, cas.ErrNotFound) { // the outputs of a lost manifest cannot be found
+		if err != nil && !errors.Is(err, cas.ErrNotFound) { // skip a lost manifest: there is no other way to find its outputs
 			return nil, fmt.Errorf("finding the outputs of results: %w", err)
 		}
 		for _, d := range append(named, l.Digest) {
@@ -82,7 +84,7 @@ func (b *Blobs) inUse(ctx context.Context, from cas.Store, settled bool, inputs 
 	return blobs, nil
 }
 
-// storedListings returns the manifests and annexes of a build's results that are recorded as stored.
+// storedListings returns the manifest and annex of each result that the build records as stored.
 func storedListings(b *build.Build) (out []listing) {
 	for i := range b.Attempts {
 		if a := &b.Attempts[i]; a.State == build.AttemptOpened && a.Stored {
@@ -92,8 +94,9 @@ func storedListings(b *build.Build) (out []listing) {
 	return out
 }
 
-// leaseResult begins a lease of the delivered result of a build that is to answer a submission. It refuses the
-// submission if a part of the result has left the store.
+// leaseResult is called before a build's delivered result is reused for a new submission. It looks up the result's
+// blobs, which protects them from garbage collection for a while. leaseResult refuses the submission if part of
+// the result is no longer in the store.
 func (s *Server) leaseResult(ctx context.Context, id build.ID) (build.Outcome, error) {
 	var manifest listing
 	s.FSM.Read(func(st *raftfsm.State) {
@@ -104,7 +107,7 @@ func (s *Server) leaseResult(ctx context.Context, id build.ID) (build.Outcome, e
 		}
 	})
 	if manifest.Size == 0 {
-		return build.Outcome{}, nil // the build has just left the farm state, and answers nothing
+		return build.Outcome{}, nil // the build has just left the farm state, so its result is not reused
 	}
 	var missing []cas.Digest
 	blobs, err := manifest.read(ctx, s.Blobs.store)

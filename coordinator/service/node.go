@@ -26,14 +26,14 @@ type node struct {
 	*Server
 }
 
-// Propose proposes forwarded commands if this node leads. The gRPC code of an error tells
-// the other node which error of package consensus it was; see PeerError.
+// Propose proposes forwarded commands if this node is the leader. The gRPC code of an error tells the forwarding
+// node which consensus error occurred; see PeerError.
 func (n *node) Propose(ctx context.Context, in *gavelv1.ProposeRequest) (*gavelv1.ProposeResponse, error) {
 	if _, err := n.Coordinator(ctx); err != nil {
 		return nil, err
 	}
 	if len(in.Commands) > maxForwarded {
-		return nil, status.Errorf(codes.InvalidArgument, "%d commands, at most %d", len(in.Commands), maxForwarded)
+		return nil, status.Errorf(codes.InvalidArgument, "the request has %d commands, at most %d are allowed", len(in.Commands), maxForwarded)
 	}
 	commands := make([]build.Command, len(in.Commands))
 	for i, raw := range in.Commands {
@@ -52,7 +52,7 @@ func (n *node) Propose(ctx context.Context, in *gavelv1.ProposeRequest) (*gavelv
 	return out, nil
 }
 
-// peerStatus turns an error of package consensus into a gRPC status, which PeerError reads.
+// peerStatus turns a consensus error into a gRPC status, which PeerError reads.
 func peerStatus(err error) error {
 	code := codes.Aborted // the outcome is unknown
 	switch {
@@ -66,8 +66,8 @@ func peerStatus(err error) error {
 	return status.Error(code, err.Error())
 }
 
-// PeerError turns the gRPC status of a peer's Propose back into an error of package
-// consensus. After any other error, such as a broken connection, the outcome is unknown.
+// PeerError turns the gRPC status of a peer's Propose back into a consensus error. After any other
+// error, such as a broken connection, the outcome is unknown.
 func PeerError(err error) error {
 	kind := consensus.ErrOutcomeUnknown
 	switch status.Code(err) {
@@ -86,7 +86,7 @@ type peerError struct{ kind, cause error }
 func (e *peerError) Error() string   { return status.Convert(e.cause).Message() }
 func (e *peerError) Unwrap() []error { return []error{e.kind, e.cause} }
 
-// Partial takes a partial beacon signature.
+// Partial accepts a peer's partial beacon signature.
 func (n *node) Partial(ctx context.Context, in *gavelv1.PartialRequest) (*gavelv1.PartialResponse, error) {
 	from, err := n.Coordinator(ctx)
 	if err != nil {
@@ -129,7 +129,7 @@ func (n *node) Vouch(ctx context.Context, in *gavelv1.VouchRequest) (*gavelv1.Vo
 	case gavelv1.VouchRequest_KIND_MISMATCH:
 		vouch = n.Duties.VouchMismatch
 	default:
-		return nil, status.Errorf(codes.InvalidArgument, "unknown kind of vouch %d", in.Kind)
+		return nil, status.Errorf(codes.InvalidArgument, "unknown vouch kind %d", in.Kind)
 	}
 	out := &gavelv1.VouchResponse{Coordinator: raw(n.id)}
 	if out.Signature, err = vouch(ctx, id, assignment); err != nil {
@@ -138,7 +138,7 @@ func (n *node) Vouch(ctx context.Context, in *gavelv1.VouchRequest) (*gavelv1.Vo
 	return out, nil
 }
 
-// Status is this node's own view.
+// Status returns this node's own status.
 func (n *node) Status(ctx context.Context, in *gavelv1.StatusRequest) (*gavelv1.NodeStatus, error) {
 	if _, err := n.Coordinator(ctx); err != nil {
 		return nil, err
@@ -156,7 +156,7 @@ func (n *node) Status(ctx context.Context, in *gavelv1.StatusRequest) (*gavelv1.
 	return n.ownStatus(), nil
 }
 
-// Archived returns a settled build of this node's archive.
+// Archived returns a settled build from this node's archive.
 func (n *node) Archived(ctx context.Context, in *gavelv1.GetBuildRequest) (*gavelv1.ArchivedResponse, error) {
 	if _, err := n.Coordinator(ctx); err != nil {
 		return nil, err
@@ -175,7 +175,7 @@ func (n *node) Archived(ctx context.Context, in *gavelv1.GetBuildRequest) (*gave
 	return &gavelv1.ArchivedResponse{Record: wire.Encode(b)}, nil
 }
 
-// Cosign signs a checkpoint of the cluster's log, if it is consistent with this node's.
+// Cosign signs a checkpoint of the cluster's log, if the checkpoint is consistent with this node's log.
 func (n *node) Cosign(ctx context.Context, in *gavelv1.CosignRequest) (*gavelv1.CosignResponse, error) {
 	if _, err := n.Coordinator(ctx); err != nil {
 		return nil, err
@@ -187,7 +187,7 @@ func (n *node) Cosign(ctx context.Context, in *gavelv1.CosignRequest) (*gavelv1.
 	return &gavelv1.CosignResponse{Line: line}, nil
 }
 
-// LoggedBuilds lists builds that this node's log has.
+// LoggedBuilds lists the builds in this node's log.
 func (n *node) LoggedBuilds(ctx context.Context, in *gavelv1.LoggedBuildsRequest) (*gavelv1.LoggedBuildsResponse, error) {
 	if _, err := n.Coordinator(ctx); err != nil {
 		return nil, err

@@ -11,8 +11,8 @@ import (
 	"gavel/raftfsm/wire"
 )
 
-// Pools lists pools with their rules and markets. Asks of the running epoch are hidden,
-// because a price would help workers that have not asked yet.
+// Pools lists pools with their rules and markets. The current epoch's ask prices are hidden, because
+// they would help workers that have not submitted an ask yet.
 func (s *Server) Pools(ctx context.Context, r *gavelv1.PoolsRequest) (*gavelv1.PoolsResponse, error) {
 	if _, err := s.Caller(ctx); err != nil {
 		return nil, err
@@ -35,7 +35,8 @@ func (s *Server) Pools(ctx context.Context, r *gavelv1.PoolsRequest) (*gavelv1.P
 	return out, nil
 }
 
-// showMarket returns a pool with its market. older leaves out what releases before rules 9 cannot decode.
+// showMarket returns a pool with its market. If older is true, it omits the fields that a client cannot decode if
+// its release predates rules version 9.
 func showMarket(st *raftfsm.State, p *build.Pool, older bool) *gavelv1.PoolView {
 	k, _ := st.Market(p.Name)
 	public, rules := k.Public(), *p
@@ -51,7 +52,7 @@ func showMarket(st *raftfsm.State, p *build.Pool, older bool) *gavelv1.PoolView 
 	return v
 }
 
-// poolsInOrder returns all pools. Those of the genesis come first, because the first pool is the default.
+// poolsInOrder returns all pools. The genesis pools come first, because the first pool is the default.
 func poolsInOrder(st *raftfsm.State) (out []*build.Pool) {
 	g := st.Genesis()
 	for i := range g.Pools {
@@ -65,8 +66,8 @@ func poolsInOrder(st *raftfsm.State) (out []*build.Pool) {
 	return out
 }
 
-// PrivatePool returns the first private pool, and the number of its domains that take work, up to most. name is ""
-// if the farm has none.
+// PrivatePool returns the name of the first private pool, or "" if the farm has none. `domains` is the number of
+// domains in that pool with a worker that accepts builds, up to a maximum of `most`.
 func (s *Server) PrivatePool(most int) (name string, domains uint32) {
 	s.FSM.Read(func(st *raftfsm.State) {
 		pools := poolsInOrder(st)

@@ -16,10 +16,11 @@ import (
 	"gavel/raftfsm/escrow"
 )
 
-// resolveWait is how long Resolve waits for a pull before it tells its caller to ask again.
+// resolveWait is how long Resolve waits for a pull before telling the caller to retry.
 const resolveWait = 10 * time.Second
 
-// Finder returns what finds and pulls images by name. Close it when the coordinator stops.
+// Finder returns the farmimages.Finder, which finds and pulls images by name.
+// Close it when the coordinator stops.
 func (s *Server) Finder() *farmimages.Finder {
 	s.finding.Do(func() {
 		s.finder = farmimages.New(farmimages.Config{
@@ -52,7 +53,7 @@ type registries struct {
 	server *Server
 }
 
-// admit begins a call of an account that may submit builds.
+// admit is like Server.admit, but also refuses accounts that may not submit builds.
 func (r registries) admit(ctx context.Context, g *gate) (account build.ID, leave func(), err error) {
 	if account, leave, err = r.server.admit(ctx, g); err == nil && !r.server.Blobs.rightsOf(account).writes {
 		leave()
@@ -111,12 +112,12 @@ func (r registries) Allow(ctx context.Context, q *gavelv1.AllowRegistryRequest) 
 	}
 	defer leave()
 	if !s.isAdmin(account) {
-		return nil, status.Error(codes.PermissionDenied, "only the admin says from which registries the farm pulls; use --key with keys/admin of the farm's directory")
+		return nil, status.Error(codes.PermissionDenied, "only the admin may choose the registries from which the farm pulls; pass the file keys/admin in the farm's directory with --key")
 	}
 	var rules build.Rules
 	s.FSM.Read(func(st *raftfsm.State) { rules = st.Rules() })
 	if !rules.Has(build.RulePlatforms) { // a coordinator of an earlier release could not mirror the list
-		return nil, status.Errorf(codes.FailedPrecondition, "the farm pulls images from rules %d on, and has rules %d; see gavel cluster rules", build.RulePlatforms.Since(), rules)
+		return nil, status.Errorf(codes.FailedPrecondition, "pulling images needs rules version %d, but the farm uses version %d; see gavel cluster rules", build.RulePlatforms.Since(), rules)
 	}
 	defer s.Finder().Changed()
 	if err := s.Blobs.images.Allow(ctx, q.Prefix, q.Withdraw); err != nil {

@@ -30,7 +30,8 @@ func (s *Server) Rename(ctx context.Context, in *gavelv1.RenameRequest) (*gavelv
 	return s.RenameFor(ctx, account, in)
 }
 
-// RenameFor is Rename for an account that the farm knows, or for one of its users. The caller bounds how many run at once.
+// RenameFor is like Rename, for a known account or one of its users. The caller must limit the number of
+// concurrent calls.
 func (s *Server) RenameFor(ctx context.Context, account [32]byte, in *gavelv1.RenameRequest) (*gavelv1.RenameResponse, error) {
 	view := s.Names.View(s.Blobs.View(account))
 	if len(in.Result) > 0 {
@@ -47,7 +48,7 @@ func (s *Server) RenameFor(ctx context.Context, account [32]byte, in *gavelv1.Re
 	}
 	d, err := cas.ParseDigest(in.Action)
 	if err != nil {
-		return nil, status.Errorf(codes.InvalidArgument, "action: %v", err)
+		return nil, status.Errorf(codes.InvalidArgument, "invalid action digest: %v", err)
 	}
 	own, err := view.Action(ctx, d)
 	if err != nil {

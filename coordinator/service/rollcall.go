@@ -16,30 +16,33 @@ import (
 )
 
 const (
-	// rollEvery is how often the leader looks for workers that no coordinator has a connection to.
+	// rollEvery is how often the leader looks for workers that are not connected to any coordinator.
 	rollEvery = 2 * time.Second
-	// recallAfter is how long it lets a worker be that answers but has no known connection. Its coordinator may be
-	// out of the leader's reach, and each answer is an entry of the log.
+	// recallAfter is the leader's pause between roll calls for a worker that answers but has no known connection.
+	// This happens if the leader cannot reach the worker's coordinator. The pause is long because each answer adds
+	// an entry to the Raft log.
 	recallAfter = 30 * time.Second
-	// gatherClosed is how long a coordinator gathers ended connections for one roll call.
+	// gatherClosed is how long a coordinator waits to batch worker disconnects into one roll call.
 	gatherClosed = 100 * time.Millisecond
-	// needingEvery is how often a draining worker's stream counts the builds that may still draw it.
+	// needingEvery is how often Work recounts the builds that still need a draining worker, for example because
+	// they may yet choose it as a validator.
 	needingEvery = 200 * time.Millisecond
 )
 
-// connections are the workers that have a stream of assignments at this coordinator.
+// connections tracks the workers that have an open assignment stream to this coordinator.
 type connections struct {
 	mu      sync.Mutex
 	streams map[build.ID]int
-	closed  map[build.ID]bool // whose last stream has ended, and who are not called yet
-	news    chan struct{}     // has a token while there are any such
+	closed  map[build.ID]bool // workers whose last stream has ended and that have had no roll call yet
+	news    chan struct{}     // signals that closed is not empty
 }
 
 func newConnections() *connections {
 	return &connections{streams: map[build.ID]int{}, closed: map[build.ID]bool{}, news: make(chan struct{}, 1)}
 }
 
-// open notes a stream. byWorker says at its end that the worker's side has ended it.
+// open records a new stream. Call end when the stream ends, with byWorker set
+// if the worker closed it.
 func (c *connections) open(worker build.ID) (end func(byWorker bool)) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -75,8 +78,10 @@ func (c *connections) takeClosed() []build.ID {
 	return closed
 }
 
-// CallRoll asks workers without a connection to answer, until ctx ends. Each coordinator calls those whose
-// connection to it has ended. The leader finds the rest, such as those of a coordinator that died with them.
+// CallRoll runs roll calls for workers without a connection, until ctx ends. A roll call asks workers to show that
+// they are alive, and those that do not answer in time count as gone. Each coordinator starts a roll call for the
+// workers that have disconnected from it. The leader finds the rest, such as workers that died together with their
+// coordinator.
 func (s *Server) CallRoll(ctx context.Context) {
 	var sweeping sync.WaitGroup
 	defer sweeping.Wait()
@@ -104,14 +109,15 @@ func (s *Server) CallRoll(ctx context.Context) {
 	}
 }
 
-// expected says that the farm takes a worker to be there.
+// expected reports whether the farm considers a worker present.
 func expected(st *raftfsm.State, worker build.ID) bool {
 	_, registered := st.Worker(worker)
 	p := st.Presence(worker)
 	return registered && !p.Gone && !p.Expired && st.Rules().Has(build.RuleAttendance)
 }
 
-// sweep calls the workers that no coordinator has a connection to. It takes and returns when they were last called.
+// sweep runs a roll call for the workers that are not connected to any coordinator. `before` has the time of each
+// worker's last roll call, and sweep returns the updated map.
 func (s *Server) sweep(ctx context.Context, before map[build.ID]time.Time) (called map[build.ID]time.Time) {
 	missing, called := map[build.ID]bool{}, map[build.ID]time.Time{}
 	s.FSM.Read(func(st *raftfsm.State) {
@@ -146,7 +152,7 @@ func (s *Server) sweep(ctx context.Context, before map[build.ID]time.Time) (call
 	return called
 }
 
-// askPeers asks all other coordinators at once. The answer of one that takes too long is nil.
+// askPeers asks all other coordinators at once. If a coordinator takes too long, its answer is nil.
 func (s *Server) askPeers(ctx context.Context, q *gavelv1.StatusRequest) []*gavelv1.NodeStatus {
 	ctx, cancel := context.WithTimeout(ctx, statusTimeout)
 	defer cancel()
@@ -160,7 +166,8 @@ func (s *Server) askPeers(ctx context.Context, q *gavelv1.StatusRequest) []*gave
 	return answers
 }
 
-// call proposes a roll call, and returns whether that worked. If not, the leader's next sweep makes up for it.
+// The method call proposes a roll call for the workers, and reports whether the proposal succeeded. It does not
+// retry, because the leader's next periodic check (see sweep) finds these workers again.
 func (s *Server) call(ctx context.Context, workers []build.ID, closed bool) bool {
 	for some := range slices.Chunk(workers, build.MaxCalled) {
 		m := build.Command{Version: build.Version, Type: build.TypeRollCall, Sender: s.id, Payload: wire.Encode(&build.RollCall{Workers: some, Closed: closed})}
@@ -185,20 +192,21 @@ func (s *Server) call(ctx context.Context, workers []build.ID, closed bool) bool
 	return true
 }
 
-// showAttendance adds to a worker's list what its process must know to come and go.
+// showAttendance adds the data that a worker's process needs to join and leave the farm.
 func showAttendance(st *raftfsm.State, worker build.ID, out *gavelv1.Assignments) {
 	if !st.Rules().Has(build.RuleAttendance) {
 		return
 	}
 	p := st.Presence(worker)
-	out.Draining = p.Drains // the worker repeats this, so it must not have what the farm adds
+	out.Draining = p.Drains // true only if the worker itself chose to drain, because the worker sends this value back as its own choice
 	out.Attendance = &gavelv1.Attendance{Process: p.Process[:], Starts: p.Starts, Leaving: p.Leaving, Expired: p.Expired}
 	if p.Leaving || p.Expired {
 		out.Attendance.Needing = uint32(st.Needing(worker))
 	}
 }
 
-// showPresence adds to a listed worker whether it is there. One that cannot come back is shown as removed.
+// showPresence adds a worker's presence to its list entry. A worker that cannot
+// come back is shown as removed.
 func showPresence(st *raftfsm.State, w *build.Worker, out *gavelv1.Worker) {
 	p := st.Presence(w.ID)
 	out.Held, out.TwinWallMillis = p.Held, p.TwinWallMillis

@@ -2,8 +2,8 @@ package service
 
 import "gavel/raftfsm/build"
 
-// knownRules returns this node's signatures that it knows the market's rules, one for each
-// version from the second on.
+// knownRules returns this node's signed statements that it supports a rules version. The list has one
+// signature for each version after the first.
 func (s *Server) knownRules() ([][]byte, error) {
 	var out [][]byte
 	for r := build.RulesFirst + 1; r.Known(); r++ {

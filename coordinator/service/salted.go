@@ -14,36 +14,38 @@ import (
 	"gavel/raftfsm/build"
 )
 
-// saltPatience is how long a pass over a result's bytes goes on, and its finding is kept, while nobody asks for it.
-// A peer waits only seconds for an answer and then asks again, so the pass must outlive the call.
+// saltPatience is how long a check of salted digests (a saltPass) keeps running, or keeps its outcome cached,
+// after the last caller has stopped waiting. The check reads all bytes of a result, so it may be slow. A peer
+// waits only seconds for an answer and then asks again, so the check must outlive the call.
 const saltPatience = 30 * time.Second
 
-// errUploaderLacked says why coordinators do not sign for an upload.
-var errUploaderLacked = errors.New("the salted digest in the uploader's opening is not that of these outputs")
+// errUploaderLacked refuses an upload whose outputs do not match the worker's salted digest.
+var errUploaderLacked = errors.New("the salted digest in the uploader's opening does not match these outputs")
 
-// saltKey names a pass. A build that is validated after all has more attempts, and needs another.
+// saltKey identifies a saltPass. It includes the number of attempts, because a build may get more validators
+// later, and their salted digests need a new check.
 type saltKey struct {
 	build    build.ID
 	attempts int
 }
 
-// saltPass is one pass over the bytes of a delivered result.
+// saltPass is one check of the workers' salted digests, which reads all bytes of a delivered result.
 type saltPass struct {
 	done    chan struct{} // closed when lacking and err are set
 	lacking []uint32
 	err     error
 
 	waiters int         // guarded by the lock of saltPasses
-	idle    *time.Timer // ends and forgets the pass; it runs while there are no waiters
+	idle    *time.Timer // cancels and removes the pass; the timer runs only while there are no waiters
 }
 
-// saltPasses lets all who ask about a result share one pass.
+// saltPasses lets all callers that ask about one result share one pass.
 type saltPasses struct {
 	mu     sync.Mutex
 	passes map[saltKey]*saltPass
 }
 
-// await returns the finding of a pass, and begins the pass if there is none. A pass that fails is not kept.
+// await returns the result of a pass, and starts the pass if needed. A failed pass is not cached.
 func (s *saltPasses) await(ctx context.Context, key saltKey, find func(context.Context) ([]uint32, error)) ([]uint32, error) {
 	s.mu.Lock()
 	p := s.passes[key]
@@ -68,7 +70,7 @@ func (s *saltPasses) await(ctx context.Context, key saltKey, find func(context.C
 	}
 }
 
-// begin starts a pass. s.mu is held.
+// begin starts a pass. The caller must hold s.mu.
 func (s *saltPasses) begin(key saltKey, find func(context.Context) ([]uint32, error)) *saltPass {
 	ctx, cancel := context.WithCancel(context.Background())
 	p := &saltPass{done: make(chan struct{})}
@@ -92,8 +94,9 @@ func (s *saltPasses) begin(key saltKey, find func(context.Context) ([]uint32, er
 	return p
 }
 
-// Check returns what coordinators sign of an attempt whose outputs are stored. Under RuleSaltedOutputs it names the
-// attempts that have the same result and a wrong salted digest. It fails if the attempt is one of them.
+// Check returns the statement that coordinators sign for an attempt whose outputs are stored. Under
+// RuleSaltedOutputs the statement lists the attempts that have the same result but a wrong salted digest.
+// Check fails if the given attempt is among those attempts.
 func (b *Blobs) Check(ctx context.Context, of *build.Build, attempt int) (*build.Checked, error) {
 	a := &of.Attempts[attempt]
 	m := &build.Checked{Vouched: build.Vouched{Build: of.ID, Lease: a.Lease(of.ID), Digest: a.Result()}}
@@ -120,7 +123,8 @@ func (b *Blobs) Check(ctx context.Context, of *build.Build, attempt int) (*build
 	return m, nil
 }
 
-// lacking reads the outputs that an attempt has uploaded, and returns those of due whose salted digests are wrong.
+// The method lacking reads the outputs that an attempt has uploaded, and returns the attempts in `due` whose
+// salted digests are wrong.
 func (b *Blobs) lacking(ctx context.Context, cluster build.ID, of *build.Build, uploader *build.Attempt, due []uint32) (out []uint32, err error) {
 	m, err := b.Manifest(ctx, uploader.Worker, manifestDigest(&uploader.Opening.Summary))
 	if err != nil {

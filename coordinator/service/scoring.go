@@ -5,7 +5,8 @@ import (
 	"gavel/raftfsm/build"
 )
 
-// showScoring says how an auction differs from one for the second price, if it does.
+// showScoring describes how an auction differs from a second-price auction. It
+// returns nil if there is no difference.
 func showScoring(b *build.Build, pool *build.Pool) *gavelv1.Scoring {
 	if pool == nil || !pool.Lane.Auctions() || b.Posted {
 		return nil

@@ -26,13 +26,13 @@ func (s *Server) Send(ctx context.Context, in *gavelv1.SendRequest) (*gavelv1.Re
 	}
 	var m build.Command
 	if len(in.Command) > maxCommandBytes {
-		return nil, status.Errorf(codes.InvalidArgument, "a command of %d bytes, at most %d", len(in.Command), maxCommandBytes)
+		return nil, status.Errorf(codes.InvalidArgument, "the command has %d bytes, at most %d are allowed", len(in.Command), maxCommandBytes)
 	}
 	if err := wire.Decode(in.Command, &m); err != nil {
 		return nil, status.Error(codes.InvalidArgument, err.Error())
 	}
 	if m.Sender != caller {
-		return nil, status.Error(codes.PermissionDenied, "the command belongs to another account than the key of this call")
+		return nil, status.Error(codes.PermissionDenied, "the command's sender is not the account that made this call")
 	}
 	leave, err := s.enterFor(&m)
 	if err != nil {
@@ -63,8 +63,9 @@ func (s *Server) Send(ctx context.Context, in *gavelv1.SendRequest) (*gavelv1.Re
 	return receipt, nil
 }
 
-// enterFor registers a command's call. What a coordinator submits or cancels under a standing order counts
-// for that order, so that one token cannot keep the others waiting.
+// enterFor counts a command against its sender's limit of concurrent calls. A coordinator also sends submissions
+// and cancellations for clients that use a token. Those count against the token's standing order instead, so that
+// one token's client cannot block the others.
 func (s *Server) enterFor(m *build.Command) (leave func(), err error) {
 	var by build.ID
 	s.FSM.Read(func(st *raftfsm.State) {
@@ -82,14 +83,13 @@ func (s *Server) enterFor(m *build.Command) (leave func(), err error) {
 	return s.enter(s.pending, by)
 }
 
-// maxValidAhead is how far ahead of farm time a command may be valid.
+// maxValidAhead is how far a command's expiry may lie ahead of farm time.
 const maxValidAhead = time.Hour
 
-// precheck refuses commands whose form Apply would refuse, before they get into the Raft
-// log.
+// precheck refuses malformed commands that Apply would refuse, so that they never reach the Raft log.
 func (s *Server) precheck(m *build.Command) build.Outcome {
-	if m.Version != build.Version || !m.Type.Signed() || m.Type == build.TypeRecover { // a recovery is written while the node is stopped
-		return build.Refuse(build.CodeMalformed, "version %d of %s is not a command of a participant", m.Version, m.Type)
+	if m.Version != build.Version || !m.Type.Signed() || m.Type == build.TypeRecover { // a recovery command is never sent: it is written to disk while the node is stopped
+		return build.Refuse(build.CodeMalformed, "participants may not send a command of type %s with version %d", m.Type, m.Version)
 	}
 	var now int64
 	var key []byte
@@ -99,12 +99,12 @@ func (s *Server) precheck(m *build.Command) build.Outcome {
 		key, out = st.SenderKey(m)
 	})
 	if m.ValidUntilMillis < now {
-		return build.Refuse(build.CodeStale, "the command was valid until farm time %d, it is %d", m.ValidUntilMillis, now)
+		return build.Refuse(build.CodeStale, "the command expired %d ms ago, at farm time %d", now-m.ValidUntilMillis, m.ValidUntilMillis)
 	}
-	// This node may be behind the one that told the sender the time. So this check allows
-	// more than Apply, which allows exactly an hour.
+	// This node may lag behind the node from which the sender got the farm time. So this check is looser
+	// than Apply's limit of exactly one hour.
 	if m.ValidUntilMillis > now+2*maxValidAhead.Milliseconds() {
-		return build.Refuse(build.CodeMalformed, "the command is valid for more than an hour ahead")
+		return build.Refuse(build.CodeMalformed, "the command's expiry is more than an hour in the future")
 	}
 	if out.Code != build.Done {
 		return out
@@ -115,10 +115,9 @@ func (s *Server) precheck(m *build.Command) build.Outcome {
 	return build.Outcome{}
 }
 
-// propose proposes a command and retries during elections, which is safe because the
-// request id stays the same. If m is nil, it waits until this node has applied everything
-// that was committed before. Errors are gRPC statuses. Aborted means that the caller should
-// try again.
+// propose proposes a command and retries during elections, which is safe because the request id stays
+// the same. If m is nil, propose waits until this node has applied all entries committed before the
+// call. Errors are gRPC statuses. Aborted means that the caller should try again.
 func (s *Server) propose(ctx context.Context, m *build.Command) (build.Outcome, uint64, error) {
 	ctx, cancel := context.WithTimeout(ctx, proposeTimeout)
 	defer cancel()
@@ -137,7 +136,7 @@ func (s *Server) propose(ctx context.Context, m *build.Command) (build.Outcome, 
 			return build.Outcome{}, 0, status.Error(codes.InvalidArgument, err.Error())
 		}
 		if !retry.Pause(ctx, proposePause) {
-			return build.Outcome{}, 0, status.Errorf(codes.Aborted, "the command was not decided in time (%v): repeat it", err)
+			return build.Outcome{}, 0, status.Errorf(codes.Aborted, "the coordinators did not confirm the command in time (%v): send it again", err)
 		}
 	}
 }

@@ -35,15 +35,17 @@ type Consensus interface {
 	Status() consensus.Status
 }
 
-// Duties answers what other coordinators ask of this one. duty.Duties implements it.
+// Duties answers the requests of other coordinators. duty.Duties implements it.
 type Duties interface {
 	// TakePartial stores a peer's partial beacon signature.
 	TakePartial(from build.ID, demand raftfsm.Demand, p beacon.Partial) error
-	// VouchMismatch signs that an opening does not match its commitment, if that is so.
+	// VouchMismatch checks an opening against its commitment. If the two do not match, it signs a statement of
+	// the mismatch.
 	VouchMismatch(ctx context.Context, buildID, assignment build.ID) ([]byte, error)
-	// VouchStored signs that the outputs of an attempt are stored, if that is so.
+	// VouchStored checks that an attempt's outputs are stored, and signs a statement that says so.
 	VouchStored(ctx context.Context, buildID, assignment build.ID) ([]byte, error)
-	// CollectStored gathers t such signatures and proposes them.
+	// CollectStored collects VouchStored signatures from the threshold number of coordinators, and proposes them
+	// to Raft.
 	CollectStored(ctx context.Context, buildID, assignment build.ID) error
 }
 
@@ -55,14 +57,14 @@ type Archive interface {
 
 // Evidence is this node's transparency log. publish.Publisher implements it.
 type Evidence interface {
-	// Lookup returns what the log contains about a build, or nil if no published checkpoint
-	// covers it.
+	// Lookup returns the log's data about a build, or nil if no published checkpoint covers
+	// the build.
 	Lookup(id build.ID) (*publish.Logged, error)
 	// Cosign signs a checkpoint that is consistent with this node's log.
 	Cosign(ctx context.Context, checkpoint []byte) (line []byte, err error)
 	// ReadFile reads a file of the log, or returns an error wrapping fs.ErrNotExist.
 	ReadFile(path string, limit int64) ([]byte, error)
-	// LoggedBuilds lists builds that the log has, by item.
+	// LoggedBuilds lists the builds in a range of log items.
 	LoggedBuilds(from, to uint64) ([]publish.LoggedBuild, error)
 }
 
@@ -70,48 +72,48 @@ type Evidence interface {
 type Peer struct {
 	ID      build.ID
 	Name    string
-	Address string // HOST:PORT of its gRPC
+	Address string // HOST:PORT of its gRPC server
 	Node    gavelv1.NodeClient
 }
 
 // Config configures a Server.
 type Config struct {
-	Name      string // this coordinator's
-	Address   string // HOST:PORT under which it is reached
+	Name      string // this coordinator's name
+	Address   string // HOST:PORT at which others reach this coordinator
 	Signer    api.Signer
 	RemoteKey bool // each signature is a call to a KMS
 	FSM       *raftfsm.FSM
 	Consensus Consensus
 	Duties    Duties
 	Archive   Archive
-	Peers     []Peer // of a cluster that never changes; unused if Members is set
+	Peers     []Peer // the peers of a cluster that never changes; unused if Members is set
 	Members   *members.Set
 	Seats     func() []consensus.Seat                  // Raft's configuration; may be nil
-	Changing  func() string                            // what a change of members waits for; may be nil
+	Changing  func() string                            // describes the step that a membership change waits for; may be nil
 	Behind    func() bool                              // see NodeStatus.StoreBehind; may be nil
 	Faults    func() (all []string, stateDiffers bool) // see NodeStatus; may be nil
 	Blobs     *Blobs
-	Names     *names.Table   // of blobs by BLAKE3
-	Hits      *runstore.Hits // what CI jobs got from the caches; may be nil
+	Names     *names.Table   // maps the BLAKE3 names of blobs
+	Hits      *runstore.Hits // the cache hits of CI jobs; may be nil
 	Evidence  Evidence
-	LogURL    string // where the log is published; empty if it is not
+	LogURL    string // where the log is published; empty if the log is not published
 	Logs      *Logs
-	Stores    StoreHealth // nil if they are not watched
+	Stores    StoreHealth // nil if the stores are not monitored
 	Early     bool        // whether private pools give results before the verdict
-	Direct    bool        // whether their workers give direct answers too
+	Direct    bool        // whether workers of private pools also give direct answers
 	Log       *slog.Logger
 
-	Bazel *invocation.Store // nil keeps invocations in memory
+	Bazel *invocation.Store // if nil, invocations are kept in memory
 
-	Certificate func() *tls.Certificate // that Bazel is shown; may be nil
+	Certificate func() *tls.Certificate // returns the certificate that Bazel sees; may be nil
 }
 
 // Server implements the Farm and Node services. It is safe for concurrent use.
 type Server struct {
 	gavelv1.UnimplementedFarmServer
 	Config
-	Runs      runstore.Runs // what the tokens of CI jobs have proved
-	id        build.ID      // of this coordinator
+	Runs      runstore.Runs // the verified claims of CI jobs' tokens
+	id        build.ID      // this coordinator's id
 	cluster   build.ID
 	pending   *gate // calls that wait for Raft or for disks
 	streams   *gate
@@ -120,7 +122,7 @@ type Server struct {
 	issuers   *issuers.Checker
 	connected *connections
 	demand    demand
-	finding   sync.Once // makes finder
+	finding   sync.Once // creates finder
 	finder    *farmimages.Finder
 	now       func() time.Time
 }
@@ -158,8 +160,8 @@ func (s *Server) Register(g grpc.ServiceRegistrar) {
 	gavelv1.RegisterNodeServer(g, &node{Server: s})
 }
 
-// Caller returns the account that makes a call of the Farm service or of the blob store, by
-// the call's token.
+// Caller returns the account that is calling the Farm service or the blob store. The call's token
+// identifies the account.
 func (s *Server) Caller(ctx context.Context) ([32]byte, error) {
 	key, err := s.CallerKey(ctx)
 	if err != nil {
@@ -171,7 +173,7 @@ func (s *Server) Caller(ctx context.Context) ([32]byte, error) {
 // AccountOf returns the account to which a key belongs. key is the key's AccountID.
 func (s *Server) AccountOf(key [32]byte) ([32]byte, error) { return accountOf(s.FSM, key) }
 
-// Known reports whether the farm has an account.
+// Known reports whether the given account exists in the farm.
 func (s *Server) Known(account build.ID) (known bool) {
 	s.FSM.Read(func(st *raftfsm.State) { _, known = st.Account(account) })
 	return known
@@ -180,17 +182,17 @@ func (s *Server) Known(account build.ID) (known bool) {
 // id32 reads a 32-byte id from a message.
 func id32(what string, raw []byte) (build.ID, error) {
 	if len(raw) != 32 {
-		return build.ID{}, status.Errorf(codes.InvalidArgument, "%s id of %d bytes, want 32", what, len(raw))
+		return build.ID{}, status.Errorf(codes.InvalidArgument, "the %s id has %d bytes, want 32", what, len(raw))
 	}
 	return build.ID(raw), nil
 }
 
-// Find returns a copy of a build, wherever it is kept; see find.
+// Find returns a copy of a build, wherever the build is stored; see find.
 func (s *Server) Find(ctx context.Context, id build.ID) (*build.Build, error) { return s.find(ctx, id) }
 
-// find returns a copy of a build from the state, this node's archive or log, or the archive of a
-// peer. It first waits a little for an unknown build, because this node may be behind. It
-// says that there is none only after it has applied all that was committed before.
+// find returns a copy of a build from the state, this node's archive or log, or a peer's archive. It waits briefly
+// for an unknown build, because this node may be behind. It returns NotFound only after this node has applied all
+// entries committed before the call.
 func (s *Server) find(ctx context.Context, id build.ID) (*build.Build, error) {
 	patience := time.NewTimer(appearTimeout)
 	defer patience.Stop()
@@ -217,7 +219,7 @@ func (s *Server) find(ctx context.Context, id build.ID) (*build.Build, error) {
 	if b, err := s.FindHere(ctx, id); b != nil || err != nil {
 		return b, err
 	}
-	if b := s.askArchives(ctx, id); b != nil { // a peer may not have answered before
+	if b := s.askArchives(ctx, id); b != nil { // ask again, because a peer may not have answered the first time
 		return b, nil
 	}
 	return nil, status.Errorf(codes.NotFound, "there is no build %x in this farm", id[:])
@@ -232,13 +234,14 @@ func (s *Server) askArchives(ctx context.Context, id build.ID) *build.Build {
 	return nil
 }
 
-// CatchUp returns when this coordinator has applied all that was committed before the call.
+// CatchUp waits until this coordinator has applied all entries committed before the call.
 func (s *Server) CatchUp(ctx context.Context) error {
 	_, _, err := s.propose(ctx, nil)
 	return err
 }
 
-// FindHere is Find without waiting and without other coordinators. It returns nil if this one lacks the build.
+// FindHere is like Find, but does not wait and does not ask other coordinators.
+// It returns nil if this coordinator lacks the build.
 func (s *Server) FindHere(ctx context.Context, id build.ID) (found *build.Build, err error) {
 	s.FSM.Read(func(st *raftfsm.State) {
 		if b, ok := st.Build(id); ok {

@@ -11,7 +11,8 @@ import (
 	"gavel/raftfsm/build"
 )
 
-// logIndex is an Evidence that lists settled builds. All of it is public, so its methods ask for no caller.
+// logIndex is an Evidence that lists settled builds. All its data is public, so
+// its methods do not check the caller.
 type logIndex interface {
 	Settled(before uint64, limit int) ([]*build.Transcript, uint64, error)
 	SettledBuild(id build.ID) (*build.Transcript, error)
@@ -37,7 +38,7 @@ func (s *Server) SettledBuild(id build.ID) (t *build.Transcript, err error) {
 	return t, s.logFailure(err)
 }
 
-// SettledIDs returns at most limit builds of the log whose ids begin with these lower-case hex digits.
+// SettledIDs returns at most `limit` ids of logged builds. Each id begins with these lower-case hex digits.
 func (s *Server) SettledIDs(digits string, limit int) (ids []build.ID, err error) {
 	if index, ok := s.Evidence.(logIndex); ok {
 		ids, err = index.SettledIDs(digits, limit)
@@ -53,9 +54,9 @@ func (s *Server) Covered(id build.ID) (at *publish.Place, err error) {
 	return at, s.logFailure(err)
 }
 
-// findLogged returns a build from the log, or nil. A coordinator that was away for long has the whole
-// log, but not every build in its archive. A page makes several calls about one build, so a context of
-// As keeps the last one; a transcript never changes.
+// findLogged returns a build from the log, or nil. The log is needed because a coordinator that was offline for a
+// long time has the whole log, but lacks some builds in its archive. A web page makes several calls about one
+// build, so a context from As caches the last build. That is safe because a transcript never changes.
 func (s *Server) findLogged(ctx context.Context, id build.ID) *build.Build {
 	last, keeps := ctx.Value(loggedKey{}).(*atomic.Pointer[build.Build])
 	if keeps {
@@ -65,7 +66,7 @@ func (s *Server) findLogged(ctx context.Context, id build.ID) *build.Build {
 	}
 	t, err := s.SettledBuild(id)
 	if err != nil || t == nil {
-		return nil // a peer may have it
+		return nil // a peer may have the build
 	}
 	if keeps {
 		last.Store(t.Build.Clone())
@@ -73,7 +74,8 @@ func (s *Server) findLogged(ctx context.Context, id build.ID) *build.Build {
 	return &t.Build
 }
 
-// logFailure returns what a caller is told if the log cannot be read. The cause has paths of this machine.
+// logFailure logs an error from reading the log, and returns a generic error
+// for the caller. The real error contains local paths.
 func (s *Server) logFailure(err error) error {
 	if err == nil {
 		return nil

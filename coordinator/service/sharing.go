@@ -8,25 +8,26 @@ import (
 	"gavel/raftfsm/build"
 )
 
-// User returns the id of a user of an account, which the methods of Blobs take in place of an account's.
+// User returns the id of one user of an account. The methods of Blobs accept it
+// in place of an account's id.
 func (b *Blobs) User(account build.ID, machine string, uid uint32) build.ID {
 	return b.accounts.Add(account, machine, uid)
 }
 
-// AccountOf returns the account of a user. Any other id is an account itself.
+// AccountOf returns the account of a user. It returns any other id unchanged.
 func (b *Blobs) AccountOf(id build.ID) build.ID { return b.accounts.AccountOf(id) }
 
 // View returns the store as an account sees it.
 func (b *Blobs) View(account build.ID) cas.Store { return scope.NewView(b.store, b.accounts, account) }
 
-// Holds returns nil if an account can read an action and all its inputs, and the store has them.
+// Holds returns nil if an account can read an action and all its inputs, and the store has all these blobs.
 func (b *Blobs) Holds(ctx context.Context, account build.ID, action cas.Digest) error {
 	_, err := b.reaches.Held(ctx, account, action)
 	return err
 }
 
-// Share lets an account read blobs, if the store has all of them. The caller must make sure that
-// this is right.
+// Share lets an account read blobs, if the store has all of them. The caller must check that the
+// account is entitled to them.
 func (b *Blobs) Share(ctx context.Context, account build.ID, ds []cas.Digest) error {
 	closed, err := scope.NewView(b.store, b.accounts, account).Missing(ctx, ds)
 	if err != nil || len(closed) == 0 {

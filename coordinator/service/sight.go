@@ -6,13 +6,14 @@ import (
 	"gavel/raftfsm/escrow"
 )
 
-// sight is what a caller may know of who works on what. Until a build's verdict its seats are hidden, so that nobody
-// can bribe a validator. A seat shows in its worker's load and held stake, so these are told without it.
+// sight holds what one caller may see of the workers' assignments. A build's validator assignments (seats) are
+// hidden until its verdict, so that nobody can bribe a validator. A worker's load and held stake would reveal that
+// it is validating, so both numbers omit hidden seats.
 type sight struct {
 	st      *raftfsm.State
 	caller  build.ID
-	engaged map[build.ID]uint32         // by worker: its assignments that are not hidden
-	held    map[build.ID]escrow.Credits // by worker: the stake that hidden seats hold
+	engaged map[build.ID]uint32         // the number of visible assignments, by worker
+	held    map[build.ID]escrow.Credits // the stake held for hidden seats, by worker
 }
 
 // seesAll reports whether a caller is the admin or a coordinator.
@@ -26,13 +27,14 @@ func insightOf(st *raftfsm.State, caller build.ID, b *build.Build) insight {
 	return insight(caller == b.Requester || seesAll(st, caller))
 }
 
-// hidden reports whether an attempt is one that an outsider must not know of.
+// hidden reports whether an attempt must be hidden from outsiders.
 func hidden(b *build.Build, a *build.Attempt) bool {
 	return b.Verdict == 0 && (a.Round != build.RoundFirst || a.Seat != 0)
 }
 
-// attemptFor finds an attempt as a caller may know it. Anybody can compute the id of a worker's assignment, so a
-// call that names another's hidden one must fare as if there were none.
+// attemptFor finds an attempt, if the caller may know of it. Anybody can compute the id of a worker's
+// assignment. So a call that names another worker's hidden assignment must behave as if that assignment
+// did not exist.
 func attemptFor(b *build.Build, assignment, caller build.ID) *build.Attempt {
 	a := b.Attempt(assignment)
 	if a != nil && a.Worker != caller && hidden(b, a) {
@@ -41,7 +43,7 @@ func attemptFor(b *build.Build, assignment, caller build.ID) *build.Attempt {
 	return a
 }
 
-// sightOf returns a caller's sight. It is valid while st is.
+// sightOf computes what a caller may see of the workers' assignments. The result is valid only while st is locked.
 func sightOf(st *raftfsm.State, caller build.ID) *sight {
 	s := &sight{st: st, caller: caller, engaged: map[build.ID]uint32{}, held: map[build.ID]escrow.Credits{}}
 	for _, b := range st.Live() {
@@ -58,8 +60,9 @@ func sightOf(st *raftfsm.State, caller build.ID) *sight {
 	return s
 }
 
-// watches reports whether the caller sees all seats of a worker: its own, and those of its operator's workers. In a
-// pool that counts machines, the workers of one operator check each other, and so they see none of each other's.
+// watches reports whether the caller may see all seats of a worker. A worker sees its own seats and those of its
+// operator's other workers. But in a pool whose domains are machines, a worker sees only its own seats, because
+// there the workers of one operator validate each other's builds.
 func (s *sight) watches(worker build.ID) bool {
 	if s.caller == worker || seesAll(s.st, s.caller) {
 		return true
@@ -73,7 +76,8 @@ func (s *sight) watches(worker build.ID) bool {
 	return a.Role != escrow.Worker || ok && pool.Domain == build.DomainOperator
 }
 
-// load returns how many assignments of a worker the caller may know of, and whether these are all.
+// load returns how many of a worker's assignments the caller may know of, and whether that count
+// includes all assignments.
 func (s *sight) load(w *build.Worker) (engaged uint32, all bool) {
 	if s.watches(w.ID) {
 		return w.Engaged, true
@@ -81,7 +85,8 @@ func (s *sight) load(w *build.Worker) (engaged uint32, all bool) {
 	return min(w.Engaged, s.engaged[w.ID]), false
 }
 
-// hiddenStake returns how much of an account's held credits the caller is shown as free stake.
+// hiddenStake returns the part of an account's held credits that is shown to
+// the caller as free stake.
 func (s *sight) hiddenStake(account build.ID) escrow.Credits {
 	if held := s.held[account]; held > 0 && !s.watches(account) {
 		return held

@@ -33,14 +33,14 @@ func TestStoredVouchesForNothingElse(t *testing.T) {
 		"good":             {"mine", func(*build.Build) {}, ""},
 		"not there":        {"nobody's", func(*build.Build) {}, "not uploaded"},
 		"a stranger's":     {"a stranger's secret", func(*build.Build) {}, "not uploaded"},
-		"another status":   {"mine", func(b *build.Build) { b.Attempts[0].Opening.Summary.Status = build.StatusSignaled }, "not the one that was committed to"},
-		"another size":     {"mine", func(b *build.Build) { b.Attempts[0].Opening.Summary.OutputBytes++ }, "not the one that was committed to"},
+		"another status":   {"mine", func(b *build.Build) { b.Attempts[0].Opening.Summary.Status = build.StatusSignaled }, "does not match the worker's commitment"},
+		"another size":     {"mine", func(b *build.Build) { b.Attempts[0].Opening.Summary.OutputBytes++ }, "does not match the worker's commitment"},
 		"another manifest": {"mine", func(b *build.Build) { b.Attempts[0].Opening.Summary.Content[0] ^= 1 }, "not found"},
 		"no verdict":       {"mine", func(b *build.Build) { b.Verdict = 0 }, "nothing to deliver"},
-		"no action":        {"mine", func(b *build.Build) { b.Terms.ActionDigest[0] ^= 1 }, "the action that the result is of"},
+		"no action":        {"mine", func(b *build.Build) { b.Terms.ActionDigest[0] ^= 1 }, "the result's action"},
 		"garbage": {"mine", func(b *build.Build) {
 			b.Terms.ActionDigest, b.Terms.ActionBytes = cas.Of(garbage).Sum(), uint64(len(garbage))
-		}, "the action that the result is of"},
+		}, "the result's action"},
 		"not opened": {"mine", func(b *build.Build) { b.Attempts[0].State = build.AttemptCommitted }, "nothing to deliver"},
 	} {
 		m := result(c.content)

@@ -4,11 +4,12 @@ package service
 type StoreHealth interface {
 	// Trouble returns why this coordinator's store does not work, or nil.
 	Trouble() error
-	// Outage returns why too few stores work for builds to go on, or nil.
+	// Outage returns an error if too few stores work for builds to continue.
 	Outage() error
 }
 
-// aboutStore returns the answer to a question as a sentence, which is empty if all is well.
+// aboutStore calls ask on the stores and returns the error's text, or "" if
+// there is no error.
 func (s *Server) aboutStore(ask func(StoreHealth) error) string {
 	if s.Stores != nil {
 		if err := ask(s.Stores); err != nil {

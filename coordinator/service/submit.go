@@ -18,14 +18,14 @@ import (
 	"gavel/raftfsm/wire"
 )
 
-// checkSubmission checks what Apply cannot check: that the action's blobs are in the store
-// and belong to the requester, and that the terms match the action. A refusal is an
-// outcome. An error means that the coordinator itself has a problem.
+// checkSubmission makes the checks that the state machine's Apply cannot make, because they need the store. The
+// action's blobs must be in the store and belong to the requester, and the terms must match the action. A refusal
+// is returned as an outcome. An error means that the coordinator itself has a problem.
 func (s *Server) checkSubmission(ctx context.Context, m *build.Command) (build.Outcome, error) {
 	var p build.SubmitFor
 	payload := wire.Record(&p)
 	if m.Type == build.TypeSubmit {
-		payload = &p.Terms // which is all that a build.Submit has
+		payload = &p.Terms // a build.Submit consists only of its terms
 	}
 	if err := wire.Decode(m.Payload, payload); err != nil {
 		return build.Refuse(build.CodeMalformed, "%v", err), nil
@@ -48,7 +48,7 @@ func (s *Server) checkSubmission(ctx context.Context, m *build.Command) (build.O
 		return judged.Outcome, nil // a repeated submission returns the same build
 	}
 	img, outcome, err := s.runnable(ctx, &p.Terms)
-	if err != nil || outcome.Code != build.Done && !judged.Answered { // an existing result answers it, so no worker is needed
+	if err != nil || outcome.Code != build.Done && !judged.Answered { // if an existing result is reused, no worker is needed
 		return outcome, err
 	}
 	a, set, err := s.held(ctx, requester, cas.OfSum(p.Terms.ActionDigest, int64(p.Terms.ActionBytes)))
@@ -62,7 +62,7 @@ func (s *Server) checkSubmission(ctx context.Context, m *build.Command) (build.O
 	}
 	if len(a.Dependencies) > 0 {
 		if absent := a.Absent(set.Digests()); absent != nil {
-			return build.Refuse(build.CodeRefused, "the action lists %s, which is not among its inputs", absent.URL), nil
+			return build.Refuse(build.CodeRefused, "the action lists the dependency %s, which is not among its inputs", absent.URL), nil
 		}
 	}
 	if out := s.Blobs.checkOnce(ctx, &p.Terms, a); out.Code != build.Done {
@@ -74,8 +74,8 @@ func (s *Server) checkSubmission(ctx context.Context, m *build.Command) (build.O
 	return matchTerms(&p.Terms, s.Blobs.withoutImageEnv(ctx, a, img), set.Totals.Bytes+imageBytes(img), lane), nil
 }
 
-// held reads an action of an account and checks that all its blobs are in the store and
-// belong to the account. It bounds how many such checks run at once.
+// The method held reads an action of an account and checks that all its blobs are in the store and belong to the
+// account. It bounds how many such checks run at once.
 func (s *Server) held(ctx context.Context, account build.ID, digest cas.Digest) (*action.Action, *scope.Set, error) {
 	select {
 	case s.checks <- struct{}{}:
@@ -91,11 +91,10 @@ func (s *Server) held(ctx context.Context, account build.ID, digest cas.Digest) 
 	return a, set, err
 }
 
-// runnable finds the image for a build, and keeps it from being collected until the build
-// is in the farm state. It refuses the build if some worker could not run the image:
-// because the worker would have to fetch it and the farm's store does not have it, or
-// because it is for other machines. The image is nil if the store does not have it or the
-// build uses none.
+// runnable finds the image for a build, and protects the image from garbage collection until the build is in the
+// farm state. runnable refuses the build if some worker of the pool would have to fetch the image, and the farm's
+// store lacks the image or the image is for another platform. The returned image is nil if the store lacks the
+// image or the build uses no image.
 func (s *Server) runnable(ctx context.Context, t *build.Terms) (*images.Image, build.Outcome, error) {
 	if !strings.HasPrefix(t.Platform, "sha256:") {
 		return nil, build.Outcome{}, nil
@@ -107,7 +106,7 @@ func (s *Server) runnable(ctx context.Context, t *build.Terms) (*images.Image, b
 	if err == nil && img != nil {
 		var missing []cas.Digest
 		if missing, err = s.Blobs.imageBlobs.Missing(ctx, img.Blobs()); len(missing) > 0 {
-			img = nil // its blobs are damaged or partly collected
+			img = nil // the image's blobs are damaged or partly collected
 		}
 	}
 	if cas.StoreFailed(err) {
@@ -127,7 +126,7 @@ func (s *Server) runnable(ctx context.Context, t *build.Terms) (*images.Image, b
 			}
 		}
 		if empty && img == nil { // the build would wait for workers that cannot run it
-			outcome = build.Refuse(build.CodePlatform, "image %s is not in the farm's store, and no worker has it: gavel image add NAME SOURCE puts it there", t.Platform)
+			outcome = build.Refuse(build.CodePlatform, "image %s is not in the farm's store, and no worker has it: add it with gavel image add NAME SOURCE", t.Platform)
 		}
 	})
 	return img, outcome, nil
@@ -137,15 +136,15 @@ func (s *Server) runnable(ctx context.Context, t *build.Terms) (*images.Image, b
 func fetchable(img *images.Image, root string, w *build.Worker) build.Outcome {
 	switch {
 	case img == nil:
-		return build.Refuse(build.CodePlatform, "image %s is not in the farm's store, from which worker %s would fetch it: gavel image add NAME SOURCE puts it there, gavel image list shows what there is", root, w.Name)
+		return build.Refuse(build.CodePlatform, "image %s is not in the farm's store, so worker %s cannot fetch it: add it with gavel image add NAME SOURCE. gavel image list shows the farm's images", root, w.Name)
 	case !strings.HasPrefix(w.Class, img.Platform+"/"):
-		return build.Refuse(build.CodePlatform, "image %s is for %s, and worker %s is a %s: add one that is for the pool's machines", root, img.Platform, w.Name, w.Class)
+		return build.Refuse(build.CodePlatform, "image %s is for %s, but worker %s has the machine class %s: add an image for the pool's machines", root, img.Platform, w.Name, w.Class)
 	}
 	return build.Outcome{}
 }
 
-// imageBytes returns the size of an image in the store. It counts as input, because a
-// worker may have to fetch it.
+// imageBytes returns the size of an image in the store. The image counts as input, because a worker
+// may have to fetch the image.
 func imageBytes(img *images.Image) int64 {
 	if img == nil {
 		return 0
@@ -165,7 +164,7 @@ func submissionError(ctx context.Context, err error) (build.Outcome, error) {
 	case errors.As(err, &missing), errors.Is(err, cas.ErrNotFound):
 		return build.Refuse(build.CodeRefused, "the build's inputs are not all uploaded: %v", err), nil
 	}
-	// The rest are malformed actions or trees, and failing disks. The message says which.
+	// The remaining errors are malformed actions or trees, and failing disks. The message names the cause.
 	// Nothing was changed.
 	return build.Refuse(build.CodeRefused, "the build's inputs cannot be used: %v", err), nil
 }
@@ -175,18 +174,18 @@ func submissionError(ctx context.Context, err error) (build.Outcome, error) {
 func matchTerms(t *build.Terms, a *action.Action, inputBytes int64, lane build.Lane) build.Outcome {
 	switch {
 	case a.Root != t.Platform:
-		return build.Refuse(build.CodeRefused, "the terms say platform %q, the action %q", t.Platform, a.Root)
+		return build.Refuse(build.CodeRefused, "the build terms specify platform %q, but the action specifies %q", t.Platform, a.Root)
 	case a.TimeoutMillis != t.TimeoutMillis:
-		return build.Refuse(build.CodeRefused, "the terms say a timeout of %d ms, the action %d", t.TimeoutMillis, a.TimeoutMillis)
+		return build.Refuse(build.CodeRefused, "the build terms specify a timeout of %d ms, but the action specifies %d ms", t.TimeoutMillis, a.TimeoutMillis)
 	case uint64(inputBytes) != t.InputBytes:
-		return build.Refuse(build.CodeRefused, "the terms say %d bytes of inputs, tree and image have %d", t.InputBytes, inputBytes)
+		return build.Refuse(build.CodeRefused, "the build terms declare %d bytes of inputs, but the input tree and image total %d bytes", t.InputBytes, inputBytes)
 	}
 	if lane == build.LaneHouse {
 		return build.Outcome{}
 	}
 	for _, v := range a.Env {
 		if why := looksSecret(v.Name, v.Value); why != "" {
-			return build.Refuse(build.CodeRefused, "environment variable %s %s: auctioned builds run on strangers' machines and must carry no secrets; leave it out or use a private pool", v.Name, why)
+			return build.Refuse(build.CodeRefused, "environment variable %s %s: auctioned builds run on strangers' machines and must carry no secrets; leave the variable out or use a private pool", v.Name, why)
 		}
 	}
 	return build.Outcome{}
@@ -221,7 +220,7 @@ func readEncoded(ctx context.Context, view cas.Store, digest cas.Digest) (raw, c
 // readBlob reads a whole blob of at most limit bytes.
 func readBlob(ctx context.Context, from cas.Store, d cas.Digest, limit int64) ([]byte, error) {
 	if d.Size > limit {
-		return nil, status.Errorf(codes.InvalidArgument, "blob %s: %v: at most %d bytes", d, cas.ErrTooLarge, limit)
+		return nil, status.Errorf(codes.InvalidArgument, "blob %s: %v: the limit is %d bytes", d, cas.ErrTooLarge, limit)
 	}
 	return cas.ReadAll(ctx, from, d)
 }

@@ -9,7 +9,7 @@ import (
 	"gavel/raftfsm/wire"
 )
 
-// maxListedTokens keeps the admin's list within one message. The newest tokens are listed.
+// maxListedTokens limits the admin's token list so that it fits into one message. Only the newest tokens are listed.
 const maxListedTokens = 8192
 
 // tokenService implements the service Tokens.
@@ -26,7 +26,7 @@ func (t tokenService) List(ctx context.Context, _ *gavelv1.ListTokensRequest) (*
 		return nil, err
 	}
 	defer leave()
-	if err := s.CatchUp(ctx); err != nil { // another coordinator may just have opened or revoked one
+	if err := s.CatchUp(ctx); err != nil { // another coordinator may just have opened or revoked a token
 		return nil, err
 	}
 	out := &gavelv1.ListTokensResponse{WallMillis: s.now().UnixMilli()}
@@ -51,7 +51,7 @@ func (t tokenService) Endpoint(ctx context.Context, _ *gavelv1.EndpointRequest) 
 	return out, nil
 }
 
-// orderOf returns the standing order of a build, or nil if its requester signed it.
+// orderOf returns the standing order of a build, or nil if the requester signed the build itself.
 func orderOf(b *build.Build) []byte {
 	if b.Order == (build.ID{}) {
 		return nil

@@ -9,7 +9,8 @@ import (
 	"gavel/raftfsm/build"
 )
 
-// directory provides what a view needs besides the build. raftfsm.State implements it.
+// directory provides the data that a view needs apart from the build.
+// raftfsm.State implements it.
 type directory interface {
 	Name(build.ID) string
 	Worker(build.ID) (*build.Worker, bool)
@@ -21,26 +22,27 @@ type directory interface {
 type insight bool
 
 const (
-	// outsider is any other caller. Before the verdict it cannot see who validates, so that
-	// nobody can be bribed. It also cannot tell the first validation from a recheck or a
-	// panel, because a worker could ask under another name and learn what its own
-	// assignment is for.
+	// outsider is any caller other than the build's requester, the admin and the coordinators. Before the verdict
+	// an outsider cannot see who validates, so that nobody can be bribed. An outsider also cannot tell the first
+	// validation from a recheck or a panel. Otherwise a worker could look at the build from a second account, and
+	// learn in which of these rounds it is validating.
 	outsider insight = false
-	// insider is the build's requester, the admin or a coordinator. It sees no result before the
-	// verdict either.
+	// insider is the build's requester, the admin or a coordinator. Even an insider sees no result before
+	// the verdict.
 	insider insight = true
 )
 
-// raw copies an id out of the state, which may change once its lock is released.
+// raw copies an id out of the state, because the state may change once its lock is released.
 func raw(id build.ID) []byte { return id[:] }
 
-// withJobs names a build's requester whose account was closed. Only those of CI jobs are.
+// withJobs is a directory that returns a name even for a requester whose account was closed. Such a requester is
+// always a CI job.
 type withJobs struct {
 	directory
 	requester build.ID
 }
 
-// Name implements directory, which takes every unknown account for an escrow.
+// Name implements directory. The wrapped directory would call any unknown account "escrow".
 func (d withJobs) Name(id build.ID) string {
 	name := d.directory.Name(id)
 	if id == d.requester && name == "escrow" {
@@ -49,8 +51,8 @@ func (d withJobs) Name(id build.ID) string {
 	return name
 }
 
-// view returns what a caller may see of a build. Before the verdict nobody sees a digest,
-// status or exit code of a result, and before the award nobody sees a price.
+// view returns the part of a build that a caller may see. Before the verdict nobody sees
+// a result's digest, status or exit code. Before the award nobody sees a price.
 func view(b *build.Build, d directory, who insight) *gavelv1.Build {
 	d = withJobs{d, b.Requester}
 	pool, _ := d.Pool(b.Terms.Pool)
@@ -117,8 +119,7 @@ func showWinner(v *gavelv1.Build, b *build.Build, d directory) {
 	}
 }
 
-// showMoney fills the fields about auctions and payments, which a private pool does not
-// have.
+// showMoney fills in the auction and payment fields. A private pool has no auctions or payments.
 func showMoney(v *gavelv1.Build, b *build.Build, d directory, who insight) {
 	v.Auctioneer, v.Stake, v.MaximumPrice = d.Name(b.Auctioneer), int64(b.Stake), int64(b.Terms.Reserve)
 	v.Bids, v.KindsLeftOut = uint32(len(b.Bids)), b.Kinds.LeftOut
@@ -144,8 +145,8 @@ func showMoney(v *gavelv1.Build, b *build.Build, d directory, who insight) {
 	}
 }
 
-// showAward fills the price, which is known once somebody builds. In a batch pool it stays
-// hidden until the epoch is cleared.
+// showAward fills in the price, which is known once the build has a builder. In a batch pool the price
+// stays hidden until the epoch is cleared.
 func showAward(v *gavelv1.Build, b *build.Build) {
 	if b.Epoch != 0 && !b.Priced {
 		return
@@ -180,8 +181,8 @@ func showAttempts(v *gavelv1.Build, b *build.Build, d directory, who insight) {
 	}
 }
 
-// shownAttempt returns the state of an attempt. Until the verdict it does not show which
-// commitments are already open.
+// shownAttempt returns the state of an attempt. Until the verdict, an attempt whose worker has already revealed
+// its result is still shown as committed.
 func shownAttempt(b *build.Build, a *build.Attempt) string {
 	if b.Verdict == 0 && a.State == build.AttemptOpened {
 		return build.AttemptCommitted.String()
@@ -199,7 +200,7 @@ func showResult(s *gavelv1.Attempt, b *build.Build, a *build.Attempt) {
 	s.Agreed, s.LackedBytes, s.ManifestStored = b.Confirms(a), a.LackedBytes, readable(b, a)
 }
 
-// showVerdict fills the fields that nobody may see before the verdict.
+// showVerdict fills in the fields that nobody may see before the verdict.
 func showVerdict(v *gavelv1.Build, b *build.Build, d directory) {
 	v.Verdict, v.Reason, v.SampledOut = b.Verdict.String(), b.Reason, b.Sampling == build.SampledOut
 	v.Once = v.SampledOut && b.Terms.SamplePPM == 0
@@ -230,8 +231,8 @@ func showVerdict(v *gavelv1.Build, b *build.Build, d directory) {
 	v.BeganWallMillis, v.Rows = a.Opening.StartedWallMillis, uint32(len(a.Opening.Rows))
 }
 
-// showBids shows the opened bids. It is called only after the verdict, because until then
-// another bidder may still get the build.
+// showBids adds the revealed bids to the view. It is called only after the verdict, because until then another
+// bidder may still get the build.
 func showBids(v *gavelv1.Build, b *build.Build, d directory) {
 	for i := range b.Bids {
 		bid := &b.Bids[i]
@@ -246,8 +247,8 @@ func showBids(v *gavelv1.Build, b *build.Build, d directory) {
 	}
 }
 
-// readable reports whether the requester can read an attempt's result, because its outputs
-// or those of another attempt with the same result are stored.
+// readable reports whether the requester can read an attempt's result. The outputs must have been
+// stored by this attempt, or by another attempt with the same result.
 func readable(b *build.Build, a *build.Attempt) bool {
 	if a.State != build.AttemptOpened {
 		return false

@@ -12,10 +12,11 @@ import (
 	"gavel/raftfsm/build"
 )
 
-// This file says why a build waits. Only a coordinator can tell, because it alone knows who is busy and whose stake is
-// held. That would show who validates, so these workers are counted and not named.
+// This file explains why a build waits. Only a coordinator knows which workers are busy and whose stake is held.
+// The names of these workers would reveal who validates, so the explanations give only their number.
 
-// waiting returns the reasons for a caller. An outsider gets none about the builder or validators.
+// waiting returns the reasons why a build waits, as far as the caller may see
+// them. An outsider gets no reasons about the builder or the validators.
 func waiting(st *raftfsm.State, b *build.Build, caller build.ID) *gavelv1.Waiting {
 	out := new(gavelv1.Waiting)
 	pool, _ := st.Pool(b.Terms.Pool)
@@ -31,7 +32,8 @@ func waiting(st *raftfsm.State, b *build.Build, caller build.ID) *gavelv1.Waitin
 	return out
 }
 
-// whyUnstarted says which assignments of a build wait for their workers' other builds.
+// whyUnstarted describes the build's assignments that have not started because their workers are busy
+// with other builds.
 func whyUnstarted(st *raftfsm.State, b *build.Build) (out []string) {
 	var idle, queued, beside int
 	for i := range b.Attempts {
@@ -67,14 +69,15 @@ func whyUnstarted(st *raftfsm.State, b *build.Build) (out []string) {
 	return out
 }
 
-// hindrance is what keeps a worker from a build. named says that anybody may know which workers have it.
+// hindrance is a reason why a worker cannot take a build. The field `named` is true if the affected
+// workers may be named in public.
 type hindrance struct {
 	text  string
 	named bool
 }
 
-// whyQueued says what the workers of a build's pool do instead, or what is before the build. It returns nothing for
-// one that is about to begin. An outsider of the build is told no count that a hidden seat changes.
+// whyQueued explains why a build is still queued. It returns nothing for a build that is about to begin. For a
+// caller who may not see the validators, the counts of busy workers ignore hidden validations.
 func whyQueued(st *raftfsm.State, pool *build.Pool, b *build.Build, seen *sight) []string {
 	if stage, _ := st.HandoverUnderWay(); stage == raftfsm.HandoverDraining {
 		return []string{"the coordinators change their group key, and begin no build until those under way have ended"}
@@ -96,7 +99,7 @@ func awaitedWorkers(st *raftfsm.State, b *build.Build) []string {
 		pool.Name, words.LastingMillis(left), words.Count(pool.LeastDomains(b.Terms.Validators), pool.Domain.String()))}
 }
 
-// whyNoWorker says what the workers of a build's pool do instead.
+// whyNoWorker explains why the workers of a build's pool do not take it.
 func whyNoWorker(st *raftfsm.State, pool *build.Pool, b *build.Build, seen *sight) []string {
 	market, _ := st.Market(pool.Name)
 	var order []hindrance
@@ -156,7 +159,7 @@ func whyNoWorker(st *raftfsm.State, pool *build.Pool, b *build.Build, seen *sigh
 	return nil
 }
 
-// maxNamedWorkers is how many workers a sentence names.
+// maxNamedWorkers is the maximum number of worker names in one sentence.
 const maxNamedWorkers = 5
 
 func someOf(names []string) string {
@@ -167,10 +170,12 @@ func someOf(names []string) string {
 	return strings.Join(names, ", ")
 }
 
-// beginsWithinMillis is longer than a build waits that has a free worker and enough validators.
+// beginsWithinMillis is the longest that a build waits if it has a free worker
+// and enough validators.
 const beginsWithinMillis = 10_000
 
-// hinders says why a worker does not take a build now. The text is empty if it can.
+// hinders returns the reason why a worker cannot take a build now. The text is empty if the worker can
+// take the build.
 func hinders(st *raftfsm.State, pool *build.Pool, market *build.Market, b *build.Build, w *build.Worker, seen *sight) hindrance {
 	private := pool.Lane == build.LaneHouse
 	account, _ := st.Ledger().Account(w.ID)
@@ -210,7 +215,8 @@ func hinders(st *raftfsm.State, pool *build.Pool, market *build.Market, b *build
 	return hindrance{}
 }
 
-// askHinders says why a worker's ask gets it no build in a rate or batch pool, or "".
+// askHinders returns the reason why a worker's price offer (its ask) cannot win a build in a rate or batch pool.
+// It returns "" if the offer can win.
 func askHinders(pool *build.Pool, market *build.Market, worker build.ID) string {
 	epoch := &market.Epoch
 	find := func(asks []build.Ask) *build.Ask {

@@ -13,8 +13,8 @@ import (
 	"gavel/raftfsm/build"
 )
 
-// Work sends a worker the full list of what the farm asks of it, at once and after every
-// change. Changes during a message are in the next one.
+// Work sends a worker the full list of its duties, at once and after every change. A
+// change during a send is included in the next message.
 func (s *Server) Work(_ *gavelv1.WorkRequest, stream grpc.ServerStreamingServer[gavelv1.Assignments]) error {
 	ctx := stream.Context()
 	worker, leave, err := s.admit(ctx, s.streams)
@@ -44,7 +44,7 @@ func (s *Server) Work(_ *gavelv1.WorkRequest, stream grpc.ServerStreamingServer[
 			last = now
 		}
 		var again <-chan time.Time
-		if now.Attendance.GetNeeding() > 0 { // no entry concerns a worker that a build only may draw
+		if now.Attendance.GetNeeding() > 0 { // poll: the count includes builds that may yet choose this worker, and their changes do not wake this stream
 			again = time.After(needingEvery)
 		}
 		select {
@@ -56,7 +56,8 @@ func (s *Server) Work(_ *gavelv1.WorkRequest, stream grpc.ServerStreamingServer[
 	}
 }
 
-// sameWork compares two lists without the times that change with every tick and heartbeat.
+// sameWork reports whether two assignment lists are equal. It ignores the time fields that change with every tick
+// and heartbeat.
 func sameWork(a, b *gavelv1.Assignments) bool {
 	return proto.Equal(timeless(a), timeless(b))
 }
@@ -73,8 +74,8 @@ func timeless(a *gavelv1.Assignments) *gavelv1.Assignments {
 	return c
 }
 
-// assignments returns the message for State.Assignments. All validations except rechecks
-// look the same in it, because a worker must not know for which purpose it validates.
+// assignments converts State.Assignments to its gRPC message. All validations except rechecks look the same in the
+// message, because a worker must not know whether it is a first-round validator or a panel member.
 func assignments(st *raftfsm.State, worker build.ID) *gavelv1.Assignments {
 	a := st.Assignments(worker)
 	out := &gavelv1.Assignments{FarmMillis: st.Now(), Registered: a.Registered, Absent: a.Absent, Stake: int64(a.FreeStake), Rules: uint32(st.Rules())}
@@ -129,7 +130,7 @@ func assignments(st *raftfsm.State, worker build.ID) *gavelv1.Assignments {
 	return out
 }
 
-// addSize adds to an assignment what follows from the size that its build declares.
+// addSize derives limits and times from a build's declared size, and adds them to an assignment.
 func addSize(st *raftfsm.State, l *raftfsm.Lease, out *gavelv1.Lease) {
 	b, ok := st.Build(l.Build)
 	if !ok {

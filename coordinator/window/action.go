@@ -36,6 +36,12 @@ func (b blobs) Read(ctx context.Context, d cas.Digest) ([]byte, error) {
 	return cas.ReadAll(ctx, b.view, d)
 }
 
+// unbuiltPage is an action that has no build.
+type unbuiltPage struct {
+	noted
+	Why *why
+}
+
 // shiftRow is an action in the list of its shift.
 type shiftRow struct {
 	shownBuild
@@ -137,10 +143,10 @@ func (w *Window) fillPrinted(v *visit, p *buildPage) error {
 // FailedPrecondition tells the reader why they are not shown.
 func (w *Window) printed(v *visit, b *gavelv1.Build, row int) (text []byte, _ error) {
 	if v.Reader.logKey == nil {
-		return nil, status.Error(codes.FailedPrecondition, "this login has withheld its key (--no-logs)")
+		return nil, status.Error(codes.FailedPrecondition, "the console output is encrypted, and this login has no log key because you logged in with --no-logs")
 	}
 	if len(b.Annex) != len(build.ID{}) || b.AnnexBytes > annex.MaxBytes {
-		return nil, status.Error(codes.FailedPrecondition, "the farm does not have what this action printed")
+		return nil, status.Error(codes.FailedPrecondition, "the farm does not have this action's console output")
 	}
 	key, err := logkey.Of(v.Reader.logKey, b.Order)
 	if err != nil {
@@ -159,7 +165,7 @@ func (w *Window) printed(v *visit, b *gavelv1.Build, row int) (text []byte, _ er
 			continue
 		}
 		if s.Stored().Size > maxStreamBytes {
-			return nil, status.Error(codes.FailedPrecondition, "this action printed too much for a page")
+			return nil, status.Error(codes.FailedPrecondition, "this action's console output is too large to show on a page")
 		}
 		if raw, err = w.blobsOf(v).Read(v.Context(), s.Stored().Digest()); err != nil {
 			return nil, err

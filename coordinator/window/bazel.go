@@ -5,6 +5,7 @@ import (
 	"cmp"
 	"fmt"
 	"net/url"
+	"path"
 	"slices"
 	"strings"
 	"time"
@@ -17,8 +18,6 @@ import (
 	"gavel/internal/invocation"
 	"gavel/internal/overview"
 	"gavel/internal/reapi/buildevents"
-	"gavel/raftfsm/build"
-	"gavel/raftfsm/wire"
 )
 
 // actionRows is the length of one page of actions, targets or tests. A row has up to 3 KB.
@@ -32,6 +31,9 @@ func (r run) Path() string { return "/bazel/" + url.PathEscape(r.ID) }
 
 // Title returns its command, if Bazel sent its events.
 func (r run) Title() string {
+	if r.Jobs() {
+		return "gavel run"
+	}
 	if r.Command == "" {
 		return "An invocation of " + r.Name
 	}
@@ -60,11 +62,18 @@ func (r run) Rejections() (how overview.Trust) {
 	return how
 }
 
+// Irreproducible returns how many of its actions have results that differ from run to run.
+func (r run) Irreproducible() int { return r.Differing - len(r.Refutations) }
+
+// Flaky returns the first of these actions. A refuted answer is none of them.
+func (r run) Flaky() []*gavelv1.InvocationNote {
+	return slices.DeleteFunc(slices.Clone(r.Differences), func(n *gavelv1.InvocationNote) bool { return slices.Contains(r.Refutations, n) })
+}
+
 // noted is an action, a target or a test of a run.
 type noted struct {
 	*gavelv1.InvocationNote
-	Run     run
-	Snippet [][]span
+	Run run
 }
 
 // Rows returns the first notes of a list for a table.
@@ -80,10 +89,27 @@ func (n noted) Title() string { return visible(cmp.Or(n.Target, n.Output, n.Mnem
 
 // Outcome says whether it worked.
 func (n noted) Outcome() overview.Outcome {
-	if invocation.Bad(n.InvocationNote) {
+	refuted := func(r *gavelv1.InvocationNote) bool {
+		return r.Target == n.Target && (r.Output == n.Output || n.Kind == gavelv1.InvocationNote_KIND_TARGET)
+	}
+	if invocation.Bad(n.InvocationNote) || slices.ContainsFunc(n.Run.Refutations, refuted) {
 		return overview.Failed
 	}
 	return overview.Passed
+}
+
+// FirstOutput returns the path of its first output. It is empty for a test whose first one is only a marker of Bazel.
+func (n noted) FirstOutput() string {
+	if path.Base(n.Output) == "test.exited_prematurely" {
+		return ""
+	}
+	return n.Output
+}
+
+// OfFailedTest reports whether an action has passed for a test that failed, as the one that writes its report does.
+func (n noted) OfFailedTest() bool {
+	failed := func(test *gavelv1.InvocationNote) bool { return test.Target == n.Target && invocation.Bad(test) }
+	return n.Mnemonic == testMnemonic && n.Outcome() == overview.Passed && (slices.ContainsFunc(n.Run.Tests, failed) || slices.ContainsFunc(n.Run.Failures, failed))
 }
 
 // How reads the detail of a note of KIND_CAUGHT, such as "forger caught: worker-1".
@@ -98,30 +124,40 @@ func (n noted) How() overview.Trust {
 func (n noted) Workers() string { return strings.TrimPrefix(n.Detail, string(n.How())+": ") }
 
 // Path returns the address of an action's page.
-func (n noted) Path() string {
-	switch of := url.QueryEscape(n.Run.ID); {
-	case n.Build == nil:
-		return n.Run.Path() + "/action/" + actionKey(n.InvocationNote)
-	case n.Row != nil:
-		return fmt.Sprintf("/build/%x/action/%d?of=%s", n.Build, *n.Row, of)
-	default:
-		return fmt.Sprintf("/build/%x?of=%s", n.Build, of)
-	}
-}
+func (n noted) Path() string { return invocation.ActionPage(n.Run.ID, n.InvocationNote) }
 
-// actionKey names an action that has no build.
-func actionKey(n *gavelv1.InvocationNote) string {
-	return fmt.Sprintf("%.16x", wire.NewHasher("noted-action").Text(n.Target).Text(n.Mnemonic).Text(n.Output).Sum())
+// invocations returns the runs with an id, or all if id is empty, that an account of the login may see. The newest
+// comes first.
+func (w *Window) invocations(v *visit, id string) (all []*invocation.Run, _ error) {
+	for _, each := range w.visits(v) {
+		runs, err := w.Farm.TeamInvocations(each.Context(), id)
+		if err != nil {
+			return nil, err
+		}
+		all = append(all, runs...)
+	}
+	slices.SortFunc(all, invocation.NewestFirst)
+	return slices.CompactFunc(all, func(a, b *invocation.Run) bool { return invocation.NewestFirst(a, b) == 0 }), nil
 }
 
 // bazelList shows the invocations of the reader's team.
 func (w *Window) bazelList(v *visit) (*view, error) {
-	all, err := w.Farm.TeamInvocations(v.Context(), "")
+	all, err := w.invocations(v, "")
 	var list []run
 	for _, r := range all {
-		list = append(list, run{r})
+		if r := (run{r}); !r.Jobs() {
+			list = append(list, r)
+		}
 	}
-	data := map[string]any{"Listed": partOf(v, list, listRows), "Reader": v.Reader.Name, "Pages": secure.Pages(w.Farm.LogURL)}
+	listed := partOf(v, list, listRows)
+	for i, r := range listed.Rows {
+		// Only the notes say whether a worker was convicted, and whether an answer was refuted.
+		if err == nil && (r.Caught > 0 || r.Differing > 0 && r.State == buildevents.Failed) {
+			listed.Rows[i].Run = new(*r.Run)
+			err = w.Farm.Bazel.Load(v.Context(), listed.Rows[i].Run)
+		}
+	}
+	data := map[string]any{"Listed": listed, "Reader": v.Reader.Name, "Pages": secure.Pages(w.Farm.LogURL)}
 	return &view{Template: "bazel", Title: "Bazel", Tab: "Bazel", Live: true, Data: data}, err
 }
 
@@ -130,7 +166,7 @@ func (w *Window) findRun(v *visit, id string) (*run, error) {
 	if id == "" {
 		return nil, nil
 	}
-	all, err := w.Farm.TeamInvocations(v.Context(), id)
+	all, err := w.invocations(v, id)
 	if err != nil || len(all) == 0 {
 		return nil, err
 	}
@@ -147,26 +183,39 @@ func (w *Window) findRun(v *visit, id string) (*run, error) {
 // runOf returns the invocation of a path. To other teams it looks like one that does not exist.
 func (w *Window) runOf(v *visit) (*run, error) {
 	if v.Reader.Name == "" {
-		return nil, status.Error(codes.Unauthenticated, "only the account that ran Bazel and its team see an invocation.")
+		return nil, status.Error(codes.Unauthenticated, "only the account that ran Bazel and its team can see an invocation.")
 	}
 	r, err := w.findRun(v, v.PathValue("invocation"))
 	if r == nil && err == nil {
-		err = status.Errorf(codes.NotFound, "account %s has no such invocation here, and its team has none. Old ones make room for new ones. "+
-			"If Bazel ran without gavel proxy, log in with: gavel login --web --farm FARM --key FARM/keys/local", v.Reader.Name)
+		err = status.Errorf(codes.NotFound, "account %s has no such invocation here, and neither does its team. Old invocations are deleted to make room. "+
+			"If another account ran Bazel, %s", v.Reader.Name, w.howToLogIn())
 	}
 	return r, err
 }
 
+// howToLogIn ends a sentence for a reader who has logged in as the wrong account.
+func (w *Window) howToLogIn() string {
+	text := "log in with that account's key: gavel login --web --key KEY."
+	if w.private() {
+		text += " For Bazel without gavel proxy, run this on the farm's machine: gavel login --web --farm DIRECTORY"
+	}
+	return text
+}
+
 // invocationPage is one run of Bazel, with its failures first.
 type invocationPage struct {
-	Run                *run
-	Failures, BadTests []noted
-	Errors, End        [][]span // of the console
-	NoConsole          string   // why it is not shown
-	Hint               string   // why the failures come without what they printed
-	Query, Sort        string   // they arrange the tests, the targets and the actions
-	Tests, Targets     []*gavelv1.InvocationNote
-	Listed             listPart[*gavelv1.InvocationNote]
+	Run            *run
+	Problems       []problem
+	Catch          *catch     // nil if no result was rejected
+	Waterfall      *waterfall // nil if the farm ran nothing
+	Checks         checks
+	Why            *why     // nil if no action ran
+	End            [][]span // of the console
+	NoConsole      string   // why it is not shown
+	Hint           string   // why the problems come without what was printed
+	Query, Sort    string   // they arrange the tests, the targets and the actions
+	Tests, Targets []*gavelv1.InvocationNote
+	Listed         listPart[*gavelv1.InvocationNote]
 }
 
 func (w *Window) bazelPage(v *visit) (*view, error) {
@@ -174,31 +223,77 @@ func (w *Window) bazelPage(v *visit) (*view, error) {
 	if err != nil {
 		return nil, err
 	}
-	p := &invocationPage{Run: r, Failures: r.Rows(r.Failures), Query: v.FormValue("q"), Sort: v.FormValue("sort")}
-	p.BadTests = slices.DeleteFunc(r.Rows(r.Tests), func(n noted) bool { return !invocation.Bad(n.InvocationNote) })
+	timing := r.Timing()
+	p := &invocationPage{Run: r, Query: v.FormValue("q"), Sort: v.FormValue("sort"), Hint: w.whyUnread(v, r)}
+	p.Catch, p.Waterfall, p.Checks = w.catchOf(v, r), newWaterfall(r, timing), checksOf(r, timing)
 	p.Listed = partOf(v, arrange(r.Actions, p.Query, p.Sort), actionRows)
-	p.Tests, p.Targets = arrange(r.Tests, p.Query, p.Sort), arrange(r.Targets, p.Query, p.Sort)
-	p.Hint = w.whyUnread(v, r)
-	explained := false
-	for i := range p.Failures[:min(len(p.Failures), maxSnippets)] {
-		p.Failures[i].Snippet = w.snippetOf(v, p.Failures[i].InvocationNote)
-		explained = explained || p.Failures[i].Snippet != nil
-	}
+	p.Tests, p.Targets = arrange(r.Tests, p.Query, p.Sort), arrange(r.otherTargets(), p.Query, p.Sort)
 	console, why := r.console(v)
 	p.End, p.NoConsole = snippet(lastLines(console, 2*snippetLines)), why
-	if at := bytes.Index(console, []byte("ERROR: ")); at >= 0 && !explained && r.Outcome() == overview.Failed {
-		p.Errors = snippet(console[at:])
-	}
+	p.Problems = problemsOf(r, console, func(n *gavelv1.InvocationNote) []byte { return w.printedBy(v, n) })
+	p.Why = w.whyRun(v, r)
 	return &view{Template: "invocation", Title: r.Title(), Tab: "Bazel", Live: r.changes(), Data: p}, nil
+}
+
+// otherTargets returns the targets that did not run as tests. A test that has failed is not also shown as built.
+func (r run) otherTargets() []*gavelv1.InvocationNote {
+	tests := map[string]bool{}
+	for _, n := range r.Tests {
+		tests[n.Target] = true
+	}
+	return slices.DeleteFunc(slices.Clone(r.Targets), func(n *gavelv1.InvocationNote) bool { return tests[n.Target] })
+}
+
+// checks counts how well the actions that a run has built were checked.
+type checks struct {
+	Built, Reproduced, Pending int
+	By                         int // the fewest confirmations of a reproduced one
+}
+
+func checksOf(r *run, t invocation.Timing) (c checks) {
+	for _, s := range t.Steps {
+		switch c.Built++; {
+		case s.Confirmations > 0:
+			c.Reproduced, c.By = c.Reproduced+1, min(cmp.Or(c.By, s.Confirmations), s.Confirmations)
+		case s.Pending && r.changes():
+			c.Pending++
+		}
+	}
+	return c
+}
+
+// Badge returns the trust of the whole run, or "" if its actions have no common one.
+func (p *invocationPage) Badge() string {
+	switch c := p.Checks; {
+	case p.Run.Irreproducible() > 0:
+		return string(overview.NotReproducible)
+	case p.Catch != nil, c.Built == 0:
+	case c.Pending > 0:
+		return string(overview.NotCheckedYet)
+	case c.Reproduced == p.Run.Count():
+		return (&overview.Overview{Trust: overview.Reproduced, ReproducedBy: c.By}).Badge()
+	case c.Reproduced == 0 && p.Run.Cached == 0:
+		return string(overview.NotChecked)
+	}
+	return ""
+}
+
+// heading is a column's name, which sorts the tables.
+type heading struct {
+	Name, Link string
+	Current    bool
+}
+
+// Heading returns the heading of a column that has an order of arrange. Its link leads back to a section.
+func (p *invocationPage) Heading(name, order, section string) heading {
+	return heading{name, "?" + url.Values{"q": {p.Query}, "sort": {order}}.Encode() + "#" + section, order == p.Sort}
 }
 
 // whyUnread says why the reader does not see what a run's actions printed, or returns "".
 func (w *Window) whyUnread(v *visit, r *run) string {
 	switch {
-	case r.Account != v.Reader.Account && r.Name == "local" && w.private():
-		return "Only local sees what the actions printed. On the farm's machine, log in with: gavel login --web --farm FARM --key FARM/keys/local"
 	case r.Account != v.Reader.Account:
-		return "Only " + r.Name + " sees what the actions printed."
+		return "Only " + r.Name + " sees what the actions printed. To see it, " + w.howToLogIn()
 	case v.Reader.logKey == nil:
 		return "What the actions printed is encrypted, and this login has withheld its key (--no-logs)."
 	}
@@ -221,19 +316,6 @@ func arrange(all []*gavelv1.InvocationNote, text, order string) []*gavelv1.Invoc
 		return invocation.BadFirst(a, b)
 	})
 	return notes
-}
-
-// snippetOf returns some of what an action printed, or nil. The action's own page says why there is nothing.
-func (w *Window) snippetOf(v *visit, n *gavelv1.InvocationNote) [][]span {
-	if n.Build == nil {
-		return nil
-	}
-	found, _ := w.Farm.FindHere(v.Context(), build.ID(n.Build))
-	if found == nil || found.Requester != v.Reader.Account {
-		return nil
-	}
-	text, _ := w.printed(v, w.Farm.ViewFor(v.Reader.Account, found), rowOf(n))
-	return snippet(text)
 }
 
 // snippet returns the first and the last lines of a text.
@@ -297,9 +379,9 @@ func (w *Window) unbuiltAction(v *visit) (*view, error) {
 		return nil, err
 	}
 	for _, n := range slices.Backward(r.Actions) {
-		if n.Build == nil && actionKey(n) == v.PathValue("key") {
+		if n.Build == nil && invocation.ActionKey(n) == v.PathValue("key") {
 			a := noted{InvocationNote: n, Run: *r}
-			return &view{Template: "action", Title: a.Title(), Tab: "Bazel", Data: a}, nil
+			return &view{Template: "action", Title: a.Title(), Tab: "Bazel", Data: unbuiltPage{a, w.whyAction(v, r, n)}}, nil
 		}
 	}
 	return nil, status.Error(codes.NotFound, "this invocation has no such action")

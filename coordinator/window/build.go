@@ -30,6 +30,7 @@ type buildPage struct {
 	Rows  listPart[shiftRow]      // of a whole shift
 	Run   *run                    // the invocation whose link the reader has followed, or nil
 	Note  *gavelv1.InvocationNote // what that invocation says about the action, or nil
+	Rerun *why                    // nil if it did not run again
 
 	Action               *action.Action // nil if the reader cannot read it; so are Log and Outputs
 	Command, Environment string
@@ -71,7 +72,7 @@ func (w *Window) oneBuild(v *visit) (*view, error) {
 	if p.facts, err = overview.Read(v.Context(), w.blobsOf(v), b); err != nil {
 		return nil, err
 	}
-	for _, fill := range []func(*visit, *buildPage) error{w.fillOverview, w.fillNote, w.fillWaiting, w.fillAction, w.fillLog, w.fillPrinted, w.fillOutputs, w.fillPassedOver, w.fillProof} {
+	for _, fill := range []func(*visit, *buildPage) error{w.fillOverview, w.fillNote, w.fillWhy, w.fillWaiting, w.fillAction, w.fillLog, w.fillPrinted, w.fillOutputs, w.fillPassedOver, w.fillProof} {
 		if err := fill(v, p); err != nil && !errors.Is(err, cas.ErrNotFound) { // the store hides what the reader may not read
 			return nil, err
 		}

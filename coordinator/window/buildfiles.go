@@ -71,7 +71,7 @@ func (w *Window) manifestOf(v *visit, b *gavelv1.Build) (*build.Manifest, error)
 		return nil, status.Error(codes.NotFound, "this build has delivered no outputs")
 	}
 	if err := assured.Contradicted(b); err != nil {
-		return nil, status.Errorf(codes.NotFound, "this build's outputs are not handed out: %v", err)
+		return nil, status.Errorf(codes.NotFound, "this build's outputs are withheld: %v", err)
 	}
 	return w.Farm.Blobs.Manifest(v.Context(), v.Reader.Account, cas.OfSum([32]byte(b.Manifest), int64(b.ManifestBytes)))
 }

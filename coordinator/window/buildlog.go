@@ -41,7 +41,7 @@ func (l *buildLog) Send(c *gavelv1.LogChunk) error {
 		return nil
 	}
 	if l.visit.Reader.logKey == nil {
-		return status.Error(codes.FailedPrecondition, "the log is encrypted, and this login has withheld its key (--no-logs)")
+		return status.Error(codes.FailedPrecondition, "the log is encrypted, and this login has no log key because you logged in with --no-logs")
 	}
 	key, err := logkey.Of(l.visit.Reader.logKey, c.Order)
 	if err != nil {

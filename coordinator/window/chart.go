@@ -14,10 +14,11 @@ const (
 	chartBottom, chartHeight = 200, 180
 )
 
-// chart is a drawing of credits over time or over units. A table beside it has the same figures as text.
+// chart is a drawing of amounts over time or over units. A table beside it has the same figures as text.
 type chart struct {
 	Title  string
 	Lines  []chartLine
+	Bars   string // an SVG path
 	Xs, Ys []chartMark
 
 	from, to, top int64 // the ends of the axes
@@ -37,11 +38,15 @@ type chartPoint struct {
 
 // newChart makes a chart for x between from and to, and for amounts up to most.
 func newChart(title string, from, to int64, most escrow.Credits) *chart {
-	step := roundStep(int64(most))
-	c := &chart{Title: title, from: from, to: to, top: (int64(max(0, most))/step + 1) * step}
+	return newChartOf(title, from, to, int64(most), func(n int64) string { return escrow.Credits(n).String() })
+}
+
+// newChartOf is newChart for amounts of any unit, which label writes.
+func newChartOf(title string, from, to, most int64, label func(int64) string) *chart {
+	step := roundStep(most)
+	c := &chart{Title: title, from: from, to: to, top: (max(0, most)/step + 1) * step}
 	for n := range c.top/step + 1 {
-		y := escrow.Credits(n * step)
-		c.Ys = append(c.Ys, chartMark{c.y(y), y.String()})
+		c.Ys = append(c.Ys, chartMark{chartBottom - scaled(n*step, c.top, chartHeight), label(n * step)})
 	}
 	return c
 }
@@ -88,6 +93,17 @@ func (c *chart) dots(points ...chartPoint) string {
 	var path strings.Builder
 	for _, p := range points {
 		fmt.Fprintf(&path, "M%d %dh.1", c.x(p.x), c.y(p.y))
+	}
+	return path.String()
+}
+
+// bars returns an SVG path with a bar from x to x+1 for each amount that is not negative. The bar of 0 is a thin line.
+func (c *chart) bars(amounts []int64) string {
+	var path strings.Builder
+	for i, n := range amounts {
+		if x := int64(i); n >= 0 {
+			fmt.Fprintf(&path, "M%d %dv-%dH%dV%[2]dz", c.x(x)+1, chartBottom, max(2, scaled(n, c.top, chartHeight)), c.x(x+1)-1)
+		}
 	}
 	return path.String()
 }

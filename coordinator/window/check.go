@@ -1,13 +1,21 @@
 package window
 
 import (
+	"crypto/sha256"
+	"encoding/hex"
 	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
 	"net/http"
 
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
 	gavelv1 "gavel/api/gavel/v1"
+	"gavel/internal/lineage"
+	"gavel/internal/lineage/provenance/signer"
+	"gavel/internal/lineage/walk"
 	"gavel/verify/dossier"
 	checking "gavel/verify/page"
 )
@@ -16,6 +24,55 @@ import (
 func (w *Window) checkRoutes() {
 	w.mux.Handle("GET /check", checking.Handler())
 	w.handleAnybody("GET /build/{id}/dossier", w.serveDossier)
+	w.handle("/check/file/{sha256}", w.serveProof)
+	w.handleAnybody("GET /check/header", w.serveHeader)
+}
+
+// serveHeader sends the tabs and the reader's name. The checking page has the same bytes at every farm, so it asks for them.
+func (w *Window) serveHeader(out http.ResponseWriter, v *visit) error {
+	var shown [][2]string
+	for _, tab := range tabs {
+		if !tab.Market || w.trades() {
+			shown = append(shown, [2]string{tab.Name, tab.Path})
+		}
+	}
+	out.Header().Set("Content-Type", "application/json")
+	_ = json.NewEncoder(out).Encode(map[string]any{"tabs": shown, "reader": v.Reader.Name}) // the reader has gone
+	return nil
+}
+
+// serveProof sends the proof of the file with a SHA-256. A reader who may not read the file's steps is sent to the
+// dossier of a build that made it, which has only what the log shows.
+func (w *Window) serveProof(out http.ResponseWriter, v *visit) error {
+	out.Header().Set("Access-Control-Allow-Origin", "*") // as for a dossier
+	file, err := hex.DecodeString(v.PathValue("sha256"))
+	if err != nil || len(file) != sha256.Size {
+		return status.Error(codes.InvalidArgument, "a file's SHA-256 must have 64 hexadecimal digits")
+	}
+	if prover := signer.Of(v.Context()); prover != nil && v.Reader.Name != "" {
+		proof, err := prover.Proof(v.Context(), lineage.Sum(file))
+		switch {
+		case err == nil:
+			return attach(out, "file.proof", func(to io.Writer) error {
+				_, err := to.Write(proof)
+				return err
+			})
+		case errors.Is(err, walk.ErrPending):
+			return status.Errorf(codes.FailedPrecondition, "%v. Try again later, or run gavel confirm FILE", err)
+		case !errors.Is(err, walk.ErrUnknown) && !errors.Is(err, walk.ErrForeign):
+			return err
+		}
+	}
+	if w.Made != nil {
+		ids, err := w.Made(v.Context(), lineage.Sum(file), 1)
+		if err != nil {
+			return err
+		}
+		if len(ids) > 0 {
+			return movedError(fmt.Sprintf("/build/%x/dossier", ids[0]))
+		}
+	}
+	return status.Error(codes.NotFound, "no build of this farm made the file")
 }
 
 // serveDossier sends the files that gavel verify reads, as JSON: name, and content in base64. The
@@ -33,7 +90,7 @@ func (w *Window) serveDossier(out http.ResponseWriter, v *visit) error {
 		return err
 	}
 	if got.SummaryBundle == "" {
-		return status.Error(codes.NotFound, "the log has no result of this build")
+		return status.Error(codes.NotFound, "the transparency log has no result for this build")
 	}
 	files := map[string][]byte{
 		dossier.FileSummary: []byte(got.SummaryBundle), dossier.FileTranscript: got.Transcript, dossier.FileManifest: got.Manifest,

@@ -13,6 +13,7 @@ import (
 
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/coordinator/duty"
+	"gavel/internal/style"
 	"gavel/raftfsm"
 	"gavel/raftfsm/build"
 )
@@ -50,13 +51,13 @@ func (h *history) kinds() []pageKind {
 		{"new-build", fmt.Sprintf("/build/%x", plain(n-1, -1))}, {"old-build", fmt.Sprintf("/build/%x", plain(0, 1))},
 		{"logged-build", fmt.Sprintf("/build/%x", plain(n/2, 1))}, // of a long history, only the log has it
 		{"market", "/market"}, {"spot", "/pool/spot"}, {"batch", "/pool/batch"}, {"lease", "/pool/lease"}, {"lottery", "/pool/lottery"}, {"house", "/pool/house"},
-		{"ledger", "/ledger"}, {"bazel", "/bazel"}, {"invocation", "/bazel/large"},
+		{"workers", "/workers"}, {"trends", "/trends"}, {"ledger", "/ledger"}, {"bazel", "/bazel"}, {"invocation", "/bazel/large"},
 	}
 }
 
 // weigh returns the bytes of a page with all styles, scripts and icons, uncompressed.
 func (h *history) weigh(tb testing.TB, path string) int {
-	size := len(h.read(path, http.StatusOK))
+	size := len(h.read(path, http.StatusOK)) + len(style.Base) + len(style.Icon)
 	static, err := files.ReadDir("static")
 	h.must(err)
 	for _, file := range static {

@@ -54,7 +54,7 @@ func (w *Window) difference(v *visit) (*view, error) {
 	case <-ctx.Done():
 	}
 	if ctx.Err() != nil {
-		return nil, status.Errorf(codes.Unavailable, "the comparison takes too long here: run gavel diff %x", b.Id)
+		return nil, status.Errorf(codes.Unavailable, "the comparison takes too long for a web page: run gavel diff %x", b.Id)
 	}
 	if err != nil {
 		return nil, err

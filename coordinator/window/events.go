@@ -22,7 +22,7 @@ const eventStream = "text/event-stream"
 func (w *Window) stream(out http.ResponseWriter, v *visit, show func(*visit) (*view, error)) error {
 	leave, ok := w.openStream(v)
 	if !ok {
-		return status.Error(codes.ResourceExhausted, "too many pages are watching this coordinator")
+		return status.Error(codes.ResourceExhausted, "too many open pages are receiving live updates from this coordinator")
 	}
 	defer leave()
 	ctx, cancel := context.WithTimeout(v.Context(), streamLife)

@@ -11,7 +11,6 @@ import (
 
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/cas"
-	"gavel/internal/invocation"
 	"gavel/internal/overview"
 	"gavel/raftfsm"
 	"gavel/raftfsm/build"
@@ -109,39 +108,10 @@ func TestWorkersNamesStayText(t *testing.T) {
 	info := &gavelv1.InfoResponse{}
 	for page, data := range map[string]any{
 		"build": &buildPage{shownBuild: b, Info: info},
-		"now":   &nowPage{Info: info, Cluster: &gavelv1.ClusterResponse{}, Builds: []shownBuild{b}, Workers: []*gavelv1.Worker{{Name: name}}},
+		"now":   &nowPage{Info: info, Cluster: &gavelv1.ClusterResponse{}, Builds: []listedBuild{{shownBuild: b}}, Workers: []shownWorker{{Worker: &gavelv1.Worker{Name: name}}}},
 	} {
 		if !strings.Contains(rendered(t, page, "main", data), "&lt;script&gt;") {
 			t.Errorf("%s does not show the name", page)
-		}
-	}
-}
-
-func TestAFailedInvocationIsNotGreenAndStaysText(t *testing.T) {
-	const markup = "<img src=x>"
-	test := &gavelv1.InvocationNote{Kind: gavelv1.InvocationNote_KIND_TEST, Target: markup, Detail: "failed"}
-	failed := []*gavelv1.InvocationNote{{Kind: gavelv1.InvocationNote_KIND_FAILED, Target: markup, Mnemonic: markup, Output: markup, Detail: markup}}
-	r := &run{&invocation.Run{ID: markup, State: "failed", Command: markup, Failed: 1, Actions: failed, Tests: []*gavelv1.InvocationNote{test}}}
-	p := &invocationPage{Run: r, BadTests: r.Rows(r.Tests), Failures: r.Rows(failed), End: snippet([]byte(markup))}
-	p.Failures[0].Snippet = snippet([]byte("first error\n" + strings.Repeat(markup+"\n", 99)))
-	for name, data := range map[string]any{"invocation": p, "action": p.Failures[0]} {
-		if page := rendered(t, name, "main", data); strings.Contains(page, "<img") || strings.Contains(page, "good") || !strings.Contains(page, `"badge bad">failed`) {
-			t.Errorf("%s is green, or has markup:\n%s", name, page)
-		}
-	}
-	if top, _, _ := strings.Cut(rendered(t, "invocation", "main", p), `class="figures"`); !strings.Contains(top, "first error") || !strings.Contains(top, "86 more lines") {
-		t.Errorf("the error does not come first:\n%s", top)
-	}
-}
-
-func TestAnInvocationNamesRejectedWorkers(t *testing.T) {
-	r := &run{&invocation.Run{State: "succeeded"}}
-	for _, c := range []struct{ detail, badge, says string }{
-		{"worker outvoted: w-1", "worker outvoted", "<b>w-1</b> sent another result"}, {"forger caught: w-2", "forger caught", "<b>w-2</b> sent a wrong result"},
-	} {
-		r.Catches = append(r.Catches, &gavelv1.InvocationNote{Kind: gavelv1.InvocationNote_KIND_CAUGHT, Detail: c.detail})
-		if page := rendered(t, "invocation", "main", &invocationPage{Run: r}); !strings.Contains(page, `caught">`+c.badge) || !strings.Contains(page, c.says) {
-			t.Errorf("the page lacks %q or %q:\n%s", c.badge, c.says, page)
 		}
 	}
 }

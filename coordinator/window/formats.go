@@ -20,6 +20,7 @@ var formats = template.FuncMap{
 	"date":    func(t time.Time) string { return t.UTC().Format("2006-01-02 15:04") },
 	"clip":    clip,
 	"tone":    func(o overview.Outcome) string { return tones[o] },
+	"times":   times,
 	"join":    strings.Join,
 }
 
@@ -32,6 +33,14 @@ func clip(name string) string {
 		name = "…" + strings.ToValidUTF8(name[len(name)-maxNameBytes:], "")
 	}
 	return visible(name)
+}
+
+// times says how often something happened.
+func times(n any) string {
+	if text := fmt.Sprint(n); text != "1" {
+		return text + " times"
+	}
+	return "once"
 }
 
 // millis writes a duration for people.

@@ -38,6 +38,7 @@ type history struct {
 	tb         testing.TB
 	cookie     string
 	requesters []*audittest.Party
+	log        *publish.Publisher
 	logged     []publish.LoggedBuild // the oldest first
 }
 
@@ -52,9 +53,15 @@ func (h *history) must(err error) {
 // copies of them under other ids.
 func newHistory(tb testing.TB, played, logged int) *history {
 	world, err := audittest.New(audittest.Options{Builds: played, Seed: 7})
-	h := &history{tb: tb}
-	h.must(err)
-	h.requesters = world.Requesters
+	if err != nil {
+		tb.Fatal(err)
+	}
+	return historyOf(tb, world, logged)
+}
+
+// historyOf is newHistory for a farm that a test has played itself.
+func historyOf(tb testing.TB, world *audittest.World, logged int) *history {
+	h := &history{tb: tb, requesters: world.Requesters}
 	dir, quiet := tb.TempDir(), slog.New(slog.DiscardHandler)
 	h.writeLog(world, publish.LogDir(dir), logged)
 	h.writeOutbox(filepath.Join(dir, "evidence.db"))
@@ -64,6 +71,7 @@ func newHistory(tb testing.TB, played, logged int) *history {
 	self := world.Coordinators[0]
 	log, err := publish.Open(publish.Config{Genesis: world.Genesis, Self: self.ID, Dir: dir, Cluster: []*keys.Signer{{Public: world.ClusterKey.PKIX}}, State: fsm, Log: quiet})
 	h.must(err)
+	h.log = log
 	archive, err := duty.OpenArchive(filepath.Join(dir, "archive.db"))
 	h.must(err)
 	tb.Cleanup(func() { h.must(errors.Join(log.Close(), archive.Close())) })

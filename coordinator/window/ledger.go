@@ -35,5 +35,5 @@ func (w *Window) ledgerPage(v *visit) (*view, error) {
 		return cmp.Or(cmp.Compare(b.Stake, a.Stake), cmp.Compare(a.Role, b.Role), cmp.Compare(a.Name, b.Name))
 	})
 	l.Listed = partOf(v, all.Accounts, listRows)
-	return &view{Template: "ledger", Title: "The ledger", Tab: "Ledger", Data: l}, nil
+	return &view{Template: "ledger", Title: "The ledger", Tab: "Market", Data: l}, nil
 }

@@ -10,6 +10,8 @@ const (
 	// maxLogins bounds their memory.
 	maxLoginsEach = 16
 	maxLogins     = 1 << 14
+	// maxLoginAccounts is how many accounts one login holds: a private farm's owner, and local.
+	maxLoginAccounts = 2
 
 	// maxStreams bounds the streams of events for readers with a login, and again for those without.
 	// Together they leave half of a coordinator's HTTP connections to the log.

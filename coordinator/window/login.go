@@ -5,6 +5,8 @@ import (
 	"crypto/sha256"
 	"fmt"
 	"net/http"
+	"regexp"
+	"slices"
 	"strings"
 
 	"google.golang.org/grpc"
@@ -39,7 +41,7 @@ func (s linkServer) Login(ctx context.Context, in *gavelv1.WindowLoginRequest) (
 	}
 	if len(in.LogKey) > 0 {
 		if l.logKey, err = seal.NewKey(in.LogKey); err != nil {
-			return nil, status.Errorf(codes.InvalidArgument, "the log key: %v", err)
+			return nil, status.Errorf(codes.InvalidArgument, "invalid log key: %v", err)
 		}
 	}
 	pages := secure.Pages(farm.LogURL)
@@ -64,17 +66,24 @@ func confidential(r *http.Request) bool { return r.TLS != nil || secure.Loopback
 
 var errOldLink = status.Error(codes.Unauthenticated, "this link was used already, or is too old.")
 
-// linked returns the login of the link that was opened.
-func (w *Window) linked(v *visit) (secret string, l *login, err error) {
-	secret = v.URL.Query().Get("link")
-	if l = w.logins.find(secret, true); l == nil {
-		return "", nil, errOldLink
+// linked returns the login that the opened link stands for, and the link's secrets: one for each account.
+func (w *Window) linked(v *visit) (secrets []string, l *login, err error) {
+	secrets = v.URL.Query()["link"]
+	if len(secrets) == 0 || len(secrets) > maxLoginAccounts {
+		return nil, nil, errOldLink
 	}
 	if !confidential(v.Request) {
-		w.logins.end(secret)
-		return "", nil, status.Error(codes.Unauthenticated, "this link came without encryption, so it no longer works. Open the next one with https.")
+		w.logins.endAll(secrets)
+		return nil, nil, status.Error(codes.Unauthenticated, "this link was opened without encryption, so it no longer works. Get a new link and open it with https.")
 	}
-	return secret, l, nil
+	for _, secret := range slices.Backward(secrets) {
+		found := w.logins.find(secret, true)
+		if found == nil {
+			return nil, nil, errOldLink
+		}
+		l = &login{key: found.key, logKey: found.logKey, second: l}
+	}
+	return secrets, l, nil
 }
 
 // askLogin says how to log in, or shows the button that uses a link. Opening a link does not use it,
@@ -89,42 +98,72 @@ func (w *Window) askLogin(out http.ResponseWriter, v *visit) error {
 		if data["As"], err = w.readerOf(l); err != nil {
 			return err
 		}
+		if all := w.readersOf(l); len(all) > 1 {
+			data["Second"] = all[1].Name
+		}
 		data["Logs"] = l.logKey != nil
 	}
 	return w.render(out, v, http.StatusOK, &view{Template: "login", Title: "Log in", Data: data})
 }
 
-// logIn exchanges a link for a cookie.
+// logIn exchanges a link for a cookie, and sends the browser to the page that asked for the login.
 func (w *Window) logIn(out http.ResponseWriter, v *visit) error {
-	secret, l, err := w.linked(v)
+	secrets, l, err := w.linked(v)
 	if err != nil {
 		return err
 	}
-	if !w.logins.end(secret) {
+	if !w.logins.endAll(secrets) {
 		return errOldLink
 	}
-	if secret, err = w.logins.add(login{key: l.key, logKey: l.logKey}, loginLife); err != nil {
+	secret, err := w.logins.add(*l, loginLife)
+	if err != nil {
 		return err
 	}
 	w.replaceCookie(out, v, secret, int(loginLife.Seconds()))
+	http.Redirect(out, v.Request, w.rememberedPage(out, v), http.StatusSeeOther)
 	return nil
 }
 
 func (w *Window) logOut(out http.ResponseWriter, v *visit) error {
 	w.replaceCookie(out, v, "", -1)
+	http.Redirect(out, v.Request, "/", http.StatusSeeOther)
 	return nil
 }
 
-// replaceCookie ends the login that a browser had, and sends it to the first page with another.
+// replaceCookie ends the login that a browser had, and gives it another.
 func (w *Window) replaceCookie(out http.ResponseWriter, v *visit, secret string, seconds int) {
 	if old, err := v.Cookie(w.cookieName()); err == nil {
 		w.logins.end(old.Value)
 	}
+	w.setCookie(out, v, w.cookieName(), secret, seconds)
+}
+
+func (w *Window) setCookie(out http.ResponseWriter, v *visit, name, value string, seconds int) {
 	http.SetCookie(out, &http.Cookie{
-		Name: w.cookieName(), Value: secret, Path: "/", MaxAge: seconds, HttpOnly: true, SameSite: http.SameSiteLaxMode,
+		Name: name, Value: value, Path: "/", MaxAge: seconds, HttpOnly: true, SameSite: http.SameSiteLaxMode,
 		Secure: v.TLS != nil || strings.HasPrefix(w.Farm.LogURL, "https:"),
 	})
-	http.Redirect(out, v.Request, "/", http.StatusSeeOther)
+}
+
+// bazelLink matches the addresses that Bazel prints. A login returns to no other, because every port of a host
+// can set the cookie that names it.
+var bazelLink = regexp.MustCompile(`^/(bazel|build)/[\w/-]{1,100}(\?of=[\w-]{1,100})?$`)
+
+// rememberPage notes in a cookie which link of Bazel the reader could not open.
+func (w *Window) rememberPage(out http.ResponseWriter, v *visit) {
+	if page := v.URL.RequestURI(); bazelLink.MatchString(page) {
+		w.setCookie(out, v, w.cookieName()+"-page", page, int(linkLife.Seconds()))
+	}
+}
+
+// rememberedPage returns the page of rememberPage once, and otherwise the first page.
+func (w *Window) rememberedPage(out http.ResponseWriter, v *visit) string {
+	c, err := v.Cookie(w.cookieName() + "-page")
+	if err != nil || !bazelLink.MatchString(c.Value) {
+		return "/"
+	}
+	w.setCookie(out, v, c.Name, "", -1)
+	return c.Value
 }
 
 // cookieName differs between coordinators, because all ports of a host share their cookies.

@@ -2,6 +2,7 @@ package window
 
 import (
 	"net/http"
+	"net/http/cookiejar"
 	"net/http/httptest"
 	"strings"
 	"testing"
@@ -62,6 +63,52 @@ func TestLoginToAPrivateFarm(t *testing.T) {
 	ask(http.StatusUnauthorized, "POST", link)
 	ask(http.StatusUnauthorized, "GET", plain(site)+"/", "Cookie", cookie)
 	ask(http.StatusUnauthorized, "GET", site+"/", "Cookie", cookie)
+}
+
+func TestALoginWithTwoAccounts(t *testing.T) {
+	h := newHistory(t, 1, 0)
+	h.Farm.LogURL = "https://farm.example"
+	owner, local := h.requesters[0].ID, h.requesters[1].ID
+	h.must(h.Farm.TakeNotes(t.Context(), local, &gavelv1.InvocationNotes{Batch: 1, Notes: []*gavelv1.InvocationNote{
+		{Kind: gavelv1.InvocationNote_KIND_COMMAND, Invocation: "run", Detail: "build //:one"},
+	}}))
+	jar, _ := cookiejar.New(nil) // it never fails
+	ask := func(method, path string) *httptest.ResponseRecorder {
+		r, out := httptest.NewRequest(method, h.Farm.LogURL+path, nil), httptest.NewRecorder()
+		r.Header.Set("Accept", "text/html")
+		for _, c := range jar.Cookies(r.URL) {
+			r.AddCookie(c)
+		}
+		h.ServeHTTP(out, r)
+		jar.SetCookies(r.URL, out.Result().Cookies())
+		return out
+	}
+	link := func(account build.ID) string {
+		answer, err := linkServer{w: h.Window}.Login(service.As(t.Context(), account), &gavelv1.WindowLoginRequest{})
+		h.must(err)
+		return answer.Link[strings.Index(answer.Link, "link="):]
+	}
+	ask("POST", "/login?"+link(owner))
+	if out := ask("GET", "/bazel/run"); out.Code != http.StatusNotFound || !strings.Contains(out.Body.String(), "gavel login --web") {
+		t.Errorf("another account gets status %d: %s", out.Code, out.Body)
+	}
+	second := link(local)
+	if to := ask("POST", "/login?"+link(owner)+"&"+second).Header().Get("Location"); to != "/bazel/run" {
+		t.Errorf("the login leads to %q", to)
+	}
+	for _, path := range []string{"/bazel/run", "/bazel"} {
+		if out := ask("GET", path); !strings.Contains(out.Body.String(), "build //:one") {
+			t.Errorf("%s lacks the second account's invocation: %s", path, out.Body)
+		}
+	}
+	if out := ask("POST", "/login?"+link(owner)+"&"+second); out.Code != http.StatusUnauthorized {
+		t.Errorf("a used second link gets status %d", out.Code)
+	}
+	for _, page := range []string{"//elsewhere.example", "/bazel/../..//elsewhere.example", "https://elsewhere.example/bazel/run"} {
+		if bazelLink.MatchString(page) {
+			t.Errorf("a login may lead to %s", page)
+		}
+	}
 }
 
 func TestLoginsEnd(t *testing.T) {

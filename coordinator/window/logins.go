@@ -17,6 +17,7 @@ import (
 type login struct {
 	key    build.ID         // the AccountID of the key that asked for it
 	logKey *seal.PrivateKey // nil if it was withheld
+	second *login           // a further account, or nil
 	link   bool             // the secret is a link's, and does not work as a cookie
 	made   time.Time
 	expiry *time.Timer
@@ -84,4 +85,13 @@ func (s *logins) end(secret string) bool {
 		delete(s.all, digest)
 	}
 	return there
+}
+
+// endAll removes logins, and reports whether all of them were there.
+func (s *logins) endAll(secrets []string) bool {
+	all := true
+	for _, secret := range secrets {
+		all = s.end(secret) && all
+	}
+	return all
 }

@@ -44,7 +44,7 @@ func (w *Window) completeID(v *visit, digits string) error {
 	}
 	switch len(ids) {
 	case 0:
-		return status.Errorf(codes.NotFound, "no id of a listed build begins with %s: give all 64 digits", digits)
+		return status.Errorf(codes.NotFound, "no listed build has an id that begins with %s: give all 64 digits", digits)
 	case 1:
 		return movedError(fmt.Sprintf("/build/%x", ids[0]))
 	}
@@ -56,7 +56,7 @@ func (w *Window) logOrNoPage() http.HandlerFunc {
 	return func(out http.ResponseWriter, r *http.Request) {
 		if r.Method == http.MethodGet && wantsHTML(r) && r.URL.RawQuery == "" && w.logLacks(r) {
 			out.Header().Set("Cache-Control", "no-store")
-			w.fail(out, &visit{Request: r, Reader: w.identify(r)}, status.Error(codes.NotFound, "this address is neither a page nor a file of the log"))
+			w.fail(out, &visit{Request: r, Reader: w.identify(r)}, status.Error(codes.NotFound, "there is no page or log file at this address"))
 			return
 		}
 		w.Files.ServeHTTP(out, r)

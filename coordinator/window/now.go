@@ -1,10 +1,10 @@
 package window
 
 import (
-	"cmp"
-	"slices"
+	"fmt"
 
 	gavelv1 "gavel/api/gavel/v1"
+	"gavel/api/words"
 	"gavel/raftfsm/build"
 )
 
@@ -14,10 +14,10 @@ type nowPage struct {
 	Cluster                       *gavelv1.ClusterResponse
 	Stages                        []stage
 	Queue                         []shownBuild
-	Workers                       []*gavelv1.Worker
+	Workers                       []shownWorker
 	UnderWay, Answering           int
 	AllWorkers, Present, Unlisted int
-	Builds                        []shownBuild // those that settled last
+	Builds                        []listedBuild // those that settled last
 	Market                        bool
 	Slots, Engaged                uint32
 }
@@ -31,6 +31,11 @@ type stage struct {
 
 // More counts the builds that are not shown.
 func (s stage) More() int { return s.Count - len(s.Builds) }
+
+// Age says how long ago a build was submitted.
+func (p *nowPage) Age(b shownBuild) string {
+	return fmt.Sprint(words.LastingMillis(max(1, (p.Info.FarmMillis-b.SubmittedMillis)/1000)*1000), " ago")
+}
 
 func (w *Window) now(v *visit) (_ *view, err error) {
 	p := &nowPage{Market: w.trades()}
@@ -99,20 +104,17 @@ func (w *Window) fillMachines(v *visit, p *nowPage) (err error) {
 			p.Answering++
 		}
 	}
-	all, err := w.Farm.Workers(v.Context(), &gavelv1.WorkersRequest{})
+	all, err := w.registered(v)
 	if err != nil {
 		return err
 	}
-	for _, m := range all.Workers {
-		if m.Slots = max(1, m.Slots); !m.Absent {
+	for _, m := range all {
+		if !m.Absent {
 			p.Present, p.Slots, p.Engaged = p.Present+1, p.Slots+m.Slots, p.Engaged+min(m.Engaged, m.Slots)
 		}
 	}
-	slices.SortFunc(all.Workers, func(a, b *gavelv1.Worker) int {
-		return cmp.Or(len(a.Name)-len(b.Name), cmp.Compare(a.Name, b.Name)) // worker-2 before worker-10
-	})
-	p.AllWorkers = len(all.Workers)
-	p.Workers, p.Unlisted = firstRows(all.Workers)
+	p.AllWorkers = len(all)
+	p.Workers, p.Unlisted = firstRows(all)
 	return nil
 }
 

@@ -84,5 +84,5 @@ func (w *Window) attestation(out http.ResponseWriter, v *visit) error {
 			})
 		}
 	}
-	return status.Error(codes.NotFound, "this build has no attestation of that worker")
+	return status.Error(codes.NotFound, "this build has no attestation from that worker")
 }

@@ -5,7 +5,8 @@ var tabs = []struct {
 	Name, Path string
 	Market     bool
 }{
-	{"Now", "/", false}, {"Builds", "/builds", false}, {"Bazel", "/bazel", false}, {"Market", "/market", true}, {"Ledger", "/ledger", true}, {"Check", "/check", false},
+	{"Now", "/", false}, {"Builds", "/builds", false}, {"Bazel", "/bazel", false}, {"Workers", "/workers", false}, {"Trends", "/trends", false},
+	{"Market", "/market", true}, {"Check", "/check", false},
 }
 
 // routes lists all paths. Those that are registered at w.mux need no login.
@@ -25,7 +26,10 @@ func (w *Window) routes() {
 	w.handle("/build/{id}/attestation/{worker}", w.attestation)
 
 	// Lists, the market and Bazel.
-	w.page("/builds", w.settledList)
+	w.page("/builds", w.buildsList)
+	w.page("/workers", w.workersPage)
+	w.page("/worker/{worker}", w.oneWorker)
+	w.page("/trends", w.trends)
 	w.page("/market", w.marketPage)
 	w.page("/pool/{name}", w.poolPage)
 	w.page("/ledger", w.ledgerPage)

@@ -1,24 +1,17 @@
 package window
 
 import (
-	"context"
-	"crypto/sha256"
-	"encoding/hex"
 	"fmt"
 	"net/url"
 	"strconv"
-	"strings"
 	"time"
 
+	"gavel/internal/buildindex"
 	"gavel/raftfsm/build"
 )
 
-const (
-	// listRows is the length of one page of a list.
-	listRows = 50
-	// maxFound bounds the builds that a search shows.
-	maxFound = 10
-)
+// listRows is the length of one page of a list.
+const listRows = 50
 
 // loggedBuild is a settled build as the log has it.
 type loggedBuild struct{ *build.Transcript }
@@ -54,38 +47,37 @@ func (w *Window) loggedBuilds(page []*build.Transcript) (out []loggedBuild) {
 	return out
 }
 
-// settledList shows a page of the log's builds, or those whose ids begin with ?id= or that made a file with this SHA-256.
-func (w *Window) settledList(v *visit) (_ *view, err error) {
-	before := uint64(v.position("before"))
-	var page []*build.Transcript
-	var older uint64
-	digits := strings.TrimPrefix(strings.ToLower(strings.TrimSpace(v.URL.Query().Get("id"))), "sha256:")
-	if digits != "" {
-		page, err = w.settledBy(v.Context(), digits)
-	} else {
-		page, older, err = w.Farm.Settled(before, listRows)
-	}
-	if err != nil {
-		return nil, err
-	}
-	rows, err := w.settledRows(v, page)
-	data := map[string]any{"Builds": rows, "Market": w.trades(), "Before": before, "Older": older, "Digits": digits}
-	return &view{Template: "builds", Title: "Builds", Tab: "Builds", Data: data}, err
+// listedBuild is a row of a list of builds.
+type listedBuild struct {
+	shownBuild
+	Note        string     // why the list has it
+	Actions     []shiftRow // those that a search has found
+	MoreActions int
 }
 
-func (w *Window) settledBy(ctx context.Context, digits string) (page []*build.Transcript, err error) {
-	ids, err := w.Farm.SettledIDs(digits, maxFound)
-	if file, bad := hex.DecodeString(digits); err == nil && bad == nil && len(ids) == 0 && len(file) == sha256.Size && w.Made != nil {
-		ids, err = w.Made(ctx, [32]byte(file), maxFound)
+func listedHit(h *buildindex.Hit) listedBuild {
+	row := listedBuild{shownBuild: shownBuild{Build: h.Build, Overview: h.Overview}, MoreActions: h.MoreActions}
+	if h.By != "" {
+		row.Note = "found by " + h.By
 	}
-	for _, id := range ids {
-		t, err := w.Farm.SettledBuild(id)
+	for _, a := range h.Actions {
+		row.Actions = append(row.Actions, shiftRow{shownBuild: shownBuild{Build: h.Build, Overview: a.Overview}, Row: a.Row})
+	}
+	return row
+}
+
+// settledRows returns builds of the log for a list.
+func (w *Window) settledRows(v *visit, page []*build.Transcript) (rows []listedBuild, _ error) {
+	for _, t := range page {
+		b, err := w.Farm.Show(v.Context(), &t.Build)
 		if err != nil {
 			return nil, err
 		}
-		page = append(page, t)
+		row := w.shown(v, b)
+		buildindex.Dated(row.Overview, t)
+		rows = append(rows, listedBuild{shownBuild: row})
 	}
-	return page, err
+	return rows, nil
 }
 
 // listPart is one page of a list that is in memory. The template "pager" shows its links.

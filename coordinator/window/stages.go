@@ -2,7 +2,6 @@ package window
 
 import (
 	"cmp"
-	"time"
 
 	"gavel/api/client"
 	gavelv1 "gavel/api/gavel/v1"
@@ -53,26 +52,12 @@ func (b shownBuild) Cost() string {
 // shown returns a build for a list. A store that fails costs the list only its names.
 func (w *Window) shown(v *visit, b *gavelv1.Build) shownBuild {
 	facts := &overview.Facts{Build: b}
-	if v.owns(b) {
-		facts, _ = overview.Read(v.Context(), w.blobsOf(v), b)
+	for _, each := range w.visits(v) {
+		if each.owns(b) {
+			facts, _ = overview.Read(each.Context(), w.blobsOf(each), b)
+		}
 	}
 	return shownBuild{Build: b, Overview: facts.Whole()}
-}
-
-// settledRows returns builds of the log for a list. One without a result gets the date of its settlement.
-func (w *Window) settledRows(v *visit, page []*build.Transcript) (rows []shownBuild, _ error) {
-	for _, t := range page {
-		b, err := w.Farm.Show(v.Context(), &t.Build)
-		if err != nil {
-			return nil, err
-		}
-		row := w.shown(v, b)
-		if row.Overview.Date.IsZero() {
-			row.Overview.Date = time.UnixMilli(t.WallMillis)
-		}
-		rows = append(rows, row)
-	}
-	return rows, nil
 }
 
 // Stopped reports whether a rate pool ended the command before its timeout.

@@ -7,16 +7,24 @@ import (
 	"io/fs"
 	"net/http"
 	"time"
+
+	"gavel/internal/style"
 )
 
-// serveStatic serves an embedded file. "all.css" is all style sheets in the order of their names.
+// serveStatic serves an embedded file. "all.css" is the base style sheet, then the others in the order of their names.
 func serveStatic(out http.ResponseWriter, r *http.Request) {
 	name := r.PathValue("file")
-	parts := []string{"static/" + name}
-	if name == "all.css" {
-		parts, _ = fs.Glob(files, "static/*.css") // the pattern is valid
-	}
+	var parts []string
 	var content []byte
+	switch name {
+	case "gavel.svg":
+		content = []byte(style.Icon)
+	case "all.css":
+		content = []byte(style.Base)
+		parts, _ = fs.Glob(files, "static/*.css") // the pattern is valid
+	default:
+		parts = []string{"static/" + name}
+	}
 	for _, part := range parts {
 		more, err := files.ReadFile(part)
 		if err != nil {

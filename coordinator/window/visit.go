@@ -11,7 +11,6 @@ import (
 	"google.golang.org/grpc/status"
 
 	"gavel/api/seal"
-	"gavel/coordinator/service"
 	"gavel/raftfsm"
 	"gavel/raftfsm/build"
 )
@@ -23,6 +22,7 @@ type reader struct {
 	Role    string
 	key     build.ID
 	logKey  *seal.PrivateKey // nil if it was withheld
+	login   *login
 }
 
 // visit is a request that was admitted. Calls of Window.Farm with its Context are made as the reader.
@@ -47,8 +47,7 @@ func (w *Window) handle(pattern string, serve func(http.ResponseWriter, *visit) 
 func (w *Window) handleAnybody(pattern string, serve func(http.ResponseWriter, *visit) error) {
 	w.mux.Handle(pattern, new(http.CrossOriginProtection).Handler(http.HandlerFunc(func(out http.ResponseWriter, r *http.Request) {
 		out.Header().Set("Cache-Control", "no-store")
-		who := w.identify(r)
-		v := &visit{Request: r.WithContext(service.As(r.Context(), who.key)), Reader: who}
+		v := newVisit(r, w.identify(r))
 		var err error
 		if w.Behind != nil {
 			err = w.Behind()
@@ -101,7 +100,7 @@ func (w *Window) identify(r *http.Request) reader {
 		w.logins.end(cookie.Value)
 		return reader{}
 	}
-	return who
+	return w.readerFor(r, l, who)
 }
 
 // readerOf returns the account for which a login's key speaks now.
@@ -114,7 +113,7 @@ func (w *Window) readerOf(l *login) (who reader, err error) {
 		if a, ok := st.Account(account); ok {
 			who = reader{Account: account, Name: a.Name, Role: a.Role.String(), key: l.key, logKey: l.logKey}
 		} else {
-			err = status.Error(codes.PermissionDenied, "this key has no account in the farm: gavel account open makes one")
+			err = status.Error(codes.PermissionDenied, "this key has no account in the farm: create an account with gavel account open")
 		}
 	})
 	return who, err
@@ -124,7 +123,7 @@ func (w *Window) readerOf(l *login) (who reader, err error) {
 func (v *visit) buildID() (build.ID, error) {
 	raw, err := hex.DecodeString(v.PathValue("id"))
 	if err != nil || len(raw) != len(build.ID{}) {
-		return build.ID{}, status.Error(codes.InvalidArgument, "a build's id has 64 hexadecimal digits")
+		return build.ID{}, status.Error(codes.InvalidArgument, "a build's id must have 64 hexadecimal digits")
 	}
 	return build.ID(raw), nil
 }

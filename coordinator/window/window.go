@@ -12,6 +12,8 @@ import (
 	"net/http"
 
 	"gavel/coordinator/service"
+	"gavel/internal/buildindex"
+	"gavel/internal/explain/explainer"
 	"gavel/raftfsm/build"
 	"gavel/verify/tlog"
 )
@@ -30,6 +32,8 @@ type Config struct {
 	Behind func() error
 	// Made returns at most limit settled builds that made the file with this SHA-256. It may be nil.
 	Made func(ctx context.Context, file [32]byte, limit int) ([]build.ID, error)
+	// Builds searches and counts the builds of the log. If it is nil, a search reads the log and nothing is counted.
+	Builds *buildindex.Index
 }
 
 // Window is the HTTP handler of a coordinator. It is safe for concurrent use.
@@ -40,6 +44,7 @@ type Window struct {
 	logins                      logins
 	loginStreams, publicStreams streams
 	comparing                   chan struct{} // full while results are compared
+	explainer                   *explainer.Server
 }
 
 // New makes a window. Paths that belong to no page go to the transparency log.
@@ -47,7 +52,10 @@ func New(c Config) *Window {
 	if c.Files == nil {
 		c.Files = tlog.NewDir(c.LogDir, nil)
 	}
-	w := &Window{Config: c, mux: http.NewServeMux(), comparing: make(chan struct{}, 1)}
+	if c.Builds == nil {
+		c.Builds = buildindex.New(buildindex.Config{Farm: c.Farm, Files: c.Files})
+	}
+	w := &Window{Config: c, mux: http.NewServeMux(), comparing: make(chan struct{}, 1), explainer: explainer.New(c.Farm)}
 	w.mux.Handle("/", w.logOrNoPage())
 	w.mux.HandleFunc("GET /static/{file}", serveStatic)
 	w.routes()

@@ -41,7 +41,7 @@ type verdict struct {
 }
 
 // errNoLeader is the fault of a node that hears no leader.
-var errNoLeader = errors.New("no coordinator leads, or this one is cut off from the leader: more than half of them must run and reach each other")
+var errNoLeader = errors.New("no coordinator leads, or this coordinator is cut off from the leader: more than half of the coordinators must run and reach each other")
 
 // judge turns sights into verdicts. It reads no clock and has no effects.
 type judge struct {
@@ -85,7 +85,7 @@ func (j *judge) look(s sight) *verdict {
 	case j.fenced, faulty >= slowLooks, faulty >= actLooks && (s.raft.Leader == "" || s.raft.Failure != nil || s.full != nil):
 		v.fault = fault
 	case s.raft.Waiting > waitLimit:
-		v.fault = fmt.Errorf("commands have been waiting for a decision for more than %v", waitLimit)
+		v.fault = fmt.Errorf("commands have been waiting for a Raft commit for more than %v", waitLimit)
 	}
 
 	var unfit error
@@ -121,7 +121,7 @@ func (s *sight) clockFault() error {
 	if len(against) == 0 || 2*len(against) <= s.voters {
 		return nil
 	}
-	return fmt.Errorf("its clock is %s those of most coordinators; set the time", apart(-against[0].offset))
+	return fmt.Errorf("its clock is %s most other coordinators' clocks; set the time", apart(-against[0].offset))
 }
 
 // apart says by how much a clock is ahead, in steps that do not change from one pulse to the next.
@@ -208,9 +208,9 @@ func (s *sight) succession() (successors []string, deaf bool, unreachable error)
 	}
 	switch {
 	case 2*complain > answer:
-		return successors, true, errors.New("the other coordinators cannot reach its port for clients")
+		return successors, true, errors.New("the other coordinators cannot reach its client port")
 	case answer == 0 && len(silent) >= 2:
-		return silent, false, errors.New("it reaches no other coordinator's port for clients")
+		return silent, false, errors.New("it cannot reach the client port of any other coordinator")
 	}
 	return successors, false, nil
 }

@@ -79,7 +79,7 @@ func TestVerdicts(t *testing.T) {
 		"it is that follower":               {3, "b", []change{first(silent)}, "b does not answer at its port", true, false},
 		"the leader reaches no port":        {3, "a", []change{all(silent)}, "", false, true},
 		"the only follower's port is shut":  {2, "a", []change{all(silent)}, "", false, false},
-		"its clock is wrong":                {3, "b", []change{all(refuses)}, "clock is 1h0m0s ahead of those of most", true, false},
+		"its clock is wrong":                {3, "b", []change{all(refuses)}, "clock is 1h0m0s ahead of most other coordinators", true, false},
 		"the clock of the leader is wrong":  {3, "b", []change{first(refuses)}, "clock of b is 1h0m0s behind", true, false},
 		"the clock of a follower is wrong":  {3, "a", []change{first(refuses)}, "", false, false},
 		"it leads with a clock that is off": {3, "a", []change{all(refuses)}, "clock", true, true},

@@ -82,7 +82,7 @@ func (m *Monitor) round(ctx context.Context, index uint64) error {
 	for i, of := range others {
 		if hash := string(hashes[i]); voters[of.RaftID] && own != nil && len(hash) == len(own) && hash != string(own) {
 			if agree[hash] = append(agree[hash], of.Name); 2*len(agree[hash]) > len(voters) {
-				return fmt.Errorf("%w: after entry %d its hash is %x, and that of %s is %x", ErrOdd, index, own[:8], strings.Join(agree[hash], " and "), hash[:8])
+				return fmt.Errorf("%w: after Raft entry %d, the state hash is %x here, but %x on %s", ErrOdd, index, own[:8], hash[:8], strings.Join(agree[hash], " and "))
 			}
 		}
 	}

@@ -1,0 +1,66 @@
+package window
+
+import (
+	"net/http"
+	"slices"
+
+	"gavel/coordinator/service"
+	"gavel/internal/invocation"
+	"gavel/raftfsm/build"
+)
+
+// A login may hold a second account: the owner of a private farm also has the key of local, as which Bazel builds
+// without a proxy. A page about a build or an invocation of the second account is read as that account.
+
+// readersOf returns the accounts of a login whose keys still count, the first account first.
+func (w *Window) readersOf(l *login) (all []reader) {
+	for each := l; each != nil; each = each.second {
+		if who, err := w.readerOf(each); err == nil {
+			who.login = l
+			all = append(all, who)
+		}
+	}
+	return all
+}
+
+// readerFor returns the account of a login as which a request is answered.
+func (w *Window) readerFor(r *http.Request, l *login, first reader) reader {
+	if l.second != nil {
+		for _, who := range w.readersOf(l) {
+			if w.isAbout(r, who.Account) {
+				return who
+			}
+		}
+	}
+	first.login = l
+	return first
+}
+
+// isAbout reports whether the path of a request names a build or an invocation of an account.
+func (w *Window) isAbout(r *http.Request, account build.ID) bool {
+	if id := r.PathValue("invocation"); id != "" {
+		runs, _ := w.Farm.Bazel.List(r.Context(), id) // the page reports an error
+		return slices.ContainsFunc(runs, func(run *invocation.Run) bool { return run.Account == account })
+	}
+	id, err := (&visit{Request: r}).buildID()
+	if err != nil {
+		return false
+	}
+	b, _ := w.Farm.FindHere(r.Context(), id) // the page reports an error
+	return b != nil && b.Requester == account
+}
+
+// visits returns a visit for each account of the reader's login, or v alone.
+func (w *Window) visits(v *visit) (all []*visit) {
+	if v.Reader.login == nil || v.Reader.login.second == nil {
+		return []*visit{v}
+	}
+	for _, who := range w.readersOf(v.Reader.login) {
+		all = append(all, newVisit(v.Request, who))
+	}
+	return all
+}
+
+func newVisit(r *http.Request, who reader) *visit {
+	return &visit{Request: r.WithContext(service.As(r.Context(), who.key)), Reader: who}
+}

@@ -1,0 +1,168 @@
+package window
+
+import (
+	"fmt"
+	"net/http/httptest"
+	"strings"
+	"testing"
+
+	gavelv1 "gavel/api/gavel/v1"
+	"gavel/internal/invocation"
+	"gavel/internal/reapi/buildevents"
+	"gavel/raftfsm/build"
+)
+
+// invocationOf stores notes as one run, and returns its page. Each action has printed the same text.
+func invocationOf(t *testing.T, console, printed string, notes ...*gavelv1.InvocationNote) (*run, string) {
+	t.Helper()
+	h := newHistory(t, 1, 0)
+	for _, n := range notes {
+		n.Invocation = "run"
+	}
+	account := h.requesters[0].ID
+	h.must(h.Farm.TakeNotes(t.Context(), account, &gavelv1.InvocationNotes{Batch: 1, Notes: notes}))
+	v := newVisit(httptest.NewRequest("GET", "/", nil), reader{Account: account, Name: "ann", key: account})
+	v.SetPathValue("invocation", "run")
+	shown, err := h.bazelPage(v)
+	h.must(err)
+	p := shown.Data.(*invocationPage)
+	p.End, p.Problems = snippet([]byte(console)), problemsOf(p.Run, []byte(console), func(*gavelv1.InvocationNote) []byte { return []byte(printed) })
+	return p.Run, rendered(t, "invocation", "main", p)
+}
+
+func state(s string, millis int64) *gavelv1.InvocationNote {
+	return &gavelv1.InvocationNote{Kind: gavelv1.InvocationNote_KIND_STATE, Detail: s, RunMillis: millis}
+}
+
+func TestAFailedInvocationIsNotGreenAndStaysText(t *testing.T) {
+	const markup = "<img src=x>"
+	r, page := invocationOf(t, "ERROR: missing input file '"+markup+"'", "first error\n"+strings.Repeat(markup+": No such file or directory\n", 99),
+		state(buildevents.Failed, 0),
+		&gavelv1.InvocationNote{Kind: gavelv1.InvocationNote_KIND_COMMAND, Detail: markup},
+		&gavelv1.InvocationNote{Kind: gavelv1.InvocationNote_KIND_TARGET, Target: markup + "test", Detail: "built"},
+		&gavelv1.InvocationNote{Kind: gavelv1.InvocationNote_KIND_TEST, Target: markup + "test", Detail: "failed"},
+		&gavelv1.InvocationNote{Kind: gavelv1.InvocationNote_KIND_CAUGHT, Target: markup, Output: markup, Detail: markup},
+		&gavelv1.InvocationNote{Kind: gavelv1.InvocationNote_KIND_FAILED, Target: markup, Mnemonic: markup, Output: markup, Detail: markup, AskedWallMillis: 1, AnswerMillis: 9},
+	)
+	for _, page := range []string{page, rendered(t, "action", "main", unbuiltPage{noted: r.Rows(r.Actions)[0]})} {
+		if strings.Contains(page, "<img") || strings.Contains(page, "good") || !strings.Contains(page, `"badge bad">failed`) {
+			t.Errorf("a page is green, or has markup:\n%s", page)
+		}
+	}
+	if top, _, _ := strings.Cut(page, `id="caught"`); !strings.Contains(top, "first error") || !strings.Contains(top, "86 more lines") {
+		t.Errorf("the error does not come first:\n%s", top)
+	}
+}
+
+func TestAWrongEarlyAnswerIsNotGreen(t *testing.T) {
+	notes := []*gavelv1.InvocationNote{state(buildevents.Succeeded, 0)}
+	for i := range 2 * actionRows { // more than any list singles out
+		target := fmt.Sprint("//:a", i)
+		notes = append(notes,
+			&gavelv1.InvocationNote{Kind: gavelv1.InvocationNote_KIND_BUILT, Target: target, Output: "a"},
+			&gavelv1.InvocationNote{Kind: gavelv1.InvocationNote_KIND_TARGET, Target: target, Detail: "built"},
+			&gavelv1.InvocationNote{Kind: gavelv1.InvocationNote_KIND_DIFFERS, Target: target, Output: "a", Detail: buildevents.NotConfirmed},
+		)
+	}
+	r, page := invocationOf(t, "", "", notes...)
+	if strings.Contains(page, "good") || !strings.Contains(page, "Bazel was given a wrong result for //:a0") || r.Irreproducible() != 0 || strings.Contains(page, "gavel flaky") {
+		t.Errorf("the page is green, does not name the result, or calls it not reproducible:\n%s", page)
+	}
+}
+
+func TestTheListTellsRefutedAnswersFromResultsThatDoNotReproduce(t *testing.T) {
+	type note = gavelv1.InvocationNote
+	refuted := func() *note {
+		return &note{Kind: gavelv1.InvocationNote_KIND_DIFFERS, Detail: buildevents.NotConfirmed}
+	}
+	for want, notes := range map[string][]*note{
+		"forger caught":        {refuted(), {Kind: gavelv1.InvocationNote_KIND_CAUGHT, Detail: "forger caught: w-2"}},
+		">forger caught<":      {state(buildevents.Succeeded, 0), {Kind: gavelv1.InvocationNote_KIND_CAUGHT, Detail: "forger caught: w-2"}},
+		"worker outvoted":      {{Kind: gavelv1.InvocationNote_KIND_CAUGHT, Detail: "worker outvoted: w-2"}},
+		"early answer refuted": {refuted()},
+		"not reproducible":     {state(buildevents.Failed, 0), {Kind: gavelv1.InvocationNote_KIND_DIFFERS, Detail: "non-deterministic"}},
+	} {
+		h := newHistory(t, 1, 0)
+		for _, n := range notes {
+			n.Invocation = "run"
+		}
+		account := h.requesters[0].ID
+		h.must(h.Farm.TakeNotes(t.Context(), account, &gavelv1.InvocationNotes{Batch: 1, Notes: notes}))
+		shown, err := h.bazelList(newVisit(httptest.NewRequest("GET", "/", nil), reader{Account: account, Name: "ann", key: account}))
+		h.must(err)
+		if page := rendered(t, "bazel", "main", shown.Data); !strings.Contains(page, want) || strings.Count(page, "badge trust") != 1 {
+			t.Errorf("the only badge of trust should be %q:\n%s", want, page)
+		}
+	}
+}
+
+func TestProblemsAreNamed(t *testing.T) {
+	for _, c := range []struct{ mnemonic, printed, console, headline, advice string }{
+		{"CppCompile", "a.c:1: error: expected ';'", "ERROR: Compiling a.c failed", "//:a failed to compile", ""},
+		{"CppCompile", "a.c:1:10: fatal error: lib/b.h: No such file or directory", "", "//:a failed to compile", "did not find lib/b.h."},
+		{"CppCompile", "a.c:1:10: fatal error: 'b.h' file not found", "", "//:a failed to compile", "did not find b.h."},
+		{"TestRunner", "wanted 42", "", "Test //:a failed", ""},
+		{"", "", "\x1b[31mERROR: \x1b[0m/w/BUILD:1:8: //:a: missing input file '//:b.c'", "The input //:b.c is missing", "Add the file"},
+		{"", "", "ERROR: no such package 'x'", "Bazel reported an error", ""},
+		{"", "", "", "Bazel failed", ""},
+	} {
+		r := &run{&invocation.Run{State: buildevents.Failed}}
+		if c.mnemonic != "" {
+			r.Failures = append(r.Failures, &gavelv1.InvocationNote{Kind: gavelv1.InvocationNote_KIND_FAILED, Target: "//:a", Mnemonic: c.mnemonic})
+		}
+		got := problemsOf(r, []byte(c.console), func(*gavelv1.InvocationNote) []byte { return []byte(c.printed) })
+		if len(got) != 1 || !strings.HasPrefix(got[0].Headline, c.headline) || !strings.Contains(got[0].Advice, c.advice) || (got[0].Advice == "") != (c.advice == "") {
+			t.Errorf("%+v gives %+v", c, got)
+		}
+	}
+}
+
+func TestAnInvocationNamesRejectedWorkers(t *testing.T) {
+	_, page := invocationOf(t, "", "", state(buildevents.Succeeded, 0),
+		&gavelv1.InvocationNote{Kind: gavelv1.InvocationNote_KIND_CAUGHT, Detail: "worker outvoted: w-1"},
+		&gavelv1.InvocationNote{Kind: gavelv1.InvocationNote_KIND_CAUGHT, Detail: "forger caught: w-2"},
+	)
+	for _, want := range []string{`caught">forger caught`, "<h2>w-2 sent a wrong result", "<b>w-1</b> sent another result"} {
+		if !strings.Contains(page, want) {
+			t.Errorf("the page lacks %q:\n%s", want, page)
+		}
+	}
+}
+
+func TestACatchTellsLimitsFromWrongResultsAndNamesWarmOnes(t *testing.T) {
+	result := func(n byte) []byte { return new(build.ID{n})[:] }
+	b := &gavelv1.Build{Verdict: build.Judged.String(), Result: result(1), Attempts: []*gavelv1.Attempt{
+		{Result: result(1), Warm: true},
+		{Result: result(2), Slashed: true},
+		{Result: result(3), Status: build.StatusTimeout.String()},
+		{Result: result(4), Status: build.StatusOOM.String()},
+	}}
+	n := &gavelv1.InvocationNote{Kind: gavelv1.InvocationNote_KIND_CAUGHT, Detail: "forger caught: w-2"}
+	r := &run{new(invocation.Run)}
+	c := &catch{noted: noted{n, *r}, Votes: votesOf(b), WarmOnly: onlyWarm(b, n)}
+	page := rendered(t, "invocation", "main", &invocationPage{Run: r, Catch: c})
+	for _, want := range []string{">agrees<", ">rejected<", `class="rejected"`, ">timed out<", ">out of memory<", "forger caught, only warm"} {
+		if strings.Count(page, want) != 1 {
+			t.Errorf("the page should have %q once:\n%s", want, page)
+		}
+	}
+}
+
+func TestASlowChainIsDrawnToScale(t *testing.T) {
+	notes := []*gavelv1.InvocationNote{state(buildevents.Succeeded, 26_000)}
+	for i := range int64(12) {
+		notes = append(notes, &gavelv1.InvocationNote{
+			Kind: gavelv1.InvocationNote_KIND_BUILT, Target: fmt.Sprint("//:s", i), AskedWallMillis: 1 + 2000*i, AnswerMillis: 2000, RunMillis: 1200,
+			Times: &gavelv1.ActionTimes{Step: uint64(i + 1), After: uint64(i), FetchMillis: 100, VerifyMillis: 500, Confirmations: 2},
+		})
+	}
+	_, page := invocationOf(t, "", "", notes...)
+	for _, want := range []string{
+		"A chain of 12 actions took 24 of the 26 seconds.", "reproduced by 2", "queue <b>2.4 s", "fetch <b>1.2 s", "run <b>14.4 s", "verification <b>6.0 s",
+		`class="phase run" x="51.25%" width="5.00%"`, // of the seventh
+	} {
+		if !strings.Contains(page, want) {
+			t.Errorf("the page lacks %q:\n%s", want, page)
+		}
+	}
+}

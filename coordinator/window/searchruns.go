@@ -1,0 +1,88 @@
+package window
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+
+	gavelv1 "gavel/api/gavel/v1"
+	"gavel/internal/buildindex"
+	"gavel/internal/invocation"
+)
+
+const (
+	// One search lists foundRunRows invocations, each with foundNotes of its targets.
+	foundRunRows = 10
+	foundNotes   = 3
+	// It stops when it has read maxNotesSearched notes. An invocation counts for at least leastNotes.
+	maxNotesSearched = 100_000
+	leastNotes       = 200
+)
+
+// foundRuns is the part of a search that is about invocations.
+type foundRuns struct {
+	Rows []foundRun
+	// Searched counts the invocations up to the last one that was looked at.
+	Searched, Count int
+}
+
+// foundRun is an invocation with the targets that match.
+type foundRun struct {
+	Run     run
+	Targets []noted
+	More    int
+}
+
+// searchRuns looks at the invocations of the reader's team, but not at the newest skip ones.
+func (w *Window) searchRuns(v *visit, q *buildindex.Query, skip int) (*foundRuns, error) {
+	all, err := w.invocations(v, "")
+	out := &foundRuns{Searched: min(skip, len(all)), Count: len(all)}
+	for notes := 0; err == nil && out.Searched < len(all) && len(out.Rows) < foundRunRows && notes < maxNotesSearched; out.Searched++ {
+		r := all[out.Searched]
+		if q.Account != "" && q.Account != r.Name && q.AccountID != r.Account || !q.Within(r.First) || q.Outcome != "" && q.Outcome != r.Outcome() {
+			continue
+		}
+		err = w.Farm.Bazel.Load(v.Context(), r)
+		notes += max(leastNotes, len(r.Actions)+len(r.Targets)+len(r.Tests))
+		if hit, found := matchRun(r, q.Text); found {
+			out.Rows = append(out.Rows, hit)
+		}
+		r.Actions, r.Targets, r.Tests, r.Console = nil, nil, nil, nil // a list shows none of them
+	}
+	return out, err
+}
+
+// matchRun finds a text in an invocation's command, id and commit, in the names of its tests, targets and actions, and
+// in the digests that Bazel gave its actions.
+func matchRun(r *invocation.Run, text buildindex.Text) (hit foundRun, found bool) {
+	hit.Run = run{Run: r}
+	whole := len(text.Words) == 1 && len(text.Words[0]) >= 4 &&
+		(strings.HasPrefix(strings.ToLower(r.Commit), text.Words[0]) || strings.HasPrefix(strings.ToLower(r.ID), text.Words[0]))
+	whole = whole || (r.Command != "" || hit.Run.Jobs()) && text.In(hit.Run.Title())
+	allJobs := whole && hit.Run.Jobs()
+	notes := slices.DeleteFunc(slices.Concat(r.Tests, r.Actions, r.Targets), func(n *gavelv1.InvocationNote) bool {
+		return !allJobs && !text.In(n.Target+" "+n.Output) && !text.Begins(n.Action)
+	})
+	slices.SortStableFunc(notes, invocation.BadFirst) // a target has failed if one of its actions has
+	seen := map[string]bool{}
+	for _, n := range notes {
+		name := cmp.Or(n.Target, n.Output)
+		if seen[name] {
+			continue
+		}
+		if seen[name] = true; len(hit.Targets) == foundNotes {
+			hit.More++
+		} else {
+			hit.Targets = append(hit.Targets, noted{InvocationNote: n, Run: hit.Run})
+		}
+	}
+	return hit, whole || len(notes) > 0
+}
+
+// PathOf returns the page that says most about a target: that of its action, or else the invocation's.
+func (f foundRun) PathOf(n noted) string {
+	if n.Kind == gavelv1.InvocationNote_KIND_TARGET || n.Kind == gavelv1.InvocationNote_KIND_TEST {
+		return f.Run.Path()
+	}
+	return n.Path()
+}

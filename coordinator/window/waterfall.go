@@ -1,0 +1,130 @@
+package window
+
+import (
+	"cmp"
+	"fmt"
+	"path"
+	"slices"
+	"strings"
+
+	"gavel/internal/invocation"
+)
+
+const (
+	// waterfallRows bounds the actions that a waterfall draws. At most otherRows of them are off the critical path.
+	waterfallRows = 40
+	otherRows     = 12
+)
+
+// bar is a phase of an action. Left and Width are percentages of the drawing.
+type bar struct {
+	Phase       string // its name, which is also its CSS class
+	Millis      int64
+	Left, Width string
+}
+
+// barsOf draws phases that begin at from, on an axis of whole milliseconds.
+func barsOf(p invocation.Phases, from, whole int64) (bars []bar) {
+	for _, b := range []bar{{Phase: "queue", Millis: p.QueueMillis}, {Phase: "fetch", Millis: p.FetchMillis}, {Phase: "run", Millis: p.RunMillis}, {Phase: "verification", Millis: p.VerifyMillis}} {
+		bars = append(bars, b.at(from, whole))
+		from += b.Millis
+	}
+	return bars
+}
+
+// Took returns the time of the phase. The farm's clock ticks every 100 ms, so it misses a shorter fetch.
+func (b bar) Took() string {
+	if b.Phase == "fetch" && b.Millis == 0 {
+		return "under 0.1 s"
+	}
+	return millis(b.Millis)
+}
+
+func (b bar) at(from, whole int64) bar {
+	percent := func(millis int64) string { return fmt.Sprintf("%.2f%%", 100*float64(millis)/float64(max(1, whole))) }
+	b.Left, b.Width = percent(from), percent(b.Millis)
+	return b
+}
+
+// waterfallRow is an action with its bars.
+type waterfallRow struct {
+	noted
+	Step *invocation.Step
+	Bars []bar
+}
+
+// File returns the name of the action's first output, which tells the actions of one target apart.
+func (r waterfallRow) File() string {
+	if r.Target == "" || r.FirstOutput() == "" {
+		return ""
+	}
+	return strings.TrimSuffix(visible(path.Base(r.Output)), ".d") // a compiler's list of headers comes before its object
+}
+
+// waterfall shows where the time of an invocation went.
+type waterfall struct {
+	Sentence string // about the critical path
+	Rest     string // about the time off that path; may be empty
+	Chain    []bar  // the phases of the critical path
+	Rows     []waterfallRow
+	Steps    int // drawn or not
+	Late     bool
+	Millis   int64 // of the axis
+}
+
+// newWaterfall returns nil if the farm has run no action.
+func newWaterfall(r *run, t invocation.Timing) *waterfall {
+	if len(t.Steps) == 0 {
+		return nil
+	}
+	chain := t.ChainPhases.Millis()
+	whole := max(r.Millis(), t.SpanMillis, chain)
+	f := &waterfall{Chain: barsOf(t.ChainPhases, 0, chain), Steps: len(t.Steps), Millis: t.SpanMillis}
+	f.Sentence = fmt.Sprintf("A chain of %d actions took %s.", len(t.Chain), partOfTime(chain, whole))
+	if len(t.Chain) == 1 {
+		f.Sentence = fmt.Sprintf("The slowest action took %s.", partOfTime(chain, whole))
+	}
+	if others := t.BusyMillis - chain; 5*others > whole {
+		f.Rest = fmt.Sprintf("Other actions took %s more. ", millis(others))
+	}
+	if idle := whole - t.BusyMillis; 5*idle > whole && r.TookMillis > 0 {
+		f.Rest += fmt.Sprintf("For %s the farm ran nothing: Bazel was starting, analysing, moving files or running actions itself.", millis(idle))
+	}
+	drawn := drawnSteps(t)
+	for _, s := range drawn {
+		f.Millis = max(f.Millis, s.EndMillis()+s.LateMillis)
+	}
+	for _, s := range drawn {
+		row := waterfallRow{noted{InvocationNote: s.Note, Run: *r}, s, barsOf(s.Phases, s.BeganMillis, f.Millis)}
+		if s.LateMillis > 0 {
+			f.Late, row.Bars = true, append(row.Bars, bar{Phase: "later verification", Millis: s.LateMillis}.at(s.EndMillis(), f.Millis))
+		}
+		f.Rows = append(f.Rows, row)
+	}
+	return f
+}
+
+// drawnSteps returns the longest steps of the critical path in its order, and then the longest others in theirs.
+func drawnSteps(t invocation.Timing) []*invocation.Step {
+	longest := func(steps []*invocation.Step, most int) []*invocation.Step {
+		slices.SortStableFunc(steps, func(a, b *invocation.Step) int { return cmp.Compare(b.Millis(), a.Millis()) })
+		steps = steps[:min(len(steps), most)]
+		slices.SortStableFunc(steps, func(a, b *invocation.Step) int { return cmp.Compare(a.BeganMillis, b.BeganMillis) })
+		return steps
+	}
+	chain := longest(slices.Clone(t.Chain), waterfallRows)
+	others := slices.DeleteFunc(slices.Clone(t.Steps), func(s *invocation.Step) bool { return s.Critical })
+	return append(chain, longest(others, min(otherRows, waterfallRows-len(chain)))...)
+}
+
+// partOfTime writes "24 of the 26 seconds".
+func partOfTime(partMillis, wholeMillis int64) string {
+	part, whole, unit := float64(partMillis)/1000, float64(wholeMillis)/1000, "seconds"
+	if whole >= 300 {
+		part, whole, unit = part/60, whole/60, "minutes"
+	}
+	if part < 10 {
+		return fmt.Sprintf("%.1f of the %.1f %s", part, whole, unit)
+	}
+	return fmt.Sprintf("%.0f of the %.0f %s", part, whole, unit)
+}

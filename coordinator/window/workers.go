@@ -1,0 +1,161 @@
+package window
+
+import (
+	"cmp"
+	"encoding/hex"
+	"slices"
+	"strings"
+
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
+	gavelv1 "gavel/api/gavel/v1"
+	"gavel/internal/buildindex"
+	"gavel/raftfsm/build"
+)
+
+// workerBuilds is how many builds the page of a worker lists.
+const workerBuilds = 15
+
+// shownWorker is a worker as the farm state has it, and its record in the log.
+type shownWorker struct {
+	*gavelv1.Worker
+	Record *buildindex.Worker // nil in a list that does not show it
+	Left   bool               // the farm state no longer has it
+}
+
+// registered returns the workers of the farm state, by name.
+func (w *Window) registered(v *visit) (all []shownWorker, _ error) {
+	answer, err := w.Farm.Workers(v.Context(), &gavelv1.WorkersRequest{})
+	for _, m := range answer.GetWorkers() {
+		m.Slots = max(1, m.Slots)
+		all = append(all, shownWorker{Worker: m})
+	}
+	slices.SortFunc(all, func(a, b shownWorker) int {
+		return cmp.Or(len(a.Name)-len(b.Name), cmp.Compare(a.Name, b.Name)) // worker-2 before worker-10
+	})
+	return all, err
+}
+
+// allWorkers returns the registered workers, and then those that have left, the last one first.
+func (w *Window) allWorkers(v *visit) ([]shownWorker, error) {
+	all, err := w.registered(v)
+	if err != nil {
+		return nil, err
+	}
+	at := map[build.ID]int{}
+	for i := range all {
+		id := build.ID(all[i].Id)
+		at[id], all[i].Record = i, &buildindex.Worker{ID: id}
+	}
+	records, err := w.Builds.Workers(v.Context())
+	for _, r := range records {
+		if i, known := at[r.ID]; known {
+			all[i].Record = r
+		} else {
+			all = append(all, shownWorker{&gavelv1.Worker{Id: r.ID[:], Name: r.Name, Operator: r.Operator, Pool: r.Pool}, r, true})
+		}
+	}
+	return all, err
+}
+
+// findWorker returns the first of allWorkers that has a name, or whose id begins with a text.
+func (w *Window) findWorker(v *visit, text string) (shownWorker, error) {
+	all, err := w.allWorkers(v)
+	if err != nil {
+		return shownWorker{}, err
+	}
+	byID := func(m shownWorker) bool {
+		return len(text) >= uniqueDigits && strings.HasPrefix(hex.EncodeToString(m.Id), strings.ToLower(text))
+	}
+	at := slices.IndexFunc(all, byID) // first, so that no worker can take another's page by its name
+	if at < 0 {
+		at = slices.IndexFunc(all, func(m shownWorker) bool { return m.Name == text })
+	}
+	if at < 0 {
+		return shownWorker{}, status.Errorf(codes.NotFound, "this farm has no worker %.80q", text)
+	}
+	return all[at], nil
+}
+
+// workersPage lists all workers. Those with rejected results come first.
+func (w *Window) workersPage(v *visit) (*view, error) {
+	current := w.Builds.Current(v.Context())
+	all, err := w.allWorkers(v)
+	slices.SortStableFunc(all, func(a, b shownWorker) int {
+		return cmp.Or(cmp.Compare(b.Record.Convicted, a.Record.Convicted), cmp.Compare(b.Record.Refuted, a.Record.Refuted),
+			cmp.Compare(b.Record.Outvoted, a.Record.Outvoted), cmp.Compare(b.OutvotedShifts, a.OutvotedShifts))
+	})
+	data := map[string]any{"Listed": partOf(v, all, listRows), "Current": current}
+	return &view{Template: "workers", Title: "Workers", Tab: "Workers", Data: data}, err
+}
+
+// workerPage is one worker.
+type workerPage struct {
+	shownWorker
+	Rejections      []rejection
+	Builds          []listedBuild
+	More            bool // it may have older builds
+	Market, Current bool
+}
+
+// rejection is a build that has rejected the worker's result.
+type rejection struct {
+	buildindex.Rejection
+	Title string
+}
+
+// Unlisted counts the rejections that the index no longer has.
+func (p *workerPage) Unlisted() uint64 {
+	return p.Record.Convicted + p.Record.Outvoted + p.Record.Refuted - uint64(len(p.Rejections))
+}
+
+func (w *Window) oneWorker(v *visit) (_ *view, err error) {
+	p := &workerPage{Market: w.trades(), Current: w.Builds.Current(v.Context())}
+	if p.shownWorker, err = w.findWorker(v, v.PathValue("worker")); err != nil {
+		return nil, err
+	}
+	for _, fill := range []func(*visit, *workerPage) error{w.fillRejections, w.fillWorkerBuilds} {
+		if err := fill(v, p); err != nil {
+			return nil, err
+		}
+	}
+	return &view{Template: "worker", Title: p.Name, Tab: "Workers", Data: p}, nil
+}
+
+func (w *Window) fillRejections(v *visit, p *workerPage) error {
+	for _, r := range p.Record.Rejections {
+		b, err := w.Farm.GetBuild(v.Context(), &gavelv1.GetBuildRequest{Build: r.Build[:]})
+		if err != nil {
+			return err
+		}
+		p.Rejections = append(p.Rejections, rejection{r, w.shown(v, b).Title()})
+	}
+	return nil
+}
+
+func (w *Window) fillWorkerBuilds(v *visit, p *workerPage) error {
+	if p.Current && p.Record.Builds == 0 {
+		return nil
+	}
+	q := w.queryOf(v)
+	q.Worker = p.Record.ID
+	found, err := w.Builds.Find(v.Context(), q, 0, workerBuilds)
+	if err != nil {
+		return err
+	}
+	p.More = found.Older != 0
+	for _, h := range found.Hits {
+		row := listedHit(h)
+		for _, a := range slices.Backward(h.Build.Attempts) { // its first attempt counts
+			if build.ID(a.WorkerId) == q.Worker {
+				row.Note = "as " + new(buildPage).Part(a)
+			}
+		}
+		if slices.ContainsFunc(p.Rejections, func(r rejection) bool { return r.Build == build.ID(h.Build.Id) }) {
+			row.Note += "; its result was rejected"
+		}
+		p.Builds = append(p.Builds, row)
+	}
+	return nil
+}
