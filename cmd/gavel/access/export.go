@@ -71,7 +71,7 @@ func clusterOf(farm, cluster string) (id [32]byte, err error) {
 		return o.Cluster, err
 	}
 	if id = cmp.Or(at.Cluster, access.ClusterOfVariable()); id == [32]byte{} {
-		return id, cli.Usage("for which farm is the key? %s is only an address: give --cluster ID. `gavel cluster status` prints it where the farm is", at)
+		return id, cli.Usage("the farm's cluster id is missing, because %s is only an address: give --cluster ID. `gavel cluster status` on the farm's machine prints the id", at)
 	}
 	return id, nil
 }

@@ -53,7 +53,7 @@ which only you can read. gavel logout forgets them.` + webHelp,
 		Args: func(c *cobra.Command, args []string) error {
 			switch {
 			case !web && (noLogs || farm != ""):
-				return cli.Usage("--farm and --no-logs need --web. To remember a farm: gavel login ADDRESS")
+				return cli.Usage("--farm and --no-logs need --web. To log in to a farm: gavel login ADDRESS")
 			case web && cluster != "":
 				return cli.Usage("--web takes no --cluster: run gavel login ADDRESS --cluster ID first, then gavel login --web")
 			case web && (len(args) == 0 || farm != ""):
@@ -122,7 +122,7 @@ func askKey(c *cobra.Command, given string) (string, error) {
 func login(ctx context.Context, t *cli.Terminal, at *access.Place, key string) error {
 	own, err := access.LoadKey(ctx, key)
 	if err != nil {
-		return cli.Refused(fmt.Errorf("%w. Nothing was remembered", err))
+		return cli.Refused(fmt.Errorf("%w. The login was not saved", err))
 	}
 	if own.File != "" && !strings.Contains(own.File, "://") {
 		if key, err = filepath.Abs(own.File); err != nil {
@@ -147,7 +147,7 @@ func login(ctx context.Context, t *cli.Terminal, at *access.Place, key string) e
 	}
 	path, err := l.Write()
 	if err != nil {
-		return cli.Refused(fmt.Errorf("the login could not be remembered: %w", err))
+		return cli.Refused(fmt.Errorf("the login could not be saved: %w", err))
 	}
 	t.Say("commands without --farm use the farm %x at %s from now on. %s has its address and your key", id[:4], at, path)
 	if named := farmdir.Named(""); named != "" {
@@ -175,7 +175,7 @@ own stays there. The account stays too: gavel keys revoke takes a key out of use
 		RunE: cli.Action(func(_ context.Context, c *cobra.Command, _ []string) error {
 			there, err := access.Forget()
 			if err != nil {
-				return cli.Refused(fmt.Errorf("the login was not forgotten: %w", err))
+				return cli.Refused(fmt.Errorf("the saved login could not be removed: %w", err))
 			}
 			if !there {
 				cli.NewTerminal(c).Say("nobody was logged in")

@@ -2,8 +2,15 @@ package access
 
 import (
 	"context"
+	"errors"
+	"io/fs"
+	"os"
+	"strings"
 
 	"gavel/api/client"
+	"gavel/api/client/access"
+	"gavel/api/client/farmdir"
+	gavelv1 "gavel/api/gavel/v1"
 	"gavel/api/words"
 	"gavel/cmd/gavel/cli"
 )
@@ -15,6 +22,9 @@ one browser in to the farm's pages, as your account:
 
   gavel login --web
 
+With the directory of a private farm and without --key, the login also holds the
+account local, as which Bazel builds on the farm's machine.
+
 The logs of your builds are encrypted. So that the pages can show them, --web
 gives your log key to one coordinator, which can then read all your logs.
 --no-logs withholds that key. Your signing key is never sent, and the pages can
@@ -22,17 +32,23 @@ neither submit nor spend.`
 
 // loginWeb prints a one-time link, and says what the coordinator was given for it.
 func loginWeb(ctx context.Context, t *cli.Terminal, farm, key string, logs bool) error {
-	f, err := client.ConnectKey(ctx, farm, key)
+	at, err := access.Locate(farm)
 	if err != nil {
 		return err
 	}
-	defer f.Close()
-	l, err := f.WindowLink(ctx, logs)
+	l, err := linkAs(ctx, at, key, logs)
 	if err != nil {
 		return err
+	}
+	var without error
+	if key == "" && os.Getenv(access.KeyVariable) == "" {
+		without = addLocal(ctx, at, l, logs)
 	}
 	t.Print("%s", l.Link)
 	t.Say("open this link within %s. It works once, and logs you in as %s for %s", words.LastingMillis(l.LinkMillis), l.Account, words.LastingMillis(l.LoginMillis))
+	if without != nil {
+		t.Say("this login does not show what Bazel built without a proxy: %v", without)
+	}
 	if logs {
 		t.Say("%s got your log key, so it can read the logs of all your builds. It keeps the key in memory until the login ends. --no-logs withholds the key", l.Coordinator)
 	} else {
@@ -41,5 +57,32 @@ func loginWeb(ctx context.Context, t *cli.Terminal, farm, key string, logs bool)
 	if len(l.Certificate) > 0 {
 		t.Say("your browser will warn about the coordinator's own certificate. Accept it only if its SHA-256 fingerprint is %x", l.Certificate)
 	}
+	return nil
+}
+
+func linkAs(ctx context.Context, at *access.Place, key string, logs bool) (*gavelv1.WindowLoginResponse, error) {
+	f, err := client.ConnectAt(ctx, at, key)
+	if err != nil {
+		return nil, err
+	}
+	defer f.Close()
+	return f.WindowLink(ctx, logs)
+}
+
+// addLocal adds the account local to a link, if the farm's directory has its key.
+func addLocal(ctx context.Context, at *access.Place, l *gavelv1.WindowLoginResponse, logs bool) error {
+	key := at.Dir.Key(farmdir.KeyLocal)
+	if _, err := os.Stat(key); at.Dir == "" || errors.Is(err, fs.ErrNotExist) {
+		return nil
+	}
+	local, err := linkAs(ctx, at, key, logs)
+	if err != nil {
+		return err
+	}
+	if local.Coordinator != l.Coordinator {
+		return errors.New("the two login links came from different coordinators, but must come from the same one: run the command again")
+	}
+	_, query, _ := strings.Cut(local.Link, "?")
+	l.Link, l.Account = l.Link+"&"+query, l.Account+" and "+local.Account
 	return nil
 }

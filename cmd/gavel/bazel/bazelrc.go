@@ -97,7 +97,7 @@ func (f *bazelrcFlags) run(ctx context.Context, farm *client.Farm, term *cli.Ter
 		}
 	}
 	if f.helper && strings.HasPrefix(rc.address, "[") {
-		return cli.Usage("Bazel chooses a credential helper by a host's name, and %s has none: give --address NAME:PORT", rc.address)
+		return cli.Usage("Bazel chooses a credential helper by host name, and %s has no host name: give --address NAME:PORT", rc.address)
 	}
 	_, err = io.WriteString(term.Out, rc.String())
 	return err
@@ -121,7 +121,7 @@ func (f *bazelrcFlags) trust(rc *bazelrc, chain [][]byte, term *cli.Terminal) er
 	host, port, _ := net.SplitHostPort(rc.address)
 	if err := leaf.VerifyHostname(host); err != nil {
 		if f.address != "" || len(leaf.DNSNames) == 0 || strings.HasPrefix(leaf.DNSNames[0], "*") {
-			return fmt.Errorf("the coordinator's certificate does not fit its address, so Bazel would refuse it: %w. Give one of its names with --address", err)
+			return fmt.Errorf("the coordinator's certificate does not match the coordinator's address, so Bazel would refuse to connect: %w. Give one of the certificate's names with --address", err)
 		}
 		rc.address = net.JoinHostPort(leaf.DNSNames[0], port)
 	}
@@ -175,6 +175,7 @@ func (rc bazelrc) String() string {
 	b.WriteString("#   build --remote_header=authorization=\"Bearer TOKEN\"\n")
 	if rc.bes {
 		b.WriteString("#   build --bes_header=authorization=\"Bearer TOKEN\"\n")
+		b.WriteString("# Bazel 4 has no --bes_header. With Bazel 4, use gavel proxy or gavel bazelrc --no-bes.\n")
 	}
 	b.WriteString("try-import %workspace%/user.bazelrc\n")
 	return b.String()

@@ -95,7 +95,7 @@ Exit status without FILE:
 				return cli.Usage("--%s needs a file: gavel confirm FILE", forFiles[i])
 			}
 			if f.since <= 0 {
-				return cli.Usage("--since wants a time such as 1h or 30m")
+				return cli.Usage("--since needs a duration such as 1h or 30m")
 			}
 			return f.confirm(ctx, cli.NewTerminal(c))
 		}),
@@ -152,11 +152,11 @@ func (f *confirmFlags) confirm(ctx context.Context, term *cli.Terminal) error {
 func (f *confirmFlags) overlooked(found *client.Confirmed) error {
 	switch {
 	case found.Keyless && (f.key == "" || found.Nothing):
-		return errors.New("results that Bazel got without a proxy were not looked at, and may not hold: give --key FARM/keys/local, or with --key the key of your proxy")
+		return errors.New("results that Bazel got without a proxy were not checked and may be wrong: give --key FARM/keys/local. To check the results of your proxy, give the proxy's key with --key")
 	case f.strict && found.Nothing:
-		return fmt.Errorf("nothing was looked at, because the account was given no result in the last %v: give the --key that Bazel built with, or a longer --since", f.since)
+		return fmt.Errorf("nothing was checked, because the account received no result in the last %v: give the --key that Bazel built with, or a longer --since", f.since)
 	case f.strict && found.Partial:
-		return fmt.Errorf("a coordinator has not recorded its cache hits for all of the last %v, such as before its upgrade: run bazel clean, build again, and give --since the time since that clean", f.since)
+		return fmt.Errorf("a coordinator's record of cache hits does not cover the last %v, perhaps because the coordinator was upgraded: run bazel clean, build again, and set --since to the time since that clean", f.since)
 	}
 	return nil
 }

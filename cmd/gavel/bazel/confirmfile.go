@@ -44,7 +44,7 @@ type fileReport struct {
 // confirmFile has the weak steps below a file built again.
 func (f *confirmFlags) confirmFile(ctx context.Context, c *cobra.Command, file string) error {
 	if c.Flags().Changed("since") {
-		return cli.Usage("--since does not go with FILE, whose steps count however old they are")
+		return cli.Usage("--since cannot be used with FILE: all build steps of a file are checked, whatever their age")
 	}
 	if f.validators == 0 {
 		return cli.Usage("--validators 0 confirms nothing: give 1 or more")
@@ -95,8 +95,8 @@ func (f *confirmFlags) repeat(ctx context.Context, term *cli.Terminal, farm *cli
 		return nil, refusal.Plain(err)
 	}
 	if len(gone) > 0 {
-		return nil, cli.Refused(fmt.Errorf("inputs are gone, so nothing was submitted: %s. The farm's --retain has ended or only a colleague uploaded them, and %q does not have them. "+
-			"Give the directory of the build with --source, or build again past the cache (bazel clean, then --noremote_accept_cached)", words.Paths(gone), dir))
+		return nil, cli.Refused(fmt.Errorf("nothing was submitted, because these inputs are missing from the farm: %s. Either the farm's --retain period has ended, or only a colleague uploaded these inputs. The directory %q does not have them. "+
+			"Give the directory of the build with --source, or build again without the cache (bazel clean, then --noremote_accept_cached)", words.Paths(gone), dir))
 	}
 	p, err := pipeline.New(ctx, parts)
 	if err != nil {

@@ -13,6 +13,7 @@ import (
 	"gavel/api/words"
 	"gavel/cmd/gavel/builds"
 	"gavel/cmd/gavel/cli"
+	"gavel/cmd/gavel/internal/table"
 )
 
 // FlakyCommand makes gavel flaky.
@@ -21,14 +22,14 @@ func FlakyCommand() *cobra.Command {
 	var asJSON bool
 	c := &cobra.Command{
 		Use:   "flaky",
-		Short: "list what does not give the same result everywhere",
-		Long: `Lists those of your newest builds and actions whose results differed between
-machines, each once, and why they differ as far as gavel diff finds it.
+		Short: "list builds and actions that do not reproduce",
+		Long: `Lists your recent builds and actions whose results differed between machines.
+Each is listed once, with the cause that gavel diff finds.
 
   gavel flaky --farm farm
 
-What Bazel built on the machine of a private farm belongs to an account of its
-own: add --key farm/keys/local.
+On the machine of a private farm, Bazel builds as the account local: add
+--key farm/keys/local to list its actions.
 
 Exit status:
   0  all results were equal
@@ -76,6 +77,8 @@ func show(term *cli.Terminal, found []*client.Flaky, flags string) {
 	if len(found) == 0 {
 		term.Print("all results of your newest builds were equal")
 	}
+	t := table.New("build", "output", "why it differs", "builds")
+	t.Columns[1].Cut = true
 	for _, x := range found {
 		name := "a command that the farm no longer has"
 		if len(x.Outputs) > 0 {
@@ -91,11 +94,18 @@ func show(term *cli.Terminal, found []*client.Flaky, flags string) {
 		if why == "" {
 			why = "its results cannot be compared any more"
 		}
+		if cli.IsTerminal(term.Out) {
+			t.Row(client.ShortID(x.Build), name, why, x.Builds)
+			continue
+		}
 		times := ""
 		if x.Builds > 1 {
 			times = fmt.Sprintf(", in %d builds", x.Builds)
 		}
 		term.Print("%s  %s: %s (%s%s)", client.ShortID(x.Build), name, why, x.Verdict, times)
+	}
+	if cli.IsTerminal(term.Out) {
+		_ = t.Print(term) // as for every line, a terminal's errors are ignored
 	}
 	if len(found) > 0 {
 		term.Say("gavel diff BUILD%s shows the differences", flags)

@@ -47,7 +47,7 @@ A CI job needs no file: it sets GAVEL_TOKEN to the token, and GAVEL_FARM to the
 farm's addresses. Bazel gets a token only for the addresses of its farm.`,
 		Args: cobra.NoArgs,
 		RunE: cli.Action(func(context.Context, *cobra.Command, []string) error {
-			return cli.Usage("say what to do: gavel credential-helper get, store or erase")
+			return cli.Usage("the subcommand is missing: gavel credential-helper get, store or erase")
 		}),
 	}
 	c.AddCommand(&cobra.Command{
@@ -132,7 +132,7 @@ func changeStored(c *cobra.Command, token func(*cobra.Command) (string, error)) 
 func readStored() (path string, stored map[string]string, err error) {
 	dir, err := os.UserConfigDir()
 	if err != nil {
-		return "", nil, fmt.Errorf("there is no directory for your configuration: %w. Set %s instead", err, tokenVariable)
+		return "", nil, fmt.Errorf("cannot find your configuration directory: %w. Set %s instead", err, tokenVariable)
 	}
 	path = filepath.Join(dir, "gavel", "tokens.json")
 	raw, err := farmdir.ReadFile(path, farmdir.MaxFarmFileBytes)
@@ -170,10 +170,10 @@ func addressesOf(farm string) (addresses []string, err error) {
 func answerBazel(c *cobra.Command) error {
 	var request struct{ URI string }
 	if in, ok := c.InOrStdin().(*os.File); ok && cli.IsTerminal(in) {
-		return cli.Usage("Bazel runs this command to get a token. gavel download fetches a build's result")
+		return cli.Usage("this command is for Bazel, which runs it to get a token. To fetch a build's result, use gavel download")
 	}
 	if err := json.NewDecoder(io.LimitReader(c.InOrStdin(), maxHelperInputBytes)).Decode(&request); err != nil {
-		return cli.Usage(`standard input is no request of Bazel, such as {"uri":"grpcs://farm.example:7300"}: %v`, err)
+		return cli.Usage(`standard input is not a Bazel credential request such as {"uri":"grpcs://farm.example:7300"}: %v`, err)
 	}
 	u, err := url.Parse(request.URI)
 	if err != nil || u.Hostname() == "" {
@@ -181,7 +181,7 @@ func answerBazel(c *cobra.Command) error {
 	}
 	address := strings.ToLower(net.JoinHostPort(u.Hostname(), cmp.Or(u.Port(), "443")))
 	if u.Scheme != "grpcs" && u.Scheme != "https" && !secure.Loopback(address) {
-		return cli.Refused(fmt.Errorf("%s://%s is not encrypted, so it gets no token: write grpcs://", u.Scheme, address))
+		return cli.Refused(fmt.Errorf("%s://%s is not encrypted, so no token is sent to it: use grpcs://", u.Scheme, address))
 	}
 	t, err := tokenFor(address)
 	if err != nil {

@@ -5,13 +5,13 @@ import (
 	"fmt"
 	"slices"
 	"strings"
-	"text/tabwriter"
 
 	"github.com/spf13/cobra"
 
 	"gavel/api/client"
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/cmd/gavel/cli"
+	"gavel/cmd/gavel/internal/table"
 	"gavel/internal/reapi/pipeline"
 	"gavel/internal/reapi/platform"
 	"gavel/internal/retry"
@@ -58,7 +58,7 @@ func asAdmin(c *cobra.Command, check func(args []string) error, run func(context
 			return err
 		}
 		if !build.Rules(info.Rules).Has(build.RulePlatforms) {
-			return cli.Refused(fmt.Errorf("platform settings need the market's rules %d, and the farm is under rules %d: start this release on every coordinator, and switch with `gavel cluster rules newest`", build.RulePlatforms.Since(), max(1, info.Rules)))
+			return cli.Refused(fmt.Errorf("platform settings need rules version %d, but the farm uses version %d: start this release on every coordinator, and switch with `gavel cluster rules newest`", build.RulePlatforms.Since(), max(1, info.Rules)))
 		}
 		return run(ctx, f, info, cli.NewTerminal(c))
 	})
@@ -214,17 +214,17 @@ the admin's row holds before a default, and then the most exact value.`,
 			}
 			return term.JSON(list)
 		}
-		w := tabwriter.NewWriter(term.Out, 0, 0, 2, ' ', 0)
-		fmt.Fprintln(w, "property\tmeaning\tset by\twhy")
+		t := table.New("property", "meaning", "set by", "why")
 		for i, r := range rows {
 			by := "default"
 			if i < len(s.Rows) {
 				by = "admin"
 			}
-			fmt.Fprintln(w, strings.TrimSuffix(strings.Join([]string{cli.Visible(propertyOf(&r)), cli.Visible(meaningOf(&r)), by, cli.Visible(r.Why)}, "\t"), "\t"))
+			t.Row(propertyOf(&r), meaningOf(&r), by, r.Why)
 		}
-		fmt.Fprintf(w, "\n%s\n", limitsText(l))
-		return w.Flush()
+		err = t.Print(term)
+		term.Print("\n%s", limitsText(l))
+		return err
 	})
 	c.Flags().BoolVar(&asJSON, "json", false, "print the rows and the limits as JSON")
 	return c

@@ -10,20 +10,20 @@ import (
 
 func TestPlatformCommandsRefuseBadArgumentsBeforeTheyConnect(t *testing.T) {
 	for args, says := range map[string]string{
-		"set a gpu":                          "no meaning",
+		"set a gpu":                          "unknown meaning",
 		"set a= ignore":                      "nothing follows",
 		"set a kind=":                        "nothing follows",
-		"set a*b ignore":                     "one * at the end",
-		"set a ignore=1":                     "takes no value",
+		"set a*b ignore":                     "may end with one *",
+		"set a ignore=1":                     "does not accept a value",
 		"set a memory=lots":                  "such as 512MiB",
 		"set a memory --unit cups":           "such as 512MiB",
-		"set a cpus --unit KiB":              "only for memory or disk",
-		"set a ignore --why no":              "only for warn and refuse",
+		"set a cpus --unit KiB":              "a unit is allowed only when",
+		"set a ignore --why no":              `only with "warn" and "refuse"`,
 		"unset =b":                           "not empty",
 		"limits --timeout 0s":                "such as 90s",
 		"limits --max-timeout 25h":           "24h",
 		"limits --memory 1KiB":               "16MiB",
-		"limits --memory 2G --max-memory 1G": "above the largest",
+		"limits --memory 2G --max-memory 1G": "above the maximum",
 	} {
 		c := PlatformCommand()
 		c.SetArgs(append(strings.Fields(args), "--farm", t.TempDir()))

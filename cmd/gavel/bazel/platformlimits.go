@@ -107,7 +107,7 @@ func shortOfMemory(info *gavelv1.InfoResponse, memory uint64) (warnings []string
 		}
 	}
 	if most > 0 && most < memory {
-		return nil, fmt.Errorf("no worker has %s of memory, and the largest has %s: nothing was changed. Give a smaller --memory, or start larger workers first", gibibytes(int64(memory)), gibibytes(int64(most)))
+		return nil, fmt.Errorf("no worker has %s of memory (the largest has %s): nothing was changed. Give a smaller --memory, or start larger workers first", gibibytes(int64(memory)), gibibytes(int64(most)))
 	}
 	return warnings, nil
 }

@@ -85,14 +85,14 @@ gavel up prints.`,
 // feasible returns an error if no action at all can be built under the order.
 func (f *orderFlags) feasible(info *gavelv1.InfoResponse, terms func(*gavelv1.InfoResponse, *action.Action) (*build.Terms, error)) error {
 	if f.testsOnce && !build.Rules(info.Rules).Has(build.RuleTestsOnce) {
-		return cli.Refused(fmt.Errorf("--tests once needs the market's rules %d, and the farm is under rules %d: leave it out, or the admin switches with `gavel cluster rules newest`", build.RuleTestsOnce.Since(), max(1, info.Rules)))
+		return cli.Refused(fmt.Errorf("--tests once needs rules version %d, but the farm uses version %d: leave the flag out, or ask the admin to switch with `gavel cluster rules newest`", build.RuleTestsOnce.Since(), max(1, info.Rules)))
 	}
 	t, err := terms(info, &action.Action{Root: "host", TimeoutMillis: action.ForeignTimeout})
 	if err != nil {
 		return cli.Refused(err)
 	}
 	if most := t.Budget + t.Priority; f.total.Given && most > f.total.Value {
-		return cli.Usage("--total %v is too little for one action, which may cost %v: give more, or a smaller --max-price or --budget", f.total.Value, most)
+		return cli.Usage("--total %v is too little for one action, which may cost %v: raise --total, or lower --max-price or --budget", f.total.Value, most)
 	}
 	return nil
 }

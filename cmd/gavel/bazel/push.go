@@ -40,7 +40,7 @@ later push under the same URL replaces it.`,
 		Args: cli.Wants("FILE", "URL"),
 		RunE: cli.Action(func(ctx context.Context, c *cobra.Command, args []string) error {
 			if u, err := url.Parse(args[1]); err != nil || u.Scheme == "" {
-				return cli.Usage("%q is no URL. Give the file first: gavel push FILE https://…", args[1])
+				return cli.Usage("%q is not a URL. Give the file first: gavel push FILE https://…", args[1])
 			}
 			d, err := pushAs(ctx, farm, key, args[0], &rapb.PushBlobRequest{InstanceName: instance, Uris: args[1:]})
 			if err == nil {

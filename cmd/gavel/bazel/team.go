@@ -12,6 +12,7 @@ import (
 	"gavel/api/client"
 	"gavel/api/words"
 	"gavel/cmd/gavel/cli"
+	"gavel/cmd/gavel/internal/table"
 )
 
 // TeamCommand makes gavel team.
@@ -25,11 +26,11 @@ farm that was made with --private by this release, the accounts of one operator
 are a team already.
 
   gavel team set web ann ben --ci app     by the admin
-  gavel team uploads web shared           what one uploads answers all
+  gavel team uploads web shared           all members get each upload
   gavel team withdrawn                    uploads that builds have contradicted`,
 		Args: cobra.NoArgs,
 		RunE: cli.Action(func(context.Context, *cobra.Command, []string) error {
-			return cli.Usage("say what to do: gavel team list, set, remove, uploads or withdrawn")
+			return cli.Usage("the subcommand is missing: gavel team list, set, remove, uploads or withdrawn")
 		}),
 	}
 	c.AddCommand(teamListCommand(), teamSetCommand(), teamRemoveCommand(), teamUploadsCommand(), teamWithdrawnCommand())
@@ -79,6 +80,14 @@ other account sees its own.
 		case len(all) == 0:
 			term.Say("no team: the admin makes one with gavel team set")
 		}
+		if cli.IsTerminal(term.Out) {
+			rows := table.New("team", "members", "uploads")
+			for _, t := range all {
+				members, uploads := describeTeam(t)
+				rows.Row(t.Name, members, strings.TrimPrefix(uploads, "uploads "))
+			}
+			return rows.Print(term)
+		}
 		for _, t := range all {
 			term.Print("%s", teamLine(t))
 		}
@@ -87,6 +96,11 @@ other account sees its own.
 }
 
 func teamLine(t client.Team) string {
+	members, uploads := describeTeam(t)
+	return t.Name + ": " + members + "; " + uploads
+}
+
+func describeTeam(t client.Team) (string, string) {
 	members, uploads := slices.Clone(t.Accounts), "uploads answer only their account"
 	for _, rule := range t.CIRules {
 		members = append(members, "jobs of "+rule)
@@ -94,7 +108,7 @@ func teamLine(t client.Team) string {
 	if t.SharedUploads {
 		uploads = "uploads answer the team"
 	}
-	return t.Name + ": " + cmp.Or(strings.Join(members, ", "), "no members") + "; " + uploads
+	return cmp.Or(strings.Join(members, ", "), "no members"), uploads
 }
 
 // sayTeam says how a team is after a command that returned err.
@@ -143,7 +157,7 @@ This needs the admin's key, keys/admin in the farm's directory.`,
 func teamRemoveCommand() *cobra.Command {
 	return aboutTeams(&cobra.Command{
 		Use:   "remove TEAM",
-		Short: "remove what the admin has set for a team",
+		Short: "remove a team's members and settings",
 		Long: `Removes the members and the setting that the admin has given a team. Where each
 operator is a team by default, that of this name is one again.
 
@@ -157,17 +171,17 @@ operator is a team by default, that of this name is one again.
 func teamUploadsCommand() *cobra.Command {
 	return aboutTeams(&cobra.Command{
 		Use:   "uploads TEAM shared|own",
-		Short: "say whom the results answer that members upload",
-		Long: `Says whom a result answers that a member has built itself and uploaded, as Bazel
-does with --remote_cache. With own, the default, it answers only its account.
-With shared it answers the whole team. Nobody has verified such a result, so
+		Short: "choose who gets the results that members upload",
+		Long: `Chooses who gets a result that a member has built locally and uploaded, as Bazel
+does with --remote_cache. With own, the default, only that account gets it.
+With shared the whole team gets it. Nobody has verified such a result, so
 each member can then put any file into the builds of the others.
 
   gavel team uploads web shared --farm farm`,
 		Args: cli.Wants("TEAM", "shared|own"),
 	}, func(ctx context.Context, f *client.Farm, term *cli.Terminal, args []string) error {
 		if args[1] != "shared" && args[1] != "own" {
-			return cli.Usage("uploads are shared or own, not %.40q", args[1])
+			return cli.Usage("the uploads setting must be \"shared\" or \"own\", not %.40q", args[1])
 		}
 		return sayTeam(ctx, f, term, args[0], f.ShareUploads(ctx, args[0], args[1] == "shared"))
 	})
@@ -190,7 +204,7 @@ any other account sees its own and its team's.
 	c.Flags().BoolVar(&asJSON, "json", false, "print JSON")
 	return aboutTeams(c, func(ctx context.Context, f *client.Farm, term *cli.Terminal, _ []string) error {
 		if since <= 0 {
-			return cli.Usage("--since wants a time such as 1h or 30m")
+			return cli.Usage("--since needs a duration such as 1h or 30m")
 		}
 		all, err := f.WithdrawnUploads(ctx, since)
 		if err != nil {

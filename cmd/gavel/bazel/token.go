@@ -4,13 +4,13 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"text/tabwriter"
 	"time"
 
 	"github.com/spf13/cobra"
 
 	"gavel/api/client"
 	"gavel/cmd/gavel/cli"
+	"gavel/cmd/gavel/internal/table"
 	"gavel/internal/tokens"
 	"gavel/raftfsm/build"
 )
@@ -70,7 +70,7 @@ The token ends when your key is revoked, or when the CI job ends that made it.`,
 			}
 		}
 		if flags.lasts > build.MaxOrderMillis*time.Millisecond {
-			return cli.Usage("--for %v: a token is valid for at most 366 days, which are 8784h", flags.lasts)
+			return cli.Usage("--for %v: a token is valid for at most 366 days (8784h)", flags.lasts)
 		}
 		t, err := tokens.Open(ctx, f, order)
 		if err != nil {
@@ -109,8 +109,7 @@ A token leaves the list a day after its end.
 			term.Say("this account has no token: `gavel keys token` makes one")
 			return nil
 		}
-		w := tabwriter.NewWriter(term.Out, 0, 0, 2, ' ', 0)
-		fmt.Fprintln(w, "id\tname\towner\tpool\tspent\tstate\tuntil (UTC)")
+		rows := table.New("id", "name", "owner", "pool", "spent", "state", "until (UTC)")
 		for _, t := range list {
 			spent := "–"
 			if t.Total > 0 {
@@ -125,9 +124,9 @@ A token leaves the list a day after its end.
 			if t.TestsOnce {
 				t.Pool += ", tests once"
 			}
-			fmt.Fprintf(w, "%.12s\t%s\t%s\t%s\t%s\t%s\t%s\n", t.ID, cli.Visible(cmp.Or(t.Name, "–")), cli.Visible(t.Owner), cli.Visible(t.Pool), spent, t.State, t.Until.Format("2006-01-02 15:04"))
+			rows.Row(fmt.Sprintf("%.12s", t.ID), cmp.Or(t.Name, "–"), t.Owner, t.Pool, spent, t.State, t.Until.Format("2006-01-02 15:04"))
 		}
-		return w.Flush()
+		return rows.Print(term)
 	})
 	c.Flags().BoolVar(&asJSON, "json", false, "print the tokens as JSON, with amounts in micro-credits")
 	return c

@@ -51,7 +51,7 @@ func TestHelperServesOnlyItsFarm(t *testing.T) {
 	for _, other := range []string{"https://farm.example/x", "https://farm.example.org:7300", "https://farm.example:7300@other.example:7300"} {
 		get(other, "no token is stored")
 	}
-	says("no request of Bazel", "", "get")
+	says("not a Bazel credential request", "", "get")
 	says(`no "uri"`, "{}", "get")
 
 	t.Setenv(tokenVariable, job)

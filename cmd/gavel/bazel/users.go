@@ -40,7 +40,7 @@ func tellUsersApart(find func(net.Conn) (uint32, error), onlyOwner bool) []grpc.
 	}
 	admit := func(ctx context.Context) error {
 		if who, owner := describe(ctx); !owner {
-			return status.Errorf(codes.PermissionDenied, "this proxy was started with --only-me, and %s. Start your own gavel proxy", who)
+			return status.Errorf(codes.PermissionDenied, "this proxy was started with --only-me, but %s. Start your own gavel proxy", who)
 		}
 		return nil
 	}

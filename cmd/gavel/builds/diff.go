@@ -14,6 +14,7 @@ import (
 
 	"gavel/api/client"
 	"gavel/cmd/gavel/cli"
+	"gavel/cmd/gavel/internal/explaining"
 	"gavel/verify/diff"
 )
 
@@ -30,17 +31,20 @@ type DiffFlags struct {
 func DiffCommand() *cobra.Command {
 	var f DiffFlags
 	c := &cobra.Command{
-		Use:   "diff BUILD | A B",
-		Short: "show why results, files or directories differ",
+		Use:   "diff BUILD [BUILD] | A B",
+		Short: "show why results, builds, files or directories differ",
 		Long: `Shows why results differ, down to the file inside an archive and the byte.
 
   gavel diff 5f2c91aa --farm farm --html why.html   the results of a build
+  gavel diff 5f2c91aa 0b7e44d1                      two builds
   gavel diff monday.tar.gz tuesday.tar.gz           two files or directories
   gavel diff <(sh build.sh) <(sh build.sh)          two pipes
 
 With BUILD it compares the result that the farm delivered with each result that
 differs from it. If none was delivered, it compares the first with the others.
-With A and B it needs no farm.
+With two builds it shows how their commands and inputs differ, and then their
+outputs. BUILD/N is action N of a shift. With A and B it needs no farm. A file
+whose name looks like a build's id counts as a file.
 
 It looks into archives, compressed files and programs. It names a cause, such as
 a timestamp, a build path, a host name or an order, only if it can prove it.
@@ -63,6 +67,9 @@ Exit status:
 			return cli.Wants("BUILD, or A and B")(c, args)
 		},
 		RunE: cli.Action(func(ctx context.Context, c *cobra.Command, args []string) error {
+			if len(args) == 2 && explaining.AreBuilds(args[0], args[1]) {
+				return diffBuilds(ctx, cli.NewTerminal(c), &f, args[0], args[1])
+			}
 			f.rest = len(args) == 2 && !(c.Flags().Changed("diffoscope") && !f.diffoscope)
 			var answer *client.DiffAnswer
 			var err error
@@ -85,6 +92,23 @@ Exit status:
 	return c
 }
 
+// diffBuilds compares the actions of two builds, and then their outputs.
+func diffBuilds(ctx context.Context, term *cli.Terminal, f *DiffFlags, a, b string) error {
+	d, err := explaining.Diff(ctx, f.farm, f.key, a, b, f.Options())
+	if err != nil {
+		return uncomparable(err)
+	}
+	if f.html != "" {
+		if err := writePage(f.html, d.Comparisons); err != nil {
+			return cli.Refused(err)
+		}
+	}
+	if err := d.Print(term, f.json); err != nil {
+		return cli.Refused(fmt.Errorf("printing the differences: %w", err))
+	}
+	return d.Exit()
+}
+
 // Options returns names of this machine that could be in a file: its host name and the user's
 // name.
 func (f *DiffFlags) Options() diff.Options {
@@ -104,7 +128,7 @@ func uncomparable(err error) error {
 	if cli.StatusOf(err) != client.ExitFailed {
 		return err
 	}
-	return cli.Refused(fmt.Errorf("could not compare them: %w", err))
+	return cli.Refused(fmt.Errorf("the comparison failed: %w", err))
 }
 
 // shownDiff prints an answer as text or as JSON.
@@ -117,13 +141,13 @@ func (a shownDiff) show(term *cli.Terminal, f *DiffFlags) error {
 		}
 	}
 	if err := a.print(term, f.json); err != nil {
-		return cli.Refused(fmt.Errorf("printing what differs: %w", err))
+		return cli.Refused(fmt.Errorf("printing the differences: %w", err))
 	}
 	switch {
 	case a.Same:
 		return nil
 	case len(a.Missing) == 0 && len(a.Comparisons) > 0 && !slices.ContainsFunc(a.Comparisons, func(r *diff.Report) bool { return len(r.Differences) > 0 }):
-		return cli.Refused(errors.New("all that could be read is equal, but the rest could not be compared"))
+		return cli.Refused(errors.New("the readable parts are equal, but some parts could not be read and compared"))
 	}
 	return &cli.Exit{Code: client.ExitFailed}
 }

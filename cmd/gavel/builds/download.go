@@ -40,7 +40,7 @@ has their commands and environment, so only you can read it.`,
 		Args: cli.Wants("BUILD"),
 		RunE: cli.Action(func(ctx context.Context, c *cobra.Command, args []string) error {
 			if to == "" && inputs == "" {
-				return cli.Usage("where should the files go? Give -o DIR, a directory that is new or empty, or --inputs DIR")
+				return cli.Usage("the target directory is missing: give -o DIR, a directory that is new or empty, or --inputs DIR")
 			}
 			if to != "" {
 				if err := client.CheckTarget(to); err != nil {

@@ -40,7 +40,7 @@ func ParseExpect(list, outputs []string) ([]build.Expected, error) {
 			return nil, cli.Usage("--expect %q: give PATH=sha256:HEX, the published digest of an output, or the name of a file such as SHA256SUMS", text)
 		}
 		if !slices.ContainsFunc(outputs, func(o string) bool { return p == o || strings.HasPrefix(p, o+"/") }) {
-			return nil, cli.Usage("--expect %q: no --output is or holds %s", text, p)
+			return nil, cli.Usage("--expect %q: %s is not an --output and is not inside one", text, p)
 		}
 		e := build.Expected{Path: p}
 		if _, err := hex.Decode(e.Digest[:], []byte(d.Encoded())); err != nil {
@@ -55,7 +55,7 @@ func ParseExpect(list, outputs []string) ([]build.Expected, error) {
 		}
 	}
 	if len(out) > build.MaxExpected {
-		return nil, cli.Usage("--expect gives digests for %d files: the most is %d", len(out), build.MaxExpected)
+		return nil, cli.Usage("--expect gives digests for %d files, but the limit is %d", len(out), build.MaxExpected)
 	}
 	return out, nil
 }
@@ -85,18 +85,18 @@ func expectListed(name string, outputs []string) ([]build.Expected, error) {
 				continue // another line names the output itself
 			}
 			if at := slices.IndexFunc(out, func(e build.Expected) bool { return e.Path == places[0] }); at >= 0 && out[at].Digest != s.Digest {
-				return nil, cli.Usage("--expect %s: line %d, %q, and an earlier one could both be the output %s: give --expect %s=sha256:HEX", name, s.Line, s.Path, places[0], places[0])
+				return nil, cli.Usage("--expect %s: line %d (%q) and an earlier line both match the output %s: give --expect %s=sha256:HEX", name, s.Line, s.Path, places[0], places[0])
 			} else if at >= 0 {
 				continue
 			}
 			out = append(out, build.Expected{Path: places[0], Digest: s.Digest})
 		default:
-			return nil, cli.Usage("--expect %s: line %d, %q, could be any of the outputs %s: give --expect PATH=sha256:HEX for each", name, s.Line, s.Path, strings.Join(places, ", "))
+			return nil, cli.Usage("--expect %s: line %d (%q) matches several outputs, %s: give --expect PATH=sha256:HEX for each", name, s.Line, s.Path, strings.Join(places, ", "))
 		}
 	}
 	if len(out) == 0 {
 		const shown = 5
-		return nil, cli.Usage("--expect %s: the file has none of the outputs %s. It has %d others: %s", name, strings.Join(outputs, ", "), len(others), strings.Join(others[:min(shown, len(others))], ", "))
+		return nil, cli.Usage("--expect %s: the file lists none of the build's outputs (%s). It lists %d other files: %s", name, strings.Join(outputs, ", "), len(others), strings.Join(others[:min(shown, len(others))], ", "))
 	}
 	return out, nil
 }

@@ -3,16 +3,19 @@ package builds
 import (
 	"context"
 	"fmt"
+	"math"
 
 	"github.com/spf13/cobra"
 
 	"gavel/api/client"
 	"gavel/cmd/gavel/cli"
+	"gavel/cmd/gavel/internal/console"
 )
 
 func LogsCommand() *cobra.Command {
 	var dir, key string
 	var followIt bool
+	var tail uint32
 	c := &cobra.Command{
 		Use:   "logs BUILD",
 		Short: "show what a build's command printed",
@@ -20,19 +23,27 @@ func LogsCommand() *cobra.Command {
 standard output and standard error together.
 
   gavel logs -f 5f2c91aa --farm farm
+  gavel logs --tail 20 5f2c91aa
 
 With -f it goes on until the log is complete. The farm has the log only
 encrypted, to a key of the requester, so nobody else can read it. If you
 submitted the build with --key, give the same --key here.
 
+A terminal gets the text and its colours, and no other control sequence. A pipe
+gets the bytes as they are.
+
 If a log is longer than 64 MiB, its first 60 MiB and its last 4 MiB are kept. A
 line between them says how much is missing.`,
 		Args: cli.Wants("BUILD"),
 		RunE: cli.Action(func(ctx context.Context, c *cobra.Command, args []string) error {
+			last := -1
+			if c.Flags().Changed("tail") {
+				last = int(min(tail, math.MaxInt32))
+			}
 			return client.OnBuild(ctx, dir, key, args[0], func(f *client.Farm, id [32]byte) error {
-				err := PrintLog(ctx, f, cli.NewTerminal(c), id, followIt)
+				err := console.NewLog(cli.NewTerminal(c)).Print(ctx, f, id, followIt, last)
 				if ctx.Err() != nil && cli.Interrupted(err) {
-					return &cli.Exit{Code: client.ExitInterrupted, Err: fmt.Errorf("interrupted while reading the log. If the build runs, it goes on: `gavel cancel %x%s` cancels it", id[:6], f.Again())}
+					return &cli.Exit{Code: client.ExitInterrupted, Err: fmt.Errorf("interrupted while reading the log. A running build continues: `gavel cancel %x%s` cancels it", id[:6], f.Again())}
 				}
 				return err
 			})
@@ -41,29 +52,11 @@ line between them says how much is missing.`,
 	cli.FarmFlag(c, &dir)
 	cli.KeyFlag(c, &key)
 	c.Flags().BoolVarP(&followIt, "follow", "f", false, "go on until the log is complete")
+	c.Flags().Uint32Var(&tail, "tail", 0, "show only the last `N` lines; with -f also those that follow (default: all)")
 	return c
 }
 
 // PrintLog decrypts a build's log to term's output.
 func PrintLog(ctx context.Context, f *client.Farm, term *cli.Terminal, id [32]byte, followIt bool) error {
-	var announced, whole bool // announced: the worker will mark the end of the log; whole: the mark has come
-	for part, err := range f.OpenLog(ctx, id, followIt) {
-		if err != nil {
-			return err
-		}
-		if part.Anew {
-			term.Say("-- another worker took over the build and started it again --")
-		}
-		if part.First {
-			announced = len(part.Text) == 0
-		}
-		whole = len(part.Text) == 0 && !part.First
-		if _, err := term.Out.Write(part.Text); err != nil {
-			return err
-		}
-	}
-	if announced && !whole {
-		term.Say("-- the log is not complete yet: the command still runs, or its worker has not sent the rest --")
-	}
-	return nil
+	return console.NewLog(term).Print(ctx, f, id, followIt, -1)
 }

@@ -4,6 +4,7 @@ import (
 	"os"
 	"slices"
 	"strconv"
+	"strings"
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
@@ -15,6 +16,7 @@ import (
 	"gavel/cmd/gavel/cli"
 	"gavel/internal/checkout"
 	"gavel/internal/ociimage"
+	"gavel/internal/shortid"
 	"gavel/raftfsm/build"
 	"gavel/sandbox"
 	"gavel/verify/attest"
@@ -77,7 +79,7 @@ func parseSize(flag, text string) (int64, error) {
 		return 0, cli.Usage("--%s %q: %v", flag, text, err)
 	}
 	if n < 1<<20 && text == strconv.FormatInt(n, 10) {
-		return 0, cli.Usage("--%s %s is %[2]s bytes: did you mean %[2]sMiB?", flag, text)
+		return 0, cli.Usage("--%s %s has no unit, so it means %[2]s bytes: did you mean %[2]sMiB?", flag, text)
 	}
 	return n, nil
 }
@@ -101,7 +103,7 @@ func (f *SubmitFlags) Order(dir string, command []string) (*client.Order, error)
 		o.Fetch = append(o.Fetch, file)
 	}
 	if o.Git = f.git; f.git && !checkout.InWorkTree(dir) {
-		return nil, cli.Usage("--git: %s is in no git repository: leave --git out, and name what should stay here in %s", dir, upload.IgnoreName)
+		return nil, cli.Usage("--git: %s is not in a git repository: leave --git out, and list the files that must not be uploaded in %s", dir, upload.IgnoreName)
 	}
 	o.Cached, o.Validators, o.Pool = f.cache, f.validators, f.pool
 	o.MaxPrice, o.Budget, o.ValueAtRisk, o.Priority = f.maxPrice.Asked(), f.budget.Asked(), f.valueAtRisk.Asked(), f.priority.Asked()
@@ -110,7 +112,7 @@ func (f *SubmitFlags) Order(dir string, command []string) (*client.Order, error)
 		return nil, cli.Usage("--on-unverified %q: want fail or warn", f.onUnverified)
 	}
 	if f.Given("validators") && f.Given("verify") {
-		return nil, cli.Usage("--validators and --verify exclude each other: with --verify there are always two validators, or none")
+		return nil, cli.Usage("--validators and --verify cannot be used together: with --verify there are always two validators, or none")
 	}
 	a := &o.Action
 	if err := f.Limit(a); err != nil {
@@ -151,7 +153,7 @@ func (f *SubmitFlags) Order(dir string, command []string) (*client.Order, error)
 	}
 	if f.withhold {
 		if f.cache {
-			return nil, cli.Usage("--withhold and --cache exclude each other: a withheld command gets a new salt each time, so no earlier build is the same")
+			return nil, cli.Usage("--withhold and --cache cannot be used together: a withheld command is hashed with a new random salt each time, so it never matches a cached build")
 		}
 		o.Withhold()
 	}
@@ -160,8 +162,8 @@ func (f *SubmitFlags) Order(dir string, command []string) (*client.Order, error)
 
 // parseRoot accepts host, a digest, or a name that an image can have.
 func parseRoot(text string) (string, error) {
-	if !sandbox.ValidRoot(text) && ociimage.CheckName(text) != nil {
-		return "", cli.Usage("--image %q is no image: give host, a name from gavel image list, or a digest, which is sha256: and 64 lower-case hex digits", text)
+	if !sandbox.ValidRoot(text) && !shortid.Valid(strings.TrimPrefix(text, "sha256:")) && ociimage.CheckName(text) != nil {
+		return "", cli.Usage("--image %q is not an image: give host, a name from gavel image list, or a digest, which is sha256: followed by 8 to 64 hex digits", text)
 	}
 	return text, nil
 }
@@ -172,7 +174,35 @@ func parseLocks(given []string) ([]string, error) {
 		return []string{}, nil
 	}
 	if slices.ContainsFunc(given, func(lock string) bool { return typed.Word(lock) == deps.None }) {
-		return nil, cli.Usage("--lock none stands alone: leave it out, or the other lock files")
+		return nil, cli.Usage("--lock none cannot be combined with other --lock flags")
 	}
 	return given, nil
+}
+
+// VaryDefault is the value of --vary without a value.
+const VaryDefault = "all"
+
+// parseVary reads the flag's list.
+func parseVary(names []string) (build.Dimensions, error) {
+	d, err := build.ParseDimensions(names)
+	if err != nil {
+		return 0, cli.Usage("--vary: %v", err)
+	}
+	return d, nil
+}
+
+// misplacedVary refuses "--vary hostname DIR". The value of --vary must follow "=", so
+// hostname would be taken for the directory.
+func (f *SubmitFlags) misplacedVary(args []string, dash int) error {
+	if !f.Given("vary") || !slices.Equal(f.vary, []string{VaryDefault}) || len(args) == 0 {
+		return nil
+	}
+	_, unknown := build.ParseDimensions(strings.Split(args[0], ","))
+	if _, err := os.Stat(args[0]); err == nil && (dash < 2 || unknown != nil) || unknown != nil && dash < 2 {
+		return nil // it can be the directory, or was meant to be
+	}
+	if unknown != nil {
+		return cli.Usage("--vary takes its value after an equals sign, as in --vary=hostname. The value is also wrong: %w", unknown)
+	}
+	return cli.Usage("--vary takes its value after an equals sign: write --vary=%s", args[0])
 }

@@ -1,14 +1,15 @@
 package builds
 
 import (
+	"context"
 	"encoding/json"
 	"fmt"
 	"strings"
-	"time"
 
 	"gavel/api/client"
 	"gavel/api/words"
 	"gavel/cmd/gavel/cli"
+	"gavel/cmd/gavel/internal/console"
 	"gavel/internal/overview"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/escrow"
@@ -24,6 +25,29 @@ func (r page) print(term *cli.Terminal, asJSON bool) error {
 		return json.NewEncoder(term.Out).Encode(r.Report)
 	}
 	return r.write(term)
+}
+
+// end prints the last lines of a build whose output a terminal has shown.
+func (r page) end(ctx context.Context, term *cli.Terminal, f *client.Farm) {
+	r.writeWarnings(term)
+	e := console.EndingOf(r.Report)
+	e.Link, _ = console.Link(ctx, f, console.BuildPage(r.Build)) // the result stands without a link
+	e.Print(term)
+}
+
+// writeWarnings prints the parts of the report that a usual build does not have, and that the ending has no line for.
+func (r page) writeWarnings(term *cli.Terminal) {
+	if t := r.Tests; len(r.MissingReports) > 0 || t != nil && (len(t.Unread) > 0 || t.Failed > 0 && !r.Failed()) {
+		r.writeTests(term)
+	}
+	if len(r.Poisoned) > 0 {
+		r.writeWarm(term)
+	}
+	r.writeVaried(term)
+	for _, line := range client.DeadLinkLines(r.DeadLinks) {
+		term.Print("  %s", line)
+	}
+	r.writeUnsaved(term)
 }
 
 // write prints a report for a person.
@@ -112,13 +136,17 @@ func (r page) write(term *cli.Terminal) error {
 	for _, a := range r.Attestations {
 		term.Print("  attested in %s", a)
 	}
-	if r.Unsaved {
-		term.Print("  the attestations are not saved, because you may not write to the directory for them: gavel download %s --inputs DIR saves them", client.ShortID(r.Build))
-	}
+	r.writeUnsaved(term)
 	if r.Summary != "" {
 		term.Print("  in the farm's log, with the summary %s", r.Summary)
 	}
 	return nil
+}
+
+func (r page) writeUnsaved(term *cli.Terminal) {
+	if r.Unsaved {
+		term.Print("  the attestations are not saved, because you may not write to the directory for them: gavel download %s --inputs DIR saves them", client.ShortID(r.Build))
+	}
 }
 
 // maxTestLines is how many failing tests, and how many unread reports, are listed for a person.
@@ -316,6 +344,9 @@ func (r page) writeLogEnd(term *cli.Terminal) {
 	}
 	term.Print("  the end of its log (gavel logs %s shows all of it):", client.ShortID(r.Build))
 	for _, line := range r.LogEnd {
+		if cli.IsTerminal(term.Out) {
+			line = console.Plain(line)
+		}
 		term.Print("    %s", line)
 	}
 }
@@ -358,23 +389,16 @@ func promise(b *client.Bid) string {
 	if b.Score == nil {
 		return ""
 	}
-	return fmt.Sprintf(" to finish in %s, a score of %s", tenths(b.FinishMillis), escrow.Credits(*b.Score))
+	return fmt.Sprintf(" to finish in %s, a score of %s", console.Took(b.FinishMillis), escrow.Credits(*b.Score))
 }
 
 // writeWorth explains a payment that follows from the finish, or is below 0.
 func (r page) writeWorth(term *cli.Terminal) {
 	if f := r.Finish; f != nil && r.Reference != nil {
 		term.Print("  it finished in %s, which is worth %s; less the next score, %s, that is %s",
-			tenths(f.Millis), escrow.Credits(f.Worth), escrow.Credits(*r.Reference), escrow.Credits(f.Worth-*r.Reference))
+			console.Took(f.Millis), escrow.Credits(f.Worth), escrow.Credits(*r.Reference), escrow.Credits(f.Worth-*r.Reference))
 	}
 	if r.Payment != nil && *r.Payment < 0 {
 		term.Print("  the price is below 0: %s paid the requester %s out of its stake", r.Winner, escrow.Credits(-*r.Payment))
 	}
-}
-
-func tenths(millis int64) string {
-	if millis < 60_000 {
-		return fmt.Sprintf("%.1f s", float64(millis)/1000)
-	}
-	return words.Lasting(time.Duration(min(millis/1000, 1<<32)) * time.Second)
 }

@@ -2,6 +2,7 @@ package builds
 
 import (
 	"context"
+	"encoding/hex"
 	"fmt"
 	"slices"
 	"strings"
@@ -11,23 +12,26 @@ import (
 	"gavel/api/client"
 	"gavel/api/words"
 	"gavel/cmd/gavel/cli"
+	"gavel/cmd/gavel/internal/console"
+	"gavel/cmd/gavel/internal/table"
 	"gavel/internal/overview"
 )
 
 func StatusCommand() *cobra.Command {
 	var dir, key string
-	var asJSON bool
+	var asJSON, web bool
 	c := &cobra.Command{
 		Use:   "status [BUILD]",
 		Short: "show the state or the result of a build, or list your newest",
 		Long: `Shows the state of a build, or its result if it has ended. It prints what gavel
-submit prints at its end.
+submit -v prints at its end.
 
   gavel status 5f2c91aa --farm farm --json
+  gavel status 5f2c91aa --web
 
-BUILD is the build's id, or at least its first 8 digits. Without it your newest
-builds are listed. What Bazel built on the machine of a private farm belongs to
-an account of its own: add --key farm/keys/local.`,
+BUILD is the build's id, or at least its first 8 digits. Without BUILD, gavel
+lists your 20 newest builds. On the machine of a private farm, Bazel builds as
+the account local: add --key farm/keys/local to list its builds.`,
 		Args: func(c *cobra.Command, args []string) error {
 			if len(args) == 0 {
 				return nil
@@ -35,7 +39,12 @@ an account of its own: add --key farm/keys/local.`,
 			return cli.Wants("BUILD")(c, args)
 		},
 		RunE: cli.Action(func(ctx context.Context, c *cobra.Command, args []string) error {
-			if len(args) == 0 {
+			switch {
+			case web && asJSON:
+				return cli.Usage("--web and --json cannot be used together")
+			case web:
+				return openPage(ctx, cli.NewTerminal(c), dir, key, args)
+			case len(args) == 0:
 				return listBuilds(ctx, cli.NewTerminal(c), dir, key, asJSON)
 			}
 			return client.OnBuild(ctx, dir, key, args[0], func(f *client.Farm, id [32]byte) error {
@@ -46,7 +55,30 @@ an account of its own: add --key farm/keys/local.`,
 	cli.FarmFlag(c, &dir)
 	cli.KeyFlag(c, &key)
 	c.Flags().BoolVar(&asJSON, "json", false, "print what submit --json prints, or a list of builds")
+	c.Flags().BoolVar(&web, "web", false, "open the page of the build, or of all builds, in the browser instead; without a browser, print its link")
 	return c
+}
+
+// openPage opens the page of the build that args names, or else the list of builds.
+func openPage(ctx context.Context, term *cli.Terminal, dir, key string, args []string) error {
+	f, err := client.ConnectKey(ctx, dir, key)
+	if err != nil {
+		return err
+	}
+	defer f.Close()
+	path := "/builds"
+	if len(args) > 0 {
+		id, err := f.Build(ctx, args[0])
+		if err != nil {
+			return err
+		}
+		path = console.BuildPage(hex.EncodeToString(id[:]))
+	}
+	link, err := console.Link(ctx, f, path)
+	if err == nil && !console.Browse(link) {
+		term.Print("%s", link)
+	}
+	return err
 }
 
 // mostListed is how many builds a list has.
@@ -68,6 +100,13 @@ func listBuilds(ctx context.Context, term *cli.Terminal, dir, key string, asJSON
 	}
 	if len(recent) == 0 {
 		term.Say("this account has no build here")
+	}
+	if cli.IsTerminal(term.Out) {
+		var rows []table.Build
+		for _, r := range recent {
+			rows = append(rows, table.Build{Overview: r.Overview, ID: r.Build, Verdict: r.Verdict, Submitted: r.Submitted})
+		}
+		return table.Builds(rows).Print(term)
 	}
 	for _, r := range recent {
 		how := r.Verdict

@@ -20,6 +20,7 @@ import (
 	"gavel/api/refusal"
 	"gavel/cas"
 	"gavel/cmd/gavel/cli"
+	"gavel/cmd/gavel/internal/console"
 	"gavel/internal/assured"
 	"gavel/raftfsm/build"
 )
@@ -59,6 +60,7 @@ type SubmitFlags struct {
 	source       string
 	git          bool
 	withhold     bool
+	voice        console.Voice
 
 	Given func(flag string) bool
 }
@@ -68,147 +70,12 @@ func SubmitCommand() *cobra.Command {
 	c := &cobra.Command{
 		Use:   "submit [--output PATH]… DIR -- COMMAND…",
 		Short: "build a directory on the farm and have the result verified",
-		Long: `Uploads the directory DIR, has the farm run COMMAND in a copy of it, and waits
-until the result is verified. What COMMAND leaves at each --output is the
-result; gavel download fetches it. Without --output it is a test, and the exit
-status is the result.
-
-  gavel submit --farm farm --output bin/app . -- make bin/app
-  gavel submit --output app src -- go build -trimpath -o app .
-  gavel submit --lock web/package-lock.json --output dist . -- make dist
-  gavel submit --image debian:12 --output out --memory 4GiB . -- ./build.sh
-  gavel submit --report junit.xml . -- pytest --junitxml=junit.xml
-  gavel submit --warm /tmp/.cache/go-build . -- go test ./...
-  gavel submit --vary --output app.tar . -- ./release.sh
-
-Other people's machines run your build, unless the pool is private. Put no
-secrets into DIR, COMMAND or --env.
-
-COMMAND is a program with its arguments, not a shell line. For pipes and
-variables, write sh -c '…'.
-
-Each --output is the path of a file or directory, relative to DIR; * is not
-expanded. If it is in DIR already, COMMAND must write it again, or it counts as
-not made. Other build products in DIR that are older than a source stay older on
-the farm too, so make builds them again.
-
-Each --report is a file or directory that is kept and not compared, so it may
-hold times. COMMAND need not make it. Of JUnit reports, *.xml, gavel shows the
-counts and the failing tests.
-
-What COMMAND writes counts as --memory. With --disk it goes to the worker's disk
-instead.
-
-With --warm each worker keeps a tool's cache, below /tmp, for your next builds
-in the same image. Nobody verifies a cache, so a result that was only built warm
-fails gavel verify --strict until gavel confirm has built it cold.
-
-These files in DIR are not uploaded:
-  - what a file .gavelignore names, in DIR or below; its syntax is that of
-    .gitignore
-  - a farm's directory and gavel's private keys. A test's key can look like one:
-    it is uploaded if git tracks it, or if .gavelignore has a line such as
-    !/testdata/key.pem
-  - git's credentials. Of .git only the history, the index and the settings
-    that git describe needs are uploaded
-  - sockets, pipes, and links that lead out of DIR. If a link leads to a file of
-    the system, as .venv/bin/python does, a copy of that file is uploaded
-If other files look secret and strangers will build, gavel warns you, but it
-uploads them.
-
-Files that git ignores are uploaded too, and gavel names them. With --git they
-stay here, and so do untracked outputs. Every clone of a commit then gives the
-same inputs, and SOURCE_DATE_EPOCH is the commit's time. The build gets a small
-.git for git describe and git status, also from a worktree or a subdirectory.
-
-The packages that a project depends on come from its lock file: go.sum,
-package-lock.json, Cargo.lock or requirements.txt. This machine downloads them
-with the settings that you have for go, npm, cargo and pip, and checks their
-hashes; COMMAND's tool finds them. A lock file at the top of DIR is found if
-COMMAND starts its tool. Name others with --lock. Then the copy of DIR is in
-/build/src and the packages are in /build/deps.
-
-COMMAND runs without a network, as user 65534, in /build, a copy of DIR that it
-can write to.
-  - Its variables are PATH, HOME=/tmp, TMPDIR=/tmp, HOSTNAME=gavel, TZ=UTC,
-    LC_ALL=C.UTF-8, SOURCE_DATE_EPOCH, those of the --image, and those that you
-    set with --env, which override the others.
-  - The directories above each --output exist, unless COMMAND makes them itself.
-    With --source they exist only if the commit has them.
-  - --image names an image of gavel image list. Without it COMMAND sees the
-    tools of the machine that builds (--image host).
-
-Who builds, and what you pay:
-  - Workers bid for the build. The winner builds it and is paid --max-price at
-    most.
-  - With --worth-per-minute a faster worker wins although it asks for more. It
-    is paid by the time that it really took, and pays you if it is very late.
-  - As many machines as --validators says, drawn at random from other operators,
-    build it again. With --verify 5% this happens to 5 % of the builds, chosen
-    by lot, and the others stay unverified. --verify never is for tests, and
-    for any build of a private pool.
-  - If the results differ, all build once more. If they still differ, a panel of
-    more workers decides. A worker whose result is judged wrong loses its stake,
-    and you still get the right result. In a small private farm the majority
-    decides.
-  - --budget is the most that you pay for everything. It is taken from your
-    account first, and you get back what is left.
-  - In a batch pool the price is fixed when the epoch ends, which can be after
-    you have the result. In a lottery pool the builder earns a fixed fee, and
-    you need a ticket (gavel ticket buy).
-  - In a rate pool (--pool rate) you pay builder and validators for their time.
-    The farm expects the time of your earlier builds of COMMAND, or that of
-    --expect-time. A build that runs several times as long is stopped and paid,
-    and gavel submits it again with a longer time. It gets 1 CPU without --cpus.
-  - gavel quote, with the same arguments, says what a build will cost.
-
-With --vary, each validator builds once more in another environment and finds
-out which part of it changes the result: build path, host name, user id, umask,
-locale (one that most images do not have, so programs use plain C), time zone,
-clock, number of CPUs, directory order, and address randomisation, which is
-switched off. This does not change the verdict. You pay one more validator's fee
-for each such build.
-
-With --expect PATH=sha256:HEX you name the digest that somebody published for an
-output. The report, the transcript and the log then say whether the farm's
-result has it. A build with another result is verified and paid all the same.
-
-With --source the attestations name the commit that was built. gavel verify
---source CLONE can then prove that the inputs are this commit. DIR must be in
-a clean checkout, with its submodules and without any other file; with --git
-ignored files may be there. The whole commit is uploaded, and COMMAND runs in
-DIR. .git is not uploaded: GAVEL_GIT_DESCRIBE has the answer of git describe.
-.gavelignore has no effect; farms and keys are left out if the commit does not
-have them. If git writes CRLF for LF (eol=crlf), the commit's own text is
-built.
-
-With --withhold the attestations do not show the command and its environment,
-only a salted commitment to them. The machines that build see them all the same.
-The file withheld.json, beside the attestations, shows them to whom you give it
-(gavel verify --open).
-
-Each machine that builds makes an attestation. They are saved in the farm's
-directory, in attestations/BUILD, or in ~/.local/share/gavel if the farm is
-named by its address.
-
-With --detach it prints the build's id and ends at once. gavel wait waits for
-such builds.
-
-Exit status:
-  0  the result is verified (or was not chosen by --verify), and the command
-     succeeded
-  1  the command failed, hit its timeout, ran out of memory or did not make an
-     output, and all results agree on that; or --vary found that the result
-     depends on the environment
-  2  wrong usage, or refused before anything ran
-  3  not verified, or --vary could vary nothing (0 with --on-unverified warn,
-     unless more machines contradict the result than confirm it)
-  4  no farm answers
-  5  verified and succeeded, but an output is not what --expect says
-  130  interrupted, such as by Ctrl-C. A build that was submitted goes on, and the
-     last message says how to come back to it`,
+		Long:  submitHelp,
 	}
-	return f.command(c, submit)
+	f.command(c, submit)
+	f.voice.AddFlags(c)
+	c.Flags().BoolVar(&f.voice.Web, "web", false, "open the build's page in the browser, or print its link")
+	return c
 }
 
 // command gives c the arguments and the flags of submit.
@@ -216,11 +83,13 @@ func (f *SubmitFlags) command(c *cobra.Command, run func(context.Context, *cli.T
 	c.Args = func(c *cobra.Command, args []string) error {
 		switch {
 		case len(args) == 0:
-			return cli.Usage("what should be built? Give DIR -- COMMAND…")
+			return cli.Usage("the directory and the command are missing: give DIR -- COMMAND…")
 		case c.ArgsLenAtDash() == 0 && (len(args) == 1 || !isDir(args[0])): // -- DIR COMMAND is valid too
-			return cli.Usage("the directory is missing: write DIR before --, such as . for this one")
+			return cli.Usage("the directory is missing: write DIR before --, such as . for the current directory")
 		case len(args) == 1:
-			return cli.Usage("how is %s built? Give the command after --, such as -- make", args[0])
+			return cli.Usage("the command that builds %s is missing: give it after --, such as -- make", args[0])
+		case c.ArgsLenAtDash() < 0 && (f.voice.Verbose || f.voice.Quiet):
+			return cli.Usage("-v and -q could be meant for gavel or for %s: write -- before the command", args[1])
 		}
 		return nil
 	}
@@ -229,7 +98,7 @@ func (f *SubmitFlags) command(c *cobra.Command, run func(context.Context, *cli.T
 		if err := f.misplacedVary(args, c.ArgsLenAtDash()); err != nil {
 			return err
 		}
-		term := cli.NewTerminal(c)
+		term := f.voice.Terminal(c, f.JSON || f.detach)
 		order, err := f.checkedOrder(term, args[0], args[1:])
 		if err != nil {
 			return err
@@ -241,7 +110,7 @@ func (f *SubmitFlags) command(c *cobra.Command, run func(context.Context, *cli.T
 		defer farm.Close()
 		return run(ctx, term, f, farm, order)
 	})
-	f.AddMarket(c)
+	f.addMarket(c)
 	flags := c.Flags()
 	flags.SetInterspersed(true)
 	flags.StringVar(&f.Image, "image", "host", "run COMMAND in this image, by `NAME` or digest (sha256:…); host: with the machine's own tools")
@@ -265,6 +134,12 @@ func (f *SubmitFlags) command(c *cobra.Command, run func(context.Context, *cli.T
 
 // AddMarket adds the flags that all commands have that submit builds.
 func (f *SubmitFlags) AddMarket(c *cobra.Command) {
+	f.addMarket(c)
+	f.voice.AddVerbose(c)
+}
+
+// addMarket adds those of the flags that gavel quote has too.
+func (f *SubmitFlags) addMarket(c *cobra.Command) {
 	flags := c.Flags()
 	cli.FarmFlag(c, &f.Farm)
 	flags.BoolVar(&f.JSON, "json", false, "print the result as JSON; progress goes to standard error")
@@ -313,16 +188,27 @@ func submit(ctx context.Context, term *cli.Terminal, f *SubmitFlags, farm *clien
 // CarryOut submits an order to a farm, waits, and prints the report.
 func (f *SubmitFlags) CarryOut(ctx context.Context, term *cli.Terminal, farm *client.Farm, order *client.Order) error {
 	term.Watch(farm)
+	var stream *console.Stream
+	if f.voice.Brief(term, f.JSON) {
+		stream, term.Quiet = &console.Stream{Term: term}, true
+		farm.Observer.Say = func(format string, args ...any) {
+			if !console.Routine(format) {
+				term.Say(format, args...)
+			}
+		}
+	}
 	if f.receipt != "" {
 		if err := writable(f.receipt); err != nil { // now, since a build costs something
 			return cli.Refused(fmt.Errorf("the receipt cannot be saved: %w. Nothing was submitted", err))
 		}
 	}
-	report, err := f.Build(ctx, term, farm, order)
+	report, err := f.Build(ctx, term, farm, order, stream)
 	if report == nil {
 		return err
 	}
-	if err := (page{report}).print(term, f.JSON); err != nil {
+	if stream != nil {
+		page{report}.end(ctx, term, farm)
+	} else if err := (page{report}).print(term, f.JSON); err != nil {
 		return err
 	}
 	if code := f.ExitStatus(report); code != client.ExitDone {
@@ -331,11 +217,12 @@ func (f *SubmitFlags) CarryOut(ctx context.Context, term *cli.Terminal, farm *cl
 	return nil
 }
 
-// Build submits an order and returns its report, or none with --detach.
-func (f *SubmitFlags) Build(ctx context.Context, term *cli.Terminal, farm *client.Farm, order *client.Order) (*client.Report, error) {
+// Build submits an order and returns its report, or none with --detach. It shows the command's output on stream,
+// unless that is nil.
+func (f *SubmitFlags) Build(ctx context.Context, term *cli.Terminal, farm *client.Farm, order *client.Order, stream *console.Stream) (*client.Report, error) {
 	var poisoned []string
 	for resubmitted := 0; ; resubmitted++ {
-		report, err := f.once(ctx, term, farm, order)
+		report, err := f.once(ctx, term, farm, order, stream)
 		if report != nil {
 			report.Poisoned = append(report.Poisoned, poisoned...)
 		}
@@ -359,7 +246,7 @@ func (f *SubmitFlags) Build(ctx context.Context, term *cli.Terminal, farm *clien
 func (f *SubmitFlags) ExitStatus(r *client.Report) int { return r.ExitStatus(f.onUnverified == "warn") }
 
 // once submits an order and follows its build. With --detach it prints the build and returns no report.
-func (f *SubmitFlags) once(ctx context.Context, term *cli.Terminal, farm *client.Farm, order *client.Order) (*client.Report, error) {
+func (f *SubmitFlags) once(ctx context.Context, term *cli.Terminal, farm *client.Farm, order *client.Order, stream *console.Stream) (*client.Report, error) {
 	placed, err := farm.Place(ctx, order)
 	if err != nil {
 		return nil, refusedUnless(err)
@@ -373,6 +260,7 @@ func (f *SubmitFlags) once(ctx context.Context, term *cli.Terminal, farm *client
 			term.Say("the build goes on, but %v", err)
 		}
 	}
+	f.voice.Show(ctx, farm, console.BuildPage(text))
 	if f.detach {
 		return nil, printDetached(ctx, farm, term, f.JSON, id)
 	}
@@ -383,7 +271,10 @@ func (f *SubmitFlags) once(ctx context.Context, term *cli.Terminal, farm *client
 			term.Detail("you had this build verified before. Its result is used again, and you pay nothing. This is its history:")
 		}
 	}
-	report, err := follow(ctx, farm, term, &id, "")
+	if reused && stream != nil && stream.OnlyNew {
+		stream = nil
+	}
+	report, err := follow(ctx, farm, term, &id, "", stream)
 	if err != nil {
 		return nil, Undecided(ctx, farm, hex.EncodeToString(id[:]), err)
 	}
@@ -411,13 +302,13 @@ func RefusedAs(what string, err error) error {
 	case errors.As(err, &e), errors.As(err, &r):
 		return err
 	case cli.Interrupted(err) && errors.Is(err, api.ErrOutcomeUnknown):
-		return &cli.Exit{Code: client.ExitInterrupted, Err: errors.New("interrupted while the farm was asked, so it is unknown whether it accepted this. `gavel status` lists your newest builds. If it is among them, it goes on by itself")}
+		return &cli.Exit{Code: client.ExitInterrupted, Err: errors.New("interrupted before the farm answered, so it is unknown whether it accepted the build. If `gavel status` lists the build, it was accepted and continues")}
 	case cli.Interrupted(err):
 		return &cli.Exit{Code: client.ExitInterrupted, Err: fmt.Errorf("interrupted: %s", what)}
 	case cas.StoreFailed(err):
 		return &cli.Exit{Code: client.ExitNoFarm, Err: refusal.Plain(err)}
 	case errors.Is(err, api.ErrOutcomeUnknown):
-		return &cli.Exit{Code: client.ExitNoFarm, Err: errors.New("less than a majority of the farm's coordinators is running, so it is unknown whether the farm accepted the build. Wait until they are back: if `gavel account` then shows an escrow for it, the build was accepted and goes on by itself. If you submit again before, you may pay for two builds")}
+		return &cli.Exit{Code: client.ExitNoFarm, Err: errors.New("less than a majority of the farm's coordinators is running, so it is unknown whether the farm accepted the build. Wait until the coordinators are back: if `gavel account` then shows an escrow for the build, it was accepted and will continue. If you submit again before then, you may pay for two builds")}
 	case errors.Is(err, api.ErrNoCluster):
 		return err
 	}
@@ -442,26 +333,6 @@ func Undecided(ctx context.Context, f *client.Farm, text string, err error) erro
 		return &cli.Exit{Code: client.ExitNoFarm, Err: fmt.Errorf("%w. Everything that the farm accepted is safe. %s", err, next)}
 	}
 	return &cli.Exit{Code: client.ExitUnverified, Err: fmt.Errorf("following build %s: %w. %s", text, refusal.Plain(err), next)}
-}
-
-// follow shows the events of a build until it has settled, and returns its report. If a rate pool stops the build, id
-// becomes the build that replaces it. The prefix stands before each line, if several builds are shown.
-func follow(ctx context.Context, f *client.Farm, term *cli.Terminal, id *[32]byte, prefix string) (*client.Report, error) {
-	narrator := newNarrator()
-	pulse := cli.NewPulse(ctx, f, term, prefix)
-	defer pulse.Stop()
-	reasons := explainWaits(ctx, f, term, prefix)
-	defer reasons.stop()
-	return f.Finish(ctx, *id, func(b *gavelv1.Build) {
-		if [32]byte(b.Id) != *id {
-			*id, narrator = [32]byte(b.Id), newNarrator()
-		}
-		pulse.Show(b)
-		reasons.saw(*id)
-		for _, line := range narrator.tell(b) {
-			term.Detail("%s%s", prefix, line)
-		}
-	})
 }
 
 // printDetached prints a build that was submitted with --detach.

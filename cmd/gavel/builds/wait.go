@@ -13,6 +13,7 @@ import (
 
 	"gavel/api/client"
 	"gavel/cmd/gavel/cli"
+	"gavel/cmd/gavel/internal/console"
 )
 
 // waitedAtOnce limits how many builds are followed at the same time. Each needs a stream from
@@ -31,11 +32,11 @@ func WaitCommand() *cobra.Command {
 	var dir, key, onUnverified string
 	var asJSON bool
 	var timeout time.Duration
+	var voice console.Voice
 	c := &cobra.Command{
 		Use:   "wait BUILD…",
 		Short: "wait for builds that were submitted with --detach",
-		Long: `Waits until builds have ended, and shows for each what gavel submit shows at its
-end.
+		Long: `Waits until builds have ended, and shows for each what gavel submit shows.
 
   id=$(gavel submit --detach --farm farm --output app . -- make)
   gavel wait $id --farm farm --timeout 30m
@@ -52,7 +53,7 @@ It is 3 if --timeout is over, and 130 if you interrupt it. The builds go on.`,
 		Args: func(_ *cobra.Command, args []string) error {
 			switch {
 			case len(args) == 0:
-				return cli.Usage("which build? Give the id that submit --detach printed")
+				return cli.Usage("the build is missing: give the id that submit --detach printed")
 			case len(args) > waitedAtOnce:
 				return cli.Usage("%d builds: want at most %d at once", len(args), waitedAtOnce)
 			}
@@ -84,9 +85,12 @@ It is 3 if --timeout is over, and 130 if you interrupt it. The builds go on.`,
 				ctx, cancel = context.WithTimeoutCause(ctx, timeout, errWaited)
 				defer cancel()
 			}
-			return waitFor(ctx, f, cli.NewTerminal(c), ids, asJSON, onUnverified == "warn")
+			term := voice.Terminal(c, asJSON)
+			term.Quiet = voice.Brief(term, asJSON)
+			return waitFor(ctx, f, term, ids, asJSON, onUnverified == "warn")
 		}),
 	}
+	voice.AddFlags(c)
 	cli.FarmFlag(c, &dir)
 	cli.KeyFlag(c, &key)
 	c.Flags().DurationVar(&timeout, "timeout", 0, "how long to wait at most, such as 30m (default: no limit)")
@@ -96,10 +100,10 @@ It is 3 if --timeout is over, and 130 if you interrupt it. The builds go on.`,
 }
 
 // errWaited is the reason for ending a wait after --timeout.
-var errWaited = errors.New("--timeout is over")
+var errWaited = errors.New("--timeout has expired")
 
 // waitFor follows several builds at the same time, and prints their reports in the order of
-// ids.
+// ids. A quiet terminal gets the commands' output and the endings instead.
 func waitFor(ctx context.Context, f *client.Farm, term *cli.Terminal, ids [][32]byte, asJSON, warn bool) error {
 	type ended struct {
 		report *client.Report
@@ -108,16 +112,25 @@ func waitFor(ctx context.Context, f *client.Farm, term *cli.Terminal, ids [][32]
 	all := make([]ended, len(ids))
 	var group sync.WaitGroup
 	term.Watch(f)
+	stop := func() {}
+	if term.Quiet && len(ids) > 1 {
+		stop = term.During(ctx, fmt.Sprintf("waiting for %d builds", len(ids)))
+	}
 	for i, id := range ids {
 		group.Go(func() {
 			prefix := ""
 			if len(ids) > 1 {
 				prefix = hex.EncodeToString(id[:client.MinBuildPrefix/2]) + ": "
 			}
-			all[i].report, all[i].err = follow(ctx, f, term, &ids[i], prefix)
+			var stream *console.Stream
+			if term.Quiet {
+				stream = &console.Stream{Term: term, Prefix: prefix}
+			}
+			all[i].report, all[i].err = follow(ctx, f, term, &ids[i], prefix, stream)
 		})
 	}
 	group.Wait()
+	stop()
 	code := client.ExitDone
 	var failures []error
 	for i, e := range all {
@@ -127,7 +140,9 @@ func waitFor(ctx context.Context, f *client.Farm, term *cli.Terminal, ids [][32]
 			failures = append(failures, gone.Err)
 			continue
 		}
-		if err := (page{e.report}).print(term, asJSON); err != nil {
+		if term.Quiet {
+			page{e.report}.end(ctx, term, f)
+		} else if err := (page{e.report}).print(term, asJSON); err != nil {
 			return err
 		}
 		code = Worst(code, e.report.ExitStatus(warn))
@@ -150,7 +165,7 @@ func unfinished(ctx context.Context, f *client.Farm, term *cli.Terminal, id [32]
 	}
 	text := hex.EncodeToString(id[:])
 	if errors.Is(context.Cause(ctx), errWaited) {
-		return &cli.Exit{Code: client.ExitUnverified, Err: fmt.Errorf("build %s did not end within --timeout. It goes on: `gavel wait %s%s` waits again", text, client.ShortID(text), f.Again())}
+		return &cli.Exit{Code: client.ExitUnverified, Err: fmt.Errorf("build %s did not end within --timeout. The build continues: `gavel wait %s%s` waits again", text, client.ShortID(text), f.Again())}
 	}
 	var gone *cli.Exit
 	if errors.As(Undecided(ctx, f, text, err), &gone) {

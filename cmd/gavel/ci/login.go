@@ -44,10 +44,10 @@ those that it has submitted, and download their results.`,
 		RunE: cli.Action(func(ctx context.Context, c *cobra.Command, args []string) error {
 			id, err := access.ParseCluster(strings.TrimSpace(cmp.Or(cluster, os.Getenv(clusterVariable))))
 			if err != nil {
-				return cli.Usage("set %s, or give --cluster: %v", clusterVariable, err)
+				return cli.Usage("the cluster id is missing or invalid (set %s, or give --cluster): %v", clusterVariable, err)
 			}
 			if access.Shown(args[0]) != args[0] {
-				return cli.Usage("FILE is a key, not the name of a file: remove the secret GAVEL_KEY from this job")
+				return cli.Usage("FILE must be a file name, but the argument is a private key: remove the secret GAVEL_KEY from this job")
 			}
 			line, err := client.NewJobKey(id)
 			if err != nil {
@@ -56,7 +56,7 @@ those that it has submitted, and download their results.`,
 			// The file comes first, so that no token is used up for a key that cannot be kept.
 			file, err := os.OpenFile(args[0], os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
 			if err != nil {
-				return cli.Refused(fmt.Errorf("the job's key needs a new file: %w. Nothing was sent", err))
+				return cli.Refused(fmt.Errorf("cannot create a new file for the job's key: %w. Nothing was sent", err))
 			}
 			_, err = fmt.Fprintln(file, line)
 			if err = errors.Join(err, file.Close()); err == nil {

@@ -6,7 +6,6 @@ import (
 	"context"
 	"fmt"
 	"strings"
-	"text/tabwriter"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -14,6 +13,7 @@ import (
 	"gavel/api/client"
 	"gavel/api/words"
 	"gavel/cmd/gavel/cli"
+	"gavel/cmd/gavel/internal/table"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/escrow"
 )
@@ -33,7 +33,7 @@ it, and gets an account that has a budget and lives for minutes.
   gavel ci logout`,
 		Args: cobra.NoArgs,
 		RunE: cli.Action(func(context.Context, *cobra.Command, []string) error {
-			return cli.Usage("say what to do: gavel ci add, list, remove, login or logout")
+			return cli.Usage("the subcommand is missing: gavel ci add, list, remove, login or logout")
 		}),
 	}
 	c.AddCommand(addCommand(), listCommand(), removeCommand(), loginCommand(), logoutCommand())
@@ -172,16 +172,14 @@ The jobs that have logged in are the accounts ci-RULE-… of gavel account.`,
 			term.Say("there are no rules: `gavel ci add` adds one")
 			return nil
 		}
-		w := tabwriter.NewWriter(term.Out, 0, 0, 2, ' ', 0)
-		fmt.Fprintln(w, "rule\trepository\taccepts\tpayer\tbudget\tlifetime\tissuer")
+		t := table.New("rule", "repository", "accepts", "payer", "budget", "lifetime", "issuer")
 		for _, r := range rules {
 			if r.RepositoryID != "" {
 				r.Repository += " (" + r.RepositoryID + ")"
 			}
-			fmt.Fprintf(w, "%s\t%s\t%s\t%s\t%s\t%s\t%s\n", cli.Visible(r.Name), cli.Visible(r.Repository), cli.Visible(accepted(r)),
-				cli.Visible(r.Payer), escrow.Credits(*r.Budget), words.Lasting(time.Duration(r.LifeMillis)*time.Millisecond), cli.Visible(r.Issuer))
+			t.Row(r.Name, r.Repository, accepted(r), r.Payer, escrow.Credits(*r.Budget), words.LastingMillis(r.LifeMillis), r.Issuer)
 		}
-		return w.Flush()
+		return t.Print(term)
 	})
 	c.Flags().BoolVar(&asJSON, "json", false, "print the rules as JSON, with budgets in micro-credits")
 	return c

@@ -47,7 +47,7 @@ func ParseCredits(text string) (escrow.Credits, error) {
 	v, err := escrow.Parse(text)
 	switch {
 	case errors.Is(err, escrow.ErrOverflow):
-		return 0, fmt.Errorf("%.40s credits are too many: the most is %s, which is 2^62 micro-credits", text, escrow.MaxCredits)
+		return 0, fmt.Errorf("%.40s credits are too many: the limit is %s, which is 2^62 micro-credits", text, escrow.MaxCredits)
 	case err != nil:
 		return 0, fmt.Errorf("%.40q is not an amount: give credits with at most six decimals, such as 12.5", text)
 	}

@@ -9,7 +9,7 @@ import (
 
 // The error for a number that is too large names the highest one.
 func TestTooLargeNumbersNameTheMost(t *testing.T) {
-	if _, err := ParseCredits("99999999999999"); err == nil || !strings.Contains(err.Error(), "the most is 4611686018427.387904") {
+	if _, err := ParseCredits("99999999999999"); err == nil || !strings.Contains(err.Error(), "the limit is 4611686018427.387904") {
 		t.Errorf("an amount: %v", err)
 	}
 	if v, err := ParseCredits("4611686018427.387904"); err != nil || v != escrow.MaxCredits {

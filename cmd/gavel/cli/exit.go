@@ -108,7 +108,7 @@ func Interrupted(err error) bool {
 // If that is not known, the error says so instead.
 func NotDone(what string, err error) error {
 	if errors.Is(err, api.ErrOutcomeUnknown) {
-		return &Exit{Code: client.ExitNoFarm, Err: errors.New("less than a majority of the farm's coordinators is running, so it is unknown whether the farm accepted this. Look once they are back, before you try again")}
+		return &Exit{Code: client.ExitNoFarm, Err: errors.New("less than a majority of the farm's coordinators is running, so it is unknown whether the farm accepted the request. When the coordinators are back, check the result before you try again")}
 	}
 	return fmt.Errorf("%s: %w", what, refusal.Plain(err))
 }

@@ -51,8 +51,8 @@ func (d duration) Set(text string) error {
 
 // alsoCalled has words that other programs use for what our commands do.
 var alsoCalled = map[string][]string{
-	"build": {"submit"}, "make": {"submit"}, "start": {"up"}, "serve": {"up"}, "server": {"up"}, "init": {"up"}, "get": {"download", "show"}, "fetch": {"download"}, "pull": {"download"},
-	"ps": {"status"}, "check": {"verify"}, "balance": {"account"}, "abort": {"cancel"}, "compare": {"diff"}, "key": {"keys"}, "ls": {"list"}, "remove": {"rm"}, "rm": {"remove"}, "delete": {"rm", "revoke"}, "info": {"show", "status"},
+	"build": {"submit"}, "make": {"submit"}, "start": {"up"}, "stop": {"down"}, "serve": {"up"}, "server": {"up"}, "init": {"up"}, "get": {"download", "show"}, "fetch": {"download"}, "pull": {"download"},
+	"ps": {"status"}, "check": {"verify"}, "balance": {"account"}, "abort": {"cancel"}, "compare": {"diff"}, "why": {"explain"}, "key": {"keys"}, "ls": {"list"}, "remove": {"rm"}, "rm": {"remove"}, "delete": {"rm", "revoke"}, "info": {"show", "status"},
 	"new": {"create", "add"}, "add": {"create", "new"}, "create": {"new", "add"}, "generate": {"new"}, "import": {"add"}, "collect": {"gc"}, "prune": {"gc"}, "debian": {"deb"}, "toolchain": {"gotoolchain"},
 }
 

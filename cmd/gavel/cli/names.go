@@ -9,7 +9,7 @@ import (
 // encoder never gets a name that does not fit into a command.
 func CheckName(thing, name string) error {
 	if !raftfsm.ValidName(name) {
-		return Usage(`%s cannot be called %.80q: want a name of 1 to 64 letters, digits, ".", "_" and "-", beginning with neither "." nor "-"`, thing, name)
+		return Usage(`%s cannot be called %.80q: want a name of 1 to 64 letters, digits, ".", "_" and "-" that does not start with "." or "-"`, thing, name)
 	}
 	return nil
 }
@@ -18,7 +18,7 @@ func CheckName(thing, name string) error {
 // it may have any characters.
 func CheckMachine(name string) error {
 	if len(name) > build.MaxNameBytes {
-		return Usage("the machine's name %.40q… is %d bytes long: want at most %d", name, len(name), build.MaxNameBytes)
+		return Usage("the machine name %.40q… is %d bytes long: want at most %d", name, len(name), build.MaxNameBytes)
 	}
 	return nil
 }

@@ -2,6 +2,7 @@ package cli
 
 import (
 	"context"
+	"strings"
 	"sync"
 	"time"
 
@@ -20,9 +21,10 @@ type pulse struct {
 	cancel context.CancelFunc
 	done   chan struct{}
 
-	mu    sync.Mutex
-	what  string    // guarded by mu, as since is
-	since time.Time // when that began
+	mu     sync.Mutex
+	what   string    // guarded by mu, as since is
+	since  time.Time // when that began
+	beside string    // guarded by mu
 }
 
 // NewPulse starts a pulse. With a prefix, several builds are shown at the same time, so no
@@ -90,11 +92,21 @@ func (p *pulse) Show(b *gavelv1.Build) {
 	}
 }
 
+// Beside adds a text to the line on a terminal, such as the line that the command is writing.
+func (p *pulse) Beside(text string) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.beside = strings.Join(strings.Fields(text), " ")
+}
+
 func (p *pulse) beat() {
 	p.mu.Lock()
 	text := p.what
 	if text != "" {
 		text += " " + client.Passed(time.Since(p.since))
+	}
+	if p.over && text != "" && p.beside != "" {
+		text += ": " + p.beside
 	}
 	p.mu.Unlock()
 	if p.over {

@@ -6,11 +6,13 @@ import (
 	"io"
 	"os"
 	"strings"
+	"unicode"
 	"unicode/utf8"
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 	"golang.org/x/term"
+	"golang.org/x/text/width"
 )
 
 const (
@@ -102,11 +104,13 @@ func wrapLine(out *strings.Builder, line string, width, hang int) {
 	}
 }
 
-// ShownWidth counts the characters that a terminal shows, without the codes that colour text.
+// ShownWidth counts the columns that a text takes, without the codes that colour it.
 func ShownWidth(text string) (n int) {
 	for {
 		before, after, found := strings.Cut(text, "\x1b[")
-		n += utf8.RuneCountInString(before)
+		for _, r := range before {
+			n += columnsOf(r)
+		}
 		if !found {
 			return n
 		}
@@ -114,13 +118,32 @@ func ShownWidth(text string) (n int) {
 	}
 }
 
+// columnsOf returns 2 for an East Asian character, 0 for an accent, and else 1.
+func columnsOf(r rune) int {
+	if r < utf8.RuneSelf {
+		return 1
+	}
+	if unicode.Is(unicode.Mn, r) {
+		return 0
+	}
+	if kind := width.LookupRune(r).Kind(); kind == width.EastAsianWide || kind == width.EastAsianFullwidth {
+		return 2
+	}
+	return 1
+}
+
 // cutTo shortens text to one line of width columns.
 func cutTo(text string, width int) string {
 	text, _, _ = strings.Cut(text, "\n")
-	if width <= 0 || utf8.RuneCountInString(text) <= width {
+	if width <= 0 || ShownWidth(text) <= width {
 		return text
 	}
-	return string([]rune(text)[:width-1]) + "…"
+	for i, r := range text {
+		if width -= columnsOf(r); width < 1 {
+			return text[:i] + "…"
+		}
+	}
+	return text
 }
 
 // WrapManuals fits every command's manual and list of flags to the terminal.

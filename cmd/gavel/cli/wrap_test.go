@@ -44,3 +44,9 @@ func TestLineThatIsWrittenOver(t *testing.T) {
 		t.Errorf("wrote %q, want %q", &err, want)
 	}
 }
+
+func TestStatusLineCountsWideCharacters(t *testing.T) {
+	if got := cutTo("building 漢字漢字", 14); got != "building 漢字…" {
+		t.Errorf("it is %q", got)
+	}
+}

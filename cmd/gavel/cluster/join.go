@@ -105,7 +105,7 @@ func (n *newcomer) join(ctx context.Context, term *cli.Terminal) error {
 		term.Say("%s has joined before, and its configuration stays as it is. To change the store, edit %s. Another coordinator needs another --dir", name, n.ConfigFile())
 	} else {
 		if err := n.settle(ctx, f, info); err != nil {
-			return fmt.Errorf("%s has joined, but has no configuration: %w. Run this command again", name, refusal.Plain(err))
+			return fmt.Errorf("%s has joined, but its configuration could not be written: %w. Run this command again", name, refusal.Plain(err))
 		}
 		term.Say("%s has joined farm %x at %s. It counts once it runs and has caught up", name, n.invited.Cluster[:4], at.API)
 	}
@@ -141,7 +141,7 @@ func checkAddress(info *gavelv1.InfoResponse, self build.ID, address string) err
 		switch {
 		case bytes.Equal(m.Id, self[:]) || m.Address == "":
 		case m.Address == address:
-			return fmt.Errorf("%s is the address of %s: nothing was sent. If this machine replaces that one, run gavel cluster remove %s first", address, m.Name, m.Name)
+			return fmt.Errorf("%s is already the address of coordinator %s: nothing was sent. If this machine replaces that coordinator, run gavel cluster remove %s first", address, m.Name, m.Name)
 		case secure.Loopback(address) && !secure.Loopback(m.Address):
 			return fmt.Errorf("other machines cannot reach %s: nothing was sent. Give this machine's address with --listen", address)
 		}
@@ -156,7 +156,7 @@ func (n *newcomer) settle(ctx context.Context, f *client.Farm, info *gavelv1.Inf
 		return err
 	}
 	if g.Digest() != n.invited.Cluster {
-		return errors.New("the farm sent the genesis of another cluster")
+		return errors.New("the genesis that the farm sent belongs to a different cluster than the invitation")
 	}
 	welcome, err := gavelv1.NewMembershipClient(f.CASConn()).Welcome(ctx, &gavelv1.WelcomeRequest{})
 	if err != nil {
@@ -199,7 +199,7 @@ func (n *newcomer) keepClusterKeys(sealed [][]byte) error {
 	for i := range sealed {
 		key, err := seal.OpenClusterKey(n.sealKey, n.invited.Cluster, n.key.ID, sealed[i])
 		if err != nil {
-			return fmt.Errorf("the cluster's key: %w", err)
+			return fmt.Errorf("decrypting the cluster key: %w", err)
 		}
 		if bytes.Contains(key, []byte("://")) && !bytes.Contains(key, []byte("-----BEGIN")) {
 			*refs[i] = string(key)

@@ -38,7 +38,7 @@ join. The new one may have the same name and address.`,
 		Args: cli.Wants("NAME"),
 		RunE: cli.Action(func(ctx context.Context, c *cobra.Command, args []string) error {
 			if !build.ValidReason(reason) {
-				return cli.Usage("--reason has at most %d bytes and no line breaks", build.MaxReasonBytes)
+				return cli.Usage("--reason must be one line of at most %d bytes", build.MaxReasonBytes)
 			}
 			f, err := client.ConnectAdmin(ctx, farm, key)
 			if err != nil {
@@ -96,7 +96,7 @@ func (v *view) copiesFrom(who *gavelv1.NodeStatus) string {
 // removable finds a coordinator, and checks that the others can go on without it.
 func (v *view) removable(name string) (who *gavelv1.NodeStatus, _ error) {
 	if !build.Rules(v.info.Rules).Has(build.RuleMembersChange) {
-		return nil, fmt.Errorf("members can change from rules %d on: run gavel cluster rules newest first", build.RuleMembersChange.Since())
+		return nil, fmt.Errorf("changing the coordinators needs rules version %d or newer: run gavel cluster rules newest first", build.RuleMembersChange.Since())
 	}
 	var names, away []string
 	stay := 0
@@ -115,7 +115,7 @@ func (v *view) removable(name string) (who *gavelv1.NodeStatus, _ error) {
 	case who == nil:
 		return nil, fmt.Errorf("there is no coordinator %q; the farm has %s", name, strings.Join(names, ", "))
 	case stands(who, raftfsm.StandingMember) && stay > 0 && 2*len(away) >= stay:
-		return nil, fmt.Errorf("%s was not removed, because the others would have no majority. These do not answer: %s. Start or remove them first", name, strings.Join(away, ", "))
+		return nil, fmt.Errorf("%s was not removed, because the other coordinators would have no majority. These coordinators do not answer: %s. Start or remove them first", name, strings.Join(away, ", "))
 	}
 	return who, nil
 }
@@ -127,7 +127,7 @@ func awaitRemoval(ctx context.Context, f *client.Farm, term *cli.Terminal, who *
 		case !v.info.Ready || i >= 0 && stands(v.nodes[i], raftfsm.StandingRemoving):
 			return "the other coordinators make a new group key", nil
 		case i >= 0 && stands(v.nodes[i], raftfsm.StandingMember):
-			return "", fmt.Errorf("%s stays a member: %s", who.Name, v.info.LastHandover)
+			return "", fmt.Errorf("%s was not removed and stays a member: %s", who.Name, v.info.LastHandover)
 		case i >= 0 && v.nodes[i].Votes:
 			return who.Name + " still votes in Raft", nil
 		case who.State == unreachable:

@@ -107,7 +107,7 @@ func await(ctx context.Context, f *client.Farm, term *cli.Terminal, pending func
 			said[what] = true
 		}
 		if !retry.Pause(ctx, lookPause) {
-			return &cli.Exit{Code: client.ExitInterrupted, Err: errors.New("stopped waiting. The change goes on; gavel cluster status shows it")}
+			return &cli.Exit{Code: client.ExitInterrupted, Err: errors.New("stopped waiting. The change continues; gavel cluster status shows it")}
 		}
 	}
 }

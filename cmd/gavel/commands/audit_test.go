@@ -60,7 +60,7 @@ func TestAuditCommand(t *testing.T) {
 		t.Fatal(err)
 	}
 	gavel(0, "audit", "export", "-o", again, "--dir", dir)
-	if _, says := gavel(2, "audit", "export", "-o", again, "--dir", dir); !strings.Contains(says, again+" is not empty") || strings.Contains(says, "can be audited") {
+	if _, says := gavel(2, "audit", "export", "-o", again, "--dir", dir); !strings.Contains(says, again+" is not empty") || strings.Contains(says, "cannot audit the log") {
 		t.Errorf("exported over itself: %s", says)
 	}
 	gavel(2, "audit", "export", "--dir", dir)
@@ -71,7 +71,7 @@ func TestAuditCommand(t *testing.T) {
 	if err := os.WriteFile(farmdir.Dir(farm).Genesis(), wire.Encode(s.Genesis), 0o644); err != nil {
 		t.Fatal(err)
 	}
-	if _, says := gavel(2, "audit", "--farm", farm, "--cluster", another); !strings.Contains(says, fmt.Sprintf("the farm in %s is cluster %x, not %s", farm, w.Cluster, another)) {
+	if _, says := gavel(2, "audit", "--farm", farm, "--cluster", another); !strings.Contains(says, fmt.Sprintf("the farm in %s is cluster %x, but you gave --cluster %s", farm, w.Cluster, another)) {
 		t.Errorf("another cluster: %s", says)
 	}
 

@@ -13,8 +13,8 @@ import (
 
 func TestRulesThatThereAreNot(t *testing.T) {
 	for text, want := range map[string]string{
-		"0": `there are no rules "0": give a number from 1 to `, "new": "or newest", "1.5": "or newest",
-		"99": "not rules 99: they need a newer release",
+		"0": `there is no rules version "0": give a number from 1 to `, "new": "or newest", "1.5": "or newest",
+		"99": "but rules 99 need a newer release",
 	} {
 		code, _, stderr := farmtest.Call(t.Context(), "cluster", "rules", text)
 		if code != client.ExitUsage || !strings.Contains(stderr, want) {

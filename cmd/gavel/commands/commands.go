@@ -21,6 +21,7 @@ import (
 	"gavel/cmd/gavel/builds"
 	"gavel/cmd/gavel/ci"
 	"gavel/cmd/gavel/cli"
+	"gavel/cmd/gavel/internal/explaining"
 	"gavel/cmd/gavel/internal/recovering"
 	"gavel/cmd/gavel/internal/running"
 	"gavel/cmd/gavel/internal/storing"
@@ -72,31 +73,17 @@ func Run(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 
 func Root() *cobra.Command {
 	root := &cobra.Command{
-		Use:   "gavel",
-		Short: "run builds on a farm whose machines need not trust each other",
-		Long: `Gavel runs builds on workers that need not trust each other. The workers bid for
-a build, and the winner runs it in a sandbox. Other workers, drawn at random,
-build it again. The winner is paid only if the results agree.
-
-  gavel up --dir farm                                 start a farm here
-  gavel submit --farm farm --output app src -- make   run make in a copy of src/
-  gavel download BUILD --farm farm -o out             fetch the result
-
-Commands that talk to a farm take that of --farm, else of $GAVEL_FARM, else
-./farm, else that of gavel login. A farm is named by its directory, or by its
-address, such as farm.example:7300. Commands that print a result can print it as JSON, with
---json; only logs cannot.
-
-Exit status:
-  0  done
-  1  failed
-  2  wrong usage, or refused before anything ran
-  4  no farm answers
-  130  interrupted
-Builds have two more: see gavel submit --help.`,
+		Use:           "gavel",
+		Short:         "run builds on a farm whose machines need not trust each other",
 		SilenceErrors: true, SilenceUsage: true,
 		Args: cobra.NoArgs,
-		RunE: func(c *cobra.Command, _ []string) error { return c.Help() },
+		RunE: func(c *cobra.Command, _ []string) error {
+			if !cli.IsTerminal(c.OutOrStdout()) {
+				return c.Help()
+			}
+			cli.NewTerminal(c).Print("%s\ngavel --help lists all commands, and gavel COMMAND --help explains one.", firstScreen(c))
+			return nil
+		},
 	}
 	root.CompletionOptions.HiddenDefaultCmd = true
 	root.Version = cli.Version()
@@ -110,12 +97,52 @@ Builds have two more: see gavel submit --help.`,
 			root.AddCommand(c)
 		}
 	}
+	root.Long = firstScreen(root) + "\n" + about
 	root.AddCommand(cli.VersionCommand())
 	complete(root)
 	root.SetFlagErrorFunc(cli.MistypedFlag)
 	cli.Understand(root)
 	return root
 }
+
+// everyday are the commands with which gavel --help begins, in the order in which a newcomer needs them.
+var everyday = []string{"up", "submit", "run", "status", "logs", "explain", "download", "verify"}
+
+// firstScreen lists the everyday commands, with an example.
+func firstScreen(root *cobra.Command) string {
+	text := "Everyday commands:\n"
+	for _, name := range everyday {
+		if c, _, err := root.Find([]string{name}); err == nil && c != root {
+			text += fmt.Sprintf("  %-9s %s\n", name, c.Short)
+		}
+	}
+	return text + `
+For example:
+  gavel up --dir farm &                   start a farm; wait for "ready"
+  gavel submit --output app src -- make   run make in a copy of src/
+  gavel download BUILD -o out             fetch the result
+  gavel verify out/app                    check where it came from
+  gavel down                              stop the farm
+`
+}
+
+// about follows the first screen of gavel --help.
+const about = `Gavel runs builds on workers that need not trust each other. One worker runs a
+build in a sandbox. Other workers, drawn at random, build it again, and a worker
+with a wrong result is caught.
+
+Commands use the farm of --farm, else of $GAVEL_FARM, else ./farm, else that of
+gavel login. Name a farm by its directory, or by its address, such as
+farm.example:7300. BUILD is a build's id, or at least its first 8 digits. With
+--json, commands print their result as JSON; only logs cannot.
+
+Exit status:
+  0  done
+  1  failed
+  2  wrong usage, or refused before anything ran
+  4  no farm answers
+  130  interrupted
+Builds have two more: see gavel submit --help.`
 
 // group is a part of the list of commands.
 type group struct {
@@ -124,15 +151,15 @@ type group struct {
 }
 
 // bySystem are the commands that are complete only on Linux.
-type bySystem struct{ up, demo, coordinator, rebuild, lab, proxy, doctor *cobra.Command }
+type bySystem struct{ up, down, demo, coordinator, rebuild, lab, proxy, doctor *cobra.Command }
 
 // groups are all commands but version, as gavel --help lists them. Each group is a package.
 func groups() []group {
 	linux := linuxCommands()
 	return []group{
-		{"Builds:", []*cobra.Command{builds.SubmitCommand(), running.Command(), builds.QuoteCommand(), builds.InitCommand(), builds.WaitCommand(), builds.StatusCommand(), operate.BuildsCommand(), builds.LogsCommand(), builds.DownloadCommand(), builds.CancelCommand(), builds.DiffCommand(), bazel.FlakyCommand(), bazel.ConfirmCommand(), linux.proxy, bazel.BazelrcCommand(), bazel.HelperCommand(), bazel.PushCommand()}},
+		{"Builds:", []*cobra.Command{builds.SubmitCommand(), running.Command(), builds.QuoteCommand(), builds.InitCommand(), builds.WaitCommand(), builds.StatusCommand(), operate.BuildsCommand(), builds.LogsCommand(), builds.DownloadCommand(), builds.CancelCommand(), explaining.Command(), builds.DiffCommand(), bazel.FlakyCommand(), bazel.ConfirmCommand(), linux.proxy, bazel.BazelrcCommand(), bazel.HelperCommand(), bazel.PushCommand()}},
 		{"Proofs:", []*cobra.Command{proof.VerifyCommand(), proof.ProveCommand(), proof.RecallCommand(), proof.AuditCommand(), linux.rebuild, proof.ChallengeCommand(), proof.WitnessCommand()}},
 		{"Market:", []*cobra.Command{market.AccountCommand(), proof.StatementCommand(), market.TreasurerCommand(), market.PoolCommand(), market.LeaseCommand(), market.TicketCommand(), linux.lab}},
-		{"A farm:", []*cobra.Command{access.LoginCommand(), access.LogoutCommand(), ci.Command(), bazel.TeamCommand(), linux.up, linux.demo, operate.ImageCommand(), bazel.PlatformCommand(), operate.ClusterCommand(), storing.Command(), recovering.BackupCommand(), recovering.RestoreCommand(), operate.KeysCommand(), linux.coordinator, operate.WorkerCommand(), linux.doctor}},
+		{"A farm:", []*cobra.Command{access.LoginCommand(), access.LogoutCommand(), ci.Command(), bazel.TeamCommand(), linux.up, linux.down, linux.demo, operate.ImageCommand(), bazel.PlatformCommand(), operate.ClusterCommand(), storing.Command(), recovering.BackupCommand(), recovering.RestoreCommand(), operate.KeysCommand(), linux.coordinator, operate.WorkerCommand(), linux.doctor}},
 	}
 }

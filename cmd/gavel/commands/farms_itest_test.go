@@ -79,11 +79,11 @@ func changeKeys(t *testing.T, f *farmtest.Farm) {
 	if code, _, stderr := farmtest.Call(t.Context(), "keys", "new", fresh); code != client.ExitDone {
 		t.Fatal(stderr)
 	}
-	do(client.ExitUsage, "only its owner", "keys", "rotate", "worker-2", fresh, "--key", old)
+	do(client.ExitUsage, "only the key's owner", "keys", "rotate", "worker-2", fresh, "--key", old)
 	do(client.ExitUsage, "revoke it first", "keys", "rotate", "worker-2", fresh)
 	do(client.ExitDone, "is now the key of requester", "keys", "rotate", "requester", fresh, "--key", old, "--reason", "a new laptop")
 	do(client.ExitUsage, "requester has another key since 20", "account")
-	do(client.ExitUsage, "asking whose key this is: requester has another key", "keys", "revoke", "worker-1", "--key", old)
+	do(client.ExitUsage, "looking up the key's account: requester has another key", "keys", "revoke", "worker-1", "--key", old)
 	do(client.ExitDone, "a new laptop", "keys", "history", "requester") // even with the old one
 	do(client.ExitUsage, "no account \"nobody\"", "keys", "history", "nobody")
 	if err := os.Rename(fresh, old); err != nil {

@@ -85,8 +85,8 @@ func TestImagesHoldNoFarm(t *testing.T) {
 		files map[string]string
 		says  string
 	}{
-		"a key":   {map[string]string{"etc/passwd": "", "root/x": string(admin)}, "it contains root/x"},
-		"a farm":  {map[string]string{"srv/lock": "", "srv/nodes.lock": ""}, "it contains srv"},
+		"a key":   {map[string]string{"etc/passwd": "", "root/x": string(admin)}, "private keys at root/x"},
+		"a farm":  {map[string]string{"srv/lock": "", "srv/nodes.lock": ""}, "private keys at srv"},
 		"neither": {map[string]string{"etc/passwd": "", "etc/lock": ""}, ""},
 	} {
 		dir := t.TempDir()

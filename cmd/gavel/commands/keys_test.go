@@ -32,10 +32,10 @@ func TestKeysWithAPassphrase(t *testing.T) {
 		t.Errorf("%d: %s%s, want %s", code, shown, stderr, made)
 	}
 	t.Setenv(keys.PasswordVariable, "wrong")
-	if code, _, stderr := farmtest.Call(t.Context(), "keys", "show", path); code == client.ExitDone || !strings.Contains(stderr, "no passphrase opens the key") {
+	if code, _, stderr := farmtest.Call(t.Context(), "keys", "show", path); code == client.ExitDone || !strings.Contains(stderr, "the passphrase is missing or wrong") {
 		t.Errorf("a wrong passphrase: %d %s", code, stderr)
 	}
-	if code, _, stderr := farmtest.Call(t.Context(), "keys", "new", path+"2", "--passphrase", "--seal"); code != client.ExitUsage || !strings.Contains(stderr, "exclude each other") {
+	if code, _, stderr := farmtest.Call(t.Context(), "keys", "new", path+"2", "--passphrase", "--seal"); code != client.ExitUsage || !strings.Contains(stderr, "cannot be used together") {
 		t.Errorf("a sealing key: %d %s", code, stderr)
 	}
 }
@@ -43,6 +43,7 @@ func TestKeysWithAPassphrase(t *testing.T) {
 // keyless are the commands that take --farm and need no key.
 var keyless = []string{
 	"credential-helper store", "credential-helper erase", // they read only the farm's addresses
+	"down",        // it signals a process
 	"ci login",    // it makes its key
 	"keys export", // it reads the farm's id from the genesis, or from what gavel login remembered
 }
@@ -54,10 +55,10 @@ const notCalled = "-"
 // project, and own a key.
 var speaking = map[string]string{
 	"submit": "--output out src -- make", "quote": "--output out src -- make", "init": "--output out src", "wait": "ab12", "status": "", "builds": "", "logs": "ab12",
-	"download": "ab12 -o new", "cancel": "ab12", "diff": "ab12", "flaky": "", "confirm": "", "proxy": "", "login": "--web",
+	"download": "ab12 -o new", "cancel": "ab12", "diff": "ab12", "explain": "", "flaky": "", "confirm": "", "proxy": "", "login": "--web",
 	"run": "--file src/gavel.toml", "verify": "own.pub", "prove": "own.pub",
 	"recall": "--worker worker-1", "audit": "", "statement": "", "audit export": "-o new", "challenge": notCalled, // it first reads a statement
-	"rebuild deb": notCalled, "rebuild gotoolchain": notCalled, // they first download what others published
+	"rebuild": "1a2b3c4d", "rebuild deb": notCalled, "rebuild gotoolchain": notCalled, // they first download what others published
 	"account": "", "account grant": "alice 1", "account mint": "alice 1", "account burn": "alice 1", "account admit": "acme own.pub", "account open": "alice",
 	"account deposit": "alice 1 --reference r", "account transfer": "alice 1", "worker unstake": "worker-1",
 	"account payout": "1", "account payout list": "", "account payout cancel": "gv1234", "treasurer set": "own.pub", "treasurer list": "",

@@ -53,6 +53,30 @@ func TestManualPages(t *testing.T) {
 	}
 }
 
+// gavel --help begins with eight commands that exist.
+func TestHelpBeginsWithTheEverydayCommands(t *testing.T) {
+	_, out, _ := farmtest.Call(t.Context(), "--help")
+	first, _, _ := strings.Cut(out, "\n\n")
+	lines := strings.Split(first, "\n")
+	if len(lines) != 1+8 || lines[0] != "Everyday commands:" || !strings.HasPrefix(lines[2], "  submit ") {
+		t.Errorf("it begins with:\n%s", first)
+	}
+}
+
+func TestSubmitHelpBeginsWithOneScreen(t *testing.T) {
+	_, out, _ := farmtest.Call(t.Context(), "submit", "--help")
+	first, _, found := strings.Cut(out, "The whole manual follows")
+	if !found || strings.Count(first, "\n") > 22 || !strings.Contains(first, "DIR -- COMMAND") {
+		t.Fatalf("it begins with:\n%s", first)
+	}
+	submit, _, _ := commands.Root().Find([]string{"submit"})
+	for word := range strings.FieldsSeq(first) {
+		if name, ok := strings.CutPrefix(strings.TrimRight(word, ",;"), "--"); ok && name != "" && submit.Flags().Lookup(name) == nil {
+			t.Errorf("there is no flag %s", word)
+		}
+	}
+}
+
 // No line of any manual is wider than a terminal of the usual width.
 func TestManualsFitTheTerminal(t *testing.T) {
 	queue := commands.Root().Commands()

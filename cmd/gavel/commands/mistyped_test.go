@@ -140,7 +140,7 @@ func TestExpectTakesLists(t *testing.T) {
 	for _, c := range []struct {
 		outputs []string
 		says    string
-	}{{[]string{"tool"}, "the file has none of the outputs tool. It has 3 others"}, {[]string{"a/app", "b/app"}, "could be any of the outputs a/app, b/app"}} {
+	}{{[]string{"tool"}, "the file lists none of the build's outputs (tool). It lists 3 other files"}, {[]string{"a/app", "b/app"}, "matches several outputs, a/app, b/app"}} {
 		if got, err := read(c.outputs...)([]byte(good)); err == nil || !strings.Contains(err.Error(), c.says) {
 			t.Errorf("%v: %v, %v, want %q", c.outputs, got, err, c.says)
 		}

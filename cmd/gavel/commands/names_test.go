@@ -79,7 +79,7 @@ func TestTooLargeArguments(t *testing.T) {
 		{[]string{"lease", "bid", "--price", "1", "--last", "300"}, `invalid argument "300" for "--last" flag: want a whole number from 1 to 4`},
 		{[]string{"lease", "bid", "--price", "1", "--first", "3", "--last", "2"}, "--last 2 comes before --first 3"},
 		{[]string{"lease", "lend", "--to", "alice", "--periods", "5"}, "from 1 to 4"},
-		{[]string{"account", "mint", "alice", "99999999999999"}, "are too many: the most is 4611686018427.387904"},
+		{[]string{"account", "mint", "alice", "99999999999999"}, "are too many: the limit is 4611686018427.387904"},
 		{[]string{"account", "mint", "alice", "lots"}, "is not an amount"},
 		{[]string{"ticket", "buy", "100000000000"}, "you can buy 1 to 1000 at once"},
 		{[]string{"ticket", "buy", "0"}, "you can buy 1 to 1000 at once"},

@@ -48,7 +48,7 @@ func TestVaryTakesItsValueAfterEquals(t *testing.T) {
 		{[]string{"--vary", "hostname", "clock", "--", "make"}, "write --vary=hostname"},
 		{[]string{"--vary", "hostname,uid", "--", "make"}, "write --vary=hostname,uid"},
 		{[]string{"--vary", "clock", ".", "--", "make"}, "write --vary=clock"},
-		{[]string{"--vary", "hostnam", ".", "--", "make"}, `"hostnam" can not be varied`},
+		{[]string{"--vary", "hostnam", ".", "--", "make"}, `"hostnam" cannot be varied`},
 		{[]string{"--vary", "clock", "--", "make"}, "no farm"},
 		{[]string{"--vary=hostname", "clock", "--", "make"}, "no farm"},
 		{[]string{"--vary", ".", "--", "make"}, "no farm"},

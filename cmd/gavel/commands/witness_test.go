@@ -23,7 +23,7 @@ func TestWitnessIsAloneInItsDirectory(t *testing.T) {
 		t.Fatal(says)
 	}
 	witness := []string{"witness", "--dir", dir, "--name", "example.org/witness", "--key", key, "--genesis", filepath.Join(dir, "missing")}
-	if code, _, says := farmtest.Call(t.Context(), witness...); code != client.ExitUsage || !strings.Contains(says, "runs in "+dir+" already") {
+	if code, _, says := farmtest.Call(t.Context(), witness...); code != client.ExitUsage || !strings.Contains(says, "already running in "+dir) {
 		t.Errorf("exit status %d: %s", code, says)
 	}
 	if err := lock.Close(); err != nil {

@@ -14,7 +14,7 @@ func (s *Settings) checkCertificate() (err error) {
 		s.TLSCertificate, s.TLSKey = "", ""
 	}
 	if (s.TLSCertificate == "") != (s.TLSKey == "") {
-		return refusal.Malformed("--tls-certificate and --tls-key belong together: give both files, or --tls-certificate none")
+		return refusal.Malformed("--tls-certificate and --tls-key must be used together: give both files, or --tls-certificate none")
 	}
 	if s.TLSCertificate == "" {
 		return nil

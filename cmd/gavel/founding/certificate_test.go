@@ -22,7 +22,7 @@ func TestTheOperatorsCertificate(t *testing.T) {
 		want.TLSCertificate, want.TLSKey = certificate, key
 		return s.Resume("farm", want, func(flag string) bool { return given && strings.HasPrefix(flag, "tls-") })
 	}
-	for says, key := range map[string]string{"belong together": "", "lost.key": "lost.key"} {
+	for says, key := range map[string]string{"must be used together": "", "lost.key": "lost.key"} {
 		if err := resume("my.crt", key, true); err == nil || !strings.Contains(err.Error(), says) {
 			t.Errorf("key %q: %v", key, err)
 		}

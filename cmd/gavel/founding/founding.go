@@ -65,11 +65,11 @@ func ConfigName(node string) string {
 func CreateFarm(dir farmdir.Dir, s *Settings) error {
 	for _, stale := range []string{dir.Keys(), dir.Genesis()} {
 		if err := os.RemoveAll(stale); err != nil {
-			return fmt.Errorf("removing what an interrupted start left: %w", err)
+			return fmt.Errorf("removing the files of an interrupted start: %w", err)
 		}
 	}
 	if err := os.Mkdir(dir.Keys(), 0o700); err != nil {
-		return fmt.Errorf("making the farm's keys: %w", err)
+		return fmt.Errorf("generating the farm's keys: %w", err)
 	}
 	g, err := newGenesis(s)
 	if err != nil {
@@ -77,7 +77,7 @@ func CreateFarm(dir farmdir.Dir, s *Settings) error {
 	}
 	s.Secure = true
 	if err := foundFarm(dir, s, g); err != nil {
-		return fmt.Errorf("making the farm's genesis: %w", err)
+		return fmt.Errorf("creating the farm's genesis: %w", err)
 	}
 	return coordinator.WriteGenesis(dir.Genesis(), g)
 }
@@ -180,7 +180,7 @@ func newMember(dir farmdir.Dir, i int) (build.Coordinator, error) {
 // interrupted.
 func CheckNew(dir farmdir.Dir) error {
 	if there(dir.Node(ConfigName(MachineNode))) {
-		return refusal.Because(fmt.Errorf("%s has one coordinator of a farm of several machines: nothing was done. Start it with `%s`", dir, dir.Start()))
+		return refusal.Because(fmt.Errorf("%s is the directory of a coordinator in a multi-machine farm: nothing was done. Start that coordinator with `%s`", dir, dir.Start()))
 	}
 	entries, err := os.ReadDir(string(dir))
 	if err != nil {
@@ -189,7 +189,7 @@ func CheckNew(dir farmdir.Dir) error {
 	ours := []string{"keys", "genesis.bin", farmdir.LockName, farmdir.NodesLockName}
 	for _, e := range entries {
 		if !slices.Contains(ours, e.Name()) && !format.IsMark(e.Name()) && !strings.HasPrefix(e.Name(), ".genesis-") && !strings.HasPrefix(e.Name(), ".up.json-") {
-			return refusal.Because(fmt.Errorf("%s has no farm, but it contains %q: nothing was done. Name a new or empty directory with --dir", dir, e.Name()))
+			return refusal.Because(fmt.Errorf("%s is not empty (it contains %q) and is not a farm directory: nothing was done. Name a new or empty directory with --dir", dir, e.Name()))
 		}
 	}
 	return nil
@@ -253,7 +253,7 @@ func localKeys(d farmdir.Dir, s *Settings) (key, log string) {
 
 func writeConfig(d farmdir.Dir, node string, config any) error {
 	if err := os.Mkdir(d.Node(node), 0o700); err != nil && !errors.Is(err, fs.ErrExist) {
-		return fmt.Errorf("making the directory of %s: %w", node, err)
+		return fmt.Errorf("creating the directory of %s: %w", node, err)
 	}
 	return farmdir.WriteJSON(filepath.Join(d.Node(node), ConfigName(node)), config)
 }

@@ -80,7 +80,7 @@ func ownAddress() (string, error) {
 	if host := reachedAt(links, defaultLink(string(routes))); host != "" {
 		return host, nil
 	}
-	return "", refusal.Malformed("--listen with all addresses: this machine has no address that others can reach, only its own loopback. Connect it to a network, or name an address with --listen HOST:PORT")
+	return "", refusal.Malformed("--listen asks for all addresses, but this machine has only a loopback address, which others cannot reach. Connect it to a network, or name an address with --listen HOST:PORT")
 }
 
 // defaultLink returns the interface of the default route in /proc/net/route, or "".

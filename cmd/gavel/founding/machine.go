@@ -95,9 +95,9 @@ func storeDir(path string) (string, error) {
 	first, _, _ := strings.Cut(path, "/")
 	switch info, err := os.Stat(path); {
 	case strings.Contains(first, ":"):
-		return "", errors.New("a service begins with s3://, grpc:// or grpcs://. For a directory with a colon in its name, write ./ before it")
+		return "", errors.New("a storage service's address must begin with s3://, grpc:// or grpcs://. For a directory with a colon in its name, write ./ before it")
 	case first == "~":
-		return "", errors.New("the shell has not replaced the ~: give the whole path")
+		return "", errors.New("the shell has not expanded the ~: give the full path")
 	case err == nil && !info.IsDir():
 		return "", fmt.Errorf("%s is not a directory", path)
 	}
@@ -110,11 +110,11 @@ func (m *Machine) Keys(ctx context.Context) (*keys.Signer, *seal.PrivateKey, err
 	signing, sealing := m.Dir.Key(MachineNode), m.Dir.Key(sealName(MachineNode))
 	if !there(signing) {
 		if err := m.makeKeys(signing, sealing); err != nil {
-			return nil, nil, fmt.Errorf("making the coordinator's keys: %w", err)
+			return nil, nil, fmt.Errorf("generating the coordinator's keys: %w", err)
 		}
 	}
 	if !there(filepath.Join(m.Dir.Node(MachineNode), "raft")) {
-		return nil, nil, refusal.Because(fmt.Errorf("%s has the keys of a coordinator, but not its log, so it could vote twice: nothing was done. Remove that coordinator with gavel cluster remove, and join with an empty directory", m.Dir))
+		return nil, nil, refusal.Because(fmt.Errorf("%s has a coordinator's keys but not its log, so the coordinator could vote twice: nothing was done. Remove that coordinator with gavel cluster remove, and join with an empty directory", m.Dir))
 	}
 	key, err := keys.Load(ctx, signing)
 	if err != nil {
@@ -170,7 +170,7 @@ func (m *Machine) Found(ctx context.Context, private bool) (id build.ID, err err
 		err = cmp.Or(err, os.RemoveAll(stale))
 	}
 	if err != nil {
-		return id, fmt.Errorf("making the farm's directory: %w", err)
+		return id, fmt.Errorf("creating the farm directory: %w", err)
 	}
 	if id, err = m.writeGenesis(ctx, private); err != nil {
 		return id, err
@@ -211,7 +211,7 @@ func (m *Machine) writeGenesis(ctx context.Context, private bool) (id build.ID, 
 	public := sealKey.Public()
 	g.Simulated, g.Coordinators = false, []build.Coordinator{{ID: key.ID, Name: m.Name, Operator: m.Name, Key: key.Public, SealKey: public[:]}}
 	if err := foundFarm(m.Dir, s, g); err != nil {
-		return id, fmt.Errorf("making the farm's genesis: %w", err)
+		return id, fmt.Errorf("creating the farm's genesis: %w", err)
 	}
 	if _, err := raftfsm.New(g); err != nil {
 		return id, refusal.Because(fmt.Errorf("no farm was made: %w", err))

@@ -18,7 +18,7 @@ func (s *Settings) checkMetrics() error {
 	}
 	nodes := s.Coordinators + s.Workers
 	if _, text, _ := net.SplitHostPort(s.MetricsListen); !validPorts(text, nodes) {
-		return refusal.Malformed("--metrics-listen %q: each of the %d nodes has a port of its own, from this one on. Give a port from 1 to %d", s.MetricsListen, nodes, 65536-nodes)
+		return refusal.Malformed("--metrics-listen %q: the port is out of range, because the %d nodes need consecutive ports that start with it. Give a port from 1 to %d", s.MetricsListen, nodes, 65536-nodes)
 	}
 	return nil
 }

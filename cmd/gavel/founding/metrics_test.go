@@ -30,7 +30,7 @@ func TestMetricsAddresses(t *testing.T) {
 	if err := busy.CheckPorts(0); err == nil || !strings.Contains(err.Error(), "--metrics-listen") {
 		t.Errorf("a port that is taken: %v", err)
 	}
-	for address, says := range map[string]string{"127.0.0.1:0": "a port of its own", "127.0.0.1:65530": "a port of its own", "0.0.0.0:9300": "metrics_remote", "9300": "HOST:PORT"} {
+	for address, says := range map[string]string{"127.0.0.1:0": "consecutive ports", "127.0.0.1:65530": "consecutive ports", "0.0.0.0:9300": "metrics_remote", "9300": "HOST:PORT"} {
 		s := &Settings{Coordinators: 3, Workers: 8, Sandbox: worker.SandboxNative, Listen: "127.0.0.1:7300", MetricsListen: address}
 		if err := s.Validate(); err == nil || !strings.Contains(err.Error(), says) {
 			t.Errorf("%s: %v", address, err)

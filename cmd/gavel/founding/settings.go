@@ -105,11 +105,11 @@ func (s *Settings) Validate() error {
 	}
 	for _, kind := range s.sandboxes() {
 		if !slices.Contains(worker.Sandboxes, kind) {
-			return refusal.Malformed("--sandbox %q: the kinds are %s", kind, strings.Join(worker.Sandboxes, ", "))
+			return refusal.Malformed("--sandbox %q: want one of %s", kind, strings.Join(worker.Sandboxes, ", "))
 		}
 	}
 	if s.Runtime != "" && !slices.ContainsFunc(s.sandboxes(), func(kind string) bool { return kind != worker.SandboxNative }) {
-		return refusal.Malformed("--runtime %s: only the sandboxes docker and oci use one", s.Runtime)
+		return refusal.Malformed("--runtime %s: only the docker and oci sandboxes use a runtime", s.Runtime)
 	}
 	if s.Runtime != "" && slices.Contains(s.sandboxes(), worker.SandboxOCI) {
 		if _, err := exec.LookPath(s.Runtime); err != nil {
@@ -138,26 +138,26 @@ func (s *Settings) Validate() error {
 		return err
 	}
 	if !s.Private && s.VerifyPPM != 0 {
-		return refusal.Malformed("--verify is for --private: in a farm with prices each requester says how often others build again (gavel submit --verify, gavel proxy --verify)")
+		return refusal.Malformed("--verify needs --private: in a farm with prices, each requester chooses the share of builds to verify (gavel submit --verify, gavel proxy --verify)")
 	}
 	if !s.Private && s.TestsOnce {
-		return refusal.Malformed("--tests is for --private: in a farm with prices each requester says whether tests run again (gavel proxy --tests, gavel keys token --tests)")
+		return refusal.Malformed("--tests needs --private: in a farm with prices, each requester chooses whether tests run again (gavel proxy --tests, gavel keys token --tests)")
 	}
 	if !s.Private && s.Early {
-		return refusal.Malformed("--early is for --private: where strangers build, nobody gets a result before the verdict")
+		return refusal.Malformed("--early needs --private: a farm with untrusted workers delivers results only after they are verified")
 	}
 	if !s.Private && s.Direct {
-		return refusal.Malformed("--direct is for --private: where strangers build, nobody gets a result before the verdict")
+		return refusal.Malformed("--direct needs --private: a farm with untrusted workers delivers results only after they are verified")
 	}
 	if s.Private && s.FinishedPrice != nil {
 		return refusal.Malformed("--finished-price has no effect with --private, because a private farm has no prices: leave it out")
 	}
 	for n, kind := range s.Misbehave {
 		if n < 1 || n > s.Workers {
-			return refusal.Malformed("--misbehave %d=%s: the workers are numbered 1 to %d", n, kind, s.Workers)
+			return refusal.Malformed("--misbehave %d=%s: there is no such worker; the workers are numbered 1 to %d", n, kind, s.Workers)
 		}
 		if !slices.Contains(cheat.Kinds, kind) {
-			return refusal.Malformed("--misbehave %d=%s: the kinds are %s", n, kind, strings.Join(cheat.Kinds, ", "))
+			return refusal.Malformed("--misbehave %d=%s: unknown kind; the kinds are %s", n, kind, strings.Join(cheat.Kinds, ", "))
 		}
 	}
 	return nil
@@ -326,7 +326,7 @@ func (s *Settings) parseListen() (host string, port int, err error) {
 		return "", 0, refusal.Malformed("--listen %q: want HOST:PORT, such as 192.0.2.1:7300", s.Listen)
 	}
 	if port+200+s.Coordinators > 65535 {
-		return "", 0, refusal.Malformed("--listen %q: want HOST:PORT. Raft and the log use ports up to %d higher, so give a lower port", s.Listen, 200+s.Coordinators)
+		return "", 0, refusal.Malformed("--listen %q: the port is too high, because Raft and the log use ports up to %d above it. Give HOST:PORT with a lower port", s.Listen, 200+s.Coordinators)
 	}
 	if host == "" {
 		host = "127.0.0.1"
@@ -360,7 +360,7 @@ func (s *Settings) pickPorts() error {
 			}
 		}
 	}
-	return fmt.Errorf("no %d ports are free on %s", 3*s.Coordinators, s.Host)
+	return fmt.Errorf("cannot find %d free ports on %s", 3*s.Coordinators, s.Host)
 }
 
 func isFree(address string) error {
@@ -380,9 +380,9 @@ const PortPatience = 3 * time.Second
 // cannotListen says why an address cannot be used, and which flag chooses another.
 func cannotListen(address string, err error, flag string) error {
 	if errors.Is(err, syscall.EADDRNOTAVAIL) {
-		return refusal.Because(fmt.Errorf("cannot listen on %s, because this machine does not have that address. Nothing was started. Give one of its own with %s", address, flag))
+		return refusal.Because(fmt.Errorf("cannot listen on %s, because this machine does not have that address. Nothing was started. Give an address of this machine with %s", address, flag))
 	}
-	return refusal.Because(fmt.Errorf("cannot listen on %s: %w. Nothing was started. Stop the program that uses this port, or choose others with %s", address, rootCause(err), flag))
+	return refusal.Because(fmt.Errorf("cannot listen on %s: %w. Nothing was started. Stop the program that uses this port, or choose other ports with %s", address, rootCause(err), flag))
 }
 
 // CheckPorts returns an error if another program listens on one of the ports.

@@ -27,10 +27,10 @@ func (s *Settings) checkTreasurer() error {
 	case s.Treasurer == "" || s.Treasurer == newTreasurer && s.Treasury != build.TreasuryBurn.String():
 		return nil
 	case s.Treasury == build.TreasuryBurn.String():
-		return refusal.Malformed("--treasury burn would destroy credits for which a bank holds money: with --treasurer give keep or smooth")
+		return refusal.Malformed("--treasury burn would destroy credits for which a bank holds money: with --treasurer, use --treasury keep or smooth")
 	}
 	if _, err := books.ReadPublicKey(s.Treasurer); err != nil {
-		return refusal.Malformed("--treasurer wants the file of a public key, or the word new: %v", err)
+		return refusal.Malformed("--treasurer must be a public key file, or the word new: %v", err)
 	}
 	return nil
 }
@@ -62,7 +62,7 @@ func (s *Settings) keepsTreasurer(dir farmdir.Dir, want string) error {
 	if want == "" || s.HasTreasurer && (want == newTreasurer || !foundedWithout(dir, want)) {
 		return nil
 	}
-	return refusal.Because(fmt.Errorf("the farm in %s was not made with this --treasurer: nothing was done. Leave the flag out. gavel treasurer set names another treasurer, or the first of a farm that has minted nothing", dir))
+	return refusal.Because(fmt.Errorf("the farm in %s was not made with this --treasurer: nothing was done. Leave the flag out. Use gavel treasurer set to replace the treasurer, or to add one to a farm that has minted no credits", dir))
 }
 
 // foundedWithout reports whether a file has a key that the genesis lacks.

@@ -71,9 +71,9 @@ beyond the loan goes to --payee.`,
 			case !reusable && slices.ContainsFunc([]string{"at-once", "wait", "forget-after", "payee"}, given):
 				return cli.Usage("--at-once, --wait, --forget-after and --payee are for a reusable invitation: add --reusable")
 			case min(reuse.Wait, reuse.ForgetAfter) < time.Second || max(reuse.Wait, reuse.ForgetAfter) > 24*time.Hour:
-				return cli.Usage("--wait and --forget-after want 1s to 24h")
+				return cli.Usage("--wait and --forget-after must be between 1s and 24h")
 			case worker && o.Operator == "":
-				return cli.Usage("a worker belongs to an operator: give --operator NAME")
+				return cli.Usage("the worker's operator is missing: give --operator NAME")
 			case worker:
 				o.Role = escrow.Worker
 			case o.Stake != nil || o.Sponsor != "" || o.Pool != "":
@@ -128,7 +128,7 @@ beyond the loan goes to --payee.`,
 func revokeInvitation(ctx context.Context, c *cobra.Command, farm, key, text string) error {
 	for _, name := range []string{"expires", "worker", "operator", "pool", "stake", "sponsor", "reusable", "at-once", "wait", "forget-after", "payee"} {
 		if c.Flags().Changed(name) {
-			return cli.Usage("--revoke makes no invitation: leave --%s out", name)
+			return cli.Usage("--revoke does not create an invitation: leave --%s out", name)
 		}
 	}
 	v, err := invitation.Parse(bare(text), escrow.Worker)

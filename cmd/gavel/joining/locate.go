@@ -24,7 +24,7 @@ func LocateWorker(farm, key, name string) (*access.Place, string, error) {
 		return at, at.Dir.Key(name), nil
 	}
 	if os.Getenv(access.KeyVariable) == "" {
-		return nil, "", cli.Usage("%s has no key of a worker %s: give its key with --key, or look for its name with gavel worker list. A worker that has joined has its key on its own machine", at.Dir.Keys(), name)
+		return nil, "", cli.Usage("%s has no key for the worker %s: give the key with --key, or check the name with gavel worker list. A worker that joined by invitation keeps its key on its own machine", at.Dir.Keys(), name)
 	}
 	return at, "", nil
 }

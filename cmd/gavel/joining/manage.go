@@ -40,7 +40,7 @@ func Manage(ctx context.Context, term *cli.Terminal, farm, key, name string, act
 	}
 	if err := f.AwaitUnneeded(ctx, id, func(n int) { term.Say("%s is still needed for %s", name, words.Count(n, "build")) }); err != nil {
 		if ctx.Err() != nil {
-			return fmt.Errorf("stopped waiting. %s takes no new work, and ends what it has", name)
+			return fmt.Errorf("stopped waiting. %s takes no new work and finishes its running builds", name)
 		}
 		return err
 	}

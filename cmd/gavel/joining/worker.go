@@ -151,7 +151,7 @@ func (n *newcomer) join(ctx context.Context, term *cli.Terminal, v *invitation.I
 			term.Say("pool %s is private, so --price has no effect", v.Pool)
 		}
 		if err := farmdir.WriteJSON(path, c); err != nil {
-			return fmt.Errorf("%s has joined, but has no configuration: %w. Run this command again", c.Name, err)
+			return fmt.Errorf("%s has joined, but its configuration could not be written: %w. Run this command again", c.Name, err)
 		}
 		term.Say("%s has joined farm %x, in pool %s under operator %s", c.Name, v.Cluster[:4], v.Pool, v.Operator)
 		if v.Stake > 0 {

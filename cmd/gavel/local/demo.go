@@ -103,14 +103,14 @@ Exit status:
 func (f *demoFlags) root() (string, error) {
 	switch {
 	case f.sandbox == worker.SandboxDocker && f.image == "":
-		return "", cli.Usage("--sandbox docker needs an image: give --image sha256:…, such as testdata/images/debian.sh --go prints")
+		return "", cli.Usage("--sandbox docker needs an image: give --image sha256:…; testdata/images/debian.sh --go makes one and prints its digest")
 	case f.sandbox != worker.SandboxDocker && f.image != "":
-		return "", cli.Usage("--image %s: only --sandbox docker builds in images", f.image)
+		return "", cli.Usage("--image %s: the demo uses an image only with --sandbox docker", f.image)
 	case f.image == "":
 		return "host", nil
 	}
 	if !sandbox.ValidRoot(f.image) || f.image == sandbox.HostRoot {
-		return "", cli.Usage("--image %q: give the image's digest, sha256:…, as docker image inspect -f '{{.Id}}' prints it. The farm of the demo is new and knows no names of images", f.image)
+		return "", cli.Usage("--image %q: give the image's digest, sha256:…, as docker image inspect -f '{{.Id}}' prints it. The demo's farm is new and has no image names", f.image)
 	}
 	return f.image, nil
 }
@@ -131,7 +131,7 @@ func demo(ctx context.Context, term *cli.Terminal, f *demoFlags) (err error) {
 	if err != nil {
 		return err
 	}
-	ctx, cancel := context.WithTimeoutCause(ctx, DemoPatience, fmt.Errorf("the demo was not finished after %v", DemoPatience))
+	ctx, cancel := context.WithTimeoutCause(ctx, DemoPatience, fmt.Errorf("the demo did not finish within %v", DemoPatience))
 	defer cancel()
 	d := &demonstration{began: time.Now(), root: root, screen: newScreen(term, f.json)}
 	d.story = newStory(d.screen)
@@ -168,7 +168,7 @@ func stopped(ctx context.Context, err error) error {
 	if ctx.Err() == nil {
 		return err
 	}
-	return fmt.Errorf("the demo was stopped before its end, and its farm too: %w", context.Cause(ctx))
+	return fmt.Errorf("the demo and its farm were stopped early: %w", context.Cause(ctx))
 }
 
 // startFarm starts the farm and returns when it accepts builds. The forger's stake covers the
@@ -183,7 +183,7 @@ func (d *demonstration) startFarm(ctx context.Context, sandbox string) (*upFarm,
 		Misbehave: map[int]string{demoForger: cheat.Forge}, Stake: map[int]worker.Amount{demoForger: worker.Amount(stake)},
 	}
 	d.screen.heading("A farm on this machine")
-	d.screen.step("nodes", "%d coordinators and %d workers; each is a process of its own and belongs to another operator", demoCoordinators, demoWorkers)
+	d.screen.step("nodes", "%d coordinators and %d workers; each is a process that plays a separate operator", demoCoordinators, demoWorkers)
 	d.screen.step("prices", "%s asks for %s credits a build, the next for a little more, up to %s for %s", founding.WorkerName(1), askOf(d.place.farm, s, 1), askOf(d.place.farm, s, demoForger-1), founding.WorkerName(demoForger-1))
 	d.screen.step("cheat", "%s forges every build that it wins. To win, it asks for a tenth of its price. Its stake is %s", founding.WorkerName(demoForger), stake)
 	up, err := openFarm(d.place.farm, s, func(string) bool { return false }, d.screen.warn)
@@ -286,8 +286,13 @@ func (d *demonstration) conclude(ctx context.Context, builds []*demoBuild, out i
 	}
 	s := newDemoSummary(builds, ledger, audited.Clean(), time.Since(d.began))
 	broken := append(s.broken(builds), proof.broken()...)
-	s.write(d.screen, builds, ledger, broken)
-	proof.write(d.screen)
+	if d.screen.width > 0 { // the last screen of a terminal has the result
+		proof.write(d.screen)
+		s.write(d.screen, builds, ledger, broken)
+	} else {
+		s.write(d.screen, builds, ledger, broken)
+		proof.write(d.screen)
+	}
 	if asJSON {
 		if err := s.encode(out); err != nil {
 			return err

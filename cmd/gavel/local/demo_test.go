@@ -17,6 +17,7 @@ import (
 
 	"gavel/api/client"
 	gavelv1 "gavel/api/gavel/v1"
+	"gavel/cmd/gavel/cli"
 	"gavel/cmd/gavel/market"
 	"gavel/internal/testkit/files"
 	"gavel/raftfsm/build"
@@ -79,6 +80,9 @@ func goodLedger() *market.LedgerReport {
 func tellAll(t testing.TB, nth int, colour bool) string {
 	var out bytes.Buffer
 	s := &screen{w: &out, colour: colour, live: colour}
+	if colour {
+		s.width = cli.UsualColumns
+	}
 	story := newStory(s)
 	names, views := recorded(t)
 	builds := doneBuilds(t)
@@ -101,6 +105,16 @@ func tellAll(t testing.TB, nth int, colour bool) string {
 func TestDemoStoryGolden(t *testing.T) {
 	files.Golden(t, "demo/plain.txt", []byte(tellAll(t, 1, false)))
 	files.Golden(t, "demo/colour.txt", []byte(tellAll(t, 1, true)))
+}
+
+// No line of the story is wider than the terminal, which would break a word. The summary's table fits itself.
+func TestDemoStoryFitsTheTerminal(t *testing.T) {
+	story, _, _ := strings.Cut(tellAll(t, 1, true), "Summary")
+	for _, line := range strings.FieldsFunc(strings.ReplaceAll(story, "\x1b[K", ""), func(r rune) bool { return r == '\r' || r == '\n' }) {
+		if n := cli.ShownWidth(line); n > cli.UsualColumns {
+			t.Errorf("a line of %d columns: %q", n, line)
+		}
+	}
 }
 
 // A slow reader misses some views of a build. At the end it was told the same, except that
@@ -253,7 +267,7 @@ func TestDemoFlags(t *testing.T) {
 func TestDemoWraps(t *testing.T) {
 	long := strings.Repeat("wörter ", 40)
 	for _, text := range []string{"", "short", long, strings.Repeat("x", 300)} {
-		lines := wrap(text)
+		lines := new(screen).wrap(text)
 		if strings.Join(lines, " ") != text {
 			t.Errorf("%q was wrapped into %q", text, lines)
 		}

@@ -37,7 +37,7 @@ func (d *demonstration) audit(ctx context.Context, builds int) (*audit.Report, e
 			return report, nil
 		}
 		if time.Now().After(deadline) {
-			return nil, fmt.Errorf("the log shows %d of %d builds after %v", report.Builds+report.Undelivered, builds, demoAuditPatience)
+			return nil, fmt.Errorf("the log shows only %d of %d builds after %v", report.Builds+report.Undelivered, builds, demoAuditPatience)
 		}
 		if !retry.Pause(ctx, 250*time.Millisecond) {
 			return nil, errors.Join(errors.New("the audit was interrupted"), ctx.Err())

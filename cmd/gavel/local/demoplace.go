@@ -37,7 +37,7 @@ type demoPlace struct {
 func newDemoPlace(f *demoFlags) (*demoPlace, error) {
 	scratch, err := os.MkdirTemp("", "gavel-demo-")
 	if err != nil {
-		return nil, fmt.Errorf("making a temporary directory: %w. Nothing was started. Set TMPDIR to a directory with room for 500 MB", err)
+		return nil, fmt.Errorf("creating a temporary directory: %w. Nothing was started. Set TMPDIR to a directory with room for 500 MB", err)
 	}
 	p := &demoPlace{scratch: scratch, farm: farmdir.Dir(filepath.Join(scratch, "farm")), keep: f.keep}
 	// Commands in a sandbox run as another user, who must be able to enter the directory.

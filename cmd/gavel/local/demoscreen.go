@@ -6,7 +6,6 @@ import (
 	"os"
 	"strings"
 	"sync"
-	"unicode/utf8"
 
 	"gavel/cmd/gavel/cli"
 )
@@ -17,6 +16,7 @@ type screen struct {
 	w      io.Writer
 	colour bool
 	live   bool // a line may be written over
+	width  int  // of the terminal; 0 for a pipe
 
 	mu    sync.Mutex
 	shown bool // the last line is one that will be replaced
@@ -29,7 +29,7 @@ func newScreen(term *cli.Terminal, asJSON bool) *screen {
 		w = term.Err
 	}
 	live := cli.IsTerminal(w) && os.Getenv("TERM") != "dumb"
-	return &screen{w: w, colour: live && os.Getenv("NO_COLOR") == "", live: live}
+	return &screen{w: w, colour: live && os.Getenv("NO_COLOR") == "", live: live, width: cli.Columns(w)}
 }
 
 // labelWidth is that of the longest label.
@@ -48,7 +48,7 @@ func (s *screen) line(text string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.clear()
-	fmt.Fprintln(s.w, strings.TrimRight(text, " "))
+	fmt.Fprintln(s.w, cli.Fit(strings.TrimRight(text, " "), s.width))
 }
 
 // clear removes the line that can be replaced. The caller holds mu.
@@ -67,6 +67,9 @@ func (s *screen) passing(text string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.clear()
+	if lines := s.wrap(text); len(lines) > 1 { // only one line can be replaced
+		text = lines[0]
+	}
 	fmt.Fprintf(s.w, "  %*s  %s", labelWidth, "", s.paint(cli.Dim, text))
 	s.shown = true
 }
@@ -82,7 +85,7 @@ func (s *screen) step(label, format string, args ...any) {
 }
 
 func (s *screen) painted(colour, label, text string) {
-	for i, line := range wrap(text) {
+	for i, line := range s.wrap(text) {
 		if i > 0 {
 			label = ""
 		}
@@ -92,25 +95,28 @@ func (s *screen) painted(colour, label, text string) {
 
 // because explains the step above it.
 func (s *screen) because(text string) {
-	for _, line := range wrap(text) {
+	for _, line := range s.wrap(text) {
 		s.painted("", "", s.paint(cli.Dim, line))
 	}
 }
 
-// textWidth is that of a line beside its label.
+// textWidth is the most that a line has beside its label.
 const textWidth = 100
 
-// wrap breaks text between words.
-func wrap(text string) (lines []string) {
-	for utf8.RuneCountInString(text) > textWidth {
-		at := strings.LastIndexByte(string([]rune(text)[:textWidth+1]), ' ')
-		if at <= 0 || strings.TrimSpace(text[:at]) == "" {
-			break
-		}
-		lines = append(lines, text[:at])
-		text = text[at+1:]
+// wrap breaks text between words, to fit beside a label.
+func (s *screen) wrap(text string) (lines []string) {
+	room := textWidth
+	if s.width > 0 {
+		room = min(room, s.width-labelWidth-4)
 	}
-	return append(lines, text)
+	for i, word := range strings.Split(text, " ") {
+		if last := len(lines) - 1; i > 0 && (strings.TrimSpace(lines[last]) == "" || cli.ShownWidth(lines[last]+" "+word) <= room) {
+			lines[last] += " " + word
+		} else {
+			lines = append(lines, word)
+		}
+	}
+	return lines
 }
 
 // warn reports something that should not have happened.

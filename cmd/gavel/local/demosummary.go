@@ -12,6 +12,7 @@ import (
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/cmd/gavel/cli"
 	"gavel/cmd/gavel/founding"
+	"gavel/cmd/gavel/internal/table"
 	"gavel/cmd/gavel/market"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/escrow"
@@ -142,21 +143,17 @@ func cost(b *gavelv1.Build) (sum int64) {
 // write shows the summary.
 func (s *demoSummary) write(to *screen, builds []*demoBuild, ledger *market.LedgerReport, broken []string) {
 	to.heading("Summary")
-	rows := [][]string{{"build", "verdict", "winner", "price → paid", "cost", "rebuilt by", "time"}}
+	t := table.New("  build", "verdict", "winner", "price → paid", "cost", "rebuilt by", "time")
+	t.Columns[5].Optional = true
 	for _, b := range builds {
 		var validators []string
 		for _, v := range b.report.Validators {
 			validators = append(validators, v.Worker)
 		}
-		rows = append(rows, []string{b.name, b.report.Verdict, b.report.Winner, escrow.Credits(b.view.Price).String() + " → " + escrow.Credits(b.view.Payment).String(),
-			escrow.Credits(cost(b.view)).String(), strings.Join(validators, ", "), fmt.Sprintf("%.1f s", b.took.Seconds())})
+		t.Row(table.Cell{Text: "  " + b.name, Shown: b.name}, b.report.Verdict, b.report.Winner, escrow.Credits(b.view.Price).String()+" → "+escrow.Credits(b.view.Payment).String(),
+			escrow.Credits(cost(b.view)).String(), strings.Join(validators, ", "), fmt.Sprintf("%.1f s", b.took.Seconds()))
 	}
-	for i, row := range table(rows) {
-		if i == 0 {
-			row = to.paint(cli.Dim, row)
-		}
-		to.line("  " + row)
-	}
+	_ = t.Print(&cli.Terminal{Out: to.w}) // the exit status says how the demo went
 	to.line("")
 	to.line("  slashed: " + to.paint(cli.Red, enumerate(s.Slashed)))
 	sum := fmt.Sprintf("%s credits on all accounts = %s minted − %s burned", escrow.Credits(ledger.Total), escrow.Credits(ledger.Minted), escrow.Credits(ledger.Burned))
@@ -174,23 +171,4 @@ func (s *demoSummary) write(to *screen, builds []*demoBuild, ledger *market.Ledg
 	for _, what := range broken {
 		to.line("  " + to.paint(cli.Red, "NOT AS PROMISED") + "  " + what)
 	}
-}
-
-// table aligns columns; widths count characters.
-func table(rows [][]string) []string {
-	widths := make([]int, len(rows[0]))
-	for _, row := range rows {
-		for i, cell := range row {
-			widths[i] = max(widths[i], len([]rune(cell)))
-		}
-	}
-	var lines []string
-	for _, row := range rows {
-		var line strings.Builder
-		for i, cell := range row {
-			line.WriteString(cell + spaces(widths[i]-len([]rune(cell))+2))
-		}
-		lines = append(lines, strings.TrimRight(line.String(), " "))
-	}
-	return lines
 }

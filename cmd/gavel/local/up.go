@@ -31,7 +31,7 @@ func UpCommand() *cobra.Command {
 	c := &cobra.Command{
 		Use:   "up --dir D",
 		Short: "start a farm on this machine",
-		Long: `Starts a farm on this machine and runs until you stop it with Ctrl-C or SIGTERM.
+		Long: `Starts a farm on this machine and runs until Ctrl-C, SIGTERM or gavel down.
 When it prints "ready HOST:PORT", the farm takes builds. The line before it, on
 standard error, has the address at which a browser shows the farm.
 
@@ -117,7 +117,7 @@ says which it is. It looks again at each start.
 		Args: cli.Wants(),
 		RunE: cli.Action(func(ctx context.Context, c *cobra.Command, _ []string) error {
 			if dir == "" {
-				return cli.Usage("where should the farm be? Give --dir D, a directory that is new or empty, or has a farm")
+				return cli.Usage("the farm's directory is missing: give --dir D. It must be new or empty, or hold an existing farm")
 			}
 			var err error
 			if s.Misbehave, err = parseMisbehave(misbehave); err != nil {
@@ -152,7 +152,7 @@ says which it is. It looks again at each start.
 	f.Var(cli.Tests(&s.TestsOnce), "tests", "with --private: once, so that nobody runs a test of Bazel again, or verify")
 	f.StringVar(&verify, "verify", "100%", "with --private: the chance that others build an action of Bazel again, such as 5%")
 	f.BoolVar(&s.Early, "early", false, "with --private: give Bazel each result before others have built it again")
-	f.BoolVar(&s.Direct, "direct", false, "with --private: as --early, and have idle workers run short actions at once")
+	f.BoolVar(&s.Direct, "direct", false, "with --private: as --early, and idle workers run short actions at once")
 	f.BoolVar(&s.Mirror, "mirror", false, "in a new farm: give each coordinator its own copy of large files too, in place of hard links")
 	f.StringVar(&s.Listen, "listen", "127.0.0.1:7300", "`HOST:PORT` of the first coordinator; 0.0.0.0 stands for all addresses of this machine")
 	f.StringVar(&s.TLSCertificate, "tls-certificate", "", "the PEM `FILE` with your certificate and its chain, for Bazel on other machines")

@@ -83,7 +83,7 @@ func openFarm(dir farmdir.Dir, want *founding.Settings, given func(flag string) 
 		}
 	}
 	if err := os.MkdirAll(string(dir), 0o755); err != nil {
-		return nil, cli.Refused(fmt.Errorf("making the farm's directory: %w. Nothing was started. Name another with --dir", err))
+		return nil, cli.Refused(fmt.Errorf("creating the farm directory: %w. Nothing was started. Name another directory with --dir", err))
 	}
 	f := &upFarm{dir: dir, say: say}
 	defer func() {
@@ -151,7 +151,7 @@ func (f *upFarm) closeRooms() error {
 			err = os.Chmod(room, 0o700)
 		}
 		if err != nil && !errors.Is(err, fs.ErrPermission) { // only its owner can close a directory of another user
-			return fmt.Errorf("closing the farm's directories to other users: %w", err)
+			return fmt.Errorf("making the farm's directories private: %w", err)
 		}
 	}
 	return nil
@@ -164,7 +164,7 @@ func (f *upFarm) takeLocks() (err error) {
 		return cli.Refused(fmt.Errorf("locking the farm's directory: %w. Nothing was started", err))
 	}
 	if err := unix.Flock(int(f.lock.Fd()), unix.LOCK_EX|unix.LOCK_NB); err != nil {
-		return cli.Refused(fmt.Errorf("the farm in %s is up already: nothing was started. Use it with --farm %s, or stop the `gavel up` that runs it", f.dir, f.dir))
+		return cli.Refused(fmt.Errorf("the farm in %s is up already: nothing was started. Use it with --farm %s, or stop it with `gavel down --dir %[2]s`", f.dir, f.dir))
 	}
 	if f.nodesLock, err = os.OpenFile(filepath.Join(string(f.dir), farmdir.NodesLockName), os.O_RDWR|os.O_CREATE, 0o600); err != nil {
 		return fmt.Errorf("locking the farm's nodes: %w", err)
@@ -174,7 +174,7 @@ func (f *upFarm) takeLocks() (err error) {
 			return nil
 		}
 		if time.Now().After(deadline) {
-			return cli.Refused(fmt.Errorf("nodes of an earlier `gavel up` in %s still run: nothing was started. Their pids are in %s; stop them and try again", f.dir, f.dir.File()))
+			return cli.Refused(fmt.Errorf("nodes of an earlier `gavel up` in %s are still running: nothing was started. Their pids are in %s; stop them and try again", f.dir, f.dir.File()))
 		}
 	}
 }
@@ -292,7 +292,7 @@ func (f *upFarm) waitReady(ctx context.Context) error {
 					return
 				}
 				if !f.doesWithout(p) {
-					cancel(fmt.Errorf("%s ended while the farm was starting (%s). What was there before is safe in %s. The end of its log:\n%s", p.Name, p.how(), f.dir, f.lastWords(p)))
+					cancel(fmt.Errorf("%s ended while the farm was starting (%s). The farm's earlier data is safe in %s. The node's log ends with:\n%s", p.Name, p.how(), f.dir, f.lastWords(p)))
 					return
 				}
 				f.say("%s ended (%s): the farm starts without it. The end of its log:\n%s", p.Name, p.how(), f.lastWords(p))

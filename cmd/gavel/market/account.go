@@ -7,7 +7,6 @@ import (
 	"encoding/json"
 	"fmt"
 	"slices"
-	"text/tabwriter"
 
 	"github.com/spf13/cobra"
 
@@ -15,6 +14,7 @@ import (
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/api/refusal"
 	"gavel/cmd/gavel/cli"
+	"gavel/cmd/gavel/internal/table"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/escrow"
 )
@@ -150,12 +150,13 @@ has an account too, its escrow, until it has settled.`,
 }
 
 func (r *LedgerReport) write(term *cli.Terminal, currency string) error {
-	w := tabwriter.NewWriter(term.Out, 0, 0, 2, ' ', tabwriter.AlignRight)
-	fmt.Fprint(w, "account\trole\tavailable\theld\tstake\t\n")
+	t := &table.Table{PipedRight: true, Columns: []table.Column{
+		{Title: "account"}, {Title: "role"}, {Title: "available", Right: true}, {Title: "held", Right: true}, {Title: "stake", Right: true},
+	}}
 	for _, a := range r.Accounts {
-		fmt.Fprintf(w, "%s\t%s\t%s\t%s\t%s\t\n", a.Name, a.Role, escrow.Credits(a.Available), escrow.Credits(a.Held), escrow.Credits(a.Stake))
+		t.Row(a.Name, a.Role, escrow.Credits(a.Available), escrow.Credits(a.Held), escrow.Credits(a.Stake))
 	}
-	if err := w.Flush(); err != nil {
+	if err := t.Print(term); err != nil {
 		return err
 	}
 	for _, a := range r.Accounts {
@@ -170,7 +171,7 @@ func (r *LedgerReport) write(term *cli.Terminal, currency string) error {
 	}
 	term.Print("total %s %s = %s %s - %s %s", escrow.Credits(r.Total), currency, in, escrow.Credits(r.Minted), out, escrow.Credits(r.Burned))
 	if !r.Balanced() {
-		return fmt.Errorf("the accounts do not balance: the farm has an error. Keep its directory as it is, and report this")
+		return fmt.Errorf("the accounts do not balance, which is a bug in the farm. Leave the farm directory unchanged, and report this error")
 	}
 	return nil
 }
@@ -226,5 +227,5 @@ func findAccount(ctx context.Context, f *client.Farm, name, undone string) ([32]
 			return [32]byte(a.Id), nil
 		}
 	}
-	return [32]byte{}, cli.Refused(fmt.Errorf("there is no account %q: %s. `gavel account` lists them", name, undone))
+	return [32]byte{}, cli.Refused(fmt.Errorf("there is no account %q: %s. `gavel account` lists the accounts", name, undone))
 }

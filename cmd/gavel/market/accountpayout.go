@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"slices"
 	"strings"
-	"text/tabwriter"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -13,7 +12,9 @@ import (
 	"gavel/api/client"
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/cmd/gavel/cli"
+	"gavel/cmd/gavel/internal/table"
 	"gavel/internal/books"
+	"gavel/internal/shortid"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/escrow"
 )
@@ -111,15 +112,14 @@ func writePayouts(term *cli.Terminal, own *gavelv1.BooksResponse, asJSON bool) e
 		term.Say("there are no payouts to show")
 		return nil
 	}
-	w := tabwriter.NewWriter(term.Out, 0, 0, 2, ' ', 0)
-	fmt.Fprint(w, "payout\taccount\tcredits\tasked\tstate\n")
+	t := table.New("payout", "account", "credits", "asked", "state")
 	for _, p := range list {
 		if p.Waits != "" {
 			p.State += ": " + p.Waits
 		}
-		fmt.Fprintf(w, "%s\t%s\t%s\t%s\t%s\n", cli.Visible(p.Reference), cli.Visible(p.Account), escrow.Credits(p.Amount), p.Asked.Format(time.RFC3339), cli.Visible(p.State))
+		t.Row(p.Reference, p.Account, escrow.Credits(p.Amount), table.Cell{Text: p.Asked.Format(time.RFC3339), Shown: table.Age(p.Asked) + " ago"}, p.State)
 	}
-	return w.Flush()
+	return t.Print(term)
 }
 
 // leastReference is how much of a payout's reference must be given.
@@ -129,14 +129,20 @@ const leastReference = 6
 func stepPayout(ctx context.Context, term *cli.Terminal, f *client.Farm, own *gavelv1.BooksResponse, name string, to build.PayoutState, asJSON bool) error {
 	found := slices.DeleteFunc(own.Payouts, func(p *gavelv1.Payout) bool { return !strings.HasPrefix(p.Reference, strings.ToLower(name)) })
 	switch {
-	case len(name) < leastReference || len(found) > 1:
-		return cli.Usage("%q is too short to name one payout: give its whole reference", name)
+	case len(name) < leastReference:
+		return cli.Usage("%q is too short to identify a payout: give the whole reference", name)
+	case len(found) > 1:
+		var candidates []string
+		for _, p := range found {
+			candidates = append(candidates, fmt.Sprintf("%s  %s to %s", p.Reference, escrow.Credits(p.Amount), p.Name))
+		}
+		return cli.Refused(shortid.Ambiguous("payouts", name, candidates))
 	case len(found) == 0:
 		return cli.Refused(fmt.Errorf("%s has no open payout %q: nothing was changed. It may have ended already; gavel account payout list shows the open ones", own.Name, name))
 	}
 	p := found[0]
 	if to == build.PayoutSent && p.State == to.String() {
-		return cli.Refused(fmt.Errorf("payout %s was sent before: look at the bank whether it is paid, before you pay it", p.Reference))
+		return cli.Refused(fmt.Errorf("payout %s is already marked as sent: check with the bank that it is unpaid before you pay it", p.Reference))
 	}
 	if err := books.Step(ctx, booksOf(f), p, to); err != nil {
 		return notRepeated("nothing was changed", err)

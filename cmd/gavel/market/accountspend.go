@@ -67,7 +67,7 @@ func (o *owner) with(ctx context.Context, do func(*client.Farm, *gavelv1.BooksRe
 		return err
 	}
 	if o.from != "" && own.Name != o.from {
-		return cli.Refused(fmt.Errorf("the key is that of %s, not of %s: nothing was done. Give the right one with --key", own.Name, o.from))
+		return cli.Refused(fmt.Errorf("the key belongs to %s, not to %s: nothing was done. Give the right key with --key", own.Name, o.from))
 	}
 	return do(f, own)
 }
@@ -135,7 +135,7 @@ func (s *spending) spend(ctx context.Context, term *cli.Terminal, to, amount str
 		})
 		switch {
 		case errors.Is(err, api.ErrOutcomeUnknown):
-			return &cli.Exit{Code: client.ExitNoFarm, Err: fmt.Errorf("the farm has not answered, so it is unknown whether %s credits have moved. Run the command again with that amount and --number %d: it moves nothing twice", sent.Amount, sent.Number)}
+			return &cli.Exit{Code: client.ExitNoFarm, Err: fmt.Errorf("the farm has not answered, so it is unknown whether %s credits have moved. Run the command again with that amount and --number %d: the credits will not move twice", sent.Amount, sent.Number)}
 		case err != nil && !done:
 			return cli.NotDone("nothing was moved", err)
 		}
@@ -205,7 +205,7 @@ reference: leave bank details out of it.
 				return err
 			}
 			if reference == "" {
-				return cli.Usage("a deposit needs the bank's name for the payment: give --reference TEXT")
+				return cli.Usage("a deposit needs the bank's reference for the payment: give --reference TEXT")
 			}
 			if err := build.CheckReference(reference); err != nil {
 				return cli.Usage("%v", err)
@@ -239,7 +239,7 @@ reference: leave bank details out of it.
 // notRepeated is cli.NotDone for a command that is safe to repeat.
 func notRepeated(what string, err error) error {
 	if errors.Is(err, api.ErrOutcomeUnknown) {
-		return &cli.Exit{Code: client.ExitNoFarm, Err: errors.New("the farm has not answered, so it is unknown whether it accepted this. Run the command again: it does nothing twice")}
+		return &cli.Exit{Code: client.ExitNoFarm, Err: errors.New("the farm has not answered, so it is unknown whether it accepted the request. It is safe to run the command again")}
 	}
 	return cli.NotDone(what, err)
 }

@@ -81,9 +81,9 @@ In a pool with deposits a bid reserves the rent too.`,
 		RunE: cli.Action(func(ctx context.Context, c *cobra.Command, _ []string) error {
 			switch {
 			case !limit.Given && price.Given == value.Given:
-				return cli.Usage("what do you offer for a period? Give either --price, or --value if gavel is to find the price, or --up-to if it is to bid again and again")
+				return cli.Usage("the price per lease period is missing: give --price for a fixed bid, --value to let gavel choose the price, or --up-to to keep bidding")
 			case limit.Given && value.Given:
-				return cli.Usage("--value and --up-to exclude each other")
+				return cli.Usage("--value and --up-to cannot be used together")
 			case limit.Given && limit.Value < max(1, price.Value):
 				return cli.Usage("--up-to %s: want more than 0, and at least --price", limit.Value)
 			}
@@ -149,11 +149,11 @@ func lanePoolOf(ctx context.Context, name string, lane build.Lane, connect func(
 		}
 		switch {
 		case name != "":
-			err = cli.Refused(fmt.Errorf("pool %s has lane %s, but this command is for pools with lane %s (gavel pool list shows all)", name, views[0].rules.Lane, lane))
+			err = cli.Refused(fmt.Errorf("pool %s has lane %s, but this command is for pools with lane %s (gavel pool list shows all pools)", name, views[0].rules.Lane, lane))
 		case len(found) == 0:
 			err = cli.Refused(fmt.Errorf("the farm has no pool with lane %s: its admin can make one with gavel pool create NAME --lane %s", lane, lane))
 		default:
-			err = cli.Refused(fmt.Errorf("the farm has %d pools with lane %s: name one with --pool (gavel pool list shows all)", len(found), lane))
+			err = cli.Refused(fmt.Errorf("the farm has %d pools with lane %s: name one with --pool (gavel pool list shows all pools)", len(found), lane))
 		}
 	}
 	f.Close()
@@ -213,7 +213,7 @@ func leaseLendCommand() *cobra.Command {
 		Args:  cli.Wants(),
 		RunE: cli.Action(func(ctx context.Context, c *cobra.Command, _ []string) error {
 			if to == "" {
-				return cli.Usage("who gets the slot? Give --to ACCOUNT")
+				return cli.Usage("the borrower is missing: give --to ACCOUNT")
 			}
 			f, v, err := lanePoolOf(ctx, pool, build.LaneLease, func() (*client.Farm, error) { return client.ConnectAdmin(ctx, dir, key) })
 			if err != nil {
@@ -221,7 +221,7 @@ func leaseLendCommand() *cobra.Command {
 			}
 			defer f.Close()
 			if kept, _ := auction.CommunitySlots(uint64(v.rules.Lease.Slots)); kept == 0 {
-				return cli.Refused(fmt.Errorf("nothing was lent: pool %s has no slot for community projects. They get a fifth of the slots, and it has only %d", v.rules.Name, v.rules.Lease.Slots))
+				return cli.Refused(fmt.Errorf("nothing was lent: pool %s has no slot for community projects. These projects get a fifth of a pool's slots, rounded down, and this pool has only %d", v.rules.Name, v.rules.Lease.Slots))
 			}
 			id, err := findAccount(ctx, f, to, "nothing was lent")
 			if err != nil {

@@ -9,7 +9,6 @@ import (
 	"encoding/json"
 	"fmt"
 	"strings"
-	"text/tabwriter"
 
 	"github.com/spf13/cobra"
 
@@ -18,6 +17,7 @@ import (
 	"gavel/api/refusal"
 	"gavel/api/words"
 	"gavel/cmd/gavel/cli"
+	"gavel/cmd/gavel/internal/table"
 	"gavel/internal/poolwords"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/wire"
@@ -83,7 +83,7 @@ func readPools(ctx context.Context, f *client.Farm, name string, slotsWanted boo
 		return nil, fmt.Errorf("asking for pools: %w", refusal.Plain(err))
 	}
 	if name != "" && len(answer.Pools) == 0 {
-		return nil, cli.Refused(fmt.Errorf("there is no pool %q: gavel pool list shows all", name))
+		return nil, cli.Refused(fmt.Errorf("there is no pool %q: gavel pool list shows all pools", name))
 	}
 	var out []*PoolView
 	for _, p := range answer.Pools {
@@ -130,12 +130,11 @@ the farm's first pool.`,
 				}
 				return json.NewEncoder(c.OutOrStdout()).Encode(list)
 			}
-			w := tabwriter.NewWriter(c.OutOrStdout(), 0, 0, 2, ' ', 0)
-			fmt.Fprintln(w, "pool\tlane\tworkers\tdomains\tshares\trules")
+			t := table.New("pool", "lane", "workers", "domains", "shares", "rules")
 			for _, v := range views {
-				fmt.Fprintf(w, "%s\t%s\t%d\t%s\t%s\t%s\n", v.Pool.Name, v.Pool.Lane, v.Pool.Workers, words.Count(v.Pool.Domains, v.Pool.Domain), v.Pool.Shares, strings.Join(append([]string{v.sentence()}, poolwords.Settings(&v.rules)...), "; "))
+				t.Row(v.Pool.Name, v.Pool.Lane, v.Pool.Workers, words.Count(v.Pool.Domains, v.Pool.Domain), v.Pool.Shares, strings.Join(append([]string{v.sentence()}, poolwords.Settings(&v.rules)...), "; "))
 			}
-			return w.Flush()
+			return t.Print(cli.NewTerminal(c))
 		}),
 	}
 	cli.FarmFlag(c, &dir)

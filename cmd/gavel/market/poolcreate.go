@@ -175,7 +175,7 @@ func (f *poolFlags) pool(name string, given func(string) bool) (*build.Pool, err
 		}
 	}
 	if f.own && f.shares != "" {
-		return nil, cli.Usage("--own and --shares exclude each other")
+		return nil, cli.Usage("--own and --shares cannot be used together")
 	}
 	p := &build.Pool{Name: name, Lane: lane, Domain: build.DomainOperator, Class: f.class, Shares: f.shares, Operators: slices.Compact(slices.Sorted(slices.Values(f.operators)))}
 	switch f.domain {
@@ -208,13 +208,13 @@ func (f *poolFlags) checkNames(name string) error {
 		}
 	}
 	if f.shares == name {
-		return cli.Usage("--shares %s: a pool cannot share its own workers", name)
+		return cli.Usage("--shares %s: a pool cannot share workers with itself", name)
 	}
 	if len(f.class) > build.MaxClassBytes {
 		return cli.Usage("--class is %d bytes long: want at most %d", len(f.class), build.MaxClassBytes)
 	}
 	if len(f.operators) > build.MaxWorkers {
-		return cli.Usage("--operators lists %d: want at most %d", len(f.operators), build.MaxWorkers)
+		return cli.Usage("--operators lists %d operators: want at most %d", len(f.operators), build.MaxWorkers)
 	}
 	for _, o := range f.operators {
 		if err := cli.CheckName("--operators: an operator", o); err != nil {
@@ -246,10 +246,10 @@ func (f *poolFlags) rules(p *build.Pool, given func(string) bool) error {
 			Samples: f.samples, Slots: f.slots, Reserve: reserve, Deposit: f.deposit,
 		}
 		if f.deposit && reserve == 0 {
-			return cli.Usage("--deposit needs --reserve: bids return, so this rent is all that a worker earns for a period")
+			return cli.Usage("--deposit needs --reserve: deposits are refunded, so without a reserve price a worker earns nothing from a lease")
 		}
 		if least := time.Duration(f.samples) * time.Millisecond; f.ending < least {
-			return cli.Usage("--ending %s: with --samples %d it must last at least %s, a millisecond for each", words.Lasting(f.ending), f.samples, words.Lasting(least))
+			return cli.Usage("--ending %s is too short: with --samples %d it must last at least %s, one millisecond per sample", words.Lasting(f.ending), f.samples, words.Lasting(least))
 		}
 		return firstOf(lasts("period", f.period, minPeriod, maxPeriod), lasts("opening", f.opening, 0, maxPeriod), lasts("ending", f.ending, 0, maxPeriod), client.CheckAmount("reserve", reserve, 0, client.MaxAmount))
 	case build.LaneLottery:

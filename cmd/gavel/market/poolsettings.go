@@ -109,7 +109,7 @@ func (f *settingFlags) set(s *build.Settings, given func(string) bool) error {
 // become the farm's.
 func (f *settingFlags) complete(p *build.Pool, info *gavelv1.InfoResponse) error {
 	if !p.KnownTo(build.Rules(info.Rules)) {
-		return cli.Refused(fmt.Errorf("no pool was made: rate pools and a pool's own settings need rules %d, and the farm has rules %d. The admin can switch with gavel cluster rules newest",
+		return cli.Refused(fmt.Errorf("no pool was made: rate pools and per-pool settings need rules version %d, but the farm uses version %d. The admin can switch with gavel cluster rules newest",
 			build.RuleRates.Since(), info.Rules))
 	}
 	if !p.Settings.OwnFees {

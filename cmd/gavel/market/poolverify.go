@@ -102,7 +102,7 @@ func groupsOf(info *gavelv1.InfoResponse) (keys []beacon.GroupKey, cluster build
 	for _, raw := range append([][]byte{info.GroupKey}, info.FormerGroupKeys...) {
 		var key beacon.GroupKey
 		if len(raw) != len(key) || len(info.Cluster) != len(cluster) {
-			return nil, cluster, errors.New("the farm shows no group key: its coordinators have not made one yet")
+			return nil, cluster, errors.New("the farm has no group key: its coordinators have not generated one yet")
 		}
 		copy(key[:], raw)
 		keys = append(keys, key)

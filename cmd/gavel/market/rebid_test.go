@@ -134,11 +134,11 @@ func TestRebidderSaysWhyItStopped(t *testing.T) {
 		code         int
 		says         string
 	}{
-		{1e6 * escrow.One, escrow.One, client.ExitFailed, "Bidding stopped because the least bid that leads is 1.1025 a period, and your limit is 1. All credits"},
-		{1e6 * escrow.One, 1000 * escrow.One, client.ExitFailed, "You made 32 bids, and 0 came after the closing time. Bidding stopped because the auction takes no more bids"},
-		{3 * escrow.One, 1000 * escrow.One, client.ExitFailed, "reserves 2.205, the balance is 1"},
-		{escrow.One, 1000 * escrow.One, client.ExitUsage, "no bid was made: a bid of 1 credits for each of 2 periods reserves 2"},
-		{1e6 * escrow.One, escrow.One / 2, client.ExitUsage, "no bid was made: the least bid that leads is 1 a period"},
+		{1e6 * escrow.One, escrow.One, client.ExitFailed, "Bidding stopped because the lowest bid that would lead is 1.1025 per period, but your limit is 1. All credits"},
+		{1e6 * escrow.One, 1000 * escrow.One, client.ExitFailed, "You made 32 bids, and 0 came after the closing time. Bidding stopped because the auction accepts no more bids"},
+		{3 * escrow.One, 1000 * escrow.One, client.ExitFailed, "needs 2.205 credits in escrow, but the balance is 1"},
+		{escrow.One, 1000 * escrow.One, client.ExitUsage, "no bid was made: a bid of 1 credits for each of 2 lease periods needs 2 credits in escrow"},
+		{1e6 * escrow.One, escrow.One / 2, client.ExitUsage, "no bid was made: the lowest bid that would lead is 1 per period"},
 	} {
 		code, said := newFakeAuction(t, c.funds, 1000*escrow.One).run(c.limit)
 		if wantIn(t, said, c.says); code != c.code {

@@ -109,7 +109,7 @@ func (t *trade) run(ctx context.Context, c *cobra.Command, notDone string, plan 
 		return err
 	}
 	if !build.Rules(info.Rules).Has(build.RuleResale) {
-		return cli.Refused(fmt.Errorf("%s: resale needs rules %d or newer (gavel cluster rules)", notDone, build.RuleResale.Since()))
+		return cli.Refused(fmt.Errorf("%s: resale needs rules version %d or newer (see gavel cluster rules)", notDone, build.RuleResale.Since()))
 	}
 	me, err := f.Account(ctx)
 	if err != nil {
@@ -138,7 +138,7 @@ func checkPrice(price cli.Credits) error {
 func parseOffer(text string) (uint64, error) {
 	n, err := strconv.ParseUint(text, 10, 64)
 	if err != nil || n == 0 {
-		return 0, cli.Usage("%.40q is not the number of an offer: gavel lease list and gavel ticket list show them", text)
+		return 0, cli.Usage("%.40q is not an offer number: gavel lease list and gavel ticket list show the offers", text)
 	}
 	return n, nil
 }
@@ -191,7 +191,7 @@ func (v *PoolView) leaseOf(holder build.ID, name string) (*build.Reservation, er
 	case len(found) > 1:
 		return nil, fmt.Errorf("you hold %d leases of pool %s: name one with --lease, such as %s", len(found), v.rules.Name, leaseName(&found[0]))
 	case name != "":
-		return nil, fmt.Errorf("you hold no lease %.40q of pool %s (gavel lease list shows all)", name, v.rules.Name)
+		return nil, fmt.Errorf("you hold no lease %.40q in pool %s (gavel lease list shows all leases)", name, v.rules.Name)
 	}
 	return nil, fmt.Errorf("you hold no lease of pool %s that can be sold. Community leases cannot be sold", v.rules.Name)
 }
@@ -223,7 +223,7 @@ Without --periods you ask for all that the lease had when it was offered.`,
 				for _, o := range v.Market.Resale.Offers {
 					if r := v.Market.Lease(o.Lease); o.Number == number && r != nil && periods == 0 {
 						if m.Units = o.Units; r.Left() != o.Units {
-							return deal{}, fmt.Errorf("offer %d was made with %s and has %d left: give --periods %[3]d to buy that", number, words.Count(o.Units, "period"), r.Left())
+							return deal{}, fmt.Errorf("offer %d was for %s, but the lease has only %d left: give --periods %[3]d to buy the rest", number, words.Count(o.Units, "period"), r.Left())
 						}
 					}
 				}

@@ -21,7 +21,7 @@ import (
 )
 
 // errWorthless means that no bid which can win would leave anything of the periods' value.
-var errWorthless = errors.New("no bid that can win is worth it")
+var errWorthless = errors.New("every bid that could win costs more than the lease is worth to you")
 
 // worthwhile returns what to bid for a period that is worth value, when the best bid for the same
 // periods is best: best + α·value. The more one bids above the others, the earlier one leads, and the
@@ -49,17 +49,17 @@ func credits(x escrow.Credits) float64 { return float64(x) / float64(escrow.One)
 // bidFor returns the bid for a range of periods by the strategy, in the auction that takes bids now.
 func (v *PoolView) bidFor(value escrow.Credits, first, last uint8) (escrow.Credits, error) {
 	if v.rules.Lease.Deposit {
-		return 0, fmt.Errorf("no bid was made: bids of pool %s are deposits that return, so a period's value does not tell what to bid. Give --price or --up-to", v.rules.Name)
+		return 0, fmt.Errorf("no bid was made: bids in pool %s are refundable deposits, so gavel cannot derive a bid from --value. Give --price or --up-to", v.rules.Name)
 	}
 	best := v.bestBid(first, last)
 	least := v.leastAnyBid()
 	if least > value {
-		return 0, fmt.Errorf("no bid was made: the pool takes no less than %s a period, and a period is worth %s to you", least, value)
+		return 0, fmt.Errorf("no bid was made: the pool's minimum bid is %s per lease period, but a period is worth only %s to you", least, value)
 	}
 	price, err := worthwhile(value, best, v.rules.Lease.Samples)
 	least = v.leastBid(first, last)
 	if errors.Is(err, errWorthless) || err == nil && least > value {
-		err = fmt.Errorf("no bid was made: the best bid for these periods is %s a period. A higher one that can win leaves nothing of the %s that a period is worth to you", best, value)
+		err = fmt.Errorf("no bid was made: the best bid for these lease periods is %s per period. Outbidding it would cost at least your --value of %s", best, value)
 	}
 	return max(price, least), err
 }
@@ -154,7 +154,7 @@ func (r *rebidder) follow(ctx context.Context, v *PoolView) (*PoolView, error) {
 		next++
 	}
 	if r.want.Auction = cmp.Or(r.want.Auction, next); r.want.Auction != next {
-		return nil, cli.Refused(fmt.Errorf("no bid was made: auction %d is not the one that takes bids, which is %d", r.want.Auction, next))
+		return nil, cli.Refused(fmt.Errorf("no bid was made: auction %d is not open for bids; the open auction is %d", r.want.Auction, next))
 	}
 	for {
 		if last := v.Market.Candle.Last; last != nil && last.Number >= r.want.Auction {
@@ -165,7 +165,7 @@ func (r *rebidder) follow(ctx context.Context, v *PoolView) (*PoolView, error) {
 		}
 		var err error
 		if v, err = r.lookAgain(ctx); err != nil {
-			return nil, fmt.Errorf("auction %d is not followed any more. The bids that were made stay valid, and gavel lease list shows who wins: %w", r.want.Auction, err)
+			return nil, fmt.Errorf("stopped following auction %d. Your bids stay valid, and gavel lease list shows who wins: %w", r.want.Auction, err)
 		}
 	}
 }
@@ -250,7 +250,7 @@ func (r *rebidder) covered(winners []auction.CandleBid) bool {
 func (v *PoolView) leastWinning(me build.ID, want build.LeaseBid, limit escrow.Credits) (escrow.Credits, error) {
 	a := &v.Market.Candle
 	if !a.MayBid(me) {
-		return 0, errors.New("the auction takes no more bids of this account")
+		return 0, errors.New("the auction accepts no more bids from this account")
 	}
 	low, high := max(want.PerPeriod, v.leastBid(want.First, want.Last)), escrow.MaxCredits/auction.MaxPeriods
 	var err error
@@ -265,7 +265,7 @@ func (v *PoolView) leastWinning(me build.ID, want build.LeaseBid, limit escrow.C
 		}
 	}
 	if err == nil && low > limit {
-		err = fmt.Errorf("the least bid that leads is %s a period, and your limit is %s", low, limit)
+		err = fmt.Errorf("the lowest bid that would lead is %s per period, but your limit is %s", low, limit)
 	}
 	return low, err
 }
@@ -287,7 +287,7 @@ type rebidReport struct {
 func (r *rebidder) account(v *PoolView, asJSON bool) error {
 	last := v.Market.Candle.Last
 	if last.Number != r.want.Auction {
-		return fmt.Errorf("auction %d is over, and a later one has replaced its record: gavel lease list shows whether you hold a lease", r.want.Auction)
+		return fmt.Errorf("auction %d is over, and a later auction has replaced its record: gavel lease list shows whether you hold a lease", r.want.Auction)
 	}
 	out := rebidReport{Pool: v.rules.Name, Auction: last.Number, Won: r.covered(last.Won), Stopped: r.stopped, Bids: []timedReport{}, Leases: []reservationReport{}, Closed: v.closed()}
 	late := 0

@@ -161,7 +161,7 @@ You pay that to the seller at once. Nothing is bought if the price differs.
 				return t.buyTickets(ctx, c, n, offer, price)
 			}
 			if price.Given {
-				return cli.Usage("--price needs --offer: the pool sells at its own price")
+				return cli.Usage("--price needs --offer: new tickets have a fixed price, which the pool sets")
 			}
 			f, v, err := lanePool(ctx, t.dir, t.key, t.pool, t.lane)
 			if err != nil {
@@ -211,7 +211,7 @@ coordinators' signature on it), and the owners who got slots.`,
 						return json.NewEncoder(c.OutOrStdout()).Encode(&r.Draws[i])
 					}
 				}
-				return cli.Refused(fmt.Errorf("draw %d is not among the last %d of pool %s", number, len(r.Draws), r.Pool))
+				return cli.Refused(fmt.Errorf("lottery draw %d is not among the last %d draws of pool %s", number, len(r.Draws), r.Pool))
 			case asJSON:
 				return json.NewEncoder(c.OutOrStdout()).Encode(r)
 			}

@@ -168,7 +168,7 @@ func treasurerRunCommand() *cobra.Command {
 	var r treasurerRun
 	c := &cobra.Command{
 		Use:   "run (--folder DIR | --bank PROGRAM [-- ARGUMENT...])",
-		Short: "book a bank's payments, and have it pay the payouts",
+		Short: "book a bank's deposits, and send the payouts to it",
 		Long: `Books the payments that the bank lists, and has the bank pay the payouts that are
 due. It runs until you stop it. It keeps no files, so it can be killed at any
 moment, and several can run at once with the same bank.
@@ -217,7 +217,7 @@ func (r *treasurerRun) bank(args []string, dash int) (p bank.Program, err error)
 	case (r.program == "") == (r.folder == ""):
 		return p, cli.Usage("name one bank: give --folder DIR or --bank PROGRAM")
 	case len(args) > 0 && (dash != 0 || r.folder != ""):
-		return p, cli.Usage("%q is one argument too many: those of the --bank come after --", args[0])
+		return p, cli.Usage("%q is one argument too many: put the arguments of the --bank program after --", args[0])
 	case r.every <= 0 || r.timeout <= 0:
 		return p, cli.Usage("--every and --timeout need a time above 0, such as 10s")
 	case r.folder != "":
@@ -240,7 +240,7 @@ func (r *treasurerRun) loop(ctx context.Context, term *cli.Terminal, t *books.Tr
 		round, err := t.Round(ctx)
 		fatal := r.once || errors.Is(err, books.ErrNotTreasurer)
 		if err != nil && !fatal && ctx.Err() == nil {
-			round.Problems = append(round.Problems, fmt.Errorf("%w. The next round goes on", err))
+			round.Problems = append(round.Problems, fmt.Errorf("%w. The next round will try again", err))
 		}
 		if err := r.report(term, round); err != nil {
 			return err
@@ -249,7 +249,7 @@ func (r *treasurerRun) loop(ctx context.Context, term *cli.Terminal, t *books.Tr
 		case err != nil && fatal:
 			return notRepeated("the round has not ended", err)
 		case r.once && len(round.Problems) > 0:
-			return fmt.Errorf("%s left. Everything else is booked", words.Count(len(round.Problems), "problem"))
+			return fmt.Errorf("%s could not be resolved. Everything else is booked", words.Count(len(round.Problems), "problem"))
 		case r.once, !retry.Pause(ctx, r.every):
 			return nil
 		}
@@ -308,7 +308,7 @@ folder, and incoming shows how its files are read.
 			case args[0] == "":
 			case args[1] == "init" && len(args) == 2:
 				if err := folder.Init(); err != nil {
-					return fmt.Errorf("making the bank's folder: %w", err)
+					return fmt.Errorf("creating the bank folder: %w", err)
 				}
 				cli.NewTerminal(c).Say("%s is a bank's folder: list in its payees.csv where each account is paid", args[0])
 				return nil
@@ -358,9 +358,9 @@ until the bank has no order open. All lines are booked, or none.`,
 		m := &build.Reconcile{Recovery: f.Rosters().RecoveryID(f.Cluster()), Done: !more}
 		switch {
 		case none == (len(args) == 1):
-			return cli.Usage("name the FILE of the payouts that the bank has paid, or give --none")
+			return cli.Usage("give either a FILE that lists the bank's completed payouts, or --none")
 		case m.Recovery == build.ID{}:
-			return cli.Refused(errors.New("this farm was never recovered, so its books lack nothing"))
+			return cli.Refused(errors.New("there is nothing to reconcile: this command is for a farm after a recovery, and this farm was never recovered"))
 		case !none:
 			text, err := farmdir.ReadFile(args[0], maxPaidBytes)
 			if err != nil {

@@ -3,8 +3,6 @@ package operate
 import (
 	"cmp"
 	"context"
-	"fmt"
-	"text/tabwriter"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -13,6 +11,7 @@ import (
 	"gavel/api/words"
 	"gavel/cmd/gavel/cli"
 	"gavel/cmd/gavel/cluster"
+	"gavel/cmd/gavel/internal/table"
 )
 
 // listedBuilds is how many builds are listed unless more are asked for.
@@ -25,14 +24,15 @@ func BuildsCommand() *cobra.Command {
 	c := &cobra.Command{
 		Use:   "builds",
 		Short: "list the running and the latest builds of the whole farm",
-		Long: `Lists the newest builds of the farm, whoever submitted them, the newest first. For
-each you see its id, how it ended or what happens to it, who submitted it, and
-who built it.
+		Long: `Lists the newest builds of all accounts, the newest first. A terminal shows
+the outcome, the trust, the age, the account and the command of each. A wide one
+also shows the time, the cost, the worker and the pool. In a pipe the fields are
+the id, the verdict, the account, the pool and the worker.
 
   gavel builds --farm farm
   gavel builds --running --farm farm    only those that have not ended
 
-gavel status without BUILD lists your own builds, with their commands. The farm
+gavel status without BUILD lists only your own builds. The farm
 lists the latest 4,096 builds that have ended.`,
 		Args: cli.Wants(),
 		RunE: cli.Action(func(ctx context.Context, c *cobra.Command, _ []string) error {
@@ -57,11 +57,15 @@ lists the latest 4,096 builds that have ended.`,
 			} else if len(list) == 0 {
 				term.Say("this farm has had no build yet")
 			}
-			w := tabwriter.NewWriter(term.Out, 0, 0, 2, ' ', 0)
-			for _, l := range list {
-				fmt.Fprintf(w, "%s\t%s\t%s\t%s\t%s\n", client.ShortID(l.Build), cli.Visible(outcome(l)), cli.Visible(l.Requester), l.Pool, cli.Visible(l.Worker))
+			if cli.IsTerminal(term.Out) {
+				return showBuilds(ctx, f, term, list)
 			}
-			return w.Flush()
+			t := table.New("build", "outcome", "account", "pool", "worker")
+			t.Bare = true
+			for _, l := range list {
+				t.Row(client.ShortID(l.Build), outcome(l), l.Requester, l.Pool, l.Worker)
+			}
+			return t.Print(term)
 		}),
 	}
 	cli.FarmFlag(c, &dir)
@@ -70,6 +74,21 @@ lists the latest 4,096 builds that have ended.`,
 	c.Flags().IntVar(&most, "limit", listedBuilds, "list at most this many")
 	c.Flags().BoolVar(&asJSON, "json", false, "print a list as JSON")
 	return c
+}
+
+// showBuilds prints the list for a terminal, and below it the reason why each unfinished build waits.
+func showBuilds(ctx context.Context, f *client.Farm, term *cli.Terminal, list []*client.Listed) error {
+	var rows []table.Build
+	for _, l := range list {
+		rows = append(rows, table.Build{Overview: f.OverviewOf(ctx, l), ID: l.Build, Verdict: l.Verdict, Account: l.Requester, Pool: l.Pool, Worker: l.Worker, Submitted: l.Submitted})
+	}
+	err := table.Builds(rows).Print(term)
+	for _, l := range list {
+		if l.Verdict == "" {
+			term.Print("%.*s: %s", client.MinBuildPrefix, l.Build, outcome(l))
+		}
+	}
+	return err
 }
 
 // outcome says in a few words how a build ended, or what happens to it.

@@ -10,8 +10,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
-	"text/tabwriter"
 
 	"github.com/spf13/cobra"
 
@@ -21,6 +19,7 @@ import (
 	"gavel/cmd/gavel/cli"
 	"gavel/cmd/gavel/cluster"
 	"gavel/cmd/gavel/internal/recovering"
+	"gavel/cmd/gavel/internal/table"
 	"gavel/cmd/gavel/joining"
 	"gavel/internal/poolsize"
 	"gavel/raftfsm/build"
@@ -61,8 +60,8 @@ func ClusterCommand() *cobra.Command {
 	c := &cobra.Command{
 		Use:   "cluster",
 		Short: "found a farm of several machines; show and change its coordinators",
-		Long: `Founds a farm of several machines, shows and changes its coordinators, has them
-make a new group key, or switches the farm to newer market rules.
+		Long: `Founds a farm of several machines, shows and changes its coordinators, renews
+the group key, or switches the farm to newer market rules.
 
   gavel cluster init --dir farm
   gavel cluster invite --farm farm         needs the admin's key
@@ -73,7 +72,7 @@ make a new group key, or switches the farm to newer market rules.
   gavel cluster recover --dir farm         after a majority is lost for good`,
 		Args: cobra.NoArgs,
 		RunE: cli.Action(func(context.Context, *cobra.Command, []string) error {
-			return cli.Usage("say what to do: gavel cluster status, init, invite, join, remove, handover, rules, recover or accept")
+			return cli.Usage("the subcommand is missing: gavel cluster status, init, invite, join, remove, handover, rules, recover or accept")
 		}),
 	}
 	c.AddCommand(machineCommands()...)
@@ -145,7 +144,7 @@ differ, and with --check if there is any fault.`,
 			if asJSON {
 				err = json.NewEncoder(c.OutOrStdout()).Encode(r)
 			} else {
-				err = r.write(c.OutOrStdout())
+				err = r.write(cli.NewTerminal(c))
 			}
 			return cmp.Or(err, r.failure(check))
 		}),
@@ -162,42 +161,43 @@ differ, and with --check if there is any fault.`,
 func (r *ClusterReport) failure(check bool) error {
 	switch {
 	case r.StatesDiffer:
-		return &cli.Exit{Code: client.ExitFailed, Err: errors.New(`the coordinators' states differ. One that a majority contradicts mends itself; otherwise see "States differ" in docs/guides/operating/FAULTS.md`)}
+		return &cli.Exit{Code: client.ExitFailed, Err: errors.New(`the coordinators' states differ. A coordinator that differs from the majority repairs itself; if there is no majority, see "States differ" in docs/guides/operating/FAULTS.md`)}
 	case check && len(r.Faults) > 0:
 		return &cli.Exit{Code: client.ExitFailed, Err: errors.New("the farm has a fault: " + r.Faults[0])}
 	}
 	return nil
 }
 
-func (r *ClusterReport) write(out io.Writer) error {
-	leader := r.Leader
-	if leader == "" {
-		leader = "nobody"
-	}
-	fmt.Fprintf(out, "cluster %s\n", r.Cluster)
-	if r.GroupKey != "" {
-		fmt.Fprintf(out, "group key %s\n", r.GroupKey)
+func (r *ClusterReport) write(term *cli.Terminal) error {
+	term.Print("cluster %s", r.Cluster)
+	if key := r.GroupKey; key != "" && cli.IsTerminal(term.Out) { // its 192 digits fit into no line
+		term.Print("group key %.16s… (--json has all digits)", key)
+	} else if key != "" {
+		term.Print("group key %s", key)
 	}
 	if r.LogURL != "" {
-		fmt.Fprintf(out, "log %s\n", r.LogURL)
+		term.Print("log %s", r.LogURL)
 	}
-	fmt.Fprintf(out, "%s leads in term %d, rules %d\n", leader, r.Term, r.Rules)
-	w := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
+	term.Print("%s leads in term %d, rules %d", cmp.Or(r.Leader, "nobody"), r.Term, r.Rules)
+	t := table.New("coordinator", "state", "index", "hash", "standing", "address")
+	t.Bare = true
 	for _, n := range r.Nodes {
-		hash := n.StateHash
-		if len(hash) > 16 {
-			hash = hash[:16]
+		state := table.Cell{Text: n.State}
+		if n.State == "unreachable" {
+			state.Colour = cli.Red
 		}
-		fmt.Fprintf(w, "%s\t%s\tindex %d\t%s\t%s\t%s\n", n.Name, n.State, n.Index, hash, n.Standing, n.Address)
+		t.Row(n.Name, state, table.Cell{Text: fmt.Sprint("index ", n.Index), Shown: fmt.Sprint(n.Index)},
+			table.Cell{Text: fmt.Sprintf("%.16s", n.StateHash), Shown: fmt.Sprintf("%.8s", n.StateHash)}, n.Standing, n.Address)
 	}
+	err := t.Print(term)
 	for _, fault := range r.Faults {
-		fmt.Fprintln(w, fault)
+		term.Print("%s", term.Paint(cli.Red, fault))
 	}
 	for _, d := range r.Decides {
-		fmt.Fprintln(w, d.Says)
+		term.Print("%s", d.Says)
 	}
 	if r.Changing != "" {
-		fmt.Fprintf(w, "under way: %s\n", r.Changing)
+		term.Print("under way: %s", r.Changing)
 	}
-	return w.Flush()
+	return err
 }

@@ -63,7 +63,7 @@ for each result with any bytes, because it sends no salted digest.
 		Args: cobra.MaximumNArgs(1),
 		RunE: cli.Action(func(ctx context.Context, c *cobra.Command, args []string) error {
 			if !build.ValidReason(reason) {
-				return cli.Usage("--reason has at most %d bytes and no line breaks", build.MaxReasonBytes)
+				return cli.Usage("--reason must be one line of at most %d bytes", build.MaxReasonBytes)
 			}
 			want := build.Rules(0)
 			if len(args) == 1 {
@@ -106,7 +106,7 @@ func parseRules(text string) (build.Rules, error) {
 	}
 	n, err := strconv.ParseUint(text, 10, 32)
 	if err != nil || n == 0 {
-		return 0, cli.Usage("there are no rules %q: give a number from %d to %d, or newest", text, build.RulesFirst, build.NewestRules)
+		return 0, cli.Usage("there is no rules version %q: give a number from %d to %d, or newest", text, build.RulesFirst, build.NewestRules)
 	}
 	if err := build.CheckRules(build.Rules(n)); err != nil {
 		return 0, cli.Usage("%v", err)
@@ -125,9 +125,9 @@ func switchRules(ctx context.Context, f *client.Farm, want build.Rules, reason s
 	case now == want:
 		return nil
 	case now > want:
-		return cli.Refused(fmt.Errorf("the farm has rules %d and cannot go back to rules %d", now, want))
+		return cli.Refused(fmt.Errorf("the farm uses rules version %d and cannot go back to version %d", now, want))
 	case now == 0:
-		return cli.Refused(fmt.Errorf("%s runs an older release that knows no other rules: start this one on every coordinator first", info.Node))
+		return cli.Refused(fmt.Errorf("%s runs an older release that cannot change the farm's rules: start this release on every coordinator first", info.Node))
 	}
 	cluster, err := f.Farm().Cluster(ctx, &gavelv1.ClusterRequest{})
 	if err != nil {
@@ -150,7 +150,7 @@ func switchRules(ctx context.Context, f *client.Farm, want build.Rules, reason s
 	slices.SortFunc(m.Known, func(a, b build.Vouch) int { return wire.Compare32(a.Coordinator, b.Coordinator) })
 	if _, err := f.Do(ctx, build.TypeRules, m); err != nil {
 		if len(missing) > 0 {
-			return cli.Refused(fmt.Errorf("the rules were not changed: every coordinator must know rules %d, and these do not: %s. Start this release on each of them, then try again", want, strings.Join(missing, ", ")))
+			return cli.Refused(fmt.Errorf("the rules were not changed: every coordinator must support rules version %d, but these do not: %s. Start this release on each of them, then try again", want, strings.Join(missing, ", ")))
 		}
 		return fmt.Errorf("the rules were not changed: %w", refusal.Plain(err))
 	}

@@ -66,7 +66,7 @@ can move it away. At 16 MiB the coordinator renames the file to NAME.1 by itself
 		Args: cli.Wants(),
 		RunE: cli.Action(func(ctx context.Context, c *cobra.Command, _ []string) error {
 			if config == "" {
-				return cli.Usage("which coordinator? Give --config FILE")
+				return cli.Usage("the coordinator's configuration is missing: give --config FILE")
 			}
 			cfg, err := coordinator.LoadConfig(config)
 			if err != nil {

@@ -53,7 +53,7 @@ stays.`,
 		Args: cli.Wants(),
 		RunE: cli.Action(func(ctx context.Context, c *cobra.Command, _ []string) error {
 			if !build.ValidReason(reason) {
-				return cli.Usage("--reason has at most %d bytes and no line breaks", build.MaxReasonBytes)
+				return cli.Usage("--reason must be one line of at most %d bytes", build.MaxReasonBytes)
 			}
 			f, err := client.ConnectAdmin(ctx, dir, key)
 			if err != nil {
@@ -111,10 +111,10 @@ func awaitHandover(ctx context.Context, f *client.Farm, term *cli.Terminal, befo
 			begun, last = true, now.Handover
 			term.Say("%s", last)
 		case now.Handover == "" && (begun || now.LastHandover != before.LastHandover):
-			return nil, fmt.Errorf("the old key stays: %s", now.LastHandover)
+			return nil, fmt.Errorf("the handover failed, so the old group key stays in use: %s", now.LastHandover)
 		}
 		if !retry.Pause(ctx, handoverPause) {
-			return nil, errors.New("stopped waiting. The handover goes on; `gavel cluster handover --give-up` stops it")
+			return nil, errors.New("stopped waiting. The handover continues; `gavel cluster handover --give-up` stops it")
 		}
 	}
 }

@@ -1,13 +1,13 @@
 package operate
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
 	"runtime"
 	"slices"
 	"strings"
-	"text/tabwriter"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -17,6 +17,7 @@ import (
 	"gavel/api/refusal"
 	"gavel/api/words"
 	"gavel/cmd/gavel/cli"
+	"gavel/cmd/gavel/internal/table"
 )
 
 func ImageCommand() *cobra.Command {
@@ -129,16 +130,17 @@ func writeImages(term *cli.Terminal, list []*gavelv1.Image, asJSON bool) error {
 		term.Print("the farm has no images: gavel image add NAME SOURCE adds one")
 		return nil
 	}
-	w := tabwriter.NewWriter(term.Out, 0, 0, 2, ' ', 0)
-	fmt.Fprintln(w, "NAME\tDIGEST\tSIZE\tPLATFORM\tADDED BY")
+	t := table.New("NAME", "DIGEST", "SIZE", "PLATFORM", "ADDED BY", "ADDED")
+	t.Columns[3].Optional = true
 	for _, i := range list {
-		names := strings.Join(i.Names, ", ")
-		if names == "" {
-			names = "(none)"
+		added := table.Cell{Text: newImageReport(i).Added}
+		if at, err := time.Parse(time.RFC3339, added.Text); err == nil {
+			added.Shown = table.Age(at) + " ago"
 		}
-		fmt.Fprintf(w, "%s\t%s\t%s\t%s\t%s\n", names, i.Digest, words.Size(int64(i.Bytes)), i.Platform, i.AddedByName)
+		t.Row(cmp.Or(strings.Join(i.Names, ", "), "(none)"), table.Cell{Text: i.Digest, Shown: fmt.Sprintf("%.19s", i.Digest)},
+			words.Size(int64(i.Bytes)), i.Platform, i.AddedByName, added)
 	}
-	return w.Flush()
+	return t.Print(term)
 }
 
 func imageShowCommand() *cobra.Command {
@@ -147,7 +149,7 @@ func imageShowCommand() *cobra.Command {
 	c := &cobra.Command{
 		Use:   "show IMAGE",
 		Short: "show an image's names, source and layers",
-		Long: `Shows an image, by its name or digest: all its names, where it came from, and
+		Long: `Shows an image, by its name or at least 8 digits of its digest: all its names, where it came from, and
 its layers, the oldest first.
 
   gavel image show debian:12`,

@@ -68,7 +68,7 @@ func allowing(withdraw bool, c *cobra.Command) *cobra.Command {
 		defer farm.Close()
 		registries := gavelv1.NewRegistriesClient(farm.CASConn())
 		if list, err := registries.Allowed(ctx, &gavelv1.AllowedRegistriesRequest{}); withdraw && err == nil && !slices.Contains(list.Prefixes, prefix) {
-			return cli.Refused(fmt.Errorf("%s is not in the list: %s", prefix, pullsFrom(list)))
+			return cli.Refused(fmt.Errorf("%s is not in the list of allowed registries: %s", prefix, pullsFrom(list)))
 		}
 		list, err := registries.Allow(ctx, &gavelv1.AllowRegistryRequest{Prefix: prefix, Withdraw: withdraw})
 		if err != nil {
@@ -92,7 +92,7 @@ func pullsFrom(list *gavelv1.AllowedRegistries) string {
 func registriesError(err error) error {
 	switch status.Code(err) {
 	case codes.Unimplemented:
-		return cli.Refused(errors.New("the farm's coordinators are of a release that pulls no images; upgrade them, or use gavel image add"))
+		return cli.Refused(errors.New("the farm's coordinators run a release that cannot pull images; upgrade them, or use gavel image add"))
 	case codes.PermissionDenied, codes.FailedPrecondition, codes.ResourceExhausted:
 		return cli.Refused(refusal.Plain(err))
 	}

@@ -37,7 +37,7 @@ func KeysCommand() *cobra.Command {
 Each account belongs to a key: its id is the SHA-256 of its first public key.`,
 		Args: cobra.NoArgs,
 		RunE: cli.Action(func(_ context.Context, c *cobra.Command, _ []string) error {
-			return cli.Usage("say what to do: gavel keys new, show, export, token, revoke, rotate or history")
+			return cli.Usage("the subcommand is missing: gavel keys new, show, export, token, revoke, rotate or history")
 		}),
 	}
 	c.AddCommand(keysNewCommand(), keysShowCommand(), keysRevokeCommand(), keysRotateCommand(), recovering.VouchCommand(), keysHistoryCommand(), access.ExportCommand(), bazel.TokenCommand())
@@ -94,7 +94,7 @@ left with the coordinators, are encrypted to such keys.`,
 		Args: cli.Wants("FILE"),
 		RunE: cli.Action(func(_ context.Context, c *cobra.Command, args []string) error {
 			if sealing && encrypt {
-				return cli.Usage("--seal and --passphrase exclude each other: programs that run unattended read keys of --seal, and nobody could type the passphrase")
+				return cli.Usage("--seal and --passphrase cannot be used together: --seal keys are read by unattended programs, where nobody can type a passphrase")
 			}
 			if sealing {
 				k, err := newSealKey(args[0])

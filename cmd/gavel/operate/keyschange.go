@@ -5,9 +5,7 @@ import (
 	"encoding/hex"
 	"encoding/json"
 	"fmt"
-	"io"
 	"slices"
-	"text/tabwriter"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -17,6 +15,7 @@ import (
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/api/refusal"
 	"gavel/cmd/gavel/cli"
+	"gavel/cmd/gavel/internal/table"
 	"gavel/raftfsm/build"
 	"gavel/verify/keys"
 )
@@ -62,21 +61,23 @@ func newKeyHistory(h *gavelv1.KeyHistory) *KeyHistoryReport {
 	return r
 }
 
-func (r *KeyHistoryReport) write(out io.Writer) error {
+func (r *KeyHistoryReport) write(term *cli.Terminal) error {
 	state := "in use"
 	if r.Revoked {
 		state = "revoked"
 	}
-	fmt.Fprintf(out, "%s (%s)  %s, %s\n", r.Name, r.Role, r.Key, state)
-	w := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
+	term.Print("%s (%s)  %s, %s", r.Name, r.Role, r.Key, state)
+	t := table.New("age", "change", "key", "by", "reason", "entry")
+	t.Bare, t.Columns[5].Optional = true, true
 	for _, e := range r.Events {
-		what := "revoked\t" + e.OldKey
+		at, change, key := time.UnixMilli(e.WallMillis), "revoked", table.Cell{Text: e.OldKey, Shown: fmt.Sprintf("%.19s", e.OldKey)}
 		if !e.Revoked {
-			what = "replaced\t" + e.OldKey + " by " + e.NewKey
+			change, key = "replaced", table.Cell{Text: e.OldKey + " by " + e.NewKey, Shown: fmt.Sprintf("%.19s by %.19s", e.OldKey, e.NewKey)}
 		}
-		fmt.Fprintf(w, "  %s\t%s\tby %s\t%q\tentry %d\n", time.UnixMilli(e.WallMillis).UTC().Format(time.RFC3339), what, e.By, e.Reason, e.Index)
+		t.Row(table.Cell{Text: "  " + at.UTC().Format(time.RFC3339), Shown: table.Age(at)}, change, key, table.Cell{Text: "by " + e.By, Shown: e.By},
+			fmt.Sprintf("%q", e.Reason), table.Cell{Text: fmt.Sprint("entry ", e.Index), Shown: fmt.Sprint(e.Index)})
 	}
-	return w.Flush()
+	return t.Print(term)
 }
 
 func keysHistoryCommand() *cobra.Command {
@@ -119,7 +120,7 @@ all of them.`,
 				cli.NewTerminal(c).Say("no key was ever revoked or replaced")
 			}
 			for _, r := range out {
-				if err := r.write(c.OutOrStdout()); err != nil {
+				if err := r.write(cli.NewTerminal(c)); err != nil {
 					return err
 				}
 			}
@@ -139,7 +140,7 @@ func keyOwner(ctx context.Context, f *client.Farm, name string) (*gavelv1.KeyHis
 		return nil, fmt.Errorf("looking up the key of %s: %w", name, refusal.Plain(err))
 	}
 	if len(answer.Keys) != 1 || len(answer.Keys[0].Account) != 32 {
-		return nil, fmt.Errorf("the farm knows %d keys of %s, but there must be one", len(answer.Keys), name)
+		return nil, fmt.Errorf("the farm returned %d key records for %s, want exactly one valid record", len(answer.Keys), name)
 	}
 	return answer.Keys[0], nil
 }
@@ -159,7 +160,7 @@ func (k *keyChangeFlags) add(c *cobra.Command) {
 // connect connects as the owner of --key, or as the admin.
 func (k *keyChangeFlags) connect(ctx context.Context) (*client.Farm, error) {
 	if !build.ValidReason(k.reason) {
-		return nil, cli.Usage("--reason has at most %d bytes and no line breaks", build.MaxReasonBytes)
+		return nil, cli.Usage("--reason must be one line of at most %d bytes", build.MaxReasonBytes)
 	}
 	if k.key != "" {
 		return client.ConnectKey(ctx, k.dir, k.key)

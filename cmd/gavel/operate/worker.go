@@ -72,7 +72,7 @@ it away. At 16 MiB the worker renames the file to NAME.1 by itself.`,
 		RunE: cli.Action(func(ctx context.Context, c *cobra.Command, _ []string) error {
 			if joinFile != "" {
 				if config != "" || given.Dir == "" {
-					return cli.Usage("--join-file needs --dir, in which it keeps the configuration, and no --config")
+					return cli.Usage("--join-file needs --dir for the configuration that it writes, and cannot be used with --config")
 				}
 				var err error
 				if config, err = joining.JoinFrom(ctx, cli.NewTerminal(c), joinFile, &given.Config); ctx.Err() != nil {
@@ -92,7 +92,7 @@ it away. At 16 MiB the worker renames the file to NAME.1 by itself.`,
 				return err
 			}
 			if cfg.Name == "" || cfg.Dir == "" {
-				return cli.Usage("which worker? Give --config FILE, or --name, --dir and the other flags in its usage")
+				return cli.Usage("the worker's settings are missing: give --config FILE, or --name, --dir and the other flags in its usage")
 			}
 			if err := given.daemon.apply(c, &cfg.LogFormat, &cfg.LogLevel, &cfg.MetricsListen, &cfg.MetricsRemote); err != nil {
 				return err
@@ -204,7 +204,7 @@ func (w *workerFlags) apply(c *cobra.Command, cfg *worker.Config) error {
 		cfg.CacheBytes = w.CacheBytes
 	}
 	if w.price.Given && w.pricePerSecond.Given {
-		return cli.Usage("--price and --price-per-second exclude each other")
+		return cli.Usage("--price and --price-per-second cannot be used together")
 	}
 	if w.price.Given {
 		cfg.Price, cfg.PricePerSecond = w.price.Amount(), nil
@@ -213,7 +213,7 @@ func (w *workerFlags) apply(c *cobra.Command, cfg *worker.Config) error {
 		cfg.Price, cfg.PricePerSecond = nil, w.pricePerSecond.Amount()
 	}
 	if w.rate.Given && w.cost.perHour.Given {
-		return cli.Usage("--rate and --cost-per-hour exclude each other")
+		return cli.Usage("--rate and --cost-per-hour cannot be used together")
 	}
 	if w.rate.Given {
 		cfg.Rate, cfg.MachineCost = w.rate.Amount(), nil

@@ -68,7 +68,7 @@ func setKind(ctx context.Context, f *client.Farm, term *cli.Terminal, names []st
 		kind, done = "", "no kind"
 	}
 	if slices.ContainsFunc(workers, func(w *client.Worker) bool { return w.Name == kind }) {
-		return cli.Usage("%s is a worker: give the kind as the last argument", kind)
+		return cli.Usage("%s is a worker's name, not a kind: give the kind as the last argument", kind)
 	}
 	if err := f.SetKind(ctx, kind, names...); err != nil {
 		return cli.NotDone("nothing was changed", err)

@@ -76,7 +76,7 @@ build in each slot, so give it enough --slots to use its cores.`,
 		Args: cli.Wants(),
 		RunE: cli.Action(func(_ context.Context, c *cobra.Command, _ []string) error {
 			if !cost.perHour.Given {
-				return cli.Usage("what does the machine cost? Give --cost-per-hour, in credits")
+				return cli.Usage("the machine's cost is missing: give --cost-per-hour, in credits")
 			}
 			given, err := cost.over(nil)
 			if err != nil {

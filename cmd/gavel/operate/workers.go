@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"slices"
-	"text/tabwriter"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -15,6 +14,7 @@ import (
 	"gavel/api/words"
 	"gavel/cmd/gavel/cli"
 	"gavel/cmd/gavel/cluster"
+	"gavel/cmd/gavel/internal/table"
 	"gavel/cmd/gavel/joining"
 	"gavel/raftfsm"
 	"gavel/raftfsm/build"
@@ -36,7 +36,7 @@ func workerListCommand() *cobra.Command {
 		Long: `Lists the workers that have registered, with their operators and machines, and
 what they do: idle, busy, draining (it takes no new work), absent (stopped, or
 silent) or suspended (it sent wrong results: see gavel worker reinstate). "1/2"
-says that it has answered all but one assignment, and runs two builds at once.
+means that one of its two slots is busy.
 The last column is its kind of machine, if it has one.
 
 Who validates a build is secret until its verdict. Only the admin, the worker's
@@ -64,15 +64,18 @@ operator and the build's requester see that work here.
 			if asJSON {
 				return term.JSON(shown)
 			}
-			w := tabwriter.NewWriter(term.Out, 0, 0, 2, ' ', 0)
+			t := table.New("worker", "state", "busy", "pool", "operator", "machine", "kind")
+			t.Bare = true
 			for _, x := range shown {
-				fmt.Fprintf(w, "%s\t%s\t%d/%d\t%s\t%s\t%s", cli.Visible(x.Name), x.State, x.Busy, x.Slots, x.Pool, cli.Visible(x.Operator), cli.Visible(x.Machine))
-				if x.Kind != "" {
-					fmt.Fprintf(w, "\t%s", cli.Visible(x.Kind))
+				state := table.Cell{Text: x.State}
+				if x.Suspended {
+					state.Colour = cli.Red
+				} else if x.State != client.WorkerIdle && x.State != client.WorkerBusy {
+					state.Colour = cli.Yellow
 				}
-				fmt.Fprintln(w)
+				t.Row(x.Name, state, fmt.Sprintf("%d/%d", x.Busy, x.Slots), x.Pool, x.Operator, x.Machine, x.Kind)
 			}
-			err = w.Flush()
+			err = t.Print(term)
 			if slices.ContainsFunc(shown, func(x *client.Worker) bool { return x.SeatsHidden }) {
 				term.Say("This key does not see who validates the builds of others: such a worker may be listed as idle")
 			}
@@ -88,7 +91,7 @@ operator and the build's requester see that work here.
 	}
 	cli.FarmFlag(c, &dir)
 	cli.KeyFlag(c, &key)
-	c.Flags().BoolVar(&all, "all", false, "list those too that were removed")
+	c.Flags().BoolVar(&all, "all", false, "also list removed workers")
 	c.Flags().BoolVar(&asJSON, "json", false, "print a list as JSON")
 	return c
 }
@@ -100,10 +103,10 @@ func workerDrainCommand() *cobra.Command {
 	c := &cobra.Command{
 		Use:   "drain NAME",
 		Short: "let a worker end its builds and take no new ones",
-		Long: `Has a worker take no new work, and waits until no build needs it any more. Then
+		Long: `Stops new work for a worker, and waits until no build needs it any more. Then
 its process can be stopped without harm to a build or to its stake. Builds that
 began before may still draw it as a validator, so it waits for them too. The
-worker stays so, also when it is started again, until you let it work again:
+worker stays drained, also after a restart, until you undo this:
 
   gavel worker drain worker-3 --farm farm
   gavel worker drain worker-3 --undo --farm farm
@@ -114,11 +117,11 @@ Give the key of another worker with --key.
 
   gavel worker drain NAME --farm gavel-worker
 
-Without the worker's key, the admin's does. Then only the admin can undo it.`,
+The admin's key works too. Then only the admin can undo the drain.`,
 		Args: cli.Wants("NAME"),
 		RunE: cli.Action(func(ctx context.Context, c *cobra.Command, args []string) error {
 			if stake.Given && !undo {
-				return cli.Usage("--stake is for --undo: a worker that takes no new work needs no more stake")
+				return cli.Usage("--stake needs --undo, because a drained worker needs no more stake")
 			}
 			f, w, err := connectWorker(ctx, dir, key, args[0])
 			if act := build.ManageDrain; err != nil && !stake.Given {
@@ -182,7 +185,7 @@ func workerRemoveCommand() *cobra.Command {
 	var dir, key string
 	c := &cobra.Command{
 		Use:   "remove NAME",
-		Short: "take a worker out of the farm, and its stake back",
+		Short: "remove a worker from the farm, and return its stake",
 		Long: `Takes a worker out of the farm for good. It takes no new work, and when no build
 needs it any more, it offers nothing, and its free stake goes back to its
 account.
@@ -196,7 +199,7 @@ If you want it back, start its process, and let it work with a new stake:
 
   gavel worker drain worker-3 --undo --stake 500 --farm farm
 
-Without the worker's key, the admin's does. The worker's record then expires: its
+The admin's key works too. The worker's record then expires: its
 name is free at once, its process ends when no build needs it, a lent stake goes
 back to the sponsor, and it can only come back with an invitation.`,
 		Args: cli.Wants("NAME"),
@@ -241,7 +244,7 @@ func awaitIdle(ctx context.Context, f *client.Farm, term *cli.Terminal, w *clien
 		}
 	})
 	if err != nil && ctx.Err() != nil {
-		return fmt.Errorf("stopped waiting. %s takes no new work, and ends what it has", w.Name)
+		return fmt.Errorf("stopped waiting. %s takes no new work and finishes its running builds", w.Name)
 	}
 	return err
 }

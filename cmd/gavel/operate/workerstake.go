@@ -85,9 +85,9 @@ func restake(ctx context.Context, term *cli.Terminal, dir, key, name string, lea
 	stake := escrow.Credits(own.Stake)
 	switch more := min(max(stake, least), most) - stake; {
 	case more > escrow.Credits(own.Available):
-		return cli.Refused(fmt.Errorf("%s has %s credits available and needs %s: nothing was changed. gavel account mint, deposit or transfer brings them", name, escrow.Credits(own.Available), more))
+		return cli.Refused(fmt.Errorf("%s has %s credits available, but needs %s for the added stake: nothing was changed. Add credits with gavel account mint, deposit or transfer", name, escrow.Credits(own.Available), more))
 	case -more > escrow.Credits(own.FreeStake):
-		return cli.Refused(fmt.Errorf("builds and asks hold %s credits of the stake of %s: nothing was changed. Give that much as --keep, or run gavel worker drain %[2]s first", escrow.Credits(own.Stake-own.FreeStake), name))
+		return cli.Refused(fmt.Errorf("%s has %s credits of stake locked by builds and open offers: nothing was changed. Use --keep %[2]s or more, or run gavel worker drain %[1]s first", name, escrow.Credits(own.Stake-own.FreeStake)))
 	case more != 0:
 		if _, err := f.Do(ctx, build.TypeStake, &build.Stake{Amount: more}); err != nil {
 			return cli.NotDone("nothing was changed", err)

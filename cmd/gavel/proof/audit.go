@@ -44,7 +44,7 @@ It starts from what was requested and signed, and computes every command, bid,
 reveal, score, award, draw, verdict, stake, fee, transfer and balance. It checks
 every file beside the log too, and with --dir every byte.
 
-What you can compare with:
+These flags compare the log with your own records:
   --cluster, --genesis  the farm's id or genesis as you know it from elsewhere.
                         The genesis decides whom the audit trusts.
   --since FILE          a checkpoint that you kept: it must be of the same log
@@ -102,7 +102,7 @@ Exit status:
 		Args: cli.Wants(),
 		RunE: cli.Action(func(ctx context.Context, c *cobra.Command, _ []string) error {
 			if out == "" {
-				return cli.Usage("name the new directory: give -o DIR")
+				return cli.Usage("the directory for the copy is missing: give -o DIR")
 			}
 			if err := auditSource(ctx, &r, dir, key); err != nil {
 				return err
@@ -139,7 +139,7 @@ func auditSource(ctx context.Context, r *audit.Request, farm, key string) error 
 	r.Recoveries = append(r.Recoveries, recoveries.Accepted()...)
 	if r.Dir != "" || r.URL != "" {
 		if farm != "" || r.Dir != "" && r.URL != "" {
-			return cli.Usage("which log? Give only one of --farm, --url and --dir")
+			return cli.Usage("more than one log was given: give only one of --farm, --url and --dir")
 		}
 		return nil
 	}
@@ -177,7 +177,7 @@ func servedLog(ctx context.Context, r *audit.Request, farm, key string) error {
 	id := hex.EncodeToString(cluster[:])
 	if r.Cluster != "" && r.Cluster != id {
 		_ = f.Close() // nothing was sent
-		return cli.Refused(fmt.Errorf("the farm that answers is cluster %s, not %s, which --cluster names", id, r.Cluster))
+		return cli.Refused(fmt.Errorf("the farm that answered is cluster %s, but you gave --cluster %s", id, r.Cluster))
 	}
 	if r.Genesis == "" {
 		r.Cluster = id
@@ -203,7 +203,7 @@ func logOf(ctx context.Context, f *client.Farm, r *audit.Request) (err error) {
 		return cli.Refused(fmt.Errorf("asking the farm for its log: %w", err))
 	}
 	if r.Source == nil {
-		return cli.Refused(errors.New("the farm does not say where its log is: give its address with --url"))
+		return cli.Refused(errors.New("the farm does not say where its log is: give the log's address with --url"))
 	}
 	return nil
 }
@@ -219,7 +219,7 @@ func isCluster(d farmdir.Dir, named string) error {
 		return cli.Refused(err)
 	}
 	if id := hex.EncodeToString(o.Cluster[:]); id != named && len(named) == len(id) {
-		return cli.Refused(fmt.Errorf("the farm in %s is cluster %s, not %s, which --cluster names", d, id, named))
+		return cli.Refused(fmt.Errorf("the farm in %s is cluster %s, but you gave --cluster %s", d, id, named))
 	}
 	return nil
 }
@@ -292,7 +292,7 @@ func showAudit(t *cli.Terminal, report *audit.Report, err error, asJSON bool) er
 	case errors.Is(err, audit.ErrUnusable), errors.Is(err, audit.ErrTarget):
 		return cli.Refused(err)
 	case err != nil:
-		return &cli.Exit{Code: client.ExitUsage, Err: fmt.Errorf("the audit did not end: %w", err)}
+		return &cli.Exit{Code: client.ExitUsage, Err: fmt.Errorf("the audit did not finish: %w", err)}
 	case asJSON:
 		if report.Resumed > 0 { // the JSON is the same as that of a whole audit
 			t.Say("%s", report.Part())
@@ -301,7 +301,7 @@ func showAudit(t *cli.Terminal, report *audit.Report, err error, asJSON bool) er
 			return err
 		}
 	default:
-		fmt.Fprint(t.Out, report)
+		fmt.Fprint(t.Out, cli.Fit(report.String(), cli.Columns(t.Out)))
 	}
 	if !report.Clean() {
 		return &cli.Exit{Code: client.ExitFailed}

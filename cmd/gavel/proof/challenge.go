@@ -18,6 +18,8 @@ import (
 	"gavel/api/words"
 	"gavel/cmd/gavel/builds"
 	"gavel/cmd/gavel/cli"
+	"gavel/cmd/gavel/internal/proving"
+	"gavel/internal/shortid"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/escrow"
 	"gavel/verify/attest"
@@ -66,19 +68,18 @@ type challengeFlags struct {
 func ChallengeCommand() *cobra.Command {
 	f := &challengeFlags{}
 	c := &cobra.Command{
-		Use:   "challenge FILE",
-		Short: "have an old result checked by new workers",
+		Use:   "challenge BUILD | FILE",
+		Short: "ask new workers to check an old result",
 		Long: `Asks the farm to check an old result again. Workers that had no part in the
 build, drawn at random, build it again from the same inputs. They are called the
 panel.
 
-  gavel challenge farm/attestations/5f2c…/summary.sigstore.json --farm farm
+  gavel challenge 5f2c91aa --farm farm
   gavel challenge app.sigstore.json --reason "differs from my own build"
-  gavel challenge BUILD
 
 FILE is the build's verification summary, as a Sigstore bundle or a raw DSSE
 envelope, or the provenance of one of its builders. What is missing is fetched
-from the farm's log. A build's id can stand in place of FILE.
+from the farm's log. BUILD is a build's id, or at least its first 8 digits.
 
 You pay a bond and the panel's fees first. Then it depends on the panel:
   two thirds have the old result    the result stands, and the treasury gets
@@ -116,10 +117,14 @@ Exit status:
 // run challenges, and waits for the verdict.
 func (f *challengeFlags) run(ctx context.Context, term *cli.Terminal, path string) error {
 	if !build.ValidReason(f.reason) {
-		return cli.Usage("--reason has at most %d bytes and no line breaks", build.MaxReasonBytes)
+		return cli.Usage("--reason must be one line of at most %d bytes", build.MaxReasonBytes)
+	}
+	path, err := proving.WholePath(path)
+	if err != nil {
+		return err
 	}
 	statement, err := readStatement(path)
-	byID := err != nil && isBuildID(path)
+	byID := err != nil && shortid.Valid(path)
 	if err != nil && !byID {
 		return err
 	}
@@ -193,7 +198,7 @@ func awaitPanel(ctx context.Context, f *client.Farm, term *cli.Terminal, id [32]
 		last = b
 	}
 	if last == nil {
-		return nil, errors.New("the farm did not show the challenge")
+		return nil, errors.New("the farm did not report the status of the challenge")
 	}
 	return last, ctx.Err()
 }
@@ -244,13 +249,13 @@ func statementOf(raw []byte) ([]byte, error) {
 		} `json:"dsseEnvelope"`
 	}
 	if err := json.Unmarshal(raw, &x); err != nil {
-		return nil, cli.Usage("this is neither a Sigstore bundle nor a DSSE envelope: %v", err)
+		return nil, cli.Usage("the file to challenge is neither a Sigstore bundle nor a DSSE envelope: %v", err)
 	}
 	if x.Envelope != nil {
 		x.Payload = x.Envelope.Payload
 	}
 	if len(x.Payload) == 0 {
-		return nil, cli.Usage("this is neither a Sigstore bundle nor a DSSE envelope: there is no statement in it")
+		return nil, cli.Usage("the file to challenge is neither a Sigstore bundle nor a DSSE envelope: it contains no statement")
 	}
 	return x.Payload, nil
 }
@@ -268,7 +273,7 @@ func (f *challengeFlags) source(ctx context.Context, farm *client.Farm) (tlog.So
 }
 
 // errNoLog is returned if a file is missing and there is no log to fetch it from.
-var errNoLog = errors.New("the farm serves no log: give --log DIR, or the verification summary and --transcript FILE")
+var errNoLog = errors.New("the farm serves no log: give --log DIR, or give the verification summary together with --transcript FILE")
 
 // challenge makes the farm command from a statement. It fetches what is missing from the log.
 func (f *challengeFlags) challenge(ctx context.Context, log tlog.Source, path string, statement []byte) (*build.Challenge, error) {
@@ -299,7 +304,7 @@ func summaryFor(ctx context.Context, log tlog.Source, statement []byte, why erro
 	}
 	recipe, err := attest.ReadRecipe(envelope, nil)
 	if err != nil {
-		return nil, fmt.Errorf("this is neither a verification summary (%w) nor a provenance of Gavel's (%w)", why, err)
+		return nil, fmt.Errorf("the file is neither a verification summary (%w) nor a Gavel provenance (%w)", why, err)
 	}
 	if statement, err = loggedSummary(ctx, log, recipe.Build); err != nil {
 		return nil, err
@@ -317,11 +322,6 @@ func loggedSummary(ctx context.Context, log tlog.Source, id build.ID) ([]byte, e
 		return nil, fmt.Errorf("fetching the verification summary of build %x from the log: %w", id, err)
 	}
 	return statementOf(raw)
-}
-
-// isBuildID reports whether a word can be a build's id, or its first digits.
-func isBuildID(word string) bool {
-	return len(word) >= client.MinBuildPrefix && strings.Trim(strings.ToLower(word), "0123456789abcdef") == ""
 }
 
 // findTranscript looks for a transcript in --transcript, then beside the challenged file, then

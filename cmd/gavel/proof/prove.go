@@ -90,7 +90,7 @@ func (s *proveSettings) prove(ctx context.Context, t *cli.Terminal) error {
 	if err := replaceable(s.provenance, "statement", isBundle); err != nil {
 		return cli.Refused(fmt.Errorf("%w: nothing was written. Name another file with --provenance", err))
 	} else if filepath.Clean(s.provenance) == filepath.Clean(s.to) {
-		return cli.Usage("the proof and the provenance need two files")
+		return cli.Usage("the proof and the provenance must be written to different files")
 	}
 	farm, g, err := s.Ask(ctx, t)
 	if err != nil {
@@ -122,7 +122,7 @@ func replaceable(path, kind string, is func(start []byte) bool) error {
 	}
 	start, err := startOf(path)
 	if err == nil && len(start) > 0 && !is(start) {
-		err = fmt.Errorf("%s exists and is no %s", path, kind)
+		err = fmt.Errorf("%s exists and is not a %s", path, kind)
 	}
 	return err
 }

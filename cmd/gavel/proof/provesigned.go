@@ -19,7 +19,7 @@ func isBundle(start []byte) bool { return bytes.HasPrefix(start, []byte(`{"dsseE
 // writeStatement is gavel prove --statement.
 func (s *proveSettings) writeStatement(ctx context.Context, t *cli.Terminal) error {
 	if s.Source != "" || s.provenance != "" || s.Provenances || s.verbose {
-		return cli.Usage("--statement writes no proof, so it takes none of --source, --provenance, --builders and -v")
+		return cli.Usage("--statement writes no proof, so it cannot be used with --source, --provenance, --builders or -v")
 	}
 	if err := replaceable(s.to, "statement", isBundle); err != nil {
 		return cli.Refused(fmt.Errorf("%w: nothing was written. Name another file with -o", err))
@@ -48,7 +48,7 @@ func (s *proveSettings) writeProvenance(t *cli.Terminal, g *proving.Gathered) er
 		t.Say("%s is not written, because the file is not verified", s.provenance)
 		return nil
 	case len(g.Proof.Provenance) == 0:
-		return &cli.Exit{Code: client.ExitFailed, Err: errors.New("the farm gave no provenance, so only the proof is written")}
+		return &cli.Exit{Code: client.ExitFailed, Err: errors.New("the farm returned no provenance, so only the proof was written")}
 	}
 	if err := farmdir.WriteFile(s.provenance, g.Proof.Provenance, 0o644); err != nil {
 		return cli.Refused(err)

@@ -17,16 +17,19 @@ import (
 	"github.com/spf13/cobra"
 
 	"gavel/api/client"
+	"gavel/api/client/access"
 	"gavel/api/client/farmdir"
 	"gavel/cas/layout"
 	"gavel/cmd/gavel/builds"
 	"gavel/cmd/gavel/cli"
+	"gavel/cmd/gavel/internal/proving"
 	"gavel/internal/format"
 	"gavel/sandbox"
 	"gavel/sandbox/image"
 	"gavel/sandbox/rootfs"
 	"gavel/verify/attest"
 	"gavel/verify/diff"
+	"gavel/verify/dossier"
 	"gavel/verify/keys"
 	"gavel/verify/typed"
 	"gavel/worker/engine"
@@ -129,7 +132,7 @@ func (b *bench) places(f *LocalFlags) error {
 		err = os.Chmod(abs, 0o755)
 	}
 	if err != nil {
-		return cli.Refused(fmt.Errorf("making a work directory: %w", err))
+		return cli.Refused(fmt.Errorf("creating a work directory: %w", err))
 	}
 	b.dir, b.output = abs, filepath.Join(abs, "outputs")
 	if f.output != "" {
@@ -155,6 +158,7 @@ func (b *bench) Close() error {
 // rebuildFlags are the flags of rebuild.
 type rebuildFlags struct {
 	LocalFlags
+	farm         string
 	inputs       string
 	image        string
 	key          string
@@ -166,10 +170,13 @@ type rebuildFlags struct {
 func RebuildCommand() *cobra.Command {
 	f := &rebuildFlags{}
 	c := &cobra.Command{
-		Use:   "rebuild BUNDLE",
-		Short: "build again on this machine what an attestation is about",
-		Long: `Builds again, on this machine, what an attestation is about, and compares the
-result with the attestation. It needs no farm and no network.
+		Use:   "rebuild BUILD | BUNDLE",
+		Short: "repeat a build on this machine, and compare the results",
+		Long: `Repeats a build on this machine, and compares the result with the build's
+attestation. With BUILD, an id or at least its first 8 digits, gavel first
+fetches the inputs from the farm. With BUNDLE it needs no farm and no network.
+
+  gavel rebuild 5f2c91aa --farm farm
 
   gavel download BUILD --farm farm --inputs inputs   while the farm is there
   cd inputs/attestations
@@ -198,19 +205,60 @@ Exit status:
   2  wrong usage, or the inputs are not those that BUNDLE names`,
 		Args: cli.Wants("BUNDLE"),
 		RunE: cli.Action(func(ctx context.Context, c *cobra.Command, args []string) error {
-			return rebuildBundle(ctx, cli.NewTerminal(c), f, args[0])
+			if proving.NamesBuild(args[0]) {
+				return rebuildBuild(ctx, cli.NewTerminal(c), f, args[0])
+			}
+			if f.farm != "" {
+				return cli.Usage("--farm needs a build id, and %s is not one: leave --farm out for a BUNDLE", args[0])
+			}
+			bundle, err := proving.WholePath(args[0])
+			if err != nil {
+				return err
+			}
+			return rebuildBundle(ctx, cli.NewTerminal(c), f, bundle)
 		}),
 	}
 	f.LocalFlags.add(c)
 	c.AddCommand(rebuildDebCommand(), rebuildToolchainCommand())
 	flags := c.Flags()
+	cli.FarmFlag(c, &f.farm)
 	flags.StringVar(&f.inputs, "inputs", "", "the inputs: a `DIR` that gavel download --inputs wrote")
 	flags.StringVar(&f.image, "image", "", "take the image from `SOURCE`, as for gavel image add")
-	flags.StringVar(&f.key, "key", "", "the public `KEY`, in PEM, that must have signed the attestation")
+	flags.StringVar(&f.key, "key", "", "the public `KEY`, in PEM, that must have signed BUNDLE; with BUILD, the key of the account that asks the farm")
 	flags.StringVar(&f.outputs, "outputs", "", "the farm's outputs, a `DIR` that gavel download -o wrote: if they differ, the report says where and why")
 	flags.BoolVar(&f.allowChanged, "allow-changed", false, "build even if inputs have changed; the result says so")
 	flags.BoolVar(&f.json, "json", false, "print the result as JSON; progress goes to standard error")
 	return c
+}
+
+// rebuildBuild fetches a build's inputs, into --inputs or a temporary directory, and builds it again.
+func rebuildBuild(ctx context.Context, term *cli.Terminal, f *rebuildFlags, id string) error {
+	at, err := access.Locate(f.farm)
+	if err != nil {
+		return err
+	}
+	n, err := proving.Find(ctx, at, f.key, id)
+	if err != nil {
+		return cli.Refused(err) // exit status 1 would say that the results differ
+	}
+	defer n.Farm.Close()
+	if f.inputs == "" {
+		if f.inputs, err = os.MkdirTemp("", "gavel-inputs-"); err != nil {
+			return cli.Refused(err)
+		}
+		defer os.RemoveAll(f.inputs)
+	}
+	stop := term.During(ctx, "fetching the inputs")
+	err = n.Farm.DownloadInputs(ctx, n.ID, f.inputs)
+	if stop(); err != nil {
+		return cli.Refused(err)
+	}
+	bundle, err := n.Attestation(filepath.Join(f.inputs, client.AttestationsDir))
+	if err != nil {
+		return err
+	}
+	f.key = strings.TrimSuffix(bundle, dossier.BundleSuffix) + ".pub" // as the farm knows it
+	return rebuildBundle(ctx, term, f, bundle)
 }
 
 func rebuildBundle(ctx context.Context, term *cli.Terminal, f *rebuildFlags, bundle string) (err error) {
@@ -344,7 +392,7 @@ func openImage(ctx context.Context, term *cli.Terminal, given, dir, root string)
 	src, err := image.Open(ctx, source, image.Options{Progress: func(line string) { term.Say("%s", line) }})
 	if err != nil {
 		if given == "" {
-			err = fmt.Errorf("the inputs do not have a usable copy of the build's image %s (you can name another source with --image): %w", root, err)
+			err = fmt.Errorf("the inputs contain no usable copy of the build's image %s (you can name another source with --image): %w", root, err)
 		}
 		return nil, cli.Refused(err)
 	}

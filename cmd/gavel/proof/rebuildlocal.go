@@ -181,7 +181,7 @@ func (r *PublishedReport) print(term *cli.Terminal, log *client.Tail, asJSON boo
 	}
 	if r.Differences != nil {
 		if err := r.Differences.Text(term.Out); err != nil {
-			return fmt.Errorf("printing what differs: %w", err)
+			return fmt.Errorf("printing the differences: %w", err)
 		}
 	}
 	if how := client.Failure(r.Status, r.ExitCode); how != "" {

@@ -12,7 +12,7 @@ func TestRebuildThatCannotBeginSaysWhy(t *testing.T) {
 	missing := filepath.Join(t.TempDir(), "missing", "file")
 	for says, f := range map[string]LocalFlags{
 		"writing the log":              {Sandbox: "native", log: missing},
-		"making a work directory":      {Sandbox: "native", work: "/dev/null"},
+		"creating a work directory":    {Sandbox: "native", work: "/dev/null"},
 		"starting the oci sandbox":     {Sandbox: "oci", runtime: missing},
 		`--sandbox "chroot": want one`: {Sandbox: "chroot"},
 	} {

@@ -174,7 +174,7 @@ func (r *RebuildReport) print(term *cli.Terminal, log *client.Tail, asJSON bool)
 	}
 	if r.Explained != nil {
 		if err := r.Explained.Text(term.Out); err != nil {
-			return fmt.Errorf("printing what differs: %w", err)
+			return fmt.Errorf("printing the differences: %w", err)
 		}
 	}
 	for _, n := range r.Notes {

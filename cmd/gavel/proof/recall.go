@@ -101,7 +101,7 @@ func (f *recallFlags) recall(ctx context.Context, term *cli.Terminal) error {
 		term.Say("Not looked at: %s under way", words.Count(found.Unsettled, "build"))
 	}
 	if err == nil && len(found.Lacks) > 0 {
-		return cli.Refused(fmt.Errorf("the list may lack steps. %s", strings.Join(found.Lacks, ". ")))
+		return cli.Refused(fmt.Errorf("some steps may be missing from the list. %s", strings.Join(found.Lacks, ". ")))
 	}
 	return err
 }
@@ -119,7 +119,7 @@ func (f *recallFlags) request() (*gavelv1.RecallRequest, error) {
 		return in, err
 	case f.purl != "":
 		if kind, name, _ := strings.Cut(f.purl, "/"); !strings.HasPrefix(kind, "pkg:") || name == "" {
-			return nil, cli.Usage("--package %.100q is no package URL: want one such as pkg:npm/left-pad@1.3.0", f.purl)
+			return nil, cli.Usage("--package %.100q is not a package URL: want one such as pkg:npm/left-pad@1.3.0", f.purl)
 		}
 		in.Of = &gavelv1.RecallRequest_Package{Package: f.purl}
 	}
@@ -139,7 +139,7 @@ func digestOf(text string) ([]byte, error) {
 		return sum, nil
 	}
 	if info, err := os.Stat(text); err != nil || !info.Mode().IsRegular() {
-		return nil, cli.Usage("--digest %.100q is neither a SHA-256 of 64 hex digits nor a file. The farm knows files by SHA-256, also if Bazel uses BLAKE3", text)
+		return nil, cli.Usage("--digest %.100q is neither a SHA-256 of 64 hex digits nor a file. The farm knows files by SHA-256, even if Bazel uses BLAKE3", text)
 	}
 	file, err := os.Open(text)
 	if err != nil {

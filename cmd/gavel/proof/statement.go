@@ -8,7 +8,6 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
-	"text/tabwriter"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -18,6 +17,7 @@ import (
 	"gavel/api/refusal"
 	"gavel/api/words"
 	"gavel/cmd/gavel/cli"
+	"gavel/cmd/gavel/internal/table"
 	"gavel/internal/durable"
 	"gavel/internal/retry"
 	"gavel/internal/statement"
@@ -98,7 +98,7 @@ func (s *statementSettings) run(ctx context.Context, t *cli.Terminal) error {
 		return err
 	}
 	if err := os.MkdirAll(s.out, 0o777); err != nil {
-		return cli.Refused(fmt.Errorf("making the directory of --output: %w", err))
+		return cli.Refused(fmt.Errorf("creating the --output directory: %w", err))
 	}
 	books, err := s.keepBooks(ctx, t, newest, func() *statement.Books { return statement.NewBooks(month, accounts...) })
 	if err != nil {
@@ -129,7 +129,7 @@ func (s *statementSettings) run(ctx context.Context, t *cli.Terminal) error {
 // checked checks the flags and returns the month.
 func (s *statementSettings) checked(now time.Time) (month statement.Month, err error) {
 	if s.all && len(s.accounts) > 0 {
-		return month, cli.Usage("--all and --account exclude each other")
+		return month, cli.Usage("--all and --account cannot be used together")
 	}
 	if s.month == "" {
 		return statement.MonthOf(now), nil
@@ -152,7 +152,7 @@ func (s *statementSettings) chosen(ctx context.Context, f *client.Farm, own raft
 	for _, name := range s.accounts {
 		i := slices.IndexFunc(known.Accounts, func(a *gavelv1.Account) bool { return name != "" && a.Name == name || hex.EncodeToString(a.Id) == name })
 		if i < 0 {
-			return nil, 0, cli.Refused(fmt.Errorf("the farm has no account %q: gavel account lists them", name))
+			return nil, 0, cli.Refused(fmt.Errorf("the farm has no account %q: gavel account lists the accounts", name))
 		}
 		ids = append(ids, raftfsm.ID(known.Accounts[i].Id))
 	}
@@ -203,20 +203,13 @@ func printInvoice(t *cli.Terminal, v *statement.Invoice) {
 	}
 	t.Print("%s", title)
 	priced := slices.ContainsFunc(v.Accounts, func(a statement.Account) bool { return a.Opening != 0 || a.Closing != 0 || a.Cost != 0 })
-	w := tabwriter.NewWriter(t.Out, 0, 0, 2, ' ', 0)
-	heading := "\n\tbuilds\tcore-seconds\tof rebuilds"
-	usage := func(who, name string, u statement.Usage) {
-		fmt.Fprintf(w, "%s %s\t%d\t%s\t%s", who, cli.Visible(name), u.Builds, statement.Seconds(u.CoreMillis), statement.Seconds(u.RebuildCoreMillis))
-		if priced {
-			fmt.Fprintf(w, "\t%s", u.Cost)
-		}
-		fmt.Fprintln(w)
-	}
+	sums := table.New("", "builds", "core-seconds", "of rebuilds")
 	if priced {
-		heading += "\tcost"
+		sums.Columns = append(sums.Columns, table.Column{Title: "cost"})
 	}
-	if v.Lines == 0 || slices.ContainsFunc(v.Accounts, func(a statement.Account) bool { return a.Builds > 0 }) {
-		fmt.Fprintln(w, heading)
+	usage := func(who, name string, u statement.Usage) {
+		row := []any{who + " " + name, u.Builds, statement.Seconds(u.CoreMillis), statement.Seconds(u.RebuildCoreMillis), u.Cost}
+		sums.Row(row[:len(sums.Columns)]...)
 	}
 	for _, a := range v.Accounts {
 		if a.Builds > 0 || v.Lines == 0 {
@@ -226,13 +219,19 @@ func printInvoice(t *cli.Terminal, v *statement.Invoice) {
 	for _, team := range v.Teams {
 		usage("team", team.Name, team.Usage)
 	}
-	for i := 0; i < len(v.Accounts) && priced; i++ {
-		a := &v.Accounts[i]
-		fmt.Fprintf(w, "\n%s\t%s\n  at the start\t%s\n", cli.Visible(a.Name), cli.Visible(v.Currency), a.Opening)
-		for _, kind := range slices.Sorted(maps.Keys(a.Kinds)) {
-			fmt.Fprintf(w, "  %s\t%s\n", kind, a.Kinds[kind])
-		}
-		fmt.Fprintf(w, "  at the end\t%s\n", a.Closing)
+	if sums.Bare = v.Lines > 0 && !slices.ContainsFunc(v.Accounts, func(a statement.Account) bool { return a.Builds > 0 }); !sums.Bare {
+		t.Print("")
 	}
-	_ = w.Flush() // a closed pipe loses only the table
+	_ = sums.Print(t) // a closed pipe loses only the table
+	for i := 0; i < len(v.Accounts) && priced; i++ {
+		a, lines := &v.Accounts[i], table.New("", "")
+		lines.Row(table.Cell{Text: a.Name, Colour: cli.Bold}, v.Currency)
+		lines.Row("  at the start", a.Opening)
+		for _, kind := range slices.Sorted(maps.Keys(a.Kinds)) {
+			lines.Row(fmt.Sprint("  ", kind), a.Kinds[kind])
+		}
+		lines.Row("  at the end", a.Closing)
+		t.Print("")
+		_ = lines.Print(t)
+	}
 }

@@ -5,13 +5,11 @@ package proof
 
 import (
 	"context"
-	"encoding/json"
 	"fmt"
 	"strings"
 
 	"github.com/spf13/cobra"
 
-	"gavel/api/client"
 	"gavel/cmd/gavel/cli"
 	"gavel/cmd/gavel/internal/proving"
 	"gavel/internal/recoveries"
@@ -24,6 +22,7 @@ type verifySettings struct {
 	further further
 	invoice invoiceSettings
 	proof   string
+	build   string // the whole id that the bundle must name, or empty
 	verbose bool
 	asJSON  bool
 }
@@ -31,15 +30,16 @@ type verifySettings struct {
 func VerifyCommand() *cobra.Command {
 	var s verifySettings
 	c := &cobra.Command{
-		Use:   "verify [BUNDLE] FILE",
+		Use:   "verify FILE | BUILD [FILE] | BUNDLE FILE",
 		Short: "check how a file was built, back to its sources",
 		Long: `Checks which commands made FILE, from which files, and whether other machines
 got the same results.
 
   gavel verify app --source .                    asks the farm
   gavel verify app --source . --proof app.proof --cluster ID         offline
-  gavel verify --strict farm/attestations/BUILD/summary.sigstore.json out/app \
-      --cluster ID                               offline, one build
+  gavel verify 1a2b3c4d                          all outputs of one build
+  gavel verify 1a2b3c4d out/app                  your copy of one of them
+  gavel verify --strict summary.sigstore.json out/app --cluster ID   offline
 
 With FILE alone, gavel finds the file by its digest and checks every step below
 it. It answers in five lines: the file; its commit, packages and image; its
@@ -47,7 +47,7 @@ steps and the weakest of them; the log; the farm. -v lists all steps and inputs.
 --source compares the inputs with the commit that a clone has checked out. An
 input that neither a step nor the commit has is named, and the file fails.
 --strict and --policy apply to every step. gavel prove writes the file for
---proof, and gavel confirm FILE has weak steps built again.
+--proof, and gavel confirm FILE rebuilds the weak steps.
 
 The first line begins with one of:
   verified:       the command succeeded, and others built the same file again
@@ -58,6 +58,11 @@ The first line begins with one of:
 transcript and manifest at hand. Use it before you publish a file. A saved
 status list knows no later withdrawal: give a recent one with --status.
 
+BUILD is a build's id, or at least its first 8 digits. It stands for the farm's
+summary of that build. Without FILE, gavel downloads and checks every output,
+and reports the one with the worst result. With FILE and a farm that is down,
+it checks the attestations that are saved in the farm's directory.
+
 BUNDLE is a builder's attestation or the farm's summary. gavel also reads the
 files that gavel submit saved beside it, and checks:
   - the signature, and that it is about FILE
@@ -66,10 +71,11 @@ files that gavel submit saved beside it, and checks:
   - the attestations of all others who built the same
   - whether the result was withdrawn, or a key revoked
   - whether an input came from a refuted step, if gavel download saved the graph
-The report lists what is proven and what is not.
+A terminal shows a few lines. With -v or in a pipe, the report lists all that is
+proven and all that is not.
 
-Whom do you trust? Give --cluster ID or --genesis FILE, the farm's id or genesis
-as you know it from elsewhere. Without them gavel trusts the genesis beside
+--cluster ID or --genesis FILE names the farm that you trust. Take its whole id or
+its genesis from another source than the bundle. Without them gavel trusts the genesis beside
 BUNDLE, and the report says so. With --key alone it checks only BUNDLE.
 
 --policy FILE adds your own conditions: how many workers of how many operators
@@ -100,6 +106,9 @@ Exit status:
 		},
 		RunE: cli.Action(func(ctx context.Context, c *cobra.Command, args []string) error {
 			s.request.Recoveries = append(s.request.Recoveries, recoveries.Accepted()...)
+			if proving.NamesBuild(args[0]) {
+				return s.verifyBuild(ctx, c, args[0], args[1:])
+			}
 			if len(args) == 1 {
 				return s.verifyFile(ctx, c, args[0])
 			}
@@ -109,35 +118,25 @@ Exit status:
 			if isProof(args[0]) {
 				return misplaced(args[0])
 			}
-			s.request.Bundle, s.request.File = args[0], args[1]
+			var err error
+			if s.request.Bundle, err = proving.WholePath(args[0]); err != nil {
+				return err
+			}
+			s.request.File = args[1]
 			s.invoice.log.Recoveries = s.request.Recoveries
 			if v, err := readInvoice(c, args[0]); err != nil {
 				return err
 			} else if v != nil {
 				return s.verifyInvoice(ctx, cli.NewTerminal(c), v)
 			}
-			report, err := s.check(ctx)
-			if err != nil && isProof(args[1]) && !strings.HasSuffix(args[0], dossier.BundleSuffix) {
-				return misplaced(args[1])
-			} else if err != nil {
-				return err
-			}
-			if s.asJSON {
-				err = json.NewEncoder(c.OutOrStdout()).Encode(report)
-			} else {
-				cli.NewTerminal(c).Print("%s: %s\n%s", report.Headline(), args[1], report)
-			}
-			if err == nil && !report.Verified() {
-				err = &cli.Exit{Code: client.ExitFailed, Err: fmt.Errorf("NOT verified: %s", report.Failures[0])}
-			}
-			return err
+			return s.verifyBundle(ctx, cli.NewTerminal(c), args[1])
 		}),
 	}
 	f := c.Flags()
 	f.StringVar(&s.proof, "proof", "", "check FILE offline, with the `PROOF` that gavel prove wrote")
-	f.BoolVarP(&s.verbose, "verbose", "v", false, "for FILE alone: also list all steps and inputs, and what is not proven")
+	f.BoolVarP(&s.verbose, "verbose", "v", false, "list every check and what is not proven; for FILE alone, also all steps and inputs")
 	f.BoolVar(&s.request.Strict, "strict", false, "pass only a file that others built again, of a command that succeeded")
-	f.StringVar(&s.request.Key, "key", "", "the public `KEY` that must have signed BUNDLE, in PEM, such as NAME.pub; for FILE alone, the key of the account that asks the farm")
+	f.StringVar(&s.request.Key, "key", "", "the public `KEY` that must have signed BUNDLE, in PEM, such as NAME.pub; for FILE alone or BUILD, the key of the account that asks the farm")
 	f.StringVar(&s.request.Cluster, "cluster", "", "the `ID` of the farm that you trust, in hex, as gavel cluster status shows it")
 	f.StringVar(&s.request.Genesis, "genesis", "", "the genesis `FILE` of the farm that you trust (default: the one beside BUNDLE, unchecked)")
 	f.StringVar(&s.request.GroupKey, "group-key", "", "the coordinators' group key, in `HEX` (default: the one in the summary, unchecked)")
@@ -156,16 +155,33 @@ Exit status:
 	return c
 }
 
-// check reads the files and checks them. A file that cannot be read counts as wrong usage.
-func (s *verifySettings) check(ctx context.Context) (*dossier.Report, error) {
-	report, err := s.request.Check(ctx)
-	if err == nil {
-		err = s.checkGraph(ctx, report)
+// verifyBundle checks a file against the request's bundle.
+func (s *verifySettings) verifyBundle(ctx context.Context, t *cli.Terminal, file string) error {
+	s.request.File = file
+	b, err := s.check(ctx, file)
+	if err != nil && isProof(file) && !strings.HasSuffix(s.request.Bundle, dossier.BundleSuffix) {
+		return misplaced(file)
+	} else if err != nil {
+		return err
 	}
+	return b.Show(t, s.verbose, s.asJSON)
+}
+
+// check reads the files and checks them. A file that cannot be read counts as wrong usage.
+func (s *verifySettings) check(ctx context.Context, name string) (*proving.Bundle, error) {
+	report, err := s.request.Check(ctx)
 	if err != nil {
 		return nil, proving.Usage(err)
 	}
-	return report, s.further.check(ctx, report)
+	if s.build != "" && report.Build != s.build && (report.Verified() || report.Build != "") {
+		report.Failures = append(report.Failures, fmt.Sprintf("the attestations are not of build %s: their summary names build %q", s.build, report.Build))
+	}
+	if err := s.checkGraph(ctx, report); err != nil {
+		return nil, proving.Usage(err)
+	}
+	before := len(report.Proven)
+	err = s.further.check(ctx, report)
+	return &proving.Bundle{Report: report, Request: &s.request, Name: name, Opened: report.Proven[before:]}, err
 }
 
 func readPublicKey(path string) ([]byte, error) {

@@ -28,10 +28,10 @@ import (
 func (s *verifySettings) verifyFile(ctx context.Context, c *cobra.Command, file string) error {
 	needBundle, needFarm := []string{"with", "alone", "open", "url", "dir"}, []string{"farm", "key"}
 	if i := slices.IndexFunc(needBundle, c.Flags().Changed); i >= 0 {
-		return cli.Usage("FILE is missing, because --%s needs a BUNDLE: gavel verify BUNDLE FILE", needBundle[i])
+		return cli.Usage("--%s needs both BUNDLE and FILE, but only one argument was given: gavel verify BUNDLE FILE", needBundle[i])
 	}
 	if i := slices.IndexFunc(needFarm, c.Flags().Changed); i >= 0 && s.proof != "" {
-		return cli.Usage("--proof asks no farm: leave --%s out. --cluster ID says which farm you trust", needFarm[i])
+		return cli.Usage("--proof works offline: leave --%s out. --cluster ID says which farm you trust", needFarm[i])
 	}
 	t, r := cli.NewTerminal(c), check.Request{Request: s.request, Proof: s.proof, Source: s.further.source}
 	r.File, r.Key = file, ""
@@ -91,7 +91,7 @@ func isProof(path string) bool {
 }
 
 func misplaced(proof string) error {
-	return cli.Usage("%s is a proof: gavel verify FILE --proof %[1]s", proof)
+	return cli.Usage("%s is a proof, so give it with --proof: gavel verify FILE --proof %[1]s", proof)
 }
 
 // checkGraph adds to the report on a bundle what the graph beside it says about the file's inputs. --strict and
@@ -100,16 +100,16 @@ func (s *verifySettings) checkGraph(ctx context.Context, report *dossier.Report)
 	if s.request.Alone || !report.Verified() || report.Assurance != nil && report.Assurance.Failed {
 		return nil
 	}
-	path := filepath.Join(cmp.Or(s.request.With, filepath.Dir(s.request.Bundle)), proving.GraphFile)
+	path := filepath.Join(cmp.Or(s.request.With, filepath.Dir(s.request.Bundle)), lineage.GraphFile)
 	graph, err := readGraph(path)
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
 		return nil
 	case errors.Is(err, fs.ErrPermission):
-		report.NotProven = append(report.NotProven, "that no input came from a refuted step: only its owner may read "+proving.GraphFile)
+		report.NotProven = append(report.NotProven, "that no input came from a refuted step: only its owner may read "+lineage.GraphFile)
 		return nil
 	case err != nil:
-		report.Failures = append(report.Failures, fmt.Sprintf("%s: %v", proving.GraphFile, err))
+		report.Failures = append(report.Failures, fmt.Sprintf("%s: %v", lineage.GraphFile, err))
 		return nil
 	}
 	var sum lineage.Sum
@@ -118,7 +118,7 @@ func (s *verifySettings) checkGraph(ctx context.Context, report *dossier.Report)
 	}
 	r := check.Request{Request: s.request, Gathered: check.Narrow(graph, sum), AllowUnexplained: true}
 	if len(r.Gathered.Builds) == 0 {
-		report.NotProven = append(report.NotProven, "that no input came from a refuted step: no step in "+proving.GraphFile+" made this file")
+		report.NotProven = append(report.NotProven, "that no input came from a refuted step: no step in "+lineage.GraphFile+" made this file")
 		return nil
 	}
 	r.Bundle, r.Key, r.With, r.Policy, r.Strict, r.Cluster = "", "", "", "", false, cmp.Or(r.Cluster, report.Cluster)
@@ -127,7 +127,7 @@ func (s *verifySettings) checkGraph(ctx context.Context, report *dossier.Report)
 		return err
 	}
 	if report.Failures = append(report.Failures, below.Failures...); below.Verified() {
-		report.Proven = append(report.Proven, fmt.Sprintf("%s has %s that led to the file, and none was refuted", proving.GraphFile, words.Count(len(below.Steps), "step")))
+		report.Proven = append(report.Proven, fmt.Sprintf("%s has %s that led to the file, and none was refuted", lineage.GraphFile, words.Count(len(below.Steps), "step")))
 	}
 	if below.Lacks != "" {
 		report.NotProven = append(report.NotProven, "that others built all of its inputs again: "+below.Lacks)

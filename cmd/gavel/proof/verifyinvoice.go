@@ -25,7 +25,7 @@ type invoiceSettings struct {
 }
 
 func (s *invoiceSettings) flags(f *pflag.FlagSet) {
-	f.StringVar(&s.farm, "farm", "", "the `FARM` to ask about FILE; for an invoice, read its log with the key of $GAVEL_KEY (default: $GAVEL_FARM, else ./farm, else that of gavel login)")
+	f.StringVar(&s.farm, "farm", "", "the `FARM` to ask about FILE or BUILD; for an invoice, read its log with the key of $GAVEL_KEY (default: $GAVEL_FARM, else ./farm, else that of gavel login)")
 	f.StringVar(&s.log.URL, "url", "", "for an invoice: read the log that is served at `URL`")
 	f.StringVar(&s.log.Dir, "dir", "", "for an invoice: read the copy of a log in `DIR`, offline")
 }
@@ -49,11 +49,11 @@ func readInvoice(c *cobra.Command, path string) (v *statement.Signed, err error)
 	c.Flags().Visit(func(f *pflag.Flag) {
 		switch {
 		case v == nil && f.Name == "farm":
-			err = cli.Usage("--farm is for invoices and for FILE alone, and %s cannot be read as an invoice", path)
+			err = cli.Usage("--farm works only with an invoice, a build id or a single FILE, and %s cannot be read as an invoice", path)
 		case v == nil && onlyForInvoices[f.Name]:
-			err = cli.Usage("--%s is for invoices, and %s cannot be read as one", f.Name, path)
+			err = cli.Usage("--%s is for invoices, but %s cannot be read as one", f.Name, path)
 		case v != nil && !onlyForInvoices[f.Name] && !alsoForInvoices[f.Name]:
-			err = cli.Usage("--%s is for attestations, and %s is an invoice", f.Name, path)
+			err = cli.Usage("--%s is for attestations, but %s is an invoice", f.Name, path)
 		}
 	})
 	return v, err
@@ -99,7 +99,7 @@ func (s *verifySettings) verifyInvoice(ctx context.Context, t *cli.Terminal, v *
 		err = fmt.Errorf("the log does not pass its audit: %s", &audited.Deviations[0])
 	case err != nil:
 	case key != nil && !bytes.Equal(key, r.Key):
-		err = fmt.Errorf("%s has signed the invoice, with another key than %s", cli.Visible(r.Issuer), s.request.Key)
+		err = fmt.Errorf("the invoice is signed by %s, whose key does not match --key %s", cli.Visible(r.Issuer), s.request.Key)
 	case r.Later > 0 && s.request.Strict:
 		err = errors.New(laterLines(r.Later))
 	case r.Later > 0:

@@ -55,14 +55,14 @@ func (f *further) check(ctx context.Context, report *dossier.Report) error {
 func (f *further) checkOpen(report *dossier.Report, recipe *attest.Recipe) error {
 	raw, err := farmdir.ReadFile(f.open, attest.MaxWithheldBytes)
 	if err != nil {
-		return cli.Refused(fmt.Errorf("reading the file of --open: %w", err))
+		return cli.Refused(fmt.Errorf("reading the --open file: %w", err))
 	}
 	w, err := attest.ReadWithheld(raw)
 	if err != nil {
 		return cli.Refused(fmt.Errorf("%s: %w", f.open, err))
 	}
 	if recipe.Withheld == nil {
-		return cli.Usage("this attestation withholds nothing: leave --open out")
+		return cli.Usage("this attestation withholds nothing, so there is nothing to reveal: leave --open out")
 	}
 	if w.Commitment() != *recipe.Withheld {
 		return notVerified(fmt.Errorf("%w: %s belongs to another build", attest.ErrWithheld, f.open))
@@ -84,7 +84,7 @@ func (f *further) checkOpen(report *dossier.Report, recipe *attest.Recipe) error
 
 func (f *further) checkSource(ctx context.Context, report *dossier.Report, recipe *attest.Recipe) error {
 	if recipe.Source == "" {
-		return cli.Usage("this attestation names no commit: leave --source out")
+		return cli.Usage("this attestation records no source commit: leave --source out")
 	}
 	_, commit, err := attest.ParseSource(recipe.Source)
 	if err != nil {

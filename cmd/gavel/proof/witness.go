@@ -55,7 +55,7 @@ The protocol is C2SP tlog-witness.`,
 				return cli.Refused(err)
 			}
 			if err := os.MkdirAll(dir, 0o700); err != nil {
-				return cli.Refused(fmt.Errorf("making the witness' directory: %w", err))
+				return cli.Refused(fmt.Errorf("creating the witness directory: %w", err))
 			}
 			self := tlog.Cosigner{Name: name, PKIX: signer.Public}
 			if err := timestamps(term, self, dir); err != nil {
@@ -95,10 +95,10 @@ func timestamps(term *cli.Terminal, self tlog.Cosigner, dir string) error {
 	}
 	files, err := os.ReadDir(dir)
 	if err != nil {
-		return cli.Refused(fmt.Errorf("reading the witness' directory: %w", err))
+		return cli.Refused(fmt.Errorf("reading the witness directory: %w", err))
 	}
 	if !slices.ContainsFunc(files, func(f os.DirEntry) bool { return !f.IsDir() && f.Name() != farmdir.LockName }) {
-		return cli.Refused(errors.New("a witness needs an Ed25519 key, because its signatures must have a time, and those of a P-256 key have none (C2SP tlog-cosignature). Make one with: gavel keys new FILE"))
+		return cli.Refused(errors.New("a witness needs an Ed25519 key, because its signatures must carry a timestamp and P-256 signatures cannot (C2SP tlog-cosignature). Make one with: gavel keys new FILE"))
 	}
 	term.Say("the witness has a P-256 key: its signatures have no time, and only gavel can read them. For other programs, start a witness with an Ed25519 key and another --dir")
 	return nil
@@ -109,11 +109,11 @@ func timestamps(term *cli.Terminal, self tlog.Cosigner, dir string) error {
 func LockWitness(dir string) (*os.File, error) {
 	lock, err := os.OpenFile(filepath.Join(dir, farmdir.LockName), os.O_RDWR|os.O_CREATE, 0o600)
 	if err != nil {
-		return nil, fmt.Errorf("locking the witness' directory: %w", err)
+		return nil, fmt.Errorf("locking the witness directory: %w", err)
 	}
 	if err := hostos.TryLock(lock); err != nil {
 		_ = lock.Close()
-		return nil, fmt.Errorf("a witness runs in %s already: stop it first. Two witnesses could sign two different logs", dir)
+		return nil, fmt.Errorf("a witness is already running in %s: stop it first. Two witnesses could sign two different logs", dir)
 	}
 	return lock, nil
 }

@@ -123,7 +123,7 @@ func (a *Amounts) Set(text string) error {
 	for _, part := range strings.Split(text, ",") {
 		x, err := strconv.ParseFloat(strings.TrimSpace(part), 64)
 		if err != nil || math.IsNaN(x) || math.IsInf(x, 0) {
-			return &cases.Refusal{Code: "malformed", Detail: fmt.Sprintf("%q is no number: want a list such as 4,2", part)}
+			return &cases.Refusal{Code: "malformed", Detail: fmt.Sprintf("%q is not a number: want a list such as 4,2", part)}
 		}
 		out = append(out, x)
 	}

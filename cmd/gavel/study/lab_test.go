@@ -101,7 +101,7 @@ func TestLabClearFromStandardInput(t *testing.T) {
 	}{
 		`{"rule":"candle-ranges","periods":4,"expect":{"ranges":10}}`: {client.ExitDone, "{\"ranges\":10}\n", ""},
 		`{"rule":"candle-ranges","periods":4,"expect":{"ranges":11}}`: {client.ExitFailed, "{\"ranges\":10}\n", "ranges is 10, expected 11"},
-		`{"rule":"candle-ranges","periods":4}`:                        {client.ExitUsage, "{\"ranges\":10}\n", "refused (malformed): the case has no expect"},
+		`{"rule":"candle-ranges","periods":4}`:                        {client.ExitUsage, "{\"ranges\":10}\n", "refused (malformed): the case has no \"expect\" field"},
 		`{"rule":"candle-ranges","periods":9}`:                        {client.ExitUsage, "", "refused (out-of-range): 9 periods"},
 		`{"rule":"dutch"}`:                                            {client.ExitUsage, "", "refused (unknown-rule): there is no rule \"dutch\""},
 		`nonsense`:                                                    {client.ExitUsage, "", "refused (malformed)"},
@@ -189,7 +189,7 @@ func TestLabCompare(t *testing.T) {
 		}
 	}
 	labJSON(t, &rows, "compare", "--costs", "1,2,3", "--reserve", "5", "--units", "2", "--mechanism", "vickrey,vcg") // named, it says so
-	if text, _ := rows[0]["error"].(string); len(rows) != 2 || !strings.Contains(text, "2 units, but it allocates one; take vcg, uniform, uniform-last, gsp or first") {
+	if text, _ := rows[0]["error"].(string); len(rows) != 2 || !strings.Contains(text, "2 units were given, but this mechanism allocates only one; use vcg, uniform, uniform-last, gsp or first") {
 		t.Errorf("vickrey by name: %v", rows)
 	}
 	labJSON(t, &rows, "compare", "--values", "4, 2", "--mechanism", "tullock,second-price", "--alpha", "0.5")
@@ -366,10 +366,10 @@ func TestLabRefusals(t *testing.T) {
 		{[]string{"clear", "a.json", "b.json"}, "one argument too many"},
 		{[]string{"compare"}, "--values"},
 		{[]string{"compare", "--values", "4,2", "--costs", "1"}, "give only one of --values (of buyers) and --costs (of sellers)"},
-		{[]string{"compare", "--values", "4,2", "--units", "2", "--mechanism", "tullock"}, "it allocates one; take gsp-slots\n"},
-		{[]string{"simulate", "--mechanism", "vickrey", "--reserve", "2", "--units", "2"}, "take vcg, uniform, uniform-last, gsp or first\n"},
-		{[]string{"simulate", "--mechanism", "second-price", "--units", "2"}, "take gsp-slots\n"},
-		{[]string{"compare", "--values", "4,x"}, "refused (malformed): \"x\" is no number"},
+		{[]string{"compare", "--values", "4,2", "--units", "2", "--mechanism", "tullock"}, "this mechanism allocates only one; use gsp-slots\n"},
+		{[]string{"simulate", "--mechanism", "vickrey", "--reserve", "2", "--units", "2"}, "use vcg, uniform, uniform-last, gsp or first\n"},
+		{[]string{"simulate", "--mechanism", "second-price", "--units", "2"}, "use gsp-slots\n"},
+		{[]string{"compare", "--values", "4,x"}, "refused (malformed): \"x\" is not a number"},
 		{[]string{"compare", "--values", "4,,2"}, "refused (malformed)"},
 		{[]string{"compare", "--values", "4,NaN"}, "refused (malformed)"},
 		{[]string{"compare", "--values", "4,1e999"}, "refused (malformed)"},
@@ -398,9 +398,9 @@ func TestLabRefusals(t *testing.T) {
 		{odds("many", "6", "3"), "invalid argument"},
 		{append(odds("20", "6", "3"), "--panel", "-1"), "refused (out-of-range)"},
 		{append(odds("20", "6", "3"), "--panel", "9"), "refused (out-of-range)"},
-		{append(odds("20", "6", "3"), "--panel", "4"), "panels are odd"},
-		{stake("--max-price", "1", "--panel", "6"), "panels are odd"},
-		{stake("--max-price", "1", "--reserve", "2"), "--max-price and --reserve are the same: give one"},
+		{append(odds("20", "6", "3"), "--panel", "4"), "must have an odd number"},
+		{stake("--max-price", "1", "--panel", "6"), "must have an odd number"},
+		{stake("--max-price", "1", "--reserve", "2"), "--max-price and --reserve mean the same: give only one"},
 		{append(odds("20", "6", "3"), "--sample", "5"), "--sample \"5\""},
 		{append(odds("20", "6", "3"), "--sample", "0%"), "--sample"},
 		{append(odds("20", "6", "3"), "--sample", "101%"), "--sample"},
@@ -412,7 +412,7 @@ func TestLabRefusals(t *testing.T) {
 		{stake("--max-price", "1", "--panel", "0"), "refused (no-stake)"},
 		{stake("--max-price", "1", "--plot", "stake"), ".svg or .png"},
 		{[]string{"candle"}, "give --blocks N, --value V"},
-		{[]string{"candle", "--blocks", "5", "--bidders", "5", "--value", "1"}, "are the same: give one"},
+		{[]string{"candle", "--blocks", "5", "--bidders", "5", "--value", "1"}, "mean the same: give only one"},
 		{[]string{"odds"}, "give --workers N and --colluders C"},
 		{[]string{"odds", "--workers", "20"}, "give --workers N and --colluders C"},
 		{[]string{"stake", "--max-price", "1"}, "give --workers N and --colluders C"},

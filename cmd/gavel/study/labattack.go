@@ -126,11 +126,11 @@ A strategy is a list of commands, separated by semicolons, with these arguments:
 func (f *attackFlags) campaign(c *cobra.Command) (*attack.Campaign, error) {
 	p := &attack.Campaign{Workers: f.workers, Rules: build.Rules(f.rules), Seed: f.seed, For: f.span, Trials: f.trials}
 	if f.span <= 0 || f.trials < 0 {
-		return nil, cli.Usage("--for is %v and --trials %d: want more than 0", f.span, f.trials)
+		return nil, cli.Usage("--for is %v and --trials is %d: both must be above 0", f.span, f.trials)
 	}
 	for _, name := range []string{"play", "colluders", "for", "trials"} {
 		if f.deviations && c.Flags().Changed(name) {
-			return nil, cli.Usage("--deviations plays a fixed table for one operator: leave --%s out", name)
+			return nil, cli.Usage("--deviations runs a fixed set of strategies for one operator: leave --%s out", name)
 		}
 	}
 	if f.trials > 0 && !c.Flags().Changed("for") {

@@ -58,7 +58,7 @@ bid.`,
 				return err
 			}
 			if c.Flags().Changed("blocks") && c.Flags().Changed("bidders") {
-				return cli.Usage("--blocks and --bidders are the same: give one of them")
+				return cli.Usage("--blocks and --bidders mean the same: give only one")
 			}
 			if !c.Flags().Changed("blocks") && !c.Flags().Changed("bidders") || !c.Flags().Changed("value") {
 				return cli.Usage("give --blocks N, --value V and --rival X, such as --blocks 101 --value 100 --rival 60")

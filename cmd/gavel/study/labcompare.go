@@ -65,7 +65,7 @@ equilibrium for these numbers, its "error" says so.`,
 				return cli.Usage("give only one of --values (of buyers) and --costs (of sellers)")
 			}
 			if len(values)+len(costs) == 0 {
-				return cli.Usage("there are no numbers to compare with: give --values of buyers, such as 4,2, or --costs of sellers")
+				return cli.Usage("the bidders are missing: give the buyers' --values, such as 4,2, or the sellers' --costs")
 			}
 			g.Values = slices.Concat(values, costs)
 			for _, f := range []struct {

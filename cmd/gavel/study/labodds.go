@@ -157,7 +157,7 @@ func parseRates(text string) ([]uint32, error) {
 	for _, part := range strings.Split(text, ",") {
 		rate, err := cli.ParsePercent(strings.TrimSpace(part))
 		if err != nil {
-			return nil, cli.Usage("--sample %q: want shares above 0%% and up to 100%%, such as 5%% or 100%%,10%%, with at most four decimals", part)
+			return nil, cli.Usage("--sample %q: want a percentage above 0%% and up to 100%%, with at most four decimals. Separate several with commas: --sample 100%%,10%%", part)
 		}
 		if slices.Contains(out, rate) {
 			return nil, cli.Refused(&cases.Refusal{Code: "duplicate", Detail: fmt.Sprintf("--sample has %s twice", part)})

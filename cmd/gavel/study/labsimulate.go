@@ -51,13 +51,13 @@ numbers on every machine.`,
 				return err
 			}
 			if e.Mechanism == "" {
-				return cli.Usage("which rule? Give --mechanism with one of %s", strings.Join(lab.SimulatedMechanisms(), ", "))
+				return cli.Usage("the mechanism is missing: give --mechanism with one of %s", strings.Join(lab.SimulatedMechanisms(), ", "))
 			}
 			if names := lab.SimulatedMechanisms(); !slices.Contains(names, e.Mechanism) {
 				return labRefused(unknownMechanism(e.Mechanism, names))
 			}
 			if e.Units < 1 || e.Capacity < 1 { // 0 would be taken for not given
-				return labRefused(fmt.Errorf("--units is %d and --capacity %d: want 1 or more", e.Units, e.Capacity))
+				return labRefused(fmt.Errorf("--units is %d and --capacity is %d: both must be at least 1", e.Units, e.Capacity))
 			}
 			r, err := lab.Simulate(ctx, e)
 			switch {

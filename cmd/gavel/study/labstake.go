@@ -62,7 +62,7 @@ With --json amounts are micro-credits. "stake" is for the first share, and
 				return cli.Usage("give --max-price R, --value-at-risk X, or both")
 			}
 			if c.Flags().Changed("max-price") && c.Flags().Changed("reserve") {
-				return cli.Usage("--max-price and --reserve are the same: give one of them")
+				return cli.Usage("--max-price and --reserve mean the same: give only one")
 			}
 			_, r, err := f.read(c)
 			if err != nil {

@@ -96,7 +96,7 @@ The exit status is 1 if no sandbox starts, and otherwise 0.`,
 // examine tries a sandbox in a new directory below c.Dir, and leaves nothing.
 func examine(ctx context.Context, c engine.RunnerConfig) (_ *report, err error) {
 	if c.Dir, err = os.MkdirTemp(c.Dir, "gavel-doctor-"); err != nil {
-		return nil, cli.Refused(fmt.Errorf("making a temporary directory: %w. Name another place with --dir", err))
+		return nil, cli.Refused(fmt.Errorf("creating a temporary directory: %w. Name another directory with --dir", err))
 	}
 	defer func() { err = errors.Join(err, os.RemoveAll(c.Dir)) }()
 	if c.Dir, err = filepath.Abs(c.Dir); err == nil {

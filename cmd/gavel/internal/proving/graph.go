@@ -17,9 +17,6 @@ import (
 	"gavel/verify/dossier"
 )
 
-// GraphFile is the name of the steps below a build's outputs, among its attestations.
-const GraphFile = "graph.proof"
-
 // SaveGraph writes the graph of one build into those directories that have its attestations. It writes nothing for a
 // build whose inputs no other build made.
 func SaveGraph(ctx context.Context, farm *client.Farm, dirs []string) error {
@@ -36,7 +33,7 @@ func SaveGraph(ctx context.Context, farm *client.Farm, dirs []string) error {
 		if err != nil {
 			return err
 		}
-		targets = append(targets, filepath.Join(dir, GraphFile))
+		targets = append(targets, filepath.Join(dir, lineage.GraphFile))
 	}
 	var files []lineage.Sum
 	for _, o := range m.Outputs {

@@ -101,19 +101,3 @@ func Usage(err error) error {
 	}
 	return cli.Refused(bad.Err)
 }
-
-// Show prints a report, and returns an error if the file is not verified.
-func Show(t *cli.Terminal, name string, r *check.Report, verbose, asJSON bool) (err error) {
-	switch {
-	case asJSON:
-		err = t.JSON(r)
-	case verbose: // the report has escaped its texts
-		_, err = fmt.Fprint(t.Out, r.Brief(name), r)
-	default:
-		_, err = fmt.Fprint(t.Out, r.Brief(name))
-	}
-	if err == nil && !r.Verified() {
-		return &cli.Exit{Code: client.ExitFailed, Err: fmt.Errorf("NOT verified: %s", r.Failures[0])}
-	}
-	return err
-}

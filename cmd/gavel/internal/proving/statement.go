@@ -35,7 +35,7 @@ func (q *Question) Statement(ctx context.Context, t *cli.Terminal) (s fetch.Stat
 		}
 	}
 	if err == nil && s.Bundle == nil {
-		err = &cli.Exit{Code: client.ExitFailed, Err: fmt.Errorf("the farm signs no statement for %s: %s", cli.Visible(q.File), cli.Visible(s.Refused))}
+		err = &cli.Exit{Code: client.ExitFailed, Err: fmt.Errorf("the farm refused to sign a statement for %s: %s", cli.Visible(q.File), cli.Visible(s.Refused))}
 	}
 	return s, err
 }
@@ -99,7 +99,7 @@ func stepNamed(ctx context.Context, farm *client.Farm, name string) (s lineage.S
 		s.Row, err = strconv.Atoi(row)
 	}
 	if err != nil || inShift && (s.Row < 0 || s.Row >= build.MaxRows) || strings.Trim(strings.ToLower(id), "0123456789abcdef") != "" {
-		return s, cli.Usage("%q is no file, and no step such as BUILD or BUILD/ROW", name)
+		return s, cli.Usage("%q is neither a file nor a build step such as BUILD or BUILD/ROW", name)
 	}
 	s.Build, err = farm.Build(ctx, id)
 	return s, err

@@ -40,7 +40,7 @@ GAVEL_RECOVERY=ID does the same for one process, such as a CI job.`,
 				return cli.Refused(errors.New("this user has no home directory: give --dir, or set " + recoveries.Variable))
 			}
 			if dir != "" && !isDir(dir) {
-				return cli.Usage("--dir %s is no directory: name that of a worker or of a farm", dir)
+				return cli.Usage("--dir %s is not a directory: give the directory of a worker or a farm", dir)
 			}
 			if err := recoveries.Accept(where, id); err != nil {
 				return err

@@ -119,7 +119,7 @@ func take(ctx context.Context, farm, key, path string, withAdmin bool) error {
 	defer f.Close()
 	own := ownFiles(f.Dir, withAdmin)
 	if withAdmin && own[backup.Keys+farmdir.KeyAdmin] == "" {
-		return cli.Usage("--with-admin-key needs a farm's directory with keys/admin as --farm")
+		return cli.Usage("--with-admin-key needs --farm to be a farm's directory that contains keys/admin")
 	}
 	stream, err := gavelv1.NewMembershipClient(f.CASConn()).Backup(ctx, &gavelv1.BackupRequest{})
 	if err == nil {

@@ -48,7 +48,7 @@ func (o *common) flags(c *cobra.Command, dirUsage string) {
 
 func (o *common) check() error {
 	if !build.ValidReason(o.reason) {
-		return cli.Usage("--reason has at most %d bytes and no line breaks", build.MaxReasonBytes)
+		return cli.Usage("--reason must be one line of at most %d bytes", build.MaxReasonBytes)
 	}
 	return nil
 }
@@ -85,7 +85,7 @@ func (o *common) write(p *recovery.Plan) error {
 		}
 	}
 	if err != nil {
-		return fmt.Errorf("recovery %s is written, but the farm's directory does not say so: %w", p.ID, err)
+		return fmt.Errorf("recovery %s is written, but updating the farm's directory failed: %w", p.ID, err)
 	}
 	return nil
 }
@@ -159,7 +159,7 @@ says which coordinator goes on.`,
 			}
 			defer s.Close()
 			if names := answering(ctx, s); len(names) > 0 && !dry {
-				return cli.Refused(fmt.Errorf("nothing was changed, because these coordinators still answer: %s. With a majority, use gavel cluster remove. Otherwise stop them first", strings.Join(names, ", ")))
+				return cli.Refused(fmt.Errorf("nothing was changed, because these coordinators still answer: %s. If a majority is running, use gavel cluster remove. Otherwise stop these coordinators first", strings.Join(names, ", ")))
 			}
 			p, err := o.plan(ctx, s)
 			if err = cmp.Or(ctx.Err(), err); err != nil {
@@ -188,7 +188,7 @@ func (o *common) openSurvivor(ctx context.Context, config, name string) (_ *reco
 	case o.up == nil:
 		config = (&founding.Machine{Dir: o.dir}).ConfigFile()
 	case name == "":
-		return nil, fmt.Errorf("say which coordinator of %s goes on, such as %s", o.dir, founding.CoordinatorName(1))
+		return nil, fmt.Errorf("the coordinator's name is missing: say which coordinator in %s will continue the farm, such as %s", o.dir, founding.CoordinatorName(1))
 	default:
 		config = filepath.Join(o.dir.Node(name), founding.ConfigName(name))
 	}
@@ -200,7 +200,7 @@ func (o *common) openSurvivor(ctx context.Context, config, name string) (_ *reco
 		return nil, fmt.Errorf("%s is the configuration of %s, not of %s", config, c.Name, name)
 	}
 	if o.up != nil && !sameDir(c.Dir, o.dir.Node(c.Name)) {
-		return nil, fmt.Errorf("the farm was moved, and %s names its former place %s: run gavel up --dir %s once, and stop it", config, c.Dir, o.dir)
+		return nil, fmt.Errorf("the farm was moved, and %s still names the old path %s: run gavel up --dir %s once, then stop the farm", config, c.Dir, o.dir)
 	}
 	return recovery.Open(ctx, &c)
 }

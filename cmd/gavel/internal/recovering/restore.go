@@ -165,7 +165,7 @@ func (r *restoration) sync() error {
 // complete is called.
 func (r *restoration) machine(h *backup.Head) (path string, complete func() error, _ error) {
 	if h.Service != "" && !remote.Is(h.Service) { // the backup's files would be moved there
-		return "", nil, fmt.Errorf("%w: it names the directory %q as the service of its blobs", backup.ErrDamaged, h.Service)
+		return "", nil, fmt.Errorf("%w: its storage service is %q, which is a directory and not a service address", backup.ErrDamaged, h.Service)
 	}
 	m := &founding.Machine{Dir: r.dir, Name: r.former.Name, Listen: cmp.Or(r.listen, "0.0.0.0:7300"), Advertise: r.advertise, Store: h.Service}
 	c, err := m.Config()
@@ -197,7 +197,7 @@ func (r *restoration) machine(h *backup.Head) (path string, complete func() erro
 func (r *restoration) upFarm(*backup.Head) (path string, complete func() error, _ error) {
 	s, name := r.up, founding.CoordinatorName(1)
 	if r.advertise != "" {
-		return "", nil, cli.Refused(errors.New("this is a farm of gavel up, which has no --advertise"))
+		return "", nil, cli.Refused(errors.New("--advertise cannot be used with a farm that gavel up made"))
 	}
 	if err := s.Resume(r.dir, &founding.Settings{Listen: r.listen}, func(flag string) bool { return flag == "listen" && r.listen != "" }); err != nil {
 		return "", nil, err

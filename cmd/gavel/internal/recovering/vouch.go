@@ -46,7 +46,7 @@ key owns the farm, so take NEW.pub only from the admin.`,
 		RunE: cli.Action(func(ctx context.Context, c *cobra.Command, args []string) (err error) {
 			p := &petition{Rotate: build.Rotate{Reason: reason}}
 			if !build.ValidReason(reason) || reason != "" && len(args) > 1 {
-				return cli.Usage("--reason belongs to the first step, and has at most %d bytes and no line breaks", build.MaxReasonBytes)
+				return cli.Usage("--reason is allowed only in the first step, and must be one line of at most %d bytes", build.MaxReasonBytes)
 			}
 			if p.NewKey, err = books.ReadPublicKey(args[0]); err != nil {
 				return err
@@ -95,9 +95,9 @@ func (p *petition) parse(line string) error {
 	raw, err := base64.RawURLEncoding.DecodeString(text)
 	switch {
 	case !ok || err != nil || wire.Decode(raw, p) != nil || p.cluster == build.ID{}:
-		return errors.New("the line is not intact: copy all that gavel keys vouch printed")
+		return errors.New("the pasted line is incomplete or damaged: copy the whole line that gavel keys vouch printed")
 	case !bytes.Equal(p.NewKey, want):
-		return fmt.Errorf("the line is for the key %s, and NEW.pub is %s: nothing was signed", keys.Fingerprint(keys.ID(p.NewKey)), keys.Fingerprint(keys.ID(want)))
+		return fmt.Errorf("the pasted line is for the key %s, but NEW.pub contains the key %s: nothing was signed", keys.Fingerprint(keys.ID(p.NewKey)), keys.Fingerprint(keys.ID(want)))
 	}
 	return nil
 }
@@ -127,7 +127,7 @@ func (p *petition) vouch(ctx context.Context, term *cli.Terminal, farm, key stri
 		members[build.AccountID(m.PublicKey)] = m.PublicKey
 	}
 	if members[self] == nil {
-		return cli.Refused(errors.New("this key is no coordinator's: nothing was signed. Begin on a coordinator's machine, and give the new key only together with a line"))
+		return cli.Refused(errors.New("this key does not belong to a coordinator: nothing was signed. Run gavel keys vouch on a coordinator's machine first, and use the new key only with the line that the command prints"))
 	}
 	if err := p.fix(ctx, f, info); err != nil {
 		return err
@@ -176,7 +176,7 @@ func (p *petition) fix(ctx context.Context, f *client.Farm, info *gavelv1.InfoRe
 		p.cluster, p.Account, p.OldKey = f.Cluster(), admin, old
 	}
 	if p.cluster != f.Cluster() || p.Account != admin || p.OldKey != old {
-		return cli.Refused(errors.New("the line is for another farm or account, or the admin's key has changed since: nothing was signed. Begin again without a line"))
+		return cli.Refused(errors.New("the pasted line is for another farm or account, or the admin's key has changed since the line was printed: nothing was signed. Begin again without a line"))
 	}
 	return nil
 }

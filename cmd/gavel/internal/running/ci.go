@@ -23,7 +23,7 @@ import (
 // prove saves a task's attestations as attestations/JOB, and the proof of each output that is a file as PATH.proof.
 func (r *run) prove(ctx context.Context, t *task) error {
 	if t.report.Unsaved {
-		return fmt.Errorf("the attestations of %s are not saved, because you may not write to the directory for them", t.Name)
+		return fmt.Errorf("the attestations of %s are not saved, because you may not write to their directory", t.Name)
 	}
 	to := filepath.Join(r.proofs, client.AttestationsDir, url.QueryEscape(strings.ReplaceAll(t.Name, "/", "-"))+"-"+client.ShortID(t.report.Build))
 	err := os.RemoveAll(to) // a cached build has been saved before
@@ -84,7 +84,7 @@ func (r *run) markdown(pages string) string {
 				link = fmt.Sprintf("[%s](<%s://%s/build/%s>)", link, u.Scheme, html.EscapeString(u.Host), t.report.Build)
 			}
 		}
-		fmt.Fprintf(&b, "| %s | %s | %s | %s | %s |\n", inert(t.Name), t.state, t.lasted(), inert(t.about()), link)
+		fmt.Fprintf(&b, "| %s | %s | %s | %s | %s |\n", inert(t.Name), t.state, t.lasted(), inert(t.about(false)), link)
 	}
 	for _, t := range r.troubled() {
 		fmt.Fprintf(&b, "\n**%s**: %s\n\n", inert(t.Name), inert(t.why()))

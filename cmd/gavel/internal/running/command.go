@@ -16,6 +16,7 @@ import (
 	"gavel/api/client"
 	"gavel/cmd/gavel/builds"
 	"gavel/cmd/gavel/cli"
+	"gavel/cmd/gavel/internal/console"
 	"gavel/internal/jobfile"
 )
 
@@ -28,7 +29,8 @@ var overridable = []string{"image", "pool", "validators", "verify", "on-unverifi
 // settings are the flags of gavel run.
 type settings struct {
 	farm, key, file, summary, proofs string
-	json, list, verbose, noCache     bool
+	json, list, noCache              bool
+	voice                            console.Voice
 	atOnce                           int
 	overrides                        map[string]string // by flag of submit
 }
@@ -71,6 +73,9 @@ These fields mean what the flags of gavel submit mean, and may also stand below
 pool, validators, verify, vary, on-unverified, max-price, budget, expect-time
 and cache.
 
+A terminal shows what the jobs print, a line for each job that ends, and then at
+most six lines: outcome, trust, time and cost, outputs, link, and the error.
+
 Exit status: that of gavel submit for the worst job. It is 2 for a mistake in
 gavel.toml, and then nothing is submitted.`,
 		Args: cobra.ArbitraryArgs,
@@ -81,9 +86,9 @@ gavel.toml, and then nothing is submitted.`,
 				}
 			}
 			if c.ArgsLenAtDash() >= 0 {
-				return cli.Usage("gavel run takes names of jobs. To build with one command, use gavel submit DIR -- COMMAND")
+				return cli.Usage("gavel run takes job names. To build with one command, use gavel submit DIR -- COMMAND")
 			}
-			return s.run(ctx, cli.NewTerminal(c), names)
+			return s.run(ctx, s.voice.Terminal(c, s.json || s.list), names)
 		}),
 	}
 	cli.FarmFlag(c, &s.farm)
@@ -92,7 +97,9 @@ gavel.toml, and then nothing is submitted.`,
 	f.StringVarP(&s.file, "file", "f", "", "read the jobs from `FILE` (default: gavel.toml or .ci/gavel.toml, here or in a directory above)")
 	f.BoolVar(&s.list, "list", false, "check the file and list the jobs; nothing is submitted")
 	f.BoolVar(&s.json, "json", false, "print the result as JSON; progress goes to standard error")
-	f.BoolVarP(&s.verbose, "verbose", "v", false, "show each job's progress, as gavel submit does")
+	s.voice.AddFlags(c)
+	f.Lookup("verbose").Usage = "show each job's steps on the farm, as gavel submit -v does"
+	f.BoolVar(&s.voice.Web, "web", false, "at the end, open the page of the run or of its failed job in the browser, or print its link")
 	f.BoolVar(&s.noCache, "no-cache", false, "build again, even if nothing has changed")
 	f.IntVarP(&s.atOnce, "jobs", "j", 16, "run at most `N` jobs side by side")
 	f.StringVar(&s.summary, "summary", "", "add a summary in Markdown to `FILE`, with links to the builds")
@@ -121,11 +128,12 @@ func (s *settings) run(ctx context.Context, term *cli.Terminal, names []string) 
 	defer farm.Close()
 	stage, err := os.MkdirTemp("", "gavel-run-")
 	if err != nil {
-		return cli.Refused(fmt.Errorf("there is no place for the results: %w. Nothing was submitted", err))
+		return cli.Refused(fmt.Errorf("the results directory cannot be used: %w. Nothing was submitted", err))
 	}
 	defer os.RemoveAll(stage)
-	r := &run{settings: s, term: term, farm: farm, stage: stage, tasks: tasks}
+	r := &run{settings: s, term: term, farm: farm, stage: stage, tasks: tasks, brief: s.voice.Brief(term, s.json)}
 	r.schedule(ctx)
+	r.tellNames(ctx)
 	return r.finish(ctx)
 }
 
@@ -221,7 +229,7 @@ func (s *settings) order(j *jobfile.Job, options []jobfile.Option) (*builds.Subm
 // blame finds the first option with which submit refuses a job.
 func (s *settings) blame(j *jobfile.Job, err error) error {
 	if info, missing := os.Stat(s.dir(j)); missing != nil || !info.IsDir() {
-		return j.Wrong("has the dir %s, which is no directory", j.Dir)
+		return j.Wrong("has the dir %s, which is not a directory", j.Dir)
 	}
 	for i, o := range j.Options {
 		if _, _, err := s.order(j, j.Options[:i+1]); err != nil {

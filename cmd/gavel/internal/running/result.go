@@ -12,6 +12,7 @@ import (
 	"gavel/api/words"
 	"gavel/cmd/gavel/builds"
 	"gavel/cmd/gavel/cli"
+	"gavel/cmd/gavel/internal/console"
 	"gavel/internal/jobfile"
 )
 
@@ -57,8 +58,8 @@ func (t *task) lasted() string {
 	return words.Lasting(max(time.Second, t.took.Round(time.Second)))
 }
 
-// about says in a few words what came of a task.
-func (t *task) about() string {
+// about says in a few words what came of a task. With badge it names the trust as an ending does.
+func (t *task) about(badge bool) string {
 	r := t.report
 	if t.state == skipped {
 		return t.err.Error()
@@ -86,6 +87,8 @@ func (t *task) about() string {
 		}
 	}
 	switch {
+	case badge && (t.state == passed || len(r.Overview.Rejected) > 0):
+		parts = append(parts, r.Overview.Badge())
 	case t.state != passed:
 	case r.ExitStatus(false) != client.ExitDone:
 		parts = append(parts, "NOT verified")
@@ -112,7 +115,7 @@ func (r *run) show(t *task) {
 	if t.state == passed && len(t.report.MissingReports) > 0 {
 		r.term.Say("job %s did not make these reports: %s", t.Name, words.Paths(t.report.MissingReports))
 	}
-	rest := strings.TrimRight(fmt.Sprintf("%-*s  %6s  %s", nameWidth(r.tasks), t.Name, t.lasted(), t.about()), " ")
+	rest := strings.TrimRight(fmt.Sprintf("%-*s  %6s  %s", nameWidth(r.tasks), t.Name, t.lasted(), t.about(r.brief)), " ")
 	if word = fmt.Sprintf("%-7s", word); r.json {
 		r.term.Say("%s %s", word, rest)
 		return
@@ -169,11 +172,22 @@ func (r *run) finish(ctx context.Context) error {
 	if err != nil {
 		result.ExitStatus = builds.Worst(result.ExitStatus, client.ExitFailed)
 	}
-	if r.json {
+	r.voice.Show(ctx, r.farm, r.page())
+	switch {
+	case r.json:
 		err = errors.Join(err, r.term.JSON(result))
-	} else {
-		r.showFailures()
+	case r.brief:
+		r.end(ctx, err)
+		err = nil // the ending has it
+	default:
+		r.showFailures(rows - len(r.tasks) - 2)
+		if len(r.troubled()) > 0 {
+			r.term.Print("")
+		}
 		r.term.Print("%s", r.total())
+	}
+	if at := slices.IndexFunc(r.tasks, func(t *task) bool { return t.code == client.ExitUsage }); at >= 0 && r.voice.Quiet {
+		err = errors.Join(err, fmt.Errorf("%s: %s", r.tasks[at].Name, r.tasks[at].why()))
 	}
 	if result.ExitStatus == client.ExitDone {
 		return err
@@ -183,8 +197,8 @@ func (r *run) finish(ctx context.Context) error {
 
 func rowsOf(line string) int { return 1 + max(0, len(line)-1)/(columns-2) }
 
-// showFailures shows why jobs failed. Their logs share the rows that are left.
-func (r *run) showFailures() {
+// showFailures shows why jobs failed. Their logs share what is left of so many rows.
+func (r *run) showFailures(rows int) {
 	troubled := r.troubled()
 	seen := map[string]bool{}
 	for _, t := range troubled {
@@ -202,7 +216,7 @@ func (r *run) showFailures() {
 			}
 			heads = append(heads, hint)
 		}
-		left := (rows-len(r.tasks)-2)/len(troubled) - 1
+		left := rows/len(troubled) - 1
 		for _, line := range heads {
 			left -= rowsOf(line)
 		}
@@ -212,14 +226,14 @@ func (r *run) showFailures() {
 		}
 		r.term.Print("\n%s", heads[0])
 		for _, line := range log[from:] {
+			if cli.IsTerminal(r.term.Out) {
+				line = console.Plain(line)
+			}
 			r.term.Print("  %s", line)
 		}
 		for _, line := range heads[1:] {
 			r.term.Print("%s", line)
 		}
-	}
-	if len(troubled) > 0 {
-		r.term.Print("")
 	}
 }
 
@@ -231,7 +245,7 @@ func (r *run) total() string {
 			count["cached"]++
 		}
 	}
-	took := words.Lasting(max(time.Second, time.Since(r.began).Round(time.Second)))
+	took := r.lasted()
 	if count[passed] == len(r.tasks) {
 		return fmt.Sprintf("Passed: %s in %s, %d from the cache", words.Count(len(r.tasks), "job"), took, count["cached"])
 	}
@@ -240,7 +254,7 @@ func (r *run) total() string {
 		names = append(names, t.Name)
 	}
 	head := "Failed: " + words.Paths(names)
-	if slices.ContainsFunc(r.tasks, func(t *task) bool { return t.code == client.ExitInterrupted }) {
+	if r.interrupted() {
 		head = "Interrupted"
 	}
 	return fmt.Sprintf("%s. %d of %s passed, %d skipped, in %s", head, count[passed], words.Count(len(r.tasks), "job"), count[skipped], took)

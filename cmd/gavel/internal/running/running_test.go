@@ -27,7 +27,7 @@ func TestEveryFieldIsAFlagOfSubmit(t *testing.T) {
 
 func TestARefusedValueNamesItsField(t *testing.T) {
 	for line, want := range map[string]string{
-		"memory = 'lots'": `line 4: "jobs.a.memory"`, "timeout = '25h'": `line 4: "jobs.a.timeout"`, "validators = -1": `line 4: "jobs.a.validators"`, "dir = 'no'": "no directory",
+		"memory = 'lots'": `line 4: "jobs.a.memory"`, "timeout = '25h'": `line 4: "jobs.a.timeout"`, "validators = -1": `line 4: "jobs.a.validators"`, "dir = 'no'": "not a directory",
 	} {
 		dir := t.TempDir()
 		files.Write(t, dir, map[string]string{jobfile.Name: "[jobs.a]\ncommand = 'x'\noutputs = 'o'\n" + line})

@@ -15,10 +15,12 @@ import (
 	"gavel/api"
 	"gavel/api/client"
 	"gavel/api/client/upload"
+	gavelv1 "gavel/api/gavel/v1"
 	"gavel/api/words"
 	"gavel/cas/tree"
 	"gavel/cmd/gavel/builds"
 	"gavel/cmd/gavel/cli"
+	"gavel/cmd/gavel/internal/console"
 	"gavel/internal/jobfile"
 	"gavel/raftfsm/build"
 )
@@ -44,6 +46,7 @@ type task struct {
 	state string
 
 	report           *client.Report
+	build            *gavelv1.Build // names the action; nil if the farm did not answer
 	err              error
 	code             int // its exit status
 	took             time.Duration
@@ -57,6 +60,8 @@ type run struct {
 	farm  *client.Farm
 	stage string // the directory with the downloaded results
 	tasks []*task
+	brief bool   // a terminal gets the jobs' output and an ending
+	noted string // the id under which the farm knows the run, or ""
 	began time.Time
 	said  sync.Map // the notes that were shown; jobs of one directory have the same
 }
@@ -137,7 +142,7 @@ func (t *task) outcome() string {
 // do submits a task, waits for it, and downloads its result into dir.
 func (r *run) do(ctx context.Context, t *task, dir string) {
 	began := time.Now()
-	term := &cli.Terminal{Err: prefixed{r.term, t.Name}, Quiet: !r.verbose}
+	term := &cli.Terminal{Err: prefixed{r.term, t.Name}, Quiet: !r.voice.Verbose}
 	farm := *r.farm
 	farm.Observer = upload.Observer{Say: func(format string, args ...any) { r.note(t, format, args...) }}
 	order := *t.order
@@ -149,8 +154,9 @@ func (r *run) do(ctx context.Context, t *task, dir string) {
 			}
 		}
 	}
-	if t.report, t.err = t.flags.Build(ctx, term, &farm, &order); t.err == nil {
+	if t.report, t.err = t.flags.Build(ctx, term, &farm, &order, r.stream(t)); t.err == nil {
 		t.code = t.flags.ExitStatus(t.report)
+		t.build = buildOf(ctx, &farm, t.report)
 		t.err = t.download(ctx, &farm, dir)
 	}
 	if t.took = time.Since(began); t.err != nil {
@@ -201,15 +207,12 @@ func within(p string, paths []string) bool {
 	return slices.ContainsFunc(paths, func(top string) bool { return strings.HasPrefix(p+"/", top+"/") })
 }
 
-// routine has the beginnings of the client's messages that every healthy job causes.
-var routine = []string{"uploaded ", "wrote ", "added to the inputs", "the files below ", "%s belongs to the command"}
-
 // note shows a message of the client, once in a run.
 func (r *run) note(t *task, format string, args ...any) {
 	text := jobfile.Reword(fmt.Sprintf(format, args...))
-	if r.verbose {
+	if r.voice.Verbose {
 		r.term.Say("%s: %s", t.Name, text)
-	} else if _, again := r.said.LoadOrStore(text, true); !again && !slices.ContainsFunc(routine, func(p string) bool { return strings.HasPrefix(format, p) }) {
+	} else if _, again := r.said.LoadOrStore(text, true); !again && !console.Routine(format) {
 		r.term.Say("%s", text)
 	}
 }

@@ -7,8 +7,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
-	"text/tabwriter"
 
 	"github.com/spf13/cobra"
 
@@ -17,6 +15,7 @@ import (
 	"gavel/api/refusal"
 	"gavel/api/words"
 	"gavel/cmd/gavel/cli"
+	"gavel/cmd/gavel/internal/table"
 )
 
 // Report is what gavel store status and gc print as JSON.
@@ -56,7 +55,7 @@ Both commands need the admin's key.
   gavel store gc --farm farm`,
 		Args: cobra.NoArgs,
 		RunE: cli.Action(func(context.Context, *cobra.Command, []string) error {
-			return cli.Usage("say what to do: gavel store status or gc")
+			return cli.Usage("the subcommand is missing: gavel store status or gc")
 		}),
 	}
 	c.AddCommand(statusCommand(), gcCommand())
@@ -129,7 +128,7 @@ func asking(c *cobra.Command, call func(context.Context, gavelv1.StoreClient) (*
 		if asJSON {
 			err = json.NewEncoder(c.OutOrStdout()).Encode(r)
 		} else {
-			err = r.write(c.OutOrStdout(), c.Name() == "gc")
+			err = r.write(cli.NewTerminal(c), c.Name() == "gc")
 		}
 		for _, s := range r.Stores {
 			if s.Error != "" {
@@ -156,9 +155,8 @@ func reportOf(answer *gavelv1.StoreReports) (r Report) {
 	return r
 }
 
-func (r Report) write(out io.Writer, removed bool) error {
-	w := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
-	fmt.Fprintln(w, "coordinator\tused\tsize\tlease\tevidence\trunning\tleased\tevictable\tother\tfree")
+func (r Report) write(term *cli.Terminal, removed bool) error {
+	t := table.New("coordinator", "used", "size", "lease", "evidence", "running", "leased", "evictable", "other", "free")
 	for _, s := range r.Stores {
 		if s.Error != "" && s.UsedBytes == 0 {
 			continue
@@ -170,16 +168,17 @@ func (r Report) write(out io.Writer, removed bool) error {
 		if s.LeaseMillis > 0 {
 			lease = words.LastingMillis(s.LeaseMillis)
 		}
-		fmt.Fprintf(w, "%s\t%s\t%s\t%s", cli.Visible(s.Name), words.Size(s.UsedBytes), size, lease)
+		row := []any{s.Name, words.Size(s.UsedBytes), size, lease}
 		for _, bytes := range []int64{s.EvidenceBytes, s.RunningBytes, s.LeasedBytes, s.EvictableBytes, s.OtherBytes, s.FreeBytes} {
-			fmt.Fprintf(w, "\t%s", words.Size(bytes))
+			row = append(row, words.Size(bytes))
 		}
-		fmt.Fprintln(w)
+		t.Row(row...)
 	}
+	err := t.Print(term)
 	for _, s := range r.Stores {
 		if removed && (s.Error == "" || s.UsedBytes > 0) {
-			fmt.Fprintf(w, "%s has removed %s of %s, and %s\n", cli.Visible(s.Name), words.Count(s.RemovedBlobs, "file"), words.Size(s.RemovedBytes), words.Count(s.RemovedLogs, "log"))
+			term.Print("%s has removed %s of %s, and %s", s.Name, words.Count(s.RemovedBlobs, "file"), words.Size(s.RemovedBytes), words.Count(s.RemovedLogs, "log"))
 		}
 	}
-	return w.Flush()
+	return err
 }

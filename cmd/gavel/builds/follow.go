@@ -1,0 +1,120 @@
+package builds
+
+import (
+	"context"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"gavel/api/client"
+	gavelv1 "gavel/api/gavel/v1"
+	"gavel/cmd/gavel/cli"
+	"gavel/cmd/gavel/internal/console"
+)
+
+// follow shows the events of a build until it has settled, and returns its report. If a rate pool stops the build, id
+// becomes the build that replaces it. The prefix stands before each line, if several builds are shown. With a
+// stream it also shows the command's output.
+func follow(ctx context.Context, f *client.Farm, term *cli.Terminal, id *[32]byte, prefix string, stream *console.Stream) (*client.Report, error) {
+	narrator := newNarrator()
+	pulse := cli.NewPulse(ctx, f, term, prefix)
+	defer pulse.Stop()
+	reasons := explainWaits(ctx, f, term, prefix)
+	defer reasons.stop()
+
+	var reading sync.WaitGroup
+	defer reading.Wait()
+	logs, stopLogs := context.WithCancel(ctx)
+	defer stopLogs()
+	shown := false // a log had text; reading owns it
+	showLog := func(id [32]byte) {
+		if stream == nil {
+			return
+		}
+		reading.Wait() // for the log of the stopped build
+		reading.Go(func() {
+			log := stream.Log(pulse.Beside)
+			if err := log.Print(logs, f, id, true, -1); err != nil && logs.Err() == nil {
+				term.Say("%sthe command's output is not shown: %v", prefix, err)
+			}
+			shown = log.Shown()
+		})
+	}
+
+	showLog(*id)
+	report, err := f.Finish(ctx, *id, func(b *gavelv1.Build) {
+		if [32]byte(b.Id) != *id {
+			*id, narrator = [32]byte(b.Id), newNarrator()
+			showLog(*id)
+		}
+		pulse.Show(b)
+		reasons.saw(*id)
+		for _, line := range narrator.tell(b) {
+			term.Detail("%s%s", prefix, line)
+		}
+	})
+	if err != nil {
+		return nil, err
+	}
+	reading.Wait() // the farm ends a log whose rest does not come
+	if shown && slices.Contains(report.Overview.Rejected, report.Winner) {
+		term.Say("%sthis output came from %s, whose result was rejected", prefix, report.Winner)
+	}
+	return report, nil
+}
+
+// The farm is asked why a build waits when nothing has happened to it for reasonsFirst, and then after twice as long
+// each time, up to reasonsMost.
+const (
+	reasonsFirst = 5 * time.Second
+	reasonsMost  = time.Minute
+)
+
+// reasons tells why a followed build waits, whenever the reasons change.
+type reasons struct {
+	id      atomic.Pointer[[32]byte] // a stopped build is submitted again under another one
+	changed chan struct{}
+	stop    func()
+}
+
+func explainWaits(ctx context.Context, f *client.Farm, term *cli.Terminal, prefix string) *reasons {
+	ctx, cancel := context.WithCancel(ctx)
+	var asking sync.WaitGroup
+	r := &reasons{changed: make(chan struct{}, 1), stop: func() { cancel(); asking.Wait() }}
+	asking.Go(func() {
+		var told []string
+		for wait := reasonsFirst; ; {
+			select {
+			case <-ctx.Done():
+				return
+			case <-r.changed:
+				wait = reasonsFirst
+				continue
+			case <-time.After(wait):
+				wait = min(2*wait, reasonsMost)
+			}
+			id := r.id.Load()
+			if id == nil {
+				continue
+			}
+			b, _ := f.Farm().GetBuild(ctx, &gavelv1.GetBuildRequest{Build: id[:]}) // the wait itself reports a farm that is gone
+			if now := b.GetWaiting().GetReasons(); len(now) > 0 && !slices.Equal(now, told) {
+				told = now
+				for _, line := range now {
+					term.Say("%s%s", prefix, line)
+				}
+			}
+		}
+	})
+	return r
+}
+
+// saw notes that something has happened to the build.
+func (r *reasons) saw(id [32]byte) {
+	r.id.Store(&id)
+	select {
+	case r.changed <- struct{}{}:
+	default:
+	}
+}

@@ -1,0 +1,194 @@
+// Package console shows builds to a person at a terminal: the command's output, the lines that end it, and the
+// flags that ask for more or less. It never decides an outcome or a trust: package overview does. Of the control
+// sequences in a build's output only colours reach the terminal, and no colour outlasts its line.
+package console
+
+import (
+	"strings"
+	"unicode"
+	"unicode/utf8"
+)
+
+const (
+	// maxLineBytes bounds the memory for a line. A longer line is broken.
+	maxLineBytes = 64 << 10
+	// maxParameterBytes is enough for a style with three colours in RGB. A longer sequence is dropped.
+	maxParameterBytes = 80
+	// maxPenBytes bounds the sequences that are repeated at the start of a line. The oldest are dropped.
+	maxPenBytes = 256
+
+	esc   = '\x1b'
+	reset = "\x1b[0m"
+)
+
+// state says which part of a sequence of ECMA-48 comes next.
+type state int
+
+const (
+	inText          state = iota
+	afterEscape           // ESC
+	inIntermediates       // ESC and bytes from space to /
+	inControl             // CSI
+	inString              // OSC, DCS, SOS, PM or APC
+)
+
+// filter turns a command's output into lines without control sequences. The output may be split anywhere. Text
+// after a carriage return replaces its line, so a progress bar leaves only its last state.
+type filter struct {
+	colour bool // keep "select graphic rendition"
+
+	state      state
+	split      []byte // the first bytes of a character
+	parameters []byte
+	pen        string // the colours in force
+	line       []byte
+	inked      bool // line has the pen
+	returned   bool // the next text replaces line
+	begun      bool // flush has returned a part of the line
+	done       []byte
+}
+
+// lines takes more output, and returns the lines that it completes.
+func (f *filter) lines(p []byte) string {
+	if len(f.split) > 0 {
+		p = append(f.split, p...)
+	}
+	for len(p) > 0 && utf8.FullRune(p) {
+		r, n := utf8.DecodeRune(p)
+		if n == 1 && p[0] >= 0x80 && p[0] < 0xa0 {
+			r = rune(p[0]) // a C1 control in eight bits
+		}
+		f.take(r)
+		p = p[n:]
+	}
+	f.split = append([]byte(nil), p...)
+	return f.collect()
+}
+
+// flush returns the unfinished line. The next text continues it.
+func (f *filter) flush() string {
+	f.begun = f.begun || len(f.line) > 0
+	f.giveOut()
+	return f.collect()
+}
+
+// end returns the unfinished line with a line end, and makes the filter ready for another output.
+func (f *filter) end() string {
+	if f.begun || len(f.line) > 0 {
+		f.endLine()
+	}
+	rest := f.collect()
+	*f = filter{colour: f.colour}
+	return rest
+}
+
+func (f *filter) collect() string {
+	text := string(f.done)
+	f.done = f.done[:0]
+	return text
+}
+
+func (f *filter) take(r rune) {
+	switch {
+	case r == '\n': // it also ends a sequence, so that an open one cannot hide the rest of the log
+		f.state = inText
+		f.endLine()
+	case r == esc:
+		f.state = afterEscape
+	case r >= 0x80 && r < 0xa0:
+		f.introduce(r - 0x40)
+	case r == '\x18' || r == '\x1a' || r == '\a' && f.state == inString: // CAN, SUB and BEL
+		f.state = inText
+	case f.state == inString:
+	case f.state == inText || r < ' ' || r > '~':
+		f.text(r)
+	case f.state == inControl && r < '@':
+		if len(f.parameters) <= maxParameterBytes {
+			f.parameters = append(f.parameters, byte(r))
+		}
+	case f.state == inControl:
+		if f.state = inText; r == 'm' {
+			f.paint(string(f.parameters))
+		}
+	case r < '0':
+		f.state = inIntermediates
+	case f.state == afterEscape:
+		f.introduce(r)
+	default:
+		f.state = inText
+	}
+}
+
+// introduce takes the character after ESC.
+func (f *filter) introduce(r rune) {
+	switch r {
+	case '[':
+		f.state, f.parameters = inControl, f.parameters[:0]
+	case ']', 'P', 'X', '^', '_':
+		f.state = inString
+	default:
+		f.state = inText
+	}
+}
+
+func (f *filter) text(r rune) {
+	f.returned = f.returned || r == '\r'
+	if r != '\t' && unicode.IsControl(r) {
+		return
+	}
+	if unicode.Is(unicode.Bidi_Control, r) {
+		r = unicode.ReplacementChar
+	}
+	if f.returned {
+		if f.line, f.inked, f.returned = f.line[:0], false, false; f.begun {
+			f.endLine() // what the terminal shows already stays
+		}
+	}
+	if len(f.line) >= maxLineBytes {
+		f.endLine()
+	}
+	if !f.inked {
+		f.line, f.inked = append(f.line, f.pen...), true
+	}
+	f.state, f.line = inText, utf8.AppendRune(f.line, r)
+}
+
+// paint takes a sequence that ends in m. With other parameters than numbers it sets a mode of the terminal.
+func (f *filter) paint(parameters string) {
+	if !f.colour || len(parameters) > maxParameterBytes || strings.Trim(parameters, "0123456789;:") != "" {
+		return
+	}
+	sequence := "\x1b[" + parameters + "m"
+	if f.inked {
+		f.line = append(f.line, sequence...)
+	}
+	if first, _, more := strings.Cut(parameters, ";"); strings.Trim(first, "0") == "" {
+		if f.pen = ""; !more {
+			sequence = ""
+		}
+	}
+	for f.pen += sequence; len(f.pen) > maxPenBytes; {
+		_, f.pen, _ = strings.Cut(f.pen, "m")
+	}
+	if len(f.line) >= maxLineBytes {
+		f.endLine()
+	}
+}
+
+func (f *filter) giveOut() {
+	if f.done = append(f.done, f.line...); f.inked && f.pen != "" {
+		f.done = append(f.done, reset...)
+	}
+	f.line, f.inked = f.line[:0], false
+}
+
+func (f *filter) endLine() {
+	f.giveOut()
+	f.done, f.begun, f.returned = append(f.done, '\n'), false, false
+}
+
+// Plain returns a line of a command's output without any control sequence.
+func Plain(line string) string {
+	var f filter
+	return strings.TrimSuffix(f.lines([]byte(line))+f.end(), "\n")
+}

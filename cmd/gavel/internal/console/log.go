@@ -1,0 +1,174 @@
+package console
+
+import (
+	"bytes"
+	"context"
+	"io"
+	"strings"
+
+	"gavel/api/client"
+	"gavel/cmd/gavel/cli"
+)
+
+// Log writes a build's log. A pipe gets the bytes as they are.
+type Log struct {
+	term       *cli.Terminal
+	prefix     string             // names the build among several
+	filter     *filter            // nil for a pipe
+	write      func(string) error // gets what the filter returns
+	unfinished func(line string)  // gets the line that has no end yet; it may be nil
+
+	parts            int  // how many were read
+	announced, whole bool // the worker will mark the end of the log; the mark has come
+	held             []byte
+	shown            bool
+}
+
+// NewLog returns the log of gavel logs. Its lines are as long as the command made them.
+func NewLog(term *cli.Terminal) *Log {
+	l := &Log{term: term, write: func(text string) error {
+		_, err := io.WriteString(term.Out, text)
+		return err
+	}}
+	if cli.IsTerminal(term.Out) {
+		l.filter = newFilter(term)
+	}
+	return l
+}
+
+func newFilter(term *cli.Terminal) *filter { return &filter{colour: term.Paint(cli.Bold, "") != ""} }
+
+// filtered is text from a filter. cli.Terminal escapes the colours in a string, but not in another type.
+type filtered string
+
+// Stream is the place of a build's output on a terminal that also shows a status line, and perhaps other builds.
+type Stream struct {
+	Term   *cli.Terminal
+	Prefix string // stands before each line
+	// OnlyNew leaves out the output of a build that comes from the cache.
+	OnlyNew bool
+}
+
+// Log returns a log that writes whole lines, and breaks long ones between words. unfinished gets the rest, without
+// colours.
+func (s *Stream) Log(unfinished func(line string)) *Log {
+	term, prefix := s.Term, s.Prefix
+	return &Log{term: term, prefix: prefix, filter: newFilter(term), unfinished: unfinished, write: func(text string) error {
+		var b strings.Builder
+		columns := cli.Columns(term.Out)
+		for line := range strings.Lines(text) {
+			line = prefix + line
+			if wide := expandTabs(line); cli.ShownWidth(wide) > columns {
+				line = wide // or the line would be broken at the wrong place
+			}
+			b.WriteString(line)
+		}
+		if text != "" {
+			term.Print("%s", filtered(strings.TrimSuffix(b.String(), "\n")))
+		}
+		return nil
+	}}
+}
+
+func expandTabs(line string) string {
+	const stop = 8
+	cells := strings.Split(line, "\t")
+	for i, cell := range cells[:len(cells)-1] {
+		cells[i] += strings.Repeat(" ", stop-cli.ShownWidth(cell)%stop)
+	}
+	return strings.Join(cells, "")
+}
+
+// Print writes the log. With follow it goes on until the log is complete. Unless tail is negative, it leaves out
+// all but so many of the lines that are there already.
+func (l *Log) Print(ctx context.Context, f *client.Farm, id [32]byte, follow bool, tail int) (err error) {
+	if tail >= 0 {
+		if err = l.read(ctx, f, id, false, l.hold); err == nil {
+			err = l.show(client.LogPart{Text: lastLines(l.held, tail)}, follow)
+		}
+	}
+	if err == nil && (tail < 0 || follow) {
+		err = l.read(ctx, f, id, follow, func(part client.LogPart) error { return l.show(part, follow) })
+	}
+	if ended := l.endLine(); err == nil {
+		err = ended
+	}
+	if err == nil && l.announced && !l.whole {
+		l.remark("the log is not complete yet: the command still runs, or its worker has not sent the rest")
+	}
+	return err
+}
+
+func (l *Log) remark(text string) { l.term.Say("%s-- %s --", filtered(l.prefix), text) }
+
+// Shown reports whether Print has written any text.
+func (l *Log) Shown() bool { return l.shown }
+
+// read gives use the parts that no earlier call has read.
+func (l *Log) read(ctx context.Context, f *client.Farm, id [32]byte, follow bool, use func(client.LogPart) error) error {
+	n := 0
+	for part, err := range f.OpenLog(ctx, id, follow) {
+		if err != nil {
+			return err
+		}
+		if n++; n <= l.parts {
+			continue
+		}
+		if l.parts = n; part.First {
+			l.announced = len(part.Text) == 0
+		}
+		l.whole = len(part.Text) == 0 && !part.First
+		if err := use(part); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// hold keeps the log of the last builder. A worker cuts it to 64 MiB.
+func (l *Log) hold(part client.LogPart) error {
+	if part.Anew {
+		l.held = nil
+	}
+	l.held = append(l.held, part.Text...)
+	return nil
+}
+
+func (l *Log) show(part client.LogPart, follow bool) error {
+	if part.Anew {
+		if err := l.endLine(); err != nil {
+			return err
+		}
+		l.remark("another worker took over the build and started it again")
+	}
+	l.shown = l.shown || len(part.Text) > 0
+	if l.filter == nil {
+		return l.write(string(part.Text))
+	}
+	text := l.filter.lines(part.Text)
+	if l.unfinished != nil {
+		l.unfinished(Plain(string(l.filter.line)))
+	} else if follow {
+		text += l.filter.flush()
+	}
+	return l.write(text)
+}
+
+func (l *Log) endLine() error {
+	if l.filter == nil {
+		return nil
+	}
+	if l.unfinished != nil {
+		l.unfinished("")
+	}
+	return l.write(l.filter.end())
+}
+
+// lastLines returns the last n lines of a text. The last one need not have an end.
+func lastLines(text []byte, n int) []byte {
+	from := len(text)
+	for ; n > 0 && from > 0; n-- {
+		from = 1 + bytes.LastIndexByte(text[:from-1], '\n')
+	}
+	return text[from:]
+}

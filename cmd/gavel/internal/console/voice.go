@@ -1,0 +1,79 @@
+package console
+
+import (
+	"context"
+	"io"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"gavel/api/client"
+	"gavel/cmd/gavel/cli"
+)
+
+// Voice has the flags that say how much a command tells about its builds.
+type Voice struct {
+	Verbose, Quiet, Web bool
+
+	asked *cli.Terminal // for the link of --web, also with --quiet
+}
+
+// AddVerbose adds -v.
+func (v *Voice) AddVerbose(c *cobra.Command) {
+	c.Flags().BoolVarP(&v.Verbose, "verbose", "v", false, "show each step on the farm, as in a pipe, instead of the command's output")
+}
+
+// AddFlags adds -v and -q to a command that has its RunE.
+func (v *Voice) AddFlags(c *cobra.Command) {
+	v.AddVerbose(c)
+	c.Flags().BoolVarP(&v.Quiet, "quiet", "q", false, "print only errors of usage and what another flag asks for; the exit status is the result")
+	run := c.RunE
+	c.RunE = func(c *cobra.Command, args []string) error {
+		if v.Verbose && v.Quiet {
+			return cli.Usage("--verbose and --quiet cannot be used together")
+		}
+		err := run(c, args)
+		if err != nil && v.Quiet && cli.StatusOf(err) != client.ExitUsage {
+			return &cli.Exit{Code: cli.StatusOf(err)}
+		}
+		return err
+	}
+}
+
+// Terminal returns the terminal of a command. data says that its result is for a program, so -q keeps it.
+func (v *Voice) Terminal(c *cobra.Command, data bool) *cli.Terminal {
+	v.asked = cli.NewTerminal(c)
+	switch {
+	case !v.Quiet:
+		return v.asked
+	case data:
+		return &cli.Terminal{Out: v.asked.Out, Err: io.Discard}
+	}
+	return &cli.Terminal{Out: io.Discard, Err: io.Discard}
+}
+
+// Brief reports whether the command's output and an Ending take the place of the steps and the report.
+func (v *Voice) Brief(term *cli.Terminal, asJSON bool) bool {
+	return !v.Verbose && !asJSON && cli.IsTerminal(term.Out)
+}
+
+// Show opens a page of the farm if --web asks for that. Without a browser it prints the link.
+func (v *Voice) Show(ctx context.Context, f *client.Farm, path string) {
+	if !v.Web {
+		return
+	}
+	if link, err := Link(ctx, f, path); err != nil {
+		v.asked.Say("--web: %v", err)
+	} else if !Browse(link) {
+		v.asked.Say("no browser could be started. The page is %s", link)
+	}
+}
+
+// routine has the beginnings of the client's messages that every healthy build causes.
+var routine = []string{"uploaded ", "wrote ", "added to the inputs", "the files below ", "%s belongs to the command"}
+
+// Routine reports whether a message of the client, given by its format, is shown only among the steps.
+func Routine(format string) bool {
+	return slices.ContainsFunc(routine, func(p string) bool { return strings.HasPrefix(format, p) })
+}

@@ -1,0 +1,300 @@
+// Package explaining has gavel explain, and the part of gavel diff that compares two builds. It owns how they are
+// named and printed, and never changes a farm. It shows only what the user's key may read.
+package explaining
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"net/url"
+	"os"
+	"regexp"
+	"strconv"
+	"strings"
+
+	"github.com/spf13/cobra"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+	"google.golang.org/protobuf/encoding/protojson"
+
+	"gavel/api/client"
+	"gavel/api/client/access"
+	"gavel/api/client/farmdir"
+	gavelv1 "gavel/api/gavel/v1"
+	"gavel/api/refusal"
+	"gavel/api/words"
+	"gavel/cmd/gavel/cli"
+	"gavel/internal/explain"
+	"gavel/internal/reapi/buildevents"
+)
+
+// shownChanges keeps a cause within a third of a screen. JSON has more.
+const shownChanges = 6
+
+// Command returns gavel explain.
+func Command() *cobra.Command {
+	var farm, key string
+	var asJSON bool
+	c := &cobra.Command{
+		Use:   "explain [INVOCATION [TARGET] | BUILD | LINK]",
+		Short: "say which file, argument or variable made actions run again",
+		Long: `Compares each action that ran with its earlier run, and names the file, argument
+or variable that differs. A changed output of another action is traced back to
+its own cause.
+
+  gavel explain                       your newest invocation or build
+  gavel explain 7d1c09e2              an invocation of Bazel, or a build
+  gavel explain 7d1c09e2 //app:main   the actions of one target, or of an output
+  gavel explain //app:main            the same in your newest invocation
+  gavel explain test/gcc              a job of your last gavel run
+  gavel explain https://farm.example:7400/bazel/7d1c09e2-…
+
+An id may be cut to its first 8 characters. LINK is the address of the page of
+an invocation, an action or a build. BUILD/N is action N of a shift.
+
+An action of Bazel is compared with the newest earlier one that has the same
+target, mnemonic and output, and a job of gavel run with the one of its name.
+A BUILD is compared with your newest earlier build that has the same command or
+the same outputs.
+
+You may ask about your team's invocations. You see the values of arguments and
+variables only if you can read both actions.
+
+Exit status:
+  0  explained, also if there is no earlier run
+  2  wrong usage, or there is no such invocation or build
+  4  no farm answers`,
+		Args: func(c *cobra.Command, args []string) error {
+			if len(args) > 2 {
+				return cli.Wants("INVOCATION", "TARGET")(c, args)
+			}
+			return nil
+		},
+		RunE: cli.Action(func(ctx context.Context, c *cobra.Command, args []string) error {
+			q, err := parse(args)
+			if err != nil {
+				return err
+			}
+			e, err := askAll(ctx, farm, key, q)
+			if err != nil {
+				return err
+			}
+			term := cli.NewTerminal(c)
+			if !asJSON {
+				show(term, e)
+				return nil
+			}
+			raw, err := protojson.MarshalOptions{UseProtoNames: true, EmitUnpopulated: true}.Marshal(e)
+			if err != nil {
+				return err
+			}
+			return term.JSON(json.RawMessage(raw))
+		}),
+	}
+	cli.FarmFlag(c, &farm)
+	cli.KeyFlag(c, &key)
+	c.Flags().BoolVar(&asJSON, "json", false, "print JSON")
+	return c
+}
+
+// query is what the arguments name.
+type query struct {
+	invocation, action string
+	build              *step
+	either             bool // invocation and build are one short id, which names one of them
+}
+
+// step is a build, or an action of a shift.
+type step struct {
+	id  string // at least its first digits
+	row *uint32
+}
+
+var (
+	stepForm       = regexp.MustCompile(`^([0-9a-fA-F]{8,64})(?:(?:/action)?/([0-9]{1,4}))?$`)
+	invocationPath = regexp.MustCompile(`/bazel/([^/]+)(?:/console|/action/([0-9a-f]+))?/?$`)
+)
+
+// parseStep returns nil if a text is neither BUILD nor BUILD/N.
+func parseStep(text string) *step {
+	m := stepForm.FindStringSubmatch(text)
+	if m == nil {
+		return nil
+	}
+	s := &step{id: m[1]}
+	if n, err := strconv.ParseUint(m[2], 10, 32); err == nil {
+		s.row = new(uint32(n))
+	}
+	return s
+}
+
+func parse(args []string) (q query, err error) {
+	switch {
+	case len(args) == 0:
+		return q, nil
+	case args[0] == "" || args[len(args)-1] == "":
+		return q, cli.Usage("an argument is empty")
+	case strings.Contains(args[0], "://"):
+		if q, err = parseLink(args[0]); err != nil {
+			return q, err
+		}
+	case len(args) == 1 && (strings.HasPrefix(args[0], "//") || strings.HasPrefix(args[0], "@")):
+		q.action = args[0] // of the newest invocation
+	case len(args) == 2:
+		q.invocation = args[0]
+	default:
+		if q.build = parseStep(args[0]); q.build == nil || q.build.row == nil && len(q.build.id) < 64 {
+			q.invocation, q.either = args[0], q.build != nil
+		}
+	}
+	if len(args) == 2 {
+		q.action, q.build = args[1], nil
+	}
+	return q, nil
+}
+
+// parseLink reads the address of a page. Only its path counts: the farm is that of --farm.
+func parseLink(text string) (q query, _ error) {
+	if link, err := url.Parse(text); err == nil {
+		if m := invocationPath.FindStringSubmatch(link.Path); m != nil {
+			return query{invocation: m[1], action: m[2]}, nil
+		}
+		if _, rest, _ := strings.Cut(link.Path, "/build/"); parseStep(rest) != nil {
+			return query{invocation: link.Query().Get("of"), build: parseStep(rest)}, nil
+		}
+	}
+	return q, cli.Usage("this link does not point to an invocation, an action or a build: its path must have /bazel/ID or /build/ID")
+}
+
+// keysOf returns the keys with which to ask. On a private farm's machine Bazel builds as the account local, so a user
+// who has named no key also asks with that one.
+func keysOf(at *access.Place, key string) []string {
+	if local := at.Dir.Key(farmdir.KeyLocal); key == "" && os.Getenv(access.KeyVariable) == "" && at.Dir != "" {
+		if _, err := os.Stat(local); err == nil {
+			return []string{key, local}
+		}
+	}
+	return []string{key}
+}
+
+// askAll returns the newest answer of all keys, or the first key's error.
+func askAll(ctx context.Context, farm, key string, q query) (newest *gavelv1.Explanation, first error) {
+	at, err := access.Locate(farm)
+	if err != nil {
+		return nil, err
+	}
+	for i, key := range keysOf(at, key) {
+		e, err := ask(ctx, at, key, q)
+		switch {
+		case err == nil && e.Date >= newest.GetDate(): // of two answers about one invocation, local's has the values
+			newest = e
+		case err != nil && cli.StatusOf(err) == client.ExitNoFarm:
+			return nil, err
+		case err != nil && (i == 0 || errors.Is(err, errNoAction)):
+			first = err
+		}
+	}
+	if newest != nil {
+		return newest, nil
+	}
+	return nil, first
+}
+
+func ask(ctx context.Context, at *access.Place, key string, q query) (*gavelv1.Explanation, error) {
+	f, err := client.ConnectAt(ctx, at, key)
+	if err != nil {
+		return nil, err
+	}
+	defer f.Close()
+	in := &gavelv1.ExplainRequest{Invocation: q.invocation, Action: q.action}
+	if q.either {
+		e, err := f.Explain(ctx, in)
+		if status.Code(err) != codes.NotFound {
+			return e, refused(err)
+		}
+		in.Invocation = ""
+	}
+	if q.build != nil {
+		id, err := f.Build(ctx, q.build.id)
+		if err != nil && q.either && cli.StatusOf(err) != client.ExitNoFarm {
+			return nil, cli.Refused(fmt.Errorf("no Bazel invocation of this account or its team has an id that begins with %s, and %w", q.invocation, err))
+		} else if err != nil {
+			return nil, err
+		}
+		in.Build, in.Row = id[:], q.build.row
+	}
+	e, err := f.Explain(ctx, in)
+	if status.Code(err) == codes.NotFound && q.build == nil && q.action == "" && q.invocation != "" { // it may name a job
+		if e, err := f.Explain(ctx, &gavelv1.ExplainRequest{Action: q.invocation}); err == nil {
+			return e, nil
+		}
+	}
+	return e, refused(err)
+}
+
+// errNoAction says more than the other key's refusal, which does not know the invocation at all.
+var errNoAction = errors.New("there is no such action")
+
+// refused gives the farm's refusal exit status 2.
+func refused(err error) error {
+	switch status.Code(err) {
+	case codes.OK:
+		return nil
+	case codes.Unimplemented:
+		return cli.Refused(errors.New("this farm's release does not support gavel explain: upgrade its coordinators"))
+	case codes.FailedPrecondition:
+		return cli.Refused(fmt.Errorf("%w: %s", errNoAction, status.Convert(err).Message()))
+	case codes.NotFound, codes.PermissionDenied, codes.InvalidArgument:
+		return cli.Refused(errors.New(status.Convert(err).Message()))
+	}
+	return refusal.Plain(err)
+}
+
+func show(term *cli.Terminal, e *gavelv1.Explanation) {
+	if e.Invocation == "" {
+		term.Print("%s (build %s)", e.Title, client.ShortID(e.Build))
+	} else {
+		term.Print("%s (invocation %s): %s ran, %d came from the cache", e.Title, shortInvocation(e.Invocation), words.Count(e.Executed, "action"), e.Cached)
+	}
+	for _, c := range e.Causes {
+		term.Print("\n%s", term.Paint(cli.Bold, c.Sentence))
+		for _, line := range explain.Details(e, c, shownChanges) {
+			term.Print("  %s", line)
+		}
+		if e.Executed > 1 {
+			term.Print("  %s", examples(c))
+		}
+	}
+	if e.MoreCauses > 0 {
+		term.Print("\nand %s", words.Count(e.MoreCauses, "more cause"))
+	}
+	if own := explain.OwnChanges(e, shownChanges); own != nil {
+		term.Print("\nThe action itself differs in this:\n  %s", strings.Join(own, "\n  "))
+	}
+	switch {
+	case e.EarlierInvocation != "":
+		term.Print("\nCompared with invocation %s", shortInvocation(e.EarlierInvocation))
+	case e.EarlierBuild != "":
+		term.Print("\nCompared with build %s. To compare the outputs too:\n  gavel diff %[1]s %s", client.ShortID(e.EarlierBuild), client.ShortID(e.Build))
+	}
+}
+
+// shortInvocation returns enough of an id to name it. The ids of all runs of gavel run begin alike.
+func shortInvocation(id string) string {
+	if rest, ok := strings.CutPrefix(id, buildevents.JobsPrefix); ok {
+		return fmt.Sprintf("%s%.8s", buildevents.JobsPrefix, rest)
+	}
+	return fmt.Sprintf("%.8s", id)
+}
+
+func examples(c *gavelv1.Cause) string {
+	var names []string
+	for _, a := range c.Examples {
+		names = append(names, explain.Example(a))
+	}
+	if int(c.Actions) > len(names) {
+		return "For example " + strings.Join(names, ", ")
+	}
+	return strings.Join(names, ", ")
+}

@@ -1,0 +1,136 @@
+package proving
+
+import (
+	"context"
+	"encoding/hex"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"strings"
+
+	"gavel/api"
+	"gavel/api/client"
+	"gavel/api/client/access"
+	"gavel/cmd/gavel/cli"
+	"gavel/internal/shortid"
+	"gavel/raftfsm/build"
+	"gavel/verify/dossier"
+)
+
+// NamesBuild reports whether an argument is a build's id or its first digits. A file of that name comes first.
+func NamesBuild(word string) bool {
+	_, err := os.Lstat(word)
+	return shortid.Valid(word) && errors.Is(err, fs.ErrNotExist)
+}
+
+// WholePath completes a short id in the path of a bundle, as in attestations/1a2b3c4d/summary.sigstore.json.
+func WholePath(path string) (string, error) {
+	dir := filepath.Dir(path)
+	if _, err := os.Lstat(dir); !errors.Is(err, fs.ErrNotExist) || !shortid.Valid(filepath.Base(dir)) {
+		return path, nil
+	}
+	id, err := savedID(filepath.Dir(dir), filepath.Base(dir))
+	if id == "" {
+		return path, err
+	}
+	return filepath.Join(filepath.Dir(dir), id, filepath.Base(path)), nil
+}
+
+// savedID returns the id of the build with these first digits whose attestations are in dir, or "".
+func savedID(dir, digits string) (string, error) {
+	found := shortid.InDir(dir, digits)
+	switch len(found) {
+	case 0:
+		return "", nil
+	case 1:
+		return found[0], nil
+	}
+	return "", cli.Refused(shortid.Ambiguous("builds", digits, found))
+}
+
+// Named is a build that a user has named by its id.
+type Named struct {
+	Farm   *client.Farm
+	ID     [32]byte
+	Report *client.Report
+}
+
+// Find connects to the farm and finds a build that has a result. The caller closes the farm unless there is an error.
+func Find(ctx context.Context, at *access.Place, key, digits string) (_ *Named, err error) {
+	n := &Named{}
+	if n.Farm, err = client.ConnectAt(ctx, at, key); err != nil {
+		return nil, err
+	}
+	if n.ID, err = n.Farm.Build(ctx, digits); err == nil {
+		n.Report, err = n.Farm.Report(ctx, n.ID)
+	}
+	switch r := n.Report; {
+	case err != nil:
+	case r.State != build.Settled.String() && r.State != build.Pricing.String():
+		err = cli.Refused(fmt.Errorf("build %s has not ended: `gavel wait %[1]s` waits for it", digits))
+	case r.Status == "":
+		err = cli.Refused(fmt.Errorf("build %s has no result: its verdict is %s", digits, r.Verdict))
+	}
+	if err != nil {
+		n.Farm.Close()
+		return nil, err
+	}
+	return n, nil
+}
+
+// Summary fills in the bundle and the farm of a request about a build. It asks the farm, so that a withdrawal is
+// known. If orSaved is set and the farm is down, it takes the saved files and returns nil.
+func Summary(ctx context.Context, t *cli.Terminal, r *dossier.Request, farm, key, digits string, orSaved bool) (*Named, error) {
+	at, err := access.Locate(farm)
+	if err != nil {
+		return nil, err
+	}
+	at.Recoveries = r.Recoveries
+	n, err := Find(ctx, at, key, digits)
+	if err != nil {
+		if !orSaved || at.Dir == "" || !errors.Is(err, api.ErrNoCluster) {
+			return nil, err
+		}
+		id, ambiguous := savedID(at.Dir.Attestations(""), digits)
+		if id == "" {
+			return nil, errors.Join(ambiguous, err)
+		}
+		t.Say("The farm does not answer, so gavel checks the saved attestations. They do not show a later withdrawal.")
+		if r.Bundle = filepath.Join(at.Dir.Attestations(id), dossier.FileSummary); r.Cluster == "" && r.Genesis == "" {
+			r.Genesis = at.Dir.Genesis()
+		}
+		return nil, nil
+	}
+	if r.Bundle = n.Report.Summary; r.Bundle == "" {
+		n.Farm.Close()
+		if n.Report.Unsaved {
+			return nil, cli.Refused(fmt.Errorf("you may not write to %s. Save the attestations with `gavel download %s --inputs DIR`, and give the attestation in DIR as BUNDLE", n.Farm.Dir.Attestations(""), digits))
+		}
+		return nil, cli.Refused(fmt.Errorf("the farm's log has no summary of build %s yet: try again in a moment", digits))
+	}
+	cluster := n.Farm.Cluster()
+	if r.Cluster == "" && r.Genesis == "" {
+		r.Cluster = hex.EncodeToString(cluster[:])
+	}
+	r.Recoveries = append(r.Recoveries, n.Farm.Rosters().RecoveryID(cluster)) // the connection takes only accepted ones
+	return n, nil
+}
+
+// Attestation returns the path in dir of the attestation of a worker that got the delivered result.
+func (n *Named) Attestation(dir string) (string, error) {
+	workers := []string{n.Report.Winner}
+	for _, seat := range append(n.Report.Validators, n.Report.Panel...) {
+		if seat.Agreed {
+			workers = append(workers, seat.Worker)
+		}
+	}
+	for _, worker := range append(workers[1:], workers[0]) { // the builder is last, because it may be a forger
+		path := filepath.Join(dir, worker+dossier.BundleSuffix)
+		if _, err := os.Stat(path); err == nil && !strings.HasSuffix(path, dossier.FileSummary) {
+			return path, nil
+		}
+	}
+	return "", cli.Refused(fmt.Errorf("the farm has no worker attestation for build %s", client.ShortID(n.Report.Build)))
+}

@@ -1,0 +1,207 @@
+package proving
+
+import (
+	"crypto/sha256"
+	"encoding/json"
+	"fmt"
+	"regexp"
+	"strings"
+
+	"gavel/api/client"
+	"gavel/api/words"
+	"gavel/cmd/gavel/cli"
+	"gavel/cmd/gavel/internal/table"
+	"gavel/internal/lineage/check"
+	"gavel/verify/dossier"
+)
+
+// Show prints a report, and returns an error if the file is not verified.
+func Show(t *cli.Terminal, name string, r *check.Report, verbose, asJSON bool) (err error) {
+	switch {
+	case asJSON:
+		err = t.JSON(r)
+	case cli.IsTerminal(t.Out):
+		if verbose {
+			t.Print("%s%s", r.Brief(name), r.String())
+		}
+		return ofFile(name, r).print(t, verbose)
+	case verbose: // the report has escaped its texts
+		_, err = fmt.Fprint(t.Out, r.Brief(name), r)
+	default:
+		_, err = fmt.Fprint(t.Out, r.Brief(name))
+	}
+	if err != nil {
+		return err
+	}
+	return notVerified(r.Failures)
+}
+
+// Bundle is the check of a file against one attestation.
+type Bundle struct {
+	*dossier.Report
+	Request *dossier.Request
+	// Name is what the user calls the file.
+	Name string
+	// Opened are the facts among Proven that --open and --source have added.
+	Opened []string
+}
+
+// Show prints the report, and returns an error if the file is not verified.
+func (b *Bundle) Show(t *cli.Terminal, verbose, asJSON bool) error {
+	if asJSON {
+		if err := json.NewEncoder(t.Out).Encode(b.Report); err != nil {
+			return err
+		}
+		return notVerified(b.Failures)
+	}
+	if verbose || !cli.IsTerminal(t.Out) {
+		t.Print("%s: %s\n%s", b.Headline(), b.Name, b.Report)
+	}
+	if cli.IsTerminal(t.Out) {
+		return b.brief().print(t, verbose)
+	}
+	return notVerified(b.Failures)
+}
+
+func notVerified(failures []string) error {
+	if len(failures) == 0 {
+		return nil
+	}
+	return &cli.Exit{Code: client.ExitFailed, Err: fmt.Errorf("NOT verified: %s", failures[0])}
+}
+
+// brief is a check in a few lines, for a terminal.
+type brief struct {
+	headline, name string
+	facts          [][2]string // a label and its text
+	failures       []string
+	// genuine says that the only failure is the build's own.
+	genuine bool
+	// confirmed says that the file would pass --strict.
+	confirmed bool
+}
+
+// shownFailures keeps a failed check on one screen.
+const shownFailures = 3
+
+func (b *brief) add(label, format string, args ...any) {
+	b.facts = append(b.facts, [2]string{label, fmt.Sprintf(format, args...)})
+}
+
+// ofFile takes the labelled lines of the report's own short form.
+func ofFile(name string, r *check.Report) *brief {
+	b := &brief{headline: r.Headline(), name: name, failures: r.Failures, confirmed: r.Confirmed(), genuine: r.OfFailedBuild()}
+	for _, line := range strings.Split(r.Brief(name), "\n")[1:] {
+		label, text, ok := strings.Cut(line, ": ")
+		if !ok {
+			break // the failures follow
+		}
+		b.add(label, "%s", text)
+	}
+	if r.Lacks != "" && r.Verified() {
+		b.add("note", "%s", r.Lacks)
+	}
+	b.doubtEmpty(r.SHA256)
+	return b
+}
+
+// doubtEmpty keeps an empty file from being green, as the checker's page does. sum is the file's SHA-256.
+func (b *brief) doubtEmpty(sum string) {
+	if len(b.failures) > 0 || sum != fmt.Sprintf("%x", sha256.Sum256(nil)) {
+		return
+	}
+	if b.confirmed = false; b.headline == "verified" {
+		b.headline += ", but the file is empty"
+	}
+	b.add("note", "all empty files are equal, and a download that broke off may be empty too")
+}
+
+func (b *Bundle) brief() *brief {
+	out, a := &brief{headline: b.Headline(), name: b.Name, failures: b.Failures, confirmed: b.Confirmed()}, b.Assurance
+	out.genuine = len(b.Failures) == 1 && b.Level == "FAILED" && a != nil && a.Failed && b.Violations == nil
+	if !b.Verified() || a == nil {
+		return out
+	}
+	switch {
+	case a.OwnTools:
+		out.add("build", "%s, with the workers' own tools and no image", client.ShortID(b.Build))
+	case a.Image != "":
+		out.add("build", "%s, in the image %.19s", client.ShortID(b.Build), a.Image)
+	}
+	if a.Confirmations > 0 {
+		out.add("rebuilt", "%s got the same result", words.Count(a.Confirmations, "other worker"))
+	}
+	if b.Log != nil {
+		out.add("log", "has the build, signed by %s", words.Count(len(b.Log.Cosigners), "coordinator"))
+	}
+	if b.Request.Key != "" {
+		out.add("key", "%s has signed the attestation", b.Request.Key)
+	}
+	switch {
+	case b.Cluster == "" || b.Request.Alone:
+	case b.Request.Cluster != "" || b.Request.Genesis != "":
+		out.add("farm", "cluster %.12s, which you named", b.Cluster)
+	default:
+		out.add("farm", "not checked. If this is your farm, give --cluster %s", b.Cluster)
+	}
+	if b.Request.Policy != "" {
+		out.add("policy", "all rules of %s are met", b.Request.Policy)
+	}
+	for _, fact := range b.Opened {
+		out.add("proven", "%s", fact)
+	}
+	if b.Simulated || a.Machines == 1 && a.Confirmations > 0 {
+		out.add("note", "all workers ran on one machine, so they are no independent check")
+	}
+	if b.Guessable {
+		out.add("note", "the command wrote no output, so building it again proves little")
+	}
+	if a.Lacks != "" {
+		out.add("note", "%s", a.Lacks)
+	}
+	out.doubtEmpty(b.SHA256)
+	return out
+}
+
+// digests finds the digests in a sentence, and their first digits.
+var digests = regexp.MustCompile(`\b([0-9a-f]{12})[0-9a-f]{52}\b`)
+
+// colour is green only for a file with content that others built again, and whose evidence lacks no part.
+func (b *brief) colour() string {
+	switch {
+	case len(b.failures) > 0 && !b.genuine:
+		return cli.Red
+	case b.confirmed:
+		return cli.Green
+	}
+	return cli.Yellow
+}
+
+// print writes the result first.
+func (b *brief) print(t *cli.Terminal, verbose bool) error {
+	headline := b.headline
+	if b.genuine {
+		headline += ", because the build failed"
+	}
+	t.Print("%s: %s", t.Paint(b.colour(), headline), b.name)
+	lines := table.New("", "")
+	for _, fact := range b.facts {
+		lines.Row(table.Cell{Text: fact[0], Colour: cli.Dim}, fact[1])
+	}
+	for _, failure := range b.failures[:min(len(b.failures), shownFailures)] {
+		lines.Row(table.Cell{Text: "error", Colour: b.colour()}, digests.ReplaceAllString(failure, "$1…"))
+	}
+	if more := len(b.failures) - shownFailures; more > 0 {
+		lines.Row("", fmt.Sprintf("and %d more", more))
+	}
+	if err := lines.Print(t); err != nil {
+		return err
+	}
+	if !verbose {
+		t.Print("%s", t.Paint(cli.Dim, "-v lists every check, and what is not proven."))
+	}
+	if len(b.failures) > 0 && cli.IsTerminal(t.Err) {
+		return &cli.Exit{Code: client.ExitFailed} // the error is on the screen already
+	}
+	return notVerified(b.failures)
+}

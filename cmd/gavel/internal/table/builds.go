@@ -1,0 +1,67 @@
+package table
+
+import (
+	"cmp"
+	"fmt"
+	"time"
+
+	"gavel/api/client"
+	"gavel/api/words"
+	"gavel/cmd/gavel/cli"
+	"gavel/internal/overview"
+	"gavel/raftfsm/build"
+	"gavel/raftfsm/escrow"
+)
+
+// Build is a row of a list of builds. Account, Pool and Worker may be empty.
+type Build struct {
+	*overview.Overview
+	ID, Verdict           string
+	Account, Pool, Worker string
+	// Submitted gives the age of a build that has no result, and so no date.
+	Submitted time.Time
+}
+
+// Builds returns the list of gavel status and gavel builds for a terminal.
+func Builds(builds []Build) *Table {
+	t := &Table{Columns: []Column{
+		{Title: "build"}, {Title: "outcome"}, {Title: "trust"}, {Title: "age", Right: true}, {Title: "account"},
+		{Title: "time", Right: true, Optional: true}, {Title: "cost", Right: true, Optional: true},
+		{Title: "worker", Optional: true}, {Title: "pool", Optional: true}, {Title: "command", Cut: true},
+	}}
+	for _, b := range builds {
+		took, cost := "", ""
+		if b.TotalMillis > 0 {
+			took = lasting(time.Duration(b.TotalMillis) * time.Millisecond)
+		}
+		if b.Cost != nil {
+			cost = escrow.Credits(*b.Cost).String()
+		}
+		t.Row(b.ID[:min(len(b.ID), client.MinBuildPrefix)], b.outcome(), b.Badge(), Age(cmp.Or(b.Date, b.Submitted)), b.Account,
+			took, cost, b.Worker, b.Pool, cmp.Or(b.Line(), b.Name, "(not readable)"))
+	}
+	return t
+}
+
+func (b *Build) outcome() Cell {
+	c := Cell{Text: string(b.Outcome)}
+	switch b.Outcome {
+	case overview.Passed:
+		c.Colour = cli.Green
+	case overview.Failed:
+		c.Colour = cli.Red
+	case overview.Running:
+		c.Colour = cli.Yellow
+	}
+	if b.Verdict == build.Cancelled.String() {
+		c.Text = b.Verdict
+	}
+	return c
+}
+
+func lasting(d time.Duration) string {
+	if d < time.Minute {
+		return fmt.Sprintf("%.1fs", d.Seconds())
+	}
+	return words.Lasting(d.Round(time.Second))
+}

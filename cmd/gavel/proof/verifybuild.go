@@ -1,0 +1,82 @@
+package proof
+
+import (
+	"context"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+
+	"github.com/spf13/cobra"
+
+	"gavel/api/client"
+	"gavel/api/words"
+	"gavel/cmd/gavel/cli"
+	"gavel/cmd/gavel/internal/proving"
+	"gavel/verify/dossier"
+)
+
+// verifyBuild checks a file against the summary of a build that is named by its id. Without a file it downloads
+// the build's outputs and checks each of them.
+func (s *verifySettings) verifyBuild(ctx context.Context, c *cobra.Command, id string, files []string) error {
+	others := []string{"with", "alone", "url", "dir", "proof"}
+	if i := slices.IndexFunc(others, c.Flags().Changed); i >= 0 {
+		return cli.Usage("--%s cannot be used with a build id", others[i])
+	}
+	t, account := cli.NewTerminal(c), s.request.Key
+	s.request.Key = ""
+	n, err := proving.Summary(ctx, t, &s.request, s.invoice.farm, account, id, len(files) > 0)
+	if err != nil {
+		return err
+	}
+	s.build = filepath.Base(filepath.Dir(s.request.Bundle)) // attestations are saved under their build's id
+	if n != nil {
+		defer n.Farm.Close()
+		if s.further != (further{}) { // --open and --source read a worker's attestation
+			if s.request.Bundle, err = n.Attestation(filepath.Dir(s.request.Bundle)); err != nil {
+				return err
+			}
+		}
+	}
+	if len(files) > 0 {
+		return s.verifyBundle(ctx, t, files[0])
+	}
+	dir, err := os.MkdirTemp("", "gavel-verify-")
+	if err != nil {
+		return err
+	}
+	defer os.RemoveAll(dir)
+	stop := t.During(ctx, "checking the outputs")
+	weakest, err := s.checkOutputs(ctx, n, dir)
+	if stop(); err != nil {
+		return err
+	}
+	return weakest.Show(t, s.verbose, s.asJSON)
+}
+
+// checkOutputs returns the check of the output with the worst result. If a build has no output, its summary is
+// about its manifest.
+func (s *verifySettings) checkOutputs(ctx context.Context, n *proving.Named, dir string) (weakest *proving.Bundle, err error) {
+	name, outputs := "build "+client.ShortID(n.Report.Build), n.Report.Outputs
+	if len(outputs) == 0 {
+		s.request.File = filepath.Join(filepath.Dir(s.request.Bundle), dossier.FileManifest)
+		return s.check(ctx, name+", which has no output")
+	}
+	if err := n.Farm.Download(ctx, n.ID, dir); err != nil {
+		return nil, err
+	}
+	for _, o := range outputs {
+		s.request.File = filepath.Join(dir, filepath.FromSlash(o.Path))
+		b, err := s.check(ctx, fmt.Sprintf("%s of %s", o.Path, name))
+		if err != nil || !b.Verified() {
+			return b, err
+		}
+		if weakest == nil || weakest.Confirmed() && !b.Confirmed() {
+			weakest = b
+		}
+	}
+	if len(outputs) > 1 && weakest.Confirmed() {
+		weakest.Name = fmt.Sprintf("all %s of %s", words.Count(len(outputs), "file"), name)
+	}
+	return weakest, nil
+}
