@@ -20,9 +20,9 @@ func (c Candle) Validate() error {
 	case c.Bidders < 2 || c.Bidders > MaxBlocks:
 		return refuse("%d blocks, want 2 to %d", c.Bidders, MaxBlocks)
 	case !(c.Value >= MinAmount && c.Value <= MaxAmount):
-		return refuse("a value of %v, want %v to %v", c.Value, MinAmount, MaxAmount)
+		return refuse("the value is %v, want %v to %v", c.Value, MinAmount, MaxAmount)
 	case !(c.Rival >= 0 && c.Rival <= MaxAmount):
-		return refuse("a rival's value of %v, want 0 to %v", c.Rival, MaxAmount)
+		return refuse("the rival's value is %v, want 0 to %v", c.Rival, MaxAmount)
 	}
 	return nil
 }

@@ -78,7 +78,7 @@ func (e *Experiment) validate(markets []market) (*market, *distribution, error) 
 	}
 	d := slices.IndexFunc(distributions, func(d distribution) bool { return d.name == e.Distribution })
 	if d < 0 {
-		return nil, nil, refuse("no distribution %q, want one of %s", e.Distribution, strings.Join(Distributions(), ", "))
+		return nil, nil, refuse("unknown distribution %q, want one of %s", e.Distribution, strings.Join(Distributions(), ", "))
 	}
 	if e.Units == 0 {
 		e.Units = 1
@@ -111,11 +111,11 @@ func (e *Experiment) checkSizes() error {
 	}
 	switch {
 	case e.Rounds*e.names() > MaxDraws:
-		return refuse("%d rounds of %d names, want at most %d in all; run fewer rounds", e.Rounds, e.names(), MaxDraws)
+		return refuse("%d rounds times %d bidders (with sybils and shills) is above the limit of %d; run fewer rounds", e.Rounds, e.names(), MaxDraws)
 	case e.Ring != 0 && (e.Ring < 2 || e.Ring > e.Bidders):
-		return refuse("a ring of %d, want 0 for none or 2 to %d, all bidders", e.Ring, e.Bidders)
+		return refuse("the bidding ring's size is %d, want 0 (no ring) or 2 to %d (all bidders)", e.Ring, e.Bidders)
 	case e.Reserve != 0 && !(e.Reserve >= MinAmount && e.Reserve <= MaxAmount):
-		return refuse("a reserve of %v, want %v to %v", e.Reserve, MinAmount, MaxAmount)
+		return refuse("the reserve price is %v, want %v to %v", e.Reserve, MinAmount, MaxAmount)
 	}
 	return nil
 }
@@ -128,17 +128,17 @@ func (e *Experiment) checkFit(m *market) error {
 	}
 	switch {
 	case m.reverse && e.Reserve == 0:
-		return refuse("no reserve; give the highest price that is paid for a unit")
+		return refuse("the reserve price is missing; give the highest price that the buyer will pay for a unit")
 	case e.Reserve != 0 && !m.reserve:
-		return refuse("a reserve of %v, but %s has no minimum price; leave it 0", e.Reserve, m.name)
+		return refuse("the reserve price is %v, but %s does not support one; leave it at 0", e.Reserve, m.name)
 	case e.Units > 1 && !m.units:
-		return refuse("%d units, but %s allocates one; take %s", e.Units, m.name, typed.Choice(unitRules(m.reverse)))
+		return refuse("%d units were given, but %s allocates only one; use %s", e.Units, m.name, typed.Choice(unitRules(m.reverse)))
 	case e.Capacity > 1 && !m.capacity:
-		return refuse("a capacity of %d, but under %s nobody has more than one unit", e.Capacity, m.name)
+		return refuse("the capacity is %d, but %s allows only one unit per bidder", e.Capacity, m.name)
 	case m.capacity && e.Sybils >= e.Capacity:
-		return refuse("%d names with a capacity of %d; each must have a unit to deliver, so want fewer names or more capacity", e.Sybils+1, e.Capacity)
+		return refuse("one bidder uses %d identities, but its capacity is only %d; each identity needs one unit, so use fewer sybils or more capacity", e.Sybils+1, e.Capacity)
 	case !(e.Shade >= 0 && e.Shade <= most):
-		return refuse("a shade of %v, want 0 to %v", e.Shade, most)
+		return refuse("the bid shading is %v, want 0 to %v", e.Shade, most)
 	}
 	return nil
 }

@@ -188,9 +188,9 @@ func TestRefusalsAreSentences(t *testing.T) {
 		game      Game
 		want      string
 	}{
-		{"tullock", Game{Values: []float64{4, 2}, Units: 2}, "solving tullock: 2 units, but it allocates one; take gsp-slots"},
-		{"vickrey", Game{Values: []float64{4, 2}, Reserve: 5, Units: 2}, "solving vickrey: 2 units, but it allocates one; take vcg, uniform, uniform-last, gsp or first"},
-		{"vcg", Game{Values: []float64{4, 2}}, "solving vcg: no reserve; give the highest price that is paid for a unit"},
+		{"tullock", Game{Values: []float64{4, 2}, Units: 2}, "solving tullock: 2 units were given, but this mechanism allocates only one; use gsp-slots"},
+		{"vickrey", Game{Values: []float64{4, 2}, Reserve: 5, Units: 2}, "solving vickrey: 2 units were given, but this mechanism allocates only one; use vcg, uniform, uniform-last, gsp or first"},
+		{"vcg", Game{Values: []float64{4, 2}}, "solving vcg: the reserve price is missing; give the highest price that the buyer will pay for a unit"},
 	} {
 		if _, err := Solve(says.mechanism, says.game); !errors.Is(err, ErrInput) || err.Error() != says.want {
 			t.Errorf("%v, want %s", err, says.want)

@@ -22,9 +22,9 @@ func solveAttestedFloor(g *Game) (*Outcome, error) {
 	members, seen := cmp.Or(g.Committee, defaultCommittee), cmp.Or(g.Seen, defaultSeen)
 	switch {
 	case members < 1 || members > MaxBidders:
-		return nil, refuse("a committee of %d, want 1 to %d", members, MaxBidders)
+		return nil, refuse("the committee has %d members, want 1 to %d", members, MaxBidders)
 	case !(seen > 0 && seen <= 1):
-		return nil, refuse("a member sees a bid with a chance of %v, want more than 0 and at most 1", seen)
+		return nil, refuse("the chance that a member sees a bid is %v, want more than 0 and at most 1", seen)
 	}
 	s := sellTop(g)
 	out, burned := s.outcome(g), 0.0

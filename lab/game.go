@@ -115,7 +115,7 @@ func solvable(name string) (*member, error) {
 		m := &family[i]
 		switch {
 		case m.Name == name && m.solve == nil:
-			return nil, refuse("it has no single equilibrium; %s", m.instead)
+			return nil, refuse("this mechanism has no single equilibrium; %s", m.instead)
 		case m.Name == name:
 			return m, nil
 		case m.solve != nil:
@@ -135,17 +135,17 @@ func (m *member) check(g *Game) error {
 	}
 	switch {
 	case g.Reserve != 0 && !(g.Reserve >= MinAmount && g.Reserve <= MaxAmount):
-		return refuse("a reserve of %v, want %v to %v", g.Reserve, MinAmount, MaxAmount)
+		return refuse("the reserve price is %v, want %v to %v", g.Reserve, MinAmount, MaxAmount)
 	case m.Reverse && g.Reserve == 0:
-		return refuse("no reserve; give the highest price that is paid for a unit")
+		return refuse("the reserve price is missing; give the highest price that the buyer will pay for a unit")
 	case !m.Reverse && g.Reserve != 0 && !m.reserve:
-		return refuse("a reserve of %v, but it has no minimum price; leave it 0", g.Reserve)
+		return refuse("the reserve price is %v, but this mechanism does not support one; leave it at 0", g.Reserve)
 	case g.Units < 1 || g.Units > MaxBidders:
 		return refuse("%d units, want 1 to %d", g.Units, MaxBidders)
 	case g.Units > 1 && !m.units:
-		return refuse("%d units, but it allocates one; take %s", g.Units, typed.Choice(unitRules(m.Reverse)))
+		return refuse("%d units were given, but this mechanism allocates only one; use %s", g.Units, typed.Choice(unitRules(m.Reverse)))
 	case len(g.Weights) > 0 && m.Name != "gsp-slots":
-		return refuse("weights are of gsp-slots only; leave them out")
+		return refuse("only gsp-slots has weights; leave them out")
 	}
 	return nil
 }

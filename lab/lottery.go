@@ -17,7 +17,7 @@ func ticketPrice(g *Game) (float64, error) {
 		price = top / 100
 	}
 	if !(price >= top/MaxTicketsEach && price <= MaxAmount) {
-		return 0, refuse("a ticket price of %v, want %v to %v", price, top/MaxTicketsEach, MaxAmount)
+		return 0, refuse("the ticket price is %v, want %v to %v", price, top/MaxTicketsEach, MaxAmount)
 	}
 	return price, nil
 }

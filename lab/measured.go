@@ -56,7 +56,7 @@ func Measure(ctx context.Context) ([]Measured, error) {
 		list[i].Mechanism = mechanism
 		at := slices.IndexFunc(measurable, func(m market) bool { return m.name == mechanism.Name })
 		if at < 0 {
-			return nil, fmt.Errorf("measuring %s: it has no market", mechanism.Name)
+			return nil, fmt.Errorf("measuring %s: this mechanism has no simulation", mechanism.Name)
 		}
 		s, err := newSessionOf(measuredIn(&measurable[at]), measurable)
 		if err != nil {

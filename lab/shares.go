@@ -37,7 +37,7 @@ func Shares(bids []float64, alpha float64) ([]float64, error) {
 
 func checkAlpha(alpha float64) error {
 	if !(alpha >= MinAlpha && alpha <= MaxAlpha) {
-		return refuse("an alpha of %v, want %v to %v", alpha, MinAlpha, MaxAlpha)
+		return refuse("alpha is %v, want %v to %v", alpha, MinAlpha, MaxAlpha)
 	}
 	return nil
 }
@@ -49,7 +49,7 @@ func Collude(values []float64, eps float64) ([]float64, error) {
 		return nil, fmt.Errorf("colluding: %w", err)
 	}
 	if !(eps >= 0 && eps <= MaxAmount) {
-		return nil, refuse("colluding: all bid %v, want 0 to %v", eps, MaxAmount)
+		return nil, refuse("colluding: the common bid is %v, want 0 to %v", eps, MaxAmount)
 	}
 	utilities := make([]float64, len(values))
 	for i, v := range values {
@@ -63,11 +63,11 @@ func Collude(values []float64, eps float64) ([]float64, error) {
 func PoolShare(pool, improvements, own float64) (float64, error) {
 	switch {
 	case !(pool >= 0 && pool <= MaxAmount):
-		return 0, refuse("sharing a pool: a pool of %v, want 0 to %v", pool, MaxAmount)
+		return 0, refuse("sharing a pool: the pool's amount is %v, want 0 to %v", pool, MaxAmount)
 	case !(improvements > 0 && improvements <= MaxAmount):
-		return 0, refuse("sharing a pool: improvements of %v in all, want above 0 to %v", improvements, MaxAmount)
+		return 0, refuse("sharing a pool: the improvements sum to %v, want more than 0 and at most %v", improvements, MaxAmount)
 	case !(own >= 0 && own <= improvements):
-		return 0, refuse("sharing a pool: an improvement of %v, want 0 to %v, the sum of all", own, improvements)
+		return 0, refuse("sharing a pool: the improvement is %v, want 0 to %v (the sum of all improvements)", own, improvements)
 	}
 	return pool * (own / improvements), nil
 }

@@ -13,12 +13,12 @@ func checkWeights(g *Game) error {
 		return nil
 	}
 	if len(g.Weights) != g.Units {
-		return refuse("%d weights for %d slots, want one each", len(g.Weights), g.Units)
+		return refuse("%d weights for %d slots, want one weight per slot", len(g.Weights), g.Units)
 	}
 	last := 1.0
 	for j, w := range g.Weights {
 		if !(w >= MinAmount && w <= last) {
-			return refuse("weight %d is %v, want %v to %v, falling", j, w, MinAmount, last)
+			return refuse("weight %d is %v, want %v to %v (weights must not rise)", j, w, MinAmount, last)
 		}
 		last = w
 	}

@@ -78,7 +78,7 @@ func (a *Annex) digests(x *build.Annexed) (out []build.StreamDigest) {
 // results. sealed says that streams must be encrypted.
 func (a *Annex) Check(x *build.Annexed, actions []*action.Action, results []*build.Manifest, sealed bool) error {
 	if len(a.Runs) != len(actions) {
-		return fmt.Errorf("the annex has %d runs for %d actions", len(a.Runs), len(actions))
+		return fmt.Errorf("the annex has %d runs, but the build has %d actions", len(a.Runs), len(actions))
 	}
 	for i := range a.Runs {
 		if err := a.Runs[i].Check(actions[i], results[i], sealed); err != nil {
@@ -87,7 +87,7 @@ func (a *Annex) Check(x *build.Annexed, actions []*action.Action, results []*bui
 	}
 	want := a.Claim(actions, results, x.Skips)
 	if !slices.Equal(wire.Encode(&want), wire.Encode(x)) {
-		return errors.New("the opening does not describe the annex")
+		return errors.New("the annex does not match the worker's revealed result")
 	}
 	return nil
 }
@@ -97,22 +97,22 @@ func (r *Run) Check(of *action.Action, result *build.Manifest, sealed bool) erro
 	for _, s := range r.Streams() {
 		switch encrypted := s.Sealed.Size > 0; {
 		case !encrypted && sealed && s.Plain.Size > 0:
-			return errors.New("a stream is not encrypted, as it must be in a pool with prices")
+			return errors.New("a stream is not encrypted, but a pool with prices requires encryption")
 		case encrypted && (!sealed || s.Plain.Size == 0):
-			return errors.New("a stream is encrypted that must not be")
+			return errors.New("a stream is encrypted, but only non-empty streams in a pool with prices may be encrypted")
 		case encrypted && s.Sealed.Size != s.Plain.Size+sealBytes:
-			return errors.New("an encrypted stream has another size than its bytes would have")
+			return errors.New("an encrypted stream's size does not match the size of its plain text")
 		}
 	}
 	switch {
 	case of.Test && len(result.Outputs) > 0:
-		return errors.New("the result of a test has outputs")
+		return errors.New("a test's result must not have outputs")
 	case len(r.Files) > 0 && len(of.NotCompared()) == 0 && result.Status != build.StatusTimeout:
-		return errors.New("it has files, but is no test, declares no reports and did not reach its time limit")
+		return errors.New("the run lists files, which is allowed only for a test, an action with reports or an action that timed out")
 	}
 	for i := range r.Files {
 		if f := &r.Files[i]; !declares(of.NotCompared(), f.Path) && (result.Status != build.StatusTimeout || !declares(of.Outputs, f.Path)) {
-			return fmt.Errorf("the file %q is no declared output", f.Path)
+			return fmt.Errorf("the file %q is not a declared output", f.Path)
 		}
 	}
 	return CheckFiles(r.Files)

@@ -46,7 +46,7 @@ func (s Spool) TakeFiles(dir string, files []build.Output) error {
 	for i := range files {
 		if f := &files[i]; f.Size > 0 {
 			if err := s.take(filepath.Join(dir, filepath.FromSlash(f.Path)), f.Digest); err != nil {
-				return fmt.Errorf("keeping %q for the annex: %w", f.Path, err)
+				return fmt.Errorf("storing %q for the annex: %w", f.Path, err)
 			}
 		}
 	}
@@ -112,13 +112,13 @@ func (w *Writer) Close() (Stream, error) {
 		w.err = errors.Join(w.err, w.file.Close(), os.Rename(w.file.Name(), w.spool.path(w.stream.Plain.Sum)))
 	}
 	if w.err != nil {
-		return Stream{}, fmt.Errorf("keeping what the command printed: %w", w.err)
+		return Stream{}, fmt.Errorf("saving the command's output: %w", w.err)
 	}
 	return w.stream, nil
 }
 
 // ErrKey says that nothing can be encrypted to a log key.
-var ErrKey = errors.New("the log key is not usable")
+var ErrKey = errors.New("the log key is not a usable encryption key")
 
 // Seal encrypts the streams of an annex to a log key, and adds the encrypted forms to the spool.
 func (s Spool) Seal(a *Annex, to build.ID) error {

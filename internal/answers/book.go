@@ -230,7 +230,7 @@ func dropOld(from *bbolt.Bucket, now int64) error {
 }
 
 // errForgotten says that records since the time asked for were dropped.
-var errForgotten = errors.New("it keeps its record of answers for 30 days: give a shorter --since")
+var errForgotten = errors.New("answers are recorded for only 30 days: give a shorter --since")
 
 // Since returns the builds of which an account was given a result since a wall time.
 func (b *Book) Since(account build.ID, wallMillis int64) (map[build.ID]How, error) {
@@ -247,7 +247,7 @@ func (b *Book) Since(account build.ID, wallMillis int64) (map[build.ID]How, erro
 		for k, v := c.Seek(hourOf(wallMillis)); k != nil; k, v = c.Next() {
 			r, ok := decode(v)
 			if !ok || len(k) != len(key{}) {
-				return fmt.Errorf("record %x of its answers is damaged", k)
+				return fmt.Errorf("answer record %x is damaged", k)
 			}
 			if build.ID(k[8:40]) == account && r.millis+slackMillis >= wallMillis {
 				out[build.ID(k[40:])] |= r.how

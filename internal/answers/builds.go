@@ -10,7 +10,7 @@ import (
 const logPage = 256
 
 // errLogBehind says that builds have left the farm state and are not in the log yet.
-var errLogBehind = errors.New("its transparency log lacks some builds yet")
+var errLogBehind = errors.New("the coordinator's transparency log is still missing some builds")
 
 // Log lists the builds of the transparency log, the last logged first. service.Server implements it.
 type Log interface {

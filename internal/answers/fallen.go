@@ -16,7 +16,7 @@ import (
 const maxFallen = 1000
 
 // ErrUntended says that nobody has the answers of an earlier process confirmed.
-var ErrUntended = errors.New("open answers were not adopted")
+var ErrUntended = errors.New("the provisional answers from before the restart are not being confirmed")
 
 // Fallen waits until the answers have their verdicts that an account was given since a farm time. It returns the
 // direct ones that did not hold.

@@ -164,7 +164,7 @@ func (s scoped) Close(g *pipeline.Given, o pipeline.Outcome) error {
 	was, ok := s.open[g.Record]
 	if !ok {
 		s.mu.Unlock()
-		return fmt.Errorf("answer %d is not open", g.Record)
+		return fmt.Errorf("answer %d is not waiting for confirmation", g.Record)
 	}
 	var stays *entry
 	if !o.Held && was.direct() {

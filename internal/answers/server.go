@@ -49,7 +49,7 @@ func (s *Server) Release(ctx context.Context, account, id build.ID, row int, o a
 		return err
 	}
 	if b == nil {
-		return errors.New("its build is not known here")
+		return errors.New("this coordinator does not know the build that produced the result")
 	}
 	s.Farm.FSM.Read(func(st *raftfsm.State) { err = st.MeetsRow(b, row, o) })
 	if err != nil {
@@ -79,14 +79,14 @@ func (s *Server) Record(ctx context.Context, in *gavelv1.RecordRequest) (*gavelv
 		return nil, errNoAccount
 	}
 	if len(in.Build) != len(build.ID{}) {
-		return nil, status.Errorf(codes.InvalidArgument, "a build id of %d bytes, want 32", len(in.Build))
+		return nil, status.Errorf(codes.InvalidArgument, "the build id has %d bytes, want 32", len(in.Build))
 	}
 	b, err := s.Farm.Find(ctx, build.ID(in.Build))
 	if err != nil {
 		return nil, err
 	}
 	if b.Requester != account {
-		return nil, status.Error(codes.FailedPrecondition, "the build is another account's")
+		return nil, status.Error(codes.FailedPrecondition, "the build belongs to another account")
 	}
 	how := Withheld
 	if in.Early {
@@ -98,7 +98,7 @@ func (s *Server) Record(ctx context.Context, in *gavelv1.RecordRequest) (*gavelv
 	return &gavelv1.RecordResponse{}, nil
 }
 
-var errNoAccount = status.Error(codes.PermissionDenied, "your key has no account in this farm, so it was given no results: give the key that Bazel built with")
+var errNoAccount = status.Error(codes.PermissionDenied, "your key has no account in this farm, so it has received no results: give the key that Bazel used")
 
 func (s *Server) note(account, id build.ID, how How) error {
 	err := s.Book.Note(account, id, how, time.Now().UnixMilli())
@@ -121,7 +121,7 @@ func (s *Server) Given(in *gavelv1.GivenRequest, out grpc.ServerStreamingServer[
 	}
 	from := time.Now().Add(-windowOf(in))
 	if err := s.Farm.CatchUp(ctx); err != nil {
-		return status.Errorf(codes.Unavailable, "%s may lack the newest builds: %s", s.Farm.Name, status.Convert(err).Message())
+		return status.Errorf(codes.Unavailable, "%s could not catch up with the farm, so it may lack the newest builds: %s", s.Farm.Name, status.Convert(err).Message())
 	}
 	if in.Withdrawn {
 		l, err := s.everywhere(ctx, account, from, true)
@@ -209,7 +209,7 @@ func (s *Server) given(ctx context.Context, account build.ID, from time.Time, si
 		last = inState(st.Builds(), since, func(b *build.Build) { l.addOwn(account, b, withdrawn(b.ID)) })
 	})
 	if !known {
-		return nil, status.Errorf(codes.FailedPrecondition, "more than %d results were withdrawn in that time: give a shorter --since", raftfsm.MaxWithdrawals)
+		return nil, status.Errorf(codes.FailedPrecondition, "more than %d results were withdrawn in the requested time range: give a shorter --since", raftfsm.MaxWithdrawals)
 	}
 	err = earlier(s.Farm, last, since, func(b *build.Build) {
 		s.Farm.FSM.Read(func(st *raftfsm.State) {
@@ -235,7 +235,7 @@ func (l *listing) addOwn(account build.ID, b *build.Build, withdrawn bool) {
 func (s *Server) recorded(account build.ID, from time.Time, withdrawn bool) (*listing, error) {
 	builds, err := s.Book.Since(account, from.UnixMilli())
 	if err != nil {
-		return nil, status.Errorf(codes.FailedPrecondition, "%s cannot say which results it gave: %v", s.Farm.Name, err)
+		return nil, status.Errorf(codes.FailedPrecondition, "%s cannot list the results that it served: %v", s.Farm.Name, err)
 	}
 	uploads, err := s.uploadsHere(account, from, withdrawn)
 	return &listing{builds: builds, uploads: uploads, partial: !s.Book.Covers(time.Since(from))}, err
@@ -247,9 +247,9 @@ func silent(name string, err error) error {
 	case codes.FailedPrecondition:
 		return err
 	case codes.Unimplemented:
-		return status.Errorf(codes.FailedPrecondition, "%s runs an earlier release, which does not record the results that it gives: upgrade it", name)
+		return status.Errorf(codes.FailedPrecondition, "%s runs an earlier release and does not record served results: upgrade it", name)
 	}
-	return status.Errorf(codes.FailedPrecondition, "%s does not say which results it gave: start it, and try again (%s)", name, status.Convert(err).Message())
+	return status.Errorf(codes.FailedPrecondition, "%s did not report the results that it served: check that it is running, and try again (%s)", name, status.Convert(err).Message())
 }
 
 // addPeer adds another coordinator's record.
@@ -266,7 +266,7 @@ func (l *listing) addPeer(ctx context.Context, conn grpc.ClientConnInterface, ac
 	})
 	for _, g := range theirs.GetBuilds() {
 		if len(g.Id) != len(build.ID{}) {
-			return errors.New("it names a build by a malformed id")
+			return errors.New("its response contains a malformed build id")
 		}
 		l.builds[build.ID(g.Id)] |= How(g.How)
 	}
@@ -280,7 +280,7 @@ func (s *Server) GivenHere(in *gavelv1.GivenRequest, out grpc.ServerStreamingSer
 		return err
 	}
 	if len(in.Account) != len(build.ID{}) {
-		return status.Errorf(codes.InvalidArgument, "an account id of %d bytes, want 32", len(in.Account))
+		return status.Errorf(codes.InvalidArgument, "the account id has %d bytes, want 32", len(in.Account))
 	}
 	l, err := s.recorded(build.ID(in.Account), time.Now().Add(-windowOf(in)), in.Withdrawn)
 	if err != nil {

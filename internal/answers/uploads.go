@@ -65,7 +65,7 @@ func (b *Book) UploadsSince(wallMillis int64, wanted func(account build.ID, u *g
 		for k, v := c.Seek(hourOf(wallMillis)); k != nil; k, v = c.Next() {
 			u := &gavelv1.UploadedResult{}
 			if len(k) != len(key{}) || len(v) < 8 || proto.Unmarshal(v[8:], u) != nil {
-				return fmt.Errorf("record %x of its uploads is damaged", k)
+				return fmt.Errorf("upload record %x is damaged", k)
 			}
 			if int64(binary.BigEndian.Uint64(v)) >= wallMillis && wanted(build.ID(k[8:40]), u) {
 				all = append(all, u)
@@ -100,7 +100,7 @@ func (s *Server) uploadsHere(account build.ID, from time.Time, withdrawn bool) (
 		return u.Differs != "" && (mine || admin)
 	})
 	if err != nil {
-		return nil, status.Errorf(codes.FailedPrecondition, "%s cannot say which uploads it gave: %v", s.Farm.Name, err)
+		return nil, status.Errorf(codes.FailedPrecondition, "%s cannot list the uploaded results that it served: %v", s.Farm.Name, err)
 	}
 	return all, nil
 }
@@ -130,7 +130,7 @@ func (s *Server) doubted(ctx context.Context, all []*gavelv1.UploadedResult) ([]
 	})
 	if len(all) > 0 {
 		if err := s.Judged(ctx, all); err != nil {
-			return nil, status.Errorf(codes.Unavailable, "%s cannot say what became of the uploads: %s", s.Farm.Name, status.Convert(err).Message())
+			return nil, status.Errorf(codes.Unavailable, "%s cannot report the state of the uploads: %s", s.Farm.Name, status.Convert(err).Message())
 		}
 	}
 	return slices.DeleteFunc(all, func(u *gavelv1.UploadedResult) bool { return len(u.Build) > 0 && u.Differs == "" }), nil

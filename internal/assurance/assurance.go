@@ -97,7 +97,7 @@ var (
 	ErrNotRebuilt      = errors.New("was not built again")
 	ErrNotReproducible = errors.New("does not reproduce")
 	ErrTooFew          = errors.New("was checked by too few machines")
-	ErrFailed          = errors.New("is what a failed command left")
+	ErrFailed          = errors.New("comes from a failed command")
 	ErrWarm            = errors.New("was only built warm")
 	ErrPool            = errors.New("was built in another pool")
 	ErrTools           = errors.New("was built with tools that no worker has now")

@@ -128,7 +128,7 @@ func (w *Writer) End(h *Head) error {
 }
 
 // ErrDamaged says that a file is no whole backup.
-var ErrDamaged = errors.New("this is no whole backup of a farm")
+var ErrDamaged = errors.New("the file is not a complete backup of a farm")
 
 // Read gives each file to take, which need not read it. The files are unchecked until Read returns.
 func Read(from io.Reader, take func(File, io.Reader) error) (*Head, error) {
@@ -142,9 +142,9 @@ func Read(from io.Reader, take func(File, io.Reader) error) (*Head, error) {
 		case err != nil:
 			return nil, damaged(err)
 		case first != (h.Name == formatName):
-			return nil, fmt.Errorf("%w: it does not begin like one", ErrDamaged)
+			return nil, fmt.Errorf("%w: it does not begin with a backup's header", ErrDamaged)
 		case h.Typeflag != tar.TypeReg && h.Typeflag != tar.TypeDir || !fs.ValidPath(h.Name) || !filepath.IsLocal(h.Name):
-			return nil, fmt.Errorf("%w: %q is no file or directory below its top", ErrDamaged, h.Name)
+			return nil, fmt.Errorf("%w: its entry %q has an unsafe path, or is neither a file nor a directory", ErrDamaged, h.Name)
 		case h.Name == sumName:
 			return t.end(r, head)
 		}
@@ -184,7 +184,7 @@ func checkFormat(content io.Reader) error {
 	n, err := strconv.ParseUint(strings.TrimSpace(string(raw)), 10, 64)
 	switch {
 	case err != nil:
-		return fmt.Errorf("%w: it does not say its data format", ErrDamaged)
+		return fmt.Errorf("%w: it does not state its data format", ErrDamaged)
 	case n > format.Current:
 		return fmt.Errorf("the backup has data format %d, but this gavel reads formats up to %d: use a newer release", n, format.Current)
 	}
@@ -201,7 +201,7 @@ func (t *tally) end(r *tar.Reader, head []byte) (*Head, error) {
 		return nil, fmt.Errorf("%w: its content does not match its checksum", ErrDamaged)
 	}
 	if _, err := r.Next(); !errors.Is(err, io.EOF) {
-		return nil, fmt.Errorf("%w: it does not end after its checksum", ErrDamaged)
+		return nil, fmt.Errorf("%w: it has extra data after its checksum", ErrDamaged)
 	}
 	h.Keys = t.keys
 	return h, nil

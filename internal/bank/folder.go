@@ -66,7 +66,7 @@ func (f Folder) Init() error {
 func (f Folder) Check() error {
 	for _, name := range []string{written, incoming, outgoing, Paid, Refused} {
 		if _, err := os.Stat(f.path(name)); err != nil {
-			return fmt.Errorf("%s is not a bank's folder (%w): gavel treasurer folder DIR init makes one", f.Dir, err)
+			return fmt.Errorf("%s is not a bank folder (%w): create one with gavel treasurer folder DIR init", f.Dir, err)
 		}
 	}
 	return nil
@@ -102,7 +102,7 @@ func (f Folder) Incoming(context.Context) (payments []Payment, problems []error)
 func readFile(path string, columns ...string) (rows []row, err error) {
 	defer func() {
 		if err != nil {
-			err = fmt.Errorf("%s is not read: %w", path, err)
+			err = fmt.Errorf("%s was not read: %w", path, err)
 		}
 	}()
 	if info, err := os.Stat(path); err != nil {
@@ -121,7 +121,7 @@ func readFile(path string, columns ...string) (rows []row, err error) {
 		return nil, err
 	}
 	if end := bytes.TrimRight(raw, "\x00"); !bytes.HasSuffix(end, []byte("\n")) && !bytes.HasSuffix(end, []byte("\r")) && time.Since(info.ModTime()).Abs() < settling {
-		return nil, fmt.Errorf("it has just changed and has no last line end, so it may be half written. It counts after %v", settling)
+		return nil, fmt.Errorf("the file has just changed and does not end with a newline, so it may be half written. Gavel will read it once it has been unchanged for %v", settling)
 	}
 	return readTable(raw, columns...)
 }
@@ -149,9 +149,9 @@ func (f Folder) Pay(ctx context.Context, order Payment) (Answer, error) {
 	case err != nil || !known && !errors.Is(readErr, fs.ErrNotExist):
 		return Answer{}, cmp.Or(err, readErr)
 	case known && !bytes.Equal(was, record):
-		return Answer{}, fmt.Errorf("the reference was used for another order: %.100q", bytes.TrimSpace(was))
+		return Answer{}, fmt.Errorf("this payout reference was already used for another payout, with the account and amount %.100q", bytes.TrimSpace(was))
 	case known && len(at) == 0:
-		return Answer{}, fmt.Errorf("%s is gone, and it is not written twice: make an empty file of that name in %s or %s", name, f.path(Paid), f.path(Refused))
+		return Answer{}, fmt.Errorf("the payout file %s is missing, and gavel never writes it twice: create an empty file with that name in %s or %s", name, f.path(Paid), f.path(Refused))
 	case len(at) == 0:
 		if at, err = f.place(name, order); err != nil {
 			return Answer{}, err
@@ -180,7 +180,7 @@ func (f Folder) having(name string, dirs ...string) (at []string, _ error) {
 func (f Folder) answer(name string, at []string) (Answer, error) {
 	switch {
 	case len(at) > 1:
-		return Answer{}, fmt.Errorf("%s is in %s: keep it in one of them", name, strings.Join(at, " and "))
+		return Answer{}, fmt.Errorf("%s is in %s: keep it in only one of these directories", name, strings.Join(at, " and "))
 	case at[0] == Paid:
 		return Answer{Status: Paid}, nil
 	case at[0] == Refused:
@@ -206,7 +206,7 @@ func (f Folder) place(name string, order Payment) (at []string, _ error) {
 	}
 	dir, destination := Refused, ""
 	if len(found) > 1 {
-		return nil, fmt.Errorf("%s has %d destinations for %s: keep one", f.path(payees), len(found), order.Account)
+		return nil, fmt.Errorf("%s has %d destinations for %s, but only one is allowed: remove the others", f.path(payees), len(found), order.Account)
 	} else if len(found) == 1 {
 		dir, destination = outgoing, found[0]
 	}

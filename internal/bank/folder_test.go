@@ -82,20 +82,20 @@ func TestOrderIsWrittenOnce(t *testing.T) {
 		t.Errorf("the order is %q", raw)
 	}
 	check(t, os.WriteFile(f.path(Paid, "gv01.csv"), nil, 0o644))
-	want(order, "keep it in one")
+	want(order, "keep it in only one")
 	check(t, os.Remove(f.path(outgoing, "gv01.csv")))
 	want(order, Paid+"<nil>")
-	want(Payment{"gv01", "alice", escrow.One}, "another order")
+	want(Payment{"gv01", "alice", escrow.One}, "another payout")
 	check(t, os.Remove(f.path(Paid, "gv01.csv")))
-	want(order, "not written twice")
-	want(Payment{"../gv02", "alice", 1}, "of letters")
+	want(order, "never writes it twice")
+	want(Payment{"../gv02", "alice", 1}, "only letters")
 
 	want(Payment{"gv03", "bob", 1}, Refused+"<nil>")
 	check(t, os.WriteFile(f.path(payees), []byte("account,destination\nbob,B\ncarol,C\ncarol,D\n"), 0o644))
 	want(Payment{"gv03", "bob", 1}, Refused+"<nil>")
 	want(Payment{"gv04", "carol", 1}, "2 destinations")
 	f.Dir = t.TempDir()
-	want(order, "not a bank's folder")
+	want(order, "not a bank folder")
 }
 
 // Whatever a file or a program says, only payments that a farm can book come out, and they survive the protocol.

@@ -48,11 +48,11 @@ func (p Program) Incoming(ctx context.Context) ([]Payment, []error) {
 }
 
 func (p Program) run(ctx context.Context, limit int, args ...string) ([]byte, error) {
-	ctx, cancel := context.WithTimeoutCause(ctx, p.Timeout, fmt.Errorf("it has not ended within %v", p.Timeout))
+	ctx, cancel := context.WithTimeoutCause(ctx, p.Timeout, fmt.Errorf("it did not finish within %v", p.Timeout))
 	defer cancel()
 	ctx, stop := context.WithCancelCause(ctx)
 	defer stop(nil)
-	out := &bounded{limit: limit, full: func() { stop(fmt.Errorf("it prints more than %d bytes", limit)) }}
+	out := &bounded{limit: limit, full: func() { stop(fmt.Errorf("it printed more than %d bytes", limit)) }}
 	said := &bounded{limit: 500, full: func() {}}
 	c := exec.CommandContext(ctx, p.Command[0], slices.Concat(p.Command[1:], args)...)
 	c.Stdout, c.Stderr, c.WaitDelay = out, said, 5*time.Second // a child that stays may hold the pipes
@@ -96,7 +96,7 @@ func (p Payment) checkOrder() error {
 			strings.Trim(s, "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789._-") == ""
 	}
 	if !plain(p.Reference) || !plain(p.Account) || p.Amount <= 0 {
-		return errors.New("an order needs an amount above 0, and a reference and an account of letters, digits, '.', '_' and '-'")
+		return errors.New("a payment order needs an amount above 0, a reference and an account. The reference and the account may contain only letters, digits, '.', '_' and '-'")
 	}
 	return nil
 }

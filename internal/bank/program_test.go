@@ -21,16 +21,16 @@ func TestOnlyAnExactAnswerCounts(t *testing.T) {
 		`printf '{"reference":"gv01","status":"paid","amount":"12.50"}\r\n'`: "",
 
 		paid + "; echo broken >&2; exit 3": `exit status 3; it says "broken"`,
-		paid + "; " + paid:                 "not one line",
-		"true":                             "not one line",
-		"echo paid":                        "not one line",
-		`printf '\0\33[2J'`:                "not one line",
-		"yes":                              "prints more than",
-		`echo '{"reference":"gv02","status":"refused"}'`:                                 "for the reference",
+		paid + "; " + paid:                 "not a valid protocol line",
+		"true":                             "not a valid protocol line",
+		"echo paid":                        "not a valid protocol line",
+		`printf '\0\33[2J'`:                "not a valid protocol line",
+		"yes":                              "printed more than",
+		`echo '{"reference":"gv02","status":"refused"}'`:                                 "for a different reference",
 		`echo '{"reference":"gv01","status":"ok"}'`:                                      "with the status",
-		`echo '{"reference":"gv01","status":"paid"}'`:                                    "the order was for",
-		`echo '{"reference":"gv01","status":"paid","amount":"12"}'`:                      "the order was for",
-		`echo '{"reference":"gv01","status":"paid","amount":"12.5","status":"refused"}'`: "not one line",
+		`echo '{"reference":"gv01","status":"paid"}'`:                                    "the payment order was for",
+		`echo '{"reference":"gv01","status":"paid","amount":"12"}'`:                      "the payment order was for",
+		`echo '{"reference":"gv01","status":"paid","amount":"12.5","status":"refused"}'`: "not a valid protocol line",
 	} {
 		a, err := script(text).Pay(t.Context(), order)
 		if cause == "" && a.Status != Paid || cause != "" && (a.Status != "" || !strings.Contains(fmt.Sprint(err), cause)) {
@@ -39,7 +39,7 @@ func TestOnlyAnExactAnswerCounts(t *testing.T) {
 	}
 	hangs := script(paid + "; sleep 600 & wait")
 	hangs.Timeout = 50 * time.Millisecond
-	if _, err := hangs.Pay(t.Context(), order); !strings.Contains(fmt.Sprint(err), "has not ended") {
+	if _, err := hangs.Pay(t.Context(), order); !strings.Contains(fmt.Sprint(err), "did not finish") {
 		t.Errorf("a program that hangs: %v", err)
 	}
 }

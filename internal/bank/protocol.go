@@ -59,15 +59,15 @@ func WriteAnswer(w io.Writer, order Payment, a Answer) error {
 func readAnswer(raw []byte, order Payment) (Answer, error) {
 	var l answerLine
 	if _, err := typed.JSON(raw, &l, strictly); err != nil {
-		return Answer{}, fmt.Errorf("the bank's answer %.80q is not one line of the protocol: %w", raw, err)
+		return Answer{}, fmt.Errorf("the bank's answer %.80q is not a valid protocol line: %w", raw, err)
 	}
 	switch amount, _ := escrow.Parse(l.Amount); {
 	case l.Reference != order.Reference:
-		return Answer{}, fmt.Errorf("the bank answers for the reference %.40q", l.Reference)
+		return Answer{}, fmt.Errorf("the bank answered for a different reference, %.40q", l.Reference)
 	case l.Status != Paid && l.Status != Refused && l.Status != Unknown:
 		return Answer{}, fmt.Errorf("the bank answers with the status %.40q: want paid, refused or unknown", l.Status)
 	case l.Status == Paid && amount != order.Amount:
-		return Answer{}, fmt.Errorf("the bank says that it has paid the amount %.40q, and the order was for %s", l.Amount, order.Amount)
+		return Answer{}, fmt.Errorf("the bank says that it has paid the amount %.40q, but the payment order was for %s", l.Amount, order.Amount)
 	}
 	return Answer{l.Status, fmt.Sprintf("%.300s", l.Reason)}, nil
 }
@@ -124,7 +124,7 @@ func readPayment(number int, line []byte) (p Payment, _ error) {
 		err = p.check()
 	}
 	if err != nil {
-		return p, fmt.Errorf("line %d of the bank's list, %.80q, is no payment: %.200v", number, line, err)
+		return p, fmt.Errorf("line %d of the bank's list, %.80q, is not a payment: %.200v", number, line, err)
 	}
 	return p, nil
 }
@@ -135,7 +135,7 @@ func (p Payment) check() error {
 	case p.Amount <= 0:
 		return fmt.Errorf("the amount is %s, want more than 0", p.Amount)
 	case p.Account == "" || len(p.Account) > build.MaxNameBytes:
-		return errors.New("it names no account")
+		return errors.New("the account is missing")
 	}
 	return build.CheckReference(p.Reference)
 }

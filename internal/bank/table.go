@@ -39,7 +39,7 @@ func readTable(raw []byte, columns ...string) (rows []row, _ error) {
 			}
 		}
 	}
-	return nil, fmt.Errorf("it needs a header that names each of these columns once: %s", strings.Join(columns, ","))
+	return nil, fmt.Errorf("the file needs a header that names each of these columns once: %s", strings.Join(columns, ","))
 }
 
 func csvReader(text []byte, separator rune) *csv.Reader {
@@ -80,7 +80,7 @@ func readRows(r *csv.Reader, above int, header []string, at []int) (rows []row) 
 		case strings.Join(cells, "") == "", slices.Equal(places(cells, trimmed(header, at)), at): // empty, or the header again
 			continue
 		case len(cells) <= slices.Max(at), spills(cells, header):
-			x.err = fmt.Errorf("its %d cells do not fit the header. Put a cell that has a %q in quotes", len(cells), r.Comma)
+			x.err = fmt.Errorf("its %d cells do not match the header. Use quotes around a cell that contains %q", len(cells), r.Comma)
 		default:
 			x.cells = trimmed(cells, at)
 		}

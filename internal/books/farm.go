@@ -31,7 +31,7 @@ type Remote struct{ *api.Client }
 func (r Remote) Books(ctx context.Context, in *gavelv1.BooksRequest) (*gavelv1.BooksResponse, error) {
 	out, err := gavelv1.NewBooksClient(r.CASConn()).Read(ctx, in)
 	if status.Code(err) == codes.Unimplemented || err == nil && !build.Rules(out.Rules).Has(build.RuleTreasurer) {
-		return nil, refusal.Because(fmt.Errorf("this needs the market's rules %d, and the farm is under older ones: its admin switches with `gavel cluster rules newest`", build.RuleTreasurer.Since()))
+		return nil, refusal.Because(fmt.Errorf("this command needs the market's rules %d, but the farm is under older rules: the admin can switch with `gavel cluster rules newest`", build.RuleTreasurer.Since()))
 	}
 	if err != nil {
 		return nil, fmt.Errorf("asking for the books: %w", refusal.Plain(err))

@@ -86,15 +86,15 @@ func (t *Treasurer) Round(ctx context.Context) (r Round, _ error) {
 }
 
 // ErrNotTreasurer says that a command needs another key, or a farm with a treasurer.
-var ErrNotTreasurer = errors.New("this is not the treasurer's key")
+var ErrNotTreasurer = errors.New("your key is not the treasurer's key")
 
 // MustBeTreasurer refuses the books of every other account.
 func MustBeTreasurer(own *gavelv1.BooksResponse) error {
 	switch {
 	case len(own.Treasurer) == 0:
-		return refusal.Because(fmt.Errorf("%w: the farm has no treasurer, so no money comes in or leaves. Its admin makes credits with gavel account mint, or names one with gavel treasurer set", ErrNotTreasurer))
+		return refusal.Because(fmt.Errorf("%w: the farm has no treasurer, so it has no deposits or payouts. The admin can create credits with gavel account mint, or name a treasurer with gavel treasurer set", ErrNotTreasurer))
 	case !bytes.Equal(own.Treasurer, own.Account):
-		return refusal.Because(fmt.Errorf("%w: give that of the account %s with --key", ErrNotTreasurer, own.TreasurerName))
+		return refusal.Because(fmt.Errorf("%w: give the key of the account %s with --key", ErrNotTreasurer, own.TreasurerName))
 	}
 	return nil
 }
@@ -205,7 +205,7 @@ func (t *Treasurer) unbooked(ctx context.Context, r *Round, payments []bank.Paym
 		if b, ok := booked[p.Reference]; !ok {
 			out = append(out, p)
 		} else if b != p {
-			r.problem("payment %q was booked as %s credits for %s, and the bank now lists %s for %q: another payment needs another reference", p.Reference, b.Amount, b.Account, p.Amount, p.Account)
+			r.problem("payment %q was booked as %s credits for %s, and the bank now lists %s for %q: each payment needs its own reference", p.Reference, b.Amount, b.Account, p.Amount, p.Account)
 		}
 	}
 	return out, nil

@@ -20,17 +20,17 @@ func LostPayouts(table []byte, cluster build.ID, accounts map[string]build.ID) (
 		return nil, err
 	}
 	if len(paid) > build.MaxLostPayouts {
-		return nil, fmt.Errorf("it has %d payouts, at most %d: book the older ones first, with --more", len(paid), build.MaxLostPayouts)
+		return nil, fmt.Errorf("the list has %d payouts, but the limit is %d: book the older ones first, with --more", len(paid), build.MaxLostPayouts)
 	}
 	for _, p := range paid {
 		account, known := accounts[p.Account]
 		if !known {
-			return nil, fmt.Errorf("payout %s: the farm has no account %q. Open it again, with the same key", p.Reference, p.Account)
+			return nil, fmt.Errorf("payout %s: the farm has no account %q. Open the account again with the same key", p.Reference, p.Account)
 		}
 		m := build.Spend{Number: 1}
 		for build.PayoutReference(m.Movement(cluster, account)) != p.Reference {
 			if m.Number++; m.Number > maxNumber {
-				return nil, fmt.Errorf("%s is the reference of no payout of %s in this farm", p.Reference, p.Account)
+				return nil, fmt.Errorf("the reference %s does not match any payout of %s in this farm", p.Reference, p.Account)
 			}
 		}
 		lost = append(lost, build.LostPayout{Account: account, Number: m.Number, Amount: p.Amount})

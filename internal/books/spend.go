@@ -97,7 +97,7 @@ func (s Spender) lock(ctx context.Context) (unlock func(), kept bool, _ error) {
 			return func() { _ = f.Close() }, true, nil
 		}
 		if !retry.Pause(ctx, 20*time.Millisecond) {
-			return nil, false, errors.Join(refusal.Because(fmt.Errorf("another transfer or payout still holds %s (%v)", f.Name(), err)), f.Close())
+			return nil, false, errors.Join(refusal.Because(fmt.Errorf("another transfer or payout still holds the lock on %s (%v)", f.Name(), err)), f.Close())
 		}
 	}
 }
@@ -112,7 +112,7 @@ type note string
 func (n note) prepare(order build.Spend, own *gavelv1.BooksResponse) (m build.Spend, again bool, _ error) {
 	switch raw, err := os.ReadFile(string(n)); {
 	case err == nil && wire.Decode(raw, &m) != nil:
-		return order, false, refusal.Because(fmt.Errorf("%s is damaged, so it is unknown whether the same command has moved credits before: look at gavel account, then remove that file", n))
+		return order, false, refusal.Because(fmt.Errorf("%s is damaged, so gavel cannot tell whether this command has already moved credits: check with gavel account, then remove that file", n))
 	case err == nil && cmp.Or(order.Number, m.Number) == m.Number:
 		return m, true, nil
 	case err != nil && !errors.Is(err, fs.ErrNotExist):
@@ -122,7 +122,7 @@ func (n note) prepare(order build.Spend, own *gavelv1.BooksResponse) (m build.Sp
 	m.Number = cmp.Or(m.Number, own.NextNumber)
 	if m.Amount = cmp.Or(m.Amount, escrow.Credits(own.Available-own.Debt)); m.Amount <= 0 {
 		if own.Loan > 0 {
-			return m, false, refusal.Because(fmt.Errorf("%s owes %s credits for its stake, and its earnings repay that first", own.Name, escrow.Credits(own.Loan)))
+			return m, false, refusal.Because(fmt.Errorf("%s owes %s credits for its stake, and its earnings repay this debt first", own.Name, escrow.Credits(own.Loan)))
 		}
 		return m, false, refusal.Because(fmt.Errorf("%s has no credits available", own.Name))
 	}

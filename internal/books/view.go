@@ -23,11 +23,11 @@ func View(st *raftfsm.State, caller build.ID, references []string) (*gavelv1.Boo
 	all := caller == treasurer || caller == build.AccountID(st.Genesis().AdminKey)
 	switch {
 	case !ok:
-		return nil, status.Error(codes.PermissionDenied, "this key has no account: gavel account open makes one")
+		return nil, status.Error(codes.PermissionDenied, "this key has no account: create one with gavel account open")
 	case len(references) > 0 && !all:
-		return nil, status.Error(codes.PermissionDenied, "only the treasurer and the admin may ask for deposits")
+		return nil, status.Error(codes.PermissionDenied, "only the treasurer and the admin may look up deposits")
 	case len(references) > maxReferences:
-		return nil, status.Errorf(codes.InvalidArgument, "%d references, at most %d", len(references), maxReferences)
+		return nil, status.Errorf(codes.InvalidArgument, "the request has %d references, but at most %d are allowed", len(references), maxReferences)
 	}
 	unbonding, until := st.Unbonding(caller)
 	_, loan := st.Loan(caller)

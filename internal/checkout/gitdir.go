@@ -135,7 +135,7 @@ func (d *gitDir) putIndex(ctx context.Context, u Upload) error {
 	for _, e := range d.index {
 		id, err := hex.DecodeString(e.id)
 		if err != nil {
-			return fmt.Errorf("git lists %q with the id %q", e.path, e.id)
+			return fmt.Errorf("git lists %q with the invalid id %q", e.path, e.id)
 		}
 		size, uploaded := u.Size(d.at + e.path)
 		flags := uint16(min(len(e.path), maxNameLength))

@@ -25,7 +25,7 @@ func (r *repository) read(ctx context.Context, names []string) ([]object, error)
 		fields := append(strings.Fields(header), "", "", "") // id, type, size
 		size, err := strconv.Atoi(fields[2])
 		if err != nil || size < 0 || size >= len(rest) {
-			return nil, fmt.Errorf("the clone %s lacks an object of its commit: git answers %q", r.dir, header)
+			return nil, fmt.Errorf("the clone %s lacks a Git object that its commit needs: git printed %q", r.dir, header)
 		}
 		all, out = append(all, object{fields[0], fields[1], rest[:size]}), rest[size+1:]
 	}

@@ -42,7 +42,7 @@ func (r *repository) git(ctx context.Context, input string, args ...string) (str
 	case ctx.Err() != nil:
 		return "", ctx.Err()
 	case errors.Is(err, exec.ErrNotFound):
-		return "", fmt.Errorf("git is needed to read the checkout %s: install it", r.dir)
+		return "", fmt.Errorf("git is needed to read the checkout %s: install git", r.dir)
 	}
 	return "", fmt.Errorf("git cannot read the checkout %s: %q", r.dir, cmp.Or(strings.Join(strings.Fields(says.String()), " "), err.Error()))
 }
@@ -61,7 +61,7 @@ func (r *repository) open(ctx context.Context) error {
 	}
 	r.prefix, r.commit, _ = strings.Cut(strings.TrimSuffix(out, "\n"), "\n")
 	if r.at != "" && r.prefix != "" { // git went on to the repository above
-		return fmt.Errorf("the .git in %s is no repository: remove it, or check the submodule out again", r.dir)
+		return fmt.Errorf("the .git in %s is not a repository: remove it, or check the submodule out again", r.dir)
 	}
 	settings, err := r.list(ctx, "config", "-z", "--list")
 	if err != nil {
@@ -79,11 +79,11 @@ func (r *repository) open(ctx context.Context) error {
 		about, p, _ := strings.Cut(line, "\t")
 		fields := strings.Fields(about) // tag, mode, id, stage
 		if len(fields) != 4 {
-			return fmt.Errorf("git lists a file of %s as %q", r.dir, line)
+			return fmt.Errorf("git's file list for %s has the malformed line %q", r.dir, line)
 		}
 		mode, err := strconv.ParseUint(fields[1], 8, 32)
 		if err != nil {
-			return fmt.Errorf("git lists a file of %s as %q", r.dir, line)
+			return fmt.Errorf("git's file list for %s has the malformed line %q", r.dir, line)
 		}
 		if n := len(r.index); n == 0 || r.index[n-1].path != p { // a conflict has several stages
 			r.index = append(r.index, indexed{path: p, id: fields[2], mode: uint32(mode), sparse: fields[0] == "S"})

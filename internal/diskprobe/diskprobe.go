@@ -94,7 +94,7 @@ func (p *Probe) write() error {
 	case unix.ENOSPC, unix.EDQUOT:
 		return fmt.Errorf("the disk of %s is full: %w", p.Dir, errno)
 	case unix.EROFS, unix.EIO:
-		return fmt.Errorf("the disk of %s takes no writes: %w", p.Dir, errno)
+		return fmt.Errorf("the disk of %s cannot be written: %w", p.Dir, errno)
 	}
 	return nil
 }

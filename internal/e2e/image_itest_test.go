@@ -131,7 +131,7 @@ func playImagesComeAndGo(t *testing.T) {
 	refused("gavel image list", submit("unknown")...)
 	refused("gavel image add", submit("sha256:"+strings.Repeat("12", 32))...)
 	refused("no such file", "image", "add", "x", filepath.Join(project, "absent.tar"))
-	refused("not a name", "image", "add", "No Name", archive)
+	refused("not an image name", "image", "add", "No Name", archive)
 	refused("no such image", "image", "rm", "unknown")
 	refused("no such image", "image", "show", "unknown")
 	var gone struct {

@@ -132,7 +132,7 @@ func TestSourceAndWithheldCommand(t *testing.T) {
 		}
 		c.undo()
 	}
-	if code, _, stderr := submit(url+commit, project, "--withhold", "--cache"); code != client.ExitUsage || !strings.Contains(stderr, "exclude each other") {
+	if code, _, stderr := submit(url+commit, project, "--withhold", "--cache"); code != client.ExitUsage || !strings.Contains(stderr, "cannot be used together") {
 		t.Errorf("withheld and cached: %d %s", code, stderr)
 	}
 }
@@ -159,7 +159,7 @@ func checkPolicies(t *testing.T, summary, hello string) {
 		}
 		if says == "" { // a genesis that only lies beside the bundle names nobody
 			code, out, stderr := farmtest.Call(t.Context(), "verify", summary, hello, "--policy", path)
-			if code != client.ExitFailed || !strings.Contains(out+stderr, "which farm the policy trusts") {
+			if code != client.ExitFailed || !strings.Contains(out+stderr, "the policy names no farm to trust") {
 				t.Errorf("a farm that nobody named: exit status %d: %s%s", code, out, stderr)
 			}
 		}

@@ -44,7 +44,7 @@ func (f *Finder) run(life context.Context, p *pull) (platform.Image, error) {
 	case life.Err() != nil:
 		return platform.Image{}, errStopping
 	case ctx.Err() != nil:
-		err = fmt.Errorf("it takes longer than %v", f.limits.time)
+		err = fmt.Errorf("the pull took longer than %v", f.limits.time)
 	}
 	why := strings.Map(func(c rune) rune { // it has the registry's own words
 		if unicode.IsPrint(c) {
@@ -110,7 +110,7 @@ func (f *Finder) allowing(ref ociimage.Reference) ([]string, error) {
 func (f *Finder) complete(ctx context.Context, img *images.Image) error {
 	missing, err := f.Blobs.Missing(ctx, img.Blobs())
 	if err == nil && len(missing) > 0 {
-		err = fmt.Errorf("its blob %s was collected meanwhile", missing[0])
+		err = fmt.Errorf("its blob %s was garbage-collected during the pull", missing[0])
 	}
 	return err
 }

@@ -132,7 +132,7 @@ func (f *Finder) pull(ref ociimage.Reference, account [32]byte, has string) (*pu
 		}
 	}
 	if len(t.running) >= f.limits.running || own >= f.limits.perAccount {
-		return nil, status.Errorf(codes.ResourceExhausted, "image %s is not pulled now: %d pulls are under way, %d of them for this account; the most are %d and %d. Try again later",
+		return nil, status.Errorf(codes.ResourceExhausted, "image %s cannot be pulled now: %d pulls are running, %d of them for this account; the limits are %d in total and %d per account. Try again later",
 			ref, len(t.running), own, f.limits.running, f.limits.perAccount)
 	}
 	if t.life.Err() != nil {

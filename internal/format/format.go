@@ -28,7 +28,7 @@ const (
 )
 
 // ErrRefused is wrapped by the errors for a newer format and for a mark that cannot be read.
-var ErrRefused = errors.New("the directory's data format is refused")
+var ErrRefused = errors.New("this gavel cannot use the directory's data format")
 
 // refusal is an ErrRefused with a sentence of its own.
 type refusal string
@@ -95,7 +95,7 @@ func parse(raw []byte) (uint64, error) {
 	word := strings.TrimSpace(string(text))
 	n, err := strconv.ParseUint(word, 10, 64)
 	if err != nil || n == 0 {
-		return 0, fmt.Errorf("it has %.20q, want a number from 1 up", word)
+		return 0, fmt.Errorf("it contains %.20q, want a positive number", word)
 	}
 	return n, nil
 }

@@ -54,7 +54,7 @@ func Parse(content []byte) ([]Setting, error) {
 		return nil
 	})
 	if err != nil {
-		return nil, fmt.Errorf("it is not a configuration of git: %w", err)
+		return nil, fmt.Errorf("it is not a git configuration file: %w", err)
 	}
 	return all, nil
 }

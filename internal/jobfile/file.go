@@ -110,10 +110,10 @@ func Find(dir string) (string, error) {
 			return filepath.Join(dir, aside, Name), nil
 		}
 		if similar != "" {
-			return "", fmt.Errorf("there is %q, but no %s: rename it", filepath.Join(dir, similar), Name)
+			return "", fmt.Errorf("found %q, but the job file must be named %s: rename it", filepath.Join(dir, similar), Name)
 		}
 		if abs, err := filepath.Abs(dir); err != nil || top || abs == filepath.Dir(abs) {
-			return "", fmt.Errorf("there is no %s here: `gavel init --write` makes one", Name)
+			return "", fmt.Errorf("there is no %s here: `gavel init --write` creates one", Name)
 		}
 		dir = filepath.Join(dir, "..")
 	}

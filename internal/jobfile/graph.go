@@ -52,7 +52,7 @@ func checkCycles(j *Job, way []string, done map[*Job]bool) error {
 		return nil
 	}
 	if at := slices.Index(way, j.Name); at >= 0 {
-		return j.needs[0].Wrong("makes a cycle: %s needs %s", strings.Join(way[at:], " needs "), j.Name)
+		return j.needs[0].Wrong("creates a cycle: %s needs %s", strings.Join(way[at:], " needs "), j.Name)
 	}
 	for _, need := range j.Needs {
 		if err := checkCycles(need, append(way, j.Name), done); err != nil {
@@ -78,7 +78,7 @@ func checkPaths(jobs []*Job) error {
 			}
 			p := path.Join(j.Dir, o.Value)
 			if o.Value == "." || p == Name || p == aside+"/"+Name {
-				return o.Wrong("must not be %s: name what the command makes", o.Value)
+				return o.Wrong("must not be %s: name the files or directories that the command writes", o.Value)
 			}
 			all = append(all, result{j, o, strings.ReplaceAll(p+"/", "/", "\x00")})
 		}

@@ -50,7 +50,7 @@ func combinations(job *value) ([]combination, error) {
 
 func valuesOf(variable *value) (values []string, err error) {
 	if !jobName.MatchString(variable.key) || len(variable.key) > maxNameBytes {
-		return nil, variable.Wrong("is no name for a variable: want at most %d letters, digits, _ and -", maxNameBytes)
+		return nil, variable.Wrong("is not a valid variable name: want at most %d letters, digits, _ and -", maxNameBytes)
 	}
 	for _, v := range variable.list() {
 		text, err := v.single()
@@ -58,7 +58,7 @@ func valuesOf(variable *value) (values []string, err error) {
 		case err != nil:
 			return nil, err
 		case len(text) > maxNameBytes || strings.ContainsFunc(text, unicode.IsControl):
-			return nil, v.Wrong("has a value that is not one line of at most %d bytes", maxNameBytes)
+			return nil, v.Wrong("has an invalid value: want one line of at most %d bytes", maxNameBytes)
 		case slices.Contains(values, text):
 			return nil, v.Wrong("has %q twice", text)
 		}
@@ -85,7 +85,7 @@ func without(all []combination, exclude *value) ([]combination, error) {
 			return nil, table.Wrong("matches no combination of the matrix")
 		}
 		if rest = slices.DeleteFunc(rest, matches); len(rest) == 0 {
-			return nil, table.Wrong("leaves no combination of the matrix")
+			return nil, table.Wrong("excludes every combination of the matrix")
 		}
 	}
 	return rest, nil

@@ -39,7 +39,7 @@ func Read(raw []byte) ([]*Job, error) {
 			return nil, err
 		}
 		if len(jobs)+len(all) > MaxJobs {
-			return nil, table.Wrong("is too much: a file has at most %d jobs", MaxJobs)
+			return nil, table.Wrong("exceeds the limit: a file may have at most %d jobs", MaxJobs)
 		}
 		for _, r.combination = range all {
 			j, err := r.job(table)
@@ -106,11 +106,11 @@ func checkKeys(table *value, ofJob bool) error {
 		switch {
 		case slices.Contains(known, v.key):
 		case slices.Contains(keys(true), v.key):
-			return v.Wrong("belongs to one job, below [jobs.NAME]")
+			return v.Wrong("cannot be a default: put it below [jobs.NAME]")
 		case slices.Contains(known, alsoCalled[v.key]):
 			return v.Wrong("is unknown; did you mean %s?", alsoCalled[v.key])
 		case v.byKey["command"] != nil:
-			return v.Wrong("is unknown: a job's name has no dot")
+			return v.Wrong("is unknown: a job's name must not contain a dot")
 		default:
 			return v.Wrong("is unknown%s", advice(v.key, known))
 		}
@@ -120,7 +120,7 @@ func checkKeys(table *value, ofJob bool) error {
 
 func checkJob(table *value) error {
 	if !jobName.MatchString(table.key) || len(table.key) > maxNameBytes {
-		return table.Wrong("is no name for a job: want at most %d letters, digits, _ and -", maxNameBytes)
+		return table.Wrong("is not a valid job name: want at most %d letters, digits, _ and -", maxNameBytes)
 	}
 	if err := checkKeys(table, true); err != nil {
 		return err
@@ -174,7 +174,7 @@ func (r *reader) command(v *value) (words []string, err error) {
 	case v.kind != unstable.Array:
 		return slices.Concat(shellCommand, words), nil
 	case len(strings.Fields(words[0])) > 1 && !strings.Contains(strings.Fields(words[0])[0], "/"):
-		return nil, v.Wrong(`is a list, so %.100q would be the name of one program. For the shell write one string, with several lines between """`, words[0])
+		return nil, v.Wrong(`is a list, so %.100q would be the name of one program. For a shell command, write one string; put several lines between """`, words[0])
 	}
 	return words, nil
 }
@@ -224,7 +224,7 @@ func (r *reader) options(f field, v *value) (options []Option, err error) {
 		case err != nil:
 			return nil, err
 		case f.shape == variables && (part.key == "" || strings.ContainsAny(part.key, "=\x00")):
-			return nil, part.Wrong("is no name for a variable")
+			return nil, part.Wrong("is not a valid variable name")
 		case f.shape == variables:
 			text = part.key + "=" + text
 		case text == "":
@@ -242,7 +242,7 @@ func (r *reader) text(v *value) (string, error) {
 		text, err = r.combination.fill(v.place, text)
 	}
 	if r.values, r.bytes = r.values+1, r.bytes+len(v.key)+len(text); r.values > maxValues || r.bytes > maxTextBytes {
-		return "", v.Wrong("is too much: all jobs together have at most %d values and %d MiB", maxValues, maxTextBytes>>20)
+		return "", v.Wrong("exceeds the limit: all jobs together may have at most %d values and %d MiB", maxValues, maxTextBytes>>20)
 	}
 	return text, err
 }
@@ -257,13 +257,13 @@ func (r *reader) path(v *value) (string, error) {
 	case strings.Contains(text, `\`) || strings.ContainsFunc(text, unicode.IsControl):
 		return "", v.Wrong("has a backslash or a control character in %.100q: write / between directories", text)
 	case text != strings.TrimSpace(text):
-		return "", v.Wrong("has a blank at an end of %.100q", text)
+		return "", v.Wrong("has a space at the start or end of %.100q", text)
 	case text == "" || path.IsAbs(clean) || drive.MatchString(clean) || strings.HasPrefix(clean+"/", "../"):
 		return "", v.Wrong("must be a path inside the project, not %.100q", text)
 	case strings.Contains(strings.ToLower("/"+clean+"/"), "/.git/"):
 		return "", v.Wrong("must not be in .git")
 	case strings.Contains(text, "*"):
-		return "", v.Wrong("has the pattern %.100q, and * is not expanded: name the file, or the directory that it is in", text)
+		return "", v.Wrong("has the pattern %.100q, but * is not expanded: name the file, or the directory that it is in", text)
 	}
 	return clean, nil
 }

@@ -99,7 +99,7 @@ func TestMistakesNameLineAndField(t *testing.T) {
 		{a + "ouputs = []", `line 3: "jobs.a.ouputs" is unknown; did you mean outputs?`},
 		{a + "outputs = [\n'ok',\n'../x']", `line 5: "jobs.a.outputs" must be a path inside`},
 		{a + "outputs = '.git/hooks'", "must not be in .git"},
-		{a + "outputs = '.'", "name what the command makes"},
+		{a + "outputs = '.'", "name the files or directories that the command writes"},
 		{a + "image = ['x']", `line 3: "jobs.a.image" must be one value`},
 		{a + "command = 'y'", `line 3: "command" cannot be read`},
 		{a + "needs = 'b'", `line 3: "jobs.a.needs" is wrong: there is no job "b"`},

@@ -27,7 +27,7 @@ const (
 )
 
 // ErrOther says that a file is XML, but no JUnit report.
-var ErrOther = errors.New("it is no JUnit report")
+var ErrOther = errors.New("it is not a JUnit report")
 
 // Counts is what reports say.
 type Counts struct {
@@ -54,7 +54,7 @@ type element struct {
 // Read counts the test cases of a report. A suite that lists none counts with the numbers that it states.
 func Read(raw []byte) (Counts, error) {
 	if len(raw) > MaxBytes {
-		return Counts{}, fmt.Errorf("it has %d bytes, at most %d are read", len(raw), MaxBytes)
+		return Counts{}, fmt.Errorf("it has %d bytes, but gavel reads at most %d", len(raw), MaxBytes)
 	}
 	text, err := typed.Text(raw)
 	if err != nil {
@@ -82,7 +82,7 @@ func Read(raw []byte) (Counts, error) {
 				return Counts{}, ErrOther
 			}
 			if len(open) > maxDepth {
-				return Counts{}, fmt.Errorf("its elements nest deeper than %d", maxDepth)
+				return Counts{}, fmt.Errorf("its elements nest deeper than %d levels", maxDepth)
 			}
 			open, seen = append(open, element{StartElement: t}), true
 		case xml.EndElement:

@@ -50,7 +50,7 @@ func Caller(ctx context.Context) (uid uint32, err error) {
 			return info.user()
 		}
 	}
-	return 0, errors.New("the call came over no connection")
+	return 0, errors.New("the call has no network connection")
 }
 
 // Owner reports whether a user is root or the user of this process. Both can read this process's keys.

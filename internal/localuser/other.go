@@ -9,5 +9,5 @@ import (
 
 // Of always fails, because only Linux tells whose socket is at the other end of a TCP connection.
 func Of(net.Conn) (uid uint32, err error) {
-	return 0, errors.New("this system does not tell the user of a connection")
+	return 0, errors.New("this system cannot identify the user of a connection")
 }

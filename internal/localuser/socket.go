@@ -20,7 +20,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-var errNoSocket = errors.New("no program of this machine has the other end of the connection open")
+var errNoSocket = errors.New("no program on this machine has the other end of the connection open")
 
 // Of returns the id of the user who made the socket at the other end of a connection.
 func Of(c net.Conn) (uid uint32, err error) {

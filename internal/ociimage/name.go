@@ -7,7 +7,7 @@ import (
 )
 
 // ErrName is wrapped if a text cannot be the name of an image.
-var ErrName = errors.New("not a name of an image")
+var ErrName = errors.New("not an image name")
 
 // MaxNameBytes is the longest name without a registry's host. In hex it still fits into a file name.
 const MaxNameBytes = 120
@@ -21,7 +21,7 @@ var names = regexp.MustCompile(`^[a-z0-9]+([._/:-][a-z0-9]+)*$`)
 func CheckName(n string) error {
 	ref, isDockers := inRegistry(n)
 	if len(n) > MaxNameBytes && !ref.Hosted || !names.MatchString(n) && !isDockers || digests.MatchString(n) || n == "host" || n == "images" {
-		return fmt.Errorf("%w: %q: want at most %d of a-z, 0-9 and single . _ / : - between them, or NAME:TAG as in a registry, and not host, images or sha256:…", ErrName, n, MaxNameBytes)
+		return fmt.Errorf("%w: %q: want a registry's NAME:TAG, or at most %d characters from a-z and 0-9 with single separators (. _ / : -). The names host, images and sha256:… are reserved", ErrName, n, MaxNameBytes)
 	}
 	return nil
 }

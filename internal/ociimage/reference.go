@@ -48,7 +48,7 @@ func ParseReference(text string) (Reference, error) {
 	}
 	n, digest, pinned := strings.Cut(rest, "@")
 	if pinned && !sha256s.MatchString(digest) || !pinned && digests.MatchString(n) {
-		return Reference{}, fmt.Errorf("%w: %.500q: a digest is sha256: and 64 of 0-9 and a-f", ErrName, text)
+		return Reference{}, fmt.Errorf("%w: %.500q: a digest is sha256: followed by 64 lower-case hex digits", ErrName, text)
 	}
 	r, ok := inRegistry(n)
 	if !ok && !pinned && CheckName(n) != nil {

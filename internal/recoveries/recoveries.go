@@ -22,7 +22,7 @@ const fileName = "recoveries"
 func Parse(text string) ([32]byte, error) {
 	raw, err := hex.DecodeString(strings.TrimSpace(text))
 	if err != nil || len(raw) != 32 || [32]byte(raw) == [32]byte{} {
-		return [32]byte{}, errors.New("a recovery's id has 64 hexadecimal digits: ask the farm's admin for all of them")
+		return [32]byte{}, errors.New("a recovery id must have 64 hexadecimal digits: ask the farm's admin for the full id")
 	}
 	return [32]byte(raw), nil
 }
@@ -70,7 +70,7 @@ func Accept(dir string, id [32]byte) error {
 		return nil
 	}
 	if err := os.MkdirAll(dir, 0o700); err != nil {
-		return fmt.Errorf("keeping the recovery's id: %w", err)
+		return fmt.Errorf("saving the recovery id: %w", err)
 	}
 	f, err := os.OpenFile(filepath.Join(dir, fileName), os.O_WRONLY|os.O_CREATE|os.O_APPEND, 0o644)
 	if err == nil {
@@ -78,7 +78,7 @@ func Accept(dir string, id [32]byte) error {
 		err = errors.Join(err, f.Sync(), f.Close())
 	}
 	if err != nil {
-		return fmt.Errorf("keeping the recovery's id: %w", err)
+		return fmt.Errorf("saving the recovery id: %w", err)
 	}
 	return nil
 }

@@ -46,7 +46,7 @@ func Open(ctx context.Context, c *coordinator.Config) (*Survivor, error) {
 		return nil, err
 	}
 	if _, err := os.Stat(filepath.Join(c.Dir, "raft", "raft.db")); err != nil || coordinator.Removed(c.Dir) || c.StateIsWrong() {
-		return nil, fmt.Errorf("%s was removed, has lost its log or has a wrong state: take another coordinator, or restore a backup", c.Name)
+		return nil, fmt.Errorf("%s was removed, has lost its Raft log or has an incorrect farm state: use another coordinator, or restore a backup", c.Name)
 	}
 	return open(ctx, c, nil)
 }
@@ -109,9 +109,9 @@ func (s *Survivor) replay() (err error) {
 			s.self.Operator = m.Operator
 		}
 		if !st.Rules().Has(build.RuleRecovery) {
-			err = fmt.Errorf("the farm is under rules %d, and a recovery needs rules %d", st.Rules(), build.RuleRecovery.Since())
+			err = fmt.Errorf("the farm is under rules %d, but a recovery needs rules %d", st.Rules(), build.RuleRecovery.Since())
 		} else if err = publish.StandsAlone(s.config.Dir, restored, last, st.Evidence()); err != nil {
-			err = fmt.Errorf("%s cannot go on alone: %w. Take another coordinator, or restore a backup", s.config.Name, err)
+			err = fmt.Errorf("%s cannot run the farm alone: %w. Use another coordinator, or restore a backup", s.config.Name, err)
 		}
 	})
 	return err
@@ -175,13 +175,13 @@ func (s *Survivor) Plan(admin api.Signer, reason string) (*Plan, error) {
 	})
 	r, v := &m.Roster, m.Roster.Recovery
 	if key := build.AccountID(v.AdminKey); key != build.AccountID(admin.PublicPKIX()) {
-		return nil, fmt.Errorf("a recovery needs the admin's key %s, and this is another one: give it with --key", keys.Fingerprint(key))
+		return nil, fmt.Errorf("a recovery needs the admin's key %s, but a different key was used: give the admin's key with --key", keys.Fingerprint(key))
 	}
 	r.Members, r.Addresses = []build.Coordinator{s.self}, []build.Addresses{s.config.Addresses()}
 	v.WallMillis, v.Reason = time.Now().UnixMilli(), reason
 	var err error
 	if m.Deal, r.GroupKey, err = dealAlone(ceremony, s.self.SealKey); err != nil {
-		return nil, fmt.Errorf("making the group key: %w", err)
+		return nil, fmt.Errorf("generating the group key: %w", err)
 	}
 	id := r.ID(s.Cluster())
 	signature, err := admin.Sign(id[:])

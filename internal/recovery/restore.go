@@ -26,7 +26,7 @@ func Restore(ctx context.Context, dir string, h *backup.Head, c *coordinator.Con
 		return nil, err
 	}
 	if err := makeKeys(c); err != nil {
-		return nil, fmt.Errorf("making the coordinator's keys: %w", err)
+		return nil, fmt.Errorf("generating the coordinator's keys: %w", err)
 	}
 	s, err := open(ctx, c, func(s *Survivor) error {
 		state, err := os.Open(at(backup.State))
@@ -40,7 +40,7 @@ func Restore(ctx context.Context, dir string, h *backup.Head, c *coordinator.Con
 		return nil, err
 	}
 	if entry, hash := s.fsm.Applied(); entry != h.Entry || fmt.Sprintf("%x", hash) != h.State {
-		err = fmt.Errorf("the farm state in the backup has the hash %x at entry %d, want %s at %d", hash, entry, h.State, h.Entry)
+		err = fmt.Errorf("the farm state in the backup has the hash %x at entry %d, want %s at entry %d", hash, entry, h.State, h.Entry)
 	}
 	if err = errors.Join(err, os.Remove(at(backup.State)), os.RemoveAll(at(backup.Leaves))); err != nil {
 		return nil, errors.Join(err, s.Close())

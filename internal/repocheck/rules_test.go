@@ -85,7 +85,7 @@ var rooms = []room{
 	{"internal/cirun", pureLeaves, nil},
 	{"internal/cirun/runstore", []string{"internal/cirun", "internal/kv", "internal/rows", "raftfsm", "cas", "coordinator/mirror"}, nil},
 	{"internal/toolstamp", nil, []string{"golang.org/x/sys"}},
-	{"internal/budget", []string{"cas", "api/words", "internal/quantity", "verify/typed"}, append([]string{"golang.org/x/sys"}, protocol...)},
+	{"internal/budget", []string{"cas", "internal/bulk", "api/words", "internal/quantity", "verify/typed"}, append([]string{"golang.org/x/sys"}, protocol...)},
 	{"internal/volume", nil, []string{"golang.org/x/sys"}},
 	{"internal/warm", []string{"internal/volume", "sandbox", "raftfsm/wire"}, []string{"golang.org/x/sys"}},
 	{"internal/junit", []string{"verify/typed"}, []string{"golang.org/x/text"}},
@@ -105,6 +105,7 @@ var rooms = []room{
 	{"internal/kv", nil, []string{"github.com/cockroachdb/pebble"}},
 	{"internal/smallblobs", []string{"internal/kv", "cas"}, nil},
 	{"internal/later", nil, nil},
+	{"internal/bulk", []string{"cas"}, nil},
 	{"internal/rows", []string{"internal/kv", "cas"}, nil},
 	{"internal/rows/shelf", []string{"internal/rows", "cas", "coordinator/mirror"}, nil},
 	{"internal/oldstore/shared", []string{"internal", "cas", "coordinator/mirror"}, nil},
@@ -112,6 +113,9 @@ var rooms = []room{
 	{"internal/overview", append([]string{"api/action", "api/gavel", "api/stored", "api/words", "cas", "verify/attest", "internal/assured", "internal/sizing"}, pureLeaves...), []string{"github.com/kballard/go-shellquote"}},
 	{"internal/reapi/buildevents", []string{"api/gavel", "api/seal", "internal/tokens/logkey", "raftfsm/wire"}, protocol},
 	{"internal/invocation", []string{"api/gavel", "coordinator/mirror", "internal/kv", "internal/rows", "internal/overview", "internal/reapi/buildevents", "raftfsm/wire"}, protocol},
+	{"internal/buildindex", []string{"api/action", "api/gavel", "cas", "coordinator/publish", "coordinator/service", "internal/kv", "internal/overview", "raftfsm", "verify"}, nil},
+	{"internal/explain", []string{"api/action", "api/gavel", "api/stored", "api/words", "cas"}, reapi},
+	{"internal/explain/explainer", []string{"internal/explain", "internal/invocation", "internal/overview", "internal/sizing", "coordinator/service", "raftfsm", "api", "cas"}, protocol},
 	{"internal/poolsize", []string{"api/gavel", "api/words", "raftfsm/build"}, nil},
 	{"internal/retry", nil, nil},
 	{"internal/recoveries", nil, nil},
@@ -125,8 +129,12 @@ var rooms = []room{
 	{"internal/ociimage", []string{"sandbox"}, []string{"github.com/opencontainers", imageNames}},
 	{"internal/farmimages", []string{"coordinator/images", "internal/ociimage", "internal/reapi/platform", "sandbox", "cas"}, append([]string{"github.com/opencontainers"}, protocol...)},
 	{"internal/recent", nil, nil},
+	{"internal/shortid", nil, nil},
 	{"internal/tlsfiles", nil, nil},
 	{"internal/authorities", nil, []string{"golang.org/x/crypto/x509roots"}},
+	{"internal/wasmjoin", nil, nil},
+	{"internal/style", nil, nil},
+	{"internal/origin", append([]string{"internal/lineage", "verify"}, leaves...), nil},
 	{"internal/xz", nil, []string{"github.com/ulikunitz/xz"}},
 	{"internal/localuser", nil, []string{"golang.org/x/sys", "google.golang.org/grpc"}},
 	{"raftfsm/build", pureLeaves[:5], nil},
@@ -142,7 +150,7 @@ var rooms = []room{
 	{"sandbox/docker", []string{"sandbox"}, append([]string{"github.com/docker", "github.com/containerd/errdefs"}, isolation...)},
 	// Layers and archives come packed by gzip, zstd or xz.
 	{"sandbox/image", []string{"sandbox", "internal/xz", "internal/ociimage"}, append([]string{"github.com/google/go-containerregistry", "github.com/klauspost/compress"}, isolation...)},
-	{"cas", []string{"internal/symlinks", "internal/kv", "internal/smallblobs", "internal/oldstore/oldblobs", "internal/oldstore/oldcatalog", "internal/oldstore/oldjournal", "internal/oldstore/oldrows", "internal/rows", "internal/later"}, append([]string{
+	{"cas", []string{"internal/symlinks", "internal/kv", "internal/smallblobs", "internal/oldstore/oldblobs", "internal/oldstore/oldcatalog", "internal/oldstore/oldjournal", "internal/oldstore/oldrows", "internal/rows", "internal/later", "internal/bulk"}, append([]string{
 		"github.com/bazelbuild/remote-apis", "google.golang.org/genproto", "github.com/opencontainers/go-digest",
 		"github.com/klauspost/compress", "github.com/zeebo/blake3", "golang.org/x/sys",
 	}, protocol...)},
@@ -160,8 +168,9 @@ var rooms = []room{
 	{"verify/evidence", append([]string{"raftfsm", "verify"}, leaves...), []string{"github.com/cyberphone/json-canonicalization"}},
 	{"verify/dossier", append([]string{"raftfsm", "verify"}, leaves...), nil},
 	{"verify/audit", append([]string{"raftfsm", "internal/format", "internal/history", "verify"}, leaves...), nil},
+	{"verify/page", []string{"internal/style"}, nil},
 	// The small program is all of verify/ and the state machine, and nothing else.
-	{"verify/cmd", append([]string{"internal/lineage", "internal/recoveries", "raftfsm", "verify"}, leaves...), nil},
+	{"verify/cmd", append([]string{"internal/lineage", "internal/origin", "internal/recoveries", "raftfsm", "verify"}, leaves...), nil},
 	// It looks into archives; what verifies a bundle does not need to.
 	{"verify/diff", append([]string{"verify", "internal/xz"}, leaves...), []string{"github.com/klauspost/compress"}},
 	{"lab", leaves, anything},
@@ -213,7 +222,7 @@ var rooms = []room{
 }
 
 // common rooms are open to all but the state machine, which has no clock and no disk.
-var common = []string{"internal/recent", "internal/retry", "internal/durable", "internal/hostos"}
+var common = []string{"internal/recent", "internal/shortid", "internal/retry", "internal/durable", "internal/hostos"}
 
 // kits are the test kits, and the old places of those that moved.
 var kits = []string{"internal/testkit", "lab/kit", "sandbox/sandboxtest", "sandbox/container/containertest", "sandbox/probe", "verify/audit/audittest", "verify/publictool"}

@@ -66,7 +66,7 @@ func (c Caps) check(t *build.Terms, pool *build.Pool) error {
 	case c.Price != nil && *c.Price < t.Reserve:
 		return fmt.Errorf("--max-price %s is below %s, the most that the builder can earn for %s", *c.Price, t.Reserve, run)
 	case c.Budget != nil && *c.Budget < t.Budget:
-		return fmt.Errorf("a budget of %s is below %s, the most that builder, validators and a dispute can cost for %s", *c.Budget, t.Budget, run)
+		return fmt.Errorf("a budget of %s is below %s, the most that the builder, the validators and a dispute can cost for %s", *c.Budget, t.Budget, run)
 	}
 	return nil
 }

@@ -60,13 +60,13 @@ func Check(s build.Size, a *action.Action, rows []*action.Action, lane build.Lan
 	switch {
 	case !s.Declared():
 	case s.Rows != want.Rows:
-		return fmt.Errorf("the terms declare %d rows, the action has %d", s.Rows, want.Rows)
+		return fmt.Errorf("the build terms declare %d rows, but the action has %d", s.Rows, want.Rows)
 	case cores && s.CPUMillis != want.CPUMillis:
-		return fmt.Errorf("the terms declare %d thousandths of a core, the action %d", s.CPUMillis, want.CPUMillis)
+		return fmt.Errorf("the build terms declare %d thousandths of a core, but the action has %d", s.CPUMillis, want.CPUMillis)
 	case s.MemoryBytes == 0 && lane != build.LaneRate:
 	case want.MemoryBytes == 0 && s.MemoryBytes == uint64(sandbox.DefaultLimits.MemoryBytes):
 	case s.MemoryBytes != want.MemoryBytes:
-		return fmt.Errorf("the terms declare %d bytes of memory, the action %d", s.MemoryBytes, cmp.Or(want.MemoryBytes, uint64(sandbox.DefaultLimits.MemoryBytes)))
+		return fmt.Errorf("the build terms declare %d bytes of memory, but the action has %d", s.MemoryBytes, cmp.Or(want.MemoryBytes, uint64(sandbox.DefaultLimits.MemoryBytes)))
 	}
 	return nil
 }

@@ -123,7 +123,7 @@ func (b *Books) add(s *raftfsm.State, l *line, at time.Time) (err error) {
 	}
 	b.invoice.Lines++
 	if b.text.Len() > MaxBytes {
-		return fmt.Errorf("the statement has more than %d MiB: ask for fewer accounts", MaxBytes>>20)
+		return fmt.Errorf("the statement is larger than %d MiB: ask for fewer accounts", MaxBytes>>20)
 	}
 	return l.write(b.csv, s, at, team)
 }

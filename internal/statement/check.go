@@ -48,7 +48,7 @@ func NewCheck(v *Signed) (*Check, error) {
 func parseID(text string) (raftfsm.ID, error) {
 	raw, err := hex.DecodeString(text)
 	if err != nil || len(raw) != len(raftfsm.ID{}) {
-		return raftfsm.ID{}, fmt.Errorf("the invoice names the account %.80q, which is no id", text)
+		return raftfsm.ID{}, fmt.Errorf("the invoice has the invalid account id %.80q", text)
 	}
 	return raftfsm.ID(raw), nil
 }
@@ -81,11 +81,11 @@ func (c *Check) Close(lines []byte) (*Checked, error) {
 	case err != nil:
 		return nil, err
 	case want.Cluster != v.Cluster:
-		return nil, fmt.Errorf("the invoice is of farm %.16q…, and the log of farm %.16q…", v.Cluster, want.Cluster)
+		return nil, fmt.Errorf("the invoice belongs to farm %.16q…, but the log belongs to farm %.16q…", v.Cluster, want.Cluster)
 	case want.Entry != v.Entry:
-		return nil, fmt.Errorf("the invoice counts up to entry %d, and the log has published only up to %d: get a newer log", v.Entry, want.Entry)
+		return nil, fmt.Errorf("the invoice covers entries up to %d, but the log has published only up to entry %d: get a newer log", v.Entry, want.Entry)
 	case c.key == nil:
-		return nil, errors.New("the invoice's signature is not that of its issuer: the invoice was changed, or the log does not have that key")
+		return nil, errors.New("the invoice's signature does not match its issuer's key: the invoice was changed, or the log does not have that key")
 	}
 	if lines, err = typed.Text(lines); err != nil {
 		return nil, fmt.Errorf("reading the statement: %w", err)
@@ -111,7 +111,7 @@ func firstDifference(what string, got, want []byte) error {
 		g, got, _ = bytes.Cut(got, []byte("\n"))
 		w, want, _ = bytes.Cut(want, []byte("\n"))
 		if !bytes.Equal(g, w) {
-			return fmt.Errorf("line %d of %s is %s, and the log gives %s", n, what, shown(g), shown(w))
+			return fmt.Errorf("line %d of %s is %s, but according to the log it should be %s", n, what, shown(g), shown(w))
 		}
 	}
 	return nil

@@ -172,7 +172,7 @@ func TestCheck(t *testing.T) {
 		{"a signed digest of other lines", dearer, lines, "sha256", false},
 		{"a wrong sum", summed, lines, "cost", false},
 		{"an entry that the log lacks", future, lines, "get a newer log", false},
-		{"another's signature", forged, lines, "not that of its issuer", false},
+		{"another's signature", forged, lines, "does not match its issuer's key", false},
 	}
 	checks := make([]*Check, len(cases))
 	var observers []func(*raftfsm.State, *raftfsm.Applied)

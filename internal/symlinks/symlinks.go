@@ -20,7 +20,7 @@ const (
 var (
 	ErrEscapes = errors.New("leads out of the tree")
 	ErrLoop    = fmt.Errorf("leads through more than %d links", maxHops)
-	ErrTooLong = fmt.Errorf("cannot be checked, because the links with .. after a name lead through more than %d names together; write them without", maxSteps)
+	ErrTooLong = fmt.Errorf("cannot be checked: links with .. after a name pass through more than %d names in total; remove the .. from their targets", maxSteps)
 )
 
 // Winds returns whether a target has ".." after a name. That name may be a link, so the text alone does not say where

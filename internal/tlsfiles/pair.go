@@ -75,12 +75,12 @@ func Load(certificateFile, keyFile string) (*tls.Certificate, error) {
 		return nil, fmt.Errorf("reading the TLS key: %w", err)
 	}
 	if bytes.Contains(key, []byte("ENCRYPTED PRIVATE KEY")) || bytes.Contains(key, []byte("4,ENCRYPTED")) {
-		return nil, fmt.Errorf("the TLS key %s has a passphrase. Write it without one: openssl pkey -in OLD -out NEW", keyFile)
+		return nil, fmt.Errorf("the TLS key %s has a passphrase. Remove the passphrase with: openssl pkey -in OLD -out NEW", keyFile)
 	}
 	c, err := tls.X509KeyPair(chain, key)
 	switch now := time.Now(); {
 	case err != nil:
-		return nil, fmt.Errorf("%s and %s are not a TLS certificate and its key (%w). Name the certificate and the key that it was issued for", certificateFile, keyFile, err)
+		return nil, fmt.Errorf("%s and %s are not a TLS certificate and its key (%w). Give a certificate and its matching key", certificateFile, keyFile, err)
 	case now.After(c.Leaf.NotAfter):
 		return nil, fmt.Errorf("the TLS certificate %s expired at %s. Renew it", certificateFile, date(c.Leaf.NotAfter))
 	case now.Before(c.Leaf.NotBefore):
@@ -96,8 +96,11 @@ func readPEM(path string) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	if !info.Mode().IsRegular() || info.Size() > maxFileBytes {
-		return nil, fmt.Errorf("%s is not a regular file of at most %d bytes", path, maxFileBytes)
+	if !info.Mode().IsRegular() {
+		return nil, fmt.Errorf("%s is not a regular file", path)
+	}
+	if info.Size() > maxFileBytes {
+		return nil, fmt.Errorf("%s has %d bytes, but at most %d are allowed", path, info.Size(), maxFileBytes)
 	}
 	raw, err := os.ReadFile(path)
 	if err != nil {
@@ -106,7 +109,7 @@ func readPEM(path string) ([]byte, error) {
 	raw = bytes.TrimPrefix(raw, []byte("\ufeff")) // editors of Windows write it
 	last := bytes.LastIndex(raw, []byte("-----BEGIN"))
 	if last < 0 {
-		return nil, fmt.Errorf("%s is not in PEM: it has no line -----BEGIN", path)
+		return nil, fmt.Errorf("%s is not in PEM format: it has no -----BEGIN line", path)
 	}
 	if block, _ := pem.Decode(raw[last:]); block == nil {
 		return nil, fmt.Errorf("%s ends with an incomplete PEM block", path)

@@ -34,7 +34,7 @@ func SelfSigned(certificateFile, keyFile, host string, log *slog.Logger) (*tls.C
 		log.Warn("replaces its self-signed TLS certificate, so clients need a new copy", "file", certificateFile, "why", stale)
 	}
 	if err := writeSelfSigned(certificateFile, keyFile, host, "localhost", "127.0.0.1", "::1"); err != nil {
-		return nil, fmt.Errorf("making a self-signed TLS certificate: %w", err)
+		return nil, fmt.Errorf("creating a self-signed TLS certificate: %w", err)
 	}
 	return Load(certificateFile, keyFile)
 }

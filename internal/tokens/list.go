@@ -10,6 +10,7 @@ import (
 	"gavel/api/client"
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/api/refusal"
+	"gavel/internal/shortid"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/escrow"
 	"gavel/raftfsm/wire"
@@ -101,7 +102,11 @@ func Find(list []Listed, word string) (Listed, error) {
 	case len(valid) == 1:
 		return valid[0], nil
 	case len(valid) > 1:
-		return Listed{}, refusal.Because(fmt.Errorf("%d tokens match %q: give the id that gavel keys token list shows", len(valid), word))
+		var candidates []string
+		for _, t := range valid {
+			candidates = append(candidates, fmt.Sprintf("%.16s  %q of %s", t.ID, t.Name, t.Owner))
+		}
+		return Listed{}, refusal.Because(shortid.Ambiguous("tokens", fmt.Sprintf("%q", word), candidates))
 	case len(ended) > 0:
 		return ended[len(ended)-1], nil
 	}

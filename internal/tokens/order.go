@@ -35,7 +35,7 @@ type Order struct {
 func Supported(ctx context.Context, farm *client.Farm) (*gavelv1.InfoResponse, error) {
 	info, err := farm.Info(ctx)
 	if rule := build.RuleStandingOrders; err == nil && !build.Rules(info.Rules).Has(rule) {
-		return nil, refusal.Because(fmt.Errorf("tokens need the market's rules %d, and the farm is under rules %d: its admin starts this release on every coordinator, and switches with `gavel cluster rules newest`", rule.Since(), max(1, info.Rules)))
+		return nil, refusal.Because(fmt.Errorf("tokens need the market's rules %d, but the farm is under rules %d: the admin must start this release on every coordinator, and then switch with `gavel cluster rules newest`", rule.Since(), max(1, info.Rules)))
 	}
 	return info, refusal.Plain(err)
 }
@@ -124,9 +124,9 @@ func (order Order) command(info *gavelv1.InfoResponse) (*build.OpenOrder, error)
 	case err != nil:
 		return nil, err
 	case t.Budget < least.Budget:
-		return nil, refusal.Malformed("--budget %v is too little for one action, which may cost %v with all fees: give more, or a smaller --max-price", t.Budget, least.Budget)
+		return nil, refusal.Malformed("--budget %v is too little for one action, which may cost %v with all fees: raise --budget, or lower --max-price", t.Budget, least.Budget)
 	case o.Total > 0 && o.Total < t.Budget:
-		return nil, refusal.Malformed("--total %v is too little for one action, which may cost %v: give more, or a smaller --max-price or --budget", o.Total, t.Budget)
+		return nil, refusal.Malformed("--total %v is too little for one action, which may cost %v: raise --total, or lower --max-price or --budget", o.Total, t.Budget)
 	case o.Early && pool.Lane == build.LaneHouse.String() && !info.Early:
 		return nil, refusal.Because(errors.New("this farm gives no answers before the verdict: leave --early out, or ask its admin to start the farm with --early"))
 	}

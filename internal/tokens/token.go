@@ -81,14 +81,14 @@ func (t Token) hash() build.ID {
 func Parse(s string) (t Token, err error) {
 	body, ok := strings.CutPrefix(strings.TrimSpace(s), Prefix)
 	if !ok {
-		return t, errors.New("this is not a token of gavel keys token, which begins with " + Prefix)
+		return t, errors.New("the value is not a token: a token from `gavel keys token` begins with " + Prefix)
 	}
 	if want := text.EncodedLen(rawBytes); len(body) != want {
-		return t, fmt.Errorf("the token has %d characters, want %d: copy all of it again", len(Prefix)+len(body), len(Prefix)+want)
+		return t, fmt.Errorf("the token has %d characters, want %d: copy the whole token again", len(Prefix)+len(body), len(Prefix)+want)
 	}
 	raw, err := text.DecodeString(body)
 	if err != nil || len(raw) != rawBytes {
-		return t, errors.New("the token has a character that no token has: copy it again")
+		return t, errors.New("the token has an invalid character: copy it again")
 	}
 	copy(t.secret[:], raw[copy(t.order[:], raw):])
 	return t, nil
@@ -115,7 +115,7 @@ func FromCall(ctx context.Context) (t Token, present bool, err error) {
 		t, present = next, true
 	}
 	if from, ok := peer.FromContext(ctx); present && ok && exposed(from) {
-		return Token{}, true, status.Error(codes.Unauthenticated, "the token came in plain text from another machine, so others may have read it: revoke it, and use a new one with grpcs:// (gavel bazelrc prints the lines)")
+		return Token{}, true, status.Error(codes.Unauthenticated, "the token was sent in plain text from another machine, so others may have read it: revoke it, and use a new one with grpcs:// (gavel bazelrc prints the lines)")
 	}
 	return t, present, nil
 }
@@ -134,7 +134,7 @@ func exposed(p *peer.Peer) bool {
 
 // ErrUnknown is Check's error for a token whose order is not in the farm state. A coordinator that is
 // behind gives it for a new token too.
-var ErrUnknown = status.Error(codes.Unauthenticated, "this farm does not know the token: it is another farm's, or it has ended. Make a new one with gavel keys token")
+var ErrUnknown = status.Error(codes.Unauthenticated, "this farm does not know the token: the token belongs to another farm, or has ended. Make a new one with gavel keys token")
 
 // Check returns the order of a token that is valid now. The error is a gRPC status.
 func Check(st *raftfsm.State, t Token, now time.Time) (build.StandingOrder, error) {

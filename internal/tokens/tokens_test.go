@@ -63,7 +63,7 @@ func TestFromCall(t *testing.T) {
 		{"own address", &peer.Peer{Addr: at("192.0.2.1"), LocalAddr: at("192.0.2.1")}, []string{good}, true, ""},
 		{"TLS", &encrypted, []string{good}, true, ""},
 		{"plain text", away, []string{good}, true, "plain text"},
-		{"cut off", here, []string{good[:60]}, true, "copy all of it"},
+		{"cut off", here, []string{good[:60]}, true, "copy the whole token"},
 		{"no scheme", here, []string{sample(1).String()}, true, "Bearer is missing"},
 		{"two", here, []string{good, "Bearer " + sample(2).String()}, true, "two different"},
 	} {
@@ -162,7 +162,7 @@ func TestFind(t *testing.T) {
 		{ID: id("03"), Name: "ci", State: Valid}, {ID: id("04"), Name: "ci", State: Valid}, {ID: id("05"), State: Expired},
 	}
 	for word, want := range map[string]string{
-		"laptop": "01", "02000000": "02", sample(5).String(): "05", "ci": "2 tokens match", "0200": "no token", "": "no token", Prefix + "abc": "copy all",
+		"laptop": "01", "02000000": "02", sample(5).String(): "05", "ci": "2 tokens match", "0200": "no token", "": "no token", Prefix + "abc": "copy the whole token",
 	} {
 		got, err := Find(list, word)
 		if err == nil && got.ID != id(want) || err != nil && (len(want) == 2 || !strings.Contains(err.Error(), want)) {

@@ -82,7 +82,7 @@ func Open(c Config, times Times) (*Watcher, error) {
 	w.scan()
 	if err := w.save(); err != nil {
 		w.Close()
-		return nil, fmt.Errorf("storing since when the machine's tools are watched: %w", err)
+		return nil, fmt.Errorf("saving the tool watcher's state: %w", err)
 	}
 	if w.blind {
 		c.Log.Warn("inotify cannot watch the machine's tools, so a change is noticed later: raise fs.inotify.max_user_instances and max_user_watches", "within", scanBlindEvery)

@@ -66,7 +66,7 @@ type Store struct {
 // Open returns the store in dir, which only this process may use. It removes what a killed process was using.
 func Open(dir string, bytes int64, user int) (*Store, error) {
 	if err := os.MkdirAll(dir, 0o700); err != nil {
-		return nil, fmt.Errorf("making the directory of warm caches: %w", err)
+		return nil, fmt.Errorf("creating the warm cache directory: %w", err)
 	}
 	entries, err := os.ReadDir(dir)
 	for _, e := range entries {
@@ -76,7 +76,7 @@ func Open(dir string, bytes int64, user int) (*Store, error) {
 	}
 	s := &Store{dir: dir, bytes: bytes, user: user}
 	if err := errors.Join(err, s.evict(bytes)); err != nil {
-		return nil, fmt.Errorf("tidying the warm caches: %w", err)
+		return nil, fmt.Errorf("cleaning up the warm caches: %w", err)
 	}
 	return s, nil
 }
@@ -92,14 +92,14 @@ type Cache struct {
 // Take returns the cache of a key. It is an empty one if there is none, or if another build has it.
 func (s *Store) Take(ctx context.Context, k Key) (*Cache, error) {
 	if s.bytes == 0 {
-		return nil, errors.New("this worker keeps no caches (warm_bytes)")
+		return nil, errors.New("this worker keeps no caches, because its warm_bytes setting is 0")
 	}
 	if err := volume.Room(s.dir, 2*k.Bytes); err != nil {
 		return nil, err
 	}
 	empty, err := os.CreateTemp(s.dir, inUse)
 	if err != nil {
-		return nil, fmt.Errorf("making a cache: %w", err)
+		return nil, fmt.Errorf("creating a cache: %w", err)
 	}
 	c := &Cache{Warm: sandbox.Warm{Dirs: k.Dirs}, store: s, key: k, path: empty.Name()}
 	if err := errors.Join(empty.Close(), c.mount(ctx)); err != nil {
@@ -169,9 +169,9 @@ func (c *Cache) settle(ctx context.Context) error {
 	}
 	switch used := int64(st.Blocks-st.Bfree) * int64(st.Bsize); {
 	case used > c.key.Bytes || st.Ffree < st.Files/2:
-		return fmt.Errorf("it has %d MiB in %d files, which is too much for the disk limit of %d MiB: raise --disk", used>>20, st.Files-st.Ffree, c.key.Bytes>>20)
+		return fmt.Errorf("the cache has %d MiB in %d files, which is too much for the disk limit of %d MiB: raise --disk", used>>20, st.Files-st.Ffree, c.key.Bytes>>20)
 	case used > c.store.bytes:
-		return fmt.Errorf("it has %d MiB, and this worker keeps at most %d MiB of caches (warm_bytes)", used>>20, c.store.bytes>>20)
+		return fmt.Errorf("the cache has %d MiB, but this worker keeps at most %d MiB of caches (warm_bytes)", used>>20, c.store.bytes>>20)
 	}
 	for i := range c.Dirs {
 		if err := age(ctx, c.dir(i)); err != nil {

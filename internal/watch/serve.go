@@ -29,7 +29,7 @@ const (
 func Serve(address string, metrics io.WriterTo, alive, ready func() error) (stop func() error, err error) {
 	listener, err := net.Listen("tcp", address)
 	if err != nil {
-		return nil, fmt.Errorf("listening for those who watch this node (metrics_listen): %w", err)
+		return nil, fmt.Errorf("listening on metrics_listen: %w", err)
 	}
 	web := &http.Server{
 		Handler: handler(metrics, alive, ready), ReadHeaderTimeout: headerPatience, ReadTimeout: headerPatience, WriteTimeout: longestAnswer,
@@ -80,7 +80,7 @@ func here(h http.Handler) http.Handler {
 	return http.HandlerFunc(func(to http.ResponseWriter, r *http.Request) {
 		host, _, _ := net.SplitHostPort(r.RemoteAddr)
 		if ip := net.ParseIP(host); ip == nil || !ip.IsLoopback() {
-			http.Error(to, "profiles are for programs of the node's own machine", http.StatusForbidden)
+			http.Error(to, "only programs on the node's own machine may read profiles", http.StatusForbidden)
 			return
 		}
 		h.ServeHTTP(to, r)

@@ -35,7 +35,7 @@ const (
 )
 
 // ErrFarm is the error for a farm that cannot be played on.
-var ErrFarm = errors.New("no such farm")
+var ErrFarm = errors.New("invalid farm")
 
 // Lanes are the lanes that a search plays on under any rules. A private pool has one owner and no
 // prices, so there is nothing to win in it.
@@ -69,15 +69,15 @@ type Farm struct {
 func (f Farm) Validate() error {
 	switch {
 	case !slices.Contains(LanesUnder(build.NewestRules), f.Lane):
-		return fmt.Errorf("%w: a search plays in the lanes spot, batch, lease, lottery and rate, not in %v", ErrFarm, f.Lane)
+		return fmt.Errorf("%w: a search supports the lanes spot, batch, lease, lottery and rate, not %v", ErrFarm, f.Lane)
 	case f.Workers < MinWorkers || f.Workers > MaxWorkers:
 		return fmt.Errorf("%w: %d workers, want %d to %d", ErrFarm, f.Workers, MinWorkers, MaxWorkers)
 	case f.Colluders < 1 || f.Colluders >= f.Workers:
-		return fmt.Errorf("%w: %d of %d workers collude, want at least 1 and not all", ErrFarm, f.Colluders, f.Workers)
+		return fmt.Errorf("%w: %d of %d workers collude, want at least 1 colluder and 1 honest worker", ErrFarm, f.Colluders, f.Workers)
 	case !f.Rules.Known():
-		return fmt.Errorf("%w: rules %d, want %d to %d", ErrFarm, f.Rules, build.RulesFirst, build.NewestRules)
+		return fmt.Errorf("%w: rules version %d, want %d to %d", ErrFarm, f.Rules, build.RulesFirst, build.NewestRules)
 	case !slices.Contains(LanesUnder(f.Rules), f.Lane):
-		return fmt.Errorf("%w: rules %d have no lane %v", ErrFarm, f.Rules, f.Lane)
+		return fmt.Errorf("%w: rules version %d has no lane %v", ErrFarm, f.Rules, f.Lane)
 	}
 	return nil
 }
@@ -123,12 +123,12 @@ func newWorld(f Farm, c scene) (*world, error) {
 	g, seals := w.found()
 	r, err := raftfsm.Rehearse(g, nil)
 	if err != nil {
-		return nil, fmt.Errorf("founding a farm: %w", err)
+		return nil, fmt.Errorf("creating a farm: %w", err)
 	}
 	w.genesis, w.cluster, w.market = g, g.Digest(), build.MarketID(g.Digest(), poolName)
 	s := setup{r: r}
 	if err := s.makeKey(seals); err != nil {
-		return nil, fmt.Errorf("making a group key: %w", err)
+		return nil, fmt.Errorf("generating a group key: %w", err)
 	}
 	for _, m := range w.machines[:w.Workers] {
 		if err := s.send(m.id, build.TypeRegister, &m.offer); err != nil {
@@ -148,7 +148,7 @@ func (w *world) in(c scene) (*world, error) {
 	for _, m := range c.moves() {
 		for i, a := range verbs[m.Verb].args {
 			if m.Args[i] != a.usual && !w.has(m.Verb, a.name) {
-				return nil, fmt.Errorf("%w: %q: the lane %v has no %q under rules %d", ErrStrategy, m, w.Lane, a.name, w.Rules)
+				return nil, fmt.Errorf("%w: %q: the lane %v has no argument %q in rules version %d", ErrStrategy, m, w.Lane, a.name, w.Rules)
 			}
 		}
 	}

@@ -338,7 +338,7 @@ func (s Strategy) String() string {
 }
 
 // ErrStrategy is the error for a text that is no strategy.
-var ErrStrategy = errors.New("no strategy")
+var ErrStrategy = errors.New("invalid strategy")
 
 // ParseStrategy reads moves that are separated by semicolons, such as
 // "commit result=forged; submit at=1600 risk=80 times=3".
@@ -364,7 +364,7 @@ func ParseStrategy(text string) (Strategy, error) {
 func parseMove(words []string) (Move, error) {
 	at := slices.IndexFunc(verbs[:], func(v verb) bool { return v.name == words[0] })
 	if at < 0 {
-		return Move{}, fmt.Errorf("there is no command %q; there are %s", words[0], strings.Join(verbNames(), ", "))
+		return Move{}, fmt.Errorf("there is no command %q; the commands are %s", words[0], strings.Join(verbNames(), ", "))
 	}
 	m := usualMove(Verb(at))
 	for _, word := range words[1:] {

@@ -79,7 +79,7 @@ func need(list string, bids []Bid, amounts ...amount) error {
 		}
 		for _, a := range amounts {
 			if a.of(b) == nil {
-				return refuse("malformed", "%q of %s has no %s: want micro-credits", b.ID, list, a.name)
+				return refuse("malformed", "entry %q in %s has no %s: want micro-credits", b.ID, list, a.name)
 			}
 		}
 		for _, a := range []amount{value, price, prepaid, perPeriod, total} {

@@ -141,7 +141,7 @@ func candleBid(c *Case) (Result, error) {
 		}
 		at, found := slices.BinarySearchFunc(book.Best, b, byRange)
 		if found {
-			return nil, refuse("duplicate", "periods %d to %d are held twice", h.first, h.last)
+			return nil, refuse("duplicate", "periods %d to %d appear twice in \"held\"", h.first, h.last)
 		}
 		book.Best = slices.Insert(book.Best, at, b)
 	}

@@ -45,15 +45,15 @@ func (c *Case) expectation() (map[string]any, error) {
 		}
 	}
 	if len(raw) == 0 {
-		return nil, refuse("malformed", "the case has no expect to compare with")
+		return nil, refuse("malformed", "the case has no \"expect\" field to compare with")
 	}
 	var want map[string]any
 	if err := decodeNumbers(raw, &want); err != nil {
-		return nil, refuse("malformed", "expect is not an object")
+		return nil, refuse("malformed", "\"expect\" is not an object")
 	}
 	delete(want, "note")
 	if len(want) == 0 {
-		return nil, refuse("malformed", "the case's expect has no fields")
+		return nil, refuse("malformed", "the case's \"expect\" has no fields")
 	}
 	return want, nil
 }

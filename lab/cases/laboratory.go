@@ -27,7 +27,7 @@ func otherwise(x *float64, by float64) float64 {
 // either returns a number that has two names, of which a case may use one.
 func either(x *float64, name string, y *float64, alias string, by float64) (float64, error) {
 	if x != nil && y != nil {
-		return 0, refuse("duplicate", "%s and %s are the same: want one of them", name, alias)
+		return 0, refuse("duplicate", "%s and %s mean the same: give only one", name, alias)
 	}
 	return otherwise(x, otherwise(y, by)), nil
 }
@@ -41,7 +41,7 @@ func finite(r Result) (Result, error) {
 		}
 		for _, x := range list {
 			if math.IsNaN(x) || math.IsInf(x, 0) {
-				return nil, refuse("overflow", "%s is beyond what a float can hold: want smaller numbers", field)
+				return nil, refuse("overflow", "%s is too large for a float: want smaller numbers", field)
 			}
 		}
 		if isList && list == nil {
@@ -87,7 +87,7 @@ func labCandle(c *Case) (Result, error) {
 	document := candle.Document()
 	alpha := otherwise(c.Alpha, document)
 	if least := 1 / float64(c.Many+1); !(alpha >= least && alpha <= 1) {
-		return nil, refuse("out-of-range", "alpha is %v: want 1/(n+1) = %v to 1, where pr is a chance", alpha, least)
+		return nil, refuse("out-of-range", "alpha is %v: want a number from 1/(n+1) = %v to 1", alpha, least)
 	}
 	best, most := candle.Best()
 	return finite(Result{"pr": candle.Chance(alpha), "eu": candle.Utility(alpha), "alpha_document": document, "alpha_best": best, "eu_best": most})

@@ -52,7 +52,7 @@ func lottery(c *Case) (Result, error) {
 // holdings returns the case's tickets, sorted as the farm sorts them.
 func (c *Case) holdings() ([]auction.Holding, map[[32]byte]string, error) {
 	if len(c.Tickets) < 1 || len(c.Tickets) > auction.MaxHolders {
-		return nil, nil, refuse("out-of-range", "%d owners of tickets: want 1 to %d", len(c.Tickets), auction.MaxHolders)
+		return nil, nil, refuse("out-of-range", "%d ticket owners: want 1 to %d", len(c.Tickets), auction.MaxHolders)
 	}
 	if err := distinct("tickets", c.Tickets, func(t *Tickets) string { return t.Owner }); err != nil {
 		return nil, nil, err
@@ -67,7 +67,7 @@ func (c *Case) holdings() ([]auction.Holding, map[[32]byte]string, error) {
 			return nil, nil, refuse("out-of-range", "%q holds 0 tickets: want 1 or more", t.Owner)
 		}
 		if (t.Key == "") != (c.Tickets[0].Key == "") {
-			return nil, nil, refuse("malformed", "some owners of tickets have a key: want all or none")
+			return nil, nil, refuse("malformed", "only some ticket owners have a key: give a key to every owner or to none")
 		}
 		key := bidderKey(i)
 		if t.Key != "" {
@@ -78,7 +78,7 @@ func (c *Case) holdings() ([]auction.Holding, map[[32]byte]string, error) {
 			key = [32]byte(raw)
 		}
 		if _, ok := who[key]; ok {
-			return nil, nil, refuse("duplicate", "the key of %q is also another owner's", t.Owner)
+			return nil, nil, refuse("duplicate", "the key of %q also belongs to another owner", t.Owner)
 		}
 		who[key], list[i] = t.Owner, auction.Holding{Owner: key, Tickets: t.Tickets, Most: t.Most}
 	}
@@ -102,7 +102,7 @@ func permutation(c *Case) (Result, error) {
 		return nil, err
 	}
 	if c.Many < 1 || c.Many > maxPermutation {
-		return nil, refuse("out-of-range", "a permutation of n = %d: want 1 to %d", c.Many, maxPermutation)
+		return nil, refuse("out-of-range", "the permutation size n is %d: want 1 to %d", c.Many, maxPermutation)
 	}
 	return Result{"permutation": draw.NewStream(seed).Permutation(c.Many)}, nil
 }

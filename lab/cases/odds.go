@@ -65,11 +65,11 @@ func AllColluding(n, c, k int) (Result, error) {
 // possible. panel must be odd, as on the farm, or 0 for none.
 func OddsOf(n, c, k, panel int) (auction.Odds, error) {
 	if panel > 0 && panel%2 == 0 {
-		return auction.Odds{}, refuse("out-of-range", "a panel of %d: panels are odd, so that they decide; the farm draws %d here", panel, auction.PanelSize(n, k))
+		return auction.Odds{}, refuse("out-of-range", "the panel has %d members, but it must have an odd number to avoid ties; with these numbers a farm uses a panel of %d", panel, auction.PanelSize(n, k))
 	}
 	o, err := auction.OddsOf(n, c, k, panel)
 	if err != nil {
-		return o, refuse("out-of-range", "%d domains, %d colluding, %d validators, a panel of %d: want 1 to %d domains (N), 0 to N colluding (c), 1 to N and at most %d validators (k), and a panel of 0 to 2k+1 and at most N-k", n, c, k, panel, auction.MaxDomains, auction.MaxValidators)
+		return o, refuse("out-of-range", "a number is out of range in N = %d domains, c = %d colluding, k = %d validators, a panel of %d: N must be 1 to %d, c must be 0 to N, k must be 1 to min(N, %d), and the panel must be 0 to min(2k+1, N-k)", n, c, k, panel, auction.MaxDomains, auction.MaxValidators)
 	}
 	return o, nil
 }

@@ -26,7 +26,7 @@ func Read(r io.Reader) (*Case, error) {
 		return nil, fmt.Errorf("reading case: %w", err)
 	}
 	if len(raw) > maxCaseBytes {
-		return nil, refuse("out-of-range", "a case of more than %d bytes", maxCaseBytes)
+		return nil, refuse("out-of-range", "the case is larger than %d bytes", maxCaseBytes)
 	}
 	if raw, err = typed.Text(raw); err != nil {
 		return nil, refuse("malformed", "%v", err)
@@ -92,7 +92,7 @@ func decodeRefusal(err error) error {
 	whole := strings.Trim(number, "-0123456789") == ""
 	switch kind := t.Type.Kind(); {
 	case isNumber && (kind == reflect.Float64 || whole && integer(kind)):
-		return refuse("out-of-range", "%s is %s: want a number that fits; amounts are 0 to 2^62 micro-credits", where, number)
+		return refuse("out-of-range", "%s is %s, which is out of range; amounts are 0 to 2^62 micro-credits", where, number)
 	case isNumber && integer(kind):
 		return refuse("malformed", "%s is %s: want a whole number in plain digits; amounts are micro-credits", where, number)
 	}

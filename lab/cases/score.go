@@ -120,7 +120,7 @@ func (c *Case) limits() (floor, limit escrow.Credits, err error) {
 		floor = max(floor, -*c.FailureCap)
 	}
 	if !floor.Valid() || floor > limit {
-		return 0, 0, refuse("out-of-range", "payments of %d to %d micro-credits: want a floor of at most the cap, and within 2^62", int64(floor), int64(limit))
+		return 0, 0, refuse("out-of-range", "the payment floor is %d and the cap is %d micro-credits: the floor must not exceed the cap, and both must be within ±2^62", int64(floor), int64(limit))
 	}
 	return floor, limit, nil
 }
@@ -172,7 +172,7 @@ func realized(c *Case) (Result, error) {
 		return nil, err
 	}
 	if !c.Realized.given {
-		return nil, refuse("malformed", "realized is missing: want what the result is worth, null for a failure")
+		return nil, refuse("malformed", "\"realized\" is missing: want the result's value, or null for a failure")
 	}
 	if err := inRange(c.Realized.value, "realized"); err != nil {
 		return nil, err
@@ -221,7 +221,7 @@ func reported(c *Case) (Result, error) {
 	bids := make([]Bid, 0, len(c.Reported))
 	for _, id := range wire.SortedKeys(c.Reported, compareText) {
 		if !c.Reported[id].Valid() {
-			return nil, refuse("out-of-range", "the score of %q is %d micro-credits: want at most 2^62 either way", id, int64(c.Reported[id]))
+			return nil, refuse("out-of-range", "the score of %q is %d micro-credits: want a value within ±2^62", id, int64(c.Reported[id]))
 		}
 		// A score below 0 means that the bid costs more than it is worth.
 		worth, cost := max(0, c.Reported[id]), max(0, -c.Reported[id])

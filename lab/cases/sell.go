@@ -113,13 +113,13 @@ func (c *Case) blindBids() ([]auction.BlindBid, error) {
 		b := &c.Buyers[i]
 		bids[i] = auction.BlindBid{Prepaid: *b.Prepaid, Revealed: b.Revealed == nil || *b.Revealed}
 		if *b.Prepaid == 0 {
-			return nil, refuse("out-of-range", "%q has prepaid 0: want more", b.ID)
+			return nil, refuse("out-of-range", "%q has \"prepaid\" 0: want more than 0", b.ID)
 		}
 		if !bids[i].Revealed {
 			continue
 		}
 		if b.PriceTotal == nil || b.Quantity == nil {
-			return nil, refuse("malformed", "%q has no price_total and quantity: want both, or revealed false", b.ID)
+			return nil, refuse("malformed", "%q has no price_total and quantity: give both, or set \"revealed\" to false", b.ID)
 		}
 		var err error
 		if bids[i].Quantity, err = count(b.Quantity, "the quantity of "+b.ID); err != nil {

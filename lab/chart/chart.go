@@ -115,7 +115,7 @@ func cause(err error) error {
 // validate returns an error if a figure cannot be drawn.
 func (f *Figure) validate() error {
 	if len(f.Panels) == 0 || f.Columns < 0 {
-		return fmt.Errorf("%w: a figure of %d panels in %d columns", ErrChart, len(f.Panels), f.Columns)
+		return fmt.Errorf("%w: the figure has %d panels and %d columns, want at least 1 panel and 0 or more columns", ErrChart, len(f.Panels), f.Columns)
 	}
 	for i := range f.Panels {
 		if err := f.Panels[i].validate(); err != nil {
@@ -136,22 +136,22 @@ func (p *Panel) validate() error {
 		}
 		switch {
 		case n == 0 || n*len(p.Series) > MaxPoints:
-			return fmt.Errorf("%w: %q has %d points, want 1 to %d in all", ErrChart, s.Name, n, MaxPoints)
+			return fmt.Errorf("%w: series %q has %d points, want at least 1, and at most %d in all series together", ErrChart, s.Name, n, MaxPoints)
 		case len(s.Y) != n || len(s.Low) != len(s.High) || s.Low != nil && len(s.Low) != n:
-			return fmt.Errorf("%w: %q has lists of different lengths", ErrChart, s.Name)
+			return fmt.Errorf("%w: the value lists of series %q differ in length", ErrChart, s.Name)
 		}
 		for i, y := range s.Y {
 			if len(p.Names) > 0 && math.IsNaN(y) {
 				continue
 			}
 			if !drawable(y, p.LogY) || len(p.Names) == 0 && !drawable(s.X[i], p.LogX) || s.Low != nil && !(drawable(s.Low[i], false) && drawable(s.High[i], false)) {
-				return fmt.Errorf("%w: point %d of %q is outside of what the axes can show", ErrChart, i+1, s.Name)
+				return fmt.Errorf("%w: point %d of %q is outside the range of the axes", ErrChart, i+1, s.Name)
 			}
 		}
 	}
 	for _, m := range p.Marks {
 		if !drawable(m.X, p.LogX) || !drawable(m.Y, p.LogY) {
-			return fmt.Errorf("%w: mark %q is outside of what the axes can show", ErrChart, m.Name)
+			return fmt.Errorf("%w: mark %q is outside the range of the axes", ErrChart, m.Name)
 		}
 	}
 	return nil

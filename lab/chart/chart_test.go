@@ -151,11 +151,11 @@ func TestRefusals(t *testing.T) {
 		"no series": {"a.png", line(func(p *Panel) { p.Series = nil }), "0 series"},
 		"many":      {"a.png", line(func(p *Panel) { p.Series = make([]Series, 9) }), "9 series"},
 		"no points": {"a.png", line(func(p *Panel) { p.Series[0] = Series{} }), "0 points"},
-		"lengths":   {"a.png", line(func(p *Panel) { p.Series[0].Y = []float64{1} }), "different lengths"},
-		"intervals": {"a.png", line(func(p *Panel) { p.Series[0].Low = []float64{1, 2} }), "different lengths"},
-		"NaN":       {"a.png", line(func(p *Panel) { p.Series[0].Y[1] = math.NaN() }), "outside of"},
-		"infinite":  {"a.png", line(func(p *Panel) { p.Series[0].Y[1] = math.Inf(1) }), "outside of"},
-		"log of 0":  {"a.png", line(func(p *Panel) { p.LogX, p.Series[0].X[0] = true, 0 }), "outside of"},
+		"lengths":   {"a.png", line(func(p *Panel) { p.Series[0].Y = []float64{1} }), "differ in length"},
+		"intervals": {"a.png", line(func(p *Panel) { p.Series[0].Low = []float64{1, 2} }), "differ in length"},
+		"NaN":       {"a.png", line(func(p *Panel) { p.Series[0].Y[1] = math.NaN() }), "outside the range"},
+		"infinite":  {"a.png", line(func(p *Panel) { p.Series[0].Y[1] = math.Inf(1) }), "outside the range"},
+		"log of 0":  {"a.png", line(func(p *Panel) { p.LogX, p.Series[0].X[0] = true, 0 }), "outside the range"},
 		"mark":      {"a.png", line(func(p *Panel) { p.Marks = []Mark{{"m", math.NaN(), 1}} }), "mark"},
 	} {
 		path := filepath.Join(dir, c.path)

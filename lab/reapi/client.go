@@ -112,7 +112,7 @@ func (c *client) run(ctx context.Context, action *repb.Digest) error {
 			return err
 		}
 		if answer.Result.GetExitCode() != 0 || len(answer.Result.GetOutputFiles()) != 1 {
-			return fmt.Errorf("the action ended with status %d and %d outputs: %s", answer.Result.GetExitCode(), len(answer.Result.GetOutputFiles()), answer.Result.GetStdoutRaw())
+			return fmt.Errorf("the action ended with status %d and %d outputs, want status 0 and 1 output: %s", answer.Result.GetExitCode(), len(answer.Result.GetOutputFiles()), answer.Result.GetStdoutRaw())
 		}
 		if strings.HasSuffix(answer.Result.GetExecutionMetadata().GetWorker(), " action 0") {
 			c.shifts.Add(1)
@@ -165,7 +165,7 @@ func (c *client) read(ctx context.Context, d *repb.Digest) error {
 		_, _ = sum.Write(part) // a hash never fails
 	}
 	if got := hex.EncodeToString(sum.Sum(nil)); got != d.Hash {
-		return fmt.Errorf("blob %s came with the hash %s", d.Hash, got)
+		return fmt.Errorf("blob %s is corrupt: the downloaded bytes have the hash %s", d.Hash, got)
 	}
 	return nil
 }

@@ -54,7 +54,7 @@ func transfers(ctx context.Context, c *client, _ options) (rows []row, err error
 			}
 			emptyThere, emptyBack, err := transfer(ctx, empty.client, b)
 			if err != nil {
-				return nil, fmt.Errorf("an empty gRPC server: %w", err)
+				return nil, fmt.Errorf("measuring an empty gRPC server: %w", err)
 			}
 			onDisk, err := appendAndSync(disk, b)
 			if err != nil {

@@ -92,7 +92,7 @@ func (ws *workspace) checkOutput(b build, salt string) error {
 		want = ws.compiled[b.name] + salt
 	}
 	if string(got) != want {
-		return fmt.Errorf("the %d bytes of %s.out are not the %d that the build must make", len(got), b.name, len(want))
+		return fmt.Errorf("the %d bytes of %s.out differ from the expected %d bytes", len(got), b.name, len(want))
 	}
 	return nil
 }
@@ -109,10 +109,10 @@ var (
 func checkReport(said, strategy string, actions int, timed bool) error {
 	m := processesLine.FindStringSubmatch(said)
 	if m == nil {
-		return errors.New("no line says how the actions ran")
+		return errors.New("the output of Bazel has no line that says how the actions ran")
 	}
 	if want := fmt.Sprint(actions, " ", strategy); internalSteps.ReplaceAllString(m[1], "") != want {
-		return fmt.Errorf("the actions ran as %q, not as %q", m[1], want)
+		return fmt.Errorf("the actions ran as %q, want %q", m[1], want)
 	}
 	if timed && !analysisKept.MatchString(said) {
 		return errors.New("the build was analysed again in a timed run")

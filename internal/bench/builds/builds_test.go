@@ -109,7 +109,7 @@ func TestChoose(t *testing.T) {
 	if got, err := choose(builds, "chain,c"); fmt.Sprint(got) != "[c chain]" || err != nil {
 		t.Errorf("%v, %v", got, err)
 	}
-	if _, err := choose(builds, "c,long"); err == nil || !strings.Contains(err.Error(), `"long" is none of [c wide many chain]`) {
+	if _, err := choose(builds, "c,long"); err == nil || !strings.Contains(err.Error(), `"long" is not one of [c wide many chain]`) {
 		t.Error(err)
 	}
 }

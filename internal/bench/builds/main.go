@@ -70,7 +70,7 @@ func choose[T fmt.Stringer](all []T, text string) ([]T, error) {
 	names := strings.Split(text, ",")
 	for _, name := range names {
 		if !slices.ContainsFunc(all, func(x T) bool { return x.String() == name }) {
-			return nil, fmt.Errorf("%q is none of %v", name, all)
+			return nil, fmt.Errorf("%q is not one of %v", name, all)
 		}
 	}
 	return slices.DeleteFunc(slices.Clone(all), func(x T) bool { return !slices.Contains(names, x.String()) }), nil
@@ -80,11 +80,11 @@ func run(ctx context.Context, o options) (err error) {
 	o.ways = slices.DeleteFunc(o.ways, func(w way) bool { return !slices.ContainsFunc(o.builds, w.runs) })
 	switch {
 	case flag.NArg() > 0:
-		return fmt.Errorf("%q is no flag: -h lists them", flag.Arg(0))
+		return fmt.Errorf("%q is not a flag: -h lists the flags", flag.Arg(0))
 	case o.runs < 1 || o.warm < 0:
-		return errors.New("-runs wants at least 1, and -warm at least 0")
+		return errors.New("-runs must be at least 1, and -warm must be at least 0")
 	case len(o.ways) == 1:
-		return errors.New("these ways run none of these builds: priced runs wide, and rate runs many and chain")
+		return errors.New("none of the chosen ways runs the chosen builds: the way \"priced\" runs only the build \"wide\", and \"rate\" runs only \"many\" and \"chain\"")
 	}
 	for _, program := range []string{o.gavel, "bazel", "cc"} {
 		if _, err := exec.LookPath(program); err != nil {

@@ -21,7 +21,7 @@ type Runs struct {
 // Put stores a record and returns its digest. In a mirrored store a majority of the coordinators then has it.
 func (s Runs) Put(ctx context.Context, r *cirun.Run) (build.ID, error) {
 	if !r.Fits() {
-		return build.ID{}, errors.New("the job's claims are too long to be kept")
+		return build.ID{}, errors.New("the claims in the CI job's token are too long to store")
 	}
 	raw := r.Bytes()
 	d := cas.Of(raw)

@@ -121,7 +121,7 @@ func TestPrivateFarm(t *testing.T) {
 	}
 	w.right()
 	w.bazel("clean")
-	web := logIn(t, f, "local")
+	web := logInWith(t, f) // the owner's plain login
 	again := web.build(w, address, "//...")
 	web.shows(again, "passed .* Cache hits "+counted(again, "remote cache hit")+" 100% Built 0 ")
 	logIn(t, f, "requester").shows(again, "has no such invocation")

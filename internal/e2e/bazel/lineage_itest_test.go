@@ -192,7 +192,7 @@ func (p *program) confirmsOnlyItsOwn() {
 	farm := must(client.ConnectKey(t.Context(), p.f.Dir, p.ben.key))(t)
 	defer farm.Close()
 	newest := listBuilds(t, farm)[0].Id
-	refuses(p.f, "inputs are gone, so nothing was submitted: prog/f0.cc", "confirm", p.built("tool"), "--key", p.ben.key) // only ann has uploaded it
+	refuses(p.f, "nothing was submitted, because these inputs are missing from the farm: prog/f0.cc", "confirm", p.built("tool"), "--key", p.ben.key) // only ann has uploaded it
 	p.names(p.ask(client.ExitDone, "confirm", "tool", "--validators", "3"), fmt.Sprintf("each of its %d steps; %[1]d ran again", p.tool))
 	p.names(p.ask(client.ExitDone, "confirm", "tool", "--validators", "3"), "; 0 ran again")
 	p.names(p.ask(client.ExitDone, "verify", "tool", "--policy", policy, "--strict"), "verified: ", "built again by 3 validators")

@@ -96,7 +96,7 @@ func TestTwinsAndTheAdmin(t *testing.T) {
 	}
 	f.Cli(0, "worker", "drain", "pod", "--undo")
 	f.Cli(0, "worker", "remove", "pod")
-	if err := newer.Wait(); err == nil || !strings.Contains(newer.said.String(), "its admin has removed it") {
+	if err := newer.Wait(); err == nil || !strings.Contains(newer.said.String(), "it was removed by the admin") {
 		t.Errorf("the removed worker ended with %v: %s", err, newer.said)
 	}
 	line, err := os.ReadFile(f.invitation)

@@ -132,7 +132,7 @@ func TestAStoreKeepsItsSize(t *testing.T) {
 	if s := askStore(f, "gc", "--all").Stores[0]; s.Budget != 32<<20 || s.Removed < 21e6 || s.Evidence == 0 {
 		t.Errorf("after the lease: %+v", s)
 	}
-	if _, _, said := farmtest.Call(t.Context(), "download", first.Build, "-o", t.TempDir(), "--farm", f.Dir); !strings.Contains(said, "have left the farm's store") {
+	if _, _, said := farmtest.Call(t.Context(), "download", first.Build, "-o", t.TempDir(), "--farm", f.Dir); !strings.Contains(said, "were removed from the farm's store") {
 		t.Errorf("a download of evicted outputs says: %s", said)
 	}
 	f.SubmitFiles(farmtest.Honest, large(2, 20)).Report(client.ExitDone)

@@ -71,6 +71,8 @@ var served = map[string]string{
 	"Lineage":    anyKey, "Lineage.Recall": accounts, "Lineage.Answered": "coordinator", // what a stranger is told is in the public log
 	"Builds.Recent": accounts, "Builds.Watch": accounts,
 	"Window.Login": accounts,
+
+	"Explainer": "owner", // and its team, about an invocation
 }
 
 // methods returns every method of every service that is linked into gavel.

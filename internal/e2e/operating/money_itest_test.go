@@ -75,7 +75,7 @@ func TestStrangerIsPaidOut(t *testing.T) {
 	if raw, _ := os.ReadFile(orders[0]); len(orders) != 1 || !strings.Contains(string(raw), fmt.Sprintf("%s,stranger,%s,XX00 1234 5678", reference, earned)) {
 		t.Fatalf("%d orders, the first is %q", len(orders), raw)
 	}
-	stranger(client.ExitUsage, "bank may have", "account", "payout", "cancel", reference)
+	stranger(client.ExitUsage, "may have reached the bank", "account", "payout", "cancel", reference)
 	_ = first.Kill()
 	if err := os.Rename(orders[0], filepath.Join(bank, "paid", reference+".csv")); err != nil {
 		t.Fatal(err)

@@ -76,7 +76,7 @@ func TestNewcomers(t *testing.T) {
 	foreign.Cluster[0]++
 	<-noticed
 	for cause, text := range map[string]string{
-		"used already": used, "not intact": used[:len(used)-1], "genesis of cluster": foreign.Text(), "gavel cluster join": invite(f),
+		"used already": used, "not intact": used[:len(used)-1], "genesis belongs to cluster": foreign.Text(), "gavel cluster join": invite(f),
 		"has expired": expired,
 	} {
 		says(t, client.ExitUsage, cause, nil, "worker", "join", text, "--dir", t.TempDir())

@@ -3,6 +3,7 @@
 package operating
 
 import (
+	"archive/tar"
 	"bytes"
 	"context"
 	"encoding/json"
@@ -103,12 +104,29 @@ func auditedPast(t *testing.T, farm, id string) (r audit.Report) {
 
 const howToAccept = "gavel cluster accept ID"
 
+// insideEngine returns the offset of a byte in the largest file of a backup's engine. A search for a
+// blob's text would fail once the engine has compressed it.
+func insideEngine(t *testing.T, archive []byte) (offset int) {
+	t.Helper()
+	rest := bytes.NewReader(archive)
+	entries, largest := tar.NewReader(rest), int64(0)
+	for h, err := entries.Next(); err == nil; h, err = entries.Next() {
+		if strings.Contains(h.Name, "/engine/") && h.Size > largest {
+			largest, offset = h.Size, len(archive)-rest.Len()+int(h.Size/2)
+		}
+	}
+	if largest == 0 {
+		t.Fatal("the backup has no file of the engine")
+	}
+	return offset
+}
+
 func TestBackupUnderLoadRestoresAndAudits(t *testing.T) {
 	t.Parallel()
 	f, tmp := farmtest.New(t, "--coordinators", "3", "--workers", "8"), t.TempDir()
 	at := func(name string) string { return filepath.Join(tmp, name) }
 	many := map[string]string{}
-	for i := range 40 { // they go into a pack
+	for i := range 40 { // they go into the engine
 		many[fmt.Sprint("in/", i)] = fmt.Sprint("content ", i)
 	}
 	early := f.SubmitFiles(farmtest.Honest, many).Report(client.ExitDone)
@@ -140,7 +158,7 @@ func TestBackupUnderLoadRestoresAndAudits(t *testing.T) {
 	admin, dir := farmdir.Dir(f.Dir).Key("admin"), at("restored")
 	raw, err := os.ReadFile(at("b.tar"))
 	noError(t, err)
-	raw[bytes.LastIndex(raw, []byte("content 7"))] ^= 1
+	raw[insideEngine(t, raw)] ^= 1
 	noError(t, os.WriteFile(at("rotten.tar"), raw, 0o600))
 	failsWith(t, client.ExitFailed, "does not match its checksum", "restore", at("rotten.tar"), "--dir", dir, "--key", admin)
 	failsWith(t, client.ExitUsage, "nothing was restored: a recovery needs the admin's key", "restore", at("b.tar"), "--dir", dir, "--key", farmdir.Dir(f.Dir).Key("requester"))

@@ -51,7 +51,7 @@ func TestAStatementIsComputedAgainFromACopyOfTheLog(t *testing.T) {
 		}
 	}
 	verify(client.ExitDone, "requester has signed the invoice", "--key", filepath.Join(f.Dir, "keys", "requester.pub"))
-	verify(client.ExitFailed, "with another key", "--key", filepath.Join(f.Dir, "keys", "admin.pub"))
+	verify(client.ExitFailed, "whose key does not match", "--key", filepath.Join(f.Dir, "keys", "admin.pub"))
 	verify(client.ExitUsage, "--policy is for attestations", "--policy", "any")
 	lines, err := os.ReadFile(s.StatementFile)
 	if err == nil {

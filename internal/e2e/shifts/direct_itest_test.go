@@ -375,7 +375,7 @@ func TestDirectAnswersOutliveTheirCoordinator(t *testing.T) {
 	forged := dial(t, f.File().Endpoints[0]).misled(t)
 	f.Kill("coordinator-1")
 	code, _, stderr := farmtest.Call(t.Context(), "confirm", "--farm", f.Dir, "--key", filepath.Join(f.Dir, "keys", "local"))
-	if code == client.ExitDone || !strings.Contains(stderr, "coordinator-1 does not say which of its direct answers held") {
+	if code == client.ExitDone || !strings.Contains(stderr, "coordinator-1 did not report which of its direct answers were confirmed") {
 		t.Errorf("gavel confirm ends with %d: %s", code, stderr)
 	}
 	f.Stop()

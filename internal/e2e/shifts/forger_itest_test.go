@@ -362,7 +362,7 @@ func TestAnUnsampledForgeryInTheCache(t *testing.T) {
 		t.Errorf("Bazel without a proxy has ordered 100%%, and gets the forgery of %s", forged[2].from())
 	}
 	f.Kill("coordinator-3")
-	if code, _, stderr := farmtest.Call(t.Context(), "confirm", "--farm", f.Dir); code != client.ExitUsage || !strings.Contains(stderr, "coordinator-3 does not say which results it gave") {
+	if code, _, stderr := farmtest.Call(t.Context(), "confirm", "--farm", f.Dir); code != client.ExitUsage || !strings.Contains(stderr, "coordinator-3 did not report the results that it served") {
 		t.Errorf("without a coordinator gavel confirm ends with %d: %s", code, stderr)
 	}
 	if code, text, stderr := farmtest.Call(t.Context(), "recall", "--worker", "worker-1", "--farm", f.Dir); code != client.ExitUsage || !strings.Contains(stderr, "coordinator-3") || !strings.Contains(text, "directly") {

@@ -85,7 +85,7 @@ func (c *chains) online(args ...string) []string { return append(args, "--farm",
 // unsigned wants the farm to refuse the statement of a step, which a file or a build names.
 func (c *chains) unsigned(step, why string) {
 	c.Helper()
-	c.says(client.ExitFailed, c.online("prove", step, "--statement", "--key", c.key), "signs no statement", why)
+	c.says(client.ExitFailed, c.online("prove", step, "--statement", "--key", c.key), "refused to sign a statement", why)
 }
 
 // evidence downloads the attestations of a build, with the farm's newest status list.
@@ -136,7 +136,7 @@ func (c *chains) honest(input string, row, neighbour answered) {
 	c.says(client.ExitFailed, c.online("verify", file, "--strict"), "gavel confirm")
 	c.says(client.ExitFailed, c.online("verify", file, "--key", c.f.Colleagues("strangers", "stranger")[0]), "another account built the file")
 	c.says(client.ExitDone, []string{"verify", "--strict", report.Summary, file}, "graph.proof has 2 steps", "that others built all of its inputs again")
-	c.says(client.ExitUsage, c.online("prove", file, "-o", file), "is no proof")
+	c.says(client.ExitUsage, c.online("prove", file, "-o", file), "is not a proof")
 	c.says(client.ExitDone, c.online("prove", file, "-o", proof), "includes the commands and the environment")
 	raw, err := os.ReadFile(proof)
 	if err != nil {

@@ -131,7 +131,7 @@ func TestAnOddRowCostsOnlyItself(t *testing.T) {
 		if code == client.ExitDone {
 			passed++
 		}
-		if odd := filepath.Base(file) != "out"; odd == (code == client.ExitDone) && !strings.Contains(text, "the command of row") {
+		if odd := filepath.Base(file) != "out"; odd == (code == client.ExitDone) && !strings.Contains(text, "the failed command of row") {
 			t.Errorf("gavel verify --strict %s: exit status %d and\n%s%s", file, code, text, stderr)
 		}
 	}

@@ -74,7 +74,7 @@ func (b *tab) fetch(address string) string {
 func (s *scene) logIsSearchedAndLinked(t *testing.T) {
 	b := &tab{t, s.shared}
 	b.open(s.url + "/build/" + s.agreed)
-	b.press("[name=q]", "77")
+	b.press("main [name=q]", "77")
 	b.shows("#text", "4 of 402 lines")
 	b.press("#L77 a", "")
 	b.shows("#L77:target + p", "78")
@@ -102,7 +102,7 @@ func (s *scene) buildsUnderWay(t *testing.T) {
 	b.shows("#stages dl", "of pool default can take it")
 	b.press("#live-"+running[:12], "")
 	b.shows("#lines", "still at work")
-	eval[bool](b, `window.field = document.querySelector("[name=q]"), field.value = "typed", field.focus(), true`)
+	eval[bool](b, `window.field = document.querySelector("main [name=q]"), field.value = "typed", field.focus(), true`)
 	s.farm.Cli(0, "cancel", running)
 	b.shows("#standing", "failed")
 	if !eval[bool](b, `window.field === document.activeElement && field.value === "typed"`) {
@@ -186,7 +186,7 @@ func (s *scene) accessFollowsKeys(t *testing.T) {
 	}
 	b := s.loggedIn(t, "--no-logs")
 	b.open(page)
-	b.shows("#text", "has withheld its key")
+	b.shows("#text", "has no log key")
 	b.shows("#outputs", "out/binary")
 	b.press("header form button", "")
 	b.shows("header", "Log in")

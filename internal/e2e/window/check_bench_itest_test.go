@@ -51,7 +51,7 @@ func BenchmarkReplay(b *testing.B) {
 
 		used := tab.processorSeconds()
 		tab.open(address + "/check#audit")
-		if got := tab.checked("good"); strings.TrimSpace(got) != strings.TrimSpace(string(want)) {
+		if got := tab.checked("genuine"); strings.TrimSpace(got) != strings.TrimSpace(string(want)) {
 			b.Fatalf("the page says\n%s\nbut gavel audit says\n%s", got, want)
 		}
 		page += used()

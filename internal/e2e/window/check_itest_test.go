@@ -50,7 +50,7 @@ func (b *tab) checked(state string, says ...string) string {
 		new MutationObserver(look).observe(result, {attributes: true});
 		look();
 	})`)
-	text := eval[string](b, `result.innerText`)
+	text := eval[string](b, `result.textContent`)
 	if got != state || slices.ContainsFunc(says, func(s string) bool { return !strings.Contains(text, s) }) {
 		b.t.Fatalf("the check ended as %s, want %s and %q:\n%s", got, state, says, text)
 	}
@@ -135,7 +135,7 @@ func (s *scene) proofIsChecked(t *testing.T) {
 	b := s.loggedIn(t)
 	b.open(s.url + "/build/" + s.agreed)
 	b.press(`a[href^="/check#build="]`, "")
-	b.checked("good", "verified: build "+s.agreed, "of the log, under a checkpoint", "the summary agrees with the transcript",
+	b.checked("genuine", "build "+s.agreed, "of the log, under a checkpoint", "the summary agrees with the transcript",
 		"signed a provenance for it", "claimed by the signers:", "that the genesis belongs to the farm you mean")
 	size := eval[int](b, `performance.getEntriesByType("navigation")[0].encodedBodySize`)
 	if t.Logf("the page was sent in %d bytes", size); size == 0 || size >= maxCheckerBytes {
@@ -144,7 +144,7 @@ func (s *scene) proofIsChecked(t *testing.T) {
 	b.controlsHaveNames("a result")
 	b.press("#cluster", strings.Repeat("0", 64))
 	b.press("#check-build button", "")
-	b.checked("bad", "NOT verified", "another farm's")
+	b.checked("rejected", "Not from the farm that you trust")
 	eval[string](b, fmt.Sprintf(`cluster.value = %q`, markupLine))
 	b.press("#check-build button", "")
 	b.checked("unusable", markupLine)
@@ -160,10 +160,10 @@ func (s *scene) changedLogIsNamed(t *testing.T) {
 		return strings.Contains(out, name)
 	}, "the farm did not publish the build's epoch")
 	b.open(s.url + "/check#audit")
-	b.checked("bad", "DEVIATIONS", "vsa/"+name)
+	b.checked("tampered", "DEVIATIONS", "vsa/"+name)
 	undo()
 	b.press("#check-audit button", "")
-	b.checked("good", "nothing deviates")
+	b.checked("genuine", "The log is correct")
 	b.shows("#count", " leaves, ")
 
 	// This log stands still, so the page must say exactly what the command says.
@@ -172,7 +172,7 @@ func (s *scene) changedLogIsNamed(t *testing.T) {
 	changeByte(t, filepath.Join(dir, "tile", "entries", "*", "*"))
 	eval[string](b, fmt.Sprintf(`document.querySelector("#farm").value = %q`, address))
 	b.press("#check-audit button", "")
-	saysAs(t, b.checked("bad", "transcript/"+name, "tile/", "(beacon) signature"), "audit", "--fresh", "--url", address)
+	saysAs(t, b.checked("tampered", "transcript/"+name, "tile/", "(beacon) signature"), "audit", "--fresh", "--url", address)
 }
 
 func (s *scene) savedPageChecks(t *testing.T) {
@@ -201,26 +201,24 @@ func (s *scene) savedPageChecks(t *testing.T) {
 		t.Fatal("the tab is not offline")
 	}
 	b.do(chromedp.SetUploadFiles(chromedp.CSS("#choose"), append(parts, file)))
-	b.shows("#held", "binary")
-	b.press("#check-files button", "")
-	saysAs(t, "verified: "+file+"\n"+b.checked("good", "verified: binary"), "verify", filepath.Join(filepath.Dir(parts[0]), "summary.sigstore.json"), file)
+	saysAs(t, "verified: "+file+"\n"+b.checked("genuine", "binary", "sh build.sh"), "verify", filepath.Join(filepath.Dir(parts[0]), "summary.sigstore.json"), file)
 	b.drop(other)
-	b.checked("bad", "NOT verified: "+markupName, "no subject has")
+	b.checked("tampered", markupName, "no subject has")
 	b.staysText()
 	worker := parts[slices.IndexFunc(parts, func(p string) bool {
 		return strings.HasPrefix(filepath.Base(p), "worker-") && strings.HasSuffix(p, ".pub")
 	})]
 	b.press("#forget", "")
 	b.do(chromedp.SetUploadFiles(chromedp.CSS("#choose"), []string{worker, strings.TrimSuffix(worker, ".pub") + ".sigstore.json"}))
-	b.shows("#held", ".pub")
+	b.checked("unconfirmed", "without a file")
 	b.drop(file)
-	b.checked("genuine", "genuine, but only its signer's word: binary")
+	b.checked("unconfirmed", "only its signer's word", "binary")
 
 	// With a network, and without a login, it checks what the log shows of a build.
 	b.setOffline(false)
 	b.press("#farm", s.url)
 	b.press("#build-id", s.agreed)
-	if report := b.checked("good", "their statements are not at hand"); strings.Contains(report, "signed a provenance for it") {
+	if report := b.checked("genuine", "their statements are not at hand"); strings.Contains(report, "signed a provenance for it") {
 		t.Errorf("a stranger got the workers' statements:\n%s", report)
 	}
 }
@@ -233,7 +231,16 @@ func (s *scene) proofIsDropped(t *testing.T) {
 		return filepath.Join(dir, name)
 	}
 	compiled := f.Alone(audittest.Script{Validators: 2, Priced: true}, prooftest.Task{In: prooftest.Files{markupName: "source"}, Out: prooftest.Files{"bazel-out/a.o": "A"}})
-	f.Shift(audittest.Script{Validators: 1}, false, prooftest.Task{In: prooftest.Files{"bazel-out/a.o": "A"}, Out: prooftest.Files{"bazel-out/app": "app"}})
+	// Nine steps side by side and a chain of nine do not fit into the picture.
+	var tasks []prooftest.Task
+	objects := prooftest.Files{"bazel-out/a.o": "A", "bazel-out/chain": "link 9"}
+	for i := range 9 {
+		object, content := fmt.Sprintf("bazel-out/%d.o", i), fmt.Sprint("object ", i)
+		objects[object] = content
+		tasks = append(tasks, prooftest.Task{In: prooftest.Files{"a.c": "a"}, Out: prooftest.Files{object: content}},
+			prooftest.Task{In: prooftest.Files{"chain": fmt.Sprint("link ", i)}, Out: prooftest.Files{"bazel-out/chain": fmt.Sprint("link ", i+1)}})
+	}
+	f.Shift(audittest.Script{Validators: 1}, false, append(tasks, prooftest.Task{In: objects, Out: prooftest.Files{"bazel-out/app": "app"}})...)
 	p := check.Narrow(f.All(), sha256.Sum256([]byte("app")))
 	raw, err := lineage.Encode(p)
 	proof, file := write("app.proof", raw, err), write("app", []byte("app"), nil)
@@ -243,20 +250,65 @@ func (s *scene) proofIsDropped(t *testing.T) {
 	b.setOffline(true)
 	b.open("file://" + write(checking.FileName, page, err))
 	b.drop(proof)
-	b.checked("unusable", "the file that the proof is about")
+	b.checked("unusable", "the proof file is missing")
 	b.drop(file)
 	r := check.Proof(p, p.File, check.Options{})
 	_, want, _ := strings.Cut(r.Brief("app")+r.String(), "\n")
-	if got := b.checked("good", "verified: app", "steps: 2,", markupName); got != want {
+	if got := b.checked("genuine", "in 20 steps", markupName); got != want {
 		t.Errorf("the page says\n%s\nbut the commands say\n%s", got, want)
 	}
+	b.do(chromedp.EmulateViewport(390, 844))
+	b.shows("#picture .folded", "6 more steps")
+	b.shows("#picture .folded ~ .folded", "10 more steps")
+	b.press("#picture .folded ~ .folded", "")
+	b.shows("#chosen", "make bazel-out/8.o")
+	b.press("#picture .sources", "")
+	b.shows("#chosen", markupName)
+	b.until(`document.documentElement.scrollWidth <= 390 &&
+		[...picture.querySelectorAll(".box")].every(box => box.getBBox().width <= box.firstChild.getBBox().width)`)
 	b.staysText()
 	_, err = f.World.Challenge(compiled, audittest.FindsOther)
 	b.drop(write("status.json", f.All().Status, err))
-	b.checked("bad", "NOT verified: app", "bazel-out/a.o", "was withdrawn")
+	b.checked("rejected", "Withdrawn by the farm", "bazel-out/a.o", "was withdrawn")
 	raw[len(raw)/2] ^= 1
 	b.drop(write("changed.proof", raw, nil))
-	b.checked("bad", "NOT verified: app", "its checksum is wrong")
+	b.checked("tampered", "Tampered with", "its checksum is wrong")
+}
+
+// droppedFileIsLookedUp drops files without a proof on the farm's page.
+func (s *scene) droppedFileIsLookedUp(t *testing.T) {
+	s.farm.Submit(`mkdir out; printf half > out/half; exit 3`).Report(farmtest.AnyExit)
+	dropped := func(b *tab, content string) {
+		path := filepath.Join(t.TempDir(), markupName)
+		succeed(t, os.WriteFile(path, []byte(content), 0o644))
+		b.drop(path)
+	}
+	b := &tab{t, s.shared}
+	b.open(s.url + "/check")
+	b.shows("#tabs", "Builds")
+	dropped(b, "a\x00b")
+	b.checked("genuine", "2 source files", "sh build.sh", "reproduced by", "src/"+markupName)
+	b.controlsHaveNames("a picture")
+	b.staysText()
+	dropped(b, "half")
+	b.checked("failed", "Genuine record of a failed build", "sh build.sh")
+	dropped(b, "changed")
+	b.checked("unknown", "Unknown file")
+
+	// Other readers get only what the log shows.
+	key := filepath.Join(t.TempDir(), "stranger")
+	if code, _, said := farmtest.Call(t.Context(), "keys", "new", key); code != 0 {
+		t.Fatal(said)
+	}
+	s.farm.Cli(0, "account", "open", "stranger", "--key", key)
+	for _, other := range []*tab{newTab(t, s.browser), s.loggedIn(t, "--key", key)} {
+		other.open(s.url + "/check")
+		dropped(other, "a\x00b")
+		other.checked("unconfirmed", "Only the last step was checked")
+		if text := eval[string](other, "result.textContent"); strings.Contains(text, "build.sh") {
+			t.Errorf("a stranger sees the command:\n%s", text)
+		}
+	}
 }
 
 func (b *tab) setOffline(offline bool) {

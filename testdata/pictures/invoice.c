@@ -1,0 +1,3 @@
+#include "config.h"
+
+const char *currency(void) { return CURRENCY; }
