@@ -75,7 +75,8 @@ INLINED = github.com/consensys $(addprefix crypto/internal/fips140,/edwards25519
 checker: ## verify/ as WebAssembly, which verify/page embeds
 	GOOS=js GOARCH=wasm GOWASM= $(GO) build -buildvcs=false '-gcflags=all=-dwarf=false -l' $(INLINED:%=-gcflags=%/...=-dwarf=false) -ldflags "-s -w" -o bin/checker.wasm ./verify/cmd/checker
 	@mkdir -p $(CHECKER) && cat "$$($(GO) env GOROOT)/lib/wasm/wasm_exec.js" >$(CHECKER)/wasm_exec.js
-	@gzip -dc $(CHECKER)/checker.wasm.gz 2>/dev/null | cmp -s - bin/checker.wasm || gzip -9n <bin/checker.wasm >$(CHECKER)/checker.wasm.gz
+	GOOS= GOARCH= $(GO) run ./internal/wasmjoin <bin/checker.wasm >bin/joined.wasm
+	@gzip -dc $(CHECKER)/checker.wasm.gz 2>/dev/null | cmp -s - bin/joined.wasm || gzip -9n <bin/joined.wasm >$(CHECKER)/checker.wasm.gz
 
 # Systems that get the client's commands. make cross and make dist both build them here, so that each is compiled once.
 CLIENTS ?= darwin-arm64 darwin-amd64 windows-amd64
@@ -92,7 +93,7 @@ cross: clients ## compile and vet gavel for macOS and Windows; nothing is run
 	done
 
 # As root there may be no Go: what make build left is taken, unless a source is newer.
-bin/gavel: go.mod $(wildcard verify/page/parts/*.*) $(shell find */ -name '*.go' ! -name '*_test.go')
+bin/gavel: go.mod $(wildcard verify/page/parts/*.* internal/style/*) $(shell find */ -name '*.go' ! -name '*_test.go')
 	$(MAKE) build
 
 install: bin/gavel ## the program, its manual pages, completions, documents and systemd units, in PREFIX
@@ -245,7 +246,7 @@ footprint: build ## bytes and inodes that 20,000 actions in shifts and 1,000 sin
 profile-reapi: build ## where the processor time of a busy private farm goes, by cause (needs root and perf)
 	@sh .ci/profile-reapi
 
-pictures: build ## the pictures of docs/guides/WINDOW.md (needs chromium, pdftocairo, bazel and curl)
+pictures: build ## the screenshots in docs/pictures (needs chromium, bazel and curl)
 	@sh .ci/pictures
 
 # Long inputs are minimised for a minute each by default, and nothing else is tried meanwhile.

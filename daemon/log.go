@@ -57,7 +57,7 @@ func (l Log) Open(reopen <-chan struct{}) (io.Closer, *slog.Logger, error) {
 		f.file = os.Stderr
 	} else {
 		if err := os.MkdirAll(filepath.Dir(l.Path), 0o755); err != nil {
-			return nil, nil, fmt.Errorf("making the log's directory: %w", err)
+			return nil, nil, fmt.Errorf("creating the log directory: %w", err)
 		}
 		if err := f.open(); err != nil {
 			return nil, nil, err

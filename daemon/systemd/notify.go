@@ -48,7 +48,7 @@ func (m *Manager) tell(lines ...string) error {
 		_ = c.Close() // a datagram is sent at once
 	}
 	if err != nil {
-		return fmt.Errorf("telling the service manager: %w", err)
+		return fmt.Errorf("notifying the service manager: %w", err)
 	}
 	return nil
 }
