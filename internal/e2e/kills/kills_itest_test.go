@@ -261,7 +261,8 @@ func (c *killCell) reached(name string) bool {
 		}
 		return any(filepath.Join(dir, "images/.*/*"))
 	case fetchingInputs:
-		return any(filepath.Join(dir, "cache/building/*"))
+		// Large blobs are downloaded first, and then the tree is written.
+		return any(filepath.Join(dir, "cache/blobs/incoming/process-*/[0-9]*")) || any(filepath.Join(dir, "cache/building/*"))
 	case buildingSandbox:
 		return c.said(name, "command begins")
 	case commandRuns, validatorsRuns:

@@ -16,7 +16,7 @@ const (
 	commandRuns      = "the command runs"
 	collecting       = "collecting outputs"
 	othersBuild      = "committed, others build"
-	uploadingOutputs = "uploadingOutputs outputs"
+	uploadingOutputs = "uploading outputs"
 	validatorsRuns   = "a validator's command runs"
 )
 
