@@ -10,6 +10,7 @@ import (
 	"gavel/coordinator/consensus"
 	"gavel/coordinator/internal/vitals"
 	"gavel/raftfsm"
+	"gavel/raftfsm/build"
 )
 
 // machine makes raftfsm.FSM usable by hashicorp/raft.
@@ -81,3 +82,14 @@ func (p persisted) Persist(sink raft.SnapshotSink) error {
 
 // Release does nothing; the garbage collector frees the bytes.
 func (p persisted) Release() {}
+
+// expiresBefore reports whether an assignment of b expires before the farm time at, unless its worker renews it.
+func expiresBefore(b *build.Build, at int64) bool {
+	for i := range b.Attempts {
+		a := &b.Attempts[i]
+		if held := a.Active() && !a.Deferred || b.State.Delivering() && i == int(b.Uploader); held && a.LeaseUntil < at {
+			return true
+		}
+	}
+	return false
+}

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"gavel/raftfsm"
+	"gavel/raftfsm/build"
 )
 
 func TestOtherDraftEndsWithOneSentence(t *testing.T) {
@@ -19,5 +20,24 @@ func TestOtherDraftEndsWithOneSentence(t *testing.T) {
 	c.Env = append(os.Environ(), child+"=1")
 	if out, err := c.CombinedOutput(); c.ProcessState.ExitCode() != 1 || string(out) != "gavel: the farm has another draft\n" {
 		t.Errorf("%v: %s", err, out)
+	}
+}
+
+func TestWhichAssignmentsExpire(t *testing.T) {
+	for name, c := range map[string]struct {
+		state   build.State
+		attempt build.Attempt
+		want    bool
+	}{
+		"started":      {build.Running, build.Attempt{State: build.AttemptStarted, LeaseUntil: 99}, true},
+		"not started":  {build.Drawn, build.Attempt{State: build.AttemptAssigned, LeaseUntil: 99}, true},
+		"renewed":      {build.Running, build.Attempt{State: build.AttemptStarted, LeaseUntil: 100}, false},
+		"in idle time": {build.Drawn, build.Attempt{State: build.AttemptAssigned, LeaseUntil: 99, Deferred: true}, false},
+		"committed":    {build.Validating, build.Attempt{State: build.AttemptCommitted, LeaseUntil: 99}, false},
+		"uploading":    {build.Agreed, build.Attempt{State: build.AttemptCommitted, LeaseUntil: 99}, true},
+	} {
+		if got := expiresBefore(&build.Build{State: c.state, Attempts: []build.Attempt{c.attempt}}, 100); got != c.want {
+			t.Errorf("%s: got %v, want %v", name, got, c.want)
+		}
 	}
 }

@@ -267,6 +267,12 @@ func (n *node) openConsensus(g *raftfsm.Genesis, links *peers) (*consensus.Node,
 			v := n.vitals.Load()
 			return n.stores.Outage() != nil || v != nil && v.Deaf()
 		},
+		Unrenewed: func() (found bool) {
+			n.fsm.Read(func(s *raftfsm.State) {
+				found = slices.ContainsFunc(s.Live(), func(b *build.Build) bool { return expiresBefore(b, s.Now()+g.Params.LeaseMillis) })
+			})
+			return found
+		},
 		Discard:  n.odd,
 		Synced:   n.metrics.synced,
 		OpenDisk: n.in.OpenDisk,

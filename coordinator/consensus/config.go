@@ -82,6 +82,9 @@ type Config struct {
 	Due func() time.Duration
 	// Paused, if set, reports whether farm time must stand still. Ticks then add no time.
 	Paused func() bool
+	// Unrenewed, if set, reports whether a worker has an assignment that it has not renewed at the present
+	// farm time. After all coordinators were down, farm time stands still while that is so, for up to 15 s.
+	Unrenewed func() bool
 	// Tick is the interval between ticks, the Raft entries that advance farm time. It limits how late a
 	// deadline is noticed, and how far farm time can lag when a command is applied.
 	Tick time.Duration

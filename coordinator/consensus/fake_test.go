@@ -203,11 +203,12 @@ var (
 
 // cluster is n nodes on loopback addresses.
 type cluster struct {
-	t     *testing.T
-	dir   string
-	peers []Peer
-	wires *fakeWires
-	fsms  map[string]*fakeFSM
+	unrenewed func() bool
+	t         *testing.T
+	dir       string
+	peers     []Peer
+	wires     *fakeWires
+	fsms      map[string]*fakeFSM
 }
 
 func newCluster(t *testing.T, n int) *cluster {
@@ -231,7 +232,7 @@ func (c *cluster) config(name string) Config {
 	}
 	return Config{
 		Dir: filepath.Join(c.dir, name), Name: name, Peers: c.peers, FSM: c.fsms[name], Pending: c.fsms[name].isPending,
-		Forwarder: c.wires, Tick: 20 * time.Millisecond, Timing: timing,
+		Forwarder: c.wires, Tick: 20 * time.Millisecond, Timing: timing, Unrenewed: c.unrenewed,
 	}
 }
 

@@ -43,6 +43,9 @@ const (
 	// once after the leader's process was paused.
 	maxTickMillis = 1000
 
+	// restartPatience is how long farm time waits for workers after all coordinators were down.
+	restartPatience = 15 * time.Second
+
 	// lazyTicks is the number of tick intervals after which a tick is sent even if no deadline is due and no
 	// command has arrived. Clients that read the state then still see farm time advance.
 	lazyTicks = 5

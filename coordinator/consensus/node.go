@@ -39,6 +39,7 @@ type Node struct {
 	loops     sync.WaitGroup
 	ticks     atomic.Uint64 // ticks proposed by this process
 	ticker    *ticker
+	restart   restart
 	currentIn atomic.Uint64 // the last term in which LeadsCurrent confirmed that this node is up to date
 
 	observer     *raft.Observer
@@ -164,13 +165,22 @@ func found(c *Config, st *store, trans transport) (*founding, error) {
 
 // start begins the loops.
 func (n *Node) start(trans transport) {
+	follow := func(_ raft.ServerAddress, leader raft.ServerID) {
+		if leader != "" && n.raft.State() != raft.Leader {
+			n.restart.followed.Store(true)
+		}
+	}
 	n.observer = raft.NewObserver(n.observations, false, func(o *raft.Observation) bool {
-		_, ok := o.Data.(raft.LeaderObservation)
+		seen, ok := o.Data.(raft.LeaderObservation)
+		follow(seen.LeaderAddr, seen.LeaderID)
 		return ok
 	})
 	n.raft.RegisterObserver(n.observer)
+	follow(n.raft.LeaderWithID()) // Raft has been running without the observer
+	n.restart.unrenewed = n.config.Unrenewed
 	n.ticker = &ticker{
-		interval: n.config.Tick, pending: n.config.Pending, due: n.config.Due, paused: n.config.Paused, changed: n.config.FSM.Changed,
+		interval: n.config.Tick, pending: n.config.Pending, due: n.config.Due, changed: n.config.FSM.Changed,
+		paused:  func() bool { return n.restart.waits() || n.config.Paused != nil && n.config.Paused() },
 		leading: n.raft.LeaderCh(), propose: n.tick,
 	}
 	n.loops.Go(n.batchLoop)

@@ -244,6 +244,7 @@ func (n *Node) lead(commands []build.Command) ([]build.Outcome, uint64, error) {
 	future := n.apply(commands)
 	switch err := n.await(future); {
 	case err == nil:
+		n.restart.replayed.Store(true)
 	case errors.Is(err, raft.ErrNotLeader), errors.Is(err, raft.ErrLeadershipTransferInProgress):
 		return nil, 0, fmt.Errorf("%w: %w", ErrNoLeader, err)
 	case errors.Is(err, raft.ErrEnqueueTimeout):

@@ -1,0 +1,38 @@
+package consensus
+
+import (
+	"sync"
+	"sync/atomic"
+	"time"
+)
+
+// restart stops farm time after all coordinators were down. The workers may have been down too, and start
+// later than the coordinators. They would then be fined for assignments that expire in between.
+type restart struct {
+	unrenewed func() bool // Config.Unrenewed
+
+	followed atomic.Bool // this process has known another leader
+	replayed atomic.Bool // an entry that this node proposed is applied, and so are all before it
+
+	mu    sync.Mutex
+	began time.Time // guarded by mu
+	over  bool      // guarded by mu
+}
+
+// waits reports whether farm time must stand still. Only a leader calls it. Once it has returned false,
+// it always does.
+func (r *restart) waits() bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	switch {
+	case r.over:
+	case r.unrenewed == nil || r.followed.Load():
+		r.over = true
+	case r.replayed.Load():
+		if r.began.IsZero() {
+			r.began = time.Now()
+		}
+		r.over = time.Since(r.began) >= restartPatience || !r.unrenewed()
+	}
+	return !r.over
+}
