@@ -18,6 +18,9 @@ type LogPart struct {
 	Text  []byte
 	First bool // the first part from this builder
 	Anew  bool // the earlier parts came from another builder, which gave up
+	// Assignment and Offset identify the part: the builder's assignment, and the part's number in its log.
+	Assignment [32]byte
+	Offset     uint64
 }
 
 // OpenLog decrypts a build's log with the first of the user's keys that fits.
@@ -38,7 +41,10 @@ func (f *Farm) OpenLog(ctx context.Context, id [32]byte, followIt bool) iter.Seq
 				yield(LogPart{}, fmt.Errorf("reading the log: a chunk's assignment id has %d bytes, want 32", len(chunk.Lease)))
 				return
 			}
-			part := LogPart{First: chunk.Offset == 0, Anew: assignment != nil && !bytes.Equal(assignment, chunk.Lease)}
+			part := LogPart{
+				First: chunk.Offset == 0, Anew: assignment != nil && !bytes.Equal(assignment, chunk.Lease),
+				Assignment: [32]byte(chunk.Lease), Offset: chunk.Offset,
+			}
 			if assignment == nil { // the first chunk
 				for i := range keys {
 					if keys[i], err = logkey.Of(keys[i], chunk.Order); err != nil {
@@ -50,7 +56,7 @@ func (f *Farm) OpenLog(ctx context.Context, id [32]byte, followIt bool) iter.Seq
 			assignment = chunk.Lease
 			var opened error
 			for i, k := range keys {
-				if part.Text, opened = seal.OpenLog(k, id, [32]byte(chunk.Lease), chunk.Offset, chunk.Data); opened == nil {
+				if part.Text, opened = seal.OpenLog(k, id, part.Assignment, part.Offset, chunk.Data); opened == nil {
 					keys = keys[i : i+1] // the other keys do not fit this log
 					break
 				}

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"io"
+	"iter"
 	"strings"
 
 	"gavel/api/client"
@@ -18,8 +19,9 @@ type Log struct {
 	write      func(string) error // gets what the filter returns
 	unfinished func(line string)  // gets the line that has no end yet; it may be nil
 
-	parts            int  // how many were read
-	announced, whole bool // the worker will mark the end of the log; the mark has come
+	next             map[[32]byte]uint64 // for each assignment, the offset of the first part that was not read
+	builder          [32]byte            // the assignment of the last part
+	announced, whole bool                // the worker will mark the end of the log; the mark has come
 	held             []byte
 	shown            bool
 }
@@ -83,12 +85,12 @@ func expandTabs(line string) string {
 // all but so many of the lines that are there already.
 func (l *Log) Print(ctx context.Context, f *client.Farm, id [32]byte, follow bool, tail int) (err error) {
 	if tail >= 0 {
-		if err = l.read(ctx, f, id, false, l.hold); err == nil {
+		if err = l.read(f.OpenLog(ctx, id, false), l.hold); err == nil {
 			err = l.show(client.LogPart{Text: lastLines(l.held, tail)}, follow)
 		}
 	}
 	if err == nil && (tail < 0 || follow) {
-		err = l.read(ctx, f, id, follow, func(part client.LogPart) error { return l.show(part, follow) })
+		err = l.read(f.OpenLog(ctx, id, follow), func(part client.LogPart) error { return l.show(part, follow) })
 	}
 	if ended := l.endLine(); err == nil {
 		err = ended
@@ -105,16 +107,20 @@ func (l *Log) remark(text string) { l.term.Say("%s-- %s --", filtered(l.prefix),
 func (l *Log) Shown() bool { return l.shown }
 
 // read gives use the parts that no earlier call has read.
-func (l *Log) read(ctx context.Context, f *client.Farm, id [32]byte, follow bool, use func(client.LogPart) error) error {
-	n := 0
-	for part, err := range f.OpenLog(ctx, id, follow) {
+func (l *Log) read(parts iter.Seq2[client.LogPart, error], use func(client.LogPart) error) error {
+	if l.next == nil {
+		l.next = make(map[[32]byte]uint64)
+	}
+	for part, err := range parts {
 		if err != nil {
 			return err
 		}
-		if n++; n <= l.parts {
+		if part.Offset < l.next[part.Assignment] {
 			continue
 		}
-		if l.parts = n; part.First {
+		part.Anew = len(l.next) > 0 && part.Assignment != l.builder
+		l.builder, l.next[part.Assignment] = part.Assignment, part.Offset+1
+		if part.First {
 			l.announced = len(part.Text) == 0
 		}
 		l.whole = len(part.Text) == 0 && !part.First

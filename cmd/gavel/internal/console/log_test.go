@@ -1,6 +1,8 @@
 package console
 
 import (
+	"errors"
+	"iter"
 	"strings"
 	"testing"
 
@@ -35,5 +37,40 @@ func TestStreamWritesWholeLines(t *testing.T) {
 	out.Reset()
 	if err := l.show(client.LogPart{Text: []byte("again\n"), Anew: true}, true); err != nil || !strings.HasPrefix(out.String(), "job | thr\njob | -- another worker") || !strings.HasSuffix(out.String(), "\njob | again\n") {
 		t.Errorf("after another worker took over: %v, %q", err, &out)
+	}
+}
+
+// gavel logs --tail --follow reads a log twice. Each reading gives the parts of all builders, in their order.
+func TestASecondReadingGivesWhatIsNew(t *testing.T) {
+	logOf := func(builders ...string) iter.Seq2[client.LogPart, error] {
+		return func(yield func(client.LogPart, error) bool) {
+			for builder, letters := range builders {
+				for i, letter := range letters {
+					if !yield(client.LogPart{Text: []byte{byte(letter), '\n'}, First: i == 0, Assignment: [32]byte{byte(builder)}, Offset: uint64(i)}, nil) {
+						return
+					}
+				}
+			}
+		}
+	}
+	const anew = "-- another worker took over the build and started it again --\n"
+	for _, c := range []struct {
+		before, after []string
+		want          string
+	}{
+		{[]string{"ab"}, []string{"abc"}, "c\n"},
+		{[]string{"ab"}, []string{"ab", "x"}, anew + "x\n"},
+		{[]string{"ab", "x"}, []string{"ab", "xy"}, "y\n"},
+		{[]string{"ab", "x"}, []string{"", "xy"}, "y\n"}, // another coordinator answers, and lacks the first log
+	} {
+		var out strings.Builder
+		l := NewLog(&cli.Terminal{Out: &out, Err: &out})
+		err := errors.Join(
+			l.read(logOf(c.before...), l.hold),
+			l.read(logOf(c.after...), func(part client.LogPart) error { return l.show(part, true) }),
+		)
+		if err != nil || out.String() != c.want {
+			t.Errorf("%q after %q: %v, %q, want %q", c.after, c.before, err, &out, c.want)
+		}
 	}
 }
