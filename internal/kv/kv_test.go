@@ -188,6 +188,32 @@ func TestReclaimGivesRoomBack(t *testing.T) {
 	}
 }
 
+func TestReclaimWaitsForAnEarlierRead(t *testing.T) {
+	const rows, size = 40, 50 << 10
+	for _, c := range []struct {
+		read  time.Duration
+		freed bool
+	}{{deletionPatience / 2, true}, {2 * deletionPatience, false}} {
+		synctest.Test(t, func(t *testing.T) {
+			db := open(t, t.TempDir(), vfs.NewMem())
+			fillWith(t, db, rows, size)
+			must(t, db.Reclaim(t.Context()))
+			read := make(chan error)
+			go func() { read <- db.GetAll(Blobs, [][]byte{[]byte(name(0))}, func(int, []byte) { time.Sleep(c.read) }) }()
+			synctest.Wait()
+			var b Batch
+			for i := range rows {
+				b.Delete(Blobs, []byte(name(i)))
+			}
+			must(t, errors.Join(db.Note(&b), db.Reclaim(t.Context())))
+			if got := db.Size(); (got <= startBytes) != c.freed {
+				t.Errorf("beside a read of %v, no rows take %d bytes", c.read, got)
+			}
+			must(t, <-read)
+		})
+	}
+}
+
 // The simulator runs several farms in one process, each with a clock of its own.
 func TestEnginesWorkWithSimulatedClocks(t *testing.T) {
 	for range 2 {

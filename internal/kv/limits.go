@@ -35,6 +35,9 @@ const (
 	reclaimSteps = 32
 	reclaimLeast = 4 << 20
 	reclaimMost  = 256 << 20
+	// Reclaim checks every deletionPoll whether the replaced tables are deleted, and returns after deletionPatience.
+	deletionPoll     = 5 * time.Millisecond
+	deletionPatience = 10 * time.Second
 	// Keys are hashes, so a compaction of level 0 rewrites all of it and of the next level. That level has baseBytes,
 	// and both together seldom have more than topBytes.
 	baseBytes = 32 << 20

@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/cockroachdb/pebble/v2"
 	"github.com/cockroachdb/pebble/v2/vfs"
@@ -85,13 +86,30 @@ func (db *DB) Reclaim(ctx context.Context) error {
 		err = db.change(func(e *engine) error { return e.Compact(ctx, from, ends[i], false) })
 	}
 	if err == nil {
-		// Despite its name this only waits until the files that Pebble has given up are deleted.
-		err = db.change(func(e *engine) error { e.TestOnlyWaitForCleaning(); return nil })
+		err = db.awaitDeletion(ctx)
 	}
 	if err != nil {
 		return fmt.Errorf("freeing space in the store %s: %w", db.dir, err)
 	}
 	return nil
+}
+
+// awaitDeletion waits until Pebble has deleted the tables that it has replaced, at most for deletionPatience.
+// Pebble keeps them until all earlier reads have ended, including its own for statistics.
+func (db *DB) awaitDeletion(ctx context.Context) error {
+	for began := time.Now(); ctx.Err() == nil; time.Sleep(deletionPoll) {
+		var kept int64
+		err := db.change(func(e *engine) error {
+			e.TestOnlyWaitForCleaning() // despite its name, this only waits for the deletions that are queued
+			tables := e.Metrics().Table
+			kept = tables.ZombieCount + tables.ObsoleteCount
+			return nil
+		})
+		if err != nil || kept == 0 || time.Since(began) >= deletionPatience {
+			return err
+		}
+	}
+	return ctx.Err()
 }
 
 // change runs something that writes to the disk.
