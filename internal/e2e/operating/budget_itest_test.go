@@ -87,7 +87,8 @@ func TestAFullDiskFreesItself(t *testing.T) {
 	first := build(1, 24)
 	build(2, 24)
 	evictable()
-	fill(t, filepath.Join(disk, "other"))
+	// Coordinators evict before the disk is full, so a slow writer would get all the room that they can free.
+	f.Frozen(func() { fill(t, filepath.Join(disk, "other")) })
 	build(3, 1)
 
 	// Each coordinator evicts for the whole disk, so nothing may be left for the second time.

@@ -117,6 +117,22 @@ func (f *Farm) Kill(name string) {
 	}
 }
 
+// Frozen calls do while all nodes are suspended, so that they see its changes as one.
+func (f *Farm) Frozen(do func()) {
+	f.T.Helper()
+	nodes := f.File().Nodes
+	signal := func(s syscall.Signal) {
+		for _, n := range nodes {
+			if err := syscall.Kill(n.PID, s); err != nil {
+				f.T.Errorf("sending signal %d to %s: %v", s, n.Name, err)
+			}
+		}
+	}
+	signal(syscall.SIGSTOP)
+	defer signal(syscall.SIGCONT)
+	do()
+}
+
 // Leader waits until a coordinator leads, and returns its name.
 func (f *Farm) Leader() string {
 	f.T.Helper()
