@@ -24,7 +24,7 @@ import (
 // while builds need them, and computes them from the deals in the state after a restart.
 type keeper struct {
 	d  *Duties
-	mu sync.Mutex // guards held; also held while a share is written, so that only one is written at a time
+	mu sync.Mutex // guards held; also held while a file of a share or polynomial changes
 
 	held map[beacon.GroupKey]*heldShare
 }
@@ -152,7 +152,7 @@ func (k *keeper) step(ctx context.Context, duty keyDuty) {
 	case stepRecall:
 		err = k.recall(duty.of)
 	case stepShare:
-		err = k.settle(duty.of, duty.next)
+		err = k.settle(ctx, duty.of, duty.next)
 	}
 	if err != nil && ctx.Err() == nil {
 		k.d.log.Error("key generation", "error", err)
@@ -179,25 +179,21 @@ func (k *keeper) deal(ctx context.Context, of *Generation, next bool) error {
 	if err := k.d.checkSealKey(of.Members); err != nil {
 		return err
 	}
-	var receivers []hpke.PublicKey
-	for i := range of.Members {
-		m := &of.Members[i]
-		key, err := hpke.DHKEM(ecdh.X25519()).NewPublicKey(m.SealKey)
-		if err != nil {
-			return fmt.Errorf("reading the sealing key of %s: %w", m.Name, err)
-		}
-		receivers = append(receivers, key)
-	}
-	deal, err := k.storedDeal(k.dealingPath(next), of, receivers)
+	deal, err := k.storedDeal(k.dealingPath(next), of)
 	if err != nil {
 		dealing, err := beacon.NewDealing(rand.Reader, of.Ceremony, k.member(of))
 		if err != nil {
 			return err
 		}
-		if err := writeSecret(k.dealingPath(next), dealing.Bytes()); err != nil {
+		if deal, err = dealTo(of.Members, dealing); err != nil {
 			return err
 		}
-		if deal, err = dealing.Deal(receivers); err != nil {
+		k.mu.Lock()
+		if err = ctx.Err(); err == nil { // otherwise settle may have run, and nothing would delete the file
+			err = writeSecret(k.dealingPath(next), dealing.Bytes())
+		}
+		k.mu.Unlock()
+		if err != nil {
 			return err
 		}
 	}
@@ -205,8 +201,22 @@ func (k *keeper) deal(ctx context.Context, of *Generation, next bool) error {
 	return nil
 }
 
+// dealTo seals the shares of a polynomial to the members.
+func dealTo(members []build.Coordinator, dealing *beacon.Dealing) (*beacon.Deal, error) {
+	var receivers []hpke.PublicKey
+	for i := range members {
+		m := &members[i]
+		key, err := hpke.DHKEM(ecdh.X25519()).NewPublicKey(m.SealKey)
+		if err != nil {
+			return nil, fmt.Errorf("reading the sealing key of %s: %w", m.Name, err)
+		}
+		receivers = append(receivers, key)
+	}
+	return dealing.Deal(receivers)
+}
+
 // storedDeal returns the deal of a polynomial that an earlier run of this node stored.
-func (k *keeper) storedDeal(path string, of *Generation, receivers []hpke.PublicKey) (*beacon.Deal, error) {
+func (k *keeper) storedDeal(path string, of *Generation) (*beacon.Deal, error) {
 	data, err := os.ReadFile(path)
 	if err != nil {
 		return nil, err
@@ -215,7 +225,7 @@ func (k *keeper) storedDeal(path string, of *Generation, receivers []hpke.Public
 	if err != nil {
 		return nil, err
 	}
-	deal, err := dealing.Deal(receivers)
+	deal, err := dealTo(of.Members, dealing)
 	if err != nil {
 		return nil, err
 	}
@@ -271,9 +281,12 @@ func (k *keeper) justify(ctx context.Context, of *Generation, accuser uint32, ne
 // The share is on disk before anyone uses it, and a crash before that only makes the node
 // compute it again. Then the polynomial is deleted. The share of a new key replaces that of
 // the former one.
-func (k *keeper) settle(of *Generation, next bool) error {
+func (k *keeper) settle(ctx context.Context, of *Generation, next bool) error {
 	k.mu.Lock()
 	defer k.mu.Unlock()
+	if err := ctx.Err(); err != nil { // a later step may have moved the files
+		return err
+	}
 	share, err := k.stored(of, next)
 	if err != nil {
 		if !errors.Is(err, os.ErrNotExist) {
@@ -287,11 +300,19 @@ func (k *keeper) settle(of *Generation, next bool) error {
 			return err
 		}
 	}
-	if err := os.Remove(k.dealingPath(next)); err != nil && !errors.Is(err, os.ErrNotExist) {
-		k.d.log.Warn("removing the dealing of a finished key generation", "error", err)
+	k.deleteDealing(next)
+	// The key of a handover can come into use before this node has seen that its generation is done.
+	if _, err := k.storedDeal(k.dealingPath(true), of); err == nil {
+		k.deleteDealing(true)
 	}
 	k.hold(of, share)
 	return nil
+}
+
+func (k *keeper) deleteDealing(next bool) {
+	if err := os.Remove(k.dealingPath(next)); err != nil && !errors.Is(err, os.ErrNotExist) {
+		k.d.log.Warn("removing the dealing of a finished key generation", "error", err)
+	}
 }
 
 // hold lets a share be used; the caller holds mu.

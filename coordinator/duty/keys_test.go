@@ -276,6 +276,34 @@ func TestHandoverOfTheGroupKey(t *testing.T) {
 	})
 }
 
+// A member that is slow or stopped never sees a finished handover before its key is in use.
+func TestPolynomialOfAHandoverGoesWhenItsKeyIsInUse(t *testing.T) {
+	b := newBench(t, 3, 0)
+	synctest.Test(t, func(t *testing.T) {
+		defer b.start()()
+		pass(time.Second)
+		b.handOver()
+		pass(2 * time.Second)
+		m := b.members[1]
+		path := filepath.Join(m.dir, "beacon-dealing-next.pem")
+		for round, stays := range map[uint64]bool{1: false, 2: true} { // round 2 may begin at any moment
+			m.stop()
+			dealing, err := beacon.NewDealing(rand.Reader, beacon.Ceremony{Cluster: b.genesis.Digest(), Round: round, Members: 3}, 2)
+			if err == nil {
+				err = writeSecret(path, dealing.Bytes())
+			}
+			if err != nil {
+				t.Fatal(err)
+			}
+			m.start()
+			settle()
+			if _, err := os.Stat(path); (err == nil) != stays {
+				t.Errorf("the polynomial of round %d: %v; want it to stay: %v", round, err, stays)
+			}
+		}
+	})
+}
+
 // A member that is away when a key is made gets its share when it comes back.
 func TestHandoverWithoutAMember(t *testing.T) {
 	b := newBench(t, 3, 0)
