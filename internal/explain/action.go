@@ -127,7 +127,7 @@ func Decode(from stored.Reader, raw, command []byte) (*Action, error) {
 
 // Difference is how two actions differ.
 type Difference struct {
-	Changes []Change // the command first, then the files by their paths, then what any new commit changes
+	Changes []Change // the command first, then the files by their paths, then the side effects
 	More    bool     // more files differ than are listed
 	Gone    bool     // the store lacks a directory that differs
 }
@@ -154,17 +154,20 @@ func (c *Comparer) Compare(ctx context.Context, before, after *Action) (Differen
 	}
 	d, err := walk{c, before.from, after.from}.compare(ctx, directories{"", before.Inputs, after.Inputs})
 	d.Changes = append(changes, d.Changes...)
-	slices.SortStableFunc(d.Changes, func(a, b Change) int { return ofCommit(a.Kind, a.Name) - ofCommit(b.Kind, b.Name) })
+	slices.SortStableFunc(d.Changes, func(a, b Change) int {
+		return sideEffect(a.Kind, a.Name, a.Before) - sideEffect(b.Kind, b.Name, b.Before)
+	})
 	if len(d.Changes) == 0 && !d.Gone && before.Digest != after.Digest && before.uncacheable == after.uncacheable {
 		d.Changes = []Change{{Kind: Setting, Name: "encoding of the action", How: Changed}}
 	}
 	return d, err
 }
 
-// ofCommit is 1 for a change that comes with any new commit, and else 0. The changed sources say more.
-func ofCommit(kind, name string) int {
+// sideEffect is 1 for a change that any new commit or edit can cause, and else 0. The changed sources say more.
+// The times of an upload say which sources are newer than which build products, so one edit can change many of them.
+func sideEffect(kind, name, before string) int {
 	switch {
-	case kind == File && strings.HasPrefix(name, ".git/"),
+	case kind == File && (strings.HasPrefix(name, ".git/") || before == oldTime),
 		kind == Variable && (name == "SOURCE_DATE_EPOCH" || name == "GAVEL_GIT_DESCRIBE"),
 		kind == Property && name == "source":
 		return 1

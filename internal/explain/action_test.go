@@ -12,9 +12,11 @@ import (
 
 	repb "github.com/bazelbuild/remote-apis/build/bazel/remote/execution/v2"
 	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/types/known/timestamppb"
 	"pgregory.net/rapid"
 
 	"gavel/cas"
+	"gavel/cas/tree"
 )
 
 // memory is a Store that counts its reads.
@@ -50,7 +52,8 @@ func (m *memory) put(message proto.Message) *repb.Digest {
 	return cas.Of(raw).Proto()
 }
 
-// files has the contents of a tree by path. "dir" is a directory, "link:X" a link, and "exec:X" an executable file.
+// files has the contents of a tree by path. "dir" is a directory, "link:X" a link, "exec:X" an executable file,
+// and "newer:X" a file with a later time.
 type files map[string]string
 
 // whole returns the tree with the directories above its entries.
@@ -77,12 +80,17 @@ func (m *memory) putTree(f files, dir string) *repb.Digest {
 	d := new(repb.Directory)
 	for _, name := range f.below(dir) {
 		content, executable := strings.CutPrefix(f[name], "exec:")
+		content, newer := strings.CutPrefix(content, "newer:")
+		var properties *repb.NodeProperties
+		if newer {
+			properties = &repb.NodeProperties{Mtime: &timestamppb.Timestamp{Seconds: tree.EpochSeconds + 1}}
+		}
 		if target, ok := strings.CutPrefix(content, "link:"); ok {
 			d.Symlinks = append(d.Symlinks, &repb.SymlinkNode{Name: path.Base(name), Target: target})
 		} else if content == "dir" {
 			d.Directories = append(d.Directories, &repb.DirectoryNode{Name: path.Base(name), Digest: m.putTree(f, name)})
 		} else {
-			d.Files = append(d.Files, &repb.FileNode{Name: path.Base(name), Digest: cas.Of([]byte(content)).Proto(), IsExecutable: executable})
+			d.Files = append(d.Files, &repb.FileNode{Name: path.Base(name), Digest: cas.Of([]byte(content)).Proto(), IsExecutable: executable, NodeProperties: properties})
 		}
 	}
 	return m.put(d)
@@ -139,6 +147,7 @@ func TestChangesAreNamed(t *testing.T) {
 		"gen/a/x.h was added; old/ was removed":                             {{inputs: files{"old/a": "1", "old/b": "1"}}, {inputs: files{"gen/a/x.h": "1"}}},
 		"the encoding of the action changed":                                {{outputs: "a b"}, {outputs: "b a"}},
 		"argument …a;a;a;a;a;a;a;a;a;a;x changed to …a;a;a;a;a;a;a;a;a;a;y": {{argv: script + "x"}, {argv: script + "y"}},
+		"z.c changed; a.c changed from one modification time to another":    {{inputs: files{"a.c": "newer:1", "z.c": "1"}}, {inputs: files{"a.c": "1", "z.c": "newer:2"}}},
 	} {
 		m := newMemory()
 		d, err := m.compare(new(Comparer), m.putAction(c[0]), m.putAction(c[1]))

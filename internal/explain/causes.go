@@ -39,7 +39,7 @@ func (t *tracer) summarise(e *gavelv1.Explanation, executed []*gavelv1.Invocatio
 		}
 	}
 	slices.SortStableFunc(e.Causes, func(a, b *gavelv1.Cause) int {
-		return cmp.Or(onlyOfCommit(a)-onlyOfCommit(b), cmp.Compare(b.Actions, a.Actions))
+		return cmp.Or(onlySideEffects(a)-onlySideEffects(b), cmp.Compare(b.Actions, a.Actions))
 	})
 	if over := len(e.Causes) - maxListedCauses; over > 0 {
 		e.Causes, e.MoreCauses = e.Causes[:maxListedCauses], uint32(over)
@@ -49,12 +49,12 @@ func (t *tracer) summarise(e *gavelv1.Explanation, executed []*gavelv1.Invocatio
 	}
 }
 
-// onlyOfCommit is 1 for a cause that has only the changes of any new commit, and else 0.
-func onlyOfCommit(c *gavelv1.Cause) int {
+// onlySideEffects is 1 for a cause whose changes are all side effects, and else 0.
+func onlySideEffects(c *gavelv1.Cause) int {
 	if len(c.Changes) == 0 {
 		return 0
 	}
-	return ofCommit(c.Changes[0].Kind, c.Changes[0].Name) // such changes are listed last
+	return sideEffect(c.Changes[0].Kind, c.Changes[0].Name, c.Changes[0].Before) // such changes are listed last
 }
 
 // causeOf describes a set of actions. changes are numbers in t.causes.

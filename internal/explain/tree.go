@@ -27,7 +27,11 @@ type entry struct {
 	offset int64 // of a file's time
 }
 
-const directoryForm = "a directory"
+const (
+	directoryForm = "a directory"
+	// oldTime is Change.Before of a file of which only the modification time differs.
+	oldTime = "one modification time"
+)
 
 // walk compares two trees. It reads a directory only if its digests differ.
 type walk struct {
@@ -114,7 +118,7 @@ func (w walk) compareEntries(ctx context.Context, path string, before, after ent
 	case before.form != after.form:
 		c.Before, c.After = excerpts(before.form, after.form)
 	case before.digest == after.digest:
-		c.Before, c.After = "one modification time", "another"
+		c.Before, c.After = oldTime, "another"
 	}
 	return Difference{Changes: []Change{c}}, nil
 }
