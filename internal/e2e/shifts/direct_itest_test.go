@@ -81,12 +81,12 @@ func (r *remote) direct(t *testing.T, script string) (a told) {
 }
 
 // atOnce runs as many actions at once as there are workers. The i-th writes name-i.
-func (r *remote) atOnce(t *testing.T, name string) []told {
+func (r *remote) atOnce(t *testing.T, round int) []told {
 	t.Helper()
 	answers := make([]told, 4)
 	var all sync.WaitGroup
 	for i := range answers {
-		all.Go(func() { answers[i], _ = r.script(t, fmt.Sprintf("sleep 0.05; printf %s-%d >out", name, i)) })
+		all.Go(func() { answers[i], _ = r.script(t, fmt.Sprintf("sleep 0.05; printf %s >out", outputText(round, i))) })
 	}
 	if all.Wait(); t.Failed() {
 		t.FailNow()
@@ -95,10 +95,10 @@ func (r *remote) atOnce(t *testing.T, name string) []told {
 }
 
 // round returns the answers of atOnce that worker-4 has given directly. These must be wrong, and all others right.
-func (r *remote) round(t *testing.T, name string) (forged []told) {
+func (r *remote) round(t *testing.T, round int) (forged []told) {
 	t.Helper()
-	for i, a := range r.atOnce(t, name) {
-		if text := fmt.Sprint(name, "-", i); (a.out().Hash == cas.Of([]byte(text)).Hash) == (a.worker == "worker-4") {
+	for i, a := range r.atOnce(t, round) {
+		if text := outputText(round, i); (a.out().Hash == cas.Of([]byte(text)).Hash) == (a.worker == "worker-4") {
 			t.Fatalf("%s has the output %s from %q", text, a.out().Hash, a.result.ExecutionMetadata.Worker)
 		}
 		if a.worker == "worker-4" {
@@ -114,7 +114,7 @@ func (r *remote) misled(t *testing.T) (forged []told) {
 	n := 0
 	farmtest.Eventually(t, func() bool {
 		n++
-		forged = r.round(t, fmt.Sprint("r", n))
+		forged = r.round(t, n)
 		return len(forged) > 0
 	}, "worker-4 gives no direct answer")
 	return forged
@@ -243,7 +243,7 @@ func TestForgedAnswersAreOutvoted(t *testing.T) {
 	n := 0
 	farmtest.Eventually(t, func() bool {
 		n++
-		forged = slices.DeleteFunc(r.atOnce(t, fmt.Sprint("r", n)), func(a told) bool { return a.worker != "worker-4" })
+		forged = slices.DeleteFunc(r.atOnce(t, n), func(a told) bool { return a.worker != "worker-4" })
 		return len(forged) > 0
 	}, "worker-4 gives no direct answer")
 	named := slices.DeleteFunc(confirm(t, f).Fallen, func(x client.Fallen) bool { return x.Direct == nil }) // it forges early answers too
@@ -321,7 +321,7 @@ func TestMisleadingAnswersAreNamed(t *testing.T) {
 		}
 	}
 	for i := range 5 {
-		if more := r.round(t, fmt.Sprint("later", i)); len(more) > 0 {
+		if more := r.round(t, -1-i); len(more) > 0 { // misled has used the positive rounds
 			t.Fatal("worker-4 is asked again")
 		}
 	}

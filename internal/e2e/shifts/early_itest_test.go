@@ -34,7 +34,7 @@ func (r *remote) copies(t *testing.T, round, n int) []given {
 	for i := range n {
 		all.Go(func() {
 			g := &out[i]
-			g.name = fmt.Sprintf("e%d-%d", round, i)
+			g.name = outputText(round, i)
 			d, err := r.action(t.Context(), g.name, 0)
 			if err != nil {
 				t.Error(err)

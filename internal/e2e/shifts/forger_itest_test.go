@@ -152,13 +152,17 @@ func (c cell) meant(a answered) bool {
 	return map[string]bool{"alone": row < 0, "shift": row >= 0, "early": true}[c.way] && err == nil || c.way == "direct" && err != nil
 }
 
+// outputText returns what action i of a round writes. A forger changes one byte, so any two texts differ in more.
+// Otherwise a forgery could be the honest output of another action.
+func outputText(round, i int) string { return fmt.Sprintf("r%[1]d-%[2]d.%[1]d-%[2]d", round, i) }
+
 // round has some actions run at once. The first action of a kind is built alone, and later ones in shifts.
 func (c cell) round(t *testing.T, r *remote, round int) (out []answered) {
 	var mu sync.Mutex
 	var all sync.WaitGroup
 	for i := range min(c.workers, 6) {
 		all.Go(func() {
-			name, kind := fmt.Sprintf("r%d-%d", round, i), ""
+			name, kind := outputText(round, i), ""
 			if c.way == "alone" {
 				kind = name
 			}
