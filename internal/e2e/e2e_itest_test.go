@@ -186,9 +186,10 @@ func TestKillsInTheMiddleOfABuild(t *testing.T) {
 					t.Errorf("%s was killed: %+v", victim, r.Validators)
 				}
 			}
-			// Once: fees, price and refund add up to one build's.
-			if a := f.Account("requester"); a.Available < startCredits-3_600_000 || a.Available > startCredits-3_000_000 {
-				t.Errorf("the build cost %d micro-credits", startCredits-a.Available)
+			// The requester pays once. The price depends on which bids came in time, and a lost worker may pay a part.
+			const fees = 2_100_000 // of two validators and the auctioneer
+			if cost := startCredits - f.Account("requester").Available; cost < 3_000_000 || cost > *r.Payment+fees {
+				t.Errorf("the build cost %d micro-credits, and its price is %d", cost, *r.Payment)
 			}
 			checkClusterAgrees(t, f)
 			f.Submit(farmtest.Honest).Report(client.ExitDone)
