@@ -96,7 +96,8 @@ func sparesKeepContract(t *testing.T) {
 				}
 			}
 			t.Logf("%d of %d spares served", served, len(r.spares))
-			if served < 30 || served < len(r.spares)*3/4 { // some Runs are cancelled at once, or run beside each other
+			// The groups of the contract need about 140 spares, and the four smallest 10.
+			if served < part.Runs(120, 8) || served < len(r.spares)*3/4 { // some Runs are cancelled at once, or run beside each other
 				t.Errorf("%d of %d spares served", served, len(r.spares))
 			}
 		})
