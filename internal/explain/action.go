@@ -154,13 +154,15 @@ func (c *Comparer) Compare(ctx context.Context, before, after *Action) (Differen
 	}
 	d, err := walk{c, before.from, after.from}.compare(ctx, directories{"", before.Inputs, after.Inputs})
 	d.Changes = append(changes, d.Changes...)
-	slices.SortStableFunc(d.Changes, func(a, b Change) int {
-		return sideEffect(a.Kind, a.Name, a.Before) - sideEffect(b.Kind, b.Name, b.Before)
-	})
+	slices.SortStableFunc(d.Changes, sideEffectsLast)
 	if len(d.Changes) == 0 && !d.Gone && before.Digest != after.Digest && before.uncacheable == after.uncacheable {
 		d.Changes = []Change{{Kind: Setting, Name: "encoding of the action", How: Changed}}
 	}
 	return d, err
+}
+
+func sideEffectsLast(a, b Change) int {
+	return sideEffect(a.Kind, a.Name, a.Before) - sideEffect(b.Kind, b.Name, b.Before)
 }
 
 // sideEffect is 1 for a change that any new commit or edit can cause, and else 0. The changed sources say more.

@@ -60,6 +60,7 @@ func onlySideEffects(c *gavelv1.Cause) int {
 // causeOf describes a set of actions. changes are numbers in t.causes.
 func (t *tracer) causeOf(reason string, changes []int, set *big.Int, executed []*gavelv1.InvocationNote) *gavelv1.Cause {
 	c := &gavelv1.Cause{Reason: reason}
+	slices.SortStableFunc(changes, func(a, b int) int { return sideEffectsLast(t.causes[a], t.causes[b]) })
 	var mask, shared big.Int
 	for _, number := range changes {
 		if mask.SetBit(&mask, number, 1); len(c.Changes) < maxListedChanges {

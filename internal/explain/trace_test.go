@@ -118,6 +118,19 @@ func TestSourcesComeBeforeWhatAnyCommitChanges(t *testing.T) {
 		"2 actions ran again because variable SOURCE_DATE_EPOCH changed, and because of 2 more changes")
 }
 
+func TestAnEditComesBeforeATimeThatAnEarlierActionFound(t *testing.T) {
+	m := newMemory()
+	build := func(a, z string) *Run {
+		return m.run(
+			m.note(built, spec{argv: "cc", outputs: "a.o", inputs: files{"a.c": a}}),
+			m.note(built, spec{argv: "cc", outputs: "z.o", inputs: files{"z.c": z}}),
+			m.note(built, spec{argv: "ld", outputs: "app", inputs: files{"a.o": "of " + a, "z.o": "of " + z}}))
+	}
+	q := question(build("newer:1", "2"), build("1", "1"))
+	q.Asked = q.Asked[2:]
+	says(t, q, "1 action ran again because z.c and a.c changed")
+}
+
 func TestValuesAreWithheld(t *testing.T) {
 	m := newMemory()
 	for _, readable := range []bool{true, false} {
