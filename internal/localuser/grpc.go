@@ -24,9 +24,21 @@ type finding struct {
 	find func(net.Conn) (uint32, error)
 }
 
+// authInfo adds the caller's user to what the inner credentials know of a connection.
 type authInfo struct {
 	credentials.AuthInfo
 	user func() (uint32, error)
+}
+
+// GetCommonAuthInfo returns the connection's security level. The interface credentials.AuthInfo lacks this method,
+// so embedding alone would make every connection look like plain text.
+func (a authInfo) GetCommonAuthInfo() credentials.CommonAuthInfo {
+	if inner, ok := a.AuthInfo.(interface {
+		GetCommonAuthInfo() credentials.CommonAuthInfo
+	}); ok {
+		return inner.GetCommonAuthInfo()
+	}
+	return credentials.CommonAuthInfo{}
 }
 
 // ServerHandshake implements credentials.TransportCredentials.
