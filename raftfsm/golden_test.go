@@ -34,3 +34,19 @@ func TestStateHashesStayTheSame(t *testing.T) {
 		}
 	}
 }
+
+// Rules 9 are released. These hashes come from the state machine of that release, beabdd49.
+func TestRules9ReachTheReleasedStates(t *testing.T) {
+	for lane, want := range map[build.Lane]string{
+		build.LaneSpot:  "b868ce7e32967b5aa99522268222e243c8bb327a6330e0f06e81e5e4e66c72ff",
+		build.LaneHouse: "cea6c17688db4726513df79d341bb24be3b2728108f67c324d6de5b8c4659764",
+	} {
+		f := newChaosUnder(t, build.RulesAssured, lane, lane != build.LaneHouse, 18, 1)
+		for f.applied < 12_000 {
+			f.step()
+		}
+		if _, hash := f.replicas[0].Applied(); fmt.Sprintf("%x", hash) != want {
+			t.Errorf("%v: the state hash is %x, want %s", lane, hash, want)
+		}
+	}
+}

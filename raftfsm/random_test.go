@@ -53,7 +53,11 @@ type chaos struct {
 // that shares the first one's workers.
 // With one replica the same seed makes the same log on every run.
 func newChaos(t *testing.T, lane build.Lane, mixed bool, seed uint64, replicas int) *chaos {
-	o := farmOptions{lane: lane, workers: 9, replicas: replicas, drop: 5_000 * credit, stake: 800 * credit, seed: seed, retained: 60, rules: randomRules(seed), under: build.Rules(1 + seed%2), unsealed: replicas == 1}
+	return newChaosUnder(t, build.Rules(1+seed%2), lane, mixed, seed, replicas)
+}
+
+func newChaosUnder(t *testing.T, rules build.Rules, lane build.Lane, mixed bool, seed uint64, replicas int) *chaos {
+	o := farmOptions{lane: lane, workers: 9, replicas: replicas, drop: 5_000 * credit, stake: 800 * credit, seed: seed, retained: 60, rules: randomRules(seed), under: rules, unsealed: replicas == 1}
 	if lane == build.LaneHouse {
 		o.drop, o.stake = 0, 0
 	}

@@ -28,8 +28,7 @@ const (
 	NewestRules = RulesAssured
 )
 
-// assuredDraft is the draft of RulesAssured. Each amendment before their release raises it, so that two
-// binaries which differ cannot both sign or store "rules 9".
+// assuredDraft is the draft in which RulesAssured were released. It never changes.
 const assuredDraft = 11
 
 // Rule is one rule of the market. Its value is the version that brought it. Code asks for a rule by

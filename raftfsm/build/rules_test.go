@@ -1,0 +1,67 @@
+package build
+
+import (
+	"encoding/hex"
+	"os"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+	"testing"
+
+	"gavel/raftfsm/wire"
+)
+
+// Rules 9 are released as draft 11. A farm of that release stores these bytes and its coordinators have signed them,
+// so a program with other bytes cannot open the farm. Never change the expected values: amend the newest rules.
+func TestRules9KeepTheirBytes(t *testing.T) {
+	rules := Rules(9)
+	for _, c := range []struct {
+		what string
+		got  []byte
+		want string
+	}{
+		{"the stored number", wire.Encode(&rules), "00000009" + "0000000b"},
+		{"the command that switches to them", wire.Encode(&SetRules{Rules: rules, Reason: "r"}), "00000009" + "00000000" + "0000000172" + "0000000b"},
+		{"the statement that coordinators sign", RulesBytes(ID{1}, rules), "42a35e409a278f23454de5d848357e8a56a679951cbca08999d7f527c8330722"},
+	} {
+		if got := hex.EncodeToString(c.got); got != c.want {
+			t.Errorf("%s is %s, want %s", c.what, got, c.want)
+		}
+	}
+}
+
+// rules9 are the names of all rules that version 9 has, in the order of their table.
+const rules9 = `
+	NumberStored LimitsDoNotVote GuiltNeedsRepeat OddResultFined ConfirmedResultPaid SecondStatementForm LaterInputs PackagesListed
+	InvitedBidders BuildInParts HeldStakeCounts StakeWidelyHeld LimitedRunsSetAside RequesterAlwaysPays FineGrowsWithValidators
+	UploadIsWork Supplements EmptyAuctionCosts StakeLimit LeasedValidateForAll LeasesLeaveWorkers GoingPrice LeaseNeedsService
+	AskBondKept Kinds LeastStake LotteryPaysBuilder LimitAlwaysValidated LateAsks DefaulterLeftOut CancelRunning Newcomers
+	MembersChange OldGroupsGoOn BidHoldsNothing AskBondsFreeStake SeatsLeaveHalf DebtEndsWithdrawal Ceiling OverdueMoves
+	CancelPaysValidators HalfStake LateBidFined KeptBackValidated FinesPayDispute LeasedLimitFined LeasedDefaulterLeftOut ToolsStamped
+	CacheKnowsTools HostsNamed FailedRowsLeftOut NeverContradicted MajorityDecides Suspension MeteredByFarmTime IdleRebuilds
+	DirectBuilder RowsCompared StandingOrders Annex TestsOnce Platforms Teams JobsProven DeclaredSize PoolSettings Rates SeatsBeside
+	BiddingWaits EqualChance NegativePrices FreeWorkerFirst SpareCapacity SaltedOutputs Treasurer LeaseDeposits Resale Attendance
+	BuildsAwaitWorkers NewcomersValidate Recovery HigherBounds SettledListsGo WarmBuilds BuildsOnce`
+
+// A rule that is added to version 9, or taken from it, changes how the logs of released farms replay.
+func TestRules9KeepTheirRules(t *testing.T) {
+	table, err := os.ReadFile("rules.go")
+	if err != nil {
+		t.Fatal(err)
+	}
+	versions := map[string]Rules{}
+	for _, m := range regexp.MustCompile(`(Rules\w+) +Rules = (\d+)`).FindAllStringSubmatch(string(table), -1) {
+		n, _ := strconv.Atoi(m[2]) // the pattern admits only digits
+		versions[m[1]] = Rules(n)
+	}
+	var got []string
+	for _, m := range regexp.MustCompile(`\tRule(\w+) += Rule\((\w+)\)`).FindAllStringSubmatch(string(table), -1) {
+		if Rules(9).Has(Rule(versions[m[2]])) {
+			got = append(got, m[1])
+		}
+	}
+	if want := strings.Fields(rules9); !slices.Equal(got, want) {
+		t.Errorf("rules 9 have\n%q\nand were released with\n%q", got, want)
+	}
+}
