@@ -15,21 +15,26 @@ type Rules uint32
 
 // The versions. Numbers are append-only.
 const (
-	RulesFirst        Rules = 1 // of farms that were founded before rules had numbers
-	RulesRepeat       Rules = 2 // bad luck costs an honest worker no stake
-	RulesStated       Rules = 3 // statements say more
-	RulesDependencies Rules = 4 // actions list their packages
-	RulesGrowth       Rules = 5 // a build costs hardly more on a large farm
-	RulesSecured      Rules = 6 // a coalition cannot buy the market
-	RulesOperated     Rules = 7 // what the admin of many machines needs
-	RulesGuarded      Rules = 8 // decoys, delays and disputes cost those who cause them
-	RulesAssured      Rules = 9 // no result is delivered against a majority
+	RulesFirst        Rules = 1  // of farms that were founded before rules had numbers
+	RulesRepeat       Rules = 2  // bad luck costs an honest worker no stake
+	RulesStated       Rules = 3  // statements say more
+	RulesDependencies Rules = 4  // actions list their packages
+	RulesGrowth       Rules = 5  // a build costs hardly more on a large farm
+	RulesSecured      Rules = 6  // a coalition cannot buy the market
+	RulesOperated     Rules = 7  // what the admin of many machines needs
+	RulesGuarded      Rules = 8  // decoys, delays and disputes cost those who cause them
+	RulesAssured      Rules = 9  // no result is delivered against a majority
+	RulesTolerant     Rules = 10 // a worker that was silent is tried again
 	// NewestRules are the newest rules that this binary knows. New farms begin with them.
-	NewestRules = RulesAssured
+	NewestRules = RulesTolerant
 )
 
 // assuredDraft is the draft in which RulesAssured were released. It never changes.
 const assuredDraft = 11
+
+// tolerantDraft is the draft of RulesTolerant. Each amendment before their release raises it, so that two
+// binaries which differ cannot both sign or store "rules 10".
+const tolerantDraft = 1
 
 // Rule is one rule of the market. Its value is the version that brought it. Code asks for a rule by
 // its name, with [Rules.Has], and only this file compares versions.
@@ -158,8 +163,11 @@ func (r Rules) Known() bool { return r >= RulesFirst && r <= NewestRules }
 
 // Draft is the draft of a version that this binary has, or 0 for a version without drafts.
 func (r Rules) Draft() uint32 {
-	if r == RulesAssured {
+	switch r {
+	case RulesAssured:
 		return assuredDraft
+	case RulesTolerant:
+		return tolerantDraft
 	}
 	return 0
 }

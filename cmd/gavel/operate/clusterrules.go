@@ -59,7 +59,8 @@ for each result with any bytes, because it sends no salted digest.
            pays for a delay or a dispute that it causes.
   rules 9  No result is delivered that more machines contradict than confirm,
            and a private pool suspends a worker that sends wrong results. A rate
-           pool pays by time, and a treasurer lets money in and out.`,
+           pool pays by time, and a treasurer lets money in and out.
+  rules 10 A build waits for workers that were silent, and tries them again.`,
 		Args: cobra.MaximumNArgs(1),
 		RunE: cli.Action(func(ctx context.Context, c *cobra.Command, args []string) error {
 			if !build.ValidReason(reason) {
