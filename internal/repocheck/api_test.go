@@ -17,7 +17,9 @@ import (
 //	gavel/p, type T struct, Field gavel/q.U
 //	gavel/p, method (*T) Close() error
 //
-// Type parameters are $0, $1 and so on, and a type is named by where it is declared.
+// Type parameters are $0, $1 and so on, and a type is named by where it is declared. A type of an
+// internal package has only its package's name, as in internal:annex.Run. No other module can import
+// that package, so it may move.
 
 // goAPI lists what a package exports. With every set it also lists what follows from
 // that, so that a compatible change is no missing line: a method of T is one of *T too,
@@ -250,8 +252,10 @@ func btoi(b bool) int {
 
 func namedText(t *types.Named) string {
 	text := t.Obj().Name()
-	if t.Obj().Pkg() != nil {
-		text = t.Obj().Pkg().Path() + "." + text
+	if pkg := t.Obj().Pkg(); pkg != nil && strings.HasPrefix(pkg.Path(), "gavel/") && isInternal(pkg.Path()) {
+		text = "internal:" + pkg.Name() + "." + text
+	} else if pkg != nil {
+		text = pkg.Path() + "." + text
 	}
 	if t.TypeArgs().Len() == 0 {
 		return text

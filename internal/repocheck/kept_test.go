@@ -3,21 +3,22 @@ package repocheck
 import (
 	"go/token"
 	"os"
+	"path"
 	"path/filepath"
 	"strings"
 	"testing"
 )
 
-// sketch is a program of small packages, by the last part of their import paths.
+// sketch is a program of small packages, by their directories.
 func sketch(t *testing.T, sources map[string]string) *program {
 	t.Helper()
 	p := &program{map[string]*unit{}, token.NewFileSet()}
-	for name, text := range sources {
-		dir := t.TempDir()
+	for at, text := range sources {
+		dir, name := t.TempDir(), path.Base(at)
 		if err := os.WriteFile(filepath.Join(dir, "x.go"), []byte("package "+name+"\n"+text), 0o600); err != nil {
 			t.Fatal(err)
 		}
-		p.units["gavel/"+name] = &unit{ImportPath: "gavel/" + name, Dir: dir, Name: name, GoFiles: []string{"x.go"}}
+		p.units["gavel/"+at] = &unit{ImportPath: "gavel/" + at, Dir: dir, Name: name, GoFiles: []string{"x.go"}}
 	}
 	for _, u := range p.units {
 		if err := p.check(u); err != nil {
@@ -85,6 +86,30 @@ func TestPromisesFindChanges(t *testing.T) {
 		now := sketch(t, map[string]string{"old": strings.Replace(beforeMove, c.from, c.to, 1)})
 		if broken := strings.Join(now.brokenGoAPI("1.0", promised), "\n"); !strings.Contains(broken, c.want) {
 			t.Errorf("%q became %q: found %q, want %q", c.from, c.to, broken, c.want)
+		}
+	}
+}
+
+// An internal package may move, although exported names use its types. Another type in their place is a change.
+func TestPromisesLetInternalPackagesMove(t *testing.T) {
+	using := func(dir, name string) *program {
+		return sketch(t, map[string]string{
+			dir:   "type Run struct{}\ntype Spool struct{}",
+			"old": `import in "gavel/` + dir + `"` + "\ntype Run = in." + name + "\nfunc Perform([]*in." + name + ") {}",
+		})
+	}
+	promised := using("internal/annex", "Run").goAPI(false)
+	for _, c := range []struct {
+		dir, name string
+		broken    int
+	}{
+		{"internal/protocol/annex", "Run", 0},
+		{"worker/internal/annex", "Run", 0},
+		{"internal/annex", "Spool", 2},
+		{"internal/cirun", "Run", 2},
+	} {
+		if broken := using(c.dir, c.name).brokenGoAPI("1.0", promised); len(broken) != c.broken {
+			t.Errorf("with %s.%s, %d lines must break: %q", c.dir, c.name, c.broken, broken)
 		}
 	}
 }
