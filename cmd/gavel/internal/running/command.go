@@ -261,20 +261,22 @@ func (s *settings) locate(j *jobfile.Job, err error) error {
 	return err
 }
 
+// listedJob is a job as gavel run --list --json prints it.
+type listedJob struct {
+	Name    string   `json:"name"`
+	Command []string `json:"command"`
+	Dir     string   `json:"dir"`
+	Options []string `json:"options,omitempty"` // the file's, as flags of gavel submit
+	Needs   []string `json:"needs,omitempty"`
+	Outputs []string `json:"outputs,omitempty"`
+	Manual  bool     `json:"manual,omitempty"`
+}
+
 // list prints the jobs.
 func list(term *cli.Terminal, tasks []*task, asJSON bool) error {
-	type listed struct {
-		Name    string   `json:"name"`
-		Command []string `json:"command"`
-		Dir     string   `json:"dir"`
-		Options []string `json:"options,omitempty"` // the file's, as flags of gavel submit
-		Needs   []string `json:"needs,omitempty"`
-		Outputs []string `json:"outputs,omitempty"`
-		Manual  bool     `json:"manual,omitempty"`
-	}
-	var all []listed
+	var all []listedJob
 	for _, t := range tasks {
-		l := listed{Name: t.Name, Command: t.Command, Dir: t.Dir, Outputs: t.Outputs(), Manual: t.Manual}
+		l := listedJob{Name: t.Name, Command: t.Command, Dir: t.Dir, Outputs: t.Outputs(), Manual: t.Manual}
 		for _, o := range t.Options {
 			l.Options = append(l.Options, "--"+o.Flag+"="+o.Value)
 		}
