@@ -15,7 +15,9 @@ var deliberate = map[string]string{
 	"gavel/lab/kit/farmtest, method (*Farm) Log(string, int64) gavel/lab/kit/farmtest.workerLog": "the result's type moved, and no program could name it",
 	"gavel/verify/tlog, const MaxNoteBytes untyped int = 32768":                                  "longer notes are read",
 	"gavel/raftfsm, const DataFormat untyped int = 9":                                            "it names the newest format, and every older one is read",
+	"gavel/raftfsm, const DataFormat untyped int = 10":                                           "it names the newest format, and every older one is read",
 	"gavel/raftfsm/build, const NewestRules gavel/raftfsm/build.Rules = 8":                       "it names the newest rules, and all older ones still count",
+	"gavel/raftfsm/build, const NewestRules gavel/raftfsm/build.Rules = 9":                       "it names the newest rules, and all older ones still count",
 }
 
 // Whoever builds on gavel's packages can go on: each exported identifier is still there,

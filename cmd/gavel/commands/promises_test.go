@@ -20,12 +20,15 @@ import (
 // Every released command has its flags, with their types, short forms and defaults, so scripts
 // that people wrote for a release still work.
 func TestPromisedCommands(t *testing.T) {
-	lines := append(commandLines(commands.Root()), laboratoryLines(t)...)
-	// The default of this flag is the newest rules, which were 8 in a release.
+	lines := append(commandLines(commands.Root()), mapLines(t)...)
+	// The default of this flag is the newest rules, so each release has its own.
+	var earlier []string
 	if attack := `gavel lab attack --rules (uint32) = "%d"`; slices.Contains(lines, fmt.Sprintf(attack, build.NewestRules)) {
-		lines = append(lines, fmt.Sprintf(attack, build.RulesGuarded))
+		for r := build.RulesGuarded; r < build.NewestRules; r++ {
+			earlier = append(earlier, fmt.Sprintf(attack, r))
+		}
 	}
-	promised.Lines(t, "../../..", "commands", lines)
+	promised.Lines(t, "../../..", "commands", lines, earlier...)
 }
 
 // commandLines describes each command, by each of its names, with all its flags, and the
@@ -61,12 +64,13 @@ func commandLines(root *cobra.Command) []string {
 	return lines
 }
 
-// laboratoryLines are the keys that the laboratory prints as JSON where it makes maps of them.
+// mapLines are the keys of the maps that commands without a farm print as JSON.
 // Other commands encode types, which a test in the repository's root holds to their keys.
-func laboratoryLines(t *testing.T) (lines []string) {
+func mapLines(t *testing.T) (lines []string) {
 	for _, command := range []string{
 		"lab odds --workers 20 --colluders 6 --validators 3 --sample 10%",
 		"lab stake --workers 20 --colluders 6 --validators 3 --max-price 2 --value-at-risk 1",
+		"worker rate --cost-per-hour 1 --cores 4",
 	} {
 		var out, errs strings.Builder
 		if code := commands.Run(t.Context(), append(strings.Fields(command), "--json"), &out, &errs); code != client.ExitDone {

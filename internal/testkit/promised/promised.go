@@ -7,12 +7,13 @@ import (
 	"flag"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 )
 
 // releases are the commits whose offers every later one keeps.
-var releases = []string{"4ff4668", "c4bcb39"}
+var releases = []string{"4ff4668", "c4bcb39", "beabdd49"}
 
 var listAs = flag.String("list-as", "", "write the listings of this checkout as testdata/released/`NAME`-*.txt, and compare nothing")
 
@@ -44,11 +45,11 @@ func Hold(t *testing.T, root, kind string, list func() []string, check func(t *t
 	}
 }
 
-// Lines is Hold for a listing whose lines must all be among today's.
-func Lines(t *testing.T, root, kind string, today []string) {
+// Lines is Hold for a listing whose lines must all be among today's, or among those that were changed on purpose.
+func Lines(t *testing.T, root, kind string, today []string, changed ...string) {
 	t.Helper()
 	has := map[string]bool{}
-	for _, line := range today {
+	for _, line := range slices.Concat(today, changed) {
 		has[line] = true
 	}
 	Hold(t, root, kind, func() []string { return today }, func(t *testing.T, release string, lines []string) {
