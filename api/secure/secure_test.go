@@ -227,6 +227,18 @@ func TestLoopback(t *testing.T) {
 	}
 }
 
+func TestPagesAreInTLSForOtherMachines(t *testing.T) {
+	for log, want := range map[string]string{
+		"http://127.0.0.1:7501/log": "http://127.0.0.1:7501", "http://localhost/log": "http://localhost", "http://[::1]:7501": "http://[::1]:7501",
+		"http://192.0.2.1:7501/log": "https://192.0.2.1:7501", "http://farm.example/log": "https://farm.example:80",
+		"http://[2001:db8::1]:7501": "https://[2001:db8::1]:7501", "https://farm.example/log": "https://farm.example", "": "",
+	} {
+		if got := Pages(log); got != want {
+			t.Errorf("the pages of %q are at %q, want %q", log, got, want)
+		}
+	}
+}
+
 // FuzzVoucher checks that no extension makes the decoder fail otherwise than by an error, and that only
 // the original one is accepted.
 func FuzzVoucher(f *testing.F) {

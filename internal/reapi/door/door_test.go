@@ -5,6 +5,7 @@ import (
 	"context"
 	"encoding/base32"
 	"io"
+	"net"
 	"os"
 	"slices"
 	"strings"
@@ -18,6 +19,7 @@ import (
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/metadata"
+	"google.golang.org/grpc/peer"
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/proto"
 
@@ -153,6 +155,20 @@ func TestWhoNeedsAKey(t *testing.T) {
 	r.wantCode("another account's action", r.bazel(here, owner).execute(&repb.ExecuteRequest{ActionDigest: d}).end.Err(), codes.FailedPrecondition)
 	r.Local = nil
 	refused("a machine without an account", r.bazel(here, owner))
+}
+
+func TestOnlyThisMachineIsToldOfTheKeylessAccount(t *testing.T) {
+	t.Parallel()
+	r := newRig(t)
+	from := func(ip string) context.Context {
+		return peer.NewContext(t.Context(), &peer.Peer{Addr: &net.TCPAddr{IP: net.ParseIP(ip)}})
+	}
+	if account, ok := r.Keyless(from(here)); !ok || account != requester.id() {
+		t.Errorf("this machine is told of %x, %t", account, ok)
+	}
+	if account, ok := r.Keyless(from(elsewhere)); ok {
+		t.Errorf("another machine is told of %x", account)
+	}
 }
 
 func TestUsersOfThisMachineAreApart(t *testing.T) {
