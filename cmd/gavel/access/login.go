@@ -19,6 +19,7 @@ import (
 	"gavel/api/client"
 	"gavel/api/client/access"
 	"gavel/api/client/farmdir"
+	gavelv1 "gavel/api/gavel/v1"
 	"gavel/cmd/gavel/cli"
 )
 
@@ -139,12 +140,7 @@ func login(ctx context.Context, t *cli.Terminal, at *access.Place, key string) e
 		return err
 	}
 	id := f.Cluster()
-	l := &access.Login{Farm: at.Addresses, Cluster: hex.EncodeToString(id[:]), Key: key}
-	for _, m := range info.Coordinators {
-		if elsewhere(m.Address) && !slices.Contains(l.Farm, m.Address) {
-			l.Farm = append(l.Farm, m.Address)
-		}
-	}
+	l := &access.Login{Farm: withCoordinators(at.Addresses, info.Coordinators), Cluster: hex.EncodeToString(id[:]), Key: key}
 	path, err := l.Write()
 	if err != nil {
 		return cli.Refused(fmt.Errorf("the login could not be saved: %w", err))
@@ -154,6 +150,16 @@ func login(ctx context.Context, t *cli.Terminal, at *access.Place, key string) e
 		t.Say("here they still use %s, because GAVEL_FARM or the directory farm counts more", named)
 	}
 	return nil
+}
+
+// withCoordinators adds the addresses at which another machine reaches the farm's coordinators.
+func withCoordinators(addresses []string, coordinators []*gavelv1.Coordinator) []string {
+	for _, m := range coordinators {
+		if elsewhere(m.Address) && !slices.Contains(addresses, m.Address) {
+			addresses = append(addresses, m.Address)
+		}
+	}
+	return addresses
 }
 
 // elsewhere reports whether an address that a coordinator has for itself can be used from another

@@ -91,10 +91,8 @@ func (f *bazelrcFlags) run(ctx context.Context, farm *client.Farm, term *cli.Ter
 			rc.slots += int(w.Slots)
 		}
 	}
-	if !secure.Loopback(rc.address) {
-		if err := f.trust(&rc, at.Certificates, term); err != nil {
-			return cli.Refused(err)
-		}
+	if err := f.trust(&rc, at.Certificates, term); err != nil {
+		return cli.Refused(err)
 	}
 	if f.helper && strings.HasPrefix(rc.address, "[") {
 		return cli.Usage("Bazel chooses a credential helper by host name, and %s has no host name: give --address NAME:PORT", rc.address)
@@ -105,6 +103,9 @@ func (f *bazelrcFlags) run(ctx context.Context, farm *client.Farm, term *cli.Ter
 
 // trust sets the address and the certificate with which Bazel accepts the coordinator's chain.
 func (f *bazelrcFlags) trust(rc *bazelrc, chain [][]byte, term *cli.Terminal) error {
+	if secure.Loopback(rc.address) { // Bazel speaks plain text there
+		return nil
+	}
 	var leaf *x509.Certificate
 	others := x509.NewCertPool()
 	for _, der := range chain {

@@ -158,9 +158,7 @@ func proxy(ctx context.Context, term *cli.Terminal, f *proxyFlags) error {
 	}
 	stop := context.AfterFunc(ctx, g.Stop)
 	defer stop()
-	if !secure.Loopback(listener.Addr().String()) && !f.onlyMe {
-		term.Say("whoever reaches %s builds with your key, and can read what it has built", listener.Addr())
-	}
+	f.warnIfOpen(term, listener.Addr().String())
 	term.Say("the order is valid until %s", until.Format(time.DateTime))
 	if pages != "" {
 		term.Say("Bazel prints a link to each run if you add --bes_backend=grpc://%s --bes_results_url=%s/bazel/", listener.Addr(), pages)
@@ -170,6 +168,13 @@ func proxy(ctx context.Context, term *cli.Terminal, f *proxyFlags) error {
 		return fmt.Errorf("serving Bazel: %w", err)
 	}
 	return nil
+}
+
+// warnIfOpen says so if other machines can use a proxy at this address.
+func (f *proxyFlags) warnIfOpen(term *cli.Terminal, address string) {
+	if !secure.Loopback(address) && !f.onlyMe {
+		term.Say("whoever reaches %s builds with your key, and can read what it has built", address)
+	}
 }
 
 // server starts the pipeline of an order in this process.

@@ -100,4 +100,8 @@ build --credential_helper=farm.example=gavel
 	if err := flags.trust(&rc, own.Certificate, cli.NewTerminal(c)); err == nil || !strings.Contains(err.Error(), "--address") {
 		t.Errorf("an address that the certificate lacks: %v", err)
 	}
+	rc = bazelrc{address: "127.0.0.1:7300"}
+	if err := flags.trust(&rc, own.Certificate, cli.NewTerminal(c)); err != nil || !strings.HasPrefix(rc.String(), "build --remote_executor=grpc://127.0.0.1:7300\nbuild --jobs") {
+		t.Errorf("on the coordinator's machine: %v\n%s", err, rc)
+	}
 }

@@ -76,6 +76,21 @@ func viewOf(text string) *view {
 	return v
 }
 
+func TestANewcomersAddressMustReachTheMembers(t *testing.T) {
+	for _, c := range []struct{ member, newcomer, says string }{
+		{"127.0.0.1:7300", "127.0.0.1:7301", ""},
+		{"192.0.2.1:7300", "192.0.2.2:7300", ""},
+		{"192.0.2.1:7300", "127.0.0.1:7300", "other machines cannot reach"},
+		{"192.0.2.1:7300", "192.0.2.1:7300", "already the address"},
+	} {
+		info := &gavelv1.InfoResponse{Coordinators: []*gavelv1.Coordinator{{Id: []byte{1}, Name: "first", Address: c.member}}}
+		err := checkAddress(info, build.ID{2}, c.newcomer)
+		if (err == nil) != (c.says == "") || err != nil && !strings.Contains(err.Error(), c.says) {
+			t.Errorf("%+v: %v", c, err)
+		}
+	}
+}
+
 func TestWhoCanBeRemoved(t *testing.T) {
 	for nodes, want := range map[string]string{
 		"a member leader, b member unreachable, c member follower":    "member <nil>",
