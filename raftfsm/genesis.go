@@ -26,7 +26,7 @@ type Founder struct {
 
 // Code is the canonical encoding.
 func (f *Founder) Code(c *wire.Coder) {
-	c.Blob(&f.Key, 512)
+	c.Blob(&f.Key, maxKeyBytes)
 	c.String(&f.Name, build.MaxNameBytes)
 	c.U8((*uint8)(&f.Role))
 }
@@ -57,12 +57,23 @@ type Genesis struct {
 // These constants are the limits for a genesis.
 const (
 	MaxCoordinators = build.MaxRosterMembers // more coordinators would make every commit wait for more disks, without making the cluster safer
+	maxKeyBytes     = 512
 )
 
-// Code is the canonical encoding.
+// Code is the canonical encoding. Since rules 10 it is that of the genesis's envelope, which clients of all
+// releases can read. If a decoded envelope has rules that this binary does not know, g is the envelope: it
+// has the farm's id, keys and parameters, and no state machine starts from it.
 func (g *Genesis) Code(c *wire.Coder) {
-	g.codeSigned(c)
-	c.Blob(&g.Signature, build.MaxSignatureBytes)
+	if c.Decoding() {
+		g.codeSigned(c)
+	} else {
+		unsigned{g}.Code(c)
+	}
+	if c.Blob(&g.Signature, build.MaxSignatureBytes); c.Decoding() && c.Err() == nil {
+		if err := g.open(); err != nil {
+			c.Refuse("%v", err)
+		}
+	}
 }
 
 func (g *Genesis) codeSigned(c *wire.Coder) {
@@ -73,8 +84,8 @@ func (g *Genesis) codeSigned(c *wire.Coder) {
 	g.Params.Code(c)
 	wire.Records(c, &g.Pools, MaxPools)
 	wire.Records(c, &g.Coordinators, MaxCoordinators)
-	c.Blob(&g.AdminKey, 512)
-	c.Blob(&g.ClusterKey, 512)
+	c.Blob(&g.AdminKey, maxKeyBytes)
+	c.Blob(&g.ClusterKey, maxKeyBytes)
 	wire.Records(c, &g.Founders, build.MaxWorkers)
 	wire.Records(c, &g.Operators, build.MaxWorkers)
 	c.I64((*int64)(&g.Drop))
@@ -83,7 +94,7 @@ func (g *Genesis) codeSigned(c *wire.Coder) {
 // unsigned is a wire.Record that encodes a genesis without its signature.
 type unsigned struct{ *Genesis }
 
-func (u unsigned) Code(c *wire.Coder) { u.codeSigned(c) }
+func (u unsigned) Code(c *wire.Coder) { u.envelope().codeSigned(c) }
 
 // Digest is H("genesis" ‖ everything but the signature): the cluster's id.
 func (g *Genesis) Digest() ID {

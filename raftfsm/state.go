@@ -63,6 +63,9 @@ func emptyState(g *Genesis, v verifier) *State {
 
 // foundState returns the state before the first entry. The genesis must be valid.
 func foundState(g *Genesis, v verifier) (*State, error) {
+	if err := g.checkOpened(); err != nil {
+		return nil, err
+	}
 	s := emptyState(g, v)
 	must(s.ledger.Open(s.treasury, escrow.Treasury, "treasury"))
 	if err := s.participants.found(); err != nil {

@@ -1,0 +1,90 @@
+package raftfsm
+
+import (
+	"bytes"
+	"encoding/binary"
+	"fmt"
+	"slices"
+
+	"gavel/raftfsm/build"
+	"gavel/raftfsm/wire"
+)
+
+// A client recognises a farm by the genesis: it decodes and validates it, compares its digest with the
+// cluster's id, and then trusts its coordinators. Released clients refuse a genesis of rules that they do
+// not know. So a genesis with build.RuleGenesisEnvelope is encoded as its envelope, which is a valid genesis
+// of rules 8 with the same keys and parameters. The envelope's founders carry all the rest as bytes,
+// so digest and signature cover those too. No state machine starts from an envelope that it cannot open.
+
+const (
+	envelopeRules = build.RulesGuarded // the newest that release c4bcb39 knows
+	envelopePool  = "envelope"         // a valid genesis needs a pool
+
+	// envelopeNote is the name of the first founder. It is not a valid name, so earlier releases print it when
+	// they refuse to run or audit the farm.
+	envelopeNote = "this farm has rules %d and needs a newer gavel"
+)
+
+// enclosed is the part of a genesis that the envelope's founders carry. Later rules may add fields at its end.
+type enclosed struct{ *Genesis }
+
+func (e enclosed) Code(c *wire.Coder) {
+	e.Rules.Code(c)
+	wire.Records(c, &e.Pools, MaxPools)
+	wire.Records(c, &e.Founders, build.MaxWorkers)
+	wire.Records(c, &e.Operators, build.MaxWorkers)
+}
+
+// envelope returns the genesis that is encoded in the place of g. Under rules 1 to 9 that is g.
+func (g *Genesis) envelope() *Genesis {
+	if !g.Rules.Has(build.RuleGenesisEnvelope) {
+		return g
+	}
+	e := *g
+	e.Rules, e.Founders, e.Operators = envelopeRules, nil, nil
+	e.Pools = []build.Pool{{Name: envelopePool, Lane: build.LaneHouse, Domain: build.DomainMachine}}
+	for part := range slices.Chunk(wire.Encode(enclosed{g}), maxKeyBytes) {
+		e.Founders = append(e.Founders, Founder{Key: part})
+	}
+	e.Founders[0].Name = fmt.Sprintf(envelopeNote, g.Rules)
+	return &e
+}
+
+// enclosedRules returns the rules of the genesis that g encloses. ok is false if g is no envelope.
+func (g *Genesis) enclosedRules() (rules build.Rules, ok bool) {
+	if g.Rules != envelopeRules || len(g.Founders) == 0 || g.Founders[0].Role != 0 || len(g.Founders[0].Key) < 4 {
+		return 0, false
+	}
+	return build.Rules(binary.BigEndian.Uint32(g.Founders[0].Key)), true
+}
+
+// open replaces a decoded envelope with the genesis that it encloses. An envelope of rules that this binary
+// does not know stays closed, so that a client can still recognise the farm.
+func (g *Genesis) open() error {
+	if g.Rules.Has(build.RuleGenesisEnvelope) {
+		return fmt.Errorf("a genesis of rules %d must be in an envelope", g.Rules)
+	}
+	if rules, ok := g.enclosedRules(); !ok || build.CheckRules(rules) != nil {
+		return nil
+	}
+	var parts []byte
+	for _, f := range g.Founders {
+		parts = append(parts, f.Key...)
+	}
+	inner := *g
+	inner.Pools, inner.Founders, inner.Operators = nil, nil, nil
+	if err := wire.Decode(parts, enclosed{&inner}); err != nil {
+		return err
+	}
+	if !bytes.Equal(wire.Encode(unsigned{&inner}), wire.Encode(unsigned{g})) {
+		return fmt.Errorf("the envelope does not match the genesis of rules %d in it", inner.Rules)
+	}
+	*g = inner
+	return nil
+}
+
+// checkOpened returns an error for an envelope that stayed closed.
+func (g *Genesis) checkOpened() error {
+	rules, _ := g.enclosedRules()
+	return build.CheckRules(rules)
+}
