@@ -13,12 +13,12 @@ import (
 // A client recognises a farm by the genesis: it decodes and validates it, compares its digest with the
 // cluster's id, and then trusts its coordinators. Released clients refuse a genesis of rules that they do
 // not know. So a genesis with build.RuleGenesisEnvelope is encoded as its envelope, which is a valid genesis
-// of rules 8 with the same keys and parameters. The envelope's founders carry all the rest as bytes,
+// of rules 1 with the same keys and parameters. The envelope's founders carry all the rest as bytes,
 // so digest and signature cover those too. No state machine starts from an envelope that it cannot open.
 
 const (
-	envelopeRules = build.RulesGuarded // the newest that release c4bcb39 knows
-	envelopePool  = "envelope"         // a valid genesis needs a pool
+	envelopeRules = build.Rules(0) // build.RulesFirst as it is decoded, which every release knows
+	envelopePool  = "envelope"     // a valid genesis needs a pool
 
 	// envelopeNote is the name of the first founder. It is not a valid name, so earlier releases print it when
 	// they refuse to run or audit the farm.

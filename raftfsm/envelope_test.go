@@ -22,7 +22,7 @@ func (r *asReleased) Code(c *wire.Coder) {
 	c.Blob(&r.Signature, build.MaxSignatureBytes)
 }
 
-// newestGenesis has a rate pool and a treasurer, which rules 8 lack, and needs several founders of its envelope.
+// newestGenesis has a rate pool and a treasurer, which the first rules lack, and needs several founders of its envelope.
 func newestGenesis(t testing.TB) *Genesis {
 	g := *newFarm(t, farmOptions{lane: build.LaneRate, workers: 8, replicas: 1, real: true, drop: credit}).genesis
 	g.Drop, g.Founders = 0, append(slices.Clone(g.Founders), Founder{treasurerKey, "treasurer", escrow.Treasury})
@@ -39,14 +39,14 @@ func TestReleasedClientsRecogniseANewFarm(t *testing.T) {
 	g := newestGenesis(t)
 	var read asReleased
 	check(t, wire.Decode(wire.Encode(g), &read))
-	if read.Rules != 8 {
-		t.Fatalf("a released client sees rules %d, and c4bcb39 knows rules up to 8", read.Rules)
+	if read.Rules > build.RulesFirst {
+		t.Fatalf("a released client sees rules %d, and 4ff4668 knows only the first", read.Rules)
 	}
 	check(t, read.Validate())
 	if read.Digest() != g.Digest() || read.Params != g.Params || !reflect.DeepEqual(read.Coordinators, g.Coordinators) || !bytes.Equal(read.ClusterKey, g.ClusterKey) {
 		t.Errorf("a released client sees %+v of %+v", read.Genesis, g)
 	}
-	// A released coordinator or auditor would apply rules 8.
+	// A released coordinator or auditor would apply the first rules.
 	want := fmt.Sprintf("this farm has rules %d and needs a newer gavel", build.NewestRules)
 	if _, err := New(&read.Genesis); err == nil || !strings.Contains(err.Error(), want) {
 		t.Errorf("starting from the envelope: %v", err)

@@ -151,7 +151,7 @@ const (
 	RuleWarmBuilds = Rule(RulesAssured) // terms may name directories that workers keep, and only a cold run convicts
 	RuleBuildsOnce = Rule(RulesAssured) // a private pool builds any action without rebuilds if the terms say so
 
-	RuleGenesisEnvelope = Rule(RulesTolerant) // a genesis is encoded inside one of rules 8, so that released clients recognise the farm
+	RuleGenesisEnvelope = Rule(RulesTolerant) // a genesis is encoded inside one of rules 1, so that released clients recognise the farm
 )
 
 // Has reports whether a version has a rule.
