@@ -291,10 +291,15 @@ func (c *Config) Addresses() build.Addresses {
 	return at
 }
 
-// PrepareDir creates a new node's directory with an empty Raft log. Call it only before the node's key is
-// created. A node that has voted must never restart with an empty log, because it could vote twice in one
-// election.
-func PrepareDir(dir string) error { return consensus.Prepare(filepath.Join(dir, "raft")) }
+// PrepareDir creates a new node's directory with an empty Raft log and an empty record of answers. Call it only
+// before the node's key is created. A node that has voted must never restart with an empty log, because it could
+// vote twice in one election.
+func PrepareDir(dir string) error {
+	if err := consensus.Prepare(filepath.Join(dir, "raft")); err != nil {
+		return err
+	}
+	return prepareAnswers(dir)
+}
 
 // LoadGenesis reads a genesis file in canonical encoding and checks its signature.
 func LoadGenesis(path string) (*raftfsm.Genesis, error) {

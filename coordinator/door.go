@@ -33,6 +33,16 @@ func (n *node) openAnswers() error {
 	return nil
 }
 
+// prepareAnswers creates that database in a directory of PrepareDir. Such a directory has Raft's log before the
+// first start, so openAnswers would take a missing database for a lost one.
+func prepareAnswers(dir string) error {
+	book, err := answers.Open(filepath.Join(dir, "answers.db"), false)
+	if err != nil {
+		return err
+	}
+	return book.Close()
+}
+
 // openDoor starts the Remote Execution API.
 func (n *node) openDoor(files *stores) (*door.Door, error) {
 	local, err := n.config.local()
