@@ -6,6 +6,7 @@ import (
 	"log/slog"
 	"net"
 	"path/filepath"
+	"sync/atomic"
 
 	"google.golang.org/grpc"
 
@@ -20,7 +21,8 @@ import (
 // encryption holds the node's TLS settings for connections with other machines.
 type encryption struct {
 	certificate *tls.Certificate
-	operator    *tlsfiles.Pair // nil if the operator has given no certificate
+	operator    *tlsfiles.Pair                  // nil if the operator has given no certificate
+	selfSigned  atomic.Pointer[tls.Certificate] // set by grpcMux if operator is nil
 	cluster     build.ID
 	keys        [][]byte // the public keys of the genesis members, in PKIX DER
 	only        bool     // allow plain text only within this machine
@@ -51,19 +53,27 @@ func (e *encryption) mux(p secure.Protocol, accept secure.Accept) *secure.Door {
 	return d
 }
 
-// grpcMux returns the multiplexer for incoming gRPC connections. Programs other than gavel are shown the
-// operator's certificate, or a self-signed certificate from disk if the operator gave none. The
-// self-signed certificate is not signed with the node's identity key, so stealing its key file is not
-// enough to impersonate the node to gavel.
+// foreign returns the certificate for programs other than gavel, such as Bazel and browsers: the operator's,
+// or else the self-signed one. The log is served before grpcMux has read that, with the node's own certificate.
+func (e *encryption) foreign() *tls.Certificate {
+	if e.operator != nil {
+		return e.operator.Current()
+	}
+	return cmp.Or(e.selfSigned.Load(), e.certificate)
+}
+
+// grpcMux returns the multiplexer for incoming gRPC connections. It reads or makes the self-signed certificate
+// if the operator gave none. That certificate is not signed with the node's identity key, so stealing its key
+// file is not enough to impersonate the node to gavel.
 func (e *encryption) grpcMux(c *Config) (*secure.Door, error) {
 	d := e.mux(secure.GRPC, nil)
+	d.Foreign = e.foreign
 	if e.operator != nil {
-		d.Foreign = e.operator.Current
 		return d, nil
 	}
 	host, _, _ := net.SplitHostPort(c.self().Address) // validate has checked it
 	own, err := tlsfiles.SelfSigned(filepath.Join(c.Dir, "self-signed.crt"), filepath.Join(c.Dir, "self-signed.key"), cmp.Or(host, "localhost"), e.log)
-	d.Foreign = func() *tls.Certificate { return own }
+	e.selfSigned.Store(own)
 	return d, err
 }
 

@@ -93,9 +93,10 @@ func TestBazelGetsTheOperatorsCertificate(t *testing.T) {
 	}
 }
 
-// A copy of the self-signed certificate still works after a restart.
+// A copy of the self-signed certificate opens the pages too, and still works after a restart.
 func TestBazelGetsALastingCertificate(t *testing.T) {
 	c := newCluster(t, 1)
+	c.configs[0].LogListen = ports.Apart(t, 1)[0]
 	var bazel *tls.Config
 	for range 2 {
 		c.start(0)
@@ -104,6 +105,12 @@ func TestBazelGetsALastingCertificate(t *testing.T) {
 			bazel = trusting(t, filepath.Join(c.configs[0].Dir, "self-signed.crt"), "")
 		}
 		check(t, c.call(credentials.NewTLS(bazel)))
+		byName := bazel.Clone()
+		byName.ServerName = "localhost" // the test's pages have another host than its API
+		browser := http.Client{Transport: &http.Transport{TLSClientConfig: byName, DisableKeepAlives: true}}
+		page, err := browser.Get("https://" + c.configs[0].LogListen)
+		check(t, err)
+		check(t, page.Body.Close())
 		check(t, c.call(c.fromAfar()))
 		c.stops[0]()
 	}

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"net"
 	"net/http"
-	"strings"
 
 	"golang.org/x/net/netutil"
 
@@ -47,11 +46,7 @@ func (n *node) serveWeb() error {
 	}
 	// The log is public and signed, so even a secure farm serves it in plain text too.
 	mux := secure.NewDoor(secure.HTTP, n.encryption.certificate, nil)
-	// Use the operator's certificate only if LogURL is an https URL. With any other URL, gavel login --web
-	// prints the fingerprint of the coordinator's own certificate, so browsers must be shown that certificate.
-	if operator := n.encryption.operator; operator != nil && strings.HasPrefix(n.config.LogURL, "https:") {
-		mux.Foreign = operator.Current
-	}
+	mux.Foreign = n.encryption.foreign
 	go func() {
 		if err := web.Serve(mux.Listener(netutil.LimitListener(listener, maxHTTPConnections))); !errors.Is(err, http.ErrServerClosed) {
 			n.failed <- fmt.Errorf("serving the log: %w", err)
@@ -75,8 +70,7 @@ func (n *node) openWindow() {
 		Log:   n.log,
 		Made:  n.lineage.Made,
 
-		Builds:      builds,
-		Certificate: n.encryption.certificate.Certificate[0],
-		Behind:      n.catchUp.refusal,
+		Builds: builds,
+		Behind: n.catchUp.refusal,
 	}))
 }

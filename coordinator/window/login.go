@@ -50,7 +50,11 @@ func (s linkServer) Login(ctx context.Context, in *gavelv1.WindowLoginRequest) (
 	}
 	out := &gavelv1.WindowLoginResponse{Account: who.Name, Coordinator: farm.Name, LinkMillis: linkLife.Milliseconds(), LoginMillis: loginLife.Milliseconds()}
 	if strings.HasPrefix(pages, "https:") && !strings.HasPrefix(farm.LogURL, "https:") { // the TLS is this coordinator's own
-		sum := sha256.Sum256(s.w.Certificate)
+		shown := s.w.Certificate
+		if shown == nil && farm.Certificate != nil {
+			shown = farm.Certificate().Certificate[0] // an operator's certificate may have been renewed
+		}
+		sum := sha256.Sum256(shown)
 		out.Certificate = sum[:]
 	}
 	secret, err := s.w.logins.add(l, linkLife)

@@ -26,7 +26,7 @@ type Config struct {
 
 	// Files is the transparency log, in place of LogDir. It may be nil.
 	Files *tlog.Dir
-	// Certificate is what the server shows in TLS, in DER.
+	// Certificate is what the server shows in TLS, in DER. If it is nil, the server shows that of Farm.Certificate.
 	Certificate []byte
 	// Behind returns an error while the node's farm state is too old to be shown. It may be nil.
 	Behind func() error

@@ -55,7 +55,7 @@ func loginWeb(ctx context.Context, t *cli.Terminal, farm, key string, logs bool)
 		t.Say("%s got no key, so the pages show no logs; gavel logs does", l.Coordinator)
 	}
 	if len(l.Certificate) > 0 {
-		t.Say("your browser will warn about the coordinator's own certificate. Accept it only if its SHA-256 fingerprint is %x", l.Certificate)
+		t.Say("if your browser warns about the coordinator's certificate, accept it only if its SHA-256 fingerprint is %x", l.Certificate)
 	}
 	return nil
 }
