@@ -66,9 +66,9 @@ type Config struct {
 	// LocalTestsOnce turns off the second run of tests for programs that use LocalKey.
 	LocalTestsOnce bool `json:"local_tests_once,omitempty"`
 	// LocalEarly returns a result as soon as its builder has finished, before validators have checked it.
-	// This setting applies only to programs that use LocalKey.
+	// Programs that use LocalKey then get such results, and so do tokens and proxies with --early.
 	LocalEarly bool `json:"local_early,omitempty"`
-	// LocalDirect sends short actions of programs that use LocalKey straight to an idle worker. The result
+	// LocalDirect sends short actions of clients that take early results straight to an idle worker. The result
 	// is returned before the farm records the build. LocalDirect implies LocalEarly.
 	LocalDirect bool `json:"local_direct,omitempty"`
 	// SealKey is the file with this node's X25519 key, to which openings and

@@ -38,7 +38,7 @@ func (e *entrance) Welcome(ctx context.Context, _ *gavelv1.WelcomeRequest) (*gav
 		return nil, status.Error(codes.PermissionDenied, "only a coordinator that has just joined this cluster may call this method")
 	}
 	_ = e.refresh() // the follow loop repeats the refresh and logs any error
-	out := &gavelv1.WelcomeResponse{Rosters: e.chain.Encode()}
+	out := &gavelv1.WelcomeResponse{Rosters: e.chain.Encode(), Early: n.config.LocalEarly, Direct: n.config.LocalDirect}
 	if remote.Is(n.config.Store) {
 		out.Store = n.config.Store
 	}

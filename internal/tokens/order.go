@@ -128,7 +128,7 @@ func (order Order) command(info *gavelv1.InfoResponse) (*build.OpenOrder, error)
 	case o.Total > 0 && o.Total < t.Budget:
 		return nil, refusal.Malformed("--total %v is too little for one action, which may cost %v: raise --total, or lower --max-price or --budget", o.Total, t.Budget)
 	case o.Early && pool.Lane == build.LaneHouse.String() && !info.Early:
-		return nil, refusal.Because(errors.New("this farm gives no answers before the verdict: leave --early out, or ask its admin to start the farm with --early"))
+		return nil, refusal.Because(errors.New("this farm gives no answers before the verdict: leave --early out, or ask its admin to allow them (docs/guides/BAZEL.md, \"Answers before the verdict\")"))
 	}
 	return &build.OpenOrder{Order: o, LifeMillis: order.For.Milliseconds()}, nil
 }

@@ -147,7 +147,9 @@ type WelcomeResponse struct {
 	Rosters     []byte   `protobuf:"bytes,2,opt,name=rosters,proto3" json:"rosters,omitempty"` // build.Rosters
 	// The coordinators of the genesis that are still members. The genesis has no addresses.
 	Founders      []*FounderAddress `protobuf:"bytes,3,rep,name=founders,proto3" json:"founders,omitempty"`
-	Store         string            `protobuf:"bytes,4,opt,name=store,proto3" json:"store,omitempty"` // the service that keeps the blobs; empty if they are in directories
+	Store         string            `protobuf:"bytes,4,opt,name=store,proto3" json:"store,omitempty"`    // the service that keeps the blobs; empty if they are in directories
+	Early         bool              `protobuf:"varint,5,opt,name=early,proto3" json:"early,omitempty"`   // the coordinator gives answers before the verdict, so the candidate must give them too
+	Direct        bool              `protobuf:"varint,6,opt,name=direct,proto3" json:"direct,omitempty"` // the same for direct answers
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -208,6 +210,20 @@ func (x *WelcomeResponse) GetStore() string {
 		return x.Store
 	}
 	return ""
+}
+
+func (x *WelcomeResponse) GetEarly() bool {
+	if x != nil {
+		return x.Early
+	}
+	return false
+}
+
+func (x *WelcomeResponse) GetDirect() bool {
+	if x != nil {
+		return x.Direct
+	}
+	return false
 }
 
 type FounderAddress struct {
@@ -463,12 +479,14 @@ const file_gavel_v1_membership_proto_rawDesc = "" +
 	"\n" +
 	"BackupPart\x12\x12\n" +
 	"\x04data\x18\x01 \x01(\fR\x04data\"\x10\n" +
-	"\x0eWelcomeRequest\"\x9a\x01\n" +
+	"\x0eWelcomeRequest\"\xc8\x01\n" +
 	"\x0fWelcomeResponse\x12!\n" +
 	"\fcluster_keys\x18\x01 \x03(\fR\vclusterKeys\x12\x18\n" +
 	"\arosters\x18\x02 \x01(\fR\arosters\x124\n" +
 	"\bfounders\x18\x03 \x03(\v2\x18.gavel.v1.FounderAddressR\bfounders\x12\x14\n" +
-	"\x05store\x18\x04 \x01(\tR\x05store\"a\n" +
+	"\x05store\x18\x04 \x01(\tR\x05store\x12\x14\n" +
+	"\x05early\x18\x05 \x01(\bR\x05early\x12\x16\n" +
+	"\x06direct\x18\x06 \x01(\bR\x06direct\"a\n" +
 	"\x0eFounderAddress\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x18\n" +
 	"\aaddress\x18\x02 \x01(\tR\aaddress\x12!\n" +

@@ -66,6 +66,15 @@ func TestMistypedLinesAreRefused(t *testing.T) {
 	}
 }
 
+func TestProvisionalAnswersNeedAPrivateFarm(t *testing.T) {
+	for _, flag := range []string{"--early", "--direct"} {
+		_, err := run(t, InitCommand(), "--dir", t.TempDir(), "--listen", "127.0.0.1:0", flag)
+		if !strings.HasPrefix(fmt.Sprint(err), flag+" needs --private") {
+			t.Errorf("%s: %v", flag, err)
+		}
+	}
+}
+
 // viewOf reads nodes as "NAME STANDING STATE, …".
 func viewOf(text string) *view {
 	v := &view{info: &gavelv1.InfoResponse{Rules: uint32(build.RulesOperated), Leader: "a", Ready: true}}

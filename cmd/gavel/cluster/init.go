@@ -54,6 +54,8 @@ coordinator if its disk is lost.`,
 	machineFlags(c, &m)
 	c.Flags().StringVar(&m.Name, "name", founding.CoordinatorName(1), "the coordinator's `NAME`")
 	c.Flags().BoolVar(&private, "private", false, "a farm of your own machines: no bids and no prices")
+	c.Flags().BoolVar(&m.Early, "early", false, "with --private: let Bazel ask for results before others have built them again")
+	c.Flags().BoolVar(&m.Direct, "direct", false, "with --private: as --early, and idle workers run short actions at once")
 	c.Flags().StringVar(&m.Treasurer, "treasurer", "", founding.TreasurerUsage)
 	return c
 }

@@ -174,6 +174,7 @@ func (n *newcomer) settle(ctx context.Context, f *client.Farm, info *gavelv1.Inf
 	if n.Store == "" && remote.Is(welcome.Store) {
 		n.config.Store = welcome.Store
 	}
+	n.config.LocalEarly, n.config.LocalDirect = welcome.Early, welcome.Direct
 	for _, p := range welcome.Founders {
 		n.config.Peers = append(n.config.Peers, coordinator.Peer{Name: p.Name, Address: p.Address, RaftAddress: p.RaftAddress})
 	}

@@ -32,6 +32,7 @@ type Machine struct {
 	Advertise string
 
 	TLSCertificate, TLSKey, Treasurer string // as in Settings
+	Early, Direct                     bool   // as in Settings; only Found reads them
 	Budget
 }
 
@@ -148,7 +149,8 @@ func (m *Machine) makeKeys(signing, sealing string) error {
 
 // Found makes a farm whose only coordinator is this machine's, and returns the cluster's id.
 func (m *Machine) Found(ctx context.Context, private bool) (id build.ID, err error) {
-	if err := cmp.Or(m.CheckFormat(), (&Settings{Treasurer: m.Treasurer}).checkTreasurer()); err != nil {
+	s := &Settings{Private: private, Treasurer: m.Treasurer, Early: m.Early, Direct: m.Direct}
+	if err := cmp.Or(m.CheckFormat(), s.checkTreasurer(), s.checkProvisional()); err != nil {
 		return id, err
 	}
 	own := []string{m.Dir.Keys(), m.Dir.Genesis(), m.Dir.File(), m.Dir.Node(MachineNode)}
@@ -177,6 +179,7 @@ func (m *Machine) Found(ctx context.Context, private bool) (id build.ID, err err
 	}
 	if private {
 		c.LocalKey, c.LocalLogKey = farmdir.Dir("").Key(farmdir.KeyLocal), farmdir.Dir("").Key(farmdir.KeyLocalLog)
+		c.LocalEarly, c.LocalDirect = m.Early, m.Direct
 	}
 	if err := m.WriteFarmFile(c); err != nil {
 		return id, err

@@ -143,11 +143,8 @@ func (s *Settings) Validate() error {
 	if !s.Private && s.TestsOnce {
 		return refusal.Malformed("--tests needs --private: in a farm with prices, each requester chooses whether tests run again (gavel proxy --tests, gavel keys token --tests)")
 	}
-	if !s.Private && s.Early {
-		return refusal.Malformed("--early needs --private: a farm with untrusted workers delivers results only after they are verified")
-	}
-	if !s.Private && s.Direct {
-		return refusal.Malformed("--direct needs --private: a farm with untrusted workers delivers results only after they are verified")
+	if err := s.checkProvisional(); err != nil {
+		return err
 	}
 	if s.Private && s.FinishedPrice != nil {
 		return refusal.Malformed("--finished-price has no effect with --private, because a private farm has no prices: leave it out")
@@ -423,4 +420,15 @@ func rootCause(err error) error {
 		return call.Err
 	}
 	return err
+}
+
+// checkProvisional refuses answers before the verdict in a farm with prices.
+func (s *Settings) checkProvisional() error {
+	if !s.Private && s.Early {
+		return refusal.Malformed("--early needs --private: a farm with untrusted workers delivers results only after they are verified")
+	}
+	if !s.Private && s.Direct {
+		return refusal.Malformed("--direct needs --private: a farm with untrusted workers delivers results only after they are verified")
+	}
+	return nil
 }
