@@ -1,0 +1,177 @@
+#!/usr/bin/env bash
+# journey.sh GAVEL PAGE: types the commands of a page of docs/journeys, each on its own machine and as an ordinary
+# user, and compares what they print with the page. Exit status 0 says that all went as the page says.
+# KEEP=DIR keeps the machines' files. Every fenced block of the page must be of the kind "console", and has these lines:
+#
+#   ann$ COMMAND     runs in Bash on the machine ann, which others reach as ann.example. Its directory and its exported
+#                    variables stay for the next command. It must succeed, unless the next command is `echo $?`.
+#                    A \ at the end continues it on the next line.
+#   ann$ COMMAND &   runs until the journey ends. The next command waits until it has printed the lines below it.
+#   any other line   is a whole line that the command above must print. The lines must come in this order, and others
+#                    may stand between them. Ids, times and the width of spaces may differ, and … stands for any text.
+#   <NAME>           in a printed line is a word that a person copies. From then on it stands for that word.
+#
+# Outside of blocks, a line <!-- setup: FUNCTION ARGUMENT… --> does what a reader would not type. It calls `copy`,
+# or a function of the script that has the page's name with .sh in place of .md.
+. "$(dirname "$0")/lib.sh"
+page=${2:?usage: $0 GAVEL PAGE}
+export LC_ALL=C.UTF-8
+placeholder='<([A-Z][A-Z0-9_]*)>'
+declare -A uid=() copied=()
+# A step has an entry in each of these. The machine of a set-up is empty.
+places=() machines=() commands=() shown=()
+
+add_step() { places+=("$page:$1") machines+=("$2") commands+=("$3") shown+=(""); }
+
+# read_page: reads all steps, so that a mistake in the page shows before anything runs.
+read_page() {
+	local line number=0 state=text
+	while IFS= read -r line || [[ $line ]]; do
+		((++number))
+		if [[ $state == text ]]; then
+			if [[ $line == '```console' ]]; then
+				state=block
+			elif [[ $line =~ ^'<!-- setup: '(.+)' -->'$ ]]; then
+				add_step $number "" "${BASH_REMATCH[1]}"
+				declare -F "${commands[-1]%% *}" >/dev/null || fail "$page:$number: there is no function ${commands[-1]%% *}"
+			elif [[ $line =~ ^[[:space:]\>]*('```'|'~~~'|'<!--')|^('    '|$'\t') ]]; then
+				fail "$page:$number: want \`\`\`console or <!-- setup: FUNCTION --> at the start of the line"
+			fi
+		elif [[ $state == command && ${commands[-1]} == *\\ ]]; then
+			commands[-1]+=$'\n'$line
+		elif [[ $line =~ ^([a-z][a-z0-9-]{0,11})'$ '(.+)$ ]]; then
+			add_step $number "${BASH_REMATCH[@]:1}"
+			state=command
+		elif [[ $state == block ]]; then
+			fail "$page:$number: a block must begin with MACHINE\$ COMMAND"
+		elif [[ $line == '```' ]]; then
+			state=text
+		elif [[ $line ]]; then
+			shown[-1]+=$line$'\n'
+			state=output
+		fi
+	done <"$page"
+	[[ $state == text ]] || fail "$page: the last block does not end"
+	[[ ${machines[*]} == *[a-z]* ]] || fail "$page has no command"
+}
+
+# install_machine NAME: makes a machine with one user of the same name. Only this is done as root.
+install_machine() {
+	machine "$1"
+	uid[$1]=$((2000 + ${#address[@]}))
+	echo "${address[$1]} $1.example $1" >>"$WORK/hosts"
+	{ cat /etc/passwd; echo "$1:x:${uid[$1]}:${uid[$1]}::/srv/home:/bin/bash"; } >"$WORK/$1/srv/passwd"
+	ln "$WORK/hosts" "$WORK/$1/srv/hosts"
+	echo cd >"$WORK/$1/srv/home/.shell"
+	chown -R "${uid[$1]}:${uid[$1]}" "$WORK/$1/srv/home"
+	on "$1" sh -ec 'mount --bind hosts /etc/hosts; mount --bind passwd /etc/passwd; ip route add default dev eth0'
+}
+
+# as_user on|start MACHINE[.NAME] SCRIPT: runs the script in the shell of the machine's user.
+as_user() {
+	local name=${2%.*}
+	"$1" "$2" "USER=$name" LANG=C.UTF-8 setpriv --reuid "${uid[$name]}" --regid "${uid[$name]}" --clear-groups \
+		bash -uo pipefail -c ". ~/.shell; $3" </dev/null
+}
+
+# give MACHINE DIR FILE…: copies files into a directory below the home of the machine's user.
+give() {
+	local file
+	for file in "${@:3}"; do
+		tar -c -C "$(dirname "$file")" "$(basename "$file")" |
+			on "$1" setpriv --reuid "${uid[$1]}" --regid "${uid[$1]}" --clear-groups sh -ec 'mkdir -p "$1"; tar -x -C "$1"' sh "home/$2"
+	done
+}
+
+# copy MACHINE:FILE… MACHINE:DIR: a person sends files to another. The paths begin at their homes.
+copy() {
+	local from to=${*: -1}
+	for from in "${@:1:$#-1}"; do give "${to%%:*}" "${to#*:}" "$WORK/${from%%:*}/srv/home/${from#*:}"; done
+}
+
+# fill TEXT: prints it with the words that were copied so far.
+fill() {
+	local text=$1 name
+	for name in "${!copied[@]}"; do text=${text//"<$name>"/"${copied[$name]}"}; done
+	printf '%s\n' "$text"
+}
+
+# pattern LINE: prints the regular expression for a line of the page. Its groups are the new placeholders.
+pattern() {
+	local name script=
+	for name in "${!copied[@]}"; do # after the masks, because a copied id must be the same
+		script+="s,<$name>,$(sed -E 's/[][\\.*^$+?(){}|]/\\&/g; s/[\\&,]/\\&/g' <<<"${copied[$name]}"),g;"
+	done
+	sed -E 's/[][\\.*^$+?(){}|]/\\&/g; s/^ +| +$//g; s/ +/ +/g; s/…/.*/g
+		s/\b[0-9a-f]{8,}(-[0-9a-f]{4,})*\b/[0-9a-f-]{8,}/g
+		s/\b[0-9]{4}-[0-9]{2}-[0-9]{2}\b/[0-9-]{10}/g; s/\b[0-9]{2}(:[0-9]{2}){1,2}\b/[0-9:]{5,8}/g
+		s/\b[0-9]+(\\\.[0-9]+)?( \+)?m?s\b/[0-9.]+ ?m?s/g
+		'"$script s/$placeholder/([^ ]+)/g; s/.*/^ *& *\$/" <<<"$1"
+}
+
+# printed STEP FILE: whether the file has the lines that the page shows. If so, their new words count as copied.
+printed() {
+	local want regex got words word
+	local -A new=()
+	while IFS= read -r -u 3 want; do
+		regex=$(pattern "$want")
+		while IFS= read -r got || [[ $got ]] || { echo "it did not print: $want" && return 1; }; do
+			[[ ! ${got%$'\r'} =~ $regex ]] || break
+		done
+		words=("${BASH_REMATCH[@]:1}") want=$(fill "$want")
+		for word in "${words[@]}"; do
+			[[ $want =~ $placeholder(.*) ]]
+			new[${BASH_REMATCH[1]}]=$word want=${BASH_REMATCH[2]}
+		done
+	done <"$2" 3< <(printf %s "${shown[$1]}")
+	for word in "${!new[@]}"; do copied[$word]=${new[$word]}; done
+}
+
+# ended MACHINE.NAME: whether a command in the background has ended.
+ended() { ! kill -0 "${node[$1]}" 2>/dev/null; }
+
+settled() { printed "$1" "$WORK/logs/$2" || ended "$2"; }
+
+indent() { awk '{ print "          " $0 }' "$1"; }
+
+# wrong STEP FILE WHY: ends the journey, and shows what the step has printed.
+wrong() {
+	indent "$2"
+	fail "${places[$1]}: ${machines[$1]}\$ ${commands[$1]}: $3"
+}
+
+type_step() {
+	local name=${machines[$1]}.$1 command log
+	command=$(fill "${commands[$1]}") log=$WORK/logs/$name
+	[[ ! $command =~ $placeholder ]] || fail "${places[$1]}: no command has printed ${BASH_REMATCH[0]}"
+	if [[ $command == *' &' ]]; then
+		: >"$log"
+		as_user start "$name" "exec env ${command% &}"
+		await "${places[$1]} has printed its lines" settled "$1" "$name"
+		! ended "$name" || wrong "$1" "$log" "it has ended"
+	else
+		log=$WORK/printed # not below logs, which are shown after a failure
+		local before=$status
+		status=0
+		as_user on "${machines[$1]}" "trap '{ export -p; printf \"cd %q\" \"\$PWD\"; } >~/.shell' EXIT; (exit $before); $command" &>"$log" || status=$?
+		[[ $status == 0 || ${machines[$1 + 1]:-}${commands[$1 + 1]:-} == "${machines[$1]}echo \$?" && ${shown[$1 + 1]} ]] || wrong "$1" "$log" "exit status $status"
+	fi
+	printed "$1" "$log" >"$WORK/why" || wrong "$1" "$log" "$(<"$WORK/why")"
+	indent "$log"
+}
+
+[[ ! -e ${page%.md}.sh ]] || . "${page%.md}.sh"
+read_page
+echo '127.0.0.1 localhost' >"$WORK/hosts"
+for name in "${machines[@]}"; do [[ -z $name || ${uid[$name]:-} ]] || install_machine "$name"; done
+status=0
+for step in "${!commands[@]}"; do
+	if [[ ${machines[step]} ]]; then
+		say "${machines[step]}\$ ${commands[step]%%$'\n'*}"
+		type_step "$step"
+	else
+		read -ra words <<<"$(fill "${commands[step]}")"
+		"${words[@]}"
+	fi
+done
+say "all went as $page says"
