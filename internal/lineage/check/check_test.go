@@ -18,6 +18,7 @@ import (
 	"gavel/raftfsm/build"
 	"gavel/verify/attest"
 	"gavel/verify/dossier"
+	"gavel/verify/evidence"
 	"gavel/verify/keys"
 	"gavel/verify/policy"
 )
@@ -223,6 +224,25 @@ func TestAFreshStatusListWithdrawsAStep(t *testing.T) {
 	if r := passes(t, f.prove("app"), Options{}); len(r.Steps) != 2 {
 		t.Errorf("%d steps", len(r.Steps))
 	}
+}
+
+// Coordinators may sign a longer list that leaves a withdrawal out. A reader who has seen the withdrawal must notice.
+func TestALongerStatusListCannotHideAWithdrawal(t *testing.T) {
+	honest, hiding := newFarm(t), newFarm(t) // one farm with two histories
+	var withdrawn build.ID
+	for _, f := range []*farm{honest, hiding} {
+		withdrawn = f.Alone(audittest.Script{Validators: 2, Priced: true}, compileA)
+		f.Alone(once, link(files{"a.o": "A"}))
+	}
+	must(honest.World.Challenge(withdrawn, audittest.FindsOther))
+	seen := honest.prove("app").Status
+	size := func(status []byte) uint64 { return must(evidence.ReadUnverifiedStatus(status)).Size }
+	for i := 0; size(hiding.All().Status) <= size(seen); i++ {
+		hiding.Alone(once, task{Out: files{"other": fmt.Sprint(i)}, In: files{"n": fmt.Sprint(i)}})
+	}
+	p := hiding.prove("app")
+	passes(t, p, Options{})
+	fails(t, p, Options{Status: seen}, "lacks some of its entries")
 }
 
 func TestFailedAndFlakyStepsExplainNothing(t *testing.T) {
