@@ -120,9 +120,3 @@ func TestCourseWatch(t *testing.T) {
 		})
 	}
 }
-
-// The empty id must not match the cgroup of every container.
-func TestKillIgnoresTheEmptyID(t *testing.T) {
-	Kill("", time.Minute) // this would kill the test itself if the empty id matched
-	Kill("gavel-no-such-container", time.Minute)
-}

@@ -16,7 +16,10 @@ import (
 // patience is over. An engine that dies leaves its containers running, even one that it was
 // just starting. Kill finds the processes by their cgroup, because every engine puts the
 // container's id into the cgroup's name.
-func Kill(id string, patience time.Duration) {
+func Kill(id string, patience time.Duration) { killAmong(pids, id, patience) }
+
+// killAmong is Kill for the processes that pids lists.
+func killAmong(pids func() []int, id string, patience time.Duration) {
 	if id == "" {
 		return // the empty string is a part of every cgroup's name
 	}
