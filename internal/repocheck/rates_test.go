@@ -50,9 +50,9 @@ func constants(t *testing.T) func(name string) float64 {
 	}
 }
 
-// The table of requests once capped the farm at 218 submits a second. A bound on what is there at once caps a rate:
-// the bound, divided by the time for which each stays. With -v the test prints all rates.
-func TestNoConstantCapsTheFarm(t *testing.T) {
+// A bound on what is there at once caps a rate: the bound, divided by the time for which each stays. This test only
+// computes the rates from the constants, and prints them with -v. TestNoConstantCapsTheFarm of raftfsm submits at leastRate.
+func TestComputedRatesOfTheBounds(t *testing.T) {
 	c := constants(t)
 	const (
 		command = 2 * entryTakes
