@@ -2,11 +2,14 @@ package api
 
 import (
 	"bytes"
+	"context"
 	"errors"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
+	gavelv1 "gavel/api/gavel/v1"
 	"gavel/raftfsm/build"
 )
 
@@ -43,6 +46,37 @@ func TestStrangersAreRefused(t *testing.T) {
 		}
 		if err := c.Close(); err != nil {
 			t.Error(err)
+		}
+	}
+}
+
+// replaying signs another challenge than the client's.
+type replaying struct{ *fakeFarm }
+
+func (r replaying) Info(ctx context.Context, _ *gavelv1.InfoRequest) (*gavelv1.InfoResponse, error) {
+	return r.fakeFarm.Info(ctx, &gavelv1.InfoRequest{Challenge: make([]byte, challengeBytes)})
+}
+
+// Each of these servers passes all checks of the greeting but one.
+func TestEachCheckOfTheGreetingCounts(t *testing.T) {
+	farms := startFarm(t, 2)
+	for _, c := range []struct {
+		server      gavelv1.FarmServer
+		certifiedBy *fakeFarm
+		genesisOf   [32]byte
+		refusal     string
+	}{
+		{farms[0], farms[0], cluster, ""},
+		{replaying{farms[0]}, farms[0], cluster, "signed the challenge"},
+		{farms[0], farms[1], cluster, "from different coordinators"},
+		{farms[0], farms[0], [32]byte{1}, "its genesis belongs to cluster 01000000"},
+	} {
+		o := Options{Signer: newSigner(50), Cluster: cluster, Patience: time.Minute}
+		o.ReadGenesis = func([]byte) ([32]byte, [][]byte, error) { return c.genesisOf, farms[0].keys, nil }
+		afar(&o, serveFarm(t, c.server, encrypted(t, c.certifiedBy.signer)))
+		err := commandTo(t, o)
+		if c.refusal == "" && err != nil || c.refusal != "" && !(errors.Is(err, ErrStranger) && strings.Contains(err.Error(), c.refusal)) {
+			t.Errorf("%v, want the refusal %q", err, c.refusal)
 		}
 	}
 }

@@ -37,6 +37,24 @@ func TestCheckRule(t *testing.T) {
 	}
 }
 
+// Every repository at an issuer can get a token, and anybody can run an issuer.
+func TestARuleMatchesOnlyItsIssuerAndRepository(t *testing.T) {
+	for _, c := range []struct {
+		issuer, repository string
+		matches            bool
+	}{
+		{"https://ci.example", "a/b", true},
+		{"https://ci.example", "A/B", true},
+		{"https://ci.example", "a/bc", false},
+		{"https://other.example", "a/b", false},
+	} {
+		job := &Claims{Issuer: c.issuer, Repository: c.repository, Ref: "refs/heads/main", Event: "push"}
+		if _, _, err := job.Match([]*build.CIRule{rule(build.GitHub)}); (err == nil) != c.matches {
+			t.Errorf("%+v: %v", c, err)
+		}
+	}
+}
+
 func FuzzRead(f *testing.F) {
 	f.Add([]byte(`{"iss":"https://ci.example","jti":"1","iat":1,"exp":9999,"repository":"a/b","event_name":"push","ref":"refs/heads/x"}`))
 	f.Fuzz(func(t *testing.T, raw []byte) {

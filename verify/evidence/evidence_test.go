@@ -258,6 +258,8 @@ func TestStatusList(t *testing.T) {
 	reordered.Events = []evidence.Event{s.Events[1], s.Events[0]}
 	foreign := s
 	foreign.Events = []evidence.Event{{Leaf: 3, Entry: leaves[evidence.TypeEpoch]}}
+	short := s
+	short.Size = 17
 	bytesOf := func(s evidence.Status) []byte {
 		raw, err := s.Bytes()
 		check(t, err)
@@ -268,6 +270,7 @@ func TestStatusList(t *testing.T) {
 		"another size":          statusNote(t, w, list, 31, 2),
 		"events out of order":   statusNote(t, w, bytesOf(reordered), 30, 2),
 		"an epoch for an event": statusNote(t, w, bytesOf(foreign), 30, 2),
+		"an event too late":     statusNote(t, w, bytesOf(short), 17, 2),
 		"a dropped event":       bytes.Replace(good, append(append([]byte(`,{"entry":`), leaves[evidence.TypeWithdrawal]...), []byte(`,"leaf":"17"}`)...), nil, 1),
 		"a byte":                bytes.Replace(good, []byte(`"leaf":"17"`), []byte(`"leaf":"18"`), 1),
 		"nothing":               nil,
