@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # upgrade.sh GAVEL OLD: a farm of the release OLD is upgraded one node after the other, while a CI job
-# on another machine has builds made. OLD is from before TLS, so the capture that finds nothing in
-# life.sh must find everything here. Exit status 0 says that all went right.
+# on another machine has builds made. Then it switches to the newest rules. If OLD is from before TLS,
+# the capture that finds nothing in life.sh must find everything here. Exit status 0 says that all went right.
 . "$(dirname "$0")/lib.sh"
 mv "$WORK/bin/gavel" "$WORK/bin/new"
 cp "${2:?usage: $0 GAVEL OLD}" "$WORK/bin/gavel"
@@ -21,8 +21,9 @@ mkdir "$WORK/ci/srv/farm"
 cp -a "$WORK"/host/srv/farm/{farm.json,genesis.bin,keys} "$WORK/ci/srv/farm/"
 project
 readable=$(capture build first)
-[[ $readable == "command blob token" ]] || fail "without TLS only this can be read: $readable"
-say "without TLS command, blob and token can be read between the machines"
+want=$(jq -r 'if .secure then "nothing" else "command blob token" end' "$WORK/host/srv/farm/farm.json")
+[[ $readable == "$want" ]] || fail "this can be read between the machines: $readable; want: $want"
+say "this can be read between the machines: $readable"
 stop host
 for n in "${nodes[@]}"; do run gavel "$n"; done
 await "the coordinators answer" answer
@@ -39,9 +40,14 @@ drain
 await "the coordinators have the same state" alike
 say "eleven nodes were upgraded during $(wc -l <"$WORK/built") builds, and no client noticed"
 
+on host new cluster rules newest --farm farm --json >"$WORK/logs/rules"
+rules=$(jq -e 'select(.rules == .newest) | .rules' "$WORK/logs/rules")
+build by-the-old-client
+say "the farm has rules $rules, and the old client still builds"
+
 on ci mv bin/new bin/gavel
-on host new cluster rules newest --farm farm &>"$WORK/logs/rules"
 build switched
 check first
+check by-the-old-client
 check switched
 audit "$(wc -l <"$WORK/built")" # all but one: the log that is read may lack the newest
