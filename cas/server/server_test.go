@@ -240,7 +240,7 @@ func TestTreeOverTheWire(t *testing.T) {
 	f := newFarm(t, nil)
 	a := f.client("a")
 	es := []tree.Entry{{Path: "d/e", Type: tree.Dir}, {Path: "l", Type: tree.Symlink, Target: "d"}}
-	_, lists, err := tree.Directories(es)
+	sent, lists, err := tree.Directories(es)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -256,6 +256,9 @@ func TestTreeOverTheWire(t *testing.T) {
 	root, _, err := tree.Upload(t.Context(), a, dir, tree.Options{})
 	if err != nil {
 		t.Fatal(err)
+	}
+	if root != sent {
+		t.Errorf("the tree %v comes back as %v", sent, root)
 	}
 	if _, err := tree.Load(t.Context(), a, root, tree.Limits{}); err != nil {
 		t.Error(err)
