@@ -39,7 +39,7 @@ func TestReleasedClientsRecogniseANewFarm(t *testing.T) {
 	g := newestGenesis(t)
 	var read asReleased
 	check(t, wire.Decode(wire.Encode(g), &read))
-	if read.Rules > build.RulesFirst {
+	if read.Rules.Has(build.RuleNumberStored) {
 		t.Fatalf("a released client sees rules %d, and 4ff4668 knows only the first", read.Rules)
 	}
 	check(t, read.Validate())
