@@ -10,9 +10,11 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"time"
 
 	"github.com/spf13/cobra"
 
+	"gavel/api"
 	"gavel/api/client"
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/api/refusal"
@@ -22,7 +24,15 @@ import (
 	"gavel/cmd/gavel/internal/table"
 	"gavel/cmd/gavel/joining"
 	"gavel/internal/poolsize"
+	"gavel/internal/retry"
 	"gavel/raftfsm/build"
+)
+
+const (
+	// startPatience is how long cluster status --wait gives a coordinator that was just started to open its port.
+	startPatience = 30 * time.Second
+	// connectPause is the time between two tries.
+	connectPause = 200 * time.Millisecond
 )
 
 // ClusterReport is what cluster status prints as JSON.
@@ -107,10 +117,18 @@ A line for each pool says what it can and cannot decide if results differ, with
 the workers that take work now.
 
 Each fault has a line too. The exit status is 1 if the coordinators' states
-differ, and with --check if there is any fault.`,
+differ, and with --check if there is any fault. With --wait it waits up to 30s
+for a coordinator to start.`,
 		Args: cli.Wants(),
 		RunE: cli.Action(func(ctx context.Context, c *cobra.Command, _ []string) error {
+			giveUp := time.Now().Add(startPatience)
 			f, err := cluster.Connect(ctx, dir, key)
+			if wait && errors.Is(err, api.ErrNoCluster) {
+				cli.NewTerminal(c).Say("waiting: no coordinator answers")
+				for errors.Is(err, api.ErrNoCluster) && time.Now().Before(giveUp) && retry.Pause(ctx, connectPause) {
+					f, err = cluster.Connect(ctx, dir, key)
+				}
+			}
 			if err != nil {
 				return err
 			}
