@@ -4,8 +4,8 @@
 # KEEP=DIR keeps the machines' files. Every fenced block of the page must be of the kind "console", and has these lines:
 #
 #   ann$ COMMAND     runs in Bash on the machine ann, which others reach as ann.example. Its directory and its exported
-#                    variables stay for the next command. It must succeed, unless the next command is `echo $?`.
-#                    A \ at the end continues it on the next line.
+#                    variables stay for the next command. It must end within five minutes, and succeed unless the
+#                    next command is `echo $?`. A \ at the end continues it on the next line.
 #   ann$ COMMAND &   runs until the journey ends. The next command waits until it has printed the lines below it.
 #   any other line   is a whole line that the command above must print. The lines must come in this order, and others
 #                    may stand between them. Ids, times and the width of spaces may differ, and … stands for any text.
@@ -69,9 +69,10 @@ install_machine() {
 
 # as_user on|start MACHINE[.NAME] SCRIPT: runs the script in the shell of the machine's user.
 as_user() {
-	local name=${2%.*}
+	local name=${2%.*} limit=()
+	[[ $1 == start ]] || limit=(timeout --foreground --verbose 5m)
 	"$1" "$2" "USER=$name" LANG=C.UTF-8 setpriv --reuid "${uid[$name]}" --regid "${uid[$name]}" --clear-groups \
-		bash -uo pipefail -c ". ~/.shell; $3" </dev/null
+		"${limit[@]}" bash -uo pipefail -c ". ~/.shell; $3" </dev/null
 }
 
 # give MACHINE DIR FILE…: copies files into a directory below the home of the machine's user.
