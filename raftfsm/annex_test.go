@@ -88,7 +88,7 @@ func TestTermsThatAskForNoRebuild(t *testing.T) {
 			if c.delivers {
 				f.deliver(id)
 			} else {
-				f.tick(f.genesis.Params.LeaseMillis)
+				f.uploadEnds(id)
 			}
 			b := f.build(id)
 			if b.State != build.Settled || b.Verdict != c.want || len(b.Attempts) != 1 || bytes.ContainsAny(b.StreamsCompared(), "\x01\x02\x03") {

@@ -139,7 +139,7 @@ func (s *State) lease(b *build.Build, a *build.Attempt) Lease {
 		Lease: a.Lease(b.ID), Build: b.ID, ActionDigest: b.Terms.ActionDigest, ActionBytes: b.Terms.ActionBytes,
 		Platform: b.Terms.Platform, Builder: a.Round == build.RoundFirst && a.Seat == 0, LogKey: b.Terms.LogKey,
 		Started: a.State == build.AttemptStarted, Again: a.Round == build.RoundRecheck,
-		LeaseUntil: a.LeaseUntil, BoundUntil: a.BoundUntil, LeaseMillis: s.genesis.Params.LeaseMillis, Vary: b.VariedBy(a), Runs: b.Runs(a), Rules: b.Rules, Account: b.Requester, Isolated: b.Isolated,
+		LeaseUntil: a.LeaseUntil, BoundUntil: a.BoundUntil, LeaseMillis: b.Lease(&s.genesis.Params), Vary: b.VariedBy(a), Runs: b.Runs(a), Rules: b.Rules, Account: b.Requester, Isolated: b.Isolated,
 		Roster: roster, Deferred: a.Deferred, Answered: b.Answered(a), Rows: b.Plan(a), MayLeaveOut: b.MayLeaveOut(a, pool), Salts: b.Salts(a, pool),
 		LimitMillis: pool.LimitMillis(&b.Terms), Size: b.Terms.Size,
 	}

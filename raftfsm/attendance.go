@@ -183,9 +183,8 @@ func (at *attendance) leave(worker ID, m *build.Leave) (drains bool, out build.O
 	return drains, build.Outcome{Subject: worker}
 }
 
-// call starts a roll call of the listed workers, except those that are gone.
-func (at *attendance) call(m *build.RollCall) build.Outcome {
-	within := at.genesis.Params.LeaseMillis
+// call starts a roll call of the listed workers, except those that are gone. They must answer within the given time.
+func (at *attendance) call(m *build.RollCall, within int64) build.Outcome {
 	if m.Closed {
 		within = min(within, closedAnswerMillis)
 	}

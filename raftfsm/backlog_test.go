@@ -231,6 +231,7 @@ func TestBacklogWaitsForAWorkerThatNobodyCanReplace(t *testing.T) {
 	for range 2 {
 		f.tick(f.genesis.Params.LeaseMillis)
 	}
+	f.passes(120_000) // the seats wait for the silent workers
 	for _, id := range ids {
 		if b := f.build(id); b.Verdict != build.TooFew {
 			t.Errorf("no worker answers, and the build is %v", b.State)

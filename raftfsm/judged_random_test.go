@@ -109,6 +109,11 @@ func (c *oddities) turn() {
 	switch c.rng.IntN(100) {
 	case 0:
 		c.tick(5_000)
+		if c.rng.IntN(4) == 0 { // all workers stand still
+			for range c.rng.IntN(16) {
+				c.tick(5_000)
+			}
+		}
 	case 1:
 		c.send(c.command(c.requesters[0], build.TypeTickets, &build.BuyTickets{Pool: "pool", Count: 9}))
 	case 2:

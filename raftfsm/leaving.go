@@ -19,7 +19,7 @@ func (s *State) applyAttendance(m *build.Command) (out build.Outcome, known bool
 	case m.Type == build.TypeRollCall && s.membership.find(m.Sender) == nil:
 		out = build.Refuse(build.CodeNotAllowed, "only a coordinator may do this")
 	case m.Type == build.TypeRollCall:
-		out = decoded(m, s.attendance.call)
+		out = decoded(m, func(c *build.RollCall) build.Outcome { return s.attendance.call(c, s.LeaseMillis()) })
 	case s.participants.peek(m.Sender) == nil:
 		out = build.Refuse(build.CodeNotAllowed, "only a registered worker may do this")
 	case m.Type == build.TypeArrive:

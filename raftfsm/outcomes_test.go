@@ -177,7 +177,7 @@ func TestUploaders(t *testing.T) {
 	f.auctioned(id, prices(8)...)
 	f.run(id, honest)
 	for range 3 {
-		f.tick(5000) // each holder's assignment begins when the one before it lapsed
+		f.uploadEnds(id) // each holder's assignment begins when the one before it lapsed
 	}
 	b = f.build(id)
 	if b.Verdict != build.Failed || b.Payment != prices(8)[1] {

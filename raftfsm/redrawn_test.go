@@ -6,7 +6,7 @@ import (
 	"gavel/raftfsm/build"
 )
 
-// A build of a private pool is drawn again, and every worker that is there has failed it before. It
+// A build of a private pool is drawn again, and every worker that is there has given it up before. It
 // fails, and the second implementation of the rules, which the farm of the test asks about each settled
 // build, agrees.
 func TestADrawAmongThoseWhoFailed(t *testing.T) {
@@ -17,13 +17,15 @@ func TestADrawAmongThoseWhoFailed(t *testing.T) {
 	f.duties()
 	tried := map[int]bool{}
 	for n := range 2 {
-		tried[f.workerIndex(f.build(id).Builder().Worker)] = true
+		a := f.build(id).Builder()
+		w := f.workerIndex(a.Worker)
+		tried[w] = true
 		for i := range 3 {
 			if n == 1 && !tried[i] {
 				f.draining(i, true)
 			}
 		}
-		f.tick(6_000) // the worker says nothing
+		f.must(f.command(f.workers[w], build.TypeAbandon, &build.LeaseRef{Build: id, Lease: a.Lease(id)}))
 	}
 	for i := range tried {
 		f.must(f.command(f.workers[i], build.TypeUpdate, &build.Update{Platforms: []string{"host"}}))

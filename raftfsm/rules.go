@@ -1,6 +1,8 @@
 package raftfsm
 
 import (
+	"cmp"
+
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/wire"
 )
@@ -9,7 +11,12 @@ import (
 type marketRules struct {
 	*basis
 	inUse build.Rules // 0 means build.RulesFirst
+	// leaseMillis, unless 0, replaces the genesis' time until a worker counts as silent. Only under build.RuleWorkerTimeout.
+	leaseMillis int64
 }
+
+// LeaseMillis returns how long the workers of new builds may be silent.
+func (s *State) LeaseMillis() int64 { return cmp.Or(s.rules.leaseMillis, s.genesis.Params.LeaseMillis) }
 
 // stored returns the rules version as it is stored in the state. It may be 0, which means build.RulesFirst.
 func (r *marketRules) stored() build.Rules { return r.inUse }
@@ -20,7 +27,11 @@ func (r *marketRules) stored() build.Rules { return r.inUse }
 func (r *marketRules) newer() bool { return r.inUse.Has(build.RuleNumberStored) }
 
 // Code is the canonical encoding.
-func (r *marketRules) Code(c *wire.Coder) { r.inUse.Code(c) }
+func (r *marketRules) Code(c *wire.Coder) {
+	if r.inUse.Code(c); r.inUse.Has(build.RuleWorkerTimeout) {
+		c.I64(&r.leaseMillis)
+	}
+}
 
 func (r *marketRules) record() wire.Record {
 	if !r.newer() {
@@ -81,7 +92,12 @@ func (s *State) setRules(c *build.Command) build.Outcome {
 		return build.Refuse(build.CodeMalformed, "a reason must have at most %d bytes and no control characters", build.MaxReasonBytes)
 	case m.Rules < s.Rules():
 		return build.Refuse(build.CodeWrongState, "the farm is under rules %d and cannot go back to %d", s.Rules(), m.Rules)
-	case m.Rules > s.Rules():
+	case m.LeaseMillis != 0 && !s.Rules().Has(build.RuleWorkerTimeout):
+		return build.Refuse(build.CodeWrongState, "the farm must switch to rules %d before its worker timeout can change", build.RuleWorkerTimeout.Since())
+	case m.LeaseMillis != 0 && !build.ValidTimeout(m.LeaseMillis):
+		return build.Refuse(build.CodeMalformed, "a worker timeout of %d ms is out of range: want 2 seconds to 10 minutes", m.LeaseMillis)
+	case m.Rules > s.Rules() || m.LeaseMillis != 0:
+		s.rules.leaseMillis = cmp.Or(m.LeaseMillis, s.rules.leaseMillis)
 		s.rules.set(m.Rules)
 	}
 	return build.Outcome{Subject: s.cluster}

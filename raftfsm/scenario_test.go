@@ -71,6 +71,13 @@ func (f *farm) deliver(id ID) {
 	f.must(f.vouch(build.TypeStored, id, b.Attempts[b.Uploader].Lease(id), b.Delivered, 2))
 }
 
+// uploadEnds lets the time of a silent uploader run out.
+func (f *farm) uploadEnds(id ID) {
+	f.t.Helper()
+	b := f.build(id)
+	f.tick(b.Attempts[b.Uploader].LeaseUntil - f.state().Now())
+}
+
 // left is what the build took from its requester for good.
 func (f *farm) left(requester int, before escrow.Credits) escrow.Credits {
 	return before - f.balance(build.AccountID(f.requesters[requester]))

@@ -80,7 +80,7 @@ func (f *farm) earnedNothing(id ID) {
 func TestSupplementNeedsDelivery(t *testing.T) {
 	f, id := risky(t)
 	f.hours(id, func(a *build.Attempt) string { return string(rune('a'+a.Seat)) + a.Round.String() })
-	f.tick(5000)
+	f.uploadEnds(id)
 	if v := f.build(id).Verdict; v != build.Failed {
 		t.Fatalf("verdict %v", v)
 	}

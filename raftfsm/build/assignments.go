@@ -41,7 +41,7 @@ func (b *Build) engage(e *Env, a *Attempt) {
 	if w := e.Worker(a.Worker); w != nil {
 		waiting = int64(w.Engaged)
 	}
-	a.LeaseUntil, a.BoundUntil = e.Now+e.Params.LeaseMillis, e.Now+b.bound(e, a.Round, a.Seat)*(1+waiting)
+	a.LeaseUntil, a.BoundUntil = e.Now+b.Lease(e.Params), e.Now+b.bound(e, a.Round, a.Seat)*(1+waiting)
 	e.engage(a.Worker)
 }
 
@@ -64,7 +64,7 @@ func (b *Build) Start(e *Env, worker, lease ID) Outcome {
 			b.State = Validating
 		}
 	}
-	a.LeaseUntil = e.Now + e.Params.LeaseMillis
+	a.LeaseUntil = e.Now + b.Lease(e.Params)
 	return Outcome{Subject: lease}
 }
 
@@ -83,14 +83,14 @@ func (a *Attempt) held(worker ID) Outcome {
 func (b *Build) Heartbeat(e *Env, worker, lease ID) Outcome {
 	a := b.Attempt(lease)
 	if b.State.Delivering() && a != nil && a == &b.Attempts[b.Uploader] && a.Worker == worker {
-		a.LeaseUntil = e.Now + e.Params.LeaseMillis
+		a.LeaseUntil = max(a.LeaseUntil, e.Now+b.Lease(e.Params)) // the last uploader's lease is longer
 		return Outcome{Subject: lease}
 	}
 	if out := a.held(worker); out.Code != Done {
 		return out
 	}
 	b.shareTime(e, a)
-	a.LeaseUntil = e.Now + e.Params.LeaseMillis
+	a.LeaseUntil = e.Now + b.Lease(e.Params)
 	return Outcome{Subject: lease}
 }
 
@@ -147,12 +147,13 @@ func (b *Build) promised(a *Attempt) ID {
 	return b.Bids[b.Winner].Result
 }
 
-// Abandon gives an assignment up. It has the same consequences as a lease that ran out.
+// Abandon gives an assignment up. It costs what a lease that ran out costs, and the worker is not tried again.
 func (b *Build) Abandon(e *Env, worker, lease ID) Outcome {
 	a := b.Attempt(lease)
 	if out := a.held(worker); out.Code != Done {
 		return out
 	}
+	a.GaveUp = b.Rules.Has(RuleSilentTriedAgain)
 	b.lapse(e, a)
 	return Outcome{Subject: lease}
 }
@@ -217,14 +218,11 @@ func (b *Build) drawBuilder(e *Env, seed [32]byte) {
 	b.nextMachine(e)
 }
 
-// nextMachine awards the build to the next idle worker of the permutation that has not
-// failed it before. If there is none, the build waits for another draw. A suspended worker
+// nextMachine awards the build to the next idle worker of the permutation that is not
+// left out. If there is none, the build waits for another draw. A suspended worker
 // builds only if no other is left.
 func (b *Build) nextMachine(e *Env) {
-	tried := map[ID]bool{}
-	for i := range b.Attempts {
-		tried[b.Attempts[i].Worker] = true
-	}
+	tried := b.leftOutBuilders()
 	fresh, trusted := false, false
 	for _, c := range b.Eligible {
 		fresh = fresh || !tried[c.Worker]

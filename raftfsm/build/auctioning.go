@@ -25,7 +25,7 @@ func New(e *Env, requester ID, operator string, request [16]byte, t *Terms, sequ
 func Take(e *Env, requester ID, operator string, request [16]byte, t *Terms, sequence uint64) *Build {
 	b := &Build{
 		ID: BuildID(e.Cluster, requester, request, t), Requester: requester, Operator: operator, Request: request,
-		Terms: *t, Rules: e.Rules, Sequence: sequence, State: Queued, SubmittedAt: e.Now, Deadline: t.DeadlineMillis,
+		Terms: *t, Rules: e.Rules, LeaseMillis: e.LeaseMillis, Sequence: sequence, State: Queued, SubmittedAt: e.Now, Deadline: t.DeadlineMillis,
 	}
 	b.lockEscrow(e)
 	b.awardNamed(e)
@@ -403,9 +403,9 @@ func (b *Build) bidOf(worker ID) int {
 }
 
 // unawarded ends an auction without a winner. The build goes back to the queue if a
-// bidder was skipped only because it is busy.
+// bidder was skipped only because it is busy, or if one was silent and may be tried again.
 func (b *Build) unawarded(e *Env, busy bool) {
-	if busy || b.hasLeased(e) {
+	if busy || b.hasLeased(e) || b.bidderWasSilent(e) {
 		b.retryBusy(e)
 		return
 	}

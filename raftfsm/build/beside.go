@@ -7,7 +7,7 @@ func (b *Build) shareTime(e *Env, a *Attempt) {
 		return
 	}
 	if w := e.Peek(a.Worker); w != nil && w.Engaged > w.Slots {
-		passed := e.Now - (a.LeaseUntil - e.Params.LeaseMillis)
+		passed := e.Now - (a.LeaseUntil - b.Lease(e.Params))
 		a.BoundUntil += passed * int64(w.Engaged-w.Slots) / int64(w.Engaged)
 	}
 }

@@ -60,7 +60,8 @@ func (b *Build) lateFine(e *Env) escrow.Credits {
 	if !b.Rules.Has(RuleLateBidFined) || late <= 0 {
 		return 0
 	}
-	fine, err := p.ValidatorFee.MulDivCeil((late+p.LeaseMillis-1)/p.LeaseMillis, 1)
+	lease := b.Lease(p)
+	fine, err := p.ValidatorFee.MulDivCeil((late+lease-1)/lease, 1)
 	if err != nil {
 		return b.Stake
 	}
@@ -73,7 +74,7 @@ func (b *Build) seatHold(e *Env, w *Worker, round Round) (escrow.TransferID, boo
 	if b.Rules.Has(RuleSeatsLeaveHalf) && b.Stake > 0 && e.FreeStake(w)-b.Stake < e.wholeStake(w)/2 {
 		return noHold, false
 	}
-	return b.hold(e, w.ID, uint64(round), "seat")
+	return b.hold(e, w.ID, seatRound(b.Attempts, w.ID, round), "seat")
 }
 
 // stakeLosers locks S of the seats that had no stake and lose some, if they have it free now. Their
@@ -84,7 +85,7 @@ func (b *Build) stakeLosers(e *Env, losses map[int]escrow.Credits) {
 	}
 	b.Unstaked = slices.DeleteFunc(slices.Clone(b.Unstaked), func(i uint32) (staked bool) {
 		if a := &b.Attempts[i]; losses[int(i)] > 0 {
-			a.Hold, staked = b.hold(e, a.Worker, uint64(a.Round), "seat")
+			a.Hold, staked = b.hold(e, a.Worker, seatRound(b.Attempts[:i], a.Worker, a.Round), "seat")
 		}
 		return staked
 	})

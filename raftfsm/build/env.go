@@ -14,6 +14,7 @@ import (
 type Env struct {
 	Cluster      ID
 	Rules        Rules // for builds that begin now; a build keeps the rules under which it began
+	LeaseMillis  int64 // for builds that begin now, as Build.LeaseMillis
 	Now          int64 // farm milliseconds
 	Params       *Params
 	Pool         *Pool

@@ -8,7 +8,7 @@ import "gavel/raftfsm/escrow"
 // validateAfterAll takes the verdict Unsampled back after the builder has not delivered. Validators
 // are drawn, so that others have the outputs too. It returns false for all other builds.
 func (b *Build) validateAfterAll(e *Env) bool {
-	if !b.Rules.Has(RuleKeptBackValidated) || e.house() || b.Verdict != Unsampled || b.Terms.once() {
+	if !b.mayValidateAfterAll(e) {
 		return false
 	}
 	a := b.Builder()
@@ -17,6 +17,10 @@ func (b *Build) validateAfterAll(e *Env) bool {
 	b.Verdict, b.Reason, b.VerdictAt = 0, "", 0
 	b.Delivers, b.Delivered, b.Uploader = false, ID{}, 0
 	return true
+}
+
+func (b *Build) mayValidateAfterAll(e *Env) bool {
+	return b.Rules.Has(RuleKeptBackValidated) && !e.house() && b.Verdict == Unsampled && !b.Terms.once()
 }
 
 // keptBackCosts is what the builder's price is lower by, because validators were drawn for its sake.

@@ -22,9 +22,11 @@ import "slices"
 //	                     assignment lapses         successor Awarded, or Failed
 //	Running              commit                    Committed
 //	                     assignment lapses         successor Awarded, or Failed
+//	Awarded, Running     only silent ones left     Queued, since rules 10
 //	Awarded, Running     cancel, since rules 7     Cancelled
 //	Committed            beacon                    Drawn; unsampled: Opening; no names: TooFew
 //	Drawn, Validating    seat lapses               next name; none left: TooFew
+//	                     only silent names left    same state until one is back, or TooFew; since rules 10
 //	                     deferred too long, hurry  same state, due; since rules 9
 //	                     all seats committed       Opening
 //	Opening              all opened or mismatched  Agreed, Recheck or Unsampled
@@ -87,6 +89,7 @@ func (b *Build) Expire(e *Env) {
 			if a.Deferred {
 				b.Due = true
 			} else {
+				a.GaveUp = b.Rules.Has(RuleSilentTriedAgain) && e.Now < a.LeaseUntil // it has reached its bound, and was not silent
 				b.lapse(e, a)
 			}
 			return
@@ -105,6 +108,10 @@ func (b *Build) expireState(e *Env) {
 		b.endBidding(e)
 	case Revealing:
 		b.endReveals(e)
+	case Drawn, Validating:
+		if b.Rules.Has(RuleSilentTriedAgain) && !b.awaitSeats(e) {
+			b.conclude(e, TooFew, "too few of the drawn validators came back in time")
+		}
 	case Panel:
 		b.seatPanel(e)
 	}

@@ -107,6 +107,7 @@ type Attempt struct {
 	Slashed     bool
 	Stored      bool // its outputs are stored
 	LackedBytes bool // its salted digest does not fit the delivered outputs. Only under RuleSaltedOutputs
+	GaveUp      bool // it ended by abandon or at its bound, and not by silence. Only under RuleSilentTriedAgain
 	UploadTried bool // was asked to upload
 	Deferred    bool // waits for idle time; its build codes this
 }
@@ -326,6 +327,8 @@ type Build struct {
 	LeftOut RowPlan
 	// AnswerRefuted says that a refutation has counted against Terms.Builder, after the settlement.
 	AnswerRefuted bool
+	// LeaseMillis, unless 0, is what the admin had set in place of Params.LeaseMillis. Only under RuleWorkerTimeout.
+	LeaseMillis int64
 }
 
 // Code is the canonical encoding.
@@ -397,6 +400,14 @@ func (b *Build) Code(c *wire.Coder) {
 	}
 	if b.Rules.Has(RuleRowsCompared) {
 		b.LeftOut.Code(c)
+	}
+	if b.Rules.Has(RuleWorkerTimeout) {
+		c.I64(&b.LeaseMillis)
+	}
+	if b.Rules.Has(RuleSilentTriedAgain) {
+		for i := range b.Attempts {
+			c.Bool(&b.Attempts[i].GaveUp)
+		}
 	}
 }
 

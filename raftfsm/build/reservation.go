@@ -167,14 +167,16 @@ func (m *Market) Leased(e *Env, waiting []*Build) []*Build {
 }
 
 // untried leaves out the workers that have given the build up, since RulesGuarded. Otherwise a leased
-// worker could take its holder's build again and again, until it expires.
+// worker could take its holder's build again and again, until it expires. If none is left, it keeps those
+// that may be tried again.
 func (b *Build) untried(workers []*Worker) []*Worker {
 	if !b.Rules.Has(RuleLeasedDefaulterLeftOut) || len(b.Attempts) == 0 {
 		return workers
 	}
-	return slices.DeleteFunc(slices.Clone(workers), func(w *Worker) bool {
-		return slices.ContainsFunc(b.Attempts, func(a Attempt) bool { return a.Worker == w.ID })
-	})
+	if fresh := slices.DeleteFunc(slices.Clone(workers), func(w *Worker) bool { return b.tried(w.ID) }); len(fresh) > 0 {
+		return fresh
+	}
+	return slices.DeleteFunc(slices.Clone(workers), func(w *Worker) bool { return !b.mayRetry(w.ID) })
 }
 
 // fineLeasedLimit has a leased builder owe one fee if its run hit a limit and others saw the build end, since

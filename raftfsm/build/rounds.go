@@ -28,10 +28,13 @@ func (b *Build) drawSeats(e *Env, seed [32]byte) {
 	b.Names, b.NextName = b.suspendedLast(draw.Domains(seed, others)), 0
 	b.State = Drawn
 	for seat := uint32(1); seat <= b.Terms.Validators; seat++ {
-		if !b.fillSeat(e, RoundFirst, seat) {
-			b.conclude(e, TooFew, "fewer workers than validators asked for were left to draw")
-			return
+		if b.fillSeat(e, RoundFirst, seat) {
+			continue
 		}
+		if !b.awaitSeats(e) {
+			b.conclude(e, TooFew, "fewer workers than validators asked for were left to draw")
+		}
+		return
 	}
 }
 
@@ -71,7 +74,7 @@ func (b *Build) silentSeat(e *Env, a *Attempt) {
 	b.forfeitSilence(e, a)
 	// A kind's panel asks others when its votes are counted.
 	filled := !b.OnKindPanel(a) && b.fillSeat(e, round, seat) // do not use a any more: Attempts may have moved
-	if !filled && round == RoundFirst {
+	if !filled && round == RoundFirst && !b.awaitSeats(e) {
 		b.conclude(e, TooFew, "a drawn validator fell silent and nobody was left to replace it")
 		return
 	}
@@ -127,7 +130,7 @@ func (b *Build) advance(e *Env) {
 func (b *Build) deciding() (Round, bool) {
 	switch b.State {
 	case Drawn, Validating, Unsealing:
-		return RoundFirst, true
+		return RoundFirst, !b.awaitsSeats()
 	case Recheck:
 		return RoundRecheck, true
 	case Panel:

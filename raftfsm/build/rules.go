@@ -151,7 +151,10 @@ const (
 	RuleWarmBuilds = Rule(RulesAssured) // terms may name directories that workers keep, and only a cold run convicts
 	RuleBuildsOnce = Rule(RulesAssured) // a private pool builds any action without rebuilds if the terms say so
 
-	RuleGenesisEnvelope = Rule(RulesTolerant) // a genesis is encoded inside one of rules 1, so that released clients recognise the farm
+	RuleGenesisEnvelope   = Rule(RulesTolerant) // a genesis is encoded inside one of rules 1, so that released clients recognise the farm
+	RuleSilentTriedAgain  = Rule(RulesTolerant) // a worker that was silent gets the build, or a seat, again if no other worker is left
+	RuleLastUploaderWaits = Rule(RulesTolerant) // the last worker that holds a result may be silent until its upload's bound
+	RuleWorkerTimeout     = Rule(RulesTolerant) // the admin can change how long a worker may be silent
 )
 
 // Has reports whether a version has a rule.
@@ -233,6 +236,8 @@ type SetRules struct {
 	// the old ones and reach another state.
 	Known  []Vouch
 	Reason string
+	// LeaseMillis, unless 0, replaces Params.LeaseMillis for builds from now on. The farm must have RuleWorkerTimeout already.
+	LeaseMillis int64
 	// draft is the draft of a decoded command if it is not this binary's, and 0 otherwise.
 	draft uint32
 }
@@ -242,6 +247,9 @@ func (m *SetRules) Code(c *wire.Coder) {
 	c.U32((*uint32)(&m.Rules))
 	wire.Records(c, &m.Known, 64)
 	c.String(&m.Reason, MaxReasonBytes)
+	if m.Rules.Has(RuleWorkerTimeout) {
+		c.I64(&m.LeaseMillis)
+	}
 	if own := m.Rules.Draft(); own > 0 {
 		draft := cmp.Or(m.draft, own)
 		c.U32(&draft)

@@ -136,19 +136,23 @@ const maxDelivered = 4 << 30
 // nextUploader asks the next worker that has the result to upload it. If none is left,
 // the build has failed.
 func (b *Build) nextUploader(e *Env) {
-	for _, i := range b.holders() {
+	holders := b.holders()
+	for n, i := range holders {
 		a := &b.Attempts[i]
 		if a.UploadTried {
 			continue
 		}
 		a.UploadTried = true
 		b.Uploader = uint32(i)
-		a.LeaseUntil = e.Now + e.Params.LeaseMillis
+		a.LeaseUntil = e.Now + b.Lease(e.Params)
 		s := &a.Opening.Summary
 		// The uploader itself reported the sizes, so they must not extend the time without a
 		// limit.
 		size := min(s.ManifestBytes, maxDelivered) + min(s.OutputBytes, maxDelivered) + a.Opening.Annex.timedBytes()
 		a.BoundUntil = e.Now + e.Params.UploadMillis + megabytes(size)*e.Params.MillisPerMB
+		if n == len(holders)-1 && b.Rules.Has(RuleLastUploaderWaits) && !b.mayValidateAfterAll(e) {
+			a.LeaseUntil = max(a.LeaseUntil, a.BoundUntil)
+		}
 		return
 	}
 	if b.validateAfterAll(e) {
@@ -156,7 +160,7 @@ func (b *Build) nextUploader(e *Env) {
 	}
 	b.Delivers = false
 	reason := "nobody who held the result delivered it"
-	if n := len(b.holders()); b.Rules.Has(RuleConfirmedResultPaid) && n > 1 {
+	if n := len(holders); b.Rules.Has(RuleConfirmedResultPaid) && n > 1 {
 		reason = fmt.Sprintf("%d machines have the same result and none could deliver it: the farm's store is full or out of reach, which its coordinators' logs tell", n)
 	}
 	b.conclude(e, Failed, reason)

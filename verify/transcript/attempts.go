@@ -46,6 +46,7 @@ type sorted struct {
 	rechecks []at
 	panel    []at
 	kin      []at // the seats of kinds' panels
+	late     int  // how many of the last seats were given after the drawn names had run out, since rules 10
 	winner   *at  // the builder that committed, or was stopped
 }
 
@@ -131,6 +132,9 @@ func (j *judge) attempt(a at) {
 		}
 	default:
 		j.deviate(a.field("State"), "a state in which no work is in progress", stateName(a.State))
+	}
+	if a.State != build.AttemptSilent || !j.has(build.RuleSilentTriedAgain) {
+		expect(j, a.field("GaveUp"), false, a.GaveUp)
 	}
 	expect(j, a.field("Hold"), [32]byte{}, a.Hold)
 	expect(j, a.field("Lodged"), 0, len(a.Lodged))

@@ -2,6 +2,7 @@ package transcript
 
 import (
 	"fmt"
+	"slices"
 
 	"gavel/raftfsm/build"
 )
@@ -61,8 +62,11 @@ func (j *judge) drawnBuilder() {
 	last := -1
 	tried := map[[32]byte]bool{}
 	for i, a := range builders {
-		if tried[a.Worker] {
-			j.deviate(a.field("Worker"), "a worker that had not failed this build before", show(a.Worker))
+		if tried[a.Worker] && !j.mayRetry(a.Worker, a.index) {
+			j.deviate(a.field("Worker"), "a worker that had not failed this build before, or may be tried again", show(a.Worker))
+		}
+		if tried[a.Worker] && a.State != build.AttemptSilent && slices.ContainsFunc(b.Eligible, func(c build.Candidate) bool { return !tried[c.Worker] }) {
+			j.deviate(a.field("Worker"), "an eligible worker that had not had this build, because there is one", show(a.Worker))
 		}
 		tried[a.Worker] = true
 		if i < first {
@@ -86,7 +90,7 @@ func (j *judge) drawnBuilder() {
 	}
 	if j.attempts.winner == nil { // the build fails only if no worker is left to try
 		for _, c := range b.Eligible {
-			if !tried[c.Worker] {
+			if !tried[c.Worker] || j.mayRetry(c.Worker, len(b.Attempts)) {
 				j.deviate("Build.Attempts", "every eligible worker tried before the build fails", show(c.Worker)+" was not")
 				break
 			}

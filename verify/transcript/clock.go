@@ -43,7 +43,8 @@ func (j *judge) clock() {
 		j.after(a.field("AssignedAt"), a.AssignedAt, "all first commitments", committed)
 	}
 	j.together(j.attempts.rechecks)
-	j.together(j.attempts.seats[:min(len(j.attempts.seats), int(min(b.Terms.Validators, build.MaxSeats)))])
+	drawn := j.attempts.drawnSeats()
+	j.together(drawn[:min(len(drawn), int(min(b.Terms.Validators, build.MaxSeats)))])
 	first := 0
 	for first < len(j.attempts.panel) && int64(j.attempts.panel[first].Seat) == int64(first)+1 {
 		first++
@@ -174,6 +175,10 @@ func (j *judge) uploadTimes(a at) {
 	case at > 0:
 		before := holders[at-1]
 		j.after(a.field("BoundUntil"), asked, "counted back, the time of whoever was asked before was up", min(before.LeaseUntil, before.BoundUntil))
+	}
+	validated := !j.house && j.b.Sampling == build.SampledOut && !j.once() // validators follow if its builder does not deliver
+	if at == len(holders)-1 && j.has(build.RuleLastUploaderWaits) && !validated {
+		j.after(a.field("LeaseUntil"), a.LeaseUntil, "the last uploader's bound", a.BoundUntil)
 	}
 	if at == len(holders)-1 && !j.ending.delivers {
 		j.after("Build.VerdictAt", b.VerdictAt, "the last upload's time was up", min(a.LeaseUntil, a.BoundUntil))

@@ -52,6 +52,7 @@ var free = map[string]string{
 	"Build.Transfers swapped":            "fines of seats in the order of their silence, which is " + unordered,
 	"Build.Attempts[].Seat":              "of a panel that ran out of names: which of the silent seats the last ones replaced decides nothing",
 	"Build.Attempts[].State":             "of a forger's recheck: opened or found to match nothing, it is slashed either way",
+	"Build.Attempts[].GaveUp":            "of a worker that was not needed again: silence costs the same",
 	"Build.Attempts[].Stored":            "of a result that was not delivered, kept to explain the difference: nothing is paid for it",
 	"Build.Attempts[].Commitment":        hidden,
 	"Build.Attempts[].Opening.Signature": author,

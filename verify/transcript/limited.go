@@ -52,7 +52,7 @@ func (j *judge) madeUp() bool {
 // passes follows the seats from holder to holder, and checks that they passed on only where this was
 // due. It returns how many runs were set aside.
 func (j *judge) passes() (passed int) {
-	seats, k := j.attempts.seats, int(min(j.b.Terms.Validators, build.MaxSeats))
+	seats, k := j.attempts.drawnSeats(), int(min(j.b.Terms.Validators, build.MaxSeats))
 	if !j.has(build.RuleLimitedRunsSetAside) || len(seats) < k {
 		return 0
 	}

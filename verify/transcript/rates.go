@@ -30,6 +30,10 @@ func (j *judge) ownParams() {
 		p.AuctioneerFee, p.ValidatorFee, p.UploadFee = s.AuctioneerFee, s.ValidatorFee, s.UploadFee
 	}
 	p.BiddingMillis = cmp.Or(s.BiddingMillis, p.BiddingMillis)
+	if lease := j.b.LeaseMillis; lease != 0 && j.between("Build.LeaseMillis", lease, 2_000, 600_000) {
+		p.LeaseMillis = lease
+		j.notChecked("that the admin had set the worker timeout to %d ms: the farm's log shows it", lease)
+	}
 	j.t = &t
 	j.size()
 	if j.rated() {

@@ -143,14 +143,20 @@ func (j *judge) seats() bool {
 	}
 	w := j.attempts.winner
 	others := slices.DeleteFunc(slices.Clone(b.Eligible), func(c build.Candidate) bool { return c.Domain == w.Domain })
-	j.expectNames(j.withNewcomers(j.suspendedLast(names(seed, others))))
+	j.expectNames(j.addedNames(j.suspendedLast(names(seed, others))))
 	last := -1
 	holders := map[uint32]at{} // the last holder of each seat
 	for i, a := range j.attempts.seats {
-		last = j.inOrder(a, last)
+		late := i >= len(j.attempts.drawnSeats())
+		if late {
+			last = len(b.Names) - 1
+		} else {
+			last = j.inOrder(a, last)
+		}
 		before, taken := holders[a.Seat]
 		switch {
-		case i < int(k):
+		case late && !taken && a.Seat <= k: // it has been empty since the draw
+		case i < int(k) && !late:
 			expect(j, a.field("Seat"), uint32(i+1), a.Seat)
 		case !taken && j.has(build.RuleLimitedRunsSetAside) && w.limited() && int64(a.Seat) == int64(k)+1: // it makes up for the builder
 		case !taken || !before.gone():
@@ -166,7 +172,7 @@ func (j *judge) seats() bool {
 		}
 	}
 	j.ending.passed = j.passes()
-	if empty > 1 || empty == 1 && missing > 0 {
+	if (empty > 1 || empty == 1 && missing > 0) && !j.has(build.RuleSilentTriedAgain) {
 		j.deviatef("Build.Attempts", "that the build ends as soon as one seat cannot be filled", "%d seats fell silent and were not filled, %d never were", empty, missing)
 	}
 	full := missing == 0 && empty == 0
@@ -295,6 +301,9 @@ func (j *judge) panel(parties []at) {
 	used := -1
 	for _, a := range j.attempts.seats {
 		used = max(used, place(j.b.Names, a.Attempt))
+	}
+	if j.attempts.late > 0 {
+		used = len(j.b.Names) - 1
 	}
 	left := len(j.b.Names) - used - 1
 	size, seated := panelSize(j.b.Terms.Validators, left), 0
