@@ -269,7 +269,7 @@ func (n *node) openConsensus(g *raftfsm.Genesis, links *peers) (*consensus.Node,
 		},
 		Unrenewed: func() (found bool) {
 			n.fsm.Read(func(s *raftfsm.State) {
-				found = slices.ContainsFunc(s.Live(), func(b *build.Build) bool { return expiresBefore(b, s.Now()+g.Params.LeaseMillis) })
+				found = slices.ContainsFunc(s.Live(), func(b *build.Build) bool { return expiresBefore(b, s.Now()+b.Lease(&g.Params)) })
 			})
 			return found
 		},

@@ -185,7 +185,7 @@ func cleanPaths(flag string, list []string) ([]string, error) {
 }
 
 // Submit uploads the inputs, submits the build and returns the build's id. Each call submits a new build, even for
-// the same order.
+// the same order. If the farm lacks workers because some are absent, Submit waits for them for up to two minutes.
 func (f *Farm) Submit(ctx context.Context, o *Order) ([32]byte, error) {
 	placed, err := f.Place(ctx, o)
 	if err != nil {
@@ -233,11 +233,12 @@ func (f *Farm) Place(ctx context.Context, order *Order) (*Placed, error) {
 	}
 	terms.ActionDigest, terms.ActionBytes = o.Action.Digest.Sum(), uint64(o.Action.Digest.Size)
 	terms.InputBytes = uint64(totals.Bytes) + d.imageBytes
-	receipt, err := f.Do(ctx, build.TypeSubmit, &build.Submit{Terms: *terms})
+	submit := func() (*gavelv1.Receipt, error) { return f.Do(ctx, build.TypeSubmit, &build.Submit{Terms: *terms}) }
+	receipt, err := f.whileAbsent(ctx, terms, pool, submit)
 	if err != nil && terms.Cached && strings.Contains(err.Error(), assured.ResultEvicted) {
 		f.Tell("%s, so it is built again", assured.ResultEvicted)
 		terms.Cached = false
-		receipt, err = f.Do(ctx, build.TypeSubmit, &build.Submit{Terms: *terms})
+		receipt, err = f.whileAbsent(ctx, terms, pool, submit)
 	}
 	if err != nil {
 		return nil, f.withoutWorkers(ctx, err)

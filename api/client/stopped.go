@@ -30,23 +30,32 @@ func stopReason(b *gavelv1.Build) string {
 // declared time, up to the build's timeout, and returns the last build's report. The order's MaxPrice limits each
 // build, and its Budget limits their total cost. If these limits or the account's credits allow no further build,
 // Finish returns the stopped build's report.
+//
+// Finish also resubmits a build that ends during the call because workers were silent, at most three times.
 func (f *Farm) Finish(ctx context.Context, id [32]byte, seen func(*gavelv1.Build)) (*Report, error) {
 	var replaces []*Report
-	for {
+	for interruptions, live := 0, false; ; live = true {
 		var last *gavelv1.Build
 		r, err := f.Wait(ctx, id, func(b *gavelv1.Build) {
-			if last = b; seen != nil {
+			if last, live = b, live || b.Verdict == ""; seen != nil {
 				seen(b)
 			}
 		})
 		if err != nil {
 			return nil, err
 		}
-		if !r.Stopped() || !f.owns(last) || len(last.Order) > 0 || last.Size.GetRows() > 0 { // a REAPI front end resubmits its own stopped builds, so leave those alone
+		interrupted := last.Interrupted && live && interruptions < maxInterruptions
+		if !r.Stopped() && !interrupted || !f.owns(last) || len(last.Order) > 0 || last.Size.GetRows() > 0 { // a REAPI front end resubmits its own builds, so leave those alone
 			r.Replaces = replaces
 			return r, nil
 		}
-		id, err = f.replace(ctx, last)
+		if r.Stopped() {
+			id, err = f.replace(ctx, last)
+		} else {
+			interruptions++
+			f.Tell("workers were silent, so build %s has no result and is submitted again (%d of %d times)", ShortID(r.Build), interruptions, maxInterruptions)
+			id, err = f.submitAgain(ctx, last)
+		}
 		if errors.As(err, new(tooLow)) || errors.As(err, new(*api.RefusedError)) {
 			r.Replaces, r.Reason = replaces, sentences(r.Reason, "it was not submitted again: "+refusal.Plain(err).Error())
 			return r, nil
@@ -54,8 +63,12 @@ func (f *Farm) Finish(ctx context.Context, id [32]byte, seen func(*gavelv1.Build
 		if err != nil {
 			return nil, err
 		}
-		f.Tell("%s. That run cost %s credits; build %x gets more time", r.Reason, overview.Cost(last), id)
-		replaces = append(replaces, r)
+		if cost := overview.Cost(last); r.Stopped() {
+			f.Tell("%s. That run cost %s credits; build %x gets more time", r.Reason, cost, id)
+			replaces = append(replaces, r)
+		} else if cost > 0 {
+			f.Tell("build %s cost %s credits", ShortID(r.Build), cost)
+		}
 	}
 }
 
@@ -107,8 +120,13 @@ func larger(stopped *gavelv1.Build, info *gavelv1.InfoResponse) (*build.Terms, e
 		return nil, tooLow{err}
 	}
 	caps.Mark(t, rules)
-	// Round the deadline to a step, so that two concurrent callers sign the same terms.
-	const step = deadlineMillis / 4
-	t.DeadlineMillis = stopped.SettledMillis + max(0, info.FarmMillis-stopped.SettledMillis)/step*step + deadlineMillis
+	t.DeadlineMillis = nextDeadline(stopped, info)
 	return t, nil
+}
+
+// nextDeadline returns the deadline of a build that follows a settled one. It is rounded to a step, so that two
+// concurrent callers sign the same terms.
+func nextDeadline(settled *gavelv1.Build, info *gavelv1.InfoResponse) int64 {
+	const step = deadlineMillis / 4
+	return settled.SettledMillis + max(0, info.FarmMillis-settled.SettledMillis)/step*step + deadlineMillis
 }

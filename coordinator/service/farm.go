@@ -43,7 +43,7 @@ func (s *Server) Info(ctx context.Context, in *gavelv1.InfoRequest) (*gavelv1.In
 		info.AuctioneerFee, info.ValidatorFee, info.UploadFee = int64(g.Params.AuctioneerFee), int64(g.Params.ValidatorFee), int64(g.Params.UploadFee)
 		info.ClusterPublicKey = slices.Clone(st.ClusterKey())
 		info.ChallengeBond = int64(g.Params.ChallengeBond)
-		info.Rules = uint32(st.Rules())
+		info.Rules, info.WorkerTimeoutMillis = uint32(st.Rules()), st.LeaseMillis()
 		if st.Ready() {
 			for _, f := range st.FormerKeys() {
 				info.FormerGroupKeys = append(info.FormerGroupKeys, f.Key[:])

@@ -7,6 +7,7 @@ import (
 	"gavel/internal/assured"
 	"gavel/raftfsm"
 	"gavel/raftfsm/build"
+	"gavel/raftfsm/wire"
 )
 
 // directory provides the data that a view needs apart from the build.
@@ -203,6 +204,9 @@ func showResult(s *gavelv1.Attempt, b *build.Build, a *build.Attempt) {
 // showVerdict fills in the fields that nobody may see before the verdict.
 func showVerdict(v *gavelv1.Build, b *build.Build, d directory) {
 	v.Verdict, v.Reason, v.SampledOut = b.Verdict.String(), b.Reason, b.Sampling == build.SampledOut
+	if v.Interrupted = b.Interrupted(); v.Interrupted {
+		v.Terms = wire.Encode(&b.Terms)
+	}
 	v.Once = v.SampledOut && b.Terms.SamplePPM == 0
 	for i := range b.Attempts {
 		a := &b.Attempts[i]

@@ -458,36 +458,37 @@ func (x *InfoRequest) GetChallenge() []byte {
 }
 
 type InfoResponse struct {
-	state            protoimpl.MessageState `protogen:"open.v1"`
-	Cluster          []byte                 `protobuf:"bytes,1,opt,name=cluster,proto3" json:"cluster,omitempty"`                          // 32 bytes, the genesis digest
-	FarmMillis       int64                  `protobuf:"varint,2,opt,name=farm_millis,json=farmMillis,proto3" json:"farm_millis,omitempty"` // farm time now
-	Node             string                 `protobuf:"bytes,3,opt,name=node,proto3" json:"node,omitempty"`                                // who answers
-	Leader           string                 `protobuf:"bytes,4,opt,name=leader,proto3" json:"leader,omitempty"`                            // empty while there is none
-	Genesis          []byte                 `protobuf:"bytes,5,opt,name=genesis,proto3" json:"genesis,omitempty"`                          // canonical genesis
-	GroupKey         []byte                 `protobuf:"bytes,6,opt,name=group_key,json=groupKey,proto3" json:"group_key,omitempty"`        // 96 bytes, empty until key generation is done
-	Ready            bool                   `protobuf:"varint,7,opt,name=ready,proto3" json:"ready,omitempty"`                             // can take work
-	Simulated        bool                   `protobuf:"varint,8,opt,name=simulated,proto3" json:"simulated,omitempty"`                     // one machine plays all parts
-	Currency         string                 `protobuf:"bytes,9,opt,name=currency,proto3" json:"currency,omitempty"`
-	Pools            []*Pool                `protobuf:"bytes,10,rep,name=pools,proto3" json:"pools,omitempty"`
-	Coordinators     []*Coordinator         `protobuf:"bytes,11,rep,name=coordinators,proto3" json:"coordinators,omitempty"`
-	AuctioneerFee    int64                  `protobuf:"varint,12,opt,name=auctioneer_fee,json=auctioneerFee,proto3" json:"auctioneer_fee,omitempty"` // micro-credits
-	ValidatorFee     int64                  `protobuf:"varint,13,opt,name=validator_fee,json=validatorFee,proto3" json:"validator_fee,omitempty"`
-	UploadFee        int64                  `protobuf:"varint,14,opt,name=upload_fee,json=uploadFee,proto3" json:"upload_fee,omitempty"`
-	LogUrl           string                 `protobuf:"bytes,16,opt,name=log_url,json=logUrl,proto3" json:"log_url,omitempty"`                                 // where the node that answers serves the transparency log; empty where it does not
-	ClusterPublicKey []byte                 `protobuf:"bytes,15,opt,name=cluster_public_key,json=clusterPublicKey,proto3" json:"cluster_public_key,omitempty"` // PKIX DER, as it is now
-	ChallengeBond    int64                  `protobuf:"varint,31,opt,name=challenge_bond,json=challengeBond,proto3" json:"challenge_bond,omitempty"`           // micro-credits
-	FormerGroupKeys  [][]byte               `protobuf:"bytes,32,rep,name=former_group_keys,json=formerGroupKeys,proto3" json:"former_group_keys,omitempty"`    // which it was handed over from, oldest first
-	Handover         string                 `protobuf:"bytes,33,opt,name=handover,proto3" json:"handover,omitempty"`                                           // the stage of a handover of the group key; empty while there is none
-	LastHandover     string                 `protobuf:"bytes,34,opt,name=last_handover,json=lastHandover,proto3" json:"last_handover,omitempty"`               // how the last one ended, a sentence
-	Rules            uint32                 `protobuf:"varint,35,opt,name=rules,proto3" json:"rules,omitempty"`                                                // of the market, by number, under which builds are submitted now
-	Early            bool                   `protobuf:"varint,36,opt,name=early,proto3" json:"early,omitempty"`                                                // private pools give results before the verdict
-	StoreOutage      bool                   `protobuf:"varint,60,opt,name=store_outage,json=storeOutage,proto3" json:"store_outage,omitempty"`                 // farm time stands still, because stores are full or gone; Cluster names them
-	Coordinator      []byte                 `protobuf:"bytes,37,opt,name=coordinator,proto3" json:"coordinator,omitempty"`                                     // id of the one that answers; earlier releases say it only after a challenge
-	Signature        []byte                 `protobuf:"bytes,38,opt,name=signature,proto3" json:"signature,omitempty"`                                         // its own, over H("greeting" ‖ cluster ‖ coordinator ‖ challenge)
-	RosterChanges    [][]byte               `protobuf:"bytes,50,rep,name=roster_changes,json=rosterChanges,proto3" json:"roster_changes,omitempty"`            // canonical build.Roster, each signed by the one before; coordinators are the last one's
-	Platforms        []byte                 `protobuf:"bytes,120,opt,name=platforms,proto3" json:"platforms,omitempty"`                                        // canonical build.Platforms; empty before rules 9
-	unknownFields    protoimpl.UnknownFields
-	sizeCache        protoimpl.SizeCache
+	state               protoimpl.MessageState `protogen:"open.v1"`
+	Cluster             []byte                 `protobuf:"bytes,1,opt,name=cluster,proto3" json:"cluster,omitempty"`                          // 32 bytes, the genesis digest
+	FarmMillis          int64                  `protobuf:"varint,2,opt,name=farm_millis,json=farmMillis,proto3" json:"farm_millis,omitempty"` // farm time now
+	Node                string                 `protobuf:"bytes,3,opt,name=node,proto3" json:"node,omitempty"`                                // who answers
+	Leader              string                 `protobuf:"bytes,4,opt,name=leader,proto3" json:"leader,omitempty"`                            // empty while there is none
+	Genesis             []byte                 `protobuf:"bytes,5,opt,name=genesis,proto3" json:"genesis,omitempty"`                          // canonical genesis
+	GroupKey            []byte                 `protobuf:"bytes,6,opt,name=group_key,json=groupKey,proto3" json:"group_key,omitempty"`        // 96 bytes, empty until key generation is done
+	Ready               bool                   `protobuf:"varint,7,opt,name=ready,proto3" json:"ready,omitempty"`                             // can take work
+	Simulated           bool                   `protobuf:"varint,8,opt,name=simulated,proto3" json:"simulated,omitempty"`                     // one machine plays all parts
+	Currency            string                 `protobuf:"bytes,9,opt,name=currency,proto3" json:"currency,omitempty"`
+	Pools               []*Pool                `protobuf:"bytes,10,rep,name=pools,proto3" json:"pools,omitempty"`
+	Coordinators        []*Coordinator         `protobuf:"bytes,11,rep,name=coordinators,proto3" json:"coordinators,omitempty"`
+	AuctioneerFee       int64                  `protobuf:"varint,12,opt,name=auctioneer_fee,json=auctioneerFee,proto3" json:"auctioneer_fee,omitempty"` // micro-credits
+	ValidatorFee        int64                  `protobuf:"varint,13,opt,name=validator_fee,json=validatorFee,proto3" json:"validator_fee,omitempty"`
+	UploadFee           int64                  `protobuf:"varint,14,opt,name=upload_fee,json=uploadFee,proto3" json:"upload_fee,omitempty"`
+	LogUrl              string                 `protobuf:"bytes,16,opt,name=log_url,json=logUrl,proto3" json:"log_url,omitempty"`                                            // where the node that answers serves the transparency log; empty where it does not
+	ClusterPublicKey    []byte                 `protobuf:"bytes,15,opt,name=cluster_public_key,json=clusterPublicKey,proto3" json:"cluster_public_key,omitempty"`            // PKIX DER, as it is now
+	ChallengeBond       int64                  `protobuf:"varint,31,opt,name=challenge_bond,json=challengeBond,proto3" json:"challenge_bond,omitempty"`                      // micro-credits
+	FormerGroupKeys     [][]byte               `protobuf:"bytes,32,rep,name=former_group_keys,json=formerGroupKeys,proto3" json:"former_group_keys,omitempty"`               // which it was handed over from, oldest first
+	Handover            string                 `protobuf:"bytes,33,opt,name=handover,proto3" json:"handover,omitempty"`                                                      // the stage of a handover of the group key; empty while there is none
+	LastHandover        string                 `protobuf:"bytes,34,opt,name=last_handover,json=lastHandover,proto3" json:"last_handover,omitempty"`                          // how the last one ended, a sentence
+	Rules               uint32                 `protobuf:"varint,35,opt,name=rules,proto3" json:"rules,omitempty"`                                                           // of the market, by number, under which builds are submitted now
+	Early               bool                   `protobuf:"varint,36,opt,name=early,proto3" json:"early,omitempty"`                                                           // private pools give results before the verdict
+	StoreOutage         bool                   `protobuf:"varint,60,opt,name=store_outage,json=storeOutage,proto3" json:"store_outage,omitempty"`                            // farm time stands still, because stores are full or gone; Cluster names them
+	Coordinator         []byte                 `protobuf:"bytes,37,opt,name=coordinator,proto3" json:"coordinator,omitempty"`                                                // id of the one that answers; earlier releases say it only after a challenge
+	Signature           []byte                 `protobuf:"bytes,38,opt,name=signature,proto3" json:"signature,omitempty"`                                                    // its own, over H("greeting" ‖ cluster ‖ coordinator ‖ challenge)
+	RosterChanges       [][]byte               `protobuf:"bytes,50,rep,name=roster_changes,json=rosterChanges,proto3" json:"roster_changes,omitempty"`                       // canonical build.Roster, each signed by the one before; coordinators are the last one's
+	Platforms           []byte                 `protobuf:"bytes,120,opt,name=platforms,proto3" json:"platforms,omitempty"`                                                   // canonical build.Platforms; empty before rules 9
+	WorkerTimeoutMillis int64                  `protobuf:"varint,380,opt,name=worker_timeout_millis,json=workerTimeoutMillis,proto3" json:"worker_timeout_millis,omitempty"` // how long the workers of new builds may be silent; 0 from earlier releases
+	unknownFields       protoimpl.UnknownFields
+	sizeCache           protoimpl.SizeCache
 }
 
 func (x *InfoResponse) Reset() {
@@ -707,6 +708,13 @@ func (x *InfoResponse) GetPlatforms() []byte {
 		return x.Platforms
 	}
 	return nil
+}
+
+func (x *InfoResponse) GetWorkerTimeoutMillis() int64 {
+	if x != nil {
+		return x.WorkerTimeoutMillis
+	}
+	return 0
 }
 
 type Pool struct {
@@ -1493,6 +1501,7 @@ type Build struct {
 	Scoring            *Scoring               `protobuf:"bytes,180,opt,name=scoring,proto3" json:"scoring,omitempty"`                                           // of an auction that is not one for the second price
 	BeganWallMillis    int64                  `protobuf:"varint,370,opt,name=began_wall_millis,json=beganWallMillis,proto3" json:"began_wall_millis,omitempty"` // when the command of the delivered result began, by its worker's clock
 	Rows               uint32                 `protobuf:"varint,371,opt,name=rows,proto3" json:"rows,omitempty"`                                                // of the delivered result, if it is a shift's
+	Interrupted        bool                   `protobuf:"varint,380,opt,name=interrupted,proto3" json:"interrupted,omitempty"`                                  // it has no result because workers were silent, so another try may succeed; terms is set
 	unknownFields      protoimpl.UnknownFields
 	sizeCache          protoimpl.SizeCache
 }
@@ -2106,6 +2115,13 @@ func (x *Build) GetRows() uint32 {
 		return x.Rows
 	}
 	return 0
+}
+
+func (x *Build) GetInterrupted() bool {
+	if x != nil {
+		return x.Interrupted
+	}
+	return false
 }
 
 type Scoring struct {
@@ -7197,7 +7213,7 @@ const file_gavel_v1_gavel_proto_rawDesc = "" +
 	"\vLogFilePart\x12\x12\n" +
 	"\x04data\x18\x01 \x01(\fR\x04data\"+\n" +
 	"\vInfoRequest\x12\x1c\n" +
-	"\tchallenge\x18\x01 \x01(\fR\tchallenge\"\xf7\x06\n" +
+	"\tchallenge\x18\x01 \x01(\fR\tchallenge\"\xac\a\n" +
 	"\fInfoResponse\x12\x18\n" +
 	"\acluster\x18\x01 \x01(\fR\acluster\x12\x1f\n" +
 	"\vfarm_millis\x18\x02 \x01(\x03R\n" +
@@ -7228,7 +7244,8 @@ const file_gavel_v1_gavel_proto_rawDesc = "" +
 	"\vcoordinator\x18% \x01(\fR\vcoordinator\x12\x1c\n" +
 	"\tsignature\x18& \x01(\fR\tsignature\x12%\n" +
 	"\x0eroster_changes\x182 \x03(\fR\rrosterChanges\x12\x1c\n" +
-	"\tplatforms\x18x \x01(\fR\tplatforms\"\xb9\x04\n" +
+	"\tplatforms\x18x \x01(\fR\tplatforms\x123\n" +
+	"\x15worker_timeout_millis\x18\xfc\x02 \x01(\x03R\x13workerTimeoutMillis\"\xb9\x04\n" +
 	"\x04Pool\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x12\n" +
 	"\x04lane\x18\x02 \x01(\tR\x04lane\x12\x16\n" +
@@ -7295,7 +7312,7 @@ const file_gavel_v1_gavel_proto_rawDesc = "" +
 	"\vcoordinator\x18\x06 \x01(\fR\vcoordinator\x12\x1c\n" +
 	"\tsignature\x18\a \x01(\fR\tsignature\"'\n" +
 	"\x0fGetBuildRequest\x12\x14\n" +
-	"\x05build\x18\x01 \x01(\fR\x05build\"\xf0\x14\n" +
+	"\x05build\x18\x01 \x01(\fR\x05build\"\x93\x15\n" +
 	"\x05Build\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\fR\x02id\x12\x1c\n" +
 	"\trequester\x18\x02 \x01(\fR\trequester\x12\x14\n" +
@@ -7390,7 +7407,8 @@ const file_gavel_v1_gavel_proto_rawDesc = "" +
 	"\x05terms\x18\xa3\x01 \x01(\fR\x05terms\x12,\n" +
 	"\ascoring\x18\xb4\x01 \x01(\v2\x11.gavel.v1.ScoringR\ascoring\x12+\n" +
 	"\x11began_wall_millis\x18\xf2\x02 \x01(\x03R\x0fbeganWallMillis\x12\x13\n" +
-	"\x04rows\x18\xf3\x02 \x01(\rR\x04rows\"d\n" +
+	"\x04rows\x18\xf3\x02 \x01(\rR\x04rows\x12!\n" +
+	"\vinterrupted\x18\xfc\x02 \x01(\bR\vinterrupted\"d\n" +
 	"\aScoring\x12\x14\n" +
 	"\x05falls\x18\x01 \x01(\bR\x05falls\x12\x16\n" +
 	"\x06chance\x18\x02 \x01(\rR\x06chance\x12+\n" +

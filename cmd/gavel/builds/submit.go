@@ -279,7 +279,7 @@ func (f *SubmitFlags) once(ctx context.Context, term *cli.Terminal, farm *client
 		return nil, Undecided(ctx, farm, hex.EncodeToString(id[:]), err)
 	}
 	report.Reused = reused
-	if f.receipt != "" && len(report.Replaces) > 0 {
+	if f.receipt != "" && id != placed.ID {
 		term.Say("the receipt is that of the first build, %s", client.ShortID(text))
 	}
 	if report.Contradicted && !order.Cached {

@@ -115,6 +115,13 @@ func TestBuildsWithoutAResult(t *testing.T) {
 	}
 }
 
+// Bazel ended a whole build because the workers had stood still for 22 s.
+func TestInterruptedBuildIsUnavailable(t *testing.T) {
+	onFarm(t, func(s *settings, _ *pipeline.Order) { s.Ends, s.Interrupted = build.Failed, true }, func(r *rig) {
+		r.fails(r.run(job{Name: "a"}), codes.Unavailable, "workers were silent")
+	})
+}
+
 func TestRefusals(t *testing.T) {
 	const lasts = 3 * pipeline.WorkersPatience
 	refused := func(code build.Code) error { return &api.RefusedError{Code: code, Detail: "no"} }
@@ -127,11 +134,14 @@ func TestRefusals(t *testing.T) {
 		{refused(build.CodeFunds), time.Second}, {refused(build.CodeMalformed), 0},
 	} {
 		onFarm(t, func(s *settings, _ *pipeline.Order) { s.Refuse = c.refusal }, func(r *rig) {
-			a := r.begin(job{Name: "a"}, pipeline.Action{})
+			a, code := r.begin(job{Name: "a"}, pipeline.Action{}), codes.FailedPrecondition
+			if c.after == pipeline.WorkersPatience { // workers may come
+				code = codes.Unavailable
+			}
 			time.Sleep(lasts)
 			if r.farm.Set(func(s *settings) { s.Refuse = nil }); c.after < 0 {
 				r.right(a)
-			} else if r.fails(a, codes.FailedPrecondition, "no"); a.took != c.after {
+			} else if r.fails(a, code, "no"); a.took != c.after {
 				r.Errorf("%v: the action fails after %v, want %v", c.refusal, a.took, c.after)
 			}
 		})

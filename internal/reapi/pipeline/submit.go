@@ -17,7 +17,7 @@ import (
 
 const (
 	// workersPatience is how long an action waits if too few workers are available. Workers may be only briefly
-	// disconnected from their coordinators.
+	// disconnected from their coordinators. After it the client gets UNAVAILABLE, and decides how often it tries again.
 	workersPatience = 5 * time.Second
 	// submitTimeout is the timeout for a submission. A submission continues when its client
 	// disconnects, because otherwise nobody would know which build to cancel.
@@ -76,9 +76,10 @@ func (f *farm) submit(ctx context.Context, a Action) (*build.Terms, build.ID, er
 			hope = f.unsettled.Load() > 0 // once no build is unsettled, try once more: a receipt or a settlement may still be in transit
 		case refused.Code == build.CodeFunds:
 			return nil, id, orderError{refusedError{refused.Detail}}
-		case (refused.Code == build.CodeTooFew || refused.Code == build.CodePlatform && terms.Platform == build.PlatformHost) && time.Since(begun) < workersPatience:
-		default:
+		case !terms.MayPass(refused.Code):
 			return nil, id, refusedError{refused.Detail}
+		case time.Since(begun) >= workersPatience:
+			return nil, id, status.Error(codes.Unavailable, refused.Detail)
 		}
 		if !retry.Pause(ctx, time.Second) {
 			return nil, id, ctx.Err()

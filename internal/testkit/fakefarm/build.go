@@ -57,6 +57,7 @@ func (f *Farm) run(ctx context.Context, b *Build) {
 	f.show(b, func(v *gavelv1.Build, now int64) {
 		v.State, v.Verdict, v.SettledMillis, v.EarlyManifest = build.Settled.String(), verdict.String(), now, nil
 		if verdict != w.verdict {
+			v.Interrupted = s.Interrupted
 			return
 		}
 		runs := []*build.Manifest{w.builder, w.honest, w.honest}

@@ -32,14 +32,15 @@ import (
 
 // Settings is how the farm behaves now.
 type Settings struct {
-	Slots  int
-	Rules  build.Rules
-	Price  escrow.Credits // of each build, whose budget is twice that; 0 makes the pool private
-	Rate   bool           // the pool has the default rules of a rate pool, and needs a Price
-	Early  bool           // builders' results are shown before the verdict, whoever asks
-	Direct bool           // a worker is idle for direct answers
-	Verify time.Duration  // from the builder's result to the verdict, unless the build is hurried
-	Ends   build.State    // unless 0, builds end so, without a result
+	Slots       int
+	Rules       build.Rules
+	Price       escrow.Credits // of each build, whose budget is twice that; 0 makes the pool private
+	Rate        bool           // the pool has the default rules of a rate pool, and needs a Price
+	Early       bool           // builders' results are shown before the verdict, whoever asks
+	Direct      bool           // a worker is idle for direct answers
+	Verify      time.Duration  // from the builder's result to the verdict, unless the build is hurried
+	Ends        build.State    // unless 0, builds end so, without a result
+	Interrupted bool           // those builds ended because workers were silent
 
 	Pools     []*gavelv1.Pool // besides the order's; all build alike
 	Platforms []byte          // as in the farm's description
