@@ -13,6 +13,7 @@ import (
 
 	"gavel/cmd/gavel/cli"
 	"gavel/cmd/gavel/founding"
+	"gavel/cmd/gavel/internal/workertimeout"
 )
 
 // InitCommand makes gavel cluster init.
@@ -57,6 +58,7 @@ coordinator if its disk is lost.`,
 	c.Flags().BoolVar(&m.Early, "early", false, "with --private: let Bazel ask for results before others have built them again")
 	c.Flags().BoolVar(&m.Direct, "direct", false, "with --private: as --early, and idle workers run short actions at once")
 	c.Flags().StringVar(&m.Treasurer, "treasurer", "", founding.TreasurerUsage)
+	c.Flags().StringVar(&m.WorkerTimeout, "worker-timeout", "", workertimeout.Usage+" (default 4.5s)")
 	return c
 }
 

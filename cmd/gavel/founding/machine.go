@@ -31,17 +31,17 @@ type Machine struct {
 	// Advertise is the host that others are told; empty is that of Listen.
 	Advertise string
 
-	TLSCertificate, TLSKey, Treasurer string // as in Settings
-	Early, Direct                     bool   // as in Settings; only Found reads them
+	TLSCertificate, TLSKey, Treasurer, WorkerTimeout string // as in Settings
+	Early, Direct                                    bool   // as in Settings; only Found reads them
 	Budget
 }
 
 // MachineNode names the key, the directory and the configuration of a Machine's coordinator.
 const MachineNode = format.MachineNode
 
-// machineLeaseMillis is how long a worker of such a farm may be silent. The build of a lost machine must
+// machineWorkerTimeout is how long a worker of such a farm may be silent by default. The build of a lost machine must
 // run elsewhere within 5 s, which leaves half a second for the next tick, the award and a sandbox.
-const machineLeaseMillis = 4_500
+const machineWorkerTimeout = "4.5s"
 
 // unfinishedName is a file that exists while Found runs. Keys beside it were never used.
 const unfinishedName = ".unfinished"
@@ -149,8 +149,8 @@ func (m *Machine) makeKeys(signing, sealing string) error {
 
 // Found makes a farm whose only coordinator is this machine's, and returns the cluster's id.
 func (m *Machine) Found(ctx context.Context, private bool) (id build.ID, err error) {
-	s := &Settings{Private: private, Treasurer: m.Treasurer, Early: m.Early, Direct: m.Direct}
-	if err := cmp.Or(m.CheckFormat(), s.checkTreasurer(), s.checkProvisional()); err != nil {
+	s := &Settings{Private: private, Treasurer: m.Treasurer, Early: m.Early, Direct: m.Direct, WorkerTimeout: m.WorkerTimeout}
+	if err := cmp.Or(m.CheckFormat(), s.checkTreasurer(), s.checkProvisional(), s.checkWorkerTimeout()); err != nil {
 		return id, err
 	}
 	own := []string{m.Dir.Keys(), m.Dir.Genesis(), m.Dir.File(), m.Dir.Node(MachineNode)}
@@ -205,12 +205,11 @@ func (m *Machine) writeGenesis(ctx context.Context, private bool) (id build.ID, 
 	if err != nil {
 		return id, err
 	}
-	s := &Settings{Private: private, Treasurer: m.Treasurer}
+	s := &Settings{Private: private, Treasurer: m.Treasurer, WorkerTimeout: cmp.Or(m.WorkerTimeout, machineWorkerTimeout)}
 	g, err := newGenesis(s)
 	if err != nil {
 		return id, err
 	}
-	g.Params.LeaseMillis = machineLeaseMillis
 	public := sealKey.Public()
 	g.Simulated, g.Coordinators = false, []build.Coordinator{{ID: key.ID, Name: m.Name, Operator: m.Name, Key: key.Public, SealKey: public[:]}}
 	if err := foundFarm(m.Dir, s, g); err != nil {

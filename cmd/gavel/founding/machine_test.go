@@ -1,6 +1,7 @@
 package founding
 
 import (
+	"strings"
 	"testing"
 
 	"gavel/api/client/farmdir"
@@ -21,5 +22,35 @@ func TestALostMachinesBuildMovesWithinFiveSeconds(t *testing.T) {
 	const toStartMillis = 300
 	if p := g.Params; p.LeaseMillis+p.TickMillis+toStartMillis > 5000 {
 		t.Errorf("the lease lasts %d ms, and a tick %d ms", p.LeaseMillis, p.TickMillis)
+	}
+}
+
+func TestFounderChoosesTheWorkerTimeout(t *testing.T) {
+	for given, want := range map[string]int64{"2s": 2_000, "1m30s": 90_000, "10m": 600_000, "0": 0, "-5s": 0, "1999ms": 0, "11m": 0, "30": 0, "soon": 0} {
+		m := Machine{Dir: farmdir.Dir(t.TempDir()), Name: "first", Listen: "127.0.0.1:0", WorkerTimeout: given}
+		_, err := m.Found(t.Context(), true)
+		if want == 0 {
+			if err == nil || !strings.Contains(err.Error(), "want a time from 2s to 10m") || there(m.Dir.Keys()) {
+				t.Errorf("%s: %v, want a refusal that leaves no keys", given, err)
+			}
+			continue
+		}
+		if err != nil {
+			t.Fatal(err)
+		}
+		if g, err := coordinator.LoadGenesis(m.Dir.Genesis()); err != nil || g.Params.LeaseMillis != want {
+			t.Errorf("%s: %+v, %v; want a lease of %d ms", given, g, err, want)
+		}
+	}
+}
+
+// The timeout is in the genesis, so gavel up must not seem to change it.
+func TestWorkerTimeoutStays(t *testing.T) {
+	for given, same := range map[string]bool{"1m": true, "60s": true, "5s": false, "soon": false} {
+		s := Settings{Coordinators: 1, Workers: 3, Sandbox: "native", Listen: "127.0.0.1:0", WorkerTimeout: "1m"}
+		err := s.Resume("farm", &Settings{WorkerTimeout: given}, func(flag string) bool { return flag == "worker-timeout" })
+		if (err == nil) != same || s.params().LeaseMillis != 60_000 {
+			t.Errorf("%s after 1m: %v, and a lease of %d ms", given, err, s.params().LeaseMillis)
+		}
 	}
 }

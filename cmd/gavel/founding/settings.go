@@ -17,6 +17,7 @@ import (
 
 	"gavel/api/client/farmdir"
 	"gavel/api/refusal"
+	"gavel/cmd/gavel/internal/workertimeout"
 	"gavel/coordinator/retention"
 	"gavel/daemon"
 	"gavel/internal/testkit/cheat"
@@ -46,6 +47,8 @@ type Settings struct {
 	HasTreasurer bool `json:"treasurer,omitempty"`
 	// Colluding is the share of operators that is assumed to collude, in percent; 25 unless set.
 	Colluding uint32 `json:"colluding,omitempty"`
+	// WorkerTimeout is the time after which a silent worker loses its work to another, as the farm was made; "5s" unless set.
+	WorkerTimeout string `json:"worker_timeout,omitempty"`
 	// FinishedPrice is the price of a result that a worker has already. Unless set, workers
 	// do not sell such results.
 	FinishedPrice *worker.Amount `json:"finished_price,omitempty"`
@@ -134,7 +137,7 @@ func (s *Settings) Validate() error {
 	if err := (daemon.Log{Format: s.LogFormat, Level: s.LogLevel}).Validate(); err != nil {
 		return refusal.Because(err)
 	}
-	if err := cmp.Or(s.Budget.check(), s.checkMetrics(), s.checkCertificate(), s.checkTreasurer()); err != nil {
+	if err := cmp.Or(s.Budget.check(), s.checkMetrics(), s.checkCertificate(), s.checkTreasurer(), s.checkWorkerTimeout()); err != nil {
 		return err
 	}
 	if !s.Private && s.VerifyPPM != 0 {
@@ -181,7 +184,14 @@ const ppmPerPercent = 10_000
 func (s *Settings) params() build.Params {
 	p := FoundingParams()
 	p.GammaPPM = cmp.Or(s.Colluding*ppmPerPercent, p.GammaPPM)
+	timeout, _ := workertimeout.Parse(s.WorkerTimeout) // a wrong one is refused before a farm is made or resumed
+	p.LeaseMillis = cmp.Or(timeout, p.LeaseMillis)
 	return p
+}
+
+func (s *Settings) checkWorkerTimeout() error {
+	_, err := workertimeout.Parse(s.WorkerTimeout)
+	return err
 }
 
 // treasury is the rule for the treasury's income.
@@ -211,6 +221,12 @@ func ReadSettings(dir farmdir.Dir) (*Settings, error) {
 // Resume takes those settings from want that may change between two starts, and refuses
 // changes of the others. given reports whether a flag was given.
 func (s *Settings) Resume(dir farmdir.Dir, want *Settings, given func(flag string) bool) error {
+	if err := want.checkWorkerTimeout(); err != nil {
+		return err
+	}
+	if given("worker-timeout") && s.params().LeaseMillis != want.params().LeaseMillis {
+		return refusal.Because(fmt.Errorf("the farm in %s was made with another --worker-timeout: nothing was done. Leave the flag out, and then run gavel cluster rules --worker-timeout %s", dir, want.WorkerTimeout))
+	}
 	s.Sandbox, want.Sandbox = typed.Word(s.Sandbox), typed.Word(want.Sandbox)
 	for _, f := range []struct {
 		name      string

@@ -16,6 +16,7 @@ import (
 	"gavel/api/client/farmdir"
 	"gavel/cmd/gavel/cli"
 	"gavel/cmd/gavel/founding"
+	"gavel/cmd/gavel/internal/workertimeout"
 	"gavel/daemon/systemd"
 	"gavel/internal/poolsize"
 	"gavel/verify/typed"
@@ -42,7 +43,7 @@ The directory D has everything: keys, state, blobs, logs (D/NAME/log), and
 farm.json, which tells other commands where the farm is. The same command starts
 the same farm again. These settings are fixed when D is made: the numbers of
 coordinators and workers, the sandbox and its runtime, --private, --treasury,
---treasurer and --colluding.
+--treasurer and --colluding. gavel cluster rules changes --worker-timeout later.
 
 Each coordinator and worker is a process of its own. The farm works as long as
 more than half of the coordinators run. If a process dies, gavel up starts it
@@ -145,6 +146,7 @@ says which it is. It looks again at each start.
 	f.Uint32Var(&s.Colluding, "colluding", 0, "the `PERCENT` of operators that stakes and odds assume to collude (default 25)")
 	f.StringVar(&s.Treasury, "treasury", "keep", "what happens to the treasury's income: keep, burn or smooth")
 	f.StringVar(&s.Treasurer, "treasurer", "", founding.TreasurerUsage)
+	f.StringVar(&s.WorkerTimeout, "worker-timeout", "", workertimeout.Usage+" (default 5s)")
 	f.Var(&finished, "finished-price", "the price of a result that a worker has already, in credits (default: workers do not sell such results)")
 	f.StringVar(&s.RetainProofs, "retain-proofs", "", "how long the farm keeps what the proofs of files need: forever, 365d (the default), …")
 	f.StringVar(&s.Retain, "retain", "", "how long the farm keeps files that nobody uses: forever, 30d (the default), 36h, …")

@@ -13,7 +13,9 @@ import (
 	"gavel/api/client"
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/api/refusal"
+	"gavel/api/words"
 	"gavel/cmd/gavel/cli"
+	"gavel/cmd/gavel/internal/workertimeout"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/wire"
 )
@@ -22,10 +24,12 @@ import (
 type RulesReport struct {
 	Rules  uint32 `json:"rules"`  // that builds are submitted under now
 	Newest uint32 `json:"newest"` // that this gavel knows
+	// WorkerTimeoutMillis is how long a worker may be silent. Coordinators of earlier releases do not say it.
+	WorkerTimeoutMillis int64 `json:"worker_timeout_millis,omitempty"`
 }
 
 func clusterRulesCommand() *cobra.Command {
-	var dir, key, reason string
+	var dir, key, reason, timeout string
 	var asJSON bool
 	c := &cobra.Command{
 		Use:   "rules [NUMBER|newest]",
@@ -35,12 +39,16 @@ number, or with newest, it switches the farm to those rules.
 
   gavel cluster rules --farm farm
   gavel cluster rules newest --farm farm
+  gavel cluster rules --worker-timeout 30s --farm farm
 
 Before you switch, start the new release on every coordinator: all of them must
 know the new rules. You need the admin's key, keys/admin in the farm's
 directory. Builds that were submitted before the switch end under the old rules.
 The farm cannot go back to older rules. Every change is in the appendix of
 docs/reference/PROTOCOL.md.
+
+--worker-timeout needs rules 10, the admin's key and every coordinator. It holds
+for builds that are submitted afterwards. --json shows the present timeout.
 
 Upgrade every worker before you switch to rules 9. The farm does not check this.
 A pool with prices goes on drawing a worker of an earlier release, and fines it
@@ -60,7 +68,8 @@ for each result with any bytes, because it sends no salted digest.
   rules 9  No result is delivered that more machines contradict than confirm,
            and a private pool suspends a worker that sends wrong results. A rate
            pool pays by time, and a treasurer lets money in and out.
-  rules 10 A build waits for workers that were silent, and tries them again.`,
+  rules 10 A build waits for workers that were silent, and tries them again.
+           The admin can change the worker timeout.`,
 		Args: cobra.MaximumNArgs(1),
 		RunE: cli.Action(func(ctx context.Context, c *cobra.Command, args []string) error {
 			if !build.ValidReason(reason) {
@@ -73,7 +82,11 @@ for each result with any bytes, because it sends no salted digest.
 					return err
 				}
 			}
-			f, err := connectFor(ctx, dir, key, want)
+			timeoutMillis, err := workertimeout.Parse(timeout)
+			if err != nil {
+				return err
+			}
+			f, err := connectFor(ctx, dir, key, want > 0 || timeoutMillis > 0)
 			if err != nil {
 				return err
 			}
@@ -83,19 +96,26 @@ for each result with any bytes, because it sends no salted digest.
 					return err
 				}
 			}
+			if timeoutMillis > 0 {
+				if err := setWorkerTimeout(ctx, f, timeoutMillis, reason); err != nil {
+					return err
+				}
+				cli.NewTerminal(c).Say("the workers of new builds may be silent for %s", words.LastingMillis(timeoutMillis))
+			}
 			return showRules(ctx, f, c, asJSON)
 		}),
 	}
 	cli.FarmFlag(c, &dir)
 	cli.AdminKeyFlag(c, &key)
 	c.Flags().StringVar(&reason, "reason", "", "why you switch, a sentence for the log")
+	c.Flags().StringVar(&timeout, "worker-timeout", "", workertimeout.Usage)
 	c.Flags().BoolVar(&asJSON, "json", false, "print JSON")
 	return c
 }
 
 // connectFor connects as the admin if the rules are to change.
-func connectFor(ctx context.Context, dir, key string, want build.Rules) (*client.Farm, error) {
-	if want == 0 {
+func connectFor(ctx context.Context, dir, key string, changes bool) (*client.Farm, error) {
+	if !changes {
 		return client.ConnectKey(ctx, dir, key)
 	}
 	return client.ConnectAdmin(ctx, dir, key)
@@ -115,8 +135,7 @@ func parseRules(text string) (build.Rules, error) {
 	return build.Rules(n), nil
 }
 
-// switchRules collects a signature of every coordinator that it knows the rules, and has the
-// admin sign the change.
+// switchRules switches the farm to other rules, unless it has them.
 func switchRules(ctx context.Context, f *client.Farm, want build.Rules, reason string) error {
 	info, err := f.Info(ctx)
 	if err != nil {
@@ -130,11 +149,33 @@ func switchRules(ctx context.Context, f *client.Farm, want build.Rules, reason s
 	case now == 0:
 		return cli.Refused(fmt.Errorf("%s runs an older release that cannot change the farm's rules: start this release on every coordinator first", info.Node))
 	}
+	return sendRules(ctx, f, &build.SetRules{Rules: want, Reason: reason})
+}
+
+// setWorkerTimeout changes how long a worker may be silent, and keeps the farm's rules.
+func setWorkerTimeout(ctx context.Context, f *client.Farm, millis int64, reason string) error {
+	info, err := f.Info(ctx)
+	if err != nil {
+		return refusal.Plain(err)
+	}
+	rules := build.Rules(info.Rules)
+	if !rules.Has(build.RuleWorkerTimeout) {
+		return cli.Refused(fmt.Errorf("the worker timeout was not changed: that needs rules %d. Switch to them with gavel cluster rules newest", build.RuleWorkerTimeout.Since()))
+	}
+	if err := build.CheckRules(rules); err != nil {
+		return cli.Refused(fmt.Errorf("the worker timeout was not changed: %w", err))
+	}
+	return sendRules(ctx, f, &build.SetRules{Rules: rules, Reason: reason, LeaseMillis: millis})
+}
+
+// sendRules collects a signature of every coordinator that it knows the rules, and has the
+// admin sign the change.
+func sendRules(ctx context.Context, f *client.Farm, m *build.SetRules) error {
+	want := m.Rules
 	cluster, err := f.Farm().Cluster(ctx, &gavelv1.ClusterRequest{})
 	if err != nil {
 		return fmt.Errorf("asking the coordinators for rules %d: %w", want, refusal.Plain(err))
 	}
-	m := &build.SetRules{Rules: want, Reason: reason}
 	var missing []string
 	for _, n := range cluster.Nodes {
 		at := int(want - build.RulesFirst - 1)
@@ -163,7 +204,7 @@ func showRules(ctx context.Context, f *client.Farm, c *cobra.Command, asJSON boo
 	if err != nil {
 		return refusal.Plain(err)
 	}
-	r := RulesReport{Rules: max(info.Rules, uint32(build.RulesFirst)), Newest: uint32(build.NewestRules)}
+	r := RulesReport{Rules: max(info.Rules, uint32(build.RulesFirst)), Newest: uint32(build.NewestRules), WorkerTimeoutMillis: info.WorkerTimeoutMillis}
 	if asJSON {
 		return json.NewEncoder(c.OutOrStdout()).Encode(r)
 	}
