@@ -79,7 +79,7 @@ func naivePrices(pricing string, offered []unit, n int, reserve int64) map[strin
 func TestBatchIsPricedByEachRule(t *testing.T) {
 	t.Parallel()
 	builds, epoch := part.Runs(500, 50), time.Duration(part.Runs(30, 8))*time.Second
-	f := farmtest.NewPatient(t, "--coordinators", "1")
+	f := farmtest.New(t, "--coordinators", "1")
 	all := 0 // pools, each of which has asks for its next epoch
 	for _, pricing := range part.Some(t, 1, []string{"vcg", "uniform", "uniform-last", "gsp", "first"}) {
 		t.Run(pricing, func(t *testing.T) {

@@ -36,7 +36,7 @@ var demands, others = slices.Concat(storage, execution), slices.Concat(storageOt
 var farmFlags = []string{"--private", "--workers", "3", "--coordinators", "1", "--retain", "240h"}
 
 func TestConformance(t *testing.T) {
-	f := farmtest.NewPatient(t, farmFlags...)
+	f := farmtest.New(t, farmFlags...)
 	for way, address := range map[string]string{"coordinator": f.File().Endpoints[0], "proxy": f.Proxy()} {
 		t.Run(way, func(t *testing.T) {
 			t.Parallel()

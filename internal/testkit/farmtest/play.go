@@ -38,19 +38,6 @@ func NewUnder(t *testing.T, rules build.Rules, args ...string) *Farm {
 	return NewWrapped(t, []string{"env", rulesVariable + "=" + strconv.Itoa(int(rules))}, args...)
 }
 
-// patientVariable makes a played gavel found a farm whose workers may be silent for patientLeaseMillis.
-const (
-	patientVariable    = "GAVEL_TEST_PATIENT"
-	patientLeaseMillis = 30_000
-)
-
-// NewPatient starts a farm for a test that needs every worker and kills none. A burst of builds on a busy
-// machine can keep a worker silent for longer than the default of 5 s.
-func NewPatient(t *testing.T, args ...string) *Farm {
-	t.Helper()
-	return NewWrapped(t, []string{"env", patientVariable + "=1"}, args...)
-}
-
 // farmsAtOnce is how many tests with a farm run side by side: most of the time they wait.
 const farmsAtOnce = 4
 
@@ -62,9 +49,6 @@ func Main(m *testing.M) {
 		founding.FoundingParams = func() build.Params {
 			p := build.DefaultParams()
 			p.BiddingMillis = testBiddingMillis
-			if os.Getenv(patientVariable) != "" {
-				p.LeaseMillis = patientLeaseMillis
-			}
 			return p
 		}
 		if n, err := strconv.ParseUint(os.Getenv(rulesVariable), 10, 32); err == nil {

@@ -7,8 +7,6 @@ import (
 	"fmt"
 	"io"
 	"math/rand/v2"
-	"slices"
-	"strings"
 	"sync"
 	"time"
 
@@ -135,16 +133,12 @@ func (r *remote) want(ctx context.Context, c command) {
 	r.told[c] = d
 }
 
-// comeBack are refusals for want of workers. The farm says them as if for good, also when the workers
-// are only away for some seconds, and a person then starts the build again.
-var comeBack = []string{"every machine that could have built it gave up", "too few independent validators", "no worker of pool"}
-
-// untilAvailable repeats a call as long as the farm, or its workers, are away.
+// untilAvailable repeats a call as long as the farm, or its workers, are away. It goes by the status code, as Bazel does.
 func untilAvailable[T any](ctx context.Context, call func() (T, error)) (T, error) {
 	for {
 		v, err := call()
 		code := status.Code(err)
-		away := code == codes.Unavailable || code == codes.DeadlineExceeded || code == codes.FailedPrecondition && slices.ContainsFunc(comeBack, func(why string) bool { return strings.Contains(err.Error(), why) })
+		away := code == codes.Unavailable || code == codes.DeadlineExceeded
 		if !away || !retry.Pause(ctx, time.Second) {
 			return v, err
 		}
