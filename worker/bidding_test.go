@@ -10,6 +10,7 @@ import (
 	"time"
 
 	gavelv1 "gavel/api/gavel/v1"
+	"gavel/internal/testkit/part"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/escrow"
 	"gavel/raftfsm/wire"
@@ -161,9 +162,7 @@ func TestRevealAfterRestart(t *testing.T) {
 // With random crashes, failing writes and refusals in many auctions, no commitment is lost
 // or contradicted.
 func TestBidsSurviveAnything(t *testing.T) {
-	seed := mathrand.Uint64()
-	t.Logf("seed %d", seed)
-	rng := mathrand.New(mathrand.NewPCG(seed, 0))
+	rng := mathrand.New(mathrand.NewPCG(part.Seed(t), 0))
 	b := newBench(t, nil)
 	b.wrap = func(r records) records {
 		return &faulty{records: r, next: func(shelf) fault { return [...]fault{{false, true}, {true, false}, {true, true}}[rng.IntN(3)] }}
