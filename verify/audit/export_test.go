@@ -90,7 +90,6 @@ func leaveBehind(t *testing.T, dir string, leaves [][]byte) {
 // An audit finds any changed byte in any file of an export or of a node's directory, and any added
 // or shortened file.
 func TestAnyChangedByteIsFound(t *testing.T) {
-	part.Slow(t)
 	dir := t.TempDir()
 	s := small().Copy()
 	check(t, s.Write(dir))
@@ -135,7 +134,6 @@ func TestAnyChangedByteIsFound(t *testing.T) {
 // An audit finds a file that was removed from an export, also at the log's end. It also finds a
 // changed list of checksums. Without the list the report warns.
 func TestWhatWasTakenOutIsMissed(t *testing.T) {
-	part.Slow(t)
 	served, dir := t.TempDir(), filepath.Join(t.TempDir(), "copy")
 	check(t, small().Copy().Write(served))
 	genesis := filepath.Join(t.TempDir(), "genesis")

@@ -296,7 +296,6 @@ func (c *tampering) test(t *testing.T) {
 // An attacker with the keys of the cluster and of all coordinators can make everything consistent
 // with a change. The audit still names the change by leaf and field, in few deviations.
 func TestTamperingIsNamed(t *testing.T) {
-	part.Slow(t)
 	all := slices.Concat(tamperedCommands, tamperedRecords, tamperedStatements, tamperedLeaves, tamperedFiles)
 	if len(all) < 50 {
 		t.Errorf("%d kinds of tampering", len(all))

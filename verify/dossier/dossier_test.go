@@ -14,7 +14,6 @@ import (
 	"time"
 
 	"gavel/internal/testkit/audittest"
-	"gavel/internal/testkit/part"
 	"gavel/raftfsm"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/wire"
@@ -440,7 +439,6 @@ func TestNobodysWord(t *testing.T) {
 
 // Whatever byte of a bundle is changed, the report must not prove more than before.
 func TestChangedBytes(t *testing.T) {
-	part.Slow(t)
 	l := books(t)
 	b := l.agreed(t)
 	good, err := dossier.Check(l.dossier(t, b), l.trust())
