@@ -1,4 +1,4 @@
-//go:build itest || race
+//go:build itest
 
 package client_test
 

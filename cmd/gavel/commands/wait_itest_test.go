@@ -1,3 +1,5 @@
+//go:build itest || race
+
 package commands_test
 
 import (
@@ -12,14 +14,12 @@ import (
 	"gavel/api/client"
 	"gavel/internal/testkit/farmtest"
 	"gavel/internal/testkit/files"
-	"gavel/internal/testkit/part"
 )
 
 // Somebody with a key of their own submits, waits, and reads the results of their builds.
 // logs, cancel and download once worked only for the farm's requester, and nothing could wait
 // for a build of --detach.
 func TestBuildsOfAnotherAccount(t *testing.T) {
-	part.Slow(t)
 	t.Parallel()
 	f := farmtest.New(t, "--coordinators", "1", "--workers", "6")
 	key := filepath.Join(t.TempDir(), "mykey")
@@ -93,7 +93,6 @@ func TestBuildsOfAnotherAccount(t *testing.T) {
 // Ctrl-C ends gavel submit and not the build. The command that the last message names comes back
 // to it.
 func TestInterruptedSubmit(t *testing.T) {
-	part.Slow(t)
 	t.Parallel()
 	f := farmtest.New(t, "--coordinators", "1", "--workers", "3", "--private")
 	s := f.Submit("sleep 2; echo there > out")
