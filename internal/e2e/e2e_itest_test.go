@@ -21,47 +21,6 @@ import (
 // slow takes long enough to be killed in the middle of.
 const slow = "sleep 2; mkdir -p out; echo hello > out/hello\n"
 
-const (
-	startStake   = 5_000_000_000
-	startCredits = 10_000_000_000
-)
-
-// A forger wins with a low bid, is found out, and loses its stake. Its requester pays nothing
-// and gets the output of the honest workers.
-func playForgerIsSlashed(t *testing.T) {
-	t.Parallel()
-	f := farmtest.New(t, "--coordinators", "1", "--misbehave", "8=forge")
-	r := f.Submit(farmtest.Honest).Report(client.ExitDone)
-	if r.Verdict != "judged" || r.Winner != "worker-8" || *r.Payment != 0 || len(r.Panel) != 5 || len(r.Attestations) != 8 {
-		t.Errorf("report: %+v", r)
-	}
-	if !strings.Contains(r.Reason, "out/") || !strings.Contains(r.Reason, "byte") {
-		t.Errorf("the difference is not explained: %s", r.Reason)
-	}
-	code, said, stderr := farmtest.Call(t.Context(), "diff", r.Build, "--farm", f.Dir)
-	if code != client.ExitFailed || !strings.Contains(said, "one byte differs") || !strings.Contains(said, "worker-8") {
-		t.Errorf("gavel diff: %d\n%s%s", code, said, stderr)
-	}
-	for _, seat := range slices.Concat(r.Validators, r.Panel) {
-		if !seat.Agreed {
-			t.Errorf("an honest seat is said to differ: %+v", seat)
-		}
-	}
-	if a := f.Account("worker-8"); a.Stake >= startStake {
-		t.Errorf("the forger keeps its stake: %+v", a)
-	}
-	if a := f.Account("requester"); a.Available != startCredits-1_100_000-2_000_000-100_000 {
-		t.Errorf("the requester paid otherwise than for any build: %+v", a)
-	}
-	to := t.TempDir()
-	if code, _, stderr := farmtest.Call(t.Context(), "download", r.Build, "--farm", f.Dir, "-o", to); code != client.ExitDone {
-		t.Fatalf("download: %s", stderr)
-	}
-	if content, err := os.ReadFile(to + "/out/hello"); string(content) != "hello\n" {
-		t.Errorf("served %q, %v", content, err)
-	}
-}
-
 // A validator loses its stake if it commits to a result that it did not build, or if its
 // opening cannot be decrypted. The result does not change.
 func playDishonestValidators(t *testing.T) {

@@ -16,8 +16,6 @@ import (
 	"gavel/internal/testkit/farmtest"
 )
 
-func TestMain(m *testing.M) { farmtest.Main(m) }
-
 // A farm of the default size takes a build, verifies it, pays for it, hands it
 // out with proofs that hold without the farm, and is there again after a restart.
 func TestFarmFromEndToEnd(t *testing.T) {

@@ -26,7 +26,6 @@ func some(t *testing.T, n int, all []scenario) {
 // the same.
 func TestCulprits(t *testing.T) {
 	some(t, 3, []scenario{
-		{"a forger is slashed", playForgerIsSlashed},
 		{"dishonest validators", playDishonestValidators},
 		{"a copier gains nothing", playCopierGainsNothing},
 		{"a parrot confirms nothing", playParrotConfirmsNothing},

@@ -1,0 +1,75 @@
+package e2e
+
+import (
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+
+	"gavel/api/client"
+	"gavel/internal/testkit/farmtest"
+)
+
+func TestMain(m *testing.M) { farmtest.Main(m) }
+
+const (
+	startStake   = 5_000_000_000
+	startCredits = 10_000_000_000
+)
+
+// This is the one farm of make test. A forger wins with a low bid, is found out, and loses its stake. The requester
+// gets the output of the honest workers, and a proof that holds without the farm, for these bytes alone.
+func TestAForgerIsCaughtAndTheOutputIsProved(t *testing.T) {
+	t.Parallel()
+	f := farmtest.New(t, "--misbehave", "8=forge")
+	r := f.Submit(farmtest.Honest).Report(client.ExitDone)
+	checkForgerIsSlashed(t, f, r)
+
+	to := t.TempDir()
+	output, proof := filepath.Join(to, "out", "hello"), filepath.Join(t.TempDir(), "hello.proof")
+	f.Cli(client.ExitDone, "download", r.Build, "-o", to)
+	if content, err := os.ReadFile(output); string(content) != "hello\n" {
+		t.Fatalf("served %q, %v", content, err)
+	}
+	f.Cli(client.ExitDone, "prove", output, "-o", proof)
+	f.Balanced()
+	farmtest.CheckAudit(t, f, 1)
+	cluster := f.Led().Cluster
+	f.Stop()
+
+	verify := func(want int) {
+		t.Helper()
+		if code, stdout, stderr := farmtest.Call(t.Context(), "verify", "--strict", output, "--proof", proof, "--cluster", cluster); code != want {
+			t.Errorf("gavel verify: exit status %d, want %d: %s%s", code, want, stdout, stderr)
+		}
+	}
+	verify(client.ExitDone)
+	if err := os.WriteFile(output, []byte("jello\n"), 0o755); err != nil {
+		t.Fatal(err)
+	}
+	verify(client.ExitFailed)
+}
+
+func checkForgerIsSlashed(t *testing.T, f *farmtest.Farm, r *client.Report) {
+	if r.Verdict != "judged" || r.Winner != "worker-8" || *r.Payment != 0 || len(r.Panel) != 5 || len(r.Attestations) != 8 {
+		t.Errorf("report: %+v", r)
+	}
+	if !strings.Contains(r.Reason, "out/") || !strings.Contains(r.Reason, "byte") {
+		t.Errorf("the difference is not explained: %s", r.Reason)
+	}
+	if said := f.Cli(client.ExitFailed, "diff", r.Build); !strings.Contains(said, "one byte differs") || !strings.Contains(said, "worker-8") {
+		t.Errorf("gavel diff:\n%s", said)
+	}
+	for _, seat := range slices.Concat(r.Validators, r.Panel) {
+		if !seat.Agreed {
+			t.Errorf("an honest seat is said to differ: %+v", seat)
+		}
+	}
+	if a := f.Account("worker-8"); a.Stake >= startStake {
+		t.Errorf("the forger keeps its stake: %+v", a)
+	}
+	if a := f.Account("requester"); a.Available != startCredits-1_100_000-2_000_000-100_000 {
+		t.Errorf("the requester paid otherwise than for any build: %+v", a)
+	}
+}
