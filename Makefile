@@ -5,46 +5,38 @@ FUZZTIME   ?= 10s
 STATICCHECK = $(GO) run honnef.co/go/tools/cmd/staticcheck@v0.8.2
 INIT        = sandbox/native/embed/init.bin sandbox/container/embed/init.bin
 CHECKER     = verify/page/parts/made
-# The rooms whose tests start whole farms, and all the rooms of make race.
-FARM_ROOMS ?= cmd internal/e2e
-ROOMS       = api cas coordinator daemon $(filter-out internal/e2e internal/repocheck,$(wildcard internal/*)) sandbox verify/tlog worker $(FARM_ROOMS)
-# What starts goroutines or guards against them, and what is another thing with these tags.
-CONCURRENT  = $$(sh .ci/packages '\bgo (func|[a-z][A-Za-z]*[.(])|\.Go\(|\bsync\.' $(ROOMS))
+# What starts goroutines or guards against them, with all of raftfsm and verify. Whole farms are left to make long.
+ROOMS       = api cas coordinator daemon $(filter-out internal/e2e internal/repocheck,$(wildcard internal/*)) sandbox worker
+RACED      ?= ./raftfsm/... ./verify/... $$(sh .ci/packages '\bgo (func|[a-z][A-Za-z]*[.(])|\.Go\(|\bsync\.' $(ROOMS))
+# What is another thing with these tags.
 TAGGED      = $$(sh .ci/packages '^//go:build .*(itest|gavel_init)' api cas cmd internal lab sandbox verify worker)
-ITESTS      = "$$(sh .ci/tests api cas cmd internal lab sandbox verify worker)"
 TAGS        = -tags itest,gavel_init
-# Tests wait for a part of their time, so more packages than processors run at once. Those of
-# QUICK compute less, and so leave room for one more.
-PACKAGES    = $$(($$(getconf _NPROCESSORS_ONLN || echo 2) + $(if $(QUICK),3,2)))
+# Tests wait for a part of their time, so more packages than processors run at once.
+PACKAGES    = $$(($$(getconf _NPROCESSORS_ONLN || echo 2) + 2))
 # Go starts packages in their order. Those that wait most come first and apart from each other,
 # so that something else is compiled meanwhile.
 WAITING     = ./coordinator/consensus ./raftfsm/... ./coordinator ./verify/... ./coordinator/publish ./sandbox/... ./cas/... ./cmd/gavel/commands ./api/... ./worker/...
 
-# The same flags everywhere, so that each package is compiled once for all targets.
-# Without debuggers' tables, and with a compiler that collects its garbage less often,
-# that takes a fifth less; traces of a panic name files and lines all the same.
+# make demo and make test give Go no flags, so they and a plain go test ./PACKAGE compile each package once.
+# All other targets compile as a release does: statically, and without paths or debuggers' tables.
+ifneq ($(filter-out demo test,$(or $(MAKECMDGOALS),build)),)
 export CGO_ENABLED = 0
 export GOFLAGS := $(filter-out -trimpath,$(shell $(GO) env GOFLAGS 2>/dev/null)) -trimpath -gcflags=all=-dwarf=false
+endif
+# The compiler then collects its garbage less often. What it writes is the same.
 export GOGC ?= 400
 
-# make test compiles more than it runs, so it leaves optimisations out, which takes a third
-# less. Only packages that compute much have them. TESTED= tests what make build compiles.
-PLAIN   = gavel codeberg.org github.com go.opentelemetry.io golang.org google.golang.org gonum.org mvdan.cc \
-	archive crypto/tls database encoding/gob encoding/xml go html internal/fuzz mime net/http runtime/pprof testing text/template
-FAST    = gavel/lab gavel/internal/testkit gavel/raftfsm github.com/consensys github.com/klauspost github.com/ulikunitz github.com/zeebo golang.org/x/crypto golang.org/x/sys
-TESTED ?= $(PLAIN:%='-gcflags=%/...=-dwarf=false -N -l') $(FAST:%='-gcflags=%/...=-dwarf=false')
-
-# Long tests try a part of their cases, and always the same part. SEED=N chooses another one, and
-# WHOLE=1 tries all cases.
-SEED ?= 1
-export GAVEL_TEST_SEED = $(SEED)
+# Long tests try a part of their cases, and always the same part. SEED=N chooses another one.
+# WHOLE=1 tries all cases, and also runs the tests that call part.Long.
+export GAVEL_TEST_SEED = $(or $(SEED),1)
 # The property tests' library would take 0 as a request for a random seed.
-export RAPID_SEED = $(patsubst 0,1,$(SEED))
+export RAPID_SEED = $(patsubst 0,1,$(GAVEL_TEST_SEED))
 export GAVEL_TEST_WHOLE = $(WHOLE)
+SHORT = $(if $(WHOLE),,-short)
 # make test leaves out the tests that call part.Slow, and the tests of internal/testkit but promtext,
 # because most of their time is linking. QUICK= runs all, as CI does.
 QUICK ?= 1
-REST   = $(if $(and $(QUICK),$(if $(WHOLE),,1)),$$($(GO) list -find ./... | grep -vE "/(lab/kit|testkit)/") ./internal/testkit/promtext,./...)
+REST   = $$($(GO) list -find ./... | grep -vE "/internal/e2e$(if $(and $(QUICK),$(if $(WHOLE),,1)),|/(lab/kit|testkit)/)") ./internal/testkit/promtext
 
 # A release's version, such as 1.2.3; without it gavel says what Go noted of the checkout.
 VERSION ?=
@@ -55,7 +47,7 @@ RELEASE = $(if $(VERSION),-X gavel/cmd/gavel/cli.release=$(VERSION:v%=%))
 PREFIX ?= /usr/local
 ZSHDIR ?= $(PREFIX)/share/zsh/site-functions
 
-.PHONY: build self checker clients cross install dist installed compiling gavel-verify demo test sim sim-load sim-money lineage churn budget adversary itest machines chaos chart cgroup2 probe check cover-reapi race long bench bench-builds bench-reapi footprint profile-reapi pictures proto fuzz clean FORCE
+.PHONY: build self checker clients cross install dist installed ready gavel-verify demo test sim sim-load sim-money lineage churn budget adversary itest journeys machines chaos chart cgroup2 probe check cover-reapi race long bench bench-builds bench-reapi footprint profile-reapi pictures proto fuzz clean FORCE
 
 # Go's cache ignores -toolexec, so a flag without effect keeps these objects apart from those of a plain go build.
 TRIMMED = -toolexec 'sh "$(CURDIR)/packaging/trim-includes"' -asmflags=github.com/consensys/...=-D=TRIMMED
@@ -105,18 +97,22 @@ dist: ## a release in dist/: .deb, .tar.gz, image, clients for macOS and Windows
 installed: ## the package of dist/ in an empty Debian, used by an ordinary user (needs root and debootstrap)
 	@sh packaging/installed
 
-demo: compiling build ## a farm on this machine, three builds, one cheat, and the proof of a file
-	bin/gavel demo
+demo: ready ## a farm on this machine, three builds, one cheat, and the proof of a file
+	@test -e bin/demo/gavel || echo "Fetching and compiling gavel and the libraries that it uses. On a new machine that takes some 3 minutes with two processors; the next time it takes seconds."
+	$(GO) build -o bin/demo/gavel ./cmd/gavel
+	bin/demo/gavel demo
 
-compiling:
-	@test -e bin/gavel || echo "Fetching and compiling gavel and the libraries that it uses. On a new machine that takes some 2 minutes with two processors; the next time it takes seconds."
-
-# With PID 1 built in, a sandbox does not start the whole test program once more.
-test: $(INIT) ## the packages' own tests but the slow ones, without root or Docker; vet is a part of make check
+# The farm runs first and alone, with no compiler beside it.
+test: ready ## a farm that catches a forger and proves a file, and the packages' own tests but the slow ones; needs neither root nor Docker
 	@test -e bin/tested || echo "Fetching and compiling every package and its tests. With the tests that takes some minutes on a new machine, and less the next time."
-	GAVEL_TEST_QUICK=$(QUICK) $(GO) test $(TESTED) -tags gavel_init -vet=off -timeout 30m -p $(PACKAGES) $(WAITING) $(REST)
+	$(GO) test -vet=off -count=1 ./internal/e2e
+	GAVEL_TEST_QUICK=$(QUICK) $(GO) test -vet=off $(SHORT) -count=1 -timeout 30m -p $(PACKAGES) $(WAITING) $(REST)
 	@test -z "$(QUICK)" -o -n "$(WHOLE)" || echo "Not run: the slow tests, which call part.Slow, and the tests of internal/testkit. make test QUICK= runs them too, and so does CI."
 	@mkdir -p bin && touch bin/tested
+
+ready:
+	@command -v git >/dev/null || { echo "git is missing, and gavel's tests and its demonstration need it: apt-get install git" >&2; exit 1; }
+	@unshare --map-root-user --mount --net true || { echo "This user cannot make user namespaces, in which builds run. Allow them as root: sysctl kernel.unprivileged_userns_clone=1, or on Ubuntu sysctl kernel.apparmor_restrict_unprivileged_userns=0" >&2; exit 1; }
 
 # Farms of make sim, two at a time, and what happens in each.
 FARMS  ?= 2
@@ -159,10 +155,13 @@ adversary: build ## search for what a dishonest coalition gains by the market's 
 
 itest: build ## what needs root, Docker, runc, crun, bubblewrap, debootstrap and .ci/tools; fails without them; of long tests a part
 	@sh .ci/need-itest
-	$(GO) test -vet=off $(TAGS) -count=1 -p 4 -exec 'sh "$(CURDIR)/.ci/turns"' -timeout 60m -run $(ITESTS) $(TAGGED)
+	@GO="$(GO)" sh .ci/itest $(SHORT)
+
+journeys: build ## the pages of docs/journeys, typed by ordinary users on machines in network namespaces (needs root)
+	@set -e; for page in docs/journeys/*.md; do echo "== $$page"; testdata/machines/journey.sh bin/gavel $$page; done
 
 # What make machines plays; compose wants the image of make dist.
-PLAYS ?= mirror s3 upgrade
+PLAYS ?= mirror s3 upgrade clients
 
 machines: build ## farms of a dozen machines in network namespaces: founded, damaged, restored, upgraded (needs root)
 	@sh .ci/machines $(PLAYS)
@@ -206,12 +205,11 @@ check: $(INIT) ## gofmt, vet and staticcheck, with and without the itest files
 cover-reapi: ## how much of the front end its own tests cover, without a farm; fails below 85 %
 	@GO="$(GO)" sh .ci/cover-reapi
 
-race: ## the packages with concurrency, under the race detector (needs a C compiler); CI leaves FARM_ROOMS out
-	CGO_ENABLED=1 $(GO) test -race -vet=off $(RACE) -timeout 20m $(CONCURRENT)
+race: ## raftfsm, verify and the packages with concurrency, under the race detector (needs a C compiler)
+	CGO_ENABLED=1 $(GO) test -race -vet=off $(SHORT) -count=1 -p $(PACKAGES) -timeout 60m $(RACED)
 
-long: ## every long test whole, every probe and whole farms under the race detector: hours
-	$(MAKE) test itest race WHOLE=1
-	$(MAKE) probe chart dist machines PLAYS="mirror s3 upgrade compose"
+long: ## all that CI leaves out, with a new seed: hours; PARTS='upgrade fuzz' SEED=7 repeats some parts
+	@bash .ci/long $(PARTS)
 
 # Package, pattern and runs; a few minutes in all. What is not listed promises nothing.
 BENCHES = raftfsm:Apply:5x raftfsm:Batch:3x raftfsm:Growth:10x raftfsm/auction:Standing:50x raftfsm/draw:Domains:2000x raftfsm/beacon:.:0.3s verify/attest:Bundle:0.3s verify/audit:Audit:3x internal/lineage/check:Check:10x verify/tlog:Append:100x cas/disk:Put:0.3s cas/inputs:Warm:10x coordinator/window:Page:15x internal/lineage/index:Recall:300x \
@@ -249,13 +247,16 @@ profile-reapi: build ## where the processor time of a busy private farm goes, by
 pictures: build ## the screenshots in docs/pictures (needs chromium, bazel and curl)
 	@sh .ci/pictures
 
+# The inputs that fuzzing has found interesting. The next run goes on from them.
+CORPUS ?= $(or $(XDG_CACHE_HOME),$(HOME)/.cache)/gavel-corpus
+
 # Long inputs are minimised for a minute each by default, and nothing else is tried meanwhile.
 fuzz: ## every fuzz target, for FUZZTIME each
 	@set -e; for package in $$($(GO) list ./...); do \
 		targets=$$($(GO) test -list '^Fuzz' $$package); \
 		for target in $$targets; do case $$target in Fuzz*) \
 			echo "$$package $$target"; \
-			$(GO) test -run '^$$' -fuzz "^$$target\$$" -fuzztime $(FUZZTIME) -fuzzminimizetime 5x $$package;; \
+			$(GO) test -run '^$$' -fuzz "^$$target\$$" -fuzztime $(FUZZTIME) -fuzzminimizetime 5x $$package -test.fuzzcachedir="$(abspath $(CORPUS))/$$package";; \
 		esac; done; \
 	done
 

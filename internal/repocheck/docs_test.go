@@ -163,7 +163,7 @@ func TestMakeSaysThatItCompiles(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	for _, want := range []string{"\ndemo: compiling ", `@test -e bin/gavel || echo "Fetching and compiling `, `@test -e bin/tested || echo "Fetching and compiling `} {
+	for _, want := range []string{`@test -e bin/demo/gavel || echo "Fetching and compiling `, `@test -e bin/tested || echo "Fetching and compiling `} {
 		if !strings.Contains(string(raw), want) {
 			t.Errorf("the Makefile has no %q", want)
 		}

@@ -5,7 +5,6 @@
 #   ROUNDS=3    goes through the cells so often
 #   HOLD=12     a fault lasts so many seconds, and until each job has made a build under it
 #   LIMIT=10    fails if builds stand for longer; 0 does not look at the time
-#   PICK=2      takes so many cells by SEED, without those that need a loop device
 . "$(dirname "$0")/lib.sh"
 command -v nft >/dev/null || fail "$0 needs nft"
 shift
@@ -14,12 +13,6 @@ cells=("$@") hold=${HOLD:-12} limit=${LIMIT:-10} jobs=3
 for cell in "${cells[@]}"; do
 	[[ $cell =~ ^(leader|follower|worker):(killed|stopped|cut-one-way|cut-both-ways|port-closed|disk-full|disk-hung|bit-flipped)$ ]] || fail "there is no cell $cell"
 done
-if [[ -n ${PICK:-} ]]; then
-	mapfile -t cells < <(for cell in "${cells[@]}"; do
-		[[ $cell == *hung ]] || echo "$(sha256sum <<<"${SEED:-1} $cell") $cell"
-	done | sort | awk -v n="$PICK" 'NR <= n {print $3}')
-	say "SEED=${SEED:-1} picks ${cells[*]}"
-fi
 
 frozen=
 thaw() { [[ -z $frozen ]] || on "$frozen" fsfreeze -u disk; }

@@ -39,7 +39,7 @@ func NewUnder(t *testing.T, rules build.Rules, args ...string) *Farm {
 }
 
 // farmsAtOnce is how many tests with a farm run side by side: most of the time they wait.
-const farmsAtOnce = 4
+const farmsAtOnce = 3
 
 // Main runs the tests of a package that starts farms. Where this process was started
 // as a node of one, or as gavel itself, it is that instead.

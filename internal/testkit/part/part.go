@@ -94,6 +94,15 @@ func Slow(tb testing.TB) {
 	}
 }
 
+// Long begins a slow test that seldom fails. Only `make long` and a plain `go test` run it: the other
+// targets of the Makefile, and so CI, pass -short.
+func Long(tb testing.TB) {
+	tb.Helper()
+	if testing.Short() {
+		tb.Skip("this test is long: make long runs it")
+	}
+}
+
 // numberOf returns a number that follows from a test's name.
 func numberOf(tb testing.TB) uint64 {
 	name := fnv.New64a()
