@@ -53,7 +53,7 @@ found() {
 	for m in c2 c3; do
 		on $m $(admin cluster invite 2>/dev/null) --dir disk/node --name $m --listen "${address[$m]}:7300" &>"$WORK/logs/join"
 		run $m
-		await "$m counts" admin cluster status --wait
+		admin cluster status --wait &>"$WORK/logs/status"
 	done
 	for m in w1 w2 w3 w4; do
 		on $m $(admin cluster invite --worker --operator acme 2>/dev/null) --dir disk/node --name $m &>"$WORK/logs/join"

@@ -19,7 +19,7 @@ present() { admin worker list --json | jq -e 'map(select(.state == "idle")) | le
 
 on c1 gavel cluster init --dir farm --private --listen "$farm" &>"$WORK/logs/init"
 start c1 gavel coordinator --config farm/coordinator.json
-await "the coordinator serves" admin cluster status --wait
+admin cluster status --wait &>"$WORK/logs/status"
 admin cluster rules --json | jq -e '.rules == .newest' >/dev/null
 key=$(admin keys export farm/keys/requester 2>/dev/null)
 for name in w1 w2 w3 w4; do

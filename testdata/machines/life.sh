@@ -24,7 +24,7 @@ farm() { for c in "${coordinators[@]}"; do echo "${address[$c]}:7300"; done | pa
 admin() { on ci "GAVEL_FARM=$(farm)" "GAVEL_KEY=$admin_key" gavel "$@"; }
 job() { on ci "GAVEL_FARM=$(farm)" "GAVEL_KEY=$job_key" "$@"; }
 serve() { start "$1" "${secrets[@]}" gavel coordinator --config farm/coordinator.json; }
-settled() { await "the cluster is whole" admin cluster status --wait; }
+settled() { admin cluster status --wait &>"$WORK/logs/status"; }
 whole() { admin cluster status --wait --json | jq -e 'all(.nodes[]; .state != "unreachable")'; }
 leader() { admin cluster status --json | jq -er '.leader | select(. != "")'; }
 runs() { { job gavel status --json "$1" || true; } | jq -e --arg not "${2:-}" '.state == "running" and .winner != $not'; }

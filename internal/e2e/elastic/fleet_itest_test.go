@@ -61,10 +61,9 @@ func newFleet(t *testing.T, atOnce int) *fleet {
 		t.Fatal(said)
 	}
 	start(t, "coordinator", "--config", filepath.Join(f.Dir, "coordinator.json"), "--metrics-listen", f.metrics)
-	farmtest.Eventually(t, func() bool {
-		code, _, _ := farmtest.Call(t.Context(), "cluster", "status", "--wait", "--farm", f.Dir)
-		return code == client.ExitDone
-	}, "the coordinator does not serve")
+	if code, _, stderr := farmtest.Call(t.Context(), "cluster", "status", "--wait", "--farm", f.Dir); code != client.ExitDone {
+		t.Fatalf("gavel cluster status --wait ends with %d: %s", code, stderr)
+	}
 	line := f.Cli(0, "cluster", "invite", "--worker", "--operator", "acme", "--reusable", "--at-once", strconv.Itoa(atOnce), "--forget-after", "1s")
 	if err := os.WriteFile(f.invitation, []byte(line), 0o600); err != nil {
 		t.Fatal(err)

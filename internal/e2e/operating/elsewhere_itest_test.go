@@ -45,10 +45,9 @@ func TestOperatorElsewhere(t *testing.T) {
 	}
 	out("cluster", "init", "--private", "--dir", first, "--listen", "127.0.0.1:0")
 	serve(t, "coordinator", "--config", filepath.Join(first, "coordinator.json"))
-	farmtest.Eventually(t, func() bool {
-		code, _, _ := farmtest.Call(t.Context(), "cluster", "status", "--wait", "--farm", first)
-		return code == client.ExitDone
-	}, "the coordinator does not serve")
+	if code, _, stderr := farmtest.Call(t.Context(), "cluster", "status", "--wait", "--farm", first); code != client.ExitDone {
+		t.Fatalf("gavel cluster status --wait ends with %d: %s", code, stderr)
+	}
 	var file struct{ Endpoints []string }
 	farmtest.ReadJSON(t, filepath.Join(first, "farm.json"), &file)
 	address, admin := "GAVEL_FARM="+file.Endpoints[0], "GAVEL_KEY="+out("keys", "export", filepath.Join(first, "keys", "admin"), "--farm", first)

@@ -293,10 +293,9 @@ func TestSurvivorBuildsAgain(t *testing.T) {
 	m.admin = m.at("one/keys/admin")
 	ends(t, client.ExitDone, "cluster", "init", "--dir", m.at("one"), "--name", "one", "--listen", "127.0.0.1:0", "--private")
 	m.start("one", "coordinator")
-	farmtest.Eventually(t, func() bool {
-		code, _, _ := farmtest.Call(t.Context(), "cluster", "status", "--wait", "--farm", m.at("one"))
-		return code == client.ExitDone
-	}, "the first coordinator runs")
+	if code, _, stderr := farmtest.Call(t.Context(), "cluster", "status", "--wait", "--farm", m.at("one")); code != client.ExitDone {
+		t.Fatalf("gavel cluster status --wait ends with %d: %s", code, stderr)
+	}
 	noError(t, os.Mkdir(m.at("user"), 0o700))
 	for _, name := range []string{"farm.json", "genesis.bin"} {
 		noError(t, os.Link(m.at("one/"+name), m.at("user/"+name)))
