@@ -16,7 +16,12 @@ type marketRules struct {
 }
 
 // LeaseMillis returns how long the workers of new builds may be silent.
-func (s *State) LeaseMillis() int64 { return cmp.Or(s.rules.leaseMillis, s.genesis.Params.LeaseMillis) }
+func (s *State) LeaseMillis() int64 { return cmp.Or(s.rules.lease(), s.genesis.Params.LeaseMillis) }
+
+func (r *marketRules) lease() int64 { return r.leaseMillis }
+
+// setLease changes the worker timeout, unless millis is 0. The caller then calls set, which touches the record.
+func (r *marketRules) setLease(millis int64) { r.leaseMillis = cmp.Or(millis, r.leaseMillis) }
 
 // stored returns the rules version as it is stored in the state. It may be 0, which means build.RulesFirst.
 func (r *marketRules) stored() build.Rules { return r.inUse }
@@ -97,7 +102,7 @@ func (s *State) setRules(c *build.Command) build.Outcome {
 	case m.LeaseMillis != 0 && !build.ValidTimeout(m.LeaseMillis):
 		return build.Refuse(build.CodeMalformed, "a worker timeout of %d ms is out of range: want 2 seconds to 10 minutes", m.LeaseMillis)
 	case m.Rules > s.Rules() || m.LeaseMillis != 0:
-		s.rules.leaseMillis = cmp.Or(m.LeaseMillis, s.rules.leaseMillis)
+		s.rules.setLease(m.LeaseMillis)
 		s.rules.set(m.Rules)
 	}
 	return build.Outcome{Subject: s.cluster}

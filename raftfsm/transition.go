@@ -89,7 +89,7 @@ func (s *State) env(pool *build.Pool) (e *build.Env, done func()) {
 	var others []*build.Build // builds that the transition may have changed, without duplicates
 	known := map[ID]bool{}
 	e = &build.Env{
-		Cluster: s.cluster, Rules: s.rules.stored(), LeaseMillis: s.rules.leaseMillis, Now: s.now, Params: s.genesis.Params.In(pool), Pool: pool, Ledger: s.ledger,
+		Cluster: s.cluster, Rules: s.rules.stored(), LeaseMillis: s.rules.lease(), Now: s.now, Params: s.genesis.Params.In(pool), Pool: pool, Ledger: s.ledger,
 		Treasury: s.treasury, Coordinators: s.membership.present(), Market: k,
 		Touch:     func() { s.touch(kindMarket, k.ID) },
 		TouchPart: func(part build.Part, name ID) { s.touchPart(k.ID, part, name) },
