@@ -176,13 +176,14 @@ func (j *judge) seats() bool {
 		j.deviatef("Build.Attempts", "that the build ends as soon as one seat cannot be filled", "%d seats fell silent and were not filled, %d never were", empty, missing)
 	}
 	full := missing == 0 && empty == 0
+	_, extra := holders[k+1] // the seat that makes up for a builder is given after the openings
 	j.nextName(last, !full)
 	for _, a := range append([]at{*w}, j.attempts.seats...) {
 		switch {
 		case a.gone() && a.index != w.index:
 		case full && a.State != build.AttemptOpened && a.State != build.AttemptMismatched:
 			j.deviate(a.field("State"), "opened, or found not to match its commitment", stateName(a.State))
-		case !full && a.opened() && j.ending.passed > 0:
+		case !full && a.opened() && (j.ending.passed > 0 || extra):
 		case !full && a.index == w.index && j.sampledAnyway():
 		case !full && a.State != build.AttemptCommitted && a.State != build.AttemptReleased:
 			j.deviate(a.field("State"), "committed or released, but not opened: seats were missing", stateName(a.State))
