@@ -106,6 +106,20 @@ func TestBuildersThatGiveUpAreNotTriedAgain(t *testing.T) {
 	})
 }
 
+func TestValidatorsThatGiveUpAreNoInterruption(t *testing.T) {
+	f, id := awarded(t, build.NewestRules, build.LaneHouse)
+	f.firstRunEnds(id)
+	for f.build(id).Verdict == 0 {
+		seats := f.build(id).Attempts
+		i := slices.IndexFunc(seats, func(a build.Attempt) bool { return a.Seat > 0 && a.State != build.AttemptSilent })
+		if i < 0 {
+			t.Fatal("the build goes on without a validator")
+		}
+		f.must(f.command(f.workers[f.workerIndex(seats[i].Worker)], build.TypeAbandon, &build.LeaseRef{Build: id, Lease: seats[i].Lease(id)}))
+	}
+	f.ended(id, build.TooFew, false)
+}
+
 // A builder that sends heartbeats until its bound was not silent.
 func TestBuildersThatNeverEndAreNotTriedAgain(t *testing.T) {
 	f, id := awarded(t, build.NewestRules, build.LaneHouse)

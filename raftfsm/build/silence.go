@@ -140,8 +140,9 @@ func seatRound(before []Attempt, worker ID, round Round) uint64 {
 // succeed when they are back. It holds under all rules, and is no part of the farm state.
 func (b *Build) Interrupted() bool {
 	switch {
-	case b.Verdict == TooFew:
-		return true
+	case b.Verdict == TooFew: // not if each validator that left its seat gave up
+		left := slices.DeleteFunc(slices.Clone(b.Attempts), func(a Attempt) bool { return a.Seat == 0 || a.State != AttemptSilent })
+		return len(left) == 0 || slices.ContainsFunc(left, func(a Attempt) bool { return !a.GaveUp })
 	case b.Verdict != Failed && b.Verdict != NoBids || b.Stranded():
 		return false
 	case b.Delivered != ID{}: // a result that was paid for is not bought again
