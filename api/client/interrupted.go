@@ -26,14 +26,19 @@ const (
 	absentPause    = time.Second
 )
 
-// whileAbsent calls submit, and repeats it while the farm refuses the terms for want of workers and some worker of
-// their pool is absent.
+// awaitsAbsent reports whether a pool has absent workers, and with them enough for a builder and the validators.
+func awaitsAbsent(all []*gavelv1.Worker, pool *gavelv1.Pool, t *build.Terms) bool {
+	members := slices.DeleteFunc(slices.Clone(all), func(w *gavelv1.Worker) bool {
+		return w.Draining || w.Pool != pool.Name && w.Pool != pool.Shares
+	})
+	return len(members) > int(t.Validators) && slices.ContainsFunc(members, (*gavelv1.Worker).GetAbsent)
+}
+
+// whileAbsent calls submit, and repeats it while the farm refuses the terms for want of workers that are absent.
 func (f *Farm) whileAbsent(ctx context.Context, t *build.Terms, pool *gavelv1.Pool, submit func() (*gavelv1.Receipt, error)) (*gavelv1.Receipt, error) {
 	absent := func() bool {
 		all, err := f.Farm().Workers(ctx, &gavelv1.WorkersRequest{})
-		return err == nil && slices.ContainsFunc(all.Workers, func(w *gavelv1.Worker) bool {
-			return w.Absent && !w.Draining && (w.Pool == pool.Name || w.Pool == pool.Shares)
-		})
+		return err == nil && awaitsAbsent(all.Workers, pool, t)
 	}
 	for begun, told := time.Now(), false; ; told = true {
 		receipt, err := submit()
@@ -53,25 +58,34 @@ func (f *Farm) whileAbsent(ctx context.Context, t *build.Terms, pool *gavelv1.Po
 	}
 }
 
-// submitAgain submits the terms of an interrupted build once more. The inputs are already uploaded. A budget above the
-// least one is the user's limit for all tries, so it loses what the interrupted build has cost.
-func (f *Farm) submitAgain(ctx context.Context, b *gavelv1.Build) (id [32]byte, err error) {
+// termsAgain returns the terms for the next try of an interrupted build, and their pool. A budget above the least one is
+// the user's limit for all tries, so it loses what the interrupted build has cost.
+func termsAgain(b *gavelv1.Build, info *gavelv1.InfoResponse) (*build.Terms, *gavelv1.Pool, error) {
 	t := new(build.Terms)
 	if err := wire.Decode(b.Terms, t); err != nil {
-		return id, fmt.Errorf("reading the terms of the interrupted build: %w", err)
-	}
-	info, err := f.Info(ctx)
-	if err != nil {
-		return id, err
+		return nil, nil, fmt.Errorf("reading the terms of the interrupted build: %w", err)
 	}
 	pool, err := choosePool(info.Pools, t.Pool)
 	if err != nil {
-		return id, err
+		return nil, nil, err
 	}
 	if t.Budget > sizing.Rules(pool).LeastBudget(sizing.Params(info), t) {
 		t.Budget -= overview.Cost(b) - escrow.Credits(b.PriorityCharge)
 	}
 	t.DeadlineMillis = nextDeadline(b, info)
+	return t, pool, nil
+}
+
+// submitAgain submits an interrupted build once more. The inputs are already uploaded.
+func (f *Farm) submitAgain(ctx context.Context, b *gavelv1.Build) (id [32]byte, err error) {
+	info, err := f.Info(ctx)
+	if err != nil {
+		return id, err
+	}
+	t, pool, err := termsAgain(b, info)
+	if err != nil {
+		return id, err
+	}
 	request := wire.NewHasher("replace").Var(b.Id).Sum() // a fixed request id, so that two concurrent callers create only one build
 	receipt, err := f.whileAbsent(ctx, t, pool, func() (*gavelv1.Receipt, error) {
 		return f.DoAs(ctx, [16]byte(request[:]), build.TypeSubmit, &build.Submit{Terms: *t})

@@ -110,7 +110,7 @@ type Report struct {
 	// ExpectedMillis is the time that the terms declare. Bill is the cost of a settled build in a rate pool.
 	ExpectedMillis int64 `json:"expected_millis,omitempty"`
 	Bill           *Bill `json:"bill,omitempty"`
-	// Replaces lists the stopped builds that this build replaces, oldest first. The requester paid for those too.
+	// Replaces lists the stopped or interrupted builds that this build replaces, oldest first. The requester paid for those too.
 	Replaces []*Report `json:"replaces,omitempty"`
 
 	// Fined lists the workers whose result differed from the panel's choice, in a build that may be

@@ -56,7 +56,8 @@ func (f *Farm) Finish(ctx context.Context, id [32]byte, seen func(*gavelv1.Build
 			f.Tell("workers were silent, so build %s has no result and is submitted again (%d of %d times)", ShortID(r.Build), interruptions, maxInterruptions)
 			id, err = f.submitAgain(ctx, last)
 		}
-		if errors.As(err, new(tooLow)) || errors.As(err, new(*api.RefusedError)) {
+		unsent := interrupted && err != nil && ctx.Err() != nil && !errors.Is(err, api.ErrOutcomeUnknown) // the caller has stopped waiting for workers
+		if unsent || errors.As(err, new(tooLow)) || errors.As(err, new(*api.RefusedError)) {
 			r.Replaces, r.Reason = replaces, sentences(r.Reason, "it was not submitted again: "+refusal.Plain(err).Error())
 			return r, nil
 		}
@@ -65,10 +66,10 @@ func (f *Farm) Finish(ctx context.Context, id [32]byte, seen func(*gavelv1.Build
 		}
 		if cost := overview.Cost(last); r.Stopped() {
 			f.Tell("%s. That run cost %s credits; build %x gets more time", r.Reason, cost, id)
-			replaces = append(replaces, r)
 		} else if cost > 0 {
 			f.Tell("build %s cost %s credits", ShortID(r.Build), cost)
 		}
+		replaces = append(replaces, r)
 	}
 }
 
