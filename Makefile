@@ -112,6 +112,7 @@ test: ready ## a farm that catches a forger and proves a file, and the packages'
 
 ready:
 	@command -v git >/dev/null || { echo "git is missing, and gavel's tests and its demonstration need it: apt-get install git" >&2; exit 1; }
+	@command -v unshare >/dev/null || { echo "unshare is missing, which checks for user namespaces: apt-get install util-linux" >&2; exit 1; }
 	@unshare --map-root-user --mount --net true || { echo "This user cannot make user namespaces, in which builds run. Allow them as root: sysctl kernel.unprivileged_userns_clone=1, or on Ubuntu sysctl kernel.apparmor_restrict_unprivileged_userns=0" >&2; exit 1; }
 
 # Farms of make sim, two at a time, and what happens in each.
