@@ -36,7 +36,9 @@ func (j *judge) lateSeat(a at, name int, drawn []build.Candidate) {
 		j.deviate(fmt.Sprintf("Build.Names[%d]", name), "a newcomer or a drawn name that may be tried again, of a domain without another part", show(c.Worker))
 	}
 	madeUp := func(x at) bool { return x.State == build.AttemptLimited || x.Seat > b.Terms.Validators }
-	if !newcomer && (j.sampledAnyway() || slices.ContainsFunc(j.attempts.seats, madeUp)) {
+	seed, _ := j.seed(build.PurposeSample)
+	openedFirst := j.sampledAnyway() && (b.KeptBack || !sampled(seed, b.Terms.SamplePPM)) // the builder's result, before the draw
+	if !newcomer && (openedFirst || slices.ContainsFunc(j.attempts.seats, madeUp)) {
 		j.deviate(a.field("Worker"), "no second try after a result was opened", show(a.Worker))
 	}
 }
