@@ -174,14 +174,6 @@ func (c *killCell) try() (outcome string, hit bool) {
 	}
 	r := s.Report(farmtest.AnyExit)
 	c.reviveDead()
-	if r.Verdict == "failed" && len(r.Bids) < 2 && (c.victim == theWorker || !came) {
-		// On a very busy machine there may be no other bid in time. Then no worker is left to
-		// take over after a kill, or to validate.
-		c.T.Logf("a build had %d bids: %s", len(r.Bids), r.Reason)
-		c.Balanced()
-		c.nothingLeft(farmtest.FarmPatience / 2) // a sandbox waits half a minute for its next command
-		return "", false
-	}
 	if hit {
 		if hit = c.confirmed(); !hit {
 			c.T.Logf("the kill did not do what it should have; %s logged\n%s", c.culprit, c.Log(c.culprit, c.from[c.culprit]))
