@@ -4,13 +4,13 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 	"time"
 
 	"gavel/api"
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/api/words"
 	"gavel/internal/overview"
+	"gavel/internal/poolsize"
 	"gavel/internal/retry"
 	"gavel/internal/sizing"
 	"gavel/raftfsm/build"
@@ -26,19 +26,11 @@ const (
 	absentPause    = time.Second
 )
 
-// awaitsAbsent reports whether a pool has absent workers, and with them enough for a builder and the validators.
-func awaitsAbsent(all []*gavelv1.Worker, pool *gavelv1.Pool, t *build.Terms) bool {
-	members := slices.DeleteFunc(slices.Clone(all), func(w *gavelv1.Worker) bool {
-		return w.Draining || w.Pool != pool.Name && w.Pool != pool.Shares
-	})
-	return len(members) > int(t.Validators) && slices.ContainsFunc(members, (*gavelv1.Worker).GetAbsent)
-}
-
 // whileAbsent calls submit, and repeats it while the farm refuses the terms for want of workers that are absent.
 func (f *Farm) whileAbsent(ctx context.Context, t *build.Terms, pool *gavelv1.Pool, submit func() (*gavelv1.Receipt, error)) (*gavelv1.Receipt, error) {
 	absent := func() bool {
 		all, err := f.Farm().Workers(ctx, &gavelv1.WorkersRequest{})
-		return err == nil && awaitsAbsent(all.Workers, pool, t)
+		return err == nil && poolsize.AwaitsAbsent(all.Workers, pool, t)
 	}
 	for begun, told := time.Now(), false; ; told = true {
 		receipt, err := submit()

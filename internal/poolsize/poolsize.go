@@ -1,5 +1,5 @@
-// Package poolsize says what a pool of a given size can decide if results differ. It never decides
-// a build itself. Its words are the same in gavel up and in gavel cluster.
+// Package poolsize says what a pool of a given size can decide if results differ, and whether its absent
+// workers are worth waiting for. It never decides a build itself. Its words are the same in gavel up and in gavel cluster.
 package poolsize
 
 import (

@@ -121,6 +121,15 @@ func (f *farm) recent(ctx context.Context) (list []*gavelv1.Build, err error) {
 	return list, err
 }
 
+func (f *farm) workers(context.Context) (all []*gavelv1.Worker, _ error) {
+	f.FSM.Read(func(st *raftfsm.State) {
+		for _, w := range st.Workers() {
+			all = append(all, &gavelv1.Worker{Pool: w.Pool, Absent: w.Absent, Draining: w.Draining})
+		}
+	})
+	return all, nil
+}
+
 // store implements pipeline.Store.
 type store struct {
 	cas.InProcess

@@ -54,12 +54,14 @@ type farm struct {
 	calls  *semaphore.Weighted
 	log    *slog.Logger
 
+	workers func(context.Context) ([]*gavelv1.Worker, error)
+
 	unsettled atomic.Int64 // builds that hold credits of the account
 }
 
 func newFarm(c Config, store *blobs, t *tasks) *farm {
 	return &farm{
-		standing: &standing{Order: c.Order, to: c.Farm, tasks: t}, store: store, record: c.Record, log: c.Log,
+		standing: &standing{Order: c.Order, to: c.Farm, tasks: t}, store: store, record: c.Record, log: c.Log, workers: c.Workers,
 		logs:   &logs{farm: c.Farm, key: c.Order.LogKey, streams: semaphore.NewWeighted(callsAtOnce), log: c.Log},
 		budget: &budget{limit: c.Order.Total, changed: make(chan struct{})}, calls: semaphore.NewWeighted(callsAtOnce),
 	}

@@ -145,7 +145,9 @@ type Config struct {
 	// Recent lists the account's newest builds. The list must include every
 	// recent build whose submission the farm has accepted.
 	Recent func(context.Context) ([]*gavelv1.Build, error)
-	Log    *slog.Logger
+	// Workers lists the farm's workers, at least with their pools and whether they are absent or draining.
+	Workers func(context.Context) ([]*gavelv1.Worker, error)
+	Log     *slog.Logger
 }
 
 // Pipeline is the chain of stages that executes an order's actions.

@@ -122,6 +122,16 @@ func TestInterruptedBuildIsUnavailable(t *testing.T) {
 	})
 }
 
+func TestARefusalWhileWorkersAreAbsentIsUnavailable(t *testing.T) {
+	for _, code := range []build.Code{build.CodeTooFew, build.CodePlatform} {
+		onFarm(t, func(s *settings, _ *pipeline.Order) {
+			s.Refuse, s.Absent = &api.RefusedError{Code: code, Detail: "no"}, true
+		}, func(r *rig) {
+			r.fails(r.run(job{Name: "a"}), codes.Unavailable, "no")
+		})
+	}
+}
+
 func TestRefusals(t *testing.T) {
 	const lasts = 3 * pipeline.WorkersPatience
 	refused := func(code build.Code) error { return &api.RefusedError{Code: code, Detail: "no"} }
@@ -134,14 +144,11 @@ func TestRefusals(t *testing.T) {
 		{refused(build.CodeFunds), time.Second}, {refused(build.CodeMalformed), 0},
 	} {
 		onFarm(t, func(s *settings, _ *pipeline.Order) { s.Refuse = c.refusal }, func(r *rig) {
-			a, code := r.begin(job{Name: "a"}, pipeline.Action{}), codes.FailedPrecondition
-			if c.after == pipeline.WorkersPatience { // workers may come
-				code = codes.Unavailable
-			}
+			a := r.begin(job{Name: "a"}, pipeline.Action{})
 			time.Sleep(lasts)
 			if r.farm.Set(func(s *settings) { s.Refuse = nil }); c.after < 0 {
 				r.right(a)
-			} else if r.fails(a, code, "no"); a.took != c.after {
+			} else if r.fails(a, codes.FailedPrecondition, "no"); a.took != c.after {
 				r.Errorf("%v: the action fails after %v, want %v", c.refusal, a.took, c.after)
 			}
 		})

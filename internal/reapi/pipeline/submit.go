@@ -3,6 +3,7 @@ package pipeline
 import (
 	"context"
 	"errors"
+	"slices"
 	"strings"
 	"time"
 
@@ -10,6 +11,8 @@ import (
 	"google.golang.org/grpc/status"
 
 	"gavel/api"
+	gavelv1 "gavel/api/gavel/v1"
+	"gavel/internal/poolsize"
 	"gavel/internal/retry"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/draw"
@@ -17,7 +20,7 @@ import (
 
 const (
 	// workersPatience is how long an action waits if too few workers are available. Workers may be only briefly
-	// disconnected from their coordinators. After it the client gets UNAVAILABLE, and decides how often it tries again.
+	// disconnected from their coordinators. If they are still absent then, the client gets UNAVAILABLE.
 	workersPatience = 5 * time.Second
 	// submitTimeout is the timeout for a submission. A submission continues when its client
 	// disconnects, because otherwise nobody would know which build to cancel.
@@ -40,7 +43,7 @@ type orderError struct{ refusedError }
 
 // submit submits an action within the order's budget, and retries while the farm is busy.
 func (f *farm) submit(ctx context.Context, a Action) (*build.Terms, build.ID, error) {
-	for begun, hope := time.Now(), true; ; {
+	for begun, hope, absent := time.Now(), true, false; ; {
 		terms, err := f.terms(ctx, a)
 		if err != nil {
 			return nil, build.ID{}, err
@@ -78,13 +81,25 @@ func (f *farm) submit(ctx context.Context, a Action) (*build.Terms, build.ID, er
 			return nil, id, orderError{refusedError{refused.Detail}}
 		case !terms.MayPass(refused.Code):
 			return nil, id, refusedError{refused.Detail}
-		case time.Since(begun) >= workersPatience:
+		case time.Since(begun) < workersPatience:
+			absent = absent || f.awaitsAbsent(ctx, terms) // they may come back just after the last refusal
+		case absent || f.awaitsAbsent(ctx, terms):
 			return nil, id, status.Error(codes.Unavailable, refused.Detail)
+		default:
+			return nil, id, refusedError{refused.Detail}
 		}
 		if !retry.Pause(ctx, time.Second) {
 			return nil, id, ctx.Err()
 		}
 	}
+}
+
+// awaitsAbsent reports whether absent workers may make up for those that the terms lack. If the farm does not say, they may.
+func (f *farm) awaitsAbsent(ctx context.Context, t *build.Terms) bool {
+	all, err := f.workers(ctx)
+	pools := f.lastInfo().Pools
+	i := slices.IndexFunc(pools, func(p *gavelv1.Pool) bool { return p.Name == t.Pool })
+	return err != nil || i >= 0 && poolsize.AwaitsAbsent(all, pools[i], t)
 }
 
 // terms returns the terms under which an action is submitted now.

@@ -29,7 +29,7 @@ import (
 func Parts(c *api.Client, o pipeline.Order, log *slog.Logger) (pipeline.Config, error) {
 	blobs, err := client.New([]grpc.ClientConnInterface{c.BlobConn()}, client.Options{})
 	a := account{c}
-	return pipeline.Config{Order: o, Farm: &farm{Client: c, opening: make(chan struct{}, 1)}, Store: store{blobs, newImages(c)}, Cache: a, Record: a, OwnKey: true, Recent: a.recent, Demand: a.demand, Log: log}, err
+	return pipeline.Config{Order: o, Farm: &farm{Client: c, opening: make(chan struct{}, 1)}, Store: store{blobs, newImages(c)}, Cache: a, Record: a, OwnKey: true, Recent: a.recent, Workers: a.workers, Demand: a.demand, Log: log}, err
 }
 
 // Serve makes a front end for one pipeline. Its callers have the given session, each with the id that user returns.
@@ -110,4 +110,9 @@ func (c account) recent(ctx context.Context) ([]*gavelv1.Build, error) {
 func (c account) demand(ctx context.Context, r *gavelv1.DemandReport) error {
 	_, err := gavelv1.NewDemandClient(c.farm.CASConn()).Report(ctx, r)
 	return err
+}
+
+func (c account) workers(ctx context.Context) ([]*gavelv1.Worker, error) {
+	list, err := c.farm.Farm().Workers(ctx, &gavelv1.WorkersRequest{})
+	return list.GetWorkers(), err
 }

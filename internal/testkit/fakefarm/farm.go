@@ -40,6 +40,7 @@ type Settings struct {
 	Direct      bool           // a worker is idle for direct answers
 	Verify      time.Duration  // from the builder's result to the verdict, unless the build is hurried
 	Ends        build.State    // unless 0, builds end so, without a result
+	Absent      bool           // all workers are absent
 	Interrupted bool           // those builds ended because workers were silent
 
 	Pools     []*gavelv1.Pool // besides the order's; all build alike
@@ -94,7 +95,7 @@ func (f *Farm) Config() pipeline.Config {
 	}
 	return pipeline.Config{
 		Order: pipeline.Order{Terms: terms, LogKey: f.logKey}, Farm: f, Store: f.Store, Cache: cache{f}, Record: record{f}, Direct: direct{f},
-		Recent: f.Recent, Log: slog.New(slog.DiscardHandler),
+		Recent: f.Recent, Workers: f.workers, Log: slog.New(slog.DiscardHandler),
 	}
 }
 
@@ -285,6 +286,12 @@ func (f *Farm) ReadLog(ctx context.Context, id [32]byte, _ bool) iter.Seq2[*gave
 		}
 		return b.log, b.log != nil || b.settled()
 	})
+}
+
+// workers lists one worker for each slot.
+func (f *Farm) workers(context.Context) ([]*gavelv1.Worker, error) {
+	s := f.settings()
+	return slices.Repeat([]*gavelv1.Worker{{Pool: pool, Absent: s.Absent}}, s.Slots), nil
 }
 
 // Recent is for pipeline.Config.
