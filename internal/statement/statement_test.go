@@ -143,7 +143,7 @@ func TestCheck(t *testing.T) {
 	w := must(world())
 	signed, lines := issue(whole, nil)
 	early, earlyLines := issue(len(w.Entries)/2+1, nil)
-	dearer, dearerLines := issue(whole, func(_ *Invoice, lines []byte) []byte { return bytes.Replace(lines, []byte(",-"), []byte(",-1"), 1) })
+	dearer, dearerLines := issue(whole, func(_ *Invoice, lines []byte) []byte { return slices.Concat(bytes.TrimSpace(lines), []byte("1\n")) })
 	shorter, shorterLines := issue(whole, func(_ *Invoice, lines []byte) []byte {
 		return lines[:bytes.LastIndexByte(lines[:len(lines)-1], '\n')+1]
 	})
