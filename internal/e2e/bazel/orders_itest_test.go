@@ -114,7 +114,7 @@ func TestTokensNeedTheirRules(t *testing.T) {
 	f := farmtest.NewUnder(t, build.RulesGuarded, "--private", "--workers", "3")
 	refuses(f, "gavel cluster rules newest", "keys", "token")
 	f.Cli(client.ExitDone, "cluster", "rules", "newest")
-	refuses(f, "start the farm with --early", "keys", "token", "--early")
+	refuses(f, "ask its admin to allow them", "keys", "token", "--early")
 	refuses(f, "has no prices", "keys", "token", "--total", "5")
 	f.Cli(client.ExitDone, "keys", "token")
 }
