@@ -126,6 +126,7 @@ func demoJSON(line []byte) error {
 // The demonstration comes true in each of these surroundings; where tests do not run
 // whole, one of them is tried.
 func TestDemo(t *testing.T) {
+	part.Long(t)
 	t.Parallel()
 	type surroundings struct {
 		name string

@@ -160,6 +160,7 @@ func TestKillsInTheMiddleOfABuild(t *testing.T) {
 // All processes are killed at once, and gavel up starts again in the same directory.
 // Everything that the farm accepted is there, and running builds go on.
 func TestKillsOfEverything(t *testing.T) {
+	part.Long(t)
 	t.Parallel()
 	for name, killAll := range map[string]bool{"every process": true, "gavel up alone": false} {
 		t.Run(name, func(t *testing.T) {

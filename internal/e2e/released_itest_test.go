@@ -32,6 +32,7 @@ import (
 	"gavel/internal/format"
 	"gavel/internal/oldstore"
 	"gavel/internal/testkit/farmtest"
+	"gavel/internal/testkit/part"
 	"gavel/raftfsm/build"
 	"gavel/verify/dossier"
 )
@@ -51,7 +52,11 @@ func TestReleasedFarmsLiveOn(t *testing.T) {
 		t.Fatalf("no farm in %s (%v)", releasedFarms, err)
 	}
 	for _, archive := range archives {
-		t.Run(strings.TrimSuffix(filepath.Base(archive), ".tar.xz"), func(t *testing.T) {
+		name := strings.TrimSuffix(filepath.Base(archive), ".tar.xz")
+		t.Run(name, func(t *testing.T) {
+			if _, err := os.Stat(filepath.Join(releasedFarms, name+"-commands.txt")); err != nil && !strings.HasPrefix(name, "format-") {
+				part.Long(t) // a format between two releases
+			}
 			f := farmtest.Unpack(t, archive)
 			dir := filepath.Dir(f.Dir)
 			f.HasAll(dir)

@@ -36,6 +36,7 @@ func TestCulprits(t *testing.T) {
 
 // These are the markets besides builds at the second price.
 func TestMarkets(t *testing.T) {
+	part.Long(t)
 	some(t, 3, []scenario{
 		{"candle auction", playCandleAuction},
 		{"lottery", playLottery},
@@ -47,6 +48,7 @@ func TestMarkets(t *testing.T) {
 
 // Results that others have published, or a farm long ago, are made again.
 func TestRebuilds(t *testing.T) {
+	part.Long(t)
 	some(t, 1, []scenario{
 		{"without the farm", playRebuildWithoutFarm},
 		{"a package of Debian's archive", playRebuildDebEqualsTheArchives},
@@ -56,6 +58,7 @@ func TestRebuilds(t *testing.T) {
 
 // Images as a farm's users meet them.
 func TestImages(t *testing.T) {
+	part.Long(t)
 	some(t, 2, []scenario{
 		{"on every kind of sandbox", playImageOnEveryKindOfSandbox},
 		{"come and go", playImagesComeAndGo},

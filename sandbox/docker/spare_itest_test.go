@@ -132,6 +132,7 @@ func TestSpareIsHandedOutOnce(t *testing.T) {
 }
 
 func TestSpareIsOfTheUsualKind(t *testing.T) {
+	part.Long(t)
 	r := newRunner(t)
 	closing(t, r)
 	one, _ := shell(t, busybox, "true")
@@ -161,6 +162,7 @@ func TestSpareIsOfTheUsualKind(t *testing.T) {
 
 // Whatever happens to a spare, the Run that would have used it succeeds.
 func TestSpareIsLost(t *testing.T) {
+	part.Long(t)
 	p := newProxy(t)
 	ctx := context.Background()
 	for name, lose := range map[string]func(t *testing.T, r *Runner, sp *process){
@@ -219,6 +221,7 @@ func TestSpareIsLost(t *testing.T) {
 // If a runtime does not pass mounts on, only a few spares are made, and not one for each
 // Run.
 func TestSparesAreGivenUp(t *testing.T) {
+	part.Long(t)
 	r := newRunner(t)
 	closing(t, r)
 	for range maxSpoilt {

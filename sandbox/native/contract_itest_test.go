@@ -2,7 +2,11 @@
 
 package native
 
-import "testing"
+import (
+	"testing"
+
+	"gavel/internal/testkit/part"
+)
 
 // make test tries a part of it.
 func TestWholeContract(t *testing.T) {
@@ -12,6 +16,7 @@ func TestWholeContract(t *testing.T) {
 
 // The contract holds as well on kernels where inputs must be copied.
 func TestContractWithCopiedInputs(t *testing.T) {
+	part.Long(t)
 	t.Parallel()
 	contract(t, false, func(r *Runner) { r.copies = true })
 }

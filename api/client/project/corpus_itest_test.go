@@ -10,11 +10,13 @@ import (
 
 	"gavel/api/client/project"
 	"gavel/internal/testkit/files"
+	"gavel/internal/testkit/part"
 )
 
 // The commands that gavel proposes work with the real tools: the build makes its outputs, and the
 // tests pass in a fresh copy and write their reports.
 func TestCorpusBuilds(t *testing.T) {
+	part.Long(t)
 	for _, e := range readExamples(t, "testdata/corpus.txtar") {
 		t.Run(e.name, func(t *testing.T) {
 			t.Parallel()

@@ -151,6 +151,7 @@ func TestPrivateFarm(t *testing.T) {
 
 // In a pool with prices Bazel builds through a proxy and with tokens, and the audit agrees.
 func TestInAMarket(t *testing.T) {
+	part.Long(t)
 	f, w := farmtest.New(t), newWorkspace(t, 4)
 	proxyInAMarket(t, f, w)
 	tokensInAMarket(t, f, w)

@@ -36,6 +36,7 @@ const (
 
 // TestChurn stops workers while one build follows the other. For make churn it kills every third one.
 func TestChurn(t *testing.T) {
+	part.Long(t)
 	t.Parallel()
 	life := 100 * time.Millisecond
 	if *quiet {

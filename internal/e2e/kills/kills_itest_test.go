@@ -47,6 +47,7 @@ const quick = "mkdir -p out; echo hello > out/hello\n"
 // back, nothing of the killed run is on the machine. Of the cells of this table a few
 // are tried for each kind of sandbox, where tests do not run whole.
 func TestKillsLeaveNothing(t *testing.T) {
+	part.Long(t)
 	t.Parallel()
 	if err := containertest.UseVersionOne(); err != nil {
 		t.Fatal(err)

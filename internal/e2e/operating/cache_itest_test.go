@@ -20,6 +20,7 @@ import (
 	casclient "gavel/cas/client"
 	"gavel/internal/format"
 	"gavel/internal/testkit/farmtest"
+	"gavel/internal/testkit/part"
 	"gavel/internal/testkit/publictool"
 )
 
@@ -31,6 +32,7 @@ func TestCacheOfABucketKeepsItsSize(t *testing.T) {
 
 // The CAS is that of another farm.
 func TestCacheOfACASKeepsItsSize(t *testing.T) {
+	part.Long(t)
 	t.Parallel()
 	other := farmtest.New(t, "--private", "--coordinators", "1", "--workers", "1")
 	cacheKeepsItsSize(t, "grpc://"+other.File().Endpoints[0])

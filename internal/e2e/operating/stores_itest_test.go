@@ -95,6 +95,7 @@ func inState(state string) func(*client.Report) bool {
 }
 
 func TestBuildsWaitForAStoppedBucket(t *testing.T) {
+	part.Long(t)
 	t.Parallel()
 	bucket := publictool.NewS3(t)
 	f := newApart(t, []string{"AWS_ACCESS_KEY_ID=" + bucket.Access, "AWS_SECRET_ACCESS_KEY=" + bucket.Secret, "AWS_SESSION_TOKEN="}, "--store", bucket.Store)

@@ -30,6 +30,7 @@ type program struct{ module, name, main string }
 // Well-known Go programs are built with one command each, and come out as they do here. One of them
 // takes minutes of processor time, so usually a single one is tried.
 func TestGoProgramsWithTheirModules(t *testing.T) {
+	part.Long(t)
 	t.Parallel()
 	f := farmtest.New(t, "--private", "--coordinators", "1", "--workers", "2")
 	programs := part.Some(t, 1, wellKnown)

@@ -45,6 +45,7 @@ func (c cell) safe() bool { return c.verify == "100%" && (c.way == "alone" || c.
 
 // No forged file is both delivered and passed by --strict. With full verification and no early answers none is delivered.
 func TestAForgerOnEveryFarm(t *testing.T) {
+	part.Long(t)
 	var newest, released []cell
 	for workers := 3; workers <= 8; workers++ {
 		for _, way := range []string{"alone", "shift", "early", "direct"} {

@@ -19,6 +19,7 @@ import (
 	"gavel/api/client"
 	"gavel/api/execution"
 	"gavel/internal/testkit/farmtest"
+	"gavel/internal/testkit/part"
 	"gavel/verify/dossier"
 )
 
@@ -85,6 +86,7 @@ func (r *remote) among(t *testing.T, f *farmtest.Farm, name, script string) cost
 
 // A flaky or slow row once made the farm build all rows of its shift again, in some 17 builds.
 func TestAnOddRowCostsOnlyItself(t *testing.T) {
+	part.Long(t)
 	f := farmtest.New(t, "--private", "--workers", fmt.Sprint(machines), "--coordinators", "1")
 	r, key := dial(t, f.File().Endpoints[0]), filepath.Join(f.Dir, "keys", "local")
 	const once = machines * (steadyRows + 1)

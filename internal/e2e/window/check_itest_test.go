@@ -24,6 +24,7 @@ import (
 	"gavel/internal/lineage/check"
 	"gavel/internal/testkit/audittest"
 	"gavel/internal/testkit/farmtest"
+	"gavel/internal/testkit/part"
 	"gavel/internal/testkit/prooftest"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/wire"
@@ -152,6 +153,7 @@ func (s *scene) proofIsChecked(t *testing.T) {
 }
 
 func (s *scene) changedLogIsNamed(t *testing.T) {
+	part.Long(t)
 	b := newTab(t, s.browser)
 	name, undo := changeByte(t, filepath.Join(s.farm.Dir, "coordinator-1", "tlog", "vsa", s.agreed+"*"))
 	defer undo()

@@ -230,6 +230,7 @@ const controlsOfPart = 60
 // Every probe must be able to detect a weak sandbox. If nothing denies it, it must succeed,
 // and by its own means, not because the suite noticed something else.
 func TestEveryProbeCanSucceed(t *testing.T) {
+	part.Long(t)
 	var shown []string
 	for _, p := range Probes() {
 		if _, no := uncontrolled[p.Name]; !no && p.Category != Next {

@@ -19,6 +19,7 @@ var (
 
 // TestChurn needs a process of its own, as each of several farms of TestFarms does.
 func TestChurn(t *testing.T) {
+	part.Long(t)
 	seed := part.Seed(t)
 	if *passing == 0 {
 		c := exec.CommandContext(t.Context(), os.Args[0], "-test.run", "^TestChurn$", "-test.v", "-workers", "30")

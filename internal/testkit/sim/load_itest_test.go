@@ -39,6 +39,7 @@ const (
 // TestLoad puts a small farm under load, and `make sim-load` a company's and a tenth of it. Each has a process of
 // its own, whose processor time and heap are then the farm's.
 func TestLoad(t *testing.T) {
+	part.Long(t)
 	if *loadReport != "" {
 		simulateLoad(t)
 		return
