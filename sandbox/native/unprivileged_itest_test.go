@@ -7,6 +7,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"strconv"
 	"syscall"
 	"testing"
 )
@@ -45,7 +46,7 @@ func TestEverythingWithoutPrivileges(t *testing.T) {
 	if err := copied.Close(); err != nil {
 		t.Fatal(err)
 	}
-	c := exec.Command(program, "-test.skip=^TestEverythingWithoutPrivileges$", "-test.timeout=10m")
+	c := exec.Command(program, "-test.skip=^TestEverythingWithoutPrivileges$", "-test.timeout=10m", "-test.short="+strconv.FormatBool(testing.Short()))
 	c.Dir = dir
 	c.Env = []string{"PATH=" + os.Getenv("PATH"), "HOME=" + dir, "TMPDIR=" + dir}
 	c.SysProcAttr = &syscall.SysProcAttr{Credential: &syscall.Credential{Uid: aUser, Gid: aUser}}
