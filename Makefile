@@ -206,8 +206,8 @@ check: $(INIT) ## gofmt, vet and staticcheck, with and without the itest files
 cover-reapi: ## how much of the front end its own tests cover, without a farm; fails below 85 %
 	@GO="$(GO)" sh .ci/cover-reapi
 
-race: ## raftfsm, verify and the packages with concurrency, under the race detector (needs a C compiler)
-	CGO_ENABLED=1 $(GO) test -race -vet=off $(SHORT) -count=1 -p $(PACKAGES) -timeout 60m $(RACED)
+race: ## raftfsm, verify and the packages with concurrency, under the race detector; QUICK= adds the slow tests (needs a C compiler)
+	GAVEL_TEST_QUICK=$(QUICK) CGO_ENABLED=1 $(GO) test -race -vet=off $(SHORT) -count=1 -p $(PACKAGES) -timeout 60m $(RACED)
 
 long: ## all that CI leaves out, with a new seed: hours; PARTS='upgrade fuzz' SEED=7 repeats some parts
 	@bash .ci/long $(PARTS)

@@ -85,8 +85,8 @@ func Some[T any](tb testing.TB, n int, all []T) []T {
 	return some
 }
 
-// Slow begins a test that takes half a second of processor time or more. `make test` skips such a
-// test, whatever the seed. It always runs under `go test`, `make test QUICK=` and in CI.
+// Slow begins a test that takes half a second of processor time or more. `make test` and `make race`
+// skip such a test, whatever the seed. It always runs under `go test`, `make test QUICK=` and in CI.
 func Slow(tb testing.TB) {
 	tb.Helper()
 	if os.Getenv(quickVariable) != "" && !Whole() {
