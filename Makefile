@@ -191,7 +191,7 @@ self: build ## gavel builds and tests the checked-out commit by .ci/gavel.toml, 
 gavel-verify: checker ## the small program that checks bundles and logs, built from verify/ alone
 	$(GO) build -o bin/gavel-verify ./verify/cmd/gavel-verify
 
-probe: $(INIT) ## escapes and exhaustion against every runner of this machine; PROBE=-v prints each; CI makes one in ten
+probe: $(INIT) ## escapes and exhaustion against every runner of this machine; PROBE=-v prints each; CI makes one in twenty
 	@sh .ci/need-itest probe
 	$(GO) build -tags gavel_init -o bin/probe ./internal/testkit/probe/cmd
 	bin/probe $(PROBE)

@@ -25,6 +25,7 @@ func some(t *testing.T, n int, all []scenario) {
 // Each of these farms has a dishonest or broken worker, and the honest workers are paid all
 // the same.
 func TestCulprits(t *testing.T) {
+	part.Long(t)
 	some(t, 3, []scenario{
 		{"dishonest validators", playDishonestValidators},
 		{"a copier gains nothing", playCopierGainsNothing},

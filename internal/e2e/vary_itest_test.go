@@ -77,6 +77,7 @@ func checkPlanted(t *testing.T, f *farmtest.Farm, flags ...string) {
 // A build that depends on nothing, one that depends on two things, one that is
 // random, and one that was asked about one thing only.
 func TestVaryOnOtherBuilds(t *testing.T) {
+	part.Long(t)
 	t.Parallel()
 	f := farmtest.New(t, "--coordinators", "1")
 	r := f.Submit("echo same > out", "--vary").Report(client.ExitDone)

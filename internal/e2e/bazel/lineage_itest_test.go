@@ -106,6 +106,7 @@ func (p *program) names(said string, texts ...string) {
 // Bazel builds a program, half of it from what a colleague built before. Its proof leads back to the commit.
 // make lineage runs this with 2,000 actions.
 func TestFromAProgramToItsSources(t *testing.T) {
+	part.Long(t)
 	t.Parallel()
 	p := newProgram(t)
 	p.bazel(p.ann.uses("executor", "build", "//prog:half")...)

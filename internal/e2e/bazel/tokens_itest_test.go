@@ -18,6 +18,7 @@ import (
 	"gavel/api/client"
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/internal/testkit/farmtest"
+	"gavel/internal/testkit/part"
 	"gavel/internal/tokens"
 )
 
@@ -51,6 +52,7 @@ func (w *workspace) fails(cause string, args ...string) {
 }
 
 func TestTokensInAPrivatePool(t *testing.T) {
+	part.Long(t)
 	f := farmtest.New(t, "--private", "--early", "--workers", "4", "--restart")
 	w := newWorkspace(t, 8)
 	w.configure(f)

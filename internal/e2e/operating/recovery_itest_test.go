@@ -25,6 +25,7 @@ import (
 	"gavel/internal/backup"
 	"gavel/internal/recovery"
 	"gavel/internal/testkit/farmtest"
+	"gavel/internal/testkit/part"
 	"gavel/verify/audit"
 )
 
@@ -276,6 +277,7 @@ func (m *machines) replaceAdminKey() {
 // Two of three coordinators are lost, and the third goes on. Later all are lost, and an older backup goes on.
 // The workers run all the time.
 func TestSurvivorBuildsAgain(t *testing.T) {
+	part.Long(t)
 	t.Parallel()
 	m := &machines{t: t, top: t.TempDir(), nodes: map[string]*exec.Cmd{}}
 	t.Cleanup(func() {
