@@ -6,7 +6,7 @@ import (
 	"slices"
 	"testing"
 
-	"gavel/internal/testkit/part"
+	testpart "gavel/internal/testkit/part"
 	"gavel/raftfsm/build"
 )
 
@@ -14,7 +14,7 @@ import (
 // and takes some four minutes of processor time for all lanes. What another one finds by chance is for make
 // adversary, and must not stop a change that has nothing to do with it.
 func TestNothingPaysUnderTheNewestRules(t *testing.T) {
-	part.Long(t)
+	testpart.Long(t)
 	t.Parallel()
 	for _, lane := range LanesUnder(build.NewestRules) {
 		t.Run(lane.String(), func(t *testing.T) { searchLane(t, lane) })

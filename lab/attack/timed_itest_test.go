@@ -6,14 +6,14 @@ import (
 	"slices"
 	"testing"
 
-	"gavel/internal/testkit/part"
+	testpart "gavel/internal/testkit/part"
 	"gavel/raftfsm/build"
 )
 
 // The search is given no strategy. Under rules 8 it finds that overstated time, guessing and claimed timeouts pay. It
 // tries each way to end an assignment in each scene, so no lucky draw is needed, and it stops when it has all three.
 func TestSearchFindsUnpaidWorkUnderRulesEight(t *testing.T) {
-	part.Long(t)
+	testpart.Long(t)
 	t.Parallel()
 	missing := map[string]func(f *Find) bool{
 		"overstated time": func(f *Find) bool {
