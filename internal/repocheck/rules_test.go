@@ -45,7 +45,7 @@ var rooms = []room{
 	{"internal/salted", append([]string{"cas"}, pureLeaves...), nil},
 	{"internal/annex", append([]string{"api/seal", "api/action", "cas"}, pureLeaves...), nil},
 	{"internal/reapi/platform", append([]string{"internal/ociimage", "internal/quantity", "api", "sandbox", "verify/attest"}, pureLeaves...), append([]string{"github.com/kballard/go-shellquote"}, reapi...)},
-	{"internal/reapi/pipeline", append([]string{"internal/sizing", "internal/reapi/platform", "internal/annex", "internal/reapi/batch", "internal/assured", "api", "cas"}, pureLeaves...), append([]string{"golang.org/x/sync"}, reapi...)},
+	{"internal/reapi/pipeline", append([]string{"internal/poolsize", "internal/sizing", "internal/reapi/platform", "internal/annex", "internal/reapi/batch", "internal/assured", "api", "cas"}, pureLeaves...), append([]string{"golang.org/x/sync"}, reapi...)},
 	{"internal/reapi/frontend", append([]string{"internal/overview", "internal/reapi/buildevents", "internal/reapi/platform", "internal/annex", "internal/reapi/pipeline", "internal/assured", "api", "cas"}, pureLeaves...), append([]string{"golang.org/x/sync"}, reapi...)},
 	{"internal/reapi/remote", append([]string{"internal/ociimage", "verify/attest", "internal/reapi/platform", "internal/annex", "internal/reapi/pipeline", "internal/reapi/frontend", "internal/assured", "api", "cas"}, pureLeaves...), reapi},
 	{"internal/reapi", []string{"internal", "coordinator/members", "coordinator/mirror", "coordinator/service", "raftfsm", "api", "cas"}, append([]string{"golang.org/x/sync"}, reapi...)},
