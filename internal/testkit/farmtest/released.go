@@ -4,6 +4,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"syscall"
 	"testing"
 
 	"github.com/ulikunitz/xz"
@@ -23,8 +24,23 @@ func UnpackStopped(t *testing.T, archive string) *Farm {
 	dir := t.TempDir()
 	unpack(t, archive, dir)
 	f := &Farm{T: t, Dir: filepath.Join(dir, "farm")}
+	reserve(t, f.File().Endpoints[0])
 	t.Cleanup(f.end)
 	return f
+}
+
+// reserve waits until no other test of this machine has a farm at an address, and keeps the address until the test ends.
+// An archive's ports are fixed, and two tests may unpack the same archive.
+func reserve(t *testing.T, address string) {
+	t.Helper()
+	lock, err := os.OpenFile(filepath.Join(os.TempDir(), "gavel-test-"+address+".lock"), os.O_CREATE|os.O_RDONLY, 0o644)
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { lock.Close() })
+	if err := syscall.Flock(int(lock.Fd()), syscall.LOCK_EX); err != nil {
+		t.Fatal(err)
+	}
 }
 
 // unpack writes a farm's archive out as it was packed, owners and links included. Its files get the
