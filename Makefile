@@ -33,10 +33,10 @@ export GAVEL_TEST_SEED = $(or $(SEED),1)
 export RAPID_SEED = $(patsubst 0,1,$(GAVEL_TEST_SEED))
 export GAVEL_TEST_WHOLE = $(WHOLE)
 SHORT = $(if $(WHOLE),,-short)
-# make test leaves out the tests that call part.Slow, and the tests of internal/testkit but promtext,
-# because most of their time is linking. QUICK= runs all, as CI does.
+# make test leaves out the tests that call part.Slow. It also leaves out those of internal/testkit but promtext,
+# and those below cmd/gavel but commands, because most of their time is linking. QUICK= runs all, as CI does.
 QUICK ?= 1
-REST   = $$($(GO) list -find ./... | grep -vE "/internal/e2e$(if $(and $(QUICK),$(if $(WHOLE),,1)),|/(lab/kit|testkit)/)") ./internal/testkit/promtext
+REST   = $$($(GO) list -find ./... | grep -vE "/internal/e2e$(if $(and $(QUICK),$(if $(WHOLE),,1)),|/(lab/kit|testkit|cmd/gavel)/)") ./internal/testkit/promtext
 
 # A release's version, such as 1.2.3; without it gavel says what Go noted of the checkout.
 VERSION ?=
@@ -107,7 +107,7 @@ test: ready ## a farm that catches a forger and proves a file, and the packages'
 	@test -e bin/tested || echo "Fetching and compiling every package and its tests. With the tests that takes some minutes on a new machine, and less the next time."
 	$(GO) test -vet=off -count=1 ./internal/e2e
 	GAVEL_TEST_QUICK=$(QUICK) $(GO) test -vet=off $(SHORT) -count=1 -timeout 30m -p $(PACKAGES) $(WAITING) $(REST)
-	@test -z "$(QUICK)" -o -n "$(WHOLE)" || echo "Not run: the slow tests, which call part.Slow, and the tests of internal/testkit. make test QUICK= runs them too, and so does CI."
+	@test -z "$(QUICK)" -o -n "$(WHOLE)" || echo "Not run: the slow tests, which call part.Slow, the tests of internal/testkit, and those below cmd/gavel but commands. make test QUICK= runs them too, and so does CI."
 	@mkdir -p bin && touch bin/tested
 
 ready:
