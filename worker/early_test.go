@@ -7,6 +7,7 @@ import (
 	"slices"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	repb "github.com/bazelbuild/remote-apis/build/bazel/remote/execution/v2"
 	"google.golang.org/grpc"
@@ -103,9 +104,16 @@ func TestEarlyOutputsGoToACoordinatorThatWasTold(t *testing.T) {
 				t.Fatal(err)
 			}
 			defer farm.Close()
-			if _, ok := farm.InTurn(t.Context()); ok { // the next turn is to be the other's
-				farm.InTurn(t.Context())
+			// The other's turn is passed over while its new connection is not ready, so wait for one that it takes.
+			for tries := 0; ; tries++ {
+				if _, ok := farm.InTurn(t.Context()); ok {
+					break
+				} else if tries == 100 {
+					t.Fatal("the other coordinator never has a turn")
+				}
+				time.Sleep(time.Second)
 			}
+			farm.InTurn(t.Context()) // the own one's, so the next turn is the other's
 			err = farmClient{farm}.UploadEarly(t.Context(), &gavelv1.DeliverEarlyRequest{}, func(to cas.Uploader) error {
 				_, err := to.Missing(t.Context(), []cas.Digest{cas.Of([]byte("output"))})
 				return err
