@@ -85,7 +85,7 @@ cross: clients ## compile and vet gavel for macOS and Windows; nothing is run
 	done
 
 # As root there may be no Go: what make build left is taken, unless a source is newer.
-bin/gavel: go.mod $(wildcard verify/page/parts/*.* internal/style/*) $(shell find */ -name '*.go' ! -name '*_test.go')
+bin/gavel: go.mod $(wildcard verify/page/parts/*.* internal/base/style/*) $(shell find */ -name '*.go' ! -name '*_test.go')
 	$(MAKE) build
 
 install: bin/gavel ## the program, its manual pages, completions, documents and systemd units, in PREFIX
@@ -130,7 +130,7 @@ sim-load: ## 500 workers, 50 accounts and 250 actions a second for ten simulated
 	$(GO) test -tags itest -vet=off -count=1 -timeout 0 ./internal/testkit/sim -v -run TestLoad -args -load-accounts 50 -load-for 10m $(LOAD)
 
 sim-money: ## 1,000 kills and replays at each step of deposits, transfers and payouts; SEED=7 for others
-	GAVEL_TEST_WHOLE=1 $(GO) test -vet=off -count=1 -timeout 0 ./internal/books -v -run TestKillsAndReplays
+	GAVEL_TEST_WHOLE=1 $(GO) test -vet=off -count=1 -timeout 0 ./internal/money/books -v -run TestKillsAndReplays
 
 lineage: $(INIT) ## Bazel runs 2,000 actions; a program of 1,000 is proved and one of 200 confirmed; KEEP=DIR keeps the proof
 	GAVEL_TEST_WHOLE=1 $(GO) test $(TAGS) -vet=off -count=1 -timeout 0 ./internal/e2e/bazel -v -run TestFromAProgramToItsSources -args -keep-proof "$(if $(KEEP),$(abspath $(KEEP)))"
@@ -213,7 +213,7 @@ long: ## all that CI leaves out, with a new seed: hours; PARTS='upgrade fuzz' SE
 	@bash .ci/long $(PARTS)
 
 # Package, pattern and runs; a few minutes in all. What is not listed promises nothing.
-BENCHES = raftfsm:Apply:5x raftfsm:Batch:3x raftfsm:Growth:10x raftfsm/auction:Standing:50x raftfsm/draw:Domains:2000x raftfsm/beacon:.:0.3s verify/attest:Bundle:0.3s verify/audit:Audit:3x internal/lineage/check:Check:10x verify/tlog:Append:100x cas/disk:Put:0.3s cas/inputs:Warm:10x coordinator/window:Page:15x internal/lineage/index:Recall:300x \
+BENCHES = raftfsm:Apply:5x raftfsm:Batch:3x raftfsm:Growth:10x raftfsm/auction:Standing:50x raftfsm/draw:Domains:2000x raftfsm/beacon:.:0.3s verify/attest:Bundle:0.3s verify/audit:Audit:3x internal/proof/check:Check:10x verify/tlog:Append:100x cas/disk:Put:0.3s cas/inputs:Warm:10x coordinator/window:Page:15x coordinator/internal/lineageindex:Recall:300x \
 	sandbox/native:Start:150x sandbox/docker:Start:10x sandbox/oci:Start:20x sandbox/clock:.:10x internal/e2e:IdleFarm:20x internal/e2e:Submits:1x internal/e2e:ThousandModules:2x internal/e2e:WarmEdit:5x internal/e2e/window:Replay:2x
 
 bench: build ## each promised figure, as a ratio to a limit measured in the same run
@@ -229,7 +229,7 @@ bench: build ## each promised figure, as a ratio to a limit measured in the same
 BENCH ?=
 
 bench-builds: build ## four builds of Bazel on farms, as ratios to the same builds without a farm (needs bazel and cc)
-	$(GO) build -o bin/bench-builds ./internal/bench/builds
+	$(GO) build -o bin/bench-builds ./internal/tools/bench
 	@bin/bench-builds $(BENCH)
 
 bench-reapi: build ## executions a second and more, beside their limits: of a private farm, or of ADDRESS=HOST:PORT

@@ -6,7 +6,7 @@ import (
 	"google.golang.org/grpc"
 
 	gavelv1 "gavel/api/gavel/v1"
-	"gavel/internal/assured"
+	"gavel/internal/protocol/assured"
 )
 
 // Given lists the builds whose results this account may have received.

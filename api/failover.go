@@ -19,7 +19,7 @@ import (
 	"gavel/api/secure"
 	"gavel/cas"
 	"gavel/cas/flow"
-	"gavel/internal/retry"
+	"gavel/internal/base/retry"
 	"gavel/raftfsm/build"
 )
 

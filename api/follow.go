@@ -8,7 +8,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	gavelv1 "gavel/api/gavel/v1"
-	"gavel/internal/retry"
+	"gavel/internal/base/retry"
 )
 
 // follow polls for membership changes until ctx ends. A removed coordinator may not know that it was removed, or

@@ -18,7 +18,7 @@ import (
 	"google.golang.org/grpc/test/bufconn"
 
 	gavelv1 "gavel/api/gavel/v1"
-	"gavel/internal/retry"
+	"gavel/internal/base/retry"
 	"gavel/raftfsm/build"
 )
 

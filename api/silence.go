@@ -9,7 +9,7 @@ import (
 	"google.golang.org/grpc/connectivity"
 	"google.golang.org/grpc/health/grpc_health_v1"
 
-	"gavel/internal/retry"
+	"gavel/internal/base/retry"
 )
 
 // watch closes connections to coordinators that have stopped answering, until ctx ends. If a process is stopped or

@@ -13,7 +13,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	gavelv1 "gavel/api/gavel/v1"
-	"gavel/internal/retry"
+	"gavel/internal/base/retry"
 )
 
 // isCut reports whether a call ended because its context was cancelled or timed out.

@@ -2,8 +2,8 @@ package coordinator
 
 import (
 	"gavel/cas/remote"
-	"gavel/internal/reapi/asset"
-	"gavel/internal/reapi/door"
+	"gavel/coordinator/internal/asset"
+	"gavel/coordinator/internal/door"
 	"gavel/raftfsm"
 	"gavel/raftfsm/build"
 )

@@ -16,7 +16,7 @@ import (
 	"gavel/api"
 	"gavel/api/client/farmdir"
 	gavelv1 "gavel/api/gavel/v1"
-	"gavel/internal/backup"
+	"gavel/internal/node/backup"
 	"gavel/raftfsm/build"
 	"gavel/verify/keys"
 )

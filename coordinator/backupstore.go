@@ -8,9 +8,9 @@ import (
 	"path/filepath"
 
 	"gavel/cas/remote"
-	"gavel/internal/backup"
-	"gavel/internal/format"
-	"gavel/internal/kv"
+	"gavel/internal/base/format"
+	"gavel/internal/node/backup"
+	"gavel/internal/store/kv"
 )
 
 // backupBatchRows is how many cache entries a backup writes at once.

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"gavel/cas/remote"
-	"gavel/internal/retry"
+	"gavel/internal/base/retry"
 )
 
 const (

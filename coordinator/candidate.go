@@ -5,7 +5,7 @@ import (
 	"fmt"
 
 	"gavel/coordinator/duty"
-	"gavel/internal/retry"
+	"gavel/internal/base/retry"
 	"gavel/raftfsm"
 )
 

@@ -12,7 +12,7 @@ import (
 	"gavel/api"
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/coordinator/consensus"
-	"gavel/internal/retry"
+	"gavel/internal/base/retry"
 )
 
 // catchUp tracks whether this node has caught up since it started. After a restart Raft replays the log

@@ -16,7 +16,7 @@ import (
 	"gavel/coordinator/consensus"
 	"gavel/coordinator/retention"
 	"gavel/daemon"
-	"gavel/internal/durable"
+	"gavel/internal/base/durable"
 	"gavel/raftfsm"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/wire"

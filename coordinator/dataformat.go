@@ -3,7 +3,7 @@ package coordinator
 import (
 	"cmp"
 
-	"gavel/internal/format"
+	"gavel/internal/base/format"
 )
 
 // The method marked lists the directories in which the node writes a marker with its data format version.

@@ -11,9 +11,9 @@ import (
 	"gavel/api/seal"
 	"gavel/api/secure"
 	"gavel/cas"
-	"gavel/internal/answers"
-	"gavel/internal/reapi/actioncache"
-	"gavel/internal/reapi/door"
+	"gavel/coordinator/internal/actioncache"
+	"gavel/coordinator/internal/answers"
+	"gavel/coordinator/internal/door"
 	"gavel/verify/keys"
 )
 

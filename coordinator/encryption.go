@@ -13,7 +13,7 @@ import (
 	"gavel/api"
 	"gavel/api/secure"
 	"gavel/coordinator/members"
-	"gavel/internal/tlsfiles"
+	"gavel/internal/node/tlsfiles"
 	"gavel/raftfsm"
 	"gavel/raftfsm/build"
 )

@@ -15,8 +15,8 @@ import (
 	"google.golang.org/grpc/health/grpc_health_v1"
 
 	"gavel/api/secure"
+	"gavel/internal/node/tlsfiles"
 	"gavel/internal/testkit/ports"
-	"gavel/internal/tlsfiles"
 )
 
 // trusting is the TLS of a program that trusts the certificate in a file. It sends no name that is an IP address.

@@ -10,7 +10,7 @@ import (
 
 	"gavel/coordinator/consensus"
 	"gavel/coordinator/internal/vitals"
-	"gavel/internal/watch"
+	"gavel/internal/node/watch"
 )
 
 // syncBounds are the histogram bounds for disk syncs, in seconds. A sync as slow as the highest bounds

@@ -4,7 +4,7 @@ import (
 	"context"
 	"time"
 
-	"gavel/internal/watch"
+	"gavel/internal/node/watch"
 	"gavel/raftfsm"
 )
 

@@ -7,7 +7,7 @@ import (
 
 	"gavel/cas/remote"
 	"gavel/coordinator/retention"
-	"gavel/internal/history"
+	"gavel/internal/proof/history"
 	"gavel/verify/typed"
 )
 

@@ -4,8 +4,8 @@ import (
 	"path/filepath"
 	"time"
 
+	"gavel/coordinator/internal/lineageindex"
 	"gavel/coordinator/retention"
-	"gavel/internal/lineage/index"
 )
 
 // retainProofs is the default of Config.RetainProofs.
@@ -25,12 +25,12 @@ func (n *node) openLineage(files *stores) error {
 	if err != nil {
 		return err
 	}
-	x, err := index.Open(n.config.lineageFile())
+	x, err := lineageindex.Open(n.config.lineageFile())
 	if err != nil {
 		return err
 	}
 	n.onStop(x.Close)
-	n.lineage = index.New(index.Config{
+	n.lineage = lineageindex.New(lineageindex.Config{
 		Index: x, Farm: n.service, Logged: n.evidence, Store: files.served, Book: n.answers.Book, Retain: retain,
 		Silent: n.vitals.Load().Silent, Full: n.vitals.Load().Full,
 	})

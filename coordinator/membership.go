@@ -11,7 +11,7 @@ import (
 	"gavel/api/client/farmdir"
 	"gavel/coordinator/consensus"
 	"gavel/coordinator/members"
-	"gavel/internal/retry"
+	"gavel/internal/base/retry"
 	"gavel/raftfsm"
 	"gavel/raftfsm/build"
 )

@@ -13,8 +13,8 @@ import (
 	"gavel/coordinator/internal/vitals"
 	"gavel/coordinator/members"
 	"gavel/coordinator/publish"
-	"gavel/internal/durable"
-	"gavel/internal/retry"
+	"gavel/internal/base/durable"
+	"gavel/internal/base/retry"
 )
 
 // If a node's state differs from the majority's, the node writes a marker file and restarts within the

@@ -14,8 +14,8 @@ import (
 	"google.golang.org/grpc/status"
 
 	"gavel/coordinator/consensus"
-	"gavel/internal/assured"
-	"gavel/internal/watch"
+	"gavel/internal/node/watch"
+	"gavel/internal/protocol/assured"
 	"gavel/raftfsm"
 	"gavel/raftfsm/build"
 )

@@ -15,9 +15,9 @@ import (
 	"gavel/cas/remote"
 	"gavel/coordinator/mirror"
 	"gavel/coordinator/retention"
-	"gavel/internal/budget"
-	"gavel/internal/format"
-	"gavel/internal/retry"
+	"gavel/internal/base/format"
+	"gavel/internal/base/retry"
+	"gavel/internal/node/budget"
 )
 
 // tidyImagesEvery is how often a node removes the layers that no image refers to.

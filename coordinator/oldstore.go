@@ -9,11 +9,11 @@ import (
 	"time"
 
 	"gavel/api/client/farmdir"
+	"gavel/coordinator/internal/oldshared"
 	"gavel/coordinator/service"
-	"gavel/internal/oldstore"
-	"gavel/internal/oldstore/oldblobs"
-	"gavel/internal/oldstore/shared"
-	"gavel/internal/retry"
+	"gavel/internal/base/retry"
+	"gavel/internal/store/oldstore"
+	"gavel/internal/store/oldstore/oldblobs"
 )
 
 const (
@@ -54,7 +54,7 @@ func (c *Config) needsSharedStore() bool {
 }
 
 func (n *node) linkSharedFiles() error {
-	if err := shared.LinkFiles(n.config.Store, n.config.StoreDir()); err != nil {
+	if err := oldshared.LinkFiles(n.config.Store, n.config.StoreDir()); err != nil {
 		return fmt.Errorf("migrating the logs and images in %s: %w", n.config.Store, err)
 	}
 	return nil
@@ -80,7 +80,7 @@ func (n *node) shareOldStore(s *stores) error {
 	}
 	packs := oldblobs.OpenPacks(filepath.Join(n.config.Store, oldblobs.PacksDir))
 	n.onStop(packs.Close)
-	shelves := shared.Shelves(n.config.Store, packs)
+	shelves := oldshared.Shelves(n.config.Store, packs)
 	shelves["logs"] = logs.Shelf()
 	s.mirror.Share(shelves)
 	return nil
@@ -128,5 +128,5 @@ func (n *node) leave(ctx context.Context) (awaited []string, err error) {
 		return awaited, nil
 	}
 	n.log.Info("removes the old files of the store", "dir", c.Store)
-	return nil, shared.Remove(c.Store)
+	return nil, oldshared.Remove(c.Store)
 }

@@ -9,10 +9,10 @@ import (
 
 	"gavel/cas"
 	"gavel/cas/disk"
-	"gavel/internal/format"
-	"gavel/internal/kv"
-	"gavel/internal/oldstore"
-	"gavel/internal/retry"
+	"gavel/internal/base/format"
+	"gavel/internal/base/retry"
+	"gavel/internal/store/kv"
+	"gavel/internal/store/oldstore"
 )
 
 // The third coordinator is upgraded last, and its earlier release stores a blob after the others have moved.

@@ -7,7 +7,7 @@ import (
 
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/coordinator/members"
-	"gavel/internal/retry"
+	"gavel/internal/base/retry"
 )
 
 // The method fresh is an interceptor that makes this node catch up with the leader before answering Info,

@@ -27,17 +27,17 @@ import (
 	"gavel/cas/server"
 	"gavel/coordinator/consensus"
 	"gavel/coordinator/duty"
+	"gavel/coordinator/internal/answers"
+	"gavel/coordinator/internal/door"
+	"gavel/coordinator/internal/explainer"
+	"gavel/coordinator/internal/lineageindex"
+	provenance "gavel/coordinator/internal/signer"
 	"gavel/coordinator/internal/vitals"
 	"gavel/coordinator/publish"
 	"gavel/coordinator/service"
 	"gavel/coordinator/window"
 	"gavel/daemon"
-	"gavel/internal/answers"
-	"gavel/internal/explain/explainer"
-	"gavel/internal/lineage/index"
-	provenance "gavel/internal/lineage/provenance/signer"
-	"gavel/internal/localuser"
-	"gavel/internal/reapi/door"
+	"gavel/internal/node/localuser"
 	"gavel/internal/reapi/frontend"
 	"gavel/raftfsm"
 	"gavel/raftfsm/build"
@@ -96,7 +96,7 @@ type node struct {
 	grpcMux    *secure.Door
 	service    *service.Server
 	answers    *answers.Server
-	lineage    *index.Server
+	lineage    *lineageindex.Server
 	provenance *provenance.Server
 	window     atomic.Pointer[window.Window] // nil while the node starts
 	links      *peers

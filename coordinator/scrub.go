@@ -10,7 +10,7 @@ import (
 
 	"gavel/cas"
 	"gavel/cas/disk"
-	"gavel/internal/retry"
+	"gavel/internal/base/retry"
 )
 
 // scrubber repeatedly reads all blobs and transparency log tiles on this machine, and replaces damaged

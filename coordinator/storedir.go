@@ -4,7 +4,7 @@ import (
 	"path/filepath"
 
 	"gavel/cas/remote"
-	"gavel/internal/format"
+	"gavel/internal/base/format"
 )
 
 // StoreDir returns the directory of the node's local store. No other process uses it.

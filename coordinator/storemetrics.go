@@ -10,8 +10,8 @@ import (
 
 	"gavel/cas/disk"
 	"gavel/coordinator/publish"
-	"gavel/internal/retry"
-	"gavel/internal/watch"
+	"gavel/internal/base/retry"
+	"gavel/internal/node/watch"
 	"gavel/verify/tlog"
 )
 

@@ -14,7 +14,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"gavel/cas"
-	"gavel/internal/assured"
+	"gavel/internal/protocol/assured"
 	"gavel/internal/testkit/promtext"
 	"gavel/raftfsm/build"
 )

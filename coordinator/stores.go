@@ -14,16 +14,16 @@ import (
 	"gavel/cas/scope"
 	"gavel/coordinator/consensus"
 	"gavel/coordinator/images"
+	"gavel/coordinator/internal/actioncache"
+	"gavel/coordinator/internal/asset"
+	"gavel/coordinator/internal/invocation"
+	"gavel/coordinator/internal/runstore"
 	"gavel/coordinator/mirror"
 	"gavel/coordinator/retention"
 	"gavel/coordinator/service"
-	"gavel/internal/budget"
-	"gavel/internal/cirun/runstore"
-	"gavel/internal/format"
-	"gavel/internal/invocation"
-	"gavel/internal/kv"
-	"gavel/internal/reapi/actioncache"
-	"gavel/internal/reapi/asset"
+	"gavel/internal/base/format"
+	"gavel/internal/node/budget"
+	"gavel/internal/store/kv"
 )
 
 // stores holds the farm's blobs, images and logs, and the rules about who may read and write them.

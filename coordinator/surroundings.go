@@ -11,7 +11,7 @@ import (
 
 	"gavel/cas/remote"
 	"gavel/coordinator/consensus"
-	"gavel/internal/localuser"
+	"gavel/internal/node/localuser"
 	"gavel/raftfsm"
 )
 

@@ -10,9 +10,9 @@ import (
 	"golang.org/x/net/netutil"
 
 	"gavel/api/secure"
+	"gavel/coordinator/internal/buildindex"
+	"gavel/coordinator/internal/signer"
 	"gavel/coordinator/window"
-	"gavel/internal/buildindex"
-	"gavel/internal/lineage/provenance/signer"
 )
 
 type connectionKey struct{}

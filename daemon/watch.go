@@ -4,7 +4,7 @@ import (
 	"net"
 
 	"gavel/daemon/metrics"
-	"gavel/internal/watch"
+	"gavel/internal/node/watch"
 	"gavel/verify/typed"
 )
 

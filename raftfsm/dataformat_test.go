@@ -6,7 +6,7 @@ import (
 	"strconv"
 	"testing"
 
-	"gavel/internal/format"
+	"gavel/internal/base/format"
 )
 
 // Operators look up in docs/guides/operating/UPGRADING.md what gavel version prints, so the newest format

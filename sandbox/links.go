@@ -9,7 +9,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"gavel/internal/symlinks"
+	"gavel/internal/base/symlinks"
 )
 
 // checkLink refuses the symlink at rel if it points outside the outputs' base directory. The parent directories

@@ -17,7 +17,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"gavel/internal/symlinks"
+	"gavel/internal/base/symlinks"
 )
 
 // CollectOutputs copies the declared outputs of s from `work` to s.OutputDir. `work` is the open WorkRoot

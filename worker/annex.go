@@ -10,7 +10,7 @@ import (
 
 	"gavel/api/action"
 	"gavel/cas"
-	"gavel/internal/annex"
+	"gavel/internal/protocol/annex"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/wire"
 )

@@ -8,7 +8,7 @@ import (
 
 	"gavel/api/action"
 	"gavel/cas"
-	"gavel/internal/annex"
+	"gavel/internal/protocol/annex"
 	"gavel/raftfsm/build"
 	"gavel/sandbox"
 )

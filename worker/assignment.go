@@ -12,8 +12,8 @@ import (
 
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/cas"
-	"gavel/internal/diskprobe"
-	"gavel/internal/retry"
+	"gavel/internal/base/retry"
+	"gavel/internal/node/diskprobe"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/wire"
 )

@@ -12,7 +12,7 @@ import (
 
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/daemon"
-	"gavel/internal/retry"
+	"gavel/internal/base/retry"
 	"gavel/raftfsm/build"
 )
 

@@ -12,7 +12,7 @@ import (
 
 	"gavel/api/client/access"
 	"gavel/daemon"
-	"gavel/internal/budget"
+	"gavel/internal/node/budget"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/escrow"
 	"gavel/verify/typed"

@@ -11,11 +11,11 @@ import (
 
 	"gavel/api/action"
 	"gavel/cas"
-	"gavel/internal/annex"
-	"gavel/internal/warm"
+	"gavel/internal/protocol/annex"
 	"gavel/raftfsm/build"
 	"gavel/sandbox"
 	"gavel/worker/engine"
+	"gavel/worker/internal/warm"
 )
 
 // errUnfit is wrapped by errors that a retry on this worker cannot fix. The worker then abandons

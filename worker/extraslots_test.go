@@ -10,7 +10,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"gavel/internal/retry"
+	"gavel/internal/base/retry"
 	"gavel/raftfsm/build"
 	"gavel/worker/engine"
 )

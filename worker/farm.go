@@ -10,7 +10,7 @@ import (
 	"gavel/api"
 	"gavel/api/client/access"
 	"gavel/api/client/farmdir"
-	"gavel/internal/retry"
+	"gavel/internal/base/retry"
 	"gavel/raftfsm/build"
 	"gavel/verify/keys"
 )

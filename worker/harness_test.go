@@ -24,7 +24,7 @@ import (
 	"gavel/cas"
 	"gavel/cas/inputs"
 	"gavel/cas/tree"
-	"gavel/internal/retry"
+	"gavel/internal/base/retry"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/wire"
 	"gavel/sandbox"

@@ -5,7 +5,7 @@ import (
 	"log/slog"
 	"time"
 
-	"gavel/internal/retry"
+	"gavel/internal/base/retry"
 	"gavel/raftfsm/build"
 )
 

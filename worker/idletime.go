@@ -6,7 +6,7 @@ import (
 	"sync"
 	"time"
 
-	"gavel/internal/retry"
+	"gavel/internal/base/retry"
 )
 
 // idleTime decides when deferred rebuilds may run. Their commands have the lowest priority, but their

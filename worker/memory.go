@@ -7,7 +7,7 @@ import (
 
 	"golang.org/x/sync/semaphore"
 
-	"gavel/internal/retry"
+	"gavel/internal/base/retry"
 	"gavel/sandbox"
 	"gavel/worker/load"
 )

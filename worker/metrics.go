@@ -7,7 +7,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"gavel/daemon"
-	"gavel/internal/watch"
+	"gavel/internal/node/watch"
 	"gavel/raftfsm/build"
 	"gavel/sandbox"
 )

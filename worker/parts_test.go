@@ -11,7 +11,7 @@ import (
 	"testing"
 
 	gavelv1 "gavel/api/gavel/v1"
-	"gavel/internal/format"
+	"gavel/internal/base/format"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/wire"
 )

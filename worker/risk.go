@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"gavel/api"
-	"gavel/internal/retry"
+	"gavel/internal/base/retry"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/escrow"
 )

@@ -20,7 +20,7 @@ import (
 	"gavel/cas/client"
 	"gavel/cas/inputs"
 	"gavel/daemon"
-	"gavel/internal/format"
+	"gavel/internal/base/format"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/escrow"
 	"gavel/sandbox"

@@ -4,7 +4,7 @@ import (
 	"context"
 	"fmt"
 
-	"gavel/internal/salted"
+	"gavel/internal/protocol/salted"
 	"gavel/raftfsm/build"
 )
 

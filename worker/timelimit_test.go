@@ -7,7 +7,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"gavel/internal/retry"
+	"gavel/internal/base/retry"
 	"gavel/sandbox"
 )
 

@@ -8,14 +8,14 @@ import (
 	"sync/atomic"
 	"time"
 
-	"gavel/internal/format"
-	"gavel/internal/retry"
-	"gavel/internal/toolstamp"
+	"gavel/internal/base/format"
+	"gavel/internal/base/retry"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/wire"
 	"gavel/sandbox"
 	"gavel/sandbox/native"
 	"gavel/worker/engine"
+	"gavel/worker/internal/toolstamp"
 )
 
 // tools is a snapshot of the machine's tools.

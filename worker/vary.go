@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"gavel/api/action"
-	"gavel/internal/retry"
+	"gavel/internal/base/retry"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/wire"
 	"gavel/sandbox"

@@ -6,8 +6,8 @@ import (
 	"fmt"
 	"path/filepath"
 
-	"gavel/internal/warm"
 	"gavel/sandbox"
+	"gavel/worker/internal/warm"
 )
 
 // warmOrder lists the cache directories that an assignment lets the worker keep between builds, and their

@@ -13,12 +13,12 @@ import (
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/cas/inputs"
 	"gavel/daemon"
-	"gavel/internal/diskprobe"
-	"gavel/internal/retry"
-	"gavel/internal/warm"
+	"gavel/internal/base/retry"
+	"gavel/internal/node/diskprobe"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/escrow"
 	"gavel/sandbox"
+	"gavel/worker/internal/warm"
 )
 
 // worker carries out the farm's requests.

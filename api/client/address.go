@@ -13,7 +13,7 @@ import (
 	"gavel/api/client/access"
 	"gavel/api/client/farmdir"
 	"gavel/api/refusal"
-	"gavel/internal/recoveries"
+	"gavel/internal/base/recoveries"
 )
 
 // toAddress connects to a farm by its address, without a farm directory. The expected farm id comes from the key

@@ -4,7 +4,7 @@ import (
 	"fmt"
 
 	gavelv1 "gavel/api/gavel/v1"
-	"gavel/internal/overview"
+	"gavel/internal/protocol/overview"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/escrow"
 )

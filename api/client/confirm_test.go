@@ -14,7 +14,7 @@ import (
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/cas"
 	"gavel/cas/tree"
-	"gavel/internal/assured"
+	"gavel/internal/protocol/assured"
 	"gavel/raftfsm/build"
 )
 

@@ -33,8 +33,8 @@ import (
 	"gavel/api/seal"
 	"gavel/cas"
 	"gavel/cas/client"
-	"gavel/internal/recoveries"
-	"gavel/internal/retry"
+	"gavel/internal/base/recoveries"
+	"gavel/internal/base/retry"
 )
 
 // Signer adapts a key from a file or a KMS to api.Signer.

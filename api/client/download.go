@@ -14,8 +14,8 @@ import (
 	"gavel/api/words"
 	"gavel/cas"
 	"gavel/cas/tree"
-	"gavel/internal/annex"
-	"gavel/internal/assured"
+	"gavel/internal/protocol/annex"
+	"gavel/internal/protocol/assured"
 	"gavel/raftfsm/build"
 )
 

@@ -13,7 +13,7 @@ import (
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/api/refusal"
 	"gavel/cas"
-	"gavel/internal/shortid"
+	"gavel/internal/base/shortid"
 )
 
 const (

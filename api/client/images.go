@@ -17,7 +17,7 @@ import (
 	"gavel/api/refusal"
 	"gavel/cas"
 	"gavel/cas/tree"
-	"gavel/internal/shortid"
+	"gavel/internal/base/shortid"
 	"gavel/sandbox"
 )
 

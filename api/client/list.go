@@ -8,7 +8,7 @@ import (
 
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/api/refusal"
-	"gavel/internal/overview"
+	"gavel/internal/protocol/overview"
 	"gavel/raftfsm/build"
 )
 

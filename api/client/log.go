@@ -10,7 +10,7 @@ import (
 
 	"gavel/api/refusal"
 	"gavel/api/seal"
-	"gavel/internal/tokens/logkey"
+	"gavel/internal/protocol/logkey"
 )
 
 // LogPart is a decrypted piece of a log.

@@ -6,9 +6,9 @@ import (
 	"strings"
 	"time"
 
+	"gavel/api/client/internal/whyfailed"
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/cas/client"
-	"gavel/internal/whyfailed"
 )
 
 const (

@@ -12,8 +12,8 @@ import (
 	"gavel/api/refusal"
 	"gavel/api/stored"
 	"gavel/cas"
-	"gavel/internal/overview"
-	"gavel/internal/sizing"
+	"gavel/internal/protocol/overview"
+	"gavel/internal/protocol/sizing"
 )
 
 // Recent is a build in a list.

@@ -18,9 +18,9 @@ import (
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/cas"
 	"gavel/internal/assurance"
-	"gavel/internal/assured"
-	"gavel/internal/overview"
-	"gavel/internal/sizing"
+	"gavel/internal/protocol/assured"
+	"gavel/internal/protocol/overview"
+	"gavel/internal/protocol/sizing"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/wire"
 )

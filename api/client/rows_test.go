@@ -8,7 +8,7 @@ import (
 	"gavel/cas"
 	"gavel/cas/tree"
 	"gavel/internal/assurance"
-	"gavel/internal/assured"
+	"gavel/internal/protocol/assured"
 	"gavel/raftfsm/build"
 )
 

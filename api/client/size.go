@@ -11,7 +11,7 @@ import (
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/api/refusal"
 	"gavel/api/words"
-	"gavel/internal/sizing"
+	"gavel/internal/protocol/sizing"
 	"gavel/raftfsm/build"
 )
 

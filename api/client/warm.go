@@ -7,7 +7,7 @@ import (
 
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/api/refusal"
-	"gavel/internal/assured"
+	"gavel/internal/protocol/assured"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/draw"
 )

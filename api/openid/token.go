@@ -10,7 +10,7 @@ import (
 	"fmt"
 	"strings"
 
-	"gavel/internal/cirun"
+	"gavel/internal/proof/cirun"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/wire"
 )

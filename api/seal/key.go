@@ -13,7 +13,7 @@ import (
 	"io/fs"
 	"os"
 
-	"gavel/internal/durable"
+	"gavel/internal/base/durable"
 	"gavel/verify/typed"
 )
 

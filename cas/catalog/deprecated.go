@@ -4,7 +4,7 @@ package catalog
 
 import (
 	"gavel/cas"
-	"gavel/internal/oldstore/oldcatalog"
+	"gavel/internal/store/oldstore/oldcatalog"
 )
 
 // Deprecated: no store writes a catalog.

@@ -16,7 +16,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"gavel/cas"
-	"gavel/internal/retry"
+	"gavel/internal/base/retry"
 )
 
 // Options adjust a Client. Zero fields mean the defaults.

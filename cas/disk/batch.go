@@ -6,7 +6,7 @@ import (
 	"fmt"
 
 	"gavel/cas"
-	"gavel/internal/smallblobs"
+	"gavel/internal/store/smallblobs"
 )
 
 // PutAll implements cas.Batcher. The small blobs share one sync.

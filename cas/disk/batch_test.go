@@ -9,7 +9,7 @@ import (
 	"testing"
 
 	"gavel/cas"
-	"gavel/internal/smallblobs"
+	"gavel/internal/store/smallblobs"
 	"gavel/internal/testkit/part"
 )
 

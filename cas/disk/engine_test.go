@@ -15,8 +15,8 @@ import (
 	"time"
 
 	"gavel/cas"
-	"gavel/internal/kv"
-	"gavel/internal/smallblobs"
+	"gavel/internal/store/kv"
+	"gavel/internal/store/smallblobs"
 )
 
 func content(seed, size int) cas.Content {

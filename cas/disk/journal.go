@@ -8,8 +8,8 @@ import (
 	"path/filepath"
 	"strings"
 
-	"gavel/internal/durable"
-	"gavel/internal/oldstore/oldjournal"
+	"gavel/internal/base/durable"
+	"gavel/internal/store/oldstore/oldjournal"
 )
 
 // Journal makes small files below one directory, its root, outlast a power cut. It syncs each file, and restores

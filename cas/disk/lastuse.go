@@ -9,7 +9,7 @@ import (
 
 	"gavel/cas"
 	"gavel/cas/small"
-	"gavel/internal/hostos"
+	"gavel/internal/base/hostos"
 )
 
 // useEvery is how old a recorded use may become. Zero records none.

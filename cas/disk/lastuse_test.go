@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"gavel/cas"
-	"gavel/internal/hostos"
-	"gavel/internal/smallblobs"
+	"gavel/internal/base/hostos"
+	"gavel/internal/store/smallblobs"
 )
 
 // If the later use were lost, a sweep could remove a blob that Missing has just called present.

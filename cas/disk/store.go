@@ -15,8 +15,8 @@ import (
 
 	"gavel/cas"
 	"gavel/cas/pack"
-	"gavel/internal/kv"
-	"gavel/internal/smallblobs"
+	"gavel/internal/store/kv"
+	"gavel/internal/store/smallblobs"
 )
 
 // Options are the settings of a store.

@@ -14,7 +14,7 @@ import (
 	"time"
 
 	"gavel/cas"
-	"gavel/internal/kv"
+	"gavel/internal/store/kv"
 )
 
 func newStore(t testing.TB, o Options) *Store {

@@ -14,7 +14,7 @@ import (
 	"time"
 
 	"gavel/cas"
-	"gavel/internal/retry"
+	"gavel/internal/base/retry"
 )
 
 const (

@@ -13,8 +13,8 @@ import (
 
 	"gavel/cas"
 	"gavel/cas/pack"
-	"gavel/internal/kv"
-	"gavel/internal/smallblobs"
+	"gavel/internal/store/kv"
+	"gavel/internal/store/smallblobs"
 	"gavel/internal/testkit/kvtest"
 )
 

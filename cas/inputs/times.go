@@ -5,7 +5,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"gavel/internal/hostos"
+	"gavel/internal/base/hostos"
 )
 
 // lutimes sets both times of path itself, a symlink too, to seconds since 1970.

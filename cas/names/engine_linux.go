@@ -1,9 +1,9 @@
 package names
 
 import (
-	"gavel/internal/kv"
-	"gavel/internal/oldstore/oldrows"
-	"gavel/internal/rows"
+	"gavel/internal/store/kv"
+	"gavel/internal/store/oldstore/oldrows"
+	"gavel/internal/store/rows"
 )
 
 // New returns the table in a store's engine. Uploads wait in dir, in files without a name.

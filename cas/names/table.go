@@ -11,7 +11,7 @@ import (
 	"github.com/zeebo/blake3"
 
 	"gavel/cas"
-	"gavel/internal/rows"
+	"gavel/internal/store/rows"
 )
 
 // Of returns the BLAKE3 name of a blob.

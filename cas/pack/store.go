@@ -13,9 +13,9 @@ import (
 
 	"gavel/cas"
 	"gavel/cas/small"
-	"gavel/internal/kv"
-	"gavel/internal/oldstore/oldblobs"
-	"gavel/internal/smallblobs"
+	"gavel/internal/store/kv"
+	"gavel/internal/store/oldstore/oldblobs"
+	"gavel/internal/store/smallblobs"
 )
 
 // Store keeps small blobs durably, in an engine below its directory. Processes share it in turns, which is slow;

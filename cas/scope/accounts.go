@@ -11,10 +11,10 @@ import (
 	"time"
 
 	"gavel/cas"
-	"gavel/internal/kv"
-	"gavel/internal/later"
-	"gavel/internal/oldstore/oldrows"
-	"gavel/internal/rows"
+	"gavel/internal/base/later"
+	"gavel/internal/store/kv"
+	"gavel/internal/store/oldstore/oldrows"
+	"gavel/internal/store/rows"
 )
 
 // Accounts is the durable record of the blobs that each account uploaded or was granted: a row for each grant, with the

@@ -15,8 +15,8 @@ import (
 
 	"gavel/cas"
 	"gavel/cas/disk"
-	"gavel/internal/kv"
-	"gavel/internal/later"
+	"gavel/internal/base/later"
+	"gavel/internal/store/kv"
 	"gavel/internal/testkit/kvtest"
 )
 

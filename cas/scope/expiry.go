@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"gavel/cas"
-	"gavel/internal/rows"
+	"gavel/internal/store/rows"
 )
 
 // Expiry says which grants are no longer needed. Each CI job is an account, so grants would otherwise

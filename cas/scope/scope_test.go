@@ -15,7 +15,7 @@ import (
 	"gavel/cas"
 	"gavel/cas/disk"
 	"gavel/cas/tree"
-	"gavel/internal/kv"
+	"gavel/internal/store/kv"
 	"gavel/internal/testkit/kvtest"
 )
 

@@ -9,8 +9,8 @@ import (
 	"sync/atomic"
 
 	"gavel/cas"
-	"gavel/internal/bulk"
-	"gavel/internal/later"
+	"gavel/internal/base/later"
+	"gavel/internal/store/bulk"
 )
 
 // View is a store as one account sees it.

@@ -11,7 +11,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"gavel/cas"
-	"gavel/internal/bulk"
+	"gavel/internal/store/bulk"
 )
 
 // FindMissingBlobs implements REAPI: missing is what the account cannot read.

@@ -13,8 +13,8 @@ import (
 
 	"gavel/cas"
 	"gavel/cas/disk"
-	"gavel/internal/bulk"
-	"gavel/internal/kv"
+	"gavel/internal/store/bulk"
+	"gavel/internal/store/kv"
 	"gavel/internal/testkit/kvtest"
 )
 

@@ -11,7 +11,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"gavel/internal/durable"
+	"gavel/internal/base/durable"
 )
 
 // Create creates a file, which must not exist yet, and writes its content. If finish is not nil, it

@@ -6,7 +6,7 @@ import (
 	"math"
 
 	"gavel/cas"
-	"gavel/internal/symlinks"
+	"gavel/internal/base/symlinks"
 )
 
 // measure has the sizes of one distinct directory. Those of a tree are computed from its

@@ -5,7 +5,7 @@ import (
 	"strings"
 	"unicode/utf8"
 
-	"gavel/internal/symlinks"
+	"gavel/internal/base/symlinks"
 )
 
 // Component is one name in a path. It cannot be "", "." or "..", contain a slash or a NUL, have

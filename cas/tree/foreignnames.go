@@ -5,7 +5,7 @@ import (
 	"regexp"
 	"strings"
 
-	"gavel/internal/symlinks"
+	"gavel/internal/base/symlinks"
 )
 
 // notOnWindows matches a path that Windows refuses or reads as another one: it has a character with a

@@ -6,7 +6,7 @@ import (
 	"strings"
 
 	"gavel/cas"
-	"gavel/internal/symlinks"
+	"gavel/internal/base/symlinks"
 )
 
 // checkWinding follows the links that have ".." after a name. Where one leads depends on the place of its directory, so

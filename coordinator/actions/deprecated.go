@@ -6,8 +6,8 @@ package actions
 import (
 	"time"
 
+	"gavel/coordinator/internal/actioncache"
 	"gavel/coordinator/mirror"
-	"gavel/internal/reapi/actioncache"
 )
 
 // The types of the cache.

@@ -12,7 +12,7 @@ import (
 	"github.com/hashicorp/raft"
 	raftboltdb "github.com/hashicorp/raft-boltdb/v2"
 
-	"gavel/internal/retry"
+	"gavel/internal/base/retry"
 )
 
 // A node must not lose its votes and the entries that it confirmed, because others have counted them.

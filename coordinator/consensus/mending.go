@@ -11,8 +11,8 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"gavel/internal/durable"
-	"gavel/internal/retry"
+	"gavel/internal/base/durable"
+	"gavel/internal/base/retry"
 )
 
 // A node drops the damaged part of its log, and the leader resends that part. But leaders have already

@@ -12,9 +12,9 @@ import (
 	"gavel/api/execution"
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/cas"
+	"gavel/coordinator/internal/answers"
+	"gavel/coordinator/internal/direct"
 	"gavel/coordinator/service"
-	"gavel/internal/answers"
-	"gavel/internal/reapi/direct"
 	"gavel/internal/reapi/pipeline"
 	"gavel/raftfsm/build"
 )

@@ -1,6 +1,6 @@
 package direct
 
-import "gavel/internal/answers"
+import "gavel/coordinator/internal/answers"
 
 // Book is a coordinator's record of answers.
 type Book = answers.Book

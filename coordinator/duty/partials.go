@@ -7,7 +7,7 @@ import (
 	"slices"
 	"sync"
 
-	"gavel/internal/retry"
+	"gavel/internal/base/retry"
 	"gavel/raftfsm"
 	"gavel/raftfsm/beacon"
 	"gavel/raftfsm/build"

@@ -3,7 +3,7 @@ package duty
 import (
 	"fmt"
 
-	"gavel/internal/durable"
+	"gavel/internal/base/durable"
 )
 
 // writeSecret writes data to path with mode 0600. A crash leaves either the complete old

@@ -5,7 +5,7 @@ import (
 	"context"
 	"sync"
 
-	"gavel/internal/retry"
+	"gavel/internal/base/retry"
 )
 
 // tasks runs one goroutine for each duty that the state names, and cancels it when the

@@ -11,7 +11,7 @@ import (
 	"strings"
 
 	"gavel/cas"
-	"gavel/internal/durable"
+	"gavel/internal/base/durable"
 	"gavel/internal/ociimage"
 )
 

@@ -19,8 +19,8 @@ import (
 
 	"gavel/cas"
 	"gavel/cas/disk"
+	"gavel/internal/base/retry"
 	"gavel/internal/ociimage"
-	"gavel/internal/retry"
 )
 
 // ErrNotFound is wrapped if no image has the name or digest. gavel image list shows all images.

@@ -15,7 +15,7 @@ import (
 	"github.com/coreos/go-oidc/v3/oidc"
 
 	"gavel/api/openid"
-	"gavel/internal/cirun"
+	"gavel/internal/proof/cirun"
 	"gavel/raftfsm/build"
 )
 

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"gavel/api/openid"
-	"gavel/internal/cirun"
+	"gavel/internal/proof/cirun"
 	"gavel/internal/testkit/issuertest"
 	"gavel/raftfsm/build"
 )

@@ -7,7 +7,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
-	"gavel/internal/retry"
+	"gavel/internal/base/retry"
 )
 
 const (

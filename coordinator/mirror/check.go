@@ -13,7 +13,7 @@ import (
 
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/coordinator/members"
-	"gavel/internal/retry"
+	"gavel/internal/base/retry"
 )
 
 // Run checks the peers' stores and repairs this machine's until ctx ends.

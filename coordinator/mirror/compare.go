@@ -12,7 +12,7 @@ import (
 
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/coordinator/members"
-	"gavel/internal/retry"
+	"gavel/internal/base/retry"
 )
 
 // extent is what a comparison copies. Every comparison takes over when items were last used.

@@ -11,7 +11,7 @@ import (
 
 	"gavel/cas"
 	"gavel/cas/scope"
-	"gavel/internal/later"
+	"gavel/internal/base/later"
 )
 
 // Grants mirrors which blobs each account may read.

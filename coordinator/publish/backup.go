@@ -12,8 +12,8 @@ import (
 
 	"go.etcd.io/bbolt"
 
-	"gavel/internal/backup"
-	"gavel/internal/history"
+	"gavel/internal/node/backup"
+	"gavel/internal/proof/history"
 	"gavel/raftfsm"
 	"gavel/raftfsm/wire"
 	"gavel/verify/evidence"

@@ -9,7 +9,7 @@ import (
 
 	"go.etcd.io/bbolt"
 
-	"gavel/internal/retry"
+	"gavel/internal/base/retry"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/wire"
 	"gavel/verify/evidence"

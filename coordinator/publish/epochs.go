@@ -8,7 +8,7 @@ import (
 
 	"go.etcd.io/bbolt"
 
-	"gavel/internal/retry"
+	"gavel/internal/base/retry"
 	"gavel/raftfsm"
 	"gavel/raftfsm/wire"
 	"gavel/verify/evidence"

@@ -13,8 +13,8 @@ import (
 
 	"go.etcd.io/bbolt"
 
-	"gavel/internal/history"
-	"gavel/internal/retry"
+	"gavel/internal/base/retry"
+	"gavel/internal/proof/history"
 	"gavel/raftfsm/wire"
 	"gavel/verify/evidence"
 )

@@ -15,8 +15,8 @@ import (
 	"testing"
 	"time"
 
-	"gavel/internal/backup"
-	"gavel/internal/history"
+	"gavel/internal/node/backup"
+	"gavel/internal/proof/history"
 	"gavel/internal/testkit/part"
 	"gavel/raftfsm"
 	"gavel/verify/audit"

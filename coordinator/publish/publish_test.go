@@ -16,7 +16,7 @@ import (
 
 	"go.etcd.io/bbolt"
 
-	"gavel/internal/retry"
+	"gavel/internal/base/retry"
 	"gavel/internal/testkit/audittest"
 	"gavel/internal/testkit/part"
 	"gavel/raftfsm"

@@ -13,9 +13,9 @@ import (
 
 	"gavel/api/action"
 	"gavel/cas"
-	"gavel/internal/format"
-	"gavel/internal/history"
-	"gavel/internal/retry"
+	"gavel/internal/base/format"
+	"gavel/internal/base/retry"
+	"gavel/internal/proof/history"
 	"gavel/raftfsm"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/wire"

@@ -7,7 +7,7 @@ import (
 	"fmt"
 	"time"
 
-	"gavel/internal/history"
+	"gavel/internal/proof/history"
 )
 
 // Scrub checks all tiles and bundles of this node's log, and replaces damaged ones with what peers have. It returns how

@@ -11,7 +11,7 @@ import (
 
 	"go.etcd.io/bbolt"
 
-	"gavel/internal/retry"
+	"gavel/internal/base/retry"
 	"gavel/raftfsm/build"
 	"gavel/verify/evidence"
 	"gavel/verify/tlog"

@@ -7,7 +7,7 @@ import (
 
 	"gavel/api/action"
 	"gavel/cas"
-	"gavel/internal/annex"
+	"gavel/internal/protocol/annex"
 	"gavel/raftfsm"
 	"gavel/raftfsm/build"
 )

@@ -5,7 +5,7 @@ import (
 	"reflect"
 	"testing"
 
-	"gavel/internal/assured"
+	"gavel/internal/protocol/assured"
 	"gavel/raftfsm/build"
 )
 

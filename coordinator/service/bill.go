@@ -2,7 +2,7 @@ package service
 
 import (
 	gavelv1 "gavel/api/gavel/v1"
-	"gavel/internal/sizing"
+	"gavel/internal/protocol/sizing"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/wire"
 )

@@ -4,7 +4,7 @@ import (
 	"context"
 
 	gavelv1 "gavel/api/gavel/v1"
-	"gavel/internal/books"
+	"gavel/internal/money/books"
 	"gavel/raftfsm"
 )
 

@@ -6,7 +6,7 @@ import (
 	"gavel/api/action"
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/cas"
-	"gavel/internal/sizing"
+	"gavel/internal/protocol/sizing"
 	"gavel/raftfsm"
 	"gavel/raftfsm/build"
 )

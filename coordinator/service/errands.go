@@ -8,7 +8,7 @@ import (
 
 	"gavel/cas"
 	"gavel/cas/scope"
-	"gavel/internal/annex"
+	"gavel/internal/protocol/annex"
 	"gavel/raftfsm"
 	"gavel/raftfsm/build"
 )

@@ -19,7 +19,7 @@ import (
 	"gavel/cas"
 	"gavel/cas/scope"
 	"gavel/coordinator/images"
-	"gavel/internal/farmimages"
+	"gavel/coordinator/internal/farmimages"
 	"gavel/internal/ociimage"
 	"gavel/raftfsm"
 	"gavel/raftfsm/build"

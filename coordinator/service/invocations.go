@@ -9,7 +9,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	gavelv1 "gavel/api/gavel/v1"
-	"gavel/internal/invocation"
+	"gavel/coordinator/internal/invocation"
 	"gavel/internal/reapi/frontend"
 	"gavel/raftfsm"
 	"gavel/raftfsm/build"

@@ -12,7 +12,7 @@ import (
 	"gavel/api/action"
 	"gavel/cas"
 	"gavel/cas/scope"
-	"gavel/internal/bulk"
+	"gavel/internal/store/bulk"
 	"gavel/raftfsm/build"
 	"gavel/verify/attest"
 )

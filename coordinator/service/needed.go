@@ -8,7 +8,7 @@ import (
 	"gavel/cas"
 	"gavel/cas/scope"
 	"gavel/cas/tree"
-	"gavel/internal/assured"
+	"gavel/internal/protocol/assured"
 	"gavel/raftfsm"
 	"gavel/raftfsm/build"
 )

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"gavel/cas"
-	"gavel/internal/salted"
+	"gavel/internal/protocol/salted"
 	"gavel/raftfsm"
 	"gavel/raftfsm/build"
 )

@@ -4,7 +4,7 @@ import (
 	"slices"
 
 	gavelv1 "gavel/api/gavel/v1"
-	"gavel/internal/assured"
+	"gavel/internal/protocol/assured"
 	"gavel/raftfsm"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/wire"

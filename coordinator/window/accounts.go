@@ -4,8 +4,8 @@ import (
 	"net/http"
 	"slices"
 
+	"gavel/coordinator/internal/invocation"
 	"gavel/coordinator/service"
-	"gavel/internal/invocation"
 	"gavel/raftfsm/build"
 )
 

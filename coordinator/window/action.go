@@ -12,10 +12,10 @@ import (
 	"gavel/api/action"
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/cas"
-	"gavel/internal/annex"
-	"gavel/internal/invocation"
-	"gavel/internal/overview"
-	"gavel/internal/tokens/logkey"
+	"gavel/coordinator/internal/invocation"
+	"gavel/internal/protocol/annex"
+	"gavel/internal/protocol/logkey"
+	"gavel/internal/protocol/overview"
 	"gavel/raftfsm/build"
 )
 

@@ -15,8 +15,8 @@ import (
 
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/api/secure"
-	"gavel/internal/invocation"
-	"gavel/internal/overview"
+	"gavel/coordinator/internal/invocation"
+	"gavel/internal/protocol/overview"
 	"gavel/internal/reapi/buildevents"
 )
 

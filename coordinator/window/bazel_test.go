@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	gavelv1 "gavel/api/gavel/v1"
-	"gavel/internal/invocation"
+	"gavel/coordinator/internal/invocation"
 	"gavel/internal/reapi/buildevents"
 	"gavel/raftfsm/build"
 )

@@ -13,8 +13,8 @@ import (
 	"gavel/api/action"
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/cas"
-	"gavel/internal/assured"
-	"gavel/internal/overview"
+	"gavel/internal/protocol/assured"
+	"gavel/internal/protocol/overview"
 	"gavel/raftfsm/build"
 )
 

@@ -20,7 +20,7 @@ import (
 	"gavel/api/words"
 	"gavel/cas"
 	"gavel/cas/tree"
-	"gavel/internal/assured"
+	"gavel/internal/protocol/assured"
 	"gavel/raftfsm/build"
 )
 

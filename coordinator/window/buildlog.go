@@ -12,7 +12,7 @@ import (
 
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/api/seal"
-	"gavel/internal/tokens/logkey"
+	"gavel/internal/protocol/logkey"
 	"gavel/raftfsm/build"
 )
 

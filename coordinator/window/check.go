@@ -13,9 +13,9 @@ import (
 	"google.golang.org/grpc/status"
 
 	gavelv1 "gavel/api/gavel/v1"
-	"gavel/internal/lineage"
-	"gavel/internal/lineage/provenance/signer"
-	"gavel/internal/lineage/walk"
+	"gavel/coordinator/internal/signer"
+	"gavel/internal/proof/lineage"
+	"gavel/internal/proof/walk"
 	"gavel/verify/dossier"
 	checking "gavel/verify/page"
 )

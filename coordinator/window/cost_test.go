@@ -13,7 +13,7 @@ import (
 
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/coordinator/duty"
-	"gavel/internal/style"
+	"gavel/internal/base/style"
 	"gavel/raftfsm"
 	"gavel/raftfsm/build"
 )

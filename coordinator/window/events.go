@@ -11,7 +11,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
-	"gavel/internal/retry"
+	"gavel/internal/base/retry"
 )
 
 const eventStream = "text/event-stream"

@@ -11,7 +11,7 @@ import (
 
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/cas"
-	"gavel/internal/overview"
+	"gavel/internal/protocol/overview"
 	"gavel/raftfsm"
 	"gavel/raftfsm/build"
 )

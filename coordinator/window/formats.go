@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"gavel/api/words"
-	"gavel/internal/overview"
+	"gavel/internal/protocol/overview"
 	"gavel/raftfsm/escrow"
 )
 

@@ -13,7 +13,7 @@ import (
 
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/api/words"
-	"gavel/internal/poolwords"
+	"gavel/internal/protocol/poolwords"
 	"gavel/raftfsm/auction"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/escrow"

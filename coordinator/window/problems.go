@@ -8,9 +8,9 @@ import (
 	"strings"
 
 	gavelv1 "gavel/api/gavel/v1"
-	"gavel/internal/assured"
-	"gavel/internal/invocation"
-	"gavel/internal/overview"
+	"gavel/coordinator/internal/invocation"
+	"gavel/internal/protocol/assured"
+	"gavel/internal/protocol/overview"
 	"gavel/raftfsm/build"
 )
 

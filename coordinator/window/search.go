@@ -13,8 +13,8 @@ import (
 	"google.golang.org/grpc/status"
 
 	"gavel/cas"
-	"gavel/internal/buildindex"
-	"gavel/internal/overview"
+	"gavel/coordinator/internal/buildindex"
+	"gavel/internal/protocol/overview"
 	"gavel/raftfsm"
 	"gavel/raftfsm/build"
 )

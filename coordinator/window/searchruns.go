@@ -6,8 +6,8 @@ import (
 	"strings"
 
 	gavelv1 "gavel/api/gavel/v1"
-	"gavel/internal/buildindex"
-	"gavel/internal/invocation"
+	"gavel/coordinator/internal/buildindex"
+	"gavel/coordinator/internal/invocation"
 )
 
 const (

@@ -6,7 +6,7 @@ import (
 	"strconv"
 	"time"
 
-	"gavel/internal/buildindex"
+	"gavel/coordinator/internal/buildindex"
 	"gavel/raftfsm/build"
 )
 

@@ -5,8 +5,8 @@ import (
 
 	"gavel/api/client"
 	gavelv1 "gavel/api/gavel/v1"
-	"gavel/internal/overview"
-	"gavel/internal/sizing"
+	"gavel/internal/protocol/overview"
+	"gavel/internal/protocol/sizing"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/escrow"
 )

@@ -8,7 +8,7 @@ import (
 	"net/http"
 	"time"
 
-	"gavel/internal/style"
+	"gavel/internal/base/style"
 )
 
 // serveStatic serves an embedded file. "all.css" is the base style sheet, then the others in the order of their names.

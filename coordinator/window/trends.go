@@ -8,8 +8,8 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
-	"gavel/internal/buildindex"
-	"gavel/internal/invocation"
+	"gavel/coordinator/internal/buildindex"
+	"gavel/coordinator/internal/invocation"
 )
 
 // trendPeriod is a choice of ?period=. It has Steps bars, each for Step.

@@ -7,7 +7,7 @@ import (
 	"slices"
 	"strings"
 
-	"gavel/internal/invocation"
+	"gavel/coordinator/internal/invocation"
 )
 
 const (

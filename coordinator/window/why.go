@@ -8,8 +8,8 @@ import (
 	"google.golang.org/grpc/status"
 
 	gavelv1 "gavel/api/gavel/v1"
-	"gavel/internal/explain"
-	"gavel/internal/explain/explainer"
+	"gavel/coordinator/internal/explainer"
+	"gavel/internal/protocol/explain"
 	"gavel/raftfsm/build"
 )
 

@@ -11,9 +11,9 @@ import (
 	"log/slog"
 	"net/http"
 
+	"gavel/coordinator/internal/buildindex"
+	"gavel/coordinator/internal/explainer"
 	"gavel/coordinator/service"
-	"gavel/internal/buildindex"
-	"gavel/internal/explain/explainer"
 	"gavel/raftfsm/build"
 	"gavel/verify/tlog"
 )

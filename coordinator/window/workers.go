@@ -10,7 +10,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	gavelv1 "gavel/api/gavel/v1"
-	"gavel/internal/buildindex"
+	"gavel/coordinator/internal/buildindex"
 	"gavel/raftfsm/build"
 )
 

@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	gavelv1 "gavel/api/gavel/v1"
-	"gavel/internal/buildindex"
+	"gavel/coordinator/internal/buildindex"
 )
 
 func TestWrongDirectAnswersAreRejectedResults(t *testing.T) {

@@ -11,7 +11,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
-	"gavel/internal/watch"
+	"gavel/internal/node/watch"
 )
 
 // Registry is a set of metrics. A nil Registry has none, and its counters count nothing.

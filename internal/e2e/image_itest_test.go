@@ -15,8 +15,8 @@ import (
 	"gavel/api/client"
 	"gavel/cas/disk"
 	"gavel/cmd/gavel/operate"
-	"gavel/internal/format"
-	"gavel/internal/kv"
+	"gavel/internal/base/format"
+	"gavel/internal/store/kv"
 	"gavel/internal/testkit/farmtest"
 )
 

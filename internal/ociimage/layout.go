@@ -12,7 +12,7 @@ import (
 	specs "github.com/opencontainers/image-spec/specs-go"
 	imagespec "github.com/opencontainers/image-spec/specs-go/v1"
 
-	"gavel/internal/durable"
+	"gavel/internal/base/durable"
 	"gavel/sandbox"
 )
 

@@ -17,7 +17,7 @@ func TestClientsLinkNoEngine(t *testing.T) {
 			t.Fatal(err)
 		}
 		if strings.Contains(string(out), "cockroachdb/pebble") {
-			t.Errorf("%s links Pebble on %s; give the file that imports internal/kv the build constraint linux", client, system)
+			t.Errorf("%s links Pebble on %s; give the file that imports internal/store/kv the build constraint linux", client, system)
 		}
 	}
 }

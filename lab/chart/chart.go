@@ -15,7 +15,7 @@ import (
 	"path/filepath"
 	"strings"
 
-	"gavel/internal/durable"
+	"gavel/internal/base/durable"
 )
 
 // ErrChart is wrapped by every refusal: the file's name or the numbers are wrong.

@@ -143,7 +143,7 @@ type StartJob struct {
 	Rule     ID
 	Isolated bool
 	Vouches  []Vouch // over VouchBytes, ascending
-	// Run is the digest of what the token says about the job (internal/cirun). It hides that from the log's
+	// Run is the digest of what the token says about the job (internal/proof/cirun). It hides that from the log's
 	// readers. Only under RuleJobsProven.
 	Run ID
 }

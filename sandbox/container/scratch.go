@@ -11,7 +11,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"gavel/internal/volume"
+	"gavel/internal/base/volume"
 	"gavel/sandbox"
 )
 

@@ -16,7 +16,7 @@ import (
 	"github.com/docker/docker/api/types/system"
 	"github.com/docker/docker/client"
 
-	"gavel/internal/retry"
+	"gavel/internal/base/retry"
 	"gavel/sandbox"
 	"gavel/sandbox/container"
 )

@@ -9,7 +9,7 @@ import (
 
 	"github.com/klauspost/compress/zstd"
 
-	"gavel/internal/xz"
+	"gavel/internal/base/xz"
 )
 
 // compression is a format of compressed data, recognised by its first bytes.

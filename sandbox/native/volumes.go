@@ -9,7 +9,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"gavel/internal/volume"
+	"gavel/internal/base/volume"
 	"gavel/sandbox"
 	"gavel/sandbox/native/box"
 )

@@ -12,7 +12,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"gavel/internal/durable"
+	"gavel/internal/base/durable"
 	"gavel/sandbox"
 )
 

@@ -14,8 +14,8 @@ import (
 	"slices"
 	"strings"
 
-	"gavel/internal/format"
-	"gavel/internal/history"
+	"gavel/internal/base/format"
+	"gavel/internal/proof/history"
 	"gavel/raftfsm"
 	"gavel/raftfsm/wire"
 	"gavel/verify/tlog"

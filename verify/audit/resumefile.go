@@ -8,7 +8,7 @@ import (
 	"os"
 	"path/filepath"
 
-	"gavel/internal/durable"
+	"gavel/internal/base/durable"
 )
 
 // Resumer saves the state of an audit. An interrupted audit continues from that state, and a later audit

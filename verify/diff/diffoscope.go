@@ -13,7 +13,7 @@ import (
 	"slices"
 	"time"
 
-	"gavel/internal/hostos"
+	"gavel/internal/base/hostos"
 )
 
 // ErrNoDiffoscope says that diffoscope was requested, but is not installed.

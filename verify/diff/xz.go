@@ -4,7 +4,7 @@ import (
 	"errors"
 	"fmt"
 
-	"gavel/internal/xz"
+	"gavel/internal/base/xz"
 )
 
 func readXZ(s *session, b Blob) (*archive, error) {

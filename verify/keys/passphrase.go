@@ -12,7 +12,7 @@ import (
 
 	"golang.org/x/term"
 
-	"gavel/internal/hostos"
+	"gavel/internal/base/hostos"
 	"gavel/verify/internal/openflag"
 	"gavel/verify/typed"
 )

@@ -21,8 +21,8 @@ import (
 	"github.com/sigstore/sigstore/pkg/signature"
 	"github.com/sigstore/sigstore/pkg/signature/kms"
 
-	"gavel/internal/durable"
-	"gavel/internal/hostos"
+	"gavel/internal/base/durable"
+	"gavel/internal/base/hostos"
 	"gavel/verify/typed"
 )
 

@@ -8,7 +8,7 @@ import (
 	"io/fs"
 	"strings"
 
-	"gavel/internal/style"
+	"gavel/internal/base/style"
 )
 
 // parts are the page's sources. make build adds the directory made, with the compiled checker and

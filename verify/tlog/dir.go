@@ -10,7 +10,7 @@ import (
 	"io"
 	"io/fs"
 
-	"gavel/internal/history"
+	"gavel/internal/proof/history"
 )
 
 // Dir is a log's directory in its public layout, wherever the bytes are: in a file of that path, in a

@@ -9,7 +9,7 @@ import (
 	"strconv"
 	"sync"
 
-	"gavel/internal/durable"
+	"gavel/internal/base/durable"
 )
 
 // filesystem has the disk operations of Log and Witness, so that tests can make each one fail.

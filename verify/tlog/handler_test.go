@@ -15,7 +15,7 @@ import (
 	"syscall"
 	"testing"
 
-	"gavel/internal/history"
+	"gavel/internal/proof/history"
 	"gavel/internal/testkit/part"
 )
 

@@ -13,7 +13,7 @@ import (
 
 	"gavel/cas"
 	"gavel/cas/tree"
-	"gavel/internal/annex"
+	"gavel/internal/protocol/annex"
 	"gavel/raftfsm/build"
 	"gavel/sandbox"
 )

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"gavel/api/action"
-	"gavel/internal/annex"
+	"gavel/internal/protocol/annex"
 	"gavel/raftfsm/build"
 	"gavel/sandbox"
 )

@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"gavel/api/action"
-	"gavel/internal/annex"
+	"gavel/internal/protocol/annex"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/wire"
 	"gavel/sandbox"

@@ -13,7 +13,7 @@ import (
 	"gavel/api"
 	"gavel/api/client/farmdir"
 	"gavel/api/seal"
-	"gavel/internal/hostos"
+	"gavel/internal/base/hostos"
 	"gavel/verify/keys"
 	"gavel/verify/typed"
 )

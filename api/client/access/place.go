@@ -11,7 +11,7 @@ import (
 
 	"gavel/api/client/farmdir"
 	"gavel/api/refusal"
-	"gavel/internal/recoveries"
+	"gavel/internal/base/recoveries"
 )
 
 // Place is where a farm is: a directory of this machine, or addresses.

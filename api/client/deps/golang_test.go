@@ -11,7 +11,7 @@ import (
 	"testing"
 
 	"gavel/api/client/deps/fetch"
-	"gavel/internal/hostos"
+	"gavel/internal/base/hostos"
 	"gavel/internal/testkit/files"
 	"gavel/internal/testkit/registry"
 	"gavel/verify/attest"

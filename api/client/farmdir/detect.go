@@ -12,7 +12,7 @@ import (
 
 	"gavel/api/refusal"
 	"gavel/cas/tree/secret"
-	"gavel/internal/hostos"
+	"gavel/internal/base/hostos"
 	"gavel/verify/diff"
 )
 

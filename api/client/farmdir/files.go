@@ -8,7 +8,7 @@ import (
 	"os"
 	"path/filepath"
 
-	"gavel/internal/durable"
+	"gavel/internal/base/durable"
 )
 
 // ReadFile reads a whole file of at most limit bytes.

@@ -7,7 +7,7 @@ import (
 	"strings"
 
 	"gavel/api"
-	"gavel/internal/recoveries"
+	"gavel/internal/base/recoveries"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/wire"
 )

@@ -14,7 +14,7 @@ import (
 	"gavel/api/client/farmdir"
 	"gavel/api/refusal"
 	"gavel/cas/tree"
-	"gavel/internal/checkout"
+	"gavel/internal/base/checkout"
 	"gavel/verify/attest"
 )
 

@@ -9,7 +9,7 @@ import (
 
 	"gavel/api/words"
 	"gavel/cas/tree"
-	"gavel/internal/checkout"
+	"gavel/internal/base/checkout"
 	"gavel/verify/diff"
 )
 

@@ -12,11 +12,11 @@ import (
 	"strings"
 
 	"gavel/api/client/farmdir"
+	"gavel/api/client/internal/gitconfig"
 	"gavel/api/refusal"
 	"gavel/api/words"
 	"gavel/cas"
 	"gavel/cas/tree"
-	"gavel/internal/gitconfig"
 )
 
 // maxGitConfigBytes limits a configuration of git. One with 10,000 branches has 1 MB.

@@ -9,10 +9,10 @@ import (
 	"strings"
 
 	"gavel/api/client/farmdir"
+	"gavel/api/client/internal/gitconfig"
 	"gavel/api/refusal"
 	"gavel/api/words"
 	"gavel/cas/tree/secret"
-	"gavel/internal/gitconfig"
 )
 
 // maxImageKeyBytes is the size up to which files of an image are checked for keys. Keys are

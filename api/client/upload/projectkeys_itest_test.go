@@ -5,7 +5,7 @@ package upload
 import (
 	"testing"
 
-	"gavel/internal/checkout"
+	"gavel/internal/base/checkout"
 	"gavel/internal/testkit/files"
 )
 

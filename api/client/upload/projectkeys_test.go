@@ -7,7 +7,7 @@ import (
 	"reflect"
 	"testing"
 
-	"gavel/internal/checkout"
+	"gavel/internal/base/checkout"
 	"gavel/internal/testkit/files"
 	"gavel/verify/keys"
 )

@@ -11,13 +11,13 @@ import (
 	"sync"
 
 	"gavel/api/client/farmdir"
+	"gavel/api/client/internal/gitconfig"
 	"gavel/api/refusal"
 	"gavel/cas/tree"
 	"gavel/cas/tree/age"
 	"gavel/cas/tree/ignore"
 	"gavel/cas/tree/secret"
-	"gavel/internal/checkout"
-	"gavel/internal/gitconfig"
+	"gavel/internal/base/checkout"
 	"gavel/verify/diff"
 	"gavel/verify/typed"
 )

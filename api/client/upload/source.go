@@ -11,12 +11,12 @@ import (
 	"slices"
 	"strings"
 
+	"gavel/api/client/internal/gitconfig"
 	"gavel/api/refusal"
 	"gavel/api/words"
 	"gavel/cas"
 	"gavel/cas/tree"
-	"gavel/internal/checkout"
-	"gavel/internal/gitconfig"
+	"gavel/internal/base/checkout"
 	"gavel/verify/attest"
 	"gavel/verify/source"
 )

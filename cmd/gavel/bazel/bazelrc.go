@@ -20,8 +20,8 @@ import (
 	"gavel/api/refusal"
 	"gavel/api/secure"
 	"gavel/cmd/gavel/cli"
-	"gavel/internal/durable"
-	"gavel/internal/tokens"
+	"gavel/internal/base/durable"
+	"gavel/internal/reapi/tokens"
 )
 
 // Bounds of Bazel's --jobs. A shift builds many short actions in one slot, so even a small farm wants

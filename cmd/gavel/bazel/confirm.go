@@ -20,7 +20,7 @@ import (
 	"gavel/api/refusal"
 	"gavel/api/words"
 	"gavel/cmd/gavel/cli"
-	"gavel/internal/recoveries"
+	"gavel/internal/base/recoveries"
 )
 
 // confirmFlags are the flags of confirm.

@@ -21,7 +21,7 @@ import (
 	"gavel/api/client/farmdir"
 	"gavel/api/secure"
 	"gavel/cmd/gavel/cli"
-	"gavel/internal/tokens"
+	"gavel/internal/reapi/tokens"
 )
 
 const (

@@ -7,7 +7,7 @@ import (
 
 	"gavel/api/client"
 	"gavel/cmd/gavel/cli"
-	"gavel/internal/tokens"
+	"gavel/internal/reapi/tokens"
 )
 
 // orderFlags say how Bazel's actions are built and what they may cost, for a proxy and for a token.

@@ -12,9 +12,9 @@ import (
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/cmd/gavel/cli"
 	"gavel/cmd/gavel/internal/table"
+	"gavel/internal/base/retry"
 	"gavel/internal/reapi/pipeline"
 	"gavel/internal/reapi/platform"
-	"gavel/internal/retry"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/wire"
 )

@@ -21,13 +21,13 @@ import (
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/api/secure"
 	"gavel/cmd/gavel/cli"
-	"gavel/internal/localuser"
+	"gavel/internal/node/localuser"
+	"gavel/internal/protocol/sizing"
 	"gavel/internal/reapi/buildevents"
 	"gavel/internal/reapi/frontend"
 	"gavel/internal/reapi/pipeline"
 	"gavel/internal/reapi/remote"
-	"gavel/internal/sizing"
-	"gavel/internal/tokens"
+	"gavel/internal/reapi/tokens"
 	"gavel/raftfsm/build"
 )
 

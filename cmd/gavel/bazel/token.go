@@ -11,7 +11,7 @@ import (
 	"gavel/api/client"
 	"gavel/cmd/gavel/cli"
 	"gavel/cmd/gavel/internal/table"
-	"gavel/internal/tokens"
+	"gavel/internal/reapi/tokens"
 	"gavel/raftfsm/build"
 )
 

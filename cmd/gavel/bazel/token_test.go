@@ -12,8 +12,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"gavel/cmd/gavel/cli"
-	"gavel/internal/tlsfiles"
-	"gavel/internal/tokens"
+	"gavel/internal/node/tlsfiles"
+	"gavel/internal/reapi/tokens"
 )
 
 func TestHelperServesOnlyItsFarm(t *testing.T) {

@@ -11,7 +11,7 @@ import (
 	"google.golang.org/grpc/credentials/insecure"
 	"google.golang.org/grpc/status"
 
-	"gavel/internal/localuser"
+	"gavel/internal/node/localuser"
 	"gavel/raftfsm/build"
 )
 

@@ -24,9 +24,9 @@ import (
 	"gavel/api/refusal"
 	"gavel/api/words"
 	"gavel/cmd/gavel/cli"
-	"gavel/internal/durable"
-	"gavel/internal/hostos"
-	"gavel/internal/jobfile"
+	"gavel/cmd/gavel/internal/jobfile"
+	"gavel/internal/base/durable"
+	"gavel/internal/base/hostos"
 	"gavel/sandbox"
 )
 

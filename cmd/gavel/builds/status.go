@@ -14,7 +14,7 @@ import (
 	"gavel/cmd/gavel/cli"
 	"gavel/cmd/gavel/internal/console"
 	"gavel/cmd/gavel/internal/table"
-	"gavel/internal/overview"
+	"gavel/internal/protocol/overview"
 )
 
 func StatusCommand() *cobra.Command {

@@ -21,7 +21,7 @@ import (
 	"gavel/cas"
 	"gavel/cmd/gavel/cli"
 	"gavel/cmd/gavel/internal/console"
-	"gavel/internal/assured"
+	"gavel/internal/protocol/assured"
 	"gavel/raftfsm/build"
 )
 

@@ -18,7 +18,7 @@ import (
 	"gavel/api/client"
 	"gavel/api/refusal"
 	"gavel/cas"
-	"gavel/internal/format"
+	"gavel/internal/base/format"
 )
 
 // Exit is an error with its exit status. If err is nil, nothing more is printed, because the

@@ -21,7 +21,7 @@ import (
 	"gavel/api/invitation"
 	"gavel/api/words"
 	"gavel/cas/tree"
-	"gavel/internal/tokens"
+	"gavel/internal/reapi/tokens"
 )
 
 // Terminal prints for a subcommand: results to out, everything else to err.

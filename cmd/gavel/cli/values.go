@@ -6,7 +6,7 @@ import (
 	"strings"
 
 	"gavel/api/refusal"
-	"gavel/internal/quantity"
+	"gavel/internal/base/quantity"
 	"gavel/raftfsm/escrow"
 	"gavel/verify/attest"
 )

@@ -26,7 +26,7 @@ import (
 	"gavel/cmd/gavel/founding"
 	"gavel/coordinator"
 	"gavel/coordinator/members"
-	"gavel/internal/recoveries"
+	"gavel/internal/base/recoveries"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/escrow"
 	"gavel/verify/dossier"

@@ -18,7 +18,7 @@ import (
 	"gavel/api/client/farmdir"
 	"gavel/api/invitation"
 	"gavel/cmd/gavel/cli"
-	"gavel/internal/retry"
+	"gavel/internal/base/retry"
 	"gavel/raftfsm/escrow"
 )
 

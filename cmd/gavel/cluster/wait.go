@@ -13,8 +13,8 @@ import (
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/api/refusal"
 	"gavel/cmd/gavel/cli"
-	"gavel/internal/format"
-	"gavel/internal/retry"
+	"gavel/internal/base/format"
+	"gavel/internal/base/retry"
 	"gavel/raftfsm"
 )
 

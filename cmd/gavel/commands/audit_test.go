@@ -13,7 +13,7 @@ import (
 	"gavel/api/client/farmdir"
 	"gavel/cmd/gavel/builds"
 	"gavel/cmd/gavel/commands"
-	"gavel/internal/format"
+	"gavel/internal/base/format"
 	"gavel/internal/testkit/audittest"
 	"gavel/internal/testkit/part"
 	"gavel/raftfsm/build"

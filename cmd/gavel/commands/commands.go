@@ -28,7 +28,7 @@ import (
 	"gavel/cmd/gavel/market"
 	"gavel/cmd/gavel/operate"
 	"gavel/cmd/gavel/proof"
-	"gavel/internal/hostos"
+	"gavel/internal/base/hostos"
 )
 
 // Main is the program: it runs the command of this process's arguments and ends the

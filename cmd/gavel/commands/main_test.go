@@ -19,7 +19,7 @@ import (
 	"gavel/api/invitation"
 	"gavel/cmd/gavel/commands"
 	"gavel/cmd/gavel/founding"
-	"gavel/internal/format"
+	"gavel/internal/base/format"
 	"gavel/internal/testkit/farmtest"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/escrow"

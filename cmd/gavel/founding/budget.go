@@ -8,7 +8,7 @@ import (
 	"gavel/api/refusal"
 	"gavel/coordinator"
 	"gavel/coordinator/retention"
-	"gavel/internal/budget"
+	"gavel/internal/node/budget"
 )
 
 // What new farms get unless they are told otherwise. gavel up shares its disk with its workers and its user.

@@ -4,7 +4,7 @@ import (
 	"path/filepath"
 
 	"gavel/api/refusal"
-	"gavel/internal/tlsfiles"
+	"gavel/internal/node/tlsfiles"
 )
 
 // checkCertificate checks the files of --tls-certificate and --tls-key, and makes their paths absolute.

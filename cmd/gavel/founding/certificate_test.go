@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"gavel/internal/tlsfiles"
+	"gavel/internal/node/tlsfiles"
 )
 
 // Coordinators get absolute paths. The files stay for later starts, until --tls-certificate none.

@@ -5,7 +5,7 @@ import (
 
 	"gavel/api/client/farmdir"
 	"gavel/coordinator"
-	"gavel/internal/format"
+	"gavel/internal/base/format"
 	"gavel/raftfsm"
 )
 

@@ -4,7 +4,7 @@ import (
 	"testing"
 
 	"gavel/api/client/farmdir"
-	"gavel/internal/format"
+	"gavel/internal/base/format"
 )
 
 // gavel up marks a directory before it makes the farm. If it dies between the two, the next one goes on.

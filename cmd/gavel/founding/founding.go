@@ -20,7 +20,7 @@ import (
 	"gavel/api/refusal"
 	"gavel/api/seal"
 	"gavel/coordinator"
-	"gavel/internal/format"
+	"gavel/internal/base/format"
 	"gavel/internal/testkit/cheat"
 	"gavel/raftfsm"
 	"gavel/raftfsm/build"

@@ -15,7 +15,7 @@ import (
 	"gavel/api/seal"
 	"gavel/cas/remote"
 	"gavel/coordinator"
-	"gavel/internal/format"
+	"gavel/internal/base/format"
 	"gavel/raftfsm"
 	"gavel/raftfsm/build"
 	"gavel/verify/keys"

@@ -4,7 +4,7 @@ import (
 	"path/filepath"
 
 	"gavel/api/client/farmdir"
-	"gavel/internal/format"
+	"gavel/internal/base/format"
 )
 
 // storeOf returns "store" and "mirror" of coordinator i, counted from 1. All name the farm's directory

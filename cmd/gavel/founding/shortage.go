@@ -3,7 +3,7 @@ package founding
 import (
 	"fmt"
 
-	"gavel/internal/poolsize"
+	"gavel/internal/protocol/poolsize"
 	"gavel/raftfsm/auction"
 )
 

@@ -8,7 +8,7 @@ import (
 	"gavel/api/client/farmdir"
 	"gavel/api/refusal"
 	"gavel/coordinator"
-	"gavel/internal/books"
+	"gavel/internal/money/books"
 	"gavel/raftfsm"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/escrow"

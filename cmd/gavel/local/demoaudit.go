@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"gavel/cmd/gavel/proof"
-	"gavel/internal/retry"
+	"gavel/internal/base/retry"
 	"gavel/verify/audit"
 )
 

@@ -12,7 +12,7 @@ import (
 
 	"gavel/api/words"
 	"gavel/cmd/gavel/internal/proving"
-	"gavel/internal/lineage/check"
+	"gavel/internal/proof/check"
 	"gavel/verify/dossier"
 )
 

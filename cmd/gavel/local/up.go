@@ -18,7 +18,7 @@ import (
 	"gavel/cmd/gavel/founding"
 	"gavel/cmd/gavel/internal/workertimeout"
 	"gavel/daemon/systemd"
-	"gavel/internal/poolsize"
+	"gavel/internal/protocol/poolsize"
 	"gavel/verify/typed"
 	"gavel/worker"
 )

@@ -12,7 +12,7 @@ import (
 	"gavel/api/client/access"
 	"gavel/api/words"
 	"gavel/cmd/gavel/cli"
-	"gavel/internal/books"
+	"gavel/internal/money/books"
 	"gavel/raftfsm/build"
 )
 

@@ -13,8 +13,8 @@ import (
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/cmd/gavel/cli"
 	"gavel/cmd/gavel/internal/table"
-	"gavel/internal/books"
-	"gavel/internal/shortid"
+	"gavel/internal/base/shortid"
+	"gavel/internal/money/books"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/escrow"
 )

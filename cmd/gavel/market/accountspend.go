@@ -14,7 +14,7 @@ import (
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/cmd/gavel/cli"
 	"gavel/cmd/gavel/joining"
-	"gavel/internal/books"
+	"gavel/internal/money/books"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/escrow"
 )

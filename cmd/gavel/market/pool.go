@@ -18,7 +18,7 @@ import (
 	"gavel/api/words"
 	"gavel/cmd/gavel/cli"
 	"gavel/cmd/gavel/internal/table"
-	"gavel/internal/poolwords"
+	"gavel/internal/protocol/poolwords"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/wire"
 )

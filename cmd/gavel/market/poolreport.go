@@ -9,7 +9,7 @@ import (
 
 	"gavel/api/words"
 	"gavel/cmd/gavel/cli"
-	"gavel/internal/poolwords"
+	"gavel/internal/protocol/poolwords"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/escrow"
 	"gavel/raftfsm/wire"

@@ -13,7 +13,7 @@ import (
 	"gavel/api/client"
 	"gavel/api/words"
 	"gavel/cmd/gavel/cli"
-	"gavel/internal/retry"
+	"gavel/internal/base/retry"
 	"gavel/lab"
 	"gavel/raftfsm/auction"
 	"gavel/raftfsm/build"

@@ -17,9 +17,9 @@ import (
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/api/words"
 	"gavel/cmd/gavel/cli"
-	"gavel/internal/bank"
-	"gavel/internal/books"
-	"gavel/internal/retry"
+	"gavel/internal/base/retry"
+	"gavel/internal/money/bank"
+	"gavel/internal/money/books"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/escrow"
 )

@@ -23,8 +23,8 @@ import (
 	"gavel/cmd/gavel/internal/recovering"
 	"gavel/cmd/gavel/internal/table"
 	"gavel/cmd/gavel/joining"
-	"gavel/internal/poolsize"
-	"gavel/internal/retry"
+	"gavel/internal/base/retry"
+	"gavel/internal/protocol/poolsize"
 	"gavel/raftfsm/build"
 )
 

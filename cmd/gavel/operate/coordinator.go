@@ -13,7 +13,7 @@ import (
 	"gavel/cmd/gavel/cluster"
 	"gavel/coordinator"
 	"gavel/daemon"
-	"gavel/internal/budget"
+	"gavel/internal/node/budget"
 )
 
 // machineCommands are the commands below gavel cluster that make this machine a coordinator.

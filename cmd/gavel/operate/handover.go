@@ -15,7 +15,7 @@ import (
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/api/refusal"
 	"gavel/cmd/gavel/cli"
-	"gavel/internal/retry"
+	"gavel/internal/base/retry"
 	"gavel/raftfsm/build"
 )
 

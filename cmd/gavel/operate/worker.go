@@ -14,7 +14,7 @@ import (
 	"gavel/cmd/gavel/cli"
 	"gavel/cmd/gavel/joining"
 	"gavel/daemon"
-	"gavel/internal/format"
+	"gavel/internal/base/format"
 	"gavel/internal/testkit/cheat"
 	"gavel/verify/typed"
 	"gavel/worker"

@@ -17,9 +17,9 @@ import (
 	"gavel/api/client/access"
 	"gavel/api/client/farmdir"
 	"gavel/cmd/gavel/cli"
-	"gavel/internal/format"
-	"gavel/internal/history"
-	"gavel/internal/recoveries"
+	"gavel/internal/base/format"
+	"gavel/internal/base/recoveries"
+	"gavel/internal/proof/history"
 	"gavel/verify/audit"
 	"gavel/verify/tlog"
 )

@@ -12,8 +12,8 @@ import (
 	"gavel/api/words"
 	"gavel/cmd/gavel/cli"
 	"gavel/cmd/gavel/internal/proving"
-	"gavel/internal/lineage"
-	"gavel/internal/recoveries"
+	"gavel/internal/base/recoveries"
+	"gavel/internal/proof/lineage"
 )
 
 // proveSettings are the flags of gavel prove.

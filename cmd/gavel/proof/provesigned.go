@@ -10,7 +10,7 @@ import (
 	"gavel/api/client/farmdir"
 	"gavel/cmd/gavel/cli"
 	"gavel/cmd/gavel/internal/proving"
-	"gavel/internal/lineage/provenance"
+	"gavel/internal/proof/provenance"
 )
 
 // isBundle reports whether a file begins as the farm's statements do.

@@ -21,7 +21,7 @@ import (
 	"gavel/api/refusal"
 	"gavel/api/words"
 	"gavel/cmd/gavel/cli"
-	"gavel/internal/lineage/remote"
+	"gavel/internal/protocol/remote"
 )
 
 // recallFlags are the flags of recall.

@@ -12,8 +12,8 @@ import (
 	"gavel/api/words"
 	"gavel/cmd/gavel/cli"
 	"gavel/internal/assurance"
-	"gavel/internal/lineage"
-	"gavel/internal/lineage/remote"
+	"gavel/internal/proof/lineage"
+	"gavel/internal/protocol/remote"
 )
 
 // recallReport is what gavel recall --json prints.

@@ -12,7 +12,7 @@ import (
 
 	"gavel/cmd/gavel/cli"
 	"gavel/cmd/gavel/internal/proving"
-	"gavel/internal/recoveries"
+	"gavel/internal/base/recoveries"
 	"gavel/verify/dossier"
 )
 

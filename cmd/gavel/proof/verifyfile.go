@@ -19,8 +19,8 @@ import (
 	"gavel/api/words"
 	"gavel/cmd/gavel/cli"
 	"gavel/cmd/gavel/internal/proving"
-	"gavel/internal/lineage"
-	"gavel/internal/lineage/check"
+	"gavel/internal/proof/check"
+	"gavel/internal/proof/lineage"
 	"gavel/verify/dossier"
 )
 

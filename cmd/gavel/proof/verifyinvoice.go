@@ -13,7 +13,7 @@ import (
 	"gavel/api/client/farmdir"
 	"gavel/api/words"
 	"gavel/cmd/gavel/cli"
-	"gavel/internal/statement"
+	"gavel/internal/money/statement"
 	"gavel/verify/attest"
 	"gavel/verify/audit"
 )

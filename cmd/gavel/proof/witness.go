@@ -16,7 +16,7 @@ import (
 
 	"gavel/api/client/farmdir"
 	"gavel/cmd/gavel/cli"
-	"gavel/internal/hostos"
+	"gavel/internal/base/hostos"
 	"gavel/verify/dossier"
 	"gavel/verify/keys"
 	"gavel/verify/tlog"

@@ -12,9 +12,9 @@ import (
 
 	"gavel/coordinator/consensus"
 	"gavel/coordinator/members"
-	"gavel/internal/diskprobe"
-	"gavel/internal/retry"
-	"gavel/internal/watch"
+	"gavel/internal/base/retry"
+	"gavel/internal/node/diskprobe"
+	"gavel/internal/node/watch"
 )
 
 // ErrOdd is wrapped by the error of Run.

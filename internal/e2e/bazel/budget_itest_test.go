@@ -17,7 +17,7 @@ import (
 	"testing"
 	"time"
 
-	"gavel/internal/retry"
+	"gavel/internal/base/retry"
 	"gavel/internal/testkit/farmtest"
 	"gavel/internal/testkit/part"
 )

@@ -23,8 +23,8 @@ import (
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/cas"
 	casclient "gavel/cas/client"
-	"gavel/internal/lineage"
-	"gavel/internal/lineage/check"
+	"gavel/internal/proof/check"
+	"gavel/internal/proof/lineage"
 	"gavel/internal/testkit/farmtest"
 	"gavel/internal/testkit/part"
 )

@@ -17,8 +17,8 @@ import (
 	"gavel/api/client/upload"
 	"gavel/cas"
 	casclient "gavel/cas/client"
+	"gavel/internal/reapi/tokens"
 	"gavel/internal/testkit/farmtest"
-	"gavel/internal/tokens"
 	"gavel/raftfsm/build"
 )
 

@@ -17,9 +17,9 @@ import (
 
 	"gavel/api/client"
 	gavelv1 "gavel/api/gavel/v1"
+	"gavel/internal/reapi/tokens"
 	"gavel/internal/testkit/farmtest"
 	"gavel/internal/testkit/part"
-	"gavel/internal/tokens"
 )
 
 // configure writes the lines of gavel bazelrc, as a team commits them.

@@ -27,8 +27,8 @@ import (
 
 	"gavel/cas"
 	"gavel/cas/transit"
-	"gavel/internal/kv"
-	"gavel/internal/rows"
+	"gavel/internal/store/kv"
+	"gavel/internal/store/rows"
 	"gavel/internal/testkit/farmtest"
 )
 

@@ -16,7 +16,7 @@ import (
 
 	"gavel/api/client"
 	gavelv1 "gavel/api/gavel/v1"
-	"gavel/internal/retry"
+	"gavel/internal/base/retry"
 	"gavel/internal/testkit/farmtest"
 	"gavel/internal/testkit/part"
 	"gavel/raftfsm/build"

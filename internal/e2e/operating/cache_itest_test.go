@@ -18,7 +18,7 @@ import (
 	"gavel/api/client"
 	"gavel/cas"
 	casclient "gavel/cas/client"
-	"gavel/internal/format"
+	"gavel/internal/base/format"
 	"gavel/internal/testkit/farmtest"
 	"gavel/internal/testkit/part"
 	"gavel/internal/testkit/publictool"

@@ -22,12 +22,19 @@ import (
 	"gavel/cmd/gavel/operate"
 	"gavel/cmd/gavel/proof"
 	"gavel/coordinator"
-	"gavel/internal/backup"
-	"gavel/internal/recovery"
+	"gavel/internal/node/backup"
 	"gavel/internal/testkit/farmtest"
 	"gavel/internal/testkit/part"
 	"gavel/verify/audit"
 )
+
+// recoveryReport has the fields that these tests read from gavel restore and gavel cluster recover.
+type recoveryReport struct {
+	ID       string   `json:"recovery"`
+	Cluster  string   `json:"cluster"`
+	Entry    uint64   `json:"entry"`
+	Stranded []string `json:"stranded"`
+}
 
 // ends runs a command that must end with a status, and returns what it printed to standard output and error.
 func ends(t *testing.T, code int, args ...string) (stdout, stderr string) {
@@ -167,7 +174,7 @@ func TestBackupUnderLoadRestoresAndAudits(t *testing.T) {
 	noError(t, err)
 	relative, err := filepath.Rel(here, dir) // the configurations of gavel up have whole paths
 	noError(t, err)
-	r := printed[recovery.Report](t, "restore", at("b.tar"), "--dir", relative, "--key", admin, "--listen", "127.0.0.1:0")
+	r := printed[recoveryReport](t, "restore", at("b.tar"), "--dir", relative, "--key", admin, "--listen", "127.0.0.1:0")
 	if !slices.ContainsFunc(r.Stranded, func(id string) bool { return strings.HasPrefix(id, running) }) || r.Entry != head.Entry {
 		t.Errorf("the restore reports %+v", r)
 	}
@@ -325,7 +332,7 @@ func TestSurvivorBuildsAgain(t *testing.T) {
 	failsWith(t, client.ExitUsage, "needs the admin's key", "cluster", "recover", "--dir", m.at("two"), "--key", former)
 
 	began := time.Now()
-	r := printed[recovery.Report](t, "cluster", "recover", "--dir", m.at("two"), "--key", m.admin, "--reason", "two disks lost")
+	r := printed[recoveryReport](t, "cluster", "recover", "--dir", m.at("two"), "--key", m.admin, "--reason", "two disks lost")
 	m.start("two", "coordinator")
 	farmtest.Eventually(t, func() bool {
 		code, _, said := farmtest.Call(t.Context(), "builds", "--farm", f.Dir)
@@ -350,7 +357,7 @@ func TestSurvivorBuildsAgain(t *testing.T) {
 	file, err := farmdir.Dir(m.at("two")).Read()
 	noError(t, err)
 	m.kill("two", "four")
-	r = printed[recovery.Report](t, "restore", m.at("b.tar"), "--dir", m.at("five"), "--key", m.admin, "--listen", "127.0.0.1:0")
+	r = printed[recoveryReport](t, "restore", m.at("b.tar"), "--dir", m.at("five"), "--key", m.admin, "--listen", "127.0.0.1:0")
 	m.moveTo("five", file.Endpoints[0])
 	m.start("five", "coordinator")
 	m.accept(r.ID)

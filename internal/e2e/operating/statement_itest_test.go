@@ -10,7 +10,7 @@ import (
 	"testing"
 
 	"gavel/api/client"
-	"gavel/internal/statement"
+	"gavel/internal/money/statement"
 	"gavel/internal/testkit/farmtest"
 )
 

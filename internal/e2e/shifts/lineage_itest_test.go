@@ -13,7 +13,7 @@ import (
 	repb "github.com/bazelbuild/remote-apis/build/bazel/remote/execution/v2"
 
 	"gavel/api/client"
-	"gavel/internal/lineage"
+	"gavel/internal/proof/lineage"
 	"gavel/internal/testkit/farmtest"
 )
 

@@ -18,8 +18,8 @@ import (
 
 	"gavel/api/client"
 	"gavel/cas"
-	"gavel/internal/lineage"
-	"gavel/internal/lineage/provenance/fetch"
+	"gavel/internal/proof/lineage"
+	"gavel/internal/protocol/fetch"
 	"gavel/internal/reapi/pipeline"
 	"gavel/internal/testkit/fakefarm"
 	"gavel/internal/testkit/farmtest"

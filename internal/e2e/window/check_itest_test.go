@@ -20,8 +20,8 @@ import (
 	"github.com/chromedp/cdproto/network"
 	"github.com/chromedp/chromedp"
 
-	"gavel/internal/lineage"
-	"gavel/internal/lineage/check"
+	"gavel/internal/proof/check"
+	"gavel/internal/proof/lineage"
 	"gavel/internal/testkit/audittest"
 	"gavel/internal/testkit/farmtest"
 	"gavel/internal/testkit/part"

@@ -11,7 +11,7 @@ import (
 
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/api/seal"
-	"gavel/internal/tokens/logkey"
+	"gavel/internal/protocol/logkey"
 )
 
 // in encodes a field with a string, or with a message of the given fields.

@@ -9,8 +9,8 @@ import (
 	"google.golang.org/protobuf/types/known/emptypb"
 
 	gavelv1 "gavel/api/gavel/v1"
+	"gavel/internal/base/retry"
 	"gavel/internal/reapi/buildevents"
-	"gavel/internal/retry"
 )
 
 // bazelEventType names Bazel's own events in a stream.

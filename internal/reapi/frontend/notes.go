@@ -15,7 +15,7 @@ import (
 
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/internal/assurance"
-	"gavel/internal/overview"
+	"gavel/internal/protocol/overview"
 	"gavel/internal/reapi/buildevents"
 	"gavel/internal/reapi/pipeline"
 )

@@ -12,7 +12,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"gavel/cas/server"
-	"gavel/internal/assured"
+	"gavel/internal/protocol/assured"
 )
 
 // Proxy passes calls for blobs and cached results on to the farm, with the account's key. With a

@@ -19,7 +19,7 @@ import (
 	"gavel/cas"
 	"gavel/cas/scope"
 	"gavel/cas/server"
-	"gavel/internal/assured"
+	"gavel/internal/protocol/assured"
 	"gavel/internal/testkit/kvtest"
 	"gavel/raftfsm/build"
 )

@@ -15,7 +15,7 @@ import (
 
 	"gavel/cas"
 	"gavel/cas/transit"
-	"gavel/internal/annex"
+	"gavel/internal/protocol/annex"
 	"gavel/internal/reapi/pipeline"
 )
 

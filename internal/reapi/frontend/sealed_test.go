@@ -17,7 +17,7 @@ import (
 	"gavel/cas"
 	"gavel/cas/names"
 	"gavel/cas/transit"
-	"gavel/internal/annex"
+	"gavel/internal/protocol/annex"
 	"gavel/internal/reapi/pipeline"
 	"gavel/internal/testkit/fakefarm"
 )

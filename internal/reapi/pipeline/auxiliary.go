@@ -10,7 +10,7 @@ import (
 	"google.golang.org/protobuf/types/known/anypb"
 
 	"gavel/api/action"
-	"gavel/internal/annex"
+	"gavel/internal/protocol/annex"
 	"gavel/raftfsm/build"
 )
 

@@ -17,8 +17,8 @@ import (
 	"gavel/api"
 	"gavel/api/action"
 	"gavel/internal/assurance"
+	"gavel/internal/base/retry"
 	"gavel/internal/reapi/batch"
-	"gavel/internal/retry"
 	"gavel/raftfsm/build"
 )
 

@@ -6,7 +6,7 @@ import (
 	"math/rand/v2"
 
 	gavelv1 "gavel/api/gavel/v1"
-	"gavel/internal/retry"
+	"gavel/internal/base/retry"
 )
 
 // Demand reports a front end's queued actions to the farm, so that the farm can

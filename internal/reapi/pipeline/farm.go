@@ -19,9 +19,9 @@ import (
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/cas"
 	"gavel/internal/assurance"
-	"gavel/internal/assured"
-	"gavel/internal/retry"
-	"gavel/internal/sizing"
+	"gavel/internal/base/retry"
+	"gavel/internal/protocol/assured"
+	"gavel/internal/protocol/sizing"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/wire"
 )

@@ -14,7 +14,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"gavel/api/seal"
-	"gavel/internal/retry"
+	"gavel/internal/base/retry"
 	"gavel/raftfsm/build"
 )
 

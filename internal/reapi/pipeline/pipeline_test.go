@@ -17,7 +17,7 @@ import (
 	"gavel/cas"
 	"gavel/cas/scope"
 	"gavel/internal/assurance"
-	"gavel/internal/assured"
+	"gavel/internal/protocol/assured"
 	"gavel/internal/reapi/pipeline"
 	"gavel/internal/testkit/fakefarm"
 	"gavel/raftfsm/build"

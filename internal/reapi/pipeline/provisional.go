@@ -18,9 +18,9 @@ import (
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/cas"
 	"gavel/cas/scope"
-	"gavel/internal/annex"
 	"gavel/internal/assurance"
-	"gavel/internal/retry"
+	"gavel/internal/base/retry"
+	"gavel/internal/protocol/annex"
 	"gavel/raftfsm/build"
 )
 

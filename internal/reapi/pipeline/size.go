@@ -5,8 +5,8 @@ import (
 	"time"
 
 	gavelv1 "gavel/api/gavel/v1"
-	"gavel/internal/annex"
-	"gavel/internal/sizing"
+	"gavel/internal/protocol/annex"
+	"gavel/internal/protocol/sizing"
 	"gavel/raftfsm/auction"
 	"gavel/raftfsm/build"
 )

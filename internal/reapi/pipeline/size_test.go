@@ -11,8 +11,8 @@ import (
 
 	"gavel/api/action"
 	gavelv1 "gavel/api/gavel/v1"
+	"gavel/internal/protocol/sizing"
 	"gavel/internal/reapi/pipeline"
-	"gavel/internal/sizing"
 	"gavel/internal/testkit/fakefarm"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/draw"

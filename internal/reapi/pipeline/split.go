@@ -6,7 +6,7 @@ import (
 
 	"gavel/api/action"
 	"gavel/internal/assurance"
-	"gavel/internal/assured"
+	"gavel/internal/protocol/assured"
 	"gavel/internal/reapi/batch"
 	"gavel/raftfsm/build"
 )

@@ -11,8 +11,8 @@ import (
 	"google.golang.org/grpc/status"
 
 	"gavel/cas"
+	"gavel/internal/base/retry"
 	"gavel/internal/reapi/platform"
-	"gavel/internal/retry"
 	"gavel/raftfsm/build"
 )
 

@@ -12,8 +12,8 @@ import (
 
 	"gavel/api"
 	gavelv1 "gavel/api/gavel/v1"
-	"gavel/internal/poolsize"
-	"gavel/internal/retry"
+	"gavel/internal/base/retry"
+	"gavel/internal/protocol/poolsize"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/draw"
 )

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"gavel/api/action"
-	"gavel/internal/quantity"
+	"gavel/internal/base/quantity"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/escrow"
 	"gavel/sandbox"

@@ -14,9 +14,9 @@ import (
 	"gavel/api/stored"
 	"gavel/cas"
 	"gavel/cas/client"
+	"gavel/internal/base/recent"
 	"gavel/internal/ociimage"
 	"gavel/internal/reapi/platform"
-	"gavel/internal/recent"
 	"gavel/verify/attest"
 )
 

@@ -19,7 +19,7 @@ import (
 	"gavel/cas"
 	"gavel/cas/client"
 	"gavel/internal/assurance"
-	"gavel/internal/assured"
+	"gavel/internal/protocol/assured"
 	"gavel/internal/reapi/frontend"
 	"gavel/internal/reapi/pipeline"
 	"gavel/raftfsm/build"

@@ -12,8 +12,8 @@ import (
 	"gavel/api/action"
 	"gavel/cas"
 	"gavel/internal/assurance"
+	"gavel/internal/base/retry"
 	"gavel/internal/reapi/pipeline"
-	"gavel/internal/retry"
 	"gavel/raftfsm/build"
 )
 

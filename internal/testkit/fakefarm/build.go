@@ -12,9 +12,9 @@ import (
 	"gavel/api/action"
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/api/seal"
-	"gavel/internal/annex"
 	"gavel/internal/assurance"
-	"gavel/internal/retry"
+	"gavel/internal/base/retry"
+	"gavel/internal/protocol/annex"
 	"gavel/raftfsm/build"
 )
 

@@ -6,8 +6,8 @@ import (
 
 	"gavel/api"
 	"gavel/api/client"
-	"gavel/internal/lineage"
-	"gavel/internal/lineage/remote"
+	"gavel/internal/proof/lineage"
+	"gavel/internal/protocol/remote"
 )
 
 // Inquirer asks one coordinator about the lineage of files, with one key.

@@ -5,8 +5,8 @@ import (
 	"path/filepath"
 
 	"gavel/api/client/farmdir"
-	"gavel/internal/format"
-	"gavel/internal/kv"
+	"gavel/internal/base/format"
+	"gavel/internal/store/kv"
 )
 
 // Stores returns the directory of each coordinator's store.

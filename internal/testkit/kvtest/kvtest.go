@@ -4,7 +4,7 @@ package kvtest
 import (
 	"testing"
 
-	"gavel/internal/kv"
+	"gavel/internal/store/kv"
 )
 
 // Open returns an empty engine. In a bubble of synctest, call it inside the bubble.

@@ -14,7 +14,7 @@ import (
 
 	"gavel/api/action"
 	"gavel/cas"
-	"gavel/internal/lineage"
+	"gavel/internal/proof/lineage"
 	"gavel/internal/testkit/audittest"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/wire"

@@ -16,7 +16,7 @@ import (
 
 	"gavel/api"
 	"gavel/api/invitation"
-	"gavel/internal/retry"
+	"gavel/internal/base/retry"
 	"gavel/raftfsm"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/escrow"

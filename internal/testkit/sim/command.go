@@ -12,8 +12,8 @@ import (
 	"gavel/api/action"
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/cas"
-	"gavel/internal/annex"
-	"gavel/internal/retry"
+	"gavel/internal/base/retry"
+	"gavel/internal/protocol/annex"
 	"gavel/raftfsm/build"
 )
 

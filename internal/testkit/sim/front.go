@@ -16,7 +16,7 @@ import (
 	"gavel/api/execution"
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/api/seal"
-	"gavel/internal/retry"
+	"gavel/internal/base/retry"
 	"gavel/raftfsm/build"
 )
 

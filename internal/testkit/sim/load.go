@@ -17,7 +17,7 @@ import (
 	"google.golang.org/grpc/metadata"
 
 	"gavel/api/seal"
-	"gavel/internal/tokens"
+	"gavel/internal/reapi/tokens"
 	"gavel/raftfsm"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/draw"

@@ -20,8 +20,8 @@ import (
 	"google.golang.org/protobuf/types/known/durationpb"
 
 	"gavel/cas"
+	"gavel/internal/base/retry"
 	"gavel/internal/reapi/pipeline"
-	"gavel/internal/retry"
 )
 
 const (

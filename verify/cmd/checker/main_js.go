@@ -17,11 +17,11 @@ import (
 	"runtime/debug"
 	"syscall/js"
 
-	"gavel/internal/lineage"
-	"gavel/internal/origin"
+	"gavel/internal/proof/lineage"
 	"gavel/verify/attest"
 	"gavel/verify/audit"
 	"gavel/verify/dossier"
+	"gavel/verify/internal/origin"
 	"gavel/verify/tlog"
 )
 

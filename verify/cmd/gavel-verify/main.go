@@ -24,7 +24,7 @@ import (
 	"strings"
 	"syscall"
 
-	"gavel/internal/recoveries"
+	"gavel/internal/base/recoveries"
 	"gavel/verify/audit"
 	"gavel/verify/dossier"
 	"gavel/verify/page"

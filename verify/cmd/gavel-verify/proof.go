@@ -7,7 +7,7 @@ import (
 	"io"
 	"strings"
 
-	"gavel/internal/lineage/check"
+	"gavel/internal/proof/check"
 )
 
 func namesProof(arg string) bool {

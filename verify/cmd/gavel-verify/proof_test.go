@@ -10,8 +10,8 @@ import (
 	"strings"
 	"testing"
 
-	"gavel/internal/lineage"
-	"gavel/internal/lineage/check"
+	"gavel/internal/proof/check"
+	"gavel/internal/proof/lineage"
 	"gavel/internal/testkit/audittest"
 	"gavel/internal/testkit/prooftest"
 )

@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"gavel/cas"
-	"gavel/internal/durable"
+	"gavel/internal/base/durable"
 )
 
 // The cache has the files under the digest of their content, and for each hash of a lock file a

@@ -11,7 +11,7 @@ import (
 	"sync"
 
 	"gavel/cas"
-	"gavel/internal/hostos"
+	"gavel/internal/base/hostos"
 )
 
 // Fetch returns the files in the order in which they were asked for. Those that are not on this

@@ -15,7 +15,7 @@ import (
 	"strings"
 	"time"
 
-	"gavel/internal/retry"
+	"gavel/internal/base/retry"
 )
 
 // ErrAbsent says that a registry answered that it does not have what was asked for.

@@ -13,7 +13,7 @@ import (
 	"slices"
 	"strings"
 
-	"gavel/internal/durable"
+	"gavel/internal/base/durable"
 )
 
 // commitsDir of the cache has a packed for each commit, as JSON.

@@ -10,7 +10,7 @@ import (
 	"golang.org/x/mod/module"
 
 	"gavel/api/client/deps/fetch"
-	"gavel/internal/hostos"
+	"gavel/internal/base/hostos"
 )
 
 var release = regexp.MustCompile(`^go1\.\d+(\.|rc|beta)\d+$`)

@@ -12,7 +12,7 @@ import (
 
 	"golang.org/x/mod/modfile"
 
-	"gavel/internal/hostos"
+	"gavel/internal/base/hostos"
 )
 
 // completeSum returns the go.work.sum of a workspace with the hashes that it lacks. Together, modules can

@@ -3,7 +3,7 @@ package npm
 import (
 	"strings"
 
-	"gavel/internal/hostos"
+	"gavel/internal/base/hostos"
 )
 
 // processors are Node's names for processors, where they differ from Go's.

@@ -9,7 +9,7 @@ import (
 
 	"deps.dev/util/semver"
 
-	"gavel/internal/hostos"
+	"gavel/internal/base/hostos"
 )
 
 // verdict says whether a marker holds. It is maybe where that depends on what only the build's

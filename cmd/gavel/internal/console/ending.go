@@ -6,7 +6,7 @@ import (
 	"strings"
 
 	"gavel/cmd/gavel/cli"
-	"gavel/internal/overview"
+	"gavel/internal/protocol/overview"
 )
 
 const (

@@ -8,7 +8,7 @@ import (
 	"gavel/api/client"
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/cmd/gavel/cli"
-	"gavel/internal/overview"
+	"gavel/internal/protocol/overview"
 	"gavel/internal/testkit/samples"
 )
 

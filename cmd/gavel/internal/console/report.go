@@ -10,7 +10,7 @@ import (
 
 	"gavel/api/client"
 	"gavel/api/words"
-	"gavel/internal/overview"
+	"gavel/internal/protocol/overview"
 	"gavel/raftfsm/escrow"
 )
 

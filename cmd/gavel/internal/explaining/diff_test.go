@@ -9,8 +9,8 @@ import (
 
 	"gavel/cas"
 	"gavel/cmd/gavel/cli"
-	"gavel/internal/explain"
-	"gavel/internal/overview"
+	"gavel/internal/protocol/explain"
+	"gavel/internal/protocol/overview"
 	"gavel/raftfsm/build"
 	"gavel/verify/diff"
 )

@@ -25,7 +25,7 @@ import (
 	"gavel/api/refusal"
 	"gavel/api/words"
 	"gavel/cmd/gavel/cli"
-	"gavel/internal/explain"
+	"gavel/internal/protocol/explain"
 	"gavel/internal/reapi/buildevents"
 )
 

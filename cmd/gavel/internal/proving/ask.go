@@ -10,7 +10,7 @@ import (
 	"gavel/api/client/access"
 	"gavel/api/client/farmdir"
 	"gavel/cmd/gavel/cli"
-	"gavel/internal/lineage/check"
+	"gavel/internal/proof/check"
 )
 
 // Question is a command line's question about a file.

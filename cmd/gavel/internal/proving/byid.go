@@ -14,7 +14,7 @@ import (
 	"gavel/api/client"
 	"gavel/api/client/access"
 	"gavel/cmd/gavel/cli"
-	"gavel/internal/shortid"
+	"gavel/internal/base/shortid"
 	"gavel/raftfsm/build"
 	"gavel/verify/dossier"
 )

@@ -9,8 +9,8 @@ import (
 	"gavel/api/client"
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/internal/assurance"
-	"gavel/internal/lineage"
-	"gavel/internal/lineage/remote"
+	"gavel/internal/proof/lineage"
+	"gavel/internal/protocol/remote"
 	"gavel/raftfsm/build"
 )
 

@@ -13,10 +13,10 @@ import (
 	"gavel/api/client"
 	"gavel/api/refusal"
 	"gavel/cmd/gavel/cli"
-	"gavel/internal/lineage"
-	"gavel/internal/lineage/check"
-	"gavel/internal/lineage/provenance/fetch"
-	"gavel/internal/lineage/walk"
+	"gavel/internal/proof/check"
+	"gavel/internal/proof/lineage"
+	"gavel/internal/proof/walk"
+	"gavel/internal/protocol/fetch"
 	"gavel/verify/dossier"
 )
 

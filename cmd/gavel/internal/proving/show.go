@@ -11,7 +11,7 @@ import (
 	"gavel/api/words"
 	"gavel/cmd/gavel/cli"
 	"gavel/cmd/gavel/internal/table"
-	"gavel/internal/lineage/check"
+	"gavel/internal/proof/check"
 	"gavel/verify/dossier"
 )
 

@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"gavel/cmd/gavel/cli"
-	"gavel/internal/lineage/check"
+	"gavel/internal/proof/check"
 	"gavel/internal/testkit/audittest"
 	"gavel/internal/testkit/prooftest"
 	"gavel/verify/dossier"

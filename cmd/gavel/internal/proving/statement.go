@@ -14,8 +14,8 @@ import (
 	"gavel/api/refusal"
 	"gavel/cmd/gavel/cli"
 	"gavel/internal/assurance"
-	"gavel/internal/lineage"
-	"gavel/internal/lineage/provenance/fetch"
+	"gavel/internal/proof/lineage"
+	"gavel/internal/protocol/fetch"
 	"gavel/raftfsm/build"
 	"gavel/verify/attest"
 )

@@ -11,7 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"gavel/cmd/gavel/cli"
-	"gavel/internal/recoveries"
+	"gavel/internal/base/recoveries"
 )
 
 // AcceptCommand makes gavel cluster accept.

@@ -22,8 +22,8 @@ import (
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/api/refusal"
 	"gavel/cmd/gavel/cli"
-	"gavel/internal/backup"
-	"gavel/internal/durable"
+	"gavel/internal/base/durable"
+	"gavel/internal/node/backup"
 	"gavel/verify/keys"
 )
 

@@ -23,9 +23,9 @@ import (
 	"gavel/api/client/farmdir"
 	"gavel/cmd/gavel/cli"
 	"gavel/cmd/gavel/founding"
+	"gavel/cmd/gavel/internal/recovery"
 	"gavel/coordinator"
-	"gavel/internal/recoveries"
-	"gavel/internal/recovery"
+	"gavel/internal/base/recoveries"
 	"gavel/raftfsm/build"
 )
 

@@ -21,10 +21,10 @@ import (
 	"gavel/cas/remote"
 	"gavel/cmd/gavel/cli"
 	"gavel/cmd/gavel/founding"
+	"gavel/cmd/gavel/internal/recovery"
 	"gavel/coordinator"
-	"gavel/internal/backup"
-	"gavel/internal/format"
-	"gavel/internal/recovery"
+	"gavel/internal/base/format"
+	"gavel/internal/node/backup"
 )
 
 // RestoreCommand makes gavel restore.

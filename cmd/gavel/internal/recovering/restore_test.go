@@ -14,8 +14,8 @@ import (
 
 	"gavel/api/client/farmdir"
 	"gavel/cmd/gavel/cli"
-	"gavel/internal/backup"
-	"gavel/internal/recovery"
+	"gavel/cmd/gavel/internal/recovery"
+	"gavel/internal/node/backup"
 )
 
 // The checksum does not stop a forger, and the files below store/ were once moved to any directory that the head named.

@@ -16,7 +16,7 @@ import (
 	"gavel/cas/tree"
 	"gavel/cmd/gavel/cli"
 	"gavel/cmd/gavel/internal/proving"
-	"gavel/internal/lineage/check"
+	"gavel/internal/proof/check"
 	"gavel/verify/dossier"
 )
 

@@ -17,7 +17,7 @@ import (
 	"gavel/cmd/gavel/builds"
 	"gavel/cmd/gavel/cli"
 	"gavel/cmd/gavel/internal/console"
-	"gavel/internal/jobfile"
+	"gavel/cmd/gavel/internal/jobfile"
 )
 
 // maxAtOnce limits the jobs that run side by side. Each needs a stream from the farm.

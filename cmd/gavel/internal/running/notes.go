@@ -10,8 +10,8 @@ import (
 
 	"gavel/api/client"
 	gavelv1 "gavel/api/gavel/v1"
-	"gavel/internal/checkout"
-	"gavel/internal/jobfile"
+	"gavel/cmd/gavel/internal/jobfile"
+	"gavel/internal/base/checkout"
 	"gavel/internal/reapi/buildevents"
 )
 

@@ -7,8 +7,8 @@ import (
 
 	"gavel/api/client"
 	gavelv1 "gavel/api/gavel/v1"
-	"gavel/internal/jobfile"
-	"gavel/internal/overview"
+	"gavel/cmd/gavel/internal/jobfile"
+	"gavel/internal/protocol/overview"
 	"gavel/internal/reapi/buildevents"
 )
 

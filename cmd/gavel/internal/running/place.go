@@ -17,7 +17,7 @@ import (
 	"gavel/api/client/upload"
 	"gavel/cas"
 	"gavel/cas/tree"
-	"gavel/internal/durable"
+	"gavel/internal/base/durable"
 )
 
 // place writes results into dir. Of the files that an earlier call with the same declared paths wrote, it removes those

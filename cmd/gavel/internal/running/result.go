@@ -13,7 +13,7 @@ import (
 	"gavel/cmd/gavel/builds"
 	"gavel/cmd/gavel/cli"
 	"gavel/cmd/gavel/internal/console"
-	"gavel/internal/jobfile"
+	"gavel/cmd/gavel/internal/jobfile"
 )
 
 // A run with a few jobs fits a terminal of this size, with its prompts.

@@ -12,7 +12,7 @@ import (
 	"gavel/api/client/upload"
 	"gavel/cas/tree"
 	"gavel/cmd/gavel/builds"
-	"gavel/internal/jobfile"
+	"gavel/cmd/gavel/internal/jobfile"
 	"gavel/internal/testkit/files"
 )
 

@@ -21,7 +21,7 @@ import (
 	"gavel/cmd/gavel/builds"
 	"gavel/cmd/gavel/cli"
 	"gavel/cmd/gavel/internal/console"
-	"gavel/internal/jobfile"
+	"gavel/cmd/gavel/internal/jobfile"
 	"gavel/raftfsm/build"
 )
 

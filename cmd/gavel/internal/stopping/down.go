@@ -20,7 +20,7 @@ import (
 	"gavel/api/client/farmdir"
 	"gavel/api/refusal"
 	"gavel/cmd/gavel/cli"
-	"gavel/internal/retry"
+	"gavel/internal/base/retry"
 )
 
 const (

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"gavel/cmd/gavel/cli"
-	"gavel/internal/overview"
+	"gavel/internal/protocol/overview"
 )
 
 func marked(colour, text string) string { return "\x1b[" + colour + "m" + text + "\x1b[0m" }

@@ -1,0 +1,155 @@
+package confirm_test
+
+import (
+	"context"
+	"errors"
+	"io"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+
+	"gavel/cas"
+	"gavel/cas/tree"
+	"gavel/cmd/gavel/internal/confirm"
+	"gavel/internal/assurance"
+	"gavel/internal/proof/check"
+	"gavel/internal/proof/lineage"
+	"gavel/raftfsm/build"
+)
+
+func reproduced(by int) assurance.Assurance {
+	return assurance.Assurance{Verdict: assurance.Reproduced, Validators: by, Confirmations: by}
+}
+
+func result(digest byte, code uint32) *build.Manifest {
+	return &build.Manifest{Status: build.StatusExited, ExitCode: code, Outputs: []build.Output{{Path: "out", Type: build.OutputFile, Digest: build.ID{digest}, Size: 1}}}
+}
+
+func TestOnlyWeakStepsRunAndEachIsJudged(t *testing.T) {
+	cases := map[string]struct {
+		run     confirm.Run
+		err     error
+		differs bool
+		says    string
+	}{
+		"same":     {run: confirm.Run{Assurance: reproduced(3), Result: result(1, 0)}},
+		"other":    {run: confirm.Run{Assurance: reproduced(3), Result: result(2, 0)}, differs: true, says: "4 machines agree on another result: out has sha256:02"},
+		"fails":    {run: confirm.Run{Assurance: reproduced(1), Result: result(1, 7)}, differs: true, says: "ends with exited 7"},
+		"too few":  {run: confirm.Run{Assurance: reproduced(2), Result: result(1, 0)}, says: "2 confirm it, 3 ordered"},
+		"unsteady": {run: confirm.Run{Assurance: assurance.Assurance{Verdict: assurance.NotReproducible}, Result: result(2, 0)}, says: "does not reproduce"},
+		"refused":  {err: errors.New("no credits"), says: "not built again: no credits"},
+	}
+	steps := []check.Step{{ID: "strong", Assurance: reproduced(3)}}
+	for id := range cases {
+		is := []assurance.Assurance{{Verdict: assurance.Unsampled}, reproduced(2)}[len(steps)%2]
+		steps = append(steps, check.Step{ID: id, Assurance: is, Result: result(1, 0)})
+	}
+	weak := confirm.Weak(steps, 3)
+	if len(weak) != len(cases) {
+		t.Fatalf("%d weak steps, want %d", len(weak), len(cases))
+	}
+	var begun sync.WaitGroup
+	begun.Add(len(cases))
+	outcomes, err := confirm.Steps(t.Context(), weak, 3, func(_ context.Context, s *check.Step) (confirm.Run, error) {
+		begun.Done()
+		begun.Wait() // all run side by side
+		return cases[s.ID].run, cases[s.ID].err
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, o := range outcomes {
+		if c, ok := cases[o.Step]; !ok || o.Differs != c.differs || !strings.Contains(o.Failure, c.says) || (o.Failure == "") != (c.says == "") {
+			t.Errorf("%+v, want %+v", o, c)
+		}
+	}
+}
+
+func TestWarmStepIsBuiltCold(t *testing.T) {
+	warm := reproduced(2)
+	warm.Warm = true
+	weak := confirm.Weak([]check.Step{{Assurance: warm, Result: result(1, 0)}}, 2)
+	outcomes, err := confirm.Steps(t.Context(), weak, 2, func(context.Context, *check.Step) (confirm.Run, error) {
+		return confirm.Run{Assurance: reproduced(2), Result: result(2, 0)}, nil
+	})
+	if err != nil || len(outcomes) != 1 || !outcomes[0].Differs || !strings.Contains(outcomes[0].Failure, "poisoned") {
+		t.Errorf("%+v, %v", outcomes, err)
+	}
+}
+
+// store implements confirm.Store.
+type store map[cas.Digest]bool
+
+func (s store) Missing(_ context.Context, ds []cas.Digest) ([]cas.Digest, error) {
+	return slices.DeleteFunc(ds, func(d cas.Digest) bool { return s[d] }), nil
+}
+
+func (s store) Upload(_ context.Context, blobs []cas.Blob, _ func(cas.Digest)) error {
+	for _, b := range blobs {
+		r, err := b.Open()
+		if err != nil {
+			return err
+		}
+		raw, err := io.ReadAll(r)
+		if err := errors.Join(err, r.Close()); err != nil {
+			return err
+		}
+		s[cas.Of(raw)] = true
+	}
+	return nil
+}
+
+func TestInputsComeFromTheDirectoryOrAreGone(t *testing.T) {
+	of := func(text string) cas.Digest { return cas.Of([]byte(text)) }
+	inputs := &tree.Directory{}
+	for _, text := range []string{"changed", "kept", "local"} {
+		name, err := tree.NewComponent(text)
+		if err != nil {
+			t.Fatal(err)
+		}
+		inputs.Files = append(inputs.Files, tree.FileNode{Name: name, Digest: of(text)})
+	}
+	root, err := inputs.Encode()
+	if err != nil {
+		t.Fatal(err)
+	}
+	dir, farm := t.TempDir(), store{of("kept"): true}
+	steps := []check.Step{{Recipe: &lineage.Recipe{InputRoot: lineage.Digest{SHA256: cas.Of(root).Sum(), SizeBytes: int64(len(root))}}}}
+	supply := func(changed string) []string {
+		err := errors.Join(os.WriteFile(filepath.Join(dir, "local"), []byte("local"), 0o644), os.WriteFile(filepath.Join(dir, "changed"), []byte(changed), 0o644))
+		gone, bad := confirm.Supply(t.Context(), farm, lineage.NewBlobs([][]byte{root}), steps, dir)
+		if err := errors.Join(err, bad); err != nil {
+			t.Fatal(err)
+		}
+		return gone
+	}
+	if gone := supply("CHANGED"); !slices.Equal(gone, []string{"changed"}) || len(farm) != 1 {
+		t.Errorf("gone are %q, and the farm has %v", gone, farm)
+	}
+	if gone := supply("changed"); gone != nil || !farm[of("changed")] || !farm[of("local")] || !farm[cas.Of(root)] {
+		t.Errorf("gone are %q, and the farm has %v", gone, farm)
+	}
+}
+
+// A colleague's cache hits could not be confirmed: each genrule reads a script below external/, which is not in the workspace.
+func TestExternalInputsComeFromBazelsOutputBase(t *testing.T) {
+	external, err1 := tree.NewComponent("external")
+	name, err2 := tree.NewComponent("setup.sh")
+	script := cas.Of([]byte("set -e"))
+	below, err3 := (&tree.Directory{Files: []tree.FileNode{{Name: name, Digest: script}}}).Encode()
+	root, err4 := (&tree.Directory{Directories: []tree.DirectoryNode{{Name: external, Digest: cas.Of(below)}}}).Encode()
+	workspace, base := t.TempDir(), t.TempDir()
+	out := filepath.Join(base, "execroot", "__main__", "bazel-out")
+	if err := errors.Join(err1, err2, err3, err4, os.MkdirAll(out, 0o755), os.Symlink(out, filepath.Join(workspace, "bazel-out")),
+		os.Mkdir(filepath.Join(base, "external"), 0o755), os.WriteFile(filepath.Join(base, "external", "setup.sh"), []byte("set -e"), 0o644)); err != nil {
+		t.Fatal(err)
+	}
+	farm := store{}
+	steps := []check.Step{{Recipe: &lineage.Recipe{InputRoot: lineage.Digest{SHA256: cas.Of(root).Sum(), SizeBytes: int64(len(root))}}}}
+	if gone, err := confirm.Supply(t.Context(), farm, lineage.NewBlobs([][]byte{root, below}), steps, workspace); err != nil || gone != nil || !farm[script] {
+		t.Errorf("gone are %q, and the farm has %v: %v", gone, farm, err)
+	}
+}

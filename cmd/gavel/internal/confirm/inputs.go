@@ -1,0 +1,116 @@
+package confirm
+
+import (
+	"bytes"
+	"context"
+	"fmt"
+	"io"
+	"maps"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"gavel/cas"
+	"gavel/internal/proof/check"
+	"gavel/internal/proof/lineage"
+	"gavel/verify/attest"
+)
+
+// Store is the farm's store, as the account sees it.
+type Store interface {
+	Missing(context.Context, []cas.Digest) ([]cas.Digest, error)
+	Upload(context.Context, []cas.Blob, func(cas.Digest)) error
+}
+
+// Supply gives the store what it lacks of the steps' inputs: directories from the proof, and files from dir if they
+// have the right digest. If it cannot find all files, it uploads nothing and returns the paths of the others.
+func Supply(ctx context.Context, to Store, blobs lineage.Blobs, steps []check.Step, dir string) (gone []string, _ error) {
+	var upload []cas.Blob
+	paths, listed := map[cas.Digest][]string{}, map[string]bool{}
+	var list func(d lineage.Digest, prefix string) error
+	list = func(d lineage.Digest, prefix string) error {
+		key := prefix + string(d.SHA256[:])
+		if listed[key] {
+			return nil
+		}
+		listed[key] = true
+		entries, err := blobs.Directory(d)
+		if err != nil {
+			return err
+		}
+		upload = append(upload, cas.Blob{Digest: digestOf(d), Open: func() (io.ReadCloser, error) { return io.NopCloser(bytes.NewReader(blobs[d.SHA256])), nil }})
+		for _, f := range entries.Files {
+			if at := digestOf(f.Digest); f.Target == "" && !slices.Contains(paths[at], prefix+f.Path) {
+				paths[at] = append(paths[at], prefix+f.Path)
+			}
+		}
+		for _, sub := range entries.Directories {
+			if err := list(sub.Digest, prefix+sub.Path+"/"); err != nil {
+				return err
+			}
+		}
+		return nil
+	}
+	for i := range steps {
+		if err := list(steps[i].Recipe.InputRoot, ""); err != nil {
+			return nil, err
+		}
+	}
+	missing, err := to.Missing(ctx, slices.Collect(maps.Keys(paths)))
+	if err != nil {
+		return nil, fmt.Errorf("asking which inputs the farm has: %w", err)
+	}
+	dirs := withBazels(dir)
+	for _, d := range missing {
+		if local := find(dirs, paths[d], d); local != "" {
+			upload = append(upload, cas.Blob{Digest: d, Open: func() (io.ReadCloser, error) { return os.Open(local) }})
+		} else {
+			gone = append(gone, paths[d][0])
+		}
+	}
+	if slices.Sort(gone); len(gone) > 0 {
+		return gone, nil
+	}
+	return nil, to.Upload(ctx, upload, func(cas.Digest) {})
+}
+
+func digestOf(d lineage.Digest) cas.Digest { return cas.OfSum(d.SHA256, d.SizeBytes) }
+
+// withBazels returns dir and, if it is a workspace, Bazel's output base. That has the files below external/, which
+// nobody uploads for a cache hit. The link bazel-out leads to BASE/execroot/WORKSPACE/bazel-out.
+func withBazels(dir string) []string {
+	out, err := filepath.EvalSymlinks(filepath.Join(dir, "bazel-out"))
+	if err != nil || filepath.Base(filepath.Join(out, "..", "..")) != "execroot" {
+		return []string{dir}
+	}
+	return []string{dir, filepath.Join(out, "..", "..", "..")}
+}
+
+// find returns the file below dirs that has one of these paths and this digest, or "". A build with packages has its
+// sources in a directory beside them.
+func find(dirs, paths []string, d cas.Digest) string {
+	for _, dir := range dirs {
+		for _, path := range paths {
+			for _, name := range slices.Compact([]string{path, strings.TrimPrefix(path, attest.SourceDir+"/")}) {
+				if local := filepath.Join(dir, filepath.FromSlash(name)); holds(local, d) {
+					return local
+				}
+			}
+		}
+	}
+	return ""
+}
+
+func holds(path string, d cas.Digest) bool {
+	if info, err := os.Stat(path); err != nil || !info.Mode().IsRegular() || info.Size() != d.Size {
+		return false
+	}
+	f, err := os.Open(path)
+	if err != nil {
+		return false
+	}
+	defer f.Close()
+	sum, err := attest.DigestOf(f)
+	return err == nil && sum == d.Sum()
+}

@@ -1,0 +1,243 @@
+// Package recovery lets one coordinator go on without the others, from its own directory or from a backup. It
+// works on the files of a node that does not run, and appends one entry that the admin has signed. It changes
+// nothing unless the farm state takes that entry, and it never removes history that the node has.
+package recovery
+
+import (
+	"context"
+	"crypto/ecdh"
+	"crypto/hpke"
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+	"slices"
+	"time"
+
+	"gavel/api"
+	"gavel/api/seal"
+	"gavel/coordinator"
+	"gavel/coordinator/consensus"
+	"gavel/coordinator/members"
+	"gavel/coordinator/publish"
+	"gavel/internal/base/format"
+	"gavel/raftfsm"
+	"gavel/raftfsm/beacon"
+	"gavel/raftfsm/build"
+	"gavel/raftfsm/wire"
+	"gavel/verify/keys"
+)
+
+// Survivor is a stopped coordinator, with the farm state at the end of its log.
+type Survivor struct {
+	config      *coordinator.Config
+	genesis     *raftfsm.Genesis
+	self        build.Coordinator
+	log         *consensus.Stopped
+	fsm         *raftfsm.FSM
+	index, term uint64 // of the log's end
+}
+
+// Open reads a coordinator's directory, and locks it until Close.
+func Open(ctx context.Context, c *coordinator.Config) (*Survivor, error) {
+	if err := format.Check(format.Coordinator(c.Dir, c.StoreDir())...); err != nil {
+		return nil, err
+	}
+	if _, err := os.Stat(filepath.Join(c.Dir, "raft", "raft.db")); err != nil || coordinator.Removed(c.Dir) || c.StateIsWrong() {
+		return nil, fmt.Errorf("%s was removed, has lost its Raft log or has an incorrect farm state: use another coordinator, or restore a backup", c.Name)
+	}
+	return open(ctx, c, nil)
+}
+
+// open calls seed, if that is not nil, before it reads the log.
+func open(ctx context.Context, c *coordinator.Config, seed func(*Survivor) error) (_ *Survivor, err error) {
+	s := &Survivor{config: c}
+	if s.genesis, err = coordinator.LoadGenesis(c.Genesis); err != nil {
+		return nil, err
+	}
+	if s.fsm, err = raftfsm.New(s.genesis); err != nil {
+		return nil, err
+	}
+	key, err := keys.Load(ctx, c.Key)
+	if err != nil {
+		return nil, fmt.Errorf("loading the signing key: %w", err)
+	}
+	sealKey, err := seal.ReadKey(c.SealKey)
+	if err != nil {
+		return nil, fmt.Errorf("loading the sealing key: %w", err)
+	}
+	public := sealKey.Public()
+	s.self = build.Coordinator{ID: key.ID, Name: c.Name, Operator: c.Name, Key: key.Public, SealKey: public[:]}
+	if s.log, err = consensus.OpenStopped(filepath.Join(c.Dir, "raft")); err != nil {
+		return nil, err
+	}
+	if seed != nil {
+		err = seed(s)
+	}
+	if err == nil {
+		err = s.replay()
+	}
+	if err != nil {
+		return nil, errors.Join(err, s.Close())
+	}
+	return s, nil
+}
+
+func (s *Survivor) replay() (err error) {
+	defer func() {
+		if p := recover(); p != nil {
+			other, ok := p.(raftfsm.OtherDraft)
+			if err = other; !ok {
+				panic(p)
+			}
+		}
+	}()
+	var restored uint64
+	s.index, s.term, err = s.log.Replay(func(r io.Reader) error {
+		err := s.fsm.Restore(r)
+		restored, _ = s.fsm.Applied()
+		return err
+	}, func(index uint64, data []byte) { s.fsm.Apply(index, data) })
+	if err != nil {
+		return err
+	}
+	last, _ := s.fsm.Applied()
+	s.fsm.Read(func(st *raftfsm.State) {
+		if m, ok := st.Member(s.self.ID); ok {
+			s.self.Operator = m.Operator
+		}
+		if !st.Rules().Has(build.RuleRecovery) {
+			err = fmt.Errorf("the farm is under rules %d, but a recovery needs rules %d", st.Rules(), build.RuleRecovery.Since())
+		} else if err = publish.StandsAlone(s.config.Dir, restored, last, st.Evidence()); err != nil {
+			err = fmt.Errorf("%s cannot run the farm alone: %w. Use another coordinator, or restore a backup", s.config.Name, err)
+		}
+	})
+	return err
+}
+
+// Close unlocks the directory.
+func (s *Survivor) Close() error { return s.log.Close() }
+
+// Cluster is the farm's id.
+func (s *Survivor) Cluster() build.ID { return s.genesis.Digest() }
+
+func (s *Survivor) peer() consensus.Peer {
+	return consensus.Peer{Name: s.self.Name, RaftAddr: s.config.Addresses().Raft, ID: members.RaftID(s.genesis.Coordinators, s.self.ID)}
+}
+
+// Others returns the other coordinators of every standing, with the addresses that this one knows.
+func (s *Survivor) Others() (others []raftfsm.Member) {
+	s.fsm.Read(func(st *raftfsm.State) { others = st.Members() })
+	others = slices.DeleteFunc(others, func(m raftfsm.Member) bool { return m.ID == s.self.ID })
+	for i, m := range others {
+		for _, p := range s.config.Peers {
+			if p.Name == m.Name && p.Name != s.self.Name && build.MemberIndex(s.genesis.Coordinators, m.ID) >= 0 {
+				others[i].Addresses.API = p.Address
+			}
+		}
+	}
+	return others
+}
+
+// Report says what a recovery keeps and what it ends.
+type Report struct {
+	ID          string    `json:"recovery,omitempty"` // in hex, as Cluster
+	Cluster     string    `json:"cluster"`
+	Coordinator string    `json:"coordinator"`
+	Former      []string  `json:"former"` // coordinators that count no more
+	Entry       uint64    `json:"entry"`  // the last that is kept
+	Builds      uint64    `json:"builds"` // submitted by then
+	Kept        time.Time `json:"kept_until"`
+	Stranded    []string  `json:"stranded"`  // builds that end at nobody's cost, in hex
+	Treasurer   bool      `json:"treasurer"` // transfers and payouts wait for gavel treasurer reconcile
+}
+
+// Plan is a signed recovery that the farm state takes. Nothing is written yet.
+type Plan struct {
+	Report
+	Recovery build.ID
+
+	survivor *Survivor
+	entry    []byte
+	rosters  build.Rosters
+}
+
+// Plan makes a group key and a roster with this coordinator alone, and has the admin sign it. Call it once.
+func (s *Survivor) Plan(admin api.Signer, reason string) (*Plan, error) {
+	var m build.Recover
+	var ceremony beacon.Ceremony
+	var live []*build.Build
+	s.fsm.Read(func(st *raftfsm.State) {
+		m.Roster, ceremony = st.NextRecovery()
+		live = st.Live()
+	})
+	r, v := &m.Roster, m.Roster.Recovery
+	if key := build.AccountID(v.AdminKey); key != build.AccountID(admin.PublicPKIX()) {
+		return nil, fmt.Errorf("a recovery needs the admin's key %s, but a different key was used: give the admin's key with --key", keys.Fingerprint(key))
+	}
+	r.Members, r.Addresses = []build.Coordinator{s.self}, []build.Addresses{s.config.Addresses()}
+	v.WallMillis, v.Reason = time.Now().UnixMilli(), reason
+	var err error
+	if m.Deal, r.GroupKey, err = dealAlone(ceremony, s.self.SealKey); err != nil {
+		return nil, fmt.Errorf("generating the group key: %w", err)
+	}
+	id := r.ID(s.Cluster())
+	signature, err := admin.Sign(id[:])
+	if err != nil {
+		return nil, fmt.Errorf("signing the recovery: %w", err)
+	}
+	r.Endorsements = []build.Vouch{{Coordinator: build.AccountID(v.AdminKey), Signature: signature}}
+	p := &Plan{Recovery: id, survivor: s, Report: Report{
+		ID: fmt.Sprintf("%x", id), Cluster: fmt.Sprintf("%x", s.Cluster()), Coordinator: s.self.Name, Former: []string{}, Stranded: []string{},
+		Entry: v.Entry, Builds: v.Builds, Kept: time.UnixMilli(v.KeptMillis).UTC().Truncate(time.Second),
+	}}
+	for _, other := range s.Others() {
+		p.Former = append(p.Former, other.Name)
+	}
+	p.entry = wire.Encode(&build.Batch{Commands: []build.Command{{Version: build.Version, Type: build.TypeRecover, Payload: wire.Encode(&m)}}})
+	if out := s.fsm.Apply(s.index+2, p.entry)[0]; out.Code != build.Done {
+		return nil, errors.New(out.Detail)
+	}
+	s.fsm.Read(func(st *raftfsm.State) {
+		p.rosters, p.Treasurer = st.Rosters(), st.Treasurer() != build.ID{}
+		for _, b := range live {
+			if b.Stranded() {
+				p.Stranded = append(p.Stranded, fmt.Sprintf("%x", b.ID))
+			}
+		}
+	})
+	return p, nil
+}
+
+// dealAlone makes the key of a group of one. The node opens its share from the deal when it starts.
+func dealAlone(c beacon.Ceremony, sealKey []byte) (raw []byte, key beacon.GroupKey, _ error) {
+	receiver, err := hpke.DHKEM(ecdh.X25519()).NewPublicKey(sealKey)
+	if err != nil {
+		return nil, key, err
+	}
+	dealing, err := beacon.NewDealing(rand.Reader, c, 1)
+	if err != nil {
+		return nil, key, err
+	}
+	deal, err := dealing.Deal([]hpke.PublicKey{receiver})
+	if err != nil {
+		return nil, key, err
+	}
+	group, err := beacon.Assemble(c, []*beacon.Deal{deal})
+	if err != nil {
+		return nil, key, err
+	}
+	return wire.Encode(deal), group.Key, nil
+}
+
+// Write carries the plan out. The rosters come first: after a crash between the two steps the node knows no
+// peer and gets no leader, until it is recovered again.
+func (p *Plan) Write() error {
+	s := p.survivor
+	if err := members.WriteChain(s.config.Dir, p.rosters); err != nil {
+		return err
+	}
+	return s.log.GoOnAlone(s.peer(), s.index, s.term, p.entry)
+}

@@ -1,0 +1,255 @@
+// Package actioncache is the farm's action cache, as REAPI has it: which result an action had. A result of the farm
+// comes only from the account whose build delivered exactly that. Its team gets it, and others only if it was verified
+// and they can read all inputs themselves. Every such hit must meet the caller's order, by what is known of its build now.
+// A result that a client uploads is marked as unverified, answers no Execute, and is withdrawn when a verified build
+// contradicts it. The cache needs neither a leader nor a worker. Coordinators that mirror a store share it.
+package actioncache
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+
+	repb "github.com/bazelbuild/remote-apis/build/bazel/remote/execution/v2"
+	"golang.org/x/sync/semaphore"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
+	gavelv1 "gavel/api/gavel/v1"
+	"gavel/cas"
+	"gavel/cas/names"
+	"gavel/coordinator/mirror"
+	"gavel/internal/assurance"
+	"gavel/internal/protocol/assured"
+	"gavel/internal/reapi/frontend"
+	"gavel/internal/reapi/platform"
+	"gavel/raftfsm"
+	"gavel/raftfsm/build"
+)
+
+// Blobs is the farm's store with its rules.
+type Blobs interface {
+	// Encoded reads an action and its command with the rights of an account.
+	Encoded(ctx context.Context, account build.ID, d cas.Digest) (raw, command []byte, err error)
+	// View is the store as an account sees it.
+	View(account build.ID) cas.Store
+	// Manifest reads a manifest with the rights of an account.
+	Manifest(ctx context.Context, account build.ID, d cas.Digest) (*build.Manifest, error)
+	// Holds returns nil if an account can read an action and all its inputs.
+	Holds(ctx context.Context, account build.ID, d cas.Digest) error
+	// Share lets an account read blobs, if the store has all of them.
+	Share(ctx context.Context, account build.ID, ds []cas.Digest) error
+}
+
+// Config is what New needs.
+type Config struct {
+	Entries *Entries      // from OpenEntries
+	Dir     string        // without Entries, the directory of an engine for this cache alone
+	Copies  *mirror.Shelf // from Mirrored; nil if Dir is not mirrored
+	Caller  func(context.Context) ([32]byte, error)
+	// AccountOf returns the account of a caller, who may be one of its users (see scope.Users). A user's results
+	// are kept apart like an account's. With nil, every caller is an account.
+	AccountOf func(caller build.ID) build.ID
+	Known     func(account build.ID) bool // whether the farm has this account
+	Blobs     Blobs
+	Names     *names.Table // of blobs by BLAKE3
+	Build     func(ctx context.Context, id build.ID) (*build.Build, error)
+	// Order returns how well a caller wants results checked. If it is nil, the call's headers say so.
+	Order func(context.Context) assurance.Order
+	// Release returns nil if an account may now be given a result of a build under an order. row is the
+	// result's number in a shift, or -1. If Release is nil, the record that Build returns decides alone.
+	Release func(ctx context.Context, account, id build.ID, row int, o assurance.Order) error
+	// Platforms returns what platforms mean for an account now. With nil they mean what they do in the releases.
+	Platforms func(account build.ID) platform.Farm
+	// Teammate is raftfsm.State.Teammate. With nil no account has a team.
+	Teammate func(account build.ID, rule string) raftfsm.Teammate
+	// Client reports whether a call comes straight from a client of REAPI. With nil only the call's headers say so.
+	Client func(context.Context) bool
+	// MayUpload returns nil if a caller may store blobs, and so results. With nil every account may.
+	MayUpload func(ctx context.Context, caller build.ID) error
+	// Note records that an account has used an upload, or must hear that it was withdrawn. With nil no upload is taken.
+	Note func(account build.ID, u *gavelv1.UploadedResult) error
+	Log  *slog.Logger
+}
+
+// Server implements the service ActionCache.
+type Server struct {
+	repb.UnimplementedActionCacheServer
+	uploads
+	config Config
+	calls  *semaphore.Weighted
+	shifts shifts
+}
+
+// New makes a server.
+func New(c Config) *Server {
+	if c.Order == nil {
+		c.Order = assured.OrderOf
+	}
+	if c.Release == nil {
+		c.Release = func(ctx context.Context, _, id build.ID, row int, o assurance.Order) error {
+			b, err := c.Build(ctx, id)
+			if err != nil {
+				return err
+			}
+			return b.RowAssurance(row).Meets(o)
+		}
+	}
+	if c.Teammate == nil {
+		c.Teammate = func(build.ID, string) raftfsm.Teammate { return raftfsm.Teammate{} }
+	}
+	s := &Server{config: c, calls: semaphore.NewWeighted(maxCalls)}
+	s.entries = entriesOf(&s.config)
+	return s
+}
+
+// maxCalls is how many calls run at once; others wait. Each may read trees of the store.
+const maxCalls = 64
+
+// Query says who asks about which action.
+type Query struct {
+	Caller   build.ID   // an account, or one of its users
+	Action   cas.Digest // by SHA-256; zero if only Blake3 is known
+	Blake3   cas.Digest // the client's own name of the action, if that is by BLAKE3
+	Instance string
+
+	origin      assured.Origin
+	anyInstance bool // the result is offered by a proxy of an earlier release, which passes no instance name on
+	claimed     bool // nobody has checked that Blake3 and Action are the same
+}
+
+// maxInstanceBytes bounds an instance name.
+const maxInstanceBytes = 1024
+
+// about returns who makes a call, and the action that the call is about.
+func (s *Server) about(ctx context.Context, in interface {
+	GetInstanceName() string
+	GetActionDigest() *repb.Digest
+	GetDigestFunction() repb.DigestFunction_Value
+}) (q Query, err error) {
+	if q.Caller, err = s.config.Caller(ctx); err != nil {
+		return q, err
+	}
+	if !s.config.Known(s.config.accountOf(q.Caller)) {
+		return q, status.Error(codes.PermissionDenied, "your key has no account in this farm; ask its admin for one")
+	}
+	if q.Instance = in.GetInstanceName(); len(q.Instance) > maxInstanceBytes {
+		return q, status.Errorf(codes.InvalidArgument, "the instance name has %d bytes, at most %d are allowed", len(q.Instance), maxInstanceBytes)
+	}
+	d, blake3, err := frontend.ActionOf(in.GetActionDigest(), in.GetDigestFunction())
+	if err != nil {
+		return q, err
+	}
+	var claim string
+	if q.origin, claim = s.config.origin(ctx); blake3 {
+		q.Blake3 = d
+	} else if q.Action = d; claim != "" {
+		q.claimed = true
+		if q.Blake3, err = cas.ParseDigest(claim); err != nil {
+			return q, status.Errorf(codes.InvalidArgument, "the action's BLAKE3 digest: %v", err)
+		}
+	}
+	return q, nil
+}
+
+// origin is assured.OriginOf. A caller without the account's key is always a client: the cache checks only that a build
+// is the account's, so such a caller could otherwise name another's build and then read its outputs.
+func (c *Config) origin(ctx context.Context) (_ assured.Origin, blake3 string) {
+	if c.Client != nil && c.Client(ctx) {
+		return assured.Client, ""
+	}
+	return assured.OriginOf(ctx)
+}
+
+// TakesUploads reports whether the caller may give and get uploads. A proxy of an earlier release may not, because its
+// Execute looks results up as its clients do.
+func (s *Server) TakesUploads(ctx context.Context) bool {
+	origin, _ := s.config.origin(ctx)
+	return origin == assured.Client && s.config.Note != nil
+}
+
+func (c *Config) accountOf(caller build.ID) build.ID {
+	if c.AccountOf == nil {
+		return caller
+	}
+	return c.AccountOf(caller)
+}
+
+// enter waits until there is room for a call. Call leave at its end.
+func (s *Server) enter(ctx context.Context) (leave func(), err error) {
+	if err := s.calls.Acquire(ctx, 1); err != nil {
+		return nil, status.FromContextError(err).Err()
+	}
+	return func() { s.calls.Release(1) }, nil
+}
+
+// GetActionResult implements ActionCache. A result of the farm comes before every upload.
+func (s *Server) GetActionResult(ctx context.Context, in *repb.GetActionResultRequest) (*repb.ActionResult, error) {
+	q, err := s.about(ctx, in)
+	if err != nil {
+		return nil, err
+	}
+	leave, err := s.enter(ctx)
+	if err != nil {
+		return nil, err
+	}
+	defer leave()
+	who, n := s.config.readerOf(q.Caller), q.names()[0]
+	r, err := s.find(ctx, who, q, n, s.config.Order(ctx))
+	if n.blake3 {
+		r, err = s.renamed(ctx, who, q, r, err)
+	}
+	if status.Code(err) == codes.NotFound && q.origin == assured.Client && s.config.Note != nil {
+		r, err = s.uploaded(ctx, who, q, n)
+	}
+	if err != nil {
+		return nil, err
+	}
+	inline(ctx, s.config.view(q.Caller, n), in, r)
+	return r, nil
+}
+
+// renamed ends a look-up by BLAKE3 that has found r or err under that name. Strangers and earlier releases have results
+// only under the name by SHA-256, which follows from the inputs.
+func (s *Server) renamed(ctx context.Context, who reader, q Query, r *repb.ActionResult, err error) (*repb.ActionResult, error) {
+	view := s.config.Names.View(s.config.Blobs.View(q.Caller))
+	if status.Code(err) == codes.NotFound {
+		if q.Action, err = view.Action(ctx, q.Blake3); errors.Is(err, cas.ErrNotFound) {
+			return nil, status.Errorf(codes.NotFound, "there is no result of action %s: %v", q.Blake3, err)
+		} else if err != nil {
+			return nil, frontend.Untranslated(ctx, s.config.Log, err)
+		}
+		r, err = s.find(ctx, who, q, name{Digest: q.Action}, s.config.Order(ctx))
+	}
+	if err != nil {
+		return nil, err
+	}
+	if r, err = view.Result(ctx, r); err != nil {
+		return nil, frontend.Untranslated(ctx, s.config.Log, err)
+	}
+	return r, nil
+}
+
+// view returns the store as a caller sees it, with the names that an action has.
+func (c *Config) view(caller build.ID, n name) cas.Store {
+	if n.blake3 {
+		return c.Names.View(c.Blobs.View(caller))
+	}
+	return c.Blobs.View(caller)
+}
+
+// UpdateActionResult implements ActionCache. It takes a client's result as an upload, whatever that says about itself.
+// From a proxy's pipeline it takes only a result that names the build which delivered it.
+func (s *Server) UpdateActionResult(ctx context.Context, in *repb.UpdateActionResultRequest) (*repb.ActionResult, error) {
+	q, err := s.about(ctx, in)
+	switch {
+	case err != nil:
+		return nil, err
+	case q.origin == assured.Client && s.config.Note != nil:
+		return s.take(ctx, q, in.ActionResult)
+	case q.origin == assured.Client || q.Action == cas.Digest{}:
+		return nil, status.Error(codes.PermissionDenied, "the action cache takes only results that this farm delivered, and the farm stores those automatically")
+	}
+	q.anyInstance = q.origin == assured.Unnamed && q.Instance == ""
+	return in.ActionResult, s.Keep(ctx, q, nil, in.ActionResult)
+}

@@ -1,0 +1,111 @@
+package actioncache
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"time"
+
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
+	"gavel/cas"
+	"gavel/coordinator/internal/shelf"
+	"gavel/coordinator/mirror"
+	"gavel/internal/store/kv"
+	"gavel/internal/store/oldstore/oldrows"
+	"gavel/internal/store/rows"
+	"gavel/raftfsm/build"
+	"gavel/raftfsm/wire"
+)
+
+var actions = shelf.Kind{
+	Name: "actions", Keys: rows.ActionKeys,
+	MaxBytes:  2 * maxResultBytes, // the list of blobs is shorter than the result
+	TwinBytes: len(build.ID{}),    // a result stays for its owner, its team and strangers while one of them uses it
+	// Only lists of uploads have versions above 1: a coordinator that misses a newer result of the farm still has one
+	// that the farm delivered.
+	Version: func(key string, content []byte) uint64 {
+		switch {
+		case isList(key):
+			return parseList(content).Version
+		case parseEntry(content) == nil:
+			return 0
+		}
+		return 1
+	},
+	// The loss of an entry costs one more build. After the loss of a withdrawal a false upload would answer again.
+	Volatile: func(content []byte) bool { return parseEntry(content).judgement().GetDiffers() == "" },
+}
+
+// Entries are the rows of a cache.
+type Entries = shelf.Shelf
+
+// OpenEntries returns the entries in a store's engine, and mirrors them unless m is nil.
+func OpenEntries(db *kv.DB, m *mirror.Mirror, retain time.Duration) *Entries {
+	return shelf.Open(actions, rows.New(db, kv.Actions), m, retain)
+}
+
+// Mirrored mirrors the cache in a directory of its own, and returns the shelf for Config.Copies.
+func Mirrored(m *mirror.Mirror, dir string, retain time.Duration) *mirror.Shelf {
+	return shelf.Open(actions, oldrows.Actions.Alone(dir), m, retain).Copies
+}
+
+// entries names, reads and mirrors the rows of the cache.
+type entries struct {
+	config *Config
+	shelf  *shelf.Shelf
+}
+
+func entriesOf(c *Config) entries {
+	if c.Entries != nil {
+		return entries{c, c.Entries}
+	}
+	return entries{c, &shelf.Shelf{Kind: actions, Table: oldrows.Actions.Alone(c.Dir), Copies: c.Copies}}
+}
+
+// parseEntry returns nil if there is no entry, or if it is damaged.
+func parseEntry(raw []byte) *entry {
+	if e := new(entry); raw != nil && wire.Decode(raw, e) == nil {
+		return e
+	}
+	return nil
+}
+
+// read returns the content of a row whose loss costs one more build, or nil. It records a use at the given time.
+func (s entries) read(key string, used time.Time) []byte {
+	raw, err := s.shelf.Read(key, used)
+	if err != nil {
+		s.config.Log.Warn("an entry of the action cache cannot be read", "key", key, "error", err)
+	}
+	return raw
+}
+
+// use records that an entry is used.
+func (s entries) use(key string) { s.read(key, time.Now()) }
+
+// unwritten returns what a client is told after a write has failed.
+func (s entries) unwritten(err error) error {
+	s.config.Log.Error("writing to the action cache", "error", err)
+	return cmp.Or(s.shelf.Copies.Failed(err), status.Error(codes.Internal, "the action cache cannot be written; ask the farm's operator"))
+}
+
+// Sweep removes the entries that were not used since a time.
+func (s *Server) Sweep(ctx context.Context, before time.Time) error {
+	return s.shelf.Table.Sweep(ctx, before, nil)
+}
+
+// SweepLost removes the results that lack an output and were not used since a time, and the lists in which every upload
+// does. Judgements stay. has must not count as a use of a blob.
+func (s entries) SweepLost(ctx context.Context, before time.Time, has func(cas.Digest) bool) error {
+	whole := func(blobs []blob) bool {
+		return !slices.ContainsFunc(digestsOf(blobs), func(d cas.Digest) bool { return d.Size > 0 && !has(d) })
+	}
+	return s.shelf.Table.Sweep(ctx, before, func(r rows.Row) bool {
+		if key, _ := actions.Keys.Text(r.Key); isList(key) {
+			return !slices.ContainsFunc(parseList(r.Content).Uploads, func(u upload) bool { return whole(u.Blobs) })
+		}
+		e := parseEntry(r.Content)
+		return e == nil || !whole(e.Blobs)
+	})
+}

@@ -1,0 +1,149 @@
+package actioncache
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"time"
+
+	repb "github.com/bazelbuild/remote-apis/build/bazel/remote/execution/v2"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+	"google.golang.org/protobuf/proto"
+
+	"gavel/api/action"
+	"gavel/cas"
+	"gavel/internal/assurance"
+	"gavel/internal/protocol/assured"
+	"gavel/internal/reapi/pipeline"
+)
+
+// Find returns a result of the farm that answers a caller's Execute under an order.
+func (s *Server) Find(ctx context.Context, q Query, o assurance.Order) (*repb.ActionResult, error) {
+	q.origin = assured.Execute
+	return s.find(ctx, s.config.readerOf(q.Caller), q, name{Digest: q.Action}, o)
+}
+
+func notFound(n name) error {
+	return status.Errorf(codes.NotFound, "there is no result of action %s that this account may use", n.Digest)
+}
+
+// find returns a result of the farm. If there is none, this machine has the newest lists of uploads afterwards.
+func (s *Server) find(ctx context.Context, who reader, q Query, n name, o assurance.Order) (*repb.ActionResult, error) {
+	keys := s.places(who, n, q.Instance)
+	r, err := s.findIn(ctx, who, q, o, keys)
+	if status.Code(err) != codes.NotFound || s.shelf.Copies == nil {
+		return r, err
+	}
+	if err := s.shelf.Fetch(ctx, slices.Concat(keys, s.lists(n, q.Instance, who.reads()...))...); err != nil {
+		return nil, err
+	}
+	return s.findIn(ctx, who, q, o, keys)
+}
+
+// places returns the rows in which a reader looks for a result of the farm. Those with streams come first.
+func (s entries) places(who reader, n name, instance string) []string {
+	named, all := s.slots(who, n, instance, false), slots{}
+	if !n.blake3 {
+		all = s.slots(who, n, instance, true)
+	}
+	keys := []string{named.own, named.teamVerified, named.team, all.own, all.teamVerified, all.team, named.public, all.public}
+	return slices.DeleteFunc(keys, func(key string) bool { return key == "" })
+}
+
+// findIn is find in this machine's rows.
+func (s *Server) findIn(ctx context.Context, who reader, q Query, o assurance.Order, keys []string) (*repb.ActionResult, error) {
+	for _, key := range keys {
+		e := parseEntry(s.read(key, time.Time{}))
+		if e == nil {
+			continue
+		}
+		r, k, err := s.config.give(ctx, who, q, o, e)
+		if err == nil {
+			s.use(key)
+			s.judge(ctx, who, q, q.origin == assured.Execute, func() (*outcome, error) { return &outcome{r, k.author, k.Test}, nil })
+			return r, nil
+		} else if cas.StoreFailed(err) {
+			return nil, err
+		}
+	}
+	return nil, notFound(q.names()[0])
+}
+
+// give returns a result to a reader who may have it, if its blobs are still there.
+func (c *Config) give(ctx context.Context, to reader, q Query, o assurance.Order, e *entry) (*repb.ActionResult, *kept, error) {
+	k, err := e.kept()
+	r := &repb.ActionResult{}
+	if err == nil {
+		err = proto.Unmarshal(k.Result, r)
+	}
+	if err != nil {
+		return nil, nil, err
+	}
+	blobs := slices.Concat(e.Blobs, k.Streams)
+	if k.Owner != to.id && !c.inTeam(to, k.author) {
+		if !e.Verified || to.Outsider || q.Action == (cas.Digest{}) {
+			return nil, nil, errors.New("the result is not shared with other accounts")
+		}
+		if err := c.Blobs.Holds(ctx, to.id, q.Action); err != nil {
+			return nil, nil, err
+		}
+		r.StdoutRaw, r.StderrRaw, r.StdoutDigest, r.StderrDigest, blobs = nil, nil, nil, nil, e.Blobs
+	}
+	if err := c.sameRoute(ctx, to, k.placed); err != nil {
+		return nil, nil, err
+	}
+	id, row, err := pipeline.BuildOf(r.ExecutionMetadata.GetWorker())
+	if err == nil {
+		err = c.Release(ctx, to.account, id, row, o.For(k.Test, k.Pool, k.Kind))
+	}
+	if err != nil {
+		return nil, nil, err
+	}
+	if len(r.ExecutionMetadata.AuxiliaryMetadata) == 0 { // it was kept by a release, or under rules without an annex
+		pipeline.Describe(r.ExecutionMetadata, false, nil)
+	}
+	if !e.Verified { // the build decides, because entries of releases have no mark
+		b, err := c.Build(ctx, id)
+		if err != nil {
+			return nil, nil, err
+		}
+		if b.RowAssurance(row).Verdict == assurance.NotReproducible {
+			pipeline.MarkNotReproducible(r.ExecutionMetadata)
+		}
+	}
+	return r, k, c.Blobs.Share(ctx, to.id, digestsOf(blobs))
+}
+
+func routeOf(at action.Place) route { return route{at.Root, at.Pool, at.Kind, at.Silo} }
+
+// placedNow returns what a platform means now, or nothing if the farm cannot say. A client that only uses the cache may
+// name any.
+func (c *Config) placedNow(ctx context.Context, to reader, asked *repb.Platform) placed {
+	raw, err := proto.Marshal(asked)
+	if err != nil || len(raw) == 0 || c.Platforms == nil {
+		return placed{}
+	}
+	at, err := c.Platforms(to.account).Place(ctx, asked)
+	if err != nil {
+		return placed{}
+	}
+	return placed{raw, routeOf(at)}
+}
+
+// sameRoute returns nil if a result's platform still means what it meant. An image's tag may have moved, or the admin
+// may have changed the table of properties.
+func (c *Config) sameRoute(ctx context.Context, to reader, k placed) error {
+	if k.route == (route{}) || c.Platforms == nil {
+		return nil
+	}
+	asked := &repb.Platform{}
+	if err := proto.Unmarshal(k.Platform, asked); err != nil {
+		return err
+	}
+	at, err := c.Platforms(to.account).Place(ctx, asked)
+	if err == nil && routeOf(at) != k.route {
+		err = errors.New("the farm's platform settings for this action have changed")
+	}
+	return err
+}

@@ -1,0 +1,280 @@
+package actioncache
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"path"
+	"slices"
+	"strings"
+	"time"
+
+	repb "github.com/bazelbuild/remote-apis/build/bazel/remote/execution/v2"
+	"google.golang.org/protobuf/proto"
+
+	gavelv1 "gavel/api/gavel/v1"
+	"gavel/cas"
+	"gavel/internal/assurance"
+	"gavel/internal/protocol/assured"
+	"gavel/internal/reapi/pipeline"
+	"gavel/raftfsm/build"
+	"gavel/raftfsm/wire"
+)
+
+// outcome is what a build of the farm has made of an action.
+type outcome struct {
+	result *repb.ActionResult // names the build
+	by     author
+	test   bool
+}
+
+// judge compares the uploads of an action with a result of the farm, if that is verified. It calls built only if an
+// upload waits for that; built may return nil. everywhere also looks at what other coordinators took. After a failure
+// the uploads stay unverified, and the next build or hit compares them.
+func (s uploads) judge(ctx context.Context, who reader, q Query, everywhere bool, built func() (*outcome, error)) {
+	for _, n := range q.names() {
+		open, err := s.unjudged(ctx, who, n, q.Instance, everywhere)
+		if len(open) > 0 && (!n.blake3 || s.unclaimed(ctx, q).Blake3 == n.Digest) {
+			var o *outcome
+			if o, err = built(); o != nil {
+				err = s.judgeBy(ctx, who, q, n, o, open)
+			}
+		}
+		if err != nil && ctx.Err() == nil {
+			s.config.Log.Warn("the uploads of an action are not compared with its build", "action", n.Digest, "why", err)
+		}
+	}
+}
+
+// waiting is an upload that a build may judge.
+type waiting struct {
+	upload
+	// withdrawal is nil if no build has judged it yet. A withdrawn upload stays listed until all have heard of that.
+	withdrawal *gavelv1.UploadedResult
+}
+
+// unjudged returns the uploads that wait for a reader's build.
+func (s uploads) unjudged(ctx context.Context, who reader, n name, instance string, everywhere bool) ([]waiting, error) {
+	if s.config.Note == nil {
+		return nil, nil
+	}
+	lists := s.lists(n, instance, who.writes()...)
+	if everywhere {
+		if err := s.shelf.Fetch(ctx, lists...); err != nil {
+			return nil, err
+		}
+	}
+	var open []waiting
+	for _, u := range s.listed(lists) {
+		key := keyOf(n.Digest, new(u.idIn(n, instance, u.Circle)))
+		j, err := s.judgement(key)
+		if j == nil && err == nil {
+			if err = s.shelf.Fetch(ctx, key); err == nil {
+				j, err = s.judgement(key)
+			}
+		}
+		if err != nil {
+			return nil, err
+		}
+		if j.GetDiffers() != "" || j == nil && s.config.sameRoute(ctx, who, u.placed) == nil {
+			open = append(open, waiting{u, j})
+		}
+	}
+	return open, nil
+}
+
+// judgeBy confirms or withdraws uploads.
+func (s uploads) judgeBy(ctx context.Context, who reader, q Query, n name, o *outcome, open []waiting) error {
+	id, row, err := pipeline.BuildOf(o.result.ExecutionMetadata.GetWorker())
+	if err != nil || s.config.Release(ctx, who.account, id, row, assurance.Order{Confirmations: 1}) != nil {
+		return err // only a verified result says anything about another
+	}
+	outputs, test := &repb.ActionResult{ExitCode: o.result.ExitCode}, o.test || hasReport(o.result)
+	if !test {
+		outputs = proto.CloneOf(o.result)
+		outputs.StdoutDigest, outputs.StderrDigest = nil, nil
+	}
+	farm, err := s.listingOf(ctx, who.id, false, outputs)
+	if err != nil {
+		return err
+	}
+	for _, u := range open {
+		j := u.shown(n, q.Instance)
+		if u.withdrawal != nil {
+			copyVerdict(j, u.withdrawal)
+		} else {
+			var decided bool
+			if j.Differs, decided = s.difference(ctx, n, &u.upload, farm, test); !decided {
+				continue
+			}
+			if j.Build, j.Row = id[:], int32(row); j.Differs != "" {
+				if !test {
+					j.Wrong = s.wrongFiles(ctx, n, &u.upload, farm)
+				}
+				if j.Command = u.Command; j.Command == nil {
+					j.Command = s.describe(ctx, who.id, n).command
+				}
+			}
+		}
+		if err := s.record(ctx, n, j); err != nil {
+			return err
+		}
+		if j.Differs != "" {
+			if err := s.announce(who, q, &u.upload, o, j); err != nil {
+				return err
+			}
+			if err := s.unlist(ctx, n, q.Instance, &u.upload); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+// copyVerdict gives an upload what a build has said about its content.
+func copyVerdict(to, from *gavelv1.UploadedResult) {
+	to.Command, to.Build, to.Row, to.Differs, to.Wrong = from.Command, from.Build, from.Row, from.Differs, from.Wrong
+}
+
+// record stores a judgement. A withdrawal is on the disks of a majority when it returns.
+func (s uploads) record(ctx context.Context, n name, j *gavelv1.UploadedResult) error {
+	raw, err := proto.Marshal(j)
+	if err != nil {
+		return err
+	}
+	key := keyOf(n.Digest, (*build.ID)(j.Id))
+	if err := s.shelf.Write(wire.Encode(&entry{Result: wrapped(&judgement{raw})}), key); err != nil {
+		return err
+	}
+	return s.shelf.Spread(ctx, key)
+}
+
+// unlist takes an upload from its lists.
+func (s uploads) unlist(ctx context.Context, n name, instance string, u *upload) error {
+	lists := s.lists(n, instance, slices.Compact([]build.ID{u.Owner, u.Circle})...)
+	err := s.shelf.Fetch(ctx, lists...)
+	err = errors.Join(err, s.changeLists(lists, func(l *list) { l.Uploads = slices.DeleteFunc(l.Uploads, u.same) }))
+	return errors.Join(err, s.shelf.Spread(ctx, lists...))
+}
+
+// hasReport reports whether a result is a test's although its action was not built as one, as by a proxy of a release.
+func hasReport(r *repb.ActionResult) bool {
+	return slices.ContainsFunc(r.OutputFiles, func(f *repb.OutputFile) bool {
+		return path.Base(f.Path) == "test.xml" && strings.Contains(f.Path, "/testlogs/")
+	})
+}
+
+// difference says how an upload differs from the farm's result, or returns "" if they agree. Of a test only the exit
+// code counts. decided is false if neither can be said.
+func (s uploads) difference(ctx context.Context, n name, u *upload, farm *listing, test bool) (differs string, decided bool) {
+	r := &repb.ActionResult{}
+	switch err := proto.Unmarshal(u.Result, r); {
+	case err != nil:
+		return "", false
+	case r.ExitCode != farm.exitCode:
+		return fmt.Sprintf("it has exit code %d, and the build %d", r.ExitCode, farm.exitCode), true
+	case test, u.Content == farm.sum():
+		return "", true
+	}
+	theirs, err := s.listingOf(ctx, u.Owner, n.blake3, r)
+	if err != nil { // its blobs may be gone
+		return "its outputs differ", !farm.hasLinks()
+	}
+	differs = theirs.differsFrom(farm)
+	return differs, differs != ""
+}
+
+// gavel confirm follows so many files of an upload, and names each by so many bytes.
+const maxWrongFiles, maxWrongPathBytes = 1000, 200
+
+// wrongFiles returns the files of an upload that the farm's result has under no path. Empty files say nothing. It
+// returns none if one of the upload's blobs is gone.
+func (s uploads) wrongFiles(ctx context.Context, n name, u *upload, farm *listing) (wrong []*gavelv1.UploadedFile) {
+	r := &repb.ActionResult{}
+	if proto.Unmarshal(u.Result, r) != nil {
+		return nil
+	}
+	theirs, err := s.listingOf(ctx, u.Owner, n.blake3, r)
+	if err != nil {
+		return nil
+	}
+	seen := map[cas.Digest]bool{}
+	for _, x := range farm.leaves {
+		seen[x.file] = true
+	}
+	for _, p := range slices.Sorted(maps.Keys(theirs.leaves)) {
+		if d := theirs.leaves[p].file; d.Size > 0 && !seen[d] && !theirs.followed(p, farm) && len(wrong) < maxWrongFiles {
+			end := strings.ToValidUTF8(p[max(0, len(p)-maxWrongPathBytes):], "")
+			wrong, seen[d] = append(wrong, &gavelv1.UploadedFile{Path: end, Digest: d.String()}), true
+		}
+	}
+	return wrong
+}
+
+// announce tells the log, the uploader and those who asked for the build that an upload is withdrawn. Those who have
+// used it find the judgement by its id.
+func (s uploads) announce(who reader, q Query, u *upload, o *outcome, j *gavelv1.UploadedResult) error {
+	s.config.Log.Warn("an uploaded result is withdrawn, because a verified build contradicts it", "action", j.Action, "instance", j.Instance,
+		"uploader", j.UploaderName, "outputs", j.Outputs, "build", fmt.Sprintf("%x", j.Build), "why", j.Differs)
+	hear := []build.ID{u.Account}
+	if q.origin == assured.Execute || o.by.Account == who.account {
+		hear = append(hear, who.account)
+	}
+	if !who.Isolated && s.config.inTeam(who, o.by) {
+		hear = append(hear, o.by.Account)
+	}
+	var err error
+	for _, account := range hear {
+		err = errors.Join(err, s.config.Note(account, j))
+	}
+	return err
+}
+
+// judgement is the row in which a verified build has confirmed or withdrawn an upload. It never changes.
+type judgement struct {
+	shown []byte // gavelv1.UploadedResult
+}
+
+// Code is the canonical encoding.
+func (j *judgement) Code(c *wire.Coder) { c.Blob(&j.shown, maxResultBytes) }
+
+// judgement returns what a row says about an upload, or nil if there is none, and records its use. A damaged row says
+// nothing, so its upload is unverified until the next build.
+func (s uploads) judgement(key string) (*gavelv1.UploadedResult, error) {
+	raw, err := s.shelf.Read(key, time.Now())
+	return parseEntry(raw).judgement(), err
+}
+
+// judgement returns nil if there is no entry, or if it is no judgement.
+func (e *entry) judgement() *gavelv1.UploadedResult {
+	var j judgement
+	out := &gavelv1.UploadedResult{}
+	if e == nil || e.unwrap(&j) != nil || proto.Unmarshal(j.shown, out) != nil {
+		return nil
+	}
+	return out
+}
+
+// Judged fills in what verified builds have said about uploads since they were used.
+func (s uploads) Judged(ctx context.Context, all []*gavelv1.UploadedResult) error {
+	var keys []string
+	for _, u := range all {
+		d, err := cas.ParseDigest(u.Action)
+		if err != nil || len(u.Id) != len(build.ID{}) {
+			return fmt.Errorf("the record of upload %x is damaged", u.Id)
+		}
+		keys = append(keys, keyOf(d, (*build.ID)(u.Id)))
+	}
+	if err := s.shelf.Fetch(ctx, keys...); err != nil {
+		return err
+	}
+	for i, u := range all {
+		if j, err := s.judgement(keys[i]); err != nil {
+			return err
+		} else if j != nil && u.Differs == "" {
+			copyVerdict(u, j)
+		}
+	}
+	return nil
+}

@@ -1,0 +1,149 @@
+package actioncache
+
+import (
+	"context"
+	"errors"
+	"io"
+	"sync"
+
+	"gavel/api/action"
+	"gavel/cas"
+	"gavel/internal/protocol/annex"
+	"gavel/raftfsm/build"
+)
+
+// shift is what the cache must know of a shift, to check the results of its rows one by one.
+type shift struct {
+	actions []build.ID
+	results []*build.Manifest
+	runs    []annex.Run // nil if it has no annex
+}
+
+// shifts remembers the last shifts, because the results of a shift's rows come together.
+type shifts struct {
+	mu    sync.Mutex
+	known map[build.ID]*shift
+}
+
+// maxShifts bounds the shifts that are remembered.
+const maxShifts = 32
+
+func (s *shifts) get(id build.ID) *shift {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.known[id]
+}
+
+func (s *shifts) put(id build.ID, of *shift) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.known == nil || len(s.known) >= maxShifts {
+		s.known = make(map[build.ID]*shift)
+	}
+	s.known[id] = of
+}
+
+// result returns the manifest of an action that an account's build delivered. row is its number if
+// the build is a shift, or -1.
+func (s *Server) result(ctx context.Context, caller build.ID, b *build.Build, a *action.Action, row int) (*build.Manifest, error) {
+	i := int(b.Uploader)
+	if i >= len(b.Attempts) || !b.Attempts[i].Stored {
+		return nil, errors.New("the build that the result refers to delivered nothing")
+	}
+	if row < 0 && a.Digest.Sum() != b.Terms.ActionDigest {
+		return nil, errOtherAction
+	}
+	delivered := cas.OfSum(b.Attempts[i].Opening.Summary.Content, int64(b.Attempts[i].Opening.Summary.ManifestBytes))
+	if row < 0 {
+		return s.config.Blobs.Manifest(ctx, caller, delivered)
+	}
+	of := s.shifts.get(b.ID)
+	if of == nil {
+		var err error
+		if of, err = s.readShift(ctx, caller, b, delivered); err != nil {
+			return nil, err
+		}
+		s.shifts.put(b.ID, of)
+	}
+	if row >= len(of.actions) || of.actions[row] != a.Digest.Sum() {
+		return nil, errOtherAction
+	}
+	return of.results[row], nil
+}
+
+func (s *Server) readShift(ctx context.Context, caller build.ID, b *build.Build, delivered cas.Digest) (*shift, error) {
+	raw, command, err := s.config.Blobs.Encoded(ctx, caller, cas.OfSum(b.Terms.ActionDigest, int64(b.Terms.ActionBytes)))
+	if err != nil {
+		return nil, err
+	}
+	a, err := action.Decode(raw, command)
+	if err != nil {
+		return nil, err
+	}
+	read := s.reader(ctx, caller)
+	rows, err := a.ReadRows(read)
+	if err != nil {
+		return nil, err
+	}
+	m, err := s.config.Blobs.Manifest(ctx, caller, delivered)
+	if err != nil {
+		return nil, err
+	}
+	of := &shift{}
+	for _, r := range rows {
+		of.actions = append(of.actions, r.Digest.Sum())
+	}
+	if of.results, err = action.Split(m, len(rows), read); err == nil && a.Annexed {
+		of.runs, err = s.runs(ctx, caller, b, len(rows))
+	}
+	return of, err
+}
+
+// run returns what an action left beside the result that an account's build delivered, or nil if it has no annex.
+func (s *Server) run(ctx context.Context, caller build.ID, b *build.Build, a *action.Action, row int) (*annex.Run, error) {
+	if !a.Annexed {
+		return nil, nil
+	}
+	if of := s.shifts.get(b.ID); of != nil && row >= 0 && row < len(of.runs) {
+		return &of.runs[row], nil
+	}
+	row = max(0, row)
+	runs, err := s.runs(ctx, caller, b, row+1)
+	if err != nil {
+		return nil, err
+	}
+	return &runs[row], nil
+}
+
+// runs reads the annex of a build, which must have at least so many runs.
+func (s *Server) runs(ctx context.Context, caller build.ID, b *build.Build, least int) ([]annex.Run, error) {
+	named := b.DeliveredAnnex()
+	if named == nil {
+		return nil, errors.New("the build that the result refers to delivered no annex")
+	}
+	raw, err := s.reader(ctx, caller)(annex.Digest(named))
+	if err != nil {
+		return nil, err
+	}
+	x, err := annex.Decode(raw)
+	if err == nil && len(x.Runs) < least {
+		err = errOtherAction
+	}
+	if err != nil {
+		return nil, err
+	}
+	return x.Runs, nil
+}
+
+// reader returns a function that reads blobs with the rights of an account.
+func (s *Server) reader(ctx context.Context, caller build.ID) func(cas.Digest) ([]byte, error) {
+	view := s.config.Blobs.View(caller)
+	return func(d cas.Digest) ([]byte, error) {
+		r, err := view.Open(ctx, d)
+		if err != nil {
+			return nil, err
+		}
+		raw, err := io.ReadAll(r)
+		return raw, errors.Join(err, r.Close())
+	}
+}

@@ -1,0 +1,73 @@
+package answers
+
+import (
+	"context"
+	"slices"
+	"sync"
+	"time"
+
+	"gavel/internal/base/retry"
+	"gavel/raftfsm"
+)
+
+const (
+	// sampleEvery is how often the farm's time is looked at while it goes on.
+	sampleEvery = 500 * time.Millisecond
+	// maxSamples bounds a clock's memory. Beyond it, older samples are thinned out.
+	maxSamples = 8192
+)
+
+// clock knows what the farm's time was at earlier moments of this process. Farm time runs slower while a
+// farm is idle or down, so an hour of it may reach back for days.
+type clock struct {
+	mu      sync.Mutex
+	samples []sample // the oldest first
+}
+
+// sample says that the farm's time had reached farmMillis at a moment.
+type sample struct {
+	at         time.Time
+	farmMillis int64
+}
+
+func (c *clock) add(s sample) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if n := len(c.samples); n > 0 && c.samples[n-1].farmMillis == s.farmMillis {
+		return
+	}
+	if len(c.samples) == maxSamples {
+		for i := range maxSamples / 4 {
+			c.samples[i] = c.samples[2*i]
+		}
+		c.samples = slices.Delete(c.samples, maxSamples/4, maxSamples/2)
+	}
+	c.samples = append(c.samples, s)
+}
+
+// reached returns a farm time that had been reached at a moment, or 0 if the clock does not go back so far.
+func (c *clock) reached(at time.Time) int64 {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	i, _ := slices.BinarySearchFunc(c.samples, at, func(s sample, at time.Time) int { return s.at.Compare(at) })
+	if i == 0 {
+		return 0
+	}
+	return c.samples[i-1].farmMillis
+}
+
+// Run follows the farm's time until ctx ends.
+func (s *Server) Run(ctx context.Context) {
+	for {
+		changed := s.Farm.FSM.Changed()
+		s.Farm.FSM.Read(func(st *raftfsm.State) { s.clock.add(sample{time.Now(), st.Now()}) })
+		if !retry.Pause(ctx, sampleEvery) {
+			return
+		}
+		select {
+		case <-changed:
+		case <-ctx.Done():
+			return
+		}
+	}
+}

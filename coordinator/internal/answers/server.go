@@ -1,0 +1,302 @@
+package answers
+
+import (
+	"context"
+	"errors"
+	"maps"
+	"slices"
+	"time"
+
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
+	gavelv1 "gavel/api/gavel/v1"
+	"gavel/coordinator/members"
+	"gavel/coordinator/service"
+	"gavel/internal/assurance"
+	"gavel/internal/protocol/assured"
+	"gavel/raftfsm"
+	"gavel/raftfsm/build"
+	"gavel/raftfsm/wire"
+)
+
+const (
+	// peerTimeout bounds the wait for another coordinator's record.
+	peerTimeout = time.Minute
+	// partBuilds is how many builds a message of GivenHere names.
+	partBuilds = 10_000
+)
+
+// Server implements the service Answers.
+type Server struct {
+	gavelv1.UnimplementedAnswersServer
+	Farm *service.Server
+	Book *Book
+	// Keyless returns the account of the programs without a key, if a call comes from their machine.
+	Keyless func(context.Context) (account build.ID, ok bool)
+	// Judged fills in what verified builds have said about uploads.
+	Judged func(context.Context, []*gavelv1.UploadedResult) error
+
+	clock clock
+}
+
+// Release returns nil if the action cache may give an account a result of a build under an order. It records
+// the hit. row is the result's number in a shift, or -1.
+func (s *Server) Release(ctx context.Context, account, id build.ID, row int, o assurance.Order) error {
+	b, err := s.Farm.FindHere(ctx, id)
+	if err != nil {
+		return err
+	}
+	if b == nil {
+		return errors.New("this coordinator does not know the build that produced the result")
+	}
+	s.Farm.FSM.Read(func(st *raftfsm.State) { err = st.MeetsRow(b, row, o) })
+	if err != nil {
+		return err
+	}
+	s.Farm.NoteHit(account, id, row)
+	if b.Requester != account {
+		s.Book.noteRow(account, Row{id, row}, time.Now().UnixMilli())
+	}
+	if confirmed(b, row) {
+		return s.note(account, id, Cached)
+	}
+	return s.note(account, id, Cached|Unconfirmed)
+}
+
+func confirmed(b *build.Build, row int) bool {
+	return b.RowAssurance(row).Meets(assurance.Order{Confirmations: 1}) == nil
+}
+
+// Record implements gavelv1.AnswersServer.
+func (s *Server) Record(ctx context.Context, in *gavelv1.RecordRequest) (*gavelv1.RecordResponse, error) {
+	account, err := s.Farm.Caller(ctx)
+	if err != nil {
+		return nil, err
+	}
+	if !s.Farm.Known(account) {
+		return nil, errNoAccount
+	}
+	if len(in.Build) != len(build.ID{}) {
+		return nil, status.Errorf(codes.InvalidArgument, "the build id has %d bytes, want 32", len(in.Build))
+	}
+	b, err := s.Farm.Find(ctx, build.ID(in.Build))
+	if err != nil {
+		return nil, err
+	}
+	if b.Requester != account {
+		return nil, status.Error(codes.FailedPrecondition, "the build belongs to another account")
+	}
+	how := Withheld
+	if in.Early {
+		how = Early
+	}
+	if s.note(account, b.ID, how) != nil {
+		return nil, status.Errorf(codes.Unavailable, "%s cannot write its record of answers", s.Farm.Name)
+	}
+	return &gavelv1.RecordResponse{}, nil
+}
+
+var errNoAccount = status.Error(codes.PermissionDenied, "your key has no account in this farm, so it has received no results: give the key that Bazel used")
+
+func (s *Server) note(account, id build.ID, how How) error {
+	err := s.Book.Note(account, id, how, time.Now().UnixMilli())
+	if err != nil {
+		s.Farm.Log.Error("a result is not given, because it cannot be recorded", "error", err)
+	}
+	return err
+}
+
+// Given implements gavelv1.AnswersServer.
+func (s *Server) Given(in *gavelv1.GivenRequest, out grpc.ServerStreamingServer[gavelv1.GivenBuilds]) error {
+	ctx := out.Context()
+	account, leave, err := s.Farm.Admit(ctx)
+	if err != nil {
+		return err
+	}
+	defer leave()
+	if !s.Farm.Known(account) {
+		return errNoAccount
+	}
+	from := time.Now().Add(-windowOf(in))
+	if err := s.Farm.CatchUp(ctx); err != nil {
+		return status.Errorf(codes.Unavailable, "%s could not catch up with the farm, so it may lack the newest builds: %s", s.Farm.Name, status.Convert(err).Message())
+	}
+	if in.Withdrawn {
+		l, err := s.everywhere(ctx, account, from, true)
+		if err != nil {
+			return err
+		}
+		return sendUploads(out.Send, l.uploads)
+	}
+	var since int64
+	s.Farm.FSM.Read(func(st *raftfsm.State) { since = max(st.Now()-time.Since(from).Milliseconds(), s.clock.reached(from)) })
+	own, err := s.given(ctx, account, from, since)
+	if err != nil {
+		return err
+	}
+	about := &gavelv1.GivenBuilds{Some: own.some, Partial: own.partial, SinceMillis: since}
+	if keyless, ok := s.Keyless(ctx); ok && keyless != account {
+		theirs, err := s.given(ctx, keyless, from, since)
+		if err != nil {
+			return err
+		}
+		about.Keyless = theirs.doubtful || theirs.some && s.Farm.Early
+	}
+	for _, id := range slices.SortedFunc(maps.Keys(own.builds), wire.Compare32) {
+		b, err := s.Farm.Find(ctx, id)
+		if err != nil {
+			return status.Errorf(codes.Unavailable, "%s cannot read build %x: %s", s.Farm.Name, id[:6], status.Convert(err).Message())
+		}
+		how := own.builds[id]
+		one := &gavelv1.GivenBuild{Id: id[:], Build: s.Farm.ViewFor(account, b), Early: how&Early != 0, Withheld: how == Withheld}
+		if err := out.Send(&gavelv1.GivenBuilds{Builds: []*gavelv1.GivenBuild{one}}); err != nil {
+			return err
+		}
+	}
+	if err := sendUploads(out.Send, own.uploads); err != nil {
+		return err
+	}
+	return out.Send(about)
+}
+
+// listing is what an account was given.
+type listing struct {
+	builds   map[build.ID]How // to look at: hits whose results are confirmed and stand are left out
+	uploads  []*gavelv1.UploadedResult
+	some     bool // it was given something
+	doubtful bool // one of the results is known not to be confirmed
+	partial  bool // a coordinator's record began later
+}
+
+// windowOf returns how far a request looks back, at most a century.
+func windowOf(in *gavelv1.GivenRequest) time.Duration {
+	return time.Duration(min(max(0, in.WindowMillis), 100*365*24*hourMillis)) * time.Millisecond
+}
+
+// everywhere returns what the books of all coordinators have. withdrawn is that of gavelv1.GivenRequest.
+func (s *Server) everywhere(ctx context.Context, account build.ID, from time.Time, withdrawn bool) (*listing, error) {
+	l, err := s.recorded(account, from, withdrawn)
+	if err != nil {
+		return nil, err
+	}
+	for _, p := range s.Farm.Members.Others() {
+		if err := l.addPeer(ctx, p.Conn, account, from, withdrawn); err != nil {
+			return nil, silent(p.Name, err)
+		}
+	}
+	l.some = len(l.builds)+len(l.uploads) > 0
+	l.uploads, err = s.doubted(ctx, l.uploads)
+	return l, err
+}
+
+// given lists what any coordinator has given an account since a moment, and its own builds since a farm time.
+func (s *Server) given(ctx context.Context, account build.ID, from time.Time, since int64) (*listing, error) {
+	l, err := s.everywhere(ctx, account, from, false)
+	if err != nil {
+		return nil, err
+	}
+	var known bool
+	var last uint64
+	s.Farm.FSM.Read(func(st *raftfsm.State) {
+		withdrawn := func(id build.ID) bool {
+			_, is := st.Withdrawn(id)
+			return is
+		}
+		maps.DeleteFunc(l.builds, func(id build.ID, how How) bool { return how == Cached && !withdrawn(id) })
+		l.doubtful, known = len(l.builds)+len(l.uploads) > 0, st.KnowsWithdrawalsSince(since)
+		last = inState(st.Builds(), since, func(b *build.Build) { l.addOwn(account, b, withdrawn(b.ID)) })
+	})
+	if !known {
+		return nil, status.Errorf(codes.FailedPrecondition, "more than %d results were withdrawn in the requested time range: give a shorter --since", raftfsm.MaxWithdrawals)
+	}
+	err = earlier(s.Farm, last, since, func(b *build.Build) {
+		s.Farm.FSM.Read(func(st *raftfsm.State) {
+			_, withdrawn := st.Withdrawn(b.ID)
+			l.addOwn(account, b, withdrawn)
+		})
+	})
+	if err != nil {
+		return nil, status.Errorf(codes.Unavailable, "%s cannot list all builds: %v", s.Farm.Name, status.Convert(err).Message())
+	}
+	return l, nil
+}
+
+// addOwn adds a build if the account has submitted it.
+func (l *listing) addOwn(account build.ID, b *build.Build, withdrawn bool) {
+	if b.Requester == account && b.Contest == nil {
+		l.builds[b.ID] |= 0 // it keeps how it was given
+		l.some, l.doubtful = true, l.doubtful || withdrawn || b.Delivers && !confirmed(b, -1)
+	}
+}
+
+// recorded returns what this coordinator's book has.
+func (s *Server) recorded(account build.ID, from time.Time, withdrawn bool) (*listing, error) {
+	builds, err := s.Book.Since(account, from.UnixMilli())
+	if err != nil {
+		return nil, status.Errorf(codes.FailedPrecondition, "%s cannot list the results that it served: %v", s.Farm.Name, err)
+	}
+	uploads, err := s.uploadsHere(account, from, withdrawn)
+	return &listing{builds: builds, uploads: uploads, partial: !s.Book.Covers(time.Since(from))}, err
+}
+
+// silent is the error for a coordinator whose record is missing.
+func silent(name string, err error) error {
+	switch status.Code(err) {
+	case codes.FailedPrecondition:
+		return err
+	case codes.Unimplemented:
+		return status.Errorf(codes.FailedPrecondition, "%s runs an earlier release and does not record served results: upgrade it", name)
+	}
+	return status.Errorf(codes.FailedPrecondition, "%s did not report the results that it served: check that it is running, and try again (%s)", name, status.Convert(err).Message())
+}
+
+// addPeer adds another coordinator's record.
+func (l *listing) addPeer(ctx context.Context, conn grpc.ClientConnInterface, account build.ID, from time.Time, withdrawn bool) error {
+	ctx, cancel := context.WithTimeout(ctx, peerTimeout)
+	defer cancel()
+	var theirs *gavelv1.GivenBuilds
+	err := members.Patiently(ctx, func() error {
+		stream, err := gavelv1.NewAnswersClient(conn).GivenHere(ctx, &gavelv1.GivenRequest{WindowMillis: time.Since(from).Milliseconds(), Account: account[:], Withdrawn: withdrawn})
+		if err == nil {
+			theirs, err = assured.Merged(stream)
+		}
+		return err
+	})
+	for _, g := range theirs.GetBuilds() {
+		if len(g.Id) != len(build.ID{}) {
+			return errors.New("its response contains a malformed build id")
+		}
+		l.builds[build.ID(g.Id)] |= How(g.How)
+	}
+	l.uploads, l.partial = append(l.uploads, theirs.GetUploads()...), l.partial || theirs.GetPartial()
+	return err
+}
+
+// GivenHere implements gavelv1.AnswersServer.
+func (s *Server) GivenHere(in *gavelv1.GivenRequest, out grpc.ServerStreamingServer[gavelv1.GivenBuilds]) error {
+	if _, err := s.Farm.Coordinator(out.Context()); err != nil {
+		return err
+	}
+	if len(in.Account) != len(build.ID{}) {
+		return status.Errorf(codes.InvalidArgument, "the account id has %d bytes, want 32", len(in.Account))
+	}
+	l, err := s.recorded(build.ID(in.Account), time.Now().Add(-windowOf(in)), in.Withdrawn)
+	if err != nil {
+		return err
+	}
+	var all []*gavelv1.GivenBuild
+	for id, how := range l.builds {
+		all = append(all, &gavelv1.GivenBuild{Id: id[:], How: uint32(how)})
+	}
+	for part := range slices.Chunk(all, partBuilds) {
+		if err := out.Send(&gavelv1.GivenBuilds{Builds: part}); err != nil {
+			return err
+		}
+	}
+	if err := sendUploads(out.Send, l.uploads); err != nil {
+		return err
+	}
+	return out.Send(&gavelv1.GivenBuilds{Partial: l.partial})
+}

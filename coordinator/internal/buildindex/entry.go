@@ -1,0 +1,116 @@
+package buildindex
+
+import (
+	"context"
+	"math"
+
+	"gavel/internal/protocol/overview"
+	"gavel/raftfsm/build"
+	"gavel/raftfsm/wire"
+)
+
+// entry tells a search whether a build is worth reading. It has no command and no path.
+type entry struct {
+	Build build.ID
+	// Older is the cursor of the build before it in the log, or 0 if there is none.
+	Older                     uint64
+	DateMillis, SettledMillis int64
+	Requester                 build.ID
+	RequesterName             string
+	// Outcome is what the requester sees, and PublicOutcome what others see.
+	Outcome, PublicOutcome string
+	Workers                prefixes
+	// Digests are those that the log shows: that of the action, then those of the outputs. Private are those of a
+	// shift's rows, and the commits.
+	Digests, Private prefixes
+	Text             trigrams
+	// Partial says that Outcome or the digests may be incomplete, because files were missing or there were too many outputs.
+	Partial bool
+}
+
+// Code implements wire.Record.
+func (e *entry) Code(c *wire.Coder) {
+	c.Bytes32(&e.Build)
+	c.Bytes32(&e.Requester)
+	c.U64(&e.Older)
+	c.I64(&e.DateMillis)
+	c.I64(&e.SettledMillis)
+	for _, text := range []*string{&e.RequesterName, &e.Outcome, &e.PublicOutcome} {
+		c.String(text, math.MaxUint16)
+	}
+	for _, list := range []*[]byte{(*[]byte)(&e.Workers), (*[]byte)(&e.Digests), (*[]byte)(&e.Private), (*[]byte)(&e.Text)} {
+		c.Blob(list, math.MaxUint16)
+	}
+	c.Bool(&e.Partial)
+}
+
+// prefixes has the first prefixBytes of some digests or ids.
+type prefixes []byte
+
+const prefixBytes = 4
+
+func (p *prefixes) add(digest []byte) {
+	if !p.mayHave(digest, 2*prefixBytes) {
+		*p = append(*p, digest[:prefixBytes]...)
+	}
+}
+
+// mayHave returns false only if none of the digests begins with so many hexadecimal digits of this one.
+func (p prefixes) mayHave(digest []byte, digits int) bool {
+	for ; len(p) >= prefixBytes; p = p[prefixBytes:] {
+		if begins(p, digest, min(digits, 2*prefixBytes)) {
+			return true
+		}
+	}
+	return false
+}
+
+// begins reports whether a digest has the same first hexadecimal digits as another.
+func begins(digest, other []byte, digits int) bool {
+	whole := digits / 2
+	return 2*len(digest) >= digits && string(digest[:whole]) == string(other[:whole]) && (digits%2 == 0 || digest[whole]>>4 == other[whole]>>4)
+}
+
+// entryOf derives the entry of a build from what its requester sees.
+func (x *Index) entryOf(ctx context.Context, t *build.Transcript, f facts, older uint64) (*entry, error) {
+	actions, err := f.actions(ctx)
+	if err != nil {
+		return nil, err
+	}
+	outputs, err := x.outputsOf(ctx, &t.Build)
+	if err != nil {
+		return nil, err
+	}
+	own, public := Dated(f.Whole(), t), (&overview.Facts{Build: f.Build}).Whole()
+	e := &entry{
+		Build: t.Build.ID, Older: older, DateMillis: own.Date.UnixMilli(), SettledMillis: t.WallMillis,
+		Requester: t.Build.Requester, RequesterName: requesterOf(t, f), Outcome: string(own.Outcome), PublicOutcome: string(public.Outcome),
+		Partial: actions == nil || own.Outcome == overview.Ended || len(outputs) > outputsEach*len(actions),
+	}
+	for i := range t.Build.Attempts {
+		e.Workers.add(t.Build.Attempts[i].Worker[:])
+	}
+	e.Digests.add(t.Build.Terms.ActionDigest[:])
+	var texts []string
+	for _, a := range actions {
+		texts = append(texts, textOf(a))
+		for _, d := range digestsOf(a) {
+			e.Private.add(d)
+		}
+	}
+	if actions != nil {
+		e.Text = trigramsOf(texts, gramBytesEach*len(actions))
+	}
+	for i := range outputs[:min(len(outputs), outputsEach*max(1, len(actions)))] {
+		e.Digests.add(outputs[i].Digest[:])
+	}
+	return e, nil
+}
+
+// requesterOf returns the name that a build's requester had when it settled.
+func requesterOf(t *build.Transcript, f facts) string {
+	if p, ok := t.Party(t.Build.Requester); ok && p.Name != "" {
+		return p.Name
+	}
+	return f.Build.RequesterName
+}

@@ -1,0 +1,210 @@
+package buildindex
+
+import (
+	"context"
+	"encoding/hex"
+	"slices"
+	"strings"
+	"time"
+
+	"gavel/api/action"
+	gavelv1 "gavel/api/gavel/v1"
+	"gavel/cas"
+	"gavel/internal/protocol/overview"
+	"gavel/raftfsm/build"
+)
+
+// Text is what somebody searches for.
+type Text struct {
+	// Words are in lower case. A name must have all of them.
+	Words []string
+	// Digits is the text as the beginning of a digest, or empty if it cannot be one.
+	Digits string
+
+	digest []byte // Digits, decoded with a zero after an odd number of them
+}
+
+// ParseText reads a search. A digest may be written as DIGITS, sha256:DIGITS or DIGITS/SIZE.
+func ParseText(text string) Text {
+	t := Text{Words: strings.Fields(strings.ToLower(text))}
+	if len(t.Words) != 1 {
+		return t
+	}
+	digits, size, sized := strings.Cut(strings.TrimPrefix(t.Words[0], "sha256:"), "/")
+	digest, err := hex.DecodeString(digits + strings.Repeat("0", len(digits)%2))
+	if err == nil && len(digits) >= minDigits && len(digest) <= len(build.ID{}) && (!sized || len(digits) == 64 && strings.Trim(size, "0123456789") == "") {
+		t.Digits, t.digest = digits, digest
+	}
+	return t
+}
+
+// Whole returns the text as a whole SHA-256.
+func (t Text) Whole() (sum [32]byte, ok bool) {
+	copy(sum[:], t.digest)
+	return sum, len(t.Digits) == 2*len(sum)
+}
+
+// In reports whether a name has all words, in any case.
+func (t Text) In(name string) bool {
+	name = strings.ToLower(name)
+	return !slices.ContainsFunc(t.Words, func(word string) bool { return !strings.Contains(name, word) })
+}
+
+// Begins reports whether a digest begins with the text.
+func (t Text) Begins(digest []byte) bool {
+	return t.Digits != "" && begins(digest, t.digest, len(t.Digits))
+}
+
+// Query selects builds. A field with its zero value selects all.
+type Query struct {
+	// Readers are the accounts of the login that searches, each with its view of the store. Only their builds are
+	// found by their commands, their commits, or the beginning of an output's digest.
+	Readers map[build.ID]cas.Opener
+
+	Text    Text
+	Outcome overview.Outcome
+	// Account is a requester's name. AccountID is the account that has this name now, if one has.
+	Account   string
+	AccountID build.ID
+	Worker    build.ID
+	// The date of a build is From or later, and before Until.
+	From, Until time.Time
+}
+
+// Hit is a build that a query has selected.
+type Hit struct {
+	Build    *gavelv1.Build
+	Overview *overview.Overview
+	// By says which digest the text matched, such as "the digest of an output". It is empty for a name or the build's id.
+	By string
+	// Actions are the first rows of a shift that match the text, and MoreActions counts the others.
+	Actions     []HitAction
+	MoreActions int
+}
+
+// HitAction is a row of a shift.
+type HitAction struct {
+	Row      int
+	Overview *overview.Overview
+}
+
+// Within reports whether the query selects a date.
+func (q *Query) Within(date time.Time) bool {
+	return (q.From.IsZero() || !date.Before(q.From)) && (q.Until.IsZero() || date.Before(q.Until))
+}
+
+// mayMatch returns false only if Match would not select the build of an entry. The length of a search shows which
+// builds it has read, so the answer depends on private fields only for the requester.
+func (q *Query) mayMatch(e *entry, withdrawn func(build.ID) bool) bool {
+	_, own := q.Readers[e.Requester]
+	switch {
+	case !q.Within(time.UnixMilli(e.DateMillis)),
+		q.Account != "" && e.RequesterName != q.Account && e.Requester != q.AccountID,
+		q.Worker != build.ID{} && !e.Workers.mayHave(q.Worker[:], 64):
+		return false
+	case q.Outcome == "", string(q.Outcome) == e.PublicOutcome, own && (string(q.Outcome) == e.Outcome || e.Partial && e.PublicOutcome != string(overview.Failed)):
+	case q.Outcome != overview.Failed || !withdrawn(e.Build): // a challenge may have changed the outcome since
+		return false
+	}
+	if t := q.Text; t.Digits != "" {
+		_, whole := t.Whole()
+		known := e.Digests
+		if own {
+			known = slices.Concat(known, e.Private)
+		} else if !whole {
+			known = known[:min(len(known), prefixBytes)]
+		}
+		if t.Begins(e.Build[:]) || known.mayHave(t.digest, len(t.Digits)) || e.Partial && (own || whole) {
+			return true
+		}
+	}
+	return len(q.Text.Words) == 0 || own && !slices.ContainsFunc(q.Text.Words, func(word string) bool { return !e.Text.mayHave(word) })
+}
+
+// Match returns a settled build as the reader sees it, or nil if the query does not select it.
+func (x *Index) Match(ctx context.Context, q *Query, t *build.Transcript) (*Hit, error) {
+	b := &t.Build
+	if q.Worker != (build.ID{}) && !slices.ContainsFunc(b.Attempts, func(a build.Attempt) bool { return a.Worker == q.Worker }) {
+		return nil, nil
+	}
+	// After the verdict all callers get the same view.
+	f, err := readFacts(ctx, x.Farm.ViewFor(build.ID{}, b), q.Readers[b.Requester])
+	if err != nil {
+		return nil, err
+	}
+	h := &Hit{Build: f.Build, Overview: Dated(f.Whole(), t)}
+	if !q.filters(h, requesterOf(t, f)) {
+		return nil, nil
+	}
+	return q.matchText(ctx, h, f, func() ([]build.Output, error) { return x.outputsOf(ctx, b) })
+}
+
+// MatchLive is Match for a build that has not settled. It has no outputs yet, and its date is now.
+func (q *Query) MatchLive(ctx context.Context, b *gavelv1.Build, now time.Time) (*Hit, error) {
+	if q.Worker != (build.ID{}) && !slices.ContainsFunc(b.Attempts, func(a *gavelv1.Attempt) bool { return build.ID(a.WorkerId) == q.Worker }) {
+		return nil, nil
+	}
+	f, err := readFacts(ctx, b, q.Readers[build.ID(b.Requester)])
+	if err != nil {
+		return nil, err
+	}
+	h := &Hit{Build: b, Overview: f.Whole()}
+	if h.Overview.Date = now; !q.filters(h, b.RequesterName) {
+		return nil, nil
+	}
+	return q.matchText(ctx, h, f, func() ([]build.Output, error) { return nil, nil })
+}
+
+func (q *Query) filters(h *Hit, requester string) bool {
+	return q.Within(h.Overview.Date) && (q.Outcome == "" || q.Outcome == h.Overview.Outcome) &&
+		(q.Account == "" || q.Account == requester || q.AccountID == build.ID(h.Build.Requester))
+}
+
+// matchText completes a hit, or returns nil if the text does not match.
+func (q *Query) matchText(ctx context.Context, h *Hit, f facts, readOutputs func() ([]build.Output, error)) (*Hit, error) {
+	t := q.Text
+	if len(t.Words) == 0 || t.Begins(h.Build.Id) {
+		return h, nil
+	}
+	if t.Begins(h.Build.ActionDigest) {
+		h.By = byAction
+		return h, nil
+	}
+	actions, err := f.actions(ctx)
+	var outputs []build.Output
+	if _, whole := t.Whole(); err == nil && (whole || t.Digits != "" && f.store != nil) {
+		outputs, err = readOutputs()
+	}
+	if err != nil {
+		return nil, err
+	}
+	outputs = slices.DeleteFunc(outputs, func(o build.Output) bool { return !t.Begins(o.Digest[:]) })
+	found := len(outputs) > 0
+	if found {
+		h.By = byOutput
+	}
+	for row, a := range actions {
+		made := slices.ContainsFunc(outputs, func(o build.Output) bool { return strings.HasPrefix(o.Path, action.RowOutputs(row)+"/") })
+		if at := slices.IndexFunc(digestsOf(a), t.Begins); at >= 0 {
+			h.By = []string{byAction, byCommit}[at]
+		} else if !made && !t.In(textOf(a)) {
+			continue
+		}
+		if found = true; len(h.Actions) == maxHitActions {
+			h.MoreActions++
+		} else if f.RowCount() > 0 {
+			h.Actions = append(h.Actions, HitAction{row, f.Row(row, a)})
+		}
+	}
+	if !found {
+		return nil, nil
+	}
+	return h, nil
+}
+
+// The values of Hit.By.
+const (
+	byAction = "the digest of its action"
+	byOutput = "the digest of an output"
+	byCommit = "its commit"
+)

@@ -1,0 +1,120 @@
+package direct
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"gavel/api"
+	"gavel/api/action"
+	gavelv1 "gavel/api/gavel/v1"
+	"gavel/cas"
+	"gavel/internal/protocol/annex"
+	"gavel/internal/reapi/pipeline"
+	"gavel/raftfsm"
+	"gavel/raftfsm/build"
+	"gavel/raftfsm/wire"
+)
+
+const (
+	// answerTimeout is how long a worker may take for an answer. Only actions that usually take less than half
+	// a second are sent. After that time the action takes the usual way.
+	answerTimeout = 2 * time.Second
+	// uploadTimeout bounds the upload of outputs that did not come with an answer.
+	uploadTimeout = time.Minute
+)
+
+// For returns the direct answers of an account that builds in a pool.
+func (d *Workers) For(account build.ID, pool string) pipeline.Direct { return asker{d, account, pool} }
+
+// asker implements pipeline.Direct.
+type asker struct {
+	workers *Workers
+	account build.ID
+	pool    string
+}
+
+// Idle implements pipeline.Direct.
+func (q asker) Idle(root string) bool {
+	_, ok := q.workers.find(q.pool, q.account, root, false)
+	return ok
+}
+
+// Ask implements pipeline.Direct.
+func (q asker) Ask(ctx context.Context, a *action.Action, client cas.Digest) (_ *pipeline.Given, err error) {
+	w, ok := q.workers.find(q.pool, q.account, a.Root, true)
+	if !ok {
+		return nil, errors.New("no worker is idle")
+	}
+	defer func() { q.workers.release(w.hand, err == nil) }()
+	errand, err := q.workers.farm.Blobs.Errand(ctx, w.worker, q.account, a.Digest)
+	if err != nil {
+		return nil, err
+	}
+	defer errand.End()
+	sum := a.Digest.Sum()
+	said, err := w.call(ctx, &gavelv1.DirectCall{ActionDigest: sum[:], ActionBytes: uint64(a.Digest.Size), Platform: a.Root, Account: q.account[:]}, answerTimeout)
+	if err != nil {
+		return nil, fmt.Errorf("asking %s: %w", w.name, err)
+	}
+	if said.Declined != "" {
+		return nil, fmt.Errorf("%s declined the action: %.200q", w.name, said.Declined)
+	}
+	g := &pipeline.Given{
+		Client: client, Action: a.Digest, Manifest: new(build.Manifest), Worker: w.worker, WorkerName: w.name, Signature: said.Signature,
+		Log: said.Log, Took: time.Duration(min(max(0, said.RunMicros), answerTimeout.Microseconds())) * time.Microsecond,
+	}
+	var cluster build.ID
+	q.workers.farm.FSM.Read(func(st *raftfsm.State) { cluster = st.Cluster() })
+	var upload func() error
+	if said.More {
+		upload = func() error {
+			_, err := w.call(ctx, &gavelv1.DirectCall{Upload: true}, uploadTimeout)
+			return err
+		}
+	}
+	err = w.readAnswer(said, cluster, a, g.Manifest)
+	var beside *annex.Annex
+	if err == nil && a.Annexed {
+		beside, g.Run, err = readRun(said.Annex, a, g.Manifest)
+	}
+	if err == nil {
+		err = errand.DeliverAnnexed(ctx, g.Manifest, beside, said.Files, upload)
+	}
+	if err != nil {
+		w.drop() // it may wait for the call to upload
+		return nil, fmt.Errorf("the answer of %s: %w", w.name, err)
+	}
+	return g, nil
+}
+
+// readAnswer decodes the manifest of an answer, which must be that of a success of the action, and signed by the worker.
+func (w candidate) readAnswer(said *gavelv1.DirectAnswer, cluster build.ID, a *action.Action, m *build.Manifest) error {
+	if err := wire.VerifySignature(w.key, api.DirectAnswerBytes(cluster, w.worker, a.Digest.Sum(), cas.Of(said.Manifest).Sum()), said.Signature); err != nil {
+		return err
+	}
+	if err := wire.Decode(said.Manifest, m); err != nil {
+		return err
+	}
+	if err := m.Validate(); err != nil {
+		return err
+	}
+	if m.Status != build.StatusExited || m.ExitCode != 0 {
+		return errors.New("the command did not succeed")
+	}
+	_, _, err := a.Result(m)
+	return err
+}
+
+// readRun decodes the annex of an answer, and returns its only run too.
+func readRun(raw []byte, a *action.Action, m *build.Manifest) (*annex.Annex, *annex.Run, error) {
+	x, err := annex.Decode(raw)
+	if err != nil {
+		return nil, nil, err
+	}
+	if len(x.Runs) != 1 {
+		return nil, nil, fmt.Errorf("the annex has %d runs, want 1", len(x.Runs))
+	}
+	return x, &x.Runs[0], x.Runs[0].Check(a, m, false)
+}

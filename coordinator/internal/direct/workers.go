@@ -1,0 +1,176 @@
+// Package direct gets direct answers: it has an idle worker of a private pool run a short action at once, without
+// Raft, and takes the worker's signed result. The pipeline records the answer, and submits the action afterwards with
+// that worker as its builder. A worker whose answer was refuted is not asked again for a day.
+package direct
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"sync"
+	"time"
+
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
+	gavelv1 "gavel/api/gavel/v1"
+	"gavel/coordinator/internal/answers"
+	"gavel/coordinator/service"
+	"gavel/raftfsm"
+	"gavel/raftfsm/build"
+)
+
+// Workers implements the service Direct. It knows the workers that offer themselves to this coordinator.
+type Workers struct {
+	gavelv1.UnimplementedDirectServer
+	farm *service.Server
+	book *answers.Book
+
+	mu    sync.Mutex
+	hands []*hand // the one that has answered last comes first, as its caches are warm; guarded by mu
+}
+
+// New makes the service of a coordinator.
+func New(farm *service.Server, book *answers.Book) *Workers { return &Workers{farm: farm, book: book} }
+
+// hand is a worker's stream.
+type hand struct {
+	worker  build.ID
+	calls   chan *gavelv1.DirectCall
+	answers chan *gavelv1.DirectAnswer
+	ctx     context.Context // ends with the stream
+	drop    context.CancelFunc
+	busy    bool // guarded by Workers.mu
+}
+
+// Serve implements gavelv1.DirectServer.
+func (d *Workers) Serve(stream grpc.BidiStreamingServer[gavelv1.DirectAnswer, gavelv1.DirectCall]) error {
+	worker, leave, err := d.farm.Admit(stream.Context())
+	if err != nil {
+		return err
+	}
+	defer leave()
+	private := false
+	d.farm.FSM.Read(func(st *raftfsm.State) { private = service.InPrivatePool(st, worker) })
+	if !private {
+		return status.Error(codes.PermissionDenied, "only workers of a private pool give direct answers")
+	}
+	if !d.farm.Direct {
+		return status.Error(codes.FailedPrecondition, "direct answers are turned off on this coordinator")
+	}
+	h := &hand{worker: worker, calls: make(chan *gavelv1.DirectCall), answers: make(chan *gavelv1.DirectAnswer)}
+	h.ctx, h.drop = context.WithCancel(stream.Context())
+	defer h.drop()
+	defer d.add(h)()
+	go h.receive(stream) // it ends with the stream
+	for {
+		select {
+		case call := <-h.calls:
+			if err := stream.Send(call); err != nil {
+				return err
+			}
+		case <-h.ctx.Done():
+			return status.Error(codes.Aborted, "the coordinator no longer waits for this worker's answer")
+		}
+	}
+}
+
+// add makes a worker known, in place of an earlier stream of it.
+func (d *Workers) add(h *hand) (remove func()) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	for _, old := range d.hands {
+		if old.worker == h.worker {
+			old.drop()
+		}
+	}
+	d.hands = append(d.hands, h)
+	return func() {
+		d.mu.Lock()
+		defer d.mu.Unlock()
+		d.hands = slices.DeleteFunc(d.hands, func(x *hand) bool { return x == h })
+	}
+}
+
+func (h *hand) receive(stream grpc.BidiStreamingServer[gavelv1.DirectAnswer, gavelv1.DirectCall]) {
+	defer h.drop()
+	for {
+		a, err := stream.Recv()
+		if err != nil {
+			return
+		}
+		select {
+		case h.answers <- a:
+		case <-h.ctx.Done():
+			return
+		}
+	}
+}
+
+// call sends a call and returns its answer. If there is none, the stream ends, so that a late answer is not
+// taken for that of the next call.
+func (h *hand) call(ctx context.Context, call *gavelv1.DirectCall, limit time.Duration) (*gavelv1.DirectAnswer, error) {
+	ctx, cancel := context.WithTimeoutCause(ctx, limit, fmt.Errorf("the worker has not answered in %v", limit))
+	defer cancel()
+	calls, answers := h.calls, chan *gavelv1.DirectAnswer(nil)
+	for {
+		select {
+		case calls <- call:
+			calls, answers = nil, h.answers
+		case a := <-answers:
+			return a, nil
+		case <-h.ctx.Done():
+			return nil, errors.New("the worker has disconnected")
+		case <-ctx.Done():
+			h.drop()
+			return nil, context.Cause(ctx)
+		}
+	}
+}
+
+// candidate is a worker that may be asked.
+type candidate struct {
+	*hand
+	name string
+	key  []byte
+}
+
+// find returns a worker of a pool that could run an action of the account now. If take is set, the worker is
+// busy until it is released.
+func (d *Workers) find(pool string, account build.ID, root string, take bool) (found candidate, ok bool) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	d.farm.FSM.Read(func(st *raftfsm.State) {
+		p, known := st.Pool(pool)
+		for _, h := range d.hands {
+			w, registered := st.Worker(h.worker)
+			if !known || !registered || h.busy || h.ctx.Err() != nil || d.book.Distrusts(h.worker) || st.KeyRevoked(h.worker) || st.Suspended(h.worker) {
+				continue
+			}
+			// A worker that has not fetched the image yet declines, because that takes long.
+			if a, has := st.Account(h.worker); has && w.In(p) && w.Idle() && w.Serves(account) && w.Offers(root) {
+				found, ok, h.busy = candidate{h, w.Name, a.Key}, true, take
+				return
+			}
+		}
+	})
+	return found, ok
+}
+
+// release ends a worker's turn. One that has answered is asked first the next time, and any other last.
+func (d *Workers) release(h *hand, answered bool) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	h.busy = false
+	at := slices.Index(d.hands, h)
+	if at < 0 {
+		return
+	}
+	if d.hands = slices.Delete(d.hands, at, at+1); answered {
+		d.hands = slices.Insert(d.hands, 0, h)
+	} else {
+		d.hands = append(d.hands, h)
+	}
+}

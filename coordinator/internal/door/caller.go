@@ -1,0 +1,103 @@
+package door
+
+import (
+	"context"
+
+	repb "github.com/bazelbuild/remote-apis/build/bazel/remote/execution/v2"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
+	"gavel/api"
+	"gavel/coordinator/internal/actioncache"
+	"gavel/coordinator/internal/answers"
+	"gavel/internal/assurance"
+	"gavel/internal/protocol/assured"
+	"gavel/internal/reapi/frontend"
+	"gavel/internal/reapi/pipeline"
+	"gavel/raftfsm/build"
+)
+
+// errNoKey tells how to use the Remote Execution API from elsewhere.
+var errNoKey = status.Error(codes.Unauthenticated, "this call has no key. Only programs on a private farm's own machine may call without a key. Send a token from gavel keys token, or run gavel proxy and connect to the proxy instead")
+
+// source names an order, and makes it when its pipeline starts.
+type source struct {
+	id   build.ID // zero for the programs of this machine
+	load func() (*order, error)
+}
+
+// caller is who makes a call with a token, or from this machine without a key.
+type caller struct {
+	order   source
+	account build.ID
+	user    *pipeline.User // nil if it reads all blobs of the account
+	session build.ID       // zero if it can read the account's key
+	wants   func() assurance.Order
+}
+
+// reader returns whose blobs and cached results the caller has.
+func (c *caller) reader() build.ID {
+	if c.user != nil {
+		return c.user.ID
+	}
+	return c.account
+}
+
+// identify returns the caller of a call, or errNoKey.
+func (d *Door) identify(ctx context.Context) (*caller, error) {
+	if c, present, err := d.bearer(ctx); present {
+		return c, err
+	}
+	if api.HasToken(ctx) || d.Local == nil || !fromHere(ctx) {
+		return nil, errNoKey
+	}
+	return d.neighbour(ctx)
+}
+
+// recorded returns the order of answers that an earlier process gave.
+func (d *Door) recorded(o answers.Order) (source, error) {
+	if o.ID != (build.ID{}) {
+		return d.recordedStanding(o)
+	}
+	if d.Local == nil {
+		return source{}, status.Error(codes.FailedPrecondition, "these answers were served to callers without a key, but local_key is not set any more")
+	}
+	return source{load: d.localOrder}, nil
+}
+
+// Caller returns the account for which a call to the store or the action cache is made, or the user in its place.
+func (d *Door) Caller(ctx context.Context) ([32]byte, error) {
+	c, err := d.identify(ctx)
+	if err == errNoKey && api.HasToken(ctx) {
+		return d.Farm.Caller(ctx)
+	}
+	if err != nil {
+		return build.ID{}, err
+	}
+	return c.reader(), nil
+}
+
+// wants returns how well a caller of the action cache wants results checked. One with a key says so itself.
+func (d *Door) wants(ctx context.Context) assurance.Order {
+	if c, err := d.identify(ctx); err == nil {
+		return c.wants()
+	}
+	return assured.OrderOf(ctx)
+}
+
+// notedCache notes the hits of the callers whose pipelines run here. gavel proxy notes its own.
+type notedCache struct {
+	*actioncache.Server
+	door *Door
+}
+
+// GetActionResult implements repb.ActionCacheServer.
+func (c notedCache) GetActionResult(ctx context.Context, q *repb.GetActionResultRequest) (*repb.ActionResult, error) {
+	r, err := c.Server.GetActionResult(ctx, q)
+	if err == nil {
+		if s, err := c.door.session(ctx); err == nil {
+			frontend.NoteHit(ctx, s.Notes, q, r)
+		}
+	}
+	return r, err
+}

@@ -1,0 +1,200 @@
+// Package door serves the Remote Execution API at a coordinator. It finds out under which order a call is made, by its
+// token or because it comes from this machine, and runs the pipeline of each order in this process. It never dials.
+package door
+
+import (
+	"context"
+	"log/slog"
+	"sync"
+	"time"
+
+	repb "github.com/bazelbuild/remote-apis/build/bazel/remote/execution/v2"
+	bspb "google.golang.org/genproto/googleapis/bytestream"
+	"google.golang.org/grpc"
+
+	"gavel/api"
+	gavelv1 "gavel/api/gavel/v1"
+	"gavel/coordinator/internal/actioncache"
+	"gavel/coordinator/internal/answers"
+	"gavel/coordinator/internal/direct"
+	"gavel/coordinator/service"
+	"gavel/internal/base/retry"
+	"gavel/internal/reapi/buildevents"
+	"gavel/internal/reapi/frontend"
+	"gavel/internal/reapi/pipeline"
+	"gavel/raftfsm"
+	"gavel/raftfsm/build"
+)
+
+// unusedFor is how long the pipeline of a token stays without a call. It knows how long actions take.
+const unusedFor = time.Hour
+
+// Config is what New needs.
+type Config struct {
+	Farm    *service.Server
+	Book    *answers.Book
+	Results actioncache.Config // New sets who calls, and under which order
+	Local   *Local             // nil if the programs of this machine have no account
+	Pages   string             // the address of the farm's web pages; may be empty
+	Log     *slog.Logger
+}
+
+// Door is the Remote Execution API of a coordinator.
+type Door struct {
+	Config
+	// Cache is the farm's action cache.
+	Cache   *actioncache.Server
+	workers *direct.Workers
+	server  *frontend.Server
+
+	mu      sync.Mutex // guards tenants and their times
+	tenants map[build.ID]*tenant
+}
+
+// order is what a caller builds under.
+type order struct {
+	answers.Order
+	pipeline pipeline.Order
+	pool     string
+	key      api.Signer // signs its commands
+	flags    string
+}
+
+// tenant is an order whose pipeline runs.
+type tenant struct {
+	*pipeline.Pipeline
+	notes *frontend.Notes
+	flags string
+	used  time.Time
+}
+
+// New makes a door.
+func New(c Config) *Door {
+	d := &Door{Config: c, workers: direct.New(c.Farm, c.Book), tenants: map[build.ID]*tenant{}}
+	c.Results.Caller, c.Results.Order, c.Results.Platforms = d.Caller, d.wants, d.platforms
+	c.Results.Client = func(ctx context.Context) bool { // it has a token, or comes from this machine
+		_, err := d.identify(ctx)
+		return err == nil
+	}
+	c.Results.Teammate = func(account build.ID, rule string) (m raftfsm.Teammate) {
+		d.Farm.FSM.Read(func(st *raftfsm.State) { m = st.Teammate(account, rule) })
+		return m
+	}
+	d.Cache = actioncache.New(c.Results)
+	d.server = frontend.New(d.session, func() { d.evict(func(*tenant) bool { return true }) })
+	return d
+}
+
+// Register adds the services of execution, of the action cache and of build events.
+func (d *Door) Register(to *grpc.Server) {
+	d.server.Register(to)
+	frontend.RegisterEvents(to, d.session)
+	repb.RegisterActionCacheServer(to, notedCache{d.Cache, d})
+	gavelv1.RegisterDirectServer(to, d.workers)
+	gavelv1.RegisterBuildsServer(to, builds{farm: d.Farm})
+}
+
+// Stream serves what a command prints, if a read of ByteStream asks for that.
+func (d *Door) Stream(q *bspb.ReadRequest, to bspb.ByteStream_ReadServer) (taken bool, err error) {
+	if !frontend.IsStdout(q.ResourceName) {
+		return false, nil
+	}
+	return true, d.server.ReadStdout(q, to)
+}
+
+// Close ends all operations and pipelines, when the gRPC server has stopped.
+func (d *Door) Close() error {
+	d.server.Close()
+	return nil
+}
+
+// session returns what a call may use.
+func (d *Door) session(ctx context.Context) (*frontend.Session, error) {
+	c, err := d.identify(ctx)
+	if err != nil {
+		return nil, err
+	}
+	t, err := d.tenant(ctx, c.order)
+	if err != nil {
+		return nil, err
+	}
+	return &frontend.Session{
+		ID: c.session, Owner: c.session == build.ID{}, Pipeline: t, User: c.user, Notes: t.notes, Flags: t.flags, Pages: d.Pages,
+		Rename: func(ctx context.Context, q *gavelv1.RenameRequest) (*gavelv1.RenameResponse, error) {
+			return d.Farm.RenameFor(ctx, c.reader(), q)
+		},
+	}, nil
+}
+
+// tenant returns the pipeline of an order, and starts it if necessary.
+func (d *Door) tenant(ctx context.Context, of source) (*tenant, error) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if t := d.tenants[of.id]; t != nil {
+		t.used = time.Now()
+		return t, nil
+	}
+	o, err := of.load()
+	if err != nil {
+		return nil, err
+	}
+	here := &farm{d.Farm, o}
+	c := pipeline.Config{
+		Order: o.pipeline, Farm: here, Store: newStore(d.Farm, o.Account), Cache: results{d.Cache, o.Account},
+		Record: d.Book.Of(o.Order, d.Farm.FSM), Direct: d.workers.For(o.Account, o.pool), Recent: here.recent, Workers: here.workers, Log: d.Log,
+		Demand: func(_ context.Context, r *gavelv1.DemandReport) error { return d.Farm.TakeDemand(o.Account, r) },
+	}
+	p, err := pipeline.New(ctx, c)
+	if err != nil {
+		return nil, err
+	}
+	notes := frontend.NewNotes(func(ctx context.Context, n *gavelv1.InvocationNotes) error {
+		return d.Farm.TakeNotes(ctx, o.Account, n)
+	})
+	notes.Console = &buildevents.Key{Public: o.pipeline.LogKey.Public()}
+	if o.ID != (build.ID{}) {
+		notes.Console.Order = o.ID[:]
+	}
+	d.tenants[of.id] = &tenant{p, notes, o.flags, time.Now()}
+	return d.tenants[of.id], nil
+}
+
+// evict closes the pipelines that are over.
+func (d *Door) evict(over func(*tenant) bool) {
+	var closing []*tenant
+	d.mu.Lock()
+	for id, t := range d.tenants {
+		if over(t) {
+			closing = append(closing, t)
+			delete(d.tenants, id)
+		}
+	}
+	d.mu.Unlock()
+	for _, t := range closing {
+		t.Close()
+		t.notes.Flush()
+	}
+}
+
+// Run has the answers confirmed that an earlier process gave, without waiting for a client. It then closes the
+// pipelines that nobody uses, until ctx ends.
+func (d *Door) Run(ctx context.Context) {
+	for _, o := range d.Book.Orphaned() {
+		for d.Farm.CatchUp(ctx) != nil && retry.Pause(ctx, time.Second) { // it fails while the cluster starts
+		}
+		of, err := d.recorded(o)
+		if err == nil {
+			_, err = d.tenant(ctx, of)
+		}
+		if err != nil && ctx.Err() == nil {
+			d.Log.Error("the answers from before the start are not confirmed", "why", err)
+			record := d.Book.Of(o, d.Farm.FSM)
+			for _, g := range record.Unconfirmed() {
+				_ = record.Close(g, pipeline.Outcome{}) // gavel confirm names it, now or after the next start
+			}
+		}
+	}
+	for retry.Pause(ctx, unusedFor/10) {
+		d.evict(func(t *tenant) bool { return time.Since(t.used) > unusedFor && t.Idle() })
+	}
+}

@@ -1,0 +1,150 @@
+package door
+
+import (
+	"cmp"
+	"context"
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"iter"
+	"time"
+
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
+	"gavel/api"
+	gavelv1 "gavel/api/gavel/v1"
+	"gavel/cas"
+	"gavel/coordinator/service"
+	"gavel/internal/base/retry"
+	"gavel/raftfsm"
+	"gavel/raftfsm/build"
+	"gavel/raftfsm/wire"
+)
+
+const (
+	// commandValidity is how long a command may take to be applied.
+	commandValidity = 5 * time.Minute
+	// patience is how long a call goes on while the cluster has no leader or no store. againAfter is its pause.
+	patience   = api.DefaultPatience
+	againAfter = 100 * time.Millisecond
+)
+
+// farm implements pipeline.Farm for an order, in the coordinator's process.
+type farm struct {
+	*service.Server
+	order *order
+}
+
+func (f *farm) Info(ctx context.Context) (*gavelv1.InfoResponse, error) {
+	return f.Server.Info(ctx, &gavelv1.InfoRequest{})
+}
+
+// patiently repeats a call while the cluster cannot serve it.
+func patiently(ctx context.Context, call func() error) error {
+	for begun := time.Now(); ; {
+		err := call()
+		if code := status.Code(err); code != codes.Aborted && code != codes.Unavailable {
+			return err
+		}
+		if time.Since(begun) > patience || !retry.Pause(ctx, againAfter) {
+			return fmt.Errorf("%w: %w", api.ErrNoCluster, err)
+		}
+	}
+}
+
+// Do signs a command with the order's key. A coordinator's key submits under the standing order.
+func (f *farm) Do(ctx context.Context, kind build.Type, payload wire.Record) (receipt *gavelv1.Receipt, err error) {
+	if submit, ok := payload.(*build.Submit); ok && f.order.ID != (build.ID{}) {
+		return f.submitFor(ctx, &submit.Terms)
+	}
+	key := build.AccountID(f.order.key.PublicPKIX())
+	m := build.Command{Version: build.Version, Type: kind, Payload: wire.Encode(payload)}
+	_, _ = rand.Read(m.Request[:]) // never fails
+	if m.Sender, err = f.AccountOf(key); err != nil {
+		return nil, err
+	}
+	var cluster build.ID
+	f.FSM.Read(func(st *raftfsm.State) {
+		cluster, m.ValidUntilMillis = st.Cluster(), st.Now()+commandValidity.Milliseconds()
+	})
+	if m.Signature, err = f.order.key.Sign(m.SigningBytes(cluster)); err != nil {
+		return nil, fmt.Errorf("signing a %s command: %w", kind, err)
+	}
+	err = patiently(ctx, func() (err error) {
+		receipt, err = f.Send(service.As(ctx, key), &gavelv1.SendRequest{Command: wire.Encode(&m)})
+		return err
+	})
+	switch {
+	case errors.Is(err, api.ErrNoCluster):
+		return nil, fmt.Errorf("%w: %w", api.ErrOutcomeUnknown, err)
+	case err == nil && receipt.Code != uint32(build.Done):
+		return receipt, &api.RefusedError{Code: build.Code(receipt.Code), Detail: receipt.Detail}
+	}
+	return receipt, err
+}
+
+func (f *farm) WatchBuild(ctx context.Context, id [32]byte) iter.Seq2[*gavelv1.Build, error] {
+	return sequence(func(send func(*gavelv1.Build) error) error {
+		return patiently(ctx, func() error { return f.FollowBuild(ctx, f.order.Account, id, send) })
+	})
+}
+
+func (f *farm) ReadLog(ctx context.Context, id [32]byte, follow bool) iter.Seq2[*gavelv1.LogChunk, error] {
+	return sequence(func(send func(*gavelv1.LogChunk) error) error {
+		return f.FollowLog(ctx, f.order.Account, id, follow, send)
+	})
+}
+
+var errEnough = errors.New("the reader stopped reading")
+
+// sequence yields the messages of a stream, and then its error.
+func sequence[M any](stream func(send func(*M) error) error) iter.Seq2[*M, error] {
+	return func(yield func(*M, error) bool) {
+		err := stream(func(m *M) error {
+			if !yield(m, nil) {
+				return errEnough
+			}
+			return nil
+		})
+		if err != nil && !errors.Is(err, errEnough) {
+			yield(nil, err)
+		}
+	}
+}
+
+func (f *farm) recent(ctx context.Context) (list []*gavelv1.Build, err error) {
+	err = patiently(ctx, func() (err error) {
+		list, err = recent(ctx, f.Server, f.order.Account)
+		return err
+	})
+	return list, err
+}
+
+func (f *farm) workers(context.Context) (all []*gavelv1.Worker, _ error) {
+	f.FSM.Read(func(st *raftfsm.State) {
+		for _, w := range st.Workers() {
+			all = append(all, &gavelv1.Worker{Pool: w.Pool, Absent: w.Absent, Draining: w.Draining})
+		}
+	})
+	return all, nil
+}
+
+// store implements pipeline.Store.
+type store struct {
+	cas.InProcess
+	farm    *service.Server
+	account build.ID
+}
+
+func newStore(farm *service.Server, account build.ID) store {
+	return store{cas.InProcess{Store: farm.Blobs.View(account)}, farm, account}
+}
+
+func (s store) PutAll(ctx context.Context, blobs map[cas.Digest][]byte) error {
+	var all []cas.Content
+	for d, raw := range blobs {
+		all = append(all, cas.Content{Digest: d, Data: raw})
+	}
+	return patiently(ctx, func() error { return cmp.Or(cas.PutAll(ctx, s.Store, all)...) })
+}

@@ -1,0 +1,142 @@
+package door
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"net"
+	"time"
+
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/peer"
+	"google.golang.org/grpc/status"
+
+	"gavel/api"
+	"gavel/api/action"
+	gavelv1 "gavel/api/gavel/v1"
+	"gavel/api/seal"
+	"gavel/cas"
+	"gavel/cas/scope"
+	"gavel/coordinator/internal/answers"
+	"gavel/coordinator/service"
+	"gavel/internal/assurance"
+	"gavel/internal/node/localuser"
+	"gavel/internal/reapi/pipeline"
+	"gavel/raftfsm/build"
+	"gavel/raftfsm/draw"
+)
+
+const (
+	// localValidators is how many validators build an action of this machine's programs again, where the private pool
+	// is large enough. localDeadline is how long the action may wait for a worker.
+	localValidators = 2
+	localDeadline   = time.Hour
+)
+
+// Local is the account of this machine's programs that have no key, such as Bazel. They build in the first private
+// pool, and each user sees only their own part of the account.
+type Local struct {
+	Key       api.Signer
+	LogKey    *seal.PrivateKey
+	VerifyPPM uint32 // the chance that others build an action again; 0 is always
+	TestsOnce bool   // nobody runs a test again
+	Machine   string // tells this machine from others that have the same key
+	Flags     string // that name the farm and the key, with a space before them
+}
+
+// fromHere reports whether a call comes from this machine.
+func fromHere(ctx context.Context) bool {
+	p, ok := peer.FromContext(ctx)
+	if !ok {
+		return false
+	}
+	a, ok := p.Addr.(*net.TCPAddr)
+	return ok && a.IP.IsLoopback()
+}
+
+func (d *Door) localAccount() (build.ID, error) {
+	return d.Farm.AccountOf(build.AccountID(d.Local.Key.PublicPKIX()))
+}
+
+// Keyless returns the account of this machine's programs, if a call comes from this machine.
+func (d *Door) Keyless(ctx context.Context) (build.ID, bool) {
+	if d.Local == nil || !fromHere(ctx) {
+		return build.ID{}, false
+	}
+	account, err := d.localAccount()
+	return account, err == nil
+}
+
+// neighbour returns the user of this machine who makes a call. Root and the coordinator's own user can read the
+// account's key, so they have all its rights.
+func (d *Door) neighbour(ctx context.Context) (*caller, error) {
+	uid, err := localuser.Caller(ctx)
+	if err != nil {
+		return nil, status.Errorf(codes.Unauthenticated, "this call has no key, and the farm cannot find out which user is calling: %v. Run gavel proxy and connect to the proxy instead", err)
+	}
+	account, err := d.localAccount()
+	if err != nil {
+		return nil, err
+	}
+	c := &caller{order: source{load: d.localOrder}, account: account, wants: func() assurance.Order {
+		pool, domains := d.Farm.PrivatePool(localValidators + 1)
+		o := d.Local.terms(pool, max(1, domains)).Order()
+		o.TestsOnce, o.Fitted = d.Local.TestsOnce, true
+		return o
+	}}
+	if !localuser.Owner(uid) {
+		c.session = d.Farm.Blobs.User(account, d.Local.Machine, uid)
+		c.user = &pipeline.User{ID: c.session, Blobs: userBlobs{cas.InProcess{Store: d.Farm.Blobs.View(c.session)}, d.Farm.Blobs, account, c.session}}
+	}
+	return c, nil
+}
+
+// terms has an action built again by as many validators as a pool of so many domains has room for.
+func (l *Local) terms(pool string, domains uint32) *build.Terms {
+	return &build.Terms{Pool: pool, Validators: validatorsAmong(domains), SamplePPM: cmp.Or(l.VerifyPPM, draw.PPM)}
+}
+
+func validatorsAmong(domains uint32) uint32 {
+	if domains == 0 { // the workers may only have lost their coordinators for a moment
+		return localValidators
+	}
+	return min(localValidators, max(1, domains-1))
+}
+
+// localOrder returns the order of this machine's programs. They take answers before the verdict if the farm gives them.
+func (d *Door) localOrder() (*order, error) {
+	account, err := d.localAccount()
+	l, logKey := d.Local, d.Local.LogKey.Public()
+	terms := func(info *gavelv1.InfoResponse, a *action.Action) (*build.Terms, error) {
+		for _, p := range info.Pools {
+			if p.Lane == build.LaneHouse.String() {
+				t := l.terms(p.Name, p.Domains)
+				t.Platform, t.TimeoutMillis, t.DeadlineMillis, t.LogKey = a.Root, a.TimeoutMillis, info.FarmMillis+localDeadline.Milliseconds(), logKey
+				return t, nil
+			}
+		}
+		return nil, errors.New("the farm has no private pool: use gavel proxy, or a token")
+	}
+	pool, _ := d.Farm.PrivatePool(0)
+	return &order{Order: answers.Order{Account: account}, pipeline: pipeline.Order{Terms: terms, LogKey: l.LogKey, Provisional: true, TestsOnce: l.TestsOnce, Validators: validatorsAmong}, pool: pool, key: l.Key, flags: l.Flags}, err
+}
+
+// userBlobs implements pipeline.UserBlobs.
+type userBlobs struct {
+	cas.InProcess // the user's view
+	all           *service.Blobs
+	account, user build.ID
+}
+
+func (b userBlobs) Holds(ctx context.Context, action cas.Digest) error {
+	return b.all.Holds(ctx, b.user, action)
+}
+
+// Share leaves out the blobs that the account may not read.
+func (b userBlobs) Share(ctx context.Context, ds []cas.Digest) error {
+	closed, err := b.all.View(b.account).Missing(ctx, ds)
+	if err != nil {
+		return err
+	}
+	return b.all.Share(ctx, b.user, scope.Without(ds, closed))
+}

@@ -1,0 +1,101 @@
+package door
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"google.golang.org/grpc/metadata"
+
+	"gavel/api"
+	"gavel/api/action"
+	gavelv1 "gavel/api/gavel/v1"
+	"gavel/api/seal"
+	"gavel/coordinator/internal/answers"
+	"gavel/internal/assurance"
+	"gavel/internal/base/retry"
+	"gavel/internal/reapi/frontend"
+	"gavel/internal/reapi/pipeline"
+	"gavel/internal/reapi/tokens"
+	"gavel/raftfsm"
+	"gavel/raftfsm/build"
+	"gavel/raftfsm/wire"
+)
+
+// appearWithin is how long a call waits for a token that this coordinator does not know. The one that opened its
+// order may be ahead, and Bazel does not try again. It proposes nothing, because anybody can invent tokens.
+const appearWithin = 2 * time.Second
+
+// check returns the order of a valid token.
+func (d *Door) check(ctx context.Context, t tokens.Token) (o build.StandingOrder, err error) {
+	for begun := time.Now(); ; {
+		d.Farm.FSM.Read(func(st *raftfsm.State) { o, err = tokens.Check(st, t, time.Now()) })
+		if !errors.Is(err, tokens.ErrUnknown) || time.Since(begun) > appearWithin || !retry.Pause(ctx, againAfter) {
+			return o, err
+		}
+	}
+}
+
+// bearer returns the caller of a call that has a token.
+func (d *Door) bearer(ctx context.Context) (_ *caller, present bool, err error) {
+	t, present, err := tokens.FromCall(ctx)
+	if !present || err != nil {
+		return nil, present, err
+	}
+	o, err := d.check(ctx, t)
+	if err != nil {
+		return nil, true, err
+	}
+	session := wire.NewHasher("session").Fixed(t.Order())
+	for _, user := range metadata.ValueFromIncomingContext(ctx, frontend.UserHeader) {
+		session = session.Text(user)
+	}
+	return &caller{
+		order:   source{t.Order(), func() (*order, error) { return d.standing(t.Order(), &o, t.LogKey()), nil }},
+		account: o.Owner, session: session.Sum(),
+		wants: func() assurance.Order {
+			wanted := (&build.Terms{Pool: o.Pool, Validators: o.Validators, SamplePPM: o.SamplePPM}).Order()
+			wanted.TestsOnce = o.TestsOnce
+			return wanted
+		},
+	}, true, nil
+}
+
+// standing returns a standing order as this coordinator builds under it. The farm state keeps its budget.
+func (d *Door) standing(id build.ID, o *build.StandingOrder, logKey *seal.PrivateKey) *order {
+	terms := func(info *gavelv1.InfoResponse, a *action.Action) (*build.Terms, error) {
+		return tokens.Terms(o, info, a)
+	}
+	return &order{
+		Order:    answers.Order{Account: o.Owner, ID: id, LogKey: string(logKey.Bytes())},
+		pipeline: pipeline.Order{Terms: terms, Caps: tokens.Caps(o), LogKey: logKey, Provisional: o.Early, TestsOnce: o.TestsOnce}, pool: o.Pool, key: d.Farm.Signer,
+	}
+}
+
+// submitFor submits under the standing order. If the credits that it lacks are held by the order's builds, it says
+// that the farm is busy, so that the pipeline waits. The pipeline does not know the builds of other coordinators.
+func (f *farm) submitFor(ctx context.Context, t *build.Terms) (*gavelv1.Receipt, error) {
+	now := func() (o build.StandingOrder) {
+		f.FSM.Read(func(st *raftfsm.State) { o, _ = st.StandingOrder(f.order.ID) })
+		return o
+	}
+	before := now()
+	receipt, err := f.Do(ctx, build.TypeSubmitFor, &build.SubmitFor{Order: f.order.ID, Terms: *t})
+	if refused, ok := errors.AsType[*api.RefusedError](err); ok && refused.Code == build.CodeFunds {
+		if after := now(); before.Held+after.Held > 0 && t.Budget <= after.Total-after.Spent {
+			refused.Code = build.CodeBusy
+		}
+	}
+	return receipt, err
+}
+
+// recordedStanding is recorded for a standing order, which may have ended since.
+func (d *Door) recordedStanding(r answers.Order) (source, error) {
+	var o build.StandingOrder
+	var known bool
+	if d.Farm.FSM.Read(func(st *raftfsm.State) { o, known = st.StandingOrder(r.ID) }); !known {
+		return source{}, errors.New("the token that received these answers has expired, and the farm no longer has its record")
+	}
+	logKey, err := seal.NewKey([]byte(r.LogKey))
+	return source{r.ID, func() (*order, error) { return d.standing(r.ID, &o, logKey), nil }}, err
+}

@@ -1,0 +1,199 @@
+// Package farmimages finds the image that a client names among a farm's images, and pulls it from a registry that the
+// admin allows. It never unpacks an image and asks no other registry. A digest names only the image that its own
+// bytes lead to, and a coordinator pulls an image once for all who wait.
+package farmimages
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"log/slog"
+	"time"
+
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
+	"gavel/cas"
+	"gavel/coordinator/images"
+	"gavel/internal/base/recent"
+	"gavel/internal/ociimage"
+	"gavel/internal/reapi/platform"
+)
+
+// Config is what New needs.
+type Config struct {
+	Registry *images.Registry
+	Blobs    cas.Store // of the images
+	TempDir  string    // for layers during a pull; created if necessary
+	// IsAdmin reports whether an account is the admin's.
+	IsAdmin func(account [32]byte) bool
+	// Offered reports whether a worker has an image of its own with this digest.
+	Offered func(root string) bool
+	Log     *slog.Logger
+}
+
+// Finder finds images. It is safe for concurrent use.
+type Finder struct {
+	Config
+	limits limits
+	found  *recent.Answers[question, match]
+	pulls  pulls
+}
+
+type question struct {
+	account [32]byte
+	name    string
+	strict  bool // it fails if the other coordinators cannot be asked
+}
+
+// match is what the farm has for a name.
+type match struct {
+	platform.Image      // without Root if it has nothing
+	pulls          bool // the registry has the last word: the image is missing, or its tag was pulled
+}
+
+// New makes a Finder. Close it.
+func New(c Config) *Finder {
+	f := &Finder{Config: c, limits: usualLimits, found: recent.New[question, match](platform.ImagesRemembered)}
+	f.pulls.init()
+	return f
+}
+
+// Changed tells the Finder that a name or the list of registries was changed here. It learns of changes at other
+// coordinators after platform.ImagesRemembered.
+func (f *Finder) Changed() {
+	f.found.Forget()
+	f.pulls.forgetFailures()
+}
+
+// Find is platform.Images for an account. It waits for a pull, which goes on if ctx ends.
+func (f *Finder) Find(ctx context.Context, account [32]byte, name string) (platform.Image, error) {
+	ref, m, err := f.match(ctx, question{account, name, true})
+	if err != nil || !m.pulls {
+		return m.Image, err
+	}
+	p, err := f.pull(ref, account, m.Root)
+	if err != nil && m.Root != "" {
+		return m.Image, nil
+	}
+	if err != nil {
+		return platform.Image{}, err
+	}
+	select {
+	case <-p.done:
+		return p.image, p.err
+	case <-ctx.Done():
+		return platform.Image{}, ctx.Err()
+	}
+}
+
+// Known is Find for look-ups in the cache. It needs no other coordinator, and neither pulls an unknown image nor waits
+// for a download. It does have a pulled tag looked up again, or a build that is all in the cache would never see that
+// the tag has moved.
+func (f *Finder) Known(ctx context.Context, account [32]byte, name string) (platform.Image, error) {
+	ref, m, err := f.match(ctx, question{account, name, false})
+	if err != nil || !m.pulls {
+		return m.Image, err
+	}
+	if m.Root != "" {
+		p, err := f.pull(ref, account, m.Root)
+		if err != nil || !p.hasMoved(ctx, f.limits.lookUpWait) {
+			return m.Image, nil
+		}
+		if p.ended() {
+			return p.image, p.err
+		}
+	}
+	return platform.Image{}, status.Errorf(codes.FailedPrecondition, "the farm has not pulled image %s yet", ref)
+}
+
+// Stored returns the image of the store that a name means for an account, or an error that wraps images.ErrNotFound.
+// The caller refreshes the registry.
+func (f *Finder) Stored(account [32]byte, ref ociimage.Reference) (*images.Image, error) {
+	img, _, err := f.stored(account, ref)
+	return img, err
+}
+
+func (f *Finder) stored(account [32]byte, ref ociimage.Reference) (img *images.Image, pulls bool, err error) {
+	prefixes, err := f.Registry.Allowed()
+	if err != nil {
+		return nil, false, err
+	}
+	allowed, pulled := ref.Under(prefixes), false
+	if ref.Digest != "" {
+		img, err = f.Registry.ByDigest(ref.Digest)
+	} else {
+		// No account may give others its own image in place of one from an allowed registry.
+		img, pulled, err = f.Registry.ByTag(ref, func(owner [32]byte) bool {
+			return !allowed || !ref.Hosted || owner == account || f.IsAdmin(owner)
+		})
+	}
+	return img, allowed && (pulled || img == nil), err
+}
+
+func (f *Finder) match(ctx context.Context, q question) (ociimage.Reference, match, error) {
+	ref, err := platform.ImageReference(q.name)
+	if err != nil {
+		return ref, match{}, err
+	}
+	m, err := f.found.Get(ctx, q, func() (match, bool, error) {
+		m, err := f.look(ctx, q, ref)
+		return m, m.Bytes > 0, err // an image that was just added must be found at once
+	})
+	return ref, m, err
+}
+
+func (f *Finder) look(ctx context.Context, q question, ref ociimage.Reference) (m match, err error) {
+	var img *images.Image
+	if ref.Digest != "" { // no other coordinator can know better
+		img, _ = f.Registry.ByDigest(ref.Digest)
+	}
+	if img == nil {
+		if err := f.refresh(ctx, q.strict); err != nil {
+			return m, err
+		}
+		if img, m.pulls, err = f.stored(q.account, ref); err != nil && !errors.Is(err, images.ErrNotFound) {
+			return m, err
+		}
+	}
+	switch {
+	case img != nil:
+		m.Image, err = f.describe(ctx, img)
+		return m, err
+	case ref.Name == "" || ref.Digest != "" && f.Offered(ref.Digest): // the submission is refused if workers lack it
+		return match{Image: platform.Image{Root: ref.Digest}}, nil
+	case m.pulls:
+		return m, nil
+	}
+	return m, platform.NoImage(ref, true)
+}
+
+// refreshWait is how long a look-up in the cache waits for the other coordinators.
+const refreshWait = time.Second
+
+func (f *Finder) refresh(ctx context.Context, strict bool) error {
+	if strict {
+		return f.Registry.Refresh(ctx)
+	}
+	ctx, cancel := context.WithTimeout(ctx, refreshWait)
+	defer cancel()
+	_ = f.Registry.Refresh(ctx) // what this coordinator knows must do
+	return nil
+}
+
+func (f *Finder) describe(ctx context.Context, img *images.Image) (platform.Image, error) {
+	var config []byte
+	r, err := f.Blobs.Open(ctx, img.Config)
+	if err == nil {
+		defer r.Close()
+		config, err = io.ReadAll(r)
+	}
+	if errors.Is(err, cas.ErrNotFound) { // not wrapped, because the client cannot upload it as an input
+		return platform.Image{}, status.Errorf(codes.FailedPrecondition, "the farm's store has lost the config of image %s: add the image again with gavel image add", img.Root())
+	}
+	if err != nil {
+		return platform.Image{}, fmt.Errorf("reading the config of image %s: %w", img.Root(), err)
+	}
+	return platform.StoredImage(img.Root(), config, uint64(img.Bytes()))
+}

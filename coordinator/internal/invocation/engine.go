@@ -1,0 +1,92 @@
+package invocation
+
+import (
+	"bytes"
+	"context"
+	"encoding/hex"
+	"slices"
+	"strings"
+	"time"
+
+	"gavel/coordinator/internal/shelf"
+	"gavel/coordinator/mirror"
+	"gavel/internal/store/kv"
+	"gavel/internal/store/rows"
+)
+
+var shelfKind = shelf.Kind{
+	Name: "invocations", Keys: rows.Form{strings.Repeat("xx", keyBytes)}, MaxBytes: maxRunBytes,
+	Volatile: func([]byte) bool { return true }, // no build waits for a sync of its notes
+	Version: func(key string, content []byte) uint64 {
+		if strings.HasPrefix(key, hex.EncodeToString([]byte{headRow})) {
+			return readHead(content).Batches
+		}
+		if len(content) < timeBytes {
+			return 0
+		}
+		return 1
+	},
+}
+
+// engine is a table in a store's engine.
+type engine struct{ shelf *shelf.Shelf }
+
+// openEngine returns the table of s, which m mirrors unless it is nil. The mirror is told of no expiry, because a run
+// expires by the times in its heads.
+func openEngine(s *Store, db *kv.DB, m *mirror.Mirror) engine {
+	here := shelf.Open(shelfKind, rows.New(db, kv.Invocations), nil, 0)
+	if m != nil {
+		here.Copies = m.Add(shelfKind.Name, copies{here, s}, 0)
+	}
+	return engine{here}
+}
+
+// copies takes the rows of other coordinators, which count against the limit as this one's own do.
+type copies struct {
+	*shelf.Shelf
+	store *Store
+}
+
+// Put implements mirror.Local.
+func (c copies) Put(ctx context.Context, items []mirror.Item) error {
+	var size int
+	for i, item := range items {
+		content, err := item.ReadAll(c.MaxBytes)
+		if err != nil {
+			return err
+		}
+		items[i].Content, size = bytes.NewReader(content), size+minRunBytes+len(content)
+	}
+	if err := c.Shelf.Put(ctx, items); err != nil {
+		return err
+	}
+	c.store.mu.Lock()
+	defer c.store.mu.Unlock()
+	return c.store.grew(context.WithoutCancel(ctx), size, time.Now())
+}
+
+func texts(keys [][]byte) (out []string) {
+	for _, key := range keys {
+		out = append(out, hex.EncodeToString(key))
+	}
+	return out
+}
+
+func (e engine) put(keys, contents [][]byte) error {
+	return e.shelf.Change(texts(keys), func(i int, _ []byte) []byte { return contents[i] })
+}
+
+func (e engine) spread(ctx context.Context, keys [][]byte) {
+	_ = e.shelf.Spread(ctx, texts(keys)...) // the mirror's next comparison copies what did not arrive
+}
+
+func (e engine) scan(ctx context.Context, prefix []byte, visit func(key, content []byte)) error {
+	return e.shelf.Table.Scan(ctx, prefix, func(r rows.Row) error {
+		visit(slices.Clone(r.Key), slices.Clone(r.Content))
+		return nil
+	})
+}
+
+func (e engine) remove(keys [][]byte) error {
+	return e.shelf.Table.Change(keys, func(int, *rows.Row) *rows.Row { return nil })
+}

@@ -1,0 +1,160 @@
+// Package invocation stores what accounts have told the farm about runs of Bazel, and reads it back for the window.
+// It believes every note, and decides nothing about who may see one. All runs together stay within a number of bytes.
+package invocation
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	gavelv1 "gavel/api/gavel/v1"
+	"gavel/internal/protocol/overview"
+	"gavel/internal/reapi/buildevents"
+)
+
+// Teller is the account whose notes these are.
+type Teller struct {
+	Account [32]byte
+	Name    string
+	Rule    string // that has let it in, if it is a CI job's
+}
+
+// Run is one run of Bazel, as its account told it.
+type Run struct {
+	Teller
+	ID string
+	// State, Command, Commit and TookMillis are zero unless Bazel sent its build events.
+	State, Command, Commit string
+	TookMillis             int64
+	First, Last            time.Time // of its notes
+	// How many actions there were of each kind. One that differs is also counted as built or failed.
+	Cached, Built, Failed, Differing int
+	// Caught counts the actions of which a result was rejected.
+	Caught int
+
+	// Store.Load fills the lists.
+	Actions                                 []*gavelv1.InvocationNote // in the order of their answers
+	Slowest, Failures, Differences, Catches []*gavelv1.InvocationNote // the first ones
+	Targets, Tests                          []*gavelv1.InvocationNote // those that failed first, then by name
+	Console                                 []*gavelv1.InvocationNote // in order
+	Refutations                             []*gavelv1.InvocationNote // all wrong results that Bazel was given; they fail the run
+
+	verified map[uint64]*gavelv1.ActionTimes // of early answers, by their steps
+	stateAt  time.Time
+	bytes    int64
+}
+
+// Outcome says whether the run worked. It is empty if Bazel sent no events and no action has failed.
+func (r *Run) Outcome() overview.Outcome {
+	switch {
+	case r.State == buildevents.Succeeded:
+		return overview.Passed
+	case r.State == buildevents.Running:
+		return overview.Running
+	case r.State == buildevents.Failed, r.Failed > 0:
+		return overview.Failed
+	case r.State != "":
+		return overview.Ended
+	}
+	return ""
+}
+
+// Jobs reports whether the invocation is a gavel run. Each of its jobs is a build.
+func (r *Run) Jobs() bool { return strings.HasPrefix(r.ID, buildevents.JobsPrefix) }
+
+// CachedFailure reports whether a note is about a job whose failure came from the cache.
+func CachedFailure(n *gavelv1.InvocationNote) bool { return n.Detail == buildevents.CachedFailure }
+
+// Bad reports whether a note is about an action, a target or a test that failed.
+func Bad(n *gavelv1.InvocationNote) bool {
+	switch n.Kind {
+	case gavelv1.InvocationNote_KIND_TARGET:
+		return n.Detail != "built"
+	case gavelv1.InvocationNote_KIND_TEST:
+		return n.Detail != "passed" && n.Detail != "flaky"
+	}
+	return n.Kind == gavelv1.InvocationNote_KIND_FAILED
+}
+
+// refutes reports whether a note says that Bazel was given a wrong result.
+func refutes(n *gavelv1.InvocationNote) bool {
+	return n.Kind == gavelv1.InvocationNote_KIND_DIFFERS && n.Detail == buildevents.NotConfirmed
+}
+
+// final reports whether Bazel has said how a run ended. Only a refuted answer changes that.
+func final(state string) bool { return state == buildevents.Succeeded || state == buildevents.Failed }
+
+// add counts what one coordinator was told.
+func (r *Run) add(h *head) {
+	first, last, stateAt := time.UnixMilli(h.FirstMillis), time.UnixMilli(h.LastMillis), time.UnixMilli(h.StateMillis)
+	if r.ID == "" || first.Before(r.First) {
+		r.Teller, r.ID, r.First = h.Teller, h.ID, first
+	}
+	if last.After(r.Last) {
+		r.Last = last
+	}
+	if h.State == buildevents.Failed || h.State != "" && !final(r.State) && (final(h.State) || stateAt.After(r.stateAt)) {
+		r.State, r.stateAt = h.State, stateAt
+	}
+	r.Command, r.Commit, r.TookMillis = cmp.Or(r.Command, h.Command), cmp.Or(r.Commit, h.Commit), max(r.TookMillis, h.TookMillis)
+	r.Cached, r.Built, r.Failed, r.Differing = r.Cached+int(h.Cached), r.Built+int(h.Built), r.Failed+int(h.Failed), r.Differing+int(h.Differing)
+	r.Caught, r.bytes = r.Caught+int(h.Caught), r.bytes+h.Bytes
+}
+
+// list sorts notes into the lists. Bazel sends events again after a broken connection, and these count once.
+func (r *Run) list(notes []*gavelv1.InvocationNote) {
+	targets, tests, console := map[string]*gavelv1.InvocationNote{}, map[string]*gavelv1.InvocationNote{}, map[int64]*gavelv1.InvocationNote{}
+	single := func(list *[]*gavelv1.InvocationNote, n *gavelv1.InvocationNote) {
+		if len(*list) < maxSingledOut {
+			*list = append(*list, n)
+		}
+	}
+	worst := func(of map[string]*gavelv1.InvocationNote, n *gavelv1.InvocationNote) { // of a target's configurations
+		if of[n.Target] == nil || Bad(n) {
+			of[n.Target] = n
+		}
+	}
+	r.verified = map[uint64]*gavelv1.ActionTimes{}
+	for _, n := range notes {
+		switch n.Kind {
+		case gavelv1.InvocationNote_KIND_CACHED, gavelv1.InvocationNote_KIND_BUILT:
+			r.Actions = append(r.Actions, n)
+		case gavelv1.InvocationNote_KIND_FAILED:
+			r.Actions = append(r.Actions, n)
+			single(&r.Failures, n)
+		case gavelv1.InvocationNote_KIND_DIFFERS:
+			if single(&r.Differences, n); refutes(n) {
+				r.Refutations = append(r.Refutations, n)
+			}
+		case gavelv1.InvocationNote_KIND_VERIFIED:
+			r.verified[n.Times.GetStep()] = n.Times
+		case gavelv1.InvocationNote_KIND_CAUGHT:
+			single(&r.Catches, n)
+		case gavelv1.InvocationNote_KIND_TARGET:
+			worst(targets, n)
+		case gavelv1.InvocationNote_KIND_TEST:
+			worst(tests, n)
+		case gavelv1.InvocationNote_KIND_CONSOLE:
+			console[n.Sequence] = n
+		}
+	}
+	timed := slices.DeleteFunc(slices.Clone(r.Actions), func(n *gavelv1.InvocationNote) bool { return n.RunMillis <= 0 })
+	slices.SortStableFunc(timed, func(a, b *gavelv1.InvocationNote) int { return cmp.Compare(b.RunMillis, a.RunMillis) })
+	r.Slowest = timed[:min(len(timed), maxSingledOut)]
+	byName := func(a, b *gavelv1.InvocationNote) int { return cmp.Or(BadFirst(a, b), cmp.Compare(a.Target, b.Target)) }
+	r.Targets, r.Tests = slices.SortedFunc(maps.Values(targets), byName), slices.SortedFunc(maps.Values(tests), byName)
+	r.Console = slices.SortedFunc(maps.Values(console), func(a, b *gavelv1.InvocationNote) int { return cmp.Compare(a.Sequence, b.Sequence) })
+}
+
+// BadFirst orders notes so that failures come first.
+func BadFirst(a, b *gavelv1.InvocationNote) int {
+	switch {
+	case Bad(a) == Bad(b):
+		return 0
+	case Bad(a):
+		return -1
+	}
+	return 1
+}

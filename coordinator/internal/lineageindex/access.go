@@ -1,0 +1,135 @@
+package lineageindex
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"slices"
+
+	"gavel/cas"
+	"gavel/internal/proof/lineage"
+	"gavel/raftfsm"
+	"gavel/raftfsm/build"
+)
+
+// question is one call, with what it has found out about its caller. One goroutine uses it.
+type question struct {
+	*Server
+	ctx    context.Context
+	caller build.ID
+	mate   raftfsm.Teammate
+
+	owners map[owner]right
+	steps  map[lineage.Step]right // beyond what the owner gives
+	silent []string               // the coordinators that did not answer
+	listed map[build.ID]bool      // the withdrawals of the status list; nil until it is read
+	failed error                  // why some right or withdrawal is not known; the call must fail
+}
+
+func (s *Server) ask(ctx context.Context, caller build.ID) *question {
+	q := &question{Server: s, ctx: ctx, caller: caller, owners: map[owner]right{}, steps: map[lineage.Step]right{}}
+	s.Farm.FSM.Read(func(st *raftfsm.State) { q.mate = st.Teammate(caller, "") })
+	return q
+}
+
+// right is what a step is to a caller.
+type right uint8
+
+const (
+	// public is a step of which the caller sees what the log has.
+	public right = iota
+	// readable is one whose command and inputs the caller may have too.
+	readable
+	// own is a readable one whose result the caller's builds may have used.
+	own
+)
+
+// towards returns the caller's right to all steps of an owner.
+func (q *question) towards(o owner) right {
+	r, known := q.owners[o]
+	if !known {
+		r = q.relation(o)
+		q.owners[o] = r
+	}
+	return r
+}
+
+func (q *question) relation(o owner) right {
+	if o.Account == q.caller {
+		return own
+	}
+	// An isolated job may run a stranger's code, and commands may hold secrets. A key without an account has no team
+	// and pays for no job, so no peer is asked for its sake.
+	if q.mate.Isolated || !q.Farm.Known(q.caller) {
+		return public
+	}
+	rule, payer := q.jobOf(o)
+	var team string
+	q.Farm.FSM.Read(func(st *raftfsm.State) { team = st.Teammate(o.Account, rule).Team })
+	switch {
+	case (team == "" || team != q.mate.Team) && payer != q.caller:
+		return public
+	case o.Isolated: // its results answer nobody else
+		return readable
+	}
+	return own
+}
+
+// jobOf returns the rule and the payer of an owner that is a CI job. Under rules before 9 they are known only while the
+// job has an account.
+func (q *question) jobOf(o owner) (rule string, payer build.ID) {
+	run, err := q.Farm.Runs.Get(q.ctx, o.Job)
+	if run != nil {
+		return run.Rule, run.Payer
+	}
+	if !errors.Is(err, cas.ErrNotFound) {
+		q.failed = cmp.Or(q.failed, err)
+	}
+	q.Farm.FSM.Read(func(st *raftfsm.State) {
+		if j, ok := st.Job(o.Account); ok {
+			payer = j.Payer
+		}
+	})
+	return "", payer
+}
+
+// right returns the caller's right to a run that look has seen.
+func (q *question) right(r *run) right { return max(q.towards(r.owner), q.steps[r.Step]) }
+
+// look finds out the caller's rights to runs of other accounts. A step is its own if the cache gave it the result. It
+// is readable if the caller has uploaded the same action and inputs, which is what the cache asks of a stranger.
+func (q *question) look(runs []*run) error {
+	var steps []lineage.Step
+	var strange []*run
+	for _, r := range runs {
+		if _, seen := q.steps[r.Step]; !seen && q.towards(r.owner) != own {
+			q.steps[r.Step], steps, strange = public, append(steps, r.Step), append(strange, r)
+		}
+	}
+	if len(steps) == 0 || !q.Farm.Known(q.caller) {
+		return nil
+	}
+	given, err := q.given(steps)
+	for _, s := range given {
+		q.steps[s] = own
+	}
+	strange = slices.DeleteFunc(strange, func(r *run) bool { return q.right(r) != public || r.Action.SizeBytes == 0 })
+	if err != nil || len(strange) == 0 {
+		return err
+	}
+	var actions []cas.Digest
+	for _, r := range strange {
+		actions = append(actions, r.action())
+	}
+	missing, err := q.Farm.Blobs.View(q.caller).Missing(q.ctx, actions)
+	lacks := make(map[cas.Digest]bool, len(missing))
+	for _, d := range missing {
+		lacks[d] = true
+	}
+	for _, r := range strange {
+		if err == nil && !lacks[r.action()] && q.Farm.Blobs.Holds(q.ctx, q.caller, r.action()) == nil {
+			q.steps[r.Step] = readable
+		}
+	}
+	return err
+}

@@ -1,0 +1,243 @@
+package lineageindex
+
+import (
+	"context"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+
+	"go.etcd.io/bbolt"
+
+	"gavel/api/action"
+	"gavel/cas"
+	"gavel/cas/tree"
+	"gavel/internal/assurance"
+	"gavel/internal/proof/lineage"
+	"gavel/raftfsm/build"
+	"gavel/raftfsm/wire"
+	"gavel/verify/attest"
+)
+
+// batch gathers what some builds add to the index. It reads the store outside of any transaction.
+type batch struct {
+	*Index
+	store  cas.Opener
+	writes map[bucket]map[string][]byte
+	count  int
+}
+
+func (x *Index) begin(store cas.Opener) *batch {
+	b := &batch{Index: x, store: store, writes: map[bucket]map[string][]byte{}}
+	for _, name := range buckets {
+		b.writes[name] = map[string][]byte{}
+	}
+	return b
+}
+
+func (b *batch) put(in bucket, value []byte, key ...[]byte) {
+	b.writes[in][string(slices.Concat(key...))] = value
+	b.count++
+}
+
+// commit writes the batch together with the first item that it lacks. After a crash the index goes on from there.
+func (b *batch) commit(next uint64) error {
+	return b.db.Update(func(tx *bbolt.Tx) error {
+		for name, writes := range b.writes {
+			in := tx.Bucket([]byte(name))
+			if name == bucketRuns || name == bucketResults {
+				in.FillPercent = 1 // they only grow at the end
+			}
+			for _, k := range slices.Sorted(maps.Keys(writes)) { // in any other order bbolt takes quadratic time
+				if err := in.Put([]byte(k), writes[k]); err != nil {
+					return err
+				}
+			}
+		}
+		return tx.Bucket([]byte(bucketLayout)).SetSequence(next)
+	})
+}
+
+// ran is a run with all that the index takes of it.
+type ran struct {
+	run
+	worker []build.ID      // whose result it is
+	action *action.Action  // nil if it is gone
+	result *build.Manifest // of the step alone
+	upheld *build.Manifest // for a refuted run: the delivered result, or nil
+}
+
+// add indexes a run.
+func (b *batch) add(ctx context.Context, r *ran) error {
+	b.put(bucketRuns, wire.Encode(&r.run), r.key[:])
+	b.put(bucketResults, r.result.Bytes(), r.key[:])
+	upheld, newestFirst := filesOf(r.upheld), r.key.inverted()
+	for file, path := range filesOf(r.result) {
+		if upheld[file] == "" {
+			b.put(bucketMade, []byte(path), file[:], r.Account[:8], []byte{r.rank()}, newestFirst[:])
+		}
+	}
+	var uses []node
+	for _, id := range r.worker {
+		uses = append(uses, workerNode(id))
+	}
+	if r.Assurance.Image != "" {
+		uses = append(uses, imageNode(r.Assurance.Image))
+	}
+	if r.action != nil && r.Assurance.Meets(assurance.Order{Confirmations: 1}) == nil {
+		uses = append(uses, actionNode(r.Action.SHA256))
+	}
+	inputs, err := b.addInputs(ctx, r)
+	for _, n := range append(uses, inputs...) {
+		b.put(bucketUses, nil, n[:], []byte{toRun}, r.key[:])
+	}
+	if errors.Is(err, errGone) {
+		b.put(bucketGone, wire.Encode(&r.owner), r.key[:])
+		return nil
+	}
+	return err
+}
+
+// addInputs indexes the directories and packages of a run, and returns the nodes that hold them.
+func (b *batch) addInputs(ctx context.Context, r *ran) ([]node, error) {
+	if r.action == nil {
+		return nil, errGone
+	}
+	day := dayOf(r.WallMillis)
+	nodes := []node{blobNode(r.action.InputRoot.Sum())}
+	if len(r.action.Dependencies) > 0 {
+		list, err := b.addPackages(r.action.Dependencies)
+		if err != nil {
+			return nil, err
+		}
+		nodes = append(nodes, list)
+	}
+	return nodes, b.addDirectory(ctx, r.action.InputRoot, day, map[cas.Digest]bool{})
+}
+
+// addPackages indexes a list of packages, unless an earlier run had the same.
+func (b *batch) addPackages(list []attest.Dependency) (node, error) {
+	h := wire.NewHasher("lineage packages")
+	for _, d := range list {
+		h = h.Text(d.URL)
+	}
+	sum := h.Sum()
+	holder := blobNode(sum)
+	if known, err := b.markOf(sum); err != nil || known.whole {
+		return holder, err
+	}
+	for _, d := range list {
+		exact, anyVersion := packageNodes(d.URL)
+		b.hold(holder, exact)
+		b.hold(holder, anyVersion)
+	}
+	b.put(bucketBlobs, mark{whole: true}.bytes(), sum[:])
+	return holder, nil
+}
+
+func (b *batch) hold(holder, part node) { b.put(bucketUses, nil, part[:], []byte{toNode}, holder[:]) }
+
+// addDirectory indexes the entries of a directory once, and renews its mark once a day. It goes on past directories that
+// are gone, which it notes in lacking, and returns errGone at the end.
+func (b *batch) addDirectory(ctx context.Context, d cas.Digest, day uint32, lacking map[cas.Digest]bool) error {
+	sum := d.Sum()
+	known, err := b.markOf(sum)
+	switch {
+	case err != nil || d.Size == 0 || known.whole && known.day >= day:
+		return err
+	case lacking[d]:
+		return errGone
+	}
+	lacking[d] = true // until it is whole
+	raw, err := readBlob(ctx, b.store, d)
+	if err != nil {
+		return err
+	}
+	dir, err := tree.ParseDirectory(raw)
+	if err != nil {
+		return fmt.Errorf("%w: %w", errGone, err)
+	}
+	for i := 0; !known.whole && i < len(dir.Files); i++ {
+		b.hold(blobNode(sum), blobNode(dir.Files[i].Digest.Sum()))
+	}
+	var gone error
+	for _, sub := range dir.Directories {
+		if !known.whole && sub.Digest.Size > 0 {
+			b.hold(blobNode(sum), blobNode(sub.Digest.Sum()))
+		}
+		if err := b.addDirectory(ctx, sub.Digest, day, lacking); errors.Is(err, errGone) {
+			gone = err
+		} else if err != nil {
+			return err
+		}
+	}
+	b.put(bucketBlobs, mark{max(day, known.day), gone == nil}.bytes(), sum[:])
+	return gone
+}
+
+// keep marks a blob as evidence of a build that settled on a day.
+func (b *batch) keep(d cas.Digest, day uint32) error {
+	sum := d.Sum()
+	known, err := b.markOf(sum)
+	if err == nil && known.day < day {
+		b.put(bucketBlobs, mark{day: day}.bytes(), sum[:]) // if it is a directory too, those below have older marks
+	}
+	return err
+}
+
+// mark is what the index knows of a blob that is evidence. The zero value stands for any other blob.
+type mark struct {
+	day   uint32 // on which the last build with it settled
+	whole bool   // it is a directory that is indexed with all below it
+}
+
+// dayOf counts days from 1, so that no build has the day of a blob without a mark.
+func dayOf(wallMillis int64) uint32 { return uint32(max(0, wallMillis)/dayMillis) + 1 }
+
+func (m mark) bytes() []byte {
+	raw := binary.BigEndian.AppendUint32(nil, m.day)
+	if m.whole {
+		return append(raw, 1)
+	}
+	return raw
+}
+
+func readMark(raw []byte) mark {
+	if len(raw) < 4 {
+		return mark{}
+	}
+	return mark{binary.BigEndian.Uint32(raw), len(raw) > 4}
+}
+
+func (x *Index) storedMark(sum lineage.Sum) (m mark, err error) {
+	err = x.read(func(r reading) error {
+		m = readMark(r.in(bucketBlobs).Get(sum[:]))
+		return nil
+	})
+	return m, err
+}
+
+func (b *batch) markOf(sum lineage.Sum) (mark, error) {
+	if raw, ok := b.writes[bucketBlobs][string(sum[:])]; ok {
+		return readMark(raw), nil
+	}
+	return b.storedMark(sum)
+}
+
+// errGone says that a blob is not in the store, or is of no use. Any other failure to read it may pass.
+var errGone = errors.New("gone from the store")
+
+func readBlob(ctx context.Context, store cas.Opener, d cas.Digest) ([]byte, error) {
+	if d.Size == 0 {
+		return nil, nil
+	}
+	if d.Size < 0 || d.Size > maxDirectoryBytes {
+		return nil, fmt.Errorf("blob %s is %w", d, errGone)
+	}
+	raw, err := cas.ReadAll(ctx, store, d)
+	if !cas.StoreFailed(err) && (errors.Is(err, cas.ErrNotFound) || errors.Is(err, cas.ErrDigestMismatch)) {
+		return nil, fmt.Errorf("blob %s is %w", d, errGone)
+	}
+	return raw, err
+}

@@ -1,0 +1,250 @@
+package lineageindex
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
+	gavelv1 "gavel/api/gavel/v1"
+	"gavel/cas"
+	"gavel/cas/tree"
+	"gavel/internal/base/retry"
+	"gavel/internal/proof/lineage"
+	"gavel/internal/protocol/remote"
+	"gavel/raftfsm"
+	"gavel/raftfsm/build"
+	"gavel/raftfsm/wire"
+	"gavel/verify/evidence"
+)
+
+// gathering is a call of Evidence.
+type gathering struct {
+	*question
+	send func(*gavelv1.EvidenceResponse) error
+	sent map[cas.Digest]bool // directories, with all below them
+}
+
+func (q *question) answerEvidence(in *gavelv1.EvidenceRequest, send func(*gavelv1.EvidenceResponse) error) error {
+	asked, err := q.resolve(in.Of)
+	if err != nil {
+		return err
+	}
+	var order []build.ID
+	steps, known := map[build.ID][]producer{}, map[string]bool{}
+	for _, p := range asked {
+		if steps[p.Build] == nil {
+			order = append(order, p.Build)
+		}
+		steps[p.Build] = append(steps[p.Build], p)
+	}
+	for _, id := range in.Known {
+		known[string(id)] = true
+	}
+	g := &gathering{q, send, map[cas.Digest]bool{}}
+	for _, id := range order {
+		if err := g.sendBuild(id, steps[id], known[string(id[:])]); err != nil {
+			return err
+		}
+	}
+	last := &gavelv1.EvidenceResponse{}
+	q.Farm.FSM.Read(func(st *raftfsm.State) { last.Genesis = wire.Encode(st.Genesis()) })
+	if last.Status, err = q.Logged.ReadFile(evidence.StatusPath, evidence.MaxStatusBytes); unlessAbsent(err) != nil {
+		return err
+	}
+	return send(last)
+}
+
+// resolve finds the runs that a request names, each once.
+func (q *question) resolve(of []*gavelv1.Producer) (out []producer, err error) {
+	if len(of) > remote.MaxAsked {
+		return nil, malformed(fmt.Errorf("it has %d steps, but at most %d are allowed", len(of), remote.MaxAsked))
+	}
+	var asked []lineage.Producer
+	var refuted []lineage.Sum
+	for _, m := range of {
+		p, err := remote.Producer(m)
+		if err != nil {
+			return nil, malformed(err)
+		}
+		if asked = append(asked, p); p.Refuted {
+			refuted = append(refuted, p.File)
+		}
+	}
+	var found map[lineage.Sum][]producer
+	if len(refuted) > 0 {
+		if found, err = q.producers(refuted); err != nil {
+			return nil, err
+		}
+	}
+	var runs []*run
+	for _, a := range asked {
+		var p producer
+		if i := slices.IndexFunc(found[a.File], func(p producer) bool { return a.Refuted && p.Refuted && p.Step == a.Step }); i >= 0 {
+			p = found[a.File][i]
+		} else if p.run, err = q.delivered(a.Step); err != nil {
+			return nil, err
+		} else if a.Refuted && !q.now(p.run).Refuted {
+			return nil, status.Errorf(codes.NotFound, "%s has no refuted result with the file %x", named(a.Step), a.File)
+		}
+		out, runs = append(out, p), append(runs, p.run)
+	}
+	return out, q.look(runs)
+}
+
+// delivered returns the run of a step's delivered result. It waits for the index if that lacks it.
+func (q *question) delivered(s lineage.Step) (*run, error) {
+	r, err := q.Index.delivered(s)
+	if r == nil && err == nil {
+		if err = q.catchUp(); err == nil {
+			r, err = q.Index.delivered(s)
+		}
+	}
+	if r == nil && err == nil {
+		err = status.Errorf(codes.NotFound, "the log has no result of %s", named(s))
+	}
+	return r, err
+}
+
+func named(s lineage.Step) string {
+	if s.Row == lineage.Alone {
+		return fmt.Sprintf("build %x", s.Build[:6])
+	}
+	return fmt.Sprintf("row %d of build %x", s.Row, s.Build[:6])
+}
+
+// sendBuild sends the evidence of one build and of some of its steps.
+func (g *gathering) sendBuild(id build.ID, steps []producer, known bool) error {
+	out := &gavelv1.BuildEvidence{Id: id[:]}
+	var upheld []lineage.Step
+	seen := map[string]bool{}
+	for _, p := range steps {
+		a := &gavelv1.StepAction{Row: int32(p.Row), Digest: p.Action.SHA256[:], Answer: p.signature}
+		if g.right(p.run) == public {
+			continue
+		}
+		if p.wrong == nil && p.Refuted && !p.Assurance.Withdrawn {
+			var err error
+			if p.wrong, err = g.Index.result(p.key); err != nil {
+				return err
+			}
+		}
+		if p.wrong != nil {
+			a.Refuted = p.wrong.Bytes()
+		}
+		if key := fmt.Sprint(p.Row, " ", string(a.Refuted)); !seen[key] {
+			if seen[key], out.Actions = true, append(out.Actions, a); p.wrong == nil {
+				upheld = append(upheld, p.Step)
+			}
+		}
+	}
+	t, err := g.Logged.SettledBuild(id)
+	if err == nil && t != nil && !known {
+		err = g.addFiles(out, &t.Build)
+	}
+	if err == nil && t != nil && len(upheld) > 0 {
+		err = g.sendRecipes(&t.Build, upheld)
+	}
+	if err != nil {
+		return err
+	}
+	return g.send(&gavelv1.EvidenceResponse{Builds: []*gavelv1.BuildEvidence{out}})
+}
+
+// addFiles adds the files of a build's dossier, when a checkpoint covers it. The workers' statements have its command, so
+// they come only with an action. The command of a shift is only the number of its rows.
+func (g *gathering) addFiles(out *gavelv1.BuildEvidence, b *build.Build) error {
+	ctx, cancel := g.forLog()
+	defer cancel()
+	for {
+		if at, err := g.Farm.Covered(b.ID); err != nil {
+			return err
+		} else if at != nil {
+			break
+		}
+		if !retry.Pause(ctx, askPause) {
+			return status.Errorf(codes.Unavailable, "no checkpoint of the log covers build %x yet: try again later", b.ID[:6])
+		}
+	}
+	files, err := g.Farm.Attested(g.ctx, b)
+	if err != nil || files.SummaryBundle == "" {
+		return err
+	}
+	out.Summary, out.Transcript, out.Manifest = []byte(files.SummaryBundle), files.Transcript, files.Manifest
+	for _, a := range files.Attestations {
+		if len(out.Actions) > 0 && slices.Equal(a.Result, b.Delivered[:]) {
+			out.Provenances = append(out.Provenances, []byte(a.Bundle))
+		}
+	}
+	m := new(build.Manifest)
+	if err := wire.Decode(files.Manifest, m); err != nil {
+		return err
+	}
+	if alone, err := g.Index.delivered(lineage.Step{Build: b.ID, Row: lineage.Alone}); err != nil || alone != nil {
+		return err // a command of its own can name an output like a shift's, and the log has only the digest of that
+	}
+	out.Ends, err = endsOf(g.ctx, g.Store, m)
+	return g.lacks(err, "the exit statuses of its rows", lineage.Step{Build: b.ID, Row: lineage.Alone})
+}
+
+// sendRecipes sends the actions, commands and directories of some steps of a build, and nothing of its other steps.
+func (g *gathering) sendRecipes(b *build.Build, steps []lineage.Step) error {
+	all, err := readRecipes(g.ctx, g.Store, &b.Terms)
+	if err != nil {
+		return g.lacks(err, "its action and command", steps[0])
+	}
+	out := &gavelv1.EvidenceResponse{}
+	if all.rows == 0 || len(steps) == all.rows && len(b.DeliveredRows()) == 0 { // without row digests only the whole list binds a row
+		for _, raw := range all.blobs {
+			out.Blobs = append(out.Blobs, raw)
+		}
+	}
+	for _, s := range steps {
+		a := all.actions[max(0, s.Row)]
+		if all.rows > 0 {
+			raw, command, err := a.Encode()
+			if err != nil {
+				return err
+			}
+			out.Blobs = append(out.Blobs, raw, command)
+		}
+		if err := g.sendDirectory(a.InputRoot, nil, s); err != nil {
+			return err
+		}
+	}
+	return g.send(out)
+}
+
+func (g *gathering) sendDirectory(d cas.Digest, path []string, of lineage.Step) error {
+	if g.sent[d] || d.Size == 0 {
+		return nil
+	}
+	g.sent[d] = true
+	raw, err := readBlob(g.ctx, g.Store, d)
+	if err != nil {
+		return g.lacks(err, fmt.Sprintf("the list of its inputs in %q", "/"+strings.Join(path, "/")), of)
+	}
+	dir, err := tree.ParseDirectory(raw)
+	if err == nil {
+		err = g.send(&gavelv1.EvidenceResponse{Blobs: [][]byte{raw}})
+	}
+	for i := 0; err == nil && i < len(dir.Directories); i++ {
+		err = g.sendDirectory(dir.Directories[i].Digest, append(path, dir.Directories[i].Name.String()), of)
+	}
+	return err
+}
+
+// lacks says which part of a step's evidence is gone. Other errors stay as they are.
+func (g *gathering) lacks(err error, what string, of lineage.Step) error {
+	if !errors.Is(err, errGone) {
+		return err
+	}
+	kept := "for ever"
+	if g.Retain > 0 {
+		kept = fmt.Sprintf("for %.4g days", g.Retain.Hours()/24)
+	}
+	return status.Errorf(codes.FailedPrecondition, "the farm cannot prove %s, because it lacks %s: %v. The farm keeps evidence %s. Build the file again without the cache", named(of), what, err, kept)
+}

@@ -1,0 +1,168 @@
+package lineageindex
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"slices"
+	"time"
+
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
+	"gavel/cas"
+	"gavel/coordinator/publish"
+	"gavel/internal/base/retry"
+	"gavel/raftfsm"
+	"gavel/raftfsm/build"
+	"gavel/raftfsm/wire"
+	"gavel/verify/evidence"
+)
+
+// Log is a coordinator's transparency log. publish.Publisher implements it.
+type Log interface {
+	// Logged returns how many items it has.
+	Logged() uint64
+	LoggedBuilds(from, to uint64) ([]publish.LoggedBuild, error)
+	SettledBuild(id build.ID) (*build.Transcript, error)
+	ReadFile(path string, limit int64) ([]byte, error)
+}
+
+// follow indexes the items that the log has now.
+func (x *Index) follow(ctx context.Context, log Log, store cas.Opener) error {
+	next, err := x.next()
+	if err != nil {
+		return err
+	}
+	for end := log.Logged(); next < end; {
+		b := x.begin(store)
+		for next < end && b.count < batchWrites {
+			if next, err = b.addLogged(ctx, log, next, end); err != nil {
+				return err
+			}
+		}
+		if err := b.commit(next); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// addLogged adds some builds from an item on, and returns the item to go on with.
+func (b *batch) addLogged(ctx context.Context, log Log, from, to uint64) (next uint64, err error) {
+	builds, err := log.LoggedBuilds(from, to)
+	if err != nil || len(builds) == 0 {
+		return to, err
+	}
+	for _, l := range builds {
+		t, err := log.SettledBuild(l.Build)
+		var m *build.Manifest
+		if err == nil && t == nil {
+			err = errors.New("its transcript is missing from the log")
+		}
+		if err == nil {
+			m, err = loggedManifest(log, &t.Build)
+		}
+		if err == nil {
+			b.addWorkers(t)
+			err = b.addBuild(ctx, l.Item, t, m)
+		}
+		if err = errors.Join(err, ctx.Err()); err != nil {
+			return 0, fmt.Errorf("build %x: %w", l.Build, err)
+		}
+		if next = l.Item + 1; b.count >= batchWrites {
+			break
+		}
+	}
+	return next, nil
+}
+
+// loggedManifest returns the delivered result of a build, or nil if the log has none.
+func loggedManifest(log Log, b *build.Build) (*build.Manifest, error) {
+	content, _, delivered := evidence.DeliveredManifest(b)
+	if !delivered {
+		return nil, nil
+	}
+	raw, err := log.ReadFile(evidence.ManifestPath(content), build.MaxManifestBytes)
+	if err != nil {
+		return nil, unlessAbsent(err)
+	}
+	m := new(build.Manifest)
+	return m, wire.Decode(raw, m)
+}
+
+func unlessAbsent(err error) error {
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil
+	}
+	return err
+}
+
+// Run keeps the index up to date until ctx ends.
+func (s *Server) Run(ctx context.Context) {
+	for forgot := time.Now(); ; {
+		err := s.Index.follow(ctx, s.Logged, s.Store)
+		if err == nil && time.Since(forgot) > forgetPause {
+			forgot, err = time.Now(), s.forgetHits()
+		}
+		if err != nil && ctx.Err() == nil {
+			s.Farm.Log.Warn("the index of files waits", "error", err)
+			retry.Pause(ctx, time.Second) // also if questions wait
+		}
+		if retry.PauseOr(ctx, batchPause, s.wanted); ctx.Err() != nil {
+			return
+		}
+	}
+}
+
+// current returns when this coordinator's farm state has all that the farm had committed.
+func (q *question) current() error {
+	if err := q.Farm.CatchUp(q.ctx); err != nil {
+		return status.Errorf(codes.Unavailable, "%s could not catch up with the farm, so it may lack the newest builds: %s", q.Farm.Name, status.Convert(err).Message())
+	}
+	return nil
+}
+
+// catchUp returns when the index has all builds that have settled in the farm.
+func (q *question) catchUp() error {
+	if err := q.current(); err != nil {
+		return err
+	}
+	return q.awaitIndex()
+}
+
+// indexed returns when the index has all builds that have settled in this coordinator's farm state.
+func (s *Server) indexed(ctx context.Context, patience time.Duration) error {
+	ctx, cancel := context.WithTimeout(ctx, patience)
+	defer cancel()
+	var items uint64
+	awaited := map[build.ID]bool{}
+	for first, waits := true, true; waits; first = false { // a settled build becomes an item when it is certified
+		if !first && !retry.Pause(ctx, askPause) {
+			return status.Errorf(codes.Unavailable, "the coordinators have not signed the newest builds yet: try again later")
+		}
+		s.Farm.FSM.Read(func(st *raftfsm.State) {
+			uncertified := st.Uncertified()
+			for i := 0; first && i < len(uncertified); i++ {
+				awaited[uncertified[i]] = true
+			}
+			items, waits = st.Evidence().Items, slices.ContainsFunc(uncertified, func(id build.ID) bool { return awaited[id] })
+		})
+	}
+	for {
+		next, err := s.Index.next()
+		if err != nil || next >= items {
+			return s.failure(err)
+		}
+		if s.Logged.Logged() >= items {
+			select {
+			case s.wanted <- struct{}{}:
+			default:
+			}
+		}
+		if !retry.Pause(ctx, askPause) {
+			return status.Errorf(codes.Unavailable, "%s has indexed %d of the log's %d items: try again later", s.Farm.Name, next, items)
+		}
+	}
+}

@@ -1,0 +1,213 @@
+package lineageindex
+
+import (
+	"bytes"
+	"cmp"
+	"fmt"
+	"slices"
+
+	gavelv1 "gavel/api/gavel/v1"
+	"gavel/internal/assurance"
+	"gavel/internal/proof/lineage"
+	"gavel/internal/protocol/remote"
+	"gavel/raftfsm"
+	"gavel/raftfsm/build"
+	"gavel/verify/evidence"
+)
+
+// producer is a run that made a file, as the caller is told.
+type producer struct {
+	maker
+	right right
+	// wrong is the result that has the file, unless the index has it under the run's key.
+	wrong     *build.Manifest
+	signature []byte
+}
+
+func (p *producer) pending() bool { return p.Assurance.Verdict == assurance.Pending && !p.Refuted }
+
+func (q *question) answerProducers(in *gavelv1.ProducersRequest, send func(*gavelv1.ProducersResponse) error) error {
+	if len(in.Files) > remote.MaxAsked {
+		return malformed(fmt.Errorf("it has %d files, but at most %d are allowed", len(in.Files), remote.MaxAsked))
+	}
+	var files []lineage.Sum
+	for _, raw := range in.Files {
+		file, err := remote.Sum(raw)
+		if err != nil {
+			return malformed(err)
+		}
+		files = append(files, file)
+	}
+	found, err := q.producers(files)
+	if err != nil {
+		return err
+	}
+	for _, file := range files {
+		part := &gavelv1.ProducersResponse{}
+		for _, p := range found[file] {
+			part.Producers = append(part.Producers, remote.ProducerMessage(lineage.Producer{
+				Step: p.Step, File: file, Path: p.path, Assurance: p.Assurance, Refuted: p.Refuted, Own: p.right == own, Readable: p.right != public,
+			}))
+		}
+		if delete(found, file); len(part.Producers) > 0 {
+			if err := send(part); err != nil {
+				return err
+			}
+		}
+	}
+	return send(&gavelv1.ProducersResponse{Silent: q.silent})
+}
+
+// producers returns the producers of each file, the best first. A result moves from the books to the farm state to the
+// index, so they are read in that order.
+func (q *question) producers(files []lineage.Sum) (map[lineage.Sum][]producer, error) {
+	found, asked := map[lineage.Sum][]producer{}, &gavelv1.AnsweredRequest{}
+	for _, file := range files {
+		found[file], asked.Files = nil, append(asked.Files, file[:])
+	}
+	early, err := q.provisional(asked)
+	if err != nil {
+		return nil, err
+	}
+	if err := q.current(); err != nil {
+		return nil, err
+	}
+	late, err := q.unsettled()
+	if err == nil {
+		err = q.awaitIndex()
+	}
+	if err != nil {
+		return nil, err
+	}
+	var runs []*run
+	for file := range found {
+		makers, err := q.Index.makers(file, q.caller, func(o owner) bool { return q.towards(o) != public })
+		if err != nil {
+			return nil, err
+		}
+		for _, m := range makers {
+			found[file], runs = append(found[file], producer{maker: m}), append(runs, m.run)
+		}
+	}
+	for _, u := range append(early, late...) {
+		for file, path := range filesOf(u.result) {
+			if others, wanted := found[file]; wanted {
+				found[file], runs = append(others, producer{maker: maker{u.run, path}, wrong: u.result, signature: u.signature}), append(runs, u.run)
+			}
+		}
+	}
+	if err := q.look(runs); err != nil {
+		return nil, err
+	}
+	for file, all := range found {
+		if found[file], err = q.choose(file, all); err != nil {
+			return nil, err
+		}
+	}
+	return found, nil
+}
+
+// choose returns the producers of a file that the caller may know of, as they stand now, the best first.
+func (q *question) choose(file lineage.Sum, all []producer) (out []producer, err error) {
+	var sound bool
+	for _, p := range all {
+		if p.right = q.right(p.run); p.right == public && (p.Refuted || p.pending()) { // the log does not show these
+			continue
+		}
+		if p.run = q.now(p.run); !p.Refuted && !p.pending() && p.right != public {
+			if p, err = q.contradicted(file, p); err != nil {
+				return nil, err
+			}
+		}
+		sound = sound || p.right == own && !p.Refuted && !p.pending()
+		out = append(out, p)
+	}
+	return best(slices.DeleteFunc(out, func(p producer) bool { return sound && p.pending() })), nil
+}
+
+// best sorts and bounds the producers of a file. The caller's own come first, and a refuted one always stays, so that
+// nobody hides a forgery by making the same file often.
+func best(all []producer) []producer {
+	slices.SortStableFunc(all, func(a, b producer) int {
+		return cmp.Or(cmp.Compare(b.right, a.right), cmp.Compare(a.rank(), b.rank()), bytes.Compare(b.key[:], a.key[:]))
+	})
+	seen := map[lineage.Step]bool{}
+	all = slices.DeleteFunc(all, func(p producer) bool {
+		again := seen[p.Step]
+		seen[p.Step] = true
+		return again
+	})
+	if i := slices.IndexFunc(all, func(p producer) bool { return p.Refuted && p.right != public }); i >= maxProducers {
+		all[maxProducers-1] = all[i]
+	}
+	return all[:min(len(all), maxProducers)]
+}
+
+// now returns a run as refuted if a challenge has withdrawn its result since it was indexed.
+func (q *question) now(r *run) *run {
+	if r.Refuted || !q.withdrawn(r.Build) {
+		return r
+	}
+	changed := *r
+	changed.Refuted, changed.Assurance.Withdrawn = true, true
+	return &changed
+}
+
+// withdrawn reports whether a challenge has withdrawn a build's result. The farm state has only the newest withdrawals,
+// and the status list has all older ones.
+func (q *question) withdrawn(id build.ID) (is bool) {
+	if q.listed == nil {
+		q.listed = map[build.ID]bool{}
+		q.failed = cmp.Or(q.failed, q.readWithdrawals())
+	}
+	q.Farm.FSM.Read(func(st *raftfsm.State) { _, is = st.Withdrawn(id) })
+	return is || q.listed[id]
+}
+
+func (q *question) readWithdrawals() error {
+	raw, err := q.Logged.ReadFile(evidence.StatusPath, evidence.MaxStatusBytes)
+	if err != nil {
+		return unlessAbsent(err)
+	}
+	list, err := evidence.ReadUnverifiedStatus(raw)
+	if err != nil {
+		return err
+	}
+	for _, e := range list.Events {
+		if leaf, err := evidence.Read(e.Entry); err != nil {
+			return err
+		} else if leaf.Withdrawal != nil {
+			q.listed[build.ID(leaf.Withdrawal.Build)] = true
+		}
+	}
+	return nil
+}
+
+// contradicted returns p, unless nobody confirmed it and the caller had the same action reproduced, with the same tools and
+// without the file. Then the file is a refuted answer for that later step.
+func (q *question) contradicted(file lineage.Sum, p producer) (producer, error) {
+	if p.Assurance.Meets(assurance.Order{Confirmations: 1}) == nil || p.Assurance.Verdict == assurance.NotReproducible {
+		return p, nil
+	}
+	later, err := q.Index.reproduced(p.Action.SHA256)
+	if err != nil {
+		return p, err
+	}
+	var against *run
+	for _, r := range later {
+		if q.towards(r.owner) != own || q.now(r).Refuted || r.Assurance.Meets(assurance.Order{Tools: p.Assurance.Tools}) != nil {
+			continue
+		}
+		m, err := q.Index.result(r.key)
+		if _, confirms := has(m, file); err != nil || confirms {
+			return p, err
+		}
+		against = r
+	}
+	if against == nil {
+		return p, nil
+	}
+	against.Refuted, against.Assurance = true, p.Assurance
+	wrong, err := q.Index.result(p.key)
+	return producer{maker: maker{against, p.path}, right: own, wrong: wrong}, err
+}

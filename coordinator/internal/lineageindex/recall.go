@@ -1,0 +1,215 @@
+package lineageindex
+
+import (
+	"errors"
+	"slices"
+	"strings"
+
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
+	gavelv1 "gavel/api/gavel/v1"
+	"gavel/internal/proof/lineage"
+	"gavel/internal/protocol/remote"
+	"gavel/raftfsm"
+	"gavel/raftfsm/build"
+	"gavel/raftfsm/escrow"
+)
+
+// suspect is something whose users are recalled. through is zero unless it is the output of a recalled run.
+type suspect struct {
+	node    node
+	through lineage.Sum
+}
+
+// recalled is a run that used a suspect.
+type recalled struct {
+	*run
+	result  *build.Manifest
+	depth   int
+	through lineage.Sum
+}
+
+// recall goes from suspects to the runs that used them, and on through the outputs of those, level by level. So its cost
+// follows its answer, and not the size of the index. wanted returns the runs of a level to go on with. more are further
+// suspects of depth 1.
+func (x *Index) recall(first node, more []suspect, wanted func(runs []*run, depth int) ([]*run, error), visit func(recalled) error) error {
+	seen, through := map[node]bool{}, map[runKey]lineage.Sum{}
+	for depth, level := 0, []suspect{{node: first}}; len(level)+len(more) > 0; depth, level, more = depth+1, more, nil {
+		var keys []runKey
+		for _, s := range level {
+			err := x.users(s.node, seen, func(k runKey) error {
+				if _, again := through[k]; !again {
+					through[k], keys = s.through, append(keys, k)
+				}
+				if len(through) > maxRecalled {
+					return status.Errorf(codes.OutOfRange, "more than %d build steps are affected, which is too many for one recall", maxRecalled)
+				}
+				return nil
+			})
+			if err != nil {
+				return err
+			}
+		}
+		slices.SortFunc(keys, func(a, b runKey) int { return slices.Compare(a[:], b[:]) })
+		for part := range slices.Chunk(keys, remote.MaxAsked) {
+			runs, err := x.runs(part)
+			if err == nil {
+				runs, err = wanted(runs, depth)
+			}
+			for i := 0; err == nil && i < len(runs); i++ {
+				r := recalled{run: runs[i], depth: depth, through: through[runs[i].key]}
+				if r.result, err = x.result(r.key); err == nil {
+					more, err = append(more, suspectsOf(r.result)...), visit(r)
+				}
+			}
+			if err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+// suspectsOf returns the files of a result. An empty file carries nothing to the steps that read it.
+func suspectsOf(m *build.Manifest) (out []suspect) {
+	for _, o := range m.Outputs {
+		if o.Type == build.OutputFile && o.Size > 0 {
+			out = append(out, suspect{blobNode(o.Digest), o.Digest})
+		}
+	}
+	return out
+}
+
+// asked returns the node that a request names. inLog says that the public log shows which steps use it.
+func asked(in *gavelv1.RecallRequest) (n node, inLog bool, err error) {
+	var sum lineage.Sum
+	switch of := in.Of.(type) {
+	case *gavelv1.RecallRequest_Worker:
+		sum, err = remote.Sum(of.Worker)
+		return workerNode(sum), true, err
+	case *gavelv1.RecallRequest_File:
+		sum, err = remote.Sum(of.File)
+		return blobNode(sum), false, err
+	case *gavelv1.RecallRequest_Image:
+		if !strings.HasPrefix(of.Image, "sha256:") {
+			err = errors.New("the image must be named by its digest")
+		}
+		return imageNode(of.Image), true, err
+	case *gavelv1.RecallRequest_Package:
+		if n, _ = packageNodes(of.Package); !strings.HasPrefix(of.Package, "pkg:") {
+			err = errors.New("the package must be named by its package URL")
+		}
+		return n, false, err
+	}
+	return n, false, errors.New("the request names no worker, image, file or package")
+}
+
+// answerRecall goes through the steps that the caller may read. It also goes through a stranger's step if the log shows
+// that it used the worker or image, and lists such a step for the admin.
+func (q *question) answerRecall(in *gavelv1.RecallRequest, send func(*gavelv1.RecallResponse) error) error {
+	if !q.Farm.Known(q.caller) {
+		return status.Error(codes.PermissionDenied, "your key has no account in this farm, so it cannot see any build steps: give the key that you built with")
+	}
+	if name := in.GetWorkerName(); name != "" {
+		id, err := q.workerNamed(name)
+		if err != nil {
+			return err
+		}
+		in = &gavelv1.RecallRequest{Of: &gavelv1.RecallRequest_Worker{Worker: id[:]}}
+	}
+	first, inLog, err := asked(in)
+	if err != nil {
+		return malformed(err)
+	}
+	if err := q.catchUp(); err != nil {
+		return err
+	}
+	var admin bool
+	q.Farm.FSM.Read(func(st *raftfsm.State) {
+		a, ok := st.Account(q.caller)
+		admin = ok && a.Role == escrow.Admin
+	})
+	visit := func(r recalled) error {
+		if !admin && q.right(r.run) == public {
+			return nil
+		}
+		r.run = q.now(r.run)
+		return send(&gavelv1.RecallResponse{Steps: []*gavelv1.RecalledStep{r.message()}})
+	}
+	more, err := q.recallDirect(in.GetWorker(), visit)
+	if err != nil {
+		return err
+	}
+	err = q.Index.recall(first, more, func(runs []*run, depth int) ([]*run, error) {
+		err := q.look(runs)
+		return slices.DeleteFunc(runs, func(r *run) bool { return q.right(r) == public && (depth > 0 || !inLog || r.Refuted) }), err
+	}, visit)
+	if err != nil {
+		return err
+	}
+	last, err := q.unseen()
+	if err != nil {
+		return err
+	}
+	return send(last)
+}
+
+// recallDirect visits the refuted direct answers of a worker that no transcript has, and returns their files.
+func (q *question) recallDirect(worker []byte, visit func(recalled) error) (files []suspect, err error) {
+	if worker == nil {
+		return nil, nil
+	}
+	answers, err := q.provisional(&gavelv1.AnsweredRequest{Worker: worker})
+	for i := 0; err == nil && i < len(answers); i++ {
+		a := answers[i]
+		var indexed bool
+		if indexed, err = q.Index.hasRefuted(a.run.Step, a.result); err == nil && !indexed {
+			files, err = append(files, suspectsOf(a.result)...), visit(recalled{run: a.run, result: a.result})
+		}
+	}
+	return files, err
+}
+
+// unseen says what a recall could not look at.
+func (q *question) unseen() (*gavelv1.RecallResponse, error) {
+	out := &gavelv1.RecallResponse{Silent: q.silent}
+	gone, err := q.Index.gone()
+	for o, steps := range gone {
+		if q.towards(o) != public {
+			out.UnknownInputs += steps
+		}
+	}
+	var live []owner
+	q.Farm.FSM.Read(func(st *raftfsm.State) {
+		for _, b := range st.Live() {
+			live = append(live, ownerOf(b))
+		}
+	})
+	for _, o := range live {
+		if q.towards(o) != public {
+			out.Unsettled++
+		}
+	}
+	return out, err
+}
+
+func (r recalled) message() *gavelv1.RecalledStep {
+	m := &gavelv1.RecalledStep{
+		Step: remote.StepMessage(r.Step), Depth: uint32(r.depth), Requester: r.Requester, WallMillis: r.WallMillis,
+		Assurance: remote.AssuranceMessage(r.Assurance), Refuted: r.Refuted,
+	}
+	if r.depth > 0 {
+		m.Through = r.through[:]
+	}
+	for _, o := range r.result.Outputs {
+		switch {
+		case o.Type != build.OutputFile:
+		case len(m.Outputs) < maxListedOutputs:
+			m.Outputs = append(m.Outputs, &gavelv1.StepOutput{Path: o.Path, File: o.Digest[:]})
+		default:
+			m.MoreOutputs++
+		}
+	}
+	return m
+}

@@ -1,0 +1,118 @@
+package lineageindex
+
+import (
+	"encoding/binary"
+	"math"
+
+	"gavel/cas"
+	"gavel/internal/assurance"
+	"gavel/internal/proof/lineage"
+	"gavel/raftfsm/build"
+	"gavel/raftfsm/wire"
+)
+
+// runKey names a run: the item of its build in the log (8 bytes), its row plus 1 (2 bytes), and 0 for the delivered
+// result or else the attempt plus 1 (2 bytes). Numbers are big-endian, so keys are in the order of the log.
+type runKey [12]byte
+
+func keyOf(item uint64, row, variant int) (k runKey) {
+	binary.BigEndian.PutUint64(k[:], item)
+	binary.BigEndian.PutUint16(k[8:], uint16(row+1))
+	binary.BigEndian.PutUint16(k[10:], uint16(variant))
+	return k
+}
+
+// inverted returns a key that sorts the newest first. It is its own inverse.
+func (k runKey) inverted() runKey {
+	for i := range k {
+		k[i] = ^k[i]
+	}
+	return k
+}
+
+// owner is who ordered a build.
+type owner struct {
+	Account  build.ID
+	Job      build.ID // the digest of the record of its CI job; zero without one
+	Isolated bool
+}
+
+// Code implements wire.Record.
+func (o *owner) Code(c *wire.Coder) { c.Bytes32(&o.Account); c.Bytes32(&o.Job); c.Bool(&o.Isolated) }
+
+// run is one result of a step: the delivered one, or an answer that the farm did not uphold.
+type run struct {
+	key runKey // not encoded
+	lineage.Step
+	owner
+	Requester  string // its name
+	WallMillis int64
+	Assurance  assurance.Assurance
+	Refuted    bool
+	// Action is the farm's action. It is zero if the rows of the shift were gone when it was indexed.
+	Action lineage.Digest
+}
+
+// Code implements wire.Record.
+func (r *run) Code(c *wire.Coder) {
+	c.Bytes32(&r.Build)
+	r.owner.Code(c)
+	c.String(&r.Requester, math.MaxUint16)
+	c.I64(&r.WallMillis)
+	c.Bool(&r.Refuted)
+	c.Bytes32(&r.Action.SHA256)
+	c.I64(&r.Action.SizeBytes)
+	a := &r.Assurance
+	for _, n := range []*int{&r.Row, &a.Validators, &a.Confirmations, &a.Contradictions} {
+		short := uint32(*n)
+		if c.U32(&short); c.Decoding() {
+			*n = int(int32(short))
+		}
+	}
+	c.U8((*uint8)(&a.Verdict))
+	c.String(&a.Pool, math.MaxUint16)
+	c.String(&a.Image, math.MaxUint16)
+	c.Strings(&a.Tools, build.MaxAttempts, math.MaxUint16)
+	c.Bool(&a.Failed)
+	if c.More(a.Warm) {
+		c.Bool(&a.Warm)
+	}
+}
+
+func (r *run) action() cas.Digest { return cas.OfSum(r.Action.SHA256, r.Action.SizeBytes) }
+
+const rankRefuted = 255
+
+// rank orders runs by how well they were checked, the best with the lowest.
+func (r *run) rank() byte {
+	switch {
+	case r.Refuted:
+		return rankRefuted
+	case r.Assurance.Meets(assurance.Strict()) == nil:
+		return 250 - byte(min(r.Assurance.Confirmations, 250))
+	case r.Assurance.Meets(assurance.Order{Succeeded: true}) == nil:
+		return 251
+	}
+	return 252
+}
+
+// has returns the first path at which a result has a file.
+func has(m *build.Manifest, file lineage.Sum) (path string, ok bool) {
+	for _, o := range m.Outputs {
+		if o.Type == build.OutputFile && o.Digest == file {
+			return o.Path, true
+		}
+	}
+	return "", false
+}
+
+// filesOf returns the first path of each file of a result, which may be nil.
+func filesOf(m *build.Manifest) map[lineage.Sum]string {
+	paths := map[lineage.Sum]string{}
+	for i := 0; m != nil && i < len(m.Outputs); i++ {
+		if o := &m.Outputs[i]; o.Type == build.OutputFile && paths[o.Digest] == "" {
+			paths[o.Digest] = o.Path
+		}
+	}
+	return paths
+}

@@ -1,0 +1,157 @@
+package lineageindex
+
+import (
+	"cmp"
+	"context"
+	"sync"
+	"time"
+
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+	"google.golang.org/protobuf/proto"
+
+	gavelv1 "gavel/api/gavel/v1"
+	"gavel/cas"
+	"gavel/coordinator/internal/answers"
+	"gavel/coordinator/members"
+	"gavel/coordinator/service"
+	"gavel/internal/proof/lineage"
+	"gavel/internal/protocol/remote"
+	"gavel/raftfsm/build"
+)
+
+// Config configures a Server.
+type Config struct {
+	Index  *Index
+	Farm   *service.Server
+	Logged Log
+	Store  cas.Opener // with the blobs of all accounts
+	Book   *answers.Book
+	// Retain is how long after a build the store keeps its actions, commands and directories; 0 is for ever.
+	Retain time.Duration
+	// Silent, if set, reports whether a coordinator has stopped answering other calls.
+	Silent func(members.Peer) bool
+	// Full, if set, reports whether this coordinator's disk or store takes no writes.
+	Full func() bool
+}
+
+// Server implements the service Lineage.
+type Server struct {
+	gavelv1.UnimplementedLineageServer
+	Config
+	wanted chan struct{} // ends the pause of Run
+}
+
+// New makes a server. Its questions wait for Run.
+func New(c Config) *Server { return &Server{Config: c, wanted: make(chan struct{}, 1)} }
+
+// Producers implements gavelv1.LineageServer.
+func (s *Server) Producers(in *gavelv1.ProducersRequest, out grpc.ServerStreamingServer[gavelv1.ProducersResponse]) error {
+	return serve(s, out, in, (*question).answerProducers)
+}
+
+// Evidence implements gavelv1.LineageServer.
+func (s *Server) Evidence(in *gavelv1.EvidenceRequest, out grpc.ServerStreamingServer[gavelv1.EvidenceResponse]) error {
+	return serve(s, out, in, (*question).answerEvidence)
+}
+
+// Recall implements gavelv1.LineageServer.
+func (s *Server) Recall(in *gavelv1.RecallRequest, out grpc.ServerStreamingServer[gavelv1.RecallResponse]) error {
+	return serve(s, out, in, (*question).answerRecall)
+}
+
+// message is a pointer to a message of type T.
+type message[T any] interface {
+	*T
+	proto.Message
+}
+
+// serve answers a call in parts, which it joins to messages of about partBytes.
+func serve[In, Out any, P message[Out]](s *Server, out grpc.ServerStreamingServer[Out], in In, answer func(*question, In, func(P) error) error) error {
+	caller, leave, err := s.Farm.Admit(out.Context())
+	if err != nil {
+		return err
+	}
+	defer leave()
+	joined, size := P(new(Out)), 0
+	q := s.ask(out.Context(), caller)
+	err = answer(q, in, func(part P) error {
+		if size += proto.Size(part); size > partBytes {
+			if err := out.Send(joined); err != nil {
+				return err
+			}
+			joined, size = new(Out), proto.Size(part)
+		}
+		proto.Merge(joined, part)
+		return nil
+	})
+	if err = cmp.Or(err, q.failed); err != nil {
+		return s.failure(err)
+	}
+	return out.Send(joined)
+}
+
+// failure returns what a caller is told of an error. One without a status may have paths of this machine.
+func (s *Server) failure(err error) error {
+	if _, ok := status.FromError(err); ok {
+		return err
+	}
+	if code := status.FromContextError(err); code.Code() != codes.Unknown {
+		return code.Err()
+	}
+	s.Farm.Log.Warn("a question about the lineage of files fails", "error", err)
+	return status.Errorf(codes.Unavailable, "%s cannot read its file index or its store at the moment", s.Farm.Name)
+}
+
+// InProcess returns the service for other services of this coordinator. It takes the caller from each context, and does
+// not wait for verdicts. Make one for each call: it waits only once for a coordinator that does not answer.
+func (s *Server) InProcess() lineage.Farm { return &remote.Farm{Client: &inProcess{s: s}} }
+
+type inProcess struct {
+	s *Server
+
+	mu     sync.Mutex // held for each question
+	silent []string   // as in question
+}
+
+func (p *inProcess) Producers(ctx context.Context, in *gavelv1.ProducersRequest) (*gavelv1.ProducersResponse, error) {
+	return merged(ctx, p, in, (*question).answerProducers)
+}
+
+func (p *inProcess) StepEvidence(ctx context.Context, in *gavelv1.EvidenceRequest) (*gavelv1.EvidenceResponse, error) {
+	return merged(ctx, p, in, (*question).answerEvidence)
+}
+
+func merged[In, Out any, P message[Out]](ctx context.Context, p *inProcess, in In, answer func(*question, In, func(P) error) error) (P, error) {
+	caller, err := p.s.Farm.Caller(ctx)
+	if err != nil {
+		return nil, err
+	}
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	all, q := P(new(Out)), p.s.ask(ctx, caller)
+	q.silent = p.silent
+	err = answer(q, in, func(part P) error {
+		proto.Merge(all, part)
+		return nil
+	})
+	p.silent = q.silent
+	return all, p.s.failure(cmp.Or(err, q.failed))
+}
+
+// Made returns builds whose delivered results have a file, as the public log shows. It waits only a moment for the index.
+func (s *Server) Made(ctx context.Context, file lineage.Sum, limit int) (ids []build.ID, err error) {
+	behind := s.indexed(ctx, searchPatience)
+	makers, err := s.Index.makers(file, build.ID{}, func(owner) bool { return false })
+	seen := map[build.ID]bool{}
+	for _, m := range makers {
+		if !m.Refuted && !seen[m.Build] && len(ids) < limit {
+			seen[m.Build], ids = true, append(ids, m.Build)
+		}
+	}
+	if err == nil && len(ids) == 0 {
+		err = behind
+	}
+	return ids, s.failure(err)
+}

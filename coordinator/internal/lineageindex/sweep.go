@@ -1,0 +1,62 @@
+package lineageindex
+
+import (
+	"context"
+	"encoding/hex"
+	"fmt"
+	"time"
+
+	"gavel/cas"
+	"gavel/coordinator/retention"
+	"gavel/internal/proof/lineage"
+	"gavel/raftfsm/build"
+)
+
+// Keeping returns a store whose sweeps leave the evidence of steps alone, for as long as Config.Retain says.
+func (s *Server) Keeping(store retention.Store) retention.Store { return keeping{s, store} }
+
+type keeping struct {
+	*Server
+	store retention.Store
+}
+
+// Sweep implements retention.Store. It sweeps nothing while the index is behind.
+func (k keeping) Sweep(ctx context.Context, before time.Time, keep func(hash string) bool) (blobs int, bytes int64, err error) {
+	if err := k.indexed(ctx, askPatience); err != nil {
+		return 0, 0, fmt.Errorf("cannot list the blobs that proofs need: %w", err)
+	}
+	since := k.keptSince()
+	return k.store.Sweep(ctx, before, func(hash string) bool { return keep(hash) || k.Index.needs(hash, since) })
+}
+
+// AwaitIndexed returns when the index has all builds that have settled in this coordinator's farm state.
+func (s *Server) AwaitIndexed(ctx context.Context, patience time.Duration) error {
+	return s.indexed(ctx, patience)
+}
+
+// IsEvidence reports whether a blob may be evidence of an indexed build, for as long as Config.Retain says.
+func (s *Server) IsEvidence(d cas.Digest) bool { return s.Index.needs(d.Hash, s.keptSince()) }
+
+// keptSince returns the wall time from which on the evidence of builds is kept.
+func (s *Server) keptSince() (wallMillis int64) {
+	if s.Retain == 0 {
+		return 0
+	}
+	return time.Now().Add(-s.Retain).UnixMilli()
+}
+
+// needs reports whether a blob may be evidence of a build that settled since a wall time.
+func (x *Index) needs(hash string, sinceMillis int64) bool {
+	sum, err := hex.DecodeString(hash)
+	if err != nil || len(sum) != len(lineage.Sum{}) {
+		return false
+	}
+	m, err := x.storedMark(lineage.Sum(sum))
+	return err != nil || m.day >= dayOf(sinceMillis)
+}
+
+// forgetHits drops the records of cache hits whose evidence is no longer kept, and those of CI jobs that have ended.
+func (s *Server) forgetHits() error {
+	since := s.keptSince()
+	return s.Book.ForgetRows(func(account build.ID, wallMillis int64) bool { return wallMillis < since || !s.Farm.Known(account) })
+}

@@ -1,0 +1,105 @@
+package lineageindex
+
+import (
+	"cmp"
+	"encoding/hex"
+	"fmt"
+	"maps"
+	"math"
+	"slices"
+	"strings"
+	"time"
+
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
+	"gavel/raftfsm"
+	"gavel/raftfsm/build"
+	"gavel/raftfsm/escrow"
+	"gavel/raftfsm/wire"
+)
+
+// known is a worker as its last build shows it. The farm state forgets a worker when its record is closed.
+type known struct {
+	id         build.ID // not encoded
+	Name       string
+	WallMillis int64 // zero if it has had no build
+}
+
+// Code implements wire.Record.
+func (w *known) Code(c *wire.Coder) { c.String(&w.Name, math.MaxUint16); c.I64(&w.WallMillis) }
+
+// fits reports whether a text is the worker's name, its name after its record has expired, or the beginning of its id.
+func (w *known) fits(text string) bool {
+	id := hex.EncodeToString(w.id[:])
+	return text == w.Name || text == w.Name+"."+id[:8] || len(text) >= 8 && strings.HasPrefix(id, strings.ToLower(text))
+}
+
+// addWorkers notes the workers that ran a build.
+func (b *batch) addWorkers(t *build.Transcript) {
+	for i := range t.Build.Attempts {
+		if p, ok := t.Party(t.Build.Attempts[i].Worker); ok {
+			b.put(bucketWorkers, wire.Encode(&known{Name: p.Name, WallMillis: t.WallMillis}), p.ID[:])
+		}
+	}
+}
+
+// worker returns the only worker that a text fits, of those in the index and those that have accounts.
+func (x *Index) worker(text string, accounts []known) (build.ID, error) {
+	found := map[build.ID]known{}
+	for _, w := range accounts {
+		if w.fits(text) {
+			found[w.id] = w
+		}
+	}
+	err := x.read(func(r reading) error {
+		return r.in(bucketWorkers).ForEach(func(id, raw []byte) error {
+			var w known
+			copy(w.id[:], id)
+			err := wire.Decode(raw, &w)
+			if err == nil && w.fits(text) {
+				found[w.id] = w
+			}
+			return err
+		})
+	})
+	all := slices.SortedFunc(maps.Values(found), func(a, b known) int {
+		return cmp.Or(cmp.Compare(b.WallMillis, a.WallMillis), wire.Compare32(a.id, b.id))
+	})
+	switch {
+	case err != nil:
+		return build.ID{}, err
+	case len(all) == 0:
+		return build.ID{}, status.Errorf(codes.NotFound, "this farm has no worker %.80q, and no earlier worker with that name has built here: gavel worker list shows the current workers", text)
+	case len(all) == 1:
+		return all[0].id, nil
+	}
+	var list []string
+	for _, w := range all[:min(len(all), maxNamesakes)] {
+		last := "no build"
+		if w.WallMillis != 0 {
+			last = "last build " + time.UnixMilli(w.WallMillis).UTC().Format(time.RFC3339)
+		}
+		list = append(list, fmt.Sprintf("%x (%s)", w.id[:8], last))
+	}
+	if more := len(all) - len(list); more > 0 {
+		list = append(list, fmt.Sprintf("and %d earlier ones", more))
+	}
+	return build.ID{}, status.Errorf(codes.FailedPrecondition, "%d workers have had the name %.80q, so give the id of one: %s", len(all), text, strings.Join(list, ", "))
+}
+
+// workerNamed returns the worker that a user means, who may be gone.
+func (q *question) workerNamed(text string) (build.ID, error) {
+	if err := q.catchUp(); err != nil {
+		return build.ID{}, err
+	}
+	var accounts []known
+	q.Farm.FSM.Read(func(st *raftfsm.State) {
+		for _, a := range st.Accounts() {
+			if a.Role == escrow.Worker {
+				accounts = append(accounts, known{id: a.ID, Name: a.Name})
+			}
+		}
+	})
+	return q.Index.worker(text, accounts)
+}

@@ -1,0 +1,78 @@
+package runstore
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"gavel/coordinator/internal/shelf"
+	"gavel/internal/store/rows"
+	"gavel/raftfsm/build"
+)
+
+// maxListBytes bounds one coordinator's part of a list: a million hits of one job.
+const maxListBytes = 16 << 20
+
+var errFull = errors.New("the list is full")
+
+// lists are sets that only grow. Each coordinator writes its part of a set to a row of its own, so a longer copy
+// of a row is a newer one.
+type lists struct{ shelf *shelf.Shelf }
+
+var jobs = shelf.Kind{
+	Name: "jobs", Keys: rows.HitKeys, MaxBytes: maxListBytes,
+	Version: func(_ string, content []byte) uint64 { return uint64(len(content)) },
+}
+
+func keyOf(name, writer build.ID) string {
+	return fmt.Sprintf("%x/%x.%x", name[:1], name[:], writer[:8])
+}
+
+// read returns the entries, each of entryBytes, that these writers have added to a list: one after the other, and as a set.
+func (l lists) read(ctx context.Context, name build.ID, entryBytes int, writers ...build.ID) (raw []byte, _ map[string]bool, _ error) {
+	var keys []string
+	for _, w := range writers {
+		keys = append(keys, keyOf(name, w))
+	}
+	if err := l.shelf.Fetch(ctx, keys...); err != nil {
+		return nil, nil, err
+	}
+	for _, key := range keys {
+		part, err := l.shelf.Read(key, time.Time{})
+		if err == nil && len(part)%entryBytes != 0 {
+			err = fmt.Errorf("the list of hits %s is damaged", key)
+		}
+		if err != nil {
+			return nil, nil, err
+		}
+		raw = append(raw, part...)
+	}
+	all := map[string]bool{}
+	for entry := range slices.Chunk(raw, entryBytes) {
+		all[string(entry)] = true
+	}
+	return raw, all, nil
+}
+
+// add adds entries of one length to a writer's part of a list. Only that writer may call it, one call at a time.
+func (l lists) add(ctx context.Context, name, writer build.ID, entries ...string) error {
+	raw, had, err := l.read(ctx, name, len(entries[0]), writer) // this machine may have lost its copy
+	if err != nil {
+		return err
+	}
+	for _, entry := range entries {
+		if !had[entry] {
+			raw, had[entry] = append(raw, entry...), true
+		}
+	}
+	if len(raw) > maxListBytes {
+		return errFull
+	}
+	key := keyOf(name, writer)
+	if err := l.shelf.Write(raw, key); err != nil {
+		return err
+	}
+	return l.shelf.Spread(ctx, key)
+}

@@ -1,0 +1,184 @@
+// Package shelf owns a table of rows that coordinators mirror: cache entries, pushed assets, jobs' hits. It knows of a row's
+// content only the version that its Kind reads from it. A row never gets a lower version, and one without a version counts
+// as absent, so a damaged row is copied again.
+package shelf
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"fmt"
+	"io"
+	"time"
+
+	"gavel/cas"
+	"gavel/coordinator/mirror"
+	"gavel/internal/store/rows"
+)
+
+// useEvery is how often the use of a row is recorded.
+const useEvery = 10 * time.Minute
+
+// Kind describes the rows of a shelf.
+type Kind struct {
+	Name     string // between coordinators
+	Keys     rows.Form
+	MaxBytes int64 // of a content
+	// Version returns the version of a content, or 0 if it is damaged.
+	Version func(key string, content []byte) uint64
+	// Volatile reports whether a power cut may take a content away. With nil every write is synced.
+	Volatile func(content []byte) bool
+	// If TwinBytes is not 0, the use of a row also renews all that have its content and so many first bytes of its key.
+	TwinBytes int
+}
+
+// Shelf is the rows of one kind. It is safe for concurrent use, and implements mirror.Local.
+type Shelf struct {
+	Kind
+	Table  *rows.Table
+	Copies *mirror.Shelf // nil if the rows are not mirrored
+}
+
+// Open returns the shelf in a table, and mirrors it unless m is nil. retain is how long unused rows stay; 0 is for ever.
+func Open(k Kind, t *rows.Table, m *mirror.Mirror, retain time.Duration) *Shelf {
+	s := &Shelf{Kind: k, Table: t}
+	if m != nil {
+		s.Copies = m.Add(k.Name, s, retain)
+	}
+	return s
+}
+
+// Fetch brings this machine's rows up to every write that has returned.
+func (s *Shelf) Fetch(ctx context.Context, keys ...string) error {
+	if s.Copies == nil {
+		return nil
+	}
+	return s.Copies.Fetch(ctx, keys...)
+}
+
+// Spread sends rows to the other coordinators.
+func (s *Shelf) Spread(ctx context.Context, keys ...string) error {
+	if s.Copies == nil {
+		return nil
+	}
+	return s.Copies.Spread(ctx, keys...)
+}
+
+func (s *Shelf) parse(key string) ([]byte, error) {
+	raw, ok := s.Keys.Parse(key)
+	if !ok {
+		return nil, fmt.Errorf("%.80q is not a valid key for %s", key, s.Name)
+	}
+	return raw, nil
+}
+
+// Read returns the content of a row on this machine, or nil. The content may be damaged. Read records a use at the
+// given time, unless one is recorded that is later or nearly as late.
+func (s *Shelf) Read(key string, used time.Time) ([]byte, error) {
+	raw, err := s.parse(key)
+	if err != nil {
+		return nil, err
+	}
+	r, err := s.Table.Get(raw)
+	if r == nil {
+		return nil, err
+	}
+	if used.Sub(r.Time) > useEvery {
+		_ = s.renew(r, used) // a full disk must answer and sweep, even if a sweep takes this row too early
+	}
+	return r.Content, nil
+}
+
+func (s *Shelf) renew(r *rows.Row, used time.Time) (err error) {
+	keys := [][]byte{r.Key}
+	if s.TwinBytes > 0 {
+		err = s.Table.Scan(context.Background(), r.Key[:s.TwinBytes], func(twin rows.Row) error {
+			if !bytes.Equal(twin.Key, r.Key) && bytes.Equal(twin.Content, r.Content) {
+				keys = append(keys, twin.Key)
+			}
+			return nil
+		})
+	}
+	return cmp.Or(err, s.Table.Change(keys, func(_ int, old *rows.Row) *rows.Row {
+		if old == nil || !old.Time.Before(used) {
+			return old
+		}
+		return &rows.Row{Content: old.Content, Time: used}
+	}))
+}
+
+// Write stores one content under some keys on this machine, unless they have a higher version.
+func (s *Shelf) Write(content []byte, keys ...string) error {
+	return s.Change(keys, func(int, []byte) []byte { return content })
+}
+
+// Change is Write of what follows from the present contents, in one step. change gets the index of a key, and its content
+// or nil. It must not use the shelf.
+func (s *Shelf) Change(keys []string, change func(i int, old []byte) []byte) (err error) {
+	raw := make([][]byte, len(keys))
+	for i, key := range keys {
+		if raw[i], err = s.parse(key); err != nil {
+			return err
+		}
+	}
+	sync := false
+	err = s.Table.Change(raw, func(i int, old *rows.Row) *rows.Row {
+		var had []byte
+		if old != nil {
+			had = old.Content
+		}
+		next := change(i, had)
+		sync = sync || s.Volatile == nil || !s.Volatile(next)
+		if old != nil && s.Kind.Version(keys[i], had) > s.Kind.Version(keys[i], next) {
+			return old
+		}
+		return &rows.Row{Content: next, Time: time.Now()}
+	})
+	if err != nil || !sync {
+		return err
+	}
+	return s.Table.Sync()
+}
+
+// Version implements mirror.Local.
+func (s *Shelf) Version(key string, used time.Time) (uint64, error) {
+	content, err := s.Read(key, used)
+	if content == nil {
+		return 0, err
+	}
+	return s.Kind.Version(key, content), nil
+}
+
+// Open implements mirror.Local.
+func (s *Shelf) Open(_ context.Context, key string, _ uint64) (io.ReadCloser, int64, error) {
+	content, err := s.Read(key, time.Time{})
+	if content == nil || s.Kind.Version(key, content) == 0 {
+		return nil, 0, cmp.Or(err, cas.ErrNotFound)
+	}
+	return mirror.Bytes(content)
+}
+
+// Put implements mirror.Local.
+func (s *Shelf) Put(_ context.Context, items []mirror.Item) (err error) {
+	keys, contents := make([]string, len(items)), make([][]byte, len(items))
+	for i, item := range items {
+		if contents[i], err = item.ReadAll(s.MaxBytes); err != nil {
+			return err
+		}
+		if keys[i] = item.Key; s.Kind.Version(item.Key, contents[i]) == 0 {
+			return fmt.Errorf("the copy of %.140q in %s is damaged", item.Key, s.Name)
+		}
+	}
+	return s.Change(keys, func(i int, _ []byte) []byte { return contents[i] })
+}
+
+// List implements mirror.Local.
+func (s *Shelf) List(ctx context.Context, visit func(mirror.Stamp) error) error {
+	return s.Table.Scan(ctx, nil, func(r rows.Row) error {
+		key, ok := s.Keys.Text(r.Key)
+		if version := s.Kind.Version(key, r.Content); ok && version > 0 {
+			return visit(mirror.Stamp{Key: key, Version: version, Used: r.Time})
+		}
+		return nil
+	})
+}

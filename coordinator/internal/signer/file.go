@@ -1,0 +1,136 @@
+package signer
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
+	gavelv1 "gavel/api/gavel/v1"
+	"gavel/internal/assurance"
+	"gavel/internal/proof/lineage"
+	"gavel/internal/proof/provenance"
+	"gavel/internal/proof/walk"
+	"gavel/internal/protocol/remote"
+)
+
+// File implements gavelv1.ProvenanceServer.
+func (s *Server) File(ctx context.Context, in *gavelv1.FileProvenanceRequest) (*gavelv1.FileProvenanceResponse, error) {
+	caller, leave, err := s.admit(ctx)
+	if err != nil {
+		return nil, err
+	}
+	defer leave()
+	g := &graph{Farm: s.steps()}
+	if g.file, err = remote.Sum(in.File); err == nil && in.Step != nil {
+		g.last = new(lineage.Step)
+		*g.last, err = remote.Step(in.Step)
+	}
+	if err != nil {
+		return nil, status.Errorf(codes.InvalidArgument, "invalid request: %v", err)
+	}
+	proof, last, err := g.walk(ctx)
+	if err != nil {
+		return nil, err
+	}
+	evidence, err := s.open(proof)
+	if err != nil {
+		return nil, err
+	}
+	facts, err := evidence.facts(last)
+	if err != nil {
+		return nil, refusal{err}
+	}
+	job, err := s.jobOf(ctx, caller, in.Commit, g.makers(last))
+	if err != nil {
+		return nil, err
+	}
+	bundle, err := s.sign(facts.File(g.file, job))
+	return &gavelv1.FileProvenanceResponse{Bundle: bundle}, err
+}
+
+// graph is the farm as one walk sees it. It notes what the farm says about each step.
+type graph struct {
+	lineage.Farm
+	file lineage.Sum
+	last *lineage.Step // unless nil, the walk begins there
+
+	made  []lineage.Producer // of the file
+	tried map[lineage.Step]lineage.Producer
+}
+
+// Producers implements lineage.Farm.
+func (g *graph) Producers(ctx context.Context, files []lineage.Sum) (all []lineage.Producer, _ error) {
+	found, err := g.Farm.Producers(ctx, files)
+	for _, p := range found {
+		if p.File == g.file {
+			g.made = append(g.made, p)
+		}
+		if p.File != g.file || g.last == nil || p.Step == *g.last {
+			all = append(all, p)
+		}
+	}
+	return all, err
+}
+
+// Evidence implements lineage.Farm.
+func (g *graph) Evidence(ctx context.Context, of []lineage.Producer) (*lineage.Proof, error) {
+	for _, p := range of {
+		if !p.Refuted || p.Assurance.Withdrawn { // else the proof has the refuted result
+			g.tried[p.Step] = p
+		}
+	}
+	return g.Farm.Evidence(ctx, of)
+}
+
+// stands returns nil if the farm stands by a producer's files.
+func stands(p lineage.Producer) error {
+	switch err := p.Assurance.Meets(assurance.Order{Succeeded: true}); {
+	case err != nil:
+		return err
+	case p.Refuted:
+		return errRefuted
+	case p.Assurance.Verdict == assurance.NotReproducible:
+		return fmt.Errorf("the result %w", assurance.ErrNotReproducible)
+	}
+	return nil
+}
+
+var errRefuted = errors.New("the result was refuted")
+
+// walk returns the file's proof and its last step, if the farm stands by all its steps.
+func (g *graph) walk(ctx context.Context) (*lineage.Proof, lineage.Step, error) {
+	g.tried = map[lineage.Step]lineage.Producer{}
+	proof, last, err := walk.File(ctx, g, g.file, walk.Options{})
+	if _, isStatus := status.FromError(err); !isStatus {
+		return nil, last.Step, refusal{err}
+	} else if err != nil {
+		return nil, last.Step, err
+	}
+	for _, b := range proof.Builds {
+		for _, a := range b.Actions {
+			step, err := lineage.Step{Build: b.ID, Row: a.Row}, errRefuted
+			if len(a.Refuted) == 0 {
+				err = stands(g.tried[step])
+			}
+			if err != nil {
+				return nil, last.Step, refusal{fmt.Errorf("it depends on step %s: %w", provenance.Name(step), err)}
+			}
+		}
+	}
+	return proof, last.Step, nil
+}
+
+// makers returns last, and the other good steps that made the file and that the caller may read.
+func (g *graph) makers(last lineage.Step) []lineage.Step {
+	steps := []lineage.Step{last}
+	for _, p := range g.made {
+		if p.Readable && stands(p) == nil && !slices.Contains(steps, p.Step) {
+			steps = append(steps, p.Step)
+		}
+	}
+	return steps
+}

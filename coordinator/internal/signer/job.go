@@ -1,0 +1,137 @@
+package signer
+
+import (
+	"cmp"
+	"context"
+	"slices"
+
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
+	"gavel/coordinator/internal/runstore"
+	"gavel/internal/base/retry"
+	"gavel/internal/proof/cirun"
+	"gavel/internal/proof/lineage"
+	"gavel/internal/proof/provenance"
+	"gavel/raftfsm"
+	"gavel/raftfsm/build"
+	"gavel/raftfsm/wire"
+)
+
+// hitTries is how often a job's own hits are read, a runstore.FlushEvery apart. Another coordinator may just have given one.
+const hitTries = 4
+
+// jobOf returns the CI job that the provenance of a file names, or nil. makers are steps that made the file.
+func (s *Server) jobOf(ctx context.Context, caller build.ID, commit string, makers []lineage.Step) (*provenance.Job, error) {
+	jobs, err := s.jobsWith(ctx, caller, commit, makers)
+	if err != nil {
+		s.farm.Log.Warn("the records of CI jobs cannot be read", "error", err)
+		return nil, status.Errorf(codes.Unavailable, "%s cannot read the CI job records for this file", s.farm.Name)
+	}
+	s.farm.FSM.Read(func(st *raftfsm.State) {
+		jobs = slices.DeleteFunc(jobs, func(j *provenance.Job) bool { return !sees(st, caller, j.Run) })
+	})
+	return best(jobs, caller, commit, makers[0]), nil
+}
+
+// sees reports whether an account may know a job's claims. A stranger may get the job's results from the cache, and
+// an isolated job runs a stranger's code.
+func sees(st *raftfsm.State, account build.ID, r *cirun.Run) bool {
+	reader := st.Teammate(account, "")
+	return account == r.Account || account == r.Payer ||
+		!reader.Isolated && (reader.Rule == r.Rule || reader.Team != "" && reader.Team == st.Teammate(r.Account, r.Rule).Team)
+}
+
+// best chooses among the jobs that had a file, whatever their order. It returns nil if there is none.
+func best(jobs []*provenance.Job, caller build.ID, commit string, last lineage.Step) *provenance.Job {
+	if len(jobs) == 0 {
+		return nil
+	}
+	merits := func(j *provenance.Job) []bool {
+		return []bool{commit != "" && j.Commit == commit, j.Account == caller, !j.Isolated, j.Protected, !j.Cached, j.Step == last}
+	}
+	return slices.MinFunc(jobs, func(a, b *provenance.Job) int {
+		for i, has := range merits(a) {
+			if has != merits(b)[i] {
+				return map[bool]int{true: -1, false: 1}[has]
+			}
+		}
+		return cmp.Or(cmp.Compare(a.IssuedUnix, b.IssuedUnix), wire.Compare32(a.Account, b.Account), wire.Compare32(a.Step.Build, b.Step.Build), a.Step.Row-b.Step.Row)
+	})
+}
+
+// jobsWith returns the jobs that ordered one of the steps. Of those that got one from a cache it returns the caller,
+// and the jobs of the commit.
+func (s *Server) jobsWith(ctx context.Context, caller build.ID, commit string, steps []lineage.Step) (jobs []*provenance.Job, _ error) {
+	for _, step := range steps {
+		b, err := s.farm.Find(ctx, step.Build)
+		if err != nil {
+			return nil, err
+		}
+		if r, err := s.farm.Runs.Get(ctx, b.Job); err != nil {
+			return nil, err
+		} else if r != nil {
+			jobs = append(jobs, &provenance.Job{Run: r, Step: step})
+		}
+	}
+	if err := s.farm.Hits.Flush(ctx); err != nil {
+		return nil, err
+	}
+	if !slices.ContainsFunc(jobs, func(j *provenance.Job) bool { return j.Account == caller }) {
+		own, err := s.ownHits(ctx, caller, steps)
+		if err != nil {
+			return nil, err
+		}
+		jobs = append(jobs, own...)
+	}
+	if commit == "" {
+		return jobs, nil
+	}
+	runs, err := s.farm.Hits.JobsOf(ctx, commit)
+	for i := 0; i < len(runs) && err == nil; i++ {
+		var cached []*provenance.Job
+		cached, err = s.hits(ctx, runs[i], steps)
+		jobs = append(jobs, cached...)
+	}
+	return jobs, err
+}
+
+// ownHits is hits for a caller that is a job.
+func (s *Server) ownHits(ctx context.Context, caller build.ID, steps []lineage.Step) ([]*provenance.Job, error) {
+	var job raftfsm.Job
+	var alone bool
+	s.farm.FSM.Read(func(st *raftfsm.State) {
+		job, _ = st.Job(caller)
+		alone = len(st.Coordinators()) == 1
+	})
+	if job.Run == (build.ID{}) || job.Isolated {
+		return nil, nil
+	}
+	for try := 1; ; try++ {
+		found, err := s.hits(ctx, job.Run, steps)
+		if err != nil || len(found) > 0 || alone || try == hitTries {
+			return found, err
+		}
+		if !retry.Pause(ctx, runstore.FlushEvery) {
+			return nil, ctx.Err()
+		}
+	}
+}
+
+// hits returns a job once for each of the steps that it got from a cache.
+func (s *Server) hits(ctx context.Context, run build.ID, steps []lineage.Step) (jobs []*provenance.Job, _ error) {
+	got, err := s.farm.Hits.Of(ctx, run)
+	if err != nil {
+		return nil, err
+	}
+	for _, step := range steps {
+		if got(step.Build, step.Row) {
+			r, err := s.farm.Runs.Get(ctx, run)
+			if err != nil {
+				return nil, err
+			}
+			jobs = append(jobs, &provenance.Job{Run: r, Step: step, Cached: true})
+		}
+	}
+	return jobs, nil
+}

@@ -1,0 +1,221 @@
+package bank
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"encoding/csv"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+
+	"gavel/internal/base/durable"
+	"gavel/internal/base/hostos"
+	"gavel/internal/base/retry"
+)
+
+// The names in a folder. An order's file begins in outgoing, and a person moves it to Paid or Refused.
+const (
+	incoming = "incoming"
+	outgoing = "outgoing"
+	payees   = "payees.csv"
+	written  = ".written" // has a copy of each order, so that one whose file is lost is not written again
+)
+
+// settling is how long a file without a last line end must have been unchanged. Its last amount may be half written.
+const settling = 5 * time.Second
+
+// Folder is a bank of files, which a person or another program takes to the real one.
+type Folder struct {
+	Dir string
+	// Write makes a new file whole or not at all. If it is nil, files are synced to the disk.
+	Write func(path string, content []byte) error
+}
+
+func (f Folder) path(names ...string) string {
+	return filepath.Join(f.Dir, filepath.Join(names...))
+}
+
+func (f Folder) write(path string, content []byte) error {
+	if f.Write != nil {
+		return f.Write(path, content)
+	}
+	return durable.File{Temp: ".order-*", Mode: 0o640, New: true}.Write(path, content)
+}
+
+// Init makes what the folder lacks.
+func (f Folder) Init() error {
+	for _, name := range []string{incoming, outgoing, Paid, Refused, written} {
+		if err := os.MkdirAll(f.path(name), 0o750); err != nil {
+			return err
+		}
+	}
+	if err := f.write(f.path(payees), []byte("account,destination\n")); !errors.Is(err, fs.ErrExist) {
+		return err
+	}
+	return nil
+}
+
+// Check refuses a directory that Init has not made. A mistyped name must not give a bank that knows no order.
+func (f Folder) Check() error {
+	for _, name := range []string{written, incoming, outgoing, Paid, Refused} {
+		if _, err := os.Stat(f.path(name)); err != nil {
+			return fmt.Errorf("%s is not a bank folder (%w): create one with gavel treasurer folder DIR init", f.Dir, err)
+		}
+	}
+	return nil
+}
+
+// Incoming lists the payments of all files in incoming.
+func (f Folder) Incoming(context.Context) (payments []Payment, problems []error) {
+	entries, err := os.ReadDir(f.path(incoming))
+	if err = cmp.Or(f.Check(), err); err != nil {
+		return nil, []error{err}
+	}
+	for _, e := range entries {
+		if strings.HasPrefix(e.Name(), ".") || strings.HasPrefix(e.Name(), "~$") || strings.HasSuffix(e.Name(), "~") { // of editors
+			continue
+		}
+		path := f.path(incoming, e.Name())
+		rows, err := readFile(path, "reference", "account", "amount")
+		if err != nil {
+			problems = append(problems, err)
+		}
+		for _, x := range rows {
+			if p, err := x.payment(); err == nil {
+				payments = append(payments, p)
+			} else if len(problems) < maxProblems {
+				problems = append(problems, fmt.Errorf("%s, line %d, is not booked: %w", path, x.line, err))
+			}
+		}
+	}
+	return payments, problems
+}
+
+// readFile reads a table that nobody is writing.
+func readFile(path string, columns ...string) (rows []row, err error) {
+	defer func() {
+		if err != nil {
+			err = fmt.Errorf("%s was not read: %w", path, err)
+		}
+	}()
+	if info, err := os.Stat(path); err != nil {
+		return nil, errors.Unwrap(err)
+	} else if !info.Mode().IsRegular() || !strings.EqualFold(filepath.Ext(path), ".csv") || info.Size() > maxListBytes {
+		return nil, fmt.Errorf("want a file of at most %d MiB whose name ends in .csv", maxListBytes>>20)
+	}
+	file, err := os.Open(path)
+	if err != nil {
+		return nil, errors.Unwrap(err)
+	}
+	defer file.Close()
+	raw, err := io.ReadAll(io.LimitReader(file, maxListBytes+1))
+	info, statErr := file.Stat()
+	if err = cmp.Or(err, statErr); err != nil {
+		return nil, err
+	}
+	if end := bytes.TrimRight(raw, "\x00"); !bytes.HasSuffix(end, []byte("\n")) && !bytes.HasSuffix(end, []byte("\r")) && time.Since(info.ModTime()).Abs() < settling {
+		return nil, fmt.Errorf("the file has just changed and does not end with a newline, so it may be half written. Gavel will read it once it has been unchanged for %v", settling)
+	}
+	return readTable(raw, columns...)
+}
+
+// Pay writes an order's file once, and answers by where that file is.
+func (f Folder) Pay(ctx context.Context, order Payment) (Answer, error) {
+	if err := cmp.Or(order.checkOrder(), f.Check()); err != nil {
+		return Answer{}, err
+	}
+	lock, err := os.OpenFile(f.path(written, ".lock"), os.O_RDWR|os.O_CREATE, 0o660)
+	if err != nil {
+		return Answer{}, err
+	}
+	defer lock.Close()
+	for hostos.TryLock(lock) != nil {
+		if !retry.Pause(ctx, 10*time.Millisecond) {
+			return Answer{}, fmt.Errorf("locking %s: %w", lock.Name(), ctx.Err())
+		}
+	}
+	name, record := order.Reference+".csv", fmt.Appendf(nil, "%s %s\n", order.Account, order.Amount)
+	// outgoing comes first, so that a file that is being moved is seen at least once.
+	at, err := f.having(name, outgoing, Paid, Refused)
+	was, readErr := os.ReadFile(f.path(written, order.Reference))
+	switch known := readErr == nil; {
+	case err != nil || !known && !errors.Is(readErr, fs.ErrNotExist):
+		return Answer{}, cmp.Or(err, readErr)
+	case known && !bytes.Equal(was, record):
+		return Answer{}, fmt.Errorf("this payout reference was already used for another payout, with the account and amount %.100q", bytes.TrimSpace(was))
+	case known && len(at) == 0:
+		return Answer{}, fmt.Errorf("the payout file %s is missing, and gavel never writes it twice: create an empty file with that name in %s or %s", name, f.path(Paid), f.path(Refused))
+	case len(at) == 0:
+		if at, err = f.place(name, order); err != nil {
+			return Answer{}, err
+		}
+		fallthrough
+	case !known: // a kill before this line leaves the order's file, which the next call finds
+		if err := f.write(f.path(written, order.Reference), record); err != nil {
+			return Answer{}, err
+		}
+	}
+	return f.answer(name, at)
+}
+
+// having returns those of the directories that have a file.
+func (f Folder) having(name string, dirs ...string) (at []string, _ error) {
+	for _, dir := range dirs {
+		if _, err := os.Lstat(f.path(dir, name)); err == nil {
+			at = append(at, dir)
+		} else if !errors.Is(err, fs.ErrNotExist) {
+			return nil, err
+		}
+	}
+	return at, nil
+}
+
+func (f Folder) answer(name string, at []string) (Answer, error) {
+	switch {
+	case len(at) > 1:
+		return Answer{}, fmt.Errorf("%s is in %s: keep it in only one of these directories", name, strings.Join(at, " and "))
+	case at[0] == Paid:
+		return Answer{Status: Paid}, nil
+	case at[0] == Refused:
+		return Answer{Refused, "its file is in " + f.path(Refused) + ". An order begins there if " + payees + " lacks its account"}, nil
+	}
+	return Answer{Unknown, "pay " + f.path(outgoing, name) + ", then move that file to " + f.path(Paid)}, nil
+}
+
+// place writes a new order: into outgoing, or into Refused if its account has no destination.
+func (f Folder) place(name string, order Payment) (at []string, _ error) {
+	rows, err := readFile(f.path(payees), "account", "destination")
+	if err != nil {
+		return nil, err
+	}
+	var found []string
+	for _, x := range rows {
+		if x.err != nil { // it may be this account's
+			return nil, fmt.Errorf("%s, line %d: %w", f.path(payees), x.line, x.err)
+		}
+		if x.cells[0] == order.Account && x.cells[1] != "" && !slices.Contains(found, x.cells[1]) {
+			found = append(found, x.cells[1])
+		}
+	}
+	dir, destination := Refused, ""
+	if len(found) > 1 {
+		return nil, fmt.Errorf("%s has %d destinations for %s, but only one is allowed: remove the others", f.path(payees), len(found), order.Account)
+	} else if len(found) == 1 {
+		dir, destination = outgoing, found[0]
+	}
+	if strings.IndexAny(destination, "=+-@") == 0 { // a spreadsheet would compute it
+		destination = "'" + destination
+	}
+	var content bytes.Buffer
+	_ = csv.NewWriter(&content).WriteAll([][]string{ // a buffer never fails
+		{"reference", "account", "amount", "destination"}, {order.Reference, order.Account, order.Amount.String(), destination},
+	})
+	return []string{dir}, f.write(f.path(dir, name), content.Bytes())
+}

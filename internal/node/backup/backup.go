@@ -1,0 +1,208 @@
+// Package backup writes and reads the file of a backup: a tar archive that begins with its format, and ends
+// with a Head and a checksum of all before it. The package never looks into the files. Read returns a Head
+// only for an archive that is whole, and never names a file outside of the archive's own tree.
+package backup
+
+import (
+	"archive/tar"
+	"bytes"
+	"crypto/sha256"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"hash"
+	"io"
+	"io/fs"
+	"path/filepath"
+	"strconv"
+	"strings"
+	"time"
+
+	"gavel/internal/base/format"
+)
+
+// The places of a backup.
+const (
+	Genesis  = "genesis.bin"
+	Keys     = "keys/"
+	Node     = "coordinator/" // the databases, and the files beside the transparency log
+	Store    = "store/"
+	Leaves   = "leaves/" // of the transparency log, in the order of the names
+	State    = "state.bin"
+	Config   = "former-coordinator.json"
+	Settings = "former-up.json" // only of a farm of gavel up
+
+	formatName, headName, sumName = "gavel-backup", "backup.json", "checksum"
+)
+
+// maxOwnBytes bounds the three files that describe a backup.
+const maxOwnBytes = 1 << 20
+
+// Head says what a backup has.
+type Head struct {
+	Cluster     string    `json:"cluster"` // in hex, as State and Root
+	Coordinator string    `json:"coordinator"`
+	Taken       time.Time `json:"taken"`
+	Entry       uint64    `json:"entry"` // the last of Raft's log
+	State       string    `json:"state_hash"`
+	Builds      uint64    `json:"builds"` // submitted so far
+	Leaves      uint64    `json:"leaves"`
+	Root        string    `json:"root"`
+	// Service keeps the blobs, which are then not in the backup.
+	Service string `json:"service,omitempty"`
+	// Lacks says why blobs of other coordinators may be missing.
+	Lacks string `json:"lacks,omitempty"`
+	// Keys are the names of the private keys. Writer and Read set them by the files.
+	Keys []string `json:"keys"`
+}
+
+// File describes one file or directory. A later one of the same name replaces it.
+type File struct {
+	Name     string // with slashes
+	Size     int64
+	Mode     fs.FileMode
+	Modified time.Time
+}
+
+// tally is what both ends compute of the files.
+type tally struct {
+	sum  hash.Hash
+	keys []string
+}
+
+func (t *tally) begin(f File) {
+	fmt.Fprintf(t.sum, "%q %d %o %d\n", f.Name, f.Size, f.Mode&(fs.ModePerm|fs.ModeDir), f.Modified.Unix())
+	if name, ok := strings.CutPrefix(f.Name, Keys); ok && !strings.HasSuffix(name, ".pub") {
+		t.keys = append(t.keys, name)
+	}
+}
+
+func (t *tally) text() []byte { return fmt.Appendf(nil, "%x\n", t.sum.Sum(nil)) }
+
+// Writer writes a backup.
+type Writer struct {
+	tar *tar.Writer
+	tally
+}
+
+// NewWriter begins a backup.
+func NewWriter(to io.Writer) (*Writer, error) {
+	w := &Writer{tar.NewWriter(to), tally{sha256.New(), []string{}}}
+	return w, w.Put(formatName, fmt.Appendln(nil, format.Current))
+}
+
+// Add writes the first f.Size bytes of content.
+func (w *Writer) Add(f File, content io.Reader) error {
+	f.Modified = f.Modified.Truncate(time.Second)
+	w.begin(f)
+	h := &tar.Header{Typeflag: tar.TypeReg, Name: f.Name, Size: f.Size, Mode: int64(f.Mode.Perm()), ModTime: f.Modified}
+	if f.Mode.IsDir() {
+		h.Typeflag = tar.TypeDir
+	}
+	err := w.tar.WriteHeader(h)
+	if err == nil {
+		_, err = io.CopyN(io.MultiWriter(w.tar, w.sum), content, f.Size)
+	}
+	if err != nil {
+		return fmt.Errorf("copying %s: %w", f.Name, err)
+	}
+	return nil
+}
+
+// Put writes a file that only its owner may read.
+func (w *Writer) Put(name string, content []byte) error {
+	return w.Add(File{name, int64(len(content)), 0o600, time.Now()}, bytes.NewReader(content))
+}
+
+// End completes the backup.
+func (w *Writer) End(h *Head) error {
+	h.Keys = w.keys
+	raw, err := json.MarshalIndent(h, "", "  ")
+	if err == nil {
+		err = w.Put(headName, raw)
+	}
+	if err == nil {
+		err = w.Put(sumName, w.text())
+	}
+	return errors.Join(err, w.tar.Close())
+}
+
+// ErrDamaged says that a file is no whole backup.
+var ErrDamaged = errors.New("the file is not a complete backup of a farm")
+
+// Read gives each file to take, which need not read it. The files are unchecked until Read returns.
+func Read(from io.Reader, take func(File, io.Reader) error) (*Head, error) {
+	r, t := tar.NewReader(from), tally{sha256.New(), []string{}}
+	var head []byte
+	for first := true; ; first = false {
+		h, err := r.Next()
+		switch {
+		case errors.Is(err, io.EOF):
+			return nil, fmt.Errorf("%w: it ends before its checksum", ErrDamaged)
+		case err != nil:
+			return nil, damaged(err)
+		case first != (h.Name == formatName):
+			return nil, fmt.Errorf("%w: it does not begin with a backup's header", ErrDamaged)
+		case h.Typeflag != tar.TypeReg && h.Typeflag != tar.TypeDir || !fs.ValidPath(h.Name) || !filepath.IsLocal(h.Name):
+			return nil, fmt.Errorf("%w: its entry %q has an unsafe path, or is neither a file nor a directory", ErrDamaged, h.Name)
+		case h.Name == sumName:
+			return t.end(r, head)
+		}
+		f := File{h.Name, h.Size, h.FileInfo().Mode() & (fs.ModePerm | fs.ModeDir), h.ModTime}
+		t.begin(f)
+		content := io.TeeReader(r, t.sum)
+		switch h.Name {
+		case formatName:
+			err = checkFormat(content)
+		case headName:
+			head, err = io.ReadAll(io.LimitReader(content, maxOwnBytes))
+		default:
+			err = take(f, content)
+		}
+		if err == nil {
+			_, err = io.Copy(io.Discard, content)
+		}
+		if err != nil {
+			return nil, damaged(err)
+		}
+	}
+}
+
+// damaged names the errors that come from the archive itself.
+func damaged(err error) error {
+	if errors.Is(err, io.ErrUnexpectedEOF) || errors.Is(err, tar.ErrHeader) || errors.Is(err, tar.ErrFieldTooLong) {
+		return fmt.Errorf("%w: it is cut off or damaged (%v)", ErrDamaged, err)
+	}
+	return err
+}
+
+func checkFormat(content io.Reader) error {
+	raw, err := io.ReadAll(io.LimitReader(content, maxOwnBytes))
+	if err != nil {
+		return err
+	}
+	n, err := strconv.ParseUint(strings.TrimSpace(string(raw)), 10, 64)
+	switch {
+	case err != nil:
+		return fmt.Errorf("%w: it does not state its data format", ErrDamaged)
+	case n > format.Current:
+		return fmt.Errorf("the backup has data format %d, but this gavel reads formats up to %d: use a newer release", n, format.Current)
+	}
+	return nil
+}
+
+func (t *tally) end(r *tar.Reader, head []byte) (*Head, error) {
+	sum, err := io.ReadAll(io.LimitReader(r, maxOwnBytes))
+	if err != nil {
+		return nil, damaged(err)
+	}
+	h := new(Head)
+	if !bytes.Equal(sum, t.text()) || json.Unmarshal(head, h) != nil {
+		return nil, fmt.Errorf("%w: its content does not match its checksum", ErrDamaged)
+	}
+	if _, err := r.Next(); !errors.Is(err, io.EOF) {
+		return nil, fmt.Errorf("%w: it has extra data after its checksum", ErrDamaged)
+	}
+	h.Keys = t.keys
+	return h, nil
+}

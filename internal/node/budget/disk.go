@@ -1,0 +1,61 @@
+package budget
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"path/filepath"
+	"strings"
+	"syscall"
+
+	"gavel/internal/base/hostos"
+)
+
+// disk is the room of a file system, in bytes. Both are 0 if it does not tell.
+type disk struct{ total, free int64 }
+
+// diskOf looks at the file system on which dir is, or would be made.
+func diskOf(dir string) (disk, error) {
+	total, free, err := hostos.Room(dir)
+	if errors.Is(err, fs.ErrNotExist) && filepath.Dir(dir) != dir {
+		return diskOf(filepath.Dir(dir))
+	}
+	if err != nil {
+		return disk{}, fmt.Errorf("checking the disk of %s: %w", dir, err)
+	}
+	return disk{total, free}, nil
+}
+
+func (d disk) reserve() int64 { return min(d.total/diskParts, reserveBytes) }
+func (d disk) margin() int64  { return min(d.total/diskParts, marginBytes) }
+
+// measure returns the room that a store's directory takes, with that of the other stores that share its large
+// blobs. They have hard links of what is below files/, and a copy of all else.
+func measure(ctx context.Context, dir string, sharers int64) (bytes int64, err error) {
+	dir = filepath.Clean(dir) + "/" // the slash follows a link to the store
+	err = filepath.WalkDir(dir, func(path string, e fs.DirEntry, err error) error {
+		var info fs.FileInfo
+		if err == nil {
+			info, err = e.Info()
+		}
+		switch {
+		case errors.Is(err, fs.ErrNotExist), errors.Is(err, fs.ErrPermission): // such as lost+found
+			return nil
+		case err != nil:
+			return err
+		case e.IsDir() && e.Name() == "incoming":
+			return fs.SkipDir // unfinished writes are counted when they are admitted
+		}
+		room := info.Sys().(*syscall.Stat_t).Blocks * 512
+		if e.IsDir() || !strings.HasPrefix(path[len(dir):], "files/") {
+			room *= sharers
+		}
+		bytes += room
+		return ctx.Err()
+	})
+	if err != nil {
+		return 0, fmt.Errorf("measuring the store: %w", err)
+	}
+	return bytes, nil
+}

@@ -1,0 +1,167 @@
+package budget
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"gavel/cas"
+	"gavel/internal/base/retry"
+)
+
+// Store has the blobs that may be evicted. disk.Store implements it.
+type Store interface {
+	// Each calls visit for every blob, with its last recorded use.
+	Each(ctx context.Context, visit func(d cas.Digest, used time.Time) error) error
+	// Evict removes those of the blobs that have no recorded use since before, and returns them.
+	Evict(ctx context.Context, blobs []cas.Digest, before time.Time) (gone []cas.Digest, err error)
+	// UsedAt records a use.
+	UsedAt(d cas.Digest, at time.Time) (there bool, err error)
+}
+
+// Needs is what must stay in a store, whatever its age.
+type Needs struct {
+	// Known is a time at which Builds and Evidence were complete. Leases are counted back from it, because builds
+	// that began later have used their blobs since.
+	Known time.Time
+	// Builds has the blobs of running builds.
+	Builds map[cas.Digest]bool
+}
+
+// Evictor removes blobs for a Budget. Set its exported fields before the first call.
+type Evictor struct {
+	Budget *Budget
+	Store  Store
+	// Needs must work without other machines, and on a full disk.
+	Needs func(context.Context) (Needs, error)
+	// Evidence reports whether a blob is evidence.
+	Evidence func(cas.Digest) bool
+	// Rooms returns the room of the evidence in the directory that is not in Store, and that of Store's small blobs,
+	// which the engine compresses. Both are for all sharers together.
+	Rooms func(context.Context) (kept, small int64, err error)
+	// Tidy is called after an eviction. It removes what refers to absent blobs and was not used since before.
+	// small says that blobs have left the engine, which must give their room back.
+	Tidy func(ctx context.Context, before time.Time, small bool) error
+	Log  *slog.Logger
+
+	turn         sync.Mutex   // held by whoever lists or measures the store
+	tidy         bool         // nothing that was evicted waits for Tidy, which is unknown after a start; guarded by turn
+	horizon      atomic.Int64 // the newest last use of an evicted blob, in Unix milliseconds
+	blobs, bytes atomic.Int64 // evicted
+}
+
+// Evicted returns how much has been evicted since the start.
+func (e *Evictor) Evicted() Amount { return Amount{e.blobs.Load(), e.bytes.Load()} }
+
+// Run evicts whenever the store or its disk is nearly full, until ctx ends.
+func (e *Evictor) Run(ctx context.Context) {
+	b := e.Budget
+	b.update(func() { b.started, b.evicting = true, b.config.Lease > 0 })
+	if b.config.Lease == 0 {
+		return
+	}
+	defer b.update(func() { b.evicting = false })
+	renewEvery := b.config.Lease / renewalsPerLease
+	var surveyed, measured, renewed chore
+	for ; ctx.Err() == nil; retry.PauseOr(ctx, lookEvery, b.wake) {
+		if b.config.Bytes > 0 {
+			// It comes first, because a store with much evidence would look full.
+			e.report(ctx, "the store's evidence was not measured", surveyed.run(surveyEvery, measureFactor, func() error {
+				_, err := e.Census(ctx)
+				return err
+			}))
+			e.report(ctx, "the store was not measured", measured.run(measureEvery, measureFactor, func() error {
+				e.turn.Lock()
+				defer e.turn.Unlock()
+				return b.remeasure(ctx)
+			}))
+		}
+		e.report(ctx, "the leases of running builds were not renewed", renewed.run(min(renewEvery, time.Hour), 1, func() error {
+			_, err := e.renew(ctx)
+			return err
+		}))
+		b.mu.Lock()
+		wanted := b.wanted > 0
+		b.mu.Unlock()
+		if wanted || b.pressed() {
+			e.relieve(ctx, max(lookEvery, min(renewEvery, restMost)))
+		}
+	}
+}
+
+// relieve makes one pass for the writes that wait. If that was not enough, it rests.
+func (e *Evictor) relieve(ctx context.Context, rest time.Duration) {
+	b, began := e.Budget, time.Now()
+	var wanted int64
+	b.update(func() { wanted, b.wanted, b.begun = b.wanted, 0, b.begun+1 })
+	freed, dry, err := e.pass(ctx, wanted, false)
+	e.report(ctx, "the eviction has failed", err)
+	if freed.Blobs > 0 {
+		e.Log.Info("evicted the least recently used blobs", "blobs", freed.Blobs, "bytes", freed.Bytes)
+	}
+	if (dry || err != nil) && b.config.Lease > patience { // no lease ends soon
+		rest = max(rest, restFactor*time.Since(began))
+	}
+	b.update(func() {
+		if b.ended = b.begun; dry || err != nil {
+			b.dryUntil = time.Now().Add(rest)
+		}
+	})
+	if dry || err != nil || freed.Blobs == 0 {
+		retry.Pause(ctx, rest)
+	}
+}
+
+func (e *Evictor) report(ctx context.Context, what string, err error) {
+	if err != nil && ctx.Err() == nil {
+		e.Log.Warn(what, "why", err)
+	}
+}
+
+// chore is work that is repeated.
+type chore struct{ next time.Time }
+
+// run does the work if it is due. It is due again after every, or after factor times its duration if that is longer.
+func (c *chore) run(every, factor time.Duration, work func() error) error {
+	began := time.Now()
+	if began.Before(c.next) {
+		return nil
+	}
+	err := work()
+	c.next = time.Now().Add(max(every, factor*time.Since(began)))
+	return err
+}
+
+// renew records a use of what running builds need. So it stays also after a start, while the node does not know
+// these builds yet, and after they have settled, until their evidence is known.
+func (e *Evictor) renew(ctx context.Context) (Needs, error) {
+	needs, err := e.Needs(ctx)
+	now := time.Now()
+	for d := range needs.Builds {
+		_, _ = e.Store.UsedAt(d, now) // a full disk may refuse it, and must not keep others from being evicted
+	}
+	return needs, errors.Join(err, ctx.Err())
+}
+
+// Evicts reports whether a last use is so old that this store has evicted for it.
+func (e *Evictor) Evicts(used time.Time) bool {
+	// Another coordinator may have recorded the same use a little later.
+	return e.horizon.Load() > 0 && used.Add(-UseEvery(e.Budget.config.Lease)).UnixMilli() <= e.horizon.Load()
+}
+
+// Wanted returns a function that says which blobs of another coordinator are worth a copy. Ask it about all blobs that
+// are then copied together. It refuses those that would only be evicted again, or would push out others.
+func (e *Evictor) Wanted() func(d cas.Digest, used time.Time) bool {
+	room := -e.Budget.excess(highPercent, 2)
+	return func(d cas.Digest, used time.Time) bool {
+		cost := e.Budget.Cost(d)
+		if time.Since(used) < e.Budget.config.Lease || cost <= room && !e.Evicts(used) || e.Evidence(d) {
+			room -= cost
+			return true
+		}
+		return false
+	}
+}

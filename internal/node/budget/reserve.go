@@ -1,0 +1,113 @@
+package budget
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"os"
+	"path/filepath"
+	"syscall"
+	"time"
+
+	"golang.org/x/sys/unix"
+
+	"gavel/internal/base/retry"
+)
+
+// ReserveName is the file of a Reserve. It has no content, and may be deleted at any time.
+const ReserveName = ".reserve"
+
+// Reserve is the directory of a file that holds room on its disk. When the disk is full, the file gives half of its
+// room to whoever writes next: Raft's log, and the engine, which needs room to delete. Blobs do not get it, because
+// a Budget refuses them earlier. All failures are ignored: a node without a reserve works as long as it has room.
+type Reserve string
+
+func (r Reserve) path() string { return filepath.Join(string(r), ReserveName) }
+
+// Bytes returns how much room the reserve holds.
+func (r Reserve) Bytes() int64 {
+	info, err := os.Stat(r.path())
+	if err != nil {
+		return 0
+	}
+	return info.Size()
+}
+
+// Release gives up half of the reserve if the disk is full, and reports whether it did. Call it before the first
+// write of a start.
+func (r Reserve) Release() bool {
+	d, err := diskOf(string(r))
+	if err != nil || d.total == 0 || d.free >= fullBytes {
+		return false
+	}
+	held := r.Bytes()
+	return held > 0 && os.Truncate(r.path(), held/2&^(4<<10-1)) == nil
+}
+
+// whole returns the size that the reserve should have. It must let the engine delete, which takes toDelete bytes.
+func (d disk) whole(toDelete int64) int64 {
+	return max(d.reserve(), min(toDelete, d.total/engineParts)&^(1<<20-1))
+}
+
+// fill gives the reserve a size if the disk has room for that.
+func (r Reserve) fill(d disk, whole int64) {
+	held := r.Bytes()
+	if held > whole {
+		_ = os.Truncate(r.path(), whole)
+	}
+	if held >= whole || d.free < whole-held+max(d.reserve(), 2*fullBytes) {
+		return
+	}
+	f, err := os.OpenFile(r.path(), os.O_WRONLY|os.O_CREATE, 0o600)
+	if err != nil {
+		return
+	}
+	defer f.Close()
+	if err := unix.Fallocate(int(f.Fd()), 0, held, whole-held); errors.Is(err, unix.EOPNOTSUPP) {
+		_, _ = f.WriteAt(make([]byte, min(whole-held, reserveBytes)), held)
+	}
+}
+
+// Run releases and fills the reserve until ctx ends. If it lies on the disk of b's store, it has the room that toDelete
+// says the engine needs, and b leaves free what it lacks.
+func (r Reserve) Run(ctx context.Context, b *Budget, toDelete func() int64, log *slog.Logger) {
+	beside := len(Reserves(string(r), b.config.Dir)) == 1
+	var room, written int64
+	var asked, released time.Time
+	for pause := time.Duration(0); retry.Pause(ctx, pause); {
+		if pause = lookEvery; r.Release() {
+			log.Warn("the disk is full, so a part of the reserve is given up", "dir", string(r), "bytes_left", r.Bytes())
+			pause, released = releaseEvery, time.Now()
+		}
+		d, err := diskOf(string(r))
+		if err != nil {
+			continue
+		}
+		// Asking lists the engine's files.
+		if now := b.writes(); beside && (now-written >= 1<<20 || time.Since(asked) >= measureEvery) {
+			room, written, asked = toDelete(), now, time.Now()
+		}
+		if time.Since(released) >= refillAfter {
+			r.fill(d, d.whole(room))
+		}
+		if beside {
+			b.owed.Store(max(0, d.whole(room)-r.Bytes()))
+		}
+	}
+}
+
+// Reserves returns one reserve for each disk, in the first of the directories that lies on it. A directory that does
+// not exist gets none.
+func Reserves(dirs ...string) (all []Reserve) {
+	seen := map[uint64]bool{}
+	for _, dir := range dirs {
+		info, err := os.Stat(dir)
+		if err != nil {
+			continue
+		}
+		if device := uint64(info.Sys().(*syscall.Stat_t).Dev); !seen[device] {
+			seen[device], all = true, append(all, Reserve(dir))
+		}
+	}
+	return all
+}

@@ -1,0 +1,100 @@
+// Package diskprobe finds out whether a directory takes writes, before real work does. It writes a
+// small file without a name and never syncs it, so it costs the disk nothing. Asking for its finding
+// never waits for the disk.
+package diskprobe
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"sync"
+	"time"
+
+	"golang.org/x/sys/unix"
+
+	"gavel/internal/base/hostos"
+	"gavel/internal/base/retry"
+)
+
+// every is the pause between two probes.
+const every = 500 * time.Millisecond
+
+// Probe watches one directory. It is safe for concurrent use.
+type Probe struct {
+	Dir   string
+	Spare uint64 // with fewer free bytes the disk counts as full
+
+	mu      sync.Mutex // guards what follows
+	began   time.Time  // of the probe under way; zero between two
+	failure error      // of the last probe
+}
+
+// Run probes until ctx ends. It returns then, even if a probe hangs.
+func (p *Probe) Run(ctx context.Context) {
+	for {
+		p.note(time.Now(), nil)
+		done := make(chan error, 1)
+		go func() { done <- p.write() }()
+		select {
+		case err := <-done:
+			p.note(time.Time{}, err)
+		case <-ctx.Done():
+			return
+		}
+		if !retry.Pause(ctx, every) {
+			return
+		}
+	}
+}
+
+func (p *Probe) note(began time.Time, failure error) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.began = began; began.IsZero() {
+		p.failure = failure
+	}
+}
+
+// Failure returns why the last probe failed, or nil.
+func (p *Probe) Failure() error {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.failure
+}
+
+// Hung returns an error if the present probe has been waiting for longer than limit.
+func (p *Probe) Hung(limit time.Duration) error {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.began.IsZero() || time.Since(p.began) <= limit {
+		return nil
+	}
+	return fmt.Errorf("the disk of %s does not answer", p.Dir)
+}
+
+// write returns only errors of the disk. A lack of file descriptors, for example, is none.
+func (p *Probe) write() error {
+	f, err := os.OpenFile(p.Dir, os.O_WRONLY|unix.O_TMPFILE, 0o600)
+	if errors.Is(err, unix.EOPNOTSUPP) { // as on NFS
+		if f, err = os.CreateTemp(p.Dir, ".probe-"); err == nil {
+			err = os.Remove(f.Name())
+		}
+	}
+	if f != nil {
+		_, failed := f.Write(make([]byte, 4096))
+		err = errors.Join(err, failed, f.Close())
+	}
+	if err == nil && p.Spare > 0 {
+		if total, free, _ := hostos.Room(p.Dir); total > 0 && uint64(free) < p.Spare {
+			return fmt.Errorf("the disk of %s is full: less than %d MiB are free", p.Dir, p.Spare>>20)
+		}
+	}
+	switch errno, _ := errors.AsType[unix.Errno](err); errno {
+	case unix.ENOSPC, unix.EDQUOT:
+		return fmt.Errorf("the disk of %s is full: %w", p.Dir, errno)
+	case unix.EROFS, unix.EIO:
+		return fmt.Errorf("the disk of %s cannot be written: %w", p.Dir, errno)
+	}
+	return nil
+}

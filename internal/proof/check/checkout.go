@@ -1,0 +1,123 @@
+package check
+
+import (
+	"cmp"
+	"path"
+	"slices"
+	"strings"
+
+	"gavel/internal/proof/lineage"
+	"gavel/verify/attest"
+)
+
+// Checkout is the files of a commit.
+type Checkout struct {
+	Commit string // in hex
+
+	dir   string // that the reader named, relative to the top of the repository
+	files map[string]committed
+	paths map[identity][]string
+}
+
+// committed is a file of a commit. written is the digest of another form that Git gives it in a work tree, or zeros.
+type committed struct {
+	sum, written lineage.Sum
+	target       string
+	executable   bool
+}
+
+func newCheckout(commit, dir string, files map[string]committed) *Checkout {
+	c := &Checkout{Commit: commit, dir: dir, files: files, paths: make(map[identity][]string, 2*len(files))}
+	for name, f := range files {
+		for _, id := range []identity{{sum: f.sum}, {sum: f.written}, {target: f.target}} {
+			if id != (identity{}) {
+				c.paths[id] = append(c.paths[id], name)
+			}
+		}
+	}
+	return c
+}
+
+// Has reports whether the commit has an input, in any of its directories. Nobody needs to explain such a file.
+func (c *Checkout) Has(f lineage.File) bool {
+	name := strings.TrimPrefix(f.Path, attest.SourceDir+"/")
+	return slices.ContainsFunc(c.paths[identity{f.SHA256, f.Target}], func(own string) bool {
+		_, ok := above(own, name)
+		return ok || generated(name)
+	})
+}
+
+// above returns the directory below which a path of the commit is called name.
+func above(own, name string) (dir string, ok bool) {
+	dir, ok = strings.CutSuffix(own, name)
+	return dir, ok && (dir == "" || dir[len(dir)-1] == '/')
+}
+
+// locate returns the directory of the commit that has the most inputs of a tree. Nothing records it, because a
+// workspace or a submitted directory can lie anywhere in a repository. Of equal ones it takes the reader's.
+func (c *Checkout) locate(t *tree) string {
+	votes := map[string]int{}
+	for _, in := range t.inputs {
+		name, ok := in.sourcePath()
+		if !ok || in.sum == lineage.EmptySum {
+			continue
+		}
+		for _, own := range c.paths[in.identity] {
+			if dir, ok := above(own, name); ok {
+				votes[dir]++
+			}
+		}
+	}
+	best := c.dir
+	for dir, n := range votes {
+		if n > votes[best] || n == votes[best] && best != c.dir && cmp.Or(len(dir)-len(best), strings.Compare(dir, best)) < 0 {
+			best = dir
+		}
+	}
+	return best
+}
+
+// compare says whether the commit has a file's content, and whether it is executable there. Bazel sends the content of
+// a link's target in place of the link.
+func (c *Checkout) compare(name string, id identity) (_ class, executable bool) {
+	f, ok := c.files[name]
+	switch {
+	case ok && id.target == "" && f.sum == id.sum, ok && id.target != "" && f.target == id.target:
+		return classSource, f.executable // a clone without symbolic links has the target's text in a file
+	case id.target == "" && (!ok || f.target != ""):
+		if to, leads := c.follow(name); leads {
+			f, ok = to, true
+		}
+	}
+	switch {
+	case !ok:
+		return classUnexplained, false
+	case id.target == "" && f.sum == id.sum:
+		return classSource, f.executable
+	case id.target == "" && f.written == id.sum:
+		return classRewritten, f.executable
+	}
+	return classDiffers, false
+}
+
+// follow returns the file to which a path leads through the commit's symbolic links.
+func (c *Checkout) follow(rest string) (committed, bool) {
+	at := ""
+	for links := 0; links <= maxLinks; {
+		name, after, more := strings.Cut(rest, "/")
+		next := path.Join(at, name)
+		switch f, ok := c.files[next]; {
+		case path.IsAbs(f.target):
+			return committed{}, false
+		case f.target != "" && more:
+			rest, links = f.target+"/"+after, links+1
+		case f.target != "":
+			rest, links = f.target, links+1
+		case !more:
+			return f, ok
+		default:
+			at, rest = next, after
+		}
+	}
+	return committed{}, false
+}

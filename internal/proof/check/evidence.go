@@ -1,0 +1,143 @@
+package check
+
+import (
+	"crypto/sha256"
+	"errors"
+	"fmt"
+	"runtime"
+	"slices"
+	"sync"
+	"sync/atomic"
+
+	"gavel/internal/proof/lineage"
+	"gavel/raftfsm/build"
+	"gavel/raftfsm/wire"
+	"gavel/verify/dossier"
+)
+
+// checkBuilds checks each build's evidence once, on all processors. A build stays nil if it has only refuted steps
+// and no summary: those steps explain nothing anyway.
+func checkBuilds(farm *dossier.Farm, builds []lineage.Build) []*dossier.Build {
+	out := make([]*dossier.Build, len(builds))
+	var next atomic.Int64
+	var running sync.WaitGroup
+	for range min(runtime.GOMAXPROCS(0), len(builds)) {
+		running.Go(func() {
+			for i := next.Add(1) - 1; i < int64(len(builds)); i = next.Add(1) - 1 {
+				b := &builds[i]
+				if len(b.Summary) > 0 || slices.ContainsFunc(b.Actions, func(a lineage.Action) bool { return len(a.Refuted) == 0 }) {
+					out[i] = farm.Check(b.ID, &dossier.Files{Summary: b.Summary, Transcript: b.Transcript, Manifest: b.Manifest, Provenances: b.Provenances})
+				}
+			}
+		})
+	}
+	running.Wait()
+	return out
+}
+
+// binder ties the steps of one checked build to its transcript.
+type binder struct {
+	graph *graph
+	build *dossier.Build
+	whole *lineage.WholeShift // of a shift without row digests, once it is read
+}
+
+// bind returns an error if the build does not show that a step's action gave its result. Otherwise it notes how well
+// the result was checked, and why it may be bad.
+func (b *binder) bind(s *step) error {
+	if len(s.action.Refuted) > 0 {
+		return b.blame(s)
+	}
+	t := b.build.Transcript
+	if err := b.ran(s, &t.Build); err != nil {
+		return err
+	}
+	for i := range t.Build.Attempts {
+		if a := &t.Build.Attempts[i]; t.Build.Has(a) { // the first is the builder, unless it was outvoted
+			s.worker = nameOf(t, a.Worker)
+			break
+		}
+	}
+	var err error
+	s.assurance, s.evidence, err = b.build.Standing(s.Row)
+	switch m := s.result; {
+	case m.Status != build.StatusExited || m.ExitCode != 0:
+		s.assurance.Failed, s.fault = true, fmt.Sprintf("its command failed: %v %d", m.Status, m.ExitCode+m.Signal)
+	case err != nil:
+		s.fault = err.Error()
+	}
+	return nil
+}
+
+// ran checks that a step's action is the one that gave its result.
+func (b *binder) ran(s *step, record *build.Build) error {
+	var own bool
+	switch rows := record.DeliveredRows(); {
+	case s.Row == lineage.Alone && s.recipe != nil && s.recipe.IsShift():
+		return errors.New("its build is a shift (a batch of actions), so the step must name one of its rows")
+	case s.Row == lineage.Alone:
+		own = record.Terms.ActionDigest == s.action.Digest
+	case len(rows) > 0:
+		own = s.Row < len(rows) && rows[s.Row] == build.RowDigest(s.action.Digest, sha256.Sum256(s.result.Bytes()))
+	default:
+		if err := b.readWhole(record); err != nil {
+			return err
+		}
+		own = s.Row < len(b.whole.Actions) && b.whole.Actions[s.Row] == s.action.Digest
+	}
+	if !own {
+		return fmt.Errorf("its result does not belong to the action %x", s.action.Digest)
+	}
+	return nil
+}
+
+func (b *binder) readWhole(record *build.Build) (err error) {
+	if b.whole != nil {
+		return nil
+	}
+	b.whole, err = b.graph.blobs.WholeShift(record.Terms.ActionDigest)
+	if missing := new(lineage.MissingError); errors.As(err, &missing) {
+		return fmt.Errorf("its shift is too old: under rules %d a proof needs the shift's list of actions, and this proof lacks it. Build the file again", record.Rules)
+	}
+	if err == nil {
+		for _, sum := range b.whole.Blobs {
+			b.graph.usedBlob[sum] = true
+		}
+	}
+	return err
+}
+
+// blame names the worker that gave a refuted result, if its commitment or its signature shows that it did.
+func (b *binder) blame(s *step) error {
+	s.fault = "the farm refuted this result, and the proof does not show which worker gave it"
+	if b.build == nil {
+		return nil
+	}
+	t, manifest := b.build.Transcript, sha256.Sum256(s.action.Refuted)
+	record, digest := &t.Build, build.RowDigest(s.action.Digest, manifest)
+	gave := func(a build.Attempt) bool {
+		if s.Row == lineage.Alone {
+			return a.State == build.AttemptOpened && record.Terms.ActionDigest == s.action.Digest && a.Opening.Summary.Content == manifest
+		}
+		return a.State == build.AttemptOpened && s.Row < len(a.Opening.Rows) && a.Opening.Rows[s.Row] == digest
+	}
+	if i := int(record.Uploader); i < len(record.Attempts) && gave(record.Attempts[i]) {
+		return errors.New("the proof marks its result as refuted, but the farm delivered that result")
+	}
+	if i := slices.IndexFunc(record.Attempts, gave); i >= 0 {
+		s.worker, s.fault = nameOf(t, record.Attempts[i].Worker), "the worker committed to this result, and the farm refuted it"
+		return nil
+	}
+	answer := build.RefuteAnswer{Worker: record.Terms.Builder, Action: s.action.Digest, Signed: manifest}
+	if p, ok := t.Party(answer.Worker); ok && wire.VerifySignature(p.Key, answer.AnswerBytes(t.Cluster), s.action.Answer) == nil {
+		s.worker, s.fault = p.Name, "the worker signed this result as its direct answer, and the farm refuted it"
+	}
+	return nil
+}
+
+func nameOf(t *build.Transcript, worker build.ID) string {
+	if p, ok := t.Party(worker); ok {
+		return p.Name
+	}
+	return ""
+}

@@ -1,0 +1,64 @@
+package check
+
+import (
+	"fmt"
+	"slices"
+
+	"gavel/internal/proof/cirun"
+	"gavel/internal/proof/provenance"
+)
+
+// Job is the CI job that had the file. Its commit is a fact about the job, and none about the files.
+type Job struct {
+	*cirun.Run
+	Cached bool `json:"cached"` // it got the file from a cache
+	// Logged says that the log has the job's claims. Otherwise they rest on the cluster's key alone.
+	Logged bool `json:"logged"`
+}
+
+// checkProvenance compares the cluster's provenance of the file with the step that made it.
+func (q *inquiry) checkProvenance(file *content) {
+	if len(q.proof.Provenance) == 0 {
+		return
+	}
+	claims, err := provenance.Check(q.proof.Provenance, q.proof.File, q.Trust.Genesis, q.farm.Status.Events)
+	if err != nil {
+		q.report.fail("%v", err)
+		return
+	}
+	named := func(n *node) bool { return n.step.Step == claims.Step && n.step.action.Digest == claims.Action }
+	if !slices.ContainsFunc(file.needs, named) {
+		q.report.fail("the file's provenance names step %s, which did not make the file in this proof", provenance.Name(claims.Step))
+		return
+	}
+	logged, err := claims.Logged(&q.builds[claims.Step.Build].Transcript.Build)
+	if err != nil {
+		q.report.fail("%v", err)
+	} else if claims.Job != nil {
+		q.report.Job = &Job{Run: claims.Job, Cached: claims.Cached, Logged: logged}
+	}
+}
+
+// jobSource returns git+URL@COMMIT for steps that name no commit themselves, such as Bazel's. A job shows the
+// repository only if its commit is the checkout's, with which the leaves were compared.
+func (q *inquiry) jobSource() string {
+	if j := q.report.Job; j != nil && !j.Isolated && q.Checkout != nil && j.Commit == q.Checkout.Commit {
+		return "git+" + j.RepositoryURL() + "@" + j.Commit
+	}
+	return ""
+}
+
+// said is the job's part of the line that says where a file is from.
+func (j *Job) said(commit string) string {
+	text := "ordered by " + j.String()
+	if j.Cached {
+		text = "taken from the cache by " + j.String()
+	}
+	if !j.Logged {
+		text += ", as the cluster's key says"
+	}
+	if commit != "" && j.Commit != commit {
+		text += fmt.Sprintf(", which ran for ANOTHER commit than %.12s", commit)
+	}
+	return text
+}

@@ -1,0 +1,196 @@
+package check
+
+import (
+	"path"
+	"slices"
+	"strings"
+
+	"gavel/internal/proof/lineage"
+	"gavel/verify/attest"
+)
+
+// class says where an input came from.
+type class uint8
+
+const (
+	classMade       class = iota // by a step
+	classSource                  // a file of the commit
+	classRewritten               // the same, as Git writes it into some work trees
+	classPackage                 // of a lock file
+	classEmpty                   // it has no bytes to explain
+	classUncompared              // it may be a source, and there is no checkout
+	classTool                    // the build tool wrote it, or brought it from a repository
+	// The rest fail.
+	classDiffers // the commit has another file at its path
+	classUnexplained
+	classFaulty   // only steps with a fault made it
+	classCircular // only steps that need it made it
+)
+
+// resolve gives every input its class, and returns the steps and the inputs that the file depends on. A step comes
+// after those that made its inputs. checkout may be nil.
+func (g *graph) resolve(file *content, checkout *Checkout) (steps []*step, inputs []*input) {
+	for _, c := range g.contents {
+		for _, s := range c.producers {
+			if s.fault == "" {
+				c.needs = append(c.needs, &s.node)
+			}
+		}
+	}
+	for _, t := range g.trees {
+		if checkout != nil && !t.whole {
+			t.prefix = checkout.locate(t)
+		}
+		for _, in := range t.inputs {
+			if in.class = in.classify(checkout); in.class == classMade {
+				in.needs = []*node{&in.made.node}
+			}
+		}
+	}
+	for _, n := range settle(&file.node, func(waiting []*input) []*input { return breakCycle(waiting, checkout) }) {
+		if n.step != nil {
+			steps = append(steps, n.step)
+		} else if n.input != nil {
+			inputs = append(inputs, n.input)
+		}
+	}
+	adoptLinks(inputs)
+	return steps, inputs
+}
+
+// adoptLinks gives a file below bazel-out/ the class of an equal leaf outside it. Bazel runs a script through such a
+// link. The leaf is listed, so the link hides nothing.
+func adoptLinks(inputs []*input) {
+	originals := map[identity]class{}
+	for _, in := range inputs {
+		if !generated(in.path) && (in.class == classUncompared || in.class == classTool) {
+			originals[in.identity] = max(originals[in.identity], in.class)
+		}
+	}
+	for _, in := range inputs {
+		if c, ok := originals[in.identity]; ok && in.class == classUnexplained && generated(in.path) {
+			in.class = c
+		}
+	}
+}
+
+func (in *input) classify(checkout *Checkout) class {
+	if c := in.compare(checkout); c == classSource || c == classRewritten {
+		return c
+	}
+	switch {
+	case in.tree.packages[in.sum] && strings.HasPrefix(in.path, attest.DependenciesDir+"/"):
+		return classPackage
+	case in.made == nil:
+		return in.unmade(checkout)
+	case len(in.made.needs) == 0:
+		return classFaulty
+	}
+	return classMade
+}
+
+// unmade returns the class of an input that no step explains, and that is no file of the commit.
+func (in *input) unmade(checkout *Checkout) class {
+	switch {
+	case in.compare(checkout) == classDiffers:
+		return classDiffers
+	case in.sum == lineage.EmptySum:
+		return classEmpty
+	case in.fromTool(checkout != nil):
+		return classTool
+	case checkout != nil || generated(in.path):
+		return classUnexplained
+	}
+	return classUncompared
+}
+
+// breakCycle decides about inputs that only steps made which wait for these same inputs. A step that copies a source
+// is such a cycle, so an input that could be a leaf is one. The output of a faulty step comes first, because copying
+// must not clean it.
+func breakCycle(waiting []*input, checkout *Checkout) (leaves []*input) {
+	var faulty, harmless []*input
+	for _, in := range waiting {
+		if len(in.made.needs) < len(in.made.producers) {
+			faulty = append(faulty, in)
+		} else if in.unmade(checkout) < classDiffers {
+			harmless = append(harmless, in)
+		}
+	}
+	switch {
+	case len(faulty) > 0:
+		for _, in := range faulty {
+			in.class = classFaulty
+		}
+		return faulty
+	case len(harmless) > 0:
+		for _, in := range harmless {
+			in.class = in.unmade(checkout)
+		}
+		return harmless
+	}
+	for _, in := range waiting {
+		if in.class = classCircular; in.compare(checkout) == classDiffers {
+			in.class = classDiffers
+		}
+	}
+	return waiting
+}
+
+// sourcePath returns an input's path in the directory that was built, if it lies there.
+func (in *input) sourcePath() (string, bool) {
+	if in.tree.beside {
+		return strings.CutPrefix(in.path, attest.SourceDir+"/")
+	}
+	return in.path, true
+}
+
+// pathIn returns the path of a source in its commit. A link below bazel-out/ keeps its own if several files fit.
+func (in *input) pathIn(checkout *Checkout) string {
+	name, _ := in.sourcePath()
+	if !generated(name) {
+		return in.tree.prefix + name
+	}
+	if own := checkout.paths[in.identity]; len(own) == 1 {
+		return own[0]
+	}
+	return name
+}
+
+// compare returns classSource, classRewritten, classDiffers, or classUnexplained if the commit has no such file. It sets
+// in.otherMode.
+func (in *input) compare(checkout *Checkout) class {
+	name, ok := in.sourcePath()
+	switch {
+	case checkout == nil || !ok:
+		return classUnexplained
+	case generated(name) && len(checkout.paths[in.identity]) > 0 && in.sum != lineage.EmptySum:
+		return classSource // Bazel links headers, scripts and data to such paths
+	}
+	c, executable := checkout.compare(in.tree.prefix+name, in.identity)
+	marked := in.tree.bazel && in.executable // Bazel marks all inputs as executable
+	if in.otherMode = (c == classSource || c == classRewritten) && in.executable != executable && !marked; in.otherMode {
+		return classDiffers
+	}
+	return c
+}
+
+// bazelWrites are the ends of the names of files that Bazel writes without running a command.
+var bazelWrites = []string{
+	".params", ".param", ".cppmap", ".modulemap", ".genrule_script.sh", ".runfiles_manifest", ".repo_mapping", ".instrumented_files",
+	"/stable-status.txt", "/volatile-status.txt", "/build-info-redacted.h", "/build-info-nonvolatile.h", "/build-info-volatile.h",
+	"/build-info-redacted.properties", "/build-info-nonvolatile.properties", "/build-info-volatile.properties",
+}
+
+// fromTool says that an input's path is one of those at which a build tool puts files by itself.
+func (in *input) fromTool(compared bool) bool {
+	switch {
+	case in.tree.beside:
+		return strings.HasPrefix(in.path, attest.DependenciesDir+"/") // the indexes that package managers read
+	case !generated(in.path):
+		return in.tree.bazel && strings.HasPrefix(in.path, "external/")
+	case strings.Contains(in.path, "/_virtual_includes/"): // links to headers; a checkout has those of the workspace
+		return !compared || strings.Contains(in.path, "/external/")
+	}
+	return in.target != "" || strings.Contains(in.path, ".runfiles/") || path.Base(path.Dir(in.path)) == "_middlemen" ||
+		slices.ContainsFunc(bazelWrites, func(end string) bool { return strings.HasSuffix(in.path, end) })
+}

@@ -1,0 +1,113 @@
+//go:build !js
+
+package check
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"time"
+
+	"gavel/internal/proof/lineage"
+	"gavel/verify/dossier"
+	"gavel/verify/source"
+)
+
+// Request is a check as a command line describes it.
+type Request struct {
+	dossier.Request // without Bundle, Key, With and Alone
+	// Proof is the path of a proof. Gathered stands in its place.
+	Proof    string
+	Gathered *lineage.Proof
+	// Source is the path of a clone. Checkout stands in its place.
+	Source   string
+	Checkout *Checkout
+	// AllowUnexplained is as in Options.
+	AllowUnexplained bool
+}
+
+// OpenCheckout reads the commit that a clone has checked out.
+func OpenCheckout(ctx context.Context, dir string) (*Checkout, error) {
+	c, err := source.Head(ctx, dir)
+	if err != nil {
+		return nil, err
+	}
+	files := make(map[string]committed, len(c.Files))
+	for name, f := range c.Files {
+		files[name] = committed{f.SHA256, f.Written, f.Target, f.Executable}
+	}
+	return newCheckout(c.ID, c.Dir, files), nil
+}
+
+// Check reads the files that the request names and checks them. A damaged proof gives a report that fails. The error
+// is a *dossier.BadRequest. Check stops waiting when ctx ends, because a file may be a pipe that nobody writes to.
+func (r *Request) Check(ctx context.Context) (*Report, error) {
+	if r.Bundle != "" || r.Key != "" || r.With != "" || r.Alone {
+		return nil, &dossier.BadRequest{Malformed: true, Err: errors.New("a proof needs no other files: leave BUNDLE, --key, --with and --alone out")}
+	}
+	var report *Report
+	done := make(chan error, 1)
+	go func() {
+		var err error
+		report, err = r.check(ctx)
+		done <- err
+	}()
+	select {
+	case err := <-done:
+		if bad := new(dossier.BadRequest); err != nil && !errors.As(err, &bad) {
+			err = &dossier.BadRequest{Err: err}
+		}
+		return report, err
+	case <-ctx.Done():
+		return nil, &dossier.BadRequest{Err: fmt.Errorf("interrupted before everything was read: %w", ctx.Err())}
+	}
+}
+
+func (r *Request) check(ctx context.Context) (*Report, error) {
+	ctx, stop := context.WithCancel(ctx)
+	defer stop()
+	checkout, opened := r.Checkout, make(chan error, 1)
+	go func() {
+		var err error
+		if checkout == nil && r.Source != "" {
+			checkout, err = OpenCheckout(ctx, r.Source)
+		}
+		opened <- err
+	}()
+	d, err := r.Demands()
+	if err != nil {
+		return nil, err
+	}
+	p := r.Gathered
+	if p == nil {
+		if p, err = read(r.Proof); errors.Is(err, lineage.ErrProof) {
+			return Failed(d.Artifact, err), nil
+		} else if err != nil {
+			return nil, fmt.Errorf("reading the proof: %w", err)
+		}
+	}
+	o := Options{Trust: d.Trust, Cluster: d.Cluster, Status: d.Status, Policy: d.Policy, Now: d.Trust.AsOf, Strict: r.Strict, AllowUnexplained: r.AllowUnexplained}
+	if o.Now.IsZero() {
+		o.Now = time.Now()
+	}
+	q := begin(p, d.Artifact, o) // while git reads the commit
+	if err := <-opened; err != nil {
+		return nil, err
+	}
+	q.Checkout = checkout
+	return q.finish(), nil
+}
+
+func read(path string) (*lineage.Proof, error) {
+	f, err := os.Open(path)
+	if err != nil {
+		return nil, err
+	}
+	raw, err := io.ReadAll(io.LimitReader(f, lineage.MaxProofBytes+1))
+	if err := errors.Join(err, f.Close()); err != nil {
+		return nil, err
+	}
+	return lineage.Decode(raw)
+}

@@ -1,0 +1,232 @@
+package check
+
+import (
+	"slices"
+	"strings"
+
+	"gavel/internal/assurance"
+	"gavel/internal/proof/lineage"
+	"gavel/raftfsm/build"
+)
+
+// Fault says why a step does not explain its outputs.
+type Fault string
+
+// The faults. A good step has none.
+const (
+	FaultFailed     Fault = "failed"           // its command did not succeed
+	FaultRefuted    Fault = "refuted"          // a worker gave this result, and the farm delivered another
+	FaultWithdrawn  Fault = "withdrawn"        // a challenge found another result
+	FaultUnrepeated Fault = "not reproducible" // machines got different results
+	FaultDisowned   Fault = "not accepted"     // the farm's summary says FAILED for another reason
+)
+
+// Graph is what a picture of a proof shows. All its texts are escaped as those of a report are.
+type Graph struct {
+	// Source is git+URL@COMMIT if the requester of the last step says that its inputs are that commit's tree.
+	Source string
+	// Nodes begin with the steps that made the file. Unlike a report's steps, they include those with a fault.
+	Nodes []Node
+	// Leaves are the paths of the inputs that no step made, sorted.
+	Leaves []string
+}
+
+// Node is a step of a graph.
+type Node struct {
+	Build   string `json:"build"` // in hex
+	Row     int    `json:"row"`
+	Output  string `json:"output"`
+	Command string `json:"command"`
+	Fault   Fault  `json:"fault,omitempty"`
+	Why     string `json:"why,omitempty"` // the fault as a sentence
+	// Workers got the result; the first one built it. Rejected sent another result, and lost the verdict.
+	Workers  []string `json:"workers,omitempty"`
+	Rejected []string `json:"rejected,omitempty"`
+	// Reproduced counts the parties besides the first that got the result.
+	Reproduced int `json:"reproduced"`
+	// Needs are the nodes that made its inputs. Leaves counts its other inputs.
+	Needs  []int `json:"needs,omitempty"`
+	Leaves int   `json:"leaves"`
+	// Level is 0 for a step that made the file. A step's level is above those of the steps that need it.
+	Level int `json:"level"`
+}
+
+// Trace is Proof, and also returns the graph. The graph is nil if the evidence is bad or is about another file.
+func Trace(p *lineage.Proof, file lineage.Sum, o Options) (*Report, *Graph) {
+	q := begin(p, file, o)
+	if !q.report.Verified() {
+		return q.report, nil
+	}
+	if q.finish(); q.badProvenance {
+		return q.report, nil
+	}
+	t := &tracer{inquiry: q, numbers: map[*step]int{}, below: map[*node]reach{}}
+	t.makers(q.graph.contents[identity{sum: file}], file, "")
+	tops := len(t.steps)
+	for i := 0; i < len(t.steps); i++ {
+		if s := t.steps[i]; len(s.needs) > 0 {
+			r := t.reach(s.needs[0])
+			t.Nodes[i].Needs, t.Nodes[i].Leaves = slices.Clone(r.steps), r.leaves
+		}
+	}
+	if r := t.steps[0].recipe; r != nil {
+		t.Source = shown(r.Source)
+	}
+	slices.Sort(t.Leaves)
+	t.Leaves = slices.Compact(t.Leaves)
+	setLevels(t.Nodes, tops)
+	return q.report, &t.Graph
+}
+
+// tracer makes the graph of a finished inquiry.
+type tracer struct {
+	*inquiry
+	Graph
+	steps   []*step // of the nodes
+	numbers map[*step]int
+	below   map[*node]reach // of the directories and inputs that were seen
+}
+
+// reach is what lies below a directory or an input.
+type reach struct {
+	steps  []int
+	leaves int
+}
+
+// makers returns the nodes that made a content. Steps with a fault count only if no good step made it.
+func (t *tracer) makers(c *content, sum lineage.Sum, target string) (numbers []int) {
+	for _, s := range c.producers {
+		if s.fault != "" && len(c.needs) > 0 {
+			continue
+		}
+		if _, seen := t.numbers[s]; !seen {
+			t.numbers[s], t.steps, t.Nodes = len(t.steps), append(t.steps, s), append(t.Nodes, t.node(s, identity{sum, target}))
+		}
+		numbers = append(numbers, t.numbers[s])
+	}
+	return numbers
+}
+
+// reach recurses as deep as directories are, which lineage.MaxDepth limits.
+func (t *tracer) reach(n *node) reach {
+	r, seen := t.below[n]
+	switch in := n.input; {
+	case seen:
+		return r
+	case in == nil:
+		for _, entry := range n.needs {
+			more := t.reach(entry)
+			r.steps, r.leaves = append(r.steps, more.steps...), r.leaves+more.leaves
+		}
+		slices.Sort(r.steps)
+		r.steps = slices.Compact(r.steps)
+	case in.class == classMade || in.class == classFaulty:
+		r.steps = t.makers(in.made, in.sum, in.target)
+	default:
+		r.leaves, t.Leaves = 1, append(t.Leaves, shown(in.path))
+	}
+	t.below[n] = r
+	return r
+}
+
+func (t *tracer) node(s *step, made identity) Node {
+	n := Node{Build: s.id()[:2*len(s.Build)], Row: s.Row, Why: plain(s.fault), Reproduced: s.assurance.Confirmations}
+	at := slices.IndexFunc(s.result.Outputs, func(o build.Output) bool { return identity{o.Digest, o.Target} == made })
+	if n.Output = shown(s.result.Outputs[at].Path); s.recipe != nil {
+		n.Command = CommandLine(s.recipe.Argv)
+	}
+	if len(s.action.Refuted) > 0 {
+		if n.Fault = FaultRefuted; s.worker != "" {
+			n.Workers = []string{shown(s.worker)}
+		}
+		return n
+	}
+	n.Workers, n.Rejected = Workers(t.builds[s.Build].Transcript, s.Row)
+	if s.fault != "" {
+		n.Fault = FaultOf(s.assurance)
+	}
+	return n
+}
+
+// FaultOf returns the fault of a delivered result that the farm does not stand by.
+func FaultOf(a assurance.Assurance) Fault {
+	switch {
+	case a.Withdrawn:
+		return FaultWithdrawn
+	case a.Failed:
+		return FaultFailed
+	case a.Verdict == assurance.NotReproducible:
+		return FaultUnrepeated
+	}
+	return FaultDisowned
+}
+
+// Workers names the workers that got the delivered result of a row or of a whole build, and those that lost the
+// verdict with another result.
+func Workers(t *build.Transcript, row int) (agreed, rejected []string) {
+	rows := t.Build.DeliveredRows()
+	for i := range t.Build.Attempts {
+		a := &t.Build.Attempts[i]
+		name, same := shown(nameOf(t, a.Worker)), t.Build.Has(a)
+		if row >= 0 && row < min(len(rows), len(a.Opening.Rows)) {
+			same = a.Opening.Rows[row] == rows[row]
+		}
+		switch {
+		case a.State != build.AttemptOpened || a.Round == build.RoundRecheck:
+		case same && !a.LackedBytes && !slices.Contains(agreed, name):
+			agreed = append(agreed, name)
+		case !same && (a.Slashed || t.Build.Verdict == build.Judged) && !slices.Contains(rejected, name):
+			rejected = append(rejected, name)
+		}
+	}
+	return agreed, rejected
+}
+
+// setLevels gives each node the length of its longest path to the file. The first tops nodes made the file. It drops
+// the needs that close a cycle, as those of a step that copies a file do.
+func setLevels(nodes []Node, tops int) {
+	readers, placed := make([]int, len(nodes)), make([]bool, len(nodes))
+	for _, n := range nodes {
+		for _, need := range n.Needs {
+			readers[need]++
+		}
+	}
+	var queue []int
+	for i := range tops {
+		if readers[i] == 0 {
+			queue = append(queue, i)
+		}
+	}
+	for next := 0; next < len(nodes); {
+		if len(queue) == 0 { // all nodes that are left lie in or below a cycle
+			queue, next = append(queue, next), next+1
+		}
+		i := queue[0]
+		if queue = queue[1:]; placed[i] {
+			continue
+		}
+		n := &nodes[i]
+		placed[i] = true
+		n.Needs = slices.DeleteFunc(n.Needs, func(need int) bool { return placed[need] })
+		for _, need := range n.Needs {
+			nodes[need].Level = max(nodes[need].Level, n.Level+1)
+			if readers[need]--; readers[need] == 0 {
+				queue = append(queue, need)
+			}
+		}
+	}
+}
+
+// CommandLine returns a command as a report prints it.
+func CommandLine(arguments []string) string {
+	words := make([]string, len(arguments))
+	for i, word := range arguments {
+		if words[i] = shown(word); word == "" || strings.ContainsAny(word, ` "`) {
+			words[i] = quoted(word)
+		}
+	}
+	return strings.Join(words, " ")
+}
+
+// Shown returns somebody's text as a report prints it: quoted if it is long or has control characters.
+func Shown(text string) string { return shown(text) }

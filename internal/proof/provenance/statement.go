@@ -1,0 +1,247 @@
+// Package provenance writes the cluster's SLSA provenance of one action and of a finished file, and checks the
+// latter. It signs nothing and believes its caller: package signer decides what the farm stands by. Equal facts
+// give equal bytes.
+package provenance
+
+import (
+	"encoding/hex"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"strings"
+	"unicode/utf8"
+
+	"github.com/cyberphone/json-canonicalization/go/src/webpki.org/jsoncanonicalizer"
+	intoto "github.com/in-toto/attestation/go/v1"
+
+	"gavel/internal/assurance"
+	"gavel/internal/proof/cirun"
+	"gavel/internal/proof/lineage"
+	"gavel/raftfsm/build"
+	"gavel/verify/attest"
+	"gavel/verify/evidence"
+)
+
+// The values of buildType. docs/reference/ATTESTATIONS.md describes their parameters.
+const (
+	ActionType = "gavel:action/v1"
+	FileType   = "gavel:file/v1"
+)
+
+// Facts are what the farm's evidence says about one step.
+type Facts struct {
+	// Of has cluster, build, action and result. For a shift, action and result are those of the row.
+	Of         *attest.Provenance
+	Row        int
+	Transcript lineage.Sum // the SHA-256 of the build's
+	Assurance  assurance.Assurance
+	Inputs     []lineage.File
+}
+
+// Job is the CI job that had a file.
+type Job struct {
+	*cirun.Run
+	Step   lineage.Step // through which it had the file
+	Cached bool         // it got that step's result from a cache; else it ordered the step
+}
+
+type statement struct {
+	Type          string     `json:"_type"`
+	Subject       []resource `json:"subject"`
+	PredicateType string     `json:"predicateType"`
+	Predicate     struct {
+		BuildDefinition struct {
+			BuildType    string     `json:"buildType"`
+			External     external   `json:"externalParameters"`
+			Internal     internal   `json:"internalParameters"`
+			Dependencies []resource `json:"resolvedDependencies"`
+		} `json:"buildDefinition"`
+		RunDetails struct {
+			Builder struct {
+				ID string `json:"id"`
+			} `json:"builder"`
+			Metadata struct {
+				InvocationID string `json:"invocationId"`
+			} `json:"metadata"`
+		} `json:"runDetails"`
+	} `json:"predicate"`
+}
+
+// resource is in-toto's ResourceDescriptor.
+type resource struct {
+	Name        string            `json:"name,omitempty"`
+	URI         string            `json:"uri,omitempty"`
+	Digest      map[string]string `json:"digest,omitempty"`
+	Annotations map[string]string `json:"annotations,omitempty"`
+}
+
+// external are the parameters that the requester chose.
+type external struct {
+	Action           evidence.Hex      `json:"action"`
+	InputRoot        evidence.Hex      `json:"inputRoot"`
+	Arguments        []string          `json:"arguments,omitzero"`
+	Environment      map[string]string `json:"environment,omitzero"`
+	Withheld         *evidence.Hex     `json:"withheld,omitempty"`
+	WorkingDirectory string            `json:"workingDirectory"`
+	OutputPaths      []string          `json:"outputPaths"`
+	OutputsAtRoot    bool              `json:"outputsAtRoot,omitempty"`
+	PlatformRoot     string            `json:"platformRoot"`
+	Test             bool              `json:"test,omitempty"`
+	ClaimedSource    string            `json:"claimedSource,omitempty"`
+	Job              *job              `json:"job,omitempty"`
+}
+
+type job struct {
+	*cirun.Run
+	Salt    evidence.Hex `json:"salt"`
+	Account evidence.Hex `json:"account"`
+	Payer   evidence.Hex `json:"payer"`
+	Had     step         `json:"step"`
+	Cached  bool         `json:"cached"`
+}
+
+type step struct {
+	Build evidence.Hex `json:"build"`
+	Row   int          `json:"row"`
+}
+
+// internal are the parameters that the farm has established.
+type internal struct {
+	Cluster   evidence.Hex `json:"cluster"`
+	Simulated bool         `json:"simulated"`
+	step
+	Transcript     evidence.Hex `json:"transcript"`
+	Status         string       `json:"status"`
+	ExitCode       uint32       `json:"exitCode"`
+	Signal         uint32       `json:"signal"`
+	Verdict        string       `json:"verdict"`
+	Validators     int          `json:"validators"`
+	Confirmations  int          `json:"confirmations"`
+	Contradictions int          `json:"contradictions"`
+	Warm           bool         `json:"warm,omitempty"`
+}
+
+var verdicts = map[assurance.Verdict]string{assurance.Unsampled: "unsampled", assurance.NotReproducible: "not reproducible", assurance.Reproduced: "reproduced"}
+
+func sha256Of(sum lineage.Sum) map[string]string {
+	return map[string]string{"sha256": hex.EncodeToString(sum[:])}
+}
+
+// Name is how users write a step: BUILD, or BUILD/ROW.
+func Name(s lineage.Step) string {
+	if s.Row == lineage.Alone {
+		return hex.EncodeToString(s.Build[:])
+	}
+	return fmt.Sprintf("%x/%d", s.Build, s.Row)
+}
+
+// Succeeded reports whether the step's command did.
+func (f *Facts) Succeeded() bool {
+	return f.Of.Result.Status == build.StatusExited && f.Of.Result.ExitCode == 0
+}
+
+// Action returns the statement of a step. The files that a failed command left are no subjects, so that no tool
+// accepts the statement for them.
+func (f *Facts) Action() ([]byte, error) {
+	s, err := f.statement(ActionType)
+	if err != nil {
+		return nil, err
+	}
+	subjects := attest.SubjectsOf(f.Of.Result)
+	if !f.Succeeded() {
+		subjects = []attest.Subject{{Name: attest.ManifestSubject, SHA256: f.Of.Result.Summarise().Content}}
+	}
+	for _, o := range subjects {
+		s.Subject = append(s.Subject, resource{Name: o.Name, Digest: sha256Of(o.SHA256)})
+	}
+	d := &s.Predicate.BuildDefinition
+	for _, in := range f.Inputs {
+		r := resource{Name: in.Path, Digest: sha256Of(in.SHA256)}
+		if in.Target != "" {
+			r = resource{Name: in.Path, Annotations: map[string]string{"symlink": in.Target}}
+		}
+		d.Dependencies = append(d.Dependencies, r)
+	}
+	return s.bytes()
+}
+
+// File returns the provenance of a file that the step made. by may be nil. It names the inputs only by their root.
+func (f *Facts) File(file lineage.Sum, by *Job) ([]byte, error) {
+	s, err := f.statement(FileType)
+	if err != nil {
+		return nil, err
+	}
+	for _, o := range f.Of.Result.Outputs {
+		if o.Type == build.OutputFile && o.Digest == file {
+			s.Subject = append(s.Subject, resource{Name: o.Path, Digest: sha256Of(file)})
+		}
+	}
+	if len(s.Subject) == 0 || !f.Succeeded() {
+		return nil, errors.New("the file is not an output of a successful command")
+	}
+	if by == nil {
+		return s.bytes()
+	}
+	d := &s.Predicate.BuildDefinition
+	d.External.Job = &job{by.Run, by.Salt, by.Account, by.Payer, step{by.Step.Build, by.Step.Row}, by.Cached}
+	if by.Commit != "" {
+		commit := resource{Name: "job", URI: "git+" + by.RepositoryURL() + "@" + by.Ref, Digest: map[string]string{"gitCommit": by.Commit}}
+		d.Dependencies = append([]resource{commit}, d.Dependencies...)
+	}
+	if url := by.URL(); url != "" {
+		s.Predicate.RunDetails.Metadata.InvocationID = url
+	}
+	return s.bytes()
+}
+
+// statement returns what both kinds have in common.
+func (f *Facts) statement(buildType string) (*statement, error) {
+	p, a := f.Of, f.Assurance
+	if err := a.Meets(assurance.Order{}); err != nil {
+		return nil, err
+	}
+	s := &statement{Type: intoto.StatementTypeUri, PredicateType: attest.PredicateSLSA}
+	s.Predicate.RunDetails.Builder.ID = attest.FormStated.VerifierID(p.Cluster, p.Simulated)
+	s.Predicate.RunDetails.Metadata.InvocationID = Name(lineage.Step{Build: p.Build, Row: f.Row})
+	d := &s.Predicate.BuildDefinition
+	d.BuildType, d.Dependencies = buildType, []resource{}
+	d.External = external{
+		Action: p.Action.SHA256, InputRoot: p.InputRoot.SHA256, Arguments: p.Argv, Withheld: (*evidence.Hex)(p.Withheld), WorkingDirectory: p.WorkingDirectory,
+		OutputPaths: append([]string{}, p.Outputs...), OutputsAtRoot: p.OutputsAtRoot, PlatformRoot: p.Platform, Test: p.Test, ClaimedSource: p.Source,
+	}
+	if p.Withheld == nil {
+		d.External.Environment = map[string]string{}
+	}
+	for _, v := range p.Env {
+		d.External.Environment[v.Name] = v.Value
+	}
+	d.Internal = internal{
+		Cluster: p.Cluster, Simulated: p.Simulated, step: step{p.Build, f.Row}, Transcript: f.Transcript,
+		Status: p.Result.Status.String(), ExitCode: p.Result.ExitCode, Signal: p.Result.Signal,
+		Verdict: verdicts[a.Verdict], Validators: a.Validators, Confirmations: a.Confirmations, Contradictions: a.Contradictions, Warm: a.Warm,
+	}
+	if image, ok := strings.CutPrefix(p.Platform, "sha256:"); ok {
+		d.Dependencies = append(d.Dependencies, resource{URI: "gavel:image", Digest: map[string]string{"sha256": image}})
+	}
+	for _, pkg := range p.Dependencies {
+		d.Dependencies = append(d.Dependencies, resource{URI: pkg.URL, Digest: sha256Of(pkg.Digest.SHA256)})
+	}
+	return s, nil
+}
+
+// bytes returns RFC 8785 JSON. It refuses paths that are not UTF-8, because JSON would change them. The action's own
+// texts are UTF-8, as protobuf demands.
+func (s *statement) bytes() ([]byte, error) {
+	for _, list := range [][]resource{s.Subject, s.Predicate.BuildDefinition.Dependencies} {
+		for _, r := range list {
+			if !utf8.ValidString(r.Name) || !utf8.ValidString(r.Annotations["symlink"]) {
+				return nil, fmt.Errorf("the path %.200q is not UTF-8", r.Name)
+			}
+		}
+	}
+	raw, err := json.Marshal(s)
+	if err != nil {
+		return nil, err
+	}
+	return jsoncanonicalizer.Transform(raw)
+}

@@ -1,0 +1,122 @@
+package walk
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"gavel/internal/proof/lineage"
+	"gavel/raftfsm/build"
+	"gavel/raftfsm/wire"
+	"gavel/verify/attest"
+)
+
+// try opens the next producer of each file, with one call for all of them.
+func (w *walker) try(ctx context.Context, level []*file) error {
+	var fresh []*step
+	for _, f := range level {
+		p := f.untried[0]
+		if rank(p) == rankPending {
+			return fmt.Errorf("the step that made %s %w", f.path, ErrPending)
+		}
+		s := w.steps[keyOf(p)]
+		if s == nil {
+			s = &step{Producer: p}
+			w.steps[keyOf(p)], fresh = s, append(fresh, s)
+		}
+		f.untried, f.tried, s.offers = f.untried[1:], append(f.tried, s), append(s.offers, f)
+	}
+	if len(w.steps) > lineage.MaxSteps {
+		return fmt.Errorf("the file depends on more than %d steps, which is too many for a proof", lineage.MaxSteps)
+	}
+	if err := w.fetch(ctx, fresh); err != nil {
+		return err
+	}
+	for _, f := range level {
+		if s := f.tried[len(f.tried)-1]; s.unsettled == 0 {
+			f.settle(s)
+		}
+	}
+	return nil
+}
+
+// fetch gives steps their evidence and their inputs.
+func (w *walker) fetch(ctx context.Context, steps []*step) error {
+	if len(steps) == 0 {
+		return nil
+	}
+	of := make([]lineage.Producer, len(steps))
+	for i, s := range steps {
+		of[i] = s.Producer
+	}
+	got, err := w.farm.Evidence(ctx, of)
+	if err != nil {
+		return err
+	}
+	w.proof.Genesis, w.proof.Status = got.Genesis, got.Status
+	w.blobs.Add(got.Blobs...)
+	builds := make(map[build.ID]lineage.Build, len(got.Builds))
+	for _, b := range got.Builds {
+		if !w.Provenances {
+			b.Provenances = nil
+		}
+		builds[b.ID] = b
+	}
+	for _, s := range steps {
+		if err := ctx.Err(); err != nil { // a level may have thousands of steps, each with a million inputs
+			return err
+		}
+		if err := w.read(s, builds[s.Build]); err != nil {
+			return fmt.Errorf("reading the step that made %s, in build %x: %w", s.offers[0].path, s.Build[:6], err)
+		}
+	}
+	return nil
+}
+
+// read takes a step from the evidence of its build. The inputs of a refuted step do not matter.
+func (w *walker) read(s *step, b lineage.Build) error {
+	at := slices.IndexFunc(b.Actions, func(a lineage.Action) bool { return a.Row == s.Row && s.Refuted && lists(a.Refuted, s.File) })
+	if at < 0 && (!s.Refuted || s.Assurance.Withdrawn) { // a withdrawn result is the one that was delivered
+		at = slices.IndexFunc(b.Actions, func(a lineage.Action) bool { return a.Row == s.Row && len(a.Refuted) == 0 })
+	}
+	if at < 0 {
+		return errors.New("the farm returned no evidence for this step")
+	}
+	s.evidence = b
+	if s.evidence.Actions = b.Actions[at : at+1]; s.Refuted {
+		return nil
+	}
+	recipe, err := w.blobs.Recipe(b.Actions[at].Digest)
+	if err != nil {
+		return err
+	}
+	inputs, err := w.blobs.Inputs(recipe.InputRoot)
+	if err != nil {
+		return err
+	}
+	seen := map[lineage.Sum]bool{}
+	for _, in := range inputs {
+		if seen[in.SHA256] || w.leaf(recipe, in) {
+			continue
+		}
+		f := w.file(in.SHA256, in.Path)
+		if seen[in.SHA256], s.inputs = true, append(s.inputs, f); !f.settled {
+			s.unsettled, f.readers = s.unsettled+1, append(f.readers, s)
+		}
+	}
+	return nil
+}
+
+// leaf reports whether an input needs no producer: a link, the empty file, a package, or a file of the commit.
+func (w *walker) leaf(of *lineage.Recipe, in lineage.File) bool {
+	return in.Target != "" || in.SHA256 == lineage.EmptySum || of.Beside && strings.HasPrefix(in.Path, attest.DependenciesDir+"/") ||
+		w.Committed != nil && w.Committed(in)
+}
+
+// lists reports whether an encoded manifest has a file.
+func lists(manifest []byte, sum lineage.Sum) bool {
+	var m build.Manifest
+	return wire.Decode(manifest, &m) == nil && slices.ContainsFunc(m.Outputs, func(o build.Output) bool { return o.Digest == sum })
+}

@@ -1,0 +1,276 @@
+// Package walk gathers the proof of a file from a farm, one level of the graph at a time. It chooses which steps
+// belong to the proof and checks none of them: package check does. No step that it chooses needs its own output.
+package walk
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"gavel/internal/assurance"
+	"gavel/internal/proof/lineage"
+)
+
+var (
+	// ErrUnknown says that no step made the file, as far as the caller may see.
+	ErrUnknown = errors.New("no build of this farm made the file")
+	// ErrForeign says that the caller may not read the steps that made the file.
+	ErrForeign = errors.New("another account built the file, and this key may not read that account's commands")
+	// ErrPending says that a step has no verdict yet, so a later walk may succeed.
+	ErrPending = errors.New("has no verdict yet")
+)
+
+// Options change what a proof holds.
+type Options struct {
+	// Committed, unless nil, reports whether the commit has an input. Such a file is a leaf, whoever also made it.
+	// Producers whose sources are all in the commit then come before stronger ones.
+	Committed func(lineage.File) bool
+	// Provenances keeps the workers' own statements, which only a policy with builders reads.
+	Provenances bool
+}
+
+// file is a digest that is wanted, or that a step reads.
+type file struct {
+	sum     lineage.Sum
+	path    string // under which it was first seen
+	number  int    // files nearer to the top have lower ones
+	untried []lineage.Producer
+	tried   []*step
+	readers []*step // that wait until it is settled
+	settled bool
+	stray   bool  // it lies among the sources, and neither the commit nor a step has it
+	maker   *step // of a settled file; nil for a leaf
+}
+
+// step is a producer with its evidence.
+type step struct {
+	lineage.Producer
+	evidence  lineage.Build // with only this step's action
+	inputs    []*file       // but for files that are leaves by their kind
+	unsettled int           // inputs
+	offers    []*file       // for which it was tried
+}
+
+type walker struct {
+	Options
+	farm lineage.Farm
+	// anybody says that the caller reads the work of other accounts, as an admin may.
+	anybody bool
+	// lenient makes leaves of the files of commands that failed or do not reproduce.
+	lenient bool
+	files   map[lineage.Sum]*file
+	open    []*file // not all settled, by number
+	unasked []*file
+	steps   map[stepKey]*step
+	blobs   lineage.Blobs
+	proof   lineage.Proof
+}
+
+// stepKey names a step. One row can have several refuted results, which their files tell apart.
+type stepKey struct {
+	lineage.Step
+	refuted lineage.Sum
+}
+
+func keyOf(p lineage.Producer) stepKey {
+	if p.Refuted {
+		return stepKey{p.Step, p.File}
+	}
+	return stepKey{Step: p.Step}
+}
+
+// File returns the proof of a file, without commit and provenance, and the last step that made it.
+func File(ctx context.Context, farm lineage.Farm, sum lineage.Sum, o Options) (*lineage.Proof, lineage.Producer, error) {
+	w := newWalker(farm, o)
+	last, err := w.walk(ctx, []lineage.Sum{sum})
+	if err != nil {
+		return nil, lineage.Producer{}, err
+	}
+	w.proof.File = sum
+	return w.gather(last), last[0].Producer, nil
+}
+
+// Outputs returns one graph for several files, and names none of them as its File. It returns nil if the graph would
+// add nothing to the attestations of their own steps. The file of a command that failed or
+// does not reproduce is a leaf.
+func Outputs(ctx context.Context, farm lineage.Farm, sums []lineage.Sum, o Options) (*lineage.Proof, error) {
+	w := newWalker(farm, o)
+	w.lenient = true
+	last, err := w.walk(ctx, sums)
+	if err != nil {
+		return nil, err
+	}
+	made := func(f *file) bool { return f.maker != nil }
+	if !slices.ContainsFunc(last, func(s *step) bool { return s.Refuted || slices.ContainsFunc(s.inputs, made) }) {
+		return nil, nil
+	}
+	return w.gather(last), nil
+}
+
+func newWalker(farm lineage.Farm, o Options) *walker {
+	return &walker{Options: o, farm: farm, files: map[lineage.Sum]*file{}, steps: map[stepKey]*step{}, blobs: lineage.Blobs{}}
+}
+
+// walk settles all files below the wanted ones, and returns the steps that made these.
+func (w *walker) walk(ctx context.Context, wanted []lineage.Sum) (last []*step, _ error) {
+	for _, sum := range wanted {
+		w.file(sum, "the file")
+	}
+	found, err := w.farm.Producers(ctx, sums(w.unasked))
+	if err != nil {
+		return nil, err
+	}
+	w.anybody = !slices.ContainsFunc(found, w.usable)
+	if len(found) == 0 {
+		return nil, ErrUnknown
+	} else if !slices.ContainsFunc(found, w.usable) {
+		return nil, fmt.Errorf("%w (build %x)", ErrForeign, found[0].Build[:6])
+	}
+	for level := w.offer(found); len(level) > 0; {
+		if err := w.try(ctx, level); err != nil {
+			return nil, err
+		}
+		if level, err = w.ask(ctx); err != nil {
+			return nil, err
+		}
+		if len(level) == 0 {
+			level = w.breakCycles()
+		}
+	}
+	for _, sum := range wanted {
+		if f := w.files[sum]; f.maker != nil {
+			last = append(last, f.maker)
+		} else if len(f.tried) > 0 { // the farm only copied it, and the proof shows that
+			last = append(last, f.tried[0])
+		}
+	}
+	return last, nil
+}
+
+func (w *walker) usable(p lineage.Producer) bool {
+	return p.Own && p.Assurance.Verdict == assurance.Pending || p.Readable && (p.Own || w.anybody)
+}
+
+func (w *walker) file(sum lineage.Sum, path string) *file {
+	f := w.files[sum]
+	if f == nil {
+		f = &file{sum: sum, path: path, number: len(w.files)}
+		w.files[sum], w.open, w.unasked = f, append(w.open, f), append(w.unasked, f)
+	}
+	return f
+}
+
+func sums(files []*file) (out []lineage.Sum) {
+	for _, f := range files {
+		out = append(out, f.sum)
+	}
+	return out
+}
+
+// ask looks for the producers of the new files, and returns the files that have some.
+func (w *walker) ask(ctx context.Context) ([]*file, error) {
+	if len(w.unasked) == 0 {
+		return nil, nil
+	}
+	found, err := w.farm.Producers(ctx, sums(w.unasked))
+	if err != nil {
+		return nil, err
+	}
+	return w.offer(found), nil
+}
+
+// offer gives the new files their producers, and returns those that have some. The others are leaves, but a
+// stray file waits until its readers have tried their other producers.
+func (w *walker) offer(found []lineage.Producer) (made []*file) {
+	for _, p := range found {
+		if f := w.files[p.File]; f != nil && len(f.tried) == 0 && !f.settled && w.usable(p) && (rank(p) != rankFaulty || !w.lenient) {
+			f.untried = append(f.untried, p)
+		}
+	}
+	for _, f := range w.unasked {
+		if len(f.untried) == 0 {
+			if f.stray = w.Committed != nil && !byBazel(f.path); !f.stray {
+				f.settle(nil)
+			}
+			continue
+		}
+		slices.SortStableFunc(f.untried, func(a, b lineage.Producer) int { return rank(a) - rank(b) })
+		made = append(made, f)
+	}
+	w.unasked = nil
+	return made
+}
+
+// byBazel reports whether Bazel may have put a file at a path by itself.
+func byBazel(path string) bool {
+	return strings.HasPrefix(path, "bazel-out/") || strings.HasPrefix(path, "external/")
+}
+
+// The kinds of producers, the best first. Within a kind the farm's order by strength holds.
+const (
+	rankSound = iota
+	rankFaulty
+	rankPending
+	rankRefuted
+)
+
+func rank(p lineage.Producer) int {
+	switch {
+	case p.Refuted:
+		return rankRefuted
+	case p.Assurance.Verdict == assurance.Pending:
+		return rankPending
+	case p.Assurance.Verdict == assurance.NotReproducible, p.Assurance.Meets(assurance.Order{Succeeded: true}) != nil:
+		return rankFaulty
+	}
+	return rankSound
+}
+
+// settle fixes which step made a file, and then settles the files whose steps waited only for this one.
+func (f *file) settle(maker *step) {
+	if f.settled {
+		return
+	}
+	f.settled, f.maker = true, maker
+	for _, s := range f.readers {
+		if s.unsettled--; s.unsettled == 0 {
+			for _, made := range s.offers {
+				made.settle(s)
+			}
+		}
+	}
+}
+
+// gather returns the proof of these steps and of all below them.
+func (w *walker) gather(last []*step) *lineage.Proof {
+	p, seen, places := w.proof, map[*step]bool{}, map[lineage.Sum]int{}
+	for queue := slices.Clone(last); len(queue) > 0; queue = queue[1:] {
+		s := queue[0]
+		if seen[s] {
+			continue
+		}
+		seen[s] = true
+		at, ok := places[s.Build]
+		if !ok {
+			at, places[s.Build] = len(p.Builds), len(p.Builds)
+			p.Builds = append(p.Builds, s.evidence)
+			p.Builds[at].Actions = nil
+		}
+		b, a := &p.Builds[at], s.evidence.Actions[0]
+		if !slices.ContainsFunc(b.Actions, func(had lineage.Action) bool { return had.Row == a.Row && slices.Equal(had.Refuted, a.Refuted) }) {
+			b.Actions = append(b.Actions, a)
+		}
+		for _, f := range s.inputs {
+			if f.maker != nil {
+				queue = append(queue, f.maker)
+			}
+		}
+	}
+	for _, raw := range w.blobs {
+		p.Blobs = append(p.Blobs, raw)
+	}
+	p.Trim()
+	return &p
+}

@@ -1,0 +1,255 @@
+package walk_test
+
+import (
+	"context"
+	"crypto/sha256"
+	"errors"
+	"fmt"
+	"maps"
+	"math/rand/v2"
+	"slices"
+	"strings"
+	"testing"
+
+	"gavel/api/action"
+	"gavel/cas"
+	"gavel/cas/tree"
+	"gavel/internal/assurance"
+	"gavel/internal/proof/lineage"
+	"gavel/internal/proof/walk"
+	"gavel/internal/testkit/part"
+	"gavel/raftfsm/build"
+)
+
+// run is a step of the fake farm. A file is one letter, and "_" is the empty file.
+type run struct {
+	from, to                           string
+	strength                           int
+	refuted, foreign, secret, unjudged bool
+}
+
+// farm implements lineage.Farm. Two runs share each shift.
+type farm struct {
+	runs  []run
+	calls int
+}
+
+func sumOf(file rune) lineage.Sum {
+	return sha256.Sum256([]byte(strings.Trim(string(file), "_")))
+}
+
+func stepOf(i int) lineage.Step { return lineage.Step{Build: build.ID{byte(i / 2)}, Row: i % 2} }
+
+func (f *farm) Producers(_ context.Context, files []lineage.Sum) (out []lineage.Producer, _ error) {
+	f.calls++
+	for i, r := range f.runs {
+		for _, file := range r.to {
+			if slices.Contains(files, sumOf(file)) {
+				is := assurance.Assurance{Verdict: assurance.Reproduced, Confirmations: r.strength}
+				if r.unjudged {
+					is.Verdict = assurance.Pending
+				}
+				out = append(out, lineage.Producer{Step: stepOf(i), File: sumOf(file), Assurance: is, Refuted: r.refuted, Own: !r.foreign, Readable: !r.secret})
+			}
+		}
+	}
+	slices.SortStableFunc(out, func(a, b lineage.Producer) int { return b.Assurance.Confirmations - a.Assurance.Confirmations })
+	return out, nil
+}
+
+func (f *farm) Evidence(_ context.Context, of []lineage.Producer) (*lineage.Proof, error) {
+	f.calls++
+	p := &lineage.Proof{Genesis: []byte("genesis"), Status: []byte("status")}
+	for _, asked := range of {
+		i := 2*int(asked.Build[0]) + asked.Row
+		dir, result := &tree.Directory{}, &build.Manifest{Status: build.StatusExited}
+		for n, file := range f.runs[i].from {
+			name, err := tree.NewComponent(fmt.Sprintf("%02d", n))
+			if err != nil {
+				return nil, err
+			}
+			dir.Files = append(dir.Files, tree.FileNode{Name: name, Digest: cas.Of([]byte(strings.Trim(string(file), "_")))})
+		}
+		for n, file := range f.runs[i].to {
+			result.Outputs = append(result.Outputs, build.Output{Path: fmt.Sprintf("%02d", n), Type: build.OutputFile, Digest: sumOf(file), Size: 1})
+		}
+		root, err := dir.Encode()
+		a := &action.Action{Argv: []string{fmt.Sprintf("command %d.", i)}, Root: "host", TimeoutMillis: 1, InputRoot: cas.Of(root)}
+		raw, command, bad := a.Encode()
+		if err := errors.Join(err, bad); err != nil {
+			return nil, err
+		}
+		step := lineage.Action{Row: asked.Row, Digest: a.Digest.Sum()}
+		if asked.Refuted {
+			step.Refuted = result.Bytes()
+		}
+		p.Blobs = append(p.Blobs, raw, command, root)
+		at := slices.IndexFunc(p.Builds, func(b lineage.Build) bool { return b.ID == asked.Build })
+		if at < 0 {
+			at, p.Builds = len(p.Builds), append(p.Builds, lineage.Build{ID: asked.Build, Provenances: [][]byte{[]byte("provenance")}})
+		}
+		p.Builds[at].Actions = append(p.Builds[at].Actions, step)
+	}
+	return p, nil
+}
+
+// prove returns the numbers of the runs in the proof of the file "a".
+func (f *farm) prove(t *testing.T, commit string) (runs []int, _ error) {
+	t.Helper()
+	committed := func(in lineage.File) bool {
+		return strings.ContainsFunc(commit, func(file rune) bool { return sumOf(file) == in.SHA256 })
+	}
+	if commit == "" {
+		committed = nil
+	}
+	p, last, err := walk.File(t.Context(), f, sumOf('a'), walk.Options{Committed: committed})
+	if err != nil {
+		return nil, err
+	}
+	for _, b := range p.Builds {
+		for _, a := range b.Actions {
+			runs = append(runs, 2*int(b.ID[0])+a.Row)
+		}
+	}
+	slices.Sort(runs)
+	for i, r := range f.runs {
+		shown := slices.ContainsFunc(p.Blobs, func(raw []byte) bool { return strings.Contains(string(raw), fmt.Sprintf("command %d.", i)) })
+		if shown != (slices.Contains(runs, i) && !r.refuted) {
+			t.Errorf("%+v: the proof has the runs %v, and shows the command of %d: %t", f.runs, runs, i, shown)
+		}
+	}
+	if _, err := lineage.Encode(p); err != nil || p.File != sumOf('a') || last.File != p.File && !strings.Contains(f.runs[2*int(last.Build[0])+last.Row].to, "a") {
+		t.Errorf("%+v: the proof is of %x, its last step is %+v: %v", f.runs, p.File, last, err)
+	}
+	return runs, nil
+}
+
+func TestWhichStepsAProofHas(t *testing.T) {
+	link := run{from: "b", to: "a"}
+	for name, c := range map[string]struct {
+		runs   []run
+		commit string
+		want   []int
+		err    error
+	}{
+		"a chain":                          {runs: []run{link, {from: "c", to: "b"}, {from: "c", to: "z"}}, want: []int{0, 1}},
+		"the strongest producer":           {runs: []run{link, {from: "c", to: "b"}, {from: "d", to: "b", strength: 2}}, want: []int{0, 2}},
+		"a file of the commit":             {runs: []run{link, {from: "c", to: "b"}}, commit: "b", want: []int{0}},
+		"the file itself is committed":     {runs: []run{link}, commit: "a", want: []int{0}},
+		"the producer of this commit":      {runs: []run{link, {from: "o", to: "b", strength: 2}, {from: "n", to: "b"}}, commit: "n", want: []int{0, 2}},
+		"the same, a level further up":     {runs: []run{{from: "b", to: "a", strength: 2}, {from: "o", to: "b"}, {from: "c", to: "a"}, {from: "n", to: "c"}}, commit: "n", want: []int{2, 3}},
+		"no producer of this commit":       {runs: []run{link, {from: "o", to: "b", strength: 2}, {from: "p", to: "b"}}, commit: "n", want: []int{0, 1}},
+		"the empty file":                   {runs: []run{{from: "_", to: "a"}, {to: "_"}}, want: []int{0}},
+		"a stranger's producer":            {runs: []run{link, {to: "b", foreign: true, strength: 9}}, want: []int{0}},
+		"a stronger copy":                  {runs: []run{link, {from: "b", to: "b", strength: 2}, {from: "c", to: "b"}}, want: []int{0, 2}},
+		"only a copy":                      {runs: []run{link, {from: "b", to: "b"}}, want: []int{0}},
+		"the file itself is only a copy":   {runs: []run{{from: "a", to: "a"}}, want: []int{0}},
+		"packed and unpacked":              {runs: []run{link, {from: "z", to: "b", strength: 2}, {from: "b", to: "z"}, {to: "b"}}, want: []int{0, 3}},
+		"a refuted step":                   {runs: []run{link, {from: "c", to: "b", refuted: true}, {to: "c"}}, want: []int{0, 1}},
+		"a refuted and a sound step":       {runs: []run{link, {to: "b", refuted: true, strength: 2}, {to: "b"}}, want: []int{0, 2}},
+		"a copy does not hide a forgery":   {runs: []run{link, {from: "b", to: "b", strength: 2}, {to: "b", refuted: true}}, want: []int{0, 2}},
+		"an admin reads another's graph":   {runs: []run{{from: "b", to: "a", foreign: true}, {to: "b", foreign: true}}, want: []int{0, 1}},
+		"nothing made the file":            {runs: []run{{to: "b"}}, err: walk.ErrUnknown},
+		"a stranger made the file":         {runs: []run{{to: "a", foreign: true, secret: true}}, err: walk.ErrForeign},
+		"an input that awaits its verdict": {runs: []run{link, {to: "b", unjudged: true}}, err: walk.ErrPending},
+	} {
+		if got, err := (&farm{runs: c.runs}).prove(t, c.commit); !errors.Is(err, c.err) || !slices.Equal(got, c.want) {
+			t.Errorf("%s: the runs %v and %v, want %v and %v", name, got, err, c.want, c.err)
+		}
+	}
+}
+
+func TestALevelCostsTwoCalls(t *testing.T) {
+	f := &farm{runs: []run{{from: "bcdefghij", to: "a"}}}
+	for _, file := range "bcdefghij" {
+		f.runs = append(f.runs, run{from: "z", to: string(file)})
+	}
+	if runs, err := f.prove(t, ""); err != nil || len(runs) != len(f.runs) || f.calls != 5 {
+		t.Errorf("%d steps after %d calls: %v", len(runs), f.calls, err)
+	}
+}
+
+func TestOneGraphForSeveralOutputs(t *testing.T) {
+	f := &farm{runs: []run{{from: "c", to: "ab"}, {from: "d", to: "c"}}}
+	p, err := walk.Outputs(t.Context(), f, []lineage.Sum{sumOf('a'), sumOf('b'), sumOf('z')}, walk.Options{Provenances: true})
+	if err != nil || len(p.Builds) != 1 || len(p.Builds[0].Actions) != 2 || len(p.Builds[0].Provenances) != 1 {
+		t.Errorf("the graph is %+v: %v", p, err)
+	}
+	if p, err := walk.Outputs(t.Context(), f, []lineage.Sum{sumOf('c')}, walk.Options{}); p != nil || err != nil {
+		t.Errorf("a step that reads only leaves has the graph %+v: %v", p, err)
+	}
+}
+
+// derivable is the oracle: the files that some of the runs make, in any order, from leaves.
+func derivable(runs []run, leaf func(rune) bool) map[rune]bool {
+	made := map[rune]bool{}
+	for range runs {
+		for _, r := range runs {
+			if r.refuted || !strings.ContainsFunc(r.from, func(in rune) bool { return !leaf(in) && !made[in] }) {
+				for _, out := range r.to {
+					made[out] = true
+				}
+			}
+		}
+	}
+	return made
+}
+
+// In random farms full of cycles, a proof derives its file whenever the account's runs can, unless it stops at a file
+// that only a cycle makes. It has no foreign step and
+// none that the file does not need, and it has a refuted step only for a file that sound runs cannot make.
+func TestRandomGraphs(t *testing.T) {
+	random := rand.New(rand.NewPCG(part.Seed(t), 1))
+	files := func(least, most int) (out string) {
+		for _, i := range random.Perm(8)[:least+random.IntN(most-least+1)] {
+			out += string("abcdefg_"[i])
+		}
+		return out
+	}
+	seen := map[string]int{}
+	for range part.Runs(100_000, 1000) {
+		f, commit := &farm{runs: []run{{from: files(1, 3), to: "a"}}}, strings.ReplaceAll(files(0, 1), "a", "")
+		for range random.IntN(12) {
+			f.runs = append(f.runs, run{from: files(0, 3), to: files(1, 2), strength: random.IntN(4), refuted: random.IntN(8) == 0, foreign: random.IntN(8) == 0})
+		}
+		numbers, err := f.prove(t, commit)
+		if err != nil {
+			t.Fatalf("%+v: %v", f.runs, err)
+		}
+		own := slices.DeleteFunc(slices.Clone(f.runs), func(r run) bool { return r.foreign })
+		leaf := func(file rune) bool {
+			return strings.ContainsRune(commit+"_", file) || !slices.ContainsFunc(own, func(r run) bool { return strings.ContainsRune(r.to, file) })
+		}
+		var taken []run
+		needed := "a"
+		for _, i := range numbers {
+			if taken = append(taken, f.runs[i]); !f.runs[i].refuted {
+				needed += strings.Map(func(in rune) rune { return map[bool]rune{true: -1, false: in}[leaf(in)] }, f.runs[i].from)
+			}
+		}
+		can, does := derivable(own, leaf)['a'], derivable(taken, leaf)['a']
+		if seen[fmt.Sprint("derivable: ", can)]++; can && !does && !slices.ContainsFunc(taken, func(r run) bool {
+			return strings.ContainsFunc(r.from, func(in rune) bool { return !leaf(in) && !derivable(own, leaf)[in] })
+		}) {
+			t.Fatalf("%+v with the commit %q: the runs %v make a cycle", f.runs, commit, numbers)
+		}
+		sound := derivable(slices.DeleteFunc(slices.Clone(own), func(r run) bool { return r.refuted }), leaf)
+		for _, r := range taken {
+			seen[fmt.Sprint("refuted: ", r.refuted)]++
+			if r.foreign || !strings.ContainsFunc(r.to, func(out rune) bool { return strings.ContainsRune(needed, out) && !(r.refuted && sound[out]) }) {
+				t.Fatalf("%+v with the commit %q: the runs %v have %+v without need", f.runs, commit, numbers, r)
+			}
+		}
+	}
+	if len(seen) != 4 {
+		t.Errorf("the farms were only of the kinds %v", slices.Sorted(maps.Keys(seen)))
+	}
+}
+
+func TestAWalkEndsWithItsCaller(t *testing.T) {
+	ctx, cancel := context.WithCancel(t.Context())
+	cancel()
+	if _, _, err := walk.File(ctx, &farm{runs: []run{{from: "b", to: "a"}}}, sumOf('a'), walk.Options{}); !errors.Is(err, context.Canceled) {
+		t.Errorf("the walk ends with %v", err)
+	}
+}

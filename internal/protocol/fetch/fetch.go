@@ -1,0 +1,65 @@
+// Package fetch asks a farm for the statements of steps and the provenance of files. It checks no signature. It returns
+// an answer for every step that it was given.
+package fetch
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
+	gavelv1 "gavel/api/gavel/v1"
+	"gavel/internal/proof/lineage"
+	"gavel/internal/protocol/remote"
+)
+
+// MaxSteps is how many steps one call may name.
+const MaxSteps = 256
+
+// ErrRefused says that the farm does not stand by a file. Its proof shows why.
+var ErrRefused = errors.New("the farm refuses to sign provenance for the file")
+
+// Client makes the calls. api.Client implements it.
+type Client interface {
+	Provenance() gavelv1.ProvenanceClient
+}
+
+// Provenance returns the bundle for lineage.Proof.Provenance. last is the step that made the file. commit, unless
+// empty, chooses among the CI jobs that had the file.
+func Provenance(ctx context.Context, c Client, file lineage.Sum, last lineage.Step, commit string) ([]byte, error) {
+	out, err := c.Provenance().File(ctx, &gavelv1.FileProvenanceRequest{File: file[:], Step: remote.StepMessage(last), Commit: commit})
+	if status.Code(err) == codes.FailedPrecondition {
+		return nil, fmt.Errorf("%w: %s", ErrRefused, status.Convert(err).Message())
+	}
+	return out.GetBundle(), remote.Explained(err)
+}
+
+// Statement is the signed statement of a step, or why there is none.
+type Statement struct {
+	lineage.Step
+	Bundle  []byte
+	Refused string
+}
+
+// Statements returns the statements of steps, in their order.
+func Statements(ctx context.Context, c Client, steps []lineage.Step) (out []Statement, _ error) {
+	for len(out) < len(steps) {
+		in := &gavelv1.StepStatementsRequest{}
+		for _, s := range steps[len(out):min(len(steps), len(out)+MaxSteps)] {
+			in.Steps = append(in.Steps, remote.StepMessage(s))
+		}
+		answer, err := c.Provenance().Steps(ctx, in)
+		if err != nil {
+			return nil, remote.Explained(err)
+		}
+		if n := len(answer.Statements); n == 0 || n > len(in.Steps) {
+			return nil, fmt.Errorf("the farm returned %d statements, want 1 to %d", n, len(in.Steps))
+		}
+		for _, s := range answer.Statements {
+			out = append(out, Statement{steps[len(out)], s.Bundle, s.Refused})
+		}
+	}
+	return out, nil
+}

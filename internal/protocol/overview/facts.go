@@ -1,0 +1,155 @@
+package overview
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"gavel/api/action"
+	gavelv1 "gavel/api/gavel/v1"
+	"gavel/api/stored"
+	"gavel/api/words"
+	"gavel/cas"
+	"gavel/internal/protocol/assured"
+	"gavel/raftfsm/build"
+	"gavel/raftfsm/wire"
+	"gavel/verify/attest"
+)
+
+// Facts is a build with those of its files that decide its overview. Each is nil if the reader cannot read it.
+type Facts struct {
+	Build  *gavelv1.Build
+	Action *action.Action
+	// Result is read only for a shift, and for a build that expects digests.
+	Result *build.Manifest
+	// Rows are the results of a shift's actions.
+	Rows []*build.Manifest
+}
+
+// Blobs is a store as a stored.Reader.
+type Blobs struct{ cas.Opener }
+
+// Read reads a small blob whole.
+func (b Blobs) Read(ctx context.Context, d cas.Digest) ([]byte, error) {
+	return cas.ReadAll(ctx, b.Opener, d)
+}
+
+// Read reads the facts of a build. A file that the store lacks or hides is no error. After an error the facts
+// have what was read before it.
+func Read(ctx context.Context, from stored.Reader, b *gavelv1.Build) (*Facts, error) {
+	f := &Facts{Build: b}
+	if err := f.read(ctx, from); err != nil && !errors.Is(err, cas.ErrNotFound) {
+		return f, fmt.Errorf("reading build %.6x: %w", b.Id, err)
+	}
+	return f, nil
+}
+
+func (f *Facts) read(ctx context.Context, from stored.Reader) (err error) {
+	b := f.Build
+	if len(b.ActionDigest) != len(build.ID{}) {
+		return nil
+	}
+	if f.Action, err = stored.Action(ctx, from, cas.OfSum(build.ID(b.ActionDigest), int64(b.ActionBytes))); err != nil {
+		return err
+	}
+	handedOut := b.Delivered && len(b.Manifest) == len(build.ID{}) && b.ManifestBytes <= build.MaxManifestBytes && assured.Contradicted(b) == nil
+	if !handedOut || !f.needsResult() {
+		return nil
+	}
+	raw, err := from.Read(ctx, cas.OfSum(build.ID(b.Manifest), int64(b.ManifestBytes)))
+	if err != nil {
+		return err
+	}
+	m := new(build.Manifest)
+	if err := wire.Decode(raw, m); err != nil {
+		return err
+	}
+	if f.Result = m; f.RowCount() > 0 && m.Status == build.StatusExited && m.ExitCode == 0 {
+		f.Rows, err = action.Split(m, f.RowCount(), func(d cas.Digest) ([]byte, error) { return from.Read(ctx, d) })
+	}
+	return err
+}
+
+func (f *Facts) needsResult() bool { return f.RowCount() > 0 || len(f.Build.Expected) > 0 }
+
+// RowCount returns the number of actions in a shift, and 0 for another build.
+func (f *Facts) RowCount() int {
+	if f.Action != nil {
+		return f.Action.Rows()
+	}
+	return int(f.Build.Rows)
+}
+
+// Whole returns the overview of the build. A shift has failed if one of its actions has.
+func (f *Facts) Whole() *Overview {
+	o := ofView(f.Build, -1)
+	if n := f.RowCount(); n > 0 {
+		o.Name = "A shift of " + words.Count(n, "action")
+	} else {
+		o.describe(f.Action)
+	}
+	if i := slices.IndexFunc(f.Rows, func(m *build.Manifest) bool { return len(m.Outputs) > 0 }); i >= 0 {
+		o.Name += ": " + f.Rows[i].Outputs[0].Path
+	}
+	switch {
+	case o.Outcome != Passed || !f.needsResult():
+	case f.RowCount() > 0 && f.Rows != nil:
+		o.fail(f.failedRows())
+	case f.RowCount() == 0 && f.Result != nil:
+		o.fail(f.unexpected())
+	default:
+		o.Outcome = Ended
+	}
+	return o
+}
+
+// Row returns the overview of one action of a shift. a is that action, or nil. Time and cost are the shift's.
+func (f *Facts) Row(row int, a *action.Action) *Overview {
+	o := ofView(f.Build, row)
+	o.describe(a)
+	switch {
+	case o.Outcome != Passed:
+	case row < len(f.Rows):
+		o.fail(rowEnding(f.Rows[row]))
+	default:
+		o.Outcome = Ended
+	}
+	return o
+}
+
+func rowEnding(m *build.Manifest) string { return ending(m.Status.String(), m.ExitCode, m.Signal) }
+
+func (f *Facts) failedRows() string {
+	failed := 0
+	for _, m := range f.Rows {
+		if rowEnding(m) != "" {
+			failed++
+		}
+	}
+	if failed == 0 {
+		return ""
+	}
+	return fmt.Sprintf("%d of %s failed", failed, words.Count(len(f.Rows), "action"))
+}
+
+func (f *Facts) unexpected() string {
+	for _, e := range f.Build.Expected {
+		if !slices.ContainsFunc(f.Result.Outputs, func(o build.Output) bool { return o.Path == e.Path && bytes.Equal(o.Digest[:], e.Digest) }) {
+			return e.Path + " does not have the expected digest"
+		}
+	}
+	return ""
+}
+
+// describe names a build after its first output, or after its program.
+func (o *Overview) describe(a *action.Action) {
+	if a == nil || len(a.Argv) == 0 {
+		return
+	}
+	if o.Name, o.Command = a.Argv[0], a.Argv; len(a.Outputs) > 0 {
+		o.Name = a.Outputs[0]
+	}
+	_, o.Commit, _ = attest.ParseSource(a.Source) // most actions name no source
+}

@@ -1,0 +1,224 @@
+// Package overview answers a developer's first questions about a build, for the window, the terminal and JSON.
+// It gives two separate answers: the outcome says whether the command worked, and the trust says how well other
+// machines checked that. It never calls a build passed unless it has seen that every command succeeded.
+package overview
+
+import (
+	"bytes"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/kballard/go-shellquote"
+
+	gavelv1 "gavel/api/gavel/v1"
+	"gavel/internal/assurance"
+	"gavel/internal/protocol/assured"
+	"gavel/internal/protocol/sizing"
+	"gavel/raftfsm/build"
+	"gavel/raftfsm/escrow"
+)
+
+// Outcome says whether a build worked. It alone decides a colour.
+type Outcome string
+
+// The outcomes.
+const (
+	Running Outcome = "running"
+	Passed  Outcome = "passed"
+	Failed  Outcome = "failed"
+	// Ended is for a reader who may not read the files that tell Passed from Failed, such as those of a shift.
+	Ended Outcome = "ended"
+)
+
+// Trust says how well a result was checked.
+type Trust string
+
+// The kinds of trust. A build that ended without a result has none, unless its results differed.
+const (
+	NotCheckedYet   Trust = "not checked yet"
+	NotChecked      Trust = "not checked"
+	Reproduced      Trust = "reproduced"
+	NotReproducible Trust = "not reproducible"
+	ForgerCaught    Trust = "forger caught"
+	WorkerOutvoted  Trust = "worker outvoted"
+	Withdrawn       Trust = "withdrawn"
+)
+
+// Overview is one build, or one action of a shift.
+type Overview struct {
+	Outcome Outcome `json:"outcome"`
+	// Why is a sentence about a failure.
+	Why   string `json:"why,omitempty"`
+	Trust Trust  `json:"trust,omitempty"`
+	// ReproducedBy counts the machines besides the first that got the result.
+	ReproducedBy int `json:"reproduced_by"`
+	// WarmOnly says that each of these machines had a cache which earlier builds have written.
+	WarmOnly bool `json:"warm_only,omitempty"`
+	// Rejected are the workers that were caught or outvoted, as Trust says.
+	Rejected []string `json:"rejected,omitempty"`
+
+	// Name, Command and Commit are empty if the reader cannot read the action. A shift has no command.
+	Name    string   `json:"name,omitempty"`
+	Command []string `json:"command,omitempty"`
+	Commit  string   `json:"commit,omitempty"`
+	// Date is when the command began, by its worker's clock. It is zero without a result.
+	Date time.Time `json:"date,omitzero"`
+	// TotalMillis is the time from the submission to the delivery. It is 0 while the build runs.
+	TotalMillis int64 `json:"total_millis"`
+	// Cost is all that the requester paid, in micro-credits. It is nil in a private pool, and before the settlement.
+	Cost *int64 `json:"cost,omitempty"`
+}
+
+// Badge returns the trust in words, such as "reproduced by 2".
+func (o *Overview) Badge() string {
+	badge := string(o.Trust)
+	if o.Trust == Reproduced {
+		badge += fmt.Sprint(" by ", o.ReproducedBy)
+	}
+	if o.WarmOnly && badge != "" {
+		badge += ", only warm"
+	}
+	return badge
+}
+
+// maxLineRunes bounds a command in a list.
+const maxLineRunes = 80
+
+// Line returns the beginning of the command as one line. It may have control characters.
+func (o *Overview) Line() string {
+	line := []rune(strings.Join(strings.Fields(shellquote.Join(o.Command...)), " "))
+	if len(line) > maxLineRunes {
+		return string(line[:maxLineRunes-1]) + "…"
+	}
+	return string(line)
+}
+
+// ofView returns what the farm's view of a build says about a row of it, or about row -1, the whole build.
+func ofView(b *gavelv1.Build, row int) *Overview {
+	o := &Overview{Outcome: Running, Trust: NotCheckedYet}
+	if b.Verdict == "" {
+		return o
+	}
+	o.TotalMillis = max(b.VerdictMillis, b.SettledMillis) - b.SubmittedMillis
+	if b.BeganWallMillis > 0 && b.BeganWallMillis < maxWallMillis {
+		o.Date = time.UnixMilli(b.BeganWallMillis).UTC()
+	}
+	if !b.House && b.State == build.Settled.String() {
+		o.Cost = new(int64(Cost(b)))
+	}
+	o.setTrust(b, row)
+	o.fail(failure(b))
+	return o
+}
+
+// maxWallMillis is the year 9000. A worker may report any time, and JSON has no later dates than 9999.
+const maxWallMillis = 7030 * 365 * 24 * 3600 * 1000
+
+// fail sets the outcome by why a build failed. Without a reason it has passed.
+func (o *Overview) fail(why string) {
+	if o.Outcome, o.Why = Passed, why; why != "" {
+		o.Outcome = Failed
+	}
+}
+
+// Rejected names the workers whose result was rejected, for a row of a shift or for row -1, a whole build. They are
+// the convicted ones, or else those that a majority has outvoted: a small pool has no panel that could convict them.
+func Rejected(b *gavelv1.Build, row int) (how Trust, workers []string) {
+	if row >= 0 && !slices.Contains(b.DifferingRows, uint32(row)) {
+		return "", nil
+	}
+	var caught, outvoted []string
+	for _, run := range b.Attempts {
+		limited := run.Status == build.StatusTimeout.String() || run.Status == build.StatusOOM.String()
+		switch {
+		case run.Agreed || run.Round == build.RoundRecheck.String():
+		case run.Slashed:
+			caught = append(caught, run.Worker)
+		case b.Verdict == build.Judged.String() && len(run.Result) > 0 && !bytes.Equal(run.Result, b.Result) && !limited:
+			outvoted = append(outvoted, run.Worker)
+		}
+	}
+	if len(caught) > 0 {
+		return ForgerCaught, caught
+	}
+	if len(outvoted) > 0 {
+		return WorkerOutvoted, outvoted
+	}
+	return "", nil
+}
+
+func (o *Overview) setTrust(b *gavelv1.Build, row int) {
+	a := assured.OfRow(b, row)
+	o.ReproducedBy, o.WarmOnly = a.Confirmations, a.Warm
+	if a.Withdrawn {
+		o.Trust = Withdrawn
+		return
+	}
+	switch o.Trust, o.Rejected = Rejected(b, row); {
+	case o.Trust != "":
+	case a.Verdict == assurance.NotReproducible, len(b.Dependences) > 0:
+		o.Trust = NotReproducible
+	case a.Verdict == assurance.Reproduced && a.Confirmations > 0:
+		o.Trust = Reproduced
+	case b.Status != "":
+		o.Trust = NotChecked
+	}
+}
+
+// failure says why a build with a verdict has failed, or returns "".
+func failure(b *gavelv1.Build) string {
+	switch {
+	case len(b.WithdrawnBy) > 0:
+		return "a challenge has refuted the result"
+	case b.Status == sizing.Stopped:
+		return "the pool stopped the command, because it ran longer than expected"
+	case assured.Contradicted(b) != nil:
+		return "more machines contradict the result than confirm it"
+	case b.Verdict == build.Upheld.String():
+		return ""
+	}
+	for s := build.Agreed; s < build.Settled; s++ {
+		if s.Delivering() && s.String() == b.Verdict && b.Status != "" {
+			return ending(b.Status, b.ExitCode, b.Signal)
+		}
+	}
+	if b.Reason == "" {
+		return "the build ended as " + b.Verdict
+	}
+	return b.Reason
+}
+
+// ending says how a command failed, or returns "".
+func ending(status string, exitCode, signal uint32) string {
+	switch status {
+	case build.StatusExited.String():
+		if exitCode == 0 {
+			return ""
+		}
+		return fmt.Sprintf("the command exited with status %d", exitCode)
+	case build.StatusSignaled.String():
+		return fmt.Sprintf("the command was ended by signal %d", signal)
+	case build.StatusTimeout.String():
+		return "the command hit its time limit"
+	case build.StatusOOM.String():
+		return "the command ran out of memory"
+	case build.StatusMissingOutput.String():
+		return "the command did not make all its outputs"
+	}
+	return "the command ended as " + status
+}
+
+// Cost returns what a settled build took from its requester.
+func Cost(b *gavelv1.Build) (sum escrow.Credits) {
+	for _, t := range b.Transfers {
+		if t.From == b.RequesterName {
+			sum += escrow.Credits(t.Amount)
+		}
+		if t.To == b.RequesterName {
+			sum -= escrow.Credits(t.Amount)
+		}
+	}
+	return sum
+}

@@ -1,0 +1,190 @@
+// Package remote is a coordinator's service Lineage as a client sees it. It checks the form of the answers, and
+// nothing that they say. The coordinator writes its messages with the same functions.
+package remote
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"sync"
+	"time"
+
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
+	gavelv1 "gavel/api/gavel/v1"
+	"gavel/internal/assurance"
+	"gavel/internal/base/retry"
+	"gavel/internal/proof/lineage"
+	"gavel/raftfsm/build"
+)
+
+// verdictPause is the time between two questions about a step that has no verdict yet.
+const verdictPause = 500 * time.Millisecond
+
+// Client makes the calls. api.Client implements it.
+type Client interface {
+	Producers(context.Context, *gavelv1.ProducersRequest) (*gavelv1.ProducersResponse, error)
+	StepEvidence(context.Context, *gavelv1.EvidenceRequest) (*gavelv1.EvidenceResponse, error)
+}
+
+// Farm implements lineage.Farm. It fetches the files of each build once.
+type Farm struct {
+	Client Client
+	// Patience is how long one call of Producers waits for steps that have no verdict yet.
+	Patience time.Duration
+	// Tell, unless nil, gets sentences for a person, each once: why a call waits, and what its answer may lack.
+	Tell func(string)
+
+	mu     sync.Mutex // guards what follows
+	builds map[build.ID]lineage.Build
+	told   map[string]bool
+}
+
+var _ lineage.Farm = (*Farm)(nil)
+
+// Producers implements lineage.Farm. After Patience it returns steps with the verdict assurance.Pending, of which
+// there is no evidence yet.
+func (f *Farm) Producers(ctx context.Context, files []lineage.Sum) (out []lineage.Producer, err error) {
+	for deadline := time.Now().Add(f.Patience); ; {
+		found, err := f.producers(ctx, files)
+		if err != nil {
+			return nil, err
+		}
+		files = nil
+		pending := map[lineage.Sum]bool{}
+		for _, p := range found {
+			if p.Assurance.Verdict == assurance.Pending && !pending[p.File] {
+				pending[p.File], files = true, append(files, p.File)
+			}
+		}
+		if len(files) == 0 || !time.Now().Before(deadline) {
+			return append(out, found...), nil
+		}
+		out = append(out, slices.DeleteFunc(found, func(p lineage.Producer) bool { return pending[p.File] })...)
+		f.tell("Waiting for builds that have no verdict yet")
+		if !retry.Pause(ctx, verdictPause) {
+			return nil, ctx.Err()
+		}
+	}
+}
+
+func (f *Farm) producers(ctx context.Context, files []lineage.Sum) (out []lineage.Producer, err error) {
+	for part := range slices.Chunk(files, MaxAsked) {
+		in := &gavelv1.ProducersRequest{}
+		for _, file := range part {
+			in.Files = append(in.Files, file[:])
+		}
+		answer, err := f.Client.Producers(ctx, in)
+		if err != nil {
+			return nil, Explained(err)
+		}
+		for _, name := range answer.Silent {
+			f.tell(Silent(name))
+		}
+		for _, m := range answer.Producers {
+			p, err := Producer(m)
+			if err != nil {
+				return nil, fmt.Errorf("invalid response from the farm: %w", err)
+			}
+			out = append(out, p)
+		}
+	}
+	return out, nil
+}
+
+// Evidence implements lineage.Farm. A step that the caller may not read has no lineage.Action.
+func (f *Farm) Evidence(ctx context.Context, of []lineage.Producer) (*lineage.Proof, error) {
+	proof, places, has := &lineage.Proof{}, map[build.ID]int{}, map[string]bool{}
+	for part := range slices.Chunk(of, MaxAsked) {
+		answer, err := f.Client.StepEvidence(ctx, f.request(part))
+		if err != nil {
+			return nil, Explained(err)
+		}
+		proof.Genesis, proof.Status = answer.Genesis, answer.Status
+		for _, blob := range answer.Blobs {
+			if !has[string(blob)] {
+				has[string(blob)], proof.Blobs = true, append(proof.Blobs, blob)
+			}
+		}
+		for _, m := range answer.Builds {
+			b, err := f.build(m)
+			if err != nil {
+				return nil, fmt.Errorf("invalid response from the farm: %w", err)
+			}
+			if at, ok := places[b.ID]; ok {
+				proof.Builds[at].Actions = append(proof.Builds[at].Actions, b.Actions...)
+			} else {
+				places[b.ID], proof.Builds = len(proof.Builds), append(proof.Builds, b)
+			}
+		}
+	}
+	return proof, nil
+}
+
+func (f *Farm) request(of []lineage.Producer) *gavelv1.EvidenceRequest {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	in := &gavelv1.EvidenceRequest{}
+	for _, p := range of {
+		in.Of = append(in.Of, &gavelv1.Producer{Step: StepMessage(p.Step), File: p.File[:], Refuted: p.Refuted})
+		if _, ok := f.builds[p.Build]; ok {
+			in.Known = append(in.Known, p.Build[:])
+		}
+	}
+	return in
+}
+
+// build reads the evidence of a build, and adds the files that an earlier answer had.
+func (f *Farm) build(m *gavelv1.BuildEvidence) (lineage.Build, error) {
+	id, err := Sum(m.Id)
+	if err != nil {
+		return lineage.Build{}, err
+	}
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	b, known := f.builds[id]
+	if !known {
+		b = lineage.Build{ID: id, Summary: m.Summary, Transcript: m.Transcript, Manifest: m.Manifest, Ends: m.Ends, Provenances: m.Provenances}
+	}
+	if f.builds == nil {
+		f.builds = map[build.ID]lineage.Build{}
+	}
+	if len(m.Actions) > 0 { // without an action it lacks the provenances
+		f.builds[id] = b
+	}
+	for _, a := range m.Actions {
+		digest, err := Sum(a.Digest)
+		if err != nil {
+			return b, err
+		}
+		b.Actions = append(b.Actions, lineage.Action{Row: int(a.Row), Digest: digest, Refuted: a.Refuted, Answer: a.Answer})
+	}
+	return b, nil
+}
+
+func (f *Farm) tell(sentence string) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if f.told == nil {
+		f.told = map[string]bool{}
+	}
+	if f.Tell != nil && !f.told[sentence] {
+		f.told[sentence] = true
+		f.Tell(sentence)
+	}
+}
+
+// Silent says what an answer may lack if a coordinator was not reached.
+func Silent(coordinator string) string {
+	return fmt.Sprintf("Coordinator %q does not answer, so its direct answers and cache hits are not known", coordinator)
+}
+
+// Explained replaces the error of a farm that lacks the service.
+func Explained(err error) error {
+	if status.Code(err) == codes.Unimplemented {
+		return errors.New("this farm runs an earlier release, which cannot find builds by their files: upgrade its coordinators")
+	}
+	return err
+}

@@ -1,0 +1,66 @@
+package remote
+
+import (
+	"fmt"
+
+	gavelv1 "gavel/api/gavel/v1"
+	"gavel/internal/assurance"
+	"gavel/internal/proof/lineage"
+)
+
+// MaxAsked is how many files or steps one call may name.
+const MaxAsked = 10_000
+
+// Sum reads a digest or an id of a message.
+func Sum(raw []byte) (lineage.Sum, error) {
+	if len(raw) != len(lineage.Sum{}) {
+		return lineage.Sum{}, fmt.Errorf("a digest or id has %d bytes, want 32", len(raw))
+	}
+	return lineage.Sum(raw), nil
+}
+
+// StepMessage is the inverse of Step.
+func StepMessage(s lineage.Step) *gavelv1.Step {
+	return &gavelv1.Step{Build: s.Build[:], Row: int32(s.Row)}
+}
+
+// Step reads a step of a message.
+func Step(m *gavelv1.Step) (lineage.Step, error) {
+	id, err := Sum(m.GetBuild())
+	if err == nil && m.Row < lineage.Alone {
+		err = fmt.Errorf("the row number %d is out of range", m.Row)
+	}
+	return lineage.Step{Build: id, Row: int(m.GetRow())}, err
+}
+
+// AssuranceMessage is the inverse of Assurance.
+func AssuranceMessage(a assurance.Assurance) *gavelv1.StepAssurance {
+	return &gavelv1.StepAssurance{
+		Verdict: uint32(a.Verdict), Validators: uint32(a.Validators), Confirmations: uint32(a.Confirmations), Contradictions: uint32(a.Contradictions),
+		Pool: a.Pool, Image: a.Image, Tools: a.Tools, Failed: a.Failed, Withdrawn: a.Withdrawn, Warm: a.Warm,
+	}
+}
+
+// Assurance reads an assurance of a message.
+func Assurance(m *gavelv1.StepAssurance) assurance.Assurance {
+	return assurance.Assurance{
+		Verdict: assurance.Verdict(min(m.GetVerdict(), 255)), Validators: int(m.GetValidators()), Confirmations: int(m.GetConfirmations()),
+		Contradictions: int(m.GetContradictions()), Pool: m.GetPool(), Image: m.GetImage(), Tools: m.GetTools(), Failed: m.GetFailed(), Withdrawn: m.GetWithdrawn(), Warm: m.GetWarm(),
+	}
+}
+
+// ProducerMessage is the inverse of Producer.
+func ProducerMessage(p lineage.Producer) *gavelv1.Producer {
+	return &gavelv1.Producer{
+		Step: StepMessage(p.Step), File: p.File[:], Path: p.Path, Assurance: AssuranceMessage(p.Assurance), Refuted: p.Refuted, Own: p.Own, Readable: p.Readable,
+	}
+}
+
+// Producer reads a producer of a message.
+func Producer(m *gavelv1.Producer) (p lineage.Producer, err error) {
+	p = lineage.Producer{Path: m.GetPath(), Assurance: Assurance(m.GetAssurance()), Refuted: m.GetRefuted(), Own: m.GetOwn(), Readable: m.GetReadable()}
+	if p.Step, err = Step(m.GetStep()); err == nil {
+		p.File, err = Sum(m.GetFile())
+	}
+	return p, err
+}

@@ -1,0 +1,156 @@
+package tokens
+
+import (
+	"cmp"
+	"context"
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"gavel/api/action"
+	"gavel/api/client"
+	gavelv1 "gavel/api/gavel/v1"
+	"gavel/api/refusal"
+	"gavel/api/seal"
+	"gavel/internal/protocol/logkey"
+	"gavel/internal/protocol/sizing"
+	"gavel/raftfsm/build"
+	"gavel/raftfsm/escrow"
+	"gavel/sandbox"
+)
+
+// Order is what a new token may do.
+type Order struct {
+	Each      client.Order   // of one build; only Pool, Validators, SamplePPM, MaxPrice and Budget count
+	Total     escrow.Credits // of all builds; a priced pool needs it
+	For       time.Duration
+	Early     bool
+	TestsOnce bool   // nobody runs a test again
+	Name      string // may be empty
+}
+
+// Supported describes the farm if its rules have tokens. Otherwise its error says how to upgrade.
+func Supported(ctx context.Context, farm *client.Farm) (*gavelv1.InfoResponse, error) {
+	info, err := farm.Info(ctx)
+	if rule := build.RuleStandingOrders; err == nil && !build.Rules(info.Rules).Has(rule) {
+		return nil, refusal.Because(fmt.Errorf("tokens need the market's rules %d, but the farm is under rules %d: the admin must start this release on every coordinator, and then switch with `gavel cluster rules newest`", rule.Since(), max(1, info.Rules)))
+	}
+	return info, refusal.Plain(err)
+}
+
+// Open opens a standing order for the account of farm, and returns its token.
+func Open(ctx context.Context, farm *client.Farm, order Order) (Token, error) {
+	info, err := Supported(ctx, farm)
+	if err != nil {
+		return Token{}, err
+	}
+	m, err := order.command(info)
+	if err != nil {
+		return Token{}, err
+	}
+	owner, err := farm.Account(ctx)
+	if err != nil {
+		return Token{}, err
+	}
+	own, err := farm.LogKey()
+	if err != nil {
+		return Token{}, err
+	}
+	var request [16]byte
+	rand.Read(request[:])
+	id := build.OrderID(farm.Cluster(), owner, request)
+	key, err := logkey.Of(own, id[:])
+	if err != nil {
+		return Token{}, err
+	}
+	t := New(id, key, &m.Order)
+	if _, err := farm.DoAs(ctx, request, build.TypeOpenOrder, m); err != nil {
+		return Token{}, err
+	}
+	return t, nil
+}
+
+// New makes the token of the order that will have this id, and sets the order's secret hash and log key.
+func New(id build.ID, logKey *seal.PrivateKey, o *build.StandingOrder) Token {
+	t := Token{order: id}
+	rand.Read(t.secret[copy(t.secret[:], logKey.Bytes()):])
+	o.SecretHash, o.LogKey = t.hash(), logKey.Public()
+	return t
+}
+
+// In returns the order of one build on a farm. One that names no pool and no flat price takes the farm's rate pool.
+// --max-price and --budget mean what they did before there was one.
+func (order Order) In(info *gavelv1.InfoResponse) client.Order {
+	each := order.Each
+	if each.Pool == "" && each.MaxPrice == nil && each.Budget == nil {
+		each.Pool = sizing.DefaultPool(info.Pools)
+	}
+	return each
+}
+
+// Caps returns the most that a standing order allows for one build.
+func Caps(o *build.StandingOrder) (c sizing.Caps) {
+	if o.MaxPrice > 0 {
+		c.Price = &o.MaxPrice
+	}
+	if most := min(cmp.Or(o.Budget, o.Total), o.Total); most > 0 {
+		c.Budget = &most
+	}
+	return c
+}
+
+// command fills in the pool's defaults, and refuses an order under which no action could be built.
+func (order Order) command(info *gavelv1.InfoResponse) (*build.OpenOrder, error) {
+	each := order.In(info)
+	each.Action = action.Action{Root: sandbox.HostRoot, TimeoutMillis: action.ForeignTimeout}
+	t, pool, err := each.Terms(info, build.ID{})
+	if err != nil {
+		return nil, err
+	}
+	o := build.StandingOrder{Name: order.Name, Pool: pool.Name, Validators: t.Validators, SamplePPM: t.SamplePPM, Total: order.Total, Early: order.Early, TestsOnce: order.TestsOnce}
+	if each.MaxPrice != nil {
+		o.MaxPrice = *each.MaxPrice
+	} else if pool.Lane != build.LaneBatch.String() && pool.Lane != build.LaneRate.String() { // their defaults depend on the action
+		o.MaxPrice = t.Reserve
+	}
+	if each.Budget != nil {
+		o.Budget = *each.Budget
+	}
+	each.Budget = nil
+	least, _, err := each.Terms(info, build.ID{})
+	switch {
+	case err != nil:
+		return nil, err
+	case t.Budget < least.Budget:
+		return nil, refusal.Malformed("--budget %v is too little for one action, which may cost %v with all fees: raise --budget, or lower --max-price", t.Budget, least.Budget)
+	case o.Total > 0 && o.Total < t.Budget:
+		return nil, refusal.Malformed("--total %v is too little for one action, which may cost %v: raise --total, or lower --max-price or --budget", o.Total, t.Budget)
+	case o.Early && pool.Lane == build.LaneHouse.String() && !info.Early:
+		return nil, refusal.Because(errors.New("this farm gives no answers before the verdict: leave --early out, or ask its admin to allow them (docs/guides/BAZEL.md, \"Answers before the verdict\")"))
+	}
+	return &build.OpenOrder{Order: o, LifeMillis: order.For.Milliseconds()}, nil
+}
+
+// Revoke ends a standing order. The account of farm must be its owner or the admin.
+func Revoke(ctx context.Context, farm *client.Farm, order build.ID) error {
+	_, err := farm.Do(ctx, build.TypeRevokeOrder, &build.RevokeOrder{Order: order})
+	return err
+}
+
+// Terms returns the terms of an action under a standing order, as client.Order.Terms does.
+func Terms(o *build.StandingOrder, info *gavelv1.InfoResponse, a *action.Action) (*build.Terms, error) {
+	each := client.Order{Action: *a, Pool: o.Pool, Validators: o.Validators, SamplePPM: o.SamplePPM}
+	auctioned := func(p *gavelv1.Pool) bool {
+		return p.Name == o.Pool && (p.Lane == build.LaneSpot.String() || p.Lane == build.LaneLease.String())
+	}
+	if o.MaxPrice > 0 || slices.ContainsFunc(info.Pools, auctioned) { // where the default is not the pool's own
+		each.MaxPrice = &o.MaxPrice
+	}
+	if o.Budget > 0 {
+		each.Budget = &o.Budget
+	}
+	t, _, err := each.Terms(info, o.LogKey)
+	return t, err
+}

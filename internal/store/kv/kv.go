@@ -1,0 +1,227 @@
+// Package kv owns the embedded key-value engine of a store's directory, which is Pebble. One process has it open at
+// a time. A batch is stored whole or not at all, and one that Write has confirmed outlasts a power cut. A disk that
+// refuses writes ends neither the process nor reading, and a damaged table loses only its own rows.
+package kv
+
+import (
+	"errors"
+	"fmt"
+	"log/slog"
+	"os"
+	"path/filepath"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/cockroachdb/pebble/v2"
+	"github.com/cockroachdb/pebble/v2/vfs"
+
+	"gavel/internal/base/durable"
+	"gavel/internal/base/hostos"
+)
+
+// ErrOwned says that another process has the directory open: stop it, or use another directory.
+var ErrOwned = errors.New("another process has it open")
+
+var errClosed = errors.New("the store is closed")
+
+// Options are the settings of a DB. The zero value is that of a coordinator.
+type Options struct {
+	// Cache says that everything can be fetched again. Then Write does not wait for the disk either.
+	Cache bool
+	// Shared lets processes take turns: each opens the engine when it needs it, and closes it a moment later. That is
+	// slow, and only for released constructors that promise a directory which processes share.
+	Shared bool
+	// Log is told what fails in the background. It may be nil.
+	Log *slog.Logger
+	// FS has the engine's files. Nil means those of the operating system.
+	FS vfs.FS
+}
+
+// DB is an open engine. It is safe for concurrent use.
+type DB struct {
+	dir       string
+	options   Options
+	lock      *os.File
+	failures  *failures
+	closed    atomic.Bool
+	mendAfter atomic.Int64 // no table is mended before this time, in nanoseconds since 1970
+
+	// turn has a token unless a batch is being applied. So a batch whose caller has given up cannot overtake a later one.
+	turn          chan struct{}
+	noted, synced atomic.Uint64 // how many batches Note has taken, and how many of them are on the disk
+	syncDue       atomic.Bool
+
+	mu     sync.RWMutex           // held for reading while the engine is used, and for writing while it is replaced
+	engine atomic.Pointer[engine] // never nil after Open
+}
+
+// engine is Pebble from one opening to its closing.
+type engine struct {
+	*pebble.DB // nil if it could not be opened
+	files      *files
+	refusal    error // why it takes no writes
+	opened     time.Time
+	away       bool // see Options.Shared
+}
+
+// Open opens the engine in dir, and creates the directory if necessary. On a full disk it opens an engine that exists
+// for reading, and the first write that finds room opens it again.
+func Open(dir string, o Options) (*DB, error) {
+	if o.Log == nil {
+		o.Log = slog.New(slog.DiscardHandler)
+	}
+	if o.FS == nil {
+		o.FS = vfs.Default
+	}
+	db := &DB{dir: filepath.Clean(dir), options: o, failures: newFailures(), turn: make(chan struct{}, 1)}
+	db.turn <- struct{}{}
+	if err := db.own(); err != nil {
+		return nil, fmt.Errorf("opening the store %s: %w", dir, err)
+	}
+	if o.Shared {
+		db.engine.Store(away())
+		return db, nil
+	}
+	db.mu.Lock()
+	defer db.mu.Unlock()
+	if e := db.start(); e.DB == nil {
+		db.closed.Store(true)
+		return nil, fmt.Errorf("opening the store %s: %w", dir, errors.Join(e.refusal, db.lock.Close()))
+	}
+	return db, nil
+}
+
+// own locks the directory. It waits a moment, because a process that has just ended may have a child that is starting.
+func (db *DB) own() (err error) {
+	if err := os.MkdirAll(db.dir, 0o755); err != nil {
+		return err
+	}
+	if err := durable.SyncDir(filepath.Dir(db.dir)); err != nil {
+		return err
+	}
+	if db.lock, err = os.OpenFile(filepath.Join(db.dir, "LOCK"), os.O_RDWR|os.O_CREATE, 0o644); err != nil || db.options.Shared {
+		return err
+	}
+	for range lockTries {
+		if err = hostos.TryLock(db.lock); err == nil {
+			return nil
+		}
+		time.Sleep(retryEvery)
+	}
+	return errors.Join(fmt.Errorf("%w: %w", ErrOwned, err), db.lock.Close())
+}
+
+// start opens Pebble, if necessary only for reading; db.mu is held.
+func (db *DB) start() *engine {
+	e := &engine{files: new(files), refusal: db.roomToStart()}
+	if e.refusal == nil {
+		e = db.open(false)
+	}
+	if refusal := e.refusal; isFull(refusal) {
+		e = db.open(true)
+		e.refusal = refusal
+	} else if pebble.IsCorruptionError(refusal) {
+		e.refusal = fmt.Errorf("its log or manifest is damaged (restore a backup, or delete the directory if other coordinators have the store): %w", refusal)
+	}
+	e.opened = time.Now()
+	db.engine.Store(e)
+	return e
+}
+
+func (db *DB) open(readOnly bool) *engine {
+	e := &engine{files: &files{FS: db.options.FS, dir: db.dir, failures: db.failures, log: db.options.Log}}
+	if readOnly {
+		e.DB, e.refusal = pebble.Open(db.dir, db.settings(e, true))
+		return e
+	}
+	var opened *pebble.DB
+	e.refusal = db.failures.run(func() (err error) {
+		opened, err = pebble.Open(db.dir, db.settings(e, false))
+		return err
+	})
+	if e.refusal != nil {
+		e.files.abandoned.Store(true)
+	} else {
+		e.DB = opened
+	}
+	return e
+}
+
+// stop closes Pebble; db.mu is held. If the disk refuses, Pebble is left as a crash would leave it.
+func (db *DB) stop(e *engine) error {
+	if e.DB == nil {
+		return nil
+	}
+	defer e.files.abandoned.Store(true)
+	return db.failures.run(e.Close)
+}
+
+// restart replaces an engine, unless another call has. between runs while none is open.
+func (db *DB) restart(old *engine, between func()) {
+	db.mu.Lock()
+	defer db.mu.Unlock()
+	if db.engine.Load() != old || db.closed.Load() {
+		return
+	}
+	if err := db.stop(old); err != nil {
+		db.options.Log.Warn("the store's engine was not closed cleanly", "dir", db.dir, "error", err)
+	}
+	between()
+	db.start()
+}
+
+// use calls do with an engine that stays open meanwhile.
+func (db *DB) use(do func(*engine) error) error {
+	if db.closed.Load() { // Close may have left mu locked
+		return errClosed
+	}
+	db.mu.RLock()
+	e := db.engine.Load()
+	for ; e.away && !db.closed.Load(); e = db.engine.Load() {
+		db.mu.RUnlock()
+		if err := db.takeTurn(e); err != nil {
+			return fmt.Errorf("opening the store %s: %w", db.dir, err)
+		}
+		db.mu.RLock()
+	}
+	defer db.mu.RUnlock()
+	if db.closed.Load() {
+		return errClosed
+	}
+	if e.DB == nil {
+		return e.refusal
+	}
+	return do(e)
+}
+
+// Close closes the engine. Later calls fail. It does not wait for room on a full disk: what Write has confirmed is safe.
+func (db *DB) Close() error {
+	if db.closed.Swap(true) {
+		return nil
+	}
+	last := db.engine.Load()
+	err := db.failures.run(func() error {
+		db.mu.Lock()
+		defer db.mu.Unlock()
+		return db.stop(db.engine.Swap(away()))
+	})
+	last.files.abandoned.Store(true)
+	db.engine.Load().files.abandoned.Store(true) // a restart may have replaced it
+	close(db.failures.closed)
+	if isFull(err) {
+		err = nil
+	}
+	return errors.Join(err, db.lock.Close())
+}
+
+// CopyTo writes a consistent copy of the engine to a directory that does not exist yet. On the same file system, most
+// of it is hard links.
+func (db *DB) CopyTo(dir string) error {
+	if err := errors.Join(db.writable(), db.Sync()); err != nil {
+		return err
+	}
+	return db.failures.run(func() error {
+		return db.use(func(e *engine) error { return e.Checkpoint(dir) })
+	})
+}

@@ -1,0 +1,28 @@
+package kv
+
+// Table is a set of keys with values. Its number is stored, so it never changes and is never used again.
+type Table byte
+
+// The tables. Each owner's package describes its keys and values.
+const (
+	// Marks says which moves from older formats are complete: internal/store/oldstore.
+	Marks Table = 1
+
+	// Small blobs of three stores: internal/store/smallblobs. Each has the table that follows it too.
+	Blobs       Table = 2
+	KeptBlobs   Table = 4
+	ImageLayers Table = 6
+
+	// The small records of a coordinator: internal/store/rows.
+	Grants  Table = 16
+	Names   Table = 17
+	Actions Table = 19
+	Assets  Table = 20
+	JobHits Table = 21
+
+	// Invocations has what Bazel reported of its runs: coordinator/internal/invocation.
+	Invocations Table = 22
+
+	// Builds is the index by which the window searches the log: coordinator/internal/buildindex.
+	Builds Table = 30
+)

@@ -1,0 +1,117 @@
+// Package oldstore moves what earlier formats have stored in a directory into a store with an engine. The move
+// never changes the old directory, never replaces a later use by an earlier one, and may be cut at any point and run
+// again. Only Remove deletes the old files.
+package oldstore
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"os"
+	"path/filepath"
+	"slices"
+
+	"gavel/cas/disk"
+	"gavel/internal/store/kv"
+	"gavel/internal/store/oldstore/oldblobs"
+	"gavel/internal/store/oldstore/oldjournal"
+	"gavel/internal/store/oldstore/oldrows"
+)
+
+// Target is the new store. Its directories must differ from those of the old one.
+type Target struct {
+	DB                  *kv.DB
+	Blobs, Kept, Layers *disk.Store // over kv.Blobs, kv.KeptBlobs and kv.ImageLayers
+	Log                 *slog.Logger
+}
+
+// part is one kind of things in an old store.
+type part struct {
+	name string   // its key in kv.Marks
+	dirs []string // what it reads, and Remove removes
+	move func(ctx context.Context, from *source, to Target) error
+}
+
+var parts = []part{
+	{"blobs", []string{"blobs"}, func(ctx context.Context, from *source, to Target) error {
+		return moveFiles(ctx, from, "blobs", to, to.Blobs, kv.Blobs)
+	}},
+	{"packs", []string{oldblobs.PacksDir}, movePacks},
+	{"kept", []string{"kept"}, func(ctx context.Context, from *source, to Target) error {
+		return moveFiles(ctx, from, "kept", to, to.Kept, kv.KeptBlobs)
+	}},
+	{"layers", []string{"images/blobs"}, func(ctx context.Context, from *source, to Target) error {
+		return moveFiles(ctx, from, "images/blobs", to, to.Layers, kv.ImageLayers)
+	}},
+	{"rows", oldrows.Dirs(), func(ctx context.Context, from *source, to Target) error {
+		for name, f := range from.journal {
+			if err := oldrows.File(to.DB, name, f.modified); err != nil {
+				return err
+			}
+		}
+		return oldrows.Move(ctx, from.dir, to.DB)
+	}},
+}
+
+// oldDirs returns the directories of an old store. The journal is the last one, because it overrides the others.
+func oldDirs() (dirs []string) {
+	for _, p := range parts {
+		dirs = append(dirs, p.dirs...)
+	}
+	return append(dirs, oldjournal.Dir)
+}
+
+// Present reports whether a directory has files of an old store, or cannot tell.
+func Present(dir string) bool {
+	return slices.ContainsFunc(oldDirs(), func(name string) bool {
+		_, err := os.Lstat(filepath.Join(dir, name))
+		return !errors.Is(err, os.ErrNotExist)
+	})
+}
+
+// Move moves the parts of the old store in dir that have not been moved yet. When it returns nil, all are on the disk.
+func Move(ctx context.Context, dir string, to Target) error { return move(ctx, dir, to, false) }
+
+// MoveAgain is Move for all parts, because a process of an earlier release has written to dir since.
+func MoveAgain(ctx context.Context, dir string, to Target) error { return move(ctx, dir, to, true) }
+
+func move(ctx context.Context, dir string, to Target, again bool) error {
+	if !Present(dir) {
+		return nil
+	}
+	var from *source
+	for _, p := range parts {
+		_, done, err := to.DB.Get(kv.Marks, []byte(p.name))
+		if err == nil && done && !again {
+			continue
+		}
+		if err == nil && from == nil {
+			to.Log.Info("moving the store to its new format", "dir", dir)
+			from, err = openSource(dir)
+		}
+		if err == nil {
+			err = p.move(ctx, from, to)
+		}
+		if err == nil {
+			var mark kv.Batch
+			mark.Set(kv.Marks, []byte(p.name), nil)
+			err = to.DB.Write(&mark)
+		}
+		if err != nil {
+			return fmt.Errorf("moving the %s of the store %s to the new format (the old files are unchanged): %w", p.name, dir, err)
+		}
+	}
+	return nil
+}
+
+// Remove removes the files of the old store in dir. Call it when every store that needs them has moved.
+func Remove(dir string) error {
+	for _, name := range oldDirs() {
+		if err := os.RemoveAll(filepath.Join(dir, name)); err != nil {
+			return fmt.Errorf("removing the old files of the store %s: %w", dir, err)
+		}
+	}
+	_ = os.Remove(filepath.Join(dir, filepath.Dir(oldblobs.PacksDir))) // unless it has more
+	return nil
+}

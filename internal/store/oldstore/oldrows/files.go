@@ -1,0 +1,124 @@
+package oldrows
+
+import (
+	"encoding/binary"
+	"encoding/hex"
+	"hash/crc32"
+	"io/fs"
+	"os"
+	"path"
+	"slices"
+	"strings"
+	"time"
+
+	"gavel/cas"
+	"gavel/internal/store/rows"
+)
+
+func accountOf(name string) ([32]byte, bool) {
+	raw, err := hex.DecodeString(name)
+	if err != nil || len(raw) != 32 {
+		return [32]byte{}, false
+	}
+	return [32]byte(raw), true
+}
+
+// A grant is the empty file ACCOUNT/HASH-SIZE.
+func readGrant(f file) ([]rows.Row, error) {
+	account, ok := accountOf(path.Dir(f.name))
+	d, err := cas.ParseDigest(strings.Replace(path.Base(f.name), "-", "/", 1))
+	if !ok || err != nil {
+		return nil, nil
+	}
+	return []rows.Row{{Key: rows.GrantKey(account, d), Time: f.time}}, nil
+}
+
+// The file ACCOUNT lists grants that were made many at a time.
+func readGrantList(f file) (found []rows.Row, _ error) {
+	account, ok := accountOf(f.name)
+	if !ok {
+		return nil, nil
+	}
+	raw, err := os.ReadFile(f.path)
+	for d, made := range ParseGrantList(raw) {
+		found = append(found, rows.Row{Key: rows.GrantKey(account, d), Time: made})
+	}
+	return found, err
+}
+
+// ParseGrantList returns the blobs in an account's list, with the times of their grants. A record has 64 bytes: the blob's
+// sum, its size, the time in nanoseconds, 12 zeros, and the CRC-32C of these. Numbers are little-endian. The last record
+// of a blob counts, and the time 0 removes the grant. A record that is damaged or not whole was never confirmed.
+func ParseGrantList(raw []byte) map[cas.Digest]time.Time {
+	const recordBytes, checkedBytes = 64, 60
+	le, castagnoli := binary.LittleEndian, crc32.MakeTable(crc32.Castagnoli)
+	made := map[cas.Digest]time.Time{}
+	for r := range slices.Chunk(raw, recordBytes) {
+		if len(r) < recordBytes || crc32.Checksum(r[:checkedBytes], castagnoli) != le.Uint32(r[checkedBytes:]) {
+			continue
+		}
+		d, nanos := cas.OfSum([32]byte(r), int64(le.Uint64(r[32:]))), int64(le.Uint64(r[40:]))
+		if made[d] = time.Unix(0, nanos); nanos == 0 || d.Validate() != nil {
+			delete(made, d)
+		}
+	}
+	return made
+}
+
+// A name is the symbolic link FUNCTION/HA/HASH, whose target is the other name.
+func readName(f file) ([]rows.Row, error) {
+	function, ok := map[string]rows.Function{"blake3": rows.Blake3, "sha256": rows.SHA256}[path.Dir(path.Dir(f.name))]
+	if !ok || f.mode != fs.ModeSymlink {
+		return nil, nil
+	}
+	target, err := os.Readlink(f.path)
+	to, malformed := cas.ParseDigest(target)
+	from, misnamed := cas.NewDigest(path.Base(f.name), to.Size)
+	if err != nil || malformed != nil || misnamed != nil {
+		return nil, err
+	}
+	return []rows.Row{function.Name(from, to, f.time)}, nil
+}
+
+// A cache entry is the file KE/KEY.
+func readAction(f file) ([]rows.Row, error) {
+	f.name = path.Base(f.name)
+	return readKeyed(rows.ActionKeys)(f)
+}
+
+// readKeyed returns the reader of files that have a row's key as their name, and its content as theirs.
+func readKeyed(keys rows.Form) func(file) ([]rows.Row, error) {
+	return func(f file) ([]rows.Row, error) {
+		key, ok := keys.Parse(f.name)
+		if !ok {
+			return nil, nil
+		}
+		content, err := os.ReadFile(f.path)
+		if err != nil {
+			return nil, err
+		}
+		return []rows.Row{{Key: key, Content: content, Time: f.time}}, nil
+	}
+}
+
+// actionVersion is 1 unless the entry is a list of uploads, whose id begins with 8 zeros. A list has its version behind
+// the owner, a flag, the length of the result and a zero.
+func actionVersion(r rows.Row) uint64 {
+	if len(r.Key) < 40 || binary.BigEndian.Uint64(r.Key[32:]) != 0 {
+		return 1
+	}
+	return numberAt(r.Content, 32+1+4+1)
+}
+
+// assetVersion is the time of the push. It follows two ids, and a text with its length in 4 bytes.
+func assetVersion(r rows.Row) uint64 {
+	return numberAt(r.Content, 64+4+numberAt(r.Content, 64)>>32)
+}
+
+// numberAt returns 0 if a content is too short.
+func numberAt(content []byte, offset uint64) uint64 {
+	if offset+8 > uint64(len(content)) {
+		return 0
+	}
+	return binary.BigEndian.Uint64(content[offset:])
+}

@@ -1,0 +1,140 @@
+// Package oldrows owns the readers of the small files that stores had before their engine: grants, BLAKE3 names, cache
+// entries, pushed assets and jobs' hits. It never changes these files. A move can be cut and run again, also while the
+// store is in use: it lowers neither the version nor the time of a row.
+package oldrows
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"time"
+
+	"gavel/internal/store/kv"
+	"gavel/internal/store/rows"
+)
+
+// A batch ends at one of these limits.
+const batchRows, batchBytes = 4096, 4 << 20
+
+// Part is one kind of files.
+type Part struct {
+	dir   string // in a store
+	table kv.Table
+	read  func(f file) ([]rows.Row, error) // returns nothing for a file of another kind
+	// version returns the version of a row's content, as its owner compares them. It is nil if contents never change.
+	version func(rows.Row) uint64
+}
+
+// file is a file below a part's directory.
+type file struct {
+	name, path string      // name is relative, with slashes
+	mode       fs.FileMode // its type
+	time       time.Time
+}
+
+// The parts of a store.
+var (
+	Grants     = &Part{"accounts", kv.Grants, readGrant, nil}
+	GrantLists = &Part{"packs/grants", kv.Grants, readGrantList, nil}
+	Names      = &Part{"names", kv.Names, readName, nil}
+	Actions    = &Part{"actions", kv.Actions, readAction, actionVersion}
+
+	assets = &Part{"assets", kv.Assets, readKeyed(rows.AssetKeys), assetVersion}
+	hits   = &Part{"jobs", kv.JobHits, readKeyed(rows.HitKeys), func(r rows.Row) uint64 { return uint64(len(r.Content)) }}
+
+	parts = []*Part{Grants, GrantLists, Names, Actions, assets, hits}
+)
+
+// Dirs returns the directories of a store that Move reads, with slashes. That of the action cache stays, because a release
+// looks there for the mark of the data format.
+func Dirs() (dirs []string) {
+	for _, p := range parts {
+		if p != Actions {
+			dirs = append(dirs, p.dir)
+		}
+	}
+	for shard := range 256 {
+		dirs = append(dirs, fmt.Sprintf("%s/%02x", Actions.dir, shard))
+	}
+	return dirs
+}
+
+// Move copies the small files of a store's directory into an engine, with their times. They are durable when it returns.
+func Move(ctx context.Context, store string, db *kv.DB) error {
+	for _, p := range parts {
+		if err := p.move(ctx, filepath.Join(store, p.dir), db); err != nil {
+			return err
+		}
+	}
+	return db.Sync()
+}
+
+// File takes a record of an old journal, if it is a grant. name is its path in the store, with slashes. The journal had no
+// other file of this package. The grant is durable after the next Move.
+func File(db *kv.DB, name string, at time.Time) error {
+	below, err := filepath.Rel(Grants.dir, name)
+	if err != nil {
+		return nil
+	}
+	found, _ := readGrant(file{name: filepath.ToSlash(below), time: at})
+	return Grants.merge(db, found)
+}
+
+func (p *Part) move(ctx context.Context, dir string, db *kv.DB) error {
+	var batch []rows.Row
+	size := 0
+	err := fs.WalkDir(os.DirFS(dir), ".", func(name string, e fs.DirEntry, err error) error {
+		var found []rows.Row
+		if err == nil && !e.IsDir() {
+			var info fs.FileInfo
+			if info, err = e.Info(); err == nil {
+				found, err = p.read(file{name, filepath.Join(dir, name), e.Type(), info.ModTime()})
+			}
+		}
+		if errors.Is(err, fs.ErrNotExist) { // the store never had this part, or a coordinator of a release sweeps it
+			err = nil
+		}
+		for i := 0; i < len(found) && err == nil; i++ {
+			if batch, size = append(batch, found[i]), size+len(found[i].Content); len(batch) >= batchRows || size >= batchBytes {
+				err = p.merge(db, batch)
+				batch, size = nil, 0
+			}
+		}
+		return errors.Join(err, ctx.Err())
+	})
+	if err == nil {
+		err = p.merge(db, batch)
+	}
+	if err != nil {
+		return fmt.Errorf("moving %s into the store's engine: %w", dir, err)
+	}
+	return nil
+}
+
+// merge stores rows. Where a row exists, the higher version and the later time stay.
+func (p *Part) merge(db *kv.DB, batch []rows.Row) error {
+	keys := make([][]byte, len(batch))
+	for i, r := range batch {
+		keys[i] = r.Key
+	}
+	return rows.New(db, p.table).Change(keys, func(i int, had *rows.Row) *rows.Row {
+		next := batch[i]
+		if had == nil {
+			return &next
+		}
+		newer, later := p.version != nil && p.version(next) > p.version(*had), next.Time.UnixMilli() > had.Time.UnixMilli()
+		if !newer && !later {
+			return had
+		}
+		if !newer {
+			next.Content = had.Content
+		}
+		if !later {
+			next.Time = had.Time
+		}
+		return &next
+	})
+}

@@ -1,0 +1,93 @@
+package oldstore
+
+import (
+	"context"
+	"errors"
+	"io/fs"
+	"maps"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+
+	"gavel/internal/store/oldstore/oldjournal"
+)
+
+// source is the directory of an old store. Processes of an earlier release may still write to it.
+type source struct {
+	dir     string
+	journal map[string]oldFile // by their paths below dir
+}
+
+// oldFile is a file of an old store.
+type oldFile struct {
+	path     string
+	size     int64
+	modified time.Time
+	read     func() ([]byte, error) // the error wraps fs.ErrNotExist if the file has gone since
+}
+
+// openSource reads the journal, before any file: a segment goes only when its files are in their places.
+func openSource(dir string) (*source, error) {
+	s := &source{dir: dir, journal: map[string]oldFile{}}
+	segments, err := oldjournal.Segments(dir)
+	if err != nil {
+		return nil, err
+	}
+	for _, path := range segments {
+		info, err := os.Stat(path)
+		var raw []byte
+		if err == nil {
+			raw, err = os.ReadFile(path)
+		}
+		if ignoreAbsent(err) != nil {
+			return nil, err
+		}
+		for _, r := range oldjournal.Parse(raw) {
+			s.journal[r.Path] = oldFile{r.Path, int64(len(r.Content)), info.ModTime(), func() ([]byte, error) { return r.Content, nil }}
+		}
+	}
+	return s, nil
+}
+
+// files calls visit for each file below a directory of the store, with its path below that. A file that the journal
+// has comes with the journal's content, because a power cut may have damaged or removed it in its place.
+func (s *source) files(ctx context.Context, below string, visit func(oldFile) error) error {
+	journaled := map[string]oldFile{}
+	for path, f := range s.journal {
+		if inner, ok := strings.CutPrefix(path, below+"/"); ok {
+			f.path = inner
+			journaled[inner] = f
+		}
+	}
+	root := filepath.Join(s.dir, below) + "/" // the slash follows a link to another disk
+	err := filepath.WalkDir(root, func(path string, e fs.DirEntry, err error) error {
+		if err != nil || e.IsDir() {
+			return errors.Join(ignoreAbsent(err), ctx.Err())
+		}
+		info, err := e.Info()
+		if err != nil {
+			return ignoreAbsent(err)
+		}
+		f := oldFile{strings.TrimPrefix(path, root), info.Size(), info.ModTime(), func() ([]byte, error) { return os.ReadFile(path) }}
+		if right, ok := journaled[f.path]; ok {
+			f.size, f.read = right.size, right.read
+			delete(journaled, f.path)
+		}
+		return visit(f)
+	})
+	for _, path := range slices.Sorted(maps.Keys(journaled)) {
+		if err == nil {
+			err = visit(journaled[path])
+		}
+	}
+	return err
+}
+
+func ignoreAbsent(err error) error {
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil
+	}
+	return err
+}

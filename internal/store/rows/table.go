@@ -1,0 +1,150 @@
+//go:build linux
+
+package rows
+
+import (
+	"context"
+	"encoding/binary"
+	"sync"
+	"time"
+
+	"gavel/internal/store/kv"
+)
+
+// removedAtOnce bounds the rows that a sweep removes in one batch, and so the time for which writers wait.
+const removedAtOnce = 512
+
+// The engine has the time as a varint, and then the content.
+func (r Row) value() []byte {
+	return append(binary.AppendVarint(nil, r.Time.UnixMilli()), r.Content...)
+}
+
+// parse reads a value. A damaged one has no content, and is old enough for every sweep.
+func parse(key, value []byte) Row {
+	millis, n := binary.Varint(value)
+	if n <= 0 {
+		return Row{Key: key}
+	}
+	return Row{key, value[n:], time.UnixMilli(millis)}
+}
+
+// locks has a lock for each table. Put shares it, and a change that depends on a row holds it alone. Nobody waits for a
+// sync under it. The engines of a process share the locks, so any number of Table values may write one table.
+var locks [256]sync.RWMutex
+
+// Table is a table of the engine. A change is visible at once, and durable after Sync. It is safe for concurrent use.
+type Table struct {
+	id kv.Table
+	db func() (*kv.DB, error)
+}
+
+// New returns a table of an open engine.
+func New(db *kv.DB, id kv.Table) *Table { return Lazy(func() (*kv.DB, error) { return db, nil }, id) }
+
+// Lazy returns a table that asks for its engine at each use.
+func Lazy(db func() (*kv.DB, error), id kv.Table) *Table { return &Table{id: id, db: db} }
+
+// Get returns the row with a key, or nil.
+func (t *Table) Get(key []byte) (*Row, error) {
+	db, err := t.db()
+	if err != nil {
+		return nil, err
+	}
+	return t.get(db, key)
+}
+
+func (t *Table) get(db *kv.DB, key []byte) (*Row, error) {
+	value, ok, err := db.Get(t.id, key)
+	if !ok || err != nil {
+		return nil, err
+	}
+	return new(parse(key, value)), nil
+}
+
+// Scan calls visit for the rows whose keys have a prefix, in order, until visit fails. visit may write.
+func (t *Table) Scan(ctx context.Context, prefix []byte, visit func(Row) error) error {
+	db, err := t.db()
+	if err != nil {
+		return err
+	}
+	return db.Scan(ctx, t.id, prefix, func(key, value []byte) error { return visit(parse(key, value)) })
+}
+
+// Put stores all rows or none.
+func (t *Table) Put(rows ...Row) error {
+	db, err := t.db()
+	if err != nil {
+		return err
+	}
+	var b kv.Batch
+	for _, r := range rows {
+		b.Set(t.id, r.Key, r.value())
+	}
+	locks[t.id].RLock()
+	defer locks[t.id].RUnlock()
+	return db.Note(&b)
+}
+
+// Change replaces the rows with these keys in one step. change gets the index of a key and its row, or nil, and returns
+// the new row. It returns nil to remove the row, and its argument to leave it. It must not use the table.
+func (t *Table) Change(keys [][]byte, change func(i int, old *Row) *Row) error {
+	db, err := t.db()
+	if err != nil {
+		return err
+	}
+	locks[t.id].Lock()
+	defer locks[t.id].Unlock()
+	var b kv.Batch
+	for i, key := range keys {
+		old, err := t.get(db, key)
+		if err != nil {
+			return err
+		}
+		switch next := change(i, old); next {
+		case old:
+		case nil:
+			b.Delete(t.id, key)
+		default:
+			b.Set(t.id, key, next.value())
+		}
+	}
+	return db.Note(&b)
+}
+
+// Sync returns when all changes before it are on the disk.
+func (t *Table) Sync() error {
+	db, err := t.db()
+	if err != nil {
+		return err
+	}
+	return db.Sync()
+}
+
+// Sweep removes the rows from before a time that are unwanted. With a nil function all of them are.
+func (t *Table) Sweep(ctx context.Context, before time.Time, unwanted func(Row) bool) error {
+	var keys [][]byte
+	var times []time.Time
+	remove := func() error {
+		err := t.Change(keys, func(i int, now *Row) *Row {
+			if now != nil && now.Time.Equal(times[i]) {
+				return nil
+			}
+			return now
+		})
+		keys, times = nil, nil
+		return err
+	}
+	err := t.Scan(ctx, nil, func(r Row) error {
+		if r.Time.Before(before) && (unwanted == nil || unwanted(r)) {
+			keys, times = append(keys, r.Key), append(times, r.Time)
+		}
+		if len(keys) < removedAtOnce {
+			return nil
+		}
+		return remove()
+	})
+	if err != nil {
+		return err
+	}
+	return remove()
+}

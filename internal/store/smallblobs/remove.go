@@ -1,0 +1,93 @@
+package smallblobs
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"time"
+
+	"gavel/cas"
+	"gavel/internal/store/kv"
+)
+
+// Remove removes those of the blobs that have no recorded use since before, and returns them. A power cut may
+// bring them back. Their room on the disk is free after the engine's Reclaim, or some time later.
+func (s *Store) Remove(ds []cas.Digest, before time.Time) (gone []cas.Digest, err error) {
+	for some := range slices.Chunk(ds, atOnce) {
+		unused, err := s.removeUnused(some, before)
+		if err != nil {
+			return gone, err
+		}
+		gone = append(gone, unused...)
+	}
+	return gone, nil
+}
+
+func (s *Store) removeUnused(ds []cas.Digest, before time.Time) (unused []cas.Digest, err error) {
+	s.removing.Lock()
+	defer s.removing.Unlock()
+	last, err := s.lastUses(ds)
+	if err != nil {
+		return nil, err
+	}
+	for i, d := range ds {
+		if unrecorded, _ := s.unrecorded.Peek(d); !last[i].IsZero() && last[i].Before(before) && unrecorded.Before(before) {
+			unused = append(unused, d)
+		}
+	}
+	return unused, s.remove(unused)
+}
+
+// remove removes blobs; s.removing is held.
+func (s *Store) remove(ds []cas.Digest) error {
+	var b kv.Batch
+	for _, d := range ds {
+		k := key(d)
+		b.Delete(s.uses, k)
+		b.Delete(s.contents, k)
+	}
+	return s.db.Note(&b)
+}
+
+// Sweep removes the blobs without a recorded use since before, except those for whose hash keep returns true, which
+// counts as a use. It returns their number and total size. Their content leaves the disk too.
+func (s *Store) Sweep(ctx context.Context, before time.Time, keep func(hash string) bool) (blobs int, bytes int64, err error) {
+	var kept, unused []cas.Digest
+	settle := func() error {
+		gone, err := s.Remove(unused, before)
+		for _, d := range gone {
+			blobs, bytes = blobs+1, bytes+d.Size
+		}
+		_, recording := s.Missing(kept, time.Now())
+		kept, unused = kept[:0], unused[:0]
+		return errors.Join(err, recording)
+	}
+	err = s.Each(func(d cas.Digest, used time.Time) error {
+		if keep(d.Hash) {
+			kept = append(kept, d)
+		} else if used.Before(before) {
+			unused = append(unused, d)
+		}
+		if len(kept)+len(unused) == atOnce {
+			return settle()
+		}
+		return ctx.Err()
+	})
+	if err == nil {
+		err = settle()
+	}
+	if err == nil && blobs > 0 {
+		err = s.db.Reclaim(ctx)
+	}
+	return blobs, bytes, err
+}
+
+// Check reads a blob without recording a use. A damaged blob leaves the store, and only then the error wraps
+// cas.ErrNotFound.
+func (s *Store) Check(d cas.Digest) error {
+	_, err := s.read(d)
+	if errors.Is(err, cas.ErrNotFound) && !errors.Is(err, errDamaged) {
+		return nil // it was removed meanwhile
+	}
+	return err
+}

@@ -1,0 +1,264 @@
+// Package smallblobs keeps blobs of up to MaxBytes, with their last uses, as rows of a store's engine. It
+// verifies each blob that it returns; its callers verify those that they add. A blob whose use was recorded
+// is not removed by a call that asks for blobs without a use since an earlier time.
+package smallblobs
+
+import (
+	"bytes"
+	"context"
+	"crypto/sha256"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"sync"
+	"time"
+
+	lru "github.com/hashicorp/golang-lru/v2"
+
+	"gavel/cas"
+	"gavel/internal/store/kv"
+)
+
+const (
+	// MaxBytes is the largest small blob. A file for a larger one wastes less than a sixteenth in its last block.
+	MaxBytes = 64 << 10
+	// atOnce is how many blobs are changed in one batch, while others wait.
+	atOnce = 512
+	// maxUnrecorded limits the uses that a store remembers while its disk is full, with some 250 bytes each.
+	maxUnrecorded = 1 << 18
+)
+
+// Store has two rows for each blob, with its SHA-256 as their key. One has the content. The other says that the
+// blob exists, and is short so that it stays in memory:
+//
+//	4 bytes  size
+//	8 bytes  last use, in nanoseconds since 1970
+//
+// Numbers are big-endian.
+type Store struct {
+	db             *kv.DB
+	uses, contents kv.Table
+	recordUse      time.Duration
+	unrecorded     *lru.Cache[cas.Digest, time.Time] // uses that the engine has refused
+	unsynced       unsynced
+
+	// removing is held while blobs are checked and removed, and for reading while they are added or used.
+	removing sync.RWMutex
+}
+
+// New returns the store in a table and the one that follows it. Only one Store may use them at a time. A use of a
+// blob is recorded at most once in recordUse; zero records only that it was added.
+func New(db *kv.DB, t kv.Table, recordUse time.Duration) *Store {
+	unrecorded, _ := lru.New[cas.Digest, time.Time](maxUnrecorded) // fails only without a size
+	return &Store{db: db, uses: t, contents: t + 1, recordUse: recordUse, unrecorded: unrecorded}
+}
+
+type use struct {
+	size int64
+	last time.Time
+}
+
+const useBytes = 4 + 8
+
+func (u use) encode() []byte {
+	raw := binary.BigEndian.AppendUint32(make([]byte, 0, useBytes), uint32(u.size))
+	return binary.BigEndian.AppendUint64(raw, uint64(u.last.UnixNano()))
+}
+
+func decodeUse(raw []byte) (u use, ok bool) {
+	if len(raw) != useBytes {
+		return u, false
+	}
+	u = use{int64(binary.BigEndian.Uint32(raw)), time.Unix(0, int64(binary.BigEndian.Uint64(raw[4:])))}
+	return u, Takes(u.size)
+}
+
+// Takes reports whether a blob of this size is small. The empty blob is never stored.
+func Takes(size int64) bool { return 0 < size && size <= MaxBytes }
+
+func key(d cas.Digest) []byte {
+	sum := d.Sum()
+	return sum[:]
+}
+
+// lastUses returns the recorded use of each blob, which is zero if the store does not have it.
+func (s *Store) lastUses(ds []cas.Digest) ([]time.Time, error) {
+	keys, last := make([][]byte, len(ds)), make([]time.Time, len(ds))
+	for i, d := range ds {
+		if Takes(d.Size) && d.Validate() == nil {
+			keys[i] = key(d)
+		}
+	}
+	return last, s.db.GetAll(s.uses, keys, func(i int, raw []byte) {
+		if u, ok := decodeUse(raw); ok && u.size == ds[i].Size {
+			last[i] = u.last
+		}
+	})
+}
+
+// Add stores small blobs that match their digests, durably. It writes those that exist too, so its duration does
+// not show who has what. It takes all of them.
+func (s *Store) Add(blobs []cas.Content) (taken bool, err error) {
+	var b kv.Batch
+	now := time.Now()
+	for _, c := range blobs {
+		s.set(&b, c, now)
+	}
+	s.removing.RLock()
+	defer s.removing.RUnlock()
+	return true, s.unsynced.watch(now, func() error { return s.db.Write(&b) })
+}
+
+// Restore is Add for blobs that were last used at these times. A later use that is recorded stays.
+func (s *Store) Restore(blobs []cas.Content, used []time.Time) error {
+	ds := make([]cas.Digest, len(blobs))
+	for i, c := range blobs {
+		ds[i] = c.Digest
+	}
+	s.removing.Lock()
+	defer s.removing.Unlock()
+	last, err := s.lastUses(ds)
+	if err != nil {
+		return err
+	}
+	var b kv.Batch
+	for i, c := range blobs {
+		if used[i].After(last[i]) {
+			s.set(&b, c, used[i])
+		}
+	}
+	return s.db.Write(&b)
+}
+
+func (s *Store) set(b *kv.Batch, c cas.Content, used time.Time) {
+	k := key(c.Digest)
+	b.Set(s.contents, k, c.Data)
+	b.Set(s.uses, k, use{c.Digest.Size, used}.encode())
+}
+
+// Has reports whether the store has a blob, without recording a use.
+func (s *Store) Has(d cas.Digest) bool {
+	last, err := s.lastUses([]cas.Digest{d})
+	return err == nil && !last[0].IsZero()
+}
+
+// SizeOf returns the size of the blob with a SHA-256 sum, if the store has it.
+func (s *Store) SizeOf(sum [sha256.Size]byte) (size int64, found bool, err error) {
+	raw, _, err := s.db.Get(s.uses, sum[:])
+	u, found := decodeUse(raw)
+	return u.size, found, err
+}
+
+// Missing returns the digests that the store does not have, in their order. Of the other blobs it records a use at
+// a time, unless one is recorded that is later or nearly as late. A blob of a failed Add is missing, even if it can be read.
+func (s *Store) Missing(ds []cas.Digest, used time.Time) (missing []cas.Digest, err error) {
+	// A use of the past, as a peer reports it, must not replace one that is being recorded. So it is written
+	// while nobody else writes.
+	past := time.Since(used) >= s.recordUse
+	missing, due, err := s.look(s.removing.RLocker(), ds, used, !past)
+	if due && past {
+		missing, _, err = s.look(&s.removing, ds, used, true)
+	}
+	return missing, err
+}
+
+// look looks for blobs under a lock. due says that some have a use to record, which it does if record is set.
+func (s *Store) look(lock sync.Locker, ds []cas.Digest, used time.Time, record bool) (missing []cas.Digest, due bool, err error) {
+	lock.Lock()
+	defer lock.Unlock()
+	last, err := s.lastUses(ds)
+	if err != nil {
+		return nil, false, err
+	}
+	var b kv.Batch
+	for i, d := range ds {
+		if last[i].IsZero() || s.unsynced.has(last[i]) {
+			missing = append(missing, d)
+		} else if s.recordUse > 0 && used.Sub(last[i]) >= s.recordUse {
+			b.Set(s.uses, key(d), use{d.Size, used}.encode())
+		}
+	}
+	if record && s.db.Note(&b) != nil { // a full disk must not end reading
+		s.remember(ds, last, used)
+	}
+	return missing, b.Len() > 0, nil
+}
+
+// remember keeps the uses of the blobs that exist in memory, where Remove finds them.
+func (s *Store) remember(ds []cas.Digest, last []time.Time, used time.Time) {
+	for i, d := range ds {
+		if known, _ := s.unrecorded.Get(d); !last[i].IsZero() && used.After(known) {
+			s.unrecorded.Add(d, used)
+		}
+	}
+}
+
+// errDamaged says that a blob has left the store, because its content was wrong or gone.
+var errDamaged = fmt.Errorf("it was damaged on disk and has been removed: %w", cas.ErrNotFound)
+
+// Get returns a verified blob and records its use. If the store does not have it, the error wraps
+// cas.ErrNotFound. A damaged blob leaves the store.
+func (s *Store) Get(d cas.Digest) ([]byte, error) {
+	if missing, err := s.Missing([]cas.Digest{d}, time.Now()); err != nil {
+		return nil, fmt.Errorf("reading blob %s: %w", d, err)
+	} else if len(missing) > 0 && !s.Has(d) {
+		return nil, cas.NotFound(d)
+	}
+	return s.read(d)
+}
+
+// GetMany is Get for many blobs. It leaves out those that are missing, damaged or unreadable.
+func (s *Store) GetMany(ds []cas.Digest) map[cas.Digest][]byte {
+	missing, err := s.Missing(ds, time.Now())
+	if err != nil {
+		return nil
+	}
+	keys, found := make([][]byte, len(ds)), make(map[cas.Digest][]byte, len(ds))
+	for i, d := range ds {
+		keys[i] = key(d)
+	}
+	_ = s.db.GetAll(s.contents, keys, func(i int, content []byte) {
+		if int64(len(content)) == ds[i].Size && sha256.Sum256(content) == [sha256.Size]byte(keys[i]) {
+			found[ds[i]] = bytes.Clone(content)
+		}
+	})
+	for _, d := range missing {
+		delete(found, d)
+	}
+	return found
+}
+
+func (s *Store) read(d cas.Digest) ([]byte, error) {
+	content, right, err := s.verified(d)
+	if err == nil && !right {
+		// It may have been removed or added again meanwhile.
+		s.removing.Lock()
+		defer s.removing.Unlock()
+		if !s.Has(d) {
+			return nil, cas.NotFound(d)
+		}
+		if content, right, err = s.verified(d); err == nil && !right {
+			err = errors.Join(errDamaged, s.remove([]cas.Digest{d}))
+		}
+	}
+	if err != nil {
+		return nil, fmt.Errorf("reading blob %s: %w", d, err)
+	}
+	return content, nil
+}
+
+func (s *Store) verified(d cas.Digest) (content []byte, right bool, err error) {
+	sum := d.Sum()
+	content, _, err = s.db.Get(s.contents, sum[:])
+	return content, sha256.Sum256(content) == sum, err
+}
+
+// Each calls visit for every blob with the time of its last recorded use, until visit fails. visit may use the store.
+func (s *Store) Each(visit func(d cas.Digest, used time.Time) error) error {
+	return s.db.Scan(context.Background(), s.uses, nil, func(key, raw []byte) error {
+		if u, ok := decodeUse(raw); ok && len(key) == sha256.Size {
+			return visit(cas.OfSum([sha256.Size]byte(key), u.size), u.last)
+		}
+		return nil
+	})
+}

@@ -1,0 +1,187 @@
+package origin
+
+import (
+	"crypto/sha256"
+	"encoding/hex"
+	"fmt"
+	"slices"
+	"strings"
+
+	"gavel/internal/assurance"
+	"gavel/internal/proof/check"
+	"gavel/internal/proof/lineage"
+	"gavel/raftfsm/build"
+	"gavel/raftfsm/wire"
+	"gavel/verify/attest"
+	"gavel/verify/dossier"
+)
+
+// These begin the two failures that a dossier reports about a genuine record. Any other failure means bad evidence.
+const (
+	failureSummary   = "the summary is genuine and says FAILED"
+	failureWithdrawn = "the result was withdrawn"
+)
+
+// These begin the failures of a worker's bundle whose key is unknown: with the transcript, and without it.
+const (
+	failureOwner  = "the owner of the bundle's signing key"
+	failureSigner = "the bundle is not signed by any of"
+)
+
+// lacksSigner reports whether the only failure is that the reader gave nothing that names a worker's key.
+func lacksSigner(given *dossier.Given, failures []string) bool {
+	if len(failures) != 1 || given.Key != "" || given.Parts[dossier.FileSummary] != nil {
+		return false
+	}
+	if given.Parts[dossier.FileTranscript] != nil {
+		return strings.HasPrefix(failures[0], failureOwner)
+	}
+	return strings.HasPrefix(failures[0], failureSigner) && statedRecipe(given, nil) != nil
+}
+
+// ofBundle checks the attestations of one build. Its graph has one step.
+func ofBundle(given *dossier.Given) (*Answer, error) {
+	r, err := given.Check()
+	if err != nil {
+		return nil, err
+	}
+	a := &Answer{SHA256: r.SHA256, Report: r.String()}
+	bad := slices.DeleteFunc(slices.Clone(r.Failures), func(f string) bool {
+		return strings.HasPrefix(f, failureSummary) || strings.HasPrefix(f, failureWithdrawn)
+	})
+	if len(bad) > 0 || r.Assurance == nil {
+		switch {
+		case a.untrusted(given, part(given, dossier.FileGenesis), part(given, dossier.FileStatus)):
+		case lacksSigner(given, bad):
+			a.end(Rejected, "Not verified: the record is not complete", "The bundle is a worker's statement, and nothing here shows that a worker of the farm signed it.")
+			a.say("Drop it together with %s, or with its signer's key. Do not use the file before that.", dossier.FileSummary)
+		default:
+			a.tampered(append(bad, "the bundle was not accepted"))
+		}
+		return a, nil
+	}
+	a.Nodes, a.Sources = make([]check.Node, 1), &Sources{Count: -1}
+	a.describe(given, r)
+	switch {
+	case a.faulty():
+	case r.Assurance.Lacks != "" && r.Headline() == "verified": // the missing part could be the one that contradicts
+		a.end(Unconfirmed, "Genuine, but the record is not complete", "Drop all files of the build's attestations here.")
+		a.because([]string{r.Assurance.Lacks})
+	default:
+		a.verified(r.Headline())
+	}
+	if a.Ending == Genuine || a.Ending == Unconfirmed {
+		if below, err := faultBelow(given, r); below != nil || err != nil {
+			return below, err
+		}
+	}
+	if given.File == nil {
+		a.say("You gave no file, so this is about the build's record. Drop your file here to check it.")
+	}
+	a.context(given, r.Cluster, r.Simulated)
+	return a, nil
+}
+
+// OfPublicRecord checks the record that a farm gives to a reader who may not have the file's proof. The answer is never
+// Genuine, because an earlier step may have failed or been forged.
+func OfPublicRecord(given *dossier.Given) (*Answer, error) {
+	a, err := ofBundle(given)
+	if err != nil || a.Nodes == nil {
+		return a, err
+	}
+	if a.Ending == Genuine {
+		a.Ending, a.Title = Unconfirmed, "Genuine, but its inputs are not checked"
+	}
+	a.Lines = slices.Insert(a.Lines, 1, "Only the last step was checked. To check all steps, log in with the key that built the file, or ask its owner for a proof.")
+	return a, nil
+}
+
+// faultBelow checks the steps that made a build's inputs, if the reader gave them, as gavel verify does. It returns nil
+// unless they fail the check.
+func faultBelow(given *dossier.Given, r *dossier.Report) (*Answer, error) {
+	if given.Parts[lineage.GraphFile] == nil {
+		return nil, nil
+	}
+	raw, err := read(given, lineage.GraphFile, lineage.MaxProofBytes)
+	if err != nil {
+		return nil, err
+	}
+	var file lineage.Sum
+	_, _ = hex.Decode(file[:], []byte(r.SHA256)) // the report has written it
+	p, err := lineage.Decode(raw)
+	if err != nil {
+		return malformed(file, fmt.Errorf("%s: %w", lineage.GraphFile, err)), nil
+	}
+	if p = check.Narrow(p, file); len(p.Builds) == 0 {
+		return nil, nil
+	}
+	o, err := optionsOf(given)
+	if err != nil {
+		return nil, err
+	}
+	o.AllowUnexplained = true
+	if a := ofSteps(given, p, file, o); a.Ending != Genuine && a.Ending != Unconfirmed {
+		return a, nil
+	}
+	return nil, nil
+}
+
+// part returns a part that the check has read already, or nothing.
+func part(given *dossier.Given, name string) []byte {
+	raw, _ := read(given, name, attest.MaxBundleBytes)
+	return raw
+}
+
+// describe fills in the step and the sources, from the parts of a dossier that passed their check.
+func (a *Answer) describe(given *dossier.Given, r *dossier.Report) {
+	n, summary := &a.Nodes[0], r.Bundle.Summary
+	*n = check.Node{Build: r.Build, Row: lineage.Alone, Output: check.Shown(r.Subjects[0]), Reproduced: r.Assurance.Confirmations, Leaves: 1}
+	recipe := statedRecipe(given, summary)
+	shift := summary != nil && summary.Ends != "" || recipe != nil && slices.Index(recipe.Argv, attest.ShiftCommand) == 0
+	if row, ok := attest.RowOf(r.Subjects[0]); ok && shift {
+		n.Row, n.Output = row, check.Shown(r.Subjects[0][len("outputs/0000/"):])
+	} else if shift {
+		n.Output = "the outputs of several actions"
+	}
+	if recipe != nil && !shift {
+		n.Command = check.CommandLine(recipe.Argv)
+		_, a.Sources.Commit, _ = attest.ParseSource(recipe.Source) // most builds name no commit
+	}
+	var t build.Transcript
+	if r.Domains > 0 && wire.Decode(part(given, dossier.FileTranscript), &t) == nil { // only a checked transcript sets Domains
+		n.Workers, n.Rejected = check.Workers(&t, n.Row)
+	}
+
+	state := assurance.Assurance{Failed: r.Assurance.Failed, Withdrawn: r.Assurance.Withdrawn}
+	if summary != nil {
+		state.Verdict, n.Why = summary.Verdict.Assured(), check.Shown(summary.Shortcoming())
+		rows := strings.Count(string(summary.Ends), "\n")
+		if failed := rows - strings.Count(string(summary.Ends), " exited 0\n"); failed > 0 && n.Row == lineage.Alone {
+			state.Failed, n.Why = true, fmt.Sprintf("%d of its %d commands did not succeed", failed, rows)
+		}
+	}
+	if !r.Verified() || state.Failed {
+		n.Fault = check.FaultOf(state)
+	} else {
+		n.Why = ""
+	}
+}
+
+// statedRecipe returns what the bundle says about the command, or a worker's statement that the summary lists.
+func statedRecipe(given *dossier.Given, summary *attest.Summary) *attest.Recipe {
+	if summary == nil {
+		recipe, _ := attest.ReadRecipe(part(given, given.Bundle), nil)
+		return recipe
+	}
+	for name := range given.Parts { // order does not matter: all listed statements have the same command
+		if !strings.HasSuffix(name, dossier.BundleSuffix) {
+			continue
+		}
+		raw := part(given, name)
+		if envelope, err := attest.Unbundled(raw); err == nil && slices.Contains(summary.Inputs, sha256.Sum256(envelope)) {
+			recipe, _ := attest.ReadRecipe(raw, nil)
+			return recipe
+		}
+	}
+	return nil
+}
