@@ -1,10 +1,11 @@
+//go:build itest
+
 package api
 
 import (
 	"context"
 	"errors"
 	"net"
-	"os"
 	"sync"
 	"syscall"
 	"testing"
@@ -61,10 +62,8 @@ func (v *vanishing) vanish(t *testing.T) {
 
 // A worker hears of its assignments over a stream on which little is sent, and must renew them
 // within 5 s. So it notices within this time that the coordinator's machine has vanished.
+// The test needs root, because newer kernels let nobody else put a filter on a TCP socket.
 func TestAVanishedMachineIsNoticed(t *testing.T) {
-	if os.Geteuid() != 0 {
-		t.Skip("newer kernels let only root put a filter on a TCP socket; CI runs this test as root")
-	}
 	t.Parallel()
 	farms := startFarm(t, 2)
 	var plain net.ListenConfig
