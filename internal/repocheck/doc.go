@@ -1,5 +1,4 @@
-// Package repocheck tests the repository's own rules: who may import whom, what pure rooms may
-// not contain, how long a file may grow, and what the releases promised. It never looks
-// at behaviour, which each room tests for itself. A rule that changes in
-// docs/design/ARCHITECTURE.md changes in rules_test.go, and nowhere else.
+// Package repocheck tests the repository itself: what the releases promised, the floors of
+// docs/design/ARCHITECTURE.md, the form of files, and the generated docs.
+// Each room tests its own behaviour.
 package repocheck

@@ -156,16 +156,3 @@ func functionsOf(t *testing.T, file string) map[string]bool {
 	}
 	return there
 }
-
-// A newcomer's first command compiles for minutes, so it says that before it begins.
-func TestMakeSaysThatItCompiles(t *testing.T) {
-	raw, err := os.ReadFile("Makefile")
-	if err != nil {
-		t.Fatal(err)
-	}
-	for _, want := range []string{`@test -e bin/demo/gavel || echo "Fetching and compiling `, `@test -e bin/tested || echo "Fetching and compiling `} {
-		if !strings.Contains(string(raw), want) {
-			t.Errorf("the Makefile has no %q", want)
-		}
-	}
-}

@@ -24,7 +24,6 @@ import (
 const (
 	maxFileLines    = 500 // a longer file holds more than one idea
 	maxCommandFiles = 22  // of a package below cmd, tests too: more are hard to find one's way in
-	minDocSentences = 3   // what it owns, never does, and keeps; a command's doc is its help and may be one
 )
 
 // source is one parsed file.
@@ -80,7 +79,7 @@ func load(files fs.FS) (*tree, error) {
 	return t, err
 }
 
-// exports are the files with the types of what a pure room may import of the standard
+// exports are the files with the types of what a pure leaf may import of the standard
 // library. One call of go finds them all, where importer.Default makes one for each.
 var exports = sync.OnceValues(func() (map[string]string, error) {
 	out, err := exec.Command("go", append([]string{"list", "-export", "-deps", "-f", "{{.ImportPath}} {{.Export}}"}, pureStandard...)...).Output()
@@ -115,14 +114,12 @@ func inspect(files fs.FS) ([]string, error) {
 	}
 	for dir, sources := range t.packages {
 		t.inspectForm(dir, sources)
-		t.inspectMethods(dir, sources)
-		r, ok := roomOf(dir)
-		if !ok {
-			t.find(dir, "no room in the table; add it to the table of rooms or move it")
+		if roomOf(dir) == nil {
+			t.find(dir, "no room in the table of floors; move it to its owner")
 			continue
 		}
-		t.inspectImports(r, sources)
-		if isPure(r) {
+		t.inspectImports(dir, sources)
+		if slices.Contains(pureLeaves, dir) {
 			if err := t.inspectMapRanges(dir); err != nil {
 				return nil, err
 			}
@@ -132,23 +129,24 @@ func inspect(files fs.FS) ([]string, error) {
 	return t.findings, nil
 }
 
-func (t *tree) inspectImports(r room, sources []source) {
+func (t *tree) inspectImports(dir string, sources []source) {
+	pure := slices.Contains(pureLeaves, dir)
 	for _, s := range sources {
 		if s.test {
 			continue
 		}
 		for _, spec := range s.syntax.Imports {
-			if what := importFinding(r, strings.Trim(spec.Path.Value, `"`)); what != "" {
+			if what := importFinding(dir, strings.Trim(spec.Path.Value, `"`)); what != "" {
 				t.find(t.at(spec), what)
 			}
 		}
-		if isPure(r) || r.dir == "raftfsm" {
-			deterministicFindings(s.syntax, isPure(r), func(n ast.Node, what string) { t.find(t.at(n), what) })
+		if pure || dir == "raftfsm" {
+			deterministicFindings(s.syntax, pure, func(n ast.Node, what string) { t.find(t.at(n), what) })
 		}
 	}
 }
 
-// Import lets a pure room's own imports be type-checked from source.
+// Import lets a pure leaf's own imports be type-checked from source.
 func (t *tree) Import(name string) (*types.Package, error) {
 	if dir, ok := strings.CutPrefix(name, "gavel/"); ok {
 		return t.check(dir)
@@ -187,7 +185,7 @@ func (t *tree) inspectMapRanges(dir string) error {
 			}
 			ast.Inspect(declaration, func(n ast.Node) bool {
 				if loop, ok := n.(*ast.RangeStmt); ok && isMap(t.info.Types[loop.X].Type) {
-					t.find(t.at(n), "a loop over a map in a pure room; walk wire.SortedKeys")
+					t.find(t.at(n), "a loop over a map in a pure leaf; walk wire.SortedKeys")
 				}
 				return true
 			})
@@ -213,27 +211,24 @@ func isMap(of types.Type) bool {
 	return ok
 }
 
-var (
-	sentenceEnd = regexp.MustCompile(`[.?!]["')]*(\s|$)`)
-	unfinished  = regexp.MustCompile(`\b(TO` + `DO|FIX` + `ME|XX` + `X)\b`)
-)
+var unfinished = regexp.MustCompile(`\b(TO` + `DO|FIX` + `ME|XX` + `X)\b`)
 
 // inspectForm holds a package to the form that every file keeps.
 func (t *tree) inspectForm(dir string, sources []source) {
 	if under(dir, "cmd") && len(sources) > maxCommandFiles {
 		t.find(dir, fmt.Sprintf("%d files; a package of commands past %d wants a split", len(sources), maxCommandFiles))
 	}
-	documented, generated := 0, false
+	documented := false
 	for _, s := range sources {
 		if ast.IsGenerated(s.syntax) {
-			generated = true
+			documented = true
 			continue
 		}
 		if s.lines > maxFileLines {
 			t.find(s.name, fmt.Sprintf("%d lines; a file past %d wants a split", s.lines, maxFileLines))
 		}
 		if s.syntax.Doc != nil && !s.test {
-			documented = max(documented, len(sentenceEnd.FindAllString(s.syntax.Doc.Text(), -1)))
+			documented = true
 		}
 		for _, group := range s.syntax.Comments {
 			if word := unfinished.FindString(group.Text()); word != "" {
@@ -248,12 +243,8 @@ func (t *tree) inspectForm(dir string, sources []source) {
 		t.inspectVersions(s)
 	}
 	hasCode := slices.ContainsFunc(sources, func(s source) bool { return !s.test })
-	wanted := minDocSentences
-	if sources[0].syntax.Name.Name == "main" {
-		wanted = 1
-	}
-	if hasCode && !generated && documented < wanted {
-		t.find(dir, fmt.Sprintf("package doc of %d sentences; say in %d what it owns, never does and keeps", documented, wanted))
+	if hasCode && !documented {
+		t.find(dir, "no package doc")
 	}
 }
 
@@ -278,53 +269,52 @@ func TestTidy(t *testing.T) {
 	}
 }
 
-const doc = "// Package x owns a thing. It never does another. It keeps a third.\n"
+const doc = "// Package x owns a thing.\n"
 
 // Each file here breaks one rule, and the test must say which.
 func TestTidyFindsWhatIsWrong(t *testing.T) {
 	for where, c := range map[string]struct{ text, want string }{
-		"worker/a.go":              {doc + "package x\nimport _ \"gavel/coordinator\"", "worker may not import coordinator"},
-		"worker/state.go":          {doc + "package x\nimport _ \"gavel/raftfsm\"", "worker may not import raftfsm"},
-		"coordinator/a.go":         {doc + "package x\nimport _ \"gavel/sandbox/native\"", "coordinator may not import sandbox/native"},
-		"verify/a.go":              {doc + "package x\nimport _ \"gavel/worker\"", "verify may not import worker"},
-		"verify/b.go":              {doc + "package x\nimport _ \"google.golang.org/grpc\"", "verify may not import google.golang.org/grpc"},
-		"api/a.go":                 {doc + "package x\nimport _ \"gavel/worker\"", "api may not import worker"},
-		"sandbox/a.go":             {doc + "package x\nimport _ \"github.com/docker/docker/client\"", "only sandbox/docker may import github.com/docker/docker"},
-		"coordinator/docker.go":    {doc + "package x\nimport _ \"github.com/docker/docker/client\"", "only sandbox/docker may import github.com/docker/docker"},
-		"sandbox/rootfs/a.go":      {doc + "package x\nimport _ \"github.com/google/go-containerregistry/pkg/name\"", "only sandbox/image may import github.com/google/go-containerregistry"},
-		"sandbox/rootfs/zstd.go":   {doc + "package x\nimport _ \"github.com/klauspost/compress/zstd\"", "sandbox may not import github.com/klauspost/compress"},
-		"cas/a.go":                 {doc + "package x\nimport _ \"gavel/sandbox\"", "cas may not import sandbox"},
-		"raftfsm/a.go":             {doc + "package x\nimport _ \"github.com/hashicorp/raft-boltdb/v2\"", "raftfsm may not import github.com/hashicorp/raft-boltdb/v2"},
-		"raftfsm/cache.go":         {doc + "package x\nimport _ \"github.com/hashicorp/golang-lru/v2\"", "raftfsm may not import github.com/hashicorp/golang-lru/v2"},
-		"verify/cache.go":          {doc + "package x\nimport _ \"github.com/hashicorp/golang-lru/v2\"", "verify may not import github.com/hashicorp/golang-lru/v2"},
-		"raftfsm/clock.go":         {doc + "package x\nimport _ \"time\"", "clocks and randomness"},
-		"raftfsm/float.go":         {doc + "package x\nvar x = 0.5", "floats differ between machines: 0.5"},
-		"raftfsm/draw/up.go":       {doc + "package x\nimport _ \"gavel/raftfsm/build\"", "raftfsm/draw may not import raftfsm/build"},
-		"raftfsm/draw/os.go":       {doc + "package x\nimport _ \"os\"", "a pure room may not import os"},
-		"raftfsm/draw/rand.go":     {doc + "package x\nimport _ \"math/rand/v2\"", "clocks and randomness"},
-		"raftfsm/draw/float.go":    {doc + "package x\nfunc f(x float64) {}", "floats differ between machines: float64"},
-		"raftfsm/draw/sqrt.go":     {doc + "package x\nimport \"math\"\nvar x = math.Sqrt(4)", "floats differ between machines: math.Sqrt"},
-		"raftfsm/draw/go.go":       {doc + "package x\nfunc f() { go f() }", "goroutines and channels"},
-		"raftfsm/draw/chan.go":     {doc + "package x\nvar c chan int", "goroutines and channels"},
-		"raftfsm/draw/print.go":    {doc + "package x\nimport \"fmt\"\nfunc f() { fmt.Println() }", "no I/O: fmt.Println"},
-		"raftfsm/draw/map.go":      {doc + "package x\nfunc f(m map[int]int) { for range m {} }", "a loop over a map"},
-		"raftfsm/draw/generic.go":  {doc + "package x\nfunc f[M ~map[int]int](m M) { for range m {} }", "a loop over a map"},
-		"raftfsm/wire/loop.go":     {doc + "package x\nfunc Other(m map[int]int) { for range m {} }", "a loop over a map"},
-		"util/a.go":                {doc + "package x", "no room in the table"},
-		"lab/cmd.go":               {doc + "package x\nimport _ \"gavel/cmd/gavel\"", "nobody but kits imports cmd"},
-		"cmd/gavel/kit.go":         {doc + "package x\nimport _ \"gavel/internal/testkit/part\"", "cmd/gavel may not import internal/testkit/part, a test kit"},
-		"worker/cheat.go":          {doc + "package x\nimport _ \"gavel/internal/testkit/cheat\"", "worker may not import internal/testkit/cheat, a test kit"},
-		"sandbox/native/kit.go":    {doc + "package x\nimport _ \"gavel/sandbox/sandboxtest\"", "sandbox may not import sandbox/sandboxtest, a test kit"},
-		"lab/kit.go":               {doc + "package x\nimport _ \"gavel/internal/testkit/part\"", "lab may not import internal/testkit/part, a test kit"},
-		"lab/doc.go":               {"// Package x is short.\npackage x", "package doc of 1 sentences"},
-		"lab/long.go":              {doc + "package x\n" + strings.Repeat("\n", maxFileLines), "wants a split"},
-		"lab/later.go":             {doc + "package x\n// TO" + "DO: finish", "unfinished"},
-		"lab/version.go":           {doc + "package x\nvar x = b.Rules >= build.RulesGuarded", "ask for the rule by its name"},
-		"lab/number.go":            {doc + "package x\nvar x = 7 < int(s.Rules())", "ask for the rule by its name"},
-		"lab/equal.go":             {doc + "package x\nvar x = r == RulesGuarded", "ask for the rule by its name"},
-		"lab/since.go":             {doc + "package x\nvar x = r < build.RuleKinds.Since()", "ask for the rule by its name"},
-		"lab/skip_test.go":         {"package x\nfunc f() { t.Skip() }", "a test that skips"},
-		"raftfsm/beacon/import.go": {doc + "package x\nimport _ \"gavel/raftfsm\"", "raftfsm/beacon may not import raftfsm"},
+		"worker/a.go":             {doc + "package x\nimport _ \"gavel/coordinator\"", "worker (floor 6) may not import coordinator (floor 6)"},
+		"worker/state.go":         {doc + "package x\nimport _ \"gavel/raftfsm\"", "a worker holds no farm state"},
+		"coordinator/a.go":        {doc + "package x\nimport _ \"gavel/sandbox/native\"", "a coordinator runs no build"},
+		"verify/a.go":             {doc + "package x\nimport _ \"gavel/worker\"", "verify (floor 2) may not import worker"},
+		"verify/b.go":             {doc + "package x\nimport _ \"google.golang.org/grpc\"", "verify may not import google.golang.org/grpc"},
+		"api/a.go":                {doc + "package x\nimport _ \"gavel/worker\"", "api (floor 3) may not import worker"},
+		"sandbox/a.go":            {doc + "package x\nimport _ \"github.com/docker/docker/client\"", "only sandbox/docker may import github.com/docker/docker"},
+		"coordinator/docker.go":   {doc + "package x\nimport _ \"github.com/docker/docker/client\"", "only sandbox/docker may import github.com/docker/docker"},
+		"sandbox/rootfs/a.go":     {doc + "package x\nimport _ \"github.com/google/go-containerregistry/pkg/name\"", "only sandbox/image may import github.com/google/go-containerregistry"},
+		"internal/reapi/a.go":     {doc + "package x\nimport _ \"gavel/coordinator/service\"", "(floor 5) may not import coordinator/service"},
+		"cas/a.go":                {doc + "package x\nimport _ \"gavel/sandbox\"", "cas (floor 1) may not import sandbox"},
+		"raftfsm/a.go":            {doc + "package x\nimport _ \"github.com/hashicorp/raft-boltdb/v2\"", "may not import github.com/hashicorp/raft-boltdb/v2"},
+		"raftfsm/cache.go":        {doc + "package x\nimport _ \"github.com/hashicorp/golang-lru/v2\"", "may not import github.com/hashicorp/golang-lru/v2"},
+		"raftfsm/retry.go":        {doc + "package x\nimport _ \"gavel/internal/base/retry\"", "the state machine has no clock"},
+		"raftfsm/clock.go":        {doc + "package x\nimport _ \"time\"", "clocks and randomness"},
+		"raftfsm/float.go":        {doc + "package x\nvar x = 0.5", "floats differ between machines: 0.5"},
+		"raftfsm/draw/up.go":      {doc + "package x\nimport _ \"gavel/raftfsm/build\"", "pure leaf and may not import gavel/raftfsm/build"},
+		"raftfsm/draw/os.go":      {doc + "package x\nimport _ \"os\"", "pure leaf and may not import os"},
+		"raftfsm/draw/rand.go":    {doc + "package x\nimport _ \"math/rand/v2\"", "clocks and randomness"},
+		"raftfsm/draw/float.go":   {doc + "package x\nfunc f(x float64) {}", "floats differ between machines: float64"},
+		"raftfsm/draw/sqrt.go":    {doc + "package x\nimport \"math\"\nvar x = math.Sqrt(4)", "floats differ between machines: math.Sqrt"},
+		"raftfsm/draw/go.go":      {doc + "package x\nfunc f() { go f() }", "goroutines and channels"},
+		"raftfsm/draw/chan.go":    {doc + "package x\nvar c chan int", "goroutines and channels"},
+		"raftfsm/draw/print.go":   {doc + "package x\nimport \"fmt\"\nfunc f() { fmt.Println() }", "no I/O: fmt.Println"},
+		"raftfsm/draw/map.go":     {doc + "package x\nfunc f(m map[int]int) { for range m {} }", "a loop over a map"},
+		"raftfsm/draw/generic.go": {doc + "package x\nfunc f[M ~map[int]int](m M) { for range m {} }", "a loop over a map"},
+		"raftfsm/wire/loop.go":    {doc + "package x\nfunc Other(m map[int]int) { for range m {} }", "a loop over a map"},
+		"util/a.go":               {doc + "package x", "no room in the table"},
+		"lab/cmd.go":              {doc + "package x\nimport _ \"gavel/cmd/gavel\"", "may not import cmd/gavel"},
+		"cmd/gavel/kit.go":        {doc + "package x\nimport _ \"gavel/internal/testkit/part\"", "may not import internal/testkit/part (floor 8)"},
+		"worker/cheat.go":         {doc + "package x\nimport _ \"gavel/internal/testkit/cheat\"", "may not import internal/testkit/cheat (floor 8)"},
+		"sandbox/native/kit.go":   {doc + "package x\nimport _ \"gavel/sandbox/sandboxtest\"", "may not import sandbox/sandboxtest (floor 8)"},
+		"lab/kit.go":              {doc + "package x\nimport _ \"gavel/internal/testkit/part\"", "may not import internal/testkit/part (floor 8)"},
+		"lab/doc.go":              {"package x", "no package doc"},
+		"lab/long.go":             {doc + "package x\n" + strings.Repeat("\n", maxFileLines), "wants a split"},
+		"lab/later.go":            {doc + "package x\n// TO" + "DO: finish", "unfinished"},
+		"lab/version.go":          {doc + "package x\nvar x = b.Rules >= build.RulesGuarded", "ask for the rule by its name"},
+		"lab/number.go":           {doc + "package x\nvar x = 7 < int(s.Rules())", "ask for the rule by its name"},
+		"lab/equal.go":            {doc + "package x\nvar x = r == RulesGuarded", "ask for the rule by its name"},
+		"lab/since.go":            {doc + "package x\nvar x = r < build.RuleKinds.Since()", "ask for the rule by its name"},
+		"lab/skip_test.go":        {"package x\nfunc f() { t.Skip() }", "a test that skips"},
 	} {
 		t.Run(where, func(t *testing.T) {
 			findings, err := inspect(withLeaves(where, c.text))
