@@ -61,14 +61,10 @@ sandbox/%/embed/init.bin: FORCE
 	$(GO) build -ldflags "-s -w" -o $@ ./sandbox/$*/init
 
 # The checker names no commit, so it is linked and compressed again only when its own code changes.
-# Only the packages that compute much are inlined, which keeps the page below 4 MB.
-INLINED = github.com/consensys $(addprefix crypto/internal/fips140,/edwards25519 /nistec /sha256 /sha512 deps) encoding/binary math/bits internal runtime sync
-
 checker: ## verify/ as WebAssembly, which verify/page embeds
-	GOOS=js GOARCH=wasm GOWASM= $(GO) build -buildvcs=false '-gcflags=all=-dwarf=false -l' $(INLINED:%=-gcflags=%/...=-dwarf=false) -ldflags "-s -w" -o bin/checker.wasm ./verify/cmd/checker
+	GOOS=js GOARCH=wasm GOWASM= $(GO) build -buildvcs=false -ldflags "-s -w" -o bin/checker.wasm ./verify/cmd/checker
 	@mkdir -p $(CHECKER) && cat "$$($(GO) env GOROOT)/lib/wasm/wasm_exec.js" >$(CHECKER)/wasm_exec.js
-	GOOS= GOARCH= $(GO) run ./internal/wasmjoin <bin/checker.wasm >bin/joined.wasm
-	@gzip -dc $(CHECKER)/checker.wasm.gz 2>/dev/null | cmp -s - bin/joined.wasm || gzip -9n <bin/joined.wasm >$(CHECKER)/checker.wasm.gz
+	@gzip -dc $(CHECKER)/checker.wasm.gz 2>/dev/null | cmp -s - bin/checker.wasm || gzip -9n <bin/checker.wasm >$(CHECKER)/checker.wasm.gz
 
 # Systems that get the client's commands. make cross and make dist both build them here, so that each is compiled once.
 CLIENTS ?= darwin-arm64 darwin-amd64 windows-amd64
