@@ -82,7 +82,7 @@ func (s *State) apply(m *build.Command, proven proofs) build.Outcome {
 	if out := s.mayUse(m); out.Code != build.Done {
 		return out
 	}
-	if !once(m.Type, s.Rules()) {
+	if !needsDeduplication(m.Type, s.Rules()) {
 		return s.applySigned(m)
 	}
 	asked := *m
@@ -91,7 +91,7 @@ func (s *State) apply(m *build.Command, proven proofs) build.Outcome {
 	if out, ok := s.requests.answered(key); ok {
 		return out
 	}
-	if out := s.requests.room(asked.Sender, s.Rules()); out.Code != build.Done {
+	if out := s.requests.makeRoom(asked.Sender, s.Rules()); out.Code != build.Done {
 		return out
 	}
 	out := s.applySigned(m)

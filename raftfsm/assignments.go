@@ -85,7 +85,7 @@ func (s *State) Assignments(worker ID) Assignments {
 	if !ok {
 		return out
 	}
-	p := s.attendance.of(worker)
+	p := s.attendance.presenceOf(worker)
 	out.Registered, out.Absent = true, w.Absent || !p.Expired && (p.Called() || p.Gone && !p.Goodbye)
 	a, _ := s.ledger.Account(worker)
 	out.FreeStake = a.Stake

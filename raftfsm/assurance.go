@@ -13,7 +13,7 @@ func (s *State) Meets(b *build.Build, o assurance.Order) error { return s.MeetsR
 // MeetsRow is Meets for one row of a shift. Row -1 stands for the whole result.
 func (s *State) MeetsRow(b *build.Build, row int, o assurance.Order) error {
 	a := b.RowAssurance(row)
-	_, a.Withdrawn = s.withdrawals.of(b.ID)
+	_, a.Withdrawn = s.withdrawals.withdrawalOf(b.ID)
 	if b.State == build.Settled && !s.KnowsWithdrawalsSince(b.SettledAt) {
 		a.Withdrawn = true // the result may have been withdrawn so long ago that the state no longer lists it
 	}

@@ -74,10 +74,10 @@ func (p *Presence) Code(c *wire.Coder) {
 func (p *Presence) Called() bool { return p.Due > 0 && !p.Gone && !p.Expired }
 
 // Presence returns a worker's presence.
-func (s *State) Presence(worker ID) Presence { return s.attendance.of(worker) }
+func (s *State) Presence(worker ID) Presence { return s.attendance.presenceOf(worker) }
 
-// of returns a worker's record, or the initial record if it has none.
-func (at *attendance) of(worker ID) Presence {
+// presenceOf returns a worker's record, or the initial record if it has none.
+func (at *attendance) presenceOf(worker ID) Presence {
 	if p := at.byWorker[worker]; p != nil {
 		return *p
 	}
@@ -88,13 +88,13 @@ func (at *attendance) of(worker ID) Presence {
 func (at *attendance) gone(worker ID) bool { return at.away[worker] && at.byWorker[worker].Gone }
 
 // left reports whether a worker is gone or its record has expired.
-func (at *attendance) left(worker ID) bool { p := at.of(worker); return p.Gone || p.Expired }
+func (at *attendance) left(worker ID) bool { p := at.presenceOf(worker); return p.Gone || p.Expired }
 
 // change edits a worker's record, and marks the worker Draining if it should get no new work. Leaving does
 // not drain a leased worker, because it must serve the lease holder for the whole period. Such a worker
 // still gets work, and is fined if it does not do that work.
 func (at *attendance) change(worker ID, do func(p *Presence)) {
-	p := at.of(worker)
+	p := at.presenceOf(worker)
 	do(&p)
 	at.byWorker[worker] = &p
 	at.indexPresence(&p)
@@ -136,7 +136,7 @@ func (at *attendance) offered(worker ID, drains bool) {
 // mayReturn checks whether a gone worker may become present again. It refuses if the worker joined with a
 // reusable invitation, and that invitation has reached its limit of workers.
 func (at *attendance) mayReturn(worker ID) build.Outcome {
-	if p := at.of(worker); p.Gone && !p.Expired && !at.participants.suspended(worker) {
+	if p := at.presenceOf(worker); p.Gone && !p.Expired && !at.participants.suspended(worker) {
 		return at.roomUnder(p.Invitation)
 	}
 	return build.Outcome{}
@@ -156,7 +156,7 @@ func (at *attendance) heard(worker ID, registered bool) {
 
 // arrive records a worker's new process. An earlier process that is still running sees the change and exits.
 func (at *attendance) arrive(worker ID, m *build.Arrive) build.Outcome {
-	if at.of(worker).Process != m.Process {
+	if at.presenceOf(worker).Process != m.Process {
 		at.change(worker, func(p *Presence) { p.Process, p.Starts = m.Process, p.Starts+1 })
 		at.heard(worker, true)
 	}
@@ -166,7 +166,7 @@ func (at *attendance) arrive(worker ID, m *build.Arrive) build.Outcome {
 // leave records one step in the shutdown of a worker's process. drains is true if this step makes the
 // worker start draining.
 func (at *attendance) leave(worker ID, m *build.Leave) (drains bool, out build.Outcome) {
-	switch p := at.of(worker); {
+	switch p := at.presenceOf(worker); {
 	case m.Step < build.LeaveDraining || m.Step > build.LeaveDisplaced:
 		return false, build.Refuse(build.CodeMalformed, "unknown step %d in a worker's request to leave", m.Step)
 	case m.Step == build.LeaveDisplaced:
@@ -189,7 +189,7 @@ func (at *attendance) call(m *build.RollCall, within int64) build.Outcome {
 		within = min(within, closedAnswerMillis)
 	}
 	for _, id := range m.Workers {
-		if p := at.of(id); at.participants.peek(id) != nil && !p.Gone && !p.Expired && (p.Due == 0 || at.now+within < p.Due) {
+		if p := at.presenceOf(id); at.participants.peek(id) != nil && !p.Gone && !p.Expired && (p.Due == 0 || at.now+within < p.Due) {
 			at.change(id, func(p *Presence) { p.Due = at.now + within })
 		}
 	}

@@ -25,7 +25,7 @@ type basis struct {
 	index     uint64 // index of the last applied entry
 	before    uint64 // index of the previous entry; valid only while an entry is applied
 	ledger    *escrow.Ledger
-	concerned *concerned // the parties that the last entry affects
+	concerned *concernedSet // the parties that the last entry affects
 	*stateHash
 }
 

@@ -5,7 +5,7 @@ import "gavel/raftfsm/build"
 // remember adds a build to the result cache if its result is verified and not
 // withdrawn.
 func (bs *builds) remember(b *build.Build) {
-	if _, gone := bs.withdrawals.of(b.ID); b.Verified() && !gone {
+	if _, gone := bs.withdrawals.withdrawalOf(b.ID); b.Verified() && !gone {
 		bs.verified[build.CacheKey(b.Requester, &b.Terms)] = b.ID
 	}
 }

@@ -58,7 +58,7 @@ func (s *State) CheckChallenge(sender ID, m *build.Challenge) (*build.Claim, bui
 	if out := s.roomForBuild(); out.Code != build.Done {
 		return nil, out
 	}
-	if w, ok := s.withdrawals.of(claim.Build); ok {
+	if w, ok := s.withdrawals.withdrawalOf(claim.Build); ok {
 		return nil, build.Refuse(build.CodeExists, "this result was withdrawn already, by challenge %x", w.Challenge)
 	}
 	if s.builds.contested(claim.Build) {

@@ -74,7 +74,7 @@ func (js *jobs) removeRule(id ID) {
 const maxSkewMillis = 300_000
 
 // timely refuses a token that has expired, or whose expiry is too far in the future.
-func (js *jobs) timely(in *spent, u *build.TokenUse) build.Outcome {
+func (js *jobs) timely(in *spentPasses, u *build.TokenUse) build.Outcome {
 	if in.expired(u.ExpiresWallMillis) {
 		return build.Refuse(build.CodeNotAllowed, "the token has expired, or is older than an hour")
 	}

@@ -18,7 +18,7 @@ func (s *State) refuteAnswer(m *build.RefuteAnswer) build.Outcome {
 	if !ok {
 		return build.Refuse(build.CodeUnknownBuild, "the farm has no such build, or the build settled long ago")
 	}
-	if _, withdrawn := s.withdrawals.of(b.ID); withdrawn {
+	if _, withdrawn := s.withdrawals.withdrawalOf(b.ID); withdrawn {
 		return build.Refuse(build.CodeWrongState, "a challenge has withdrawn the build's result")
 	}
 	if _, ok := s.participants.worker(m.Worker); !ok {

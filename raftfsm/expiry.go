@@ -21,7 +21,7 @@ const closeMillis = 10_000
 func (s *State) expireWorkers() {
 	var involved map[ID]bool
 	for _, id := range s.attendance.overdue() {
-		switch p := s.attendance.of(id); {
+		switch p := s.attendance.presenceOf(id); {
 		case p.Expired:
 			if involved == nil {
 				involved = s.builds.involved(s.now - closeMillis)
@@ -46,7 +46,7 @@ func (s *State) expireWorkers() {
 // reinstate schedules the expiry now.
 func (s *State) reinstate(m *build.Reinstate) build.Outcome {
 	out := s.participants.reinstate(m)
-	if p := s.attendance.of(m.Worker); out.Code == build.Done && p.Gone && p.Due == 0 && p.ForgetMillis > 0 {
+	if p := s.attendance.presenceOf(m.Worker); out.Code == build.Done && p.Gone && p.Due == 0 && p.ForgetMillis > 0 {
 		s.attendance.change(m.Worker, func(p *Presence) { p.Due = s.now + p.ForgetMillis })
 	}
 	return out
@@ -79,7 +79,7 @@ func (bs *builds) involved(since int64) map[ID]bool {
 // expire marks a worker's record as expired. Another worker can then use the name, and the expired worker
 // no longer counts towards worker limits.
 func (at *attendance) expire(worker ID) {
-	if !at.of(worker).Expired {
+	if !at.presenceOf(worker).Expired {
 		at.participants.release(worker)
 		at.change(worker, func(p *Presence) { p.Expired, p.Due = true, at.now+closeMillis })
 	}
@@ -89,7 +89,7 @@ func (at *attendance) expire(worker ID) {
 // new worker.
 func (at *attendance) yields(worker ID) bool {
 	a, ok := at.participants.account(worker)
-	if !ok || a.Role != escrow.Worker || a.Founder || at.of(worker).Expired {
+	if !ok || a.Role != escrow.Worker || a.Founder || at.presenceOf(worker).Expired {
 		return false
 	}
 	return at.keyrings.revoked(worker) || at.gone(worker) && !at.participants.suspended(worker)
@@ -99,7 +99,7 @@ func (at *attendance) yields(worker ID) bool {
 // yields is true, and returns zero if there are none.
 func (at *attendance) longestGone(among []ID) (worker ID) {
 	for _, id := range among {
-		if at.yields(id) && (worker == ID{} || at.of(id).Since < at.of(worker).Since) {
+		if at.yields(id) && (worker == ID{} || at.presenceOf(id).Since < at.presenceOf(worker).Since) {
 			worker = id
 		}
 	}
@@ -113,7 +113,7 @@ func (at *attendance) longestGone(among []ID) (worker ID) {
 func (at *attendance) displaced(operator *build.Admit, name string, reusable bool) ID {
 	var all, short []ID // short lists the workers that joined with reusable invitations
 	for _, m := range operator.Members {
-		passing := at.of(m.Account).Invitation != ID{}
+		passing := at.presenceOf(m.Account).Invitation != ID{}
 		if at.participants.name(m.Account) == name && at.yields(m.Account) && (passing || !reusable) {
 			return m.Account
 		}
@@ -135,7 +135,7 @@ func (at *attendance) displaced(operator *build.Admit, name string, reusable boo
 func (at *attendance) makeRoom(workers []*build.Worker) bool {
 	var counted []ID
 	for _, w := range workers {
-		if !at.of(w.ID).Expired {
+		if !at.presenceOf(w.ID).Expired {
 			counted = append(counted, w.ID)
 		}
 	}
@@ -254,6 +254,6 @@ func (ps *participants) writeOff(id ID) {
 // knows reports whether an account is the treasurer's or has made numbered
 // payments. Such an account must stay, so that a payment's number is never used
 // twice.
-func (bk *books) knows(account ID) bool {
+func (bk *treasuryBooks) knows(account ID) bool {
 	return bk.spenders[account] != nil || bk.treasurer() == account
 }

@@ -23,7 +23,7 @@ type FSM struct {
 }
 
 // Observe sets a function that is called for every entry from now on, in order and under the state's lock.
-// The function must return quickly. Call Observe before the first Apply.
+// fn must return quickly. Call Observe before the first Apply.
 func (f *FSM) Observe(fn func(Applied)) { f.observe = fn }
 
 // New returns a cluster's state machine with no entries applied.
@@ -48,7 +48,7 @@ func (f *FSM) Apply(index uint64, data []byte) []build.Outcome {
 		f.observe(out)
 	}
 	f.announce()
-	f.tell(f.state.concerned)
+	f.wakeFollowers(f.state.concerned)
 	return out.Outcomes
 }
 
@@ -122,6 +122,6 @@ func (f *FSM) Restore(r io.Reader) error {
 	s.retained = f.state.retained
 	f.state = s
 	f.announce()
-	f.tell(&concerned{everyone: true})
+	f.wakeFollowers(&concernedSet{everyone: true})
 	return nil
 }

@@ -139,7 +139,7 @@ func (s *State) rehash() {
 	}
 	s.ledger.ResetTouched()
 	s.touch(kindHead, ID{})
-	s.concern()
+	s.collectConcerned()
 	s.hashTouched(s.record)
 }
 

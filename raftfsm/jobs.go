@@ -30,7 +30,7 @@ type jobs struct {
 
 	rules          map[ID]*build.CIRule
 	byAccount      map[ID]*Job
-	reserved, used spent // reserved and used tokens
+	reserved, used spentPasses // reserved and used tokens
 
 	// Derived from the above; rebuilt at restore.
 	nextWall int64 // no job has a deadline before this wall time

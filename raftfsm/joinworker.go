@@ -13,7 +13,7 @@ func (s *State) joinWorker(id ID, m *build.JoinWorker) build.Outcome {
 		if a.Role == escrow.Worker && a.Name == m.Name && s.participants.admitted(id, m.Proof.Invitation.Operator, m.Machine) {
 			return build.Outcome{Subject: id}
 		}
-		if s.attendance.of(id).Expired {
+		if s.attendance.presenceOf(id).Expired {
 			return build.Refuse(build.CodeBusy, "this worker's record has expired and will be removed when the worker's last build ends: try again then, or join with a new key")
 		}
 		return build.Refuse(build.CodeExists, "this key already has the account %q, with another name, operator or machine: a new worker needs a new key", a.Name)

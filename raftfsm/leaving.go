@@ -124,7 +124,7 @@ func (s *State) relieveGone() {
 	for _, b := range changed {
 		pool, _ := s.markets.pool(b.Terms.Pool)
 		lost := func(worker ID) bool {
-			p := s.attendance.of(worker)
+			p := s.attendance.presenceOf(worker)
 			return p.Gone && (isPrivate(pool) || p.Goodbye && p.Invitation != ID{})
 		}
 		for again := slices.ContainsFunc(b.Attempts, func(a build.Attempt) bool { return lost(a.Worker) }); again; {

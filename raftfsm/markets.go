@@ -64,8 +64,8 @@ func (ms *markets) poolOf(id ID) (name string, ok bool) {
 	return name, ok
 }
 
-// The method found creates a market for each pool in the genesis.
-func (ms *markets) found() {
+// initFromGenesis creates a market for each pool in the genesis.
+func (ms *markets) initFromGenesis() {
 	for i := range ms.genesis.Pools {
 		name := ms.genesis.Pools[i].Name
 		ms.byPool[name] = build.NewMarket(ms.cluster, name)

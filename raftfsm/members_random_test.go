@@ -95,7 +95,7 @@ func (c *churn) loseNow() {
 func (c *churn) follow() {
 	s := c.state()
 	for _, b := range s.Live() {
-		if s.oldGroups.of(b.ID) != nil {
+		if s.oldGroups.groupOf(b.ID) != nil {
 			c.crossed[b.State]++
 		}
 		if len(b.Attempts) == 0 || b.Stranded() {

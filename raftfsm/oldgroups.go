@@ -72,9 +72,8 @@ func (gs *oldGroups) all() []*oldGroup { return gs.groups }
 // full reports whether the number of old groups has reached maxOldGroups.
 func (gs *oldGroups) full() bool { return len(gs.groups) >= maxOldGroups }
 
-// of returns the old group of a live build, or nil if the build belongs to the
-// current group.
-func (gs *oldGroups) of(id ID) *oldGroup {
+// groupOf returns the old group of a live build, or nil if the build belongs to the current group.
+func (gs *oldGroups) groupOf(id ID) *oldGroup {
 	for _, o := range gs.groups {
 		if _, ok := slices.BinarySearchFunc(o.Builds, id, wire.Compare32); ok {
 			return o
@@ -90,7 +89,7 @@ func (gs *oldGroups) retire(keys *KeyGeneration, roster uint64) {
 	o := &oldGroup{Keys: *keys, Roster: roster, certificates: *q}
 	*q = certificates{}
 	for _, b := range gs.builds.underWay() {
-		if gs.of(b.ID) == nil {
+		if gs.groupOf(b.ID) == nil {
 			o.Builds = append(o.Builds, b.ID)
 		}
 	}
@@ -101,7 +100,7 @@ func (gs *oldGroups) retire(keys *KeyGeneration, roster uint64) {
 
 // release removes a build from its old group, if it has one.
 func (gs *oldGroups) release(id ID) {
-	if o := gs.of(id); o != nil {
+	if o := gs.groupOf(id); o != nil {
 		o.Builds = slices.DeleteFunc(o.Builds, func(x ID) bool { return x == id })
 		gs.edit()
 	}

@@ -36,9 +36,8 @@ type participants struct {
 	unbondingOf map[ID]escrow.Credits // how much of an account's held stake is being withdrawn
 }
 
-// The method found initialises a new farm. It opens the accounts that the genesis lists, and gives the
-// founders their initial credits.
-func (ps *participants) found() error {
+// initFromGenesis opens the accounts that the genesis lists, and gives the founders their initial credits.
+func (ps *participants) initFromGenesis() error {
 	g := ps.genesis
 	for i := range g.Operators {
 		admit := g.Operators[i]
@@ -75,7 +74,7 @@ func (ps *participants) openFounder(key []byte, name, operator string, role escr
 	if role == escrow.Admin || ps.genesis.treasurer() != (ID{}) {
 		return nil
 	}
-	return ps.drop(id)
+	return ps.mintInitialCredits(id)
 }
 
 func (ps *participants) record(k recordKey) wire.Record {

@@ -77,7 +77,7 @@ func (ps *participants) unbondingUntil(account ID) (amount escrow.Credits, at in
 	return amount, at
 }
 
-func (bk *books) payouts(visit func(p Payout, waits string)) {
+func (bk *treasuryBooks) payouts(visit func(p Payout, waits string)) {
 	oldest := bk.builds.oldestParts()
 	for _, s := range sortedValues(bk.spenders) {
 		for _, p := range s.Payouts {
@@ -101,7 +101,7 @@ func (bs *builds) oldestParts() map[ID]uint64 {
 
 // waits returns the reason why a held payout cannot be sent yet, or "". It need
 // not check loans, because an account with a loan cannot have a payout.
-func (bk *books) waits(p *Payout, oldest map[ID]uint64) string {
+func (bk *treasuryBooks) waits(p *Payout, oldest map[ID]uint64) string {
 	sequence, engaged := oldest[p.Account]
 	switch debt := bk.participants.owed(p.Account); {
 	case p.State != build.PayoutHeld:
@@ -125,7 +125,7 @@ func (s *spender) open() (n int) {
 }
 
 // payingOut returns the sum of an account's open payouts.
-func (bk *books) payingOut(account ID) (sum escrow.Credits) {
+func (bk *treasuryBooks) payingOut(account ID) (sum escrow.Credits) {
 	if s := bk.spenders[account]; s != nil {
 		for i := range s.Payouts {
 			if p := &s.Payouts[i]; p.State.Open() {
@@ -138,7 +138,7 @@ func (bk *books) payingOut(account ID) (sum escrow.Credits) {
 
 // askPayout checks a payout request. If the request is valid, askPayout puts the amount on hold in the
 // ledger.
-func (bk *books) askPayout(s *spender, id escrow.TransferID, m *build.Spend) build.Outcome {
+func (bk *treasuryBooks) askPayout(s *spender, id escrow.TransferID, m *build.Spend) build.Outcome {
 	switch {
 	case bk.head.Treasurer == ID{}:
 		return build.Refuse(build.CodeWrongState, "this farm has no treasurer, so its credits cannot be paid out. They can pay for builds: gavel account transfer moves them to a requester")
@@ -154,7 +154,7 @@ func (bk *books) askPayout(s *spender, id escrow.TransferID, m *build.Spend) bui
 	return build.Outcome{}
 }
 
-func (bk *books) holdPayout(s *spender, id escrow.TransferID, m *build.Spend) {
+func (bk *treasuryBooks) holdPayout(s *spender, id escrow.TransferID, m *build.Spend) {
 	must(bk.ledger.Hold(id, s.Account, escrow.FromAvailable, m.Amount))
 	if len(s.Payouts) == maxListedPayouts {
 		ended := slices.IndexFunc(s.Payouts, func(p Payout) bool { return !p.State.Open() })
@@ -165,7 +165,7 @@ func (bk *books) holdPayout(s *spender, id escrow.TransferID, m *build.Spend) {
 }
 
 // step changes a payout's state to m.State. If the payout is already in that state, nothing changes.
-func (bk *books) step(sender ID, m *build.PayoutStep) build.Outcome {
+func (bk *treasuryBooks) step(sender ID, m *build.PayoutStep) build.Outcome {
 	switch {
 	case m.State < build.PayoutSent || m.State > build.PayoutCancelled:
 		return build.Refuse(build.CodeMalformed, "a command cannot set a payout to %v", m.State)
@@ -206,7 +206,7 @@ func (bk *books) step(sender ID, m *build.PayoutStep) build.Outcome {
 	return build.Outcome{Subject: id}
 }
 
-func (bk *books) mayStep(sender ID, p *Payout, to build.PayoutState) build.Outcome {
+func (bk *treasuryBooks) mayStep(sender ID, p *Payout, to build.PayoutState) build.Outcome {
 	switch sent := p.State == build.PayoutSent; {
 	case sent && to == build.PayoutSent && p.SentBy != sender: // the treasurer has changed, and sending again through the new treasurer's bank would pay twice
 		return build.Refuse(build.CodeWrongState, "the former treasurer %s has sent this payout: ask that treasurer's bank, then confirm or return the payout", bk.participants.name(p.SentBy))

@@ -135,4 +135,4 @@ func (s *State) Withdrawals() (list []Withdrawal, count uint64, chain ID) {
 }
 
 // Withdrawn returns the withdrawal of a build's result, if the state still lists one.
-func (s *State) Withdrawn(id ID) (Withdrawal, bool) { return s.withdrawals.of(id) }
+func (s *State) Withdrawn(id ID) (Withdrawal, bool) { return s.withdrawals.withdrawalOf(id) }

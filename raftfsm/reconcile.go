@@ -11,9 +11,9 @@ import (
 // same credits could then be paid out twice. So transfers and payouts are frozen after a recovery, until
 // the treasurer has recorded the lost payouts again. That step is called reconciling.
 
-// The method frozen returns a refusal for a transfer or payout command if the farm was recovered and the
-// treasurer has not yet recorded the lost payouts.
-func (s *State) frozen(t build.Type) build.Outcome {
+// refuseUntilReconciled refuses transfers and payouts after a recovery, until the treasurer has recorded the
+// lost payouts.
+func (s *State) refuseUntilReconciled(t build.Type) build.Outcome {
 	if !s.membership.awaitsBooks() || t != build.TypeTransfer && t != build.TypePayout && t != build.TypePayoutStep {
 		return build.Outcome{}
 	}
@@ -54,7 +54,7 @@ func (s *spender) payout(number uint64) *Payout {
 // use.
 const maxLostNumbers = 1 << 20
 
-func (bk *books) mayBookLost(paid []build.LostPayout) build.Outcome {
+func (bk *treasuryBooks) mayBookLost(paid []build.LostPayout) build.Outcome {
 	last, taken := map[ID]uint64{}, map[ID]escrow.Credits{}
 	for _, p := range paid {
 		_, known := bk.participants.account(p.Account)
@@ -82,7 +82,7 @@ func (bk *books) mayBookLost(paid []build.LostPayout) build.Outcome {
 // bookLost marks a payout as paid. If the farm has no record of the payout, bookLost creates one and
 // advances the account's sequence number past p.Number. The bank reference is derived from that number, so
 // no later payout gets the same reference.
-func (bk *books) bookLost(treasurer ID, p build.LostPayout) {
+func (bk *treasuryBooks) bookLost(treasurer ID, p build.LostPayout) {
 	s := bk.spender(p.Account)
 	if p.Number >= s.next() {
 		m := &build.Spend{Number: p.Number, Amount: p.Amount}

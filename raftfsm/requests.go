@@ -58,10 +58,10 @@ func requestsFull(rules build.Rules, own, all int) bool {
 	return all >= MaxRequests || own >= maxRequestsEach
 }
 
-// The function once reports whether a command of type t must be applied at most once, because a second
+// needsDeduplication reports whether a command of type t must be applied at most once, because a second
 // application would change the state again. Such commands are remembered in the request table. All other
 // commands are idempotent.
-func once(t build.Type, rules build.Rules) bool {
+func needsDeduplication(t build.Type, rules build.Rules) bool {
 	switch t {
 	case build.TypeAdmit, build.TypeMint, build.TypeBurn, build.TypeGrant, build.TypeRegister, build.TypeStake, build.TypeSubmit,
 		build.TypeAsk, // a replayed command must not restore a replaced ask
@@ -122,9 +122,9 @@ func (rs *requests) indexRequest(key ID, r *request) {
 	rs.bySender[r.Sender]++
 }
 
-// The method room drops expired commands from the request table. It then returns a refusal if the table
+// makeRoom drops expired commands from the request table. It then returns a refusal if the table
 // has no space for another request from sender.
-func (rs *requests) room(sender ID, rules build.Rules) build.Outcome {
+func (rs *requests) makeRoom(sender ID, rules build.Rules) build.Outcome {
 	for len(rs.expiry) > 0 && rs.expiry[0].at < rs.now {
 		key := heap.Pop(&rs.expiry).(deadlineEntry).id
 		from := rs.byKey[key].Sender

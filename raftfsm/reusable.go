@@ -142,7 +142,7 @@ func (at *attendance) outlook(pool *build.Pool, valid func(ID, *build.JoinInvita
 	return func() build.Outlook {
 		o, registered := build.Outlook{Empty: true}, map[ID]int{} // registered counts workers by invitation; a worker that has joined but not registered is still expected
 		for _, w := range at.participants.serving(pool) {
-			if p := at.of(w.ID); !p.Expired && !at.keyrings.revoked(w.ID) {
+			if p := at.presenceOf(w.ID); !p.Expired && !at.keyrings.revoked(w.ID) {
 				registered[p.Invitation]++
 				if o.Empty = false; (at.away[w.ID] || w.Absent && p.Invitation != ID{}) && !p.Drains && !p.Held {
 					o.Away = append(o.Away, w)

@@ -25,7 +25,7 @@ func (s *State) NextCoordinators() []build.Coordinator { return s.membership.com
 // returns the current roster.
 func (s *State) RosterOf(id ID) (version uint64, members []build.Coordinator) {
 	version = s.membership.version()
-	if o := s.oldGroups.of(id); o != nil {
+	if o := s.oldGroups.groupOf(id); o != nil {
 		version = o.Roster
 	}
 	return version, s.membership.at(version)

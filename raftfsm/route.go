@@ -161,7 +161,7 @@ func (s *State) applyAdmin(m *build.Command) build.Outcome {
 			return s.onMarket(p.Pool, func(e *build.Env, k *build.Market) build.Outcome { return k.Lend(e, p) })
 		})
 	}
-	return decoded(m, func(p *build.Money) build.Outcome { return s.participants.money(m.Type, requestKey(m), p) })
+	return decoded(m, func(p *build.Money) build.Outcome { return s.participants.applyMoney(m.Type, requestKey(m), p) })
 }
 
 // applyBuyer applies a requester's command to buy or resell capacity in advance.

@@ -29,11 +29,11 @@ func (s *State) signer(d Demand) *oldGroup {
 		pool, _ := s.markets.poolOf(d.Build)
 		for _, b := range s.builds.committed(pool) {
 			if b.Seal == d.Round {
-				return s.oldGroups.of(b.ID)
+				return s.oldGroups.groupOf(b.ID)
 			}
 		}
 	}
-	return s.oldGroups.of(d.Build)
+	return s.oldGroups.groupOf(d.Build)
 }
 
 // groupKey returns a group's key.
@@ -52,8 +52,8 @@ func (s *State) sealable(pool string) []*build.Build {
 	if len(committed) == 0 || len(s.oldGroups.all()) == 0 {
 		return committed
 	}
-	group := s.oldGroups.of(committed[0].ID)
-	return slices.DeleteFunc(slices.Clone(committed), func(b *build.Build) bool { return s.oldGroups.of(b.ID) != group })
+	group := s.oldGroups.groupOf(committed[0].ID)
+	return slices.DeleteFunc(slices.Clone(committed), func(b *build.Build) bool { return s.oldGroups.groupOf(b.ID) != group })
 }
 
 // watchOldGroups runs after an entry is applied. It updates the deadlines by which old groups must provide
@@ -68,7 +68,7 @@ func (s *State) watchOldGroups() {
 		asked[s.signer(d)] = true
 	}
 	for _, d := range s.Openings() {
-		asked[s.oldGroups.of(d.Build)] = true
+		asked[s.oldGroups.groupOf(d.Build)] = true
 	}
 	s.oldGroups.watch(asked)
 	s.membership.drop(func(m Member) bool {
@@ -108,7 +108,7 @@ func (s *State) giveUp(o *oldGroup) {
 // the command was accepted, opened records that b's coordinator group is still responding.
 func (s *State) opened(b *build.Build, out build.Outcome) build.Outcome {
 	if out.Code == build.Done {
-		s.oldGroups.answered(s.oldGroups.of(b.ID))
+		s.oldGroups.answered(s.oldGroups.groupOf(b.ID))
 	}
 	return out
 }

@@ -22,11 +22,11 @@ type State struct {
 	withdrawals  withdrawals    // results that challenges have refuted
 	requests     requests       // commands that must not be carried out twice
 	teams        teams          // groups of accounts that share cached results
-	invitations  spent          // used invitations that have not expired
+	invitations  spentPasses    // used invitations that have not expired
 	jobs         jobs           // CI jobs and the rules for them
 	orders       standingOrders // permissions for coordinators to submit builds on behalf of accounts
 	platforms    platforms      // the meaning of the platform properties in clients' actions
-	books        books          // the treasurer, deposits, transfers and payouts
+	books        treasuryBooks  // the treasurer, deposits, transfers and payouts
 	evidence     evidence       // items that have yet to be written to the transparency log
 	rules        marketRules    // the rules for builds that are submitted now
 }
@@ -55,7 +55,7 @@ func emptyState(g *Genesis, v verifier) *State {
 	s.jobs = newJobs(b, &s.participants, &s.keyrings, &s.orders)
 	s.orders = standingOrders{basis: b, byID: map[ID]*build.StandingOrder{}}
 	s.platforms = platforms{basis: b}
-	s.books = books{basis: b, participants: &s.participants, keyrings: &s.keyrings, jobs: &s.jobs, builds: &s.builds, deposits: map[ID]*deposit{}, spenders: map[ID]*spender{}}
+	s.books = treasuryBooks{basis: b, participants: &s.participants, keyrings: &s.keyrings, jobs: &s.jobs, builds: &s.builds, deposits: map[ID]*deposit{}, spenders: map[ID]*spender{}}
 	s.evidence = evidence{basis: b}
 	s.rules = marketRules{basis: b, inUse: g.Rules}
 	return s
@@ -68,11 +68,11 @@ func foundState(g *Genesis, v verifier) (*State, error) {
 	}
 	s := emptyState(g, v)
 	must(s.ledger.Open(s.treasury, escrow.Treasury, "treasury"))
-	if err := s.participants.found(); err != nil {
+	if err := s.participants.initFromGenesis(); err != nil {
 		return nil, err
 	}
-	s.markets.found()
-	s.books.found()
+	s.markets.initFromGenesis()
+	s.books.initFromGenesis()
 	s.rebuild()
 	return s, nil
 }

@@ -68,9 +68,9 @@ func (ts *teams) named(name string) *Team {
 	return nil
 }
 
-// of returns the team of an account that is not a CI job, or nil. A team that lists the account takes
+// teamOf returns the team of an account that is not a CI job, or nil. A team that lists the account takes
 // precedence over the team of the account's operator.
-func (ts *teams) of(account ID) *Team {
+func (ts *teams) teamOf(account ID) *Team {
 	if t := ts.ofAccount[account]; t != nil {
 		return t
 	}
@@ -89,7 +89,7 @@ func (ts *teams) ofJobs(r *build.CIRule) *Team {
 	if t := ts.ofRule[r.Name]; t != nil {
 		return t
 	}
-	return ts.of(r.Payer)
+	return ts.teamOf(r.Payer)
 }
 
 // Teammate describes an account's team, which determines who shares its cached results.
@@ -112,7 +112,7 @@ func (s *State) Teammate(account ID, rule string) Teammate {
 	if j, ok := s.jobs.job(account); ok {
 		r, m.Isolated = s.jobs.rule(j.Rule), j.Isolated
 	} else if rule == "" {
-		t = s.teams.of(account)
+		t = s.teams.teamOf(account)
 	} else if id, ok := s.jobs.ruleNamed(rule); ok {
 		r = s.jobs.rule(id)
 	}

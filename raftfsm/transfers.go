@@ -31,7 +31,7 @@ func (s *State) NextSpend(account ID) uint64 { return s.books.spender(account).n
 
 // spender returns an account's record. If the account has none, spender returns a new, empty record
 // without storing it.
-func (bk *books) spender(account ID) *spender {
+func (bk *treasuryBooks) spender(account ID) *spender {
 	if s := bk.spenders[account]; s != nil {
 		return s
 	}
@@ -47,7 +47,7 @@ func (s *spender) next() uint64 {
 
 // spend makes a transfer or requests a payout. m.Number is the account's sequence number, and each number
 // is applied only once. Outcome.Subject is the transfer's id in the ledger.
-func (bk *books) spend(sender ID, t build.Type, m *build.Spend) build.Outcome {
+func (bk *treasuryBooks) spend(sender ID, t build.Type, m *build.Spend) build.Outcome {
 	s, id := bk.spender(sender), m.Movement(bk.cluster, sender)
 	switch used := slices.IndexFunc(s.Recent, func(r build.Spend) bool { return r.Number == m.Number }); {
 	case m.Amount <= 0 || (m.To == ID{}) != (t == build.TypePayout):
@@ -73,13 +73,13 @@ func (bk *books) spend(sender ID, t build.Type, m *build.Spend) build.Outcome {
 }
 
 // spent records that an account has used a transfer or payout number.
-func (bk *books) spent(s *spender, m *build.Spend) {
+func (bk *treasuryBooks) spent(s *spender, m *build.Spend) {
 	s.Recent = append(s.Recent[max(0, len(s.Recent)+1-maxRecent):], *m)
 	bk.spenders[s.Account] = s
 	bk.touch(kindSpender, s.Account)
 }
 
-func (bk *books) transfer(s *spender, id escrow.TransferID, m *build.Spend) build.Outcome {
+func (bk *treasuryBooks) transfer(s *spender, id escrow.TransferID, m *build.Spend) build.Outcome {
 	if m.To == s.Account {
 		return build.Refuse(build.CodeRefused, "%s is both sender and receiver: choose another receiver, or use another account's key", bk.participants.name(m.To))
 	}
@@ -98,7 +98,7 @@ func (bk *books) transfer(s *spender, id escrow.TransferID, m *build.Spend) buil
 
 // affords returns a refusal if the account cannot spend amount. An account can spend its available
 // credits, minus any loan from its sponsor, minus debt (its unpaid fines).
-func (bk *books) affords(account ID, amount, debt escrow.Credits) build.Outcome {
+func (bk *treasuryBooks) affords(account ID, amount, debt escrow.Credits) build.Outcome {
 	a, _ := bk.ledger.Account(account)
 	switch sponsor, loan := bk.participants.loanOf(account); {
 	case amount <= max(0, a.Available-loan)-debt:

@@ -45,7 +45,7 @@ func (s *State) changed(b *build.Build) {
 		return
 	}
 	t := s.transcript(b)
-	s.evidence.settled(t, s.oldGroups.queue(s.oldGroups.of(b.ID)))
+	s.evidence.settled(t, s.oldGroups.queue(s.oldGroups.groupOf(b.ID)))
 	s.oldGroups.release(b.ID)
 	s.jobs.settled(b)
 	s.orders.settled(b)
@@ -62,7 +62,7 @@ func (s *State) transcript(b *build.Build) TranscriptOf {
 	pool, _ := s.markets.pool(b.Terms.Pool)
 	_, roster := s.RosterOf(b.ID)
 	t := build.Transcript{
-		Cluster: s.cluster, Simulated: s.genesis.Simulated, GroupKey: s.groupKey(s.oldGroups.of(b.ID)), WallMillis: s.wall,
+		Cluster: s.cluster, Simulated: s.genesis.Simulated, GroupKey: s.groupKey(s.oldGroups.groupOf(b.ID)), WallMillis: s.wall,
 		Params: s.genesis.Params, Pool: *pool, Coordinators: roster, Build: *b,
 	}
 	for _, id := range b.Named() {

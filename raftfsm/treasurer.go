@@ -13,10 +13,10 @@ import (
 // 110 MB in a snapshot.
 const maxDeposits = 1 << 20
 
-// The type books holds the accounting records that RuleTreasurer adds: the treasurer, the deposits, and
+// treasuryBooks holds the accounting records that RuleTreasurer adds: the treasurer, the deposits, and
 // each account's transfers and payouts. In a farm with a treasurer, deposits mint credits in the ledger
 // and payouts burn them.
-type books struct {
+type treasuryBooks struct {
 	*basis
 	participants *participants
 	keyrings     *keyrings
@@ -66,9 +66,9 @@ func (s *State) Deposited(reference string) (account ID, amount escrow.Credits) 
 	return s.books.deposited(reference)
 }
 
-func (bk *books) treasurer() ID { return bk.head.Treasurer }
+func (bk *treasuryBooks) treasurer() ID { return bk.head.Treasurer }
 
-func (bk *books) deposited(reference string) (account ID, amount escrow.Credits) {
+func (bk *treasuryBooks) deposited(reference string) (account ID, amount escrow.Credits) {
 	if d := bk.deposits[(&build.Deposit{Reference: reference}).ID()]; d != nil {
 		return d.Account, d.Amount
 	}
@@ -81,7 +81,7 @@ func (s *State) applyMoney(m *build.Command) (out build.Outcome, known bool) {
 	if !s.Rules().Has(build.RuleTreasurer) {
 		return out, false
 	}
-	if out := s.frozen(m.Type); out.Code != build.Done {
+	if out := s.refuseUntilReconciled(m.Type); out.Code != build.Done {
 		return out, true
 	}
 	bk := &s.books
@@ -102,11 +102,11 @@ func (s *State) applyMoney(m *build.Command) (out build.Outcome, known bool) {
 	return out, false
 }
 
-// The method found initialises a new farm with the treasurer from the genesis.
-func (bk *books) found() { bk.head.Treasurer = bk.genesis.treasurer() }
+// initFromGenesis takes the treasurer from the genesis.
+func (bk *treasuryBooks) initFromGenesis() { bk.head.Treasurer = bk.genesis.treasurer() }
 
 // appoint makes the owner of a key the treasurer.
-func (bk *books) appoint(sender ID, m *build.SetTreasurer) build.Outcome {
+func (bk *treasuryBooks) appoint(sender ID, m *build.SetTreasurer) build.Outcome {
 	id, current, known := bk.keyrings.inUse(build.AccountID(m.Key))
 	_, job := bk.jobs.job(id)
 	switch {
@@ -130,7 +130,7 @@ func (bk *books) appoint(sender ID, m *build.SetTreasurer) build.Outcome {
 }
 
 // mustBeTreasurer refuses every sender except the treasurer.
-func (bk *books) mustBeTreasurer(sender ID) build.Outcome {
+func (bk *treasuryBooks) mustBeTreasurer(sender ID) build.Outcome {
 	switch bk.head.Treasurer {
 	case sender:
 		return build.Outcome{}
@@ -141,7 +141,7 @@ func (bk *books) mustBeTreasurer(sender ID) build.Outcome {
 }
 
 // mayReceive refuses a deposit or transfer to an account that is unknown or cannot keep credits.
-func (bk *books) mayReceive(account ID) build.Outcome {
+func (bk *treasuryBooks) mayReceive(account ID) build.Outcome {
 	_, known := bk.participants.account(account)
 	_, job := bk.jobs.job(account)
 	switch rule := bk.genesis.Params.Treasury; {
@@ -157,7 +157,7 @@ func (bk *books) mayReceive(account ID) build.Outcome {
 
 // deposit credits an account with a payment that the bank has received. If the same payment is reported
 // again, nothing changes and Outcome.Detail is doneBefore.
-func (bk *books) deposit(sender ID, m *build.Deposit) build.Outcome {
+func (bk *treasuryBooks) deposit(sender ID, m *build.Deposit) build.Outcome {
 	if out := bk.mustBeTreasurer(sender); out.Code != build.Done {
 		return out
 	}
@@ -197,14 +197,14 @@ const doneBefore = "done before"
 
 // balanced returns an error unless the sum of all balances equals deposits minus payouts. The ledger
 // itself ensures that the sum equals minted minus burned credits.
-func (bk *books) balanced() error {
+func (bk *treasuryBooks) balanced() error {
 	if h, l := &bk.head, bk.ledger; h.Treasurer != (ID{}) && (l.Minted() != h.Deposited || l.Burned() != h.PaidOut) {
 		return fmt.Errorf("the ledger shows %v credits in and %v out, but deposits total %v and payouts total %v", l.Minted(), l.Burned(), h.Deposited, h.PaidOut)
 	}
 	return nil
 }
 
-func (bk *books) record(k recordKey) wire.Record {
+func (bk *treasuryBooks) record(k recordKey) wire.Record {
 	switch {
 	case k.kind == kindDeposit:
 		return recordIn(bk.deposits, k.id)
@@ -216,7 +216,7 @@ func (bk *books) record(k recordKey) wire.Record {
 	return &bk.head
 }
 
-func (bk *books) codeAll(c *wire.Coder) {
+func (bk *treasuryBooks) codeAll(c *wire.Coder) {
 	bk.head.Code(c)
 	codeByID(c, &bk.deposits, maxDeposits, func(d *deposit) ID { return d.ID })
 	codeByID(c, &bk.spenders, MaxAccounts, func(s *spender) ID { return s.Account })
@@ -227,7 +227,7 @@ func (bk *books) codeAll(c *wire.Coder) {
 	}
 }
 
-func (bk *books) rebuild() {
+func (bk *treasuryBooks) rebuild() {
 	bk.touch(kindBooks, ID{})
 	for id := range bk.deposits { // touch only adds to a set, so the order does not matter
 		bk.touch(kindDeposit, id)

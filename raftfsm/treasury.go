@@ -12,8 +12,8 @@ import (
 // Income accumulates in the treasury until each worker would get at least this amount.
 const leastShare = escrow.One / 10
 
-// The method drop mints a founder's initial credits. The amount is Genesis.Drop.
-func (ps *participants) drop(account ID) error {
+// mintInitialCredits gives a founder the amount Genesis.Drop.
+func (ps *participants) mintInitialCredits(account ID) error {
 	id := ps.transferID(account, "drop", account, account)
 	if err := ps.ledger.Mint(id, account, ps.genesis.Drop); err != nil {
 		return err
@@ -21,9 +21,9 @@ func (ps *participants) drop(account ID) error {
 	return ps.ledger.Retire(id)
 }
 
-// The method money applies an admin's command to mint, burn or grant credits for an account. A grant is
+// applyMoney applies an admin's command to mint, burn or grant credits for an account. A grant is
 // paid from the treasury.
-func (ps *participants) money(t build.Type, request ID, m *build.Money) build.Outcome {
+func (ps *participants) applyMoney(t build.Type, request ID, m *build.Money) build.Outcome {
 	if m.Amount <= 0 {
 		return build.Refuse(build.CodeMalformed, "the amount is %s credits, want more than 0", m.Amount)
 	}

@@ -6,35 +6,34 @@ import (
 	"gavel/raftfsm/build"
 )
 
-// The type concerned is the set of workers, requesters and builds that a Raft entry may have affected.
-// Only the Followers of these ids are woken, so an entry's cost does not grow with the total number of
-// Followers. The set is derived from the records that the entry changed, and is not part of the replicated
-// state.
-type concerned struct {
+// concernedSet is the set of workers, requesters and builds that a Raft entry may have affected. Only the
+// Followers of these ids are woken, so an entry's cost does not grow with the total number of Followers. The
+// set is derived from the records that the entry changed, and is not part of the replicated state.
+type concernedSet struct {
 	ids      map[ID]struct{}
 	everyone bool
 	parties  map[ID][]ID // the parties of each live build, as of its last change
 }
 
-func newConcerned() *concerned {
-	return &concerned{ids: map[ID]struct{}{}, parties: map[ID][]ID{}}
+func newConcerned() *concernedSet {
+	return &concernedSet{ids: map[ID]struct{}{}, parties: map[ID][]ID{}}
 }
 
-func (c *concerned) add(ids ...ID) {
+func (c *concernedSet) add(ids ...ID) {
 	for _, id := range ids {
 		c.ids[id] = struct{}{}
 	}
 }
 
 // reset clears the set for the next entry.
-func (c *concerned) reset() {
+func (c *concernedSet) reset() {
 	c.ids = emptied(c.ids)
 	c.everyone = false
 }
 
-// The method concern looks at the records that the current entry has changed so far, and adds the affected
-// accounts and builds to s.concerned.
-func (s *State) concern() {
+// collectConcerned adds to s.concerned the accounts and builds whose records the current entry has changed so
+// far.
+func (s *State) collectConcerned() {
 	for k := range s.touched {
 		switch k.kind {
 		case kindBuild:
@@ -143,8 +142,8 @@ func (t *topic) wake() {
 	t.changed = make(chan struct{})
 }
 
-// tell wakes the followers of the ids that the last entry affected.
-func (f *FSM) tell(c *concerned) {
+// wakeFollowers wakes the followers of the ids that the last entry affected.
+func (f *FSM) wakeFollowers(c *concernedSet) {
 	if c.everyone {
 		for _, t := range f.topics {
 			t.wake()

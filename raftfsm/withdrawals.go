@@ -77,8 +77,8 @@ func (v *withdrawals) list() (list []Withdrawal, count uint64, chain ID) {
 	return slices.Clone(v.List), v.Count, v.Chain
 }
 
-// of returns a build's withdrawal, if the state still lists one.
-func (v *withdrawals) of(id ID) (Withdrawal, bool) {
+// withdrawalOf returns a build's withdrawal, if the state still lists one.
+func (v *withdrawals) withdrawalOf(id ID) (Withdrawal, bool) {
 	i, ok := v.byBuild[id]
 	if !ok {
 		return Withdrawal{}, false

@@ -79,7 +79,7 @@ func (m *Market) Allot(e *Env, waiting []*Build) {
 		switch {
 		case lot < 0:
 		case !freeFirst:
-			given = p.giveToOthers(e, b) || p.giveToFree(e, b, freeLots) || p.give(e, b, lot)
+			given = p.giveToOthers(e, b) || p.giveToFree(e, b, freeLots) || p.allotToCheapest(e, b, lot)
 		default:
 			if given = p.beginFree(e, b, lot, busy); !given && len(lots) < maxKinds {
 				continue // it begins in the entry that frees a worker
@@ -188,8 +188,8 @@ func (p *Epoch) ladder(e *Env, lot int) *auction.Standing {
 	return p.ladders[lot]
 }
 
-// give allots a build to the cheapest ask of its lot.
-func (p *Epoch) give(e *Env, b *Build, lot int) bool {
+// allotToCheapest allots a build to the cheapest ask for its lot. It returns false if the lot has no ask left.
+func (p *Epoch) allotToCheapest(e *Env, b *Build, lot int) bool {
 	best, ok := p.ladder(e, lot).First()
 	if !ok {
 		return false
@@ -226,7 +226,7 @@ func (p *Epoch) place(e *Env, b *Build, lot, i int) {
 // RulesOperated. Otherwise the cheapest worker could take it in every epoch, until it expires.
 func (p *Epoch) giveToOthers(e *Env, b *Build) bool {
 	lot, ok := p.othersLot(e, b)
-	return ok && p.give(e, b, lot)
+	return ok && p.allotToCheapest(e, b, lot)
 }
 
 // othersLot is the lot of the domains that have not given a build up, if some have.

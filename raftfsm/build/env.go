@@ -172,7 +172,7 @@ func (f *Field) has(worker ID) (domain string, ok bool) {
 // domains, and that number on who has S. So workers without S are removed and S is
 // computed again until all that are left have it.
 func (e *Env) Field(t *Terms, requester ID, operator string, stake stakeOf) (Field, Outcome) {
-	return e.of(t).fieldUnder(e.Rules, t, requester, operator, stake, fullMargin)
+	return e.forTerms(t).fieldUnder(e.Rules, t, requester, operator, stake, fullMargin)
 }
 
 // fieldUnder is Field for a build under given rules. Since RulesSecured leased workers are

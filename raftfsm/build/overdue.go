@@ -58,5 +58,5 @@ func (p *Epoch) giveToFree(e *Env, b *Build, lots map[kind]int) bool {
 		}
 		lots[k] = lot
 	}
-	return lot >= 0 && p.give(e, b, lot)
+	return lot >= 0 && p.allotToCheapest(e, b, lot)
 }

@@ -94,8 +94,8 @@ func (p *Pool) LimitMillis(t *Terms) int64 {
 	return t.TimeoutMillis
 }
 
-// LeastBudget is the most that a build of the pool can cost, and so the least budget of its terms. In a rate
-// pool every run may last until it is stopped.
+// LeastBudget returns the smallest budget that the terms may state: the highest possible cost of the build in
+// this pool. In a rate pool, that cost assumes that every run lasts until its time limit.
 func (p *Pool) LeastBudget(farm *Params, t *Terms) escrow.Credits {
 	if p.Lane != LaneRate {
 		return t.MinBudget(farm.In(p))

@@ -29,8 +29,8 @@ func (b *Build) defaults(domain string) (n int) {
 	return n
 }
 
-// of is the Env for a build with these terms, whose size sets the fees in a rate pool.
-func (e *Env) of(t *Terms) *Env {
+// forTerms returns the Env for a build with these terms. In a rate pool, the build's size sets the fees.
+func (e *Env) forTerms(t *Terms) *Env {
 	if e.Pool.Lane != LaneRate {
 		return e
 	}
@@ -56,7 +56,7 @@ func (m *Market) Award(e *Env, waiting []*Build, drawing, spared int) {
 		if b.NotBefore > e.Now || b.Terms.Reserve > free.mostStake(e, b) || slices.ContainsFunc(passed, b.needsAsMuch) {
 			continue
 		}
-		own := e.of(&b.Terms)
+		own := e.forTerms(&b.Terms)
 		f, bids := b.freeAsks(own)
 		if len(bids) == 0 || b.awaitsFirstAsks(e, &f) {
 			passed = append(passed, b)

@@ -56,9 +56,10 @@ func (e *Env) mostFee(t *Terms) escrow.Credits {
 	return e.Pool.Rate.Most(t)
 }
 
-// fineLimits fines the runs of a rate pool that hit a limit, or say so, although the build has a result that hit none.
-// The fine is the validators' rate for the others' time, which is at least what a false claim saves. A machine that is
-// less than twice as slow as the others only loses its pay, unless it is the builder of a build that may go unchecked.
+// fineLimits fines each run in a rate pool that reported hitting a limit, if another run of the build finished within
+// the limits. The fine is the validators' rate for the other runs' time, so a false report saves nothing. A machine
+// that is less than twice as slow as the others only loses its pay, unless it is the builder and the build may go
+// unchecked.
 func (b *Build) fineLimits(e *Env, losses map[int]escrow.Credits) {
 	if _, ends := b.ends(); e.Pool.Lane != LaneRate || !ends && (!b.Delivers || b.limits(b.Delivered)) {
 		return
