@@ -8,13 +8,11 @@ import (
 	"github.com/cyberphone/json-canonicalization/go/src/webpki.org/jsoncanonicalizer"
 )
 
-// The function canonical returns v in RFC 8785 JSON. It avoids package jsoncanonicalizer where possible,
-// because that package is ten times slower and an audit encodes every statement of a log. This package's
-// structs declare their fields in alphabetical order, so encoding/json already writes the canonical form,
-// with two exceptions: encoding/json escapes U+2028 and U+2029, and sorts map keys as UTF-8 where RFC 8785
-// uses UTF-16. The argument plain says that all map keys are ASCII, so that both orders are the same (see
-// isPlain).
-func canonical(v any, plain bool) ([]byte, error) {
+// canonicalJSON returns v as RFC 8785 JSON. Package jsoncanonicalizer is ten times slower than encoding/json,
+// so it is used only where necessary. This package's structs declare their fields in alphabetical order, so
+// encoding/json writes the canonical form with two exceptions: it escapes U+2028 and U+2029, and it sorts map
+// keys as UTF-8, not UTF-16. Set plain if all map keys are ASCII (see isPlain): then both orders agree.
+func canonicalJSON(v any, plain bool) ([]byte, error) {
 	var out bytes.Buffer
 	e := json.NewEncoder(&out)
 	e.SetEscapeHTML(false)

@@ -28,7 +28,7 @@ func Envelope(statement, sig []byte) ([]byte, error) {
 	if len(statement) == 0 || len(sig) == 0 {
 		return nil, errors.New("creating envelope: the statement or signature is missing")
 	}
-	return canonical(rawEnvelope{statement, payloadType, []rawSignature{{Sig: sig}}}, true)
+	return canonicalJSON(rawEnvelope{statement, payloadType, []rawSignature{{Sig: sig}}}, true)
 }
 
 // ReadEnvelope reads an envelope in exactly the form that Envelope writes. Errors wrap ErrBundle.

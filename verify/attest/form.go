@@ -29,14 +29,14 @@ func FormUnder(r build.Rules) Form {
 	return FormFirst
 }
 
-// The type names holds the URIs of one form. A URI that ends in a slash is a prefix for an id in hex.
-type names struct {
+// formURIs holds the URIs of one form. A URI that ends in a slash is a prefix for an id in hex.
+type formURIs struct {
 	buildType, gitTree          string
 	builder, simulatedBuilder   string
 	verifier, simulatedVerifier string
 }
 
-var forms = [...]names{
+var forms = [...]formURIs{
 	FormFirst: {
 		buildType: BuildType, gitTree: GitTreeRule,
 		builder: BuilderIDPrefix, simulatedBuilder: SimulatedBuilderIDPrefix,

@@ -108,7 +108,7 @@ func recordedBy(pkix []byte) (details, algorithm string, digestBytes int, err er
 }
 
 func leafBody(details, algorithm string, r *Record) ([]byte, error) {
-	return canonical(leafEntry{
+	return canonicalJSON(leafEntry{
 		APIVersion: leafVersion, Kind: leafKind,
 		Spec: leafSpec{leafRecord{
 			Data:      leafData{algorithm, r.Digest},

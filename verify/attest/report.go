@@ -119,7 +119,7 @@ func parseVerification(st *intoto.Statement, payload []byte) (*parsedStatement, 
 		return nil, errors.New("SLSA: a verification summary must name a verifier, a resource and a level")
 	}
 	if v.VerificationResult != resultPassed && v.VerificationResult != resultFailed {
-		return nil, fmt.Errorf("SLSA: the verification result is %s, want %s or %s", shown(v.VerificationResult), resultPassed, resultFailed)
+		return nil, fmt.Errorf("SLSA: the verification result is %s, want %s or %s", printable(v.VerificationResult), resultPassed, resultFailed)
 	}
 	out := &parsedStatement{statement: st, verification: v}
 	if _, _, ours := clusterOf(v.Verifier.Id); ours {
@@ -168,7 +168,7 @@ func newReport(st *parsedStatement, names []string, artifact, key [32]byte) *Rep
 func (r *Report) prove(kind string, subjects int) {
 	quoted := make([]string, len(r.Subjects))
 	for i, name := range r.Subjects {
-		quoted[i] = shown(name)
+		quoted[i] = printable(name)
 	}
 	r.Proven = []string{
 		fmt.Sprintf("the owner of key %s signed this %s", r.Key, kind),
@@ -177,19 +177,19 @@ func (r *Report) prove(kind string, subjects int) {
 }
 
 func (r *Report) claim(run *slsa.RunDetails, role string) {
-	r.Claimed = append(r.Claimed, "the builder was "+shown(r.BuilderID))
+	r.Claimed = append(r.Claimed, "the builder was "+printable(r.BuilderID))
 	if _, ours := formOfBuildType(r.BuildType); ours && role != "" {
-		r.Claimed = append(r.Claimed, "it built as "+shown(role)+" of build "+shown(r.InvocationID))
+		r.Claimed = append(r.Claimed, "it built as "+printable(role)+" of build "+printable(r.InvocationID))
 	} else if r.InvocationID != "" {
-		r.Claimed = append(r.Claimed, "the invocation was "+shown(r.InvocationID))
+		r.Claimed = append(r.Claimed, "the invocation was "+printable(r.InvocationID))
 	}
 	if started, finished := run.GetMetadata().GetStartedOn(), run.GetMetadata().GetFinishedOn(); started != nil && finished != nil {
 		r.Claimed = append(r.Claimed, "it built from "+stamp(started)+" to "+stamp(finished)+" by its own clock")
 	}
 }
 
-// The method doubt adds to r.NotProven the facts that a single statement cannot prove.
-func (r *Report) doubt() {
+// listNotProven adds to r.NotProven the facts that a single statement cannot prove.
+func (r *Report) listNotProven() {
 	log := "the bundle carries no log entry"
 	switch {
 	case r.Log != nil:
@@ -228,9 +228,9 @@ func (r *Report) String() string {
 
 func stamp(t *timestamppb.Timestamp) string { return t.AsTime().Format(time.RFC3339) }
 
-// The function shown makes text from a statement safe to print: it shortens the text, and quotes the text if
+// printable makes text from a statement safe to print: it shortens the text, and quotes the text if
 // any character is unprintable.
-func shown(s string) string {
+func printable(s string) string {
 	cut := s
 	if len(cut) > maxClaimBytes {
 		cut = cut[:maxClaimBytes] + "…"

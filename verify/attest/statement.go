@@ -152,7 +152,7 @@ func (p *Provenance) Statement() ([]byte, error) {
 	if err := p.validate(); err != nil {
 		return nil, fmt.Errorf("%w: %w", ErrProvenance, err)
 	}
-	return canonical(statement{
+	return canonicalJSON(statement{
 		Type: intoto.StatementTypeUri, Subject: described(SubjectsOf(p.Result)), PredicateType: PredicateSLSA,
 		Predicate: predicate{BuildDefinition: p.definition(), RunDetails: p.run()},
 	}, isPlain(p.Env))

@@ -171,7 +171,7 @@ func (s *Summary) Shortcoming() string {
 	}
 	for i := range s.Expected {
 		if e := &s.Expected[i]; !e.Match {
-			return fmt.Sprintf("%s is not what was published, sha256:%x", shown(e.Path), e.SHA256)
+			return fmt.Sprintf("%s is not what was published, sha256:%x", printable(e.Path), e.SHA256)
 		}
 	}
 	return ""
@@ -191,13 +191,13 @@ func (s *Summary) Level() string {
 	}
 }
 
-// The map delivering holds, by name, the verdicts under which the requester gets a result. Only those
-// verdicts can be in a summary.
-var delivering = map[string]build.State{}
+// deliveringVerdicts holds, by name, the verdicts under which the requester gets a result. Only those verdicts
+// can be in a summary.
+var deliveringVerdicts = map[string]build.State{}
 
 func init() {
 	for _, v := range []build.State{build.Agreed, build.Judged, build.NonDeterministic, build.EnvironmentDependent, build.Unsampled} {
-		delivering[v.String()] = v
+		deliveringVerdicts[v.String()] = v
 	}
 }
 
@@ -205,7 +205,7 @@ func (s *Summary) validate() error {
 	if !s.Form.known() {
 		return fmt.Errorf("unknown summary form %d", s.Form)
 	}
-	if _, ok := delivering[s.Verdict.String()]; !ok {
+	if _, ok := deliveringVerdicts[s.Verdict.String()]; !ok {
 		return fmt.Errorf("the verdict is %v, so no result was delivered", s.Verdict)
 	}
 	if s.DomainKind != build.DomainOperator && s.DomainKind != build.DomainMachine {

@@ -128,7 +128,7 @@ func (s *Summary) Statement() ([]byte, error) {
 	if err := s.validate(); err != nil {
 		return nil, fmt.Errorf("%w: %w", ErrSummary, err)
 	}
-	return canonical(summaryStatement{
+	return canonicalJSON(summaryStatement{
 		Type: intoto.StatementTypeUri, Subject: described(s.Subjects), PredicateType: PredicateVSA, Predicate: s.predicate(),
 	}, true)
 }
@@ -217,7 +217,7 @@ func (r *hexReader) fail(format string, args ...any) {
 
 func (r *hexReader) bytes(out []byte, text string) {
 	if n, err := hex.Decode(out, []byte(cutTo(text, 2*len(out)))); err != nil || n != len(out) || len(text) != 2*n {
-		r.fail("%s is not %d bytes in hex", shown(text), len(out))
+		r.fail("%s is not %d bytes in hex", printable(text), len(out))
 	}
 }
 
@@ -239,7 +239,7 @@ func (r *hexReader) host(text string) build.Host {
 func (r *hexReader) after(prefix, text string) string {
 	rest, ok := strings.CutPrefix(text, prefix)
 	if !ok {
-		r.fail("%s does not begin with %s", shown(text), prefix)
+		r.fail("%s does not begin with %s", printable(text), prefix)
 	}
 	return rest
 }
@@ -251,13 +251,13 @@ func (r *hexReader) summary(st *summaryStatement) *Summary {
 	p := &st.Predicate
 	form, cluster, ours := clusterOf(p.Verifier.ID)
 	if !ours {
-		r.fail("the verifier id %s does not begin with %s or %s", shown(p.Verifier.ID), forms[FormStated].verifier, VerifierIDPrefix)
+		r.fail("the verifier id %s does not begin with %s or %s", printable(p.Verifier.ID), forms[FormStated].verifier, VerifierIDPrefix)
 	}
 	s := &Summary{
 		Form: form, Cluster: r.digest(cluster), Build: r.digest(r.after(buildURI, p.ResourceURI)),
 		Simulated: p.Simulated, WallMillis: r.millis(p.TimeVerified),
 		Pool: r.after(poolURI, p.Policy.URI), PolicySHA256: r.digest(p.Policy.Digest.SHA256), Platform: p.Platform, Ends: p.Ends, Tests: p.Tests, Guessable: p.Guessable,
-		Verdict: delivering[p.Verdict], Validators: p.Validators, Domains: p.Domains, DomainKind: build.DomainOperator,
+		Verdict: deliveringVerdicts[p.Verdict], Validators: p.Validators, Domains: p.Domains, DomainKind: build.DomainOperator,
 		Status: r.status(p.Result.Status), ExitCode: p.Result.ExitCode, Signal: p.Result.Signal,
 		Result: r.digest(p.Result.Digest), Manifest: r.digest(p.Result.Manifest), Transcript: r.digest(p.Transcript),
 	}
@@ -295,7 +295,7 @@ func (r *hexReader) summary(st *summaryStatement) *Summary {
 func (r *hexReader) millis(text string) int64 {
 	t, err := time.Parse(wallLayout, text)
 	if err != nil {
-		r.fail("%s is not a valid timestamp", shown(text))
+		r.fail("%s is not a valid timestamp", printable(text))
 	}
 	return t.UnixMilli()
 }

@@ -39,7 +39,7 @@ type withheldFile struct {
 
 // File returns w as RFC 8785 JSON, for the requester to keep.
 func (w *Withheld) File() ([]byte, error) {
-	return canonical(withheldFile{Type: WithheldType, Commitment: hexDigest(w.Commitment()), Salt: hex.EncodeToString(w.Salt[:]), Command: w.Command}, true)
+	return canonicalJSON(withheldFile{Type: WithheldType, Commitment: hexDigest(w.Commitment()), Salt: hex.EncodeToString(w.Salt[:]), Command: w.Command}, true)
 }
 
 // ReadWithheld reads a file in exactly the form that File writes. Errors wrap ErrWithheld.

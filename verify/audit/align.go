@@ -23,7 +23,7 @@ type aligner struct {
 // slotsOf returns a slot for each leaf that the log must have for the given items. An item is an event that
 // the state machine produced for the log, such as a certified build or the end of an epoch.
 func (a *auditor) slotsOf(ctx context.Context, items []raftfsm.Item) ([]slot, error) {
-	builds := make([]*certified, len(items)) // builds[i] is nil if items[i] is not a certified build
+	builds := make([]*certifiedBuild, len(items)) // builds[i] is nil if items[i] is not a certified build
 	for i := range items {
 		if c := items[i].Certified; c != nil {
 			builds[i] = a.newCertified(c)
@@ -32,13 +32,13 @@ func (a *auditor) slotsOf(ctx context.Context, items []raftfsm.Item) ([]slot, er
 			a.clusterKeys = append(a.clusterKeys, k.NewKey)
 		}
 	}
-	if err := a.load(ctx, slices.DeleteFunc(slices.Clone(builds), func(c *certified) bool { return c == nil })); err != nil {
+	if err := a.load(ctx, slices.DeleteFunc(slices.Clone(builds), func(c *certifiedBuild) bool { return c == nil })); err != nil {
 		return nil, err
 	}
 	slots, errs := make([][]slot, len(items)), make([]error, len(items))
 	inParallel(len(items), func(i int) {
 		if builds[i] != nil {
-			slots[i], errs[i] = builds[i].slots()
+			slots[i], errs[i] = builds[i].expectedSlots()
 		} else {
 			slots[i], errs[i] = a.slots(&items[i])
 		}
@@ -64,16 +64,16 @@ func (a *auditor) align(ctx context.Context, items []raftfsm.Item, leaves []leaf
 	return nil
 }
 
-// The method prefix compares the first leaves of a segment with items, for a replay that stopped inside the
+// alignPrefix compares the first leaves of a segment with items, for a replay that stopped inside the
 // segment. It stops at the first leaf that does not fit, and returns the number of leaves that fit.
-func (a *auditor) prefix(ctx context.Context, items []raftfsm.Item, leaves []leaf) (int, error) {
+func (a *auditor) alignPrefix(ctx context.Context, items []raftfsm.Item, leaves []leaf) (int, error) {
 	slots, err := a.slotsOf(ctx, items)
 	if err != nil {
 		return 0, err
 	}
 	l := &aligner{a: a, slots: slots, leaves: leaves}
 	n := 0
-	for n < min(len(slots), len(leaves)) && l.fits(n, n) {
+	for n < min(len(slots), len(leaves)) && l.leafFitsSlot(n, n) {
 		l.take(n, n)
 		n++
 	}
@@ -88,10 +88,10 @@ func (l *aligner) key(j int) [32]byte {
 	return keyOf(l.leaves[j].of)
 }
 
-// The method fits reports whether leaf j belongs in slot i. A slot has a zero key if its build's summary file
+// leafFitsSlot reports whether leaf j belongs in slot i. A slot has a zero key if its build's summary file
 // is missing or invalid. Such a slot accepts any summary signed by the cluster's key. An unreadable leaf fits
 // any slot, so that the leaf is not reported a second time.
-func (l *aligner) fits(i, j int) bool {
+func (l *aligner) leafFitsSlot(i, j int) bool {
 	x := &l.leaves[j]
 	if x.raw == nil {
 		return true
@@ -109,7 +109,7 @@ func (l *aligner) inPlace() bool {
 		return false
 	}
 	for i := range l.slots {
-		if !l.fits(i, i) {
+		if !l.leafFitsSlot(i, i) {
 			return false
 		}
 	}
@@ -150,10 +150,10 @@ func (l *aligner) match() {
 
 func distance(a, b int) int { return max(a-b, b-a) }
 
-// The method anchors returns the indexes of the leaves that are in place. These leaves form a longest
+// leavesInOrder returns the indexes of the leaves that are in the right order. These leaves form a longest
 // subsequence whose slot indexes increase (Fredman, "On computing the length of longest increasing
 // subsequences", Discrete Mathematics 1975).
-func (l *aligner) anchors() (leaves []int) {
+func (l *aligner) leavesInOrder() (leaves []int) {
 	var tails []int // tails[n] is the leaf with the lowest slot that ends a subsequence of length n+1
 	before := make([]int, len(l.leaves))
 	for j, i := range l.slotOf {
@@ -184,7 +184,7 @@ func (l *aligner) anchors() (leaves []int) {
 // compare checks the leaves that are in place (the anchors), and the gaps between them.
 func (l *aligner) compare() {
 	i, j := 0, 0
-	for _, at := range l.anchors() {
+	for _, at := range l.leavesInOrder() {
 		l.gap(i, l.slotOf[at], j, at)
 		l.take(l.slotOf[at], at)
 		i, j = l.slotOf[at]+1, at+1
@@ -213,7 +213,7 @@ func (l *aligner) gap(i, n, j, m int) {
 		leaves = append(leaves, j)
 	}
 	for len(slots) > 0 && len(leaves) > 0 && !l.repeats(leaves[0]) {
-		l.changed(slots[0], leaves[0])
+		l.compareUnmatched(slots[0], leaves[0])
 		slots, leaves = slots[1:], leaves[1:]
 	}
 	for _, i := range slots {
@@ -264,11 +264,11 @@ func (l *aligner) extra(j int) {
 	}
 }
 
-// The method changed handles a leaf j that is at the position of slot i, but was not matched with that slot
-// by key. If the leaf is of the expected kind, the differences are reported field by field.
-func (l *aligner) changed(i, j int) {
+// compareUnmatched checks leaf j, which is at the position of slot i but has another key. If the leaf is of the
+// expected kind, the differences are reported field by field.
+func (l *aligner) compareUnmatched(i, j int) {
 	x := &l.leaves[j]
-	if l.fits(i, j) {
+	if l.leafFitsSlot(i, j) {
 		l.take(i, j)
 		return
 	}

@@ -19,8 +19,8 @@ import (
 	"gavel/verify/tlog"
 )
 
-// The type certified holds a settled build, and the files about that build in the log's directory.
-type certified struct {
+// certifiedBuild holds a settled build, and the files about that build in the log's directory.
+type certifiedBuild struct {
 	a          *auditor
 	item       *raftfsm.CertifiedItem
 	transcript *build.Transcript
@@ -38,7 +38,7 @@ type certified struct {
 	faults                         []Deviation // deviations found in the files; the leaf's index is added later
 }
 
-func (c *certified) fault(field, want, got string) {
+func (c *certifiedBuild) fault(field, want, got string) {
 	c.faults = append(c.faults, Deviation{Field: field, Want: want, Got: got})
 }
 
@@ -51,15 +51,15 @@ type file struct {
 
 // newCertified removes item's build from the list of builds that wait for a certificate, and returns the
 // build.
-func (a *auditor) newCertified(item *raftfsm.CertifiedItem) *certified {
-	c := &certified{a: a, item: item, raw: a.transcripts[item.Transcript], name: fmt.Sprintf("build %x", item.Build[:8]), key: a.clusterKey()}
+func (a *auditor) newCertified(item *raftfsm.CertifiedItem) *certifiedBuild {
+	c := &certifiedBuild{a: a, item: item, raw: a.transcripts[item.Transcript], name: fmt.Sprintf("build %x", item.Build[:8]), key: a.clusterKey()}
 	delete(a.transcripts, item.Transcript)
 	a.waiting = slices.DeleteFunc(a.waiting, func(w raftfsm.TranscriptOf) bool { return w.Digest == item.Transcript })
 	return c
 }
 
 // load reads the files of builds.
-func (a *auditor) load(ctx context.Context, builds []*certified) error {
+func (a *auditor) load(ctx context.Context, builds []*certifiedBuild) error {
 	errs := make([]error, len(builds))
 	inParallel(len(builds), func(i int) {
 		builds[i].transcript, errs[i] = build.ReadTranscript(builds[i].raw, builds[i].item.Transcript)
@@ -83,16 +83,16 @@ func (a *auditor) load(ctx context.Context, builds []*certified) error {
 	}
 	for _, f := range files {
 		f.raw, f.err = a.read(ctx, f.path, tlog.MaxFileBytes)
-		if _, _, ok := absent(f.err); f.err != nil && !ok {
+		if _, _, ok := missingFileDeviation(f.err); f.err != nil && !ok {
 			return f.err
 		}
 	}
 	return nil
 }
 
-// check collects the faults in the build's files. c.beside reports them later, when the leaf's index is
+// check collects the faults in the build's files. reportFileFaults reports them later, when the leaf's index is
 // known.
-func (c *certified) check() {
+func (c *certifiedBuild) check() {
 	if f := c.files.transcript; c.has(f) && !bytes.Equal(f.raw, c.raw) {
 		c.fault(f.path, "the transcript whose digest is its name", fmt.Sprintf("%d bytes that hash to %x", len(f.raw), build.TranscriptDigest(f.raw)))
 	}
@@ -102,7 +102,7 @@ func (c *certified) check() {
 	if f := c.files.manifest; c.has(f) {
 		c.checkManifest(f.path, f.raw)
 	}
-	if f := c.files.summary; !(errors.Is(f.err, fs.ErrNotExist) && c.unstatable()) && c.has(f) {
+	if f := c.files.summary; !(errors.Is(f.err, fs.ErrNotExist) && c.cannotBeSummarised()) && c.has(f) {
 		c.checkEnvelope(f.path, f.raw)
 	}
 	if c.summary != nil && c.manifest != nil {
@@ -111,15 +111,15 @@ func (c *certified) check() {
 }
 
 // has reports whether f is present. It records a fault if the file is missing or too large.
-func (c *certified) has(f file) bool {
-	want, got, none := absent(f.err)
+func (c *certifiedBuild) has(f file) bool {
+	want, got, none := missingFileDeviation(f.err)
 	if none {
 		c.fault(f.path, want, got)
 	}
 	return !none
 }
 
-func (c *certified) checkManifest(path string, raw []byte) {
+func (c *certifiedBuild) checkManifest(path string, raw []byte) {
 	m := new(build.Manifest)
 	if got := hexOf(sha256.Sum256(raw)); got != hexOf(*c.content) {
 		c.fault(path, "the manifest whose SHA-256 is its name", fmt.Sprintf("%d bytes with SHA-256 %s", len(raw), got))
@@ -132,7 +132,7 @@ func (c *certified) checkManifest(path string, raw []byte) {
 	c.manifest = m
 }
 
-func (c *certified) checkEnvelope(path string, raw []byte) {
+func (c *certifiedBuild) checkEnvelope(path string, raw []byte) {
 	statement, sig, err := attest.ReadEnvelope(raw)
 	if err == nil {
 		err = keys.Verify(c.key, attest.Payload(statement), sig)
@@ -147,22 +147,22 @@ func (c *certified) checkEnvelope(path string, raw []byte) {
 	}
 }
 
-// The method beside reports the faults in the build's files as deviations of the leaf with index `at`.
-func (c *certified) beside(at uint64) {
+// reportFileFaults reports the faults in the build's files as deviations of the leaf with index `at`.
+func (c *certifiedBuild) reportFileFaults(at uint64) {
 	for _, f := range c.faults {
 		c.a.report.deviate(at, f.Field, f.Want, f.Got)
 	}
 }
 
 // checkSummary compares the summary with the build.
-func (c *certified) checkSummary() {
+func (c *certifiedBuild) checkSummary() {
 	of, err := evidence.NewCertified(c.item, c.transcript, c.manifest)
 	if err != nil {
 		c.fault(evidence.ManifestPath(*c.content), "the delivered result", err.Error())
 		return
 	}
 	of.Ends = c.summary.Ends // safe to copy: evidence uses Ends only if it matches the digest in the manifest
-	logged := c.logged()
+	logged := c.loggedAttempts()
 	if got := len(c.summary.Inputs); got != len(logged) {
 		c.fault("predicate.inputAttestations", fmt.Sprintf("%d, one for each provenance", len(logged)), fmt.Sprint(got))
 	}
@@ -175,14 +175,14 @@ func (c *certified) checkSummary() {
 		return
 	}
 	if !bytes.Equal(want, c.statement) {
-		differing(want, c.statement, c.fault)
+		diffJSON(want, c.statement, c.fault)
 	}
 }
 
 // leftOut checks the summary's list of workers whose provenance is not in the log. Each listed worker must
 // have agreed on the result. The reason given for each must be correct, as far as the log shows. The argument
 // logged is the number of provenances that the log must have.
-func (c *certified) leftOut(logged int) {
+func (c *certifiedBuild) leftOut(logged int) {
 	b := &c.transcript.Build
 	agreeing := b.Agreeing()
 	if len(agreeing) != logged+len(c.summary.LeftOut) {

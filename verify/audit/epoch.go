@@ -23,7 +23,7 @@ func (a *auditor) epochEntries(ctx context.Context, number, at uint64) (entries 
 	}
 	path := evidence.EpochPath(number)
 	raw, err := a.read(ctx, path, evidence.MaxEpochBytes)
-	want, got, none := absent(err)
+	want, got, none := missingFileDeviation(err)
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
 	case none:
@@ -58,7 +58,7 @@ func (a *auditor) replayEpoch(ctx context.Context, at uint64) (items []raftfsm.I
 		a.stop("at epoch %d, whose entries cannot be read", number)
 		return nil, nil
 	}
-	defer a.foresee(entries)()
+	defer a.verifyAhead(entries)()
 	for i := range entries {
 		left, ok, err := a.replayEntry(at, &entries[i])
 		if err != nil {
@@ -96,7 +96,7 @@ func (a *auditor) replayEntry(at uint64, e *raftfsm.Entry) (items []raftfsm.Item
 		return nil, false, nil
 	}
 	a.index = e.Index
-	a.receipts.entry(a, at, e)
+	a.receipts.checkAgainstEntry(a, at, e)
 	applied, err := a.apply(e)
 	if errors.As(err, new(raftfsm.OtherDraft)) && a.report.Clean() {
 		return nil, false, err
@@ -105,7 +105,7 @@ func (a *auditor) replayEntry(at uint64, e *raftfsm.Entry) (items []raftfsm.Item
 		a.report.deviate(at, fmt.Sprintf("entry %d", e.Index), "an entry that the state machine accepts", err.Error())
 		return nil, false, nil
 	}
-	a.credit = append(a.credit, credited{at, e.Index, e.Data})
+	a.credit = append(a.credit, unverifiedEntry{at, e.Index, e.Data})
 	a.tally(e, &applied)
 	for _, t := range applied.Transcripts {
 		a.transcripts[t.Digest] = t.Bytes
@@ -119,7 +119,7 @@ func (a *auditor) replayEntry(at uint64, e *raftfsm.Entry) (items []raftfsm.Item
 		a.ledgerSpoiled = true // later balances would differ too
 		return applied.Items, false, nil
 	}
-	a.take(at, e)
+	a.recordTransfers(at, e)
 	if a.o.Observe != nil {
 		a.o.Observe(a.replay.State(), &applied)
 	}
@@ -144,9 +144,9 @@ func (a *auditor) apply(e *raftfsm.Entry) (out raftfsm.Applied, err error) {
 	return a.replay.Apply(e.Index, e.Data), nil
 }
 
-// The method take records an entry's money movements in the audit's own ledger. It works even if the replay
+// recordTransfers records an entry's money movements in the audit's own ledger. It works even if the replay
 // has stopped.
-func (a *auditor) take(at uint64, e *raftfsm.Entry) {
+func (a *auditor) recordTransfers(at uint64, e *raftfsm.Entry) {
 	left := maxFields
 	a.ledger.record(e, func(field, want, got string) {
 		if left > 0 && !a.ledgerSpoiled {

@@ -31,20 +31,20 @@ func Export(ctx context.Context, src tlog.Source, dir string, o Options) (*Repor
 	if err := os.MkdirAll(dir, 0o755); err != nil {
 		return nil, fmt.Errorf("%w: %w", ErrTarget, err)
 	}
-	a, err := run(ctx, &copying{tlog.Grown(src), dir}, o, forgetting{}) // a resumed audit would not copy every file
+	a, err := run(ctx, &copyingSource{tlog.Grown(src), dir}, o, forgetfulMemory{}) // a resumed audit would not copy every file
 	if err != nil {
-		return nil, errors.Join(err, empty(dir, made))
+		return nil, errors.Join(err, removeExport(dir, made))
 	}
 	if opened, err := a.signatures(a.note); a.note != nil && err == nil {
-		if err := write(dir, tlog.CheckpointPath, a.own(opened)); err != nil {
+		if err := write(dir, tlog.CheckpointPath, a.ownSignaturesOnly(opened)); err != nil {
 			return nil, err
 		}
 	}
 	return a.report, writeSums(dir)
 }
 
-// The function empty removes the copied files from dir. It also removes dir if Export created that directory.
-func empty(dir string, made bool) error {
+// removeExport removes the copied files from dir. It also removes dir if Export created that directory.
+func removeExport(dir string, made bool) error {
 	if made {
 		return os.RemoveAll(dir)
 	}
@@ -55,10 +55,10 @@ func empty(dir string, made bool) error {
 	return err
 }
 
-// The method own returns the checkpoint with only the signatures of the cluster and its coordinators. Other
+// ownSignaturesOnly returns the checkpoint with only the signatures of the cluster and its coordinators. Other
 // signatures are dropped, because an audit of the exported copy could not check them and would report them as
 // a deviation.
-func (a *auditor) own(opened *tlog.Opened) []byte {
+func (a *auditor) ownSignaturesOnly(opened *tlog.Opened) []byte {
 	text, lines, _ := bytes.Cut(a.note, []byte("\n\n"))
 	out := append(bytes.Clone(text), "\n\n"...)
 	trust := a.trustAt(opened.Size)
@@ -77,13 +77,13 @@ func (a *auditor) own(opened *tlog.Opened) []byte {
 	return out
 }
 
-// The type copying is a Source that also writes every file that it reads into dir.
-type copying struct {
+// copyingSource is a Source that also writes every file that it reads into dir.
+type copyingSource struct {
 	tlog.Source
 	dir string
 }
 
-func (c *copying) Read(ctx context.Context, path string, limit int64) ([]byte, error) {
+func (c *copyingSource) Read(ctx context.Context, path string, limit int64) ([]byte, error) {
 	content, err := c.Source.Read(ctx, path, limit)
 	if err != nil {
 		return nil, err

@@ -207,7 +207,7 @@ func TestUnusableInput(t *testing.T) {
 		}
 	}
 	var report Report
-	report.beside("a\x1b[2Jfield", strings.Repeat("x", 1000), "ü\n")
+	report.deviateOutsideLeaves("a\x1b[2Jfield", strings.Repeat("x", 1000), "ü\n")
 	if text := report.String(); strings.Contains(text, "\x1b") || len(text) > 700 {
 		t.Errorf("%q", text)
 	}

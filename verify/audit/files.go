@@ -70,9 +70,9 @@ type misshapen struct {
 
 func (m *misshapen) Error() string { return m.path + ": " + m.got }
 
-// The function absent returns Deviation.Want and Deviation.Got if err says that a file is missing, too large
+// missingFileDeviation returns Deviation.Want and Deviation.Got if err says that a file is missing, too large
 // or not a regular file. ok is false for any other error.
-func absent(err error) (want, got string, ok bool) {
+func missingFileDeviation(err error) (want, got string, ok bool) {
 	bad := new(misshapen)
 	switch {
 	case errors.As(err, &bad):
@@ -87,34 +87,34 @@ func absent(err error) (want, got string, ok bool) {
 // changes. Other tools learn the log's keys from the trusted root.
 func (a *auditor) checkTrustedRoot() {
 	raw := a.trustedRoot
-	if want, got, ok := absent(a.noRoot); ok {
-		a.report.beside(evidence.TrustedRootPath, want, got)
+	if want, got, ok := missingFileDeviation(a.noRoot); ok {
+		a.report.deviateOutsideLeaves(evidence.TrustedRootPath, want, got)
 		return
 	}
 	want, err := evidence.TrustedRoot(a.genesis, a.logged())
 	if err != nil {
-		a.report.beside(evidence.TrustedRootPath, "what follows from genesis and the leaves about the cluster's key", err.Error())
+		a.report.deviateOutsideLeaves(evidence.TrustedRootPath, "what follows from genesis and the leaves about the cluster's key", err.Error())
 		return
 	}
 	switch {
 	case equal(raw, want):
 	case !json.Valid(raw):
-		a.report.beside(evidence.TrustedRootPath, "the JSON that follows from genesis and log", "no JSON")
+		a.report.deviateOutsideLeaves(evidence.TrustedRootPath, "the JSON that follows from genesis and log", "no JSON")
 	default:
 		named := false
-		differing(want, raw, func(field, want, got string) {
+		diffJSON(want, raw, func(field, want, got string) {
 			named = true
-			a.report.beside(evidence.TrustedRootPath+" "+field, want, got)
+			a.report.deviateOutsideLeaves(evidence.TrustedRootPath+" "+field, want, got)
 		})
 		if !named {
-			a.report.beside(evidence.TrustedRootPath, "canonical JSON", "JSON that is not canonical")
+			a.report.deviateOutsideLeaves(evidence.TrustedRootPath, "canonical JSON", "JSON that is not canonical")
 		}
 	}
 }
 
-// The method unaccounted reports every file that does not belong to the log. It allows the files that the
+// reportStrayFiles reports every file that does not belong to the log. It allows the files that the
 // log's writer normally leaves behind, such as old partial tiles, if their content is valid.
-func (a *auditor) unaccounted(ctx context.Context) error {
+func (a *auditor) reportStrayFiles(ctx context.Context) error {
 	if a.o.List == nil {
 		return nil
 	}
@@ -125,7 +125,7 @@ func (a *auditor) unaccounted(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if err := a.listed(ctx, all); err != nil {
+	if err := a.checkSums(ctx, all); err != nil {
 		return err
 	}
 	for _, path := range all {
@@ -141,11 +141,11 @@ func (a *auditor) unaccounted(ctx context.Context) error {
 		switch {
 		case leftover:
 		case strings.HasSuffix(path, "/"):
-			a.report.beside(path, "no such directory: the log does not need it", "an empty directory")
+			a.report.deviateOutsideLeaves(path, "no such directory: the log does not need it", "an empty directory")
 		case strings.HasPrefix(path, "tile/"):
-			a.report.beside(path, fmt.Sprintf("no such file: a log of %d leaves, as signed, does not have it", a.checkpoint.Size), "a file")
+			a.report.deviateOutsideLeaves(path, fmt.Sprintf("no such file: a log of %d leaves, as signed, does not have it", a.checkpoint.Size), "a file")
 		default:
-			a.report.beside(path, "no such file: the log does not need it", "a file")
+			a.report.deviateOutsideLeaves(path, "no such file: the log does not need it", "a file")
 		}
 	}
 	return nil

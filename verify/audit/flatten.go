@@ -45,9 +45,9 @@ func flattenInto(out map[string]string, path string, v any) {
 	}
 }
 
-// The function differing calls `found` for each field in which two JSON documents differ, in path order. It
+// diffJSON calls `found` for each field in which two JSON documents differ, in path order. It
 // stops after maxFields calls.
-func differing(want, got []byte, found func(field, want, got string)) {
+func diffJSON(want, got []byte, found func(field, want, got string)) {
 	w, g := flatten(want), flatten(got)
 	all := maps.Clone(w)
 	maps.Copy(all, g)

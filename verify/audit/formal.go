@@ -14,9 +14,9 @@ import (
 	"gavel/verify/tlog"
 )
 
-// The method formal checks the leaves that come after the end of the replay. It makes only the checks that do
-// not need the replayed state.
-func (a *auditor) formal(ctx context.Context, leaves []leaf) error {
+// checkWithoutReplay checks the leaves after the end of the replay, as far as that is possible without the
+// replayed state.
+func (a *auditor) checkWithoutReplay(ctx context.Context, leaves []leaf) error {
 	for i := range leaves {
 		x := &leaves[i]
 		var err error
@@ -29,7 +29,7 @@ func (a *auditor) formal(ctx context.Context, leaves []leaf) error {
 		case x.of.Build != nil:
 			err = a.formalBuild(ctx, x)
 		case x.of.Record != nil:
-			a.provenance(x)
+			a.checkProvenance(x)
 		case x.of.Roster != nil:
 			a.formalRoster(x)
 		case x.of.Handover != nil:
@@ -61,8 +61,8 @@ func (a *auditor) formalEpoch(ctx context.Context, x *leaf) error {
 	switch {
 	case err != nil:
 		return err
-	case !there || a.overtaken(ctx):
-		a.withheld = append(a.withheld, withheld{e.Number, x.index})
+	case !there || a.publishedMeanwhile(ctx):
+		a.withheld = append(a.withheld, withheldEpoch{e.Number, x.index})
 		return nil
 	}
 	a.publishedAfter()
@@ -76,22 +76,22 @@ func (a *auditor) formalEpoch(ctx context.Context, x *leaf) error {
 	for i := range entries {
 		if entries[i].Index > a.index {
 			a.index = entries[i].Index
-			a.receipts.entry(a, x.index, &entries[i])
-			a.take(x.index, &entries[i])
+			a.receipts.checkAgainstEntry(a, x.index, &entries[i])
+			a.recordTransfers(x.index, &entries[i])
 		}
 	}
 	return nil
 }
 
-// The type withheld identifies an epoch whose entries are not in the log's directory, by the epoch's number
+// withheldEpoch identifies an epoch whose entries are not in the log's directory, by the epoch's number
 // and leaf index.
-type withheld struct{ number, at uint64 }
+type withheldEpoch struct{ number, at uint64 }
 
-// The method overtaken reports whether the first missing epoch file has appeared since the audit looked for
+// publishedMeanwhile reports whether the first missing epoch file has appeared since the audit looked for
 // it. If so, the farm is publishing epochs during the audit, and the files of later epochs do not prove that
 // an earlier file was removed. This audit then treats the later epochs as unpublished too, and the next audit
 // checks them.
-func (a *auditor) overtaken(ctx context.Context) bool {
+func (a *auditor) publishedMeanwhile(ctx context.Context) bool {
 	if len(a.withheld) == 0 {
 		return false
 	}
@@ -115,7 +115,7 @@ func (a *auditor) formalBuild(ctx context.Context, x *leaf) error {
 	b := x.of.Build
 	path := evidence.TranscriptPath(raftfsm.ID(b.Transcript))
 	raw, err := a.read(ctx, path, tlog.MaxFileBytes)
-	if want, got, ok := absent(err); ok {
+	if want, got, ok := missingFileDeviation(err); ok {
 		a.report.deviate(x.index, path, want, got)
 		return nil
 	}
@@ -193,16 +193,15 @@ func (a *auditor) certificate(at uint64, transcript raftfsm.ID, began beacon.Gro
 	}
 }
 
-// The method pending checks the leaves after the last published epoch. If a build had settled by that epoch,
-// the replay has the build's transcript, so the build's expected leaves can still be derived. Only the
-// certificate cannot be derived, so its signature is verified instead. All other leaves get the checks that
-// need no replay.
-func (a *auditor) pending(ctx context.Context, leaves []leaf) error {
+// checkUnpublished checks the leaves after the last published epoch. If a build had settled by that epoch, the
+// replay has the build's transcript, so the build's expected leaves can still be derived. Only the certificate
+// cannot be derived, so its signature is verified instead. All other leaves get the checks that need no replay.
+func (a *auditor) checkUnpublished(ctx context.Context, leaves []leaf) error {
 	for len(leaves) > 0 {
 		x := &leaves[0]
-		w, awaited := a.awaited(x)
+		w, awaited := a.waitingBuildOf(x)
 		if !awaited {
-			if err := a.formal(ctx, leaves[:1]); err != nil {
+			if err := a.checkWithoutReplay(ctx, leaves[:1]); err != nil {
 				return err
 			}
 			leaves = leaves[1:]
@@ -237,7 +236,7 @@ func (a *auditor) pendingItem(ctx context.Context, x *leaf, w raftfsm.Transcript
 		copy(item.Certificate.Signature[:], raw)
 	} else {
 		raw, err := a.read(ctx, evidence.SummaryPath(w.Build), tlog.MaxFileBytes)
-		if _, _, ok := absent(err); ok {
+		if _, _, ok := missingFileDeviation(err); ok {
 			return item, nil // checking the summary reports the missing file
 		}
 		if err != nil {

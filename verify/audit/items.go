@@ -17,7 +17,7 @@ import (
 type slot struct {
 	what string   // a description for the report
 	key  [32]byte // equal to the key of the matching leaf
-	// check compares the leaf with its expected content. The function beside, if set, reports faults in the
+	// check compares the leaf with its expected content. `beside`, if set, reports faults in the
 	// files that belong to the leaf. It is called even if the leaf is missing.
 	check  func(x *leaf)
 	beside func(at uint64)
@@ -85,25 +85,25 @@ func (a *auditor) slots(item *raftfsm.Item) ([]slot, error) {
 	switch {
 	case item.Epoch != nil:
 		want, err := evidence.EpochLeaf(item.Epoch)
-		return []slot{a.exact(fmt.Sprintf("epoch %d", item.Epoch.Number), want, nil)}, err
+		return []slot{a.exactSlot(fmt.Sprintf("epoch %d", item.Epoch.Number), want, nil)}, err
 	case item.Key != nil:
 		want, err := evidence.KeyLeaf(item.Key)
-		return []slot{a.exact(fmt.Sprintf("the key of %x", item.Key.Account[:8]), want, nil)}, err
+		return []slot{a.exactSlot(fmt.Sprintf("the key of %x", item.Key.Account[:8]), want, nil)}, err
 	case item.Withdrawal != nil:
 		want, err := evidence.WithdrawalLeaf(item.Withdrawal)
-		return []slot{a.exact(fmt.Sprintf("the withdrawal of build %x", item.Withdrawal.Build[:8]), want, nil)}, err
+		return []slot{a.exactSlot(fmt.Sprintf("the withdrawal of build %x", item.Withdrawal.Build[:8]), want, nil)}, err
 	case item.Roster != nil:
 		want, err := evidence.RosterLeaf(item.Roster)
-		return []slot{a.exact(fmt.Sprintf("roster %d of the coordinators", item.Roster.Roster.Version), want, nil)}, err
+		return []slot{a.exactSlot(fmt.Sprintf("roster %d of the coordinators", item.Roster.Roster.Version), want, nil)}, err
 	case item.Handover != nil:
 		want, err := evidence.HandoverLeaf(item.Handover)
-		return []slot{a.exact(fmt.Sprintf("handover %d of the group key", item.Handover.Round), want, nil)}, err
+		return []slot{a.exactSlot(fmt.Sprintf("handover %d of the group key", item.Handover.Round), want, nil)}, err
 	}
 	return nil, fmt.Errorf("%w: the state machine produced an item of an unknown kind", ErrUnusable)
 }
 
-// The method exact returns a slot whose leaf must equal `want` byte for byte.
-func (a *auditor) exact(what string, want []byte, beside func(at uint64)) slot {
+// exactSlot returns a slot whose leaf must equal `want` byte for byte.
+func (a *auditor) exactSlot(what string, want []byte, beside func(at uint64)) slot {
 	of, err := evidence.Read(want)
 	if err != nil {
 		of = &evidence.Leaf{} // cannot happen: the leaf was just derived
@@ -112,44 +112,44 @@ func (a *auditor) exact(what string, want []byte, beside func(at uint64)) slot {
 		if bytes.Equal(x.raw, want) {
 			return
 		}
-		differing(want, x.raw, func(field, want, got string) { a.report.deviate(x.index, field, want, got) })
+		diffJSON(want, x.raw, func(field, want, got string) { a.report.deviate(x.index, field, want, got) })
 	}}
 }
 
-// The method slots checks a settled build's files and returns the build's expected leaves. The files must be
+// expectedSlots checks a settled build's files and returns the build's expected leaves. The files must be
 // checked first, because only the summary file says which workers have a provenance leaf.
-func (c *certified) slots() ([]slot, error) {
+func (c *certifiedBuild) expectedSlots() ([]slot, error) {
 	a, item, t := c.a, c.item, c.transcript
 	c.check()
-	if c.content == nil || c.summary == nil && c.unstatable() {
+	if c.content == nil || c.summary == nil && c.cannotBeSummarised() {
 		want, err := evidence.BuildLeaf(item, t.Build.Verdict)
-		return []slot{a.exact(c.name+" without a result", want, c.beside)}, err
+		return []slot{a.exactSlot(c.name+" without a result", want, c.reportFileFaults)}, err
 	}
 	var out []slot
-	for _, i := range c.logged() {
+	for _, i := range c.loggedAttempts() {
 		attempt := &t.Build.Attempts[i]
 		party, _ := t.Party(attempt.Worker)
 		out = append(out, slot{
 			what:  fmt.Sprintf("the provenance of %s for %s", party.Name, c.name),
 			key:   recordKey(attempt.Opening.Signature, party.Key),
-			check: a.provenance,
+			check: a.checkProvenance,
 		})
 	}
 	return append(out, c.summarySlot()), nil
 }
 
-// The method provenance checks the leaf of a worker's provenance. The log has only the statement's digest, so
+// checkProvenance checks the leaf of a worker's provenance. The log has only the statement's digest, so
 // the only possible check is that an ECDSA signature matches that digest. An Ed25519 signature cannot be
 // checked without the whole statement.
-func (a *auditor) provenance(x *leaf) {
+func (a *auditor) checkProvenance(x *leaf) {
 	if r := x.of.Record; x.forged {
 		a.report.deviate(x.index, "signature", "the worker's signature over the digest "+hex.EncodeToString(r.Digest), "a signature that does not match")
 	}
 }
 
-// The method unstatable reports whether the result contains something that no summary can express, such as a
+// cannotBeSummarised reports whether the result contains something that no summary can express, such as a
 // file name that is not UTF-8. For such a build, the log has the transcript but no summary or provenance.
-func (c *certified) unstatable() bool {
+func (c *certifiedBuild) cannotBeSummarised() bool {
 	if c.manifest == nil {
 		return false
 	}
@@ -161,10 +161,10 @@ func (c *certified) unstatable() bool {
 	return err != nil
 }
 
-// The method logged returns the indexes of the attempts whose provenance must be in the log. These are the
+// loggedAttempts returns the indexes of the attempts whose provenance must be in the log. These are the
 // attempts that agree on the result, except those that the summary leaves out and those that lack a worker
 // key or a signature.
-func (c *certified) logged() (out []int) {
+func (c *certifiedBuild) loggedAttempts() (out []int) {
 	b := &c.transcript.Build
 	leftOut := map[[32]byte]int{}
 	if c.summary != nil {
@@ -188,8 +188,8 @@ func (c *certified) logged() (out []int) {
 }
 
 // summarySlot returns the slot of the build's summary.
-func (c *certified) summarySlot() slot {
-	s := slot{what: "the summary of " + c.name, beside: c.beside, check: func(*leaf) {}}
+func (c *certifiedBuild) summarySlot() slot {
+	s := slot{what: "the summary of " + c.name, beside: c.reportFileFaults, check: func(*leaf) {}}
 	if c.envelope == nil {
 		return s // the bad file is reported; any summary signed by the cluster's key fits the slot
 	}
@@ -197,7 +197,7 @@ func (c *certified) summarySlot() slot {
 	want, err := attest.Leaf(c.statement, c.signature, c.key)
 	s.check = func(x *leaf) {
 		if err == nil && !bytes.Equal(x.raw, want) {
-			differing(want, x.raw, func(field, want, got string) { c.a.report.deviate(x.index, field, want, got) })
+			diffJSON(want, x.raw, func(field, want, got string) { c.a.report.deviate(x.index, field, want, got) })
 		}
 	}
 	return s

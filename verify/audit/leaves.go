@@ -29,9 +29,9 @@ type segment struct {
 // end returns the index of the segment's last leaf.
 func (s *segment) end() uint64 { return s.leaves[len(s.leaves)-1].index }
 
-// The method `of` returns the log index of the leaf that records the epoch with this number. If the segment
+// epochLeafIndex returns the log index of the leaf that records the epoch with this number. If the segment
 // lacks that leaf, the result is the index of the segment's last leaf.
-func (s *segment) of(number uint64) uint64 {
+func (s *segment) epochLeafIndex(number uint64) uint64 {
 	for i := range s.leaves {
 		if x := s.leaves[i].of; x != nil && x.Epoch != nil && x.Epoch.Number == number {
 			return s.leaves[i].index
@@ -103,7 +103,7 @@ func (r *leafReader) next(ctx context.Context, after uint64) (*segment, error) {
 				continue
 			}
 			seen[x.of.Epoch.Number] = true
-			last, complete := reach(seen, after)
+			last, complete := lastEpoch(seen, after)
 			if complete || len(seen) > maxAhead {
 				s.last = last
 				r.bundle = r.bundle[i+1:]
@@ -116,7 +116,7 @@ func (r *leafReader) next(ctx context.Context, after uint64) (*segment, error) {
 		}
 		err := r.fill(ctx)
 		if errors.Is(err, io.EOF) && len(s.leaves) > 0 {
-			s.last, _ = reach(seen, after)
+			s.last, _ = lastEpoch(seen, after)
 			return s, nil
 		}
 		if err != nil {
@@ -129,10 +129,10 @@ func (r *leafReader) next(ctx context.Context, after uint64) (*segment, error) {
 // later epochs have been read, the segment ends without the missing leaf.
 const maxAhead = 3
 
-// The function reach returns the highest epoch number in seen, which is the segment's last epoch. It ignores
+// lastEpoch returns the highest epoch number in seen, which is the segment's last epoch. It ignores
 // a number that would leave more than maxAhead epochs missing. complete reports whether seen has every epoch
 // from after+1 to last.
-func reach(seen map[uint64]bool, after uint64) (last uint64, complete bool) {
+func lastEpoch(seen map[uint64]bool, after uint64) (last uint64, complete bool) {
 	complete = true
 	for n := after + uint64(len(seen)) + maxAhead; n > after; n-- {
 		if seen[n] && last == 0 {

@@ -38,7 +38,7 @@ func (a *auditor) checkRosters() error {
 		return unusable{err}
 	}
 	if err != nil {
-		a.report.beside("rosters", "each signed by a majority of the one before", err.Error())
+		a.report.deviateOutsideLeaves("rosters", "each signed by a majority of the one before", err.Error())
 	}
 	a.report.Rosters = uint64(len(m.Rosters()))
 	for _, r := range m.Rosters() {
@@ -115,27 +115,27 @@ func (a *auditor) certifiers(began beacon.GroupKey) []beacon.GroupKey {
 	return keys[len(keys)-1:]
 }
 
-// The method awaited returns the build whose first leaf is x, among the settled builds that wait for a
-// certificate. If there has been only one group key, builds are certified in the order in which they settled,
-// so x belongs to the first waiting build. After a handover, the old and the new group both certify builds
-// and the order is unknown. Then x is matched by its build id or its worker's signature.
-func (a *auditor) awaited(x *leaf) (raftfsm.TranscriptOf, bool) {
+// waitingBuildOf finds the build whose first leaf is x, among the settled builds that wait for a certificate.
+// If there has been only one group key, builds are certified in the order in which they settled, so x belongs
+// to the first waiting build. After a handover, the old and the new group both certify builds and the order is
+// unknown. Then x is matched by its build id or its worker's signature.
+func (a *auditor) waitingBuildOf(x *leaf) (raftfsm.TranscriptOf, bool) {
 	if x.of == nil || x.of.Record == nil && x.of.Build == nil {
 		return raftfsm.TranscriptOf{}, false
 	}
 	inOrder := len(a.groupKeys()) <= 1
 	for _, w := range a.waiting {
 		named := x.of.Build != nil && raftfsm.ID(x.of.Build.Build) == w.Build
-		if inOrder || named || x.of.Record != nil && a.attempted(w, x.of.Record.Signature) {
+		if inOrder || named || x.of.Record != nil && a.signedByAgreeingWorker(w, x.of.Record.Signature) {
 			return w, true
 		}
 	}
 	return raftfsm.TranscriptOf{}, false
 }
 
-// The method attempted reports whether the signature is from one of the workers that agreed on the result of
+// signedByAgreeingWorker reports whether the signature is from one of the workers that agreed on the result of
 // build w.
-func (a *auditor) attempted(w raftfsm.TranscriptOf, signature []byte) bool {
+func (a *auditor) signedByAgreeingWorker(w raftfsm.TranscriptOf, signature []byte) bool {
 	raw := a.transcripts[w.Digest]
 	if !bytes.Contains(raw, signature) {
 		return false

@@ -7,8 +7,7 @@ import (
 	"gavel/verify/tlog"
 )
 
-// The interface memory loads the state that an earlier audit saved, and saves this audit's state for a later
-// one.
+// memory loads the state that an earlier audit saved, and saves this audit's state for a later one.
 type memory interface {
 	// start sets up a.leaves at the first leaf to check. marks lists tree sizes; a.rootAt must later be able
 	// to return the log's root hash at each of these sizes.
@@ -21,17 +20,17 @@ type memory interface {
 	save(a *auditor, ended bool) error
 }
 
-// The type forgetting implements memory for an audit that neither loads nor saves a state.
-type forgetting struct{}
+// forgetfulMemory implements memory for an audit that neither loads nor saves a state.
+type forgetfulMemory struct{}
 
-func (forgetting) start(_ context.Context, a *auditor, marks []uint64) error {
+func (forgetfulMemory) start(_ context.Context, a *auditor, marks []uint64) error {
 	a.startAtZero(marks)
 	return nil
 }
 
-func (forgetting) keep(context.Context, *auditor, *segment) error { return nil }
-func (forgetting) compare(*auditor)                               {}
-func (forgetting) save(*auditor, bool) error                      { return nil }
+func (forgetfulMemory) keep(context.Context, *auditor, *segment) error { return nil }
+func (forgetfulMemory) compare(*auditor)                               {}
+func (forgetfulMemory) save(*auditor, bool) error                      { return nil }
 
 func (a *auditor) startAtZero(marks []uint64) {
 	a.leaves = &leafReader{walk: tlog.NewWalk(a.src, a.checkpoint.Size, marks...)}

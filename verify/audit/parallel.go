@@ -26,9 +26,9 @@ func inParallel(n int, do func(i int)) {
 	others.Wait()
 }
 
-// The method foresee starts to verify the entries' signatures on other processors, so that the results are
+// verifyAhead starts to verify the entries' signatures on other processors, so that the results are
 // ready when the replay needs them. The caller must call `wait`.
-func (a *auditor) foresee(entries []raftfsm.Entry) (wait func()) {
+func (a *auditor) verifyAhead(entries []raftfsm.Entry) (wait func()) {
 	var checking sync.WaitGroup
 	if runtime.GOMAXPROCS(0) > 1 {
 		checks := a.replay.Foresee(entries)

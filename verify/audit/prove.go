@@ -12,9 +12,9 @@ import (
 	"gavel/raftfsm/wire"
 )
 
-// The type credited is a replayed entry whose beacon signatures were accepted without a check. The next call
+// unverifiedEntry is a replayed entry whose beacon signatures were accepted without a check. The next call
 // to prove that runs a batch verifies them.
-type credited struct {
+type unverifiedEntry struct {
 	at    uint64 // index of the log leaf that records this entry's epoch
 	index uint64
 	data  []byte
@@ -30,14 +30,14 @@ func (a *auditor) prove(last bool) {
 	forged := make([][]raftfsm.ForgedBeacon, len(parts))
 	inParallel(len(parts), func(i int) { forged[i] = parts[i]() })
 	for _, f := range slices.Concat(forged...) {
-		a.forged(f.Message, f.Signature, f.Err)
+		a.reportForgedSignature(f.Message, f.Signature, f.Err)
 	}
 	a.credit = nil
 }
 
-// The method forged finds the command that contained an invalid group signature, and reports a deviation for
+// reportForgedSignature finds the command that contained an invalid group signature, and reports a deviation for
 // that command.
-func (a *auditor) forged(msg []byte, sig beacon.Signature, why error) {
+func (a *auditor) reportForgedSignature(msg []byte, sig beacon.Signature, why error) {
 	for _, c := range a.credit {
 		var batch build.Batch
 		if wire.Decode(c.data, &batch) != nil {
@@ -63,5 +63,5 @@ func (a *auditor) forged(msg []byte, sig beacon.Signature, why error) {
 			}
 		}
 	}
-	a.report.beside("beacon signature", fmt.Sprintf("the group's signature on %x", msg), why.Error())
+	a.report.deviateOutsideLeaves("beacon signature", fmt.Sprintf("the group's signature on %x", msg), why.Error())
 }

@@ -62,9 +62,8 @@ func (r *Receipt) signed(cluster raftfsm.ID) []byte {
 	return h[:]
 }
 
-// The type receipts holds the receipts that the audit has yet to check. The list `open` is sorted by entry
-// index.
-type receipts struct {
+// pendingReceipts holds the receipts that the audit has yet to check. The list `open` is sorted by entry index.
+type pendingReceipts struct {
 	open  []*Receipt
 	later []*Receipt // receipts from coordinators that are not in the genesis
 }
@@ -121,9 +120,9 @@ func (a *auditor) newReceipts(all []*Receipt) error {
 	return nil
 }
 
-// The method entry checks all open receipts whose index is at most e.Index. Each receipt's command must be in
+// checkAgainstEntry checks all open receipts whose index is at most e.Index. Each receipt's command must be in
 // the entry with that index, and must have the outcome that the receipt states.
-func (s *receipts) entry(a *auditor, at uint64, e *raftfsm.Entry) {
+func (s *pendingReceipts) checkAgainstEntry(a *auditor, at uint64, e *raftfsm.Entry) {
 	for len(s.open) > 0 && s.open[0].Index < e.Index {
 		a.report.deviate(at, "receipt "+s.open[0].Name, fmt.Sprintf("its command at index %d", s.open[0].Index), "no entry with that index")
 		s.open = s.open[1:]
@@ -153,8 +152,8 @@ func (s *receipts) entry(a *auditor, at uint64, e *raftfsm.Entry) {
 	}
 }
 
-// The method rest adds a warning for each receipt whose entry is not published yet.
-func (s *receipts) rest(a *auditor) {
+// warnUnpublished adds a warning for each receipt whose entry is not published yet.
+func (s *pendingReceipts) warnUnpublished(a *auditor) {
 	for _, r := range s.open {
 		a.report.warn("receipt %s is for index %d, beyond the last entry that is published (%d): audit again later", r.Name, r.Index, a.index)
 	}

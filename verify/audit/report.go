@@ -89,8 +89,8 @@ func (r *Report) deviate(leaf uint64, field, want, got string) {
 	r.add(Deviation{Leaf: &leaf, Field: field, Want: want, Got: got})
 }
 
-// The method beside adds a deviation that concerns no leaf, such as one in the checkpoint.
-func (r *Report) beside(field, want, got string) {
+// deviateOutsideLeaves adds a deviation that concerns no leaf, such as one in the checkpoint.
+func (r *Report) deviateOutsideLeaves(field, want, got string) {
 	r.add(Deviation{Field: field, Want: want, Got: got})
 }
 
@@ -99,7 +99,7 @@ func (r *Report) add(d Deviation) {
 		r.MoreDeviations++
 		return
 	}
-	d.Field, d.Want, d.Got = shown(d.Field), shown(d.Want), shown(d.Got)
+	d.Field, d.Want, d.Got = printable(d.Field), printable(d.Want), printable(d.Got)
 	r.Deviations = append(r.Deviations, d)
 }
 
@@ -107,8 +107,8 @@ func (r *Report) warn(format string, args ...any) {
 	r.Warnings = append(r.Warnings, fmt.Sprintf(format, args...))
 }
 
-// The function shown makes text from the log safe to print: short, and without control characters.
-func shown(s string) string {
+// printable makes text from the log safe to print: short, and without control characters.
+func printable(s string) string {
 	short := false
 	if len(s) > maxShown {
 		s, short = s[:maxShown], true

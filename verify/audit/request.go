@@ -141,9 +141,9 @@ func (r *Request) cluster() (*raftfsm.ID, error) {
 	return nil, nil
 }
 
-// The method place returns the name under which the log's resume state is saved. The logs of all coordinators
+// resumeKey returns the name under which the log's resume state is saved. The logs of all coordinators
 // of a farm get the same name, because the next audit may read the log from a different coordinator.
-func (r *Request) place() string {
+func (r *Request) resumeKey() string {
 	path := r.Dir
 	switch {
 	case r.Source == nil && r.URL != "":
@@ -159,7 +159,7 @@ func (r *Request) place() string {
 	return path
 }
 
-// statePath returns the path of the resume state file. The file name depends on r.place, so that audits of
+// statePath returns the path of the resume state file. The file name depends on resumeKey, so that audits of
 // two logs do not overwrite each other's state.
 func (r *Request) statePath() string {
 	if r.State != "" {
@@ -169,7 +169,7 @@ func (r *Request) statePath() string {
 	if err != nil {
 		return "" // without a place to save, every audit starts from the beginning
 	}
-	id := sha256.Sum256([]byte(r.place()))
+	id := sha256.Sum256([]byte(r.resumeKey()))
 	return filepath.Join(cache, "gavel", "audit", hex.EncodeToString(id[:16])+".state")
 }
 

@@ -22,11 +22,11 @@ const saveEvery = 30 * time.Second
 // earlierName is the name that deviations use for the checkpoint in a saved state.
 const earlierName = "the checkpoint of the audit that this one continues"
 
-// The type resuming implements memory for an audit with a Resumer. A saved state has two parts: the audit's
+// resumingMemory implements memory for an audit with a Resumer. A saved state has two parts: the audit's
 // progress, and the signed checkpoint that the audit saw. A later audit uses the progress only if the rules
-// and options are unchanged (see the type terms). But it always checks that the log extends the saved
+// and options are unchanged (see auditTerms). But it always checks that the log extends the saved
 // checkpoint. That checkpoint is replaced only after the check has passed.
-type resuming struct {
+type resumingMemory struct {
 	to    Resumer
 	again bool // set after resuming; if that run fails, the second run starts at the beginning
 
@@ -49,7 +49,7 @@ type resuming struct {
 
 // runResuming is Run with a Resumer.
 func runResuming(ctx context.Context, src tlog.Source, o Options) (*Report, error) {
-	m := &resuming{to: o.Resume}
+	m := &resumingMemory{to: o.Resume}
 	r, err := reportOf(run(ctx, src, o, m))
 	if !m.again || err == nil && r.Clean() || err != nil && !errors.Is(err, ErrUnusable) {
 		return r, err
@@ -63,7 +63,7 @@ func runResuming(ctx context.Context, src tlog.Source, o Options) (*Report, erro
 }
 
 // start continues from the saved state, if there is a valid one for this log.
-func (m *resuming) start(ctx context.Context, a *auditor, marks []uint64) error {
+func (m *resumingMemory) start(ctx context.Context, a *auditor, marks []uint64) error {
 	m.saved = time.Now()
 	if m.again {
 		a.startAtZero(append(marks, m.earlier.Size))
@@ -96,7 +96,7 @@ func (m *resuming) start(ctx context.Context, a *auditor, marks []uint64) error 
 }
 
 // read decodes a saved state, which must be for the audit's cluster, and remembers the state's checkpoint.
-func (m *resuming) read(a *auditor, raw []byte) (*resumeState, error) {
+func (m *resumingMemory) read(a *auditor, raw []byte) (*resumeState, error) {
 	r, err := readResume(raw)
 	if err != nil {
 		return nil, err
@@ -114,7 +114,7 @@ func (m *resuming) read(a *auditor, raw []byte) (*resumeState, error) {
 
 // compare reports a deviation if the log does not extend the checkpoint of the earlier audit. If the leaves
 // were lost in a recovery that the user has accepted, compare only adds a warning.
-func (m *resuming) compare(a *auditor) {
+func (m *resumingMemory) compare(a *auditor) {
 	if m.seen == nil {
 		return
 	}
@@ -122,13 +122,13 @@ func (m *resuming) compare(a *auditor) {
 		a.report.warn("recovery %.8s lost the last %d of the %d leaves that an earlier audit saw", r.ID, m.earlier.Size-r.Leaf, m.earlier.Size)
 		return
 	}
-	a.consistent(earlierName, m.earlier)
+	a.checkExtends(earlierName, m.earlier)
 }
 
 // keep saves the state periodically and when ctx ends. When the replay ends (s is nil), keep only captures
 // the state, and m.save writes it at the end of the audit. No state is captured after a deviation, so the
 // next audit starts before the deviation and finds it again.
-func (m *resuming) keep(ctx context.Context, a *auditor, s *segment) error {
+func (m *resumingMemory) keep(ctx context.Context, a *auditor, s *segment) error {
 	if s != nil {
 		p, ok := a.leaves.positionOf(s.end())
 		if m.stoppable = ok && s.last > 0 && !a.halted && a.report.Clean(); m.stoppable {
@@ -139,7 +139,7 @@ func (m *resuming) keep(ctx context.Context, a *auditor, s *segment) error {
 	if !m.stoppable || s != nil && !interrupted && time.Since(m.saved) < saveEvery {
 		return nil
 	}
-	m.state = a.resumable(m.boundary, m.position)
+	m.state = a.resumeStateAt(m.boundary, m.position)
 	if s == nil {
 		return nil
 	}
@@ -149,7 +149,7 @@ func (m *resuming) keep(ctx context.Context, a *auditor, s *segment) error {
 // save writes the captured state, unless a deviation was found. Only a completed audit replaces the earlier
 // checkpoint. If the state that is already stored would skip a leaf with a deviation, save erases the stored
 // progress and keeps only the checkpoint. Otherwise the next audit would miss that deviation.
-func (m *resuming) save(a *auditor, ended bool) error {
+func (m *resumingMemory) save(a *auditor, ended bool) error {
 	r := m.state
 	switch {
 	case slices.ContainsFunc(a.report.Deviations, func(d Deviation) bool { return d.Leaf != nil && *d.Leaf < m.leaves }):
@@ -168,11 +168,11 @@ func (m *resuming) save(a *auditor, ended bool) error {
 	return nil
 }
 
-// The method resumable returns the state from which a later audit can continue after the leaf with index
+// resumeStateAt returns the state from which a later audit can continue after the leaf with index
 // `boundary`. It returns nil if a deviation was found, or if the checkpoint's signatures cannot be verified
 // with the keys known so far. The state has no digests of the genesis, the status list and the trusted root,
 // because every audit checks those files again.
-func (a *auditor) resumable(boundary uint64, p tlog.Position) *resumeState {
+func (a *auditor) resumeStateAt(boundary uint64, p tlog.Position) *resumeState {
 	a.prove(true)
 	seen := a.seenAhead()
 	if _, err := seen.open(a.genesis); err != nil || !a.report.Clean() {
@@ -215,8 +215,8 @@ func (a *auditor) seenAhead() seenCheckpoint {
 	return seen
 }
 
-// The method fits returns an error unless this audit may skip the leaves that the saved state r covers.
-func (a *auditor) fits(r *resumeState) error {
+// checkResumable returns an error unless this audit may skip the leaves that the saved state r covers.
+func (a *auditor) checkResumable(r *resumeState) error {
 	switch now := termsOf(&a.o); {
 	case r.Leaves == 0:
 		return errors.New("the last audit found a deviation")
@@ -240,7 +240,7 @@ func (a *auditor) fits(r *resumeState) error {
 // resumeFrom continues the audit from the saved state r. If r does not fit the log, resumeFrom changes
 // nothing.
 func (a *auditor) resumeFrom(ctx context.Context, r *resumeState, marks []uint64) error {
-	if err := a.fits(r); err != nil {
+	if err := a.checkResumable(r); err != nil {
 		return err
 	}
 	replay, err := raftfsm.ResumeReplay(a.genesis, r.Snapshot)

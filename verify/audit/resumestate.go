@@ -20,7 +20,7 @@ const resumeVersion = 2
 type resumeState struct {
 	Cluster raftfsm.ID
 	Seen    seenCheckpoint
-	Terms   terms
+	Terms   auditTerms
 	// Leaves is the number of compared leaves. The last of those leaves ends the epoch. If Leaves is 0,
 	// only Seen is valid.
 	Leaves   uint64
@@ -101,10 +101,10 @@ func (s *seenCheckpoint) open(g *raftfsm.Genesis) (*tlog.Opened, error) {
 	return then.signatures(s.Note)
 }
 
-// The type terms holds digests of the rules and options that affect an audit's findings.
-type terms struct{ Rules, Options [32]byte }
+// auditTerms holds digests of the rules and options that affect an audit's findings.
+type auditTerms struct{ Rules, Options [32]byte }
 
-func termsOf(o *Options) terms {
+func termsOf(o *Options) auditTerms {
 	options := wire.NewHasher("audit-options")
 	if o.List != nil {
 		options = options.Var([]byte("copy"))
@@ -114,7 +114,7 @@ func termsOf(o *Options) terms {
 			options = options.Fixed(id)
 		}
 	}
-	return terms{wire.NewHasher("audit-rules").U64(uint64(build.NewestRules)).U64(uint64(build.NewestRules.Draft())).Sum(), options.Sum()}
+	return auditTerms{wire.NewHasher("audit-rules").U64(uint64(build.NewestRules)).U64(uint64(build.NewestRules.Draft())).Sum(), options.Sum()}
 }
 
 // counts returns pointers to the report's counters, in the order used by the resume state.

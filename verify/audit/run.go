@@ -64,8 +64,8 @@ type auditor struct {
 
 	replay      *raftfsm.Replay
 	ledger      *ledger
-	receipts    receipts
-	credit      []credited
+	receipts    pendingReceipts
+	credit      []unverifiedEntry
 	clusterKeys [][]byte          // the cluster's keys, newest last
 	handedTo    []beacon.GroupKey // group keys from handovers whose entries are not published, newest last
 	// transcripts holds the transcripts of builds that have settled but are not certified yet. The waiting
@@ -83,7 +83,7 @@ type auditor struct {
 		entries evidence.EpochEntries
 		there   bool
 	}
-	withheld      []withheld
+	withheld      []withheldEpoch
 	halted        bool // the replay has ended
 	untold        bool // the replay ended because later entries are not published
 	ledgerSpoiled bool
@@ -107,7 +107,7 @@ func Run(ctx context.Context, src tlog.Source, o Options) (*Report, error) {
 // Whole is Run without Options.Resume. A program that calls only Whole is smaller, because it does not link
 // the code that saves states.
 func Whole(ctx context.Context, src tlog.Source, o Options) (*Report, error) {
-	return reportOf(run(ctx, src, o, forgetting{}))
+	return reportOf(run(ctx, src, o, forgetfulMemory{}))
 }
 
 func reportOf(a *auditor, err error) (*Report, error) {
@@ -149,17 +149,17 @@ func (a *auditor) begin(ctx context.Context) (ok bool, err error) {
 	}
 	g := new(raftfsm.Genesis)
 	if err := wire.Decode(raw, g); err != nil {
-		a.report.beside(evidence.GenesisPath, "a canonical genesis", err.Error())
+		a.report.deviateOutsideLeaves(evidence.GenesisPath, "a canonical genesis", err.Error())
 		return false, nil
 	}
 	a.genesis, a.cluster = g, g.Digest()
 	a.report.Cluster, a.report.Simulated = hexOf(a.cluster), g.Simulated
 	if a.o.Cluster != nil && *a.o.Cluster != a.cluster {
-		a.report.beside(evidence.GenesisPath+" digest", hexOf(*a.o.Cluster), hexOf(a.cluster))
+		a.report.deviateOutsideLeaves(evidence.GenesisPath+" digest", hexOf(*a.o.Cluster), hexOf(a.cluster))
 		return false, nil
 	}
 	if a.replay, err = raftfsm.NewReplay(g); err != nil {
-		a.report.beside(evidence.GenesisPath, "a genesis that its admin signed and that a cluster can start from", err.Error())
+		a.report.deviateOutsideLeaves(evidence.GenesisPath, "a genesis that its admin signed and that a cluster can start from", err.Error())
 		return false, nil
 	}
 	if a.o.Cluster == nil {
@@ -193,7 +193,7 @@ func (a *auditor) readCheckpoints(ctx context.Context) error {
 		a.since = append(a.since, c)
 	}
 	a.trustedRoot, err = a.read(ctx, evidence.TrustedRootPath, tlog.MaxFileBytes)
-	if _, _, ok := absent(err); ok {
+	if _, _, ok := missingFileDeviation(err); ok {
 		a.noRoot = err
 		return nil
 	}
@@ -225,16 +225,16 @@ func (a *auditor) signaturesAt(note []byte, size uint64) (opened *tlog.Opened, e
 	return nil, err
 }
 
-// The method signed checks the signatures of the log's checkpoint and of the checkpoints in Options.Since. It
+// checkCheckpoints checks the signatures of the log's checkpoint and of the checkpoints in Options.Since. It
 // also checks that the log extends those earlier checkpoints.
-func (a *auditor) signed() error {
+func (a *auditor) checkCheckpoints() error {
 	opened, err := a.signatures(a.note)
 	if err == nil {
 		a.report.Cosigners = append(a.report.Cosigners, opened.Cosigners...)
-		a.strangers(tlog.CheckpointPath, a.note, opened)
+		a.reportUnknownSigners(tlog.CheckpointPath, a.note, opened)
 	} else {
 		trust := a.trustAt(a.checkpoint.Size)
-		a.report.beside(tlog.CheckpointPath, fmt.Sprintf("signed by the log's key and %d of %d coordinators", trust.Quorum, len(trust.Cosigners)), err.Error())
+		a.report.deviateOutsideLeaves(tlog.CheckpointPath, fmt.Sprintf("signed by the log's key and %d of %d coordinators", trust.Quorum, len(trust.Cosigners)), err.Error())
 	}
 	for i, n := range a.o.Since {
 		if r, lost := a.lostIn(n.Text, a.since[i]); lost {
@@ -245,17 +245,17 @@ func (a *auditor) signed() error {
 		if _, err := a.signatures(n.Text); err != nil {
 			return fmt.Errorf("%w: %s: %w", ErrUnusable, n.Name, err)
 		}
-		a.consistent(n.Name, a.since[i])
+		a.checkExtends(n.Name, a.since[i])
 	}
 	a.memory.compare(a)
 	return nil
 }
 
-// The method strangers reports signatures on a note that are from neither the cluster nor its current
+// reportUnknownSigners reports signatures on a note that are from neither the cluster nor its current
 // coordinators. In a copy of the log, such a signature is a deviation, because the audit must verify every
 // byte of a copy. In a log that a server provides, it causes only a warning, because outside witnesses may
 // add their signatures.
-func (a *auditor) strangers(name string, note []byte, opened *tlog.Opened) {
+func (a *auditor) reportUnknownSigners(name string, note []byte, opened *tlog.Opened) {
 	_, lines, _ := bytes.Cut(note, []byte("\n\n"))
 	known, all := 1+len(opened.Cosigners)+len(opened.Witnesses), bytes.Count(lines, []byte("\n"))
 	switch {
@@ -263,7 +263,7 @@ func (a *auditor) strangers(name string, note []byte, opened *tlog.Opened) {
 	case a.o.List == nil:
 		a.report.warn("%s has %d signatures by others than the cluster and its coordinators, which were not checked", name, all-known)
 	default:
-		a.report.beside(name+" signatures", fmt.Sprintf("%d, by the cluster and its coordinators", known), fmt.Sprint(all))
+		a.report.deviateOutsideLeaves(name+" signatures", fmt.Sprintf("%d, by the cluster and its coordinators", known), fmt.Sprint(all))
 	}
 }
 
@@ -294,7 +294,7 @@ func (a *auditor) walk(ctx context.Context) error {
 			return err
 		}
 		a.count(s) // count needs the cluster keys that a.segment has just learned
-		a.tell()
+		a.reportProgress()
 		if err := a.keep(ctx, s); err != nil {
 			return err
 		}
@@ -316,7 +316,7 @@ func (a *auditor) count(s *segment) {
 	}
 }
 
-func (a *auditor) tell() {
+func (a *auditor) reportProgress() {
 	if a.o.Progress != nil {
 		a.o.Progress(Progress{a.report.Leaves, a.checkpoint.Size, a.report.Builds, uint64(len(a.report.Deviations)) + a.report.MoreDeviations})
 	}
@@ -325,14 +325,14 @@ func (a *auditor) tell() {
 // segment replays the epochs of a segment and compares its leaves.
 func (a *auditor) segment(ctx context.Context, s *segment) error {
 	if a.halted {
-		return a.beyond(ctx, s.leaves)
+		return a.checkAfterReplay(ctx, s.leaves)
 	}
 	if s.last == 0 {
 		return a.end(ctx, s.leaves)
 	}
 	var items []raftfsm.Item
 	for a.epochs < s.last && !a.halted {
-		left, err := a.replayEpoch(ctx, s.of(a.epochs+1))
+		left, err := a.replayEpoch(ctx, s.epochLeafIndex(a.epochs+1))
 		if err != nil {
 			return err
 		}
@@ -349,11 +349,11 @@ func (a *auditor) segment(ctx context.Context, s *segment) error {
 	if a.untold && len(items) == 0 {
 		return a.end(ctx, s.leaves)
 	}
-	n, err := a.prefix(ctx, items, s.leaves)
+	n, err := a.alignPrefix(ctx, items, s.leaves)
 	if err != nil {
 		return err
 	}
-	return a.beyond(ctx, s.leaves[n:])
+	return a.checkAfterReplay(ctx, s.leaves[n:])
 }
 
 // end checks the leaves after the last published epoch.
@@ -362,15 +362,15 @@ func (a *auditor) end(ctx context.Context, leaves []leaf) error {
 		return err
 	}
 	a.untold, a.halted = true, true
-	return a.pending(ctx, leaves)
+	return a.checkUnpublished(ctx, leaves)
 }
 
-// The method beyond checks leaves that come after the end of the replay.
-func (a *auditor) beyond(ctx context.Context, leaves []leaf) error {
+// checkAfterReplay checks leaves that come after the end of the replay.
+func (a *auditor) checkAfterReplay(ctx context.Context, leaves []leaf) error {
 	if a.untold {
-		return a.pending(ctx, leaves)
+		return a.checkUnpublished(ctx, leaves)
 	}
-	return a.formal(ctx, leaves)
+	return a.checkWithoutReplay(ctx, leaves)
 }
 
 // stop ends the replay and records where it ended. Once the replayed state differs from the log, all later
@@ -390,20 +390,20 @@ func (a *auditor) finish(ctx context.Context) error {
 	if err := a.checkRosters(); err != nil {
 		return err
 	}
-	if err := errors.Join(a.signed(), a.laterReceipts()); err != nil {
+	if err := errors.Join(a.checkCheckpoints(), a.laterReceipts()); err != nil {
 		return err
 	}
 	a.checkStatus()
 	a.checkTrustedRoot()
 	if why := a.ledger.sum(); why != "" && !a.ledgerSpoiled {
-		a.report.beside("sum of all accounts", "what was minted and not burned", why)
+		a.report.deviateOutsideLeaves("sum of all accounts", "what was minted and not burned", why)
 	}
 	a.checkBooks()
-	a.receipts.rest(a)
+	a.receipts.warnUnpublished(a)
 	a.report.Unpublished, a.report.Withdrawn = uint64(len(a.withheld)), a.withdrawn()
 	a.report.Outvoted = a.outvoted()
-	a.doubt()
-	if err := a.unaccounted(ctx); err != nil {
+	a.listNotProven()
+	if err := a.reportStrayFiles(ctx); err != nil {
 		return err
 	}
 	return a.nothingReplayed()
@@ -425,26 +425,26 @@ func (a *auditor) nothingReplayed() error {
 func (a *auditor) faults(faults []tlog.Fault) {
 	for _, f := range faults {
 		if f.Index >= a.checkpoint.Size {
-			a.report.beside(f.Path+" "+f.Field, f.Want, f.Got)
+			a.report.deviateOutsideLeaves(f.Path+" "+f.Field, f.Want, f.Got)
 			continue
 		}
 		a.report.deviate(f.Index, f.Path+" "+f.Field, f.Want, f.Got)
 	}
 }
 
-// The method consistent reports a deviation if the log does not extend the signed checkpoint c.
-func (a *auditor) consistent(name string, c tlog.Checkpoint) {
+// checkExtends reports a deviation if the log does not extend the signed checkpoint c.
+func (a *auditor) checkExtends(name string, c tlog.Checkpoint) {
 	root, ok := a.rootAt(c.Size)
 	switch {
 	case c.Size > a.checkpoint.Size:
-		a.report.beside(name+" size", fmt.Sprintf("at least the %d leaves of this signed checkpoint", c.Size), fmt.Sprintf("%d: the log has shrunk", a.checkpoint.Size))
+		a.report.deviateOutsideLeaves(name+" size", fmt.Sprintf("at least the %d leaves of this signed checkpoint", c.Size), fmt.Sprintf("%d: the log has shrunk", a.checkpoint.Size))
 	case !ok || root != c.Root:
-		a.report.beside(name+" root", fmt.Sprintf("%x for %d leaves, as in this signed checkpoint", c.Root, c.Size), hexOf(root))
+		a.report.deviateOutsideLeaves(name+" root", fmt.Sprintf("%x for %d leaves, as in this signed checkpoint", c.Root, c.Size), hexOf(root))
 	}
 }
 
-// The method doubt adds to the report the facts that an audit of the log alone cannot prove.
-func (a *auditor) doubt() {
+// listNotProven adds to the report the facts that an audit of the log alone cannot prove.
+func (a *auditor) listNotProven() {
 	r := a.report
 	r.NotProven = append(r.NotProven,
 		"that the log shows every command: check your own commands by their receipts (--receipt)",

@@ -43,8 +43,8 @@ func (a *auditor) loadStatus(ctx context.Context) (size uint64, ok bool, err err
 	if errors.Is(err, fs.ErrNotExist) {
 		return 0, false, nil
 	}
-	if want, got, ok := absent(err); ok {
-		a.report.beside(evidence.StatusPath, want, got)
+	if want, got, ok := missingFileDeviation(err); ok {
+		a.report.deviateOutsideLeaves(evidence.StatusPath, want, got)
 		return 0, false, nil
 	}
 	if _, _, err := a.founders().OfStatus(a.status); unaccepted(err) { // the audit would otherwise find this error only at its end
@@ -67,7 +67,7 @@ func (a *auditor) checkStatus() {
 	if a.status == nil {
 		return
 	}
-	say := func(field, want, got string) { a.report.beside(evidence.StatusPath+" "+field, want, got) }
+	say := func(field, want, got string) { a.report.deviateOutsideLeaves(evidence.StatusPath+" "+field, want, got) }
 	// The list may be older or newer than the checkpoint, so any of the cluster's keys may have signed the
 	// list.
 	_, trust, err := a.founders().OfStatus(a.status)
@@ -86,7 +86,7 @@ func (a *auditor) checkStatus() {
 		say("signatures", "a list signed by the log's key and a majority of coordinators", err.Error())
 		return
 	}
-	a.strangers(evidence.StatusPath, []byte(served.Note), opened)
+	a.reportUnknownSigners(evidence.StatusPath, []byte(served.Note), opened)
 	if root, ok := a.rootAt(s.Size); ok && root != s.Root {
 		say("root", hexOf(root), s.Root.String())
 	}

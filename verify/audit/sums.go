@@ -67,8 +67,8 @@ func readSums(raw []byte) (map[string][32]byte, error) {
 	return out, nil
 }
 
-// The method listed compares the files in a copy of the log with the copy's checksum list.
-func (a *auditor) listed(ctx context.Context, all []string) error {
+// checkSums compares the files in a copy of the log with the copy's checksum list.
+func (a *auditor) checkSums(ctx context.Context, all []string) error {
 	if a.o.Sums == nil {
 		return nil
 	}
@@ -83,7 +83,7 @@ func (a *auditor) listed(ctx context.Context, all []string) error {
 	a.known[sumsName] = true
 	sums, err := readSums(raw)
 	if err != nil {
-		a.report.beside(sumsName, "a list of the copy's files", err.Error())
+		a.report.deviateOutsideLeaves(sumsName, "a list of the copy's files", err.Error())
 		return nil
 	}
 	clean := a.report.Clean() // other checks have reported changed files already
@@ -92,22 +92,22 @@ func (a *auditor) listed(ctx context.Context, all []string) error {
 		switch got, read := a.digests[path]; {
 		case path == sumsName, strings.HasSuffix(path, "/"):
 		case !ok:
-			a.report.beside(path, "no such file: "+sumsName+" does not list it", "a file")
+			a.report.deviateOutsideLeaves(path, "no such file: "+sumsName+" does not list it", "a file")
 		case !clean:
 		case !read:
 			raw, err := a.src.Read(ctx, path, tlog.MaxFileBytes)
 			if err != nil {
-				a.report.beside(path, "SHA-256 "+hexOf(want), err.Error())
+				a.report.deviateOutsideLeaves(path, "SHA-256 "+hexOf(want), err.Error())
 			} else if got = sha256.Sum256(raw); got != want {
-				a.report.beside(path, "SHA-256 "+hexOf(want), hexOf(got))
+				a.report.deviateOutsideLeaves(path, "SHA-256 "+hexOf(want), hexOf(got))
 			}
 		case got != want:
-			a.report.beside(path, "SHA-256 "+hexOf(want), hexOf(got))
+			a.report.deviateOutsideLeaves(path, "SHA-256 "+hexOf(want), hexOf(got))
 		}
 	}
 	for _, path := range slices.Sorted(maps.Keys(sums)) {
 		if _, found := slices.BinarySearch(all, path); !found && clean {
-			a.report.beside(path, "the file that "+sumsName+" lists", "no such file")
+			a.report.deviateOutsideLeaves(path, "the file that "+sumsName+" lists", "no such file")
 		}
 	}
 	return nil

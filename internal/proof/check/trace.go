@@ -65,7 +65,7 @@ func Trace(p *lineage.Proof, file lineage.Sum, o Options) (*Report, *Graph) {
 	tops := len(t.steps)
 	for i := 0; i < len(t.steps); i++ {
 		if s := t.steps[i]; len(s.needs) > 0 {
-			r := t.reach(s.needs[0])
+			r := t.collectBelow(s.needs[0])
 			t.Nodes[i].Needs, t.Nodes[i].Leaves = slices.Clone(r.steps), r.leaves
 		}
 	}
@@ -107,15 +107,16 @@ func (t *tracer) makers(c *content, sum lineage.Sum, target string) (numbers []i
 	return numbers
 }
 
-// reach recurses as deep as directories are, which lineage.MaxDepth limits.
-func (t *tracer) reach(n *node) reach {
+// collectBelow returns the steps that made the inputs at or below n, and counts the other inputs. lineage.MaxDepth
+// limits the recursion.
+func (t *tracer) collectBelow(n *node) reach {
 	r, seen := t.below[n]
 	switch in := n.input; {
 	case seen:
 		return r
 	case in == nil:
 		for _, entry := range n.needs {
-			more := t.reach(entry)
+			more := t.collectBelow(entry)
 			r.steps, r.leaves = append(r.steps, more.steps...), r.leaves+more.leaves
 		}
 		slices.Sort(r.steps)
