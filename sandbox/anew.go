@@ -178,10 +178,9 @@ func awaitTick() {
 // errUntouched reports an entry that existed before and that the command did not touch.
 var errUntouched = errors.New("not touched")
 
-// The method untouched reports whether a file or symlink is unchanged since the call to Observed. It compares
-// the content too, because a tmpfs may not update the times of a file that is written through a memory
-// mapping.
-func (c *collector) untouched(parent int, name, rel string, st *unix.Stat_t) (bool, error) {
+// isUnchanged reports whether a file or symlink is unchanged since the call to Observed. It compares the
+// content too, because a tmpfs may not update the times of a file that is written through a memory mapping.
+func (c *collector) isUnchanged(parent int, name, rel string, st *unix.Stat_t) (bool, error) {
 	if m, stood := c.spec.before[rel]; !stood || m != markOf(st) {
 		return false, nil
 	}

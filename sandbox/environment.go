@@ -30,7 +30,7 @@ func Environment(s Spec, pathTail ...string) []string {
 		"TZ=" + v.TimeZone,
 		"LC_ALL=" + v.Locale,
 		"SOURCE_DATE_EPOCH=" + strconv.FormatInt(s.SourceDateEpoch, 10),
-	}, moved(s.Env, v.WorkRoot)...)
+	}, replaceWorkRoot(s.Env, v.WorkRoot)...)
 	last := make(map[string]int, len(all))
 	for i, kv := range all {
 		name, _, _ := strings.Cut(kv, "=")
@@ -46,9 +46,9 @@ func Environment(s Spec, pathTail ...string) []string {
 	return env
 }
 
-// The function moved returns env with the prefix WorkRoot replaced by `to` in all paths. It is for builds
+// replaceWorkRoot returns env with the prefix WorkRoot replaced by `to` in all paths. It is for builds
 // that run in a directory other than WorkRoot.
-func moved(env []string, to string) []string {
+func replaceWorkRoot(env []string, to string) []string {
 	if to == WorkRoot {
 		return env
 	}

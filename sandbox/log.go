@@ -62,10 +62,10 @@ func (l *CappedLog) Write(p []byte) (int, error) {
 		p = p[l.passHead(p):]
 	}
 	if l.tail != nil && len(p) > 0 {
-		cut := l.tail.cut()
+		cut := l.tail.truncated()
 		l.tail.add(p)
 		switch {
-		case cut || !l.tail.cut():
+		case cut || !l.tail.truncated():
 		case l.last == 0:
 			l.say("the log is cut here, after %d bytes", l.limit)
 		default:
@@ -148,7 +148,7 @@ func (l *CappedLog) pass(p []byte) {
 func (l *CappedLog) Truncated() bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return l.broken || l.tail != nil && l.tail.cut()
+	return l.broken || l.tail != nil && l.tail.truncated()
 }
 
 // logTail keeps the last `size` bytes that are added to it.
@@ -182,8 +182,8 @@ func (t *logTail) drop(n int) {
 	t.kept = t.kept[:copy(t.kept, t.kept[n:])]
 }
 
-// The method cut reports whether more than `size` bytes were added, so that some are lost.
-func (t *logTail) cut() bool { return t.dropped > 0 || len(t.kept) > t.size }
+// truncated reports whether more than `size` bytes were added, so that some are lost.
+func (t *logTail) truncated() bool { return t.dropped > 0 || len(t.kept) > t.size }
 
 // end returns the number of dropped bytes and the kept bytes. It skips a partial first
 // line if that line is short.

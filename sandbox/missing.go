@@ -26,7 +26,7 @@ const (
 // nameMissing returns a sentence for each output that was not made. The sentence names
 // files that the command made elsewhere with the same or a similar name.
 func (c *collector) nameMissing(base int, missing []string) []string {
-	found := c.instead(base, missing[:min(len(missing), maxNamed)])
+	found := c.findSimilarFiles(base, missing[:min(len(missing), maxNamed)])
 	var lines []string
 	for i, out := range missing {
 		if i == maxNamed {
@@ -46,10 +46,10 @@ func (c *collector) nameMissing(base int, missing []string) []string {
 	return lines
 }
 
-// The method instead finds files that the command may have made in place of a missing output. It searches the
+// findSimilarFiles finds files that the command may have made in place of a missing output. It searches the
 // build directory, level by level, for new files whose names resemble the output's: the same name in another
 // directory, in different letter case, or with a different extension.
-func (c *collector) instead(base int, missing []string) map[string][]string {
+func (c *collector) findSimilarFiles(base int, missing []string) map[string][]string {
 	exact, alike := map[string][]string{}, map[string][]string{}
 	level, left := []string{"."}, maxLooked
 	for depth := 0; len(level) > 0 && left > 0 && depth < maxOutputDepth && c.ctx.Err() == nil; depth++ {

@@ -243,7 +243,7 @@ func (c *collector) entry(parent, to int, name, rel string, depth int) error {
 	if st.Mode&unix.S_IFMT == unix.S_IFDIR {
 		return c.directory(parent, to, name, rel, &st, depth)
 	}
-	if same, err := c.untouched(parent, name, rel, &st); err != nil || same {
+	if same, err := c.isUnchanged(parent, name, rel, &st); err != nil || same {
 		if same {
 			c.left.Files++
 			c.left.One = rel

@@ -67,9 +67,9 @@ var workRoots = regexp.MustCompile(`^/build(/[A-Za-z0-9_.-]+)+$`)
 // Varies reports whether v differs from the fixed environment.
 func (v Variation) Varies() bool { return v != Variation{} }
 
-// The method filled returns v with each zero field set to its default from the fixed environment. Clock, CPUs
+// withDefaults returns v with each zero field set to its default from the fixed environment. Clock, CPUs
 // and the boolean fields are left as they are.
-func (v Variation) filled() Variation {
+func (v Variation) withDefaults() Variation {
 	text := func(s *string, d string) {
 		if *s == "" {
 			*s = d
@@ -91,7 +91,7 @@ func (v Variation) filled() Variation {
 // Surroundings returns the environment that a runner gives the command: s.Variation, with each zero field set
 // to its default. If CPUs is still 0 in the result, the command may use all CPUs.
 func (s Spec) Surroundings() Variation {
-	v := s.Variation.filled()
+	v := s.Variation.withDefaults()
 	if v.CPUs == 0 && s.Limits.CPUMillis > 0 {
 		v.CPUs = int((s.Limits.CPUMillis + 999) / 1000)
 	}

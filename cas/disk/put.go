@@ -83,7 +83,7 @@ func (s *Store) putContent(b cas.Content, note func() error) error {
 			}
 			checked <- err
 		}()
-		_, err := s.writer(f).Write(b.Data)
+		_, err := s.largeBlobWriter(f).Write(b.Data)
 		return errors.Join(<-checked, err)
 	}, note)
 }

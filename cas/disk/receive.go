@@ -24,7 +24,7 @@ func (s *Store) receive(ctx context.Context, d cas.Digest, r io.Reader, f file, 
 	written := make(chan error, 1)
 	go func() {
 		var err error
-		to := s.writer(f)
+		to := s.largeBlobWriter(f)
 		for part := range full {
 			if err == nil {
 				if _, err = to.Write(part); err != nil {
@@ -65,8 +65,8 @@ func (s *Store) receive(ctx context.Context, d cas.Digest, r io.Reader, f file, 
 	return nil
 }
 
-// writer returns what writes the file of a large blob.
-func (s *Store) writer(f file) io.Writer {
+// largeBlobWriter wraps the file of a large blob, so that the disk starts writing before the final sync.
+func (s *Store) largeBlobWriter(f file) io.Writer {
 	if s.options.Cache { // it is never synced
 		return f
 	}

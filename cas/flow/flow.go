@@ -31,8 +31,8 @@ type atEachDial struct{ resolver.Builder }
 // Scheme implements resolver.Builder.
 func (atEachDial) Scheme() string { return "dns" }
 
-// Install gives all of gRPC in this program buffers of this package, and makes a Receiver use its own again.
-// gRPC would clear 1 MiB for each message above 32 KiB. Call it only in an init function.
+// Install replaces gRPC's buffer pool and protobuf codec in the whole program, so that a Receiver can reuse its
+// buffer. gRPC's own pool clears 1 MiB for each message above 32 KiB. Call Install only in an init function.
 func Install() {
 	experimental.SetDefaultBufferPool(&pool)
 	encoding.RegisterCodecV2(codec{encoding.GetCodecV2(proto.Name)})

@@ -88,8 +88,8 @@ func (s *Store) Close() error {
 	return s.db.Close()
 }
 
-// Add stores blobs that match their digests and have at most MaxBlobBytes each. It writes those that
-// exist too, so its duration does not show who has what. taken is false if the store has no directory.
+// Add stores blobs. Each must match its digest and have at most MaxBlobBytes. Blobs that exist already are written
+// again, so that timing does not reveal which blobs the store has. taken is false if the store has no directory.
 func (s *Store) Add(blobs []cas.Content) (taken bool, err error) {
 	err = s.with(syscall.LOCK_SH, func(rows *smallblobs.Store) (err error) { taken, err = rows.Add(blobs); return err })
 	return taken && err == nil, err

@@ -38,12 +38,12 @@ func NewReaches(store cas.Store, access Access, l tree.Limits) *Reaches {
 // Of returns the set of account's action (see Reach). Two concurrent calls for an unknown set both
 // compute it.
 func (r *Reaches) Of(ctx context.Context, account [32]byte, action cas.Digest) (*Set, error) {
-	s, _, err := r.of(ctx, account, action)
+	s, _, err := r.findOrCompute(ctx, account, action)
 	return s, err
 }
 
-// of is Of. fresh says that the set was computed now, and so that the store has all of it.
-func (r *Reaches) of(ctx context.Context, account [32]byte, action cas.Digest) (s *Set, fresh bool, err error) {
+// findOrCompute implements Of. fresh reports that the set was computed just now, so the store has all its blobs.
+func (r *Reaches) findOrCompute(ctx context.Context, account [32]byte, action cas.Digest) (s *Set, fresh bool, err error) {
 	k := reachKey{account: account, action: action}
 	if s = r.find(k); s != nil {
 		return s, false, nil
@@ -101,7 +101,7 @@ func (r *Reaches) keep(k reachKey, s *Set) {
 // have been removed since the set was computed. This counts as a use of each blob. If a blob is
 // missing, the error wraps cas.ErrNotFound.
 func (r *Reaches) Held(ctx context.Context, account [32]byte, action cas.Digest) (*Set, error) {
-	s, fresh, err := r.of(ctx, account, action)
+	s, fresh, err := r.findOrCompute(ctx, account, action)
 	if err != nil || fresh {
 		return s, err
 	}

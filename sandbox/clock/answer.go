@@ -152,5 +152,5 @@ func (a *answerer) write(address uint64, b []byte) unix.Errno {
 	if errno := a.ioctl(unix.SECCOMP_IOCTL_NOTIF_ID_VALID, unsafe.Pointer(&a.asked.id)); errno != 0 {
 		return errno
 	}
-	return a.reach.of(int(a.asked.pid)).write(address, b)
+	return a.reach.memoryOf(int(a.asked.pid)).write(address, b)
 }

@@ -38,7 +38,7 @@ func (t *Tree) translate(pid int) bool {
 	}
 	var b [16]byte
 	own := r.word(wideArgument[argument])
-	if n, errno := t.reach.of(pid).read(own, b[:]); errno != 0 || n != len(b) {
+	if n, errno := t.reach.memoryOf(pid).read(own, b[:]); errno != 0 || n != len(b) {
 		return false
 	}
 	le := binary.LittleEndian
@@ -52,7 +52,7 @@ func (t *Tree) translate(pid int) bool {
 	le.PutUint64(b[8:], uint64(moment[1]))
 	stack, _ := r.stack()
 	below := (stack - belowStack) &^ 15
-	if t.reach.of(pid).write(below, b[:]) != 0 {
+	if t.reach.memoryOf(pid).write(below, b[:]) != 0 {
 		return false
 	}
 	r.setWord(wideArgument[argument], below)

@@ -53,7 +53,7 @@ func (t *Tree) showTimes(pid int) {
 		return
 	}
 	b := t.times[:times*timeBytes]
-	there := t.reach.of(pid)
+	there := t.reach.memoryOf(pid)
 	if n, errno := there.read(at, b); errno != 0 || n != len(b) {
 		return
 	}

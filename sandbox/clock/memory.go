@@ -15,8 +15,8 @@ import (
 // own memory.
 type reach struct{ files bool }
 
-// of returns the memory of one process, by the id of any of its threads.
-func (r reach) of(pid int) remote { return remote{pid, r.files} }
+// memoryOf returns the memory of one process, by the id of any of its threads.
+func (r reach) memoryOf(pid int) remote { return remote{pid, r.files} }
 
 // probe finds out how to access the memory of pid, which must be accessible to this user.
 // If it fails here, every answer would fail.
@@ -28,9 +28,9 @@ func probe(pid int) (reach, unix.Errno) {
 			break
 		}
 		var nothing [1]byte // nothing is mapped at address 0
-		_, last = r.of(pid).read(0, nothing[:])
+		_, last = r.memoryOf(pid).read(0, nothing[:])
 		if isNothingThere(last) {
-			last = r.of(pid).write(0, nothing[:])
+			last = r.memoryOf(pid).write(0, nothing[:])
 		}
 		if isNothingThere(last) {
 			return r, 0

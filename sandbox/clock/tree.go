@@ -116,7 +116,7 @@ func (t *Tree) executed(pid int) {
 	delete(t.waits, pid) // the thread that executed the program took over this id
 	if errno := t.registers.get(pid); errno == 0 {
 		stack, wordBytes := t.registers.stack()
-		t.target = t.reach.of(pid)
+		t.target = t.reach.memoryOf(pid)
 		// This fails if nobody may read the program's memory. Such a program keeps the
 		// machine's clock.
 		_ = hideVDSO(&t.stack, &t.target, stack, wordBytes)

@@ -24,7 +24,7 @@ func (r *Runner) makeSpare() {
 	spare := make(chan *cell, 1)
 	r.spare = spare
 	go func() {
-		c, err := r.fresh(r.usual())
+		c, err := r.fresh(r.defaultBoxRequest())
 		if err != nil {
 			c = nil // the next Run tries again and reports the error
 		}
@@ -32,9 +32,9 @@ func (r *Runner) makeSpare() {
 	}()
 }
 
-// usual returns the request for the box that nearly every command needs. Spares are always
+// defaultBoxRequest returns the request for the box that nearly every command needs. Spares are always
 // such boxes.
-func (r *Runner) usual() box.Request {
+func (r *Runner) defaultBoxRequest() box.Request {
 	if r.ranged {
 		return box.Request{Ranged: true}
 	}
@@ -43,7 +43,7 @@ func (r *Runner) usual() box.Request {
 
 // takeUnused returns a box that ran no command yet and waits for its plan.
 func (r *Runner) takeUnused(q box.Request) (*cell, error) {
-	if q == r.usual() {
+	if q == r.defaultBoxRequest() {
 		if c := r.takeSpare(); c != nil {
 			if !c.process.dead() {
 				return c, nil
