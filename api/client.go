@@ -69,7 +69,7 @@ type Options struct {
 // concurrent use.
 type Client struct {
 	conn        *failover
-	turns       *turns
+	turns       *transferTurns
 	farm        gavelv1.FarmClient
 	signer      Signer
 	readGenesis func([]byte) ([32]byte, [][]byte, error) // nil if servers need not prove their identity
@@ -110,7 +110,7 @@ func Dial(ctx context.Context, o Options) (*Client, error) {
 		c.anchor(o.CoordinatorKeys)
 	}
 	if err := c.conn.reach(ctx); err != nil {
-		return nil, errors.Join(asking(err), c.conn.close())
+		return nil, errors.Join(wrapInfoError(err), c.conn.close())
 	}
 	if c.signer != nil {
 		c.conn.authenticate(NewCredentials(c.Cluster(), AudienceFarm, c.signer))
@@ -182,7 +182,7 @@ func (c *Client) CASConn() grpc.ClientConnInterface { return c.conn }
 func (c *Client) Info(ctx context.Context) (*gavelv1.InfoResponse, error) {
 	info, err := c.farm.Info(ctx, &gavelv1.InfoRequest{})
 	if err != nil {
-		return nil, asking(err)
+		return nil, wrapInfoError(err)
 	}
 	if _, err := c.changesIn(info); err != nil {
 		return info, err
@@ -191,8 +191,8 @@ func (c *Client) Info(ctx context.Context) (*gavelv1.InfoResponse, error) {
 	return info, nil
 }
 
-// The function asking adds context to the error of a failed Info call.
-func asking(err error) error {
+// wrapInfoError adds context to the error of a failed Info call.
+func wrapInfoError(err error) error {
 	if errors.Is(err, ErrStranger) || Unaccepted(err) {
 		return err
 	}

@@ -325,7 +325,7 @@ func (f *failover) NewStream(ctx context.Context, desc *grpc.StreamDesc, method 
 		var err error
 		stream, err = conn.NewStream(ctx, desc, method, append(extra, opts...)...)
 		if err == nil {
-			stream = leaving{stream, ctx, f, conn}
+			stream = failoverStream{stream, ctx, f, conn}
 		}
 		return err
 	})

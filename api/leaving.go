@@ -20,17 +20,17 @@ func Unfit(why string) error { return status.Error(codes.Unavailable, unfitPrefi
 
 func isUnfit(err error) bool { return strings.HasPrefix(status.Convert(err).Message(), unfitPrefix) }
 
-// The type leaving wraps a stream. If the coordinator is still connected but fails the stream with a retryable
-// error, leaving switches the client to another coordinator. The stream's caller does the retry, and without the
-// switch that retry would reach the same coordinator again.
-type leaving struct {
+// failoverStream wraps a stream. If the coordinator is still connected but fails the stream with a retryable
+// error, the client switches to another coordinator. Otherwise the caller's retry would reach the same
+// coordinator again.
+type failoverStream struct {
 	grpc.ClientStream
 	ctx  context.Context
 	from *failover
 	conn *grpc.ClientConn
 }
 
-func (l leaving) RecvMsg(m any) error {
+func (l failoverStream) RecvMsg(m any) error {
 	err := l.ClientStream.RecvMsg(m)
 	if retryable(err) && l.conn.GetState() == connectivity.Ready {
 		l.from.mu.Lock()

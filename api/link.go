@@ -13,7 +13,7 @@ import (
 // link is a connection to one server.
 type link struct {
 	*grpc.ClientConn
-	socket once
+	socket oneShotCredentials
 	who    atomic.Pointer[build.ID] // the server's id, set by Client.greet; nil if the server does not report it
 }
 
@@ -23,9 +23,9 @@ func (l *link) among(members []build.Coordinator) bool {
 	return members == nil || who != nil && build.MemberIndex(members, *who) >= 0
 }
 
-// The method only restricts calls to the given members, and breaks the connections to other servers. Calls and
+// restrictTo restricts calls to the given members, and breaks the connections to other servers. Calls and
 // streams on those connections fail as if the server were gone, and are then retried at a member.
-func (f *failover) only(members []build.Coordinator) {
+func (f *failover) restrictTo(members []build.Coordinator) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.members = members

@@ -125,7 +125,7 @@ func (f *failover) run(caller context.Context, tried map[int]bool, limit time.Du
 	if caller.Err() != nil {
 		return status.FromContextError(caller.Err()).Err()
 	}
-	return f.nobody(lost, len(tried) > 0)
+	return f.allFailedError(lost, len(tried) > 0)
 }
 
 // entrants returns one connection attempt for each untried endpoint. headStart is how long the first attempt
@@ -204,10 +204,10 @@ func (f *failover) replace(old *link) {
 	}
 }
 
-// The method nobody returns the error to report when all parallel connection attempts have failed. The error is
+// allFailedError returns the error to report when all parallel connection attempts have failed. The error is
 // normally retryable. It is permanent if every attempt failed with a permanent error, such as "wrong cluster", and
 // the caller has tried no other endpoints (`others` is false). An unaccepted recovery is always a permanent error.
-func (f *failover) nobody(lost []entrant, others bool) error {
+func (f *failover) allFailedError(lost []entrant, others bool) error {
 	slices.SortFunc(lost, func(a, b entrant) int { return a.at - b.at })
 	f.mu.Lock()
 	defer f.mu.Unlock()

@@ -102,7 +102,7 @@ func (c *Client) adopt(cluster [32]byte, known int, changes [][]byte) (grown boo
 		return false, err
 	}
 	c.conn.learn(addressesOf(chain))
-	c.conn.only(chain.Newest(nil))
+	c.conn.restrictTo(chain.Newest(nil))
 	if c.remember != nil {
 		c.remember(chain)
 	}

@@ -23,7 +23,7 @@ func (f *failover) watch(ctx context.Context) {
 		for at, conn := range conns {
 			if len(conns) > 1 && conn != nil && conn.GetState() == connectivity.Ready {
 				asking.Go(func() {
-					if !answers(ctx, conn) && f.otherAnswers(ctx, at) && !f.answersAnew(ctx, at) && ctx.Err() == nil {
+					if !respondsInTime(ctx, conn) && f.otherAnswers(ctx, at) && !f.answersAnew(ctx, at) && ctx.Err() == nil {
 						conn.socket.cut()
 					}
 				})
@@ -33,8 +33,8 @@ func (f *failover) watch(ctx context.Context) {
 	}
 }
 
-// The function answers reports whether a server responds to a health check within silenceLimit.
-func answers(ctx context.Context, conn grpc.ClientConnInterface) bool {
+// respondsInTime reports whether a server responds to a health check within silenceLimit.
+func respondsInTime(ctx context.Context, conn grpc.ClientConnInterface) bool {
 	ctx, cancel := context.WithTimeout(ctx, silenceLimit)
 	defer cancel()
 	_, err := grpc_health_v1.NewHealthClient(conn).Check(ctx, &grpc_health_v1.HealthCheckRequest{})
@@ -45,7 +45,7 @@ func answers(ctx context.Context, conn grpc.ClientConnInterface) bool {
 // this machine and not at that endpoint.
 func (f *failover) otherAnswers(ctx context.Context, but int) bool {
 	other, _, _, err := f.pick(ctx, "", map[int]bool{but: true}, infoTimeout)
-	return err == nil && answers(ctx, other)
+	return err == nil && respondsInTime(ctx, other)
 }
 
 // answersAnew checks a server over a new connection, because an upload may be
@@ -58,5 +58,5 @@ func (f *failover) answersAnew(ctx context.Context, at int) bool {
 		return false
 	}
 	defer conn.Close()
-	return answers(ctx, conn)
+	return respondsInTime(ctx, conn)
 }

@@ -18,17 +18,19 @@ func dialTCP(ctx context.Context, address string) (net.Conn, error) {
 	return d.DialContext(ctx, "tcp", address)
 }
 
-// The type once wraps transport credentials so that a gRPC client can connect only once. Otherwise gRPC would
+// oneShotCredentials wraps transport credentials so that a gRPC client can connect only once. Otherwise gRPC would
 // reconnect automatically, and nobody would check the new server's identity.
-type once struct {
+type oneShotCredentials struct {
 	credentials.TransportCredentials
 	used *atomic.Pointer[net.Conn]
 }
 
-func onlyOnce(c credentials.TransportCredentials) once { return once{c, new(atomic.Pointer[net.Conn])} }
+func onlyOnce(c credentials.TransportCredentials) oneShotCredentials {
+	return oneShotCredentials{c, new(atomic.Pointer[net.Conn])}
+}
 
 // cut breaks the connection.
-func (o once) cut() {
+func (o oneShotCredentials) cut() {
 	if c := o.used.Load(); c != nil {
 		_ = (*c).Close() // the connection may already be broken
 	}
@@ -37,7 +39,7 @@ func (o once) cut() {
 var errBroken = errors.New("the connection broke and is being replaced")
 
 // dial wraps `open` in a dialer that fails after the first connection.
-func (o once) dial(open func(context.Context, string) (net.Conn, error)) func(context.Context, string) (net.Conn, error) {
+func (o oneShotCredentials) dial(open func(context.Context, string) (net.Conn, error)) func(context.Context, string) (net.Conn, error) {
 	return func(ctx context.Context, address string) (net.Conn, error) {
 		if o.used.Load() != nil {
 			return nil, errBroken
@@ -48,7 +50,7 @@ func (o once) dial(open func(context.Context, string) (net.Conn, error)) func(co
 
 // ClientHandshake implements credentials.TransportCredentials. gRPC calls it for each new connection, including
 // connections through a proxy.
-func (o once) ClientHandshake(ctx context.Context, authority string, c net.Conn) (net.Conn, credentials.AuthInfo, error) {
+func (o oneShotCredentials) ClientHandshake(ctx context.Context, authority string, c net.Conn) (net.Conn, credentials.AuthInfo, error) {
 	if !o.used.CompareAndSwap(nil, &c) {
 		return nil, nil, errBroken
 	}
@@ -56,8 +58,8 @@ func (o once) ClientHandshake(ctx context.Context, authority string, c net.Conn)
 }
 
 // Clone implements credentials.TransportCredentials.
-func (o once) Clone() credentials.TransportCredentials {
-	return once{o.TransportCredentials.Clone(), o.used}
+func (o oneShotCredentials) Clone() credentials.TransportCredentials {
+	return oneShotCredentials{o.TransportCredentials.Clone(), o.used}
 }
 
 // proxied reports whether the environment names a proxy for an endpoint. If so, gRPC connects through that proxy.

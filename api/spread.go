@@ -54,25 +54,25 @@ func (s spreading) Invoke(ctx context.Context, method string, in, out any, opts 
 		if err == nil {
 			return nil
 		}
-		s.failed(o, err)
+		s.pauseAfterError(o, err)
 	}
 	return s.conn.Invoke(ctx, method, in, out, opts...)
 }
 
 // otherFor chooses a coordinator for a transfer of this size. It returns nil if the transfer should use the
 // client's own coordinator, which is the one that serves all other calls.
-func (s spreading) otherFor(ctx context.Context, size int64) *other {
+func (s spreading) otherFor(ctx context.Context, size int64) *otherCoordinator {
 	if size < spreadBytes {
 		return nil
 	}
 	return s.inTurn(ctx)
 }
 
-// The method failed handles a transfer error from coordinator o. It pauses transfers to o, unless the error
-// concerns only one blob or the caller has cancelled.
-func (s spreading) failed(o *other, err error) {
+// pauseAfterError pauses transfers to coordinator o, unless err concerns only one blob or the caller has
+// cancelled.
+func (s spreading) pauseAfterError(o *otherCoordinator, err error) {
 	if code := status.Code(err); code != codes.NotFound && code != codes.PermissionDenied && code != codes.Canceled {
-		s.turns.rest(o.address)
+		s.turns.pause(o.address)
 	}
 }
 
@@ -93,13 +93,13 @@ func firstFailure(answer any) error {
 
 // keepUploads makes all uploads use the client's own coordinator for restTime. It is called when an upload is
 // about to be retried or resumed. That upload cannot be told apart from the others, so all are redirected.
-func (t *turns) keepUploads() {
+func (t *transferTurns) keepUploads() {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.uploadsStay = time.Now().Add(restTime)
 }
 
-func (t *turns) keepsUploads() bool {
+func (t *transferTurns) keepsUploads() bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	return time.Now().Before(t.uploadsStay)
@@ -126,7 +126,7 @@ type transfer struct {
 
 	stream  grpc.ClientStream
 	err     error             // the error from opening the stream
-	at      *other            // nil if the stream goes to the client's own coordinator
+	at      *otherCoordinator // nil if the stream goes to the client's own coordinator
 	request *bspb.ReadRequest // a download's request, kept until the first bytes arrive
 }
 
@@ -151,7 +151,7 @@ func (t *transfer) begin(first any) error {
 		if t.stream, t.err = t.open(t.at); t.err == nil {
 			return nil
 		}
-		t.from.failed(t.at, t.err)
+		t.from.pauseAfterError(t.at, t.err)
 	}
 	return t.beginAtOwn()
 }
@@ -178,7 +178,7 @@ func (t *transfer) RecvMsg(m any) error {
 	if t.at == nil || err == nil || errors.Is(err, io.EOF) || t.ctx.Err() != nil {
 		return err
 	}
-	t.from.failed(t.at, err)
+	t.from.pauseAfterError(t.at, err)
 	switch {
 	case t.upload && status.Code(err) != codes.InvalidArgument: // InvalidArgument means wrong content, which every coordinator refuses
 		t.from.turns.keepUploads()

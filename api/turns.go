@@ -14,10 +14,10 @@ import (
 	"gavel/raftfsm/build"
 )
 
-// The type turns spreads a client's blob transfers over the coordinators, round-robin. In this file, the client's
+// transferTurns spreads a client's blob transfers over the coordinators, round-robin. In this file, the client's
 // "own" coordinator is the one that serves all other calls. That is usually the leader, because the leader is the
 // fastest to answer the initial Info call.
-type turns struct {
+type transferTurns struct {
 	mu      sync.Mutex
 	next    uint32               // starts at a random value, so that clients with one large blob use different coordinators
 	resting map[string]time.Time // maps a coordinator's address to the time until which it is skipped
@@ -25,24 +25,25 @@ type turns struct {
 	uploadsStay time.Time
 }
 
-func newTurns() *turns { return &turns{next: rand.Uint32(), resting: map[string]time.Time{}} }
+func newTurns() *transferTurns {
+	return &transferTurns{next: rand.Uint32(), resting: map[string]time.Time{}}
+}
 
-// rest excludes a coordinator from blob transfers for restTime.
-func (t *turns) rest(address string) {
+// pause excludes a coordinator from blob transfers for restTime.
+func (t *transferTurns) pause(address string) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.resting[address] = time.Now().Add(restTime)
 }
 
-func (t *turns) wake(address string) {
+func (t *transferTurns) resume(address string) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	delete(t.resting, address)
 }
 
-// take returns the next coordinator in the round-robin, skipping those that rest has excluded. It returns nil if
-// no coordinator is left.
-func (t *turns) take(all []*gavelv1.Coordinator) *gavelv1.Coordinator {
+// nextCoordinator returns the next coordinator in round-robin order that is not paused, or nil.
+func (t *transferTurns) nextCoordinator(all []*gavelv1.Coordinator) *gavelv1.Coordinator {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	for range all {
@@ -54,19 +55,19 @@ func (t *turns) take(all []*gavelv1.Coordinator) *gavelv1.Coordinator {
 	return nil
 }
 
-// The type other is a connection to a coordinator that is not the client's own. Calls on this connection do not
+// otherCoordinator is a connection to a coordinator that is not the client's own. Calls on this connection do not
 // fail over.
-type other struct {
+type otherCoordinator struct {
 	conn    *link
 	address string
 	opts    []grpc.CallOption
 }
 
-func (o *other) Invoke(ctx context.Context, method string, in, out any, opts ...grpc.CallOption) error {
+func (o *otherCoordinator) Invoke(ctx context.Context, method string, in, out any, opts ...grpc.CallOption) error {
 	return o.conn.Invoke(ctx, method, in, out, slices.Concat(o.opts, opts)...)
 }
 
-func (o *other) NewStream(ctx context.Context, desc *grpc.StreamDesc, method string, opts ...grpc.CallOption) (grpc.ClientStream, error) {
+func (o *otherCoordinator) NewStream(ctx context.Context, desc *grpc.StreamDesc, method string, opts ...grpc.CallOption) (grpc.ClientStream, error) {
 	return o.conn.NewStream(ctx, desc, method, slices.Concat(o.opts, opts)...)
 }
 
@@ -81,11 +82,11 @@ func (c *Client) InTurn(ctx context.Context) (conn grpc.ClientConnInterface, ok 
 }
 
 // inTurn is like InTurn, but returns nil for the client's own coordinator.
-func (c *Client) inTurn(ctx context.Context) *other {
+func (c *Client) inTurn(ctx context.Context) *otherCoordinator {
 	c.mu.Lock()
 	all := c.info.GetCoordinators()
 	c.mu.Unlock()
-	m := c.turns.take(all)
+	m := c.turns.nextCoordinator(all)
 	if m == nil {
 		return nil
 	}
@@ -94,15 +95,15 @@ func (c *Client) inTurn(ctx context.Context) *other {
 		return nil
 	}
 	if conn == nil {
-		c.turns.rest(m.Address) // other calls skip the coordinator while this call connects
+		c.turns.pause(m.Address) // other calls skip the coordinator while this call connects
 		if conn = c.conn.connect(ctx, m.Address); conn == nil {
 			return nil
 		}
-		c.turns.wake(m.Address)
+		c.turns.resume(m.Address)
 	}
 	c.conn.mu.Lock()
 	defer c.conn.mu.Unlock()
-	return &other{conn, m.Address, c.conn.credentials()}
+	return &otherCoordinator{conn, m.Address, c.conn.credentials()}
 }
 
 // linkTo returns the connection to coordinator m, if one is ready. `own` is true if m is the client's own

@@ -122,8 +122,8 @@ type Action struct {
 	// instead of memory. Use it only under rules 9 or newer.
 	OnDisk bool
 
-	command []byte // the encoded Command; used only if Salt is set
-	asked   *asked // the outputs as the REAPI client wrote them; set only if Annexed
+	command []byte        // the encoded Command; used only if Salt is set
+	asked   *askedOutputs // the outputs as the REAPI client wrote them; set only if Annexed
 }
 
 // InputEpoch returns the timestamp of the inputs, in seconds since 1970. A single input file can have a later
@@ -198,7 +198,7 @@ func (a *Action) platform() *repb.Platform {
 		add(propertyDependencies, a.DependencyRoot.String())
 	}
 	for _, d := range a.Dependencies {
-		add(propertyDependency, listed(d))
+		add(propertyDependency, formatDependency(d))
 	}
 	number(propertyDisk, a.Limits.DiskBytes)
 	if a.LaterInputs {

@@ -16,8 +16,8 @@ const (
 	propertyDependency   = "dependency"   // URL HASH/SIZE; once for each package
 )
 
-// The function listed formats a dependency as a value of propertyDependency.
-func listed(d attest.Dependency) string {
+// formatDependency formats a dependency as a value of propertyDependency.
+func formatDependency(d attest.Dependency) string {
 	return d.URL + " " + cas.OfSum(d.Digest.SHA256, d.Digest.SizeBytes).String()
 }
 

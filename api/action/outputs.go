@@ -24,10 +24,10 @@ const (
 // NeedsRules9 is appended to the error if an action needs an annex and the farm's rules have none.
 const NeedsRules9 = "that needs rules 9, which the farm's admin turns on with `gavel cluster rules newest`"
 
-// The type asked records the output paths exactly as a REAPI client wrote them, for an action with an annex.
+// askedOutputs records the output paths exactly as a REAPI client wrote them, for an action with an annex.
 // These spellings are not encoded in the farm's action, so clients that write the same outputs differently
 // get the same build.
-type asked struct {
+type askedOutputs struct {
 	outputs     []askedOutput // sorted by the field `spelled`
 	directories bool          // the client wants Directory messages in addition to each Tree
 }
@@ -36,22 +36,22 @@ type asked struct {
 type askedOutput struct {
 	spelled string // the path as the client wrote it
 	path    string // the path in the action's Outputs
-	in      lists
+	in      outputLists
 }
 
-// The type lists is a bit set. It says which fields of a REAPI Command name an output: output_paths,
+// outputLists is a bit set. It says which fields of a REAPI Command name an output: output_paths,
 // output_files or output_directories.
-type lists uint8
+type outputLists uint8
 
 const (
-	inPaths lists = 1 << iota
+	inPaths outputLists = 1 << iota
 	inFiles
 	inDirectories
 )
 
 // declare sets the outputs from a client's command. WorkDir and Annexed must already be set.
 func (a *Action) declare(c *repb.Command) error {
-	outputs := declared(c)
+	outputs := declaredOutputs(c)
 	// An output may be, or contain, a symlink that points above the working directory. But symlinks must stay
 	// inside the result's tree. So if the action has its own working directory, make the output paths
 	// relative to the input root.
@@ -79,7 +79,7 @@ func (a *Action) declare(c *repb.Command) error {
 		return fmt.Errorf("the command declares %d outputs, but at most %d are allowed: declare their directory instead", len(a.Outputs), maxForeignOutputs)
 	case a.Annexed:
 		format := c.OutputDirectoryFormat
-		a.asked = &asked{outputs, format == repb.Command_DIRECTORY_ONLY || format == repb.Command_TREE_AND_DIRECTORY}
+		a.asked = &askedOutputs{outputs, format == repb.Command_DIRECTORY_ONLY || format == repb.Command_TREE_AND_DIRECTORY}
 	case len(a.Outputs) > maxPlainOutputs:
 		return fmt.Errorf("the command declares %d outputs, which is more than %d; %s", len(a.Outputs), maxPlainOutputs, NeedsRules9)
 	case proto.Size(c) > cas.MaxCommandBytes:
@@ -91,13 +91,13 @@ func (a *Action) declare(c *repb.Command) error {
 // climbs reports whether a clean path leads above its starting directory.
 func climbs(p string) bool { return p == ".." || strings.HasPrefix(p, "../") }
 
-// The function declared returns the outputs that a command declares. Since REAPI 2.1 clients send one list of
+// declaredOutputs returns the outputs that a command declares. Since REAPI 2.1 clients send one list of
 // paths; older clients send a list of files and a list of directories. If a client sends all three lists, the
 // two old lists only say whether a symlink should point to a file or to a directory.
-func declared(c *repb.Command) []askedOutput {
-	in := make(map[string]lists, len(c.OutputPaths))
+func declaredOutputs(c *repb.Command) []askedOutput {
+	in := make(map[string]outputLists, len(c.OutputPaths))
 	//lint:ignore SA1019 clients of REAPI 2.0 have two lists
-	for list, paths := range map[lists][]string{inPaths: c.OutputPaths, inFiles: c.GetOutputFiles(), inDirectories: c.GetOutputDirectories()} {
+	for list, paths := range map[outputLists][]string{inPaths: c.OutputPaths, inFiles: c.GetOutputFiles(), inDirectories: c.GetOutputDirectories()} {
 		for _, p := range paths {
 			in[p] |= list
 		}

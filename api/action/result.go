@@ -30,9 +30,9 @@ var ErrOutputType = errors.New("an output does not have its declared type")
 // an annex, the ActionResult is the same as in releases up to c4bcb39, because proxies and coordinators of
 // those releases compare it with the one that they compute.
 func (a *Action) Result(m *build.Manifest) (*repb.ActionResult, map[cas.Digest][]byte, error) {
-	r := &results{ActionResult: &repb.ActionResult{ExitCode: exitCode(m)}, manifest: m, asked: a.asked, sorted: a.Annexed, blobs: map[cas.Digest][]byte{}}
+	r := &resultBuilder{ActionResult: &repb.ActionResult{ExitCode: exitCode(m)}, manifest: m, asked: a.asked, sorted: a.Annexed, blobs: map[cas.Digest][]byte{}}
 	if r.asked == nil {
-		r.asked = &asked{}
+		r.asked = &askedOutputs{}
 		for _, p := range a.Outputs {
 			r.asked.outputs = append(r.asked.outputs, askedOutput{p, p, inPaths})
 		}
@@ -45,25 +45,25 @@ func (a *Action) Result(m *build.Manifest) (*repb.ActionResult, map[cas.Digest][
 	return r.ActionResult, r.blobs, nil
 }
 
-// The type results holds an ActionResult while it is being built.
-type results struct {
+// resultBuilder holds an ActionResult while it is being built.
+type resultBuilder struct {
 	*repb.ActionResult
 	manifest *build.Manifest
-	asked    *asked
+	asked    *askedOutputs
 	sorted   bool // Trees list parents before their children, instead of in order of digests
 	blobs    map[cas.Digest][]byte
 	entries  int // number of entries in all Trees
 }
 
-// The method from returns the index of the first output whose path is >= p, and whether that path equals p.
-func (r *results) from(p string) (int, bool) {
+// searchOutputs returns the index of the first output whose path is >= p, and whether that path equals p.
+func (r *resultBuilder) searchOutputs(p string) (int, bool) {
 	return slices.BinarySearchFunc(r.manifest.Outputs, p, func(o build.Output, p string) int { return strings.Compare(o.Path, p) })
 }
 
-func (r *results) add(out askedOutput) error {
+func (r *resultBuilder) add(out askedOutput) error {
 	m := r.manifest
 	o := &build.Output{Type: build.OutputDir} // no manifest lists the root itself
-	if at, found := r.from(out.path); found {
+	if at, found := r.searchOutputs(out.path); found {
 		o = &m.Outputs[at]
 	} else if out.path != "." || len(m.Outputs) == 0 && m.Status != build.StatusExited {
 		return nil
@@ -93,12 +93,12 @@ func (r *results) add(out askedOutput) error {
 	return nil
 }
 
-func (r *results) addDirectory(out askedOutput) error {
+func (r *resultBuilder) addDirectory(out askedOutput) error {
 	below, prefix := r.manifest.Outputs, ""
 	if out.path != "." {
 		prefix = out.path + "/"
-		first, _ := r.from(prefix)
-		end, _ := r.from(out.path + "0") // '0' is the character after '/'
+		first, _ := r.searchOutputs(prefix)
+		end, _ := r.searchOutputs(out.path + "0") // '0' is the character after '/'
 		below = below[first:end]
 	}
 	if r.entries += len(below); r.entries > maxTreeEntries {

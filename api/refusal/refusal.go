@@ -35,7 +35,7 @@ func Because(err error) error { return &Error{Err: err} }
 // absent is an error that counts as api.ErrNoCluster but keeps its own text.
 type absent struct{ error }
 
-// Is says that an absent farm is api.ErrNoCluster.
+// Is makes the error match api.ErrNoCluster.
 func (absent) Is(target error) bool { return target == api.ErrNoCluster }
 
 // Unwrap returns the error that says which farm is absent.

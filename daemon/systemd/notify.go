@@ -28,17 +28,17 @@ func Take() *Manager {
 }
 
 // Ready says that the service has started, with a sentence that systemctl status shows.
-func (m *Manager) Ready(sentence string) error { return m.tell("READY=1", status(sentence)) }
+func (m *Manager) Ready(sentence string) error { return m.notify("READY=1", status(sentence)) }
 
 // Status changes that sentence.
-func (m *Manager) Status(sentence string) error { return m.tell(status(sentence)) }
+func (m *Manager) Status(sentence string) error { return m.notify(status(sentence)) }
 
 // Stopping says that the service is ending.
-func (m *Manager) Stopping() error { return m.tell("STOPPING=1") }
+func (m *Manager) Stopping() error { return m.notify("STOPPING=1") }
 
 func status(sentence string) string { return "STATUS=" + strings.ReplaceAll(sentence, "\n", " ") }
 
-func (m *Manager) tell(lines ...string) error {
+func (m *Manager) notify(lines ...string) error {
 	if m == nil {
 		return nil
 	}

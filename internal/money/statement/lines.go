@@ -68,7 +68,7 @@ func text(s string) string {
 // job's budget is its payer's.
 type owners map[raftfsm.ID]raftfsm.ID
 
-func (o owners) of(s *raftfsm.State, account raftfsm.ID) raftfsm.ID {
+func (o owners) ownerOf(s *raftfsm.State, account raftfsm.ID) raftfsm.ID {
 	if job, ok := s.Job(account); ok {
 		o[account] = job.Payer // the entry that closes the job still moves its credits
 	} else if _, open := s.Account(account); open && !s.KeyRevoked(account) {
@@ -95,14 +95,14 @@ func (e *entryLines) line(k lineKey) *line {
 func (o owners) linesOf(s *raftfsm.State, a *raftfsm.Applied) ([]*line, error) {
 	e := entryLines{byKey: map[lineKey]*line{}}
 	for i := range a.Bookings {
-		o.book(&e, s, &a.Bookings[i])
+		o.addMovement(&e, s, &a.Bookings[i])
 	}
 	for _, raw := range a.Transcripts {
 		var t build.Transcript
 		if err := wire.Decode(raw.Bytes, &t); err != nil {
 			return nil, fmt.Errorf("reading the transcript of build %x: %w", raw.Build, err)
 		}
-		e.measure(&t.Build, o.of(s, t.Build.Requester))
+		e.measure(&t.Build, o.ownerOf(s, t.Build.Requester))
 		delete(o, build.EscrowID(raw.Build))
 	}
 	for _, l := range e.all {
@@ -113,13 +113,14 @@ func (o owners) linesOf(s *raftfsm.State, a *raftfsm.Applied) ([]*line, error) {
 	return e.all, nil
 }
 
-// book adds a movement to the lines of its payer and its payee, if they differ.
-func (o owners) book(e *entryLines, s *raftfsm.State, m *escrow.Booking) {
-	from, escrowed := o.of(s, m.From), build.EscrowID(m.Build)
+// addMovement adds a movement to the statement lines of its payer and its payee. It skips a movement between accounts
+// of one owner.
+func (o owners) addMovement(e *entryLines, s *raftfsm.State, m *escrow.Booking) {
+	from, escrowed := o.ownerOf(s, m.From), build.EscrowID(m.Build)
 	if _, known := o[escrowed]; !known && m.To == escrowed {
 		o[escrowed] = from
 	}
-	to := o.of(s, m.To)
+	to := o.ownerOf(s, m.To)
 	if from == to || m.Amount == 0 {
 		return
 	}

@@ -228,7 +228,7 @@ func FuzzRead(f *testing.F) {
 func TestFormerJobOwnsItsAccount(t *testing.T) {
 	g := must(world()).Genesis
 	s, account := must(raftfsm.NewReplay(g)).State(), build.AccountID(g.Founders[0].Key)
-	if got := (owners{account: raftfsm.ID{1}}).of(s, account); got != account {
+	if got := (owners{account: raftfsm.ID{1}}).ownerOf(s, account); got != account {
 		t.Errorf("the account's credits belong to %x", got)
 	}
 }

@@ -63,7 +63,7 @@ func (f *Farm) Producers(ctx context.Context, files []lineage.Sum) (out []lineag
 			return append(out, found...), nil
 		}
 		out = append(out, slices.DeleteFunc(found, func(p lineage.Producer) bool { return pending[p.File] })...)
-		f.tell("Waiting for builds that have no verdict yet")
+		f.tellOnce("Waiting for builds that have no verdict yet")
 		if !retry.Pause(ctx, verdictPause) {
 			return nil, ctx.Err()
 		}
@@ -81,7 +81,7 @@ func (f *Farm) producers(ctx context.Context, files []lineage.Sum) (out []lineag
 			return nil, Explained(err)
 		}
 		for _, name := range answer.Silent {
-			f.tell(Silent(name))
+			f.tellOnce(Silent(name))
 		}
 		for _, m := range answer.Producers {
 			p, err := Producer(m)
@@ -164,7 +164,7 @@ func (f *Farm) build(m *gavelv1.BuildEvidence) (lineage.Build, error) {
 	return b, nil
 }
 
-func (f *Farm) tell(sentence string) {
+func (f *Farm) tellOnce(sentence string) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if f.told == nil {
