@@ -23,12 +23,12 @@ func (w *backupWriter) engines() string { return filepath.Join(w.stores.dir, ".b
 // saveActions makes a temporary copy of the action cache. Cache entries refer
 // to builds, so this copy must be taken before the farm state is copied.
 func (w *backupWriter) saveActions(ctx context.Context) error {
-	return w.with("actions", func(saved *kv.DB) error { return copyActions(ctx, w.stores.here.db, saved) })
+	return w.withDB("actions", func(saved *kv.DB) error { return copyActions(ctx, w.stores.here.db, saved) })
 }
 
-// The method with opens the database `name` in the directory w.engines(), passes the database to `use`,
+// withDB opens the database `name` in the directory w.engines(), passes the database to `use`,
 // and then closes it.
-func (w *backupWriter) with(name string, use func(*kv.DB) error) error {
+func (w *backupWriter) withDB(name string, use func(*kv.DB) error) error {
 	db, err := kv.Open(filepath.Join(w.engines(), name), kv.Options{Log: w.log})
 	if err != nil {
 		return err
@@ -61,11 +61,11 @@ func (w *backupWriter) copyEngine(ctx context.Context) error {
 	if err := w.stores.here.db.CopyTo(filepath.Join(w.engines(), "all")); err != nil {
 		return err
 	}
-	return w.with("all", func(all *kv.DB) error {
+	return w.withDB("all", func(all *kv.DB) error {
 		if err := eachAction(ctx, all, all, func(b *kv.Batch, key, _ []byte) { b.Delete(kv.Actions, key) }); err != nil {
 			return err
 		}
-		return w.with("actions", func(saved *kv.DB) error { return copyActions(ctx, saved, all) })
+		return w.withDB("actions", func(saved *kv.DB) error { return copyActions(ctx, saved, all) })
 	})
 }
 

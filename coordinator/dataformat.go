@@ -6,15 +6,15 @@ import (
 	"gavel/internal/base/format"
 )
 
-// The method marked lists the directories in which the node writes a marker with its data format version.
+// markedDirs lists the directories in which the node writes a marker with its data format version.
 // The list includes the shared store directory, because earlier releases look for the marker there.
-func (c *Config) marked() []string {
+func (c *Config) markedDirs() []string {
 	return append(format.Coordinator(c.Dir, cmp.Or(c.sharedDir(), c.StoreDir())), c.StoreDir())
 }
 
 // checkFormat returns an error if one of the node's directories has a newer data format. It writes nothing.
 func (c *Config) checkFormat() error {
-	dirs := c.marked()
+	dirs := c.markedDirs()
 	if c.Farm != "" {
 		dirs = append(dirs, c.Farm)
 	}
@@ -24,7 +24,7 @@ func (c *Config) checkFormat() error {
 // markFormat writes the data format into the node's directories.
 func (n *node) markFormat() error {
 	c := &n.config
-	if err := format.Mark(c.marked()...); err != nil || c.Farm == "" {
+	if err := format.Mark(c.markedDirs()...); err != nil || c.Farm == "" {
 		return err
 	}
 	if err := format.Mark(c.Farm); err != nil { // the node keeps only farm.json in c.Farm, and works without the mark

@@ -45,7 +45,7 @@ func prepareAnswers(dir string) error {
 
 // openDoor starts the Remote Execution API.
 func (n *node) openDoor(files *stores) (*door.Door, error) {
-	local, err := n.config.local()
+	local, err := n.config.loadLocalAccount()
 	if err != nil {
 		return nil, err
 	}
@@ -65,9 +65,9 @@ func (n *node) openDoor(files *stores) (*door.Door, error) {
 	return d, nil
 }
 
-// The method local loads the account for programs on this machine that have no key of their own, such as
+// loadLocalAccount loads the account for programs on this machine that have no key of their own, such as
 // Bazel. It returns nil if no such account is configured.
-func (c *Config) local() (*door.Local, error) {
+func (c *Config) loadLocalAccount() (*door.Local, error) {
 	if c.LocalKey == "" {
 		return nil, nil
 	}

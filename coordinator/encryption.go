@@ -44,7 +44,7 @@ func newEncryption(c *Config, g *raftfsm.Genesis, signer api.Signer, log *slog.L
 	return e, err
 }
 
-// mux returns a multiplexer for incoming TLS and plain connections. The function accept, if not nil,
+// mux returns a multiplexer for incoming TLS and plain connections. `accept`, if not nil,
 // decides which TLS callers are admitted.
 func (e *encryption) mux(p secure.Protocol, accept secure.Accept) *secure.Door {
 	d := secure.NewDoor(p, e.certificate, accept)

@@ -49,7 +49,7 @@ func (n *node) openEvidence(ctx context.Context, g *raftfsm.Genesis, signer *key
 	n.onStop(n.evidence.Close)
 	n.fsm.Observe(func(a raftfsm.Applied) {
 		n.evidence.Take(a)
-		n.metrics.applied(&a)
+		n.metrics.queueSettled(&a)
 		n.in.Applied(n.fsm, a)
 	})
 	return n.serveWeb()

@@ -54,10 +54,10 @@ func (n *node) faults() (all []string, differs bool) {
 	return slices.Concat(all, n.scrubber.faults(), n.evidence.Faults()), differs
 }
 
-// The type callers tracks the open gRPC connections, so that the node can close them all when it starts
+// callerConns tracks the open gRPC connections, so that the node can close them all when it starts
 // refusing clients. Closing is the only way to release a client whose call waits for a hung disk, because
 // such a call cannot be cancelled. The node's peers are disconnected too, but reconnect at once.
-type callers struct {
+type callerConns struct {
 	credentials.TransportCredentials
 	open sync.Map // the keys are *caller
 }
@@ -66,11 +66,11 @@ type callers struct {
 type caller struct {
 	net.Conn
 	raw net.Conn // the connection below TLS; closing it never blocks
-	of  *callers
+	of  *callerConns
 }
 
 // ServerHandshake implements credentials.TransportCredentials.
-func (c *callers) ServerHandshake(raw net.Conn) (net.Conn, credentials.AuthInfo, error) {
+func (c *callerConns) ServerHandshake(raw net.Conn) (net.Conn, credentials.AuthInfo, error) {
 	conn, info, err := c.TransportCredentials.ServerHandshake(raw)
 	if err != nil {
 		return conn, info, err
@@ -85,7 +85,7 @@ func (c *caller) Close() error {
 	return c.Conn.Close()
 }
 
-func (c *callers) cut() {
+func (c *callerConns) cut() {
 	for conn := range c.open.Range {
 		_ = conn.(*caller).raw.Close() // the connection may already be broken
 	}

@@ -103,9 +103,9 @@ func (m *metrics) called(method string, began time.Time, err error) {
 	m.calls.WithLabelValues(method, status.Code(err).String()).Inc()
 }
 
-// The method applied queues the builds that a Raft entry has settled, for countSettled to count. It is
+// queueSettled queues the builds that a Raft entry has settled, for countSettled to count. It is
 // called with the state locked.
-func (m *metrics) applied(a *raftfsm.Applied) {
+func (m *metrics) queueSettled(a *raftfsm.Applied) {
 	if m.registry == nil || len(a.Transcripts) == 0 {
 		return
 	}

@@ -10,12 +10,11 @@ import (
 	"gavel/internal/base/retry"
 )
 
-// The method fresh is an interceptor that makes this node catch up with the leader before answering Info,
-// which is every client's first call. Two commands of one user may reach different coordinators, so
-// without the wait, `gavel status` could miss the effect of the previous command. A fenced (unhealthy)
-// node does not catch up. It delays its answer instead, so that the client picks a healthy coordinator
-// that answers sooner.
-func (n *node) fresh(ctx context.Context, in any, call *grpc.UnaryServerInfo, next grpc.UnaryHandler) (any, error) {
+// catchUpBeforeInfo is an interceptor that makes this node catch up with the leader before answering Info,
+// which is every client's first call. Two commands of one user may reach different coordinators, so without the
+// wait, `gavel status` could miss the effect of the previous command. A fenced (unhealthy) node does not catch
+// up. It delays its answer instead, so that the client picks a healthy coordinator that answers sooner.
+func (n *node) catchUpBeforeInfo(ctx context.Context, in any, call *grpc.UnaryServerInfo, next grpc.UnaryHandler) (any, error) {
 	switch {
 	case call.FullMethod != gavelv1.Farm_Info_FullMethodName:
 	case n.vitals.Load().Fenced() != nil:

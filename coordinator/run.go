@@ -109,7 +109,7 @@ type node struct {
 	catchUp    catchUp
 	vitals     atomic.Pointer[vitals.Monitor] // nil while the node starts
 	hashes     vitals.Hashes
-	callers    callers
+	callers    callerConns
 	scrubber   scrubber
 	found      *findings
 	odd        bool // the node discarded a wrong state at this start
@@ -398,7 +398,7 @@ func (n *node) serve(reapi *door.Door, storage *server.Server) {
 	g := grpc.NewServer(slices.Concat(flow.Server(), []grpc.ServerOption{
 		grpc.Creds(&n.callers),
 		grpc.NumStreamWorkers(streamWorkers),
-		grpc.ChainUnaryInterceptor(n.metrics.unary, n.fresh, n.catchUp.unary), grpc.ChainStreamInterceptor(n.metrics.stream, n.catchUp.stream),
+		grpc.ChainUnaryInterceptor(n.metrics.unary, n.catchUpBeforeInfo, n.catchUp.unary), grpc.ChainStreamInterceptor(n.metrics.stream, n.catchUp.stream),
 		grpc.KeepaliveParams(keepalive.ServerParameters{Time: idlePing, Timeout: pingTimeout}),
 	}, frontend.Guard())...)
 	n.health = health.NewServer()

@@ -17,12 +17,12 @@ import (
 // ones with copies from peers.
 type scrubber struct {
 	mu    sync.Mutex
-	lost  map[cas.Digest]scrubbed // damaged blobs that no peer has sent yet; guarded by mu
-	tiles error                   // why damaged tiles are not replaced yet; guarded by mu
+	lost  map[cas.Digest]scrubbedStore // damaged blobs that no peer has sent yet; guarded by mu
+	tiles error                        // why damaged tiles are not replaced yet; guarded by mu
 }
 
-// The type scrubbed pairs a local store with its mirrored view, which fetches missing blobs from peers.
-type scrubbed struct {
+// scrubbedStore pairs a local store with its mirrored view, which fetches missing blobs from peers.
+type scrubbedStore struct {
 	here *disk.Store
 	all  cas.Store
 }
@@ -41,7 +41,7 @@ func (n *node) scrub(ctx context.Context) {
 		n.scrubber.tiles = tiles
 		n.scrubber.mu.Unlock()
 		var err error
-		for _, at := range []scrubbed{{s.here.kept, s.served.Kept}, {s.here.imageBlobs, s.imageBlobs}, {s.here.blobs, s.served.Store}} {
+		for _, at := range []scrubbedStore{{s.here.kept, s.served.Kept}, {s.here.imageBlobs, s.imageBlobs}, {s.here.blobs, s.served.Store}} {
 			err = errors.Join(err, at.here.Scrub(ctx, pace, func(d cas.Digest) {
 				n.found.damaged.Add(1)
 				n.log.Error("a blob is damaged on disk, and is set aside", "blob", d.String())
@@ -62,11 +62,11 @@ func (n *node) scrub(ctx context.Context) {
 	}
 }
 
-func (s *scrubber) lose(d cas.Digest, at scrubbed) {
+func (s *scrubber) lose(d cas.Digest, at scrubbedStore) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.lost == nil {
-		s.lost = make(map[cas.Digest]scrubbed)
+		s.lost = make(map[cas.Digest]scrubbedStore)
 	}
 	if len(s.lost) < maxLostBlobs {
 		s.lost[d] = at
@@ -76,7 +76,7 @@ func (s *scrubber) lose(d cas.Digest, at scrubbed) {
 // fetch replaces a damaged blob with a peer's copy. The size in d comes from the damaged file, so the
 // fetch fails if that file was truncated. The mirror then restores the blob when it next compares this
 // store with the peers' stores.
-func (s *scrubber) fetch(ctx context.Context, d cas.Digest, at scrubbed) {
+func (s *scrubber) fetch(ctx context.Context, d cas.Digest, at scrubbedStore) {
 	if r, err := at.all.Open(ctx, d); err == nil {
 		_ = r.Close() // no need to read: Open has already copied the blob to the local store
 	}

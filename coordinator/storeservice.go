@@ -30,20 +30,20 @@ type storeService struct {
 
 // Status implements gavelv1.StoreServer.
 func (s storeService) Status(ctx context.Context, in *gavelv1.StoreStatusRequest) (*gavelv1.StoreReports, error) {
-	return s.everywhere(ctx, func(r *gavelv1.StoreReport) error { return s.node.reportStore(ctx, r) },
+	return s.collectReports(ctx, func(r *gavelv1.StoreReport) error { return s.node.reportStore(ctx, r) },
 		func(peer gavelv1.StoreClient) (*gavelv1.StoreReports, error) { return peer.Status(ctx, in) })
 }
 
 // Collect implements gavelv1.StoreServer.
 func (s storeService) Collect(ctx context.Context, in *gavelv1.StoreCollectRequest) (*gavelv1.StoreReports, error) {
-	return s.everywhere(ctx, func(r *gavelv1.StoreReport) error {
+	return s.collectReports(ctx, func(r *gavelv1.StoreReport) error {
 		return errors.Join(s.node.collect(ctx, in.All, r), s.node.reportStore(ctx, r))
 	}, func(peer gavelv1.StoreClient) (*gavelv1.StoreReports, error) { return peer.Collect(ctx, in) })
 }
 
-// The method everywhere runs `here` to produce this node's store report. If the caller is the admin, it
+// collectReports runs `here` to produce this node's store report. If the caller is the admin, it
 // also runs `there` for each other coordinator and adds their reports.
-func (s storeService) everywhere(ctx context.Context, here func(*gavelv1.StoreReport) error, there func(gavelv1.StoreClient) (*gavelv1.StoreReports, error)) (*gavelv1.StoreReports, error) {
+func (s storeService) collectReports(ctx context.Context, here func(*gavelv1.StoreReport) error, there func(gavelv1.StoreClient) (*gavelv1.StoreReports, error)) (*gavelv1.StoreReports, error) {
 	n := s.node
 	var peers []members.Peer
 	if _, err := n.service.Coordinator(ctx); err != nil { // checked first, because Caller refuses a coordinator's token

@@ -37,9 +37,9 @@ type heard struct {
 	telling             bool // a new commit index is being sent
 }
 
-// The method answered checks whether m would tell the follower nothing new. If so, it copies the
-// follower's last answer into `answer` and returns true, and m need not be sent.
-func (t *notifier) answered(id raft.ServerID, m *raft.AppendEntriesRequest, answer *raft.AppendEntriesResponse) bool {
+// reuseLastAnswer reports whether m would tell the follower nothing new, so that m need not be sent. If so, it
+// copies the follower's last answer into `answer`.
+func (t *notifier) reuseLastAnswer(id raft.ServerID, m *raft.AppendEntriesRequest, answer *raft.AppendEntriesResponse) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	h, known := t.last[id]
@@ -100,12 +100,12 @@ func (t transport) commits(entry position) {
 	ids := slices.Collect(maps.Keys(t.notifier.last))
 	t.notifier.mu.Unlock()
 	for _, id := range ids {
-		t.tell(id)
+		t.sendCommitIndex(id)
 	}
 }
 
-// tell sends the commit index to one follower in the background, if the index has advanced.
-func (t transport) tell(id raft.ServerID) {
+// sendCommitIndex sends the commit index to one follower in the background, if the index has advanced.
+func (t transport) sendCommitIndex(id raft.ServerID) {
 	m, target, ok := t.notifier.news(id, false)
 	if !ok {
 		return
@@ -147,12 +147,12 @@ func (t transport) AppendEntries(id raft.ServerID, target raft.ServerAddress, m 
 	covered := *m
 	covered.LeaderCommitIndex = min(m.LeaderCommitIndex, m.PrevLogEntry+uint64(len(m.Entries)))
 	m = &covered
-	if t.notifier.answered(id, m, answer) {
+	if t.notifier.reuseLastAnswer(id, m, answer) {
 		return nil
 	}
 	err := t.send(id, target, m, answer)
 	if err == nil && len(m.Entries) > 0 {
-		t.tell(id) // a majority may have committed the entries before this follower got them
+		t.sendCommitIndex(id) // a majority may have committed the entries before this follower got them
 	}
 	return err
 }

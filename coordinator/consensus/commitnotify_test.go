@@ -38,7 +38,7 @@ func TestOnlyNewsIsSent(t *testing.T) {
 			notifier.hears("a", "", c.first, &c.answer, time.Now())
 			time.Sleep(c.after)
 			var got raft.AppendEntriesResponse
-			if known := notifier.answered(c.to, c.then, &got); known != c.known {
+			if known := notifier.reuseLastAnswer(c.to, c.then, &got); known != c.known {
 				t.Errorf("%s: answered here: %v, want %v", name, known, c.known)
 			} else if known && (got.Term != 3 || got.LastLog != 7 || !got.Success) {
 				t.Errorf("%s: the answer is %+v", name, got)

@@ -14,9 +14,9 @@ import (
 // node counts commands instead. The node takes a snapshot when a replay of the commands would take
 // several times as long as writing the snapshot.
 
-// The type counted wraps the FSM, and counts the commands that were applied since the start or the last
+// countingFSM wraps the FSM, and counts the commands that were applied since the start or the last
 // snapshot. Before applying an entry, it tells the followers that the entry is committed.
-type counted struct {
+type countingFSM struct {
 	FSM
 	commits  func(position)
 	commands atomic.Int64
@@ -24,8 +24,8 @@ type counted struct {
 	enough   atomic.Int64
 }
 
-func newCounted(fsm FSM, commits func(position)) *counted {
-	c := &counted{FSM: fsm, commits: commits, due: make(chan struct{}, 1)}
+func newCountingFSM(fsm FSM, commits func(position)) *countingFSM {
+	c := &countingFSM{FSM: fsm, commits: commits, due: make(chan struct{}, 1)}
 	c.enough.Store(commandsOf(0))
 	return c
 }
@@ -35,7 +35,7 @@ func newCounted(fsm FSM, commits func(position)) *counted {
 func commandsOf(bytes int64) int64 { return snapshotCommands + bytes/snapshotBytesPerCommand }
 
 // Apply implements raft.FSM.
-func (c *counted) Apply(l *raft.Log) any {
+func (c *countingFSM) Apply(l *raft.Log) any {
 	c.commits(position{l.Term, l.Index})
 	answer := c.FSM.Apply(l)
 	if outcomes, ok := answer.([]build.Outcome); ok && c.commands.Add(int64(len(outcomes))) >= c.enough.Load() {
@@ -76,9 +76,9 @@ func (n *Node) snapshot(ctx context.Context) {
 	n.counted.enough.Store(commandsOf(n.store.files.lastBytes.Load()))
 }
 
-// The method rest takes a last snapshot before the node stops, so that the next start has no entries to
+// snapshotBeforeStop takes a last snapshot before the node stops, so that the next start has no entries to
 // replay.
-func (n *Node) rest() {
+func (n *Node) snapshotBeforeStop() {
 	if !n.founding.done() || n.counted.commands.Load() == 0 {
 		return
 	}

@@ -15,16 +15,16 @@ import (
 // zstdMagic begins a compressed snapshot. An uncompressed snapshot begins with its version, which is below 0x28.
 var zstdMagic = []byte{0x28, 0xb5, 0x2f, 0xfd}
 
-// The type compressed is a snapshot store that compresses snapshots with zstd. It also reads the
+// compressedSnapshots is a snapshot store that compresses snapshots with zstd. It also reads the
 // uncompressed snapshots of data formats up to 9. Raft sees only uncompressed bytes, so a peer of an
 // earlier release can install the snapshots that raft sends.
-type compressed struct {
+type compressedSnapshots struct {
 	raft.SnapshotStore
 	lastBytes atomic.Int64 // the uncompressed size of the last snapshot written
 }
 
 // Create implements raft.SnapshotStore.
-func (c *compressed) Create(version raft.SnapshotVersion, index, term uint64, members raft.Configuration, membersIndex uint64, t raft.Transport) (raft.SnapshotSink, error) {
+func (c *compressedSnapshots) Create(version raft.SnapshotVersion, index, term uint64, members raft.Configuration, membersIndex uint64, t raft.Transport) (raft.SnapshotSink, error) {
 	file, err := c.SnapshotStore.Create(version, index, term, members, membersIndex, t)
 	if err != nil {
 		return nil, err
@@ -39,7 +39,7 @@ func (c *compressed) Create(version raft.SnapshotVersion, index, term uint64, me
 type compressingSink struct {
 	raft.SnapshotSink
 	encoder *zstd.Encoder
-	store   *compressed
+	store   *compressedSnapshots
 	bytes   int64
 }
 
@@ -60,7 +60,7 @@ func (s *compressingSink) Close() error {
 
 // Open implements raft.SnapshotStore. It decompresses the snapshot twice. The first pass only measures the
 // uncompressed size, which raft must send to a peer before the data.
-func (c *compressed) Open(id string) (*raft.SnapshotMeta, io.ReadCloser, error) {
+func (c *compressedSnapshots) Open(id string) (*raft.SnapshotMeta, io.ReadCloser, error) {
 	_, r, err := c.open(id)
 	if err != nil {
 		return nil, nil, err
@@ -76,7 +76,7 @@ func (c *compressed) Open(id string) (*raft.SnapshotMeta, io.ReadCloser, error) 
 	return meta, r, err
 }
 
-func (c *compressed) open(id string) (*raft.SnapshotMeta, io.ReadCloser, error) {
+func (c *compressedSnapshots) open(id string) (*raft.SnapshotMeta, io.ReadCloser, error) {
 	meta, file, err := c.SnapshotStore.Open(id)
 	if err != nil {
 		return nil, nil, err

@@ -81,7 +81,7 @@ func (g *gate) take(rpc raft.RPC) {
 		g.answer(rpc)
 		return
 	}
-	if g.former(rpc) {
+	if g.fromFormerMember(rpc) {
 		rpc.Respond(nil, errFormer)
 		return
 	}

@@ -28,14 +28,14 @@ func (n *Node) Health() (h Health) {
 	return h
 }
 
-// The type undecided measures for how long this node has been proposing batches without committing any.
+// stallTimer measures for how long this node has been proposing batches without committing any.
 // Such a period ends when a batch commits, or when no batch is proposed for triesApart.
-type undecided struct {
+type stallTimer struct {
 	mu           sync.Mutex
 	since, ended time.Time // since is zero outside such a period; ended is zero while a batch is in flight
 }
 
-func (u *undecided) begin() {
+func (u *stallTimer) begin() {
 	u.mu.Lock()
 	defer u.mu.Unlock()
 	if u.over() {
@@ -44,7 +44,7 @@ func (u *undecided) begin() {
 	u.ended = time.Time{}
 }
 
-func (u *undecided) end(err error) {
+func (u *stallTimer) end(err error) {
 	u.mu.Lock()
 	defer u.mu.Unlock()
 	if u.ended = time.Now(); err == nil {
@@ -52,11 +52,11 @@ func (u *undecided) end(err error) {
 	}
 }
 
-func (u *undecided) over() bool {
+func (u *stallTimer) over() bool {
 	return u.since.IsZero() || !u.ended.IsZero() && time.Since(u.ended) > triesApart
 }
 
-func (u *undecided) duration() time.Duration {
+func (u *stallTimer) duration() time.Duration {
 	u.mu.Lock()
 	defer u.mu.Unlock()
 	if u.over() {

@@ -15,16 +15,15 @@ import (
 // By default, raft keeps only Config.TrailingLogs entries, even if more entries lie between two
 // snapshots.
 
-// The type reaching wraps the Raft log so that compaction keeps all entries after the oldest stored
-// snapshot.
-type reaching struct {
+// retainingLog wraps the Raft log so that compaction keeps all entries after the oldest stored snapshot.
+type retainingLog struct {
 	Disk
 	snapshots raft.SnapshotStore
 }
 
 // DeleteRange implements raft.LogStore. Raft deletes the log's tail if the tail conflicts with the
 // leader's log. It deletes the log's head once a snapshot covers those entries.
-func (r reaching) DeleteRange(first, last uint64) error {
+func (r retainingLog) DeleteRange(first, last uint64) error {
 	end, err := r.LastIndex()
 	if err != nil {
 		return err
@@ -44,14 +43,14 @@ func (r reaching) DeleteRange(first, last uint64) error {
 	return r.Disk.DeleteRange(first, last)
 }
 
-// The type newest is a snapshot store that lists only the newest snapshot, so that raft cannot fall back
+// newestSnapshotOnly is a snapshot store that lists only the newest snapshot, so that raft cannot fall back
 // to an older one. If the state machine refuses an undamaged snapshot, a newer release wrote that
 // snapshot. Starting from an older snapshot would be unsafe, because this release would apply the later
 // log entries wrongly.
-type newest struct{ raft.SnapshotStore }
+type newestSnapshotOnly struct{ raft.SnapshotStore }
 
 // List implements raft.SnapshotStore.
-func (n newest) List() ([]*raft.SnapshotMeta, error) {
+func (n newestSnapshotOnly) List() ([]*raft.SnapshotMeta, error) {
 	all, err := n.SnapshotStore.List()
 	return all[:min(1, len(all))], err
 }

@@ -20,7 +20,7 @@ type installation struct{ term uint64 }
 func (g *gate) install(rpc raft.RPC, m *raft.InstallSnapshotRequest) {
 	in := &installation{term: m.Term}
 	reply := make(chan raft.RPCResponse, 1)
-	g.pass(raft.RPC{Command: m, Reader: &watched{Reader: rpc.Reader, began: func() { g.begin(in) }}, RespChan: reply})
+	g.pass(raft.RPC{Command: m, Reader: &firstReadHook{Reader: rpc.Reader, began: func() { g.begin(in) }}, RespChan: reply})
 	select {
 	case r := <-reply:
 		g.end(in)
@@ -29,16 +29,15 @@ func (g *gate) install(rpc raft.RPC, m *raft.InstallSnapshotRequest) {
 	}
 }
 
-// The type watched is a reader that calls the function `began` before the first read. Raft reads a
-// snapshot both to install it and to discard it after refusing it, so `began` must tell the two cases
-// apart.
-type watched struct {
+// firstReadHook is a reader that calls `began` before the first read. Raft reads a snapshot both to install it
+// and to discard it, so `began` must tell the two cases apart.
+type firstReadHook struct {
 	io.Reader
 	once  sync.Once
 	began func()
 }
 
-func (w *watched) Read(p []byte) (int, error) {
+func (w *firstReadHook) Read(p []byte) (int, error) {
 	w.once.Do(w.began)
 	return w.Reader.Read(p)
 }

@@ -113,11 +113,11 @@ const (
 	// continuous wait.
 	triesApart = 2 * time.Second
 
-	// The constant never is an election timeout so long that it disables elections. A node uses it after
+	// noElectionTimeout is an election timeout so long that it disables elections. A node uses it after
 	// dropping damaged log entries, until the leader has resent them. repayEvery is how often the node checks
 	// whether the entries are back.
-	never      = 100 * 365 * 24 * time.Hour
-	repayEvery = 100 * time.Millisecond
+	noElectionTimeout = 100 * 365 * 24 * time.Hour
+	repayEvery        = 100 * time.Millisecond
 
 	// maxDamagedRun limits how far past a damaged entry the log is searched for more damage.
 	maxDamagedRun = 1 << 16

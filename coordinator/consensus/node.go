@@ -25,9 +25,9 @@ type Node struct {
 	raft      *raft.Raft
 	store     *store
 	gate      *gate
-	undecided undecided
+	undecided stallTimer
 	founding  *founding
-	counted   *counted
+	counted   *countingFSM
 	notifier  *notifier
 	failed    chan error // buffered; gets at most one error each from founding and repay
 	calls     chan *call
@@ -81,7 +81,7 @@ func Open(c Config) (*Node, error) {
 	if err != nil {
 		return nil, errors.Join(fmt.Errorf("starting node %s: %w", c.Name, err), st.bolt.Close())
 	}
-	f, err := found(&c, st, trans)
+	f, err := bootstrapCluster(&c, st, trans)
 	if err != nil {
 		return nil, errors.Join(fmt.Errorf("starting node %s: %w", c.Name, err), trans.Close(), st.bolt.Close())
 	}
@@ -89,10 +89,10 @@ func Open(c Config) (*Node, error) {
 	if err := f.look(trans); err != nil {
 		return nil, errors.Join(fmt.Errorf("starting node %s: %w", c.Name, err), g.Close(), st.bolt.Close())
 	}
-	fsm := newCounted(c.FSM, trans.commits)
+	fsm := newCountingFSM(c.FSM, trans.commits)
 	rc := c.raft()
 	if g.owing.Load() {
-		rc.HeartbeatTimeout, rc.ElectionTimeout = never, never
+		rc.HeartbeatTimeout, rc.ElectionTimeout = noElectionTimeout, noElectionTimeout
 	}
 	r, err := raft.NewRaft(rc, fsm, st.log, st.stable, st.snapshots, g)
 	if err != nil {
@@ -118,9 +118,9 @@ func (n *Node) Failed() <-chan error { return n.failed }
 // started once.
 func (n *Node) Missing() []string { return n.founding.missing() }
 
-// The function found founds the cluster: it writes the first Raft configuration if this node has none. It
-// returns ErrForgotten if the node's files show that the node has lost its log.
-func found(c *Config, st *store, trans transport) (*founding, error) {
+// bootstrapCluster writes the first Raft configuration if this node has none. It returns ErrForgotten if the
+// node's files show that the node has lost its log.
+func bootstrapCluster(c *Config, st *store, trans transport) (*founding, error) {
 	f, err := newFounding(c, st.bolt)
 	if err != nil {
 		return nil, err
@@ -273,7 +273,7 @@ func (n *Node) Status() Status {
 // still in the queue are not proposed. Everything that was confirmed is on disk.
 func (n *Node) Close() error {
 	n.once.Do(func() {
-		n.rest()
+		n.snapshotBeforeStop()
 		n.cancel()
 		n.store.stable.close()
 		n.raft.DeregisterObserver(n.observer)

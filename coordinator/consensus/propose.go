@@ -205,7 +205,7 @@ func (n *Node) leadInTime(commands []build.Command) ([]build.Outcome, uint64, er
 	tick := n.ticker.take(false)
 	if age > clockAge { // wait for the tick, or the commands might see an old time and accept an expired invitation
 		if err := n.tick(tick); err != nil {
-			n.ticker.lost()
+			n.ticker.markLost()
 			return nil, 0, fmt.Errorf("%w: the wall time could not be updated: %v", ErrNoLeader, err)
 		}
 		return n.lead(commands)
@@ -213,7 +213,7 @@ func (n *Node) leadInTime(commands []build.Command) ([]build.Outcome, uint64, er
 	ticked := n.apply(n.tickOf(tick)) // do not wait, so that the tick and the commands reach the disks together
 	outcomes, index, err := n.lead(commands)
 	if n.await(ticked) != nil {
-		n.ticker.lost()
+		n.ticker.markLost()
 	}
 	return outcomes, index, err
 }

@@ -9,25 +9,25 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// The type steadfast stores the term and the votes, and retries a failed write until it succeeds. The
+// retryingStableStore stores the term and the votes, and retries a failed write until it succeeds. The
 // retries are needed because raft panics if it cannot write its term, for example on a full disk. While a
 // write is retried, this node answers no Raft messages, and the other nodes continue without it.
-type steadfast struct {
+type retryingStableStore struct {
 	raft.StableStore
 	log    hclog.Logger
 	closed chan struct{} // closed by close
 	once   sync.Once
 }
 
-func newSteadfast(s raft.StableStore, log hclog.Logger) *steadfast {
-	return &steadfast{StableStore: s, log: log, closed: make(chan struct{})}
+func newRetryingStableStore(s raft.StableStore, log hclog.Logger) *retryingStableStore {
+	return &retryingStableStore{StableStore: s, log: log, closed: make(chan struct{})}
 }
 
 // close stops the retries of failed writes.
-func (s *steadfast) close() { s.once.Do(func() { close(s.closed) }) }
+func (s *retryingStableStore) close() { s.once.Do(func() { close(s.closed) }) }
 
 // Set implements raft.StableStore.
-func (s *steadfast) Set(key, value []byte) error {
+func (s *retryingStableStore) Set(key, value []byte) error {
 	s.insist(func() error { return s.StableStore.Set(key, value) })
 	return nil
 }
@@ -35,7 +35,7 @@ func (s *steadfast) Set(key, value []byte) error {
 // SetUint64 implements raft.StableStore. It skips a write that would not change the value. The reason is
 // that raft rewrites its current term at startup, and on a full disk the retries of that write would block
 // Open forever.
-func (s *steadfast) SetUint64(key []byte, value uint64) error {
+func (s *retryingStableStore) SetUint64(key []byte, value uint64) error {
 	if old, err := s.GetUint64(key); err == nil && old == value {
 		return nil
 	}
@@ -43,7 +43,7 @@ func (s *steadfast) SetUint64(key []byte, value uint64) error {
 	return nil
 }
 
-func (s *steadfast) insist(write func() error) {
+func (s *retryingStableStore) insist(write func() error) {
 	for tries := 0; ; tries++ {
 		err := write()
 		if err == nil {

@@ -100,10 +100,10 @@ func (s *Stopped) GoOnAlone(self Peer, index, term uint64, data []byte) error {
 
 var errFormer = errors.New("the cluster was recovered without this node")
 
-// The method former reports whether a message comes from a former member, which was left out when the farm
+// fromFormerMember reports whether a message comes from a former member, which was left out when the farm
 // was recovered. Former members may still form a majority of the old cluster, and their leader would
 // overwrite the recovered log.
-func (g *gate) former(rpc raft.RPC) bool {
+func (g *gate) fromFormerMember(rpc raft.RPC) bool {
 	c := g.founding.config
 	m, ok := rpc.Command.(raft.WithRPCHeader)
 	if !c.Recovered || !ok {

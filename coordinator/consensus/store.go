@@ -18,10 +18,10 @@ import (
 type store struct {
 	path      string // the path of raft.db
 	bolt      *watchedDisk
-	stable    *steadfast
+	stable    *retryingStableStore
 	log       raft.LogStore      // bolt, wrapped in reaching and a cache of the newest entries
 	snapshots raft.SnapshotStore // wraps the files field, and lists only the newest snapshot
-	files     *compressed
+	files     *compressedSnapshots
 	owed      position // see mending.go; it does not change once raft runs
 	damaged   atomic.Uint64
 }
@@ -52,10 +52,10 @@ func openStore(dir string, open func(raftboltdb.Options) (Disk, error), log hclo
 	if err != nil {
 		return nil, errors.Join(fmt.Errorf("opening the snapshots in %s: %w", dir, err), bolt.Close())
 	}
-	snapshots := &compressed{SnapshotStore: files}
-	cache, err := raft.NewLogCache(logCacheEntries, reaching{bolt, snapshots})
+	snapshots := &compressedSnapshots{SnapshotStore: files}
+	cache, err := raft.NewLogCache(logCacheEntries, retainingLog{bolt, snapshots})
 	if err != nil {
 		return nil, errors.Join(fmt.Errorf("caching the raft log: %w", err), bolt.Close())
 	}
-	return &store{path: path, files: snapshots, bolt: bolt, stable: newSteadfast(bolt, log), log: cache, snapshots: newest{snapshots}}, nil
+	return &store{path: path, files: snapshots, bolt: bolt, stable: newRetryingStableStore(bolt, log), log: cache, snapshots: newestSnapshotOnly{snapshots}}, nil
 }

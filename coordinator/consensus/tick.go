@@ -44,7 +44,7 @@ func (t *ticker) run(ctx context.Context) {
 		} else {
 			next = time.Now().Add(t.interval)
 			if t.propose(t.take(true)) != nil {
-				t.lost() // this node is losing the lead; if it leads again later, the time between is not counted
+				t.markLost() // this node is losing the lead; if it leads again later, the time between is not counted
 			}
 			timer.Reset(0)
 		}
@@ -109,9 +109,9 @@ func (t *ticker) take(resume bool) build.Tick {
 	return tick
 }
 
-// The method lost records that a tick may not have been applied, so that a new tick is proposed before the
+// markLost records that a tick may not have been applied, so that a new tick is proposed before the
 // next commands.
-func (t *ticker) lost() {
+func (t *ticker) markLost() {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.last, t.sent = time.Time{}, time.Time{}

@@ -40,8 +40,8 @@ func newKeeper(d *Duties) *keeper {
 	return &keeper{d: d, held: make(map[beacon.GroupKey]*heldShare)}
 }
 
-// of returns the entry for a key; the caller holds mu.
-func (k *keeper) of(key beacon.GroupKey) *heldShare {
+// shareFor returns the entry for a key; the caller holds mu.
+func (k *keeper) shareFor(key beacon.GroupKey) *heldShare {
 	h := k.held[key]
 	if h == nil {
 		h = &heldShare{stored: make(chan struct{})}
@@ -53,7 +53,7 @@ func (k *keeper) of(key beacon.GroupKey) *heldShare {
 // wait returns the share of a group key once it is on disk.
 func (k *keeper) wait(ctx context.Context, key beacon.GroupKey) (beacon.Share, *beacon.Group, error) {
 	k.mu.Lock()
-	h := k.of(key)
+	h := k.shareFor(key)
 	k.mu.Unlock()
 	select {
 	case <-h.stored:
@@ -317,7 +317,7 @@ func (k *keeper) deleteDealing(next bool) {
 
 // hold lets a share be used; the caller holds mu.
 func (k *keeper) hold(of *Generation, share beacon.Share) {
-	if h := k.of(of.Group.Key); h.group == nil {
+	if h := k.shareFor(of.Group.Key); h.group == nil {
 		group := of.Group
 		h.share, h.group = share, &group
 		close(h.stored)
@@ -328,7 +328,7 @@ func (k *keeper) hold(of *Generation, share beacon.Share) {
 func (k *keeper) recall(of *Generation) error {
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	if k.of(of.Group.Key).group != nil {
+	if k.shareFor(of.Group.Key).group != nil {
 		return nil
 	}
 	share, err := k.openShares(of)

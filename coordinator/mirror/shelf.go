@@ -284,7 +284,7 @@ func keysOf(ds []cas.Digest, key func(cas.Digest) string) []string {
 	return keys
 }
 
-// FetchAll is Fetch of all items, for a small shelf.
+// FetchAll is like Fetch, but fetches every item. Use it only for a small shelf.
 func (s *Shelf) FetchAll(ctx context.Context) error {
 	r := ask(ctx, s.mirror.roster(), func(ctx context.Context, p members.Peer) (any, error) {
 		return nil, s.compare(ctx, p, everything)

@@ -35,7 +35,7 @@ func (s *Server) Statements(ctx context.Context, id []byte) ([]*gavelv1.Attestat
 }
 
 func (s *Server) attestations(ctx context.Context, id []byte, lookup func(build.ID) (*publish.Logged, error)) (*gavelv1.AttestationsResponse, error) {
-	caller, b, leave, err := s.ask(ctx, s.pending, id)
+	caller, b, leave, err := s.admitForBuild(ctx, s.pending, id)
 	if err != nil {
 		return nil, err
 	}
@@ -87,7 +87,7 @@ func (s *Server) attested(ctx context.Context, b *build.Build, lookup func(build
 		if logged != nil {
 			entry = logged.Provenances[i]
 		}
-		shown, err := s.attestation(ctx, a, b, attempt, entry, gone)
+		shown, err := s.rebuildAttestation(ctx, a, b, attempt, entry, gone)
 		if cas.StoreFailed(err) {
 			return nil, err
 		}
@@ -131,9 +131,9 @@ func (s *Server) showLogged(out *gavelv1.AttestationsResponse, logged *publish.L
 	return nil
 }
 
-// The method attestation reconstructs the statement that the attempt's worker signed. It bundles the statement
+// rebuildAttestation reconstructs the statement that the attempt's worker signed. It bundles the statement
 // with the signature and the log entry, if any.
-func (s *Server) attestation(ctx context.Context, a *action.Action, b *build.Build, attempt *build.Attempt, entry *attest.LogEntry, gone departed) (*gavelv1.Attestation, error) {
+func (s *Server) rebuildAttestation(ctx context.Context, a *action.Action, b *build.Build, attempt *build.Attempt, entry *attest.LogEntry, gone departed) (*gavelv1.Attestation, error) {
 	m, err := s.Blobs.Manifest(ctx, b.Inputs(), manifestDigest(&attempt.Opening.Summary))
 	if err != nil {
 		return nil, err

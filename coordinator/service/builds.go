@@ -16,7 +16,7 @@ import (
 
 // GetBuild returns the current view of a build, and the reasons why it is waiting.
 func (s *Server) GetBuild(ctx context.Context, in *gavelv1.GetBuildRequest) (*gavelv1.Build, error) {
-	caller, b, leave, err := s.ask(ctx, s.pending, in.Build)
+	caller, b, leave, err := s.admitForBuild(ctx, s.pending, in.Build)
 	if err != nil {
 		return nil, err
 	}
@@ -39,7 +39,7 @@ func (s *Server) ViewFor(caller build.ID, b *build.Build) *gavelv1.Build {
 // WatchBuild sends a build's view at once, and again after every change that the caller may see, until
 // the build has settled. It skips intermediate states if the caller reads too slowly.
 func (s *Server) WatchBuild(in *gavelv1.GetBuildRequest, stream grpc.ServerStreamingServer[gavelv1.Build]) error {
-	caller, b, leave, err := s.ask(stream.Context(), s.streams, in.Build)
+	caller, b, leave, err := s.admitForBuild(stream.Context(), s.streams, in.Build)
 	if err != nil {
 		return err
 	}

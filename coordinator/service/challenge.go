@@ -32,7 +32,7 @@ func (s *Server) checkChallenge(ctx context.Context, m *build.Command) (build.Ou
 	if err != nil || outcome.Code != build.Done {
 		return outcome, err
 	}
-	_, _, err = s.held(ctx, claim.Requester, cas.OfSum(claim.ActionDigest, int64(claim.ActionBytes)))
+	_, _, err = s.readOwnedAction(ctx, claim.Requester, cas.OfSum(claim.ActionDigest, int64(claim.ActionBytes)))
 	if err == nil {
 		return build.Outcome{}, nil
 	}

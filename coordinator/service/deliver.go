@@ -153,7 +153,7 @@ func (s *Server) Deliver(ctx context.Context, in *gavelv1.DeliverRequest) (*gave
 	defer leave()
 	ctx, cancel := context.WithTimeout(ctx, deliverTimeout)
 	defer cancel()
-	b, attempt, err := s.opened(ctx, id, lease, caller)
+	b, attempt, err := s.awaitOpenedAttempt(ctx, id, lease, caller)
 	if err != nil {
 		return nil, err
 	}
@@ -176,10 +176,10 @@ func (s *Server) Deliver(ctx context.Context, in *gavelv1.DeliverRequest) (*gave
 	return &gavelv1.DeliverResponse{Stored: true}, nil
 }
 
-// The method opened returns a build and the index of the worker's attempt, once the build has a verdict and the
+// awaitOpenedAttempt returns a build and the index of the worker's attempt, once the build has a verdict and the
 // worker has revealed its result. It waits briefly for that, because this coordinator may lag behind the
 // coordinator that asked the worker for the outputs.
-func (s *Server) opened(ctx context.Context, id, lease, worker build.ID) (*build.Build, int, error) {
+func (s *Server) awaitOpenedAttempt(ctx context.Context, id, lease, worker build.ID) (*build.Build, int, error) {
 	patience := time.NewTimer(appearTimeout)
 	defer patience.Stop()
 	for {

@@ -76,7 +76,7 @@ func (s *Server) TakeDemand(account build.ID, in *gavelv1.DemandReport) error {
 		return nil
 	}
 	if _, known := own[in.Source]; !known && len(own) >= maxSources || own == nil && len(d.reports) >= maxReporting {
-		return later(codes.ResourceExhausted, "too many queue reports: this coordinator tracks at most %d accounts, with at most %d sources each", maxReporting, maxSources)
+		return retryLaterError(codes.ResourceExhausted, "too many queue reports: this coordinator tracks at most %d accounts, with at most %d sources each", maxReporting, maxSources)
 	}
 	if own == nil {
 		own = map[uint64]report{}

@@ -38,7 +38,7 @@ type early struct {
 // maxEarly is how many results are added before the next cleanup drops the results of decided builds.
 const maxEarly = 1024
 
-func (e *earlyResults) of(id build.ID) (early, bool) {
+func (e *earlyResults) lookup(id build.ID) (early, bool) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	r, ok := e.builds[id]
@@ -130,7 +130,7 @@ func (s *Server) askEarly(st *raftfsm.State, worker build.ID, a *gavelv1.Assignm
 
 // earlyResult returns a build's manifest and annex, and reports whether the caller may read them before the verdict.
 func (s *Server) earlyResult(caller build.ID, b *build.Build) (listings []listing, ok bool) {
-	r, _ := s.Blobs.early.of(b.ID)
+	r, _ := s.Blobs.early.lookup(b.ID)
 	a := b.Builder()
 	return r.listings, r.ready && b.Verdict == 0 && caller == b.Requester && a != nil && a.Worker == r.worker
 }
@@ -155,7 +155,7 @@ func (s *Server) viewWith(gone departed, caller build.ID, b *build.Build, st *ra
 // not in the call must be uploaded separately. The first call permits that upload, and the worker calls
 // DeliverEarly again when the upload is done.
 func (s *Server) DeliverEarly(ctx context.Context, in *gavelv1.DeliverEarlyRequest) (*gavelv1.DeliverEarlyResponse, error) {
-	caller, b, leave, err := s.ask(ctx, s.pending, in.Build)
+	caller, b, leave, err := s.admitForBuild(ctx, s.pending, in.Build)
 	if err != nil {
 		return nil, err
 	}
@@ -167,7 +167,7 @@ func (s *Server) DeliverEarly(ctx context.Context, in *gavelv1.DeliverEarlyReque
 			return nil, errOtherWorker
 		}
 	}
-	b, a, o, err := s.committed(ctx, caller, in.Build, in.Lease, in.Opening)
+	b, a, o, err := s.checkEarlyOpening(ctx, caller, in.Build, in.Lease, in.Opening)
 	if err != nil {
 		return nil, err
 	}
@@ -215,10 +215,10 @@ func (s *Server) tellEarly(id build.ID, r early) {
 	s.FSM.Wake(id)
 }
 
-// The method committed checks that an opening matches the commitment of a build's builder. The build must be in a
-// private pool and have no verdict yet. The method returns the build, the builder's attempt and the decoded
-// opening. It waits briefly for the commitment, because this coordinator may be behind.
-func (s *Server) committed(ctx context.Context, caller build.ID, rawBuild, rawAssignment, opening []byte) (*build.Build, *build.Attempt, *build.Opening, error) {
+// checkEarlyOpening checks that an opening matches the builder's commitment, and returns the build, the
+// builder's attempt and the decoded opening. The build must be in a private pool and have no verdict yet. This
+// coordinator may be behind, so it waits briefly for the commitment.
+func (s *Server) checkEarlyOpening(ctx context.Context, caller build.ID, rawBuild, rawAssignment, opening []byte) (*build.Build, *build.Attempt, *build.Opening, error) {
 	fail := func(err error) (*build.Build, *build.Attempt, *build.Opening, error) { return nil, nil, nil, err }
 	if !s.Early {
 		return fail(status.Error(codes.FailedPrecondition, "this farm does not return results before the verdict"))
@@ -327,7 +327,7 @@ func (n *node) Early(ctx context.Context, in *gavelv1.EarlyRequest) (*gavelv1.Ea
 	if _, err := n.Coordinator(ctx); err != nil {
 		return nil, err
 	}
-	b, a, o, err := n.committed(ctx, build.ID{}, in.Build, in.Lease, in.Opening)
+	b, a, o, err := n.checkEarlyOpening(ctx, build.ID{}, in.Build, in.Lease, in.Opening)
 	if err != nil {
 		return nil, err
 	}

@@ -167,7 +167,7 @@ func TestEarlyResultsAreForgotten(t *testing.T) {
 	}
 	close(stop)
 	watchers.Wait()
-	if _, ok := f.server.Blobs.early.of(id); !ok || len(f.server.Blobs.early.builds) > maxEarly {
+	if _, ok := f.server.Blobs.early.lookup(id); !ok || len(f.server.Blobs.early.builds) > maxEarly {
 		t.Errorf("%d results are known, and that of a running build is %v", len(f.server.Blobs.early.builds), ok)
 	}
 }

@@ -219,9 +219,9 @@ func (s *Server) Cluster(ctx context.Context, _ *gavelv1.ClusterRequest) (*gavel
 		})
 	}
 	asking.Wait()
-	s.place(s.id, own)
+	s.addMembership(s.id, own)
 	for i, p := range peers {
-		s.place(p.ID, out.Nodes[1+i])
+		s.addMembership(p.ID, out.Nodes[1+i])
 	}
 	slices.SortFunc(out.Nodes, func(a, b *gavelv1.NodeStatus) int { return compareNames(a.Name, b.Name) })
 	return out, nil

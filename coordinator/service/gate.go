@@ -30,8 +30,8 @@ func newGate(what string, each, everyone int) *gate {
 // gatePause is how long a refused caller should wait before it retries.
 const gatePause = time.Second
 
-// The function later returns a gRPC error with a RetryInfo detail, which tells gRPC clients when to retry.
-func later(code codes.Code, format string, args ...any) error {
+// retryLaterError returns a gRPC error with a RetryInfo detail, which tells gRPC clients when to retry.
+func retryLaterError(code codes.Code, format string, args ...any) error {
 	s, err := status.Newf(code, format, args...).WithDetails(&errdetails.RetryInfo{RetryDelay: durationpb.New(gatePause)})
 	if err != nil {
 		return status.Errorf(code, format, args...)
@@ -44,10 +44,10 @@ func (g *gate) enter(account [32]byte) (leave func(), err error) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	if g.by[account] >= g.each {
-		return nil, later(codes.ResourceExhausted, "this account has reached its limit of %d concurrent %s; wait until some have ended", g.each, g.what)
+		return nil, retryLaterError(codes.ResourceExhausted, "this account has reached its limit of %d concurrent %s; wait until some have ended", g.each, g.what)
 	}
 	if g.total >= g.everyone {
-		return nil, later(codes.Aborted, "this coordinator has reached its limit of %d concurrent %s; try another coordinator, or try again later", g.everyone, g.what)
+		return nil, retryLaterError(codes.Aborted, "this coordinator has reached its limit of %d concurrent %s; try another coordinator, or try again later", g.everyone, g.what)
 	}
 	g.total++
 	g.by[account]++
@@ -85,9 +85,9 @@ func (s *Server) Admit(ctx context.Context) (caller build.ID, leave func(), err 
 	return s.admit(ctx, s.streams)
 }
 
-// The method ask is like admit, for a call about one build. It also looks up the build, whose id is `of`. Do not
-// call `leave` if ask returns an error.
-func (s *Server) ask(ctx context.Context, g *gate, of []byte) (caller build.ID, b *build.Build, leave func(), err error) {
+// admitForBuild is like admit, and also looks up the build whose id is `of`. Do not call `leave` after an
+// error.
+func (s *Server) admitForBuild(ctx context.Context, g *gate, of []byte) (caller build.ID, b *build.Build, leave func(), err error) {
 	if caller, err = s.Caller(ctx); err != nil {
 		return caller, nil, nil, err
 	}

@@ -28,7 +28,7 @@ func (g *greetings) enter(now time.Time) (leave func(), err error) {
 		g.paid = now
 	}
 	if g.running >= greetingsAtOnce || g.paid.Sub(now) > (greetingsInTurn-1)*greetingEvery {
-		return nil, later(codes.Unavailable, "this coordinator is busy with too many identity checks: try again, or ask another coordinator")
+		return nil, retryLaterError(codes.Unavailable, "this coordinator is busy with too many identity checks: try again, or ask another coordinator")
 	}
 	g.running++
 	g.paid = g.paid.Add(greetingEvery)

@@ -121,7 +121,7 @@ func writesLog(b *build.Build, worker, assignment build.ID, now int64) error {
 // arrive. If the first builder failed, the next builder's log follows, again from offset 0.
 func (s *Server) ReadLog(in *gavelv1.ReadLogRequest, stream grpc.ServerStreamingServer[gavelv1.LogChunk]) error {
 	ctx := stream.Context()
-	caller, b, leave, err := s.ask(ctx, s.streams, in.Build)
+	caller, b, leave, err := s.admitForBuild(ctx, s.streams, in.Build)
 	if err != nil {
 		return err
 	}
@@ -183,7 +183,7 @@ func (f *follower) run(ctx context.Context, follow bool, send func(*gavelv1.LogC
 		if pause = min(2*pause, logPoll); sent {
 			pause = logPollFirst
 		}
-		if !running && f.over(follow) || running && !follow {
+		if !running && f.logFinished(follow) || running && !follow {
 			return nil
 		}
 		poll.Reset(pause)
@@ -204,8 +204,8 @@ func (f *follower) running() bool {
 	return f.build.Verdict == 0 && (a == nil || a.Active())
 }
 
-// The method over reports whether the log of an ended command is complete, or no more chunks are expected.
-func (f *follower) over(follow bool) bool {
+// logFinished reports whether the log of an ended command is complete, or no more chunks are expected.
+func (f *follower) logFinished(follow bool) bool {
 	quiet := f.server.now().Sub(f.quiet)
 	if a := f.build.Builder(); a != nil {
 		if r := f.readers[a.Lease(f.build.ID)]; r != nil && r.begun {

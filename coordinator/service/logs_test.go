@@ -116,18 +116,18 @@ func TestNobodyWaitsForALostWorker(t *testing.T) {
 		}
 	}
 	f := &follower{server: &Server{now: time.Now}, build: b, readers: map[build.ID]*logReader{assignment: r}, quiet: time.Now()}
-	if f.over(false) {
+	if f.logFinished(false) {
 		t.Error("the rest of a log that was written to just now is not waited for")
 	}
 	long := time.Now().Add(-2 * logGone)
 	check(t, os.Chtimes(l.path(b.ID, assignment), long, long))
-	if !f.over(false) || !f.over(true) {
+	if !f.logFinished(false) || !f.logFinished(true) {
 		t.Error("the rest of a log is waited for although its worker is gone")
 	}
 	// For a minute after a build was cancelled, each load of its page once took ten seconds.
 	lately := time.Now().Add(-2 * logQuiet)
 	check(t, os.Chtimes(l.path(b.ID, assignment), lately, lately))
-	if b.Verdict = build.Cancelled; !f.over(false) {
+	if b.Verdict = build.Cancelled; !f.logFinished(false) {
 		t.Error("the rest of a cancelled build's log is waited for")
 	}
 }

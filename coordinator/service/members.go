@@ -49,9 +49,9 @@ func (s *Server) Coordinator(ctx context.Context) (build.ID, error) {
 	return id, nil
 }
 
-// The method place adds two facts to a coordinator's status n: its membership state, and whether it votes in Raft.
-// Both come from this node's view of the cluster.
-func (s *Server) place(id build.ID, n *gavelv1.NodeStatus) {
+// addMembership adds to a coordinator's status n its membership state and whether it votes in Raft, as this
+// node sees them.
+func (s *Server) addMembership(id build.ID, n *gavelv1.NodeStatus) {
 	n.Id, n.Standing = raw(id), raftfsm.StandingLeaving.String()
 	var seat string
 	s.FSM.Read(func(st *raftfsm.State) {

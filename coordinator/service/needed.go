@@ -51,7 +51,7 @@ func (b *Blobs) inUse(ctx context.Context, from cas.Store, settled bool, inputs 
 		builds := st.Live()
 		for _, x := range builds {
 			actions = append(actions, assignedAction{x.Inputs(), cas.OfSum(x.Terms.ActionDigest, int64(x.Terms.ActionBytes))})
-			if r, _ := b.early.of(x.ID); r.ready {
+			if r, _ := b.early.lookup(x.ID); r.ready {
 				listings = append(listings, r.listings...)
 			}
 		}

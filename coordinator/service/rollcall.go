@@ -104,7 +104,7 @@ func (s *Server) CallRoll(ctx context.Context) {
 			s.FSM.Read(func(st *raftfsm.State) {
 				closed = slices.DeleteFunc(closed, func(id build.ID) bool { return !expected(st, id) })
 			})
-			s.call(ctx, closed, true)
+			s.proposeRollCall(ctx, closed, true)
 		}
 	}
 }
@@ -146,7 +146,7 @@ func (s *Server) sweep(ctx context.Context, before map[build.ID]time.Time) (call
 			due, called[id] = append(due, id), time.Now()
 		}
 	}
-	if !s.call(ctx, due, false) {
+	if !s.proposeRollCall(ctx, due, false) {
 		return before
 	}
 	return called
@@ -166,9 +166,9 @@ func (s *Server) askPeers(ctx context.Context, q *gavelv1.StatusRequest) []*gave
 	return answers
 }
 
-// The method call proposes a roll call for the workers, and reports whether the proposal succeeded. It does not
+// proposeRollCall proposes a roll call for the workers, and reports whether the proposal succeeded. It does not
 // retry, because the leader's next periodic check (see sweep) finds these workers again.
-func (s *Server) call(ctx context.Context, workers []build.ID, closed bool) bool {
+func (s *Server) proposeRollCall(ctx context.Context, workers []build.ID, closed bool) bool {
 	for some := range slices.Chunk(workers, build.MaxCalled) {
 		m := build.Command{Version: build.Version, Type: build.TypeRollCall, Sender: s.id, Payload: wire.Encode(&build.RollCall{Workers: some, Closed: closed})}
 		_, _ = rand.Read(m.Request[:]) // never fails

@@ -111,7 +111,7 @@ func (b *Blobs) Check(ctx context.Context, of *build.Build, attempt int) (*build
 		return m, nil
 	}
 	lacking, err := b.salts.await(ctx, saltKey{of.ID, len(of.Attempts)}, func(ctx context.Context) ([]uint32, error) {
-		return b.lacking(ctx, cluster, of, a, due)
+		return b.wrongSaltedDigests(ctx, cluster, of, a, due)
 	})
 	if err != nil {
 		return nil, err
@@ -123,9 +123,9 @@ func (b *Blobs) Check(ctx context.Context, of *build.Build, attempt int) (*build
 	return m, nil
 }
 
-// The method lacking reads the outputs that an attempt has uploaded, and returns the attempts in `due` whose
+// wrongSaltedDigests reads the outputs that an attempt has uploaded, and returns the attempts in `due` whose
 // salted digests are wrong.
-func (b *Blobs) lacking(ctx context.Context, cluster build.ID, of *build.Build, uploader *build.Attempt, due []uint32) (out []uint32, err error) {
+func (b *Blobs) wrongSaltedDigests(ctx context.Context, cluster build.ID, of *build.Build, uploader *build.Attempt, due []uint32) (out []uint32, err error) {
 	m, err := b.Manifest(ctx, uploader.Worker, manifestDigest(&uploader.Opening.Summary))
 	if err != nil {
 		return nil, err

@@ -51,7 +51,7 @@ func (s *Server) checkSubmission(ctx context.Context, m *build.Command) (build.O
 	if err != nil || outcome.Code != build.Done && !judged.Answered { // if an existing result is reused, no worker is needed
 		return outcome, err
 	}
-	a, set, err := s.held(ctx, requester, cas.OfSum(p.Terms.ActionDigest, int64(p.Terms.ActionBytes)))
+	a, set, err := s.readOwnedAction(ctx, requester, cas.OfSum(p.Terms.ActionDigest, int64(p.Terms.ActionBytes)))
 	if err != nil {
 		return submissionError(ctx, err)
 	}
@@ -74,9 +74,9 @@ func (s *Server) checkSubmission(ctx context.Context, m *build.Command) (build.O
 	return matchTerms(&p.Terms, s.Blobs.withoutImageEnv(ctx, a, img), set.Totals.Bytes+imageBytes(img), lane), nil
 }
 
-// The method held reads an action of an account and checks that all its blobs are in the store and belong to the
+// readOwnedAction reads an action of an account and checks that all its blobs are in the store and belong to the
 // account. It bounds how many such checks run at once.
-func (s *Server) held(ctx context.Context, account build.ID, digest cas.Digest) (*action.Action, *scope.Set, error) {
+func (s *Server) readOwnedAction(ctx context.Context, account build.ID, digest cas.Digest) (*action.Action, *scope.Set, error) {
 	select {
 	case s.checks <- struct{}{}:
 		defer func() { <-s.checks }()

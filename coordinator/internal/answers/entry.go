@@ -40,7 +40,7 @@ func (o *ordered) Code(c *wire.Coder) {
 
 func (e *entry) direct() bool { return e.worker != build.ID{} }
 
-func (e *entry) of() Order { return Order{e.account, e.order, string(e.logKey)} }
+func (e *entry) asOrder() Order { return Order{e.account, e.order, string(e.logKey)} }
 
 // Code implements wire.Record.
 func (e *entry) Code(c *wire.Coder) {

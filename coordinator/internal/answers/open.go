@@ -111,7 +111,7 @@ func (b *Book) Orphaned() (out []Order) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	for number := range b.orphans {
-		if o := b.open[number].of(); !slices.Contains(out, o) {
+		if o := b.open[number].asOrder(); !slices.Contains(out, o) {
 			out = append(out, o)
 		}
 	}

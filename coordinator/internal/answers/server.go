@@ -132,13 +132,13 @@ func (s *Server) Given(in *gavelv1.GivenRequest, out grpc.ServerStreamingServer[
 	}
 	var since int64
 	s.Farm.FSM.Read(func(st *raftfsm.State) { since = max(st.Now()-time.Since(from).Milliseconds(), s.clock.reached(from)) })
-	own, err := s.given(ctx, account, from, since)
+	own, err := s.listGiven(ctx, account, from, since)
 	if err != nil {
 		return err
 	}
 	about := &gavelv1.GivenBuilds{Some: own.some, Partial: own.partial, SinceMillis: since}
 	if keyless, ok := s.Keyless(ctx); ok && keyless != account {
-		theirs, err := s.given(ctx, keyless, from, since)
+		theirs, err := s.listGiven(ctx, keyless, from, since)
 		if err != nil {
 			return err
 		}
@@ -191,8 +191,9 @@ func (s *Server) everywhere(ctx context.Context, account build.ID, from time.Tim
 	return l, err
 }
 
-// given lists what any coordinator has given an account since a moment, and its own builds since a farm time.
-func (s *Server) given(ctx context.Context, account build.ID, from time.Time, since int64) (*listing, error) {
+// listGiven lists the results that any coordinator has given an account since `from`, and the account's own builds
+// since the farm time `since`.
+func (s *Server) listGiven(ctx context.Context, account build.ID, from time.Time, since int64) (*listing, error) {
 	l, err := s.everywhere(ctx, account, from, false)
 	if err != nil {
 		return nil, err

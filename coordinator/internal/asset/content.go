@@ -11,9 +11,10 @@ import (
 	"gavel/cas/tree"
 )
 
-// present returns all blobs that a record leads to, which counts as a use of each. If one is missing, the error wraps
-// cas.ErrNotFound. Directories are bounded as a tree is, but their links and names are the client's business.
-func present(ctx context.Context, in cas.Store, r *record, directory bool) ([]cas.Digest, error) {
+// reachableBlobs returns all blobs that a record refers to, directly or through directories, and marks each as used. If
+// one is missing, the error wraps cas.ErrNotFound. Directories have the size limits of a tree, but their links and
+// names are not checked.
+func reachableBlobs(ctx context.Context, in cas.Store, r *record, directory bool) ([]cas.Digest, error) {
 	all, queue := append(slices.Clone(r.blobs), r.content), slices.Clone(r.directories)
 	if directory {
 		queue = append(queue, r.content)

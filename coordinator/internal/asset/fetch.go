@@ -132,7 +132,7 @@ func (s *Server) candidates(ctx context.Context, who caller, about subject) (all
 // hand lets a caller read what a record leads to, if that is the subject and its pusher can read it.
 func (s *Server) hand(ctx context.Context, who caller, about subject, r *record) (ok bool, _ error) {
 	view := s.config.Blobs.View(r.pusher)
-	all, err := present(ctx, view, r, about.directory)
+	all, err := reachableBlobs(ctx, view, r, about.directory)
 	if err == nil {
 		ok, err = about.matches(ctx, view, r.content)
 	}

@@ -50,7 +50,7 @@ func (s *Server) push(ctx context.Context, q pushRequest, content *repb.Digest, 
 		return err
 	}
 	view := s.config.Blobs.View(who.reader)
-	if _, err := present(ctx, view, r, directory); errors.Is(err, cas.ErrNotFound) {
+	if _, err := reachableBlobs(ctx, view, r, directory); errors.Is(err, cas.ErrNotFound) {
 		return invalid("%v: upload it before you push it", err)
 	} else if err != nil {
 		return err

@@ -109,7 +109,7 @@ func (q *question) look(runs []*run) error {
 	if len(steps) == 0 || !q.Farm.Known(q.caller) {
 		return nil
 	}
-	given, err := q.given(steps)
+	given, err := q.filterGiven(steps)
 	for _, s := range given {
 		q.steps[s] = own
 	}

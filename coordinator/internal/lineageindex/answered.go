@@ -111,8 +111,8 @@ func (q *question) answerOf(p members.Peer, in *gavelv1.AnsweredRequest) *gavelv
 	return out
 }
 
-// given returns those steps whose results the cache has given the caller.
-func (q *question) given(steps []lineage.Step) (out []lineage.Step, err error) {
+// filterGiven returns the steps whose results the caller has received from the cache.
+func (q *question) filterGiven(steps []lineage.Step) (out []lineage.Step, err error) {
 	for part := range slices.Chunk(steps, remote.MaxAsked) {
 		in := &gavelv1.AnsweredRequest{}
 		for _, s := range part {
