@@ -72,8 +72,8 @@ type parcel struct {
 	dir      string       // the job's directory, or the directory where the result is kept
 }
 
-// The method parcel reads an assignment's stored result from disk.
-func (k *kept) parcel(assignment build.ID) (p parcel, err error) {
+// readParcel reads an assignment's stored result from disk.
+func (k *keptResults) readParcel(assignment build.ID) (p parcel, err error) {
 	if p.manifest, _, err = k.open(assignment); err != nil {
 		return p, err
 	}

@@ -32,9 +32,9 @@ func (r *askRecord) Code(c *wire.Coder) {
 	c.I64(&r.WallMillis)
 }
 
-// The type standing holds the prices and the capacity for the worker's standing asks (offers) in batch and
+// standingAsks holds the prices and the capacity for the worker's standing asks (offers) in batch and
 // rate pools.
-type standing struct {
+type standingAsks struct {
 	action   *escrow.Credits // price per action; nil means the worker's flat price
 	second   *escrow.Credits // price per core-second; nil means the worker's price per second, or else its flat price
 	rate     *escrow.Credits // price per core-second in a rate pool; nil means no ask
@@ -53,7 +53,7 @@ func (b *bidder) capacityOf(d *gavelv1.AskDuty) (uint64, error) {
 	if b.standing.capacity > 0 {
 		return b.standing.capacity, nil
 	}
-	unit, err := b.estimates.usual(b.offered())
+	unit, err := b.estimates.medianMillis(b.offered())
 	if err != nil {
 		return 0, err
 	}
@@ -67,9 +67,9 @@ func (b *bidder) askKey(pool string, epoch uint64) build.ID {
 	return wire.NewHasher("ask-key").Fixed(b.farm).Text(pool).U64(epoch).Sum()
 }
 
-// The method asking returns the worker's minimum price for one unit of a pool. It returns false if no price is
+// minUnitPrice returns the worker's minimum price for one unit of a pool. It returns false if no price is
 // configured.
-func (b *bidder) asking(d *gavelv1.AskDuty) (escrow.Credits, bool, error) {
+func (b *bidder) minUnitPrice(d *gavelv1.AskDuty) (escrow.Credits, bool, error) {
 	if d.Rate {
 		rate, known := b.rateIn(d)
 		return rate, known, nil
@@ -124,7 +124,7 @@ func (b *bidder) outdated(d *gavelv1.AskDuty) bool {
 // wraps errWaits. After any other refusal the worker makes no ask for this epoch.
 func (b *bidder) seal(ctx context.Context, d *gavelv1.AskDuty, stake escrow.Credits) error {
 	log := b.log.With("pool", d.Pool, "epoch", d.Epoch)
-	price, known, err := b.asking(d)
+	price, known, err := b.minUnitPrice(d)
 	if err != nil {
 		return err
 	}

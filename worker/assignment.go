@@ -97,9 +97,9 @@ type workshop struct {
 	lodge      lodger
 	estimates  estimator
 	slots      *slots
-	neighbours *neighbours
+	neighbours *neighbourTracker
 	idle       *idleTime
-	kept       *kept
+	kept       *keptResults
 	answers    *answers
 	logs       *logStore
 	log        *slog.Logger
@@ -146,7 +146,7 @@ func (w *workshop) serve(ctx context.Context, l assignment) error {
 // result that it already had.
 func (w *workshop) fulfil(ctx context.Context, l assignment, r *attemptRecord) error {
 	if l.builder && !l.again {
-		f, found, err := w.sold(l.build)
+		f, found, err := w.offeredResult(l.build)
 		if err != nil {
 			return err
 		}
@@ -163,7 +163,7 @@ func (w *workshop) fulfil(ctx context.Context, l assignment, r *attemptRecord) e
 func (w *workshop) produce(ctx context.Context, l assignment, r *attemptRecord) error {
 	place := w.slotsFor(ctx, l).queueWhen(ctx, l.due)
 	defer place.leave()
-	j := &Job{Lease: l.id, Build: l.build, Action: l.action, Platform: l.platform, Builder: l.builder, Again: l.again, Rules: l.rules, Vary: l.vary, Account: l.account, Dir: w.kept.work(l.id), Log: io.Discard}
+	j := &Job{Lease: l.id, Build: l.build, Action: l.action, Platform: l.platform, Builder: l.builder, Again: l.again, Rules: l.rules, Vary: l.vary, Account: l.account, Dir: w.kept.workDir(l.id), Log: io.Discard}
 	j.answered, j.rows, j.allowance, j.warm = w.useAnswers(l), l.rows, l.allowance, l.warm
 	started := l.started
 	begin := func(ctx context.Context) func() error { return w.begin(ctx, l, &started) }
@@ -174,7 +174,7 @@ func (w *workshop) produce(ctx context.Context, l assignment, r *attemptRecord) 
 	class := w.classes.beginBuild()
 	p, err := w.inIdleTime(ctx, l, j, place, begin)
 	if p == nil && err == nil {
-		p, err = w.beside(ctx, l, j, place, begin)
+		p, err = w.runInExtraSlot(ctx, l, j, place, begin)
 	}
 	if p == nil && err == nil {
 		if err := place.wait(); err != nil {

@@ -131,12 +131,12 @@ func (w *worker) drain(ctx context.Context) (heard bool) {
 			patience = slowPatience
 		}
 		switch {
-		case running == 0 && heard && !needs(a):
+		case running == 0 && heard && !isStillNeeded(a):
 			return true
-		case running == 0 && !needs(a) && time.Since(silent) > patience, !a.Registered:
+		case running == 0 && !isStillNeeded(a) && time.Since(silent) > patience, !a.Registered:
 			return false
 		case time.Since(began) >= grace:
-			if running > 0 || needs(a) {
+			if running > 0 || isStillNeeded(a) {
 				w.log.Warn("the grace time is over, and builds still need this worker", "builds", max(len(a.Leases), int(a.Attendance.GetNeeding())))
 			}
 			return w.connected.Load()
@@ -147,9 +147,9 @@ func (w *worker) drain(ctx context.Context) (heard bool) {
 	}
 }
 
-// The function needs reports whether a build still depends on this worker, or the worker has a sealed bid or
+// isStillNeeded reports whether a build still depends on this worker, or the worker has a sealed bid or
 // ask to open.
-func needs(a *gavelv1.Assignments) bool {
+func isStillNeeded(a *gavelv1.Assignments) bool {
 	return a.Attendance.GetNeeding() > 0 || len(a.Leases)+len(a.Reveals) > 0 ||
 		slices.ContainsFunc(a.Auctions, (*gavelv1.Auction).GetCommitted) ||
 		slices.ContainsFunc(a.Asks, func(q *gavelv1.AskDuty) bool { return q.Opens > 0 })

@@ -22,10 +22,10 @@ type bidder struct {
 	farm      build.ID // the cluster's id
 	cluster   Farm
 	stateDB   records
-	kept      *kept
+	kept      *keptResults
 	estimates estimator
 	price     pricer // nil in a private pool
-	standing  standing
+	standing  standingAsks
 	finished  *escrow.Credits // price of a result that the worker already has; if nil, the worker bids only to build
 	offers    func(platform string) bool
 	offered   func() []string // returns the offered platforms
@@ -79,7 +79,7 @@ func (b *bidder) bid(ctx context.Context, c call) error {
 			return err
 		}
 	}
-	result, err := b.promised(c.auction)
+	result, err := b.offeredCommitment(c.auction)
 	if err != nil {
 		return err
 	}
@@ -115,7 +115,7 @@ func (b *bidder) decide(c call, r *bidRecord) (why string, err error) {
 	if err != nil {
 		return "", err
 	}
-	price, estimate, err := b.terms(c, sells)
+	price, estimate, err := b.priceAndTime(c, sells)
 	if err != nil {
 		return "", err
 	}
@@ -132,14 +132,14 @@ func (b *bidder) decide(c call, r *bidRecord) (why string, err error) {
 	return "", nil
 }
 
-// The method terms returns the price of a bid, and the time that the worker expects to need from winning to
+// priceAndTime returns the price of a bid, and the time that the worker expects to need from winning to
 // committing. That time may be estimated from earlier builds. The price never depends on such an estimate,
 // because this build may take far longer than the earlier ones.
-func (b *bidder) terms(c call, sells bool) (price escrow.Credits, millis int64, err error) {
+func (b *bidder) priceAndTime(c call, sells bool) (price escrow.Credits, millis int64, err error) {
 	if sells {
 		return *b.finished, finishMillis, nil
 	}
-	if millis, err = b.estimates.promise(c); err != nil {
+	if millis, err = b.estimates.bidMillis(c); err != nil {
 		return 0, 0, err
 	}
 	priced, err := b.pricedMillis(c)
@@ -163,7 +163,7 @@ func (b *bidder) reveal(ctx context.Context, auction build.ID) error {
 		b.log.Error("cannot open a bid that is not in the journal; its bond will be forfeit", "auction", short(auction))
 		return nil
 	}
-	result, err := b.promised(auction)
+	result, err := b.offeredCommitment(auction)
 	if err != nil {
 		return err
 	}

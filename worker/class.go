@@ -16,7 +16,7 @@ import (
 // while the farm has that class on record. If the tools have changed since, the worker declares the
 // old class, commits, and then declares the current class again.
 
-// The interface classes tells a workshop which class to record for each build.
+// classes tells a workshop which class to record for each build.
 type classes interface {
 	// beginBuild is called before a build. Call the returned function after the
 	// build to get the result's class.

@@ -81,7 +81,7 @@ func (w *workshop) renew(ctx context.Context, l assignment) (stop func()) {
 func (w *workshop) inIdleTime(ctx context.Context, l assignment, j *Job, place *place, begin func(context.Context) func() error) (p *Product, err error) {
 	if j.idle != nil {
 		w.log.Info("builds in idle time", "build", full(l.build), "lease", short(l.id))
-		p, err = w.outside(ctx, j, place, sync.OnceValue(func() error { return begin(ctx)() }), j.idle.end, 0)
+		p, err = w.runWithoutSlot(ctx, j, place, sync.OnceValue(func() error { return begin(ctx)() }), j.idle.end, 0)
 		j.idle.end()
 		j.idle = nil
 	}
@@ -92,14 +92,14 @@ func (w *workshop) inIdleTime(ctx context.Context, l assignment, j *Job, place *
 	return p, err
 }
 
-// The type yielding is a runner whose commands have the lowest priority until a context ends.
-type yielding struct {
+// yieldingRunner is a runner whose commands have the lowest priority until a context ends.
+type yieldingRunner struct {
 	sandbox.Runner
 	until context.Context
 }
 
 // Run implements sandbox.Runner.
-func (y yielding) Run(ctx context.Context, s sandbox.Spec) (sandbox.Result, error) {
+func (y yieldingRunner) Run(ctx context.Context, s sandbox.Spec) (sandbox.Result, error) {
 	if y.until.Err() == nil {
 		s.Yield = y.until
 	}

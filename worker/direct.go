@@ -132,7 +132,7 @@ func (d *answerer) answer(ctx context.Context, stream directStream, calls <-chan
 	var id build.ID
 	_, _ = rand.Read(id[:]) // never fails
 	j := &Job{
-		Lease: id, Build: id, Platform: call.Platform, Builder: true, Direct: true, Account: string(call.Account), Dir: d.workshop.kept.work(id), from: from,
+		Lease: id, Build: id, Platform: call.Platform, Builder: true, Direct: true, Account: string(call.Account), Dir: d.workshop.kept.workDir(id), from: from,
 		Begin: func(context.Context) func() error { return func() error { return nil } },
 	}
 	p, said, err := d.execute(ctx, call, j)

@@ -89,7 +89,7 @@ func (w *workshop) deliverEarly(ctx context.Context, l assignment, r *attemptRec
 }
 
 func (w *workshop) sendEarly(ctx context.Context, to earlyTaker, l assignment, r *attemptRecord) error {
-	p, err := w.kept.parcel(l.id)
+	p, err := w.kept.readParcel(l.id)
 	if err != nil {
 		return err
 	}

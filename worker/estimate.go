@@ -36,10 +36,10 @@ func (e estimator) estimate(action build.ID, platform string, timeoutMillis int6
 	return min(guess, timeoutMillis), nil
 }
 
-// The method promise returns the build time to state in a bid. If the worker has built the action before, this
+// bidMillis returns the build time to state in a bid. If the worker has built the action before, this
 // is the measured time, not the time that the requester declared. The declared time is the same for all
 // bidders, so it would never let a faster machine win.
-func (e estimator) promise(c call) (int64, error) {
+func (e estimator) bidMillis(c call) (int64, error) {
 	known, err := e.rs.Get(shelfDurations, c.action, new(durationRecord))
 	if err != nil || !known && c.declaredMillis > 0 {
 		return c.declaredMillis, err
@@ -47,9 +47,9 @@ func (e estimator) promise(c call) (int64, error) {
 	return e.estimate(c.action, c.platform, c.timeoutMillis)
 }
 
-// The method usual returns the median build time on the slowest of the given platforms, in milliseconds.
+// medianMillis returns the median build time on the slowest of the given platforms, in milliseconds.
 // Without past builds it returns defaultUnitMillis.
-func (e estimator) usual(platforms []string) (int64, error) {
+func (e estimator) medianMillis(platforms []string) (int64, error) {
 	slowest := int64(0)
 	for _, p := range platforms {
 		var r durationRecord

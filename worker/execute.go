@@ -22,7 +22,7 @@ import (
 // the assignment.
 var errUnfit = engine.ErrUnfit
 
-// The interface blobs reads the blobs that an assignment lets this worker see, and uploads outputs.
+// blobs reads the blobs that an assignment lets this worker see, and uploads outputs.
 type blobs interface {
 	// Read returns a small blob after verifying its digest.
 	Read(ctx context.Context, d cas.Digest) ([]byte, error)
@@ -104,31 +104,31 @@ type Executor interface {
 	Execute(ctx context.Context, j *Job) (*Product, error)
 }
 
-// The type sandboxed is the default Executor. It fetches the inputs, runs the command in a sandbox and reads
+// sandboxExecutor is the default Executor. It fetches the inputs, runs the command in a sandbox and reads
 // the outputs.
-type sandboxed struct {
+type sandboxExecutor struct {
 	blobs  blobs
 	runner sandbox.Runner
 	images *imageFetcher // nil if the runner does not accept images
 	caches *warm.Store   // nil if builds are always cold
 	log    *slog.Logger
 	// neighbours tracks the commands that run at the same time.
-	neighbours  *neighbours
+	neighbours  *neighbourTracker
 	memory      *memory
 	rowsAtOnce  int // how many rows of a shift run in parallel, if memory allows
 	otherBuilds int // how many other builds may run at the same time, including extra slots
 }
 
 // Execute implements Executor. An error that wraps errUnfit must not be retried.
-func (s *sandboxed) Execute(ctx context.Context, j *Job) (*Product, error) {
+func (s *sandboxExecutor) Execute(ctx context.Context, j *Job) (*Product, error) {
 	own := *s
 	if s = &own; j.from != nil {
 		s.blobs = j.from
 	}
 	if j.idle != nil {
-		s.runner = yielding{s.runner, j.idle.low}
+		s.runner = yieldingRunner{s.runner, j.idle.low}
 	}
-	runner := &sized{Runner: s.runner, allowance: j.allowance, ran: map[string]time.Duration{}}
+	runner := &sizedRunner{Runner: s.runner, allowance: j.allowance, ran: map[string]time.Duration{}}
 	s.runner = runner
 	a, err := engine.FetchAction(ctx, s.blobs, j.Action)
 	if err != nil {
@@ -206,7 +206,7 @@ func (s *sandboxed) Execute(ctx context.Context, j *Job) (*Product, error) {
 
 // checkDependencies refuses an action that lists a package which is not among its inputs.
 // Otherwise this worker would sign a false statement.
-func (s *sandboxed) checkDependencies(ctx context.Context, a *action.Action) error {
+func (s *sandboxExecutor) checkDependencies(ctx context.Context, a *action.Action) error {
 	if len(a.Dependencies) == 0 {
 		return nil
 	}

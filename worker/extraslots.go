@@ -21,9 +21,9 @@ import (
 // errNotQuick is the cancellation cause of a build that has used up its time in an extra slot.
 var errNotQuick = errors.New("the build exceeded the time limit for extra build slots")
 
-// The method beside runs a validation in an extra slot, if one becomes free before a normal slot does. It
+// runInExtraSlot runs a validation in an extra slot, if one becomes free before a normal slot does. It
 // returns nil, nil if the caller must build in a normal slot.
-func (w *workshop) beside(ctx context.Context, l assignment, j *Job, place *place, begin func(context.Context) func() error) (*Product, error) {
+func (w *workshop) runInExtraSlot(ctx context.Context, l assignment, j *Job, place *place, begin func(context.Context) func() error) (*Product, error) {
 	if l.builder || place.ready() {
 		return nil, nil
 	}
@@ -38,7 +38,7 @@ func (w *workshop) beside(ctx context.Context, l assignment, j *Job, place *plac
 			j.beside = true
 			w.log.Info("builds beside its slots", "build", full(l.build), "lease", short(l.id))
 			if most > 0 {
-				return w.outside(ctx, j, place, sync.OnceValue(func() error { return begin(ctx)() }), leave, most)
+				return w.runWithoutSlot(ctx, j, place, sync.OnceValue(func() error { return begin(ctx)() }), leave, most)
 			}
 			go func() {
 				<-place.granted // a normal slot is granted, or the build has ended
@@ -57,10 +57,10 @@ func (w *workshop) beside(ctx context.Context, l assignment, j *Job, place *plac
 	}
 }
 
-// The method outside runs a build without a normal slot: in an extra slot with the time limit `most`, or in
-// idle time if `most` is 0. If a normal slot becomes free meanwhile, the build moves there. The time limit
-// then no longer applies, and the method calls `leave` to free the extra slot or idle turn.
-func (w *workshop) outside(ctx context.Context, j *Job, place *place, begun func() error, leave func(), most time.Duration) (*Product, error) {
+// runWithoutSlot runs a build without a normal slot: in an extra slot with the time limit `most`, or in idle
+// time if `most` is 0. If a normal slot becomes free meanwhile, the build moves there and loses the time limit,
+// and `leave` is called to free the extra slot or idle turn.
+func (w *workshop) runWithoutSlot(ctx context.Context, j *Job, place *place, begun func() error, leave func(), most time.Duration) (*Product, error) {
 	run, stop := context.WithCancelCause(ctx)
 	defer stop(nil)
 	j.Begin = func(context.Context) func() error { return func() error { return nil } }

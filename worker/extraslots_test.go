@@ -42,7 +42,7 @@ func TestExtraSlotsBesideASlot(t *testing.T) {
 		first, second time.Duration // how long each takes alone
 		builder       bool
 		vary          build.Dimensions
-		change        func(*neighbours)
+		change        func(*neighbourTracker)
 		runs          int32
 		done, all     time.Duration // when the second is committed to, and both are
 	}{
@@ -51,9 +51,9 @@ func TestExtraSlotsBesideASlot(t *testing.T) {
 		"slot in between": {first: 5 * time.Second, second: 20 * time.Second, runs: 2, done: 20 * time.Second, all: 20 * time.Second},
 		"won":             {first: long, second: time.Second, builder: true, runs: 2, done: long + time.Second, all: long + time.Second},
 		"varied":          {first: long, second: time.Second, vary: build.VaryPath, runs: 2, done: long + time.Second, all: long + time.Second},
-		"none wanted":     {first: long, second: time.Second, change: func(n *neighbours) { n.extraSlots = 0 }, runs: 2, done: long + time.Second, all: long + time.Second},
-		"no memory":       {first: long, second: time.Second, change: func(n *neighbours) { n.machine = &fakeMachine{free: 1 << 30} }, runs: 2, done: long + time.Second, all: long + time.Second},
-		"paid by time":    {first: long, second: time.Second, change: func(n *neighbours) { n.close(true) }, runs: 2, done: long + time.Second, all: long + time.Second},
+		"none wanted":     {first: long, second: time.Second, change: func(n *neighbourTracker) { n.extraSlots = 0 }, runs: 2, done: long + time.Second, all: long + time.Second},
+		"no memory":       {first: long, second: time.Second, change: func(n *neighbourTracker) { n.machine = &fakeMachine{free: 1 << 30} }, runs: 2, done: long + time.Second, all: long + time.Second},
+		"paid by time":    {first: long, second: time.Second, change: func(n *neighbourTracker) { n.close(true) }, runs: 2, done: long + time.Second, all: long + time.Second},
 	} {
 		t.Run(name, func(t *testing.T) {
 			b := newBench(t, nil)

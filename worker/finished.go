@@ -72,11 +72,11 @@ func (b *bidder) offer(c call) (sells bool, err error) {
 	if _, err := rand.Read(r.Nonce[:]); err != nil {
 		return false, fmt.Errorf("generating a nonce: %w", err)
 	}
-	return b.kept.promise(c.auction, c.action, b.class(), &r, now, func(o *build.Opening) (_ build.ID, err error) {
+	return b.kept.reserveForBid(c.auction, c.action, b.class(), &r, now, func(o *build.Opening) (_ build.ID, err error) {
 		sold := build.Opening{Summary: o.Summary, Nonce: r.Nonce, StartedWallMillis: o.StartedWallMillis, FinishedWallMillis: o.FinishedWallMillis, Rows: o.Rows}
 		sold.Work.Millis = workMillis(c.rules, ranFor(o))
 		if c.rules.Has(build.RuleSaltedOutputs) { // only pools with prices need a salted digest, and every pool with auctions has prices
-			sold.Work.Salted, err = b.kept.salted(r.From, build.Salt(b.farm, c.build, b.id))
+			sold.Work.Salted, err = b.kept.saltedDigest(r.From, build.Salt(b.farm, c.build, b.id))
 		}
 		return sold.Commitment(b.farm, b.id, c.build), err
 	})
@@ -108,17 +108,17 @@ func eachPromise(rs records, fn func(auction build.ID, f *finishedRecord)) error
 	})
 }
 
-// The method promised returns the commitment to the finished result that an auction's bid offers. It returns
+// offeredCommitment returns the commitment to the finished result that an auction's bid offers. It returns
 // zeros if the bid offers a new build.
-func (b *bidder) promised(auction build.ID) (build.ID, error) {
+func (b *bidder) offeredCommitment(auction build.ID) (build.ID, error) {
 	var r finishedRecord
 	_, err := b.stateDB.Get(shelfFinished, auction, &r)
 	return r.Commitment, err
 }
 
-// The method sold reports whether this worker's bid for a build offered a result that the worker already had.
+// offeredResult reports whether this worker's bid for a build offered a result that the worker already had.
 // If so, it also returns the record of that offer.
-func (w *workshop) sold(id build.ID) (r finishedRecord, found bool, err error) {
+func (w *workshop) offeredResult(id build.ID) (r finishedRecord, found bool, err error) {
 	err = eachPromise(w.stateDB, func(_ build.ID, f *finishedRecord) {
 		if f.Build == id {
 			r, found = *f, true
@@ -143,7 +143,7 @@ func (w *workshop) handOver(ctx context.Context, l assignment, f *finishedRecord
 	if err != nil {
 		return fmt.Errorf("%w: the worker's bid offered a cached result, but that result cannot be read: %w", errUnfit, err)
 	}
-	j := &Job{Lease: l.id, Build: l.build, Action: l.action, Platform: l.platform, Builder: true, Rules: l.rules, Dir: w.kept.work(l.id), class: from.Class}
+	j := &Job{Lease: l.id, Build: l.build, Action: l.action, Platform: l.platform, Builder: true, Rules: l.rules, Dir: w.kept.workDir(l.id), class: from.Class}
 	if err := os.RemoveAll(j.Dir); err != nil {
 		return fmt.Errorf("emptying a work directory: %w", err)
 	}

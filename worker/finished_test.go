@@ -264,7 +264,7 @@ func TestPinEndsWithTheBuild(t *testing.T) {
 	if b.keeps(first.id) {
 		t.Error("the result stays although its build is over")
 	}
-	if _, found, err := b.w.workshop.sold(won); found || err != nil {
+	if _, found, err := b.w.workshop.offeredResult(won); found || err != nil {
 		t.Errorf("the promise stays although its build is over: %v", err)
 	}
 }
@@ -306,7 +306,7 @@ func TestPromisesAreBounded(t *testing.T) {
 		if err := b.bid(a, 0); err != nil {
 			t.Fatal(err)
 		}
-		c, err := b.w.bidder.promised(id(name))
+		c, err := b.w.bidder.offeredCommitment(id(name))
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -404,7 +404,7 @@ func TestTidySparesWhatIsPromisedMeanwhile(t *testing.T) {
 	if err := <-bid; err != nil {
 		t.Fatal(err)
 	}
-	c, err := b.w.bidder.promised(id("second"))
+	c, err := b.w.bidder.offeredCommitment(id("second"))
 	if err != nil {
 		t.Fatal(err)
 	}

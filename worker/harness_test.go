@@ -305,7 +305,7 @@ func (b *bench) open() {
 	log := slog.New(slog.NewTextHandler(io.MultiWriter(b.log, testWriter{b.t}), nil))
 	counts := newMetrics(&b.config)
 	b.w = &worker{
-		config: b.config, key: b.signer.Public, runner: timed{b.runner, counts}, records: b.stateDB, log: log, wake: make(chan struct{}, 1),
+		config: b.config, key: b.signer.Public, runner: timedRunner{b.runner, counts}, records: b.stateDB, log: log, wake: make(chan struct{}, 1),
 		metrics: counts,
 	}
 	b.w.toolbox = &toolbox{

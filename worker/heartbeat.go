@@ -15,21 +15,21 @@ type heartbeat struct {
 	log     *slog.Logger
 }
 
-// The constant outage is the time that a worker needs to notice that its coordinator's machine is down and to
+// failoverTime is the time that a worker needs to notice that its coordinator's machine is down and to
 // reach another coordinator. Heartbeats are sent at least this long before the assignment would expire, if the
 // timeout allows.
-const outage = 3300 * time.Millisecond
+const failoverTime = 3300 * time.Millisecond
 
 // soonBeat is the delay before the first heartbeat of an assignment that may expire soon. Most
 // deliveries finish sooner and need no heartbeat.
 const soonBeat = 100 * time.Millisecond
 
 // beatEvery returns the time between two heartbeats. This is a third of the timeout, or less if the worker
-// would otherwise have no time to switch to another coordinator (see outage). If that would mean more than one
+// would otherwise have no time to switch to another coordinator (see failoverTime). If that would mean more than one
 // heartbeat a second, the interval stays at a third, because each heartbeat adds a permanent entry to the
 // farm's log.
 func beatEvery(timeout time.Duration) time.Duration {
-	if spare := timeout - outage; spare >= time.Second {
+	if spare := timeout - failoverTime; spare >= time.Second {
 		return min(timeout/3, spare)
 	}
 	return max(timeout/3, 10*time.Millisecond)
@@ -50,7 +50,7 @@ func (h heartbeat) start(ctx context.Context, buildID, assignment build.ID, time
 	go func() {
 		defer close(ended)
 		for wait := first; retry.Pause(ctx, wait); wait = every {
-			if err := h.once(ctx, buildID, assignment, lasts-every); err != nil && ctx.Err() == nil {
+			if err := h.sendOne(ctx, buildID, assignment, lasts-every); err != nil && ctx.Err() == nil {
 				h.log.Warn("assignment not renewed", "build", full(buildID), "lease", short(assignment), "why", err)
 			}
 		}
@@ -61,9 +61,9 @@ func (h heartbeat) start(ctx context.Context, buildID, assignment build.ID, time
 	}
 }
 
-// The method once sends one heartbeat. It gives up early enough for another try, perhaps through another
+// sendOne sends one heartbeat. It gives up early enough for another try, perhaps through another
 // coordinator, before the assignment expires.
-func (h heartbeat) once(ctx context.Context, buildID, assignment build.ID, left time.Duration) error {
+func (h heartbeat) sendOne(ctx context.Context, buildID, assignment build.ID, left time.Duration) error {
 	ctx, cancel := context.WithTimeout(ctx, max(left, time.Second))
 	defer cancel()
 	_, err := h.cluster.Do(ctx, build.TypeHeartbeat, &build.LeaseRef{Build: buildID, Lease: assignment})

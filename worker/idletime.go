@@ -73,7 +73,7 @@ func (i *idleTime) enter(ctx, due context.Context) *idleTurn {
 				return t
 			}
 		case <-time.After(untilLook()):
-			if t.spare(look) && i.takeTurn() {
+			if t.recordIfIdle(look) && i.takeTurn() {
 				return t
 			}
 		case <-patient.Done():
@@ -116,9 +116,8 @@ func (i *idleTime) look(since time.Time) func() bool {
 	}
 }
 
-// The method spare ends an idle measurement. If there were idle processors, it records the time and returns
-// true.
-func (t *idleTurn) spare(look func() bool) bool {
+// recordIfIdle ends an idle measurement. If there were idle processors, it records the time and returns true.
+func (t *idleTurn) recordIfIdle(look func() bool) bool {
 	if !look() {
 		return false
 	}
@@ -141,7 +140,7 @@ func (t *idleTurn) pause() {
 		return
 	}
 	for since := time.Now(); ; {
-		if look := t.time.look(since); !retry.Pause(t.patient, untilLook()) || t.spare(look) {
+		if look := t.time.look(since); !retry.Pause(t.patient, untilLook()) || t.recordIfIdle(look) {
 			return
 		}
 	}

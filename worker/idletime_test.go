@@ -247,7 +247,7 @@ func TestTimeLimitLeavesOutTheWaitForAProcessor(t *testing.T) {
 				<-over
 				return sandbox.Result{}, nil
 			}}
-			_, _ = yielding{forgiving{r, n}, low}.Run(t.Context(), sandbox.Spec{Limits: sandbox.Limits{TimeMillis: 60_000}})
+			_, _ = yieldingRunner{timeExtendingRunner{r, n}, low}.Run(t.Context(), sandbox.Spec{Limits: sandbox.Limits{TimeMillis: 60_000}})
 			if took := time.Since(begun); took != c.timesOut {
 				t.Errorf("%s: the limit came after %v, want %v", name, took, c.timesOut)
 			}

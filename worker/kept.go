@@ -28,11 +28,11 @@ const (
 	spoolName    = "spool" // the blobs of the annex
 )
 
-// The type kept is the worker's result store. It holds the outputs of builds that the worker committed to, for
+// keptResults is the worker's result store. It holds the outputs of builds that the worker committed to, for
 // as long as the farm may ask for them. Each result is made in DIR/work and then moved to DIR/kept/ASSIGNMENT.
 // A crash after this move, but before the record is written to the state database, leaves a directory without
 // a record. The next start deletes the directory, and the worker builds again.
-type kept struct {
+type keptResults struct {
 	dir     string
 	limit   int64 // bytes
 	stateDB records
@@ -46,8 +46,8 @@ type kept struct {
 }
 
 // openKept creates the directories and deletes leftovers from a crash.
-func openKept(dir string, limit int64, rs records, log *slog.Logger) (*kept, error) {
-	k := &kept{dir: dir, limit: limit, stateDB: rs, log: log}
+func openKept(dir string, limit int64, rs records, log *slog.Logger) (*keptResults, error) {
+	k := &keptResults{dir: dir, limit: limit, stateDB: rs, log: log}
 	if err := engine.ClearDir(filepath.Join(dir, "work")); err != nil {
 		return nil, err
 	}
@@ -78,7 +78,7 @@ func openKept(dir string, limit int64, rs records, log *slog.Logger) (*kept, err
 }
 
 // bytes returns the size of all kept outputs.
-func (k *kept) bytes() (sum int64, err error) {
+func (k *keptResults) bytes() (sum int64, err error) {
 	err = k.stateDB.Each(shelfAttempts, func(key build.ID, raw []byte) error {
 		r := result{assignment: key}
 		err := wire.Decode(raw, &r.attemptRecord)
@@ -88,18 +88,18 @@ func (k *kept) bytes() (sum int64, err error) {
 	return sum, err
 }
 
-// The method work returns the directory in which an assignment is built.
-func (k *kept) work(assignment build.ID) string {
+// workDir returns the directory in which an assignment is built.
+func (k *keptResults) workDir(assignment build.ID) string {
 	return filepath.Join(k.dir, "work", hex.EncodeToString(assignment[:]))
 }
 
-func (k *kept) path(assignment build.ID) string {
+func (k *keptResults) path(assignment build.ID) string {
 	return filepath.Join(k.dir, "kept", hex.EncodeToString(assignment[:]))
 }
 
 // keep stores the manifest beside the outputs and moves the work directory to DIR/kept.
-func (k *kept) keep(assignment build.ID, m *build.Manifest) error {
-	work, place := k.work(assignment), k.path(assignment)
+func (k *keptResults) keep(assignment build.ID, m *build.Manifest) error {
+	work, place := k.workDir(assignment), k.path(assignment)
 	if err := os.WriteFile(filepath.Join(work, manifestName), m.Bytes(), 0o600); err != nil {
 		return fmt.Errorf("storing the manifest: %w", err)
 	}
@@ -113,7 +113,7 @@ func (k *kept) keep(assignment build.ID, m *build.Manifest) error {
 }
 
 // open returns the manifest that is kept for an assignment, and the directory of its outputs.
-func (k *kept) open(assignment build.ID) (*build.Manifest, string, error) {
+func (k *keptResults) open(assignment build.ID) (*build.Manifest, string, error) {
 	raw, err := os.ReadFile(filepath.Join(k.path(assignment), manifestName))
 	if err != nil {
 		return nil, "", fmt.Errorf("reading the kept manifest: %w", err)
@@ -135,7 +135,7 @@ type result struct {
 // until the rest fit the limits. A result is kept if the farm still lists its assignment or build, or if a bid
 // has offered the result. Files are deleted after the records and without the lock, so that bids need not
 // wait. A crash in between leaves directories without records, which the next start deletes.
-func (k *kept) tidy(now time.Time, asked, busy map[build.ID]bool) error {
+func (k *keptResults) tidy(now time.Time, asked, busy map[build.ID]bool) error {
 	dropped, err := k.drop(now, asked, busy)
 	for i := range dropped {
 		r := &dropped[i]
@@ -149,13 +149,13 @@ func (k *kept) tidy(now time.Time, asked, busy map[build.ID]bool) error {
 }
 
 // drop chooses the results to remove, deletes their records, and returns them.
-func (k *kept) drop(now time.Time, asked, busy map[build.ID]bool) (dropped []result, err error) {
+func (k *keptResults) drop(now time.Time, asked, busy map[build.ID]bool) (dropped []result, err error) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	if err := k.release(now, busy); err != nil {
 		return nil, err
 	}
-	promised, err := k.pinned(now)
+	promised, err := k.reservedAssignments(now)
 	if err != nil {
 		return nil, err
 	}

@@ -94,14 +94,14 @@ func (m metrics) count(outcome string) {
 	}
 }
 
-// The type timed is a runner that records how long each sandbox takes to start.
-type timed struct {
+// timedRunner is a runner that records how long each sandbox takes to start.
+type timedRunner struct {
 	sandbox.Runner
 	metrics metrics
 }
 
 // Run implements sandbox.Runner.
-func (t timed) Run(ctx context.Context, s sandbox.Spec) (sandbox.Result, error) {
+func (t timedRunner) Run(ctx context.Context, s sandbox.Spec) (sandbox.Result, error) {
 	res, err := t.Runner.Run(ctx, s)
 	if err == nil && t.metrics.registry != nil {
 		t.metrics.setup.Observe(time.Duration(res.SetupNanos).Seconds())

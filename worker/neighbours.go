@@ -10,7 +10,7 @@ import (
 	"gavel/worker/load"
 )
 
-// The type neighbours tracks the commands that run on this worker at the same time. It measures how long
+// neighbourTracker tracks the commands that run on this worker at the same time. It measures how long
 // builds in extra slots may have delayed each command (the command's lost time), and decides whether another
 // build may have an extra slot.
 //
@@ -18,7 +18,7 @@ import (
 // command lost at most d - i/processors. The worker counts this upper limit, although the real loss is often smaller.
 // When shares is set, the worker counts only the extra slots' share of that time, because the kernel divides processor
 // time equally among commands. The farm extends the builds' deadlines by the same amount.
-type neighbours struct {
+type neighbourTracker struct {
 	slots      int
 	extraSlots int // the number of extra slots
 	machine    machine
@@ -42,20 +42,20 @@ type machine interface {
 	Idle() (time.Duration, error)
 }
 
-func newNeighbours(slots, extraSlots int) *neighbours {
-	return &neighbours{slots: slots, extraSlots: extraSlots, machine: load.Machine{}, running: make(map[*turn]sandbox.Limits)}
+func newNeighbours(slots, extraSlots int) *neighbourTracker {
+	return &neighbourTracker{slots: slots, extraSlots: extraSlots, machine: load.Machine{}, running: make(map[*turn]sandbox.Limits)}
 }
 
 // A turn is the record of one running command.
 type turn struct {
-	n     *neighbours
+	n     *neighbourTracker
 	spare time.Duration // the longest delay that extra slots are allowed to cause to this command
 	from  time.Duration // n.lost when the command began
 }
 
 // begin registers a running command and how much time it may lose to extra slots. The limits must
 // have their defaults filled in.
-func (n *neighbours) begin(l sandbox.Limits, spare time.Duration) *turn {
+func (n *neighbourTracker) begin(l sandbox.Limits, spare time.Duration) *turn {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	n.settle()
@@ -81,21 +81,21 @@ func (t *turn) end() {
 
 // settle adds to n.lost the delay that extra slots may have caused since the last measurement. If no extra
 // slot is in use, no time is lost, so settle does not query the kernel. The caller holds n.mu.
-func (n *neighbours) settle() {
+func (n *neighbourTracker) settle() {
 	if n.extra > 0 {
 		n.measure()
 	}
 }
 
 // measure is like settle, but always starts a new measuring interval.
-func (n *neighbours) measure() {
+func (n *neighbourTracker) measure() {
 	now := time.Now()
 	idle, err := n.machine.Idle()
 	if err != nil {
 		idle = n.idle // count no idle time, so the loss is not underestimated
 	}
 	if n.extra > 0 {
-		lost := crowded(now.Sub(n.since), idle-n.idle)
+		lost := maxAllBusyTime(now.Sub(n.since), idle-n.idle)
 		if n.shares {
 			lost = lost * time.Duration(n.extra) / time.Duration(n.slots+n.extra)
 		}
@@ -104,16 +104,16 @@ func (n *neighbours) measure() {
 	n.since, n.idle = now, idle
 }
 
-// The function crowded returns the longest time that all processors can have been busy at once during an
+// maxAllBusyTime returns the longest time that all processors can have been busy at once during an
 // interval of length d. The parameter idle is the sum of their idle times in that interval.
-func crowded(d, idle time.Duration) time.Duration {
+func maxAllBusyTime(d, idle time.Duration) time.Duration {
 	return max(0, d-max(0, idle/time.Duration(runtime.NumCPU())))
 }
 
 // withWait measures the delay of a command that runs at the lowest priority. Such a command may have to wait
 // whenever no processor is idle. The returned function `both` returns lost() plus that waiting time, counted
 // from now until the context ends. The caller must call `stop` when it is done.
-func (n *neighbours) withWait(lost func() time.Duration, until context.Context) (both func() time.Duration, stop func() bool) {
+func (n *neighbourTracker) withWait(lost func() time.Duration, until context.Context) (both func() time.Duration, stop func() bool) {
 	begun := time.Now()
 	before, unknown := n.machine.Idle()
 	measure := func() time.Duration {
@@ -121,7 +121,7 @@ func (n *neighbours) withWait(lost func() time.Duration, until context.Context) 
 		if unknown != nil || err != nil {
 			idle = before // count no idle time, so the loss is not underestimated
 		}
-		return crowded(time.Since(begun), idle-before)
+		return maxAllBusyTime(time.Since(begun), idle-before)
 	}
 	inAll := sync.OnceValue(measure)
 	return func() time.Duration {
@@ -134,7 +134,7 @@ func (n *neighbours) withWait(lost func() time.Duration, until context.Context) 
 
 // total returns a running total of the delay that extra slots may have caused since the worker started. To get
 // the delay of one command, call total before and after the command and subtract.
-func (n *neighbours) total() time.Duration {
+func (n *neighbourTracker) total() time.Duration {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	n.settle()
@@ -142,14 +142,14 @@ func (n *neighbours) total() time.Duration {
 }
 
 // close sets whether new extra slots are refused.
-func (n *neighbours) close(closed bool) {
+func (n *neighbourTracker) close(closed bool) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	n.closed = closed
 }
 
 // share records whether the farm extends the deadlines of all assignments that run at the same time.
-func (n *neighbours) share(shares bool) {
+func (n *neighbourTracker) share(shares bool) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	n.settle()
@@ -164,7 +164,7 @@ func (n *neighbours) share(shares bool) {
 // its time limit. If n.shares is set, these two refusals end once the build has waited for extraPatience. A
 // build must also wait for extraPatience if an extra slot is already in use, because short builds finish
 // sooner when they run one after another.
-func (n *neighbours) extraSlot(l sandbox.Limits, waited time.Duration, oneRun bool) (leave func(), most time.Duration) {
+func (n *neighbourTracker) extraSlot(l sandbox.Limits, waited time.Duration, oneRun bool) (leave func(), most time.Duration) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	patient := waited < extraPatience

@@ -7,17 +7,17 @@ import (
 	"gavel/raftfsm/wire"
 )
 
-// The method promise reserves the newest stored result of an action, so that the worker can offer that result
-// in a bid for the given auction. The result is then not deleted before r.UntilMillis. The method returns
-// false if there is no such result, or if all reserved results together would exceed the size or count limit.
-func (k *kept) promise(auction, action build.ID, class string, r *finishedRecord, now time.Time, commit func(*build.Opening) (build.ID, error)) (bool, error) {
+// reserveForBid reserves the newest stored result of an action for a bid in the given auction, so that the
+// result is not deleted before r.UntilMillis. It returns false if there is no such result, or if the reserved
+// results would exceed the size or count limit.
+func (k *keptResults) reserveForBid(auction, action build.ID, class string, r *finishedRecord, now time.Time, commit func(*build.Opening) (build.ID, error)) (bool, error) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	assignment, a, found, err := k.newest(action, class)
+	assignment, a, found, err := k.newestResult(action, class)
 	if err != nil || !found {
 		return false, err
 	}
-	fits, err := k.fits(assignment, now)
+	fits, err := k.canReserve(assignment, now)
 	if err != nil {
 		return false, err
 	}
@@ -33,10 +33,10 @@ func (k *kept) promise(auction, action build.ID, class string, r *finishedRecord
 	return true, k.stateDB.Put(shelfFinished, auction, r)
 }
 
-// The method newest finds the most recent stored result of an action that was built under the given class.
-// Results of other classes were made with different tools than the validators have now. The method also skips
-// commands that hit a limit, because they may end differently on another machine.
-func (k *kept) newest(action build.ID, class string) (assignment build.ID, r attemptRecord, found bool, err error) {
+// newestResult finds an action's most recent stored result in the given class. Results of other classes were
+// made with other tools than the validators have now. It skips commands that hit a limit, because they may end
+// differently on another machine.
+func (k *keptResults) newestResult(action build.ID, class string) (assignment build.ID, r attemptRecord, found bool, err error) {
 	err = k.stateDB.Each(shelfAttempts, func(key build.ID, raw []byte) error {
 		var a attemptRecord
 		if err := wire.Decode(raw, &a); err != nil {
@@ -50,10 +50,10 @@ func (k *kept) newest(action build.ID, class string) (assignment build.ID, r att
 	return assignment, r, found, err
 }
 
-// The method fits reports whether one more result can be reserved for a bid within the size and count limits.
+// canReserve reports whether one more result can be reserved for a bid within the size and count limits.
 // tidy never deletes reserved results, so only this check limits them. The caller holds k.mu.
-func (k *kept) fits(assignment build.ID, now time.Time) (bool, error) {
-	pins, err := k.pinned(now)
+func (k *keptResults) canReserve(assignment build.ID, now time.Time) (bool, error) {
+	pins, err := k.reservedAssignments(now)
 	if err != nil {
 		return false, err
 	}
@@ -73,9 +73,9 @@ func (k *kept) fits(assignment build.ID, now time.Time) (bool, error) {
 	return bytes <= k.limit && len(pins) <= keptBuilds, err
 }
 
-// The method pinned returns the assignments whose results must not be deleted, because they were offered in
+// reservedAssignments returns the assignments whose results must not be deleted, because they were offered in
 // auctions that the worker may still win, or has won. The caller holds k.mu.
-func (k *kept) pinned(now time.Time) (map[build.ID]bool, error) {
+func (k *keptResults) reservedAssignments(now time.Time) (map[build.ID]bool, error) {
 	out := make(map[build.ID]bool)
 	err := eachPromise(k.stateDB, func(auction build.ID, f *finishedRecord) {
 		if _, won := k.awarded[auction]; won || now.UnixMilli() < f.UntilMillis {
@@ -89,7 +89,7 @@ func (k *kept) pinned(now time.Time) (map[build.ID]bool, error) {
 // reserved. A build counts as over if it was assigned to this worker and the farm has not listed it for
 // keptAfterSettled. The farm does not list builds that other workers won, so the results offered for those
 // builds stay reserved until UntilMillis. The caller holds k.mu.
-func (k *kept) release(now time.Time, busy map[build.ID]bool) error {
+func (k *keptResults) release(now time.Time, busy map[build.ID]bool) error {
 	awarded := make(map[build.ID]time.Time)
 	var over []build.ID
 	err := eachPromise(k.stateDB, func(auction build.ID, f *finishedRecord) {

@@ -20,10 +20,10 @@ type rowOrders struct {
 	firstTimes  rowTimes          // the run times of those first results
 }
 
-// The method ended returns the rows of a shift that need not run. These are the rows in `given`, the rows that
+// rowsToSkip returns the rows of a shift that need not run. These are the rows in `given`, the rows that
 // the plan leaves out, and the rows for which a recheck reuses this worker's first result. Rows of the last
 // kind have no output files, because a recheck's outputs are never requested.
-func (o *rowOrders) ended(rows int, given map[int]engine.EndedRow) map[int]engine.EndedRow {
+func (o *rowOrders) rowsToSkip(rows int, given map[int]engine.EndedRow) map[int]engine.EndedRow {
 	out := map[int]engine.EndedRow{}
 	maps.Copy(out, given)
 	for i := range rows {
@@ -68,8 +68,8 @@ func describe(l assignment, j *Job, p *Product, o *build.Opening) (leftOut build
 
 // firstRows reads the stored result of an earlier assignment of a shift, for reuse in a recheck. For each row
 // it returns the result and the annex.Run. It returns nil if the stored result cannot be read.
-func (k *kept) firstRows(assignment build.ID, rows int) (out []engine.EndedRow) {
-	p, err := k.parcel(assignment)
+func (k *keptResults) firstRows(assignment build.ID, rows int) (out []engine.EndedRow) {
+	p, err := k.readParcel(assignment)
 	var results []*build.Manifest
 	if err == nil {
 		results, err = splitIn(p.outputs(), p.manifest, rows)

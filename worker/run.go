@@ -164,7 +164,7 @@ func open(ctx context.Context, c Config, log *slog.Logger, progress *daemon.Prog
 		images = &imageFetcher{find: farmImages(farm), store: imageBlobs, taker: taker, log: log}
 	}
 	w := &worker{
-		config: c, key: signer.Public, runner: timed{runner, counts}, images: images, inputs: cache, records: rs, log: log, wake: make(chan struct{}, 1),
+		config: c, key: signer.Public, runner: timedRunner{runner, counts}, images: images, inputs: cache, records: rs, log: log, wake: make(chan struct{}, 1),
 		progress: progress, metrics: counts, attendance: attendance{ends: make(chan error, 1)},
 	}
 	_, _ = rand.Read(w.attendance.process[:]) // never fails
@@ -238,8 +238,8 @@ func (w *worker) connect(farm build.ID, rs records, from blobs, to Farm, lodge l
 	if err != nil {
 		return err
 	}
-	p := Parts{Simulated: a.simulated, Log: w.log, Blobs: from, Farm: to, Executor: &sandboxed{
-		blobs: from, runner: forgiving{w.runner, beside}, images: w.images, caches: w.caches, log: w.log, neighbours: beside, memory: shared,
+	p := Parts{Simulated: a.simulated, Log: w.log, Blobs: from, Farm: to, Executor: &sandboxExecutor{
+		blobs: from, runner: timeExtendingRunner{w.runner, beside}, images: w.images, caches: w.caches, log: w.log, neighbours: beside, memory: shared,
 		rowsAtOnce: rowsAtOnce(c.Slots), otherBuilds: c.Slots - 1 + min(1, *c.ExtraSeats),
 	}}
 	if replace != nil {
@@ -259,7 +259,7 @@ func (w *worker) connect(farm build.ID, rs records, from blobs, to Farm, lodge l
 	w.uploader = &deliverer{cluster: p.Farm, disk: &w.disk, stateDB: rs, blobs: from, kept: w.kept, slots: newSlots(uploadsAtOnce), log: w.log}
 	w.duties = newDuties(w.log, w.nudge)
 	w.bidder = &bidder{
-		standing: standing{action: (*escrow.Credits)(c.Ask), second: (*escrow.Credits)(c.AskPerSecond), rate: c.rate(), capacity: c.AskCapacity, slots: c.Slots},
+		standing: standingAsks{action: (*escrow.Credits)(c.Ask), second: (*escrow.Credits)(c.AskPerSecond), rate: c.rate(), capacity: c.AskCapacity, slots: c.Slots},
 		finished: (*escrow.Credits)(c.FinishedPrice),
 		id:       id, farm: farm, cluster: p.Farm, stateDB: rs, kept: w.kept, estimates: estimator{rs}, price: price, offers: w.offers, log: w.log,
 		offered: func() []string { platforms, _ := w.offered(); return platforms },

@@ -30,8 +30,8 @@ func (w *workshop) salt(ctx context.Context, l assignment, j *Job, p *Product) (
 	return err
 }
 
-// The method salted returns the salted digest of an assignment's stored result.
-func (k *kept) salted(assignment, salt build.ID) (build.ID, error) {
+// saltedDigest returns the salted digest of an assignment's stored result.
+func (k *keptResults) saltedDigest(assignment, salt build.ID) (build.ID, error) {
 	m, outputs, err := k.open(assignment)
 	if err != nil {
 		return build.ID{}, err

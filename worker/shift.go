@@ -27,7 +27,7 @@ func rowsAtOnce(slots int) int {
 }
 
 // shift executes the job of a shift.
-func (s *sandboxed) shift(ctx context.Context, j *Job, a *action.Action, runner *sized) (*Product, error) {
+func (s *sandboxExecutor) shift(ctx context.Context, j *Job, a *action.Action, runner *sizedRunner) (*Product, error) {
 	rows, err := a.ReadRows(func(d cas.Digest) ([]byte, error) { return s.blobs.Read(ctx, d) })
 	if errors.Is(err, action.ErrMalformed) {
 		err = fmt.Errorf("%w: %w", errUnfit, err)
@@ -48,7 +48,7 @@ func (s *sandboxed) shift(ctx context.Context, j *Job, a *action.Action, runner 
 			return nil, err
 		}
 	}
-	ended := j.rows.ended(len(rows), given.ended)
+	ended := j.rows.rowsToSkip(len(rows), given.ended)
 	var memory int64
 	var toRun []*action.Action
 	for i, r := range rows {
@@ -122,7 +122,7 @@ type rowInputs struct {
 }
 
 // materialiseAhead materialises the inputs of the rows in order, a few rows before they are needed.
-func (s *sandboxed) materialiseAhead(ctx context.Context, rows []*action.Action) <-chan rowInputs {
+func (s *sandboxExecutor) materialiseAhead(ctx context.Context, rows []*action.Action) <-chan rowInputs {
 	out := make(chan rowInputs, rowsAhead)
 	go func() {
 		defer close(out)

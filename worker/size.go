@@ -62,9 +62,9 @@ func (a allowance) limits(of *action.Action) sandbox.Limits {
 	return a.narrow(engine.Spec(of, "", "").Limits)
 }
 
-// The type sized is the sandbox runner of one job. It keeps each command within the job's allowance, and
+// sizedRunner is the sandbox runner of one job. It keeps each command within the job's allowance, and
 // records each command's run time.
-type sized struct {
+type sizedRunner struct {
 	sandbox.Runner
 	allowance allowance
 	// heldUp returns how long commands were delayed so far. heldUp is set only for a shift, whose rows
@@ -77,7 +77,7 @@ type sized struct {
 }
 
 // Run implements sandbox.Runner.
-func (r *sized) Run(ctx context.Context, s sandbox.Spec) (sandbox.Result, error) {
+func (r *sizedRunner) Run(ctx context.Context, s sandbox.Spec) (sandbox.Result, error) {
 	own := s.Limits.WithDefaults()
 	s.Limits = r.allowance.narrow(own)
 	var before time.Duration
@@ -107,8 +107,8 @@ func (r *sized) Run(ctx context.Context, s sandbox.Spec) (sandbox.Result, error)
 	return res, err
 }
 
-// The method took returns how long the command with this output directory ran.
-func (r *sized) took(outputs string) time.Duration {
+// runTime returns how long the command with this output directory ran.
+func (r *sizedRunner) runTime(outputs string) time.Duration {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return r.ran[outputs]
@@ -122,11 +122,11 @@ const rowTimesName = "times"
 
 // ofRows returns the run times of a job's rows. A row that did not run in this job keeps the run time of its
 // direct answer or its first run.
-func (r *sized) ofRows(j *Job, rows int, given rowTimes) rowTimes {
+func (r *sizedRunner) ofRows(j *Job, rows int, given rowTimes) rowTimes {
 	out := rowTimes{}
 	maps.Copy(out, given)
 	for i := range rows {
-		if took := r.took(filepath.Join(j.Outputs(), action.RowOutputs(i))); took > 0 {
+		if took := r.runTime(filepath.Join(j.Outputs(), action.RowOutputs(i))); took > 0 {
 			out[i] = took
 		} else if j.rows.plan.Keeps(i) && len(j.rows.first) == rows {
 			out[i] = j.rows.firstTimes[i]

@@ -54,7 +54,7 @@ func TestRunKeepsToItsSizeAndSaysItsTime(t *testing.T) {
 				t.Errorf("%v after %d ms, want %v after %d", o.Summary.Status, o.Work.Millis, c.status, c.millis)
 			}
 			stopped := c.status == build.StatusTimeout
-			if _, _, found, err := b.w.kept.newest(l.action.Sum(), b.w.class()); err != nil || found == stopped {
+			if _, _, found, err := b.w.kept.newestResult(l.action.Sum(), b.w.class()); err != nil || found == stopped {
 				t.Errorf("a finished result: %v, %v", found, err)
 			}
 			if text := b.printed(l); strings.Contains(text, "size that the build declares") != stopped {
@@ -103,7 +103,7 @@ func TestRateFollowsTheConfiguration(t *testing.T) {
 // run of a recheck. The limit is for all rows together.
 func TestShiftSaysTheTimeOfAllRows(t *testing.T) {
 	b := newAnswering(t)
-	b.w.workshop.executor.(*sandboxed).rowsAtOnce = 1
+	b.w.workshop.executor.(*sandboxExecutor).rowsAtOnce = 1
 	check := func(name string, each time.Duration, change func(*assignment), millis uint32, status build.Status) {
 		t.Helper()
 		b.runner.run = taking(each)
@@ -128,7 +128,7 @@ func TestTimeoutNamesTheDeclaredCores(t *testing.T) {
 	b := newBench(t, nil)
 	b.runner.run = taking(time.Hour)
 	for own, says := range map[int64]bool{0: true, 1000: false} {
-		r := &sized{Runner: b.runner, allowance: allowance{cpuMillis: 1000}, ran: map[string]time.Duration{}}
+		r := &sizedRunner{Runner: b.runner, allowance: allowance{cpuMillis: 1000}, ran: map[string]time.Duration{}}
 		res, err := r.Run(t.Context(), sandbox.Spec{Limits: sandbox.Limits{TimeMillis: 60_000, CPUMillis: own}})
 		if err != nil || strings.Contains(res.Detail, "limit of CPUs in this rate pool was 1:") != says {
 			t.Errorf("with its own limit of %d: %q, %v", own, res.Detail, err)

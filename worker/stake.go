@@ -58,9 +58,9 @@ func (w *worker) registerWithout(ctx context.Context, m *build.Register) error {
 	return nil
 }
 
-// The method owes reports whether the worker must still deposit its stake. Once the account has any stake,
+// owesStake reports whether the worker must still deposit its stake. Once the account has any stake,
 // from any source, the worker deposits no more.
-func (w *worker) owes(a *gavelv1.Assignments) bool {
+func (w *worker) owesStake(a *gavelv1.Assignments) bool {
 	found, err := w.records.Get(shelfOwed, w.owedKey(), new(owedRecord))
 	if !found || err != nil {
 		return false

@@ -41,7 +41,7 @@ func TestStakeIsDepositedOnceTheAccountHasIt(t *testing.T) {
 	if m := b.farm.of(build.TypeStake)[0].(*build.Stake); m.Amount != escrow.Credits(5) {
 		t.Errorf("deposited %v", m.Amount)
 	}
-	for n := 0; b.w.owes(&gavelv1.Assignments{}); n++ {
+	for n := 0; b.w.owesStake(&gavelv1.Assignments{}); n++ {
 		if n == 1000 {
 			t.Fatal("it still owes a stake")
 		}

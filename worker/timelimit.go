@@ -7,18 +7,18 @@ import (
 	"gavel/sandbox"
 )
 
-// The type forgiving is a runner that extends a command's time limit by the time lost to builds in extra
+// timeExtendingRunner is a runner that extends a command's time limit by the time lost to builds in extra
 // slots, so that those builds never cause a timeout. The farm allows for this with a grace period after the
 // limit. A command at the lowest priority loses time to every other process, and all that time is added too.
 // This is safe because the farm's deadline for a rebuild starts only when the rebuild is due, and restarts
 // when the rebuild gets a slot.
-type forgiving struct {
+type timeExtendingRunner struct {
 	sandbox.Runner
-	neighbours *neighbours
+	neighbours *neighbourTracker
 }
 
 // Run implements sandbox.Runner. s.Limits must have its defaults filled in.
-func (f forgiving) Run(ctx context.Context, s sandbox.Spec) (sandbox.Result, error) {
+func (f timeExtendingRunner) Run(ctx context.Context, s sandbox.Spec) (sandbox.Result, error) {
 	spare := time.Duration(0) // the delay that this command can afford; 0 holds back new extra slots, but not those already in use
 	if s.Limits.Timeout() >= sharedLeast || s.Yield != nil {
 		spare = lostMost

@@ -59,7 +59,7 @@ func TestTimeLimitGrowsByWhatIsLost(t *testing.T) {
 					leave()
 				}()
 				begun := time.Now()
-				res, err := forgiving{r, n}.Run(t.Context(), sandbox.Spec{Limits: sandbox.Limits{TimeMillis: limit.Milliseconds()}})
+				res, err := timeExtendingRunner{r, n}.Run(t.Context(), sandbox.Spec{Limits: sandbox.Limits{TimeMillis: limit.Milliseconds()}})
 				if err != nil || res.Status != c.want {
 					t.Errorf("status %v, %v, want %v", res.Status, err, c.want)
 				}
@@ -127,7 +127,7 @@ func TestSharedTimeLimitGrowsByTheOthersPart(t *testing.T) {
 			return sandbox.Result{Status: sandbox.Timeout}, nil
 		}}
 		begun := time.Now()
-		_, err := forgiving{r, n}.Run(t.Context(), sandbox.Spec{Limits: sandbox.Limits{TimeMillis: 100_000}})
+		_, err := timeExtendingRunner{r, n}.Run(t.Context(), sandbox.Spec{Limits: sandbox.Limits{TimeMillis: 100_000}})
 		if took := time.Since(begun).Round(time.Second); err != nil || took != 300*time.Second {
 			t.Errorf("stopped after %v, want 300 s: %v", took, err)
 		}

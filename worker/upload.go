@@ -38,7 +38,7 @@ type deliverer struct {
 	disk    *diskprobe.Probe
 	stateDB records
 	blobs   blobs
-	kept    *kept
+	kept    *keptResults
 	slots   *slots
 	log     *slog.Logger
 }
@@ -62,7 +62,7 @@ func (d *deliverer) Upload(ctx context.Context, u upload) error {
 		return err
 	}
 	defer release()
-	p, err := d.kept.parcel(u.assignment)
+	p, err := d.kept.readParcel(u.assignment)
 	if err != nil {
 		d.log.Error("outputs that are asked for are gone", "build", full(u.build), "lease", short(u.assignment), "why", err)
 		return nil

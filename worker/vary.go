@@ -19,8 +19,8 @@ import (
 	"gavel/worker/engine"
 )
 
-// The map `variable` maps each dimension to the name of its sandbox.Variation field.
-var variable = map[build.Dimensions]string{
+// variationFields maps each dimension to the name of its sandbox.Variation field.
+var variationFields = map[build.Dimensions]string{
 	build.VaryPath: "WorkRoot", build.VaryHostname: "Hostname", build.VaryUID: "UID", build.VaryUmask: "Umask", build.VaryLocale: "Locale",
 	build.VaryTimeZone: "TimeZone", build.VaryClock: "Clock", build.VaryCPUs: "CPUs", build.VaryOrder: "ReverseOrder", build.VaryAddresses: "FixedAddresses",
 }
@@ -66,12 +66,12 @@ type environments struct {
 	now      int64
 }
 
-// The method able returns the dimensions in dims that this machine and its sandbox can vary. `cannot` lists
+// variableDimensions returns the dimensions in dims that this machine and its sandbox can vary. `cannot` lists
 // the fields that the sandbox cannot vary.
-func (e environments) able(dims build.Dimensions, cannot []string) build.Dimensions {
+func (e environments) variableDimensions(dims build.Dimensions, cannot []string) build.Dimensions {
 	var able build.Dimensions
 	dims.Each(func(one build.Dimensions) {
-		if slices.Contains(cannot, variable[one]) || one == build.VaryCPUs && e.otherCPUs() == 0 {
+		if slices.Contains(cannot, variationFields[one]) || one == build.VaryCPUs && e.otherCPUs() == 0 {
 			return
 		}
 		able |= one
@@ -90,8 +90,8 @@ func (e environments) otherCPUs() int {
 	return 0
 }
 
-// The method varied returns the fixed (standard) build environment with the dimensions in dims changed.
-func (e environments) varied(dims build.Dimensions) sandbox.Variation {
+// variedEnvironment returns the fixed (standard) build environment with the dimensions in dims changed.
+func (e environments) variedEnvironment(dims build.Dimensions) sandbox.Variation {
 	v := e.vary(sandbox.Variation{}, dims)
 	if dims&build.VaryClock != 0 {
 		v.Clock = &sandbox.Clock{StartSeconds: e.now + clockAhead}
@@ -100,9 +100,9 @@ func (e environments) varied(dims build.Dimensions) sandbox.Variation {
 	return v
 }
 
-// The method still returns a controlled environment with the dimensions in dims changed. To remove randomness,
+// controlledEnvironment returns a controlled environment with the dimensions in dims changed. To remove randomness,
 // it stops the clock and turns off address randomisation, if the machine can do that.
-func (e environments) still(dims, able build.Dimensions) sandbox.Variation {
+func (e environments) controlledEnvironment(dims, able build.Dimensions) sandbox.Variation {
 	v := e.vary(sandbox.Variation{}, dims)
 	if able&build.VaryClock != 0 {
 		start := e.now - e.now%day + clockHeldAhead + clockHeldOffset
@@ -151,7 +151,7 @@ var errLimit = errors.New("a rebuild with a changed environment hit a time or re
 
 // explore builds once more in another environment. If the result differs, explore finds out
 // which dimensions the result depends on.
-func (s *sandboxed) explore(ctx context.Context, j *Job, a *action.Action, spec sandbox.Spec, fixed *build.Manifest) (build.Findings, error) {
+func (s *sandboxExecutor) explore(ctx context.Context, j *Job, a *action.Action, spec sandbox.Spec, fixed *build.Manifest) (build.Findings, error) {
 	if fixed.Status != build.StatusExited || fixed.ExitCode != 0 {
 		return build.Findings{}, nil // a failed build has no outputs to compare
 	}
@@ -165,11 +165,11 @@ func (s *sandboxed) explore(ctx context.Context, j *Job, a *action.Action, spec 
 	if e.fixedCPU = spec.Surroundings().CPUs; e.fixedCPU == 0 {
 		e.fixedCPU = e.machine
 	}
-	able := e.able(build.VaryAll, s.runner.Describe().CannotVary)
+	able := e.variableDimensions(build.VaryAll, s.runner.Describe().CannotVary)
 	summary := fixed.Summarise()
 	search := search{environments: e, tried: j.Vary & able, able: able, fixed: summary.Digest(),
 		build: func(v sandbox.Variation) (build.ID, error) { return s.rebuild(ctx, j, a, spec, v) }}
-	f, err := search.findings()
+	f, err := search.run()
 	if err != nil && (ctx.Err() == nil || errors.Is(context.Cause(ctx), errLimit)) {
 		// The build in the fixed environment has succeeded. A failure here only leaves the variation report
 		// incomplete.
@@ -183,7 +183,7 @@ func (s *sandboxed) explore(ctx context.Context, j *Job, a *action.Action, spec 
 }
 
 // rebuild runs a job's command in another environment and returns its result's digest.
-func (s *sandboxed) rebuild(ctx context.Context, j *Job, a *action.Action, spec sandbox.Spec, v sandbox.Variation) (build.ID, error) {
+func (s *sandboxExecutor) rebuild(ctx context.Context, j *Job, a *action.Action, spec sandbox.Spec, v sandbox.Variation) (build.ID, error) {
 	spec.Variation, spec.OutputDir, spec.Log = v, filepath.Join(j.Dir, variedName), nil
 	defer os.RemoveAll(spec.OutputDir) // if this fails, the outputs are deleted with the job's directory
 	var res sandbox.Result
@@ -220,11 +220,11 @@ type search struct {
 	build       func(sandbox.Variation) (build.ID, error)
 }
 
-// The method findings runs the search. It needs one build if the result depends on nothing, and at most
-// build.VariedBuilds − 1 otherwise. It names a dimension only if changing that dimension alone changed the
-// result. It compares builds in the controlled environment that s.still returns. Before and after the
-// comparison, a build with no dimension changed confirms that the result is stable in that environment.
-func (s *search) findings() (build.Findings, error) {
+// run searches for the dimensions that change a build's result. It needs one build if the result depends on nothing,
+// and at most build.VariedBuilds − 1 otherwise. It names a dimension only if changing that dimension alone changed the
+// result. It compares builds in the environment that controlledEnvironment returns. Before and after the comparison, a
+// build with no dimension changed confirms that the result is stable in that environment.
+func (s *search) run() (build.Findings, error) {
 	f := build.Findings{Tried: s.tried}
 	if s.tried == 0 {
 		return f, nil
@@ -237,7 +237,7 @@ func (s *search) findings() (build.Findings, error) {
 }
 
 func (s *search) find(f *build.Findings) error {
-	varied, err := s.build(s.varied(s.tried))
+	varied, err := s.build(s.variedEnvironment(s.tried))
 	if err != nil {
 		return err
 	}
@@ -245,13 +245,13 @@ func (s *search) find(f *build.Findings) error {
 		f.Finding = build.FindSame
 		return nil
 	}
-	still, err := s.build(s.still(0, s.able))
+	still, err := s.build(s.controlledEnvironment(0, s.able))
 	if err != nil {
 		return err
 	}
 	steady := func() bool {
 		var again build.ID
-		if again, err = s.build(s.still(0, s.able)); err == nil && again != still {
+		if again, err = s.build(s.controlledEnvironment(0, s.able)); err == nil && again != still {
 			f.Finding, f.Broke = build.FindUnstable, 0
 		}
 		return err == nil && again == still
@@ -264,7 +264,7 @@ func (s *search) find(f *build.Findings) error {
 			return
 		}
 		var alone build.ID
-		if alone, err = s.build(s.still(one, s.able)); err == nil && alone != still {
+		if alone, err = s.build(s.controlledEnvironment(one, s.able)); err == nil && alone != still {
 			f.Broke |= one
 		}
 	})

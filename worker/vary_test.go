@@ -79,7 +79,7 @@ func TestSearchNamesExactlyWhatMatters(t *testing.T) {
 		fixed, _ := run(sandbox.Variation{})
 		s := search{environments: fourCPUs(now), tried: tried, able: build.VaryAll, fixed: fixed,
 			build: func(v sandbox.Variation) (build.ID, error) { builds++; return run(v) }}
-		f, err := s.findings()
+		f, err := s.run()
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -119,7 +119,7 @@ func TestCertificateThatExpires(t *testing.T) {
 		fixed, _ := run(sandbox.Variation{})
 		for _, tried := range []build.Dimensions{build.VaryClock, build.VaryAll} {
 			s := search{environments: fourCPUs(now), tried: tried, able: build.VaryAll, fixed: fixed, build: run}
-			if f, err := s.findings(); err != nil || f.Finding != build.FindDepends || f.Broke != build.VaryClock {
+			if f, err := s.run(); err != nil || f.Finding != build.FindDepends || f.Broke != build.VaryClock {
 				t.Errorf("expires in %d days, %v varied: %+v, %v", days, tried, f, err)
 			}
 		}
@@ -131,7 +131,7 @@ func TestSearchOfWhatCannotBeNamed(t *testing.T) {
 	run := dependent(0, true, &now)
 	fixed, _ := run(sandbox.Variation{})
 	s := search{environments: fourCPUs(now), tried: build.VaryAll, able: build.VaryAll, fixed: fixed, build: run}
-	if f, err := s.findings(); err != nil || f.Finding != build.FindUnstable || f.Broke != 0 {
+	if f, err := s.run(); err != nil || f.Finding != build.FindUnstable || f.Broke != 0 {
 		t.Errorf("noise: %+v, %v", f, err)
 	}
 	// Only both at once change it.
@@ -139,7 +139,7 @@ func TestSearchOfWhatCannotBeNamed(t *testing.T) {
 		return wire.NewHasher("result").Text(fmt.Sprint(v.Hostname != "" && v.UID != 0)).Sum(), nil
 	}
 	s.fixed, _ = s.build(sandbox.Variation{})
-	if f, err := s.findings(); err != nil || f.Finding != build.FindTogether || f.Broke != 0 {
+	if f, err := s.run(); err != nil || f.Finding != build.FindTogether || f.Broke != 0 {
 		t.Errorf("two together: %+v, %v", f, err)
 	}
 	n := 0
@@ -149,16 +149,16 @@ func TestSearchOfWhatCannotBeNamed(t *testing.T) {
 		}
 		return dependent(build.VaryAll, false, &now)(v)
 	}
-	if f, err := s.findings(); err != nil || f.Finding != build.FindUnfinished || f.Broke != 0 {
+	if f, err := s.run(); err != nil || f.Finding != build.FindUnfinished || f.Broke != 0 {
 		t.Errorf("a limit: %+v, %v", f, err)
 	}
 	broken := errors.New("the engine is gone")
 	s.build = func(sandbox.Variation) (build.ID, error) { return build.ID{}, broken }
-	if _, err := s.findings(); !errors.Is(err, broken) {
+	if _, err := s.run(); !errors.Is(err, broken) {
 		t.Errorf("a broken sandbox: %v", err)
 	}
 	s.tried = 0
-	if f, err := s.findings(); err != nil || f != (build.Findings{}) {
+	if f, err := s.run(); err != nil || f != (build.Findings{}) {
 		t.Errorf("nothing that this machine can vary: %+v, %v", f, err)
 	}
 }
@@ -169,14 +169,14 @@ func TestEnvironmentsAreTaken(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		dims := build.Dimensions(rapid.Uint32Range(0, uint32(build.VaryAll)).Draw(t, "dimensions"))
 		e := environments{seed: id(rapid.String().Draw(t, "seed")), fixedCPU: 1, machine: 2, now: 1_800_000_000 + rapid.Int64Range(0, 1<<28).Draw(t, "now")}
-		for _, v := range []sandbox.Variation{e.varied(dims), e.still(dims, build.VaryAll)} {
+		for _, v := range []sandbox.Variation{e.variedEnvironment(dims), e.controlledEnvironment(dims, build.VaryAll)} {
 			s := sandbox.Spec{Root: sandbox.HostRoot, Argv: []string{"true"}, InputDir: "/in", OutputDir: "/out", Variation: v}
 			if err := s.Validate(); err != nil {
 				t.Fatalf("%v: %v", dims, err)
 			}
 		}
 		fixed := sandbox.Spec{}.Surroundings()
-		v := e.varied(dims)
+		v := e.variedEnvironment(dims)
 		got := sandbox.Spec{Variation: v}.Surroundings()
 		for one, departs := range map[build.Dimensions]bool{
 			build.VaryPath: got.WorkRoot != fixed.WorkRoot, build.VaryHostname: got.Hostname != fixed.Hostname, build.VaryUID: got.UID != fixed.UID,
@@ -192,18 +192,18 @@ func TestEnvironmentsAreTaken(t *testing.T) {
 
 func TestWhatAMachineCanVary(t *testing.T) {
 	single := environments{fixedCPU: 1, machine: 1}
-	if got := single.able(build.VaryAll, []string{"Clock"}); got != build.VaryAll&^(build.VaryCPUs|build.VaryClock) {
+	if got := single.variableDimensions(build.VaryAll, []string{"Clock"}); got != build.VaryAll&^(build.VaryCPUs|build.VaryClock) {
 		t.Errorf("one CPU and no clock of its own: %v", got)
 	}
-	if got := fourCPUs(0).able(build.VaryPath|build.VaryCPUs, nil); got != build.VaryPath|build.VaryCPUs {
+	if got := fourCPUs(0).variableDimensions(build.VaryPath|build.VaryCPUs, nil); got != build.VaryPath|build.VaryCPUs {
 		t.Errorf("four CPUs: %v", got)
 	}
-	for one := range variable {
-		if got := fourCPUs(0).able(build.VaryAll, []string{variable[one]}); got != build.VaryAll&^one {
-			t.Errorf("without %s: %v", variable[one], got)
+	for one := range variationFields {
+		if got := fourCPUs(0).variableDimensions(build.VaryAll, []string{variationFields[one]}); got != build.VaryAll&^one {
+			t.Errorf("without %s: %v", variationFields[one], got)
 		}
 	}
-	if len(variable) != len(build.VaryAll.Names()) {
-		t.Errorf("%d of %d dimensions have a field", len(variable), len(build.VaryAll.Names()))
+	if len(variationFields) != len(build.VaryAll.Names()) {
+		t.Errorf("%d of %d dimensions have a field", len(variationFields), len(build.VaryAll.Names()))
 	}
 }

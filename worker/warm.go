@@ -30,7 +30,7 @@ func (w *worker) openWarm() (*warm.Store, error) {
 // warmUp adds the job's warm directories to spec. If that fails, the command runs cold, which is always
 // correct. A recheck runs cold and deletes the cache, because the cache may be the reason why the workers'
 // results differed. Call `done` after the command, and pass whether the command ran to completion.
-func (s *sandboxed) warmUp(ctx context.Context, j *Job, spec *sandbox.Spec) (done func(ran bool)) {
+func (s *sandboxExecutor) warmUp(ctx context.Context, j *Job, spec *sandbox.Spec) (done func(ran bool)) {
 	nothing := func(bool) {}
 	if len(j.warm.dirs) == 0 {
 		return nothing

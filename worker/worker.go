@@ -35,7 +35,7 @@ type worker struct {
 	workshop *workshop
 	direct   *answerer // nil if the farm is not reached through an api.Client
 	uploader uploader
-	kept     *kept
+	kept     *keptResults
 	inputs   *inputs.Cache // nil in tests
 	records  records
 	duties   *duties
@@ -101,7 +101,7 @@ func (w *worker) loop(ctx context.Context) {
 		}
 		due.Stop()
 		if a := w.latest.Load(); a != nil && ctx.Err() == nil {
-			if next := w.duties.follow(ctx, w.asked(a)); next > 0 {
+			if next := w.duties.follow(ctx, w.dutiesFrom(a)); next > 0 {
 				due.Reset(next)
 			}
 		}
@@ -143,8 +143,8 @@ func (w *worker) hear(a *gavelv1.Assignments) {
 	w.nudge()
 }
 
-// The method asked turns the farm's list of requests into duties. It logs and ignores malformed entries.
-func (w *worker) asked(a *gavelv1.Assignments) []duty {
+// dutiesFrom turns the farm's list of requests into duties. It logs and ignores malformed entries.
+func (w *worker) dutiesFrom(a *gavelv1.Assignments) []duty {
 	var ds []duty
 	// The worker registers once in each process, because its class, slots or fee may have changed since the
 	// last start.
@@ -159,7 +159,7 @@ func (w *worker) asked(a *gavelv1.Assignments) []duty {
 		binary.BigEndian.PutUint64(key.id[:], offer)
 		ds = append(ds, duty{key: key, run: w.hello})
 	}
-	if a.Registered && !a.Draining && w.owes(a) {
+	if a.Registered && !a.Draining && w.owesStake(a) {
 		ds = append(ds, duty{key: dutyKey{kind: dutyStake}, run: w.deposit})
 	}
 	if a.Registered && !w.hostNamed.Load() {
@@ -351,7 +351,7 @@ func (w *worker) housekeep(ctx context.Context) {
 			continue
 		}
 		w.workshop.answers.tidy(time.Now())
-		asked, busy := named(a)
+		asked, busy := listedIDs(a)
 		if err := w.kept.tidy(time.Now(), asked, busy); err != nil {
 			w.log.Warn("housekeeping failed", "why", err)
 		}
@@ -361,9 +361,9 @@ func (w *worker) housekeep(ctx context.Context) {
 	}
 }
 
-// The function named returns the assignments and builds in the farm's list. The farm has asked for their
+// listedIDs returns the assignments and builds in the farm's list. The farm has asked for their
 // results, or may still ask.
-func named(a *gavelv1.Assignments) (assignments, builds map[build.ID]bool) {
+func listedIDs(a *gavelv1.Assignments) (assignments, builds map[build.ID]bool) {
 	assignments, builds = make(map[build.ID]bool), make(map[build.ID]bool)
 	add := func(to map[build.ID]bool, raw []byte) {
 		var id build.ID
