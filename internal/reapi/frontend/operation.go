@@ -202,8 +202,8 @@ func (t *operations) find(k key) *operation {
 	return t.byKey[k]
 }
 
-// of returns the operations of a session.
-func (t *operations) of(session build.ID) (out []*operation) {
+// inSession returns the operations of a session.
+func (t *operations) inSession(session build.ID) (out []*operation) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	for k, op := range t.byKey {

@@ -99,7 +99,7 @@ func (s *Server) ListOperations(ctx context.Context, q *longrunningpb.ListOperat
 		return nil, err
 	}
 	instance := strings.TrimSuffix(strings.TrimSuffix(q.GetName()+"/", operationsSegment), "/")
-	all := slices.DeleteFunc(s.ops.of(session.ID), func(op *operation) bool {
+	all := slices.DeleteFunc(s.ops.inSession(session.ID), func(op *operation) bool {
 		return op.operation() < q.GetPageToken() || q.GetName() != "" && op.instance != instance
 	})
 	slices.SortFunc(all, func(a, b *operation) int { return strings.Compare(a.operation(), b.operation()) })
@@ -127,7 +127,7 @@ func (s *Server) ReadStdout(q *bspb.ReadRequest, to bspb.ByteStream_ReadServer) 
 	raw, err := hex.DecodeString(path.Base(q.ResourceName))
 	// The log of a shift has the actions of others too.
 	own := func(op *operation) bool { p := op.progress(); return p.Build == [32]byte(raw) && !p.Shared }
-	if err != nil || len(raw) != 32 || !session.Owner && !slices.ContainsFunc(s.ops.of(session.ID), own) {
+	if err != nil || len(raw) != 32 || !session.Owner && !slices.ContainsFunc(s.ops.inSession(session.ID), own) {
 		return status.Errorf(codes.NotFound, "there is no stream %.100q", q.ResourceName)
 	}
 	if q.ReadOffset < 0 {

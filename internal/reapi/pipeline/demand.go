@@ -54,7 +54,7 @@ func (b *batcher) reportDemand(tell Demand) {
 
 // slotsWanted returns the number of slots that the waiting actions need in each pool, including rebuilds.
 func (b *batcher) slotsWanted() map[string]uint32 {
-	terms, _ := b.order.usual()
+	terms, _ := b.order.defaultTerms()
 	runs, slots := uint32(b.order.capacity().Runs), map[string]uint32{}
 	b.mu.Lock()
 	defer b.mu.Unlock()

@@ -111,13 +111,13 @@ func (f *farm) build(ctx context.Context, a Action, again int) (Answer, error) {
 	if err == nil && isEarly(b) {
 		if early, err = f.read(ctx, a, b, Answer{}); err != nil || early.cut || failed(early.Manifest) { // this result must not be handed out early
 			a.provisional = false
-			f.tell(build.RuleIdleRebuilds, build.TypeHurry, &build.Hurry{Build: id})
+			f.sendOnce(build.RuleIdleRebuilds, build.TypeHurry, &build.Hurry{Build: id})
 			b, err = f.await(ctx, a, id)
 		}
 	}
 	if err != nil {
 		if errors.Is(context.Cause(ctx), ErrCancelled) {
-			f.tell(0, build.TypeCancel, &build.Cancel{Build: id})
+			f.sendOnce(0, build.TypeCancel, &build.Cancel{Build: id})
 		}
 		return Answer{}, err
 	}
@@ -127,7 +127,7 @@ func (f *farm) build(ctx context.Context, a Action, again int) (Answer, error) {
 	answer := early
 	a.Progress = nil
 	answer.Final = once(func() (Answer, error) {
-		b, err := f.verdict(id, ended)
+		b, err := f.watchWithRetries(id, ended)
 		if err != nil {
 			return Answer{}, err
 		}
@@ -150,7 +150,7 @@ func ended(b *gavelv1.Build) bool   { return settled(b) || b.State == build.Pric
 // await follows a build until it ends, or until it has an early result if a.provisional is set.
 func (f *farm) await(ctx context.Context, a Action, id build.ID) (*gavelv1.Build, error) {
 	started, committed := false, false
-	hurry := time.AfterFunc(math.MaxInt64, func() { f.tell(build.RuleIdleRebuilds, build.TypeHurry, &build.Hurry{Build: id}) })
+	hurry := time.AfterFunc(math.MaxInt64, func() { f.sendOnce(build.RuleIdleRebuilds, build.TypeHurry, &build.Hurry{Build: id}) })
 	defer hurry.Stop()
 	return f.watch(ctx, id, func(b *gavelv1.Build) bool {
 		if b.CommittedMillis > 0 && !committed && a.provisional {
@@ -182,9 +182,9 @@ func (f *farm) watch(ctx context.Context, id build.ID, enough func(*gavelv1.Buil
 	}
 }
 
-// The method verdict is like watch, for a build that no client waits for. It retries for as long as the farm is
+// watchWithRetries is like watch, for a build that no client waits for. It retries for as long as the farm is
 // unreachable. It returns an error if the farm no longer knows the build or the account.
-func (f *farm) verdict(id build.ID, enough func(*gavelv1.Build) bool) (*gavelv1.Build, error) {
+func (f *farm) watchWithRetries(id build.ID, enough func(*gavelv1.Build) bool) (*gavelv1.Build, error) {
 	for {
 		b, err := f.watch(f.tasks.ctx, id, enough)
 		if !mayPass(err) {
@@ -263,9 +263,9 @@ func (f *farm) read(ctx context.Context, a Action, b *gavelv1.Build, early Answe
 	return answer, nil
 }
 
-// tell sends a command to the farm once, without retries. It sends nothing unless the farm's rules include `rule`.
-// tell reports whether a retry may succeed.
-func (f *farm) tell(rule build.Rule, kind build.Type, payload wire.Record) (again bool) {
+// sendOnce sends a command to the farm without retries, and reports whether a retry may succeed. It sends
+// nothing unless the farm's rules include `rule`.
+func (f *farm) sendOnce(rule build.Rule, kind build.Type, payload wire.Record) (again bool) {
 	if !build.Rules(f.lastInfo().Rules).Has(rule) {
 		return false
 	}
@@ -278,15 +278,15 @@ func (f *farm) tell(rule build.Rule, kind build.Type, payload wire.Record) (agai
 	return mayPass(err)
 }
 
-// insist is like tell, for an idempotent command that must arrive. It retries in the background.
+// insist is like sendOnce, for an idempotent command that must arrive. It retries in the background.
 func (f *farm) insist(rule build.Rule, kind build.Type, payload wire.Record) {
-	if !f.tell(rule, kind, payload) {
+	if !f.sendOnce(rule, kind, payload) {
 		return
 	}
 	f.tasks.run(func() {
 		ctx, stop := context.WithTimeout(f.tasks.ctx, insistFor)
 		defer stop()
-		for pauses := (retry.Backoff{First: time.Second, Most: time.Minute}); pauses.Pause(ctx) && f.tell(rule, kind, payload); {
+		for pauses := (retry.Backoff{First: time.Second, Most: time.Minute}); pauses.Pause(ctx) && f.sendOnce(rule, kind, payload); {
 		}
 	})
 }

@@ -56,9 +56,9 @@ func (s *standing) lastInfo() *gavelv1.InfoResponse {
 	return h.info
 }
 
-// The method usual returns the terms and the pool for an action that asks for no special platform. If s.Terms
-// fails, no action can be built, and usual returns default terms and a nil pool.
-func (s *standing) usual() (*build.Terms, *gavelv1.Pool) {
+// defaultTerms returns the terms and the pool for an action that asks for no special platform. If s.Terms
+// fails, no action can be built, and the result is placeholder terms and a nil pool.
+func (s *standing) defaultTerms() (*build.Terms, *gavelv1.Pool) {
 	info := s.lastInfo()
 	t, err := s.Terms(info, &action.Action{Root: build.PlatformHost, TimeoutMillis: action.ForeignTimeout})
 	if err != nil {
@@ -67,18 +67,18 @@ func (s *standing) usual() (*build.Terms, *gavelv1.Pool) {
 	return t, poolNamed(info, t.Pool)
 }
 
-// The method order returns the checks that a result must have passed, such as the number of confirmations.
-func (s *standing) order() assurance.Order {
-	t, _ := s.usual()
+// requiredChecks returns the checks that a result must have passed, such as the number of confirmations.
+func (s *standing) requiredChecks() assurance.Order {
+	t, _ := s.defaultTerms()
 	o := t.Order()
 	o.TestsOnce, o.Fitted = s.TestsOnce, s.Validators != nil
 	return o
 }
 
-// orderNow is like order, but is used to judge an earlier build of the action. It also requires the tools that the
+// orderNow is like requiredChecks, for judging an earlier build of the action. It also requires the tools that the
 // pool has now, which may have changed since that build.
 func (s *standing) orderNow(a Action) assurance.Order {
-	o := s.order().For(a.isTest(), a.Place.Pool, a.Place.Kind)
+	o := s.requiredChecks().For(a.isTest(), a.Place.Pool, a.Place.Kind)
 	o.Tools = poolNamed(s.lastInfo(), o.Pool).GetTools()
 	return o
 }
@@ -91,13 +91,13 @@ func (s *standing) givesEarly() bool {
 	if !s.Provisional || s.expired() {
 		return false
 	}
-	_, pool := s.usual()
+	_, pool := s.defaultTerms()
 	return s.lastInfo().Early && private(pool)
 }
 
 // capacity returns the pool's number of slots, and how many runs each build needs. Farms on earlier releases do
 // not report slots, so the number of workers is used instead.
 func (s *standing) capacity() batch.Capacity {
-	t, pool := s.usual()
+	t, pool := s.defaultTerms()
 	return batch.Capacity{Slots: int(max(pool.GetSlots(), pool.GetWorkers())), Runs: 1 + int(uint64(t.Validators)*uint64(t.SamplePPM)/draw.PPM)}
 }

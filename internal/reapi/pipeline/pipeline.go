@@ -170,11 +170,11 @@ func New(ctx context.Context, c Config) (*Pipeline, error) {
 		return nil, err
 	}
 	b := newBatcher(f, f.standing, store, t, c)
-	var next Executor = &resume{next: b, farm: f, recent: c.Recent, order: f.order, store: store, tasks: t, turn: semaphore.NewWeighted(1)}
+	var next Executor = &resume{next: b, farm: f, recent: c.Recent, order: f.requiredChecks, store: store, tasks: t, turn: semaphore.NewWeighted(1)}
 	refuted, _ := lru.New[cas.Digest, build.ID](maxRefuted) // fails only if the size is not positive
 	next = &provisional{next: next, refuted: refuted, record: c.Record, direct: c.Direct, quiet: b.quiet, farm: f, store: store, tasks: t, log: c.Log}
 	next = &translate{next: next, store: store, info: f.info, key: c.Order.LogKey, ownKey: c.OwnKey, tasks: t, turns: semaphore.NewWeighted(translationsAtOnce)}
-	p := &Pipeline{first: &cache{next: next, results: c.Cache, order: f.order, tasks: t, log: c.Log}, batcher: b, farm: f, tasks: t}
+	p := &Pipeline{first: &cache{next: next, results: c.Cache, order: f.requiredChecks, tasks: t, log: c.Log}, batcher: b, farm: f, tasks: t}
 	for _, g := range c.Record.Unconfirmed() {
 		t.run(func() { p.reconfirm(g, c) })
 	}
@@ -190,7 +190,7 @@ func (p *Pipeline) Execute(ctx context.Context, a Action) (Answer, error) {
 }
 
 // Order returns how well a cached result must be checked.
-func (p *Pipeline) Order() assurance.Order { return p.farm.order() }
+func (p *Pipeline) Order() assurance.Order { return p.farm.requiredChecks() }
 
 // ReadLog calls take with the output of a build's command as it arrives. anew is true for the first text from
 // a new worker, after the previous worker died.

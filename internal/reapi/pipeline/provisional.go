@@ -124,7 +124,7 @@ func (p *provisional) Execute(ctx context.Context, a Action) (Answer, error) {
 		if g := (&Given{Manifest: answer.Manifest, Build: id}); p.mayGive(ctx, a, g) {
 			return p.give(a, g, answer), nil
 		}
-		p.farm.tell(build.RuleIdleRebuilds, build.TypeHurry, &build.Hurry{Build: id})
+		p.farm.sendOnce(build.RuleIdleRebuilds, build.TypeHurry, &build.Hurry{Build: id})
 		answer, err = wait(ctx, p.tasks, answer.Final)
 	}
 	if err == nil {

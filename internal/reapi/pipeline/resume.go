@@ -46,11 +46,11 @@ type resume struct {
 	stale  atomic.Bool         // the next action must fetch the list again
 	turn   *semaphore.Weighted // guards the fields below, and is held while the farm is asked
 	looked time.Time           // when the last lookup began
-	rows   map[build.ID]*earlier
+	rows   map[build.ID]*earlierAction
 }
 
-// The type earlier describes one action of a build that the account has already submitted.
-type earlier struct {
+// earlierAction describes one action of a build that the account has already submitted.
+type earlierAction struct {
 	build *gavelv1.Build
 	row   int                       // -1 if the action was built alone
 	all   func() ([]outcome, error) // waits for the answers of all actions in the build
@@ -91,7 +91,7 @@ func (r *resume) Execute(ctx context.Context, a Action) (answer Answer, err erro
 
 // find returns the earlier build of an action, if there is one. `own` is true if the client is resuming this very
 // build. The build's result is then used even if the command failed or a.Fresh is set.
-func (r *resume) find(ctx context.Context, a Action) (e *earlier, own bool, err error) {
+func (r *resume) find(ctx context.Context, a Action) (e *earlierAction, own bool, err error) {
 	asked := time.Now()
 	if err := r.turn.Acquire(ctx, 1); err != nil {
 		return nil, false, err
@@ -113,7 +113,7 @@ func (r *resume) find(ctx context.Context, a Action) (e *earlier, own bool, err 
 }
 
 // look returns the actions of the account's builds that are running or have just settled, by action digest.
-func (r *resume) look(ctx context.Context) (map[build.ID]*earlier, error) {
+func (r *resume) look(ctx context.Context) (map[build.ID]*earlierAction, error) {
 	builds, err := r.recent(ctx)
 	if err != nil {
 		return nil, err
@@ -123,7 +123,7 @@ func (r *resume) look(ctx context.Context) (map[build.ID]*earlier, error) {
 		last = max(last, b.SubmittedMillis)
 	}
 	var mu sync.Mutex
-	rows := map[build.ID]*earlier{}
+	rows := map[build.ID]*earlierAction{}
 	err = cas.Parallel(ctx, readsAtOnce, builds, func(ctx context.Context, b *gavelv1.Build) error {
 		if ended(b) && (!b.Delivered || b.SettledMillis > 0 && b.SettledMillis < last-tailMillis) {
 			return nil
@@ -149,7 +149,7 @@ func (r *resume) look(ctx context.Context) (map[build.ID]*earlier, error) {
 				i = -1
 			}
 			if had := rows[a.Digest.Sum()]; had == nil || had.build.SubmittedMillis < b.SubmittedMillis {
-				rows[a.Digest.Sum()] = &earlier{build: b, row: i, all: all}
+				rows[a.Digest.Sum()] = &earlierAction{build: b, row: i, all: all}
 			}
 		}
 		return nil

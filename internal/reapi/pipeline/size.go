@@ -136,7 +136,7 @@ func flatTerms(t *build.Terms, pool *build.Pool, farm *build.Params, caps sizing
 // of equal size may share a shift, because a rate pool charges each row for the cores and memory of the largest
 // row.
 func (s *standing) limitsOf(a Action) (size build.Size) {
-	_, pool := s.usual()
+	_, pool := s.defaultTerms()
 	if a.Place.Pool != "" {
 		pool = poolNamed(s.lastInfo(), a.Place.Pool)
 	}

@@ -59,7 +59,7 @@ func (f *farm) submit(ctx context.Context, a Action) (*build.Terms, build.ID, er
 			f.tasks.run(func() {
 				defer f.unsettled.Add(-1)
 				cost := most
-				if b, err := f.verdict(id, settled); err == nil {
+				if b, err := f.watchWithRetries(id, settled); err == nil {
 					cost = costOf(b)
 				}
 				f.budget.spend(most, cost)

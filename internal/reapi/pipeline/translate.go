@@ -54,7 +54,7 @@ func (t *translate) Execute(ctx context.Context, a Action) (Answer, error) {
 	a.Prepared, a.Fresh = p, a.Fresh || p.cacheless
 	answer, err := t.next.Execute(ctx, a)
 	if errors.As(err, new(refusedError)) {
-		err = t.lacking(ctx, a, err)
+		err = t.missingInputsError(ctx, a, err)
 	}
 	if err != nil {
 		return Answer{}, err
@@ -96,7 +96,7 @@ func (t *translate) prepare(ctx context.Context, a Action) (p *Prepared, err err
 		p, err = Prepare(ctx, t.store, platform.Of(info, t.image), raw, command)
 	}
 	if errors.Is(err, cas.ErrNotFound) { // the action exists, but an input directory is missing
-		err = t.lacking(ctx, a, err)
+		err = t.missingInputsError(ctx, a, err)
 	}
 	return p, err
 }
@@ -123,9 +123,9 @@ func readAction(ctx context.Context, from *blobs, d cas.Digest) (raw, command []
 	return raw, command, err
 }
 
-// The method lacking returns an error that lists the missing inputs of an action. If no input is missing, it
+// missingInputsError returns an error that lists the missing inputs of an action. If no input is missing, it
 // returns the error `why`.
-func (t *translate) lacking(ctx context.Context, a Action, why error) error {
+func (t *translate) missingInputsError(ctx context.Context, a Action, why error) error {
 	var m repb.Action
 	if raw, err := t.store.read(ctx, a.Name, cas.MaxActionBytes); err != nil || proto.Unmarshal(raw, &m) != nil {
 		return why

@@ -61,7 +61,7 @@ func (f *forger) Execute(ctx context.Context, j *worker.Job) (*worker.Product, e
 		o := &p.Manifest.Outputs[i]
 		if o.Type == build.OutputFile && o.Size > 0 && o.Path != action.EndsFile { // of a shift, one action's output
 			if j.Direct {
-				return p, f.tell(j, o)
+				return p, f.forgeDirectOutput(j, o)
 			}
 			return p, f.forgeFile(j, o, j.Build)
 		}
@@ -86,8 +86,8 @@ func (f *forger) forges(j *worker.Job) bool {
 	return j.Builder || j.Again && f.forged[j.Build]
 }
 
-// tell forges an output of a direct answer, in the same way whenever it has the same content.
-func (f *forger) tell(j *worker.Job, o *build.Output) error {
+// forgeDirectOutput forges an output of a direct answer. Equal outputs get equal forgeries.
+func (f *forger) forgeDirectOutput(j *worker.Job, o *build.Output) error {
 	honest := o.Digest
 	err := f.forgeFile(j, o, honest)
 	f.mu.Lock()
