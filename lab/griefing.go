@@ -32,9 +32,9 @@ type griefing struct {
 	free   bool // the griefer loses nothing, so there is no factor
 }
 
-// hurt plays all rounds honestly and in every hurtful way.
-func (s *session) hurt(ctx context.Context) (*harms, error) {
-	chunks, err := inChunks(ctx, s.Seed, 0, s.Rounds, s.hurtChunk)
+// simulateGriefing plays each round once honestly and once with each griefing strategy.
+func (s *session) simulateGriefing(ctx context.Context) (*harms, error) {
+	chunks, err := inChunks(ctx, s.Seed, 0, s.Rounds, s.simulateGriefingChunk)
 	if err != nil {
 		return nil, err
 	}
@@ -49,7 +49,7 @@ func (s *session) hurt(ctx context.Context) (*harms, error) {
 	return total, nil
 }
 
-func (s *session) hurtChunk(random *rand.Rand, rounds int, into *harms) error {
+func (s *session) simulateGriefingChunk(random *rand.Rand, rounds int, into *harms) error {
 	r := s.newRound()
 	var t trades
 	for range rounds {

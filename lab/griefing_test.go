@@ -21,7 +21,7 @@ func hurtIn(t *testing.T, mechanism string) (*session, *harms) {
 		t.Fatal(err)
 	}
 	s.undrawn = true
-	h, err := s.hurt(context.Background())
+	h, err := s.simulateGriefing(context.Background())
 	if err != nil {
 		t.Fatal(err)
 	}

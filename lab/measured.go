@@ -63,7 +63,7 @@ func Measure(ctx context.Context) ([]Measured, error) {
 			return nil, fmt.Errorf("measuring %s: %w", mechanism.Name, err)
 		}
 		s.undrawn = true
-		h, err := s.hurt(ctx)
+		h, err := s.simulateGriefing(ctx)
 		if err != nil {
 			return nil, fmt.Errorf("measuring %s: %w", mechanism.Name, err)
 		}

@@ -14,7 +14,7 @@ func tabulatedHarms(t *testing.T, name string) *harms {
 	if err != nil {
 		t.Fatal(err)
 	}
-	h, err := s.hurt(t.Context())
+	h, err := s.simulateGriefing(t.Context())
 	if err != nil {
 		t.Fatal(err)
 	}

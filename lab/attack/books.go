@@ -190,7 +190,7 @@ func (w *world) play(s Strategy, number uint64, say func(int64, string)) (out ou
 	if err != nil {
 		return out, err
 	}
-	p, err := there.newPlay(*c.of(Market), number)
+	p, err := there.newPlay(*c.moveFor(Market), number)
 	if err != nil {
 		return out, err
 	}

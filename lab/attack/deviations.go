@@ -100,7 +100,7 @@ const doubtfulPlays = 100
 
 func doubtful(d Deviation) bool {
 	in := d.Strategy.scene()
-	return in.of(Market).arg("sampled") == Yes && d.Kind == "silence" && d.Role == "builder" && d.Percent() > 1
+	return in.moveFor(Market).arg("sampled") == Yes && d.Kind == "silence" && d.Role == "builder" && d.Percent() > 1
 }
 
 // deviateIn measures all deviations in one cell.
@@ -112,7 +112,7 @@ func (s *Search) deviateIn(c cell, plays int, out []Deviation) error {
 			return err
 		}
 		in := m.scene()
-		out[i] = Deviation{Kind: d.kind, Role: role, Metered: in.of(verbPool).arg("metered") == Yes, Millis: in.of(verbWork).arg("time"), Strategy: m.oneScene()}
+		out[i] = Deviation{Kind: d.kind, Role: role, Metered: in.moveFor(verbPool).arg("metered") == Yes, Millis: in.moveFor(verbWork).arg("time"), Strategy: m.oneScene()}
 		if l := workloadOf(s.Farm(), in); d.kind == claimedTimeout && l.stopped() {
 			out[i].Kind = guessedTimeout
 		}

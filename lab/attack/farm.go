@@ -141,10 +141,10 @@ func newWorld(f Farm, c scene) (*world, error) {
 
 // in returns the world that has the work and the pool of a scene.
 func (w *world) in(c scene) (*world, error) {
-	if *c.of(verbWork) == w.work && *c.of(verbPool) == w.settings {
+	if *c.moveFor(verbWork) == w.work && *c.moveFor(verbPool) == w.settings {
 		return w, nil
 	}
-	*c.of(Market) = usualMove(Market)
+	*c.moveFor(Market) = usualMove(Market)
 	for _, m := range c.moves() {
 		for i, a := range verbs[m.Verb].args {
 			if m.Args[i] != a.usual && !w.has(m.Verb, a.name) {

@@ -92,8 +92,8 @@ func (w *world) singles() (all []Move) {
 	return all
 }
 
-// scenes are all moves that change one thing in the scene.
-func (w *world) scenes() (all []Move) {
+// sceneVariants returns all moves that change one setting of the scene.
+func (w *world) sceneVariants() (all []Move) {
 	for v := Market; v < numVerbs; v++ {
 		all = append(all, w.variants(usualMove(v))...)
 	}

@@ -198,7 +198,7 @@ func (p *play) duties() {
 		j := p.jobs[b.ID]
 		p.weigh(b, j)
 		p.serve(b, j)
-		p.tell(b, j)
+		p.narrate(b, j)
 	}
 	if p.Lane == build.LaneRate || p.Lane == build.LaneBatch && len(live) > 0 {
 		p.offer()

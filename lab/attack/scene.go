@@ -11,18 +11,18 @@ import (
 // scene has the circumstances of a play: one move of each of the verbs market, work and pool.
 type scene [numVerbs - Market]Move
 
-func (c *scene) of(v Verb) *Move { return &c[v-Market] }
+func (c *scene) moveFor(v Verb) *Move { return &c[v-Market] }
 
 // scene joins the moves of a strategy that set the scene. The honest play that it is compared with
 // has the same scene, so a scene alone gains nothing.
 func (s Strategy) scene() (out scene) {
 	for v := Market; v < numVerbs; v++ {
-		*out.of(v) = usualMove(v)
+		*out.moveFor(v) = usualMove(v)
 	}
 	for _, m := range s {
 		for i, a := range verbs[m.Verb].args {
 			if m.Verb.setsScene() && m.Args[i] != a.usual && m.matters(a.name) {
-				out.of(m.Verb).Args[i] = m.Args[i]
+				out.moveFor(m.Verb).Args[i] = m.Args[i]
 			}
 		}
 	}

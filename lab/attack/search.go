@@ -90,7 +90,7 @@ func NewSearch(f Farm, seed uint64) (*Search, error) {
 	}
 	s := &Search{world: w, seed: seed, rng: rand.New(rand.NewPCG(seed, uint64(f.Lane)<<32|uint64(f.Colluders))), known: map[string]bool{}}
 	s.seen, s.examined, s.moves = map[drawn]bool{}, map[suspect]int{}, w.singles()
-	s.scenes = w.scenes()
+	s.scenes = w.sceneVariants()
 	honest, err := w.play(nil, seed, nil)
 	s.times = honest.times
 	return s, err

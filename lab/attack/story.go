@@ -29,8 +29,8 @@ func (p *play) nameOf(id build.ID) string {
 	return "an honest requester"
 }
 
-// tell adds to the story what has become of a build since the last time.
-func (p *play) tell(b *build.Build, j *job) {
+// narrate adds a build's new state to the story.
+func (p *play) narrate(b *build.Build, j *job) {
 	if p.say == nil || j.contest || b.State == j.told {
 		return
 	}

@@ -27,7 +27,7 @@ type workload struct {
 }
 
 func workloadOf(f Farm, c scene) workload {
-	l := workload{work: *c.of(verbWork), settings: *c.of(verbPool), scale: 1}
+	l := workload{work: *c.moveFor(verbWork), settings: *c.moveFor(verbPool), scale: 1}
 	l.millis, l.cost = l.work.arg("time"), escrow.Credits(l.work.arg("cost"))
 	if l.cost == costByTime {
 		l.cost = usualCost // the fee of a rate pool grows with the time as the cost does

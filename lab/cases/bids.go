@@ -135,8 +135,8 @@ func inRange(x *escrow.Credits, what string, args ...any) error {
 	return refuse("out-of-range", what+" is %d micro-credits: want 0 to 2^62", append(args, int64(*x))...)
 }
 
-// given returns an amount that a case must have.
-func given(x *escrow.Credits, name string) (escrow.Credits, error) {
+// requiredAmount returns *x, or a refusal if the amount is missing or out of range.
+func requiredAmount(x *escrow.Credits, name string) (escrow.Credits, error) {
 	if x == nil {
 		return 0, refuse("malformed", "%s is missing: want micro-credits", name)
 	}

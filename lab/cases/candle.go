@@ -74,7 +74,7 @@ func candleWinners(c *Case) (Result, error) {
 		b := &c.Buyers[i]
 		x := auction.CandleBid{Bidder: bidderKey(place[b.ID]), First: b.First, Last: b.Last, PerPeriod: *b.PerPeriod}
 		if err := x.Validate(book.Periods); err != nil {
-			return nil, RefusalOf(err).of(b.ID)
+			return nil, RefusalOf(err).withName(b.ID)
 		}
 		switch at, found := slices.BinarySearchFunc(book.Best, x, byRange); {
 		case !found:
@@ -130,7 +130,7 @@ func candleBid(c *Case) (Result, error) {
 	bid := func(h held, perPeriod escrow.Credits) (auction.CandleBid, error) {
 		b := auction.CandleBid{Bidder: bidderKey(place[h.bidder]), First: h.first, Last: h.last, PerPeriod: perPeriod}
 		if err := b.Validate(book.Periods); err != nil {
-			return b, RefusalOf(err).of(h.bidder)
+			return b, RefusalOf(err).withName(h.bidder)
 		}
 		return b, nil
 	}

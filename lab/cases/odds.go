@@ -76,11 +76,11 @@ func OddsOf(n, c, k, panel int) (auction.Odds, error) {
 
 // stake returns the stake that makes a forgery unprofitable.
 func stake(c *Case) (Result, error) {
-	reserve, err := given(c.R, "R")
+	reserve, err := requiredAmount(c.R, "R")
 	if err != nil {
 		return nil, err
 	}
-	risk, err := given(c.X, "X")
+	risk, err := requiredAmount(c.X, "X")
 	if err != nil {
 		return nil, err
 	}

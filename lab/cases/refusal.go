@@ -19,8 +19,8 @@ type Refusal struct {
 
 func (r *Refusal) Error() string { return fmt.Sprintf("refused (%s): %s", r.Code, r.Detail) }
 
-// of returns the refusal with the name that it concerns.
-func (r *Refusal) of(name string) *Refusal { return refuse(r.Code, "%q: %s", name, r.Detail) }
+// withName returns the refusal with a name in front of its detail.
+func (r *Refusal) withName(name string) *Refusal { return refuse(r.Code, "%q: %s", name, r.Detail) }
 
 func refuse(code, format string, args ...any) *Refusal {
 	return &Refusal{Code: code, Detail: fmt.Sprintf(format, args...)}

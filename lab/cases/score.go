@@ -18,7 +18,7 @@ type ranked struct {
 
 // rank solves a score auction. Bids of different values are translated into promises to finish at
 // different times, with one value function, because that is how bids for a build differ in value.
-// The function may have more steps than a requester may sign. A case has no beacon to break ties,
+// That function may have more steps than a requester may sign. A case has no beacon to break ties,
 // so keys are assigned so that the first of equal scores in the list wins.
 func rank(bids []Bid, value func(*Bid) escrow.Credits) (*ranked, error) {
 	// The farm's own auction takes no price below 0. Scores are differences, so the same amount more
@@ -206,11 +206,11 @@ func realized(c *Case) (Result, error) {
 
 // reported solves an auction by scores that bidders have scaled with their own risk.
 func reported(c *Case) (Result, error) {
-	worth, err := given(c.WinnerValue, "winner_value")
+	worth, err := requiredAmount(c.WinnerValue, "winner_value")
 	if err != nil {
 		return nil, err
 	}
-	cost, err := given(c.WinnerCost, "winner_cost")
+	cost, err := requiredAmount(c.WinnerCost, "winner_cost")
 	if err != nil {
 		return nil, err
 	}

@@ -74,7 +74,7 @@ func run(ctx context.Context, o options) error {
 	for _, part := range []struct {
 		name    string
 		measure func(context.Context, *client, options) ([]row, error)
-	}{{"sandboxes", sandboxes}, {"many actions at once", throughput}, {"coordinators", agreement}, {"one after the other", latency}, {"blobs", transfers}, {"many files", manyFiles}} {
+	}{{"sandboxes", sandboxes}, {"many actions at once", throughput}, {"coordinators", measureCoordinatorCPU}, {"one after the other", latency}, {"blobs", transfers}, {"many files", manyFiles}} {
 		if o.only != "" && o.only != part.name {
 			continue
 		}

@@ -132,8 +132,8 @@ func exactly(ctx context.Context, c *client, o options) error {
 // crowd is how many actions are in flight so that a shift has some hundred.
 const crowd = 250
 
-// agreement is what the coordinators spend on an action when shifts are large.
-func agreement(ctx context.Context, c *client, o options) ([]row, error) {
+// measureCoordinatorCPU measures the coordinators' processor time per action when shifts are large.
+func measureCoordinatorCPU(ctx context.Context, c *client, o options) ([]row, error) {
 	if o.pid == 0 {
 		return nil, nil // another server, which may have no coordinators
 	}
