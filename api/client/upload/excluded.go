@@ -13,9 +13,9 @@ import (
 	"gavel/verify/diff"
 )
 
-// tell reports what was not uploaded, and, if strangers build, which uploaded files look
-// secret.
-func (s *selection) tell(say func(format string, args ...any), strangers bool) {
+// reportExcluded lists the files that were not uploaded. If strangers build, it also lists uploaded files that
+// look secret.
+func (s *selection) reportExcluded(say func(format string, args ...any), strangers bool) {
 	for _, list := range [][]string{s.farms, s.keys, s.keepable, s.exposed, s.special, s.links, s.copied} {
 		slices.Sort(list) // the scan finds them in any order
 	}

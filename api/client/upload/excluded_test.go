@@ -12,7 +12,7 @@ import (
 func TestSecretsBeforeFixtures(t *testing.T) {
 	s := &selection{exposed: []string{"test/a.pem", "testdata/b.pem", "lib/fixtures/c.pem", "tests/d.pem", "web/.env", "test"}}
 	var said bytes.Buffer
-	s.tell(files.SayTo(&said), true)
+	s.reportExcluded(files.SayTo(&said), true)
 	if want := "which look secret: test, web/.env, lib/fixtures/c.pem, test/a.pem and 2 more. "; !strings.Contains(said.String(), want) {
 		t.Errorf("it says %q, want %q", said.String(), want)
 	}

@@ -26,8 +26,8 @@ func markAbove(dirs map[string]bool, p string) {
 	}
 }
 
-// lay removes the directories that held only products, and adds the results that were made.
-func (o *Inputs) lay(s *selection, entries []tree.Entry) []tree.Entry {
+// replaceProducts removes the directories that held only products, and adds the results that were made.
+func (o *Inputs) replaceProducts(s *selection, entries []tree.Entry) []tree.Entry {
 	if len(s.products)+len(o.Made) == 0 {
 		return entries
 	}

@@ -83,7 +83,7 @@ func TestFarmsAreNeverInputs(t *testing.T) {
 			t.Errorf("%s: inputs are %v, want %q", d, got, want)
 		}
 		var said bytes.Buffer
-		s.tell(files.SayTo(&said), true)
+		s.reportExcluded(files.SayTo(&said), true)
 		if got, want := said.String(), "not uploaded: begun, current, farm, old/backup and 3 more (a farm's directory)\n"; got != want {
 			t.Errorf("it says %q, want %q", got, want)
 		}
@@ -114,7 +114,7 @@ func TestKeysAreNeverInputs(t *testing.T) {
 		t.Errorf("inputs are %v, want %v", got, want)
 	}
 	var said bytes.Buffer
-	s.tell(files.SayTo(&said), false)
+	s.reportExcluded(files.SayTo(&said), false)
 	if got, want := said.String(), `not uploaded: alice, "docs/\x1b[31mkey", notes.txt, w.json (gavel's private keys and other secrets)`+"\n"+
 		"if a test needs one of these keys, add this line to .gavelignore: !/PATH\n"; got != want {
 		t.Errorf("it says %q, want %q", got, want)
@@ -175,7 +175,7 @@ func TestIgnoreFile(t *testing.T) {
 		true:  "not uploaded: 4 paths named in .gavelignore\nwarning: strangers' machines build this, and can read these files, which look secret: .env. To leave such files out, name them in .gavelignore\n",
 	} {
 		var said bytes.Buffer
-		if s.tell(files.SayTo(&said), strangers); said.String() != want {
+		if s.reportExcluded(files.SayTo(&said), strangers); said.String() != want {
 			t.Errorf("strangers %v: it says %q, want %q", strangers, said.String(), want)
 		}
 	}
@@ -207,7 +207,7 @@ func TestIgnoreFileUnderOtherNames(t *testing.T) {
 		t.Errorf("inputs are %v, want %v", got, want)
 	}
 	var said bytes.Buffer
-	s.tell(files.SayTo(&said), false)
+	s.reportExcluded(files.SayTo(&said), false)
 	for _, says := range []string{
 		".GavelIgnore was read as .gavelignore\n", "a/.gavelignore.txt was read as .gavelignore\n", "b/gavelignore.txt was not read, because .gavelignore is beside it\n",
 		"a/.gavelignore.txt, line 1: it is not in UTF-8, and was read as Windows-1252, gehéim: save the file as UTF-8\n", "not uploaded: 3 paths",

@@ -78,7 +78,7 @@ func (o *Inputs) Upload(ctx context.Context, store cas.Uploader, strangers bool)
 		return tree.Totals{}, refusal.Because(fmt.Errorf("%w. Nothing was submitted", err))
 	}
 	o.Moved("", "", tree.Progress{})
-	s.tell(o.Tell, strangers)
+	s.reportExcluded(o.Tell, strangers)
 	s.tellOfGit(o.Tell, entries)
 	o.Action.InputRoot, totals, err = tree.UploadScanned(ctx, store, o.Dir, entries, tree.Options{Progress: progress.Show, Instead: s.instead})
 	return totals, err
@@ -104,7 +104,7 @@ func (o *Inputs) directory(ctx context.Context, progress func(tree.Progress)) ([
 		return nil, nil, err
 	}
 	if !o.Whole {
-		entries, s.added = o.addOutputDirs(o.lay(s, entries))
+		entries, s.added = o.addOutputDirs(o.replaceProducts(s, entries))
 	}
 	entries, err = o.add(s, entries)
 	o.Action.Anew = slices.ContainsFunc(entries, func(e tree.Entry) bool { return s.isOutput(e.Path) })

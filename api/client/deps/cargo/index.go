@@ -158,7 +158,7 @@ func readNeed(name string, value any, c *crate) (*need, error) {
 	return n, nil
 }
 
-// indexFiles joins the lines of crates to the files of an index, by path.
+// indexFiles groups the crates' index lines into index files, and returns each file's content by path.
 func indexFiles(lines map[*crate][]byte) map[string][]byte {
 	out := map[string][]byte{}
 	crates := slices.SortedFunc(maps.Keys(lines), func(a, b *crate) int { return strings.Compare(a.stem(), b.stem()) })

@@ -21,8 +21,8 @@ type downloads struct {
 	via      func(address string) fetch.Via
 }
 
-// of returns where a crate's file is.
-func (d *downloads) of(c *crate) fetch.Source {
+// sourceOf returns the download location of a crate.
+func (d *downloads) sourceOf(c *crate) fetch.Source {
 	prefix := indexPrefix(c.name)
 	markers := strings.NewReplacer(
 		"{crate}", c.name, "{version}", c.version, "{sha256-checksum}", c.sum.Hex,

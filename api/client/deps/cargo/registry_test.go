@@ -26,7 +26,7 @@ func TestDownloadURL(t *testing.T) {
 		{"https://e.com/{sha256-checksum}", "x", "https://e.com/" + sum.Hex},
 	} {
 		d := &downloads{template: c.template, via: func(string) fetch.Via { return fetch.Via{} }}
-		if got := d.of(&crate{name: c.name, version: "1.0.0+x", sum: sum}).URL; got != c.want {
+		if got := d.sourceOf(&crate{name: c.name, version: "1.0.0+x", sum: sum}).URL; got != c.want {
 			t.Errorf("%s of %s is at %s, want %s", c.template, c.name, got, c.want)
 		}
 	}
@@ -113,7 +113,7 @@ func TestOwnCertificate(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if via := d.of(&crate{name: "x"}).Via; via.CAFile != s.HTTP.CAInfo {
+	if via := d.sourceOf(&crate{name: "x"}).Via; via.CAFile != s.HTTP.CAInfo {
 		t.Error("downloads do not use the certificate:", via)
 	}
 }

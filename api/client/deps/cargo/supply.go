@@ -142,7 +142,7 @@ func (s *supply) locate(ctx context.Context, at source, files []*fetch.File, of 
 		return fmt.Errorf("querying the crate's registry %s: %w", at, err)
 	}
 	for _, f := range files {
-		f.From = []fetch.Source{from.of(of.crates[f])}
+		f.From = []fetch.Source{from.sourceOf(of.crates[f])}
 	}
 	return nil
 }

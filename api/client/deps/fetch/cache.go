@@ -131,7 +131,7 @@ func (c *Client) keep(f *File, temporary string) (Got, error) {
 	}
 	content := sum
 	if sum.Kind != SHA256 {
-		if content, err = SHA256.of(temporary); err != nil {
+		if content, err = SHA256.hashFile(temporary); err != nil {
 			return Got{}, err
 		}
 	}
@@ -162,7 +162,7 @@ func (c *Client) keep(f *File, temporary string) (Got, error) {
 // Recheck reads a file in the cache, and removes it if its content has changed there.
 func (c *Client) Recheck(d cas.Digest) {
 	at := filepath.Join(c.dir, filesDir, fmt.Sprintf("%s-%d", d.Hash, d.Size))
-	if sum, err := SHA256.of(at); err == nil && sum.Hex != d.Hash {
+	if sum, err := SHA256.hashFile(at); err == nil && sum.Hex != d.Hash {
 		_ = os.Remove(at) // if that fails, the next upload says again that it is damaged
 	}
 }

@@ -32,7 +32,7 @@ func TestHeadIsTheDefaultBranch(t *testing.T) {
 		}
 		r.commits = append(r.commits, c)
 	}
-	written, dir := r.Wanted("/").Written, gitDir+"/"+r.name(r.commits[0])[0]+".git/"
+	written, dir := r.Wanted("/").Written, gitDir+"/"+r.registerNames(r.commits[0])[0]+".git/"
 	if head := string(written[dir+"HEAD"]); !strings.Contains(head, r.commits[1].ID) || r.commits[2].Ref != "" {
 		t.Errorf("HEAD is %q, and the third commit is at %q", head, r.commits[2].Ref)
 	}

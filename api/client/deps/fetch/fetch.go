@@ -193,7 +193,7 @@ func (c *Client) receive(ctx context.Context, s Source, part *part, m *meter) (p
 				return begin.page, fmt.Errorf("writing to the cache: %w", err)
 			}
 			part.size += int64(n)
-			part.tell(m, max(begin.size, part.size))
+			part.reportProgress(m, max(begin.size, part.size))
 		}
 		if errors.Is(err, io.EOF) {
 			if begin.size >= 0 && part.size < begin.size {
@@ -219,8 +219,8 @@ type part struct {
 	wholeTold, sizeTold int64 // to the meter
 }
 
-// tell reports how much of the whole is here.
-func (p *part) tell(m *meter, whole int64) {
+// reportProgress passes the part's downloaded and total bytes to the meter.
+func (p *part) reportProgress(m *meter, whole int64) {
 	m.add(0, whole-p.wholeTold, p.size-p.sizeTold)
 	p.wholeTold, p.sizeTold = whole, p.size
 }

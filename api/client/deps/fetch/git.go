@@ -126,7 +126,7 @@ func (c *Client) pack(ctx context.Context, r repository, id string) (*packed, er
 	p, stem := &packed{}, "only-"+strings.TrimSpace(string(name))
 	for name, sum := range map[string]*Sum{stem + ".pack": &p.Pack, stem + ".idx": &p.Index, "only.tar": &p.Archive} {
 		at := filepath.Join(string(r), name)
-		if *sum, err = SHA256.of(at); err != nil {
+		if *sum, err = SHA256.hashFile(at); err != nil {
 			return nil, err
 		}
 		if _, err := c.keep(&File{Sums: []Sum{*sum}}, at); err != nil {

@@ -44,7 +44,7 @@ func (r *Repositories) Add(ctx context.Context, web *Client, commits []*Commit) 
 			queue = append(queue, sub)
 		}
 		var files []*File
-		for _, name := range r.name(c) {
+		for _, name := range r.registerNames(c) {
 			stem := path.Join(gitDir, name+".git", "objects/pack/pack-"+c.ID)
 			files = append(files, &File{Sums: []Sum{p.Pack}, Place: stem + ".pack"}, &File{Sums: []Sum{p.Index}, Place: stem + ".idx"})
 		}
@@ -64,10 +64,10 @@ func (r *Repositories) Add(ctx context.Context, web *Client, commits []*Commit) 
 	return out, nil
 }
 
-// name returns the repositories that must have a commit. There is one for each address, because another
-// commit may share some of them only. Git replaces the beginning of an address, and finds NAME.git as
-// NAME too, so both spellings lead there.
-func (r *Repositories) name(c *Commit) (names []string) {
+// registerNames records and returns one repository name for each address of a commit. Each address needs its
+// own repository, because another commit may share only some of the addresses. Git rewrites an address by its
+// prefix, and also finds NAME.git under NAME, so both spellings lead to the same repository.
+func (r *Repositories) registerNames(c *Commit) (names []string) {
 	if r.names == nil {
 		r.names = map[string]string{}
 	}
@@ -101,7 +101,7 @@ func (r *Repositories) Wanted(at string) *Wanted {
 		for _, address := range c.URLs {
 			addresses[address] = true
 		}
-		for _, name := range r.name(c) {
+		for _, name := range r.registerNames(c) {
 			dir, id := path.Join(gitDir, name+".git"), []byte(c.ID+"\n")
 			if !bytes.Contains(files[dir+"/shallow"], id) {
 				files[dir+"/shallow"] = append(files[dir+"/shallow"], id...)

@@ -82,8 +82,8 @@ func (s Sum) String() string {
 
 func (s Sum) key() string { return string(s.Kind) + "-" + s.Hex }
 
-// of returns the hash of this kind that a file has.
-func (k Kind) of(path string) (Sum, error) {
+// hashFile returns a file's hash of this kind.
+func (k Kind) hashFile(path string) (Sum, error) {
 	switch k {
 	case GoZip:
 		text, err := dirhash.HashZip(path, dirhash.Hash1)
@@ -123,7 +123,7 @@ func match(path string, sums []Sum) (Sum, error) {
 	has := map[Kind]Sum{}
 	for _, s := range sums {
 		if _, known := has[s.Kind]; !known {
-			found, err := s.Kind.of(path)
+			found, err := s.Kind.hashFile(path)
 			if err != nil {
 				return Sum{}, err
 			}

@@ -95,7 +95,7 @@ func (w *wanted) describe() {
 		return
 	}
 	w.Index = func(got []fetch.Got) (map[string][]byte, error) {
-		more, err := tell(context.Background(), w.olds, got)
+		more, err := readManifests(context.Background(), w.olds, got)
 		if err != nil {
 			return nil, err
 		}

@@ -121,8 +121,8 @@ func (l *lock) readPackages(raw json.RawMessage) error {
 	return nil
 }
 
-// add adds an entry. What the project itself bundles when it is published has the mark of bundled
-// packages too, but npm installs it like any other.
+// add appends an entry. An entry with its own address or hash does not count as bundled: the lock file also
+// marks the project's own bundleDependencies that way, but npm installs them like any other package.
 func (l *lock) add(e entry) {
 	e.bundled = e.bundled && e.resolved == "" && e.integrity == ""
 	l.entries = append(l.entries, e)

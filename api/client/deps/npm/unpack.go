@@ -47,8 +47,8 @@ func (r *reading) keep() {
 	}
 }
 
-// tell describes packages by what is in their files.
-func tell(ctx context.Context, olds []old, got []fetch.Got) ([]release, error) {
+// readManifests reads each package's name and version from its archive.
+func readManifests(ctx context.Context, olds []old, got []fetch.Got) ([]release, error) {
 	dirs := map[string][]string{} // by place
 	for _, o := range olds {
 		dirs[o.place] = append(dirs[o.place], o.dir)

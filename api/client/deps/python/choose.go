@@ -23,7 +23,7 @@ type choice struct {
 func (f *finder) choose(ctx context.Context, q *requirement, c *scope) (*choice, error) {
 	there := f.find(ctx, q, c)
 	out := &choice{requirement: q}
-	wanted := c.formats.of(q.name)
+	wanted := c.formats.formatOf(q.name)
 	var failed error
 	for _, kind := range []format{wheel, source} {
 		for _, o := range there.offers {

@@ -111,7 +111,7 @@ func TestFormats(t *testing.T) {
 			t.Errorf("%q: %v", text, err)
 			continue
 		}
-		if got := [2]format{l.scope.formats.of("a"), l.scope.formats.of("b")}; got != want {
+		if got := [2]format{l.scope.formats.formatOf("a"), l.scope.formats.formatOf("b")}; got != want {
 			t.Errorf("%q: got %v, want %v", text, got, want)
 		}
 	}

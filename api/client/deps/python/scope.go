@@ -83,7 +83,7 @@ func (f formats) with(wanted format, names string) formats {
 	return f
 }
 
-func (f formats) of(name string) format {
+func (f formats) formatOf(name string) format {
 	if wanted := f[name]; wanted != either {
 		return wanted
 	}
