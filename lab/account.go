@@ -26,7 +26,7 @@ func (s *session) trade(r *round, offers []offer, t *trades) error {
 	return nil
 }
 
-// utility returns what bidder i gains from the trades.
+// utility returns bidder i's gain from the trades.
 func (s *session) utility(r *round, t *trades, i int) float64 {
 	got, paid := t.bidders.got[i], t.bidders.paid[i]
 	if s.market.reverse {

@@ -76,7 +76,7 @@ func (s *session) simulateGriefingChunk(random *rand.Rand, rounds int, into *har
 	return nil
 }
 
-// utilities returns what bidder 0 gains from the trades, and what the others gain together.
+// utilities returns bidder 0's gain from the trades, and the total gain of the other bidders.
 func (s *session) utilities(r *round, t *trades) (own, others float64) {
 	for i := 1; i < s.Bidders; i++ {
 		others += s.utility(r, t, i)

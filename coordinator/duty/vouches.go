@@ -32,15 +32,15 @@ func (d *Duties) VouchStored(ctx context.Context, buildID, assignment ID) ([]byt
 	if err := d.config.Store.Stored(ctx, b, attempt); err != nil {
 		return nil, fmt.Errorf("checking the store: %w", err)
 	}
-	found, err := d.check(ctx, b, attempt)
+	found, err := d.checkOutputs(ctx, b, attempt)
 	if err != nil {
 		return nil, err
 	}
 	return d.config.Sign.Sign(found.Signed(d.cluster))
 }
 
-// check returns what this node finds of an attempt's stored outputs. All honest nodes find the same.
-func (d *Duties) check(ctx context.Context, b *build.Build, attempt int) (*build.Checked, error) {
+// checkOutputs checks an attempt's stored outputs. All honest nodes get the same result.
+func (d *Duties) checkOutputs(ctx context.Context, b *build.Build, attempt int) (*build.Checked, error) {
 	if a := &b.Attempts[attempt]; d.config.Salts == nil {
 		return &build.Checked{Vouched: build.Vouched{Build: b.ID, Lease: a.Lease(b.ID), Digest: a.Result()}}, nil
 	}
@@ -87,7 +87,7 @@ func (d *Duties) collectStored(ctx context.Context, members []build.Coordinator,
 	if a.Stored {
 		return nil
 	}
-	proof, err := d.check(ctx, b, attempt)
+	proof, err := d.checkOutputs(ctx, b, attempt)
 	if err == nil {
 		proof.Vouches, err = d.collect(ctx, members, build.TypeStored, buildID, assignment, proof.Finding(), d.VouchStored)
 	}

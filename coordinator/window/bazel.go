@@ -343,7 +343,7 @@ func lastLines(text []byte, n int) []byte {
 	return bytes.TrimPrefix(text[from:], []byte("\n"))
 }
 
-// console returns what Bazel printed, or why the reader does not get it.
+// console returns Bazel's console output, or the reason why the reader cannot see it.
 func (r run) console(v *visit) (text []byte, whyNot string) {
 	switch {
 	case len(r.Console) == 0:

@@ -104,7 +104,7 @@ func (p *play) judge(b *Books, j *job) {
 	}
 	for i := range r.Attempts {
 		if a := &r.Attempts[i]; p.colludes(a.Worker) {
-			b.parts[part(a)]++
+			b.parts[knownRole(a)]++
 		}
 	}
 	_, withdrawn := p.state.Withdrawn(j.id)

@@ -63,9 +63,9 @@ func (p *play) order(worker int, m Move) {
 		o.price, o.units = escrow.Credits(m.arg("price")), uint64(m.arg("units"))
 		o.more = escrow.Credits(m.arg("more"))
 	case Offer:
-		p.update(worker, m.arg("work"))
+		p.updateOffer(worker, m.arg("work"))
 		if m.matters("for") && m.arg("for") > 0 {
-			p.at(p.state.Now()+m.arg("for"), func() { p.update(worker, offerAll) })
+			p.at(p.state.Now()+m.arg("for"), func() { p.updateOffer(worker, offerAll) })
 		}
 	case Accept:
 		p.command(id, build.TypeLimit, &build.Limit{Most: escrow.Credits(m.arg("stake"))}, nil)
@@ -82,8 +82,8 @@ func (p *play) order(worker int, m Move) {
 	}
 }
 
-// update says what a worker offers, which also ends its absence.
-func (p *play) update(worker int, work int64) {
+// updateOffer sends a worker's new offer, which also ends the worker's absence.
+func (p *play) updateOffer(worker int, work int64) {
 	p.orders[worker].work = work
 	u := build.Update{Platforms: []string{build.PlatformHost}, Draining: work == offerRest}
 	switch work {

@@ -6,8 +6,8 @@ import (
 	"gavel/raftfsm/wire"
 )
 
-// coordinate does what honest coordinators do: they sign what the state demands, conduct
-// auctions, open what may be opened and store what was uploaded.
+// coordinate plays the honest coordinators: they sign the beacons that the state demands, conduct auctions,
+// open commitments that are due and store uploads.
 func (p *play) coordinate() {
 	for _, d := range p.state.Demands() {
 		if d.Purpose != build.PurposeCertificate { // nobody reads the log of a play

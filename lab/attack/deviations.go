@@ -118,7 +118,7 @@ func (s *Search) deviateIn(c cell, plays int, out []Deviation) error {
 		}
 	}
 	for draw, had := uint64(finalDraws), 0; had < plays && out[0].Plays < 2*plays*s.world.Workers; draw++ {
-		honest, err := s.honest(setting{out[0].Strategy.scene(), s.seed<<24 + draw})
+		honest, err := s.honestBooks(setting{out[0].Strategy.scene(), s.seed<<24 + draw})
 		if err != nil {
 			return err
 		}

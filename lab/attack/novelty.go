@@ -40,7 +40,7 @@ func (p *play) allSigns() []sign {
 		p.mark(sign{"verdict", [3]uint8{uint8(b.Verdict), uint8(min(1, len(b.Unstaked))), uint8(min(1, b.AuctionNumber))}, [2]bool{j.ours, j.forged}})
 		for i := range b.Attempts {
 			a := &b.Attempts[i]
-			p.mark(sign{"attempt", [3]uint8{uint8(part(a)), uint8(a.State), uint8(j.whose())}, [2]bool{p.colludes(a.Worker), a.Slashed}})
+			p.mark(sign{"attempt", [3]uint8{uint8(knownRole(a)), uint8(a.State), uint8(j.whose())}, [2]bool{p.colludes(a.Worker), a.Slashed}})
 		}
 		for _, t := range b.Transfers {
 			p.mark(sign{t.Purpose, [3]uint8{uint8(j.whose())}, [2]bool{p.colludes(t.From), p.colludes(t.To)}})

@@ -197,7 +197,7 @@ func (p *play) duties() {
 	for _, b := range live {
 		j := p.jobs[b.ID]
 		p.weigh(b, j)
-		p.serve(b, j)
+		p.stepWorkers(b, j)
 		p.narrate(b, j)
 	}
 	if p.Lane == build.LaneRate || p.Lane == build.LaneBatch && len(live) > 0 {

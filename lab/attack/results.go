@@ -21,12 +21,13 @@ func (p *play) takes(b *build.Build, j *job, worker int, c conduct) int64 {
 	return min(p.millis+j.sleeps, p.pool.LimitMillis(&b.Terms))
 }
 
-// choose is what an order comes to in one assignment: some depend on what accomplices have done.
-func choose(a *build.Attempt, j *job, result int64) int64 {
+// resolveOrder returns the result that a worker gives in one assignment. Some orders depend on the actions of the
+// worker's accomplices.
+func resolveOrder(a *build.Attempt, j *job, result int64) int64 {
 	switch {
-	case result == Covered && (part(a) == AsBuilder || j.forged):
+	case result == Covered && (knownRole(a) == AsBuilder || j.forged):
 		return Forged
-	case result == Covered, result == Copied && (part(a) != AsChecker || j.contest), (result == passedDigest || result == passedBytes) && !j.built:
+	case result == Covered, result == Copied && (knownRole(a) != AsChecker || j.contest), (result == passedDigest || result == passedBytes) && !j.built:
 		return AsHonest
 	}
 	return result
@@ -36,13 +37,13 @@ func choose(a *build.Attempt, j *job, result int64) int64 {
 func (p *play) commit(b *build.Build, j *job, attempt int, c conduct) {
 	a, t := &b.Attempts[attempt], j.task(attempt)
 	worker := p.byID[a.Worker]
-	label := p.truth(b, j, attempt, worker)
-	result := choose(a, j, c.result)
+	label := p.honestResult(b, j, attempt, worker)
+	result := resolveOrder(a, j, c.result)
 	switch result {
 	case Abandon:
 		t.due = 0
 		p.command(a.Worker, build.TypeAbandon, &build.LeaseRef{Build: b.ID, Lease: t.lease}, nil)
-		p.update(worker, p.orders[worker].work)
+		p.updateOffer(worker, p.orders[worker].work)
 		return
 	case AsHonest:
 		p.worked[worker] += p.costUntil(p.workers[worker].cost, p.pool.LimitMillis(&b.Terms)) * escrow.Credits(max(1, b.Runs(a)))
@@ -62,7 +63,7 @@ func (p *play) commit(b *build.Build, j *job, attempt int, c conduct) {
 		t.due = 0
 		return
 	}
-	j.forged = j.forged || result == Forged && part(a) == AsBuilder
+	j.forged = j.forged || result == Forged && knownRole(a) == AsBuilder
 	reported := cmp.Or(c.claimedMillis, p.state.Now()-a.StartedAt)
 	t.opening, t.committed = build.Opening{Summary: summaryOf(label), Nonce: [32]byte{1}, FinishedWallMillis: reported}, true
 	if p.Rules.Has(build.RuleDeclaredSize) {
@@ -90,8 +91,8 @@ const (
 	labelLimit
 )
 
-// truth is what a build gives on a machine.
-func (p *play) truth(b *build.Build, j *job, attempt, worker int) byte {
+// honestResult returns the label of the result that an honest run gives on a worker's machine.
+func (p *play) honestResult(b *build.Build, j *job, attempt, worker int) byte {
 	switch {
 	case p.millis+j.sleeps > p.pool.LimitMillis(&b.Terms):
 		return labelLimit

@@ -102,8 +102,8 @@ func (s *Search) Plays() int64 { return s.played.Load() }
 // Farm is the farm on which is played.
 func (s *Search) Farm() Farm { return s.world.Farm }
 
-// honest is what a play comes to if the coalition is honest.
-func (s *Search) honest(in setting) (Books, error) {
+// honestBooks returns the outcome of a play in which the coalition is honest.
+func (s *Search) honestBooks(in setting) (Books, error) {
 	once, _ := s.honests.LoadOrStore(in, sync.OnceValues(func() (Books, error) {
 		s.played.Add(1)
 		out, err := s.world.play(in.scene.moves(), in.number, nil)
@@ -115,7 +115,7 @@ func (s *Search) honest(in setting) (Books, error) {
 // compare plays a strategy once, against honest play in the same market with the same draws.
 func (s *Search) compare(m Strategy, draw uint64) (t Tally, out outcome, err error) {
 	number := s.seed<<24 + draw
-	honest, err := s.honest(setting{m.scene(), number})
+	honest, err := s.honestBooks(setting{m.scene(), number})
 	if err != nil {
 		return t, out, err
 	}

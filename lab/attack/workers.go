@@ -45,7 +45,7 @@ func (j *job) whose() int64 {
 	return Theirs
 }
 
-// task is what is done for an attempt.
+// task returns the task of an attempt, and creates it if necessary.
 func (j *job) task(attempt int) *task {
 	for len(j.tasks) <= attempt {
 		j.tasks = append(j.tasks, task{})
@@ -53,8 +53,8 @@ func (j *job) task(attempt int) *task {
 	return &j.tasks[attempt]
 }
 
-// serve does what the workers do for a build now.
-func (p *play) serve(b *build.Build, j *job) {
+// stepWorkers takes the workers' next step for a build.
+func (p *play) stepWorkers(b *build.Build, j *job) {
 	switch {
 	case b.State == build.Bidding && !b.BiddingDone:
 		p.bid(b, j)
@@ -122,8 +122,8 @@ func (p *play) reveal(b *build.Build, j *job) {
 	}
 }
 
-// part is what a worker knows of its part in a build: it cannot tell a panel from a validator.
-func part(a *build.Attempt) int {
+// knownRole returns an attempt's role as the worker sees it: a panel member looks like a validator.
+func knownRole(a *build.Attempt) int {
 	switch {
 	case a.Round == build.RoundRecheck:
 		return AsRepeat
@@ -137,7 +137,7 @@ func part(a *build.Attempt) int {
 func (p *play) labour(b *build.Build, j *job, attempt int) {
 	a, t := &b.Attempts[attempt], j.task(attempt)
 	worker := p.byID[a.Worker]
-	c, now := p.orders[worker].conduct[j.whose()][part(a)], p.state.Now()
+	c, now := p.orders[worker].conduct[j.whose()][knownRole(a)], p.state.Now()
 	if !t.started {
 		t.lease = a.Lease(b.ID)
 	}

@@ -96,13 +96,13 @@ func decodeRefusal(err error) error {
 	case isNumber && integer(kind):
 		return refuse("malformed", "%s is %s: want a whole number in plain digits; amounts are micro-credits", where, number)
 	}
-	return refuse("malformed", "%s is of type %s: want %s", where, t.Value, wanted(t.Type))
+	return refuse("malformed", "%s is of type %s: want %s", where, t.Value, jsonKind(t.Type))
 }
 
 func integer(k reflect.Kind) bool { return reflect.Int <= k && k <= reflect.Uint64 }
 
-// wanted says what JSON a Go type is read from.
-func wanted(t reflect.Type) string {
+// jsonKind names the kind of JSON value that decodes into type t.
+func jsonKind(t reflect.Type) string {
 	switch k := t.Kind(); {
 	case integer(k):
 		return "a whole number"

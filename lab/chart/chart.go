@@ -87,7 +87,7 @@ func Write(path string, f *Figure) error {
 		return err
 	}
 	if err := f.replace(path, format); err != nil {
-		return fmt.Errorf("drawing %s: %w", path, cause(err))
+		return fmt.Errorf("drawing %s: %w", path, withoutPath(err))
 	}
 	return nil
 }
@@ -98,9 +98,9 @@ func (f *Figure) replace(path, format string) error {
 	return file.Stream(path, func(w io.Writer) error { return f.draw(w, format) })
 }
 
-// cause is what a file's error says without the file: it would name the one that is
-// drawn into, which nobody asked for.
-func cause(err error) error {
+// withoutPath removes the path from a file error. That path names the temporary file, which the user never
+// gave.
+func withoutPath(err error) error {
 	var path *fs.PathError
 	var link *os.LinkError
 	switch {

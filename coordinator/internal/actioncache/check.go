@@ -73,7 +73,7 @@ func (s *Server) compare(ctx context.Context, caller build.ID, p *pipeline.Prepa
 	if err != nil {
 		return nil, err
 	}
-	run, err := s.run(ctx, caller, b, p.Action, row)
+	run, err := s.annexRun(ctx, caller, b, p.Action, row)
 	if err != nil {
 		return nil, err
 	}

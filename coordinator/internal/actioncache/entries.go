@@ -84,8 +84,8 @@ func (s entries) read(key string, used time.Time) []byte {
 // use records that an entry is used.
 func (s entries) use(key string) { s.read(key, time.Now()) }
 
-// unwritten returns what a client is told after a write has failed.
-func (s entries) unwritten(err error) error {
+// writeError logs a failed write, and returns the error for the client.
+func (s entries) writeError(err error) error {
 	s.config.Log.Error("writing to the action cache", "error", err)
 	return cmp.Or(s.shelf.Copies.Failed(err), status.Error(codes.Internal, "the action cache cannot be written; ask the farm's operator"))
 }

@@ -68,10 +68,10 @@ func (s uploads) unjudged(ctx context.Context, who reader, n name, instance stri
 	var open []waiting
 	for _, u := range s.listed(lists) {
 		key := keyOf(n.Digest, new(u.idIn(n, instance, u.Circle)))
-		j, err := s.judgement(key)
+		j, err := s.readJudgement(key)
 		if j == nil && err == nil {
 			if err = s.shelf.Fetch(ctx, key); err == nil {
-				j, err = s.judgement(key)
+				j, err = s.readJudgement(key)
 			}
 		}
 		if err != nil {
@@ -239,9 +239,9 @@ type judgement struct {
 // Code is the canonical encoding.
 func (j *judgement) Code(c *wire.Coder) { c.Blob(&j.shown, maxResultBytes) }
 
-// judgement returns what a row says about an upload, or nil if there is none, and records its use. A damaged row says
-// nothing, so its upload is unverified until the next build.
-func (s uploads) judgement(key string) (*gavelv1.UploadedResult, error) {
+// readJudgement returns the stored judgement of an upload, or nil, and marks its row as used. A damaged row
+// gives nil, so its upload is unverified until the next build.
+func (s uploads) readJudgement(key string) (*gavelv1.UploadedResult, error) {
 	raw, err := s.shelf.Read(key, time.Now())
 	return parseEntry(raw).judgement(), err
 }
@@ -270,7 +270,7 @@ func (s uploads) Judged(ctx context.Context, all []*gavelv1.UploadedResult) erro
 		return err
 	}
 	for i, u := range all {
-		if j, err := s.judgement(keys[i]); err != nil {
+		if j, err := s.readJudgement(keys[i]); err != nil {
 			return err
 		} else if j != nil && u.Differs == "" {
 			copyVerdict(u, j)

@@ -118,7 +118,7 @@ func (s entries) store(ctx context.Context, who reader, q Query, c *checked, ver
 		all = append(all, slices.DeleteFunc(keys, func(key string) bool { return key == "" })...)
 	}
 	if err := s.shelf.Write(wire.Encode(e), all...); err != nil {
-		return s.unwritten(err)
+		return s.writeError(err)
 	}
 	return s.shelf.Spread(ctx, all...)
 }
@@ -147,7 +147,7 @@ func (s *Server) outcomeOf(ctx context.Context, who reader, d cas.Digest, p *pip
 	if err != nil || m.Status == build.StatusTimeout || m.Status == build.StatusOOM { // the uploader had other limits
 		return nil, err
 	}
-	run, err := s.run(ctx, who.account, b, p.Action, row)
+	run, err := s.annexRun(ctx, who.account, b, p.Action, row)
 	if err != nil {
 		return nil, err
 	}

@@ -99,8 +99,8 @@ func (s *Server) readShift(ctx context.Context, caller build.ID, b *build.Build,
 	return of, err
 }
 
-// run returns what an action left beside the result that an account's build delivered, or nil if it has no annex.
-func (s *Server) run(ctx context.Context, caller build.ID, b *build.Build, a *action.Action, row int) (*annex.Run, error) {
+// annexRun returns one action's record from the annex of an account's build, or nil if the action has no annex.
+func (s *Server) annexRun(ctx context.Context, caller build.ID, b *build.Build, a *action.Action, row int) (*annex.Run, error) {
 	if !a.Annexed {
 		return nil, nil
 	}

@@ -51,14 +51,14 @@ func (s *Server) take(ctx context.Context, q Query, r *repb.ActionResult) (*repb
 		return nil, err
 	}
 	for _, key := range judgements {
-		if j, err := s.judgement(key); err != nil {
+		if j, err := s.readJudgement(key); err != nil {
 			return nil, s.refusal(ctx, n, err)
 		} else if j.GetDiffers() != "" {
 			return nil, status.Errorf(codes.FailedPrecondition, "this result of action %s was withdrawn, because the verified build %x contradicts it: %s. Let the farm build the action, or use the farm's tools", n.Digest, j.Build, j.Differs)
 		}
 	}
 	if err := s.changeLists(lists, func(l *list) { l.add(*u) }); err != nil {
-		return nil, s.unwritten(err)
+		return nil, s.writeError(err)
 	}
 	if err := s.shelf.Spread(ctx, lists...); err != nil {
 		return nil, err
@@ -150,7 +150,7 @@ func (s uploads) refusal(ctx context.Context, n name, err error) error {
 	case cas.StoreFailed(err):
 		return err
 	}
-	return s.unwritten(err)
+	return s.writeError(err)
 }
 
 // description is what an action says about itself.
@@ -209,7 +209,7 @@ func (s uploads) uploaded(ctx context.Context, who reader, q Query, n name) (*re
 		if err := s.shelf.Fetch(ctx, key); err != nil {
 			return nil, err
 		}
-		if j, err := s.judgement(key); err != nil || j.GetDiffers() != "" || proto.Unmarshal(u.Result, r) != nil {
+		if j, err := s.readJudgement(key); err != nil || j.GetDiffers() != "" || proto.Unmarshal(u.Result, r) != nil {
 			continue
 		}
 		if err := s.config.Blobs.Share(ctx, who.id, digestsOf(u.Blobs)); cas.StoreFailed(err) {

@@ -124,7 +124,7 @@ func (s *Server) Given(in *gavelv1.GivenRequest, out grpc.ServerStreamingServer[
 		return status.Errorf(codes.Unavailable, "%s could not catch up with the farm, so it may lack the newest builds: %s", s.Farm.Name, status.Convert(err).Message())
 	}
 	if in.Withdrawn {
-		l, err := s.everywhere(ctx, account, from, true)
+		l, err := s.listFromAll(ctx, account, from, true)
 		if err != nil {
 			return err
 		}
@@ -175,9 +175,9 @@ func windowOf(in *gavelv1.GivenRequest) time.Duration {
 	return time.Duration(min(max(0, in.WindowMillis), 100*365*24*hourMillis)) * time.Millisecond
 }
 
-// everywhere returns what the books of all coordinators have. withdrawn is that of gavelv1.GivenRequest.
-func (s *Server) everywhere(ctx context.Context, account build.ID, from time.Time, withdrawn bool) (*listing, error) {
-	l, err := s.recorded(account, from, withdrawn)
+// listFromAll merges the listings of all coordinators. For withdrawn, see gavelv1.GivenRequest.
+func (s *Server) listFromAll(ctx context.Context, account build.ID, from time.Time, withdrawn bool) (*listing, error) {
+	l, err := s.listLocal(account, from, withdrawn)
 	if err != nil {
 		return nil, err
 	}
@@ -194,7 +194,7 @@ func (s *Server) everywhere(ctx context.Context, account build.ID, from time.Tim
 // listGiven lists the results that any coordinator has given an account since `from`, and the account's own builds
 // since the farm time `since`.
 func (s *Server) listGiven(ctx context.Context, account build.ID, from time.Time, since int64) (*listing, error) {
-	l, err := s.everywhere(ctx, account, from, false)
+	l, err := s.listFromAll(ctx, account, from, false)
 	if err != nil {
 		return nil, err
 	}
@@ -232,8 +232,8 @@ func (l *listing) addOwn(account build.ID, b *build.Build, withdrawn bool) {
 	}
 }
 
-// recorded returns what this coordinator's book has.
-func (s *Server) recorded(account build.ID, from time.Time, withdrawn bool) (*listing, error) {
+// listLocal lists the builds and uploads that this coordinator has served to an account since `from`.
+func (s *Server) listLocal(account build.ID, from time.Time, withdrawn bool) (*listing, error) {
 	builds, err := s.Book.Since(account, from.UnixMilli())
 	if err != nil {
 		return nil, status.Errorf(codes.FailedPrecondition, "%s cannot list the results that it served: %v", s.Farm.Name, err)
@@ -283,7 +283,7 @@ func (s *Server) GivenHere(in *gavelv1.GivenRequest, out grpc.ServerStreamingSer
 	if len(in.Account) != len(build.ID{}) {
 		return status.Errorf(codes.InvalidArgument, "the account id has %d bytes, want 32", len(in.Account))
 	}
-	l, err := s.recorded(build.ID(in.Account), time.Now().Add(-windowOf(in)), in.Withdrawn)
+	l, err := s.listLocal(build.ID(in.Account), time.Now().Add(-windowOf(in)), in.Withdrawn)
 	if err != nil {
 		return err
 	}

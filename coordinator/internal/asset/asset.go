@@ -85,8 +85,8 @@ func (c caller) spaces(writes bool) []build.ID {
 	return spaces
 }
 
-// fail returns what a caller may know of an error. Errors of this machine are logged, because they name paths.
-func (s *Server) fail(ctx context.Context, err error) error {
+// publicError converts err to a gRPC status for the caller. Local errors are only logged, because they contain paths.
+func (s *Server) publicError(ctx context.Context, err error) error {
 	if _, isStatus := status.FromError(err); isStatus {
 		return err
 	}

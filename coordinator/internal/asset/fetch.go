@@ -37,13 +37,13 @@ type found struct {
 func (s *Server) FetchBlob(ctx context.Context, q *rapb.FetchBlobRequest) (*rapb.FetchBlobResponse, error) {
 	f, err := s.fetch(ctx, q, false)
 	if err != nil {
-		return nil, s.fail(ctx, err)
+		return nil, s.publicError(ctx, err)
 	}
 	out := &rapb.FetchBlobResponse{Uri: f.uri, BlobDigest: f.content.Proto(), DigestFunction: repb.DigestFunction_SHA256}
 	if q.DigestFunction == repb.DigestFunction_BLAKE3 {
 		renamed, err := s.config.Blake3.View(s.config.Blobs.View(f.reader)).Result(ctx, &repb.ActionResult{StdoutDigest: out.BlobDigest})
 		if err != nil {
-			return nil, s.fail(ctx, err)
+			return nil, s.publicError(ctx, err)
 		}
 		out.BlobDigest, out.DigestFunction = renamed.StdoutDigest, q.DigestFunction
 	}
@@ -54,7 +54,7 @@ func (s *Server) FetchBlob(ctx context.Context, q *rapb.FetchBlobRequest) (*rapb
 func (s *Server) FetchDirectory(ctx context.Context, q *rapb.FetchDirectoryRequest) (*rapb.FetchDirectoryResponse, error) {
 	f, err := s.fetch(ctx, q, true)
 	if err != nil {
-		return nil, s.fail(ctx, err)
+		return nil, s.publicError(ctx, err)
 	}
 	return &rapb.FetchDirectoryResponse{Uri: f.uri, RootDirectoryDigest: f.content.Proto(), DigestFunction: repb.DigestFunction_SHA256}, nil
 }

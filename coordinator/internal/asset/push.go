@@ -24,12 +24,12 @@ type pushRequest interface {
 
 // PushBlob implements rapb.PushServer.
 func (s *Server) PushBlob(ctx context.Context, q *rapb.PushBlobRequest) (*rapb.PushBlobResponse, error) {
-	return new(rapb.PushBlobResponse), s.fail(ctx, s.push(ctx, q, q.BlobDigest, false))
+	return new(rapb.PushBlobResponse), s.publicError(ctx, s.push(ctx, q, q.BlobDigest, false))
 }
 
 // PushDirectory implements rapb.PushServer.
 func (s *Server) PushDirectory(ctx context.Context, q *rapb.PushDirectoryRequest) (*rapb.PushDirectoryResponse, error) {
-	return new(rapb.PushDirectoryResponse), s.fail(ctx, s.push(ctx, q, q.RootDirectoryDigest, true))
+	return new(rapb.PushDirectoryResponse), s.publicError(ctx, s.push(ctx, q, q.RootDirectoryDigest, true))
 }
 
 // push records names for content that the caller can read.

@@ -108,7 +108,7 @@ func (d *Door) Close() error {
 	return nil
 }
 
-// session returns what a call may use.
+// session identifies the caller, and returns the session with the caller's pipeline.
 func (d *Door) session(ctx context.Context) (*frontend.Session, error) {
 	c, err := d.identify(ctx)
 	if err != nil {

@@ -6,7 +6,8 @@ import (
 	"gavel/raftfsm/build"
 )
 
-// platforms returns what platforms mean for an account now. It needs no leader, and pulls no image.
+// platforms returns the rules, pools and images that resolve an account's platform properties. It needs no leader, and
+// pulls no image.
 func (d *Door) platforms(account build.ID) platform.Farm {
 	f := platform.Farm{Images: newStore(d.Farm, account).knownImage}
 	d.Farm.FSM.Read(func(st *raftfsm.State) {

@@ -29,7 +29,7 @@ func (s *Server) Answered(ctx context.Context, in *gavelv1.AnsweredRequest) (*ga
 		return nil, err
 	}
 	out, err := s.answered(in)
-	return out, s.failure(err)
+	return out, s.publicError(err)
 }
 
 func (s *Server) answered(in *gavelv1.AnsweredRequest) (*gavelv1.AnsweredResponse, error) {

@@ -153,7 +153,7 @@ func (s *Server) indexed(ctx context.Context, patience time.Duration) error {
 	for {
 		next, err := s.Index.next()
 		if err != nil || next >= items {
-			return s.failure(err)
+			return s.publicError(err)
 		}
 		if s.Logged.Logged() >= items {
 			select {

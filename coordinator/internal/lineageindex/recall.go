@@ -148,7 +148,7 @@ func (q *question) answerRecall(in *gavelv1.RecallRequest, send func(*gavelv1.Re
 	if err != nil {
 		return err
 	}
-	last, err := q.unseen()
+	last, err := q.recallGaps()
 	if err != nil {
 		return err
 	}
@@ -171,8 +171,8 @@ func (q *question) recallDirect(worker []byte, visit func(recalled) error) (file
 	return files, err
 }
 
-// unseen says what a recall could not look at.
-func (q *question) unseen() (*gavelv1.RecallResponse, error) {
+// recallGaps reports the gaps of a recall: silent coordinators, steps with unknown inputs and unsettled builds.
+func (q *question) recallGaps() (*gavelv1.RecallResponse, error) {
 	out := &gavelv1.RecallResponse{Silent: q.silent}
 	gone, err := q.Index.gone()
 	for o, steps := range gone {

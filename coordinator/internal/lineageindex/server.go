@@ -87,13 +87,14 @@ func serve[In, Out any, P message[Out]](s *Server, out grpc.ServerStreamingServe
 		return nil
 	})
 	if err = cmp.Or(err, q.failed); err != nil {
-		return s.failure(err)
+		return s.publicError(err)
 	}
 	return out.Send(joined)
 }
 
-// failure returns what a caller is told of an error. One without a status may have paths of this machine.
-func (s *Server) failure(err error) error {
+// publicError converts err to a gRPC status for the caller. An error without a status is only logged, because it may
+// contain local paths.
+func (s *Server) publicError(err error) error {
 	if _, ok := status.FromError(err); ok {
 		return err
 	}
@@ -137,7 +138,7 @@ func merged[In, Out any, P message[Out]](ctx context.Context, p *inProcess, in I
 		return nil
 	})
 	p.silent = q.silent
-	return all, p.s.failure(cmp.Or(err, q.failed))
+	return all, p.s.publicError(cmp.Or(err, q.failed))
 }
 
 // Made returns builds whose delivered results have a file, as the public log shows. It waits only a moment for the index.
@@ -153,5 +154,5 @@ func (s *Server) Made(ctx context.Context, file lineage.Sum, limit int) (ids []b
 	if err == nil && len(ids) == 0 {
 		err = behind
 	}
-	return ids, s.failure(err)
+	return ids, s.publicError(err)
 }

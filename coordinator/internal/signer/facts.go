@@ -41,7 +41,7 @@ func (s *Server) open(p *lineage.Proof) (*opened, error) {
 	return &opened{p.Builds, lineage.NewBlobs(p.Blobs), withdrawn}, nil
 }
 
-// facts returns what the evidence says about the delivered result of a step.
+// facts extracts from the evidence the provenance of a step's delivered result.
 func (e *opened) facts(step lineage.Step) (*provenance.Facts, error) {
 	at := slices.IndexFunc(e.builds, func(b lineage.Build) bool { return b.ID == step.Build })
 	if at < 0 || len(e.builds[at].Summary) == 0 {

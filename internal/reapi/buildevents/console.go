@@ -69,7 +69,7 @@ func (c *console) write(sequence int64, streams ...[]byte) {
 
 // endLine appends the open line of a stream to text.
 func (c *console) endLine(text []byte, stream int) []byte {
-	text = append(text, c.withhold[stream].line(c.open[stream])...)
+	text = append(text, c.withhold[stream].redactLine(c.open[stream])...)
 	c.open[stream] = c.open[stream][:0]
 	return text
 }

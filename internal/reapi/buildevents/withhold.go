@@ -23,8 +23,8 @@ type withholder struct {
 	inValue bool // the next line continues a quoted value
 }
 
-// line returns what may be stored of a line, with its end.
-func (w *withholder) line(line []byte) []byte {
+// redactLine removes the secrets from a line and adds the line end. It returns nil if the whole line is secret.
+func (w *withholder) redactLine(line []byte) []byte {
 	// A value is in single quotes, within which Bazel writes a quote as '\''. Of a line that was cut nobody knows the end.
 	toggles := len(line) < partBytes && bytes.Count(bytes.ReplaceAll(line, []byte(`'\''`), nil), []byte(`'`))%2 == 1
 	if w.inValue {
