@@ -22,10 +22,10 @@ func judged(j seccomp.Judgement) []specs.LinuxSyscall {
 	}
 	var rules []specs.LinuxSyscall
 	for _, c := range allowed {
-		rules = append(rules, specs.LinuxSyscall{Names: []string{names[j.Call]}, Action: specs.ActAllow, Args: arguments(c)})
+		rules = append(rules, specs.LinuxSyscall{Names: []string{callName(native, j.Call)}, Action: specs.ActAllow, Args: arguments(c)})
 	}
 	for _, c := range denied {
-		rules = append(rules, specs.LinuxSyscall{Names: []string{names[j.Call]}, Action: specs.ActErrno, ErrnoRet: errno(unix.EPERM), Args: arguments(c)})
+		rules = append(rules, specs.LinuxSyscall{Names: []string{callName(native, j.Call)}, Action: specs.ActErrno, ErrnoRet: errno(unix.EPERM), Args: arguments(c)})
 	}
 	return rules
 }

@@ -22,7 +22,7 @@ func OCI(supervisor bool) *specs.LinuxSeccomp {
 	byDecision := make(map[seccomp.Decision][]string)
 	calls := seccomp.Calls(supervisor)
 	for _, n := range slices.Sorted(maps.Keys(calls)) {
-		byDecision[calls[n]] = append(byDecision[calls[n]], names[n])
+		byDecision[calls[n]] = append(byDecision[calls[n]], callName(native, n))
 	}
 	p := &specs.LinuxSeccomp{
 		DefaultAction: specs.ActErrno, DefaultErrnoRet: errno(unix.ENOSYS),

@@ -2,15 +2,17 @@ package profile
 
 import (
 	"encoding/json"
-	"go/ast"
-	"go/parser"
-	"go/token"
 	"math/rand/v2"
+	"os"
+	"os/exec"
+	"path/filepath"
 	"reflect"
-	"runtime"
+	"regexp"
+	"strconv"
 	"strings"
 	"testing"
 
+	"github.com/elastic/go-seccomp-bpf/arch"
 	"github.com/opencontainers/runtime-spec/specs-go"
 	"golang.org/x/sys/unix"
 
@@ -79,14 +81,14 @@ func TestProfileDecidesAsTheProgramDoes(t *testing.T) {
 			if d == seccomp.Judged {
 				continue
 			}
-			if got := evaluate(t, p, names[n], [6]uint64{}); got != want[d] {
-				t.Errorf("%s answers %d, want %d", names[n], got, want[d])
+			if got := evaluate(t, p, callName(native, n), [6]uint64{}); got != want[d] {
+				t.Errorf("%s answers %d, want %d", callName(native, n), got, want[d])
 			}
 		}
 		for _, j := range seccomp.Judgements() {
 			for _, args := range interesting(j) {
-				if got, want := evaluate(t, p, names[j.Call], args), judge(j, args); got != want {
-					t.Errorf("%s%x answers %d, want %d", names[j.Call], args, got, want)
+				if got, want := evaluate(t, p, callName(native, j.Call), args), judge(j, args); got != want {
+					t.Errorf("%s%x answers %d, want %d", callName(native, j.Call), args, got, want)
 				}
 			}
 		}
@@ -122,29 +124,31 @@ func interesting(j seccomp.Judgement) [][6]uint64 {
 	return all
 }
 
+// The decisions name calls by the constants of x/sys, so its tables say what each number is called.
 func TestNamesAreThoseOfTheNumbers(t *testing.T) {
-	file, err := parser.ParseFile(token.NewFileSet(), "names_"+runtime.GOARCH+".go", nil, 0)
+	dir, err := exec.Command("go", "list", "-f", "{{.Dir}}", "golang.org/x/sys/unix").Output()
 	if err != nil {
 		t.Fatal(err)
 	}
-	checked := 0
-	ast.Inspect(file, func(n ast.Node) bool {
-		pair, ok := n.(*ast.KeyValueExpr)
-		if !ok {
-			return true
+	for goarch, table := range map[string]*arch.Info{"amd64": arch.X86_64, "arm64": arch.AARCH64} {
+		text, err := os.ReadFile(filepath.Join(strings.TrimSpace(string(dir)), "zsysnum_linux_"+goarch+".go"))
+		if err != nil {
+			t.Fatal(err)
 		}
-		constant, name := pair.Key.(*ast.SelectorExpr).Sel.Name, pair.Value.(*ast.BasicLit).Value
-		if want := `"` + strings.ToLower(strings.TrimPrefix(constant, "SYS_")) + `"`; name != want {
-			t.Errorf("%s is called %s", constant, name)
+		constants := regexp.MustCompile(`SYS_(\w+) += (\d+)`).FindAllStringSubmatch(string(text), -1)
+		if len(constants) < 300 {
+			t.Fatalf("x/sys has only %d calls for %s", len(constants), goarch)
 		}
-		checked++
-		return true
-	})
-	if checked != len(names) {
-		t.Errorf("checked %d of %d names", checked, len(names))
+		for _, c := range constants {
+			n, _ := strconv.Atoi(c[2])
+			// That constant begins a range of numbers, and is no call.
+			if got := callName(table, uint32(n)); got != strings.ToLower(c[1]) && c[1] != "ARCH_SPECIFIC_SYSCALL" {
+				t.Errorf("on %s, SYS_%s is called %q", goarch, c[1], got)
+			}
+		}
 	}
 	for n := range seccomp.Calls(false) {
-		if names[n] == "" {
+		if callName(native, n) == "" {
 			t.Errorf("call %d has no name", n)
 		}
 	}

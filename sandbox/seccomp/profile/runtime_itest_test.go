@@ -48,7 +48,7 @@ func probe() {
 		}
 		_, _, got := unix.RawSyscall(uintptr(n), 0, 0, 0)
 		if got != unix.ENOSYS { // if the runtime's library is too old to know a denied call, the call answers this, too
-			complain(names[n], got, want)
+			complain(callName(native, n), got, want)
 		}
 	}
 	_, _, got := unix.RawSyscall(600, 0, 0, 0)
