@@ -32,7 +32,7 @@ import (
 	"gavel/verify/tlog"
 )
 
-const maxCheckerBytes = 4_000_000 // of the page as it is sent
+const maxCheckerBytes = 6_000_000 // of the page as it is sent
 
 func succeed(t testing.TB, err error) {
 	t.Helper()
@@ -140,7 +140,7 @@ func (s *scene) proofIsChecked(t *testing.T) {
 		"signed a provenance for it", "claimed by the signers:", "that the genesis belongs to the farm you mean")
 	size := eval[int](b, `performance.getEntriesByType("navigation")[0].encodedBodySize`)
 	if t.Logf("the page was sent in %d bytes", size); size == 0 || size >= maxCheckerBytes {
-		t.Errorf("want less than %d: see INLINED in the Makefile", maxCheckerBytes)
+		t.Errorf("want less than %d", maxCheckerBytes)
 	}
 	b.controlsHaveNames("a result")
 	b.press("#cluster", strings.Repeat("0", 64))

@@ -20,12 +20,13 @@ const (
 	sinceMargin = 10 * time.Second
 )
 
-// farms starts the farms and proxies that ways need, and ends them.
+// farms starts the farms and proxies of a benchmark, and ends them.
 type farms struct {
 	gavel, dir string
 	workers    int
 	metrics    int               // the first farm's first port for metrics and profiles; 0 for none
 	addresses  map[string]string // of the farms that run, by name
+	pid        int               // of the command that was started last
 	stops      []func()
 }
 
@@ -94,7 +95,7 @@ func (f *farms) open(ctx context.Context, w way) (d door, err error) {
 // up returns the address of a farm, which it starts if it does not run yet.
 func (f *farms) up(ctx context.Context, name string) (address string, err error) {
 	if f.addresses[name] == "" {
-		args := []string{"up", "--dir", filepath.Join(f.dir, name), "--listen", "127.0.0.1:0", "--coordinators", "3"}
+		args := []string{"--coordinators", "3"}
 		if name != "priced" { // a market needs its default number of workers
 			args = append(args, "--private", "--workers", fmt.Sprint(f.workers))
 		}
@@ -106,9 +107,15 @@ func (f *farms) up(ctx context.Context, name string) (address string, err error)
 			fmt.Fprintf(os.Stderr, "%s-up serves profiles from http://%s/debug/pprof/ on, a port for each node\n", name, first)
 			args = append(args, "--metrics-listen", first)
 		}
-		f.addresses[name], err = f.serve(ctx, door{gavel: f.gavel}, name+"-up", args)
+		f.addresses[name], err = f.start(ctx, name, args...)
 	}
 	return f.addresses[name], err
+}
+
+// start runs gavel up in the directory with this name, and returns the farm's address.
+func (f *farms) start(ctx context.Context, name string, flags ...string) (string, error) {
+	args := append([]string{"up", "--dir", filepath.Join(f.dir, name), "--listen", "127.0.0.1:0"}, flags...)
+	return f.serve(ctx, door{gavel: f.gavel}, name+"-up", args)
 }
 
 // serve starts a command that runs until stop, and returns the address in its line "ready".
@@ -129,6 +136,7 @@ func (f *farms) serve(ctx context.Context, d door, name string, args []string) (
 		end()
 		return "", err
 	}
+	f.pid = c.Process.Pid
 	f.stops = append(f.stops, func() { end(); c.Wait() })
 	ctx, cancel := context.WithTimeout(ctx, stepLimit)
 	defer cancel()
@@ -148,4 +156,5 @@ func (f *farms) stop() {
 	for _, stop := range slices.Backward(f.stops) {
 		stop()
 	}
+	f.stops = nil
 }

@@ -1,7 +1,11 @@
-// Command builds times four builds of Bazel on farms of gavel up, and prints each as a ratio to the
-// same build without a farm. All farms run at once and the ways take turns, so a machine whose speed
-// drifts slows all of them alike. It fails if a build is wrong, cached or not confirmed, and never
-// because an aim is missed. `make bench-builds` runs it.
+// Command bench runs gavel's benchmarks, on farms of gavel up that it starts and ends itself.
+// docs/reference/PERFORMANCE.md has their figures.
+//
+//	bench figures     the Go benchmarks of each promised figure, as one table
+//	bench builds      builds of Bazel on farms, as ratios to the same builds without a farm
+//	bench reapi       executions a second, latency and transfers of a server of the Remote Execution API
+//	bench profile     where the processor time of a busy farm goes
+//	bench footprint   what a load leaves on a coordinator's disk
 package main
 
 import (
@@ -9,159 +13,68 @@ import (
 	"errors"
 	"flag"
 	"fmt"
+	"maps"
 	"os"
 	"os/exec"
 	"os/signal"
-	"path/filepath"
 	"slices"
-	"strings"
 	"syscall"
-	"time"
+
+	"gavel/sandbox/native"
 )
 
-// options are the command line.
-type options struct {
-	gavel               string
-	ways                []way // local is the first
-	builds              []build
-	runs, warm, workers int
-	metrics             int
-	keep                bool
+// runner runs a benchmark. The farms that it leaves running are ended afterwards.
+type runner func(context.Context, *farms) error
+
+// commands define their flags, and return what runs once these are parsed.
+var commands = map[string]func() runner{
+	"figures":   figuresCommand,
+	"builds":    buildsCommand,
+	"reapi":     reapiCommand,
+	"profile":   profileCommand,
+	"footprint": footprintCommand,
 }
 
 func main() {
-	o := options{ways: ways, builds: builds}
-	flag.StringVar(&o.gavel, "gavel", "bin/gavel", "the `PROGRAM` that is measured")
-	choice(&o.ways, "ways")
-	choice(&o.builds, "builds")
-	flag.IntVar(&o.runs, "runs", 5, "timed runs of each build in each way")
-	flag.IntVar(&o.warm, "warm", 2, "runs before these, which warm Bazel and the farms")
-	flag.IntVar(&o.workers, "workers", 4, "workers of a private farm")
-	flag.BoolVar(&o.keep, "keep", false, "afterwards keep the farms and Bazel up for profiling, until Ctrl-C")
-	flag.IntVar(&o.metrics, "metrics", 0, "the nodes serve metrics and profiles from this `PORT` on, 100 ports for each farm")
-	flag.Parse()
-	o.ways = append([]way{local}, o.ways...)
+	native.MaybeInit()
+	if len(os.Args) < 2 || commands[os.Args[1]] == nil {
+		fmt.Fprintf(os.Stderr, "bench: the first argument must be one of %v\n", slices.Sorted(maps.Keys(commands)))
+		os.Exit(2)
+	}
+	gavel := flag.String("gavel", "bin/gavel", "the `PROGRAM` that is measured")
+	benchmark := commands[os.Args[1]]()
+	flag.CommandLine.Parse(os.Args[2:]) // it exits on an error
 	// The Makefile sets GOGC for the compiler. The other two would name the user's own farm.
 	for _, name := range []string{"GOGC", "GAVEL_FARM", "GAVEL_KEY"} {
 		os.Unsetenv(name)
 	}
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM, syscall.SIGHUP, syscall.SIGPIPE)
 	defer stop()
-	switch err := run(ctx, o); {
+	switch err := run(ctx, *gavel, benchmark); {
 	case err != nil && ctx.Err() != nil:
-		fmt.Fprintln(os.Stderr, "builds: interrupted")
+		fmt.Fprintln(os.Stderr, "bench: interrupted")
 		os.Exit(130)
 	case err != nil:
-		fmt.Fprintln(os.Stderr, "builds:", err)
+		fmt.Fprintln(os.Stderr, "bench:", err)
 		os.Exit(1)
 	}
 }
 
-// choice defines a flag that narrows a list to the named elements.
-func choice[T fmt.Stringer](list *[]T, name string) {
-	all := *list
-	flag.Func(name, fmt.Sprintf("only these `NAMES`, with commas, of %v", all), func(text string) (err error) {
-		*list, err = choose(all, text)
-		return err
-	})
-}
-
-func choose[T fmt.Stringer](all []T, text string) ([]T, error) {
-	names := strings.Split(text, ",")
-	for _, name := range names {
-		if !slices.ContainsFunc(all, func(x T) bool { return x.String() == name }) {
-			return nil, fmt.Errorf("%q is not one of %v", name, all)
-		}
-	}
-	return slices.DeleteFunc(slices.Clone(all), func(x T) bool { return !slices.Contains(names, x.String()) }), nil
-}
-
-func run(ctx context.Context, o options) (err error) {
-	o.ways = slices.DeleteFunc(o.ways, func(w way) bool { return !slices.ContainsFunc(o.builds, w.runs) })
-	switch {
-	case flag.NArg() > 0:
+func run(ctx context.Context, gavel string, benchmark runner) (err error) {
+	if flag.NArg() > 0 {
 		return fmt.Errorf("%q is not a flag: -h lists the flags", flag.Arg(0))
-	case o.runs < 1 || o.warm < 0:
-		return errors.New("-runs must be at least 1, and -warm must be at least 0")
-	case len(o.ways) == 1:
-		return errors.New("none of the chosen ways runs the chosen builds: the way \"priced\" runs only the build \"wide\", and \"rate\" runs only \"many\" and \"chain\"")
 	}
-	for _, program := range []string{o.gavel, "bazel", "cc"} {
-		if _, err := exec.LookPath(program); err != nil {
-			return fmt.Errorf("%w: run make build, and install Debian's bazel-bootstrap and gcc", err)
-		}
+	if _, err := exec.LookPath(gavel); err != nil {
+		return fmt.Errorf("%w: run make build", err)
 	}
-	dir, err := os.MkdirTemp("", "bench-builds-")
+	dir, err := os.MkdirTemp("", "bench-")
 	if err != nil {
 		return err
 	}
 	defer func() { err = errors.Join(err, remove(dir)) }()
-	f := &farms{gavel: o.gavel, dir: dir, workers: o.workers, metrics: o.metrics, addresses: map[string]string{}}
+	f := &farms{gavel: gavel, dir: dir, addresses: map[string]string{}}
 	defer f.stop()
-	doors := map[string]door{}
-	for _, w := range o.ways[1:] {
-		if doors[w.name], err = f.open(ctx, w); err != nil {
-			return fmt.Errorf("way %s: %w", w, err)
-		}
-	}
-	ws, err := newWorkspace(dir, doors)
-	if err != nil {
-		return err
-	}
-	defer func() { err = errors.Join(err, ws.shutdown()) }()
-	got, err := measure(ctx, o, ws, doors)
-	if err != nil {
-		return err
-	}
-	if err := got.print(os.Stdout); err != nil || !o.keep {
-		return err
-	}
-	fmt.Printf("\nThe farms and Bazel stay up until Ctrl-C, or kill %d. To build again:\n  cd %s\n", os.Getpid(), ws.dir)
-	program, err := filepath.Abs(o.gavel)
-	if err != nil {
-		return err
-	}
-	for _, w := range o.ways[1:] {
-		fmt.Printf("  date +%%s%%N >salt; bazel build --config=%s //:%s; %s confirm --strict --farm %s --key %s\n",
-			w, o.builds[len(o.builds)-1], program, filepath.Join(dir, w.farm), filepath.Join(dir, w.name+".key"))
-	}
-	<-ctx.Done()
-	return nil
-}
-
-// measure runs each build in each way, round after round. Rounds up to 0 are not counted. The
-// first is only local: Bazel starts in it and analyses the builds.
-func measure(ctx context.Context, o options, ws *workspace, doors map[string]door) (results, error) {
-	got, billed := results{}, map[string]bool{}
-	for round := -o.warm; round <= o.runs; round++ {
-		label := "warming"
-		if round > 0 {
-			label = fmt.Sprintf("run %d of %d", round, o.runs)
-		}
-		for _, b := range o.builds {
-			for _, w := range o.ways {
-				if !w.runs(b) || round == -o.warm && w.name != local.name {
-					continue
-				}
-				began := time.Now()
-				s, err := ws.build(ctx, b, w, round > 0)
-				if err == nil && w.name != local.name && !w.sampled {
-					s.confirm, err = doors[w.name].confirm(ctx, began)
-				}
-				if err == nil && w.billed {
-					s.paid, s.worked, err = doors[w.name].bills(ctx, w.name, billed, round > 0)
-				}
-				if err != nil {
-					return nil, fmt.Errorf("build %s, way %s: %w", b, w, err)
-				}
-				fmt.Fprintf(os.Stderr, "%s: %s, %s: %.1f s\n", label, b, w, s.wall)
-				if at := (cell{w.name, b.name}); round > 0 {
-					got[at] = append(got[at], s)
-				}
-			}
-		}
-	}
-	return got, nil
+	return benchmark(ctx, f)
 }
 
 // remove deletes a directory in which Bazel and workers have made directories read-only.

@@ -36,3 +36,11 @@ func output(c *exec.Cmd) (string, error) {
 	}
 	return strings.TrimSpace(string(out)), nil
 }
+
+// pause waits for a time, or until ctx ends.
+func pause(ctx context.Context, d time.Duration) {
+	select {
+	case <-time.After(d):
+	case <-ctx.Done():
+	}
+}

@@ -1,4 +1,4 @@
-// Planted is the part of .ci/planted that needs the market's rules. Compiled with a planted
+// Planted is the part of internal/tools/scripts/planted that needs the market's rules. Compiled with a planted
 // weakness it searches, and prints as JSON the strategies that break a bound. Compiled without, it
 // reads these (-judge), plays them on the same draws, and says whether the weakness was found.
 package main

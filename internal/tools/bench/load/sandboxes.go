@@ -1,4 +1,4 @@
-package main
+package load
 
 import (
 	"context"
@@ -17,8 +17,8 @@ import (
 
 // sandboxes compares gavel's own sandbox with bubblewrap. All processors are busy, so the number of
 // starts a second says how much processor time each takes, with what the kernel does for it later.
-func sandboxes(ctx context.Context, _ *client, o options) ([]row, error) {
-	bare, err := start(ctx, o.span/3, bareSandbox...)
+func sandboxes(ctx context.Context, _ *client, o Options) ([]row, error) {
+	bare, err := start(ctx, o.For/3, bareSandbox...)
 	if err != nil {
 		return nil, err
 	}
@@ -36,11 +36,11 @@ func sandboxes(ctx context.Context, _ *client, o options) ([]row, error) {
 	if err != nil {
 		return nil, errors.Join(err, r.Close())
 	}
-	second, err := busy(ctx, r, inputs, o.span/3, "/bin/true")
+	second, err := busy(ctx, r, inputs, o.For/3, "/bin/true")
 	if err != nil {
 		return nil, errors.Join(err, r.Close())
 	}
-	copies, err := busy(ctx, r, inputs, o.span/3, trivial...)
+	copies, err := busy(ctx, r, inputs, o.For/3, trivial...)
 	if err = errors.Join(err, r.Close()); err != nil {
 		return nil, err
 	}

@@ -1,4 +1,4 @@
-package main
+package load
 
 import (
 	"context"
@@ -17,7 +17,7 @@ import (
 
 // transfers moves random blobs to the server and back. Two more limits show what a store adds: the same with a
 // gRPC server that does nothing, and for an upload the time until a file has the bytes on the disk.
-func transfers(ctx context.Context, c *client, _ options) (rows []row, err error) {
+func transfers(ctx context.Context, c *client, _ Options) (rows []row, err error) {
 	empty, err := startEcho()
 	if err != nil {
 		return nil, err

@@ -1,4 +1,4 @@
-package main
+package load
 
 import (
 	"bytes"
@@ -32,35 +32,35 @@ func small(ctx context.Context, c *client) (*repb.Digest, error) {
 var trivial = []string{"/bin/cp", "in", "out"}
 
 // throughput keeps the server busy with small actions.
-func throughput(ctx context.Context, c *client, o options) ([]row, error) {
+func throughput(ctx context.Context, c *client, o Options) ([]row, error) {
 	root, err := small(ctx, c)
 	if err != nil {
 		return nil, err
 	}
-	bare, err := start(ctx, o.span/3, bareSandbox...)
+	bare, err := start(ctx, o.For/3, bareSandbox...)
 	if err != nil {
 		return nil, err
 	}
-	plain, err := start(ctx, o.span/3, "/bin/true")
+	plain, err := start(ctx, o.For/3, "/bin/true")
 	if err != nil {
 		return nil, err
 	}
-	if _, _, err := flood(ctx, c, root, o.flight, o.span/10); err != nil { // a server may have to start its sandboxes first
+	if _, _, err := flood(ctx, c, root, o.InFlight, o.For/10); err != nil { // a server may have to start its sandboxes first
 		return nil, err
 	}
 	spent := func() (time.Duration, error) {
 		own, err := usage(unix.RUSAGE_SELF)
-		if err != nil || o.pid == 0 {
+		if err != nil || o.PID == 0 {
 			return own, err
 		}
-		server, err := family(o.pid, "")
+		server, err := family(o.PID, "")
 		return own + server, err
 	}
 	before, err := spent()
 	if err != nil {
 		return nil, err
 	}
-	done, took, err := flood(ctx, c, root, o.flight, o.span)
+	done, took, err := flood(ctx, c, root, o.InFlight, o.For)
 	if err != nil {
 		return nil, err
 	}
@@ -68,9 +68,9 @@ func throughput(ctx context.Context, c *client, o options) ([]row, error) {
 	if err != nil {
 		return nil, err
 	}
-	executions := float64(done) * (1 + o.rebuilds)
-	rows := []row{{fmt.Sprintf("executions, %d actions in flight, rebuilds counted", o.flight), "bare sandboxes, all processors busy", executions / took.Seconds(), bare.second, "/s"}}
-	if o.pid != 0 {
+	executions := float64(done) * (1 + o.Rebuilds)
+	rows := []row{{fmt.Sprintf("executions, %d actions in flight, rebuilds counted", o.InFlight), "bare sandboxes, all processors busy", executions / took.Seconds(), bare.second, "/s"}}
+	if o.PID != 0 {
 		each := time.Duration(float64(after-before)/executions) - bare.processor
 		rows = append(rows, row{"processor time of an execution, beyond a bare sandbox", "fork and exec", millis(each), millis(plain.processor), "ms"})
 	}
@@ -106,14 +106,14 @@ func flood(ctx context.Context, c *client, root *repb.Digest, flight int, span t
 }
 
 // exactly runs a number of small actions, and says in how many shifts.
-func exactly(ctx context.Context, c *client, o options) error {
+func exactly(ctx context.Context, c *client, o Options) error {
 	root, err := small(ctx, c)
 	if err != nil {
 		return err
 	}
 	all, ctx := errgroup.WithContext(ctx)
-	all.SetLimit(o.flight)
-	for range o.actions {
+	all.SetLimit(o.InFlight)
+	for range o.Actions {
 		all.Go(func() error {
 			action, err := c.action(ctx, root, "/bin/sh", "-c", "echo $N >out")
 			if err != nil {
@@ -125,7 +125,7 @@ func exactly(ctx context.Context, c *client, o options) error {
 	if err := all.Wait(); err != nil {
 		return err
 	}
-	fmt.Printf("%d actions, %d in flight, %d shifts\n", o.actions, o.flight, c.shifts.Load())
+	fmt.Printf("%d actions, %d in flight, %d shifts\n", o.Actions, o.InFlight, c.shifts.Load())
 	return nil
 }
 
@@ -133,28 +133,28 @@ func exactly(ctx context.Context, c *client, o options) error {
 const crowd = 250
 
 // measureCoordinatorCPU measures the coordinators' processor time per action when shifts are large.
-func measureCoordinatorCPU(ctx context.Context, c *client, o options) ([]row, error) {
-	if o.pid == 0 {
+func measureCoordinatorCPU(ctx context.Context, c *client, o Options) ([]row, error) {
+	if o.PID == 0 {
 		return nil, nil // another server, which may have no coordinators
 	}
 	root, err := small(ctx, c)
 	if err != nil {
 		return nil, err
 	}
-	plain, err := start(ctx, o.span/3, "/bin/true")
+	plain, err := start(ctx, o.For/3, "/bin/true")
 	if err != nil {
 		return nil, err
 	}
-	before, err := family(o.pid, "coordinator")
+	before, err := family(o.PID, "coordinator")
 	if err != nil {
 		return nil, err
 	}
 	c.shifts.Store(0)
-	done, _, err := flood(ctx, c, root, crowd, o.span)
+	done, _, err := flood(ctx, c, root, crowd, o.For)
 	if err != nil {
 		return nil, err
 	}
-	after, err := family(o.pid, "coordinator")
+	after, err := family(o.PID, "coordinator")
 	if err != nil {
 		return nil, err
 	}
@@ -166,17 +166,17 @@ func millis(d time.Duration) float64 { return float64(d) / float64(time.Millisec
 
 // latency runs one small action after the other. It goes on for seconds, so that it includes what a server does
 // after its answers.
-func latency(ctx context.Context, c *client, o options) ([]row, error) {
+func latency(ctx context.Context, c *client, o Options) ([]row, error) {
 	root, err := small(ctx, c)
 	if err != nil {
 		return nil, err
 	}
-	bare, err := start(ctx, o.span/3, bareSandbox...)
+	bare, err := start(ctx, o.For/3, bareSandbox...)
 	if err != nil {
 		return nil, err
 	}
 	var uploads, runs []time.Duration
-	for first := time.Now(); len(runs) == 0 || time.Since(first) < o.span; {
+	for first := time.Now(); len(runs) == 0 || time.Since(first) < o.For; {
 		begun := time.Now()
 		action, err := c.action(ctx, root, trivial...)
 		if err != nil {
@@ -198,7 +198,7 @@ func latency(ctx context.Context, c *client, o options) ([]row, error) {
 }
 
 // manyFiles builds for the first time with a tree of many small files.
-func manyFiles(ctx context.Context, c *client, o options) ([]row, error) {
+func manyFiles(ctx context.Context, c *client, o Options) ([]row, error) {
 	dir, err := os.MkdirTemp("", "reapi-")
 	if err != nil {
 		return nil, err
@@ -209,13 +209,13 @@ func manyFiles(ctx context.Context, c *client, o options) ([]row, error) {
 	var contents [][]byte
 	var missing []*repb.Digest
 	top := &repb.Directory{}
-	for n := 0; n < o.files; n += perDirectory {
+	for n := 0; n < o.Files; n += perDirectory {
 		name := fmt.Sprintf("d%06d", n)
 		if err := os.MkdirAll(filepath.Join(dir, "from", name), 0o755); err != nil {
 			return nil, err
 		}
 		m := &repb.Directory{}
-		for i := range min(perDirectory, o.files-n) {
+		for i := range min(perDirectory, o.Files-n) {
 			b := bytes.Repeat(fmt.Appendf(nil, "%d %d\n", run, n+i), 20)
 			file := fmt.Sprintf("f%03d", i)
 			if err := os.WriteFile(filepath.Join(dir, "from", name, file), b, 0o644); err != nil {
@@ -258,6 +258,6 @@ func manyFiles(ctx context.Context, c *client, o options) ([]row, error) {
 		return nil, err
 	}
 	limit := "copying them with tar and sync"
-	return []row{{fmt.Sprintf("first build of %d small files", o.files), limit, millis(time.Since(begun)), millis(copied), "ms"},
+	return []row{{fmt.Sprintf("first build of %d small files", o.Files), limit, millis(time.Since(begun)), millis(copied), "ms"},
 		{"of that, until they are uploaded", limit, millis(uploaded), millis(copied), "ms"}}, nil
 }

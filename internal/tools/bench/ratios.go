@@ -1,0 +1,140 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"flag"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+)
+
+// options are the flags of bench builds.
+type options struct {
+	ways                []way // local is the first
+	builds              []build
+	runs, warm, workers int
+	metrics             int
+	keep                bool
+}
+
+// buildsCommand times four builds of Bazel, and prints each as a ratio to the same build without a farm.
+// All farms run at once and the ways take turns, so a machine whose speed drifts slows all of them alike.
+// It fails if a build is wrong, cached or not confirmed, and never because an aim is missed.
+func buildsCommand() runner {
+	o := options{ways: ways, builds: builds}
+	choice(&o.ways, "ways")
+	choice(&o.builds, "builds")
+	flag.IntVar(&o.runs, "runs", 5, "timed runs of each build in each way")
+	flag.IntVar(&o.warm, "warm", 2, "runs before these, which warm Bazel and the farms")
+	flag.IntVar(&o.workers, "workers", 4, "workers of a private farm")
+	flag.BoolVar(&o.keep, "keep", false, "afterwards keep the farms and Bazel up for profiling, until Ctrl-C")
+	flag.IntVar(&o.metrics, "metrics", 0, "the nodes serve metrics and profiles from this `PORT` on, 100 ports for each farm")
+	return func(ctx context.Context, f *farms) error {
+		o.ways = append([]way{local}, o.ways...)
+		f.workers, f.metrics = o.workers, o.metrics
+		return timeBuilds(ctx, f, o)
+	}
+}
+
+// choice defines a flag that narrows a list to the named elements.
+func choice[T fmt.Stringer](list *[]T, name string) {
+	all := *list
+	flag.Func(name, fmt.Sprintf("only these `NAMES`, with commas, of %v", all), func(text string) (err error) {
+		*list, err = choose(all, text)
+		return err
+	})
+}
+
+func choose[T fmt.Stringer](all []T, text string) ([]T, error) {
+	names := strings.Split(text, ",")
+	for _, name := range names {
+		if !slices.ContainsFunc(all, func(x T) bool { return x.String() == name }) {
+			return nil, fmt.Errorf("%q is not one of %v", name, all)
+		}
+	}
+	return slices.DeleteFunc(slices.Clone(all), func(x T) bool { return !slices.Contains(names, x.String()) }), nil
+}
+
+func timeBuilds(ctx context.Context, f *farms, o options) (err error) {
+	o.ways = slices.DeleteFunc(o.ways, func(w way) bool { return !slices.ContainsFunc(o.builds, w.runs) })
+	switch {
+	case o.runs < 1 || o.warm < 0:
+		return errors.New("-runs must be at least 1, and -warm must be at least 0")
+	case len(o.ways) == 1:
+		return errors.New("none of the chosen ways runs the chosen builds: the way \"priced\" runs only the build \"wide\", and \"rate\" runs only \"many\" and \"chain\"")
+	}
+	for _, program := range []string{"bazel", "cc"} {
+		if _, err := exec.LookPath(program); err != nil {
+			return fmt.Errorf("%w: install Debian's bazel-bootstrap and gcc", err)
+		}
+	}
+	doors := map[string]door{}
+	for _, w := range o.ways[1:] {
+		if doors[w.name], err = f.open(ctx, w); err != nil {
+			return fmt.Errorf("way %s: %w", w, err)
+		}
+	}
+	ws, err := newWorkspace(f.dir, doors)
+	if err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, ws.shutdown()) }()
+	got, err := measure(ctx, o, ws, doors)
+	if err != nil {
+		return err
+	}
+	if err := got.print(os.Stdout); err != nil || !o.keep {
+		return err
+	}
+	fmt.Printf("\nThe farms and Bazel stay up until Ctrl-C, or kill %d. To build again:\n  cd %s\n", os.Getpid(), ws.dir)
+	program, err := filepath.Abs(f.gavel)
+	if err != nil {
+		return err
+	}
+	for _, w := range o.ways[1:] {
+		fmt.Printf("  date +%%s%%N >salt; bazel build --config=%s //:%s; %s confirm --strict --farm %s --key %s\n",
+			w, o.builds[len(o.builds)-1], program, filepath.Join(f.dir, w.farm), filepath.Join(f.dir, w.name+".key"))
+	}
+	<-ctx.Done()
+	return nil
+}
+
+// measure runs each build in each way, round after round. Rounds up to 0 are not counted. The
+// first is only local: Bazel starts in it and analyses the builds.
+func measure(ctx context.Context, o options, ws *workspace, doors map[string]door) (results, error) {
+	got, billed := results{}, map[string]bool{}
+	for round := -o.warm; round <= o.runs; round++ {
+		label := "warming"
+		if round > 0 {
+			label = fmt.Sprintf("run %d of %d", round, o.runs)
+		}
+		for _, b := range o.builds {
+			for _, w := range o.ways {
+				if !w.runs(b) || round == -o.warm && w.name != local.name {
+					continue
+				}
+				began := time.Now()
+				s, err := ws.build(ctx, b, w, round > 0)
+				if err == nil && w.name != local.name && !w.sampled {
+					s.confirm, err = doors[w.name].confirm(ctx, began)
+				}
+				if err == nil && w.billed {
+					s.paid, s.worked, err = doors[w.name].bills(ctx, w.name, billed, round > 0)
+				}
+				if err != nil {
+					return nil, fmt.Errorf("build %s, way %s: %w", b, w, err)
+				}
+				fmt.Fprintf(os.Stderr, "%s: %s, %s: %.1f s\n", label, b, w, s.wall)
+				if at := (cell{w.name, b.name}); round > 0 {
+					got[at] = append(got[at], s)
+				}
+			}
+		}
+	}
+	return got, nil
+}

@@ -1,0 +1,59 @@
+# Go's flags and the lists of packages for the Makefile's targets.
+
+GO         ?= go
+FUZZTIME   ?= 10s
+STATICCHECK = $(GO) run honnef.co/go/tools/cmd/staticcheck@v0.8.2
+INIT        = sandbox/native/embed/init.bin sandbox/container/embed/init.bin
+CHECKER     = verify/page/parts/made
+# What starts goroutines or guards against them, with all of raftfsm and verify. Whole farms are left to make long.
+ROOMS       = api cas coordinator daemon $(filter-out internal/e2e internal/repocheck internal/tools,$(wildcard internal/*)) sandbox worker
+RACED      ?= ./raftfsm/... ./verify/... $$(sh .ci/packages '\bgo (func|[a-z][A-Za-z]*[.(])|\.Go\(|\bsync\.' $(ROOMS))
+# What is another thing with these tags.
+TAGGED      = $$(sh .ci/packages '^//go:build .*(itest|gavel_init)' api cas cmd coordinator daemon internal lab raftfsm sandbox verify worker)
+TAGS        = -tags itest,gavel_init
+# Tests wait for a part of their time, so more packages than processors run at once.
+PACKAGES    = $$(($$(getconf _NPROCESSORS_ONLN || echo 2) + 2))
+# Go starts packages in their order. Those that wait most come first and apart from each other,
+# so that something else is compiled meanwhile.
+WAITING     = ./coordinator/consensus ./raftfsm/... ./coordinator ./verify/... ./coordinator/publish ./sandbox/... ./cas/... ./cmd/gavel/commands ./api/... ./worker/...
+
+# make demo and make test give Go no flags, so they and a plain go test ./PACKAGE compile each package once.
+# All other targets compile as a release does: statically, and without paths or debuggers' tables.
+ifneq ($(filter-out demo test,$(or $(MAKECMDGOALS),build)),)
+export CGO_ENABLED = 0
+export GOFLAGS := $(filter-out -trimpath,$(shell $(GO) env GOFLAGS 2>/dev/null)) -trimpath -gcflags=all=-dwarf=false
+endif
+# The compiler then collects its garbage less often. What it writes is the same.
+export GOGC ?= 400
+
+# Long tests try a part of their cases, and always the same part. SEED=N chooses another one.
+# WHOLE=1 tries all cases, and also runs the tests that call part.Long.
+export GAVEL_TEST_SEED = $(or $(SEED),1)
+# The property tests' library would take 0 as a request for a random seed.
+export RAPID_SEED = $(patsubst 0,1,$(GAVEL_TEST_SEED))
+export GAVEL_TEST_WHOLE = $(WHOLE)
+SHORT = $(if $(WHOLE),,-short)
+# make test leaves out the tests that call part.Slow. It also leaves out those of internal/testkit but promtext,
+# and those below cmd/gavel but commands, because most of their time is linking. QUICK= runs all, as CI does.
+QUICK ?= 1
+REST   = $$($(GO) list -find ./... | grep -vE "/internal/e2e$(if $(and $(QUICK),$(if $(WHOLE),,1)),|/(lab/kit|testkit|cmd/gavel)/)") ./internal/testkit/promtext
+
+# A release's version, such as 1.2.3; without it gavel says what Go noted of the checkout.
+VERSION ?=
+LDFLAGS ?=
+RELEASE = $(if $(VERSION),-X gavel/cmd/gavel/cli.release=$(VERSION:v%=%))
+
+# Where make install puts things, below DESTDIR if that is given.
+PREFIX ?= /usr/local
+ZSHDIR ?= $(PREFIX)/share/zsh/site-functions
+
+# Go's cache ignores -toolexec, so a flag without effect keeps these objects apart from those of a plain go build.
+TRIMMED = -toolexec 'sh "$(CURDIR)/packaging/trim-includes"' -asmflags=github.com/consensys/...=-D=TRIMMED
+
+# Farms of make sim, two at a time, and what happens in each.
+FARMS  ?= 2
+BUILDS ?= 250
+FAULTS ?= 100
+
+# The packages of this module that gavel has on the system of GOOS.
+CLIENT_PACKAGES = $$($(GO) list -deps ./cmd/gavel | grep '^gavel/')

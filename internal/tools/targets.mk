@@ -1,0 +1,130 @@
+# The targets that few need, and their settings. The Makefile includes this file.
+
+SCRIPTS = internal/tools/scripts
+
+.PHONY: clients installed gavel-verify self sim-load sim-money lineage churn budget adversary machines chart cgroup2 chaos cover-reapi fuzz bench-builds bench-reapi footprint profile-reapi pictures proto bin/bench
+
+## Releases
+
+# Systems that get the client's commands. make cross and make dist both build them here, so that each is compiled once.
+CLIENTS ?= darwin-arm64 darwin-amd64 windows-amd64
+
+clients: ## gavel for macOS and Windows, in bin/clients/SYSTEM
+	@set -e; for system in $(CLIENTS); do \
+		echo "building bin/clients/$$system"; \
+		GOOS=$${system%-*} GOARCH=$${system#*-} $(GO) build -ldflags "$(LDFLAGS) $(RELEASE)" -o bin/clients/$$system/ ./cmd/gavel; \
+	done
+
+# As root there may be no Go: make install takes what make build left, unless a source is newer.
+bin/gavel: go.mod $(wildcard verify/page/parts/*.* internal/base/style/*) $(shell find */ -name '*.go' ! -name '*_test.go')
+	$(MAKE) build
+
+installed: ## the package of dist/ in an empty Debian, used by an ordinary user (needs root and debootstrap)
+	@sh packaging/installed
+
+gavel-verify: checker ## the small program that checks bundles and logs, built from verify/ alone
+	$(GO) build -o bin/gavel-verify ./verify/cmd/gavel-verify
+
+JOBS ?= test
+
+self: build ## gavel builds and tests the checked-out commit by .ci/gavel.toml, and the program is compared with make build's; JOBS= leaves the tests out; not in CI
+	@sh $(SCRIPTS)/self $(JOBS)
+
+## Long tests
+
+# What make sim-load is told: LOAD='-load-for 1m -load-alone 100 -load-profiles /tmp' for a short run of single builds.
+LOAD ?=
+
+sim-load: ## 500 workers, 50 accounts and 250 actions a second for ten simulated minutes, beside a tenth of that
+	$(GO) test -tags itest -vet=off -count=1 -timeout 0 ./internal/testkit/sim -v -run TestLoad -args -load-accounts 50 -load-for 10m $(LOAD)
+
+sim-money: ## 1,000 kills and replays at each step of deposits, transfers and payouts; SEED=7 for others
+	GAVEL_TEST_WHOLE=1 $(GO) test -vet=off -count=1 -timeout 0 ./internal/money/books -v -run TestKillsAndReplays
+
+lineage: $(INIT) ## Bazel runs 2,000 actions; a program of 1,000 is proved and one of 200 confirmed; KEEP=DIR keeps the proof
+	GAVEL_TEST_WHOLE=1 $(GO) test $(TAGS) -vet=off -count=1 -timeout 0 ./internal/e2e/bazel -v -run TestFromAProgramToItsSources -args -keep-proof "$(if $(KEEP),$(abspath $(KEEP)))"
+
+# Workers of make churn: in the simulator, as processes, and at one time.
+SIMULATED ?= 10000
+PROCESSES ?= 600
+AT_ONCE   ?= 50
+
+churn: ## workers come and go while builds run; it measures waits, so it needs a quiet machine
+	$(GO) test -tags itest -vet=off -count=1 -timeout 0 ./internal/testkit/sim -v -run TestChurn -args -workers $(SIMULATED) -at-once $(AT_ONCE)
+	$(GO) test -tags itest -vet=off -count=1 -timeout 0 ./internal/e2e/elastic -v -run TestChurn -args -quiet -workers $(PROCESSES) -at-once $(AT_ONCE)
+
+budget: ## 40 invocations of Bazel, of 50 MB each, pass through a store of 200 MB (needs root and Bazel)
+	$(GO) test $(TAGS) -vet=off -count=1 -timeout 0 ./internal/e2e/bazel -v -run TestInvocationsPassThroughASmallStore -args -store-mb 200 -invocations 40
+
+# How long make adversary searches, and what else gavel lab attack is told: ATTACK='--lane spot --colluders 3'.
+SEARCH ?= 5m
+ATTACK ?=
+
+adversary: build ## search for what a dishonest coalition gains by the market's rules; SEARCH=1h ATTACK='--rules 1' for more
+	bin/gavel lab attack --for $(SEARCH) $(ATTACK)
+
+# What make machines plays; compose wants the image of make dist.
+PLAYS ?= mirror s3 upgrade clients
+
+machines: build ## farms of a dozen machines in network namespaces: founded, damaged, restored, upgraded (needs root)
+	@sh $(SCRIPTS)/machines $(PLAYS)
+
+# Where Docker starts no privileged container: CHART=-workers-as-processes.
+CHART ?=
+
+chart: build ## the Helm chart: rendered, decoded with Kubernetes' types, and run in containers (needs Docker and .ci/tools); not in CI
+	$(GO) -C packaging/helm/test test -tags itest -count=1 -timeout 30m -v . $(CHART)
+
+cgroup2: build ## the units, limits and probes on Debian's kernel and systemd, under QEMU (needs root); not in CI
+	$(GO) build -tags gavel_init -o bin/probe ./internal/testkit/probe/cmd
+	$(GO) build -o bin/probe-inside ./internal/testkit/probe/inside
+	@sh $(SCRIPTS)/cgroup2
+
+ROUNDS ?= 3
+
+chaos: build ## leader, follower and worker, each with eight faults, under a checked load; CELLS=leader:disk-hung for one (needs root)
+	ROUNDS=$(ROUNDS) testdata/machines/chaos.sh bin/gavel $(CELLS)
+
+cover-reapi: ## how much of the front end its own tests cover, without a farm; fails below 85 %
+	@GO="$(GO)" sh $(SCRIPTS)/cover-reapi
+
+# The inputs that fuzzing has found interesting. The next run goes on from them.
+CORPUS ?= $(or $(XDG_CACHE_HOME),$(HOME)/.cache)/gavel-corpus
+
+# Long inputs are minimised for a minute each by default, and nothing else is tried meanwhile.
+fuzz: ## every fuzz target, for FUZZTIME each
+	@set -e; for package in $$($(GO) list ./...); do \
+		targets=$$($(GO) test -list '^Fuzz' $$package); \
+		for target in $$targets; do case $$target in Fuzz*) \
+			echo "$$package $$target"; \
+			$(GO) test -run '^$$' -fuzz "^$$target\$$" -fuzztime $(FUZZTIME) -fuzzminimizetime 5x $$package -test.fuzzcachedir="$(abspath $(CORPUS))/$$package";; \
+		esac; done; \
+	done
+
+## Benchmarks. BENCH=-h lists the flags of each, such as BENCH='-ways proxy -builds chain -runs 1 -keep'.
+
+bin/bench: build
+	$(GO) build -tags gavel_init -o $@ ./internal/tools/bench
+
+bench-builds: bin/bench ## four builds of Bazel on farms, as ratios to the same builds without a farm (needs bazel and cc)
+	@bin/bench builds $(BENCH)
+
+bench-reapi: bin/bench ## executions a second and more, beside their limits: of private farms, or of ADDRESS=HOST:PORT
+	@bin/bench reapi -address "$(ADDRESS)" $(BENCH)
+
+footprint: bin/bench ## bytes and inodes that 20,000 actions in shifts and 1,000 single builds leave on a coordinator, by directory
+	@bin/bench footprint $(BENCH)
+
+profile-reapi: bin/bench ## where the processor time of a busy private farm goes, by cause (needs root and perf)
+	@bin/bench profile
+
+## Generated files
+
+pictures: build ## the screenshots in docs/pictures (needs chromium, bazel and curl)
+	@sh $(SCRIPTS)/pictures
+
+proto: ## generated code of api/ (needs protoc)
+	GOBIN=$(CURDIR)/bin $(GO) install google.golang.org/protobuf/cmd/protoc-gen-go@v1.36.12
+	GOBIN=$(CURDIR)/bin $(GO) install google.golang.org/grpc/cmd/protoc-gen-go-grpc@v1.6.2
+	PATH="$(CURDIR)/bin:$$PATH" protoc -I api --go_out=. --go_opt=module=gavel \
+		--go-grpc_out=. --go-grpc_opt=module=gavel api/gavel/v1/*.proto
