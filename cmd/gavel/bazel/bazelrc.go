@@ -20,6 +20,7 @@ import (
 	"gavel/api/refusal"
 	"gavel/api/secure"
 	"gavel/cmd/gavel/cli"
+	"gavel/cmd/gavel/internal/connect"
 	"gavel/internal/base/durable"
 	"gavel/internal/reapi/tokens"
 )
@@ -40,7 +41,7 @@ type bazelrcFlags struct {
 // BazelrcCommand makes gavel bazelrc.
 func BazelrcCommand() *cobra.Command {
 	var f bazelrcFlags
-	c := onFarm(&cobra.Command{
+	c := connect.Command(&cobra.Command{
 		Use:   "bazelrc",
 		Short: "print the lines with which Bazel uses a token",
 		Long: `Prints the lines of a .bazelrc with which Bazel builds on a farm, with a token of
@@ -57,7 +58,7 @@ If the coordinator's certificate is self-signed, it is written to the file of
 
 Bazel 4 needs --no-bes, because it cannot send the token with its events.`,
 		Args: cli.Wants(),
-	}, f.run)
+	}, connect.Requester, connect.NoJSON, connect.First(f.run))
 	flags := c.Flags()
 	flags.StringVar(&f.address, "address", "", "the `HOST:PORT` at which Bazel reaches the coordinator (default: the coordinator's own)")
 	flags.StringVar(&f.certificate, "certificate", "gavel-farm.crt", "the `FILE` with the certificate that Bazel trusts, if it needs one")
@@ -66,7 +67,7 @@ Bazel 4 needs --no-bes, because it cannot send the token with its events.`,
 	return c
 }
 
-func (f *bazelrcFlags) run(ctx context.Context, farm *client.Farm, term *cli.Terminal, _ []string) error {
+func (f *bazelrcFlags) run(ctx context.Context, farm *client.Farm, call *connect.Call) error {
 	if host, _, err := net.SplitHostPort(f.address); f.address != "" && (err != nil || host == "") {
 		return cli.Usage("--address %q: want HOST:PORT, such as farm.example:7300", f.address)
 	}
@@ -91,13 +92,13 @@ func (f *bazelrcFlags) run(ctx context.Context, farm *client.Farm, term *cli.Ter
 			rc.slots += int(w.Slots)
 		}
 	}
-	if err := f.trust(&rc, at.Certificates, term); err != nil {
+	if err := f.trust(&rc, at.Certificates, call.Term); err != nil {
 		return cli.Refused(err)
 	}
 	if f.helper && strings.HasPrefix(rc.address, "[") {
 		return cli.Usage("Bazel chooses a credential helper by host name, and %s has no host name: give --address NAME:PORT", rc.address)
 	}
-	_, err = io.WriteString(term.Out, rc.String())
+	_, err = io.WriteString(call.Term.Out, rc.String())
 	return err
 }
 

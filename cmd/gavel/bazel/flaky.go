@@ -13,14 +13,13 @@ import (
 	"gavel/api/words"
 	"gavel/cmd/gavel/builds"
 	"gavel/cmd/gavel/cli"
+	"gavel/cmd/gavel/internal/connect"
 	"gavel/cmd/gavel/internal/table"
 )
 
 // FlakyCommand makes gavel flaky.
 func FlakyCommand() *cobra.Command {
-	var farm, key string
-	var asJSON bool
-	c := &cobra.Command{
+	return connect.Command(&cobra.Command{
 		Use:   "flaky",
 		Short: "list builds and actions that do not reproduce",
 		Long: `Lists your recent builds and actions whose results differed between machines.
@@ -35,36 +34,24 @@ Exit status:
   0  all results were equal
   1  it lists something`,
 		Args: cli.Wants(),
-		RunE: cli.Action(func(ctx context.Context, c *cobra.Command, _ []string) error {
-			return flaky(ctx, cli.NewTerminal(c), farm, key, asJSON)
-		}),
-	}
-	cli.FarmFlag(c, &farm)
-	cli.KeyFlag(c, &key)
-	c.Flags().BoolVar(&asJSON, "json", false, "print JSON")
-	return c
+	}, connect.Requester, "print JSON", connect.First(flaky))
 }
 
-func flaky(ctx context.Context, term *cli.Terminal, dir, key string, asJSON bool) error {
-	farm, err := client.ConnectKey(ctx, dir, key)
-	if err != nil {
-		return err
-	}
-	defer farm.Close()
+func flaky(ctx context.Context, farm *client.Farm, call *connect.Call) error {
 	found, err := farm.Flaky(ctx, new(builds.DiffFlags).Options())
 	if err != nil {
 		return cli.Refused(err)
 	}
-	if asJSON {
-		if err := term.JSON(found); err != nil {
+	if call.JSON {
+		if err := call.Term.JSON(found); err != nil {
 			return err
 		}
 	} else {
-		show(term, found, again(dir, key))
+		show(call.Term, found, again(call.Farm, call.Key))
 	}
-	if local := filepath.Join(string(farm.Dir), "keys", "local"); len(found) == 0 && key == "" && !asJSON {
+	if local := filepath.Join(string(farm.Dir), "keys", "local"); len(found) == 0 && call.Key == "" && !call.JSON {
 		if _, err := os.Stat(local); err == nil {
-			term.Say("what Bazel built on this machine belongs to another account: gavel flaky%s", again(dir, local))
+			call.Term.Say("what Bazel built on this machine belongs to another account: gavel flaky%s", again(call.Farm, local))
 		}
 	}
 	if len(found) > 0 {

@@ -11,6 +11,7 @@ import (
 	"gavel/api/client"
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/cmd/gavel/cli"
+	"gavel/cmd/gavel/internal/connect"
 	"gavel/cmd/gavel/internal/table"
 	"gavel/internal/base/retry"
 	"gavel/internal/reapi/pipeline"
@@ -41,18 +42,14 @@ farms send. A property that is not in the table is refused.
 // asAdmin gives c the flags --farm and --key, and runs it with the admin's connection to a farm that has platform
 // settings. check looks at the arguments before that.
 func asAdmin(c *cobra.Command, check func(args []string) error, run func(context.Context, *client.Farm, *gavelv1.InfoResponse, *cli.Terminal) error) *cobra.Command {
-	var farm, key string
-	cli.FarmFlag(c, &farm)
-	cli.AdminKeyFlag(c, &key)
-	c.RunE = cli.Action(func(ctx context.Context, c *cobra.Command, args []string) error {
-		if err := check(args); err != nil {
+	return connect.Command(c, connect.Admin, connect.NoJSON, func(ctx context.Context, call *connect.Call) error {
+		if err := check(call.Args); err != nil {
 			return cli.Usage("%v", err)
 		}
-		f, err := client.ConnectAdmin(ctx, farm, key)
+		f, err := call.Connect(ctx)
 		if err != nil {
 			return err
 		}
-		defer f.Close()
 		info, err := f.Info(ctx)
 		if err != nil {
 			return err
@@ -60,9 +57,8 @@ func asAdmin(c *cobra.Command, check func(args []string) error, run func(context
 		if !build.Rules(info.Rules).Has(build.RulePlatforms) {
 			return cli.Refused(fmt.Errorf("platform settings need rules version %d, but the farm uses version %d: start this release on every coordinator, and switch with `gavel cluster rules newest`", build.RulePlatforms.Since(), max(1, info.Rules)))
 		}
-		return run(ctx, f, info, cli.NewTerminal(c))
+		return run(ctx, f, info, call.Term)
 	})
-	return c
 }
 
 func setPlatformCommand() *cobra.Command {
@@ -186,8 +182,7 @@ type listedPlatforms struct {
 }
 
 func listPlatformCommand() *cobra.Command {
-	var asJSON bool
-	c := onFarm(&cobra.Command{
+	return connect.Command(&cobra.Command{
 		Use:   "list",
 		Short: "show the table of platform properties, and the limits",
 		Long: `Shows the admin's rows, the defaults that they do not replace, and the limits.
@@ -197,7 +192,7 @@ func listPlatformCommand() *cobra.Command {
 Of the rows that match a property, the one with the most exact name holds. Then
 the admin's row holds before a default, and then the most exact value.`,
 		Args: cli.Wants(),
-	}, func(ctx context.Context, f *client.Farm, term *cli.Terminal, _ []string) error {
+	}, connect.Requester, "print the rows and the limits as JSON", connect.First(func(ctx context.Context, f *client.Farm, call *connect.Call) error {
 		info, err := f.Info(ctx)
 		if err != nil {
 			return err
@@ -207,12 +202,12 @@ the admin's row holds before a default, and then the most exact value.`,
 			return err
 		}
 		l, rows := platform.Limits(s.Limits), platform.InEffect(s.Rows)
-		if asJSON {
+		if call.JSON {
 			list := listedPlatforms{l.TimeoutMillis, l.MaxTimeoutMillis, l.MemoryBytes, l.MaxMemoryBytes, nil}
 			for i, r := range rows {
 				list.Rows = append(list.Rows, listedRow{r.Name, r.Value, string(r.Means), r.To, r.Unit, r.Why, i >= len(s.Rows)})
 			}
-			return term.JSON(list)
+			return call.Term.JSON(list)
 		}
 		t := table.New("property", "meaning", "set by", "why")
 		for i, r := range rows {
@@ -222,10 +217,8 @@ the admin's row holds before a default, and then the most exact value.`,
 			}
 			t.Row(propertyOf(&r), meaningOf(&r), by, r.Why)
 		}
-		err = t.Print(term)
-		term.Print("\n%s", limitsText(l))
+		err = t.Print(call.Term)
+		call.Term.Print("\n%s", limitsText(l))
 		return err
-	})
-	c.Flags().BoolVar(&asJSON, "json", false, "print the rows and the limits as JSON")
-	return c
+	}))
 }

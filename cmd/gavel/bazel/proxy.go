@@ -21,6 +21,7 @@ import (
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/api/secure"
 	"gavel/cmd/gavel/cli"
+	"gavel/cmd/gavel/internal/connect"
 	"gavel/internal/node/localuser"
 	"gavel/internal/protocol/sizing"
 	"gavel/internal/reapi/buildevents"
@@ -34,14 +35,14 @@ import (
 // proxyFlags are the flags of proxy.
 type proxyFlags struct {
 	orderFlags
-	farm, key, listen string
-	onlyMe            bool
+	listen string
+	onlyMe bool
 }
 
 // ProxyCommand makes gavel proxy.
 func ProxyCommand() *cobra.Command {
 	var f proxyFlags
-	c := &cobra.Command{
+	c := connect.Command(&cobra.Command{
 		Use:   "proxy",
 		Short: "let Bazel build on a farm, with your key",
 		Long: `Speaks the Remote Execution API to programs of this machine, such as Bazel, and
@@ -69,13 +70,10 @@ Whoever reaches the proxy builds with your key. On a machine that you share, add
 On the machine of a private farm Bazel needs no proxy. Give it the address that
 gavel up prints.`,
 		Args: cli.Wants(),
-		RunE: cli.Action(func(ctx context.Context, c *cobra.Command, _ []string) error {
-			return proxy(ctx, cli.NewTerminal(c), &f)
-		}),
-	}
+	}, connect.Requester, connect.NoJSON, func(ctx context.Context, call *connect.Call) error {
+		return proxy(ctx, call, &f)
+	})
 	flags := c.Flags()
-	cli.FarmFlag(c, &f.farm)
-	cli.KeyFlag(c, &f.key)
 	flags.StringVar(&f.listen, "listen", "127.0.0.1:8980", "`HOST:PORT` for Bazel; whoever reaches it builds with your key")
 	flags.BoolVar(&f.onlyMe, "only-me", false, "refuse the other users of this machine, who could otherwise build with your key")
 	f.add(c, 12*time.Hour, "default: no limit")
@@ -109,16 +107,15 @@ func again(farm, key string) (flags string) {
 	return flags
 }
 
-func proxy(ctx context.Context, term *cli.Terminal, f *proxyFlags) error {
+func proxy(ctx context.Context, call *connect.Call, f *proxyFlags) error {
 	order, err := f.order()
 	if err != nil {
 		return err
 	}
-	farm, err := client.ConnectKey(ctx, f.farm, f.key)
+	farm, err := call.Connect(ctx)
 	if err != nil {
 		return err
 	}
-	defer farm.Close()
 	listener, err := net.Listen("tcp", f.listen)
 	if err != nil {
 		return cli.Refused(fmt.Errorf("listening for Bazel: %w. Give another address with --listen", err))
@@ -145,11 +142,11 @@ func proxy(ctx context.Context, term *cli.Terminal, f *proxyFlags) error {
 		if err != nil {
 			return cli.Refused(err)
 		}
-		defer revoke(term, farm, token)
+		defer revoke(call.Term, farm, token)
 		frontend.RegisterRelay(g, farm.BlobConn(), token.String(), userOf, notes)
 	} else {
-		session := frontend.Session{Notes: notes, Pages: pages, Flags: again(f.farm, f.key)}
-		s, err := f.server(ctx, farm, order, until, session, slog.New(slog.NewTextHandler(term.Err, nil)))
+		session := frontend.Session{Notes: notes, Pages: pages, Flags: again(call.Farm, call.Key)}
+		s, err := f.server(ctx, farm, order, until, session, slog.New(slog.NewTextHandler(call.Term.Err, nil)))
 		if err != nil {
 			return err
 		}
@@ -158,12 +155,12 @@ func proxy(ctx context.Context, term *cli.Terminal, f *proxyFlags) error {
 	}
 	stop := context.AfterFunc(ctx, g.Stop)
 	defer stop()
-	f.warnIfOpen(term, listener.Addr().String())
-	term.Say("the order is valid until %s", until.Format(time.DateTime))
+	f.warnIfOpen(call.Term, listener.Addr().String())
+	call.Term.Say("the order is valid until %s", until.Format(time.DateTime))
 	if pages != "" {
-		term.Say("Bazel prints a link to each run if you add --bes_backend=grpc://%s --bes_results_url=%s/bazel/", listener.Addr(), pages)
+		call.Term.Say("Bazel prints a link to each run if you add --bes_backend=grpc://%s --bes_results_url=%s/bazel/", listener.Addr(), pages)
 	}
-	term.Print("ready %s", listener.Addr())
+	call.Term.Print("ready %s", listener.Addr())
 	if err := g.Serve(listener); err != nil && ctx.Err() == nil {
 		return fmt.Errorf("serving Bazel: %w", err)
 	}

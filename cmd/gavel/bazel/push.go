@@ -14,17 +14,17 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
-	"gavel/api/client"
 	"gavel/api/client/farmdir"
 	"gavel/cas"
 	casclient "gavel/cas/client"
 	"gavel/cmd/gavel/cli"
+	"gavel/cmd/gavel/internal/connect"
 )
 
 // PushCommand makes gavel push.
 func PushCommand() *cobra.Command {
-	var farm, key, instance string
-	c := &cobra.Command{
+	var instance string
+	c := connect.Command(&cobra.Command{
 		Use:   "push FILE URL",
 		Short: "store a file that builds would download from a URL",
 		Long: `Stores a file in the farm under a URL, and prints its SHA-256. Clients of the
@@ -38,38 +38,35 @@ Your account and your team get the file. Without --key, so does your Bazel on th
 machine of your private farm. The file stays as long as other unused blobs do. A
 later push under the same URL replaces it.`,
 		Args: cli.Wants("FILE", "URL"),
-		RunE: cli.Action(func(ctx context.Context, c *cobra.Command, args []string) error {
-			if u, err := url.Parse(args[1]); err != nil || u.Scheme == "" {
-				return cli.Usage("%q is not a URL. Give the file first: gavel push FILE https://…", args[1])
-			}
-			d, err := pushAs(ctx, farm, key, args[0], &rapb.PushBlobRequest{InstanceName: instance, Uris: args[1:]})
-			if err == nil {
-				cli.NewTerminal(c).Print("%s", d.Hash)
-			}
-			return err
-		}),
-	}
-	cli.FarmFlag(c, &farm)
-	cli.KeyFlag(c, &key)
+	}, connect.Requester, connect.NoJSON, func(ctx context.Context, call *connect.Call) error {
+		if u, err := url.Parse(call.Args[1]); err != nil || u.Scheme == "" {
+			return cli.Usage("%q is not a URL. Give the file first: gavel push FILE https://…", call.Args[1])
+		}
+		d, err := pushAs(ctx, call, call.Args[0], &rapb.PushBlobRequest{InstanceName: instance, Uris: call.Args[1:]})
+		if err == nil {
+			call.Term.Print("%s", d.Hash)
+		}
+		return err
+	})
 	c.Flags().StringVar(&instance, "instance", "", "the instance `NAME` of clients that ask by URL alone (Bazel's --remote_instance_name)")
 	return c
 }
 
 // pushAs pushes with a key. Without one it also pushes for Bazel on a private farm's machine, which has an account of its own.
-func pushAs(ctx context.Context, dir, key, path string, q *rapb.PushBlobRequest) (d cas.Digest, _ error) {
-	farm, err := client.ConnectKey(ctx, dir, key)
+func pushAs(ctx context.Context, call *connect.Call, path string, q *rapb.PushBlobRequest) (d cas.Digest, _ error) {
+	farm, err := call.Connect(ctx)
 	if err != nil {
 		return d, err
 	}
-	defer farm.Close()
-	if d, err = push(ctx, farm.CASConn(), path, q); err != nil || key != "" || farm.Dir == "" {
+	if d, err = push(ctx, farm.CASConn(), path, q); err != nil || call.Key != "" || farm.Dir == "" {
 		return d, err
 	}
 	local := farm.Dir.Key(farmdir.KeyLocal)
 	if _, err := os.ReadFile(local); err != nil { // the farm is not private, or is another user's
 		return d, nil
 	}
-	return pushAs(ctx, dir, local, path, q)
+	call.Key = local
+	return pushAs(ctx, call, path, q)
 }
 
 // push uploads a file, and sends q for it.

@@ -12,6 +12,7 @@ import (
 	"gavel/api/client"
 	"gavel/api/words"
 	"gavel/cmd/gavel/cli"
+	"gavel/cmd/gavel/internal/connect"
 	"gavel/cmd/gavel/internal/table"
 )
 
@@ -38,28 +39,18 @@ are a team already.
 }
 
 // aboutTeams makes c a command that has the admin's key, unless --key names another. Its first argument is a team.
-func aboutTeams(c *cobra.Command, run func(ctx context.Context, f *client.Farm, term *cli.Terminal, args []string) error) *cobra.Command {
-	var farm, key string
-	cli.FarmFlag(c, &farm)
-	cli.AdminKeyFlag(c, &key)
-	c.RunE = cli.Action(func(ctx context.Context, c *cobra.Command, args []string) error {
-		if len(args) > 0 {
-			if err := cli.CheckName("a team", args[0]); err != nil {
+func aboutTeams(c *cobra.Command, jsonUsage string, run func(context.Context, *client.Farm, *connect.Call) error) *cobra.Command {
+	return connect.Command(c, connect.Admin, jsonUsage, func(ctx context.Context, call *connect.Call) error {
+		if len(call.Args) > 0 {
+			if err := cli.CheckName("a team", call.Args[0]); err != nil {
 				return err
 			}
 		}
-		f, err := client.ConnectAdmin(ctx, farm, key)
-		if err != nil {
-			return err
-		}
-		defer f.Close()
-		return run(ctx, f, cli.NewTerminal(c), args)
+		return connect.First(run)(ctx, call)
 	})
-	return c
 }
 
 func teamListCommand() *cobra.Command {
-	var asJSON bool
 	c := &cobra.Command{
 		Use:   "list",
 		Short: "list the teams and their members",
@@ -69,27 +60,26 @@ other account sees its own.
   gavel team list --farm farm`,
 		Args: cli.Wants(),
 	}
-	c.Flags().BoolVar(&asJSON, "json", false, "print JSON")
-	return aboutTeams(c, func(ctx context.Context, f *client.Farm, term *cli.Terminal, _ []string) error {
+	return aboutTeams(c, "print JSON", func(ctx context.Context, f *client.Farm, call *connect.Call) error {
 		all, err := f.Teams(ctx)
 		switch {
 		case err != nil:
 			return cli.Refused(err)
-		case asJSON:
-			return term.JSON(all)
+		case call.JSON:
+			return call.Term.JSON(all)
 		case len(all) == 0:
-			term.Say("no team: the admin makes one with gavel team set")
+			call.Term.Say("no team: the admin makes one with gavel team set")
 		}
-		if cli.IsTerminal(term.Out) {
+		if cli.IsTerminal(call.Term.Out) {
 			rows := table.New("team", "members", "uploads")
 			for _, t := range all {
 				members, uploads := describeTeam(t)
 				rows.Row(t.Name, members, strings.TrimPrefix(uploads, "uploads "))
 			}
-			return rows.Print(term)
+			return rows.Print(call.Term)
 		}
 		for _, t := range all {
-			term.Print("%s", teamLine(t))
+			call.Term.Print("%s", teamLine(t))
 		}
 		return nil
 	})
@@ -143,14 +133,14 @@ This needs the admin's key, keys/admin in the farm's directory.`,
 	}
 	c.Flags().BoolVar(&t.Operator, "operator", false, "add the requesters of the operator that has the team's name, also later ones")
 	c.Flags().StringArrayVar(&t.CIRules, "ci", nil, "add the jobs of a `RULE` of gavel ci; may be repeated")
-	return aboutTeams(c, func(ctx context.Context, f *client.Farm, term *cli.Terminal, args []string) error {
+	return aboutTeams(c, connect.NoJSON, func(ctx context.Context, f *client.Farm, call *connect.Call) error {
 		for _, rule := range t.CIRules {
 			if err := cli.CheckName("a rule", rule); err != nil {
 				return err
 			}
 		}
-		t.Name, t.Accounts = args[0], args[1:]
-		return sayTeam(ctx, f, term, t.Name, f.SetTeam(ctx, t))
+		t.Name, t.Accounts = call.Args[0], call.Args[1:]
+		return sayTeam(ctx, f, call.Term, t.Name, f.SetTeam(ctx, t))
 	})
 }
 
@@ -163,8 +153,8 @@ operator is a team by default, that of this name is one again.
 
   gavel team remove web --farm farm`,
 		Args: cli.Wants("TEAM"),
-	}, func(ctx context.Context, f *client.Farm, term *cli.Terminal, args []string) error {
-		return sayTeam(ctx, f, term, args[0], f.RemoveTeam(ctx, args[0]))
+	}, connect.NoJSON, func(ctx context.Context, f *client.Farm, call *connect.Call) error {
+		return sayTeam(ctx, f, call.Term, call.Args[0], f.RemoveTeam(ctx, call.Args[0]))
 	})
 }
 
@@ -179,16 +169,15 @@ each member can then put any file into the builds of the others.
 
   gavel team uploads web shared --farm farm`,
 		Args: cli.Wants("TEAM", "shared|own"),
-	}, func(ctx context.Context, f *client.Farm, term *cli.Terminal, args []string) error {
-		if args[1] != "shared" && args[1] != "own" {
-			return cli.Usage("the uploads setting must be \"shared\" or \"own\", not %.40q", args[1])
+	}, connect.NoJSON, func(ctx context.Context, f *client.Farm, call *connect.Call) error {
+		if call.Args[1] != "shared" && call.Args[1] != "own" {
+			return cli.Usage("the uploads setting must be \"shared\" or \"own\", not %.40q", call.Args[1])
 		}
-		return sayTeam(ctx, f, term, args[0], f.ShareUploads(ctx, args[0], args[1] == "shared"))
+		return sayTeam(ctx, f, call.Term, call.Args[0], f.ShareUploads(ctx, call.Args[0], call.Args[1] == "shared"))
 	})
 }
 
 func teamWithdrawnCommand() *cobra.Command {
-	var asJSON bool
 	var since time.Duration
 	c := &cobra.Command{
 		Use:   "withdrawn",
@@ -201,8 +190,7 @@ any other account sees its own and its team's.
 		Args: cli.Wants(),
 	}
 	c.Flags().DurationVar(&since, "since", 24*time.Hour, "list those of the last `TIME`")
-	c.Flags().BoolVar(&asJSON, "json", false, "print JSON")
-	return aboutTeams(c, func(ctx context.Context, f *client.Farm, term *cli.Terminal, _ []string) error {
+	return aboutTeams(c, "print JSON", func(ctx context.Context, f *client.Farm, call *connect.Call) error {
 		if since <= 0 {
 			return cli.Usage("--since needs a duration such as 1h or 30m")
 		}
@@ -210,13 +198,13 @@ any other account sees its own and its team's.
 		if err != nil {
 			return cli.Refused(err)
 		}
-		if asJSON {
-			return term.JSON(all)
+		if call.JSON {
+			return call.Term.JSON(all)
 		}
 		for _, x := range all {
-			term.Print("%s", withdrawnLine(x))
+			call.Term.Print("%s", withdrawnLine(x))
 		}
-		term.Say("%s withdrawn in the last %v", words.Count(len(all), "upload"), since)
+		call.Term.Say("%s withdrawn in the last %v", words.Count(len(all), "upload"), since)
 		return nil
 	})
 }

@@ -10,6 +10,7 @@ import (
 
 	"gavel/api/client"
 	"gavel/cmd/gavel/cli"
+	"gavel/cmd/gavel/internal/connect"
 	"gavel/cmd/gavel/internal/table"
 	"gavel/internal/reapi/tokens"
 	"gavel/raftfsm/build"
@@ -18,27 +19,11 @@ import (
 // tokenLife is the default of --for. A laptop then needs a new token once a month.
 const tokenLife = 30 * 24 * time.Hour
 
-// onFarm gives c the flags --farm and --key, and runs it with a connection.
-func onFarm(c *cobra.Command, run func(ctx context.Context, f *client.Farm, term *cli.Terminal, args []string) error) *cobra.Command {
-	var farm, key string
-	cli.FarmFlag(c, &farm)
-	cli.KeyFlag(c, &key)
-	c.RunE = cli.Action(func(ctx context.Context, c *cobra.Command, args []string) error {
-		f, err := client.ConnectKey(ctx, farm, key)
-		if err != nil {
-			return err
-		}
-		defer f.Close()
-		return run(ctx, f, cli.NewTerminal(c), args)
-	})
-	return c
-}
-
 // TokenCommand makes gavel keys token.
 func TokenCommand() *cobra.Command {
 	var flags orderFlags
 	var name string
-	c := onFarm(&cobra.Command{
+	c := connect.Command(&cobra.Command{
 		Use:   "token",
 		Short: "make, list and revoke tokens for Bazel",
 		Long: `Prints a token with which Bazel on another machine builds for your account. That
@@ -59,7 +44,7 @@ you trust no coordinator, use gavel proxy.
 
 The token ends when your key is revoked, or when the CI job ends that made it.`,
 		Args: cli.Wants(),
-	}, func(ctx context.Context, f *client.Farm, term *cli.Terminal, _ []string) error {
+	}, connect.Requester, connect.NoJSON, connect.First(func(ctx context.Context, f *client.Farm, call *connect.Call) error {
 		order, err := flags.order()
 		if err != nil {
 			return err
@@ -76,12 +61,12 @@ The token ends when your key is revoked, or when the CI job ends that made it.`,
 		if err != nil {
 			return cli.NotDone("no token was made", err)
 		}
-		if _, err := fmt.Fprintln(term.Out, t); err != nil {
+		if _, err := fmt.Fprintln(call.Term.Out, t); err != nil {
 			return err
 		}
-		term.Say("the token is shown only this once. To end it: gavel keys token revoke %s%s", cmp.Or(name, fmt.Sprintf("%.6x", t.Order())), f.Again())
+		call.Term.Say("the token is shown only this once. To end it: gavel keys token revoke %s%s", cmp.Or(name, fmt.Sprintf("%.6x", t.Order())), f.Again())
 		return nil
-	})
+	}))
 	flags.add(c, tokenLife, "a pool with prices needs it")
 	c.Flags().StringVar(&name, "name", "", "a `NAME` by which you know the token, such as laptop")
 	c.AddCommand(listTokensCommand(), revokeTokenCommand())
@@ -89,8 +74,7 @@ The token ends when your key is revoked, or when the CI job ends that made it.`,
 }
 
 func listTokensCommand() *cobra.Command {
-	var asJSON bool
-	c := onFarm(&cobra.Command{
+	return connect.Command(&cobra.Command{
 		Use:   "list",
 		Short: "show your tokens, and what they have spent",
 		Long: `Shows the tokens of your account. The admin's key shows those of all accounts.
@@ -98,15 +82,15 @@ A token leaves the list a day after its end.
 
   gavel keys token list --farm farm`,
 		Args: cli.Wants(),
-	}, func(ctx context.Context, f *client.Farm, term *cli.Terminal, _ []string) error {
+	}, connect.Requester, "print the tokens as JSON, with amounts in micro-credits", connect.First(func(ctx context.Context, f *client.Farm, call *connect.Call) error {
 		list, err := tokens.List(ctx, f)
 		switch {
 		case err != nil:
 			return err
-		case asJSON:
-			return term.JSON(list)
+		case call.JSON:
+			return call.Term.JSON(list)
 		case len(list) == 0:
-			term.Say("this account has no token: `gavel keys token` makes one")
+			call.Term.Say("this account has no token: `gavel keys token` makes one")
 			return nil
 		}
 		rows := table.New("id", "name", "owner", "pool", "spent", "state", "until (UTC)")
@@ -126,14 +110,12 @@ A token leaves the list a day after its end.
 			}
 			rows.Row(fmt.Sprintf("%.12s", t.ID), cmp.Or(t.Name, "–"), t.Owner, t.Pool, spent, t.State, t.Until.Format("2006-01-02 15:04"))
 		}
-		return rows.Print(term)
-	})
-	c.Flags().BoolVar(&asJSON, "json", false, "print the tokens as JSON, with amounts in micro-credits")
-	return c
+		return rows.Print(call.Term)
+	}))
 }
 
 func revokeTokenCommand() *cobra.Command {
-	return onFarm(&cobra.Command{
+	return connect.Command(&cobra.Command{
 		Use:   "revoke TOKEN",
 		Short: "end a token",
 		Long: `Ends a token at once. Builds that are running go on, and results that Bazel was
@@ -143,19 +125,19 @@ given early still get their verdict. The admin's key can end any token.
 
 TOKEN is the token's name, at least 8 digits of its id, or the token itself.`,
 		Args: cli.Wants("TOKEN"),
-	}, func(ctx context.Context, f *client.Farm, term *cli.Terminal, args []string) error {
+	}, connect.Requester, connect.NoJSON, connect.First(func(ctx context.Context, f *client.Farm, call *connect.Call) error {
 		list, err := tokens.List(ctx, f)
 		if err != nil {
 			return err
 		}
-		t, err := tokens.Find(list, args[0])
+		t, err := tokens.Find(list, call.Args[0])
 		if err == nil {
 			err = tokens.Revoke(ctx, f, t.Order)
 		}
 		if err != nil {
 			return cli.NotDone("no token was revoked", err)
 		}
-		term.Say("token %s of %s has ended", cmp.Or(t.Name, t.ID[:12]), t.Owner)
+		call.Term.Say("token %s of %s has ended", cmp.Or(t.Name, t.ID[:12]), t.Owner)
 		return nil
-	})
+	}))
 }

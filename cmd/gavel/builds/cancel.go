@@ -7,13 +7,12 @@ import (
 
 	"gavel/api/client"
 	"gavel/cmd/gavel/cli"
+	"gavel/cmd/gavel/internal/connect"
 	"gavel/raftfsm/build"
 )
 
 func CancelCommand() *cobra.Command {
-	var dir, key string
-	var asJSON bool
-	c := &cobra.Command{
+	return connect.Command(&cobra.Command{
 		Use:   "cancel BUILD",
 		Short: "cancel a build that waits or runs",
 		Long: `Cancels a build that waits or runs. Its worker stops the command.
@@ -29,21 +28,16 @@ rules) a build can be cancelled only until a worker has won it.
 If you submitted the build with --key, give the same --key here. The admin's
 key cancels anybody's build.`,
 		Args: cli.Wants("BUILD"),
-		RunE: cli.Action(func(ctx context.Context, c *cobra.Command, args []string) error {
-			return client.OnBuild(ctx, dir, key, args[0], func(f *client.Farm, id [32]byte) error {
-				if _, err := f.Do(ctx, build.TypeCancel, &build.Cancel{Build: id}); err != nil {
-					return cli.NotDone("the build was not cancelled", err)
-				}
-				cli.NewTerminal(c).Say("cancelled %x", id)
-				if !asJSON {
-					return nil
-				}
-				return printBuild(ctx, f, cli.NewTerminal(c), id, true)
-			})
-		}),
-	}
-	cli.FarmFlag(c, &dir)
-	cli.KeyFlag(c, &key)
-	c.Flags().BoolVar(&asJSON, "json", false, "print what status --json prints")
-	return c
+	}, connect.Requester, "print what status --json prints", func(ctx context.Context, call *connect.Call) error {
+		return client.OnBuild(ctx, call.Farm, call.Key, call.Args[0], func(f *client.Farm, id [32]byte) error {
+			if _, err := f.Do(ctx, build.TypeCancel, &build.Cancel{Build: id}); err != nil {
+				return cli.NotDone("the build was not cancelled", err)
+			}
+			call.Term.Say("cancelled %x", id)
+			if !call.JSON {
+				return nil
+			}
+			return printBuild(ctx, f, call.Term, id, true)
+		})
+	})
 }

@@ -9,13 +9,13 @@ import (
 
 	"gavel/api/client"
 	"gavel/cmd/gavel/cli"
+	"gavel/cmd/gavel/internal/connect"
 	"gavel/cmd/gavel/internal/proving"
 )
 
 func DownloadCommand() *cobra.Command {
-	var dir, key, to, inputs string
-	var asJSON bool
-	c := &cobra.Command{
+	var to, inputs string
+	c := connect.Command(&cobra.Command{
 		Use:   "download BUILD -o DIR | --inputs DIR",
 		Short: "fetch the outputs of a build, or its inputs",
 		Long: `Writes the outputs of a build into the directory DIR, which must be new or
@@ -38,46 +38,42 @@ If other builds made inputs of this one, their steps are saved as graph.proof
 beside the attestations, and gavel verify BUNDLE FILE checks them too. That file
 has their commands and environment, so only you can read it.`,
 		Args: cli.Wants("BUILD"),
-		RunE: cli.Action(func(ctx context.Context, c *cobra.Command, args []string) error {
-			if to == "" && inputs == "" {
-				return cli.Usage("the target directory is missing: give -o DIR, a directory that is new or empty, or --inputs DIR")
+	}, connect.Requester, "print what status --json prints", func(ctx context.Context, call *connect.Call) error {
+		if to == "" && inputs == "" {
+			return cli.Usage("the target directory is missing: give -o DIR, a directory that is new or empty, or --inputs DIR")
+		}
+		if to != "" {
+			if err := client.CheckTarget(to); err != nil {
+				return err
 			}
-			if to != "" {
-				if err := client.CheckTarget(to); err != nil {
+		}
+		return client.OnBuild(ctx, call.Farm, call.Key, call.Args[0], func(f *client.Farm, id [32]byte) error {
+			call.Term.Watch(f)
+			if inputs != "" {
+				if err := f.DownloadInputs(ctx, id, inputs); err != nil {
 					return err
 				}
 			}
-			return client.OnBuild(ctx, dir, key, args[0], func(f *client.Farm, id [32]byte) error {
-				cli.NewTerminal(c).Watch(f)
-				if inputs != "" {
-					if err := f.DownloadInputs(ctx, id, inputs); err != nil {
-						return err
-					}
+			if to != "" {
+				if err := f.Download(ctx, id, to); err != nil {
+					return err
 				}
-				if to != "" {
-					if err := f.Download(ctx, id, to); err != nil {
-						return err
-					}
-				}
-				dirs := []string{f.Dir.Attestations(hex.EncodeToString(id[:]))}
-				if inputs != "" {
-					dirs = append(dirs, filepath.Join(inputs, client.AttestationsDir))
-				}
-				if err := proving.SaveGraph(ctx, f, dirs); ctx.Err() != nil {
-					return ctx.Err()
-				} else if err != nil {
-					f.Tell("the steps that made its inputs were not saved, so gavel verify BUNDLE FILE will not check them: %v", err)
-				}
-				if !asJSON {
-					return nil
-				}
-				return printBuild(ctx, f, cli.NewTerminal(c), id, true)
-			})
-		}),
-	}
-	cli.FarmFlag(c, &dir)
-	cli.KeyFlag(c, &key)
-	c.Flags().BoolVar(&asJSON, "json", false, "print what status --json prints")
+			}
+			dirs := []string{f.Dir.Attestations(hex.EncodeToString(id[:]))}
+			if inputs != "" {
+				dirs = append(dirs, filepath.Join(inputs, client.AttestationsDir))
+			}
+			if err := proving.SaveGraph(ctx, f, dirs); ctx.Err() != nil {
+				return ctx.Err()
+			} else if err != nil {
+				f.Tell("the steps that made its inputs were not saved, so gavel verify BUNDLE FILE will not check them: %v", err)
+			}
+			if !call.JSON {
+				return nil
+			}
+			return printBuild(ctx, f, call.Term, id, true)
+		})
+	})
 	c.Flags().StringVarP(&to, "output", "o", "", "write the outputs to `DIR`")
 	c.Flags().StringVar(&inputs, "inputs", "", "write the inputs and the attestations to `DIR`")
 	return c

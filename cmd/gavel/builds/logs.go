@@ -9,14 +9,14 @@ import (
 
 	"gavel/api/client"
 	"gavel/cmd/gavel/cli"
+	"gavel/cmd/gavel/internal/connect"
 	"gavel/cmd/gavel/internal/console"
 )
 
 func LogsCommand() *cobra.Command {
-	var dir, key string
 	var followIt bool
 	var tail uint32
-	c := &cobra.Command{
+	c := connect.Command(&cobra.Command{
 		Use:   "logs BUILD",
 		Short: "show what a build's command printed",
 		Long: `Shows what the command of a build printed at the worker that won the build,
@@ -35,22 +35,19 @@ gets the bytes as they are.
 If a log is longer than 64 MiB, its first 60 MiB and its last 4 MiB are kept. A
 line between them says how much is missing.`,
 		Args: cli.Wants("BUILD"),
-		RunE: cli.Action(func(ctx context.Context, c *cobra.Command, args []string) error {
-			last := -1
-			if c.Flags().Changed("tail") {
-				last = int(min(tail, math.MaxInt32))
+	}, connect.Requester, connect.NoJSON, func(ctx context.Context, call *connect.Call) error {
+		last := -1
+		if call.Command.Flags().Changed("tail") {
+			last = int(min(tail, math.MaxInt32))
+		}
+		return client.OnBuild(ctx, call.Farm, call.Key, call.Args[0], func(f *client.Farm, id [32]byte) error {
+			err := console.NewLog(call.Term).Print(ctx, f, id, followIt, last)
+			if ctx.Err() != nil && cli.Interrupted(err) {
+				return &cli.Exit{Code: client.ExitInterrupted, Err: fmt.Errorf("interrupted while reading the log. A running build continues: `gavel cancel %x%s` cancels it", id[:6], f.Again())}
 			}
-			return client.OnBuild(ctx, dir, key, args[0], func(f *client.Farm, id [32]byte) error {
-				err := console.NewLog(cli.NewTerminal(c)).Print(ctx, f, id, followIt, last)
-				if ctx.Err() != nil && cli.Interrupted(err) {
-					return &cli.Exit{Code: client.ExitInterrupted, Err: fmt.Errorf("interrupted while reading the log. A running build continues: `gavel cancel %x%s` cancels it", id[:6], f.Again())}
-				}
-				return err
-			})
-		}),
-	}
-	cli.FarmFlag(c, &dir)
-	cli.KeyFlag(c, &key)
+			return err
+		})
+	})
 	c.Flags().BoolVarP(&followIt, "follow", "f", false, "go on until the log is complete")
 	c.Flags().Uint32Var(&tail, "tail", 0, "show only the last `N` lines; with -f also those that follow (default: all)")
 	return c

@@ -12,15 +12,15 @@ import (
 	"gavel/api/client"
 	"gavel/api/words"
 	"gavel/cmd/gavel/cli"
+	"gavel/cmd/gavel/internal/connect"
 	"gavel/cmd/gavel/internal/console"
 	"gavel/cmd/gavel/internal/table"
 	"gavel/internal/protocol/overview"
 )
 
 func StatusCommand() *cobra.Command {
-	var dir, key string
-	var asJSON, web bool
-	c := &cobra.Command{
+	var web bool
+	c := connect.Command(&cobra.Command{
 		Use:   "status [BUILD]",
 		Short: "show the state or the result of a build, or list your newest",
 		Long: `Shows the state of a build, or its result if it has ended. It prints what gavel
@@ -38,37 +38,32 @@ the account local: add --key farm/keys/local to list its builds.`,
 			}
 			return cli.Wants("BUILD")(c, args)
 		},
-		RunE: cli.Action(func(ctx context.Context, c *cobra.Command, args []string) error {
-			switch {
-			case web && asJSON:
-				return cli.Usage("--web and --json cannot be used together")
-			case web:
-				return openPage(ctx, cli.NewTerminal(c), dir, key, args)
-			case len(args) == 0:
-				return listBuilds(ctx, cli.NewTerminal(c), dir, key, asJSON)
-			}
-			return client.OnBuild(ctx, dir, key, args[0], func(f *client.Farm, id [32]byte) error {
-				return printBuild(ctx, f, cli.NewTerminal(c), id, asJSON)
-			})
-		}),
-	}
-	cli.FarmFlag(c, &dir)
-	cli.KeyFlag(c, &key)
-	c.Flags().BoolVar(&asJSON, "json", false, "print what submit --json prints, or a list of builds")
+	}, connect.Requester, "print what submit --json prints, or a list of builds", func(ctx context.Context, call *connect.Call) error {
+		switch {
+		case web && call.JSON:
+			return cli.Usage("--web and --json cannot be used together")
+		case web:
+			return openPage(ctx, call)
+		case len(call.Args) == 0:
+			return listBuilds(ctx, call)
+		}
+		return client.OnBuild(ctx, call.Farm, call.Key, call.Args[0], func(f *client.Farm, id [32]byte) error {
+			return printBuild(ctx, f, call.Term, id, call.JSON)
+		})
+	})
 	c.Flags().BoolVar(&web, "web", false, "open the page of the build, or of all builds, in the browser instead; without a browser, print its link")
 	return c
 }
 
-// openPage opens the page of the build that args names, or else the list of builds.
-func openPage(ctx context.Context, term *cli.Terminal, dir, key string, args []string) error {
-	f, err := client.ConnectKey(ctx, dir, key)
+// openPage opens the page of the build that the argument names, or else the list of builds.
+func openPage(ctx context.Context, call *connect.Call) error {
+	f, err := call.Connect(ctx)
 	if err != nil {
 		return err
 	}
-	defer f.Close()
 	path := "/builds"
-	if len(args) > 0 {
-		id, err := f.Build(ctx, args[0])
+	if len(call.Args) > 0 {
+		id, err := f.Build(ctx, call.Args[0])
 		if err != nil {
 			return err
 		}
@@ -76,7 +71,7 @@ func openPage(ctx context.Context, term *cli.Terminal, dir, key string, args []s
 	}
 	link, err := console.Link(ctx, f, path)
 	if err == nil && !console.Browse(link) {
-		term.Print("%s", link)
+		call.Term.Print("%s", link)
 	}
 	return err
 }
@@ -85,28 +80,27 @@ func openPage(ctx context.Context, term *cli.Terminal, dir, key string, args []s
 const mostListed = 20
 
 // listBuilds prints the newest builds of an account.
-func listBuilds(ctx context.Context, term *cli.Terminal, dir, key string, asJSON bool) error {
-	f, err := client.ConnectKey(ctx, dir, key)
+func listBuilds(ctx context.Context, call *connect.Call) error {
+	f, err := call.Connect(ctx)
 	if err != nil {
 		return err
 	}
-	defer f.Close()
 	recent, err := f.Recent(ctx, mostListed)
 	if err != nil {
 		return err
 	}
-	if asJSON {
-		return term.JSON(recent)
+	if call.JSON {
+		return call.Term.JSON(recent)
 	}
 	if len(recent) == 0 {
-		term.Say("this account has no build here")
+		call.Term.Say("this account has no build here")
 	}
-	if cli.IsTerminal(term.Out) {
+	if cli.IsTerminal(call.Term.Out) {
 		var rows []table.Build
 		for _, r := range recent {
 			rows = append(rows, table.Build{Overview: r.Overview, ID: r.Build, Verdict: r.Verdict, Submitted: r.Submitted})
 		}
-		return table.Builds(rows).Print(term)
+		return table.Builds(rows).Print(call.Term)
 	}
 	for _, r := range recent {
 		how := r.Verdict
@@ -122,7 +116,7 @@ func listBuilds(ctx context.Context, term *cli.Terminal, dir, key string, asJSON
 		if len(name) == 0 {
 			name = r.Command
 		}
-		term.Print("%s  %s  %s  %s", client.ShortID(r.Build), how, words.First(name), glance(r.Overview))
+		call.Term.Print("%s  %s  %s  %s", client.ShortID(r.Build), how, words.First(name), glance(r.Overview))
 	}
 	return nil
 }

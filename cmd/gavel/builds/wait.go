@@ -13,6 +13,7 @@ import (
 
 	"gavel/api/client"
 	"gavel/cmd/gavel/cli"
+	"gavel/cmd/gavel/internal/connect"
 	"gavel/cmd/gavel/internal/console"
 )
 
@@ -29,11 +30,10 @@ func Worst(a, b int) int {
 }
 
 func WaitCommand() *cobra.Command {
-	var dir, key, onUnverified string
-	var asJSON bool
+	var onUnverified string
 	var timeout time.Duration
 	var voice console.Voice
-	c := &cobra.Command{
+	c := connect.Command(&cobra.Command{
 		Use:   "wait BUILD…",
 		Short: "wait for builds that were submitted with --detach",
 		Long: `Waits until builds have ended, and shows for each what gavel submit shows.
@@ -59,42 +59,37 @@ It is 3 if --timeout is over, and 130 if you interrupt it. The builds go on.`,
 			}
 			return nil
 		},
-		RunE: cli.Action(func(ctx context.Context, c *cobra.Command, args []string) error {
-			if onUnverified != "fail" && onUnverified != "warn" {
-				return cli.Usage("--on-unverified %q: want fail or warn", onUnverified)
-			}
-			limited := c.Flags().Changed("timeout")
-			if limited && timeout <= 0 {
-				return cli.Usage("--timeout %v: want more than 0", timeout)
-			}
-			f, err := client.ConnectKey(ctx, dir, key)
+	}, connect.Requester, "print one line of JSON for each build, as status --json does", func(ctx context.Context, call *connect.Call) error {
+		if onUnverified != "fail" && onUnverified != "warn" {
+			return cli.Usage("--on-unverified %q: want fail or warn", onUnverified)
+		}
+		limited := call.Command.Flags().Changed("timeout")
+		if limited && timeout <= 0 {
+			return cli.Usage("--timeout %v: want more than 0", timeout)
+		}
+		f, err := call.Connect(ctx)
+		if err != nil {
+			return err
+		}
+		var ids [][32]byte
+		for _, name := range call.Args {
+			id, err := f.Build(ctx, name)
 			if err != nil {
 				return err
 			}
-			defer f.Close()
-			var ids [][32]byte
-			for _, name := range args {
-				id, err := f.Build(ctx, name)
-				if err != nil {
-					return err
-				}
-				ids = append(ids, id)
-			}
-			if limited {
-				var cancel context.CancelFunc
-				ctx, cancel = context.WithTimeoutCause(ctx, timeout, errWaited)
-				defer cancel()
-			}
-			term := voice.Terminal(c, asJSON)
-			term.Quiet = voice.Brief(term, asJSON)
-			return waitFor(ctx, f, term, ids, asJSON, onUnverified == "warn")
-		}),
-	}
+			ids = append(ids, id)
+		}
+		if limited {
+			var cancel context.CancelFunc
+			ctx, cancel = context.WithTimeoutCause(ctx, timeout, errWaited)
+			defer cancel()
+		}
+		term := voice.Terminal(call.Command, call.JSON)
+		term.Quiet = voice.Brief(term, call.JSON)
+		return waitFor(ctx, f, term, ids, call.JSON, onUnverified == "warn")
+	})
 	voice.AddFlags(c)
-	cli.FarmFlag(c, &dir)
-	cli.KeyFlag(c, &key)
 	c.Flags().DurationVar(&timeout, "timeout", 0, "how long to wait at most, such as 30m (default: no limit)")
-	c.Flags().BoolVar(&asJSON, "json", false, "print one line of JSON for each build, as status --json does")
 	c.Flags().StringVar(&onUnverified, "on-unverified", "fail", "the exit status if a result is not verified: fail (3) or warn (0)")
 	return c
 }

@@ -15,6 +15,7 @@ import (
 	"gavel/api/client"
 	"gavel/api/client/access"
 	"gavel/cmd/gavel/cli"
+	"gavel/cmd/gavel/internal/connect"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/escrow"
 )
@@ -91,8 +92,7 @@ func login(ctx context.Context, term *cli.Terminal, farm, key string) error {
 }
 
 func logoutCommand() *cobra.Command {
-	var farm, key string
-	c := &cobra.Command{
+	return connect.Command(&cobra.Command{
 		Use:   "logout",
 		Short: "end a CI job's key, and return its credits",
 		Long: `Ends the key of gavel ci login, and returns what the job has not spent to its
@@ -101,22 +101,13 @@ that are running go on.
 
   gavel ci logout`,
 		Args: cli.Wants(),
-		RunE: cli.Action(func(ctx context.Context, c *cobra.Command, _ []string) error {
-			f, err := client.ConnectKey(ctx, farm, key)
-			if err != nil {
-				return err
-			}
-			defer f.Close()
-			_, err = f.Do(ctx, build.TypeEndJob, &build.EndJob{})
-			refused, ok := errors.AsType[*api.RefusedError](err)
-			if closed := ok && refused.Code == build.CodeUnknownAccount; err != nil && !closed {
-				return cli.NotDone("nothing was changed", err)
-			}
-			cli.NewTerminal(c).Say("the job's key has ended, and its payer has what it did not spend")
-			return nil
-		}),
-	}
-	cli.FarmFlag(c, &farm)
-	cli.KeyFlag(c, &key)
-	return c
+	}, connect.Requester, connect.NoJSON, connect.First(func(ctx context.Context, f *client.Farm, call *connect.Call) error {
+		_, err := f.Do(ctx, build.TypeEndJob, &build.EndJob{})
+		refused, ok := errors.AsType[*api.RefusedError](err)
+		if closed := ok && refused.Code == build.CodeUnknownAccount; err != nil && !closed {
+			return cli.NotDone("nothing was changed", err)
+		}
+		call.Term.Say("the job's key has ended, and its payer has what it did not spend")
+		return nil
+	}))
 }

@@ -13,6 +13,7 @@ import (
 	"gavel/api/client"
 	"gavel/api/words"
 	"gavel/cmd/gavel/cli"
+	"gavel/cmd/gavel/internal/connect"
 	"gavel/cmd/gavel/internal/table"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/escrow"
@@ -41,25 +42,15 @@ it, and gets an account that has a budget and lives for minutes.
 }
 
 // asAdmin makes c a command of the admin. Its argument, if it has one, is a rule's name.
-func asAdmin(c *cobra.Command, run func(ctx context.Context, f *client.Farm, term *cli.Terminal, name string) error) *cobra.Command {
-	var farm, key string
-	cli.FarmFlag(c, &farm)
-	cli.AdminKeyFlag(c, &key)
-	c.RunE = cli.Action(func(ctx context.Context, c *cobra.Command, args []string) error {
-		var name string
-		for _, name = range args {
-			if err := cli.CheckName("a rule", name); err != nil {
+func asAdmin(c *cobra.Command, jsonUsage string, run func(context.Context, *client.Farm, *connect.Call) error) *cobra.Command {
+	return connect.Command(c, connect.Admin, jsonUsage, func(ctx context.Context, call *connect.Call) error {
+		if len(call.Args) > 0 {
+			if err := cli.CheckName("a rule", call.Args[0]); err != nil {
 				return err
 			}
 		}
-		f, err := client.ConnectAdmin(ctx, farm, key)
-		if err != nil {
-			return err
-		}
-		defer f.Close()
-		return run(ctx, f, cli.NewTerminal(c), name)
+		return connect.First(run)(ctx, call)
 	})
-	return c
 }
 
 // ruleFlags are the flags of gavel ci add.
@@ -97,7 +88,7 @@ a job, the first by name counts.
 A tag of GitLab must be protected, unless the rule has --unprotected-tags.
 Branches, and tags of GitHub, must be protected only with --protected.`,
 		Args: cli.Wants("NAME"),
-	}, o.add)
+	}, connect.NoJSON, o.add)
 	f := c.Flags()
 	f.StringVar(&o.github, "github", "", "a `REPOSITORY` at GitHub, such as acme/app")
 	f.StringVar(&o.gitlab, "gitlab", "", "a `PROJECT` at GitLab, such as acme/tools/app")
@@ -116,12 +107,12 @@ Branches, and tags of GitHub, must be protected only with --protected.`,
 	return c
 }
 
-func (o *ruleFlags) add(ctx context.Context, f *client.Farm, term *cli.Terminal, name string) error {
+func (o *ruleFlags) add(ctx context.Context, f *client.Farm, call *connect.Call) error {
 	if (o.github == "") == (o.gitlab == "") {
 		return cli.Usage("name one repository, with --github or with --gitlab")
 	}
 	r := &o.rule
-	r.Name, r.System, r.Repository, r.Budget, r.LifeMillis = name, build.GitHub, o.github, (*int64)(o.budget.Asked()), o.life.Milliseconds()
+	r.Name, r.System, r.Repository, r.Budget, r.LifeMillis = call.Args[0], build.GitHub, o.github, (*int64)(o.budget.Asked()), o.life.Milliseconds()
 	if o.gitlab != "" {
 		r.System, r.Repository = build.GitLab, o.gitlab
 	}
@@ -141,18 +132,17 @@ func (o *ruleFlags) add(ctx context.Context, f *client.Farm, term *cli.Terminal,
 	switch {
 	case r.Protected || len(o.tags) == 0:
 	case r.System == build.GitLab && !r.UnprotectedTags:
-		term.Say("only protected tags are accepted: protect them in the project's settings at GitLab")
+		call.Term.Say("only protected tags are accepted: protect them in the project's settings at GitLab")
 	default:
-		term.Say("tags that are not protected are accepted too, so everybody who may push to %s can start such a job. --protected refuses them", r.Repository)
+		call.Term.Say("tags that are not protected are accepted too, so everybody who may push to %s can start such a job. --protected refuses them", r.Repository)
 	}
-	term.Say("a job of %s gets %s credits of %s for %s. Set these variables in the repository:", r.Repository, escrow.Credits(*r.Budget), r.Payer, words.Lasting(o.life))
-	_, err = fmt.Fprintf(term.Out, "GAVEL_FARM=%s\n%s=%x\n", cli.Visible(strings.Join(addresses, ",")), clusterVariable, f.Cluster())
+	call.Term.Say("a job of %s gets %s credits of %s for %s. Set these variables in the repository:", r.Repository, escrow.Credits(*r.Budget), r.Payer, words.Lasting(o.life))
+	_, err = fmt.Fprintf(call.Term.Out, "GAVEL_FARM=%s\n%s=%x\n", cli.Visible(strings.Join(addresses, ",")), clusterVariable, f.Cluster())
 	return err
 }
 
 func listCommand() *cobra.Command {
-	var asJSON bool
-	c := asAdmin(&cobra.Command{
+	return asAdmin(&cobra.Command{
 		Use:   "list",
 		Short: "show which CI jobs are accepted",
 		Long: `Shows the rules for CI jobs. It needs the admin's key.
@@ -161,15 +151,15 @@ func listCommand() *cobra.Command {
 
 The jobs that have logged in are the accounts ci-RULE-… of gavel account.`,
 		Args: cli.Wants(),
-	}, func(ctx context.Context, f *client.Farm, term *cli.Terminal, _ string) error {
+	}, "print the rules as JSON, with budgets in micro-credits", func(ctx context.Context, f *client.Farm, call *connect.Call) error {
 		rules, err := f.CIRules(ctx)
 		switch {
 		case err != nil:
 			return err
-		case asJSON:
-			return term.JSON(rules)
+		case call.JSON:
+			return call.Term.JSON(rules)
 		case len(rules) == 0:
-			term.Say("there are no rules: `gavel ci add` adds one")
+			call.Term.Say("there are no rules: `gavel ci add` adds one")
 			return nil
 		}
 		t := table.New("rule", "repository", "accepts", "payer", "budget", "lifetime", "issuer")
@@ -179,10 +169,8 @@ The jobs that have logged in are the accounts ci-RULE-… of gavel account.`,
 			}
 			t.Row(r.Name, r.Repository, accepted(r), r.Payer, escrow.Credits(*r.Budget), words.LastingMillis(r.LifeMillis), r.Issuer)
 		}
-		return t.Print(term)
+		return t.Print(call.Term)
 	})
-	c.Flags().BoolVar(&asJSON, "json", false, "print the rules as JSON, with budgets in micro-credits")
-	return c
 }
 
 // accepted says in words which jobs a rule accepts.
@@ -216,11 +204,11 @@ can submit no more builds, and their credits return. Their running builds go on.
 
   gavel ci remove app --farm farm`,
 		Args: cli.Wants("NAME"),
-	}, func(ctx context.Context, f *client.Farm, term *cli.Terminal, name string) error {
-		if err := f.RemoveCIRule(ctx, name); err != nil {
+	}, connect.NoJSON, func(ctx context.Context, f *client.Farm, call *connect.Call) error {
+		if err := f.RemoveCIRule(ctx, call.Args[0]); err != nil {
 			return cli.NotDone("no rule was removed", err)
 		}
-		term.Say("rule %s is removed", name)
+		call.Term.Say("rule %s is removed", call.Args[0])
 		return nil
 	})
 }

@@ -12,15 +12,16 @@ import (
 	"gavel/api/client"
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/cmd/gavel/cli"
+	"gavel/cmd/gavel/internal/connect"
 	"gavel/raftfsm"
 	"gavel/raftfsm/build"
 )
 
 // RemoveCommand makes gavel cluster remove.
 func RemoveCommand() *cobra.Command {
-	var farm, key, reason string
+	var reason string
 	var detach bool
-	c := &cobra.Command{
+	c := connect.Command(&cobra.Command{
 		Use:   "remove NAME",
 		Short: "take a coordinator out of the farm for good",
 		Long: `Takes a coordinator out of the farm for good, whether it runs or is lost. This
@@ -36,30 +37,26 @@ the command first waits until those that stay have copied the blobs they lack.
 To replace a coordinator, remove it and let a machine with an empty directory
 join. The new one may have the same name and address.`,
 		Args: cli.Wants("NAME"),
-		RunE: cli.Action(func(ctx context.Context, c *cobra.Command, args []string) error {
-			if !build.ValidReason(reason) {
-				return cli.Usage("--reason must be one line of at most %d bytes", build.MaxReasonBytes)
-			}
-			f, err := client.ConnectAdmin(ctx, farm, key)
-			if err != nil {
-				return err
-			}
-			defer f.Close()
-			who, err := awaitRemovable(ctx, f, cli.NewTerminal(c), args[0])
-			if err != nil {
-				return err
-			}
-			if _, err := f.Do(ctx, build.TypeRemove, &build.Remove{Member: build.ID(who.Id), Reason: reason}); err != nil {
-				return cli.NotDone(who.Name+" was not removed", err)
-			}
-			if detach {
-				return nil
-			}
-			return awaitRemoval(ctx, f, cli.NewTerminal(c), who)
-		}),
-	}
-	cli.FarmFlag(c, &farm)
-	cli.AdminKeyFlag(c, &key)
+	}, connect.Admin, connect.NoJSON, func(ctx context.Context, call *connect.Call) error {
+		if !build.ValidReason(reason) {
+			return cli.Usage("--reason must be one line of at most %d bytes", build.MaxReasonBytes)
+		}
+		f, err := call.Connect(ctx)
+		if err != nil {
+			return err
+		}
+		who, err := awaitRemovable(ctx, f, call.Term, call.Args[0])
+		if err != nil {
+			return err
+		}
+		if _, err := f.Do(ctx, build.TypeRemove, &build.Remove{Member: build.ID(who.Id), Reason: reason}); err != nil {
+			return cli.NotDone(who.Name+" was not removed", err)
+		}
+		if detach {
+			return nil
+		}
+		return awaitRemoval(ctx, f, call.Term, who)
+	})
 	c.Flags().StringVar(&reason, "reason", "", "why you do it, a sentence for the log")
 	c.Flags().BoolVar(&detach, "detach", false, "do not wait until the new group key is in use")
 	return c

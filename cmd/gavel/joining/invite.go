@@ -16,18 +16,18 @@ import (
 	"gavel/api/invitation"
 	"gavel/api/words"
 	"gavel/cmd/gavel/cli"
+	"gavel/cmd/gavel/internal/connect"
 	"gavel/raftfsm/escrow"
 )
 
 // InviteCommand makes gavel cluster invite.
 func InviteCommand() *cobra.Command {
-	var farm, key string
 	var worker, reusable bool
 	var revoke string
 	var reuse client.Reuse
 	var stake cli.Credits
 	o := client.Invite{Role: escrow.Coordinator}
-	c := &cobra.Command{
+	c := connect.Command(&cobra.Command{
 		Use:   "invite",
 		Short: "print the line with which one more machine joins the farm",
 		Long: `Prints the line with which one more machine joins the farm, as coordinator or as
@@ -55,60 +55,56 @@ While it is valid, builds wait for its workers to come. The record of one that
 has gone expires: its stake goes back to the sponsor, and what it has earned
 beyond the loan goes to --payee.`,
 		Args: cli.Wants(),
-		RunE: cli.Action(func(ctx context.Context, c *cobra.Command, _ []string) error {
-			given := c.Flags().Changed
-			if given("revoke") {
-				return revokeInvitation(ctx, c, farm, key, revoke)
+	}, connect.Admin, connect.NoJSON, func(ctx context.Context, call *connect.Call) error {
+		given := call.Command.Flags().Changed
+		if given("revoke") {
+			return revokeInvitation(ctx, call, revoke)
+		}
+		if reusable {
+			if o.Reuse = &reuse; !given("expires") {
+				o.Life = client.MaxInvitationLife
 			}
-			if reusable {
-				if o.Reuse = &reuse; !given("expires") {
-					o.Life = client.MaxInvitationLife
-				}
-			}
-			switch o.Stake = stake.Asked(); {
-			case reusable && (!worker || !given("at-once")):
-				return cli.Usage("--reusable is for workers, and needs a limit: add --worker and --at-once N")
-			case !reusable && slices.ContainsFunc([]string{"at-once", "wait", "forget-after", "payee"}, given):
-				return cli.Usage("--at-once, --wait, --forget-after and --payee are for a reusable invitation: add --reusable")
-			case min(reuse.Wait, reuse.ForgetAfter) < time.Second || max(reuse.Wait, reuse.ForgetAfter) > 24*time.Hour:
-				return cli.Usage("--wait and --forget-after must be between 1s and 24h")
-			case worker && o.Operator == "":
-				return cli.Usage("the worker's operator is missing: give --operator NAME")
-			case worker:
-				o.Role = escrow.Worker
-			case o.Stake != nil || o.Sponsor != "" || o.Pool != "":
-				return cli.Usage("--stake, --sponsor and --pool are for a worker: add --worker")
-			}
-			if err := cli.CheckName("an operator", o.Operator); err != nil && o.Operator != "" {
-				return err
-			}
-			f, err := client.ConnectAdmin(ctx, farm, key)
-			if err != nil {
-				return err
-			}
-			defer f.Close()
-			v, err := f.Invite(ctx, &o)
-			if err != nil {
-				return err
-			}
-			term := cli.NewTerminal(c)
-			if v.Stake > 0 {
-				term.Say("%s lends the worker a stake of %s credits when it joins", o.Sponsor, v.Stake)
-			}
-			if !reusable {
-				term.Say("run this line on the new %v within %s. It is good once; keep it secret until then", v.Role, words.Lasting(o.Life))
-			} else {
-				if reuse.Payee != "" {
-					term.Say("%s gets what a worker has earned when its record expires (--payee)", reuse.Payee)
-				}
-				term.Say("run this line on each new worker within %s, or give it to gavel worker --join-file. It admits %s at once; keep it secret", words.Lasting(o.Life), words.Count(reuse.AtOnce, "worker"))
-			}
-			_, err = fmt.Fprintln(c.OutOrStdout(), v.Command()) // the terminal would hide it
+		}
+		switch o.Stake = stake.Asked(); {
+		case reusable && (!worker || !given("at-once")):
+			return cli.Usage("--reusable is for workers, and needs a limit: add --worker and --at-once N")
+		case !reusable && slices.ContainsFunc([]string{"at-once", "wait", "forget-after", "payee"}, given):
+			return cli.Usage("--at-once, --wait, --forget-after and --payee are for a reusable invitation: add --reusable")
+		case min(reuse.Wait, reuse.ForgetAfter) < time.Second || max(reuse.Wait, reuse.ForgetAfter) > 24*time.Hour:
+			return cli.Usage("--wait and --forget-after must be between 1s and 24h")
+		case worker && o.Operator == "":
+			return cli.Usage("the worker's operator is missing: give --operator NAME")
+		case worker:
+			o.Role = escrow.Worker
+		case o.Stake != nil || o.Sponsor != "" || o.Pool != "":
+			return cli.Usage("--stake, --sponsor and --pool are for a worker: add --worker")
+		}
+		if err := cli.CheckName("an operator", o.Operator); err != nil && o.Operator != "" {
 			return err
-		}),
-	}
-	cli.FarmFlag(c, &farm)
-	cli.AdminKeyFlag(c, &key)
+		}
+		f, err := call.Connect(ctx)
+		if err != nil {
+			return err
+		}
+		v, err := f.Invite(ctx, &o)
+		if err != nil {
+			return err
+		}
+		term := call.Term
+		if v.Stake > 0 {
+			term.Say("%s lends the worker a stake of %s credits when it joins", o.Sponsor, v.Stake)
+		}
+		if !reusable {
+			term.Say("run this line on the new %v within %s. It is good once; keep it secret until then", v.Role, words.Lasting(o.Life))
+		} else {
+			if reuse.Payee != "" {
+				term.Say("%s gets what a worker has earned when its record expires (--payee)", reuse.Payee)
+			}
+			term.Say("run this line on each new worker within %s, or give it to gavel worker --join-file. It admits %s at once; keep it secret", words.Lasting(o.Life), words.Count(reuse.AtOnce, "worker"))
+		}
+		_, err = fmt.Fprintln(call.Term.Out, v.Command()) // the terminal would hide it
+		return err
+	})
 	f := c.Flags()
 	f.DurationVar(&o.Life, "expires", time.Hour, "how long the invitation is valid; a reusable one 720h unless given")
 	f.BoolVar(&worker, "worker", false, "invite a worker, not a coordinator")
@@ -125,9 +121,9 @@ beyond the loan goes to --payee.`,
 	return c
 }
 
-func revokeInvitation(ctx context.Context, c *cobra.Command, farm, key, text string) error {
+func revokeInvitation(ctx context.Context, call *connect.Call, text string) error {
 	for _, name := range []string{"expires", "worker", "operator", "pool", "stake", "sponsor", "reusable", "at-once", "wait", "forget-after", "payee"} {
-		if c.Flags().Changed(name) {
+		if call.Command.Flags().Changed(name) {
 			return cli.Usage("--revoke does not create an invitation: leave --%s out", name)
 		}
 	}
@@ -138,15 +134,14 @@ func revokeInvitation(ctx context.Context, c *cobra.Command, farm, key, text str
 	if err != nil {
 		return cli.Refused(err)
 	}
-	f, err := client.ConnectAdmin(ctx, farm, key)
+	f, err := call.Connect(ctx)
 	if err != nil {
 		return err
 	}
-	defer f.Close()
 	if err := f.RevokeInvitation(ctx, v); err != nil {
 		return cli.NotDone("the invitation is not revoked", err)
 	}
-	cli.NewTerminal(c).Say("the invitation admits nobody any more. Machines that have joined stay: gavel worker remove takes one out")
+	call.Term.Say("the invitation admits nobody any more. Machines that have joined stay: gavel worker remove takes one out")
 	return nil
 }
 

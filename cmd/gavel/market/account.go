@@ -14,6 +14,7 @@ import (
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/api/refusal"
 	"gavel/cmd/gavel/cli"
+	"gavel/cmd/gavel/internal/connect"
 	"gavel/cmd/gavel/internal/table"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/escrow"
@@ -140,10 +141,10 @@ has an account too, its escrow, until it has settled.`,
 	c.PersistentFlags().BoolVar(&asJSON, "json", false, "print the result as JSON")
 	cli.KeyFlag(c, &key)
 	c.AddCommand(
-		moneyCommand(&dir, &asJSON, "grant", "move credits from the treasury to an account", build.TypeGrant),
-		moneyCommand(&dir, &asJSON, "mint", "make new credits and put them into an account", build.TypeMint),
-		moneyCommand(&dir, &asJSON, "burn", "destroy credits of an account", build.TypeBurn),
-		admitCommand(&dir), openCommand(&dir),
+		moneyCommand("grant", "move credits from the treasury to an account", build.TypeGrant),
+		moneyCommand("mint", "make new credits and put them into an account", build.TypeMint),
+		moneyCommand("burn", "destroy credits of an account", build.TypeBurn),
+		admitCommand(), openCommand(),
 		depositCommand(&dir, &asJSON), transferCommand(&dir, &asJSON), payoutCommand(&dir, &asJSON),
 	)
 	return c
@@ -176,43 +177,38 @@ func (r *LedgerReport) write(term *cli.Terminal, currency string) error {
 	return nil
 }
 
-func moneyCommand(dir *string, asJSON *bool, name, short string, kind build.Type) *cobra.Command {
-	var key string
-	c := &cobra.Command{
+func moneyCommand(name, short string, kind build.Type) *cobra.Command {
+	return connect.Subcommand(&cobra.Command{
 		Use:   name + " NAME AMOUNT",
 		Short: short,
 		Long:  "Lets the admin " + short + ". AMOUNT is in credits, such as 12.5.\n\n  gavel account " + name + " requester 12.5 --farm farm\n\nIt needs the admin's key, keys/admin in the farm's directory.",
 		Args:  cli.Wants("NAME", "AMOUNT"),
-		RunE: cli.Action(func(ctx context.Context, c *cobra.Command, args []string) error {
-			amount, err := parseAmount(args[1])
-			if err != nil {
-				return err
-			}
-			f, err := client.ConnectAdmin(ctx, *dir, key)
-			if err != nil {
-				return err
-			}
-			defer f.Close()
-			id, err := findAccount(ctx, f, args[0], "nothing was moved")
-			if err != nil {
-				return err
-			}
-			if _, err := f.Do(ctx, kind, &build.Money{Account: id, Amount: amount}); err != nil {
-				return cli.NotDone("nothing was moved", err)
-			}
-			cli.NewTerminal(c).Say("%s: %s credits for %s", name, amount, args[0])
-			if !*asJSON {
-				return nil
-			}
-			r, _, err := ReadLedger(ctx, f)
-			if err != nil {
-				return err
-			}
-			return json.NewEncoder(c.OutOrStdout()).Encode(r)
-		}),
-	}
-	cli.AdminKeyFlag(c, &key)
-	return c
+	}, connect.Admin, func(ctx context.Context, call *connect.Call) error {
+		amount, err := parseAmount(call.Args[1])
+		if err != nil {
+			return err
+		}
+		f, err := call.Connect(ctx)
+		if err != nil {
+			return err
+		}
+		id, err := findAccount(ctx, f, call.Args[0], "nothing was moved")
+		if err != nil {
+			return err
+		}
+		if _, err := f.Do(ctx, kind, &build.Money{Account: id, Amount: amount}); err != nil {
+			return cli.NotDone("nothing was moved", err)
+		}
+		call.Term.Say("%s: %s credits for %s", name, amount, call.Args[0])
+		if !call.JSON {
+			return nil
+		}
+		r, _, err := ReadLedger(ctx, f)
+		if err != nil {
+			return err
+		}
+		return json.NewEncoder(call.Term.Out).Encode(r)
+	})
 }
 
 // findAccount finds an account by its name. If there is none, the error says undone, which is

@@ -8,18 +8,18 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"gavel/api/client"
 	"gavel/api/client/access"
 	"gavel/api/words"
 	"gavel/cmd/gavel/cli"
+	"gavel/cmd/gavel/internal/connect"
 	"gavel/internal/money/books"
 	"gavel/raftfsm/build"
 )
 
 // openCommand opens a requester's account.
-func openCommand(dir *string) *cobra.Command {
-	var key string
-	c := &cobra.Command{
+func openCommand() *cobra.Command {
+	role := connect.Requester.WithKeyUsage("your key, a `FILE`; a line of gavel keys export belongs in $GAVEL_KEY, because other users see what is given here (default: $GAVEL_KEY, else that of gavel login)")
+	return connect.Subcommand(&cobra.Command{
 		Use:   "open NAME --key FILE",
 		Short: "open an account for a key of your own",
 		Long: `Opens an account for a key of your own. It is empty at first: the farm's admin
@@ -33,42 +33,37 @@ or a transfer does.
 
 Use the same --key with all commands that act for this account.`,
 		Args: cli.Wants("NAME"),
-		RunE: cli.Action(func(ctx context.Context, c *cobra.Command, args []string) error {
-			at, err := access.Locate(*dir)
-			if err != nil {
-				return err
-			}
-			if key = cmp.Or(key, os.Getenv(access.KeyVariable), at.Key); key == "" {
-				return cli.Usage("the new account needs a key: give --key FILE. `gavel keys new FILE` makes one")
-			}
-			if err := cli.CheckName("an account", args[0]); err != nil {
-				return err
-			}
-			own, err := access.LoadKey(ctx, key)
-			if err != nil {
-				return cli.Usage("%v", err)
-			}
-			f, err := client.ConnectKey(ctx, *dir, key)
-			if err != nil {
-				return err
-			}
-			defer f.Close()
-			if _, err := f.Do(ctx, build.TypeOpen, &build.Open{Key: own.PublicPKIX(), Name: args[0]}); err != nil {
-				return cli.NotDone("no account was opened", err)
-			}
-			cli.NewTerminal(c).Say("account %s is open", args[0])
-			return nil
-		}),
-	}
-	c.Flags().StringVar(&key, "key", "", "your key, a `FILE`; a line of gavel keys export belongs in $GAVEL_KEY, because other users see what is given here (default: $GAVEL_KEY, else that of gavel login)")
-	return c
+	}, role, func(ctx context.Context, call *connect.Call) error {
+		at, err := access.Locate(call.Farm)
+		if err != nil {
+			return err
+		}
+		if call.Key = cmp.Or(call.Key, os.Getenv(access.KeyVariable), at.Key); call.Key == "" {
+			return cli.Usage("the new account needs a key: give --key FILE. `gavel keys new FILE` makes one")
+		}
+		if err := cli.CheckName("an account", call.Args[0]); err != nil {
+			return err
+		}
+		own, err := access.LoadKey(ctx, call.Key)
+		if err != nil {
+			return cli.Usage("%v", err)
+		}
+		f, err := call.Connect(ctx)
+		if err != nil {
+			return err
+		}
+		if _, err := f.Do(ctx, build.TypeOpen, &build.Open{Key: own.PublicPKIX(), Name: call.Args[0]}); err != nil {
+			return cli.NotDone("no account was opened", err)
+		}
+		call.Term.Say("account %s is open", call.Args[0])
+		return nil
+	})
 }
 
 // admitCommand admits an operator with the keys that may act for it.
-func admitCommand(dir *string) *cobra.Command {
-	var key string
+func admitCommand() *cobra.Command {
 	var outside bool
-	c := &cobra.Command{
+	c := connect.Subcommand(&cobra.Command{
 		Use:   "admit OPERATOR KEY.pub[=MACHINE]...",
 		Short: "admit an operator and the keys that may act for it",
 		Long: `Admits an operator to the farm, and says which keys may act for it. Write a
@@ -86,35 +81,32 @@ operator stays what it was at its first admission.
 If the operator was admitted before, the new list replaces its keys. This
 command needs the admin's key, keys/admin in the farm's directory.`,
 		Args: cobra.MatchAll(cobra.MinimumNArgs(2)),
-		RunE: cli.Action(func(ctx context.Context, c *cobra.Command, args []string) error {
-			if err := cli.CheckName("an operator", args[0]); err != nil {
-				return err
-			}
-			if n := len(args) - 1; n > MaxMembers {
-				return cli.Usage("%d keys are too many: an operator can have at most %d", n, MaxMembers)
-			}
-			admit := build.Admit{Operator: args[0], Outside: outside}
-			for _, text := range args[1:] {
-				m, err := parseMember(text)
-				if err != nil {
-					return err
-				}
-				admit.Members = append(admit.Members, m)
-			}
-			admit.SortMembers()
-			f, err := client.ConnectAdmin(ctx, *dir, key)
+	}, connect.Admin, func(ctx context.Context, call *connect.Call) error {
+		if err := cli.CheckName("an operator", call.Args[0]); err != nil {
+			return err
+		}
+		if n := len(call.Args) - 1; n > MaxMembers {
+			return cli.Usage("%d keys are too many: an operator can have at most %d", n, MaxMembers)
+		}
+		admit := build.Admit{Operator: call.Args[0], Outside: outside}
+		for _, text := range call.Args[1:] {
+			m, err := parseMember(text)
 			if err != nil {
 				return err
 			}
-			defer f.Close()
-			if _, err := f.Do(ctx, build.TypeAdmit, &admit); err != nil {
-				return cli.NotDone("nobody was admitted", err)
-			}
-			cli.NewTerminal(c).Say("operator %s: %s", admit.Operator, words.Count(len(admit.Members), "key"))
-			return nil
-		}),
-	}
-	cli.AdminKeyFlag(c, &key)
+			admit.Members = append(admit.Members, m)
+		}
+		admit.SortMembers()
+		f, err := call.Connect(ctx)
+		if err != nil {
+			return err
+		}
+		if _, err := f.Do(ctx, build.TypeAdmit, &admit); err != nil {
+			return cli.NotDone("nobody was admitted", err)
+		}
+		call.Term.Say("operator %s: %s", admit.Operator, words.Count(len(admit.Members), "key"))
+		return nil
+	})
 	c.Flags().BoolVar(&outside, "outside", false, "the operator is an outsider: its keys may not use private pools")
 	return c
 }

@@ -10,6 +10,7 @@ import (
 	"gavel/api/client"
 	"gavel/api/words"
 	"gavel/cmd/gavel/cli"
+	"gavel/cmd/gavel/internal/connect"
 	"gavel/raftfsm/auction"
 	"gavel/raftfsm/build"
 )
@@ -44,12 +45,11 @@ It pays the worker a rent, which is the least bid of the auction.`,
 }
 
 func leaseBidCommand() *cobra.Command {
-	var dir, pool, key string
-	var asJSON bool
+	var pool string
 	var price, value, limit cli.Credits
 	var number uint64
 	first, last := uint8(1), uint8(1)
-	c := &cobra.Command{
+	c := connect.Command(&cobra.Command{
 		Use:   "bid --pool P --first N --last M --price CREDITS",
 		Short: "bid for a worker's slot, for some periods",
 		Long: `Bids for a slot of a worker in a lease pool, for the periods N to M. You offer
@@ -78,41 +78,37 @@ takes 32 of them. The exit status is 0 if you win the periods and 1 if not.
 
 In a pool with deposits a bid reserves the rent too.`,
 		Args: cli.Wants(),
-		RunE: cli.Action(func(ctx context.Context, c *cobra.Command, _ []string) error {
-			switch {
-			case !limit.Given && price.Given == value.Given:
-				return cli.Usage("the price per lease period is missing: give --price for a fixed bid, --value to let gavel choose the price, or --up-to to keep bidding")
-			case limit.Given && value.Given:
-				return cli.Usage("--value and --up-to cannot be used together")
-			case limit.Given && limit.Value < max(1, price.Value):
-				return cli.Usage("--up-to %s: want more than 0, and at least --price", limit.Value)
+	}, connect.Requester, "print the pool as JSON; with --up-to, how the auction ended", func(ctx context.Context, call *connect.Call) error {
+		switch {
+		case !limit.Given && price.Given == value.Given:
+			return cli.Usage("the price per lease period is missing: give --price for a fixed bid, --value to let gavel choose the price, or --up-to to keep bidding")
+		case limit.Given && value.Given:
+			return cli.Usage("--value and --up-to cannot be used together")
+		case limit.Given && limit.Value < max(1, price.Value):
+			return cli.Usage("--up-to %s: want more than 0, and at least --price", limit.Value)
+		}
+		if last < first {
+			return cli.Usage("--last %d comes before --first %d", last, first)
+		}
+		f, v, err := lanePool(ctx, call, pool, build.LaneLease)
+		if err != nil {
+			return err
+		}
+		if value.Given {
+			if price.Value, err = v.bidFor(value.Value, first, last); err != nil {
+				return cli.Refused(err)
 			}
-			if last < first {
-				return cli.Usage("--last %d comes before --first %d", last, first)
-			}
-			f, v, err := lanePool(ctx, dir, key, pool, build.LaneLease)
-			if err != nil {
-				return err
-			}
-			defer f.Close()
-			if value.Given {
-				if price.Value, err = v.bidFor(value.Value, first, last); err != nil {
-					return cli.Refused(err)
-				}
-			}
-			m := &build.LeaseBid{Pool: v.rules.Name, Auction: number, First: first, Last: last, PerPeriod: price.Value}
-			if limit.Given {
-				return rebid(ctx, f, cli.NewTerminal(c), v, m, limit.Value, asJSON)
-			}
-			if _, err := f.Do(ctx, build.TypeLeaseBid, m); err != nil {
-				return cli.NotDone("no bid was made", err)
-			}
-			cli.NewTerminal(c).Say("bid %s a period for %s of pool %s", price.Value, words.PeriodRange(first, last), m.Pool)
-			return showPools(ctx, f, cli.NewTerminal(c), m.Pool, asJSON)
-		}),
-	}
-	cli.FarmFlag(c, &dir)
-	cli.KeyFlag(c, &key)
+		}
+		m := &build.LeaseBid{Pool: v.rules.Name, Auction: number, First: first, Last: last, PerPeriod: price.Value}
+		if limit.Given {
+			return rebid(ctx, f, call.Term, v, m, limit.Value, call.JSON)
+		}
+		if _, err := f.Do(ctx, build.TypeLeaseBid, m); err != nil {
+			return cli.NotDone("no bid was made", err)
+		}
+		call.Term.Say("bid %s a period for %s of pool %s", price.Value, words.PeriodRange(first, last), m.Pool)
+		return showPools(ctx, f, call.Term, m.Pool, call.JSON)
+	})
 	c.Flags().StringVar(&pool, "pool", "", "the lease pool (default: the only one)")
 	c.Flags().Var(cli.NumberOf(&first, 1, auction.MaxPeriods), "first", "the first period")
 	c.Flags().Var(cli.NumberOf(&last, 1, auction.MaxPeriods), "last", "the last period")
@@ -120,50 +116,43 @@ In a pool with deposits a bid reserves the rent too.`,
 	c.Flags().Var(&value, "value", "what a period is worth to you; gavel finds the price")
 	c.Flags().Var(&limit, "up-to", "bid again whenever you are outbid, at most so much for each period")
 	c.Flags().Uint64Var(&number, "auction", 0, "the number of the auction (default: the one that takes bids now)")
-	c.Flags().BoolVar(&asJSON, "json", false, "print the pool as JSON; with --up-to, how the auction ended")
 	return c
 }
 
 // lanePool connects, and returns the pool with this name, or the only pool of a lane if name
 // is empty.
-func lanePool(ctx context.Context, dir, key, name string, lane build.Lane) (*client.Farm, *PoolView, error) {
-	return lanePoolOf(ctx, name, lane, func() (*client.Farm, error) { return client.ConnectKey(ctx, dir, key) })
-}
-
-// lanePoolOf is lanePool for another way to connect.
-func lanePoolOf(ctx context.Context, name string, lane build.Lane, connect func() (*client.Farm, error)) (*client.Farm, *PoolView, error) {
-	f, err := connect()
+func lanePool(ctx context.Context, call *connect.Call, name string, lane build.Lane) (*client.Farm, *PoolView, error) {
+	f, err := call.Connect(ctx)
 	if err != nil {
 		return nil, nil, err
 	}
 	views, err := ReadPools(ctx, f, name)
-	if err == nil {
-		var found []*PoolView
-		for _, v := range views {
-			if v.rules.Lane == lane {
-				found = append(found, v)
-			}
-		}
-		if len(found) == 1 {
-			return f, found[0], nil
-		}
-		switch {
-		case name != "":
-			err = cli.Refused(fmt.Errorf("pool %s has lane %s, but this command is for pools with lane %s (gavel pool list shows all pools)", name, views[0].rules.Lane, lane))
-		case len(found) == 0:
-			err = cli.Refused(fmt.Errorf("the farm has no pool with lane %s: its admin can make one with gavel pool create NAME --lane %s", lane, lane))
-		default:
-			err = cli.Refused(fmt.Errorf("the farm has %d pools with lane %s: name one with --pool (gavel pool list shows all pools)", len(found), lane))
+	if err != nil {
+		return nil, nil, err
+	}
+	var found []*PoolView
+	for _, v := range views {
+		if v.rules.Lane == lane {
+			found = append(found, v)
 		}
 	}
-	f.Close()
+	if len(found) == 1 {
+		return f, found[0], nil
+	}
+	switch {
+	case name != "":
+		err = cli.Refused(fmt.Errorf("pool %s has lane %s, but this command is for pools with lane %s (gavel pool list shows all pools)", name, views[0].rules.Lane, lane))
+	case len(found) == 0:
+		err = cli.Refused(fmt.Errorf("the farm has no pool with lane %s: its admin can make one with gavel pool create NAME --lane %s", lane, lane))
+	default:
+		err = cli.Refused(fmt.Errorf("the farm has %d pools with lane %s: name one with --pool (gavel pool list shows all pools)", len(found), lane))
+	}
 	return nil, nil, err
 }
 
 func leaseListCommand() *cobra.Command {
-	var dir, key, pool string
-	var asJSON bool
-	c := &cobra.Command{
+	var pool string
+	c := connect.Command(&cobra.Command{
 		Use:   "list",
 		Short: "show auctions and leases",
 		Long: `Shows the auctions and leases of a lease pool.
@@ -179,64 +168,53 @@ You see:
 Times are in seconds of farm time; the first line says what time it is now.
 gavel pool verify computes the closing time again.`,
 		Args: cli.Wants(),
-		RunE: cli.Action(func(ctx context.Context, c *cobra.Command, _ []string) error {
-			f, v, err := lanePool(ctx, dir, key, pool, build.LaneLease)
-			if err != nil {
-				return err
-			}
-			defer f.Close()
-			r := v.leases()
-			if asJSON {
-				return json.NewEncoder(c.OutOrStdout()).Encode(r)
-			}
-			term := cli.NewTerminal(c)
-			term.Print("%s", words.FarmNow(v.now))
-			r.write(term)
-			return nil
-		}),
-	}
-	cli.FarmFlag(c, &dir)
-	cli.KeyFlag(c, &key)
+	}, connect.Requester, "print JSON, amounts in micro-credits", func(ctx context.Context, call *connect.Call) error {
+		_, v, err := lanePool(ctx, call, pool, build.LaneLease)
+		if err != nil {
+			return err
+		}
+		r := v.leases()
+		if call.JSON {
+			return json.NewEncoder(call.Term.Out).Encode(r)
+		}
+		term := call.Term
+		term.Print("%s", words.FarmNow(v.now))
+		r.write(term)
+		return nil
+	})
 	c.Flags().StringVar(&pool, "pool", "", "the lease pool (default: the only one)")
-	c.Flags().BoolVar(&asJSON, "json", false, "print JSON, amounts in micro-credits")
 	return c
 }
 
 func leaseLendCommand() *cobra.Command {
-	var dir, key, pool, to string
-	var asJSON bool
+	var pool, to string
 	periods := uint32(1)
-	c := &cobra.Command{
+	c := connect.Command(&cobra.Command{
 		Use:   "lend --pool P --to ACCOUNT",
 		Short: "give a community project a slot, free of charge",
 		Long:  "Gives ACCOUNT, free of charge, one of the slots that are kept for community\nprojects. The lease begins now.\n\n  gavel lease lend --pool ahead --to alice --periods 2\n\nThis needs the admin's key, keys/admin in the farm's directory.",
 		Args:  cli.Wants(),
-		RunE: cli.Action(func(ctx context.Context, c *cobra.Command, _ []string) error {
-			if to == "" {
-				return cli.Usage("the borrower is missing: give --to ACCOUNT")
-			}
-			f, v, err := lanePoolOf(ctx, pool, build.LaneLease, func() (*client.Farm, error) { return client.ConnectAdmin(ctx, dir, key) })
-			if err != nil {
-				return err
-			}
-			defer f.Close()
-			if kept, _ := auction.CommunitySlots(uint64(v.rules.Lease.Slots)); kept == 0 {
-				return cli.Refused(fmt.Errorf("nothing was lent: pool %s has no slot for community projects. These projects get a fifth of a pool's slots, rounded down, and this pool has only %d", v.rules.Name, v.rules.Lease.Slots))
-			}
-			id, err := findAccount(ctx, f, to, "nothing was lent")
-			if err != nil {
-				return err
-			}
-			if _, err := f.Do(ctx, build.TypeCommunity, &build.Lend{Pool: v.rules.Name, Holder: id, Periods: periods}); err != nil {
-				return cli.NotDone("nothing was lent", err)
-			}
-			return showPools(ctx, f, cli.NewTerminal(c), v.rules.Name, asJSON)
-		}),
-	}
-	cli.FarmFlag(c, &dir)
+	}, connect.Admin, "print the pool as JSON", func(ctx context.Context, call *connect.Call) error {
+		if to == "" {
+			return cli.Usage("the borrower is missing: give --to ACCOUNT")
+		}
+		f, v, err := lanePool(ctx, call, pool, build.LaneLease)
+		if err != nil {
+			return err
+		}
+		if kept, _ := auction.CommunitySlots(uint64(v.rules.Lease.Slots)); kept == 0 {
+			return cli.Refused(fmt.Errorf("nothing was lent: pool %s has no slot for community projects. These projects get a fifth of a pool's slots, rounded down, and this pool has only %d", v.rules.Name, v.rules.Lease.Slots))
+		}
+		id, err := findAccount(ctx, f, to, "nothing was lent")
+		if err != nil {
+			return err
+		}
+		if _, err := f.Do(ctx, build.TypeCommunity, &build.Lend{Pool: v.rules.Name, Holder: id, Periods: periods}); err != nil {
+			return cli.NotDone("nothing was lent", err)
+		}
+		return showPools(ctx, f, call.Term, v.rules.Name, call.JSON)
+	})
 	c.Flags().StringVar(&pool, "pool", "", "the lease pool (default: the only one)")
-	c.Flags().BoolVar(&asJSON, "json", false, "print the pool as JSON")
-	cli.AdminKeyFlag(c, &key)
 	c.Flags().StringVar(&to, "to", "", "the requester's `ACCOUNT`, by name")
 	c.Flags().Var(cli.NumberOf(&periods, 1, auction.MaxPeriods), "periods", "how many periods the lease lasts")
 	return c

@@ -17,6 +17,7 @@ import (
 	"gavel/api/refusal"
 	"gavel/api/words"
 	"gavel/cmd/gavel/cli"
+	"gavel/cmd/gavel/internal/connect"
 	"gavel/cmd/gavel/internal/table"
 	"gavel/internal/protocol/poolwords"
 	"gavel/raftfsm/build"
@@ -100,9 +101,7 @@ func readPools(ctx context.Context, f *client.Farm, name string, slotsWanted boo
 }
 
 func poolListCommand() *cobra.Command {
-	var dir, key string
-	var asJSON bool
-	c := &cobra.Command{
+	return connect.Command(&cobra.Command{
 		Use:   "list",
 		Short: "show all pools",
 		Long: `Shows all pools: the lane, how many workers and independent domains serve the
@@ -113,41 +112,29 @@ pool now, the pool whose workers it shares, and its rules.
 gavel submit --pool NAME sends a build to one of them. Without --pool it goes to
 the farm's first pool.`,
 		Args: cli.Wants(),
-		RunE: cli.Action(func(ctx context.Context, c *cobra.Command, _ []string) error {
-			f, err := client.ConnectKey(ctx, dir, key)
-			if err != nil {
-				return err
-			}
-			defer f.Close()
-			views, err := readPools(ctx, f, "", asJSON)
-			if err != nil {
-				return err
-			}
-			if asJSON {
-				list := []*poolReport{}
-				for _, v := range views {
-					list = append(list, v.report())
-				}
-				return json.NewEncoder(c.OutOrStdout()).Encode(list)
-			}
-			t := table.New("pool", "lane", "workers", "domains", "shares", "rules")
+	}, connect.Requester, "print JSON, amounts in micro-credits", connect.First(func(ctx context.Context, f *client.Farm, call *connect.Call) error {
+		views, err := readPools(ctx, f, "", call.JSON)
+		if err != nil {
+			return err
+		}
+		if call.JSON {
+			list := []*poolReport{}
 			for _, v := range views {
-				t.Row(v.Pool.Name, v.Pool.Lane, v.Pool.Workers, words.Count(v.Pool.Domains, v.Pool.Domain), v.Pool.Shares, strings.Join(append([]string{v.sentence()}, poolwords.Settings(&v.rules)...), "; "))
+				list = append(list, v.report())
 			}
-			return t.Print(cli.NewTerminal(c))
-		}),
-	}
-	cli.FarmFlag(c, &dir)
-	cli.KeyFlag(c, &key)
-	c.Flags().BoolVar(&asJSON, "json", false, "print JSON, amounts in micro-credits")
-	return c
+			return json.NewEncoder(call.Term.Out).Encode(list)
+		}
+		t := table.New("pool", "lane", "workers", "domains", "shares", "rules")
+		for _, v := range views {
+			t.Row(v.Pool.Name, v.Pool.Lane, v.Pool.Workers, words.Count(v.Pool.Domains, v.Pool.Domain), v.Pool.Shares, strings.Join(append([]string{v.sentence()}, poolwords.Settings(&v.rules)...), "; "))
+		}
+		return t.Print(call.Term)
+	}))
 }
 
 func poolShowCommand() *cobra.Command {
-	var dir, key string
-	var asJSON bool
 	var lot int
-	c := &cobra.Command{
+	c := connect.Command(&cobra.Command{
 		Use:   "show NAME",
 		Short: "show a pool's rules, market and price index",
 		Long: `Shows a pool: its rules, the state of its market, and its price index (best
@@ -161,34 +148,29 @@ line. --case LOT prints a lot of the last epoch that was cleared, in the format
 of gavel lab clear: the asks with the capacity that was left for this lot, in
 the order in which equal prices are served, and the result.`,
 		Args: cli.Wants("NAME"),
-		RunE: cli.Action(func(ctx context.Context, c *cobra.Command, args []string) error {
-			if lot < 0 {
-				return cli.Usage("--case %d: lots are numbered from 0", lot)
-			}
-			f, err := client.ConnectKey(ctx, dir, key)
-			if err != nil {
-				return err
-			}
-			defer f.Close()
-			if !c.Flags().Changed("case") {
-				return showPools(ctx, f, cli.NewTerminal(c), args[0], asJSON)
-			}
-			views, err := readPools(ctx, f, args[0], asJSON)
-			if err != nil {
-				return err
-			}
-			one, err := views[0].lotCase(lot)
-			if err != nil {
-				return err
-			}
-			e := json.NewEncoder(c.OutOrStdout())
-			e.SetIndent("", " ")
-			return e.Encode(one)
-		}),
-	}
-	cli.FarmFlag(c, &dir)
-	cli.KeyFlag(c, &key)
-	c.Flags().BoolVar(&asJSON, "json", false, "print JSON, amounts in micro-credits")
+	}, connect.Requester, "print JSON, amounts in micro-credits", func(ctx context.Context, call *connect.Call) error {
+		if lot < 0 {
+			return cli.Usage("--case %d: lots are numbered from 0", lot)
+		}
+		f, err := call.Connect(ctx)
+		if err != nil {
+			return err
+		}
+		if !call.Command.Flags().Changed("case") {
+			return showPools(ctx, f, call.Term, call.Args[0], call.JSON)
+		}
+		views, err := readPools(ctx, f, call.Args[0], call.JSON)
+		if err != nil {
+			return err
+		}
+		one, err := views[0].lotCase(lot)
+		if err != nil {
+			return err
+		}
+		e := json.NewEncoder(call.Term.Out)
+		e.SetIndent("", " ")
+		return e.Encode(one)
+	})
 	c.Flags().IntVar(&lot, "case", 0, "print lot number `LOT` of the last cleared epoch as a case; the first is 0")
 	return c
 }

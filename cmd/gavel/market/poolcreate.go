@@ -12,6 +12,7 @@ import (
 	"gavel/api/client"
 	"gavel/api/words"
 	"gavel/cmd/gavel/cli"
+	"gavel/cmd/gavel/internal/connect"
 	"gavel/raftfsm/auction"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/escrow"
@@ -47,10 +48,8 @@ var laneFlags = map[string][]build.Lane{
 }
 
 func poolCreateCommand() *cobra.Command {
-	var dir, key string
-	var asJSON bool
 	f := defaultPoolFlags()
-	c := &cobra.Command{
+	c := connect.Command(&cobra.Command{
 		Use:   "create NAME --lane LANE",
 		Short: "make a pool",
 		Long: `Makes a pool. Its rules cannot change later. This needs the admin's key,
@@ -77,35 +76,30 @@ workers of gavel up ask 0.010 to 0.018 credits for a core-second there.
 
 Fees and the time for bids are the farm's unless you set them.`,
 		Args: cli.Wants("NAME"),
-		RunE: cli.Action(func(ctx context.Context, c *cobra.Command, args []string) error {
-			p, err := f.pool(args[0], c.Flags().Changed)
-			if err != nil {
-				return err
-			}
-			farm, err := client.ConnectAdmin(ctx, dir, key)
-			if err != nil {
-				return err
-			}
-			defer farm.Close()
-			info, err := farm.Info(ctx)
-			if err != nil {
-				return err
-			}
-			if !f.own && f.shares == "" && len(info.Pools) > 0 {
-				p.Shares = info.Pools[0].Name
-			}
-			if err := f.settings.complete(p, info); err != nil {
-				return err
-			}
-			if _, err := farm.Do(ctx, build.TypePool, &build.MakePool{Pool: *p}); err != nil {
-				return cli.NotDone("no pool was made", err)
-			}
-			return showPools(ctx, farm, cli.NewTerminal(c), p.Name, asJSON)
-		}),
-	}
-	cli.FarmFlag(c, &dir)
-	cli.AdminKeyFlag(c, &key)
-	c.Flags().BoolVar(&asJSON, "json", false, "print the pool as JSON")
+	}, connect.Admin, "print the pool as JSON", func(ctx context.Context, call *connect.Call) error {
+		p, err := f.pool(call.Args[0], call.Command.Flags().Changed)
+		if err != nil {
+			return err
+		}
+		farm, err := call.Connect(ctx)
+		if err != nil {
+			return err
+		}
+		info, err := farm.Info(ctx)
+		if err != nil {
+			return err
+		}
+		if !f.own && f.shares == "" && len(info.Pools) > 0 {
+			p.Shares = info.Pools[0].Name
+		}
+		if err := f.settings.complete(p, info); err != nil {
+			return err
+		}
+		if _, err := farm.Do(ctx, build.TypePool, &build.MakePool{Pool: *p}); err != nil {
+			return cli.NotDone("no pool was made", err)
+		}
+		return showPools(ctx, farm, call.Term, p.Name, call.JSON)
+	})
 	f.add(c)
 	return c
 }

@@ -11,6 +11,7 @@ import (
 	"gavel/api/client"
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/cmd/gavel/cli"
+	"gavel/cmd/gavel/internal/connect"
 	"gavel/raftfsm/beacon"
 	"gavel/raftfsm/build"
 	"gavel/verify/market"
@@ -24,9 +25,7 @@ type PoolCheck struct {
 }
 
 func poolVerifyCommand() *cobra.Command {
-	var dir, key string
-	var asJSON bool
-	c := &cobra.Command{
+	return connect.Command(&cobra.Command{
 		Use:   "verify NAME",
 		Short: "compute again what a pool's market decided last",
 		Long: `Computes again what a pool's market decided last, and compares it with the
@@ -47,33 +46,23 @@ another day, keep both now.
 
 Exit status: 0 if everything is as recorded, 3 if anything differs.`,
 		Args: cli.Wants("NAME"),
-		RunE: cli.Action(func(ctx context.Context, c *cobra.Command, args []string) error {
-			f, err := client.ConnectKey(ctx, dir, key)
-			if err != nil {
-				return err
-			}
-			defer f.Close()
-			checks, err := verifyPool(ctx, f, args[0])
-			if err != nil {
-				return err
-			}
-			if asJSON {
-				err = json.NewEncoder(c.OutOrStdout()).Encode(checks)
-			} else {
-				writeChecks(cli.NewTerminal(c), args[0], checks)
-			}
-			for _, x := range checks {
-				if !x.OK {
-					return errors.Join(err, &cli.Exit{Code: client.ExitUnverified, Err: fmt.Errorf("pool %s: %s: %s", args[0], x.What, x.Detail)})
-				}
-			}
+	}, connect.Requester, "print each check as JSON: what was checked, whether it is as recorded, and details", connect.First(func(ctx context.Context, f *client.Farm, call *connect.Call) error {
+		checks, err := verifyPool(ctx, f, call.Args[0])
+		if err != nil {
 			return err
-		}),
-	}
-	cli.FarmFlag(c, &dir)
-	cli.KeyFlag(c, &key)
-	c.Flags().BoolVar(&asJSON, "json", false, "print each check as JSON: what was checked, whether it is as recorded, and details")
-	return c
+		}
+		if call.JSON {
+			err = json.NewEncoder(call.Term.Out).Encode(checks)
+		} else {
+			writeChecks(call.Term, call.Args[0], checks)
+		}
+		for _, x := range checks {
+			if !x.OK {
+				return errors.Join(err, &cli.Exit{Code: client.ExitUnverified, Err: fmt.Errorf("pool %s: %s: %s", call.Args[0], x.What, x.Detail)})
+			}
+		}
+		return err
+	}))
 }
 
 // verifyPool recomputes a pool's market.

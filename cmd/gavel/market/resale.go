@@ -12,6 +12,7 @@ import (
 	"gavel/api/client"
 	"gavel/api/words"
 	"gavel/cmd/gavel/cli"
+	"gavel/cmd/gavel/internal/connect"
 	"gavel/raftfsm/auction"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/escrow"
@@ -77,17 +78,14 @@ func leaseCosts(rent, deposit escrow.Credits) string {
 
 // trade has the flags that all commands of resale share.
 type trade struct {
-	lane           build.Lane
-	dir, key, pool string
-	asJSON         bool
+	lane build.Lane
+	pool string
 }
 
-func (t *trade) flags(c *cobra.Command) *cobra.Command {
-	cli.FarmFlag(c, &t.dir)
-	cli.KeyFlag(c, &t.key)
+// command gives c these flags, and makes run its work.
+func (t *trade) command(c *cobra.Command, run connect.Run) *cobra.Command {
 	c.Flags().StringVar(&t.pool, "pool", "", fmt.Sprintf("the %s pool (default: the only one)", t.lane))
-	c.Flags().BoolVar(&t.asJSON, "json", false, "print the pool as JSON")
-	return c
+	return connect.Command(c, connect.Requester, "print the pool as JSON", run)
 }
 
 // deal is a command for the farm, with what to say once it is done.
@@ -98,12 +96,11 @@ type deal struct {
 }
 
 // run sends the deal that plan makes of the pool, and shows the pool afterwards.
-func (t *trade) run(ctx context.Context, c *cobra.Command, notDone string, plan func(v *PoolView, me build.ID) (deal, error)) error {
-	f, v, err := lanePool(ctx, t.dir, t.key, t.pool, t.lane)
+func (t *trade) run(ctx context.Context, call *connect.Call, notDone string, plan func(v *PoolView, me build.ID) (deal, error)) error {
+	f, v, err := lanePool(ctx, call, t.pool, t.lane)
 	if err != nil {
 		return err
 	}
-	defer f.Close()
 	info, err := f.Info(ctx)
 	if err != nil {
 		return err
@@ -122,9 +119,8 @@ func (t *trade) run(ctx context.Context, c *cobra.Command, notDone string, plan 
 	if _, err := f.Do(ctx, d.kind, d.payload); err != nil {
 		return cli.NotDone(notDone, err)
 	}
-	term := cli.NewTerminal(c)
-	term.Say("%s", d.done)
-	return showPools(ctx, f, term, v.rules.Name, t.asJSON)
+	call.Term.Say("%s", d.done)
+	return showPools(ctx, f, call.Term, v.rules.Name, call.JSON)
 }
 
 // checkPrice demands --price. Without it a mistyped number of an offer would spend credits.
@@ -147,7 +143,7 @@ func leaseSellCommand() *cobra.Command {
 	t := &trade{lane: build.LaneLease}
 	var price cli.Credits
 	var name string
-	c := &cobra.Command{
+	c := t.command(&cobra.Command{
 		Use:   "sell --price CREDITS",
 		Short: "offer your lease to others",
 		Long: `Offers a lease of yours, with all its periods that have not ended.
@@ -162,22 +158,21 @@ rent and deposit. So --price 0 lets you out of a lease at no cost.
 A new offer of the same lease replaces the old one. A community lease cannot be
 sold. gavel lease list shows leases and offers.`,
 		Args: cli.Wants(),
-		RunE: cli.Action(func(ctx context.Context, c *cobra.Command, _ []string) error {
-			if err := checkPrice(price); err != nil {
-				return err
+	}, func(ctx context.Context, call *connect.Call) error {
+		if err := checkPrice(price); err != nil {
+			return err
+		}
+		return t.run(ctx, call, "nothing was offered", func(v *PoolView, me build.ID) (deal, error) {
+			r, err := v.leaseOf(me, name)
+			if err != nil {
+				return deal{}, err
 			}
-			return t.run(ctx, c, "nothing was offered", func(v *PoolView, me build.ID) (deal, error) {
-				r, err := v.leaseOf(me, name)
-				if err != nil {
-					return deal{}, err
-				}
-				return deal{build.TypeOffer, &build.MakeOffer{Pool: v.rules.Name, Lease: r.Key(), Price: price.Value}, fmt.Sprintf("offered lease %s for %s credits", leaseName(r), price.Value)}, nil
-			})
-		}),
-	}
+			return deal{build.TypeOffer, &build.MakeOffer{Pool: v.rules.Name, Lease: r.Key(), Price: price.Value}, fmt.Sprintf("offered lease %s for %s credits", leaseName(r), price.Value)}, nil
+		})
+	})
 	c.Flags().Var(&price, "price", "what the buyer pays you for the whole lease")
 	c.Flags().StringVar(&name, "lease", "", "the lease's `NAME` in gavel lease list (default: your only one)")
-	return t.flags(c)
+	return c
 }
 
 // leaseOf finds a holder's auctioned lease by its name, or its only one if name is empty.
@@ -200,7 +195,7 @@ func leaseBuyCommand() *cobra.Command {
 	t := &trade{lane: build.LaneLease}
 	var price cli.Credits
 	var periods uint8
-	c := &cobra.Command{
+	c := t.command(&cobra.Command{
 		Use:   "buy OFFER --price CREDITS",
 		Short: "buy a lease that its holder offers",
 		Long: `Buys the lease of an offer that gavel lease list shows.
@@ -213,34 +208,33 @@ rent of all periods that have not ended. A period that runs counts in full.
 Nothing is bought if the price or the number of periods is not what you name.
 Without --periods you ask for all that the lease had when it was offered.`,
 		Args: cli.Wants("OFFER"),
-		RunE: cli.Action(func(ctx context.Context, c *cobra.Command, args []string) error {
-			number, err := parseOffer(args[0])
-			if err = cmp.Or(err, checkPrice(price)); err != nil {
-				return err
-			}
-			return t.run(ctx, c, "nothing was bought", func(v *PoolView, _ build.ID) (deal, error) {
-				m := &build.TakeOffer{Pool: v.rules.Name, Offer: number, Units: uint64(periods), Price: price.Value}
-				for _, o := range v.Market.Resale.Offers {
-					if r := v.Market.Lease(o.Lease); o.Number == number && r != nil && periods == 0 {
-						if m.Units = o.Units; r.Left() != o.Units {
-							return deal{}, fmt.Errorf("offer %d was for %s, but the lease has only %d left: give --periods %[3]d to buy the rest", number, words.Count(o.Units, "period"), r.Left())
-						}
+	}, func(ctx context.Context, call *connect.Call) error {
+		number, err := parseOffer(call.Args[0])
+		if err = cmp.Or(err, checkPrice(price)); err != nil {
+			return err
+		}
+		return t.run(ctx, call, "nothing was bought", func(v *PoolView, _ build.ID) (deal, error) {
+			m := &build.TakeOffer{Pool: v.rules.Name, Offer: number, Units: uint64(periods), Price: price.Value}
+			for _, o := range v.Market.Resale.Offers {
+				if r := v.Market.Lease(o.Lease); o.Number == number && r != nil && periods == 0 {
+					if m.Units = o.Units; r.Left() != o.Units {
+						return deal{}, fmt.Errorf("offer %d was for %s, but the lease has only %d left: give --periods %[3]d to buy the rest", number, words.Count(o.Units, "period"), r.Left())
 					}
 				}
-				return deal{build.TypeTakeOffer, m, fmt.Sprintf("bought a lease of %s for %s credits", words.Count(m.Units, "period"), m.Price)}, nil
-			})
-		}),
-	}
+			}
+			return deal{build.TypeTakeOffer, m, fmt.Sprintf("bought a lease of %s for %s credits", words.Count(m.Units, "period"), m.Price)}, nil
+		})
+	})
 	c.Flags().Var(&price, "price", "the offer's price")
 	c.Flags().Var(cli.NumberOf(&periods, 1, auction.MaxPeriods), "periods", "how many periods the lease has left (default: as many as when it was offered)")
 	c.Flags().Lookup("periods").DefValue = ""
-	return t.flags(c)
+	return c
 }
 
 func ticketSellCommand() *cobra.Command {
 	t := &trade{lane: build.LaneLottery}
 	var price cli.Credits
-	c := &cobra.Command{
+	c := t.command(&cobra.Command{
 		Use:   "sell N --price CREDITS",
 		Short: "offer your tickets to others",
 		Long: `Offers N of your tickets, at CREDITS for each. Others may buy some or all.
@@ -253,30 +247,29 @@ you get back what is reserved for a ticket, and the buyer takes that over.
 
 A new offer replaces your old one. gavel ticket list shows all offers.`,
 		Args: cli.Wants("N"),
-		RunE: cli.Action(func(ctx context.Context, c *cobra.Command, args []string) error {
-			n, err := strconv.ParseUint(args[0], 10, 64)
-			if err != nil || n < 1 {
-				return cli.Usage("%.40q is not a number of tickets: want 1 or more", args[0])
-			}
-			if err := checkPrice(price); err != nil {
-				return err
-			}
-			return t.run(ctx, c, "nothing was offered", func(v *PoolView, _ build.ID) (deal, error) {
-				return deal{build.TypeOffer, &build.MakeOffer{Pool: v.rules.Name, Units: n, Price: price.Value}, fmt.Sprintf("offered %s at %s credits each", words.Count(n, "ticket"), price.Value)}, nil
-			})
-		}),
-	}
+	}, func(ctx context.Context, call *connect.Call) error {
+		n, err := strconv.ParseUint(call.Args[0], 10, 64)
+		if err != nil || n < 1 {
+			return cli.Usage("%.40q is not a number of tickets: want 1 or more", call.Args[0])
+		}
+		if err := checkPrice(price); err != nil {
+			return err
+		}
+		return t.run(ctx, call, "nothing was offered", func(v *PoolView, _ build.ID) (deal, error) {
+			return deal{build.TypeOffer, &build.MakeOffer{Pool: v.rules.Name, Units: n, Price: price.Value}, fmt.Sprintf("offered %s at %s credits each", words.Count(n, "ticket"), price.Value)}, nil
+		})
+	})
 	c.Flags().Var(&price, "price", "what a buyer pays you for each ticket")
-	return t.flags(c)
+	return c
 }
 
 // buyTickets buys tickets of an offer.
-func (t *trade) buyTickets(ctx context.Context, c *cobra.Command, n uint64, offer string, price cli.Credits) error {
+func (t *trade) buyTickets(ctx context.Context, call *connect.Call, n uint64, offer string, price cli.Credits) error {
 	number, err := parseOffer(offer)
 	if err = cmp.Or(err, checkPrice(price)); err != nil {
 		return err
 	}
-	return t.run(ctx, c, "no ticket was bought", func(v *PoolView, _ build.ID) (deal, error) {
+	return t.run(ctx, call, "no ticket was bought", func(v *PoolView, _ build.ID) (deal, error) {
 		m := &build.TakeOffer{Pool: v.rules.Name, Offer: number, Units: n, Price: price.Value}
 		return deal{build.TypeTakeOffer, m, fmt.Sprintf("bought %s of offer %d at %s credits each", words.Count(n, "ticket"), number, m.Price)}, nil
 	})
@@ -285,19 +278,18 @@ func (t *trade) buyTickets(ctx context.Context, c *cobra.Command, n uint64, offe
 // withdrawCommand is a subcommand of group, which is lease or ticket.
 func withdrawCommand(group string, lane build.Lane) *cobra.Command {
 	t := &trade{lane: lane}
-	return t.flags(&cobra.Command{
+	return t.command(&cobra.Command{
 		Use:   "withdraw OFFER",
 		Short: "withdraw an offer of yours",
 		Long:  fmt.Sprintf("Withdraws an offer that you made with gavel %s sell. gavel %[1]s list shows\nits number.\n\n  gavel %[1]s withdraw 4", group),
 		Args:  cli.Wants("OFFER"),
-		RunE: cli.Action(func(ctx context.Context, c *cobra.Command, args []string) error {
-			number, err := parseOffer(args[0])
-			if err != nil {
-				return err
-			}
-			return t.run(ctx, c, "nothing was withdrawn", func(v *PoolView, _ build.ID) (deal, error) {
-				return deal{build.TypeWithdrawOffer, &build.WithdrawOffer{Pool: v.rules.Name, Offer: number}, fmt.Sprintf("withdrew offer %d", number)}, nil
-			})
-		}),
+	}, func(ctx context.Context, call *connect.Call) error {
+		number, err := parseOffer(call.Args[0])
+		if err != nil {
+			return err
+		}
+		return t.run(ctx, call, "nothing was withdrawn", func(v *PoolView, _ build.ID) (deal, error) {
+			return deal{build.TypeWithdrawOffer, &build.WithdrawOffer{Pool: v.rules.Name, Offer: number}, fmt.Sprintf("withdrew offer %d", number)}, nil
+		})
 	})
 }

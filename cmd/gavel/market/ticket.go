@@ -13,6 +13,7 @@ import (
 
 	"gavel/api/words"
 	"gavel/cmd/gavel/cli"
+	"gavel/cmd/gavel/internal/connect"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/wire"
 )
@@ -134,7 +135,7 @@ func ticketBuyCommand() *cobra.Command {
 	t := &trade{lane: build.LaneLottery}
 	var offer string
 	var price cli.Credits
-	c := &cobra.Command{
+	c := t.command(&cobra.Command{
 		Use:   "buy N --pool P",
 		Short: "buy lottery tickets",
 		Long: `Buys N lottery tickets at the pool's price, for your account or that of --key.
@@ -152,39 +153,36 @@ You pay that to the seller at once. Nothing is bought if the price differs.
 
   gavel ticket buy 2 --offer 4 --price 0.4 --pool free`,
 		Args: cli.Wants("N"),
-		RunE: cli.Action(func(ctx context.Context, c *cobra.Command, args []string) error {
-			n, err := strconv.ParseUint(args[0], 10, 32)
-			if err != nil || n < 1 || n > MaxTickets {
-				return cli.Usage("%.40q is not a number of tickets: you can buy 1 to %d at once", args[0], MaxTickets)
-			}
-			if offer != "" {
-				return t.buyTickets(ctx, c, n, offer, price)
-			}
-			if price.Given {
-				return cli.Usage("--price needs --offer: new tickets have a fixed price, which the pool sets")
-			}
-			f, v, err := lanePool(ctx, t.dir, t.key, t.pool, t.lane)
-			if err != nil {
-				return err
-			}
-			defer f.Close()
-			if _, err := f.Do(ctx, build.TypeTickets, &build.BuyTickets{Pool: v.rules.Name, Count: n}); err != nil {
-				return cli.NotDone("no ticket was bought", err)
-			}
-			cli.NewTerminal(c).Say("%s of pool %s at %s credits each", words.Count(n, "ticket"), v.rules.Name, v.rules.Lottery.Price)
-			return showPools(ctx, f, cli.NewTerminal(c), v.rules.Name, t.asJSON)
-		}),
-	}
+	}, func(ctx context.Context, call *connect.Call) error {
+		n, err := strconv.ParseUint(call.Args[0], 10, 32)
+		if err != nil || n < 1 || n > MaxTickets {
+			return cli.Usage("%.40q is not a number of tickets: you can buy 1 to %d at once", call.Args[0], MaxTickets)
+		}
+		if offer != "" {
+			return t.buyTickets(ctx, call, n, offer, price)
+		}
+		if price.Given {
+			return cli.Usage("--price needs --offer: new tickets have a fixed price, which the pool sets")
+		}
+		f, v, err := lanePool(ctx, call, t.pool, t.lane)
+		if err != nil {
+			return err
+		}
+		if _, err := f.Do(ctx, build.TypeTickets, &build.BuyTickets{Pool: v.rules.Name, Count: n}); err != nil {
+			return cli.NotDone("no ticket was bought", err)
+		}
+		call.Term.Say("%s of pool %s at %s credits each", words.Count(n, "ticket"), v.rules.Name, v.rules.Lottery.Price)
+		return showPools(ctx, f, call.Term, v.rules.Name, call.JSON)
+	})
 	c.Flags().StringVar(&offer, "offer", "", "buy from the holder who made the offer with this `NUMBER`")
 	c.Flags().Var(&price, "price", "the offer's price for a ticket")
-	return t.flags(c)
+	return c
 }
 
 func ticketListCommand() *cobra.Command {
-	var dir, key, pool string
-	var asJSON bool
+	var pool string
 	var number uint64
-	c := &cobra.Command{
+	c := connect.Command(&cobra.Command{
 		Use:   "list",
 		Short: "show tickets, slots and draws",
 		Long: `Shows who has lottery tickets, which slots are drawn already, which slots were
@@ -197,32 +195,27 @@ If you doubt a draw, you can compute it again, as in the second line. --draw N
 prints one of the last draws: its tickets, its seed (SHA-256 of the
 coordinators' signature on it), and the owners who got slots.`,
 		Args: cli.Wants(),
-		RunE: cli.Action(func(ctx context.Context, c *cobra.Command, _ []string) error {
-			f, v, err := lanePool(ctx, dir, key, pool, build.LaneLottery)
-			if err != nil {
-				return err
-			}
-			defer f.Close()
-			r := v.Lottery()
-			switch {
-			case c.Flags().Changed("draw"):
-				for i := range v.Market.Lottery.Drawn {
-					if v.Market.Lottery.Drawn[i].Number == number {
-						return json.NewEncoder(c.OutOrStdout()).Encode(&r.Draws[i])
-					}
+	}, connect.Requester, "print JSON", func(ctx context.Context, call *connect.Call) error {
+		_, v, err := lanePool(ctx, call, pool, build.LaneLottery)
+		if err != nil {
+			return err
+		}
+		r := v.Lottery()
+		switch {
+		case call.Command.Flags().Changed("draw"):
+			for i := range v.Market.Lottery.Drawn {
+				if v.Market.Lottery.Drawn[i].Number == number {
+					return json.NewEncoder(call.Term.Out).Encode(&r.Draws[i])
 				}
-				return cli.Refused(fmt.Errorf("lottery draw %d is not among the last %d draws of pool %s", number, len(r.Draws), r.Pool))
-			case asJSON:
-				return json.NewEncoder(c.OutOrStdout()).Encode(r)
 			}
-			r.write(cli.NewTerminal(c))
-			return nil
-		}),
-	}
-	cli.FarmFlag(c, &dir)
-	cli.KeyFlag(c, &key)
+			return cli.Refused(fmt.Errorf("lottery draw %d is not among the last %d draws of pool %s", number, len(r.Draws), r.Pool))
+		case call.JSON:
+			return json.NewEncoder(call.Term.Out).Encode(r)
+		}
+		r.write(call.Term)
+		return nil
+	})
 	c.Flags().StringVar(&pool, "pool", "", "the lottery pool (default: the only one)")
-	c.Flags().BoolVar(&asJSON, "json", false, "print JSON")
 	c.Flags().Uint64Var(&number, "draw", 0, "print draw number `N` as a case for gavel lab clear")
 	return c
 }

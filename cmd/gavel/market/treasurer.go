@@ -17,6 +17,7 @@ import (
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/api/words"
 	"gavel/cmd/gavel/cli"
+	"gavel/cmd/gavel/internal/connect"
 	"gavel/internal/base/retry"
 	"gavel/internal/money/bank"
 	"gavel/internal/money/books"
@@ -75,9 +76,8 @@ func asTreasurer(ctx context.Context, farm, key string, do func(*client.Farm, *g
 }
 
 func treasurerSetCommand() *cobra.Command {
-	var farm, key string
 	var m build.SetTreasurer
-	c := &cobra.Command{
+	c := connect.Command(&cobra.Command{
 		Use:   "set KEY.pub",
 		Short: "name the farm's treasurer, or another one",
 		Long: `Lets the admin name the treasurer, or replace it. From then on nobody can mint or
@@ -88,37 +88,33 @@ burn credits, for good. A farm that has minted credits cannot get a treasurer.
 
 If the key has no account yet, it gets one of that --name.`,
 		Args: cli.Wants("KEY.pub"),
-		RunE: cli.Action(func(ctx context.Context, c *cobra.Command, args []string) (err error) {
-			if err := cli.CheckName("an account", m.Name); err != nil {
-				return err
-			}
-			if m.Key, err = books.ReadPublicKey(args[0]); err != nil {
-				return err
-			}
-			f, err := client.ConnectAdmin(ctx, farm, key)
-			if err != nil {
-				return err
-			}
-			defer f.Close()
-			before, err := booksOf(f).Books(ctx, &gavelv1.BooksRequest{Current: true})
-			if err != nil {
-				return err
-			}
-			if _, err := f.Do(ctx, build.TypeTreasurer, &m); err != nil {
-				if len(before.Treasurer) > 0 && !c.Flags().Changed("name") {
-					return cli.NotDone("the treasurer stays (a new key needs a new --name)", err)
-				}
-				return cli.NotDone("no treasurer was named", err)
-			}
-			now, err := booksOf(f).Books(ctx, &gavelv1.BooksRequest{Current: true})
-			if err == nil {
-				cli.NewTerminal(c).Say("the account %s is the treasurer", now.TreasurerName)
-			}
+	}, connect.Admin, connect.NoJSON, func(ctx context.Context, call *connect.Call) (err error) {
+		if err := cli.CheckName("an account", m.Name); err != nil {
 			return err
-		}),
-	}
-	cli.FarmFlag(c, &farm)
-	cli.AdminKeyFlag(c, &key)
+		}
+		if m.Key, err = books.ReadPublicKey(call.Args[0]); err != nil {
+			return err
+		}
+		f, err := call.Connect(ctx)
+		if err != nil {
+			return err
+		}
+		before, err := booksOf(f).Books(ctx, &gavelv1.BooksRequest{Current: true})
+		if err != nil {
+			return err
+		}
+		if _, err := f.Do(ctx, build.TypeTreasurer, &m); err != nil {
+			if len(before.Treasurer) > 0 && !call.Command.Flags().Changed("name") {
+				return cli.NotDone("the treasurer stays (a new key needs a new --name)", err)
+			}
+			return cli.NotDone("no treasurer was named", err)
+		}
+		now, err := booksOf(f).Books(ctx, &gavelv1.BooksRequest{Current: true})
+		if err == nil {
+			call.Term.Say("the account %s is the treasurer", now.TreasurerName)
+		}
+		return err
+	})
 	c.Flags().StringVar(&m.Name, "name", books.TreasurerName, "the `NAME` of the account, if the key has none yet")
 	return c
 }

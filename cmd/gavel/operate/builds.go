@@ -10,7 +10,7 @@ import (
 	"gavel/api/client"
 	"gavel/api/words"
 	"gavel/cmd/gavel/cli"
-	"gavel/cmd/gavel/cluster"
+	"gavel/cmd/gavel/internal/connect"
 	"gavel/cmd/gavel/internal/table"
 )
 
@@ -18,10 +18,9 @@ import (
 const listedBuilds = 20
 
 func BuildsCommand() *cobra.Command {
-	var dir, key string
-	var asJSON, running bool
+	var running bool
 	var most int
-	c := &cobra.Command{
+	c := connect.Command(&cobra.Command{
 		Use:   "builds",
 		Short: "list the running and the latest builds of the whole farm",
 		Long: `Lists the newest builds of all accounts, the newest first. A terminal shows
@@ -35,44 +34,39 @@ the id, the verdict, the account, the pool and the worker.
 gavel status without BUILD lists only your own builds. The farm
 lists the latest 4,096 builds that have ended.`,
 		Args: cli.Wants(),
-		RunE: cli.Action(func(ctx context.Context, c *cobra.Command, _ []string) error {
-			if most < 1 {
-				return cli.Usage("--limit %d: want at least 1", most)
-			}
-			f, err := cluster.Connect(ctx, dir, key)
-			if err != nil {
-				return err
-			}
-			defer f.Close()
-			list, err := f.List(ctx, most, running)
-			if err != nil {
-				return err
-			}
-			term := cli.NewTerminal(c)
-			if asJSON {
-				return term.JSON(list)
-			}
-			if len(list) == 0 && running {
-				term.Say("no build is running")
-			} else if len(list) == 0 {
-				term.Say("this farm has had no build yet")
-			}
-			if cli.IsTerminal(term.Out) {
-				return showBuilds(ctx, f, term, list)
-			}
-			t := table.New("build", "outcome", "account", "pool", "worker")
-			t.Bare = true
-			for _, l := range list {
-				t.Row(client.ShortID(l.Build), outcome(l), l.Requester, l.Pool, l.Worker)
-			}
-			return t.Print(term)
-		}),
-	}
-	cli.FarmFlag(c, &dir)
-	cli.KeyFlag(c, &key)
+	}, observerRole, "print a list as JSON", func(ctx context.Context, call *connect.Call) error {
+		if most < 1 {
+			return cli.Usage("--limit %d: want at least 1", most)
+		}
+		f, err := call.Connect(ctx)
+		if err != nil {
+			return err
+		}
+		list, err := f.List(ctx, most, running)
+		if err != nil {
+			return err
+		}
+		term := call.Term
+		if call.JSON {
+			return term.JSON(list)
+		}
+		if len(list) == 0 && running {
+			term.Say("no build is running")
+		} else if len(list) == 0 {
+			term.Say("this farm has had no build yet")
+		}
+		if cli.IsTerminal(term.Out) {
+			return showBuilds(ctx, f, term, list)
+		}
+		t := table.New("build", "outcome", "account", "pool", "worker")
+		t.Bare = true
+		for _, l := range list {
+			t.Row(client.ShortID(l.Build), outcome(l), l.Requester, l.Pool, l.Worker)
+		}
+		return t.Print(term)
+	})
 	c.Flags().BoolVar(&running, "running", false, "list only builds that have not ended")
 	c.Flags().IntVar(&most, "limit", listedBuilds, "list at most this many")
-	c.Flags().BoolVar(&asJSON, "json", false, "print a list as JSON")
 	return c
 }
 

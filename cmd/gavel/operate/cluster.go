@@ -20,6 +20,7 @@ import (
 	"gavel/api/refusal"
 	"gavel/cmd/gavel/cli"
 	"gavel/cmd/gavel/cluster"
+	"gavel/cmd/gavel/internal/connect"
 	"gavel/cmd/gavel/internal/recovering"
 	"gavel/cmd/gavel/internal/table"
 	"gavel/cmd/gavel/joining"
@@ -91,10 +92,12 @@ the group key, or switches the farm to newer market rules.
 	return c
 }
 
+// observerRole is for commands that only look at the farm, also from the directory of a coordinator that joined.
+var observerRole = connect.Role{KeyFlag: cli.KeyFlag, Dial: cluster.Connect}
+
 func clusterStatusCommand() *cobra.Command {
-	var dir, key string
-	var asJSON, wait, check bool
-	c := &cobra.Command{
+	var wait, check bool
+	c := connect.Command(&cobra.Command{
 		Use:   "status",
 		Short: "show the cluster's id, its leader, and how far each coordinator is",
 		Long: `Shows the cluster's id and group key, which coordinator leads, and how far each
@@ -120,56 +123,51 @@ Each fault has a line too. The exit status is 1 if the coordinators' states
 differ, and with --check if there is any fault. With --wait it waits up to 30s
 for a coordinator to start.`,
 		Args: cli.Wants(),
-		RunE: cli.Action(func(ctx context.Context, c *cobra.Command, _ []string) error {
-			giveUp := time.Now().Add(startPatience)
-			f, err := cluster.Connect(ctx, dir, key)
-			if wait && errors.Is(err, api.ErrNoCluster) {
-				cli.NewTerminal(c).Say("waiting: no coordinator answers")
-				for errors.Is(err, api.ErrNoCluster) && time.Now().Before(giveUp) && retry.Pause(ctx, connectPause) {
-					f, err = cluster.Connect(ctx, dir, key)
-				}
+	}, observerRole, "print JSON", func(ctx context.Context, call *connect.Call) error {
+		giveUp := time.Now().Add(startPatience)
+		f, err := call.Connect(ctx)
+		if wait && errors.Is(err, api.ErrNoCluster) {
+			call.Term.Say("waiting: no coordinator answers")
+			for errors.Is(err, api.ErrNoCluster) && time.Now().Before(giveUp) && retry.Pause(ctx, connectPause) {
+				f, err = call.Connect(ctx)
 			}
-			if err != nil {
+		}
+		if err != nil {
+			return err
+		}
+		if wait {
+			if err := cluster.Await(ctx, f, call.Term); err != nil {
 				return err
 			}
-			defer f.Close()
-			if wait {
-				if err := cluster.Await(ctx, f, cli.NewTerminal(c)); err != nil {
-					return err
-				}
-			}
-			answer, err := f.Farm().Cluster(ctx, &gavelv1.ClusterRequest{})
-			if err != nil {
-				return fmt.Errorf("asking the coordinators: %w", refusal.Plain(err))
-			}
-			info, err := f.Info(ctx)
-			if err != nil {
-				return fmt.Errorf("asking for the cluster's keys: %w", refusal.Plain(err))
-			}
-			id := f.Cluster() // connect has checked that this cluster answers
-			r := ClusterReport{
-				Cluster: hex.EncodeToString(id[:]), GroupKey: hex.EncodeToString(info.GroupKey),
-				LogURL: info.LogUrl, Leader: answer.Leader, Term: answer.Term, Rules: max(info.Rules, uint32(build.RulesFirst)), Nodes: []clusterNodeReport{},
-				Changing: cluster.Changing(answer.Nodes),
-			}
-			for _, p := range info.Pools {
-				r.Decides = append(r.Decides, poolsize.Of(p, build.Rules(r.Rules)))
-			}
-			for _, n := range answer.Nodes {
-				r.Nodes = append(r.Nodes, clusterNodeReport{Name: n.Name, State: n.State, Index: n.Index, StateHash: hex.EncodeToString(n.StateHash), Standing: cmp.Or(n.Standing, "member"), Address: n.Address, StoreTrouble: n.StoreTrouble})
-			}
-			r.Faults, r.StatesDiffer = cluster.Faults(answer)
-			if asJSON {
-				err = json.NewEncoder(c.OutOrStdout()).Encode(r)
-			} else {
-				err = r.write(cli.NewTerminal(c))
-			}
-			return cmp.Or(err, r.failure(check))
-		}),
-	}
-	cli.FarmFlag(c, &dir)
-	cli.KeyFlag(c, &key)
-	c.Flags().BoolVar(&asJSON, "json", false, "print JSON")
+		}
+		answer, err := f.Farm().Cluster(ctx, &gavelv1.ClusterRequest{})
+		if err != nil {
+			return fmt.Errorf("asking the coordinators: %w", refusal.Plain(err))
+		}
+		info, err := f.Info(ctx)
+		if err != nil {
+			return fmt.Errorf("asking for the cluster's keys: %w", refusal.Plain(err))
+		}
+		id := f.Cluster() // connect has checked that this cluster answers
+		r := ClusterReport{
+			Cluster: hex.EncodeToString(id[:]), GroupKey: hex.EncodeToString(info.GroupKey),
+			LogURL: info.LogUrl, Leader: answer.Leader, Term: answer.Term, Rules: max(info.Rules, uint32(build.RulesFirst)), Nodes: []clusterNodeReport{},
+			Changing: cluster.Changing(answer.Nodes),
+		}
+		for _, p := range info.Pools {
+			r.Decides = append(r.Decides, poolsize.Of(p, build.Rules(r.Rules)))
+		}
+		for _, n := range answer.Nodes {
+			r.Nodes = append(r.Nodes, clusterNodeReport{Name: n.Name, State: n.State, Index: n.Index, StateHash: hex.EncodeToString(n.StateHash), Standing: cmp.Or(n.Standing, "member"), Address: n.Address, StoreTrouble: n.StoreTrouble})
+		}
+		r.Faults, r.StatesDiffer = cluster.Faults(answer)
+		if call.JSON {
+			err = json.NewEncoder(call.Term.Out).Encode(r)
+		} else {
+			err = r.write(call.Term)
+		}
+		return cmp.Or(err, r.failure(check))
+	})
 	c.Flags().BoolVar(&wait, "wait", false, "first wait until no change is under way and the farm takes builds")
 	c.Flags().BoolVar(&check, "check", false, "end with 1 if a coordinator has any fault")
 	return c

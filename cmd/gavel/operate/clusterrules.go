@@ -15,6 +15,7 @@ import (
 	"gavel/api/refusal"
 	"gavel/api/words"
 	"gavel/cmd/gavel/cli"
+	"gavel/cmd/gavel/internal/connect"
 	"gavel/cmd/gavel/internal/workertimeout"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/wire"
@@ -29,9 +30,8 @@ type RulesReport struct {
 }
 
 func clusterRulesCommand() *cobra.Command {
-	var dir, key, reason, timeout string
-	var asJSON bool
-	c := &cobra.Command{
+	var reason, timeout string
+	c := connect.Command(&cobra.Command{
 		Use:   "rules [NUMBER|newest]",
 		Short: "show the rules of the market, or switch to newer ones",
 		Long: `Shows the number of the market rules by which builds are judged and paid. With a
@@ -71,54 +71,44 @@ for each result with any bytes, because it sends no salted digest.
   rules 10 A build waits for workers that were silent, and tries them again.
            The admin can change the worker timeout.`,
 		Args: cobra.MaximumNArgs(1),
-		RunE: cli.Action(func(ctx context.Context, c *cobra.Command, args []string) error {
-			if !build.ValidReason(reason) {
-				return cli.Usage("--reason must be one line of at most %d bytes", build.MaxReasonBytes)
-			}
-			want := build.Rules(0)
-			if len(args) == 1 {
-				var err error
-				if want, err = parseRules(args[0]); err != nil {
-					return err
-				}
-			}
-			timeoutMillis, err := workertimeout.Parse(timeout)
-			if err != nil {
+	}, connect.Admin, "print JSON", func(ctx context.Context, call *connect.Call) error {
+		if !build.ValidReason(reason) {
+			return cli.Usage("--reason must be one line of at most %d bytes", build.MaxReasonBytes)
+		}
+		want := build.Rules(0)
+		if len(call.Args) == 1 {
+			var err error
+			if want, err = parseRules(call.Args[0]); err != nil {
 				return err
 			}
-			f, err := connectFor(ctx, dir, key, want > 0 || timeoutMillis > 0)
-			if err != nil {
+		}
+		timeoutMillis, err := workertimeout.Parse(timeout)
+		if err != nil {
+			return err
+		}
+		if want == 0 && timeoutMillis == 0 { // only a change needs the admin
+			call.Role = connect.Requester
+		}
+		f, err := call.Connect(ctx)
+		if err != nil {
+			return err
+		}
+		if want > 0 {
+			if err := switchRules(ctx, f, want, reason); err != nil {
 				return err
 			}
-			defer f.Close()
-			if want > 0 {
-				if err := switchRules(ctx, f, want, reason); err != nil {
-					return err
-				}
+		}
+		if timeoutMillis > 0 {
+			if err := setWorkerTimeout(ctx, f, timeoutMillis, reason); err != nil {
+				return err
 			}
-			if timeoutMillis > 0 {
-				if err := setWorkerTimeout(ctx, f, timeoutMillis, reason); err != nil {
-					return err
-				}
-				cli.NewTerminal(c).Say("the workers of new builds may be silent for %s", words.LastingMillis(timeoutMillis))
-			}
-			return showRules(ctx, f, c, asJSON)
-		}),
-	}
-	cli.FarmFlag(c, &dir)
-	cli.AdminKeyFlag(c, &key)
+			call.Term.Say("the workers of new builds may be silent for %s", words.LastingMillis(timeoutMillis))
+		}
+		return showRules(ctx, f, call.Command, call.JSON)
+	})
 	c.Flags().StringVar(&reason, "reason", "", "why you switch, a sentence for the log")
 	c.Flags().StringVar(&timeout, "worker-timeout", "", workertimeout.Usage)
-	c.Flags().BoolVar(&asJSON, "json", false, "print JSON")
 	return c
-}
-
-// connectFor connects as the admin if the rules are to change.
-func connectFor(ctx context.Context, dir, key string, changes bool) (*client.Farm, error) {
-	if !changes {
-		return client.ConnectKey(ctx, dir, key)
-	}
-	return client.ConnectAdmin(ctx, dir, key)
 }
 
 func parseRules(text string) (build.Rules, error) {

@@ -15,6 +15,7 @@ import (
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/api/refusal"
 	"gavel/cmd/gavel/cli"
+	"gavel/cmd/gavel/internal/connect"
 	"gavel/internal/base/retry"
 	"gavel/raftfsm/build"
 )
@@ -28,9 +29,9 @@ type HandoverReport struct {
 }
 
 func clusterHandoverCommand() *cobra.Command {
-	var dir, key, reason string
-	var giveUp, detach, asJSON bool
-	c := &cobra.Command{
+	var reason string
+	var giveUp, detach bool
+	c := connect.Command(&cobra.Command{
 		Use:   "handover",
 		Short: "have the coordinators make a new group key",
 		Long: `Has the coordinators make a new group key. With the group key they make draws
@@ -51,45 +52,40 @@ If a coordinator is away for half a minute, the others go on without it. It gets
 its share when it is back. If only half of them or fewer take part, the old key
 stays.`,
 		Args: cli.Wants(),
-		RunE: cli.Action(func(ctx context.Context, c *cobra.Command, _ []string) error {
-			if !build.ValidReason(reason) {
-				return cli.Usage("--reason must be one line of at most %d bytes", build.MaxReasonBytes)
-			}
-			f, err := client.ConnectAdmin(ctx, dir, key)
-			if err != nil {
+	}, connect.Admin, "print both keys as JSON", func(ctx context.Context, call *connect.Call) error {
+		if !build.ValidReason(reason) {
+			return cli.Usage("--reason must be one line of at most %d bytes", build.MaxReasonBytes)
+		}
+		f, err := call.Connect(ctx)
+		if err != nil {
+			return err
+		}
+		before, err := f.Info(ctx)
+		if err != nil {
+			return refusal.Plain(err)
+		}
+		if _, err := f.Do(ctx, build.TypeHandover, &build.Handover{GiveUp: giveUp, Reason: reason}); err != nil {
+			return cli.NotDone("no new group key", err)
+		}
+		term := call.Term
+		now := before
+		if giveUp {
+			term.Say("the handover was stopped, and the old key stays in use")
+		} else if !detach {
+			if now, err = awaitHandover(ctx, f, term, before); err != nil {
 				return err
 			}
-			defer f.Close()
-			before, err := f.Info(ctx)
-			if err != nil {
-				return refusal.Plain(err)
-			}
-			if _, err := f.Do(ctx, build.TypeHandover, &build.Handover{GiveUp: giveUp, Reason: reason}); err != nil {
-				return cli.NotDone("no new group key", err)
-			}
-			term := cli.NewTerminal(c)
-			now := before
-			if giveUp {
-				term.Say("the handover was stopped, and the old key stays in use")
-			} else if !detach {
-				if now, err = awaitHandover(ctx, f, term, before); err != nil {
-					return err
-				}
-			}
-			if asJSON {
-				return json.NewEncoder(term.Out).Encode(&HandoverReport{
-					Old: hex.EncodeToString(before.GroupKey), New: hex.EncodeToString(now.GroupKey), Stage: now.Handover, Note: now.LastHandover,
-				})
-			}
-			return nil
-		}),
-	}
-	cli.FarmFlag(c, &dir)
-	cli.AdminKeyFlag(c, &key)
+		}
+		if call.JSON {
+			return json.NewEncoder(term.Out).Encode(&HandoverReport{
+				Old: hex.EncodeToString(before.GroupKey), New: hex.EncodeToString(now.GroupKey), Stage: now.Handover, Note: now.LastHandover,
+			})
+		}
+		return nil
+	})
 	c.Flags().StringVar(&reason, "reason", "", "why you do it, a sentence for the log")
 	c.Flags().BoolVar(&giveUp, "give-up", false, "stop a handover that has begun, and keep the old key")
 	c.Flags().BoolVar(&detach, "detach", false, "do not wait until the new key is in use")
-	c.Flags().BoolVar(&asJSON, "json", false, "print both keys as JSON")
 	return c
 }
 

@@ -17,6 +17,7 @@ import (
 	"gavel/api/refusal"
 	"gavel/api/words"
 	"gavel/cmd/gavel/cli"
+	"gavel/cmd/gavel/internal/connect"
 	"gavel/cmd/gavel/internal/table"
 )
 
@@ -87,9 +88,7 @@ func newImageReport(i *gavelv1.Image) ImageReport {
 }
 
 func imageListCommand() *cobra.Command {
-	var dir, key string
-	var asJSON bool
-	c := &cobra.Command{
+	return connect.Command(&cobra.Command{
 		Use:   "list",
 		Short: "show all images of the farm",
 		Long: `Shows all images of the farm with their names. The size is that of all layers,
@@ -99,23 +98,13 @@ uncompressed.
 
 gavel image gc removes images without a name, unless a running build needs them.`,
 		Args: cli.Wants(),
-		RunE: cli.Action(func(ctx context.Context, c *cobra.Command, _ []string) error {
-			farm, err := client.ConnectKey(ctx, dir, key)
-			if err != nil {
-				return err
-			}
-			defer farm.Close()
-			r, err := farm.Farm().Images(ctx, &gavelv1.ImagesRequest{})
-			if err != nil {
-				return fmt.Errorf("asking for images: %w", refusal.Plain(err))
-			}
-			return writeImages(cli.NewTerminal(c), r.Images, asJSON)
-		}),
-	}
-	cli.FarmFlag(c, &dir)
-	cli.KeyFlag(c, &key)
-	c.Flags().BoolVar(&asJSON, "json", false, "print a list as JSON")
-	return c
+	}, connect.Requester, "print a list as JSON", connect.First(func(ctx context.Context, farm *client.Farm, call *connect.Call) error {
+		r, err := farm.Farm().Images(ctx, &gavelv1.ImagesRequest{})
+		if err != nil {
+			return fmt.Errorf("asking for images: %w", refusal.Plain(err))
+		}
+		return writeImages(call.Term, r.Images, call.JSON)
+	}))
 }
 
 func writeImages(term *cli.Terminal, list []*gavelv1.Image, asJSON bool) error {
@@ -144,9 +133,7 @@ func writeImages(term *cli.Terminal, list []*gavelv1.Image, asJSON bool) error {
 }
 
 func imageShowCommand() *cobra.Command {
-	var dir, key string
-	var asJSON bool
-	c := &cobra.Command{
+	return connect.Command(&cobra.Command{
 		Use:   "show IMAGE",
 		Short: "show an image's names, source and layers",
 		Long: `Shows an image, by its name or at least 8 digits of its digest: all its names, where it came from, and
@@ -154,23 +141,13 @@ its layers, the oldest first.
 
   gavel image show debian:12`,
 		Args: cli.Wants("IMAGE"),
-		RunE: cli.Action(func(ctx context.Context, c *cobra.Command, args []string) error {
-			farm, err := client.ConnectKey(ctx, dir, key)
-			if err != nil {
-				return err
-			}
-			defer farm.Close()
-			found, err := farm.FindImage(ctx, args[0])
-			if err != nil {
-				return err
-			}
-			return newImageReport(found).write(cli.NewTerminal(c), asJSON)
-		}),
-	}
-	cli.FarmFlag(c, &dir)
-	cli.KeyFlag(c, &key)
-	c.Flags().BoolVar(&asJSON, "json", false, "print it as JSON")
-	return c
+	}, connect.Requester, "print it as JSON", connect.First(func(ctx context.Context, farm *client.Farm, call *connect.Call) error {
+		found, err := farm.FindImage(ctx, call.Args[0])
+		if err != nil {
+			return err
+		}
+		return newImageReport(found).write(call.Term, call.JSON)
+	}))
 }
 
 func (r ImageReport) write(term *cli.Terminal, asJSON bool) error {
@@ -203,8 +180,7 @@ func foreign(platform string) string {
 }
 
 func imageRemoveCommand() *cobra.Command {
-	var dir, key string
-	c := &cobra.Command{
+	return connect.Command(&cobra.Command{
 		Use:   "rm NAME",
 		Short: "remove a name of an image",
 		Long: `Removes a name of an image, but not the image.
@@ -214,29 +190,19 @@ func imageRemoveCommand() *cobra.Command {
 You can still use the image by its digest or by its other names. gavel image gc
 removes images that have no name.`,
 		Args: cli.Wants("NAME"),
-		RunE: cli.Action(func(ctx context.Context, c *cobra.Command, args []string) error {
-			farm, err := client.ConnectKey(ctx, dir, key)
-			if err != nil {
-				return err
-			}
-			defer farm.Close()
-			r, err := farm.Farm().RemoveImage(ctx, &gavelv1.RemoveImageRequest{Name: args[0]})
-			if err != nil {
-				return cli.Refused(fmt.Errorf("the name was not removed: %w", refusal.Plain(err)))
-			}
-			cli.NewTerminal(c).Print("removed the name %s; the image %s itself was not removed", args[0], r.Digest)
-			return nil
-		}),
-	}
-	cli.FarmFlag(c, &dir)
-	cli.KeyFlag(c, &key)
-	return c
+	}, connect.Requester, connect.NoJSON, connect.First(func(ctx context.Context, farm *client.Farm, call *connect.Call) error {
+		r, err := farm.Farm().RemoveImage(ctx, &gavelv1.RemoveImageRequest{Name: call.Args[0]})
+		if err != nil {
+			return cli.Refused(fmt.Errorf("the name was not removed: %w", refusal.Plain(err)))
+		}
+		call.Term.Print("removed the name %s; the image %s itself was not removed", call.Args[0], r.Digest)
+		return nil
+	}))
 }
 
 func imageCollectCommand() *cobra.Command {
-	var dir, key string
-	var asJSON, dry bool
-	c := &cobra.Command{
+	var dry bool
+	c := connect.Command(&cobra.Command{
 		Use:   "gc",
 		Short: "remove images without a name",
 		Long: `Removes the images that you added and that have no name any more, with all
@@ -249,23 +215,14 @@ Images that a running build needs stay, and so do those that somebody asked for
 in the last 20 seconds. Workers remove images by themselves, first those that
 were not used for the longest time.`,
 		Args: cli.Wants(),
-		RunE: cli.Action(func(ctx context.Context, c *cobra.Command, _ []string) error {
-			farm, err := client.ConnectKey(ctx, dir, key)
-			if err != nil {
-				return err
-			}
-			defer farm.Close()
-			r, err := farm.Farm().CollectImages(ctx, &gavelv1.CollectImagesRequest{DryRun: dry})
-			if err != nil {
-				return fmt.Errorf("collecting images: %w", refusal.Plain(err))
-			}
-			return writeCollected(cli.NewTerminal(c), r, dry, asJSON)
-		}),
-	}
-	cli.FarmFlag(c, &dir)
-	cli.KeyFlag(c, &key)
+	}, connect.Requester, "print the result as JSON", connect.First(func(ctx context.Context, farm *client.Farm, call *connect.Call) error {
+		r, err := farm.Farm().CollectImages(ctx, &gavelv1.CollectImagesRequest{DryRun: dry})
+		if err != nil {
+			return fmt.Errorf("collecting images: %w", refusal.Plain(err))
+		}
+		return writeCollected(call.Term, r, dry, call.JSON)
+	}))
 	c.Flags().BoolVar(&dry, "dry-run", false, "only show what would be removed")
-	c.Flags().BoolVar(&asJSON, "json", false, "print the result as JSON")
 	return c
 }
 

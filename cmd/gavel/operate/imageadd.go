@@ -13,10 +13,10 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"gavel/api/client"
 	"gavel/api/client/upload"
 	"gavel/api/words"
 	"gavel/cmd/gavel/cli"
+	"gavel/cmd/gavel/internal/connect"
 	"gavel/internal/ociimage"
 	"gavel/sandbox"
 	"gavel/sandbox/image"
@@ -24,9 +24,7 @@ import (
 )
 
 func imageAddCommand() *cobra.Command {
-	var dir, key string
-	var asJSON bool
-	c := &cobra.Command{
+	return connect.Command(&cobra.Command{
 		Use:   "add NAME SOURCE",
 		Short: "add an image to the farm and name it",
 		Long: `Reads an image from SOURCE, uploads the parts that the farm does not have, and
@@ -66,28 +64,21 @@ The digest is the image's own, as docker image inspect prints it. The digest of
 a directory depends only on its files: the same files have the same digest on
 every machine. --json prints {"name","digest","size"}.`,
 		Args: cli.Wants("NAME", "SOURCE"),
-		RunE: cli.Action(func(ctx context.Context, c *cobra.Command, args []string) error {
-			return addImage(ctx, cli.NewTerminal(c), dir, key, args[0], args[1], asJSON)
-		}),
-	}
-	cli.FarmFlag(c, &dir)
-	cli.KeyFlag(c, &key)
-	c.Flags().BoolVar(&asJSON, "json", false, "print the result as JSON; progress goes to standard error")
-	return c
+	}, connect.Requester, "print the result as JSON; progress goes to standard error", addImage)
 }
 
-func addImage(ctx context.Context, term *cli.Terminal, dir, key, name, source string, asJSON bool) error {
+func addImage(ctx context.Context, call *connect.Call) error {
+	term, name, source := call.Term, call.Args[0], call.Args[1]
 	if err := ociimage.CheckName(name); err != nil {
 		return cli.Usage("%v", err)
 	}
 	if err := upload.RefusePrivate(source); err != nil {
 		return err
 	}
-	farm, err := client.ConnectKey(ctx, dir, key)
+	farm, err := call.Connect(ctx)
 	if err != nil {
 		return err
 	}
-	defer farm.Close()
 	stop := term.During(ctx, "reading and packing the image")
 	src, err := image.Open(ctx, source, image.Options{Progress: func(line string) { term.Say("%s", line) }})
 	stop()
@@ -112,7 +103,7 @@ func addImage(ctx context.Context, term *cli.Terminal, dir, key, name, source st
 		return err
 	}
 	describeSurroundings(term, surroundings)
-	if asJSON {
+	if call.JSON {
 		return json.NewEncoder(term.Out).Encode(map[string]any{"name": name, "digest": added.Digest, "size": added.Bytes})
 	}
 	term.Print("%s  %s  %s", name, added.Digest, words.Size(int64(added.Bytes)))

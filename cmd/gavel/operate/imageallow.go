@@ -16,6 +16,7 @@ import (
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/api/refusal"
 	"gavel/cmd/gavel/cli"
+	"gavel/cmd/gavel/internal/connect"
 	"gavel/internal/ociimage"
 )
 
@@ -54,18 +55,16 @@ This needs the admin's key, keys/admin in the farm's directory.`,
 
 // allowing completes a command that changes the list of allowed registries.
 func allowing(withdraw bool, c *cobra.Command) *cobra.Command {
-	var dir, key string
 	c.Args = cli.Wants("REGISTRY")
-	c.RunE = cli.Action(func(ctx context.Context, c *cobra.Command, args []string) error {
-		prefix, err := ociimage.ParsePrefix(args[0])
+	return connect.Command(c, connect.Admin, connect.NoJSON, func(ctx context.Context, call *connect.Call) error {
+		prefix, err := ociimage.ParsePrefix(call.Args[0])
 		if err != nil {
 			return cli.Usage("%v", err)
 		}
-		farm, err := client.ConnectAdmin(ctx, dir, key)
+		farm, err := call.Connect(ctx)
 		if err != nil {
 			return err
 		}
-		defer farm.Close()
 		registries := gavelv1.NewRegistriesClient(farm.CASConn())
 		if list, err := registries.Allowed(ctx, &gavelv1.AllowedRegistriesRequest{}); withdraw && err == nil && !slices.Contains(list.Prefixes, prefix) {
 			return cli.Refused(fmt.Errorf("%s is not in the list of allowed registries: %s", prefix, pullsFrom(list)))
@@ -74,12 +73,9 @@ func allowing(withdraw bool, c *cobra.Command) *cobra.Command {
 		if err != nil {
 			return registriesError(err)
 		}
-		cli.NewTerminal(c).Print("%s", pullsFrom(list))
+		call.Term.Print("%s", pullsFrom(list))
 		return nil
 	})
-	cli.FarmFlag(c, &dir)
-	cli.AdminKeyFlag(c, &key)
-	return c
 }
 
 func pullsFrom(list *gavelv1.AllowedRegistries) string {
@@ -100,9 +96,7 @@ func registriesError(err error) error {
 }
 
 func imageAllowedCommand() *cobra.Command {
-	var dir, key string
-	var asJSON bool
-	c := &cobra.Command{
+	return connect.Command(&cobra.Command{
 		Use:   "allowed",
 		Short: "show from which registries the farm pulls images",
 		Long: `Shows the registries, or paths in them, from which the farm pulls the images
@@ -110,26 +104,16 @@ that actions name.
 
   gavel image allowed --farm farm`,
 		Args: cli.Wants(),
-		RunE: cli.Action(func(ctx context.Context, c *cobra.Command, _ []string) error {
-			farm, err := client.ConnectKey(ctx, dir, key)
-			if err != nil {
-				return err
-			}
-			defer farm.Close()
-			list, err := gavelv1.NewRegistriesClient(farm.CASConn()).Allowed(ctx, &gavelv1.AllowedRegistriesRequest{})
-			if err != nil {
-				return registriesError(err)
-			}
-			term := cli.NewTerminal(c)
-			if asJSON {
-				return json.NewEncoder(term.Out).Encode(append([]string{}, list.Prefixes...))
-			}
-			term.Print("%s", pullsFrom(list))
-			return nil
-		}),
-	}
-	cli.FarmFlag(c, &dir)
-	cli.KeyFlag(c, &key)
-	c.Flags().BoolVar(&asJSON, "json", false, "print a list as JSON")
-	return c
+	}, connect.Requester, "print a list as JSON", connect.First(func(ctx context.Context, farm *client.Farm, call *connect.Call) error {
+		list, err := gavelv1.NewRegistriesClient(farm.CASConn()).Allowed(ctx, &gavelv1.AllowedRegistriesRequest{})
+		if err != nil {
+			return registriesError(err)
+		}
+		term := call.Term
+		if call.JSON {
+			return json.NewEncoder(term.Out).Encode(append([]string{}, list.Prefixes...))
+		}
+		term.Print("%s", pullsFrom(list))
+		return nil
+	}))
 }

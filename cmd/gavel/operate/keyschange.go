@@ -11,10 +11,10 @@ import (
 	"github.com/spf13/cobra"
 
 	"gavel/api/client"
-	"gavel/api/client/farmdir"
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/api/refusal"
 	"gavel/cmd/gavel/cli"
+	"gavel/cmd/gavel/internal/connect"
 	"gavel/cmd/gavel/internal/table"
 	"gavel/raftfsm/build"
 	"gavel/verify/keys"
@@ -81,9 +81,7 @@ func (r *KeyHistoryReport) write(term *cli.Terminal) error {
 }
 
 func keysHistoryCommand() *cobra.Command {
-	var dir, key string
-	var asJSON bool
-	c := &cobra.Command{
+	return connect.Command(&cobra.Command{
 		Use:   "history [NAME]",
 		Short: "show which keys were revoked or replaced",
 		Long: `Shows when and why keys were revoked or replaced.
@@ -95,42 +93,32 @@ func keysHistoryCommand() *cobra.Command {
 The farm remembers only the newest changes of each key. Its transparency log has
 all of them.`,
 		Args: cobra.MaximumNArgs(1),
-		RunE: cli.Action(func(ctx context.Context, c *cobra.Command, args []string) error {
-			f, err := client.ConnectKey(ctx, dir, key)
-			if err != nil {
+	}, connect.Requester, "print JSON", connect.First(func(ctx context.Context, f *client.Farm, call *connect.Call) error {
+		in := &gavelv1.KeysRequest{}
+		if len(call.Args) == 1 {
+			in.Name = call.Args[0]
+		}
+		answer, err := f.Farm().Keys(ctx, in)
+		if err != nil {
+			return fmt.Errorf("asking for keys: %w", refusal.Plain(err))
+		}
+		out := []*KeyHistoryReport{}
+		for _, h := range answer.Keys {
+			out = append(out, newKeyHistory(h))
+		}
+		if call.JSON {
+			return json.NewEncoder(call.Term.Out).Encode(out)
+		}
+		if len(out) == 0 {
+			call.Term.Say("no key was ever revoked or replaced")
+		}
+		for _, r := range out {
+			if err := r.write(call.Term); err != nil {
 				return err
 			}
-			defer f.Close()
-			in := &gavelv1.KeysRequest{}
-			if len(args) == 1 {
-				in.Name = args[0]
-			}
-			answer, err := f.Farm().Keys(ctx, in)
-			if err != nil {
-				return fmt.Errorf("asking for keys: %w", refusal.Plain(err))
-			}
-			out := []*KeyHistoryReport{}
-			for _, h := range answer.Keys {
-				out = append(out, newKeyHistory(h))
-			}
-			if asJSON {
-				return json.NewEncoder(c.OutOrStdout()).Encode(out)
-			}
-			if len(out) == 0 {
-				cli.NewTerminal(c).Say("no key was ever revoked or replaced")
-			}
-			for _, r := range out {
-				if err := r.write(cli.NewTerminal(c)); err != nil {
-					return err
-				}
-			}
-			return nil
-		}),
-	}
-	cli.FarmFlag(c, &dir)
-	cli.KeyFlag(c, &key)
-	c.Flags().BoolVar(&asJSON, "json", false, "print JSON")
-	return c
+		}
+		return nil
+	}))
 }
 
 // keyOwner returns the account to which the key of a name belongs.
@@ -145,50 +133,38 @@ func keyOwner(ctx context.Context, f *client.Farm, name string) (*gavelv1.KeyHis
 	return answer.Keys[0], nil
 }
 
-// keyChangeFlags are the common flags of revoke and rotate.
-type keyChangeFlags struct {
-	dir, key, reason string
-	json             bool
-}
+const keyReasonUsage = "why the key changes, a sentence for the log"
 
-func (k *keyChangeFlags) add(c *cobra.Command) {
-	cli.FarmFlag(c, &k.dir)
-	c.Flags().StringVar(&k.reason, "reason", "", "why the key changes, a sentence for the log")
-	c.Flags().BoolVar(&k.json, "json", false, "print the key's history as JSON")
-}
-
-// connect connects as the owner of --key, or as the admin.
-func (k *keyChangeFlags) connect(ctx context.Context) (*client.Farm, error) {
-	if !build.ValidReason(k.reason) {
+// connectToChange checks the reason for a change of keys, and connects as the owner of --key, or as the admin.
+func connectToChange(ctx context.Context, call *connect.Call, reason string) (*client.Farm, error) {
+	if !build.ValidReason(reason) {
 		return nil, cli.Usage("--reason must be one line of at most %d bytes", build.MaxReasonBytes)
 	}
-	if k.key != "" {
-		return client.ConnectKey(ctx, k.dir, k.key)
-	}
-	return client.ConnectAs(ctx, k.dir, farmdir.KeyAdmin)
+	return call.Connect(ctx)
 }
 
-// show prints a key's history as JSON. It connects as the admin, because the key that made the
+// showKeyHistory prints a key's history as JSON. It connects as the admin, because the key that made the
 // change may not be valid any more.
-func (k *keyChangeFlags) show(ctx context.Context, c *cobra.Command, name string) error {
-	if !k.json {
+func showKeyHistory(ctx context.Context, call *connect.Call) error {
+	if !call.JSON {
 		return nil
 	}
-	f, err := client.ConnectAs(ctx, k.dir, farmdir.KeyAdmin)
+	call.Key = ""
+	f, err := call.Connect(ctx)
 	if err != nil {
 		return err
 	}
-	defer f.Close()
-	h, err := keyOwner(ctx, f, name)
+	h, err := keyOwner(ctx, f, call.Args[0])
 	if err != nil {
 		return err
 	}
-	return json.NewEncoder(c.OutOrStdout()).Encode(newKeyHistory(h))
+	return json.NewEncoder(call.Term.Out).Encode(newKeyHistory(h))
 }
 
 func keysRevokeCommand() *cobra.Command {
-	k := &keyChangeFlags{}
-	c := &cobra.Command{
+	var reason string
+	role := connect.Admin.WithKeyUsage("the owner's signing key `FILE` (default: the admin's)")
+	c := connect.Command(&cobra.Command{
 		Use:   "revoke NAME",
 		Short: "revoke an account's key",
 		Long: `Revokes the key of the account NAME: the farm refuses whatever the key signs
@@ -205,32 +181,30 @@ the admin gives the account a new key.
 The name of the cluster's own key is cluster. The admin's key cannot be revoked.
 A coordinator's key cannot be revoked if too few coordinators would be left.`,
 		Args: cli.Wants("NAME"),
-		RunE: cli.Action(func(ctx context.Context, c *cobra.Command, args []string) error {
-			f, err := k.connect(ctx)
-			if err != nil {
-				return err
-			}
-			defer f.Close()
-			h, err := keyOwner(ctx, f, args[0])
-			if err != nil {
-				return err
-			}
-			if _, err := f.Do(ctx, build.TypeRevoke, &build.Revoke{Account: [32]byte(h.Account), Key: build.AccountID(h.Key), Reason: k.reason}); err != nil {
-				return cli.NotDone("the key was not revoked", err)
-			}
-			cli.NewTerminal(c).Say("the key %s of %s is revoked", fingerprintOf(h.Key), args[0])
-			return k.show(ctx, c, args[0])
-		}),
-	}
-	k.add(c)
-	c.Flags().StringVar(&k.key, "key", "", "the owner's signing key `FILE` (default: the admin's)")
+	}, role, "print the key's history as JSON", func(ctx context.Context, call *connect.Call) error {
+		f, err := connectToChange(ctx, call, reason)
+		if err != nil {
+			return err
+		}
+		h, err := keyOwner(ctx, f, call.Args[0])
+		if err != nil {
+			return err
+		}
+		if _, err := f.Do(ctx, build.TypeRevoke, &build.Revoke{Account: [32]byte(h.Account), Key: build.AccountID(h.Key), Reason: reason}); err != nil {
+			return cli.NotDone("the key was not revoked", err)
+		}
+		call.Term.Say("the key %s of %s is revoked", fingerprintOf(h.Key), call.Args[0])
+		return showKeyHistory(ctx, call)
+	})
+	c.Flags().StringVar(&reason, "reason", "", keyReasonUsage)
 	return c
 }
 
 func keysRotateCommand() *cobra.Command {
-	k := &keyChangeFlags{}
+	var reason string
+	role := connect.Admin.WithKeyUsage("the old key `FILE`, which signs the new one; leave it out if the old key was revoked")
 	var with []string
-	c := &cobra.Command{
+	c := connect.Command(&cobra.Command{
 		Use:   "rotate NAME NEWKEY",
 		Short: "replace an account's key by a new one",
 		Long: `Replaces the key of the account NAME by the key in the file NEWKEY. The account
@@ -263,51 +237,48 @@ coordinators must sign: name their key files with --with. For the admin's key,
 also give one of them as --key. gavel keys vouch replaces the admin's key too,
 and each coordinator signs on its own machine.`,
 		Args: cli.Wants("NAME", "NEWKEY"),
-		RunE: cli.Action(func(ctx context.Context, c *cobra.Command, args []string) error {
-			fresh, err := keys.Load(ctx, args[1])
-			if err != nil {
-				return cli.Usage("%v", err)
-			}
-			if err := k.rotate(ctx, args[0], fresh, with); err != nil {
-				return err
-			}
-			if args[0] == ClusterName {
-				cli.NewTerminal(c).Say("%s is now the key of the cluster. A coordinator that does not have it as next_cluster_key publishes no log until you start it again with this key; nothing is lost in the meantime. Keep the old key file until the log has everything that it signed", keys.Fingerprint(fresh.ID))
-				return nil
-			}
-			cli.NewTerminal(c).Say("%s is now the key of %s. Put %s and %s.pub in the place of the old files, since commands look for the key there", keys.Fingerprint(fresh.ID), args[0], args[1], args[1])
-			return k.show(ctx, c, args[0])
-		}),
-	}
-	k.add(c)
-	c.Flags().StringVar(&k.key, "key", "", "the old key `FILE`, which signs the new one; leave it out if the old key was revoked")
+	}, role, "print the key's history as JSON", func(ctx context.Context, call *connect.Call) error {
+		fresh, err := keys.Load(ctx, call.Args[1])
+		if err != nil {
+			return cli.Usage("%v", err)
+		}
+		if err := rotateKey(ctx, call, reason, fresh, with); err != nil {
+			return err
+		}
+		if call.Args[0] == ClusterName {
+			call.Term.Say("%s is now the key of the cluster. A coordinator that does not have it as next_cluster_key publishes no log until you start it again with this key; nothing is lost in the meantime. Keep the old key file until the log has everything that it signed", keys.Fingerprint(fresh.ID))
+			return nil
+		}
+		call.Term.Say("%s is now the key of %s. Put %s and %s.pub in the place of the old files, since commands look for the key there", keys.Fingerprint(fresh.ID), call.Args[0], call.Args[1], call.Args[1])
+		return showKeyHistory(ctx, call)
+	})
+	c.Flags().StringVar(&reason, "reason", "", keyReasonUsage)
 	c.Flags().StringSliceVar(&with, "with", nil, "key `FILES` of a majority of coordinators, if the admin's key is lost or the cluster's was revoked")
 	return c
 }
 
-// rotate replaces the key of an account by fresh.
-func (k *keyChangeFlags) rotate(ctx context.Context, name string, fresh *keys.Signer, with []string) error {
-	by := *k
+// rotateKey replaces the key of an account by fresh.
+func rotateKey(ctx context.Context, call *connect.Call, reason string, fresh *keys.Signer, with []string) error {
+	name, oldKey := call.Args[0], call.Key
 	cluster := name == ClusterName
 	if cluster {
-		by.key = "" // the old key signs the change, but the admin sends it
+		call.Key = "" // the old key signs the change, but the admin sends it
 	}
-	f, err := by.connect(ctx)
+	f, err := connectToChange(ctx, call, reason)
 	if err != nil {
 		return err
 	}
-	defer f.Close()
 	h, err := keyOwner(ctx, f, name)
 	if err != nil {
 		return err
 	}
-	m := &build.Rotate{Account: [32]byte(h.Account), OldKey: build.AccountID(h.Key), NewKey: fresh.Public, Reason: k.reason}
+	m := &build.Rotate{Account: [32]byte(h.Account), OldKey: build.AccountID(h.Key), NewKey: fresh.Public, Reason: reason}
 	msg := build.RotationBytes(f.Cluster(), m.Account, m.OldKey, fresh.ID)
 	if m.Possession, err = fresh.Sign(msg); err != nil {
 		return err
 	}
-	if cluster && k.key != "" {
-		old, err := keys.Load(ctx, k.key)
+	if cluster && oldKey != "" {
+		old, err := keys.Load(ctx, oldKey)
 		if err != nil {
 			return cli.Usage("%v", err)
 		}

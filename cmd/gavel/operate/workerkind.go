@@ -11,14 +11,14 @@ import (
 	"gavel/api/client"
 	"gavel/api/words"
 	"gavel/cmd/gavel/cli"
+	"gavel/cmd/gavel/internal/connect"
 )
 
 // noKind is the KIND that takes a worker's kind away.
 const noKind = "none"
 
 func workerKindCommand() *cobra.Command {
-	var dir, key string
-	c := &cobra.Command{
+	return connect.Command(&cobra.Command{
 		Use:   "kind WORKER... KIND",
 		Short: "say what kind of machine workers are",
 		Long: `Says what kind of machine workers are. Give one kind to machines that a build
@@ -40,22 +40,17 @@ This needs the admin's key, keys/admin in the farm's directory.`,
 		Args: func(c *cobra.Command, args []string) error {
 			return cli.Wants("WORKER", "KIND")(c, args[:min(2, len(args))])
 		},
-		RunE: cli.Action(func(ctx context.Context, c *cobra.Command, args []string) error {
-			names, kind := args[:len(args)-1], args[len(args)-1]
-			if err := cli.CheckName("a kind", kind); err != nil {
-				return err
-			}
-			f, err := client.ConnectAdmin(ctx, dir, key)
-			if err != nil {
-				return err
-			}
-			defer f.Close()
-			return setKind(ctx, f, cli.NewTerminal(c), names, kind)
-		}),
-	}
-	cli.FarmFlag(c, &dir)
-	cli.AdminKeyFlag(c, &key)
-	return c
+	}, connect.Admin, connect.NoJSON, func(ctx context.Context, call *connect.Call) error {
+		names, kind := call.Args[:len(call.Args)-1], call.Args[len(call.Args)-1]
+		if err := cli.CheckName("a kind", kind); err != nil {
+			return err
+		}
+		f, err := call.Connect(ctx)
+		if err != nil {
+			return err
+		}
+		return setKind(ctx, f, call.Term, names, kind)
+	})
 }
 
 func setKind(ctx context.Context, f *client.Farm, term *cli.Terminal, names []string, kind string) error {

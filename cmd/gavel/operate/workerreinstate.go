@@ -8,11 +8,11 @@ import (
 	"gavel/api/client"
 	"gavel/api/words"
 	"gavel/cmd/gavel/cli"
+	"gavel/cmd/gavel/internal/connect"
 )
 
 func workerReinstateCommand() *cobra.Command {
-	var dir, key string
-	c := &cobra.Command{
+	return connect.Command(&cobra.Command{
 		Use:   "reinstate NAME",
 		Short: "let a suspended worker take work again",
 		Long: `Ends the suspension of a worker, and clears its penalty points. A private pool
@@ -27,22 +27,13 @@ too: to upgrade the machines' own tools, drain all workers first.
 
 This needs the admin's key, keys/admin in the farm's directory.`,
 		Args: cli.Wants("NAME"),
-		RunE: cli.Action(func(ctx context.Context, c *cobra.Command, args []string) error {
-			f, err := client.ConnectAdmin(ctx, dir, key)
-			if err != nil {
-				return err
-			}
-			defer f.Close()
-			if err := f.Reinstate(ctx, args[0]); err != nil {
-				return cli.NotDone("nothing was changed", err)
-			}
-			cli.NewTerminal(c).Say("%s may take work, and its penalty points are cleared", cli.Visible(args[0]))
-			return nil
-		}),
-	}
-	cli.FarmFlag(c, &dir)
-	cli.AdminKeyFlag(c, &key)
-	return c
+	}, connect.Admin, connect.NoJSON, connect.First(func(ctx context.Context, f *client.Farm, call *connect.Call) error {
+		if err := f.Reinstate(ctx, call.Args[0]); err != nil {
+			return cli.NotDone("nothing was changed", err)
+		}
+		call.Term.Say("%s may take work, and its penalty points are cleared", cli.Visible(call.Args[0]))
+		return nil
+	}))
 }
 
 // saySuspended says why each suspended worker gets no work, and what lets it back. It also names

@@ -13,7 +13,7 @@ import (
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/api/words"
 	"gavel/cmd/gavel/cli"
-	"gavel/cmd/gavel/cluster"
+	"gavel/cmd/gavel/internal/connect"
 	"gavel/cmd/gavel/internal/table"
 	"gavel/cmd/gavel/joining"
 	"gavel/raftfsm"
@@ -28,9 +28,8 @@ func workerCommands() []*cobra.Command {
 }
 
 func workerListCommand() *cobra.Command {
-	var dir, key string
-	var asJSON, all bool
-	c := &cobra.Command{
+	var all bool
+	c := connect.Command(&cobra.Command{
 		Use:   "list",
 		Short: "list the farm's workers and what they do",
 		Long: `Lists the workers that have registered, with their operators and machines, and
@@ -44,63 +43,53 @@ operator and the build's requester see that work here.
 
   gavel worker list --farm farm`,
 		Args: cli.Wants(),
-		RunE: cli.Action(func(ctx context.Context, c *cobra.Command, _ []string) error {
-			f, err := cluster.Connect(ctx, dir, key)
-			if err != nil {
-				return err
-			}
-			defer f.Close()
-			workers, err := f.Workers(ctx)
-			if err != nil {
-				return err
-			}
-			shown := []*client.Worker{}
-			for _, w := range workers {
-				if all || w.State != client.WorkerRemoved {
-					shown = append(shown, w)
-				}
-			}
-			term := cli.NewTerminal(c)
-			if asJSON {
-				return term.JSON(shown)
-			}
-			t := table.New("worker", "state", "busy", "pool", "operator", "machine", "kind")
-			t.Bare = true
-			for _, x := range shown {
-				state := table.Cell{Text: x.State}
-				if x.Suspended {
-					state.Colour = cli.Red
-				} else if x.State != client.WorkerIdle && x.State != client.WorkerBusy {
-					state.Colour = cli.Yellow
-				}
-				t.Row(x.Name, state, fmt.Sprintf("%d/%d", x.Busy, x.Slots), x.Pool, x.Operator, x.Machine, x.Kind)
-			}
-			err = t.Print(term)
-			if slices.ContainsFunc(shown, func(x *client.Worker) bool { return x.SeatsHidden }) {
-				term.Say("This key does not see who validates the builds of others: such a worker may be listed as idle")
-			}
-			for _, x := range shown {
-				if at := time.UnixMilli(x.TwinWallMillis); time.Since(at) < 24*time.Hour {
-					term.Say("Two processes ran with the key of %s at %s, and the older one has ended: give each worker a key of its own", cli.Visible(x.Name), at.Format(time.DateTime))
-				}
-			}
-			saySuspended(term, shown)
-			saySmallKinds(term, shown)
+	}, observerRole, "print a list as JSON", connect.First(func(ctx context.Context, f *client.Farm, call *connect.Call) error {
+		workers, err := f.Workers(ctx)
+		if err != nil {
 			return err
-		}),
-	}
-	cli.FarmFlag(c, &dir)
-	cli.KeyFlag(c, &key)
+		}
+		shown := []*client.Worker{}
+		for _, w := range workers {
+			if all || w.State != client.WorkerRemoved {
+				shown = append(shown, w)
+			}
+		}
+		term := call.Term
+		if call.JSON {
+			return term.JSON(shown)
+		}
+		t := table.New("worker", "state", "busy", "pool", "operator", "machine", "kind")
+		t.Bare = true
+		for _, x := range shown {
+			state := table.Cell{Text: x.State}
+			if x.Suspended {
+				state.Colour = cli.Red
+			} else if x.State != client.WorkerIdle && x.State != client.WorkerBusy {
+				state.Colour = cli.Yellow
+			}
+			t.Row(x.Name, state, fmt.Sprintf("%d/%d", x.Busy, x.Slots), x.Pool, x.Operator, x.Machine, x.Kind)
+		}
+		err = t.Print(term)
+		if slices.ContainsFunc(shown, func(x *client.Worker) bool { return x.SeatsHidden }) {
+			term.Say("This key does not see who validates the builds of others: such a worker may be listed as idle")
+		}
+		for _, x := range shown {
+			if at := time.UnixMilli(x.TwinWallMillis); time.Since(at) < 24*time.Hour {
+				term.Say("Two processes ran with the key of %s at %s, and the older one has ended: give each worker a key of its own", cli.Visible(x.Name), at.Format(time.DateTime))
+			}
+		}
+		saySuspended(term, shown)
+		saySmallKinds(term, shown)
+		return err
+	}))
 	c.Flags().BoolVar(&all, "all", false, "also list removed workers")
-	c.Flags().BoolVar(&asJSON, "json", false, "print a list as JSON")
 	return c
 }
 
 func workerDrainCommand() *cobra.Command {
-	var dir, key string
 	var undo, detach bool
 	var stake cli.Credits
-	c := &cobra.Command{
+	c := connect.Command(&cobra.Command{
 		Use:   "drain NAME",
 		Short: "let a worker end its builds and take no new ones",
 		Long: `Stops new work for a worker, and waits until no build needs it any more. Then
@@ -119,44 +108,40 @@ Give the key of another worker with --key.
 
 The admin's key works too. Then only the admin can undo the drain.`,
 		Args: cli.Wants("NAME"),
-		RunE: cli.Action(func(ctx context.Context, c *cobra.Command, args []string) error {
-			if stake.Given && !undo {
-				return cli.Usage("--stake needs --undo, because a drained worker needs no more stake")
-			}
-			f, w, err := connectWorker(ctx, dir, key, args[0])
-			if act := build.ManageDrain; err != nil && !stake.Given {
-				if undo {
-					act = build.ManageUndrain
-				}
-				return joining.Manage(ctx, cli.NewTerminal(c), dir, key, args[0], act, !detach, err)
-			} else if err != nil {
-				return err
-			}
-			defer f.Close()
-			term := cli.NewTerminal(c)
+	}, workerRole, connect.NoJSON, func(ctx context.Context, call *connect.Call) error {
+		if stake.Given && !undo {
+			return cli.Usage("--stake needs --undo, because a drained worker needs no more stake")
+		}
+		f, w, err := connectWorker(ctx, call)
+		if act := build.ManageDrain; err != nil && !stake.Given {
 			if undo {
-				if err := letWork(ctx, f, w, stake); err != nil {
-					return err
-				}
-				term.Say("%s takes work again", w.Name)
-				return nil
+				act = build.ManageUndrain
 			}
-			if err := f.Drain(ctx, w, true); err != nil {
-				return cli.NotDone("nothing was changed", err)
-			}
-			if detach {
-				term.Say("%s takes no new work", w.Name)
-				return nil
-			}
-			if err := awaitIdle(ctx, f, term, w); err != nil {
+			return joining.Manage(ctx, call.Term, call.Farm, call.Key, call.Args[0], act, !detach, err)
+		} else if err != nil {
+			return err
+		}
+		term := call.Term
+		if undo {
+			if err := letWork(ctx, f, w, stake); err != nil {
 				return err
 			}
-			term.Say("No build needs %s any more%s", w.Name, howToStop(f, w))
+			term.Say("%s takes work again", w.Name)
 			return nil
-		}),
-	}
-	cli.FarmFlag(c, &dir)
-	workerKeyFlag(c, &key)
+		}
+		if err := f.Drain(ctx, w, true); err != nil {
+			return cli.NotDone("nothing was changed", err)
+		}
+		if detach {
+			term.Say("%s takes no new work", w.Name)
+			return nil
+		}
+		if err := awaitIdle(ctx, f, term, w); err != nil {
+			return err
+		}
+		term.Say("No build needs %s any more%s", w.Name, howToStop(f, w))
+		return nil
+	})
 	c.Flags().BoolVar(&undo, "undo", false, "let it take work again")
 	c.Flags().Var(&stake, "stake", "with --undo: the stake that it puts up anew, in credits, if it was removed")
 	c.Flags().BoolVar(&detach, "detach", false, "do not wait until its builds have ended")
@@ -182,8 +167,7 @@ func letWork(ctx context.Context, f interface {
 }
 
 func workerRemoveCommand() *cobra.Command {
-	var dir, key string
-	c := &cobra.Command{
+	return connect.Command(&cobra.Command{
 		Use:   "remove NAME",
 		Short: "remove a worker from the farm, and return its stake",
 		Long: `Takes a worker out of the farm for good. It takes no new work, and when no build
@@ -203,36 +187,31 @@ The admin's key works too. The worker's record then expires: its
 name is free at once, its process ends when no build needs it, a lent stake goes
 back to the sponsor, and it can only come back with an invitation.`,
 		Args: cli.Wants("NAME"),
-		RunE: cli.Action(func(ctx context.Context, c *cobra.Command, args []string) error {
-			f, w, err := connectWorker(ctx, dir, key, args[0])
-			if err != nil {
-				return joining.Manage(ctx, cli.NewTerminal(c), dir, key, args[0], build.ManageRemove, true, err)
-			}
-			defer f.Close()
-			if err := f.Drain(ctx, w, true); err != nil {
-				return cli.NotDone("nothing was changed", err)
-			}
-			term := cli.NewTerminal(c)
-			if err := awaitIdle(ctx, f, term, w); err != nil {
-				return err
-			}
-			stake, err := f.Remove(ctx, w)
-			if err != nil {
-				return cli.NotDone(w.Name+" takes no new work, but was not removed", err)
-			}
-			if stake > 0 {
-				term.Say("Its stake of %s credits goes back to its account%s", stake, afterUnbonding(f))
-			}
-			if sponsor, loan, err := f.Loan(ctx, w.Name); err == nil && loan > 0 {
-				term.Say("The first %s credits then go to %s, who lent them", loan, sponsor)
-			}
-			term.Say("%s is removed%s", w.Name, howToStop(f, w))
-			return nil
-		}),
-	}
-	cli.FarmFlag(c, &dir)
-	workerKeyFlag(c, &key)
-	return c
+	}, workerRole, connect.NoJSON, func(ctx context.Context, call *connect.Call) error {
+		f, w, err := connectWorker(ctx, call)
+		if err != nil {
+			return joining.Manage(ctx, call.Term, call.Farm, call.Key, call.Args[0], build.ManageRemove, true, err)
+		}
+		if err := f.Drain(ctx, w, true); err != nil {
+			return cli.NotDone("nothing was changed", err)
+		}
+		term := call.Term
+		if err := awaitIdle(ctx, f, term, w); err != nil {
+			return err
+		}
+		stake, err := f.Remove(ctx, w)
+		if err != nil {
+			return cli.NotDone(w.Name+" takes no new work, but was not removed", err)
+		}
+		if stake > 0 {
+			term.Say("Its stake of %s credits goes back to its account%s", stake, afterUnbonding(f))
+		}
+		if sponsor, loan, err := f.Loan(ctx, w.Name); err == nil && loan > 0 {
+			term.Say("The first %s credits then go to %s, who lent them", loan, sponsor)
+		}
+		term.Say("%s is removed%s", w.Name, howToStop(f, w))
+		return nil
+	})
 }
 
 func awaitIdle(ctx context.Context, f *client.Farm, term *cli.Terminal, w *client.Worker) error {
@@ -272,27 +251,23 @@ func afterUnbonding(f *client.Farm) string {
 	return " in " + words.Lasting(time.Duration(genesis.Params.UnbondMillis)*time.Millisecond) + " of farm time"
 }
 
-func workerKeyFlag(c *cobra.Command, key *string) {
-	c.Flags().StringVar(key, "key", "", "the worker's signing key, a `FILE` (default: that in the directory of --farm, else $GAVEL_KEY, else that of gavel login)")
-}
+// workerRole describes --key for the commands that call connectWorker.
+var workerRole = connect.Requester.WithKeyUsage("the worker's signing key, a `FILE` (default: that in the directory of --farm, else $GAVEL_KEY, else that of gavel login)")
 
-// connectWorker connects as the worker that is called name.
-func connectWorker(ctx context.Context, farm, key, name string) (*client.Farm, *client.Worker, error) {
+// connectWorker connects as the worker that the first argument names.
+func connectWorker(ctx context.Context, call *connect.Call) (*client.Farm, *client.Worker, error) {
+	name := call.Args[0]
 	if err := cli.CheckName("a worker", name); err != nil {
 		return nil, nil, err
 	}
-	at, key, err := joining.LocateWorker(farm, key, name)
+	at, key, err := joining.LocateWorker(call.Farm, call.Key, name)
 	if err != nil {
 		return nil, nil, err
 	}
-	f, err := client.ConnectAt(ctx, at, key)
+	f, err := call.Keep(client.ConnectAt(ctx, at, key))
 	if err != nil {
 		return nil, nil, err
 	}
 	w, err := f.Itself(ctx, name)
-	if err != nil {
-		_ = f.Close() // nothing was sent
-		return nil, nil, err
-	}
-	return f, w, nil
+	return f, w, err
 }

@@ -12,13 +12,13 @@ import (
 	"gavel/api/refusal"
 	"gavel/api/words"
 	"gavel/cmd/gavel/cli"
+	"gavel/cmd/gavel/internal/connect"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/escrow"
 )
 
 func workerStakeCommand() *cobra.Command {
-	var dir, key string
-	c := &cobra.Command{
+	return connect.Command(&cobra.Command{
 		Use:   "stake NAME CREDITS",
 		Short: "raise a worker's stake to an amount, from its account",
 		Long: `Raises a worker's stake to CREDITS, from what its account has available. A worker
@@ -31,26 +31,21 @@ in a priced pool that shares it only after this command:
 This needs the worker's key, as gavel worker drain does. gavel worker unstake
 takes the stake back.`,
 		Args: cli.Wants("NAME", "CREDITS"),
-		RunE: cli.Action(func(ctx context.Context, c *cobra.Command, args []string) error {
-			var amount cli.Credits
-			if err := amount.Set(args[1]); err != nil {
-				return cli.Usage("CREDITS: %v", err)
-			}
-			if amount.Value <= 0 || amount.Value > client.MaxAmount {
-				return cli.Usage("a stake of %s credits: want more than 0 and at most %s", amount.Value, client.MaxAmount)
-			}
-			return restake(ctx, cli.NewTerminal(c), dir, key, args[0], amount.Value, escrow.MaxCredits)
-		}),
-	}
-	cli.FarmFlag(c, &dir)
-	workerKeyFlag(c, &key)
-	return c
+	}, workerRole, connect.NoJSON, func(ctx context.Context, call *connect.Call) error {
+		var amount cli.Credits
+		if err := amount.Set(call.Args[1]); err != nil {
+			return cli.Usage("CREDITS: %v", err)
+		}
+		if amount.Value <= 0 || amount.Value > client.MaxAmount {
+			return cli.Usage("a stake of %s credits: want more than 0 and at most %s", amount.Value, client.MaxAmount)
+		}
+		return restake(ctx, call, amount.Value, escrow.MaxCredits)
+	})
 }
 
 func workerUnstakeCommand() *cobra.Command {
-	var dir, key string
 	var keep cli.Credits
-	c := &cobra.Command{
+	c := connect.Command(&cobra.Command{
 		Use:   "unstake NAME",
 		Short: "withdraw a worker's stake, or a part of it",
 		Long: `Withdraws a worker's stake, or all but --keep credits of it. The credits are
@@ -61,23 +56,20 @@ goes back to its sponsor. Run the command again to see how long it takes.
 
 This needs the worker's key, as gavel worker drain does.`,
 		Args: cli.Wants("NAME"),
-		RunE: cli.Action(func(ctx context.Context, c *cobra.Command, args []string) error {
-			return restake(ctx, cli.NewTerminal(c), dir, key, args[0], 0, keep.Value)
-		}),
-	}
-	cli.FarmFlag(c, &dir)
-	workerKeyFlag(c, &key)
+	}, workerRole, connect.NoJSON, func(ctx context.Context, call *connect.Call) error {
+		return restake(ctx, call, 0, keep.Value)
+	})
 	c.Flags().Var(&keep, "keep", "the stake that stays, in credits")
 	return c
 }
 
 // restake brings a worker's stake between two amounts. So a command that is repeated moves nothing more.
-func restake(ctx context.Context, term *cli.Terminal, dir, key, name string, least, most escrow.Credits) error {
-	f, _, err := connectWorker(ctx, dir, key, name)
+func restake(ctx context.Context, call *connect.Call, least, most escrow.Credits) error {
+	term, name := call.Term, call.Args[0]
+	f, _, err := connectWorker(ctx, call)
 	if err != nil {
 		return err
 	}
-	defer f.Close()
 	own, err := ownBooks(ctx, f)
 	if err != nil {
 		return err

@@ -18,6 +18,7 @@ import (
 	"gavel/api/words"
 	"gavel/cmd/gavel/builds"
 	"gavel/cmd/gavel/cli"
+	"gavel/cmd/gavel/internal/connect"
 	"gavel/cmd/gavel/internal/proving"
 	"gavel/internal/base/shortid"
 	"gavel/raftfsm/build"
@@ -61,13 +62,13 @@ func newChallengeReport(b *gavelv1.Build) *ChallengeReport {
 
 // challengeFlags are the flags of challenge.
 type challengeFlags struct {
-	farm, key, reason, transcript, log string
-	json, detach                       bool
+	reason, transcript, log string
+	detach                  bool
 }
 
 func ChallengeCommand() *cobra.Command {
 	f := &challengeFlags{}
-	c := &cobra.Command{
+	c := connect.Command(&cobra.Command{
 		Use:   "challenge BUILD | FILE",
 		Short: "ask new workers to check an old result",
 		Long: `Asks the farm to check an old result again. Workers that had no part in the
@@ -100,22 +101,18 @@ Exit status:
   3  undecided
   4  no farm answers`,
 		Args: cli.Wants("FILE"),
-		RunE: cli.Action(func(ctx context.Context, c *cobra.Command, args []string) error {
-			return f.run(ctx, cli.NewTerminal(c), args[0])
-		}),
-	}
-	cli.FarmFlag(c, &f.farm)
-	cli.KeyFlag(c, &f.key)
+	}, connect.Requester, "print the outcome as JSON; progress goes to standard error", func(ctx context.Context, call *connect.Call) error {
+		return f.run(ctx, call, call.Args[0])
+	})
 	c.Flags().StringVar(&f.reason, "reason", "", "why you challenge the result, a sentence for the log")
 	c.Flags().StringVar(&f.transcript, "transcript", "", "the build's transcript `FILE` (default: the one beside the challenged file, else from the log)")
 	c.Flags().StringVar(&f.log, "log", "", "the farm's log, a `DIR` or URL (default: the log that the farm serves)")
 	c.Flags().BoolVar(&f.detach, "detach", false, "do not wait for the verdict")
-	c.Flags().BoolVar(&f.json, "json", false, "print the outcome as JSON; progress goes to standard error")
 	return c
 }
 
 // run challenges, and waits for the verdict.
-func (f *challengeFlags) run(ctx context.Context, term *cli.Terminal, path string) error {
+func (f *challengeFlags) run(ctx context.Context, call *connect.Call, path string) error {
 	if !build.ValidReason(f.reason) {
 		return cli.Usage("--reason must be one line of at most %d bytes", build.MaxReasonBytes)
 	}
@@ -128,11 +125,10 @@ func (f *challengeFlags) run(ctx context.Context, term *cli.Terminal, path strin
 	if err != nil && !byID {
 		return err
 	}
-	farm, err := client.ConnectKey(ctx, f.farm, f.key)
+	farm, err := call.Connect(ctx)
 	if err != nil {
 		return err
 	}
-	defer farm.Close()
 	log, err := f.source(ctx, farm)
 	if err != nil {
 		return err
@@ -155,17 +151,17 @@ func (f *challengeFlags) run(ctx context.Context, term *cli.Terminal, path strin
 		return builds.RefusedAs("the challenge was not accepted, and you pay nothing", err)
 	}
 	id := [32]byte(receipt.Subject)
-	term.Say("challenge %x: your bond of %s credits is held until the verdict", id, escrow.Credits(bondOf(ctx, farm)))
+	call.Term.Say("challenge %x: your bond of %s credits is held until the verdict", id, escrow.Credits(bondOf(ctx, farm)))
 	var last *gavelv1.Build
 	if f.detach {
 		last, err = farm.Farm().GetBuild(ctx, &gavelv1.GetBuildRequest{Build: id[:]})
 	} else {
-		last, err = awaitPanel(ctx, farm, term, id)
+		last, err = awaitPanel(ctx, farm, call.Term, id)
 	}
 	if err != nil {
 		return builds.Undecided(ctx, farm, hex.EncodeToString(id[:]), err)
 	}
-	return f.show(term, newChallengeReport(last))
+	return f.show(call, newChallengeReport(last))
 }
 
 // bondOf returns the farm's bond for a challenge, or 0 if the farm does not say it.
@@ -203,8 +199,9 @@ func awaitPanel(ctx context.Context, f *client.Farm, term *cli.Terminal, id [32]
 	return last, ctx.Err()
 }
 
-func (f *challengeFlags) show(term *cli.Terminal, r *ChallengeReport) error {
-	if f.json {
+func (f *challengeFlags) show(call *connect.Call, r *ChallengeReport) error {
+	term := call.Term
+	if call.JSON {
 		if err := json.NewEncoder(term.Out).Encode(r); err != nil {
 			return err
 		}

@@ -17,6 +17,7 @@ import (
 	"gavel/api/refusal"
 	"gavel/api/words"
 	"gavel/cmd/gavel/cli"
+	"gavel/cmd/gavel/internal/connect"
 	"gavel/cmd/gavel/internal/table"
 	"gavel/internal/base/durable"
 	"gavel/internal/base/retry"
@@ -28,14 +29,14 @@ import (
 
 // statementSettings are the flags of gavel statement.
 type statementSettings struct {
-	farm, key, month, out string
-	accounts              []string
-	all, asJSON           bool
+	month, out string
+	accounts   []string
+	all        bool
 }
 
 func StatementCommand() *cobra.Command {
 	var s statementSettings
-	c := &cobra.Command{
+	c := connect.Command(&cobra.Command{
 		Use:   "statement",
 		Short: "write a month's statement and a signed invoice",
 		Long: `Writes what an account has paid and earned in a month, as two files:
@@ -57,18 +58,14 @@ Exit status:
   2  wrong usage, or the log cannot be read
   4  there is no farm`,
 		Args: cli.Wants(),
-		RunE: cli.Action(func(ctx context.Context, c *cobra.Command, _ []string) error {
-			return s.run(ctx, cli.NewTerminal(c))
-		}),
-	}
-	cli.FarmFlag(c, &s.farm)
-	cli.KeyFlag(c, &s.key)
+	}, connect.Requester, "print JSON", func(ctx context.Context, call *connect.Call) error {
+		return s.run(ctx, call)
+	})
 	f := c.Flags()
 	f.StringVar(&s.month, "month", "", "the `MONTH`, such as 2026-12 (default: this one)")
 	f.StringArrayVar(&s.accounts, "account", nil, "the account with this `NAME` or id; repeat it for more (default: your own, on a private farm all)")
 	f.BoolVar(&s.all, "all", false, "all accounts")
 	f.StringVarP(&s.out, "output", "o", ".", "write the files into `DIR`")
-	f.BoolVar(&s.asJSON, "json", false, "print JSON")
 	return c
 }
 
@@ -79,16 +76,16 @@ type statementReport struct {
 	InvoiceFile   string `json:"invoice_file"`
 }
 
-func (s *statementSettings) run(ctx context.Context, t *cli.Terminal) error {
+func (s *statementSettings) run(ctx context.Context, call *connect.Call) error {
+	t := call.Term
 	month, err := s.checked(time.Now())
 	if err != nil {
 		return err
 	}
-	f, err := client.ConnectKey(ctx, s.farm, s.key)
+	f, err := call.Connect(ctx)
 	if err != nil {
 		return err
 	}
-	defer f.Close()
 	own, err := f.Account(ctx)
 	if err != nil {
 		return refusal.Plain(err)
@@ -100,7 +97,7 @@ func (s *statementSettings) run(ctx context.Context, t *cli.Terminal) error {
 	if err := os.MkdirAll(s.out, 0o777); err != nil {
 		return cli.Refused(fmt.Errorf("creating the --output directory: %w", err))
 	}
-	books, err := s.keepBooks(ctx, t, newest, func() *statement.Books { return statement.NewBooks(month, accounts...) })
+	books, err := s.keepBooks(ctx, call, newest, func() *statement.Books { return statement.NewBooks(month, accounts...) })
 	if err != nil {
 		return err
 	}
@@ -118,7 +115,7 @@ func (s *statementSettings) run(ctx context.Context, t *cli.Terminal) error {
 			return cli.Refused(err)
 		}
 	}
-	if s.asJSON {
+	if call.JSON {
 		return t.JSON(r)
 	}
 	printInvoice(t, v)
@@ -177,17 +174,17 @@ const (
 )
 
 // keepBooks audits the farm's log, if it can up to the entry newest.
-func (s *statementSettings) keepBooks(ctx context.Context, t *cli.Terminal, newest uint64, fresh func() *statement.Books) (*statement.Books, error) {
+func (s *statementSettings) keepBooks(ctx context.Context, call *connect.Call, newest uint64, fresh func() *statement.Books) (*statement.Books, error) {
 	for until := time.Now().Add(publishingPatience); ; {
 		books := fresh()
-		r := audit.Request{Fresh: true, Observe: books.Observe, Out: t.Err, Live: t.Live}
-		if err := auditSource(ctx, &r, s.farm, s.key); err != nil {
+		r := audit.Request{Fresh: true, Observe: books.Observe, Out: call.Term.Err, Live: call.Term.Live}
+		if err := auditSource(ctx, &r, call.Farm, call.Key); err != nil {
 			return nil, err
 		}
 		report, err := r.Audit(ctx)
 		switch last := time.Now().After(until) || ctx.Err() != nil; {
 		case err == nil && !report.Clean(), err != nil && last:
-			return nil, showAudit(t, report, err, s.asJSON)
+			return nil, showAudit(call.Term, report, err, call.JSON)
 		case err == nil && (last || books.Entry() >= newest):
 			return books, nil
 		}

@@ -25,6 +25,7 @@ import (
 	"gavel/api/refusal"
 	"gavel/api/words"
 	"gavel/cmd/gavel/cli"
+	"gavel/cmd/gavel/internal/connect"
 	"gavel/internal/protocol/explain"
 	"gavel/internal/reapi/buildevents"
 )
@@ -34,9 +35,7 @@ const shownChanges = 6
 
 // Command returns gavel explain.
 func Command() *cobra.Command {
-	var farm, key string
-	var asJSON bool
-	c := &cobra.Command{
+	return connect.Command(&cobra.Command{
 		Use:   "explain [INVOCATION [TARGET] | BUILD | LINK]",
 		Short: "say which file, argument or variable made actions run again",
 		Long: `Compares each action that ran with its earlier run, and names the file, argument
@@ -71,31 +70,26 @@ Exit status:
 			}
 			return nil
 		},
-		RunE: cli.Action(func(ctx context.Context, c *cobra.Command, args []string) error {
-			q, err := parse(args)
-			if err != nil {
-				return err
-			}
-			e, err := askAll(ctx, farm, key, q)
-			if err != nil {
-				return err
-			}
-			term := cli.NewTerminal(c)
-			if !asJSON {
-				show(term, e)
-				return nil
-			}
-			raw, err := protojson.MarshalOptions{UseProtoNames: true, EmitUnpopulated: true}.Marshal(e)
-			if err != nil {
-				return err
-			}
-			return term.JSON(json.RawMessage(raw))
-		}),
-	}
-	cli.FarmFlag(c, &farm)
-	cli.KeyFlag(c, &key)
-	c.Flags().BoolVar(&asJSON, "json", false, "print JSON")
-	return c
+	}, connect.Requester, "print JSON", func(ctx context.Context, call *connect.Call) error {
+		q, err := parse(call.Args)
+		if err != nil {
+			return err
+		}
+		e, err := askAll(ctx, call.Farm, call.Key, q)
+		if err != nil {
+			return err
+		}
+		term := call.Term
+		if !call.JSON {
+			show(term, e)
+			return nil
+		}
+		raw, err := protojson.MarshalOptions{UseProtoNames: true, EmitUnpopulated: true}.Marshal(e)
+		if err != nil {
+			return err
+		}
+		return term.JSON(json.RawMessage(raw))
+	})
 }
 
 // query is what the arguments name.

@@ -17,11 +17,11 @@ import (
 	"github.com/spf13/cobra"
 	"google.golang.org/grpc"
 
-	"gavel/api/client"
 	"gavel/api/client/farmdir"
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/api/refusal"
 	"gavel/cmd/gavel/cli"
+	"gavel/cmd/gavel/internal/connect"
 	"gavel/internal/base/durable"
 	"gavel/internal/node/backup"
 	"gavel/verify/keys"
@@ -29,9 +29,8 @@ import (
 
 // BackupCommand makes gavel backup.
 func BackupCommand() *cobra.Command {
-	var farm, key string
-	var withAdmin, check, asJSON bool
-	c := &cobra.Command{
+	var withAdmin, check bool
+	c := connect.Command(&cobra.Command{
 		Use:   "backup FILE",
 		Short: "copy a running farm into one file",
 		Long: `Copies a running farm into a new file: its state at one moment, its transparency
@@ -49,30 +48,26 @@ the farm from it without the admin's key.
 gavel restore needs the admin's key. Keep a copy of it elsewhere, or add it with
 --with-admin-key. Blobs in S3 or a CAS are not in the file.`,
 		Args: cli.Wants("FILE"),
-		RunE: cli.Action(func(ctx context.Context, c *cobra.Command, args []string) error {
-			if !check {
-				if err := take(ctx, farm, key, args[0], withAdmin); err != nil {
-					return err
-				}
-			}
-			head, err := readFile(ctx, args[0], func(from io.Reader) (*backup.Head, error) {
-				return backup.Read(from, func(backup.File, io.Reader) error { return nil })
-			})
-			if err != nil {
+	}, connect.Admin, "print JSON", func(ctx context.Context, call *connect.Call) error {
+		if !check {
+			if err := take(ctx, call, call.Args[0], withAdmin); err != nil {
 				return err
 			}
-			if asJSON {
-				return cli.NewTerminal(c).JSON(head)
-			}
-			describe(cli.NewTerminal(c), args[0], head)
-			return nil
-		}),
-	}
-	cli.FarmFlag(c, &farm)
-	cli.AdminKeyFlag(c, &key)
+		}
+		head, err := readFile(ctx, call.Args[0], func(from io.Reader) (*backup.Head, error) {
+			return backup.Read(from, func(backup.File, io.Reader) error { return nil })
+		})
+		if err != nil {
+			return err
+		}
+		if call.JSON {
+			return call.Term.JSON(head)
+		}
+		describe(call.Term, call.Args[0], head)
+		return nil
+	})
 	c.Flags().BoolVar(&withAdmin, "with-admin-key", false, "add keys/admin of the farm's directory; whoever has the file then owns the farm")
 	c.Flags().BoolVar(&check, "check", false, "check FILE, and ask no farm")
-	c.Flags().BoolVar(&asJSON, "json", false, "print JSON")
 	c.MarkFlagsMutuallyExclusive("check", "with-admin-key")
 	return c
 }
@@ -108,15 +103,14 @@ func readFile(ctx context.Context, path string, read func(io.Reader) (*backup.He
 }
 
 // take writes a backup. The file gets its name only when it is whole.
-func take(ctx context.Context, farm, key, path string, withAdmin bool) error {
+func take(ctx context.Context, call *connect.Call, path string, withAdmin bool) error {
 	if _, err := os.Lstat(path); err == nil {
 		return cli.Refused(fmt.Errorf("%s exists already: nothing was done. Name a new file, or check this one with --check", path))
 	}
-	f, err := client.ConnectAdmin(ctx, farm, key)
+	f, err := call.Connect(ctx)
 	if err != nil {
 		return err
 	}
-	defer f.Close()
 	own := ownFiles(f.Dir, withAdmin)
 	if withAdmin && own[backup.Keys+farmdir.KeyAdmin] == "" {
 		return cli.Usage("--with-admin-key needs --farm to be a farm's directory that contains keys/admin")

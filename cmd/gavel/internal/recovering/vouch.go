@@ -16,6 +16,7 @@ import (
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/api/refusal"
 	"gavel/cmd/gavel/cli"
+	"gavel/cmd/gavel/internal/connect"
 	"gavel/internal/base/format"
 	"gavel/internal/money/books"
 	"gavel/raftfsm/beacon"
@@ -27,8 +28,9 @@ import (
 
 // VouchCommand makes gavel keys vouch.
 func VouchCommand() *cobra.Command {
-	var farm, key, reason string
-	c := &cobra.Command{
+	var reason string
+	role := connect.Requester.WithKeyUsage("the key `FILE` that signs: the new one, or a coordinator's (default: keys/coordinator in the farm's directory)")
+	c := connect.Command(&cobra.Command{
 		Use:   "vouch NEW.pub [LINE]",
 		Short: "replace a lost admin key, with no private key leaving its machine",
 		Long: `Replaces a lost admin key by the one whose public half is NEW.pub. The new key and
@@ -43,32 +45,29 @@ a line for the next. The line has no secret.
 The coordinator that finds enough signatures sends the change. Whoever has the new
 key owns the farm, so take NEW.pub only from the admin.`,
 		Args: cobra.RangeArgs(1, 2),
-		RunE: cli.Action(func(ctx context.Context, c *cobra.Command, args []string) (err error) {
-			p := &petition{Rotate: build.Rotate{Reason: reason}}
-			if !build.ValidReason(reason) || reason != "" && len(args) > 1 {
-				return cli.Usage("--reason is allowed only in the first step, and must be one line of at most %d bytes", build.MaxReasonBytes)
-			}
-			if p.NewKey, err = books.ReadPublicKey(args[0]); err != nil {
+	}, role, connect.NoJSON, func(ctx context.Context, call *connect.Call) (err error) {
+		p := &petition{Rotate: build.Rotate{Reason: reason}}
+		if !build.ValidReason(reason) || reason != "" && len(call.Args) > 1 {
+			return cli.Usage("--reason is allowed only in the first step, and must be one line of at most %d bytes", build.MaxReasonBytes)
+		}
+		if p.NewKey, err = books.ReadPublicKey(call.Args[0]); err != nil {
+			return err
+		}
+		if len(call.Args) == 1 {
+			return p.vouch(ctx, call)
+		}
+		if err := p.parse(call.Args[1]); err != nil {
+			return cli.Refused(err)
+		}
+		if own, err := access.LoadKey(ctx, call.Key); call.Key != "" && err == nil && own.ID == build.AccountID(p.NewKey) {
+			if p.Possession, err = own.Sign(p.signed()); err != nil {
 				return err
 			}
-			if len(args) == 1 {
-				return p.vouch(ctx, cli.NewTerminal(c), farm, key)
-			}
-			if err := p.parse(args[1]); err != nil {
-				return cli.Refused(err)
-			}
-			if own, err := access.LoadKey(ctx, key); key != "" && err == nil && own.ID == build.AccountID(p.NewKey) {
-				if p.Possession, err = own.Sign(p.signed()); err != nil {
-					return err
-				}
-				p.pass(cli.NewTerminal(c), "a coordinator's machine: gavel keys vouch NEW.pub LINE --farm DIR")
-				return nil
-			}
-			return p.vouch(ctx, cli.NewTerminal(c), farm, key)
-		}),
-	}
-	cli.FarmFlag(c, &farm)
-	c.Flags().StringVar(&key, "key", "", "the key `FILE` that signs: the new one, or a coordinator's (default: keys/coordinator in the farm's directory)")
+			p.pass(call.Term, "a coordinator's machine: gavel keys vouch NEW.pub LINE --farm DIR")
+			return nil
+		}
+		return p.vouch(ctx, call)
+	})
 	c.Flags().StringVar(&reason, "reason", "", "why the key changes, a sentence for the log")
 	return c
 }
@@ -108,16 +107,15 @@ func (p *petition) pass(term *cli.Terminal, where string) {
 }
 
 // vouch adds a coordinator's signature, and sends the change if no other is needed.
-func (p *petition) vouch(ctx context.Context, term *cli.Terminal, farm, key string) error {
-	connect, named := client.ConnectKey, key
-	if key == "" {
-		connect, named = client.ConnectAs, format.MachineNode
+func (p *petition) vouch(ctx context.Context, call *connect.Call) error {
+	dial, named := client.ConnectKey, call.Key
+	if named == "" {
+		dial, named = client.ConnectAs, format.MachineNode
 	}
-	f, err := connect(ctx, farm, named)
+	f, err := call.Keep(dial(ctx, call.Farm, named))
 	if err != nil {
 		return err
 	}
-	defer f.Close()
 	info, err := f.Info(ctx)
 	if err != nil {
 		return refusal.Plain(err)
@@ -142,14 +140,14 @@ func (p *petition) vouch(ctx context.Context, term *cli.Terminal, farm, key stri
 	slices.SortFunc(p.Vouches, func(a, b build.Vouch) int { return wire.Compare32(a.Coordinator, b.Coordinator) })
 	switch need := beacon.Threshold(len(members)); {
 	case len(p.Possession) == 0:
-		p.pass(term, "the machine with the new key: gavel keys vouch NEW.pub LINE --key NEW")
+		p.pass(call.Term, "the machine with the new key: gavel keys vouch NEW.pub LINE --key NEW")
 	case len(p.Vouches) < need:
-		p.pass(term, fmt.Sprintf("another coordinator's machine, because %d of %d have signed", len(p.Vouches), need))
+		p.pass(call.Term, fmt.Sprintf("another coordinator's machine, because %d of %d have signed", len(p.Vouches), need))
 	default:
 		if _, err := f.Do(ctx, build.TypeRotate, &p.Rotate); err != nil {
 			return cli.NotDone("the key was not replaced", err)
 		}
-		term.Say("%s is now the admin's key", keys.Fingerprint(keys.ID(p.NewKey)))
+		call.Term.Say("%s is now the admin's key", keys.Fingerprint(keys.ID(p.NewKey)))
 	}
 	return nil
 }

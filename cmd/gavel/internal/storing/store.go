@@ -15,6 +15,7 @@ import (
 	"gavel/api/refusal"
 	"gavel/api/words"
 	"gavel/cmd/gavel/cli"
+	"gavel/cmd/gavel/internal/connect"
 	"gavel/cmd/gavel/internal/table"
 )
 
@@ -110,25 +111,18 @@ gavel image gc. The exit status is 1 if a coordinator fails or does not answer.`
 }
 
 // asking makes c a command that calls the farm as its admin, and prints the answer.
-func asking(c *cobra.Command, call func(context.Context, gavelv1.StoreClient) (*gavelv1.StoreReports, error)) *cobra.Command {
-	var dir, key string
-	var asJSON bool
+func asking(c *cobra.Command, ask func(context.Context, gavelv1.StoreClient) (*gavelv1.StoreReports, error)) *cobra.Command {
 	c.Args = cli.Wants()
-	c.RunE = cli.Action(func(ctx context.Context, c *cobra.Command, _ []string) error {
-		f, err := client.ConnectAdmin(ctx, dir, key)
-		if err != nil {
-			return err
-		}
-		defer f.Close()
-		answer, err := call(ctx, gavelv1.NewStoreClient(f.CASConn()))
+	return connect.Command(c, connect.Admin, "print JSON", connect.First(func(ctx context.Context, f *client.Farm, call *connect.Call) error {
+		answer, err := ask(ctx, gavelv1.NewStoreClient(f.CASConn()))
 		if err != nil {
 			return fmt.Errorf("asking the coordinators: %w", refusal.Plain(err))
 		}
 		r := reportOf(answer)
-		if asJSON {
-			err = json.NewEncoder(c.OutOrStdout()).Encode(r)
+		if call.JSON {
+			err = json.NewEncoder(call.Term.Out).Encode(r)
 		} else {
-			err = r.write(cli.NewTerminal(c), c.Name() == "gc")
+			err = r.write(call.Term, call.Command.Name() == "gc")
 		}
 		for _, s := range r.Stores {
 			if s.Error != "" {
@@ -136,11 +130,7 @@ func asking(c *cobra.Command, call func(context.Context, gavelv1.StoreClient) (*
 			}
 		}
 		return err
-	})
-	cli.FarmFlag(c, &dir)
-	cli.AdminKeyFlag(c, &key)
-	c.Flags().BoolVar(&asJSON, "json", false, "print JSON")
-	return c
+	}))
 }
 
 func reportOf(answer *gavelv1.StoreReports) (r Report) {
