@@ -5,8 +5,8 @@
 //
 //	farm, err := client.Connect(ctx, "farm")
 //	order, err := client.NewOrder("src", []string{"make"}, "app")
-//	id, err := farm.Submit(ctx, order)
-//	report, err := farm.Wait(ctx, id, nil)
+//	report, err := farm.Run(ctx, order, client.Watch{})
+//	id, err := farm.Build(ctx, report.Build)
 //	err = farm.Download(ctx, id, "out")
 package client
 

@@ -21,7 +21,6 @@ import (
 	"gavel/api/refusal"
 	"gavel/api/words"
 	"gavel/cas"
-	"gavel/internal/protocol/assured"
 	"gavel/internal/protocol/sizing"
 	"gavel/raftfsm/auction"
 	"gavel/raftfsm/build"
@@ -101,6 +100,7 @@ type Placed struct {
 	ID      [32]byte         // the build's id
 	Pool    *gavelv1.Pool    // the build's pool
 	Receipt *gavelv1.Receipt // the farm's signed receipt for the build
+	Reused  bool             // the build is an earlier one of this account, and costs nothing
 }
 
 // NewOrder returns an order to run command on the files in dir. The outputs, paths relative to
@@ -233,18 +233,16 @@ func (f *Farm) Place(ctx context.Context, order *Order) (*Placed, error) {
 	}
 	terms.ActionDigest, terms.ActionBytes = o.Action.Digest.Sum(), uint64(o.Action.Digest.Size)
 	terms.InputBytes = uint64(totals.Bytes) + d.imageBytes
-	submit := func() (*gavelv1.Receipt, error) { return f.Do(ctx, build.TypeSubmit, &build.Submit{Terms: *terms}) }
-	receipt, err := f.whileAbsent(ctx, terms, pool, submit)
-	if err != nil && terms.Cached && strings.Contains(err.Error(), assured.ResultEvicted) {
-		f.Tell("%s, so it is built again", assured.ResultEvicted)
-		terms.Cached = false
-		receipt, err = f.whileAbsent(ctx, terms, pool, submit)
-	}
+	receipt, err := f.submit(ctx, terms, pool, func() (*gavelv1.Receipt, error) { return f.Do(ctx, build.TypeSubmit, &build.Submit{Terms: *terms}) })
 	if err != nil {
 		return nil, f.withoutWorkers(ctx, err)
 	}
 	placed := &Placed{ID: [32]byte(receipt.Subject), Pool: pool, Receipt: receipt}
 	f.keepWithheld(o, placed.ID)
+	if terms.Cached {
+		b, _ := f.Farm().GetBuild(ctx, &gavelv1.GetBuildRequest{Build: receipt.Subject}) // without an answer the build counts as new
+		placed.Reused = b.GetState() == build.Settled.String()
+	}
 	return placed, nil
 }
 

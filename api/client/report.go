@@ -133,7 +133,7 @@ type Report struct {
 	Slashed   []string `json:"-"`
 	Delivered bool     `json:"-"`
 	Unsaved   bool     `json:"-"` // the attestations were not saved, because this user may not write to their directory
-	Reused    bool     `json:"-"` // an earlier build's result was reused; gavel submit sets it
+	Reused    bool     `json:"-"` // an earlier build's result was reused; Run sets it
 	Doing     string   `json:"-"` // an unfinished build's current step, and how long that step has lasted
 }
 

@@ -13,20 +13,23 @@ import (
 	"gavel/cmd/gavel/internal/console"
 )
 
-// follow shows the events of a build until it has settled, and returns its report. If a rate pool stops the build, id
-// becomes the build that replaces it. The prefix stands before each line, if several builds are shown. With a
-// stream it also shows the command's output.
-func follow(ctx context.Context, f *client.Farm, term *cli.Terminal, id *[32]byte, prefix string, stream *console.Stream) (*client.Report, error) {
-	narrator := newNarrator()
+// follower shows the events of a build, and of the builds that replace it.
+type follower struct {
+	id      [32]byte // the newest of these builds
+	changed func(*gavelv1.Build)
+	// end must be called once, with the last report, or with nil if waiting has failed.
+	end func(*client.Report)
+}
+
+// follow starts to show a build. The prefix stands before each line, if several builds are shown. With a stream it
+// also shows the command's output.
+func follow(ctx context.Context, f *client.Farm, term *cli.Terminal, id [32]byte, prefix string, stream *console.Stream) *follower {
+	w, narrator := &follower{id: id}, newNarrator()
 	pulse := cli.NewPulse(ctx, f, term, prefix)
-	defer pulse.Stop()
 	reasons := explainWaits(ctx, f, term, prefix)
-	defer reasons.stop()
 
 	var reading sync.WaitGroup
-	defer reading.Wait()
 	logs, stopLogs := context.WithCancel(ctx)
-	defer stopLogs()
 	shown := false // a log had text; reading owns it
 	showLog := func(id [32]byte) {
 		if stream == nil {
@@ -42,26 +45,31 @@ func follow(ctx context.Context, f *client.Farm, term *cli.Terminal, id *[32]byt
 		})
 	}
 
-	showLog(*id)
-	report, err := f.Finish(ctx, *id, func(b *gavelv1.Build) {
-		if [32]byte(b.Id) != *id {
-			*id, narrator = [32]byte(b.Id), newNarrator()
-			showLog(*id)
+	showLog(id)
+	w.changed = func(b *gavelv1.Build) {
+		if [32]byte(b.Id) != w.id {
+			w.id, narrator = [32]byte(b.Id), newNarrator()
+			showLog(w.id)
 		}
 		pulse.Show(b)
-		reasons.saw(*id)
+		reasons.saw(w.id)
 		for _, line := range narrator.tell(b) {
 			term.Detail("%s%s", prefix, line)
 		}
-	})
-	if err != nil {
-		return nil, err
 	}
-	reading.Wait() // the farm ends a log whose rest does not come
-	if shown && slices.Contains(report.Overview.Rejected, report.Winner) {
-		term.Say("%sthis output came from %s, whose result was rejected", prefix, report.Winner)
+	w.end = func(report *client.Report) {
+		if report != nil {
+			reading.Wait() // the farm ends a log whose rest does not come
+			if shown && slices.Contains(report.Overview.Rejected, report.Winner) {
+				term.Say("%sthis output came from %s, whose result was rejected", prefix, report.Winner)
+			}
+		}
+		stopLogs()
+		reading.Wait()
+		reasons.stop()
+		pulse.Stop()
 	}
-	return report, nil
+	return w
 }
 
 // The farm is asked why a build waits when nothing has happened to it for reasonsFirst, and then after twice as long

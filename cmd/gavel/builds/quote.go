@@ -34,10 +34,10 @@ It prints three amounts:
   escrow    what is taken from your account until the build has settled
 
 With --json the amounts are micro-credits.`,
-	}, quote)
+	}, (*SubmitFlags).quote)
 }
 
-func quote(ctx context.Context, term *cli.Terminal, f *SubmitFlags, farm *client.Farm, order *client.Order) error {
+func (f *SubmitFlags) quote(ctx context.Context, term *cli.Terminal, farm *client.Farm, order *client.Order) error {
 	term.Watch(farm)
 	q, err := farm.Quote(ctx, order)
 	if err != nil {

@@ -21,7 +21,6 @@ import (
 	"gavel/cas"
 	"gavel/cmd/gavel/cli"
 	"gavel/cmd/gavel/internal/console"
-	"gavel/internal/protocol/assured"
 	"gavel/raftfsm/build"
 )
 
@@ -72,14 +71,14 @@ func SubmitCommand() *cobra.Command {
 		Short: "build a directory on the farm and have the result verified",
 		Long:  submitHelp,
 	}
-	f.command(c, submit)
+	f.command(c, (*SubmitFlags).CarryOut)
 	f.voice.AddFlags(c)
 	c.Flags().BoolVar(&f.voice.Web, "web", false, "open the build's page in the browser, or print its link")
 	return c
 }
 
 // command gives c the arguments and the flags of submit.
-func (f *SubmitFlags) command(c *cobra.Command, run func(context.Context, *cli.Terminal, *SubmitFlags, *client.Farm, *client.Order) error) *cobra.Command {
+func (f *SubmitFlags) command(c *cobra.Command, run func(*SubmitFlags, context.Context, *cli.Terminal, *client.Farm, *client.Order) error) *cobra.Command {
 	c.Args = func(c *cobra.Command, args []string) error {
 		switch {
 		case len(args) == 0:
@@ -108,7 +107,7 @@ func (f *SubmitFlags) command(c *cobra.Command, run func(context.Context, *cli.T
 			return err
 		}
 		defer farm.Close()
-		return run(ctx, term, f, farm, order)
+		return run(f, ctx, term, farm, order)
 	})
 	f.addMarket(c)
 	flags := c.Flags()
@@ -180,11 +179,6 @@ func (f *SubmitFlags) checkedOrder(term *cli.Terminal, dir string, command []str
 	return order, nil
 }
 
-// submit builds a directory, and returns when the build has settled.
-func submit(ctx context.Context, term *cli.Terminal, f *SubmitFlags, farm *client.Farm, order *client.Order) error {
-	return f.CarryOut(ctx, term, farm, order)
-}
-
 // CarryOut submits an order to a farm, waits, and prints the report.
 func (f *SubmitFlags) CarryOut(ctx context.Context, term *cli.Terminal, farm *client.Farm, order *client.Order) error {
 	term.Watch(farm)
@@ -220,72 +214,60 @@ func (f *SubmitFlags) CarryOut(ctx context.Context, term *cli.Terminal, farm *cl
 // Build submits an order and returns its report, or none with --detach. It shows the command's output on stream,
 // unless that is nil.
 func (f *SubmitFlags) Build(ctx context.Context, term *cli.Terminal, farm *client.Farm, order *client.Order, stream *console.Stream) (*client.Report, error) {
-	var poisoned []string
-	for resubmitted := 0; ; resubmitted++ {
-		report, err := f.once(ctx, term, farm, order, stream)
-		if report != nil {
-			report.Poisoned = append(report.Poisoned, poisoned...)
+	if f.detach {
+		placed, err := farm.Place(ctx, order)
+		if err != nil {
+			return nil, refusedUnless(err)
 		}
-		if report != nil && len(order.Warm) > 0 && report.NeedsCold() && order.Budget == nil {
-			term.Say("%s got another result cold than warm, so the build is submitted again, cold", strings.Join(report.Poisoned, ", "))
-			cold := *order
-			order, cold.Warm, poisoned = &cold, nil, report.Poisoned
-			continue
-		}
-		// A budget is the most that the user pays in all, so it covers one build.
-		if report == nil || !report.Contradicted || resubmitted >= assured.MaxResubmissions || order.Budget != nil {
-			return report, err
-		}
-		term.Say("more machines contradict the result of %s than confirm it, so the build is submitted again", report.Winner)
-		again := *order
-		order, again.Cached = &again, false
+		f.announce(ctx, term, farm, placed)
+		return nil, printDetached(ctx, farm, term, f.JSON, placed.ID)
 	}
+	var first [32]byte // the build of the receipt
+	var w *follower    // nil unless a build is under way
+	report, err := farm.Run(ctx, order, client.Watch{
+		Placed: func(placed *client.Placed) {
+			f.announce(ctx, term, farm, placed)
+			output := stream
+			if placed.Reused {
+				term.Detail("you had this build verified before. Its result is used again, and you pay nothing. This is its history:")
+				if stream != nil && stream.OnlyNew {
+					output = nil
+				}
+			}
+			first, w = placed.ID, follow(ctx, farm, term, placed.ID, "", output)
+		},
+		Changed: func(b *gavelv1.Build) { w.changed(b) },
+		Ended: func(report *client.Report) {
+			if w.end(report); f.receipt != "" && w.id != first {
+				term.Say("the receipt is that of the first build, %s", client.ShortID(hex.EncodeToString(first[:])))
+			}
+			w = nil
+		},
+	})
+	switch {
+	case err == nil:
+		return report, nil
+	case w == nil:
+		return nil, refusedUnless(err)
+	}
+	w.end(nil)
+	return nil, Undecided(ctx, farm, hex.EncodeToString(w.id[:]), err)
 }
 
 // ExitStatus returns the exit status of submit for a report.
 func (f *SubmitFlags) ExitStatus(r *client.Report) int { return r.ExitStatus(f.onUnverified == "warn") }
 
-// once submits an order and follows its build. With --detach it prints the build and returns no report.
-func (f *SubmitFlags) once(ctx context.Context, term *cli.Terminal, farm *client.Farm, order *client.Order, stream *console.Stream) (*client.Report, error) {
-	placed, err := farm.Place(ctx, order)
-	if err != nil {
-		return nil, refusedUnless(err)
-	}
-	id := placed.ID
+// announce shows a build that the farm has accepted, and saves its receipt.
+func (f *SubmitFlags) announce(ctx context.Context, term *cli.Terminal, farm *client.Farm, placed *client.Placed) {
 	remind(ctx, farm, term, placed.Pool)
-	text := hex.EncodeToString(id[:])
-	term.Detail("build %s", text)
+	id := hex.EncodeToString(placed.ID[:])
+	term.Detail("build %s", id)
 	if f.receipt != "" {
 		if err := KeepReceipt(f.receipt, placed.Receipt); err != nil {
 			term.Say("the build goes on, but %v", err)
 		}
 	}
-	f.voice.Show(ctx, farm, console.BuildPage(text))
-	if f.detach {
-		return nil, printDetached(ctx, farm, term, f.JSON, id)
-	}
-	reused := false
-	if order.Cached {
-		if b, err := farm.Farm().GetBuild(ctx, &gavelv1.GetBuildRequest{Build: id[:]}); err == nil && b.State == build.Settled.String() {
-			reused = true
-			term.Detail("you had this build verified before. Its result is used again, and you pay nothing. This is its history:")
-		}
-	}
-	if reused && stream != nil && stream.OnlyNew {
-		stream = nil
-	}
-	report, err := follow(ctx, farm, term, &id, "", stream)
-	if err != nil {
-		return nil, Undecided(ctx, farm, hex.EncodeToString(id[:]), err)
-	}
-	report.Reused = reused
-	if f.receipt != "" && id != placed.ID {
-		term.Say("the receipt is that of the first build, %s", client.ShortID(text))
-	}
-	if report.Contradicted && !order.Cached {
-		_ = farm.Record(ctx, id[:], false) // without the record gavel confirm names the result
-	}
-	return report, nil
+	f.voice.Show(ctx, farm, console.BuildPage(id))
 }
 
 // refusedUnless returns the error for a build that was not accepted. Its exit status is 2,

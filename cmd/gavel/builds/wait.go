@@ -121,7 +121,10 @@ func waitFor(ctx context.Context, f *client.Farm, term *cli.Terminal, ids [][32]
 			if term.Quiet {
 				stream = &console.Stream{Term: term, Prefix: prefix}
 			}
-			all[i].report, all[i].err = follow(ctx, f, term, &ids[i], prefix, stream)
+			w := follow(ctx, f, term, id, prefix, stream)
+			all[i].report, all[i].err = f.Finish(ctx, id, w.changed)
+			w.end(all[i].report)
+			ids[i] = w.id
 		})
 	}
 	group.Wait()

@@ -1,0 +1,125 @@
+package client
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"gavel/api"
+	gavelv1 "gavel/api/gavel/v1"
+	"gavel/api/words"
+	"gavel/internal/base/retry"
+	"gavel/internal/protocol/assured"
+	"gavel/internal/protocol/overview"
+	"gavel/internal/protocol/poolsize"
+	"gavel/internal/protocol/sizing"
+	"gavel/raftfsm/build"
+	"gavel/raftfsm/escrow"
+	"gavel/raftfsm/wire"
+)
+
+// absentPatience is how long a submission waits for absent workers, and absentPause is the time between two tries.
+const (
+	absentPatience = 2 * time.Minute
+	absentPause    = time.Second
+)
+
+// submit sends terms by calling send, and repeats that while the farm's refusal can pass. It waits for absent
+// workers, and clears t.Cached if the cached result has left the store.
+func (f *Farm) submit(ctx context.Context, t *build.Terms, pool *gavelv1.Pool, send func() (*gavelv1.Receipt, error)) (*gavelv1.Receipt, error) {
+	absent := func() bool {
+		all, err := f.Farm().Workers(ctx, &gavelv1.WorkersRequest{})
+		return err == nil && poolsize.AwaitsAbsent(all.Workers, pool, t)
+	}
+	for begun, told := time.Now(), false; ; {
+		receipt, err := send()
+		refused, ok := errors.AsType[*api.RefusedError](err)
+		switch {
+		case ok && t.Cached && resultEvicted(refused):
+			f.Tell("%s, so it is built again", assured.ResultEvicted)
+			t.Cached = false
+			continue
+		case !ok || !t.MayPass(refused.Code) || time.Since(begun) >= absentPatience:
+			return receipt, err
+		case !absent():
+			return send() // the workers may have come back since the refusal
+		case !told:
+			f.Tell("%s. Some workers do not answer, so gavel tries again for up to %s", refused.Detail, words.Lasting(absentPatience))
+			told = true
+		}
+		if !retry.Pause(ctx, absentPause) {
+			return nil, context.Cause(ctx)
+		}
+	}
+}
+
+// resultEvicted recognises a refusal by its text, because released coordinators send it without a code of its own.
+func resultEvicted(refused *api.RefusedError) bool {
+	return strings.HasPrefix(refused.Detail, assured.ResultEvicted)
+}
+
+// replace returns the build that follows a stopped or interrupted one, and submits it if none exists yet. The inputs
+// are already uploaded.
+func (f *Farm) replace(ctx context.Context, ended *gavelv1.Build) (id [32]byte, err error) {
+	if ended.Status == sizing.Stopped {
+		own, err := f.ownBuilds(ctx)
+		if err != nil {
+			return id, err
+		}
+		for _, b := range slices.Backward(own) {
+			if bytes.Equal(b.ActionDigest, ended.ActionDigest) && b.Pool == ended.Pool && b.SubmittedMillis >= ended.VerdictMillis && b.LimitMillis > ended.LimitMillis &&
+				b.Validators == ended.Validators && slices.Equal(b.Vary, ended.Vary) && len(b.Expected) == len(ended.Expected) && (b.Verdict == "" || b.Status != "") {
+				return [32]byte(b.Id), nil
+			}
+		}
+	}
+	info, err := f.Info(ctx)
+	if err != nil {
+		return id, err
+	}
+	t, pool, err := nextTerms(ended, info)
+	if err != nil {
+		return id, err
+	}
+	request := wire.NewHasher("replace").Var(ended.Id).Sum() // a fixed request id, so that two concurrent callers create only one build
+	receipt, err := f.submit(ctx, t, pool, func() (*gavelv1.Receipt, error) {
+		return f.DoAs(ctx, [16]byte(request[:]), build.TypeSubmit, &build.Submit{Terms: *t})
+	})
+	if err != nil {
+		return id, err
+	}
+	return [32]byte(receipt.Subject), nil
+}
+
+// nextTerms returns the terms of the build that follows a stopped or interrupted one, and their pool. A stopped build
+// gets more time. A budget above the least one is the user's limit for all tries, so it loses what the build has cost.
+func nextTerms(ended *gavelv1.Build, info *gavelv1.InfoResponse) (*build.Terms, *gavelv1.Pool, error) {
+	t := new(build.Terms)
+	if err := wire.Decode(ended.Terms, t); err != nil {
+		return nil, nil, fmt.Errorf("reading the terms of build %x: %w", ended.Id, err)
+	}
+	pool, err := choosePool(info.Pools, t.Pool)
+	if err != nil {
+		return nil, nil, err
+	}
+	rules, cost := sizing.Rules(pool), overview.Cost(ended)-escrow.Credits(ended.PriorityCharge)
+	if ended.Status == sizing.Stopped {
+		caps := sizing.CapsOf(t, rules)
+		if caps.Budget != nil {
+			*caps.Budget -= cost
+		}
+		if err := sizing.Declare(t, rules, t.Size, sizing.After(ended.LimitMillis), caps); err != nil {
+			return nil, nil, tooLow{err}
+		}
+		caps.Mark(t, rules)
+	} else if t.Budget > rules.LeastBudget(sizing.Params(info), t) {
+		t.Budget -= cost
+	}
+	const step = deadlineMillis / 4 // the deadline is rounded, so that two concurrent callers sign the same terms
+	t.DeadlineMillis = ended.SettledMillis + max(0, info.FarmMillis-ended.SettledMillis)/step*step + deadlineMillis
+	return t, pool, nil
+}

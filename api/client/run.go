@@ -1,0 +1,164 @@
+package client
+
+import (
+	"context"
+	"encoding/hex"
+	"errors"
+	"fmt"
+	"strings"
+
+	"gavel/api"
+	gavelv1 "gavel/api/gavel/v1"
+	"gavel/api/refusal"
+	"gavel/api/words"
+	"gavel/internal/protocol/assured"
+	"gavel/internal/protocol/overview"
+	"gavel/internal/protocol/sizing"
+)
+
+// Stopped reports whether a rate pool ended the command before its timeout, because the command ran far longer
+// than declared. The requester paid for the build but got no result.
+func (r *Report) Stopped() bool { return r.Status == sizing.Stopped }
+
+func stopReason(b *gavelv1.Build) string {
+	return fmt.Sprintf("pool %s stopped the command after %s, because it was expected to take %s", b.Pool, words.LastingMillis(b.LimitMillis), words.LastingMillis(b.Size.GetMillis()))
+}
+
+// Watch has the functions that Run calls while it works. Each may be nil.
+type Watch struct {
+	// Placed is called each time the farm accepts the order.
+	Placed func(*Placed)
+	// Changed is called for each change of that build, and of the builds that replace it.
+	Changed func(*gavelv1.Build)
+	// Ended is called with the report of the last of these builds, unless waiting for it fails.
+	Ended func(*Report)
+}
+
+// Run carries out an order as gavel submit does, and returns the last build's report. It places the order and waits
+// like Finish. It places the order again without warm directories if they may have spoiled the result, and up to three
+// times if more machines contradict the result than confirm it. An order with a Budget is placed only once, because
+// the budget limits the total cost.
+func (f *Farm) Run(ctx context.Context, order *Order, w Watch) (*Report, error) {
+	var poisoned []string
+	for t := (tries{order: new(*order)}); ; t.placements++ {
+		placed, err := f.Place(ctx, t.order)
+		if err != nil {
+			return nil, err
+		}
+		if w.Placed != nil {
+			w.Placed(placed)
+		}
+		r, why, err := f.finish(ctx, placed.ID, t, w.Changed)
+		if err != nil {
+			return nil, err
+		}
+		r.Reused, r.Poisoned = placed.Reused, append(r.Poisoned, poisoned...)
+		if id, _ := hex.DecodeString(r.Build); r.Contradicted && !t.order.Cached {
+			_ = f.Record(ctx, id, false) // without the record gavel confirm names the result
+		}
+		if w.Ended != nil {
+			w.Ended(r)
+		}
+		switch why {
+		case againCold:
+			f.Tell("%s got another result cold than warm, so the build is submitted again, cold", strings.Join(r.Poisoned, ", "))
+			t.order.Warm, poisoned = nil, r.Poisoned
+		case againContradicted:
+			f.Tell("more machines contradict the result of %s than confirm it, so the build is submitted again", r.Winner)
+			t.order.Cached = false
+		default:
+			return r, nil
+		}
+	}
+}
+
+// Finish is like Wait, for a build that a rate pool may stop. Finish resubmits a stopped build with a longer
+// declared time, up to the build's timeout, and returns the last build's report. The order's MaxPrice limits each
+// build, and its Budget limits their total cost. If these limits or the account's credits allow no further build,
+// Finish returns the stopped build's report.
+//
+// Finish also resubmits a build that ends during the call because workers were silent, at most three times.
+func (f *Farm) Finish(ctx context.Context, id [32]byte, seen func(*gavelv1.Build)) (*Report, error) {
+	r, _, err := f.finish(ctx, id, tries{}, seen)
+	return r, err
+}
+
+// again is the reason why a build runs again.
+type again int
+
+const (
+	notAgain          again = iota
+	againStopped            // a rate pool stopped it; its terms get more time
+	againInterrupted        // workers were silent; its terms stay
+	againCold               // its order is placed without warm directories
+	againContradicted       // its order is placed without the cache
+)
+
+// maxInterruptions is how often a build is submitted again because workers were silent.
+const maxInterruptions = 3
+
+// tries is what a caller knows about the earlier tries of a build.
+type tries struct {
+	order         *Order // nil if the caller has only the build's id
+	live          bool   // the caller has seen the build without a verdict
+	interruptions int    // since the order was last placed
+	placements    int    // after the first one
+}
+
+// next decides whether a build that has ended runs again, and counts an interruption. own says that the caller's
+// account submitted the build.
+func (t *tries) next(b *gavelv1.Build, r *Report, own bool) again {
+	replaceable := own && len(b.Order) == 0 && b.Size.GetRows() == 0 // a REAPI front end resubmits its own builds
+	switch {
+	case replaceable && r.Stopped():
+		return againStopped
+	case replaceable && b.Interrupted && t.live && t.interruptions < maxInterruptions:
+		t.interruptions++
+		return againInterrupted
+	case t.order == nil || t.order.Budget != nil:
+		return notAgain
+	case len(t.order.Warm) > 0 && r.NeedsCold():
+		return againCold
+	case r.Contradicted && t.placements < assured.MaxResubmissions:
+		return againContradicted
+	}
+	return notAgain
+}
+
+// finish waits for a build, and replaces it while it is stopped or interrupted. It returns the last report, and
+// whether the order must be placed again.
+func (f *Farm) finish(ctx context.Context, id [32]byte, t tries, seen func(*gavelv1.Build)) (*Report, again, error) {
+	for replaces := []*Report(nil); ; t.live = true {
+		var last *gavelv1.Build
+		r, err := f.Wait(ctx, id, func(b *gavelv1.Build) {
+			if last, t.live = b, t.live || b.Verdict == ""; seen != nil {
+				seen(b)
+			}
+		})
+		if err != nil {
+			return nil, notAgain, err
+		}
+		why := t.next(last, r, f.owns(last))
+		if why == againInterrupted {
+			f.Tell("workers were silent, so build %s has no result and is submitted again (%d of %d times)", ShortID(r.Build), t.interruptions, maxInterruptions)
+		} else if why != againStopped {
+			r.Replaces = replaces
+			return r, why, nil
+		}
+		id, err = f.replace(ctx, last)
+		unsent := why == againInterrupted && err != nil && ctx.Err() != nil && !errors.Is(err, api.ErrOutcomeUnknown) // the caller has stopped waiting for workers
+		if unsent || errors.As(err, new(tooLow)) || errors.As(err, new(*api.RefusedError)) {
+			r.Replaces, r.Reason = replaces, sentences(r.Reason, "it was not submitted again: "+refusal.Plain(err).Error())
+			return r, notAgain, nil
+		}
+		if err != nil {
+			return nil, notAgain, err
+		}
+		if cost := overview.Cost(last); why == againStopped {
+			f.Tell("%s. That run cost %s credits; build %x gets more time", r.Reason, cost, id)
+		} else if cost > 0 {
+			f.Tell("build %s cost %s credits", ShortID(r.Build), cost)
+		}
+		replaces = append(replaces, r)
+	}
+}
