@@ -11,7 +11,7 @@ const MaxAmount = escrow.Credits(1) << 55
 
 func CheckAmount(flag string, amount, low, high escrow.Credits) error {
 	if amount < low || amount > high {
-		return refusal.Malformed("--%s %s: want %s to %s credits", flag, amount, low, high)
+		return refusal.OfOption(flag, refusal.Malformed("--%s %s: want %s to %s credits", flag, amount, low, high))
 	}
 	return nil
 }

@@ -13,6 +13,7 @@ import (
 	"strings"
 	"time"
 
+	"gavel/api"
 	reapi "gavel/api/action"
 	"gavel/api/client/deps"
 	"gavel/api/client/farmdir"
@@ -125,12 +126,12 @@ func (o *Order) check() error {
 		return refusal.Malformed("the build has no command: nothing was submitted")
 	}
 	if timeout := o.Action.TimeoutMillis; o.ExpectTime < 0 || o.ExpectTime.Milliseconds() > timeout {
-		return refusal.Malformed("--expect-time %s: want more than 0 and at most the --timeout of %s", words.Lasting(o.ExpectTime), words.LastingMillis(timeout))
+		return refusal.OfOption("expect-time", refusal.Malformed("--expect-time %s: want more than 0 and at most the --timeout of %s", words.Lasting(o.ExpectTime), words.LastingMillis(timeout)))
 	}
 	if _, err := cleanPaths("output", o.Action.Outputs); err != nil {
 		return err
 	}
-	return o.CheckReports()
+	return refusal.OfOption("report", o.CheckReports())
 }
 
 // OneWord returns advice if the first word of a command contains spaces, as in -- "make all". It returns "" if
@@ -176,7 +177,7 @@ func cleanPaths(flag string, list []string) ([]string, error) {
 	for _, p := range list {
 		clean := path.Clean(filepath.ToSlash(p))
 		if p == "" || !build.CleanPath(clean) {
-			return nil, refusal.Malformed("--%s %q: want a path inside DIR, relative to DIR", flag, p)
+			return nil, refusal.OfOption(flag, refusal.Malformed("--%s %q: want a path inside DIR, relative to DIR", flag, p))
 		}
 		out = append(out, clean)
 	}
@@ -235,7 +236,7 @@ func (f *Farm) Place(ctx context.Context, order *Order) (*Placed, error) {
 	terms.InputBytes = uint64(totals.Bytes) + d.imageBytes
 	receipt, err := f.submit(ctx, terms, pool, func() (*gavelv1.Receipt, error) { return f.Do(ctx, build.TypeSubmit, &build.Submit{Terms: *terms}) })
 	if err != nil {
-		return nil, f.withoutWorkers(ctx, err)
+		return nil, f.withoutWorkers(ctx, refusal.OfOption(d.refusedOption(err), err))
 	}
 	placed := &Placed{ID: [32]byte(receipt.Subject), Pool: pool, Receipt: receipt}
 	f.keepWithheld(o, placed.ID)
@@ -244,6 +245,27 @@ func (f *Farm) Place(ctx context.Context, order *Order) (*Placed, error) {
 		placed.Reused = b.GetState() == build.Settled.String()
 	}
 	return placed, nil
+}
+
+// refusedOption returns the option for which the farm has refused a draft's terms, or "" if no option is at fault.
+func (d *draft) refusedOption(err error) string {
+	refused, ok := errors.AsType[*api.RefusedError](err)
+	if !ok {
+		return ""
+	}
+	switch t, invalid := d.terms, refused.Code == build.CodeRefused; {
+	case refused.Code == build.CodePlatform:
+		return "image"
+	case refused.Code == build.CodeTooFew, invalid && (t.Validators < 1 || t.Validators > build.MaxSeats):
+		return "validators"
+	case invalid && t.Vary != 0 && t.TimeoutMillis > build.MaxTimeoutMillis/build.VariedBuilds:
+		return "timeout"
+	case refused.Code == build.CodeFunds && d.order.Budget != nil, invalid && t.Budget < d.rules.LeastBudget(sizing.Params(d.info), t):
+		return "budget"
+	case refused.Code == build.CodeFunds && d.rules.Lane != build.LaneRate: // a rate pool asks for the build's size
+		return "max-price"
+	}
+	return ""
 }
 
 // choosePool returns the pool with this name, or the farm's first pool if name is empty.
@@ -258,7 +280,7 @@ func choosePool(pools []*gavelv1.Pool, name string) (*gavelv1.Pool, error) {
 		}
 		names = append(names, p.Name)
 	}
-	return nil, refusal.Malformed("there is no pool %q on this farm: the pools are %s", name, strings.Join(names, ", "))
+	return nil, refusal.OfOption("pool", refusal.Malformed("there is no pool %q on this farm: the pools are %s", name, strings.Join(names, ", ")))
 }
 
 // price returns the maximum payment to the winner: the amount in the order, or else a default for the pool's lane.
@@ -267,7 +289,7 @@ func (o *Order) price(pool *gavelv1.Pool) (escrow.Credits, error) {
 	switch pool.Lane {
 	case build.LaneLottery.String():
 		if o.MaxPrice != nil {
-			return 0, refusal.Malformed("pool %s has no prices, because a lottery assigns its slots: leave --max-price out", pool.Name)
+			return 0, refusal.OfOption("max-price", refusal.Malformed("pool %s has no prices, because a lottery assigns its slots: leave --max-price out", pool.Name))
 		}
 		return 0, nil
 	case build.LaneBatch.String():
@@ -290,11 +312,11 @@ func (o *Order) batchPrice(pool string, rules *build.BatchRules) (escrow.Credits
 	}
 	switch {
 	case most > MaxAmount:
-		return 0, refusal.Malformed("%s is more than %s credits, the highest amount that the farm accepts: give a shorter --timeout", why, MaxAmount)
+		return 0, refusal.OfOption("timeout", refusal.Malformed("%s is more than %s credits, the highest amount that the farm accepts: give a shorter --timeout", why, MaxAmount))
 	case o.MaxPrice == nil:
 		return most, nil
 	case *o.MaxPrice < most:
-		return 0, refusal.Malformed("--max-price %s is below %s, %s. Give --max-price %s%s", *o.MaxPrice, most, why, most, cheaper)
+		return 0, refusal.OfOption("max-price", refusal.Malformed("--max-price %s is below %s, %s. Give --max-price %s%s", *o.MaxPrice, most, why, most, cheaper))
 	}
 	return *o.MaxPrice, nil
 }
@@ -323,24 +345,24 @@ func (o *Order) terms(info *gavelv1.InfoResponse, pool *gavelv1.Pool, e sizing.E
 		t.SamplePPM = draw.PPM
 	}
 	house := pool.Lane == build.LaneHouse.String()
-	if house && (o.MaxPrice != nil || o.Budget != nil || o.ValueAtRisk != nil || o.Priority != nil) {
-		return nil, refusal.Malformed("pool %s is private and has no prices: leave --max-price, --budget, --value-at-risk and --priority out", pool.Name)
-	}
-	if err := o.verifyNever(t, house); err != nil {
-		return nil, err
-	}
-	if err := o.warm(t, house); err != nil {
-		return nil, err
-	}
-	t.ValueAtRisk, t.Priority = given(o.ValueAtRisk), given(o.Priority)
 	for _, a := range []struct {
-		flag  string
-		value escrow.Credits
-	}{{"max-price", given(o.MaxPrice)}, {"budget", given(o.Budget)}, {"value-at-risk", t.ValueAtRisk}, {"priority", t.Priority}} {
-		if err := CheckAmount(a.flag, a.value, 0, MaxAmount); err != nil {
+		option string
+		amount *escrow.Credits
+	}{{"max-price", o.MaxPrice}, {"budget", o.Budget}, {"value-at-risk", o.ValueAtRisk}, {"priority", o.Priority}} {
+		if house && a.amount != nil {
+			return nil, refusal.OfOption(a.option, refusal.Malformed("pool %s is private and has no prices: leave --max-price, --budget, --value-at-risk and --priority out", pool.Name))
+		}
+		if err := CheckAmount(a.option, given(a.amount), 0, MaxAmount); err != nil {
 			return nil, err
 		}
 	}
+	if err := o.verifyNever(t, house); err != nil {
+		return nil, refusal.OfOption("verify", err)
+	}
+	if err := o.warm(t, house); err != nil {
+		return nil, refusal.OfOption("warm", err)
+	}
+	t.ValueAtRisk, t.Priority = given(o.ValueAtRisk), given(o.Priority)
 	rules, caps := sizing.Rules(pool), sizing.Caps{Price: o.MaxPrice, Budget: o.Budget}
 	if build.Rules(info.Rules).Has(build.RuleDeclaredSize) {
 		if err := sizing.Declare(t, rules, sizing.Of(&o.Action, nil), e, caps); err != nil {

@@ -56,7 +56,7 @@ func (f *Farm) bring(ctx context.Context, o *Order, rules build.Rules) (*brought
 	defer f.Moved("", "", tree.Progress{})
 	out := &brought{}
 	if out.files, err = deps.Files(ctx, web, o.Fetch, observer); err != nil {
-		return nil, err
+		return nil, refusal.OfOption("fetch", err)
 	}
 	named := "go.sum" // the lock file that messages suggest for --lock; go.sum if only a Go toolchain is needed
 	if len(locks) > 0 {
@@ -84,10 +84,10 @@ func (f *Farm) bring(ctx context.Context, o *Order, rules build.Rules) (*brought
 		out.set, err = &deps.Set{}, nil
 	}
 	if err != nil {
-		return nil, err
+		return nil, refusal.OfOption("lock", err)
 	}
 	if n := len(out.set.Packages) + len(out.files); n > maxPackages {
-		return nil, refusal.Because(fmt.Errorf("the build needs %d packages, but the limit is %d: vendor them, and give --lock %s. Nothing was submitted", n, maxPackages, deps.None))
+		return nil, refusal.OfOption("lock", refusal.Because(fmt.Errorf("the build needs %d packages, but the limit is %d: vendor them, and give --lock %s. Nothing was submitted", n, maxPackages, deps.None)))
 	}
 	if out.set.Empty() && len(out.files) == 0 {
 		return nil, nil
@@ -124,7 +124,7 @@ func (o *Order) lockFiles(say func(string, ...any)) (locks []string, found bool,
 		return locks, true, nil
 	}
 	locks, err = deps.Check(o.Dir, o.Locks)
-	return locks, false, err
+	return locks, false, refusal.OfOption("lock", err)
 }
 
 // statable refuses an order with both a source commit and packages if the farm's rules do not support the

@@ -50,6 +50,8 @@ type draft struct {
 // tooLow is the error for an order whose maximum price or budget is too low for the build's declared size.
 type tooLow struct{ error }
 
+func (e tooLow) Unwrap() error { return e.error }
+
 // draft finds an order's image, pool and size. It changes nothing on the farm.
 func (f *Farm) draft(ctx context.Context, order *Order) (d *draft, err error) {
 	if err := order.check(); err != nil {
@@ -64,7 +66,9 @@ func (f *Farm) draft(ctx context.Context, order *Order) (d *draft, err error) {
 	if d.info, err = f.Info(ctx); err != nil {
 		return nil, err
 	}
-	if o.Action.Root, d.imageBytes, err = f.resolveImage(ctx, o.Action.Root); err != nil {
+	if o.Action.Root, d.imageBytes, err = f.resolveImage(ctx, o.Action.Root); errors.As(err, new(*refusal.Error)) {
+		return nil, refusal.OfOption("image", err)
+	} else if err != nil {
 		return nil, err
 	}
 	o.Action.LaterInputs = !o.Whole && build.Rules(d.info.Rules).Has(build.RuleLaterInputs)
@@ -82,7 +86,7 @@ func (f *Farm) draft(ctx context.Context, order *Order) (d *draft, err error) {
 		return nil, err
 	}
 	if d.terms, err = o.terms(d.info, d.pool, d.estimate); errors.As(err, new(tooLow)) {
-		err = refusal.Because(fmt.Errorf("%v. Raise that amount, omit its flag, or give a shorter --expect-time or --timeout", err))
+		err = refusal.Because(fmt.Errorf("%w. Raise that amount, omit its flag, or give a shorter --expect-time or --timeout", err))
 	}
 	return d, err
 }

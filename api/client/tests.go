@@ -114,8 +114,15 @@ func (o *Order) CheckReports() error {
 func (o *Order) declare(rules build.Rules) error {
 	a := &o.Action
 	if !rules.Has(build.RuleAnnex) {
-		if a.OnDisk = false; len(o.Reports) > 0 || len(o.Warm) > 0 || o.Once {
-			return refusal.Because(errors.New("this farm does not support --report, --warm or --verify never: " + reapi.NeedsRules9))
+		a.OnDisk = false
+		unsupported := refusal.Because(errors.New("this farm does not support --report, --warm or --verify never: " + reapi.NeedsRules9))
+		switch {
+		case len(o.Reports) > 0:
+			return refusal.OfOption("report", unsupported)
+		case len(o.Warm) > 0:
+			return refusal.OfOption("warm", unsupported)
+		case o.Once:
+			return refusal.OfOption("verify", unsupported)
 		}
 		return nil
 	}

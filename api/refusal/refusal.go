@@ -32,6 +32,27 @@ func Malformed(format string, args ...any) error {
 // Because returns the error for a request that is well-formed but cannot be carried out.
 func Because(err error) error { return &Error{Err: err} }
 
+// OptionError says which option of an order caused an error. It has the text of the wrapped error.
+type OptionError struct {
+	Option string // the name of the flag of gavel submit, such as max-price
+	Value  string // the refused value as the user wrote it, or "" if that is not known
+	Err    error
+}
+
+// Error is the text of the wrapped error.
+func (e *OptionError) Error() string { return e.Err.Error() }
+
+// Unwrap returns the wrapped error.
+func (e *OptionError) Unwrap() error { return e.Err }
+
+// OfOption marks an error as caused by an option. It returns err itself if err is nil or option is "".
+func OfOption(option string, err error) error {
+	if err == nil || option == "" {
+		return err
+	}
+	return &OptionError{Option: option, Err: err}
+}
+
 // absent is an error that counts as api.ErrNoCluster but keeps its own text.
 type absent struct{ error }
 

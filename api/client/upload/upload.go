@@ -122,7 +122,7 @@ func (o *Inputs) add(s *selection, entries []tree.Entry) ([]tree.Entry, error) {
 			if entries[at].Digest == a.Digest {
 				continue
 			}
-			return nil, refusal.Because(fmt.Errorf("the directory %s already has a file %s with different content: give another path for the fetched file. Nothing was submitted", o.Dir, a.Path))
+			return nil, refusal.OfOption("fetch", refusal.Because(fmt.Errorf("the directory %s already has a file %s with different content: give another path for the fetched file. Nothing was submitted", o.Dir, a.Path)))
 		}
 		entries = slices.Insert(entries, at, tree.Entry{Path: a.Path, Type: tree.File, Digest: a.Digest})
 		s.instead[a.Path] = tree.Instead{File: a.Local}

@@ -1,25 +1,10 @@
 package builds
 
 import (
-	"strings"
 	"testing"
 
 	"gavel/api/client"
 )
-
-func TestParseRoot(t *testing.T) {
-	id := "sha256:" + strings.Repeat("0a", 32)
-	for _, good := range []string{"host", id, id[:15], "debian", "debian:12", "team/go-1.26"} {
-		if got, err := parseRoot(good); err != nil || got != good {
-			t.Errorf("parseRoot(%q) = %q, %v", good, got, err)
-		}
-	}
-	for _, bad := range []string{"", "Debian", "a b", "../x", id[:14], id + "0", strings.ToUpper(id), "sha512:" + id[7:]} {
-		if got, err := parseRoot(bad); err == nil {
-			t.Errorf("parseRoot(%q) = %q", bad, got)
-		}
-	}
-}
 
 func TestWorstExitStatus(t *testing.T) {
 	for _, c := range [][3]int{{client.ExitDone, client.ExitFailed, client.ExitFailed}, {client.ExitFailed, client.ExitUnverified, client.ExitUnverified}, {client.ExitUnexpected, client.ExitFailed, client.ExitFailed}, {client.ExitNoFarm, client.ExitUnverified, client.ExitNoFarm}, {client.ExitDone, client.ExitDone, client.ExitDone}} {

@@ -73,7 +73,4 @@ func TestDependencesAreNamed(t *testing.T) {
 			t.Errorf("there are no words for %s", name)
 		}
 	}
-	if _, err := parseVary([]string{"all", "host"}); err == nil || !strings.Contains(err.Error(), `"host"`) {
-		t.Errorf("an unknown dimension: %v", err)
-	}
 }

@@ -3,6 +3,7 @@ package sizing
 import (
 	"fmt"
 
+	"gavel/api/refusal"
 	"gavel/api/words"
 	"gavel/raftfsm/auction"
 	"gavel/raftfsm/build"
@@ -64,9 +65,9 @@ func (c Caps) check(t *build.Terms, pool *build.Pool) error {
 	run := fmt.Sprintf("a build of %s, which pool %s stops after %s", words.LastingMillis(t.Size.Millis), pool.Name, words.LastingMillis(pool.LimitMillis(t)))
 	switch {
 	case c.Price != nil && *c.Price < t.Reserve:
-		return fmt.Errorf("--max-price %s is below %s, the most that the builder can earn for %s", *c.Price, t.Reserve, run)
+		return refusal.OfOption("max-price", fmt.Errorf("--max-price %s is below %s, the most that the builder can earn for %s", *c.Price, t.Reserve, run))
 	case c.Budget != nil && *c.Budget < t.Budget:
-		return fmt.Errorf("a budget of %s is below %s, the most that the builder, the validators and a dispute can cost for %s", *c.Budget, t.Budget, run)
+		return refusal.OfOption("budget", fmt.Errorf("a budget of %s is below %s, the most that the builder, the validators and a dispute can cost for %s", *c.Budget, t.Budget, run))
 	}
 	return nil
 }

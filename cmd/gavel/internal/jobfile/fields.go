@@ -58,8 +58,9 @@ func Flags() (flags []string) {
 
 var flagInText = regexp.MustCompile("`[^`]*`|\"[^\"]*\"|gavel [a-z]+ --|--[a-z][a-z-]*")
 
-// Reword names fields in a message of gavel submit where that names flags. Quoted text and commands stay.
-func Reword(message string) string {
+// SpellFields writes the flags in a message as the fields of a job, such as "timeout" for --timeout. Quoted text and
+// commands stay. It is only for display: released coordinators and workers name flags in their advice.
+func SpellFields(message string) string {
 	return flagInText.ReplaceAllStringFunc(message, func(word string) string {
 		if f, ok := fieldOf(strings.TrimPrefix(word, "--")); ok {
 			return `"` + f.key + `"`

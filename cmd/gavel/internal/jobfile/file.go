@@ -13,6 +13,7 @@ import (
 	"slices"
 	"strings"
 
+	"gavel/api/refusal"
 	"gavel/verify/typed"
 )
 
@@ -47,7 +48,8 @@ type Job struct {
 // Option is one use of a flag of gavel submit.
 type Option struct {
 	Flag, Value string
-	place
+	place             // of the value
+	key         place // of the field, which is on another line if a list has several
 }
 
 // place is a field of the file.
@@ -63,6 +65,24 @@ func (p place) Wrong(format string, args ...any) error {
 
 // Wrong returns the error for a mistake in the job as a whole.
 func (j *Job) Wrong(format string, args ...any) error { return j.at.Wrong(format, args...) }
+
+// Locate returns the error for a refused option at the line of the refused value, or else of the option's field.
+// text is the whole message. Locate returns nil if the job does not set the option.
+func (j *Job) Locate(refused *refusal.OptionError, text string) error {
+	var at *place
+	for _, o := range j.Options {
+		if o.Flag == refused.Option {
+			if at = &o.key; o.Value == refused.Value {
+				at = &o.place
+				break
+			}
+		}
+	}
+	if at == nil {
+		return nil
+	}
+	return at.Wrong("is wrong: %s", SpellFields(strings.TrimPrefix(text, "--"+refused.Option+" ")))
+}
 
 // Outputs returns the paths of the job's outputs, relative to its Dir.
 func (j *Job) Outputs() []string { return j.values("output") }

@@ -204,7 +204,7 @@ func (r *reader) options(f field, v *value) (options []Option, err error) {
 	switch f.shape {
 	case several, paths:
 		if parts = v.list(); len(parts) == 0 && f.flag == "lock" {
-			return []Option{{f.flag, "none", v.place}}, nil
+			return []Option{{f.flag, "none", v.place, v.place}}, nil
 		}
 	case variables:
 		parts, err = v.table(`env = { CC = "gcc" }`)
@@ -230,7 +230,7 @@ func (r *reader) options(f field, v *value) (options []Option, err error) {
 		case text == "":
 			return nil, part.Wrong("is empty: give it a value, or leave it out")
 		}
-		options = append(options, Option{f.flag, text, part.place})
+		options = append(options, Option{f.flag, text, part.place, v.place})
 	}
 	return options, nil
 }

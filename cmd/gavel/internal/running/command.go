@@ -1,23 +1,26 @@
 // Package running is gavel run: it submits the jobs of gavel.toml in the order of their needs, and puts their outputs in
-// place. It never builds an order itself: a job sets the flags of gavel submit. Nothing is submitted unless all chosen
+// place. It never judges an option: package ordering does, as for gavel submit. Nothing is submitted unless all chosen
 // jobs are valid, and the project's files change only after the last job has ended.
 package running
 
 import (
 	"context"
+	"errors"
 	"fmt"
+	"maps"
 	"os"
 	"path/filepath"
-	"strconv"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
 
 	"gavel/api/client"
-	"gavel/cmd/gavel/builds"
+	"gavel/api/refusal"
 	"gavel/cmd/gavel/cli"
 	"gavel/cmd/gavel/internal/console"
 	"gavel/cmd/gavel/internal/jobfile"
+	"gavel/cmd/gavel/internal/ordering"
 )
 
 // maxAtOnce limits the jobs that run side by side. Each needs a stream from the farm.
@@ -32,12 +35,12 @@ type settings struct {
 	json, list, noCache              bool
 	voice                            console.Voice
 	atOnce                           int
-	overrides                        map[string]string // by flag of submit
+	overrides                        ordering.Options
 }
 
 // Command makes gavel run.
 func Command() *cobra.Command {
-	s := &settings{overrides: map[string]string{}}
+	s := &settings{overrides: ordering.Options{}}
 	c := &cobra.Command{
 		Use:   "run [JOB…]",
 		Short: "run the jobs of gavel.toml, and put their outputs in place",
@@ -82,7 +85,7 @@ gavel.toml, and then nothing is submitted.`,
 		RunE: cli.Action(func(ctx context.Context, c *cobra.Command, names []string) error {
 			for _, name := range overridable {
 				if flag := c.Flags().Lookup(name); flag.Changed {
-					s.overrides[name] = flag.Value.String()
+					s.overrides[name] = []string{flag.Value.String()}
 				}
 			}
 			if c.ArgsLenAtDash() >= 0 {
@@ -154,14 +157,11 @@ func (s *settings) plan(names []string) (tasks []*task, err error) {
 			return nil, cli.Refused(fmt.Errorf("%s: %w", s.file, err))
 		}
 	}
-	if _, _, err := s.order(&jobfile.Job{Dir: ".", Command: []string{"true"}}, nil); err != nil {
-		return nil, err // a flag is wrong, and not the file
-	}
 	byJob := map[*jobfile.Job]*task{}
 	for _, j := range chosen {
-		t := &task{Job: j}
-		if t.flags, t.order, err = s.order(j, j.Options); err != nil {
-			return nil, cli.Refused(fmt.Errorf("%s: %w", s.file, s.blame(j, err)))
+		t, err := s.task(j)
+		if err != nil {
+			return nil, err
 		}
 		t.order.Products = s.products(j, all)
 		tasks, byJob[j] = append(tasks, t), t
@@ -198,64 +198,44 @@ func (s *settings) dir(j *jobfile.Job) string {
 	return filepath.Join(jobfile.Top(s.file), filepath.FromSlash(j.Dir))
 }
 
-// order sets the flags of submit for a job, and returns its order.
-func (s *settings) order(j *jobfile.Job, options []jobfile.Option) (*builds.SubmitFlags, *client.Order, error) {
-	f, set := builds.NewSubmitFlags()
-	checks := s.overrides["verify"] + s.overrides["validators"] // either replaces both
-	for _, o := range options {
-		if checks != "" && (o.Flag == "verify" || o.Flag == "validators") {
-			continue
-		}
-		if err := set.Set(o.Flag, o.Value); err != nil {
-			return nil, nil, cli.Usage("%v", err)
-		}
+// task returns a job's task, with its order.
+func (s *settings) task(j *jobfile.Job) (*task, error) {
+	if info, err := os.Stat(s.dir(j)); err != nil || !info.IsDir() {
+		return nil, cli.Refused(fmt.Errorf("%s: %w", s.file, j.Wrong("has the dir %s, which is not a directory", j.Dir)))
 	}
-	for _, name := range overridable {
-		if value, ok := s.overrides[name]; ok {
-			if err := set.Set(name, value); err != nil {
-				return nil, nil, cli.Usage("%v", err)
-			}
+	options := ordering.Options{}
+	for _, o := range j.Options {
+		if !s.overridden(o.Flag) {
+			options[o.Flag] = append(options[o.Flag], o.Value)
 		}
 	}
-	order, err := f.Order(s.dir(j), j.Command)
-	if err != nil {
-		return nil, nil, err
+	maps.Copy(options, s.overrides)
+	order, err := options.Order(s.dir(j), j.Command)
+	if refused, ok := errors.AsType[*refusal.OptionError](err); ok && s.overridden(refused.Option) {
+		return nil, err // a flag is wrong, and not the file
+	} else if ok {
+		return nil, cli.Refused(s.locate(j, err))
+	} else if err != nil {
+		return nil, cli.Refused(fmt.Errorf("%s: %w", s.file, j.Wrong("is wrong: %v", err)))
 	}
-	order.Cached = !s.noCache && (order.Cached || !f.Given("cache"))
+	order.Cached = !s.noCache && (order.Cached || options["cache"] == nil)
 	order.Git, order.NeedPackages = true, true
-	return f, order, nil
+	return &task{Job: j, order: order, warn: slices.Contains(options["on-unverified"], "warn")}, nil
 }
 
-// blame finds the first option with which submit refuses a job.
-func (s *settings) blame(j *jobfile.Job, err error) error {
-	if info, missing := os.Stat(s.dir(j)); missing != nil || !info.IsDir() {
-		return j.Wrong("has the dir %s, which is not a directory", j.Dir)
+// overridden reports whether a flag of gavel run replaces an option of the file.
+func (s *settings) overridden(option string) bool {
+	if option == "verify" || option == "validators" { // either replaces both
+		return s.overrides["verify"] != nil || s.overrides["validators"] != nil
 	}
-	for i, o := range j.Options {
-		if _, _, err := s.order(j, j.Options[:i+1]); err != nil {
-			return wrong(o, err)
-		}
-	}
-	return j.Wrong("is wrong: %s", jobfile.Reword(err.Error()))
+	return s.overrides[option] != nil
 }
 
-// wrong turns an error of submit into one about a field.
-func wrong(o jobfile.Option, err error) error {
-	text := strings.TrimPrefix(strings.Replace(err.Error(), fmt.Sprintf(" for %q flag", "--"+o.Flag), "", 1), "--"+o.Flag+" ")
-	return o.Wrong("is wrong: %s", jobfile.Reword(text))
-}
-
-// locate adds line and field to a refusal that only the farm or the upload could make, if it names a flag or a value of the job.
+// locate adds the file, the line and the field to an error that an option of the job has caused.
 func (s *settings) locate(j *jobfile.Job, err error) error {
-	for word := range strings.FieldsSeq(err.Error()) { // the first one is the cause, and the others are advice
-		word = strings.TrimRight(word, ",;:.")
-		if flag, ok := strings.CutPrefix(word, "--"); ok && s.overrides[flag] != "" {
-			break
-		}
-		for _, o := range j.Options {
-			if s.overrides[o.Flag] == "" && (word == "--"+o.Flag || word == strconv.Quote(o.Value)) {
-				return fmt.Errorf("%s: %w", s.file, wrong(o, err))
-			}
+	if refused, ok := errors.AsType[*refusal.OptionError](err); ok && !s.overridden(refused.Option) {
+		if located := j.Locate(refused, err.Error()); located != nil {
+			return fmt.Errorf("%s: %w", s.file, located)
 		}
 	}
 	return err

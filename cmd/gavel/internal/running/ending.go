@@ -118,7 +118,7 @@ func (t *task) failure() (whole, gist string) {
 		whole = t.err.Error()
 		gist, _, _ = strings.Cut(whole, ". ")
 	}
-	return t.Name + ": " + jobfile.Reword(whole), t.Name + ": " + jobfile.Reword(gist)
+	return t.Name + ": " + jobfile.SpellFields(whole), t.Name + ": " + jobfile.SpellFields(gist)
 }
 
 func (r *run) lasted() string {

@@ -126,9 +126,9 @@ func (r *run) show(t *task) {
 // why returns the reason why a task did not succeed.
 func (t *task) why() string {
 	if t.err != nil {
-		return jobfile.Reword(t.err.Error())
+		return jobfile.SpellFields(t.err.Error())
 	}
-	why := jobfile.Reword(strings.Replace(t.report.Reason, "; gavel logs shows what it printed", "", 1)) // the log follows
+	why := jobfile.SpellFields(strings.Replace(t.report.Reason, "; gavel logs shows what it printed", "", 1)) // the log follows
 	if tests := t.report.Tests; tests != nil && len(tests.Failing) > 0 {
 		why += ". These tests failed: " + words.Paths(tests.Failing)
 	}

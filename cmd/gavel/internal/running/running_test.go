@@ -1,6 +1,7 @@
 package running
 
 import (
+	"cmp"
 	"errors"
 	"io"
 	"os"
@@ -9,10 +10,14 @@ import (
 	"strings"
 	"testing"
 
+	"gavel/api/client"
 	"gavel/api/client/upload"
+	"gavel/api/refusal"
 	"gavel/cas/tree"
 	"gavel/cmd/gavel/builds"
+	"gavel/cmd/gavel/cli"
 	"gavel/cmd/gavel/internal/jobfile"
+	"gavel/cmd/gavel/internal/ordering"
 	"gavel/internal/testkit/files"
 )
 
@@ -25,32 +30,62 @@ func TestEveryFieldIsAFlagOfSubmit(t *testing.T) {
 	}
 }
 
+// planned writes a job file, and returns the tasks of gavel run with these flags.
+func planned(t *testing.T, text string, flags ordering.Options) (*settings, []*task, error) {
+	t.Helper()
+	t.Chdir(t.TempDir())
+	files.Write(t, ".", map[string]string{jobfile.Name: text})
+	s := &settings{overrides: flags}
+	tasks, err := s.plan(nil)
+	return s, tasks, err
+}
+
 func TestARefusedValueNamesItsField(t *testing.T) {
 	for line, want := range map[string]string{
-		"memory = 'lots'": `line 4: "jobs.a.memory"`, "timeout = '25h'": `line 4: "jobs.a.timeout"`, "validators = -1": `line 4: "jobs.a.validators"`, "dir = 'no'": "not a directory",
+		"memory = 'lots'": `line 3: "jobs.a.memory" is wrong: "lots": `, "dir = 'no'": "not a directory",
+		"warm = [\n'~/good',\n'bad',\n'~/fine']": `line 5: "jobs.a.warm"`, "lock = ['go.sum',\n'none']": `line 4: "jobs.a.lock"`,
+		"disk = '1GiB'\nmemory = '1KiB'\npids = 7": `line 4: "jobs.a.memory"`, "validators = 1\nverify = '5%'": `line 4: "jobs.a.verify"`,
+		"outputs = '.'": "", "reports = '.'": "", "image = 'A b'": "", "fetch = 'x'": "", "timeout = '25h'": "", "cpus = 0": "", "disk = 5": "", "pids = 0": "",
+		"validators = -1": "", "verify = '0%'": "", "vary = 'host'": "", "on-unverified = 'x'": "", "max-price = -1": "", "budget = 'x'": "", "expect-time = 0": "",
 	} {
-		dir := t.TempDir()
-		files.Write(t, dir, map[string]string{jobfile.Name: "[jobs.a]\ncommand = 'x'\noutputs = 'o'\n" + line})
-		if _, err := (&settings{file: filepath.Join(dir, jobfile.Name)}).plan(nil); err == nil || !strings.Contains(err.Error(), want) {
-			t.Errorf("%s: %v", line, err)
+		field, _, _ := strings.Cut(line, " ")
+		want = cmp.Or(want, `line 3: "jobs.a.`+field+`"`)
+		if _, _, err := planned(t, "[jobs.a]\ncommand = 'x'\n"+line, nil); err == nil || !strings.Contains(err.Error(), want) || cli.StatusOf(err) != client.ExitUsage {
+			t.Errorf("%s: %v, want %s", line, err, want)
 		}
 	}
 }
 
-func TestARefusalOfTheFarmNamesItsField(t *testing.T) {
-	jobs, err := jobfile.Read([]byte("[defaults]\nimage = 'debain'\npool = 'p'\n[jobs.a]\ncommand = 'x'\nvalidators = 5"))
+func TestFlagsReplaceTheOptionsOfAJob(t *testing.T) {
+	const file = "[jobs.a]\ncommand = 'x'\nvalidators = 5\npool = 'p'\non-unverified = 'warn'"
+	_, tasks, err := planned(t, file, ordering.Options{"verify": {"never"}, "pool": {"q"}})
 	if err != nil {
 		t.Fatal(err)
 	}
-	s := &settings{file: jobfile.Name, overrides: map[string]string{"pool": "p"}}
-	for refusal, want := range map[string]string{
-		`no such image: "debain"; look`:   `gavel.toml: line 2: "defaults.image" is wrong: no such image: "debain"; look`,
-		`ask for fewer with --validators`: `gavel.toml: line 6: "jobs.a.validators" is wrong: ask for fewer with "validators"`,
-		`--pool: too few --validators`:    `--pool: too few --validators`,
-		`there is no pool "p"`:            `there is no pool "p"`,
+	if o := tasks[0].order; !o.Once || o.Validators != client.DefaultValidators || o.Pool != "q" || !o.Cached || !tasks[0].warn {
+		t.Errorf("the order is %+v", o)
+	}
+	if _, _, err := planned(t, file, ordering.Options{"validators": {"x"}}); err == nil || !strings.HasPrefix(err.Error(), `--validators "x"`) {
+		t.Errorf("a wrong flag: %v", err)
+	}
+}
+
+// A refused image was once blamed on an output with the same name, because the refusal quotes that name.
+func TestARefusalOfTheFarmNamesItsField(t *testing.T) {
+	s, tasks, err := planned(t, "[defaults]\npool = 'p'\n[jobs.a]\ncommand = 'x'\noutputs = ['debian']\nimage = 'debian'\nvalidators = 5\nlock = [\n'a',\n'b']", ordering.Options{"pool": {"q"}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, c := range [][3]string{
+		{"image", `no such image: "debian"`, `gavel.toml: line 6: "jobs.a.image" is wrong: no such image: "debian"`},
+		{"validators", `lower --image or --validators`, `gavel.toml: line 7: "jobs.a.validators" is wrong: lower "image" or "validators"`},
+		{"lock", `--lock b: no such file`, `gavel.toml: line 8: "jobs.a.lock" is wrong: b: no such file`},
+		{"pool", `there is no pool "q"`, `there is no pool "q"`},
+		{"budget", `too low`, `too low`},
+		{"", `"debian" and --image`, `"debian" and --image`},
 	} {
-		if got := s.locate(jobs[0], errors.New(refusal)).Error(); got != want {
-			t.Errorf("%s, want %s", got, want)
+		if got := s.locate(tasks[0].Job, cli.Refused(refusal.OfOption(c[0], errors.New(c[1])))).Error(); got != c[2] {
+			t.Errorf("%s, want %s", got, c[2])
 		}
 	}
 }

@@ -39,8 +39,8 @@ const (
 // task is a job in one run. The scheduler owns alone and state; a started task's goroutine owns the fields below them.
 type task struct {
 	*jobfile.Job
-	flags *builds.SubmitFlags
 	order *client.Order
+	warn  bool // a result that is not verified counts as a success
 	needs []*task
 	alone bool // no other task ran beside it
 	state string
@@ -154,8 +154,8 @@ func (r *run) do(ctx context.Context, t *task, dir string) {
 			}
 		}
 	}
-	if t.report, t.err = t.flags.Build(ctx, term, &farm, &order, r.stream(t)); t.err == nil {
-		t.code = t.flags.ExitStatus(t.report)
+	if t.report, t.err = new(builds.SubmitFlags).Build(ctx, term, &farm, &order, r.stream(t)); t.err == nil {
+		t.code = t.report.ExitStatus(t.warn)
 		t.build = buildOf(ctx, &farm, t.report)
 		t.err = t.download(ctx, &farm, dir)
 	}
@@ -209,7 +209,7 @@ func within(p string, paths []string) bool {
 
 // note shows a message of the client, once in a run.
 func (r *run) note(t *task, format string, args ...any) {
-	text := jobfile.Reword(fmt.Sprintf(format, args...))
+	text := jobfile.SpellFields(fmt.Sprintf(format, args...))
 	if r.voice.Verbose {
 		r.term.Say("%s: %s", t.Name, text)
 	} else if _, again := r.said.LoadOrStore(text, true); !again && !console.Routine(format) {
