@@ -1,6 +1,6 @@
 // Package client is how a Go program uses a farm: it submits a directory to be built, waits,
 // downloads the outputs, and reports the result. The gavel commands use this package too. It
-// never prints: messages and progress go to the callbacks Say and Moving of a Farm. Errors
+// never prints: messages and progress go to the callbacks Say, Detail and Moving of a Farm. Errors
 // of package refusal mean that nothing was submitted or changed.
 //
 //	farm, err := client.Connect(ctx, "farm")

@@ -79,9 +79,9 @@ func (f *Farm) Download(ctx context.Context, id [32]byte, to string) error {
 	if err != nil {
 		return f.hidden(b, err)
 	}
-	f.Tell("wrote %s, %s, to %s (%s)", words.Count(len(entries), "path"), words.Size(bytes), to, b.Verdict)
+	f.TellDetail("wrote %s, %s, to %s (%s)", words.Count(len(entries), "path"), words.Size(bytes), to, b.Verdict)
 	if len(notCompared) > 0 {
-		f.Tell("the files below %s are NOT compared and not attested: one machine wrote them, as reports or before a time limit", filepath.Join(to, notComparedDir))
+		f.TellDetail("the files below %s are NOT compared and not attested: one machine wrote them, as reports or before a time limit", filepath.Join(to, notComparedDir))
 	}
 	for _, line := range DeadLinkLines(DeadLinks(m)) {
 		f.Tell("%s", line)

@@ -57,19 +57,32 @@ func exited(code uint32) string {
 	case 0:
 		return ""
 	case notExecutable:
-		return "the command exited with status 126: a program that it runs cannot be executed. gavel logs shows which"
+		return "the command exited with status 126: a program that it runs cannot be executed" + logAdvice(code)
 	case notFound:
-		return "the command exited with status 127: a program was not found in the build's root or in DIR. gavel logs shows which"
+		return "the command exited with status 127: a program was not found in the build's root or in DIR" + logAdvice(code)
 	}
 	text := fmt.Sprintf("the command exited with status %d", code)
 	if signalName(code-bySignal) == "" {
-		return text + "; gavel logs shows what it printed"
+		return text + logAdvice(code)
 	}
 	text += ", which is how a shell reports that a command was ended by " + signalText(code-bySignal)
 	if signalName(code-bySignal) == "SIGKILL" {
 		text += "; often the reason is too little memory, and --memory gives more"
 	}
 	return text
+}
+
+// logAdvice returns the words that send the reader to the log of a command with this exit status.
+func logAdvice(code uint32) string {
+	if code == notExecutable || code == notFound {
+		return ". gavel logs shows which"
+	}
+	return "; gavel logs shows what it printed"
+}
+
+// ReasonBesideLog returns Reason without the advice to read the log, for a reader who already sees the log.
+func (r *Report) ReasonBesideLog() string {
+	return strings.Replace(r.Reason, logAdvice(r.ExitCode), "", 1)
 }
 
 // endedBy returns the name of the signal that ended the build's command. An exit status of 128+N also counts as

@@ -36,3 +36,14 @@ func TestReadableLines(t *testing.T) {
 		t.Errorf("lines %q", got)
 	}
 }
+
+func TestAReasonBesideTheLogDoesNotSendThere(t *testing.T) {
+	for _, code := range []uint32{1, notExecutable, notFound} {
+		b := &gavelv1.Build{Status: build.StatusExited.String(), ExitCode: code, Delivered: true, Reason: "3 of 3 agree"}
+		r := NewReport(b)
+		r.Tell(b)
+		if beside := r.ReasonBesideLog(); !strings.Contains(r.Reason, "gavel logs") || strings.Contains(beside, "gavel logs") || !strings.HasSuffix(beside, ". 3 of 3 agree") {
+			t.Errorf("%q becomes %q", r.Reason, beside)
+		}
+	}
+}

@@ -75,7 +75,7 @@ func (f *Farm) DownloadInputs(ctx context.Context, id [32]byte, dir string) erro
 	if err != nil {
 		return err
 	}
-	f.Tell("wrote %s of inputs, %s and %s to %s", words.Count(files, "file"), root, words.Count(len(saved.bundles), "attestation"), dir)
+	f.TellDetail("wrote %s of inputs, %s and %s to %s", words.Count(files, "file"), root, words.Count(len(saved.bundles), "attestation"), dir)
 	if len(saved.bundles) > 0 {
 		f.Tell("with these files anybody can build it again, without the farm: gavel rebuild %s", saved.bundles[0])
 	}

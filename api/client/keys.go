@@ -48,7 +48,7 @@ func (f *Farm) LogKey() (*seal.PrivateKey, error) {
 		}
 	}
 	if err != nil {
-		return nil, refusal.Because(fmt.Errorf("loading the key for the build's log: %w. Nothing was submitted", err))
+		return nil, refusal.Unsubmitted(fmt.Errorf("loading the key for the build's log: %w", err))
 	}
 	return k, nil
 }

@@ -164,7 +164,7 @@ func checkDir(dir string) error {
 	case errors.Is(err, os.ErrNotExist):
 		return refusal.Because(fmt.Errorf("there is no directory %s: nothing was submitted. Give the directory to build before the -- separator", dir))
 	case err != nil:
-		return refusal.Because(fmt.Errorf("reading the directory to build: %w. Nothing was submitted", err))
+		return refusal.Unsubmitted(fmt.Errorf("reading the directory to build: %w", err))
 	case !info.IsDir():
 		return refusal.Because(fmt.Errorf("%s is not a directory: nothing was submitted. Give the directory to build before the -- separator", dir))
 	}

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"path"
 	"slices"
-	"strings"
 
 	reapi "gavel/api/action"
 	"gavel/api/client/deps"
@@ -47,7 +46,7 @@ func (f *Farm) bring(ctx context.Context, o *Order, rules build.Rules) (*brought
 	}
 	dir, err := deps.CacheDir()
 	if err != nil {
-		return nil, refusal.Because(fmt.Errorf("the cache directory for downloaded packages cannot be used: %w. Nothing was submitted", err))
+		return nil, refusal.Unsubmitted(fmt.Errorf("the cache directory for downloaded packages cannot be used: %w", err))
 	}
 	web := fetch.New(dir)
 	observer := deps.Observer{Say: f.Tell, Moving: func(p fetch.Progress) {
@@ -64,12 +63,12 @@ func (f *Farm) bring(ctx context.Context, o *Order, rules build.Rules) (*brought
 	}
 	if found && len(locks)+len(toolchain) > 0 {
 		if where := o.namesWorkRoot(); where != "" && o.NeedPackages {
-			return nil, refusal.Because(fmt.Errorf("%s names a path in %s, but a build with packages from %s has its sources in %[2]s/%[4]s: change the path and give the lock file with --lock, or give --lock %[5]s. Nothing was submitted", where, sandbox.WorkRoot, named, attest.SourceDir, deps.None))
+			return nil, refusal.Unsubmitted(fmt.Errorf("%s names a path in %s, but a build with packages from %s has its sources in %[2]s/%[4]s: change the path and give the lock file with --lock, or give --lock %[5]s", where, sandbox.WorkRoot, named, attest.SourceDir, deps.None))
 		} else if where != "" {
 			f.Tell("%s names a path in %s, so the build gets no packages: with --lock %s the directory is in %s/%s", where, sandbox.WorkRoot, named, sandbox.WorkRoot, attest.SourceDir)
 			locks, toolchain = nil, ""
 		} else if len(locks) > 0 {
-			f.Tell("%s belongs to the command, so the build gets the packages that it names (--lock %s: none)", words.Paths(locks), deps.None)
+			f.TellDetail("%s belongs to the command, so the build gets the packages that it names (--lock %s: none)", words.Paths(locks), deps.None)
 		}
 	}
 	out.set, err = deps.BringWith(ctx, web, o.Dir, locks, toolchain, observer)
@@ -79,15 +78,17 @@ func (f *Farm) bring(ctx context.Context, o *Order, rules build.Rules) (*brought
 	if err != nil && found && !o.NeedPackages && ctx.Err() == nil && !errors.Is(err, fetch.ErrReplaced) {
 		// Continue without the packages, because the directory or the image may already contain them. With earlier
 		// releases, users had to supply packages in that way.
-		f.Tell("the build gets no packages, because %s. It goes on with what %s and the image have; --lock %s makes this an error",
-			strings.TrimSuffix(err.Error(), ". Nothing was submitted"), o.Dir, named)
+		if refused, ok := errors.AsType[*refusal.Error](err); ok {
+			err = refused.Err
+		}
+		f.Tell("the build gets no packages, because %v. It goes on with what %s and the image have; --lock %s makes this an error", err, o.Dir, named)
 		out.set, err = &deps.Set{}, nil
 	}
 	if err != nil {
 		return nil, refusal.OfOption("lock", err)
 	}
 	if n := len(out.set.Packages) + len(out.files); n > maxPackages {
-		return nil, refusal.OfOption("lock", refusal.Because(fmt.Errorf("the build needs %d packages, but the limit is %d: vendor them, and give --lock %s. Nothing was submitted", n, maxPackages, deps.None)))
+		return nil, refusal.OfOption("lock", refusal.Unsubmitted(fmt.Errorf("the build needs %d packages, but the limit is %d: vendor them, and give --lock %s", n, maxPackages, deps.None)))
 	}
 	if out.set.Empty() && len(out.files) == 0 {
 		return nil, nil
@@ -133,7 +134,7 @@ func (o *Order) statable(rules build.Rules) error {
 	if o.Action.Source == "" || rules.Has(build.RulePackagesListed) {
 		return nil
 	}
-	return refusal.Because(fmt.Errorf("this farm uses rules %d, but building a commit with packages needs rules %d: switch the farm with gavel cluster rules newest, or leave --source out. Nothing was submitted", max(rules, build.RulesFirst), build.RulePackagesListed.Since()))
+	return refusal.Unsubmitted(fmt.Errorf("this farm uses rules %d, but building a commit with packages needs rules %d: switch the farm with gavel cluster rules newest, or leave --source out", max(rules, build.RulesFirst), build.RulePackagesListed.Since()))
 }
 
 // place uploads packages and adds them to the action's inputs, which are already uploaded. `given` holds the

@@ -103,7 +103,7 @@ func TestFoundLocksDoNoHarm(t *testing.T) {
 		var said strings.Builder
 		f := &Farm{Observer: upload.Observer{Say: func(format string, args ...any) { fmt.Fprintf(&said, format+"\n", args...) }}}
 		got, err := f.bring(t.Context(), o, build.RulesDependencies)
-		if got != nil || (err != nil) != c.fails || !strings.Contains(said.String(), c.says) {
+		if got != nil || (err != nil) != c.fails || !strings.Contains(said.String(), c.says) || strings.Contains(said.String(), "Nothing was submitted") {
 			t.Errorf("%s: %+v, %v, said %s", name, got, err, &said)
 		}
 	}

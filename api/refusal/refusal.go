@@ -16,10 +16,12 @@ type Error struct {
 	// Malformed says that the caller must write the request differently, such as with other
 	// flags.
 	Malformed bool
+
+	tail string // follows the text of Err
 }
 
-// Error is the text of the wrapped error.
-func (r *Error) Error() string { return r.Err.Error() }
+// Error is the text of the wrapped error, and what Unsubmitted adds to it.
+func (r *Error) Error() string { return r.Err.Error() + r.tail }
 
 // Unwrap returns the wrapped error.
 func (r *Error) Unwrap() error { return r.Err }
@@ -31,6 +33,9 @@ func Malformed(format string, args ...any) error {
 
 // Because returns the error for a request that is well-formed but cannot be carried out.
 func Because(err error) error { return &Error{Err: err} }
+
+// Unsubmitted is Because for a build. Its text adds that nothing was submitted, and its Err has only the reason.
+func Unsubmitted(reason error) error { return &Error{Err: reason, tail: ". Nothing was submitted"} }
 
 // OptionError says which option of an order caused an error. It has the text of the wrapped error.
 type OptionError struct {

@@ -132,7 +132,7 @@ func BringWith(ctx context.Context, web *fetch.Client, dir string, locks []strin
 		if ctx.Err() != nil {
 			return nil, ctx.Err()
 		}
-		return nil, refusal.Because(fmt.Errorf("%w. Nothing was submitted", err))
+		return nil, refusal.Unsubmitted(err)
 	}
 	for _, name := range slices.Sorted(maps.Keys(s.env)) {
 		s.Env = append(s.Env, attest.EnvVar{Name: name, Value: s.env[name]})
@@ -349,5 +349,5 @@ func (s *Set) explain(err error) error {
 	for d := range s.open {
 		s.web.Recheck(d)
 	}
-	return refusal.Because(errors.New("a file in gavel's package cache was damaged and has been removed: submit again to download it. Nothing was submitted"))
+	return refusal.Unsubmitted(errors.New("a file in gavel's package cache was damaged and has been removed: submit again to download it"))
 }

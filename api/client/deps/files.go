@@ -83,7 +83,7 @@ func Files(ctx context.Context, web *fetch.Client, list []File, o Observer) ([]H
 		if ctx.Err() != nil {
 			return nil, ctx.Err()
 		}
-		return nil, refusal.Because(fmt.Errorf("%w. Nothing was submitted", err))
+		return nil, refusal.Unsubmitted(err)
 	}
 	out := make([]Here, len(got))
 	for i, g := range got {

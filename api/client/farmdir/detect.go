@@ -90,7 +90,7 @@ func CheckSources(dir string) error {
 		real, err = filepath.EvalSymlinks(real)
 	}
 	if err != nil {
-		return refusal.Because(fmt.Errorf("reading the directory to build: %w. Nothing was submitted", err))
+		return refusal.Unsubmitted(fmt.Errorf("reading the directory to build: %w", err))
 	}
 	part := IsFarm(real)
 	for at := real; !part && at != filepath.Dir(at); at = filepath.Dir(at) {

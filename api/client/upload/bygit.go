@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"cmp"
 	"context"
-	"fmt"
 	"maps"
 	"path"
 	"path/filepath"
@@ -40,7 +39,7 @@ func (o *Inputs) openCheckout(ctx context.Context) (*checkout.Checkout, error) {
 	}
 	switch {
 	case err != nil && (o.Git || o.Action.Source != ""):
-		return nil, refusal.Because(fmt.Errorf("%w. Nothing was submitted", err))
+		return nil, refusal.Unsubmitted(err)
 	case c == nil && o.Git:
 		o.Tell("git tracks nothing in %s, so no .gitignore counts; %s names files that should stay here", o.Dir, IgnoreName)
 	}

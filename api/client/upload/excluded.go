@@ -47,9 +47,6 @@ func (s *selection) reportExcluded(say func(format string, args ...any), strange
 	if len(s.keepable) > 0 {
 		say("if a test needs one of these keys, add this line to %s: !/%s", IgnoreName, pathOr(s.keepable[0], "PATH"))
 	}
-	if len(s.added) > 0 {
-		say("added to the inputs, because an --output is in it: %s", words.Paths(s.added))
-	}
 	if strangers && len(s.exposed) > 0 {
 		say("warning: strangers' machines build this, and can read these files, which look secret: %s. %s", words.Paths(s.exposed), s.advice())
 	}

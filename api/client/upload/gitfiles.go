@@ -61,7 +61,7 @@ func (s *selection) withoutGitCredentials(entries []tree.Entry, exact bool) ([]t
 			}
 			if v == replaced {
 				if err := s.substitute(&e, content); err != nil {
-					return nil, refusal.Because(fmt.Errorf("writing a copy of %s without credentials: %w. Nothing was submitted", e.Path, err))
+					return nil, refusal.Unsubmitted(fmt.Errorf("writing a copy of %s without credentials: %w", e.Path, err))
 				}
 			}
 		}

@@ -5,10 +5,12 @@ import (
 	"gavel/cas/tree"
 )
 
-// Observer gets reports during a call. Both functions may be nil.
+// Observer gets reports during a call. Each function may be nil.
 type Observer struct {
 	// Say gets a message for a person, with arguments as for fmt.Printf.
 	Say func(format string, args ...any)
+	// Detail gets the messages that healthy builds cause, such as the size of an upload. If it is nil, Say gets them.
+	Detail func(format string, args ...any)
 	// Moving gets the progress of an upload or a download of dir. verb is "uploading" or
 	// "downloading", and empty when it has ended.
 	Moving func(verb, dir string, p tree.Progress)
@@ -17,6 +19,15 @@ type Observer struct {
 func (o *Observer) Tell(format string, args ...any) {
 	if o.Say != nil {
 		o.Say(format, args...)
+	}
+}
+
+// TellDetail sends a message that healthy builds cause.
+func (o *Observer) TellDetail(format string, args ...any) {
+	if o.Detail != nil {
+		o.Detail(format, args...)
+	} else {
+		o.Tell(format, args...)
 	}
 }
 
@@ -42,7 +53,7 @@ func (t *Transfer) Show(p tree.Progress) {
 func (t *Transfer) End(ok bool) {
 	t.To.Moved("", "", tree.Progress{})
 	if ok && t.Verb == Uploading {
-		t.To.Tell("uploaded %s: %s, %s; the farm lacked %s, with the lists of files", t.Dir, words.Count(t.last.Files, "file"), words.Size(t.last.Bytes), words.Size(t.last.MovedBlobBytes))
+		t.To.TellDetail("uploaded %s: %s, %s; the farm lacked %s, with the lists of files", t.Dir, words.Count(t.last.Files, "file"), words.Size(t.last.Bytes), words.Size(t.last.MovedBlobBytes))
 	}
 }
 

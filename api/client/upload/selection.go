@@ -300,7 +300,7 @@ func ReadPatterns(name string, clean func([]byte) ([]byte, error), parse func([]
 		content, err = clean(content)
 	}
 	if err != nil {
-		return nil, refusal.Because(fmt.Errorf("reading %s: %w. Nothing was submitted", name, err))
+		return nil, refusal.Unsubmitted(fmt.Errorf("reading %s: %w", name, err))
 	}
 	return parse(content), nil
 }

@@ -57,7 +57,7 @@ func (o *Inputs) checkout(ctx context.Context, progress func(tree.Progress)) ([]
 	}
 	root, err := source.Tree(ctx, o.Dir, commit)
 	if err != nil {
-		return nil, nil, refusal.Because(fmt.Errorf("--source: %w. Nothing was submitted", err))
+		return nil, nil, refusal.Unsubmitted(fmt.Errorf("--source: %w", err))
 	}
 	want := cas.OfSum(root.SHA256, root.SizeBytes)
 	c, err := o.openCheckout(ctx)
@@ -86,7 +86,7 @@ func (o *Inputs) ofCommit(c *checkout.Checkout, kept []string) *selection {
 func (o *Inputs) committed(ctx context.Context, commit string, want cas.Digest, entries []tree.Entry, before *selection, progress func(tree.Progress)) ([]tree.Entry, *selection, error) {
 	dir, err := os.MkdirTemp("", "gavel-source-")
 	if err != nil {
-		return nil, nil, refusal.Because(fmt.Errorf("--source: %w. Nothing was submitted", err))
+		return nil, nil, refusal.Unsubmitted(fmt.Errorf("--source: %w", err))
 	}
 	s := o.ofCommit(before.checkout, before.kept)
 	s.temporary = dir

@@ -17,6 +17,7 @@ import (
 
 	reapi "gavel/api/action"
 	"gavel/api/refusal"
+	"gavel/api/words"
 	"gavel/cas"
 	"gavel/cas/tree"
 )
@@ -75,10 +76,13 @@ func (o *Inputs) Upload(ctx context.Context, store cas.Uploader, strangers bool)
 		err = o.setCommitVariables(ctx, s.checkout)
 	}
 	if err != nil {
-		return tree.Totals{}, refusal.Because(fmt.Errorf("%w. Nothing was submitted", err))
+		return tree.Totals{}, refusal.Unsubmitted(err)
 	}
 	o.Moved("", "", tree.Progress{})
 	s.reportExcluded(o.Tell, strangers)
+	if len(s.added) > 0 {
+		o.TellDetail("added to the inputs, because an --output is in it: %s", words.Paths(s.added))
+	}
 	s.tellOfGit(o.Tell, entries)
 	o.Action.InputRoot, totals, err = tree.UploadScanned(ctx, store, o.Dir, entries, tree.Options{Progress: progress.Show, Instead: s.instead})
 	return totals, err
@@ -122,7 +126,7 @@ func (o *Inputs) add(s *selection, entries []tree.Entry) ([]tree.Entry, error) {
 			if entries[at].Digest == a.Digest {
 				continue
 			}
-			return nil, refusal.OfOption("fetch", refusal.Because(fmt.Errorf("the directory %s already has a file %s with different content: give another path for the fetched file. Nothing was submitted", o.Dir, a.Path)))
+			return nil, refusal.OfOption("fetch", refusal.Unsubmitted(fmt.Errorf("the directory %s already has a file %s with different content: give another path for the fetched file", o.Dir, a.Path)))
 		}
 		entries = slices.Insert(entries, at, tree.Entry{Path: a.Path, Type: tree.File, Digest: a.Digest})
 		s.instead[a.Path] = tree.Instead{File: a.Local}

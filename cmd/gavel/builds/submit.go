@@ -184,12 +184,7 @@ func (f *SubmitFlags) CarryOut(ctx context.Context, term *cli.Terminal, farm *cl
 	term.Watch(farm)
 	var stream *console.Stream
 	if f.voice.Brief(term, f.JSON) {
-		stream, term.Quiet = &console.Stream{Term: term}, true
-		farm.Observer.Say = func(format string, args ...any) {
-			if !console.Routine(format) {
-				term.Say(format, args...)
-			}
-		}
+		stream, term.Quiet, farm.Detail = &console.Stream{Term: term}, true, term.Detail
 	}
 	if f.receipt != "" {
 		if err := writable(f.receipt); err != nil { // now, since a build costs something

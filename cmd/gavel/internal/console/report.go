@@ -142,7 +142,7 @@ func Cost(reports ...*client.Report) string {
 
 // Failure says why a build did not succeed: in full, and in one sentence. The reader has seen its output.
 func Failure(r *client.Report) (whole, gist string) {
-	whole = strings.NewReplacer("; gavel logs shows what it printed", "", ". gavel logs shows which", "").Replace(r.Reason)
+	whole = r.ReasonBesideLog()
 	switch code := r.ExitStatus(false); {
 	case r.Overview.Why != "":
 		if gist = r.Overview.Why; r.WithdrawnBy != "" || code == client.ExitDone || code == client.ExitUnexpected {

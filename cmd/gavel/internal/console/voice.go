@@ -3,8 +3,6 @@ package console
 import (
 	"context"
 	"io"
-	"slices"
-	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -68,12 +66,4 @@ func (v *Voice) Show(ctx context.Context, f *client.Farm, path string) {
 	} else if !Browse(link) {
 		v.asked.Say("no browser could be started. The page is %s", link)
 	}
-}
-
-// routine has the beginnings of the client's messages that every healthy build causes.
-var routine = []string{"uploaded ", "wrote ", "added to the inputs", "the files below ", "%s belongs to the command"}
-
-// Routine reports whether a message of the client, given by its format, is shown only among the steps.
-func Routine(format string) bool {
-	return slices.ContainsFunc(routine, func(p string) bool { return strings.HasPrefix(format, p) })
 }

@@ -128,7 +128,7 @@ func (t *task) why() string {
 	if t.err != nil {
 		return jobfile.SpellFields(t.err.Error())
 	}
-	why := jobfile.SpellFields(strings.Replace(t.report.Reason, "; gavel logs shows what it printed", "", 1)) // the log follows
+	why := jobfile.SpellFields(t.report.ReasonBesideLog()) // the log follows
 	if tests := t.report.Tests; tests != nil && len(tests.Failing) > 0 {
 		why += ". These tests failed: " + words.Paths(tests.Failing)
 	}

@@ -20,7 +20,6 @@ import (
 	"gavel/cas/tree"
 	"gavel/cmd/gavel/builds"
 	"gavel/cmd/gavel/cli"
-	"gavel/cmd/gavel/internal/console"
 	"gavel/cmd/gavel/internal/jobfile"
 	"gavel/raftfsm/build"
 )
@@ -145,6 +144,9 @@ func (r *run) do(ctx context.Context, t *task, dir string) {
 	term := &cli.Terminal{Err: prefixed{r.term, t.Name}, Quiet: !r.voice.Verbose}
 	farm := *r.farm
 	farm.Observer = upload.Observer{Say: func(format string, args ...any) { r.note(t, format, args...) }}
+	if !r.voice.Verbose {
+		farm.Detail = func(string, ...any) {}
+	}
 	order := *t.order
 	for _, need := range t.needs {
 		for _, m := range need.outputs {
@@ -212,7 +214,7 @@ func (r *run) note(t *task, format string, args ...any) {
 	text := jobfile.SpellFields(fmt.Sprintf(format, args...))
 	if r.voice.Verbose {
 		r.term.Say("%s: %s", t.Name, text)
-	} else if _, again := r.said.LoadOrStore(text, true); !again && !console.Routine(format) {
+	} else if _, again := r.said.LoadOrStore(text, true); !again {
 		r.term.Say("%s", text)
 	}
 }
