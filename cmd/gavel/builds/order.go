@@ -1,7 +1,6 @@
 package builds
 
 import (
-	"fmt"
 	"maps"
 	"os"
 	"slices"
@@ -14,6 +13,7 @@ import (
 	"gavel/api/client"
 	"gavel/api/client/upload"
 	"gavel/cmd/gavel/cli"
+	"gavel/cmd/gavel/internal/jobfile"
 	"gavel/cmd/gavel/internal/ordering"
 	"gavel/internal/base/checkout"
 	"gavel/raftfsm/build"
@@ -34,51 +34,29 @@ func isDir(path string) bool {
 	return err == nil && info.IsDir()
 }
 
-// options returns the flags that package ordering reads.
-func (f *SubmitFlags) options() ordering.Options {
-	all := f.limits()
-	maps.Copy(all, ordering.Options{
-		"output": f.Outputs, "report": f.Reports, "env": f.Env, "warm": f.Warm, "lock": f.locks, "fetch": f.fetch, "vary": f.vary,
-		"image": {f.Image}, "pool": {f.pool}, "on-unverified": {f.onUnverified},
-	})
-	for name, value := range map[string]any{"validators": f.validators, "verify": f.verify, "expect-time": f.expectTime} {
-		if f.Given(name) {
-			all[name] = []string{fmt.Sprint(value)}
-		}
-	}
-	return all
-}
-
-// limits returns the flags that limit a build.
-func (f *SubmitFlags) limits() ordering.Options {
-	all := ordering.Options{"timeout": {f.Timeout.String()}}
-	for name, value := range map[string]string{"memory": f.memory, "disk": f.disk, "pids": f.pids, "cpus": f.cpus} {
-		if value != "" {
-			all[name] = []string{value}
-		}
-	}
-	return all
-}
-
 // Limit applies the flags that limit a build.
 func (f *SubmitFlags) Limit(a *reapi.Action) error {
-	o := client.Order{Action: *a}
-	err := f.limits().Fill(&o)
+	o, limits := client.Order{Action: *a}, ordering.Given(f.set, "memory", "disk", "pids", "cpus")
+	limits["timeout"] = []string{f.Timeout.String()}
+	err := limits.Fill(&o)
 	*a = o.Action
 	return err
 }
 
 // Order returns the order that the flags describe. Its errors have exit status 2.
 func (f *SubmitFlags) Order(dir string, command []string) (*client.Order, error) {
-	o, err := f.options().Order(dir, command)
+	options := ordering.Given(f.set, jobfile.Flags()...)
+	maps.Copy(options, ordering.Options{ // a caller may have changed these fields
+		"output": f.Outputs, "report": f.Reports, "env": f.Env, "warm": f.Warm, "image": {f.Image}, "timeout": {f.Timeout.String()},
+	})
+	o, err := options.Order(dir, command)
 	if err != nil {
 		return nil, err
 	}
 	if o.Git = f.git; f.git && !checkout.InWorkTree(dir) {
 		return nil, cli.Usage("--git: %s is not in a git repository: leave --git out, and list the files that must not be uploaded in %s", dir, upload.IgnoreName)
 	}
-	o.MaxPrice, o.Budget, o.ValueAtRisk, o.Priority = f.maxPrice.Asked(), f.budget.Asked(), f.valueAtRisk.Asked(), f.priority.Asked()
-	o.Cached, o.WorthPerMinute = f.cache, f.worth.Asked()
+	o.ValueAtRisk, o.Priority, o.WorthPerMinute = f.valueAtRisk.Asked(), f.priority.Asked(), f.worth.Asked()
 	if o.Expect, err = ParseExpect(f.Expect, o.Action.Outputs); err != nil {
 		return nil, err
 	}
@@ -89,7 +67,7 @@ func (f *SubmitFlags) Order(dir string, command []string) (*client.Order, error)
 		o.Action.Source = f.source
 	}
 	if f.withhold {
-		if f.cache {
+		if o.Cached {
 			return nil, cli.Usage("--withhold and --cache cannot be used together: a withheld command is hashed with a new random salt each time, so it never matches a cached build")
 		}
 		o.Withhold()

@@ -1,9 +1,14 @@
 package builds
 
 import (
+	"slices"
+	"strings"
 	"testing"
+	"time"
 
 	"gavel/api/client"
+	"gavel/raftfsm/build"
+	"gavel/raftfsm/escrow"
 )
 
 func TestWorstExitStatus(t *testing.T) {
@@ -28,5 +33,21 @@ func TestAFarmWithAnotherMachineIsNotNear(t *testing.T) {
 		if got := near(c.endpoints); got != c.want {
 			t.Errorf("%q: %t", c.endpoints, got)
 		}
+	}
+}
+
+func TestFlagsBecomeAnOrder(t *testing.T) {
+	f, flags := NewSubmitFlags()
+	if err := flags.Parse(strings.Fields("--lock a,b --lock c --vary --memory 1GiB --expect-time 1d --timeout 1d --validators 3 --budget 0.000001 --priority 2 --cache")); err != nil {
+		t.Fatal(err)
+	}
+	f.Outputs = []string{"app"}
+	o, err := f.Order(t.TempDir(), []string{"make"})
+	if err != nil {
+		t.Fatal(err)
+	}
+	if !slices.Equal(o.Locks, []string{"a,b", "c"}) || o.Vary != build.VaryAll || o.Action.Limits.MemoryBytes != 1<<30 || o.ExpectTime != 24*time.Hour || o.Action.TimeoutMillis != 24*3600_000 ||
+		o.Validators != 3 || *o.Budget != 1 || *o.Priority != 2*escrow.One || o.MaxPrice != nil || !o.Cached || !slices.Equal(o.Action.Outputs, f.Outputs) {
+		t.Errorf("the order is %+v", o)
 	}
 }

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
 
 	"gavel/api"
 	"gavel/api/client"
@@ -26,19 +27,13 @@ import (
 
 // SubmitFlags are the flags of submit.
 type SubmitFlags struct {
-	cache        bool
 	Farm         string
 	JSON         bool
 	Key          string
-	pool         string
 	priority     cli.Credits
 	detach       bool
-	maxPrice     cli.Credits
 	worth        cli.Credits
-	budget       cli.Credits
 	valueAtRisk  cli.Credits
-	validators   uint32
-	verify       string
 	onUnverified string
 	receipt      string
 	Image        string
@@ -48,18 +43,12 @@ type SubmitFlags struct {
 	Warm         []string
 	Expect       []string
 	vary         []string
-	locks        []string
-	fetch        []string
 	Timeout      time.Duration
-	expectTime   time.Duration
-	memory       string
-	cpus         string
-	disk         string
-	pids         string
 	source       string
 	git          bool
 	withhold     bool
 	voice        console.Voice
+	set          *pflag.FlagSet // has the flags that only package ordering reads
 
 	Given func(flag string) bool
 }
@@ -118,15 +107,15 @@ func (f *SubmitFlags) command(c *cobra.Command, run func(*SubmitFlags, context.C
 	flags.StringArrayVar(&f.Outputs, "output", nil, "a file or directory that COMMAND makes, by its `PATH` relative to DIR; repeat it for more")
 	flags.StringArrayVar(&f.Reports, "report", nil, "a file or directory that is kept and not compared, such as a JUnit report, by its `PATH` relative to DIR; repeat it for more")
 	flags.StringArrayVar(&f.Warm, "warm", nil, "a cache `DIR` below /tmp that each worker keeps for your next builds, such as /tmp/.cache/go-build; repeat it for more")
-	flags.StringVar(&f.disk, "disk", "", "how much the command may write, such as 20GiB, to the worker's disk (default: 4GiB, in its --memory)")
-	flags.StringVar(&f.pids, "pids", "", "how many processes and threads the command may have at once (default 512)")
-	flags.StringArrayVar(&f.locks, "lock", nil, "a lock file in DIR, such as go.sum, whose packages the build gets, by its `PATH` relative to DIR; repeat it for more; none: no packages (default: that of COMMAND's tool)")
-	flags.StringArrayVar(&f.fetch, "fetch", nil, "`URL=sha256:HEX[=PATH]`, a file that this machine downloads and the build gets in DIR; repeat it for more")
+	flags.String("disk", "", "how much the command may write, such as 20GiB, to the worker's disk (default: 4GiB, in its --memory)")
+	flags.String("pids", "", "how many processes and threads the command may have at once (default 512)")
+	flags.StringArray("lock", nil, "a lock file in DIR, such as go.sum, whose packages the build gets, by its `PATH` relative to DIR; repeat it for more; none: no packages (default: that of COMMAND's tool)")
+	flags.StringArray("fetch", nil, "`URL=sha256:HEX[=PATH]`, a file that this machine downloads and the build gets in DIR; repeat it for more")
 	flags.StringArrayVar(&f.Expect, "expect", nil, "`PATH=sha256:HEX`, the published digest of an output, or a file such as SHA256SUMS; repeat it for more")
 	flags.BoolVar(&f.git, "git", false, "upload only the files that git tracks or does not ignore, in the same form from every clone")
 	flags.StringVar(&f.source, "source", "", "DIR is a clean checkout of this commit, `git+URL@COMMIT`, with the commit's whole id")
 	flags.BoolVar(&f.withhold, "withhold", false, "do not show the command and its environment in attestations")
-	flags.BoolVar(&f.cache, "cache", false, "if you had the same build verified before, take its result and pay nothing")
+	flags.Bool("cache", false, "if you had the same build verified before, take its result and pay nothing")
 	flags.DurationVar(&f.Timeout, "timeout", client.DefaultTimeout, "how long the command may run")
 	return c
 }
@@ -140,25 +129,25 @@ func (f *SubmitFlags) AddMarket(c *cobra.Command) {
 // addMarket adds those of the flags that gavel quote has too.
 func (f *SubmitFlags) addMarket(c *cobra.Command) {
 	flags := c.Flags()
+	f.set = flags
 	cli.FarmFlag(c, &f.Farm)
 	flags.BoolVar(&f.JSON, "json", false, "print the result as JSON; progress goes to standard error")
-	f.maxPrice = cli.Credits{Value: client.DefaultMaxPrice}
-	flags.Var(&f.maxPrice, "max-price", "the most that the winner is paid, in credits")
+	flags.Var(&cli.Credits{Value: client.DefaultMaxPrice}, "max-price", "the most that the winner is paid, in credits")
 	flags.Var(&f.worth, "worth-per-minute", "pay for speed: the result is worth --max-price at once, and so many credits less for each minute")
-	flags.Var(&f.budget, "budget", "the most that you pay in total, in credits (default: --max-price and all fees)")
-	flags.StringVar(&f.pool, "pool", "", "the pool that builds it (default: the farm's first pool; gavel pool list shows all)")
+	flags.Var(new(cli.Credits), "budget", "the most that you pay in total, in credits (default: --max-price and all fees)")
+	flags.String("pool", "", "the pool that builds it (default: the farm's first pool; gavel pool list shows all)")
 	flags.Var(&f.priority, "priority", "the most that you pay to move up in the queue, in credits; you pay what the next build behind yours offers")
 	cli.KeyFlag(c, &f.Key)
 	flags.BoolVar(&f.detach, "detach", false, "do not wait for the result: print the build's id and end")
 	flags.Var(&f.valueAtRisk, "value-at-risk", "what a wrong result could be worth to a forger, in credits; a higher value means higher stakes for the workers")
-	flags.Uint32Var(&f.validators, "validators", client.DefaultValidators, "how many other machines build it again")
-	flags.StringVar(&f.verify, "verify", "100%", "the chance that other machines build it again, such as 5%, or never")
+	flags.Uint32("validators", client.DefaultValidators, "how many other machines build it again")
+	flags.String("verify", "100%", "the chance that other machines build it again, such as 5%, or never")
 	flags.StringVar(&f.receipt, "receipt", "", "save the farm's signed receipt in `FILE`: gavel audit --receipt checks that the log has the build")
 	flags.StringVar(&f.onUnverified, "on-unverified", "fail", "the exit status if the result is not verified: fail (3) or warn (0)")
 	flags.StringArrayVar(&f.Env, "env", nil, "set the variable K to V, as `K=V`; repeat it for more")
-	flags.StringVar(&f.memory, "memory", "", "how much memory the command may use, such as 4GiB (default 2GiB)")
-	flags.DurationVar(&f.expectTime, "expect-time", 0, "how long the command will run, for bids and for a rate pool's price (default: as your earlier builds of it)")
-	flags.StringVar(&f.cpus, "cpus", "", "how many CPUs the command may use, such as 1.5 (default: all, but 1 in a rate pool)")
+	flags.String("memory", "", "how much memory the command may use, such as 4GiB (default 2GiB)")
+	flags.Duration("expect-time", 0, "how long the command will run, for bids and for a rate pool's price (default: as your earlier builds of it)")
+	flags.String("cpus", "", "how many CPUs the command may use, such as 1.5 (default: all, but 1 in a rate pool)")
 }
 
 // checkedOrder returns the order of a command line, and warns of the usual mistakes in one.

@@ -10,6 +10,8 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/spf13/pflag"
+
 	"gavel/api/client"
 	"gavel/api/client/deps"
 	"gavel/api/refusal"
@@ -24,6 +26,22 @@ import (
 
 // Options has the values of each option, by the name of its flag. An option without values keeps its default.
 type Options map[string][]string
+
+// Given returns those of the named flags that the user gave. flags may be nil.
+func Given(flags *pflag.FlagSet, names ...string) Options {
+	all := Options{}
+	for _, name := range names {
+		if flags == nil || !flags.Changed(name) {
+			continue
+		}
+		value := flags.Lookup(name).Value
+		all[name] = []string{value.String()}
+		if list, ok := value.(pflag.SliceValue); ok {
+			all[name] = list.GetSlice()
+		}
+	}
+	return all
+}
 
 // Order returns the order to run command on the files in dir.
 func (all Options) Order(dir string, command []string) (*client.Order, error) {

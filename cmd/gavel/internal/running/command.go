@@ -40,7 +40,7 @@ type settings struct {
 
 // Command makes gavel run.
 func Command() *cobra.Command {
-	s := &settings{overrides: ordering.Options{}}
+	s := &settings{}
 	c := &cobra.Command{
 		Use:   "run [JOB…]",
 		Short: "run the jobs of gavel.toml, and put their outputs in place",
@@ -83,11 +83,7 @@ Exit status: that of gavel submit for the worst job. It is 2 for a mistake in
 gavel.toml, and then nothing is submitted.`,
 		Args: cobra.ArbitraryArgs,
 		RunE: cli.Action(func(ctx context.Context, c *cobra.Command, names []string) error {
-			for _, name := range overridable {
-				if flag := c.Flags().Lookup(name); flag.Changed {
-					s.overrides[name] = []string{flag.Value.String()}
-				}
-			}
+			s.overrides = ordering.Given(c.Flags(), overridable...)
 			if c.ArgsLenAtDash() >= 0 {
 				return cli.Usage("gavel run takes job names. To build with one command, use gavel submit DIR -- COMMAND")
 			}
