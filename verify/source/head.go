@@ -14,6 +14,8 @@ import (
 	"os/exec"
 	"path/filepath"
 	"strings"
+
+	"gavel/internal/base/checkout"
 )
 
 // Commit is the files of a commit, as Git's objects have them. What lies in the work tree does not matter.
@@ -39,7 +41,7 @@ type File struct {
 // Head reads the commit that a clone has checked out. dir is a directory of a checkout, or a bare clone. Errors wrap
 // ErrRepository or ErrTree.
 func Head(ctx context.Context, dir string) (*Commit, error) {
-	command, says := git(ctx, dir, "rev-parse", "HEAD", "--show-prefix", "--show-cdup"), new(strings.Builder)
+	command, says := checkout.Git(ctx, dir, "rev-parse", "HEAD", "--show-prefix", "--show-cdup"), new(strings.Builder)
 	command.Stderr = says
 	out, err := command.Output()
 	lines := append(strings.Split(string(out), "\n"), "", "")

@@ -7,11 +7,11 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"os"
 	"os/exec"
-	"slices"
 	"strconv"
 	"strings"
+
+	"gavel/internal/base/checkout"
 )
 
 // ErrRepository says that a directory is not a repository, or does not have the commit: clone or
@@ -28,18 +28,9 @@ type objects struct {
 	idBytes int
 }
 
-// git returns a command for a checkout or a bare repository. Git runs nothing that the repository
-// or this machine configures, fetches no missing objects, and uses no replacement objects.
-func git(ctx context.Context, dir string, args ...string) *exec.Cmd {
-	command := exec.CommandContext(ctx, "git", append([]string{"-C", dir}, args...)...)
-	command.Env = append(slices.DeleteFunc(os.Environ(), func(v string) bool { return strings.HasPrefix(v, "GIT_") }),
-		"GIT_NO_REPLACE_OBJECTS=1", "GIT_NO_LAZY_FETCH=1", "GIT_ALLOW_PROTOCOL=none", "GIT_OPTIONAL_LOCKS=0", "LC_ALL=C")
-	return command
-}
-
 // openObjects starts git.
 func openObjects(ctx context.Context, dir string, idBytes int) (*objects, error) {
-	o := &objects{command: git(ctx, dir, "cat-file", "--batch"), says: &strings.Builder{}, idBytes: idBytes}
+	o := &objects{command: checkout.Git(ctx, dir, "cat-file", "--batch"), says: &strings.Builder{}, idBytes: idBytes}
 	o.command.Stderr = o.says
 	var err error
 	if o.ask, err = o.command.StdinPipe(); err != nil {

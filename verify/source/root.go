@@ -11,6 +11,7 @@ import (
 	"path/filepath"
 	"strings"
 
+	"gavel/internal/base/checkout"
 	"gavel/verify/attest"
 )
 
@@ -109,7 +110,7 @@ func (m *maker) commit(id string, depth int) (_ made, err error) {
 
 // submodule returns the tree of a submodule's commit, from the repository that is checked out at path.
 func (m *maker) submodule(id, path string, depth int) (made, error) {
-	top, err := git(m.ctx, m.dir, "rev-parse", "--show-toplevel").Output()
+	top, err := checkout.Git(m.ctx, m.dir, "rev-parse", "--show-toplevel").Output()
 	dir := filepath.Join(strings.TrimSuffix(string(top), "\n"), filepath.FromSlash(path))
 	if _, absent := os.Stat(filepath.Join(dir, ".git")); err != nil || absent != nil || !filepath.IsLocal(path) {
 		return made{}, fmt.Errorf("%w: submodule %q is not checked out; run `git submodule update --init --recursive` in a checkout", ErrRepository, path)

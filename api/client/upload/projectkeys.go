@@ -2,8 +2,8 @@ package upload
 
 import (
 	"bytes"
+	"context"
 	"os"
-	"os/exec"
 	"path"
 	"path/filepath"
 	"slices"
@@ -11,6 +11,7 @@ import (
 
 	"gavel/api/client/farmdir"
 	"gavel/cas/tree/secret"
+	"gavel/internal/base/checkout"
 )
 
 // ofProject reports whether a private key, of a kind that gavel makes too, belongs to the
@@ -54,8 +55,7 @@ func trackedIn(dir string) map[string]bool {
 	return all
 }
 
-// askGit runs git in dir. The repository could configure a file system monitor, which is a program
-// that git would run.
+// askGit runs git in dir, and returns its output.
 func askGit(dir string, args ...string) ([]byte, error) {
-	return exec.Command("git", append([]string{"-c", "core.fsmonitor=false", "-C", dir}, args...)...).Output()
+	return checkout.Git(context.Background(), dir, args...).Output()
 }

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"os/exec"
 	"path"
 	"path/filepath"
 	"slices"
@@ -122,11 +121,8 @@ func (o *Inputs) held(ctx context.Context, commit string, paths []string) []stri
 	if len(paths) == 0 {
 		return nil
 	}
-	out, err := exec.CommandContext(ctx, "git", append([]string{"-C", o.Dir, "ls-tree", "-r", "-z", "--name-only", commit, "--"}, paths...)...).Output()
-	if err != nil {
-		return nil
-	}
-	return strings.FieldsFunc(string(out), func(r rune) bool { return r == 0 })
+	out := o.git(ctx, append([]string{"ls-tree", "-r", "-z", "--name-only", commit, "--"}, paths...)...)
+	return strings.FieldsFunc(out, func(r rune) bool { return r == 0 })
 }
 
 // notClean returns the error for a directory that is not the commit.
@@ -144,24 +140,25 @@ func (o *Inputs) notClean(ctx context.Context, commit string, s *selection) erro
 
 // git runs git in the directory and returns its output, or "" if it fails.
 func (o *Inputs) git(ctx context.Context, args ...string) string {
-	out, err := exec.CommandContext(ctx, "git", append([]string{"-C", o.Dir}, args...)...).Output()
+	out, err := checkout.Git(ctx, o.Dir, args...).Output()
 	if err != nil {
 		return ""
 	}
 	return strings.TrimRight(string(out), "\n")
 }
 
-// status returns the output of git status, without files that are never uploaded.
-func (o *Inputs) status(ctx context.Context, s *selection) string {
+// status returns the lines of git status, without files that are never uploaded.
+func (o *Inputs) status(ctx context.Context, s *selection) []string {
 	ignored := "traditional"
 	if s.byGit {
 		ignored = "no"
 	}
-	filter := []string{"status", "--porcelain", "--ignored=" + ignored, "--untracked-files=all", "--", "."}
+	filter := []string{"--ignored=" + ignored, "--untracked-files=all", "--", "."}
 	for _, p := range slices.Concat(s.farms, s.keys) {
 		filter = append(filter, ":(exclude,literal)"+p)
 	}
-	return o.git(ctx, filter...)
+	lines, _ := checkout.Status(ctx, o.Dir, filter...) // the refusal stands without them
+	return lines
 }
 
 // maxUnclean limits how many paths are named.
@@ -178,14 +175,13 @@ func (o *Inputs) unclean(ctx context.Context, commit string, s *selection) (why 
 	if held := o.held(ctx, commit, private); len(held) > 0 {
 		return "the commit contains " + words.Paths(held) + ", which gavel never uploads (a farm's directory, or its keys). Remove this from the repository, and replace the keys", false
 	}
-	status := o.status(ctx, s)
+	lines := o.status(ctx, s)
 	switch {
-	case status == "" && len(s.unlike) > 0:
+	case len(lines) == 0 && len(s.unlike) > 0:
 		return "git says that it is clean, but a filter, such as Git LFS, changed the content of " + words.Paths(s.unlike), true
-	case status == "":
+	case len(lines) == 0:
 		return "git says that it is clean, but its files are not those of the commit (there is an empty directory, or permissions differ)", false
 	}
-	lines := strings.Split(status, "\n")
 	shown := lines[:min(len(lines), maxUnclean)]
 	for i := range shown {
 		shown[i] = strings.Join(strings.Fields(shown[i]), " ")

@@ -7,11 +7,11 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"slices"
 	"strings"
 
 	"gavel/api/words"
 	"gavel/cmd/gavel/internal/proving"
+	"gavel/internal/base/checkout"
 	"gavel/internal/proof/check"
 	"gavel/verify/dossier"
 )
@@ -35,11 +35,10 @@ func (d *demonstration) prove(ctx context.Context, b *demoBuild) (*demoProof, er
 	}
 	cluster := d.farm.Cluster()
 	r := check.Request{Request: dossier.Request{File: archive, Cluster: fmt.Sprintf("%x", cluster), Strict: true}}
-	if _, err := exec.LookPath("git"); err == nil {
-		if r.Source = b.dir; commitAll(ctx, b.dir) != nil {
-			d.screen.warn("git cannot make a commit here, so the proof names none")
-			r.Source = ""
-		}
+	if err := commitAll(ctx, b.dir); err == nil {
+		r.Source = b.dir
+	} else if !errors.Is(err, exec.ErrNotFound) {
+		d.screen.warn("git cannot make a commit here, so the proof names none")
 	}
 	g, err := proving.Gather(ctx, d.farm, r, false)
 	if err != nil {
@@ -83,13 +82,9 @@ func (d *demonstration) pack(ctx context.Context, b *demoBuild) (archive string,
 
 // commitAll makes a directory a repository with one commit. The user's settings of git have no effect.
 func commitAll(ctx context.Context, dir string) error {
-	env := slices.DeleteFunc(os.Environ(), func(v string) bool { return strings.HasPrefix(v, "GIT_") })
-	env = append(env, "GIT_CONFIG_GLOBAL="+os.DevNull, "GIT_CONFIG_NOSYSTEM=1")
 	var err error
 	for _, args := range [][]string{{"init"}, {"add", "--force", "."}, {"-c", "user.name=gavel demo", "-c", "user.email=demo@example.org", "commit", "-m", "sources"}} {
-		c := exec.CommandContext(ctx, "git", args...)
-		c.Dir, c.Env = dir, env
-		err = errors.Join(err, c.Run())
+		err = errors.Join(err, checkout.Isolated(ctx, dir, args...).Run())
 	}
 	return err
 }

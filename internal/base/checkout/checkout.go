@@ -1,8 +1,9 @@
-// Package checkout asks git which files belong to a directory, and writes the small .git that a
-// build gets in place of the clone's own. It changes nothing in a repository and fetches nothing.
-// Its answers depend on the commit, its tags and the user's changes, and not on how the clone was made.
+// Package checkout is the only package that starts git: it asks which files belong to a directory, and
+// writes the small .git that a build gets in place of the clone's own. It changes nothing in a user's
+// clone, fetches nothing into it, and runs no program that the clone names. Its answers depend on the
+// commit, its tags and the user's changes, and not on how the clone was made.
 //
-// Sources: gitformat-index(5), gitrepository-layout(5), git-replace(1), and racy-git in Git's
+// Sources: gitsecurityboundary(7), gitformat-index(5), gitrepository-layout(5), git-replace(1), and racy-git in Git's
 // technical documentation.
 package checkout
 
@@ -149,8 +150,9 @@ func (c *Checkout) add(ctx context.Context, r *repository) error {
 	}
 	for _, p := range below {
 		dir := filepath.Join(r.dir, filepath.FromSlash(p))
-		if info, err := os.Lstat(dir); err == nil && info.IsDir() && hasGit(dir) {
-			if err = c.add(ctx, &repository{dir: dir, at: r.at + p + "/"}); err == nil {
+		if isRepository(dir) {
+			err := c.add(ctx, &repository{dir: dir, at: r.at + p + "/"})
+			if err == nil {
 				continue
 			}
 			c.Unread = err

@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"os"
 	"os/exec"
 	"runtime"
 	"slices"
@@ -23,16 +22,9 @@ type repository struct {
 	config map[string]string
 }
 
-// localVariables name the repository of a hook that started gavel, which may be another one.
-var localVariables = []string{"GIT_DIR", "GIT_WORK_TREE", "GIT_INDEX_FILE", "GIT_COMMON_DIR", "GIT_OBJECT_DIRECTORY", "GIT_PREFIX", "GIT_LITERAL_PATHSPECS"}
-
-// git runs git without the file system monitor, which is a program that the repository could name.
+// git runs a command of Git, and returns its output.
 func (r *repository) git(ctx context.Context, input string, args ...string) (string, error) {
-	c := exec.CommandContext(ctx, "git", append([]string{"-c", "core.fsmonitor=false", "-C", r.dir}, args...)...)
-	c.Env = append(slices.DeleteFunc(os.Environ(), func(v string) bool {
-		name, _, _ := strings.Cut(v, "=")
-		return slices.Contains(localVariables, name)
-	}), "GIT_NO_REPLACE_OBJECTS=1", "GIT_NO_LAZY_FETCH=1", "GIT_ALLOW_PROTOCOL=none", "GIT_OPTIONAL_LOCKS=0", "LC_ALL=C")
+	c := Git(ctx, r.dir, args...)
 	var says strings.Builder
 	c.Stdin, c.Stderr = strings.NewReader(input), &says
 	out, err := c.Output()

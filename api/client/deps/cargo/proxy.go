@@ -3,12 +3,12 @@ package cargo
 import (
 	"context"
 	"net/url"
-	"os/exec"
 	"strings"
 
 	"golang.org/x/net/http/httpproxy"
 
 	"gavel/api/client/deps/fetch"
+	"gavel/internal/base/checkout"
 )
 
 // via returns how URLs are reached. As for cargo, the proxy of git's settings counts if its own name
@@ -16,9 +16,8 @@ import (
 func (s *settings) via(ctx context.Context) func(address string) fetch.Via {
 	proxy := s.HTTP.Proxy
 	if proxy == "" {
-		command := exec.CommandContext(ctx, "git", "config", "--get", "http.proxy")
-		command.Dir = "/"                             // where no repository's settings count
-		if out, err := command.Output(); err == nil { // else git is not there, or has no proxy
+		// No repository's settings count in the root directory.
+		if out, err := checkout.Git(ctx, "/", "config", "--get", "http.proxy").Output(); err == nil { // else git is not there, or has no proxy
 			proxy = strings.TrimSpace(string(out))
 		}
 	}

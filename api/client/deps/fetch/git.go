@@ -13,6 +13,7 @@ import (
 	"slices"
 	"strings"
 
+	"gavel/internal/base/checkout"
 	"gavel/internal/base/durable"
 )
 
@@ -62,20 +63,12 @@ type repository string
 // run runs git. Only a fetch gets the user's settings, which have credentials and proxies: the other
 // commands must give the same on every machine.
 func (r repository) run(ctx context.Context, input []byte, args ...string) ([]byte, error) {
-	cmd := exec.CommandContext(ctx, "git", args...)
-	cmd.Dir, cmd.Stdin, cmd.WaitDelay = string(r), bytes.NewReader(input), defaultPause
-	// Of two equal names the later counts, so the user can change these.
-	cmd.Env = []string{"GIT_ALLOW_PROTOCOL=https:http:ssh:git:file", "GIT_TERMINAL_PROMPT=0", "GIT_HTTP_LOW_SPEED_LIMIT=1", "GIT_HTTP_LOW_SPEED_TIME=60"}
-	for _, v := range os.Environ() {
-		name, _, _ := strings.Cut(v, "=")
-		ofHook := slices.Contains([]string{"GIT_WORK_TREE", "GIT_INDEX_FILE", "GIT_OBJECT_DIRECTORY", "GIT_COMMON_DIR", "GIT_QUARANTINE_PATH"}, name)
-		if !strings.HasPrefix(name, "GIT_") || args[0] == "fetch" && !ofHook {
-			cmd.Env = append(cmd.Env, v)
-		}
+	git := checkout.Isolated
+	if args[0] == "fetch" {
+		git = checkout.Online
 	}
-	if cmd.Env = append(cmd.Env, "GIT_DIR=."); args[0] != "fetch" {
-		cmd.Env = append(cmd.Env, "GIT_CONFIG_NOSYSTEM=1", "GIT_CONFIG_GLOBAL="+os.DevNull, "XDG_CONFIG_HOME="+string(r))
-	}
+	cmd := git(ctx, string(r), args...)
+	cmd.Env, cmd.Stdin, cmd.WaitDelay = append(cmd.Env, "GIT_DIR=."), bytes.NewReader(input), defaultPause
 	out, err := cmd.Output()
 	if errors.Is(err, exec.ErrNotFound) {
 		return nil, errors.New("git is not installed on this machine")
