@@ -25,6 +25,16 @@ const challengeBytes = 32
 // sent that server nothing but an Info request.
 var ErrStranger = errors.New("this server does not prove that it is the expected farm")
 
+// strangerError says that a server was a stranger, but that another one may still answer. So it has the code
+// Unavailable, and does not wrap ErrStranger, at which callers give up.
+type strangerError string
+
+func (e strangerError) Error() string              { return e.GRPCStatus().Err().Error() }
+func (e strangerError) GRPCStatus() *status.Status { return status.New(codes.Unavailable, string(e)) }
+
+// MetStranger marks the error for farmdir's advice.
+func (strangerError) MetStranger() {}
+
 // greetingBytes returns the message that a coordinator signs to answer a challenge: H("greeting" ‖ cluster ‖
 // coordinator ‖ challenge).
 func greetingBytes(cluster, coordinator [32]byte, challenge []byte) []byte {
@@ -76,7 +86,7 @@ func (c *Client) greet(ctx context.Context, conn *link) error {
 	}
 	id, err := c.identify(info, in.Challenge, &server)
 	if err != nil && grown { // the server failed the check but reported new members; Unavailable makes the caller try those
-		return status.Error(codes.Unavailable, err.Error())
+		return strangerError(err.Error())
 	}
 	if err != nil {
 		return err

@@ -80,3 +80,16 @@ func TestEachCheckOfTheGreetingCounts(t *testing.T) {
 		}
 	}
 }
+
+// A dead server may come back, so the client goes on. Its error still says that it met a stranger.
+func TestAStrangerBesideADeadServerIsMarked(t *testing.T) {
+	farms := startFarm(t, 2)
+	for other, want := range map[string]bool{farms[1].address: true, deadEndpoint(t): false} {
+		o := foundedBy(farms[0], deadEndpoint(t), other)
+		o.Patience = 500 * time.Millisecond
+		_, err := Dial(t.Context(), o)
+		if errors.As(err, new(interface{ MetStranger() })) != want || !errors.Is(err, ErrNoCluster) || errors.Is(err, ErrStranger) {
+			t.Errorf("with a stranger %v: %v", want, err)
+		}
+	}
+}

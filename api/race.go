@@ -2,6 +2,7 @@ package api
 
 import (
 	"context"
+	"errors"
 	"maps"
 	"slices"
 	"strings"
@@ -212,7 +213,7 @@ func (f *failover) allFailedError(lost []entrant, others bool) error {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	var why []string
-	final := !others
+	final, stranger := !others, false
 	for _, e := range lost {
 		if Unaccepted(e.err) { // do not retry: the farm was recovered, so the coordinators that did not answer are gone for good
 			return e.err
@@ -226,9 +227,13 @@ func (f *failover) allFailedError(lost []entrant, others bool) error {
 		}
 		why = append(why, text)
 		final = final && !retryable(e.err) && !isCut(e.err)
+		stranger = stranger || errors.Is(e.err, ErrStranger) || errors.As(e.err, new(strangerError))
 	}
 	if final {
 		return lost[0].err
+	}
+	if stranger {
+		return strangerError(strings.Join(why, "; "))
 	}
 	return status.Error(codes.Unavailable, strings.Join(why, "; "))
 }

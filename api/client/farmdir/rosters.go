@@ -1,10 +1,10 @@
 package farmdir
 
 import (
+	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
-	"strings"
 
 	"gavel/api"
 	"gavel/internal/base/recoveries"
@@ -52,8 +52,9 @@ func (d Dir) Follow(o *api.Options, failed func(error)) {
 // Advise adds to the error of a connection that Follow has set up what to do if d remembers changes of
 // members that the farm has lost.
 func (d Dir) Advise(err error) error {
-	if err == nil || len(d.Remembered()) == 0 || !strings.Contains(err.Error(), api.ErrStranger.Error()) {
-		return err // the error of several servers has only their words
+	var amongOthers interface{ MetStranger() } // the error of several servers, of which one was a stranger
+	if !errors.Is(err, api.ErrStranger) && !errors.As(err, &amongOthers) || len(d.Remembered()) == 0 {
+		return err
 	}
 	return fmt.Errorf("%w. If the farm was restored from an older copy of its directories, delete %s", err, d.Rosters())
 }

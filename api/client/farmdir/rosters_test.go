@@ -12,6 +12,10 @@ import (
 	"gavel/raftfsm/build"
 )
 
+type metStranger struct{ error }
+
+func (metStranger) MetStranger() {}
+
 func TestTheNextConnectionKnowsTheNewestMembers(t *testing.T) {
 	d := Dir(filepath.Join(t.TempDir(), "kept"))
 	connect := func() *api.Options {
@@ -31,6 +35,11 @@ func TestTheNextConnectionKnowsTheNewestMembers(t *testing.T) {
 	}
 	if err := d.Advise(api.ErrStranger); !errors.Is(err, api.ErrStranger) || !strings.Contains(err.Error(), d.Rosters()) {
 		t.Errorf("a farm that has lost the changes: %v", err)
+	}
+	for err, want := range map[error]bool{metStranger{api.ErrNoCluster}: true, errors.New(api.ErrStranger.Error()): false} {
+		if got := d.Advise(err); strings.Contains(got.Error(), d.Rosters()) != want {
+			t.Errorf("the advice for a %T: %v", err, got)
+		}
 	}
 	if err := os.Truncate(d.Rosters(), 9); err != nil {
 		t.Fatal(err)
