@@ -14,6 +14,7 @@ import (
 	"gavel/raftfsm/wire"
 	"gavel/verify/attest"
 	"gavel/verify/evidence"
+	"gavel/verify/internal/failure"
 	"gavel/verify/keys"
 	"gavel/verify/tlog"
 	"gavel/verify/transcript"
@@ -179,7 +180,7 @@ func (q *inquiry) openBundle() error {
 		return fmt.Errorf("%w: %w", ErrUnusable, err)
 	case errors.Is(err, attest.ErrSignature) && len(q.trust.Key) == 0:
 		q.bundle = nil
-		q.report.fail("the bundle is not signed by any of the %d keys listed in the genesis and the transcript, or its payload or signature were changed. If the farm has replaced a key, get a newer status list", len(candidates))
+		q.report.failAs(failure.UnknownSigner, "the bundle is not signed by any of the %d keys listed in the genesis and the transcript, or its payload or signature were changed. If the farm has replaced a key, get a newer status list", len(candidates))
 		return nil
 	case err != nil:
 		q.bundle = nil
@@ -239,7 +240,7 @@ func (q *inquiry) openSummary() {
 		}
 		if q.bundle != nil && len(q.trust.Key) == 0 && !q.isClusterKey(q.bundle.PKIX) {
 			// The key was taken from the transcript, which anybody could have written.
-			q.report.fail("the owner of the bundle's signing key %s is unknown: put the cluster's summary beside the bundle, or name the key with --key", keys.Fingerprint(keys.ID(q.bundle.PKIX)))
+			q.report.failAs(failure.UnknownOwner, "the owner of the bundle's signing key %s is unknown: put the cluster's summary beside the bundle, or name the key with --key", keys.Fingerprint(keys.ID(q.bundle.PKIX)))
 		}
 		return
 	}

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"gavel/verify/attest"
+	"gavel/verify/internal/failure"
 	"gavel/verify/policy"
 )
 
@@ -44,6 +45,7 @@ type Report struct {
 	Violations []policy.Violation `json:"violations,omitempty"`
 	evidence   policy.Evidence
 	named      bool // the reader named the farm or the signer
+	failureKinds
 
 	// Failures lists contradictions and broken rules. If there is any, the file is not verified.
 	Failures  []string `json:"failures"`
@@ -51,6 +53,9 @@ type Report struct {
 	Claimed   []string `json:"claimed"`
 	NotProven []string `json:"not_proven"`
 }
+
+// failureKinds is an alias, so that the field of Report is private.
+type failureKinds = failure.Kinds
 
 // Dependency is a package among the inputs.
 type Dependency struct {
@@ -74,6 +79,12 @@ func (r *Report) Verified() bool { return len(r.Failures) == 0 }
 
 func (r *Report) fail(format string, args ...any) {
 	r.Failures = append(r.Failures, fmt.Sprintf(format, args...))
+}
+
+// failAs is fail for a failure of a known kind.
+func (r *Report) failAs(kind failure.Kind, format string, args ...any) {
+	r.fail(format, args...)
+	failure.Mark(r, r.Failures[len(r.Failures)-1], kind)
 }
 
 func (r *Report) proven(format string, args ...any) {

@@ -9,6 +9,7 @@ import (
 	"gavel/raftfsm"
 	"gavel/verify/attest"
 	"gavel/verify/evidence"
+	"gavel/verify/internal/failure"
 )
 
 // stoodBy reports a failure if the summary says FAILED, or was made after the date asked about.
@@ -33,7 +34,7 @@ func (q *inquiry) refuseFailed(r *attest.Report) {
 		if r.Summary != nil {
 			why = ": " + r.Summary.Shortcoming()
 		}
-		q.report.fail("the summary is genuine and says FAILED: the farm delivered this file but does not vouch for it%s", why)
+		q.report.failAs(failure.Disowned, "the summary is genuine and says FAILED: the farm delivered this file but does not vouch for it%s", why)
 	}
 }
 
@@ -60,7 +61,7 @@ func (q *inquiry) standing() {
 		case ok && stands(w.WallMillis):
 			q.withdrawal = fmt.Sprintf("was withdrawn on %s (leaf %d of the log): challenge %s found another result: %s", date(w.WallMillis/1000), leaf, w.Challenge, w.Reason)
 			if !q.whole {
-				q.report.fail("the result %s", q.withdrawal)
+				q.report.failAs(failure.Disowned, "the result %s", q.withdrawal)
 			}
 		case ok:
 			q.report.claimed("the result was withdrawn later, on %s (leaf %d of the log)", date(w.WallMillis/1000), leaf)

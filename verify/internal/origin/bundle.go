@@ -14,29 +14,18 @@ import (
 	"gavel/raftfsm/wire"
 	"gavel/verify/attest"
 	"gavel/verify/dossier"
-)
-
-// These begin the two failures that a dossier reports about a genuine record. Any other failure means bad evidence.
-const (
-	failureSummary   = "the summary is genuine and says FAILED"
-	failureWithdrawn = "the result was withdrawn"
-)
-
-// These begin the failures of a worker's bundle whose key is unknown: with the transcript, and without it.
-const (
-	failureOwner  = "the owner of the bundle's signing key"
-	failureSigner = "the bundle is not signed by any of"
+	"gavel/verify/internal/failure"
 )
 
 // lacksSigner reports whether the only failure is that the reader gave nothing that names a worker's key.
-func lacksSigner(given *dossier.Given, failures []string) bool {
+func lacksSigner(given *dossier.Given, r *dossier.Report, failures []string) bool {
 	if len(failures) != 1 || given.Key != "" || given.Parts[dossier.FileSummary] != nil {
 		return false
 	}
 	if given.Parts[dossier.FileTranscript] != nil {
-		return strings.HasPrefix(failures[0], failureOwner)
+		return failure.KindOf(r, failures[0]) == failure.UnknownOwner
 	}
-	return strings.HasPrefix(failures[0], failureSigner) && statedRecipe(given, nil) != nil
+	return failure.KindOf(r, failures[0]) == failure.UnknownSigner && statedRecipe(given, nil) != nil
 }
 
 // ofBundle checks the attestations of one build. Its graph has one step.
@@ -46,13 +35,11 @@ func ofBundle(given *dossier.Given) (*Answer, error) {
 		return nil, err
 	}
 	a := &Answer{SHA256: r.SHA256, Report: r.String()}
-	bad := slices.DeleteFunc(slices.Clone(r.Failures), func(f string) bool {
-		return strings.HasPrefix(f, failureSummary) || strings.HasPrefix(f, failureWithdrawn)
-	})
+	bad := slices.DeleteFunc(slices.Clone(r.Failures), func(f string) bool { return failure.KindOf(r, f) == failure.Disowned })
 	if len(bad) > 0 || r.Assurance == nil {
 		switch {
 		case a.untrusted(given, part(given, dossier.FileGenesis), part(given, dossier.FileStatus)):
-		case lacksSigner(given, bad):
+		case lacksSigner(given, r, bad):
 			a.end(Rejected, "Not verified: the record is not complete", "The bundle is a worker's statement, and nothing here shows that a worker of the farm signed it.")
 			a.say("Drop it together with %s, or with its signer's key. Do not use the file before that.", dossier.FileSummary)
 		default:
