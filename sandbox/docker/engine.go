@@ -17,6 +17,7 @@ import (
 	"github.com/docker/docker/client"
 
 	"gavel/internal/base/retry"
+	"gavel/internal/base/sandboxnote"
 	"gavel/sandbox"
 	"gavel/sandbox/container"
 )
@@ -114,7 +115,7 @@ func weaknesses(info system.Info) []string {
 		{info.MemoryLimit && !info.SwapLimit, "the Docker engine cannot limit swap: commands may use swap beyond their memory limit"},
 		{!info.PidsLimit, "the Docker engine cannot limit processes"},
 		{!info.CPUCfsQuota, "the Docker engine cannot limit CPU time"},
-		{containerdImages(info), "the Docker engine keeps images in containerd: the id of an image that you loaded yourself is its manifest's digest, not its config's"},
+		{containerdImages(info), sandboxnote.Containerd},
 	} {
 		if w.weak {
 			notes = append(notes, w.note)

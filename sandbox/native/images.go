@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io/fs"
 
+	"gavel/internal/base/sandboxnote"
 	"gavel/sandbox"
 	"gavel/sandbox/rootfs"
 )
@@ -19,7 +20,7 @@ func (r *Runner) openImages() error {
 	if r.ranged {
 		opts.Shift = IDBase
 	} else {
-		r.notes = append(r.notes, "in images, all files seem to belong to the command or to nobody, because this worker can give sandboxes only one user; start it as root to change that")
+		r.notes = append(r.notes, sandboxnote.OneUser)
 	}
 	shelf, err := rootfs.OpenShelf(r.config.ImageDir, r.config.ImageBytes, opts)
 	if err != nil {

@@ -20,6 +20,7 @@ import (
 	lru "github.com/hashicorp/golang-lru/v2"
 	"golang.org/x/sys/unix"
 
+	"gavel/internal/base/sandboxnote"
 	"gavel/sandbox"
 	"gavel/sandbox/cpus"
 	"gavel/sandbox/internal/priority"
@@ -112,10 +113,10 @@ func (r *Runner) open(ctx context.Context, binary []byte) error {
 		return unavailable(err)
 	}
 	if len(binary) == 0 {
-		r.notes = append(r.notes, "sandboxes start more slowly, because this gavel was built without its small init binary; build it with `make build`")
+		r.notes = append(r.notes, sandboxnote.SlowStart)
 	}
 	if r.copies = !tmpfsKeepsAttributes(); r.copies {
-		r.notes = append(r.notes, "inputs are copied to memory for each command and count against its disk limit, because this kernel (before Linux 6.6) cannot put an overlay on a tmpfs")
+		r.notes = append(r.notes, sandboxnote.InputsCopied)
 	}
 	if err := sweep(r.config.ScratchDir); err != nil {
 		r.notes = append(r.notes, "files of a worker that was killed could not be removed: "+err.Error())

@@ -11,6 +11,7 @@ import (
 	"strconv"
 	"strings"
 
+	"gavel/internal/base/sandboxnote"
 	"gavel/sandbox/container"
 	"gavel/sandbox/slack"
 )
@@ -59,9 +60,9 @@ func findRuntime(ctx context.Context, name, state string) (runtime, error) {
 
 // notes returns what a worker says about its sandbox when it starts.
 func (rt runtime) notes(swap bool) []string {
-	notes := []string{fmt.Sprintf("containers are run by %s (%s)", rt.path, rt.version)}
+	notes := []string{sandboxnote.Runtime(rt.path, rt.version)}
 	if strings.Contains(rt.version, "runsc") {
-		notes = append(notes, "runsc has its own kernel, with which some programs behave differently than with Linux")
+		notes = append(notes, sandboxnote.OwnKernel)
 	}
 	if !swap {
 		notes = append(notes, "the kernel cannot limit swap: commands may use swap beyond their memory limit")

@@ -18,6 +18,7 @@ import (
 
 	"gavel/api/client"
 	"gavel/cmd/gavel/cli"
+	"gavel/internal/base/sandboxnote"
 	"gavel/sandbox"
 	"gavel/verify/typed"
 	"gavel/worker/engine"
@@ -113,14 +114,11 @@ func examine(ctx context.Context, c engine.RunnerConfig) (_ *report, err error) 
 	return judge(thisMachine(), runner.Describe(), nil), runner.Close()
 }
 
-// harmless are the beginnings of a runner's notes that are not about isolation. Any other note counts as a problem.
-var harmless = []string{"sandboxes start more slowly", "inputs are copied", "in images, all files", "containers are run by", "runsc has its own kernel", "the Docker engine keeps images"}
-
 // judge makes the report about a runner, or about its failure to start.
 func judge(m machine, d sandbox.Description, failure error) *report {
 	r := &report{Machine: m, Sandbox: d.Name, Isolation: full, Problems: []string{}, Changes: []string{}, Notes: []string{}}
 	for _, note := range d.Notes {
-		if slices.ContainsFunc(harmless, func(h string) bool { return strings.HasPrefix(note, h) }) {
+		if sandboxnote.Harmless(note) {
 			r.Notes = append(r.Notes, note)
 		} else {
 			r.Problems = append(r.Problems, note)
