@@ -75,6 +75,7 @@ func problemsOf(r *run, console []byte, printed func(*gavelv1.InvocationNote) []
 func actionProblem(n noted, testEnd string, printed []byte) problem {
 	printed = testPreamble.ReplaceAll(printed, nil)
 	p := problem{Headline: n.Title() + " failed", Action: &n, Snippet: snippet(printed)}
+	compiles := strings.Contains(n.Mnemonic, "Compile") || n.Mnemonic == "Javac" || n.Mnemonic == "Rustc"
 	switch {
 	case n.Mnemonic == testMnemonic && testEnd == "flaky":
 		p.Headline = "Test " + n.Title() + " failed, and passed in another attempt"
@@ -82,7 +83,7 @@ func actionProblem(n noted, testEnd string, printed []byte) problem {
 		p.Headline = "Test " + n.Title() + " timed out"
 	case n.Mnemonic == testMnemonic:
 		p.Headline = "Test " + p.Headline
-	case strings.Contains(n.Mnemonic, "Compile"), n.Mnemonic == "Javac", n.Mnemonic == "Rustc":
+	case compiles:
 		p.Headline += " to compile"
 	case strings.HasSuffix(n.Mnemonic, "Link"):
 		p.Headline += " to link"
@@ -90,7 +91,7 @@ func actionProblem(n noted, testEnd string, printed []byte) problem {
 	if m := absentFile.FindSubmatch(escapes.ReplaceAll(printed[max(0, len(printed)-maxLineBytes):], nil)); m != nil {
 		file := clip(string(m[1]))
 		p.Advice = fmt.Sprintf("The action did not find %s. It gets only the files that its target declares. If it needs this one, add it to srcs, hdrs, data or deps.", file)
-		if strings.HasSuffix(p.Headline, " to compile") {
+		if compiles {
 			p.Headline += ": " + file + " is missing"
 		}
 	}
