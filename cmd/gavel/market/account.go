@@ -98,9 +98,7 @@ func (r *LedgerReport) Find(name string) (AccountReport, bool) {
 }
 
 func AccountCommand() *cobra.Command {
-	var dir, key string
-	var asJSON bool
-	c := &cobra.Command{
+	c := connect.Subcommand(&cobra.Command{
 		Use:   "account",
 		Short: "show accounts, and add or move credits",
 		Long: `Shows what every account has: credits that are available, credits that are held
@@ -121,31 +119,28 @@ mint, grant, burn and admit need the admin's key, which is the file keys/admin
 in the farm's directory. With --json, amounts are in micro-credits. Each build
 has an account too, its escrow, until it has settled.`,
 		Args: cli.Wants(),
-		RunE: cli.Action(func(ctx context.Context, c *cobra.Command, _ []string) error {
-			f, err := (&owner{farm: &dir, key: key}).connect(ctx)
-			if err != nil {
-				return err
-			}
-			defer f.Close()
-			r, answer, err := ReadLedger(ctx, f)
-			if err != nil {
-				return err
-			}
-			if asJSON {
-				return json.NewEncoder(c.OutOrStdout()).Encode(r)
-			}
-			return r.write(cli.NewTerminal(c), answer.Currency)
-		}),
-	}
-	c.PersistentFlags().StringVar(&dir, "farm", "", cli.FarmUsage)
-	c.PersistentFlags().BoolVar(&asJSON, "json", false, "print the result as JSON")
-	cli.KeyFlag(c, &key)
+	}, connect.Requester, func(ctx context.Context, call *connect.Call) error {
+		f, err := call.Keep(new(owner).dial(ctx, call.Farm, call.Key))
+		if err != nil {
+			return err
+		}
+		r, answer, err := ReadLedger(ctx, f)
+		if err != nil {
+			return err
+		}
+		if call.JSON {
+			return json.NewEncoder(call.Term.Out).Encode(r)
+		}
+		return r.write(call.Term, answer.Currency)
+	})
+	c.PersistentFlags().String("farm", "", cli.FarmUsage)
+	c.PersistentFlags().Bool("json", false, "print the result as JSON")
 	c.AddCommand(
 		moneyCommand("grant", "move credits from the treasury to an account", build.TypeGrant),
 		moneyCommand("mint", "make new credits and put them into an account", build.TypeMint),
 		moneyCommand("burn", "destroy credits of an account", build.TypeBurn),
 		admitCommand(), openCommand(),
-		depositCommand(&dir, &asJSON), transferCommand(&dir, &asJSON), payoutCommand(&dir, &asJSON),
+		depositCommand(), transferCommand(), payoutCommand(),
 	)
 	return c
 }

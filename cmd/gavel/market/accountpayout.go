@@ -12,6 +12,7 @@ import (
 	"gavel/api/client"
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/cmd/gavel/cli"
+	"gavel/cmd/gavel/internal/connect"
 	"gavel/cmd/gavel/internal/table"
 	"gavel/internal/base/shortid"
 	"gavel/internal/money/books"
@@ -19,9 +20,9 @@ import (
 	"gavel/raftfsm/escrow"
 )
 
-func payoutCommand(farm *string, asJSON *bool) *cobra.Command {
-	s := spending{owner: owner{farm: farm}, asJSON: asJSON}
-	c := &cobra.Command{
+func payoutCommand() *cobra.Command {
+	var s spending
+	c := connect.Subcommand(&cobra.Command{
 		Use:   "payout AMOUNT",
 		Short: "ask for an account's credits as money",
 		Long: `Asks the farm's treasurer to pay out available credits. AMOUNT is in credits,
@@ -35,18 +36,17 @@ them, or they return to the account.
 The log is public, so a payout names no bank details. Tell them to the treasurer
 before the first one. gavel worker unstake makes a stake available.` + ofOwner + ofRepetition,
 		Args: cli.Wants("AMOUNT"),
-		RunE: cli.Action(func(ctx context.Context, c *cobra.Command, args []string) error {
-			return s.spend(ctx, cli.NewTerminal(c), "", args[0])
-		}),
-	}
+	}, connect.Requester, func(ctx context.Context, call *connect.Call) error {
+		return s.spend(ctx, call, "", call.Args[0])
+	})
 	s.flags(c)
-	c.AddCommand(payoutListCommand(farm, asJSON), payoutCancelCommand(farm, asJSON))
+	c.AddCommand(payoutListCommand(), payoutCancelCommand())
 	return c
 }
 
-func payoutListCommand(farm *string, asJSON *bool) *cobra.Command {
-	o := owner{farm: farm}
-	c := &cobra.Command{
+func payoutListCommand() *cobra.Command {
+	var o owner
+	c := connect.Subcommand(&cobra.Command{
 		Use:   "list",
 		Short: "show an account's payouts",
 		Long: `Shows an account's last 8 payouts, and why one waits. A payout is held, then sent
@@ -54,19 +54,18 @@ to the bank, and at last paid or returned. gavel statement has all that were pai
 
   gavel account payout list --farm gavel-worker` + ofOwner,
 		Args: cli.Wants(),
-		RunE: cli.Action(func(ctx context.Context, c *cobra.Command, _ []string) error {
-			return o.with(ctx, func(_ *client.Farm, own *gavelv1.BooksResponse) error {
-				return writePayouts(cli.NewTerminal(c), own, *asJSON)
-			})
-		}),
-	}
+	}, connect.Requester, func(ctx context.Context, call *connect.Call) error {
+		return o.with(ctx, call, func(_ *client.Farm, own *gavelv1.BooksResponse) error {
+			return writePayouts(call.Term, own, call.JSON)
+		})
+	})
 	o.flags(c)
 	return c
 }
 
-func payoutCancelCommand(farm *string, asJSON *bool) *cobra.Command {
-	o := owner{farm: farm}
-	c := &cobra.Command{
+func payoutCancelCommand() *cobra.Command {
+	var o owner
+	c := connect.Subcommand(&cobra.Command{
 		Use:   "cancel PAYOUT",
 		Short: "take back a payout that was not sent to the bank",
 		Long: `Takes back a payout that is still held, and makes its credits available. PAYOUT is
@@ -74,12 +73,11 @@ its reference, or the beginning of that.
 
   gavel account payout cancel gv3fa85f64 --farm gavel-worker` + ofOwner,
 		Args: cli.Wants("PAYOUT"),
-		RunE: cli.Action(func(ctx context.Context, c *cobra.Command, args []string) error {
-			return o.with(ctx, func(f *client.Farm, own *gavelv1.BooksResponse) error {
-				return stepPayout(ctx, cli.NewTerminal(c), f, own, args[0], build.PayoutCancelled, *asJSON)
-			})
-		}),
-	}
+	}, connect.Requester, func(ctx context.Context, call *connect.Call) error {
+		return o.with(ctx, call, func(f *client.Farm, own *gavelv1.BooksResponse) error {
+			return stepPayout(ctx, call.Term, f, own, call.Args[0], build.PayoutCancelled, call.JSON)
+		})
+	})
 	o.flags(c)
 	return c
 }

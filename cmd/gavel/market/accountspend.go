@@ -13,6 +13,7 @@ import (
 	"gavel/api/client/access"
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/cmd/gavel/cli"
+	"gavel/cmd/gavel/internal/connect"
 	"gavel/cmd/gavel/joining"
 	"gavel/internal/money/books"
 	"gavel/raftfsm/build"
@@ -21,8 +22,7 @@ import (
 
 // owner says for which account a command acts.
 type owner struct {
-	farm      *string
-	key, from string
+	from string
 }
 
 const ofOwner = `
@@ -32,23 +32,22 @@ farm's directory. On a machine that ran gavel worker join, give the worker's
 directory as --farm.`
 
 func (o *owner) flags(c *cobra.Command) {
-	cli.KeyFlag(c, &o.key)
 	c.Flags().StringVar(&o.from, "from", "", "act for the account of this `NAME`, with its key in the farm's directory")
 }
 
-// connect also takes a worker's directory for a farm.
-func (o *owner) connect(ctx context.Context) (*client.Farm, error) {
-	at, err := access.Locate(*o.farm)
+// dial connects. It also takes a worker's directory for a farm.
+func (o *owner) dial(ctx context.Context, farm, key string) (*client.Farm, error) {
+	at, err := access.Locate(farm)
 	if err != nil {
 		return nil, err
 	}
 	if _, noFarm := at.Dir.Read(); at.Dir == "" || o.from == "" && noFarm == nil {
-		return client.ConnectAt(ctx, at, o.key)
+		return client.ConnectAt(ctx, at, key)
 	}
 	if err := cli.CheckName("an account", o.from); err != nil && o.from != "" {
 		return nil, err
 	}
-	at, key, err := joining.LocateWorker(*o.farm, o.key, o.from)
+	at, key, err = joining.LocateWorker(farm, key, o.from)
 	if err != nil {
 		return nil, err
 	}
@@ -56,12 +55,11 @@ func (o *owner) connect(ctx context.Context) (*client.Farm, error) {
 }
 
 // with calls do with a connection and the account's books as they are now.
-func (o *owner) with(ctx context.Context, do func(*client.Farm, *gavelv1.BooksResponse) error) error {
-	f, err := o.connect(ctx)
+func (o *owner) with(ctx context.Context, call *connect.Call, do func(*client.Farm, *gavelv1.BooksResponse) error) error {
+	f, err := call.Keep(o.dial(ctx, call.Farm, call.Key))
 	if err != nil {
 		return err
 	}
-	defer f.Close()
 	own, err := booksOf(f).Books(ctx, &gavelv1.BooksRequest{Current: true})
 	if err != nil {
 		return err
@@ -99,7 +97,6 @@ type moneyReport struct {
 // spending has the flags of transfer and payout.
 type spending struct {
 	owner
-	asJSON *bool
 	number uint64
 }
 
@@ -114,14 +111,14 @@ func (s *spending) flags(c *cobra.Command) {
 }
 
 // spend makes a transfer, or a payout if to is empty.
-func (s *spending) spend(ctx context.Context, term *cli.Terminal, to, amount string) (err error) {
+func (s *spending) spend(ctx context.Context, call *connect.Call, to, amount string) (err error) {
 	order := build.Spend{Number: s.number}
 	if amount != "all" {
 		if order.Amount, err = parseAmount(amount); err != nil {
 			return err
 		}
 	}
-	return s.with(ctx, func(f *client.Farm, _ *gavelv1.BooksResponse) error {
+	return s.with(ctx, call, func(f *client.Farm, _ *gavelv1.BooksResponse) error {
 		if to != "" {
 			if order.To, err = findAccount(ctx, f, to, "nothing was moved"); err != nil {
 				return err
@@ -131,7 +128,7 @@ func (s *spending) spend(ctx context.Context, term *cli.Terminal, to, amount str
 		spender := books.Spender{Farm: booksOf(f), Dir: filepath.Join(string(access.Keep(f.Cluster())), "unreported")}
 		sent, err := spender.Spend(ctx, order, func(x books.Spent) error {
 			done = true
-			return s.report(term, x, to)
+			return s.report(call, x, to)
 		})
 		switch {
 		case errors.Is(err, api.ErrOutcomeUnknown):
@@ -143,7 +140,8 @@ func (s *spending) spend(ctx context.Context, term *cli.Terminal, to, amount str
 	})
 }
 
-func (s *spending) report(term *cli.Terminal, x books.Spent, to string) error {
+func (s *spending) report(call *connect.Call, x books.Spent, to string) error {
+	term := call.Term
 	r := moneyReport{From: x.From, To: to, Amount: int64(x.Amount), Number: x.Number, Before: x.Before}
 	what := fmt.Sprintf("transfer: %s credits from %s to %s", x.Amount, x.From, to)
 	if to == "" {
@@ -158,15 +156,15 @@ func (s *spending) report(term *cli.Terminal, x books.Spent, to string) error {
 	default:
 		term.Say("%s", what)
 	}
-	if *s.asJSON {
+	if call.JSON {
 		return term.JSON(r)
 	}
 	return nil
 }
 
-func transferCommand(farm *string, asJSON *bool) *cobra.Command {
-	s := spending{owner: owner{farm: farm}, asJSON: asJSON}
-	c := &cobra.Command{
+func transferCommand() *cobra.Command {
+	var s spending
+	c := connect.Subcommand(&cobra.Command{
 		Use:   "transfer TO AMOUNT",
 		Short: "give credits to another account",
 		Long: `Gives available credits to another account. AMOUNT is in credits, such as 12.5,
@@ -176,20 +174,19 @@ or all. This is how a worker's operator pays for builds with what it has earned.
   gavel account transfer requester all --from worker-3 --farm farm
   gavel account transfer alice all --farm gavel-worker` + ofOwner + ofRepetition,
 		Args: cli.Wants("TO", "AMOUNT"),
-		RunE: cli.Action(func(ctx context.Context, c *cobra.Command, args []string) error {
-			if args[0] == "" {
-				return cli.Usage("TO is empty: name the account that gets the credits")
-			}
-			return s.spend(ctx, cli.NewTerminal(c), args[0], args[1])
-		}),
-	}
+	}, connect.Requester, func(ctx context.Context, call *connect.Call) error {
+		if call.Args[0] == "" {
+			return cli.Usage("TO is empty: name the account that gets the credits")
+		}
+		return s.spend(ctx, call, call.Args[0], call.Args[1])
+	})
 	s.flags(c)
 	return c
 }
 
-func depositCommand(farm *string, asJSON *bool) *cobra.Command {
-	var key, reference string
-	c := &cobra.Command{
+func depositCommand() *cobra.Command {
+	var reference string
+	c := connect.Subcommand(&cobra.Command{
 		Use:   "deposit NAME AMOUNT --reference TEXT",
 		Short: "book money that the bank has received for an account",
 		Long: `Lets the treasurer book money that the bank has received. The account gets
@@ -199,39 +196,37 @@ reference: leave bank details out of it.
 
   gavel account deposit alice 100 --reference 2026-12-0042 --farm farm`,
 		Args: cli.Wants("NAME", "AMOUNT"),
-		RunE: cli.Action(func(ctx context.Context, c *cobra.Command, args []string) (err error) {
-			m := build.Deposit{Reference: reference}
-			if m.Amount, err = parseAmount(args[1]); err != nil {
+	}, treasurerRole, func(ctx context.Context, call *connect.Call) (err error) {
+		m := build.Deposit{Reference: reference}
+		if m.Amount, err = parseAmount(call.Args[1]); err != nil {
+			return err
+		}
+		if reference == "" {
+			return cli.Usage("a deposit needs the bank's reference for the payment: give --reference TEXT")
+		}
+		if err := build.CheckReference(reference); err != nil {
+			return cli.Usage("%v", err)
+		}
+		return asTreasurer(ctx, call, func(f *client.Farm, _ *gavelv1.BooksResponse) error {
+			if m.Account, err = findAccount(ctx, f, call.Args[0], "nothing was booked"); err != nil {
 				return err
 			}
-			if reference == "" {
-				return cli.Usage("a deposit needs the bank's reference for the payment: give --reference TEXT")
+			receipt, err := f.Do(ctx, build.TypeDeposit, &m)
+			if err != nil {
+				return notRepeated("nothing was booked", err)
 			}
-			if err := build.CheckReference(reference); err != nil {
-				return cli.Usage("%v", err)
+			term, before := call.Term, receipt.Detail != ""
+			if before {
+				term.Say("deposit %q of %s credits for %s is booked already: nothing was added", reference, m.Amount, call.Args[0])
+			} else {
+				term.Say("deposit %q: %s credits for %s", reference, m.Amount, call.Args[0])
 			}
-			return asTreasurer(ctx, *farm, key, func(f *client.Farm, _ *gavelv1.BooksResponse) error {
-				if m.Account, err = findAccount(ctx, f, args[0], "nothing was booked"); err != nil {
-					return err
-				}
-				receipt, err := f.Do(ctx, build.TypeDeposit, &m)
-				if err != nil {
-					return notRepeated("nothing was booked", err)
-				}
-				term, before := cli.NewTerminal(c), receipt.Detail != ""
-				if before {
-					term.Say("deposit %q of %s credits for %s is booked already: nothing was added", reference, m.Amount, args[0])
-				} else {
-					term.Say("deposit %q: %s credits for %s", reference, m.Amount, args[0])
-				}
-				if *asJSON {
-					return term.JSON(moneyReport{To: args[0], Amount: int64(m.Amount), Reference: reference, Before: before})
-				}
-				return nil
-			})
-		}),
-	}
-	treasurerKeyFlag(c, &key)
+			if call.JSON {
+				return term.JSON(moneyReport{To: call.Args[0], Amount: int64(m.Amount), Reference: reference, Before: before})
+			}
+			return nil
+		})
+	})
 	c.Flags().StringVar(&reference, "reference", "", "the bank's name for the payment, a `TEXT` of at most 128 ASCII characters")
 	return c
 }

@@ -53,21 +53,19 @@ docs/guides/MONEY.md is the manual.`,
 	return c
 }
 
-func treasurerKeyFlag(c *cobra.Command, key *string) {
-	c.Flags().StringVar(key, "key", "", "the treasurer's key, a `FILE` (default: $GAVEL_KEY, else keys/treasurer in the farm's directory, else that of gavel login)")
-}
+// treasurerRole describes --key for the commands that call asTreasurer.
+var treasurerRole = connect.Requester.WithKeyUsage("the treasurer's key, a `FILE` (default: $GAVEL_KEY, else keys/treasurer in the farm's directory, else that of gavel login)")
 
 // asTreasurer calls do with a connection and the books as they are now, if the key is the treasurer's.
-func asTreasurer(ctx context.Context, farm, key string, do func(*client.Farm, *gavelv1.BooksResponse) error) error {
-	at, err := access.Locate(farm)
+func asTreasurer(ctx context.Context, call *connect.Call, do func(*client.Farm, *gavelv1.BooksResponse) error) error {
+	at, err := access.Locate(call.Farm)
 	if err != nil {
 		return err
 	}
-	if _, err := os.Stat(at.Dir.Key(books.TreasurerName)); err == nil && key == "" && at.Dir != "" && os.Getenv(access.KeyVariable) == "" {
-		key = at.Dir.Key(books.TreasurerName)
+	if _, err := os.Stat(at.Dir.Key(books.TreasurerName)); err == nil && call.Key == "" && at.Dir != "" && os.Getenv(access.KeyVariable) == "" {
+		call.Key = at.Dir.Key(books.TreasurerName)
 	}
-	o := owner{farm: &farm, key: key}
-	return o.with(ctx, func(f *client.Farm, own *gavelv1.BooksResponse) error {
+	return new(owner).with(ctx, call, func(f *client.Farm, own *gavelv1.BooksResponse) error {
 		if err := books.MustBeTreasurer(own); err != nil {
 			return err
 		}
@@ -121,15 +119,9 @@ If the key has no account yet, it gets one of that --name.`,
 
 // treasurerCommand adds the flags and the connection that the treasurer's own commands share.
 func treasurerCommand(c *cobra.Command, do func(ctx context.Context, f *client.Farm, own *gavelv1.BooksResponse, args []string, asJSON bool) error) *cobra.Command {
-	var farm, key string
-	var asJSON bool
-	c.RunE = cli.Action(func(ctx context.Context, _ *cobra.Command, args []string) error {
-		return asTreasurer(ctx, farm, key, func(f *client.Farm, own *gavelv1.BooksResponse) error { return do(ctx, f, own, args, asJSON) })
+	return connect.Command(c, treasurerRole, "print the result as JSON", func(ctx context.Context, call *connect.Call) error {
+		return asTreasurer(ctx, call, func(f *client.Farm, own *gavelv1.BooksResponse) error { return do(ctx, f, own, call.Args, call.JSON) })
 	})
-	cli.FarmFlag(c, &farm)
-	treasurerKeyFlag(c, &key)
-	c.Flags().BoolVar(&asJSON, "json", false, "print the result as JSON")
-	return c
 }
 
 func treasurerListCommand() *cobra.Command {
@@ -153,16 +145,16 @@ func treasurerStepCommand(name, short string, to build.PayoutState, long string)
 
 // treasurerRun has the flags of gavel treasurer run.
 type treasurerRun struct {
-	farm, key, program, folder string
-	every, timeout             time.Duration
-	once, asJSON               bool
+	program, folder string
+	every, timeout  time.Duration
+	once, asJSON    bool
 
 	said map[string]bool // in the last round
 }
 
 func treasurerRunCommand() *cobra.Command {
 	var r treasurerRun
-	c := &cobra.Command{
+	c := connect.Command(&cobra.Command{
 		Use:   "run (--folder DIR | --bank PROGRAM [-- ARGUMENT...])",
 		Short: "book a bank's deposits, and send the payouts to it",
 		Long: `Books the payments that the bank lists, and has the bank pay the payouts that are
@@ -184,25 +176,22 @@ The status is paid, refused or unknown. The program must pay each reference at
 most once, and never one that it has refused. Every other answer counts as
 unknown, and the payout stays open. With --once the exit status is 1 if
 something needs a person.`,
-		RunE: cli.Action(func(ctx context.Context, c *cobra.Command, args []string) error {
-			program, err := r.bank(args, c.ArgsLenAtDash())
-			if err != nil {
-				return err
-			}
-			return asTreasurer(ctx, r.farm, r.key, func(f *client.Farm, _ *gavelv1.BooksResponse) error {
-				return r.loop(ctx, cli.NewTerminal(c), &books.Treasurer{Farm: booksOf(f), Bank: program})
-			})
-		}),
-	}
-	cli.FarmFlag(c, &r.farm)
-	treasurerKeyFlag(c, &r.key)
+	}, treasurerRole, "print each deposit and payout as a line of JSON", func(ctx context.Context, call *connect.Call) error {
+		program, err := r.bank(call.Args, call.Command.ArgsLenAtDash())
+		if err != nil {
+			return err
+		}
+		r.asJSON = call.JSON
+		return asTreasurer(ctx, call, func(f *client.Farm, _ *gavelv1.BooksResponse) error {
+			return r.loop(ctx, call.Term, &books.Treasurer{Farm: booksOf(f), Bank: program})
+		})
+	})
 	f := c.Flags()
 	f.StringVar(&r.program, "bank", "", "the `PROGRAM` that talks to the bank")
 	f.StringVar(&r.folder, "folder", "", "the bank is the folder of files in this `DIR`")
 	f.DurationVar(&r.every, "every", 10*time.Second, "the pause between two rounds")
 	f.DurationVar(&r.timeout, "timeout", time.Minute, "how long one call of the program may take")
 	f.BoolVar(&r.once, "once", false, "make one round and exit")
-	f.BoolVar(&r.asJSON, "json", false, "print each deposit and payout as a line of JSON")
 	return c
 }
 

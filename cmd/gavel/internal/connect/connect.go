@@ -57,7 +57,7 @@ func Command(c *cobra.Command, role Role, jsonUsage string, run Run) *cobra.Comm
 	return Subcommand(c, role, run)
 }
 
-// Subcommand is Command for a command that inherits --farm and --json from its parent.
+// Subcommand is Command for a command whose --farm and --json are persistent flags, its own or those of a parent.
 func Subcommand(c *cobra.Command, role Role, run Run) *cobra.Command {
 	var key string
 	role.KeyFlag(c, &key)
