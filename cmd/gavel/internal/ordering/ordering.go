@@ -78,6 +78,9 @@ func (all Options) Fill(o *client.Order) error {
 // set writes one value into an order. A refusal is a whole message; Fill puts the option and the value before any
 // other error.
 func set(o *client.Order, option, text string) (err error) {
+	if text == "" && slices.Contains([]string{"memory", "disk", "cpus", "pids"}, option) {
+		return nil // an empty limit keeps the default, as when a script passes an unset variable
+	}
 	a := &o.Action
 	switch option {
 	case "output", "env": // Order reads these lists as a whole

@@ -33,6 +33,13 @@ func TestOptionsFillInAnOrder(t *testing.T) {
 	}
 }
 
+func TestEmptyLimitsKeepTheDefaults(t *testing.T) {
+	var got client.Order
+	if err := (Options{"memory": {""}, "disk": {""}, "cpus": {""}, "pids": {""}}).Fill(&got); err != nil || !reflect.DeepEqual(got, client.Order{}) {
+		t.Errorf("%v: got %+v", err, got)
+	}
+}
+
 func TestImages(t *testing.T) {
 	id := "sha256:" + strings.Repeat("0a", 32)
 	for _, good := range []string{"host", id, id[:15], "debian", "debian:12", "team/go-1.26"} {
