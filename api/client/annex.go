@@ -77,8 +77,8 @@ func withNotCompared(m *build.Manifest, files []build.Output) *build.Manifest {
 	return out
 }
 
-// The function regular returns the regular files among outputs.
-func regular(outputs []build.Output) (out []Output) {
+// regularFiles returns the regular files among outputs.
+func regularFiles(outputs []build.Output) (out []Output) {
 	for _, o := range outputs {
 		if o.Type == build.OutputFile {
 			out = append(out, Output{Path: o.Path, Digest: SHA256(o.Digest[:]), Size: o.Size})

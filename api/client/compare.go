@@ -49,7 +49,7 @@ func DiffBuild(ctx context.Context, farm, key, name string, o diff.Options) (*Di
 	}
 	answer, err := compareBuild(ctx, store, b, o)
 	if err == nil && len(answer.Missing) > 0 && !f.owns(b) {
-		return nil, f.hidden(b, cas.ErrNotFound)
+		return nil, f.explainHiddenBlob(b, cas.ErrNotFound)
 	}
 	return answer, err
 }

@@ -116,7 +116,7 @@ func (f *Farm) Confirm(ctx context.Context, since time.Duration) (*Confirmed, er
 		return nil, refusal.Plain(err)
 	}
 	out.Nothing, out.Keyless, out.Partial = !list.Some, list.Keyless, list.Partial
-	given, err := f.ended(ctx, list.Builds, out.Early && list.Partial)
+	given, err := f.awaitVerdicts(ctx, list.Builds, out.Early && list.Partial)
 	if err != nil {
 		return nil, err
 	}
@@ -140,10 +140,10 @@ func (f *Farm) Confirm(ctx context.Context, since time.Duration) (*Confirmed, er
 	return out, nil
 }
 
-// The method ended waits for the verdict of each build whose result this account may have received. It returns
+// awaitVerdicts waits for the verdict of each build whose result this account may have received. It returns
 // those builds, oldest first. `unrecorded` says that the farm may have handed out results before their verdicts
 // without recording that it did so.
-func (f *Farm) ended(ctx context.Context, list []*gavelv1.GivenBuild, unrecorded bool) (out []*givenBuild, err error) {
+func (f *Farm) awaitVerdicts(ctx context.Context, list []*gavelv1.GivenBuild, unrecorded bool) (out []*givenBuild, err error) {
 	for _, g := range list {
 		b, early := g.Build, g.Early || unrecorded && f.owns(g.Build)
 		if !early && b.Verdict == "" {

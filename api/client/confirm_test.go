@@ -178,7 +178,7 @@ func TestAWithdrawnUploadIsFollowed(t *testing.T) {
 func TestAContradictedShiftIsKeptBack(t *testing.T) {
 	for number, want := range map[int]bool{-1: false, 0: true} {
 		b := heap{}.build(t, 1, told{build.EnvironmentDependent, "xaa/xaa", 'x', 0, ""})
-		if b.actions = []numbered{{number: number}}; b.keptBack(number) != want {
+		if b.actions = []numberedAction{{number: number}}; b.keptBack(number) != want {
 			t.Errorf("its action has the number %d, and it is kept back: %v", number, !want)
 		}
 	}

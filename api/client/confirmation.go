@@ -28,17 +28,17 @@ type givenBuild struct {
 	recorded  bool // a coordinator has recorded such an early read
 	withheld  bool // the result was contradicted, and the account's REAPI front end did not hand it out
 
-	actions []numbered        // nil if the account cannot read the actions
+	actions []numberedAction  // nil if the account cannot read the actions
 	results []*build.Manifest // the delivered result of each action; nil if no result can be read
 }
 
-// The constant whole is a row number that stands for an entire build: all rows of a shift, or the single action of
+// wholeBuild is a row number that stands for an entire build: all rows of a shift, or the single action of
 // any other build.
-const whole = -1
+const wholeBuild = -1
 
-// The method `of` returns the assurance of one row of the delivered result: how well other machines checked it.
-func (b *givenBuild) of(row int) assurance.Assurance {
-	if row == whole || b.RowChecks == nil {
+// assuranceOf returns the assurance of one row of the delivered result: how well other machines checked it.
+func (b *givenBuild) assuranceOf(row int) assurance.Assurance {
+	if row == wholeBuild || b.RowChecks == nil {
 		return b.assurance
 	}
 	return assured.OfRow(b.Build, row)
@@ -46,23 +46,25 @@ func (b *givenBuild) of(row int) assurance.Assurance {
 
 // lacks returns nil if other machines confirm a delivered row. Otherwise the error says why the row is
 // unconfirmed.
-func (b *givenBuild) lacks(row int) error { return b.of(row).Meets(assurance.Order{Confirmations: 1}) }
+func (b *givenBuild) lacks(row int) error {
+	return b.assuranceOf(row).Meets(assurance.Order{Confirmations: 1})
+}
 
 // refuted reports whether the farm delivered a row that must not be used.
 func (b *givenBuild) refuted(row int) bool {
-	return b.Delivered && b.of(row).Meets(assurance.Order{}) != nil
+	return b.Delivered && b.assuranceOf(row).Meets(assurance.Order{}) != nil
 }
 
 // keptBack reports whether the farm delivered a row, but no client received it. REAPI front ends never hand out a
 // shift's row that is contradicted or has no verdict.
 func (b *givenBuild) keptBack(row int) bool {
-	a := b.of(row)
+	a := b.assuranceOf(row)
 	a.Withdrawn = false // ignore a withdrawal: it comes later, when clients may already have the row
-	return b.withheld && b.RowChecks == nil || row != whole && a.Meets(assurance.Order{}) != nil
+	return b.withheld && b.RowChecks == nil || row != wholeBuild && a.Meets(assurance.Order{}) != nil
 }
 
-// The method random reports whether a row is not reproducible: its result differs on each run or on each machine.
-func (b *givenBuild) random(row int) bool {
+// notReproducible reports whether a row is not reproducible: its result differs on each run or on each machine.
+func (b *givenBuild) notReproducible(row int) bool {
 	return errors.Is(b.lacks(row), assurance.ErrNotReproducible)
 }
 
@@ -71,7 +73,7 @@ func (b *givenBuild) random(row int) bool {
 func (b *givenBuild) doubted() (out []*gavelv1.Attempt) {
 	for _, a := range b.Attempts {
 		builder := a.Round == build.RoundFirst.String() && a.Seat == 0 && len(a.Commitment) > 0
-		if b.early && builder && (!b.Delivered || b.random(whole) || b.refuted(whole) || !bytes.Equal(a.Result, b.Result)) {
+		if b.early && builder && (!b.Delivered || b.notReproducible(wholeBuild) || b.refuted(wholeBuild) || !bytes.Equal(a.Result, b.Result)) {
 			out = append(out, a)
 		}
 	}
@@ -80,7 +82,7 @@ func (b *givenBuild) doubted() (out []*gavelv1.Attempt) {
 
 // suspect reports whether the account may have received an unconfirmed result from this build.
 func (b *givenBuild) suspect() bool {
-	return b.Delivered && b.lacks(whole) != nil || len(b.doubted()) > 0
+	return b.Delivered && b.lacks(wholeBuild) != nil || len(b.doubted()) > 0
 }
 
 // blobSource reads an account's blobs.
@@ -140,7 +142,7 @@ func (c *confirmation) look(ctx context.Context, given []*givenBuild, direct []*
 	}
 	slices.SortStableFunc(direct, func(a, b *gavelv1.FallenAnswer) int { return cmp.Compare(a.GivenMillis, b.GivenMillis) })
 	for _, a := range direct {
-		if err := c.direct(ctx, a); err != nil {
+		if err := c.recordRefutedDirect(ctx, a); err != nil {
 			return fmt.Errorf("checking a direct answer from %s: %w", a.WorkerName, refusal.Plain(err))
 		}
 	}
@@ -175,7 +177,7 @@ func (c *confirmation) learn(ctx context.Context, b *givenBuild) (err error) {
 	for i, a := range b.actions {
 		switch {
 		case b.refuted(a.number):
-		case b.random(a.number):
+		case b.notReproducible(a.number):
 			if len(b.actions) == 1 || b.RowChecks != nil { // before rules 9, the farm does not record which row of a shift differs
 				c.differs[a.Digest] = true
 			}
@@ -188,7 +190,7 @@ func (c *confirmation) learn(ctx context.Context, b *givenBuild) (err error) {
 
 // hold adds the result that a build delivered for an action to c.held, and also to c.rebuilt if other machines
 // confirmed that result.
-func (c *confirmation) hold(b *givenBuild, a numbered, m *build.Manifest) {
+func (c *confirmation) hold(b *givenBuild, a numberedAction, m *build.Manifest) {
 	d := a.Digest
 	if c.held[d] == nil {
 		c.held[d], c.rebuilt[d] = map[string]bool{}, map[string]bool{}
@@ -206,12 +208,12 @@ func (c *confirmation) hold(b *givenBuild, a numbered, m *build.Manifest) {
 // There is one exception. An action that writes the time of day can pass verification when its runs are close
 // together, yet give another result in the next build. So if the results within b varied, and two verified builds
 // of the action also disagree, stands marks the action as not reproducible and returns true.
-func (c *confirmation) stands(b *givenBuild, a numbered, m *build.Manifest) bool {
-	d, result, contradicted := a.Digest, m.Bytes(), b.Delivered && !b.random(a.number)
+func (c *confirmation) stands(b *givenBuild, a numberedAction, m *build.Manifest) bool {
+	d, result, contradicted := a.Digest, m.Bytes(), b.Delivered && !b.notReproducible(a.number)
 	if c.rebuilt[d][string(result)] || c.held[d][string(result)] && !contradicted || c.differs[d] {
 		return true
 	}
-	if (b.random(whole) || assured.Wavers(b.Build)) && len(c.rebuilt[d]) > 1 {
+	if (b.notReproducible(wholeBuild) || assured.Wavers(b.Build)) && len(c.rebuilt[d]) > 1 {
 		c.varied[d] = true
 		return true
 	}
@@ -221,16 +223,16 @@ func (c *confirmation) stands(b *givenBuild, a numbered, m *build.Manifest) bool
 // judge records the refuted results of a build that the account may have received.
 func (c *confirmation) judge(ctx context.Context, b *givenBuild) error {
 	if b.actions == nil {
-		if b.refuted(whole) && !b.keptBack(whole) || len(b.doubted()) > 0 {
-			c.fell(b, unknownAction, &build.Manifest{}, "")
+		if b.refuted(wholeBuild) && !b.keptBack(wholeBuild) || len(b.doubted()) > 0 {
+			c.recordRefuted(b, unknownAction, &build.Manifest{}, "")
 		}
 		return nil
 	}
 	for i, m := range b.results {
 		a := b.actions[i]
-		overtaken := errors.Is(b.lacks(whole), assurance.ErrNotRebuilt) && len(c.rebuilt[a.Digest]) == 1 // a verified build of the same action exists
+		overtaken := errors.Is(b.lacks(wholeBuild), assurance.ErrNotRebuilt) && len(c.rebuilt[a.Digest]) == 1 // a verified build of the same action exists
 		if (b.refuted(a.number) && !b.keptBack(a.number) || overtaken) && succeeded(m) && !c.stands(b, a, m) {
-			c.fell(b, a, m, "")
+			c.recordRefuted(b, a, m, "")
 		}
 	}
 	for _, a := range b.doubted() {
@@ -245,12 +247,12 @@ func (c *confirmation) judge(ctx context.Context, b *givenBuild) error {
 			return err
 		case b.recorded, len(a.Manifest) == 0: // the builder's result was deleted or never validly revealed, so report every action
 			for _, of := range b.actions {
-				c.fell(b, of, &build.Manifest{}, "")
+				c.recordRefuted(b, of, &build.Manifest{}, "")
 			}
 		}
 		for i, m := range given {
 			if succeeded(m) && !c.stands(b, b.actions[i], m) {
-				c.fell(b, b.actions[i], m, "")
+				c.recordRefuted(b, b.actions[i], m, "")
 			}
 		}
 	}
@@ -273,7 +275,7 @@ func (c *confirmation) inherit(ctx context.Context, b *givenBuild) error {
 		}
 		for _, d := range inputs.Files() {
 			if name, ok := c.wrong[d]; ok {
-				c.fell(b, b.actions[i], m, name)
+				c.recordRefuted(b, b.actions[i], m, name)
 				break
 			}
 		}
@@ -281,9 +283,9 @@ func (c *confirmation) inherit(ctx context.Context, b *givenBuild) error {
 	return nil
 }
 
-// The method fell records a refuted result. `with` names the refuted input that made the result wrong, or is
+// recordRefuted records a refuted result. `with` names the refuted input that made the result wrong, or is
 // empty.
-func (c *confirmation) fell(b *givenBuild, a numbered, m *build.Manifest, with string) {
+func (c *confirmation) recordRefuted(b *givenBuild, a numberedAction, m *build.Manifest, with string) {
 	at := place{string(b.Id), a.number}
 	if !c.named[at] && (with == "" || !c.listed[a.Digest]) { // an action may have been built several times
 		c.refuted = append(c.refuted, Fallen{
@@ -308,18 +310,18 @@ func (c *confirmation) spoil(m *build.Manifest) {
 // confirmed. It lists each action once.
 func (c *confirmation) listUnconfirmed(given []*givenBuild) {
 	seen := map[cas.Digest]bool{}
-	add := func(to *[]Unconfirmed, b *givenBuild, a numbered) {
+	add := func(to *[]Unconfirmed, b *givenBuild, a numberedAction) {
 		if !c.named[place{string(b.Id), a.number}] && (a == unknownAction || !seen[a.Digest]) {
 			*to, seen[a.Digest] = append(*to, Unconfirmed{Build: hex.EncodeToString(b.Id), Action: a.number, Command: a.Argv, Outputs: a.Outputs}), true
 		}
 	}
 	for _, b := range given {
-		unsampled := errors.Is(b.lacks(whole), assurance.ErrNotRebuilt)
+		unsampled := errors.Is(b.lacks(wholeBuild), assurance.ErrNotRebuilt)
 		switch {
-		case b.actions != nil, !b.Delivered, b.keptBack(whole):
-		case b.random(whole):
+		case b.actions != nil, !b.Delivered, b.keptBack(wholeBuild):
+		case b.notReproducible(wholeBuild):
 			add(&c.notReproducible, b, unknownAction)
-		case b.lacks(whole) != nil:
+		case b.lacks(wholeBuild) != nil:
 			add(&c.notRebuilt, b, unknownAction)
 		}
 		for i, m := range b.results {
@@ -335,31 +337,31 @@ func (c *confirmation) listUnconfirmed(given []*givenBuild) {
 	}
 }
 
-// The type numbered pairs an action with its row number. The number is -1 if the build is not a shift.
-type numbered struct {
+// numberedAction pairs an action with its row number. The number is -1 if the build is not a shift.
+type numberedAction struct {
 	*action.Action
 	number int
 }
 
 // unknownAction is a placeholder for actions that the account cannot read.
-var unknownAction = numbered{&action.Action{Argv: []string{}, Outputs: []string{}}, -1}
+var unknownAction = numberedAction{&action.Action{Argv: []string{}, Outputs: []string{}}, -1}
 
 // actions returns the actions of a build.
-func (c *confirmation) actions(ctx context.Context, b *gavelv1.Build) ([]numbered, error) {
+func (c *confirmation) actions(ctx context.Context, b *gavelv1.Build) ([]numberedAction, error) {
 	a, err := stored.Action(ctx, storedReader{c.store}, cas.OfSum([32]byte(b.ActionDigest), int64(b.ActionBytes)))
 	if err != nil || a.Rows() == 0 {
-		return []numbered{{a, -1}}, err
+		return []numberedAction{{a, -1}}, err
 	}
 	rows, err := a.ReadRows(func(d cas.Digest) ([]byte, error) { return storedReader{c.store}.Read(ctx, d) })
-	out := make([]numbered, len(rows))
+	out := make([]numberedAction, len(rows))
 	for i, r := range rows {
-		out[i] = numbered{r, i}
+		out[i] = numberedAction{r, i}
 	}
 	return out, err
 }
 
 // results returns one result per action of a build. It returns no results for a shift that failed as a whole.
-func (c *confirmation) results(ctx context.Context, manifest []byte, size uint64, of []numbered) ([]*build.Manifest, error) {
+func (c *confirmation) results(ctx context.Context, manifest []byte, size uint64, of []numberedAction) ([]*build.Manifest, error) {
 	m, err := readManifest(ctx, c.store, manifest, size)
 	switch {
 	case err != nil:

@@ -39,9 +39,9 @@ func (f *Farm) refutedAnswers(ctx context.Context, since int64) (*gavelv1.Fallen
 	return found, nil
 }
 
-// The method direct adds a refuted direct answer to c.refuted, unless a later build confirmed the answer or the
+// recordRefutedDirect adds a refuted direct answer to c.refuted, unless a later build confirmed the answer or the
 // action is not reproducible.
-func (c *confirmation) direct(ctx context.Context, a *gavelv1.FallenAnswer) error {
+func (c *confirmation) recordRefutedDirect(ctx context.Context, a *gavelv1.FallenAnswer) error {
 	if len(a.ActionDigest) != 32 {
 		return fmt.Errorf("the action digest has %d bytes, want 32", len(a.ActionDigest))
 	}

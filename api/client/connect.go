@@ -66,9 +66,9 @@ func (f *Farm) Signer() api.Signer { return f.signer }
 // owns reports whether this account submitted a build.
 func (f *Farm) owns(b *gavelv1.Build) bool { return bytes.Equal(b.Requester, f.account[:]) }
 
-// The method hidden replaces a "not found" error for a blob of another account's build. The new error explains
+// explainHiddenBlob replaces a "not found" error for a blob of another account's build. The new error explains
 // that only the account that submitted the build can see the blob. Other errors are returned unchanged.
-func (f *Farm) hidden(b *gavelv1.Build, err error) error {
+func (f *Farm) explainHiddenBlob(b *gavelv1.Build, err error) error {
 	if !errors.Is(err, cas.ErrNotFound) || f.owns(b) {
 		return err
 	}
@@ -199,7 +199,7 @@ func reachable(ctx context.Context, endpoints []string) error {
 	defer cancel()
 	answers := make(chan error, len(endpoints))
 	for _, e := range endpoints {
-		go func() { answers <- accepted(ctx, e) }()
+		go func() { answers <- waitForListener(ctx, e) }()
 	}
 	last := errors.New("farm.json lists no endpoint")
 	for range endpoints {
@@ -210,9 +210,9 @@ func reachable(ctx context.Context, endpoints []string) error {
 	return last
 }
 
-// The function accepted dials an endpoint repeatedly until the endpoint accepts a connection. If ctx ends first,
-// the function returns the last error.
-func accepted(ctx context.Context, endpoint string) error {
+// waitForListener dials an endpoint until it accepts a connection. If ctx ends first, it returns the last
+// error.
+func waitForListener(ctx context.Context, endpoint string) error {
 	var last error
 	for {
 		c, err := new(net.Dialer).DialContext(ctx, "tcp", endpoint)

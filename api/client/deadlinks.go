@@ -31,16 +31,16 @@ func DeadLinks(m *build.Manifest) (dead []DeadLink) {
 		if o.Type != build.OutputSymlink {
 			continue
 		}
-		if to := followed(links, o.Path); !there[to] {
+		if to := resolveSymlinks(links, o.Path); !there[to] {
 			dead = append(dead, DeadLink{o.Path, to})
 		}
 	}
 	return dead
 }
 
-// The function followed resolves a chain of symlinks and returns the final target. For a symlink loop it returns p
+// resolveSymlinks resolves a chain of symlinks and returns the final target. For a symlink loop it returns p
 // itself, so the link is not reported: it was already broken during the build, and no extra --output would fix it.
-func followed(links map[string]string, p string) string {
+func resolveSymlinks(links map[string]string, p string) string {
 	const most = 40 // the most links that Linux follows
 	begun, at, rest := p, ".", strings.Split(p, "/")
 	for n := 0; len(rest) > 0; {

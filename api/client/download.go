@@ -59,11 +59,11 @@ func (f *Farm) Download(ctx context.Context, id [32]byte, to string) error {
 	}
 	m, err := readManifest(ctx, store, b.Manifest, b.ManifestBytes)
 	if err != nil {
-		return f.hidden(b, err)
+		return f.explainHiddenBlob(b, err)
 	}
 	_, notCompared, err := readAnnex(ctx, store, b)
 	if err != nil {
-		return f.hidden(b, err)
+		return f.explainHiddenBlob(b, err)
 	}
 	entries := annex.Entries(withNotCompared(m, notCompared).Outputs)
 	var bytes int64
@@ -77,7 +77,7 @@ func (f *Farm) Download(ctx context.Context, id [32]byte, to string) error {
 		return fmt.Errorf("outputs of build %x were removed from the farm's store because of the farm's --retain or --store-size limit. Submit the build again (%w)", id[:6], err)
 	}
 	if err != nil {
-		return f.hidden(b, err)
+		return f.explainHiddenBlob(b, err)
 	}
 	f.TellDetail("wrote %s, %s, to %s (%s)", words.Count(len(entries), "path"), words.Size(bytes), to, b.Verdict)
 	if len(notCompared) > 0 {

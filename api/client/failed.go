@@ -109,7 +109,7 @@ func (r *Report) unmade() string {
 	}
 	text += ": " + words.Paths(r.MissingOutputs)
 	for _, p := range r.MissingOutputs {
-		if other := r.instead(p); other != "" {
+		if other := r.similarOutput(p); other != "" {
 			text += fmt.Sprintf(". There is %s: did you mean --output %s?", diff.QuoteWhole(other), diff.QuoteWhole(other))
 			break
 		}
@@ -120,8 +120,8 @@ func (r *Report) unmade() string {
 	return text
 }
 
-// The method instead returns an existing output that has the same base name as the missing output, or "".
-func (r *Report) instead(missing string) string {
+// similarOutput returns an existing output that has the same base name as the missing output, or "".
+func (r *Report) similarOutput(missing string) string {
 	for _, o := range r.Outputs {
 		if path.Base(o.Path) == path.Base(missing) {
 			return o.Path

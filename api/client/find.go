@@ -41,7 +41,7 @@ func OnBuild(ctx context.Context, dir, key, name string, do func(f *Farm, id [32
 	}
 	if err = do(f, id); errors.Is(err, cas.ErrNotFound) {
 		if b, asked := f.Farm().GetBuild(ctx, &gavelv1.GetBuildRequest{Build: id[:]}); asked == nil {
-			err = f.hidden(b, err)
+			err = f.explainHiddenBlob(b, err)
 		}
 	}
 	return err

@@ -80,27 +80,29 @@ func (f *Farm) Flaky(ctx context.Context, o diff.Options) ([]*Flaky, error) {
 
 // differing returns the rows of a shift whose results differ. If those rows are
 // unknown, it returns the build's action.
-func differing(ctx context.Context, store blobSource, b *gavelv1.Build) ([]numbered, error) {
+func differing(ctx context.Context, store blobSource, b *gavelv1.Build) ([]numberedAction, error) {
 	if len(b.DifferingRows) > 0 {
 		rows, err := newConfirmation(store).actions(ctx, b)
 		if err != nil && !errors.Is(err, cas.ErrNotFound) {
 			return nil, err
 		}
-		rows = slices.DeleteFunc(rows, func(a numbered) bool { return a.number == whole || !slices.Contains(b.DifferingRows, uint32(a.number)) })
+		rows = slices.DeleteFunc(rows, func(a numberedAction) bool {
+			return a.number == wholeBuild || !slices.Contains(b.DifferingRows, uint32(a.number))
+		})
 		if len(rows) > 0 {
 			return rows, nil
 		}
 	}
 	a := &action.Action{Digest: cas.OfSum([32]byte(b.ActionDigest), int64(b.ActionBytes))}
 	var err error
-	a.Argv, a.Outputs, err = asked(ctx, storedReader{store}, b)
-	return []numbered{{a, whole}}, err
+	a.Argv, a.Outputs, err = commandAndOutputs(ctx, storedReader{store}, b)
+	return []numberedAction{{a, wholeBuild}}, err
 }
 
 // explain records which outputs of a row differ, and why.
 func (x *Flaky) explain(reports []*diff.Report, row int) {
 	prefix := ""
-	if row != whole {
+	if row != wholeBuild {
 		prefix = action.RowOutputs(row) + "/"
 	}
 	var differ []string
@@ -120,7 +122,7 @@ func (x *Flaky) explain(reports []*diff.Report, row int) {
 	switch {
 	case len(differ) > 0:
 		x.Outputs = differ
-	case row != whole && slices.ContainsFunc(reports, func(r *diff.Report) bool { return slices.ContainsFunc(r.Differences, ends) }):
+	case row != wholeBuild && slices.ContainsFunc(reports, func(r *diff.Report) bool { return slices.ContainsFunc(r.Differences, ends) }):
 		x.Outputs, x.Causes = []string{string(result.ExitCode)}, []diff.Cause{diff.Unknown} // only the exit status differs; report it as for an action outside a shift
 	}
 }

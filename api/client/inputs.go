@@ -60,7 +60,7 @@ func (f *Farm) DownloadInputs(ctx context.Context, id [32]byte, dir string) erro
 	defer in.Close()
 	files, err := fetchInputs(ctx, store, in, b)
 	if err != nil {
-		return fmt.Errorf("fetching the inputs of build %x: %w", id[:6], gone(err))
+		return fmt.Errorf("fetching the inputs of build %x: %w", id[:6], explainMissingInput(err))
 	}
 	root := "no image (the build used the machine's own tools)"
 	if b.Platform != sandbox.HostRoot {
@@ -82,8 +82,8 @@ func (f *Farm) DownloadInputs(ctx context.Context, id [32]byte, dir string) erro
 	return nil
 }
 
-// The function gone adds the likely reasons to a "blob not found" error.
-func gone(err error) error {
+// explainMissingInput adds the likely reasons to a "blob not found" error.
+func explainMissingInput(err error) error {
 	if errors.Is(err, cas.ErrNotFound) {
 		return fmt.Errorf("%w: the farm keeps inputs only for its --retain period, and shows them only to the account that submitted the build", err)
 	}

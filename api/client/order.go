@@ -352,7 +352,7 @@ func (o *Order) terms(info *gavelv1.InfoResponse, pool *gavelv1.Pool, e sizing.E
 		if house && a.amount != nil {
 			return nil, refusal.OfOption(a.option, refusal.Malformed("pool %s is private and has no prices: leave --max-price, --budget, --value-at-risk and --priority out", pool.Name))
 		}
-		if err := CheckAmount(a.option, given(a.amount), 0, MaxAmount); err != nil {
+		if err := CheckAmount(a.option, amountOrZero(a.amount), 0, MaxAmount); err != nil {
 			return nil, err
 		}
 	}
@@ -362,7 +362,7 @@ func (o *Order) terms(info *gavelv1.InfoResponse, pool *gavelv1.Pool, e sizing.E
 	if err := o.warm(t, house); err != nil {
 		return nil, refusal.OfOption("warm", err)
 	}
-	t.ValueAtRisk, t.Priority = given(o.ValueAtRisk), given(o.Priority)
+	t.ValueAtRisk, t.Priority = amountOrZero(o.ValueAtRisk), amountOrZero(o.Priority)
 	rules, caps := sizing.Rules(pool), sizing.Caps{Price: o.MaxPrice, Budget: o.Budget}
 	if build.Rules(info.Rules).Has(build.RuleDeclaredSize) {
 		if err := sizing.Declare(t, rules, sizing.Of(&o.Action, nil), e, caps); err != nil {
@@ -386,8 +386,8 @@ func (o *Order) terms(info *gavelv1.InfoResponse, pool *gavelv1.Pool, e sizing.E
 	return t, o.worth(t, pool)
 }
 
-// The function given returns *amount, or 0 if amount is nil.
-func given(amount *escrow.Credits) escrow.Credits {
+// amountOrZero returns *amount, or 0 if amount is nil.
+func amountOrZero(amount *escrow.Credits) escrow.Credits {
 	if amount == nil {
 		return 0
 	}

@@ -24,15 +24,15 @@ import (
 // Each package takes about 120 bytes.
 const maxPackages = 7000
 
-// The type brought holds the downloaded packages and files that a build gets in addition to its directory.
-type brought struct {
+// extraInputs holds the downloaded packages and files that a build gets in addition to its directory.
+type extraInputs struct {
 	set   *deps.Set // the packages from the lock files; may be nil
 	files []deps.Here
 }
 
 // bring downloads the packages in an order's lock files, and the files in the order's Fetch list. It returns nil
 // if there is nothing to download. `rules` is the farm's rules version.
-func (f *Farm) bring(ctx context.Context, o *Order, rules build.Rules) (*brought, error) {
+func (f *Farm) bring(ctx context.Context, o *Order, rules build.Rules) (*extraInputs, error) {
 	locks, found, err := o.lockFiles(f.Tell)
 	toolchain := ""
 	if !o.Whole && (found || len(locks) > 0) {
@@ -53,7 +53,7 @@ func (f *Farm) bring(ctx context.Context, o *Order, rules build.Rules) (*brought
 		f.Moved(upload.Downloading, "packages", tree.Progress{Blobs: p.Files, MovedBlobs: p.Done, BlobBytes: p.Bytes, MovedBlobBytes: p.DoneBytes})
 	}}
 	defer f.Moved("", "", tree.Progress{})
-	out := &brought{}
+	out := &extraInputs{}
 	if out.files, err = deps.Files(ctx, web, o.Fetch, observer); err != nil {
 		return nil, refusal.OfOption("fetch", err)
 	}
@@ -140,7 +140,7 @@ func (o *Order) statable(rules build.Rules) error {
 // place uploads packages and adds them to the action's inputs, which are already uploaded. `given` holds the
 // user's environment variables, which override those that the packages need. place returns the packages' total
 // size.
-func (f *Farm) place(ctx context.Context, a *reapi.Action, b *brought, given []attest.EnvVar, store cas.Uploader, rules build.Rules) (int64, error) {
+func (f *Farm) place(ctx context.Context, a *reapi.Action, b *extraInputs, given []attest.EnvVar, store cas.Uploader, rules build.Rules) (int64, error) {
 	var root cas.Digest
 	var totals tree.Totals
 	var err error
@@ -185,7 +185,7 @@ func (f *Farm) place(ctx context.Context, a *reapi.Action, b *brought, given []a
 }
 
 // added returns the fetched files in the form that the upload needs.
-func (b *brought) added() (out []upload.Added) {
+func (b *extraInputs) added() (out []upload.Added) {
 	if b == nil {
 		return nil
 	}

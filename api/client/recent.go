@@ -90,9 +90,9 @@ func (f *Farm) ownBuilds(ctx context.Context) ([]*gavelv1.Build, error) {
 	return slices.DeleteFunc(list.Builds, func(b *gavelv1.Build) bool { return !f.owns(b) }), nil
 }
 
-// The function asked returns a build's command and declared outputs. Both are empty if the farm no longer has the
+// commandAndOutputs returns a build's command and declared outputs. Both are empty if the farm no longer has the
 // build's action.
-func asked(ctx context.Context, from storedReader, b *gavelv1.Build) (command, outputs []string, err error) {
+func commandAndOutputs(ctx context.Context, from storedReader, b *gavelv1.Build) (command, outputs []string, err error) {
 	a, err := stored.Action(ctx, from, cas.OfSum([32]byte(b.ActionDigest), int64(b.ActionBytes)))
 	if errors.Is(err, cas.ErrNotFound) {
 		return []string{}, []string{}, nil

@@ -284,13 +284,13 @@ func Gather(ctx context.Context, f *Farm, b *gavelv1.Build, wait time.Duration) 
 	var delivered *build.Manifest
 	if r.Delivered {
 		if delivered, err = readManifest(ctx, store, b.Manifest, b.ManifestBytes); err != nil {
-			return nil, f.hidden(b, err)
+			return nil, f.explainHiddenBlob(b, err)
 		}
 		streams, files, err := readAnnex(ctx, store, b)
 		if err != nil {
-			return nil, f.hidden(b, err)
+			return nil, f.explainHiddenBlob(b, err)
 		}
-		r.Outputs, r.NotCompared, r.Streams = append(r.Outputs, regular(delivered.Outputs)...), regular(files), streams
+		r.Outputs, r.NotCompared, r.Streams = append(r.Outputs, regularFiles(delivered.Outputs)...), regularFiles(files), streams
 		if len(b.Annex) > 0 {
 			r.Tests, r.MissingReports = readTests(ctx, store, files), undelivered(storedAction(ctx, store, b).NotCompared(), &build.Manifest{Outputs: files})
 		}
@@ -298,7 +298,7 @@ func Gather(ctx context.Context, f *Farm, b *gavelv1.Build, wait time.Duration) 
 		r.Command = commandNotFound(ctx, store, b)
 		r.DeadLinks = DeadLinks(delivered)
 		if err := r.noteGuessable(ctx, store, delivered); err != nil {
-			return nil, f.hidden(b, err)
+			return nil, f.explainHiddenBlob(b, err)
 		}
 	}
 	if r.Tell(b); r.Failed() {

@@ -63,7 +63,7 @@ func WhyQueued(b *gavelv1.Build, info *gavelv1.InfoResponse, workers []*gavelv1.
 	if info.Handover == raftfsm.HandoverDraining.String() {
 		return []string{"the coordinators change their group key, and begin no build until those under way have ended"}
 	}
-	serving := serving(b.Pool, info.Pools, workers)
+	serving := workersOfPool(b.Pool, info.Pools, workers)
 	if len(serving) == 0 {
 		return []string{"pool " + b.Pool + " has no worker"}
 	}
@@ -149,8 +149,8 @@ func hindrance(b *gavelv1.Build, w *gavelv1.Worker, accounts []*gavelv1.Account)
 	return ""
 }
 
-// The function serving returns a pool's workers. If the pool shares another pool's workers, those are included.
-func serving(pool string, pools []*gavelv1.Pool, workers []*gavelv1.Worker) (out []*gavelv1.Worker) {
+// workersOfPool returns a pool's workers. If the pool shares another pool's workers, those are included.
+func workersOfPool(pool string, pools []*gavelv1.Pool, workers []*gavelv1.Worker) (out []*gavelv1.Worker) {
 	from := []string{pool}
 	for _, p := range pools {
 		if p.Name == pool && p.Shares != "" {

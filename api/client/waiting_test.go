@@ -76,7 +76,7 @@ func TestWhatStillNeedsAWorker(t *testing.T) {
 		2: {Auctions: []*gavelv1.Auction{{Build: []byte("a"), Committed: true}, {Build: []byte("b")}}, Asks: []*gavelv1.AskDuty{{Pool: "batch", Opens: 7}, {Pool: "other"}}},
 		3: {Leases: []*gavelv1.Lease{{Build: []byte("a")}}, Uploads: []*gavelv1.Upload{{Build: []byte("b")}}, Awarded: [][]byte{[]byte("a"), []byte("c")}},
 	} {
-		if got := needed(a); got != want {
+		if got := countBuildsNeeding(a); got != want {
 			t.Errorf("%v: %d builds, want %d", a, got, want)
 		}
 	}

@@ -164,7 +164,7 @@ func (f *Farm) Drain(ctx context.Context, w *Worker, drain bool) error {
 // a random draw. At each change, `seen` gets two counts: the builds that the worker takes part in, and the builds
 // that may still choose the worker.
 func (f *Farm) AwaitIdle(ctx context.Context, w *Worker, seen func(part, may int)) error {
-	begun, err := f.begun(ctx, w)
+	begun, err := f.buildsThatMayDraw(ctx, w)
 	if err != nil {
 		return err
 	}
@@ -180,9 +180,9 @@ func (f *Farm) AwaitIdle(ctx context.Context, w *Worker, seen func(part, may int
 	}
 }
 
-// The method begun lists the builds that have already begun, and so may still choose the draining worker w in a
+// buildsThatMayDraw lists the builds that have already begun, and so may still choose the draining worker w in a
 // random draw.
-func (f *Farm) begun(ctx context.Context, w *Worker) ([][32]byte, error) {
+func (f *Farm) buildsThatMayDraw(ctx context.Context, w *Worker) ([][32]byte, error) {
 	info, err := f.Info(ctx)
 	if err != nil {
 		return nil, fmt.Errorf("asking for the farm's pools: %w", refusal.Plain(err))
@@ -230,7 +230,7 @@ func (f *Farm) awaitNone(ctx context.Context, seen func(builds int)) error {
 			if err != nil {
 				return fmt.Errorf("asking for the worker's open assignments: %w", refusal.Plain(err))
 			}
-			n := needed(a)
+			n := countBuildsNeeding(a)
 			if n == 0 {
 				return nil
 			}
@@ -243,9 +243,9 @@ func (f *Farm) awaitNone(ctx context.Context, seen func(builds int)) error {
 	return ctx.Err()
 }
 
-// The function needed counts the builds that still need a worker. Each sealed bid or ask counts as a build too,
+// countBuildsNeeding counts the builds that still need a worker. Each sealed bid or ask counts as a build too,
 // because the worker loses its bond if it leaves before revealing that bid or ask.
-func needed(a *gavelv1.Assignments) int {
+func countBuildsNeeding(a *gavelv1.Assignments) int {
 	builds := make(map[string]bool)
 	for _, l := range a.Leases {
 		builds[string(l.Build)] = true

@@ -21,17 +21,17 @@ func (o *Order) worth(t *build.Terms, pool *gavelv1.Pool) error {
 	if err := CheckAmount("worth-per-minute", *o.WorthPerMinute, 0, MaxAmount); err != nil {
 		return err
 	}
-	t.Value = falling(t.Reserve, *o.WorthPerMinute, t.TimeoutMillis+startMillis)
+	t.Value = fallingValue(t.Reserve, *o.WorthPerMinute, t.TimeoutMillis+startMillis)
 	return nil
 }
 
 // startMillis is the time allowed for the auction and for fetching inputs, in addition to the command's run time.
 const startMillis = 60_000
 
-// The function falling returns a step function that approximates `most` − perMinute · t, where t is the elapsed
+// fallingValue returns a step function that approximates `most` − perMinute · t, where t is the elapsed
 // time. The steps end when the value reaches 0 or t reaches lastMillis. The start time of step i grows with i², so
 // the early steps are narrow enough to distinguish short builds.
-func falling(most, perMinute escrow.Credits, lastMillis int64) auction.ValueFunction {
+func fallingValue(most, perMinute escrow.Credits, lastMillis int64) auction.ValueFunction {
 	v := auction.Constant(most)
 	if perMinute <= 0 || most <= 0 {
 		return v

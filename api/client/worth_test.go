@@ -15,7 +15,7 @@ func TestFallingValueFollowsItsLine(t *testing.T) {
 	r := rand.New(rand.NewPCG(1, 2))
 	for range 5_000 {
 		most, perMinute, last := escrow.Credits(r.Int64N(2<<r.IntN(54))), escrow.Credits(r.Int64N(2<<r.IntN(54))), 60_000+r.Int64N(2<<r.IntN(26))
-		v := falling(most, perMinute, last)
+		v := fallingValue(most, perMinute, last)
 		if err := v.Validate(most); err != nil {
 			t.Fatalf("%v less %v a minute until %d ms: %v", most, perMinute, last, err)
 		}

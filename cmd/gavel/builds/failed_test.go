@@ -54,7 +54,7 @@ func TestFailedBuildSaysSo(t *testing.T) {
 		if strings.Contains(out.String(), "the same result") {
 			t.Errorf("%s: a failure is called a result:\n%s", name, &out)
 		}
-		told := strings.Join(newNarrator().tell(b), "\n")
+		told := strings.Join(newNarrator().newEvents(b), "\n")
 		if !strings.Contains(told, "the command FAILED") || strings.Contains(told, "outputs are stored") {
 			t.Errorf("%s: told %q", name, told)
 		}

@@ -53,7 +53,7 @@ func follow(ctx context.Context, f *client.Farm, term *cli.Terminal, id [32]byte
 		}
 		pulse.Show(b)
 		reasons.saw(w.id)
-		for _, line := range narrator.tell(b) {
+		for _, line := range narrator.newEvents(b) {
 			term.Detail("%s%s", prefix, line)
 		}
 	}

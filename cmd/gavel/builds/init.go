@@ -107,7 +107,7 @@ func (f *InitFlags) run(ctx context.Context, term *cli.Terminal, dir string) err
 	for _, note := range p.Notes {
 		term.Say("%s", note)
 	}
-	r.Submit = append([]string{called(), "submit"}, f.given()...)
+	r.Submit = append([]string{called(), "submit"}, f.farmAndKeyArgs()...)
 	r.Submit = append(r.Submit, p.Submit(dir, r.Image)...)
 	if f.write {
 		if err := f.writeJobs(term, dir, r); err != nil {
@@ -159,7 +159,7 @@ func (f *InitFlags) writeJobs(term *cli.Terminal, dir string, r *InitReport) err
 	if err != nil {
 		return cli.Refused(fmt.Errorf("writing %s: %w", name, err))
 	}
-	next := append([]string{called(), "run"}, f.given()...)
+	next := append([]string{called(), "run"}, f.farmAndKeyArgs()...)
 	if name != jobfile.Name {
 		next = append(next, "--file", name)
 	}
@@ -167,8 +167,8 @@ func (f *InitFlags) writeJobs(term *cli.Terminal, dir string, r *InitReport) err
 	return nil
 }
 
-// given returns the flags that name the farm and the account, for the commands that init prints.
-func (f *InitFlags) given() (args []string) {
+// farmAndKeyArgs returns the flags that name the farm and the account, for the commands that init prints.
+func (f *InitFlags) farmAndKeyArgs() (args []string) {
 	if f.farm != "" {
 		args = append(args, "--farm", f.farm)
 	}
@@ -222,7 +222,7 @@ func (f *InitFlags) choose(ctx context.Context, term *cli.Terminal, r *InitRepor
 		why = lacks(lacking[0])
 	}
 	r.Image, r.ImageSource = r.Proposal(has.images)
-	add := append([]string{called(), "image", "add"}, f.given()...)
+	add := append([]string{called(), "image", "add"}, f.farmAndKeyArgs()...)
 	as := ""
 	if strings.HasPrefix(r.ImageSource, "debootstrap:") {
 		as = ", as root"

@@ -32,8 +32,8 @@ func (n *narrator) once(key, format string, args ...any) {
 	}
 }
 
-// tell returns what is new in b, in the order in which a build happens.
-func (n *narrator) tell(b *gavelv1.Build) []string {
+// newEvents describes the changes in b since the last call, in the order of a build's life.
+func (n *narrator) newEvents(b *gavelv1.Build) []string {
 	n.news = nil
 	if b.State == build.Queued.String() {
 		n.once("queued", "waiting for its turn")

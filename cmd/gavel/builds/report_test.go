@@ -49,7 +49,7 @@ func TestNarrator(t *testing.T) {
 	var all []string
 	n := newNarrator()
 	for _, v := range views {
-		all = append(all, n.tell(v)...)
+		all = append(all, n.newEvents(v)...)
 	}
 	files.Golden(t, "narration.txt", []byte(strings.Join(all, "\n")+"\n"))
 	sorted := slices.Clone(all)
@@ -58,7 +58,7 @@ func TestNarrator(t *testing.T) {
 		t.Errorf("something was told twice: %q", all)
 	}
 	// One view at the end tells the same, but for states that it cannot show.
-	late := newNarrator().tell(samples.Judged())
+	late := newNarrator().newEvents(samples.Judged())
 	for _, line := range late {
 		if !slices.Contains(all, line) {
 			t.Errorf("told late: %q", line)
@@ -72,7 +72,7 @@ func TestHouseKnowsNoMoney(t *testing.T) {
 	if err := (page{client.NewReport(samples.House())}).write(&cli.Terminal{Out: &out}); err != nil {
 		t.Fatal(err)
 	}
-	text := out.String() + strings.Join(newNarrator().tell(samples.House()), "\n")
+	text := out.String() + strings.Join(newNarrator().newEvents(samples.House()), "\n")
 	for _, word := range []string{"price", "paid", "credit", "asked", "bid", "escrow", "refund"} {
 		if strings.Contains(text, word) {
 			t.Errorf("%q is in:\n%s", word, text)
@@ -90,7 +90,7 @@ func TestLanesSayWhoBuildsAndWhy(t *testing.T) {
 		"lottery": {"your ticket got slot 5; worker-8 was drawn", "in slot 5 of the lottery"},
 	} {
 		b := &gavelv1.Build{State: "settled", Verdict: "agreed", Lane: lane, Winner: "worker-8", Epoch: 3, Slot: 5}
-		told := strings.Join(newNarrator().tell(b), "\n")
+		told := strings.Join(newNarrator().newEvents(b), "\n")
 		price := int64(1_000_000)
 		r := &client.Report{State: "settled", Lane: lane, Slot: 5, Price: &price, Payment: &payment}
 		if !strings.Contains(told, c.told) || strings.Contains(told, "sealed bids") || !strings.Contains(page{r}.wages(), c.wages) {
@@ -110,7 +110,7 @@ func TestAllottedBuildSaysSo(t *testing.T) {
 	if want := "  got a worker in epoch 2 of pool burst, and waits for it\n"; !strings.Contains(out.String(), want) {
 		t.Errorf("%q is not in %s", want, &out)
 	}
-	if told := strings.Join(newNarrator().tell(b), "; "); told != "waiting for its turn; got a worker in epoch 2, and waits for it" {
+	if told := strings.Join(newNarrator().newEvents(b), "; "); told != "waiting for its turn; got a worker in epoch 2, and waits for it" {
 		t.Errorf("told %q", told)
 	}
 	out.Reset()

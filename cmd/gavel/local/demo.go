@@ -258,7 +258,7 @@ func (d *demonstration) build(ctx context.Context, p *demoProject) (*demoBuild, 
 	d.story.begin()
 	b.report, err = d.farm.Wait(ctx, id, func(view *gavelv1.Build) {
 		b.view, b.took = view, time.Since(began)
-		d.story.tell(view)
+		d.story.showNewEvents(view)
 	})
 	if err != nil {
 		return nil, fmt.Errorf("the build could not be followed to its end: %w", err)

@@ -91,7 +91,7 @@ func tellAll(t testing.TB, nth int, colour bool) string {
 		story.begin()
 		for n, b := range views[name] {
 			if n%nth == 0 || n == len(views[name])-1 {
-				story.tell(b)
+				story.showNewEvents(b)
 			}
 		}
 		story.end(builds[i])
@@ -146,7 +146,7 @@ func TestDemoStoryShowsDigestsAfterTheVerdict(t *testing.T) {
 		story := newStory(&screen{w: &out})
 		story.begin()
 		for _, b := range views[name] {
-			story.tell(b)
+			story.showNewEvents(b)
 			if shown := strings.Contains(out.String(), "verdict"); shown != (b.Verdict != "") || strings.Contains(out.String(), "…  ") && !shown {
 				t.Fatalf("%s: verdict %q, and on the screen:\n%s", name, b.Verdict, &out)
 			}

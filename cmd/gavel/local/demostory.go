@@ -37,8 +37,8 @@ func (s *story) once(key, label, because, format string, args ...any) {
 	}
 }
 
-// tell shows what is new in b, in the order of a build's life.
-func (s *story) tell(b *gavelv1.Build) {
+// showNewEvents prints the changes in b since the last call, in the order of a build's life.
+func (s *story) showNewEvents(b *gavelv1.Build) {
 	s.auction(b)
 	s.firstBuild(b)
 	s.rebuilds(b)

@@ -14,7 +14,7 @@ import (
 	"gavel/raftfsm/escrow"
 )
 
-// EndingOf returns the last lines of a build without the link.
+// EndingOf returns the summary that is printed when a build ends. The caller adds the link to the build's page.
 func EndingOf(r *client.Report) Ending {
 	o, id := r.Overview, client.ShortID(r.Build)
 	e := Ending{Outcome: o.Outcome, What: "build " + id, Trust: Trust(r)}
