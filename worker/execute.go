@@ -62,7 +62,7 @@ type Job struct {
 	beside bool      // the job begins in an extra slot
 	idle   *idleTurn // nil unless the job begins in idle time
 	from   blobs     // the source of the job's inputs; nil for the usual source
-	// The function `answered` finds the rows of a shift that already have a direct answer, and moves their
+	// answered finds the rows of a shift that already have a direct answer, and moves their
 	// outputs into the job's directory. The field may be nil.
 	answered  func(rows []*action.Action, dir string) (answeredRows, error)
 	rows      rowOrders // set only for a shift
