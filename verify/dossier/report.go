@@ -45,6 +45,7 @@ type Report struct {
 	Violations []policy.Violation `json:"violations,omitempty"`
 	evidence   policy.Evidence
 	named      bool // the reader named the farm or the signer
+	//lint:ignore U1000 package failure reaches it through an interface
 	failureKinds
 
 	// Failures lists contradictions and broken rules. If there is any, the file is not verified.
@@ -55,6 +56,8 @@ type Report struct {
 }
 
 // failureKinds is an alias, so that the field of Report is private.
+//
+//lint:ignore U1000 as the field
 type failureKinds = failure.Kinds
 
 // Dependency is a package among the inputs.
