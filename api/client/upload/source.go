@@ -178,7 +178,7 @@ func (o *Inputs) unclean(ctx context.Context, commit string, s *selection) (why 
 	lines := o.status(ctx, s)
 	switch {
 	case len(lines) == 0 && len(s.unlike) > 0:
-		return "git says that it is clean, but a filter, such as Git LFS, changed the content of " + words.Paths(s.unlike), true
+		return "an edit or a filter, such as Git LFS, changed the content of " + words.Paths(s.unlike), true
 	case len(lines) == 0:
 		return "git says that it is clean, but its files are not those of the commit (there is an empty directory, or permissions differ)", false
 	}
