@@ -4,6 +4,7 @@
 package jobfile
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -42,6 +43,7 @@ type Job struct {
 	Manual  bool   // it runs only if it is named or needed
 
 	at    place
+	dirAt place // zero if the job has no dir
 	needs []Option
 }
 
@@ -61,6 +63,11 @@ type place struct {
 // Wrong returns the error for a mistake in the field. The text follows the field's name.
 func (p place) Wrong(format string, args ...any) error {
 	return &typed.Problem{Line: p.line, Field: p.field, What: fmt.Sprintf(format, args...)}
+}
+
+// WrongDir returns the error for a mistake in the job's dir.
+func (j *Job) WrongDir(format string, args ...any) error {
+	return cmp.Or(j.dirAt, j.at).Wrong(format, args...)
 }
 
 // Wrong returns the error for a mistake in the job as a whole.

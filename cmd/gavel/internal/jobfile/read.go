@@ -137,6 +137,7 @@ func (r *reader) job(table *value) (j *Job, err error) {
 		return nil, err
 	}
 	if v := table.byKey["dir"]; v != nil {
+		j.dirAt = v.place
 		if j.Dir, err = r.path(v); err != nil {
 			return nil, err
 		}

@@ -197,7 +197,7 @@ func (s *settings) dir(j *jobfile.Job) string {
 // task returns a job's task, with its order.
 func (s *settings) task(j *jobfile.Job) (*task, error) {
 	if info, err := os.Stat(s.dir(j)); err != nil || !info.IsDir() {
-		return nil, cli.Refused(fmt.Errorf("%s: %w", s.file, j.Wrong("has the dir %s, which is not a directory", j.Dir)))
+		return nil, cli.Refused(fmt.Errorf("%s: %w", s.file, j.WrongDir("is wrong: %s is not a directory", j.Dir)))
 	}
 	options := ordering.Options{}
 	for _, o := range j.Options {

@@ -42,7 +42,7 @@ func planned(t *testing.T, text string, flags ordering.Options) (*settings, []*t
 
 func TestARefusedValueNamesItsField(t *testing.T) {
 	for line, want := range map[string]string{
-		"memory = 'lots'": `line 3: "jobs.a.memory" is wrong: "lots": `, "dir = 'no'": "not a directory",
+		"memory = 'lots'": `line 3: "jobs.a.memory" is wrong: "lots": `, "dir = 'no'": `line 3: "jobs.a.dir" is wrong: no is not a directory`,
 		"warm = [\n'~/good',\n'bad',\n'~/fine']": `line 5: "jobs.a.warm"`, "lock = ['go.sum',\n'none']": `line 4: "jobs.a.lock"`,
 		"disk = '1GiB'\nmemory = '1KiB'\npids = 7": `line 4: "jobs.a.memory"`, "validators = 1\nverify = '5%'": `line 4: "jobs.a.verify"`,
 		"outputs = '.'": "", "reports = '.'": "", "image = 'A b'": "", "fetch = 'x'": "", "timeout = '25h'": "", "cpus = 0": "", "disk = 5": "", "pids = 0": "",
