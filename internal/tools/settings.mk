@@ -33,10 +33,10 @@ export GAVEL_TEST_SEED = $(or $(SEED),1)
 export RAPID_SEED = $(patsubst 0,1,$(GAVEL_TEST_SEED))
 export GAVEL_TEST_WHOLE = $(WHOLE)
 SHORT = $(if $(WHOLE),,-short)
-# make test leaves out the tests that call part.Slow. It also leaves out those of internal/testkit but promtext,
+# make test leaves out the tests that call part.Slow. It also leaves out those of internal/tools, of internal/testkit but promtext,
 # and those below cmd/gavel but commands, because most of their time is linking. QUICK= runs all, as CI does.
 QUICK ?= 1
-REST   = $$($(GO) list -find ./... | grep -vE "/internal/e2e$(if $(and $(QUICK),$(if $(WHOLE),,1)),|/(lab/kit|testkit|cmd/gavel)/)") ./internal/testkit/promtext
+REST   = $$($(GO) list -find ./... | grep -vE "/internal/e2e$(if $(and $(QUICK),$(if $(WHOLE),,1)),|/(lab/kit|testkit|tools|cmd/gavel)/)") ./internal/testkit/promtext
 
 # A release's version, such as 1.2.3; without it gavel says what Go noted of the checkout.
 VERSION ?=
