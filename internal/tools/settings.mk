@@ -33,10 +33,11 @@ export GAVEL_TEST_SEED = $(or $(SEED),1)
 export RAPID_SEED = $(patsubst 0,1,$(GAVEL_TEST_SEED))
 export GAVEL_TEST_WHOLE = $(WHOLE)
 SHORT = $(if $(WHOLE),,-short)
-# make test leaves out the tests that call part.Slow. It also leaves out those of internal/tools, of internal/testkit but promtext,
-# and those below cmd/gavel but commands, because most of their time is linking. QUICK= runs all, as CI does.
+# make test leaves out the tests that call part.Slow, and these packages. QUICK= runs all, as CI does.
+# The first four are no part of the product, and most of the others' time is linking.
+LEFT_OUT = lab/kit/|testkit/|tools/|repocheck|coordinator/internal/|cmd/gavel/
 QUICK ?= 1
-REST   = $$($(GO) list -find ./... | grep -vE "/internal/e2e$(if $(and $(QUICK),$(if $(WHOLE),,1)),|/(lab/kit|testkit|tools|cmd/gavel)/)") ./internal/testkit/promtext
+REST   = $$($(GO) list -find ./... | grep -vE "/internal/e2e$(if $(and $(QUICK),$(if $(WHOLE),,1)),|/($(LEFT_OUT)))") ./internal/testkit/promtext
 
 # A release's version, such as 1.2.3; without it gavel says what Go noted of the checkout.
 VERSION ?=
