@@ -9,7 +9,6 @@ import (
 	"runtime"
 	"runtime/debug"
 	"strconv"
-	"sync"
 	"sync/atomic"
 	"syscall"
 
@@ -123,19 +122,7 @@ func Main() {
 func settleThreads() {
 	runtime.GOMAXPROCS(1)  // there is one command to watch
 	debug.SetGCPercent(-1) // this program keeps only the order in memory
-	var ready, release sync.WaitGroup
-	release.Add(1)
-	for range spareThreads {
-		ready.Add(1)
-		go func() {
-			runtime.LockOSThread() // a thread of its own, idle afterwards
-			defer runtime.UnlockOSThread()
-			ready.Done()
-			release.Wait()
-		}()
-	}
-	ready.Wait()
-	release.Done()
+	clock.Settle(spareThreads)
 }
 
 // surround sets the umask, CPUs and other attributes on this thread. The command inherits

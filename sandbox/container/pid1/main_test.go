@@ -9,6 +9,8 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"runtime"
+	"runtime/debug"
 	"strings"
 	"syscall"
 	"testing"
@@ -224,5 +226,19 @@ func TestParseOOMKills(t *testing.T) {
 		if got := parseOOMKills([]byte(text)); got != want {
 			t.Errorf("%q: %d, want %d", text, got, want)
 		}
+	}
+}
+
+// The spare threads were still locked when the command started. If that used up its limit of processes at once,
+// the runtime found no idle thread, could make none, and ended the container.
+func TestSpareThreadsAreIdleAtOnce(t *testing.T) {
+	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(0))
+	defer debug.SetGCPercent(debug.SetGCPercent(-1))
+	stacks := make([]byte, 1<<20)
+	locked := func() int { return bytes.Count(stacks[:runtime.Stack(stacks, true)], []byte("locked to thread")) }
+	before := locked()
+	settleThreads()
+	if n := locked() - before; n > 0 {
+		t.Errorf("%d of the spare threads are still locked", n)
 	}
 }
