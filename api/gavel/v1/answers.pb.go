@@ -180,6 +180,7 @@ type GivenBuilds struct {
 	Partial       bool                   `protobuf:"varint,4,opt,name=partial,proto3" json:"partial,omitempty"`                            // a coordinator ran in that time before it began its record, so cache hits may be missing
 	SinceMillis   int64                  `protobuf:"varint,5,opt,name=since_millis,json=sinceMillis,proto3" json:"since_millis,omitempty"` // the farm time at which the window begins, or an earlier one
 	Uploads       []*UploadedResult      `protobuf:"bytes,140,rep,name=uploads,proto3" json:"uploads,omitempty"`                           // that the account has used, and the withdrawn ones that it has uploaded or whose build it ran
+	Hits          []*Step                `protobuf:"bytes,141,rep,name=hits,proto3" json:"hits,omitempty"`                                 // all results that the account was given from a cache, also the confirmed ones
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -252,6 +253,13 @@ func (x *GivenBuilds) GetSinceMillis() int64 {
 func (x *GivenBuilds) GetUploads() []*UploadedResult {
 	if x != nil {
 		return x.Uploads
+	}
+	return nil
+}
+
+func (x *GivenBuilds) GetHits() []*Step {
+	if x != nil {
+		return x.Hits
 	}
 	return nil
 }
@@ -679,7 +687,7 @@ var File_gavel_v1_answers_proto protoreflect.FileDescriptor
 
 const file_gavel_v1_answers_proto_rawDesc = "" +
 	"\n" +
-	"\x16gavel/v1/answers.proto\x12\bgavel.v1\x1a\x14gavel/v1/gavel.proto\";\n" +
+	"\x16gavel/v1/answers.proto\x12\bgavel.v1\x1a\x14gavel/v1/gavel.proto\x1a\x16gavel/v1/lineage.proto\";\n" +
 	"\rRecordRequest\x12\x14\n" +
 	"\x05build\x18\x01 \x01(\fR\x05build\x12\x14\n" +
 	"\x05early\x18\x02 \x01(\bR\x05early\"\x10\n" +
@@ -687,14 +695,15 @@ const file_gavel_v1_answers_proto_rawDesc = "" +
 	"\fGivenRequest\x12#\n" +
 	"\rwindow_millis\x18\x01 \x01(\x03R\fwindowMillis\x12\x18\n" +
 	"\aaccount\x18\x02 \x01(\fR\aaccount\x12\x1d\n" +
-	"\twithdrawn\x18\x8c\x01 \x01(\bR\twithdrawn\"\xdb\x01\n" +
+	"\twithdrawn\x18\x8c\x01 \x01(\bR\twithdrawn\"\x80\x02\n" +
 	"\vGivenBuilds\x12,\n" +
 	"\x06builds\x18\x01 \x03(\v2\x14.gavel.v1.GivenBuildR\x06builds\x12\x12\n" +
 	"\x04some\x18\x02 \x01(\bR\x04some\x12\x18\n" +
 	"\akeyless\x18\x03 \x01(\bR\akeyless\x12\x18\n" +
 	"\apartial\x18\x04 \x01(\bR\apartial\x12!\n" +
 	"\fsince_millis\x18\x05 \x01(\x03R\vsinceMillis\x123\n" +
-	"\auploads\x18\x8c\x01 \x03(\v2\x18.gavel.v1.UploadedResultR\auploads\"\x87\x01\n" +
+	"\auploads\x18\x8c\x01 \x03(\v2\x18.gavel.v1.UploadedResultR\auploads\x12#\n" +
+	"\x04hits\x18\x8d\x01 \x03(\v2\x0e.gavel.v1.StepR\x04hits\"\x87\x01\n" +
 	"\n" +
 	"GivenBuild\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\fR\x02id\x12%\n" +
@@ -758,27 +767,29 @@ var file_gavel_v1_answers_proto_goTypes = []any{
 	(*TeamsRequest)(nil),   // 7: gavel.v1.TeamsRequest
 	(*TeamsResponse)(nil),  // 8: gavel.v1.TeamsResponse
 	(*Team)(nil),           // 9: gavel.v1.Team
-	(*Build)(nil),          // 10: gavel.v1.Build
+	(*Step)(nil),           // 10: gavel.v1.Step
+	(*Build)(nil),          // 11: gavel.v1.Build
 }
 var file_gavel_v1_answers_proto_depIdxs = []int32{
 	4,  // 0: gavel.v1.GivenBuilds.builds:type_name -> gavel.v1.GivenBuild
 	5,  // 1: gavel.v1.GivenBuilds.uploads:type_name -> gavel.v1.UploadedResult
-	10, // 2: gavel.v1.GivenBuild.build:type_name -> gavel.v1.Build
-	6,  // 3: gavel.v1.UploadedResult.wrong:type_name -> gavel.v1.UploadedFile
-	9,  // 4: gavel.v1.TeamsResponse.teams:type_name -> gavel.v1.Team
-	2,  // 5: gavel.v1.Answers.Given:input_type -> gavel.v1.GivenRequest
-	2,  // 6: gavel.v1.Answers.GivenHere:input_type -> gavel.v1.GivenRequest
-	0,  // 7: gavel.v1.Answers.Record:input_type -> gavel.v1.RecordRequest
-	7,  // 8: gavel.v1.Answers.Teams:input_type -> gavel.v1.TeamsRequest
-	3,  // 9: gavel.v1.Answers.Given:output_type -> gavel.v1.GivenBuilds
-	3,  // 10: gavel.v1.Answers.GivenHere:output_type -> gavel.v1.GivenBuilds
-	1,  // 11: gavel.v1.Answers.Record:output_type -> gavel.v1.RecordResponse
-	8,  // 12: gavel.v1.Answers.Teams:output_type -> gavel.v1.TeamsResponse
-	9,  // [9:13] is the sub-list for method output_type
-	5,  // [5:9] is the sub-list for method input_type
-	5,  // [5:5] is the sub-list for extension type_name
-	5,  // [5:5] is the sub-list for extension extendee
-	0,  // [0:5] is the sub-list for field type_name
+	10, // 2: gavel.v1.GivenBuilds.hits:type_name -> gavel.v1.Step
+	11, // 3: gavel.v1.GivenBuild.build:type_name -> gavel.v1.Build
+	6,  // 4: gavel.v1.UploadedResult.wrong:type_name -> gavel.v1.UploadedFile
+	9,  // 5: gavel.v1.TeamsResponse.teams:type_name -> gavel.v1.Team
+	2,  // 6: gavel.v1.Answers.Given:input_type -> gavel.v1.GivenRequest
+	2,  // 7: gavel.v1.Answers.GivenHere:input_type -> gavel.v1.GivenRequest
+	0,  // 8: gavel.v1.Answers.Record:input_type -> gavel.v1.RecordRequest
+	7,  // 9: gavel.v1.Answers.Teams:input_type -> gavel.v1.TeamsRequest
+	3,  // 10: gavel.v1.Answers.Given:output_type -> gavel.v1.GivenBuilds
+	3,  // 11: gavel.v1.Answers.GivenHere:output_type -> gavel.v1.GivenBuilds
+	1,  // 12: gavel.v1.Answers.Record:output_type -> gavel.v1.RecordResponse
+	8,  // 13: gavel.v1.Answers.Teams:output_type -> gavel.v1.TeamsResponse
+	10, // [10:14] is the sub-list for method output_type
+	6,  // [6:10] is the sub-list for method input_type
+	6,  // [6:6] is the sub-list for extension type_name
+	6,  // [6:6] is the sub-list for extension extendee
+	0,  // [0:6] is the sub-list for field type_name
 }
 
 func init() { file_gavel_v1_answers_proto_init() }
@@ -787,6 +798,7 @@ func file_gavel_v1_answers_proto_init() {
 		return
 	}
 	file_gavel_v1_gavel_proto_init()
+	file_gavel_v1_lineage_proto_init()
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{

@@ -6036,8 +6036,10 @@ type Image struct {
 	AddedWallMillis int64                  `protobuf:"varint,9,opt,name=added_wall_millis,json=addedWallMillis,proto3" json:"added_wall_millis,omitempty"` // informative
 	Platform        string                 `protobuf:"bytes,10,opt,name=platform,proto3" json:"platform,omitempty"`                                        // such as "linux/amd64"
 	Manifests       []string               `protobuf:"bytes,130,rep,name=manifests,proto3" json:"manifests,omitempty"`                                     // digests of the manifests and indexes that name it too
-	unknownFields   protoimpl.UnknownFields
-	sizeCache       protoimpl.SizeCache
+	// Only if the image was asked for by a name: the digests that the name had before, the newest first.
+	Earlier       []string `protobuf:"bytes,131,rep,name=earlier,proto3" json:"earlier,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Image) Reset() {
@@ -6143,6 +6145,13 @@ func (x *Image) GetPlatform() string {
 func (x *Image) GetManifests() []string {
 	if x != nil {
 		return x.Manifests
+	}
+	return nil
+}
+
+func (x *Image) GetEarlier() []string {
+	if x != nil {
+		return x.Earlier
 	}
 	return nil
 }
@@ -7769,7 +7778,7 @@ const file_gavel_v1_gavel_proto_rawDesc = "" +
 	"\x06bundle\x18\x03 \x01(\tR\x06bundle\x12\x1d\n" +
 	"\n" +
 	"public_key\x18\x04 \x01(\tR\tpublicKey\x12\x16\n" +
-	"\x06result\x18\x05 \x01(\fR\x06result\"\xda\x02\n" +
+	"\x06result\x18\x05 \x01(\fR\x06result\"\xf5\x02\n" +
 	"\x05Image\x12\x14\n" +
 	"\x05names\x18\x01 \x03(\tR\x05names\x12\x16\n" +
 	"\x06digest\x18\x02 \x01(\tR\x06digest\x12!\n" +
@@ -7782,7 +7791,8 @@ const file_gavel_v1_gavel_proto_rawDesc = "" +
 	"\x11added_wall_millis\x18\t \x01(\x03R\x0faddedWallMillis\x12\x1a\n" +
 	"\bplatform\x18\n" +
 	" \x01(\tR\bplatform\x12\x1d\n" +
-	"\tmanifests\x18\x82\x01 \x03(\tR\tmanifests\":\n" +
+	"\tmanifests\x18\x82\x01 \x03(\tR\tmanifests\x12\x19\n" +
+	"\aearlier\x18\x83\x01 \x03(\tR\aearlier\":\n" +
 	"\n" +
 	"ImageLayer\x12\x16\n" +
 	"\x06digest\x18\x01 \x01(\fR\x06digest\x12\x14\n" +

@@ -194,7 +194,8 @@ func (x *StepAssurance) GetWarm() bool {
 
 type ProducersRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
-	Files         [][]byte               `protobuf:"bytes,1,rep,name=files,proto3" json:"files,omitempty"` // at most 10,000
+	Files         [][]byte               `protobuf:"bytes,1,rep,name=files,proto3" json:"files,omitempty"`   // at most 10,000
+	Beside        []*Step                `protobuf:"bytes,2,rep,name=beside,proto3" json:"beside,omitempty"` // at most 32: the last steps of a proof. Each is listed if it made one of the files
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -232,6 +233,13 @@ func (*ProducersRequest) Descriptor() ([]byte, []int) {
 func (x *ProducersRequest) GetFiles() [][]byte {
 	if x != nil {
 		return x.Files
+	}
+	return nil
+}
+
+func (x *ProducersRequest) GetBeside() []*Step {
+	if x != nil {
+		return x.Beside
 	}
 	return nil
 }
@@ -297,6 +305,8 @@ type Producer struct {
 	Refuted       bool                   `protobuf:"varint,5,opt,name=refuted,proto3" json:"refuted,omitempty"`   // the file is from an answer that the farm did not uphold
 	Own           bool                   `protobuf:"varint,6,opt,name=own,proto3" json:"own,omitempty"`           // the caller's account or team ordered the step, or the account was given its result
 	Readable      bool                   `protobuf:"varint,7,opt,name=readable,proto3" json:"readable,omitempty"` // the caller may have the step's command and inputs
+	Others        bool                   `protobuf:"varint,8,opt,name=others,proto3" json:"others,omitempty"`     // the caller's account neither ordered the step's action nor was given its result
+	Beside        bool                   `protobuf:"varint,9,opt,name=beside,proto3" json:"beside,omitempty"`     // an account that ordered one of the request's steps did
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -376,6 +386,20 @@ func (x *Producer) GetOwn() bool {
 func (x *Producer) GetReadable() bool {
 	if x != nil {
 		return x.Readable
+	}
+	return false
+}
+
+func (x *Producer) GetOthers() bool {
+	if x != nil {
+		return x.Others
+	}
+	return false
+}
+
+func (x *Producer) GetBeside() bool {
+	if x != nil {
+		return x.Beside
 	}
 	return false
 }
@@ -1236,12 +1260,13 @@ const file_gavel_v1_lineage_proto_rawDesc = "" +
 	"\x05tools\x18\a \x03(\tR\x05tools\x12\x16\n" +
 	"\x06failed\x18\b \x01(\bR\x06failed\x12\x1c\n" +
 	"\twithdrawn\x18\t \x01(\bR\twithdrawn\x12\x13\n" +
-	"\x04warm\x18\xd4\x02 \x01(\bR\x04warm\"(\n" +
+	"\x04warm\x18\xd4\x02 \x01(\bR\x04warm\"P\n" +
 	"\x10ProducersRequest\x12\x14\n" +
-	"\x05files\x18\x01 \x03(\fR\x05files\"]\n" +
+	"\x05files\x18\x01 \x03(\fR\x05files\x12&\n" +
+	"\x06beside\x18\x02 \x03(\v2\x0e.gavel.v1.StepR\x06beside\"]\n" +
 	"\x11ProducersResponse\x120\n" +
 	"\tproducers\x18\x01 \x03(\v2\x12.gavel.v1.ProducerR\tproducers\x12\x16\n" +
-	"\x06silent\x18\x02 \x03(\tR\x06silent\"\xd5\x01\n" +
+	"\x06silent\x18\x02 \x03(\tR\x06silent\"\x85\x02\n" +
 	"\bProducer\x12\"\n" +
 	"\x04step\x18\x01 \x01(\v2\x0e.gavel.v1.StepR\x04step\x12\x12\n" +
 	"\x04file\x18\x02 \x01(\fR\x04file\x12\x12\n" +
@@ -1249,7 +1274,9 @@ const file_gavel_v1_lineage_proto_rawDesc = "" +
 	"\tassurance\x18\x04 \x01(\v2\x17.gavel.v1.StepAssuranceR\tassurance\x12\x18\n" +
 	"\arefuted\x18\x05 \x01(\bR\arefuted\x12\x10\n" +
 	"\x03own\x18\x06 \x01(\bR\x03own\x12\x1a\n" +
-	"\breadable\x18\a \x01(\bR\breadable\"K\n" +
+	"\breadable\x18\a \x01(\bR\breadable\x12\x16\n" +
+	"\x06others\x18\b \x01(\bR\x06others\x12\x16\n" +
+	"\x06beside\x18\t \x01(\bR\x06beside\"K\n" +
 	"\x0fEvidenceRequest\x12\"\n" +
 	"\x02of\x18\x01 \x03(\v2\x12.gavel.v1.ProducerR\x02of\x12\x14\n" +
 	"\x05known\x18\x02 \x03(\fR\x05known\"\x8b\x01\n" +
@@ -1355,33 +1382,34 @@ var file_gavel_v1_lineage_proto_goTypes = []any{
 	(*ProvisionalAnswer)(nil), // 15: gavel.v1.ProvisionalAnswer
 }
 var file_gavel_v1_lineage_proto_depIdxs = []int32{
-	4,  // 0: gavel.v1.ProducersResponse.producers:type_name -> gavel.v1.Producer
-	0,  // 1: gavel.v1.Producer.step:type_name -> gavel.v1.Step
-	1,  // 2: gavel.v1.Producer.assurance:type_name -> gavel.v1.StepAssurance
-	4,  // 3: gavel.v1.EvidenceRequest.of:type_name -> gavel.v1.Producer
-	7,  // 4: gavel.v1.EvidenceResponse.builds:type_name -> gavel.v1.BuildEvidence
-	8,  // 5: gavel.v1.BuildEvidence.actions:type_name -> gavel.v1.StepAction
-	11, // 6: gavel.v1.RecallResponse.steps:type_name -> gavel.v1.RecalledStep
-	0,  // 7: gavel.v1.RecalledStep.step:type_name -> gavel.v1.Step
-	1,  // 8: gavel.v1.RecalledStep.assurance:type_name -> gavel.v1.StepAssurance
-	12, // 9: gavel.v1.RecalledStep.outputs:type_name -> gavel.v1.StepOutput
-	0,  // 10: gavel.v1.AnsweredRequest.steps:type_name -> gavel.v1.Step
-	0,  // 11: gavel.v1.AnsweredResponse.given:type_name -> gavel.v1.Step
-	15, // 12: gavel.v1.AnsweredResponse.answers:type_name -> gavel.v1.ProvisionalAnswer
-	0,  // 13: gavel.v1.ProvisionalAnswer.refuted_by:type_name -> gavel.v1.Step
-	2,  // 14: gavel.v1.Lineage.Producers:input_type -> gavel.v1.ProducersRequest
-	5,  // 15: gavel.v1.Lineage.Evidence:input_type -> gavel.v1.EvidenceRequest
-	9,  // 16: gavel.v1.Lineage.Recall:input_type -> gavel.v1.RecallRequest
-	13, // 17: gavel.v1.Lineage.Answered:input_type -> gavel.v1.AnsweredRequest
-	3,  // 18: gavel.v1.Lineage.Producers:output_type -> gavel.v1.ProducersResponse
-	6,  // 19: gavel.v1.Lineage.Evidence:output_type -> gavel.v1.EvidenceResponse
-	10, // 20: gavel.v1.Lineage.Recall:output_type -> gavel.v1.RecallResponse
-	14, // 21: gavel.v1.Lineage.Answered:output_type -> gavel.v1.AnsweredResponse
-	18, // [18:22] is the sub-list for method output_type
-	14, // [14:18] is the sub-list for method input_type
-	14, // [14:14] is the sub-list for extension type_name
-	14, // [14:14] is the sub-list for extension extendee
-	0,  // [0:14] is the sub-list for field type_name
+	0,  // 0: gavel.v1.ProducersRequest.beside:type_name -> gavel.v1.Step
+	4,  // 1: gavel.v1.ProducersResponse.producers:type_name -> gavel.v1.Producer
+	0,  // 2: gavel.v1.Producer.step:type_name -> gavel.v1.Step
+	1,  // 3: gavel.v1.Producer.assurance:type_name -> gavel.v1.StepAssurance
+	4,  // 4: gavel.v1.EvidenceRequest.of:type_name -> gavel.v1.Producer
+	7,  // 5: gavel.v1.EvidenceResponse.builds:type_name -> gavel.v1.BuildEvidence
+	8,  // 6: gavel.v1.BuildEvidence.actions:type_name -> gavel.v1.StepAction
+	11, // 7: gavel.v1.RecallResponse.steps:type_name -> gavel.v1.RecalledStep
+	0,  // 8: gavel.v1.RecalledStep.step:type_name -> gavel.v1.Step
+	1,  // 9: gavel.v1.RecalledStep.assurance:type_name -> gavel.v1.StepAssurance
+	12, // 10: gavel.v1.RecalledStep.outputs:type_name -> gavel.v1.StepOutput
+	0,  // 11: gavel.v1.AnsweredRequest.steps:type_name -> gavel.v1.Step
+	0,  // 12: gavel.v1.AnsweredResponse.given:type_name -> gavel.v1.Step
+	15, // 13: gavel.v1.AnsweredResponse.answers:type_name -> gavel.v1.ProvisionalAnswer
+	0,  // 14: gavel.v1.ProvisionalAnswer.refuted_by:type_name -> gavel.v1.Step
+	2,  // 15: gavel.v1.Lineage.Producers:input_type -> gavel.v1.ProducersRequest
+	5,  // 16: gavel.v1.Lineage.Evidence:input_type -> gavel.v1.EvidenceRequest
+	9,  // 17: gavel.v1.Lineage.Recall:input_type -> gavel.v1.RecallRequest
+	13, // 18: gavel.v1.Lineage.Answered:input_type -> gavel.v1.AnsweredRequest
+	3,  // 19: gavel.v1.Lineage.Producers:output_type -> gavel.v1.ProducersResponse
+	6,  // 20: gavel.v1.Lineage.Evidence:output_type -> gavel.v1.EvidenceResponse
+	10, // 21: gavel.v1.Lineage.Recall:output_type -> gavel.v1.RecallResponse
+	14, // 22: gavel.v1.Lineage.Answered:output_type -> gavel.v1.AnsweredResponse
+	19, // [19:23] is the sub-list for method output_type
+	15, // [15:19] is the sub-list for method input_type
+	15, // [15:15] is the sub-list for extension type_name
+	15, // [15:15] is the sub-list for extension extendee
+	0,  // [0:15] is the sub-list for field type_name
 }
 
 func init() { file_gavel_v1_lineage_proto_init() }
