@@ -17,18 +17,24 @@ type question struct {
 	*Server
 	ctx    context.Context
 	caller build.ID
+	self   owner // the caller
 	mate   raftfsm.Teammate
 
+	rules  map[owner]string // see ruleOf
 	owners map[owner]right
 	steps  map[lineage.Step]right // beyond what the owner gives
 	silent []string               // the coordinators that did not answer
 	listed map[build.ID]bool      // the withdrawals of the status list; nil until it is read
 	failed error                  // why some right or withdrawal is not known; the call must fail
+	beside []lineage.Step         // of a ProducersRequest
 }
 
 func (s *Server) ask(ctx context.Context, caller build.ID) *question {
-	q := &question{Server: s, ctx: ctx, caller: caller, owners: map[owner]right{}, steps: map[lineage.Step]right{}}
-	s.Farm.FSM.Read(func(st *raftfsm.State) { q.mate = st.Teammate(caller, "") })
+	q := &question{Server: s, ctx: ctx, caller: caller, owners: map[owner]right{}, steps: map[lineage.Step]right{}, rules: map[owner]string{}}
+	s.Farm.FSM.Read(func(st *raftfsm.State) {
+		job, _ := st.Job(caller)
+		q.self, q.mate = owner{Account: caller, Job: job.Run, Isolated: job.Isolated}, st.Teammate(caller, "")
+	})
 	return q
 }
 
@@ -109,7 +115,7 @@ func (q *question) look(runs []*run) error {
 	if len(steps) == 0 || !q.Farm.Known(q.caller) {
 		return nil
 	}
-	given, err := q.filterGiven(steps)
+	given, err := q.filterGiven(q.caller, steps)
 	for _, s := range given {
 		q.steps[s] = own
 	}

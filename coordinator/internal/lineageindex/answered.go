@@ -80,7 +80,9 @@ func malformed(err error) error {
 
 // everywhere asks all coordinators, and notes those that do not answer.
 func (q *question) everywhere(in *gavelv1.AnsweredRequest) (*gavelv1.AnsweredResponse, error) {
-	in.Account = q.caller[:]
+	if in.Account == nil {
+		in.Account = q.caller[:]
+	}
 	all, err := q.answered(in)
 	if err != nil {
 		return nil, err
@@ -111,14 +113,10 @@ func (q *question) answerOf(p members.Peer, in *gavelv1.AnsweredRequest) *gavelv
 	return out
 }
 
-// filterGiven returns the steps whose results the caller has received from the cache.
-func (q *question) filterGiven(steps []lineage.Step) (out []lineage.Step, err error) {
+// filterGiven returns the steps whose results an account has received from the cache.
+func (q *question) filterGiven(account build.ID, steps []lineage.Step) (out []lineage.Step, err error) {
 	for part := range slices.Chunk(steps, remote.MaxAsked) {
-		in := &gavelv1.AnsweredRequest{}
-		for _, s := range part {
-			in.Steps = append(in.Steps, remote.StepMessage(s))
-		}
-		all, err := q.everywhere(in)
+		all, err := q.everywhere(&gavelv1.AnsweredRequest{Account: account[:], Steps: remote.StepMessages(part)})
 		if err != nil {
 			return nil, err
 		}

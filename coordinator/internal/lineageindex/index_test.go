@@ -213,7 +213,7 @@ func TestAFileWithManyMakers(t *testing.T) {
 				found[len(found)-1].right = own
 			}
 		}
-		if found = best(found); len(found) != maxProducers || found[0].Step != strong.Step || !slices.ContainsFunc(found, func(p producer) bool { return p.Refuted }) {
+		if found = new(question).best(found); len(found) != maxProducers || found[0].Step != strong.Step || !slices.ContainsFunc(found, func(p producer) bool { return p.Refuted }) {
 			t.Errorf("a team of %d is told of %d producers, which must begin with the strongest and have the refuted one", team, len(found))
 		}
 	}

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"cmp"
 	"fmt"
+	"math"
 	"slices"
 
 	gavelv1 "gavel/api/gavel/v1"
@@ -19,6 +20,8 @@ import (
 type producer struct {
 	maker
 	right right
+	// mine says that the caller had the run's action, and beside that the owner of one of the question's steps had.
+	mine, beside bool
 	// wrong is the result that has the file, unless the index has it under the run's key.
 	wrong     *build.Manifest
 	signature []byte
@@ -38,6 +41,12 @@ func (q *question) answerProducers(in *gavelv1.ProducersRequest, send func(*gave
 		}
 		files = append(files, file)
 	}
+	var err error
+	if q.beside, err = remote.Steps(in.Beside); err != nil {
+		return malformed(err)
+	} else if len(q.beside) > lineage.MaxBeside {
+		return malformed(fmt.Errorf("it has %d steps, but at most %d are allowed", len(q.beside), lineage.MaxBeside))
+	}
 	found, err := q.producers(files)
 	if err != nil {
 		return err
@@ -47,6 +56,7 @@ func (q *question) answerProducers(in *gavelv1.ProducersRequest, send func(*gave
 		for _, p := range found[file] {
 			part.Producers = append(part.Producers, remote.ProducerMessage(lineage.Producer{
 				Step: p.Step, File: file, Path: p.path, Assurance: p.Assurance, Refuted: p.Refuted, Own: p.right == own, Readable: p.right != public,
+				Others: !p.mine, Beside: p.beside,
 			}))
 		}
 		if delete(found, file); len(part.Producers) > 0 {
@@ -89,6 +99,10 @@ func (q *question) producers(files []lineage.Sum) (map[lineage.Sum][]producer, e
 			found[file], runs = append(found[file], producer{maker: m}), append(runs, m.run)
 		}
 	}
+	last, err := q.addBeside(found)
+	if err != nil {
+		return nil, err
+	}
 	for _, u := range append(early, late...) {
 		for file, path := range filesOf(u.result) {
 			if others, wanted := found[file]; wanted {
@@ -96,7 +110,10 @@ func (q *question) producers(files []lineage.Sum) (map[lineage.Sum][]producer, e
 			}
 		}
 	}
-	if err := q.look(runs); err != nil {
+	if err := q.look(append(runs, last...)); err != nil {
+		return nil, err
+	}
+	if err := q.relate(found, last); err != nil {
 		return nil, err
 	}
 	for file, all := range found {
@@ -109,7 +126,7 @@ func (q *question) producers(files []lineage.Sum) (map[lineage.Sum][]producer, e
 
 // choose returns the producers of a file that the caller may know of, as they stand now, the best first.
 func (q *question) choose(file lineage.Sum, all []producer) (out []producer, err error) {
-	var sound bool
+	settled := math.MaxInt // the distance of the nearest sound producer
 	for _, p := range all {
 		if p.right = q.right(p.run); p.right == public && (p.Refuted || p.pending()) { // the log does not show these
 			continue
@@ -119,17 +136,24 @@ func (q *question) choose(file lineage.Sum, all []producer) (out []producer, err
 				return nil, err
 			}
 		}
-		sound = sound || p.right == own && !p.Refuted && !p.pending()
+		if p.right == own && !p.Refuted && !p.pending() {
+			settled = min(settled, p.distance())
+		}
 		out = append(out, p)
 	}
-	return best(slices.DeleteFunc(out, func(p producer) bool { return sound && p.pending() })), nil
+	needless := func(p producer) bool {
+		return p.pending() && settled <= p.distance() && !slices.Contains(q.beside, p.Step)
+	}
+	return q.best(slices.DeleteFunc(out, needless)), nil
 }
 
 // best sorts and bounds the producers of a file. The caller's own come first, and a refuted one always stays, so that
-// nobody hides a forgery by making the same file often.
-func best(all []producer) []producer {
+// nobody hides a forgery by making the same file often. Of equally strong runs the caller's is first, because the log
+// names the CI job only for builds that it ordered.
+func (q *question) best(all []producer) []producer {
 	slices.SortStableFunc(all, func(a, b producer) int {
-		return cmp.Or(cmp.Compare(b.right, a.right), cmp.Compare(a.rank(), b.rank()), bytes.Compare(b.key[:], a.key[:]))
+		return cmp.Or(cmp.Compare(b.right, a.right), trueFirst(!a.Refuted, !b.Refuted), a.distance()-b.distance(), cmp.Compare(a.rank(), b.rank()),
+			trueFirst(a.Account == q.caller, b.Account == q.caller), bytes.Compare(b.key[:], a.key[:]))
 	})
 	seen := map[lineage.Step]bool{}
 	all = slices.DeleteFunc(all, func(p producer) bool {
@@ -137,10 +161,26 @@ func best(all []producer) []producer {
 		seen[p.Step] = true
 		return again
 	})
-	if i := slices.IndexFunc(all, func(p producer) bool { return p.Refuted && p.right != public }); i >= maxProducers {
-		all[maxProducers-1] = all[i]
+	refuted, room := slices.IndexFunc(all, func(p producer) bool { return p.Refuted && p.right != public }), maxProducers
+	var out []producer
+	if refuted >= room {
+		room--
 	}
-	return all[:min(len(all), maxProducers)]
+	for i, p := range all {
+		if i < room || i == refuted || slices.Contains(q.beside, p.Step) {
+			out = append(out, p)
+		}
+	}
+	return out
+}
+
+func trueFirst(a, b bool) int {
+	if a == b {
+		return 0
+	} else if a {
+		return -1
+	}
+	return 1
 }
 
 // now returns a run as refuted if a challenge has withdrawn its result since it was indexed.
@@ -208,6 +248,7 @@ func (q *question) contradicted(file lineage.Sum, p producer) (producer, error) 
 		return p, nil
 	}
 	against.Refuted, against.Assurance = true, p.Assurance
-	wrong, err := q.Index.result(p.key)
-	return producer{maker: maker{against, p.path}, right: own, wrong: wrong}, err
+	p.wrong, err = q.Index.result(p.key)
+	p.run, p.right = against, own
+	return p, err
 }

@@ -63,13 +63,13 @@ type graph struct {
 }
 
 // Producers implements lineage.Farm.
-func (g *graph) Producers(ctx context.Context, files []lineage.Sum) (all []lineage.Producer, _ error) {
-	found, err := g.Farm.Producers(ctx, files)
+func (g *graph) Producers(ctx context.Context, files []lineage.Sum, beside ...lineage.Step) (all []lineage.Producer, _ error) {
+	found, err := g.Farm.Producers(ctx, files, beside...)
 	for _, p := range found {
 		if p.File == g.file {
 			g.made = append(g.made, p)
 		}
-		if p.File != g.file || g.last == nil || p.Step == *g.last {
+		if p.File != g.file || g.last == nil || p.Build != g.last.Build || p.Row == g.last.Row {
 			all = append(all, p)
 		}
 	}
@@ -104,7 +104,11 @@ var errRefuted = errors.New("the result was refuted")
 // walk returns the file's proof and its last step, if the farm stands by all its steps.
 func (g *graph) walk(ctx context.Context) (*lineage.Proof, lineage.Step, error) {
 	g.tried = map[lineage.Step]lineage.Producer{}
-	proof, last, err := walk.File(ctx, g, g.file, walk.Options{})
+	var o walk.Options
+	if g.last != nil {
+		o.Build = g.last.Build
+	}
+	proof, last, err := walk.File(ctx, g, g.file, o)
 	if _, isStatus := status.FromError(err); !isStatus {
 		return nil, last.Step, refusal{err}
 	} else if err != nil {

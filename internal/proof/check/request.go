@@ -21,6 +21,8 @@ type Request struct {
 	// Proof is the path of a proof. Gathered stands in its place.
 	Proof    string
 	Gathered *lineage.Proof
+	// Build, unless zero, is the build that must have the last step when the proof is gathered from a farm.
+	Build [32]byte
 	// Source is the path of a clone. Checkout stands in its place.
 	Source   string
 	Checkout *Checkout

@@ -16,7 +16,7 @@ func (w *walker) breakCycles() (level []*file) {
 		}
 		groups := lowestCycles(w.open)
 		strays := slices.DeleteFunc(slices.Concat(groups...), func(f *file) bool { return !f.stray })
-		if level = otherWays(strays); len(level) > 0 {
+		if level = w.otherWays(strays); len(level) > 0 {
 			break
 		}
 		for _, group := range groups {
@@ -32,7 +32,7 @@ func (w *walker) breakCycles() (level []*file) {
 
 // otherWays returns the lowest files above stray ones that have another sound producer. After a change of a comment,
 // say, two steps have made the same object, and only one of them read the commit's source.
-func otherWays(below []*file) (level []*file) {
+func (w *walker) otherWays(below []*file) (level []*file) {
 	for seen := map[*file]bool{}; len(below) > 0 && len(level) == 0; {
 		var above []*file
 		for _, f := range below {
@@ -44,7 +44,9 @@ func otherWays(below []*file) (level []*file) {
 				}
 			}
 		}
-		level = slices.DeleteFunc(slices.Clone(above), func(f *file) bool { return len(f.untried) == 0 || rank(f.untried[0]) != rankSound })
+		level = slices.DeleteFunc(slices.Clone(above), func(f *file) bool {
+			return len(f.untried) == 0 || w.order(f, f.untried[0]) != rankSound
+		})
 		below = above
 	}
 	return level

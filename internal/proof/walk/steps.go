@@ -1,6 +1,7 @@
 package walk
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -25,6 +26,8 @@ func (w *walker) try(ctx context.Context, level []*file) error {
 		if s == nil {
 			s = &step{Producer: p}
 			w.steps[keyOf(p)], fresh = s, append(fresh, s)
+		} else if len(s.offers) == 0 { // Survey knew only its name
+			s.Producer = p
 		}
 		f.untried, f.tried, s.offers = f.untried[1:], append(f.tried, s), append(s.offers, f)
 	}
@@ -69,7 +72,7 @@ func (w *walker) fetch(ctx context.Context, steps []*step) error {
 			return err
 		}
 		if err := w.read(s, builds[s.Build]); err != nil {
-			return fmt.Errorf("reading the step that made %s, in build %x: %w", s.offers[0].path, s.Build[:6], err)
+			return fmt.Errorf("reading the step that made %s, in build %x: %w", cmp.Or(s.Path, "a result"), s.Build[:6], err)
 		}
 	}
 	return nil
@@ -98,10 +101,13 @@ func (w *walker) read(s *step, b lineage.Build) error {
 	}
 	seen := map[lineage.Sum]bool{}
 	for _, in := range inputs {
-		if seen[in.SHA256] || w.leaf(recipe, in) {
+		if w.leaf(recipe, in) {
 			continue
 		}
 		f := w.file(in.SHA256, in.Path)
+		if f.generated = f.generated || strings.HasPrefix(in.Path, "bazel-out/"); seen[in.SHA256] {
+			continue
+		}
 		if seen[in.SHA256], s.inputs = true, append(s.inputs, f); !f.settled {
 			s.unsettled, f.readers = s.unsettled+1, append(f.readers, s)
 		}

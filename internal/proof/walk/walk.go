@@ -11,6 +11,7 @@ import (
 
 	"gavel/internal/assurance"
 	"gavel/internal/proof/lineage"
+	"gavel/raftfsm/build"
 )
 
 var (
@@ -29,6 +30,8 @@ type Options struct {
 	Committed func(lineage.File) bool
 	// Provenances keeps the workers' own statements, which only a policy with builders reads.
 	Provenances bool
+	// Build, unless zero, has the last step. Otherwise that is the best step that made the file.
+	Build build.ID
 }
 
 // file is a digest that is wanted, or that a step reads.
@@ -42,6 +45,11 @@ type file struct {
 	settled bool
 	stray   bool  // it lies among the sources, and neither the commit nor a step has it
 	maker   *step // of a settled file; nil for a leaf
+
+	wanted    bool  // it is no input, so any step may have made it
+	generated bool  // a step reads it below bazel-out/
+	judged    bool  // flaw is known
+	flaw      *file // see walker.flaw
 }
 
 // step is a producer with its evidence.
@@ -60,6 +68,9 @@ type walker struct {
 	anybody bool
 	// lenient makes leaves of the files of commands that failed or do not reproduce.
 	lenient bool
+	// others says that the last step is another account's. beside are the steps that may be the last one.
+	others  bool
+	beside  []lineage.Step
 	files   map[lineage.Sum]*file
 	open    []*file // not all settled, by number
 	unasked []*file
@@ -102,8 +113,7 @@ func Outputs(ctx context.Context, farm lineage.Farm, sums []lineage.Sum, o Optio
 	if err != nil {
 		return nil, err
 	}
-	made := func(f *file) bool { return f.maker != nil }
-	if !slices.ContainsFunc(last, func(s *step) bool { return s.Refuted || slices.ContainsFunc(s.inputs, made) }) {
+	if !slices.ContainsFunc(last, func(s *step) bool { return s.Refuted || slices.ContainsFunc(s.inputs, w.edge) }) {
 		return nil, nil
 	}
 	return w.gather(last), nil
@@ -116,9 +126,9 @@ func newWalker(farm lineage.Farm, o Options) *walker {
 // walk settles all files below the wanted ones, and returns the steps that made these.
 func (w *walker) walk(ctx context.Context, wanted []lineage.Sum) (last []*step, _ error) {
 	for _, sum := range wanted {
-		w.file(sum, "the file")
+		w.file(sum, "the file").wanted = true
 	}
-	found, err := w.farm.Producers(ctx, sums(w.unasked))
+	found, err := w.lastProducers(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -128,25 +138,37 @@ func (w *walker) walk(ctx context.Context, wanted []lineage.Sum) (last []*step, 
 	} else if !slices.ContainsFunc(found, w.usable) {
 		return nil, fmt.Errorf("%w (build %x)", ErrForeign, found[0].Build[:6])
 	}
-	for level := w.offer(found); len(level) > 0; {
+	level := w.offer(found)
+	w.anchor(level)
+	if err := w.descend(ctx, level); err != nil {
+		return nil, err
+	}
+	for _, sum := range wanted {
+		switch f := w.files[sum]; {
+		case len(f.tried) == 0:
+		case w.named(), f.maker == nil, !w.edge(f) && slices.Contains(f.tried[0].inputs, f):
+			last = append(last, f.tried[0]) // it may only have copied the file, and the proof shows that
+		default:
+			last = append(last, f.maker)
+		}
+	}
+	return last, nil
+}
+
+// descend settles some files that have producers, and all files below them.
+func (w *walker) descend(ctx context.Context, level []*file) (err error) {
+	for len(level) > 0 {
 		if err := w.try(ctx, level); err != nil {
-			return nil, err
+			return err
 		}
 		if level, err = w.ask(ctx); err != nil {
-			return nil, err
+			return err
 		}
 		if len(level) == 0 {
 			level = w.breakCycles()
 		}
 	}
-	for _, sum := range wanted {
-		if f := w.files[sum]; f.maker != nil {
-			last = append(last, f.maker)
-		} else if len(f.tried) > 0 { // the farm only copied it, and the proof shows that
-			last = append(last, f.tried[0])
-		}
-	}
-	return last, nil
+	return nil
 }
 
 func (w *walker) usable(p lineage.Producer) bool {
@@ -174,7 +196,7 @@ func (w *walker) ask(ctx context.Context) ([]*file, error) {
 	if len(w.unasked) == 0 {
 		return nil, nil
 	}
-	found, err := w.farm.Producers(ctx, sums(w.unasked))
+	found, err := w.farm.Producers(ctx, sums(w.unasked), w.beside...)
 	if err != nil {
 		return nil, err
 	}
@@ -196,7 +218,7 @@ func (w *walker) offer(found []lineage.Producer) (made []*file) {
 			}
 			continue
 		}
-		slices.SortStableFunc(f.untried, func(a, b lineage.Producer) int { return rank(a) - rank(b) })
+		slices.SortStableFunc(f.untried, func(a, b lineage.Producer) int { return w.order(f, a) - w.order(f, b) })
 		made = append(made, f)
 	}
 	w.unasked = nil
@@ -214,6 +236,7 @@ const (
 	rankFaulty
 	rankPending
 	rankRefuted
+	ranks
 )
 
 func rank(p lineage.Producer) int {
@@ -246,12 +269,18 @@ func (f *file) settle(maker *step) {
 // gather returns the proof of these steps and of all below them.
 func (w *walker) gather(last []*step) *lineage.Proof {
 	p, seen, places := w.proof, map[*step]bool{}, map[lineage.Sum]int{}
+	shown := map[lineage.Sum]bool{} // actions
 	for queue := slices.Clone(last); len(queue) > 0; queue = queue[1:] {
 		s := queue[0]
 		if seen[s] {
 			continue
 		}
 		seen[s] = true
+		if s.Refuted && s.Others && !s.Beside { // it fails the file without its command
+			s.evidence.Provenances = nil
+		} else {
+			shown[s.evidence.Actions[0].Digest] = true
+		}
 		at, ok := places[s.Build]
 		if !ok {
 			at, places[s.Build] = len(p.Builds), len(p.Builds)
@@ -263,9 +292,14 @@ func (w *walker) gather(last []*step) *lineage.Proof {
 			b.Actions = append(b.Actions, a)
 		}
 		for _, f := range s.inputs {
-			if f.maker != nil {
+			if w.edge(f) {
 				queue = append(queue, f.maker)
 			}
+		}
+	}
+	for s := range seen {
+		if action := s.evidence.Actions[0].Digest; !shown[action] {
+			delete(w.blobs, action)
 		}
 	}
 	for _, raw := range w.blobs {

@@ -26,12 +26,15 @@ type run struct {
 	from, to                           string
 	strength                           int
 	refuted, foreign, secret, unjudged bool
+	// A colleague's run is neither ordered by the caller nor given to it. All are of one colleague.
+	colleague, withdrawn bool
 }
 
 // farm implements lineage.Farm. Two runs share each shift.
 type farm struct {
 	runs  []run
 	calls int
+	build build.ID // that the caller names
 }
 
 func sumOf(file rune) lineage.Sum {
@@ -40,20 +43,32 @@ func sumOf(file rune) lineage.Sum {
 
 func stepOf(i int) lineage.Step { return lineage.Step{Build: build.ID{byte(i / 2)}, Row: i % 2} }
 
-func (f *farm) Producers(_ context.Context, files []lineage.Sum) (out []lineage.Producer, _ error) {
+func (f *farm) Producers(_ context.Context, files []lineage.Sum, beside ...lineage.Step) (out []lineage.Producer, _ error) {
 	f.calls++
+	near := map[bool]bool{} // by run.colleague
+	for i, r := range f.runs {
+		near[r.colleague] = near[r.colleague] || slices.Contains(beside, stepOf(i))
+	}
 	for i, r := range f.runs {
 		for _, file := range r.to {
 			if slices.Contains(files, sumOf(file)) {
-				is := assurance.Assurance{Verdict: assurance.Reproduced, Confirmations: r.strength}
+				is := assurance.Assurance{Verdict: assurance.Reproduced, Confirmations: r.strength, Withdrawn: r.withdrawn}
 				if r.unjudged {
 					is.Verdict = assurance.Pending
 				}
-				out = append(out, lineage.Producer{Step: stepOf(i), File: sumOf(file), Assurance: is, Refuted: r.refuted, Own: !r.foreign, Readable: !r.secret})
+				out = append(out, lineage.Producer{
+					Step: stepOf(i), File: sumOf(file), Assurance: is, Refuted: r.refuted || r.withdrawn, Own: !r.foreign, Readable: !r.secret,
+					Others: r.colleague, Beside: near[r.colleague],
+				})
 			}
 		}
 	}
-	slices.SortStableFunc(out, func(a, b lineage.Producer) int { return b.Assurance.Confirmations - a.Assurance.Confirmations })
+	slices.SortStableFunc(out, func(a, b lineage.Producer) int {
+		if a.Others != b.Others {
+			return map[bool]int{true: 1, false: -1}[a.Others]
+		}
+		return b.Assurance.Confirmations - a.Assurance.Confirmations
+	})
 	return out, nil
 }
 
@@ -80,7 +95,7 @@ func (f *farm) Evidence(_ context.Context, of []lineage.Producer) (*lineage.Proo
 			return nil, err
 		}
 		step := lineage.Action{Row: asked.Row, Digest: a.Digest.Sum()}
-		if asked.Refuted {
+		if f.runs[i].refuted {
 			step.Refuted = result.Bytes()
 		}
 		p.Blobs = append(p.Blobs, raw, command, root)
@@ -102,7 +117,7 @@ func (f *farm) prove(t *testing.T, commit string) (runs []int, _ error) {
 	if commit == "" {
 		committed = nil
 	}
-	p, last, err := walk.File(t.Context(), f, sumOf('a'), walk.Options{Committed: committed})
+	p, last, err := walk.File(t.Context(), f, sumOf('a'), walk.Options{Committed: committed, Build: f.build})
 	if err != nil {
 		return nil, err
 	}
@@ -114,7 +129,7 @@ func (f *farm) prove(t *testing.T, commit string) (runs []int, _ error) {
 	slices.Sort(runs)
 	for i, r := range f.runs {
 		shown := slices.ContainsFunc(p.Blobs, func(raw []byte) bool { return strings.Contains(string(raw), fmt.Sprintf("command %d.", i)) })
-		if shown != (slices.Contains(runs, i) && !r.refuted) {
+		if shown != (slices.Contains(runs, i) && !r.refuted && !(r.withdrawn && r.colleague)) {
 			t.Errorf("%+v: the proof has the runs %v, and shows the command of %d: %t", f.runs, runs, i, shown)
 		}
 	}
@@ -154,6 +169,51 @@ func TestWhichStepsAProofHas(t *testing.T) {
 		"an input that awaits its verdict": {runs: []run{link, {to: "b", unjudged: true}}, err: walk.ErrPending},
 	} {
 		if got, err := (&farm{runs: c.runs}).prove(t, c.commit); !errors.Is(err, c.err) || !slices.Equal(got, c.want) {
+			t.Errorf("%s: the runs %v and %v, want %v and %v", name, got, err, c.want, c.err)
+		}
+	}
+}
+
+// A colleague's unrelated build wrote {} too, and her withheld variable was in the proof of a file that read {}.
+func TestEqualBytesOfAColleagueAreNoEdge(t *testing.T) {
+	link, hers := run{from: "b", to: "a"}, run{from: "c", to: "b", colleague: true, strength: 2}
+	for name, c := range map[string]struct {
+		runs []run
+		want []int
+	}{
+		"only she made the input":       {[]run{link, hers}, []int{0}},
+		"we both made it":               {[]run{link, hers, {to: "b"}}, []int{0, 2}},
+		"we both made the file":         {[]run{link, {to: "a", colleague: true, strength: 2}, hers}, []int{0}},
+		"I only copied it":              {[]run{link, hers, {from: "b", to: "b"}}, []int{0}},
+		"I only copied the file":        {[]run{{from: "a", to: "a"}, {to: "a", colleague: true}}, []int{0}},
+		"the file is hers":              {[]run{{from: "bd", to: "a", colleague: true}, hers, {to: "d"}}, []int{0, 1}},
+		"mine was withdrawn":            {[]run{link, hers, {to: "b", withdrawn: true}}, []int{0, 2}},
+		"hers was withdrawn":            {[]run{link, {to: "b", colleague: true, withdrawn: true}}, []int{0, 1}},
+		"one of hers was withdrawn":     {[]run{link, hers, {to: "b", colleague: true, withdrawn: true}}, []int{0}},
+		"hers read a refuted file":      {[]run{link, hers, {to: "c", colleague: true, refuted: true}}, []int{0, 1, 2}},
+		"her copy hides no refuted one": {[]run{link, {from: "b", to: "b", colleague: true}, {to: "b", colleague: true, refuted: true}}, []int{0, 2}},
+	} {
+		if got, err := (&farm{runs: c.runs}).prove(t, ""); err != nil || !slices.Equal(got, c.want) {
+			t.Errorf("%s: the runs %v and %v, want %v", name, got, err, c.want)
+		}
+	}
+}
+
+// The named build has the runs 2 and 3.
+func TestANamedBuildHasTheLastStep(t *testing.T) {
+	strong, other := run{from: "n", to: "a", strength: 2}, run{to: "z"}
+	for name, c := range map[string]struct {
+		runs []run
+		want []int
+		err  error
+	}{
+		"a stronger step of the commit": {runs: []run{strong, other, {from: "o", to: "a"}}, want: []int{2}},
+		"it was withdrawn":              {runs: []run{strong, other, {to: "a", withdrawn: true}}, want: []int{2}},
+		"it copied a forgery":           {runs: []run{{to: "a", refuted: true}, other, {from: "a", to: "a"}}, want: []int{0, 2}},
+		"another build refuted it":      {runs: []run{strong, {to: "a", refuted: true}}, want: []int{1}},
+		"it made another file":          {runs: []run{strong, other, other}, err: walk.ErrUnknown},
+	} {
+		if got, err := (&farm{runs: c.runs, build: stepOf(2).Build}).prove(t, "n"); !errors.Is(err, c.err) || !slices.Equal(got, c.want) {
 			t.Errorf("%s: the runs %v and %v, want %v and %v", name, got, err, c.want, c.err)
 		}
 	}

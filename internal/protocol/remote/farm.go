@@ -46,9 +46,9 @@ var _ lineage.Farm = (*Farm)(nil)
 
 // Producers implements lineage.Farm. After Patience it returns steps with the verdict assurance.Pending, of which
 // there is no evidence yet.
-func (f *Farm) Producers(ctx context.Context, files []lineage.Sum) (out []lineage.Producer, err error) {
+func (f *Farm) Producers(ctx context.Context, files []lineage.Sum, beside ...lineage.Step) (out []lineage.Producer, err error) {
 	for deadline := time.Now().Add(f.Patience); ; {
-		found, err := f.producers(ctx, files)
+		found, err := f.producers(ctx, files, beside)
 		if err != nil {
 			return nil, err
 		}
@@ -70,9 +70,9 @@ func (f *Farm) Producers(ctx context.Context, files []lineage.Sum) (out []lineag
 	}
 }
 
-func (f *Farm) producers(ctx context.Context, files []lineage.Sum) (out []lineage.Producer, err error) {
+func (f *Farm) producers(ctx context.Context, files []lineage.Sum, beside []lineage.Step) (out []lineage.Producer, err error) {
 	for part := range slices.Chunk(files, MaxAsked) {
-		in := &gavelv1.ProducersRequest{}
+		in := &gavelv1.ProducersRequest{Beside: StepMessages(beside)}
 		for _, file := range part {
 			in.Files = append(in.Files, file[:])
 		}

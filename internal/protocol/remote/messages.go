@@ -33,6 +33,23 @@ func Step(m *gavelv1.Step) (lineage.Step, error) {
 	return lineage.Step{Build: id, Row: int(m.GetRow())}, err
 }
 
+// StepMessages is the inverse of Steps.
+func StepMessages(steps []lineage.Step) (out []*gavelv1.Step) {
+	for _, s := range steps {
+		out = append(out, StepMessage(s))
+	}
+	return out
+}
+
+// Steps reads a list of steps.
+func Steps(list []*gavelv1.Step) (out []lineage.Step, err error) {
+	out = make([]lineage.Step, len(list))
+	for i := 0; i < len(list) && err == nil; i++ {
+		out[i], err = Step(list[i])
+	}
+	return out, err
+}
+
 // AssuranceMessage is the inverse of Assurance.
 func AssuranceMessage(a assurance.Assurance) *gavelv1.StepAssurance {
 	return &gavelv1.StepAssurance{
@@ -53,12 +70,16 @@ func Assurance(m *gavelv1.StepAssurance) assurance.Assurance {
 func ProducerMessage(p lineage.Producer) *gavelv1.Producer {
 	return &gavelv1.Producer{
 		Step: StepMessage(p.Step), File: p.File[:], Path: p.Path, Assurance: AssuranceMessage(p.Assurance), Refuted: p.Refuted, Own: p.Own, Readable: p.Readable,
+		Others: p.Others, Beside: p.Beside,
 	}
 }
 
 // Producer reads a producer of a message.
 func Producer(m *gavelv1.Producer) (p lineage.Producer, err error) {
-	p = lineage.Producer{Path: m.GetPath(), Assurance: Assurance(m.GetAssurance()), Refuted: m.GetRefuted(), Own: m.GetOwn(), Readable: m.GetReadable()}
+	p = lineage.Producer{
+		Path: m.GetPath(), Assurance: Assurance(m.GetAssurance()), Refuted: m.GetRefuted(), Own: m.GetOwn(), Readable: m.GetReadable(),
+		Others: m.GetOthers(), Beside: m.GetBeside(),
+	}
 	if p.Step, err = Step(m.GetStep()); err == nil {
 		p.File, err = Sum(m.GetFile())
 	}

@@ -36,7 +36,7 @@ func Gather(ctx context.Context, farm *client.Farm, r check.Request, provenances
 		return nil, Usage(err)
 	}
 	sum := asked.Artifact
-	o := walk.Options{Provenances: provenances}
+	o := walk.Options{Provenances: provenances, Build: r.Build}
 	if r.Source != "" {
 		if r.Checkout, err = check.OpenCheckout(ctx, r.Source); err != nil {
 			return nil, cli.Refused(err)
