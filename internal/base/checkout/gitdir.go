@@ -67,6 +67,12 @@ func (d *gitDir) write(ctx context.Context, u Upload) error {
 			return err
 		}
 	}
+	d.putHead()
+	return d.putIndex(ctx, u)
+}
+
+// putHead writes the references and the settings.
+func (d *gitDir) putHead() {
 	d.putRefs()
 	d.put("HEAD", []byte(d.commit+"\n"))
 	d.put("refs/.keep", nil) // git wants the directory
@@ -75,7 +81,6 @@ func (d *gitDir) write(ctx context.Context, u Upload) error {
 	} else {
 		d.put("config", fmt.Appendf(nil, config, 1, "[extensions]\n\tobjectformat = sha256\n"))
 	}
-	return d.putIndex(ctx, u)
 }
 
 // sum hashes as the repository does.
