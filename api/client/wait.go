@@ -11,6 +11,8 @@ import (
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/api/refusal"
 	"gavel/internal/base/retry"
+	"gavel/internal/proof/check"
+	"gavel/internal/protocol/remote"
 	"gavel/raftfsm/build"
 	"gavel/verify/dossier"
 )
@@ -112,6 +114,7 @@ func (f *Farm) Report(ctx context.Context, id [32]byte) (*Report, error) {
 
 // Verify checks an output file of this build against the farm's summary, and against
 // everything that was saved beside the summary: signatures, the log, the draw and the verdict.
+// It also asks the farm for the steps that made the build's inputs, and checks them as gavel verify BUILD does.
 // Publish the file only if the answer is Confirmed.
 func (f *Farm) Verify(ctx context.Context, r *Report, file string) (*dossier.Report, error) {
 	if r.Unsaved {
@@ -122,5 +125,9 @@ func (f *Farm) Verify(ctx context.Context, r *Report, file string) (*dossier.Rep
 	}
 	cluster := f.Cluster()
 	request := dossier.Request{Bundle: r.Summary, File: file, Cluster: hex.EncodeToString(cluster[:]), Recoveries: [][32]byte{f.Rosters().RecoveryID(cluster)}}
-	return request.Check(ctx)
+	var id build.ID
+	if raw, err := hex.DecodeString(r.Build); err == nil {
+		copy(id[:], raw)
+	}
+	return (&check.Request{Request: request}).CheckBundle(ctx, remote.Today(&remote.Farm{Client: f.Client}, id))
 }

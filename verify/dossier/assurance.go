@@ -47,6 +47,15 @@ func (r *Report) Headline() string {
 	return "verified"
 }
 
+// Weaken notes that the file does not pass --strict because of something outside the dossier, such as a step that made
+// an input. brief ends the headline "genuine, but …". The reason that was found first counts.
+func (r *Report) Weaken(brief, lacks string) {
+	r.notProven("that the file is right: %s", lacks)
+	if a := r.Assurance; a != nil && a.brief == "" {
+		a.brief, a.Lacks = brief, lacks
+	}
+}
+
 // demandConfirmed makes it a failure if the report is not Confirmed.
 func (r *Report) demandConfirmed() {
 	if r.Verified() && !r.Confirmed() {

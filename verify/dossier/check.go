@@ -98,7 +98,11 @@ func Check(f *Files, t *Trust) (*Report, error) {
 	if q.report.Log = q.bundleAt; q.report.Log == nil {
 		q.report.Log = q.summaryAt
 	}
+	if t.WitnessQuorum > 0 && q.report.Log == nil && q.report.Verified() {
+		q.report.fail("no witness has signed for it: that takes the farm's genesis and a bundle with its log entry")
+	}
 	q.judge()
+	q.ordered()
 	q.statements()
 	q.standing()
 	q.guessed()
@@ -381,6 +385,24 @@ func (q *inquiry) judge() {
 	q.report.Domains, q.report.Operators, q.report.DomainKind = f.Domains, f.Operators, f.DomainKind.String()
 	q.report.Validators, q.report.Eligible, q.report.WallMillis, q.report.Simulated = f.Validators, f.Eligible, f.WallMillis, f.Simulated
 	q.compareSummary(record.Transcript)
+}
+
+// ordered says who chose the command, and what it was.
+func (q *inquiry) ordered() {
+	if q.recomputed {
+		t := q.record.Transcript
+		if p, ok := t.Party(t.Build.Requester); ok {
+			q.report.Account = p.Name
+		}
+		q.report.notProven("that the command and its variables are the project's: the account %q (%x) chose them", q.report.Account, t.Build.Requester[:6])
+	}
+	if r := q.recipe; r != nil && len(r.Argv) > 0 && r.Argv[0] != attest.ShiftCommand {
+		var variables []string
+		for _, v := range r.Env {
+			variables = append(variables, v.Name+"="+v.Value)
+		}
+		q.report.claimed("the command was %q, with the variables %q", r.Argv, variables)
+	}
 }
 
 // groupKeys returns the group keys that the reader trusts and those that follow from them by

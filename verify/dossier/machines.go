@@ -1,6 +1,7 @@
 package dossier
 
 import (
+	"fmt"
 	"slices"
 
 	"gavel/verify/attest"
@@ -31,4 +32,11 @@ func (q *inquiry) machines() int {
 		return 0
 	}
 	return len(groups)
+}
+
+func otherMachines(n int) string {
+	if n == 1 {
+		return "1 other machine"
+	}
+	return fmt.Sprintf("%d other machines", n)
 }

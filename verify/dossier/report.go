@@ -18,6 +18,8 @@ type Report struct {
 	Cluster  string   `json:"cluster,omitempty"` // hex
 	Verdict  string   `json:"verdict,omitempty"`
 	Level    string   `json:"level,omitempty"` // GAVEL_REPRODUCED_k, GAVEL_UNVERIFIED_SAMPLED, GAVEL_WARM or FAILED
+	// Account is the name of the account that ordered the build, and so chose its command. Only the transcript shows it.
+	Account string `json:"account,omitempty"`
 	// Domains is the number of parties that got this result. DomainKind says what
 	// counts as a party (operator or machine). Operators is the number of distinct operators among
 	// them.

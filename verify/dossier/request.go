@@ -57,7 +57,7 @@ type Request struct {
 	Policy       string   // file with a policy
 	AsOf         string   // a date, or RFC 3339
 	Witnesses    []string // NAME=KEY
-	Quorum       int      // of witnesses
+	Quorum       int      // of witnesses; 0 means all, unless the policy says how many
 	Recoveries   []ID     // as in Trust
 	Strict       bool     // it is a failure unless the report is Confirmed
 }
@@ -83,7 +83,7 @@ func (r *Request) Check(ctx context.Context) (*Report, error) {
 }
 
 func (r *Request) check() (*Report, error) {
-	t, err := r.trust()
+	t, rules, err := r.trust()
 	if err != nil {
 		return nil, err
 	}
@@ -134,7 +134,10 @@ func (r *Request) check() (*Report, error) {
 	if r.Strict {
 		report.demandConfirmed()
 	}
-	return report, r.hold(report, files, t.AsOf)
+	if rules != nil {
+		r.hold(report, rules, files, t.AsOf)
+	}
+	return report, nil
 }
 
 // Demands are the contents of a request, for a check whose evidence lies in no directory.
@@ -149,22 +152,19 @@ type Demands struct {
 
 // Demands reads all that the request names but the dossier. Errors are of the type *BadRequest.
 func (r *Request) Demands() (*Demands, error) {
-	t, err := r.trust()
+	t, rules, err := r.trust()
 	if err != nil {
 		return nil, err
 	}
 	if err := t.usable(); err != nil {
 		return nil, unreadable("%w", err)
 	}
-	d := &Demands{Trust: *t}
+	d := &Demands{Trust: *t, Policy: rules}
 	if r.Cluster != "" {
 		d.Cluster, err = r.cluster()
 	}
 	if r.Status != "" && err == nil {
 		d.Status, err = r.status()
-	}
-	if r.Policy != "" && err == nil {
-		d.Policy, err = r.policy()
 	}
 	if err != nil {
 		return nil, err
@@ -215,8 +215,19 @@ func digestOfFile(path string) ([32]byte, error) {
 	return digest, errors.Join(err, f.Close())
 }
 
-// trust reads the genesis, keys, witnesses and date that the request names.
-func (r *Request) trust() (*Trust, error) {
+// trust reads what the reader trusts, and the policy if there is one.
+func (r *Request) trust() (t *Trust, rules *policy.Policy, err error) {
+	if t, err = r.named(); err == nil && r.Policy != "" {
+		rules, err = r.policy()
+	}
+	if err == nil && r.Quorum == 0 && (rules == nil || rules.Witnesses == 0) {
+		t.WitnessQuorum = len(t.Witnesses)
+	}
+	return t, rules, err
+}
+
+// named reads the genesis, keys, witnesses and date that the request names.
+func (r *Request) named() (*Trust, error) {
 	t := &Trust{WitnessQuorum: r.Quorum, Recoveries: r.Recoveries}
 	var err error
 	if r.Key != "" {
@@ -284,15 +295,8 @@ func parsePublicKey(path string, pem []byte) ([]byte, error) {
 	return keys.PKIX(public)
 }
 
-// hold checks the report against the request's policy, if any, at the time that was asked about.
-func (r *Request) hold(report *Report, files *Files, asOf time.Time) error {
-	if r.Policy == "" {
-		return nil
-	}
-	rules, err := r.policy()
-	if err != nil {
-		return err
-	}
+// hold checks the report against a policy, at the time that was asked about.
+func (r *Request) hold(report *Report, rules *policy.Policy, files *Files, asOf time.Time) {
 	if asOf.IsZero() {
 		asOf = time.Now()
 	}
@@ -300,7 +304,6 @@ func (r *Request) hold(report *Report, files *Files, asOf time.Time) error {
 	if give := r.lacking(report, files); len(give) > 0 {
 		report.fail("the policy needs the farm's record of the build: give %s", strings.Join(give, ", and "))
 	}
-	return nil
 }
 
 // lacking returns what the user must add to the command for rules that are broken because the

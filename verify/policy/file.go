@@ -87,7 +87,8 @@ type written struct {
 	// Dependencies are the package URLs that the build's lock files may have brought. An empty list allows no package.
 	Dependencies []string `json:"dependencies"`
 	// ToolInputs are the inputs in the proof of a file that a build tool may write itself or bring from its
-	// repositories: patterns of paths, digests, or both. None is allowed unless set.
+	// repositories: patterns of paths, digests, or both. None is allowed unless set. An entry with a digest also
+	// explains any other input that no step made.
 	ToolInputs []string `json:"tool_inputs"`
 	// Builders are keys, as "SHA256:…" or hex. A party counts only if it signed with one of them, and its
 	// signature is at hand.

@@ -48,6 +48,17 @@ func (p *Policy) AllowsToolInput(path string, sha256 [32]byte) bool {
 	})
 }
 
+// Pins reports whether an entry of tool_inputs has a file's digest and matches its path. byPath says that such an entry
+// names exactly that path.
+func (p *Policy) Pins(path string, sha256 [32]byte) (pinned, byPath bool) {
+	for _, in := range p.ToolInputs {
+		if in.SHA256 != nil && *in.SHA256 == sha256 && matches(in.Pattern, path) {
+			pinned, byPath = true, byPath || in.Pattern == path
+		}
+	}
+	return pinned, byPath
+}
+
 func matches(pattern, path string) bool {
 	first, pattern, starred := strings.Cut(pattern, "*")
 	path, ok := strings.CutPrefix(path, first)

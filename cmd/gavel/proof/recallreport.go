@@ -12,6 +12,7 @@ import (
 	"gavel/api/words"
 	"gavel/cmd/gavel/cli"
 	"gavel/internal/assurance"
+	"gavel/internal/proof/check"
 	"gavel/internal/proof/lineage"
 	"gavel/internal/protocol/remote"
 )
@@ -118,7 +119,7 @@ func (r *recallReport) show(term *cli.Terminal) {
 		if s.Depth == 0 {
 			how, direct = "directly", direct+1
 		}
-		checked := cmp.Or(s.Doubt, "confirmed by "+words.Count(s.Confirmations, "other machine"))
+		checked := cmp.Or(s.Doubt, check.Reproduced(s.Confirmations))
 		term.Print("%s", strings.Join(slices.DeleteFunc([]string{s.name(), s.Settled, s.Requester, how + "; " + checked}, func(s string) bool { return s == "" }), "  "))
 		for _, o := range s.Outputs {
 			term.Print("  %s  %s", o.SHA256, o.Path)

@@ -13,6 +13,7 @@ import (
 	"gavel/cmd/gavel/cli"
 	"gavel/cmd/gavel/internal/proving"
 	"gavel/internal/base/recoveries"
+	"gavel/internal/proof/check"
 	"gavel/verify/dossier"
 )
 
@@ -22,7 +23,8 @@ type verifySettings struct {
 	further further
 	invoice invoiceSettings
 	proof   string
-	build   string // the whole id that the bundle must name, or empty
+	build   string      // the whole id that the bundle must name, or empty
+	today   check.Today // of that build, if the farm answers
 	verbose bool
 	asJSON  bool
 }
@@ -42,26 +44,33 @@ got the same results.
   gavel verify --strict summary.sigstore.json out/app --cluster ID   offline
 
 With FILE alone, gavel finds the file by its digest and checks every step below
-it. It answers in five lines: the file; its commit, packages and image; its
-steps and the weakest of them; the log; the farm. -v lists all steps and inputs.
---source compares the inputs with the commit that a clone has checked out. An
-input that neither a step nor the commit has is named, and the file fails.
---strict and --policy apply to every step. gavel prove writes the file for
---proof, and gavel confirm FILE rebuilds the weak steps.
+it. It answers in six lines: the file; its commit, packages and image; its
+steps, the account that chose their commands, and the weakest of them; the last
+command with its variables; the log; the farm. -v lists all commands and inputs.
+--source compares the inputs with the commit that a clone has checked out, and
+says what of that commit was left out. The file fails for an input that neither
+a step nor the commit has, for a step of another commit, and for a file that an
+upload of the whole directory lacks. --policy applies to every step. gavel prove
+writes the file for --proof, and gavel confirm FILE rebuilds the weak steps.
 
 The first line begins with one of:
-  verified:       the command succeeded, and others built the same file again
+  verified:       every step succeeded, and was reproduced by other machines
   genuine, but …  the attestation holds, but the file was not built again, or
-                  a failed command left it, or the farm's summary is missing
+                  a failed command left it, or the farm's summary is missing,
+                  or an input is not explained
   NOT verified:   something is wrong
 --strict passes only the first, and only with the genesis, status list,
 transcript and manifest at hand. Use it before you publish a file. A saved
 status list knows no later withdrawal: give a recent one with --status.
+With --proof it needs a farm that you name: by --cluster, --genesis, $GAVEL_FARM,
+$GAVEL_KEY, gavel login or the policy. With --source it refuses an input from
+another repository of Bazel, unless the policy pins its digest.
 
 BUILD is a build's id, or at least its first 8 digits. It stands for the farm's
-summary of that build. Without FILE, gavel downloads and checks every output,
-and reports the one with the worst result. With FILE and a farm that is down,
-it checks the attestations that are saved in the farm's directory.
+summary of that build, and for the steps that made its inputs, as the farm knows
+them now. Without FILE, gavel downloads and checks every output, and reports the
+one with the worst result. With FILE and a farm that is down, it checks the
+attestations that are saved in the farm's directory.
 
 BUNDLE is a builder's attestation or the farm's summary. gavel also reads the
 files that gavel submit saved beside it, and checks:
@@ -70,7 +79,7 @@ files that gavel submit saved beside it, and checks:
   - the transcript: it computes draws, verdict and payments again
   - the attestations of all others who built the same
   - whether the result was withdrawn, or a key revoked
-  - whether an input came from a refuted step, if gavel download saved the graph
+  - the steps that made its inputs, if gavel download saved them
 A terminal shows a few lines. With -v or in a pipe, the report lists all that is
 proven and all that is not.
 
@@ -135,7 +144,7 @@ Exit status:
 	f := c.Flags()
 	f.StringVar(&s.proof, "proof", "", "check FILE offline, with the `PROOF` that gavel prove wrote")
 	f.BoolVarP(&s.verbose, "verbose", "v", false, "list every check and what is not proven; for FILE alone, also all steps and inputs")
-	f.BoolVar(&s.request.Strict, "strict", false, "pass only a file that others built again, of a command that succeeded")
+	f.BoolVar(&s.request.Strict, "strict", false, "pass only a file whose steps all succeeded and were reproduced by other machines")
 	f.StringVar(&s.request.Key, "key", "", "the public `KEY` that must have signed BUNDLE, in PEM, such as NAME.pub; for FILE alone or BUILD, the key of the account that asks the farm")
 	f.StringVar(&s.request.Cluster, "cluster", "", "the `ID` of the farm that you trust, in hex, as gavel cluster status shows it")
 	f.StringVar(&s.request.Genesis, "genesis", "", "the genesis `FILE` of the farm that you trust (default: the one beside BUNDLE, unchecked)")
@@ -146,7 +155,7 @@ Exit status:
 	f.StringVar(&s.request.Policy, "policy", "", "a `FILE` with your own conditions; all must be met")
 	f.StringVar(&s.request.AsOf, "as-of", "", "check what was true on `DATE`, such as 2026-01-31 (until its end in UTC), or a time as in RFC 3339")
 	f.StringArrayVar(&s.request.Witnesses, "witness", nil, "a witness of the log and its public key in PEM, as `NAME=KEY`; repeat it for more")
-	f.IntVar(&s.request.Quorum, "witness-quorum", 0, "how many of these witnesses must have signed the checkpoint")
+	f.IntVar(&s.request.Quorum, "witness-quorum", 0, "how many of these witnesses must have signed the checkpoint (default: all, or as many as the policy says)")
 	f.StringVar(&s.further.open, "open", "", "for a builder's attestation: show and prove the command that was withheld, with the requester's `FILE` withheld.json")
 	f.StringVar(&s.further.source, "source", "", "compare the inputs with the commit of a local `CLONE`: the one that it has checked out, or that a builder's attestation names")
 	f.Var(recoveries.Flag{IDs: &s.request.Recoveries}, "recovery", recoveries.FlagUsage)
@@ -169,15 +178,12 @@ func (s *verifySettings) verifyBundle(ctx context.Context, t *cli.Terminal, file
 
 // check reads the files and checks them. A file that cannot be read counts as wrong usage.
 func (s *verifySettings) check(ctx context.Context, name string) (*proving.Bundle, error) {
-	report, err := s.request.Check(ctx)
+	report, err := (&check.Request{Request: s.request}).CheckBundle(ctx, s.today)
 	if err != nil {
 		return nil, proving.Usage(err)
 	}
 	if s.build != "" && report.Build != s.build && (report.Verified() || report.Build != "") {
 		report.Failures = append(report.Failures, fmt.Sprintf("the attestations are not of build %s: their summary names build %q", s.build, report.Build))
-	}
-	if err := s.checkGraph(ctx, report); err != nil {
-		return nil, proving.Usage(err)
 	}
 	before := len(report.Proven)
 	err = s.further.check(ctx, report)

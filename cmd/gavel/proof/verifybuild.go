@@ -13,6 +13,7 @@ import (
 	"gavel/api/words"
 	"gavel/cmd/gavel/cli"
 	"gavel/cmd/gavel/internal/proving"
+	"gavel/verify/attest"
 	"gavel/verify/dossier"
 )
 
@@ -32,6 +33,7 @@ func (s *verifySettings) verifyBuild(ctx context.Context, c *cobra.Command, id s
 	s.build = filepath.Base(filepath.Dir(s.request.Bundle)) // attestations are saved under their build's id
 	if n != nil {
 		defer n.Farm.Close()
+		s.today = n.Today()
 		if s.further != (further{}) { // --open and --source read a worker's attestation
 			if s.request.Bundle, err = n.Attestation(filepath.Dir(s.request.Bundle)); err != nil {
 				return err
@@ -65,7 +67,15 @@ func (s *verifySettings) checkOutputs(ctx context.Context, n *proving.Named, dir
 	if err := n.Farm.Download(ctx, n.ID, dir); err != nil {
 		return nil, err
 	}
+	today, asked := s.today, map[string]bool{}
 	for _, o := range outputs {
+		var row string // all outputs of one step have the same steps below them
+		if n, ok := attest.RowOf(o.Path); ok {
+			row = fmt.Sprint(n)
+		}
+		if s.today = nil; !asked[row] && o.Size > 0 {
+			s.today, asked[row] = today, true
+		}
 		s.request.File = filepath.Join(dir, filepath.FromSlash(o.Path))
 		b, err := s.check(ctx, fmt.Sprintf("%s of %s", o.Path, name))
 		if err != nil || !b.Verified() {

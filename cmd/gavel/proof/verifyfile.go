@@ -1,22 +1,19 @@
 package proof
 
 import (
-	"cmp"
 	"context"
-	"encoding/hex"
 	"errors"
-	"fmt"
 	"io/fs"
 	"os"
-	"path/filepath"
 	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
 
+	"gavel/api"
 	"gavel/api/client"
+	"gavel/api/client/access"
 	"gavel/api/client/farmdir"
-	"gavel/api/words"
 	"gavel/cmd/gavel/cli"
 	"gavel/cmd/gavel/internal/proving"
 	"gavel/internal/proof/check"
@@ -38,6 +35,7 @@ func (s *verifySettings) verifyFile(ctx context.Context, c *cobra.Command, file 
 	var report *check.Report
 	var err error
 	if s.proof != "" {
+		r.Known = knownFarms()
 		report, err = r.Check(ctx)
 	} else {
 		report, err = s.ask(ctx, t, r)
@@ -94,60 +92,22 @@ func misplaced(proof string) error {
 	return cli.Usage("%s is a proof, so give it with --proof: gavel verify FILE --proof %[1]s", proof)
 }
 
-// checkGraph adds to the report on a bundle what the graph beside it says about the file's inputs. --strict and
-// --policy stay with the bundle's own build, and an input that no step made is no failure.
-func (s *verifySettings) checkGraph(ctx context.Context, report *dossier.Report) error {
-	if s.request.Alone || !report.Verified() || report.Assurance != nil && report.Assurance.Failed {
-		return nil
+// knownFarms returns the farms that the user's variables and login name. ./farm is none of them, because it could have
+// come with the proof.
+func knownFarms() (ids [][32]byte) {
+	if id := access.ClusterOfVariable(); id != [32]byte{} {
+		ids = append(ids, id)
 	}
-	path := filepath.Join(cmp.Or(s.request.With, filepath.Dir(s.request.Bundle)), lineage.GraphFile)
-	graph, err := readGraph(path)
-	switch {
-	case errors.Is(err, fs.ErrNotExist):
-		return nil
-	case errors.Is(err, fs.ErrPermission):
-		report.NotProven = append(report.NotProven, "that no input came from a refuted step: only its owner may read "+lineage.GraphFile)
-		return nil
-	case err != nil:
-		report.Failures = append(report.Failures, fmt.Sprintf("%s: %v", lineage.GraphFile, err))
-		return nil
+	if dir := strings.TrimSpace(os.Getenv(farmdir.FarmVariable)); dir != "" {
+		var o api.Options
+		if farmdir.Dir(dir).Trust(&o) == nil { // an address says nothing offline
+			ids = append(ids, o.Cluster)
+		}
 	}
-	var sum lineage.Sum
-	if _, err := hex.Decode(sum[:], []byte(report.SHA256)); err != nil {
-		return err
+	if l, _ := access.ReadLogin(); l != nil { // a damaged login names no farm
+		if id, err := access.ParseCluster(l.Cluster); err == nil {
+			ids = append(ids, id)
+		}
 	}
-	r := check.Request{Request: s.request, Gathered: check.Narrow(graph, sum), AllowUnexplained: true}
-	if len(r.Gathered.Builds) == 0 {
-		report.NotProven = append(report.NotProven, "that no input came from a refuted step: no step in "+lineage.GraphFile+" made this file")
-		return nil
-	}
-	r.Bundle, r.Key, r.With, r.Policy, r.Strict, r.Cluster = "", "", "", "", false, cmp.Or(r.Cluster, report.Cluster)
-	below, err := r.Check(ctx)
-	if err != nil {
-		return err
-	}
-	if report.Failures = append(report.Failures, below.Failures...); below.Verified() {
-		report.Proven = append(report.Proven, fmt.Sprintf("%s has %s that led to the file, and none was refuted", lineage.GraphFile, words.Count(len(below.Steps), "step")))
-	}
-	if below.Lacks != "" {
-		report.NotProven = append(report.NotProven, "that others built all of its inputs again: "+below.Lacks)
-	}
-	if n := len(below.Unexplained); n > 0 && below.Verified() {
-		report.NotProven = append(report.NotProven, fmt.Sprintf("where %s came from, such as %q", words.Count(n, "input"), below.Unexplained[0].Path))
-	}
-	return nil
-}
-
-// readGraph does not wait for a pipe, because somebody else may have filled the directory.
-func readGraph(path string) (*lineage.Proof, error) {
-	if info, err := os.Stat(path); err != nil {
-		return nil, err
-	} else if !info.Mode().IsRegular() {
-		return nil, errors.New("it is not a regular file")
-	}
-	raw, err := farmdir.ReadFile(path, lineage.MaxProofBytes)
-	if err != nil {
-		return nil, err
-	}
-	return lineage.Decode(raw)
+	return ids
 }

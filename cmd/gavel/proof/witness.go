@@ -38,7 +38,7 @@ if the log still has everything from the checkpoint that it signed before.
 
 Name the genesis of each farm with --genesis, and have the farm's coordinators
 list the witness under "witnesses" in their configuration. People who trust the
-witness can then verify with --witness NAME=KEY.pub --witness-quorum 1.
+witness can then verify with --witness NAME=KEY.pub.
 
 If the cluster of a farm gets a new key (see gavel keys history), start the
 witness again with the new key added: --genesis FILE,NEW.pub.

@@ -72,6 +72,10 @@ func (d *gitDir) history(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	return d.putHistory(ctx, commits)
+}
+
+func (d *gitDir) putHistory(ctx context.Context, commits map[string]bool) error {
 	names := slices.Sorted(maps.Keys(commits))
 	tags, err := d.git(ctx, "", "for-each-ref", "--format=%(refname) %(objectname) %(type) %(object)", "refs/tags")
 	if err != nil {

@@ -169,8 +169,8 @@ func (p *program) verifiesOffline() {
 	begun = time.Now()
 	said := offline(client.ExitDone)
 	t.Logf("the proof of %d steps in %d builds has %d bytes; prove took %v and verify %v:\n%s", p.app, len(proof.Builds), len(raw), proving, time.Since(begun), said)
-	if p.names(said, fmt.Sprintf("from: %d source files of commit ", p.app), fmt.Sprintf("steps: %d,", p.app), "which you named"); strings.Count(said, "\n") != 5 {
-		t.Errorf("the answer has not five lines:\n%s", said)
+	if p.names(said, fmt.Sprintf("from: %d source files of commit ", p.app), fmt.Sprintf("steps: %d,", p.app), "which you named"); strings.Count(said, "\n") != 6 {
+		t.Errorf("the answer has not six lines:\n%s", said)
 	}
 }
 
@@ -196,7 +196,7 @@ func (p *program) confirmsOnlyItsOwn() {
 	refuses(p.f, "nothing was submitted, because these inputs are missing from the farm: prog/f0.cc", "confirm", p.built("tool"), "--key", p.ben.key) // only ann has uploaded it
 	p.names(p.ask(client.ExitDone, "confirm", "tool", "--validators", "3"), fmt.Sprintf("each of its %d steps; %[1]d ran again", p.tool))
 	p.names(p.ask(client.ExitDone, "confirm", "tool", "--validators", "3"), "; 0 ran again")
-	p.names(p.ask(client.ExitDone, "verify", "tool", "--policy", policy, "--strict"), "verified: ", "built again by 3 validators")
+	p.names(p.ask(client.ExitDone, "verify", "tool", "--policy", policy, "--strict"), "verified: ", "reproduced by 3 other machines")
 
 	builds := listBuilds(t, farm)
 	builds = builds[:slices.IndexFunc(builds, func(b *gavelv1.Build) bool { return bytes.Equal(b.Id, newest) })]

@@ -135,7 +135,8 @@ func (c *chains) honest(input string, row, neighbour answered) {
 	c.says(client.ExitDone, c.online("verify", file), "genuine, but not built again: "+file, "steps: 2,", row.build()[:12])
 	c.says(client.ExitFailed, c.online("verify", file, "--strict"), "gavel confirm")
 	c.says(client.ExitFailed, c.online("verify", file, "--key", c.f.Colleagues("strangers", "stranger")[0]), "another account built the file")
-	c.says(client.ExitDone, []string{"verify", "--strict", report.Summary, file}, "graph.proof has 2 steps", "that others built all of its inputs again")
+	c.says(client.ExitDone, []string{"verify", report.Summary, file}, "genuine, but not built again: "+file, "graph.proof has 2 steps")
+	c.says(client.ExitFailed, []string{"verify", "--strict", report.Summary, file}, "gavel confirm")
 	c.says(client.ExitUsage, c.online("prove", file, "-o", file), "is not a proof")
 	c.says(client.ExitDone, c.online("prove", file, "-o", proof), "includes the commands and the environment")
 	raw, err := os.ReadFile(proof)
@@ -162,6 +163,7 @@ func (c *chains) refuted(input string, a answered) {
 	file, report := c.wrap(input, 3)
 	proof, named := filepath.Join(c.TempDir(), "proof"), []string{"NOT verified", "came only from step " + a.build()[:12], `"worker-1"`}
 	c.says(client.ExitFailed, c.online("verify", file), named...)
+	c.says(client.ExitFailed, c.online("verify", report.Build, "--key", c.key), named...)
 	c.says(client.ExitFailed, c.online("confirm", file), named...)
 	c.says(client.ExitFailed, c.online("prove", file, "-o", proof), named...)
 	c.says(client.ExitFailed, []string{"verify", file, "--proof", proof}, named...)
@@ -203,5 +205,19 @@ func (c *chains) withdrawn(input string, a answered) {
 	}, "a fresh status list fails the file")
 	c.says(client.ExitFailed, fresh, a.build()[:12], "withdrawn")
 	c.says(client.ExitFailed, c.online("verify", file), a.build()[:12], "withdrawn")
+
+	// The build's id and the library know it too, although no saved graph does.
+	if err := os.Remove(filepath.Join(filepath.Dir(report.Summary), lineage.GraphFile)); err != nil {
+		c.Fatal(err)
+	}
+	c.says(client.ExitFailed, c.online("verify", report.Build, file, "--key", c.key), a.build()[:12], "withdrawn")
+	farm, err := client.ConnectKey(c.Context(), c.f.Dir, c.key)
+	if err != nil {
+		c.Fatal(err)
+	}
+	defer farm.Close()
+	if r, err := farm.Verify(c.Context(), report, file); err != nil || r.Verified() || !strings.Contains(r.Failures[0], "withdrawn") {
+		c.Errorf("Farm.Verify says %v, %v", r, err)
+	}
 	c.unsigned(a.build(), "withdrawn")
 }

@@ -7,13 +7,11 @@ import (
 	"encoding/hex"
 	"fmt"
 	"slices"
-	"strings"
 	"time"
 
 	"gavel/internal/proof/lineage"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/wire"
-	"gavel/verify/attest"
 	"gavel/verify/dossier"
 	"gavel/verify/evidence"
 	"gavel/verify/policy"
@@ -28,10 +26,15 @@ type Options struct {
 	Policy   *policy.Policy
 	Now      time.Time // for a policy's max_age
 	Checkout *Checkout
-	// Strict makes it a failure if a step was not built again.
+	// Known are the farms that the reader uses. Unlike Cluster they refuse no other farm.
+	Known []build.ID
+	// Strict makes it a failure if the report has Lacks, or if the reader has not named the farm.
 	Strict bool
 	// AllowUnexplained only lists the inputs that no step made. Those of faulty steps still fail.
 	AllowUnexplained bool
+
+	shared  bool // the proof may also have steps of other files
+	lenient bool // an input counts as unexplained if its command failed or does not reproduce
 }
 
 // inquiry is the state of one check.
@@ -43,7 +46,8 @@ type inquiry struct {
 	graph  *graph
 	builds map[build.ID]*dossier.Build
 
-	badProvenance bool
+	untraceable bool // Trace returns no graph
+	unmade      bool // the only failure is that no step made the file
 }
 
 // File checks the file of a proof.
@@ -83,25 +87,45 @@ func (q *inquiry) finish() *Report {
 	}
 	q.describeLog()
 	made := q.graph.contents[identity{sum: q.proof.File}]
+	if err := q.graph.place(q.Checkout); err != nil {
+		q.report.fail("%v", err)
+		q.untraceable = true
+		return q.report
+	}
 	steps, inputs := q.graph.resolve(made, q.Checkout)
 	if len(steps) == 0 {
 		q.report.fail("the file %s", cameFrom(made))
 		q.report.countFailed(made)
 		return q.report
 	}
-	q.report.describeSteps(steps)
+	q.report.describeSteps(steps, made.needs[0].step)
 	q.checkProvenance(made)
-	q.badProvenance = !q.report.Verified()
-	q.checkCommit(made)
+	q.untraceable = !q.report.Verified()
+	q.checkCommit(made, steps)
 	q.checkLeaves(inputs)
+	q.checkLeftOut(steps, inputs)
 	if q.Policy != nil {
 		q.hold(steps, inputs)
 	}
-	if lacks := q.report.Lacks; q.Strict && lacks != "" {
-		q.report.fail("--strict: %s", lacks)
+	if q.Strict {
+		q.demandStrict()
 	}
 	q.remark()
 	return q.report
+}
+
+// demandStrict is --strict. Anybody can start a farm that signs what they like, so the reader must know the farm.
+func (q *inquiry) demandStrict() {
+	r := q.report
+	if r.Lacks != "" {
+		r.fail("--strict: %s", r.Lacks)
+	}
+	for _, lacks := range r.alsoLacks {
+		r.fail("--strict: %s", lacks)
+	}
+	if !r.Farm.Named && q.Policy == nil { // hold says the same of a policy
+		r.fail("--strict: only the proof says which farm it is from, and anybody can start a farm. Name the farm that you trust with --cluster ID or --genesis FILE")
+	}
 }
 
 // openFarm settles which farm it is, and which status list counts.
@@ -126,7 +150,7 @@ func (q *inquiry) openFarm() {
 		}
 	}
 	t.Genesis, t.Key = g, nil
-	q.report.Farm = &Farm{Name: g.Name, Cluster: hex.EncodeToString(id[:]), Named: t.Pinned, Simulated: g.Simulated}
+	q.report.Farm = &Farm{Name: g.Name, Cluster: hex.EncodeToString(id[:]), Named: t.Pinned || slices.Contains(q.Known, id), Simulated: g.Simulated}
 	if q.farm, err = dossier.OpenFarm(t, q.proof.Status); err != nil {
 		q.report.fail("%v", err)
 		return
@@ -150,45 +174,66 @@ func continues(later, earlier []evidence.Event) bool {
 	return len(later) >= len(earlier) && slices.EqualFunc(later[:len(earlier)], earlier, same)
 }
 
-// checkEvidence checks the builds, binds the steps to them, and refuses records that the file does not need.
+// checkEvidence checks the builds, binds the steps to them, reads their inputs, and refuses records that the file does
+// not need. Each of these begins only if all was well before, so nothing is unfolded that the farm has not signed.
 func (q *inquiry) checkEvidence() {
 	p, r := q.proof, q.report
-	checked := make(chan []*dossier.Build)
-	go func() { checked <- checkBuilds(q.farm, p.Builds) }()
-	q.graph, q.builds = newGraph(p, p.File), map[build.ID]*dossier.Build{}
-	rest := q.graph.steps
-	for i, b := range <-checked {
-		id, steps := p.Builds[i].ID, rest[:len(p.Builds[i].Actions)]
-		rest, q.builds[id] = rest[len(steps):], b
-		if b != nil && !b.Report.Verified() {
+	q.builds = map[build.ID]*dossier.Build{}
+	for i, b := range checkBuilds(q.farm, p.Builds) {
+		id := p.Builds[i].ID
+		if q.builds[id] = b; b != nil {
 			for _, failure := range b.Report.Failures {
 				r.fail("build %x: %s", id[:6], failure)
 			}
-			continue
-		}
-		bound := &binder{graph: q.graph, build: b}
-		for _, s := range steps {
-			var err error
-			if s.result != nil {
-				err = bound.bind(s)
-			}
-			if s.fault == "" { // nobody follows the inputs of the others
-				err = cmp.Or(err, s.broken)
-			}
-			if err != nil {
-				r.fail("step %s: %v", s.name(), err)
-			}
 		}
 	}
-	if r.Verified() && q.graph.contents[identity{sum: p.File}] == nil {
-		r.fail("no step of the proof made the file")
+	for _, next := range []func(){q.bindSteps, q.readInputs, q.refuseUnneeded} {
+		if r.Verified() {
+			next()
+		}
 	}
-	if r.Verified() {
-		q.refuseUnneeded()
+}
+
+func (q *inquiry) bindSteps() {
+	q.graph = newGraph(q.proof)
+	var bound *binder
+	for i, s := range q.graph.steps {
+		if i == 0 || s.Build != q.graph.steps[i-1].Build {
+			bound = &binder{graph: q.graph, build: q.builds[s.Build]}
+		}
+		err := s.broken
+		if err == nil {
+			err = bound.bind(s)
+		}
+		if err != nil {
+			q.report.fail("step %s: %v", s.name(), err)
+		}
+	}
+	if q.report.Verified() && q.graph.contents[identity{sum: q.proof.File}] == nil {
+		q.report.fail("no step of the proof made the file")
+		q.unmade = true
+	}
+}
+
+func (q *inquiry) readInputs() {
+	if err := q.graph.unfold(q.proof.File).work.err; err != nil {
+		q.report.fail("%v", err)
+		return
+	}
+	for _, s := range q.graph.steps {
+		switch {
+		case s.Row == lineage.Alone && s.recipe != nil && s.recipe.IsShift():
+			q.report.fail("step %s: its build is a shift (a batch of actions), so the step must name one of its rows", s.name())
+		case s.broken != nil && s.fault == "": // nobody follows the inputs of the others
+			q.report.fail("step %s: %v", s.name(), s.broken)
+		}
 	}
 }
 
 func (q *inquiry) refuseUnneeded() {
+	if q.shared {
+		return
+	}
 	for _, s := range q.graph.steps {
 		if !s.needed {
 			q.report.fail("the proof has step %s, which the file does not need", s.name())
@@ -218,115 +263,6 @@ func endsOf(b *lineage.Build) bool {
 	return wire.Decode(b.Manifest, &m) == nil && len(m.Outputs) > 0 && m.Outputs[0].Digest == sha256.Sum256(b.Ends)
 }
 
-// checkCommit compares the checkout with the commit that the proof names, or else its last step.
-func (q *inquiry) checkCommit(file *content) {
-	r := q.report
-	r.Commit = q.proof.Commit
-	if _, commit, err := attest.ParseSource(file.needs[0].step.recipe.Source); err == nil {
-		r.Commit = cmp.Or(r.Commit, commit)
-	}
-	if q.Checkout == nil {
-		return
-	}
-	if r.Commit, r.Compared = cmp.Or(r.Commit, q.Checkout.Commit), true; r.Commit != q.Checkout.Commit {
-		r.fail("the checkout has commit %s, but the proof is for commit %s: check out the proof's commit", q.Checkout.Commit, r.Commit)
-	}
-}
-
-// checkLeaves lists the inputs that no step made, and fails for those that nothing explains.
-func (q *inquiry) checkLeaves(inputs []*input) {
-	r := q.report
-	inputs = slices.DeleteFunc(slices.Clone(inputs), func(in *input) bool { return in.class == classMade || in.class == classPackage })
-	slices.SortStableFunc(inputs, func(a, b *input) int { return strings.Compare(a.path, b.path) })
-	type named struct {
-		Leaf
-		class class
-	}
-	listed := map[named]bool{}
-	var history []*input // one failure names them all, or they would hide the others
-	for _, in := range inputs {
-		sum := in.digest()
-		leaf := Leaf{Path: in.path, SHA256: hex.EncodeToString(sum[:])}
-		if in.class == classSource || in.class == classRewritten {
-			leaf.Path = in.pathIn(q.Checkout)
-		}
-		if listed[named{leaf, in.class}] {
-			continue
-		}
-		listed[named{leaf, in.class}] = true
-		list := &r.Unexplained
-		switch in.class {
-		case classRewritten:
-			r.Rewritten++
-			fallthrough
-		case classSource, classUncompared:
-			list = &r.Sources
-		case classEmpty:
-			list = &r.Empty
-		case classTool:
-			list = &r.ToolInputs
-		default:
-			switch {
-			case q.AllowUnexplained && (in.class == classUnexplained || in.class == classCircular):
-			case in.class == classUnexplained && !in.tree.bazel && strings.Contains("/"+in.path+"/", "/.git/"):
-				history = append(history, in)
-			default:
-				r.fail("the input %s of step %s %s", quoted(in.path), in.by.name(), q.fault(in))
-				if in.class == classFaulty {
-					r.countFailed(in.made)
-				}
-			}
-		}
-		*list = append(*list, leaf)
-	}
-	if len(history) > 0 {
-		r.fail("the inputs include Git's own directory, which no commit can account for: %s, such as %s of step %s. "+
-			"Build again with gavel submit --source git+URL@COMMIT, which leaves .git out, or commit a .gavelignore with the line .git",
-			count(len(history), "input"), quoted(history[0].path), history[0].by.name())
-	}
-}
-
-// fault says what is wrong with an input.
-func (q *inquiry) fault(in *input) string {
-	sum := in.digest()
-	switch {
-	case in.class == classFaulty:
-		return cameFrom(in.made)
-	case in.class == classDiffers && in.otherMode && in.executable:
-		return fmt.Sprintf("is executable, and in the commit %.12s it is not", q.Checkout.Commit)
-	case in.class == classDiffers && in.otherMode:
-		return fmt.Sprintf("is not executable, and in the commit %.12s it is", q.Checkout.Commit)
-	case in.class == classDiffers:
-		return fmt.Sprintf("differs from the commit %.12s: it has sha256:%x", q.Checkout.Commit, sum)
-	case in.class == classCircular:
-		return fmt.Sprintf("is unexplained: only a cycle of steps made it, which need it themselves (sha256:%x)", sum)
-	case q.Checkout != nil:
-		return fmt.Sprintf("is unexplained: no step made it, and the commit does not have it (sha256:%x)", sum)
-	}
-	return fmt.Sprintf("is unexplained: no step made it, so it was built outside the farm (sha256:%x)", sum)
-}
-
-// cameFrom names the faulty steps that made a file.
-func cameFrom(c *content) string {
-	var each []string
-	for _, s := range c.producers {
-		if s.fault != "" && s.worker != "" {
-			each = append(each, fmt.Sprintf("step %s by worker %s: %s", s.name(), quoted(s.worker), s.fault))
-		} else if s.fault != "" {
-			each = append(each, fmt.Sprintf("step %s: %s", s.name(), s.fault))
-		}
-	}
-	return "came only from " + few(each, "; and ")
-}
-
-// countFailed counts the failure about a content, if only commands that failed have made it.
-func (r *Report) countFailed(c *content) {
-	worse := func(s *step) bool { return len(s.action.Refuted) > 0 || FaultOf(s.assurance) != FaultFailed }
-	if !slices.ContainsFunc(c.producers, worse) {
-		r.failedCommands++
-	}
-}
-
 // hold applies the policy to every step, and to the build tool's inputs.
 func (q *inquiry) hold(steps []*step, inputs []*input) {
 	r, p := q.report, q.Policy
@@ -344,11 +280,14 @@ func (q *inquiry) hold(steps []*step, inputs []*input) {
 			r.fail("step %s breaks the policy's %s", s.name(), v)
 		}
 	}
+	if (p.Clusters != nil || p.Builders != nil) && len(r.Violations) == 0 {
+		r.Farm.Named = true
+	}
 	refused := map[identity]bool{}
 	for _, in := range inputs {
 		if sum := in.digest(); in.class == classTool && !p.AllowsToolInput(in.path, sum) && !refused[identity{sum, in.path}] {
 			refused[identity{sum, in.path}] = true
-			v := policy.Violation{Rule: "tool_inputs", Why: fmt.Sprintf("the build tool's input %s (sha256:%x) is not in the list", quoted(in.path), sum)}
+			v := policy.Violation{Rule: "tool_inputs", Why: fmt.Sprintf("the build tool's input %s is not in the list. %s", quoted(in.path), in.pin())}
 			r.Violations = append(r.Violations, Violation{Violation: v, Step: in.by.id()})
 			r.fail("step %s breaks the policy's %s", in.by.name(), v)
 		}

@@ -46,6 +46,12 @@ func program(t testing.TB, compiled audittest.Script) (f *farm, shift build.ID) 
 
 func short(id build.ID) string { return fmt.Sprintf("%x", id[:6]) }
 
+// requester names the account that ordered a proof's first build.
+func requester(p *lineage.Proof) string {
+	t := prooftest.Transcript(&p.Builds[0])
+	return fmt.Sprintf("%q (%s)", nameOf(t, t.Build.Requester), short(t.Build.Requester))
+}
+
 func (f *farm) under(rules string) Options {
 	return Options{Cluster: &f.World.Cluster, Policy: must(policy.Parse([]byte(`{"type": "gavel.policy/v1", "simulated": true, ` + rules + `}`)))}
 }
@@ -57,10 +63,11 @@ func TestAProgramIsFollowedToItsSources(t *testing.T) {
 	r := passes(t, p, Options{Checkout: checkoutOf(sources), Cluster: &f.World.Cluster, Strict: true})
 	want := fmt.Sprintf(`verified: app (sha256:%x)
 from: 3 source files of commit 111111111111; the workers' own tools; 1 input from the build tool, not explained
-steps: 3, whose commands the requester chose; the weakest is %s/0 (bazel-out/a.o), built again by 1 validator
+steps: 3, whose commands the account %s chose; the weakest is %s/0 (bazel-out/a.o), reproduced by 1 other machine
+command: make bazel-out/app
 log: has 2 builds, signed by 3 coordinators; withdrawals are known up to %s
 farm: "audited" (SIMULATED on one machine), cluster %s, which you named
-`, sum("app"), short(shift), r.Log.StatusAt.Format("2006-01-02T15:04:05Z"), short(f.World.Cluster))
+`, sum("app"), requester(p), short(shift), r.Log.StatusAt.Format("2006-01-02T15:04:05Z"), short(f.World.Cluster))
 	if got := r.Brief("app"); got != want {
 		t.Errorf("got\n%swant\n%s", got, want)
 	}
@@ -103,8 +110,8 @@ func TestAnObjectFromOutsideTheFarmIsNamed(t *testing.T) {
 // gavel submit uploads a clone's .git. Each of its files was a failure, and none said what to do.
 func TestGitsDirectoryIsOneFailure(t *testing.T) {
 	f := newFarm(t)
-	f.Alone(once, task{In: files{"a.c": sources["a.c"], ".git/HEAD": "ref", ".git/objects/ab/cd": "blob", "lib/.git": "gitdir"}, Out: files{"app": "app"}})
-	r := fails(t, f.prove("app"), Options{Checkout: checkoutOf(sources)}, "3 inputs", `".git/HEAD"`, "gavel submit --source", ".gavelignore")
+	f.Alone(once, task{In: files{"a.c": sources["a.c"], "b.c": sources["b.c"], "lib/c.h": sources["lib/c.h"], ".git/HEAD": "ref", ".git/objects/ab/cd": "blob", "lib/.git": "gitdir"}, Out: files{"app": "app"}})
+	r := fails(t, f.prove("app"), Options{Checkout: checkoutOf(sources)}, "3 inputs", `".git/HEAD"`, "gavel submit --git")
 	says(t, r.Brief("app"), "3 inputs UNEXPLAINED")
 	passes(t, f.prove("app"), Options{})
 }

@@ -2,10 +2,12 @@ package check
 
 import (
 	"cmp"
+	"crypto/sha256"
 	"path"
 	"slices"
 	"strings"
 
+	"gavel/cas/tree/ignore"
 	"gavel/internal/proof/lineage"
 	"gavel/verify/attest"
 )
@@ -17,6 +19,12 @@ type Checkout struct {
 	dir   string // that the reader named, relative to the top of the repository
 	files map[string]committed
 	paths map[identity][]string
+
+	// read returns a file of the commit, or nil. deriveGit returns the small .git of an upload of a directory. Both are
+	// nil without a clone.
+	read      func(name string) []byte
+	deriveGit func(dir string, u *upload) (smallGit, error)
+	ignores   map[string]ignore.Patterns // by directory, once they are read
 }
 
 // committed is a file of a commit. written is the digest of another form that Git gives it in a work tree, or zeros.
@@ -27,7 +35,7 @@ type committed struct {
 }
 
 func newCheckout(commit, dir string, files map[string]committed) *Checkout {
-	c := &Checkout{Commit: commit, dir: dir, files: files, paths: make(map[identity][]string, 2*len(files))}
+	c := &Checkout{Commit: commit, dir: dir, files: files, paths: make(map[identity][]string, 2*len(files)), ignores: map[string]ignore.Patterns{}}
 	for name, f := range files {
 		for _, id := range []identity{{sum: f.sum}, {sum: f.written}, {target: f.target}} {
 			if id != (identity{}) {
@@ -38,14 +46,21 @@ func newCheckout(commit, dir string, files map[string]committed) *Checkout {
 	return c
 }
 
-// Has reports whether the commit has an input, in any of its directories. Nobody needs to explain such a file.
+// Has reports whether the commit has an input, in any of its directories. Nobody needs to explain such a file, nor
+// one of a .git at this commit.
 func (c *Checkout) Has(f lineage.File) bool {
 	name := strings.TrimPrefix(f.Path, attest.SourceDir+"/")
+	if rest, ok := strings.CutPrefix(name, ".git/"); ok {
+		return rest != "HEAD" || f.SHA256 == c.head()
+	}
 	return slices.ContainsFunc(c.paths[identity{f.SHA256, f.Target}], func(own string) bool {
 		_, ok := above(own, name)
 		return ok || generated(name)
 	})
 }
+
+// head returns the digest of the file HEAD in a small .git.
+func (c *Checkout) head() lineage.Sum { return sha256.Sum256([]byte(c.Commit + "\n")) }
 
 // above returns the directory below which a path of the commit is called name.
 func above(own, name string) (dir string, ok bool) {

@@ -1,6 +1,7 @@
 package check
 
 import (
+	"cmp"
 	"crypto/sha256"
 	"errors"
 	"fmt"
@@ -37,9 +38,10 @@ func checkBuilds(farm *dossier.Farm, builds []lineage.Build) []*dossier.Build {
 
 // binder ties the steps of one checked build to its transcript.
 type binder struct {
-	graph *graph
-	build *dossier.Build
-	whole *lineage.WholeShift // of a shift without row digests, once it is read
+	graph  *graph
+	build  *dossier.Build
+	whole  *lineage.WholeShift // of a shift without row digests, once it is read
+	unread error               // says why it cannot be
 }
 
 // bind returns an error if the build does not show that a step's action gave its result. Otherwise it notes how well
@@ -58,6 +60,10 @@ func (b *binder) bind(s *step) error {
 			break
 		}
 	}
+	if p, ok := t.Party(t.Build.Requester); ok {
+		s.account.Name = p.Name
+	}
+	s.account.ID = t.Build.Requester
 	var err error
 	s.assurance, s.evidence, err = b.build.Standing(s.Row)
 	switch m := s.result; {
@@ -73,8 +79,6 @@ func (b *binder) bind(s *step) error {
 func (b *binder) ran(s *step, record *build.Build) error {
 	var own bool
 	switch rows := record.DeliveredRows(); {
-	case s.Row == lineage.Alone && s.recipe != nil && s.recipe.IsShift():
-		return errors.New("its build is a shift (a batch of actions), so the step must name one of its rows")
 	case s.Row == lineage.Alone:
 		own = record.Terms.ActionDigest == s.action.Digest
 	case len(rows) > 0:
@@ -92,19 +96,17 @@ func (b *binder) ran(s *step, record *build.Build) error {
 }
 
 func (b *binder) readWhole(record *build.Build) (err error) {
-	if b.whole != nil {
-		return nil
+	if err := cmp.Or(b.unread, b.graph.work.err); err != nil || b.whole != nil {
+		return err
 	}
-	b.whole, err = b.graph.blobs.WholeShift(record.Terms.ActionDigest)
+	if b.whole, err = b.graph.blobs.WholeShift(record.Terms.ActionDigest); err == nil {
+		return b.graph.use(b.whole.Blobs...)
+	}
 	if missing := new(lineage.MissingError); errors.As(err, &missing) {
-		return fmt.Errorf("its shift is too old: under rules %d a proof needs the shift's list of actions, and this proof lacks it. Build the file again", record.Rules)
+		err = fmt.Errorf("its shift is too old: under rules %d a proof needs the shift's list of actions, and this proof lacks it. Build the file again", record.Rules)
 	}
-	if err == nil {
-		for _, sum := range b.whole.Blobs {
-			b.graph.usedBlob[sum] = true
-		}
-	}
-	return err
+	b.unread = cmp.Or(b.graph.work.misread(), err)
+	return b.unread
 }
 
 // blame names the worker that gave a refuted result, if its commitment or its signature shows that it did.

@@ -1,6 +1,7 @@
 package check
 
 import (
+	"cmp"
 	"crypto/sha256"
 	"errors"
 	"fmt"
@@ -18,14 +19,15 @@ import (
 // An input needs its content, unless it is a leaf. A content needs one of the steps that made it. Steps share the
 // nodes of equal directories at equal paths, so a tree of headers that a thousand steps read is looked at once.
 
-// graph is what a proof says, before any signature is checked.
+// graph is what a proof says.
 type graph struct {
 	proof    *lineage.Proof
 	blobs    lineage.Blobs
 	steps    []*step
 	contents map[identity]*content
 	places   map[place]*node // the directories and inputs
-	entries  int
+	listings map[lineage.Sum]*lineage.Directory
+	work     budget
 	usedBlob map[lineage.Sum]bool
 	shared   [2]*tree // of other clients, and of Bazel
 	trees    []*tree
@@ -38,6 +40,8 @@ type step struct {
 	action *lineage.Action
 	result *build.Manifest // nil if it cannot be read
 	recipe *lineage.Recipe // nil until the file reaches the step
+	tree   *tree           // the same
+	called string          // see name
 	needed bool
 	// broken says why its result or its blobs cannot be read.
 	broken error
@@ -45,6 +49,7 @@ type step struct {
 	// These are known once its build is checked. A step with a fault explains nothing.
 	fault     string
 	worker    string
+	account   build.Party // that ordered its build
 	assurance assurance.Assurance
 	evidence  policy.Evidence
 }
@@ -59,14 +64,16 @@ type identity struct {
 type content struct {
 	node
 	producers []*step
+	faults    string // see cameFrom
 }
 
 // input is a file at one path.
 type input struct {
 	node
 	place
-	class class
-	made  *content // nil if no step has it among its outputs
+	class     class
+	made      *content // nil if no step has it among its outputs
+	sizeBytes int64
 	// otherMode says that it differs from the commit's file only in its executable bit.
 	otherMode bool
 }
@@ -87,22 +94,32 @@ type tree struct {
 	beside   bool // the sources lie beside packages
 	packages map[lineage.Sum]bool
 	inputs   []*input
-	prefix   string // in the commit
+	dirs     []string // with a slash at their ends
+	prefix   string   // in the commit
+	shared   bool
+	git      smallGit // what the clone gives for the .git among its inputs
 }
 
-// newGraph reads the steps' results, and the inputs of all steps that the file reaches.
-func newGraph(p *lineage.Proof, file lineage.Sum) *graph {
-	g := &graph{proof: p, blobs: lineage.NewBlobs(p.Blobs), contents: map[identity]*content{}, places: map[place]*node{}, usedBlob: map[lineage.Sum]bool{}}
+// newGraph reads the steps' results.
+func newGraph(p *lineage.Proof) *graph {
+	g := &graph{proof: p, blobs: lineage.NewBlobs(p.Blobs), contents: map[identity]*content{}, work: budget{blobs: p.Blobs}, usedBlob: map[lineage.Sum]bool{}}
 	for i := range p.Builds {
 		g.addBuild(&p.Builds[i])
 	}
+	return g
+}
+
+// unfold reads the inputs of all steps that the file reaches.
+func (g *graph) unfold(file lineage.Sum) *graph {
+	g.places, g.listings = map[place]*node{}, map[lineage.Sum]*lineage.Directory{}
+	defer func() { g.places, g.listings = nil, nil }()
 	queue := []*content{g.contents[identity{sum: file}]}
 	seen := map[*content]bool{nil: true}
 	for i := 0; i < len(queue); i++ {
 		if c := queue[i]; !seen[c] {
 			seen[c] = true
 			for _, s := range c.producers {
-				if !s.needed {
+				if !s.needed && g.work.err == nil {
 					s.needed, s.broken = true, g.load(s, &queue)
 				}
 			}
@@ -165,14 +182,33 @@ func (g *graph) load(s *step, found *[]*content) (err error) {
 		return nil
 	}
 	if s.recipe, err = g.blobs.Recipe(s.action.Digest); err != nil {
+		return cmp.Or(g.work.misread(), err)
+	}
+	r := s.recipe
+	if err := g.use(s.action.Digest, r.Command.SHA256); err != nil {
 		return err
 	}
-	g.usedBlob[s.action.Digest], g.usedBlob[s.recipe.Command.SHA256] = true, true
-	root, err := g.directory(place{tree: g.treeOf(s), identity: identity{sum: s.recipe.InputRoot.SHA256}}, 0, found)
+	if err := g.work.spend((len(r.Argv) + len(r.Env) + len(r.Outputs) + len(r.Packages)) / 16); err != nil { // each takes far less than an entry
+		return err
+	}
+	s.tree = g.treeOf(s)
+	root, err := g.directory(place{tree: s.tree, identity: identity{sum: s.recipe.InputRoot.SHA256}}, 0, found)
 	if err == nil {
 		s.needs = []*node{root}
 	}
 	return err
+}
+
+// use notes that blobs were parsed, and counts those that had been before.
+func (g *graph) use(sums ...lineage.Sum) error {
+	again := 0
+	for _, sum := range sums {
+		if g.usedBlob[sum] {
+			again += len(g.blobs[sum])
+		}
+		g.usedBlob[sum] = true
+	}
+	return g.work.spend(again / entryBytes)
 }
 
 func (g *graph) treeOf(s *step) *tree {
@@ -189,7 +225,7 @@ func (g *graph) treeOf(s *step) *tree {
 		if *shared != nil {
 			return *shared
 		}
-		*shared = t
+		*shared, t.shared = t, true
 	}
 	g.trees = append(g.trees, t)
 	return t
@@ -199,18 +235,29 @@ func (g *graph) directory(at place, depth int, found *[]*content) (*node, error)
 	if n := g.places[at]; n != nil {
 		return n, nil
 	}
-	d, err := g.blobs.Directory(lineage.Digest{SHA256: at.sum})
-	if err != nil {
-		return nil, err
+	if depth > lineage.MaxDepth || len(at.path) > lineage.MaxPathBytes {
+		return nil, fmt.Errorf("the inputs exceed one of the limits: %d levels, %d bytes in a path", lineage.MaxDepth, lineage.MaxPathBytes)
 	}
-	g.usedBlob[at.sum] = true
-	count := len(d.Files) + len(d.Directories)
-	if g.entries += count * (1 + len(at.path)/256); g.entries > maxEntries || depth > lineage.MaxDepth || len(at.path) > lineage.MaxPathBytes {
-		return nil, fmt.Errorf("the inputs exceed one of the limits: %d entries in all, %d levels, %d bytes in a path", maxEntries, lineage.MaxDepth, lineage.MaxPathBytes)
+	d := g.listings[at.sum]
+	if d == nil {
+		var err error
+		if d, err = g.blobs.Directory(lineage.Digest{SHA256: at.sum}); err != nil {
+			return nil, cmp.Or(g.work.misread(), err)
+		}
+		g.listings[at.sum], g.usedBlob[at.sum] = d, true
+	}
+	count, pathBytes := len(d.Files)+len(d.Directories), 0
+	for _, entries := range [][]lineage.File{d.Files, d.Directories} {
+		for i := range entries {
+			pathBytes += len(at.path) + len(entries[i].Path) + len(entries[i].Target)
+		}
+	}
+	if err := g.work.spend(max(count, pathBytes/entryBytes)); err != nil {
+		return nil, err
 	}
 	n := &node{needs: make([]*node, 0, count), hasFiles: len(d.Files) > 0}
 	for _, f := range d.Files {
-		n.needs = append(n.needs, g.input(place{at.tree, at.path + f.Path, identity{f.SHA256, f.Target}, f.Executable}, found))
+		n.needs = append(n.needs, g.input(place{at.tree, at.path + f.Path, identity{f.SHA256, f.Target}, f.Executable}, f.SizeBytes, found))
 	}
 	for _, sub := range d.Directories {
 		below, err := g.directory(place{at.tree, at.path + sub.Path + "/", identity{sum: sub.SHA256}, false}, depth+1, found)
@@ -219,15 +266,15 @@ func (g *graph) directory(at place, depth int, found *[]*content) (*node, error)
 		}
 		n.needs, n.hasFiles = append(n.needs, below), n.hasFiles || below.hasFiles
 	}
-	g.places[at] = n
+	g.places[at], at.tree.dirs = n, append(at.tree.dirs, at.path)
 	return n, nil
 }
 
-func (g *graph) input(at place, found *[]*content) *node {
+func (g *graph) input(at place, sizeBytes int64, found *[]*content) *node {
 	if n := g.places[at]; n != nil {
 		return n
 	}
-	in := &input{place: at}
+	in := &input{place: at, sizeBytes: sizeBytes}
 	if in.node.input = in; at.sum != lineage.EmptySum {
 		if in.made = g.contents[at.identity]; in.made != nil {
 			*found = append(*found, in.made)
@@ -249,13 +296,19 @@ func (id identity) digest() lineage.Sum {
 func generated(path string) bool { return strings.HasPrefix(path, "bazel-out/") }
 
 // Narrow returns the proof of one file among those that p has steps for. It leaves out the steps, builds and blobs
-// that the file does not reach, and a provenance of another file.
+// that the file does not reach, and a provenance of another file. It checks no signature, so p must be from a farm that
+// the caller has chosen.
 func Narrow(p *lineage.Proof, file lineage.Sum) *lineage.Proof {
 	out := *p
 	if out.File, out.Builds = file, nil; p.File != file {
 		out.Provenance = nil
 	}
-	steps := newGraph(p, file).steps
+	g := newGraph(p).unfold(file)
+	if g.work.err != nil { // the check says so
+		out.Builds = p.Builds
+		return &out
+	}
+	steps := g.steps
 	for _, b := range p.Builds {
 		own := steps[:len(b.Actions)]
 		steps, b.Actions = steps[len(own):], nil

@@ -23,7 +23,8 @@ func follow(tasks []task, file string, checkout *Checkout) (steps []int, classes
 		})
 	}
 	p.Blobs = slices.Collect(maps.Values(blobs))
-	g := newGraph(p, sum(file))
+	g := newGraph(p).unfold(sum(file))
+	must(0, g.place(checkout))
 	for _, s := range g.steps {
 		if s.result.ExitCode != 0 {
 			s.fault = "failed"

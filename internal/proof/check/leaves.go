@@ -17,6 +17,7 @@ const (
 	classSource                  // a file of the commit
 	classRewritten               // the same, as Git writes it into some work trees
 	classPackage                 // of a lock file
+	classGit                     // of gavel's small .git, as the clone gives it too
 	classEmpty                   // it has no bytes to explain
 	classUncompared              // it may be a source, and there is no checkout
 	classTool                    // the build tool wrote it, or brought it from a repository
@@ -28,7 +29,7 @@ const (
 )
 
 // resolve gives every input its class, and returns the steps and the inputs that the file depends on. A step comes
-// after those that made its inputs. checkout may be nil.
+// after those that made its inputs. checkout may be nil. Call place first.
 func (g *graph) resolve(file *content, checkout *Checkout) (steps []*step, inputs []*input) {
 	for _, c := range g.contents {
 		for _, s := range c.producers {
@@ -38,9 +39,6 @@ func (g *graph) resolve(file *content, checkout *Checkout) (steps []*step, input
 		}
 	}
 	for _, t := range g.trees {
-		if checkout != nil && !t.whole {
-			t.prefix = checkout.locate(t)
-		}
 		for _, in := range t.inputs {
 			if in.class = in.classify(checkout); in.class == classMade {
 				in.needs = []*node{&in.made.node}
@@ -79,6 +77,8 @@ func (in *input) classify(checkout *Checkout) class {
 		return c
 	}
 	switch {
+	case in.derived():
+		return classGit
 	case in.tree.packages[in.sum] && strings.HasPrefix(in.path, attest.DependenciesDir+"/"):
 		return classPackage
 	case in.made == nil:
@@ -137,11 +137,13 @@ func breakCycle(waiting []*input, checkout *Checkout) (leaves []*input) {
 }
 
 // sourcePath returns an input's path in the directory that was built, if it lies there.
-func (in *input) sourcePath() (string, bool) {
-	if in.tree.beside {
-		return strings.CutPrefix(in.path, attest.SourceDir+"/")
+func (in *input) sourcePath() (string, bool) { return in.tree.sourcePath(in.path) }
+
+func (t *tree) sourcePath(path string) (string, bool) {
+	if t.beside {
+		return strings.CutPrefix(path, attest.SourceDir+"/")
 	}
-	return in.path, true
+	return path, true
 }
 
 // pathIn returns the path of a source in its commit. A link below bazel-out/ keeps its own if several files fit.
@@ -179,6 +181,22 @@ var bazelWrites = []string{
 	".params", ".param", ".cppmap", ".modulemap", ".genrule_script.sh", ".runfiles_manifest", ".repo_mapping", ".instrumented_files",
 	"/stable-status.txt", "/volatile-status.txt", "/build-info-redacted.h", "/build-info-nonvolatile.h", "/build-info-volatile.h",
 	"/build-info-redacted.properties", "/build-info-nonvolatile.properties", "/build-info-volatile.properties",
+}
+
+// bazelsOwn are the repositories that come with Bazel, or that it writes about the machine.
+var bazelsOwn = []string{"bazel_tools", "local_config_cc", "local_config_platform", "local_config_sh", "local_config_xcode", "local_jdk"}
+
+// foreign says that an input from the build tool is a file of another repository than Bazel's own, or a link to one.
+func (in *input) foreign() bool {
+	rest, ok := strings.CutPrefix(in.path, "external/")
+	if generated(in.path) && in.target == "" && (strings.Contains(in.path, "/_virtual_includes/") || strings.Contains(in.path, ".runfiles/")) {
+		_, rest, ok = strings.Cut(in.path, "/external/")
+	}
+	name, _, _ := strings.Cut(rest, "/")
+	if at := strings.LastIndexAny(name, "~+"); at >= 0 && (strings.HasPrefix(name, "bazel_tools") || strings.HasPrefix(name, "rules_")) {
+		name = name[at+1:] // of a module extension, such as rules_cc++cc_configure_extension+local_config_cc
+	}
+	return ok && in.sum != lineage.EmptySum && !slices.Contains(bazelsOwn, name)
 }
 
 // fromTool says that an input's path is one of those at which a build tool puts files by itself.

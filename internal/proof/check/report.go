@@ -21,6 +21,13 @@ type Report struct {
 	Commit   string `json:"commit,omitempty"`
 	Compared bool   `json:"compared"`
 	Job      *Job   `json:"job,omitempty"`
+	// LeftOut are the files of the commit that no step had. It is empty unless Compared.
+	LeftOut []string `json:"left_out,omitempty"`
+	// Git are the files of gavel's small .git. The clone gives the same. GitLacks are the clone's tags that it lacks.
+	Git      []Leaf   `json:"git,omitempty"`
+	GitLacks []string `json:"git_lacks,omitempty"`
+	// Pinned are inputs that only the policy explains.
+	Pinned []Leaf `json:"pinned,omitempty"`
 
 	// Sources are files of the commit if Compared, and otherwise the leaves that may be. Rewritten is how many of
 	// them have CRLF for LF, or are named by a pointer of Git LFS.
@@ -37,7 +44,7 @@ type Report struct {
 	// Steps are those that the file depends on, each after the steps that made its inputs.
 	Steps   []Step `json:"steps"`
 	Weakest *Step  `json:"weakest,omitempty"`
-	// Lacks says why the file does not pass --strict. It is empty if all steps were built again.
+	// Lacks says why the file does not pass --strict. It is empty if all steps were built again, and no input is in doubt.
 	Lacks string `json:"lacks,omitempty"`
 	Log   *Log   `json:"log,omitempty"`
 	Farm  *Farm  `json:"farm,omitempty"`
@@ -47,7 +54,11 @@ type Report struct {
 	Failures  []string `json:"failures"`
 	NotProven []string `json:"not_proven"`
 
-	failedCommands int // how many of the failures say only that a command failed
+	failedCommands int      // how many of the failures say only that a command failed
+	doubt          string   // Lacks in a few words
+	alsoLacks      []string // further reasons
+	last           *Step    // that made the file
+	otherHistory   bool     // a small .git has other commits than the clone would give it
 }
 
 // Leaf is an input that no step made. The digest of a symbolic link is that of its target's text.
@@ -64,12 +75,17 @@ type Step struct {
 	Result       *build.Manifest     `json:"-"`
 	Recipe       *lineage.Recipe     `json:"-"`
 
-	ID            string   `json:"id"` // BUILD or BUILD/ROW
-	ActionSHA256  string   `json:"action"`
-	Arguments     []string `json:"arguments"`
-	Outputs       []string `json:"outputs"` // as declared
-	Worker        string   `json:"worker"`
-	Confirmations int      `json:"confirmations"`
+	ID           string   `json:"id"` // BUILD or BUILD/ROW
+	ActionSHA256 string   `json:"action"`
+	Arguments    []string `json:"arguments"`
+	Environment  []string `json:"environment"`         // NAME=VALUE
+	Directory    string   `json:"directory,omitempty"` // in which the command ran
+	Outputs      []string `json:"outputs"`             // as declared
+	// Account ordered the step, and so chose its command. Its name is the farm's word; AccountID follows from its key.
+	Account       string `json:"account"`
+	AccountID     string `json:"account_id"`
+	Worker        string `json:"worker"`
+	Confirmations int    `json:"confirmations"`
 	// NoInputs says that all it wrote came from its command and its image.
 	NoInputs bool `json:"no_inputs,omitempty"`
 
@@ -122,6 +138,15 @@ func (r *Report) fail(format string, args ...any) {
 	r.Failures = append(r.Failures, fmt.Sprintf(format, args...))
 }
 
+// lack notes a reason for which --strict fails. The first decides the headline.
+func (r *Report) lack(brief, sentence string) {
+	if r.Lacks == "" {
+		r.doubt, r.Lacks = brief, sentence
+	} else {
+		r.alsoLacks = append(r.alsoLacks, sentence)
+	}
+}
+
 // id is BUILD or BUILD/ROW.
 func (s *step) id() string { return s.idOf(len(s.Build)) }
 
@@ -138,17 +163,25 @@ func (s *step) name() string {
 	if s.result == nil || len(s.result.Outputs) == 0 {
 		return s.idOf(6)
 	}
-	largest := slices.MaxFunc(s.result.Outputs, func(a, b build.Output) int { return cmp.Compare(a.Size, b.Size) })
-	return s.idOf(6) + " (" + shown(largest.Path) + ")"
+	if s.called == "" {
+		largest := slices.MaxFunc(s.result.Outputs, func(a, b build.Output) int { return cmp.Compare(a.Size, b.Size) })
+		s.called = s.idOf(6) + " (" + shown(largest.Path) + ")"
+	}
+	return s.called
 }
 
-func (r *Report) describeSteps(steps []*step) {
+func (r *Report) describeSteps(steps []*step, last *step) {
 	images, packages := map[string]bool{}, map[dossier.Dependency]bool{}
 	for _, s := range steps {
+		environment := make([]string, len(s.recipe.Env))
+		for i, v := range s.recipe.Env {
+			environment[i] = v.Name + "=" + v.Value
+		}
 		r.Steps = append(r.Steps, Step{
 			Step: s.Step, Action: s.action.Digest, Assurance: s.assurance, Result: s.result, Recipe: s.recipe,
 			ID: s.id(), ActionSHA256: hex.EncodeToString(s.action.Digest[:]), Arguments: s.recipe.Argv, Outputs: s.recipe.Outputs,
 			Worker: s.worker, Confirmations: s.assurance.Confirmations, NoInputs: !s.needs[0].hasFiles, name: s.name(),
+			Environment: environment, Directory: s.recipe.WorkDir, Account: s.account.Name, AccountID: hex.EncodeToString(s.account.ID[:]),
 		})
 		if image := s.assurance.Image; image == "" {
 			r.OwnTools = true
@@ -162,9 +195,9 @@ func (r *Report) describeSteps(steps []*step) {
 		}
 	}
 	weakest := slices.MinFunc(r.Steps, func(a, b Step) int { return cmp.Compare(strength(a.Assurance), strength(b.Assurance)) })
-	r.Weakest = &weakest
+	r.Weakest, r.last = &weakest, &r.Steps[slices.Index(steps, last)]
 	if err := weakest.Assurance.Meets(assurance.Strict()); err != nil {
-		r.Lacks = fmt.Sprintf("step %s: %v. gavel confirm FILE has such steps built again", weakest.name, err)
+		r.lack(weakest.checked(), fmt.Sprintf("step %s: %v. gavel confirm FILE has such steps built again", weakest.name, err))
 	}
 }
 
@@ -203,7 +236,12 @@ func (q *inquiry) remark() {
 			r.NotProven = append(r.NotProven, sentence)
 		}
 	}
-	say(true, "that the commands do what you expect: the requester chose them, and a command can hold any bytes")
+	say(true, "that the commands and their variables are the project's: "+r.accounts()+" chose them, and a command can hold any bytes")
+	say(len(r.LeftOut) > 0, "that the files of the commit which no step had do not belong in the file")
+	say(len(r.Git) > 0, "that your clone's tags are the project's: a build can take its version from them")
+	say(len(r.GitLacks) > 0, "that git describe gave the build what it gives you: the build's .git lacks your clone's tags "+few(r.GitLacks, ", "))
+	say(r.otherHistory, "that git describe counted the commits that it counts for you: the build's .git has another part of the history")
+	say(len(r.Pinned) > 0, "what the inputs hold that your policy pins")
 	say(!r.Compared && len(r.Sources) > 0, "where the sources came from: give a clone with --source")
 	say(len(r.ToolInputs) > 0, "what the build tool's own inputs hold: a policy can pin them by digest")
 	say(len(r.Packages) > 0, "that each package's file is that package: the requester says so, by its lock file")

@@ -4,13 +4,18 @@ package check
 
 import (
 	"context"
+	"crypto/sha256"
 	"errors"
 	"fmt"
 	"io"
 	"os"
+	"path/filepath"
+	"strings"
 	"time"
 
+	"gavel/internal/base/checkout"
 	"gavel/internal/proof/lineage"
+	"gavel/raftfsm/build"
 	"gavel/verify/dossier"
 	"gavel/verify/source"
 )
@@ -26,8 +31,9 @@ type Request struct {
 	// Source is the path of a clone. Checkout stands in its place.
 	Source   string
 	Checkout *Checkout
-	// AllowUnexplained is as in Options.
+	// These are as in Options.
 	AllowUnexplained bool
+	Known            []build.ID
 }
 
 // OpenCheckout reads the commit that a clone has checked out.
@@ -40,7 +46,23 @@ func OpenCheckout(ctx context.Context, dir string) (*Checkout, error) {
 	for name, f := range c.Files {
 		files[name] = committed{f.SHA256, f.Written, f.Target, f.Executable}
 	}
-	return newCheckout(c.ID, c.Dir, files), nil
+	top, err := filepath.EvalSymlinks(dir) // or ".." would lead elsewhere
+	if err != nil {
+		return nil, err
+	}
+	top = filepath.Join(top, strings.Repeat("../", strings.Count(c.Dir, "/")))
+	out := newCheckout(c.ID, c.Dir, files)
+	out.read = func(name string) []byte {
+		if raw := checkout.Show(ctx, top, c.ID, name); sha256.Sum256(raw) == files[name].sum {
+			return raw
+		}
+		return nil
+	}
+	out.deriveGit = func(dir string, u *upload) (smallGit, error) {
+		d, err := checkout.Derive(ctx, top, c.ID, dir, checkout.Seen{Sizes: u.sizes, Sums: u.git})
+		return smallGit{files: d.Files, lacks: d.Lacks, otherHistory: d.OtherHistory}, err
+	}
+	return out, nil
 }
 
 // Check reads the files that the request names and checks them. A damaged proof gives a report that fails. The error
@@ -90,7 +112,7 @@ func (r *Request) check(ctx context.Context) (*Report, error) {
 			return nil, fmt.Errorf("reading the proof: %w", err)
 		}
 	}
-	o := Options{Trust: d.Trust, Cluster: d.Cluster, Status: d.Status, Policy: d.Policy, Now: d.Trust.AsOf, Strict: r.Strict, AllowUnexplained: r.AllowUnexplained}
+	o := Options{Trust: d.Trust, Cluster: d.Cluster, Known: r.Known, Status: d.Status, Policy: d.Policy, Now: d.Trust.AsOf, Strict: r.Strict, AllowUnexplained: r.AllowUnexplained}
 	if o.Now.IsZero() {
 		o.Now = time.Now()
 	}

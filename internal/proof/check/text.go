@@ -18,20 +18,19 @@ func (r *Report) Headline() string {
 		return "NOT verified"
 	case r.Confirmed():
 		return "verified"
-	case r.Weakest.Assurance.Verdict == assurance.Unsampled:
-		return "genuine, but not built again"
-	case r.Weakest.Assurance.Warm:
-		return "genuine, but only built warm"
 	}
-	return "genuine, but not confirmed"
+	return "genuine, but " + r.doubt
 }
 
-// Brief returns the five lines of a report, and the first failures. Lines that bad evidence leaves open are left out.
+// Reproduced says how many machines besides the first got the same bytes. Every report says it in these words.
+func Reproduced(others int) string { return "reproduced by " + count(others, "other machine") }
+
+// Brief returns the six lines of a report, and the first failures. Lines that bad evidence leaves open are left out.
 func (r *Report) Brief(name string) string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "%s: %s (sha256:%s)\n", r.Headline(), shown(name), r.SHA256)
 	if r.Weakest != nil {
-		fmt.Fprintf(&b, "from: %s\nsteps: %s\nlog: %s\nfarm: %s\n", plain(r.origin()), plain(r.work()), r.logged(), plain(r.trusted()))
+		fmt.Fprintf(&b, "from: %s\nsteps: %s\ncommand: %s\nlog: %s\nfarm: %s\n", plain(r.origin()), plain(r.work()), r.last.briefCommand(), r.logged(), plain(r.trusted()))
 	}
 	failures := r.Failures
 	if more := len(failures) - maxBriefFailures; more > 0 {
@@ -54,6 +53,17 @@ func (r *Report) origin() string {
 	default:
 		parts = append(parts, sources+", not compared with a commit")
 	}
+	if n := len(r.LeftOut); n > 0 {
+		parts = append(parts, fmt.Sprintf("%s of the commit left out, such as %s", count(n, "file"), shown(r.LeftOut[0])))
+	}
+	switch {
+	case len(r.GitLacks) > 0:
+		parts = append(parts, "a .git without your clone's tags "+few(r.GitLacks, ", "))
+	case r.otherHistory:
+		parts = append(parts, "a .git with another part of the history than your clone gives")
+	case len(r.Git) > 0:
+		parts = append(parts, "a .git as your clone gives it")
+	}
 	if n := len(r.Packages); n > 0 {
 		parts = append(parts, count(n, "package"))
 	}
@@ -67,6 +77,9 @@ func (r *Report) origin() string {
 	}
 	if n := len(r.ToolInputs); n > 0 {
 		parts = append(parts, count(n, "input")+" from the build tool, not explained")
+	}
+	if n := len(r.Pinned); n > 0 {
+		parts = append(parts, count(n, "input")+" that your policy pins")
 	}
 	if n := len(r.Unexplained); n > 0 {
 		parts = append(parts, count(n, "input")+" UNEXPLAINED")
@@ -89,7 +102,7 @@ func (r *Report) work() string {
 			weak++
 		}
 	}
-	line := fmt.Sprintf("%d, whose commands the requester chose; the weakest is %s, %s", len(r.Steps), r.Weakest.name, r.Weakest.checked())
+	line := fmt.Sprintf("%d, whose commands %s chose; the weakest is %s, %s", len(r.Steps), r.accounts(), r.Weakest.name, r.Weakest.checked())
 	if weak == 2 {
 		line += ", and 1 more is as weak"
 	} else if weak > 2 {
@@ -101,6 +114,58 @@ func (r *Report) work() string {
 	return line
 }
 
+// Chosen is a sentence that says who chose the commands of a verified file.
+func (r *Report) Chosen() string { return "T" + r.accounts()[1:] + " chose the commands." }
+
+// accounts names those who ordered the steps, beginning with the last step's.
+func (r *Report) accounts() string {
+	var names []string
+	seen := map[string]bool{}
+	for i := len(r.Steps) - 1; i >= 0; i-- {
+		if s := &r.Steps[i]; !seen[s.AccountID] {
+			seen[s.AccountID], names = true, append(names, s.account())
+		}
+	}
+	if len(names) == 1 {
+		return "the account " + names[0]
+	}
+	return "the accounts " + few(names, " and ")
+}
+
+func (s *Step) account() string { return fmt.Sprintf("%s (%.12s)", quoted(s.Account), s.AccountID) }
+
+// command returns all of the command, with its directory and its variables.
+func (s *Step) command() string {
+	var words []string
+	if s.Directory != "" {
+		words = append(words, "cd", word(s.Directory), "&&")
+	}
+	for _, v := range s.Environment {
+		name, value, _ := strings.Cut(v, "=")
+		words = append(words, word(name)+"="+word(value))
+	}
+	for _, argument := range s.Arguments {
+		words = append(words, word(argument))
+	}
+	return strings.Join(words, " ")
+}
+
+// briefCommand never shows a part of a command, because the rest could change its meaning.
+func (s *Step) briefCommand() string {
+	if line := s.command(); len(line) <= maxBriefCommandBytes {
+		return line
+	}
+	return fmt.Sprintf("too long for this line, with %s and %s; -v shows it", count(len(s.Arguments), "word"), count(len(s.Environment), "variable"))
+}
+
+// word quotes a word of a command if its ends would be unclear. It cuts nothing off.
+func word(text string) string {
+	if text == "" || strings.ContainsAny(text, ` "`) {
+		return strconv.Quote(text)
+	}
+	return plain(text)
+}
+
 func (s *Step) checked() string {
 	switch {
 	case s.Assurance.Verdict == assurance.Unsampled:
@@ -110,7 +175,7 @@ func (s *Step) checked() string {
 	case strength(s.Assurance) == 0:
 		return "not confirmed"
 	}
-	return "built again by " + count(s.Confirmations, "validator")
+	return Reproduced(s.Confirmations)
 }
 
 func (r *Report) logged() string {
@@ -152,6 +217,9 @@ func (r *Report) String() string {
 	section(&b, "also FAILED", r.Failures[min(len(r.Failures), maxBriefFailures):], same)
 	section(&b, "steps", r.Steps, func(s Step) string { return s.describe() })
 	section(&b, sources, r.Sources, leaf)
+	section(&b, "files of the commit that no step had", r.LeftOut, shown)
+	section(&b, "files of .git, as your clone gives them", r.Git, leaf)
+	section(&b, "inputs that your policy pins", r.Pinned, leaf)
 	section(&b, "packages", r.Packages, func(d dossier.Dependency) string { return shown(d.URL) + " sha256:" + d.SHA256 })
 	section(&b, "images", r.Images, same)
 	section(&b, "inputs from the build tool, not explained", r.ToolInputs, leaf)
@@ -161,11 +229,11 @@ func (r *Report) String() string {
 }
 
 func (s *Step) describe() string {
-	line := fmt.Sprintf("%s by %s, %s", s.name, quoted(s.Worker), s.checked())
+	line := fmt.Sprintf("%s by %s for %s, %s", s.name, quoted(s.Worker), s.account(), s.checked())
 	if s.NoInputs {
 		line += ", without inputs"
 	}
-	return line + ": " + CommandLine(s.Arguments)
+	return line + ": " + s.command()
 }
 
 func section[T any](b *strings.Builder, title string, items []T, line func(T) string) {

@@ -53,11 +53,15 @@ type Node struct {
 
 // Trace is Proof, and also returns the graph. The graph is nil if the evidence is bad or is about another file.
 func Trace(p *lineage.Proof, file lineage.Sum, o Options) (*Report, *Graph) {
-	q := begin(p, file, o)
+	return begin(p, file, o).trace()
+}
+
+func (q *inquiry) trace() (*Report, *Graph) {
+	file := q.proof.File
 	if !q.report.Verified() {
 		return q.report, nil
 	}
-	if q.finish(); q.badProvenance {
+	if q.finish(); q.untraceable {
 		return q.report, nil
 	}
 	t := &tracer{inquiry: q, numbers: map[*step]int{}, below: map[*node]reach{}}

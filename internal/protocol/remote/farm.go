@@ -181,10 +181,12 @@ func Silent(coordinator string) string {
 	return fmt.Sprintf("Coordinator %q does not answer, so its direct answers and cache hits are not known", coordinator)
 }
 
+var errEarlier = errors.New("this farm runs an earlier release, which cannot find builds by their files: upgrade its coordinators")
+
 // Explained replaces the error of a farm that lacks the service.
 func Explained(err error) error {
 	if status.Code(err) == codes.Unimplemented {
-		return errors.New("this farm runs an earlier release, which cannot find builds by their files: upgrade its coordinators")
+		return errEarlier
 	}
 	return err
 }

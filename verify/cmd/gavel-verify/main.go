@@ -25,6 +25,7 @@ import (
 	"syscall"
 
 	"gavel/internal/base/recoveries"
+	"gavel/internal/proof/check"
 	"gavel/verify/audit"
 	"gavel/verify/dossier"
 	"gavel/verify/page"
@@ -137,7 +138,7 @@ func parse(f *flag.FlagSet, args []string) (err error) {
 // demands defines the flags that say what the reader trusts and demands. where is the place of the farm's own files.
 func demands(f *flag.FlagSet, r *dossier.Request, where string) {
 	r.Recoveries = recoveries.Accepted()
-	f.BoolVar(&r.Strict, "strict", false, "pass only a file that others built again, of a command that succeeded")
+	f.BoolVar(&r.Strict, "strict", false, "pass only a file whose steps all succeeded and were reproduced by other machines; with --proof, name the farm too")
 	f.StringVar(&r.Cluster, "cluster", "", "the farm's `ID` in hex: the genesis must have it")
 	f.StringVar(&r.Genesis, "genesis", "", "the farm's genesis `FILE` (default: the one "+where+", taken as given)")
 	f.StringVar(&r.GroupKey, "group-key", "", "the coordinators' group key in `HEX`")
@@ -146,7 +147,7 @@ func demands(f *flag.FlagSet, r *dossier.Request, where string) {
 	f.StringVar(&r.AsOf, "as-of", "", "what stood on `DATE`: 2026-01-31, at its end in UTC, or RFC 3339")
 	f.Var(recoveries.Flag{IDs: &r.Recoveries}, "recovery", recoveries.FlagUsage)
 	f.Var((*list)(&r.Witnesses), "witness", "a witness of the log as `NAME=KEY`, its public key in PEM; repeat it")
-	f.IntVar(&r.Quorum, "witness-quorum", 0, "how many witnesses must have cosigned the checkpoint")
+	f.IntVar(&r.Quorum, "witness-quorum", 0, "how many witnesses must have cosigned the checkpoint (default: all, or as many as the policy says)")
 }
 
 func bundle(ctx context.Context, args []string, stderr io.Writer) (fmt.Stringer, bool, bool, error) {
@@ -164,7 +165,7 @@ func bundle(ctx context.Context, args []string, stderr io.Writer) (fmt.Stringer,
 		return nil, false, false, errors.New("give BUNDLE and FILE after the flags")
 	}
 	r.Bundle, r.File = f.Arg(0), f.Arg(1)
-	report, err := r.Check(ctx)
+	report, err := (&check.Request{Request: r}).CheckBundle(ctx, nil)
 	if bad := new(dossier.BadRequest); errors.As(err, &bad) {
 		err = fmt.Errorf("nothing was checked: %w", bad.Err)
 	}

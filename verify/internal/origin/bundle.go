@@ -2,7 +2,6 @@ package origin
 
 import (
 	"crypto/sha256"
-	"encoding/hex"
 	"fmt"
 	"slices"
 	"strings"
@@ -30,10 +29,14 @@ func lacksSigner(given *dossier.Given, r *dossier.Report, failures []string) boo
 
 // ofBundle checks the attestations of one build. Its graph has one step.
 func ofBundle(given *dossier.Given) (*Answer, error) {
-	r, err := given.Check()
+	b, err := check.Given(given)
 	if err != nil {
 		return nil, err
 	}
+	if b.Below != nil && !b.Below.Verified() {
+		return ofSteps(given, b.Below, b.Graph), nil
+	}
+	r := b.Report
 	a := &Answer{SHA256: r.SHA256, Report: r.String()}
 	bad := slices.DeleteFunc(slices.Clone(r.Failures), func(f string) bool { return failure.KindOf(r, f) == failure.Disowned })
 	if len(bad) > 0 || r.Assurance == nil {
@@ -57,10 +60,8 @@ func ofBundle(given *dossier.Given) (*Answer, error) {
 	default:
 		a.verified(r.Headline())
 	}
-	if a.Ending == Genuine || a.Ending == Unconfirmed {
-		if below, err := faultBelow(given, r); below != nil || err != nil {
-			return below, err
-		}
+	if r.Account != "" && r.Verified() {
+		a.say("The account %q chose the command.", r.Account)
 	}
 	if given.File == nil {
 		a.say("You gave no file, so this is about the build's record. Drop your file here to check it.")
@@ -81,36 +82,6 @@ func OfPublicRecord(given *dossier.Given) (*Answer, error) {
 	}
 	a.Lines = slices.Insert(a.Lines, 1, "Only the last step was checked. To check all steps, log in with the key that built the file, or ask its owner for a proof.")
 	return a, nil
-}
-
-// faultBelow checks the steps that made a build's inputs, if the reader gave them, as gavel verify does. It returns nil
-// unless they fail the check.
-func faultBelow(given *dossier.Given, r *dossier.Report) (*Answer, error) {
-	if given.Parts[lineage.GraphFile] == nil {
-		return nil, nil
-	}
-	raw, err := read(given, lineage.GraphFile, lineage.MaxProofBytes)
-	if err != nil {
-		return nil, err
-	}
-	var file lineage.Sum
-	_, _ = hex.Decode(file[:], []byte(r.SHA256)) // the report has written it
-	p, err := lineage.Decode(raw)
-	if err != nil {
-		return malformed(file, fmt.Errorf("%s: %w", lineage.GraphFile, err)), nil
-	}
-	if p = check.Narrow(p, file); len(p.Builds) == 0 {
-		return nil, nil
-	}
-	o, err := optionsOf(given)
-	if err != nil {
-		return nil, err
-	}
-	o.AllowUnexplained = true
-	if a := ofSteps(given, p, file, o); a.Ending != Genuine && a.Ending != Unconfirmed {
-		return a, nil
-	}
-	return nil, nil
 }
 
 // part returns a part that the check has read already, or nothing.

@@ -150,14 +150,10 @@ func (a *Answer) verified(headline string) {
 		return
 	}
 	least := slices.MinFunc(a.Nodes, func(a, b check.Node) int { return a.Reproduced - b.Reproduced }).Reproduced
-	others := fmt.Sprintf("%d other machines", least)
-	if least == 1 {
-		others = "1 other machine"
-	}
 	if len(a.Nodes) == 1 {
-		a.end(Genuine, "Genuine", "The farm built this file, and %s got the same bytes.", others)
+		a.end(Genuine, "Genuine", "The farm built this file, and it was %s.", check.Reproduced(least))
 	} else {
-		a.end(Genuine, "Genuine", "The farm built this file in %d steps. At least %s got the same bytes in each step.", len(a.Nodes), others)
+		a.end(Genuine, "Genuine", "The farm built this file in %d steps. Each was %s or more.", len(a.Nodes), check.Reproduced(least))
 	}
 }
 

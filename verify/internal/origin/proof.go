@@ -44,12 +44,18 @@ func OfProof(given *dossier.Given, file lineage.Sum) (*Answer, error) {
 	}
 	p, err := lineage.Decode(raw)
 	if err != nil {
-		return malformed(file, err), nil
+		return ofSteps(given, check.Failed(file, err), nil), nil
 	}
 	if p.File == (lineage.Sum{}) {
 		return nil, fmt.Errorf("%s is only one of a build's attestation files: drop it on this page together with %s", given.Bundle, dossier.FileSummary)
 	}
-	return ofSteps(given, p, file, o), nil
+	r, graph := check.Trace(p, file, o)
+	if graph == nil {
+		if a := begin(r); a.untrusted(given, p.Genesis, p.Status) || a.untrusted(given, p.Genesis, o.Status) {
+			return a, nil
+		}
+	}
+	return ofSteps(given, r, graph), nil
 }
 
 // optionsOf returns what the reader trusts, and the status list if the reader gave one.
@@ -63,21 +69,11 @@ func optionsOf(given *dossier.Given) (o check.Options, err error) {
 	return o, err
 }
 
-// malformed is the answer about a proof that does not decode.
-func malformed(file lineage.Sum, err error) *Answer {
-	a := begin(check.Failed(file, err))
-	a.tampered([]string{err.Error()})
-	return a
-}
-
-// ofSteps checks a decoded proof.
-func ofSteps(given *dossier.Given, p *lineage.Proof, file lineage.Sum, o check.Options) *Answer {
-	r, graph := check.Trace(p, file, o)
+// ofSteps is the answer about a proof's steps. graph is nil if the evidence is bad.
+func ofSteps(given *dossier.Given, r *check.Report, graph *check.Graph) *Answer {
 	a := begin(r)
 	if graph == nil {
-		if !a.untrusted(given, p.Genesis, p.Status) && !a.untrusted(given, p.Genesis, o.Status) {
-			a.tampered(r.Failures)
-		}
+		a.tampered(r.Failures)
 		return a
 	}
 	a.Nodes, graph.Leaves = graph.Nodes, gitLast(graph.Leaves)
@@ -91,6 +87,9 @@ func ofSteps(given *dossier.Given, p *lineage.Proof, file lineage.Sum, o check.O
 	case !a.faulty():
 		a.end(Rejected, "Not verified: an input is not explained", "The record is genuine, but it does not show where all inputs came from.")
 		a.because(r.Failures)
+	}
+	if r.Verified() {
+		a.say("%s", r.Chosen())
 	}
 	if j := r.Job; j != nil {
 		if a.say("It belongs to %s.", check.Shown(j.String())); a.Sources.Commit == "" {

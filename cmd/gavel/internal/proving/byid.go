@@ -15,6 +15,8 @@ import (
 	"gavel/api/client/access"
 	"gavel/cmd/gavel/cli"
 	"gavel/internal/base/shortid"
+	"gavel/internal/proof/check"
+	"gavel/internal/protocol/remote"
 	"gavel/raftfsm/build"
 	"gavel/verify/dossier"
 )
@@ -117,6 +119,9 @@ func Summary(ctx context.Context, t *cli.Terminal, r *dossier.Request, farm, key
 	r.Recoveries = append(r.Recoveries, n.Farm.Rosters().RecoveryID(cluster)) // the connection takes only accepted ones
 	return n, nil
 }
+
+// Today asks the farm for the steps that led to a file of the build.
+func (n *Named) Today() check.Today { return remote.Today(lineageOf(n.Farm), n.ID) }
 
 // Attestation returns the path in dir of the attestation of a worker that got the delivered result.
 func (n *Named) Attestation(dir string) (string, error) {

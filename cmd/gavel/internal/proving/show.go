@@ -128,8 +128,11 @@ func (b *Bundle) brief() *brief {
 	case a.Image != "":
 		out.add("build", "%s, in the image %.19s", client.ShortID(b.Build), a.Image)
 	}
+	if b.Account != "" {
+		out.add("command", "chosen by the account %q", b.Account)
+	}
 	if a.Confirmations > 0 {
-		out.add("rebuilt", "%s got the same result", words.Count(a.Confirmations, "other worker"))
+		out.add("trust", "%s", check.Reproduced(a.Confirmations))
 	}
 	if b.Log != nil {
 		out.add("log", "has the build, signed by %s", words.Count(len(b.Log.Cosigners), "coordinator"))
@@ -163,8 +166,8 @@ func (b *Bundle) brief() *brief {
 	return out
 }
 
-// digests finds the digests in a sentence, and their first digits.
-var digests = regexp.MustCompile(`\b([0-9a-f]{12})[0-9a-f]{52}\b`)
+// digests finds the digests in a sentence, and their first digits. One that ends a line for a policy must stay whole.
+var digests = regexp.MustCompile(`\b([0-9a-f]{12})[0-9a-f]{52}([^\w"]|$)`)
 
 // colour is green only for a file with content that others built again, and whose evidence lacks no part.
 func (b *brief) colour() string {
@@ -189,7 +192,7 @@ func (b *brief) print(t *cli.Terminal, verbose bool) error {
 		lines.Row(table.Cell{Text: fact[0], Colour: cli.Dim}, fact[1])
 	}
 	for _, failure := range b.failures[:min(len(b.failures), shownFailures)] {
-		lines.Row(table.Cell{Text: "error", Colour: b.colour()}, digests.ReplaceAllString(failure, "$1…"))
+		lines.Row(table.Cell{Text: "error", Colour: b.colour()}, digests.ReplaceAllString(failure, "$1…$2"))
 	}
 	if more := len(b.failures) - shownFailures; more > 0 {
 		lines.Row("", fmt.Sprintf("and %d more", more))

@@ -1,0 +1,203 @@
+package checkout
+
+import (
+	"context"
+	"crypto/sha256"
+	"maps"
+	"os"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+)
+
+// maxTagTries limits the sets of tags that Derive tries. It is enough for any set of 12 tags, and for one tag of thousands.
+const maxTagTries = 4096
+
+// epochs are the times that the inputs of a build can have, as in package action.
+var epochs = []int64{315_532_800, 315_532_800 + 2*24*60*60}
+
+// Seen is what a proof shows of an upload: names, sizes and digests, and no content.
+type Seen struct {
+	Sizes map[string]int64    // of all files, links and directories, as Upload.Size has them
+	Sums  map[string][32]byte // the SHA-256 of the files in a .git
+}
+
+// Derived is a small .git that was made again from a clone.
+type Derived struct {
+	Files map[string][32]byte // SHA-256 by path
+	// Lacks are the tags that the clone has on its commits, and it has not.
+	Lacks []string
+	// OtherHistory says that GitFiles would give it other commits today.
+	OtherHistory bool
+}
+
+// Derive makes the small .git again that an upload of a clean checkout had. top is the top of a clone, and prefix the
+// uploaded directory: empty, or with a slash at its end. A clone gains tags later and the builder's may have been
+// shallow, so seen chooses among the commit's ancestors and their tags. It cannot add any content.
+func Derive(ctx context.Context, top, commit, prefix string, seen Seen) (Derived, error) {
+	out := Derived{Files: map[string][32]byte{}}
+	r := &repository{dir: filepath.Join(top, filepath.FromSlash(prefix)), prefix: prefix, commit: commit}
+	if info, err := os.Lstat(r.dir); err != nil || !info.IsDir() { // a bare clone
+		r.dir = top
+	}
+	err := out.add(ctx, r, seen)
+	return out, err
+}
+
+// add derives the .git of a repository, and those of its submodules.
+func (out *Derived) add(ctx context.Context, r *repository, seen Seen) error {
+	lines, err := r.list(ctx, "ls-tree", "-z", "-r", "--full-tree", r.commit)
+	if err != nil {
+		return err
+	}
+	for _, line := range lines {
+		about, p, _ := strings.Cut(line, "\t")
+		fields := append(strings.Fields(about), "", "", "") // mode, type, id
+		mode, err := strconv.ParseUint(fields[0], 8, 32)
+		if err != nil {
+			return err
+		}
+		if p, below := strings.CutPrefix(p, r.prefix); below { // a clean checkout has all that an upload lacks
+			r.index = append(r.index, indexed{path: p, id: fields[2], mode: uint32(mode), sparse: true})
+		}
+	}
+	if _, has := seen.Sizes[r.at+".git"]; has {
+		if err := out.derive(ctx, &gitDir{repository: r, files: map[string][]byte{}, refs: map[string]string{}}, seen); err != nil {
+			return err
+		}
+	}
+	for _, e := range r.index {
+		dir := filepath.Join(r.dir, filepath.FromSlash(e.path))
+		if _, has := seen.Sizes[r.at+e.path]; has && e.mode == modeSubmodule && filepath.IsLocal(e.path) && isRepository(dir) {
+			if err := out.add(ctx, &repository{dir: dir, at: r.at + e.path + "/", commit: e.id}, seen); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+func (out *Derived) derive(ctx context.Context, d *gitDir, seen Seen) error {
+	commits, err := d.ancestors(ctx, seen)
+	if err != nil {
+		return err
+	}
+	today, err := d.described(ctx)
+	if err != nil {
+		return err
+	}
+	out.OtherHistory = out.OtherHistory || !maps.Equal(commits, today)
+	if err := d.putHistory(ctx, commits); err != nil {
+		return err
+	}
+	if err := d.trees(ctx); err != nil {
+		return err
+	}
+	out.Lacks = append(out.Lacks, d.chooseTags(seen)...)
+	d.putHead()
+	for _, epoch := range epochs {
+		err := d.putIndex(ctx, Upload{Epoch: epoch, Size: func(p string) (int64, bool) { size, ok := seen.Sizes[p]; return size, ok }})
+		if err != nil {
+			return err
+		}
+		if d.fits("index", seen) {
+			break
+		}
+	}
+	for name, content := range d.files {
+		out.Files[name] = sha256.Sum256(content)
+	}
+	return nil
+}
+
+// fits reports whether the upload has a file as it was just written.
+func (d *gitDir) fits(name string, seen Seen) bool {
+	return sha256.Sum256(d.files[d.at+".git/"+name]) == seen.Sums[d.at+".git/"+name]
+}
+
+// ancestors returns the commit, and those of the upload's commits that its parents lead to.
+func (d *gitDir) ancestors(ctx context.Context, seen Seen) (map[string]bool, error) {
+	var ids strings.Builder
+	ids.WriteString(d.commit + "\n")
+	for name := range seen.Sums {
+		id, ok := strings.CutPrefix(name, d.at+".git/objects/")
+		if id = strings.Replace(id, "/", "", 1); ok && len(id) == len(d.commit) && strings.Trim(id, "0123456789abcdef") == "" {
+			ids.WriteString(id + "\n")
+		}
+	}
+	kinds, err := d.git(ctx, ids.String(), "cat-file", "--batch-check=%(objectname) %(objecttype)")
+	if err != nil {
+		return nil, err
+	}
+	var names []string
+	for line := range strings.Lines(kinds) {
+		if id, ok := strings.CutSuffix(line, " commit\n"); ok {
+			names = append(names, id)
+		}
+	}
+	objects, err := d.read(ctx, names)
+	contents := map[string]string{}
+	for _, o := range objects {
+		contents[o.id] = o.content
+	}
+	commits := map[string]bool{d.commit: true}
+	for queue := []string{d.commit}; len(queue) > 0; queue = queue[1:] {
+		header, _, _ := strings.Cut(contents[queue[0]], "\nauthor ")
+		for _, parent := range strings.Split(header, "\nparent ")[1:] {
+			if contents[parent] != "" && !commits[parent] {
+				commits[parent], queue = true, append(queue, parent)
+			}
+		}
+	}
+	return commits, err
+}
+
+// chooseTags removes the fewest tags with which the references are the upload's, and returns their names.
+func (d *gitDir) chooseTags(seen Seen) (lacks []string) {
+	var tags []string
+	remove := func(ref string) {
+		delete(d.refs, ref)
+		lacks = append(lacks, strings.TrimPrefix(ref, "refs/tags/"))
+	}
+	for _, ref := range slices.Sorted(maps.Keys(d.refs)) {
+		id := d.refs[ref]
+		if _, has := seen.Sums[d.at+".git/objects/"+id[:2]+"/"+id[2:]]; has && strings.HasPrefix(ref, "refs/tags/") {
+			tags = append(tags, ref)
+		} else if strings.HasPrefix(ref, "refs/tags/") {
+			remove(ref)
+		}
+	}
+	tries := 0
+	var without func(n int, among []string) bool
+	without = func(n int, among []string) bool {
+		if n == 0 {
+			tries++
+			d.putRefs()
+			return d.fits("packed-refs", seen)
+		}
+		for i := 0; i+n <= len(among) && tries <= maxTagTries; i++ {
+			ref, id := among[i], d.refs[among[i]]
+			if delete(d.refs, ref); without(n-1, among[i+1:]) {
+				remove(ref)
+				return true
+			}
+			d.refs[ref] = id
+		}
+		return false
+	}
+	found := without(len(tags), tags)
+	for n := 0; n < len(tags) && !found; n++ {
+		found = without(n, tags)
+	}
+	return lacks
+}
+
+// Show returns a file of a commit, or of a submodule that is checked out below top, or nil. The caller checks its digest.
+func Show(ctx context.Context, top, commit, name string) []byte {
+	out, err := Git(ctx, top, "cat-file", "blob", commit+":"+name).Output()
+	if local := filepath.FromSlash(name); err != nil && filepath.IsLocal(local) {
+		out, _ = Git(ctx, filepath.Join(top, filepath.Dir(local)), "cat-file", "blob", "HEAD:./"+filepath.Base(local)).Output()
+	}
+	return out
+}

@@ -1,0 +1,46 @@
+package check
+
+import (
+	"compress/flate"
+	"fmt"
+)
+
+// budget counts the work that a proof's blobs cause, in entries of directories. Blobs can name each other many times,
+// so their size alone limits nothing. Signed steps count too, because anybody can start a farm that signs them.
+type budget struct {
+	blobs   [][]byte
+	spent   int
+	allowed int   // 0 until freeEntries are spent
+	err     error // once it is exceeded
+}
+
+// spend returns an error if the proof asks for too much.
+func (b *budget) spend(entries int) error {
+	if b.spent += entries; b.spent <= freeEntries || b.err != nil {
+		return b.err
+	}
+	if b.allowed == 0 {
+		var packed counter
+		w, _ := flate.NewWriter(&packed, flate.BestSpeed) // the level is valid
+		for _, blob := range b.blobs {
+			_, _ = w.Write(blob) // a counter never fails
+		}
+		_ = w.Close()
+		b.allowed = min(freeEntries+int(packed), maxEntries)
+	}
+	if b.spent > b.allowed {
+		b.err = fmt.Errorf("the steps' inputs and commands exceed one of the limits: they unfold into more than %d entries, which is too many for a proof of this size", b.allowed)
+	}
+	return b.err
+}
+
+// misread counts a parse that failed, and may have read a large blob.
+func (b *budget) misread() error { return b.spend(freeEntries / 100) }
+
+// counter counts the bytes that are written.
+type counter int
+
+func (c *counter) Write(p []byte) (int, error) {
+	*c += counter(len(p))
+	return len(p), nil
+}

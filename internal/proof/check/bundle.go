@@ -1,0 +1,108 @@
+package check
+
+import (
+	"encoding/hex"
+	"fmt"
+	"io"
+	"slices"
+
+	"gavel/internal/proof/lineage"
+	"gavel/verify/dossier"
+	"gavel/verify/evidence"
+)
+
+const noGraph = "there is no " + lineage.GraphFile + " beside the bundle. gavel download saves it if other builds made some of the inputs"
+
+// Bundle is the check of a file against one build's attestations, and against the steps that made that build's inputs.
+type Bundle struct {
+	// Report has the failures of Below too.
+	*dossier.Report
+	// Below and Graph are as Trace returns them. They are nil if no steps were at hand.
+	Below *Report
+	Graph *Graph
+}
+
+// Given checks a bundle and the files beside it, as a browser has them. It returns an error only if nothing was checked.
+func Given(g *dossier.Given) (*Bundle, error) {
+	report, err := g.Check()
+	if err != nil {
+		return nil, err
+	}
+	b := &Bundle{Report: report}
+	if !b.open() {
+		return b, nil
+	}
+	if g.Parts[lineage.GraphFile] == nil {
+		b.unseen(noGraph)
+		return b, nil
+	}
+	raw, err := io.ReadAll(io.NewSectionReader(g.Parts[lineage.GraphFile], 0, lineage.MaxProofBytes+1))
+	if err != nil {
+		return nil, err
+	}
+	o := Options{Cluster: g.Cluster, Trust: dossier.Trust{Recoveries: g.Recoveries}}
+	if status := g.Parts[dossier.FileStatus]; status != nil {
+		if o.Status, err = io.ReadAll(io.NewSectionReader(status, 0, evidence.MaxStatusBytes+1)); err != nil {
+			return nil, err
+		}
+	}
+	b.followSaved(raw, o)
+	return b, nil
+}
+
+// open reports whether the steps below the build can still change the answer.
+func (b *Bundle) open() bool { return b.Verified() && b.Assurance != nil && !b.Assurance.Failed }
+
+// file returns the digest of the file in question.
+func (b *Bundle) file() (sum lineage.Sum) {
+	_, _ = hex.Decode(sum[:], []byte(b.SHA256)) // the report has written it
+	return sum
+}
+
+// followSaved checks the steps in a graph's file.
+func (b *Bundle) followSaved(raw []byte, o Options) {
+	if p, err := lineage.Decode(raw); err != nil {
+		b.unusable(err)
+	} else {
+		b.follow(p, lineage.GraphFile, o)
+	}
+}
+
+func (b *Bundle) unusable(err error) {
+	b.Below = Failed(b.file(), fmt.Errorf("%s: %w", lineage.GraphFile, err))
+	b.Failures = append(b.Failures, b.Below.Failures...)
+}
+
+// follow checks the steps that led to the file. A policy stays with the bundle's own build. An input that no step made
+// fails only --strict.
+func (b *Bundle) follow(graph *lineage.Proof, from string, o Options) {
+	p := *graph
+	if p.File != b.file() {
+		p.File, p.Provenance = b.file(), nil
+	}
+	if cluster, err := hex.DecodeString(b.Cluster); err == nil && len(cluster) == len(dossier.ID{}) {
+		o.Cluster = (*dossier.ID)(cluster) // the bundle's check has compared it with the reader's
+	}
+	o.AllowUnexplained, o.shared = true, true
+	q := begin(&p, p.File, o)
+	if q.unmade {
+		b.unseen("no step in " + from + " made this file")
+		return
+	}
+	b.Below, b.Graph = q.trace()
+	if b.Failures = append(b.Failures, b.Below.Failures...); !b.Verified() {
+		return
+	}
+	b.Proven = append(b.Proven, fmt.Sprintf("%s has %s that led to the file, and none was refuted", from, count(len(b.Below.Steps), "step")))
+	if r := b.Below; r.Lacks != "" && (b.Assurance.Lacks == "" || len(r.Steps) > 1) {
+		b.Weaken(r.doubt, r.Lacks)
+	}
+	if slices.ContainsFunc(b.Below.Steps, func(s Step) bool { return s.AccountID != b.Below.last.AccountID }) {
+		b.NotProven = append(b.NotProven, "that the commands which made its inputs are the project's: "+b.Below.accounts()+" chose them")
+	}
+}
+
+// unseen notes why the steps below the build were not checked.
+func (b *Bundle) unseen(why string) {
+	b.NotProven = append(b.NotProven, "that no input came from a refuted step: "+why)
+}

@@ -1,0 +1,62 @@
+package check
+
+import (
+	"context"
+	"errors"
+	"os"
+	"strings"
+	"testing"
+
+	"gavel/internal/proof/lineage"
+	"gavel/raftfsm/build"
+	"gavel/verify/dossier"
+	"gavel/verify/keys"
+)
+
+// saved writes the attestations of a build and its file into a new working directory.
+func (f *farm) saved(t *testing.T, id build.ID, file string) *Request {
+	t.Chdir(t.TempDir())
+	all := f.All()
+	b := buildOf(all, id)
+	for name, content := range map[string][]byte{
+		"app": []byte(file), dossier.FileSummary: b.Summary, dossier.FileTranscript: b.Transcript,
+		dossier.FileManifest: b.Manifest, dossier.FileGenesis: all.Genesis, dossier.FileStatus: all.Status,
+	} {
+		must(0, os.WriteFile(name, content, 0o600))
+	}
+	return &Request{Request: dossier.Request{Bundle: dossier.FileSummary, File: "app"}}
+}
+
+func TestABuildIsOnlyGenuineIfItsInputsAreInDoubt(t *testing.T) {
+	f := newFarm(t)
+	f.Alone(once, task{In: sources, Out: files{"half": "half"}, Exit: 2})
+	r := f.saved(t, f.Alone(once, task{In: files{"in": "half"}, Out: files{"app": "app"}}), "app")
+	for headline, today := range map[string]Today{
+		"verified": func(context.Context, lineage.Sum) (*lineage.Proof, string, error) {
+			return nil, "an earlier release", nil
+		},
+		"genuine, but its inputs are not checked": func(context.Context, lineage.Sum) (*lineage.Proof, string, error) { return nil, "", errors.New("away") },
+		"genuine, but an input is not explained":  func(context.Context, lineage.Sum) (*lineage.Proof, string, error) { return f.All(), "", nil },
+	} {
+		r.Strict = false
+		report := must(r.CheckBundle(t.Context(), today))
+		if r.Strict = true; report.Headline() != headline || must(r.CheckBundle(t.Context(), today)).Verified() != (headline == "verified") {
+			t.Errorf("want %s, and --strict to pass only what is verified:\n%s: %s", headline, report.Headline(), report)
+		}
+		says(t, report.String(), "the account "+requester(f.All())+" chose")
+	}
+}
+
+// --witness without a quorum demanded nothing.
+func TestEveryNamedWitnessMustHaveSigned(t *testing.T) {
+	f := newFarm(t)
+	r := f.saved(t, f.Alone(once, compileA), "A")
+	must(0, os.WriteFile("witness", keys.PEM(f.World.Admin.PKIX), 0o600))
+	must(0, os.WriteFile("cluster", keys.PEM(f.World.ClusterKey.PKIX), 0o600))
+	r.Witnesses = []string{"example.org/witness=witness"}
+	alone, proof := *r, Request{Request: dossier.Request{File: "app", Witnesses: r.Witnesses}, Gathered: f.prove("A")}
+	alone.Alone, alone.Key = true, "cluster"
+	for _, failures := range [][]string{must(r.CheckBundle(t.Context(), nil)).Failures, must(alone.CheckBundle(t.Context(), nil)).Failures, must(proof.Check(t.Context())).Failures} {
+		says(t, strings.Join(failures, "\n"), "witness")
+	}
+}

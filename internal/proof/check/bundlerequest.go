@@ -1,0 +1,114 @@
+//go:build !js
+
+package check
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"os"
+	"path/filepath"
+
+	"gavel/internal/proof/lineage"
+	"gavel/verify/dossier"
+	"gavel/verify/evidence"
+)
+
+// Today asks a farm for the steps that led to a file. It returns nil and a reason if the farm has none for this reader.
+type Today func(ctx context.Context, file lineage.Sum) (_ *lineage.Proof, lacking string, _ error)
+
+// CheckBundle checks the request's file against its bundle, and then the steps that made the build's inputs: those that
+// the farm has today, or else those that were saved beside the bundle. today may be nil. The error is a
+// *dossier.BadRequest.
+func (r *Request) CheckBundle(ctx context.Context, today Today) (*dossier.Report, error) {
+	report, err := r.Request.Check(ctx)
+	if err != nil {
+		return nil, err
+	}
+	b := &Bundle{Report: report}
+	if r.Alone || !b.open() {
+		return report, nil
+	}
+	if err := r.checkBelow(ctx, b, today); err != nil {
+		return nil, err
+	}
+	if b.Below != nil && r.Policy != "" && len(b.Below.Steps) > 1 {
+		b.NotProven = append(b.NotProven, "that the steps which made its inputs meet the policy: gavel verify FILE applies it to every step")
+	}
+	if r.Strict && b.Verified() && !b.Confirmed() {
+		b.Failures = append(b.Failures, "--strict: "+b.Assurance.Lacks)
+	}
+	return report, nil
+}
+
+func (r *Request) checkBelow(ctx context.Context, b *Bundle, today Today) error {
+	dir := cmp.Or(r.With, filepath.Dir(r.Bundle))
+	if today != nil && b.file() != lineage.EmptySum { // an empty file leads to no step
+		switch p, lacking, err := today(ctx, b.file()); {
+		case ctx.Err() != nil:
+			return &dossier.BadRequest{Err: fmt.Errorf("interrupted before everything was read: %w", ctx.Err())}
+		case err != nil:
+			b.Weaken("its inputs are not checked", "the farm did not give the steps that made its inputs: "+plain(err.Error()))
+		case p == nil:
+			b.unseen(lacking)
+		default:
+			o, err := r.optionsBelow(dir)
+			if o.lenient = true; err == nil { // as a saved graph, which leaves such steps out
+				b.follow(p, "the farm", o)
+			}
+			return err
+		}
+	}
+	switch raw, err := readBeside(filepath.Join(dir, lineage.GraphFile), lineage.MaxProofBytes); {
+	case errors.Is(err, fs.ErrNotExist) && today == nil:
+		b.unseen(noGraph)
+	case errors.Is(err, fs.ErrNotExist):
+	case errors.Is(err, fs.ErrPermission):
+		b.unseen("only its owner may read " + lineage.GraphFile)
+	case err != nil:
+		b.unusable(err)
+	default:
+		o, err := r.optionsBelow(dir)
+		if err == nil {
+			b.followSaved(raw, o)
+		}
+		return err
+	}
+	return nil
+}
+
+// optionsBelow returns what the reader trusts, and the status list that the bundle was checked with.
+func (r *Request) optionsBelow(dir string) (Options, error) {
+	asked := r.Request
+	if asked.Policy != "" && asked.Quorum == 0 { // the policy may say how many witnesses must sign
+		asked.Witnesses = nil
+	}
+	asked.File, asked.Key, asked.Policy = os.DevNull, "", "" // these were read, and may be pipes
+	d, err := asked.Demands()
+	if err != nil {
+		return Options{}, err
+	}
+	if d.Status == nil {
+		d.Status, _ = readBeside(filepath.Join(dir, dossier.FileStatus), evidence.MaxStatusBytes) // the bundle's check says if it is missing
+	}
+	return Options{Trust: d.Trust, Cluster: d.Cluster, Status: d.Status}, nil
+}
+
+// readBeside does not wait for a pipe, because somebody else may have filled the directory. It reads one byte more than
+// the limit at most.
+func readBeside(path string, limit int64) ([]byte, error) {
+	if info, err := os.Stat(path); err != nil {
+		return nil, err
+	} else if !info.Mode().IsRegular() {
+		return nil, errors.New("it is not a regular file")
+	}
+	f, err := os.Open(path)
+	if err != nil {
+		return nil, err
+	}
+	raw, err := io.ReadAll(io.LimitReader(f, limit+1))
+	return raw, errors.Join(err, f.Close())
+}

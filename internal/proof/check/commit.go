@@ -1,0 +1,206 @@
+package check
+
+import (
+	"cmp"
+	"fmt"
+	"path"
+	"slices"
+	"strings"
+
+	"gavel/cas/tree/ignore"
+	"gavel/internal/proof/lineage"
+	"gavel/verify/attest"
+	"gavel/verify/typed"
+)
+
+// ignoreName is the file in which a commit names what is not uploaded.
+const ignoreName = ".gavelignore"
+
+// wholeMarks are files that only the upload of a project's whole directory has. Other steps may take what they need.
+var wholeMarks = []string{".git/HEAD", ignoreName, ".gitignore", "gavel.toml"}
+
+// upload is the directory that a submitted build was given.
+type upload struct {
+	sizes map[string]int64       // of its files, links and directories
+	git   map[string]lineage.Sum // the files in a .git
+}
+
+// smallGit is what a clone gives for the .git that gavel wrote into an upload.
+type smallGit struct {
+	files        map[string]lineage.Sum
+	lacks        []string // tags of the clone
+	otherHistory bool
+}
+
+func inGit(name string) bool { return strings.Contains("/"+name+"/", "/.git/") }
+
+// derived says that an input is a file of a small .git, and that the clone gives the same file.
+func (in *input) derived() bool {
+	name, ok := in.sourcePath()
+	sum, known := in.tree.git.files[name]
+	return ok && known && in.identity == identity{sum: sum} && !in.executable
+}
+
+// upload returns the inputs of a tree, or nil unless it is a whole directory of a project.
+func (t *tree) upload() *upload {
+	marked := func(in *input) bool {
+		name, ok := in.sourcePath()
+		return ok && slices.Contains(wholeMarks, name)
+	}
+	if t.shared || !t.whole && !slices.ContainsFunc(t.inputs, marked) {
+		return nil
+	}
+	u := &upload{sizes: map[string]int64{}, git: map[string]lineage.Sum{}}
+	for _, dir := range t.dirs {
+		if name, ok := t.sourcePath(dir); ok {
+			u.sizes[strings.TrimSuffix(name, "/")] = 0
+		}
+	}
+	for _, in := range t.inputs {
+		if name, ok := in.sourcePath(); ok {
+			if u.sizes[name] = in.sizeBytes + int64(len(in.target)); inGit(name) {
+				u.git[name] = in.sum
+			}
+		}
+	}
+	return u
+}
+
+// place finds the directory of the commit for each tree, and derives the small .git of those that have one.
+func (g *graph) place(c *Checkout) (err error) {
+	if c == nil {
+		return nil
+	}
+	uploads := 0
+	for _, t := range g.trees {
+		if !t.whole {
+			t.prefix = c.locate(t)
+		}
+		u := t.upload()
+		if u == nil {
+			continue
+		}
+		if uploads++; uploads > maxUploads {
+			return fmt.Errorf("the proof has more than %d uploads of whole directories, which is the limit for a check with a clone", maxUploads)
+		}
+		if len(u.git) > 0 && c.deriveGit != nil {
+			if t.git, err = c.deriveGit(t.prefix, u); err != nil {
+				return fmt.Errorf("the inputs' .git cannot be compared with the clone: %w", err)
+			}
+		}
+	}
+	return nil
+}
+
+// refuseGit fails for the files in a .git that the clone does not give.
+func (q *inquiry) refuseGit(files []*input) {
+	first, why := files[0], "It is a clone's own .git: build again with gavel run or gavel submit --git, which put a small one in its place"
+	small := slices.ContainsFunc(first.tree.inputs, func(in *input) bool { return strings.HasSuffix(in.path, ".git/refs/.keep") })
+	if head := slices.IndexFunc(files, func(in *input) bool { return path.Base(in.path) == "HEAD" }); small && head >= 0 {
+		first, why = files[head], "The build had another commit checked out"
+	} else if small {
+		why = "The build had tags, commits or staged changes that the clone lacks. If your clone is not complete, run git fetch --tags, with --unshallow if it is shallow"
+	}
+	q.report.fail("the inputs include files of Git's own directory that the clone does not give: %s, such as %s of step %s. %s",
+		count(len(files), "input"), quoted(first.path), first.by.name(), why)
+}
+
+// checkCommit compares the commits that the proof, its steps and the checkout name.
+func (q *inquiry) checkCommit(file *content, steps []*step) {
+	r := q.report
+	r.Commit = cmp.Or(q.proof.Commit, file.needs[0].step.commit())
+	if q.Checkout == nil {
+		steps = []*step{file.needs[0].step} // the others may be from other repositories
+	} else if r.Commit, r.Compared = cmp.Or(r.Commit, q.Checkout.Commit), true; r.Commit != q.Checkout.Commit {
+		r.fail("the checkout has commit %s, but the proof is for commit %s: check out the proof's commit", q.Checkout.Commit, r.Commit)
+	}
+	for _, s := range steps {
+		if signed := s.commit(); signed != "" && signed != r.Commit {
+			r.fail("step %s was built from commit %s, as the farm has signed, and not from commit %s", s.name(), signed, r.Commit)
+		}
+	}
+}
+
+// commit returns the one that a step's action names, or "".
+func (s *step) commit() string {
+	_, commit, _ := attest.ParseSource(s.recipe.Source) // most steps name none
+	return commit
+}
+
+// checkLeftOut lists the files of the commit that no step had. It fails for those that a whole upload lacks.
+func (q *inquiry) checkLeftOut(steps []*step, inputs []*input) {
+	r, c := q.report, q.Checkout
+	if c == nil {
+		return
+	}
+	had := map[string]bool{}
+	for _, in := range inputs {
+		if _, ok := in.sourcePath(); ok {
+			had[in.pathIn(c)] = true
+		}
+	}
+	for name := range c.files {
+		if !had[name] {
+			r.LeftOut = append(r.LeftOut, name)
+		}
+	}
+	slices.Sort(r.LeftOut)
+	for _, s := range steps {
+		t := s.tree
+		for _, tag := range t.git.lacks {
+			r.GitLacks = append(r.GitLacks, shown(tag))
+		}
+		r.otherHistory = r.otherHistory || t.git.otherHistory
+		if lacking := c.lacking(t); len(lacking) > 0 {
+			r.fail("step %s had a whole directory as its input, but not %s of the commit %.12s: %s. It was built from another commit, or with files deleted. A committed %s can name files that no build needs",
+				s.name(), count(len(lacking), "file"), c.Commit, few(lacking, ", "), ignoreName)
+		}
+	}
+	slices.Sort(r.GitLacks)
+	r.GitLacks = slices.Compact(r.GitLacks)
+}
+
+// lacking returns the quoted paths of the files that a whole upload should have, and has not.
+func (c *Checkout) lacking(t *tree) (paths []string) {
+	u := t.upload()
+	if u == nil {
+		return nil
+	}
+	for own, f := range c.files {
+		name, below := strings.CutPrefix(own, t.prefix)
+		if _, has := u.sizes[name]; has || !below {
+			continue
+		}
+		leadsOut := f.target != "" && (path.IsAbs(f.target) || strings.HasPrefix(path.Join(path.Dir(name), f.target)+"/", "../")) // no upload has such a link
+		if !leadsOut && !c.ignored(t.prefix, name) {
+			paths = append(paths, quoted(own))
+		}
+	}
+	slices.Sort(paths)
+	return paths
+}
+
+// ignored reports whether the commit's own ignore files keep a file back when the directory top is uploaded.
+func (c *Checkout) ignored(top, name string) bool {
+	var rules *ignore.Rules
+	dir := "."
+	for part := range strings.SplitSeq(name, "/") {
+		rules = rules.Below(dir, c.patterns(path.Join(top, dir, ignoreName)))
+		if dir = path.Join(dir, part); rules.Ignored(dir, dir != name) {
+			return true
+		}
+	}
+	return false
+}
+
+// patterns reads an ignore file of the commit. One that cannot be read excuses nothing.
+func (c *Checkout) patterns(name string) ignore.Patterns {
+	p, known := c.ignores[name]
+	if _, has := c.files[name]; has && !known && c.read != nil {
+		if text, err := typed.Text(c.read(name)); err == nil {
+			p = ignore.ParseMeant(text)
+		}
+		c.ignores[name] = p
+	}
+	return p
+}

@@ -1,0 +1,142 @@
+package check
+
+import (
+	"encoding/json"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"testing"
+
+	"gavel/api/action"
+	"gavel/raftfsm/build"
+	"gavel/verify/attest"
+)
+
+func with(base files, more files, without ...string) files {
+	out := maps.Clone(base)
+	maps.Copy(out, more)
+	for _, name := range without {
+		delete(out, name)
+	}
+	return out
+}
+
+// The program of one commit passed for the next, which only added a file. So did one from a tree with a file deleted.
+func TestAWholeUploadLacksNoFileOfTheCommit(t *testing.T) {
+	all := with(sources, files{ignoreName: "docs/\n*.md\n", "docs/a": "a", "lib/" + ignoreName: "!keep.md\n", "lib/keep.md": "k", "x.md": "x", "out": "-> ../elsewhere"})
+	uploaded := with(all, nil, "docs/a", "x.md", "out")
+	f := newFarm(t)
+	for _, top := range []string{"", "sub/"} {
+		commit := files{"beside": "beside"}
+		if top == "" {
+			commit = files{}
+		}
+		for name, content := range all {
+			commit[top+name] = content
+		}
+		checkout := checkoutOf(commit)
+		checkout.read = func(name string) []byte { return []byte(commit[name]) }
+		for _, lacking := range []string{"", "b.c", "lib/c.h", "lib/keep.md"} {
+			made := "app" + top + lacking
+			f.Alone(once, task{In: with(uploaded, nil, lacking), Out: files{"app": made}, Change: func(a *action.Action) { a.Silo = made }})
+			if o := (Options{Checkout: checkout}); lacking != "" {
+				fails(t, f.prove(made), o, "had a whole directory", `"`+top+lacking+`"`)
+			} else if r := passes(t, f.prove(made), o); !slices.Contains(r.LeftOut, top+"docs/a") || slices.Contains(r.LeftOut, top+"a.c") {
+				t.Errorf("left out: %q", r.LeftOut)
+			}
+		}
+	}
+
+	// A step may take only what it needs. The report says what no step had.
+	f.Alone(once, task{In: files{"a.c": sources["a.c"]}, Out: files{"app": "part"}})
+	says(t, passes(t, f.prove("part"), Options{Checkout: checkoutOf(sources)}).Brief("app"), "2 files of the commit left out, such as b.c")
+}
+
+func TestASignedCommitCountsAgainstTheProofsClaim(t *testing.T) {
+	other, f := strings.Repeat("2", 40), newFarm(t)
+	of := func(commit string) func(*action.Action) {
+		return func(a *action.Action) { a.Source = "git+https://example.org/p.git@" + commit }
+	}
+	f.Alone(once, task{In: sources, Out: files{"lib": "old"}, Change: of(other)})
+	f.Alone(once, task{In: files{"lib": "old"}, Out: files{"app": "app"}})
+	f.Alone(once, task{In: with(sources, nil, "b.c"), Out: files{"app": "short"}, Change: of(commit)})
+	o := Options{Checkout: checkoutOf(sources)}
+	p := f.prove("old")
+	p.Commit = commit
+	fails(t, p, o, "was built from commit "+other)
+	fails(t, p, Options{}, "was built from commit "+other)
+	fails(t, f.prove("app"), o, "was built from commit "+other)
+	fails(t, f.prove("short"), o, `"b.c"`)
+}
+
+func TestTheReportShowsWhoChoseWhichCommand(t *testing.T) {
+	f, long := newFarm(t), strings.Repeat("x", 2*maxShownBytes)+"; backdoor"
+	for made, last := range map[string]string{"short": "build.sh", "long": long} {
+		f.Alone(once, task{In: sources, Out: files{"app": made}, Change: func(a *action.Action) {
+			a.Argv, a.WorkDir, a.Env = []string{"sh", last}, "lib", []attest.EnvVar{{Name: "EXTRA", Value: "a\nb"}}
+		}})
+	}
+	p := f.prove("short")
+	r := passes(t, p, Options{})
+	says(t, r.Brief("app"), "the account "+requester(p)+" chose", "\ncommand: cd lib && EXTRA=\"a\\nb\" sh build.sh\n")
+	says(t, string(must(json.Marshal(r))), `"environment":["EXTRA=a\nb"]`, `"directory":"lib"`, `"account_id":"`+r.Steps[0].AccountID[:12])
+	r = passes(t, f.prove("long"), Options{})
+	says(t, r.Brief("app"), "2 words and 1 variable; -v shows it")
+	says(t, r.String(), "EXTRA=", long)
+}
+
+func TestStrictNeedsAFarmThatTheReaderNames(t *testing.T) {
+	f := newFarm(t)
+	f.Alone(once, compileA)
+	p := f.prove("A")
+	passes(t, p, Options{})
+	fails(t, p, Options{Strict: true}, "anybody can start a farm")
+	fails(t, p, Options{Strict: true, Known: []build.ID{{1}}}, "anybody can start a farm")
+	passes(t, p, Options{Strict: true, Known: []build.ID{{1}, f.World.Cluster}})
+	o := f.under(fmt.Sprintf(`"clusters": ["%x"]`, sum(string(f.World.ClusterKey.PKIX))))
+	o.Cluster, o.Strict = nil, true
+	passes(t, p, o)
+}
+
+func TestAPolicyPinsAnyLeafByTheLineThatTheReportPrints(t *testing.T) {
+	f := newFarm(t)
+	for _, c := range []struct {
+		path           string
+		passes, strict bool // without a pin
+	}{
+		{"external/lib/check.c", true, false},
+		{"external/local_config_cc_too/check.c", true, false},
+		{"bazel-out/bin/external/lib/_virtual_includes/lib/check.h", true, false},
+		{"external/bazel_tools/test.sh", true, true},
+		{"external/rules_cc++cc_configure_extension+local_config_cc/wrapper.sh", true, true},
+		{"bazel-out/bin/external/lib/lib.a-2.params", true, true},
+		{"bazel-out/bin/config.h", false, false},
+		{"stray \"file\"", false, false},
+	} {
+		f.Alone(once, task{In: files{"a.c": sources["a.c"], c.path: "leaf"}, Out: files{"bazel-out/app": c.path}})
+		p, o := f.prove(c.path), Options{Checkout: checkoutOf(sources), Cluster: &f.World.Cluster}
+		if r := Proof(p, p.File, o); r.Verified() != c.passes || r.Confirmed() != c.strict || (r.Headline() == "verified") != c.strict {
+			t.Errorf("%s: %s", c.path, r.Brief("app"))
+		}
+		if o.Strict = true; c.strict {
+			passes(t, p, o)
+			continue
+		}
+		_, line, _ := strings.Cut(fails(t, p, o).Failures[0], "--policy: ")
+		for rules, want := range map[string]bool{line: true, `"tool_inputs": ["*"]`: false, fmt.Sprintf(`"tool_inputs": ["*", "sha256:%x"]`, sum("other")): false} {
+			if o.Policy = f.under(rules).Policy; Proof(p, p.File, o).Verified() != want {
+				t.Errorf("%s under %s: want %t", c.path, rules, want)
+			}
+		}
+	}
+
+	// A digest alone does not replace a file of the commit.
+	f.Alone(once, task{In: files{"a.c": "leaf"}, Out: files{"app": "replaced"}})
+	for pattern, want := range map[string]bool{"": false, "*.c ": false, "a.c ": true} {
+		o := f.under(fmt.Sprintf(`"tool_inputs": ["%ssha256:%x"]`, pattern, sum("leaf")))
+		if o.Checkout = checkoutOf(sources); Proof(f.prove("replaced"), sum("replaced"), o).Verified() != want {
+			t.Errorf("with the pattern %q: want %t", pattern, want)
+		}
+	}
+}

@@ -1,0 +1,134 @@
+package check
+
+import (
+	"encoding/hex"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+)
+
+// checkLeaves lists the inputs that no step made, and fails for those that nothing explains.
+func (q *inquiry) checkLeaves(inputs []*input) {
+	r := q.report
+	inputs = slices.DeleteFunc(slices.Clone(inputs), func(in *input) bool { return in.class == classMade || in.class == classPackage })
+	slices.SortStableFunc(inputs, func(a, b *input) int { return strings.Compare(a.path, b.path) })
+	type named struct {
+		Leaf
+		class class
+	}
+	listed := map[named]bool{}
+	var history []*input // one failure names them all, or they would hide the others
+	for _, in := range inputs {
+		sum := in.digest()
+		leaf := Leaf{Path: in.path, SHA256: hex.EncodeToString(sum[:])}
+		if in.class == classSource || in.class == classRewritten {
+			leaf.Path = in.pathIn(q.Checkout)
+		}
+		if listed[named{leaf, in.class}] {
+			continue
+		}
+		listed[named{leaf, in.class}] = true
+		list := &r.Unexplained
+		switch pinned := q.pinned(in); {
+		case in.class == classRewritten:
+			r.Rewritten++
+			fallthrough
+		case in.class == classSource || in.class == classUncompared:
+			list = &r.Sources
+		case in.class == classGit:
+			list = &r.Git
+		case in.class == classEmpty:
+			list = &r.Empty
+		case in.class == classTool:
+			if list = &r.ToolInputs; !pinned && q.Checkout != nil && in.foreign() {
+				r.lack("an input is not explained", fmt.Sprintf("the input %s of step %s is from another repository, and nothing explains it. %s", quoted(in.path), in.by.name(), in.pin()))
+			}
+		case pinned:
+			list = &r.Pinned
+		case q.AllowUnexplained && (in.class == classUnexplained || in.class == classCircular),
+			q.lenient && in.class == classFaulty && !in.made.contradicted():
+			r.lack("an input is not explained", fmt.Sprintf("the input %s of step %s %s", quoted(in.path), in.by.name(), q.fault(in)))
+		case in.class == classUnexplained && !in.tree.bazel && inGit(in.path):
+			history = append(history, in)
+		default:
+			r.fail("the input %s of step %s %s", quoted(in.path), in.by.name(), q.fault(in))
+			if in.class == classFaulty {
+				r.countFailed(in.made)
+			}
+		}
+		*list = append(*list, leaf)
+	}
+	if len(history) > 0 {
+		q.refuseGit(history)
+	}
+}
+
+// pinned reports whether the policy names a leaf that needs explaining by its digest. If the commit has another file at
+// the leaf's path, the policy must name that path too.
+func (q *inquiry) pinned(in *input) bool {
+	if q.Policy == nil || in.class < classTool || in.class == classFaulty {
+		return false
+	}
+	pinned, byPath := q.Policy.Pins(in.path, in.digest())
+	return byPath || pinned && in.class != classDiffers
+}
+
+// pin returns a sentence with the line of a policy that pins the input.
+func (in *input) pin() string {
+	entry := fmt.Sprintf("sha256:%x", in.digest())
+	if quoted(in.path) == `"`+in.path+`"` && in.path == strings.TrimSpace(in.path) { // JSON needs no escapes then
+		entry = in.path + " " + entry
+	}
+	return `If you trust it, pin it in a --policy: "tool_inputs": [` + strconv.Quote(entry) + `]`
+}
+
+// contradicted reports whether a step that made the content was refuted or withdrawn.
+func (c *content) contradicted() bool {
+	return slices.ContainsFunc(c.producers, func(s *step) bool { return len(s.action.Refuted) > 0 || s.assurance.Withdrawn })
+}
+
+// fault says what is wrong with an input.
+func (q *inquiry) fault(in *input) string {
+	sum := in.digest()
+	switch {
+	case in.class == classFaulty:
+		return cameFrom(in.made)
+	case in.class == classDiffers && in.otherMode && in.executable:
+		return fmt.Sprintf("is executable, and in the commit %.12s it is not", q.Checkout.Commit)
+	case in.class == classDiffers && in.otherMode:
+		return fmt.Sprintf("is not executable, and in the commit %.12s it is", q.Checkout.Commit)
+	case in.class == classDiffers:
+		return fmt.Sprintf("differs from the commit %.12s: it has sha256:%x", q.Checkout.Commit, sum)
+	case in.class == classCircular:
+		return fmt.Sprintf("is unexplained: only a cycle of steps made it, which need it themselves. %s", in.pin())
+	case q.Checkout != nil:
+		return fmt.Sprintf("is unexplained: no step made it, and the commit does not have it. %s", in.pin())
+	}
+	return fmt.Sprintf("is unexplained: no step made it, so it was built outside the farm. %s", in.pin())
+}
+
+// cameFrom names the faulty steps that made a file.
+func cameFrom(c *content) string {
+	if c.faults != "" {
+		return c.faults
+	}
+	var each []string
+	for _, s := range c.producers {
+		if s.fault != "" && s.worker != "" {
+			each = append(each, fmt.Sprintf("step %s by worker %s: %s", s.name(), quoted(s.worker), s.fault))
+		} else if s.fault != "" {
+			each = append(each, fmt.Sprintf("step %s: %s", s.name(), s.fault))
+		}
+	}
+	c.faults = "came only from " + few(each, "; and ")
+	return c.faults
+}
+
+// countFailed counts the failure about a content, if only commands that failed have made it.
+func (r *Report) countFailed(c *content) {
+	worse := func(s *step) bool { return len(s.action.Refuted) > 0 || FaultOf(s.assurance) != FaultFailed }
+	if !slices.ContainsFunc(c.producers, worse) {
+		r.failedCommands++
+	}
+}
