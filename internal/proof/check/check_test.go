@@ -198,7 +198,7 @@ func TestThePolicyHoldsForEveryStep(t *testing.T) {
 	f.Alone(twice, link(files{"bazel-out/a.o": "A", "bazel-out/app.params": "-o", "external/cc/wrapper.sh": "exec"}))
 	p := f.prove("app")
 	says(t, passes(t, p, Options{}).Brief("app"), "genuine, but not built again: app", "the weakest is "+short(weak)+"/0")
-	fails(t, p, Options{Strict: true}, short(weak)+"/0", "not built again")
+	fails(t, p, Options{Strict: true, Cluster: &f.World.Cluster}, short(weak)+"/0", "not built again")
 	const any = `"verdicts": ["agreed", "unsampled"], `
 	r := fails(t, p, f.under(any+`"min_validators": 2, "tool_inputs": ["*"]`), "step "+short(weak)+"/0", "min_validators")
 	if len(r.Violations) != 1 || r.Violations[0].Step != fmt.Sprintf("%x/0", weak) {

@@ -95,7 +95,7 @@ func TestTheSmallGitIsMadeAgainFromTheClone(t *testing.T) {
 	sh(t, src, "git checkout -q -; git tag v9")
 	want("a false version", uploadOf(t, src, action.LaterInputEpoch), false, `".git/packed-refs"`)
 	sh(t, clone, "git tag later; git tag -a v2 -m v2")
-	want("tags from later", honest, true, "without your clone's tags v2, later")
+	want("tags from later", honest, true, "without your clone's tags later, v2")
 	sh(t, clone, "git commit -q --allow-empty -m next")
 	want("the next commit", honest, false, "another commit")
 }
