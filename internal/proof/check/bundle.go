@@ -73,8 +73,8 @@ func (b *Bundle) unusable(err error) {
 	b.Failures = append(b.Failures, b.Below.Failures...)
 }
 
-// follow checks the steps that led to the file. A policy stays with the bundle's own build. An input that no step made
-// fails only --strict.
+// follow checks the steps that led to the file. A policy stays with the bundle's own build, except for its pins. An input
+// that no step made fails only --strict.
 func (b *Bundle) follow(graph *lineage.Proof, from string, o Options) {
 	p := *graph
 	if p.File != b.file() {

@@ -60,3 +60,16 @@ func TestEveryNamedWitnessMustHaveSigned(t *testing.T) {
 		says(t, strings.Join(failures, "\n"), "witness")
 	}
 }
+
+func TestAPinCountsBelowABuild(t *testing.T) {
+	f := newFarm(t)
+	r := f.saved(t, f.Alone(once, link(files{"bazel-out/config.h": "expanded"})), "app")
+	today := func(context.Context, lineage.Sum) (*lineage.Proof, string, error) { return f.All(), "", nil }
+	r.Strict, r.Genesis = true, dossier.FileGenesis
+	_, line, _ := strings.Cut(strings.Join(must(r.CheckBundle(t.Context(), today)).Failures, ""), "--policy: ")
+	r.Policy = "policy"
+	must(0, os.WriteFile(r.Policy, []byte(`{"type": "gavel.policy/v1", "simulated": true, `+line+`}`), 0o600))
+	if report := must(r.CheckBundle(t.Context(), today)); !report.Confirmed() {
+		t.Error(report)
+	}
+}

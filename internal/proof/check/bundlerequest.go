@@ -83,10 +83,10 @@ func (r *Request) checkBelow(ctx context.Context, b *Bundle, today Today) error 
 // optionsBelow returns what the reader trusts, and the status list that the bundle was checked with.
 func (r *Request) optionsBelow(dir string) (Options, error) {
 	asked := r.Request
-	if asked.Policy != "" && asked.Quorum == 0 { // the policy may say how many witnesses must sign
-		asked.Witnesses = nil
+	asked.File, asked.Key = os.DevNull, "" // these were read, and may be pipes
+	if info, err := os.Stat(r.Policy); err == nil && !info.Mode().IsRegular() {
+		asked.Policy = "" // a pipe is empty now, so it pins nothing and lowers no quorum
 	}
-	asked.File, asked.Key, asked.Policy = os.DevNull, "", "" // these were read, and may be pipes
 	d, err := asked.Demands()
 	if err != nil {
 		return Options{}, err
@@ -94,7 +94,7 @@ func (r *Request) optionsBelow(dir string) (Options, error) {
 	if d.Status == nil {
 		d.Status, _ = readBeside(filepath.Join(dir, dossier.FileStatus), evidence.MaxStatusBytes) // the bundle's check says if it is missing
 	}
-	return Options{Trust: d.Trust, Cluster: d.Cluster, Status: d.Status}, nil
+	return Options{Trust: d.Trust, Cluster: d.Cluster, Status: d.Status, pins: d.Policy}, nil
 }
 
 // readBeside does not wait for a pipe, because somebody else may have filled the directory. It reads one byte more than

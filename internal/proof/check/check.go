@@ -33,8 +33,9 @@ type Options struct {
 	// AllowUnexplained only lists the inputs that no step made. Those of faulty steps still fail.
 	AllowUnexplained bool
 
-	shared  bool // the proof may also have steps of other files
-	lenient bool // an input counts as unexplained if its command failed or does not reproduce
+	shared  bool           // the proof may also have steps of other files
+	lenient bool           // an input counts as unexplained if its command failed or does not reproduce
+	pins    *policy.Policy // without Policy, one of which only the pins count
 }
 
 // inquiry is the state of one check.

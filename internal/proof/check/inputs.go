@@ -1,6 +1,7 @@
 package check
 
 import (
+	"cmp"
 	"encoding/hex"
 	"fmt"
 	"slices"
@@ -67,10 +68,11 @@ func (q *inquiry) checkLeaves(inputs []*input) {
 // pinned reports whether the policy names a leaf that needs explaining by its digest. If the commit has another file at
 // the leaf's path, the policy must name that path too.
 func (q *inquiry) pinned(in *input) bool {
-	if q.Policy == nil || in.class < classTool || in.class == classFaulty {
+	p := cmp.Or(q.Policy, q.pins)
+	if p == nil || in.class < classTool || in.class == classFaulty {
 		return false
 	}
-	pinned, byPath := q.Policy.Pins(in.path, in.digest())
+	pinned, byPath := p.Pins(in.path, in.digest())
 	return byPath || pinned && in.class != classDiffers
 }
 
