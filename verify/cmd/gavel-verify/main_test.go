@@ -21,7 +21,9 @@ func TestItIsBuiltFromVerifyAlone(t *testing.T) {
 		t.Fatal(err)
 	}
 	for path := range strings.Lines(string(out)) {
-		path = strings.TrimSpace(path)
+		if path = strings.TrimSpace(path); path == "gavel/cas/tree/ignore" { // it only matches the patterns of a .gavelignore
+			continue
+		}
 		for _, not := range []string{"gavel/coordinator", "gavel/worker", "gavel/sandbox", "gavel/cmd", "gavel/api", "gavel/cas", "gavel/lab", "github.com/hashicorp", "github.com/docker", "google.golang.org/grpc"} {
 			if path == not || strings.HasPrefix(path, not+"/") {
 				t.Errorf("it is built from %s", path)

@@ -58,7 +58,7 @@ func ofBundle(given *dossier.Given) (*Answer, error) {
 		a.end(Unconfirmed, "Genuine, but the record is not complete", "Drop all files of the build's attestations here.")
 		a.because([]string{r.Assurance.Lacks})
 	default:
-		a.verified(r.Headline())
+		a.verified(r.Headline(), r.Assurance.Lacks)
 	}
 	if r.Account != "" && r.Verified() {
 		a.say("The account %q chose the command.", r.Account)

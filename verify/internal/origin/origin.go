@@ -139,10 +139,11 @@ func (a *Answer) faulty() bool {
 	return false
 }
 
-// verified ends an answer without failures. headline is that of the report.
-func (a *Answer) verified(headline string) {
+// verified ends an answer without failures. headline and lacks are those of the report.
+func (a *Answer) verified(headline, lacks string) {
 	if headline != "verified" {
-		a.end(Unconfirmed, "G"+strings.TrimPrefix(headline, "g"), "Nobody changed the file or its record. The record does not show that an independent build from a clean state gave the same bytes.")
+		a.end(Unconfirmed, "G"+strings.TrimPrefix(headline, "g"), "Nobody changed the file or its record, but the record leaves a doubt.")
+		a.because([]string{lacks})
 		return
 	}
 	if a.empty() {

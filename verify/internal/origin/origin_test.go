@@ -133,7 +133,7 @@ func TestEndings(t *testing.T) {
 	}
 	ends(t, "an input of a failed step", withGraph(fromFailed, "from failed"), Failed, "failed build")
 	g := withGraph(fromLocal, "from local")
-	ends(t, "an input of no step", g, Genuine, "2 other machines")
+	ends(t, "an input of no step", g, Unconfirmed, "an input is not explained")
 	g.File, g.Parts[lineage.GraphFile] = strings.NewReader("from local"), strings.NewReader("no proof")
 	ends(t, "a broken graph", g, Tampered, lineage.GraphFile)
 

@@ -83,7 +83,7 @@ func ofSteps(given *dossier.Given, r *check.Report, graph *check.Graph) *Answer 
 	}
 	switch {
 	case r.Verified():
-		a.verified(r.Headline())
+		a.verified(r.Headline(), r.Lacks)
 	case !a.faulty():
 		a.end(Rejected, "Not verified: an input is not explained", "The record is genuine, but it does not show where all inputs came from.")
 		a.because(r.Failures)
