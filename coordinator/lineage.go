@@ -1,11 +1,14 @@
 package coordinator
 
 import (
+	"context"
 	"path/filepath"
 	"time"
 
 	"gavel/coordinator/internal/lineageindex"
 	"gavel/coordinator/retention"
+	"gavel/internal/proof/lineage"
+	"gavel/raftfsm/build"
 )
 
 // retainProofs is the default of Config.RetainProofs.
@@ -34,7 +37,18 @@ func (n *node) openLineage(files *stores) error {
 		Index: x, Farm: n.service, Logged: n.evidence, Store: files.served, Book: n.answers.Book, Retain: retain,
 		Silent: n.vitals.Load().Silent, Full: n.vitals.Load().Full,
 	})
+	n.answers.Refuted = n.lineage.Refuted
 	files.swept = n.lineage.Keeping(files.swept)
 	n.begin(n.lineage.Run)
 	return nil
+}
+
+// reuse is service.Config.Reuse. Of the results in the farm state's cache only a warm one can be refuted.
+func (n *node) reuse(ctx context.Context, account build.ID, b *build.Build) error {
+	if b.Assurance().Warm {
+		if err := n.lineage.AwaitIndexed(ctx, indexPatience); err != nil {
+			return err
+		}
+	}
+	return n.answers.Hit(ctx, account, b, lineage.Alone)
 }

@@ -329,7 +329,7 @@ func (n *node) openService(g *raftfsm.Genesis, signer *keys.Signer, links *peers
 		Name: c.Name, Address: c.self().Address, Signer: commandKey{signer}, RemoteKey: strings.Contains(c.Key, "://"), FSM: n.fsm, Consensus: raft, Duties: duties,
 		Archive: archive, Members: links.Set, Seats: raft.Seats, Changing: n.members.changing, Behind: n.members.storeBehind,
 		Blobs: files.access, Names: files.names, Hits: files.hits, Bazel: files.bazel, Evidence: n.evidence, LogURL: c.logURL(), Logs: files.logs, Stores: files, Log: n.log,
-		Early: c.early(), Direct: c.LocalDirect, Certificate: n.grpcMux.Foreign, Faults: n.faults,
+		Early: c.early(), Direct: c.LocalDirect, Certificate: n.grpcMux.Foreign, Faults: n.faults, Reuse: n.reuse,
 	})
 	n.onStop(n.service.Finder().Close)
 	n.answers.Farm = n.service
@@ -349,11 +349,11 @@ func (n *node) openService(g *raftfsm.Genesis, signer *keys.Signer, links *peers
 	n.begin(duties.Run)
 	n.begin(n.countSettled)
 	n.begin(n.evidence.Run)
-	reapi, err := n.openDoor(files)
-	if err != nil {
+	if err := n.openLineage(files); err != nil {
 		return err
 	}
-	if err := n.openLineage(files); err != nil {
+	reapi, err := n.openDoor(files)
+	if err != nil {
 		return err
 	}
 	if err := n.beginSweeping(files, reapi.Cache, raft); err != nil {

@@ -40,7 +40,7 @@ func (f *Farm) submit(ctx context.Context, t *build.Terms, pool *gavelv1.Pool, s
 		refused, ok := errors.AsType[*api.RefusedError](err)
 		switch {
 		case ok && t.Cached && resultEvicted(refused):
-			f.Tell("%s, so it is built again", assured.ResultEvicted)
+			f.Tell("the cached result of this build has left the farm's store or was refuted, so it is built again")
 			t.Cached = false
 			continue
 		case !ok || !t.MayPass(refused.Code) || time.Since(begun) >= absentPatience:

@@ -105,6 +105,9 @@ type Config struct {
 
 	Bazel *invocation.Store // if nil, invocations are kept in memory
 
+	// Reuse is called before a build's result answers a submission, and may return ErrRefuted. It may be nil.
+	Reuse func(ctx context.Context, account build.ID, b *build.Build) error
+
 	Certificate func() *tls.Certificate // returns the certificate that Bazel sees; may be nil
 }
 

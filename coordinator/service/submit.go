@@ -13,6 +13,7 @@ import (
 	"gavel/cas"
 	"gavel/cas/scope"
 	"gavel/coordinator/images"
+	"gavel/internal/protocol/assured"
 	"gavel/raftfsm"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/wire"
@@ -59,6 +60,9 @@ func (s *Server) checkSubmission(ctx context.Context, m *build.Command) (build.O
 		if out, err := s.leaseResult(ctx, judged.Outcome.Subject); err != nil || out.Code != build.Done {
 			return out, err
 		}
+		if out, err := s.reuse(ctx, requester, judged.Outcome.Subject); err != nil || out.Code != build.Done {
+			return out, err
+		}
 	}
 	if len(a.Dependencies) > 0 {
 		if absent := a.Absent(set.Digests()); absent != nil {
@@ -72,6 +76,28 @@ func (s *Server) checkSubmission(ctx context.Context, m *build.Command) (build.O
 		return out, nil
 	}
 	return matchTerms(&p.Terms, s.Blobs.withoutImageEnv(ctx, a, img), set.Totals.Bytes+imageBytes(img), lane), nil
+}
+
+// ErrRefuted says that no cache may give a result.
+var ErrRefuted = errors.New("a verified run of the action has another result")
+
+// reuse refuses a cached result that was refuted. The farm state does not know a refutation in a shift. The refusal
+// begins as that of an evicted result does, so that released clients build again too.
+func (s *Server) reuse(ctx context.Context, requester, id build.ID) (build.Outcome, error) {
+	if s.Reuse == nil {
+		return build.Outcome{}, nil
+	}
+	b, err := s.Find(ctx, id)
+	if err != nil {
+		return build.Outcome{}, err
+	}
+	if err = s.Reuse(ctx, requester, b); errors.Is(err, ErrRefuted) {
+		return build.Refuse(build.CodeRefused, "%s, because %v: submit without --cache", assured.ResultEvicted, err), nil
+	} else if err != nil {
+		s.Log.Warn("a cached result cannot be checked", "error", err)
+		return build.Outcome{}, status.Errorf(codes.Unavailable, "%s cannot check the cached result at the moment: try again", s.Name)
+	}
+	return build.Outcome{}, nil
 }
 
 // readOwnedAction reads an action of an account and checks that all its blobs are in the store and belong to the

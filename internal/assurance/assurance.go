@@ -89,6 +89,9 @@ func (o Order) For(test bool, pool, kind string) Order {
 // another machine got the same files, and one of them built cold.
 func Strict() Order { return Order{Confirmations: 1, Succeeded: true, Cold: true} }
 
+// Confirmed is Strict for a command that may have failed. No other run refutes a result that meets it.
+func Confirmed() Order { return Order{Confirmations: 1, Cold: true} }
+
 // The errors that Meets wraps. Each is a predicate whose subject is the result.
 var (
 	ErrWithdrawn       = errors.New("was withdrawn by a challenge")

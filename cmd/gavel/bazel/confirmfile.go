@@ -65,6 +65,12 @@ func (f *confirmFlags) confirmFile(ctx context.Context, c *cobra.Command, file s
 			return err
 		}
 	}
+	if slices.ContainsFunc(r.Repeated, func(o confirm.Outcome) bool { return o.Differs }) {
+		// This question also brings the index of every coordinator up to date, and the caches decide by it.
+		if again, err := proving.Gather(ctx, farm, q.Request, false); err == nil && again.Report.Verified() {
+			term.Say("warning: gavel verify still passes the file, because the new run had other tools or another step made the same bytes")
+		}
+	}
 	failed := slices.DeleteFunc(slices.Clone(r.Repeated), func(o confirm.Outcome) bool { return o.Failure == "" })
 	if r.Confirmed = g.Report.Verified() && len(failed) == 0; f.asJSON {
 		err = term.JSON(r)

@@ -42,8 +42,8 @@ const (
 	Withheld
 )
 
-// bucketGiven maps hour ‖ account ‖ build to the last wall time in that hour ‖ How. Numbers have 8 bytes,
-// big-endian. The bucket's sequence is the time before which records were dropped.
+// bucketGiven maps hour ‖ account ‖ build to the last wall time in that hour ‖ How ‖ the rows that were hit. Numbers have
+// 8 bytes, big-endian. The bucket's sequence is the time before which records were dropped.
 var bucketGiven = []byte("given")
 
 // bucketBegun is empty. Its sequence is the wall time in milliseconds at which the record began, if its
@@ -55,16 +55,23 @@ type key [8 + 32 + 32]byte
 type record struct {
 	millis int64
 	how    How
+	rows   [build.MaxRows/8 + 1]byte // a bit for each row plus 1; records of releases have none
 }
 
 // with returns a record that covers both.
-func (r record) with(o record) record { return record{max(r.millis, o.millis), r.how | o.how} }
+func (r record) with(o record) record {
+	for i, bits := range o.rows {
+		r.rows[i] |= bits
+	}
+	return record{max(r.millis, o.millis), r.how | o.how, r.rows}
+}
 
 func decode(raw []byte) (r record, ok bool) {
-	if len(raw) != 9 {
+	if len(raw) < 9 || len(raw) > 9+len(r.rows) {
 		return r, false
 	}
-	return record{int64(binary.BigEndian.Uint64(raw)), How(raw[8])}, true
+	copy(r.rows[:], raw[9:])
+	return record{int64(binary.BigEndian.Uint64(raw)), How(raw[8]), r.rows}, true
 }
 
 func hourOf(wallMillis int64) []byte {
@@ -129,7 +136,7 @@ func (b *Book) Close() error { return errors.Join(b.flush(), b.db.Close()) }
 // other machines have confirmed the result. Such a record matters only if a challenge withdraws the result, so it is
 // written within a second, and a crash may lose it.
 func (b *Book) Note(account, of build.ID, how How, wallMillis int64) error {
-	if how != Cached && b.has(keyOf(account, of, wallMillis), record{wallMillis, how}) {
+	if how != Cached && b.has(keyOf(account, of, wallMillis), record{millis: wallMillis, how: how}) {
 		return nil
 	}
 	b.mu.Lock()
@@ -148,7 +155,7 @@ func keyOf(account, of build.ID, wallMillis int64) key {
 // add makes a record pending. b.mu is held.
 func (b *Book) add(account, of build.ID, how How, wallMillis int64) {
 	k := keyOf(account, of, wallMillis)
-	b.pending[k] = b.pending[k].with(record{wallMillis, how})
+	b.pending[k] = b.pending[k].with(record{millis: wallMillis, how: how})
 	b.flushSoon()
 }
 
@@ -207,7 +214,8 @@ func put(given *bbolt.Bucket, all map[key]record) error {
 	for k, r := range all {
 		old, _ := decode(given.Get(k[:]))
 		r, now = r.with(old), max(now, r.millis)
-		if err := given.Put(k[:], append(binary.BigEndian.AppendUint64(nil, uint64(r.millis)), byte(r.how))); err != nil {
+		raw := append(binary.BigEndian.AppendUint64(nil, uint64(r.millis)), byte(r.how))
+		if err := given.Put(k[:], append(raw, bytes.TrimRight(r.rows[:], "\x00")...)); err != nil {
 			return err
 		}
 	}
@@ -234,11 +242,16 @@ var errForgotten = errors.New("answers are recorded for only 30 days: give a sho
 
 // Since returns the builds of which an account was given a result since a wall time.
 func (b *Book) Since(account build.ID, wallMillis int64) (map[build.ID]How, error) {
-	if err := b.flush(); err != nil {
-		return nil, err
-	}
 	out := map[build.ID]How{}
-	return out, b.db.View(func(tx *bbolt.Tx) error {
+	return out, b.scan(account, wallMillis, func(id build.ID, r record) { out[id] |= r.how })
+}
+
+// scan visits the records of an account since a wall time.
+func (b *Book) scan(account build.ID, wallMillis int64, visit func(build.ID, record)) error {
+	if err := b.flush(); err != nil {
+		return err
+	}
+	return b.db.View(func(tx *bbolt.Tx) error {
 		given := tx.Bucket(bucketGiven)
 		if max(0, wallMillis) < int64(given.Sequence()) {
 			return errForgotten
@@ -250,7 +263,7 @@ func (b *Book) Since(account build.ID, wallMillis int64) (map[build.ID]How, erro
 				return fmt.Errorf("answer record %x is damaged", k)
 			}
 			if build.ID(k[8:40]) == account && r.millis+slackMillis >= wallMillis {
-				out[build.ID(k[40:])] |= r.how
+				visit(build.ID(k[40:]), r)
 			}
 		}
 		return nil

@@ -7,6 +7,7 @@ import (
 	"go.etcd.io/bbolt"
 
 	"gavel/cas"
+	"gavel/internal/proof/lineage"
 	"gavel/raftfsm/build"
 )
 
@@ -32,6 +33,30 @@ func (b *Book) noteRow(account build.ID, r Row, wallMillis int64) {
 	defer b.mu.Unlock()
 	b.rows[r.key(account)] = wallMillis
 	b.flushSoon()
+}
+
+// noteHit adds a row to the record of Note within a second.
+func (b *Book) noteHit(account build.ID, hit Row, wallMillis int64) {
+	r, bit := record{millis: wallMillis, how: Cached}, min(max(hit.Row+1, 0), build.MaxRows)
+	r.rows[bit/8] = 1 << (bit % 8)
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	k := keyOf(account, hit.Build, wallMillis)
+	b.pending[k] = b.pending[k].with(r)
+	b.flushSoon()
+}
+
+// hitsSince returns the rows that a cache gave an account since a wall time. It adds the earlier rows of the same build
+// and hour, and may list a row once for each hour.
+func (b *Book) hitsSince(account build.ID, wallMillis int64) (hits []lineage.Step, _ error) {
+	err := b.scan(account, wallMillis, func(id build.ID, r record) {
+		for bit := range 8 * len(r.rows) {
+			if r.rows[bit/8]&(1<<(bit%8)) != 0 {
+				hits = append(hits, lineage.Step{Build: id, Row: bit - 1})
+			}
+		}
+	})
+	return hits, err
 }
 
 // putRows skips a hit on the same day as the last one, so that most builds write nothing.

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"testing"
 
+	"gavel/internal/proof/lineage"
 	"gavel/raftfsm/build"
 )
 
@@ -34,5 +35,21 @@ func TestHitsAreKeptByRow(t *testing.T) {
 	}
 	if got, err := b.GivenRows(alice, all); err != nil || len(got) != len(all)/2+1 || got[0] != all[0] {
 		t.Errorf("%d of Alice's %d rows stay (%v)", len(got), len(all), err)
+	}
+}
+
+func TestHitsSinceATime(t *testing.T) {
+	b := open(t, filepath.Join(t.TempDir(), "answers.db"))
+	want := []lineage.Step{{Build: build.ID{1}, Row: 0}, {Build: build.ID{1}, Row: build.MaxRows - 1}, {Build: build.ID{2}, Row: lineage.Alone}}
+	b.noteHit(account, Row{build.ID{1}, 5}, 0)
+	b.noteHit(other, Row{build.ID{1}, 6}, 2*hourMillis)
+	for _, hit := range want {
+		b.noteHit(account, Row(hit), 2*hourMillis)
+		if err := b.Note(account, hit.Build, Cached|Unconfirmed, 2*hourMillis); err != nil { // it writes the record
+			t.Fatal(err)
+		}
+	}
+	if got, err := b.hitsSince(account, hourMillis); err != nil || !slices.Equal(got, want) {
+		t.Errorf("the hits are %v (%v)", got, err)
 	}
 }

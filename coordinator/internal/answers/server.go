@@ -15,7 +15,9 @@ import (
 	"gavel/coordinator/members"
 	"gavel/coordinator/service"
 	"gavel/internal/assurance"
+	"gavel/internal/proof/lineage"
 	"gavel/internal/protocol/assured"
+	"gavel/internal/protocol/remote"
 	"gavel/raftfsm"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/wire"
@@ -37,6 +39,8 @@ type Server struct {
 	Keyless func(context.Context) (account build.ID, ok bool)
 	// Judged fills in what verified builds have said about uploads.
 	Judged func(context.Context, []*gavelv1.UploadedResult) error
+	// Refuted reports whether a verified run has refuted a result for an account.
+	Refuted func(ctx context.Context, account build.ID, s lineage.Step) (bool, error)
 
 	clock clock
 }
@@ -55,18 +59,31 @@ func (s *Server) Release(ctx context.Context, account, id build.ID, row int, o a
 	if err != nil {
 		return err
 	}
-	s.Farm.NoteHit(account, id, row)
+	return s.Hit(ctx, account, b, row)
+}
+
+// Hit records that a cache gives an account a result. It returns service.ErrRefuted if no cache may.
+func (s *Server) Hit(ctx context.Context, account build.ID, b *build.Build, row int) error {
+	how := Cached
+	if !confirmed(b, row) {
+		refuted, err := s.Refuted(ctx, account, lineage.Step{Build: b.ID, Row: row})
+		if err != nil {
+			return err
+		} else if refuted {
+			return service.ErrRefuted
+		}
+		how |= Unconfirmed
+	}
+	s.Farm.NoteHit(account, b.ID, row)
 	if b.Requester != account {
-		s.Book.noteRow(account, Row{id, row}, time.Now().UnixMilli())
+		s.Book.noteRow(account, Row{b.ID, row}, time.Now().UnixMilli())
 	}
-	if confirmed(b, row) {
-		return s.note(account, id, Cached)
-	}
-	return s.note(account, id, Cached|Unconfirmed)
+	s.Book.noteHit(account, Row{b.ID, row}, time.Now().UnixMilli())
+	return s.note(account, b.ID, how)
 }
 
 func confirmed(b *build.Build, row int) bool {
-	return b.RowAssurance(row).Meets(assurance.Order{Confirmations: 1}) == nil
+	return b.RowAssurance(row).Meets(assurance.Confirmed()) == nil
 }
 
 // Record implements gavelv1.AnswersServer.
@@ -155,7 +172,7 @@ func (s *Server) Given(in *gavelv1.GivenRequest, out grpc.ServerStreamingServer[
 			return err
 		}
 	}
-	if err := sendUploads(out.Send, own.uploads); err != nil {
+	if err := own.send(out.Send); err != nil {
 		return err
 	}
 	return out.Send(about)
@@ -165,9 +182,20 @@ func (s *Server) Given(in *gavelv1.GivenRequest, out grpc.ServerStreamingServer[
 type listing struct {
 	builds   map[build.ID]How // to look at: hits whose results are confirmed and stand are left out
 	uploads  []*gavelv1.UploadedResult
-	some     bool // it was given something
-	doubtful bool // one of the results is known not to be confirmed
-	partial  bool // a coordinator's record began later
+	hits     []*gavelv1.Step // all of them
+	some     bool            // it was given something
+	doubtful bool            // one of the results is known not to be confirmed
+	partial  bool            // a coordinator's record began later
+}
+
+// send sends the hits and the uploads.
+func (l *listing) send(to func(*gavelv1.GivenBuilds) error) error {
+	for part := range slices.Chunk(l.hits, partBuilds) {
+		if err := to(&gavelv1.GivenBuilds{Hits: part}); err != nil {
+			return err
+		}
+	}
+	return sendUploads(to, l.uploads)
 }
 
 // windowOf returns how far a request looks back, at most a century.
@@ -235,11 +263,15 @@ func (l *listing) addOwn(account build.ID, b *build.Build, withdrawn bool) {
 // listLocal lists the builds and uploads that this coordinator has served to an account since `from`.
 func (s *Server) listLocal(account build.ID, from time.Time, withdrawn bool) (*listing, error) {
 	builds, err := s.Book.Since(account, from.UnixMilli())
+	var hits []lineage.Step
+	if err == nil && !withdrawn {
+		hits, err = s.Book.hitsSince(account, from.UnixMilli())
+	}
 	if err != nil {
 		return nil, status.Errorf(codes.FailedPrecondition, "%s cannot list the results that it served: %v", s.Farm.Name, err)
 	}
 	uploads, err := s.uploadsHere(account, from, withdrawn)
-	return &listing{builds: builds, uploads: uploads, partial: !s.Book.Covers(time.Since(from))}, err
+	return &listing{builds: builds, uploads: uploads, hits: remote.StepMessages(hits), partial: !s.Book.Covers(time.Since(from))}, err
 }
 
 // silent is the error for a coordinator whose record is missing.
@@ -271,6 +303,7 @@ func (l *listing) addPeer(ctx context.Context, conn grpc.ClientConnInterface, ac
 		}
 		l.builds[build.ID(g.Id)] |= How(g.How)
 	}
+	l.hits = append(l.hits, theirs.GetHits()...)
 	l.uploads, l.partial = append(l.uploads, theirs.GetUploads()...), l.partial || theirs.GetPartial()
 	return err
 }
@@ -296,7 +329,7 @@ func (s *Server) GivenHere(in *gavelv1.GivenRequest, out grpc.ServerStreamingSer
 			return err
 		}
 	}
-	if err := sendUploads(out.Send, l.uploads); err != nil {
+	if err := l.send(out.Send); err != nil {
 		return err
 	}
 	return out.Send(&gavelv1.GivenBuilds{Partial: l.partial})

@@ -28,6 +28,9 @@ func (s *Server) Answered(ctx context.Context, in *gavelv1.AnsweredRequest) (*ga
 	if _, err := s.Farm.Coordinator(ctx); err != nil {
 		return nil, err
 	}
+	if len(in.Files) > 0 { // the caller may have refuted a result, which this coordinator's cache must then refuse
+		s.wake()
+	}
 	out, err := s.answered(in)
 	return out, s.publicError(err)
 }

@@ -85,7 +85,7 @@ func (b *batch) add(ctx context.Context, r *ran) error {
 	if r.Assurance.Image != "" {
 		uses = append(uses, imageNode(r.Assurance.Image))
 	}
-	if r.action != nil && r.Assurance.Meets(assurance.Order{Confirmations: 1}) == nil {
+	if r.action != nil && r.Assurance.Meets(assurance.Confirmed()) == nil {
 		uses = append(uses, actionNode(r.Action.SHA256))
 	}
 	inputs, err := b.addInputs(ctx, r)

@@ -48,7 +48,7 @@ type fakeStep struct {
 type order struct {
 	account, worker byte
 	image           string
-	unsampled       bool
+	unsampled, warm bool
 	wallMillis      int64
 }
 
@@ -180,7 +180,7 @@ func (f *fakeFarm) settle(o order, steps ...*fakeStep) {
 	f.put(given.Bytes())
 	f.files[evidence.ManifestPath(right.Summarise().Content)] = right.Bytes()
 	attempt := func(seat uint32, worker byte, m *build.Manifest) build.Attempt {
-		opening := build.Opening{Summary: m.Summarise()}
+		opening := build.Opening{Summary: m.Summarise(), Warm: o.warm}
 		if len(steps) > 1 {
 			opening.Rows = action.RowDigests(actions, must(lineage.Results(m, nil)))
 		}
@@ -190,6 +190,9 @@ func (f *fakeFarm) settle(o order, steps ...*fakeStep) {
 		ID: id, Requester: build.ID{o.account}, State: build.Settled, Verdict: build.Unsampled, Sampling: build.SampledOut, Delivers: true,
 		Terms:    build.Terms{ActionDigest: a.Digest.Sum(), ActionBytes: uint64(a.Digest.Size), Platform: root, Validators: 1},
 		Attempts: []build.Attempt{attempt(0, o.worker, given)},
+	}
+	if o.warm {
+		b.Terms.Warm = []string{"cache"}
 	}
 	if forged := !bytes.Equal(given.Bytes(), right.Bytes()); forged {
 		b.Verdict, b.Sampling, b.Uploader, b.Attempts = build.Judged, 0, 1, append(b.Attempts, attempt(1, 0, right), attempt(2, 255, right))

@@ -116,6 +116,14 @@ func (s *Server) Run(ctx context.Context) {
 	}
 }
 
+// wake ends the pause of Run.
+func (s *Server) wake() {
+	select {
+	case s.wanted <- struct{}{}:
+	default:
+	}
+}
+
 // current returns when this coordinator's farm state has all that the farm had committed.
 func (q *question) current() error {
 	if err := q.Farm.CatchUp(q.ctx); err != nil {
@@ -156,10 +164,7 @@ func (s *Server) indexed(ctx context.Context, patience time.Duration) error {
 			return s.publicError(err)
 		}
 		if s.Logged.Logged() >= items {
-			select {
-			case s.wanted <- struct{}{}:
-			default:
-			}
+			s.wake()
 		}
 		if !retry.Pause(ctx, askPause) {
 			return status.Errorf(codes.Unavailable, "%s has indexed %d of the log's %d items: try again later", s.Farm.Name, next, items)

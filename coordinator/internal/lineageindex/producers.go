@@ -222,33 +222,3 @@ func (q *question) readWithdrawals() error {
 	}
 	return nil
 }
-
-// contradicted returns p, unless nobody confirmed it and the caller had the same action reproduced, with the same tools and
-// without the file. Then the file is a refuted answer for that later step.
-func (q *question) contradicted(file lineage.Sum, p producer) (producer, error) {
-	if p.Assurance.Meets(assurance.Order{Confirmations: 1}) == nil || p.Assurance.Verdict == assurance.NotReproducible {
-		return p, nil
-	}
-	later, err := q.Index.reproduced(p.Action.SHA256)
-	if err != nil {
-		return p, err
-	}
-	var against *run
-	for _, r := range later {
-		if q.towards(r.owner) != own || q.now(r).Refuted || r.Assurance.Meets(assurance.Order{Tools: p.Assurance.Tools}) != nil {
-			continue
-		}
-		m, err := q.Index.result(r.key)
-		if _, confirms := has(m, file); err != nil || confirms {
-			return p, err
-		}
-		against = r
-	}
-	if against == nil {
-		return p, nil
-	}
-	against.Refuted, against.Assurance = true, p.Assurance
-	p.wrong, err = q.Index.result(p.key)
-	p.run, p.right = against, own
-	return p, err
-}

@@ -97,7 +97,7 @@ func (x *Index) runs(keys []runKey) (out []*run, err error) {
 	return out, err
 }
 
-// reproduced returns the runs of an action that other machines have confirmed, the last ones if there are many.
+// reproduced returns the runs of an action that other machines have confirmed cold, the last ones if there are many.
 func (x *Index) reproduced(action lineage.Sum) ([]*run, error) {
 	var keys []runKey
 	err := x.users(actionNode(action), map[node]bool{}, func(k runKey) error {

@@ -96,9 +96,9 @@ func resultOf(b lineage.Build, row int) (*build.Manifest, error) {
 	return rows[row], nil
 }
 
-// upheld refuses a result that nobody built again if a later, verified run of its action had other files.
+// upheld refuses a result that nobody built again, or only warm, if a verified run of its action had other files.
 func upheld(ctx context.Context, index lineage.Farm, f *provenance.Facts) error {
-	if f.Assurance.Verdict != assurance.Unsampled {
+	if f.Assurance.Verdict != assurance.Unsampled && !f.Assurance.Warm {
 		return nil
 	}
 	var files []lineage.Sum

@@ -1,0 +1,68 @@
+package lineageindex
+
+import (
+	"bytes"
+	"context"
+
+	"gavel/internal/assurance"
+	"gavel/internal/proof/lineage"
+	"gavel/raftfsm/build"
+)
+
+// A result that nobody built again, or that was only built warm, is refuted if the caller's account or team has had its
+// action reproduced cold, with the same tools and another result. gavel confirm makes such runs. Proofs, the signer and
+// the caches all decide by rival.
+
+// contradicted returns p, unless its file is refuted. Then the file is a refuted answer for the rival's step.
+func (q *question) contradicted(file lineage.Sum, p producer) (producer, error) {
+	against, err := q.rival(p.run, func(m *build.Manifest) bool {
+		_, agrees := has(m, file)
+		return agrees
+	})
+	if against == nil {
+		return p, err
+	}
+	against.Refuted, against.Assurance = true, p.Assurance
+	p.wrong, err = q.Index.result(p.key)
+	p.run, p.right = against, own
+	return p, err
+}
+
+// Refuted reports whether a step's delivered result is refuted for an account. It does not wait for the index.
+func (s *Server) Refuted(ctx context.Context, account build.ID, step lineage.Step) (bool, error) {
+	r, err := s.Index.delivered(step)
+	if r == nil || err != nil {
+		return false, err
+	}
+	q := s.ask(ctx, account)
+	against, err := q.rival(r, func(m *build.Manifest) bool {
+		was, err := s.Index.result(r.key)
+		return err == nil && bytes.Equal(was.Bytes(), m.Bytes())
+	})
+	if err == nil {
+		err = q.failed
+	}
+	return against != nil, err
+}
+
+// rival returns a run that refutes r, or nil. One run whose result agrees is enough for r to stand.
+func (q *question) rival(r *run, agrees func(*build.Manifest) bool) (against *run, _ error) {
+	if r.Assurance.Meets(assurance.Confirmed()) == nil || r.Assurance.Verdict == assurance.NotReproducible {
+		return nil, nil
+	}
+	others, err := q.Index.reproduced(r.Action.SHA256)
+	if err != nil {
+		return nil, err
+	}
+	for _, other := range others {
+		// An index of an earlier release also lists warm runs.
+		if q.towards(other.owner) != own || q.now(other).Refuted || other.Assurance.Meets(assurance.Order{Tools: r.Assurance.Tools, Cold: true}) != nil {
+			continue
+		}
+		if m, err := q.Index.result(other.key); err != nil || agrees(m) {
+			return nil, err
+		}
+		against = other
+	}
+	return against, nil
+}
