@@ -12,7 +12,10 @@ import (
 
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/api/refusal"
+	"gavel/internal/proof/lineage"
+	"gavel/internal/proof/walk"
 	"gavel/internal/protocol/assured"
+	"gavel/internal/protocol/remote"
 	"gavel/raftfsm/build"
 )
 
@@ -30,7 +33,7 @@ type Confirmed struct {
 	Unchecked int `json:"unchecked,omitempty"`
 	// NotReproducible lists the actions that Unchecked counts.
 	NotReproducible []Unconfirmed `json:"not_reproducible,omitempty"`
-	// NotRebuilt are the results that nobody built again.
+	// NotRebuilt are the results that nobody built again, or only warm, and those that rest on an older, unconfirmed one.
 	NotRebuilt []Unconfirmed `json:"not_rebuilt,omitempty"`
 	// Uploads are the results that a client has uploaded and the account has used. No verified build has confirmed them.
 	Uploads []UsedUpload `json:"uploads,omitempty"`
@@ -42,6 +45,8 @@ type Confirmed struct {
 	// Partial says that a coordinator's record of cache hits does not cover the whole period, for example because
 	// the coordinator was upgraded.
 	Partial bool `json:"partial,omitempty"`
+	// Unfollowed says why the inputs of the results were not all followed to steps before the period, or is empty.
+	Unfollowed string `json:"unfollowed,omitempty"`
 }
 
 // Fallen is a result that a client received and that was later refuted.
@@ -65,6 +70,8 @@ type Fallen struct {
 	// Upload is set if a client uploaded the result. Build is then the verified build that contradicts the upload,
 	// and Command and Outputs may be truncated.
 	Upload *WithdrawnUpload `json:"upload,omitempty"`
+	// Warm says that no machine built the result cold.
+	Warm bool `json:"warm,omitempty"`
 }
 
 // Unconfirmed is a result that is neither refuted nor confirmed by another
@@ -74,12 +81,15 @@ type Unconfirmed struct {
 	Action  int      `json:"action"`
 	Command []string `json:"command"`
 	Outputs []string `json:"outputs"`
+	Warm    bool     `json:"warm,omitempty"`
+	// With names an input, at any depth, whose own step is not confirmed.
+	With string `json:"with,omitempty"`
 }
 
 // Add merges the findings for another account into c.
 func (c *Confirmed) Add(o *Confirmed) {
 	c.Early, c.Builds, c.Unchecked = c.Early || o.Early, c.Builds+o.Builds, c.Unchecked+o.Unchecked
-	c.Uploads = append(c.Uploads, o.Uploads...)
+	c.Uploads, c.Unfollowed = append(c.Uploads, o.Uploads...), cmp.Or(c.Unfollowed, o.Unfollowed)
 	c.Nothing, c.Keyless, c.Partial = c.Nothing && o.Nothing, c.Keyless && o.Keyless, c.Partial || o.Partial
 	for _, x := range o.Fallen {
 		// Skip duplicates. If one account's build withdraws the other's upload,
@@ -93,7 +103,8 @@ func (c *Confirmed) Add(o *Confirmed) {
 
 // Confirm waits until all of this account's builds in the given recent period have a verdict. While Confirm waits,
 // the farm runs the rebuilds that verify those builds before new builds. Confirm returns the refuted results that
-// the account may have received, the results built from them, and the results that nobody has confirmed. It
+// the account may have received, the results built from them, and the results that nobody has confirmed. The
+// period chooses only these results: their inputs are followed to steps of any age. Confirm
 // returns an error if a coordinator or a build is missing.
 func (f *Farm) Confirm(ctx context.Context, since time.Duration) (*Confirmed, error) {
 	begun := time.Now()
@@ -133,6 +144,17 @@ func (f *Farm) Confirm(ctx context.Context, since time.Duration) (*Confirmed, er
 	}
 	if err := c.look(ctx, given, direct); err != nil {
 		return nil, err
+	}
+	hits, err := remote.Steps(list.Hits)
+	if err == nil {
+		err = c.follow(func(steps []lineage.Step, files []lineage.Sum) ([]walk.Finding, map[lineage.Sum]*walk.Flaw, error) {
+			return walk.Survey(ctx, &remote.Farm{Client: f.Client, Patience: inputPatience}, steps, files)
+		}, given, hits)
+	}
+	if err != nil && ctx.Err() != nil {
+		return nil, ctx.Err()
+	} else if err != nil {
+		out.Unfollowed = refusal.Plain(err).Error()
 	}
 	out.Fallen, out.Uploads = sortUploads(list.Uploads)
 	out.Fallen, out.NotRebuilt, out.NotReproducible = append(out.Fallen, c.refuted...), c.notRebuilt, c.notReproducible

@@ -14,6 +14,8 @@ import (
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/cas"
 	"gavel/cas/tree"
+	"gavel/internal/proof/lineage"
+	"gavel/internal/proof/walk"
 	"gavel/internal/protocol/assured"
 	"gavel/raftfsm/build"
 )
@@ -42,7 +44,7 @@ type told struct {
 	runs     string
 	delivers byte
 	in       byte
-	marks    string // early, recorded, withheld, withdrawn; swept takes the builder's manifest away, and gone the action
+	marks    string // early, recorded, withheld, withdrawn, warm; swept takes the builder's manifest away, and gone the action
 }
 
 func (h heap) build(t *testing.T, number int, x told) *givenBuild {
@@ -80,6 +82,9 @@ func (h heap) build(t *testing.T, number int, x told) *givenBuild {
 		}
 	}
 	marked := func(mark string) bool { return strings.Contains(x.marks, mark) }
+	for _, at := range b.Attempts {
+		at.Warm = marked("warm")
+	}
 	if marked("withdrawn") {
 		b.WithdrawnBy = []byte{9}
 	}
@@ -110,6 +115,9 @@ func TestWhatConfirmNames(t *testing.T) {
 		"unsampled, and later another":             {[]told{unsampled('x', ""), agreed('a', 0)}, "f-"},
 		"unsampled, and later two others":          {[]told{unsampled('x', ""), agreed('a', 0), agreed('b', 0)}, "r--"},
 		"unsampled, and its blobs are gone":        {[]told{unsampled('a', "gone")}, "r"},
+		"warm":                                     {[]told{{build.Agreed, "xxx", 'x', 0, "warm"}}, "r"},
+		"warm, and the same cold":                  {[]told{{build.Agreed, "aaa", 'a', 0, "warm"}, agreed('a', 0)}, "--"},
+		"warm, and another cold":                   {[]told{{build.Agreed, "xxx", 'x', 0, "warm"}, agreed('a', 0), agreed('b', 'x')}, "f-f"},
 		"a time stamp":                             {[]told{{build.NonDeterministic, "abc/def", 'a', 0, "early"}}, "d"},
 		"a time stamp whose blobs are gone":        {[]told{{build.NonDeterministic, "abc/def", 'a', 0, "gone"}}, "d"},
 		"a forgery that nobody was given":          {[]told{caught("")}, "-"},
@@ -155,6 +163,44 @@ func TestWhatConfirmNames(t *testing.T) {
 		if got != c.want {
 			t.Errorf("%s: %s, want %s", name, got, c.want)
 		}
+	}
+}
+
+// The builds 0 to 3 are in the period. Build 8 is a cache hit, and build 9 is older.
+func TestStepsBeforeThePeriodCount(t *testing.T) {
+	store := heap{}
+	given := []*givenBuild{
+		store.build(t, 0, told{build.Agreed, "aaa", 'a', 1, ""}), store.build(t, 1, told{build.Agreed, "bbb", 'b', 2, ""}),
+		store.build(t, 2, told{build.Agreed, "xxx", 'x', 3, "warm"}), store.build(t, 3, told{build.Agreed, "ccc", 'c', 4, "warm"}),
+	}
+	step := func(n byte) lineage.Step {
+		return lineage.Step{Build: build.ID(bytes.Repeat([]byte{n}, 32)), Row: lineage.Alone}
+	}
+	file := func(content byte) lineage.Sum { return cas.Of([]byte{content}).Sum() }
+	old := func(refuted bool) *walk.Flaw {
+		return &walk.Flaw{Producer: lineage.Producer{Step: step(9), File: file('x'), Refuted: refuted}, Input: "lib"}
+	}
+	ask := func(steps []lineage.Step, files []lineage.Sum) ([]walk.Finding, map[lineage.Sum]*walk.Flaw, error) {
+		if !slices.Equal(steps, []lineage.Step{step(8), step(0), step(1), step(2), step(3)}) || len(files) != 2 {
+			t.Errorf("it asks about %v and %d files", steps, len(files))
+		}
+		r := &lineage.Recipe{}
+		return []walk.Finding{{Step: step(8), Recipe: r, Flaw: old(true)}, {Step: step(0), Recipe: r, Flaw: old(true)}, {Step: step(1), Recipe: r, Flaw: old(false)}},
+			map[lineage.Sum]*walk.Flaw{file('x'): old(true), file('c'): nil}, nil
+	}
+	c := newConfirmation(cas.InProcess{Store: store})
+	if err := errors.Join(c.look(t.Context(), given, nil), c.follow(ask, given, []lineage.Step{step(8)})); err != nil {
+		t.Fatal(err)
+	}
+	var got []string
+	for _, x := range c.refuted {
+		got = append(got, "fallen "+x.Build[:2]+x.With)
+	}
+	for _, x := range c.notRebuilt {
+		got = append(got, "weak "+x.Build[:2]+x.With)
+	}
+	if want := []string{"fallen 02", "fallen 08lib", "fallen 00lib", "weak 01lib"}; !slices.Equal(got, want) {
+		t.Errorf("%q, want %q", got, want)
 	}
 }
 

@@ -47,7 +47,13 @@ func (b *givenBuild) assuranceOf(row int) assurance.Assurance {
 // lacks returns nil if other machines confirm a delivered row. Otherwise the error says why the row is
 // unconfirmed.
 func (b *givenBuild) lacks(row int) error {
-	return b.assuranceOf(row).Meets(assurance.Order{Confirmations: 1})
+	return b.assuranceOf(row).Meets(assurance.Confirmed())
+}
+
+// weak reports whether nobody built the delivered result again, or no machine built it cold.
+func (b *givenBuild) weak() bool {
+	err := b.lacks(wholeBuild)
+	return errors.Is(err, assurance.ErrNotRebuilt) || errors.Is(err, assurance.ErrWarm)
 }
 
 // refuted reports whether the farm delivered a row that must not be used.
@@ -78,11 +84,6 @@ func (b *givenBuild) doubted() (out []*gavelv1.Attempt) {
 		}
 	}
 	return out
-}
-
-// suspect reports whether the account may have received an unconfirmed result from this build.
-func (b *givenBuild) suspect() bool {
-	return b.Delivered && b.lacks(wholeBuild) != nil || len(b.doubted()) > 0
 }
 
 // blobSource reads an account's blobs.
@@ -126,9 +127,6 @@ type place struct {
 // look finds the refuted and unconfirmed results. It checks the builds in `given`, oldest first, and the direct
 // answers that the farm did not confirm.
 func (c *confirmation) look(ctx context.Context, given []*givenBuild, direct []*gavelv1.FallenAnswer) error {
-	if len(direct)+len(c.wrong) == 0 && !c.hasDirect && !slices.ContainsFunc(given, (*givenBuild).suspect) {
-		return nil
-	}
 	each := func(do func(context.Context, *givenBuild) error) error {
 		for _, b := range given {
 			if err := do(ctx, b); err != nil {
@@ -230,7 +228,7 @@ func (c *confirmation) judge(ctx context.Context, b *givenBuild) error {
 	}
 	for i, m := range b.results {
 		a := b.actions[i]
-		overtaken := errors.Is(b.lacks(wholeBuild), assurance.ErrNotRebuilt) && len(c.rebuilt[a.Digest]) == 1 // a verified build of the same action exists
+		overtaken := b.weak() && len(c.rebuilt[a.Digest]) == 1 // a verified build of the same action exists
 		if (b.refuted(a.number) && !b.keptBack(a.number) || overtaken) && succeeded(m) && !c.stands(b, a, m) {
 			c.recordRefuted(b, a, m, "")
 		}
@@ -290,7 +288,7 @@ func (c *confirmation) recordRefuted(b *givenBuild, a numberedAction, m *build.M
 	if !c.named[at] && (with == "" || !c.listed[a.Digest]) { // an action may have been built several times
 		c.refuted = append(c.refuted, Fallen{
 			Build: hex.EncodeToString(b.Id), Action: a.number, Command: a.Argv, Outputs: a.Outputs, Verdict: b.Verdict, With: with,
-			WithdrawnBy: hex.EncodeToString(b.WithdrawnBy),
+			WithdrawnBy: hex.EncodeToString(b.WithdrawnBy), Warm: b.assurance.Warm,
 		})
 	}
 	c.named[at], c.listed[a.Digest] = true, true
@@ -312,11 +310,10 @@ func (c *confirmation) listUnconfirmed(given []*givenBuild) {
 	seen := map[cas.Digest]bool{}
 	add := func(to *[]Unconfirmed, b *givenBuild, a numberedAction) {
 		if !c.named[place{string(b.Id), a.number}] && (a == unknownAction || !seen[a.Digest]) {
-			*to, seen[a.Digest] = append(*to, Unconfirmed{Build: hex.EncodeToString(b.Id), Action: a.number, Command: a.Argv, Outputs: a.Outputs}), true
+			*to, seen[a.Digest] = append(*to, Unconfirmed{Build: hex.EncodeToString(b.Id), Action: a.number, Command: a.Argv, Outputs: a.Outputs, Warm: b.assurance.Warm}), true
 		}
 	}
 	for _, b := range given {
-		unsampled := errors.Is(b.lacks(wholeBuild), assurance.ErrNotRebuilt)
 		switch {
 		case b.actions != nil, !b.Delivered, b.keptBack(wholeBuild):
 		case b.notReproducible(wholeBuild):
@@ -325,16 +322,20 @@ func (c *confirmation) listUnconfirmed(given []*givenBuild) {
 			add(&c.notRebuilt, b, unknownAction)
 		}
 		for i, m := range b.results {
-			// If two verified builds of an action differ, the action's direct answer is neither refuted nor
-			// confirmed.
 			switch d := b.actions[i].Digest; {
-			case c.differs[d], c.varied[d], c.hasDirect && len(c.rebuilt[d]) > 1:
+			case c.varies(d):
 				add(&c.notReproducible, b, b.actions[i])
-			case unsampled && succeeded(m) && !c.rebuilt[d][string(m.Bytes())]:
+			case b.weak() && succeeded(m) && !c.rebuilt[d][string(m.Bytes())]:
 				add(&c.notRebuilt, b, b.actions[i])
 			}
 		}
 	}
+}
+
+// varies reports whether an action gives different results. If two verified builds of an action differ, the action's
+// direct answer is neither refuted nor confirmed.
+func (c *confirmation) varies(action cas.Digest) bool {
+	return c.differs[action] || c.varied[action] || c.hasDirect && len(c.rebuilt[action]) > 1
 }
 
 // numberedAction pairs an action with its row number. The number is -1 if the build is not a shift.

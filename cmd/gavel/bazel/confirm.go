@@ -47,8 +47,9 @@ and pay for full checks only of the files that you ship:
   gavel confirm bazel-bin/app --validators 3 --source .
 
 The steps run side by side as ordinary builds, past the cache, and short ones
-share shifts. A step that gets another result is named, and the file fails. Its
-old result is not withdrawn, so earlier proofs still pass: see gavel challenge.
+share shifts. A step that gets another result is named, and the file fails. The
+caches then refuse the old result. It is not withdrawn, so earlier proofs still
+pass: see gavel challenge.
 Afterwards gavel verify FILE takes the stronger runs. Inputs that the farm has
 lost, or that only a colleague uploaded, are taken from --source or the working
 directory if their digests match. The exit status is 0 if all steps are
@@ -65,11 +66,12 @@ of --early or --direct that other machines contradict, and results that a
 challenge has withdrawn. It also lists each result that a client has uploaded
 and a verified build contradicts, if this account uploaded it, used it or ran
 that build. Then remove what was built (bazel clean), build again, and give
---since the time since that clean.
+--since the time since that clean. --since chooses only the results: their
+inputs are followed to steps of any age.
 
-It also names the results that nobody built again (--verify below 100%), the
-uploads that were used, and the actions that give another result each time.
-They change the exit status only with --strict.
+It also names the results that nobody built again (--verify below 100%) or that
+were only built warm, the uploads that were used, and the actions that give
+another result each time. They change the exit status only with --strict.
 
 It looks at the account of --key. Without that flag it looks at your usual
 account, and at Bazel without a proxy if --farm has its key, FARM/keys/local.
@@ -79,7 +81,8 @@ Exit status without FILE:
      other machines have also confirmed each one
   1  a result did not hold; or, with --strict, one is not confirmed
   2  it could not look at everything, such as while a coordinator is away; or,
-     with --strict, the account was given nothing in that time
+     with --strict, the account was given nothing in that time, or the farm
+     cannot show the steps below a result
   4  the farm does not answer`,
 		Args: func(c *cobra.Command, args []string) error {
 			if len(args) == 0 {
@@ -135,6 +138,9 @@ func (f *confirmFlags) confirm(ctx context.Context, term *cli.Terminal) error {
 	if err := f.overlooked(found); err != nil && !failed {
 		return cli.Refused(err)
 	}
+	if found.Unfollowed != "" {
+		term.Say("warning: %s", unfollowed(found))
+	}
 	if f.asJSON {
 		if err := term.JSON(found); err != nil {
 			return err
@@ -157,8 +163,14 @@ func (f *confirmFlags) overlooked(found *client.Confirmed) error {
 		return fmt.Errorf("nothing was checked, because the account received no result in the last %v: give the --key that Bazel built with, or a longer --since", f.since)
 	case f.strict && found.Partial:
 		return fmt.Errorf("a coordinator's record of cache hits does not cover the last %v, perhaps because the coordinator was upgraded: run bazel clean, build again, and set --since to the time since that clean", f.since)
+	case f.strict && found.Unfollowed != "":
+		return errors.New(unfollowed(found))
 	}
 	return nil
+}
+
+func unfollowed(found *client.Confirmed) string {
+	return "not all inputs were followed to older steps, which may have been withdrawn: " + cli.Visible(found.Unfollowed)
 }
 
 // keys returns the keys of the accounts to look at; "" is the one that every command takes.
@@ -208,11 +220,11 @@ func (f *confirmFlags) show(term *cli.Terminal, found *client.Confirmed) {
 	default:
 		term.Print("all results held (%s in the last %v)", words.Count(found.Builds, "build"), f.since)
 	}
-	showUnconfirmed(term, found.NotRebuilt, "nobody built it again")
-	showUnconfirmed(term, found.NotReproducible, "its result differs from build to build")
+	showUnconfirmed(term, found.NotRebuilt, whyWeak)
+	showUnconfirmed(term, found.NotReproducible, func(client.Unconfirmed) string { return "its result differs from build to build" })
 	showUploads(term, found.Uploads)
 	if n := len(found.NotRebuilt); n > 0 {
-		term.Say("nobody built %s again: gavel confirm FILE repeats the steps of one file. To check all, run bazel clean, build through gavel proxy --verify 100%%, and confirm with its --key and with --since the time since that clean", words.Count(n, "result"))
+		term.Say("no cold run has confirmed %s: gavel confirm FILE repeats the steps of one file. To check all, run bazel clean, build through gavel proxy --verify 100%%, and confirm with its --key and with --since the time since that clean", words.Count(n, "result"))
 	}
 	if n := len(found.NotReproducible); n > 0 {
 		term.Say("nothing confirms %s whose results differ from build to build: gavel flaky says why", words.Count(n, "action"))
@@ -231,9 +243,19 @@ func line(build string, action int, outputs []string, why string) string {
 // maxShown is how many unconfirmed results of one kind are listed for a person. A farm that samples has thousands.
 const maxShown = 20
 
-func showUnconfirmed(term *cli.Terminal, list []client.Unconfirmed, why string) {
+func whyWeak(x client.Unconfirmed) string {
+	switch {
+	case x.With != "":
+		return "it was built with " + x.With + ", whose step is not confirmed"
+	case x.Warm:
+		return "it was only built warm"
+	}
+	return "nobody built it again"
+}
+
+func showUnconfirmed(term *cli.Terminal, list []client.Unconfirmed, why func(client.Unconfirmed) string) {
 	for _, x := range list[:min(len(list), maxShown)] {
-		term.Print("%s", line(x.Build, x.Action, x.Outputs, why))
+		term.Print("%s", line(x.Build, x.Action, x.Outputs, why(x)))
 	}
 	if len(list) > maxShown {
 		term.Print("and %d more: --json lists them", len(list)-maxShown)
@@ -272,6 +294,8 @@ func showFallen(term *cli.Terminal, fallen []client.Fallen) {
 			why = "it was built with " + x.With
 		case x.WithdrawnBy != "":
 			why = "challenge " + client.ShortID(x.WithdrawnBy) + " has withdrawn the result"
+		case x.Warm:
+			why = "it was only built warm, and a cold run has another result"
 		case x.Direct != nil && x.Build == "":
 			why = "it is a direct answer of " + x.Direct.Worker + ", and the farm could not build it again"
 		case x.Direct != nil:

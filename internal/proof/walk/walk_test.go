@@ -313,3 +313,30 @@ func TestAWalkEndsWithItsCaller(t *testing.T) {
 		t.Errorf("the walk ends with %v", err)
 	}
 }
+
+// gavel confirm looked at the builds of the last hour, and so missed a withdrawn input that was older.
+func TestASurveyFindsFlawsAtAnyDepth(t *testing.T) {
+	const none = -1
+	top, middle := run{from: "b", to: "a", strength: 1}, run{from: "c", to: "b", strength: 1}
+	for name, c := range map[string]struct {
+		runs []run
+		want int // the run at fault
+	}{
+		"all are confirmed":             {[]run{top, middle, {to: "c", strength: 1}}, none},
+		"a withdrawn input":             {[]run{top, middle, {to: "c", strength: 1, withdrawn: true}}, 2},
+		"a weak input":                  {[]run{top, middle, {to: "c"}}, 2},
+		"a weak and a refuted input":    {[]run{top, {from: "cd", to: "b"}, {to: "c"}, {to: "d", refuted: true}}, 3},
+		"a weak one of a colleague":     {[]run{top, middle, {to: "c", colleague: true}}, none},
+		"a step without outputs":        {[]run{{from: "b"}, {to: "b", withdrawn: true}}, 1},
+		"it copies a withdrawn file":    {[]run{{from: "a", to: "a", strength: 1}, {to: "a", withdrawn: true}}, 1},
+		"the input was made again well": {[]run{top, middle, {to: "b", withdrawn: true}}, none},
+	} {
+		found, made, err := walk.Survey(t.Context(), &farm{runs: c.runs}, []lineage.Step{stepOf(0), stepOf(0)}, []lineage.Sum{sumOf('a')})
+		if err != nil || len(found) != min(c.want+1, 1) || len(found) > 0 && (found[0].Step != stepOf(0) || found[0].Flaw.Step != stepOf(c.want)) {
+			t.Errorf("%s: %+v, %v", name, found, err)
+		}
+		if flaw, is := made[sumOf('a')]; is != (c.runs[0].to == "a") || is && (flaw == nil) != (c.want == none) {
+			t.Errorf("%s: the file is made: %t, with the flaw %+v", name, is, flaw)
+		}
+	}
+}
