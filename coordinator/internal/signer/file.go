@@ -44,6 +44,9 @@ func (s *Server) File(ctx context.Context, in *gavelv1.FileProvenanceRequest) (*
 	if err != nil {
 		return nil, refusal{err}
 	}
+	if facts.Below, err = g.below(evidence, last); err != nil {
+		return nil, refusal{err}
+	}
 	job, err := s.jobOf(ctx, caller, in.Commit, g.makers(last))
 	if err != nil {
 		return nil, err
@@ -126,6 +129,22 @@ func (g *graph) walk(ctx context.Context) (*lineage.Proof, lineage.Step, error) 
 		}
 	}
 	return proof, last.Step, nil
+}
+
+// below returns the steps of the file's proof but the last one, in an order that is the same at every coordinator.
+func (g *graph) below(e *opened, last lineage.Step) (steps []provenance.Earlier, _ error) {
+	for _, b := range e.builds {
+		for _, a := range b.Actions {
+			r, err := lineage.ParseAction(e.blobs[a.Digest])
+			if err != nil {
+				return nil, err
+			}
+			if step := (lineage.Step{Build: b.ID, Row: a.Row}); step != last {
+				steps = append(steps, provenance.Earlier{Step: step, Assurance: g.tried[step].Assurance, Source: r.Source})
+			}
+		}
+	}
+	return steps, nil
 }
 
 // makers returns last, and the other good steps that made the file and that the caller may read.

@@ -97,6 +97,35 @@ func TestNoStatementOfAResultThatDoesNotStand(t *testing.T) {
 	}
 }
 
+// The provenance of a file said "reproduced", under the id of every other result, although nobody had built its library again.
+func TestAFilesProvenanceTellsItsWeakestStep(t *testing.T) {
+	g, f, _ := sample()
+	k, commit := newKey(1), strings.Repeat("d", 40)
+	f.Of.Source = "git+https://example.org/app.git@" + commit
+	for _, c := range []struct {
+		below      assurance.Assurance
+		mode, says string
+	}{
+		{assurance.Assurance{Verdict: assurance.Reproduced, Confirmations: 3}, "", `"confirmations":2`},
+		{assurance.Assurance{Verdict: assurance.Reproduced, Confirmations: 1}, "", `"confirmations":1`},
+		{assurance.Assurance{Verdict: assurance.Reproduced, Confirmations: 3, Warm: true}, "/warm", `"warm":true`},
+		{assurance.Assurance{Verdict: assurance.Unsampled}, "/unsampled", `"verdict":"unsampled"`},
+		{assurance.Assurance{Verdict: assurance.Unsampled, Warm: true}, "/unsampled-warm", `"row":4}`},
+	} {
+		f.Below = []Earlier{{lineage.Step{Row: 3}, f.Assurance, f.Of.Source}, {lineage.Step{Row: 4}, c.below, "git+https://example.org/lib.git@" + commit}}
+		statement := must(f.File(app, nil))
+		if id := must(attest.VerifyBundle(k.bundle(statement), app, k.Public())).BuilderID; id != attest.FormStated.VerifierID(g.Digest(), false)+c.mode {
+			t.Errorf("%+v has the builder %s", c.below, id)
+		}
+		if !bytes.Contains(statement, []byte(c.says)) || bytes.Count(statement, []byte(`"gitCommit":"`+commit)) != 2 {
+			t.Errorf("want %s and two commits in %s", c.says, statement)
+		}
+		if claims := must(Check(k.bundle(statement), app, g, nil)); claims.Step.Row != f.Row {
+			t.Errorf("its last step is %v", claims.Step)
+		}
+	}
+}
+
 func TestCheck(t *testing.T) {
 	g, f, job := sample()
 	statement := must(f.File(app, job))

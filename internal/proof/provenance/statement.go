@@ -4,10 +4,12 @@
 package provenance
 
 import (
+	"cmp"
 	"encoding/hex"
 	"encoding/json"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"unicode/utf8"
 
@@ -36,6 +38,15 @@ type Facts struct {
 	Transcript lineage.Sum // the SHA-256 of the build's
 	Assurance  assurance.Assurance
 	Inputs     []lineage.File
+	// Below are the other steps that led to a file of the step.
+	Below []Earlier
+}
+
+// Earlier is a step that made an input, at any depth.
+type Earlier struct {
+	lineage.Step
+	Assurance assurance.Assurance
+	Source    string // git+URL@COMMIT, or ""
 }
 
 // Job is the CI job that had a file.
@@ -119,6 +130,9 @@ type internal struct {
 	Confirmations  int          `json:"confirmations"`
 	Contradictions int          `json:"contradictions"`
 	Warm           bool         `json:"warm,omitempty"`
+	// Only the provenance of a file has these. Its Verdict and the four fields after it are those of Weakest.
+	Steps   int   `json:"steps,omitempty"`
+	Weakest *step `json:"weakestStep,omitempty"`
 }
 
 var verdicts = map[assurance.Verdict]string{assurance.Unsampled: "unsampled", assurance.NotReproducible: "not reproducible", assurance.Reproduced: "reproduced"}
@@ -179,10 +193,19 @@ func (f *Facts) File(file lineage.Sum, by *Job) ([]byte, error) {
 	if len(s.Subject) == 0 || !f.Succeeded() {
 		return nil, errors.New("the file is not an output of a successful command")
 	}
+	d := &s.Predicate.BuildDefinition
+	all := append([]Earlier{{lineage.Step{Build: f.Of.Build, Row: f.Row}, f.Assurance, f.Of.Source}}, f.Below...)
+	weakest := slices.MinFunc(all, func(a, b Earlier) int {
+		return cmp.Or(modeOf(a.Assurance)-modeOf(b.Assurance), a.Assurance.Confirmations-b.Assurance.Confirmations)
+	})
+	s.assure(weakest.Assurance)
+	d.Internal.Steps, d.Internal.Weakest = len(all), &step{weakest.Build, weakest.Row}
+	for _, e := range f.Below {
+		s.addSource(e.Source)
+	}
 	if by == nil {
 		return s.bytes()
 	}
-	d := &s.Predicate.BuildDefinition
 	d.External.Job = &job{by.Run, by.Salt, by.Account, by.Payer, step{by.Step.Build, by.Step.Row}, by.Cached}
 	if by.Commit != "" {
 		commit := resource{Name: "job", URI: "git+" + by.RepositoryURL() + "@" + by.Ref, Digest: map[string]string{"gitCommit": by.Commit}}
@@ -201,7 +224,6 @@ func (f *Facts) statement(buildType string) (*statement, error) {
 		return nil, err
 	}
 	s := &statement{Type: intoto.StatementTypeUri, PredicateType: attest.PredicateSLSA}
-	s.Predicate.RunDetails.Builder.ID = attest.FormStated.VerifierID(p.Cluster, p.Simulated)
 	s.Predicate.RunDetails.Metadata.InvocationID = Name(lineage.Step{Build: p.Build, Row: f.Row})
 	d := &s.Predicate.BuildDefinition
 	d.BuildType, d.Dependencies = buildType, []resource{}
@@ -218,8 +240,9 @@ func (f *Facts) statement(buildType string) (*statement, error) {
 	d.Internal = internal{
 		Cluster: p.Cluster, Simulated: p.Simulated, step: step{p.Build, f.Row}, Transcript: f.Transcript,
 		Status: p.Result.Status.String(), ExitCode: p.Result.ExitCode, Signal: p.Result.Signal,
-		Verdict: verdicts[a.Verdict], Validators: a.Validators, Confirmations: a.Confirmations, Contradictions: a.Contradictions, Warm: a.Warm,
 	}
+	s.assure(a)
+	s.addSource(p.Source)
 	if image, ok := strings.CutPrefix(p.Platform, "sha256:"); ok {
 		d.Dependencies = append(d.Dependencies, resource{URI: "gavel:image", Digest: map[string]string{"sha256": image}})
 	}
@@ -227,6 +250,41 @@ func (f *Facts) statement(buildType string) (*statement, error) {
 		d.Dependencies = append(d.Dependencies, resource{URI: pkg.URL, Digest: sha256Of(pkg.Digest.SHA256)})
 	}
 	return s, nil
+}
+
+// modes end builder.id, the weakest first. SLSA demands another id for each mode with other security attributes. Only
+// the strongest has the cluster's own id, so that a reader who trusts that id accepts no weaker result.
+var modes = []string{"/not-reproducible", "/unsampled-warm", "/unsampled", "/warm", ""}
+
+// modeOf returns an index of modes.
+func modeOf(a assurance.Assurance) int {
+	mode := 0
+	if a.Verdict == assurance.Unsampled {
+		mode = 2
+	} else if a.Meets(assurance.Order{Confirmations: 1}) == nil {
+		mode = 4
+	}
+	if a.Warm && mode > 0 {
+		mode--
+	}
+	return mode
+}
+
+// assure says how well the subject was checked.
+func (s *statement) assure(a assurance.Assurance) {
+	in := &s.Predicate.BuildDefinition.Internal
+	in.Verdict, in.Validators, in.Confirmations, in.Contradictions, in.Warm = verdicts[a.Verdict], a.Validators, a.Confirmations, a.Contradictions, a.Warm
+	s.Predicate.RunDetails.Builder.ID = attest.FormStated.VerifierID(in.Cluster, in.Simulated) + modes[modeOf(a)]
+}
+
+// addSource adds the commit that a step's action names as a dependency, once. The farm has not compared it with the inputs.
+func (s *statement) addSource(source string) {
+	d := &s.Predicate.BuildDefinition
+	if _, commit, err := attest.ParseSource(source); err == nil && !slices.ContainsFunc(d.Dependencies, func(r resource) bool { return r.URI == source }) {
+		d.Dependencies = append(d.Dependencies, resource{
+			Name: "source", URI: source, Digest: map[string]string{"gitCommit": commit}, Annotations: map[string]string{"claimedBy": "requester"},
+		})
+	}
 }
 
 // bytes returns RFC 8785 JSON. It refuses paths that are not UTF-8, because JSON would change them. The action's own
