@@ -19,9 +19,11 @@ import (
 // A proof's file is the magic, the version, the body's size as u32, the deflated body, and the SHA-256 of all that.
 // The body has one form. Compressors differ, so the checksum is what makes every byte of the file count.
 const (
-	magic       = "gavel-proof\n"
-	version     = 1
-	headerBytes = len(magic) + 1 + 4
+	magic   = "gavel-proof\n"
+	version = 1
+	// releaseVersion has a Release at the end of the body. Other proofs keep version 1, which every gavel reads.
+	releaseVersion = 2
+	headerBytes    = len(magic) + 1 + 4
 	// converted is the magic of a proof that was copied as text to Windows.
 	converted = "gavel-proof\r\n"
 )
@@ -47,9 +49,13 @@ func Encode(p *Proof) ([]byte, error) {
 	if len(body) > MaxBodyBytes {
 		return nil, fmt.Errorf("writing a proof: it has %d bytes, at most %d are allowed", len(body), MaxBodyBytes)
 	}
-	raw, err := pack(body, flate.DefaultCompression)
+	v := byte(version)
+	if p.Release != nil {
+		v = releaseVersion
+	}
+	raw, err := pack(v, body, flate.DefaultCompression)
 	if err == nil && bomb(len(body), len(raw)) {
-		raw, err = pack(body, flate.HuffmanOnly) // which shrinks by 8 at most
+		raw, err = pack(v, body, flate.HuffmanOnly) // which shrinks by 8 at most
 	}
 	if err == nil && len(raw) > MaxProofBytes {
 		err = fmt.Errorf("writing a proof: its file has %d bytes, at most %d are allowed", len(raw), MaxProofBytes)
@@ -61,7 +67,7 @@ func bomb(bodyBytes, fileBytes int) bool {
 	return bodyBytes > freeBodyBytes && bodyBytes/maxRatio > fileBytes
 }
 
-func pack(body []byte, level int) ([]byte, error) {
+func pack(version byte, body []byte, level int) ([]byte, error) {
 	out := bytes.NewBuffer(binary.BigEndian.AppendUint32(append([]byte(magic), version), uint32(len(body))))
 	w, err := flate.NewWriter(out, level)
 	if err != nil {
@@ -82,6 +88,9 @@ func Decode(raw []byte) (*Proof, error) {
 	p := new(Proof)
 	body, err := unpack(raw)
 	if err == nil {
+		if raw[len(magic)] == releaseVersion {
+			p.Release = new(Release)
+		}
 		err = wire.Decode(body, (*record)(p))
 	}
 	if err == nil {
@@ -107,8 +116,8 @@ func unpack(raw []byte) ([]byte, error) {
 		return nil, fmt.Errorf("it has more than %d bytes", MaxProofBytes)
 	case end < headerBytes || sha256.Sum256(raw[:end]) != Sum(raw[end:]):
 		return nil, errors.New("its checksum is wrong, so it was changed or cut short")
-	case raw[len(magic)] != version:
-		return nil, fmt.Errorf("it has version %d, but this gavel reads version %d", raw[len(magic)], version)
+	case raw[len(magic)] != version && raw[len(magic)] != releaseVersion:
+		return nil, fmt.Errorf("it has version %d, but this gavel reads versions %d and %d", raw[len(magic)], version, releaseVersion)
 	}
 	size := binary.BigEndian.Uint32(raw[len(magic)+1:])
 	if size > MaxBodyBytes || bomb(int(size), len(raw)) {
@@ -144,8 +153,14 @@ func (p *Proof) sorted() *Proof {
 		b := &out.Builds[i]
 		b.Provenances, b.Actions = distinct(b.Provenances, bytes.Compare), distinct(b.Actions, compareActions)
 	}
+	if p.Release != nil {
+		r := *p.Release
+		r.Jobs, r.Images, out.Release = distinct(r.Jobs, compareJobs), distinct(r.Images, bytes.Compare), &r
+	}
 	return &out
 }
+
+func compareJobs(a, b Job) int { return strings.Compare(a.Name, b.Name) }
 
 func compareBuilds(a, b Build) int { return wire.Compare32(a.ID, b.ID) }
 
@@ -181,6 +196,9 @@ func (p *Proof) validate() error {
 	}
 	if !ascending(p.Builds, compareBuilds) {
 		return errors.New("its builds are out of order, or one appears twice")
+	}
+	if r := p.Release; r != nil && (p.File != Sum{} || len(p.Provenance) > 0 || !ascending(r.Jobs, compareJobs) || !ascending(r.Images, bytes.Compare)) {
+		return errors.New("it is the proof of a release, but names one file, or its jobs or images are out of order")
 	}
 	steps := 0
 	for i := range p.Builds {
@@ -229,6 +247,20 @@ func (r *record) Code(c *wire.Coder) {
 		wire.List(c, &b.Actions, MaxSteps, codeAction)
 	})
 	wire.List(c, &r.Blobs, maxBlobs, codePart)
+	if r.Release != nil {
+		r.Release.code(c)
+	}
+}
+
+func (r *Release) code(c *wire.Coder) {
+	c.U8(&r.Recipe)
+	c.String(&r.Tag, maxNameBytes)
+	wire.List(c, &r.Jobs, maxJobs, func(c *wire.Coder, j *Job) {
+		c.String(&j.Name, maxNameBytes)
+		c.Bytes32(&j.Build)
+	})
+	wire.List(c, &r.Images, maxJobs, codePart)
+	codePart(c, &r.Run)
 }
 
 func codeAction(c *wire.Coder, a *Action) {

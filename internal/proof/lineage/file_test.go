@@ -52,6 +52,26 @@ func TestAFileHasEachRecordOnce(t *testing.T) {
 	}
 }
 
+func sampleRelease() *Proof {
+	p := sample()
+	p.File, p.Provenance = Sum{}, nil
+	p.Release = &Release{Recipe: 1, Tag: "v1", Jobs: []Job{{"test", Sum{1}}, {"build", Sum{2}}}, Images: [][]byte{{2}, {1}, {2}}, Run: []byte("run")}
+	return p
+}
+
+func TestOnlyAReleaseHasTheSecondVersion(t *testing.T) {
+	plain, raw := encoded(t, sample()), encoded(t, sampleRelease())
+	got, err := Decode(raw)
+	if err != nil || plain[len(magic)] != 1 || raw[len(magic)] != 2 || !reflect.DeepEqual(got.Release, sampleRelease().sorted().Release) || len(got.Release.Images) != 2 {
+		t.Fatalf("read %+v, %v", got, err)
+	}
+	for _, file := range [][]byte{plain, raw} {
+		if _, err := Decode(resealed(file, func(b []byte) []byte { b[len(magic)] ^= 3; return b })); !errors.Is(err, ErrProof) {
+			t.Errorf("a body was read as one of the other version: %v", err)
+		}
+	}
+}
+
 func TestEveryChangedByteIsRefused(t *testing.T) {
 	raw := encoded(t, sample())
 	for i := range raw {
@@ -80,14 +100,14 @@ func TestOtherFormsAndBombsAreRefused(t *testing.T) {
 	with := func(change func(*Proof)) []byte {
 		p := sample().sorted()
 		change(p)
-		raw, _ := pack(wire.Encode((*record)(p)), flate.BestSpeed)
+		raw, _ := pack(version, wire.Encode((*record)(p)), flate.BestSpeed)
 		return raw
 	}
 	sized := func(size uint32) []byte {
 		return resealed(good, func(b []byte) []byte { binary.BigEndian.PutUint32(b[len(magic)+1:], size); return b })
 	}
 	for want, raw := range map[string][]byte{
-		"version 2":                         resealed(good, func(b []byte) []byte { b[len(magic)]++; return b }),
+		"version 3":                         resealed(good, func(b []byte) []byte { b[len(magic)] = 3; return b }),
 		"does not have the length":          resealed(good, func(b []byte) []byte { return append(b, 0) }),
 		"the length that its header states": sized(10),
 		"inflating it":                      sized(1 << 20),
@@ -117,12 +137,15 @@ func TestAnHonestProofOfZerosIsNoBomb(t *testing.T) {
 func FuzzDecode(f *testing.F) {
 	f.Add(encoded(f, sample()))
 	f.Add(wire.Encode((*record)(sample().sorted())))
+	f.Add(wire.Encode((*record)(sampleRelease().sorted())))
 	f.Fuzz(func(t *testing.T, input []byte) {
 		_, _ = Decode(resealed(append(input, make([]byte, sha256.Size)...), func(b []byte) []byte { return b }))
-		raw, _ := pack(input, flate.NoCompression)
-		p, err := Decode(raw)
-		if err == nil && !bytes.Equal(wire.Encode((*record)(p.sorted())), input) {
-			t.Fatal("a proof has two bodies")
+		for _, v := range []byte{version, releaseVersion} {
+			raw, _ := pack(v, input, flate.NoCompression)
+			p, err := Decode(raw)
+			if err == nil && !bytes.Equal(wire.Encode((*record)(p.sorted())), input) {
+				t.Fatal("a proof has two bodies")
+			}
 		}
 	})
 }

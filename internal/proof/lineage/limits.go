@@ -18,6 +18,9 @@ const (
 	maxProvenances = 256
 	// maxCommitBytes is the length of a SHA-256 in hex.
 	maxCommitBytes = 64
+	// maxJobs limits the jobs of a release, as gavel.toml does. maxNameBytes limits a tag and a job's name.
+	maxJobs      = 256
+	maxNameBytes = 4096
 
 	// MaxDepth and MaxEntries limit one step's tree of inputs, as the farm does. A directory that occurs twice
 	// counts twice.

@@ -28,6 +28,25 @@ type Proof struct {
 	// Blobs are the actions, commands and directories of the steps that are not refuted. A shift without row
 	// digests adds its own action, its command, its input root and its list of rows.
 	Blobs [][]byte
+	// Release is nil unless the proof is for all outputs of a release. File is then zero.
+	Release *Release
+}
+
+// Release is what the prover says about a release. A checker believes none of it: it computes each job's action from
+// a clone, and compares digests.
+type Release struct {
+	Recipe uint8 // the version of the function that made the actions
+	Tag    string
+	Jobs   []Job    // sorted by name
+	Images [][]byte // the configurations of the jobs' images, ascending
+	// Run is the record of the CI job that ordered the builds, or empty. The log has its digest.
+	Run []byte
+}
+
+// Job names the build of one job of a release.
+type Job struct {
+	Name  string
+	Build build.ID
 }
 
 // Build is the evidence of one build, and those of its actions that belong to the proof.
