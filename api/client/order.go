@@ -67,6 +67,9 @@ type Order struct {
 	Products []string
 	// Made lists results of other builds that are added to this build's Dir.
 	Made []upload.Made
+	// Upload, unless nil, says that Action is finished and is submitted unchanged. The function stores the action's
+	// inputs and returns their size. Nothing of Dir is uploaded then, and no package is brought.
+	Upload func(context.Context, cas.Uploader) (sizeBytes int64, _ error)
 
 	// Reports are paths relative to Dir that are kept if the command makes them, and are not compared.
 	Reports []string
@@ -202,38 +205,26 @@ func (f *Farm) Place(ctx context.Context, order *Order) (*Placed, error) {
 	if err != nil {
 		return nil, err
 	}
-	o, info, terms, pool, own := d.order, d.info, d.terms, d.pool, order.Action.Env // own holds the variables that the user set
+	o, terms, pool := d.order, d.terms, d.pool
 	if terms.LogKey, err = f.sealsTo(); err != nil {
 		return nil, err
 	}
 	if d.rules.Lane == build.LaneRate && d.basis == basisGuess {
 		f.Tell("%s", d.guessed())
 	}
-	brought, err := f.bring(ctx, o, build.Rules(info.Rules))
-	if err != nil {
-		return nil, err
-	}
 	store, err := f.blobs()
 	if err != nil {
 		return nil, err
 	}
-	in := &upload.Inputs{Dir: o.Dir, Whole: o.Whole, Git: o.Git, Action: &o.Action, Added: brought.added(), Products: o.Products, Made: o.Made, Observer: f.Observer}
-	totals, err := in.Upload(ctx, store, pool.Lane != build.LaneHouse.String())
+	inputBytes, err := f.uploadInputs(ctx, d, order, store)
 	if err != nil {
 		return nil, err
-	}
-	if brought != nil {
-		size, err := f.place(ctx, &o.Action, brought, own, store, build.Rules(info.Rules))
-		if err != nil {
-			return nil, err
-		}
-		totals.Bytes += size
 	}
 	if err := o.uploadAction(ctx, store); err != nil {
 		return nil, err
 	}
 	terms.ActionDigest, terms.ActionBytes = o.Action.Digest.Sum(), uint64(o.Action.Digest.Size)
-	terms.InputBytes = uint64(totals.Bytes) + d.imageBytes
+	terms.InputBytes = uint64(inputBytes) + d.imageBytes
 	receipt, err := f.submit(ctx, terms, pool, func() (*gavelv1.Receipt, error) { return f.Do(ctx, build.TypeSubmit, &build.Submit{Terms: *terms}) })
 	if err != nil {
 		return nil, f.withoutWorkers(ctx, refusal.OfOption(d.refusedOption(err), err))

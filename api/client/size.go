@@ -71,11 +71,7 @@ func (f *Farm) draft(ctx context.Context, order *Order) (d *draft, err error) {
 	} else if err != nil {
 		return nil, err
 	}
-	o.Action.LaterInputs = !o.Whole && build.Rules(d.info.Rules).Has(build.RuleLaterInputs)
-	if err := o.declare(build.Rules(d.info.Rules)); err != nil {
-		return nil, err
-	}
-	if err := f.surround(ctx, o); err != nil {
+	if err := f.complete(ctx, o, build.Rules(d.info.Rules)); err != nil {
 		return nil, err
 	}
 	if d.pool, err = choosePool(d.info.Pools, o.Pool); err != nil {

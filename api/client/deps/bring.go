@@ -268,6 +268,9 @@ func (s *Set) add(family, p string, d cas.Digest, open func() (io.ReadCloser, er
 	s.open[d] = open
 }
 
+// Entries lists the files, sorted by their paths below Root.
+func (s *Set) Entries() []tree.Entry { return s.entries }
+
 // Empty reports whether there is nothing to put beside the inputs.
 func (s *Set) Empty() bool { return len(s.entries) == 0 }
 

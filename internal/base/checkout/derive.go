@@ -94,6 +94,9 @@ func (out *Derived) derive(ctx context.Context, d *gitDir, seen Seen) error {
 	if err := d.trees(ctx); err != nil {
 		return err
 	}
+	if err := d.adoptReleaseTag(ctx, seen); err != nil {
+		return err
+	}
 	out.Lacks = append(out.Lacks, d.chooseTags(seen)...)
 	d.putHead()
 	for _, epoch := range epochs {

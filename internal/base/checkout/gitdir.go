@@ -1,16 +1,16 @@
 package checkout
 
 import (
-	"bytes"
-	"compress/zlib"
 	"context"
 	"crypto/sha1"
 	"crypto/sha256"
 	"encoding/binary"
 	"encoding/hex"
 	"fmt"
+	"hash/adler32"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 )
 
@@ -54,9 +54,8 @@ func (c *Checkout) GitFiles(ctx context.Context, u Upload) (map[string][]byte, e
 // gitDir is one .git while it is written.
 type gitDir struct {
 	*repository
-	files  map[string][]byte
-	refs   map[string]string // ids by name
-	packer *zlib.Writer      // used for all objects, because a new one takes a megabyte
+	files map[string][]byte
+	refs  map[string]string // ids by name
 }
 
 func (d *gitDir) put(name string, content []byte) { d.files[d.at+".git/"+name] = content }
@@ -96,16 +95,19 @@ func (d *gitDir) sum(content []byte) []byte {
 // putObject writes a loose object and returns its id.
 func (d *gitDir) putObject(o object) string {
 	raw := append(fmt.Appendf(nil, "%s %d\x00", o.kind, len(o.content)), o.content...)
-	var packed bytes.Buffer
-	if d.packer == nil {
-		d.packer, _ = zlib.NewWriterLevel(nil, zlib.NoCompression) // the level is valid
-	}
-	d.packer.Reset(&packed)
-	_, _ = d.packer.Write(raw) // a buffer never fails
-	_ = d.packer.Close()
 	id := hex.EncodeToString(d.sum(raw))
-	d.put("objects/"+id[:2]+"/"+id[2:], packed.Bytes())
+	d.put("objects/"+id[:2]+"/"+id[2:], stored(raw))
 	return id
+}
+
+// stored returns a zlib stream without compression (RFC 1950 and 1951). A release's inputs must never change, and
+// the library's stream may change with Go's version.
+func stored(raw []byte) []byte {
+	out, le := []byte{0x78, 1}, binary.LittleEndian
+	for block := range slices.Chunk(raw, 0xffff) {
+		out = append(le.AppendUint16(le.AppendUint16(append(out, 0), uint16(len(block))), ^uint16(len(block))), block...)
+	}
+	return binary.BigEndian.AppendUint32(append(out, 1, 0, 0, 0xff, 0xff), adler32.Checksum(raw))
 }
 
 // copy writes objects of the repository.
@@ -135,31 +137,40 @@ func (d *gitDir) putIndex(ctx context.Context, u Upload) error {
 		lfs[p] = true
 	}
 	var links []string // git compares a link with its blob, and not with the id
-	be := binary.BigEndian
-	out := be.AppendUint32(be.AppendUint32([]byte("DIRC"), 2), uint32(len(d.index)))
+	var index []Tracked
 	for _, e := range d.index {
-		id, err := hex.DecodeString(e.id)
-		if err != nil {
+		if _, err := hex.DecodeString(e.id); err != nil {
 			return fmt.Errorf("git lists %q with the invalid id %q", e.path, e.id)
 		}
 		size, uploaded := u.Size(d.at + e.path)
-		flags := uint16(min(len(e.path), maxNameLength))
-		if !uploaded && (e.sparse || d.has(e.path)) || uploaded && lfs[e.path] {
-			flags |= assumeUnchanged
-		}
 		if uploaded && e.mode == modeLink {
 			links = append(links, e.id)
 		}
+		index = append(index, Tracked{Path: e.path, ID: e.id, Mode: e.mode, SizeBytes: size, Unchanged: !uploaded && (e.sparse || d.has(e.path)) || uploaded && lfs[e.path]})
+	}
+	d.encodeIndex(index, u.Epoch)
+	return d.copy(ctx, links)
+}
+
+// encodeIndex writes entries that are sorted, and have ids in hex.
+func (d *gitDir) encodeIndex(index []Tracked, epoch int64) {
+	be := binary.BigEndian
+	out := be.AppendUint32(be.AppendUint32([]byte("DIRC"), 2), uint32(len(index)))
+	for _, e := range index {
+		id, _ := hex.DecodeString(e.ID)
+		flags := uint16(min(len(e.Path), maxNameLength))
+		if e.Unchanged {
+			flags |= assumeUnchanged
+		}
 		start := len(out)
 		// Change time and modification time with their nanoseconds, device, inode, mode, user, group, size.
-		for _, field := range []uint32{0, 0, uint32(u.Epoch), 0, 0, 0, e.mode, 0, 0, uint32(size)} {
+		for _, field := range []uint32{0, 0, uint32(epoch), 0, 0, 0, e.Mode, 0, 0, uint32(e.SizeBytes)} {
 			out = be.AppendUint32(out, field)
 		}
-		out = append(be.AppendUint16(append(out, id...), flags), e.path...)
+		out = append(be.AppendUint16(append(out, id...), flags), e.Path...)
 		out = append(out, strings.Repeat("\x00", 8-(len(out)-start)%8)...)
 	}
 	d.put("index", append(out, d.sum(out)...))
-	return d.copy(ctx, links)
 }
 
 // has reports whether the work tree has a path.

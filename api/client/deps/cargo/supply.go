@@ -45,6 +45,9 @@ func (s *supply) add(ctx context.Context, crates []*crate) error {
 	case git:
 		return s.fromGit(crates)
 	case directory:
+		if s.web.Release != nil {
+			return fmt.Errorf("your cargo settings take the crate from the directory %s, but a release needs the registry's own file: set CARGO_HOME to an empty directory", here.end.at)
+		}
 		k = directory
 	}
 	replica, err := s.build.replace(crates[0], s.project, inBuild, k)

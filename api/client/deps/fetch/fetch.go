@@ -21,7 +21,7 @@ func (c *Client) Fetch(ctx context.Context, files []*File, progress func(Progres
 	out := make([]Got, len(files))
 	var missing []int
 	for i, f := range files {
-		got, found := c.find(f)
+		got, found := c.findCopy(f)
 		if !found {
 			missing = append(missing, i)
 		}
@@ -41,6 +41,9 @@ func (c *Client) Fetch(ctx context.Context, files []*File, progress func(Progres
 		m.add(1, 0, 0)
 		return nil
 	})
+	if err == nil {
+		err = c.Release.keep(out)
+	}
 	return out, err
 }
 

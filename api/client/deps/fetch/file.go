@@ -90,7 +90,9 @@ type Client struct {
 	// Patience is how long a registry may send nothing. Pause is the time before the first
 	// retry, and doubles with each further one.
 	Patience, Pause time.Duration
-	transports      transports
+	// Release is nil unless the packages are those of a release.
+	Release    *Release
+	transports transports
 }
 
 // New returns a client whose cache is in dir, which is made when it is first needed.

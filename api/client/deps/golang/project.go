@@ -32,6 +32,8 @@ type listed struct {
 type project struct {
 	dir   string
 	notes []string
+	// release says that the user's GOWORK does not count.
+	release bool
 }
 
 // read returns a text file, or nil if it does not exist.
@@ -77,7 +79,7 @@ func (p *project) locks(ctx context.Context, names []string) ([]listed, error) {
 		done[dir] = true
 		var found []listed
 		var err error
-		if p.exists(path.Join(dir, "go.work")) && os.Getenv("GOWORK") != "off" {
+		if p.exists(path.Join(dir, "go.work")) && (p.release || os.Getenv("GOWORK") != "off") {
 			found, err = p.workspace(ctx, dir)
 		} else {
 			found, err = p.module(dir, name)

@@ -12,8 +12,8 @@ import (
 )
 
 // Read is as fetch.Wanted describes it.
-func Read(ctx context.Context, _ *fetch.Client, dir string, locks []string, at string) (*fetch.Wanted, error) {
-	p := &project{dir: dir}
+func Read(ctx context.Context, web *fetch.Client, dir string, locks []string, at string) (*fetch.Wanted, error) {
+	p := &project{dir: dir, release: web != nil && web.Release != nil}
 	found, err := p.locks(ctx, locks)
 	if err != nil {
 		return nil, err

@@ -1,0 +1,56 @@
+package fetch
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+)
+
+// Release sets a client up for the packages of a release, which must be the same for every user.
+type Release struct {
+	// Copies, unless empty, is a directory with files that are named by their hashes in lock files. The client looks
+	// there before it asks a registry, and checks each file as it checks a download.
+	Copies string
+	// Keep makes the client write every file that it returns into Copies.
+	Keep bool
+}
+
+// copyOf returns the path of a file among the copies, or "".
+func (r *Release) copyOf(f *File) string {
+	if r == nil || r.Copies == "" || len(f.Sums) == 0 {
+		return ""
+	}
+	return filepath.Join(r.Copies, f.Sums[0].key())
+}
+
+// findCopy is find, but prefers a copy: the archives of a Go module can differ in bytes and have the same hash.
+func (c *Client) findCopy(f *File) (Got, bool) {
+	if at := c.Release.copyOf(f); at != "" && !c.Release.Keep {
+		if got, err := c.adopt(f, at); err == nil {
+			return got, true
+		}
+	}
+	return c.find(f)
+}
+
+func (r *Release) keep(files []Got) error {
+	for _, g := range files {
+		to := r.copyOf(g.File)
+		if to == "" || !r.Keep {
+			continue
+		}
+		err := os.MkdirAll(r.Copies, 0o777)
+		if err == nil {
+			err = copyFile(g.Path, to)
+		}
+		if err == nil {
+			err = os.Chmod(to, 0o644) // they are published
+		}
+		if err != nil && !errors.Is(err, fs.ErrExist) { // several jobs have the same packages
+			return fmt.Errorf("keeping a copy of %s: %w", g.Label, err)
+		}
+	}
+	return nil
+}

@@ -1,0 +1,62 @@
+package client
+
+import (
+	"context"
+	"errors"
+
+	reapi "gavel/api/action"
+	"gavel/api/client/upload"
+	"gavel/api/refusal"
+	"gavel/cas"
+	"gavel/raftfsm/build"
+	"gavel/sandbox"
+)
+
+// complete adds to an order's action what follows from the farm's rules and from the image.
+func (f *Farm) complete(ctx context.Context, o *Order, rules build.Rules) error {
+	if o.Upload != nil {
+		if !rules.Has(build.RuleAnnex) {
+			return refusal.Because(errors.New("this farm cannot build a finished action, such as a release's: " + reapi.NeedsRules9))
+		}
+		return nil
+	}
+	o.Action.LaterInputs = !o.Whole && rules.Has(build.RuleLaterInputs)
+	if err := o.declare(rules); err != nil {
+		return err
+	}
+	return f.surround(ctx, o)
+}
+
+// uploadInputs stores an order's files and packages, makes them the inputs of its action, and returns their size. own
+// is the order as the user gave it.
+func (f *Farm) uploadInputs(ctx context.Context, d *draft, own *Order, store cas.Uploader) (sizeBytes int64, _ error) {
+	o, rules := d.order, build.Rules(d.info.Rules)
+	if o.Upload != nil {
+		return o.Upload(ctx, store)
+	}
+	brought, err := f.bring(ctx, o, rules)
+	if err != nil {
+		return 0, err
+	}
+	in := &upload.Inputs{Dir: o.Dir, Whole: o.Whole, Git: o.Git, Action: &o.Action, Added: brought.added(), Products: o.Products, Made: o.Made, Observer: f.Observer}
+	totals, err := in.Upload(ctx, store, d.pool.Lane != build.LaneHouse.String())
+	if err != nil || brought == nil {
+		return totals.Bytes, err
+	}
+	size, err := f.place(ctx, &o.Action, brought, own.Action.Env, store, rules)
+	return totals.Bytes + size, err
+}
+
+// OpenImage returns the image that the farm's store has under a name or a digest. Its layers are read on demand.
+func (f *Farm) OpenImage(ctx context.Context, ref string) (sandbox.Image, error) {
+	found, err := f.FindImage(ctx, ref)
+	if err != nil {
+		return sandbox.Image{}, err
+	}
+	store, err := f.images()
+	if err != nil {
+		return sandbox.Image{}, err
+	}
+	img, err := imageIn(ctx, store, found)
+	return img, refusal.Plain(err)
+}

@@ -1,0 +1,27 @@
+package upload
+
+import (
+	"slices"
+
+	"gavel/cas/tree"
+)
+
+// Complete takes the files, links and directories of a commit, and returns them with what Upload adds to a scanned
+// directory: Made, Added and the directories above outputs. It sets Action.Anew. Dir must have the commit's scripts.
+// instead says where the added files are.
+func (o *Inputs) Complete(committed []tree.Entry) (all []tree.Entry, instead map[string]tree.Instead, err error) {
+	s := &selection{outputs: map[string]bool{}}
+	for _, p := range o.Action.Declared() {
+		s.outputs[p] = true
+	}
+	all = slices.Clone(committed)
+	for i, e := range all {
+		if e.Type == tree.File && s.isOutput(e.Path) {
+			all[i].OffsetSeconds = tree.MinOffsetSeconds // as in offsetSeconds
+		}
+	}
+	all, _ = o.addOutputDirs(o.replaceProducts(s, all))
+	all, err = o.add(s, all)
+	o.Action.Anew = slices.ContainsFunc(all, func(e tree.Entry) bool { return s.isOutput(e.Path) })
+	return all, s.instead, err
+}

@@ -1,0 +1,141 @@
+package checkout
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"path/filepath"
+	"slices"
+	"strings"
+)
+
+// Tag is a tag of a clone.
+type Tag struct {
+	Name, Commit string
+	// Top is the top of the work tree, or a bare clone. Prefix leads from there to the directory that was given: it
+	// is empty or ends in a slash.
+	Top, Prefix string
+}
+
+// FindTag returns the tag with a name. Without a name it returns the one tag of HEAD.
+func FindTag(ctx context.Context, dir, name string) (*Tag, error) {
+	r := &repository{dir: dir}
+	out, err := r.git(ctx, "", "rev-parse", "--show-prefix", "--show-cdup")
+	if err != nil {
+		return nil, err
+	}
+	lines := append(strings.Split(out, "\n"), "")
+	top, err := filepath.EvalSymlinks(dir) // or ".." would lead elsewhere
+	if err != nil {
+		return nil, err
+	}
+	if name == "" {
+		if out, err = r.git(ctx, "", "for-each-ref", "--points-at=HEAD", "--format=%(refname:strip=2)", "refs/tags"); err != nil {
+			return nil, err
+		}
+		switch names := strings.Split(strings.TrimSuffix(out, "\n"), "\n"); {
+		case out == "":
+			return nil, errors.New("the commit that is checked out has no tag: make one, as with `git tag v1.0.0`, or name a tag")
+		case len(names) > 1:
+			return nil, fmt.Errorf("the commit that is checked out has the tags %s: name one of them", strings.Join(names, ", "))
+		default:
+			name = names[0]
+		}
+	}
+	id, err := r.git(ctx, "", "show-ref", "--verify", "--hash", "refs/tags/"+name) // rev-parse would also take v1~2
+	if err != nil {
+		return nil, fmt.Errorf("the clone %s has no tag %.200q: `git fetch --tags` brings new tags", dir, name)
+	}
+	commit, err := r.git(ctx, "", "rev-parse", "--verify", strings.TrimSpace(id)+"^{commit}")
+	if err != nil {
+		return nil, fmt.Errorf("the tag %.200q points at no commit: %w", name, err)
+	}
+	return &Tag{Name: name, Commit: strings.TrimSpace(commit), Top: filepath.Join(top, lines[1]), Prefix: lines[0]}, nil
+}
+
+// LFSPath returns where a clone keeps the content that a pointer of Git LFS names by its SHA-256 in hex.
+func LFSPath(ctx context.Context, dir, sum string) (string, error) {
+	out, err := (&repository{dir: dir}).git(ctx, "", "rev-parse", "--git-common-dir")
+	common := filepath.FromSlash(strings.TrimSuffix(out, "\n"))
+	if !filepath.IsAbs(common) {
+		common = filepath.Join(dir, common)
+	}
+	return filepath.Join(common, "lfs", "objects", sum[:2], sum[2:4], sum), err
+}
+
+// Committed is what the small .git of a release is made from. It has nothing of a work tree or of a clone's settings.
+type Committed struct {
+	ID, Commit string // the commit's id and content
+	Tag        string // empty for a submodule
+	// Root is the id of the commit's tree. Own is that of the directory which the build gets as its work tree.
+	Root, Own string
+	Trees     []string // the contents of Own and of the trees below it
+	Index     []Tracked
+	Epoch     int64 // as in Upload
+}
+
+// Tracked is a file, a link or a submodule of a commit.
+type Tracked struct {
+	Path, ID  string
+	Mode      uint32
+	SizeBytes int64
+	Target    string // of a link
+	// Unchanged tells git not to look at the file: the build does not get it, or gets the content of Git LFS.
+	Unchanged bool
+}
+
+// GitFiles returns the files of a small .git with one commit, by path. Its tag is always annotated and has no
+// message, so git describe gives it, and clones may differ in the tag's object, as those of GitHub's jobs do.
+func (c *Committed) GitFiles() map[string][]byte {
+	d := &gitDir{repository: &repository{commit: c.ID}, files: map[string][]byte{}, refs: map[string]string{}}
+	d.putObject(object{kind: "commit", content: c.Commit})
+	if cut, _ := withParents(c.Commit, nil); cut != c.Commit {
+		d.put("shallow", []byte(c.ID+"\n"))
+	}
+	if c.Tag != "" {
+		d.refs["refs/tags/"+c.Tag] = d.putReleaseTag(c.Tag, c.Commit)
+	}
+	if c.Own != c.Root {
+		d.refs["refs/replace/"+c.Root] = c.Own
+	}
+	for _, tree := range c.Trees {
+		d.putObject(object{kind: "tree", content: tree})
+	}
+	for _, t := range c.Index {
+		if t.Target != "" {
+			d.putObject(object{kind: "blob", content: t.Target})
+		}
+	}
+	d.putHead()
+	d.encodeIndex(slices.SortedFunc(slices.Values(c.Index), func(a, b Tracked) int { return strings.Compare(a.Path, b.Path) }), c.Epoch)
+	return d.files
+}
+
+// putReleaseTag writes the tag of a release, and returns its id. commit is the content of the commit's object.
+func (d *gitDir) putReleaseTag(name, commit string) string {
+	return d.putObject(object{kind: "tag", content: fmt.Sprintf("object %s\ntype commit\ntag %s\ntagger %s\n\n%[2]s\n", d.commit, name, Committer(commit))})
+}
+
+// adoptReleaseTag replaces a tag of the commit by the form that it has in a release, if the upload has that form.
+func (d *gitDir) adoptReleaseTag(ctx context.Context, seen Seen) error {
+	commit, err := d.read(ctx, []string{d.commit})
+	if err != nil {
+		return err
+	}
+	names, err := d.git(ctx, "", "for-each-ref", "--points-at="+d.commit, "--format=%(refname:strip=2)", "refs/tags")
+	for name := range strings.Lines(names) {
+		name = strings.TrimSuffix(name, "\n")
+		if id := d.putReleaseTag(name, commit[0].content); d.fits("objects/"+id[:2]+"/"+id[2:], seen) {
+			d.refs["refs/tags/"+name] = id
+		}
+	}
+	return err
+}
+
+// Committer returns the line of a commit's object that has the committer's name, address, time and zone.
+func Committer(commit string) string {
+	head, _, _ := strings.Cut(commit, "\n\n")
+	_, line, _ := strings.Cut(head, "\ncommitter ")
+	line, _, _ = strings.Cut(line, "\n")
+	return line
+}
