@@ -24,6 +24,9 @@ const (
 	aside = ".ci"
 )
 
+// Aside is the file's other path, from the top of a project.
+const Aside = aside + "/" + Name
+
 // Top returns the directory that the paths of a file are relative to.
 func Top(file string) string {
 	dir := filepath.Dir(file)

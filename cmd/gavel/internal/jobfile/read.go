@@ -20,10 +20,28 @@ var (
 
 // Read returns the jobs of a file's content, in the file's order.
 func Read(raw []byte) ([]*Job, error) {
+	jobs, _, err := ReadRelease(raw)
+	return jobs, err
+}
+
+// ReadRelease is Read, and also returns the table [release], or nil.
+func ReadRelease(raw []byte) ([]*Job, *Release, error) {
 	top, err := parse(raw)
 	if err != nil {
-		return nil, err
+		return nil, nil, err
 	}
+	jobs, err := readJobs(top)
+	if err != nil {
+		return nil, nil, err
+	}
+	release, err := readRelease(top.byKey["release"], jobs)
+	if err != nil {
+		return nil, nil, err
+	}
+	return jobs, release, nil
+}
+
+func readJobs(top *value) ([]*Job, error) {
 	r := &reader{}
 	tables, err := r.top(top)
 	if err != nil {
@@ -66,13 +84,13 @@ type reader struct {
 func (r *reader) top(top *value) ([]*value, error) {
 	for _, v := range top.parts {
 		switch {
-		case v.key == "jobs" || v.key == "defaults":
+		case v.key == "jobs" || v.key == "defaults" || v.key == "release" && v.byKey["command"] == nil:
 		case slices.Contains(keys(true), v.key):
 			return nil, v.Wrong("belongs below [jobs.NAME] or [defaults]")
 		case v.byKey["command"] != nil:
 			return nil, v.Wrong("is unknown: write [jobs.%s]", v.field)
 		default:
-			return nil, v.Wrong("is unknown%s", advice(v.key, []string{"jobs", "defaults"}))
+			return nil, v.Wrong("is unknown%s", advice(v.key, []string{"jobs", "defaults", "release"}))
 		}
 	}
 	r.defaults = cmp.Or(top.byKey["defaults"], &value{kind: unstable.Table})

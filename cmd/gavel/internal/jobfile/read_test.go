@@ -153,6 +153,7 @@ func TestTheGuideIsValid(t *testing.T) {
 // The jobs of any file leave their results inside the project, and their commands and variables can be written again.
 func FuzzRead(f *testing.F) {
 	f.Add([]byte(sample))
+	f.Add([]byte(sample + (&Release{Jobs: []*Job{{Name: "build"}}, Farm: [32]byte{1}, Account: [32]byte{2}, Images: []string{"a.example/b"}}).Text()))
 	f.Add([]byte("[[jobs.a.exclude]]\nx = 2\n[jobs.a]\nmatrix.x = [1, 2]\ncommand = [\"a\\\"'\", '\\']\nenv.'a b' = \"\\u0001\""))
 	f.Fuzz(func(t *testing.T, raw []byte) {
 		jobs, _ := Read(raw)

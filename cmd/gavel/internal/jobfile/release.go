@@ -1,0 +1,112 @@
+package jobfile
+
+import (
+	"encoding/hex"
+	"fmt"
+	"net/url"
+	"slices"
+	"strings"
+
+	"gavel/internal/ociimage"
+)
+
+// Release is the table [release]: which jobs make a release, on which farm, and who may order them.
+type Release struct {
+	Jobs []*Job // whose outputs are published
+	Farm [32]byte
+	// Account orders the jobs. If it is zero, a CI job of Repository and Workflow does, for the release's tag.
+	Account              [32]byte
+	Repository, Workflow string
+	// Images are addresses in registries. A rebuild looks there for the images that the jobs pin.
+	Images []string
+}
+
+var releaseKeys = []string{"jobs", "farm", "account", "repository", "workflow", "images"}
+
+// readRelease returns nil if the file has no such table.
+func readRelease(table *value, jobs []*Job) (*Release, error) {
+	parts, err := table.table("[release]")
+	if table == nil || err != nil {
+		return nil, err
+	}
+	r := &Release{}
+	for _, v := range parts {
+		values := []*value{v}
+		switch {
+		case !slices.Contains(releaseKeys, v.key):
+			return nil, v.Wrong("is unknown%s", advice(v.key, releaseKeys))
+		case v.key == "jobs" || v.key == "images":
+			values = v.list()
+		}
+		for _, one := range values {
+			text, err := one.single()
+			if err != nil {
+				return nil, err
+			}
+			if err := r.set(v.key, text, jobs); err != nil {
+				return nil, one.Wrong("is wrong: %v", err)
+			}
+		}
+	}
+	byJob := r.Repository != "" || r.Workflow != ""
+	switch {
+	case !slices.ContainsFunc(r.Jobs, func(j *Job) bool { return len(j.Outputs()) > 0 }):
+		return nil, table.Wrong(`names no job with outputs: add a line such as jobs = ["build"]`)
+	case r.Farm == [32]byte{}:
+		return nil, table.Wrong(`names no farm: add farm = "ID", with the id that gavel cluster status shows`)
+	case byJob == (r.Account != [32]byte{}), byJob && (r.Repository == "" || r.Workflow == ""):
+		return nil, table.Wrong("must say who releases: set either account, or both repository and workflow")
+	}
+	return r, nil
+}
+
+func (r *Release) set(key, text string, jobs []*Job) (err error) {
+	switch key {
+	case "jobs":
+		found, err := named(jobs, text)
+		r.Jobs = append(r.Jobs, found...)
+		return err
+	case "farm":
+		r.Farm, err = parseID(text)
+	case "account":
+		r.Account, err = parseID(text)
+	case "repository":
+		if u, err := url.Parse(text); err != nil || u.Scheme != "https" && u.Scheme != "http" || u.Host == "" || u.User != nil || len(u.Path) < 2 {
+			return fmt.Errorf("%.100q is not a repository's address, such as https://github.com/acme/app", text)
+		}
+		r.Repository = strings.TrimSuffix(strings.TrimSuffix(text, "/"), ".git")
+	case "workflow":
+		if r.Workflow = text; text == "" || strings.Contains(text, "@") {
+			return fmt.Errorf("%.100q is not a file of the repository, such as .github/workflows/release.yml. The ref is always the tag", text)
+		}
+	case "images":
+		ref, err := ociimage.ParseReference(text)
+		if err != nil || ref.Registry == "" {
+			return fmt.Errorf("%.100q is not an image in a registry, such as docker://docker.io/library/golang:1.26", text)
+		}
+		r.Images = append(r.Images, ref.Source())
+	}
+	return err
+}
+
+func parseID(text string) (id [32]byte, _ error) {
+	raw, err := hex.DecodeString(text)
+	if err != nil || len(raw) != len(id) {
+		return id, fmt.Errorf("%.100q is not a whole id of 64 hex digits", text)
+	}
+	return [32]byte(raw), nil
+}
+
+// Text returns the table of a release that an account orders.
+func (r *Release) Text() string {
+	var names []string
+	for _, j := range r.Jobs {
+		names = append(names, j.Name)
+	}
+	text := fmt.Sprintf("\n# `gavel release` builds these jobs. `gavel verify --release` accepts them only from this farm and this account.\n"+
+		"[release]\njobs = %s\nfarm = \"%x\"\naccount = \"%x\"\n", quoteList(names), r.Farm, r.Account)
+	if len(r.Images) > 0 {
+		text += "images = " + quoteList(r.Images) + "\n"
+	}
+	return text
+}

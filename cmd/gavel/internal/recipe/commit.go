@@ -1,0 +1,149 @@
+// Package recipe makes the actions of a release from a clone's objects, a tag, and the jobs of that commit's gavel.toml.
+// It reads nothing of the work tree, of git's settings or of a farm, so the builder and every verifier get the same
+// digests. A released Version never changes: vectors pin it, also against changes in the packages that this one calls.
+package recipe
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"path"
+	"slices"
+	"strings"
+
+	"gavel/api/client/deps"
+	"gavel/api/client/deps/fetch"
+	"gavel/cmd/gavel/internal/jobfile"
+	"gavel/internal/base/checkout"
+	"gavel/verify/source"
+)
+
+// Version is the version of the function. It is in every action and in the proof.
+const Version = 1
+
+// ErrNoRelease says that a commit has no gavel.toml with a table [release].
+var ErrNoRelease = errors.New("has no " + jobfile.Name + " with a table [release]")
+
+// Commit is a tagged commit that says how it is released. It is not safe for concurrent use.
+type Commit struct {
+	Tag, ID string
+	File    string // the path of its gavel.toml
+	*jobfile.Release
+	// All are the released jobs and those that they need, each after its needs.
+	All []*jobfile.Job
+	// Packages and Observer are for the packages of the jobs. Set them before the first Prepare.
+	Packages fetch.Release
+	Observer deps.Observer
+
+	clone    string // the top of the work tree, or a bare clone
+	top      string // of the project in the commit, or "."
+	seconds  string // the committer's time
+	temp     string
+	trees    map[string]*directory // by directory in the commit
+	prepared map[*jobfile.Job]*Job
+}
+
+// Open reads a tag's commit. An empty tag means the one of HEAD. It takes the gavel.toml that the commit has in dir, or in
+// the nearest directory above. The caller closes the commit unless there is an error.
+func Open(ctx context.Context, dir, tag string) (*Commit, error) {
+	t, err := checkout.FindTag(ctx, dir, tag)
+	if err != nil {
+		return nil, err
+	}
+	r, err := source.OpenRepository(ctx, t.Top, t.Commit)
+	if err != nil {
+		return nil, err
+	}
+	defer r.Close()
+	c := &Commit{Tag: t.Name, ID: t.Commit, clone: t.Top, trees: map[string]*directory{}, prepared: map[*jobfile.Job]*Job{}}
+	committer := strings.Fields(checkout.Committer(string(r.Commit)))
+	if len(committer) < 3 {
+		return nil, fmt.Errorf("commit %.12s has no committer with a time", c.ID)
+	}
+	c.seconds = committer[len(committer)-2]
+	if err := c.readJobs(r, path.Clean(t.Prefix)); err != nil {
+		return nil, err
+	}
+	if c.temp, err = os.MkdirTemp("", "gavel-release-"); err != nil {
+		return nil, err
+	}
+	return c, nil
+}
+
+// Close removes the commit's files from this machine.
+func (c *Commit) Close() { _ = os.RemoveAll(c.temp) } // the system cleans its temporary directory
+
+// Locate says in which file of which tag a mistake is.
+func (c *Commit) Locate(err error) error { return fmt.Errorf("%s of %s: %w", c.File, c.Tag, err) }
+
+func (c *Commit) readJobs(r *source.Repository, dir string) error {
+	none := fmt.Errorf("commit %.12s of tag %s %w", c.ID, c.Tag, ErrNoRelease)
+	id, err := c.findFile(r, dir)
+	if err != nil {
+		return err
+	} else if id == "" {
+		return none
+	}
+	var raw strings.Builder
+	if _, err := r.Blob(id, 2*jobfile.MaxBytes+2, &raw); err != nil { // as in UTF-16
+		return c.Locate(err)
+	}
+	if _, c.Release, err = jobfile.ReadRelease([]byte(raw.String())); err != nil {
+		return c.Locate(err)
+	} else if c.Release == nil {
+		return none
+	}
+	var add func(jobs []*jobfile.Job)
+	add = func(jobs []*jobfile.Job) {
+		for _, j := range jobs {
+			if !slices.Contains(c.All, j) {
+				add(j.Needs)
+				c.All = append(c.All, j)
+			}
+		}
+	}
+	add(c.Jobs)
+	return nil
+}
+
+// findFile sets File and top, and returns the id of the file, or "".
+func (c *Commit) findFile(r *source.Repository, dir string) (string, error) {
+	for ; ; dir = path.Dir(dir) {
+		for _, name := range []string{jobfile.Name, jobfile.Aside} {
+			c.File = path.Join(dir, name)
+			e, rest, err := descend(r, c.File)
+			if err != nil {
+				return "", err
+			}
+			if rest == "" && regular(e) {
+				if c.top = path.Dir(c.File); path.Base(c.top) == path.Dir(jobfile.Aside) {
+					c.top = path.Dir(c.top)
+				}
+				return e.ID, nil
+			}
+		}
+		if dir == "." {
+			return "", nil
+		}
+	}
+}
+
+// descend follows a clean path through the directories of a commit. It returns the last entry that it found, and the
+// part of the path that lies behind that entry.
+func descend(r *source.Repository, p string) (e source.Entry, rest string, _ error) {
+	e = source.Entry{ID: r.Tree, Mode: modeDirectory}
+	for p != "" && p != "." && e.Mode == modeDirectory {
+		_, list, err := r.Directory(e.ID)
+		name, after, _ := strings.Cut(p, "/")
+		at := slices.IndexFunc(list, func(e source.Entry) bool { return e.Name == name })
+		if err != nil || at < 0 {
+			return e, p, err
+		}
+		e, p = list[at], after
+	}
+	if p == "." {
+		p = ""
+	}
+	return e, p, nil
+}

@@ -1,0 +1,176 @@
+package recipe
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"path"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"gavel/api/client"
+	"gavel/api/client/deps"
+	"gavel/api/client/deps/fetch"
+	"gavel/api/client/farmdir"
+	"gavel/api/refusal"
+	"gavel/cas"
+	"gavel/cas/tree"
+	"gavel/cas/tree/secret"
+	"gavel/cmd/gavel/internal/jobfile"
+	"gavel/cmd/gavel/internal/ordering"
+	"gavel/internal/ociimage"
+	"gavel/sandbox"
+	"gavel/verify/attest"
+)
+
+// The limits of a job that sets none. A build can see them, so they are in the action and no sandbox chooses them.
+const (
+	memoryBytes = 2 << 30
+	diskBytes   = 4 << 30
+	pids        = 512
+)
+
+// Job has all that a job's action depends on, but for the outputs of the jobs that it needs.
+type Job struct {
+	*jobfile.Job
+	// Order has the job's terms as the file states them. Its action lacks the inputs.
+	Order *client.Order
+
+	files    *directory
+	own      []attest.EnvVar // the variables of the file
+	packages *deps.Set
+	fetched  []deps.Here
+}
+
+// Image returns the job's image as the file names it, or sandbox.HostRoot. pinned says that no name can mean another
+// image later.
+func Image(j *jobfile.Job) (image string, pinned bool) {
+	image = sandbox.HostRoot
+	if at := slices.IndexFunc(j.Options, func(o jobfile.Option) bool { return o.Flag == "image" }); at >= 0 {
+		image = j.Options[at].Value
+	}
+	return image, sandbox.ValidRoot(image)
+}
+
+// Prepare reads a job's files and brings its packages. config is the configuration of its image, or nil without one.
+func (c *Commit) Prepare(ctx context.Context, of *jobfile.Job, config []byte) (j *Job, err error) {
+	if image, _ := Image(of); image != sandbox.HostRoot && image != cas.Of(config).OCI().String() {
+		return nil, fmt.Errorf("the configuration of image %.100q is not at hand", image)
+	}
+	if j = c.prepared[of]; j != nil {
+		return j, nil
+	}
+	j = &Job{Job: of}
+	if j.files, err = c.filesOf(ctx, path.Join(c.top, of.Dir)); err != nil {
+		return nil, err
+	}
+	if err = j.command(c, config); err == nil {
+		err = j.bring(ctx, c)
+	}
+	if refused, ok := errors.AsType[*refusal.OptionError](err); ok {
+		if located := of.Locate(refused, err.Error()); located != nil {
+			return nil, c.Locate(located)
+		}
+	}
+	if err != nil {
+		return nil, fmt.Errorf("job %s: %w", of.Name, err)
+	}
+	c.prepared[of] = j
+	return j, nil
+}
+
+// command sets all of the action but its inputs and packages.
+func (j *Job) command(c *Commit, config []byte) (err error) {
+	options := ordering.Options{}
+	for _, o := range j.Options {
+		options[o.Flag] = append(options[o.Flag], o.Value)
+	}
+	if j.Order, err = options.Order(j.files.dir, j.Command); err != nil {
+		return err
+	}
+	a := &j.Order.Action
+	// With this salt no other tag, commit or job has the action, even if its files and command are the same.
+	a.Silo = fmt.Sprintf("gavel release %d: job %s of %s, commit %s, tag %s", Version, j.Name, c.File, c.ID, c.Tag)
+	a.LaterInputs, j.own = true, slices.Clone(a.Env)
+	a.Limits.MemoryBytes, a.Limits.DiskBytes, a.Limits.Pids = cmp.Or(a.Limits.MemoryBytes, memoryBytes), cmp.Or(a.Limits.DiskBytes, diskBytes), cmp.Or(a.Limits.Pids, pids)
+	reports := slices.Sorted(slices.Values(j.Reports()))
+	if j.Order.Reports = nil; len(a.Outputs) == 0 {
+		a.Annexed, a.Test, a.Outputs = true, true, reports
+	} else if len(reports) > 0 {
+		a.Annexed, a.Reports = true, reports
+	}
+	var image ociimage.Surroundings
+	if a.Root != sandbox.HostRoot {
+		if image, err = ociimage.SurroundingsOf(config); err != nil {
+			return err
+		}
+	}
+	for _, pair := range append(image.Env, "SOURCE_DATE_EPOCH="+c.seconds, "GAVEL_GIT_DESCRIBE="+c.Tag) {
+		name, value, _ := strings.Cut(pair, "=")
+		if !slices.ContainsFunc(a.Env, func(v attest.EnvVar) bool { return v.Name == name }) {
+			a.Env = append(a.Env, attest.EnvVar{Name: name, Value: value})
+		}
+	}
+	slices.SortFunc(a.Env, func(a, b attest.EnvVar) int { return strings.Compare(a.Name, b.Name) })
+	a.Argv = image.Command(a.Argv, j.hasInput)
+	return nil
+}
+
+// hasInput reports whether a path leads into a file of the commit, or into an output of a needed job.
+func (j *Job) hasInput(p string) bool {
+	leads := func(top string) bool { return strings.HasPrefix(path.Clean(p)+"/", top+"/") }
+	for _, need := range j.Needs {
+		for _, output := range need.Outputs() {
+			if seen, ok := j.Sees(need, output); ok && leads(seen) {
+				return true
+			}
+		}
+	}
+	return slices.ContainsFunc(j.files.entries, func(e tree.Entry) bool { return e.Type != tree.Dir && leads(e.Path) })
+}
+
+// bring gets the files that the job fetches and the packages of its lock files. Each is checked against its hash in the
+// commit.
+func (j *Job) bring(ctx context.Context, c *Commit) (err error) {
+	o, locks, toolchain := j.Order, j.Order.Locks, ""
+	if locks == nil || len(locks) > 0 {
+		toolchain = deps.Toolchain(o.Action.Env)
+	}
+	if locks == nil {
+		locks = deps.Find(o.Dir, o.Action.Argv)
+	} else if locks, err = deps.Check(o.Dir, locks); err != nil {
+		return refusal.OfOption("lock", err)
+	}
+	if j.packages = (&deps.Set{}); len(locks)+len(toolchain)+len(o.Fetch) == 0 {
+		return nil
+	}
+	cache, err := deps.CacheDir()
+	if err != nil {
+		return fmt.Errorf("the cache directory for downloaded packages cannot be used: %w", err)
+	}
+	web := fetch.New(cache)
+	web.Release = &c.Packages
+	if j.fetched, err = deps.Files(ctx, web, o.Fetch, c.Observer); err != nil {
+		return refusal.OfOption("fetch", err)
+	}
+	j.packages, err = deps.BringWith(ctx, web, o.Dir, locks, toolchain, c.Observer)
+	return err
+}
+
+// LeftOut lists the paths of the job's directory that the commit has and the build does not get.
+func (j *Job) LeftOut() []string { return j.files.leftOut }
+
+// Secrets lists the files that gavel submit would keep back, such as the keys of a farm that was committed.
+func (j *Job) Secrets() (paths []string) {
+	for _, e := range j.files.entries {
+		local := filepath.Join(j.files.dir, filepath.FromSlash(e.Path))
+		kind := farmdir.SecretAt(local)
+		if kind != secret.None && (kind != secret.Key || bytes.HasPrefix(farmdir.Head(local+".pub"), []byte("-----BEGIN PUBLIC KEY-----"))) {
+			paths = append(paths, e.Path)
+		}
+	}
+	return paths
+}
