@@ -57,6 +57,7 @@ var encoded = []struct{ by, name string }{
 	{"quote", "api/client.Quote"},
 	{"rebuild", "cmd/gavel.rebuildReport"},
 	{"rebuild deb, rebuild gotoolchain", "cmd/gavel.publishedReport"},
+	{"rebuild --release", "cmd/gavel/internal/releasing.Rebuilt"},
 	{"recall", "cmd/gavel/proof.recallReport"},
 	{"run", "cmd/gavel/internal/running.Result"},
 	{"run --list (each)", "cmd/gavel/internal/running.listedJob"},

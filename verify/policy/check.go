@@ -83,6 +83,7 @@ func (p *Policy) Check(e *Evidence) []Violation {
 	c.verdict()
 	c.origin()
 	c.dependencies()
+	c.releaseFarms()
 	c.age()
 	c.log()
 	return c.found

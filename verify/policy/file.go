@@ -38,6 +38,7 @@ type Policy struct {
 	Transcript    bool
 	Expected      bool
 	Cold          bool
+	ReleaseFarms  []ReleaseFarm
 }
 
 func (p *Policy) verdicts() []string {
@@ -95,6 +96,9 @@ type written struct {
 	Builders []string `json:"builders"`
 	// Clusters are keys of which one must have signed the verification summary.
 	Clusters []string `json:"clusters"`
+	// ReleaseFarms are farms that must all have built a release (gavel verify --release), each with a proof of its own:
+	// "CLUSTER", or "CLUSTER/ACCOUNT" if another account than the commit's orders there. They replace the commit's farm.
+	ReleaseFarms []string `json:"release_farms"`
 	// MaxAge is how old the build may be by the clock of the cluster's leader, such as "30d" or "12h".
 	MaxAge string `json:"max_age"`
 	// Verdicts are the allowed verdicts; "agreed" and "judged" unless set.
@@ -161,6 +165,11 @@ func (f *written) policy(given func(key string) bool) (p *Policy, err error) {
 	}
 	if given("clusters") {
 		if p.Clusters, err = keyIDs("clusters", f.Clusters); err != nil {
+			return nil, err
+		}
+	}
+	if given("release_farms") {
+		if p.ReleaseFarms, err = parseReleaseFarms(f.ReleaseFarms); err != nil {
 			return nil, err
 		}
 	}

@@ -27,12 +27,14 @@ import (
 	"gavel/cmd/gavel/internal/jobfile"
 	"gavel/internal/base/durable"
 	"gavel/internal/base/hostos"
+	"gavel/internal/ociimage"
 	"gavel/sandbox"
 )
 
 // InitFlags are the flags of init.
 type InitFlags struct {
 	farm, key string
+	image     string
 	outputs   []string
 	json      bool
 	write     bool
@@ -66,7 +68,11 @@ are several, it takes the most specific one and names the others.
 The command names an --image if the farm has one with the tools that the build
 needs, as far as its name or source says so. It needs none if the farm runs on
 this machine and this machine has the tools. Otherwise init says how to make an
-image. Without a farm it assumes that you start one here.
+image. Without a farm it assumes that you start one here. --image names an image
+whose tools init cannot know.
+
+--write pins the image by its digest, and writes the table [release] with this
+farm and this account, for gavel release.
 
 Exit status:
   0  it printed a command
@@ -85,6 +91,7 @@ Exit status:
 	cli.FarmFlag(c, &f.farm)
 	cli.KeyFlag(c, &f.key)
 	c.Flags().StringArrayVar(&f.outputs, "output", nil, "a file or directory that the build makes, by its `PATH` relative to DIR; repeat it for more (default: what the project's files show)")
+	c.Flags().StringVar(&f.image, "image", "", "build in the farm's image with this `NAME` (default: one that is known to have the tools)")
 	c.Flags().BoolVar(&f.write, "write", false, "write the jobs into DIR/gavel.toml, which must not exist, and print no command")
 	c.Flags().BoolVar(&f.json, "json", false, "print what was found as JSON")
 	return c
@@ -100,7 +107,15 @@ func (f *InitFlags) run(ctx context.Context, term *cli.Terminal, dir string) err
 	}
 	term.Say("%s says how it is built", p.File)
 	r := &InitReport{Project: p}
-	f.choose(ctx, term, r)
+	has, err := f.ask(ctx)
+	if err != nil {
+		term.Say("the farm's images are unknown: %v", err)
+	}
+	if r.Image = f.image; f.image == "" {
+		f.choose(ctx, term, r, has)
+	} else if f.image != sandbox.HostRoot && has.image(f.image) == nil {
+		return cli.Refused(fmt.Errorf("--image %q: no farm with that image was found. `gavel image list` shows a farm's images", f.image))
+	}
 	if len(p.Others) > 0 {
 		term.Say("other files here that say how something is built are not used: %s", strings.Join(p.Others, ", "))
 	}
@@ -110,7 +125,7 @@ func (f *InitFlags) run(ctx context.Context, term *cli.Terminal, dir string) err
 	r.Submit = append([]string{called(), "submit"}, f.farmAndKeyArgs()...)
 	r.Submit = append(r.Submit, p.Submit(dir, r.Image)...)
 	if f.write {
-		if err := f.writeJobs(term, dir, r); err != nil {
+		if err := f.writeJobs(term, dir, r, has); err != nil {
 			return err
 		}
 	}
@@ -125,10 +140,14 @@ func (f *InitFlags) run(ctx context.Context, term *cli.Terminal, dir string) err
 }
 
 // writeJobs writes the project's gavel.toml.
-func (f *InitFlags) writeJobs(term *cli.Terminal, dir string, r *InitReport) error {
+func (f *InitFlags) writeJobs(term *cli.Terminal, dir string, r *InitReport, has offer) error {
+	image, pinned := r.Image, has.image(r.Image)
+	if pinned != nil {
+		image = pinned.Digest
+	}
 	job := &jobfile.Job{Name: "build", Command: r.Command}
 	_, flags := NewSubmitFlags()
-	err := flags.ParseAll(r.Project.Submit(dir, r.Image), func(flag *pflag.Flag, value string) error {
+	err := flags.ParseAll(r.Project.Submit(dir, image), func(flag *pflag.Flag, value string) error {
 		if flag.Name != "git" { // every job has it
 			job.Options = append(job.Options, jobfile.Option{Flag: flag.Name, Value: value})
 		}
@@ -149,6 +168,11 @@ func (f *InitFlags) writeJobs(term *cli.Terminal, dir string, r *InitReport) err
 		jobs = append(jobs, test)
 	}
 	text, err := jobfile.Write(jobs...)
+	released := has.release != nil && len(job.Outputs()) > 0
+	if released {
+		has.release.Jobs, has.release.Images = jobs[:1], inRegistry(pinned)
+		text = append(text, has.release.Text()...)
+	}
 	name := filepath.Join(dir, jobfile.Name)
 	if err == nil {
 		err = durable.File{Temp: ".gavel-*", Mode: 0o644, New: true}.Write(name, text)
@@ -159,12 +183,38 @@ func (f *InitFlags) writeJobs(term *cli.Terminal, dir string, r *InitReport) err
 	if err != nil {
 		return cli.Refused(fmt.Errorf("writing %s: %w", name, err))
 	}
+	switch {
+	case pinned != nil:
+		term.Say("the jobs pin image %s by its digest, so that others can rebuild a release", r.Image)
+	case r.Image == "" || r.Image == sandbox.HostRoot:
+		term.Say("the jobs have no image, so nobody else can rebuild a release. To change that, add an image to the farm, and set image to its digest")
+	default:
+		term.Say("a release needs the image's digest in place of its name: `gavel image add` prints it. Until then nobody else can rebuild one")
+	}
+	if has.release == nil {
+		term.Say(`no farm was reached. For gavel release, add a table [release] with jobs = ["build"], farm = "CLUSTER" and account = "ACCOUNT": ` + "`gavel release --help` explains it")
+	}
 	next := append([]string{called(), "run"}, f.farmAndKeyArgs()...)
 	if name != jobfile.Name {
 		next = append(next, "--file", name)
 	}
 	term.Say("wrote %s with %s. Next: `%s`", name, words.Count(len(jobs), "job"), project.Line(next))
+	if released {
+		term.Say("for a release: commit it, tag the commit, and run `%s`", project.Line(append([]string{called(), "release"}, f.farmAndKeyArgs()...)))
+	}
 	return nil
+}
+
+// inRegistry returns where others get an image that the farm has from a registry. img may be nil.
+func inRegistry(img *gavelv1.Image) []string {
+	ref, err := ociimage.ParseReference(img.GetSource())
+	if err != nil || ref.Registry == "" || !strings.HasPrefix(img.Source, ociimage.Scheme) {
+		return nil
+	}
+	if ref.Digest == "" && len(img.Manifests) > 0 { // a tag moves
+		ref.Digest = img.Manifests[0]
+	}
+	return []string{ref.Source()}
 }
 
 // farmAndKeyArgs returns the flags that name the farm and the account, for the commands that init prints.
@@ -197,14 +247,23 @@ func called() string {
 type offer struct {
 	images []project.Image
 	here   bool // it runs on this machine, and shows builds the machine's tools
+
+	records []*gavelv1.Image // of images
+	release *jobfile.Release // with the farm and the account; nil if no farm was reached
+}
+
+// image returns the record of the image with a name or a digest, or nil.
+func (o offer) image(name string) *gavelv1.Image {
+	for _, i := range o.records {
+		if i.Digest == name || slices.Contains(i.Names, name) {
+			return i
+		}
+	}
+	return nil
 }
 
 // choose finds the image for a project, and says why.
-func (f *InitFlags) choose(ctx context.Context, term *cli.Terminal, r *InitReport) {
-	has, err := f.ask(ctx)
-	if err != nil {
-		term.Say("the farm's images are unknown: %v", err)
-	}
+func (f *InitFlags) choose(ctx context.Context, term *cli.Terminal, r *InitReport, has offer) {
 	if r.Image = r.ImageFor(has.images); r.Image != "" && len(r.Tools) > 0 {
 		term.Say("image %s has %s", r.Image, listed(r.Tools))
 		return
@@ -273,7 +332,11 @@ func (f *InitFlags) ask(ctx context.Context) (offer, error) {
 	if err != nil {
 		return alone, refusal.Plain(err)
 	}
-	o := offer{here: alone.here && near(farm.File.Endpoints)}
+	account, err := farm.Account(ctx)
+	if err != nil {
+		return alone, refusal.Plain(err)
+	}
+	o := offer{here: alone.here && near(farm.File.Endpoints), records: list.Images, release: &jobfile.Release{Farm: farm.Cluster(), Account: account}}
 	if len(info.Pools) > 0 && !slices.Contains(info.Pools[0].Platforms, sandbox.HostRoot) {
 		o.here = false
 	}

@@ -3,6 +3,7 @@
 package proof
 
 import (
+	"cmp"
 	"context"
 	"crypto"
 	"crypto/sha256"
@@ -12,6 +13,7 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -23,7 +25,10 @@ import (
 	"gavel/cmd/gavel/builds"
 	"gavel/cmd/gavel/cli"
 	"gavel/cmd/gavel/internal/proving"
+	"gavel/cmd/gavel/internal/releasing"
+	"gavel/cmd/gavel/internal/running"
 	"gavel/internal/base/format"
+	"gavel/internal/base/recoveries"
 	"gavel/sandbox"
 	"gavel/sandbox/image"
 	"gavel/sandbox/rootfs"
@@ -163,6 +168,7 @@ type rebuildFlags struct {
 	image        string
 	key          string
 	outputs      string
+	release      releasing.Request
 	allowChanged bool
 	json         bool
 }
@@ -170,7 +176,7 @@ type rebuildFlags struct {
 func RebuildCommand() *cobra.Command {
 	f := &rebuildFlags{}
 	c := &cobra.Command{
-		Use:   "rebuild BUILD | BUNDLE",
+		Use:   "rebuild BUILD | BUNDLE | FILE --release TAG",
 		Short: "repeat a build on this machine, and compare the results",
 		Long: `Repeats a build on this machine, and compares the result with the build's
 attestation. With BUILD, an id or at least its first 8 digits, gavel first
@@ -197,14 +203,28 @@ it builds with the inputs that are there, and the result says so.
 A build without an image (--image host) used the tools of the worker's machine.
 The report says whether this machine has the same.
 
+With --release, gavel checks FILE as gavel verify --release does, builds all jobs
+of that release from the clone, and compares every output. The image and the
+packages come from the release's folder, or from their registries. With --farm a
+second farm builds them, and gavel writes that farm's proof beside the first one,
+or into the directory of -o.
+
+  gavel rebuild app --release v1.0.0 --source clone
+
 rebuild deb and rebuild gotoolchain compare with packages that others published.
 
 Exit status:
   0  equal
   1  different
-  2  wrong usage, or the inputs are not those that BUNDLE names`,
+  2  wrong usage, the inputs are not those that BUNDLE names, or the release is
+     not verified`,
 		Args: cli.Wants("BUNDLE"),
 		RunE: cli.Action(func(ctx context.Context, c *cobra.Command, args []string) error {
+			if f.release.Tag != "" {
+				return rebuildRelease(ctx, c, f, args[0])
+			} else if f.release.Source != "" || len(f.release.Proofs) > 0 {
+				return cli.Usage("--source and --proof need --release TAG")
+			}
 			if proving.NamesBuild(args[0]) {
 				return rebuildBuild(ctx, cli.NewTerminal(c), f, args[0])
 			}
@@ -226,9 +246,49 @@ Exit status:
 	flags.StringVar(&f.image, "image", "", "take the image from `SOURCE`, as for gavel image add")
 	flags.StringVar(&f.key, "key", "", "the public `KEY`, in PEM, that must have signed BUNDLE; with BUILD, the key of the account that asks the farm")
 	flags.StringVar(&f.outputs, "outputs", "", "the farm's outputs, a `DIR` that gavel download -o wrote: if they differ, the report says where and why")
+	flags.StringVar(&f.release.Tag, "release", "", "build the release of this `TAG`, to which FILE belongs")
+	flags.StringVar(&f.release.Source, "source", "", "with --release: the `CLONE` that has the tag (default: the working directory)")
+	flags.Var(proofsFlag{&f.release.Proofs}, "proof", "with --release: its `PROOF` (default: release.proof beside FILE, or above it)")
 	flags.BoolVar(&f.allowChanged, "allow-changed", false, "build even if inputs have changed; the result says so")
 	flags.BoolVar(&f.json, "json", false, "print the result as JSON; progress goes to standard error")
 	return c
+}
+
+// rebuildRelease checks a release, and builds it on this machine or on the farm of --farm.
+func rebuildRelease(ctx context.Context, c *cobra.Command, f *rebuildFlags, file string) (err error) {
+	term, unused, where := cli.NewTerminal(c), []string{"key"}, "without"
+	if f.farm != "" {
+		unused, where = []string{"sandbox", "runtime", "work", "log", "image"}, "with"
+	}
+	unused = append(unused, "inputs", "outputs", "allow-changed")
+	if i := slices.IndexFunc(unused, c.Flags().Changed); i >= 0 {
+		return cli.Usage("--%s has no effect on a release %s --farm: leave it out", unused[i], where)
+	}
+	var b *bench
+	if f.farm == "" {
+		if b, err = f.Open(ctx); err != nil {
+			return err
+		}
+		defer func() { err = errors.Join(err, b.Close()) }()
+	}
+	f.release.File, f.release.Recoveries = file, recoveries.Accepted()
+	checked, err := f.release.Check(ctx)
+	if err != nil {
+		return cli.Refused(err)
+	}
+	defer checked.Commit.Close()
+	if !checked.Report.Verified() {
+		return cli.Refused(fmt.Errorf("nothing was built, because the release is NOT verified: %s", checked.Report.Failures[0]))
+	}
+	if b == nil {
+		return running.Repeat(ctx, term, f.farm, f.key, f.json, checked, cmp.Or(f.output, checked.Folder))
+	}
+	o := rebuild.Options{Runner: b.runner, Dir: b.dir, OutputDir: f.output, Log: b.log, Progress: func(line string) { term.Say("%s", line) }}
+	result, err := checked.Rebuild(ctx, o, f.image)
+	if err != nil {
+		return cli.Refused(err) // exit status 1 would say that the results differ
+	}
+	return result.Show(term, b.Tail, f.json)
 }
 
 // rebuildBuild fetches a build's inputs, into --inputs or a temporary directory, and builds it again.

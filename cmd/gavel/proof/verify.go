@@ -22,7 +22,9 @@ type verifySettings struct {
 	request dossier.Request
 	further further
 	invoice invoiceSettings
-	proof   string
+	proof   string // the only one of proofs, unless the check is of a release
+	proofs  []string
+	release string
 	build   string      // the whole id that the bundle must name, or empty
 	today   check.Today // of that build, if the farm answers
 	verbose bool
@@ -37,6 +39,7 @@ func VerifyCommand() *cobra.Command {
 		Long: `Checks which commands made FILE, from which files, and whether other machines
 got the same results.
 
+  gavel verify app --release v1.0.0              a release, in a clone; offline
   gavel verify app --source .                    asks the farm
   gavel verify app --source . --proof app.proof --cluster ID         offline
   gavel verify 1a2b3c4d                          all outputs of one build
@@ -65,6 +68,12 @@ status list knows no later withdrawal: give a recent one with --status.
 With --proof it needs a farm that you name: by --cluster, --genesis, $GAVEL_FARM,
 $GAVEL_KEY, gavel login or the policy. With --source it refuses an input from
 another repository of Bazel, unless the policy pins its digest.
+
+--release TAG computes each job's action from the gavel.toml of TAG's commit, and
+compares it with the proof: release.proof beside FILE or above it, or --proof. It
+passes only if that recipe made FILE, strictly verified, on the farm and for the
+account or CI job that the commit names. --cluster or the policy's release_farms
+name other farms. Packages come from the release's folder, or their registries.
 
 BUILD is a build's id, or at least its first 8 digits. It stands for the farm's
 summary of that build, and for the steps that made its inputs, as the farm knows
@@ -115,6 +124,12 @@ Exit status:
 		},
 		RunE: cli.Action(func(ctx context.Context, c *cobra.Command, args []string) error {
 			s.request.Recoveries = append(s.request.Recoveries, recoveries.Accepted()...)
+			if s.release != "" {
+				return s.verifyRelease(ctx, c, args)
+			}
+			if s.proof = strings.Join(s.proofs, ""); len(s.proofs) > 1 {
+				return cli.Usage("several proofs need --release TAG")
+			}
 			if proving.NamesBuild(args[0]) {
 				return s.verifyBuild(ctx, c, args[0], args[1:])
 			}
@@ -142,7 +157,8 @@ Exit status:
 		}),
 	}
 	f := c.Flags()
-	f.StringVar(&s.proof, "proof", "", "check FILE offline, with the `PROOF` that gavel prove wrote")
+	f.Var(proofsFlag{&s.proofs}, "proof", "check FILE offline, with the `PROOF` that gavel prove or gavel release wrote; with --release, repeat it for more farms")
+	f.StringVar(&s.release, "release", "", "pass only a file that the recipe of this `TAG`'s commit made; the clone is --source, or the working directory")
 	f.BoolVarP(&s.verbose, "verbose", "v", false, "list every check and what is not proven; for FILE alone, also all steps and inputs")
 	f.BoolVar(&s.request.Strict, "strict", false, "pass only a file whose steps all succeeded and were reproduced by other machines")
 	f.StringVar(&s.request.Key, "key", "", "the public `KEY` that must have signed BUNDLE, in PEM, such as NAME.pub; for FILE alone or BUILD, the key of the account that asks the farm")

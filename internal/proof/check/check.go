@@ -72,8 +72,8 @@ func Proof(p *lineage.Proof, file lineage.Sum, o Options) *Report { return begin
 
 // begin checks the evidence. It does not need the checkout.
 func begin(p *lineage.Proof, file lineage.Sum, o Options) *inquiry {
-	q := &inquiry{Options: o, proof: p, report: newReport(file)}
-	if p.File != file {
+	q := newInquiry(p, file, o)
+	if q.proof.File != file {
 		q.report.fail("the proof is for another file, sha256:%x", p.File)
 	} else if q.openFarm(); q.report.Verified() {
 		q.checkEvidence()
@@ -210,13 +210,17 @@ func (q *inquiry) bindSteps() {
 			q.report.fail("step %s: %v", s.name(), err)
 		}
 	}
-	if q.report.Verified() && q.graph.contents[identity{sum: q.proof.File}] == nil {
+	if q.report.Verified() && q.report.Release == nil && q.graph.contents[identity{sum: q.proof.File}] == nil {
 		q.report.fail("no step of the proof made the file")
 		q.unmade = true
 	}
 }
 
 func (q *inquiry) readInputs() {
+	if q.report.Release != nil {
+		q.readRecipes()
+		return
+	}
 	if err := q.graph.unfold(q.proof.File).work.err; err != nil {
 		q.report.fail("%v", err)
 		return

@@ -1,6 +1,7 @@
 package check
 
 import (
+	"cmp"
 	"fmt"
 	"strconv"
 	"strings"
@@ -44,6 +45,8 @@ func (r *Report) origin() string {
 	var parts []string
 	sources := count(len(r.Sources), "source file")
 	switch {
+	case r.Release != nil:
+		parts = append(parts, r.recipe())
 	case r.Compared && r.Rewritten > 0:
 		parts = append(parts, fmt.Sprintf("%s of commit %.12s (%d with CRLF or from Git LFS)", sources, r.Commit, r.Rewritten))
 	case r.Compared:
@@ -103,6 +106,9 @@ func (r *Report) work() string {
 		}
 	}
 	line := fmt.Sprintf("%d, whose commands %s chose; the weakest is %s, %s", len(r.Steps), r.accounts(), r.Weakest.name, r.Weakest.checked())
+	if r.Release != nil && r.Verified() {
+		line = fmt.Sprintf("%d, whose commands the commit chose and %s ordered; the weakest is %s, %s", len(r.Steps), cmp.Or(r.Release.CIJob, r.accounts()), r.Weakest.name, r.Weakest.checked())
+	}
 	if weak == 2 {
 		line += ", and 1 more is as weak"
 	} else if weak > 2 {
@@ -198,6 +204,9 @@ func (r *Report) trusted() string {
 	}
 	if f.Recovery != "" {
 		line += fmt.Sprintf(" (RECOVERED: you accept recovery %.12s, which kept the log up to %s)", f.Recovery, f.KeptUntil.Format(time.RFC3339))
+	}
+	if r.Release != nil && r.Release.FarmByCommit {
+		return fmt.Sprintf("%s, cluster %.12s, which the commit names", line, f.Cluster)
 	}
 	if f.Named {
 		return fmt.Sprintf("%s, cluster %.12s, which you named", line, f.Cluster)

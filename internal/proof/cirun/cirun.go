@@ -134,6 +134,33 @@ func (r *Run) URL() string {
 	return r.RepositoryURL() + "/actions/runs/" + url.PathEscape(r.Run) + "/attempts/" + url.PathEscape(r.Attempt)
 }
 
+// Released returns an error, as a predicate, unless the job ran a workflow of a repository for a tag at a commit.
+// repository is a URL, and workflow a path in it.
+func (r *Run) Released(repository, workflow, tag, commit string) error {
+	ref := "refs/tags/" + tag
+	file := r.Repository + "/" + workflow + "@" + ref
+	same := r.Workflow == file
+	if r.System == build.GitLab { // it begins with a host, and with a path if GitLab is installed below one
+		_, server, _ := strings.Cut(r.Issuer, "://")
+		_, afterHost, _ := strings.Cut(r.Workflow, "/")
+		file = r.Repository + "//" + workflow + "@" + ref
+		same = afterHost == file || r.Workflow == server+"/"+file
+	}
+	switch {
+	case r.Isolated:
+		return fmt.Errorf("may have run code from outside, as a job of a pull request does (its event is %q)", r.Event)
+	case r.RepositoryURL() != repository:
+		return fmt.Errorf("ran in the repository %q, not in %s", r.RepositoryURL(), repository)
+	case r.Ref != ref:
+		return fmt.Errorf("ran for the ref %q, not for the tag %s", r.Ref, tag)
+	case r.Commit != commit:
+		return fmt.Errorf("ran for the commit %q, but the tag %s points at %s", r.Commit, tag, commit)
+	case !same:
+		return fmt.Errorf("ran the workflow %q, not %q", r.Workflow, file)
+	}
+	return nil
+}
+
 // String describes the job in one line that is safe to print.
 func (r *Run) String() string {
 	line := "a job of " + r.RepositoryURL()

@@ -37,3 +37,21 @@ func FuzzRead(f *testing.F) {
 		}
 	})
 }
+
+func TestWhichJobHasReleased(t *testing.T) {
+	const config = "acme/app//ci.yml@refs/tags/v1"
+	for _, c := range []struct {
+		issuer, workflow string
+		want             bool
+	}{
+		{"https://git.example", "git.example/" + config, true},
+		{"https://example.org/git", "example.org/git/" + config, true},
+		{"https://git.example", "git.example/eve/" + config, false},
+		{"https://git.example", "git.example/acme/app//ci.yml@refs/heads/v1", false},
+	} {
+		r := Run{System: "gitlab", Issuer: c.issuer, Repository: "acme/app", Ref: "refs/tags/v1", Commit: "c", Workflow: c.workflow}
+		if err := r.Released(c.issuer+"/acme/app", "ci.yml", "v1", "c"); (err == nil) != c.want {
+			t.Errorf("%+v: %v", c, err)
+		}
+	}
+}

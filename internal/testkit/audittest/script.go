@@ -1,8 +1,10 @@
 package audittest
 
 import (
+	"cmp"
 	"fmt"
 
+	"gavel/internal/proof/cirun"
 	"gavel/raftfsm"
 	"gavel/raftfsm/build"
 )
@@ -10,8 +12,10 @@ import (
 // Script is a build whose action and results a test chooses.
 type Script struct {
 	Action     build.ID
-	Validators uint32 // 0 for a build that is not sampled
-	Priced     bool   // in the spot pool, which has workers to spare for a challenge
+	Validators uint32             // 0 for a build that is not sampled
+	Priced     bool               // in the spot pool, which has workers to spare for a challenge
+	By         *Party             // who orders it; by default the first requester
+	Change     func(*build.Terms) // may be nil
 	// Result returns what one run gives. builder says that it is the builder's first run.
 	Result func(builder bool) Result
 }
@@ -24,8 +28,11 @@ type Result struct {
 }
 
 // NewScripted returns a world with the newest rules and no builds.
-func NewScripted() (*World, error) {
-	w, err := begin(Options{}, 3)
+func NewScripted() (*World, error) { return NewScriptedAs("") }
+
+// NewScriptedAs is NewScripted for a farm with another name, and so with another id.
+func NewScriptedAs(name string) (*World, error) {
+	w, err := begin(Options{name: name}, 3)
 	if err == nil {
 		w.register()
 		w.switchRules()
@@ -44,12 +51,37 @@ func (w *World) Build(s Script) (raftfsm.ID, error) {
 	}
 	t := w.terms(p)
 	t.ActionDigest, t.Validators = s.Action, max(1, s.Validators)
-	out := w.send(w.command(w.Requesters[0], build.TypeSubmit, &build.Submit{Terms: t}))[0]
+	if s.Change != nil {
+		s.Change(&t)
+	}
+	out := w.send(w.command(cmp.Or(s.By, w.Requesters[0]), build.TypeSubmit, &build.Submit{Terms: t}))[0]
 	if out.Code != build.Done {
 		return raftfsm.ID{}, fmt.Errorf("submitting a script: %s", out.Detail)
 	}
 	w.plans[out.Subject], w.orders[out.Subject] = p, p.order
 	return out.Subject, w.finish(out.Subject)
+}
+
+// StartJob opens the account of a CI job with the claims of run, and writes that account into run.
+func StartJob(w *World, run *cirun.Run) (*Party, error) {
+	job := newParty(fmt.Sprint("job-", len(w.Entries)))
+	rule := build.CIRule{
+		Name: job.Name, System: build.GitHub, Issuer: "https://issuer.example", Repository: "acme/app", Refs: []string{"refs/tags/*"}, PullRequests: true,
+		Payer: w.Requesters[0].ID, LifeMillis: 3_600_000,
+	}
+	w.tick(stepMillis) // the farm learns the time of day
+	run.Account = job.ID
+	start := &build.StartJob{TokenUse: build.TokenUse{Key: job.PKIX, Token: job.ID, ExpiresWallMillis: w.clock + 60_000}, Rule: rule.ID(), Isolated: run.Isolated, Run: run.Digest()}
+	for _, c := range w.Coordinators {
+		start.Vouches = append(start.Vouches, build.Vouch{Coordinator: c.ID, Signature: c.sign(start.VouchBytes(w.Cluster))})
+	}
+	for _, out := range w.send(w.command(w.Admin, build.TypeCIRule, &build.ChangeCIRule{Rule: rule}), w.command(w.Coordinators[0], build.TypeStartJob, start)) {
+		if out.Code != build.Done {
+			return nil, fmt.Errorf("starting a job: %s", out.Detail)
+		}
+	}
+	w.byID[job.ID] = job
+	return job, nil
 }
 
 // finish plays all participants until no build is under way, and ends the epoch.

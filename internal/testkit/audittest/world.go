@@ -22,6 +22,8 @@ type Options struct {
 	Live    int    // how many builds are under way at once; 0 means 24
 	Bidders int    // workers of the pools with prices; 0 means 12
 	Keys    bool   // revoke and replace keys meanwhile, including the cluster's
+
+	name string // of the farm
 }
 
 // Proposed is one Raft entry as it was proposed.
@@ -118,7 +120,7 @@ func begin(o Options, coordinators int) (*World, error) {
 		plans: map[raftfsm.ID]*plan{}, orders: map[raftfsm.ID]int{}, nonces: map[raftfsm.ID]build.Reveal{}, clock: 1_790_000_000_000,
 	}
 	w.clusterKeys, w.changesKeys = map[string]*Party{string(w.ClusterKey.PKIX): w.ClusterKey}, o.Keys
-	if err := w.found(cmp.Or(o.Bidders, 12)); err != nil {
+	if err := w.found(cmp.Or(o.name, "audited"), cmp.Or(o.Bidders, 12)); err != nil {
 		return nil, fmt.Errorf("founding a world: %w", err)
 	}
 	if err := w.generateKeys(); err != nil {
@@ -128,9 +130,9 @@ func begin(o Options, coordinators int) (*World, error) {
 }
 
 // found makes the genesis and starts the state machine from it.
-func (w *World) found(bidders int) error {
+func (w *World) found(name string, bidders int) error {
 	g := &raftfsm.Genesis{
-		Name: "audited", CreatedWallMillis: w.clock, Currency: "credits", Simulated: true, Params: build.DefaultParams(), Pools: pools(),
+		Name: name, CreatedWallMillis: w.clock, Currency: "credits", Simulated: true, Params: build.DefaultParams(), Pools: pools(),
 		AdminKey: w.Admin.PKIX, ClusterKey: w.ClusterKey.PKIX, Drop: 1_000_000 * credit,
 	}
 	g.Params.RevealMillis, g.Params.UnbondMillis, g.Params.Treasury = 2_000, 20_000, build.TreasurySmooth

@@ -46,7 +46,7 @@ func OfProof(given *dossier.Given, file lineage.Sum) (*Answer, error) {
 	if err != nil {
 		return ofSteps(given, check.Failed(file, err), nil), nil
 	}
-	if p.File == (lineage.Sum{}) {
+	if p.File == (lineage.Sum{}) && p.Release == nil {
 		return nil, fmt.Errorf("%s is only one of a build's attestation files: drop it on this page together with %s", given.Bundle, dossier.FileSummary)
 	}
 	r, graph := check.Trace(p, file, o)

@@ -1,4 +1,4 @@
-// Package running is gavel run: it submits the jobs of gavel.toml in the order of their needs, and puts their outputs in
+// Package running is gavel run and gavel release: it submits the jobs of gavel.toml in the order of their needs, and puts their outputs in
 // place. It never judges an option: package ordering does, as for gavel submit. Nothing is submitted unless all chosen
 // jobs are valid, and the project's files change only after the last job has ended.
 package running
@@ -25,6 +25,9 @@ import (
 
 // maxAtOnce limits the jobs that run side by side. Each needs a stream from the farm.
 const maxAtOnce = 64
+
+// usualAtOnce is the default of --jobs.
+const usualAtOnce = 16
 
 // overridable are the flags of submit that run takes too, for all jobs.
 var overridable = []string{"image", "pool", "validators", "verify", "on-unverified", "max-price"}
@@ -74,7 +77,7 @@ A job has these fields:
 These fields mean what the flags of gavel submit mean, and may also stand below
 [defaults]: image, env, lock, fetch, warm, timeout, memory, cpus, disk, pids,
 pool, validators, verify, vary, on-unverified, max-price, budget, expect-time
-and cache.
+and cache. gavel release --help explains the table [release].
 
 A terminal shows what the jobs print, a line for each job that ends, and then at
 most six lines: outcome, trust, time and cost, outputs, link, and the error.
@@ -100,7 +103,7 @@ gavel.toml, and then nothing is submitted.`,
 	f.Lookup("verbose").Usage = "show each job's steps on the farm, as gavel submit -v does"
 	f.BoolVar(&s.voice.Web, "web", false, "at the end, open the page of the run or of its failed job in the browser, or print its link")
 	f.BoolVar(&s.noCache, "no-cache", false, "build again, even if nothing has changed")
-	f.IntVarP(&s.atOnce, "jobs", "j", 16, "run at most `N` jobs side by side")
+	f.IntVarP(&s.atOnce, "jobs", "j", usualAtOnce, "run at most `N` jobs side by side")
 	f.StringVar(&s.summary, "summary", "", "add a summary in Markdown to `FILE`, with links to the builds")
 	f.StringVar(&s.proofs, "proofs", "", "save each job's attestations, and the proof of each output that is a file, in `DIR`")
 	for _, name := range overridable {
@@ -125,12 +128,20 @@ func (s *settings) run(ctx context.Context, term *cli.Terminal, names []string) 
 		return err
 	}
 	defer farm.Close()
-	stage, err := os.MkdirTemp("", "gavel-run-")
-	if err != nil {
+	return (&run{settings: s, term: term, farm: farm, tasks: tasks}).carryOut(ctx)
+}
+
+// carryOut runs the tasks, or those of the run's release.
+func (r *run) carryOut(ctx context.Context) (err error) {
+	if r.stage, err = os.MkdirTemp("", "gavel-run-"); err != nil {
 		return cli.Refused(fmt.Errorf("the results directory cannot be used: %w. Nothing was submitted", err))
 	}
-	defer os.RemoveAll(stage)
-	r := &run{settings: s, term: term, farm: farm, stage: stage, tasks: tasks, brief: s.voice.Brief(term, s.json)}
+	defer os.RemoveAll(r.stage)
+	if r.brief = r.voice.Brief(r.term, r.json); r.release != nil {
+		if err := r.planRelease(ctx); err != nil {
+			return err
+		}
+	}
 	r.schedule(ctx)
 	r.tellNames(ctx)
 	return r.finish(ctx)

@@ -76,7 +76,7 @@ func (r *run) ending(problem error) console.Ending {
 			count["cached"]++
 		}
 		for _, p := range t.Outputs() {
-			if t.state == passed && problem == nil {
+			if t.state == passed && problem == nil && r.release == nil { // a release names its folder
 				outputs = append(outputs, path.Join(t.Dir, p))
 			}
 		}

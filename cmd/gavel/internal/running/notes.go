@@ -29,8 +29,14 @@ func (r *run) tellNames(ctx context.Context) {
 	defer cancel()
 	id := buildevents.JobsPrefix + rand.Text()
 	all := notesOf(id, r.tasks, time.Since(r.began))
-	if c, _ := checkout.Open(ctx, jobfile.Top(r.file)); c != nil && all != nil { // a project need not have a commit
-		all = append(all, &gavelv1.InvocationNote{Kind: gavelv1.InvocationNote_KIND_COMMIT, Invocation: id, Detail: c.Commit})
+	var commit string // a project need not have one
+	if r.release != nil {
+		commit = r.release.commit.ID
+	} else if c, _ := checkout.Open(ctx, jobfile.Top(r.file)); c != nil {
+		commit = c.Commit
+	}
+	if commit != "" && all != nil {
+		all = append(all, &gavelv1.InvocationNote{Kind: gavelv1.InvocationNote_KIND_COMMIT, Invocation: id, Detail: commit})
 	}
 	var batch uint64
 	for notes := range slices.Chunk(all, notesPerCall) {

@@ -26,6 +26,8 @@ const (
 type Result struct {
 	ExitStatus int         `json:"exit_status"`
 	Jobs       []JobResult `json:"jobs"`
+	// Release is set if gavel release has written its folder, or gavel rebuild --farm has found equal results.
+	Release *ReleaseResult `json:"release,omitempty"`
 }
 
 // JobResult is the end of one job.
@@ -150,10 +152,10 @@ func (r *run) finish(ctx context.Context) error {
 	var problems []error
 	result := Result{}
 	for _, t := range r.tasks {
-		if t.state == passed && len(t.outputs) > 0 {
+		if r.release == nil && t.state == passed && len(t.outputs) > 0 {
 			problems = append(problems, place(t.order.Dir, t.Outputs(), t.outputs))
 		}
-		if t.report != nil && len(t.Reports()) > 0 {
+		if r.release == nil && t.report != nil && len(t.Reports()) > 0 {
 			problems = append(problems, place(t.order.Dir, t.Reports(), t.reports))
 		}
 		if r.proofs != "" && t.state == passed && ctx.Err() == nil {
@@ -164,6 +166,10 @@ func (r *run) finish(ctx context.Context) error {
 			j.Error = t.why()
 		}
 		result.Jobs, result.ExitStatus = append(result.Jobs, j), builds.Worst(result.ExitStatus, t.code)
+	}
+	if r.release != nil && result.ExitStatus == client.ExitDone {
+		problems = append(problems, r.publish(ctx))
+		result.Release = r.release.result
 	}
 	if r.summary != "" {
 		problems = append(problems, r.summarise(ctx))
@@ -185,6 +191,9 @@ func (r *run) finish(ctx context.Context) error {
 			r.term.Print("")
 		}
 		r.term.Print("%s", r.total())
+	}
+	if result.Release != nil && !r.json {
+		r.showRelease()
 	}
 	if at := slices.IndexFunc(r.tasks, func(t *task) bool { return t.code == client.ExitUsage }); at >= 0 && r.voice.Quiet {
 		err = errors.Join(err, fmt.Errorf("%s: %s", r.tasks[at].Name, r.tasks[at].why()))

@@ -21,6 +21,7 @@ import (
 	"gavel/cmd/gavel/builds"
 	"gavel/cmd/gavel/cli"
 	"gavel/cmd/gavel/internal/jobfile"
+	"gavel/cmd/gavel/internal/recipe"
 	"gavel/raftfsm/build"
 )
 
@@ -38,11 +39,12 @@ const (
 // task is a job in one run. The scheduler owns alone and state; a started task's goroutine owns the fields below them.
 type task struct {
 	*jobfile.Job
-	order *client.Order
-	warn  bool // a result that is not verified counts as a success
-	needs []*task
-	alone bool // no other task ran beside it
-	state string
+	order  *client.Order
+	recipe *recipe.Job // nil unless the run is a release
+	warn   bool        // a result that is not verified counts as a success
+	needs  []*task
+	alone  bool // no other task ran beside it
+	state  string
 
 	report           *client.Report
 	build            *gavelv1.Build // names the action; nil if the farm did not answer
@@ -55,14 +57,15 @@ type task struct {
 // run is one gavel run.
 type run struct {
 	*settings
-	term  *cli.Terminal
-	farm  *client.Farm
-	stage string // the directory with the downloaded results
-	tasks []*task
-	brief bool   // a terminal gets the jobs' output and an ending
-	noted string // the id under which the farm knows the run, or ""
-	began time.Time
-	said  sync.Map // the notes that were shown; jobs of one directory have the same
+	term    *cli.Terminal
+	farm    *client.Farm
+	stage   string // the directory with the downloaded results
+	tasks   []*task
+	release *release // nil for gavel run
+	brief   bool     // a terminal gets the jobs' output and an ending
+	noted   string   // the id under which the farm knows the run, or ""
+	began   time.Time
+	said    sync.Map // the notes that were shown; jobs of one directory have the same
 }
 
 // schedule runs all tasks whose needs succeed. A failure stops only the tasks that need the failed one.
@@ -147,16 +150,11 @@ func (r *run) do(ctx context.Context, t *task, dir string) {
 	if !r.voice.Verbose {
 		farm.Detail = func(string, ...any) {}
 	}
-	order := *t.order
-	for _, need := range t.needs {
-		for _, m := range need.outputs {
-			if seen, ok := t.Sees(need.Job, m.Path); ok {
-				m.Path = seen
-				order.Made = append(order.Made, m)
-			}
-		}
+	var order *client.Order
+	if order, t.err = t.nextOrder(); t.err == nil {
+		t.report, t.err = new(builds.SubmitFlags).Build(ctx, term, &farm, order, r.stream(t))
 	}
-	if t.report, t.err = new(builds.SubmitFlags).Build(ctx, term, &farm, &order, r.stream(t)); t.err == nil {
+	if t.err == nil {
 		t.code = t.report.ExitStatus(t.warn)
 		t.build = buildOf(ctx, &farm, t.report)
 		t.err = t.download(ctx, &farm, dir)
@@ -167,6 +165,23 @@ func (r *run) do(ctx context.Context, t *task, dir string) {
 			t.code = client.ExitInterrupted
 		}
 	}
+}
+
+// nextOrder returns a task's order with the outputs of its needs.
+func (t *task) nextOrder() (*client.Order, error) {
+	if t.recipe != nil {
+		return t.finishedOrder()
+	}
+	order := *t.order
+	for _, need := range t.needs {
+		for _, m := range need.outputs {
+			if seen, ok := t.Sees(need.Job, m.Path); ok {
+				m.Path = seen
+				order.Made = append(order.Made, m)
+			}
+		}
+	}
+	return &order, nil
 }
 
 // notCompared is the directory of a download that has the reports.

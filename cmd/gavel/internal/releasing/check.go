@@ -1,0 +1,213 @@
+// Package releasing checks and rebuilds a release. Package check judges the evidence, and this one compares each step
+// with the action that package recipe computes from the reader's clone. Whom it trusts comes from the commit or from the
+// reader, and nothing in a proof or in its folder makes the check less strict.
+package releasing
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"path"
+	"slices"
+
+	"gavel/api/client/upload"
+	"gavel/cas"
+	"gavel/cmd/gavel/internal/jobfile"
+	"gavel/cmd/gavel/internal/recipe"
+	"gavel/internal/proof/check"
+	"gavel/internal/proof/lineage"
+	"gavel/internal/protocol/annex"
+	"gavel/raftfsm/build"
+	"gavel/raftfsm/wire"
+	"gavel/sandbox"
+)
+
+// The names in a release's folder, beside the outputs.
+const (
+	ProofName   = "release.proof"
+	SumsName    = "SHA256SUMS"
+	InputsName  = "release.inputs"
+	PackagesDir = InputsName + "/packages"
+)
+
+// ImageDir returns the OCI layout of an image in a release's folder.
+func ImageDir(image string) string {
+	return fmt.Sprintf("%s/image-%.12s", InputsName, image[len("sha256:"):])
+}
+
+// Wanted is what the reader asks about one proof.
+type Wanted struct {
+	check.Options // Cluster is the farm; without it, the commit's
+	File          lineage.Sum
+	Name          string   // of the file. It chooses among outputs with equal content
+	Account       build.ID // that must have ordered the builds; if it is zero, the commit says who
+}
+
+// inquiry is the state of one check.
+type inquiry struct {
+	Wanted
+	commit  *recipe.Commit
+	proof   *lineage.Proof
+	report  *check.Report
+	results recipe.Results
+}
+
+// Check reports whether a proof shows that a commit's own recipe made a file. An error says that the check could not
+// be made, as when a package cannot be fetched.
+func Check(ctx context.Context, c *recipe.Commit, p *lineage.Proof, w Wanted) (*check.Report, error) {
+	about := &check.Release{Tag: c.Tag, Commit: c.ID, File: c.File, Recipe: recipe.Version, FarmByCommit: w.Cluster == nil, LeftOut: []string{}}
+	if w.Cluster = cmp.Or(w.Cluster, &c.Farm); c.Repository != "" && w.Account == (build.ID{}) {
+		about.Source = "git+" + c.Repository + "@" + c.ID
+	}
+	if err := claims(c, p); err != nil {
+		r := check.Failed(w.File, err)
+		r.Release = about
+		return r, nil
+	}
+	q := &inquiry{Wanted: w, commit: c, proof: p, report: check.OfRelease(p, w.File, about, w.Options), results: recipe.Results{}}
+	if len(q.report.Steps) == 0 { // the evidence is bad
+		return q.report, nil
+	}
+	q.refuseOthers()
+	for _, j := range c.All {
+		if err := q.checkJob(ctx, j); err != nil {
+			return nil, err
+		}
+	}
+	q.findOutput()
+	return q.report, nil
+}
+
+// claims returns an error unless the proof says that it is of this release.
+func claims(c *recipe.Commit, p *lineage.Proof) error {
+	switch r := p.Release; {
+	case r == nil:
+		return fmt.Errorf("the proof is of an older kind, which does not show the recipe: --release needs the %s that gavel release writes", ProofName)
+	case r.Recipe != recipe.Version:
+		return fmt.Errorf("the proof has version %d of the recipe, but this gavel accepts only version %d", r.Recipe, recipe.Version)
+	case r.Tag != c.Tag:
+		return fmt.Errorf("the proof is for the tag %.200q, not for %s", r.Tag, c.Tag)
+	case p.Commit != c.ID:
+		return fmt.Errorf("the tag %s points at commit %s in the clone, but the proof is for commit %s", c.Tag, c.ID, p.Commit)
+	}
+	return nil
+}
+
+func (q *inquiry) fail(format string, args ...any) {
+	q.report.Failures = append(q.report.Failures, fmt.Sprintf(format, args...))
+}
+
+// refuseOthers fails for jobs and builds that are no part of the release.
+func (q *inquiry) refuseOthers() {
+	for _, claimed := range q.proof.Release.Jobs {
+		if !slices.ContainsFunc(q.commit.All, func(j *jobfile.Job) bool { return j.Name == claimed.Name }) {
+			q.fail("the proof has the job %.200q, which the commit does not release", claimed.Name)
+		}
+	}
+	for _, b := range q.proof.Builds {
+		if !slices.ContainsFunc(q.proof.Release.Jobs, func(j lineage.Job) bool { return j.Build == b.ID }) {
+			q.fail("the proof has build %x, which is no job of the release", b.ID[:6])
+		}
+	}
+}
+
+// buildOf returns the evidence that a proof has for a job, or nil.
+func buildOf(p *lineage.Proof, j *jobfile.Job) *lineage.Build {
+	for _, claimed := range p.Release.Jobs {
+		if at := slices.IndexFunc(p.Builds, func(b lineage.Build) bool { return b.ID == claimed.Build }); at >= 0 && claimed.Name == j.Name {
+			return &p.Builds[at]
+		}
+	}
+	return nil
+}
+
+// configOf returns the configuration that a proof has for an image, or nil.
+func configOf(p *lineage.Proof, image string) []byte {
+	for _, config := range p.Release.Images {
+		if cas.Of(config).OCI().String() == image {
+			return config
+		}
+	}
+	return nil
+}
+
+// made returns the outputs of a result as inputs of other jobs.
+func made(m *build.Manifest) (all []upload.Made) {
+	for _, e := range annex.Entries(m.Outputs) {
+		all = append(all, upload.Made{Entry: e})
+	}
+	return all
+}
+
+func (q *inquiry) checkJob(ctx context.Context, j *jobfile.Job) error {
+	b, transcript := buildOf(q.proof, j), new(build.Transcript)
+	at := slices.IndexFunc(q.report.Steps, func(s check.Step) bool { return b != nil && s.Build == b.ID })
+	if at < 0 {
+		q.fail("the proof lacks job %s, which the release needs", j.Name)
+		return nil
+	}
+	step := &q.report.Steps[at]
+	if err := wire.Decode(b.Transcript, transcript); err != nil {
+		return err // the evidence was checked
+	}
+	wrong := func(format string, args ...any) { q.fail("job %s %s", j.Name, fmt.Sprintf(format, args...)) }
+	if len(j.Outputs()) > 0 {
+		q.results[j] = made(step.Result)
+	}
+	q.checkOrderer(&transcript.Build, wrong)
+	image, pinned := recipe.Image(j)
+	config := configOf(q.proof, image)
+	switch {
+	case !pinned:
+		wrong("names the image %.200q, which the commit does not pin by its digest, so the requester chose it", image)
+		return nil
+	case image != step.Recipe.Root:
+		wrong("ran in the image %.200q, but the commit has %s", step.Recipe.Root, image)
+		return nil
+	case image != sandbox.HostRoot && config == nil:
+		wrong("runs in the image %s, and the proof lacks its configuration", image)
+		return nil
+	}
+	prepared, err := q.commit.Prepare(ctx, j, config)
+	if err != nil {
+		return err
+	}
+	checkTerms(step, &transcript.Build.Terms, prepared.Order.Pool, wrong)
+	for _, p := range prepared.LeftOut() {
+		if p = path.Join(j.Dir, p); !slices.Contains(q.report.Release.LeftOut, p) {
+			q.report.Release.LeftOut = append(q.report.Release.LeftOut, p)
+		}
+	}
+	want, err := prepared.Action(q.results)
+	if err != nil {
+		wrong("cannot have run: %v", err)
+	} else if want.Digest.Sum() != step.Action {
+		for _, difference := range differences(want, step.Action, lineage.NewBlobs(q.proof.Blobs)) {
+			wrong("is not the commit's recipe: %s", difference)
+		}
+	}
+	return nil
+}
+
+// findOutput names the released job that made the file.
+func (q *inquiry) findOutput() {
+	about, unreleased := q.report.Release, ""
+	for _, j := range q.commit.All {
+		for _, m := range q.results[j] {
+			switch {
+			case m.Digest == (cas.Digest{}) || m.Digest.Sum() != q.File:
+			case !slices.Contains(q.commit.Jobs, j):
+				unreleased = j.Name
+			case about.Job == "" || path.Base(m.Path) == q.Name && path.Base(about.Output) != q.Name:
+				about.Job, about.Output = j.Name, path.Join(j.Dir, m.Path)
+			}
+		}
+	}
+	switch {
+	case about.Job != "":
+	case unreleased != "":
+		q.fail("the file is an output of job %s, which the commit does not release", unreleased)
+	default:
+		q.fail("no released job of %s made the file", q.commit.Tag)
+	}
+}

@@ -1,0 +1,152 @@
+package releasing
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"gavel/api/action"
+	"gavel/cmd/gavel/internal/recipe"
+	"gavel/internal/proof/check"
+	"gavel/internal/proof/lineage"
+)
+
+// maxDifferences limits what is named of one job.
+const maxDifferences = 6
+
+// comparison gathers how a build's action differs from the commit's. It only explains: the digests have decided.
+type comparison struct {
+	other string        // with which it is compared
+	blobs lineage.Blobs // of both actions
+	found []string
+	git   []string // a changed commit changes its .git too, so these come last
+}
+
+// differences returns at least one sentence.
+func differences(want *recipe.Action, got lineage.Sum, blobs lineage.Blobs) []string {
+	r, err := blobs.Recipe(got)
+	var a *action.Action
+	if err == nil {
+		a, err = action.Decode(blobs[got], blobs[r.Command.SHA256])
+	}
+	if err != nil {
+		return []string{fmt.Sprintf("it has another action, which cannot be read: %v", err)}
+	}
+	c := &comparison{other: "the commit", blobs: blobs}
+	blobs.Add(slices.Collect(maps.Values(want.Blobs))...)
+	if !slices.Equal(a.Argv, want.Argv) {
+		c.add("its command is %s, but the commit's is %s", check.CommandLine(a.Argv), check.CommandLine(want.Argv))
+	}
+	c.named("variable", variables(a), variables(&want.Action))
+	c.named("package", packages(a), packages(&want.Action))
+	c.directory("", a.InputRoot.Sum(), want.InputRoot.Sum())
+	c.named("setting", settings(a), settings(&want.Action))
+	all := append(c.found, c.git[:min(len(c.git), 1)]...)
+	switch {
+	case len(all) == 0:
+		return []string{fmt.Sprintf("its action is sha256:%x, not %s: the times of its inputs or their encoding differ", got, want.Digest.OCI())}
+	case len(all) > maxDifferences:
+		return append(all[:maxDifferences], "there are more differences")
+	}
+	return all
+}
+
+func (c *comparison) add(format string, args ...any) {
+	c.found = append(c.found, fmt.Sprintf(format, args...))
+}
+
+// named compares two tables of texts.
+func (c *comparison) named(noun string, got, want map[string]string) {
+	both := maps.Clone(got)
+	maps.Copy(both, want)
+	for _, name := range slices.Sorted(maps.Keys(both)) {
+		list := &c.found
+		if noun == "input" && strings.Contains("/"+name+"/", "/.git/") {
+			list = &c.git
+		}
+		is, has := got[name]
+		should, wanted := want[name]
+		switch what := fmt.Sprintf("the %s %.400q", noun, name); {
+		case len(*list) > maxDifferences:
+		case !wanted:
+			*list = append(*list, fmt.Sprintf("it has %s (%s), which %s does not have", what, is, c.other))
+		case !has:
+			*list = append(*list, fmt.Sprintf("it lacks %s", what))
+		case is != should:
+			*list = append(*list, fmt.Sprintf("%s is %s, but %s's is %s", what, is, c.other, should))
+		}
+	}
+}
+
+func variables(a *action.Action) map[string]string {
+	all := map[string]string{}
+	for _, v := range a.Env {
+		all[v.Name] = fmt.Sprintf("%.400q", v.Value)
+	}
+	return all
+}
+
+func packages(a *action.Action) map[string]string {
+	all := map[string]string{}
+	for _, d := range a.Dependencies {
+		all[d.URL] = strings.TrimSpace(fmt.Sprintf("%s sha256:%x", all[d.URL], d.Digest.SHA256))
+	}
+	return all
+}
+
+func settings(a *action.Action) map[string]string {
+	all := map[string]string{}
+	for name, value := range map[string]any{
+		"outputs": a.Outputs, "reports": a.Reports, "timeout": a.TimeoutMillis, "memory": a.Limits.MemoryBytes, "cpus": a.Limits.CPUMillis,
+		"disk": a.Limits.DiskBytes, "pids": a.Limits.Pids, "on disk": a.OnDisk, "working directory": a.WorkDir, "test": a.Test, "source": a.Source, "release": a.Silo,
+	} {
+		all[name] = fmt.Sprintf("%.400q", fmt.Sprint(value))
+	}
+	return all
+}
+
+// directory descends only into directories that both sides have, so the commit bounds how many are read.
+func (c *comparison) directory(prefix string, got, want lineage.Sum) {
+	if got == want || len(c.found) > maxDifferences {
+		return
+	}
+	is, isBelow, err := c.list(prefix, got)
+	if err != nil {
+		c.add("its directory %q has other files, which cannot be listed: %v", "/"+prefix, err)
+		return
+	}
+	should, shouldBelow, _ := c.list(prefix, want) // the recipe has made it
+	c.named("input", is, should)
+	for _, p := range slices.Sorted(maps.Keys(shouldBelow)) {
+		if below, ok := isBelow[p]; ok {
+			c.directory(p+"/", below, shouldBelow[p])
+		}
+	}
+}
+
+// list describes the entries of a directory, and returns the digests of its directories. Both are by path.
+func (c *comparison) list(prefix string, sum lineage.Sum) (entries map[string]string, below map[string]lineage.Sum, _ error) {
+	d, err := c.blobs.Directory(lineage.Digest{SHA256: sum})
+	if err != nil {
+		return nil, nil, err
+	}
+	entries, below = map[string]string{}, map[string]lineage.Sum{}
+	for _, f := range d.Files {
+		entries[prefix+f.Path] = describeFile(f.SHA256, f.Executable, f.Target)
+	}
+	for _, sub := range d.Directories {
+		entries[prefix+sub.Path], below[prefix+sub.Path] = "a directory", sub.SHA256
+	}
+	return entries, below, nil
+}
+
+func describeFile(sum lineage.Sum, executable bool, target string) string {
+	switch {
+	case target != "":
+		return fmt.Sprintf("a link to %.400q", target)
+	case executable:
+		return fmt.Sprintf("the executable file sha256:%x", sum)
+	}
+	return fmt.Sprintf("the file sha256:%x", sum)
+}

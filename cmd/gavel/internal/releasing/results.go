@@ -1,0 +1,49 @@
+package releasing
+
+import (
+	"fmt"
+	"path"
+
+	"gavel/cmd/gavel/internal/jobfile"
+	"gavel/cmd/gavel/internal/recipe"
+	"gavel/internal/proof/lineage"
+	"gavel/raftfsm/build"
+	"gavel/raftfsm/wire"
+)
+
+// resultOf returns a job's result in a proof that has passed Check.
+func resultOf(p *lineage.Proof, j *jobfile.Job) *build.Manifest {
+	m := new(build.Manifest)
+	_ = wire.Decode(buildOf(p, j).Manifest, m) // the check has read it
+	return m
+}
+
+// Differing names the outputs in which two proofs of a release differ. Both have passed Check.
+func Differing(c *recipe.Commit, first, second *lineage.Proof) (all []string) {
+	for _, j := range c.All {
+		all = append(all, differing(j, resultOf(first, j), resultOf(second, j))...)
+	}
+	return all
+}
+
+// differing compares a job's result with the released one.
+func differing(j *jobfile.Job, released, got *build.Manifest) []string {
+	if got.Status != build.StatusExited || got.ExitCode != 0 {
+		return []string{fmt.Sprintf("job %s failed: %v %d", j.Name, got.Status, got.ExitCode+got.Signal)}
+	}
+	describe := func(m *build.Manifest) map[string]string {
+		all := map[string]string{}
+		for _, o := range m.Outputs {
+			if all[path.Join(j.Dir, o.Path)] = "a directory"; o.Type != build.OutputDir {
+				all[path.Join(j.Dir, o.Path)] = describeFile(o.Digest, o.Executable, o.Target)
+			}
+		}
+		return all
+	}
+	c := &comparison{other: "the release"}
+	c.named("output", describe(got), describe(released))
+	for i, difference := range c.found {
+		c.found[i] = "job " + j.Name + ": " + difference
+	}
+	return c.found
+}

@@ -1,0 +1,50 @@
+package releasing
+
+import (
+	"cmp"
+	"errors"
+
+	"gavel/internal/assurance"
+	"gavel/internal/proof/check"
+	"gavel/internal/proof/cirun"
+	"gavel/raftfsm/build"
+	"gavel/raftfsm/draw"
+)
+
+// Validators is the least number of machines that build each job again.
+const Validators = 2
+
+// checkTerms refuses terms with which the requester could choose who builds, or get a result that is checked less.
+func checkTerms(step *check.Step, t *build.Terms, pool string, wrong func(format string, args ...any)) {
+	order := assurance.Strict()
+	order.Validators, order.Pool = Validators, pool
+	switch err := step.Assurance.Meets(order); {
+	case t.Builder != build.ID{} || t.Kind != "" || t.Provisional:
+		wrong("was ordered with a chosen builder, a kind of machine or a provisional result")
+	case len(t.Warm) > 0:
+		wrong("was ordered with warm directories, but a release is built cold")
+	case t.SamplePPM != draw.PPM:
+		wrong("was ordered with only a chance of being built again")
+	case err != nil && !errors.Is(err, assurance.ErrFailed): // package check names a failed job
+		wrong("is not verified as a release must be: %v", err)
+	}
+}
+
+// checkOrderer compares who ordered a build with whom the reader or the commit names.
+func (q *inquiry) checkOrderer(b *build.Build, wrong func(format string, args ...any)) {
+	if account := cmp.Or(q.Account, q.commit.Account); account != (build.ID{}) {
+		if b.Requester != account {
+			wrong("was ordered by the account %x, but the release's account is %x", b.Requester, account)
+		}
+		return
+	}
+	run, err := cirun.Read(q.proof.Release.Run)
+	if err != nil || run.Digest() != b.Job || run.Account != b.Requester {
+		wrong("was ordered by the account %x, and the proof does not show that a CI job of %s had that account", b.Requester, q.commit.Repository)
+		return
+	}
+	q.report.Release.CIJob = run.String()
+	if err := run.Released(q.commit.Repository, q.commit.Workflow, q.commit.Tag, q.commit.ID); err != nil {
+		wrong("was ordered by a CI job that %v", err)
+	}
+}

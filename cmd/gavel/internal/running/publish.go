@@ -1,0 +1,234 @@
+package running
+
+import (
+	"cmp"
+	"context"
+	"encoding/hex"
+	"errors"
+	"fmt"
+	"os"
+	"path"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"gavel/api/client"
+	"gavel/api/client/upload"
+	"gavel/api/refusal"
+	"gavel/api/words"
+	"gavel/cas/tree"
+	"gavel/cmd/gavel/cli"
+	"gavel/cmd/gavel/internal/proving"
+	"gavel/cmd/gavel/internal/recipe"
+	"gavel/cmd/gavel/internal/releasing"
+	"gavel/internal/base/checkout"
+	"gavel/internal/base/recoveries"
+	"gavel/internal/ociimage"
+	"gavel/internal/proof/lineage"
+	"gavel/internal/proof/provenance"
+	"gavel/internal/protocol/fetch"
+	"gavel/internal/protocol/remote"
+	"gavel/verify/dossier"
+	"gavel/verify/evidence"
+)
+
+// ReleaseResult is what gavel release and gavel rebuild --farm have written.
+type ReleaseResult struct {
+	Tag    string   `json:"tag"`
+	Commit string   `json:"commit"`
+	Folder string   `json:"folder"`
+	Proof  string   `json:"proof"`
+	Files  []string `json:"files"` // the outputs, by their paths in a release's folder
+	// Farm is CLUSTER/ACCOUNT, as the release_farms of a policy has it.
+	Farm string `json:"farm"`
+}
+
+// ignoreFiles keep a folder in a work tree out of commits and uploads.
+var ignoreFiles = []string{".gitignore", upload.IgnoreName}
+
+// checkFolder refuses a folder that is in use, and outputs that would replace the folder's own files.
+func (rel *release) checkFolder() error {
+	rel.folder = cmp.Or(rel.folder, filepath.Join("release", filepath.FromSlash(rel.commit.Tag)))
+	own := append([]string{releasing.ProofName, releasing.SumsName, releasing.InputsName}, ignoreFiles...)
+	for _, j := range rel.commit.Jobs {
+		for _, p := range j.Outputs() {
+			if within(path.Join(j.Dir, p), own) {
+				return cli.Refused(rel.commit.Locate(j.Wrong("has the output %s, but gavel release writes a file of that name: rename the output", p)))
+			}
+		}
+	}
+	return client.CheckTarget(rel.folder)
+}
+
+// publish gathers the proof, checks it as a stranger would, and only then writes the folder.
+func (r *run) publish(ctx context.Context) error {
+	rel := r.release
+	var outputs, files []upload.Made
+	for _, t := range r.released() {
+		for _, m := range t.outputs {
+			m.Path = path.Join(t.Dir, m.Path)
+			if outputs = append(outputs, m); m.Type == tree.File {
+				files = append(files, m)
+			}
+		}
+	}
+	if len(files) == 0 {
+		return errors.New("the released jobs made no file, so there is nothing to publish")
+	}
+	slices.SortFunc(files, func(a, b upload.Made) int { return strings.Compare(a.Path, b.Path) })
+	stop := r.term.During(ctx, "gathering the proof")
+	p, farm, err := r.proveRelease(ctx, files[0])
+	if stop(); err != nil {
+		return err
+	}
+	result := &ReleaseResult{Tag: rel.commit.Tag, Commit: rel.commit.ID, Folder: rel.folder, Proof: filepath.Join(rel.folder, releasing.ProofName), Farm: farm}
+	for _, m := range files {
+		result.Files = append(result.Files, m.Path)
+	}
+	if rel.first != nil {
+		result.Proof = filepath.Join(rel.folder, fmt.Sprintf("release-%.12s.proof", farm))
+	}
+	if err = os.MkdirAll(rel.folder, 0o777); err == nil && rel.first == nil {
+		err = r.writeFolder(ctx, outputs, files)
+	}
+	if err == nil {
+		_, err = proving.Write(result.Proof, p, 0o644)
+	}
+	if err != nil {
+		return fmt.Errorf("writing %s: %w", rel.folder, err)
+	}
+	if rel.first != nil {
+		if differences := releasing.Differing(rel.commit, rel.first, p); len(differences) > 0 {
+			return fmt.Errorf("this farm got other results than the release has, and %s shows them: %s", result.Proof, strings.Join(differences, "; "))
+		}
+	}
+	rel.result = result
+	return nil
+}
+
+// proveRelease returns the proof of all tasks if it passes for a file, and the farm as CLUSTER/ACCOUNT.
+func (r *run) proveRelease(ctx context.Context, file upload.Made) (p *lineage.Proof, farm string, _ error) {
+	c, claim := r.release.commit, &lineage.Release{Recipe: recipe.Version, Tag: r.release.commit.Tag}
+	var steps []lineage.Producer
+	for _, t := range r.tasks {
+		claim.Jobs, steps = append(claim.Jobs, lineage.Job{Name: t.Name, Build: t.step().Build}), append(steps, lineage.Producer{Step: t.step()})
+	}
+	for _, img := range r.release.images {
+		claim.Images = append(claim.Images, img.Config)
+	}
+	account, err := r.farm.Account(ctx)
+	if err == nil {
+		p, err = (&remote.Farm{Client: r.farm.Client}).Evidence(ctx, steps)
+	}
+	if err != nil {
+		return nil, "", fmt.Errorf("gathering the proof: %w", refusal.Plain(err))
+	}
+	p.Trim()
+	p.Commit, p.Release = c.ID, claim
+	cluster, w := r.farm.Cluster(), releasing.Wanted{File: file.Digest.Sum()}
+	w.Cluster, w.Trust.Recoveries = &cluster, append(recoveries.Accepted(), r.farm.Rosters().RecoveryID(cluster))
+	if r.release.first != nil {
+		w.Account = account
+	} else if c.Repository != "" {
+		if claim.Run, err = r.ciRun(ctx, p); err != nil {
+			return nil, "", fmt.Errorf("only a CI job of %s may release, and the farm does not say that one ordered these builds: %w", c.Repository, err)
+		}
+	}
+	report, err := releasing.Check(ctx, c, p, w)
+	if err == nil && !report.Verified() {
+		err = fmt.Errorf("nothing was written, because the release would not be verified: %s", strings.Join(report.Failures, "; "))
+	}
+	return p, fmt.Sprintf("%x/%x", cluster, account), err
+}
+
+// step returns the build of a task that has passed.
+func (t *task) step() (s lineage.Step) {
+	id, _ := hex.DecodeString(t.report.Build) // the client has written it
+	copy(s.Build[:], id)
+	s.Row = lineage.Alone
+	return s
+}
+
+// ciRun returns the record of the CI job that ordered the builds. The farm tells it in the provenance of a file.
+func (r *run) ciRun(ctx context.Context, p *lineage.Proof) ([]byte, error) {
+	genesis, err := dossier.ReadGenesis(p.Genesis)
+	if err != nil {
+		return nil, err
+	}
+	status, err := evidence.ReadUnverifiedStatus(p.Status) // the log has the record's digest, and the check compares it
+	if err != nil {
+		return nil, err
+	}
+	for _, t := range r.tasks {
+		at := slices.IndexFunc(t.outputs, func(m upload.Made) bool { return m.Digest.Size > 0 })
+		if at < 0 {
+			continue
+		}
+		sum := t.outputs[at].Digest.Sum()
+		bundle, err := fetch.Provenance(ctx, r.farm.Client, sum, t.step(), p.Commit)
+		if err != nil {
+			return nil, refusal.Plain(err)
+		}
+		claims, err := provenance.Check(bundle, sum, genesis, status.Events)
+		if err != nil {
+			return nil, err
+		}
+		if claims.Job != nil {
+			return claims.Job.Bytes(), nil
+		}
+	}
+	return nil, errors.New("this key is not that of a job")
+}
+
+// writeFolder writes all but the proof.
+func (r *run) writeFolder(ctx context.Context, outputs, files []upload.Made) error {
+	rel := r.release
+	root, err := os.OpenRoot(rel.folder)
+	if err != nil {
+		return err
+	}
+	defer root.Close()
+	var errs []error
+	for _, name := range ignoreFiles {
+		if checkout.InWorkTree(rel.folder) {
+			errs = append(errs, root.WriteFile(name, []byte("*\n"), 0o666))
+		}
+	}
+	for _, m := range outputs {
+		errs = append(errs, put(root, m))
+	}
+	var sums []byte
+	for _, m := range files {
+		name := sumsEscaper.Replace(m.Path)
+		if name != m.Path {
+			sums = append(sums, '\\')
+		}
+		sums = fmt.Appendf(sums, "%s  %s\n", m.Digest.Hash, name)
+	}
+	errs = append(errs, root.WriteFile(releasing.SumsName, sums, 0o666))
+	if !rel.withInputs {
+		return errors.Join(errs...)
+	}
+	if _, err := os.Stat(rel.commit.Packages.Copies); err == nil { // a project need not have packages
+		errs = append(errs, os.CopyFS(filepath.Join(rel.folder, releasing.PackagesDir), os.DirFS(rel.commit.Packages.Copies)))
+	}
+	for image, img := range rel.images {
+		errs = append(errs, refusal.Plain(ociimage.WriteLayout(ctx, filepath.Join(rel.folder, releasing.ImageDir(image)), img)))
+	}
+	return errors.Join(errs...)
+}
+
+// sumsEscaper writes a name as sha256sum does.
+var sumsEscaper = strings.NewReplacer(`\`, `\\`, "\n", `\n`, "\r", `\r`)
+
+// showRelease prints what was written, and the next step.
+func (r *run) showRelease() {
+	x := r.release.result
+	if r.release.first != nil {
+		r.term.Print("%s  %s: this farm built the same %s, and %s shows that", r.term.Paint(cli.Green, "equal"), x.Tag, words.Count(len(x.Files), "file"), x.Proof)
+		r.term.Print("A policy demands both farms with \"release_farms\": [\"%x\", \"%s\"]", r.release.commit.Farm, x.Farm)
+		return
+	}
+	r.term.Print("Released %s, commit %.12s: %s, %s and %s in %s", x.Tag, x.Commit, words.Count(len(x.Files), "file"), releasing.ProofName, releasing.SumsName, x.Folder)
+	r.term.Print("Anybody can check it in a clone: gavel verify %s --release %s", filepath.Join(x.Folder, x.Files[0]), x.Tag)
+}

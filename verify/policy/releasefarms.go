@@ -1,0 +1,42 @@
+package policy
+
+import (
+	"encoding/hex"
+	"slices"
+	"strings"
+
+	"gavel/verify/typed"
+)
+
+// ReleaseFarm is a farm that must have built a release. If Account is zero, the commit says who orders there.
+type ReleaseFarm struct{ Cluster, Account [32]byte }
+
+// parseReleaseFarms reads CLUSTER or CLUSTER/ACCOUNT.
+func parseReleaseFarms(list []string) (farms []ReleaseFarm, _ error) {
+	if len(list) == 0 || len(list) > maxListed {
+		return nil, typed.At("release_farms", "lists %d, want 1 to %d, or leave it out", len(list), maxListed)
+	}
+	for _, text := range list {
+		var ids [2][32]byte
+		for i, part := range strings.SplitN(strings.TrimSpace(text), "/", len(ids)) {
+			raw, err := hex.DecodeString(part)
+			if err != nil || len(raw) != len(ids[i]) {
+				return nil, typed.At("release_farms", "has %q, want CLUSTER or CLUSTER/ACCOUNT, each an id of 64 hex digits", text)
+			}
+			ids[i] = [32]byte(raw)
+		}
+		if slices.ContainsFunc(farms, func(f ReleaseFarm) bool { return f.Cluster == ids[0] }) {
+			return nil, typed.At("release_farms", "has the farm %x twice", ids[0])
+		}
+		farms = append(farms, ReleaseFarm{ids[0], ids[1]})
+	}
+	return farms, nil
+}
+
+// releaseFarms refuses the rule, because the evidence of one build cannot meet it. The check of a release takes the
+// rule out of the policy, and applies it to its proofs.
+func (c *checker) releaseFarms() {
+	if c.policy.ReleaseFarms != nil {
+		c.violated("release_farms", "only gavel verify --release can apply this rule, for a commit with a gavel.toml")
+	}
+}
