@@ -23,6 +23,7 @@ const tokenLife = 30 * 24 * time.Hour
 func TokenCommand() *cobra.Command {
 	var flags orderFlags
 	var name string
+	var readOnly, ignoreUploads bool
 	c := connect.Command(&cobra.Command{
 		Use:   "token",
 		Short: "make, list and revoke tokens for Bazel",
@@ -42,7 +43,9 @@ credits, and reads your account's blobs and results by their digests. It cannot
 move credits or make keys. A coordinator can spend what is left of --total. If
 you trust no coordinator, use gavel proxy.
 
-The token ends when your key is revoked, or when the CI job ends that made it.`,
+The token ends when your key is revoked, or when the CI job ends that made it.
+The results that were uploaded with it end then too. A token for releases should
+have --read-only and --ignore-uploads.`,
 		Args: cli.Wants(),
 	}, connect.Requester, connect.NoJSON, connect.First(func(ctx context.Context, f *client.Farm, call *connect.Call) error {
 		order, err := flags.order()
@@ -57,6 +60,12 @@ The token ends when your key is revoked, or when the CI job ends that made it.`,
 		if flags.lasts > build.MaxOrderMillis*time.Millisecond {
 			return cli.Usage("--for %v: a token is valid for at most 366 days (8784h)", flags.lasts)
 		}
+		if readOnly {
+			order.Limits |= tokens.ReadOnly
+		}
+		if ignoreUploads {
+			order.Limits |= tokens.IgnoreUploads
+		}
 		t, err := tokens.Open(ctx, f, order)
 		if err != nil {
 			return cli.NotDone("no token was made", err)
@@ -69,6 +78,8 @@ The token ends when your key is revoked, or when the CI job ends that made it.`,
 	}))
 	flags.add(c, tokenLife, "a pool with prices needs it")
 	c.Flags().StringVar(&name, "name", "", "a `NAME` by which you know the token, such as laptop")
+	c.Flags().BoolVar(&readOnly, "read-only", false, "the token uploads no results that Bazel has made itself; it still builds on the farm")
+	c.Flags().BoolVar(&ignoreUploads, "ignore-uploads", false, "the token gets only results that the farm has built, and none that a client has uploaded")
 	c.AddCommand(listTokensCommand(), revokeTokenCommand())
 	return c
 }

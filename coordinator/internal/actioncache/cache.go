@@ -1,8 +1,9 @@
 // Package actioncache is the farm's action cache, as REAPI has it: which result an action had. A result of the farm
 // comes only from the account whose build delivered exactly that. Its team gets it, and others only if it was verified
 // and they can read all inputs themselves. Every such hit must meet the caller's order, by what is known of its build now.
-// A result that a client uploads is marked as unverified, answers no Execute, and is withdrawn when a verified build
-// contradicts it. The cache needs neither a leader nor a worker. Coordinators that mirror a store share it.
+// A result that a client uploads is marked as unverified, answers no Execute, ends with the token that made it,
+// and is withdrawn when a verified build contradicts it.
+// The cache needs neither a leader nor a worker. Coordinators that mirror a store share it.
 package actioncache
 
 import (
@@ -23,6 +24,7 @@ import (
 	"gavel/internal/protocol/assured"
 	"gavel/internal/reapi/frontend"
 	"gavel/internal/reapi/platform"
+	"gavel/internal/reapi/tokens"
 	"gavel/raftfsm"
 	"gavel/raftfsm/build"
 )
@@ -65,11 +67,28 @@ type Config struct {
 	Teammate func(account build.ID, rule string) raftfsm.Teammate
 	// Client reports whether a call comes straight from a client of REAPI. With nil only the call's headers say so.
 	Client func(context.Context) bool
+	// Token returns the token of a call, or the zero value. With nil no call has one.
+	Token func(context.Context) Token
+	// Valid reports whether the token with this order is still valid. Token needs it.
+	Valid func(order build.ID) bool
 	// MayUpload returns nil if a caller may store blobs, and so results. With nil every account may.
 	MayUpload func(ctx context.Context, caller build.ID) error
 	// Note records that an account has used an upload, or must hear that it was withdrawn. With nil no upload is taken.
 	Note func(account build.ID, u *gavelv1.UploadedResult) error
 	Log  *slog.Logger
+}
+
+// Token is what the cache needs to know about a caller's token.
+type Token struct {
+	Order  build.ID
+	Limits tokens.Limits
+}
+
+func (c *Config) tokenOf(ctx context.Context) Token {
+	if c.Token == nil {
+		return Token{}
+	}
+	return c.Token(ctx)
 }
 
 // Server implements the service ActionCache.
@@ -161,11 +180,11 @@ func (c *Config) origin(ctx context.Context) (_ assured.Origin, blake3 string) {
 	return assured.OriginOf(ctx)
 }
 
-// TakesUploads reports whether the caller may give and get uploads. A proxy of an earlier release may not, because its
+// TakesUploads reports whether the caller may upload results. A proxy of an earlier release may not, because its
 // Execute looks results up as its clients do.
 func (s *Server) TakesUploads(ctx context.Context) bool {
 	origin, _ := s.config.origin(ctx)
-	return origin == assured.Client && s.config.Note != nil
+	return origin == assured.Client && s.config.Note != nil && s.config.tokenOf(ctx).Limits&tokens.ReadOnly == 0
 }
 
 func (c *Config) accountOf(caller build.ID) build.ID {
@@ -199,7 +218,7 @@ func (s *Server) GetActionResult(ctx context.Context, in *repb.GetActionResultRe
 	if n.blake3 {
 		r, err = s.renamed(ctx, who, q, r, err)
 	}
-	if status.Code(err) == codes.NotFound && q.origin == assured.Client && s.config.Note != nil {
+	if status.Code(err) == codes.NotFound && q.origin == assured.Client && s.config.Note != nil && s.config.tokenOf(ctx).Limits&tokens.IgnoreUploads == 0 {
 		r, err = s.uploaded(ctx, who, q, n)
 	}
 	if err != nil {

@@ -29,6 +29,7 @@ type upload struct {
 	Result           []byte   // repb.ActionResult, with the names that the client has for blobs
 	Blobs            []blob   // all that the result needs, by SHA-256
 	placed
+	token build.ID // the order of the token that made it, or zero; the list encodes it
 }
 
 // Code is the canonical encoding.
@@ -75,6 +76,12 @@ type list struct {
 func (l *list) Code(c *wire.Coder) {
 	c.U64(&l.Version)
 	wire.Records(c, &l.Uploads, maxListed)
+	// Format 10 has no tokens.
+	if c.More(slices.ContainsFunc(l.Uploads, func(u upload) bool { return u.token != build.ID{} })) {
+		for i := range l.Uploads {
+			c.Bytes32(&l.Uploads[i].token)
+		}
+	}
 }
 
 // add puts an upload first, and drops the oldest for which there is no room.

@@ -20,6 +20,7 @@ import (
 	"gavel/cas/scope"
 	"gavel/internal/assurance"
 	"gavel/internal/reapi/pipeline"
+	"gavel/internal/reapi/tokens"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/wire"
 )
@@ -73,6 +74,10 @@ func (s uploads) examine(ctx context.Context, who reader, n name, r *repb.Action
 	if r == nil {
 		return nil, nil, cas.Malformed(errors.New("the request has no result"))
 	}
+	token := s.config.tokenOf(ctx)
+	if token.Limits&tokens.ReadOnly != 0 {
+		return nil, nil, fmt.Errorf("%w: the token is read-only. Give Bazel --noremote_upload_local_results", scope.ErrDenied)
+	}
 	if may := s.config.MayUpload; may != nil {
 		if err := may(ctx, who.id); err != nil {
 			return nil, nil, err
@@ -101,7 +106,7 @@ func (s uploads) examine(ctx context.Context, who reader, n name, r *repb.Action
 	u := &upload{
 		author: who.author(), Name: who.Name, Circle: circles[len(circles)-1], Content: made.sum(), WallMicros: time.Now().UnixMicro(),
 		Command: about.command, Outputs: beginning(made.declared[:min(len(made.declared), maxShownOutputs)]), Blobs: made.blobs,
-		placed: s.config.placedNow(ctx, who, about.platform),
+		placed: s.config.placedNow(ctx, who, about.platform), token: token.Order,
 	}
 	if !who.Isolated {
 		u.Team = who.Team
@@ -203,6 +208,9 @@ func (s uploads) uploaded(ctx context.Context, who reader, q Query, n name) (*re
 	lists := s.lists(n, q.Instance, who.reads()...)
 	for _, u := range s.listed(lists) {
 		if u.Owner != who.id && !(who.Uploads && s.config.inTeam(who, u.author)) || s.config.sameRoute(ctx, who, u.placed) != nil {
+			continue
+		}
+		if u.token != (build.ID{}) && (s.config.Valid == nil || !s.config.Valid(u.token)) {
 			continue
 		}
 		key, r := keyOf(n.Digest, new(u.idIn(n, q.Instance, u.Circle))), &repb.ActionResult{}

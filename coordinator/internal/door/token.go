@@ -11,6 +11,7 @@ import (
 	"gavel/api/action"
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/api/seal"
+	"gavel/coordinator/internal/actioncache"
 	"gavel/coordinator/internal/answers"
 	"gavel/internal/assurance"
 	"gavel/internal/base/retry"
@@ -50,15 +51,37 @@ func (d *Door) bearer(ctx context.Context) (_ *caller, present bool, err error) 
 	for _, user := range metadata.ValueFromIncomingContext(ctx, frontend.UserHeader) {
 		session = session.Text(user)
 	}
+	limits, _ := t.Limits(&o) // check has compared the secret
 	return &caller{
 		order:   source{t.Order(), func() (*order, error) { return d.standing(t.Order(), &o, t.LogKey()), nil }},
-		account: o.Owner, session: session.Sum(),
+		account: o.Owner, session: session.Sum(), limits: limits,
 		wants: func() assurance.Order {
 			wanted := (&build.Terms{Pool: o.Pool, Validators: o.Validators, SamplePPM: o.SamplePPM}).Order()
 			wanted.TestsOnce = o.TestsOnce
 			return wanted
 		},
 	}, true, nil
+}
+
+// tokenOf returns the token of a call to the action cache. A token that has ended during the call has all limits.
+func (d *Door) tokenOf(ctx context.Context) actioncache.Token {
+	c, present, err := d.bearer(ctx)
+	switch {
+	case !present:
+		return actioncache.Token{}
+	case err != nil:
+		return actioncache.Token{Limits: tokens.ReadOnly | tokens.IgnoreUploads}
+	}
+	return actioncache.Token{Order: c.order.id, Limits: c.limits}
+}
+
+// tokenValid reports whether a standing order is known and has not ended.
+func (d *Door) tokenValid(id build.ID) (valid bool) {
+	d.Farm.FSM.Read(func(st *raftfsm.State) {
+		o, known := st.StandingOrder(id)
+		valid = known && !o.Ended(time.Now().UnixMilli())
+	})
+	return valid
 }
 
 // standing returns a standing order as this coordinator builds under it. The farm state keeps its budget.

@@ -42,7 +42,7 @@ func TestCheck(t *testing.T) {
 	ok(err)
 	open := func(request byte) Token {
 		m := &build.OpenOrder{LifeMillis: time.Hour.Milliseconds(), Order: build.StandingOrder{Pool: "house", Validators: 2, SamplePPM: 1_000_000}}
-		token := New(build.OrderID(w.Cluster, owner.ID, [16]byte{request}), logKey, &m.Order)
+		token := New(build.OrderID(w.Cluster, owner.ID, [16]byte{request}), logKey, 0, &m.Order)
 		do(request, build.TypeOpenOrder, m)
 		return token
 	}
@@ -71,6 +71,24 @@ func TestCheck(t *testing.T) {
 	} {
 		if _, err := Check(farm.State(), c.token, c.at); status.Code(err) != codes.Unauthenticated || !strings.Contains(err.Error(), c.says) {
 			t.Errorf("%s: %v, want a refusal that says %q", name, err, c.says)
+		}
+	}
+}
+
+func TestATokenKeepsItsLimits(t *testing.T) {
+	logKey, err := seal.GenerateKey()
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, want := range []Limits{0, ReadOnly, IgnoreUploads, ReadOnly | IgnoreUploads} {
+		var o build.StandingOrder
+		token, err := Parse(New(build.ID{1}, logKey, want, &o).String())
+		if got, ok := token.Limits(&o); err != nil || !ok || got != want {
+			t.Errorf("limits %d became %d, %v, %v", want, got, ok, err)
+		}
+		released := wire.NewHasher("token-secret").Fixed(token.order).Var(token.secret[:]).Sum()
+		if takes := released == o.SecretHash; takes != (want == 0) {
+			t.Errorf("limits %d: a released coordinator takes the token: %v", want, takes)
 		}
 	}
 }

@@ -29,6 +29,7 @@ type Order struct {
 	Early     bool
 	TestsOnce bool   // nobody runs a test again
 	Name      string // may be empty
+	Limits    Limits
 }
 
 // Supported describes the farm if its rules have tokens. Otherwise its error says how to upgrade.
@@ -65,7 +66,7 @@ func Open(ctx context.Context, farm *client.Farm, order Order) (Token, error) {
 	if err != nil {
 		return Token{}, err
 	}
-	t := New(id, key, &m.Order)
+	t := New(id, key, order.Limits, &m.Order)
 	if _, err := farm.DoAs(ctx, request, build.TypeOpenOrder, m); err != nil {
 		return Token{}, err
 	}
@@ -73,10 +74,10 @@ func Open(ctx context.Context, farm *client.Farm, order Order) (Token, error) {
 }
 
 // New makes the token of the order that will have this id, and sets the order's secret hash and log key.
-func New(id build.ID, logKey *seal.PrivateKey, o *build.StandingOrder) Token {
+func New(id build.ID, logKey *seal.PrivateKey, l Limits, o *build.StandingOrder) Token {
 	t := Token{order: id}
 	rand.Read(t.secret[copy(t.secret[:], logKey.Bytes()):])
-	o.SecretHash, o.LogKey = t.hash(), logKey.Public()
+	o.SecretHash, o.LogKey = t.hash(l), logKey.Public()
 	return t
 }
 

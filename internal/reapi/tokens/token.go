@@ -73,8 +73,32 @@ func (t Token) LogKey() *seal.PrivateKey {
 	return k
 }
 
-func (t Token) hash() build.ID {
-	return wire.NewHasher("token-secret").Fixed(t.order).Var(t.secret[:]).Sum()
+// Limits restrict what a token does with results that clients upload. They are hashed with the secret, so the
+// holder cannot remove them, and a coordinator that knows no limits refuses the token.
+type Limits uint8
+
+const (
+	ReadOnly      Limits = 1 << iota // the token uploads no result
+	IgnoreUploads                    // no uploaded result answers the token
+	allLimits     = ReadOnly | IgnoreUploads
+)
+
+func (t Token) hash(l Limits) build.ID {
+	secret := t.secret[:]
+	if l != 0 {
+		secret = append(secret, byte(l))
+	}
+	return wire.NewHasher("token-secret").Fixed(t.order).Var(secret).Sum()
+}
+
+// Limits returns the limits with which the token was made for an order. ok is false if it lacks that order's secret.
+func (t Token) Limits(o *build.StandingOrder) (_ Limits, ok bool) {
+	for l := range allLimits + 1 {
+		if hash := t.hash(l); subtle.ConstantTimeCompare(hash[:], o.SecretHash[:]) == 1 {
+			return l, true
+		}
+	}
+	return allLimits, false
 }
 
 // Parse reads a token's text. Its errors never repeat the text.
@@ -142,7 +166,7 @@ func Check(st *raftfsm.State, t Token, now time.Time) (build.StandingOrder, erro
 	if !ok {
 		return build.StandingOrder{}, ErrUnknown
 	}
-	if hash := t.hash(); subtle.ConstantTimeCompare(hash[:], o.SecretHash[:]) != 1 {
+	if _, ok := t.Limits(&o); !ok {
 		return build.StandingOrder{}, status.Error(codes.Unauthenticated, "the token's secret is wrong: copy the token again, or make a new one with gavel keys token")
 	}
 	if !o.Ended(now.UnixMilli()) {

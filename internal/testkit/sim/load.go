@@ -206,7 +206,7 @@ func (l *load) open(ctx context.Context, i int) (*account, error) {
 	}
 	var request [16]byte // the account's only one
 	m := &build.OpenOrder{Order: build.StandingOrder{Pool: poolHouse, Validators: 2, SamplePPM: draw.PPM, Early: i%5 < 2}, LifeMillis: build.MaxOrderMillis}
-	a := &account{token: tokens.New(build.OrderID(c.Cluster(), owner.ID, request), logKey, &m.Order)}
+	a := &account{token: tokens.New(build.OrderID(c.Cluster(), owner.ID, request), logKey, 0, &m.Order)}
 	if _, err := c.DoAs(ctx, request, build.TypeOpenOrder, m); err != nil {
 		return nil, err
 	}
