@@ -47,7 +47,19 @@ func lookJava(t *tree, file string) *Project {
 		release = strings.TrimPrefix(top.Properties.Target, "1.")
 	}
 	p.Tools = []Tool{tool("mvn", ""), tool("javac", numbers.FindString(release))}
-	p.Outputs = t.archives(".", top, 0)
+	var versioned []string
+	for _, archive := range t.archives(".", top, 0) {
+		if strings.Contains(archive, "*") {
+			versioned = append(versioned, archive)
+		} else {
+			p.Outputs = append(p.Outputs, archive)
+		}
+	}
+	if len(versioned) > 0 { // they go to a directory, so that the job outlasts a new version
+		out := t.freeDir("packed", "archives")
+		p.Command = []string{"sh", "-c", fmt.Sprintf("%s && mkdir -p %s && cp %s %[2]s", strings.Join(p.Command, " "), out, strings.Join(versioned, " "))}
+		p.Outputs = append(p.Outputs, out)
+	}
 	if !t.isDir(mavenRepository) {
 		p.unfit = fmt.Errorf("gavel cannot fetch the packages that Maven downloads: run `mvn -Dmaven.repo.local=%s package` here first to download them into %s, and then run gavel init again", mavenRepository, mavenRepository)
 	}
@@ -63,7 +75,7 @@ func (t *tree) pom(name string) (p pom) {
 	return p
 }
 
-// archives returns what Maven leaves for a pom.xml and its modules.
+// archives returns what Maven leaves for a pom.xml and its modules. A * stands for the version in a name.
 func (t *tree) archives(dir string, p pom, depth int) (all []string) {
 	if depth > maxScripts {
 		return nil
@@ -92,6 +104,9 @@ func (t *tree) archives(dir string, p pom, depth int) (all []string) {
 		return append(all, path.Join(dir, "target"))
 	}
 	if out := path.Join(dir, "target", name+"."+ending); plain(out) && p.ArtifactID != "" {
+		if at := strings.LastIndex(name, version); version != "" && at >= 0 {
+			out = path.Join(dir, "target", name[:at]+"*"+name[at+len(version):]+"."+ending)
+		}
 		all = append(all, out)
 	}
 	return all

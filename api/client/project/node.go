@@ -91,10 +91,9 @@ func lookNode(t *tree, file string) *Project {
 		if manager == "yarnpkg" { // which would give the archive another name
 			manager, p.Tools = "npm", append(p.Tools, tool("npm", ""))
 		}
-		steps = append(steps, manager+" pack")
-		if archive := strings.NewReplacer("@", "", "/", "-").Replace(n.Name) + "-" + n.Version + ".tgz"; plain(archive) {
-			p.Outputs = []string{archive}
-		}
+		out := n.freeDir("packed", "npm-package") // a directory, because the archive's name has the version
+		steps = append(steps, "mkdir -p "+out, manager+" pack --pack-destination "+out)
+		p.Outputs = []string{out}
 		p.Notes = append(p.Notes, "package.json has no script build, so the result is the package as npm would publish it")
 	case len(steps) > 0:
 		p.weak = true
