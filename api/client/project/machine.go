@@ -77,6 +77,9 @@ func versionOf(ctx context.Context, t Tool, at string) string {
 	if t.Version == "" {
 		return ""
 	}
+	if slices.Contains(modules, t.Program) {
+		return moduleVersion(at)
+	}
 	ctx, cancel := context.WithTimeout(ctx, versionPatience)
 	defer cancel()
 	args, ok := flagsOfVersion[t.Program]

@@ -1,7 +1,9 @@
 package project
 
 import (
+	"cmp"
 	"fmt"
+	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
@@ -38,16 +40,42 @@ func wheel(t *tree, settings table) *Project {
 		p.Notes = append(p.Notes, fmt.Sprintf("pyproject.toml wants the module %s to make the package, and the image must have it", name))
 		return p
 	}
-	p.Tools = append(p.Tools, tool(name, ""))
-	if name == "setuptools" {
-		p.Tools = append(p.Tools, tool("wheel", ""))
-	}
-	for _, wanted := range settings.table("build-system").texts("requires") {
-		if strings.HasPrefix(strings.ReplaceAll(wanted, "-", "_"), "setuptools_scm") {
-			p.Tools = append(p.Tools, tool("setuptools_scm", ""))
+	wanted := map[string]string{} // the lowest version of each module
+	for _, requirement := range settings.table("build-system").texts("requires") {
+		if m := buildRequirement.FindStringSubmatch(requirement); m != nil {
+			module := strings.ReplaceAll(strings.ToLower(m[1]), "-", "_")
+			wanted[cmp.Or(moduleOfPackage[module], module)] = lowest(m[2])
 		}
 	}
+	p.Tools = append(p.Tools, tool(name, wanted[name]))
+	if name == "setuptools" {
+		p.Tools = append(p.Tools, tool("wheel", wanted["wheel"]))
+	}
+	if version, ok := wanted["setuptools_scm"]; ok {
+		p.Tools = append(p.Tools, tool("setuptools_scm", version))
+	}
 	return p
+}
+
+// buildRequirement matches a package's name and its versions, without extras and markers.
+var buildRequirement = regexp.MustCompile(`^\s*([\w.-]+)\s*(?:\[[^]]*\])?\s*\(?([^;]*)`)
+
+// moduleOfPackage has the packages whose module has another name.
+var moduleOfPackage = map[string]string{"poetry_core": "poetry", "pdm_backend": "pdm", "meson_python": "mesonpy"}
+
+// moduleVersion returns the version of the package that has installed a module's directory, or "".
+func moduleVersion(dir string) string {
+	name := filepath.Base(dir)
+	for pack, module := range moduleOfPackage {
+		if module == name {
+			name = pack
+		}
+	}
+	found, _ := filepath.Glob(filepath.Join(filepath.Dir(dir), name+"-[0-9]*-info")) // .dist-info or .egg-info; the pattern is sound
+	if len(found) == 0 {
+		return ""
+	}
+	return numbers.FindString(strings.TrimPrefix(filepath.Base(found[0]), name))
 }
 
 // lowest returns the lowest version that a requirement such as ">=3.9,<4" allows.
