@@ -194,3 +194,18 @@ func TestUnreadableSubmodule(t *testing.T) {
 		t.Errorf("with Git: %v", err)
 	}
 }
+
+// A build from a worktree was verified with the version "unknown", and nobody had said why.
+func TestAnUploadInWhichGitFailsIsSaid(t *testing.T) {
+	top := t.TempDir()
+	script(t, top, "git init -q main; cd main; mkdir plain stamped; echo 1 >plain/a; echo 'V = $(shell git describe)' >stamped/Makefile; git add .; git commit -qm one; "+
+		"git worktree add -q ../linked; git clone -q --shared . ../shared")
+	for dir, want := range map[string]string{"main": "", "main/plain": "", "main/stamped": "Makefile may need it", "linked": "a worktree", "shared": "borrows its objects"} {
+		if _, _, said := rootOf(t, Inputs{Dir: top + "/" + dir}); !strings.Contains(said, want) || want == "" && strings.Contains(said, "git describe") {
+			t.Errorf("%s: it says %q, want %q", dir, said, want)
+		}
+		if _, _, said := rootOf(t, Inputs{Dir: top + "/" + dir, Git: true}); strings.Contains(said, "git describe") {
+			t.Errorf("%s with --git: it says %q", dir, said)
+		}
+	}
+}

@@ -16,7 +16,7 @@ import (
 // reportExcluded lists the files that were not uploaded. If strangers build, it also lists uploaded files that
 // look secret.
 func (s *selection) reportExcluded(say func(format string, args ...any), strangers bool) {
-	for _, list := range [][]string{s.farms, s.keys, s.keepable, s.exposed, s.special, s.links, s.copied} {
+	for _, list := range [][]string{s.farms, s.keys, s.keepable, s.proofs, s.exposed, s.special, s.links, s.copied} {
 		slices.Sort(list) // the scan finds them in any order
 	}
 	// Files of tests come last, because only the first paths are shown.
@@ -82,6 +82,28 @@ func (s *selection) tellOfGit(say func(format string, args ...any), entries []tr
 	}
 }
 
+// whyGitFails says why git will not find the history in the upload of a checkout, or "". Of a subdirectory it
+// speaks only if the command or a file calls git.
+func (s *selection) whyGitFails(command []string) string {
+	if s.checkout == nil || s.byGit || s.commit {
+		return ""
+	}
+	info, err := os.Stat(filepath.Join(s.dir, gitDirectory))
+	switch {
+	case err == nil && !info.IsDir():
+		return "the directory is a worktree or a submodule, whose history lies elsewhere"
+	case exists(s.dir, gitDirectory+"/objects/info/alternates"):
+		return "the clone borrows its objects from another one"
+	case err == nil:
+		return ""
+	case len(s.asksGit) > 0:
+		return fmt.Sprintf("the .git lies above the directory, and %s may need it", words.Paths(slices.Sorted(slices.Values(s.asksGit))))
+	case slices.Contains(strings.Fields(strings.NewReplacer("(", " ", "`", " ").Replace(strings.Join(command, " "))), "git"):
+		return "the .git lies above the directory"
+	}
+	return ""
+}
+
 func isEmptyDir(dir string) bool {
 	if info, err := os.Lstat(dir); err != nil || !info.IsDir() {
 		return false
@@ -134,6 +156,9 @@ func (s *selection) leftOut() string {
 	}
 	if len(s.keys) > 0 {
 		kinds = append(kinds, words.Paths(s.keys)+" (gavel's private keys and other secrets)")
+	}
+	if len(s.proofs) > 0 {
+		kinds = append(kinds, words.Paths(s.proofs)+" (proofs of earlier builds)")
 	}
 	if len(s.unclear) > 0 {
 		kinds = append(kinds, words.Paths(s.unclear)+" (gavel cannot read this as a configuration of git, and it may have credentials)")

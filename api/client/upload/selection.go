@@ -1,6 +1,7 @@
 package upload
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -18,6 +19,7 @@ import (
 	"gavel/cas/tree/ignore"
 	"gavel/cas/tree/secret"
 	"gavel/internal/base/checkout"
+	"gavel/internal/proof/lineage"
 	"gavel/verify/diff"
 	"gavel/verify/typed"
 )
@@ -69,6 +71,8 @@ type selection struct {
 	keys     []string        // files with gavel's secrets, which are left out
 	keepable []string        // those of them that may belong to a test; a line of IgnoreName keeps them
 	exposed  []string        // files with other secrets, which are uploaded
+	proofs   []string        // proofs of gavel, which are left out
+	asksGit  []string        // files that call git for a version
 	pointers []string        // files that stand for those of Git LFS
 	gitLike  map[string]bool // files that resemble a configuration of git, or its store of credentials
 	// certificates has the certificates of each directory that has a key. Each directory is
@@ -151,6 +155,13 @@ func (s *selection) leaveOutFile(p string, info fs.FileInfo, head []byte) bool {
 	gitLike := gitconfig.Resembles(head)
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	if lineage.IsProof(head) && !s.tracked(p) && (s.commit || !s.asked(p, at)) {
+		s.proofs = append(s.proofs, p)
+		return true
+	}
+	if bytes.Contains(head, []byte("git describe")) || bytes.Contains(head, []byte("git rev-parse")) {
+		s.asksGit = append(s.asksGit, p)
+	}
 	if isPointer(head) {
 		s.pointers = append(s.pointers, p)
 	}

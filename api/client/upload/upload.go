@@ -1,5 +1,5 @@
 // Package upload decides what of a directory becomes the inputs of a build, and puts it into
-// the farm's store. It keeps back farms, private keys that gavel made, git's credentials and
+// the farm's store. It keeps back farms, private keys and proofs that gavel made, git's credentials and
 // what .gavelignore names, or also what git ignores, and gives files the times that make old products be
 // built again. It never submits anything; package client does.
 package upload
@@ -84,6 +84,9 @@ func (o *Inputs) Upload(ctx context.Context, store cas.Uploader, strangers bool)
 		o.TellDetail("added to the inputs, because an --output is in it: %s", words.Paths(s.added))
 	}
 	s.tellOfGit(o.Tell, entries)
+	if why := s.whyGitFails(o.Action.Argv); why != "" {
+		o.Tell("warning: git describe and other commands of git fail in the build, because %s. With --git the build gets a small .git of its own", why)
+	}
 	o.Action.InputRoot, totals, err = tree.UploadScanned(ctx, store, o.Dir, entries, tree.Options{Progress: progress.Show, Instead: s.instead})
 	return totals, err
 }
