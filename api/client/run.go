@@ -56,6 +56,9 @@ func (f *Farm) Run(ctx context.Context, order *Order, w Watch) (*Report, error) 
 		if id, _ := hex.DecodeString(r.Build); r.Contradicted && !t.order.Cached {
 			_ = f.Record(ctx, id, false) // without the record gavel confirm names the result
 		}
+		if t.order.ranCold(r) {
+			f.Tell("--warm had no effect, so the build ran cold. A worker keeps such directories only if it runs as root with the sandbox native")
+		}
 		if w.Ended != nil {
 			w.Ended(r)
 		}

@@ -69,6 +69,11 @@ func (r *Report) noteWarm(b *gavelv1.Build) {
 	r.WarmOnly = assured.Of(b).Warm
 }
 
+// ranCold reports whether the order asked for warm directories, and its build ran without them on every worker.
+func (o *Order) ranCold(r *Report) bool {
+	return len(o.Warm) > 0 && len(r.Warm) == 0 && r.Delivered && !r.Reused
+}
+
 // NeedsCold reports whether warm directories may have prevented a verified result. If so, submit the build again
 // without warm directories.
 func (r *Report) NeedsCold() bool { return len(r.Poisoned) > 0 && r.Verdict != build.Judged.String() }

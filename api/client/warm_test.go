@@ -38,3 +38,19 @@ func TestWarmBuildsDeclareTheTimeOfAColdRun(t *testing.T) {
 		}
 	}
 }
+
+// Workers without root built cold, and the user heard nothing.
+func TestAWarmOrderThatRanCold(t *testing.T) {
+	warm := &Order{Warm: []string{"/tmp/c"}}
+	if !warm.ranCold(&Report{Delivered: true}) {
+		t.Error("a build without a warm worker is not noticed")
+	}
+	for _, r := range []*Report{{Delivered: true, Warm: []string{"w1"}}, {Delivered: true, Reused: true}, {}} {
+		if warm.ranCold(r) {
+			t.Errorf("%+v is said to have run cold", r)
+		}
+	}
+	if new(Order).ranCold(&Report{Delivered: true}) {
+		t.Error("an order without --warm is told about it")
+	}
+}
