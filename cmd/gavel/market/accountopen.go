@@ -1,14 +1,17 @@
 package market
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"os"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
 
 	"gavel/api/client/access"
+	gavelv1 "gavel/api/gavel/v1"
 	"gavel/api/words"
 	"gavel/cmd/gavel/cli"
 	"gavel/cmd/gavel/internal/connect"
@@ -78,8 +81,9 @@ An operator's workers may join the farm's private pools, and its requesters
 build there for free. With --outside they may use only pools with prices. An
 operator stays what it was at its first admission.
 
-If the operator was admitted before, the new list replaces its keys. This
-command needs the admin's key, keys/admin in the farm's directory.`,
+If the operator was admitted before, the new list replaces its keys, and a
+warning names the accounts that it lacks. This command needs the admin's key,
+keys/admin in the farm's directory.`,
 		Args: cobra.MatchAll(cobra.MinimumNArgs(2)),
 	}, connect.Admin, func(ctx context.Context, call *connect.Call) error {
 		if err := cli.CheckName("an operator", call.Args[0]); err != nil {
@@ -101,14 +105,36 @@ command needs the admin's key, keys/admin in the farm's directory.`,
 		if err != nil {
 			return err
 		}
+		before, err := f.Farm().Accounts(ctx, &gavelv1.AccountsRequest{})
+		if err != nil {
+			return cli.NotDone("nobody was admitted", err)
+		}
 		if _, err := f.Do(ctx, build.TypeAdmit, &admit); err != nil {
 			return cli.NotDone("nobody was admitted", err)
 		}
 		call.Term.Say("operator %s: %s", admit.Operator, words.Count(len(admit.Members), "key"))
+		if lost := droppedAccounts(before.Accounts, &admit); len(lost) > 0 {
+			call.Term.Say("warning: these accounts no longer belong to %s: %s. To keep them, run the command again with their keys too", admit.Operator, strings.Join(lost, ", "))
+		} else {
+			call.Term.Say("this list replaces all keys that %s had before", admit.Operator)
+		}
 		return nil
 	})
 	c.Flags().BoolVar(&outside, "outside", false, "the operator is an outsider: its keys may not use private pools")
 	return c
+}
+
+// droppedAccounts returns the names of the operator's accounts that its new list lacks. The farm does not tell the
+// keys that have no account yet.
+func droppedAccounts(accounts []*gavelv1.Account, admit *build.Admit) (names []string) {
+	for _, a := range accounts {
+		listed := slices.ContainsFunc(admit.Members, func(m build.Member) bool { return bytes.Equal(m.Account[:], a.Id) })
+		if a.Operator == admit.Operator && !listed {
+			names = append(names, a.Name)
+		}
+	}
+	slices.Sort(names)
+	return names
 }
 
 // MaxMembers is how many keys fit into one command of the farm (a test compares).
