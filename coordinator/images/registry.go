@@ -88,6 +88,8 @@ type name struct {
 	Name  string   `json:"name"`
 	Hash  string   `json:"hash"` // of the config
 	Owner [32]byte `json:"owner"`
+	// Earlier are the hashes that the name had before, the newest first. Their images may be gone.
+	Earlier []string `json:"earlier,omitempty"`
 }
 
 // Registry stores the images and their names in a directory:
@@ -193,7 +195,12 @@ func (r *Registry) put(ctx context.Context, n string, img *Image, by [32]byte, a
 		}
 		// A crash between the two writes leaves a record without a name, which is collected
 		// later.
-		return r.set(r.nameFile(n), &name{n, img.Config.Hash, by})
+		next := name{Name: n, Hash: img.Config.Hash, Owner: by}
+		if at := slices.IndexFunc(all, func(x name) bool { return x.Name == n }); at >= 0 {
+			next.Earlier = slices.DeleteFunc(append([]string{all[at].Hash}, all[at].Earlier...), func(hash string) bool { return hash == next.Hash })
+			next.Earlier = next.Earlier[:min(len(next.Earlier), ociimage.MaxEarlier)]
+		}
+		return r.set(r.nameFile(n), &next)
 	})
 }
 
@@ -307,6 +314,16 @@ func namesOf(all []name, img *Image) (names []string) {
 	}
 	slices.Sort(names)
 	return names
+}
+
+// Earlier returns the digests that a name had before, the newest first. A name that was removed begins anew.
+func (r *Registry) Earlier(n string) (roots []string, err error) {
+	var x name
+	err = r.read(r.nameFile(n), &x)
+	for _, hash := range x.Earlier {
+		roots = append(roots, "sha256:"+hash)
+	}
+	return roots, err
 }
 
 // Find returns an image by a name or by its digest, "sha256:…".

@@ -265,3 +265,15 @@ func TestNames(t *testing.T) {
 		t.Errorf("it has a name: %v", err)
 	}
 }
+
+// gavel recall --image NAME missed all that was built before the name had moved.
+func TestANameRemembersItsImages(t *testing.T) {
+	r := open(t)
+	a, b, c := image(alice, "a", "base"), image(alice, "b", "base"), image(alice, "c", "base")
+	for _, img := range []*Image{a, b, b, c, a} {
+		put(t, r, "tools", img, alice)
+	}
+	if got, err := r.Earlier("tools"); err != nil || !reflect.DeepEqual(got, []string{c.Root(), b.Root()}) {
+		t.Errorf("earlier are %q, %v", got, err)
+	}
+}

@@ -8,6 +8,7 @@ import (
 	"io/fs"
 	"regexp"
 	"slices"
+	"strings"
 	"time"
 
 	imagespec "github.com/opencontainers/image-spec/specs-go/v1"
@@ -219,6 +220,19 @@ func (s *Server) findImage(caller build.ID, name string) (*gavelv1.Image, error)
 	}
 	var out *gavelv1.Image
 	s.FSM.Read(func(st *raftfsm.State) { out = showImage(&n, st) })
+	meant := n.Names // by a tag in another spelling
+	if slices.Contains(n.Names, name) {
+		meant = []string{name}
+	} else if strings.Contains(name, "sha256:") {
+		meant = nil
+	}
+	for _, name := range meant {
+		earlier, err := s.Blobs.images.Earlier(name)
+		if err != nil {
+			return nil, imageError(err)
+		}
+		out.Earlier = append(out.Earlier, earlier...)
+	}
 	return out, nil
 }
 

@@ -25,3 +25,6 @@ func CheckName(n string) error {
 	}
 	return nil
 }
+
+// MaxEarlier is how many earlier images of a name a farm remembers.
+const MaxEarlier = 100

@@ -21,6 +21,7 @@ import (
 	"gavel/api/refusal"
 	"gavel/api/words"
 	"gavel/cmd/gavel/cli"
+	"gavel/internal/ociimage"
 	"gavel/internal/protocol/remote"
 )
 
@@ -64,7 +65,7 @@ Exit status:
 	cli.FarmFlag(c, &f.farm)
 	cli.KeyFlag(c, &f.key)
 	c.Flags().StringVar(&f.worker, "worker", "", "the `NAME` or id of a worker, also of one that is gone")
-	c.Flags().StringVar(&f.image, "image", "", "the `NAME` or digest of an image")
+	c.Flags().StringVar(&f.image, "image", "", "the digest of an image, or a `NAME`, which stands for all images that have had it")
 	c.Flags().StringVar(&f.digest, "digest", "", "the `SHA256` of an input file, or the path of a copy")
 	c.Flags().StringVar(&f.purl, "package", "", "the package `URL` of a dependency from a lock file")
 	c.Flags().BoolVar(&f.asJSON, "json", false, "print JSON")
@@ -160,32 +161,42 @@ func (f *recallFlags) recallAs(ctx context.Context, at *access.Place, key string
 		return err
 	}
 	defer farm.Close()
+	requests := []*gavelv1.RecallRequest{in}
 	switch {
 	case f.worker != "":
 		in.Of, found.Of = &gavelv1.RecallRequest_WorkerName{WorkerName: f.worker}, f.worker
 	case f.image != "":
-		digest, err := imageDigest(ctx, farm, f.image)
+		digests, err := imageDigests(ctx, farm, f.image)
 		if err != nil {
 			return err
 		}
-		in.Of, found.Of = &gavelv1.RecallRequest_Image{Image: digest}, "image "+digest
+		requests, found.Of = nil, "image "+strings.Join(digests, " or ")
+		for _, digest := range digests {
+			requests = append(requests, &gavelv1.RecallRequest{Of: &gavelv1.RecallRequest_Image{Image: digest}})
+		}
+		if len(digests) > ociimage.MaxEarlier {
+			found.Lacks = append(found.Lacks, fmt.Sprintf("The farm keeps only the last %d digests of a name", ociimage.MaxEarlier))
+		}
 	default:
 		found.Of = cmp.Or(f.purl, fmt.Sprintf("sha256:%x", in.GetFile()))
 	}
-	answer, err := farm.Recall(ctx, in)
-	if err != nil {
-		return cli.Refused(refusal.Plain(remote.Explained(err)))
+	for _, in := range requests {
+		answer, err := farm.Recall(ctx, in)
+		if err != nil {
+			return cli.Refused(refusal.Plain(remote.Explained(err)))
+		}
+		found.add(answer)
 	}
-	found.add(answer)
 	return nil
 }
 
-// imageDigest returns the config digest of an image. A whole digest need not be in the farm any more.
-func imageDigest(ctx context.Context, farm *client.Farm, ref string) (string, error) {
+// imageDigests returns the config digest of an image, and for a name also those that it had before. A whole digest
+// need not be in the farm any more.
+func imageDigests(ctx context.Context, farm *client.Farm, ref string) ([]string, error) {
 	image, err := farm.FindImage(ctx, ref)
 	var refused *refusal.Error
 	if sum, whole := hexSum(ref); whole && errors.As(err, &refused) {
-		return fmt.Sprintf("sha256:%x", sum), nil
+		return []string{fmt.Sprintf("sha256:%x", sum)}, nil
 	}
-	return image.GetDigest(), err
+	return append([]string{image.GetDigest()}, image.GetEarlier()...), err
 }
