@@ -2,6 +2,7 @@ package running
 
 import (
 	"context"
+	"encoding/hex"
 	"errors"
 	"fmt"
 	"html"
@@ -12,15 +13,18 @@ import (
 	"strings"
 
 	"gavel/api/client"
+	"gavel/api/client/upload"
 	"gavel/api/secure"
+	"gavel/api/words"
 	"gavel/cas/tree"
 	"gavel/cmd/gavel/cli"
 	"gavel/cmd/gavel/internal/proving"
+	"gavel/internal/base/checkout"
 	"gavel/internal/proof/check"
 	"gavel/verify/dossier"
 )
 
-// prove saves a task's attestations as attestations/JOB, and the proof of each output that is a file as PATH.proof.
+// prove saves a task's attestations as attestations/JOB, and the proof of each file that it made as PATH.proof.
 func (r *run) prove(ctx context.Context, t *task) error {
 	if t.report.Unsaved {
 		return fmt.Errorf("the attestations of %s are not saved, because you may not write to their directory", t.Name)
@@ -33,11 +37,16 @@ func (r *run) prove(ctx context.Context, t *task) error {
 	if err != nil {
 		return fmt.Errorf("saving the attestations of %s: %w", t.Name, err)
 	}
-	for _, m := range t.outputs {
-		if m.Type != tree.File || !slices.Contains(t.Outputs(), m.Path) {
-			continue
-		}
-		g, err := proving.Gather(ctx, r.farm, check.Request{Request: dossier.Request{File: m.Local}}, false)
+	id, err := hex.DecodeString(t.report.Build)
+	if err != nil {
+		return err
+	}
+	proved, left := provedFiles(t.outputs, t.Outputs())
+	if left > 0 {
+		r.term.Say("%s: its directories have %s, and more than %d get no proofs. gavel release writes one proof for all", t.Name, words.Count(left, "file"), maxProofsInDirs)
+	}
+	for _, m := range proved {
+		g, err := proving.Gather(ctx, r.farm, check.Request{Request: dossier.Request{File: m.Local}, Build: [32]byte(id)}, false)
 		if err == nil && g.Proof == nil {
 			err = errors.New(g.Report.Failures[0])
 		}
@@ -53,6 +62,56 @@ func (r *run) prove(ctx context.Context, t *task) error {
 		}
 	}
 	return nil
+}
+
+// maxProofsInDirs limits the proofs of files in a job's directories, because each takes a moment and repeats the evidence.
+const maxProofsInDirs = 200
+
+// provedFiles returns the outputs that get a proof, and how many are left without one.
+func provedFiles(made []upload.Made, declared []string) (proved []upload.Made, left int) {
+	var inDirs []upload.Made
+	for _, m := range made {
+		switch {
+		case m.Type != tree.File:
+		case slices.Contains(declared, m.Path):
+			proved = append(proved, m)
+		case m.Digest.Size > 0: // an empty file has no bytes to explain
+			inDirs = append(inDirs, m)
+		}
+	}
+	if len(inDirs) > maxProofsInDirs {
+		return proved, len(inDirs)
+	}
+	return append(proved, inDirs...), 0
+}
+
+// unlikeCommit says how the files of the jobs differ from the commit that is checked out, or returns "".
+func (s *settings) unlikeCommit(ctx context.Context, tasks []*task) string {
+	seen := map[string]bool{}
+	for _, t := range tasks {
+		if seen[t.order.Dir] {
+			continue
+		}
+		seen[t.order.Dir] = true
+		if !checkout.InWorkTree(t.order.Dir) {
+			return t.order.Dir + " is in no git repository"
+		}
+		args := []string{"--", ".", ":(exclude,glob)**/*.proof"}
+		for _, p := range t.order.Products {
+			args = append(args, ":(exclude,literal)"+p)
+		}
+		lines, err := checkout.Status(ctx, t.order.Dir, args...)
+		if err != nil {
+			return err.Error()
+		}
+		for i, line := range lines {
+			lines[i] = line[min(len(line), len("XY ")):]
+		}
+		if len(lines) > 0 {
+			return "these files are not as in the commit: " + words.Paths(lines)
+		}
+	}
+	return ""
 }
 
 // summarise adds the run to the summary's file.

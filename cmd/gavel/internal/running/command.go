@@ -105,7 +105,7 @@ gavel.toml, and then nothing is submitted.`,
 	f.BoolVar(&s.noCache, "no-cache", false, "build again, even if nothing has changed")
 	f.IntVarP(&s.atOnce, "jobs", "j", usualAtOnce, "run at most `N` jobs side by side")
 	f.StringVar(&s.summary, "summary", "", "add a summary in Markdown to `FILE`, with links to the builds")
-	f.StringVar(&s.proofs, "proofs", "", "save each job's attestations, and the proof of each output that is a file, in `DIR`")
+	f.StringVar(&s.proofs, "proofs", "", "save each job's attestations, and the proof of each file that it makes, in `DIR`")
 	for _, name := range overridable {
 		f.String(name, "", "as in gavel submit, for every job; this `VALUE` overrides the file's")
 	}
@@ -122,6 +122,11 @@ func (s *settings) run(ctx context.Context, term *cli.Terminal, names []string) 
 	}
 	if s.list {
 		return list(term, tasks, s.json)
+	}
+	if s.proofs != "" {
+		if why := s.unlikeCommit(ctx, tasks); why != "" {
+			term.Say("warning: the proofs will not pass gavel verify --source, because %s", why)
+		}
 	}
 	farm, err := client.ConnectKey(ctx, s.farm, s.key)
 	if err != nil {
