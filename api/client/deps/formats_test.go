@@ -209,3 +209,32 @@ func FuzzFormats(f *testing.F) {
 		}
 	})
 }
+
+// A lock file of tiny entries stayed below the limit of bytes, and took gigabytes of memory or hours.
+func TestLocksOfManyEntriesAreRefused(t *testing.T) {
+	numbered := func(format string) string {
+		var b strings.Builder
+		for i := range 6000 {
+			fmt.Fprintf(&b, format, i)
+		}
+		return b.String()
+	}
+	many := strings.Repeat("{},", locktext.MaxItems/2+1)
+	for _, c := range [][3]string{
+		{"pnpm-lock.yaml", "lockfileVersion: '9.0'\nx: {" + strings.Repeat("a,", locktext.MaxYAMLItems) + "}", "lines and entries"},
+		{"package-lock.json", `{"x": [` + many + "{}]}", "lines and entries"},
+		{"poetry.lock", "package = [" + many + "]", "lines and entries"},
+		{"go.sum", strings.Repeat("\n", locktext.MaxItems+1), "lines and entries"},
+		{"requirements.txt", strings.Repeat("\n", locktext.MaxItems+1), "lines and entries"},
+		{"uv.lock", numbered("k%d = 1\n"), "more than 5000 keys"},
+		{"uv.lock", numbered("[[package]]\n[t%d]\n"), "more than 5000 keys"},
+		{"uv.lock", "[[package]]\nx = [{" + numbered("k%d = 1, ") + "z = 1}]", "more than 5000 keys"},
+	} {
+		if _, err := bringText(t, c[0], c[1]); err == nil || !strings.Contains(err.Error(), c[2]) {
+			t.Errorf("%s that begins with %.30q: %v", c[0], c[1], err)
+		}
+	}
+	if err := locktext.TOML([]byte(numbered("[[package]]\nname = 'p%d'\n[package.extras]\na = 1\n")), new(struct{})); err != nil {
+		t.Errorf("a lock of many packages: %v", err)
+	}
+}

@@ -16,6 +16,7 @@ import (
 	"golang.org/x/mod/module"
 	"golang.org/x/mod/semver"
 
+	"gavel/api/client/deps/internal/locktext"
 	"gavel/verify/typed"
 )
 
@@ -52,6 +53,9 @@ func (p *project) read(name string, limit int64) ([]byte, error) {
 	}
 	if err == nil {
 		raw, err = typed.Text(raw)
+	}
+	if err == nil {
+		err = locktext.CheckItems(raw, locktext.MaxItems)
 	}
 	if err != nil {
 		return nil, fmt.Errorf("reading %s: %w", name, err)

@@ -54,6 +54,9 @@ func replace(n *yaml.Node, texts ...string) {
 // parsePnpm returns the documents of a pnpm-lock.yaml. The last one is about the project: pnpm 11 writes
 // one about itself before it.
 func parsePnpm(text []byte) (documents []*yaml.Node, err error) {
+	if err := locktext.CheckItems(text, locktext.MaxYAMLItems); err != nil {
+		return nil, err
+	}
 	for d := yaml.NewDecoder(bytes.NewReader(text)); ; {
 		var n yaml.Node
 		if err := d.Decode(&n); errors.Is(err, io.EOF) {

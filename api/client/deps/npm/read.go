@@ -124,6 +124,9 @@ func (r *reading) npm(at string) error {
 	if err != nil {
 		return err
 	}
+	if err := locktext.CheckItems(raw, locktext.MaxItems); err != nil {
+		return err
+	}
 	if r.lock, err = parseLock(raw); err != nil {
 		return err
 	}

@@ -11,6 +11,7 @@ import (
 	"strings"
 
 	"gavel/api/client/deps/fetch"
+	"gavel/api/client/deps/internal/locktext"
 	"gavel/verify/typed"
 )
 
@@ -69,6 +70,9 @@ func (r *reader) file(name string, outer pythons, constraint bool) error {
 
 func (r *reader) content(name string, raw []byte, outer pythons, constraint bool) error {
 	text, err := typed.Text(raw)
+	if err == nil {
+		err = locktext.CheckItems(text, locktext.MaxItems)
+	}
 	if err != nil {
 		return fmt.Errorf("reading %s: %w", name, err)
 	}

@@ -4,6 +4,7 @@ package locktext
 
 import (
 	"bytes"
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -41,6 +42,9 @@ func Read(path string) (text []byte, recoded bool, err error) {
 	if text, err = typed.Text(raw); err != nil {
 		return nil, false, err
 	}
+	if err := CheckItems(text, MaxItems); err != nil {
+		return nil, false, err
+	}
 	return text, !bytes.Equal(text, bytes.ReplaceAll(raw, []byte("\r\n"), []byte("\n"))), Conflict(text)
 }
 
@@ -76,6 +80,9 @@ func Mistake(text []byte) string {
 
 // TOML decodes a text. Unknown keys are allowed.
 func TOML(text []byte, into any) error {
+	if err := cmp.Or(CheckItems(text, MaxItems), checkKeys(text)); err != nil {
+		return err
+	}
 	err := toml.Unmarshal(text, into)
 	var at *toml.DecodeError
 	if !errors.As(err, &at) {
