@@ -135,7 +135,7 @@ func (q *inquiry) checkLeftOut(steps []*step, inputs []*input) {
 	}
 	had := map[string]bool{}
 	for _, in := range inputs {
-		if _, ok := in.sourcePath(); ok {
+		if in.class == classSource || in.class == classRewritten || in.class == classDiffers { // the last has its own failure
 			had[in.pathIn(c)] = true
 		}
 	}

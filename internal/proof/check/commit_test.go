@@ -51,6 +51,10 @@ func TestAWholeUploadLacksNoFileOfTheCommit(t *testing.T) {
 	// A step may take only what it needs. The report says what no step had.
 	f.Alone(once, task{In: files{"a.c": sources["a.c"]}, Out: files{"app": "part"}})
 	says(t, passes(t, f.prove("part"), Options{Checkout: checkoutOf(sources)}).Brief("app"), "2 files of the commit left out, such as b.c")
+
+	// Neither did a step have a file that another step replaced.
+	f.Alone(once, task{In: with(sources, files{"b.c": "part"}), Out: files{"app": "replaced"}})
+	says(t, passes(t, f.prove("replaced"), Options{Checkout: checkoutOf(sources)}).Brief("app"), "1 file of the commit left out, such as b.c")
 }
 
 func TestASignedCommitCountsAgainstTheProofsClaim(t *testing.T) {
