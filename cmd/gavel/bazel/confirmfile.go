@@ -121,7 +121,7 @@ func (f *confirmFlags) repeat(ctx context.Context, term *cli.Terminal, farm *cli
 
 func (r *fileReport) show(term *cli.Terminal, file string, failed []confirm.Outcome) {
 	if r.Confirmed {
-		term.Print("confirmed: %s. At least %s repeated each of its %s; %d ran again now", file, words.Count(r.Validators, "validator"), words.Count(r.Steps, "step"), len(r.Repeated))
+		term.Print("confirmed: %s, %s or more in each of its %s; %d ran again now", file, check.Reproduced(r.Validators), words.Count(r.Steps, "step"), len(r.Repeated))
 		return
 	}
 	term.Print("NOT confirmed: %s, because of %d of its %s", file, len(failed), words.Count(r.Steps, "step"))

@@ -14,6 +14,7 @@ import (
 	"gavel/cmd/gavel/cli"
 	"gavel/cmd/gavel/internal/console"
 	"gavel/cmd/gavel/internal/jobfile"
+	"gavel/internal/proof/check"
 )
 
 // A run with a few jobs fits a terminal of this size, with its prompts.
@@ -97,7 +98,7 @@ func (t *task) about(badge bool) string {
 	case same == 0:
 		parts = append(parts, "not rebuilt")
 	default:
-		parts = append(parts, fmt.Sprintf("%d machines agree", same+1))
+		parts = append(parts, check.Reproduced(same))
 	}
 	return strings.Join(parts, "; ")
 }
