@@ -3,6 +3,7 @@
 package recipe
 
 import (
+	"encoding/base64"
 	"fmt"
 	"net/http/httptest"
 	"os"
@@ -235,5 +236,25 @@ func TestPackagesComeFromTheFolderOnlyIfTheLockHasThem(t *testing.T) {
 	c.Packages.Copies = copies
 	if _, err := c.Prepare(t.Context(), c.All[0], nil); err == nil || !strings.Contains(err.Error(), "example.org/lib") {
 		t.Errorf("with a changed copy: %v", err)
+	}
+}
+
+// crate is lib 1.0.0, which has only its Cargo.toml.
+const crate = "H4sIAAAAAAACA+3SsQ6CMBDG8c59ioZdLIo4OfkYhKGYSohASSnGxxdYTBx0MRqT/2+5u+9uvKYuV0msY70+Gl+5OLi2ER+mJ1maLnXyXLXebx/9nCebLN0JpcUXjEMwXinhnQuv7t7t/1Tem9PFVLaQnWmtOqioqctIXq0fatfN8/IdkczP1oTR26GQtynOCykAAAAAAAAAAAAAAAAAAL9zBypLPwcAKAAA"
+
+// Gavel writes an index and settings beside the crates, and those belong to the version too.
+func TestVersion1GivesItsVectorForCargo(t *testing.T) {
+	dir, copies, content := t.TempDir(), t.TempDir(), must(base64.StdEncoding.DecodeString(crate))
+	t.Setenv("XDG_CACHE_HOME", t.TempDir())
+	t.Setenv("CARGO_HOME", t.TempDir())
+	sum := cas.Of(content).Hash
+	files.Write(t, copies, map[string]string{"sha256-" + sum: string(content)})
+	commit(t, dir, "v1", map[string]string{
+		"Cargo.lock": "version = 3\n[[package]]\nname = 'lib'\nversion = '1.0.0'\nsource = 'registry+https://github.com/rust-lang/crates.io-index'\nchecksum = '" + sum + "'\n",
+		"gavel.toml": "[jobs.build]\ncommand = 'cargo build'\noutputs = ['target/app']\n" + releaseTable + "jobs = 'build'\n",
+	})
+	all := actions(t, dir, "v1", func(c *Commit) { c.Packages.Copies = copies })
+	if got := digests(all); got != "build e6abf80dfda1f1ccf96ff928cce94db2892c9e36f9cfc6596cb435ea4e0f5691\n" || len(all["build"].Dependencies) != 1 {
+		t.Errorf("got %s with %v", got, all["build"].Dependencies)
 	}
 }
