@@ -14,6 +14,7 @@ import (
 	"gavel/api/client"
 	"gavel/cmd/gavel/commands"
 	"gavel/internal/testkit/farmtest"
+	"gavel/internal/testkit/files"
 	"gavel/internal/testkit/part"
 	"gavel/verify/keys"
 )
@@ -58,7 +59,7 @@ const notCalled = "-"
 var speaking = map[string]string{
 	"submit": "--output out src -- make", "quote": "--output out src -- make", "init": "--output out src", "wait": "ab12", "status": "", "builds": "", "logs": "ab12",
 	"download": "ab12 -o new", "cancel": "ab12", "diff": "ab12", "explain": "", "flaky": "", "confirm": "", "proxy": "", "login": "--web",
-	"run": "--file src/gavel.toml", "verify": "own.pub", "prove": "own.pub",
+	"run": "--file src/gavel.toml", "release": "", "verify": "own.pub", "prove": "own.pub",
 	"recall": "--worker worker-1", "audit": "", "statement": "", "audit export": "-o new", "challenge": notCalled, // it first reads a statement
 	"rebuild": "1a2b3c4d", "rebuild deb": notCalled, "rebuild gotoolchain": notCalled, // they first download what others published
 	"account": "", "account grant": "alice 1", "account mint": "alice 1", "account burn": "alice 1", "account admit": "acme own.pub", "account open": "alice",
@@ -100,6 +101,11 @@ func TestEveryCommandTakesAKey(t *testing.T) {
 	}
 	if code, _, stderr := farmtest.Call(t.Context(), "keys", "new", "own"); code != client.ExitDone {
 		t.Fatal(stderr)
+	}
+	id := strings.Repeat("1", 64)
+	files.Write(t, dir, map[string]string{"gavel.toml": "jobs.a = { command = 'true', outputs = 'out' }\nrelease = { jobs = 'a', farm = '" + id + "', account = '" + id + "' }\n"})
+	for _, command := range []string{"init", "add gavel.toml", "commit -m first", "tag v1"} {
+		files.GitIn(t, dir, strings.Fields(command)...)
 	}
 	known := 0
 	queue := commands.Root().Commands()
