@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"gavel/internal/proof/lineage"
+	"gavel/raftfsm/build"
 )
 
 // Release is what a report says about a file of a release. The caller of OfRelease fills it in.
@@ -45,12 +46,9 @@ func OfRelease(p *lineage.Proof, file lineage.Sum, about *Release, o Options) *R
 	if !r.Verified() {
 		return r
 	}
-	steps, last := q.graph.steps, q.graph.steps[0]
-	if made := q.graph.contents[identity{sum: file}]; made != nil {
-		last = made.producers[0]
-	}
+	steps := q.graph.steps
 	q.describeLog()
-	r.describeSteps(steps, last)
+	r.describeSteps(steps, steps[0])
 	for _, s := range steps {
 		if at := slices.IndexFunc(p.Release.Jobs, func(j lineage.Job) bool { return j.Build == s.Build }); s.fault != "" {
 			r.fail("job %s, step %s: %s", shown(p.Release.Jobs[max(at, 0)].Name), s.name(), s.fault)
@@ -81,6 +79,13 @@ func (q *inquiry) readRecipes() {
 			return
 		}
 		s.needs = []*node{{hasFiles: true}}
+	}
+}
+
+// MadeBy says which step's command the report shows, because several jobs may have the file among their outputs.
+func (r *Report) MadeBy(id build.ID) {
+	if at := slices.IndexFunc(r.Steps, func(s Step) bool { return s.Build == id }); at >= 0 {
+		r.last = &r.Steps[at]
 	}
 }
 

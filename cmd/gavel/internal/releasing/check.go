@@ -200,6 +200,7 @@ func (q *inquiry) findOutput() {
 				unreleased = j.Name
 			case about.Job == "" || path.Base(m.Path) == q.Name && path.Base(about.Output) != q.Name:
 				about.Job, about.Output = j.Name, path.Join(j.Dir, m.Path)
+				q.report.MadeBy(buildOf(q.proof, j).ID)
 			}
 		}
 	}

@@ -75,6 +75,8 @@ func TestEachForgeryFailsAndIsNamed(t *testing.T) {
 		r := p.check(v1, proof, content)
 		if names(t, "the release", r, ""); !strings.HasPrefix(r.Brief(r.OfTag("file")), "verified: file is from tag v1, commit "+v1.ID[:12]+", job build") {
 			t.Error(r.Brief(r.OfTag("file")))
+		} else if !strings.Contains(r.Brief(""), " go build -o app\n") {
+			t.Error("the report shows another job's command:", r.Brief(""))
 		}
 		names(t, "without --release", check.Proof(proof, cas.Of([]byte(content)).Sum(), check.Options{}), "")
 	}
