@@ -86,6 +86,7 @@ func (p *Policy) Check(e *Evidence) []Violation {
 	c.releaseFarms()
 	c.age()
 	c.log()
+	c.workflow()
 	return c.found
 }
 

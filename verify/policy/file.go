@@ -28,6 +28,7 @@ type Policy struct {
 	Repositories  []string
 	Dependencies  []Allowed  // nil for any; empty for none
 	ToolInputs    []Input    // for the proof of a file; none unless listed
+	Workflow      *Workflow  // for the release of a file that has no recipe
 	Builders      [][32]byte // SHA-256 of keys in PKIX DER
 	Clusters      [][32]byte
 	MaxAgeMillis  int64
@@ -116,6 +117,12 @@ type written struct {
 	Expected bool `json:"expected"`
 	// Cold counts only parties that built without a warm directory, and demands one.
 	Cold bool `json:"cold"`
+	// ReleaseRepository is the URL of the repository whose CI job must have had a file of Bazel, for gavel verify --release.
+	ReleaseRepository string `json:"release_repository"`
+	// ReleaseRef is the pattern of the tags for which that job may run, such as "refs/tags/v*".
+	ReleaseRef string `json:"release_ref"`
+	// ReleaseWorkflow is the path of that job's file, such as ".github/workflows/release.yml".
+	ReleaseWorkflow string `json:"release_workflow"`
 }
 
 func parse(raw []byte) (*Policy, error) {
@@ -152,6 +159,11 @@ func (f *written) policy(given func(key string) bool) (p *Policy, err error) {
 	}
 	if given("builders") {
 		if p.Builders, err = keyIDs("builders", f.Builders); err != nil {
+			return nil, err
+		}
+	}
+	if given("release_repository") || given("release_ref") || given("release_workflow") {
+		if p.Workflow, err = f.workflow(); err != nil {
 			return nil, err
 		}
 	}

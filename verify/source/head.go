@@ -40,8 +40,11 @@ type File struct {
 
 // Head reads the commit that a clone has checked out. dir is a directory of a checkout, or a bare clone. Errors wrap
 // ErrRepository or ErrTree.
-func Head(ctx context.Context, dir string) (*Commit, error) {
-	command, says := checkout.Git(ctx, dir, "rev-parse", "HEAD", "--show-prefix", "--show-cdup"), new(strings.Builder)
+func Head(ctx context.Context, dir string) (*Commit, error) { return At(ctx, dir, "HEAD") }
+
+// At is Head for HEAD or for the whole id of a commit.
+func At(ctx context.Context, dir, revision string) (*Commit, error) {
+	command, says := checkout.Git(ctx, dir, "rev-parse", revision, "--show-prefix", "--show-cdup"), new(strings.Builder)
 	command.Stderr = says
 	out, err := command.Output()
 	lines := append(strings.Split(string(out), "\n"), "", "")

@@ -54,6 +54,8 @@ Afterwards gavel verify FILE takes the stronger runs. Inputs that the farm has
 lost, or that only a colleague uploaded, are taken from --source or the working
 directory if their digests match. The exit status is 0 if all steps are
 confirmed, 1 if one is not, and 2 if inputs are gone and nothing was submitted.
+A CI job that got FILE from the cache also builds the last step again, so that
+the log names this job, as gavel verify --release demands.
 
 Without FILE, waits for the verdicts about all results that Bazel was given,
 also from the action cache. Run it after Bazel, before you publish its files:

@@ -60,7 +60,13 @@ func (f *confirmFlags) confirmFile(ctx context.Context, c *cobra.Command, file s
 		return proving.Show(term, file, g.Report, false, false)
 	}
 	r := fileReport{SHA256: g.Report.SHA256, Validators: int(f.validators), Steps: len(g.Report.Steps), Repeated: []confirm.Outcome{}, Failures: g.Report.Failures}
-	if weak := confirm.Weak(g.Report.Steps, r.Validators); len(weak) > 0 && g.Report.Verified() {
+	weak := confirm.Weak(g.Report.Steps, r.Validators)
+	if job := g.Report.Job; job != nil && !job.Logged {
+		if weak, err = f.withLast(ctx, farm, g, weak); err != nil {
+			return err
+		}
+	}
+	if len(weak) > 0 && g.Report.Verified() {
 		if r.Repeated, err = f.repeat(ctx, term, farm, g, weak); err != nil {
 			return err
 		}
@@ -81,6 +87,23 @@ func (f *confirmFlags) confirmFile(ctx context.Context, c *cobra.Command, file s
 		return &cli.Exit{Code: client.ExitFailed}
 	}
 	return err
+}
+
+// withLast adds the file's last step to the weak ones if the caller is the CI job that had the file. The log names a
+// job only for builds that it ordered, and gavel verify --release accepts only the log. The new run gets as many
+// validators as the old one, so that a proof takes it.
+func (f *confirmFlags) withLast(ctx context.Context, farm *client.Farm, g *proving.Gathered, weak []check.Step) ([]check.Step, error) {
+	account, err := farm.Account(ctx)
+	if err != nil {
+		return nil, refusal.Plain(err)
+	}
+	isLast := func(s check.Step) bool { return s.Step == g.Last }
+	at := slices.IndexFunc(g.Report.Steps, isLast)
+	if account != g.Report.Job.Account || at < 0 || slices.ContainsFunc(weak, isLast) {
+		return weak, nil
+	}
+	f.validators = max(f.validators, uint32(g.Report.Steps[at].Assurance.Validators))
+	return append(weak, g.Report.Steps[at]), nil
 }
 
 // repeat submits weak steps under one order, and waits for all of them.

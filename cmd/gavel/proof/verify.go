@@ -74,6 +74,8 @@ compares it with the proof: release.proof beside FILE or above it, or --proof. I
 passes only if that recipe made FILE, strictly verified, on the farm and for the
 account or CI job that the commit names. --cluster or the policy's release_farms
 name other farms. Packages come from the release's folder, or their registries.
+A file of Bazel has no recipe. It needs --proof, and a --policy that names the
+repository, ref and workflow of the CI job that must have had the file.
 
 BUILD is a build's id, or at least its first 8 digits. It stands for the farm's
 summary of that build, and for the steps that made its inputs, as the farm knows

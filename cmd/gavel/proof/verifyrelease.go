@@ -1,6 +1,7 @@
 package proof
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"slices"
@@ -11,6 +12,7 @@ import (
 	"gavel/cmd/gavel/cli"
 	"gavel/cmd/gavel/internal/proving"
 	"gavel/cmd/gavel/internal/releasing"
+	"gavel/internal/proof/check"
 )
 
 // proofsFlag is --proof. It can be repeated, and has the type under which it was released.
@@ -38,10 +40,29 @@ func (s *verifySettings) verifyRelease(ctx context.Context, c *cobra.Command, ar
 	}
 	r := releasing.Request{Request: s.request, Tag: s.release, Source: s.further.source, Proofs: s.proofs}
 	r.File = args[0]
+	if d, err := r.Demands(); err != nil {
+		return proving.Usage(err)
+	} else if d.Policy != nil && d.Policy.Workflow != nil {
+		return s.verifyWorkflow(ctx, cli.NewTerminal(c), r.File)
+	}
 	checked, err := r.Check(ctx)
 	if err != nil {
 		return err
 	}
 	checked.Commit.Close()
 	return proving.Show(cli.NewTerminal(c), checked.Report.OfTag(r.File), checked.Report, s.verbose, s.asJSON)
+}
+
+// verifyWorkflow checks that a CI job of the policy's workflow had a file, in a run for the tag.
+func (s *verifySettings) verifyWorkflow(ctx context.Context, t *cli.Terminal, file string) error {
+	if len(s.proofs) != 1 || s.proofs[0] == "" {
+		return cli.Usage("a policy with release_workflow needs one --proof: the one that the job wrote with gavel prove")
+	}
+	r := check.Request{Request: s.request, Proof: s.proofs[0], Source: cmp.Or(s.further.source, "."), Tag: s.release, Known: knownFarms()}
+	r.File = file
+	report, err := r.Check(ctx)
+	if err != nil {
+		return proving.Usage(err)
+	}
+	return proving.Show(t, report.OfTag(file), report, s.verbose, s.asJSON)
 }

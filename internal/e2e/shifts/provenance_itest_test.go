@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"io/fs"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"strings"
 	"sync"
@@ -182,6 +183,43 @@ func TestProvenanceNamesTheJob(t *testing.T) {
 	p.stranger(name, file, step)
 	p.notInTheLog(first, second)
 	f.Audits()
+}
+
+// The job of a tag gets a file from the cache. Only the cluster's key says so, until the job has confirmed the file.
+func TestAWorkflowReleasesAFile(t *testing.T) {
+	t.Parallel()
+	f := farmtest.New(t, "--private", "--workers", "3", "--coordinators", "1")
+	p := &pipelines{T: t, f: f, issuer: issuertest.New(t), ann: f.Colleagues("team", "ann")[0]}
+	_, p.cluster, _ = strings.Cut(strings.TrimSpace(f.Cli(client.ExitDone, "ci", "add", "ship", "--gitlab", "acme/app", "--issuer", p.issuer.URL, "--payer", "ann", "--tag", "v*")), "GAVEL_CLUSTER=")
+	clone := t.TempDir()
+	git := func(args ...string) string {
+		out, err := exec.Command("git", append([]string{"-C", clone, "-c", "user.name=a", "-c", "user.email=a@example.org"}, args...)...).Output()
+		p.check(err)
+		return strings.TrimSpace(string(out))
+	}
+	git("init")
+	git("commit", "--allow-empty", "-m", "first")
+	git("tag", "v1")
+	job := p.job(git("rev-parse", "HEAD"))
+	p.run(dial(t, f.Proxy("--key", p.ann)), "app", 0)
+	bazel := dial(t, f.Proxy("--key", job))
+	if hit := p.run(bazel, "app", 0); !hit.GetCachedResult() {
+		t.Fatalf("the job gets %v", hit)
+	}
+	file, proof := p.file([]byte("app")), filepath.Join(t.TempDir(), "proof")
+	policy := p.file(fmt.Appendf(nil, `{"type": "gavel.policy/v1", "simulated": true, "release_repository": "%s/acme/app", "release_ref": "refs/tags/v*", "release_workflow": ".gitlab-ci.yml"}`, p.issuer.URL))
+	verify := func(code int, text string) {
+		t.Helper()
+		(&chains{T: t}).says(code, []string{"verify", file, "--proof", proof, "--release", "v1", "--source", clone, "--policy", policy, "--cluster", p.cluster}, text)
+	}
+	f.Cli(client.ExitDone, "prove", file, "-o", proof, "--source", clone, "--key", job)
+	verify(client.ExitFailed, "only the cluster's key")
+	f.Cli(client.ExitDone, "confirm", file, "--source", clone, "--key", job)
+	f.Cli(client.ExitDone, "prove", file, "-o", proof, "--source", clone, "--key", job)
+	git("commit", "--allow-empty", "-m", "second")
+	verify(client.ExitDone, "is from tag v1")
+	git("tag", "-f", "v1")
+	verify(client.ExitFailed, "the tag v1 points at")
 }
 
 func (p *pipelines) failedRow(r *remote, key string) {

@@ -32,6 +32,9 @@ type Options struct {
 	Strict bool
 	// AllowUnexplained only lists the inputs that no step made. Those of faulty steps still fail.
 	AllowUnexplained bool
+	// Tag, unless empty, demands that a job of the policy's workflow had the file in a run for this tag. Checkout has
+	// the tag's commit.
+	Tag string
 
 	shared  bool           // the proof may also have steps of other files
 	lenient bool           // an input counts as unexplained if its command failed or does not reproduce
@@ -47,6 +50,7 @@ type inquiry struct {
 	graph  *graph
 	builds map[build.ID]*dossier.Build
 
+	answered    bool // a release's CI job answers for the build tool's inputs
 	untraceable bool // Trace returns no graph
 	unmade      bool // the only failure is that no step made the file
 }
@@ -102,6 +106,9 @@ func (q *inquiry) finish() *Report {
 	q.report.describeSteps(steps, made.needs[0].step)
 	q.checkProvenance(made)
 	q.untraceable = !q.report.Verified()
+	if q.Tag != "" {
+		q.checkWorkflow(steps, inputs)
+	}
 	q.checkCommit(made, steps)
 	q.checkLeaves(inputs)
 	q.checkLeftOut(steps, inputs)

@@ -42,7 +42,7 @@ func (q *inquiry) checkLeaves(inputs []*input) {
 		case in.class == classEmpty:
 			list = &r.Empty
 		case in.class == classTool:
-			if list = &r.ToolInputs; !pinned && q.Checkout != nil && in.foreign() {
+			if list = &r.ToolInputs; !pinned && !q.answered && q.Checkout != nil && in.foreign() {
 				r.lack("an input is not explained", fmt.Sprintf("the input %s of step %s is from another repository, and nothing explains it. %s", quoted(in.path), in.by.name(), in.pin()))
 			}
 		case pinned:

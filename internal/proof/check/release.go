@@ -14,6 +14,8 @@ type Release struct {
 	Commit string `json:"commit"`
 	File   string `json:"file"`   // the path of the commit's gavel.toml
 	Recipe int    `json:"recipe"` // the version of the function that makes the actions
+	// Workflow is the path of the CI job's file if the reader trusts that in place of a recipe. File is then empty.
+	Workflow string `json:"workflow,omitempty"`
 	// Job made the file, at the path Output. Both are empty if no released job did.
 	Job    string `json:"job,omitempty"`
 	Output string `json:"output,omitempty"`
@@ -96,12 +98,17 @@ func (r *Report) OfTag(name string) string {
 		return name
 	case !r.Verified():
 		return fmt.Sprintf("%s as a file of tag %s, commit %.12s", name, x.Tag, x.Commit)
+	case x.Workflow != "":
+		return fmt.Sprintf("%s is from tag %s, commit %.12s, as a job of the workflow %s built it", name, x.Tag, x.Commit, x.Workflow)
 	case r.OwnTools:
 		return fmt.Sprintf("%s is from tag %s, commit %.12s, job %s, built with the farm's own tools", name, x.Tag, x.Commit, x.Job)
 	default:
 		return fmt.Sprintf("%s is from tag %s, commit %.12s, job %s", name, x.Tag, x.Commit, x.Job)
 	}
 }
+
+// byRecipe reports whether the steps were compared with a commit's recipe.
+func (r *Report) byRecipe() bool { return r.Release != nil && r.Release.Workflow == "" }
 
 // recipe is the beginning of the line that says where a file of a release is from.
 func (r *Report) recipe() string {

@@ -21,7 +21,7 @@ type Report struct {
 	Commit   string `json:"commit,omitempty"`
 	Compared bool   `json:"compared"`
 	Job      *Job   `json:"job,omitempty"`
-	// Release is set if the file was compared with the recipe of a tag.
+	// Release is set if the file was checked as the release of a tag.
 	Release *Release `json:"release,omitempty"`
 	// LeftOut are the files of the commit that no step had. It is empty unless Compared.
 	LeftOut []string `json:"left_out,omitempty"`
@@ -238,7 +238,8 @@ func (q *inquiry) remark() {
 			r.NotProven = append(r.NotProven, sentence)
 		}
 	}
-	say(r.Release != nil, "that your clone and its tag are the project's: the commit says which recipe, farm and account count")
+	say(r.byRecipe(), "that your clone and its tag are the project's: the commit says which recipe, farm and account count")
+	say(q.answered, "that the workflow is sound: its job chose the commands, and wrote or fetched the build tool's inputs")
 	say(r.Release == nil, "that the commands and their variables are the project's: "+r.accounts()+" chose them, and a command can hold any bytes")
 	say(len(r.LeftOut) > 0, "that the files of the commit which no step had do not belong in the file")
 	say(len(r.Git) > 0, "that your clone's tags are the project's: a build can take its version from them")
@@ -247,7 +248,7 @@ func (q *inquiry) remark() {
 	say(len(r.Pinned) > 0, "what the inputs hold that your policy pins")
 	say(!r.Compared && len(r.Sources) > 0, "where the sources came from: give a clone with --source")
 	say(len(r.ToolInputs) > 0, "what the build tool's own inputs hold: a policy can pin them by digest")
-	say(len(r.Packages) > 0 && r.Release == nil, "that each package's file is that package: the requester says so, by its lock file")
+	say(len(r.Packages) > 0 && !r.byRecipe(), "that each package's file is that package: the requester says so, by its lock file")
 	say(r.OwnTools, "which tools built it: a step had no image and used the workers' own tools, which no digest covers")
 	say(!r.Farm.Named, "that the genesis belongs to the farm you mean: compare its cluster with the id that you know")
 	say(true, "that no step was withdrawn after the date of the status list: give a recent one with --status")

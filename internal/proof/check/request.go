@@ -34,11 +34,25 @@ type Request struct {
 	// These are as in Options.
 	AllowUnexplained bool
 	Known            []build.ID
+	Tag              string // Source is read at its commit
 }
 
 // OpenCheckout reads the commit that a clone has checked out.
 func OpenCheckout(ctx context.Context, dir string) (*Checkout, error) {
-	c, err := source.Head(ctx, dir)
+	return openCheckout(ctx, dir, "")
+}
+
+// openCheckout reads the commit of a tag, or without one the commit that is checked out.
+func openCheckout(ctx context.Context, dir, tag string) (*Checkout, error) {
+	revision := "HEAD"
+	if tag != "" {
+		found, err := checkout.FindTag(ctx, dir, tag)
+		if err != nil {
+			return nil, err
+		}
+		revision = found.Commit
+	}
+	c, err := source.At(ctx, dir, revision)
 	if err != nil {
 		return nil, err
 	}
@@ -96,7 +110,7 @@ func (r *Request) check(ctx context.Context) (*Report, error) {
 	go func() {
 		var err error
 		if checkout == nil && r.Source != "" {
-			checkout, err = OpenCheckout(ctx, r.Source)
+			checkout, err = openCheckout(ctx, r.Source, r.Tag)
 		}
 		opened <- err
 	}()
@@ -112,7 +126,7 @@ func (r *Request) check(ctx context.Context) (*Report, error) {
 			return nil, fmt.Errorf("reading the proof: %w", err)
 		}
 	}
-	o := Options{Trust: d.Trust, Cluster: d.Cluster, Known: r.Known, Status: d.Status, Policy: d.Policy, Now: d.Trust.AsOf, Strict: r.Strict, AllowUnexplained: r.AllowUnexplained}
+	o := Options{Trust: d.Trust, Cluster: d.Cluster, Known: r.Known, Tag: r.Tag, Status: d.Status, Policy: d.Policy, Now: d.Trust.AsOf, Strict: r.Strict, AllowUnexplained: r.AllowUnexplained}
 	if o.Now.IsZero() {
 		o.Now = time.Now()
 	}

@@ -45,7 +45,7 @@ func (r *Report) origin() string {
 	var parts []string
 	sources := count(len(r.Sources), "source file")
 	switch {
-	case r.Release != nil:
+	case r.byRecipe():
 		parts = append(parts, r.recipe())
 	case r.Compared && r.Rewritten > 0:
 		parts = append(parts, fmt.Sprintf("%s of commit %.12s (%d with CRLF or from Git LFS)", sources, r.Commit, r.Rewritten))
@@ -106,7 +106,7 @@ func (r *Report) work() string {
 		}
 	}
 	line := fmt.Sprintf("%d, whose commands %s chose; the weakest is %s, %s", len(r.Steps), r.accounts(), r.Weakest.name, r.Weakest.checked())
-	if r.Release != nil && r.Verified() {
+	if r.byRecipe() && r.Verified() {
 		line = fmt.Sprintf("%d, whose commands the commit chose and %s ordered; the weakest is %s, %s", len(r.Steps), cmp.Or(r.Release.CIJob, r.accounts()), r.Weakest.name, r.Weakest.checked())
 	}
 	if weak == 2 {

@@ -46,7 +46,7 @@ func (r *Request) Check(ctx context.Context) (_ *Checked, err error) {
 	}
 	out := &Checked{}
 	if out.Commit, err = recipe.Open(ctx, cmp.Or(r.Source, "."), r.Tag); errors.Is(err, recipe.ErrNoRelease) {
-		return nil, &cli.Exit{Code: client.ExitFailed, Err: fmt.Errorf("NOT verified: %w, so it has no recipe to compare with", err)}
+		return nil, &cli.Exit{Code: client.ExitFailed, Err: fmt.Errorf("NOT verified: %w, so it has no recipe to compare with. For a file of Bazel, give a --policy with release_workflow", err)}
 	} else if err != nil {
 		return nil, cli.Refused(err)
 	}

@@ -1,0 +1,55 @@
+package check
+
+import (
+	"gavel/internal/assurance"
+	"gavel/verify/policy"
+)
+
+// releaseConfirmations is how many other machines must have built each step of a release.
+const releaseConfirmations = 2
+
+// trustWorkflow begins the check of a release that has no recipe, such as one of Bazel. It takes the workflow out of the
+// policy. The job answers for the build tool's inputs, unless the policy lists them.
+func (q *inquiry) trustWorkflow() *policy.Workflow {
+	p := *q.Policy
+	w := p.Workflow
+	if p.Workflow = nil; p.ToolInputs == nil {
+		p.ToolInputs = []policy.Input{{Pattern: "*"}}
+	}
+	q.Policy, q.Strict = &p, true
+	return w
+}
+
+// checkWorkflow demands that a majority of the coordinators has signed that a job of the policy's workflow had the
+// file, in a run for Options.Tag. The checkout has the tag's commit.
+func (q *inquiry) checkWorkflow(steps []*step, inputs []*input) {
+	if q.Policy == nil || q.Policy.Workflow == nil || q.Checkout == nil {
+		q.report.fail("--release needs a clone and a policy with release_workflow, because the file has no recipe")
+		return
+	}
+	r, job, w := q.report, q.report.Job, q.trustWorkflow()
+	r.Release = &Release{Tag: q.Tag, Commit: q.Checkout.Commit, Workflow: w.Path, LeftOut: []string{}}
+	if !w.AllowsTag(q.Tag) {
+		r.fail("the tag %s does not match the policy's release_ref, %s", quoted(q.Tag), quoted(w.Ref))
+	}
+	if job == nil {
+		r.fail("the proof names no CI job that had the file, so nobody answers for its commands. The release's job must run gavel confirm FILE and then gavel prove FILE")
+	} else if err := job.Released(w.Repository, w.Path, q.Tag, q.Checkout.Commit); err != nil {
+		r.fail("the CI job that had the file %v", err)
+	} else if !job.Logged {
+		r.fail("only the cluster's key says that the CI job had the file, because the job did not order its last step. The job must run gavel confirm FILE before gavel prove FILE")
+	} else {
+		r.Release.CIJob, q.answered = job.String(), true
+	}
+	for _, s := range steps {
+		if s.assurance.Meets(assurance.Strict()) == nil && s.assurance.Confirmations < releaseConfirmations { // --strict names the others
+			r.fail("step %s was built by only one other machine, and a release needs %d: run gavel confirm FILE", s.name(), releaseConfirmations)
+			break
+		}
+	}
+	for _, in := range inputs {
+		if q.answered && in.class == classUnexplained && in.tree.bazel && generated(in.path) {
+			in.class = classTool
+		}
+	}
+}

@@ -1,0 +1,41 @@
+package policy
+
+import (
+	"io/fs"
+	"net/url"
+	"strings"
+
+	"gavel/verify/typed"
+)
+
+// Workflow names the CI jobs that may release a file. It stands in place of a recipe, for tools such as Bazel.
+type Workflow struct {
+	Repository string // its URL, without .git
+	Ref        string // a pattern that begins with refs/tags/
+	Path       string // in the repository
+}
+
+// AllowsTag reports whether Ref matches a tag.
+func (w *Workflow) AllowsTag(tag string) bool { return matches(w.Ref, "refs/tags/"+tag) }
+
+func (f *written) workflow() (*Workflow, error) {
+	w := &Workflow{strings.TrimSuffix(strings.TrimSuffix(f.ReleaseRepository, "/"), ".git"), f.ReleaseRef, f.ReleaseWorkflow}
+	const together = "release_repository, release_ref and release_workflow must be given together"
+	switch u, err := url.Parse(w.Repository); {
+	case err != nil || u.Scheme == "" || u.Host == "" || u.Path == "":
+		return nil, typed.At("release_repository", "is %q, want a URL such as https://github.com/acme/app; %s", f.ReleaseRepository, together)
+	case !strings.HasPrefix(w.Ref, "refs/tags/") || w.Ref == "refs/tags/":
+		return nil, typed.At("release_ref", "is %q, want tags such as refs/tags/v*; %s", w.Ref, together)
+	case !fs.ValidPath(w.Path) || w.Path == "." || strings.Contains(w.Path, "*"):
+		return nil, typed.At("release_workflow", "is %q, want a path such as .github/workflows/release.yml; %s", w.Path, together)
+	}
+	return w, nil
+}
+
+// workflow refuses the rule, because the evidence of one build cannot meet it. The check of a release takes the rule
+// out of the policy, and applies it to the file's CI job.
+func (c *checker) workflow() {
+	if c.policy.Workflow != nil {
+		c.violated("release_workflow", "only gavel verify --release can apply this rule")
+	}
+}
