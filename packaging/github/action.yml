@@ -1,6 +1,6 @@
 # docs/guides/PROJECTS.md shows the lines that a workflow needs. Inputs reach the scripts as variables, so they stay text.
 name: gavel run
-description: Runs the jobs of gavel.toml on a gavel farm, without a secret.
+description: Runs the jobs of gavel.toml on a gavel farm, without a secret. On a tag it also makes the release.
 inputs:
   farm:
     description: The farm's addresses, as gavel ci add printed them.
@@ -23,6 +23,9 @@ inputs:
   artifact:
     description: The name of the artifact with the proofs. Each use in one workflow needs its own.
     default: gavel-proofs
+  release:
+    description: The name of the artifact with the release's folder.
+    default: gavel-release
 runs:
   using: composite
   steps:
@@ -46,12 +49,22 @@ runs:
         GAVEL_JOBS: ${{ inputs.jobs }}
         GAVEL_FILE: ${{ inputs.file }}
       run: |
-        rm -rf "$RUNNER_TEMP/gavel-proofs"
+        rm -rf "$RUNNER_TEMP/gavel-proofs" "$RUNNER_TEMP/gavel-release"
         export GAVEL_KEY="$(mktemp -d "$RUNNER_TEMP/gavel.XXXXXX")/key"
         gavel ci login "$GAVEL_KEY"
         trap 'gavel ci logout || true; rm -f "$GAVEL_KEY"' EXIT
         set -f
         gavel run ${GAVEL_FILE:+--file "$GAVEL_FILE"} --summary "$GITHUB_STEP_SUMMARY" --proofs "$RUNNER_TEMP/gavel-proofs" $GAVEL_JOBS
+        if [ "${GITHUB_REF_TYPE:-}" = tag ] && grep -qsE '^\W*\[\s*release\s*\]' gavel.toml .ci/gavel.toml; then
+          gavel release --summary "$GITHUB_STEP_SUMMARY" -o "$RUNNER_TEMP/gavel-release" -- "$GITHUB_REF_NAME"
+        fi
+    - name: Keep the release
+      uses: actions/upload-artifact@v4
+      with:
+        name: ${{ inputs.release }}
+        path: ${{ runner.temp }}/gavel-release
+        include-hidden-files: true
+        if-no-files-found: ignore
     # Whoever may download the artifact can read the jobs' commands and environment in it.
     - name: Keep the proofs
       if: always()

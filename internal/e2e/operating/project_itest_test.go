@@ -94,7 +94,7 @@ func TestProjectFile(t *testing.T) {
 	template(t, "github/action.yml", &action)
 	dir, temp := checkout(t), t.TempDir()
 	given := map[string]string{}
-	for _, v := range append(accept(f, issuer, "github"), release...) {
+	for _, v := range append(accept(f, issuer, "github", "--tag", "v*"), release...) {
 		name, value, _ := strings.Cut(v, "=")
 		given[strings.ToLower(strings.TrimPrefix(name, "GAVEL_"))] = value
 	}
@@ -102,18 +102,22 @@ func TestProjectFile(t *testing.T) {
 	for name, input := range action.Inputs {
 		expressions = append(expressions, "${{ inputs."+name+" }}", given[name]+input.Default)
 	}
-	evaluate, artifact := strings.NewReplacer(expressions...).Replace, ""
+	evaluate, artifacts := strings.NewReplacer(expressions...).Replace, map[string]string{}
+	commit := tagRelease(t, dir, given["cluster"], `repository = "`+issuer.URL+`/acme/app"`+"\nworkflow = '.github/workflows/ci.yml'")
 	for _, step := range action.Runs.Steps {
 		added, _ := os.ReadFile(filepath.Join(temp, "path")) // by earlier steps, if at all
-		env := append(issuer.Runner("push", "refs/heads/main"), "RUNNER_TEMP="+temp, "GITHUB_PATH="+filepath.Join(temp, "path"),
+		env := issuer.Runner("push", "refs/tags/v1")
+		env[len(env)-1] += "&sha=" + commit
+		env = append(env, "RUNNER_TEMP="+temp, "GITHUB_PATH="+filepath.Join(temp, "path"), "GITHUB_REF_TYPE=tag", "GITHUB_REF_NAME=v1",
 			"GITHUB_STEP_SUMMARY="+filepath.Join(temp, "summary"), "PATH="+strings.Join(append(strings.Fields(string(added)), os.Getenv("PATH")), ":"))
 		for name, value := range step.Env {
 			env = append(env, name+"="+evaluate(value))
 		}
 		shell(t, dir, step.Run, env)
-		artifact = evaluate(step.With["path"])
+		artifacts[evaluate(step.With["name"])] = evaluate(step.With["path"])
 	}
-	proved(t, dir, filepath.Join(temp, "summary"), artifact, given["cluster"])
+	proved(t, dir, filepath.Join(temp, "summary"), artifacts["gavel-proofs"], given["cluster"])
+	ends(t, client.ExitDone, "verify", filepath.Join(artifacts["gavel-release"], "all"), "--release", "v1", "--source", dir)
 
 	var pipeline map[string]struct {
 		Script    []string
@@ -122,9 +126,21 @@ func TestProjectFile(t *testing.T) {
 	}
 	template(t, "gitlab/gavel.yml", &pipeline)
 	j, dir := pipeline[".gavel"], checkout(t)
-	token := issuer.Token(strings.ReplaceAll(j.Tokens["GAVEL_ID_TOKEN"].Aud, "$GAVEL_CLUSTER", given["cluster"]), issuertest.GitLab("push", "main"))
-	shell(t, dir, strings.Join(j.Script, "\n"), append(append(accept(f, issuer, "gitlab"), release...), "GAVEL_ID_TOKEN="+token, "PATH="+os.Getenv("PATH")))
+	commit = tagRelease(t, dir, given["cluster"], `repository = "`+issuer.URL+`/acme/app"`+"\nworkflow = '.gitlab-ci.yml'")
+	token := issuer.Token(strings.ReplaceAll(j.Tokens["GAVEL_ID_TOKEN"].Aud, "$GAVEL_CLUSTER", given["cluster"]), issuertest.GitLab("push", "v1"),
+		issuertest.Claims{"ref_type": "tag", "ref_protected": "true", "sha": commit, "ci_config_ref_uri": "gitlab.example/acme/app//.gitlab-ci.yml@refs/tags/v1"})
+	env := append(accept(f, issuer, "gitlab", "--tag", "v*"), "GAVEL_ID_TOKEN="+token, "CI_COMMIT_TAG=v1", "PATH="+os.Getenv("PATH"))
+	shell(t, dir, strings.Join(j.Script, "\n"), append(env, release...))
 	proved(t, dir, filepath.Join(dir, j.Artifacts.Paths[0]), filepath.Join(dir, j.Artifacts.Paths[1]), given["cluster"])
+	ends(t, client.ExitDone, "verify", filepath.Join(dir, j.Artifacts.Paths[2], "all"), "--release", "v1", "--source", dir)
+}
+
+// tagRelease commits a table [release] that says who releases, tags that as v1, and returns the commit.
+func tagRelease(t *testing.T, dir, cluster, who string) string {
+	files.Write(t, dir, map[string]string{"gavel.toml": fmt.Sprintf("%s\n[release]\njobs = ['join']\nfarm = %q\n%s\n", projectFile, cluster, who)})
+	files.GitIn(t, dir, "commit", "-am", "release")
+	files.GitIn(t, dir, "tag", "v1")
+	return strings.TrimSpace(files.GitIn(t, dir, "rev-parse", "HEAD"))
 }
 
 // released serves an archive like a release's, and returns the variables that name it.
