@@ -1,10 +1,13 @@
 package answers
 
 import (
+	"context"
+	"errors"
 	"path/filepath"
 	"slices"
 	"testing"
 
+	"gavel/coordinator/service"
 	"gavel/internal/proof/lineage"
 	"gavel/raftfsm/build"
 )
@@ -51,5 +54,19 @@ func TestHitsSinceATime(t *testing.T) {
 	}
 	if got, err := b.hitsSince(account, hourMillis); err != nil || !slices.Equal(got, want) {
 		t.Errorf("the hits are %v (%v)", got, err)
+	}
+}
+
+// Both caches gave a result out after gavel confirm had refuted it.
+func TestARefutedResultIsNoHit(t *testing.T) {
+	b := &build.Build{ID: build.ID{7}, Verdict: build.Unsampled, Delivers: true}
+	s := &Server{Book: open(t, filepath.Join(t.TempDir(), "answers.db")), Refuted: func(_ context.Context, to build.ID, step lineage.Step) (bool, error) {
+		return to == account && step == lineage.Step{Build: b.ID, Row: 3}, nil
+	}}
+	if err := s.Hit(t.Context(), account, b, 3); !errors.Is(err, service.ErrRefuted) {
+		t.Errorf("the hit ends with %v", err)
+	}
+	if given, err := s.Book.Since(account, 0); err != nil || len(given) > 0 {
+		t.Errorf("the account was given %v (%v)", given, err)
 	}
 }
