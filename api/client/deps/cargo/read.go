@@ -61,7 +61,7 @@ func (r *reader) read(ctx context.Context, name string) error {
 		return err
 	}
 	s := &supply{reader: r}
-	if s.user, err = userSettings(filepath.Dir(place), r.root, r.home); err != nil {
+	if s.user, err = userSettings(filepath.Dir(place), r.root, r.home, r.web != nil && r.web.Release != nil); err != nil {
 		return err
 	}
 	if s.project, err = projectSettings(filepath.Dir(place), r.root); err != nil {

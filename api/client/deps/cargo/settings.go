@@ -57,10 +57,11 @@ func homeDir() (string, error) {
 }
 
 // userSettings are those that count for a cargo that is started in a directory of this machine. What
-// is nearer to it counts more, and variables of the environment count most.
-func userSettings(dir, root, home string) (*settings, error) {
+// is nearer to it counts more, and variables of the environment count most. If root is a temporary copy, the
+// directories above it do not count, because any user of the machine can write there.
+func userSettings(dir, root, home string, temporary bool) (*settings, error) {
 	all := &settings{}
-	for at := dir; ; at = filepath.Dir(at) {
+	for at := dir; !temporary || below(at, root); at = filepath.Dir(at) {
 		if err := all.read(filepath.Join(at, ".cargo"), "config", !below(at, root)); err != nil {
 			return nil, err
 		}

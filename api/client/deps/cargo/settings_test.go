@@ -57,7 +57,7 @@ func TestSettings(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			s, err := userSettings(filepath.Join(dir, "work/app"), filepath.Join(dir, "work/app"), at)
+			s, err := userSettings(filepath.Join(dir, "work/app"), filepath.Join(dir, "work/app"), at, false)
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -100,6 +100,22 @@ func TestSettingsThatCannotBeUsed(t *testing.T) {
 		dir := write(t, map[string]string{"Cargo.lock": "[[package]]\nname = 'x'\nversion = '1.0.0'\nsource = 'registry+https://github.com/rust-lang/crates.io-index'\nchecksum = '" + fmt.Sprintf("%064d", 0) + "'"})
 		if err := fails(t, dir, "Cargo.lock"); !strings.Contains(err, want) {
 			t.Errorf("%s\ngives %s\nwant %s", text, err, want)
+		}
+	}
+}
+
+// A release's copy of the project lies below /tmp, and /tmp/.cargo counted as the user's own settings.
+func TestNoSettingsAboveATemporaryCopy(t *testing.T) {
+	dir := t.TempDir()
+	write1(t, filepath.Join(dir, ".cargo/config.toml"), "[registries.above]\nindex = 'sparse+https://above.example/'\n")
+	root := filepath.Join(dir, "copy")
+	for _, temporary := range []bool{false, true} {
+		s, err := userSettings(root, root, filepath.Join(dir, "home"), temporary)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if _, read := s.Registries["above"]; read == temporary {
+			t.Errorf("temporary is %v, and the settings above were read: %v", temporary, read)
 		}
 	}
 }
