@@ -40,9 +40,9 @@ func (s *verifySettings) verifyRelease(ctx context.Context, c *cobra.Command, ar
 	}
 	r := releasing.Request{Request: s.request, Tag: s.release, Source: s.further.source, Proofs: s.proofs}
 	r.File = args[0]
-	if d, err := r.Demands(); err != nil {
+	if byWorkflow, err := r.ByWorkflow(); err != nil {
 		return proving.Usage(err)
-	} else if d.Policy != nil && d.Policy.Workflow != nil {
+	} else if byWorkflow {
 		return s.verifyWorkflow(ctx, cli.NewTerminal(c), r.File)
 	}
 	checked, err := r.Check(ctx)

@@ -223,3 +223,18 @@ func TestAnyVisibleChangeFails(t *testing.T) {
 		names(t, fmt.Sprint("change ", i), p.check(c, b.proof(all, c), "the app"), words[i])
 	}
 }
+
+// A pipe was read twice, so the check was of an empty file, which a release may have among its outputs.
+func TestOnlyThePolicyChoosesTheKindOfCheck(t *testing.T) {
+	dir := t.TempDir()
+	files.Write(t, dir, map[string]string{
+		"policy": `{"type": "gavel.policy/v1", "release_repository": "https://github.com/acme/app", "release_ref": "refs/tags/v*", "release_workflow": "r.yml"}`,
+	})
+	for rules, want := range map[string]bool{"": false, filepath.Join(dir, "policy"): true} {
+		var r Request
+		r.File, r.Policy = filepath.Join(dir, "must not be opened"), rules
+		if got, err := r.ByWorkflow(); got != want || err != nil {
+			t.Errorf("the policy %q: %v, %v", rules, got, err)
+		}
+	}
+}

@@ -37,6 +37,13 @@ type Checked struct {
 	Folder string         // in which that proof lies
 }
 
+// ByWorkflow reports whether the policy trusts a workflow in place of a recipe. It reads only the policy, because the
+// file may be a pipe.
+func (r *Request) ByWorkflow() (bool, error) {
+	d, err := (&dossier.Request{Policy: r.Policy, File: os.DevNull}).Demands()
+	return err == nil && d.Policy != nil && d.Policy.Workflow != nil, err
+}
+
 // Check reads the files and checks them. The caller closes the commit unless there is an error. The error wraps
 // recipe.ErrNoRelease if the commit has no recipe. The file is then not verified, and the exit status says so.
 func (r *Request) Check(ctx context.Context) (_ *Checked, err error) {
