@@ -42,8 +42,8 @@ func (q *inquiry) checkProvenance(file *content) {
 // jobSource returns git+URL@COMMIT for steps that name no commit themselves, such as Bazel's. A job shows the
 // repository only if its commit is the checkout's, with which the leaves were compared.
 func (q *inquiry) jobSource() string {
-	if r := q.report.Release; r != nil {
-		return r.Source
+	if q.report.byRecipe() {
+		return q.report.Release.Source
 	}
 	if j := q.report.Job; j != nil && !j.Isolated && q.Checkout != nil && j.Commit == q.Checkout.Commit {
 		return "git+" + j.RepositoryURL() + "@" + j.Commit

@@ -61,6 +61,7 @@ func TestAReleaseOfBazel(t *testing.T) {
 		"differs from the commit":   func(c *workflowCase) { c.task.In["a.c"] = "backdoor" },
 		"is unexplained":            func(c *workflowCase) { c.task.In["extra.c"] = "backdoor" },
 		"tool_inputs":               func(c *workflowCase) { c.rules += `, "tool_inputs": ["external/*"]` },
+		"github.com/team/app":       func(c *workflowCase) { c.rules += `, "repositories": ["https://github.com/eve/app"]` },
 		"needs a clone and a":       func(c *workflowCase) { c.rules = `"cold": true` },
 		"only gavel verify --relea": func(c *workflowCase) { c.tag = "" },
 	} {
