@@ -226,6 +226,7 @@ func TestLocksOfManyEntriesAreRefused(t *testing.T) {
 		{"poetry.lock", "package = [" + many + "]", "lines and entries"},
 		{"go.sum", strings.Repeat("\n", locktext.MaxItems+1), "lines and entries"},
 		{"requirements.txt", strings.Repeat("\n", locktext.MaxItems+1), "lines and entries"},
+		{"uv.lock", strings.Repeat("a.", 2*locktext.MaxItems+1) + "a = 1", "dots"},
 		{"uv.lock", numbered("k%d = 1\n"), "more than 5000 keys"},
 		{"uv.lock", numbered("[[package]]\n[t%d]\n"), "more than 5000 keys"},
 		{"uv.lock", "[[package]]\nx = [{" + numbered("k%d = 1, ") + "z = 1}]", "more than 5000 keys"},

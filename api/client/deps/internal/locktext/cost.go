@@ -16,6 +16,8 @@ const (
 	// maxKeys limits the keys of one package in TOML, and those outside of packages. The parser compares each key
 	// with all before it.
 	maxKeys = 5000
+	// maxDots limits the parts of TOML's keys. The parser holds all parts of an expression before checkKeys sees one.
+	maxDots = 2 * MaxItems
 )
 
 // CheckItems refuses a text with too many lines and entries. It counts the marks that begin or separate them in
@@ -33,6 +35,9 @@ func CheckItems(text []byte, most int) error {
 
 // checkKeys refuses TOML with more than maxKeys keys side by side. It leaves mistakes to the decoder.
 func checkKeys(text []byte) error {
+	if n := bytes.Count(text, []byte(".")); n > maxDots {
+		return fmt.Errorf("the file has %d dots, and gavel reads at most %d", n, maxDots)
+	}
 	var p unstable.Parser
 	var outside, inPackage int
 	count := &outside

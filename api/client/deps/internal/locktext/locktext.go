@@ -4,7 +4,6 @@ package locktext
 
 import (
 	"bytes"
-	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -80,7 +79,10 @@ func Mistake(text []byte) string {
 
 // TOML decodes a text. Unknown keys are allowed.
 func TOML(text []byte, into any) error {
-	if err := cmp.Or(CheckItems(text, MaxItems), checkKeys(text)); err != nil {
+	if err := CheckItems(text, MaxItems); err != nil {
+		return err
+	}
+	if err := checkKeys(text); err != nil {
 		return err
 	}
 	err := toml.Unmarshal(text, into)
