@@ -239,3 +239,21 @@ func TestLocksOfManyEntriesAreRefused(t *testing.T) {
 		t.Errorf("a lock of many packages: %v", err)
 	}
 }
+
+// A stranger checks releases of projects that he does not trust, and those choose where packages come from.
+func TestAForeignProjectReadsNoVariable(t *testing.T) {
+	t.Setenv("CLOUD_SECRET", "hidden")
+	for lock, project := range map[string]map[string]string{
+		"package-lock.json": {"package-lock.json": `{"lockfileVersion": 3, "packages": {}}`, ".npmrc": "registry=http://127.0.0.1:1/${CLOUD_SECRET}/"},
+		"requirements.txt":  {"requirements.txt": "-r more.txt", "more.txt": "--index-url http://127.0.0.1:1/${CLOUD_SECRET}/"},
+	} {
+		for _, foreign := range []bool{false, true} {
+			web := fetch.New(t.TempDir())
+			web.Release = &fetch.Release{Foreign: foreign}
+			_, err := Bring(t.Context(), web, directory(t, project), []string{lock}, Observer{})
+			if said := fmt.Sprint(err); strings.Contains(said, "reads a variable") != foreign || strings.Contains(said, "hidden") {
+				t.Errorf("%s, foreign %v: %v", lock, foreign, err)
+			}
+		}
+	}
+}

@@ -15,6 +15,17 @@ type Release struct {
 	Copies string
 	// Keep makes the client write every file that it returns into Copies.
 	Keep bool
+	// Foreign says that the project is somebody else's, so its files may not read the user's variables.
+	Foreign bool
+}
+
+// MayExpand returns an error if a file of a foreign project has taken the value of a variable. The project chooses the
+// hosts of its packages, so it could have a secret sent anywhere. written is the place with the variable's name.
+func (c *Client) MayExpand(file, written string) error {
+	if c == nil || c.Release == nil || !c.Release.Foreign || written == "" {
+		return nil
+	}
+	return fmt.Errorf("%s of the commit reads a variable of yours in %.100q, and could have it sent to any host: unset that variable for this check", file, written)
 }
 
 // copyOf returns the path of a file among the copies, or "".

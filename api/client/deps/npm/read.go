@@ -6,9 +6,11 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"maps"
 	"os"
 	"path"
 	"path/filepath"
+	"slices"
 
 	"gavel/api/client/deps/fetch"
 	"gavel/api/client/deps/internal/locktext"
@@ -75,6 +77,13 @@ func (w *wanted) read(name string) error {
 	s, err := readSettings(filepath.Dir(at), w.note)
 	if err != nil {
 		return err
+	}
+	for _, key := range slices.Sorted(maps.Keys(s.project)) {
+		if written := key + "=" + s.project[key]; expand(written) != written {
+			if err := w.web.MayExpand(".npmrc", written); err != nil {
+				return err
+			}
+		}
 	}
 	r := &reading{wanted: w, name: name, settings: s}
 	if _, err := os.Stat(filepath.Join(s.dir, "binding.gyp")); err == nil {

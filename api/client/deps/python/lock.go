@@ -22,6 +22,7 @@ type lock struct {
 	// packages are those that are needed on Linux. Each has a version and hashes, or an address.
 	packages []*requirement
 	notes    []string
+	expanded string // a line that has taken the value of a variable, as it is written
 
 	text    []byte // of the lock file of a project
 	recoded bool   // see locktext.Read
@@ -34,6 +35,7 @@ type reader struct {
 	scope    *scope
 	found    []*requirement
 	notes    []string
+	expanded string
 	included int
 	markers  map[string]pythons // those that were read, with the versions for which they hold
 }
@@ -52,7 +54,7 @@ func readLock(dir, name string, s settings, set pythons) (*lock, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &lock{name: name, scope: r.scope, packages: packages, notes: r.notes}, nil
+	return &lock{name: name, scope: r.scope, packages: packages, notes: r.notes, expanded: r.expanded}, nil
 }
 
 // file reads one file. Its packages are for the versions of Python of which it says so itself, and
@@ -83,6 +85,9 @@ func (r *reader) content(name string, raw []byte, outer pythons, constraint bool
 		}
 	}
 	for _, l := range splitLines(string(text)) {
+		if l.text != l.plain {
+			r.expanded = l.plain
+		}
 		if err := r.line(name, l, made, constraint); err != nil {
 			return err
 		}

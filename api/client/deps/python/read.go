@@ -29,6 +29,9 @@ func Read(ctx context.Context, web *fetch.Client, dir string, locks []string, at
 	var chosen []*choice
 	for _, name := range locks {
 		l, err := f.readAny(dir, name, own, set)
+		if err == nil {
+			err = web.MayExpand(name, l.expanded)
+		}
 		if err != nil {
 			return nil, err
 		}

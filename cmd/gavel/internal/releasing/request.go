@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"gavel/api/client"
+	"gavel/api/client/deps/fetch"
 	"gavel/api/client/farmdir"
 	"gavel/cmd/gavel/cli"
 	"gavel/cmd/gavel/internal/proving"
@@ -63,7 +64,7 @@ func (r *Request) Check(ctx context.Context) (_ *Checked, err error) {
 	}
 	if err == nil {
 		out.Folder = filepath.Dir(proofs[0])
-		out.Commit.Packages.Copies = filepath.Join(out.Folder, PackagesDir)
+		out.Commit.Packages = fetch.Release{Copies: filepath.Join(out.Folder, PackagesDir), Foreign: true}
 		err = out.check(ctx, proofs, d, filepath.Base(r.File))
 	}
 	if err != nil {
