@@ -33,7 +33,7 @@ type listed struct {
 type project struct {
 	dir   string
 	notes []string
-	// release says that the user's GOWORK does not count.
+	// release says that the user's GOWORK does not count, and that only the project's own sums do.
 	release bool
 }
 
@@ -198,7 +198,7 @@ func (p *project) workspace(ctx context.Context, dir string) ([]listed, error) {
 	var out []listed
 	for i, sum := range sums {
 		text, err := p.read(sum, maxLockBytes)
-		if err == nil && i == 0 {
+		if err == nil && i == 0 && !p.release {
 			text, err = p.completeSum(ctx, dir, work, text)
 		}
 		if err != nil {
