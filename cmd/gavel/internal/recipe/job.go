@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"os"
 	"path"
 	"path/filepath"
 	"slices"
@@ -150,6 +151,9 @@ func (j *Job) bring(ctx context.Context, c *Commit) (err error) {
 	cache, err := deps.CacheDir()
 	if err != nil {
 		return fmt.Errorf("the cache directory for downloaded packages cannot be used: %w", err)
+	}
+	if _, err := os.Stat(c.Packages.Copies); err == nil && c.Packages.Foreign {
+		cache = filepath.Join(c.temp, "packages") // a folder's archive of a Go module must not replace the registry's for later checks
 	}
 	web := fetch.New(cache)
 	web.Release = &c.Packages
