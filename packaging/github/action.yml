@@ -55,7 +55,7 @@ runs:
         trap 'gavel ci logout || true; rm -f "$GAVEL_KEY"' EXIT
         set -f
         gavel run ${GAVEL_FILE:+--file "$GAVEL_FILE"} --summary "$GITHUB_STEP_SUMMARY" --proofs "$RUNNER_TEMP/gavel-proofs" $GAVEL_JOBS
-        if [ "${GITHUB_REF_TYPE:-}" = tag ] && grep -qsE '^\W*\[\s*release\s*\]' gavel.toml .ci/gavel.toml; then
+        if [ "${GITHUB_REF_TYPE:-}" = tag ] && grep -qsE '^\s*workflow\s*=' gavel.toml .ci/gavel.toml; then
           gavel release --summary "$GITHUB_STEP_SUMMARY" -o "$RUNNER_TEMP/gavel-release" -- "$GITHUB_REF_NAME"
         fi
     - name: Keep the release

@@ -6,7 +6,7 @@
 #   GAVEL_ARCHIVE  the URL of gavel-VERSION-linux-amd64.tar.gz, unless the job's image has gavel
 #   GAVEL_SHA256   the archive's checksum, from the release's SHA256SUMS
 # GAVEL_JOBS names the jobs to run, and GAVEL_FILE another project file.
-# On a tag it also makes the release, if gavel.toml has a table [release].
+# On a tag it also makes the release, if gavel.toml names a workflow in its table [release].
 .gavel:
   image: buildpack-deps:scm # has git and curl
   id_tokens:
@@ -27,7 +27,7 @@
     - set -f
     - gavel run ${GAVEL_FILE:+--file "$GAVEL_FILE"} --summary gavel-summary.md --proofs gavel-proofs $GAVEL_JOBS
     - |
-      if [ -n "${CI_COMMIT_TAG:-}" ] && grep -qsE '^\W*\[\s*release\s*\]' gavel.toml .ci/gavel.toml; then
+      if [ -n "${CI_COMMIT_TAG:-}" ] && grep -qsE '^\s*workflow\s*=' gavel.toml .ci/gavel.toml; then
         gavel release --summary gavel-summary.md -o gavel-release -- "$CI_COMMIT_TAG"
       fi
   # Whoever may download the artifacts can read the jobs' commands and environment in them.
