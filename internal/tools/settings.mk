@@ -34,8 +34,8 @@ export RAPID_SEED = $(patsubst 0,1,$(GAVEL_TEST_SEED))
 export GAVEL_TEST_WHOLE = $(WHOLE)
 SHORT = $(if $(WHOLE),,-short)
 # make test leaves out the tests that call part.Slow, and these packages. QUICK= runs all, as CI does.
-# The first four are no part of the product, and most of the others' time is linking.
-LEFT_OUT = lab/kit/|testkit/|tools/|repocheck|coordinator/internal/|cmd/gavel/
+# The first three are no part of the product. A first build needs none of the next three, and most of the others' time is linking.
+LEFT_OUT = testkit/|tools/|repocheck|lab|store/oldstore|coordinator/window|coordinator/internal/|cmd/gavel/
 QUICK ?= 1
 REST   = $$($(GO) list -find ./... | grep -vE "/internal/e2e$(if $(and $(QUICK),$(if $(WHOLE),,1)),|/($(LEFT_OUT)))") ./internal/testkit/promtext
 
