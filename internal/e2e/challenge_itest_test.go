@@ -126,7 +126,7 @@ func checkWithdrawn(t *testing.T, f *farmtest.Farm, old *client.Report, challeng
 	}
 	verify(client.ExitFailed, "the result was withdrawn on")
 	verify(client.ExitFailed, challenge)
-	verify(client.ExitDone, "the result was withdrawn later", "--as-of", before.UTC().Format(time.RFC3339))
+	verify(client.ExitDone, "the result was withdrawn later", "--as-of", before.UTC().Format(time.RFC3339Nano))
 	verify(client.ExitFailed, "the result was withdrawn on", "--as-of", time.Now().Add(time.Hour).UTC().Format(time.RFC3339))
 	if code, _, stderr := farmtest.Call(t.Context(), "download", old.Build, "--farm", f.Dir, "-o", filepath.Join(t.TempDir(), "again")); code != client.ExitFailed || !strings.Contains(stderr, "withdrawn later, because challenge "+challenge) {
 		t.Errorf("gavel download says nothing of it: %s", stderr)

@@ -214,3 +214,18 @@ func TestDirectoryIsNoPattern(t *testing.T) {
 		}
 	}
 }
+
+// A summary that was made at 12:00:00.5 "did not exist yet" on 12:00:00, the time that the report gives for it.
+func TestAsOfMeansAllOfItsSecond(t *testing.T) {
+	file := filepath.Join(t.TempDir(), "app")
+	check(t, os.WriteFile(file, nil, 0o644))
+	for given, want := range map[string]string{
+		"2026-01-31": "2026-01-31T23:59:59.999Z", "2026-01-31T12:00:00Z": "2026-01-31T12:00:00.999Z", "2026-01-31T12:00:00.25Z": "2026-01-31T12:00:00.25Z",
+	} {
+		d, err := (&dossier.Request{File: file, AsOf: given}).Demands()
+		check(t, err)
+		if got := d.Trust.AsOf.Format(time.RFC3339Nano); got != want {
+			t.Errorf("--as-of %s means %s, want %s", given, got, want)
+		}
+	}
+}

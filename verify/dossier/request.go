@@ -269,10 +269,13 @@ func (r *Request) named() (*Trust, error) {
 			if err != nil {
 				return nil, malformed("--as-of %q: want a date such as 2026-01-31, or a time such as 2026-01-31T12:00:00Z", r.AsOf)
 			}
-			t.AsOf = day.Add(24*time.Hour - time.Second) // the end of that day
+			t.AsOf = day.Add(24*time.Hour - time.Second) // the last second of that day
 		}
 		if t.AsOf.IsZero() { // the zero time means that no date was given
 			return nil, malformed("--as-of %q: the date is too early: use a date after 0001-01-01", r.AsOf)
+		}
+		if t.AsOf.Nanosecond() == 0 { // reports print whole seconds, so such a time means all of its second
+			t.AsOf = t.AsOf.Add(time.Second - time.Millisecond)
 		}
 	}
 	return t, nil
