@@ -12,6 +12,7 @@ import (
 
 	"gavel/api/client/upload"
 	"gavel/cas"
+	"gavel/cas/tree"
 	"gavel/cmd/gavel/internal/jobfile"
 	"gavel/cmd/gavel/internal/recipe"
 	"gavel/internal/proof/check"
@@ -39,7 +40,7 @@ func ImageDir(image string) string {
 type Wanted struct {
 	check.Options // Cluster is the farm; without it, the commit's
 	File          lineage.Sum
-	Name          string   // of the file. It chooses among outputs with equal content
+	Name          string   // of the file. It chooses among outputs with equal content, and must not be that of another output
 	Account       build.ID // that must have ordered the builds; if it is zero, the commit says who
 }
 
@@ -204,11 +205,30 @@ func (q *inquiry) findOutput() {
 			}
 		}
 	}
-	switch {
+	switch other := q.namesake(); {
+	case about.Job != "" && other != "" && path.Base(about.Output) != q.Name:
+		q.fail("the file has the name of the output %s, but the content of the output %s: the files were swapped, or this one was renamed", other, about.Output)
 	case about.Job != "":
 	case unreleased != "":
 		q.fail("the file is an output of job %s, which the commit does not release", unreleased)
 	default:
 		q.fail("no released job of %s made the file", q.commit.Tag)
 	}
+}
+
+// namesake returns a released file that has the name of the reader's file. It returns "" if there is none, or if a
+// released link has that name too, because a link has the content of another output.
+func (q *inquiry) namesake() (found string) {
+	for _, j := range q.commit.Jobs {
+		for _, m := range q.results[j] {
+			switch {
+			case path.Base(m.Path) != q.Name:
+			case m.Type == tree.Symlink:
+				return ""
+			case m.Type == tree.File:
+				found = path.Join(j.Dir, m.Path)
+			}
+		}
+	}
+	return found
 }

@@ -238,3 +238,16 @@ func TestOnlyThePolicyChoosesTheKindOfCheck(t *testing.T) {
 		}
 	}
 }
+
+// A header that was copied over the library of the same release passed as that library.
+func TestAnOutputFailsUnderTheNameOfAnother(t *testing.T) {
+	p := newProject(t, "")
+	c := p.open("v1")
+	honest := p.release(c, nil)
+	proof := honest.proof(p.All(), c)
+	for name, words := range map[string]string{
+		"page": "", "page (1)": "", "doc": "", "tool": "", "app": "the name of the output app, but the content of the output doc/page",
+	} {
+		names(t, name, must(Check(t.Context(), c, proof, Wanted{File: cas.Of([]byte("a page")).Sum(), Name: name})), words)
+	}
+}
