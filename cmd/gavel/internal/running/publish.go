@@ -6,6 +6,7 @@ import (
 	"encoding/hex"
 	"errors"
 	"fmt"
+	"io/fs"
 	"os"
 	"path"
 	"path/filepath"
@@ -58,6 +59,19 @@ func (rel *release) checkFolder() error {
 		}
 	}
 	return client.CheckTarget(rel.folder)
+}
+
+// checkWritable refuses a folder that cannot be written, before the jobs cost time and money. It leaves nothing behind.
+func (rel *release) checkWritable() error {
+	at := filepath.Clean(rel.folder)
+	for _, err := os.Lstat(at); errors.Is(err, fs.ErrNotExist) && at != filepath.Dir(at); _, err = os.Lstat(at) {
+		at = filepath.Dir(at)
+	}
+	probe, err := os.MkdirTemp(at, ".gavel-")
+	if err != nil {
+		return cli.Refused(fmt.Errorf("%s cannot be written, so nothing was built: %w. Choose another directory with -o", rel.folder, cmp.Or(errors.Unwrap(err), err)))
+	}
+	return os.Remove(probe)
 }
 
 // publish gathers the proof, checks it as a stranger would, and only then writes the folder.

@@ -97,6 +97,9 @@ func Repeat(ctx context.Context, term *cli.Terminal, farm, key string, asJSON bo
 
 // build prepares all jobs of a release before it submits one.
 func (s *settings) build(ctx context.Context, term *cli.Terminal, rel *release) error {
+	if err := rel.checkWritable(); err != nil {
+		return err
+	}
 	farm, err := client.ConnectKey(ctx, s.farm, s.key)
 	if err != nil {
 		return err

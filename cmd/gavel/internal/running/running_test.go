@@ -163,3 +163,19 @@ func TestRunTakesWhatInitWrites(t *testing.T) {
 		t.Errorf("the second time: %v", err)
 	}
 }
+
+// A release was built three times before gavel found that it could not write the folder.
+func TestAReleasesFolderIsTriedFirst(t *testing.T) {
+	dir := t.TempDir()
+	if err := (&release{folder: filepath.Join(dir, "release", "v1")}).checkWritable(); err != nil {
+		t.Error(err)
+	}
+	if left, err := os.ReadDir(dir); err != nil || len(left) > 0 {
+		t.Errorf("the check left %v, %v", left, err)
+	}
+	files.Write(t, dir, map[string]string{"file": ""})
+	err := (&settings{}).build(t.Context(), nil, &release{folder: filepath.Join(dir, "file", "v1")})
+	if err == nil || !strings.Contains(err.Error(), "cannot be written, so nothing was built") {
+		t.Errorf("a folder below a file: %v", err)
+	}
+}
