@@ -14,6 +14,7 @@ import (
 	"strings"
 
 	"gavel/api/client"
+	"gavel/api/client/project"
 	"gavel/api/client/upload"
 	"gavel/api/refusal"
 	"gavel/api/words"
@@ -244,5 +245,10 @@ func (r *run) showRelease() {
 		return
 	}
 	r.term.Print("Released %s, commit %.12s: %s, %s and %s in %s", x.Tag, x.Commit, words.Count(len(x.Files), "file"), releasing.ProofName, releasing.SumsName, x.Folder)
-	r.term.Print("Anybody can check it in a clone: gavel verify %s --release %s", filepath.Join(x.Folder, x.Files[0]), x.Tag)
+	r.term.Print("Anybody can check it in a clone: %s", x.verifyCommand())
+}
+
+// verifyCommand returns the line for a shell that checks the first file.
+func (x *ReleaseResult) verifyCommand() string {
+	return project.Line([]string{"gavel", "verify", filepath.Join(x.Folder, x.Files[0]), "--release", x.Tag})
 }

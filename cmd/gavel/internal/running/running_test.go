@@ -179,3 +179,10 @@ func TestAReleasesFolderIsTriedFirst(t *testing.T) {
 		t.Errorf("a folder below a file: %v", err)
 	}
 }
+
+func TestTheCommandThatChecksAReleaseIsQuoted(t *testing.T) {
+	x := &ReleaseResult{Tag: "v1.0.0", Folder: "my release", Files: []string{"app"}}
+	if got, want := x.verifyCommand(), "gavel verify 'my release/app' --release v1.0.0"; got != want {
+		t.Errorf("got %s, want %s", got, want)
+	}
+}
