@@ -218,7 +218,12 @@ Exit status:
   1  different
   2  wrong usage, the inputs are not those that BUNDLE names, or the release is
      not verified`,
-		Args: cli.Wants("BUNDLE"),
+		Args: func(c *cobra.Command, args []string) error {
+			if f.release.Tag != "" {
+				return cli.Wants("FILE")(c, args)
+			}
+			return cli.Wants("BUNDLE")(c, args)
+		},
 		RunE: cli.Action(func(ctx context.Context, c *cobra.Command, args []string) error {
 			if f.release.Tag != "" {
 				return rebuildRelease(ctx, c, f, args[0])
@@ -323,7 +328,9 @@ func rebuildBuild(ctx context.Context, term *cli.Terminal, f *rebuildFlags, id s
 
 func rebuildBundle(ctx context.Context, term *cli.Terminal, f *rebuildFlags, bundle string) (err error) {
 	recipe, err := ReadRecipe(bundle, f.key)
-	if err != nil {
+	if err != nil && releasing.InFolder(bundle) {
+		return cli.Refused(fmt.Errorf("%w. For a file of a release, add --release TAG", err))
+	} else if err != nil {
 		return err
 	}
 	dir, err := findInputs(f.inputs, bundle)

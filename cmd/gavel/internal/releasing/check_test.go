@@ -251,3 +251,18 @@ func TestAnOutputFailsUnderTheNameOfAnother(t *testing.T) {
 		names(t, name, must(Check(t.Context(), c, proof, Wanted{File: cas.Of([]byte("a page")).Sum(), Name: name})), words)
 	}
 }
+
+func TestAMistakenRequestGetsTheNextStep(t *testing.T) {
+	dir := t.TempDir()
+	files.Write(t, dir, map[string]string{"v1/bin/app": "the app", "v1/" + ProofName: ""})
+	for file, words := range map[string]string{"v1": "name one of the release's files", "v1/bin/app": "name its directory with --source"} {
+		r := Request{Tag: "v1", Source: dir}
+		r.File = filepath.Join(dir, file)
+		if _, err := r.Check(t.Context()); err == nil || !strings.Contains(err.Error(), words) {
+			t.Errorf("%s: want %q, got %v", file, words, err)
+		}
+	}
+	if !InFolder(filepath.Join(dir, "v1/bin/app")) || InFolder(filepath.Join(dir, "app")) {
+		t.Error("InFolder must hold only below the proof")
+	}
+}

@@ -16,6 +16,7 @@ import (
 	"gavel/cmd/gavel/cli"
 	"gavel/cmd/gavel/internal/proving"
 	"gavel/cmd/gavel/internal/recipe"
+	"gavel/internal/base/checkout"
 	"gavel/internal/proof/check"
 	"gavel/internal/proof/lineage"
 	"gavel/raftfsm/build"
@@ -48,6 +49,9 @@ func (r *Request) ByWorkflow() (bool, error) {
 // Check reads the files and checks them. The caller closes the commit unless there is an error. The error wraps
 // recipe.ErrNoRelease if the commit has no recipe. The file is then not verified, and the exit status says so.
 func (r *Request) Check(ctx context.Context) (_ *Checked, err error) {
+	if info, err := os.Stat(r.File); err == nil && info.IsDir() {
+		return nil, cli.Refused(fmt.Errorf("%s is a directory: name one of the release's files. Its %s lists them", r.File, SumsName))
+	}
 	d, err := r.Demands()
 	if err != nil {
 		return nil, proving.Usage(err)
@@ -55,6 +59,8 @@ func (r *Request) Check(ctx context.Context) (_ *Checked, err error) {
 	out := &Checked{}
 	if out.Commit, err = recipe.Open(ctx, cmp.Or(r.Source, "."), r.Tag); errors.Is(err, recipe.ErrNoRelease) {
 		return nil, &cli.Exit{Code: client.ExitFailed, Err: fmt.Errorf("NOT verified: %w, so it has no recipe to compare with. For a file of Bazel, give a --policy with release_workflow", err)}
+	} else if err != nil && !checkout.InWorkTree(cmp.Or(r.Source, ".")) {
+		return nil, cli.Refused(fmt.Errorf("%w. The check needs a clone of the project: run it in one, or name its directory with --source", err))
 	} else if err != nil {
 		return nil, cli.Refused(err)
 	}
@@ -72,6 +78,12 @@ func (r *Request) Check(ctx context.Context) (_ *Checked, err error) {
 		return nil, cli.Refused(err)
 	}
 	return out, nil
+}
+
+// InFolder reports whether a file lies in the folder of a release.
+func InFolder(file string) bool {
+	_, err := proofAbove(file)
+	return err == nil
 }
 
 // proofAbove finds the proof of the folder in which a file lies.
