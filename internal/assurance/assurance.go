@@ -145,3 +145,11 @@ func (a Assurance) contradicted() bool {
 func lacks(what error, format string, args ...any) error {
 	return fmt.Errorf("the result %w%s", what, fmt.Sprintf(format, args...))
 }
+
+// ReproducedBy says how many machines besides the first got the same bytes. Every report says it in these words.
+func ReproducedBy(others int) string {
+	if others == 1 {
+		return "reproduced by 1 other machine"
+	}
+	return fmt.Sprintf("reproduced by %d other machines", others)
+}

@@ -1,7 +1,6 @@
 package dossier
 
 import (
-	"fmt"
 	"slices"
 
 	"gavel/verify/attest"
@@ -32,11 +31,4 @@ func (q *inquiry) machines() int {
 		return 0
 	}
 	return len(groups)
-}
-
-func otherMachines(n int) string {
-	if n == 1 {
-		return "1 other machine"
-	}
-	return fmt.Sprintf("%d other machines", n)
 }

@@ -83,7 +83,7 @@ func (q *inquiry) rowReproduced(a *assurance.Assurance, names []string) bool {
 		}
 		of := b.RowAssurance(row)
 		a.Verdict, a.Confirmations, a.Contradictions = of.Verdict, of.Confirmations, of.Contradictions
-		q.report.proven("the summary says FAILED because other rows of the shift differ: the digest of row %d was reproduced by %s", row, otherMachines(of.Confirmations))
+		q.report.proven("the summary says FAILED because other rows of the shift differ: the digest of row %d was %s", row, assurance.ReproducedBy(of.Confirmations))
 		q.report.notProven("that this digest is that of the row's files: the coordinators compared them before they signed that the result is stored")
 		return true
 	}

@@ -19,6 +19,7 @@ import (
 	"gavel/cmd/gavel/cli"
 	"gavel/cmd/gavel/internal/confirm"
 	"gavel/cmd/gavel/internal/proving"
+	"gavel/internal/assurance"
 	"gavel/internal/proof/check"
 	"gavel/internal/proof/lineage"
 	"gavel/internal/reapi/pipeline"
@@ -144,7 +145,7 @@ func (f *confirmFlags) repeat(ctx context.Context, term *cli.Terminal, farm *cli
 
 func (r *fileReport) show(term *cli.Terminal, file string, failed []confirm.Outcome) {
 	if r.Confirmed {
-		term.Print("confirmed: %s, %s or more in each of its %s; %d ran again now", file, check.Reproduced(r.Validators), words.Count(r.Steps, "step"), len(r.Repeated))
+		term.Print("confirmed: %s, %s or more in each of its %s; %d ran again now", file, assurance.ReproducedBy(r.Validators), words.Count(r.Steps, "step"), len(r.Repeated))
 		return
 	}
 	term.Print("NOT confirmed: %s, because of %d of its %s", file, len(failed), words.Count(r.Steps, "step"))

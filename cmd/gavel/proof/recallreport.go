@@ -12,7 +12,6 @@ import (
 	"gavel/api/words"
 	"gavel/cmd/gavel/cli"
 	"gavel/internal/assurance"
-	"gavel/internal/proof/check"
 	"gavel/internal/proof/lineage"
 	"gavel/internal/protocol/remote"
 )
@@ -119,7 +118,7 @@ func (r *recallReport) show(term *cli.Terminal) {
 		if s.Depth == 0 {
 			how, direct = "directly", direct+1
 		}
-		checked := cmp.Or(s.Doubt, check.Reproduced(s.Confirmations))
+		checked := cmp.Or(s.Doubt, assurance.ReproducedBy(s.Confirmations))
 		term.Print("%s", strings.Join(slices.DeleteFunc([]string{s.name(), s.Settled, s.Requester, how + "; " + checked}, func(s string) bool { return s == "" }), "  "))
 		for _, o := range s.Outputs {
 			term.Print("  %s  %s", o.SHA256, o.Path)

@@ -23,9 +23,6 @@ func (r *Report) Headline() string {
 	return "genuine, but " + r.doubt
 }
 
-// Reproduced says how many machines besides the first got the same bytes. Every report says it in these words.
-func Reproduced(others int) string { return "reproduced by " + count(others, "other machine") }
-
 // Brief returns the six lines of a report, and the first failures. Lines that bad evidence leaves open are left out.
 func (r *Report) Brief(name string) string {
 	var b strings.Builder
@@ -181,7 +178,7 @@ func (s *Step) checked() string {
 	case strength(s.Assurance) == 0:
 		return "not confirmed"
 	}
-	return Reproduced(s.Confirmations)
+	return assurance.ReproducedBy(s.Confirmations)
 }
 
 func (r *Report) logged() string {

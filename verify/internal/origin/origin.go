@@ -11,6 +11,7 @@ import (
 	"slices"
 	"strings"
 
+	"gavel/internal/assurance"
 	"gavel/internal/proof/check"
 	"gavel/raftfsm/build"
 	"gavel/verify/dossier"
@@ -152,9 +153,9 @@ func (a *Answer) verified(headline, lacks string) {
 	}
 	least := slices.MinFunc(a.Nodes, func(a, b check.Node) int { return a.Reproduced - b.Reproduced }).Reproduced
 	if len(a.Nodes) == 1 {
-		a.end(Genuine, "Genuine", "The farm built this file, and it was %s.", check.Reproduced(least))
+		a.end(Genuine, "Genuine", "The farm built this file, and it was %s.", assurance.ReproducedBy(least))
 	} else {
-		a.end(Genuine, "Genuine", "The farm built this file in %d steps. Each was %s or more.", len(a.Nodes), check.Reproduced(least))
+		a.end(Genuine, "Genuine", "The farm built this file in %d steps. Each was %s or more.", len(a.Nodes), assurance.ReproducedBy(least))
 	}
 }
 

@@ -11,6 +11,7 @@ import (
 	"gavel/api/words"
 	"gavel/cmd/gavel/cli"
 	"gavel/cmd/gavel/internal/table"
+	"gavel/internal/assurance"
 	"gavel/internal/proof/check"
 	"gavel/verify/dossier"
 )
@@ -132,7 +133,7 @@ func (b *Bundle) brief() *brief {
 		out.add("command", "chosen by the account %q", b.Account)
 	}
 	if a.Confirmations > 0 {
-		out.add("trust", "%s", check.Reproduced(a.Confirmations))
+		out.add("trust", "%s", assurance.ReproducedBy(a.Confirmations))
 	}
 	if b.Log != nil {
 		out.add("log", "has the build, signed by %s", words.Count(len(b.Log.Cosigners), "coordinator"))

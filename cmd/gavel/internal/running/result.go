@@ -14,7 +14,7 @@ import (
 	"gavel/cmd/gavel/cli"
 	"gavel/cmd/gavel/internal/console"
 	"gavel/cmd/gavel/internal/jobfile"
-	"gavel/internal/proof/check"
+	"gavel/internal/assurance"
 )
 
 // A run with a few jobs fits a terminal of this size, with its prompts.
@@ -98,7 +98,7 @@ func (t *task) about(badge bool) string {
 	case same == 0:
 		parts = append(parts, "not rebuilt")
 	default:
-		parts = append(parts, check.Reproduced(same))
+		parts = append(parts, assurance.ReproducedBy(same))
 	}
 	return strings.Join(parts, "; ")
 }
