@@ -147,8 +147,14 @@ func (s *Step) command() string {
 		name, value, _ := strings.Cut(v, "=")
 		words = append(words, word(name)+"="+word(value))
 	}
-	for _, argument := range s.Arguments {
-		words = append(words, word(argument))
+	return strings.Join(append(words, CommandLine(s.Arguments)), " ")
+}
+
+// CommandLine returns a command as a report prints it.
+func CommandLine(arguments []string) string {
+	words := make([]string, len(arguments))
+	for i, argument := range arguments {
+		words[i] = word(argument)
 	}
 	return strings.Join(words, " ")
 }

@@ -2,7 +2,6 @@ package check
 
 import (
 	"slices"
-	"strings"
 
 	"gavel/internal/assurance"
 	"gavel/internal/proof/lineage"
@@ -220,17 +219,6 @@ func setLevels(nodes []Node, tops int) {
 			}
 		}
 	}
-}
-
-// CommandLine returns a command as a report prints it.
-func CommandLine(arguments []string) string {
-	words := make([]string, len(arguments))
-	for i, word := range arguments {
-		if words[i] = shown(word); word == "" || strings.ContainsAny(word, ` "`) {
-			words[i] = quoted(word)
-		}
-	}
-	return strings.Join(words, " ")
 }
 
 // Shown returns somebody's text as a report prints it: quoted if it is long or has control characters.
