@@ -15,6 +15,7 @@ import (
 	"strings"
 
 	"gavel/internal/base/format"
+	"gavel/internal/base/shortid"
 	"gavel/internal/proof/history"
 	"gavel/raftfsm"
 	"gavel/raftfsm/wire"
@@ -133,7 +134,8 @@ func (r *Request) cluster() (*raftfsm.ID, error) {
 		}
 		return &id, nil
 	case r.Cluster != "":
-		if n, err := hex.Decode(id[:], []byte(r.Cluster)[:min(len(r.Cluster), 64)]); err != nil || n != 32 || len(r.Cluster) != 64 {
+		var ok bool
+		if id, ok = shortid.Whole(r.Cluster); !ok {
 			return nil, fmt.Errorf("%w: %q is not a cluster id: want 64 hex digits", ErrUnusable, r.Cluster)
 		}
 		return &id, nil

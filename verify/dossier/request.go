@@ -11,6 +11,7 @@ import (
 	"strings"
 	"time"
 
+	"gavel/internal/base/shortid"
 	"gavel/raftfsm"
 	"gavel/verify/attest"
 	"gavel/verify/evidence"
@@ -176,11 +177,11 @@ func (r *Request) Demands() (*Demands, error) {
 }
 
 func (r *Request) cluster() (*ID, error) {
-	raw, err := hex.DecodeString(r.Cluster)
-	if err != nil || len(raw) != len(ID{}) {
+	id, ok := shortid.Whole(r.Cluster)
+	if !ok {
 		return nil, malformed("--cluster %q: want the cluster id (64 hex digits) that gavel cluster status shows", r.Cluster)
 	}
-	return (*ID)(raw), nil
+	return (*ID)(&id), nil
 }
 
 func (r *Request) status() ([]byte, error) {

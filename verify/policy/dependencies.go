@@ -1,10 +1,10 @@
 package policy
 
 import (
-	"encoding/hex"
 	"fmt"
 	"strings"
 
+	"gavel/internal/base/shortid"
 	"gavel/verify/typed"
 )
 
@@ -34,11 +34,11 @@ func parseAllowed(list []string) ([]Allowed, error) {
 		out[i].URL = fields[0]
 		if len(fields) == 2 {
 			digest, ok := strings.CutPrefix(typed.Word(fields[1]), "sha256:")
-			raw, err := hex.DecodeString(digest)
-			if !ok || err != nil || len(raw) != 32 {
+			sum, whole := shortid.Whole(digest)
+			if !ok || !whole {
 				return nil, typed.At("dependencies", "has %q for the digest of %s, want sha256: and 64 hex digits", fields[1], fields[0])
 			}
-			out[i].SHA256 = (*[32]byte)(raw)
+			out[i].SHA256 = &sum
 		}
 	}
 	return out, nil

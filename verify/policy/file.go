@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"gavel/internal/assurance"
+	"gavel/internal/base/shortid"
 	"gavel/raftfsm/build"
 	"gavel/verify/typed"
 )
@@ -246,8 +247,7 @@ func (p *Policy) validate(given func(key string) bool) error {
 	for i, image := range p.Images {
 		p.Images[i] = typed.Word(image) // as in Evidence
 		digest, isDigest := strings.CutPrefix(p.Images[i], "sha256:")
-		raw, err := hex.DecodeString(digest)
-		if p.Images[i] != "host" && (!isDigest || err != nil || len(raw) != 32) {
+		if _, whole := shortid.Whole(digest); p.Images[i] != "host" && (!isDigest || !whole) {
 			return typed.At("images", "has %q, want host, or sha256: and 64 hex digits; an image's name can later mean another image", image)
 		}
 	}

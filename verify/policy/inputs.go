@@ -1,10 +1,10 @@
 package policy
 
 import (
-	"encoding/hex"
 	"slices"
 	"strings"
 
+	"gavel/internal/base/shortid"
 	"gavel/verify/typed"
 )
 
@@ -25,11 +25,11 @@ func parseInputs(list []string) (out []Input, err error) {
 		in := Input{Pattern: strings.TrimSpace(text)}
 		last := strings.LastIndexByte(in.Pattern, ' ') + 1
 		if digest, ok := strings.CutPrefix(typed.Word(in.Pattern[last:]), "sha256:"); ok {
-			raw, err := hex.DecodeString(digest)
-			if err != nil || len(raw) != 32 {
+			sum, whole := shortid.Whole(digest)
+			if !whole {
 				return nil, typed.At("tool_inputs", "has %q, want 64 hex digits after sha256:", text)
 			}
-			if in.SHA256, in.Pattern = (*[32]byte)(raw), strings.TrimSpace(in.Pattern[:last]); in.Pattern == "" {
+			if in.SHA256, in.Pattern = &sum, strings.TrimSpace(in.Pattern[:last]); in.Pattern == "" {
 				in.Pattern = "*"
 			}
 		}

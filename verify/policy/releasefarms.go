@@ -1,10 +1,10 @@
 package policy
 
 import (
-	"encoding/hex"
 	"slices"
 	"strings"
 
+	"gavel/internal/base/shortid"
 	"gavel/verify/typed"
 )
 
@@ -19,11 +19,10 @@ func parseReleaseFarms(list []string) (farms []ReleaseFarm, _ error) {
 	for _, text := range list {
 		var ids [2][32]byte
 		for i, part := range strings.SplitN(strings.TrimSpace(text), "/", len(ids)) {
-			raw, err := hex.DecodeString(part)
-			if err != nil || len(raw) != len(ids[i]) {
+			var ok bool
+			if ids[i], ok = shortid.Whole(part); !ok {
 				return nil, typed.At("release_farms", "has %q, want CLUSTER or CLUSTER/ACCOUNT, each an id of 64 hex digits", text)
 			}
-			ids[i] = [32]byte(raw)
 		}
 		if slices.ContainsFunc(farms, func(f ReleaseFarm) bool { return f.Cluster == ids[0] }) {
 			return nil, typed.At("release_farms", "has the farm %x twice", ids[0])

@@ -1,7 +1,6 @@
 package access
 
 import (
-	"encoding/hex"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -10,6 +9,7 @@ import (
 	"path/filepath"
 
 	"gavel/api/client/farmdir"
+	"gavel/internal/base/shortid"
 )
 
 // Login is what gavel login remembers for a user.
@@ -59,11 +59,11 @@ func (l *Login) cluster() (id [32]byte, err error) { return ParseCluster(l.Clust
 
 // ParseCluster reads the id of a cluster, as gavel cluster status prints it.
 func ParseCluster(text string) (id [32]byte, err error) {
-	raw, err := hex.DecodeString(text)
-	if err != nil || len(raw) != len(id) {
+	id, ok := shortid.Whole(text)
+	if !ok {
 		return id, errors.New("the farm id must be 64 hexadecimal digits; `gavel cluster status` prints the id")
 	}
-	return [32]byte(raw), nil
+	return id, nil
 }
 
 // Write remembers a login in a file that only the user can read, and returns the file's path.

@@ -3,6 +3,7 @@
 package shortid
 
 import (
+	"encoding/hex"
 	"fmt"
 	"os"
 	"slices"
@@ -21,6 +22,15 @@ const (
 // Valid reports whether a word is an id, or enough of its first digits.
 func Valid(word string) bool {
 	return len(word) >= MinDigits && len(word) <= wholeDigits && strings.Trim(strings.ToLower(word), "0123456789abcdef") == ""
+}
+
+// Whole reads an id or a SHA-256 of 64 hex digits.
+func Whole(text string) (id [32]byte, ok bool) {
+	raw, err := hex.DecodeString(text)
+	if err != nil || len(raw) != len(id) {
+		return id, false
+	}
+	return [32]byte(raw), true
 }
 
 // InDir returns the names in a directory that are whole ids and begin with the digits.

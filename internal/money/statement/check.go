@@ -2,11 +2,11 @@ package statement
 
 import (
 	"bytes"
-	"encoding/hex"
 	"errors"
 	"fmt"
 	"strings"
 
+	"gavel/internal/base/shortid"
 	"gavel/raftfsm"
 	"gavel/verify/attest"
 	"gavel/verify/keys"
@@ -46,11 +46,11 @@ func NewCheck(v *Signed) (*Check, error) {
 }
 
 func parseID(text string) (raftfsm.ID, error) {
-	raw, err := hex.DecodeString(text)
-	if err != nil || len(raw) != len(raftfsm.ID{}) {
+	id, ok := shortid.Whole(text)
+	if !ok {
 		return raftfsm.ID{}, fmt.Errorf("the invoice has the invalid account id %.80q", text)
 	}
-	return raftfsm.ID(raw), nil
+	return id, nil
 }
 
 // Observe is an audit's observer. An invoice is signed after its last entry, so the issuer's keys count from there on.

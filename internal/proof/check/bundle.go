@@ -1,11 +1,11 @@
 package check
 
 import (
-	"encoding/hex"
 	"fmt"
 	"io"
 	"slices"
 
+	"gavel/internal/base/shortid"
 	"gavel/internal/proof/lineage"
 	"gavel/verify/dossier"
 	"gavel/verify/evidence"
@@ -55,7 +55,7 @@ func (b *Bundle) open() bool { return b.Verified() && b.Assurance != nil && !b.A
 
 // file returns the digest of the file in question.
 func (b *Bundle) file() (sum lineage.Sum) {
-	_, _ = hex.Decode(sum[:], []byte(b.SHA256)) // the report has written it
+	sum, _ = shortid.Whole(b.SHA256) // the report has written it
 	return sum
 }
 
@@ -80,8 +80,8 @@ func (b *Bundle) follow(graph *lineage.Proof, from string, o Options) {
 	if p.File != b.file() {
 		p.File, p.Provenance = b.file(), nil
 	}
-	if cluster, err := hex.DecodeString(b.Cluster); err == nil && len(cluster) == len(dossier.ID{}) {
-		o.Cluster = (*dossier.ID)(cluster) // the bundle's check has compared it with the reader's
+	if cluster, ok := shortid.Whole(b.Cluster); ok {
+		o.Cluster = (*dossier.ID)(&cluster) // the bundle's check has compared it with the reader's
 	}
 	o.AllowUnexplained, o.shared = true, true
 	q := begin(&p, p.File, o)

@@ -7,7 +7,6 @@ import (
 	"bufio"
 	"bytes"
 	"context"
-	"encoding/hex"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -17,6 +16,7 @@ import (
 	"runtime/debug"
 	"syscall/js"
 
+	"gavel/internal/base/shortid"
 	"gavel/internal/proof/lineage"
 	"gavel/verify/attest"
 	"gavel/verify/audit"
@@ -120,11 +120,11 @@ func lookUp(given *dossier.Given, file js.Value) (*origin.Answer, error) {
 }
 
 func parseID(of, text string) (*dossier.ID, error) {
-	raw, err := hex.DecodeString(text)
-	if err != nil || len(raw) != len(dossier.ID{}) {
+	id, ok := shortid.Whole(text)
+	if !ok {
 		return nil, fmt.Errorf("%q is not a %s id: want all 64 hex digits", text, of)
 	}
-	return (*dossier.ID)(raw), nil
+	return (*dossier.ID)(&id), nil
 }
 
 // fetchDossier gets a build's files from the farm.

@@ -1,12 +1,12 @@
 package jobfile
 
 import (
-	"encoding/hex"
 	"fmt"
 	"net/url"
 	"slices"
 	"strings"
 
+	"gavel/internal/base/shortid"
 	"gavel/internal/ociimage"
 )
 
@@ -90,11 +90,11 @@ func (r *Release) set(key, text string, jobs []*Job) (err error) {
 }
 
 func parseID(text string) (id [32]byte, _ error) {
-	raw, err := hex.DecodeString(text)
-	if err != nil || len(raw) != len(id) {
+	id, ok := shortid.Whole(text)
+	if !ok {
 		return id, fmt.Errorf("%.100q is not a whole id of 64 hex digits", text)
 	}
-	return [32]byte(raw), nil
+	return id, nil
 }
 
 // Text returns the table of a release that an account orders.
