@@ -65,11 +65,10 @@ type Config struct {
 	Platforms func(account build.ID) platform.Farm
 	// Teammate is raftfsm.State.Teammate. With nil no account has a team.
 	Teammate func(account build.ID, rule string) raftfsm.Teammate
-	// Client reports whether a call comes straight from a client of REAPI. With nil only the call's headers say so.
-	Client func(context.Context) bool
-	// Token returns the token of a call, or the zero value. With nil no call has one.
-	Token func(context.Context) Token
-	// Valid reports whether the token with this order is still valid. Token needs it.
+	// Client returns the token of a call, or the zero value, and reports whether the call comes straight from a client
+	// of REAPI. With nil no call has a token, and only the call's headers say where it comes from.
+	Client func(context.Context) (_ Token, straight bool)
+	// Valid reports whether the token with this order is still valid. Client needs it.
 	Valid func(order build.ID) bool
 	// MayUpload returns nil if a caller may store blobs, and so results. With nil every account may.
 	MayUpload func(ctx context.Context, caller build.ID) error
@@ -82,13 +81,6 @@ type Config struct {
 type Token struct {
 	Order  build.ID
 	Limits tokens.Limits
-}
-
-func (c *Config) tokenOf(ctx context.Context) Token {
-	if c.Token == nil {
-		return Token{}
-	}
-	return c.Token(ctx)
 }
 
 // Server implements the service ActionCache.
@@ -133,6 +125,7 @@ type Query struct {
 	Instance string
 
 	origin      assured.Origin
+	token       Token
 	anyInstance bool // the result is offered by a proxy of an earlier release, which passes no instance name on
 	claimed     bool // nobody has checked that Blake3 and Action are the same
 }
@@ -160,7 +153,7 @@ func (s *Server) about(ctx context.Context, in interface {
 		return q, err
 	}
 	var claim string
-	if q.origin, claim = s.config.origin(ctx); blake3 {
+	if q.origin, claim, q.token = s.config.origin(ctx); blake3 {
 		q.Blake3 = d
 	} else if q.Action = d; claim != "" {
 		q.claimed = true
@@ -171,20 +164,24 @@ func (s *Server) about(ctx context.Context, in interface {
 	return q, nil
 }
 
-// origin is assured.OriginOf. A caller without the account's key is always a client: the cache checks only that a build
+// origin adds the token to assured.OriginOf. A caller without the account's key is always a client: the cache checks only that a build
 // is the account's, so such a caller could otherwise name another's build and then read its outputs.
-func (c *Config) origin(ctx context.Context) (_ assured.Origin, blake3 string) {
-	if c.Client != nil && c.Client(ctx) {
-		return assured.Client, ""
+func (c *Config) origin(ctx context.Context) (origin assured.Origin, blake3 string, t Token) {
+	if c.Client != nil {
+		var straight bool
+		if t, straight = c.Client(ctx); straight {
+			return assured.Client, "", t
+		}
 	}
-	return assured.OriginOf(ctx)
+	origin, blake3 = assured.OriginOf(ctx)
+	return origin, blake3, t
 }
 
 // TakesUploads reports whether the caller may upload results. A proxy of an earlier release may not, because its
 // Execute looks results up as its clients do.
 func (s *Server) TakesUploads(ctx context.Context) bool {
-	origin, _ := s.config.origin(ctx)
-	return origin == assured.Client && s.config.Note != nil && s.config.tokenOf(ctx).Limits&tokens.ReadOnly == 0
+	origin, _, token := s.config.origin(ctx)
+	return origin == assured.Client && s.config.Note != nil && token.Limits&tokens.ReadOnly == 0
 }
 
 func (c *Config) accountOf(caller build.ID) build.ID {
@@ -218,7 +215,7 @@ func (s *Server) GetActionResult(ctx context.Context, in *repb.GetActionResultRe
 	if n.blake3 {
 		r, err = s.renamed(ctx, who, q, r, err)
 	}
-	if status.Code(err) == codes.NotFound && q.origin == assured.Client && s.config.Note != nil && s.config.tokenOf(ctx).Limits&tokens.IgnoreUploads == 0 {
+	if status.Code(err) == codes.NotFound && q.origin == assured.Client && s.config.Note != nil && q.token.Limits&tokens.IgnoreUploads == 0 {
 		r, err = s.uploaded(ctx, who, q, n)
 	}
 	if err != nil {

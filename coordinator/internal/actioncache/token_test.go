@@ -15,7 +15,7 @@ import (
 // withTokens returns the token of the following calls, and the orders that have ended.
 func (w *team) withTokens() (*Token, map[build.ID]bool) {
 	token, ended := new(Token), map[build.ID]bool{}
-	w.server.config.Token = func(context.Context) Token { return *token }
+	w.server.config.Client = func(context.Context) (Token, bool) { return *token, false }
 	w.server.config.Valid = func(order build.ID) bool { return !ended[order] }
 	return token, ended
 }

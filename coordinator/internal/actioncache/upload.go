@@ -39,7 +39,7 @@ func (s *Server) take(ctx context.Context, q Query, r *repb.ActionResult) (*repb
 	}
 	defer leave()
 	who, n := s.config.readerOf(q.Caller), q.names()[0]
-	u, r, err := s.examine(ctx, who, n, r)
+	u, r, err := s.examine(ctx, who, q.token, n, r)
 	if err != nil {
 		return nil, s.refusal(ctx, n, err)
 	}
@@ -70,11 +70,10 @@ func (s *Server) take(ctx context.Context, q Query, r *repb.ActionResult) (*repb
 }
 
 // examine returns a client's result as it is kept, if it has the form that REAPI demands and the client can read all its blobs.
-func (s uploads) examine(ctx context.Context, who reader, n name, r *repb.ActionResult) (*upload, *repb.ActionResult, error) {
+func (s uploads) examine(ctx context.Context, who reader, token Token, n name, r *repb.ActionResult) (*upload, *repb.ActionResult, error) {
 	if r == nil {
 		return nil, nil, cas.Malformed(errors.New("the request has no result"))
 	}
-	token := s.config.tokenOf(ctx)
 	if token.Limits&tokens.ReadOnly != 0 {
 		return nil, nil, fmt.Errorf("%w: the token is read-only. Give Bazel --noremote_upload_local_results", scope.ErrDenied)
 	}

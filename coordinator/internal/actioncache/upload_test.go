@@ -217,7 +217,7 @@ func TestWhatCountsAsADifference(t *testing.T) {
 		"a followed link":    {w.made("a"), link, false, false, false},
 	} {
 		n := name{Digest: w.digest(w.action)}
-		u, _, err := w.server.examine(t.Context(), w.server.config.readerOf(owner), n, c.upload)
+		u, _, err := w.server.examine(t.Context(), w.server.config.readerOf(owner), Token{}, n, c.upload)
 		w.must(err)
 		farm, err := w.server.listingOf(t.Context(), owner, false, c.farm)
 		w.must(err)

@@ -14,7 +14,6 @@ import (
 	"gavel/internal/protocol/assured"
 	"gavel/internal/reapi/frontend"
 	"gavel/internal/reapi/pipeline"
-	"gavel/internal/reapi/tokens"
 	"gavel/raftfsm/build"
 )
 
@@ -34,7 +33,7 @@ type caller struct {
 	user    *pipeline.User // nil if it reads all blobs of the account
 	session build.ID       // zero if it can read the account's key
 	wants   func() assurance.Order
-	limits  tokens.Limits
+	token   actioncache.Token
 }
 
 // reader returns whose blobs and cached results the caller has.

@@ -72,11 +72,7 @@ type tenant struct {
 func New(c Config) *Door {
 	d := &Door{Config: c, workers: direct.New(c.Farm, c.Book), tenants: map[build.ID]*tenant{}}
 	c.Results.Caller, c.Results.Order, c.Results.Platforms = d.Caller, d.wants, d.platforms
-	c.Results.Token, c.Results.Valid = d.tokenOf, d.tokenValid
-	c.Results.Client = func(ctx context.Context) bool { // it has a token, or comes from this machine
-		_, err := d.identify(ctx)
-		return err == nil
-	}
+	c.Results.Client, c.Results.Valid = d.client, d.tokenValid
 	c.Results.Teammate = func(account build.ID, rule string) (m raftfsm.Teammate) {
 		d.Farm.FSM.Read(func(st *raftfsm.State) { m = st.Teammate(account, rule) })
 		return m

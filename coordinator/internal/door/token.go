@@ -54,7 +54,7 @@ func (d *Door) bearer(ctx context.Context) (_ *caller, present bool, err error) 
 	limits, _ := t.Limits(&o) // check has compared the secret
 	return &caller{
 		order:   source{t.Order(), func() (*order, error) { return d.standing(t.Order(), &o, t.LogKey()), nil }},
-		account: o.Owner, session: session.Sum(), limits: limits,
+		account: o.Owner, session: session.Sum(), token: actioncache.Token{Order: t.Order(), Limits: limits},
 		wants: func() assurance.Order {
 			wanted := (&build.Terms{Pool: o.Pool, Validators: o.Validators, SamplePPM: o.SamplePPM}).Order()
 			wanted.TestsOnce = o.TestsOnce
@@ -63,16 +63,16 @@ func (d *Door) bearer(ctx context.Context) (_ *caller, present bool, err error) 
 	}, true, nil
 }
 
-// tokenOf returns the token of a call to the action cache. A token that has ended during the call has all limits.
-func (d *Door) tokenOf(ctx context.Context) actioncache.Token {
-	c, present, err := d.bearer(ctx)
-	switch {
-	case !present:
-		return actioncache.Token{}
-	case err != nil:
-		return actioncache.Token{Limits: tokens.ReadOnly | tokens.IgnoreUploads}
+// client returns the token of a call to the action cache, and reports whether the call has one or comes from this
+// machine. A token that has ended during the call has all limits.
+func (d *Door) client(ctx context.Context) (actioncache.Token, bool) {
+	switch c, err := d.identify(ctx); err {
+	case nil:
+		return c.token, true
+	case errNoKey:
+		return actioncache.Token{}, false
 	}
-	return actioncache.Token{Order: c.order.id, Limits: c.limits}
+	return actioncache.Token{Limits: tokens.ReadOnly | tokens.IgnoreUploads}, true
 }
 
 // tokenValid reports whether a standing order is known and has not ended.
