@@ -9,6 +9,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"gavel/internal/base/shortid"
@@ -61,6 +62,24 @@ type Request struct {
 	Quorum       int      // of witnesses; 0 means all, unless the policy says how many
 	Recoveries   []ID     // as in Trust
 	Strict       bool     // it is a failure unless the report is Confirmed
+
+	read *sync.Map // see ReadOnce; a func() ([]byte, error) for each path
+}
+
+// ReadOnce makes the request and its later copies keep the policy, the genesis, the status list and the keys when they
+// first read them. Call it before a request is used for several checks, because a pipe is empty the second time.
+func (r *Request) ReadOnce() {
+	if r.read == nil {
+		r.read = new(sync.Map)
+	}
+}
+
+func (r *Request) file(path string, limit int64) ([]byte, error) {
+	if r.read == nil {
+		return readPart(path, limit)
+	}
+	once, _ := r.read.LoadOrStore(path, sync.OnceValues(func() ([]byte, error) { return readPart(path, limit) }))
+	return once.(func() ([]byte, error))()
 }
 
 // Check reads the files that the request names and checks them. It stops waiting when ctx ends,
@@ -185,7 +204,7 @@ func (r *Request) cluster() (*ID, error) {
 }
 
 func (r *Request) status() ([]byte, error) {
-	raw, err := readPart(r.Status, evidence.MaxStatusBytes)
+	raw, err := r.file(r.Status, evidence.MaxStatusBytes)
 	if err != nil {
 		return nil, unreadable("reading the status list: %w", err)
 	}
@@ -196,7 +215,7 @@ func (r *Request) status() ([]byte, error) {
 }
 
 func (r *Request) policy() (*policy.Policy, error) {
-	raw, err := readPart(r.Policy, policy.MaxFileBytes)
+	raw, err := r.file(r.Policy, policy.MaxFileBytes)
 	if err != nil {
 		return nil, unreadable("reading the policy: %w", err)
 	}
@@ -232,12 +251,12 @@ func (r *Request) named() (*Trust, error) {
 	t := &Trust{WitnessQuorum: r.Quorum, Recoveries: r.Recoveries}
 	var err error
 	if r.Key != "" {
-		if t.Key, err = ReadPublicKey(r.Key); err != nil {
+		if t.Key, err = r.publicKey(r.Key); err != nil {
 			return nil, err
 		}
 	}
 	if r.Genesis != "" {
-		raw, err := readPart(r.Genesis, raftfsm.MaxGenesisBytes)
+		raw, err := r.file(r.Genesis, raftfsm.MaxGenesisBytes)
 		if err != nil {
 			return nil, unreadable("reading the genesis: %w", err)
 		}
@@ -258,7 +277,7 @@ func (r *Request) named() (*Trust, error) {
 		if !ok {
 			return nil, malformed("--witness %q: want NAME=KEY", w)
 		}
-		pkix, err := ReadPublicKey(path)
+		pkix, err := r.publicKey(path)
 		if err != nil {
 			return nil, err
 		}
@@ -283,8 +302,10 @@ func (r *Request) named() (*Trust, error) {
 }
 
 // ReadPublicKey reads a public key from a PEM file and returns it as PKIX DER.
-func ReadPublicKey(path string) ([]byte, error) {
-	pem, err := readPart(path, maxKeyBytes)
+func ReadPublicKey(path string) ([]byte, error) { return new(Request).publicKey(path) }
+
+func (r *Request) publicKey(path string) ([]byte, error) {
+	pem, err := r.file(path, maxKeyBytes)
 	if err != nil {
 		return nil, unreadable("reading the key: %w", err)
 	}

@@ -126,7 +126,7 @@ Exit status:
 		},
 		RunE: cli.Action(func(ctx context.Context, c *cobra.Command, args []string) error {
 			s.request.Recoveries = append(s.request.Recoveries, recoveries.Accepted()...)
-			if s.release != "" {
+			if s.request.ReadOnce(); s.release != "" {
 				return s.verifyRelease(ctx, c, args)
 			}
 			if s.proof = strings.Join(s.proofs, ""); len(s.proofs) > 1 {

@@ -3,6 +3,7 @@ package check
 import (
 	"context"
 	"errors"
+	"fmt"
 	"os"
 	"strings"
 	"testing"
@@ -67,9 +68,37 @@ func TestAPinCountsBelowABuild(t *testing.T) {
 	today := func(context.Context, lineage.Sum) (*lineage.Proof, string, error) { return f.All(), "", nil }
 	r.Strict, r.Genesis = true, dossier.FileGenesis
 	_, line, _ := strings.Cut(strings.Join(must(r.CheckBundle(t.Context(), today)).Failures, ""), "--policy: ")
-	r.Policy = "policy"
-	must(0, os.WriteFile(r.Policy, []byte(`{"type": "gavel.policy/v1", "simulated": true, `+line+`}`), 0o600))
+	r.Policy = piped(t, []byte(`{"type": "gavel.policy/v1", "simulated": true, `+line+`}`))
 	if report := must(r.CheckBundle(t.Context(), today)); !report.Confirmed() {
 		t.Error(report)
+	}
+}
+
+// piped returns the path that a shell gives for <(…).
+func piped(t *testing.T, content []byte) string {
+	out, in, err := os.Pipe()
+	must(0, err)
+	t.Cleanup(func() { out.Close() })
+	go func() {
+		_, _ = in.Write(content)
+		in.Close()
+	}()
+	return fmt.Sprint("/dev/fd/", out.Fd())
+}
+
+// gavel verify reads its flags before it asks the farm, and again for each check. A pipe was empty by then.
+func TestFilesOfFlagsMayBePipes(t *testing.T) {
+	f := newFarm(t)
+	r := f.saved(t, f.Alone(once, compileA), "A")
+	r.Genesis, r.Status = piped(t, f.All().Genesis), piped(t, f.All().Status)
+	r.Policy = piped(t, []byte(`{"type": "gavel.policy/v1", "simulated": true, "min_validators": 2}`))
+	r.ReadOnce()
+	proof := Request{Request: r.Request, Gathered: f.prove("A")}
+	proof.Bundle = ""
+	must(proof.Demands())
+	for _, failures := range [][]string{must(proof.Check(t.Context())).Failures, must(r.CheckBundle(t.Context(), nil)).Failures} {
+		if len(failures) != 1 || !strings.Contains(failures[0], "min_validators") {
+			t.Errorf("want only the policy's rule to fail, got %q", failures)
+		}
 	}
 }

@@ -24,6 +24,8 @@ type Today func(ctx context.Context, file lineage.Sum) (_ *lineage.Proof, lackin
 // the farm has today, or else those that were saved beside the bundle. today may be nil. The error is a
 // *dossier.BadRequest.
 func (r *Request) CheckBundle(ctx context.Context, today Today) (*dossier.Report, error) {
+	r = new(*r)
+	r.ReadOnce()
 	report, err := r.Request.Check(ctx)
 	if err != nil {
 		return nil, err
@@ -83,10 +85,7 @@ func (r *Request) checkBelow(ctx context.Context, b *Bundle, today Today) error 
 // optionsBelow returns what the reader trusts, and the status list that the bundle was checked with.
 func (r *Request) optionsBelow(dir string) (Options, error) {
 	asked := r.Request
-	asked.File, asked.Key = os.DevNull, "" // these were read, and may be pipes
-	if info, err := os.Stat(r.Policy); err == nil && !info.Mode().IsRegular() {
-		asked.Policy = "" // a pipe is empty now, so it pins nothing and lowers no quorum
-	}
+	asked.File, asked.Key = os.DevNull, "" // the file was read, and may be a pipe. The key is only the bundle's
 	d, err := asked.Demands()
 	if err != nil {
 		return Options{}, err

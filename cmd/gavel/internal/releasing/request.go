@@ -39,10 +39,12 @@ type Checked struct {
 	Folder string         // in which that proof lies
 }
 
-// ByWorkflow reports whether the policy trusts a workflow in place of a recipe. It reads only the policy, because the
-// file may be a pipe.
+// ByWorkflow reports whether the policy trusts a workflow in place of a recipe. It does not read the file, which may
+// be a pipe.
 func (r *Request) ByWorkflow() (bool, error) {
-	d, err := (&dossier.Request{Policy: r.Policy, File: os.DevNull}).Demands()
+	asked := r.Request
+	asked.File = os.DevNull
+	d, err := asked.Demands()
 	return err == nil && d.Policy != nil && d.Policy.Workflow != nil, err
 }
 
