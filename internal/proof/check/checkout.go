@@ -3,6 +3,7 @@ package check
 import (
 	"cmp"
 	"crypto/sha256"
+	"fmt"
 	"path"
 	"slices"
 	"strings"
@@ -10,6 +11,7 @@ import (
 	"gavel/cas/tree/ignore"
 	"gavel/internal/proof/lineage"
 	"gavel/verify/attest"
+	"gavel/verify/typed"
 )
 
 // Checkout is the files of a commit.
@@ -25,6 +27,7 @@ type Checkout struct {
 	read      func(name string) []byte
 	deriveGit func(dir string, u *upload) (smallGit, error)
 	ignores   map[string]ignore.Patterns // by directory, once they are read
+	jobs      []string                   // the texts of its files gavel.toml in lower case, once they are read
 }
 
 // committed is a file of a commit. written is the digest of another form that Git gives it in a work tree, or zeros.
@@ -44,6 +47,22 @@ func newCheckout(commit, dir string, files map[string]committed) *Checkout {
 		}
 	}
 	return c
+}
+
+// fetches reports whether a gavel.toml of the commit names a file to fetch by this digest. The requester's list of
+// packages is not enough, because it would let anybody add a file to the sources.
+func (c *Checkout) fetches(sum lineage.Sum) bool {
+	if c.jobs == nil && c.read != nil {
+		c.jobs = []string{}
+		for name := range c.files {
+			if path.Base(name) == jobsName {
+				text, _ := typed.Text(c.read(name)) // one that cannot be read explains nothing
+				c.jobs = append(c.jobs, strings.ToLower(string(text)))
+			}
+		}
+	}
+	named := fmt.Sprintf("=sha256:%x", sum)
+	return slices.ContainsFunc(c.jobs, func(text string) bool { return strings.Contains(text, named) })
 }
 
 // Has reports whether the commit has an input, in any of its directories. Nobody needs to explain such a file, nor

@@ -13,11 +13,11 @@ import (
 	"gavel/verify/typed"
 )
 
-// ignoreName is the file in which a commit names what is not uploaded.
-const ignoreName = ".gavelignore"
+// The files in which a commit names what is not uploaded, and its jobs.
+const ignoreName, jobsName = ".gavelignore", "gavel.toml"
 
 // wholeMarks are files that only the upload of a project's whole directory has. Other steps may take what they need.
-var wholeMarks = []string{".git/HEAD", ignoreName, ".gitignore", "gavel.toml"}
+var wholeMarks = []string{".git/HEAD", ignoreName, ".gitignore", jobsName}
 
 // upload is the directory that a submitted build was given.
 type upload struct {

@@ -144,3 +144,26 @@ func TestAPolicyPinsAnyLeafByTheLineThatTheReportPrints(t *testing.T) {
 		}
 	}
 }
+
+// A file that a job fetches lies among the sources, and was unexplained although the commit names its digest.
+func TestAFetchedFileCountsIfTheCommitNamesIt(t *testing.T) {
+	own := files{"a.c": "int a;\n", "gavel.toml": fmt.Sprintf("[jobs.build]\nfetch = 'https://example.org/data=sha256:%X'\n", sum("data"))}
+	checkout := checkoutOf(own)
+	checkout.read = func(name string) []byte { return []byte(own[name]) }
+	f := newFarm(t)
+	for i, c := range []struct{ path, content, fault string }{
+		{"data", "data", ""}, {"b.c", "backdoor", "no gavel.toml of the commit names its digest"}, {"a.c", "data", "differs from the commit"},
+	} {
+		in, made := files{"src/a.c": own["a.c"], "src/gavel.toml": own["gavel.toml"]}, fmt.Sprint("app ", i)
+		in["src/"+c.path] = c.content
+		f.Alone(once, task{In: in, Out: files{"app": made}, Change: func(a *action.Action) {
+			a.WorkDir, a.DependencyRoot = attest.SourceDir, a.InputRoot
+			a.Dependencies = []attest.Dependency{{URL: "pkg:generic/data", Digest: attest.Digest{SHA256: sum(c.content), SizeBytes: int64(len(c.content))}}}
+		}})
+		if o := (Options{Checkout: checkout}); c.fault == "" {
+			says(t, passes(t, f.prove(made), o).Brief("app"), "2 source files of commit", "1 package")
+		} else {
+			fails(t, f.prove(made), o, c.fault)
+		}
+	}
+}

@@ -104,6 +104,8 @@ func (q *inquiry) fault(in *input) string {
 		return fmt.Sprintf("differs from the commit %.12s: it has sha256:%x", q.Checkout.Commit, sum)
 	case in.class == classCircular:
 		return fmt.Sprintf("is unexplained: only a cycle of steps made it, which need it themselves. %s", in.pin())
+	case q.Checkout != nil && in.tree.packages[in.sum]:
+		return fmt.Sprintf("is unexplained: the build fetched it, and no %s of the commit names its digest. %s", jobsName, in.pin())
 	case q.Checkout != nil:
 		return fmt.Sprintf("is unexplained: no step made it, and the commit does not have it. %s", in.pin())
 	}

@@ -16,7 +16,7 @@ const (
 	classMade       class = iota // by a step
 	classSource                  // a file of the commit
 	classRewritten               // the same, as Git writes it into some work trees
-	classPackage                 // of a lock file
+	classPackage                 // of a lock file, or a file that a job of the commit fetches
 	classGit                     // of gavel's small .git, as the clone gives it too
 	classEmpty                   // it has no bytes to explain
 	classUncompared              // it may be a source, and there is no checkout
@@ -96,6 +96,8 @@ func (in *input) unmade(checkout *Checkout) class {
 		return classDiffers
 	case in.sum == lineage.EmptySum:
 		return classEmpty
+	case checkout != nil && in.tree.beside && in.tree.packages[in.sum] && checkout.fetches(in.sum):
+		return classPackage
 	case in.fromTool(checkout != nil):
 		return classTool
 	case checkout != nil || generated(in.path):
