@@ -222,6 +222,7 @@ func TestLocksOfManyEntriesAreRefused(t *testing.T) {
 	many := strings.Repeat("{},", locktext.MaxItems/2+1)
 	for _, c := range [][3]string{
 		{"pnpm-lock.yaml", "lockfileVersion: '9.0'\nx: {" + strings.Repeat("a,", locktext.MaxYAMLItems) + "}", "lines and entries"},
+		{"pnpm-lock.yaml", "lockfileVersion: '9.0'\nx:\n" + strings.Repeat("-\u0085-\u2028-\u2029", locktext.MaxYAMLItems/3+1), "lines and entries"},
 		{"package-lock.json", `{"x": [` + many + "{}]}", "lines and entries"},
 		{"poetry.lock", "package = [" + many + "]", "lines and entries"},
 		{"go.sum", strings.Repeat("\n", locktext.MaxItems+1), "lines and entries"},

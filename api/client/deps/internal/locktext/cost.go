@@ -21,10 +21,10 @@ const (
 )
 
 // CheckItems refuses a text with too many lines and entries. It counts the marks that begin or separate them in
-// JSON, YAML and TOML.
+// JSON, YAML and TOML. YAML has three line breaks outside of ASCII.
 func CheckItems(text []byte, most int) error {
 	n := 0
-	for _, mark := range []string{"\n", ",", "[", "{", "- ", "? "} {
+	for _, mark := range []string{"\n", "\u0085", "\u2028", "\u2029", ",", "[", "{", "- ", "? "} {
 		n += bytes.Count(text, []byte(mark))
 	}
 	if n > most {
