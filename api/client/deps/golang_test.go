@@ -92,5 +92,16 @@ func TestWorkspaceWithoutSum(t *testing.T) {
 	if _, err := os.Stat(filepath.Join(dir, "go.work.sum")); err == nil {
 		t.Error("the project got a go.work.sum")
 	}
-	goIn(t, s, dir, "local", "list", "-deps", "./m")
+
+	// A release takes no hash that its commit lacks, or its action would depend on this machine's go command.
+	web := fetch.New(t.TempDir())
+	web.Release = &fetch.Release{}
+	released := func(want int) {
+		if s, err := Bring(t.Context(), web, dir, []string{"go.work"}, Observer{}); err != nil || len(s.Packages) != want {
+			t.Errorf("a release brings %+v (%v), want %d packages", s, err, want)
+		}
+	}
+	released(0)
+	goIn(t, s, dir, "local", "list", "-deps", "./m") // it writes go.work.sum
+	released(1)
 }
