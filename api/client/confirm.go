@@ -151,6 +151,9 @@ func (f *Farm) Confirm(ctx context.Context, since time.Duration) (*Confirmed, er
 			return walk.Survey(ctx, &remote.Farm{Client: f.Client, Patience: inputPatience}, steps, files)
 		}, given, hits)
 	}
+	if err == nil && list.Some && !list.AllHits {
+		err = errors.New("a coordinator runs an earlier release, or ran one in that time, and cannot list the results that came from its cache. Upgrade all coordinators, and build again")
+	}
 	if err != nil && ctx.Err() != nil {
 		return nil, ctx.Err()
 	} else if err != nil {

@@ -9,11 +9,12 @@
 package gavelv1
 
 import (
-	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
-	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
 	reflect "reflect"
 	sync "sync"
 	unsafe "unsafe"
+
+	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
+	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
 )
 
 const (
@@ -181,6 +182,7 @@ type GivenBuilds struct {
 	SinceMillis   int64                  `protobuf:"varint,5,opt,name=since_millis,json=sinceMillis,proto3" json:"since_millis,omitempty"` // the farm time at which the window begins, or an earlier one
 	Uploads       []*UploadedResult      `protobuf:"bytes,140,rep,name=uploads,proto3" json:"uploads,omitempty"`                           // that the account has used, and the withdrawn ones that it has uploaded or whose build it ran
 	Hits          []*Step                `protobuf:"bytes,141,rep,name=hits,proto3" json:"hits,omitempty"`                                 // all results that the account was given from a cache, also the confirmed ones
+	AllHits       bool                   `protobuf:"varint,142,opt,name=all_hits,json=allHits,proto3" json:"all_hits,omitempty"`           // hits is complete. A coordinator of an earlier release lists none, and has recorded none
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -262,6 +264,13 @@ func (x *GivenBuilds) GetHits() []*Step {
 		return x.Hits
 	}
 	return nil
+}
+
+func (x *GivenBuilds) GetAllHits() bool {
+	if x != nil {
+		return x.AllHits
+	}
+	return false
 }
 
 type GivenBuild struct {
@@ -695,7 +704,7 @@ const file_gavel_v1_answers_proto_rawDesc = "" +
 	"\fGivenRequest\x12#\n" +
 	"\rwindow_millis\x18\x01 \x01(\x03R\fwindowMillis\x12\x18\n" +
 	"\aaccount\x18\x02 \x01(\fR\aaccount\x12\x1d\n" +
-	"\twithdrawn\x18\x8c\x01 \x01(\bR\twithdrawn\"\x80\x02\n" +
+	"\twithdrawn\x18\x8c\x01 \x01(\bR\twithdrawn\"\x9c\x02\n" +
 	"\vGivenBuilds\x12,\n" +
 	"\x06builds\x18\x01 \x03(\v2\x14.gavel.v1.GivenBuildR\x06builds\x12\x12\n" +
 	"\x04some\x18\x02 \x01(\bR\x04some\x12\x18\n" +
@@ -703,7 +712,8 @@ const file_gavel_v1_answers_proto_rawDesc = "" +
 	"\apartial\x18\x04 \x01(\bR\apartial\x12!\n" +
 	"\fsince_millis\x18\x05 \x01(\x03R\vsinceMillis\x123\n" +
 	"\auploads\x18\x8c\x01 \x03(\v2\x18.gavel.v1.UploadedResultR\auploads\x12#\n" +
-	"\x04hits\x18\x8d\x01 \x03(\v2\x0e.gavel.v1.StepR\x04hits\"\x87\x01\n" +
+	"\x04hits\x18\x8d\x01 \x03(\v2\x0e.gavel.v1.StepR\x04hits\x12\x1a\n" +
+	"\ball_hits\x18\x8e\x01 \x01(\bR\aallHits\"\x87\x01\n" +
 	"\n" +
 	"GivenBuild\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\fR\x02id\x12%\n" +

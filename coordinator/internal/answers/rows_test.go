@@ -9,6 +9,7 @@ import (
 
 	"gavel/coordinator/service"
 	"gavel/internal/proof/lineage"
+	"gavel/internal/protocol/remote"
 	"gavel/raftfsm/build"
 )
 
@@ -54,6 +55,16 @@ func TestHitsSinceATime(t *testing.T) {
 	}
 	if got, err := b.hitsSince(account, hourMillis); err != nil || !slices.Equal(got, want) {
 		t.Errorf("the hits are %v (%v)", got, err)
+	}
+}
+
+// gavel confirm passed in silence if an earlier release had served a hit, whose row it does not record.
+func TestAHitWithoutItsRowIsMissed(t *testing.T) {
+	for how, want := range map[How]bool{Early: true, Cached: false, Cached | Unconfirmed: false} {
+		l := listing{builds: map[build.ID]How{{1}: Cached, {2}: how}, hits: remote.StepMessages([]lineage.Step{{Build: build.ID{1}, Row: 5}})}
+		if l.listsAllHits() != want {
+			t.Errorf("with a record of the kind %d, all hits are listed: %t", how, !want)
+		}
 	}
 }
 

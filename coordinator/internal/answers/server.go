@@ -153,7 +153,7 @@ func (s *Server) Given(in *gavelv1.GivenRequest, out grpc.ServerStreamingServer[
 	if err != nil {
 		return err
 	}
-	about := &gavelv1.GivenBuilds{Some: own.some, Partial: own.partial, SinceMillis: since}
+	about := &gavelv1.GivenBuilds{Some: own.some, Partial: own.partial, SinceMillis: since, AllHits: own.allHits}
 	if keyless, ok := s.Keyless(ctx); ok && keyless != account {
 		theirs, err := s.listGiven(ctx, keyless, from, since)
 		if err != nil {
@@ -183,9 +183,24 @@ type listing struct {
 	builds   map[build.ID]How // to look at: hits whose results are confirmed and stand are left out
 	uploads  []*gavelv1.UploadedResult
 	hits     []*gavelv1.Step // all of them
+	allHits  bool            // see listsAllHits
 	some     bool            // it was given something
 	doubtful bool            // one of the results is known not to be confirmed
 	partial  bool            // a coordinator's record began later
+}
+
+// listsAllHits reports whether each build from the cache is among the hits. Earlier releases record only the builds.
+func (l *listing) listsAllHits() bool {
+	hit := map[string]bool{}
+	for _, h := range l.hits {
+		hit[string(h.Build)] = true
+	}
+	for id, how := range l.builds {
+		if how&Cached != 0 && !hit[string(id[:])] {
+			return false
+		}
+	}
+	return true
 }
 
 // send sends the hits and the uploads.
@@ -226,6 +241,7 @@ func (s *Server) listGiven(ctx context.Context, account build.ID, from time.Time
 	if err != nil {
 		return nil, err
 	}
+	l.allHits = l.listsAllHits()
 	var known bool
 	var last uint64
 	s.Farm.FSM.Read(func(st *raftfsm.State) {
