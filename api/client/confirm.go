@@ -12,8 +12,6 @@ import (
 
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/api/refusal"
-	"gavel/internal/proof/lineage"
-	"gavel/internal/proof/walk"
 	"gavel/internal/protocol/assured"
 	"gavel/internal/protocol/remote"
 	"gavel/raftfsm/build"
@@ -45,7 +43,7 @@ type Confirmed struct {
 	// Partial says that a coordinator's record of cache hits does not cover the whole period, for example because
 	// the coordinator was upgraded.
 	Partial bool `json:"partial,omitempty"`
-	// Unfollowed says why the inputs of the results were not all followed to steps before the period, or is empty.
+	// Unfollowed says why the inputs of the results and the evidence of their steps were not all checked, or is empty.
 	Unfollowed string `json:"unfollowed,omitempty"`
 }
 
@@ -147,9 +145,7 @@ func (f *Farm) Confirm(ctx context.Context, since time.Duration) (*Confirmed, er
 	}
 	hits, err := remote.Steps(list.Hits)
 	if err == nil {
-		err = c.follow(func(steps []lineage.Step, files []lineage.Sum) ([]walk.Finding, map[lineage.Sum]*walk.Flaw, error) {
-			return walk.Survey(ctx, &remote.Farm{Client: f.Client, Patience: inputPatience}, steps, files)
-		}, given, hits)
+		err = c.follow(f.survey(ctx), given, hits)
 	}
 	if err == nil && list.Some && !list.AllHits {
 		err = errors.New("a coordinator runs an earlier release, or ran one in that time, and cannot list the results that came from its cache. Upgrade all coordinators, and build again")

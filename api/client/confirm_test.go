@@ -204,6 +204,30 @@ func TestStepsBeforeThePeriodCount(t *testing.T) {
 	}
 }
 
+// The farm says that build 0 and the cache hit 8 are confirmed, and their evidence does not show it.
+func TestTheEvidenceCountsBeforeTheFarmsView(t *testing.T) {
+	store := heap{}
+	given := []*givenBuild{store.build(t, 0, told{build.Agreed, "aaa", 'a', 1, ""}), store.build(t, 1, told{build.Unsampled, "b", 'b', 2, ""})}
+	bad := errors.New("more is wrong")
+	ask := func(steps []lineage.Step, _ []lineage.Sum) (found []walk.Finding, _ map[lineage.Sum]*walk.Flaw, _ error) {
+		for _, s := range steps {
+			found = append(found, walk.Finding{Step: s, Recipe: &lineage.Recipe{}, Flaw: &walk.Flaw{Producer: lineage.Producer{Step: s}}})
+		}
+		return found, nil, bad
+	}
+	c := newConfirmation(cas.InProcess{Store: store})
+	if err := errors.Join(c.look(t.Context(), given, nil), c.follow(ask, given, []lineage.Step{{Build: build.ID{8}, Row: lineage.Alone}})); !errors.Is(err, bad) {
+		t.Fatal(err)
+	}
+	got := ""
+	for _, x := range c.notRebuilt {
+		got += x.Build[:2]
+	}
+	if got != "010800" || len(c.refuted) > 0 {
+		t.Errorf("not confirmed are %q, and refuted %+v", got, c.refuted)
+	}
+}
+
 func TestAWithdrawnUploadIsFollowed(t *testing.T) {
 	store := heap{}
 	given := []*givenBuild{

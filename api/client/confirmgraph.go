@@ -1,14 +1,20 @@
 package client
 
 import (
+	"cmp"
+	"context"
 	"encoding/hex"
 	"fmt"
 	"slices"
 	"time"
 
+	"gavel/internal/assurance"
+	"gavel/internal/proof/check"
 	"gavel/internal/proof/lineage"
 	"gavel/internal/proof/walk"
+	"gavel/internal/protocol/remote"
 	"gavel/raftfsm/build"
+	"gavel/verify/dossier"
 )
 
 // inputPatience is how long Confirm waits for the verdict of an input that a later build has made too.
@@ -17,8 +23,18 @@ const inputPatience = 2 * time.Minute
 // survey is walk.Survey for one farm.
 type survey func(steps []lineage.Step, files []lineage.Sum) ([]walk.Finding, map[lineage.Sum]*walk.Flaw, error)
 
-// follow adds what the steps below the given results and the cache hits show, however old these steps are. Call it
-// after look. The error says why some inputs were not followed.
+// survey checks the farm's evidence as gavel verify FILE does.
+func (f *Farm) survey(ctx context.Context) survey {
+	cluster := build.ID(f.Cluster())
+	o := check.Options{Cluster: &cluster, Trust: dossier.Trust{Recoveries: []build.ID{f.Rosters().RecoveryID(cluster)}}} // the connection takes only accepted ones
+	checker := func(p *lineage.Proof) (map[lineage.Step]assurance.Assurance, error) { return check.Steps(p, o) }
+	return func(steps []lineage.Step, files []lineage.Sum) ([]walk.Finding, map[lineage.Sum]*walk.Flaw, error) {
+		return walk.Survey(ctx, &remote.Farm{Client: f.Client, Patience: inputPatience}, checker, steps, files)
+	}
+}
+
+// follow adds what the evidence of the given results, the cache hits and all steps below them shows, however old these
+// steps are. Call it after look. The error says why some steps were not checked.
 func (c *confirmation) follow(ask survey, given []*givenBuild, hits []lineage.Step) (unfollowed error) {
 	steps := slices.Clone(hits)
 	var warm []lineage.Sum
@@ -33,32 +49,40 @@ func (c *confirmation) follow(ask survey, given []*givenBuild, hits []lineage.St
 			case b.State == build.Pricing.String():
 				unfollowed = fmt.Errorf("build %x has no price yet, so it is not in the log", b.Id[:6])
 				continue
-			case a.InputRoot.Size > 0:
-				steps = append(steps, s)
 			}
-			if b.assurance.Warm {
+			if steps = append(steps, s); b.assurance.Warm {
 				warm = append(warm, filesOf(m)...)
 			}
 		}
 	}
 	found, made, err := ask(steps, warm)
-	if err != nil {
-		return err
-	}
 	c.judgeWarm(given, made)
+	views := map[build.ID]*givenBuild{}
+	for _, b := range given {
+		views[build.ID(b.Id)] = b
+	}
 	for _, f := range found {
 		id, at := hex.EncodeToString(f.Build[:]), place{string(f.Build[:]), f.Row}
-		switch varies, listed := judged[f.Flaw.Step]; {
-		case c.named[at], varies:
+		settled, listed := judged[f.Flaw.Step]
+		b, verdict := views[f.Build], "" // the farm sends no view of a confirmed cache hit
+		if b != nil {
+			verdict = b.Verdict
+		}
+		if f.Flaw.Input == "" { // look has judged the step itself, unless the farm's view says more than the evidence
+			settled, listed = b != nil && b.lacks(f.Row) != nil, false
+		}
+		switch {
+		case c.named[at], settled:
 		case f.Flaw.Refuted:
 			c.unlist(id, f.Row)
-			c.refuted = append(c.refuted, Fallen{Build: id, Action: f.Row, Command: f.Recipe.Argv, Outputs: f.Recipe.Outputs, Verdict: verdictAmong(given, f.Build), With: f.Flaw.Input})
+			c.named[at] = true
+			c.refuted = append(c.refuted, Fallen{Build: id, Action: f.Row, Command: f.Recipe.Argv, Outputs: f.Recipe.Outputs, Verdict: verdict, With: f.Flaw.Input})
 		case !listed:
 			c.unlist(id, f.Row)
 			c.notRebuilt = append(c.notRebuilt, Unconfirmed{Build: id, Action: f.Row, Command: f.Recipe.Argv, Outputs: f.Recipe.Outputs, With: f.Flaw.Input})
 		}
 	}
-	return unfollowed
+	return cmp.Or(err, unfollowed)
 }
 
 // judgeWarm applies to warm results what cold runs before the period, or those of colleagues, have shown.
@@ -84,14 +108,6 @@ func (c *confirmation) judgeWarm(given []*givenBuild, made map[lineage.Sum]*walk
 // unlist removes a result from c.notRebuilt.
 func (c *confirmation) unlist(id string, row int) {
 	c.notRebuilt = slices.DeleteFunc(c.notRebuilt, func(u Unconfirmed) bool { return u.Build == id && u.Action == row })
-}
-
-// verdictAmong returns the verdict of a build, or "" for a confirmed cache hit, of which the farm sends no view.
-func verdictAmong(given []*givenBuild, id build.ID) string {
-	if i := slices.IndexFunc(given, func(b *givenBuild) bool { return build.ID(b.Id) == id }); i >= 0 {
-		return given[i].Verdict
-	}
-	return ""
 }
 
 // filesOf returns the files of a result that are not empty.

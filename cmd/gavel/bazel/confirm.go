@@ -69,7 +69,8 @@ challenge has withdrawn. It also lists each result that a client has uploaded
 and a verified build contradicts, if this account uploaded it, used it or ran
 that build. Then remove what was built (bazel clean), build again, and give
 --since the time since that clean. --since chooses only the results: their
-inputs are followed to steps of any age.
+inputs are followed to steps of any age, and the evidence of each step is
+checked as by gavel verify FILE.
 
 It also names the results that nobody built again (--verify below 100%) or that
 were only built warm, the uploads that were used, and the actions that give
@@ -84,7 +85,7 @@ Exit status without FILE:
   1  a result did not hold; or, with --strict, one is not confirmed
   2  it could not look at everything, such as while a coordinator is away; or,
      with --strict, the account was given nothing in that time, or the farm
-     cannot show the steps below a result
+     cannot prove a result or the steps below it
   4  the farm does not answer`,
 		Args: func(c *cobra.Command, args []string) error {
 			if len(args) == 0 {
@@ -172,7 +173,7 @@ func (f *confirmFlags) overlooked(found *client.Confirmed) error {
 }
 
 func unfollowed(found *client.Confirmed) string {
-	return "not all inputs were followed to older steps, which may have been withdrawn: " + cli.Visible(found.Unfollowed)
+	return "not all steps of the results were checked, and some may have been withdrawn: " + cli.Visible(found.Unfollowed)
 }
 
 // keys returns the keys of the accounts to look at; "" is the one that every command takes.
@@ -219,6 +220,8 @@ func (f *confirmFlags) show(term *cli.Terminal, found *client.Confirmed) {
 		term.Print("not confirmed: %s; none was refuted (%s)", words.Count(unconfirmed, "result"), words.Count(found.Builds, "build"))
 	case found.Nothing:
 		term.Print("nothing to confirm: the account was given no result in the last %v", f.since)
+	case found.Unfollowed != "":
+		term.Print("no result was refuted, but not all steps were checked (%s in the last %v)", words.Count(found.Builds, "build"), f.since)
 	default:
 		term.Print("all results held (%s in the last %v)", words.Count(found.Builds, "build"), f.since)
 	}

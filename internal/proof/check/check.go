@@ -5,10 +5,12 @@ import (
 	"cmp"
 	"crypto/sha256"
 	"encoding/hex"
+	"errors"
 	"fmt"
 	"slices"
 	"time"
 
+	"gavel/internal/assurance"
 	"gavel/internal/proof/lineage"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/wire"
@@ -73,6 +75,23 @@ func Failed(file lineage.Sum, err error) *Report {
 
 // Proof checks that p shows where the file with this SHA-256 came from.
 func Proof(p *lineage.Proof, file lineage.Sum, o Options) *Report { return begin(p, file, o).finish() }
+
+// Steps checks the evidence of steps that need not belong to one file, and returns how well each was checked. A step
+// that would fail a file has no confirmations. It reads no inputs, and only Cluster and Trust of the options.
+func Steps(p *lineage.Proof, o Options) (map[lineage.Step]assurance.Assurance, error) {
+	q := newInquiry(p, p.File, o)
+	if q.inTurn(q.openFarm, q.openBuilds, q.bindSteps); !q.report.Verified() {
+		return nil, errors.New(q.report.Failures[0])
+	}
+	checked := map[lineage.Step]assurance.Assurance{}
+	for _, s := range q.graph.steps {
+		if s.fault != "" && !s.assurance.Failed {
+			s.assurance.Confirmations = 0
+		}
+		checked[s.Step] = s.assurance
+	}
+	return checked, nil
+}
 
 // begin checks the evidence. It does not need the checkout.
 func begin(p *lineage.Proof, file lineage.Sum, o Options) *inquiry {
@@ -185,19 +204,25 @@ func continues(later, earlier []evidence.Event) bool {
 // checkEvidence checks the builds, binds the steps to them, reads their inputs, and refuses records that the file does
 // not need. Each of these begins only if all was well before, so nothing is unfolded that the farm has not signed.
 func (q *inquiry) checkEvidence() {
-	p, r := q.proof, q.report
-	q.builds = map[build.ID]*dossier.Build{}
-	for i, b := range checkBuilds(q.farm, p.Builds) {
-		id := p.Builds[i].ID
-		if q.builds[id] = b; b != nil {
-			for _, failure := range b.Report.Failures {
-				r.fail("build %x: %s", id[:6], failure)
-			}
+	q.inTurn(q.openBuilds, q.bindSteps, q.needMaker, q.readInputs, q.refuseUnneeded)
+}
+
+func (q *inquiry) inTurn(checks ...func()) {
+	for _, next := range checks {
+		if q.report.Verified() {
+			next()
 		}
 	}
-	for _, next := range []func(){q.bindSteps, q.readInputs, q.refuseUnneeded} {
-		if r.Verified() {
-			next()
+}
+
+func (q *inquiry) openBuilds() {
+	q.builds = map[build.ID]*dossier.Build{}
+	for i, b := range checkBuilds(q.farm, q.proof.Builds) {
+		id := q.proof.Builds[i].ID
+		if q.builds[id] = b; b != nil {
+			for _, failure := range b.Report.Failures {
+				q.report.fail("build %x: %s", id[:6], failure)
+			}
 		}
 	}
 }
@@ -217,7 +242,10 @@ func (q *inquiry) bindSteps() {
 			q.report.fail("step %s: %v", s.name(), err)
 		}
 	}
-	if q.report.Verified() && q.report.Release == nil && q.graph.contents[identity{sum: q.proof.File}] == nil {
+}
+
+func (q *inquiry) needMaker() {
+	if q.report.Release == nil && q.graph.contents[identity{sum: q.proof.File}] == nil {
 		q.report.fail("no step of the proof made the file")
 		q.unmade = true
 	}

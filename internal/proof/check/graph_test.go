@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"maps"
 	"math/rand/v2"
+	"reflect"
 	"slices"
 	"strings"
 	"testing"
@@ -229,4 +230,22 @@ func TestAGraphBeyondTheLimitsIsRefused(t *testing.T) {
 	f := newFarm(t)
 	f.Alone(once, k)
 	fails(t, f.prove("o"), Options{}, "exceed one of the limits")
+}
+
+func TestStepsAreJudgedAsInTheProofOfAFile(t *testing.T) {
+	f, shift := program(t, unsampled)
+	p, o := f.All(), Options{Cluster: &f.World.Cluster}
+	checked := must(Steps(p, o))
+	for _, s := range passes(t, f.prove("app"), o).Steps {
+		if !reflect.DeepEqual(checked[s.Step], s.Assurance) {
+			t.Errorf("step %s is %+v, and in the proof %+v", s.ID, checked[s.Step], s.Assurance)
+		}
+	}
+	if _, err := Steps(p, Options{Cluster: &build.ID{1}}); err == nil {
+		t.Error("the steps of another farm pass")
+	}
+	buildOf(p, shift).Actions[0].Digest[0]++
+	if _, err := Steps(p, o); err == nil {
+		t.Error("a result passes for another action")
+	}
 }

@@ -2,26 +2,34 @@ package walk
 
 import (
 	"context"
+	"fmt"
+	"maps"
+	"slices"
 
+	"gavel/internal/assurance"
 	"gavel/internal/proof/lineage"
 )
 
 // Flaw is a step that was refuted or withdrawn, or else one that fails --strict.
 type Flaw struct {
 	lineage.Producer
-	Input string // the path at which a step read its file
+	Input string // the path at which a step read its file; empty if the flaw is the finding's own step
 }
 
-// Finding is a step that rests on a flaw.
+// Finding is a step that is a flaw, or rests on one.
 type Finding struct {
 	lineage.Step
 	Recipe *lineage.Recipe
 	Flaw   *Flaw
 }
 
+// Checker is check.Steps for the caller's farm.
+type Checker func(*lineage.Proof) (map[lineage.Step]assurance.Assurance, error)
+
 // Survey follows some results of the caller down to their sources, however old the steps are. It returns the steps
-// that have a flaw below them. Each file that a step made is a key of made, with the flaw at or below that step, or nil.
-func Survey(ctx context.Context, farm lineage.Farm, steps []lineage.Step, files []lineage.Sum) (found []Finding, made map[lineage.Sum]*Flaw, _ error) {
+// that are not confirmed, and those that have a flaw below them. Each file that a step made is a key of made, with the
+// flaw at or below that step, or nil. If the evidence fails its check, it returns the error with what the farm says.
+func Survey(ctx context.Context, farm lineage.Farm, check Checker, steps []lineage.Step, files []lineage.Sum) (found []Finding, made map[lineage.Sum]*Flaw, _ error) {
 	w := newWalker(farm, Options{})
 	var tops []*step
 	for _, s := range steps {
@@ -43,12 +51,16 @@ func Survey(ctx context.Context, farm lineage.Farm, steps []lineage.Step, files 
 	if err != nil {
 		return nil, nil, err
 	}
+	unchecked := w.believeOnly(check)
 	for _, s := range tops {
+		recipe, err := w.blobs.Recipe(s.evidence.Actions[0].Digest)
+		if err != nil {
+			return nil, nil, err
+		}
+		if unchecked == nil && s.Assurance.Meets(assurance.Confirmed()) != nil {
+			found = append(found, Finding{s.Step, recipe, &Flaw{Producer: s.Producer}})
+		}
 		if f := w.worst(s.inputs); f != nil {
-			recipe, err := w.blobs.Recipe(s.evidence.Actions[0].Digest)
-			if err != nil {
-				return nil, nil, err
-			}
 			found = append(found, Finding{s.Step, recipe, flawOf(f)})
 		}
 	}
@@ -58,7 +70,27 @@ func Survey(ctx context.Context, farm lineage.Farm, steps []lineage.Step, files 
 			made[sum] = flawOf(w.flaw(f))
 		}
 	}
-	return found, made, nil
+	return found, made, unchecked
+}
+
+// believeOnly replaces the farm's word about each step with what its evidence shows. That a step was refuted needs no
+// evidence.
+func (w *walker) believeOnly(check Checker) error {
+	p := w.proof
+	steps := slices.DeleteFunc(slices.Collect(maps.Values(w.steps)), func(s *step) bool { return s.Refuted })
+	if len(steps) == 0 {
+		return nil
+	}
+	p.Builds, p.Blobs = buildsOf(steps), slices.Collect(maps.Values(w.blobs))
+	checked, err := check(&p)
+	if err != nil {
+		return fmt.Errorf("the farm's evidence does not hold: %w", err)
+	}
+	for _, s := range steps {
+		s.Assurance = checked[s.Step]
+		s.Refuted = s.Assurance.Withdrawn
+	}
+	return nil
 }
 
 func flawOf(f *file) *Flaw {

@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 
@@ -268,28 +269,19 @@ func (f *file) settle(maker *step) {
 
 // gather returns the proof of these steps and of all below them.
 func (w *walker) gather(last []*step) *lineage.Proof {
-	p, seen, places := w.proof, map[*step]bool{}, map[lineage.Sum]int{}
+	var steps []*step
+	p, seen := w.proof, map[*step]bool{}
 	shown := map[lineage.Sum]bool{} // actions
 	for queue := slices.Clone(last); len(queue) > 0; queue = queue[1:] {
 		s := queue[0]
 		if seen[s] {
 			continue
 		}
-		seen[s] = true
+		seen[s], steps = true, append(steps, s)
 		if s.Refuted && s.Others && !s.Beside { // it fails the file without its command
 			s.evidence.Provenances = nil
 		} else {
 			shown[s.evidence.Actions[0].Digest] = true
-		}
-		at, ok := places[s.Build]
-		if !ok {
-			at, places[s.Build] = len(p.Builds), len(p.Builds)
-			p.Builds = append(p.Builds, s.evidence)
-			p.Builds[at].Actions = nil
-		}
-		b, a := &p.Builds[at], s.evidence.Actions[0]
-		if !slices.ContainsFunc(b.Actions, func(had lineage.Action) bool { return had.Row == a.Row && slices.Equal(had.Refuted, a.Refuted) }) {
-			b.Actions = append(b.Actions, a)
 		}
 		for _, f := range s.inputs {
 			if w.edge(f) {
@@ -297,14 +289,29 @@ func (w *walker) gather(last []*step) *lineage.Proof {
 			}
 		}
 	}
-	for s := range seen {
+	for _, s := range steps {
 		if action := s.evidence.Actions[0].Digest; !shown[action] {
 			delete(w.blobs, action)
 		}
 	}
-	for _, raw := range w.blobs {
-		p.Blobs = append(p.Blobs, raw)
-	}
+	p.Builds, p.Blobs = buildsOf(steps), slices.Collect(maps.Values(w.blobs))
 	p.Trim()
 	return &p
+}
+
+// buildsOf joins the evidence of the steps that share a build.
+func buildsOf(steps []*step) (builds []lineage.Build) {
+	places := map[build.ID]int{}
+	for _, s := range steps {
+		at, ok := places[s.Build]
+		if !ok {
+			at, places[s.Build], builds = len(builds), len(builds), append(builds, s.evidence)
+			builds[at].Actions = nil
+		}
+		b, a := &builds[at], s.evidence.Actions[0]
+		if !slices.ContainsFunc(b.Actions, func(had lineage.Action) bool { return had.Row == a.Row && slices.Equal(had.Refuted, a.Refuted) }) {
+			b.Actions = append(b.Actions, a)
+		}
+	}
+	return builds
 }
