@@ -5,6 +5,7 @@ package recipe
 import (
 	"encoding/base64"
 	"fmt"
+	"net/http"
 	"net/http/httptest"
 	"os"
 	"path/filepath"
@@ -258,3 +259,55 @@ func TestVersion1GivesItsVectorForCargo(t *testing.T) {
 		t.Errorf("got %s with %v", got, all["build"].Dependencies)
 	}
 }
+
+// The registry has another port in each run, and no action may depend on that.
+func TestVersion1GivesItsVectorsForNPMPythonAndMeson(t *testing.T) {
+	const wheel = "pad-1.0-py3-none-any.whl"
+	dir, copies, content := t.TempDir(), t.TempDir(), must(base64.StdEncoding.DecodeString(crate))
+	sum := cas.Of(content).Hash
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if r.URL.Path == "/simple/pad/" {
+			fmt.Fprintf(w, `<a href="/%s#sha256=%s">`, wheel, sum)
+		} else {
+			w.Write(content)
+		}
+	}))
+	defer server.Close()
+	for name, value := range map[string]string{
+		"XDG_CACHE_HOME": t.TempDir(), "HOME": t.TempDir(), "npm_config_registry": server.URL, "npm_config_userconfig": os.DevNull,
+		"PIP_INDEX_URL": server.URL + "/simple", "PIP_CONFIG_FILE": os.DevNull, "PIP_EXTRA_INDEX_URL": "", "PIP_FIND_LINKS": "",
+	} {
+		t.Setenv(name, value)
+	}
+	files.Write(t, copies, map[string]string{"sha256-" + sum: string(content)})
+	fill := strings.NewReplacer("WHEEL", wheel, "HASH", sum, "SRI", registry.NPMIntegrity(content)).Replace
+	project, jobs := map[string]string{}, ""
+	for _, c := range [][3]string{
+		{"meson", "subprojects/pad.wrap", "[wrap-file]\nsource_url = file:///none/pad.tgz\nsource_filename = pad.tgz\nsource_hash = HASH\n"},
+		{"npm", "package-lock.json", `{"lockfileVersion": 3, "packages": {"": {}, "node_modules/pad": {"version": "1.0.0", "integrity": "SRI"}}}`},
+		{"pip", "requirements.txt", "pad==1.0 --hash=sha256:HASH\n"},
+		{"pnpm", "pnpm-lock.yaml", "lockfileVersion: '9.0'\npackages:\n  pad@1.0.0:\n    resolution: {integrity: SRI}\nsnapshots:\n  pad@1.0.0: {}\n"},
+		{"poetry", "poetry.lock", "[[package]]\nname = 'pad'\nversion = '1.0'\nfiles = [{file = 'WHEEL', hash = 'sha256:HASH'}]\n[metadata]\nlock-version = '2.0'\n"},
+	} {
+		project[c[0]+"/"+c[1]] = fill(c[2])
+		jobs += fmt.Sprintf("[jobs.%s]\ndir = '%[1]s'\nlock = '%s'\ncommand = 'make'\noutputs = ['app']\n", c[0], c[1])
+	}
+	project["gavel.toml"] = jobs + releaseTable + "jobs = ['meson', 'npm', 'pip', 'pnpm', 'poetry']\n"
+	commit(t, dir, "v1", project)
+	all := actions(t, dir, "v1", func(c *Commit) { c.Packages.Copies = copies })
+	for name, a := range all {
+		if len(a.Dependencies) != 1 {
+			t.Errorf("%s has the packages %v", name, a.Dependencies)
+		}
+	}
+	if got := digests(all); got != version1Packages {
+		t.Errorf("got\n%s", got)
+	}
+}
+
+const version1Packages = `meson 34f245ea82ef002b2d2bb99c09f0dc7914ce00ed209ba48f84b7628f8b26f13b
+npm 5b6bb5effdd7bd67caa9c7442d758fb24f09c987288782f7f70cf4cb987ba117
+pip a53e5913c2e5d99ab5c60153d00152658d6dd3ad4099fac08748d80a9f30edb2
+pnpm 13b9ab4617e150904880a0799244e690c4d03a84b964a1cd67beb1a305d28750
+poetry 1aa8fa5845ee27eaf75f4a0d5c986327c22cfea4d918f1e71e1bb13ec9c63732
+`
