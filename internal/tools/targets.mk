@@ -27,7 +27,7 @@ gavel-verify: checker ## the small program that checks bundles and logs, built f
 
 JOBS ?= test
 
-self: build ## gavel builds and tests the checked-out commit by .ci/gavel.toml, and the program is compared with make build's; JOBS= leaves the tests out; not in CI
+self: build ## gavel tests, releases, checks and rebuilds the checked-out commit; JOBS= leaves the tests out, TOOLS=DIR builds in that image; not in CI
 	@sh $(SCRIPTS)/self $(JOBS)
 
 ## Long tests
