@@ -28,6 +28,8 @@ suggests:
   - docker.io
 scripts:
   postinstall: packaging/package/postinst
+  preremove: packaging/package/prerm
+  postremove: packaging/package/postrm
 contents:
   - src: ${ROOT}/usr
     dst: /usr

@@ -81,27 +81,67 @@ farm() {
 	expect "gavel-farm stops" '^success' eval 'systemctl stop gavel-farm; systemctl show -P Result gavel-farm'
 }
 
-# start UNIT ARGUMENTS: with a configuration outside /etc/gavel, as docs/guides/operating/SERVICE.md says.
-start() {
-	mkdir -p "/etc/systemd/system/$1.d"
-	printf '[Service]\nExecStart=\nExecStart=gavel %s --log-file -\n' "$2" >"/etc/systemd/system/$1.d/override.conf"
-	systemctl daemon-reload
-	expect "$1 starts" '^active' eval "systemctl start $1; systemctl is-active $1"
+start() { expect "$1 starts" '^active' eval "systemctl enable --now $1; systemctl is-active $1"; }
+
+# found NAME PORT [STEP]: starts a coordinator and the workers NAME-a and NAME-b, as docs/guides/operating/SERVICE.md says.
+# STEP runs before a unit starts, with its name and its configuration.
+found() {
+	export GAVEL_FARM=/var/lib/gavel/$1
+	gavel cluster init --private --dir "$GAVEL_FARM" --listen "127.0.0.1:$2"
+	${3:-true} "gavel-coordinator@$1.service" "$GAVEL_FARM/coordinator.json"
+	start "gavel-coordinator@$1.service"
+	gavel cluster status --wait >/dev/null 2>&1
+	for name in "$1-a" "$1-b"; do
+		$(gavel cluster invite --worker --operator "$name" 2>/dev/null) --name "$name" --dir "/var/lib/gavel-worker/$name" 2>/dev/null
+		${3:-true} "gavel-worker@$name.service" "/var/lib/gavel-worker/$name/worker.json"
+		start "gavel-worker@$name.service"
+	done
 }
 
 units() {
-	export GAVEL_FARM=/var/lib/gavel/first
-	service -p User=gavel -p StateDirectory=gavel gavel cluster init --private --dir $GAVEL_FARM --listen 127.0.0.1:7310
-	start gavel-coordinator@first.service "coordinator --config $GAVEL_FARM/coordinator.json"
-	gavel cluster status --wait >/dev/null 2>&1
-	for name in a b; do
-		$(gavel cluster invite --worker --operator "$name" 2>/dev/null) --name "worker-$name" --dir /var/lib/gavel-worker/$name 2>/dev/null
-		start gavel-worker@$name.service "worker --config /var/lib/gavel-worker/$name/worker.json"
-	done
+	found first 7310
 	expect "both workers have cgroups" '^0$' eval 'journalctl -u "gavel-worker@*" | grep -c "limits are weaker"'
 	limits 'system-gavel\x2dworker.slice'
-	killed gavel-worker@a.service gavel-worker@b.service
+	killed gavel-worker@first-a.service gavel-worker@first-b.service
 	expect "the units stop" '^success$' eval 'systemctl stop "gavel-worker@*" && systemctl stop gavel-coordinator@first && systemctl show -P Result gavel-coordinator@first'
+}
+
+# override UNIT CONFIGURATION: the units of releases up to beabdd49 must be told where a configuration is.
+override() {
+	role=${1%@*}
+	mkdir -p "/etc/systemd/system/$1.d"
+	printf '[Service]\nExecStart=\nExecStart=gavel %s --config %s --log-file -\n' "${role#gavel-}" "$2" >"/etc/systemd/system/$1.d/override.conf"
+	[ "$role" = gavel-worker ] || chown -R gavel: /var/lib/gavel
+	systemctl daemon-reload
+}
+
+# outdated: prints how many of gavel's processes run a program that was replaced or removed.
+outdated() { ls -l /proc/[0-9]*/exe 2>/dev/null | grep -c '/usr/bin/gavel.* (deleted)'; }
+
+# package: /mnt/old.deb is installed, upgraded to /mnt/new.deb and removed.
+package() {
+	expect "the old package installs" '^done$' eval 'dpkg -i /mnt/old.deb && echo done'
+	gavel --version
+	found old 7320 override
+	expect "the old farm builds" '^done$' eval 'build "echo before >out" --json >before.json && echo done'
+	expect "the upgrade ends well" '^done$' eval 'dpkg -i /mnt/new.deb && echo done'
+	gavel --version
+	expect "no unit runs the old program" '^0$' outdated
+	expect "all three units run" '^3$' eval 'systemctl is-active gavel-coordinator@old gavel-worker@old-a gavel-worker@old-b | grep -c ^active'
+	rm -r /etc/systemd/system/gavel-*.service.d
+	systemctl daemon-reload
+	expect "the units need no override" '^done$' eval 'systemctl restart gavel-coordinator@old gavel-worker@old-a gavel-worker@old-b && echo done'
+	expect "the farm takes the newest rules" '^done$' eventually gavel cluster rules newest
+	expect "the upgraded farm builds" '^done$' eval 'build "echo after >out" && echo done'
+	id=$(sed -E 's/.*"build": ?"([0-9a-f]+)".*/\1/;t;d' before.json | head -n 1)
+	expect "the old build downloads and proves" '^before$' eval 'gavel download "$id" -o got && gavel prove got/out -o got.proof && cat got/out'
+	GAVEL_FARM= $(gavel cluster invite 2>/dev/null) --name second --dir /var/lib/gavel/second --listen 127.0.0.1:7330
+	start gavel-coordinator@second.service
+	expect "a coordinator that root has joined counts" '^2$' eval 'gavel cluster status --wait --json | grep -o \"member\" | wc -l'
+	expect "a removal stops all units" '^0$' eval 'dpkg -r gavel; systemctl list-units --state=active --no-legend "gavel-*.service" | wc -l'
+	expect "nothing of gavel runs" '^0$' outdated
+	expect "a purge disables them" '^0$' eval 'dpkg -P gavel; find /etc/systemd -name "gavel*" | wc -l'
+	expect "a purge keeps the farm" 'keys/admin$' ls "$GAVEL_FARM/keys/admin"
 }
 
 # Only the probes whose result depends on cgroups; make probe has all.
@@ -110,9 +150,11 @@ probes() {
 	scope probe -v -program /usr/bin/probe-inside -runner '^(crun|runc)$' -vary '^$' -only '^(fork-bomb|memory|cpu-hog|orphan-daemon|cgroup-limits)$' || failed=1
 }
 
-cp -a /mnt/usr /
-systemd-sysusers >/dev/null 2>&1
-systemctl daemon-reload
+if [ -d /mnt/usr ]; then
+	cp -a /mnt/usr /
+	systemd-sysusers >/dev/null 2>&1
+	systemctl daemon-reload
+fi
 systemctl start dbus
 mkdir src
 echo "Linux $(uname -r), $(systemctl --version | head -n 1)"
