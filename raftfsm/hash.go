@@ -50,6 +50,7 @@ const (
 	kindSpender     recordKind = 46
 	kindPresence    recordKind = 57
 	kindReusable    recordKind = 58
+	kindRetention   recordKind = 59
 )
 
 // recordKey identifies a record in the state tree. A market is stored as several records, whose keys
@@ -186,6 +187,8 @@ func (s *State) record(k recordKey) (r wire.Record) {
 		r = s.platforms.record()
 	case kindRules:
 		r = s.rules.record()
+	case kindRetention:
+		r = s.retention.record()
 	}
 	return r
 }

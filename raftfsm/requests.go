@@ -90,6 +90,8 @@ func needsDeduplication(t build.Type, rules build.Rules) bool {
 		return rules.Has(build.RuleAttendance)
 	case build.TypeRules: // a replayed command must not restore an earlier worker timeout
 		return rules.Has(build.RuleWorkerTimeout)
+	case build.TypeRetain: // a replayed command must not restore an earlier key
+		return rules.Has(build.RuleRetention)
 	case build.TypeCIRule:
 		return rules.Has(build.RuleNewcomers)
 	}

@@ -65,6 +65,10 @@ func (s *State) applySigned(m *build.Command) build.Outcome {
 		if s.Rules().Has(build.RuleDirectBuilder) {
 			return decoded(m, s.refuteAnswer)
 		}
+	case build.TypeRetain:
+		if s.Rules().Has(build.RuleRetention) {
+			return decoded(m, func(p *build.Retain) build.Outcome { return s.retain(sender, p) })
+		}
 	case build.TypeRules:
 		return s.setRules(m)
 	case build.TypeRevoke:

@@ -29,6 +29,7 @@ type State struct {
 	books        treasuryBooks  // the treasurer, deposits, transfers and payouts
 	evidence     evidence       // items that have yet to be written to the transparency log
 	rules        marketRules    // the rules for builds that are submitted now
+	retention    retention      // how long the stores keep what they have
 }
 
 // emptyState returns a state without records. It connects each component to the others
@@ -58,6 +59,7 @@ func emptyState(g *Genesis, v verifier) *State {
 	s.books = treasuryBooks{basis: b, participants: &s.participants, keyrings: &s.keyrings, jobs: &s.jobs, builds: &s.builds, deposits: map[ID]*deposit{}, spenders: map[ID]*spender{}}
 	s.evidence = evidence{basis: b}
 	s.rules = marketRules{basis: b, inUse: g.Rules}
+	s.retention = retention{basis: b}
 	return s
 }
 
@@ -82,7 +84,7 @@ func (s *State) rebuild() {
 	for _, c := range []interface{ rebuild() }{
 		&s.participants, &s.attendance, &s.keyrings, &s.groupKeys, &s.membership, &s.oldGroups, &s.markets,
 		&s.teams, &s.withdrawals, &s.builds, // builds come after withdrawals, because withdrawn results must stay out of the cache
-		&s.requests, &s.invitations, &s.jobs, &s.orders, &s.platforms, &s.books, &s.evidence, &s.rules,
+		&s.requests, &s.invitations, &s.jobs, &s.orders, &s.platforms, &s.books, &s.evidence, &s.rules, &s.retention,
 	} {
 		c.rebuild()
 	}

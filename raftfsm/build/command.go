@@ -89,7 +89,7 @@ var typeNames = [...]string{
 	TypeTeam: "team", TypeTeamUploads: "team uploads",
 	TypePlatformRow: "platform row", TypePlatformLimits: "platform limits",
 	TypeJoin: "join", TypeReady: "ready", TypeRemove: "remove", TypeEndorse: "endorse",
-	TypeRecover: "recover", TypeReconcile: "reconcile",
+	TypeRecover: "recover", TypeReconcile: "reconcile", TypeRetain: "retain",
 }
 
 func (t Type) String() string {

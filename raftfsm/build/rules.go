@@ -155,6 +155,7 @@ const (
 	RuleSilentTriedAgain  = Rule(RulesTolerant) // a worker that was silent gets the build, or a seat, again if no other worker is left
 	RuleLastUploaderWaits = Rule(RulesTolerant) // the last worker that holds a result may be silent until its upload's bound
 	RuleWorkerTimeout     = Rule(RulesTolerant) // the admin can change how long a worker may be silent
+	RuleRetention         = Rule(RulesTolerant) // the farm state says how long blobs, evidence and logs stay
 )
 
 // Has reports whether a version has a rule.

@@ -821,6 +821,7 @@ type RecallResponse struct {
 	Silent        []string               `protobuf:"bytes,2,rep,name=silent,proto3" json:"silent,omitempty"`                                     // as in ProducersResponse
 	UnknownInputs uint64                 `protobuf:"varint,3,opt,name=unknown_inputs,json=unknownInputs,proto3" json:"unknown_inputs,omitempty"` // steps that the caller may see, and whose inputs were gone when they were indexed
 	Unsettled     uint64                 `protobuf:"varint,4,opt,name=unsettled,proto3" json:"unsettled,omitempty"`                              // builds of the caller and its team that have not settled, and so are not listed
+	SinceMillis   int64                  `protobuf:"varint,5,opt,name=since_millis,json=sinceMillis,proto3" json:"since_millis,omitempty"`       // unless 0, steps from before this wall time have left the index with their evidence
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -879,6 +880,13 @@ func (x *RecallResponse) GetUnknownInputs() uint64 {
 func (x *RecallResponse) GetUnsettled() uint64 {
 	if x != nil {
 		return x.Unsettled
+	}
+	return 0
+}
+
+func (x *RecallResponse) GetSinceMillis() int64 {
+	if x != nil {
+		return x.SinceMillis
 	}
 	return 0
 }
@@ -1308,12 +1316,13 @@ const file_gavel_v1_lineage_proto_rawDesc = "" +
 	"\apackage\x18\x04 \x01(\tH\x00R\apackage\x12!\n" +
 	"\vworker_name\x18\x05 \x01(\tH\x00R\n" +
 	"workerNameB\x04\n" +
-	"\x02of\"\x9b\x01\n" +
+	"\x02of\"\xbe\x01\n" +
 	"\x0eRecallResponse\x12,\n" +
 	"\x05steps\x18\x01 \x03(\v2\x16.gavel.v1.RecalledStepR\x05steps\x12\x16\n" +
 	"\x06silent\x18\x02 \x03(\tR\x06silent\x12%\n" +
 	"\x0eunknown_inputs\x18\x03 \x01(\x04R\runknownInputs\x12\x1c\n" +
-	"\tunsettled\x18\x04 \x01(\x04R\tunsettled\"\xc5\x02\n" +
+	"\tunsettled\x18\x04 \x01(\x04R\tunsettled\x12!\n" +
+	"\fsince_millis\x18\x05 \x01(\x03R\vsinceMillis\"\xc5\x02\n" +
 	"\fRecalledStep\x12\"\n" +
 	"\x04step\x18\x01 \x01(\v2\x0e.gavel.v1.StepR\x04step\x12\x14\n" +
 	"\x05depth\x18\x02 \x01(\rR\x05depth\x12\x18\n" +

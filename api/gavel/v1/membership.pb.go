@@ -334,6 +334,7 @@ type IntroduceResponse struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Rosters       []byte                 `protobuf:"bytes,1,opt,name=rosters,proto3" json:"rosters,omitempty"`      // build.Rosters, all that this coordinator knows
 	Dismissed     bool                   `protobuf:"varint,2,opt,name=dismissed,proto3" json:"dismissed,omitempty"` // this coordinator leads, and the cluster no longer needs the caller
+	Retention     []byte                 `protobuf:"bytes,3,opt,name=retention,proto3" json:"retention,omitempty"`  // build.Retention, as this coordinator knows it; releases up to beabdd49 send none
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -380,6 +381,13 @@ func (x *IntroduceResponse) GetDismissed() bool {
 		return x.Dismissed
 	}
 	return false
+}
+
+func (x *IntroduceResponse) GetRetention() []byte {
+	if x != nil {
+		return x.Retention
+	}
+	return nil
 }
 
 type ReadArchiveRequest struct {
@@ -492,10 +500,11 @@ const file_gavel_v1_membership_proto_rawDesc = "" +
 	"\aaddress\x18\x02 \x01(\tR\aaddress\x12!\n" +
 	"\fraft_address\x18\x03 \x01(\tR\vraftAddress\",\n" +
 	"\x10IntroduceRequest\x12\x18\n" +
-	"\arosters\x18\x01 \x01(\fR\arosters\"K\n" +
+	"\arosters\x18\x01 \x01(\fR\arosters\"i\n" +
 	"\x11IntroduceResponse\x12\x18\n" +
 	"\arosters\x18\x01 \x01(\fR\arosters\x12\x1c\n" +
-	"\tdismissed\x18\x02 \x01(\bR\tdismissed\"(\n" +
+	"\tdismissed\x18\x02 \x01(\bR\tdismissed\x12\x1c\n" +
+	"\tretention\x18\x03 \x01(\fR\tretention\"(\n" +
 	"\x12ReadArchiveRequest\x12\x12\n" +
 	"\x04from\x18\x01 \x01(\x04R\x04from\"/\n" +
 	"\x13ReadArchiveResponse\x12\x18\n" +

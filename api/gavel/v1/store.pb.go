@@ -163,6 +163,7 @@ type StoreReport struct {
 	RemovedBlobs   int64                  `protobuf:"varint,12,opt,name=removed_blobs,json=removedBlobs,proto3" json:"removed_blobs,omitempty"` // by this call of Collect
 	RemovedBytes   int64                  `protobuf:"varint,13,opt,name=removed_bytes,json=removedBytes,proto3" json:"removed_bytes,omitempty"`
 	RemovedLogs    int64                  `protobuf:"varint,14,opt,name=removed_logs,json=removedLogs,proto3" json:"removed_logs,omitempty"`
+	Retention      map[string]string      `protobuf:"bytes,15,rep,name=retention,proto3" json:"retention,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"` // the periods in force, by key and written as in a configuration
 	unknownFields  protoimpl.UnknownFields
 	sizeCache      protoimpl.SizeCache
 }
@@ -295,6 +296,13 @@ func (x *StoreReport) GetRemovedLogs() int64 {
 	return 0
 }
 
+func (x *StoreReport) GetRetention() map[string]string {
+	if x != nil {
+		return x.Retention
+	}
+	return nil
+}
+
 var File_gavel_v1_store_proto protoreflect.FileDescriptor
 
 const file_gavel_v1_store_proto_rawDesc = "" +
@@ -304,7 +312,7 @@ const file_gavel_v1_store_proto_rawDesc = "" +
 	"\x13StoreCollectRequest\x12\x10\n" +
 	"\x03all\x18\x01 \x01(\bR\x03all\"=\n" +
 	"\fStoreReports\x12-\n" +
-	"\x06stores\x18\x01 \x03(\v2\x15.gavel.v1.StoreReportR\x06stores\"\xe5\x03\n" +
+	"\x06stores\x18\x01 \x03(\v2\x15.gavel.v1.StoreReportR\x06stores\"\xe7\x04\n" +
 	"\vStoreReport\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x14\n" +
 	"\x05error\x18\x02 \x01(\tR\x05error\x12!\n" +
@@ -322,7 +330,11 @@ const file_gavel_v1_store_proto_rawDesc = "" +
 	"\x0fevictable_bytes\x18\v \x01(\x03R\x0eevictableBytes\x12#\n" +
 	"\rremoved_blobs\x18\f \x01(\x03R\fremovedBlobs\x12#\n" +
 	"\rremoved_bytes\x18\r \x01(\x03R\fremovedBytes\x12!\n" +
-	"\fremoved_logs\x18\x0e \x01(\x03R\vremovedLogs2\x89\x01\n" +
+	"\fremoved_logs\x18\x0e \x01(\x03R\vremovedLogs\x12B\n" +
+	"\tretention\x18\x0f \x03(\v2$.gavel.v1.StoreReport.RetentionEntryR\tretention\x1a<\n" +
+	"\x0eRetentionEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x012\x89\x01\n" +
 	"\x05Store\x12>\n" +
 	"\x06Status\x12\x1c.gavel.v1.StoreStatusRequest\x1a\x16.gavel.v1.StoreReports\x12@\n" +
 	"\aCollect\x12\x1d.gavel.v1.StoreCollectRequest\x1a\x16.gavel.v1.StoreReportsB\x1cZ\x1agavel/api/gavel/v1;gavelv1b\x06proto3"
@@ -339,24 +351,26 @@ func file_gavel_v1_store_proto_rawDescGZIP() []byte {
 	return file_gavel_v1_store_proto_rawDescData
 }
 
-var file_gavel_v1_store_proto_msgTypes = make([]protoimpl.MessageInfo, 4)
+var file_gavel_v1_store_proto_msgTypes = make([]protoimpl.MessageInfo, 5)
 var file_gavel_v1_store_proto_goTypes = []any{
 	(*StoreStatusRequest)(nil),  // 0: gavel.v1.StoreStatusRequest
 	(*StoreCollectRequest)(nil), // 1: gavel.v1.StoreCollectRequest
 	(*StoreReports)(nil),        // 2: gavel.v1.StoreReports
 	(*StoreReport)(nil),         // 3: gavel.v1.StoreReport
+	nil,                         // 4: gavel.v1.StoreReport.RetentionEntry
 }
 var file_gavel_v1_store_proto_depIdxs = []int32{
 	3, // 0: gavel.v1.StoreReports.stores:type_name -> gavel.v1.StoreReport
-	0, // 1: gavel.v1.Store.Status:input_type -> gavel.v1.StoreStatusRequest
-	1, // 2: gavel.v1.Store.Collect:input_type -> gavel.v1.StoreCollectRequest
-	2, // 3: gavel.v1.Store.Status:output_type -> gavel.v1.StoreReports
-	2, // 4: gavel.v1.Store.Collect:output_type -> gavel.v1.StoreReports
-	3, // [3:5] is the sub-list for method output_type
-	1, // [1:3] is the sub-list for method input_type
-	1, // [1:1] is the sub-list for extension type_name
-	1, // [1:1] is the sub-list for extension extendee
-	0, // [0:1] is the sub-list for field type_name
+	4, // 1: gavel.v1.StoreReport.retention:type_name -> gavel.v1.StoreReport.RetentionEntry
+	0, // 2: gavel.v1.Store.Status:input_type -> gavel.v1.StoreStatusRequest
+	1, // 3: gavel.v1.Store.Collect:input_type -> gavel.v1.StoreCollectRequest
+	2, // 4: gavel.v1.Store.Status:output_type -> gavel.v1.StoreReports
+	2, // 5: gavel.v1.Store.Collect:output_type -> gavel.v1.StoreReports
+	4, // [4:6] is the sub-list for method output_type
+	2, // [2:4] is the sub-list for method input_type
+	2, // [2:2] is the sub-list for extension type_name
+	2, // [2:2] is the sub-list for extension extendee
+	0, // [0:2] is the sub-list for field type_name
 }
 
 func init() { file_gavel_v1_store_proto_init() }
@@ -370,7 +384,7 @@ func file_gavel_v1_store_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_gavel_v1_store_proto_rawDesc), len(file_gavel_v1_store_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   4,
+			NumMessages:   5,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

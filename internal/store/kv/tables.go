@@ -23,6 +23,11 @@ const (
 	// Invocations has what Bazel reported of its runs: coordinator/internal/invocation.
 	Invocations Table = 22
 
+	// Retention has the farm's retention, as this coordinator last knew it: coordinator/internal/keeping.
+	Retention Table = 27
+	// BucketBlobs has the blobs that are known to be in an S3 bucket: coordinator/internal/bucketstore.
+	BucketBlobs Table = 28
+
 	// Builds is the index by which the window searches the log: coordinator/internal/buildindex.
 	Builds Table = 30
 )
