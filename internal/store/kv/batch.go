@@ -8,6 +8,7 @@ type Batch struct{ changes []change }
 type change struct {
 	key, value []byte // the key begins with its table
 	remove     bool
+	freed      int // the size of the value that is removed, if it is known
 }
 
 // Set gives a key a value. It copies both.
@@ -16,8 +17,11 @@ func (b *Batch) Set(t Table, key, value []byte) {
 }
 
 // Delete removes a key, which need not exist.
-func (b *Batch) Delete(t Table, key []byte) {
-	b.changes = append(b.changes, change{key: t.key(key), remove: true})
+func (b *Batch) Delete(t Table, key []byte) { b.DeleteSized(t, key, 0) }
+
+// DeleteSized is Delete for a value of a known size, which ReclaimDead takes into account.
+func (b *Batch) DeleteSized(t Table, key []byte, size int) {
+	b.changes = append(b.changes, change{key: t.key(key), remove: true, freed: size})
 }
 
 // Len is the number of changes.

@@ -51,6 +51,7 @@ type DB struct {
 	turn          chan struct{}
 	noted, synced atomic.Uint64 // how many batches Note has taken, and how many of them are on the disk
 	syncDue       atomic.Bool
+	dead          deadRows
 
 	mu     sync.RWMutex           // held for reading while the engine is used, and for writing while it is replaced
 	engine atomic.Pointer[engine] // never nil after Open

@@ -35,6 +35,9 @@ const (
 	reclaimSteps = 32
 	reclaimLeast = 4 << 20
 	reclaimMost  = 256 << 20
+	// ReclaimDead rewrites at most worthFactor bytes for each that it frees, or neededFactor if the room is needed.
+	worthFactor  = 16
+	neededFactor = 128
 	// Reclaim checks every deletionPoll whether the replaced tables are deleted, and returns after deletionPatience.
 	deletionPoll     = 5 * time.Millisecond
 	deletionPatience = 10 * time.Second

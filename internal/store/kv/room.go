@@ -5,9 +5,11 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math"
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"github.com/cockroachdb/pebble/v2"
@@ -20,12 +22,15 @@ func (db *DB) Size() int64 { return db.sizeOf("") }
 // TablesSize estimates the bytes that the tables from first to last take on the disk. It leaves out the newest rows.
 func (db *DB) TablesSize(first, last Table) (size int64, err error) {
 	err = db.read(func(e *engine) error {
-		estimate, err := e.EstimateDiskUsage(first.key(nil), (last + 1).key(nil))
+		estimate, err := e.EstimateDiskUsage(first.key(nil), last.end())
 		size = int64(estimate)
 		return err
 	})
 	return size, err
 }
+
+// end returns a key behind those of the table.
+func (t Table) end() []byte { return t.key(bytes.Repeat([]byte{0xff}, 256)) }
 
 // RoomToReclaim returns about how much free room Reclaim needs.
 func (db *DB) RoomToReclaim() int64 {
@@ -68,9 +73,63 @@ func (db *DB) roomToStart() error {
 	return errors.Join(err, f.Close())
 }
 
-// Reclaim gives the room of deleted values back to the file system. It rewrites the engine part by part, so it takes
+// deadRows counts what was deleted since the start, and may still take room on the disk.
+type deadRows struct {
+	bytes [256]atomic.Int64 // by table
+	known atomic.Bool       // nothing that was deleted before the start takes room
+}
+
+func (d *deadRows) count(changes []change) {
+	for _, c := range changes {
+		if c.remove {
+			d.bytes[c.key[0]].Add(int64(len(c.key) + c.freed))
+		}
+	}
+}
+
+// ReclaimDead is Reclaim for the tables in which so much was deleted that it is worth the writes. So its work follows
+// the deletions, and not the engine's size. With needed, less is enough, and the first such call rewrites all tables,
+// because an earlier process may have deleted from them.
+func (db *DB) ReclaimDead(ctx context.Context, needed bool) error {
+	factor := int64(worthFactor)
+	if needed {
+		if factor = neededFactor; !db.dead.known.Load() {
+			return db.Reclaim(ctx)
+		}
+	}
+	top := min(db.Size(), baseBytes) // any compaction may rewrite the first levels
+	for i := range db.dead.bytes {
+		t, dead := Table(i), db.dead.bytes[i].Load()
+		if dead <= 0 {
+			continue
+		}
+		size, err := db.TablesSize(t, t)
+		if err == nil && dead*factor >= size+top {
+			err = db.reclaim(ctx, t, t)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// Reclaim gives the room of all deleted values back to the file system. It rewrites the engine part by part, so it takes
 // about as long as a copy, and needs room for one part.
 func (db *DB) Reclaim(ctx context.Context) error {
+	err := db.reclaim(ctx, 0, math.MaxUint8)
+	if err == nil {
+		db.dead.known.Store(true)
+	}
+	return err
+}
+
+// reclaim rewrites the tables from first to last.
+func (db *DB) reclaim(ctx context.Context, first, last Table) error {
+	var dead [len(db.dead.bytes)]int64
+	for t := int(first); t <= int(last); t++ {
+		dead[t] = db.dead.bytes[t].Load()
+	}
 	var ends [][]byte
 	err := db.change(func(e *engine) (err error) {
 		if err = e.Flush(); err == nil {
@@ -78,18 +137,21 @@ func (db *DB) Reclaim(ctx context.Context) error {
 		}
 		return err
 	})
-	for i := 0; err == nil && i < len(ends); i++ {
-		from := []byte{}
-		if i > 0 {
-			from = ends[i-1]
+	for from := first.key(nil); err == nil && len(ends) > 0; ends = ends[1:] {
+		// Compact includes its end, and wants it behind the start.
+		start, end := from, slices.MinFunc([][]byte{append(ends[0], 0), last.end()}, bytes.Compare)
+		if bytes.Compare(start, end) < 0 {
+			err, from = db.change(func(e *engine) error { return e.Compact(ctx, start, end, false) }), end
 		}
-		err = db.change(func(e *engine) error { return e.Compact(ctx, from, ends[i], false) })
 	}
 	if err == nil {
 		err = db.awaitDeletion(ctx)
 	}
 	if err != nil {
 		return fmt.Errorf("freeing space in the store %s: %w", db.dir, err)
+	}
+	for t, freed := range dead {
+		db.dead.bytes[t].Add(-freed)
 	}
 	return nil
 }

@@ -48,6 +48,7 @@ func (db *DB) commit(changes []change, sync bool) error {
 	if err != nil {
 		return fmt.Errorf("writing to the store %s: %w", db.dir, err)
 	}
+	db.dead.count(changes)
 	return nil
 }
 

@@ -103,7 +103,7 @@ func (t *Table) Change(keys [][]byte, change func(i int, old *Row) *Row) error {
 		switch next := change(i, old); next {
 		case old:
 		case nil:
-			b.Delete(t.id, key)
+			b.DeleteSized(t.id, key, len(old.Content))
 		default:
 			b.Set(t.id, key, next.value())
 		}

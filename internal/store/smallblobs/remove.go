@@ -43,14 +43,14 @@ func (s *Store) remove(ds []cas.Digest) error {
 	var b kv.Batch
 	for _, d := range ds {
 		k := key(d)
-		b.Delete(s.uses, k)
-		b.Delete(s.contents, k)
+		b.DeleteSized(s.uses, k, useBytes)
+		b.DeleteSized(s.contents, k, int(d.Size))
 	}
 	return s.db.Note(&b)
 }
 
 // Sweep removes the blobs without a recorded use since before, except those for whose hash keep returns true, which
-// counts as a use. It returns their number and total size. Their content leaves the disk too.
+// counts as a use. It returns their number and total size. Their room is free if that is worth a rewrite.
 func (s *Store) Sweep(ctx context.Context, before time.Time, keep func(hash string) bool) (blobs int, bytes int64, err error) {
 	var kept, unused []cas.Digest
 	settle := func() error {
@@ -77,7 +77,7 @@ func (s *Store) Sweep(ctx context.Context, before time.Time, keep func(hash stri
 		err = settle()
 	}
 	if err == nil && blobs > 0 {
-		err = s.db.Reclaim(ctx)
+		err = s.db.ReclaimDead(ctx, false)
 	}
 	return blobs, bytes, err
 }
