@@ -4,8 +4,10 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"time"
 
 	"gavel/cas"
+	"gavel/internal/store/lastuse"
 	"gavel/internal/store/smallblobs"
 )
 
@@ -58,7 +60,20 @@ func (s *Store) putSmall(ctx context.Context, blobs []cas.Content) (taken bool, 
 		return false, err
 	}
 	defer done()
-	return s.small.Add(blobs)
+	return s.addSmall(ctx, blobs)
+}
+
+// addSmall writes small blobs. Copies take the last use of their source.
+func (s *Store) addSmall(ctx context.Context, blobs []cas.Content) (taken bool, err error) {
+	times, routine := lastuse.From(ctx)
+	if !routine || s.rows == nil {
+		return s.small.Add(blobs)
+	}
+	used := make([]time.Time, len(blobs))
+	for i, b := range blobs {
+		used[i] = times.Of(b.Digest.String())
+	}
+	return true, s.rows.Restore(blobs, used)
 }
 
 // check returns an error unless a blob matches its digest.
@@ -73,8 +88,8 @@ func check(b cas.Content) error {
 }
 
 // ReadMany implements bulk.Reader for the blobs of the engine.
-func (s *Store) ReadMany(_ context.Context, ds []cas.Digest) map[cas.Digest][]byte {
-	if s.rows == nil {
+func (s *Store) ReadMany(ctx context.Context, ds []cas.Digest) map[cas.Digest][]byte {
+	if s.rows == nil || lastuse.IsRoutine(ctx) {
 		return nil
 	}
 	return s.rows.GetMany(ds)

@@ -12,6 +12,7 @@ import (
 	"path/filepath"
 
 	"gavel/cas"
+	"gavel/internal/store/lastuse"
 )
 
 // Put implements cas.Store. It always writes the blob, even if it exists. So its duration does not
@@ -41,7 +42,7 @@ func (s *Store) PutNoting(ctx context.Context, d cas.Digest, r io.Reader, note f
 	}
 	defer done()
 	if b, ok := r.(*bytes.Buffer); ok { // its content needs no copy
-		return s.putContent(cas.Content{Digest: d, Data: b.Next(b.Len())}, note)
+		return s.putContent(ctx, cas.Content{Digest: d, Data: b.Next(b.Len())}, note)
 	}
 	first := s.chunks.Get().(*[chunkBytes]byte)
 	defer s.chunks.Put(first)
@@ -51,11 +52,11 @@ func (s *Store) PutNoting(ctx context.Context, d cas.Digest, r io.Reader, note f
 		if _, err := io.ReadFull(cas.Verify(d, r), b); err != nil {
 			return err
 		}
-		return s.commitSmall(cas.Content{Digest: d, Data: b}, note)
+		return s.commitSmall(ctx, cas.Content{Digest: d, Data: b}, note)
 	}
 	second := s.chunks.Get().(*[chunkBytes]byte)
 	defer s.chunks.Put(second)
-	return s.commit(d, func(f file) error { return s.receive(ctx, d, r, f, first, second) }, note)
+	return s.commit(ctx, d, func(f file) error { return s.receive(ctx, d, r, f, first, second) }, note)
 }
 
 // admit asks the store's gate, if it has one.
@@ -67,14 +68,14 @@ func (s *Store) admit(ctx context.Context, ds ...cas.Digest) (done func(), err e
 }
 
 // putContent stores a blob that is in memory. A large one is verified while it is written.
-func (s *Store) putContent(b cas.Content, note func() error) error {
+func (s *Store) putContent(ctx context.Context, b cas.Content, note func() error) error {
 	if len(b.Data) <= chunkBytes {
 		if err := check(b); err != nil {
 			return err
 		}
-		return s.commitSmall(b, note)
+		return s.commitSmall(ctx, b, note)
 	}
-	return s.commit(b.Digest, func(f file) error {
+	return s.commit(ctx, b.Digest, func(f file) error {
 		checked := make(chan error, 1)
 		go func() {
 			err := check(b)
@@ -89,16 +90,16 @@ func (s *Store) putContent(b cas.Content, note func() error) error {
 }
 
 // commitSmall is commit for a blob that is verified.
-func (s *Store) commitSmall(b cas.Content, note func() error) error {
+func (s *Store) commitSmall(ctx context.Context, b cas.Content, note func() error) error {
 	if !s.isRow(b.Digest) {
-		return s.commit(b.Digest, func(f file) error { _, err := f.Write(b.Data); return err }, note)
+		return s.commit(ctx, b.Digest, func(f file) error { _, err := f.Write(b.Data); return err }, note)
 	}
 	if note != nil {
 		if err := note(); err != nil {
 			return err
 		}
 	}
-	if _, err := s.rows.Add([]cas.Content{b}); err != nil {
+	if _, err := s.addSmall(ctx, []cas.Content{b}); err != nil {
 		return fmt.Errorf("storing blob %s: %w", b.Digest, err)
 	}
 	return nil
@@ -106,7 +107,7 @@ func (s *Store) commitSmall(b cas.Content, note func() error) error {
 
 // commit calls fill to write a temporary file, and then renames it to the blob's path. It calls note
 // after fill, if there is one.
-func (s *Store) commit(d cas.Digest, fill func(file) error, note func() error) (err error) {
+func (s *Store) commit(ctx context.Context, d cas.Digest, fill func(file) error, note func() error) (err error) {
 	temp := s.staging.newPath()
 	f, err := s.files.Create(temp)
 	if err != nil {
@@ -131,6 +132,13 @@ func (s *Store) commit(d cas.Digest, fill func(file) error, note func() error) (
 	}
 	if cerr := f.Close(); err == nil {
 		err = cerr
+	}
+	if times, routine := lastuse.From(ctx); err == nil && routine {
+		used := times.Of(d.String())
+		if own, err := os.Lstat(s.path(d)); err == nil && own.ModTime().After(used) {
+			used = own.ModTime()
+		}
+		err = os.Chtimes(temp, used, used)
 	}
 	if err == nil {
 		err = s.place(temp, d)

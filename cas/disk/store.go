@@ -16,6 +16,7 @@ import (
 	"gavel/cas"
 	"gavel/cas/pack"
 	"gavel/internal/store/kv"
+	"gavel/internal/store/lastuse"
 	"gavel/internal/store/smallblobs"
 )
 
@@ -194,8 +195,13 @@ func (s *Store) Open(ctx context.Context, d cas.Digest) (io.ReadCloser, error) {
 	if d == cas.Empty {
 		return io.NopCloser(bytes.NewReader(nil)), nil
 	}
+	routine := lastuse.IsRoutine(ctx)
 	if s.small != nil && smallblobs.Takes(d.Size) {
-		if b, err := s.small.Get(d); err == nil {
+		get := s.small.Get
+		if routine && s.rows != nil {
+			get = s.rows.Peek
+		}
+		if b, err := get(d); err == nil {
 			return io.NopCloser(bytes.NewReader(b)), nil
 		} else if s.isRow(d) || !errors.Is(err, cas.ErrNotFound) {
 			return nil, err
@@ -218,7 +224,9 @@ func (s *Store) Open(ctx context.Context, d cas.Digest) (io.ReadCloser, error) {
 		f.Close()
 		return nil, err
 	}
-	_ = s.recordUse(d, info.ModTime(), time.Now()) // the file is open, so it can be read even if it is removed
+	if !routine {
+		_ = s.recordUse(d, info.ModTime(), time.Now()) // the file is open, so it can be read even if it is removed
+	}
 	r := &reader{store: s, digest: d, file: f}
 	if d.Size > wholeBytes {
 		r.verified = s.checksums.verify(d, f)

@@ -207,6 +207,14 @@ func (s *Store) Get(d cas.Digest) ([]byte, error) {
 	return s.read(d)
 }
 
+// Peek is Get, but records no use.
+func (s *Store) Peek(d cas.Digest) ([]byte, error) {
+	if last, err := s.lastUses([]cas.Digest{d}); err == nil && last[0].IsZero() {
+		return nil, cas.NotFound(d)
+	}
+	return s.read(d)
+}
+
 // GetMany is Get for many blobs. It leaves out those that are missing, damaged or unreadable.
 func (s *Store) GetMany(ds []cas.Digest) map[cas.Digest][]byte {
 	missing, err := s.Missing(ds, time.Now())

@@ -1,0 +1,46 @@
+package disk
+
+import (
+	"bytes"
+	"errors"
+	"testing"
+	"time"
+
+	"gavel/cas"
+	"gavel/internal/store/kv"
+	"gavel/internal/store/lastuse"
+	"gavel/internal/testkit/kvtest"
+)
+
+func TestRoutineWorkIsNoUse(t *testing.T) {
+	s, err := OpenIn(kvtest.Open(t), kv.Blobs, t.TempDir(), Options{RecordUse: time.Minute})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer s.Close()
+	source := time.Now().Add(-time.Hour).Truncate(time.Second)
+	for _, size := range []int{10, 100 << 10, 1 << 20} {
+		data := bytes.Repeat([]byte{1}, size)
+		d := cas.Of(data)
+		for _, used := range []time.Time{source, source.Add(-time.Hour)} { // the later use stays
+			ctx := lastuse.Routine(t.Context(), lastuse.Times{d.String(): used})
+			err := errors.Join(s.Put(ctx, d, bytes.NewReader(data)), s.PutAll(ctx, []cas.Content{{Digest: d, Data: data}})[0])
+			r, failed := s.Open(ctx, d)
+			if err = errors.Join(err, failed); err != nil {
+				t.Fatal(err)
+			}
+			r.Close()
+			s.ReadMany(ctx, []cas.Digest{d})
+		}
+	}
+	listed := 0
+	err = s.Each(t.Context(), func(d cas.Digest, used time.Time) error {
+		if listed++; !used.Equal(source) {
+			t.Errorf("the blob of %d bytes was last used at %v, want %v", d.Size, used, source)
+		}
+		return nil
+	})
+	if err != nil || listed != 3 {
+		t.Errorf("%d blobs are listed: %v", listed, err)
+	}
+}
