@@ -4955,6 +4955,7 @@ type Lease struct {
 	Size             *Size                  `protobuf:"bytes,150,opt,name=size,proto3" json:"size,omitempty"`                                            // in a rate pool: the cores and memory that the run may use
 	LimitMillis      int64                  `protobuf:"varint,151,opt,name=limit_millis,json=limitMillis,proto3" json:"limit_millis,omitempty"`          // unless 0, the run is stopped after this time, before its action's timeout
 	DeclaredMillis   int64                  `protobuf:"varint,170,opt,name=declared_millis,json=declaredMillis,proto3" json:"declared_millis,omitempty"` // for the winner of an auction: the time that the terms declare, if any
+	LogBytes         int64                  `protobuf:"varint,470,opt,name=log_bytes,json=logBytes,proto3" json:"log_bytes,omitempty"`                   // unless 0, how much the farm keeps of what the command prints: send the beginning and the end
 	unknownFields    protoimpl.UnknownFields
 	sizeCache        protoimpl.SizeCache
 }
@@ -5195,6 +5196,13 @@ func (x *Lease) GetLimitMillis() int64 {
 func (x *Lease) GetDeclaredMillis() int64 {
 	if x != nil {
 		return x.DeclaredMillis
+	}
+	return 0
+}
+
+func (x *Lease) GetLogBytes() int64 {
+	if x != nil {
+		return x.LogBytes
 	}
 	return 0
 }
@@ -7683,7 +7691,7 @@ const file_gavel_v1_gavel_proto_rawDesc = "" +
 	"\tValueStep\x12\x1f\n" +
 	"\vfrom_millis\x18\x01 \x01(\x03R\n" +
 	"fromMillis\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\x03R\x05value\"\xd8\x06\n" +
+	"\x05value\x18\x02 \x01(\x03R\x05value\"\xf6\x06\n" +
 	"\x05Lease\x12\x14\n" +
 	"\x05lease\x18\x01 \x01(\fR\x05lease\x12\x14\n" +
 	"\x05build\x18\x02 \x01(\fR\x05build\x12#\n" +
@@ -7716,7 +7724,8 @@ const file_gavel_v1_gavel_proto_rawDesc = "" +
 	"\x05salts\x18\xc8\x01 \x01(\bR\x05salts\x12#\n" +
 	"\x04size\x18\x96\x01 \x01(\v2\x0e.gavel.v1.SizeR\x04size\x12\"\n" +
 	"\flimit_millis\x18\x97\x01 \x01(\x03R\vlimitMillis\x12(\n" +
-	"\x0fdeclared_millis\x18\xaa\x01 \x01(\x03R\x0edeclaredMillis\"\x8b\x01\n" +
+	"\x0fdeclared_millis\x18\xaa\x01 \x01(\x03R\x0edeclaredMillis\x12\x1c\n" +
+	"\tlog_bytes\x18\xd6\x03 \x01(\x03R\blogBytes\"\x8b\x01\n" +
 	"\x06Upload\x12\x14\n" +
 	"\x05build\x18\x01 \x01(\fR\x05build\x12\x14\n" +
 	"\x05lease\x18\x02 \x01(\fR\x05lease\x12\x16\n" +
