@@ -1,6 +1,7 @@
 package coordinator
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"os"
@@ -36,19 +37,12 @@ const (
 
 // limits holds the parsed configuration keys that limit the store.
 type limits struct {
-	size        budget.Size
-	lease, logs time.Duration
+	size budget.Size
 }
 
 func (c *Config) limits() (l limits, err error) {
 	if l.size, err = budget.ParseSize(c.StoreSize); err != nil {
 		return l, typed.At("store_size", "is invalid: %v", err)
-	}
-	if l.lease, err = budget.ParseLease(c.StoreLease); err != nil {
-		return l, typed.At("store_lease", "is invalid: %v", err)
-	}
-	if l.logs, err = retention.Parse(firstOf(c.RetainLogs, "forever")); err != nil {
-		return l, typed.At("retain_logs", "is invalid: %v", err)
 	}
 	return l, nil
 }
@@ -72,19 +66,19 @@ func (n *node) openBudget(s *stores) error {
 	if err != nil {
 		return err
 	}
-	c := budget.Config{Dir: s.dir, Lease: l.lease}
+	c := budget.Config{Dir: s.dir, Lease: s.retained().Lease}
 	if c.Bytes, err = l.size.Bytes(s.dir); err != nil {
 		return err
 	}
 	if remote.Is(n.config.Store) {
 		c.Lease = cacheLease
 	} else if c.Bytes == 0 {
-		c.Lease = s.retain
+		c.Lease = s.retained().Blobs
 	}
 	if n.config.sharedDir() != "" {
 		c.Sharers = len(n.config.Peers)
 	}
-	s.budget, s.retainLogs = budget.New(c), l.logs
+	s.budget = budget.New(c)
 	s.evictor = &budget.Evictor{Budget: s.budget, Log: n.log}
 	return nil
 }
@@ -92,11 +86,7 @@ func (n *node) openBudget(s *stores) error {
 // recordUse returns the interval at which the store must update the last-use time of a blob that is in
 // use.
 func (s *stores) recordUse() time.Duration {
-	every := budget.UseEvery(s.budget.Config().Lease)
-	if s.retain > 0 {
-		every = min(every, retention.UseEvery(s.retain))
-	}
-	return every
+	return min(budget.UseEvery(s.retained().Lease), retention.UseEvery(cmp.Or(s.retained().Blobs, retention.Least)))
 }
 
 // bounded reports whether the local store has a size limit and is the farm's real blob store. It returns

@@ -14,7 +14,6 @@ import (
 
 	"gavel/cas/remote"
 	"gavel/coordinator/consensus"
-	"gavel/coordinator/retention"
 	"gavel/daemon"
 	"gavel/internal/base/durable"
 	"gavel/raftfsm"
@@ -84,7 +83,8 @@ type Config struct {
 	Mirror bool `json:"mirror,omitempty"`
 	// Retain is how long unused blobs stay in Store: inputs, and outputs of builds that are
 	// no longer in the farm state. Write "forever", days such as "30d" (the default), or
-	// hours such as "36h".
+	// hours such as "36h". Retain, RetainProofs, RetainLogs and StoreLease set the whole farm's
+	// periods, where the longest counts. A node without one of these keys follows the farm.
 	Retain string `json:"retain,omitempty"`
 	// RetainProofs is how long after a build Store keeps the data that proofs need: actions, commands and
 	// input file lists. It has the same format as Retain, and the default is "365d".
@@ -236,11 +236,8 @@ func (c *Config) validate() error {
 			return typed.At("store", "is invalid: %v", err)
 		}
 	}
-	if _, err := retention.Parse(c.Retain); err != nil {
-		return typed.At("retain", "is invalid: %v", err)
-	}
-	if _, err := c.proofsRetained(); err != nil {
-		return typed.At("retain_proofs", "is invalid: %v", err)
+	if _, err := c.retentionKeys(); err != nil {
+		return err
 	}
 	if _, err := c.limits(); err != nil {
 		return err

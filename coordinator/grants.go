@@ -28,13 +28,13 @@ func grantees(fsm *raftfsm.FSM) map[build.ID]bool {
 // sweepGrants removes the old grants of accounts that are not in the set `stay`. CI jobs leave such grants
 // behind. Grants for blobs that the transparency log needs are never removed, because the coordinator
 // reads those blobs with the requester's rights when it derives a build's statements.
-func (s *stores) sweepGrants(ctx context.Context, stay map[build.ID]bool, before time.Time) error {
+func (s *stores) sweepGrants(ctx context.Context, stay map[build.ID]bool, before time.Time, retain time.Duration) error {
 	families := make(map[scope.Family]bool, len(stay)) // the users of an account keep their grants too
 	for account := range stay {
 		families[scope.FamilyOf(account)] = true
 	}
 	return s.here.accounts.Sweep(ctx, scope.Expiry{
-		Remove: before, Hide: before.Add(s.retain / 2),
+		Remove: before, Hide: before.Add(retain / 2),
 		Unneeded: func(account [32]byte, d cas.Digest) bool {
 			if families[scope.FamilyOf(account)] {
 				return false

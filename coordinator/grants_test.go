@@ -14,7 +14,7 @@ import (
 )
 
 func TestGrantsOfClosedAccountsAreSwept(t *testing.T) {
-	ctx, s := t.Context(), &stores{retain: 8 * time.Hour}
+	ctx, s, retain := t.Context(), &stores{}, 8*time.Hour
 	must := func(errs ...error) {
 		t.Helper()
 		if err := errors.Join(errs...); err != nil {
@@ -36,7 +36,7 @@ func TestGrantsOfClosedAccountsAreSwept(t *testing.T) {
 		reads  bool
 	}{{time.Hour, 5, true}, {6 * time.Hour, 4, true}, {9 * time.Hour, 4, false}} {
 		listed := 0
-		must(s.sweepGrants(ctx, map[build.ID]bool{open: true}, time.Now().Add(want.age-s.retain)))
+		must(s.sweepGrants(ctx, map[build.ID]bool{open: true}, time.Now().Add(want.age-retain), retain))
 		must(grants.Each(ctx, func([32]byte, cas.Digest) error { listed++; return nil }))
 		if reads, err := grants.MayRead(ctx, closed, blobs[0]); err != nil || reads != want.reads || listed != want.listed {
 			t.Errorf("%d grants are listed, and the closed account reads its input: %v, %v; want %+v", listed, reads, err, want)

@@ -58,7 +58,7 @@ func (e *entrance) Introduce(ctx context.Context, in *gavelv1.IntroduceRequest) 
 	_ = e.refresh() // the follow loop repeats the refresh and logs any error
 	e.node.fsm.Read(func(s *raftfsm.State) { _, listed = s.Member(caller) })
 	_, needed := e.node.links.Peer(caller)
-	return &gavelv1.IntroduceResponse{Rosters: e.chain.Encode(), Dismissed: current && !listed && !needed}, nil
+	return &gavelv1.IntroduceResponse{Rosters: e.chain.Encode(), Dismissed: current && !listed && !needed, Retention: e.node.stores.keeper.Record()}, nil
 }
 
 // everJoined reports whether an account belongs to a coordinator, including a

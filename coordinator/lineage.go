@@ -6,35 +6,22 @@ import (
 	"time"
 
 	"gavel/coordinator/internal/lineageindex"
-	"gavel/coordinator/retention"
 	"gavel/internal/proof/lineage"
 	"gavel/raftfsm/build"
 )
-
-// retainProofs is the default of Config.RetainProofs.
-const retainProofs = "365d"
-
-// proofsRetained returns how long the data for proofs is kept. 0 means forever.
-func (c *Config) proofsRetained() (time.Duration, error) {
-	return retention.Parse(firstOf(c.RetainProofs, retainProofs))
-}
 
 func (c *Config) lineageFile() string { return filepath.Join(c.Dir, "lineage.db") }
 
 // openLineage opens the file index and keeps the index up to date. It also wraps files.swept, so that the
 // sweeper does not delete data that proofs need. So call openLineage before the sweeper starts.
 func (n *node) openLineage(files *stores) error {
-	retain, err := n.config.proofsRetained()
-	if err != nil {
-		return err
-	}
 	x, err := lineageindex.Open(n.config.lineageFile())
 	if err != nil {
 		return err
 	}
 	n.onStop(x.Close)
 	n.lineage = lineageindex.New(lineageindex.Config{
-		Index: x, Farm: n.service, Logged: n.evidence, Store: files.served, Book: n.answers.Book, Retain: retain,
+		Index: x, Farm: n.service, Logged: n.evidence, Store: files.served, Book: n.answers.Book, Retain: func() time.Duration { return files.retained().Proofs },
 		Silent: n.vitals.Load().Silent, Full: n.vitals.Load().Full,
 	})
 	n.answers.Refuted = n.lineage.Refuted

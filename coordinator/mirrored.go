@@ -35,10 +35,10 @@ func (n *node) openMirror(s *stores) error {
 		}
 	}
 	m := mirror.New(c)
-	m.Wanted = n.wanted(s)
+	m.Wanted, m.Retain = n.wanted(s), s.shelfRetained
 	n.onStop(m.Close)
-	blobs := func(name string, here *disk.Store, retain time.Duration, live func() (map[string]bool, error)) *mirror.Blobs {
-		b := m.Blobs(name, here, retain, live)
+	blobs := func(name string, here *disk.Store, live func() (map[string]bool, error)) *mirror.Blobs {
+		b := m.Blobs(name, here, 0, live)
 		if n.config.sharedDir() != "" {
 			b.Beside(func(peer string) string { return format.Files(n.config.storeOf(peer), name) })
 		}
@@ -47,7 +47,7 @@ func (n *node) openMirror(s *stores) error {
 	// The mirror compares each kind of data with the peers in the order in which the kinds are added here.
 	// Data that the transparency log and running builds need comes first.
 	s.accounts = m.Grants(s.here.accounts)
-	s.served.Kept = blobs("kept", s.here.kept, 0, nil)
+	s.served.Kept = blobs("kept", s.here.kept, nil)
 	s.registry.Collected = func(ctx context.Context, freed func(hash string, used time.Time) bool) error {
 		_, _, err := s.here.imageBlobs.Collect(ctx, func(hash string, info fs.FileInfo) bool { return freed(hash, info.ModTime()) }, false)
 		return err
@@ -57,11 +57,11 @@ func (n *node) openMirror(s *stores) error {
 	}
 	// Images are never kept in a storage service. Every requester may read images, and on a CAS server that
 	// does not isolate its instances, that right could extend to other blobs.
-	s.imageBlobs = blobs("layers", s.here.imageBlobs, 0, s.registry.Needed)
+	s.imageBlobs = blobs("layers", s.here.imageBlobs, s.registry.Needed)
 	if c.Service == nil {
-		s.served.Store = blobs("blobs", s.here.blobs, s.retain, nil)
+		s.served.Store = blobs("blobs", s.here.blobs, nil)
 	}
-	s.names = m.Names(s.names, s.retain)
+	s.names = m.Names(s.names, 0)
 	s.logs.Mirror(m)
 	s.mirror = m
 	return n.shareOldStore(s)
@@ -85,7 +85,7 @@ func (n *node) openRemote(s *stores, c *mirror.Config) error {
 		err = errors.New("this program has no S3 client; see Surroundings.OpenBucket")
 	default:
 		c.Place = "s3://" + path.Join(at.Host, at.Path)
-		service, err = n.in.OpenBucket(at, retention.UseEvery(s.retain))
+		service, err = n.in.OpenBucket(at, retention.UseEvery(retention.Least))
 	}
 	if err != nil {
 		return fmt.Errorf("opening the store %s: %w", at, err)

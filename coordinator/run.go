@@ -119,6 +119,9 @@ type node struct {
 	failed     chan error // receives the error that stops the node
 	closers    []func() error
 
+	// currentRetention brings stores.retained up to date. Call it before anything is deleted for its age.
+	currentRetention func(context.Context) error
+
 	clusterKeys []*keys.Signer // the current key, followed by the next key if one is configured
 }
 
@@ -356,9 +359,8 @@ func (n *node) openService(g *raftfsm.Genesis, signer *keys.Signer, links *peers
 	if err != nil {
 		return err
 	}
-	if err := n.beginSweeping(files, reapi.Cache, raft); err != nil {
-		return err
-	}
+	n.beginRetaining(duties)
+	n.beginSweeping(files, reapi.Cache, raft)
 	n.beginEvicting(files, reapi.Cache)
 	n.begin(n.expireLogs)
 	n.provenance = provenance.New(n.service, n.lineage.InProcess, n.clusterKeys)

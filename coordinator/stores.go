@@ -2,7 +2,6 @@ package coordinator
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -12,11 +11,11 @@ import (
 	"gavel/cas/disk"
 	"gavel/cas/names"
 	"gavel/cas/scope"
-	"gavel/coordinator/consensus"
 	"gavel/coordinator/images"
 	"gavel/coordinator/internal/actioncache"
 	"gavel/coordinator/internal/asset"
 	"gavel/coordinator/internal/invocation"
+	"gavel/coordinator/internal/keeping"
 	"gavel/coordinator/internal/runstore"
 	"gavel/coordinator/mirror"
 	"gavel/coordinator/retention"
@@ -29,7 +28,7 @@ import (
 // stores holds the farm's blobs, images and logs, and the rules about who may read and write them.
 type stores struct {
 	dir    string
-	retain time.Duration
+	keeper *keeping.Keeper
 	here   directory
 
 	// The following stores are mirrored, or kept in a storage service.
@@ -44,10 +43,10 @@ type stores struct {
 	registry   *images.Registry
 	logs       *service.Logs
 
-	budget     *budget.Budget
-	evictor    *budget.Evictor
-	sweeper    *retention.Sweeper // nil if blobs stay forever
-	retainLogs time.Duration
+	budget  *budget.Budget
+	evictor *budget.Evictor
+	// sweep removes what was not used for as long as the farm's retention says.
+	sweep func(context.Context) (blobs int, bytes int64, err error)
 
 	readsAtOnce int // how many blobs of a batch are read in parallel
 	access      *service.Blobs
@@ -70,14 +69,18 @@ func (d *directory) have(blob cas.Digest) bool {
 }
 
 func (n *node) openStores(ctx context.Context, self [32]byte) (_ *stores, err error) {
-	s := &stores{dir: n.config.StoreDir()}
-	if s.retain, err = retention.Parse(n.config.Retain); err != nil {
+	keys, err := n.config.retentionKeys()
+	if err != nil {
 		return nil, err
 	}
+	s := &stores{dir: n.config.StoreDir(), keeper: keeping.New(self, keys, n.everyMember)}
 	if err := n.openBudget(s); err != nil {
 		return nil, err
 	}
 	if s.here, err = n.openDirectory(s.dir, s.recordUse(), s.budget); err != nil {
+		return nil, err
+	}
+	if err := s.keeper.Load(s.here.db, n.members.joined() && !n.members.chain.Names(self)); err != nil {
 		return nil, err
 	}
 	if err := n.moveOldStore(ctx, s); err != nil {
@@ -89,24 +92,20 @@ func (n *node) openStores(ctx context.Context, self [32]byte) (_ *stores, err er
 	if s.logs, err = service.OpenLogs(filepath.Join(s.dir, "logs")); err != nil {
 		return nil, err
 	}
-	s.logs.Retain, s.logs.Flat = s.retainLogs, true
+	s.logs.Retain, s.logs.Flat = s.retained().Logs, true
 	s.served, s.swept = service.Store{Store: s.here.blobs, Kept: s.here.kept}, s.here.blobs
 	s.imageBlobs, s.accounts, s.names = s.here.imageBlobs, s.here.accounts, names.New(s.here.db, s.dir)
 	if err := n.openMirror(s); err != nil {
 		return nil, err
 	}
-	s.results = actioncache.OpenEntries(s.here.db, s.mirror, s.retain)
-	s.assets = asset.OpenRecords(s.here.db, s.mirror, s.retain)
-	proofs, err := n.config.proofsRetained()
-	if err != nil {
-		return nil, err
-	}
+	s.results = actioncache.OpenEntries(s.here.db, s.mirror)
+	s.assets = asset.OpenRecords(s.here.db, s.mirror)
 	s.hits = runstore.OpenHits(runstore.HitsConfig{
-		DB: s.here.db, Mirror: s.mirror, Retain: proofs, Runs: runstore.Runs{Kept: s.served.Kept}, Self: self, Log: n.log,
+		DB: s.here.db, Mirror: s.mirror, Runs: runstore.Runs{Kept: s.served.Kept}, Self: self, Log: n.log,
 		Writers: func() [][32]byte { return runstore.Coordinators(n.fsm) },
 	})
 	room := s.budget.Config()
-	s.bazel = invocation.Open(invocation.Config{DB: s.here.db, Mirror: s.mirror, BudgetBytes: room.Bytes / int64(room.Sharers), Retain: s.retain})
+	s.bazel = invocation.Open(invocation.Config{DB: s.here.db, Mirror: s.mirror, BudgetBytes: room.Bytes / int64(room.Sharers), Retain: func() time.Duration { return s.retained().Blobs }})
 	s.access = service.NewBlobs(s.served, s.accounts, s.registry, s.imageBlobs, n.fsm)
 	n.stores = s
 	return s, nil
@@ -134,33 +133,4 @@ func (n *node) openDirectory(dir string, use time.Duration, gate disk.Gate) (d d
 	d.imageBlobs = open(kv.ImageLayers, "layers", disk.Options{RecordUse: tidyImagesEvery, Gate: gate}) // record uses, so that a layer is not removed just after an upload skipped it as already present
 	d.accounts = scope.NewAccounts(d.db)
 	return d, err
-}
-
-// beginSweeping starts the sweeper, which regularly deletes unused blobs and action results.
-func (n *node) beginSweeping(files *stores, results *actioncache.Server, raft *consensus.Node) error {
-	if files.retain == 0 {
-		return nil
-	}
-	sweeper, err := retention.New(retention.Config{
-		Retain: files.retain, Dir: files.dir, Store: files.swept, Log: n.log,
-		Also: func(ctx context.Context, before time.Time) error {
-			return errors.Join(results.Sweep(ctx, before), files.assets.Sweep(ctx, before), files.names.Sweep(ctx, before, files.here.have), files.sweepGrants(ctx, grantees(n.fsm), before))
-		},
-		Needed: func(ctx context.Context) (map[string]bool, error) {
-			if err := files.mirror.LearnUses(ctx); err != nil {
-				return nil, fmt.Errorf("cannot ask the other coordinators which blobs are in use: %w", err)
-			}
-			// Catch up with the leader first, so that the local state has every build that any coordinator has
-			// accepted so far.
-			if _, _, err := raft.Propose(ctx, nil); err != nil {
-				return nil, fmt.Errorf("cannot confirm with the leader which builds are running: %w", err)
-			}
-			return n.unswept(ctx)
-		},
-	})
-	if err == nil {
-		files.sweeper = sweeper
-		n.begin(sweeper.Run)
-	}
-	return err
 }

@@ -82,6 +82,8 @@ func (s storeService) collectReports(ctx context.Context, here func(*gavelv1.Sto
 // reportStore measures this node's store.
 func (n *node) reportStore(ctx context.Context, r *gavelv1.StoreReport) error {
 	s := n.stores
+	_ = n.currentRetention(ctx) // the report has what is in force here, also without a leader
+	r.Retention = s.retained().Texts()
 	census, err := s.evictor.Census(ctx)
 	if err != nil {
 		return err
@@ -99,24 +101,20 @@ func (n *node) reportStore(ctx context.Context, r *gavelv1.StoreReport) error {
 // works even on a full disk and without a leader, and the sweeper does not.
 func (n *node) collect(ctx context.Context, all bool, r *gavelv1.StoreReport) error {
 	s := n.stores
+	_ = n.currentRetention(ctx) // the sweep reports a failure
 	evicted, err := s.evictor.Collect(ctx, all)
 	logs, unexpired := s.logs.Expire(ctx, time.Now())
 	r.RemovedBlobs, r.RemovedBytes, r.RemovedLogs = evicted.Blobs, evicted.Bytes, int64(logs)
-	if err = errors.Join(err, unexpired); s.sweeper != nil {
-		blobs, bytes, unswept := s.sweeper.Sweep(ctx)
-		r.RemovedBlobs, r.RemovedBytes, err = r.RemovedBlobs+int64(blobs), r.RemovedBytes+bytes, errors.Join(err, unswept)
-	}
-	return errors.Join(err, n.evidence.Tidy(ctx))
+	blobs, bytes, unswept := s.sweep(ctx)
+	r.RemovedBlobs, r.RemovedBytes = r.RemovedBlobs+int64(blobs), r.RemovedBytes+bytes
+	return errors.Join(err, unexpired, unswept, n.evidence.Tidy(ctx))
 }
 
-// expireLogs removes old build logs and the old cache hits of CI jobs, until ctx ends.
+// expireLogs removes old build logs until ctx ends.
 func (n *node) expireLogs(ctx context.Context) {
 	for retry.Pause(ctx, expireLogsEvery) {
 		if _, err := n.stores.logs.Expire(ctx, time.Now()); err != nil && ctx.Err() == nil {
 			n.log.Warn("old logs of builds stay for now", "why", err)
-		}
-		if err := n.stores.hits.Sweep(ctx, time.Now()); err != nil && ctx.Err() == nil {
-			n.log.Warn("old cache hits of CI jobs stay for now", "why", err)
 		}
 	}
 }

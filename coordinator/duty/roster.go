@@ -48,6 +48,11 @@ func (d *Duties) Announce(ctx context.Context, a build.Addresses) error {
 	return d.propose(ctx, build.TypeReady, &build.Ready{Addresses: a})
 }
 
+// Retain states this node's keys for the farm's retention. It tries once.
+func (d *Duties) Retain(ctx context.Context, m *build.Retain) error {
+	return d.propose(ctx, build.TypeRetain, m)
+}
+
 // endorse signs the next roster.
 func (d *Duties) endorse(ctx context.Context, msg []byte) {
 	b := backoff()

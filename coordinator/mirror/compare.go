@@ -28,7 +28,7 @@ const (
 
 // compare copies from a peer what this machine lacks of a shelf.
 func (s *Shelf) compare(ctx context.Context, with members.Peer, copies extent) error {
-	if copies == nothing && s.retain == 0 {
+	if copies == nothing && s.retained() == 0 {
 		return nil
 	}
 	ctx, cancel := context.WithCancel(ctx)
@@ -50,6 +50,7 @@ func (s *Shelf) compare(ctx context.Context, with members.Peer, copies extent) e
 func (s *Shelf) comparePage(ctx context.Context, with members.Peer, stamps []*gavelv1.MirrorStamp, copies extent) error {
 	var lacking []string
 	var highest uint64
+	retain := s.retained()
 	now, wanted := time.Now(), func(Stamp) bool { return true }
 	if s.mirror.Wanted != nil {
 		wanted = s.mirror.Wanted(s.name)
@@ -63,7 +64,7 @@ func (s *Shelf) comparePage(ctx context.Context, with members.Peer, stamps []*ga
 		if err != nil {
 			return s.named(err)
 		}
-		old := s.retain > 0 && unused > s.retain-s.retain/4
+		old := retain > 0 && unused > retain-retain/4
 		if version >= there.Version || copies == nothing || copies == recent && old {
 			continue
 		}

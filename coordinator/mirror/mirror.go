@@ -66,6 +66,9 @@ type Mirror struct {
 	// machine lacks. The function is asked about items that are then copied together. Reads copy what they need anyway.
 	// Set it before the first comparison.
 	Wanted func(shelf string) func(Stamp) bool
+	// Retain, unless nil, returns how long the unused items of a shelf stay now. It replaces the time that Add was given.
+	// Set it before the first comparison.
+	Retain func(shelf string) time.Duration
 
 	config  Config
 	life    context.Context // ends with Close
@@ -127,6 +130,14 @@ func (m *Mirror) Add(name string, local Local, retain time.Duration) *Shelf {
 	s := &Shelf{mirror: m, name: name, local: local, retain: retain, confirmed: new(confirmed)}
 	m.shelves = append(m.shelves, s)
 	return s
+}
+
+// retained returns how long unused items stay; 0 is for ever.
+func (s *Shelf) retained() time.Duration {
+	if s.mirror.Retain != nil {
+		return s.mirror.Retain(s.name)
+	}
+	return s.retain
 }
 
 func (m *Mirror) allShelves() []*Shelf {

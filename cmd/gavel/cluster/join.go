@@ -52,7 +52,9 @@ interrupted, run it again. It never changes a coordinator.json that exists.
 
 The coordinator counts once it runs and has copied the logs and the blobs. Builds
 go on meanwhile. The other coordinators must reach the port of --listen, and the
-port 101 above it, for Raft.`,
+port 101 above it, for Raft.
+
+The coordinator follows the farm's retention. Its flags can only lengthen that.`,
 		Args: cli.WantsInvitation,
 		RunE: cli.Action(func(ctx context.Context, c *cobra.Command, args []string) (err error) {
 			if n.invited, err = invitation.Parse(args[0], escrow.Coordinator); err != nil {

@@ -30,7 +30,7 @@ type Budget struct {
 // Flags adds the flags that set b. share says which size the store has without them.
 func (b *Budget) Flags(f *pflag.FlagSet, share string) {
 	f.StringVar(&b.StoreSize, "store-size", "", "the `SIZE` that the store may take: such as 200GB, 40% of its disk, or unlimited (default "+share+")")
-	f.StringVar(&b.StoreLease, "store-lease", "", "the `TIME` for which a file stays after its last use, even if the store is full (default 3h)")
+	f.StringVar(&b.StoreLease, "store-lease", "", "the `TIME` for which a file stays after its last use, even if the store is full (default 3h in a new farm)")
 	f.StringVar(&b.RetainLogs, "retain-logs", "", "the `TIME` for which the farm keeps what builds printed: forever, 36h, … (default "+newRetainLogs+" in a new farm)")
 }
 
@@ -60,16 +60,26 @@ func (b *Budget) resume(want *Budget, given func(flag string) bool) {
 	}
 }
 
-// orNew returns b with the defaults of a new farm.
-func (b Budget) orNew(share string) Budget {
-	b.StoreSize, b.RetainLogs = cmp.Or(b.StoreSize, share), cmp.Or(b.RetainLogs, newRetainLogs)
-	return b
+func checkRetention(retain, proofs string) error {
+	if _, err := retention.Parse(retain); err != nil {
+		return refusal.Malformed("--retain: %v", err)
+	}
+	if _, err := retention.Parse(proofs); err != nil {
+		return refusal.Malformed("--retain-proofs: %v", err)
+	}
+	return nil
+}
+
+// keepsForever reports whether a value of --retain is forever. A new farm then gets no size, and keeps its logs.
+func keepsForever(retain string) bool {
+	d, err := retention.Parse(retain)
+	return err == nil && d == 0
 }
 
 // NewBudget gives a new farm of gavel up its budget. A farm that is told to keep its files for ever gets none.
 func (s *Settings) NewBudget() {
-	if retain, err := retention.Parse(s.Retain); err != nil || retain > 0 {
-		s.Budget = s.Budget.orNew(upShare)
+	if !keepsForever(s.Retain) {
+		s.StoreSize, s.RetainLogs = cmp.Or(s.StoreSize, upShare), cmp.Or(s.RetainLogs, newRetainLogs)
 	}
 }
 

@@ -33,6 +33,7 @@ type Machine struct {
 
 	TLSCertificate, TLSKey, Treasurer, WorkerTimeout string // as in Settings
 	Early, Direct                                    bool   // as in Settings; only Found reads them
+	Retain, RetainProofs                             string // as in Settings
 	Budget
 }
 
@@ -63,7 +64,7 @@ func (m *Machine) Config() (*coordinator.Config, error) {
 		return nil, refusal.Malformed("--store: %v", err)
 	}
 	s := &Settings{Coordinators: 1, Listen: m.Listen, TLSCertificate: m.TLSCertificate, TLSKey: m.TLSKey}
-	if err := cmp.Or(s.checkCertificate(), m.Budget.check()); err != nil {
+	if err := cmp.Or(s.checkCertificate(), m.Budget.check(), checkRetention(m.Retain, m.RetainProofs)); err != nil {
 		return nil, err
 	}
 	if err := s.ChoosePorts(); err != nil {
@@ -82,7 +83,10 @@ func (m *Machine) Config() (*coordinator.Config, error) {
 		TLSCertificate: s.TLSCertificate, TLSKey: s.TLSKey,
 		Peers: []coordinator.Peer{{Name: m.Name, Address: Address(host, s.GRPCPorts[0]), RaftAddress: Address(host, s.RaftPorts[0])}},
 	}
-	m.Budget.orNew(machineShare).configure(c)
+	m.Budget.configure(c)
+	if c.Retain, c.RetainProofs = m.Retain, m.RetainProofs; !keepsForever(m.Retain) {
+		c.StoreSize = cmp.Or(c.StoreSize, machineShare)
+	}
 	if s.Everywhere() || host != s.Host {
 		s.listenEverywhere(c, 0)
 		c.LogURL = "http://" + Address(host, s.LogPorts[0])
@@ -164,6 +168,9 @@ func (m *Machine) Found(ctx context.Context, private bool) (id build.ID, err err
 	c, err := m.Config()
 	if err != nil {
 		return id, err
+	}
+	if !keepsForever(m.Retain) { // only here, because a coordinator that joins follows the farm
+		c.RetainLogs = cmp.Or(c.RetainLogs, newRetainLogs)
 	}
 	if err = os.MkdirAll(string(m.Dir), 0o755); err == nil {
 		err = farmdir.WriteFile(unfinished, nil, 0o600)

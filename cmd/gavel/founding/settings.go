@@ -18,7 +18,6 @@ import (
 	"gavel/api/client/farmdir"
 	"gavel/api/refusal"
 	"gavel/cmd/gavel/internal/workertimeout"
-	"gavel/coordinator/retention"
 	"gavel/daemon"
 	"gavel/internal/testkit/cheat"
 	"gavel/raftfsm"
@@ -128,16 +127,10 @@ func (s *Settings) Validate() error {
 	if _, err := s.treasury(); err != nil {
 		return refusal.Malformed("--treasury: %v", err)
 	}
-	if _, err := retention.Parse(s.Retain); err != nil {
-		return refusal.Malformed("--retain: %v", err)
-	}
-	if _, err := retention.Parse(s.RetainProofs); err != nil {
-		return refusal.Malformed("--retain-proofs: %v", err)
-	}
 	if err := (daemon.Log{Format: s.LogFormat, Level: s.LogLevel}).Validate(); err != nil {
 		return refusal.Because(err)
 	}
-	if err := cmp.Or(s.Budget.check(), s.checkMetrics(), s.checkCertificate(), s.checkTreasurer(), s.checkWorkerTimeout()); err != nil {
+	if err := cmp.Or(checkRetention(s.Retain, s.RetainProofs), s.Budget.check(), s.checkMetrics(), s.checkCertificate(), s.checkTreasurer(), s.checkWorkerTimeout()); err != nil {
 		return err
 	}
 	if !s.Private && s.VerifyPPM != 0 {

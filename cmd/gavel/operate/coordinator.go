@@ -3,6 +3,7 @@
 package operate
 
 import (
+	"cmp"
 	"context"
 
 	"github.com/spf13/cobra"
@@ -12,6 +13,7 @@ import (
 	"gavel/cmd/gavel/cli"
 	"gavel/cmd/gavel/cluster"
 	"gavel/coordinator"
+	"gavel/coordinator/retention"
 	"gavel/daemon"
 	"gavel/internal/node/budget"
 )
@@ -23,6 +25,7 @@ func machineCommands() []*cobra.Command {
 
 func CoordinatorCommand() *cobra.Command {
 	var config, store, size string
+	var retain, retainProofs, retainLogs string
 	var tethered bool
 	var given daemonFlags
 	c := &cobra.Command{
@@ -84,6 +87,15 @@ can move it away. At 16 MiB the coordinator renames the file to NAME.1 by itself
 				}
 				cfg.StoreSize = size
 			}
+			for _, p := range []struct {
+				flag, value string
+				key         *string
+			}{{"retain", retain, &cfg.Retain}, {"retain-proofs", retainProofs, &cfg.RetainProofs}, {"retain-logs", retainLogs, &cfg.RetainLogs}} {
+				if _, err := retention.Parse(p.value); err != nil {
+					return cli.Usage("--%s: %v", p.flag, err)
+				}
+				*p.key = cmp.Or(p.value, *p.key)
+			}
 			if c.Flags().Changed("log-file") {
 				cfg.LogFile = given.log.Path
 			}
@@ -99,6 +111,9 @@ can move it away. At 16 MiB the coordinator renames the file to NAME.1 by itself
 	c.Flags().StringVar(&config, "config", "", "the node's configuration `FILE`")
 	c.Flags().StringVar(&store, "store", "", "the `STORE` for blobs: a directory, s3://… or grpc://…")
 	c.Flags().StringVar(&size, "store-size", "", "the `SIZE` that the store's directory may take: such as 200GB, 50% of its disk, or unlimited")
+	c.Flags().StringVar(&retain, "retain", "", "the `TIME` for which the farm keeps files that nobody uses: forever, 30d, 36h, …")
+	c.Flags().StringVar(&retainProofs, "retain-proofs", "", "the `TIME` for which the farm keeps what the proofs of files need")
+	c.Flags().StringVar(&retainLogs, "retain-logs", "", "the `TIME` for which the farm keeps what builds printed")
 	given.add(c)
 	tetherFlag(c, &tethered)
 	return c

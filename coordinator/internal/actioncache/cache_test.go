@@ -46,7 +46,7 @@ func newWorld(t *testing.T, verdict build.State) *world {
 	t.Helper()
 	w := &world{t: t, caller: owner, blobs: map[cas.Digest][]byte{}, readers: map[build.ID]bool{owner: true}, shared: map[build.ID]int{}}
 	w.server = New(Config{
-		Entries: OpenEntries(kvtest.Open(t), nil, 0), Caller: func(context.Context) ([32]byte, error) { return w.caller, nil }, Known: func(a build.ID) bool { return a != stranger }, Blobs: w, Log: slog.New(slog.DiscardHandler),
+		Entries: OpenEntries(kvtest.Open(t), nil), Caller: func(context.Context) ([32]byte, error) { return w.caller, nil }, Known: func(a build.ID) bool { return a != stranger }, Blobs: w, Log: slog.New(slog.DiscardHandler),
 		Build: func(context.Context, build.ID) (*build.Build, error) { return w.build, nil },
 		Order: func(context.Context) assurance.Order { return w.order },
 	})
@@ -324,7 +324,7 @@ func TestUnusedEntriesGo(t *testing.T) {
 
 // A newer result replaces both entries of an older one.
 func TestEntriesAreReplaced(t *testing.T) {
-	s, keys := OpenEntries(kvtest.Open(t), nil, 0), []string{keyOf(cas.Empty, nil), keyOf(cas.Empty, &owner)}
+	s, keys := OpenEntries(kvtest.Open(t), nil), []string{keyOf(cas.Empty, nil), keyOf(cas.Empty, &owner)}
 	for _, result := range []string{"older", "newer"} {
 		content := wire.Encode(&entry{Result: []byte(result)})
 		if err := s.Write(content, keys...); err != nil {

@@ -42,8 +42,8 @@ var actions = shelf.Kind{
 type Entries = shelf.Shelf
 
 // OpenEntries returns the entries in a store's engine, and mirrors them unless m is nil.
-func OpenEntries(db *kv.DB, m *mirror.Mirror, retain time.Duration) *Entries {
-	return shelf.Open(actions, rows.New(db, kv.Actions), m, retain)
+func OpenEntries(db *kv.DB, m *mirror.Mirror) *Entries {
+	return shelf.Open(actions, rows.New(db, kv.Actions), m, 0)
 }
 
 // Mirrored mirrors the cache in a directory of its own, and returns the shelf for Config.Copies.

@@ -66,7 +66,7 @@ func TestListsInFilesReplaceOnlyOlderOnes(t *testing.T) {
 	for _, c := range []struct{ file, want uint64 }{{5, 5}, {3, 5}, {7, 7}} {
 		w.writeFile(filepath.Join(dir, "actions"), key, wire.Encode(&entry{Result: wrapped(&list{Version: c.file})}))
 		w.must(oldrows.Move(t.Context(), dir, db))
-		if got, err := OpenEntries(db, nil, 0).Version(key, time.Time{}); got != c.want || err != nil {
+		if got, err := OpenEntries(db, nil).Version(key, time.Time{}); got != c.want || err != nil {
 			t.Errorf("%+v: version %d, %v", c, got, err)
 		}
 	}

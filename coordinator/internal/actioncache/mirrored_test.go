@@ -22,7 +22,7 @@ func TestResultOutlivesTheCoordinatorThatTookIt(t *testing.T) {
 		var servers []*Server
 		for _, n := range nodes {
 			c := w.server.config
-			c.Entries = OpenEntries(kvtest.Open(t), n.Mirror, 0)
+			c.Entries = OpenEntries(kvtest.Open(t), n.Mirror)
 			servers = append(servers, New(c))
 		}
 		mirrortest.Without(nodes, 2)
@@ -49,7 +49,7 @@ func FuzzEntryCopy(f *testing.F) {
 	f.Add(name+"-"+name, whole[:len(whole)-1])
 	f.Add("aa/../"+name, whole)
 	f.Fuzz(func(t *testing.T, key string, sent []byte) {
-		l := OpenEntries(kvtest.Open(t), nil, 0)
+		l := OpenEntries(kvtest.Open(t), nil)
 		var want, listed []string
 		if l.Put(t.Context(), []mirror.Item{{Key: key, Content: bytes.NewReader(sent)}}) == nil {
 			want = []string{key}

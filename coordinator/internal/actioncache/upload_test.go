@@ -300,7 +300,7 @@ func TestAWithdrawalReachesAllCoordinators(t *testing.T) {
 		var servers []*Server
 		for _, n := range nodes {
 			c := w.server.config
-			c.Entries = OpenEntries(kvtest.Open(t), n.Mirror, 0)
+			c.Entries = OpenEntries(kvtest.Open(t), n.Mirror)
 			servers = append(servers, New(c))
 		}
 		at := func(i, without int) {

@@ -61,7 +61,7 @@ func newWorld(t *testing.T) *world {
 	t.Cleanup(func() { w.store.Close() })
 	w.accounts = scope.NewAccounts(db)
 	w.Server = New(Config{
-		Records: OpenRecords(db, nil, 0), Blobs: w, Blake3: names.New(db, t.TempDir()), Log: slog.New(slog.DiscardHandler),
+		Records: OpenRecords(db, nil), Blobs: w, Blake3: names.New(db, t.TempDir()), Log: slog.New(slog.DiscardHandler),
 		Caller:   func(context.Context) (build.ID, error) { return w.who, nil },
 		Teammate: func(id build.ID, _ string) raftfsm.Teammate { return w.teams[id] },
 		SizeOf:   func(_ build.ID, hash string) (int64, bool, error) { return w.store.SizeOf(hash) },
@@ -280,7 +280,7 @@ func TestAllCoordinatorsHaveTheNewestPush(t *testing.T) {
 		w, nodes := newWorld(t), mirrortest.New(t, 4)
 		var records []*Records
 		for _, n := range nodes[:3] { // the last runs an earlier release
-			records = append(records, OpenRecords(kvtest.Open(t), n.Mirror, 0))
+			records = append(records, OpenRecords(kvtest.Open(t), n.Mirror))
 		}
 		for i, content := range []string{"old", "new"} {
 			w.config.Records = records[i]
@@ -299,7 +299,7 @@ func TestAllCoordinatorsHaveTheNewestPush(t *testing.T) {
 // The files of a release come over, and replace only earlier pushes.
 func TestPushesInFilesAreMoved(t *testing.T) {
 	w, db, dir := newWorld(t), kvtest.Open(t), t.TempDir()
-	rs, keys := OpenRecords(db, nil, 0), keysOf([]build.ID{ann}, []build.ID{bob})
+	rs, keys := OpenRecords(db, nil), keysOf([]build.ID{ann}, []build.ID{bob})
 	path := filepath.Join(dir, "assets", keys[0])
 	w.check(os.MkdirAll(filepath.Dir(path), 0o755))
 	for _, c := range []struct{ pushed, want int64 }{{5, 5}, {3, 5}, {7, 7}} {
@@ -318,7 +318,7 @@ func FuzzRecordCopy(f *testing.F) {
 	f.Add(key, whole[1:])
 	f.Add("../"+key, whole)
 	f.Fuzz(func(t *testing.T, key string, sent []byte) {
-		rs := OpenRecords(kvtest.Open(t), nil, 0).shelf
+		rs := OpenRecords(kvtest.Open(t), nil).shelf
 		if rs.Put(t.Context(), []mirror.Item{{Key: key, Content: bytes.NewReader(sent)}}) != nil {
 			return
 		}

@@ -100,8 +100,8 @@ var assets = shelf.Kind{
 type Records struct{ shelf *shelf.Shelf }
 
 // OpenRecords returns the records in a store's engine, and mirrors them unless m is nil.
-func OpenRecords(db *kv.DB, m *mirror.Mirror, retain time.Duration) *Records {
-	return &Records{shelf.Open(assets, rows.New(db, kv.Assets), m, retain)}
+func OpenRecords(db *kv.DB, m *mirror.Mirror) *Records {
+	return &Records{shelf.Open(assets, rows.New(db, kv.Assets), m, 0)}
 }
 
 // get returns the record of each key, or nil, and notes their use.

@@ -99,7 +99,7 @@ func newRig(t *testing.T) *rig {
 	})
 	r.Door = New(Config{
 		Farm: farm, Book: must(answers.Open(r.book, false)), Local: &Local{Key: requester, LogKey: must(seal.GenerateKey()), Machine: "here"}, Log: log,
-		Results: actioncache.Config{Entries: actioncache.OpenEntries(db, nil, 0), AccountOf: blobs.AccountOf, Known: farm.Known, Blobs: blobs, Names: table, Build: farm.Find, Log: log},
+		Results: actioncache.Config{Entries: actioncache.OpenEntries(db, nil), AccountOf: blobs.AccountOf, Known: farm.Known, Blobs: blobs, Names: table, Build: farm.Find, Log: log},
 	})
 	storage := server.New(server.Config{Instance: server.Instance{Store: store, Access: blobs.Access()}, AccountFrom: r.Caller, Stream: r.Stream, Names: table, Log: log})
 	uid := func(c net.Conn) (uint32, error) { return c.(origin).uid, nil }

@@ -33,14 +33,15 @@ type Config struct {
 	DB          *kv.DB         // nil keeps the runs in memory
 	Mirror      *mirror.Mirror // copies the runs in DB between coordinators; may be nil
 	BudgetBytes int64          // of this coordinator's whole store; 0 if it has none
-	Retain      time.Duration  // how long a run stays after its last note; 0 is as long as there is room
+	// Retain returns how long a run stays after its last note. With nil or 0 it stays as long as there is room.
+	Retain func() time.Duration
 }
 
 // Store has the runs of all accounts. It is safe for concurrent use.
 type Store struct {
 	table  table
 	limit  int64 // of all runs, in bytes
-	retain time.Duration
+	retain func() time.Duration
 
 	mu      sync.Mutex // is held while notes are written or runs are removed, and guards written
 	written int64      // since the last trim; an upper bound

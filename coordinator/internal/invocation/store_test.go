@@ -83,7 +83,7 @@ func stored(t *testing.T, s *Store) (rows, bytes int64) {
 }
 
 func TestTidyRemovesExpiredRunsAndBatchesWithoutAHead(t *testing.T) {
-	s := Open(Config{Retain: time.Minute})
+	s := Open(Config{Retain: func() time.Duration { return time.Minute }})
 	for id, second := range map[string]uint64{"expired": 100, "headless": 150, "kept": 150} {
 		tell(t, s, 1, 0, id, second, &note{Kind: gavelv1.InvocationNote_KIND_BUILT})
 	}

@@ -98,8 +98,12 @@ func (s *Store) staying(runs []*Run, now time.Time) map[runKey]bool {
 	}
 	var holders []*holder
 	byID, total := map[[32]byte]*holder{}, int64(0)
+	var retain time.Duration
+	if s.retain != nil {
+		retain = s.retain()
+	}
 	for _, r := range runs {
-		if s.retain > 0 && now.Sub(r.Last) > s.retain {
+		if retain > 0 && now.Sub(r.Last) > retain {
 			continue
 		}
 		id := r.Account

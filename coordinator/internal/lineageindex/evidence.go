@@ -243,8 +243,8 @@ func (g *gathering) lacks(err error, what string, of lineage.Step) error {
 		return err
 	}
 	kept := "for ever"
-	if g.Retain > 0 {
-		kept = fmt.Sprintf("for %.4g days", g.Retain.Hours()/24)
+	if retain := g.Retain(); retain > 0 {
+		kept = fmt.Sprintf("for %.4g days", retain.Hours()/24)
 	}
 	return status.Errorf(codes.FailedPrecondition, "the farm cannot prove %s, because it lacks %s: %v. The farm keeps evidence %s. Build the file again without the cache", named(of), what, err, kept)
 }

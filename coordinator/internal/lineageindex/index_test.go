@@ -237,7 +237,7 @@ func TestEvidenceOutlivesTheSweep(t *testing.T) {
 	maps.Copy(f.blobs, old)
 	f.put([]byte("header"))
 	farm := &service.Server{Config: service.Config{FSM: must(raftfsm.New(must(audittest.New(audittest.Options{Seed: 1})).Genesis))}}
-	if _, _, err := New(Config{Index: x, Farm: farm, Retain: 10 * 24 * time.Hour}).Keeping(f).Sweep(t.Context(), now, func(string) bool { return false }); err != nil {
+	if _, _, err := New(Config{Index: x, Farm: farm, Retain: func() time.Duration { return 10 * 24 * time.Hour }}).Keeping(f).Sweep(t.Context(), now, func(string) bool { return false }); err != nil {
 		t.Fatal(err)
 	}
 	if len(young) < 10 || !maps.EqualFunc(f.blobs, young, slices.Equal) {

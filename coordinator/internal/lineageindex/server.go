@@ -28,8 +28,8 @@ type Config struct {
 	Logged Log
 	Store  cas.Opener // with the blobs of all accounts
 	Book   *answers.Book
-	// Retain is how long after a build the store keeps its actions, commands and directories; 0 is for ever.
-	Retain time.Duration
+	// Retain returns how long after a build the store keeps its actions, commands and directories; 0 is for ever.
+	Retain func() time.Duration
 	// Silent, if set, reports whether a coordinator has stopped answering other calls.
 	Silent func(members.Peer) bool
 	// Full, if set, reports whether this coordinator's disk or store takes no writes.

@@ -39,10 +39,10 @@ func (s *Server) IsEvidence(d cas.Digest) bool { return s.Index.needs(d.Hash, s.
 
 // keptSince returns the wall time from which on the evidence of builds is kept.
 func (s *Server) keptSince() (wallMillis int64) {
-	if s.Retain == 0 {
-		return 0
+	if retain := s.Retain(); retain > 0 {
+		return time.Now().Add(-retain).UnixMilli()
 	}
-	return time.Now().Add(-s.Retain).UnixMilli()
+	return 0
 }
 
 // needs reports whether a blob may be evidence of a build that settled since a wall time.

@@ -34,7 +34,6 @@ const (
 type HitsConfig struct {
 	DB      *kv.DB
 	Mirror  *mirror.Mirror // nil if the hits are not mirrored
-	Retain  time.Duration  // how long a list stays after its last write; 0 is for ever
 	Runs    Runs
 	Self    build.ID
 	Writers func() []build.ID // all that have ever written; see Coordinators
@@ -56,16 +55,13 @@ type Hits struct {
 
 // OpenHits returns the record in a store's engine.
 func OpenHits(c HitsConfig) *Hits {
-	all := lists{shelf.Open(jobs, rows.New(c.DB, kv.JobHits), c.Mirror, c.Retain)}
+	all := lists{shelf.Open(jobs, rows.New(c.DB, kv.JobHits), c.Mirror, 0)}
 	return &Hits{config: c, lists: all, noted: make(chan struct{}, 1), pending: map[build.ID][]string{}}
 }
 
-// Sweep removes the lists that were last written more than Retain before now.
-func (h *Hits) Sweep(ctx context.Context, now time.Time) error {
-	if h.config.Retain == 0 {
-		return nil
-	}
-	return h.lists.shelf.Table.Sweep(ctx, now.Add(-h.config.Retain), nil)
+// Sweep removes the lists that were last written before a time.
+func (h *Hits) Sweep(ctx context.Context, before time.Time) error {
+	return h.lists.shelf.Table.Sweep(ctx, before, nil)
 }
 
 func hitOf(of build.ID, row int) string {

@@ -78,11 +78,11 @@ func TestHitsGoWithTheEvidenceOfProofs(t *testing.T) {
 	defer kept.Close()
 	job, err := Runs{kept}.Put(t.Context(), &cirun.Run{Commit: "a"})
 	check(t, err)
-	h := OpenHits(HitsConfig{DB: kvtest.Open(t), Retain: 48 * time.Hour, Runs: Runs{kept}, Writers: func() []build.ID { return []build.ID{{}} }})
+	h := OpenHits(HitsConfig{DB: kvtest.Open(t), Runs: Runs{kept}, Writers: func() []build.ID { return []build.ID{{}} }})
 	h.Note(job, build.ID{9}, -1)
 	check(t, h.Flush(t.Context()))
 	for _, hours := range []time.Duration{47, 49} {
-		check(t, h.Sweep(t.Context(), time.Now().Add(hours*time.Hour)))
+		check(t, h.Sweep(t.Context(), time.Now().Add((hours-48)*time.Hour)))
 		if got, err := h.Of(t.Context(), job); err != nil || got(build.ID{9}, -1) != (hours < 48) {
 			t.Errorf("after %d hours the hit is known: %v (%v)", hours, got(build.ID{9}, -1), err)
 		}

@@ -185,7 +185,7 @@ func (r *restoration) machine(h *backup.Head) (path string, complete func() erro
 		}
 	}
 	c.LocalVerifyPPM, c.LocalTestsOnce, c.LocalEarly, c.LocalDirect = was.LocalVerifyPPM, was.LocalTestsOnce, was.LocalEarly, was.LocalDirect
-	c.Retain, c.Secure, c.LogFormat, c.LogLevel = was.Retain, was.Secure, was.LogFormat, was.LogLevel
+	c.Retain, c.RetainProofs, c.Secure, c.LogFormat, c.LogLevel = was.Retain, was.RetainProofs, was.Secure, was.LogFormat, was.LogLevel
 	c.HistoryStore, c.HistoryAfter = was.HistoryStore, was.HistoryAfter // the backup lacks the bundles that have moved
 	c.StoreSize, c.StoreLease, c.RetainLogs = was.StoreSize, was.StoreLease, was.RetainLogs
 	path = m.ConfigFile() + ".new"

@@ -41,6 +41,9 @@ type Store struct {
 	RemovedBlobs   int64  `json:"removed_blobs"`
 	RemovedBytes   int64  `json:"removed_bytes"`
 	RemovedLogs    int64  `json:"removed_logs"`
+	// Retention has the periods in force: retain, retain_proofs, retain_logs and store_lease. A coordinator of an earlier
+	// release sends none.
+	Retention map[string]string `json:"retention,omitempty"`
 }
 
 // Command makes gavel store.
@@ -82,6 +85,7 @@ coordinator lists its store for this, which takes minutes if it is large.
   other      images, logs of builds, and records
   free       what the disk has left
 
+The last lines have the farm's retention, as each coordinator applies it.
 The exit status is 1 if a coordinator does not answer.`,
 	}, func(ctx context.Context, s gavelv1.StoreClient) (*gavelv1.StoreReports, error) {
 		return s.Status(ctx, &gavelv1.StoreStatusRequest{})
@@ -139,7 +143,7 @@ func reportOf(answer *gavelv1.StoreReports) (r Report) {
 			Name: s.Name, Error: s.Error, BudgetBytes: s.BudgetBytes, LeaseMillis: s.LeaseMillis, UsedBytes: s.UsedBytes, FreeBytes: s.FreeBytes, ReserveBytes: s.ReserveBytes,
 			EvidenceBytes: s.EvidenceBytes, RunningBytes: s.RunningBytes, LeasedBytes: s.LeasedBytes, EvictableBytes: s.EvictableBytes,
 			OtherBytes:   max(0, s.UsedBytes-s.EvidenceBytes-s.RunningBytes-s.LeasedBytes-s.EvictableBytes),
-			RemovedBlobs: s.RemovedBlobs, RemovedBytes: s.RemovedBytes, RemovedLogs: s.RemovedLogs,
+			RemovedBlobs: s.RemovedBlobs, RemovedBytes: s.RemovedBytes, RemovedLogs: s.RemovedLogs, Retention: s.Retention,
 		})
 	}
 	return r
@@ -166,6 +170,9 @@ func (r Report) write(term *cli.Terminal, removed bool) error {
 	}
 	err := t.Print(term)
 	for _, s := range r.Stores {
+		if p := s.Retention; !removed && len(p) > 0 {
+			term.Print("%s applies retain %s, retain_proofs %s, retain_logs %s, store_lease %s", s.Name, p["retain"], p["retain_proofs"], p["retain_logs"], p["store_lease"])
+		}
 		if removed && (s.Error == "" || s.UsedBytes > 0) {
 			term.Print("%s has removed %s of %s, and %s", s.Name, words.Count(s.RemovedBlobs, "file"), words.Size(s.RemovedBytes), words.Count(s.RemovedLogs, "log"))
 		}

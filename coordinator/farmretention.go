@@ -1,0 +1,118 @@
+package coordinator
+
+import (
+	"context"
+	"sync"
+	"time"
+
+	"gavel/coordinator/duty"
+	"gavel/coordinator/internal/keeping"
+	"gavel/coordinator/members"
+	"gavel/internal/base/retry"
+	"gavel/raftfsm"
+	"gavel/raftfsm/build"
+)
+
+// askRetentionEvery is how often a node asks its peers for a retention that it knows, under rules before
+// build.RuleRetention. It also asks before each sweep.
+const askRetentionEvery = 10 * time.Second
+
+// retentionKeys returns what this node asks of the farm's retention.
+func (c *Config) retentionKeys() (build.Periods, error) {
+	return keeping.ParseKeys(c.Retain, c.RetainProofs, c.RetainLogs, c.StoreLease)
+}
+
+// retained returns the farm's retention. It changes while the node runs, so call it at each use. It takes no lock.
+func (s *stores) retained() keeping.Periods { return s.keeper.Now() }
+
+// shelfRetained is mirror.Mirror.Retain.
+func (s *stores) shelfRetained(shelf string) time.Duration {
+	switch p := s.retained(); shelf {
+	case "blobs", "names", "actions", "assets":
+		return p.Blobs
+	case "jobs":
+		return p.Proofs
+	case "logs":
+		return p.Logs
+	}
+	return 0
+}
+
+// everyMember returns this node and its peers.
+func (n *node) everyMember() []members.Member {
+	self, others := n.links.Now()
+	all := []members.Member{self}
+	for _, p := range others {
+		all = append(all, p.Member)
+	}
+	return all
+}
+
+// learnRetention states this node's keys if they are new to the farm, and brings stores.retained up to date. ask says
+// whether it asks the peers under older rules. The node must have caught up since its start.
+func (n *node) learnRetention(ctx context.Context, duties *duty.Duties, ask bool) error {
+	var agreed build.Retention
+	var ruled bool
+	read := func(s *raftfsm.State) { agreed, ruled = s.Retention(), s.Rules().Has(build.RuleRetention) }
+	if n.fsm.Read(read); ruled {
+		statement, err := n.stores.keeper.Follow(agreed)
+		if statement == nil {
+			return err
+		}
+		if err := duties.Retain(ctx, statement); err != nil {
+			return err
+		}
+		n.fsm.Read(read)
+		_, err = n.stores.keeper.Follow(agreed)
+		return err
+	}
+	if !ask {
+		return nil
+	}
+	var mu sync.Mutex
+	var calls sync.WaitGroup
+	records := map[build.ID][]byte{}
+	for _, p := range n.links.Others() {
+		calls.Go(func() {
+			record := n.members.introduceTo(ctx, p).GetRetention()
+			mu.Lock()
+			defer mu.Unlock()
+			records[p.ID] = record
+		})
+	}
+	calls.Wait()
+	return n.stores.keeper.Hear(records)
+}
+
+// beginRetaining keeps stores.retained up to date, and logs each change. It sets n.currentRetention.
+func (n *node) beginRetaining(duties *duty.Duties) {
+	n.currentRetention = func(ctx context.Context) error {
+		if !n.catchUp.reached.Load() {
+			return errBehind
+		}
+		n.followLeader(ctx)
+		return n.learnRetention(ctx, duties, true)
+	}
+	n.beforeCounting("the farm's retention", n.currentRetention)
+	n.begin(func(ctx context.Context) {
+		trouble := n.warner("cannot agree on the farm's retention yet")
+		var asked time.Time
+		var logged keeping.Periods
+		for wait := membersPause; retry.Pause(ctx, wait); {
+			if !n.catchUp.reached.Load() {
+				continue
+			}
+			ask := !logged.Known || time.Since(asked) > askRetentionEvery
+			if wait = membersRest; ask {
+				asked = time.Now()
+			}
+			if err := n.learnRetention(ctx, duties, ask); ctx.Err() == nil {
+				trouble(err)
+			}
+			if now := n.stores.retained(); now != logged {
+				logged = now
+				n.log.Info("applies the farm's retention", "periods", now.Texts(), "all members have stated theirs", now.Known)
+			}
+		}
+	})
+}

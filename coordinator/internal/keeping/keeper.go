@@ -1,0 +1,136 @@
+// Package keeping knows how long the farm keeps what it stores. It deletes nothing. Under build.RuleRetention it copies the
+// record of the farm state. Under older rules each coordinator applies the others' statements to a record of its own. The
+// record is in the store's engine, so a start and a restore find it before Raft runs.
+package keeping
+
+import (
+	"bytes"
+	"cmp"
+	"fmt"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"gavel/coordinator/members"
+	"gavel/internal/store/kv"
+	"gavel/internal/store/rows"
+	"gavel/raftfsm/build"
+	"gavel/raftfsm/wire"
+)
+
+// rowKey is the only key of kv.Retention. The row's content is a build.Retention, and its time is Periods.Shortened.
+var rowKey = []byte("farm")
+
+// Keeper is one coordinator's knowledge of the retention. It is safe for concurrent use.
+type Keeper struct {
+	self    build.ID
+	keys    build.Periods
+	members func() []members.Member // with this coordinator
+	now     atomic.Pointer[Periods]
+
+	mu        sync.Mutex // guards what follows
+	table     *rows.Table
+	record    build.Retention
+	shortened time.Time
+	saved     []byte
+}
+
+// New returns a keeper that knows only its own keys. Call Load next.
+func New(self build.ID, keys build.Periods, members func() []members.Member) *Keeper {
+	k := &Keeper{self: self, keys: keys, members: members}
+	k.now.Store(new(periodsOf(keys, false)))
+	return k
+}
+
+// Now returns the periods in force.
+func (k *Keeper) Now() Periods { return *k.now.Load() }
+
+// Load reads the record. Without one, a newcomer asks only for its keys. Any other coordinator has so far applied the
+// defaults in place of keys that it lacks, so these count too.
+func (k *Keeper) Load(db *kv.DB, newcomer bool) error {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	k.table = rows.New(db, kv.Retention)
+	row, err := k.table.Get(rowKey)
+	if row != nil {
+		k.saved, k.shortened, err = row.Content, row.Time, wire.Decode(row.Content, &k.record)
+	} else if !newcomer {
+		for i, key := range k.keys {
+			k.record.InForce[i] = cmp.Or(key, defaults[i])
+		}
+	}
+	if err != nil {
+		return fmt.Errorf("reading the farm's retention from the store's engine: %w", err)
+	}
+	_ = k.apply(k.record, nil) // a full disk must not stop the start, and Follow and Hear save it later
+	return nil
+}
+
+// Record returns what Hear takes at other coordinators.
+func (k *Keeper) Record() []byte {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	return wire.Encode(&k.record)
+}
+
+// Hear takes the records of other coordinators, under rules that have none in the farm state. A coordinator of an earlier
+// release sends none, and so stays unknown.
+func (k *Keeper) Hear(records map[build.ID][]byte) error {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	newest, said := k.record, map[build.ID]*build.Retain{}
+	for id, raw := range records {
+		var r build.Retention
+		err := wire.Decode(raw, &r)
+		if keys, stated := r.KeysOf(id); err == nil && stated {
+			if said[id] = (&build.Retain{Keys: keys, Kept: r.InForce}); r.Changes > newest.Changes {
+				newest = r
+			}
+		}
+	}
+	return k.apply(newest, said)
+}
+
+// Follow takes the record of the farm state. If that lacks this coordinator's keys, it returns the statement to propose.
+func (k *Keeper) Follow(agreed build.Retention) (*build.Retain, error) {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	if keys, stated := agreed.KeysOf(k.self); !stated || keys != k.keys {
+		return &build.Retain{Keys: k.keys, Kept: k.record.InForce}, nil
+	}
+	return nil, k.apply(agreed, nil)
+}
+
+// apply puts a record in force, after this coordinator's statement and those of others. It needs mu.
+func (k *Keeper) apply(r build.Retention, said map[build.ID]*build.Retain) error {
+	all := k.members()
+	stays := func(id build.ID) bool {
+		return id == k.self || slices.ContainsFunc(all, func(m members.Member) bool { return m.ID == id && m.Standing != members.Leaving })
+	}
+	r.State(k.self, &build.Retain{Keys: k.keys, Kept: k.record.InForce}, stays)
+	for _, m := range all {
+		if said[m.ID] != nil && stays(m.ID) {
+			r.State(m.ID, said[m.ID], stays)
+		}
+	}
+	if r.InForce[0] < cmp.Or(k.record.InForce[0], forever) {
+		k.shortened = time.Now()
+	}
+	k.record = r
+	p := periodsOf(r.InForce, !slices.ContainsFunc(all, func(m members.Member) bool {
+		_, stated := r.KeysOf(m.ID)
+		return !stated && m.Standing == members.Counting
+	}))
+	p.Shortened = k.shortened
+	k.now.Store(&p)
+	raw := wire.Encode(&r)
+	if bytes.Equal(raw, k.saved) {
+		return nil
+	}
+	if err := cmp.Or(k.table.Put(rows.Row{Key: rowKey, Content: raw, Time: k.shortened}), k.table.Sync()); err != nil {
+		return fmt.Errorf("saving the farm's retention: %w", err)
+	}
+	k.saved = raw
+	return nil
+}

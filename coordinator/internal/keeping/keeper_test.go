@@ -1,0 +1,176 @@
+package keeping
+
+import (
+	"maps"
+	"math/rand/v2"
+	"slices"
+	"testing"
+	"time"
+
+	"gavel/coordinator/members"
+	"gavel/internal/store/kv"
+	"gavel/internal/testkit/kvtest"
+	"gavel/raftfsm/build"
+	"gavel/raftfsm/wire"
+)
+
+// farm is coordinators that differ only in "retain".
+type farm struct {
+	*testing.T
+	ruled   bool
+	agreed  build.Retention
+	engines map[build.ID]*kv.DB // of the members
+	running map[build.ID]*Keeper
+}
+
+func newFarm(t *testing.T, founders ...byte) *farm {
+	f := &farm{T: t, engines: map[build.ID]*kv.DB{}, running: map[build.ID]*Keeper{}}
+	for _, n := range founders {
+		f.engines[build.ID{n}] = kvtest.Open(t)
+	}
+	return f
+}
+
+func (f *farm) check(err error) {
+	f.Helper()
+	if err != nil {
+		f.Fatal(err)
+	}
+}
+
+func (f *farm) members() (all []members.Member) {
+	for _, id := range slices.SortedFunc(maps.Keys(f.engines), wire.Compare32) {
+		all = append(all, members.Member{ID: id, Standing: members.Counting})
+	}
+	return all
+}
+
+// start starts a coordinator, which joins if it is no member.
+func (f *farm) start(n byte, retain string) {
+	id := build.ID{n}
+	newcomer := f.engines[id] == nil
+	if newcomer {
+		f.engines[id] = kvtest.Open(f)
+	}
+	keys, err := ParseKeys(retain, "", "", "")
+	f.check(err)
+	f.running[id] = New(id, keys, f.members)
+	f.check(f.running[id].Load(f.engines[id], newcomer))
+}
+
+func (f *farm) remove(n byte) {
+	delete(f.engines, build.ID{n})
+	delete(f.running, build.ID{n})
+}
+
+// then lets all exchange what they know, and wants one period at all of them.
+func (f *farm) then(what, want string) {
+	f.Helper()
+	for range 2 {
+		for id, k := range f.running {
+			if !f.ruled {
+				records := map[build.ID][]byte{}
+				for other, k := range f.running {
+					records[other] = k.Record()
+				}
+				f.check(k.Hear(records))
+			} else if m, err := k.Follow(f.agreed); m != nil {
+				f.agreed.State(id, m, func(id build.ID) bool { return f.engines[id] != nil })
+			} else {
+				f.check(err)
+			}
+		}
+	}
+	for id, k := range f.running {
+		if got := k.Now().Texts()["retain"]; got != want {
+			f.Fatalf("%s: coordinator %d keeps blobs for %s, want %s", what, id[0], got, want)
+		}
+	}
+}
+
+func TestTheRetentionOutlastsItsFounder(t *testing.T) {
+	for _, ruled := range []bool{false, true} {
+		f := newFarm(t, 1)
+		f.ruled = ruled
+		f.start(1, "36h")
+		f.start(2, "")
+		f.then("a newcomer has no default", "36h")
+		f.start(1, "900d")
+		f.then("one lengthens", "900d")
+		f.start(3, "2d")
+		f.remove(1)
+		f.then("a join and a removal", "900d")
+		f.remove(3)
+		f.start(2, "")
+		if p := f.running[build.ID{2}].Now(); p.Blobs != 900*day || p.Proofs != 365*day || p.Logs != 0 || p.Lease != 3*time.Hour {
+			t.Errorf("the last coordinator starts with %+v", p)
+		}
+		f.ruled = true
+		f.then("the newest rules", "900d")
+		began := time.Now().Truncate(time.Millisecond)
+		f.start(2, "90m")
+		f.then("a changed key", "1h30m")
+		if f.start(2, "90m"); f.running[build.ID{2}].Now().Shortened.Before(began) {
+			t.Error("a start forgets that the period got shorter")
+		}
+	}
+}
+
+func TestNothingGoesBesideAnEarlierRelease(t *testing.T) {
+	f := newFarm(t, 1, 2)
+	f.start(2, "36h")
+	f.then("1 runs an earlier release", "forever")
+	f.start(1, "")
+	f.then("1 has kept blobs for the default time", "30d")
+
+	f = newFarm(t, 1)
+	f.start(2, "")
+	f.remove(1)
+	f.then("nobody has told the newcomer", "forever")
+}
+
+// The oracle is the rule as the manual has it.
+func TestRandomOperatorsAgreeWithTheOracle(t *testing.T) {
+	texts := []string{"", "2d", "30d", "900d", "forever"} // ascending
+	for seed := range uint64(6) {
+		r, f := rand.New(rand.NewPCG(seed, 47)), newFarm(t, 1)
+		keys, inForce, last := map[byte]int{1: 2}, 2, byte(1)
+		f.start(1, texts[2])
+		f.then("the start", texts[2])
+		for step := range 30 {
+			f.ruled = step >= 6*int(seed)
+			f.then("the rules", texts[inForce])
+			n, key := slices.Sorted(maps.Keys(keys))[r.IntN(len(keys))], r.IntN(len(texts))
+			switch what := r.IntN(6); {
+			case what == 0 && len(keys) > 1:
+				f.remove(n)
+				delete(keys, n)
+			case what == 1:
+				last++
+				keys[last], inForce = key, max(inForce, key)
+				f.start(last, texts[key])
+			default:
+				changed := key != 0 && key != keys[n]
+				if keys[n] = key; changed {
+					inForce = slices.Max(slices.Collect(maps.Values(keys)))
+				}
+				f.start(n, texts[key])
+			}
+			f.then("a step", texts[inForce])
+		}
+	}
+}
+
+func FuzzHear(f *testing.F) {
+	var r build.Retention
+	r.State(build.ID{2}, &build.Retain{Keys: defaults}, func(build.ID) bool { return true })
+	f.Add(wire.Encode(&r))
+	f.Fuzz(func(t *testing.T, raw []byte) {
+		farm := newFarm(t, 1, 2)
+		farm.start(1, "90d")
+		k := farm.running[build.ID{1}]
+		if farm.check(k.Hear(map[build.ID][]byte{{2}: raw})); k.Now().Blobs != 0 && k.Now().Blobs < 90*day {
+			t.Errorf("a peer has shortened the period to %v, below this coordinator's key", k.Now().Blobs)
+		}
+	})
+}

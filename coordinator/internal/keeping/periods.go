@@ -1,0 +1,91 @@
+package keeping
+
+import (
+	"cmp"
+	"fmt"
+	"math"
+	"strings"
+	"time"
+
+	"gavel/coordinator/retention"
+	"gavel/internal/node/budget"
+	"gavel/raftfsm/build"
+	"gavel/verify/typed"
+)
+
+const (
+	forever = math.MaxInt64 // in a build.Periods
+	day     = 24 * time.Hour
+)
+
+// names are the keys of a configuration, in the order of build.Periods.
+var names = [...]string{"retain", "retain_proofs", "retain_logs", "store_lease"}
+
+// defaults hold in a farm whose founders have no keys.
+var defaults = build.Periods{retention.Default.Milliseconds(), (365 * day).Milliseconds(), forever, budget.DefaultLease.Milliseconds()}
+
+// ParseKeys reads the keys of a configuration. An empty one is not set.
+func ParseKeys(retain, proofs, logs, lease string) (keys build.Periods, _ error) {
+	for i, text := range []string{retain, proofs, logs, lease} {
+		if strings.TrimSpace(text) == "" {
+			continue
+		}
+		parse := retention.Parse
+		if names[i] == "store_lease" {
+			parse = budget.ParseLease
+		}
+		d, err := parse(text)
+		if err != nil {
+			return keys, typed.At(names[i], "is invalid: %v", err)
+		}
+		keys[i] = cmp.Or(d.Milliseconds(), forever)
+	}
+	return keys, nil
+}
+
+// Periods are what a coordinator applies. 0 is for ever.
+type Periods struct {
+	Blobs, Proofs, Logs time.Duration
+	Lease               time.Duration // is never 0
+	// Known is false until every member has stated its keys. All but the lease are then for ever.
+	Known bool
+	// Shortened is when Blobs last got shorter, as far as this coordinator knows.
+	Shortened time.Time
+}
+
+func periodsOf(inForce build.Periods, known bool) Periods {
+	of := func(i int) time.Duration {
+		if inForce[i] > forever/int64(time.Millisecond) {
+			return 0
+		}
+		return time.Duration(inForce[i]) * time.Millisecond
+	}
+	p := Periods{Lease: cmp.Or(of(3), budget.DefaultLease), Known: known}
+	if known {
+		p.Blobs, p.Proofs, p.Logs = of(0), of(1), of(2)
+	}
+	return p
+}
+
+// Texts returns the periods by their keys, as people write them.
+func (p Periods) Texts() map[string]string {
+	texts := map[string]string{}
+	for i, d := range []time.Duration{p.Blobs, p.Proofs, p.Logs, p.Lease} {
+		texts[names[i]] = text(d)
+	}
+	return texts
+}
+
+func text(d time.Duration) string {
+	switch {
+	case d == 0:
+		return "forever"
+	case d%day == 0:
+		return fmt.Sprintf("%dd", d/day)
+	case d%time.Hour == 0:
+		return fmt.Sprintf("%dh", d/time.Hour)
+	case d%time.Minute == 0:
+		return strings.TrimSuffix(d.String(), "0s")
+	}
+	return d.String()
+}

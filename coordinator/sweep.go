@@ -1,0 +1,85 @@
+package coordinator
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"gavel/coordinator/consensus"
+	"gavel/coordinator/internal/actioncache"
+	"gavel/coordinator/retention"
+	"gavel/internal/base/retry"
+)
+
+// A node sweeps sweepsPerRetain times in the time for which unused blobs stay, and at least once in sweepEvery.
+const (
+	sweepsPerRetain = 4
+	sweepEvery      = time.Hour
+)
+
+// beginSweeping sets s.sweep, and calls it regularly. The first sweep comes after a pause, because a node that starts has
+// more urgent work.
+func (n *node) beginSweeping(s *stores, results *actioncache.Server, raft *consensus.Node) {
+	s.sweep = func(ctx context.Context) (int, int64, error) { return n.sweep(ctx, s, results, raft) }
+	n.begin(func(ctx context.Context) {
+		for retry.Pause(ctx, min(sweepEvery, cmp.Or(s.retained().Blobs, retention.Default)/sweepsPerRetain)) {
+			if blobs, bytes, err := s.sweep(ctx); err != nil && ctx.Err() == nil {
+				n.log.Warn("the sweep has failed", "why", err)
+			} else if blobs > 0 {
+				n.log.Info("swept what was not used", "blobs", blobs, "bytes", bytes)
+			}
+		}
+	})
+}
+
+// sweep removes the blobs and records that the farm's retention lets go.
+func (n *node) sweep(ctx context.Context, s *stores, results *actioncache.Server, raft *consensus.Node) (blobs int, bytes int64, err error) {
+	if err := n.currentRetention(ctx); err != nil {
+		return 0, 0, fmt.Errorf("cannot learn the farm's retention: %w", err)
+	}
+	p := s.retained()
+	if p.Proofs > 0 {
+		err = s.hits.Sweep(ctx, time.Now().Add(-p.Proofs))
+	}
+	if p.Blobs == 0 {
+		return 0, 0, err
+	}
+	sweeper, invalid := retention.New(retention.Config{
+		Retain: p.Blobs, Dir: s.dir, Store: unlessChanged{s, p.Blobs}, Log: n.log,
+		Also: func(ctx context.Context, before time.Time) error {
+			return errors.Join(results.Sweep(ctx, before), s.assets.Sweep(ctx, before), s.names.Sweep(ctx, before, s.here.have), s.sweepGrants(ctx, grantees(n.fsm), before, p.Blobs))
+		},
+		Needed: func(ctx context.Context) (map[string]bool, error) {
+			if err := s.mirror.LearnUses(ctx); err != nil {
+				return nil, fmt.Errorf("cannot ask the other coordinators which blobs are in use: %w", err)
+			}
+			// Catch up with the leader first, so that the local state has every build that any coordinator has
+			// accepted so far.
+			if _, _, err := raft.Propose(ctx, nil); err != nil {
+				return nil, fmt.Errorf("cannot confirm with the leader which builds are running: %w", err)
+			}
+			if err := n.currentRetention(ctx); err != nil || s.retained().Blobs != p.Blobs {
+				return nil, cmp.Or(err, errors.New("the farm's retention has just changed"))
+			}
+			return n.unswept(ctx)
+		},
+	})
+	if invalid != nil {
+		return 0, 0, invalid
+	}
+	blobs, bytes, unswept := sweeper.Sweep(ctx)
+	return blobs, bytes, errors.Join(err, unswept)
+}
+
+// unlessChanged is stores.swept for one sweep. That removes nothing more once the farm's retention has changed.
+type unlessChanged struct {
+	*stores
+	retain time.Duration
+}
+
+// Sweep implements retention.Store.
+func (u unlessChanged) Sweep(ctx context.Context, before time.Time, keep func(hash string) bool) (int, int64, error) {
+	return u.swept.Sweep(ctx, before, func(hash string) bool { return keep(hash) || u.retained().Blobs != u.retain })
+}
