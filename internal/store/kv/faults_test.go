@@ -4,10 +4,7 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
-	"io"
 	"os"
-	"path/filepath"
-	"slices"
 	"strings"
 	"sync/atomic"
 	"syscall"
@@ -173,80 +170,5 @@ func TestAFailedSyncIsNeverCalledGood(t *testing.T) {
 		if err := db.Write(one("a", nil)); err == nil || !strings.Contains(err.Error(), "is restarted") {
 			t.Errorf("a write after a failed sync: %v", err)
 		}
-	}
-}
-
-func TestADamagedTableLosesOnlyItsOwnRows(t *testing.T) {
-	const rows, size = 200, 1000
-	flip := func(at func(size int) int) func(vfs.FS, string) error {
-		return func(fs vfs.FS, path string) error {
-			f, err := fs.OpenReadWrite(path, vfs.WriteCategoryUnspecified)
-			if err != nil {
-				return err
-			}
-			raw, err := io.ReadAll(f)
-			i := at(len(raw))
-			_, writing := f.WriteAt([]byte{raw[i] ^ 4}, int64(i))
-			return errors.Join(err, writing, f.Close())
-		}
-	}
-	for what, c := range map[string]struct {
-		damage func(vfs.FS, string) error
-		lost   int // at most
-	}{
-		"a bit of a block":    {flip(func(size int) int { return size / 2 }), 5},
-		"a bit of the footer": {flip(func(size int) int { return size - 3 }), rows},
-		"the whole file":      {vfs.FS.Remove, rows},
-	} {
-		t.Run(what, func(t *testing.T) {
-			dir, fs := t.TempDir(), vfs.NewMem()
-			db := open(t, dir, fs)
-			fillWith(t, db, rows, size)
-			must(t, db.Reclaim(t.Context()))
-			names, err := fs.List(dir)
-			must(t, errors.Join(err, db.Write(one("8, in the log", []byte("stays"))), db.Close()))
-			for _, name := range names {
-				if strings.HasSuffix(name, ".sst") {
-					must(t, c.damage(fs, filepath.Join(dir, name)))
-				}
-			}
-			db = open(t, dir, fs)
-			lost := 0
-			for i := range rows {
-				got, ok, err := db.Get(Blobs, []byte(name(i)))
-				if must(t, err); !ok {
-					lost++
-				} else if !bytes.Equal(got, noise(i, size)) {
-					t.Fatalf("row %d is wrong", i)
-				}
-			}
-			must(t, db.Reclaim(t.Context()))
-			if left := rowsOf(t, db); lost == 0 || lost > c.lost || len(left) != rows-lost+1 || string(left["8, in the log"]) != "stays" {
-				t.Errorf("%d rows are lost, and %d are left", lost, len(left))
-			}
-		})
-	}
-}
-
-// unopenable has no file descriptors left for reading.
-type unopenable struct{ vfs.FS }
-
-func (unopenable) Open(string, ...vfs.OpenOption) (vfs.File, error) { return nil, syscall.EMFILE }
-
-// A damaged table that could not be opened at that moment was replaced by an empty one.
-func TestATableThatCannotBeOpenedIsNotMended(t *testing.T) {
-	dir, fs := t.TempDir(), vfs.NewMem()
-	db := open(t, dir, fs)
-	fillWith(t, db, 10, 1000)
-	must(t, errors.Join(db.Reclaim(t.Context()), db.Close()))
-	names, err := fs.List(dir)
-	must(t, err)
-	table := names[slices.IndexFunc(names, func(name string) bool { return strings.HasSuffix(name, ".sst") })]
-	mending := &DB{dir: dir, options: Options{FS: unopenable{fs}, Log: db.options.Log}}
-	if _, err := mending.salvage(filepath.Join(dir, table), mending.settings(away(), false)); !errors.Is(err, syscall.EMFILE) {
-		t.Errorf("mending ends with %v", err)
-	}
-	if left := rowsOf(t, open(t, dir, fs)); len(left) != 10 {
-		t.Errorf("%d of 10 rows are left", len(left))
 	}
 }

@@ -71,6 +71,7 @@ type files struct {
 	dir      string
 	failures *failures
 	log      *slog.Logger
+	synced   string // the path of noteSynced's file, once it is known
 
 	waiting   atomic.Int32 // writes that the disk has refused
 	stalled   atomic.Bool  // writers wait for compactions
@@ -129,7 +130,7 @@ func (f *files) Create(name string, category vfs.DiskWriteCategory) (vfs.File, e
 	if filepath.Dir(name) != f.dir { // of CopyTo
 		return f.FS.Create(name, category)
 	}
-	created := &file{files: f, category: category}
+	created := &file{files: f, name: filepath.Base(name), category: category}
 	create := func() error {
 		return created.try(func() (err error) { created.File, err = f.FS.Create(name, category); return err })
 	}
@@ -176,6 +177,7 @@ func (f *files) Remove(name string) error {
 type file struct {
 	vfs.File
 	files           *files
+	name            string
 	category        vfs.DiskWriteCategory
 	written, zeroed int64
 }
@@ -206,7 +208,13 @@ func (f *file) Write(p []byte) (done int, err error) {
 // Preallocate does nothing, so that an engine takes only the room that it uses.
 func (f *file) Preallocate(_, _ int64) error { return nil }
 
-func (f *file) Sync() error { return f.sync(f.File.Sync) }
+func (f *file) Sync() error {
+	err := f.sync(f.File.Sync)
+	if err == nil && strings.HasPrefix(f.name, "MANIFEST-") {
+		f.files.noteSynced(f.name, f.written)
+	}
+	return err
+}
 
 var zeros [logStep]byte
 

@@ -1,6 +1,6 @@
 // Package kv owns the embedded key-value engine of a store's directory, which is Pebble. One process has it open at
 // a time. A batch is stored whole or not at all, and one that Write has confirmed outlasts a power cut. A disk that
-// refuses writes ends neither the process nor reading, and a damaged table loses only its own rows.
+// refuses writes ends neither the process nor reading. Open refuses a damaged engine, and deletes nothing of it.
 package kv
 
 import (
@@ -40,12 +40,12 @@ type Options struct {
 
 // DB is an open engine. It is safe for concurrent use.
 type DB struct {
-	dir       string
-	options   Options
-	lock      *os.File
-	failures  *failures
-	closed    atomic.Bool
-	mendAfter atomic.Int64 // no table is mended before this time, in nanoseconds since 1970
+	dir      string
+	options  Options
+	lock     *os.File
+	failures *failures
+	closed   atomic.Bool
+	damage   atomic.Pointer[Damage]
 
 	// turn has a token unless a batch is being applied. So a batch whose caller has given up cannot overtake a later one.
 	turn          chan struct{}
@@ -55,6 +55,9 @@ type DB struct {
 
 	mu     sync.RWMutex           // held for reading while the engine is used, and for writing while it is replaced
 	engine atomic.Pointer[engine] // never nil after Open
+	// inspected says that inspect has found no damage. resized says that a table is whole, but has another size than the
+	// manifest says: the release beabdd49 wrote damaged tables again. Both are guarded by mu.
+	inspected, resized bool
 }
 
 // engine is Pebble from one opening to its closing.
@@ -115,15 +118,19 @@ func (db *DB) own() (err error) {
 
 // start opens Pebble, if necessary only for reading; db.mu is held.
 func (db *DB) start() *engine {
-	e := &engine{files: new(files), refusal: db.roomToStart()}
+	e := &engine{files: new(files)}
+	if !db.inspected {
+		e.refusal = db.inspect()
+	}
+	if db.inspected = e.refusal == nil; db.inspected {
+		e.refusal = db.roomToStart()
+	}
 	if e.refusal == nil {
 		e = db.open(false)
 	}
 	if refusal := e.refusal; isFull(refusal) {
 		e = db.open(true)
 		e.refusal = refusal
-	} else if pebble.IsCorruptionError(refusal) {
-		e.refusal = fmt.Errorf("its log or manifest is damaged (restore a backup, or delete the directory if other coordinators have the store): %w", refusal)
 	}
 	e.opened = time.Now()
 	db.engine.Store(e)
@@ -158,8 +165,8 @@ func (db *DB) stop(e *engine) error {
 	return db.failures.run(e.Close)
 }
 
-// restart replaces an engine, unless another call has. between runs while none is open.
-func (db *DB) restart(old *engine, between func()) {
+// restart replaces an engine, unless another call has.
+func (db *DB) restart(old *engine) {
 	db.mu.Lock()
 	defer db.mu.Unlock()
 	if db.engine.Load() != old || db.closed.Load() {
@@ -168,7 +175,6 @@ func (db *DB) restart(old *engine, between func()) {
 	if err := db.stop(old); err != nil {
 		db.options.Log.Warn("the store's engine was not closed cleanly", "dir", db.dir, "error", err)
 	}
-	between()
 	db.start()
 }
 
@@ -197,6 +203,7 @@ func (db *DB) use(do func(*engine) error) error {
 }
 
 // Close closes the engine. Later calls fail. It does not wait for room on a full disk: what Write has confirmed is safe.
+// It empties the log into a table if it can, because damage to the log's end looks like a torn write.
 func (db *DB) Close() error {
 	if db.closed.Swap(true) {
 		return nil
@@ -205,7 +212,11 @@ func (db *DB) Close() error {
 	err := db.failures.run(func() error {
 		db.mu.Lock()
 		defer db.mu.Unlock()
-		return db.stop(db.engine.Swap(away()))
+		e := db.engine.Swap(away())
+		if e.DB != nil && e.refusal == nil && !db.options.Cache && db.Damage() == nil && e.Metrics().WAL.BytesIn > 0 && db.roomToStart() == nil {
+			_ = db.failures.run(e.Flush) // the rows are safe in the log
+		}
+		return db.stop(e)
 	})
 	last.files.abandoned.Store(true)
 	db.engine.Load().files.abandoned.Store(true) // a restart may have replaced it

@@ -25,10 +25,10 @@ const (
 	turnLasts    = 100 * time.Millisecond
 	turnPoll     = 2 * time.Millisecond
 	turnPatience = time.Minute
-	// reopenEvery is how often an engine is opened again that could not be opened, and mendEvery the same for a table
-	// that could not be mended.
+	// reopenEvery is how often an engine is opened again that could not be opened.
 	reopenEvery = time.Second
-	mendEvery   = time.Minute
+	// inspectBytes is how much of the tables a start reads, in about a second. Scrub reads the rest.
+	inspectBytes = 256 << 20
 	// startBytes is the room that a start needs beside that for the content of the logs.
 	startBytes = 512 << 10
 	// Reclaim rewrites 1/reclaimSteps of the engine at a time, but reclaimLeast to reclaimMost bytes.

@@ -8,18 +8,16 @@ import (
 	"github.com/cockroachdb/pebble/v2"
 )
 
-// read calls do, and again after each damaged table that it has found was mended.
+// read is use, and names a damaged table.
 func (db *DB) read(do func(*engine) error) error {
-	for {
-		var used *engine
-		err := db.use(func(e *engine) error { used = e; return do(e) })
-		if err == nil {
-			return nil
-		}
-		if damage := pebble.ExtractDataCorruptionInfo(err); damage == nil || used == nil || !db.mend(used, *damage) {
-			return err
-		}
+	err := db.use(do)
+	if err == nil {
+		return nil
 	}
+	if c := pebble.ExtractDataCorruptionInfo(err); c != nil {
+		return db.found(c.Path, c.Details)
+	}
+	return err
 }
 
 // Get returns the value of a key. The caller may keep it.

@@ -12,6 +12,8 @@ import (
 // format is part of the data format: an engine that has used a later one cannot be opened by earlier releases.
 const format = pebble.FormatTableFormatV6
 
+const filter = bloom.FilterPolicy(10)
+
 func (db *DB) settings(e *engine, readOnly bool) *pebble.Options {
 	log := db.options.Log.With("dir", db.dir)
 	o := &pebble.Options{
@@ -20,18 +22,17 @@ func (db *DB) settings(e *engine, readOnly bool) *pebble.Options {
 		CacheSize: min(max(db.Size()/cacheShare, minCacheBytes), maxCacheBytes),
 		// Small tables and a small first level keep the room small that one compaction needs.
 		TargetFileSizes: [7]int64{1 << 20, 2 << 20, 4 << 20, 4 << 20, 8 << 20, 16 << 20, 16 << 20}, LBaseMaxBytes: baseBytes,
-		MaxManifestFileSize: 4 << 20,
-		Cleaner:             deleter{},
-		// A table that mend has written is shorter than the manifest says.
-		DisableConsistencyCheck: true,
+		MaxManifestFileSize:     4 << 20,
+		Cleaner:                 deleter{},
+		DisableConsistencyCheck: db.resized, // then inspect makes that check
 		EventListener: &pebble.EventListener{
 			BackgroundError: func(err error) { e.files.warn(err) },
-			DataCorruption:  func(c pebble.DataCorruptionInfo) { go db.mend(e, c) },
+			DataCorruption:  func(c pebble.DataCorruptionInfo) { db.found(c.Path, c.Details) },
 			WriteStallBegin: func(pebble.WriteStallBeginInfo) { e.files.stalled.Store(true) },
 			WriteStallEnd:   func() { e.files.stalled.Store(false) },
 		},
 	}
-	o.Levels[0].FilterPolicy = bloom.FilterPolicy(10) // the other levels take these over
+	o.Levels[0].FilterPolicy = filter // the other levels take these over
 	o.Levels[0].Compression = func() *sstable.CompressionProfile { return sstable.SnappyCompression }
 	o.EnsureDefaults()
 	return o

@@ -128,7 +128,7 @@ func (db *DB) writable() error {
 		if err := db.roomToStart(); err != nil {
 			return err
 		}
-		db.restart(e, func() {})
+		db.restart(e)
 		e = db.engine.Load()
 	}
 	for e.refusal == nil && e.files.waiting.Load() > 0 && !e.files.abandoned.Load() {

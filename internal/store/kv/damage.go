@@ -1,0 +1,125 @@
+package kv
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"syscall"
+
+	"github.com/cockroachdb/pebble/v2"
+	"github.com/cockroachdb/pebble/v2/sstable"
+)
+
+// Damage is the error for a file of the engine that is damaged or gone. Pebble has no repair, so the rows must come
+// from another copy.
+type Damage struct {
+	Path string // a pattern if the file's number is unknown
+	Why  error
+}
+
+func (d *Damage) Error() string { return fmt.Sprintf("the file %s is damaged: %v", d.Path, d.Why) }
+
+var errGone = errors.New("it is missing")
+
+// Damage returns the first damage that was found since Open, or nil. Rows of other tables can still be read.
+func (db *DB) Damage() *Damage { return db.damage.Load() }
+
+// found records damage.
+func (db *DB) found(path string, why error) *Damage {
+	d := &Damage{path, why}
+	db.damage.CompareAndSwap(nil, d)
+	return d
+}
+
+// inspect looks for damage before Pebble may change anything. It checks the size of every table, and the checksums of
+// the first inspectBytes.
+func (db *DB) inspect() error {
+	if exists, err := db.checkFiles(); !exists || err != nil {
+		return err
+	}
+	db.resized = true
+	e := db.open(true)
+	if db.resized = false; pebble.IsCorruptionError(e.refusal) {
+		return db.found(filepath.Join(db.dir, "*.log"), e.refusal)
+	} else if e.refusal != nil {
+		return e.refusal
+	}
+	tables, err := tablesOf(e)
+	if err = errors.Join(err, e.Close()); errors.Is(err, os.ErrNotExist) {
+		return db.found(filepath.Join(db.dir, "*.sst"), err) // err has the number
+	} else if err != nil {
+		return err
+	}
+	var total int64
+	for _, t := range tables {
+		info, err := db.options.FS.Stat(db.pathOf(t))
+		resized := err != nil || info.Size() != int64(t.Size)
+		if total += int64(t.Size); resized || total <= inspectBytes {
+			if why, err := db.checkTable(t); err != nil {
+				return err
+			} else if why != nil {
+				return db.found(db.pathOf(t), why)
+			}
+		}
+		db.resized = db.resized || resized
+	}
+	return nil
+}
+
+// Scrub checks all blocks of all tables. pace is told the size of each table, and ends the scrub by returning false.
+func (db *DB) Scrub(pace func(bytes int64) bool) error {
+	list := func() (tables []pebble.SSTableInfo, err error) {
+		err = db.use(func(e *engine) (err error) { tables, err = tablesOf(e); return err })
+		return tables, err
+	}
+	tables, err := list()
+	for i := 0; err == nil && i < len(tables) && pace(int64(tables[i].Size)); i++ {
+		var why error
+		if why, err = db.checkTable(tables[i]); why == nil {
+			continue
+		}
+		var now []pebble.SSTableInfo // a compaction may have deleted the table
+		if now, err = list(); slices.ContainsFunc(now, func(t pebble.SSTableInfo) bool { return t.FileNum == tables[i].FileNum }) {
+			return db.found(db.pathOf(tables[i]), why)
+		}
+	}
+	return err
+}
+
+func tablesOf(e *engine) ([]pebble.SSTableInfo, error) {
+	levels, err := e.SSTables()
+	return slices.Concat(levels...), err
+}
+
+func (db *DB) pathOf(t pebble.SSTableInfo) string {
+	return filepath.Join(db.dir, t.BackingSSTNum.String()+".sst")
+}
+
+// checkTable returns why a table is damaged, or an error if it cannot tell, as with too many open files.
+func (db *DB) checkTable(t pebble.SSTableInfo) (why, err error) {
+	f, err := db.options.FS.Open(db.pathOf(t))
+	if errors.Is(err, os.ErrNotExist) {
+		return errGone, nil
+	} else if errors.Is(err, syscall.EIO) {
+		return err, nil
+	} else if err != nil {
+		return nil, err
+	}
+	file, why := sstable.NewSimpleReadable(f)
+	var table *sstable.Reader
+	if why == nil {
+		o := new(pebble.Options)
+		o.Levels[0].FilterPolicy = filter
+		o.EnsureDefaults()
+		table, why = sstable.NewReader(context.Background(), file, o.MakeReaderOptions())
+	}
+	if why != nil {
+		_ = f.Close() // it was only read
+		return why, nil
+	}
+	defer table.Close()
+	return table.ValidateBlockChecksums(), nil
+}
