@@ -22,6 +22,8 @@ type recallReport struct {
 	Steps []recalledStep `json:"steps"`
 	// Unsettled is how many builds are under way, and so were not looked at.
 	Unsettled uint64 `json:"unsettled"`
+	// Since is the day before which steps have left the farm's index with their evidence. It is empty if none has.
+	Since string `json:"since,omitempty"`
 	// Lacks says why the list may lack steps. It is empty if the list is whole.
 	Lacks []string `json:"lacks"`
 }
@@ -62,6 +64,9 @@ func (r *recallReport) add(answer *gavelv1.RecallResponse) {
 		return again
 	})
 	r.Unsettled = max(r.Unsettled, answer.Unsettled)
+	if answer.SinceMillis > 0 {
+		r.Since = max(r.Since, time.UnixMilli(answer.SinceMillis).UTC().Format(time.DateOnly))
+	}
 	for _, name := range answer.Silent {
 		r.Lacks = append(r.Lacks, remote.Silent(name))
 	}
@@ -108,6 +113,9 @@ func (s *recalledStep) name() string {
 }
 
 func (r *recallReport) show(term *cli.Terminal) {
+	if r.Since != "" {
+		term.Print("Steps from before %s were not searched, because the farm no longer keeps their evidence", r.Since)
+	}
 	if len(r.Steps) == 0 {
 		term.Print("No step that you may see was built with %s", r.Of)
 		return

@@ -107,7 +107,7 @@ func (b *batch) addInputs(ctx context.Context, r *ran) ([]node, error) {
 	day := dayOf(r.WallMillis)
 	nodes := []node{blobNode(r.action.InputRoot.Sum())}
 	if len(r.action.Dependencies) > 0 {
-		list, err := b.addPackages(r.action.Dependencies)
+		list, err := b.addPackages(r.action.Dependencies, day)
 		if err != nil {
 			return nil, err
 		}
@@ -116,23 +116,24 @@ func (b *batch) addInputs(ctx context.Context, r *ran) ([]node, error) {
 	return nodes, b.addDirectory(ctx, r.action.InputRoot, day, map[cas.Digest]bool{})
 }
 
-// addPackages indexes a list of packages, unless an earlier run had the same.
-func (b *batch) addPackages(list []attest.Dependency) (node, error) {
+// addPackages indexes a list of packages, unless an earlier run had the same, and renews its mark once a day.
+func (b *batch) addPackages(list []attest.Dependency, day uint32) (node, error) {
 	h := wire.NewHasher("lineage packages")
 	for _, d := range list {
 		h = h.Text(d.URL)
 	}
 	sum := h.Sum()
 	holder := blobNode(sum)
-	if known, err := b.markOf(sum); err != nil || known.whole {
+	known, err := b.markOf(sum)
+	if err != nil || known.whole && known.day >= day {
 		return holder, err
 	}
-	for _, d := range list {
-		exact, anyVersion := packageNodes(d.URL)
+	for i := 0; !known.whole && i < len(list); i++ {
+		exact, anyVersion := packageNodes(list[i].URL)
 		b.hold(holder, exact)
 		b.hold(holder, anyVersion)
 	}
-	b.put(bucketBlobs, mark{whole: true}.bytes(), sum[:])
+	b.put(bucketBlobs, mark{day, true}.bytes(), sum[:])
 	return holder, nil
 }
 

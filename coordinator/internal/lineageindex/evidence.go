@@ -104,6 +104,12 @@ func (q *question) delivered(s lineage.Step) (*run, error) {
 		}
 	}
 	if r == nil && err == nil {
+		var expired bool
+		if expired, err = q.Index.expired(s.Build); expired {
+			return nil, status.Errorf(codes.FailedPrecondition, "the farm cannot prove %s, because it is older than the farm's --retain-proofs. Build the file again without the cache", named(s))
+		}
+	}
+	if r == nil && err == nil {
 		err = status.Errorf(codes.NotFound, "the log has no result of %s", named(s))
 	}
 	return r, err

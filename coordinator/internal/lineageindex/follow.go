@@ -35,18 +35,23 @@ func (x *Index) follow(ctx context.Context, log Log, store cas.Opener) error {
 	if err != nil {
 		return err
 	}
-	for end := log.Logged(); next < end; {
-		b := x.begin(store)
-		for next < end && b.count < batchWrites {
-			if next, err = b.addLogged(ctx, log, next, end); err != nil {
-				return err
-			}
-		}
-		if err := b.commit(next); err != nil {
-			return err
+	for end := log.Logged(); next < end && err == nil; {
+		next, err = x.addBatch(ctx, log, store, next, end)
+	}
+	return err
+}
+
+// addBatch indexes one batch from an item on, and returns the item to go on with.
+func (x *Index) addBatch(ctx context.Context, log Log, store cas.Opener, next, end uint64) (_ uint64, err error) {
+	x.writing.Lock()
+	defer x.writing.Unlock()
+	b := x.begin(store)
+	for next < end && b.count < batchWrites {
+		if next, err = b.addLogged(ctx, log, next, end); err != nil {
+			return 0, err
 		}
 	}
-	return nil
+	return next, b.commit(next)
 }
 
 // addLogged adds some builds from an item on, and returns the item to go on with.

@@ -10,6 +10,7 @@ import (
 	"fmt"
 	"os"
 	"slices"
+	"sync"
 
 	"go.etcd.io/bbolt"
 	bolterrors "go.etcd.io/bbolt/errors"
@@ -37,8 +38,12 @@ const (
 
 var buckets = []bucket{bucketLayout, bucketBuilds, bucketRuns, bucketResults, bucketMade, bucketUses, bucketBlobs, bucketGone, bucketWorkers}
 
-// Index is a coordinator's file of who made and who used what. One goroutine writes it, and any number read.
-type Index struct{ db *bbolt.DB }
+// Index is a coordinator's file of who made and who used what. It is safe for concurrent use.
+type Index struct {
+	db *bbolt.DB
+	// writing is held from the first read of a batch to its commit, because a batch relies on the marks that it has read.
+	writing sync.Mutex
+}
 
 // Open opens the file at path. It begins an empty index if there is none, or one that it cannot open.
 func Open(path string) (*Index, error) {
@@ -71,7 +76,7 @@ func open(path string) (*Index, error) {
 	if err != nil {
 		return nil, errors.Join(err, db.Close())
 	}
-	return &Index{db}, nil
+	return &Index{db: db}, nil
 }
 
 // Close closes the file.

@@ -20,6 +20,8 @@ const (
 
 	// batchWrites ends a batch, which is held in memory, after the present build.
 	batchWrites = 100_000
+	// expireShare: old steps leave the index when they are one part in so many of its items.
+	expireShare = 16
 	// batchPause is the time between two batches while nobody asks. Digests are random keys, so a batch of many
 	// builds writes far fewer pages than each of them alone.
 	batchPause = 10 * time.Second

@@ -175,6 +175,9 @@ func (q *question) recallDirect(worker []byte, visit func(recalled) error) (file
 func (q *question) recallGaps() (*gavelv1.RecallResponse, error) {
 	out := &gavelv1.RecallResponse{Silent: q.silent}
 	gone, err := q.Index.gone()
+	if err == nil {
+		out.SinceMillis, err = q.Index.since()
+	}
 	for o, steps := range gone {
 		if q.towards(o) != public {
 			out.UnknownInputs += steps

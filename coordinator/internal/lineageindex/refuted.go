@@ -28,8 +28,12 @@ func (q *question) contradicted(file lineage.Sum, p producer) (producer, error) 
 	return p, err
 }
 
-// Refuted reports whether a step's delivered result is refuted for an account. It does not wait for the index.
+// Refuted reports whether a step's delivered result is refuted for an account. It does not wait for the index. A step that
+// has expired counts as refuted, because the run that refuted it may have expired too.
 func (s *Server) Refuted(ctx context.Context, account build.ID, step lineage.Step) (bool, error) {
+	if expired, err := s.Index.expired(step.Build); expired || err != nil {
+		return expired, err
+	}
 	r, err := s.Index.delivered(step)
 	if r == nil || err != nil {
 		return false, err
