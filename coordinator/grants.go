@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"gavel/cas"
+	"gavel/cas/remote"
 	"gavel/cas/scope"
 	"gavel/raftfsm"
 	"gavel/raftfsm/build"
@@ -25,10 +26,19 @@ func grantees(fsm *raftfsm.FSM) map[build.ID]bool {
 	return stay
 }
 
-// sweepGrants removes the old grants of accounts that are not in the set `stay`. CI jobs leave such grants
-// behind. Grants for blobs that the transparency log needs are never removed, because the coordinator
+// lostBlobs returns a function that reports whether a blob from before a time has left the store. Nobody knows
+// that of a CAS.
+func (n *node) lostBlobs(before time.Time) func(cas.Digest) bool {
+	s, service := n.stores, remote.Is(n.config.Store)
+	return func(d cas.Digest) bool {
+		return (!service || s.bucket != nil && s.bucket.Lacked(d, before)) && !s.here.have(d)
+	}
+}
+
+// sweepGrants removes the old grants of lost blobs, and of accounts that are not in the set `stay`, such as CI jobs.
+// Grants for blobs that the transparency log needs are never removed, because the coordinator
 // reads those blobs with the requester's rights when it derives a build's statements.
-func (s *stores) sweepGrants(ctx context.Context, stay map[build.ID]bool, before time.Time, retain time.Duration) error {
+func (s *stores) sweepGrants(ctx context.Context, stay map[build.ID]bool, lost func(cas.Digest) bool, before time.Time, retain time.Duration) error {
 	families := make(map[scope.Family]bool, len(stay)) // the users of an account keep their grants too
 	for account := range stay {
 		families[scope.FamilyOf(account)] = true
@@ -36,7 +46,7 @@ func (s *stores) sweepGrants(ctx context.Context, stay map[build.ID]bool, before
 	return s.here.accounts.Sweep(ctx, scope.Expiry{
 		Remove: before, Hide: before.Add(retain / 2),
 		Unneeded: func(account [32]byte, d cas.Digest) bool {
-			if families[scope.FamilyOf(account)] {
+			if families[scope.FamilyOf(account)] && !lost(d) {
 				return false
 			}
 			missing, err := s.here.kept.Missing(ctx, []cas.Digest{d})

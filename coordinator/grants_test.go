@@ -36,10 +36,14 @@ func TestGrantsOfClosedAccountsAreSwept(t *testing.T) {
 		reads  bool
 	}{{time.Hour, 5, true}, {6 * time.Hour, 4, true}, {9 * time.Hour, 4, false}} {
 		listed := 0
-		must(s.sweepGrants(ctx, map[build.ID]bool{open: true}, time.Now().Add(want.age-retain), retain))
+		must(s.sweepGrants(ctx, map[build.ID]bool{open: true}, func(cas.Digest) bool { return false }, time.Now().Add(want.age-retain), retain))
 		must(grants.Each(ctx, func([32]byte, cas.Digest) error { listed++; return nil }))
 		if reads, err := grants.MayRead(ctx, closed, blobs[0]); err != nil || reads != want.reads || listed != want.listed {
 			t.Errorf("%d grants are listed, and the closed account reads its input: %v, %v; want %+v", listed, reads, err, want)
 		}
+	}
+	must(s.sweepGrants(ctx, map[build.ID]bool{open: true}, func(cas.Digest) bool { return true }, time.Now().Add(time.Hour), retain))
+	if lacks, err := grants.Unreadable(ctx, open, blobs); err != nil || len(lacks) != 1 || lacks[0] != blobs[0] {
+		t.Errorf("an open account has lost the grants of %v (%v), want that of the lost blob that the log does not need", lacks, err)
 	}
 }

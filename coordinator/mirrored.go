@@ -10,14 +10,16 @@ import (
 
 	"google.golang.org/grpc"
 
+	"gavel/cas"
 	"gavel/cas/disk"
 	"gavel/cas/health"
 	"gavel/cas/remote"
+	"gavel/coordinator/internal/bucketstore"
 	"gavel/coordinator/mirror"
-	"gavel/coordinator/retention"
 	"gavel/internal/base/format"
 	"gavel/internal/base/retry"
 	"gavel/internal/node/budget"
+	"gavel/raftfsm"
 )
 
 // tidyImagesEvery is how often a node removes the layers that no image refers to.
@@ -85,21 +87,30 @@ func (n *node) openRemote(s *stores, c *mirror.Config) error {
 		err = errors.New("this program has no S3 client; see Surroundings.OpenBucket")
 	default:
 		c.Place = "s3://" + path.Join(at.Host, at.Path)
-		service, err = n.in.OpenBucket(at, retention.UseEvery(retention.Least))
+		service, err = n.in.OpenBucket(at, bucketstore.NoUses)
 	}
 	if err != nil {
 		return fmt.Errorf("opening the store %s: %w", at, err)
 	}
 	n.onStop(service.Close)
 	c.Service = health.New(at.String(), n.log)
-	n.begin(func(ctx context.Context) { c.Service.Run(ctx, service) })
-	n.begin(func(ctx context.Context) { removeBrokenUploads(ctx, service, n.log) })
+	c.Service.Idle = func() (idle bool) {
+		n.fsm.Read(func(st *raftfsm.State) { idle = len(st.Live()) == 0 })
+		return idle
+	}
+	var probed cas.Store = service
+	direct := service
+	if bucket, ok := service.(bucketstore.Bucket); ok { // a CAS removes blobs by its own rules, so it is always asked
+		s.bucket = bucketstore.New(bucketstore.Config{
+			Bucket: bucket, Place: c.Place, DB: s.here.db, Retained: s.retained, Leads: func() bool { return n.members.raft.Load().Leads() },
+		})
+		service, probed, s.swept = s.bucket, s.bucket.Probed(), s.bucket
+	}
+	n.begin(func(ctx context.Context) { c.Service.Run(ctx, probed) })
+	n.begin(func(ctx context.Context) { removeBrokenUploads(ctx, direct, n.log) })
 	s.served.Store, s.readsAtOnce = remote.New(service, c.Service, s.dir), remote.AtOnce
 	if s.budget.Config().Bytes > 0 {
 		s.served.Store = budget.Cached{Store: s.served.Store, Here: s.here.blobs, Budget: s.budget}
-	}
-	if swept, ok := service.(retention.Store); ok { // a CAS removes blobs by its own rules
-		s.swept = swept
 	}
 	return nil
 }

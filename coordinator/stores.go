@@ -14,6 +14,7 @@ import (
 	"gavel/coordinator/images"
 	"gavel/coordinator/internal/actioncache"
 	"gavel/coordinator/internal/asset"
+	"gavel/coordinator/internal/bucketstore"
 	"gavel/coordinator/internal/invocation"
 	"gavel/coordinator/internal/keeping"
 	"gavel/coordinator/internal/runstore"
@@ -36,6 +37,7 @@ type stores struct {
 	imageBlobs service.ImageStore
 	accounts   scope.Access
 	swept      retention.Store
+	bucket     *bucketstore.Store // nil unless the blobs are in S3
 	names      *names.Table
 	assets     *asset.Records
 	hits       *runstore.Hits

@@ -105,6 +105,9 @@ func (n *node) collect(ctx context.Context, all bool, r *gavelv1.StoreReport) er
 	evicted, err := s.evictor.Collect(ctx, all)
 	logs, unexpired := s.logs.Expire(ctx, time.Now())
 	r.RemovedBlobs, r.RemovedBytes, r.RemovedLogs = evicted.Blobs, evicted.Bytes, int64(logs)
+	if s.bucket != nil {
+		s.bucket.ListNext()
+	}
 	blobs, bytes, unswept := s.sweep(ctx)
 	r.RemovedBlobs, r.RemovedBytes = r.RemovedBlobs+int64(blobs), r.RemovedBytes+bytes
 	return errors.Join(err, unexpired, unswept, n.evidence.Tidy(ctx))

@@ -9,6 +9,7 @@ import (
 
 	"gavel/coordinator/consensus"
 	"gavel/coordinator/internal/actioncache"
+	"gavel/coordinator/internal/bucketstore"
 	"gavel/coordinator/retention"
 	"gavel/internal/base/retry"
 )
@@ -43,13 +44,20 @@ func (n *node) sweep(ctx context.Context, s *stores, results *actioncache.Server
 	if p.Proofs > 0 {
 		err = s.hits.Sweep(ctx, time.Now().Add(-p.Proofs))
 	}
+	if p.Proofs > 0 && p.Blobs > 0 { // evidence stays for the longer of the two
+		err = errors.Join(err, n.lineage.Index.Expire(ctx, time.Now().Add(-max(p.Proofs, p.Blobs))))
+	}
+	if p.Blobs == 0 && s.bucket != nil { // the listing still shows which blobs have vanished
+		_, _, unlisted := s.bucket.Sweep(ctx, time.Time{}, func(string) bool { return true })
+		err = errors.Join(err, unlisted)
+	}
 	if p.Blobs == 0 {
 		return 0, 0, err
 	}
 	sweeper, invalid := retention.New(retention.Config{
 		Retain: p.Blobs, Dir: s.dir, Store: unlessChanged{s, p.Blobs}, Log: n.log,
 		Also: func(ctx context.Context, before time.Time) error {
-			return errors.Join(results.Sweep(ctx, before), s.assets.Sweep(ctx, before), s.names.Sweep(ctx, before, s.here.have), s.sweepGrants(ctx, grantees(n.fsm), before, p.Blobs))
+			return errors.Join(results.Sweep(ctx, before), s.assets.Sweep(ctx, before), s.names.Sweep(ctx, before, s.here.have), s.sweepGrants(ctx, grantees(n.fsm), n.lostBlobs(before.Add(p.Blobs/2)), before, p.Blobs))
 		},
 		Needed: func(ctx context.Context) (map[string]bool, error) {
 			if err := s.mirror.LearnUses(ctx); err != nil {
@@ -63,7 +71,7 @@ func (n *node) sweep(ctx context.Context, s *stores, results *actioncache.Server
 			if err := n.currentRetention(ctx); err != nil || s.retained().Blobs != p.Blobs {
 				return nil, cmp.Or(err, errors.New("the farm's retention has just changed"))
 			}
-			return n.unswept(ctx)
+			return n.unswept(bucketstore.Peek(ctx))
 		},
 	})
 	if invalid != nil {

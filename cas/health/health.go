@@ -10,6 +10,7 @@ import (
 	"log/slog"
 	"regexp"
 	"sync"
+	"sync/atomic"
 	"syscall"
 	"time"
 
@@ -22,6 +23,8 @@ const (
 	// are far below the minute that a worker has to spare for its transfers.
 	probeEvery = 2 * time.Second
 	probeLimit = 10 * time.Second
+	// idleProbeEvery is the pause between probes while nobody needs the store.
+	idleProbeEvery = time.Minute
 	// failureLasts is for how long a failed call counts although probes succeed: longer than the
 	// pause of a client between two attempts. fullLasts is the same for a full store, where the
 	// small probe may fit and a large upload takes long to fail again.
@@ -34,8 +37,13 @@ var ErrFull = errors.New("no room")
 
 // Watch is the health of one store. It is safe for concurrent use.
 type Watch struct {
-	name string
-	log  *slog.Logger
+	// Idle, unless nil, reports whether nothing depends on the store now. A store that works and has no call is then
+	// probed seldom, because services bill each request. Set it before Run.
+	Idle func() bool
+
+	name  string
+	log   *slog.Logger
+	calls atomic.Int64 // that Bound has begun and that are not released
 
 	mu      sync.Mutex // guards what follows
 	trouble error
@@ -105,7 +113,8 @@ func (w *Watch) Bound(ctx context.Context) (_ context.Context, release func()) {
 	w.mu.Unlock()
 	ctx, cancel := context.WithCancelCause(ctx)
 	stop := context.AfterFunc(answers, func() { cancel(context.Cause(answers)) })
-	return ctx, func() { stop(); cancel(nil) }
+	w.calls.Add(1)
+	return ctx, sync.OnceFunc(func() { stop(); cancel(nil); w.calls.Add(-1) })
 }
 
 // Run probes the store until ctx ends. It writes only at first and after a failure, because
@@ -113,8 +122,11 @@ func (w *Watch) Bound(ctx context.Context) (_ context.Context, release func()) {
 func (w *Watch) Run(ctx context.Context, store cas.Store) {
 	for write := true; ; write = w.Trouble() != nil {
 		w.probe(ctx, store, write)
-		if !retry.Pause(ctx, probeEvery) {
-			return
+		for probed, rests := time.Now(), true; rests; {
+			if !retry.Pause(ctx, probeEvery) {
+				return
+			}
+			rests = w.Idle != nil && w.Trouble() == nil && w.calls.Load() == 0 && time.Since(probed) < idleProbeEvery && w.Idle()
 		}
 	}
 }

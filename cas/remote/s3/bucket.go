@@ -87,13 +87,22 @@ func (b *bucket) remove(ctx context.Context, object string) error {
 	return b.client.RemoveObject(ctx, b.at.Host, object, minio.RemoveObjectOptions{})
 }
 
+// Written returns when a blob was written, or the zero time if it is absent. It is no use.
+func (b *bucket) Written(ctx context.Context, d cas.Digest) (time.Time, error) {
+	info, err := b.stat(ctx, b.blob(d.Hash))
+	if err != nil || info.Size != d.Size {
+		return time.Time{}, err
+	}
+	return info.LastModified, nil
+}
+
 func (b *bucket) Missing(ctx context.Context, ds []cas.Digest) ([]cas.Digest, error) {
 	var there sync.Map
 	err := cas.Parallel(ctx, remote.AtOnce, ds, func(ctx context.Context, d cas.Digest) error {
-		info, err := b.stat(ctx, b.blob(d.Hash))
-		if err == nil && info.Size == d.Size {
+		written, err := b.Written(ctx, d)
+		if !written.IsZero() {
 			there.Store(d, true)
-			b.used(ctx, d.Hash, info.LastModified)
+			b.used(ctx, d.Hash, written)
 		}
 		return err
 	})
@@ -125,7 +134,7 @@ func (b *bucket) Open(ctx context.Context, d cas.Digest) (io.ReadCloser, error) 
 		return nil, cas.NotFound(d)
 	}
 	b.used(ctx, d.Hash, info.LastModified)
-	return &object{body, cas.Verify(d, body), sync.OnceValue(func() error {
+	return &object{body, cas.Verify(d, body), info.LastModified, sync.OnceValue(func() error {
 		if err := b.remove(ctx, b.blob(d.Hash)); err != nil {
 			return fmt.Errorf("removing the damaged blob %s: %w", d, err)
 		}
@@ -137,8 +146,12 @@ func (b *bucket) Open(ctx context.Context, d cas.Digest) (io.ReadCloser, error) 
 type object struct {
 	io.Closer
 	verified io.Reader
+	written  time.Time
 	damaged  func() error
 }
+
+// Written returns when the blob was written.
+func (o *object) Written() time.Time { return o.written }
 
 func (o *object) Read(p []byte) (int, error) {
 	n, err := o.verified.Read(p)
@@ -169,8 +182,13 @@ func (b *bucket) used(ctx context.Context, hash string, written time.Time) {
 	if b.recordUse == 0 || time.Since(written) < b.recordUse || time.Since(last) < b.recordUse {
 		return
 	}
-	if _, err := b.client.PutObject(ctx, b.at.Host, b.use(hash), bytes.NewReader(nil), 0, minio.PutObjectOptions{DisableContentSha256: true}); err != nil {
-		return
+	if b.Use(ctx, hash) == nil {
+		b.recorded.Add(hash, time.Now())
 	}
-	b.recorded.Add(hash, time.Now())
+}
+
+// Use records that a blob is used now.
+func (b *bucket) Use(ctx context.Context, hash string) error {
+	_, err := b.client.PutObject(ctx, b.at.Host, b.use(hash), bytes.NewReader(nil), 0, minio.PutObjectOptions{DisableContentSha256: true})
+	return err
 }

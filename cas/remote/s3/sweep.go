@@ -17,10 +17,18 @@ import (
 //
 // BUG(sweep): S3 cannot remove an object on the condition that another is unchanged. A blob whose
 // first use after the whole time of retention falls between the last look and the removal is lost.
-// The check of the submission, which comes after the upload, then reports it as missing.
+// The next read or listing then finds it missing.
 func (b *bucket) Sweep(ctx context.Context, before time.Time, keep func(hash string) bool) (blobs int, bytes int64, err error) {
 	if b.recordUse == 0 {
 		return 0, 0, errors.New("sweeping the bucket: the store does not track blob use, so it cannot find unused blobs")
+	}
+	used := map[string]bool{} // one listing saves a request for each old blob that is in use
+	if !before.IsZero() {
+		for o := range b.client.ListObjectsIter(ctx, b.at.Host, minio.ListObjectsOptions{Prefix: b.use(""), Recursive: true}) {
+			if o.Err == nil && !o.LastModified.Before(before) {
+				used[strings.TrimPrefix(o.Key, b.use(""))] = true
+			}
+		}
 	}
 	for o := range b.client.ListObjectsIter(ctx, b.at.Host, minio.ListObjectsOptions{Prefix: b.blob(""), Recursive: true}) {
 		hash, err := strings.TrimPrefix(o.Key, b.blob("")), o.Err
@@ -28,7 +36,7 @@ func (b *bucket) Sweep(ctx context.Context, before time.Time, keep func(hash str
 		case err != nil, cas.Digest{Hash: hash, Size: o.Size}.Validate() != nil:
 		case keep(hash):
 			b.used(ctx, hash, o.LastModified)
-		case o.LastModified.Before(before):
+		case o.LastModified.Before(before) && !used[hash]:
 			var gone bool
 			if gone, err = b.sweep(ctx, hash, before); gone {
 				blobs, bytes = blobs+1, bytes+o.Size

@@ -114,7 +114,7 @@ func (k *Keeper) apply(r build.Retention, said map[build.ID]*build.Retain) error
 			r.State(m.ID, said[m.ID], stays)
 		}
 	}
-	if r.InForce[0] < cmp.Or(k.record.InForce[0], forever) {
+	if cmp.Or(r.InForce[0], forever) < cmp.Or(k.record.InForce[0], forever) {
 		k.shortened = time.Now()
 	}
 	k.record = r

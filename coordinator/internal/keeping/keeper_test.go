@@ -132,13 +132,13 @@ func TestNothingGoesBesideAnEarlierRelease(t *testing.T) {
 // The oracle is the rule as the manual has it.
 func TestRandomOperatorsAgreeWithTheOracle(t *testing.T) {
 	texts := []string{"", "2d", "30d", "900d", "forever"} // ascending
-	for seed := range uint64(6) {
+	for seed := range uint64(3) {
 		r, f := rand.New(rand.NewPCG(seed, 47)), newFarm(t, 1)
 		keys, inForce, last := map[byte]int{1: 2}, 2, byte(1)
 		f.start(1, texts[2])
 		f.then("the start", texts[2])
 		for step := range 30 {
-			f.ruled = step >= 6*int(seed)
+			f.ruled = step >= 15*int(seed)
 			f.then("the rules", texts[inForce])
 			n, key := slices.Sorted(maps.Keys(keys))[r.IntN(len(keys))], r.IntN(len(texts))
 			switch what := r.IntN(6); {

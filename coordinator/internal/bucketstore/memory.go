@@ -1,0 +1,48 @@
+package bucketstore
+
+import (
+	"math"
+	"sync"
+
+	"github.com/hashicorp/golang-lru/v2/simplelru"
+
+	"gavel/cas"
+)
+
+// memoryBytes bounds the small blobs in memory, each of which also counts entryBytes. A coordinator reads an action's
+// command, directories and manifest several times, and each worker fetches the same inputs.
+const (
+	memoryBytes = 64 << 20
+	entryBytes  = 256
+)
+
+// memory has the content of the small blobs that were last read or written.
+type memory struct {
+	mu    sync.Mutex // guards what follows
+	blobs *simplelru.LRU[cas.Digest, []byte]
+	bytes int
+}
+
+func newMemory() *memory {
+	blobs, _ := simplelru.NewLRU[cas.Digest, []byte](math.MaxInt, nil) // fails only without a size
+	return &memory{blobs: blobs}
+}
+
+func (m *memory) get(d cas.Digest) ([]byte, bool) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return m.blobs.Get(d)
+}
+
+func (m *memory) add(d cas.Digest, content []byte) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if _, ok := m.blobs.Get(d); ok {
+		return
+	}
+	m.blobs.Add(d, content)
+	for m.bytes += cap(content) + entryBytes; m.bytes > memoryBytes; {
+		_, oldest, _ := m.blobs.RemoveOldest()
+		m.bytes -= cap(oldest) + entryBytes
+	}
+}

@@ -1,0 +1,237 @@
+// Package bucketstore saves requests to an S3 bucket, which bills each one. The engine has a row for each blob whose last use
+// the bucket has recorded lately. Such a blob is present without a request, because no sweep may remove it yet. The rows
+// are only a cache: the bucket alone says what a sweep may remove, so a restore, a join or a lost engine loses no blob.
+package bucketstore
+
+import (
+	"bytes"
+	"context"
+	"encoding/hex"
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"gavel/cas"
+	"gavel/cas/remote"
+	"gavel/coordinator/internal/keeping"
+	"gavel/coordinator/retention"
+	"gavel/internal/store/bulk"
+	"gavel/internal/store/kv"
+	"gavel/internal/store/rows"
+)
+
+const (
+	// NoUses is the recordUse for s3.Open with which a bucket records no use by itself, and can still be swept.
+	NoUses = 200 * 365 * 24 * time.Hour
+	// A recorded use is trusted for one part in trustsPerRetain of the retention, and at most for longestTrust.
+	trustsPerRetain = 8
+	longestTrust    = 4 * 24 * time.Hour
+)
+
+// Bucket is what s3.Open returns.
+type Bucket interface {
+	remote.Service
+	retention.Store
+	// Written returns when a blob was written, or the zero time if it is absent. The readers of Open have a method
+	// Written() time.Time too.
+	Written(ctx context.Context, d cas.Digest) (time.Time, error)
+	// Use records that a blob is used now.
+	Use(ctx context.Context, hash string) error
+	Size(ctx context.Context) (bytes int64, err error)
+}
+
+// Config is what New needs.
+type Config struct {
+	Bucket Bucket
+	// Place names the bucket. Rows of another place do not count.
+	Place    string
+	DB       *kv.DB
+	Retained func() keeping.Periods
+	// Leads reports whether this coordinator is the one that removes blobs.
+	Leads func() bool
+}
+
+// Store is a bucket with what this coordinator knows of it. It is safe for concurrent use.
+type Store struct {
+	Config
+	// known has a blob's sum as key, its size and Place as content, and the last use that the bucket has as time.
+	known  *rows.Table
+	small  *memory
+	probed atomic.Value // the hash of the blob that checks the bucket's health
+
+	listing  atomic.Pointer[listing] // the last one
+	relist   atomic.Bool
+	doubting sync.Mutex // is held by doubt
+
+	added     atomic.Int64 // bytes, since the last measurement
+	measuring sync.Mutex   // guards what follows
+	size      int64
+	measured  time.Time
+}
+
+// New returns the store of a bucket that was opened with NoUses.
+func New(c Config) *Store {
+	return &Store{Config: c, known: rows.New(c.DB, kv.BucketBlobs), small: newMemory()}
+}
+
+// Close implements remote.Service.
+func (s *Store) Close() error { return s.Bucket.Close() }
+
+// trust returns how old the bucket's record of a use may get. A coordinator of an earlier release may sweep with the
+// shortest retention, and does not allow for more than an eighth of it.
+func (s *Store) trust() time.Duration {
+	switch p := s.Retained(); {
+	case !p.Known:
+		return retention.UseEvery(retention.Least)
+	case p.Blobs == 0:
+		return longestTrust
+	default:
+		return min(longestTrust, p.Blobs/trustsPerRetain)
+	}
+}
+
+func key(hash string) []byte {
+	sum, _ := hex.DecodeString(hash) // it is of a valid digest
+	return sum
+}
+
+func (s *Store) content(d cas.Digest) []byte { return fmt.Appendf(nil, "%d %s", d.Size, s.Place) }
+
+// trusted returns the content of a blob's row, unless that is too old. If the engine fails, the bucket is asked.
+func (s *Store) trusted(hash string) []byte {
+	if r, _ := s.known.Get(key(hash)); r != nil && time.Since(r.Time).Abs() < s.trust() {
+		return r.Content
+	}
+	return nil
+}
+
+func (s *Store) has(d cas.Digest) bool { return bytes.Equal(s.trusted(d.Hash), s.content(d)) }
+
+type peekKey struct{}
+
+// Peek returns a context whose reads are no uses, and so write nothing to the bucket.
+func Peek(ctx context.Context) context.Context { return context.WithValue(ctx, peekKey{}, true) }
+
+// found records the use of a blob that was written at a time. A failure is ignored, because a full bucket or disk must stay
+// readable. The blob then has no trusted row, so the next use tries again.
+func (s *Store) found(ctx context.Context, d cas.Digest, written time.Time) {
+	if now := time.Now(); now.Sub(written) > s.trust()/2 {
+		if ctx.Value(peekKey{}) != nil || s.Bucket.Use(ctx, d.Hash) != nil {
+			return
+		}
+		written = now
+	}
+	_ = s.known.Put(rows.Row{Key: key(d.Hash), Content: s.content(d), Time: written})
+}
+
+// doubt drops all rows, because somebody else has removed a blob from the bucket, and may have removed more.
+func (s *Store) doubt(ctx context.Context) {
+	s.doubting.Lock()
+	defer s.doubting.Unlock()
+	_ = s.known.Sweep(context.WithoutCancel(ctx), time.Now().Add(NoUses), nil) // an engine that fails answers no lookup either
+}
+
+// lacks passes on the error of a read, and doubts if it contradicts a row.
+func (s *Store) lacks(ctx context.Context, d cas.Digest, err error) error {
+	if errors.Is(err, cas.ErrNotFound) && s.has(d) {
+		s.doubt(ctx)
+	}
+	return err
+}
+
+// Missing implements remote.Service.
+func (s *Store) Missing(ctx context.Context, ds []cas.Digest) ([]cas.Digest, error) {
+	unknown := slices.DeleteFunc(slices.Clone(ds), s.has)
+	var there sync.Map
+	err := cas.Parallel(ctx, remote.AtOnce, unknown, func(ctx context.Context, d cas.Digest) error {
+		written, err := s.Bucket.Written(ctx, d)
+		if err == nil && !written.IsZero() {
+			there.Store(d, true)
+			s.found(ctx, d, written)
+		}
+		return err
+	})
+	missing := slices.DeleteFunc(unknown, func(d cas.Digest) bool { _, ok := there.Load(d); return ok })
+	if err != nil || len(missing) == 0 {
+		return nil, err
+	}
+	_, err = s.Bucket.Missing(ctx, missing[:1]) // fails if the whole bucket is absent
+	return missing, err
+}
+
+// Open implements remote.Service.
+func (s *Store) Open(ctx context.Context, d cas.Digest) (io.ReadCloser, error) {
+	known := s.has(d)
+	if content, ok := s.small.get(d); ok && (known || ctx.Value(peekKey{}) != nil) {
+		return io.NopCloser(bytes.NewReader(content)), nil
+	}
+	r, err := s.Bucket.Open(ctx, d)
+	if err != nil {
+		return nil, s.lacks(ctx, d, err)
+	}
+	if !known {
+		s.found(ctx, d, r.(interface{ Written() time.Time }).Written())
+	}
+	if d.Size > bulk.MaxBytes {
+		return download{r, func(err error) error { return s.lacks(ctx, d, err) }}, nil
+	}
+	defer r.Close()
+	content, err := io.ReadAll(r)
+	if err != nil {
+		return nil, s.lacks(ctx, d, err)
+	}
+	s.small.add(d, content)
+	return io.NopCloser(bytes.NewReader(content)), nil
+}
+
+// download is a large blob, which the bucket removes if it turns out to be damaged.
+type download struct {
+	io.ReadCloser
+	failed func(error) error
+}
+
+func (d download) Read(p []byte) (int, error) {
+	n, err := d.ReadCloser.Read(p)
+	return n, d.failed(err)
+}
+
+// Put implements remote.Service. It also writes a blob that is known, so an upload always mends the bucket.
+func (s *Store) Put(ctx context.Context, d cas.Digest, r io.Reader) (err error) {
+	var content []byte
+	if d.Size <= bulk.MaxBytes {
+		if content, err = io.ReadAll(r); err != nil {
+			return err
+		}
+		r = bytes.NewReader(content)
+	}
+	began := time.Now()
+	if err := s.Bucket.Put(ctx, d, r); err != nil {
+		return err
+	}
+	s.added.Add(d.Size)
+	if s.found(ctx, d, began); content != nil {
+		s.small.add(d, content)
+	}
+	return nil
+}
+
+// Probed returns the bucket for health.Watch.Run. If the probe's blob is gone, others may be gone too.
+func (s *Store) Probed() cas.Store { return probed{s.Bucket, s} }
+
+type probed struct {
+	cas.Store
+	of *Store
+}
+
+func (p probed) Missing(ctx context.Context, ds []cas.Digest) ([]cas.Digest, error) {
+	p.of.probed.Store(ds[0].Hash)
+	missing, err := p.Store.Missing(ctx, ds)
+	if err == nil && len(missing) > 0 {
+		p.of.doubt(ctx)
+	}
+	return missing, err
+}

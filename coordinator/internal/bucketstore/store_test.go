@@ -1,0 +1,226 @@
+package bucketstore
+
+import (
+	"errors"
+	"fmt"
+	"maps"
+	"math/rand/v2"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"gavel/cas"
+	"gavel/cas/remote"
+	"gavel/cas/remote/s3"
+	"gavel/coordinator/internal/keeping"
+	"gavel/internal/store/rows"
+	"gavel/internal/testkit/fakes3"
+	"gavel/internal/testkit/kvtest"
+)
+
+const day = 24 * time.Hour
+
+// farm is coordinators with one bucket. The first leads.
+type farm struct {
+	*testing.T
+	*fakes3.Server
+	periods keeping.Periods
+	stores  []*Store
+}
+
+func newFarm(t *testing.T, coordinators int) *farm {
+	for _, variable := range fakes3.Env {
+		name, value, _ := strings.Cut(variable, "=")
+		t.Setenv(name, value)
+	}
+	f := &farm{t, fakes3.New(t), keeping.Periods{Known: true, Blobs: 30 * day}, make([]*Store, coordinators)}
+	for i := range f.stores {
+		f.replace(i)
+	}
+	return f
+}
+
+func (f *farm) check(err error) {
+	f.Helper()
+	if err != nil {
+		f.Fatal(err)
+	}
+}
+
+func (f *farm) open(recordUse time.Duration) Bucket {
+	at, err := remote.Parse(f.Store)
+	f.check(err)
+	b, err := s3.Open(at, recordUse)
+	f.check(err)
+	f.Cleanup(func() { b.Close() })
+	return b.(Bucket)
+}
+
+// replace gives a coordinator an empty engine.
+func (f *farm) replace(i int) {
+	f.stores[i] = New(Config{Bucket: f.open(NoUses), Place: "here", DB: kvtest.Open(f), Retained: func() keeping.Periods { return f.periods }, Leads: func() bool { return i == 0 }})
+}
+
+// pass makes everything older.
+func (f *farm) pass(d time.Duration) {
+	f.Age(d)
+	f.periods.Shortened = f.periods.Shortened.Add(-d)
+	for _, s := range f.stores {
+		f.check(s.known.Scan(f.Context(), nil, func(r rows.Row) error {
+			r.Time = r.Time.Add(-d)
+			return s.known.Put(r)
+		}))
+	}
+}
+
+func (f *farm) put(s cas.Store, content string) cas.Digest {
+	d := cas.Of([]byte(content))
+	f.check(s.Put(f.Context(), d, strings.NewReader(content)))
+	return d
+}
+
+func (f *farm) missing(s cas.Store, ds ...cas.Digest) []cas.Digest {
+	missing, err := s.Missing(f.Context(), ds)
+	f.check(err)
+	return missing
+}
+
+func (f *farm) sweep(keep ...cas.Digest) {
+	for _, s := range f.stores {
+		s.ListNext()
+		_, _, err := s.Sweep(f.Context(), time.Now().Add(-f.periods.Blobs), func(hash string) bool {
+			return slices.ContainsFunc(keep, func(d cas.Digest) bool { return d.Hash == hash })
+		})
+		f.check(err)
+	}
+}
+
+func (f *farm) costs(what string, want map[string]int) {
+	f.Helper()
+	if got, _ := f.Requests(); !maps.Equal(got, want) {
+		f.Errorf("%s: the requests are %v, want %v", what, got, want)
+	}
+}
+
+func TestWhatRequestsCost(t *testing.T) {
+	f := newFarm(t, 2)
+	var ds []cas.Digest
+	for i := range 20 {
+		ds = append(ds, f.put(f.stores[0], fmt.Sprint(i)))
+	}
+	use := func(s *Store) {
+		if missing := f.missing(s, ds...); len(missing) > 0 {
+			t.Fatalf("missing are %v", missing)
+		}
+		for _, d := range ds {
+			_, err := cas.ReadAll(t.Context(), s, d)
+			f.check(err)
+		}
+	}
+	use(f.stores[0])
+	f.costs("uploads and uses", map[string]int{"PUT blobs": 20})
+	use(f.stores[1])
+	use(f.stores[1])
+	f.costs("another coordinator", map[string]int{"HEAD blobs": 20, "GET blobs": 20})
+	f.pass(4 * day)
+	use(f.stores[0])
+	use(f.stores[0])
+	f.costs("four days later", map[string]int{"HEAD blobs": 20, "PUT used": 20})
+	f.pass(100 * day)
+	_, err := cas.ReadAll(Peek(t.Context()), f.stores[0], ds[0])
+	f.check(err)
+	f.sweep(ds...)
+	f.costs("a sweep that keeps evidence", map[string]int{"GET list": 3})
+	_, _, err = f.stores[0].Sweep(t.Context(), time.Now(), nil)
+	f.check(err)
+	f.costs("the next hourly sweep", map[string]int{})
+}
+
+func TestAVanishedBlobIsMissing(t *testing.T) {
+	large := strings.Repeat("large", 20_000)
+	probe := cas.Of([]byte("probe"))
+	for name, notice := range map[string]func(*farm, *Store){
+		"after a read of any vanished blob": func(f *farm, s *Store) {
+			if _, err := s.Open(f.Context(), cas.Of([]byte(large))); !errors.Is(err, cas.ErrNotFound) {
+				f.Errorf("the read says %v", err)
+			}
+		},
+		"after a sweep":                func(f *farm, _ *Store) { f.sweep() },
+		"after a probe":                func(f *farm, s *Store) { f.missing(s.Probed(), probe) },
+		"when its row is old":          func(f *farm, _ *Store) { f.pass(longestTrust) },
+		"after the change of a bucket": func(_ *farm, s *Store) { s.Place = "elsewhere" },
+	} {
+		t.Run(name, func(t *testing.T) {
+			f := newFarm(t, 2)
+			s := f.stores[1]
+			gone, stays := []cas.Digest{f.put(s, "small"), f.put(s, large)}, f.put(s, "stays")
+			for _, d := range gone {
+				f.Remove(d.Hash)
+			}
+			if notice(f, s); !slices.Equal(f.missing(s, gone[0], stays, gone[1]), gone) {
+				t.Fatal("the vanished blobs are not found missing")
+			}
+			if f.put(s, "small"); !f.Has(gone[0].Hash) || len(f.missing(s, gone[0])) > 0 {
+				t.Error("the upload has not brought the blob back")
+			}
+			if f.sweep(); !s.Lacked(gone[1], time.Time{}) || s.Lacked(gone[0], time.Time{}) || s.Lacked(gone[1], time.Now()) {
+				t.Error("the listing is wrong about what the bucket lacks")
+			}
+		})
+	}
+}
+
+// Coordinators lose their engines, one runs an earlier release, and the retention changes. The oracle knows each last use.
+func TestNoBlobGoesWithinTheRetention(t *testing.T) {
+	swept := 0
+	for seed := range uint64(2) {
+		f, r := newFarm(t, 3), rand.New(rand.NewPCG(seed, 47))
+		earlier, unused := f.open(time.Nanosecond), map[cas.Digest]time.Duration{}
+		for step := range 250 {
+			content := fmt.Sprint(r.IntN(8))
+			d, s := cas.Of([]byte(content)), []cas.Store{f.stores[0], f.stores[1], f.stores[2], earlier}[r.IntN(4)]
+			_, there := unused[d]
+			switch what := r.IntN(40); {
+			case what == 0:
+				f.replace(r.IntN(3))
+			case what < 3:
+				was := f.periods.Blobs
+				if f.periods.Blobs = []time.Duration{day, 8 * day, 30 * day}[r.IntN(3)]; f.periods.Blobs < was {
+					f.periods.Shortened = time.Now()
+				}
+			case what < 15:
+				by := time.Duration(r.Int64N(int64(f.periods.Blobs) >> r.IntN(5)))
+				f.pass(by)
+				f.sweep()
+				for d := range unused {
+					switch unused[d] += by; {
+					case f.Has(d.Hash) && unused[d] > f.periods.Blobs+longestTrust+time.Minute:
+						t.Fatalf("seed %d, step %d: a blob stays after %v", seed, step, unused[d])
+					case !f.Has(d.Hash) && unused[d] < f.periods.Blobs-time.Minute:
+						t.Fatalf("seed %d, step %d: a blob is gone after %v of %v", seed, step, unused[d], f.periods.Blobs)
+					case !f.Has(d.Hash):
+						delete(unused, d)
+						swept++
+					}
+				}
+			case !there:
+				if len(f.missing(s, d)) == 0 {
+					t.Fatalf("seed %d, step %d: a swept blob is present", seed, step)
+				}
+				unused[f.put(s, content)] = 0
+			case what%2 == 0:
+				_, err := cas.ReadAll(t.Context(), s, d)
+				f.check(err)
+				unused[d] = 0
+			default:
+				if unused[d] = 0; len(f.missing(s, d)) > 0 {
+					t.Fatalf("seed %d, step %d: a blob is missing", seed, step)
+				}
+			}
+		}
+	}
+	if swept < 20 {
+		t.Errorf("only %d blobs were swept", swept)
+	}
+}

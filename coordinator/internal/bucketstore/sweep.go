@@ -1,0 +1,79 @@
+package bucketstore
+
+import (
+	"context"
+	"encoding/binary"
+	"slices"
+	"time"
+
+	"gavel/cas"
+	"gavel/internal/store/rows"
+)
+
+// A bucket bills a request for each thousand blobs that it lists. So sweeps list it at most once in listEvery, or as often
+// as a use is recorded. The size is measured once in measureEvery, and when this coordinator has added one part in measureShare.
+const (
+	listEvery    = 24 * time.Hour
+	measureEvery = 6 * time.Hour
+	measureShare = 16
+)
+
+// listing has the first bytes of the sums of all blobs that were in the bucket at a time, ascending.
+type listing struct {
+	began time.Time
+	sums  []uint64
+}
+
+func (l *listing) has(sum []byte) bool {
+	_, found := slices.BinarySearch(l.sums, binary.BigEndian.Uint64(sum))
+	return found
+}
+
+// ListNext makes the next sweep list the bucket, however recent the last listing is.
+func (s *Store) ListNext() { s.relist.Store(true) }
+
+// Sweep implements retention.Store. Only the coordinator that leads removes blobs. Each one drops its rows of blobs that
+// are gone. It writes no object.
+func (s *Store) Sweep(ctx context.Context, before time.Time, keep func(hash string) bool) (blobs int, bytes int64, err error) {
+	l, trust := &listing{began: time.Now()}, s.trust()
+	if last := s.listing.Load(); !s.relist.Swap(false) && last != nil && time.Since(last.began) < min(listEvery, trust) {
+		return 0, 0, nil
+	}
+	// A blob's last use is up to trust later than the bucket's record. Before the retention got shorter, that time was longer.
+	slack := trust
+	if s.Retained().Shortened.After(before.Add(-trust)) {
+		slack = longestTrust
+	}
+	if before.IsZero() || !s.Leads() {
+		before, slack = time.Time{}, 0
+	}
+	blobs, bytes, err = s.Bucket.Sweep(ctx, before.Add(-slack), func(hash string) bool {
+		l.sums = append(l.sums, binary.BigEndian.Uint64(key(hash)))
+		return before.IsZero() || hash == s.probed.Load() || keep(hash) || s.trusted(hash) != nil
+	})
+	if err != nil {
+		return blobs, bytes, err
+	}
+	slices.Sort(l.sums)
+	s.listing.Store(l)
+	return blobs, bytes, s.known.Sweep(ctx, l.began, func(r rows.Row) bool { return time.Since(r.Time) > trust || !l.has(r.Key) })
+}
+
+// Lacked reports whether a blob was absent in a listing after a time, and has not been seen since.
+func (s *Store) Lacked(d cas.Digest, after time.Time) bool {
+	l := s.listing.Load()
+	return l != nil && l.began.After(after) && !l.has(key(d.Hash)) && !s.has(d)
+}
+
+// Size returns the size of all blobs, when they were last measured.
+func (s *Store) Size(ctx context.Context) (bytes int64, err error) {
+	s.measuring.Lock()
+	defer s.measuring.Unlock()
+	if time.Since(s.measured) > measureEvery || s.added.Load() > s.size/measureShare {
+		s.added.Store(0)
+		if s.size, err = s.Bucket.Size(ctx); err == nil {
+			s.measured = time.Now()
+		}
+	}
+	return s.size, err
+}
