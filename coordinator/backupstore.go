@@ -4,12 +4,14 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"os"
 	"path"
 	"path/filepath"
 
 	"gavel/cas/remote"
 	"gavel/internal/base/format"
 	"gavel/internal/node/backup"
+	"gavel/internal/node/budget"
 	"gavel/internal/store/kv"
 )
 
@@ -18,7 +20,7 @@ const backupBatchRows = 1024
 
 // engines returns the directory for temporary copies of the engine, the store's key-value database. The
 // directory is on the same disk as the engine, so a copy can use hard links.
-func (w *backupWriter) engines() string { return filepath.Join(w.stores.dir, ".backup") }
+func (w *backupWriter) engines() string { return filepath.Join(w.stores.dir, budget.BackupDir) }
 
 // saveActions makes a temporary copy of the action cache. Cache entries refer
 // to builds, so this copy must be taken before the farm state is copied.
@@ -48,6 +50,9 @@ func (w *backupWriter) addStore(ctx context.Context) error {
 		return fmt.Errorf("copying the store's engine: %w", err)
 	}
 	if err := w.CopyTree(format.Engine(backup.Store)+"/", filepath.Join(w.engines(), "all"), nil); err != nil {
+		return err
+	}
+	if err := os.RemoveAll(w.engines()); err != nil { // its links hold tables that the engine has replaced since
 		return err
 	}
 	return w.CopyTree(backup.Store, w.stores.dir, func(name string) bool {

@@ -20,6 +20,7 @@ import (
 	"gavel/internal/base/retry"
 	"gavel/internal/node/budget"
 	"gavel/internal/store/kv"
+	"gavel/internal/store/lastuse"
 	"gavel/verify/typed"
 )
 
@@ -66,14 +67,14 @@ func (n *node) openBudget(s *stores) error {
 	if err != nil {
 		return err
 	}
-	c := budget.Config{Dir: s.dir, Lease: s.retained().Lease}
+	c := budget.Config{Dir: s.dir, Lease: func() time.Duration { return s.retained().Lease }, KeepsLogs: func() bool { return s.retained().Logs == 0 }}
 	if c.Bytes, err = l.size.Bytes(s.dir); err != nil {
 		return err
 	}
 	if remote.Is(n.config.Store) {
-		c.Lease = cacheLease
+		c.Lease = func() time.Duration { return cacheLease }
 	} else if c.Bytes == 0 {
-		c.Lease = s.retained().Blobs
+		c.Lease = func() time.Duration { return s.retained().Blobs }
 	}
 	if n.config.sharedDir() != "" {
 		c.Sharers = len(n.config.Peers)
@@ -95,9 +96,8 @@ func (n *node) bounded(s *stores) bool {
 	return s.budget.Config().Bytes > 0 && !remote.Is(n.config.Store)
 }
 
-// unswept returns the hashes of the blobs that a sweep must not delete. The sweep also marks these blobs
-// as used. So if the store has a size limit, unswept omits the results of settled builds: they would
-// otherwise always look recently used, and could never be evicted.
+// unswept returns the hashes of the blobs that a sweep must not delete. If the store has a size limit, unswept
+// omits the results of settled builds, as an eviction does.
 func (n *node) unswept(ctx context.Context) (map[string]bool, error) {
 	s := n.stores
 	if !n.bounded(s) {
@@ -111,46 +111,89 @@ func (n *node) unswept(ctx context.Context) (map[string]bool, error) {
 	return hashes, err
 }
 
-// wanted returns the function for mirror.Mirror.Wanted. The function stops the
-// mirror from copying evicted items back from other coordinators.
-func (n *node) wanted(s *stores) func(shelf string) func(mirror.Stamp) bool {
-	if !n.bounded(s) {
+// limitCopies tells the mirror what to copy from the other coordinators: all evidence, nothing that was evicted, and of
+// the rest the most recently used that fits.
+func (n *node) limitCopies(s *stores, m *mirror.Mirror) {
+	type stamps = func(visit func(mirror.Stamp))
+	e := s.evictor
+	digest := func(key string) cas.Digest {
+		d, _ := cas.ParseDigest(key) // the store has checked it
+		return d
+	}
+	m.Evidence = func(shelf, key string) bool { return shelf == "blobs" && e.Evidence(digest(key)) }
+	if s.budget.Config().Bytes == 0 {
+		return
+	}
+	m.Wanted = func(shelf string) func(mirror.Stamp) bool {
+		return func(of mirror.Stamp) bool {
+			return !n.bounded(s) || shelf != "actions" && shelf != "names" || !e.Evicts(of.Used)
+		}
+	}
+	m.Choose = map[string]func(context.Context, stamps) func(mirror.Stamp) bool{
+		"blobs": func(_ context.Context, lacking stamps) func(mirror.Stamp) bool {
+			chosen := e.ChooseBlobs(func(visit func(cas.Digest, time.Time)) {
+				lacking(func(of mirror.Stamp) { visit(digest(of.Key), of.Used) })
+			})
+			if chosen == nil {
+				return nil
+			}
+			return func(of mirror.Stamp) bool { return chosen(digest(of.Key), of.Used) }
+		},
+		"logs": func(ctx context.Context, lacking stamps) func(mirror.Stamp) bool {
+			chosen := e.ChooseLogs(ctx, func(visit func(int64, time.Time)) {
+				lacking(func(of mirror.Stamp) { visit(int64(of.Version), of.Used) })
+			})
+			if chosen == nil {
+				return nil
+			}
+			return func(of mirror.Stamp) bool { return chosen(int64(of.Version), of.Used) }
+		},
+	}
+}
+
+// copyEvidence copies the old evidence that a candidate has left out for lack of room, because its index did not know it yet.
+func (n *node) copyEvidence(ctx context.Context) error {
+	if !n.stores.evictor.LeftOut() {
 		return nil
 	}
-	return func(shelf string) func(mirror.Stamp) bool {
-		switch shelf {
-		case "blobs":
-			wanted := s.evictor.Wanted()
-			return func(of mirror.Stamp) bool {
-				d, err := cas.ParseDigest(of.Key)
-				return err != nil || wanted(d, of.Used)
-			}
-		case "actions", "names":
-			return func(of mirror.Stamp) bool { return !s.evictor.Evicts(of.Used) }
-		}
-		return func(mirror.Stamp) bool { return true }
+	if err := n.lineage.AwaitIndexed(ctx, indexPatience); err != nil {
+		return err
 	}
+	return n.stores.mirror.CopyAll(ctx)
+}
+
+// routine returns a loop whose reads of blobs are no uses of them.
+func routine(loop func(context.Context)) func(context.Context) {
+	return func(ctx context.Context) { loop(lastuse.Routine(ctx, nil)) }
+}
+
+// evictedLogs implements budget.Logs.
+type evictedLogs struct{ *service.Logs }
+
+func (l evictedLogs) Each(ctx context.Context, visit func(bytes int64, written time.Time)) error {
+	return l.Shelf().List(ctx, func(of mirror.Stamp) error {
+		visit(int64(of.Version), of.Used)
+		return nil
+	})
 }
 
 // beginEvicting starts the evictor and the disk reserves. Call it after the file index is open and
 // before the mirror runs.
 func (n *node) beginEvicting(s *stores, results *actioncache.Server) {
 	e := s.evictor
+	s.here.blobs.SetRecordUse(s.recordUse()) // the store was opened before the farm's retention was read
 	e.Store = linked{s.here.blobs, n.config.linkedBlobs()}
-	e.Rooms = s.rooms
+	e.Rooms, e.Reclaim, e.Logs = s.rooms, s.here.db.ReclaimDead, evictedLogs{s.logs}
+	_ = os.RemoveAll(filepath.Join(s.dir, budget.BackupDir)) // of a backup that a crash has ended; the next one tries again
 	if remote.Is(n.config.Store) {
 		e.Needs = func(context.Context) (budget.Needs, error) { return budget.Needs{Known: time.Now()}, nil }
 		e.Evidence = func(cas.Digest) bool { return false }
-		e.Tidy = func(context.Context, time.Time, bool) error { return nil }
+		e.Tidy = func(context.Context, time.Time) error { return nil }
 	} else {
 		e.Needs, e.Evidence = n.needs(s), n.lineage.IsEvidence
-		e.Tidy = func(ctx context.Context, before time.Time, small bool) error {
+		e.Tidy = func(ctx context.Context, before time.Time) error {
 			have := s.here.have
-			err := errors.Join(results.SweepLost(ctx, before, have), s.names.Sweep(ctx, before, have), s.here.accounts.SweepLost(ctx, before, have))
-			if small {
-				err = errors.Join(err, s.here.db.Reclaim(ctx))
-			}
-			return err
+			return errors.Join(results.SweepLost(ctx, before, have), s.names.Sweep(ctx, before, have), s.here.accounts.SweepLost(ctx, before, have))
 		}
 	}
 	if n.bounded(s) {
@@ -182,15 +225,15 @@ func (s *stores) rooms(ctx context.Context) (kept, small int64, err error) {
 // proposal and no remote call. While the node or its file index is still catching up, the list may be
 // incomplete. Needs.Known then does not advance, so no further blobs become old enough to evict.
 func (n *node) needs(s *stores) func(context.Context) (budget.Needs, error) {
-	if s.budget.Config().Lease == 0 { // every blob stays forever
-		return func(context.Context) (budget.Needs, error) { return budget.Needs{}, nil }
-	}
 	k := &knowledge{path: filepath.Join(n.config.Dir, knownName), asked: make(chan struct{}, 1), moved: make(chan struct{}, 1)}
 	n.begin(func(ctx context.Context) {
 		k.run(ctx, func() bool { return n.catchUp.reached.Load() && n.lineage.AwaitIndexed(ctx, indexPatience) == nil })
 	})
 	here := service.Store{Store: s.here.blobs, Kept: s.here.kept}
 	return func(ctx context.Context) (needs budget.Needs, err error) {
+		if s.budget.Config().Lease() == 0 { // every blob stays forever
+			return needs, nil
+		}
 		needs.Known = k.refresh(ctx)
 		needs.Builds, err = s.access.InUse(ctx, here, !n.bounded(s))
 		return needs, err

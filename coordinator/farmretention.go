@@ -111,6 +111,7 @@ func (n *node) beginRetaining(duties *duty.Duties) {
 			}
 			if now := n.stores.retained(); now != logged {
 				logged = now
+				n.stores.here.blobs.SetRecordUse(n.stores.recordUse())
 				n.log.Info("applies the farm's retention", "periods", now.Texts(), "all members have stated theirs", now.Known)
 			}
 		}

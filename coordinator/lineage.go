@@ -26,7 +26,7 @@ func (n *node) openLineage(files *stores) error {
 	})
 	n.answers.Refuted = n.lineage.Refuted
 	files.swept = n.lineage.Keeping(files.swept)
-	n.begin(n.lineage.Run)
+	n.begin(routine(n.lineage.Run))
 	return nil
 }
 

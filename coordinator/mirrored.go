@@ -37,7 +37,8 @@ func (n *node) openMirror(s *stores) error {
 		}
 	}
 	m := mirror.New(c)
-	m.Wanted, m.Retain = n.wanted(s), s.shelfRetained
+	m.Retain = s.shelfRetained
+	n.limitCopies(s, m)
 	n.onStop(m.Close)
 	blobs := func(name string, here *disk.Store, live func() (map[string]bool, error)) *mirror.Blobs {
 		b := m.Blobs(name, here, 0, live)
@@ -61,9 +62,12 @@ func (n *node) openMirror(s *stores) error {
 	// does not isolate its instances, that right could extend to other blobs.
 	s.imageBlobs = blobs("layers", s.here.imageBlobs, s.registry.Needed)
 	if c.Service == nil {
-		s.served.Store = blobs("blobs", s.here.blobs, nil)
+		all := blobs("blobs", s.here.blobs, nil)
+		n.begin(all.ShareUses(s.recordUse))
+		s.served.Store, s.swept = all, s.evictor
 	}
 	s.names = m.Names(s.names, 0)
+	s.logs.Room = s.budget
 	s.logs.Mirror(m)
 	s.mirror = m
 	return n.shareOldStore(s)

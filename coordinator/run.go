@@ -348,7 +348,7 @@ func (n *node) openService(g *raftfsm.Genesis, signer *keys.Signer, links *peers
 	})
 	n.begin(func(ctx context.Context) { n.catchUp.await(ctx, raft) })
 	n.begin(n.watchVitals)
-	n.begin(n.scrub)
+	n.begin(routine(n.scrub))
 	n.begin(duties.Run)
 	n.begin(n.countSettled)
 	n.begin(n.evidence.Run)
@@ -378,6 +378,7 @@ func (n *node) openService(g *raftfsm.Genesis, signer *keys.Signer, links *peers
 	n.beforeCounting("the archive of builds", n.archiveCopier())
 	n.beforeCounting("the blobs", files.mirror.CopyAll)
 	n.beforeCounting("the transparency log", func(context.Context) error { return n.evidence.CaughtUp() })
+	n.beforeCounting("the evidence", n.copyEvidence)
 	n.members.begin(duties)
 	return nil
 }

@@ -76,6 +76,7 @@ func (n *node) watchBudget(r *watch.Registry) {
 	if size := b.Config().Bytes; size > 0 {
 		r.Gauge("gavel_store_budget_bytes", "Size that the store's directory may take.", nil, func(set watch.Set) { set(float64(size)) })
 		r.Gauge("gavel_store_used_bytes", "What counts against the store's budget.", nil, func(set watch.Set) { set(float64(b.Used())) })
+		r.Gauge("gavel_store_staying_bytes", "What counts against the store's budget and cannot be evicted.", nil, func(set watch.Set) { set(float64(b.Staying())) })
 	}
 	r.Total("gavel_store_evicted_blobs_total", "Blobs that were evicted from the store.", nil, func(set watch.Set) { set(float64(e.Evicted().Blobs)) })
 	r.Total("gavel_store_evicted_bytes_total", "Size of the blobs that were evicted from the store.", nil, func(set watch.Set) { set(float64(e.Evicted().Bytes)) })

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"sync/atomic"
 	"time"
 
 	"gavel/cas"
@@ -48,7 +49,8 @@ type stores struct {
 	budget  *budget.Budget
 	evictor *budget.Evictor
 	// sweep removes what was not used for as long as the farm's retention says.
-	sweep func(context.Context) (blobs int, bytes int64, err error)
+	sweep     func(context.Context) (blobs int, bytes int64, err error)
+	rowsSwept atomic.Int64 // the last sweep of records has removed those from before this time, in Unix milliseconds
 
 	readsAtOnce int // how many blobs of a batch are read in parallel
 	access      *service.Blobs
@@ -94,7 +96,7 @@ func (n *node) openStores(ctx context.Context, self [32]byte) (_ *stores, err er
 	if s.logs, err = service.OpenLogs(filepath.Join(s.dir, "logs")); err != nil {
 		return nil, err
 	}
-	s.logs.Retain, s.logs.Flat = s.retained().Logs, true
+	s.logs.Flat = true
 	s.served, s.swept = service.Store{Store: s.here.blobs, Kept: s.here.kept}, s.here.blobs
 	s.imageBlobs, s.accounts, s.names = s.here.imageBlobs, s.here.accounts, names.New(s.here.db, s.dir)
 	if err := n.openMirror(s); err != nil {

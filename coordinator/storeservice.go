@@ -90,7 +90,7 @@ func (n *node) reportStore(ctx context.Context, r *gavelv1.StoreReport) error {
 	}
 	c := s.budget.Config()
 	if r.BudgetBytes = c.Bytes; !remote.Is(n.config.Store) {
-		r.LeaseMillis = c.Lease.Milliseconds()
+		r.LeaseMillis = c.Lease().Milliseconds()
 	}
 	r.UsedBytes, r.FreeBytes, r.ReserveBytes = census.Used, census.Free, n.config.reserved()
 	r.EvidenceBytes, r.RunningBytes, r.LeasedBytes, r.EvictableBytes = census.Evidence.Bytes, census.Builds.Bytes, census.Leased.Bytes, census.Evictable.Bytes
@@ -103,8 +103,9 @@ func (n *node) collect(ctx context.Context, all bool, r *gavelv1.StoreReport) er
 	s := n.stores
 	_ = n.currentRetention(ctx) // the sweep reports a failure
 	evicted, err := s.evictor.Collect(ctx, all)
-	logs, unexpired := s.logs.Expire(ctx, time.Now())
-	r.RemovedBlobs, r.RemovedBytes, r.RemovedLogs = evicted.Blobs, evicted.Bytes, int64(logs)
+	logs, unexpired := s.removeOldLogs(ctx)
+	r.RemovedBlobs, r.RemovedBytes, r.RemovedLogs = evicted.Blobs, evicted.Bytes, evicted.Logs+int64(logs)
+	s.rowsSwept.Store(0) // the operator asks, so all records are read
 	if s.bucket != nil {
 		s.bucket.ListNext()
 	}
@@ -113,10 +114,19 @@ func (n *node) collect(ctx context.Context, all bool, r *gavelv1.StoreReport) er
 	return errors.Join(err, unexpired, unswept, n.evidence.Tidy(ctx))
 }
 
+// removeOldLogs removes the logs of builds that the farm no longer retains.
+func (s *stores) removeOldLogs(ctx context.Context) (logs int, err error) {
+	retain := s.retained().Logs
+	if retain == 0 {
+		return 0, nil
+	}
+	return s.logs.RemoveBefore(ctx, time.Now().Add(-retain))
+}
+
 // expireLogs removes old build logs until ctx ends.
 func (n *node) expireLogs(ctx context.Context) {
 	for retry.Pause(ctx, expireLogsEvery) {
-		if _, err := n.stores.logs.Expire(ctx, time.Now()); err != nil && ctx.Err() == nil {
+		if _, err := n.stores.removeOldLogs(ctx); err != nil && ctx.Err() == nil {
 			n.log.Warn("old logs of builds stay for now", "why", err)
 		}
 	}

@@ -18,6 +18,8 @@ import (
 const (
 	sweepsPerRetain = 4
 	sweepEvery      = time.Hour
+	// rowSweepsPerRetain bounds the sweeps of records. Each reads all of them, so it waits until such a part may have expired.
+	rowSweepsPerRetain = 32
 )
 
 // beginSweeping sets s.sweep, and calls it regularly. The first sweep comes after a pause, because a node that starts has
@@ -57,7 +59,14 @@ func (n *node) sweep(ctx context.Context, s *stores, results *actioncache.Server
 	sweeper, invalid := retention.New(retention.Config{
 		Retain: p.Blobs, Dir: s.dir, Store: unlessChanged{s, p.Blobs}, Log: n.log,
 		Also: func(ctx context.Context, before time.Time) error {
-			return errors.Join(results.Sweep(ctx, before), s.assets.Sweep(ctx, before), s.names.Sweep(ctx, before, s.here.have), s.sweepGrants(ctx, grantees(n.fsm), n.lostBlobs(before.Add(p.Blobs/2)), before, p.Blobs))
+			if before.Sub(time.UnixMilli(s.rowsSwept.Load())).Abs() < p.Blobs/rowSweepsPerRetain {
+				return nil
+			}
+			err := errors.Join(results.Sweep(ctx, before), s.assets.Sweep(ctx, before), s.names.Sweep(ctx, before, s.here.have), s.sweepGrants(ctx, grantees(n.fsm), n.lostBlobs(before.Add(p.Blobs/2)), before, p.Blobs))
+			if err == nil {
+				s.rowsSwept.Store(before.UnixMilli())
+			}
+			return err
 		},
 		Needed: func(ctx context.Context) (map[string]bool, error) {
 			if err := s.mirror.LearnUses(ctx); err != nil {

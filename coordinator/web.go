@@ -63,7 +63,7 @@ func (n *node) openWindow() {
 		Farm: n.service, Files: n.evidence.Files(), DB: n.stores.here.db, Logged: n.evidence.LoggedBuilds, Store: n.stores.served,
 		BudgetBytes: room.Bytes / int64(room.Sharers), Full: n.vitals.Load().Full,
 	})
-	n.begin(func(ctx context.Context) { builds.Run(ctx, n.log) })
+	n.begin(routine(func(ctx context.Context) { builds.Run(ctx, n.log) }))
 	n.window.Store(window.New(window.Config{
 		Farm:  n.service,
 		Files: n.evidence.Files(),

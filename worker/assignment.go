@@ -16,6 +16,7 @@ import (
 	"gavel/internal/node/diskprobe"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/wire"
+	"gavel/sandbox"
 )
 
 // assignment is one build that this worker is asked to run, decoded and checked.
@@ -31,6 +32,7 @@ type assignment struct {
 	vary          build.Dimensions
 	started       bool
 	logKey        build.ID
+	logBytes      int64     // how much of the command's output the farm keeps; 0 for the default
 	sealTo        *build.ID // the key that encrypts the annex's streams; nil in a private pool
 	timeoutMillis int64
 	leftMillis    int64 // time from when the worker received the assignment until it expires
@@ -55,7 +57,7 @@ func assignmentOf(m *gavelv1.Lease, farmMillis int64) (assignment, error) {
 		vary:    build.Dimensions(m.Vary) & build.VaryAll,
 		account: string(m.Account), early: m.Early, roster: m.Roster, isolated: m.Isolated, answered: m.Answered, salts: m.Salts,
 		rows:      rowOrders{plan: build.RowPlan(m.Rows), mayLeaveOut: m.MayLeaveOut},
-		allowance: allowanceOf(m), bidMillis: m.DeclaredMillis,
+		allowance: allowanceOf(m), bidMillis: m.DeclaredMillis, logBytes: min(max(m.LogBytes, 0), sandbox.DefaultLimits.LogBytes),
 		timeoutMillis: m.LeaseMillis, leftMillis: m.LeaseUntilMillis - farmMillis,
 	}
 	if !l.isolated && build.CheckWarm(m.Warm) == nil && len(m.WarmOwner) > 0 {
@@ -213,6 +215,7 @@ func (w *workshop) inSlot(ctx context.Context, l assignment, j *Job) (*Product, 
 	end := func(context.Context, bool) {}
 	if l.builder && !l.again {
 		j.Log, end = w.openLog(l)
+		j.logBytes = l.logBytes
 	}
 	p, err := w.repeat(ctx, l, j)
 	end(ctx, err == nil) // end the log before the result is saved; after that, a restarted worker would not reopen the log

@@ -49,7 +49,8 @@ type Job struct {
 	// Dir is used by this job alone. Outputs go to Dir/outputs.
 	Dir string
 	// Log receives the command's output.
-	Log io.Writer
+	Log      io.Writer
+	logBytes int64 // how much of it is kept; 0 for the default
 	// Begin tells the farm that the command is starting. It returns at once; wait returns when
 	// the farm has answered.
 	Begin func(ctx context.Context) (wait func() error)
@@ -169,7 +170,7 @@ func (s *sandboxExecutor) Execute(ctx context.Context, j *Job) (*Product, error)
 		return nil, err
 	}
 	spec := engine.Spec(a, dir, j.Outputs())
-	spec.Log, spec.Account = j.Log, j.Account
+	spec.Log, spec.Limits.LogBytes, spec.Account = j.Log, j.logBytes, j.Account
 	leave, err := s.memory.takeFor(ctx, j.idle, j.allowance.limits(a).MemoryBytes)
 	if err != nil {
 		return nil, err

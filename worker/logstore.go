@@ -58,13 +58,13 @@ func (b *logStore) open(l assignment) (s *logStream, again bool, err error) {
 			return nil, false, err
 		}
 	}
-	return b.send(spool), again, nil
+	return b.send(spool, l.logBytes), again, nil
 }
 
-// send starts a stream that sends a spool to the farm.
-func (b *logStore) send(spool *logSpool) *logStream {
+// send starts a stream that sends a spool to the farm. kept is assignment.logBytes.
+func (b *logStore) send(spool *logSpool, kept int64) *logStream {
 	h := spool.head
-	s := startLog(b.ctx, spool,
+	s := startLog(b.ctx, spool, kept,
 		func(n uint64, plain []byte) ([]byte, error) { return seal.Log(h.Key, h.Build, h.Lease, n, plain) },
 		func(ctx context.Context, first uint64, chunks [][]byte) (uint64, error) {
 			return b.cluster.AppendLog(ctx, h.Build, h.Lease, first, chunks)
@@ -105,7 +105,7 @@ func (b *logStore) resume() error {
 			failures = append(failures, spool.close())
 			continue
 		}
-		s := b.send(spool)
+		s := b.send(spool, 0)
 		s.mu.Lock()
 		s.closed = true
 		s.mu.Unlock()

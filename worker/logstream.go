@@ -37,12 +37,16 @@ type logStream struct {
 }
 
 // startLog returns a stream that sends the spool's chunks first, and then all
-// text written to the stream.
-func startLog(ctx context.Context, spool *logSpool, seal func(uint64, []byte) ([]byte, error),
+// text written to the stream. kept is assignment.logBytes.
+func startLog(ctx context.Context, spool *logSpool, kept int64, seal func(uint64, []byte) ([]byte, error),
 	send func(context.Context, uint64, [][]byte) (uint64, error)) *logStream {
 	ctx, stop := context.WithCancel(ctx)
 	l := &logStream{spool: spool, seal: seal, append: send, began: time.Now(), ready: make(chan struct{}, 1), ended: make(chan struct{}), stop: stop}
-	l.CappedLog = sandbox.NewEndedLog(logTaker{l}, max(logAssignmentBytes-spool.bytes(), logAssignmentLeastBytes))
+	most, least := int64(logAssignmentBytes), int64(logAssignmentLeastBytes)
+	if kept > 0 { // in the proportions of the defaults
+		most, least = kept+kept/8, kept/16
+	}
+	l.CappedLog = sandbox.NewEndedLog(logTaker{l}, max(most-spool.bytes(), least))
 	go l.run(ctx)
 	return l
 }

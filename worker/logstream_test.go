@@ -24,6 +24,7 @@ type plainLogs struct {
 	t      *testing.T
 	farm   *fakeFarm
 	path   string
+	kept   int64
 	sealed map[uint64]string // under its number
 }
 
@@ -41,7 +42,7 @@ func (p *plainLogs) open() *logStream {
 	if err != nil {
 		p.t.Fatal(err)
 	}
-	return startLog(p.t.Context(), spool, func(n uint64, text []byte) ([]byte, error) {
+	return startLog(p.t.Context(), spool, p.kept, func(n uint64, text []byte) ([]byte, error) {
 		if before, ok := p.sealed[n]; ok && before != string(text) {
 			p.t.Errorf("under number %d were sealed %.40q and then %.40q", n, before, text)
 		}
@@ -372,6 +373,20 @@ func TestLogOfManyTriesIsBounded(t *testing.T) {
 		got := p.farm.text()
 		if len(got) > 90<<20 || !strings.Contains(got, "bytes of the log are missing here") || !strings.HasSuffix(got, "y\nerror 2\n") {
 			t.Errorf("%d bytes, at the end %q", len(got), got[max(0, len(got)-100):])
+		}
+	})
+}
+
+func TestALogKeepsItsEndsWithinTheFarmsBound(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		p := newPlainLogs(t)
+		p.kept = 64 << 10
+		l := p.open()
+		fmt.Fprint(l, "first\n", strings.Repeat("again\n", 100_000), "last\n")
+		l.finish()
+		<-l.ended
+		if got := p.farm.text(); len(got) > 80<<10 || !strings.HasPrefix(got, "first\n") || !strings.HasSuffix(got, "last\n") || !strings.Contains(got, "bytes of the log are missing here") {
+			t.Errorf("the farm has %d bytes: %.40q", len(got), got)
 		}
 	})
 }

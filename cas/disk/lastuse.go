@@ -20,6 +20,13 @@ func (o Options) useEvery() time.Duration {
 	return o.RecordUse
 }
 
+// SetRecordUse changes Options.RecordUse, but not that of Options.Packs.
+func (s *Store) SetRecordUse(every time.Duration) {
+	if s.useEvery.Store(int64(every)); s.rows != nil {
+		s.rows.SetRecordUse(every)
+	}
+}
+
 // useFile reports whether a blob is a file, and records a use of it as recordUse does.
 func (s *Store) useFile(d cas.Digest, at time.Time) (there bool, err error) {
 	about, err := small.Stat(s.path(d))
@@ -33,7 +40,7 @@ func (s *Store) useFile(d cas.Digest, at time.Time) (there bool, err error) {
 // file's modification time, which has no other purpose. It reports whether the blob still exists, because a sweep
 // may have removed it since last was read.
 func (s *Store) recordUse(d cas.Digest, last, at time.Time) (there bool) {
-	if every := s.options.useEvery(); every == 0 || at.Sub(last) < every {
+	if every := time.Duration(s.useEvery.Load()); every == 0 || at.Sub(last) < every {
 		return true
 	}
 	if err := advance(s.path(d), at); errors.Is(err, fs.ErrNotExist) {

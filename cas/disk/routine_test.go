@@ -44,3 +44,21 @@ func TestRoutineWorkIsNoUse(t *testing.T) {
 		t.Errorf("%d blobs are listed: %v", listed, err)
 	}
 }
+
+func TestUsesAreRecordedAsOftenAsLastSet(t *testing.T) {
+	s, err := OpenIn(kvtest.Open(t), kv.Blobs, t.TempDir(), Options{RecordUse: time.Hour})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer s.Close()
+	s.SetRecordUse(time.Second)
+	for _, data := range [][]byte{{1}, make([]byte, 100<<10)} {
+		d := cas.Of(data)
+		err := s.Put(t.Context(), d, bytes.NewReader(data))
+		_, unused := s.UsedAt(d, time.Now().Add(2*time.Minute))
+		gone, failed := s.Evict(t.Context(), []cas.Digest{d}, time.Now().Add(time.Minute))
+		if err := errors.Join(err, unused, failed); err != nil || len(gone) > 0 {
+			t.Errorf("%v are evicted in spite of a use: %v", gone, err)
+		}
+	}
+}

@@ -51,14 +51,15 @@ type Gate interface {
 //	damaged/…      what verification found wrong
 //	swept/…        blobs on their way out, see Sweep
 type Store struct {
-	dir     string
-	options Options
-	rows    *smallblobs.Store // has all small blobs; nil without an engine
-	small   smallBlobs        // rows, or Options.Packs, or nil
-	files   filesystem
-	staging *staging
-	chunks  sync.Pool        // of *[chunkBytes]byte
-	made    [256]atomic.Bool // which directories of blobs/ are known to be on the disk
+	dir      string
+	options  Options
+	useEvery atomic.Int64      // Options.useEvery, or what SetRecordUse was given
+	rows     *smallblobs.Store // has all small blobs; nil without an engine
+	small    smallBlobs        // rows, or Options.Packs, or nil
+	files    filesystem
+	staging  *staging
+	chunks   sync.Pool        // of *[chunkBytes]byte
+	made     [256]atomic.Bool // which directories of blobs/ are known to be on the disk
 
 	checksums checksums
 }
@@ -87,6 +88,7 @@ func OpenIn(db *kv.DB, t kv.Table, dir string, o Options) (*Store, error) {
 
 func open(dir string, o Options, rows *smallblobs.Store, files filesystem) (_ *Store, err error) {
 	s := &Store{options: o, rows: rows, files: files, checksums: newChecksums()}
+	s.useEvery.Store(int64(o.useEvery()))
 	s.chunks.New = func() any { return new([chunkBytes]byte) }
 	if s.dir, err = filepath.Abs(dir); err != nil {
 		return nil, fmt.Errorf("opening blob store: %w", err)

@@ -7,12 +7,14 @@ import (
 	"errors"
 	"io"
 	"io/fs"
+	"maps"
 	"slices"
 	"time"
 
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/cas"
 	"gavel/cas/disk"
+	"gavel/internal/store/lastuse"
 )
 
 // Blobs is a store of blobs on all coordinators.
@@ -40,19 +42,28 @@ func (b *Blobs) Missing(ctx context.Context, ds []cas.Digest) ([]cas.Digest, err
 
 // Open implements cas.Store. A blob that is absent or damaged here is first copied from a peer.
 func (b *Blobs) Open(ctx context.Context, d cas.Digest) (io.ReadCloser, error) {
+	routine := lastuse.IsRoutine(ctx)
 	r, err := b.here.Open(ctx, d)
+	if errors.Is(err, cas.ErrNotFound) && routine && b.shelf.copyUnused(ctx, d.String()) {
+		r, err = b.here.Open(ctx, d)
+	}
 	if errors.Is(err, cas.ErrNotFound) {
 		// The majority that has the blob may have included this machine's lost copy.
 		if err = b.shelf.fetch(ctx, []string{d.String()}, true); err == nil {
 			r, err = b.here.Open(ctx, d)
 		}
 	}
+	if err == nil && !routine && d != cas.Empty {
+		b.shelf.used(d)
+	}
 	return r, b.shelf.named(err)
 }
 
 // ReadMany implements bulk.Reader for the blobs of this machine.
 func (b *Blobs) ReadMany(ctx context.Context, ds []cas.Digest) map[cas.Digest][]byte {
-	return b.here.ReadMany(ctx, ds)
+	found := b.here.ReadMany(ctx, ds)
+	b.shelf.used(slices.Collect(maps.Keys(found))...)
+	return found
 }
 
 // Put implements cas.Store.
@@ -145,7 +156,7 @@ func (l localBlobs) Open(ctx context.Context, key string, _ uint64) (io.ReadClos
 	if err != nil {
 		return nil, 0, err
 	}
-	r, err := l.store.Open(ctx, d)
+	r, err := l.store.Open(lastuse.Routine(ctx, nil), d)
 	return r, d.Size, err
 }
 

@@ -13,6 +13,7 @@ import (
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/coordinator/members"
 	"gavel/internal/base/retry"
+	"gavel/internal/store/lastuse"
 )
 
 // extent is what a comparison copies. Every comparison takes over when items were last used.
@@ -20,8 +21,8 @@ type extent int
 
 const (
 	nothing extent = iota
-	// recent leaves out items that are about to be swept. A copy counts as a use, so coordinators
-	// that sweep at different times would keep such items for ever.
+	// recent leaves out items that are about to be swept, which coordinators that sweep at different
+	// times would copy back and forth.
 	recent
 	everything
 )
@@ -31,8 +32,24 @@ func (s *Shelf) compare(ctx context.Context, with members.Peer, copies extent) e
 	if copies == nothing && s.retained() == 0 {
 		return nil
 	}
+	wanted := func(Stamp) bool { return true }
+	if choose := s.mirror.Choose[s.name]; choose != nil && copies != nothing {
+		var err error
+		wanted = choose(ctx, func(visit func(Stamp)) {
+			err = s.copyFrom(ctx, with, copies, func(of Stamp) bool { visit(of); return false })
+		})
+		if err != nil || wanted == nil {
+			return err
+		}
+	}
+	return s.copyFrom(ctx, with, copies, wanted)
+}
+
+// copyFrom lists a peer's shelf once. It asks chosen about the items that this machine lacks and may do without.
+func (s *Shelf) copyFrom(ctx context.Context, with members.Peer, copies extent, chosen func(Stamp) bool) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
+	began := time.Now() // the peer counts ages from here, so that no use becomes later while pages wait
 	pages, err := client(with).List(ctx, &gavelv1.MirrorListRequest{Shelf: s.name})
 	for err == nil {
 		var page *gavelv1.MirrorStamps
@@ -41,17 +58,16 @@ func (s *Shelf) compare(ctx context.Context, with members.Peer, copies extent) e
 			return nil
 		}
 		if err == nil {
-			err = s.comparePage(ctx, with, page.Stamps, copies)
+			err = s.comparePage(ctx, with, page.Stamps, began, copies, chosen)
 		}
 	}
 	return fmt.Errorf("comparing %s: %w", s.name, err)
 }
 
-func (s *Shelf) comparePage(ctx context.Context, with members.Peer, stamps []*gavelv1.MirrorStamp, copies extent) error {
+func (s *Shelf) comparePage(ctx context.Context, with members.Peer, stamps []*gavelv1.MirrorStamp, began time.Time, copies extent, chosen func(Stamp) bool) error {
 	var lacking []string
 	var highest uint64
-	retain := s.retained()
-	now, wanted := time.Now(), func(Stamp) bool { return true }
+	retain, times, wanted := s.retained(), lastuse.Times{}, func(Stamp) bool { return true }
 	if s.mirror.Wanted != nil {
 		wanted = s.mirror.Wanted(s.name)
 	}
@@ -60,19 +76,20 @@ func (s *Shelf) comparePage(ctx context.Context, with members.Peer, stamps []*ga
 			continue
 		}
 		unused := time.Duration(there.UnusedMillis) * time.Millisecond
-		version, err := s.local.Version(there.Key, now.Add(-unused))
+		of := Stamp{there.Key, there.Version, began.Add(-unused)}
+		version, err := s.local.Version(of.Key, of.Used)
 		if err != nil {
 			return s.named(err)
 		}
-		old := retain > 0 && unused > retain-retain/4
-		if version >= there.Version || copies == nothing || copies == recent && old {
+		if version >= of.Version || copies == nothing {
 			continue
 		}
-		if version > 0 || wanted(Stamp{there.Key, there.Version, now.Add(-unused)}) {
-			lacking, highest = append(lacking, there.Key), max(highest, there.Version)
+		old := copies == recent && retain > 0 && unused > retain-retain/4
+		if s.mirror.Evidence != nil && s.mirror.Evidence(s.name, of.Key) || !old && (version > 0 || wanted(of) && chosen(of)) {
+			lacking, highest, times[of.Key] = append(lacking, of.Key), max(highest, of.Version), of.Used
 		}
 	}
-	return s.pull(ctx, with, lacking, highest)
+	return s.pull(lastuse.Routine(ctx, times), with, lacking, highest)
 }
 
 // compareAll compares all shelves with every peer that answers, one after the other, so that nothing

@@ -13,6 +13,9 @@ const (
 	// recorded are that much older. maxConfirmed bounds the keys of a shelf in half of that time.
 	confirmedFor = 4 * time.Second
 	maxConfirmed = 32 << 10
+	// usesPause is the shortest time between two reports of uses to the peers, and maxUses how many are remembered.
+	usesPause = 20 * time.Millisecond
+	maxUses   = 1 << 16
 	// mergeWait is how long callers wait for an earlier call of their shelf, so that they can share the next.
 	mergeWait = 5 * time.Millisecond
 	// maxKeys is how many keys one message has: about 1 MiB of the longest.

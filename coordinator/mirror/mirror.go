@@ -69,6 +69,11 @@ type Mirror struct {
 	// Retain, unless nil, returns how long the unused items of a shelf stay now. It replaces the time that Add was given.
 	// Set it before the first comparison.
 	Retain func(shelf string) time.Duration
+	// Choose has a function for each shelf that may not fit this machine. A comparison lets it list what is lacking, and
+	// copies the items that its result accepts; nil accepts none. Set it before the first comparison.
+	Choose map[string]func(ctx context.Context, lacking func(visit func(Stamp))) func(Stamp) bool
+	// Evidence, unless nil, reports whether a comparison copies an item whatever its age and the room.
+	Evidence func(shelf, key string) bool
 
 	config  Config
 	life    context.Context // ends with Close
@@ -117,6 +122,7 @@ type Shelf struct {
 	local  Local
 	retain time.Duration
 	links  *links // nil unless peers have their files on this machine
+	uses   *uses  // nil unless they are shared
 
 	confirmed *confirmed
 	takes     merger[*gavelv1.MirrorItem, roster]

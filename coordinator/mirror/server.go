@@ -131,11 +131,11 @@ func (s *server) List(q *gavelv1.MirrorListRequest, to grpc.ServerStreamingServe
 	if trouble, ok := errors.AsType[*cas.StoreError](s.mirror.config.Disk.Trouble()); ok && !trouble.Full {
 		return trouble
 	}
-	page := &gavelv1.MirrorStamps{}
+	page, began := &gavelv1.MirrorStamps{}, time.Now()
 	err = shelf.local.List(to.Context(), func(of Stamp) error {
 		stamp := &gavelv1.MirrorStamp{Key: of.Key, Version: of.Version}
 		if !of.Used.IsZero() {
-			stamp.UnusedMillis = max(0, time.Since(of.Used).Milliseconds())
+			stamp.UnusedMillis = max(0, began.Sub(of.Used).Milliseconds())
 		}
 		if page.Stamps = append(page.Stamps, stamp); len(page.Stamps) < maxKeys {
 			return nil

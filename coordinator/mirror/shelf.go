@@ -232,6 +232,11 @@ func (s *Shelf) missing(ctx context.Context, ds []cas.Digest, key func(cas.Diges
 	if ds, err = s.unconfirmed(ds, key); err != nil {
 		return nil, err
 	}
+	return s.confirm(ctx, ds, key)
+}
+
+// confirm is missing, but always asks the peers.
+func (s *Shelf) confirm(ctx context.Context, ds []cas.Digest, key func(cas.Digest) string) (missing []cas.Digest, err error) {
 	for part := range slices.Chunk(ds, maxKeys) {
 		v, err := s.survey(ctx, keysOf(part, key), false)
 		if err != nil {
@@ -262,6 +267,7 @@ func (s *Shelf) missing(ctx context.Context, ds []cas.Digest, key func(cas.Diges
 // unconfirmed leaves out the digests whose items are here, and were on a majority a moment ago.
 func (s *Shelf) unconfirmed(ds []cas.Digest, key func(cas.Digest) string) (rest []cas.Digest, err error) {
 	roster, now := s.mirror.config.Members.Changed(), time.Now()
+	brief := s.uses != nil && s.uses.every() < confirmedFor // the peers' leases may end before they are asked again
 	for _, d := range ds {
 		var version uint64
 		if key := key(d); s.confirmed.has(roster, key) {
@@ -271,6 +277,8 @@ func (s *Shelf) unconfirmed(ds []cas.Digest, key func(cas.Digest) string) (rest 
 		}
 		if version == 0 {
 			rest = append(rest, d)
+		} else if brief {
+			s.used(d)
 		}
 	}
 	return rest, nil

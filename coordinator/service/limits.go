@@ -77,6 +77,8 @@ const (
 	// maxLogBytes is the maximum size of one assignment's log file. A worker sends up to 72 MiB, and a little more
 	// after a restart. Encryption and the chunks' length prefixes add a few MB.
 	maxLogBytes = 96 << 20
+	// boundLogsBelow is what a builder keeps of a command's output by itself. It is told of a lower bound only.
+	boundLogsBelow = 64 << 20
 	// maxLogEnds limits the number of logs whose end position is cached.
 	maxLogEnds = 4096
 	// logPoll is how often a followed log is checked for new chunks, because another

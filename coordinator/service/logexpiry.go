@@ -19,6 +19,11 @@ func (l *Logs) Expire(ctx context.Context, now time.Time) (logs int, err error) 
 	if l.Retain == 0 {
 		return 0, nil
 	}
+	return l.RemoveBefore(ctx, now.Add(-l.Retain))
+}
+
+// RemoveBefore removes the logs that were last written before a time, and returns the number removed.
+func (l *Logs) RemoveBefore(ctx context.Context, before time.Time) (logs int, err error) {
 	dir, err := os.Open(l.dir)
 	if err != nil {
 		return 0, fmt.Errorf("removing old logs: %w", err)
@@ -28,7 +33,7 @@ func (l *Logs) Expire(ctx context.Context, now time.Time) (logs int, err error) 
 		var builds []string
 		builds, err = dir.Readdirnames(expiryPage)
 		for _, name := range builds {
-			n, failed := l.expire(filepath.Join(l.dir, name), now.Add(-l.Retain))
+			n, failed := l.expire(filepath.Join(l.dir, name), before)
 			if logs += n; failed != nil && !errors.Is(failed, fs.ErrNotExist) {
 				return logs, fmt.Errorf("removing old logs: %w", failed)
 			}

@@ -32,6 +32,13 @@ type Logs struct {
 	// Flat stores each new log in the file BUILD.ASSIGNMENT, so a build needs no directory of its own.
 	// Releases up to c4bcb39 do not find these files.
 	Flat bool
+	// Room, unless nil, bounds the logs. Set it before they are used.
+	Room interface {
+		// LogBytes returns how much of one log is kept, or 0 if it has no bound of its own.
+		LogBytes() int64
+		// AdmitLog returns a gRPC status unless a log may grow from one size to another.
+		AdmitLog(from, to int64) error
+	}
 
 	dir    string
 	ends   *logEnds
@@ -58,6 +65,26 @@ func OpenLogs(dir string) (*Logs, error) {
 	return &Logs{dir: dir, ends: ends}, err
 }
 
+// bound returns how much a builder should send of a log, or 0 if the builder's own limit is low enough. l may be nil.
+func (l *Logs) bound() int64 {
+	if l == nil || l.Room == nil || l.Room.LogBytes() >= boundLogsBelow {
+		return 0
+	}
+	return l.Room.LogBytes()
+}
+
+// admit returns a gRPC status unless a log may grow from one size to another.
+func (l *Logs) admit(from, to int64) error {
+	most := min(maxLogBytes, cmp.Or(2*l.bound(), maxLogBytes)) // encryption and further tries add to the bound
+	if to > most {
+		return status.Errorf(codes.FailedPrecondition, "the log has reached its limit of %d bytes; the rest is dropped", most)
+	}
+	if l.Room == nil {
+		return nil
+	}
+	return l.Room.AdmitLog(from, to)
+}
+
 func (l *Logs) path(id, assignment build.ID) string {
 	return l.pathOf(logKey(id, assignment))
 }
@@ -80,7 +107,7 @@ func (l *Logs) pathOf(key string) string {
 type logWriter struct {
 	logEnd
 	copies            *mirror.Shelf
-	ends              *logEnds
+	logs              *Logs
 	path              string
 	build, assignment build.ID
 	file              *os.File
@@ -96,7 +123,7 @@ func (l *Logs) writer(id, assignment build.ID) (*logWriter, error) {
 		return nil, err
 	}
 	end, _ := l.ends.Get(path) // if the end is not cached, it is found by reading the file
-	w := &logWriter{copies: l.copies, ends: l.ends, path: path, build: id, assignment: assignment, file: f, logEnd: end}
+	w := &logWriter{copies: l.copies, logs: l, path: path, build: id, assignment: assignment, file: f, logEnd: end}
 	if info, err := f.Stat(); err == nil && info.Size() < w.size { // somebody removed the log
 		w.logEnd = logEnd{}
 	}
@@ -108,7 +135,7 @@ func (l *Logs) writer(id, assignment build.ID) (*logWriter, error) {
 
 func (w *logWriter) close() {
 	w.file.Close()
-	w.ends.Add(w.path, w.logEnd)
+	w.logs.ends.Add(w.path, w.logEnd)
 }
 
 // locked calls `do` with the log file locked against other processes.
@@ -159,10 +186,11 @@ func (w *logWriter) append(offset uint64, data []byte) error {
 			return nil
 		case offset > w.chunks:
 			return status.Errorf(codes.OutOfRange, "log chunk %d is out of order: resume at chunk %d", offset, w.chunks)
-		case w.size+int64(len(data)) > maxLogBytes:
-			return status.Errorf(codes.FailedPrecondition, "the log has reached its limit of %d bytes; the rest is dropped", int64(maxLogBytes))
 		}
 		record := append(binary.BigEndian.AppendUint32(nil, uint32(len(data))), data...)
+		if err := w.logs.admit(w.size, w.size+int64(len(record))); err != nil {
+			return err
+		}
 		if err := w.write(record); err != nil {
 			return cmp.Or(w.copies.Failed(err), status.Errorf(codes.Internal, "writing the log: %v", err))
 		}

@@ -16,6 +16,7 @@ import (
 	"gavel/cas"
 	"gavel/cas/disk"
 	"gavel/coordinator/mirror"
+	"gavel/internal/store/lastuse"
 	"gavel/raftfsm/build"
 )
 
@@ -115,7 +116,7 @@ func (l localLogs) Open(_ context.Context, key string, from uint64) (io.ReadClos
 	}{io.NewSectionReader(w.file, at, w.size-at), w.file}, -1, nil
 }
 
-func (l localLogs) Put(_ context.Context, items []mirror.Item) error {
+func (l localLogs) Put(ctx context.Context, items []mirror.Item) error {
 	for _, item := range items {
 		w, err := l.open(item.Key, true)
 		if err != nil {
@@ -123,6 +124,9 @@ func (l localLogs) Put(_ context.Context, items []mirror.Item) error {
 		}
 		err = w.extend(item.From, item.Content)
 		w.close()
+		if times, _ := lastuse.From(ctx); err == nil && times != nil { // a comparison
+			_ = os.Chtimes(w.path, time.Time{}, times.Of(item.Key)) // otherwise the copy only stays longer
+		}
 		if err != nil {
 			return err
 		}
@@ -132,7 +136,7 @@ func (l localLogs) Put(_ context.Context, items []mirror.Item) error {
 
 // extend appends the chunks that the log lacks. r reads another copy of the log file, starting at the
 // offset `at`. If a builder sent different logs to two coordinators, each coordinator keeps the
-// version that it received.
+// version that it received. A copy for which the store has no room stays short.
 func (w *logWriter) extend(at uint64, r io.Reader) error {
 	for {
 		var head [4]byte
@@ -147,13 +151,19 @@ func (w *logWriter) extend(at uint64, r io.Reader) error {
 		if _, err := io.ReadFull(r, record[len(head):]); err != nil {
 			return unlessCut(err)
 		}
+		refused := false
 		err := w.locked(func() error {
 			if err := w.catchUp(); err != nil || at != uint64(w.size) {
 				return err
 			}
+			// The bound of one log does not apply, because the builder may have had that of a larger store.
+			if room := w.logs.Room; room != nil && room.AdmitLog(w.size, w.size+int64(len(record))) != nil {
+				refused = true
+				return nil
+			}
 			return w.write(record)
 		})
-		if err != nil {
+		if err != nil || refused {
 			return err
 		}
 		at += uint64(len(record))

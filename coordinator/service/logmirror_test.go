@@ -7,10 +7,15 @@ import (
 	"path/filepath"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"gavel/coordinator/mirror"
+	"gavel/internal/store/lastuse"
 	"gavel/internal/testkit/mirrortest"
 	"gavel/raftfsm/build"
+
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
 )
 
 // Each chunk comes to a node that has missed the chunk before.
@@ -86,4 +91,42 @@ func FuzzLogCopy(f *testing.F) {
 			t.Errorf("the log is %q", got)
 		}
 	})
+}
+
+// smallRoom keeps 10 bytes of a log, and counts what it admits.
+type smallRoom struct {
+	admitted int64
+	refusal  error
+}
+
+func (*smallRoom) LogBytes() int64 { return 10 }
+
+func (r *smallRoom) AdmitLog(from, to int64) error {
+	if r.refusal == nil {
+		r.admitted += to - from
+	}
+	return r.refusal
+}
+
+func TestLogsAndTheirCopiesAreAdmitted(t *testing.T) {
+	l, err := OpenLogs(t.TempDir())
+	check(t, err)
+	room, id, written := new(smallRoom), build.ID{1}, time.Now().Add(-time.Hour).Truncate(time.Second)
+	l.Room = room
+	w, err := l.writer(id, id)
+	check(t, err)
+	defer w.close()
+	check(t, w.append(0, []byte("0123456789")))
+	if err := w.append(1, []byte("0123456789")); status.Code(err) != codes.FailedPrecondition {
+		t.Errorf("a builder that ignores the bound hears %v", err)
+	}
+	const chunk = "\x00\x00\x00\x01a"
+	key := logKey(id, build.ID{2})
+	for _, room.refusal = range []error{nil, status.Error(codes.ResourceExhausted, "")} {
+		content := bytes.NewBufferString(chunk)
+		check(t, l.Shelf().Put(lastuse.Routine(t.Context(), lastuse.Times{key: written}), []mirror.Item{{Key: key, From: uint64(room.admitted - 14), Content: content}}))
+	}
+	if info, err := os.Stat(l.pathOf(key)); err != nil || info.Size() != 5 || !info.ModTime().Equal(written) || room.admitted != 14+5 {
+		t.Errorf("the copy is %+v (%v), and %d bytes were admitted", info, err, room.admitted)
+	}
 }

@@ -37,6 +37,11 @@ func (s *Server) Work(_ *gavelv1.WorkRequest, stream grpc.ServerStreamingServer[
 		if revoked {
 			return status.Error(codes.Unauthenticated, "the key of this worker was revoked")
 		}
+		for _, l := range now.Leases {
+			if l.Builder {
+				l.LogBytes = s.Logs.bound()
+			}
+		}
 		if last == nil || !sameWork(last, now) {
 			if err := stream.Send(now); err != nil {
 				return err

@@ -61,6 +61,12 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "The store of {{ $labels.instance }} has less than 10 GB free."
+      - alert: GavelStoreTooSmall
+        expr: gavel_store_staying_bytes > 0.8 * gavel_store_budget_bytes
+        for: 2m
+        labels: {severity: warning}
+        annotations:
+          summary: "Over 80 % of the store of {{ $labels.instance }} cannot be evicted. Uploads are refused at 100 %."
       - alert: GavelCheckpointStale
         expr: gavel_checkpoint_age_seconds > 300 and gavel_unsigned_leaves > 0
         for: 5m

@@ -127,6 +127,19 @@ tests:
             exp_annotations: {summary: "The store of a has less than 10 GB free."}
   - interval: 1m
     input_series:
+      - {series: 'gavel_store_budget_bytes{job="gavel",instance="a"}', values: 1000x10}
+      - {series: 'gavel_store_staying_bytes{job="gavel",instance="a"}', values: 700+25x10}
+      - {series: 'gavel_store_budget_bytes{job="gavel",instance="cache"}', values: 1000x10}
+      - {series: 'gavel_store_staying_bytes{job="gavel",instance="cache"}', values: 300x10}
+    alert_rule_test:
+      - {alertname: GavelStoreTooSmall, eval_time: 6m}
+      - alertname: GavelStoreTooSmall
+        eval_time: 7m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: gavel, instance: a}
+            exp_annotations: {summary: "Over 80 % of the store of a cannot be evicted. Uploads are refused at 100 %."}
+  - interval: 1m
+    input_series:
       - {series: 'gavel_checkpoint_age_seconds{job="gavel",instance="a"}', values: 0+60x20}
       - {series: 'gavel_unsigned_leaves{job="gavel",instance="a"}', values: 3x20}
       - {series: 'gavel_checkpoint_age_seconds{job="gavel",instance="idle"}', values: 9000+60x20}

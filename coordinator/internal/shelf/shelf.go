@@ -13,6 +13,7 @@ import (
 
 	"gavel/cas"
 	"gavel/coordinator/mirror"
+	"gavel/internal/store/lastuse"
 	"gavel/internal/store/rows"
 )
 
@@ -114,7 +115,12 @@ func (s *Shelf) Write(content []byte, keys ...string) error {
 
 // Change is Write of what follows from the present contents, in one step. change gets the index of a key, and its content
 // or nil. It must not use the shelf.
-func (s *Shelf) Change(keys []string, change func(i int, old []byte) []byte) (err error) {
+func (s *Shelf) Change(keys []string, change func(i int, old []byte) []byte) error {
+	return s.change(keys, func(string) time.Time { return time.Now() }, change)
+}
+
+// change is Change for rows that were last used at other times than now. A later use that is recorded stays.
+func (s *Shelf) change(keys []string, used func(key string) time.Time, change func(i int, old []byte) []byte) (err error) {
 	raw := make([][]byte, len(keys))
 	for i, key := range keys {
 		if raw[i], err = s.parse(key); err != nil {
@@ -132,7 +138,11 @@ func (s *Shelf) Change(keys []string, change func(i int, old []byte) []byte) (er
 		if old != nil && s.Kind.Version(keys[i], had) > s.Kind.Version(keys[i], next) {
 			return old
 		}
-		return &rows.Row{Content: next, Time: time.Now()}
+		r := &rows.Row{Content: next, Time: used(keys[i])}
+		if old != nil && old.Time.After(r.Time) {
+			r.Time = old.Time
+		}
+		return r
 	})
 	if err != nil || !sync {
 		return err
@@ -159,7 +169,7 @@ func (s *Shelf) Open(_ context.Context, key string, _ uint64) (io.ReadCloser, in
 }
 
 // Put implements mirror.Local.
-func (s *Shelf) Put(_ context.Context, items []mirror.Item) (err error) {
+func (s *Shelf) Put(ctx context.Context, items []mirror.Item) (err error) {
 	keys, contents := make([]string, len(items)), make([][]byte, len(items))
 	for i, item := range items {
 		if contents[i], err = item.ReadAll(s.MaxBytes); err != nil {
@@ -169,7 +179,11 @@ func (s *Shelf) Put(_ context.Context, items []mirror.Item) (err error) {
 			return fmt.Errorf("the copy of %.140q in %s is damaged", item.Key, s.Name)
 		}
 	}
-	return s.Change(keys, func(i int, _ []byte) []byte { return contents[i] })
+	content := func(i int, _ []byte) []byte { return contents[i] }
+	if times, _ := lastuse.From(ctx); times != nil { // a comparison
+		return s.change(keys, times.Of, content)
+	}
+	return s.Change(keys, content)
 }
 
 // List implements mirror.Local.

@@ -3,6 +3,7 @@ package budget
 import (
 	"context"
 	"fmt"
+	"path/filepath"
 	"sync"
 	"sync/atomic"
 	"syscall"
@@ -14,50 +15,76 @@ import (
 	"gavel/api/words"
 	"gavel/cas"
 	"gavel/internal/base/retry"
+	"gavel/internal/store/lastuse"
 )
 
 // Config is what New needs.
 type Config struct {
-	// Dir is the store's directory. Everything below it counts, but evidence.
+	// Dir is the store's directory. Everything below it counts, but evidence and BackupDir.
 	Dir string
 	// Bytes is the budget. With 0 there is none, and only the disk limits the store.
 	Bytes int64
-	// Lease is how long a blob stays at least after its last use. 0 is for ever, and needs Bytes to be 0.
-	Lease time.Duration
+	// Lease returns how long a blob stays at least after its last use, which may change. 0 is for ever, and needs Bytes to be 0.
+	Lease func() time.Duration
 	// Sharers is how many stores lie side by side within Bytes, and share their large blobs. 0 means 1.
 	Sharers int
+	// KeepsLogs reports whether no log may be removed to make room. Nil means false.
+	KeepsLogs func() bool
 }
+
+// part is a part of the store's directory, with a running total of its room.
+type part struct {
+	measure func(context.Context) (int64, error)
+	bytes   int64 // as measured, with the writes and evictions since
+	written int64 // by all writes that have ended
+}
+
+func (p *part) add(bytes int64) { p.bytes, p.written = p.bytes+bytes, p.written+bytes }
 
 // Budget knows how much room a store takes, and admits writes. It is safe for concurrent use.
 type Budget struct {
-	config  Config
-	disk    func() disk
-	measure func(context.Context) (int64, error)
-	wake    chan struct{} // has a token if the evictor should look
-	owed    atomic.Int64  // free room that belongs to the reserve
+	config Config
+	disk   func() disk
+	wake   chan struct{} // has a token if the evictor should look
+	owed   atomic.Int64  // free room that belongs to the reserve
+	copies atomic.Int64  // writes of blobs that were last used in the past
 
-	mu       sync.Mutex    // guards what follows
-	used     int64         // as measured, with the writes and evictions since
-	evidence int64         // the part of used that does not count, as last surveyed
-	written  int64         // by all writes that have ended
-	writing  int64         // by writes under way
-	wanted   int64         // by the largest write that waits for the next pass
-	started  bool          // an Evictor has been run
-	evicting bool          // an Evictor runs
-	begun    uint64        // passes
-	ended    uint64        // passes
-	dryUntil time.Time     // before then no pass will find anything to evict
-	refused  time.Time     // when a write was last refused
-	refusals uint64        // of writes
-	changed  chan struct{} // closed and replaced when there is more room, or a pass has ended
+	mu sync.Mutex // guards what follows
+
+	files, engine, logs part
+
+	evidence  int64         // the room that does not count, as last surveyed
+	evictable int64         // as last surveyed, less the evictions since
+	logWaits  bool          // a log was refused, because logs take too much
+	writing   int64         // by writes under way
+	wanted    int64         // by the largest write that waits for the next pass
+	started   bool          // an Evictor has been run
+	evicting  bool          // an Evictor runs
+	begun     uint64        // passes
+	ended     uint64        // passes
+	dryUntil  time.Time     // before then no pass will find anything to evict
+	refused   time.Time     // when a write was last refused
+	refusals  uint64        // of writes
+	changed   chan struct{} // closed and replaced when there is more room, or a pass has ended
 }
 
 // New returns the budget of a store. The store counts as empty until an Evictor has measured it.
 func New(c Config) *Budget {
 	c.Sharers = max(1, c.Sharers)
+	if c.Lease == nil {
+		c.Lease = func() time.Duration { return 0 }
+	}
+	if c.KeepsLogs == nil {
+		c.KeepsLogs = func() bool { return false }
+	}
+	below := func(name string) part {
+		return part{measure: func(ctx context.Context) (int64, error) {
+			return measure(ctx, filepath.Join(c.Dir, name), int64(c.Sharers))
+		}}
+	}
 	return &Budget{
 		config: c, wake: make(chan struct{}, 1), changed: make(chan struct{}),
-		measure: func(ctx context.Context) (int64, error) { return measure(ctx, c.Dir, int64(c.Sharers)) },
+		files: below(""), engine: below(engineDir), logs: below(logsDir),
 		disk: func() disk {
 			d, _ := diskOf(c.Dir) // the writes report a disk that fails
 			return d
@@ -72,14 +99,31 @@ func (b *Budget) Config() Config { return b.config }
 func (b *Budget) Used() int64 {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	return max(0, b.used-b.evidence) + b.writing
+	return b.counted()
+}
+
+// total returns the room of the directory, and counted what counts against the budget. They need mu.
+func (b *Budget) total() int64   { return b.files.bytes + b.engine.bytes + b.logs.bytes }
+func (b *Budget) counted() int64 { return max(0, b.total()-b.evidence) + b.writing }
+
+// Staying returns how many bytes of Used cannot be evicted. Uploads are refused when that reaches the budget.
+func (b *Budget) Staying() int64 {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return max(0, b.counted()-b.evictable-b.spareLogs())
+}
+
+func (b *Budget) evictableBytes() int64 {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return b.evictable
 }
 
 // writes returns how many bytes were written since the start.
 func (b *Budget) writes() int64 {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	return b.written
+	return b.files.written + b.engine.written + b.logs.written
 }
 
 // Refusals returns how many writes were refused.
@@ -101,12 +145,30 @@ func (b *Budget) Cost(blobs ...cas.Digest) (bytes int64) {
 	return bytes
 }
 
+// costs returns the room that blobs take in the engine and in files.
+func (b *Budget) costs(blobs []cas.Digest) (s split) {
+	for _, d := range blobs {
+		s.add(d, b.Cost(d))
+	}
+	return s
+}
+
+// release counts that blobs are gone, and returns their room.
+func (b *Budget) release(blobs []cas.Digest) int64 {
+	s := b.costs(blobs)
+	b.update(func() {
+		b.engine.bytes, b.files.bytes = max(0, b.engine.bytes-s.small), max(0, b.files.bytes-s.large)
+		b.evictable = max(0, b.evictable-s.small-s.large)
+	})
+	return s.small + s.large
+}
+
 // over returns by how much the store would exceed a percentage of the budget with more bytes. It needs mu.
 func (b *Budget) over(percent, more int64) int64 {
 	if b.config.Bytes == 0 {
 		return -1 << 62
 	}
-	return max(0, b.used-b.evidence) + b.writing + more - b.config.Bytes*percent/100
+	return b.counted() + more - b.share(percent)
 }
 
 // Check returns nil if the budget has room for a client's upload, perhaps after an eviction. Otherwise the error is
@@ -130,7 +192,7 @@ func (b *Budget) advice(bytes int64) string {
 		return fmt.Sprintf("a file of %s is larger than the whole store of %s. Ask the farm's operator for a larger --store-size", words.Size(bytes), size)
 	}
 	return fmt.Sprintf("its %s hold images, logs, files of running builds, and files that were used in the last %v. Try again later, "+
-		"or ask the farm's operator for a larger --store-size or a shorter --store-lease; gavel store status shows what must stay", size, b.config.Lease)
+		"or ask the farm's operator for a larger --store-size or a shorter --store-lease; gavel store status shows what must stay", size, b.config.Lease())
 }
 
 // noRoom is a refusal that everybody treats as they treat a full disk.
@@ -142,7 +204,8 @@ func (e noRoom) Unwrap() error { return syscall.ENOSPC }
 // Admit returns when blobs may be written, perhaps after an eviction. Call done when the write has ended, however
 // it ended. A refusal wraps ENOSPC. Nothing is refused before an Evictor runs, so that an old store is moved whole.
 func (b *Budget) Admit(ctx context.Context, blobs []cas.Digest) (done func(), err error) {
-	bytes := b.Cost(blobs...)
+	costs := b.costs(blobs)
+	bytes := costs.small + costs.large
 	err = b.await(ctx, bytes, func(d disk) error {
 		if b.started && d.total > 0 && d.free-b.owed.Load()-bytes < d.reserve() {
 			return noRoom(fmt.Sprintf("%v, and no more blobs may be evicted: free room on that disk", syscall.ENOSPC))
@@ -161,7 +224,11 @@ func (b *Budget) Admit(ctx context.Context, blobs []cas.Digest) (done func(), er
 	return func() {
 		b.mu.Lock()
 		defer b.mu.Unlock()
-		b.writing, b.used, b.written = b.writing-bytes, b.used+bytes, b.written+bytes
+		b.writing -= bytes
+		b.engine.add(costs.small)
+		if b.files.add(costs.large); lastuse.IsRoutine(ctx) {
+			b.copies.Add(1)
+		}
 	}, nil
 }
 
@@ -177,8 +244,8 @@ func (b *Budget) await(ctx context.Context, bytes int64, try func(disk) error) e
 	waiting, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()
 	// The other blobs of a call that was just refused do not wait again.
-	outlasts := b.config.Lease < patience && time.Since(b.refused) > restMost
-	hopeless := !b.evicting || b.config.Bytes > 0 && bytes > b.config.Bytes
+	outlasts := b.config.Lease() < patience && time.Since(b.refused) > restMost
+	hopeless := !b.evicting || b.config.Lease() == 0 || b.config.Bytes > 0 && bytes > b.config.Bytes
 	for pass := b.begun + 1; err != nil; err = try(d) {
 		if hopeless || waiting.Err() != nil || !outlasts && (b.ended >= pass || time.Now().Before(b.dryUntil)) {
 			if ctx.Err() != nil {
@@ -211,14 +278,19 @@ func (b *Budget) update(change func()) {
 	b.changed = make(chan struct{})
 }
 
-// remeasure replaces the estimate by a measurement. Writes that end meanwhile may count twice until the next one.
-func (b *Budget) remeasure(ctx context.Context) error {
-	before := b.writes()
-	bytes, err := b.measure(ctx)
-	if err == nil {
-		b.update(func() { b.used = bytes + b.written - before })
+// remeasure replaces running totals by measurements. Writes that end meanwhile may count twice until the next one.
+func (b *Budget) remeasure(ctx context.Context, parts ...*part) error {
+	for _, p := range parts {
+		b.mu.Lock()
+		before := p.written
+		b.mu.Unlock()
+		bytes, err := p.measure(ctx)
+		if err != nil {
+			return err
+		}
+		b.update(func() { p.bytes = bytes + p.written - before })
 	}
-	return err
+	return nil
 }
 
 // excess returns how many bytes must go until the store has a percentage of the budget, and the disk so many margins free.

@@ -5,8 +5,6 @@ import (
 	"context"
 	"errors"
 	"io"
-	"os"
-	"path/filepath"
 	"testing"
 	"time"
 
@@ -73,16 +71,5 @@ func TestAReaderThatLeavesEarlyCachesNothing(t *testing.T) {
 	must(t, errors.Join(err, r.Close()))
 	if here.Has(cas.Of(blob)) || b.writing != 0 {
 		t.Errorf("the blob is cached, or %d bytes are still being written", b.writing)
-	}
-}
-
-func TestSharedFilesCountOnce(t *testing.T) {
-	dir := t.TempDir()
-	for _, name := range []string{"files/blobs/large", "engine/rows", "files/blobs/incoming/part"} {
-		must(t, os.MkdirAll(filepath.Dir(filepath.Join(dir, name)), 0o755))
-		must(t, os.WriteFile(filepath.Join(dir, name), bytes.Repeat([]byte("x"), 1<<20), 0o644))
-	}
-	if got, err := measure(t.Context(), dir, 3); err != nil || got>>20 != 4 {
-		t.Errorf("three stores take %d bytes (%v), want the file once and the engine three times", got, err)
 	}
 }

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io/fs"
 	"path/filepath"
+	"slices"
 	"strings"
 	"syscall"
 
@@ -30,8 +31,16 @@ func diskOf(dir string) (disk, error) {
 func (d disk) reserve() int64 { return min(d.total/diskParts, reserveBytes) }
 func (d disk) margin() int64  { return min(d.total/diskParts, marginBytes) }
 
-// measure returns the room that a store's directory takes, with that of the other stores that share its large
-// blobs. They have hard links of what is below files/, and a copy of all else.
+// Directories of a store that are no part of its files. BackupDir has a backup's copy of the engine, which is mostly
+// hard links, and does not count.
+const (
+	engineDir = "engine"
+	logsDir   = "logs"
+	BackupDir = ".backup"
+)
+
+// measure returns the room that a store's directory or one of those below it takes, with that of the other stores that
+// share its large blobs. They have hard links of what is below files/, and a copy of all else.
 func measure(ctx context.Context, dir string, sharers int64) (bytes int64, err error) {
 	dir = filepath.Clean(dir) + "/" // the slash follows a link to the store
 	err = filepath.WalkDir(dir, func(path string, e fs.DirEntry, err error) error {
@@ -46,6 +55,8 @@ func measure(ctx context.Context, dir string, sharers int64) (bytes int64, err e
 			return err
 		case e.IsDir() && e.Name() == "incoming":
 			return fs.SkipDir // unfinished writes are counted when they are admitted
+		case e.IsDir() && slices.Contains([]string{engineDir, logsDir, BackupDir}, path[len(dir):]):
+			return fs.SkipDir
 		}
 		room := info.Sys().(*syscall.Stat_t).Blocks * 512
 		if e.IsDir() || !strings.HasPrefix(path[len(dir):], "files/") {

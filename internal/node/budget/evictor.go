@@ -42,41 +42,46 @@ type Evictor struct {
 	// Rooms returns the room of the evidence in the directory that is not in Store, and that of Store's small blobs,
 	// which the engine compresses. Both are for all sharers together.
 	Rooms func(context.Context) (kept, small int64, err error)
-	// Tidy is called after an eviction. It removes what refers to absent blobs and was not used since before.
-	// small says that blobs have left the engine, which must give their room back.
-	Tidy func(ctx context.Context, before time.Time, small bool) error
-	Log  *slog.Logger
+	// Tidy is called after evictions. It removes what refers to absent blobs and was not used since before.
+	Tidy func(ctx context.Context, before time.Time) error
+	// Reclaim has the engine give the room of removed rows back, if that pays. needed says that nothing else makes room.
+	Reclaim func(ctx context.Context, needed bool) error
+	Logs    Logs
+	Log     *slog.Logger
 
-	turn         sync.Mutex   // held by whoever lists or measures the store
-	tidy         bool         // nothing that was evicted waits for Tidy, which is unknown after a start; guarded by turn
+	turn   sync.Mutex // held by whoever lists the store or removes from it; guards the next two
+	last   *survey    // nil before the first
+	untidy int64      // blobs that were evicted since Tidy
+
 	horizon      atomic.Int64 // the newest last use of an evicted blob, in Unix milliseconds
+	logHorizon   atomic.Int64 // the same of logs
+	leftOut      atomic.Bool  // see LeftOut
 	blobs, bytes atomic.Int64 // evicted
 }
 
 // Evicted returns how much has been evicted since the start.
-func (e *Evictor) Evicted() Amount { return Amount{e.blobs.Load(), e.bytes.Load()} }
+func (e *Evictor) Evicted() Amount { return Amount{Blobs: e.blobs.Load(), Bytes: e.bytes.Load()} }
 
 // Run evicts whenever the store or its disk is nearly full, until ctx ends.
 func (e *Evictor) Run(ctx context.Context) {
 	b := e.Budget
-	b.update(func() { b.started, b.evicting = true, b.config.Lease > 0 })
-	if b.config.Lease == 0 {
-		return
-	}
+	b.update(func() { b.started, b.evicting = true, true })
 	defer b.update(func() { b.evicting = false })
-	renewEvery := b.config.Lease / renewalsPerLease
 	var surveyed, measured, renewed chore
+	var renewEvery time.Duration
 	for ; ctx.Err() == nil; retry.PauseOr(ctx, lookEvery, b.wake) {
+		if every := b.config.Lease() / renewalsPerLease; every == 0 {
+			continue
+		} else if every != renewEvery {
+			renewEvery, renewed = every, chore{}
+		}
 		if b.config.Bytes > 0 {
 			// It comes first, because a store with much evidence would look full.
-			e.report(ctx, "the store's evidence was not measured", surveyed.run(surveyEvery, measureFactor, func() error {
-				_, err := e.Census(ctx)
-				return err
-			}))
-			e.report(ctx, "the store was not measured", measured.run(measureEvery, measureFactor, func() error {
+			e.report(ctx, "the store was not measured", surveyed.run(measureEvery, measureFactor, func() error { return e.watch(ctx) }))
+			e.report(ctx, "the store's engine was not measured", measured.run(measureEvery, measureFactor, func() error {
 				e.turn.Lock()
 				defer e.turn.Unlock()
-				return b.remeasure(ctx)
+				return b.remeasure(ctx, &b.engine)
 			}))
 		}
 		e.report(ctx, "the leases of running builds were not renewed", renewed.run(min(renewEvery, time.Hour), 1, func() error {
@@ -84,7 +89,7 @@ func (e *Evictor) Run(ctx context.Context) {
 			return err
 		}))
 		b.mu.Lock()
-		wanted := b.wanted > 0
+		wanted := b.wanted > 0 || b.logWaits
 		b.mu.Unlock()
 		if wanted || b.pressed() {
 			e.relieve(ctx, max(lookEvery, min(renewEvery, restMost)))
@@ -97,12 +102,15 @@ func (e *Evictor) relieve(ctx context.Context, rest time.Duration) {
 	b, began := e.Budget, time.Now()
 	var wanted int64
 	b.update(func() { wanted, b.wanted, b.begun = b.wanted, 0, b.begun+1 })
-	freed, dry, err := e.pass(ctx, wanted, false)
+	freed, dry, err := e.pass(ctx, request{wanted: wanted})
 	e.report(ctx, "the eviction has failed", err)
 	if freed.Blobs > 0 {
 		e.Log.Info("evicted the least recently used blobs", "blobs", freed.Blobs, "bytes", freed.Bytes)
 	}
-	if (dry || err != nil) && b.config.Lease > patience { // no lease ends soon
+	if freed.Logs > 0 {
+		e.Log.Info("removed the oldest logs of builds to make room", "logs", freed.Logs)
+	}
+	if (dry || err != nil) && b.config.Lease() > patience { // no lease ends soon
 		rest = max(rest, restFactor*time.Since(began))
 	}
 	b.update(func() {
@@ -144,24 +152,4 @@ func (e *Evictor) renew(ctx context.Context) (Needs, error) {
 		_, _ = e.Store.UsedAt(d, now) // a full disk may refuse it, and must not keep others from being evicted
 	}
 	return needs, errors.Join(err, ctx.Err())
-}
-
-// Evicts reports whether a last use is so old that this store has evicted for it.
-func (e *Evictor) Evicts(used time.Time) bool {
-	// Another coordinator may have recorded the same use a little later.
-	return e.horizon.Load() > 0 && used.Add(-UseEvery(e.Budget.config.Lease)).UnixMilli() <= e.horizon.Load()
-}
-
-// Wanted returns a function that says which blobs of another coordinator are worth a copy. Ask it about all blobs that
-// are then copied together. It refuses those that would only be evicted again, or would push out others.
-func (e *Evictor) Wanted() func(d cas.Digest, used time.Time) bool {
-	room := -e.Budget.excess(highPercent, 2)
-	return func(d cas.Digest, used time.Time) bool {
-		cost := e.Budget.Cost(d)
-		if time.Since(used) < e.Budget.config.Lease || cost <= room && !e.Evicts(used) || e.Evidence(d) {
-			room -= cost
-			return true
-		}
-		return false
-	}
 }

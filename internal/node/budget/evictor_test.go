@@ -28,6 +28,8 @@ type world struct {
 	builds, evidence map[cas.Digest]bool
 	behind           time.Duration // by how much Needs.Known is
 	beforeEvict      func()
+	listingTakes     time.Duration
+	listings, tidied int // guarded by turn
 
 	mu           sync.Mutex
 	used         map[cas.Digest]time.Time
@@ -35,17 +37,22 @@ type world struct {
 	made         int
 }
 
+func fixed(lease time.Duration) func() time.Duration { return func() time.Duration { return lease } }
+
 func newWorld(bytes, diskBytes int64, lease time.Duration) *world {
 	w := &world{used: map[cas.Digest]time.Time{}, builds: map[cas.Digest]bool{}, evidence: map[cas.Digest]bool{}, total: diskBytes, beforeEvict: func() {}}
-	b := New(Config{Bytes: bytes, Lease: lease})
-	b.measure = func(context.Context) (int64, error) { return w.bytes(), nil }
+	b := New(Config{Bytes: bytes, Lease: fixed(lease)})
+	b.files.measure = func(context.Context) (int64, error) { return w.costs().large, nil }
+	b.engine.measure = func(context.Context) (int64, error) { return w.costs().small, nil }
+	b.logs.measure = func(context.Context) (int64, error) { return 0, nil }
 	b.disk = func() disk { return disk{w.total, w.total - w.other - w.bytes()} }
 	w.Evictor = &Evictor{
 		Budget: b, Store: w, Log: slog.New(slog.DiscardHandler),
 		Needs:    func(context.Context) (Needs, error) { return Needs{time.Now().Add(-w.behind), w.builds}, nil },
 		Evidence: func(d cas.Digest) bool { return w.evidence[d] },
 		Rooms:    func(context.Context) (int64, int64, error) { return 0, w.bytes(), nil },
-		Tidy:     func(context.Context, time.Time, bool) error { return nil },
+		Tidy:     func(context.Context, time.Time) error { w.tidied++; return nil },
+		Reclaim:  func(context.Context, bool) error { return nil },
 	}
 	return w
 }
@@ -55,6 +62,8 @@ func (w *world) blobs() map[cas.Digest]time.Time {
 	defer w.mu.Unlock()
 	return maps.Clone(w.used)
 }
+
+func (w *world) costs() split { return w.Budget.costs(slices.Collect(maps.Keys(w.blobs()))) }
 
 func (w *world) bytes() int64 { return w.Budget.Cost(slices.Collect(maps.Keys(w.blobs()))...) }
 
@@ -93,6 +102,8 @@ func (w *world) deliver(ctx context.Context, size int64) error {
 }
 
 func (w *world) Each(_ context.Context, visit func(cas.Digest, time.Time) error) error {
+	w.listings++
+	time.Sleep(w.listingTakes)
 	for d, used := range w.blobs() {
 		if err := visit(d, used); err != nil {
 			return err
@@ -120,8 +131,11 @@ func (w *world) UsedAt(d cas.Digest, at time.Time) (bool, error) {
 	}
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	w.used[d] = at
-	return true, nil
+	used, there := w.used[d]
+	if there && at.After(used) {
+		w.used[d] = at
+	}
+	return there, nil
 }
 
 // run runs the evictor until the test ends.
@@ -260,7 +274,7 @@ func TestEvidenceComesOnTopOfTheSize(t *testing.T) {
 		// The engine has halved the small blobs, and has 200 MiB of other evidence.
 		half := 1000 * w.Budget.Cost(cas.Digest{Size: smallBytes}) / 2
 		w.Rooms = func(context.Context) (int64, int64, error) { return 200 << 20, half, nil }
-		w.Budget.measure = func(context.Context) (int64, error) { return w.bytes() - half + 200<<20, nil }
+		w.Budget.engine.measure = func(context.Context) (int64, error) { return half + 200<<20, nil }
 		w.run(t)
 		if err := w.upload(t.Context(), 99<<20); err != nil {
 			t.Error(err)
@@ -305,32 +319,6 @@ func TestADiskThatAnotherFileHasFilledIsFreed(t *testing.T) {
 			t.Errorf("nobody has asked, and left are %v", left)
 		}
 	})
-}
-
-func TestWhatWasEvictedIsNotWanted(t *testing.T) {
-	w := newWorld(100<<20, 1<<30, time.Minute)
-	for i := range 95 {
-		w.add(1<<20, time.Duration(1+i)*time.Hour)
-	}
-	had := w.blobs()
-	_, err := w.Collect(t.Context(), false)
-	left, wanted := w.blobs(), w.Wanted()
-	if err != nil || len(left) != 79 {
-		t.Fatalf("%d blobs are left: %v", len(left), err)
-	}
-	for d, used := range had {
-		if left[d].IsZero() && wanted(d, used) {
-			t.Errorf("the blob from %v ago would be copied back", time.Since(used))
-		}
-	}
-	missed, proof := 0, w.digest(1)
-	for wanted(w.digest(1<<20), time.Now().Add(-time.Hour)) {
-		missed++
-	}
-	w.evidence[proof] = true
-	if old := slices.MinFunc(slices.Collect(maps.Values(had)), time.Time.Compare); missed != 10 || !wanted(proof, old) || !wanted(w.digest(1<<20), time.Now()) {
-		t.Errorf("%d missed blobs are wanted, want the 10 that fit, and then still evidence and leased ones", missed)
-	}
 }
 
 func TestSizesAndLeases(t *testing.T) {

@@ -36,7 +36,7 @@ func startStore(t *testing.T, dir string, known func() time.Time) smallStore {
 	if err != nil {
 		t.Fatal(err)
 	}
-	b, log := New(Config{Dir: dir, Lease: time.Second}), slog.New(slog.NewTextHandler(t.Output(), nil))
+	b, log := New(Config{Dir: dir, Lease: fixed(time.Second)}), slog.New(slog.NewTextHandler(t.Output(), nil))
 	s, err := blobs.OpenIn(db, kv.Blobs, filepath.Join(dir, "files"), blobs.Options{RecordUse: UseEvery(time.Second), Gate: b})
 	if err != nil {
 		t.Fatal(err)
@@ -46,7 +46,8 @@ func startStore(t *testing.T, dir string, known func() time.Time) smallStore {
 		Needs:    func(context.Context) (Needs, error) { return Needs{Known: known()}, nil },
 		Evidence: func(cas.Digest) bool { return false },
 		Rooms:    func(context.Context) (int64, int64, error) { return 0, 0, nil },
-		Tidy:     func(ctx context.Context, _ time.Time, _ bool) error { return db.Reclaim(ctx) },
+		Tidy:     func(context.Context, time.Time) error { return nil },
+		Reclaim:  db.ReclaimDead,
 	}
 	ctx, cancel := context.WithCancel(context.Background())
 	var running sync.WaitGroup

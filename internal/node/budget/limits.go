@@ -8,7 +8,7 @@ const (
 	leastLease   = time.Second
 	// usesPerLease is how many times in a lease the use of a blob is recorded, and renewalsPerLease how many
 	// times the leases of running builds are renewed.
-	usesPerLease     = 8
+	usesPerLease     = 16
 	renewalsPerLease = 4
 
 	// leastBytes is the smallest size that can be set. Empty stores take some megabytes.
@@ -20,6 +20,19 @@ const (
 	lowPercent  = 80
 	highPercent = 90
 	mostPercent = 105
+	// While more than watchedPercent must stay, the store is surveyed for leases that have ended.
+	watchedPercent = 70
+
+	// Logs may take logsMostPercent of the size, and logsPercent when room is needed. One log has one part in logParts,
+	// but logLeastBytes. It stays for logLease after its last write, or for a lease if that is shorter.
+	logsMostPercent = 50
+	logsPercent     = 25
+	logParts        = 16
+	logLeastBytes   = 512 << 10
+	logLease        = time.Minute
+	// blockBytes is the unit in which a file is taken to need room.
+	blockBytes = 4 << 10
+
 	// tinyBytes is the largest write that may pass mostPercent too, such as the probe of a store's health.
 	tinyBytes = 4 << 10
 	// rowBytes is what a blob is taken to cost beside its content, until the store is measured again.
@@ -50,14 +63,19 @@ const (
 	// times the duration of the pass if that is longer.
 	restFactor = 10
 	restMost   = 2 * time.Second
-	// A store is measured every measureEvery, or in a hundredth of the time if that is less often.
-	// Its evidence is measured every surveyEvery, and for each eviction.
-	measureEvery  = 5 * time.Second
-	surveyEvery   = time.Hour
-	measureFactor = 100
+	// The engine is measured every measureEvery. The whole store is surveyed when one part in changeParts of it has
+	// changed, and every surveyEvery, or for a sweep every sweepSurveyEvery. Unless an eviction pays for it, that takes at
+	// most one part in measureFactor of the time.
+	measureEvery     = 5 * time.Second
+	surveyEvery      = time.Hour
+	sweepSurveyEvery = 24 * time.Hour
+	measureFactor    = 100
+	changeParts      = 16
+	// A survey remembers the oldest part in changeParts of the blobs, but oldestLeast. Each takes 48 bytes.
+	oldestLeast = 1 << 14
 
 	// evictBatch is how many blobs leave in one call of the store.
 	evictBatch = 1024
-	// ageBits is how exactly blobs are ordered: by the first ten bits of their age, which is a thousandth.
+	// ageBits is how exactly copies and logs are ordered: by the first ten bits of their age, which is a thousandth.
 	ageBits = 10
 )

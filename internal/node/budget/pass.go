@@ -3,194 +3,144 @@ package budget
 import (
 	"context"
 	"errors"
-	"maps"
 	"math"
-	"math/bits"
 	"slices"
 	"time"
 
 	"gavel/cas"
 )
 
-// Amount counts blobs, and the room that they take.
-type Amount struct{ Blobs, Bytes int64 }
-
-func (a *Amount) add(bytes int64) { a.Blobs, a.Bytes = a.Blobs+1, a.Bytes+bytes }
-
-// Census says why the blobs of a store stay. Each counts for the first reason that holds.
-type Census struct {
-	Evidence, Builds, Leased, Evictable Amount
-	// Used is what the directory takes, with its evidence, and Free what the disk has left.
-	Used, Free int64
-}
-
-// survey is one look at a store. Its memory does not grow with the store.
-type survey struct {
-	*Evictor
-	needs  Needs
-	before time.Time // the leases of blobs with no recorded use since then have ended
-	Census
-	byAge map[int64]int64 // evictable bytes
-}
-
-// survey lists the store. Unless exact, leased blobs are not asked for other reasons, which is faster.
-func (e *Evictor) survey(ctx context.Context, exact bool) (*survey, error) {
-	needs, err := e.renew(ctx)
-	if err != nil {
-		return nil, err
-	}
-	lease := e.Budget.config.Lease
-	s := &survey{Evictor: e, needs: needs, before: needs.Known.Add(-lease).Add(-UseEvery(lease)), byAge: map[int64]int64{}}
-	var all, apart split // evidence counts against the budget until its lease ends
-	err = e.Store.Each(ctx, func(d cas.Digest, used time.Time) error {
-		cost, leased := e.Budget.Cost(d), !used.Before(s.before)
-		all.add(d, cost)
-		switch {
-		case (exact || !leased) && e.Evidence(d):
-			if s.Census.Evidence.add(cost); !leased {
-				apart.add(d, cost)
-			}
-		case needs.Builds[d]:
-			s.Builds.add(cost)
-		case leased:
-			s.Leased.add(cost)
-		default:
-			s.Evictable.add(cost)
-			s.byAge[s.age(used)] += cost
-		}
-		return nil
-	})
-	if err != nil {
-		return nil, err
-	}
-	kept, small, err := e.Rooms(ctx)
-	if err != nil {
-		return nil, err
-	}
-	if small < all.small {
-		packed := int64(float64(apart.small) * float64(small) / float64(all.small))
-		s.Census.Evidence.Bytes, apart.small = s.Census.Evidence.Bytes-apart.small+packed, packed
-	}
-	s.Census.Evidence.Bytes += kept
-	e.Budget.update(func() { e.Budget.evidence = kept + apart.small + apart.large })
-	return s, e.Budget.remeasure(ctx)
-}
-
-// split is the cost of some blobs: of those in the engine, and of the files.
-type split struct{ small, large int64 }
-
-func (s *split) add(d cas.Digest, cost int64) {
-	if d.Size <= smallBytes {
-		s.small += cost
-	} else {
-		s.large += cost
-	}
-}
-
-// age returns for how many milliseconds a lease has been over, rounded down to ageBits.
-func (s *survey) age(used time.Time) int64 {
-	age := s.before.Sub(used).Milliseconds()
-	cut := max(0, bits.Len64(uint64(age))-ageBits)
-	return age >> cut << cut
-}
-
-// Census measures the store and says why its blobs stay.
-func (e *Evictor) Census(ctx context.Context) (Census, error) {
-	e.turn.Lock()
-	defer e.turn.Unlock()
-	s, err := e.survey(ctx, true)
-	if err != nil {
-		return Census{}, err
-	}
-	b := e.Budget
-	s.Free = b.disk().free
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	s.Used = b.used + b.writing
-	return s.Census, nil
-}
-
 // Collect evicts now what would be evicted soon, or with all every blob that may go.
 func (e *Evictor) Collect(ctx context.Context, all bool) (Amount, error) {
-	freed, _, err := e.pass(ctx, 0, all)
+	freed, _, err := e.pass(ctx, request{asked: true, all: all})
 	return freed, err
 }
 
-// pass evicts until the store is at its low mark, and a write of wanted bytes fits. dry says that no more may go.
-func (e *Evictor) pass(ctx context.Context, wanted int64, all bool) (freed Amount, dry bool, err error) {
+// request is the reason for a pass.
+type request struct {
+	wanted     int64 // by a write that waits
+	asked, all bool  // by the operator
+}
+
+// pass evicts until the store is at its low mark, and the waiting write fits. dry says that no more may go.
+func (e *Evictor) pass(ctx context.Context, q request) (freed Amount, dry bool, err error) {
 	e.turn.Lock()
 	defer e.turn.Unlock()
-	s, err := e.survey(ctx, false)
+	needs, err := e.renew(ctx)
 	if err != nil {
 		return freed, false, err
 	}
-	goal := e.Budget.excess(lowPercent, 3)
-	// Nothing goes for a write that will not fit anyway.
-	if needed := e.Budget.excess(100, 1) + wanted; wanted > 0 && needed <= s.Evictable.Bytes {
-		goal = max(goal, needed)
+	b, before := e.Budget, e.leasesEnded(needs)
+	if q.asked || e.last == nil || !time.Now().Before(e.last.trusted) || e.changed(min(max(b.excess(lowPercent, 3), 0), e.dueBytes(before))) {
+		if err := e.survey(ctx, needs, false); err != nil {
+			return freed, false, err
+		}
 	}
-	if all {
+	lacking := func() int64 { return b.excess(100, 1) + q.wanted }
+	logs, untrimmed := e.trimLogs(ctx, q.all || b.excess(lowPercent, 3) > 0 || lacking() > 0)
+	goal := b.excess(lowPercent, 3)
+	// Nothing goes for a write that will not fit anyway.
+	if q.wanted > 0 && lacking() <= max(e.dueBytes(before), b.evictableBytes()) {
+		goal = max(goal, lacking())
+	}
+	if q.all {
 		goal = math.MaxInt64
 	}
-	if goal > 0 && (s.Evictable.Blobs > 0 || !e.tidy) {
-		freed, err = s.evict(ctx, goal)
+	freed, newest, err := e.remove(ctx, needs, before, goal, func(string) bool { return false })
+	if freed.Logs = logs; freed.Blobs > 0 {
+		e.blobs.Add(freed.Blobs)
+		e.bytes.Add(freed.Bytes)
+		e.horizon.Store(max(e.horizon.Load(), newest.UnixMilli()))
 	}
-	return freed, goal >= s.Evictable.Bytes || s.Evictable.Blobs == 0, err
-}
-
-// youngest returns the lowest age that must go to free goal bytes, and how many bytes of that age.
-func (s *survey) youngest(goal int64) (age, bytes int64) {
-	for _, age = range slices.Backward(slices.Sorted(maps.Keys(s.byAge))) {
-		if s.byAge[age] >= goal {
-			return age, goal
+	dry = len(e.last.due(before)) == 0
+	// Tidy reads all rows, so it waits until a part of the blobs is gone.
+	var untidy error
+	if e.untidy += freed.Blobs; q.asked || e.untidy > e.last.listed/changeParts {
+		if untidy = e.Tidy(ctx, before); untidy == nil {
+			e.untidy = 0
 		}
-		goal -= s.byAge[age]
 	}
-	return 0, math.MaxInt64
+	kept := e.reclaim(ctx, false)
+	if kept == nil && (dry && b.pressed() || freed.Blobs > 0 && lacking() > 0) {
+		kept = e.reclaim(ctx, true)
+	}
+	return freed, dry, errors.Join(err, untrimmed, untidy, kept)
 }
 
-// evict removes the oldest evictable blobs, which take goal bytes together.
-func (s *survey) evict(ctx context.Context, goal int64) (freed Amount, err error) {
-	var batch []cas.Digest
-	var newest time.Time
-	var failed error // the pass goes on, because the next batch may free the room that this one lacked
-	small := !s.tidy
-	flush := func() {
-		// A blob that was used since it was listed has a new lease, and stays.
-		gone, err := s.Store.Evict(ctx, batch, s.before)
-		batch = nil
+func (e *Evictor) reclaim(ctx context.Context, needed bool) error {
+	return errors.Join(e.Reclaim(ctx, needed), e.Budget.remeasure(ctx, &e.Budget.engine))
+}
+
+// dueBytes returns the cost of the remembered blobs that were last used before a time.
+func (e *Evictor) dueBytes(before time.Time) (bytes int64) {
+	for _, b := range e.last.due(before) {
+		bytes += e.Budget.Cost(cas.Digest{Size: b.size})
+	}
+	return bytes
+}
+
+// Sweep removes the blobs without a recorded use since before, but neither evidence nor those for whose hash keep returns
+// true. It writes nothing for the blobs that stay. It lists the store only when it has used up the oldest blobs of
+// the last survey, or that is older than sweepSurveyEvery.
+func (e *Evictor) Sweep(ctx context.Context, before time.Time, keep func(hash string) bool) (blobs int, bytes int64, err error) {
+	e.turn.Lock()
+	defer e.turn.Unlock()
+	needs, err := e.Needs(ctx)
+	if s := e.last; err == nil && (s == nil || s.copies != e.Budget.copies.Load() || time.Since(s.began) >= sweepSurveyEvery) {
+		err = e.survey(ctx, needs, false)
+	}
+	if err != nil {
+		return 0, 0, err
+	}
+	freed, _, err := e.remove(ctx, needs, before, math.MaxInt64, keep)
+	if freed.Blobs > 0 {
+		err = errors.Join(err, e.reclaim(ctx, false))
+	}
+	return int(freed.Blobs), freed.Bytes, err
+}
+
+// remove removes the oldest blobs that were last used before a time, until goal bytes are free. It returns the newest
+// last use among them.
+func (e *Evictor) remove(ctx context.Context, needs Needs, before time.Time, goal int64, keep func(hash string) bool) (freed Amount, newest time.Time, err error) {
+	for atSurvey := int64(-1); goal > 0 && ctx.Err() == nil; {
+		due := e.last.due(before)
+		if len(due) == 0 {
+			if !before.After(e.last.until) || freed.Blobs == atSurvey {
+				break
+			}
+			if failed := e.survey(ctx, needs, false); failed != nil {
+				return freed, newest, errors.Join(err, failed)
+			}
+			atSurvey = freed.Blobs
+			continue
+		}
+		var batch []cas.Digest
+		var used time.Time
+		for left := goal; len(due) > 0 && left > 0 && len(batch) < evictBatch; due, e.last.oldest = due[1:], e.last.oldest[1:] {
+			if d := cas.OfSum(due[0].sum, due[0].size); !needs.Builds[d] && !e.Evidence(d) && !keep(d.Hash) {
+				batch, used, left = append(batch, d), time.Unix(0, due[0].used), left-e.Budget.Cost(d)
+			}
+		}
+		// A blob that was used since it was listed stays.
+		gone, failed := e.Store.Evict(ctx, batch, used.Add(time.Nanosecond))
 		if len(gone) > 0 {
-			bytes := s.Budget.Cost(gone...)
-			freed.Blobs, freed.Bytes = freed.Blobs+int64(len(gone)), freed.Bytes+bytes
-			small = small || slices.ContainsFunc(gone, func(d cas.Digest) bool { return d.Size <= smallBytes })
-			s.blobs.Add(int64(len(gone)))
-			s.bytes.Add(bytes)
-			s.horizon.Store(max(s.horizon.Load(), newest.UnixMilli()))
-			s.Budget.update(func() { s.Budget.used -= bytes })
+			freed.Blobs, freed.Bytes, newest = freed.Blobs+int64(len(gone)), freed.Bytes+e.Budget.Cost(gone...), used
 		}
-		if failed == nil {
-			failed = err
+		if failed != nil && err == nil { // the next batch may free the room that this one lacked
+			err, e.last.began, e.last.trusted = failed, time.Time{}, time.Time{}
 		}
+		if len(gone) < len(batch) {
+			gone = e.absent(batch)
+		}
+		goal -= e.Budget.release(gone)
 	}
-	youngest, left := s.youngest(goal)
-	err = s.Store.Each(ctx, func(d cas.Digest, used time.Time) error {
-		age := s.age(used)
-		if !used.Before(s.before) || age < youngest || age == youngest && left <= 0 || s.needs.Builds[d] || s.Evictor.Evidence(d) {
-			return nil
-		}
-		if age == youngest {
-			left -= s.Budget.Cost(d)
-		}
-		if used.After(newest) {
-			newest = used
-		}
-		if batch = append(batch, d); len(batch) == evictBatch {
-			flush()
-		}
-		return nil
+	return freed, newest, errors.Join(err, ctx.Err())
+}
+
+// absent returns the blobs that have left the store. A coordinator that shares their files may have removed them.
+func (e *Evictor) absent(blobs []cas.Digest) []cas.Digest {
+	return slices.DeleteFunc(blobs, func(d cas.Digest) bool {
+		there, err := e.Store.UsedAt(d, time.Time{})
+		return there || err != nil
 	})
-	flush()
-	untidy := s.Tidy(ctx, s.before, small)
-	s.tidy = untidy == nil
-	return freed, errors.Join(err, failed, untidy, s.Budget.remeasure(ctx))
 }

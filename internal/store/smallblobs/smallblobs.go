@@ -11,6 +11,7 @@ import (
 	"errors"
 	"fmt"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	lru "github.com/hashicorp/golang-lru/v2"
@@ -38,7 +39,7 @@ const (
 type Store struct {
 	db             *kv.DB
 	uses, contents kv.Table
-	recordUse      time.Duration
+	recordUse      atomic.Int64                      // a time.Duration
 	unrecorded     *lru.Cache[cas.Digest, time.Time] // uses that the engine has refused
 	unsynced       unsynced
 
@@ -50,8 +51,13 @@ type Store struct {
 // blob is recorded at most once in recordUse; zero records only that it was added.
 func New(db *kv.DB, t kv.Table, recordUse time.Duration) *Store {
 	unrecorded, _ := lru.New[cas.Digest, time.Time](maxUnrecorded) // fails only without a size
-	return &Store{db: db, uses: t, contents: t + 1, recordUse: recordUse, unrecorded: unrecorded}
+	s := &Store{db: db, uses: t, contents: t + 1, unrecorded: unrecorded}
+	s.SetRecordUse(recordUse)
+	return s
 }
+
+// SetRecordUse changes the time that New was given.
+func (s *Store) SetRecordUse(every time.Duration) { s.recordUse.Store(int64(every)) }
 
 type use struct {
 	size int64
@@ -154,7 +160,7 @@ func (s *Store) SizeOf(sum [sha256.Size]byte) (size int64, found bool, err error
 func (s *Store) Missing(ds []cas.Digest, used time.Time) (missing []cas.Digest, err error) {
 	// A use of the past, as a peer reports it, must not replace one that is being recorded. So it is written
 	// while nobody else writes.
-	past := time.Since(used) >= s.recordUse
+	past := time.Since(used) >= time.Duration(s.recordUse.Load())
 	missing, due, err := s.look(s.removing.RLocker(), ds, used, !past)
 	if due && past {
 		missing, _, err = s.look(&s.removing, ds, used, true)
@@ -174,7 +180,7 @@ func (s *Store) look(lock sync.Locker, ds []cas.Digest, used time.Time, record b
 	for i, d := range ds {
 		if last[i].IsZero() || s.unsynced.has(last[i]) {
 			missing = append(missing, d)
-		} else if s.recordUse > 0 && used.Sub(last[i]) >= s.recordUse {
+		} else if every := time.Duration(s.recordUse.Load()); every > 0 && used.Sub(last[i]) >= every {
 			b.Set(s.uses, key(d), use{d.Size, used}.encode())
 		}
 	}

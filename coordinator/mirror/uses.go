@@ -1,0 +1,82 @@
+package mirror
+
+import (
+	"context"
+	"maps"
+	"slices"
+	"sync"
+	"time"
+
+	lru "github.com/hashicorp/golang-lru/v2"
+
+	"gavel/cas"
+	"gavel/internal/base/retry"
+)
+
+// uses has the blobs that were used here without a question to the peers.
+type uses struct {
+	every func() time.Duration
+	told  *lru.Cache[cas.Digest, time.Time]
+	wake  chan struct{}
+
+	mu     sync.Mutex
+	untold map[cas.Digest]struct{} // guarded by mu
+}
+
+// ShareUses returns a loop that tells a majority which blobs are read here, and copies them to a majority again if
+// others have evicted them. So a blob that is in use outlasts any one coordinator. The peers hear of a blob at most once
+// in the time that every returns. Call ShareUses before the first read.
+func (b *Blobs) ShareUses(every func() time.Duration) (run func(context.Context)) {
+	u := &uses{every: every, wake: make(chan struct{}, 1), untold: map[cas.Digest]struct{}{}}
+	u.told, _ = lru.New[cas.Digest, time.Time](maxUses) // fails only without a size
+	b.shelf.uses = u
+	return func(ctx context.Context) {
+		for retry.Pause(ctx, usesPause) && retry.PauseOr(ctx, compareEvery, u.wake) {
+			u.mu.Lock()
+			ds := slices.Collect(maps.Keys(u.untold))
+			clear(u.untold)
+			u.mu.Unlock()
+			if _, err := b.shelf.confirm(ctx, ds, cas.Digest.String); err != nil {
+				for _, d := range ds {
+					u.told.Remove(d) // the next read or comparison tells them
+				}
+			}
+		}
+	}
+}
+
+// used notes blobs for ShareUses.
+func (s *Shelf) used(ds ...cas.Digest) {
+	u := s.uses
+	if u == nil || len(ds) == 0 {
+		return
+	}
+	of, every, now := s.mirror.roster(), u.every(), time.Now()
+	if every == 0 || of.alone() {
+		return
+	}
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	for _, d := range ds {
+		told, _ := u.told.Get(d)
+		if now.Sub(told) >= every && len(u.untold) < maxUses && (every < confirmedFor || !s.confirmed.has(of.changed, d.String())) {
+			u.told.Add(d, now)
+			u.untold[d] = struct{}{}
+			retry.Wake(u.wake)
+		}
+	}
+}
+
+// copyUnused copies an item from the first peer that has it, which is no use of the item there. It reports whether that has worked.
+func (s *Shelf) copyUnused(ctx context.Context, key string) bool {
+	for _, p := range s.mirror.roster().others {
+		var away bool
+		if s.mirror.peer(p.ID, func(p *peerState) { away = p.away }); away || s.pull(ctx, p, []string{key}, 1) != nil {
+			continue
+		}
+		if version, _ := s.local.Version(key, time.Time{}); version > 0 {
+			return true
+		}
+	}
+	return false
+}

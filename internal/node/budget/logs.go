@@ -1,0 +1,125 @@
+package budget
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"time"
+
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
+	"gavel/api/words"
+	"gavel/internal/base/retry"
+)
+
+// Logs are the logs of builds in a store's directory.
+type Logs interface {
+	// Each calls visit for every log, with its size and its last write.
+	Each(ctx context.Context, visit func(bytes int64, written time.Time)) error
+	// RemoveBefore removes the logs that were last written before a time, and returns their number.
+	RemoveBefore(ctx context.Context, before time.Time) (int, error)
+}
+
+func (b *Budget) share(percent int64) int64 { return b.config.Bytes * percent / 100 }
+
+// logCost returns the room that all sharers need for the file of a log.
+func (b *Budget) logCost(bytes int64) int64 {
+	return (bytes + blockBytes - 1) / blockBytes * blockBytes * int64(b.config.Sharers)
+}
+
+// LogBytes returns how much of one build's log the store keeps, or 0 if it has no size.
+func (b *Budget) LogBytes() int64 {
+	if b.config.Bytes == 0 {
+		return 0
+	}
+	return max(logLeastBytes, b.config.Bytes/logParts/int64(b.config.Sharers))
+}
+
+// AdmitLog counts that a log grows from one size to another, or refuses that at once. After RESOURCE_EXHAUSTED the writer
+// should try again, and after FAILED_PRECONDITION drop the rest.
+func (b *Budget) AdmitLog(from, to int64) error {
+	bytes, percent := b.logCost(to)-b.logCost(from), int64(100)
+	if b.config.Bytes == 0 || bytes == 0 {
+		return nil
+	}
+	if to <= tinyBytes {
+		percent = mostPercent
+	}
+	forever := b.config.KeepsLogs()
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	crowded := b.logs.bytes+bytes > b.share(logsMostPercent)
+	if !crowded && b.over(percent, bytes) <= 0 {
+		b.logs.add(bytes)
+		return nil
+	}
+	if b.refusals++; crowded && forever {
+		return status.Errorf(codes.FailedPrecondition, "logs take half of the store's %s and are kept for ever, so the rest of this one is dropped", words.Size(b.config.Bytes))
+	}
+	b.logWaits = b.logWaits || crowded
+	retry.Wake(b.wake)
+	return status.Error(codes.ResourceExhausted, "the farm's store has no room for more of the log yet")
+}
+
+// spareLogs returns the room of the logs that go under pressure. It needs mu.
+func (b *Budget) spareLogs() int64 {
+	if b.config.Bytes == 0 || b.config.KeepsLogs() {
+		return 0
+	}
+	return max(0, b.logs.bytes-b.share(logsPercent))
+}
+
+// trimLogs removes the oldest logs down to their share, if the store needs room or a log was refused. It lists them
+// only for a part of that share.
+func (e *Evictor) trimLogs(ctx context.Context, pressed bool) (removed int64, err error) {
+	b := e.Budget
+	b.mu.Lock()
+	due := (pressed || b.logWaits) && b.spareLogs() > b.share(logsPercent)/changeParts
+	b.logWaits = false
+	b.mu.Unlock()
+	if !due {
+		return 0, nil
+	}
+	all := newAges()
+	if err := e.Logs.Each(ctx, func(bytes int64, written time.Time) { all.add(written, b.logCost(bytes)) }); err != nil {
+		return 0, err
+	}
+	var n int
+	if age, _ := all.cut(b.share(logsPercent)); all.total > b.share(logsPercent) {
+		before := all.now.Add(time.Nanosecond - max(age, min(b.config.Lease(), logLease)))
+		if n, err = e.Logs.RemoveBefore(ctx, before); n > 0 {
+			e.logHorizon.Store(max(e.logHorizon.Load(), before.UnixMilli()))
+		}
+	}
+	return int64(n), errors.Join(err, b.remeasure(ctx, &b.logs))
+}
+
+// ChooseLogs is ChooseBlobs for logs, with their sizes. It takes none that trimLogs has removed, or would remove next.
+func (e *Evictor) ChooseLogs(ctx context.Context, lacking func(visit func(bytes int64, written time.Time))) func(bytes int64, written time.Time) bool {
+	b, all := e.Budget, newAges()
+	b.mu.Lock()
+	held, room := b.logs.bytes, min(b.share(logsMostPercent)-b.logs.bytes, -b.over(100, 0)+b.evictable)
+	b.mu.Unlock()
+	if e.logHorizon.Load() == 0 && held > b.share(logsPercent)/2 && !b.config.KeepsLogs() { // it may have trimmed before its start
+		oldest := all.now
+		if e.Logs.Each(ctx, func(_ int64, written time.Time) {
+			oldest = slices.MinFunc([]time.Time{oldest, written}, time.Time.Compare)
+		}) == nil {
+			e.logHorizon.CompareAndSwap(0, oldest.UnixMilli())
+		}
+	}
+	horizon := time.UnixMilli(e.logHorizon.Load())
+	lacking(func(bytes int64, written time.Time) {
+		if written.After(horizon) {
+			all.add(written, b.logCost(bytes))
+		}
+	})
+	fits := all.newest(room)
+	if fits == nil {
+		return nil
+	}
+	return func(bytes int64, written time.Time) bool {
+		return written.After(horizon) && fits(written, b.logCost(bytes))
+	}
+}
