@@ -25,7 +25,7 @@ func (s store) unused(t *testing.T, d cas.Digest) time.Duration {
 // A join leased every blob at every coordinator, so a full cache refused builds.
 func TestCopiesAreNoUses(t *testing.T) {
 	play(t, 2, func(t *testing.T, nodes []*mirrortest.Node, stores []store) {
-		const age = 5 * time.Hour
+		const age = 2 * time.Hour
 		small, big := put(t, stores[0].here, "small"), put(t, stores[0].here, large)
 		time.Sleep(age)
 		indexed, err := stores[1].blobs.Open(lastuse.Routine(t.Context(), nil), small)
@@ -45,7 +45,8 @@ func TestCopiesAreNoUses(t *testing.T) {
 func TestAComparisonCopiesWhatIsChosenAndOldEvidence(t *testing.T) {
 	play(t, 2, func(t *testing.T, nodes []*mirrortest.Node, stores []store) {
 		evidence := put(t, stores[0].here, "evidence")
-		time.Sleep(2 * retain)
+		nodes[1].Retain = func(string) time.Duration { return time.Hour }
+		time.Sleep(2 * time.Hour)
 		chosen, other := put(t, stores[0].here, "chosen"), put(t, stores[0].here, "other")
 		_, err := stores[0].here.Missing(t.Context(), []cas.Digest{chosen, other}) // files get the true time
 		check(t, err)
@@ -69,7 +70,7 @@ func TestABlobThatIsReadOutlastsItsCoordinator(t *testing.T) {
 	play(t, 2, func(t *testing.T, _ []*mirrortest.Node, stores []store) {
 		go stores[0].blobs.ShareUses(func() time.Duration { return time.Hour })(t.Context())
 		stays, evicted := put(t, stores[0].blobs, "stays"), put(t, stores[0].blobs, large)
-		time.Sleep(5 * time.Hour)
+		time.Sleep(2 * time.Hour)
 		_, err := stores[1].here.Evict(t.Context(), []cas.Digest{evicted}, time.Now())
 		check(t, err)
 		check(t, read(t, stores[0].blobs, stays))
