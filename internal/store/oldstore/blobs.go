@@ -24,8 +24,9 @@ func moveFiles(ctx context.Context, from *source, name string, to Target, large 
 			return err
 		})
 	}
+	flush := func() error { return errors.Join(link(), w.Flush()) }
 	for _, below := range []string{"blobs", "swept"} {
-		err := from.files(ctx, name+"/"+below, func(f oldFile) error {
+		err := from.files(ctx, name+"/"+below, flush, func(f oldFile) error {
 			d, err := cas.NewDigest(filepath.Base(f.path), f.size)
 			switch {
 			case err != nil || d.Size == 0:
@@ -45,7 +46,7 @@ func moveFiles(ctx context.Context, from *source, name string, to Target, large 
 			return err
 		}
 	}
-	return errors.Join(link(), w.Flush())
+	return flush()
 }
 
 // linksAtOnce is how many large blobs wait for the disk together.
@@ -66,7 +67,11 @@ func copySwept(ctx context.Context, path string, d cas.Digest, to *disk.Store) e
 func movePacks(ctx context.Context, from *source, to Target) error {
 	packs := oldblobs.OpenPacks(filepath.Join(from.dir, oldblobs.PacksDir))
 	defer packs.Close() // they were only read
-	return packs.CopyTo(ctx, to.writer(kv.Blobs))
+	walk, err := from.walks.Begin(oldblobs.PacksDir)
+	if err != nil {
+		return err
+	}
+	return packs.CopyTo(ctx, to.writer(kv.Blobs), walk)
 }
 
 func (to Target) writer(t kv.Table) *oldblobs.Writer {

@@ -2,6 +2,7 @@ package oldstore
 
 import (
 	"bytes"
+	"context"
 	"encoding/binary"
 	"errors"
 	"fmt"
@@ -207,4 +208,30 @@ func FuzzPacks(f *testing.F) {
 		sure(t, Move(t.Context(), o.dir, to))
 		sure(t, to.Blobs.Scrub(t.Context(), func(int64) bool { return true }, func(d cas.Digest) { t.Errorf("%s is damaged", d) }))
 	})
+}
+
+// A conversion that systemd ended after 90 s once began again at each start, and never came to its end.
+func TestAMoveThatIsStoppedAgainAndAgainComesToItsEnd(t *testing.T) {
+	o, to := newOldBlobs(t), openTarget(t, t.TempDir(), vfs.NewMem())
+	for range 30 {
+		b := o.blob(20)
+		o.want["blobs"][b.Digest] = o.write(blobPath("blobs", b.Digest), b.Data)
+		o.write("names/"+b.Digest.Hash[:2]+"/"+b.Digest.Hash, nil)
+	}
+	to.every = 2
+	for starts := 1; ; starts++ {
+		ctx, stop := context.WithCancel(t.Context())
+		to.Progress = func(files int, _ string) {
+			if files == 8 {
+				stop()
+			}
+		}
+		err := Move(ctx, o.dir, to)
+		if stop(); err == nil && starts > 5 {
+			break
+		} else if !errors.Is(err, context.Canceled) || starts == 30 {
+			t.Fatalf("start %d ends with %v", starts, err)
+		}
+	}
+	o.check("after the last start", to)
 }

@@ -1,9 +1,10 @@
 // Package oldstore moves what earlier formats have stored in a directory into a store with an engine. The move
-// never changes the old directory, never replaces a later use by an earlier one, and may be cut at any point and run
-// again. Only Remove deletes the old files.
+// never changes the old directory, never replaces a later use by an earlier one, and may be cut at any point. It then
+// goes on where it was. Only Remove deletes the old files.
 package oldstore
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -17,6 +18,7 @@ import (
 	"gavel/internal/store/oldstore/oldblobs"
 	"gavel/internal/store/oldstore/oldjournal"
 	"gavel/internal/store/oldstore/oldrows"
+	"gavel/internal/store/oldstore/resume"
 )
 
 // Target is the new store. Its directories must differ from those of the old one.
@@ -24,7 +26,14 @@ type Target struct {
 	DB                  *kv.DB
 	Blobs, Kept, Layers *disk.Store // over kv.Blobs, kv.KeptBlobs and kv.ImageLayers
 	Log                 *slog.Logger
+	// Progress, unless nil, is told the number of files so far and the path of the next one.
+	Progress func(files int, path string)
+
+	every int // in place of placeEvery, unless it is 0
 }
+
+// placeEvery is how many files are moved before the place is recorded, which takes a sync.
+const placeEvery = 4096
 
 // part is one kind of things in an old store.
 type part struct {
@@ -50,7 +59,7 @@ var parts = []part{
 				return err
 			}
 		}
-		return oldrows.Move(ctx, from.dir, to.DB)
+		return oldrows.Resume(ctx, from.dir, to.DB, from.walks)
 	}},
 }
 
@@ -81,6 +90,13 @@ func move(ctx context.Context, dir string, to Target, again bool) error {
 		return nil
 	}
 	var from *source
+	files := 0
+	walks := &resume.Walks{DB: to.DB, Every: cmp.Or(to.every, placeEvery), Fresh: again, Tell: func(path string) {
+		if to.Progress != nil {
+			to.Progress(files, path)
+		}
+		files++
+	}}
 	for _, p := range parts {
 		_, done, err := to.DB.Get(kv.Marks, []byte(p.name))
 		if err == nil && done && !again {
@@ -88,7 +104,7 @@ func move(ctx context.Context, dir string, to Target, again bool) error {
 		}
 		if err == nil && from == nil {
 			to.Log.Info("moving the store to its new format", "dir", dir)
-			from, err = openSource(dir)
+			from, err = openSource(dir, walks)
 		}
 		if err == nil {
 			err = p.move(ctx, from, to)

@@ -12,11 +12,13 @@ import (
 	"time"
 
 	"gavel/internal/store/oldstore/oldjournal"
+	"gavel/internal/store/oldstore/resume"
 )
 
 // source is the directory of an old store. Processes of an earlier release may still write to it.
 type source struct {
 	dir     string
+	walks   *resume.Walks
 	journal map[string]oldFile // by their paths below dir
 }
 
@@ -29,8 +31,8 @@ type oldFile struct {
 }
 
 // openSource reads the journal, before any file: a segment goes only when its files are in their places.
-func openSource(dir string) (*source, error) {
-	s := &source{dir: dir, journal: map[string]oldFile{}}
+func openSource(dir string, walks *resume.Walks) (*source, error) {
+	s := &source{dir: dir, walks: walks, journal: map[string]oldFile{}}
 	segments, err := oldjournal.Segments(dir)
 	if err != nil {
 		return nil, err
@@ -52,8 +54,13 @@ func openSource(dir string) (*source, error) {
 }
 
 // files calls visit for each file below a directory of the store, with its path below that. A file that the journal
-// has comes with the journal's content, because a power cut may have damaged or removed it in its place.
-func (s *source) files(ctx context.Context, below string, visit func(oldFile) error) error {
+// has comes with the journal's content, because a power cut may have damaged or removed it in its place. files
+// skips what an earlier run has moved. flush must store all files that were visited.
+func (s *source) files(ctx context.Context, below string, flush func() error, visit func(oldFile) error) error {
+	walk, err := s.walks.Begin(below)
+	if err != nil {
+		return err
+	}
 	journaled := map[string]oldFile{}
 	for path, f := range s.journal {
 		if inner, ok := strings.CutPrefix(path, below+"/"); ok {
@@ -62,15 +69,24 @@ func (s *source) files(ctx context.Context, below string, visit func(oldFile) er
 		}
 	}
 	root := filepath.Join(s.dir, below) + "/" // the slash follows a link to another disk
-	err := filepath.WalkDir(root, func(path string, e fs.DirEntry, err error) error {
-		if err != nil || e.IsDir() {
+	err = filepath.WalkDir(root, func(path string, e fs.DirEntry, err error) error {
+		inner := strings.TrimPrefix(path, root)
+		switch passed := inner != "" && walk.Passed(inner); {
+		case err != nil || ctx.Err() != nil:
 			return errors.Join(ignoreAbsent(err), ctx.Err())
+		case passed && e.IsDir():
+			return fs.SkipDir
+		case passed || e.IsDir():
+			return nil
+		}
+		if err := walk.Reach(inner, flush); err != nil {
+			return err
 		}
 		info, err := e.Info()
 		if err != nil {
 			return ignoreAbsent(err)
 		}
-		f := oldFile{strings.TrimPrefix(path, root), info.Size(), info.ModTime(), func() ([]byte, error) { return os.ReadFile(path) }}
+		f := oldFile{inner, info.Size(), info.ModTime(), func() ([]byte, error) { return os.ReadFile(path) }}
 		if right, ok := journaled[f.path]; ok {
 			f.size, f.read = right.size, right.read
 			delete(journaled, f.path)

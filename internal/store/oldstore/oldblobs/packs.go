@@ -14,6 +14,7 @@ import (
 
 	"gavel/cas"
 	"gavel/internal/store/oldstore/oldcatalog"
+	"gavel/internal/store/oldstore/resume"
 	"gavel/internal/store/smallblobs"
 )
 
@@ -54,8 +55,8 @@ func (p *Packs) Get(d cas.Digest) ([]byte, error) {
 	return content, nil
 }
 
-// CopyTo writes the blobs that the catalog names, pack by pack. They are on the disk when it returns.
-func (p *Packs) CopyTo(ctx context.Context, w *Writer) error {
+// CopyTo writes the blobs that the catalog names, pack by pack. They are on the disk when it returns. walk may be nil.
+func (p *Packs) CopyTo(ctx context.Context, w *Writer, walk *resume.Walk) error {
 	if err := p.catalog.Follow(); err != nil {
 		return err
 	}
@@ -64,8 +65,12 @@ func (p *Packs) CopyTo(ctx context.Context, w *Writer) error {
 		return cmp.Or(cmp.Compare(a.Pack, b.Pack), cmp.Compare(a.Offset, b.Offset))
 	})
 	for _, c := range all {
-		if !smallblobs.Takes(c.Size) {
+		place := fmt.Sprintf("%016x/%016x", c.Pack, c.Offset)
+		if !smallblobs.Takes(c.Size) || walk.Passed(place) {
 			continue
+		}
+		if err := walk.Reach(place, w.Flush); err != nil {
+			return err
 		}
 		content, err := p.read(c)
 		if err := cmp.Or(ctx.Err(), w.Add(c.Digest(), content, c.Time(), err)); err != nil {
@@ -81,7 +86,7 @@ func MovePacks(ctx context.Context, dir string, w *Writer) error {
 	defer p.Close() // it was only read
 	found, err := os.ReadDir(dir)
 	if err == nil {
-		err = p.CopyTo(ctx, w)
+		err = p.CopyTo(ctx, w, nil)
 	}
 	for _, e := range found {
 		if err == nil && (e.Name() == catalogName || strings.HasSuffix(e.Name(), packSuffix)) {

@@ -52,7 +52,7 @@ func (p *Part) moveOnce(dir string, db *kv.DB) error {
 	if _, done, err := db.Get(kv.Marks, []byte(p.dir)); done || err != nil {
 		return err
 	}
-	if err := p.move(context.Background(), dir, db); err != nil {
+	if err := p.move(context.Background(), dir, db, nil); err != nil {
 		return err
 	}
 	var mark kv.Batch

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"gavel/internal/store/kv"
+	"gavel/internal/store/oldstore/resume"
 	"gavel/internal/store/rows"
 )
 
@@ -63,9 +64,12 @@ func Dirs() (dirs []string) {
 }
 
 // Move copies the small files of a store's directory into an engine, with their times. They are durable when it returns.
-func Move(ctx context.Context, store string, db *kv.DB) error {
+func Move(ctx context.Context, store string, db *kv.DB) error { return Resume(ctx, store, db, nil) }
+
+// Resume is Move, but goes on where an earlier call was stopped.
+func Resume(ctx context.Context, store string, db *kv.DB, walks *resume.Walks) error {
 	for _, p := range parts {
-		if err := p.move(ctx, filepath.Join(store, p.dir), db); err != nil {
+		if err := p.move(ctx, filepath.Join(store, p.dir), db, walks); err != nil {
 			return err
 		}
 	}
@@ -83,12 +87,29 @@ func File(db *kv.DB, name string, at time.Time) error {
 	return Grants.merge(db, found)
 }
 
-func (p *Part) move(ctx context.Context, dir string, db *kv.DB) error {
+func (p *Part) move(ctx context.Context, dir string, db *kv.DB, walks *resume.Walks) error {
 	var batch []rows.Row
 	size := 0
-	err := fs.WalkDir(os.DirFS(dir), ".", func(name string, e fs.DirEntry, err error) error {
+	flush := func() error {
+		defer func() { batch, size = nil, 0 }()
+		return p.merge(db, batch)
+	}
+	walk, err := walks.Begin(p.dir)
+	if err != nil {
+		return err
+	}
+	err = fs.WalkDir(os.DirFS(dir), ".", func(name string, e fs.DirEntry, err error) error {
+		if err == nil && walk.Passed(name) {
+			if e.IsDir() {
+				return fs.SkipDir
+			}
+			return nil
+		}
 		var found []rows.Row
 		if err == nil && !e.IsDir() {
+			if err := walk.Reach(name, flush); err != nil {
+				return err
+			}
 			var info fs.FileInfo
 			if info, err = e.Info(); err == nil {
 				found, err = p.read(file{name, filepath.Join(dir, name), e.Type(), info.ModTime()})
@@ -99,14 +120,13 @@ func (p *Part) move(ctx context.Context, dir string, db *kv.DB) error {
 		}
 		for i := 0; i < len(found) && err == nil; i++ {
 			if batch, size = append(batch, found[i]), size+len(found[i].Content); len(batch) >= batchRows || size >= batchBytes {
-				err = p.merge(db, batch)
-				batch, size = nil, 0
+				err = flush()
 			}
 		}
 		return errors.Join(err, ctx.Err())
 	})
 	if err == nil {
-		err = p.merge(db, batch)
+		err = flush()
 	}
 	if err != nil {
 		return fmt.Errorf("moving %s into the store's engine: %w", dir, err)
