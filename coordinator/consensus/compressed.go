@@ -20,6 +20,7 @@ var zstdMagic = []byte{0x28, 0xb5, 0x2f, 0xfd}
 // earlier release can install the snapshots that raft sends.
 type compressedSnapshots struct {
 	raft.SnapshotStore
+	dir       string       // has a directory for each snapshot
 	lastBytes atomic.Int64 // the uncompressed size of the last snapshot written
 }
 
@@ -55,7 +56,11 @@ func (s *compressingSink) Close() error {
 		return errors.Join(err, s.Cancel())
 	}
 	s.store.lastBytes.Store(s.bytes)
-	return s.SnapshotSink.Close()
+	err := s.SnapshotSink.Close()
+	if err == nil {
+		s.store.writeSum(s.ID())
+	}
+	return err
 }
 
 // Open implements raft.SnapshotStore. It decompresses the snapshot twice. The first pass only measures the

@@ -16,7 +16,7 @@ func TestSnapshotsAreCompressedOnTheDiskOnly(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	store := &compressedSnapshots{SnapshotStore: files}
+	store := &compressedSnapshots{SnapshotStore: files, dir: t.TempDir()}
 	state := bytes.Repeat([]byte("\x0ca build's record"), 100_000)
 	_, transport := raft.NewInmemTransport("")
 	for i, writer := range []raft.SnapshotStore{files, store} {

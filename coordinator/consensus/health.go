@@ -14,12 +14,14 @@ type Health struct {
 	Stalled time.Duration // how long a write has been waiting for the disk
 	Failure error         // the error from a write that failed in the last few seconds
 	Waiting time.Duration // how long commands have been proposed here without any being committed
+	Term    uint64
+	Owing   bool // the node has dropped entries, and does not have them again yet
 }
 
 // Health returns the node's present health.
 func (n *Node) Health() (h Health) {
 	h.Stalled, h.Failure = n.store.bolt.trouble()
-	h.Waiting = n.undecided.duration()
+	h.Waiting, h.Term, h.Owing = n.undecided.duration(), n.raft.CurrentTerm(), n.gate.owing.Load()
 	if n.Leads() {
 		h.Leader = n.config.id()
 	} else if _, id := n.raft.LeaderWithID(); string(id) != n.config.id() && time.Since(n.raft.LastContact()) < n.config.Timing.Election {

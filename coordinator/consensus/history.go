@@ -57,50 +57,49 @@ func (n newestSnapshotOnly) List() ([]*raft.SnapshotMeta, error) {
 
 // errDamaged means that a node cannot start from the data on its disk.
 var errDamaged = errors.New("the snapshots are damaged, and the log is too short to restore the state without " +
-	"them. See \"A coordinator lost its disk\" in docs/guides/operating/TROUBLE.md")
+	"them. No other coordinator has a copy, so restore a backup with `gavel restore`")
 
 // setAside moves unreadable snapshots to the directory damaged/, so that they are neither counted toward
 // snapshotsKept nor sent to peers. It does so only if the state can be rebuilt from an older snapshot and
 // the log. Otherwise setAside changes nothing and returns an error.
-func setAside(dir string, snapshots raft.SnapshotStore, entries raft.LogStore, log hclog.Logger) error {
-	all, err := snapshots.List()
+func (s *store) setAside(log hclog.Logger) error {
+	all, err := s.files.List()
 	if err != nil {
 		return fmt.Errorf("listing the snapshots: %w", err)
 	}
-	var damaged []*raft.SnapshotMeta
-	for _, s := range all {
-		_, r, err := snapshots.Open(s.ID) // Open checks every byte
-		if err != nil {
-			log.Error("a snapshot is unreadable", "id", s.ID, "error", err)
-			damaged = append(damaged, s)
-			continue
-		}
-		if err := r.Close(); err != nil {
-			return fmt.Errorf("closing the snapshot %s: %w", s.ID, err)
-		}
-		if len(damaged) == 0 {
-			return nil
-		}
-		if err := follows(entries, s.Index); err != nil {
-			return fmt.Errorf("%w: after the snapshot %s: %w", errDamaged, s.ID, err)
-		}
-		break
+	var why []error
+	var whole *raft.SnapshotMeta
+	damaged := s.files.unlisted(all)
+	for _, id := range damaged {
+		why = append(why, fmt.Errorf("%s is damaged, or its %s", filepath.Join(s.files.dir, id, metaName), sumName))
 	}
-	if len(damaged) == len(all) {
-		if len(all) == 0 {
-			return nil
+	for i := 0; i < len(all) && whole == nil; i++ {
+		if _, r, err := s.files.Open(all[i].ID); err != nil { // Open checks every byte
+			damaged, why = append(damaged, all[i].ID), append(why, fmt.Errorf("%s: %w", filepath.Join(s.files.dir, all[i].ID, "state.bin"), err))
+		} else if whole = all[i]; r.Close() != nil {
+			return fmt.Errorf("closing the snapshot %s", whole.ID)
 		}
-		return errDamaged
 	}
-	place := filepath.Join(dir, "damaged")
+	if len(damaged) == 0 {
+		return nil
+	}
+	log.Error("snapshots are unreadable", "error", errors.Join(why...))
+	if whole == nil {
+		return errors.Join(append(why, errDamaged)...)
+	}
+	if err := follows(s.bolt, whole.Index); err != nil {
+		return errors.Join(append(why, fmt.Errorf("after the snapshot %s: %w", whole.ID, err), errDamaged)...)
+	}
+	place := filepath.Join(filepath.Dir(s.path), "damaged")
 	if err := os.MkdirAll(place, 0o700); err != nil {
 		return fmt.Errorf("moving a damaged snapshot aside: %w", err)
 	}
-	for _, s := range damaged {
-		if err := os.Rename(filepath.Join(dir, "snapshots", s.ID), filepath.Join(place, s.ID)); err != nil {
+	for _, id := range damaged {
+		if err := os.Rename(filepath.Join(s.files.dir, id), filepath.Join(place, id)); err != nil {
 			return fmt.Errorf("moving a damaged snapshot aside: %w", err)
 		}
-		log.Warn("a damaged snapshot is set aside; an older one and the log replace it", "id", s.ID, "in", place)
+		s.damaged.Add(1)
+		log.Warn("a damaged snapshot is set aside; another one and the log replace it", "id", id, "in", place)
 	}
 	return nil
 }

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
+	raftboltdb "github.com/hashicorp/raft-boltdb/v2"
 
 	"gavel/internal/base/durable"
 	"gavel/internal/base/retry"
@@ -123,7 +124,7 @@ func (s *store) mend(c *Config) error {
 			return fmt.Errorf("reading the raft log's former last index: %w", err)
 		}
 	}
-	lost := setAside(c.Dir, s.files, s.bolt, c.Log)
+	lost := s.setAside(c.Log)
 	if lost != nil && !errors.Is(lost, errDamaged) {
 		return lost
 	}
@@ -136,7 +137,7 @@ func (s *store) mend(c *Config) error {
 	case lost != nil && alone:
 		return lost
 	case v.fresh > 0 && alone:
-		return fmt.Errorf("%s has a %w. No other coordinator has a copy, so restore the farm from a backup", s.path, v.why)
+		return fmt.Errorf("%s has a %w. No other coordinator has a copy, so restore the farm from a backup with `gavel restore`", s.path, v.why)
 	case lost != nil:
 		c.Log.Error("the snapshots are damaged; the leader sends the state again")
 		return s.drop(c, v, true)
@@ -180,6 +181,30 @@ func (s *store) drop(c *Config, v survey, all bool) error {
 	}
 	if err != nil {
 		return fmt.Errorf("dropping the damaged part of the raft log: %w", err)
+	}
+	return nil
+}
+
+// ReplaceLog replaces a raft.db that is damaged or gone, and with it the node's term and vote. term must be the highest
+// term of all other voters, asked after the loss, so the node has never voted in a later one. The node goes on in the next
+// term, which deposes the leader, and owes an entry of that term. Only a leader that was elected without this node can
+// send one, and such a leader has all that was committed. So the others must be a majority.
+func ReplaceLog(dir string, term uint64) error {
+	path, fresh, place := filepath.Join(dir, "raft.db"), filepath.Join(dir, "raft.db.new"), filepath.Join(dir, "damaged")
+	err := errors.Join(os.RemoveAll(fresh), os.MkdirAll(place, 0o700))
+	var log Disk
+	if err == nil {
+		log, err = openBolt(raftboltdb.Options{Path: fresh})
+	}
+	if err == nil {
+		err = errors.Join(log.SetUint64(termKey, term+1), log.Set(owedKey, fmt.Append(nil, term+1, 0)), log.Close())
+	}
+	if err == nil {
+		_ = os.Rename(path, filepath.Join(place, "raft.db")) // it may be gone
+		err = errors.Join(os.Rename(fresh, path), durable.SyncDir(dir))
+	}
+	if err != nil {
+		return fmt.Errorf("replacing the raft log %s: %w", path, err)
 	}
 	return nil
 }

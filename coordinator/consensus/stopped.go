@@ -19,7 +19,7 @@ func OpenStopped(dir string) (*Stopped, error) {
 	if err != nil {
 		return nil, err
 	}
-	if err := setAside(dir, st.files, st.bolt, hclog.NewNullLogger()); err != nil {
+	if err := st.setAside(hclog.NewNullLogger()); err != nil {
 		return nil, errors.Join(err, st.bolt.Close())
 	}
 	return &Stopped{st}, nil

@@ -52,7 +52,7 @@ func openStore(dir string, open func(raftboltdb.Options) (Disk, error), log hclo
 	if err != nil {
 		return nil, errors.Join(fmt.Errorf("opening the snapshots in %s: %w", dir, err), bolt.Close())
 	}
-	snapshots := &compressedSnapshots{SnapshotStore: files}
+	snapshots := &compressedSnapshots{SnapshotStore: files, dir: filepath.Join(dir, "snapshots")}
 	cache, err := raft.NewLogCache(logCacheEntries, retainingLog{bolt, snapshots})
 	if err != nil {
 		return nil, errors.Join(fmt.Errorf("caching the raft log: %w", err), bolt.Close())

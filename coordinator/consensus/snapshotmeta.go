@@ -1,0 +1,52 @@
+package consensus
+
+import (
+	"crypto/sha256"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/hashicorp/raft"
+
+	"gavel/internal/base/durable"
+)
+
+// Raft has no checksum of a snapshot's meta.json, which has its index and the members. So a file beside it has one.
+// Snapshots of earlier releases lack that file, and are read unchecked.
+const metaName, sumName = "meta.json", "meta.sha256"
+
+func (c *compressedSnapshots) sumOf(id string) ([]byte, error) {
+	raw, err := os.ReadFile(filepath.Join(c.dir, id, metaName))
+	return fmt.Appendf(nil, "%x\n", sha256.Sum256(raw)), err
+}
+
+func (c *compressedSnapshots) writeSum(id string) {
+	if sum, err := c.sumOf(id); err == nil {
+		_ = durable.File{Mode: 0o644}.Write(filepath.Join(c.dir, id, sumName), sum) // the snapshot is good without it
+	}
+}
+
+// List implements raft.SnapshotStore. It leaves out snapshots whose meta.json is damaged.
+func (c *compressedSnapshots) List() ([]*raft.SnapshotMeta, error) {
+	all, err := c.SnapshotStore.List()
+	return slices.DeleteFunc(all, func(s *raft.SnapshotMeta) bool {
+		sum, err := c.sumOf(s.ID)
+		want, unknown := os.ReadFile(filepath.Join(c.dir, s.ID, sumName))
+		return errors.Is(err, fs.ErrNotExist) || err == nil && unknown == nil && string(sum) != string(want)
+	}), err
+}
+
+// unlisted returns the snapshots that are missing from a list although they are not older than all in a full one.
+func (c *compressedSnapshots) unlisted(listed []*raft.SnapshotMeta) (ids []string) {
+	found, _ := os.ReadDir(c.dir) // List has read it
+	for _, e := range found {
+		if id := e.Name(); len(listed) < snapshotsKept && e.IsDir() && !strings.HasSuffix(id, ".tmp") && !slices.ContainsFunc(listed, func(s *raft.SnapshotMeta) bool { return s.ID == id }) {
+			ids = append(ids, id)
+		}
+	}
+	return ids
+}
