@@ -43,7 +43,7 @@ func (p *Publisher) signCheckpoints(ctx context.Context) {
 // checkpoint signs the present log, has the checkpoint cosigned and publishes it.
 func (p *Publisher) checkpoint(ctx context.Context) error {
 	at := p.outbox.position()
-	if at.Leaves == p.log().Published().Size {
+	if at.Leaves == p.log().Published().Size && !p.unsound.Load() {
 		return nil
 	}
 	root, err := p.log().RootAt(at.Leaves)
@@ -85,6 +85,7 @@ func (p *Publisher) checkpoint(ctx context.Context) error {
 	if err := p.log().Publish(note); err != nil {
 		return fmt.Errorf("publishing the checkpoint: %w", err)
 	}
+	p.unsound.Store(false)
 	select {
 	case p.shown <- struct{}{}:
 	default:

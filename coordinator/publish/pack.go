@@ -116,7 +116,7 @@ func (p *Publisher) pack(ctx context.Context, n, least uint64) error {
 			return errLater
 		}
 		return p.packer.bundles.Pack(end, func(add func(string, []byte) error) error {
-			return p.addFiles(ctx, first, leaves[:shown], add)
+			return p.addFiles(ctx, first, leaves[:shown], add, func(string, []byte) error { return nil })
 		})
 	})
 }
@@ -154,8 +154,8 @@ func (p *Publisher) shownLeaves(ctx context.Context, leaves []*evidence.Leaf) (i
 }
 
 // addFiles adds the files of the epochs and builds that begin in some leaves. The order of the log keeps
-// files together that repeat each other.
-func (p *Publisher) addFiles(ctx context.Context, first uint64, leaves []*evidence.Leaf, add func(string, []byte) error) error {
+// files together that repeat each other. copied gets each file that had to come from a peer.
+func (p *Publisher) addFiles(ctx context.Context, first uint64, leaves []*evidence.Leaf, add, copied func(string, []byte) error) error {
 	read := func(path string, limit int64, check func([]byte) error) ([]byte, error) {
 		raw, own := p.files.Read(ctx, path, limit)
 		if own == nil {
@@ -166,9 +166,9 @@ func (p *Publisher) addFiles(ctx context.Context, first uint64, leaves []*eviden
 		}
 		raw, err := p.readPeers(ctx, path, limit, check)
 		if err != nil {
-			return nil, errors.Join(own, err)
+			return nil, errors.Join(fmt.Errorf("%s: %w", path, own), err)
 		}
-		return raw, nil
+		return raw, copied(path, raw)
 	}
 	builds, err := p.outbox.buildsAt(first, first+uint64(len(leaves)))
 	if err != nil {

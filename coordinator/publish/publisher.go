@@ -90,6 +90,8 @@ type Publisher struct {
 	completed  uint64        // held epochs before this one are whole; only used by showEpochs
 	goal       atomic.Uint64 // how many items there were when CaughtUp was first asked
 
+	unsound atomic.Bool           // the published checkpoint is damaged
+	remade  []string              // the damaged files that Open has made again; only used by Scrub
 	stalled atomic.Pointer[stall] // nil unless the log waits for a blob
 
 	listing   sync.Mutex // held while a status list is made, so that an older one never replaces it
@@ -107,7 +109,9 @@ func Open(c Config) (_ *Publisher, err error) {
 	p.membership.known = evidence.Founders(c.Genesis)
 	p.packer.bundles, p.packer.writing = history.Open(LogDir(c.Dir), c.Bucket), make(chan struct{}, 1)
 	p.files = tlog.NewDir(LogDir(c.Dir), p.packer.bundles)
-	if p.tiles, err = tlog.OpenLog(LogDir(c.Dir)); err != nil {
+	if err := p.openLog(); errors.Is(err, tlog.ErrDamaged) {
+		return nil, fmt.Errorf("%w (the file sealed must agree with the last files below tile/)", err)
+	} else if err != nil {
 		return nil, err
 	}
 	if err := p.log().PutFile(evidence.GenesisPath, wire.Encode(c.Genesis)); err != nil {
@@ -117,6 +121,9 @@ func Open(c Config) (_ *Publisher, err error) {
 		return nil, err
 	}
 	at := p.outbox.position()
+	if at.Leaves > p.log().Size() {
+		return nil, errors.Join(fmt.Errorf("%w: %s has %d leaves, but evidence.db counts %d", tlog.ErrDamaged, LogDir(c.Dir), p.log().Size(), at.Leaves), p.outbox.close())
+	}
 	// A node that joined has no key that was replaced before. It copies what those keys signed.
 	if _, err := p.clusterSigner(at.Key); err != nil && build.MemberIndex(c.Genesis.Coordinators, c.Self) >= 0 {
 		return nil, errors.Join(fmt.Errorf("opening the log: %w", err), p.outbox.close())

@@ -5,12 +5,20 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
 	"time"
 
+	"gavel/internal/base/retry"
 	"gavel/internal/proof/history"
+	"gavel/raftfsm"
+	"gavel/raftfsm/wire"
+	"gavel/verify/evidence"
+	"gavel/verify/tlog"
 )
 
-// Scrub checks all tiles and bundles of this node's log, and replaces damaged ones with what peers have. It returns how
+// Scrub checks all files of this node's log, and replaces damaged ones with what peers have. It returns how
 // many it has replaced. It also moves old bundles to the bucket. pace is told the size of each file, and ends the scrub
 // by returning false.
 func (p *Publisher) Scrub(ctx context.Context, pace func(bytes int64) bool) (mended int, err error) {
@@ -19,7 +27,8 @@ func (p *Publisher) Scrub(ctx context.Context, pace func(bytes int64) bool) (men
 	})
 	s := bundleScrub{Publisher: p}
 	s.run(ctx, pace)
-	paths = append(paths, s.mended...)
+	s.checkpoint()
+	paths, p.remade = slices.Concat(paths, s.mended, p.remade), nil
 	for _, path := range paths {
 		p.config.Log.Error("a file of the transparency log was damaged on disk, and is replaced", "file", path)
 	}
@@ -42,9 +51,13 @@ func (s *bundleScrub) run(ctx context.Context, pace func(int64) bool) {
 	paced := func(bytes int64) bool { going = going && pace(bytes); return going }
 	for n := uint64(0); n*history.RangeLeaves < s.outbox.position().Leaves && going && ctx.Err() == nil; n++ {
 		if n >= s.packer.whole.Load() && !bundles.Has(n) || s.bucket != nil && bundles.Moved(n) {
+			s.unpacked(ctx, n, paced)
 			continue
 		}
 		err := bundles.Check(ctx, n, paced)
+		if err == nil {
+			s.unpacked(ctx, n, paced)
+		}
 		if errors.Is(err, history.ErrDamaged) {
 			err = s.mend(ctx, n, err)
 		} else if err == nil && s.bucket == nil {
@@ -61,6 +74,77 @@ func (s *bundleScrub) run(ctx context.Context, pace func(int64) bool) {
 		s.mended = append(s.mended, names...)
 		return err
 	}))
+}
+
+// unpacked checks the files of a range that its bundle does not have yet.
+func (s *bundleScrub) unpacked(ctx context.Context, n uint64, pace func(int64) bool) {
+	var bytes int64
+	err := s.packer.change(func() error {
+		first := s.packer.bundles.End(n)
+		leaves, err := s.leaves(first, min((n+1)*history.RangeLeaves, s.outbox.position().Leaves))
+		if err != nil || len(leaves) == 0 {
+			return err
+		}
+		shown, err := s.shownLeaves(ctx, leaves)
+		if err != nil {
+			return err
+		}
+		count := func(_ string, raw []byte) error { bytes += int64(len(raw)); return nil }
+		return s.addFiles(ctx, first, leaves[:shown], count, func(path string, raw []byte) error {
+			s.mended = append(s.mended, path)
+			return errors.Join(os.RemoveAll(filepath.Join(LogDir(s.config.Dir), path)), s.log().PutFile(path, raw))
+		})
+	})
+	if pace(bytes) {
+		s.damage = cmp.Or(s.damage, err)
+	}
+}
+
+// checkpoint has the checkpoint signed again if its signatures do not hold.
+func (s *bundleScrub) checkpoint() {
+	size := s.log().Published().Size
+	members, err := s.cosigners(size)
+	if size == 0 || err != nil {
+		return
+	}
+	var key []byte
+	note, err := s.ReadFile(tlog.CheckpointPath, tlog.MaxNoteBytes)
+	if err == nil {
+		_, key, err = s.openOwn(s.origin, note)
+	}
+	if err == nil {
+		trust := evidence.TrustIn(s.origin, key, members)
+		_, err = trust.Open(note)
+	}
+	if err != nil && s.outbox.position().Leaves == size && !s.unsound.Swap(true) { // otherwise a new one is due anyway
+		s.mended = append(s.mended, tlog.CheckpointPath)
+		retry.Wake(s.grown)
+	}
+}
+
+// openLog opens the log. It first removes a damaged genesis or checkpoint, which are made again.
+func (p *Publisher) openLog() (err error) {
+	dir := LogDir(p.config.Dir)
+	remake := func(name string, check func(raw []byte) error) bool {
+		raw, err := os.ReadFile(filepath.Join(dir, name))
+		if err != nil || check(raw) == nil || os.Remove(filepath.Join(dir, name)) != nil {
+			return false
+		}
+		p.remade = append(p.remade, name)
+		return true
+	}
+	remake(evidence.GenesisPath, func(raw []byte) error { // that of another farm stays, and is refused
+		var g raftfsm.Genesis
+		if err := wire.Decode(raw, &g); err != nil {
+			return err
+		}
+		return g.Validate()
+	})
+	p.tiles, err = tlog.OpenLog(dir)
+	if errors.Is(err, tlog.ErrDamaged) && remake(tlog.CheckpointPath, func(raw []byte) error { _, _, err := p.openOwn(p.origin, raw); return err }) {
+		p.tiles, err = tlog.OpenLog(dir)
+	}
+	return err
 }
 
 // mend packs a range again. The files in undamaged blocks come from the old bundle.
