@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"hash/crc32"
 	"io"
 	"io/fs"
 	"maps"
@@ -37,6 +38,17 @@ type revision struct {
 	Version        uint64          `json:"version"`
 	Content        json.RawMessage `json:"content,omitempty"` // empty if the file is removed
 	UsedWallMillis int64           `json:"used_wall_millis,omitempty"`
+}
+
+// storedRevision is a revision's file. Earlier releases wrote no checksum.
+type storedRevision struct {
+	revision
+	Sum uint32 `json:"crc32,omitempty"`
+}
+
+func (v revision) sum() uint32 {
+	raw, _ := json.Marshal(v) // it fails only if writing does too
+	return crc32.ChecksumIEEE(raw)
 }
 
 // mirrored is the registry as a mirror.Local. Its keys are the paths of files in the registry.
@@ -84,11 +96,17 @@ func (m *mirrored) load(ctx context.Context, kind string) error {
 		m.revisions[key] = revision{Version: 1, Content: content}
 		return err
 	}), each(m.revisionFile(kind), func(key string) error {
-		var v revision
-		if err := m.registry.read(m.revisionFile(key), &v); err != nil {
+		raw, err := os.ReadFile(m.revisionFile(key))
+		if err != nil {
 			return err
 		}
-		return m.apply(key, v)
+		var v storedRevision
+		if json.Unmarshal(raw, &v) == nil && v.Version > 0 && (v.Sum == 0 || v.Sum == v.sum()) {
+			return m.apply(key, v.revision)
+		}
+		// The file itself stands for its revision, and a peer's revision replaces it.
+		m.registry.Damaged = append(m.registry.Damaged, fmt.Errorf("the file %s is damaged", m.revisionFile(key)))
+		return os.Remove(m.revisionFile(key))
 	}))
 }
 
@@ -119,7 +137,7 @@ func (m *mirrored) store(key string, v revision) error {
 	if v.Version <= m.revisions[key].Version {
 		return nil
 	}
-	if err := m.registry.write(m.revisionFile(key), v); err != nil {
+	if err := m.registry.write(m.revisionFile(key), storedRevision{v, v.sum()}); err != nil {
 		return err
 	}
 	return m.apply(key, v)

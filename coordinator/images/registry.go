@@ -103,6 +103,8 @@ type name struct {
 //
 // It is safe for concurrent use, by several processes too.
 type Registry struct {
+	// Damaged lists the damaged files that Mirror has replaced.
+	Damaged []error
 	// Collected, unless nil, is called when another coordinator has collected images. It removes this machine's
 	// blobs for which freed is true. Set it before Mirror.
 	Collected func(ctx context.Context, freed func(hash string, used time.Time) bool) error
