@@ -5,6 +5,7 @@ import (
 	"io"
 	"log/slog"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	gavelv1 "gavel/api/gavel/v1"
@@ -80,6 +81,8 @@ type Mirror struct {
 	end     context.CancelFunc
 	missed  chan struct{} // has a token if a write has not reached this node
 	copying chan struct{} // has a token during a comparison, so that two do not copy the same
+
+	emptied atomic.Bool // see Emptied
 
 	mu       sync.Mutex // guards what follows
 	shelves  []*Shelf

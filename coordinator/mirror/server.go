@@ -63,6 +63,9 @@ func (s *server) Have(ctx context.Context, q *gavelv1.MirrorKeys) (*gavelv1.Mirr
 	if err != nil {
 		return nil, err
 	}
+	if s.mirror.emptied.Load() {
+		return nil, errEmptied
+	}
 	versions, err := shelf.versions(q.Keys)
 	return &gavelv1.MirrorVersions{Versions: versions}, err
 }
@@ -126,6 +129,9 @@ func (s *server) List(q *gavelv1.MirrorListRequest, to grpc.ServerStreamingServe
 	shelf, _, err := s.admit(to.Context(), q.Shelf, 0)
 	if err != nil {
 		return err
+	}
+	if s.mirror.emptied.Load() {
+		return errEmptied
 	}
 	// A directory that is gone would look empty, and the caller would believe that it has everything.
 	if trouble, ok := errors.AsType[*cas.StoreError](s.mirror.config.Disk.Trouble()); ok && !trouble.Full {
