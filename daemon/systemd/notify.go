@@ -30,6 +30,11 @@ func Take() *Manager {
 // Ready says that the service has started, with a sentence that systemctl status shows.
 func (m *Manager) Ready(sentence string) error { return m.notify("READY=1", status(sentence)) }
 
+// Starting says what the service does to start, and asks the manager to wait another minute.
+func (m *Manager) Starting(sentence string) error {
+	return m.notify("EXTEND_TIMEOUT_USEC=60000000", status(sentence))
+}
+
 // Status changes that sentence.
 func (m *Manager) Status(sentence string) error { return m.notify(status(sentence)) }
 

@@ -19,9 +19,10 @@ func TestNotify(t *testing.T) {
 			t.Error("processes that this one starts would speak for it")
 		}
 		for want, tell := range map[string]func() error{
-			"READY=1\nSTATUS=it works": func() error { return m.Ready("it\nworks") },
-			"STATUS=it waits":          func() error { return m.Status("it waits") },
-			"STOPPING=1":               m.Stopping,
+			"READY=1\nSTATUS=it works":                         func() error { return m.Ready("it\nworks") },
+			"STATUS=it waits":                                  func() error { return m.Status("it waits") },
+			"EXTEND_TIMEOUT_USEC=60000000\nSTATUS=it converts": func() error { return m.Starting("it converts") },
+			"STOPPING=1":                                       m.Stopping,
 		} {
 			if err := tell(); err != nil {
 				t.Fatal(err)

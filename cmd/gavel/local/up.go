@@ -183,6 +183,7 @@ func up(ctx context.Context, c *cobra.Command, dir farmdir.Dir, want *founding.S
 	farm.again = restart
 	ctx, farm.hangups = cli.Hangups(ctx, false)
 	manager := systemd.Take() // before a node inherits it
+	farm.manager = manager
 	stopping := context.AfterFunc(ctx, func() { _ = manager.Stopping() })
 	defer stopping()
 	if err := farm.start(); err != nil {

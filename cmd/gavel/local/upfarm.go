@@ -1,6 +1,7 @@
 package local
 
 import (
+	"bufio"
 	"bytes"
 	"context"
 	"errors"
@@ -25,6 +26,7 @@ import (
 	"gavel/cmd/gavel/cli"
 	"gavel/cmd/gavel/founding"
 	"gavel/coordinator"
+	"gavel/daemon/systemd"
 	"gavel/internal/base/format"
 	"gavel/internal/base/retry"
 	"gavel/internal/node/budget"
@@ -41,6 +43,7 @@ type upFarm struct {
 	gone      atomic.Int32 // workers that ended while it was starting
 	lost      atomic.Int32 // coordinators that ended while it was starting
 	say       func(format string, args ...any)
+	manager   *systemd.Manager
 	lock      *os.File        // while it is held, nobody else can run `up` on dir
 	nodesLock *os.File        // shared with the nodes: held until the last of them is gone
 	stdin     *os.File        // the nodes' standard input: they stop when it ends
@@ -246,8 +249,12 @@ func (f *upFarm) startNode(n farmdir.Node) error {
 	p := &nodeProcess{Node: n, command: c, ended: make(chan struct{}), ready: make(chan struct{}), began: time.Now()}
 	go func() {
 		defer heard.Close()
-		if _, err := heard.Read(make([]byte, 1)); err == nil { // otherwise it has ended
-			close(p.ready)
+		for lines := bufio.NewScanner(heard); lines.Scan(); { // until it has ended
+			if lines.Text() == "" {
+				close(p.ready)
+				return
+			}
+			_ = f.manager.Starting(n.Name + ": " + lines.Text()) // the next line tries again
 		}
 	}()
 	if i := slices.IndexFunc(f.nodes, func(old *nodeProcess) bool { return old.Name == n.Name }); i >= 0 {

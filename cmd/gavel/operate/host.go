@@ -4,6 +4,7 @@ package operate
 
 import (
 	"context"
+	"fmt"
 	"os"
 	"sync"
 
@@ -23,9 +24,9 @@ func host(ctx context.Context, tethered bool, run func(context.Context, daemon.H
 // hostUntil is host for a node that winds down when told has ended, and stops at once when ctx or its tether has.
 func hostUntil(ctx, told context.Context, tethered bool, run func(context.Context, daemon.Host) error) error {
 	manager := systemd.Take()
-	sayReady := func() {}
+	var up *os.File
 	if tethered {
-		sayReady = readiness(cli.TakePipe(readyFD))
+		up = cli.TakePipe(readyFD)
 		var release context.CancelFunc
 		ctx, release = tether(ctx)
 		defer release()
@@ -37,6 +38,13 @@ func hostUntil(ctx, told context.Context, tethered bool, run func(context.Contex
 	started := false
 	return withRoom(func() error {
 		return run(ctx, daemon.Host{Version: cli.ReadVersion().Version, Reopen: reopen, Leave: told.Done(), Tell: func(c daemon.Condition, sentence string) {
+			if up != nil && c == daemon.Starting {
+				fmt.Fprintln(up, sentence) // fails if up has ended, and then this node ends too
+			}
+			if c == daemon.Starting && !started {
+				_ = manager.Starting(sentence) // the next sentence tries again
+				return
+			}
 			say := manager.Status
 			if !started {
 				say = manager.Ready
@@ -44,21 +52,12 @@ func hostUntil(ctx, told context.Context, tethered bool, run func(context.Contex
 			if say(sentence) == nil { // otherwise the next sentence tries again, and systemctl status says what is missing
 				started = true
 			}
-			if c == daemon.Ready {
-				sayReady()
+			if up != nil && c == daemon.Ready {
+				fmt.Fprintln(up) // an empty line says that this node does its part
+				_ = up.Close()
+				up = nil
 			}
 		}})
-	})
-}
-
-// readiness returns a function that tells `gavel up` once that this node does its part.
-func readiness(up *os.File) func() {
-	return sync.OnceFunc(func() {
-		if up == nil {
-			return
-		}
-		_, _ = up.Write([]byte{1}) // fails if up has ended, and then this node ends too
-		_ = up.Close()
 	})
 }
 
