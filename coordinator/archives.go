@@ -84,3 +84,28 @@ func copyArchive(ctx context.Context, peer gavelv1.MembershipClient, from uint64
 		from = next
 	}
 }
+
+// scrubArchive reads the archive, whose blocks have checksums, and takes the builds of damaged ones from peers.
+func (n *node) scrubArchive(ctx context.Context, pace func(bytes int64) bool) error {
+	read := func() error {
+		for from := uint64(0); ; {
+			records, err := n.archive.Records(from, archivePageBytes)
+			if len(records) == 0 || err != nil {
+				return err
+			}
+			var last build.Build
+			if err := wire.Decode(records[len(records)-1], &last); err != nil || last.Sequence < from || !pace(int64(len(records)*len(records[0]))) {
+				return err
+			}
+			from = last.Sequence + 1
+		}
+	}
+	damage := read()
+	if damage != nil {
+		n.noteDamage(damage)
+		if err := n.archiveCopier()(ctx); err != nil || read() != nil {
+			return fmt.Errorf("the file %s is damaged, and no peer sent a copy: %w", n.config.archiveFile(), damage)
+		}
+	}
+	return nil
+}

@@ -56,7 +56,7 @@ func (w *backupWriter) addStore(ctx context.Context) error {
 		return err
 	}
 	return w.CopyTree(backup.Store, w.stores.dir, func(name string) bool {
-		return name == format.Engine("") || name == "images/pulls" || path.Base(name) == "incoming"
+		return name == format.Engine("") || name == asideName || name == "images/pulls" || path.Base(name) == "incoming"
 	})
 }
 

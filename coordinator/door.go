@@ -24,7 +24,7 @@ func (c *Config) early() bool { return c.LocalEarly || c.LocalDirect }
 // directory is created: openAnswers takes the existence of that directory as the sign that the coordinator
 // has run before.
 func (n *node) openAnswers() error {
-	book, err := answers.Open(filepath.Join(n.config.Dir, "answers.db"), exists(filepath.Join(n.config.Dir, "raft")))
+	book, err := answers.Open(n.config.answersFile(), exists(n.config.raftDir()))
 	if err != nil {
 		return err
 	}

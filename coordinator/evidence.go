@@ -36,12 +36,12 @@ func (n *node) openEvidence(ctx context.Context, g *raftfsm.Genesis, signer *key
 		return err
 	}
 	n.evidence, err = publish.Open(config)
-	if errors.Is(err, tlog.ErrDamaged) && n.hasCompany() {
-		n.found.damaged.Add(1)
-		n.log.Error("the transparency log is set aside, and taken from the other coordinators", "why", err)
-		if err = n.config.setAside(n.config.evidenceFiles()...); err == nil {
+	if errors.Is(err, tlog.ErrDamaged) {
+		if err = n.replace(ctx, err, n.config.evidenceFiles()...); err == nil {
 			n.evidence, err = publish.Open(config)
 		}
+	} else if err != nil {
+		err = fmt.Errorf("%w (the cluster's key is %s)", err, n.config.ClusterKey)
 	}
 	if err != nil {
 		return err

@@ -22,7 +22,7 @@ func (n *node) openVitals(raft *consensus.Node) {
 	n.vitals.Store(vitals.New(vitals.Config{
 		Members: n.links.Set, Raft: raft, Hashes: &n.hashes, Mismatches: &n.found.mismatches,
 		Dirs: []string{n.config.Dir, n.stores.dir}, Store: n.stores.Trouble, Started: n.catchUp.reached.Load,
-		Fence: n.callers.cut, Log: n.log,
+		Damaged: n.damaged, Fence: n.callers.cut, Log: n.log,
 		Admit: func(ctx context.Context) error {
 			_, err := n.service.Coordinator(ctx)
 			return err
@@ -31,8 +31,11 @@ func (n *node) openVitals(raft *consensus.Node) {
 	n.catchUp.fenced = n.vitals.Load().Fenced
 	if r := n.metrics.registry; r != nil {
 		n.vitals.Load().Measure(r)
-		r.Total("gavel_damaged_blobs_total", "Blobs, tiles of the log and parts of Raft's log that this coordinator has found damaged.", nil, func(set watch.Set) {
+		r.Total("gavel_damaged_blobs_total", "Blobs and other files that this coordinator has found damaged.", nil, func(set watch.Set) {
 			set(float64(n.found.damaged.Load() + raft.Damages()))
+		})
+		r.Gauge("gavel_damage_unmended", "1 while this coordinator has damage that is not mended, otherwise 0.", nil, func(set watch.Set) {
+			set(float64(min(1, len(n.damages()))))
 		})
 	}
 }
@@ -51,7 +54,7 @@ func (n *node) watchVitals(ctx context.Context) {
 // faults implements service.Config.Faults.
 func (n *node) faults() (all []string, differs bool) {
 	all, differs = n.vitals.Load().Faults()
-	return slices.Concat(all, n.scrubber.faults(), n.evidence.Faults()), differs
+	return slices.Concat(all, n.damages(), n.evidence.Faults()), differs
 }
 
 // callerConns tracks the open gRPC connections, so that the node can close them all when it starts

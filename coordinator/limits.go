@@ -36,14 +36,20 @@ const (
 	// state from the other nodes. If the state differs from theirs again within this time, the machine or the
 	// program is faulty, and the node stops.
 	mendedLasts = 10 * time.Minute
+	// peersPatience is how long a node that has found damage at its start waits for peers with whole data.
+	peersPatience = 30 * time.Second
+	// refillRests is the pause between two copies of the peers' stores, as a multiple of the last copy's duration.
+	refillRests = 10
+	// startReportEvery is how often a node that is starting tells how far it is.
+	startReportEvery = 5 * time.Second
 
 	// The scrub is the background check for damaged blobs. It reads at the rate scrubBytesPerSecond, and
 	// counts each blob as at least scrubLeastBytes. So a terabyte takes a day and a half, and a million small
-	// blobs take half an hour. The first pass begins after the delay scrubFirst. The pause after a pass is the
+	// blobs take half an hour. The first pass begins within scrubFirst after the node has caught up. The pause after a pass is the
 	// duration of the pass multiplied by scrubRests, but at least scrubRestLeast and at most scrubRestMost.
 	scrubBytesPerSecond = 8 << 20
 	scrubLeastBytes     = 16 << 10
-	scrubFirst          = 10 * time.Second
+	scrubFirst          = time.Second
 	scrubRests          = 100
 	scrubRestLeast      = 20 * time.Second
 	scrubRestMost       = 24 * time.Hour

@@ -37,7 +37,7 @@ func (n *node) openMembership(g *raftfsm.Genesis, self build.ID) (err error) {
 	}
 	if !m.joined() || !c.Prepared && !m.restored() {
 		if err := isMember(g, c.Name, self); err != nil {
-			return err
+			return fmt.Errorf("%w (the key is %s)", err, c.Key)
 		}
 		if len(c.Peers) != len(g.Coordinators) {
 			return fmt.Errorf("%d peers are configured, but the genesis lists %d coordinators; coordinators that joined later need no entry in peers", len(c.Peers), len(g.Coordinators))

@@ -14,7 +14,7 @@ import (
 	"gavel/coordinator/members"
 	"gavel/coordinator/publish"
 	"gavel/internal/base/durable"
-	"gavel/internal/base/retry"
+	"gavel/internal/store/kv"
 )
 
 // If a node's state differs from the majority's, the node writes a marker file and restarts within the
@@ -23,7 +23,10 @@ import (
 
 // findings counts state mismatches and damaged items, across all restarts of
 // the node within one process.
-type findings struct{ mismatches, damaged atomic.Uint64 }
+type findings struct {
+	mismatches, damaged atomic.Uint64
+	engine              atomic.Pointer[kv.Damage] // why the next start must set the engine aside
+}
 
 // oddMark returns the path of the file that marks the node's state as wrong.
 func (c *Config) oddMark() string { return filepath.Join(c.Dir, "state-is-wrong") }
@@ -31,12 +34,15 @@ func (c *Config) oddMark() string { return filepath.Join(c.Dir, "state-is-wrong"
 // StateIsWrong reports whether a stopped node will drop its state at its next start.
 func (c *Config) StateIsWrong() bool { return exists(c.oddMark()) }
 
-// runMending runs a node, and restarts the node whenever its state is found to be wrong.
+// runMending runs a node, and restarts the node whenever its state is found to be wrong or its engine damaged.
 func runMending(ctx context.Context, c Config, in Surroundings) error {
 	var found findings
 	var mended time.Time
 	for {
 		err := runOnce(ctx, c, in, &found)
+		if damage := found.engine.Load(); damage != nil && errors.Is(err, damage) && ctx.Err() == nil {
+			continue
+		}
 		if !errors.Is(err, vitals.ErrOdd) || ctx.Err() != nil || !exists(c.oddMark()) {
 			return err
 		}
@@ -57,17 +63,21 @@ func (n *node) markOdd(why error) error {
 	return nil
 }
 
+// aside returns where a file of the node's directory is set aside.
+func (c *Config) aside(path string) string {
+	return filepath.Join(c.Dir, asideName, filepath.Base(path))
+}
+
 // setAside moves files from the node's directory to damaged/, replacing older files of the same names.
 func (c *Config) setAside(paths ...string) error {
-	place := filepath.Join(c.Dir, "damaged")
-	if err := os.MkdirAll(place, 0o700); err != nil {
+	if err := markIncomplete(c.Dir); err != nil {
 		return fmt.Errorf("setting damaged files aside: %w", err)
 	}
 	for _, path := range paths {
 		if !exists(path) {
 			continue // an earlier start moved the file and then crashed
 		}
-		to := filepath.Join(place, filepath.Base(path))
+		to := c.aside(path)
 		if err := errors.Join(os.RemoveAll(to), os.Rename(path, to), durable.SyncDir(c.Dir)); err != nil {
 			return fmt.Errorf("setting damaged files aside: %w", err)
 		}
@@ -79,10 +89,13 @@ func (c *Config) setAside(paths ...string) error {
 // the order in which they are moved aside. The index is first, because it is derived from the other two. A
 // crash after the outbox has moved leaves the log ahead of a new, empty outbox, which is harmless.
 func (c *Config) evidenceFiles() []string {
-	return []string{c.lineageFile(), filepath.Join(c.Dir, "evidence.db"), publish.LogDir(c.Dir)}
+	return []string{c.lineageFile(), c.outboxFile(), publish.LogDir(c.Dir)}
 }
 
 func (c *Config) archiveFile() string { return filepath.Join(c.Dir, "archive.db") }
+func (c *Config) outboxFile() string  { return filepath.Join(c.Dir, "evidence.db") }
+func (c *Config) answersFile() string { return filepath.Join(c.Dir, "answers.db") }
+func (c *Config) raftDir() string     { return filepath.Join(c.Dir, "raft") }
 
 // discardState moves aside the files derived from a wrong state. Raft's files
 // are handled by consensus.Config.Discard.
@@ -96,8 +109,7 @@ func (n *node) discardState() error {
 	return n.config.setAside(append(n.config.evidenceFiles(), n.config.archiveFile())...)
 }
 
-// finishDiscard removes the file that marks the state as wrong. Call it after Raft has discarded its files
-// too. It also starts copying the archive of builds from the other members.
+// finishDiscard removes the file that marks the state as wrong. Call it after Raft has discarded its files too.
 func (n *node) finishDiscard() error {
 	if !n.odd {
 		return nil
@@ -105,11 +117,6 @@ func (n *node) finishDiscard() error {
 	if err := os.Remove(n.config.oddMark()); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
-	copyAll := n.archiveCopier()
-	n.begin(func(ctx context.Context) {
-		for retry.Pause(ctx, membersRest) && (!n.catchUp.reached.Load() || copyAll(ctx) != nil) {
-		}
-	})
 	return durable.SyncDir(n.config.Dir)
 }
 

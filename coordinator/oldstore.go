@@ -11,6 +11,7 @@ import (
 	"gavel/api/client/farmdir"
 	"gavel/coordinator/internal/oldshared"
 	"gavel/coordinator/service"
+	"gavel/daemon"
 	"gavel/internal/base/retry"
 	"gavel/internal/store/oldstore"
 	"gavel/internal/store/oldstore/oldblobs"
@@ -33,16 +34,24 @@ func (n *node) moveTarget(d *directory) oldstore.Target {
 // moveOldStore migrates the data that an earlier release stored. It runs before
 // the node serves anything.
 func (n *node) moveOldStore(ctx context.Context, s *stores) error {
-	if err := oldstore.Move(ctx, s.dir, n.moveTarget(&s.here)); err != nil {
+	to := n.moveTarget(&s.here)
+	to.Progress = func(files int, path string) {
+		step := fmt.Sprintf("it converts its store: %d files are done since this start, and the next is in %s", files, filepath.Dir(path))
+		if n.starting.begin(step); files == 0 {
+			n.progress.Set(daemon.Starting, step)
+		}
+	}
+	if err := oldstore.Move(ctx, s.dir, to); err != nil {
 		return err
 	}
+	n.starting.begin("it removes the old files of its store")
 	if err := oldstore.Remove(s.dir); err != nil {
 		n.log.Warn("the old files of the store stay until the next start", "why", err)
 	}
 	if !n.config.needsSharedStore() {
 		return nil
 	}
-	if err := oldstore.Move(ctx, n.config.Store, n.moveTarget(&s.here)); err != nil {
+	if err := oldstore.Move(ctx, n.config.Store, to); err != nil {
 		return err
 	}
 	return n.linkSharedFiles()

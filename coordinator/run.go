@@ -7,7 +7,6 @@ import (
 	"log/slog"
 	"net"
 	"os"
-	"path/filepath"
 	"slices"
 	"strings"
 	"sync"
@@ -59,6 +58,9 @@ func RunIn(ctx context.Context, c Config, in Surroundings) error {
 // runOnce starts a node, runs it and stops it.
 func runOnce(ctx context.Context, c Config, in Surroundings, found *findings) error {
 	n, err := start(ctx, c, in, found)
+	if ctx.Err() != nil && errors.Is(err, ctx.Err()) { // as during a conversion, which goes on at the next start
+		return nil
+	}
 	if err != nil {
 		return fmt.Errorf("starting coordinator %s: %w", c.Name, err)
 	}
@@ -112,6 +114,8 @@ type node struct {
 	callers    callerConns
 	scrubber   scrubber
 	found      *findings
+	losses     losses
+	starting   starting
 	odd        bool // the node discarded a wrong state at this start
 	copies     []copying
 	progress   *daemon.Progress
@@ -165,6 +169,7 @@ func start(ctx context.Context, c Config, in Surroundings, found *findings) (_ *
 	}
 	n.onStop(file.Close)
 	n.log = log.With("node", c.Name)
+	defer n.reportStart()()
 	g, err := LoadGenesis(c.Genesis)
 	if err != nil {
 		return nil, err
@@ -200,6 +205,10 @@ func start(ctx context.Context, c Config, in Surroundings, found *findings) (_ *
 	if err != nil {
 		return nil, err
 	}
+	if err := n.checkFiles(ctx); err != nil {
+		return nil, err
+	}
+	n.starting.begin("it reads its logs and the farm state")
 	if err := n.openEvidence(ctx, g, signer, links, files); err != nil {
 		return nil, err
 	}
@@ -252,7 +261,7 @@ func ignoreClosed(err error) error {
 func (n *node) openConsensus(g *raftfsm.Genesis, links *peers) (*consensus.Node, error) {
 	c := &n.config
 	config := consensus.Config{
-		Dir: filepath.Join(c.Dir, "raft"), Name: c.Name, Bind: c.RaftListen, FSM: machine{n.fsm, n.evidence.Durable, &n.hashes}, Forwarder: links, Log: raftLog(n.log),
+		Dir: c.raftDir(), Name: c.Name, Bind: c.RaftListen, FSM: machine{n.fsm, n.evidence.Durable, &n.hashes}, Forwarder: links, Log: raftLog(n.log),
 		Tick: time.Duration(g.Params.TickMillis) * time.Millisecond,
 		Pending: func() (pending bool) {
 			n.fsm.Read(func(s *raftfsm.State) { _, pending = s.NextDeadline() })
@@ -326,7 +335,7 @@ func (n *node) openService(g *raftfsm.Genesis, signer *keys.Signer, links *peers
 		Salts: files.access,
 	})
 	if err != nil {
-		return err
+		return fmt.Errorf("%w (the keys are %s and %s)", err, c.Key, c.SealKey)
 	}
 	n.service = service.New(service.Config{
 		Name: c.Name, Address: c.self().Address, Signer: commandKey{signer}, RemoteKey: strings.Contains(c.Key, "://"), FSM: n.fsm, Consensus: raft, Duties: duties,
@@ -362,6 +371,8 @@ func (n *node) openService(g *raftfsm.Genesis, signer *keys.Signer, links *peers
 	n.beginRetaining(duties)
 	n.beginSweeping(files, reapi.Cache, raft)
 	n.beginEvicting(files, reapi.Cache)
+	n.mendStore()
+	n.copyRecords()
 	n.begin(n.expireLogs)
 	n.provenance = provenance.New(n.service, n.lineage.InProcess, n.clusterKeys)
 	n.openWindow()

@@ -5,6 +5,8 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -18,7 +20,7 @@ import (
 type scrubber struct {
 	mu    sync.Mutex
 	lost  map[cas.Digest]scrubbedStore // damaged blobs that no peer has sent yet; guarded by mu
-	tiles error                        // why damaged tiles are not replaced yet; guarded by mu
+	tiles error                        // why the transparency log or the archive is not mended yet; guarded by mu
 }
 
 // scrubbedStore pairs a local store with its mirrored view, which fetches missing blobs from peers.
@@ -33,14 +35,21 @@ func (n *node) scrub(ctx context.Context) {
 	pace := func(bytes int64) bool {
 		return retry.Pause(ctx, time.Duration(max(bytes, scrubLeastBytes))*time.Second/scrubBytesPerSecond)
 	}
+	for _, damage := range s.registry.Damaged {
+		n.noteDamage(damage)
+	}
 	for rest := scrubFirst; retry.Pause(ctx, rest); {
+		if !n.catchUp.reached.Load() { // no peer could send a copy
+			continue
+		}
 		began := time.Now()
 		damaged, tiles := n.evidence.Scrub(ctx, pace)
 		n.found.damaged.Add(uint64(damaged))
+		tiles = errors.Join(tiles, n.scrubArchive(ctx, pace))
 		n.scrubber.mu.Lock()
 		n.scrubber.tiles = tiles
 		n.scrubber.mu.Unlock()
-		var err error
+		err := s.here.db.Scrub(pace)
 		for _, at := range []scrubbedStore{{s.here.kept, s.served.Kept}, {s.here.imageBlobs, s.imageBlobs}, {s.here.blobs, s.served.Store}} {
 			err = errors.Join(err, at.here.Scrub(ctx, pace, func(d cas.Digest) {
 				n.found.damaged.Add(1)
@@ -92,7 +101,8 @@ func (s *scrubber) faults() (all []string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if len(s.lost) > 0 {
-		all = append(all, fmt.Sprintf("damaged blobs of which no copy was found: %d; its log names them", len(s.lost)))
+		all = append(all, fmt.Sprintf("damaged blobs of which no copy was found: %d, such as %s; its log names them", len(s.lost),
+			slices.MinFunc(slices.Collect(maps.Keys(s.lost)), func(a, b cas.Digest) int { return strings.Compare(a.Hash, b.Hash) }).Hash))
 	}
 	if s.tiles != nil {
 		all = append(all, s.tiles.Error())

@@ -81,7 +81,7 @@ func (n *node) openStores(ctx context.Context, self [32]byte) (_ *stores, err er
 	if err := n.openBudget(s); err != nil {
 		return nil, err
 	}
-	if s.here, err = n.openDirectory(s.dir, s.recordUse(), s.budget); err != nil {
+	if s.here, err = n.openDirectory(ctx, s.dir, s.recordUse(), s.budget); err != nil {
 		return nil, err
 	}
 	if err := s.keeper.Load(s.here.db, n.members.joined() && !n.members.chain.Names(self)); err != nil {
@@ -115,12 +115,12 @@ func (n *node) openStores(ctx context.Context, self [32]byte) (_ *stores, err er
 	return s, nil
 }
 
-func (n *node) openDirectory(dir string, use time.Duration, gate disk.Gate) (d directory, err error) {
+func (n *node) openDirectory(ctx context.Context, dir string, use time.Duration, gate disk.Gate) (d directory, err error) {
 	if err := os.MkdirAll(dir, 0o755); err != nil {
 		return d, fmt.Errorf("opening blob store (is %s writable?): %w", dir, err)
 	}
 	disk.Spread(dir)
-	if d.db, err = kv.Open(format.Engine(dir), kv.Options{Log: n.log}); err != nil {
+	if d.db, err = n.openEngine(ctx, dir); err != nil {
 		return d, err
 	}
 	n.onStop(d.db.Close)

@@ -43,6 +43,12 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }} has found damaged data on its disk."
+      - alert: GavelDamageUnmended
+        expr: gavel_damage_unmended == 1
+        for: 10m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} has damaged data that is not mended."
       - alert: GavelClockOffset
         expr: abs(gavel_clock_offset_seconds) > 5
         for: 5m

@@ -96,6 +96,17 @@ tests:
             exp_annotations: {summary: "a has found damaged data on its disk."}
   - interval: 1m
     input_series:
+      - {series: 'gavel_damage_unmended{job="gavel",instance="a"}', values: 0x4 1x15}
+      - {series: 'gavel_damage_unmended{job="gavel",instance="b"}', values: 0x4 1x5 0x10}
+    alert_rule_test:
+      - {alertname: GavelDamageUnmended, eval_time: 14m}
+      - alertname: GavelDamageUnmended
+        eval_time: 15m
+        exp_alerts:
+          - exp_labels: {severity: critical, job: gavel, instance: a}
+            exp_annotations: {summary: "a has damaged data that is not mended."}
+  - interval: 1m
+    input_series:
       - {series: 'gavel_clock_offset_seconds{job="gavel",instance="a",peer="second"}', values: 0x4 -8x15}
       - {series: 'gavel_clock_offset_seconds{job="gavel",instance="a",peer="third"}', values: 4x20}
     alert_rule_test:

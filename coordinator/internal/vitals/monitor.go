@@ -35,6 +35,7 @@ type Config struct {
 	Mismatches *atomic.Uint64              // counts how often a peer's state began to differ
 	Dirs       []string                    // that the node writes to
 	Store      func() error                // why the node's store does not work
+	Damaged    func() bool                 // whether the node may lack data that it had
 	Started    func() bool                 // whether the node has caught up since its start
 	Admit      func(context.Context) error // refuses callers that are no coordinators
 	Fence      func()                      // ends the calls of clients, after Fenced has begun to refuse new ones

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -30,6 +31,8 @@ type peer struct {
 	offset   time.Duration          // by how much its clock is ahead of this node's
 	timed    bool                   // offset is known
 	differs  bool                   // its state hash was another at the last entry that both knew
+	damaged  bool                   // see damagedKey
+	term     string                 // see termKey
 }
 
 // server implements gavelv1.VitalsServer.
@@ -48,6 +51,7 @@ func (s server) Pulse(ctx context.Context, in *gavelv1.PulseRequest) (*gavelv1.P
 	if err := s.config.Admit(ctx); err != nil {
 		return nil, err
 	}
+	_ = grpc.SetTrailer(ctx, metadata.Pairs(damagedKey, strconv.FormatBool(s.config.Damaged()), termKey, strconv.FormatUint(s.config.Raft.Health().Term, 10)))
 	v := s.now.Load()
 	return &gavelv1.PulseResponse{
 		StateHash: s.config.Hashes.at(in.Index), Applied: s.config.Hashes.applied(),
@@ -99,6 +103,7 @@ func pulseOf(ctx context.Context, of members.Peer, index uint64) peer {
 	if status.Code(p.silent) == codes.Unimplemented {
 		p.silent = nil
 	}
+	p.damaged, p.term = slices.Contains(trailer.Get(damagedKey), "true"), strings.Join(trailer.Get(termKey), ",")
 	if told := trailer.Get(timeKey); len(told) == 1 {
 		if millis, err := strconv.ParseInt(told[0], 10, 64); err == nil {
 			p.offset, p.timed = time.UnixMilli(millis).Sub(began.Add(time.Since(began)/2)), true

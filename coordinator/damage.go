@@ -1,0 +1,247 @@
+package coordinator
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"sync/atomic"
+	"time"
+
+	"gavel/coordinator/consensus"
+	"gavel/coordinator/internal/boltcheck"
+	"gavel/coordinator/internal/vitals"
+	"gavel/coordinator/publish"
+	"gavel/internal/base/durable"
+	"gavel/internal/base/format"
+	"gavel/internal/base/retry"
+	"gavel/internal/store/kv"
+	"gavel/raftfsm"
+)
+
+// A node sets a damaged file aside only after a peer has said that its own data is whole. Otherwise the node does not
+// start, and changes nothing. So a farm whose coordinators are all damaged keeps all that it has.
+
+const (
+	// asideName is the directory for damaged files, in the node's directory and in its store.
+	asideName = "damaged"
+	// incompleteName is an empty file in that directory. It exists until the peers' copies have arrived.
+	incompleteName = "incomplete"
+	restoreAdvice  = "restore a backup with `gavel restore`"
+)
+
+// losses says what a running node may lack. Reading it never waits for a disk.
+type losses struct {
+	store   atomic.Bool // a damaged engine is set aside
+	records atomic.Bool // the transparency log or the archive is being copied
+	answers atomic.Bool // a damaged answers.db is set aside
+}
+
+// damaged reports whether the node may lack data that peers would copy from it.
+func (n *node) damaged() bool {
+	return n.losses.store.Load() || n.losses.records.Load() || n.stores.here.db.Damage() != nil
+}
+
+// damages describes the damage that is not mended yet.
+func (n *node) damages() []string {
+	all := n.scrubber.faults()
+	if d := n.stores.here.db.Damage(); d != nil {
+		all = append(all, fmt.Sprintf("%v. It waits for a coordinator with a whole store; if there is none, %s", d, restoreAdvice))
+	}
+	if n.losses.store.Load() {
+		all = append(all, fmt.Sprintf("its store was damaged, and it copies the others'. The directory %s stays until all of them run and are whole, or until you delete it", filepath.Join(n.stores.dir, asideName)))
+	}
+	if n.losses.records.Load() {
+		all = append(all, "it copies the transparency log and the archive of builds from the others")
+	}
+	if n.losses.answers.Load() {
+		all = append(all, fmt.Sprintf("its record of cache hits was damaged, so gavel confirm cannot list earlier ones. Delete %s to end this message", n.config.aside(n.config.answersFile())))
+	}
+	if n.members.raft.Load().Health().Owing {
+		all = append(all, "it has dropped a part of Raft's log, and waits for the leader to send it again")
+	}
+	return all
+}
+
+// noteDamage counts and logs damage.
+func (n *node) noteDamage(damage error) {
+	n.found.damaged.Add(1)
+	n.log.Error("this coordinator has found damage", "what", damage)
+}
+
+func hasWholePeer(s vitals.Survey) bool { return s.Whole > 0 }
+
+// awaitPeers returns nil when the peers' answers are enough to mend damage, and otherwise the refusal to start.
+func (n *node) awaitPeers(ctx context.Context, damage error, enough func(vitals.Survey) bool) error {
+	n.noteDamage(damage)
+	if !n.hasCompany() {
+		return fmt.Errorf("%w. No other coordinator has a copy, and nothing was changed: %s", damage, restoreAdvice)
+	}
+	n.starting.begin("it has found damage, and waits for the other coordinators")
+	for began := time.Now(); !enough(vitals.Ask(ctx, n.links.Set)); {
+		if !retry.Pause(ctx, membersPause) || time.Since(began) > peersPatience {
+			return fmt.Errorf("%w. Too few other coordinators run and are whole, and nothing was changed: start them first, or %s", damage, restoreAdvice)
+		}
+	}
+	return nil
+}
+
+// markIncomplete records in a directory that files will be set aside.
+func markIncomplete(dir string) error {
+	aside := filepath.Join(dir, asideName)
+	return errors.Join(os.MkdirAll(aside, 0o700), durable.File{}.Write(filepath.Join(aside, incompleteName), nil), durable.SyncDir(dir))
+}
+
+// replace sets files of the node's directory aside because of damage, which may be nil. copyRecords then copies them.
+func (n *node) replace(ctx context.Context, damage error, paths ...string) error {
+	if damage == nil {
+		return nil
+	}
+	if err := n.awaitPeers(ctx, damage, hasWholePeer); err != nil {
+		return err
+	}
+	return n.config.setAside(paths...)
+}
+
+// checkFiles checks the node's bbolt files before they are opened.
+func (n *node) checkFiles(ctx context.Context) error {
+	c := &n.config
+	n.starting.begin("it checks its files")
+	if damage := boltcheck.File(c.lineageFile(), false); damage != nil {
+		n.noteDamage(damage)
+		if err := os.Remove(c.lineageFile()); err != nil {
+			return err
+		}
+	}
+	logged := exists(filepath.Join(publish.LogDir(c.Dir), "sealed"))
+	if err := n.replace(ctx, boltcheck.File(c.archiveFile(), logged), c.archiveFile()); err != nil {
+		return err
+	}
+	if err := n.replace(ctx, boltcheck.File(c.outboxFile(), logged), c.evidenceFiles()...); err != nil {
+		return err
+	}
+	if err := n.replace(ctx, boltcheck.File(c.answersFile(), false), c.answersFile()); err != nil {
+		return err
+	}
+	damage := boltcheck.File(filepath.Join(c.raftDir(), "raft.db"), n.in.OpenDisk == nil && exists(filepath.Join(c.raftDir(), "snapshots")))
+	if damage == nil {
+		return nil
+	}
+	var last vitals.Survey
+	if err := n.awaitPeers(ctx, damage, func(s vitals.Survey) bool { last = s; return s.Terms == s.Others }); err != nil {
+		return err
+	}
+	if last.Others < 2 {
+		return fmt.Errorf("%w. The other coordinator is no majority, and nothing was changed: run `gavel cluster recover` there", damage)
+	}
+	return consensus.ReplaceLog(c.raftDir(), last.Term)
+}
+
+// copyRecords copies the archive and waits for the transparency log, if one of them was set aside.
+func (n *node) copyRecords() {
+	c := &n.config
+	mark, answers, copyArchive := c.aside(incompleteName), c.aside(c.answersFile()), n.archiveCopier()
+	n.losses.records.Store(exists(mark))
+	n.losses.answers.Store(exists(answers))
+	n.begin(func(ctx context.Context) {
+		for (n.losses.records.Load() || n.losses.answers.Load()) && retry.Pause(ctx, membersRest) {
+			n.losses.answers.Store(exists(answers))
+			if !n.losses.records.Load() || !n.catchUp.reached.Load() {
+				continue
+			}
+			var items uint64
+			n.fsm.Read(func(s *raftfsm.State) { items = s.Evidence().Items })
+			_ = n.evidence.CaughtUp() // makes the log ask for them; it would also wait for the end of the epoch
+			if copyArchive(ctx) == nil && n.evidence.Logged() >= items {
+				_ = os.Remove(mark) // or the next round does
+			}
+			n.losses.records.Store(exists(mark))
+		}
+	})
+}
+
+// openEngine opens the engine of a store. It replaces a damaged one by an empty one, which mendStore fills.
+func (n *node) openEngine(ctx context.Context, store string) (db *kv.DB, err error) {
+	dir, aside := format.Engine(store), filepath.Join(store, asideName)
+	n.starting.begin("it checks its store")
+	damage := n.found.engine.Swap(nil)
+	if !exists(dir) && exists(format.Files(store, "kept")) && !exists(filepath.Join(aside, incompleteName)) {
+		damage = &kv.Damage{Path: dir, Why: errors.New("it is missing")}
+	}
+	if damage == nil {
+		if db, err = kv.Open(dir, kv.Options{Log: n.log}); !errors.As(err, &damage) {
+			return db, err
+		}
+	}
+	if err := n.awaitPeers(ctx, damage, hasWholePeer); err != nil {
+		return nil, err
+	}
+	if err = markIncomplete(store); err == nil && exists(dir) {
+		err = errors.Join(os.Rename(dir, filepath.Join(aside, fmt.Sprint("engine-", time.Now().UnixMilli()))), durable.SyncDir(aside))
+	}
+	if err != nil {
+		return nil, fmt.Errorf("%w; setting it aside: %w", damage, err)
+	}
+	return kv.Open(dir, kv.Options{Log: n.log})
+}
+
+// mendStore fills the store while a damaged engine is set aside, and restarts the node if the engine is found damaged
+// while it runs. Call it before the node serves.
+func (n *node) mendStore() {
+	s, aside := n.stores, filepath.Join(n.stores.dir, asideName)
+	if n.losses.store.Store(exists(aside)); exists(filepath.Join(aside, incompleteName)) {
+		s.mirror.Emptied()
+	}
+	n.begin(func(ctx context.Context) {
+		trouble, noted := n.warner("the store is not copied from the other coordinators yet"), false
+		var next time.Time
+		for retry.Pause(ctx, membersRest) {
+			if damage := s.here.db.Damage(); damage != nil && hasWholePeer(vitals.Ask(ctx, n.links.Set)) {
+				n.found.engine.Store(damage)
+				select {
+				case n.failed <- damage:
+				case <-ctx.Done():
+				}
+				return
+			} else if damage != nil && !noted {
+				n.noteDamage(damage)
+				noted = true
+			}
+			if began := time.Now(); n.losses.store.Load() && began.After(next) {
+				trouble(n.refill(ctx, aside))
+				n.losses.store.Store(exists(aside))
+				next = time.Now().Add(refillRests * time.Since(began))
+			}
+		}
+	})
+}
+
+// refill copies the peers' stores once. Each confirmed write is on another member too. So the damaged engine is deleted
+// only if all of them are whole: after the copy, or before it if the room is too small for both.
+func (n *node) refill(ctx context.Context, aside string) error {
+	s := n.stores
+	peers := vitals.Ask(ctx, n.links.Set)
+	spare := peers.Others > 0 && peers.Whole == peers.Others
+	size, _ := sizedDir(aside).Size(ctx) // files that cannot be seen count as empty
+	if spare && size > 0 {
+		census, err := s.evictor.Census(ctx)
+		if limit := s.budget.Config().Bytes; err == nil && (census.Free < 2*size || limit > 0 && census.Used+size > limit) {
+			engines, _ := os.ReadDir(aside)
+			for _, e := range engines {
+				if e.IsDir() {
+					_ = os.RemoveAll(filepath.Join(aside, e.Name())) // or the copy fails, and says why
+				}
+			}
+		}
+	}
+	all, err := s.mirror.Refill(ctx)
+	if err != nil {
+		return err
+	}
+	if spare && all {
+		n.log.Info("the store is whole again")
+		return os.RemoveAll(aside)
+	}
+	return os.RemoveAll(filepath.Join(aside, incompleteName))
+}

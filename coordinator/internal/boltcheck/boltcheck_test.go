@@ -1,0 +1,98 @@
+package boltcheck
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"os"
+	"path/filepath"
+	"testing"
+
+	"go.etcd.io/bbolt"
+
+	"gavel/internal/testkit/harms"
+	"gavel/internal/testkit/part"
+)
+
+func must(t testing.TB, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+// sample returns a file with branches, overflows, small buckets and free pages. It passes after each transaction.
+func sample(t testing.TB, r *rand.Rand, noFreelist bool, rounds int) []byte {
+	path := filepath.Join(t.TempDir(), "db")
+	db, err := bbolt.Open(path, 0o600, &bbolt.Options{NoSync: true, NoFreelistSync: noFreelist})
+	must(t, err)
+	defer db.Close()
+	var raw []byte
+	for range rounds {
+		must(t, db.Update(func(tx *bbolt.Tx) error {
+			for _, n := range []int{0, 2, 150} {
+				b, err := tx.CreateBucketIfNotExists(fmt.Append(nil, n))
+				for range n {
+					key := func() []byte { return fmt.Append(nil, r.IntN(2*n)) }
+					err = errors.Join(err, b.Put(key(), make([]byte, 9000/(1+r.IntN(100)))), b.Delete(key()))
+				}
+				must(t, err)
+			}
+			return nil
+		}))
+		raw, err = os.ReadFile(path)
+		must(t, errors.Join(err, check(bytes.NewReader(raw), uint64(len(raw)))))
+	}
+	return raw
+}
+
+// use returns how many keys bbolt finds in a file, after its own check and a write.
+func use(t *testing.T, path string) (keys int) {
+	db, err := bbolt.Open(path, 0o600, &bbolt.Options{NoSync: true, NoGrowSync: true})
+	must(t, err)
+	defer db.Close()
+	must(t, db.Update(func(tx *bbolt.Tx) error {
+		return tx.ForEach(func(_ []byte, b *bbolt.Bucket) error {
+			if b == nil {
+				return nil
+			}
+			return errors.Join(b.ForEach(func(k, _ []byte) error {
+				if b.Get(k) != nil {
+					keys++
+				}
+				return nil
+			}), b.Put([]byte("new"), nil))
+		})
+	}))
+	return keys
+}
+
+func TestAFileThatPassesHasAllItsKeys(t *testing.T) {
+	r, path := rand.New(rand.NewPCG(part.Seed(t), 0)), filepath.Join(t.TempDir(), "harmed.db")
+	for _, noFreelist := range []bool{false, true} {
+		whole := sample(t, r, noFreelist, 4)
+		must(t, os.WriteFile(path, whole, 0o600))
+		want := use(t, path)
+		for _, harm := range harms.All[:3] {
+			refused := 0
+			for range part.Runs(1000, 30) {
+				must(t, os.WriteFile(path, harm.Do(whole, r), 0o600))
+				if File(path, true) != nil {
+					refused++
+				} else if got := use(t, path); got != want {
+					t.Fatalf("%s: a file with %d of %d keys passes", harm.Name, got, want)
+				}
+			}
+			t.Log(harm.Name, refused, "refused")
+		}
+	}
+	if must(t, errors.Join(os.Remove(path), File(path, false))); File(path, true) == nil {
+		t.Error("a file that is gone passes")
+	}
+}
+
+func FuzzCheck(f *testing.F) {
+	f.Add(sample(f, rand.New(rand.NewPCG(1, 0)), false, 1))
+	f.Fuzz(func(_ *testing.T, raw []byte) { _ = check(bytes.NewReader(raw), uint64(len(raw))) })
+}
