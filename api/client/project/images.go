@@ -114,7 +114,10 @@ func (p *Project) fromDebian() (name, source string) {
 		include = append(include, programs[t.Program].packages...)
 	}
 	slices.Sort(include)
-	query := "?include=" + strings.Join(slices.Compact(include), ",")
+	query := ""
+	if len(include) > 0 {
+		query = "?include=" + strings.Join(slices.Compact(include), ",")
+	}
 	proposed := func(suite string) (name, source string) {
 		return strings.ToLower(p.Kind) + "-" + suite, "debootstrap:" + suite + query
 	}

@@ -1,6 +1,7 @@
 package builds
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -276,7 +277,7 @@ func (f *InitFlags) choose(ctx context.Context, term *cli.Terminal, r *InitRepor
 		}
 		return
 	}
-	why := "the farm has no image that is known to have " + listed(r.Tools)
+	why := "the farm has no image that is known to have " + cmp.Or(listed(r.Tools), "a shell")
 	if has.here {
 		why = lacks(lacking[0])
 	}
