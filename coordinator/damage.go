@@ -28,7 +28,9 @@ const (
 	asideName = "damaged"
 	// incompleteName is an empty file in that directory. It exists until the peers' copies have arrived.
 	incompleteName = "incomplete"
-	restoreAdvice  = "restore a backup with `gavel restore`"
+	// replacedName is the directory in which a store without a size keeps its last damaged engine.
+	replacedName  = "replaced"
+	restoreAdvice = "restore a backup with `gavel restore`"
 )
 
 // losses says what a running node may lack. Reading it never waits for a disk.
@@ -165,6 +167,7 @@ func (n *node) copyRecords() {
 func (n *node) openEngine(ctx context.Context, store string) (db *kv.DB, err error) {
 	dir, aside := format.Engine(store), filepath.Join(store, asideName)
 	n.starting.begin("it checks its store")
+	defer func() { n.found.opened.Store(db) }()
 	damage := n.found.engine.Swap(nil)
 	if !exists(dir) && exists(format.Files(store, "kept")) && !exists(filepath.Join(aside, incompleteName)) {
 		damage = &kv.Damage{Path: dir, Why: errors.New("it is missing")}
@@ -198,7 +201,6 @@ func (n *node) mendStore() {
 		var next time.Time
 		for retry.Pause(ctx, membersRest) {
 			if damage := s.here.db.Damage(); damage != nil && hasWholePeer(vitals.Ask(ctx, n.links.Set)) {
-				n.found.engine.Store(damage)
 				select {
 				case n.failed <- damage:
 				case <-ctx.Done():
@@ -217,31 +219,23 @@ func (n *node) mendStore() {
 	})
 }
 
-// refill copies the peers' stores once. Each confirmed write is on another member too. So the damaged engine is deleted
-// only if all of them are whole: after the copy, or before it if the room is too small for both.
+// refill copies the peers' stores once. Each confirmed write is on another member too, so the damaged engine is deleted
+// when all of them are whole and copied. A store without a size keeps it, because the peers may have evicted its blobs.
 func (n *node) refill(ctx context.Context, aside string) error {
 	s := n.stores
 	peers := vitals.Ask(ctx, n.links.Set)
-	spare := peers.Others > 0 && peers.Whole == peers.Others
-	size, _ := sizedDir(aside).Size(ctx) // files that cannot be seen count as empty
-	if spare && size > 0 {
-		census, err := s.evictor.Census(ctx)
-		if limit := s.budget.Config().Bytes; err == nil && (census.Free < 2*size || limit > 0 && census.Used+size > limit) {
-			engines, _ := os.ReadDir(aside)
-			for _, e := range engines {
-				if e.IsDir() {
-					_ = os.RemoveAll(filepath.Join(aside, e.Name())) // or the copy fails, and says why
-				}
-			}
-		}
-	}
 	all, err := s.mirror.Refill(ctx)
 	if err != nil {
 		return err
 	}
-	if spare && all {
+	if err := os.RemoveAll(filepath.Join(aside, incompleteName)); err != nil || !all || peers.Others == 0 || peers.Whole < peers.Others {
+		return err
+	}
+	if s.budget.Config().Bytes > 0 {
 		n.log.Info("the store is whole again")
 		return os.RemoveAll(aside)
 	}
-	return os.RemoveAll(filepath.Join(aside, incompleteName))
+	kept := filepath.Join(s.dir, replacedName)
+	n.log.Info("the store has all that the others have. You may delete its damaged engine", "dir", kept)
+	return errors.Join(os.RemoveAll(kept), os.Rename(aside, kept))
 }

@@ -64,6 +64,9 @@ func TestAnEngineThatRotsWhileItRunsIsCopiedAgain(t *testing.T) {
 	c.start(2)
 	eventually(t, "it has started again", func() bool { return len(started) > 0 })
 	eventually(t, "it has the copy", func() bool { return !exists(filepath.Join(c.configs[0].StoreDir(), asideName)) })
+	if kept, _ := filepath.Glob(filepath.Join(c.configs[0].StoreDir(), replacedName, "engine-*")); len(kept) != 1 {
+		t.Errorf("a store without a size has kept the engines %q, want one", kept)
+	}
 	c.stops[0]()
 	withKept(t, &c.configs[0], func(s *disk.Store) {
 		if _, err := cas.ReadAll(t.Context(), s, cas.Of(keptBlob)); err != nil {

@@ -25,6 +25,7 @@ import (
 // the node within one process.
 type findings struct {
 	mismatches, damaged atomic.Uint64
+	opened              atomic.Pointer[kv.DB]     // the engine of the last start
 	engine              atomic.Pointer[kv.Damage] // why the next start must set the engine aside
 }
 
@@ -40,7 +41,9 @@ func runMending(ctx context.Context, c Config, in Surroundings) error {
 	var mended time.Time
 	for {
 		err := runOnce(ctx, c, in, &found)
-		if damage := found.engine.Load(); damage != nil && errors.Is(err, damage) && ctx.Err() == nil {
+		// A start can also fail on damage that the engine's inspection has not reached.
+		if db := found.opened.Swap(nil); err != nil && ctx.Err() == nil && db != nil && db.Damage() != nil {
+			found.engine.Store(db.Damage())
 			continue
 		}
 		if !errors.Is(err, vitals.ErrOdd) || ctx.Err() != nil || !exists(c.oddMark()) {
