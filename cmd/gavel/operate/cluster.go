@@ -121,7 +121,7 @@ the workers that take work now.
 
 Each fault has a line too. The exit status is 1 if the coordinators' states
 differ, and with --check if there is any fault. With --wait it waits up to 30s
-for a coordinator to start.`,
+for a coordinator to start, and with both flags as long for faults to end.`,
 		Args: cli.Wants(),
 	}, observerRole, "print JSON", func(ctx context.Context, call *connect.Call) error {
 		giveUp := time.Now().Add(startPatience)
@@ -141,6 +141,12 @@ for a coordinator to start.`,
 			}
 		}
 		answer, err := f.Farm().Cluster(ctx, &gavelv1.ClusterRequest{})
+		for giveUp = time.Now().Add(startPatience); err == nil && wait && check; {
+			if faults, _ := cluster.Faults(answer); len(faults) == 0 || time.Now().After(giveUp) || !retry.Pause(ctx, connectPause) {
+				break
+			}
+			answer, err = f.Farm().Cluster(ctx, &gavelv1.ClusterRequest{})
+		}
 		if err != nil {
 			return fmt.Errorf("asking the coordinators: %w", refusal.Plain(err))
 		}
