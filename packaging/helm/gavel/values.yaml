@@ -16,6 +16,13 @@ store:
   # The Secret with AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY. Workers do not get it.
   # Required, unless serviceAccount.annotations name a role.
   secret: ""
+  # How much of a coordinator's disk its store may take, such as 20GB or 50%. It has images, logs, and a cache of the bucket.
+  size: 50%
+  # How long unused blobs, the evidence for proofs, and the logs of builds stay, such as 90d or forever.
+  # Empty leaves the farm's own value, which is 30d, 365d and 30d at first.
+  retain: ""
+  retainProofs: ""
+  retainLogs: ""
 
 serviceAccount:
   # With annotations, the coordinators get a service account that has them. Workers do not get it.
@@ -46,7 +53,7 @@ workers:
   graceSeconds: 300
   # Workers validate each other, so each gets a node of its own. Turn it off only to try the chart.
   onePerNode: true
-  # The caches take up to 4 GiB for inputs and 32 GiB for images.
+  # Caches and images take at most three quarters of the ephemeral-storage that is requested. Running builds have the rest.
   resources:
     requests: {cpu: "2", memory: 6Gi, ephemeral-storage: 40Gi}
     limits: {memory: 6Gi}

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"maps"
+	"slices"
 	"strings"
 	"testing"
 
@@ -193,17 +194,36 @@ func TestOnlyCoordinatorsGetTheRole(t *testing.T) {
 	}
 }
 
+func TestSizesAndRetentionReachTheNodes(t *testing.T) {
+	const store = `store: {url: "s3://b?endpoint=https://s3.invalid", secret: s3, size: 20GB, retain: forever, retainLogs: 7d}`
+	for storage, caches := range map[string]string{"40Gi": "30720MiB", "1.5Ti": "1179648MiB", "10G": "7152MiB", "4000000000": "2861MiB"} {
+		r, err := render(fmt.Sprintf(`{%s, workers: {resources: {requests: {ephemeral-storage: %s}}}}`, store, storage))
+		if err != nil {
+			t.Fatal(err)
+		}
+		if args := r.workers.Spec.Template.Spec.Containers[0].Args; !slices.Contains(args, "--store-size="+caches) {
+			t.Errorf("workers that request %s have %q, want a size of %s", storage, args, caches)
+		}
+		args := strings.Join(r.coordinators.Spec.Template.Spec.Containers[0].Args, " ")
+		if !strings.Contains(args, "--retain=forever --retain-logs=7d --store-size=20GB") || strings.Contains(args, "--retain-proofs") {
+			t.Errorf("the coordinators have %s", args)
+		}
+	}
+}
+
 func TestBadValuesAreRefused(t *testing.T) {
 	for values, want := range map[string]string{
 		`{image: ""}`:                       "image",
 		`{store: {url: /blobs, secret: s}}`: "url",
-		`{store: {url: "s3://b?endpoint=https://s3.invalid"}}`: "store.secret",
-		`{coordinators: {replicas: 10}}`:                       "replicas",
-		`{workers: {slot: 4}}`:                                 "slot",
-		`{workers: {resources: {limit: {memory: 1Gi}}}}`:       `unknown field "spec.template.spec.containers[0].resources.limit"`,
-		`{coordinators: {disk: much}}`:                         "quantities must match",
-		`{autoscaler: {kind: keda}}`:                           "autoscaler.prometheus",
-		`{autoscaler: {min: 30}}`:                              "autoscaler.max",
+		`{store: {url: "s3://b?endpoint=https://s3.invalid"}}`:          "store.secret",
+		`{coordinators: {replicas: 10}}`:                                "replicas",
+		`{workers: {slot: 4}}`:                                          "slot",
+		`{workers: {resources: {limit: {memory: 1Gi}}}}`:                `unknown field "spec.template.spec.containers[0].resources.limit"`,
+		`{workers: {resources: {requests: {ephemeral-storage: 40Mi}}}}`: "at least 1Gi",
+		`{store: {url: "s3://b", secret: s, retain: long}}`:             "retain",
+		`{coordinators: {disk: much}}`:                                  "quantities must match",
+		`{autoscaler: {kind: keda}}`:                                    "autoscaler.prometheus",
+		`{autoscaler: {min: 30}}`:                                       "autoscaler.max",
 	} {
 		if _, err := render(values); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%s: %v, want a refusal that names %s", values, err, want)

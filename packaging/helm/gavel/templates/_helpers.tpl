@@ -19,6 +19,18 @@ nodeSelector: {{ toJson (last .).nodeSelector }}
 tolerations: {{ toJson (last .).tolerations }}
 {{- end }}
 
+{{/* The bytes of a quantity of Kubernetes, such as 40Gi. */}}
+{{- define "gavel.bytes" -}}
+{{- $text := toString . }}
+{{- $unit := regexFind "[kMGT]i?$|Ki$" $text }}
+{{- $units := dict "" 1 "k" 1e3 "M" 1e6 "G" 1e9 "T" 1e12 "Ki" 1024 "Mi" 1048576 "Gi" 1073741824 "Ti" 1099511627776 }}
+{{- $bytes := mulf (trimSuffix $unit $text | float64) (get $units $unit) | int64 }}
+{{- if lt $bytes 1073741824 }}
+{{- fail (printf "the workers' ephemeral-storage is %s: want at least 1Gi, such as 40Gi" $text) }}
+{{- end }}
+{{- $bytes }}
+{{- end }}
+
 {{/* A coordinator answers only after it has read its snapshot and its log, so a start may take 20 minutes. */}}
 {{- define "gavel.probes" -}}
 startupProbe:

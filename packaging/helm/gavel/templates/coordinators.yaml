@@ -83,6 +83,11 @@ spec:
             - coordinator
             - --config=/data/farm/coordinator.json
             - {{ printf "--store=%s" .Values.store.url | quote }}
+            {{- range $flag, $value := dict "store-size" "size" "retain" "retain" "retain-proofs" "retainProofs" "retain-logs" "retainLogs" }}
+            {{- with get $.Values.store $value }}
+            - {{ printf "--%s=%s" $flag . | quote }}
+            {{- end }}
+            {{- end }}
             - --log-file=-
             - --metrics-listen=0.0.0.0:9300
             - --metrics-remote

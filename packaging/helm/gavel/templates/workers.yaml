@@ -37,6 +37,9 @@ spec:
             - --endpoint={{ .Release.Name }}.{{ .Release.Namespace }}.svc.{{ .Values.clusterDomain }}:7300
             - --slots={{ .Values.workers.slots }}
             - --grace={{ .Values.workers.graceSeconds }}s
+            {{- with dig "requests" "ephemeral-storage" (dig "limits" "ephemeral-storage" "" .Values.workers.resources) .Values.workers.resources }}
+            - --store-size={{ div (mul (include "gavel.bytes" .) 3) 4194304 }}MiB
+            {{- end }}
             - --log-file=-
             - --metrics-listen=0.0.0.0:9300
             - --metrics-remote
