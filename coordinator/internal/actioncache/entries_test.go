@@ -65,7 +65,7 @@ func TestListsInFilesReplaceOnlyOlderOnes(t *testing.T) {
 	key := w.server.lists(name{Digest: cas.Empty}, "", owner)[0]
 	for _, c := range []struct{ file, want uint64 }{{5, 5}, {3, 5}, {7, 7}} {
 		w.writeFile(filepath.Join(dir, "actions"), key, wire.Encode(&entry{Result: wrapped(&list{Version: c.file})}))
-		w.must(oldrows.Move(t.Context(), dir, db))
+		w.must(oldrows.Move(t.Context(), dir, db, nil))
 		if got, err := OpenEntries(db, nil).Version(key, time.Time{}); got != c.want || err != nil {
 			t.Errorf("%+v: version %d, %v", c, got, err)
 		}

@@ -304,7 +304,7 @@ func TestPushesInFilesAreMoved(t *testing.T) {
 	w.check(os.MkdirAll(filepath.Dir(path), 0o755))
 	for _, c := range []struct{ pushed, want int64 }{{5, 5}, {3, 5}, {7, 7}} {
 		w.check(os.WriteFile(path, wire.Encode(&record{rule: strings.Repeat("r", int(c.pushed)), pushedMicros: c.pushed, content: cas.Empty}), 0o600))
-		w.check(oldrows.Move(t.Context(), dir, db))
+		w.check(oldrows.Move(t.Context(), dir, db, nil))
 		if got, err := rs.get(t.Context(), keys); err != nil || got[0] == nil || got[0].pushedMicros != c.want {
 			t.Errorf("%+v: %+v, %v", c, got, err)
 		}

@@ -59,7 +59,7 @@ var parts = []part{
 				return err
 			}
 		}
-		return oldrows.Resume(ctx, from.dir, to.DB, from.walks)
+		return oldrows.Move(ctx, from.dir, to.DB, from.walks)
 	}},
 }
 

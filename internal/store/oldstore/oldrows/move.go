@@ -64,10 +64,8 @@ func Dirs() (dirs []string) {
 }
 
 // Move copies the small files of a store's directory into an engine, with their times. They are durable when it returns.
-func Move(ctx context.Context, store string, db *kv.DB) error { return Resume(ctx, store, db, nil) }
-
-// Resume is Move, but goes on where an earlier call was stopped.
-func Resume(ctx context.Context, store string, db *kv.DB, walks *resume.Walks) error {
+// With walks it goes on where an earlier call was stopped.
+func Move(ctx context.Context, store string, db *kv.DB, walks *resume.Walks) error {
 	for _, p := range parts {
 		if err := p.move(ctx, filepath.Join(store, p.dir), db, walks); err != nil {
 			return err

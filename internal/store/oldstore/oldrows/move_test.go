@@ -75,7 +75,7 @@ func TestAllFilesComeOverWithTheirTimes(t *testing.T) {
 	}
 
 	for range 2 {
-		check(t, Move(t.Context(), store, db))
+		check(t, Move(t.Context(), store, db, nil))
 		for table, all := range want {
 			var got []rows.Row
 			check(t, rows.New(db, table).Scan(t.Context(), nil, func(r rows.Row) error { got = append(got, r); return nil }))

@@ -57,7 +57,7 @@ func TestReleasedFarmsComeOver(t *testing.T) {
 	for _, release := range []string{"1bc18bd", "c4bcb39"} {
 		store, db := t.TempDir(), kvtest.Open(t)
 		names := unpack(t, release, store)
-		check(t, Move(t.Context(), store, db))
+		check(t, Move(t.Context(), store, db, nil))
 		for _, name := range names {
 			file, parts := filepath.Join(store, name), strings.Split(name, "/")
 			info, err := os.Stat(file)
