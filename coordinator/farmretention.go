@@ -2,6 +2,7 @@ package coordinator
 
 import (
 	"context"
+	"path/filepath"
 	"sync"
 	"time"
 
@@ -21,6 +22,9 @@ const askRetentionEvery = 10 * time.Second
 func (c *Config) retentionKeys() (build.Periods, error) {
 	return keeping.ParseKeys(c.Retain, c.RetainProofs, c.RetainLogs, c.StoreLease)
 }
+
+// retentionFile has a copy of the farm's retention. It is outside the store, so it outlasts that.
+func (c *Config) retentionFile() string { return filepath.Join(c.Dir, "retention") }
 
 // retained returns the farm's retention. It changes while the node runs, so call it at each use. It takes no lock.
 func (s *stores) retained() keeping.Periods { return s.keeper.Now() }

@@ -84,7 +84,7 @@ func (n *node) openStores(ctx context.Context, self [32]byte) (_ *stores, err er
 	if s.here, err = n.openDirectory(ctx, s.dir, s.recordUse(), s.budget); err != nil {
 		return nil, err
 	}
-	if err := s.keeper.Load(s.here.db, n.members.joined() && !n.members.chain.Names(self)); err != nil {
+	if err := s.keeper.Load(s.here.db, n.config.retentionFile(), n.members.joined() && !n.members.chain.Names(self)); err != nil {
 		return nil, err
 	}
 	if err := n.moveOldStore(ctx, s); err != nil {

@@ -1,18 +1,23 @@
 // Package keeping knows how long the farm keeps what it stores. It deletes nothing. Under build.RuleRetention it copies the
 // record of the farm state. Under older rules each coordinator applies the others' statements to a record of its own. The
-// record is in the store's engine, so a start and a restore find it before Raft runs.
+// record is in the store's engine, so a start and a restore find it before Raft runs. A copy in a file outlasts the engine.
 package keeping
 
 import (
 	"bytes"
 	"cmp"
+	"crypto/sha256"
+	"errors"
 	"fmt"
+	"io/fs"
+	"os"
 	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
 
 	"gavel/coordinator/members"
+	"gavel/internal/base/durable"
 	"gavel/internal/store/kv"
 	"gavel/internal/store/rows"
 	"gavel/raftfsm/build"
@@ -31,6 +36,7 @@ type Keeper struct {
 
 	mu        sync.Mutex // guards what follows
 	table     *rows.Table
+	file      string
 	record    build.Retention
 	shortened time.Time
 	saved     []byte
@@ -46,16 +52,26 @@ func New(self build.ID, keys build.Periods, members func() []members.Member) *Ke
 // Now returns the periods in force.
 func (k *Keeper) Now() Periods { return *k.now.Load() }
 
-// Load reads the record. Without one, a newcomer asks only for its keys. Any other coordinator has so far applied the
-// defaults in place of keys that it lacks, so these count too.
-func (k *Keeper) Load(db *kv.DB, newcomer bool) error {
+// Load reads the record from the engine, or else from its copy in a file. Without one, a newcomer asks only for its keys.
+// Any other coordinator has so far applied the defaults in place of keys that it lacks, so these count too.
+func (k *Keeper) Load(db *kv.DB, file string, newcomer bool) error {
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	k.table = rows.New(db, kv.Retention)
+	k.table, k.file = rows.New(db, kv.Retention), file
 	row, err := k.table.Get(rowKey)
-	if row != nil {
-		k.saved, k.shortened, err = row.Content, row.Time, wire.Decode(row.Content, &k.record)
-	} else if !newcomer {
+	copied, unread := os.ReadFile(file)
+	switch {
+	case row != nil:
+		if k.shortened, err = row.Time, wire.Decode(row.Content, &k.record); bytes.Equal(copied, withSum(row.Content)) {
+			k.saved = row.Content
+		}
+	case err == nil && !errors.Is(unread, fs.ErrNotExist):
+		raw := copied[:max(0, len(copied)-sha256.Size)]
+		if !bytes.Equal(copied, withSum(raw)) || wire.Decode(raw, &k.record) != nil {
+			return fmt.Errorf("the store's engine lacks the farm's retention, and its copy %s is damaged. Set all four periods in the configuration, and delete that file", file)
+		}
+		k.shortened = time.Now() // only the engine knew it
+	case !newcomer:
 		for i, key := range k.keys {
 			k.record.InForce[i] = cmp.Or(key, defaults[i])
 		}
@@ -65,6 +81,12 @@ func (k *Keeper) Load(db *kv.DB, newcomer bool) error {
 	}
 	_ = k.apply(k.record, nil) // a full disk must not stop the start, and Follow and Hear save it later
 	return nil
+}
+
+// withSum returns the content of the file: a record and its SHA-256.
+func withSum(raw []byte) []byte {
+	sum := sha256.Sum256(raw)
+	return slices.Concat(raw, sum[:])
 }
 
 // Record returns what Hear takes at other coordinators.
@@ -128,7 +150,7 @@ func (k *Keeper) apply(r build.Retention, said map[build.ID]*build.Retain) error
 	if bytes.Equal(raw, k.saved) {
 		return nil
 	}
-	if err := cmp.Or(k.table.Put(rows.Row{Key: rowKey, Content: raw, Time: k.shortened}), k.table.Sync()); err != nil {
+	if err := cmp.Or(durable.File{}.Write(k.file, withSum(raw)), k.table.Put(rows.Row{Key: rowKey, Content: raw, Time: k.shortened}), k.table.Sync()); err != nil {
 		return fmt.Errorf("saving the farm's retention: %w", err)
 	}
 	k.saved = raw

@@ -1,8 +1,11 @@
 package keeping
 
 import (
+	"fmt"
 	"maps"
 	"math/rand/v2"
+	"os"
+	"path/filepath"
 	"slices"
 	"testing"
 	"time"
@@ -17,6 +20,7 @@ import (
 // farm is coordinators that differ only in "retain".
 type farm struct {
 	*testing.T
+	dir     string
 	ruled   bool
 	agreed  build.Retention
 	engines map[build.ID]*kv.DB // of the members
@@ -24,7 +28,7 @@ type farm struct {
 }
 
 func newFarm(t *testing.T, founders ...byte) *farm {
-	f := &farm{T: t, engines: map[build.ID]*kv.DB{}, running: map[build.ID]*Keeper{}}
+	f := &farm{T: t, dir: t.TempDir(), engines: map[build.ID]*kv.DB{}, running: map[build.ID]*Keeper{}}
 	for _, n := range founders {
 		f.engines[build.ID{n}] = kvtest.Open(t)
 	}
@@ -55,8 +59,10 @@ func (f *farm) start(n byte, retain string) {
 	keys, err := ParseKeys(retain, "", "", "")
 	f.check(err)
 	f.running[id] = New(id, keys, f.members)
-	f.check(f.running[id].Load(f.engines[id], newcomer))
+	f.check(f.running[id].Load(f.engines[id], f.file(n), newcomer))
 }
+
+func (f *farm) file(n byte) string { return filepath.Join(f.dir, fmt.Sprint(n)) }
 
 func (f *farm) remove(n byte) {
 	delete(f.engines, build.ID{n})
@@ -114,6 +120,23 @@ func TestTheRetentionOutlastsItsFounder(t *testing.T) {
 			t.Error("a start forgets that the period got shorter")
 		}
 	}
+}
+
+// A coordinator without keys took the default of 30 days when its engine was replaced, and swept a farm that keeps everything.
+func TestTheRetentionOutlastsTheEngine(t *testing.T) {
+	f, last := newFarm(t, 1), build.ID{2}
+	f.start(1, "forever")
+	f.start(2, "")
+	f.then("a join", "forever")
+	f.remove(1)
+	f.check(os.WriteFile(f.file(2), []byte("damaged"), 0o600))
+	if err := New(last, build.Periods{}, f.members).Load(kvtest.Open(t), f.file(2), false); err == nil {
+		t.Error("it starts without any record")
+	}
+	f.start(2, "") // mends the copy
+	f.engines[last] = kvtest.Open(t)
+	f.start(2, "")
+	f.then("an empty engine", "forever")
 }
 
 func TestNothingGoesBesideAnEarlierRelease(t *testing.T) {

@@ -57,6 +57,7 @@ var fileKinds = []fileKind{
 	{name: "certificate", pattern: victim + `self-signed\.(crt|key)`},
 	{name: "share", pattern: victim + `beacon-share\.pem`},
 	{name: "no-content", pattern: victim + `(log|output|needs-known|\.reserve)|` + victimStore + `(engine/LOCK|images/lock|sweep\.lock|\.reserve)`},
+	{name: "retention", pattern: victim + `retention`},
 	{name: "raft", pattern: victim + `raft/raft\.db`},
 	{name: "snapshot", pattern: victim + `raft/snapshots/.*/state\.bin`},
 	{name: "snapshot-meta", pattern: victim + `raft/snapshots/.*/meta\.(json|sha256)`},
