@@ -47,7 +47,7 @@ func (n *node) sweep(ctx context.Context, s *stores, results *actioncache.Server
 		err = s.hits.Sweep(ctx, time.Now().Add(-p.Proofs))
 	}
 	if p.Proofs > 0 && p.Blobs > 0 { // evidence stays for the longer of the two
-		err = errors.Join(err, n.lineage.Index.Expire(ctx, time.Now().Add(-max(p.Proofs, p.Blobs))))
+		err = errors.Join(err, n.lineage.Expire(ctx, time.Now().Add(-max(p.Proofs, p.Blobs))))
 	}
 	if p.Blobs == 0 && s.bucket != nil { // the listing still shows which blobs have vanished
 		_, _, unlisted := s.bucket.Sweep(ctx, time.Time{}, func(string) bool { return true })

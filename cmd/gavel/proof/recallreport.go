@@ -22,7 +22,7 @@ type recallReport struct {
 	Steps []recalledStep `json:"steps"`
 	// Unsettled is how many builds are under way, and so were not looked at.
 	Unsettled uint64 `json:"unsettled"`
-	// Since is the day before which steps have left the farm's index with their evidence. It is empty if none has.
+	// Since is the day before which steps that may belong to the list have left the farm's index. It is empty if none has.
 	Since string `json:"since,omitempty"`
 	// Lacks says why the list may lack steps. It is empty if the list is whole.
 	Lacks []string `json:"lacks"`
@@ -64,13 +64,13 @@ func (r *recallReport) add(answer *gavelv1.RecallResponse) {
 		return again
 	})
 	r.Unsettled = max(r.Unsettled, answer.Unsettled)
-	if answer.SinceMillis > 0 {
-		r.Since = max(r.Since, time.UnixMilli(answer.SinceMillis).UTC().Format(time.DateOnly))
-	}
 	for _, name := range answer.Silent {
 		r.Lacks = append(r.Lacks, remote.Silent(name))
 	}
-	if n := answer.UnknownInputs; n > 0 {
+	if answer.SinceMillis > 0 {
+		since := time.UnixMilli(answer.SinceMillis).UTC().Format(time.DateOnly)
+		r.Since, r.Lacks = max(r.Since, since), append(r.Lacks, fmt.Sprintf("The farm no longer knows the inputs of old steps, such as those from before %s", since))
+	} else if n := answer.UnknownInputs; n > 0 {
 		r.Lacks = append(r.Lacks, fmt.Sprintf("The inputs of %s had left the store before the farm indexed them", words.Count(n, "old step")))
 	}
 	r.Lacks = slices.Compact(slices.Sorted(slices.Values(r.Lacks)))
@@ -113,9 +113,6 @@ func (s *recalledStep) name() string {
 }
 
 func (r *recallReport) show(term *cli.Terminal) {
-	if r.Since != "" {
-		term.Print("Steps from before %s were not searched, because the farm no longer keeps their evidence", r.Since)
-	}
 	if len(r.Steps) == 0 {
 		term.Print("No step that you may see was built with %s", r.Of)
 		return

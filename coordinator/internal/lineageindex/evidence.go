@@ -103,7 +103,7 @@ func (q *question) delivered(s lineage.Step) (*run, error) {
 			r, err = q.Index.delivered(s)
 		}
 	}
-	if r == nil && err == nil {
+	if err == nil { // a run that outlasts its expiry proves nothing, because the steps below it are gone
 		var expired bool
 		if expired, err = q.Index.expired(s.Build); expired {
 			return nil, status.Errorf(codes.FailedPrecondition, "the farm cannot prove %s, because it is older than the farm's --retain-proofs. Build the file again without the cache", named(s))

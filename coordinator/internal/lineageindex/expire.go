@@ -8,29 +8,34 @@ import (
 
 	"go.etcd.io/bbolt"
 
+	"gavel/raftfsm/build"
 	"gavel/raftfsm/wire"
 )
 
+// Four buckets have the state of the expiry as their sequences. bucketGone has the first day that stays, and bucketBuilds the
+// first item. bucketResults has that item when the removal is complete, and bucketRuns counts the runs that were removed.
+
 // Expire removes the steps of builds that settled more than a day before a time, and the directories that only they had. It
-// keeps each build's item, which tells an expired step from one that is not indexed yet. It reads the whole index, so it
-// waits until one part in expireShare of the indexed items may go. After a crash the next call goes on.
-func (x *Index) Expire(ctx context.Context, before time.Time) error {
-	day := dayOf(before.UnixMilli())
+// keeps each build's item, which tells an expired step from one that is not indexed yet, and the runs that survey names. It reads
+// the whole index, so it waits until one part in expireShare of the indexed items may go. After a crash the next call goes on.
+func (s *Server) Expire(ctx context.Context, before time.Time) error {
+	x, day := s.Index, dayOf(before.UnixMilli())
 	end, err := x.beginExpiry(day)
 	if end == nil || err != nil {
 		return err
 	}
-	old := func(k []byte) bool { return bytes.Compare(k, end[:]) < 0 }
-	oldRun := func(_ reading, k, _ []byte) bool { return old(k) }
+	stays, err := s.survey(ctx, *end, day)
+	if err != nil {
+		return err
+	}
+	old := func(k runKey) bool { return k.item() < end.item() && !stays[k] && !x.revived[k.item()] }
+	oldRun := func(_ reading, k, _ []byte) bool { return old(runKey(k)) }
 	// Whatever leads to a run goes before the run. A directory's mark goes before its entries, because it says that they are there.
 	for _, step := range []struct {
 		in   bucket
 		goes func(r reading, k, v []byte) bool
 	}{
-		{bucketMade, func(_ reading, k, _ []byte) bool {
-			run := runKey(k[len(k)-len(end):]).inverted()
-			return old(run[:])
-		}},
+		{bucketMade, func(_ reading, k, _ []byte) bool { return old(makerKey(k)) }},
 		{bucketBlobs, func(_ reading, _, v []byte) bool {
 			m := readMark(v) // a list of packages has no day if an earlier release has indexed it
 			return m.day > 0 && m.day < day
@@ -38,7 +43,7 @@ func (x *Index) Expire(ctx context.Context, before time.Time) error {
 		{bucketUses, func(r reading, k, _ []byte) bool {
 			to := k[len(node{})+1:]
 			if k[len(node{})] == toRun {
-				return old(to)
+				return old(runKey(to))
 			}
 			holder, _ := r.in(bucketBlobs).Cursor().Seek(to)
 			return !bytes.HasPrefix(holder, to)
@@ -47,21 +52,25 @@ func (x *Index) Expire(ctx context.Context, before time.Time) error {
 			var w known
 			return wire.Decode(v, &w) == nil && dayOf(w.WallMillis) < day
 		}},
-		{bucketGone, oldRun}, {bucketResults, oldRun}, {bucketRuns, oldRun},
+		{bucketGone, oldRun}, {bucketRuns, oldRun}, {bucketResults, oldRun},
 	} {
 		if err := x.remove(ctx, step.in, step.goes); err != nil {
 			return err
 		}
 	}
-	return nil
+	return x.db.Update(func(tx *bbolt.Tx) error { return reading{tx}.in(bucketResults).SetSequence(end.item()) })
 }
 
+// makerKey returns the run of a key of bucketMade.
+func makerKey(k []byte) runKey { return runKey(k[len(k)-len(runKey{}):]).inverted() }
+
 // beginExpiry returns the key of the first run that stays, or nil if too few may go. It records the day first, so that a recall
-// never claims more than the index has. The day is the sequence of bucketGone, and the item is that of bucketBuilds.
+// never claims more than the index has.
 func (x *Index) beginExpiry(day uint32) (end *runKey, err error) {
 	err = x.read(func(r reading) error {
 		c, next := r.in(bucketRuns).Cursor(), r.in(bucketLayout).Sequence()
-		k, _ := c.First()
+		done := keyOf(r.in(bucketResults).Sequence(), -1, 0)
+		k, _ := c.Seek(done[:])
 		if k == nil {
 			return nil
 		}
@@ -86,7 +95,7 @@ func (x *Index) beginExpiry(day uint32) (end *runKey, err error) {
 		if err := gone.SetSequence(max(gone.Sequence(), uint64(day))); err != nil {
 			return err
 		}
-		return builds.SetSequence(max(builds.Sequence(), binary.BigEndian.Uint64(end[:])))
+		return builds.SetSequence(max(builds.Sequence(), end.item()))
 	})
 }
 
@@ -112,6 +121,9 @@ func (x *Index) remove(ctx context.Context, in bucket, goes func(r reading, k, v
 					return err
 				}
 			}
+			if in == bucketRuns {
+				return r.in(in).SetSequence(r.in(in).Sequence() + uint64(len(keys)))
+			}
 			return nil
 		})
 		x.writing.Unlock()
@@ -119,21 +131,43 @@ func (x *Index) remove(ctx context.Context, in bucket, goes func(r reading, k, v
 	return err
 }
 
-// expired reports whether the steps of a build have left the index.
+// expired reports whether a build is past the time for which the index has all steps.
 func (x *Index) expired(id [32]byte) (is bool, err error) {
-	err = x.read(func(r reading) error {
-		item := r.in(bucketBuilds).Get(id[:])
-		is = item != nil && binary.BigEndian.Uint64(item) < r.in(bucketBuilds).Sequence()
-		return nil
-	})
+	_, is, err = x.expiredItem(id)
 	return is, err
 }
 
-// since returns the wall time before which steps have left the index, or 0.
-func (x *Index) since() (wallMillis int64, err error) {
+func (x *Index) expiredItem(id [32]byte) (item uint64, is bool, err error) {
 	err = x.read(func(r reading) error {
-		wallMillis = max(0, int64(r.in(bucketGone).Sequence())-1) * dayMillis
+		if raw := r.in(bucketBuilds).Get(id[:]); raw != nil {
+			item = binary.BigEndian.Uint64(raw)
+			is = item < r.in(bucketBuilds).Sequence()
+		}
 		return nil
 	})
-	return wallMillis, err
+	return item, is, err
+}
+
+// revive indexes a build again if it has expired, because a challenge has withdrawn its result.
+func (b *batch) revive(ctx context.Context, log Log, id build.ID) error {
+	item, expired, err := b.expiredItem(id)
+	if !expired {
+		return err
+	}
+	b.revived[item] = true
+	_, err = b.addFromLog(ctx, log, item, id)
+	return err
+}
+
+// unsearched returns the wall time before which steps that may have used a node have left the index, and how many have
+// left. Both are 0 if there is no such step. noted says that the node is of a kind that bucketExpired has.
+func (x *Index) unsearched(of node, noted bool) (sinceMillis int64, steps uint64, err error) {
+	err = x.read(func(r reading) error {
+		k, _ := r.in(bucketExpired).Cursor().Seek(of[:])
+		if day := r.in(bucketGone).Sequence(); day > 1 && (!noted || bytes.Equal(k, of[:])) {
+			sinceMillis, steps = int64(day-1)*dayMillis, max(1, r.in(bucketRuns).Sequence())
+		}
+		return nil
+	})
+	return sinceMillis, steps, err
 }

@@ -1,6 +1,7 @@
 package lineageindex
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -61,17 +62,11 @@ func (b *batch) addLogged(ctx context.Context, log Log, from, to uint64) (next u
 		return to, err
 	}
 	for _, l := range builds {
-		t, err := log.SettledBuild(l.Build)
-		var m *build.Manifest
-		if err == nil && t == nil {
-			err = errors.New("its transcript is missing from the log")
-		}
+		t, err := b.addFromLog(ctx, log, l.Item, l.Build)
 		if err == nil {
-			m, err = loggedManifest(log, &t.Build)
-		}
-		if err == nil {
-			b.addWorkers(t)
-			err = b.addBuild(ctx, l.Item, t, m)
+			if b.addWorkers(t); t.Build.Contest != nil && t.Build.Verdict == build.Refuted {
+				err = b.revive(ctx, log, t.Build.Contest.Build)
+			}
 		}
 		if err = errors.Join(err, ctx.Err()); err != nil {
 			return 0, fmt.Errorf("build %x: %w", l.Build, err)
@@ -81,6 +76,19 @@ func (b *batch) addLogged(ctx context.Context, log Log, from, to uint64) (next u
 		}
 	}
 	return next, nil
+}
+
+// addFromLog adds one build, and returns its transcript.
+func (b *batch) addFromLog(ctx context.Context, log Log, item uint64, id build.ID) (*build.Transcript, error) {
+	t, err := log.SettledBuild(id)
+	if t == nil || err != nil {
+		return nil, cmp.Or(err, errors.New("its transcript is missing from the log"))
+	}
+	m, err := loggedManifest(log, &t.Build)
+	if err != nil {
+		return nil, err
+	}
+	return t, b.addBuild(ctx, item, t, m)
 }
 
 // loggedManifest returns the delivered result of a build, or nil if the log has none.

@@ -34,15 +34,18 @@ const (
 	bucketBlobs   bucket = "blobs"   // SHA-256 of evidence → mark
 	bucketGone    bucket = "gone"    // runKey → owner, for steps whose inputs or results could not be read
 	bucketWorkers bucket = "workers" // worker → known
+	bucketExpired bucket = "expired" // node of a worker or an image that an expired step used → nothing
 )
 
-var buckets = []bucket{bucketLayout, bucketBuilds, bucketRuns, bucketResults, bucketMade, bucketUses, bucketBlobs, bucketGone, bucketWorkers}
+var buckets = []bucket{bucketLayout, bucketBuilds, bucketRuns, bucketResults, bucketMade, bucketUses, bucketBlobs, bucketGone, bucketWorkers, bucketExpired}
 
 // Index is a coordinator's file of who made and who used what. It is safe for concurrent use.
 type Index struct {
 	db *bbolt.DB
 	// writing is held from the first read of a batch to its commit, because a batch relies on the marks that it has read.
 	writing sync.Mutex
+	// revived has the items that were indexed again, which an Expire under way must leave. It needs writing.
+	revived map[uint64]bool
 }
 
 // Open opens the file at path. It begins an empty index if there is none, or one that it cannot open.
@@ -76,7 +79,7 @@ func open(path string) (*Index, error) {
 	if err != nil {
 		return nil, errors.Join(err, db.Close())
 	}
-	return &Index{db: db}, nil
+	return &Index{db: db, revived: map[uint64]bool{}}, nil
 }
 
 // Close closes the file.

@@ -22,6 +22,7 @@ type producer struct {
 	right right
 	// mine says that the caller had the run's action, and beside that the owner of one of the question's steps had.
 	mine, beside bool
+	expired      bool // the run has no evidence any more
 	// wrong is the result that has the file, unless the index has it under the run's key.
 	wrong     *build.Manifest
 	signature []byte
@@ -136,7 +137,10 @@ func (q *question) choose(file lineage.Sum, all []producer) (out []producer, err
 				return nil, err
 			}
 		}
-		if p.right == own && !p.Refuted && !p.pending() {
+		if p.expired, err = q.Index.expired(p.Build); err != nil {
+			return nil, err
+		}
+		if p.right == own && !p.Refuted && !p.pending() && !p.expired {
 			settled = min(settled, p.distance())
 		}
 		out = append(out, p)
@@ -152,8 +156,8 @@ func (q *question) choose(file lineage.Sum, all []producer) (out []producer, err
 // names the CI job only for builds that it ordered.
 func (q *question) best(all []producer) []producer {
 	slices.SortStableFunc(all, func(a, b producer) int {
-		return cmp.Or(cmp.Compare(b.right, a.right), trueFirst(!a.Refuted, !b.Refuted), a.distance()-b.distance(), cmp.Compare(a.rank(), b.rank()),
-			trueFirst(a.Account == q.caller, b.Account == q.caller), bytes.Compare(b.key[:], a.key[:]))
+		return cmp.Or(cmp.Compare(b.right, a.right), trueFirst(!a.Refuted, !b.Refuted), a.distance()-b.distance(), trueFirst(!a.expired, !b.expired),
+			cmp.Compare(a.rank(), b.rank()), trueFirst(a.Account == q.caller, b.Account == q.caller), bytes.Compare(b.key[:], a.key[:]))
 	})
 	seen := map[lineage.Step]bool{}
 	all = slices.DeleteFunc(all, func(p producer) bool {

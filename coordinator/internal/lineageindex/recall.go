@@ -148,7 +148,7 @@ func (q *question) answerRecall(in *gavelv1.RecallRequest, send func(*gavelv1.Re
 	if err != nil {
 		return err
 	}
-	last, err := q.recallGaps()
+	last, err := q.recallGaps(first, inLog)
 	if err != nil {
 		return err
 	}
@@ -171,12 +171,13 @@ func (q *question) recallDirect(worker []byte, visit func(recalled) error) (file
 	return files, err
 }
 
-// recallGaps reports the gaps of a recall: silent coordinators, steps with unknown inputs and unsettled builds.
-func (q *question) recallGaps() (*gavelv1.RecallResponse, error) {
+// recallGaps reports the gaps of a recall: silent coordinators, steps with unknown inputs and unsettled builds. Expired steps
+// count as steps with unknown inputs, so clients that do not know SinceMillis see the gap too. inLog is as from asked.
+func (q *question) recallGaps(of node, inLog bool) (*gavelv1.RecallResponse, error) {
 	out := &gavelv1.RecallResponse{Silent: q.silent}
 	gone, err := q.Index.gone()
 	if err == nil {
-		out.SinceMillis, err = q.Index.since()
+		out.SinceMillis, out.UnknownInputs, err = q.Index.unsearched(of, inLog)
 	}
 	for o, steps := range gone {
 		if q.towards(o) != public {

@@ -51,7 +51,7 @@ func (s *Server) Refuted(ctx context.Context, account build.ID, step lineage.Ste
 
 // rival returns a run that refutes r, or nil. One run whose result agrees is enough for r to stand.
 func (q *question) rival(r *run, agrees func(*build.Manifest) bool) (against *run, _ error) {
-	if r.Assurance.Meets(assurance.Confirmed()) == nil || r.Assurance.Verdict == assurance.NotReproducible {
+	if !r.refutable() {
 		return nil, nil
 	}
 	others, err := q.Index.reproduced(r.Action.SHA256)
@@ -59,8 +59,7 @@ func (q *question) rival(r *run, agrees func(*build.Manifest) bool) (against *ru
 		return nil, err
 	}
 	for _, other := range others {
-		// An index of an earlier release also lists warm runs.
-		if q.towards(other.owner) != own || q.now(other).Refuted || other.Assurance.Meets(assurance.Order{Tools: r.Assurance.Tools, Cold: true}) != nil {
+		if q.towards(other.owner) != own || q.now(other).Refuted || !other.canRefute(r) {
 			continue
 		}
 		if m, err := q.Index.result(other.key); err != nil || agrees(m) {
@@ -69,4 +68,13 @@ func (q *question) rival(r *run, agrees func(*build.Manifest) bool) (against *ru
 		against = other
 	}
 	return against, nil
+}
+
+func (r *run) refutable() bool {
+	return r.Assurance.Meets(assurance.Confirmed()) != nil && r.Assurance.Verdict != assurance.NotReproducible
+}
+
+// canRefute reports whether a reproduced run counts against another run. An index of an earlier release also lists warm runs.
+func (r *run) canRefute(other *run) bool {
+	return r.Assurance.Meets(assurance.Order{Tools: other.Assurance.Tools, Cold: true}) == nil
 }

@@ -22,6 +22,8 @@ func keyOf(item uint64, row, variant int) (k runKey) {
 	return k
 }
 
+func (k runKey) item() uint64 { return binary.BigEndian.Uint64(k[:]) }
+
 // inverted returns a key that sorts the newest first. It is its own inverse.
 func (k runKey) inverted() runKey {
 	for i := range k {
