@@ -10,6 +10,7 @@ import (
 
 	"google.golang.org/grpc"
 
+	gavelv1 "gavel/api/gavel/v1"
 	"gavel/cas"
 	"gavel/cas/disk"
 	"gavel/cas/health"
@@ -20,6 +21,7 @@ import (
 	"gavel/internal/base/retry"
 	"gavel/internal/node/budget"
 	"gavel/raftfsm"
+	"gavel/raftfsm/build"
 )
 
 // tidyImagesEvery is how often a node removes the layers that no image refers to.
@@ -66,6 +68,9 @@ func (n *node) openMirror(s *stores) error {
 		n.begin(all.ShareUses(s.recordUse))
 		s.served.Store, s.swept = all, s.evictor
 	}
+	if s.bucket != nil {
+		m.Add(bucketstore.ShelfName, s.bucket.Shelf(), 0)
+	}
 	s.names = m.Names(s.names, 0)
 	s.logs.Room = s.budget
 	s.logs.Mirror(m)
@@ -104,9 +109,17 @@ func (n *node) openRemote(s *stores, c *mirror.Config) error {
 	}
 	var probed cas.Store = service
 	direct := service
+	s.swept = s.here.blobs                              // the cache of a CAS
 	if bucket, ok := service.(bucketstore.Bucket); ok { // a CAS removes blobs by its own rules, so it is always asked
 		s.bucket = bucketstore.New(bucketstore.Config{
 			Bucket: bucket, Place: c.Place, DB: s.here.db, Retained: s.retained, Leads: func() bool { return n.members.raft.Load().Leads() },
+			Peers: func() map[build.ID]gavelv1.MirrorClient {
+				peers := map[build.ID]gavelv1.MirrorClient{}
+				for _, p := range n.links.Others() {
+					peers[p.ID] = gavelv1.NewMirrorClient(p.Conn)
+				}
+				return peers
+			},
 		})
 		service, probed, s.swept = s.bucket, s.bucket.Probed(), s.bucket
 	}

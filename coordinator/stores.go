@@ -97,7 +97,7 @@ func (n *node) openStores(ctx context.Context, self [32]byte) (_ *stores, err er
 		return nil, err
 	}
 	s.logs.Flat = true
-	s.served, s.swept = service.Store{Store: s.here.blobs, Kept: s.here.kept}, s.here.blobs
+	s.served = service.Store{Store: s.here.blobs, Kept: s.here.kept}
 	s.imageBlobs, s.accounts, s.names = s.here.imageBlobs, s.here.accounts, names.New(s.here.db, s.dir)
 	if err := n.openMirror(s); err != nil {
 		return nil, err

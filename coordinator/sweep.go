@@ -9,9 +9,9 @@ import (
 
 	"gavel/coordinator/consensus"
 	"gavel/coordinator/internal/actioncache"
-	"gavel/coordinator/internal/bucketstore"
 	"gavel/coordinator/retention"
 	"gavel/internal/base/retry"
+	"gavel/internal/store/lastuse"
 )
 
 // A node sweeps sweepsPerRetain times in the time for which unused blobs stay, and at least once in sweepEvery.
@@ -80,7 +80,7 @@ func (n *node) sweep(ctx context.Context, s *stores, results *actioncache.Server
 			if err := n.currentRetention(ctx); err != nil || s.retained().Blobs != p.Blobs {
 				return nil, cmp.Or(err, errors.New("the farm's retention has just changed"))
 			}
-			return n.unswept(bucketstore.Peek(ctx))
+			return n.unswept(lastuse.Routine(ctx, nil))
 		},
 	})
 	if invalid != nil {

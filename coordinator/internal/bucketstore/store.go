@@ -15,13 +15,16 @@ import (
 	"sync/atomic"
 	"time"
 
+	gavelv1 "gavel/api/gavel/v1"
 	"gavel/cas"
 	"gavel/cas/remote"
 	"gavel/coordinator/internal/keeping"
 	"gavel/coordinator/retention"
 	"gavel/internal/store/bulk"
 	"gavel/internal/store/kv"
+	"gavel/internal/store/lastuse"
 	"gavel/internal/store/rows"
+	"gavel/raftfsm/build"
 )
 
 const (
@@ -53,6 +56,8 @@ type Config struct {
 	Retained func() keeping.Periods
 	// Leads reports whether this coordinator is the one that removes blobs.
 	Leads func() bool
+	// Peers returns the other coordinators, which serve Store.Shelf.
+	Peers func() map[build.ID]gavelv1.MirrorClient
 }
 
 // Store is a bucket with what this coordinator knows of it. It is safe for concurrent use.
@@ -65,7 +70,9 @@ type Store struct {
 
 	listing  atomic.Pointer[listing] // the last one
 	relist   atomic.Bool
-	doubting sync.Mutex // is held by doubt
+	doubting sync.Mutex   // is held by doubt
+	doubted  atomic.Int64 // when doubt last ran, in Unix nanoseconds
+	slow     sync.Map     // by build.ID, the time.Time when a peer last took too long
 
 	added     atomic.Int64 // bytes, since the last measurement
 	measuring sync.Mutex   // guards what follows
@@ -111,16 +118,11 @@ func (s *Store) trusted(hash string) []byte {
 
 func (s *Store) has(d cas.Digest) bool { return bytes.Equal(s.trusted(d.Hash), s.content(d)) }
 
-type peekKey struct{}
-
-// Peek returns a context whose reads are no uses, and so write nothing to the bucket.
-func Peek(ctx context.Context) context.Context { return context.WithValue(ctx, peekKey{}, true) }
-
-// found records the use of a blob that was written at a time. A failure is ignored, because a full bucket or disk must stay
-// readable. The blob then has no trusted row, so the next use tries again.
+// found records the use of a blob that was written at a time. Routine work is no use. A failure is ignored, because a full
+// bucket or disk must stay readable. The blob then has no trusted row, so the next use tries again.
 func (s *Store) found(ctx context.Context, d cas.Digest, written time.Time) {
 	if now := time.Now(); now.Sub(written) > s.trust()/2 {
-		if ctx.Value(peekKey{}) != nil || s.Bucket.Use(ctx, d.Hash) != nil {
+		if lastuse.IsRoutine(ctx) || s.Bucket.Use(ctx, d.Hash) != nil {
 			return
 		}
 		written = now
@@ -132,6 +134,7 @@ func (s *Store) found(ctx context.Context, d cas.Digest, written time.Time) {
 func (s *Store) doubt(ctx context.Context) {
 	s.doubting.Lock()
 	defer s.doubting.Unlock()
+	s.doubted.Store(time.Now().UnixNano())
 	_ = s.known.Sweep(context.WithoutCancel(ctx), time.Now().Add(NoUses), nil) // an engine that fails answers no lookup either
 }
 
@@ -146,6 +149,8 @@ func (s *Store) lacks(ctx context.Context, d cas.Digest, err error) error {
 // Missing implements remote.Service.
 func (s *Store) Missing(ctx context.Context, ds []cas.Digest) ([]cas.Digest, error) {
 	unknown := slices.DeleteFunc(slices.Clone(ds), s.has)
+	s.learn(ctx, askNote, unknown)
+	unknown = slices.DeleteFunc(unknown, s.has)
 	var there sync.Map
 	err := cas.Parallel(ctx, remote.AtOnce, unknown, func(ctx context.Context, d cas.Digest) error {
 		written, err := s.Bucket.Written(ctx, d)
@@ -166,7 +171,13 @@ func (s *Store) Missing(ctx context.Context, ds []cas.Digest) ([]cas.Digest, err
 // Open implements remote.Service.
 func (s *Store) Open(ctx context.Context, d cas.Digest) (io.ReadCloser, error) {
 	known := s.has(d)
-	if content, ok := s.small.get(d); ok && (known || ctx.Value(peekKey{}) != nil) {
+	content, ok := s.small.get(d)
+	if d.Size <= bulk.MaxBytes && !(ok && (known || lastuse.IsRoutine(ctx))) {
+		s.learn(ctx, askContent, []cas.Digest{d})
+		known = s.has(d)
+		content, ok = s.small.get(d)
+	}
+	if ok && (known || lastuse.IsRoutine(ctx)) {
 		return io.NopCloser(bytes.NewReader(content)), nil
 	}
 	r, err := s.Bucket.Open(ctx, d)
@@ -180,8 +191,7 @@ func (s *Store) Open(ctx context.Context, d cas.Digest) (io.ReadCloser, error) {
 		return download{r, func(err error) error { return s.lacks(ctx, d, err) }}, nil
 	}
 	defer r.Close()
-	content, err := io.ReadAll(r)
-	if err != nil {
+	if content, err = io.ReadAll(r); err != nil {
 		return nil, s.lacks(ctx, d, err)
 	}
 	s.small.add(d, content)

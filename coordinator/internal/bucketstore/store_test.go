@@ -1,8 +1,10 @@
 package bucketstore
 
 import (
+	"context"
 	"errors"
 	"fmt"
+	"io"
 	"maps"
 	"math/rand/v2"
 	"slices"
@@ -10,13 +12,18 @@ import (
 	"testing"
 	"time"
 
+	"google.golang.org/grpc"
+
+	gavelv1 "gavel/api/gavel/v1"
 	"gavel/cas"
 	"gavel/cas/remote"
 	"gavel/cas/remote/s3"
 	"gavel/coordinator/internal/keeping"
+	"gavel/internal/store/lastuse"
 	"gavel/internal/store/rows"
 	"gavel/internal/testkit/fakes3"
 	"gavel/internal/testkit/kvtest"
+	"gavel/raftfsm/build"
 )
 
 const day = 24 * time.Hour
@@ -27,6 +34,25 @@ type farm struct {
 	*fakes3.Server
 	periods keeping.Periods
 	stores  []*Store
+	apart   bool // they cannot ask each other
+}
+
+// peer answers as the mirror does.
+type peer struct {
+	gavelv1.MirrorClient
+	of *Store
+}
+
+func (p peer) Get(ctx context.Context, q *gavelv1.MirrorKeys, _ ...grpc.CallOption) (*gavelv1.MirrorItems, error) {
+	a := &gavelv1.MirrorItems{}
+	for _, key := range q.Keys[:min(len(q.Keys), 7)] {
+		item := &gavelv1.MirrorItem{Key: key}
+		if r, _, err := p.of.Shelf().Open(ctx, key, 0); err == nil {
+			item.Content, _ = io.ReadAll(r)
+		}
+		a.Items = append(a.Items, item)
+	}
+	return a, nil
 }
 
 func newFarm(t *testing.T, coordinators int) *farm {
@@ -34,7 +60,7 @@ func newFarm(t *testing.T, coordinators int) *farm {
 		name, value, _ := strings.Cut(variable, "=")
 		t.Setenv(name, value)
 	}
-	f := &farm{t, fakes3.New(t), keeping.Periods{Known: true, Blobs: 30 * day}, make([]*Store, coordinators)}
+	f := &farm{t, fakes3.New(t), keeping.Periods{Known: true, Blobs: 30 * day}, make([]*Store, coordinators), false}
 	for i := range f.stores {
 		f.replace(i)
 	}
@@ -59,7 +85,16 @@ func (f *farm) open(recordUse time.Duration) Bucket {
 
 // replace gives a coordinator an empty engine.
 func (f *farm) replace(i int) {
-	f.stores[i] = New(Config{Bucket: f.open(NoUses), Place: "here", DB: kvtest.Open(f), Retained: func() keeping.Periods { return f.periods }, Leads: func() bool { return i == 0 }})
+	f.stores[i] = New(Config{Bucket: f.open(NoUses), Place: "here", DB: kvtest.Open(f), Retained: func() keeping.Periods { return f.periods }, Leads: func() bool { return i == 0 },
+		Peers: func() map[build.ID]gavelv1.MirrorClient {
+			peers := map[build.ID]gavelv1.MirrorClient{}
+			for j, s := range f.stores {
+				if j != i && !f.apart {
+					peers[build.ID{byte(j)}] = peer{of: s}
+				}
+			}
+			return peers
+		}})
 }
 
 // pass makes everything older.
@@ -121,14 +156,20 @@ func TestWhatRequestsCost(t *testing.T) {
 	use(f.stores[0])
 	f.costs("uploads and uses", map[string]int{"PUT blobs": 20})
 	use(f.stores[1])
+	f.costs("another coordinator", map[string]int{})
+	f.replace(1)
+	f.apart = true
 	use(f.stores[1])
-	f.costs("another coordinator", map[string]int{"HEAD blobs": 20, "GET blobs": 20})
+	use(f.stores[1])
+	f.apart = false
+	f.costs("a coordinator without peers", map[string]int{"HEAD blobs": 20, "GET blobs": 20})
 	f.pass(4 * day)
 	use(f.stores[0])
 	use(f.stores[0])
+	use(f.stores[1])
 	f.costs("four days later", map[string]int{"HEAD blobs": 20, "PUT used": 20})
 	f.pass(100 * day)
-	_, err := cas.ReadAll(Peek(t.Context()), f.stores[0], ds[0])
+	_, err := cas.ReadAll(lastuse.Routine(t.Context(), nil), f.stores[0], ds[0])
 	f.check(err)
 	f.sweep(ds...)
 	f.costs("a sweep that keeps evidence", map[string]int{"GET list": 3})
@@ -155,6 +196,7 @@ func TestAVanishedBlobIsMissing(t *testing.T) {
 			f := newFarm(t, 2)
 			s := f.stores[1]
 			gone, stays := []cas.Digest{f.put(s, "small"), f.put(s, large)}, f.put(s, "stays")
+			f.missing(f.stores[0], gone...) // the peer's rows must not bring the blobs back
 			for _, d := range gone {
 				f.Remove(d.Hash)
 			}
@@ -223,4 +265,17 @@ func TestNoBlobGoesWithinTheRetention(t *testing.T) {
 	if swept < 20 {
 		t.Errorf("only %d blobs were swept", swept)
 	}
+}
+
+func FuzzAPeersAnswer(f *testing.F) {
+	d := cas.Of([]byte("blob"))
+	f.Add([]byte("\x00\x00\x00\x00\x00\x00\x00\x014 hereblob"))
+	f.Add([]byte("\x00\x00\x00\x00\x00\x00\x00\x014 hereblub"))
+	f.Fuzz(func(t *testing.T, answer []byte) {
+		s := New(Config{Place: "here", DB: kvtest.Open(t), Retained: func() keeping.Periods { return keeping.Periods{} }})
+		s.take(d, answer, time.Now(), askContent)
+		if content, ok := s.small.get(d); ok && cas.Of(content) != d {
+			t.Errorf("the memory has %q", content)
+		}
+	})
 }

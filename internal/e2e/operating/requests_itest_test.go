@@ -18,12 +18,13 @@ import (
 	"gavel/internal/testkit/farmtest"
 )
 
-// An action with 200 inputs once cost 379 requests, and a sweep wrote an object for each piece of evidence.
+// An action with 200 inputs once cost 379 requests, and a sweep wrote an object for each piece of evidence. Later each
+// coordinator read every new blob back from the bucket.
 func TestAnActionCostsFewRequestsToS3(t *testing.T) {
 	t.Parallel()
-	const actions, inputs = 5, 200
+	const coordinators, actions, inputs = 3, 3, 200
 	ctx, bucket := t.Context(), fakes3.New(t)
-	f := takeApart(farmtest.New(t, "--private", "--coordinators", "1", "--workers", "3"), fakes3.Env, "--store", bucket.Store)
+	f := takeApart(farmtest.New(t, "--private", "--coordinators", fmt.Sprint(coordinators), "--workers", "3"), fakes3.Env, "--store", bucket.Store)
 	check := func(err error) {
 		t.Helper()
 		if err != nil {
@@ -88,7 +89,7 @@ func TestAnActionCostsFewRequestsToS3(t *testing.T) {
 	f.Cli(0, "store", "gc") // it waits until the evidence is indexed
 	kinds, sum := bucket.Requests()
 	// Probes of the bucket's health follow the clock, and so this machine's load. The listings are those of gc.
-	sum -= min(kinds["HEAD blobs"], int(time.Since(began)/(2*time.Second))) + kinds["GET list"]
+	sum -= min(kinds["HEAD blobs"], coordinators*int(time.Since(began)/(2*time.Second))) + kinds["GET list"]
 	if t.Logf("%d actions: %v", actions, kinds); sum > 10*actions {
 		t.Errorf("%d actions have cost %d requests, want at most 10 each", actions, sum)
 	}

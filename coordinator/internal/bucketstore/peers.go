@@ -1,0 +1,120 @@
+package bucketstore
+
+import (
+	"bytes"
+	"context"
+	"encoding/binary"
+	"errors"
+	"io"
+	"slices"
+	"sync"
+	"time"
+
+	gavelv1 "gavel/api/gavel/v1"
+	"gavel/cas"
+	"gavel/coordinator/mirror"
+	"gavel/internal/store/rows"
+)
+
+// A coordinator asks its peers before it asks the bucket. They answer from their rows and their memory alone.
+
+const (
+	// ShelfName is the mirror's shelf for these questions. A key is askNote or askContent, and then a digest.
+	ShelfName  = "bucket"
+	askNote    = "n"
+	askContent = "c"
+	// A peer that has not answered within peerTimeout is not asked for peerRest.
+	peerTimeout = time.Second
+	peerRest    = 30 * time.Second
+	// askedAtOnce is how many keys one call has.
+	askedAtOnce = 1024
+)
+
+// Shelf returns what the peers may ask. It lists nothing, so no comparison of the mirrors copies it.
+func (s *Store) Shelf() mirror.Local { return shelf{s} }
+
+type shelf struct{ of *Store }
+
+func (shelf) Version(string, time.Time) (uint64, error)            { return 0, nil }
+func (shelf) List(context.Context, func(mirror.Stamp) error) error { return nil }
+func (shelf) Put(context.Context, []mirror.Item) error             { return errors.ErrUnsupported }
+
+// Open returns the age of a blob's row in nanoseconds (8 bytes), the row's content, and the blob if that is asked for and in memory.
+func (h shelf) Open(_ context.Context, asked string, _ uint64) (io.ReadCloser, int64, error) {
+	d, err := cas.ParseDigest(asked[min(1, len(asked)):])
+	if err != nil {
+		return nil, 0, err
+	}
+	r, _ := h.of.known.Get(key(d.Hash))
+	if r == nil || !bytes.Equal(r.Content, h.of.content(d)) {
+		return nil, 0, cas.NotFound(d)
+	}
+	var content []byte
+	if asked[:1] == askContent {
+		content, _ = h.of.small.get(d)
+	}
+	return mirror.Bytes(slices.Concat(binary.BigEndian.AppendUint64(nil, uint64(max(0, time.Since(r.Time)))), r.Content, content))
+}
+
+// learn takes over what the peers know of some blobs. It returns when one of them knows all, or all have answered.
+// A failure is ignored, because the bucket is asked next.
+func (s *Store) learn(ctx context.Context, kind string, ds []cas.Digest) {
+	if len(ds) == 0 {
+		return
+	}
+	ctx, enough := context.WithCancel(ctx)
+	defer enough()
+	var calls sync.WaitGroup
+	for id, peer := range s.Peers() {
+		if at, was := s.slow.Load(id); was && time.Since(at.(time.Time)) < peerRest {
+			continue
+		}
+		calls.Go(func() {
+			all := true
+			for rest := ds; len(rest) > 0; {
+				q, began := &gavelv1.MirrorKeys{Shelf: ShelfName}, time.Now()
+				for _, d := range rest[:min(len(rest), askedAtOnce)] {
+					q.Keys = append(q.Keys, kind+d.String())
+				}
+				call, cancel := context.WithTimeout(ctx, peerTimeout)
+				a, err := peer.Get(call, q)
+				if cancel(); err != nil && time.Since(began) >= peerTimeout {
+					s.slow.Store(id, time.Now())
+				}
+				if err != nil || len(a.Items) == 0 || len(a.Items) > len(q.Keys) {
+					return
+				}
+				for i, item := range a.Items {
+					all = s.take(rest[i], item.Content, began, kind) && all
+				}
+				rest = rest[len(a.Items):]
+			}
+			if all {
+				enough()
+			}
+		})
+	}
+	calls.Wait()
+}
+
+// take reads a peer's answer to a call that began at a time, and reports whether it had what was asked. It refuses a row
+// that is older than this coordinator's last sign that the blob may have vanished.
+func (s *Store) take(d cas.Digest, answer []byte, began time.Time, kind string) bool {
+	if len(answer) < 8 {
+		return false
+	}
+	age := time.Duration(binary.BigEndian.Uint64(answer))
+	content, ours := bytes.CutPrefix(answer[8:], s.content(d))
+	used := began.Add(-age)
+	if !ours || age < 0 || age >= s.trust() || used.UnixNano() <= s.doubted.Load() || s.Lacked(d, used) {
+		return false
+	}
+	if !s.has(d) && s.known.Put(rows.Row{Key: key(d.Hash), Content: s.content(d), Time: used}) != nil {
+		return false
+	}
+	whole := len(content) > 0 && cas.Of(content) == d
+	if whole {
+		s.small.add(d, bytes.Clone(content))
+	}
+	return whole || kind == askNote
+}
