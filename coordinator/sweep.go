@@ -10,30 +10,17 @@ import (
 	"gavel/coordinator/consensus"
 	"gavel/coordinator/internal/actioncache"
 	"gavel/coordinator/retention"
-	"gavel/internal/base/retry"
 	"gavel/internal/store/lastuse"
 )
 
-// A node sweeps sweepsPerRetain times in the time for which unused blobs stay, and at least once in sweepEvery.
-const (
-	sweepsPerRetain = 4
-	sweepEvery      = time.Hour
-	// rowSweepsPerRetain bounds the sweeps of records. Each reads all of them, so it waits until such a part may have expired.
-	rowSweepsPerRetain = 32
-)
+// rowSweepsPerRetain bounds the sweeps of records. Each reads all of them, so it waits until such a part may have expired.
+const rowSweepsPerRetain = 32
 
-// beginSweeping sets s.sweep, and calls it regularly. The first sweep comes after a pause, because a node that starts has
-// more urgent work.
+// beginSweeping sets s.sweep, and calls it regularly.
 func (n *node) beginSweeping(s *stores, results *actioncache.Server, raft *consensus.Node) {
 	s.sweep = func(ctx context.Context) (int, int64, error) { return n.sweep(ctx, s, results, raft) }
 	n.begin(func(ctx context.Context) {
-		for retry.Pause(ctx, min(sweepEvery, cmp.Or(s.retained().Blobs, retention.Default)/sweepsPerRetain)) {
-			if blobs, bytes, err := s.sweep(ctx); err != nil && ctx.Err() == nil {
-				n.log.Warn("the sweep has failed", "why", err)
-			} else if blobs > 0 {
-				n.log.Info("swept what was not used", "blobs", blobs, "bytes", bytes)
-			}
-		}
+		retention.Repeat(ctx, n.log, func() time.Duration { return s.retained().Blobs }, s.sweep)
 	})
 }
 

@@ -1,6 +1,7 @@
 package retention
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -12,6 +13,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"gavel/internal/base/retry"
 	"gavel/verify/typed"
 )
 
@@ -54,27 +56,19 @@ func New(c Config) (*Sweeper, error) {
 // UseEvery returns how often the store must record that a blob is used.
 func UseEvery(retain time.Duration) time.Duration { return min(seldom, retain/usesPerRetain) }
 
-// Run sweeps until ctx ends. The first sweep comes after a pause, because a node that
-// starts has more urgent work.
-func (s *Sweeper) Run(ctx context.Context) {
-	every := min(seldom, s.config.Retain/sweepsPerRetain)
-	for t := time.NewTicker(every); ; {
-		select {
-		case <-ctx.Done():
-			t.Stop()
-			return
-		case <-t.C:
-		}
-		blobs, bytes, err := s.Sweep(ctx)
-		switch {
-		case ctx.Err() != nil:
-		case err != nil:
-			s.config.Log.Warn("nothing was swept", "why", err)
-		case blobs > 0:
-			s.config.Log.Info("swept what was not used", "retain", s.config.Retain, "blobs", blobs, "bytes", bytes)
+// Repeat calls sweep until ctx ends. retain returns how long unused blobs stay now; 0 is for ever. The first sweep comes
+// after a pause, because a node that starts has more urgent work.
+func Repeat(ctx context.Context, log *slog.Logger, retain func() time.Duration, sweep func(context.Context) (blobs int, bytes int64, err error)) {
+	for retry.Pause(ctx, min(seldom, cmp.Or(retain(), Default)/sweepsPerRetain)) {
+		if blobs, bytes, err := sweep(ctx); err != nil && ctx.Err() == nil {
+			log.Warn("the sweep has failed", "why", err)
+		} else if blobs > 0 {
+			log.Info("swept what was not used", "blobs", blobs, "bytes", bytes)
 		}
 	}
 }
+
+func (s *Sweeper) retain() time.Duration { return s.config.Retain }
 
 // Sweep removes what may go now. It does nothing if another coordinator is sweeping the
 // same store.
@@ -89,7 +83,7 @@ func (s *Sweeper) Sweep(ctx context.Context) (blobs int, bytes int64, err error)
 	if err != nil {
 		return 0, 0, err
 	}
-	before := began.Add(-s.config.Retain)
+	before := began.Add(-s.retain())
 	blobs, bytes, err = s.config.Store.Sweep(ctx, before, func(hash string) bool { return needed[hash] })
 	if s.config.Also != nil {
 		err = errors.Join(err, s.config.Also(ctx, before))
