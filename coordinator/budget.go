@@ -36,16 +36,12 @@ const (
 	knownName = "needs-known"
 )
 
-// limits holds the parsed configuration keys that limit the store.
-type limits struct {
-	size budget.Size
-}
-
-func (c *Config) limits() (l limits, err error) {
-	if l.size, err = budget.ParseSize(c.StoreSize); err != nil {
-		return l, typed.At("store_size", "is invalid: %v", err)
+func (c *Config) storeSize() (budget.Size, error) {
+	size, err := budget.ParseSize(c.StoreSize)
+	if err != nil {
+		return size, typed.At("store_size", "is invalid: %v", err)
 	}
-	return l, nil
+	return size, nil
 }
 
 // reserves returns the space reserves on the node's disk and on the store's disk.
@@ -63,12 +59,12 @@ func (c *Config) reserved() (bytes int64) {
 // opened. A lease is the time after a blob's last use in which the blob cannot be evicted. Without
 // "store_size", the lease equals "retain", so even a full disk evicts only blobs that have expired anyway.
 func (n *node) openBudget(s *stores) error {
-	l, err := n.config.limits()
+	size, err := n.config.storeSize()
 	if err != nil {
 		return err
 	}
 	c := budget.Config{Dir: s.dir, Lease: func() time.Duration { return s.retained().Lease }, KeepsLogs: func() bool { return s.retained().Logs == 0 }}
-	if c.Bytes, err = l.size.Bytes(s.dir); err != nil {
+	if c.Bytes, err = size.Bytes(s.dir); err != nil {
 		return err
 	}
 	if remote.Is(n.config.Store) {

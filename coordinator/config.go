@@ -239,7 +239,7 @@ func (c *Config) validate() error {
 	if _, err := c.retentionKeys(); err != nil {
 		return err
 	}
-	if _, err := c.limits(); err != nil {
+	if _, err := c.storeSize(); err != nil {
 		return err
 	}
 	self := false

@@ -43,12 +43,12 @@ type Entries = shelf.Shelf
 
 // OpenEntries returns the entries in a store's engine, and mirrors them unless m is nil.
 func OpenEntries(db *kv.DB, m *mirror.Mirror) *Entries {
-	return shelf.Open(actions, rows.New(db, kv.Actions), m, 0)
+	return shelf.Open(actions, rows.New(db, kv.Actions), m)
 }
 
 // Mirrored mirrors the cache in a directory of its own, and returns the shelf for Config.Copies.
 func Mirrored(m *mirror.Mirror, dir string, retain time.Duration) *mirror.Shelf {
-	return shelf.Open(actions, oldrows.Actions.Alone(dir), m, retain).Copies
+	return m.Add(actions.Name, shelf.Open(actions, oldrows.Actions.Alone(dir), nil), retain)
 }
 
 // entries names, reads and mirrors the rows of the cache.

@@ -291,7 +291,7 @@ func TestAllCoordinatorsHaveTheNewestPush(t *testing.T) {
 		w.check(records[0].Sweep(t.Context(), time.Now().Add(time.Hour)))
 		nodes[1].Stopped.Store(true)
 		w.check(nodes[0].CopyAll(t.Context()))
-		w.config.Records = &Records{shelf.Open(assets, records[0].shelf.Table, nil, 0)}
+		w.config.Records = &Records{shelf.Open(assets, records[0].shelf.Table, nil)}
 		w.gets("new", address)
 	})
 }

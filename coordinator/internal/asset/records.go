@@ -101,7 +101,7 @@ type Records struct{ shelf *shelf.Shelf }
 
 // OpenRecords returns the records in a store's engine, and mirrors them unless m is nil.
 func OpenRecords(db *kv.DB, m *mirror.Mirror) *Records {
-	return &Records{shelf.Open(assets, rows.New(db, kv.Assets), m, 0)}
+	return &Records{shelf.Open(assets, rows.New(db, kv.Assets), m)}
 }
 
 // get returns the record of each key, or nil, and notes their use.

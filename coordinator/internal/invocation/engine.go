@@ -34,7 +34,7 @@ type engine struct{ shelf *shelf.Shelf }
 // openEngine returns the table of s, which m mirrors unless it is nil. The mirror is told of no expiry, because a run
 // expires by the times in its heads.
 func openEngine(s *Store, db *kv.DB, m *mirror.Mirror) engine {
-	here := shelf.Open(shelfKind, rows.New(db, kv.Invocations), nil, 0)
+	here := shelf.Open(shelfKind, rows.New(db, kv.Invocations), nil)
 	if m != nil {
 		here.Copies = m.Add(shelfKind.Name, copies{here, s}, 0)
 	}

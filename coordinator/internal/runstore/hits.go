@@ -55,7 +55,7 @@ type Hits struct {
 
 // OpenHits returns the record in a store's engine.
 func OpenHits(c HitsConfig) *Hits {
-	all := lists{shelf.Open(jobs, rows.New(c.DB, kv.JobHits), c.Mirror, 0)}
+	all := lists{shelf.Open(jobs, rows.New(c.DB, kv.JobHits), c.Mirror)}
 	return &Hits{config: c, lists: all, noted: make(chan struct{}, 1), pending: map[build.ID][]string{}}
 }
 

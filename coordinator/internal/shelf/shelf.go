@@ -40,11 +40,11 @@ type Shelf struct {
 	Copies *mirror.Shelf // nil if the rows are not mirrored
 }
 
-// Open returns the shelf in a table, and mirrors it unless m is nil. retain is how long unused rows stay; 0 is for ever.
-func Open(k Kind, t *rows.Table, m *mirror.Mirror, retain time.Duration) *Shelf {
+// Open returns the shelf in a table, and mirrors it unless m is nil. Mirror.Retain says how long unused rows stay.
+func Open(k Kind, t *rows.Table, m *mirror.Mirror) *Shelf {
 	s := &Shelf{Kind: k, Table: t}
 	if m != nil {
-		s.Copies = m.Add(k.Name, s, retain)
+		s.Copies = m.Add(k.Name, s, 0)
 	}
 	return s
 }
