@@ -20,7 +20,7 @@ import (
 
 // Config is what New needs.
 type Config struct {
-	// Dir is the store's directory. Everything below it counts, but evidence and BackupDir.
+	// Dir is the store's directory. Everything below it counts, but evidence, BackupDir and a damaged engine.
 	Dir string
 	// Bytes is the budget. With 0 there is none, and only the disk limits the store.
 	Bytes int64
