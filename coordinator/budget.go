@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"io/fs"
 	"os"
 	"path/filepath"
 	"sync"
@@ -16,6 +17,7 @@ import (
 	"gavel/coordinator/mirror"
 	"gavel/coordinator/retention"
 	"gavel/coordinator/service"
+	"gavel/internal/base/durable"
 	"gavel/internal/base/format"
 	"gavel/internal/base/retry"
 	"gavel/internal/node/budget"
@@ -245,6 +247,16 @@ type knowledge struct {
 
 	mu sync.Mutex
 	at time.Time // guarded by mu
+}
+
+// forgetKnown removes the saved time. Call it before an empty index takes its first item. Such an index calls nothing
+// evidence, so no blob may be evicted until it has caught up.
+func (c *Config) forgetKnown() error {
+	err := os.Remove(filepath.Join(c.Dir, knownName))
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil
+	}
+	return cmp.Or(err, durable.SyncDir(c.Dir))
 }
 
 // run serves the requests from refresh until ctx ends. For each request it calls complete, and if the

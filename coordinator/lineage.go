@@ -20,6 +20,11 @@ func (n *node) openLineage(files *stores) error {
 		return err
 	}
 	n.onStop(x.Close)
+	if x.Empty() { // a crash before the file is gone leaves the index empty
+		if err := n.config.forgetKnown(); err != nil {
+			return err
+		}
+	}
 	n.lineage = lineageindex.New(lineageindex.Config{
 		Index: x, Farm: n.service, Logged: n.evidence, Store: files.served, Book: n.answers.Book, Retain: func() time.Duration { return files.retained().Proofs },
 		Silent: n.vitals.Load().Silent, Full: n.vitals.Load().Full,

@@ -34,6 +34,12 @@ func (s *Server) AwaitIndexed(ctx context.Context, patience time.Duration) error
 	return s.indexed(ctx, patience)
 }
 
+// Empty reports whether the index has no item of the log, or cannot tell.
+func (x *Index) Empty() bool {
+	next, err := x.next()
+	return next == 0 || err != nil
+}
+
 // IsEvidence reports whether a blob may be evidence of an indexed build, for as long as Config.Retain says.
 func (s *Server) IsEvidence(d cas.Digest) bool { return s.Index.needs(d.Hash, s.keptSince()) }
 

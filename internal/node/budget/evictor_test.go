@@ -151,7 +151,7 @@ func (w *world) oracle(lease time.Duration) map[cas.Digest]time.Time {
 	stay, used, b := w.blobs(), w.bytes(), w.Budget.config.Bytes
 	var apart int64
 	for d, last := range stay {
-		if w.evidence[d] && time.Since(last) > lease+lease/8+w.behind {
+		if w.evidence[d] && time.Since(last) > lease+lease/8 {
 			apart += w.Budget.Cost(d)
 		}
 	}

@@ -86,13 +86,16 @@ func (e *Evictor) leasesEnded(needs Needs) time.Time {
 func (e *Evictor) survey(ctx context.Context, needs Needs, exact bool) error {
 	b, before, now := e.Budget, e.leasesEnded(needs), time.Now()
 	s := &survey{began: now, until: now, written: b.writes(), copies: b.copies.Load()}
-	var all, apart split // evidence counts against the budget until its lease ends
+	// Evidence counts against the budget until its lease ends by the clock. Needs.Known stands still while an index is
+	// made again, and the index needs room for its copies.
+	var all, apart split
+	counts := e.leasesEnded(Needs{Known: now})
 	err := e.Store.Each(ctx, func(d cas.Digest, used time.Time) error {
-		cost, leased := b.Cost(d), !used.Before(before)
+		cost, leased, old := b.Cost(d), !used.Before(before), used.Before(counts)
 		all.add(d, cost)
 		switch s.listed++; {
-		case (exact || !leased) && e.Evidence(d):
-			if s.Evidence.add(cost); !leased {
+		case (exact || old || !leased) && e.Evidence(d):
+			if s.Evidence.add(cost); old {
 				apart.add(d, cost)
 			}
 		case needs.Builds[d]:
