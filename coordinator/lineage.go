@@ -2,11 +2,16 @@ package coordinator
 
 import (
 	"context"
+	"errors"
+	"io"
 	"path/filepath"
 	"time"
 
+	"gavel/cas"
 	"gavel/coordinator/internal/lineageindex"
+	"gavel/coordinator/mirror"
 	"gavel/internal/proof/lineage"
+	"gavel/internal/store/lastuse"
 	"gavel/raftfsm/build"
 )
 
@@ -26,13 +31,28 @@ func (n *node) openLineage(files *stores) error {
 		}
 	}
 	n.lineage = lineageindex.New(lineageindex.Config{
-		Index: x, Farm: n.service, Logged: n.evidence, Store: files.served, Book: n.answers.Book, Retain: func() time.Duration { return files.retained().Proofs },
+		Index: x, Farm: n.service, Logged: n.evidence, Store: indexedBlobs{files}, Book: n.answers.Book, Retain: func() time.Duration { return files.retained().Proofs },
 		Silent: n.vitals.Load().Silent, Full: n.vitals.Load().Full,
 	})
 	n.answers.Refuted = n.lineage.Refuted
 	files.swept = n.lineage.Keeping(files.swept)
 	n.begin(routine(n.lineage.Run))
 	return nil
+}
+
+// indexedBlobs is the store as the file index reads it.
+type indexedBlobs struct{ *stores }
+
+// Open implements cas.Opener. The index records for good that a blob is absent, so it then asks whole stores.
+func (s indexedBlobs) Open(ctx context.Context, d cas.Digest) (io.ReadCloser, error) {
+	if !lastuse.IsRoutine(ctx) { // a user's question
+		return s.served.Open(ctx, d)
+	}
+	r, err := s.served.Open(ctx, d)
+	if errors.Is(err, cas.ErrNotFound) {
+		return s.served.Open(mirror.Certain(ctx), d)
+	}
+	return r, err
 }
 
 // reuse is service.Config.Reuse. Of the results in the farm state's cache only a warm one can be refuted.

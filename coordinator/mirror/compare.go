@@ -101,18 +101,28 @@ func (m *Mirror) compareAll(ctx context.Context, copies extent) (failed bool, er
 	case <-ctx.Done():
 		return true, ctx.Err()
 	}
+	refills, wholes := copies != nothing && m.loss.Load() != whole, 0
+	if refills {
+		copies = everything
+	}
 	r := ask(ctx, m.roster(), m.check)
 	for len(r.open) > 0 {
 		a := <-r.answers // a check has its own time limit
+		wasWhole := refills && a.err == nil && m.isWhole(ctx, a.from)
 		for _, s := range m.allShelves() {
 			if a.err == nil {
 				a.err = s.compare(ctx, a.from, copies)
 				failed = failed || a.err != nil
 			}
 		}
-		r.take(a)
+		if r.take(a); wasWhole && a.err == nil {
+			wholes += weight(a.from.Member)
+		}
 	}
-	return failed, errors.Join(ctx.Err(), r.await(context.WithoutCancel(ctx)))
+	if err = errors.Join(ctx.Err(), r.await(context.WithoutCancel(ctx))); err == nil && refills {
+		m.loss.Store(lossAfter(r, wholes))
+	}
+	return failed, err
 }
 
 // CopyAll copies to this machine everything that was written before the call. What is written

@@ -82,7 +82,7 @@ type Mirror struct {
 	missed  chan struct{} // has a token if a write has not reached this node
 	copying chan struct{} // has a token during a comparison, so that two do not copy the same
 
-	emptied atomic.Bool // see Emptied
+	loss atomic.Int32 // whole, partial or emptied
 
 	mu       sync.Mutex // guards what follows
 	shelves  []*Shelf

@@ -63,7 +63,7 @@ func (s *server) Have(ctx context.Context, q *gavelv1.MirrorKeys) (*gavelv1.Mirr
 	if err != nil {
 		return nil, err
 	}
-	if s.mirror.emptied.Load() {
+	if !s.mirror.testifies(asksCertain(ctx)) {
 		return nil, errEmptied
 	}
 	versions, err := shelf.versions(q.Keys)
@@ -130,7 +130,7 @@ func (s *server) List(q *gavelv1.MirrorListRequest, to grpc.ServerStreamingServe
 	if err != nil {
 		return err
 	}
-	if s.mirror.emptied.Load() {
+	if !s.mirror.testifies(false) {
 		return errEmptied
 	}
 	// A directory that is gone would look empty, and the caller would believe that it has everything.

@@ -118,7 +118,8 @@ func (s *Shelf) survey(ctx context.Context, keys []string, thorough bool) (*surv
 
 // have asks all peers for their versions of items.
 func (s *Shelf) have(ctx context.Context, keys []string) *round[[]uint64] {
-	return ask(ctx, s.mirror.witnesses(), func(ctx context.Context, p members.Peer) ([]uint64, error) {
+	ctx, of := s.mirror.witnesses(ctx)
+	return ask(ctx, of, func(ctx context.Context, p members.Peer) ([]uint64, error) {
 		a, err := client(p).Have(ctx, &gavelv1.MirrorKeys{Shelf: s.name, Keys: keys})
 		if s.mirror.shares(err) {
 			return make([]uint64, len(keys)), nil // level has copied what it has
