@@ -48,6 +48,9 @@ func (s indexedBlobs) Open(ctx context.Context, d cas.Digest) (io.ReadCloser, er
 	if !lastuse.IsRoutine(ctx) { // a user's question
 		return s.served.Open(ctx, d)
 	}
+	// A copy must stay until the index has marked it. With a lease, all evidence would count against every member's
+	// budget after a join.
+	ctx = lastuse.Routine(ctx, lastuse.Times{d.String(): s.evictor.Unleased()})
 	r, err := s.served.Open(ctx, d)
 	if errors.Is(err, cas.ErrNotFound) {
 		return s.served.Open(mirror.Certain(ctx), d)

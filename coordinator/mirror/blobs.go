@@ -40,10 +40,14 @@ func (b *Blobs) Missing(ctx context.Context, ds []cas.Digest) ([]cas.Digest, err
 	return b.shelf.missing(ctx, ds, cas.Digest.String)
 }
 
-// Open implements cas.Store. A blob that is absent or damaged here is first copied from a peer.
+// Open implements cas.Store. A blob that is absent or damaged here is first copied from a peer. A peer does not
+// say whether one blob is leased, so a copy for routine work counts as used now, unless ctx has a time for it.
 func (b *Blobs) Open(ctx context.Context, d cas.Digest) (io.ReadCloser, error) {
-	routine := lastuse.IsRoutine(ctx)
+	times, routine := lastuse.From(ctx)
 	r, err := b.here.Open(ctx, d)
+	if errors.Is(err, cas.ErrNotFound) && routine && times[d.String()].IsZero() {
+		ctx = lastuse.Routine(ctx, lastuse.Times{d.String(): time.Now()})
+	}
 	if errors.Is(err, cas.ErrNotFound) && routine && b.shelf.copyUnused(ctx, d.String()) {
 		r, err = b.here.Open(ctx, d)
 	}

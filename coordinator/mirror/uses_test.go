@@ -28,7 +28,7 @@ func TestCopiesAreNoUses(t *testing.T) {
 		const age = 2 * time.Hour
 		small, big := put(t, stores[0].here, "small"), put(t, stores[0].here, large)
 		time.Sleep(age)
-		indexed, err := stores[1].blobs.Open(lastuse.Routine(t.Context(), nil), small)
+		indexed, err := stores[1].blobs.Open(lastuse.Routine(t.Context(), lastuse.Times{small.String(): time.Now().Add(-2 * age)}), small)
 		check(t, err)
 		_, err = io.Copy(io.Discard, indexed)
 		check(t, err)
@@ -78,6 +78,21 @@ func TestABlobThatIsReadOutlastsItsCoordinator(t *testing.T) {
 		time.Sleep(time.Second)
 		if synctest.Wait(); stores[1].unused(t, stays) > 0 || !stores[1].here.Has(evicted) {
 			t.Errorf("the peer has a use of %v ago, and the evicted blob has %d copies", stores[1].unused(t, stays), copies(stores, evicted))
+		}
+	})
+}
+
+// The scrub mended a leased blob. The copy was dated 1970, and was evicted first.
+func TestAMendedBlobIsNotTheOldest(t *testing.T) {
+	play(t, 2, func(t *testing.T, _ []*mirrortest.Node, stores []store) {
+		for _, content := range []string{"small", large} {
+			d := put(t, stores[0].here, content)
+			r, err := stores[1].blobs.Open(lastuse.Routine(t.Context(), nil), d)
+			check(t, err)
+			check(t, r.Close())
+			if age := stores[1].unused(t, d); age > 0 {
+				t.Errorf("the copy of %d bytes was used %v ago", d.Size, age)
+			}
 		}
 	})
 }

@@ -81,6 +81,10 @@ func (e *Evictor) leasesEnded(needs Needs) time.Time {
 	return needs.Known.Add(-lease).Add(-2 * UseEvery(lease))
 }
 
+// Unleased returns the newest last use that gives no lease now. Such a blob cannot be evicted until Needs.Known has
+// passed the present. The result is zero if leases never end.
+func (e *Evictor) Unleased() time.Time { return e.leasesEnded(Needs{Known: time.Now()}) }
+
 // survey lists and measures the store, and sets e.last. Unless exact, leased blobs are not asked for other reasons,
 // which is faster.
 func (e *Evictor) survey(ctx context.Context, needs Needs, exact bool) error {
@@ -89,7 +93,7 @@ func (e *Evictor) survey(ctx context.Context, needs Needs, exact bool) error {
 	// Evidence counts against the budget until its lease ends by the clock. Needs.Known stands still while an index is
 	// made again, and the index needs room for its copies.
 	var all, apart split
-	counts := e.leasesEnded(Needs{Known: now})
+	counts := e.Unleased()
 	err := e.Store.Each(ctx, func(d cas.Digest, used time.Time) error {
 		cost, leased, old := b.Cost(d), !used.Before(before), used.Before(counts)
 		all.add(d, cost)
