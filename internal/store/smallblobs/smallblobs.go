@@ -112,11 +112,31 @@ func (s *Store) Add(blobs []cas.Content) (taken bool, err error) {
 	}
 	s.removing.RLock()
 	defer s.removing.RUnlock()
-	return true, s.unsynced.watch(now, func() error { return s.db.Write(&b) })
+	return true, s.unsynced.watch(func() error { return s.db.Write(&b) }, func(failed *span) { failed.cover(now) })
 }
 
 // Restore is Add for blobs that were last used at these times. A later use that is recorded stays.
 func (s *Store) Restore(blobs []cas.Content, used []time.Time) error {
+	if len(blobs) == 0 {
+		return nil
+	}
+	var fresh []cas.Digest
+	return s.unsynced.watch(func() (err error) {
+		if fresh, err = s.noteCopies(blobs, used); err != nil {
+			return err
+		}
+		return s.db.Sync() // without the lock, so that uploads and lookups go on
+	}, func(failed *span) {
+		for _, d := range fresh {
+			if s.Has(d) {
+				failed.copies[d] = true
+			}
+		}
+	})
+}
+
+// noteCopies writes blobs without a sync, and returns those that were not on the disk before.
+func (s *Store) noteCopies(blobs []cas.Content, used []time.Time) (fresh []cas.Digest, err error) {
 	ds := make([]cas.Digest, len(blobs))
 	for i, c := range blobs {
 		ds[i] = c.Digest
@@ -125,15 +145,19 @@ func (s *Store) Restore(blobs []cas.Content, used []time.Time) error {
 	defer s.removing.Unlock()
 	last, err := s.lastUses(ds)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	var b kv.Batch
 	for i, c := range blobs {
-		if used[i].After(last[i]) {
-			s.set(&b, c, used[i])
+		if last[i].IsZero() || s.unsynced.has(c.Digest, last[i]) {
+			fresh = append(fresh, c.Digest)
 		}
+		if used[i].After(last[i]) {
+			last[i] = used[i]
+		}
+		s.set(&b, c, last[i])
 	}
-	return s.db.Write(&b)
+	return fresh, s.db.Note(&b)
 }
 
 func (s *Store) set(b *kv.Batch, c cas.Content, used time.Time) {
@@ -178,7 +202,7 @@ func (s *Store) look(lock sync.Locker, ds []cas.Digest, used time.Time, record b
 	}
 	var b kv.Batch
 	for i, d := range ds {
-		if last[i].IsZero() || s.unsynced.has(last[i]) {
+		if last[i].IsZero() || s.unsynced.has(d, last[i]) {
 			missing = append(missing, d)
 		} else if every := time.Duration(s.recordUse.Load()); every > 0 && used.Sub(last[i]) >= every {
 			b.Set(s.uses, key(d), use{d.Size, used}.encode())

@@ -51,6 +51,16 @@ func TestAnEarlierUseReplacesNoLaterOne(t *testing.T) {
 
 // After a failed upload the client asked again, and heard that its blob was there. A restart then lost the blob.
 func TestABlobThatTheDiskHasRefusedIsMissing(t *testing.T) {
+	t.Run("an upload", func(t *testing.T) {
+		refuse(t, func(s *Store, blobs []cas.Content) error { _, err := s.Add(blobs); return err })
+	})
+	t.Run("a copy", func(t *testing.T) {
+		used := []time.Time{time.Now().Add(-time.Hour)}
+		refuse(t, func(s *Store, blobs []cas.Content) error { return s.Restore(blobs, used) })
+	})
+}
+
+func refuse(t *testing.T, write func(*Store, []cas.Content) error) {
 	var full atomic.Bool
 	db, err := kv.Open(t.TempDir(), kv.Options{FS: errorfs.Wrap(vfs.NewMem(), errorfs.InjectorFunc(func(op errorfs.Op) error {
 		if op.Kind == errorfs.OpFileWrite && full.Load() {
@@ -64,15 +74,14 @@ func TestABlobThatTheDiskHasRefusedIsMissing(t *testing.T) {
 	defer db.Close()
 	s := New(db, kv.Blobs, time.Nanosecond)
 	add := func(text string) error {
-		_, err := s.Add([]cas.Content{{Digest: cas.Of([]byte(text)), Data: []byte(text)}})
-		return err
+		return write(s, []cas.Content{{Digest: cas.Of([]byte(text)), Data: []byte(text)}})
 	}
 	ds := []cas.Digest{cas.Of([]byte("durable")), cas.Of([]byte("refused"))}
 	if err := add("durable"); err != nil {
 		t.Fatal(err)
 	}
 	full.Store(true)
-	for _, text := range []string{"refused", "durable"} {
+	for _, text := range []string{"refused", "durable", "refused"} {
 		if err := add(text); !errors.Is(err, syscall.ENOSPC) {
 			t.Fatalf("adding to a full disk: %v", err)
 		}
