@@ -7,6 +7,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"strings"
 	"sync"
 	"time"
 
@@ -14,6 +15,7 @@ import (
 	"gavel/cas/disk"
 	"gavel/cas/remote"
 	"gavel/coordinator/internal/actioncache"
+	"gavel/coordinator/internal/keeping"
 	"gavel/coordinator/mirror"
 	"gavel/coordinator/retention"
 	"gavel/coordinator/service"
@@ -65,7 +67,7 @@ func (n *node) openBudget(s *stores) error {
 	if err != nil {
 		return err
 	}
-	c := budget.Config{Dir: s.dir, Lease: func() time.Duration { return s.retained().Lease }, KeepsLogs: func() bool { return s.retained().Logs == 0 }}
+	c := budget.Config{Dir: s.dir, Lease: func() time.Duration { return s.retained().Lease }, KeepsLogs: func() bool { return n.config.keepsLogs(s.retained()) }}
 	if c.Bytes, err = size.Bytes(s.dir); err != nil {
 		return err
 	}
@@ -80,6 +82,16 @@ func (n *node) openBudget(s *stores) error {
 	s.budget = budget.New(c)
 	s.evictor = &budget.Evictor{Budget: s.budget, Log: n.log}
 	return nil
+}
+
+// keepsLogs reports whether no log may go to make room. This node's key decides while the farm's retention is unknown,
+// as during an upgrade.
+func (c *Config) keepsLogs(farm keeping.Periods) bool {
+	if farm.Known {
+		return farm.Logs == 0
+	}
+	own, _ := retention.Parse(cmp.Or(strings.TrimSpace(c.RetainLogs), "forever")) // validate has checked it
+	return own == 0
 }
 
 // recordUse returns the interval at which the store must update the last-use time of a blob that is in

@@ -8,8 +8,10 @@ import (
 	"time"
 
 	"gavel/cas"
+	"gavel/coordinator/internal/keeping"
 	"gavel/internal/store/lastuse"
 	"gavel/internal/testkit/part"
+	"gavel/raftfsm/build"
 )
 
 // The index was deleted, and the time at which it had been complete stayed. So a full store evicted its evidence.
@@ -40,4 +42,19 @@ func TestAFullStoreEvictsNothingUntilANewIndexHasCaughtUp(t *testing.T) {
 		_, err := s.evictor.Collect(t.Context(), true)
 		return err == nil && !s.here.blobs.Has(d)
 	})
+}
+
+// During an upgrade no log went for room, so new logs were dropped in spite of "retain_logs".
+func TestLogsFollowTheOwnKeyWhileTheRetentionIsUnknown(t *testing.T) {
+	for key, want := range map[string]bool{"": true, "forever": true, "30d": false} {
+		n := &node{config: Config{RetainLogs: key}}
+		s := &stores{dir: t.TempDir(), keeper: keeping.New(build.ID{}, build.Periods{}, nil)}
+		check(t, n.openBudget(s))
+		if got := s.budget.Config().KeepsLogs(); got != want {
+			t.Errorf("with the key %q logs stay: %v", key, got)
+		}
+		if !n.config.keepsLogs(keeping.Periods{Known: true}) {
+			t.Errorf("the key %q overrides the farm's", key)
+		}
+	}
 }
