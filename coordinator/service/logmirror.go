@@ -122,9 +122,10 @@ func (l localLogs) Put(ctx context.Context, items []mirror.Item) error {
 		if err != nil {
 			return err
 		}
-		err = w.extend(item.From, item.Content)
-		w.close()
-		if times, _ := lastuse.From(ctx); err == nil && times != nil { // a comparison
+		times, _ := lastuse.From(ctx)
+		comparison := times != nil
+		err = w.extend(item.From, item.Content, comparison)
+		if w.close(); err == nil && comparison {
 			_ = os.Chtimes(w.path, time.Time{}, times.Of(item.Key)) // otherwise the copy only stays longer
 		}
 		if err != nil {
@@ -136,8 +137,9 @@ func (l localLogs) Put(ctx context.Context, items []mirror.Item) error {
 
 // extend appends the chunks that the log lacks. r reads another copy of the log file, starting at the
 // offset `at`. If a builder sent different logs to two coordinators, each coordinator keeps the
-// version that it received. A copy for which the store has no room stays short.
-func (w *logWriter) extend(at uint64, r io.Reader) error {
+// version that it received. A copy for which the store has no room stays short. That is an error unless
+// the copy is optional, because a worker drops the chunks that a majority has confirmed.
+func (w *logWriter) extend(at uint64, r io.Reader, optional bool) error {
 	for {
 		var head [4]byte
 		if _, err := io.ReadFull(r, head[:]); err != nil {
@@ -151,19 +153,23 @@ func (w *logWriter) extend(at uint64, r io.Reader) error {
 		if _, err := io.ReadFull(r, record[len(head):]); err != nil {
 			return unlessCut(err)
 		}
-		refused := false
+		var refusal error
 		err := w.locked(func() error {
 			if err := w.catchUp(); err != nil || at != uint64(w.size) {
 				return err
 			}
 			// The bound of one log does not apply, because the builder may have had that of a larger store.
-			if room := w.logs.Room; room != nil && room.AdmitLog(w.size, w.size+int64(len(record))) != nil {
-				refused = true
-				return nil
+			if room := w.logs.Room; room != nil {
+				if refusal = room.AdmitLog(w.size, w.size+int64(len(record))); refusal != nil {
+					return refusal
+				}
 			}
 			return w.write(record)
 		})
-		if err != nil || refused {
+		if refusal != nil && optional {
+			return nil
+		}
+		if err != nil {
 			return err
 		}
 		at += uint64(len(record))

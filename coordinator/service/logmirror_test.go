@@ -130,3 +130,27 @@ func TestLogsAndTheirCopiesAreAdmitted(t *testing.T) {
 		t.Errorf("the copy is %+v (%v), and %d bytes were admitted", info, err, room.admitted)
 	}
 }
+
+// Peers without room confirmed a chunk, so the worker dropped it while one coordinator had it.
+func TestARefusedCopyOfALogIsNotConfirmed(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		room, id := &smallRoom{refusal: status.Error(codes.ResourceExhausted, "no room")}, build.ID{1}
+		var all []*Logs
+		for _, n := range mirrortest.New(t, 2) {
+			l, err := OpenLogs(t.TempDir())
+			check(t, err)
+			l.Mirror(n.Mirror)
+			all = append(all, l)
+		}
+		all[1].Room = room
+		w, err := all[0].writer(id, id)
+		check(t, err)
+		defer w.close()
+		check(t, w.append(0, []byte("chunk")))
+		if err := all[0].spread(t.Context(), w); status.Code(err) != codes.Unavailable {
+			t.Errorf("the worker hears %v, and should try again", err)
+		}
+		room.refusal = nil
+		check(t, all[0].spread(t.Context(), w))
+	})
+}
