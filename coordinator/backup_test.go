@@ -16,7 +16,9 @@ import (
 	"gavel/api"
 	"gavel/api/client/farmdir"
 	gavelv1 "gavel/api/gavel/v1"
+	"gavel/internal/base/format"
 	"gavel/internal/node/backup"
+	"gavel/internal/store/kv"
 	"gavel/raftfsm/build"
 	"gavel/verify/keys"
 )
@@ -82,5 +84,20 @@ func TestAnotherCoordinatorGetsNoLocalKeysByABackup(t *testing.T) {
 		if has := func(name string) bool { return slices.Contains(head.Keys, name) }; has(farmdir.KeyLocal) != want || has(farmdir.KeyLocalLog) != want || !has(farmdir.KeyCluster) {
 			t.Errorf("%s gets the keys %v", filepath.Base(path), head.Keys)
 		}
+	}
+}
+
+// A backup linked a table that the scrub had found damaged, and succeeded.
+func TestABackupRefusesADamagedEngine(t *testing.T) {
+	c, flip := filledCluster(t)
+	dir := c.configs[0].StoreDir()
+	db, err := kv.Open(format.Engine(dir), kv.Options{})
+	check(t, err)
+	defer db.Close()
+	flip(0)
+	found := db.Scrub(func(int64) bool { return true })
+	w := &backupWriter{node: &node{stores: &stores{dir: dir, here: directory{db: db}}}}
+	if err := w.copyEngine(t.Context()); found == nil || !errors.Is(err, db.Damage()) {
+		t.Errorf("the scrub finds %v, and the backup ends with %v", found, err)
 	}
 }

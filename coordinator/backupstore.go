@@ -63,8 +63,12 @@ func (w *backupWriter) addStore(ctx context.Context) error {
 // copyEngine copies the store's database as it is now. It then replaces the action cache in that copy with
 // the earlier version that saveActions saved.
 func (w *backupWriter) copyEngine(ctx context.Context) error {
-	if err := w.stores.here.db.CopyTo(filepath.Join(w.engines(), "all")); err != nil {
+	db := w.stores.here.db
+	if err := db.CopyTo(filepath.Join(w.engines(), "all")); err != nil {
 		return err
+	}
+	if damage := db.Damage(); damage != nil { // the copy links its tables without reading them
+		return fmt.Errorf("%w. Take the backup at another coordinator, and keep the earlier backups", damage)
 	}
 	return w.withDB("all", func(all *kv.DB) error {
 		if err := eachAction(ctx, all, all, func(b *kv.Batch, key, _ []byte) { b.Delete(kv.Actions, key) }); err != nil {
