@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"gavel/api/client"
+	gavelv1 "gavel/api/gavel/v1"
 	"gavel/cmd/gavel/cli"
 	"gavel/raftfsm/build"
 )
@@ -52,5 +53,14 @@ func TestRebuildDebSaysWhatToTryNext(t *testing.T) {
 	equal := &PublishedReport{Equal: true, Published: []publishedEntry{made}}
 	if adviseDeb(equal); len(equal.Notes) != 0 {
 		t.Errorf("of an equal package it says %q", equal.Notes)
+	}
+}
+
+// A recall once ended with 0 although the farm had not searched its expired steps.
+func TestExpiredStepsAreAGapOfARecall(t *testing.T) {
+	var r recallReport
+	r.add(&gavelv1.RecallResponse{SinceMillis: 24 * 3_600_000})
+	if len(r.Lacks) != 1 || !strings.Contains(r.Lacks[0], "1970-01-02") {
+		t.Errorf("the report lacks %q", r.Lacks)
 	}
 }
