@@ -10,8 +10,8 @@ import (
 	"os"
 
 	"gavel/cas/disk"
-	"gavel/internal/format"
-	"gavel/internal/kv"
+	"gavel/internal/base/format"
+	"gavel/internal/store/kv"
 )
 
 func main() {
