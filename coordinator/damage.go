@@ -123,10 +123,15 @@ func (n *node) checkFiles(ctx context.Context) error {
 	if err := n.replace(ctx, boltcheck.File(c.outboxFile(), logged), c.evidenceFiles()...); err != nil {
 		return err
 	}
-	if err := n.replace(ctx, boltcheck.File(c.answersFile(), false), c.answersFile()); err != nil {
+	damage := boltcheck.File(c.answersFile(), false)
+	if damage != nil && !n.hasCompany() {
+		n.noteDamage(damage)
+		return fmt.Errorf("%w. Nothing was changed: delete that file to start without it. `gavel confirm` then cannot list earlier cache hits", damage)
+	}
+	if err := n.replace(ctx, damage, c.answersFile()); err != nil {
 		return err
 	}
-	damage := boltcheck.File(filepath.Join(c.raftDir(), "raft.db"), n.in.OpenDisk == nil && exists(filepath.Join(c.raftDir(), "snapshots")))
+	damage = boltcheck.File(filepath.Join(c.raftDir(), "raft.db"), n.in.OpenDisk == nil && exists(filepath.Join(c.raftDir(), "snapshots")))
 	if damage == nil {
 		return nil
 	}

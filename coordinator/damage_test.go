@@ -92,6 +92,16 @@ func TestIfAllAreDamagedNoneChangesAnything(t *testing.T) {
 	all.Wait()
 }
 
+func TestALoneNodeSaysToDeleteItsDamagedAnswers(t *testing.T) {
+	t.Parallel()
+	c := newCluster(t, 1).configs[0]
+	check(t, os.MkdirAll(c.Dir, 0o700))
+	check(t, os.WriteFile(c.answersFile(), bytes.Repeat([]byte("rot"), 9000), 0o600))
+	if err := Run(t.Context(), c); err == nil || !strings.Contains(err.Error(), c.answersFile()) || !strings.Contains(err.Error(), "delete that file") || !exists(c.answersFile()) {
+		t.Errorf("the node ends with %v", err)
+	}
+}
+
 func TestTwoDamagedEnginesAreCopiedAndStay(t *testing.T) {
 	part.Slow(t)
 	t.Parallel()
