@@ -52,7 +52,7 @@ func (n *node) damages() []string {
 		all = append(all, fmt.Sprintf("%v. It waits for a coordinator with a whole store; if there is none, %s", d, restoreAdvice))
 	}
 	if n.losses.store.Load() {
-		all = append(all, fmt.Sprintf("its store was damaged, and it copies the others'. The directory %s stays until all of them run and are whole, or until you delete it", filepath.Join(n.stores.dir, asideName)))
+		all = append(all, fmt.Sprintf("its store was damaged, and it copies the others'. The directory %s stays until all of them run and are whole. If another store was damaged too, it stays until you delete it", filepath.Join(n.stores.dir, asideName)))
 	}
 	if n.losses.records.Load() {
 		all = append(all, "it copies the transparency log and the archive of builds from the others")
