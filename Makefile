@@ -62,8 +62,8 @@ check: $(INIT) ## gofmt, vet and staticcheck, with and without the itest files
 cross: clients ## compile and vet gavel for macOS and Windows; nothing is run
 	@set -e; for system in $(CLIENTS); do export GOOS=$${system%-*} GOARCH=$${system#*-}; $(GO) vet $(CLIENT_PACKAGES); done
 
-journeys: build ## the pages of docs/journeys, typed by ordinary users on machines in network namespaces (needs root)
-	@set -e; for page in docs/journeys/*.md; do echo "== $$page"; testdata/machines/journey.sh bin/gavel $$page; done
+journeys: build ## the pages of docs/journeys, two at a time, typed by ordinary users on machines in network namespaces (needs root)
+	@ls docs/journeys/*.md | xargs -P 2 -n 1 sh -c 'said=$$(testdata/machines/journey.sh bin/gavel $$0 2>&1); status=$$?; printf "== %s\n%s\n" $$0 "$$said"; exit $$status'
 
 itest: build ## what needs root, Docker, runc, crun, bubblewrap, debootstrap and .ci/tools; fails without them; of long tests a part
 	@sh .ci/need-itest
