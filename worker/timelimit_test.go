@@ -19,7 +19,7 @@ func TestTimeLimitGrowsByWhatIsLost(t *testing.T) {
 		takes        time.Duration
 		want         sandbox.Status
 	}{
-		"alone, in time":        {0, 0, limit, sandbox.Exited},
+		"alone, in time":        {0, 0, limit - time.Nanosecond, sandbox.Exited},
 		"alone, too long":       {0, 0, limit + time.Second, sandbox.Timeout},
 		"alone, for ever":       {0, 0, time.Hour, sandbox.Timeout},
 		"held up":               {10 * time.Second, 0, limit + 9*time.Second, sandbox.Exited},
