@@ -121,7 +121,17 @@ func (k *Keeper) Follow(agreed build.Retention) (*build.Retain, error) {
 	if keys, stated := agreed.KeysOf(k.self); !stated || keys != k.keys {
 		return &build.Retain{Keys: k.keys, Kept: k.record.InForce}, nil
 	}
-	return nil, k.apply(agreed, nil)
+	// After a switch of rules the members state their keys one by one. Until then their earlier words count.
+	said := map[build.ID]*build.Retain{}
+	for _, m := range k.members() {
+		if _, stated := agreed.KeysOf(m.ID); stated {
+			continue
+		}
+		if keys, heard := k.record.KeysOf(m.ID); heard {
+			said[m.ID] = &build.Retain{Keys: keys, Kept: k.record.InForce}
+		}
+	}
+	return nil, k.apply(agreed, said)
 }
 
 // apply puts a record in force, after this coordinator's statement and those of others. It needs mu.

@@ -139,6 +139,21 @@ func TestTheRetentionOutlastsTheEngine(t *testing.T) {
 	f.then("an empty engine", "forever")
 }
 
+// The first coordinator to state its keys under the newest rules forgot the others', and kept everything until they had too.
+func TestASwitchOfRulesKeepsThePeriods(t *testing.T) {
+	f := newFarm(t, 1, 2)
+	f.start(1, "900d")
+	f.start(2, "90d")
+	f.then("the older rules", "900d")
+	delete(f.running, build.ID{2})
+	f.ruled = true
+	f.then("2 has not stated its keys yet", "900d")
+	f.start(1, "36h")
+	f.then("the key of 2 still counts", "90d")
+	f.start(2, "90d")
+	f.then("2 has stated them, and what it has kept", "900d")
+}
+
 func TestNothingGoesBesideAnEarlierRelease(t *testing.T) {
 	f := newFarm(t, 1, 2)
 	f.start(2, "36h")
