@@ -16,6 +16,7 @@ import (
 	"gavel/internal/base/durable"
 	"gavel/internal/base/format"
 	"gavel/internal/base/retry"
+	"gavel/internal/node/budget"
 	"gavel/internal/store/kv"
 	"gavel/raftfsm"
 )
@@ -25,7 +26,7 @@ import (
 
 const (
 	// asideName is the directory for damaged files, in the node's directory and in its store.
-	asideName = "damaged"
+	asideName = budget.DamagedDir
 	// incompleteName is an empty file in that directory. It exists until the peers' copies have arrived.
 	incompleteName = "incomplete"
 	// replacedName is the directory in which a store without a size keeps its last damaged engine.

@@ -32,10 +32,10 @@ func (d disk) reserve() int64 { return min(d.total/diskParts, reserveBytes) }
 func (d disk) margin() int64  { return min(d.total/diskParts, marginBytes) }
 
 // Directories of a store that are no part of its files. BackupDir has a backup's copy of the engine, which is mostly
-// hard links, and does not count. damagedDir has an engine that was set aside. No eviction can remove it, so it does not
+// hard links, and does not count. DamagedDir has an engine that was set aside. No eviction can remove it, so it does not
 // count either.
 const (
-	damagedDir = "damaged"
+	DamagedDir = "damaged"
 	engineDir  = "engine"
 	logsDir    = "logs"
 	BackupDir  = ".backup"
@@ -57,7 +57,7 @@ func measure(ctx context.Context, dir string, sharers int64) (bytes int64, err e
 			return err
 		case e.IsDir() && e.Name() == "incoming":
 			return fs.SkipDir // unfinished writes are counted when they are admitted
-		case e.IsDir() && slices.Contains([]string{engineDir, logsDir, BackupDir, damagedDir}, path[len(dir):]):
+		case e.IsDir() && slices.Contains([]string{engineDir, logsDir, BackupDir, DamagedDir}, path[len(dir):]):
 			return fs.SkipDir
 		}
 		room := info.Sys().(*syscall.Stat_t).Blocks * 512
