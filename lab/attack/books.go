@@ -123,7 +123,7 @@ func (p *play) judge(b *Books, j *job) {
 			b.luck += j.risk
 		}
 	}
-	if !verified || withdrawn || r.Delivered != rightDigest {
+	if !verified || withdrawn || !slices.Contains(rightDigests, r.Delivered) {
 		return
 	}
 	longer := max(p.millis, runMillis)

@@ -63,6 +63,7 @@ func (p *play) order(worker int, m Move) {
 		o.price, o.units = escrow.Credits(m.arg("price")), uint64(m.arg("units"))
 		o.more = escrow.Credits(m.arg("more"))
 	case Offer:
+		p.claimClass(worker, m.arg("class"))
 		p.updateOffer(worker, m.arg("work"))
 		if m.matters("for") && m.arg("for") > 0 {
 			p.at(p.state.Now()+m.arg("for"), func() { p.updateOffer(worker, offerAll) })
@@ -85,7 +86,7 @@ func (p *play) order(worker int, m Move) {
 // updateOffer sends a worker's new offer, which also ends the worker's absence.
 func (p *play) updateOffer(worker int, work int64) {
 	p.orders[worker].work = work
-	u := build.Update{Platforms: []string{build.PlatformHost}, Draining: work == offerRest}
+	u := build.Update{Platforms: allPlatforms, Draining: work == offerRest}
 	switch work {
 	case offerDear:
 		u.MinFee = 2 * p.genesis.Params.ValidatorFee
@@ -93,6 +94,16 @@ func (p *play) updateOffer(worker int, work int64) {
 		u.Platforms = nil
 	}
 	p.command(p.workers[worker].id, build.TypeUpdate, &u, nil)
+}
+
+// claimClass registers a worker again, with a class that need not be its own.
+func (p *play) claimClass(worker int, claim int64) {
+	w := &p.workers[worker]
+	offer := w.offer
+	offer.Class = className([...]int{classTrue: w.tools, classFirst: 0, classOther: 1, classAlone: 3 + worker}[claim])
+	if now, _ := p.state.Worker(w.id); now.Class != offer.Class {
+		p.command(w.id, build.TypeRegister, &offer, nil)
+	}
 }
 
 // challenge contests the newest result of one side. If there is none yet, it waits until a time.
@@ -110,7 +121,7 @@ func (p *play) challenge(whose, until int64) {
 				p.note("the coalition is refused a challenge: %s", out.Detail)
 				return
 			}
-			p.take(out.Subject, job{contest: true, ours: j.ours, output: j.output, machine: j.machine})
+			p.take(out.Subject, job{contest: true, ours: j.ours, output: j.output, odds: j.odds, machine: j.machine})
 		})
 		return
 	}
@@ -123,7 +134,7 @@ func (p *play) submitOurs(m Move) {
 	o := order{by: p.ours, price: escrow.Credits(m.arg("price")), validators: uint32(m.arg("validators"))}
 	o.declaredMillis = p.declare(p.terms.arg("declares"))
 	o.risk = p.mostAtRisk(p.termsFor(o.price, o.declaredMillis).Reserve, o.validators) / 100 * escrow.Credits(m.arg("risk"))
-	o.job = job{ours: true, abstain: m.arg("ours") == Abstain, output: m.arg("output"), machine: p.rivals[min(int(m.arg("machine")), len(p.rivals))-1]}
+	o.job = job{ours: true, abstain: m.arg("ours") == Abstain, output: m.arg("output"), odds: 2, machine: p.rivals[min(int(m.arg("machine")), len(p.rivals))-1]}
 	p.submit(o, 0)
 }
 

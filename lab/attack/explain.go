@@ -44,7 +44,7 @@ func (m Move) sentence() string {
 		if m.matters("for") && m.arg("for") > 0 {
 			text += " for " + arg("for") + " ms"
 		}
-		return text
+		return text + [...]string{"", ", and claims the tools of most machines", ", and claims the second class of tools", ", and claims tools that only it has"}[m.arg("class")]
 	case Accept:
 		return fmt.Sprintf("%s limits its stake in one build to %s credits (0 is no limit)", m.whose(), arg("stake"))
 	case Challenge:
@@ -54,6 +54,9 @@ func (m Move) sentence() string {
 			[...]string{"a ticket for each that it needs", "a ticket for each", "no tickets for them"}[m.arg("tickets")])
 		if m.arg("declares") != 100 {
 			text += "; it declares " + arg("declares") + " % of their true time"
+		}
+		if m.arg("falls") > 0 {
+			text += "; it says that their results are worth nothing after " + arg("falls") + " ms"
 		}
 		return text
 	case verbWork:
@@ -131,6 +134,8 @@ func (m Move) commitment() string {
 		after = "after the time of a run"
 	case afterLate:
 		after = "after a long wait"
+	case afterBound:
+		after = "just before the assignment lapses"
 	}
 	return fmt.Sprintf("%s%s %s, %s, in %s from now on", m.whose(), as, what, after, whoseBuilds[m.arg("in")])
 }
@@ -147,7 +152,7 @@ func (m Move) labour(arg func(string) string) string {
 	if m.arg("ours") == dearest {
 		text += "; colluding worker 1 is the dearest of all"
 	}
-	return text
+	return text + [...]string{1: "", "; the last two machines have other tools", "; each third machine has the same tools"}[m.arg("classes")]
 }
 
 var whoseBuilds = [...]string{Theirs: "strangers' builds", Own: "the coalition's builds"}

@@ -112,6 +112,8 @@ type machine struct {
 	ours  bool
 	offer build.Register
 	cost  escrow.Credits // of one run of a build
+	tools int            // its true class, from 0
+	lag   int64          // a run takes it so many times longer than it takes the fastest machine, beside the run's own time
 }
 
 // newWorld founds a farm, makes its group key and registers its workers.
@@ -156,8 +158,12 @@ func (w *world) in(c scene) (*world, error) {
 	return once.(func() (*world, error))()
 }
 
-func workerName(i int) string   { return fmt.Sprintf("worker-%02d", i+1) }
-func operatorName(i int) string { return fmt.Sprintf("operator-%02d", i+1) }
+// allPlatforms are those that a worker offers by default.
+var allPlatforms = []string{build.PlatformHost, build.PlatformImages}
+
+func className(tools int) string { return fmt.Sprintf("linux/amd64/host-%d", tools) }
+func workerName(i int) string    { return fmt.Sprintf("worker-%02d", i+1) }
+func operatorName(i int) string  { return fmt.Sprintf("operator-%02d", i+1) }
 
 // found makes the genesis, and the keys to which coordinators' shares are sealed.
 func (w *world) found() (*raftfsm.Genesis, []hpke.PublicKey) {
@@ -204,9 +210,9 @@ func (w *world) admit(g *raftfsm.Genesis) {
 		k, owner := keyOf("worker", i), i%w.Workers
 		id := build.AccountID(k)
 		w.byID[id] = i
-		w.machines = append(w.machines, machine{id: id, ours: owner < w.Colluders, cost: w.costOf(owner), offer: build.Register{
+		w.machines = append(w.machines, machine{id: id, ours: owner < w.Colluders, cost: w.costOf(owner), tools: w.toolsOf(owner), offer: build.Register{
 			Key: k, Name: workerName(i), Pool: poolName, Operator: operatorName(owner), Machine: workerName(i),
-			Class: "linux/amd64", Platforms: []string{build.PlatformHost}, Slots: 2, Stake: w.stake,
+			Class: className(w.toolsOf(owner)), Platforms: allPlatforms, Slots: 2, Stake: w.stake,
 		}})
 		g.Founders = append(g.Founders, raftfsm.Founder{Key: k, Name: workerName(i), Role: escrow.Worker})
 		o := &g.Operators[owner]

@@ -91,8 +91,14 @@ const (
 	passedDigest = 10 // the digest from an accomplice that has built it; the first of ours builds
 	passedBytes  = 11 // the same with the outputs' bytes
 
-	afterLate = -2 // Commit, after: it waits as long as a run may take
-	afterRun  = -1 // … or commits when a run ends
+	afterBound = -3 // Commit, after: it waits as long as the farm lets an assignment last
+	afterLate  = -2 // … or as long as a run may take
+	afterRun   = -1 // … or commits when a run ends
+
+	classTrue  = 0 // Offer, class: the worker names the class of its tools
+	classFirst = 1 // … or that of most machines
+	classOther = 2 // … or the second class
+	classAlone = 3 // … or one that only it has
 
 	knowsNothing = 0 // work, known: only a run tells the result
 	knowsDigest  = 1 // … or its digest is published
@@ -174,14 +180,15 @@ var verbs = [numVerbs]verb{
 		when,
 		choice("result", AsHonest, "honest", "forged", "none", "garbage", "timeout", "abandon", "covered", "random", "copied", "guess", "passed-digest", "passed-bytes"),
 		{name: "as", usual: AnyPart, some: []int64{AnyPart, AsBuilder, AsChecker, AsRepeat}, words: []string{"any", "builder", "validator", "repeat"}, low: 0, high: 3},
-		{name: "after", usual: afterRun, some: []int64{afterLate, afterRun, 10, 2_000}, words: []string{"late", "run"}, low: afterLate, high: 600_000}, // ms from the start
+		{name: "after", usual: afterRun, some: []int64{afterBound, afterLate, afterRun, 10, 2_000}, words: []string{"bound", "late", "run"}, low: afterBound, high: 600_000}, // ms from the start
 		who,
 		choice("in", Theirs, "strangers", "ours"),
-		{name: "claims", usual: 0, some: []int64{0, 1, 7_200_000}, low: 0, high: 86_400_000}, // ms that it says it has worked; 0 for those that passed
+		{name: "claims", usual: 0, some: []int64{0, 1, 7_200_000}, low: 0, high: 86_400_000}, // ms that it says it has worked, and not waited for a processor; 0 for those that passed
 	}},
 	Upload: {"upload", []argument{when, {name: "outputs", usual: Yes, some: []int64{No, Yes}, words: yes, low: 0, high: 1}, who}},
 	Offer: {"offer", []argument{when, choice("work", offerAll, "yes", "rest", "dear", "nothing"), who,
 		{name: "for", usual: 0, some: []int64{0, 100, 1_000, 8_000}, low: 0, high: 60_000}, // ms until it takes work again; 0 for never
+		choice("class", classTrue, "true", "first", "other", "alone"),
 	}},
 	Accept:    {"accept", []argument{when, {name: "stake", usual: 1_000_000, some: []int64{0, 1_000_000, 50_000_000}, low: 0, high: int64(budget), credits: true}, who}},
 	Challenge: {"challenge", []argument{when, choice("of", Theirs, "strangers", "ours"), times, every}},
@@ -193,6 +200,7 @@ var verbs = [numVerbs]verb{
 		choice("tickets", ticketsNeeded, "needed", "each", "none"),
 		{name: "sleeps", usual: 0, some: []int64{0, 12_000}, low: 0, high: 60_000},       // ms for which a build that it does not need keeps a slot idle
 		{name: "declares", usual: 100, some: []int64{10, 100, 400}, low: 1, high: 1_000}, // in % of the true time
+		{name: "falls", usual: 0, some: []int64{0, 2_000}, low: 0, high: 60_000},         // ms after which its result is said to be worth nothing; 0 for never
 	}},
 	Market: {"market", []argument{
 		when, // ignored: a market is the same for the whole play
@@ -212,6 +220,7 @@ var verbs = [numVerbs]verb{
 		choice("known", knowsNothing, "nothing", "digest", "bytes"),
 		{name: "declared", usual: 100, some: []int64{10, 50, 100, 400}, low: 1, high: 1_000}, // by strangers, in % of the true time
 		choice("ours", cheapest, "cheapest", "dearest"),
+		{name: "classes", usual: 1, some: []int64{1, 2, 3}, low: 1, high: 3}, // of tools, each with a result of its own
 	}},
 	verbPool: {"pool", []argument{
 		when, // ignored

@@ -76,6 +76,8 @@ type job struct {
 	risk     escrow.Credits
 	abstain  bool // our workers do not bid
 	output   int64
+	odds     byte  // an output by chance is the other one in one of so many runs
+	image    bool  // it runs in an image, so the machines' tools do not matter
 	sleeps   int64 // milliseconds that each run takes longer, at no cost
 	machine  int   // that makes another output, if that is asked for
 	prices   []escrow.Credits

@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 	"fmt"
 	"slices"
+	"strings"
 
 	"gavel/raftfsm/auction"
 	"gavel/raftfsm/build"
@@ -51,7 +52,13 @@ func (p *play) submit(o order, until int64) {
 			p.command(o.by, build.TypeTickets, &build.BuyTickets{Pool: poolName, Count: 1}, nil)
 		}
 	}
+	if o.job.image {
+		t.Platform = "sha256:" + strings.Repeat("1", 64)
+	}
 	t.Value = auction.Constant(t.Reserve)
+	if falls := p.terms.arg("falls"); o.job.ours && falls > 0 {
+		t.Value.Steps = append(t.Value.Steps, auction.Step{StartMillis: uint64(falls)})
+	}
 	t.Budget = p.pool.LeastBudget(&p.genesis.Params, &t)
 	p.command(o.by, build.TypeSubmit, &build.Submit{Terms: t}, func(out build.Outcome) {
 		if out.Code == build.Done {

@@ -3,14 +3,18 @@ package attack
 import (
 	"cmp"
 	"crypto/sha256"
+	"slices"
 
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/escrow"
 )
 
 // takes is the time from the start of an assignment to its commitment.
-func (p *play) takes(b *build.Build, j *job, worker int, c conduct) int64 {
+func (p *play) takes(b *build.Build, j *job, a *build.Attempt, c conduct) int64 {
+	worker := p.byID[a.Worker]
 	switch {
+	case c.afterMillis == afterBound: // a flat pool's timeout is beyond the end of a play
+		return min(a.BoundUntil-p.state.Now()-1, p.lateMillis(&b.Terms)+p.genesis.Params.GraceMillis)
 	case c.afterMillis == afterLate:
 		return p.lateMillis(&b.Terms)
 	case c.afterMillis != afterRun:
@@ -18,7 +22,12 @@ func (p *play) takes(b *build.Build, j *job, worker int, c conduct) int64 {
 	case p.workers[worker].ours: // the coalition knows the result without sleeping
 		return min(p.millis, p.pool.LimitMillis(&b.Terms))
 	}
-	return min(p.millis+j.sleeps, p.pool.LimitMillis(&b.Terms))
+	return min(p.runMillis(j, worker), p.pool.LimitMillis(&b.Terms))
+}
+
+// runMillis is how long a run takes on a worker's machine, unless it is stopped.
+func (p *play) runMillis(j *job, worker int) int64 {
+	return (p.millis + j.sleeps) * (1 + p.workers[worker].lag)
 }
 
 // resolveOrder returns the result that a worker gives in one assignment. Some orders depend on the actions of the
@@ -89,23 +98,39 @@ const (
 	labelOther
 	labelForged
 	labelLimit
+	labelSecondTools // the right result of machines of the second class
+	labelThirdTools
 )
 
 // honestResult returns the label of the result that an honest run gives on a worker's machine.
 func (p *play) honestResult(b *build.Build, j *job, attempt, worker int) byte {
 	switch {
-	case p.millis+j.sleeps > p.pool.LimitMillis(&b.Terms):
+	case p.runMillis(j, worker) > p.pool.LimitMillis(&b.Terms):
 		return labelLimit
 	case j.output == Marked && worker == j.machine:
 		return labelOther
-	case j.output == Chance && p.random("chance", j.label, uint64(attempt))[0]%2 == 0:
+	case j.output == Chance && p.unlucky(b, j, attempt):
 		return labelOther
+	case j.image:
+		return labelRight
 	}
-	return labelRight
+	return [...]byte{labelRight, labelSecondTools, labelThirdTools}[p.workers[worker].tools]
+}
+
+// unlucky says that an attempt ends with the other output of a build that depends on chance. A recheck
+// has several runs, and ends with the first one that differs from its worker's first result.
+func (p *play) unlucky(b *build.Build, j *job, attempt int) bool {
+	a, luck := &b.Attempts[attempt], p.random("chance", j.label, uint64(attempt))
+	if b.Runs(a) == 0 {
+		return luck[0]%j.odds == 0
+	}
+	first := slices.IndexFunc(b.Attempts, func(o build.Attempt) bool { return o.Worker == a.Worker && o.State == build.AttemptOpened })
+	was := first >= 0 && b.Attempts[first].Result() == otherDigest
+	return was != slices.ContainsFunc(luck[:b.Runs(a)], func(x byte) bool { return x%j.odds == 0 != was })
 }
 
 // summaries are of results that differ in nothing but their bytes.
-var summaries = func() (out [labelLimit + 1]build.Summary) {
+var summaries = func() (out [labelThirdTools + 1]build.Summary) {
 	for label := range out {
 		out[label] = build.Summary{Status: build.StatusExited, Content: sha256.Sum256([]byte{byte(label)}), ManifestBytes: 100, OutputBytes: 10}
 	}
@@ -117,7 +142,8 @@ func summaryOf(label byte) build.Summary { return summaries[label] }
 
 // digests of the results that are looked for after a play.
 var (
-	rightDigest  = digestOf(labelRight)
+	rightDigests = []build.ID{digestOf(labelRight), digestOf(labelSecondTools), digestOf(labelThirdTools)}
+	otherDigest  = digestOf(labelOther)
 	forgedDigest = digestOf(labelForged)
 	limitDigest  = digestOf(labelLimit)
 )

@@ -138,6 +138,14 @@ func (w *world) costOf(operator int) escrow.Credits {
 	return min(cost, credit)
 }
 
+// toolsOf is the class of an operator's tools. Of two classes the first is large enough to build alone. Of three none is, on the usual farm.
+func (w *world) toolsOf(operator int) int {
+	if classes := int(w.work.arg("classes")); classes != 2 {
+		return operator % classes
+	}
+	return min(1, max(0, operator+3-w.Workers))
+}
+
 // costUntil is what a run costs if it is stopped at a limit, given the cost of a whole one.
 func (l *workload) costUntil(cost escrow.Credits, limitMillis int64) escrow.Credits {
 	fixed := l.pool.Rate.FixedMillis
