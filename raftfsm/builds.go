@@ -79,15 +79,18 @@ func (bs *builds) dropLists(b *build.Build) {
 		return
 	}
 	var eligible []build.Candidate // a new slice, because lists are never modified
-	var kinds []string
+	var kinds, classes []string
 	for i, c := range b.Eligible {
 		if slices.ContainsFunc(b.Attempts, func(a build.Attempt) bool { return a.Worker == c.Worker }) {
 			if eligible = append(eligible, c); i < len(b.Kinds.Of) {
 				kinds = append(kinds, b.Kinds.Of[i])
 			}
+			if n := len(b.Classes.Of); n > 0 {
+				classes = append(classes, b.Classes.Of[min(i, n-1)])
+			}
 		}
 	}
-	b.Eligible, b.Kinds.Of, b.Names = eligible, kinds, nil
+	b.Eligible, b.Kinds.Of, b.Classes.Of, b.Names = eligible, kinds, classes, nil
 	bs.touchLists(b)
 }
 

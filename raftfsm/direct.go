@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"gavel/raftfsm/build"
+	"gavel/raftfsm/escrow"
 )
 
 // answerMillis is the longest time between the signing of a direct answer and the submission of its shift.
@@ -21,12 +22,16 @@ func (s *State) refuteAnswer(m *build.RefuteAnswer) build.Outcome {
 	if _, withdrawn := s.withdrawals.withdrawalOf(b.ID); withdrawn {
 		return build.Refuse(build.CodeWrongState, "a challenge has withdrawn the build's result")
 	}
-	if _, ok := s.participants.worker(m.Worker); !ok {
+	w, ok := s.participants.worker(m.Worker)
+	if !ok {
 		return build.Refuse(build.CodeUnknownAccount, "%s is not a registered worker", s.participants.name(m.Worker))
 	}
 	signs := func(key []byte) bool { return s.verify.signature(key, m.AnswerBytes(s.cluster), m.Signature) == nil }
 	if !slices.ContainsFunc(s.keyrings.keysSince(m.Worker, b.SubmittedAt-answerMillis), signs) {
 		return build.Refuse(build.CodeBadSignature, "%s has not signed this direct answer", s.participants.name(m.Worker))
+	}
+	if b.Delivers && b.OtherTools(w.Class) {
+		return build.Refuse(build.CodeRefused, "the direct answer is not counted against %s: workers with other tools verified the build", w.Name)
 	}
 	points, out := b.Refute(m)
 	if points > 0 {
@@ -34,6 +39,21 @@ func (s *State) refuteAnswer(m *build.RefuteAnswer) build.Outcome {
 		s.participants.penalise(b, m.Worker, points)
 	}
 	return out
+}
+
+// HasPeers reports whether a worker of a private pool can be the builder of a build without an image. It cannot if
+// its class of tools is too small for so many validators, and another class is large enough.
+func (s *State) HasPeers(pool *build.Pool, w *build.Worker, validators uint32) bool {
+	class, domains := build.ToolClass(w.Class), map[string]bool{}
+	for _, o := range s.participants.everyWorker() { // the usual answer needs only a few workers
+		if o.In(pool) && !o.Absent && !o.Draining && !s.Suspended(o.ID) && build.ToolClass(o.Class) == class {
+			if domains[o.DomainIn(pool)] = true; len(domains) > int(validators) {
+				return true
+			}
+		}
+	}
+	f, _ := s.reading(pool).Field(&build.Terms{Platform: build.PlatformHost, Validators: validators}, ID{}, "", func(*build.Worker) escrow.Credits { return 0 })
+	return f.Classes.Domains == 0
 }
 
 // keysSince returns the keys that an account has had since a farm time.

@@ -12,10 +12,11 @@ type offered struct {
 	platforms []string
 	most      escrow.Credits // the most stake at risk for one build
 	leaving   escrow.Credits // stake that is being withdrawn
+	tools     string         // its class of tools
 }
 
 func (s *State) offered(w *build.Worker) offered {
-	return offered{w.Platforms, s.participants.accepts(w.ID), s.participants.unbondingStake(w.ID)}
+	return offered{w.Platforms, s.participants.accepts(w.ID), s.participants.unbondingStake(w.ID), build.ToolClass(w.Class)}
 }
 
 // changeOffer applies a command that may reduce a worker's offer. If a leased worker reduces its offer,
@@ -30,7 +31,7 @@ func (s *State) changeOffer(w *build.Worker, command func() build.Outcome) build
 	}
 	now := s.offered(w)
 	dropped := slices.ContainsFunc(before.platforms, func(p string) bool { return !slices.Contains(now.platforms, p) })
-	if dropped || w.Draining || w.MinFee > s.leaseFee(w) || now.most < before.most || now.leaving > before.leaving {
+	if dropped || now.tools != before.tools || w.Draining || w.MinFee > s.leaseFee(w) || now.most < before.most || now.leaving > before.leaving {
 		w.LeasedTo = ID{}
 		s.participants.touch(kindWorker, w.ID)
 	}
@@ -46,6 +47,15 @@ func (s *State) leaseFee(w *build.Worker) escrow.Credits {
 		}
 	}
 	return s.genesis.Params.ValidatorFee
+}
+
+// declare registers a worker. A leased one may get no builds without an image if it changes its tools.
+func (s *State) declare(id ID, m *build.Register) build.Outcome {
+	command := func() build.Outcome { return s.register(id, m) }
+	if w, ok := s.participants.worker(id); ok && s.Rules().Has(build.RuleOneClass) && build.ToolClass(w.Class) != build.ToolClass(m.Class) {
+		return s.changeOffer(w, command)
+	}
+	return command()
 }
 
 // stake deposits or withdraws stake.

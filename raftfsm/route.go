@@ -88,7 +88,7 @@ func (s *State) applySigned(m *build.Command) build.Outcome {
 			return s.participants.open(sender, p.Key, p.Name, s.participants.operatorOf(sender), escrow.Requester)
 		})
 	case build.TypeRegister:
-		return decoded(m, func(p *build.Register) build.Outcome { return s.register(sender, p) })
+		return decoded(m, func(p *build.Register) build.Outcome { return s.declare(sender, p) })
 	case build.TypeStake:
 		return decoded(m, func(p *build.Stake) build.Outcome { return s.stake(requestKey(m), sender, p.Amount) })
 	case build.TypeSubmit:

@@ -34,11 +34,12 @@ func (w *worker) class() string { return w.toolbox.last.Load().class(w.rules()) 
 
 // beginBuild implements classes. If the tools change during a build, the build may have used both
 // old and new ones. The result's class then gets a random stamp that no machine has, so that no
-// cache serves the result.
+// cache serves the result. It names the new tools, so that the farm does not judge it as one of the old.
 func (w *worker) beginBuild() func() string {
 	t := w.toolbox.look()
 	return func() string {
-		if w.toolbox.look() != t {
+		if now := w.toolbox.look(); now != t {
+			t.fingerprint = now.fingerprint
 			var stamp [8]byte
 			_, _ = rand.Read(stamp[:]) // never fails
 			t.stamp = hex.EncodeToString(stamp[:])

@@ -113,7 +113,7 @@ func TestBuildDuringAChangeHasNeitherClass(t *testing.T) {
 	}
 	b.loop()
 	b.awaitClass(oldClass)
-	if got := b.recordedClass(b.build("during")); got == oldClass || !strings.HasPrefix(got, "linux/host-1/tools-") || b.runner.count() != 1 {
+	if got := b.recordedClass(b.build("during")); got == newClass || !strings.HasPrefix(got, "linux/host-2/tools-") || b.runner.count() != 1 {
 		t.Errorf("recorded under %s after %d runs", got, b.runner.count())
 	}
 	b.awaitClass(newClass)

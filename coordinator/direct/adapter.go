@@ -55,7 +55,7 @@ func (d *Desk) For(account build.ID, pool string) execution.Direct {
 	if d.book == nil {
 		return nil
 	}
-	return recorded{d.workers.For(account, pool), d.book.Of(answers.Order{Account: account}, d.farm.FSM)}
+	return recorded{d.workers.For(account, pool, 1), d.book.Of(answers.Order{Account: account}, d.farm.FSM)}
 }
 
 type recorded struct {

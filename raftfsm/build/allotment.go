@@ -17,7 +17,7 @@ type kind struct {
 	validators, sample uint32
 	reserve, risk      escrow.Credits
 	// The rules that change who may serve a build.
-	heldStake, kinds, halfStake bool
+	heldStake, kinds, halfStake, oneClass bool
 	// varied says that the stake includes the higher fees of a varied build.
 	varied bool
 }
@@ -27,7 +27,7 @@ func kindOf(b *Build) kind {
 	return kind{
 		platform: t.Platform, machine: t.Kind, operator: b.Operator, requester: b.Requester, validators: t.Validators, sample: t.SamplePPM,
 		reserve: t.Reserve, risk: t.ValueAtRisk, varied: b.Rules.Has(RuleLeastStake) && t.Vary != 0,
-		heldStake: b.Rules.Has(RuleHeldStakeCounts), kinds: b.Rules.Has(RuleKinds), halfStake: b.Rules.Has(RuleHalfStake),
+		heldStake: b.Rules.Has(RuleHeldStakeCounts), kinds: b.Rules.Has(RuleKinds), halfStake: b.Rules.Has(RuleHalfStake), oneClass: b.Rules.Has(RuleOneClass),
 	}
 }
 

@@ -116,6 +116,10 @@ func (b *Build) Commit(e *Env, worker ID, m *Commit) Outcome {
 	if promised := b.promised(a); promised != (ID{}) && promised != m.Commitment {
 		return Refuse(CodeNoMatch, "the commitment differs from the result that this worker promised in its winning bid")
 	}
+	if w := e.Peek(worker); w != nil && a.Round != RoundRecheck && b.changedTools(e, w) {
+		b.lapse(e, a) // a result of other tools can neither count against its worker nor acquit it
+		return Outcome{Subject: m.Lease}
+	}
 	if m.LeftOut != "" {
 		if !b.MayLeaveOut(a, e.Pool) {
 			return Refuse(CodeNotAllowed, "a builder may leave rows out only in a private pool, and only if the builder gave no direct answers")
@@ -209,7 +213,7 @@ func (b *Build) drawBuilder(e *Env, seed [32]byte) {
 		b.requeue(e)
 		return
 	}
-	b.Eligible, b.Domains, b.Stake, b.Present, b.Kinds = f.Eligible, uint32(f.Domains), f.Stake, f.Present, f.Kinds
+	b.fix(&f)
 	if b.OpenedAt == 0 {
 		b.OpenedAt = e.Now
 	}
@@ -236,7 +240,7 @@ func (b *Build) nextMachine(e *Env) {
 		c := b.Names[b.NextName]
 		b.NextName++
 		w := e.Worker(c.Worker)
-		if w == nil || !w.Idle() || !w.Serves(b.Requester) || tried[c.Worker] || trusted && b.standsBy(c) {
+		if w == nil || !w.Idle() || !w.Serves(b.Requester) || b.changedTools(e, w) || tried[c.Worker] || trusted && b.standsBy(c) {
 			continue
 		}
 		if hold, ok := b.hold(e, c.Worker, uint64(len(b.Attempts)), "builder"); ok {

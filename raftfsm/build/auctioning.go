@@ -144,7 +144,7 @@ func (b *Build) open(e *Env) {
 		b.requeue(e)
 		return
 	}
-	b.Eligible, b.Domains, b.Stake, b.Present, b.Kinds = f.Eligible, uint32(f.Domains), f.Stake, f.Present, f.Kinds
+	b.fix(&f)
 	b.invite(e)
 	b.State, b.OpenedAt, b.Deadline = Bidding, e.Now, e.Now+e.Params.BiddingMillis
 	b.watchCrowding(e)
@@ -197,8 +197,8 @@ func (b *Build) appoint(e *Env, worker ID, price escrow.Credits) (begun, able bo
 		b.Stake = before
 		return false, true
 	}
-	b.Eligible, b.Domains, b.Present, b.Posted, b.Price = slices.Clone(f.Eligible), uint32(f.Domains), f.Present, true, price
-	b.Kinds = f.Kinds
+	b.fix(&f.Field)
+	b.Eligible, b.Posted, b.Price = slices.Clone(f.Eligible), true, price
 	if b.OpenedAt == 0 {
 		b.OpenedAt = e.Now
 	}
@@ -369,7 +369,7 @@ func (b *Build) award(e *Env) {
 		}
 		index := b.bidOf(winner.Worker)
 		bid := &b.Bids[index]
-		if w := e.Worker(bid.Worker); w == nil || !w.Idle() || !w.Serves(b.Requester) || bid.Price > b.capped(bid.Price) {
+		if w := e.Worker(bid.Worker); w == nil || !w.Idle() || !w.Serves(b.Requester) || b.changedTools(e, w) || bid.Price > b.capped(bid.Price) {
 			bid.Skipped, busy = true, busy || w != nil && !w.Absent
 			continue
 		}

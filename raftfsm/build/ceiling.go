@@ -27,7 +27,7 @@ func (b *Build) watchCrowding(e *Env) {
 // beside those that may collude. A second price needs two honest bids.
 func (b *Build) crowded(e *Env) bool {
 	domains := int(b.Domains)
-	wanted, last := min(domains, auction.Colluders(uint64(e.Params.GammaPPM), domains)+2), ""
+	wanted, last := min(domains, auction.Colluders(uint64(e.Params.GammaPPM), max(domains, int(b.Classes.Domains)))+2), ""
 	for _, c := range b.Eligible { // sorted by domain
 		if c.Domain == last {
 			continue

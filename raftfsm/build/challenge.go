@@ -148,6 +148,7 @@ func NewChallenge(e *Env, challenger ID, operator string, request [16]byte, m *C
 		State: Challenged, SubmittedAt: e.Now, OpenedAt: e.Now, Eligible: f.Eligible, Domains: uint32(f.Domains), Stake: f.Stake, Kinds: f.Kinds, PanelSeats: uint32(seats), LeftOut: claim.LeftOut,
 		Contest: &Contest{Build: claim.Build, Requester: claim.Requester, Transcript: transcript, Result: claim.Result, Bond: bond, Reason: m.Reason},
 	}
+	b.Classes = e.classesOf(e.Rules, claim.Platform, f.Eligible)
 	b.lockEscrow(e)
 	return b, Outcome{Subject: b.ID}
 }

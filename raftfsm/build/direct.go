@@ -17,7 +17,8 @@ func (b *Build) awardNamed(e *Env) {
 	if out.Code != Done || !eligible {
 		return
 	}
-	b.Eligible, b.Domains, b.OpenedAt = f.Eligible, uint32(f.Domains), e.Now
+	b.fix(&f)
+	b.OpenedAt = e.Now
 	b.noteSuspended(e)
 	b.engageWinner(e, worker, domain, noHold)
 }

@@ -92,9 +92,10 @@ type Field struct {
 	Eligible []Candidate // sorted by domain, then worker
 	Domains  int
 	Stake    escrow.Credits
-	// Present and Kinds are as in Build.
+	// Present, Kinds and Classes are as in Build.
 	Present uint32
 	Kinds   Kinds
+	Classes Classes
 }
 
 // stakeOf returns the stake that a worker could put up for a build.
@@ -156,6 +157,11 @@ func (e *Env) kindField(b *Build) kindField {
 	return f
 }
 
+// fix records the workers that are eligible for the build, and what is fixed with them.
+func (b *Build) fix(f *Field) {
+	b.Eligible, b.Domains, b.Stake, b.Present, b.Kinds, b.Classes = f.Eligible, uint32(f.Domains), f.Stake, f.Present, f.Kinds, f.Classes
+}
+
 // has says whether a worker is eligible, and returns its domain.
 func (f *Field) has(worker ID) (domain string, ok bool) {
 	for i := range f.Eligible {
@@ -211,6 +217,9 @@ func (e *Env) fieldUnder(rules Rules, t *Terms, requester ID, operator string, s
 		return Field{}, Refuse(CodePlatform, "no worker of pool %q offers %s; the workers offer: %s%s", e.Pool.Name, t.Platform, e.offers(), e.platformHint(t.Platform))
 	}
 	f, out := e.stakedField(rules, t, members, stake, m)
+	if out.Code == Done {
+		return e.withinClasses(rules, t, f, stake, m), out
+	}
 	if out.Code == CodeTooFew && t.Kind != "" {
 		out.Detail += ". Only workers of the kind " + t.Kind + " count (gavel worker kind)"
 	}
@@ -320,6 +329,11 @@ func (e *Env) fieldOf(members []*Worker) Field {
 // requiredStake checks that n domains suffice and returns S. It computes the odds for
 // n−1 domains, because the winner's own validates nothing.
 func (e *Env) requiredStake(rules Rules, t *Terms, n int, by margin) (escrow.Credits, Outcome) {
+	return e.stakeAmong(rules, t, n, auction.Colluders(uint64(e.Params.GammaPPM), n-1), by)
+}
+
+// stakeAmong is requiredStake if c of the n−1 domains collude.
+func (e *Env) stakeAmong(rules Rules, t *Terms, n, c int, by margin) (escrow.Credits, Outcome) {
 	k := int(t.Validators)
 	if e.house() {
 		if n < 1+k {
@@ -331,7 +345,6 @@ func (e *Env) requiredStake(rules Rules, t *Terms, n int, by margin) (escrow.Cre
 		return 0, Refuse(CodeTooFew, "too few independent validators: %d %ss can serve this build, but a builder, %d validators and a panel of 3 need at least %d; lower --validators or start more workers", n, e.Pool.Domain, k, 1+k+3)
 	}
 	m := n - 1
-	c := auction.Colluders(uint64(e.Params.GammaPPM), m)
 	if !auction.AcceptableOdds(c, k, m, uint64(e.Params.PMaxPPM)) {
 		return 0, Refuse(CodeTooFew, "too few independent validators: if %d of %d %ss collude, the chance that all %d validators collude is above %s %%; ask for more validators or start more workers", c, m, e.Pool.Domain, k, percent(e.Params.PMaxPPM))
 	}

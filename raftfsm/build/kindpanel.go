@@ -106,8 +106,8 @@ func (b *Build) askKinds(e *Env, judged ID) bool {
 // of the permutation, the builder's last. A domain sends its first such worker that can sit.
 func (b *Build) seatKind(e *Env, kind string, n int) bool {
 	workers := map[string][]Candidate{}
-	for i, c := range b.Eligible {
-		if b.Kinds.Of[i] == kind {
+	for _, c := range b.peers() {
+		if b.KindOf(&Attempt{Domain: c.Domain, Worker: c.Worker}) == kind {
 			workers[c.Domain] = append(workers[c.Domain], c)
 		}
 	}

@@ -161,11 +161,13 @@ func (b *Build) KindOf(a *Attempt) string {
 	return b.Kinds.Of[i]
 }
 
-// eligibleWithKinds codes the eligible workers and their kinds as one part.
+// eligibleWithKinds codes the eligible workers, their kinds and their classes as one part.
 type eligibleWithKinds struct{ b *Build }
 
 // Code is the canonical encoding.
 func (p eligibleWithKinds) Code(c *wire.Coder) {
 	candidates(p.b.Eligible).Code(c)
-	p.b.Kinds.Code(c)
+	if p.b.Kinds.Code(c); len(p.b.Classes.Of) > 0 {
+		p.b.Classes.Code(c)
+	}
 }

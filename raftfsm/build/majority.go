@@ -103,6 +103,10 @@ func (b *Build) deliverMajority(e *Env) bool {
 	if !ok || !b.byMajority(e) {
 		return false
 	}
+	if b.toolsMayExplain(e, result) {
+		b.conclude(e, Unverified, ReasonToolsDiffer)
+		return true
+	}
 	const most = 4 // names, so that the reason fits into the record
 	var outvoted []string
 	with, all := 0, 0

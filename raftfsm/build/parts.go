@@ -46,9 +46,9 @@ func (b *Build) Part(part Part) wire.Record {
 		return b
 	case part == PartHead:
 		head := *b
-		head.Eligible, head.Names, head.Kinds.Of = nil, nil, nil
+		head.Eligible, head.Names, head.Kinds.Of, head.Classes.Of = nil, nil, nil, nil
 		return &head
-	case part == PartEligible && len(b.Kinds.Of) > 0:
+	case part == PartEligible && len(b.Kinds.Of)+len(b.Classes.Of) > 0:
 		return eligibleWithKinds{b}
 	case part == PartEligible && len(b.Eligible) > 0:
 		return candidates(b.Eligible)

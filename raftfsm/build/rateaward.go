@@ -212,7 +212,7 @@ func (b *Build) awardRate(e *Env, f *Field, bids []auction.Bid, seed [32]byte) {
 			b.Winner = uint32(i)
 		}
 	}
-	b.Eligible, b.Domains, b.Stake, b.Present, b.Kinds = f.Eligible, uint32(f.Domains), f.Stake, f.Present, f.Kinds
+	b.fix(f)
 	b.Dispatched, b.Posted, b.Priced, b.Epoch = false, true, true, e.Market.Epoch.Last.Number
 	b.Price, b.Share = winner.Price, e.Pool.Rate.ValidatorRate-outcome.Reference
 	if b.OpenedAt == 0 {

@@ -329,6 +329,8 @@ type Build struct {
 	AnswerRefuted bool
 	// LeaseMillis, unless 0, is what the admin had set in place of Params.LeaseMillis. Only under RuleWorkerTimeout.
 	LeaseMillis int64
+	// Classes are the classes of tools when Eligible was fixed. Only under RuleOneClass.
+	Classes Classes
 }
 
 // Code is the canonical encoding.
@@ -408,6 +410,9 @@ func (b *Build) Code(c *wire.Coder) {
 		for i := range b.Attempts {
 			c.Bool(&b.Attempts[i].GaveUp)
 		}
+	}
+	if b.Rules.Has(RuleOneClass) {
+		b.Classes.Code(c)
 	}
 }
 

@@ -216,10 +216,10 @@ func (b *Build) fine(e *Env, a *Attempt) escrow.Credits {
 	if a.Round != RoundFirst || a.Seat != 0 {
 		return least
 	}
-	m := int(b.Domains) - 1
+	m := b.others()
 	k := int(b.Terms.Validators)
 	price := max(0, b.earned(e, a), b.bidPrice(e))
-	deterrent, err := auction.Deterrent(m, auction.Colluders(uint64(e.Params.GammaPPM), m), k, auction.PanelSize(m, k), price, b.Terms.ValueAtRisk, b.Terms.stakedPPM())
+	deterrent, err := auction.Deterrent(m, b.colluders(e), k, auction.PanelSize(m, k), price, b.Terms.ValueAtRisk, b.Terms.stakedPPM())
 	if err != nil { // ErrNoStake and overflow: take the whole stake
 		return b.Stake
 	}
@@ -237,6 +237,9 @@ func (b *Build) ends() (ID, bool) {
 
 // judged is the result for which a panel decided, in a build or a challenge.
 func (b *Build) judged() (ID, bool) {
+	if b.toolsDiffer() {
+		return ID{}, false
+	}
 	if b.Contest != nil {
 		verdict, found := b.contestFinding()
 		return found, verdict == Upheld || verdict == Refuted

@@ -5,9 +5,9 @@ import (
 )
 
 // sample decides after the commitment, by a beacon signature, whether validators are
-// drawn at all.
+// drawn at all. A build across classes always has them, because no fine deters a builder that claims a class of its own.
 func (b *Build) sample(seed [32]byte) {
-	if draw.Sampled(seed, uint64(b.Terms.SamplePPM)) {
+	if draw.Sampled(seed, uint64(b.Terms.SamplePPM)) || b.Classes.across() && !b.Terms.once() {
 		b.Sampling = Sampled
 		return
 	}
@@ -20,7 +20,7 @@ func (b *Build) sample(seed [32]byte) {
 func (b *Build) drawSeats(e *Env, seed [32]byte) {
 	winner := b.Builder()
 	var others []Candidate
-	for _, c := range b.Eligible {
+	for _, c := range b.peers() {
 		if c.Domain != winner.Domain {
 			others = append(others, c)
 		}
@@ -51,10 +51,10 @@ func (b *Build) fillSeat(e *Env, round Round, seat uint32) bool {
 	return false
 }
 
-// seat gives a seat to a worker, unless it is away, lacks the stake, or is suspended and not needed on the panel.
+// seat gives a seat to a worker, unless it is away, has changed its tools, lacks the stake, or is suspended and not needed on the panel.
 func (b *Build) seat(e *Env, round Round, seat uint32, c Candidate) bool {
 	w := e.Worker(c.Worker)
-	if w == nil || w.Absent || !b.Rules.Has(RuleLeasedValidateForAll) && !w.Serves(b.Requester) { // a leased worker validates for all
+	if w == nil || w.Absent || b.changedTools(e, w) || !b.Rules.Has(RuleLeasedValidateForAll) && !w.Serves(b.Requester) { // a leased worker validates for all
 		return false
 	}
 	if round == RoundPanel && b.standsBy(c) && !b.lastResort(e) {
@@ -240,6 +240,10 @@ func (b *Build) decideFirst(e *Env) {
 	}
 	if b.unanimous(parties) {
 		b.deliver(e, Agreed, parties[0].Result(), "")
+		return
+	}
+	if b.onlyToolsDiffer() {
+		b.conclude(e, Unverified, ReasonToolsDiffer)
 		return
 	}
 	if b.Rules.Has(RuleLimitedRunsSetAside) && b.firstLimits(e, parties) {

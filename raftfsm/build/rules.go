@@ -156,6 +156,8 @@ const (
 	RuleLastUploaderWaits = Rule(RulesTolerant) // the last worker that holds a result may be silent until its upload's bound
 	RuleWorkerTimeout     = Rule(RulesTolerant) // the admin can change how long a worker may be silent
 	RuleRetention         = Rule(RulesTolerant) // the farm state says how long blobs, evidence and logs stay
+
+	RuleOneClass = Rule(RulesTolerant) // a build without an image stays within one class of tools
 )
 
 // Has reports whether a version has a rule.

@@ -109,7 +109,7 @@ func (b *Build) leftover(e *Env) escrow.Credits {
 // round and seat, and to the uploader. Slashed stake pays them in this order. A worker
 // that loses stake in this build gets no fee.
 func (b *Build) fees(e *Env, losses map[int]escrow.Credits) []due {
-	if e.house() {
+	if e.house() || b.toolsDiffer() {
 		return nil
 	}
 	var dues []due

@@ -73,6 +73,10 @@ func (b *Build) decidePanel(e *Env) {
 		}
 		b.conclude(e, Unverified, reason)
 	case Judged:
+		if b.toolsMayExplain(e, j.Result) {
+			b.conclude(e, Unverified, ReasonToolsDiffer)
+			return
+		}
 		if b.Rules.Has(RuleGuiltNeedsRepeat) {
 			if b.askKinds(e, j.Result) {
 				return

@@ -56,6 +56,7 @@ type judge struct {
 	eligible         map[[32]byte]string
 	operators        map[[32]byte]string // of parties
 	kinds            map[[32]byte]string // of eligible workers that have one
+	classes          map[[32]byte]string // of eligible workers, if the build has no image
 	proofs           map[string]build.DrawProof
 	attempts         sorted
 	awards           []award
@@ -101,6 +102,7 @@ func Judge(raw []byte, digest [32]byte, cert build.Certificate, trust Trust) (*R
 // life checks a build or a challenge, from its submission to its settlement.
 func (j *judge) life() {
 	j.readKinds()
+	j.readClasses()
 	if j.b.Contest != nil {
 		j.contest()
 	} else {

@@ -162,7 +162,7 @@ func (j *judge) unasked(p *poll, kind string) []build.Candidate {
 	for i, c := range j.b.Names {
 		turn[c.Domain] = i
 	}
-	left := slices.DeleteFunc(slices.Clone(j.b.Eligible), func(c build.Candidate) bool {
+	left := slices.DeleteFunc(j.peers(), func(c build.Candidate) bool {
 		return j.kinds[c.Worker] != kind || p.asked[[2]string{kind, c.Domain}]
 	})
 	slices.SortStableFunc(left, func(a, b build.Candidate) int { return turn[a.Domain] - turn[b.Domain] })

@@ -119,7 +119,9 @@ func (j *judge) tied() bool {
 func (j *judge) outvote(seated int) {
 	opened, _ := j.openedPanel()
 	if result, ok := j.majority(j.opened()); ok {
-		j.deliver(build.Judged, result)
+		if !j.unrefuted(result) {
+			j.deliver(build.Judged, result)
+		}
 	} else if len(opened) < seated {
 		j.ending.verdict = build.Unverified
 	} else {

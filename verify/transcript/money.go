@@ -107,7 +107,7 @@ func (j *judge) fee(a at) escrow.Credits {
 // validators, rechecks, the panel, before rules 6 the uploader. earners are the seats that earn one.
 func (j *judge) fees(losses map[int]escrow.Credits) (dues []movement, earners []at) {
 	b := j.b
-	if j.house {
+	if j.house || j.ending.unpaid {
 		return nil, nil
 	}
 	earner := b.Earner

@@ -72,6 +72,9 @@ func (j *judge) decideRepeat(parties []at) {
 			j.deliverBuilders(build.NonDeterministic)
 			return
 		}
+		if j.unrefuted(result) {
+			return
+		}
 		j.ending.judged = true
 		j.hearKinds(result)
 		j.guilty(parties, voters, result)
@@ -175,8 +178,8 @@ func (j *judge) losses() map[int]escrow.Credits {
 func (j *judge) deterrent(w at) escrow.Credits {
 	t := &j.b.Terms
 	price := max(0, j.earned(w), j.bidPrice())
-	others := int(j.b.Domains) - 1
-	loss, ok := lossOf(others, j.colluders(others), int(t.Validators), price, t.ValueAtRisk, j.stakedRate())
+	others := domainsOf(j.peers()) - 1
+	loss, ok := lossOf(others, j.poolColluders(), int(t.Validators), price, t.ValueAtRisk, j.stakedRate())
 	if !ok {
 		return j.b.Stake
 	}

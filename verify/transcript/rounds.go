@@ -26,6 +26,8 @@ type ending struct {
 	kindFee   escrow.Credits
 	// displaced: the builder's result was to be delivered, and is contradicted.
 	displaced bool
+	// unpaid: results differ between classes of tools.
+	unpaid bool
 	// panelSeats and panelled are the required fields of a panel.
 	panelled   bool
 	panelSeats uint32
@@ -121,7 +123,7 @@ func (j *judge) sampling() {
 		case !made:
 			j.deviate("Build.Draws", "the draw of the sampling", "none")
 			return
-		case sampled(seed, j.b.Terms.SamplePPM), j.sampledAnyway():
+		case sampled(seed, j.b.Terms.SamplePPM), j.sampledAnyway(), j.across() && !j.once():
 			want = build.Sampled
 		default:
 			want = build.SampledOut
@@ -142,7 +144,7 @@ func (j *judge) seats() bool {
 		return false
 	}
 	w := j.attempts.winner
-	others := slices.DeleteFunc(slices.Clone(b.Eligible), func(c build.Candidate) bool { return c.Domain == w.Domain })
+	others := slices.DeleteFunc(j.peers(), func(c build.Candidate) bool { return c.Domain == w.Domain })
 	j.expectNames(j.addedNames(j.suspendedLast(names(seed, others))))
 	last := -1
 	holders := map[uint32]at{} // the last holder of each seat
@@ -249,7 +251,7 @@ func (j *judge) firstRound() {
 		j.deliver(build.Agreed, parties[0].result())
 		return
 	}
-	if j.spared(parties) {
+	if j.betweenClasses(parties) || j.spared(parties) {
 		return
 	}
 	if j.madeUp() {

@@ -20,12 +20,13 @@ func (j *judge) colluders(others int) int {
 // eligible ones are a part of them.
 func (j *judge) present() {
 	b := j.b
+	domains := max(b.Domains, b.Classes.Domains)
 	switch {
 	case !j.has(build.RuleStakeWidelyHeld):
 	case b.Contest != nil || b.Terms.ValueAtRisk == 0 || len(b.Eligible) == 0:
 		expect(j, "Build.Present", 0, b.Present)
-	case b.Present < b.Domains || int64(b.Present-b.Domains)*ppm > int64(j.t.Params.GammaPPM)*int64(b.Present):
-		j.deviatef("Build.Present", fmt.Sprintf("the %d eligible domains, and at most the share γ more", b.Domains), "%d", b.Present)
+	case b.Present < domains || int64(b.Present-domains)*ppm > int64(j.t.Params.GammaPPM)*int64(b.Present):
+		j.deviatef("Build.Present", fmt.Sprintf("the %d eligible domains, and at most the share γ more", domains), "%d", b.Present)
 	default:
 		j.notChecked("that %d domains could have served the build but for its stake", b.Present)
 	}

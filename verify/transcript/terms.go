@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"math/big"
 	"path"
+	"slices"
 	"strings"
 	"unicode/utf8"
 
@@ -251,7 +252,7 @@ func (j *judge) stake(n int) {
 	if !j.house {
 		least += 3
 	}
-	if n < least {
+	if n = min(n, slices.Min(j.classSizes())); n < least {
 		j.deviatef("Build.Domains", fmt.Sprintf("at least %d for %d validators", least, k), "%d", n)
 		return
 	}
@@ -259,17 +260,13 @@ func (j *judge) stake(n int) {
 		expect(j, "Build.Stake", 0, j.b.Stake)
 		return
 	}
-	others := n - 1
-	colluders := j.colluders(others)
-	all := new(big.Int).Binomial(int64(others), int64(k))
-	bad := new(big.Int).Mul(new(big.Int).Binomial(int64(colluders), int64(k)), big.NewInt(ppm))
-	if bad.Cmp(new(big.Int).Mul(all, big.NewInt(int64(j.t.Params.PMaxPPM)))) > 0 {
-		j.deviatef("Build.Domains", fmt.Sprintf("enough that the chance of %d colluding validators is at most %d ppm", k, j.t.Params.PMaxPPM), "%d, of which %d may collude", n, colluders)
-	}
-	s, ok := stakeOf(others, colluders, k, t.Reserve+j.lotteryPrice(), t.ValueAtRisk, j.stakedRate())
-	if !ok {
-		j.deviatef("Build.Stake", "a stake that makes cheating unprofitable", "%v, but no stake can do that", j.b.Stake)
-		return
+	var s escrow.Credits
+	for _, size := range j.classSizes() {
+		own, ok := j.stakeAmong(size, k)
+		if !ok {
+			return
+		}
+		s = max(s, own)
 	}
 	whole := func(s escrow.Credits) escrow.Credits {
 		return min(max(s, j.leastStake(k))+j.kindStake(), escrow.MaxCredits)
@@ -279,6 +276,23 @@ func (j *judge) stake(n int) {
 		return
 	}
 	expect(j, "Build.Stake", whole(s), j.b.Stake)
+}
+
+// stakeAmong checks the odds among n domains that are drawn together, and returns their S₀.
+func (j *judge) stakeAmong(n, k int) (escrow.Credits, bool) {
+	t := &j.b.Terms
+	others := n - 1
+	colluders := min(others, j.poolColluders())
+	all := new(big.Int).Binomial(int64(others), int64(k))
+	bad := new(big.Int).Mul(new(big.Int).Binomial(int64(colluders), int64(k)), big.NewInt(ppm))
+	if bad.Cmp(new(big.Int).Mul(all, big.NewInt(int64(j.t.Params.PMaxPPM)))) > 0 {
+		j.deviatef("Build.Domains", fmt.Sprintf("enough that the chance of %d colluding validators is at most %d ppm", k, j.t.Params.PMaxPPM), "%d, of which %d may collude", n, colluders)
+	}
+	s, ok := stakeOf(others, colluders, k, t.Reserve+j.lotteryPrice(), t.ValueAtRisk, j.stakedRate())
+	if !ok {
+		j.deviatef("Build.Stake", "a stake that makes cheating unprofitable", "%v, but no stake can do that", j.b.Stake)
+	}
+	return s, ok
 }
 
 // stakeOf returns S = max(R, ⌈2·(G·(1 − s + s·(P_all + P_flip)) + s·R·P_split) / (s·P_slash)⌉) in

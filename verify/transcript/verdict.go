@@ -166,6 +166,9 @@ func (j *judge) settled() {
 	expect(j, "Build.Deadline", 0, b.Deadline)
 	expect(j, "Build.ActDeadline", 0, b.ActDeadline)
 	expect(j, "Build.Used", 0, len(b.Used))
+	if e.unpaid != (b.Reason == build.ReasonToolsDiffer) {
+		j.deviate("Build.Reason", "that tools differ if, and only if, results differ between classes", show(b.Reason))
+	}
 	if want, ok := j.dispatched(); ok {
 		expect(j, "Build.Dispatched", want, b.Dispatched)
 	}

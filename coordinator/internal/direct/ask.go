@@ -25,25 +25,28 @@ const (
 	uploadTimeout = time.Minute
 )
 
-// For returns the direct answers of an account that builds in a pool.
-func (d *Workers) For(account build.ID, pool string) pipeline.Direct { return asker{d, account, pool} }
+// For returns the direct answers of an account that builds in a pool with so many validators.
+func (d *Workers) For(account build.ID, pool string, validators uint32) pipeline.Direct {
+	return asker{d, account, pool, validators}
+}
 
 // asker implements pipeline.Direct.
 type asker struct {
-	workers *Workers
-	account build.ID
-	pool    string
+	workers    *Workers
+	account    build.ID
+	pool       string
+	validators uint32
 }
 
 // Idle implements pipeline.Direct.
 func (q asker) Idle(root string) bool {
-	_, ok := q.workers.find(q.pool, q.account, root, false)
+	_, ok := q.workers.find(q.pool, q.account, root, q.validators, false)
 	return ok
 }
 
 // Ask implements pipeline.Direct.
 func (q asker) Ask(ctx context.Context, a *action.Action, client cas.Digest) (_ *pipeline.Given, err error) {
-	w, ok := q.workers.find(q.pool, q.account, a.Root, true)
+	w, ok := q.workers.find(q.pool, q.account, a.Root, q.validators, true)
 	if !ok {
 		return nil, errors.New("no worker is idle")
 	}

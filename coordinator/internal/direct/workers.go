@@ -139,7 +139,7 @@ type candidate struct {
 
 // find returns a worker of a pool that could run an action of the account now. If take is set, the worker is
 // busy until it is released.
-func (d *Workers) find(pool string, account build.ID, root string, take bool) (found candidate, ok bool) {
+func (d *Workers) find(pool string, account build.ID, root string, validators uint32, take bool) (found candidate, ok bool) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.farm.FSM.Read(func(st *raftfsm.State) {
@@ -150,7 +150,7 @@ func (d *Workers) find(pool string, account build.ID, root string, take bool) (f
 				continue
 			}
 			// A worker that has not fetched the image yet declines, because that takes long.
-			if a, has := st.Account(h.worker); has && w.In(p) && w.Idle() && w.Serves(account) && w.Offers(root) {
+			if a, has := st.Account(h.worker); has && w.In(p) && w.Idle() && w.Serves(account) && w.Offers(root) && (root != build.PlatformHost || st.HasPeers(p, w, validators)) {
 				found, ok, h.busy = candidate{h, w.Name, a.Key}, true, take
 				return
 			}

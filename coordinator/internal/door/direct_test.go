@@ -31,7 +31,7 @@ func (r *rig) prepared(name string) *pipeline.Prepared {
 func TestWhichDirectAnswersAreTaken(t *testing.T) {
 	t.Parallel()
 	r := newRig(t)
-	p, asker, output := r.prepared("a"), r.workers.For(requester.id(), "house"), []byte("output")
+	p, asker, output := r.prepared("a"), r.workers.For(requester.id(), "house", 2), []byte("output")
 	m := &build.Manifest{Status: build.StatusExited, Outputs: []build.Output{{Path: "out/a", Type: build.OutputFile, Digest: cas.Of(output).Sum(), Size: uint64(len(output))}}}
 	var cluster build.ID
 	r.fsm.Read(func(st *raftfsm.State) { cluster = st.Cluster() })

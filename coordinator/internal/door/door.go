@@ -54,10 +54,11 @@ type Door struct {
 // order is what a caller builds under.
 type order struct {
 	answers.Order
-	pipeline pipeline.Order
-	pool     string
-	key      api.Signer // signs its commands
-	flags    string
+	pipeline   pipeline.Order
+	pool       string
+	validators uint32
+	key        api.Signer // signs its commands
+	flags      string
 }
 
 // tenant is an order whose pipeline runs.
@@ -138,7 +139,7 @@ func (d *Door) tenant(ctx context.Context, of source) (*tenant, error) {
 	here := &farm{d.Farm, o}
 	c := pipeline.Config{
 		Order: o.pipeline, Farm: here, Store: newStore(d.Farm, o.Account), Cache: results{d.Cache, o.Account},
-		Record: d.Book.Of(o.Order, d.Farm.FSM), Direct: d.workers.For(o.Account, o.pool), Recent: here.recent, Workers: here.workers, Log: d.Log,
+		Record: d.Book.Of(o.Order, d.Farm.FSM), Direct: d.workers.For(o.Account, o.pool, o.validators), Recent: here.recent, Workers: here.workers, Log: d.Log,
 		Demand: func(_ context.Context, r *gavelv1.DemandReport) error { return d.Farm.TakeDemand(o.Account, r) },
 	}
 	p, err := pipeline.New(ctx, c)

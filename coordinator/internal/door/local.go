@@ -118,7 +118,7 @@ func (d *Door) localOrder() (*order, error) {
 		return nil, errors.New("the farm has no private pool: use gavel proxy, or a token")
 	}
 	pool, _ := d.Farm.PrivatePool(0)
-	return &order{Order: answers.Order{Account: account}, pipeline: pipeline.Order{Terms: terms, LogKey: l.LogKey, Provisional: true, TestsOnce: l.TestsOnce, Validators: validatorsAmong}, pool: pool, key: l.Key, flags: l.Flags}, err
+	return &order{Order: answers.Order{Account: account}, pipeline: pipeline.Order{Terms: terms, LogKey: l.LogKey, Provisional: true, TestsOnce: l.TestsOnce, Validators: validatorsAmong}, pool: pool, validators: localValidators, key: l.Key, flags: l.Flags}, err
 }
 
 // userBlobs implements pipeline.UserBlobs.

@@ -91,7 +91,7 @@ func (d *Door) standing(id build.ID, o *build.StandingOrder, logKey *seal.Privat
 	}
 	return &order{
 		Order:    answers.Order{Account: o.Owner, ID: id, LogKey: string(logKey.Bytes())},
-		pipeline: pipeline.Order{Terms: terms, Caps: tokens.Caps(o), LogKey: logKey, Provisional: o.Early, TestsOnce: o.TestsOnce}, pool: o.Pool, key: d.Farm.Signer,
+		pipeline: pipeline.Order{Terms: terms, Caps: tokens.Caps(o), LogKey: logKey, Provisional: o.Early, TestsOnce: o.TestsOnce}, pool: o.Pool, validators: o.Validators, key: d.Farm.Signer,
 	}
 }
 

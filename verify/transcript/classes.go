@@ -1,0 +1,141 @@
+package transcript
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"gavel/raftfsm/build"
+)
+
+// This file has PROTOCOL 8.6. It is implemented from that text, without calling the state machine.
+
+// toolsOf returns the class of tools of a worker's class.
+func toolsOf(class string) string {
+	class, _, _ = strings.Cut(class, "/tools-")
+	at := strings.Index(class, "/host-")
+	if parts := strings.Split(class[:max(0, at)], "/"); len(parts) >= 3 {
+		return parts[0] + "/" + parts[1] + class[at:]
+	}
+	return class
+}
+
+// across reports whether the record says that no class was large enough.
+func (j *judge) across() bool { return len(j.b.Classes.Of) > 1 && j.b.Classes.Domains == 0 }
+
+// readClasses checks the record's classes, and that every worker committed with the class that was fixed for it.
+func (j *judge) readClasses() {
+	b, k := j.b, &j.b.Classes
+	if !j.has(build.RuleOneClass) || b.Terms.Platform != "host" || len(b.Eligible) == 0 {
+		expect(j, "Build.Classes.Of", 0, len(k.Of))
+		expect(j, "Build.Classes.Domains", 0, k.Domains)
+		return
+	}
+	if len(k.Of) != 1 && (len(k.Of) != len(b.Eligible) || len(slices.Compact(slices.Clone(k.Of))) < 2) {
+		j.deviatef("Build.Classes.Of", "one class, or that of each eligible worker if they differ", "%d classes", len(k.Of))
+		return
+	}
+	j.classes = map[[32]byte]string{}
+	for i, c := range b.Eligible {
+		j.classes[c.Worker] = k.Of[min(i, len(k.Of)-1)]
+	}
+	if k.Domains > 0 && b.Contest != nil {
+		j.deviatef("Build.Classes.Domains", "0 in a challenge", "%d", k.Domains)
+	} else if k.Domains > 0 {
+		j.between("Build.Classes.Domains", int64(k.Domains), int64(b.Domains), build.MaxWorkers)
+	}
+	if k.Domains > 0 || j.across() {
+		j.notChecked("which classes of tools were large enough, and the classes of workers that committed to nothing: the farm's log shows it")
+	}
+	var builders string
+	for i := range b.Attempts {
+		a := &b.Attempts[i]
+		if a.Commitment == [32]byte{} || a.Round == build.RoundRecheck {
+			continue
+		}
+		fixed, eligible := j.classes[a.Worker]
+		if a.Seat == 0 {
+			builders = fixed
+		} else if !j.across() && b.Contest == nil {
+			fixed, eligible = builders, true
+		}
+		if eligible && toolsOf(a.Class) != fixed {
+			j.deviate(attemptField(i, "Class"), fmt.Sprintf("the tools %q, as fixed with the eligible workers", fixed), show(a.Class))
+		}
+	}
+}
+
+// domainsOf counts the domains of workers.
+func domainsOf(workers []build.Candidate) int {
+	domains := map[string]bool{}
+	for _, c := range workers {
+		domains[c.Domain] = true
+	}
+	return len(domains)
+}
+
+// classSizes returns the number of domains in each set of eligible workers that are drawn together, ascending.
+func (j *judge) classSizes() (sizes []int) {
+	groups := map[string][]build.Candidate{}
+	for _, c := range j.b.Eligible {
+		class := j.classes[c.Worker]
+		if j.across() {
+			class = ""
+		}
+		groups[class] = append(groups[class], c)
+	}
+	for group := range maps.Values(groups) {
+		sizes = append(sizes, domainsOf(group))
+	}
+	slices.Sort(sizes)
+	return slices.Compact(sizes)
+}
+
+// peers returns a new list of the eligible workers that may check the builder.
+func (j *judge) peers() []build.Candidate {
+	class := j.classes[j.attempts.winner.Worker]
+	return slices.DeleteFunc(slices.Clone(j.b.Eligible), func(c build.Candidate) bool { return !j.across() && j.classes[c.Worker] != class })
+}
+
+// poolColluders returns c: the colluders of all classes.
+func (j *judge) poolColluders() int {
+	return j.colluders(max(0, int(max(j.b.Domains, j.b.Classes.Domains))-1))
+}
+
+// betweenClasses ends a build across classes whose first votes differ, though no two of one class do.
+func (j *judge) betweenClasses(parties []at) bool {
+	results, pairs, classes := map[[32]byte]bool{}, map[string]bool{}, map[string]bool{}
+	for _, a := range parties {
+		if a.opened() && !a.limited() {
+			class := toolsOf(a.Class)
+			results[a.result()], pairs[show(a.result())+class], classes[class] = true, true, true
+		}
+	}
+	if !j.across() || len(results) < 2 || len(pairs) > len(classes) {
+		return false
+	}
+	j.noMore(slices.Concat(j.attempts.rechecks, j.attempts.panel), "results differ only between classes of tools")
+	j.ending.verdict, j.ending.unpaid = build.Unverified, true
+	return true
+}
+
+// unrefuted ends a build across classes if a vote against the found result may be due to its worker's tools.
+func (j *judge) unrefuted(found [32]byte) bool {
+	votes := slices.DeleteFunc(j.opened(), func(a at) bool { return a.limited() || j.kindSeat(a) })
+	for _, odd := range votes {
+		own, other := 0, 0
+		for _, a := range votes {
+			if a.result() == found && toolsOf(a.Class) == toolsOf(odd.Class) {
+				own++
+			} else if a.result() == found {
+				other++
+			}
+		}
+		if j.across() && odd.result() != found && other > 0 && own <= j.poolColluders() {
+			j.ending.verdict, j.ending.unpaid = build.Unverified, true
+			return true
+		}
+	}
+	return false
+}
