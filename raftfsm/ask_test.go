@@ -45,8 +45,8 @@ func TestAskBondsAreReturnedToThoseWhoLeave(t *testing.T) {
 	}
 	open()
 	f.tick(30_000) // worker 1 is there and does not open
-	if got := f.balance(f.state().Treasury()) - treasury; got != 10*credit {
-		t.Errorf("the treasury took %v, want the one bond of 10", got)
+	if got := f.balance(f.state().Treasury()) - treasury; got != 4*credit {
+		t.Errorf("the treasury took %v, want four fees of the one bond", got)
 	}
 	f.same()
 }

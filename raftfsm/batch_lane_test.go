@@ -210,8 +210,8 @@ func TestBatchDefaultAndForfeit(t *testing.T) {
 	open()
 	f.tick(30_000)
 	f.duties()
-	if got := f.balance(f.state().Treasury()) - treasury; got != 10*credit {
-		t.Errorf("the treasury took %v, want the bond of 10", got)
+	if got := f.balance(f.state().Treasury()) - treasury; got != 4*credit {
+		t.Errorf("the treasury took %v, want four fees", got)
 	}
 	b := f.build(id)
 	if f.workerIndex(b.Allotted) != 0 || b.State != build.Awarded {

@@ -143,9 +143,14 @@ func TestDearBuildWaitsForHalfOfItsTime(t *testing.T) {
 }
 
 // A bidder whose stake is held elsewhere is passed over, and the build waits for it. If it keeps its bid
-// shut it owes the stake, and a withdrawal does not save it.
+// shut it owes the fine, and a withdrawal does not save it.
 func TestBidWithoutFreeStake(t *testing.T) {
-	f, decoys := crowdedFarm(t, build.NewestRules, 2)
+	t.Run("rules 9", func(t *testing.T) { bidWithoutFreeStake(t, build.RulesAssured, 22*credit) })
+	t.Run("newest rules", func(t *testing.T) { bidWithoutFreeStake(t, build.NewestRules, credit) })
+}
+
+func bidWithoutFreeStake(t *testing.T, rules build.Rules, fine escrow.Credits) {
+	f, decoys := crowdedFarm(t, rules, 2)
 	id := f.submit(0, f.terms(build.LaneSpot))
 	f.auctioned(id, 0, 0, credit)
 	if b := f.build(id); b.State != build.Queued {
@@ -157,12 +162,12 @@ func TestBidWithoutFreeStake(t *testing.T) {
 	f.must(f.command(f.workers[2], build.TypeBid, &build.PlaceBid{Build: id, Auction: b.Auction(), Commitment: ID{1}}))
 	f.cancelAll(decoys)
 	f.must(f.command(f.workers[2], build.TypeStake, &build.Stake{Amount: -1_000 * credit}))
-	had, stake := f.balance(bidder), b.Stake
+	had := f.balance(bidder)
 	f.endBidding(id)
 	f.duties()
 	f.tick(30_000)
-	if a := f.account(f.workers[2]); had-f.balance(bidder) != stake || a.Held != 0 {
-		t.Errorf("the bidder has lost %v, want %v; %v are still being withdrawn", had-f.balance(bidder), stake, a.Held)
+	if a := f.account(f.workers[2]); had-f.balance(bidder) != fine || a.Held != 0 {
+		t.Errorf("the bidder has lost %v, want %v; %v are still being withdrawn", had-f.balance(bidder), fine, a.Held)
 	}
 	f.snapshotRestore(1)
 	f.same()
@@ -175,6 +180,9 @@ func TestDecoyDoesNotKeepAWorkerFromAsking(t *testing.T) {
 		f, decoys := crowdedFarm(t, rules, 2)
 		pool := build.Pool{Name: "burst", Lane: build.LaneBatch, Domain: build.DomainOperator, Shares: "pool",
 			Batch: build.BatchRules{EpochMillis: 10_000, Reserve: 10 * credit, Pricing: auction.PricingVCG}}
+		if guarded { // four fees are more than the reserve
+			pool.Settings = build.Settings{OwnFees: true, ValidatorFee: 3 * credit}
+		}
 		f.must(f.command(f.admin, build.TypePool, &build.MakePool{Pool: pool}))
 		worker := build.AccountID(f.workers[7])
 		asked := f.state().Assignments(worker)
@@ -186,7 +194,7 @@ func TestDecoyDoesNotKeepAWorkerFromAsking(t *testing.T) {
 			return
 		}
 		terms := f.terms(build.LaneBatch)
-		terms.Pool = "burst"
+		terms.Pool, terms.Budget = "burst", 3*terms.Budget
 		f.submit(0, terms)
 		had := f.balance(worker)
 		f.tick(3_300) // the epoch waits for a second ask

@@ -75,9 +75,9 @@ func TestFinishedResult(t *testing.T) {
 	mine := finishedResult("right")
 	f.bidding(id, map[int]finishedBid{
 		0: {4 * credit, 500, mine},    // 10 − 4 = 6
-		1: {1 * credit, 30_000, nil},  // 6 − 1 = 5
-		2: {5 * credit, 1_000, nil},   // 10 − 5 = 5
-		3: {credit / 2, 90_000, nil},  // 0 − 0.5
+		1: {1 * credit, -30_000, nil}, // 6 − 1 = 5
+		2: {5 * credit, -1_000, nil},  // 10 − 5 = 5
+		3: {credit / 2, -90_000, nil}, // 0 − 0.5
 		4: {11 * credit, 1, mine},     // 10 − 11
 		5: {2 * credit, 10_000, mine}, // 6 − 2 = 4
 	})
@@ -112,7 +112,7 @@ func TestFinishedResult(t *testing.T) {
 // If a promised finished result never comes, the winner has defaulted as always. The
 // successor promised no result, so it may commit to any.
 func TestFinishedResultThatNeverComes(t *testing.T) {
-	f, _ := spot(t)
+	f, _ := spotUnder(t, build.RulesAssured)
 	id := f.submit(0, finishedTerms(f))
 	f.bidding(id, map[int]finishedBid{
 		0: {2 * credit, 500, finishedResult("right")}, // 8

@@ -92,12 +92,12 @@ func TestEqualChanceSkipsTheBusyAndReplacesDefaulters(t *testing.T) {
 	if next := f.builderOf(second); next != 2-w && next != 3 {
 		t.Errorf("worker %d succeeds worker %d", next, w)
 	}
-	if lost := had - f.balance(build.AccountID(f.workers[w])); lost != credit/10 {
-		t.Errorf("the defaulter pays %v, want what its successor costs more", lost)
+	if lost := had - f.balance(build.AccountID(f.workers[w])); lost != credit {
+		t.Errorf("the defaulter pays %v, want a fee", lost)
 	}
 	f.work([]ID{first, second})
-	if got := f.build(second).Payment; got != prices(5)[4] {
-		t.Errorf("the successor is paid %v, want the bid of worker 4", got)
+	if got := f.build(second).Payment; got != prices(5)[3] {
+		t.Errorf("the successor is paid %v, want the price of the first award", got)
 	}
 	f.same()
 }
@@ -228,13 +228,13 @@ func TestHolderDoesNotWaitForItsBusyWorker(t *testing.T) {
 
 // The value is 10 until 5 s, 6 until 20 s and then 0. Worker 0 asks 3 for 2 s, and worker 1 asks 1 for 10 s.
 func TestScoreAuctionPaysTheValueDelivered(t *testing.T) {
-	for took, want := range map[int64]escrow.Credits{1_000: 5 * credit, 6_000: credit, 30_000: -5 * credit} {
+	for took, want := range map[int64]escrow.Credits{1_000: 5 * credit, 6_000: credit, 30_000: 0} {
 		f := flatFarm(t, build.LaneSpot, build.Settings{})
 		terms := f.terms(build.LaneSpot)
 		terms.Value.Steps = append(terms.Value.Steps, auction.Step{StartMillis: 5_000, Value: 6 * credit}, auction.Step{StartMillis: 20_000})
 		id := f.submit(0, terms)
 		f.duties()
-		f.openBids(id, f.sealBid(id, 0, 3*credit, 2_000), f.sealBid(id, 1, credit, 10_000))
+		f.openBids(id, f.sealBid(id, 0, 3*credit, -2_000), f.sealBid(id, 1, credit, -10_000))
 		f.tick(took)
 		f.work([]ID{id})
 		if got := f.build(id).Payment; f.builderOf(id) != 0 || got != want {

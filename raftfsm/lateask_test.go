@@ -44,8 +44,8 @@ func TestShutAskDoesNotHoldUpTheEpoch(t *testing.T) {
 	open[0]()
 	before := f.balance(shut)
 	f.tick(1_000)
-	if a, _ := f.state().Ledger().Account(slow); a.Held != 0 || f.balance(slow) < had || before-f.balance(shut) != 10*credit {
-		t.Errorf("the slow worker has %+v, and the other lost %v: want only that one's bond taken", a, before-f.balance(shut))
+	if a, _ := f.state().Ledger().Account(slow); a.Held != 0 || f.balance(slow) < had || before-f.balance(shut) != 4*credit {
+		t.Errorf("the slow worker has %+v, and the other lost %v: want only that one fined", a, before-f.balance(shut))
 	}
 	if paid := f.build(id).Payment; paid != 3*credit {
 		t.Errorf("the build paid %v, want the second price of the prompt asks", paid)

@@ -378,9 +378,8 @@ func TestAwardAfterALeaseThatFailed(t *testing.T) {
 	}
 	f.tick(5_000)
 	f.tick(1_000)
-	bids := prices(8)
-	bids[w] = 0
-	f.auctioned(id, bids...)
+	f.duties()
+	f.openBids(id, f.sealBid(id, (w+1)%8, credit, -1_000), f.sealBid(id, (w+2)%8, 7*credit, -1_000))
 	b := f.build(id)
 	lease := b.Builder().Lease(id)
 	winner := f.workerIndex(b.Builder().Worker)

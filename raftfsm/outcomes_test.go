@@ -71,8 +71,8 @@ func TestForfeit(t *testing.T) {
 	treasury := f.balance(f.state().Treasury())
 	f.tick(30_000)
 	f.refused(build.CodeStale, reveal(1, credit))
-	if got := f.balance(f.state().Treasury()) - treasury; got != 22*credit {
-		t.Errorf("the treasury got %v, want the bond of 22", got)
+	if got := f.balance(f.state().Treasury()) - treasury; got != 6*credit {
+		t.Errorf("the treasury got %v, want a fee for each 5 s of the last 28", got)
 	}
 	f.duties()
 	if b := f.build(id); b.State != build.Awarded || b.Reference != 0 {

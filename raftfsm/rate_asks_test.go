@@ -68,7 +68,7 @@ func TestUnopenedRateCostsItsBond(t *testing.T) {
 		t.Errorf("a shut ask holds the epoch up: the other's rate is %d", rate)
 	}
 	f.tick(30_000)
-	if lost := before - f.balance(worker); lost != 60*validatorRate {
+	if lost := before - f.balance(worker); lost != 4*validatorRate {
 		t.Errorf("the worker lost %v", lost)
 	}
 	f.wantSilence()

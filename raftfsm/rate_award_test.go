@@ -55,7 +55,7 @@ func TestRateBuildLeavesItsDefaulter(t *testing.T) {
 	first := f.build(id).Attempts[0]
 	f.send(f.command(f.workers[0], build.TypeAbandon, &build.LeaseRef{Build: id, Lease: first.Lease(id)}), f.command(f.workers[0], build.TypeUpdate, &build.Update{Platforms: []string{"host"}}))
 	f.wantAward(id, 1, 3_000)
-	if b := f.runTimed(id, 5_000, takes(5_000)); b.Verdict != build.Agreed || b.Transfers[1].Purpose != "silence" || b.Transfers[1].Amount != b.Terms.Reserve {
+	if b := f.runTimed(id, 5_000, takes(5_000)); b.Verdict != build.Agreed || b.Transfers[1].Purpose != "silence" || b.Transfers[1].Amount != 20*5_020 {
 		t.Errorf("the build is %v, with the transfers %+v", b.Verdict, b.Transfers)
 	}
 }

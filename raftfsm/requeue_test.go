@@ -12,7 +12,7 @@ import (
 // builder was paid as if it had never been late, and could owe what another worker had
 // bid.
 func TestSecondAuctionStartsAfresh(t *testing.T) {
-	f, before := spot(t)
+	f, before := spotUnder(t, build.RulesAssured)
 	terms := f.terms(build.LaneSpot)
 	terms.Value = auction.ValueFunction{Steps: []auction.Step{{Value: 10 * credit}, {StartMillis: 10_000, Value: 4 * credit}}}
 	id := f.submit(0, terms)

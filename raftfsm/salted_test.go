@@ -103,9 +103,14 @@ func TestAPanelSeatThatLackedTheBytesPaysNoDispute(t *testing.T) {
 	f.judgedAgain(log, id)
 }
 
-// A run may last far longer than was declared, so four fees alone would be cheaper than silence.
+// Silence costs four fees, and under rules 9 the time until the limit.
 func TestACopiedDigestCostsNoLessThanSilence(t *testing.T) {
-	f := rateFarm(t, farmOptions{}, risingRates(8)...)
+	copyDigest(t, build.RulesAssured, 20*10_020)
+	copyDigest(t, build.NewestRules, 4*20*70)
+}
+
+func copyDigest(t *testing.T, rules build.Rules, silence escrow.Credits) {
+	f := rateFarm(t, farmOptions{under: rules}, risingRates(8)...)
 	log, terms := f.certify(), f.sized(50)
 	id := f.submit(0, terms)
 	for range 2 { // the builder, then the validators
@@ -114,9 +119,8 @@ func TestACopiedDigestCostsNoLessThanSilence(t *testing.T) {
 	}
 	f.open()
 	f.must(f.checked(f.check(id, 1)))
-	pool, _ := f.state().Pool(terms.Pool)
-	if b := f.build(id); gained(b, b.Attempts[1].Worker) != -pool.Rate.Most(&terms) || gained(b, b.Attempts[2].Worker) <= 0 {
-		t.Errorf("silence costs %v, and the transfers are %+v", pool.Rate.Most(&terms), b.Transfers)
+	if b := f.build(id); gained(b, b.Attempts[1].Worker) != -silence || gained(b, b.Attempts[2].Worker) <= 0 {
+		t.Errorf("silence costs %v, and the transfers are %+v", silence, b.Transfers)
 	}
 	f.judgedAgain(log, id)
 }

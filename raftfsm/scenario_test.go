@@ -226,10 +226,15 @@ func TestEnvironmentDependent(t *testing.T) {
 	f.same()
 }
 
-// The winner dies before its commitment: its successor costs P′ + kf + a, and the
-// winner pays P′ − P to the requester.
+// The winner dies before its commitment, and the build costs its requester no more. The winner pays a fee. Under
+// rules 9 its successor costs P′, and it pays P′ − P to the requester.
 func TestWinnerDies(t *testing.T) {
-	f, before := spot(t)
+	winnerDies(t, build.NewestRules, credit)
+	winnerDies(t, build.RulesAssured, prices(8)[2]-prices(8)[1])
+}
+
+func winnerDies(t *testing.T, rules build.Rules, fine escrow.Credits) {
+	f, before := spotUnder(t, rules)
 	id := f.submit(0, f.terms(build.LaneSpot))
 	f.auctioned(id, prices(8)...)
 	dead := build.AccountID(f.workers[0])
@@ -241,11 +246,10 @@ func TestWinnerDies(t *testing.T) {
 	}
 	f.run(id, honest)
 	f.deliver(id)
-	p, succ := prices(8)[1], prices(8)[2]
-	if got := had - f.balance(dead); got != succ-p {
-		t.Errorf("the defaulter lost %v, want P′ − P = %v", got, succ-p)
+	if got := had - f.balance(dead); got != fine {
+		t.Errorf("the defaulter lost %v, want %v", got, fine)
 	}
-	if got, want := f.left(0, before), succ+2*credit+credit/10-(succ-p); got != want {
+	if got, want := f.left(0, before), prices(8)[1]+2*credit+credit/10; got != want {
 		t.Errorf("the requester is %v poorer, want %v", got, want)
 	}
 	f.same()

@@ -27,6 +27,7 @@ type bidder struct {
 	price     pricer // nil in a private pool
 	standing  standingAsks
 	finished  *escrow.Credits // price of a result that the worker already has; if nil, the worker bids only to build
+	promises  bool            // bids promise their finish
 	offers    func(platform string) bool
 	offered   func() []string // returns the offered platforms
 	class     func() string   // returns the worker's current class
@@ -125,6 +126,9 @@ func (b *bidder) decide(c call, r *bidRecord) (why string, err error) {
 	*r = bidRecord{
 		Build: c.build, Price: price, WallMillis: time.Now().UnixMilli(),
 		FinishMillis: max(0, c.farmMillis-c.openedMillis) + auctionMillis + estimate,
+	}
+	if b.promises && c.rules.Has(build.RuleSpeedPromised) {
+		r.FinishMillis = -r.FinishMillis
 	}
 	if _, err := rand.Read(r.Nonce[:]); err != nil {
 		return "", fmt.Errorf("generating a nonce: %w", err)

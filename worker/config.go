@@ -101,6 +101,9 @@ type Config struct {
 	// auction is for an action whose outputs the worker still keeps, the worker's bid offers this
 	// result at once. Unless set, the worker bids only to build.
 	FinishedPrice *Amount `json:"finished_price,omitempty"`
+	// PromiseSpeed makes the worker's bids promise their finish. A fast worker then wins at a higher price if a
+	// requester pays for speed. If the build takes longer, the worker earns less than it asked, down to nothing.
+	PromiseSpeed bool `json:"promise_speed,omitempty"`
 	// Stake is the stake that the worker puts up when it registers, in credits. The worker's account
 	// must cover this amount. Each build locks part of the stake.
 	Stake Amount `json:"stake,omitempty"`

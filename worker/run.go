@@ -261,6 +261,7 @@ func (w *worker) connect(farm build.ID, rs records, from blobs, to Farm, lodge l
 	w.bidder = &bidder{
 		standing: standingAsks{action: (*escrow.Credits)(c.Ask), second: (*escrow.Credits)(c.AskPerSecond), rate: c.rate(), capacity: c.AskCapacity, slots: c.Slots},
 		finished: (*escrow.Credits)(c.FinishedPrice),
+		promises: c.PromiseSpeed,
 		id:       id, farm: farm, cluster: p.Farm, stateDB: rs, kept: w.kept, estimates: estimator{rs}, price: price, offers: w.offers, log: w.log,
 		offered: func() []string { platforms, _ := w.offered(); return platforms },
 		class:   func() string { return w.toolbox.look().class(w.rules()) },

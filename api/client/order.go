@@ -371,7 +371,7 @@ func (o *Order) terms(info *gavelv1.InfoResponse, pool *gavelv1.Pool, e sizing.E
 		return nil, err
 	}
 	t.Reserve, t.Value = price, auction.Constant(price)
-	if t.Budget = rules.LeastBudget(sizing.Params(info), t); o.Budget != nil {
+	if t.Budget = max(rules.LeastBudget(sizing.Params(info), t), t.RiskBudget()); o.Budget != nil {
 		t.Budget = *o.Budget
 	}
 	return t, o.worth(t, pool)

@@ -116,7 +116,7 @@ func nextTerms(ended *gavelv1.Build, info *gavelv1.InfoResponse) (*build.Terms, 
 			return nil, nil, tooLow{err}
 		}
 		caps.Mark(t, rules)
-	} else if t.Budget > rules.LeastBudget(sizing.Params(info), t) {
+	} else if t.Budget > rules.LeastBudget(sizing.Params(info), t) && t.Budget != t.RiskBudget() {
 		t.Budget -= cost
 	}
 	const step = deadlineMillis / 4 // the deadline is rounded, so that two concurrent callers sign the same terms

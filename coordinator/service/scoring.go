@@ -16,8 +16,7 @@ func showScoring(b *build.Build, pool *build.Pool) *gavelv1.Scoring {
 		return nil
 	}
 	if a := b.Builder(); s.Falls && a != nil && b.Verdict != 0 && (a.CommittedAt > 0 || b.Verdict == build.Cancelled) {
-		millis := b.FinishMillis(a)
-		s.Finish = &gavelv1.ValueStep{FromMillis: millis, Value: int64(b.Terms.Value.At(uint64(millis)))}
+		s.Finish = &gavelv1.ValueStep{FromMillis: b.FinishMillis(a), Value: int64(b.PaidWorth(a))}
 	}
 	return s
 }
@@ -27,5 +26,5 @@ func scoreOf(b *build.Build, bid *build.Bid) *int64 {
 	if len(b.Terms.Value.Steps) <= 1 {
 		return nil
 	}
-	return new(int64(b.Terms.Value.At(uint64(bid.Finish)) - max(bid.Price, -b.Terms.Reserve)))
+	return new(int64(b.Terms.Value.At(uint64(b.CountedFinish(bid))) - max(bid.Price, -b.Terms.Reserve)))
 }

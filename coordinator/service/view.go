@@ -243,7 +243,11 @@ func showBids(v *gavelv1.Build, b *build.Build, d directory) {
 		if !bid.Revealed {
 			continue
 		}
-		opened := &gavelv1.Bid{Worker: d.Name(bid.Worker), Price: int64(bid.Price), FinishMillis: bid.Finish, Defaulted: bid.Defaulted, Score: scoreOf(b, bid)}
+		finish := max(bid.Finish, -bid.Finish)
+		if len(b.Terms.Value.Steps) > 1 { // the score follows from it
+			finish = b.CountedFinish(bid)
+		}
+		opened := &gavelv1.Bid{Worker: d.Name(bid.Worker), Price: int64(bid.Price), FinishMillis: finish, Defaulted: bid.Defaulted, Score: scoreOf(b, bid)}
 		if bid.Result != (build.ID{}) {
 			opened.Result = raw(bid.Result)
 		}

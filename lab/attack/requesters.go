@@ -60,6 +60,9 @@ func (p *play) submit(o order, until int64) {
 		t.Value.Steps = append(t.Value.Steps, auction.Step{StartMillis: uint64(falls)})
 	}
 	t.Budget = p.pool.LeastBudget(&p.genesis.Params, &t)
+	if p.Rules.Has(build.RuleFinesFollowPay) {
+		t.Budget = max(t.Budget, t.RiskBudget())
+	}
 	p.command(o.by, build.TypeSubmit, &build.Submit{Terms: t}, func(out build.Outcome) {
 		if out.Code == build.Done {
 			j := o.job

@@ -174,8 +174,8 @@ func (b *Build) lapse(e *Env, a *Attempt) {
 	}
 	switch {
 	case a.Round == RoundRecheck:
-		if e.Pool.Lane == LaneRate { // it has no hold, and stands for up to three runs
-			e.owe(a.Worker, (RecheckRuns-1)*e.mostFee(&b.Terms))
+		if e.Pool.Lane == LaneRate {
+			b.forfeitSilence(e, a)
 		}
 		b.advance(e)
 	case a.Seat == 0:
@@ -198,6 +198,9 @@ func (b *Build) defaulted(e *Env, a *Attempt) {
 		e.Market.unplace(e, b)
 		b.requeue(e)
 		return
+	}
+	if b.Rules.Has(RuleFinesFollowPay) { // the successor costs the requester no more, so the penalty holds nothing
+		b.forfeitSilence(e, a)
 	}
 	b.Bids[b.Winner].Defaulted = true
 	b.Penalties = append(b.Penalties, Penalty{Worker: a.Worker, Hold: a.Hold, Reference: b.Reference})

@@ -163,8 +163,14 @@ func (b *Build) requeue(e *Env) {
 		b.conclude(e, NoBids, "too many auctions ended without a worker that keeps its promise")
 		return
 	}
-	must(e.Ledger.Retire(b.Used...))
-	b.Used = nil
+	var held []escrow.TransferID // for fines that wait for the settlement
+	for i := range b.Attempts {
+		if hold := b.Attempts[i].Hold; hold != noHold {
+			held = append(held, hold)
+		}
+	}
+	must(e.Ledger.Retire(slices.DeleteFunc(slices.Clone(b.Used), func(id escrow.TransferID) bool { return slices.Contains(held, id) })...))
+	b.Used = held
 	b.State, b.Deadline = Queued, b.Terms.DeadlineMillis
 	b.Dispatched, b.NotBefore = false, e.Now+e.Params.RetryMillis
 	if e.Pool.Lane == LaneRate { // it leaves the queue only when a worker is free, so it needs no pause
@@ -296,11 +302,11 @@ func (b *Build) Reveal(e *Env, worker ID, m *Reveal) Outcome {
 	if b.RevealsDone {
 		return Refuse(CodeStale, "the deadline for revealing bids has passed")
 	}
-	if m.Price < b.leastBid() || m.Price > maxAmount || m.FinishMillis < 0 {
+	if m.Price < b.leastBid() || m.Price > maxAmount || m.FinishMillis < b.leastFinish() {
 		return Refuse(CodeMalformed, "the bid's price (%s credits) or finish time (%d ms) is out of range", m.Price, m.FinishMillis)
 	}
 	bid.Revealed, bid.Price, bid.Finish, bid.Result, bid.Nonce = true, m.Price, m.FinishMillis, m.Result, m.Nonce
-	e.owe(worker, b.lateFine(e))
+	e.owe(worker, b.lateFine(e, e.Now-(b.Deadline-e.Params.RevealMillis)))
 	for i := range b.Bids {
 		if !b.Bids[i].Revealed {
 			return Outcome{Subject: m.Auction}
@@ -342,7 +348,7 @@ func (b *Build) standing(e *Env) []auction.Bid {
 		}
 		bids = append(bids, auction.Bid{
 			Worker: bid.Worker, Operator: wire.NewHasher("operator").Text(operator).Sum(), Domain: bid.Domain,
-			Price: b.counted(bid), FinishMillis: uint64(bid.Finish),
+			Price: b.counted(bid), FinishMillis: uint64(b.CountedFinish(bid)),
 		})
 	}
 	return bids

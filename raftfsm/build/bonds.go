@@ -40,23 +40,28 @@ func (b *Build) bidBond(e *Env, w *Worker) (escrow.TransferID, Outcome) {
 	return bond, Outcome{}
 }
 
-// forfeitBid takes S from a bidder that has not opened its bid. A bidder without S free owes it.
+// forfeitBid fines a bidder that has not opened its bid: as one that opens it in the last moment, or before
+// RuleFinesFollowPay by S. A bidder without S free owes the fine.
 func (b *Build) forfeitBid(e *Env, bid *Bid) {
+	fine := b.Stake
+	if b.Rules.Has(RuleFinesFollowPay) {
+		fine = b.lateFine(e, max(e.Params.RevealMillis, patienceMillis+1))
+	}
 	if b.Rules.Has(RuleBidHoldsNothing) {
 		var ok bool
 		if bid.Bond, ok = b.hold(e, bid.Worker, uint64(b.AuctionNumber), "bond"); !ok {
 			bid.Skipped = true
-			e.owe(bid.Worker, b.Stake)
+			e.owe(bid.Worker, fine)
 		}
 	}
-	b.post(e, &bid.Bond, bid.Worker, []due{{to: e.Treasury, amount: b.Stake, purpose: "forfeit"}})
+	b.post(e, &bid.Bond, bid.Worker, []due{{to: e.Treasury, amount: fine, purpose: "forfeit"}})
 }
 
-// lateFine is what a bidder owes that opens its bid now. The whole auction has waited for it, so
+// lateFine is what a bidder owes that opens its bid so long after bidding closed. The whole auction has waited for it, so
 // it pays what a silent worker pays for the same time.
-func (b *Build) lateFine(e *Env) escrow.Credits {
+func (b *Build) lateFine(e *Env, afterMillis int64) escrow.Credits {
 	p := e.Params
-	late := e.Now - (b.Deadline - p.RevealMillis) - patienceMillis
+	late := afterMillis - patienceMillis
 	if !b.Rules.Has(RuleLateBidFined) || late <= 0 {
 		return 0
 	}

@@ -1,6 +1,8 @@
 package build
 
 import (
+	"math"
+
 	"gavel/raftfsm/auction"
 	"gavel/raftfsm/escrow"
 	"gavel/raftfsm/wire"
@@ -64,4 +66,45 @@ func (b *Build) owedAtLimit(e *Env, a *Attempt) escrow.Credits {
 // defaulted does not count for a successor.
 func (b *Build) FinishMillis(a *Attempt) int64 {
 	return max(0, b.finishedAt(a)-b.OpenedAt-(b.AwardedAt-b.FirstAwardedAt))
+}
+
+// leastFinish is the lowest finish that a bid may name. Under RuleSpeedPromised −t promises the finish t, so the
+// estimates of released workers promise nothing.
+func (b *Build) leastFinish() int64 {
+	if b.Rules.Has(RuleSpeedPromised) {
+		return -math.MaxInt64
+	}
+	return 0
+}
+
+// promises says that a bid is ranked and paid by its finish. A worker that sells a finished result knows its finish.
+func (b *Build) promises(bid *Bid) bool {
+	return !b.Rules.Has(RuleSpeedPromised) || bid.Finish < 0 || bid.Result != ID{}
+}
+
+// CountedFinish is the finish with which a bid competes. All bids without a promise have the declared time, because an
+// estimate that costs nothing would be a way to win at a higher price.
+func (b *Build) CountedFinish(bid *Bid) int64 {
+	if !b.promises(bid) {
+		return b.Terms.Size.Millis
+	}
+	return max(bid.Finish, -bid.Finish)
+}
+
+// PaidWorth is the amount of which an auction's winner is paid what exceeds the reference.
+func (b *Build) PaidWorth(a *Attempt) escrow.Credits {
+	worth := b.Terms.Value.At(uint64(b.FinishMillis(a)))
+	if !b.Rules.Has(RuleSpeedPromised) || len(b.Bids) == 0 {
+		return worth
+	}
+	bid, reference := &b.Bids[b.Winner], b.Reference
+	offered := b.Terms.Value.At(uint64(b.CountedFinish(bid)))
+	if len(b.Penalties) > 0 { // a default raises the price only as far as the successor's bid demands
+		reference = max(reference, min(offered-b.Price, b.Penalties[0].Reference))
+	}
+	if !b.promises(bid) {
+		worth = offered
+	}
+	// The requester can make a run slow, so lateness lowers the price to 0 at most.
+	return max(worth, min(offered, reference)) - reference + b.Reference
 }

@@ -384,7 +384,7 @@ func (m *PlaceBid) Code(c *wire.Coder) {
 type Reveal struct {
 	Build, Auction ID
 	Price          escrow.Credits
-	FinishMillis   int64 // when it promises to commit, from the opening of the bidding
+	FinishMillis   int64 // when it expects to commit, from the opening of the bidding; under RuleSpeedPromised a promise is negated
 	Result         ID    // commitment to a finished result; zeros if the worker has yet to build
 	Nonce          ID
 }

@@ -153,8 +153,8 @@ func (b *Build) kindFee(e *Env) escrow.Credits {
 
 // kindCosts is what the fine of a worker with a kind grows by: the fees of as many seats as its
 // vote can have called. So accomplices on these seats earn nothing that the coalition has not paid.
-func (b *Build) kindCosts(e *Env) escrow.Credits {
-	return escrow.Credits(min(b.kindSeats(), b.fullPanel())) * min(b.kindFee(e), b.seatRuns(RoundPanel, 1)*e.Params.ValidatorFee)
+func (b *Build) kindCosts(e *Env, a *Attempt) escrow.Credits {
+	return escrow.Credits(min(b.kindSeats(), b.fullPanel())) * min(b.kindFee(e), b.seatRuns(RoundPanel, 1)*b.finedBy(e, a).ValidatorFee)
 }
 
 // uncontradicted says that a challenge's seat has a kind of which nobody has the decided result.

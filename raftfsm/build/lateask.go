@@ -134,8 +134,8 @@ func (p *Epoch) expireLate(e *Env) {
 	p.Late = slices.Delete(p.Late, 0, 1)
 }
 
-// forfeit gives the bond of an ask that was never opened to the treasury.
+// forfeit fines a worker whose ask was never opened.
 func (a *Ask) forfeit(e *Env) {
-	a.charge(e, e.Pool.askStake(), "forfeit")
+	a.charge(e, e.askForfeit(), "forfeit")
 	must(e.Ledger.Retire(a.Bond))
 }

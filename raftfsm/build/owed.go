@@ -27,10 +27,9 @@ func (b *Build) shareDispute(e *Env, losses map[int]escrow.Credits) {
 		return
 	}
 	n := escrow.Credits(len(losses))
-	share := min(b.Stake, (b.Terms.leastStake(e.Params, b.Rules)+n-1)/n)
 	for i := range b.Attempts {
 		if loss, ok := losses[i]; ok {
-			losses[i] = max(loss, share)
+			losses[i] = max(loss, min(b.Stake, (b.Terms.leastStake(b.finedBy(e, &b.Attempts[i]), b.Rules)+n-1)/n))
 		}
 	}
 }
@@ -62,7 +61,7 @@ func (b *Build) withheld(e *Env) escrow.Credits {
 	if e.house() || a == nil || !b.leftUpload(a) {
 		return 0
 	}
-	return min(b.Stake, e.Params.UploadFee)
+	return min(b.Stake, b.finedBy(e, a).UploadFee)
 }
 
 // leftUpload says that a worker was asked for the delivered result and left the upload to another, who
@@ -97,7 +96,7 @@ func (b *Build) payBuilder(e *Env, price, withheld escrow.Credits) {
 		parts = append(parts, due{to: b.Attempts[b.Uploader].Worker, amount: withheld, purpose: "upload"})
 	}
 	if a.LackedBytes {
-		parts = append(parts, due{to: e.Treasury, amount: min(b.lackingFine(e), b.Stake+b.Payment-withheld), purpose: "fine"})
+		parts = append(parts, due{to: e.Treasury, amount: min(b.lackingFine(e, a), b.Stake+b.Payment-withheld), purpose: "fine"})
 	}
 	if len(parts) > 0 {
 		b.post(e, &a.Hold, a.Worker, parts)

@@ -16,7 +16,7 @@ const bondSeconds = 60
 // Asks says that workers of the lane seal standing asks.
 func (l Lane) Asks() bool { return l == LaneBatch || l == LaneRate }
 
-// askStake is the most that an ask's bond holds, and what a worker loses that never opens its ask.
+// askStake is the most that an ask's bond holds.
 func (p *Pool) askStake() escrow.Credits {
 	if p.Lane == LaneRate {
 		return bondSeconds * p.Rate.ValidatorRate

@@ -17,21 +17,25 @@ const clockSlackMillis = 2_000
 // PaidMillis is the time for which an attempt of a rate pool is paid, if it earns anything: the median of the
 // declaration and the times that other workers reported. Of a cancelled build it is the farm time since its start.
 func (b *Build) PaidMillis(p *Pool, a *Attempt) int64 {
-	limit := p.LimitMillis(&b.Terms)
 	if b.Verdict == Cancelled {
 		if a.StartedAt == 0 {
 			return 0
 		}
-		return min(b.VerdictAt-a.StartedAt, limit)
+		return min(b.VerdictAt-a.StartedAt, p.LimitMillis(&b.Terms))
 	}
-	times := []int64{b.Terms.Size.Millis}
+	return median(append(b.reports(p, a), b.Terms.Size.Millis))
+}
+
+// reports are the times that other workers than an attempt's have reported, as far as they count.
+func (b *Build) reports(p *Pool, a *Attempt) (times []int64) {
+	limit := p.LimitMillis(&b.Terms)
 	for i := range b.Attempts {
 		if o := &b.Attempts[i]; o.Worker != a.Worker && o.State == AttemptOpened && o.Round != RoundRecheck && o.Opening.Work.Millis > 0 {
 			seen := (o.CommittedAt - o.AssignedAt + clockSlackMillis) * int64(max(1, b.Terms.Size.Rows)) // rows may run side by side
 			times = append(times, min(int64(o.Opening.Work.Millis), seen, limit))
 		}
 	}
-	return median(times)
+	return times
 }
 
 // runCost is what an attempt's run earns at a rate.
@@ -47,8 +51,7 @@ func (b *Build) fee(e *Env, a *Attempt) escrow.Credits {
 	return b.runCost(e.Pool, e.Pool.Rate.ValidatorRate, a)
 }
 
-// mostFee is the most that one run on a seat can earn. A silent worker pays it, so that leaving a run never costs
-// less than finishing it, however short its declaration is.
+// mostFee is the most that one run on a seat can earn.
 func (e *Env) mostFee(t *Terms) escrow.Credits {
 	if e.Pool.Lane != LaneRate {
 		return e.Params.ValidatorFee

@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"slices"
 
-	"gavel/raftfsm/auction"
 	"gavel/raftfsm/escrow"
 	"gavel/raftfsm/wire"
 )
@@ -212,18 +211,15 @@ const oddFees = 3
 // not slashed for it. The builder pays twice what a forger could expect to gain,
 // computed from the same odds as the stake.
 func (b *Build) fine(e *Env, a *Attempt) escrow.Credits {
-	least := min(b.Stake, b.oddFine()*e.Params.ValidatorFee)
+	least := min(b.Stake, b.oddFine()*b.finedBy(e, a).ValidatorFee)
 	if a.Round != RoundFirst || a.Seat != 0 {
 		return least
 	}
-	m := b.others()
-	k := int(b.Terms.Validators)
-	price := max(0, b.earned(e, a), b.bidPrice(e))
-	deterrent, err := auction.Deterrent(m, b.colluders(e), k, auction.PanelSize(m, k), price, b.Terms.ValueAtRisk, b.Terms.stakedPPM())
-	if err != nil { // ErrNoStake and overflow: take the whole stake
+	forPrice, forRisk, ok := b.deterrents(e)
+	if !ok {
 		return b.Stake
 	}
-	return min(b.Stake, max(least, deterrent))
+	return min(b.Stake, max(least, forPrice+forRisk))
 }
 
 // ends returns the judged result under RulesRepeat if it did not hit a limit.
@@ -311,7 +307,7 @@ func (b *Build) seenElsewhere(a *Attempt) bool {
 func (b *Build) losses(e *Env) map[int]escrow.Credits {
 	out := map[int]escrow.Credits{}
 	judged, ends := b.ends() // computed once, because there may be thousands of attempts
-	confirmed, costs := b.confirmedOdd(judged), b.kindCosts(e)
+	confirmed := b.confirmedOdd(judged)
 	for i := range b.Attempts {
 		a := &b.Attempts[i]
 		if a.Slashed {
@@ -321,7 +317,7 @@ func (b *Build) losses(e *Env) map[int]escrow.Credits {
 			case b.uncontradicted(a, judged):
 				out[i] = 0 // it earns no fee either
 			case fine > 0 && b.KindOf(a) != "":
-				out[i] = min(b.Stake, fine+costs)
+				out[i] = min(b.Stake, fine+b.kindCosts(e, a))
 			case fine > 0:
 				out[i] = fine
 			}

@@ -81,9 +81,20 @@ func (b *Build) silentSeat(e *Env, a *Attempt) {
 	b.advance(e)
 }
 
-// forfeitSilence takes a fee, at most S, from a worker that did not answer in time.
+// forfeitSilence fines a worker that did not answer in time, unless the fine must wait for the paid time.
 func (b *Build) forfeitSilence(e *Env, a *Attempt) {
-	fine := min(b.Stake, e.mostFee(&b.Terms))
+	if !b.finesByTime(e) {
+		b.fineLapse(e, a)
+	}
+}
+
+// fineLapse takes the fine for a lapse, at most S, and releases the rest of the stake.
+func (b *Build) fineLapse(e *Env, a *Attempt) {
+	if a.Round == RoundRecheck { // it has no hold
+		e.owe(a.Worker, b.lapseFine(e, a))
+		return
+	}
+	fine := min(b.Stake, b.lapseFine(e, a))
 	for i := range b.Attempts {
 		if &b.Attempts[i] == a {
 			b.owes(e, i, due{amount: fine})

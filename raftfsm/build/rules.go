@@ -158,6 +158,9 @@ const (
 	RuleRetention         = Rule(RulesTolerant) // the farm state says how long blobs, evidence and logs stay
 
 	RuleOneClass = Rule(RulesTolerant) // a build without an image stays within one class of tools
+
+	RuleFinesFollowPay = Rule(RulesTolerant) // a fine follows from what the build pays, and not from what its requester declares
+	RuleSpeedPromised  = Rule(RulesTolerant) // only a bid that promises its finish is paid by its finish, and lateness makes no builder pay
 )
 
 // Has reports whether a version has a rule.

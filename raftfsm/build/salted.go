@@ -104,8 +104,8 @@ func (b *Build) Confirms(a *Attempt) bool { return b.Has(a) && !a.LackedBytes }
 
 // lackingFine is what a worker pays that lacked the bytes: the least fine for a wrong result, and no less
 // than for silence.
-func (b *Build) lackingFine(e *Env) escrow.Credits {
-	return min(b.Stake, max(b.oddFine()*e.Params.ValidatorFee, e.mostFee(&b.Terms)))
+func (b *Build) lackingFine(e *Env, a *Attempt) escrow.Credits {
+	return min(b.Stake, max(b.oddFine()*b.finedBy(e, a).ValidatorFee, b.lapseFine(e, a)))
 }
 
 // fineLacking adds the fines of seats that lacked the bytes. They began no dispute, so they share none. The
@@ -114,7 +114,7 @@ func (b *Build) fineLacking(e *Env, losses map[int]escrow.Credits) {
 	builder := b.Builder()
 	for i := range b.Attempts {
 		if _, loses := losses[i]; !loses && b.Attempts[i].LackedBytes && &b.Attempts[i] != builder {
-			losses[i] = b.lackingFine(e)
+			losses[i] = b.lackingFine(e, &b.Attempts[i])
 		}
 	}
 }

@@ -30,6 +30,7 @@ func (b *Build) settle(e *Env) {
 		b.closeBooks(e)
 		return
 	}
+	b.fineLapses(e)
 	price := b.winnerPayment(e)
 	if a := b.Builder(); e.house() || price > 0 && a.LackedBytes {
 		price = 0
@@ -68,6 +69,7 @@ func (b *Build) settle(e *Env) {
 	for _, d := range b.supplements(e, owed, b.leftover(e)) {
 		b.pay(e, d)
 	}
+	b.pay(e, due{to: e.Treasury, amount: b.riskCharge(e, losses), purpose: "risk"})
 	if b.FirstAwardedAt > 0 && b.PriorityCharge > 0 {
 		b.pay(e, due{to: e.Treasury, amount: b.PriorityCharge, purpose: "priority"})
 		e.quote(QuotePriority, b.PriorityCharge, 1)
@@ -228,7 +230,7 @@ func (b *Build) earned(e *Env, a *Attempt) escrow.Credits {
 	return b.capped(b.lanePrice(e, a)) - b.keptBackCosts(e)
 }
 
-// lanePrice is the price that the lane sets, or V(actual finish) − reference within [−R, R].
+// lanePrice is the price that the lane sets, or the worth less the reference, within [−R, R].
 func (b *Build) lanePrice(e *Env, a *Attempt) escrow.Credits {
 	if price := e.drawnPrice(b.Rules); price > 0 {
 		return price
@@ -236,7 +238,7 @@ func (b *Build) lanePrice(e *Env, a *Attempt) escrow.Credits {
 	if b.Posted {
 		return b.metered(e, b.Share)
 	}
-	paid, err := auction.Payment(b.Terms.Value.At(uint64(b.FinishMillis(a))), b.Reference, b.Terms.Reserve)
+	paid, err := auction.Payment(b.PaidWorth(a), b.Reference, b.Terms.Reserve)
 	must(err)
 	return paid
 }

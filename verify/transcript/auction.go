@@ -129,7 +129,7 @@ func (j *judge) bids() {
 			continue
 		}
 		j.between(bidField(i, "Price"), int64(bid.Price), j.leastBid(), mostAmount)
-		if bid.Finish < 0 {
+		if bid.Finish < 0 && !j.has(build.RuleSpeedPromised) {
 			j.deviatef(bidField(i, "Finish"), "at least 0 ms", "%d", bid.Finish)
 		}
 		want := wire.NewHasher("bid").Fixed(j.t.Cluster).Fixed(id).Fixed(bid.Worker).I64(int64(bid.Price)).I64(bid.Finish).Fixed(bid.Result).Fixed(bid.Nonce).Sum()
@@ -248,9 +248,10 @@ func (j *judge) ranking() []scored {
 		if !bid.Revealed {
 			continue
 		}
+		worth, _ := j.offered(bid)
 		operator := wire.NewHasher("operator").Text(j.operators[bid.Worker]).Sum()
 		all = append(all, scored{
-			index: i, domain: bid.Domain, worker: bid.Worker, score: j.value(bid.Finish) - j.counted(bid),
+			index: i, domain: bid.Domain, worker: bid.Worker, score: worth - j.counted(bid),
 			tie: wire.NewHasher("tie").Var(j.b.Sigma[:]).Fixed(operator).Sum(),
 		})
 	}

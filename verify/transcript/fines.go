@@ -43,11 +43,14 @@ func (j *judge) demanded() []movement {
 	if b.RevealsDone {
 		for i := range b.Bids {
 			if !b.Bids[i].Revealed && !j.owesForfeit(&b.Bids[i]) {
-				add(movement{"forfeit", b.Bids[i].Worker, j.treasury, b.Stake, 0})
+				add(movement{"forfeit", b.Bids[i].Worker, j.treasury, j.forfeit(), 0})
 			}
 		}
 	}
 	for i := range b.Penalties {
+		if j.has(build.RuleFinesFollowPay) {
+			break
+		}
 		more := b.Penalties[i].Reference
 		if i+1 < len(j.awards) {
 			more -= j.awards[i+1].reference
@@ -57,24 +60,89 @@ func (j *judge) demanded() []movement {
 	return append(out, j.silences()...)
 }
 
-// silences returns the fines of workers that let a seat's assignment expire, min(S, f) each, and
-// of such builders in lanes that draw them. A house pool has none.
+// silences returns the fines of workers that let an assignment expire. Before rules 10 an auction's
+// winner pays for its successor instead. A house pool has none.
 func (j *judge) silences() []movement {
-	fine := min(j.b.Stake, j.mostFee())
-	if j.house || fine == 0 {
+	if j.house {
 		return nil
 	}
-	var out []movement
-	list := slices.Concat(j.attempts.seats, j.attempts.panel, j.attempts.kin)
+	var builders []at
 	if j.drawLane() && j.b.AuctionNumber == 0 || j.rated() {
-		list = append(append([]at(nil), j.attempts.builders...), list...)
+		builders = j.attempts.builders
+	} else if j.has(build.RuleFinesFollowPay) {
+		for _, w := range j.awards {
+			builders = append(builders, w.attempt)
+		}
 	}
-	for _, a := range list {
-		if a.State == build.AttemptSilent && j.staked(a.index) {
+	var out []movement
+	for _, a := range slices.Concat(builders, j.attempts.seats, j.attempts.panel, j.attempts.kin) {
+		if a.State != build.AttemptSilent || !j.staked(a.index) {
+			continue
+		}
+		if fine := j.lapseFine(a); fine > 0 {
 			out = append(out, movement{"silence", a.Worker, j.treasury, fine, a.Round})
 		}
 	}
 	return out
+}
+
+// finedFee returns the f from which the fines of an attempt are computed.
+func (j *judge) finedFee(a at) escrow.Credits {
+	if j.has(build.RuleFinesFollowPay) {
+		return j.runFee(a)
+	}
+	return j.t.Params.ValidatorFee
+}
+
+// lapseFine returns the fine for leaving a run.
+func (j *judge) lapseFine(a at) escrow.Credits {
+	most := min(j.b.Stake, j.mostFee())
+	if !j.rated() || !j.has(build.RuleFinesFollowPay) {
+		return most
+	}
+	v := j.t.Pool.Rate.ValidatorRate
+	rate := v
+	if a.Round == build.RoundFirst && a.Seat == 0 {
+		rate = j.b.Share
+	}
+	if j.stopped() {
+		a = *j.attempts.winner
+	} else if j.openings() == 0 {
+		return 0
+	}
+	return min(most, max(4*j.cost(rate, j.paidTime(a)), j.cost(v, lowerMedian(j.othersTimes(a)))))
+}
+
+// forfeit returns the fine for a bid that was not opened.
+func (j *judge) forfeit() escrow.Credits {
+	p := &j.t.Params
+	if !j.has(build.RuleFinesFollowPay) {
+		return j.b.Stake
+	}
+	lease := max(1, p.LeaseMillis)
+	fine, err := p.ValidatorFee.MulDivCeil(max(1, (p.RevealMillis-2_000+lease-1)/lease), 1)
+	if err != nil {
+		return j.b.Stake
+	}
+	return min(j.b.Stake, fine)
+}
+
+// riskCharge returns what the requester pays beyond its bill, because its value at risk has raised a loss.
+func (j *judge) riskCharge(w at, losses map[int]escrow.Credits, bill escrow.Credits) escrow.Credits {
+	var lost escrow.Credits
+	if !w.limited() {
+		lost = losses[w.index]
+	}
+	for i := range j.b.Attempts {
+		if j.ending.slashed[i] {
+			lost = j.b.Stake
+		}
+	}
+	if !j.has(build.RuleFinesFollowPay) || lost == 0 {
+		return 0
+	}
+	_, added := j.deterrent(w)
+	return max(0, min(lost, added)/8-bill)
 }
 
 // takeSilences matches fines with silent workers, in any order.

@@ -12,7 +12,7 @@ func (j *judge) leastStake(k int) escrow.Credits {
 	if !j.priced(build.RuleLeastStake) {
 		return 0
 	}
-	return escrow.Credits(k+1)*j.t.Params.ValidatorFee + escrow.Credits(2*k+1)*j.panelFee()
+	return escrow.Credits(k+1)*j.t.Params.ValidatorFee + escrow.Credits(2*k+1)*j.panelFee(j.t.Params.ValidatorFee)
 }
 
 // lotteryPrice returns min(f, u) in a lottery, and 0 in other lanes.

@@ -86,9 +86,10 @@ func (j *judge) shareDispute(losses map[int]escrow.Credits) {
 	if !j.priced(build.RuleFinesPayDispute) || j.b.Contest != nil {
 		return
 	}
-	all, n := j.leastStake(int(min(j.b.Terms.Validators, build.MaxSeats))), escrow.Credits(len(losses))
+	k, n := escrow.Credits(min(j.b.Terms.Validators, build.MaxSeats)), escrow.Credits(len(losses))
 	for i := range losses {
-		if j.staked(i) {
+		if a := (at{&j.b.Attempts[i], i}); j.staked(i) {
+			all := (k+1)*j.finedFee(a) + (2*k+1)*j.panelFee(j.finedFee(a))
 			losses[i] = max(losses[i], min(j.b.Stake, (all+n-1)/n))
 		}
 	}

@@ -46,11 +46,11 @@ func (j *judge) readKinds() {
 }
 
 // panelFee returns the whole fee of a panel's seat.
-func (j *judge) panelFee() escrow.Credits {
+func (j *judge) panelFee(f escrow.Credits) escrow.Credits {
 	if j.b.Terms.Vary != 0 {
-		return 2 * j.t.Params.ValidatorFee
+		return 2 * f
 	}
-	return j.t.Params.ValidatorFee
+	return f
 }
 
 // kindStake returns what S grows by where eligible workers have kinds.
@@ -58,7 +58,7 @@ func (j *judge) kindStake() escrow.Credits {
 	if len(j.kinds) == 0 {
 		return 0
 	}
-	return escrow.Credits(j.fullPanel()) * j.panelFee()
+	return escrow.Credits(j.fullPanel()) * j.panelFee(j.t.Params.ValidatorFee)
 }
 
 // kindSeat reports whether an attempt sits on the panel of a kind.
@@ -202,7 +202,7 @@ func (j *judge) kindCosts(a at) escrow.Credits {
 	if j.kinds[a.Worker] == "" {
 		return 0
 	}
-	return escrow.Credits(min(len(j.attempts.kin), j.fullPanel())) * min(j.ending.kindFee, j.panelFee())
+	return escrow.Credits(min(len(j.attempts.kin), j.fullPanel())) * min(j.ending.kindFee, j.panelFee(j.finedFee(a)))
 }
 
 // excused reports whether a challenge's seat is not fined, because nobody of its kind has the

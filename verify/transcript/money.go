@@ -224,6 +224,9 @@ func (j *judge) settlement(price escrow.Credits) []movement {
 	for _, m := range j.supplements(earners, rest-b.Terms.Priority) {
 		pay(m)
 	}
+	if w := j.attempts.winner; w != nil {
+		pay(movement{"risk", j.escrow, j.treasury, j.riskCharge(*w, losses, b.Terms.Budget+b.Terms.Priority-rest), 0})
+	}
 	if b.FirstAwardedAt > 0 {
 		pay(movement{"priority", j.escrow, j.treasury, b.PriorityCharge, 0})
 	}
@@ -268,7 +271,7 @@ func (j *judge) debt(price escrow.Credits) escrow.Credits {
 // earned returns what the builder earns for a right result.
 func (j *judge) earned(w at) escrow.Credits { return j.guardedPrice(j.fullPrice(w)) }
 
-// fullPrice returns V(actual) − reference, limited to [−R, R], or the payment from the lane's
+// fullPrice returns the worth less the reference, limited to [−R, R], or the payment from the lane's
 // clearing.
 func (j *judge) fullPrice(w at) escrow.Credits {
 	b := j.b
@@ -280,7 +283,28 @@ func (j *judge) fullPrice(w at) escrow.Credits {
 	}
 	finish := j.finished(w) - b.OpenedAt - (b.AwardedAt - b.FirstAwardedAt)
 	r := b.Terms.Reserve
-	return max(-r, min(r, j.value(finish)-b.Reference))
+	price := j.value(finish) - b.Reference
+	if j.has(build.RuleSpeedPromised) && len(j.awards) > 0 {
+		bid := &b.Bids[j.awards[len(j.awards)-1].bid]
+		offered, promised := j.offered(bid)
+		reference := max(b.Reference, min(offered-j.counted(bid), j.awards[0].reference))
+		if price = offered - reference; promised {
+			price = max(j.value(finish)-reference, min(0, price))
+		}
+	}
+	return max(-r, min(r, price))
+}
+
+// offered returns V of the finish with which a bid competes, and whether the bid promises that finish.
+func (j *judge) offered(bid *build.Bid) (worth escrow.Credits, promised bool) {
+	switch {
+	case !j.has(build.RuleSpeedPromised):
+	case bid.Finish < 0:
+		return j.value(-bid.Finish), true
+	case bid.Result == [32]byte{}:
+		return j.value(j.b.Terms.Size.Millis), false
+	}
+	return j.value(bid.Finish), true
 }
 
 // metered returns, in a pool that meters, the rate times the median of the times that builder and

@@ -90,7 +90,7 @@ func (j *judge) cost(rate escrow.Credits, millis int64) escrow.Credits {
 	return escrow.Credits(cost.Int64())
 }
 
-// mostFee returns the most that one run on a seat can earn, which is also the fine for silence.
+// mostFee returns the most that one run on a seat can earn.
 func (j *judge) mostFee() escrow.Credits {
 	if !j.rated() {
 		return j.t.Params.ValidatorFee
@@ -98,8 +98,7 @@ func (j *judge) mostFee() escrow.Credits {
 	return j.cost(j.t.Pool.Rate.ValidatorRate, j.limit())
 }
 
-// paidTime returns the lower median of the declaration and of the times that others reported in the first
-// round and on panels. A report counts up to the limit, and up to the farm time of its assignment and 2 s, for each row.
+// paidTime returns the lower median of the declaration and of the times that others reported.
 func (j *judge) paidTime(a at) int64 {
 	b := j.b
 	if j.stopped() {
@@ -108,14 +107,26 @@ func (j *judge) paidTime(a at) int64 {
 		}
 		return min(b.VerdictAt-a.StartedAt, j.limit())
 	}
-	times := []int64{b.Terms.Size.Millis}
+	return lowerMedian(append(j.othersTimes(a), b.Terms.Size.Millis))
+}
+
+// othersTimes returns the times that others reported in the first round and on panels. A report counts up to the
+// limit, and up to the farm time of its assignment and 2 s, for each row.
+func (j *judge) othersTimes(a at) (times []int64) {
 	for _, o := range slices.Concat(j.attempts.builders, j.attempts.seats, j.attempts.panel, j.attempts.kin) {
 		if reported := int64(o.Opening.Work.Millis); o.opened() && o.Worker != a.Worker && reported > 0 {
-			times = append(times, min(reported, j.limit(), int64(max(1, b.Terms.Size.Rows))*(o.CommittedAt-o.AssignedAt+2_000)))
+			times = append(times, min(reported, j.limit(), int64(max(1, j.b.Terms.Size.Rows))*(o.CommittedAt-o.AssignedAt+2_000)))
 		}
 	}
-	slices.Sort(times)
-	return times[(len(times)-1)/2]
+	return times
+}
+
+// lowerMedian returns 0 if there are no times.
+func lowerMedian(times []int64) int64 {
+	if len(times) == 0 {
+		return 0
+	}
+	return slices.Sorted(slices.Values(times))[(len(times)-1)/2]
 }
 
 // runFee returns what one run of an attempt earns on a seat.

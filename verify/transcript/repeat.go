@@ -158,9 +158,10 @@ func (j *judge) losses() map[int]escrow.Credits {
 			out[a.index] = 0 // it earns no fee either
 			continue
 		}
-		fine := j.fineOf()
+		fine := j.fineOf(a)
 		if w := j.attempts.winner; w != nil && w.index == a.index {
-			fine = max(fine, j.deterrent(*w))
+			deterrent, _ := j.deterrent(*w)
+			fine = max(fine, deterrent)
 		}
 		if fine = min(fine+j.kindCosts(a), j.b.Stake); fine > 0 {
 			out[a.index] = fine
@@ -173,17 +174,21 @@ func (j *judge) losses() map[int]escrow.Credits {
 	return out
 }
 
-// deterrent returns twice the profit that a forger could have expected, given the builder's pay.
-// The odds are those from which the stake is computed.
-func (j *judge) deterrent(w at) escrow.Credits {
+// deterrent returns twice the profit that a forger could have expected, given the builder's pay, and how much of
+// that is for the value at risk. The odds are those from which the stake is computed.
+func (j *judge) deterrent(w at) (all, added escrow.Credits) {
 	t := &j.b.Terms
 	price := max(0, j.earned(w), j.bidPrice())
 	others := domainsOf(j.peers()) - 1
-	loss, ok := lossOf(others, j.poolColluders(), int(t.Validators), price, t.ValueAtRisk, j.stakedRate())
+	all, ok := lossOf(others, j.poolColluders(), int(t.Validators), price, t.ValueAtRisk, j.stakedRate())
 	if !ok {
-		return j.b.Stake
+		return j.b.Stake, 0
 	}
-	return loss
+	plain, _ := lossOf(others, j.poolColluders(), int(t.Validators), price, 0, j.stakedRate())
+	if j.has(build.RuleFinesFollowPay) {
+		all = min(all, plain+8*t.Budget)
+	}
+	return all, all - plain
 }
 
 // wages returns the winner's pay. For a result that others confirmed it is the price, even if

@@ -26,7 +26,9 @@ func (j *judge) salted() {
 }
 
 // lackingFine returns the fine of a worker that lacked the bytes.
-func (j *judge) lackingFine() escrow.Credits { return min(j.b.Stake, max(j.fineOf(), j.mostFee())) }
+func (j *judge) lackingFine(a at) escrow.Credits {
+	return min(j.b.Stake, max(j.fineOf(a), j.lapseFine(a)))
+}
 
 // withLacking adds the fines of validators and panel seats that lacked the bytes and lose nothing else.
 func (j *judge) withLacking(losses map[int]escrow.Credits) map[int]escrow.Credits {
@@ -35,7 +37,7 @@ func (j *judge) withLacking(losses map[int]escrow.Credits) map[int]escrow.Credit
 			continue
 		}
 		if losses[a.index] = 0; j.staked(a.index) { // or else it owes the fine
-			losses[a.index] = j.lackingFine()
+			losses[a.index] = j.lackingFine(a)
 		}
 	}
 	return losses
@@ -47,5 +49,5 @@ func (j *judge) builderLacking(w at, price escrow.Credits, losses map[int]escrow
 	if _, lost := losses[w.index]; lost || !w.LackedBytes {
 		return 0
 	}
-	return min(j.lackingFine(), j.b.Stake+price-j.carriage())
+	return min(j.lackingFine(w), j.b.Stake+price-j.carriage())
 }

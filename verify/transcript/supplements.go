@@ -39,13 +39,13 @@ func (j *judge) forfeited(a at) escrow.Credits {
 }
 
 // fineOf returns the least fine for a result that differs from the judged one.
-func (j *judge) fineOf() escrow.Credits {
+func (j *judge) fineOf(a at) escrow.Credits {
 	times := int64(3)
 	if j.has(build.RuleFineGrowsWithValidators) {
 		k := int64(min(j.b.Terms.Validators, build.MaxSeats))
 		times = max(times, (3*k+2)/2)
 	}
-	return escrow.Credits(times) * j.t.Params.ValidatorFee
+	return escrow.Credits(times) * j.finedFee(a)
 }
 
 // unearned returns the price that the treasury gets, because a result is delivered for which the builder
@@ -67,6 +67,9 @@ func (j *judge) carriage() escrow.Credits {
 	w, b := j.attempts.winner, j.b
 	if j.house || w == nil || !j.leftUpload(*w) || int64(b.Uploader) >= int64(len(b.Attempts)) {
 		return 0
+	}
+	if j.rated() {
+		return min(b.Stake, j.finedFee(*w))
 	}
 	return min(b.Stake, j.t.Params.UploadFee)
 }
@@ -150,9 +153,5 @@ func (j *judge) medianOf(most func(at) int64) (took int64, measured bool) {
 			times = append(times, min(max(0, took), most(a)))
 		}
 	}
-	if len(times) == 0 {
-		return 0, false
-	}
-	slices.Sort(times)
-	return times[(len(times)-1)/2], true
+	return lowerMedian(times), len(times) > 0
 }

@@ -395,7 +395,7 @@ func promise(b *client.Bid) string {
 // writeWorth explains a payment that follows from the finish, or is below 0.
 func (r page) writeWorth(term *cli.Terminal) {
 	if f := r.Finish; f != nil && r.Reference != nil {
-		term.Print("  it finished in %s, which is worth %s; less the next score, %s, that is %s",
+		term.Print("  it finished in %s, and is paid for a worth of %s; less the next score, %s, that is %s",
 			console.Took(f.Millis), escrow.Credits(f.Worth), escrow.Credits(*r.Reference), escrow.Credits(f.Worth-*r.Reference))
 	}
 	if r.Payment != nil && *r.Payment < 0 {

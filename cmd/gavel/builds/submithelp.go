@@ -105,8 +105,8 @@ can write to.
 Who builds, and what you pay:
   - Workers bid for the build. The winner builds it and is paid --max-price at
     most.
-  - With --worth-per-minute a faster worker wins although it asks for more. It
-    is paid by the time that it really took, and pays you if it is very late.
+  - With --worth-per-minute a worker that promises to be faster wins although it
+    asks for more. It is paid by the time that it really took, down to nothing.
   - As many machines as --validators says, drawn at random from other operators,
     build it again. With --verify 5% this happens to 5 % of the builds, chosen
     by lot, and the others stay unverified. --verify never is for tests, and

@@ -27,8 +27,9 @@ func TestPrivateFarmSells(t *testing.T) {
 	says(t, client.ExitDone, "", nil, "keys", "new", key)
 	f.Cli(client.ExitDone, "account", "open", "customer", "--key", key)
 	f.Cli(client.ExitDone, "account", "mint", "customer", "100")
+	// No worker promises a finish, and a first build declares no time.
 	r := f.Submit(farmtest.Honest, "--pool", "spare", "--key", key, "--worth-per-minute", "0.5").Report(client.ExitDone)
-	if r.Finish == nil || *r.Payment != r.Finish.Worth-*r.Reference || r.Finish.Worth >= int64(client.DefaultMaxPrice) {
+	if r.Finish == nil || *r.Payment != r.Finish.Worth-*r.Reference || r.Finish.Worth != int64(client.DefaultMaxPrice) {
 		t.Errorf("the builder was paid %d for the finish %+v and the reference %d", *r.Payment, r.Finish, *r.Reference)
 	}
 	if r := f.Submit(farmtest.Honest, "--pool", "timed", "--key", key).Report(client.ExitDone); r.Lane != "rate" || *r.Payment <= 0 {
