@@ -221,7 +221,8 @@ func TestClassBearsAllColluders(t *testing.T) {
 	if s, n := stake("aaaaaaaaaaaaab"); s <= alone || n != 13 {
 		t.Errorf("beside one more domain the stake is %v among %d domains, and without it %v", s, n, alone)
 	}
-	if _, n := stake("aaaaaaaabb"); n != 10 { // 3 of 7 would both validate in 14 %
+	f := newTooledFarm(t, build.LaneSpot, "aaaaaaaabb", 0)
+	if n := f.ends(f.awarded(), honest).Domains; n != 10 { // 3 of 7 would both validate in 14 %
 		t.Errorf("%d domains are eligible, want all 10", n)
 	}
 }
@@ -374,5 +375,19 @@ func TestChallengeComparesOnlyTools(t *testing.T) {
 	f.install("aaaaaaaa")
 	if b := f.contest(f.requesters[1], m, honest); b.Verdict != build.Upheld {
 		t.Errorf("verdict %v: %s", b.Verdict, b.Reason)
+	}
+}
+
+// Three colluders left the largest class, so that it was too small. They then forged at no risk: a forgery that
+// they did not confirm themselves counted as a difference between classes.
+func TestValueAtRiskNeedsALargeClass(t *testing.T) {
+	for tools, want := range map[string]build.Code{"aaaaaaaaaaabb": build.Done, "xyzaaaaaaaabb": build.CodeTooFew} {
+		f := newTooledFarm(t, build.LaneSpot, tools, build.NewestRules)
+		terms := f.terms(f.lane)
+		terms.Validators, terms.ValueAtRisk = 2, 100*credit
+		terms.Budget = terms.MinBudget(&f.genesis.Params)
+		if out := f.send(f.command(f.requesters[0], build.TypeSubmit, &build.Submit{Terms: terms}))[0]; out.Code != want {
+			t.Errorf("tools %s: %v %s, want %v", tools, out.Code, out.Detail, want)
+		}
 	}
 }

@@ -18,7 +18,7 @@ func TestEveryMarketServesHonestPlay(t *testing.T) {
 			demand := Strategy{m}.scene()[0]
 			got, out, err := s.compare(Strategy{m, usualMove(Stake)}, 0)
 			both := (2*worth - credit) * out.scale
-			if m.Verb == verbWork && m.arg("classes") > 1 { // machines with other tools confirm no result
+			if m.Verb == verbWork && m.arg("classes") == 3 { // no class is large enough for a value at risk
 				both = 0
 			}
 			if err != nil || got.Profit.Total != 0 || out.Results < both*escrow.Credits(demand.arg("builds")) || out.OursResults < both*escrow.Credits(demand.arg("needs")) {

@@ -218,7 +218,10 @@ func (e *Env) fieldUnder(rules Rules, t *Terms, requester ID, operator string, s
 	}
 	f, out := e.stakedField(rules, t, members, stake, m)
 	if out.Code == Done {
-		return e.withinClasses(rules, t, f, stake, m), out
+		if f = e.withinClasses(rules, t, f, stake, m); f.Classes.across() && t.ValueAtRisk > 0 {
+			return f, Refuse(CodeTooFew, "too few workers of pool %q have the same tools, so a forger could blame its tools and would lose no stake: a build with a value at risk needs an image (--image) or more --validators", e.Pool.Name)
+		}
+		return f, out
 	}
 	if out.Code == CodeTooFew && t.Kind != "" {
 		out.Detail += ". Only workers of the kind " + t.Kind + " count (gavel worker kind)"

@@ -45,6 +45,9 @@ func (j *judge) readClasses() {
 	} else if k.Domains > 0 {
 		j.between("Build.Classes.Domains", int64(k.Domains), int64(b.Domains), build.MaxWorkers)
 	}
+	if j.across() && b.Terms.ValueAtRisk > 0 {
+		j.deviate("Build.Classes.Of", "a class that is large enough, because the build has a value at risk", "workers of all classes")
+	}
 	if k.Domains > 0 || j.across() {
 		j.notChecked("which classes of tools were large enough, and the classes of workers that committed to nothing: the farm's log shows it")
 	}
