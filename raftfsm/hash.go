@@ -51,6 +51,7 @@ const (
 	kindPresence    recordKind = 57
 	kindReusable    recordKind = 58
 	kindRetention   recordKind = 59
+	kindPoolChange  recordKind = 64
 )
 
 // recordKey identifies a record in the state tree. A market is stored as several records, whose keys
@@ -159,7 +160,7 @@ func (s *State) record(k recordKey) (r wire.Record) {
 		r = s.keyrings.record(k)
 	case kindKeys, kindSuccession:
 		r = s.groupKeys.record(k)
-	case kindPool, kindMarket, kindSales:
+	case kindPool, kindPoolChange, kindMarket, kindSales:
 		r = s.markets.record(k)
 	case kindMembership:
 		r = s.membership.record()

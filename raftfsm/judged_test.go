@@ -25,7 +25,8 @@ func (f *farm) judged(a Applied) {
 		f.claims[of.Digest] = *claim
 		var pools []build.Pool
 		for _, p := range f.replicas[0].state.Pools() {
-			pools = append(pools, *p)
+			made, _ := f.state().markets.made(p.Name)
+			pools = append(pools, *made)
 		}
 		keys := map[ID][][]byte{}
 		for id, k := range f.replicas[0].state.keyrings.rings {

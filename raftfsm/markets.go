@@ -16,16 +16,23 @@ const MaxPools = 64
 // market's rules are in build.Market.
 type markets struct {
 	*basis
-	pools  map[string]*build.Pool   // pools made after genesis, by name
-	byPool map[string]*build.Market // the market of every pool, by the pool's name
-	sales  map[string]*build.Sales  // sales of the pools that have sold something since build.RulesSecured
+	pools   map[string]*build.Pool   // pools made after genesis, by name
+	byPool  map[string]*build.Market // the market of every pool, by the pool's name
+	sales   map[string]*build.Sales  // sales of the pools that have sold something since build.RulesSecured
+	changes map[string]*poolChange   // of the pools that the admin has changed
 
 	// Derived from the above; rebuilt at restore.
 	names map[ID]string // pool names, by market id
 }
 
-// pool returns the named pool, whether it is from the genesis or was created later.
+// pool returns the named pool, with the prices that hold now.
 func (ms *markets) pool(name string) (*build.Pool, bool) {
+	p, ok := ms.made(name)
+	return ms.change(name).Prices.In(p), ok
+}
+
+// made returns the named pool as the genesis or the admin has made it.
+func (ms *markets) made(name string) (*build.Pool, bool) {
 	if p, ok := ms.genesis.pool(name); ok {
 		return p, true
 	}
@@ -79,7 +86,7 @@ func (ms *markets) add(m *build.MakePool, rules build.Rules) build.Outcome {
 		return build.Refuse(build.CodeMalformed, "this kind of pool needs rules %d or newer (gavel cluster rules)", build.RuleRates.Since())
 	}
 	if _, ok := ms.pool(p.Name); ok {
-		return build.Refuse(build.CodeExists, "there is a pool %q already, and an existing pool's rules cannot change", p.Name)
+		return build.Refuse(build.CodeExists, "there is a pool %q already: gavel pool set changes its fees", p.Name)
 	}
 	if err := checkPool(p, ms.pool, rules); err != nil {
 		return build.Refuse(build.CodeRefused, "%v", err)
@@ -154,6 +161,9 @@ func (ms *markets) record(k recordKey) wire.Record {
 		}
 		return nil
 	}
+	if k.kind == kindPoolChange {
+		return ms.changes[name] // it is never removed
+	}
 	if k.kind == kindPool {
 		if p := ms.pools[name]; p != nil {
 			return p
@@ -178,6 +188,9 @@ func (ms *markets) rebuild() {
 		m.EachPart(func(part build.Part, name ID) { ms.touchPart(m.ID, part, name) })
 		if ms.pools[name] != nil {
 			ms.touch(kindPool, m.ID)
+		}
+		if ms.changes[name] != nil {
+			ms.touch(kindPoolChange, m.ID)
 		}
 		if ms.sales[name] != nil {
 			ms.touch(kindSales, m.ID)

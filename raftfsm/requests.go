@@ -92,6 +92,8 @@ func needsDeduplication(t build.Type, rules build.Rules) bool {
 		return rules.Has(build.RuleWorkerTimeout)
 	case build.TypeRetain: // a replayed command must not restore an earlier key
 		return rules.Has(build.RuleRetention)
+	case build.TypeSetPool: // a replayed command must not restore earlier prices
+		return rules.Has(build.RulePoolsChange)
 	case build.TypeCIRule:
 		return rules.Has(build.RuleNewcomers)
 	}

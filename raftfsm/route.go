@@ -49,6 +49,10 @@ func (s *State) applySigned(m *build.Command) build.Outcome {
 		if s.Rules().Has(build.RuleSuspension) {
 			return s.applyAdmin(m)
 		}
+	case build.TypeSetPool:
+		if s.Rules().Has(build.RulePoolsChange) {
+			return s.applyAdmin(m)
+		}
 	case build.TypeTeam, build.TypeTeamUploads:
 		if s.Rules().Has(build.RuleTeams) {
 			return s.applyAdmin(m)
@@ -156,6 +160,8 @@ func (s *State) applyAdmin(m *build.Command) build.Outcome {
 		return decoded(m, s.teams.setUploads)
 	case build.TypePool:
 		return decoded(m, func(p *build.MakePool) build.Outcome { return s.markets.add(p, s.Rules()) })
+	case build.TypeSetPool:
+		return decoded(m, s.setPool)
 	case build.TypeRemove:
 		return decoded(m, s.removeMember)
 	case build.TypeHandover:

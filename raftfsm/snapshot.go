@@ -116,6 +116,9 @@ func (n snapshot) Code(c *wire.Coder) {
 	if s.Rules().Has(build.RuleAttendance) {
 		s.attendance.codeAll(c)
 	}
+	if s.Rules().Has(build.RulePoolsChange) {
+		s.markets.codeChanges(c)
+	}
 	if s.Rules().Has(build.RuleRetention) {
 		s.retention.codeAll(c)
 	}

@@ -47,7 +47,7 @@ func emptyState(g *Genesis, v verifier) *State {
 	s.membership = newMembership(b)
 	s.oldGroups = oldGroups{basis: b, builds: &s.builds, evidence: &s.evidence}
 	s.groupKeys = groupKeys{basis: b, membership: &s.membership, old: &s.oldGroups, rules: &s.rules, builds: &s.builds, evidence: &s.evidence}
-	s.markets = markets{basis: b, pools: map[string]*build.Pool{}, byPool: map[string]*build.Market{}, sales: map[string]*build.Sales{}}
+	s.markets = markets{basis: b, pools: map[string]*build.Pool{}, byPool: map[string]*build.Market{}, sales: map[string]*build.Sales{}, changes: map[string]*poolChange{}}
 	s.builds = builds{basis: b, withdrawals: &s.withdrawals, byID: map[ID]*build.Build{}}
 	s.withdrawals = withdrawals{basis: b}
 	s.requests = requests{basis: b, byKey: map[ID]*request{}}

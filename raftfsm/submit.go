@@ -104,6 +104,9 @@ func (s *State) poolFor(requester ID, name string, grace bool) (*build.Pool, bui
 	if !ok {
 		return nil, build.Refuse(build.CodeRefused, "there is no pool %q", name)
 	}
+	if closed, _ := s.PoolStanding(name); closed {
+		return nil, build.Refuse(build.CodeNotAllowed, "pool %q is closed and takes no new builds: choose another with --pool (gavel pool list shows them)", name)
+	}
 	if j, _ := s.jobs.job(requester); j.Ended && !grace {
 		return nil, build.Refuse(build.CodeNotAllowed, "the key of this CI job has ended and can submit no more builds: a longer job needs a rule with a longer --lifetime (gavel ci add)")
 	}

@@ -72,7 +72,11 @@ func (s *State) checkSubmitFor(o *build.StandingOrder, t *build.Terms) build.Out
 	if !ok {
 		to = pool // t.Pool does not exist; checkSubmit reports that below
 	}
-	if err := o.Covers(t, &s.genesis.Params, pool, to, &table); err != nil {
+	params, ceiling := &s.genesis.Params, s.markets.change(to.Name).Ceilings[o.ID]
+	if ceiling.Set && params.Prices(to).Above(ceiling) {
+		return build.Refuse(build.CodeNotAllowed, "the fees of pool %s have risen since the token was made: see gavel pool show %[1]s, and make a new token with gavel keys token", to.Name)
+	}
+	if err := o.Covers(t, params, s.markets.change(pool.Name).Ceilings[o.ID].In(pool), ceiling.In(to), &table); err != nil {
 		return build.Refuse(build.CodeRefused, "%v", err)
 	}
 	if pool.Lane == build.LaneHouse && to.Lane != build.LaneHouse {

@@ -59,11 +59,10 @@ func (s *State) changed(b *build.Build) {
 // transcript returns the record of a build that has just settled. The record has all data needed to judge
 // the build again.
 func (s *State) transcript(b *build.Build) TranscriptOf {
-	pool, _ := s.markets.pool(b.Terms.Pool)
 	_, roster := s.RosterOf(b.ID)
 	t := build.Transcript{
 		Cluster: s.cluster, Simulated: s.genesis.Simulated, GroupKey: s.groupKey(s.oldGroups.groupOf(b.ID)), WallMillis: s.wall,
-		Params: s.genesis.Params, Pool: *pool, Coordinators: roster, Build: *b,
+		Params: s.genesis.Params, Pool: *s.PoolOf(b), Coordinators: roster, Build: *b,
 	}
 	for _, id := range b.Named() {
 		t.Parties = append(t.Parties, s.participants.party(id))
@@ -74,10 +73,10 @@ func (s *State) transcript(b *build.Build) TranscriptOf {
 
 // envOf is like env, for a transition of one build. It uses the build's roster and fees.
 func (s *State) envOf(b *build.Build) (e *build.Env, done func()) {
-	pool, _ := s.markets.pool(b.Terms.Pool)
+	pool := s.PoolOf(b)
 	e, done = s.env(pool)
 	_, e.Coordinators = s.RosterOf(b.ID)
-	e.Params = s.genesis.Params.For(pool, &b.Terms)
+	e.Params, e.Prices = s.genesis.Params.For(pool, &b.Terms), b.Prices
 	return e, done
 }
 
@@ -91,6 +90,7 @@ func (s *State) env(pool *build.Pool) (e *build.Env, done func()) {
 	e = &build.Env{
 		Cluster: s.cluster, Rules: s.rules.stored(), LeaseMillis: s.rules.lease(), Now: s.now, Params: s.genesis.Params.In(pool), Pool: pool, Ledger: s.ledger,
 		Treasury: s.treasury, Coordinators: s.membership.present(), Market: k,
+		Prices: s.markets.change(pool.Name).Prices, Farm: &s.genesis.Params, PoolOf: s.PoolOf,
 		Touch:     func() { s.touch(kindMarket, k.ID) },
 		TouchPart: func(part build.Part, name ID) { s.touchPart(k.ID, part, name) },
 		Peek:      s.participants.peek,

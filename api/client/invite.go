@@ -11,6 +11,7 @@ import (
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/api/invitation"
 	"gavel/api/refusal"
+	"gavel/internal/protocol/sizing"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/escrow"
 )
@@ -123,7 +124,7 @@ func (f *Farm) administered(ctx context.Context, what string) (*gavelv1.InfoResp
 // ofWorker sets the pool, stake and sponsor of the worker invitation v. It fills in defaults for those that o
 // leaves unset.
 func (o *Invite) ofWorker(v *build.JoinInvitation, pools []*gavelv1.Pool, accounts []*gavelv1.Account) error {
-	i := slices.IndexFunc(pools, func(p *gavelv1.Pool) bool { return o.Pool == "" || p.Name == o.Pool })
+	i := slices.IndexFunc(pools, func(p *gavelv1.Pool) bool { return p.Name == cmp.Or(o.Pool, sizing.WorkersPool(pools)) })
 	if i < 0 {
 		return refusal.Because(fmt.Errorf("there is no pool %q: `gavel pool list` shows the pools", o.Pool))
 	}

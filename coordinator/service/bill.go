@@ -29,7 +29,7 @@ func showWork(s *gavelv1.Attempt, b *build.Build, a *build.Attempt, d directory)
 	if a.State == build.AttemptOpened {
 		s.WorkedMillis = int64(a.Opening.Work.Millis)
 	}
-	if pool, ok := d.Pool(b.Terms.Pool); ok && pool.Lane == build.LaneRate {
+	if pool := d.PoolOf(b); pool != nil && pool.Lane == build.LaneRate {
 		s.PaidMillis = b.PaidMillis(pool, a)
 	}
 }

@@ -1,6 +1,7 @@
 package service
 
 import (
+	"cmp"
 	"context"
 	"encoding/hex"
 	"slices"
@@ -45,6 +46,8 @@ func showMarket(st *raftfsm.State, p *build.Pool, older bool) *gavelv1.PoolView 
 		public.Resale, public.Candle.Rent = build.Resale{}, 0
 	}
 	v := &gavelv1.PoolView{Pool: showPool(p, st.Workers(), st.Suspended), Rules: wire.Encode(&rules), Market: wire.Encode(public), Names: map[string]string{}}
+	v.Pool.Closed, _ = st.PoolStanding(p.Name)
+	v.IsDefault = poolsInOrder(st)[0].Name == p.Name
 	v.LeastLeaseBid = int64(st.LeastLeaseBid(p))
 	for _, id := range public.Accounts() {
 		v.Names[hex.EncodeToString(id[:])] = st.Name(id)
@@ -52,18 +55,18 @@ func showMarket(st *raftfsm.State, p *build.Pool, older bool) *gavelv1.PoolView 
 	return v
 }
 
-// poolsInOrder returns all pools. The genesis pools come first, because the first pool is the default.
-func poolsInOrder(st *raftfsm.State) (out []*build.Pool) {
-	g := st.Genesis()
-	for i := range g.Pools {
-		out = append(out, &g.Pools[i])
-	}
-	for _, p := range st.Pools() {
-		if !slices.ContainsFunc(g.Pools, func(q build.Pool) bool { return q.Name == p.Name }) {
-			out = append(out, p)
+// poolsInOrder returns all pools. Clients take the first for the default: the admin's choice, or else the first of the genesis.
+func poolsInOrder(st *raftfsm.State) []*build.Pool {
+	rank := func(p *build.Pool) uint {
+		if _, chosen := st.PoolStanding(p.Name); chosen {
+			return 0
 		}
+		if i := slices.IndexFunc(st.Genesis().Pools, func(q build.Pool) bool { return q.Name == p.Name }); i >= 0 {
+			return uint(1 + i)
+		}
+		return raftfsm.MaxPools + 1
 	}
-	return out
+	return slices.SortedStableFunc(slices.Values(st.Pools()), func(a, b *build.Pool) int { return cmp.Compare(rank(a), rank(b)) })
 }
 
 // PrivatePool returns the name of the first private pool, or "" if the farm has none. `domains` is the number of
@@ -71,7 +74,10 @@ func poolsInOrder(st *raftfsm.State) (out []*build.Pool) {
 func (s *Server) PrivatePool(most int) (name string, domains uint32) {
 	s.FSM.Read(func(st *raftfsm.State) {
 		pools := poolsInOrder(st)
-		i := slices.IndexFunc(pools, func(p *build.Pool) bool { return p.Lane == build.LaneHouse })
+		i := slices.IndexFunc(pools, func(p *build.Pool) bool {
+			closed, _ := st.PoolStanding(p.Name)
+			return p.Lane == build.LaneHouse && !closed
+		})
 		if i < 0 {
 			return
 		}

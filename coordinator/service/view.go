@@ -15,7 +15,7 @@ import (
 type directory interface {
 	Name(build.ID) string
 	Worker(build.ID) (*build.Worker, bool)
-	Pool(name string) (*build.Pool, bool)
+	PoolOf(*build.Build) *build.Pool
 	Withdrawn(build build.ID) (raftfsm.Withdrawal, bool)
 }
 
@@ -56,7 +56,7 @@ func (d withJobs) Name(id build.ID) string {
 // a result's digest, status or exit code. Before the award nobody sees a price.
 func view(b *build.Build, d directory, who insight) *gavelv1.Build {
 	d = withJobs{d, b.Requester}
-	pool, _ := d.Pool(b.Terms.Pool)
+	pool := d.PoolOf(b)
 	house := pool != nil && pool.Lane == build.LaneHouse
 	decided := b.Verdict != 0
 	v := &gavelv1.Build{

@@ -29,8 +29,8 @@ func (p phonebook) Name(id build.ID) string {
 func (p phonebook) Worker(id build.ID) (*build.Worker, bool) {
 	return &build.Worker{ID: id, Operator: "o", Machine: "m"}, true
 }
-func (p phonebook) Pool(name string) (*build.Pool, bool) {
-	return &build.Pool{Name: name, Lane: p.lane, Domain: build.DomainOperator}, true
+func (p phonebook) PoolOf(b *build.Build) *build.Pool {
+	return &build.Pool{Name: b.Terms.Pool, Lane: p.lane, Domain: build.DomainOperator}
 }
 func (p phonebook) Withdrawn(build.ID) (raftfsm.Withdrawal, bool) { return raftfsm.Withdrawal{}, false }
 

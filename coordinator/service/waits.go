@@ -19,7 +19,7 @@ import (
 // them. An outsider gets no reasons about the builder or the validators.
 func waiting(st *raftfsm.State, b *build.Build, caller build.ID) *gavelv1.Waiting {
 	out := new(gavelv1.Waiting)
-	pool, _ := st.Pool(b.Terms.Pool)
+	pool := st.PoolOf(b)
 	switch {
 	case pool == nil || b.State == build.Settled:
 	case b.State == build.Queued:

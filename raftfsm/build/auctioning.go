@@ -25,7 +25,7 @@ func New(e *Env, requester ID, operator string, request [16]byte, t *Terms, sequ
 func Take(e *Env, requester ID, operator string, request [16]byte, t *Terms, sequence uint64) *Build {
 	b := &Build{
 		ID: BuildID(e.Cluster, requester, request, t), Requester: requester, Operator: operator, Request: request,
-		Terms: *t, Rules: e.Rules, LeaseMillis: e.LeaseMillis, Sequence: sequence, State: Queued, SubmittedAt: e.Now, Deadline: t.DeadlineMillis,
+		Terms: *t, Rules: e.Rules, LeaseMillis: e.LeaseMillis, Prices: e.Prices, Sequence: sequence, State: Queued, SubmittedAt: e.Now, Deadline: t.DeadlineMillis,
 	}
 	b.lockEscrow(e)
 	b.awardNamed(e)

@@ -140,7 +140,7 @@ func NewChallenge(e *Env, challenger ID, operator string, request [16]byte, m *C
 	}
 	transcript := m.Transcript()
 	b := &Build{
-		ID: ChallengeID(e.Cluster, challenger, request, transcript), Requester: challenger, Operator: operator, Request: request, Sequence: sequence, Rules: e.Rules, LeaseMillis: e.LeaseMillis,
+		ID: ChallengeID(e.Cluster, challenger, request, transcript), Requester: challenger, Operator: operator, Request: request, Sequence: sequence, Rules: e.Rules, LeaseMillis: e.LeaseMillis, Prices: e.Prices,
 		Terms: Terms{
 			Pool: claim.Pool, ActionDigest: claim.ActionDigest, ActionBytes: claim.ActionBytes, Platform: claim.Platform, TimeoutMillis: claim.TimeoutMillis,
 			InputBytes: claim.InputBytes, Validators: claim.Validators, SamplePPM: draw.PPM, Budget: bond + fees, Kind: claim.Kind, Size: claim.Size,

@@ -148,6 +148,13 @@ func (e *Env) withinClasses(rules Rules, t *Terms, f Field, stake stakeOf, by ma
 	return g
 }
 
+// LargeEnough says that a class of n domains among all domains of the pool gets builds without an image, if it has the stake.
+func (p *Pool) LargeEnough(farm *Params, validators uint32, n, all int) bool {
+	e, t := Env{Params: farm, Pool: p}, Terms{Validators: validators, SamplePPM: draw.PPM, Reserve: 1}
+	_, out := e.stakeAmong(NewestRules, &t, n, min(n-1, auction.Colluders(uint64(farm.GammaPPM), all-1)), fullMargin)
+	return out.Code == Done
+}
+
 // classSizes counts the domains of each class, of the eligible workers for whose index counts is true.
 func (f *Field) classSizes(counts func(i int) bool) (names []string, sizes map[string]int) {
 	sizes, last := map[string]int{}, map[string]string{}

@@ -21,6 +21,10 @@ type Env struct {
 	Ledger       *escrow.Ledger
 	Treasury     ID
 	Coordinators []Coordinator // the build's roster, sorted by id
+	// Prices are those of Pool, Farm are the constants of the genesis, and PoolOf returns a build's pool with the build's prices.
+	Prices Prices
+	Farm   *Params
+	PoolOf func(*Build) *Pool
 	// Worker returns a worker for changing it, or nil if there is none.
 	Worker func(ID) *Worker
 	// Peek returns a worker for reading only, or nil if there is none.
@@ -147,7 +151,7 @@ func (e *Env) kindField(b *Build) kindField {
 	k := kindOf(b)
 	f, known := e.fields[k]
 	if !known {
-		field, out := b.field(e, e.wholeStake)
+		field, out := b.field(e.forBuild(b), e.wholeStake)
 		f = kindField{field, out.Code == Done}
 		if e.fields == nil {
 			e.fields = map[kind]kindField{}

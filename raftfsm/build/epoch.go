@@ -283,7 +283,7 @@ func (p *Epoch) clear(e *Env) {
 		}
 		b.Priced, b.Share = true, rates[u.Lot][u.Ask]
 		if b.State == Pricing {
-			b.settle(e)
+			b.settle(e.forBuild(b))
 		}
 	}
 }

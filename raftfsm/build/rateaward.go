@@ -46,7 +46,7 @@ func (m *Market) Award(e *Env, waiting []*Build, drawing, spared int) {
 	free := freeWorkers{holders: map[ID]bool{}, stakes: map[need]escrow.Credits{}}
 	slots := -drawing - spared
 	for _, a := range m.Rates() {
-		if w := e.Peek(a.Worker); w != nil && w.Idle() && a.Price <= e.Pool.Rate.ValidatorRate {
+		if w := e.Peek(a.Worker); w != nil && w.Idle() && (a.Price <= e.Pool.Rate.ValidatorRate || e.Prices.Set) { // an earlier build may pay more
 			free.all, free.holders[w.LeasedTo], slots = append(free.all, w), true, slots+int(w.Slots-w.Engaged)
 		}
 	}
@@ -56,7 +56,7 @@ func (m *Market) Award(e *Env, waiting []*Build, drawing, spared int) {
 		if b.NotBefore > e.Now || b.Terms.Reserve > free.mostStake(e, b) || slices.ContainsFunc(passed, b.needsAsMuch) {
 			continue
 		}
-		own := e.forTerms(&b.Terms)
+		own := e.forBuild(b).forTerms(&b.Terms)
 		f, bids := b.freeAsks(own)
 		if len(bids) == 0 || b.awaitsFirstAsks(e, &f) {
 			passed = append(passed, b)
@@ -64,7 +64,7 @@ func (m *Market) Award(e *Env, waiting []*Build, drawing, spared int) {
 		}
 		slots--
 		e.Build(b.ID).chargeBehind(waiting[i+1 : min(i+2, len(waiting))])
-		if drawing > 0 || needsDraw(e.Pool, bids) { // no build overtakes one that waits for its draw
+		if drawing > 0 || needsDraw(own.Pool, bids) { // no build overtakes one that waits for its draw
 			b.Dispatched = true
 			drawing++
 			continue

@@ -331,6 +331,8 @@ type Build struct {
 	LeaseMillis int64
 	// Classes are the classes of tools when Eligible was fixed. Only under RuleOneClass.
 	Classes Classes
+	// Prices are those that the admin had set for the pool at the submission. Only under RulePoolsChange.
+	Prices Prices
 }
 
 // Code is the canonical encoding.
@@ -413,6 +415,9 @@ func (b *Build) Code(c *wire.Coder) {
 	}
 	if b.Rules.Has(RuleOneClass) {
 		b.Classes.Code(c)
+	}
+	if b.Rules.Has(RulePoolsChange) {
+		b.Prices.Code(c)
 	}
 }
 

@@ -157,7 +157,8 @@ const (
 	RuleWorkerTimeout     = Rule(RulesTolerant) // the admin can change how long a worker may be silent
 	RuleRetention         = Rule(RulesTolerant) // the farm state says how long blobs, evidence and logs stay
 
-	RuleOneClass = Rule(RulesTolerant) // a build without an image stays within one class of tools
+	RuleOneClass    = Rule(RulesTolerant) // a build without an image stays within one class of tools
+	RulePoolsChange = Rule(RulesTolerant) // the admin can change a pool's prices, close it, or make it the default
 
 	RuleFinesFollowPay = Rule(RulesTolerant) // a fine follows from what the build pays, and not from what its requester declares
 	RuleSpeedPromised  = Rule(RulesTolerant) // only a bid that promises its finish is paid by its finish, and lateness makes no builder pay

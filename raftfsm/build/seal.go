@@ -36,7 +36,7 @@ func (m *Market) unseal(e *Env, d Demand, signature [48]byte, randomness [32]byt
 			b.sample(SealSeed(randomness, b.ID, PurposeSample))
 		}
 		if b.State == Committed {
-			b.drawSeats(e, SealSeed(randomness, b.ID, PurposeSeats))
+			b.drawSeats(e.forBuild(b), SealSeed(randomness, b.ID, PurposeSeats))
 		}
 		e.Build(b.ID)
 	}

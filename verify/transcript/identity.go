@@ -161,6 +161,31 @@ func (j *judge) founding() {
 		j.deviate("Coordinators", "at least one", "none")
 	}
 	expect(j, "Pool.Name", j.b.Terms.Pool, j.t.Pool.Name)
+	j.prices()
+}
+
+// repriced returns a pool with the prices that the build's record has, if the admin had set some.
+func (j *judge) repriced(p build.Pool) build.Pool {
+	if x, s := j.b.Prices, &p.Settings; x.Set && p.Lane == build.LaneRate {
+		p.Rate.ValidatorRate = x.ValidatorRate
+	} else if x.Set {
+		s.OwnFees, s.AuctioneerFee, s.ValidatorFee, s.UploadFee = true, x.AuctioneerFee, x.ValidatorFee, x.UploadFee
+	}
+	return p
+}
+
+// prices checks that the pool is shown with the build's prices, and that it is one that can change.
+func (j *judge) prices() {
+	x, lane := j.b.Prices, j.t.Pool.Lane
+	if !x.Set {
+		return
+	}
+	want := j.repriced(j.t.Pool)
+	fits := lane == build.LaneRate && x.AuctioneerFee|x.ValidatorFee|x.UploadFee == 0 || (lane == build.LaneSpot || lane == build.LaneBatch) && x.ValidatorRate == 0
+	if !fits || want.Settings != j.t.Pool.Settings || want.Rate != j.t.Pool.Rate {
+		j.deviatef("Build.Prices", "those of the pool, whose lane is spot, batch or rate", "%+v", x)
+	}
+	j.notChecked("that the admin had set these prices for pool %q: the farm's log shows it", j.t.Pool.Name)
 }
 
 func (j *judge) foundingPool(f *Founding) {
@@ -168,7 +193,7 @@ func (j *judge) foundingPool(f *Founding) {
 		if f.Pools[i].Name != j.t.Pool.Name {
 			continue
 		}
-		if !bytes.Equal(wire.Encode(&f.Pools[i]), wire.Encode(&j.t.Pool)) {
+		if want := j.repriced(f.Pools[i]); !bytes.Equal(wire.Encode(&want), wire.Encode(&j.t.Pool)) {
 			j.deviate("Pool", fmt.Sprintf("the genesis' pool %q: %+v", f.Pools[i].Name, f.Pools[i]), fmt.Sprintf("%+v", j.t.Pool))
 		}
 		return

@@ -735,7 +735,8 @@ type Pool struct {
 	KindDomains      map[string]uint32      `protobuf:"bytes,120,rep,name=kind_domains,json=kindDomains,proto3" json:"kind_domains,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"` // domains, by the kind of their present workers
 	LeastMemoryBytes uint64                 `protobuf:"varint,121,opt,name=least_memory_bytes,json=leastMemoryBytes,proto3" json:"least_memory_bytes,omitempty"`                                                          // that one of its present workers says it has for builds; 0 if none has said it
 	MostMemoryBytes  uint64                 `protobuf:"varint,122,opt,name=most_memory_bytes,json=mostMemoryBytes,proto3" json:"most_memory_bytes,omitempty"`
-	Rules            []byte                 `protobuf:"bytes,150,opt,name=rules,proto3" json:"rules,omitempty"` // canonical build.Pool; earlier releases leave it out
+	Rules            []byte                 `protobuf:"bytes,150,opt,name=rules,proto3" json:"rules,omitempty"`    // canonical build.Pool; earlier releases leave it out
+	Closed           bool                   `protobuf:"varint,151,opt,name=closed,proto3" json:"closed,omitempty"` // it takes no new builds
 	unknownFields    protoimpl.UnknownFields
 	sizeCache        protoimpl.SizeCache
 }
@@ -887,6 +888,13 @@ func (x *Pool) GetRules() []byte {
 		return x.Rules
 	}
 	return nil
+}
+
+func (x *Pool) GetClosed() bool {
+	if x != nil {
+		return x.Closed
+	}
+	return false
 }
 
 // Size is what a build's terms declare, as in build.Size.
@@ -1076,6 +1084,7 @@ func (x *PoolsResponse) GetFarmMillis() int64 {
 // is not in it.
 type PoolView struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
+	IsDefault     bool                   `protobuf:"varint,151,opt,name=is_default,json=isDefault,proto3" json:"is_default,omitempty"` // builds that name no pool go here
 	Pool          *Pool                  `protobuf:"bytes,1,opt,name=pool,proto3" json:"pool,omitempty"`
 	Rules         []byte                 `protobuf:"bytes,2,opt,name=rules,proto3" json:"rules,omitempty"`                                                                           // canonical build.Pool
 	Market        []byte                 `protobuf:"bytes,3,opt,name=market,proto3" json:"market,omitempty"`                                                                         // canonical build.Market
@@ -1114,6 +1123,13 @@ func (x *PoolView) ProtoReflect() protoreflect.Message {
 // Deprecated: Use PoolView.ProtoReflect.Descriptor instead.
 func (*PoolView) Descriptor() ([]byte, []int) {
 	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{13}
+}
+
+func (x *PoolView) GetIsDefault() bool {
+	if x != nil {
+		return x.IsDefault
+	}
+	return false
 }
 
 func (x *PoolView) GetPool() *Pool {
@@ -7262,7 +7278,7 @@ const file_gavel_v1_gavel_proto_rawDesc = "" +
 	"\tsignature\x18& \x01(\fR\tsignature\x12%\n" +
 	"\x0eroster_changes\x182 \x03(\fR\rrosterChanges\x12\x1c\n" +
 	"\tplatforms\x18x \x01(\fR\tplatforms\x123\n" +
-	"\x15worker_timeout_millis\x18\xfc\x02 \x01(\x03R\x13workerTimeoutMillis\"\xb9\x04\n" +
+	"\x15worker_timeout_millis\x18\xfc\x02 \x01(\x03R\x13workerTimeoutMillis\"\xd2\x04\n" +
 	"\x04Pool\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x12\n" +
 	"\x04lane\x18\x02 \x01(\tR\x04lane\x12\x16\n" +
@@ -7281,7 +7297,8 @@ const file_gavel_v1_gavel_proto_rawDesc = "" +
 	"\fkind_domains\x18x \x03(\v2\x1f.gavel.v1.Pool.KindDomainsEntryR\vkindDomains\x12,\n" +
 	"\x12least_memory_bytes\x18y \x01(\x04R\x10leastMemoryBytes\x12*\n" +
 	"\x11most_memory_bytes\x18z \x01(\x04R\x0fmostMemoryBytes\x12\x15\n" +
-	"\x05rules\x18\x96\x01 \x01(\fR\x05rules\x1a>\n" +
+	"\x05rules\x18\x96\x01 \x01(\fR\x05rules\x12\x17\n" +
+	"\x06closed\x18\x97\x01 \x01(\bR\x06closed\x1a>\n" +
 	"\x10KindDomainsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\rR\x05value:\x028\x01\"t\n" +
@@ -7299,8 +7316,10 @@ const file_gavel_v1_gavel_proto_rawDesc = "" +
 	"\rPoolsResponse\x12(\n" +
 	"\x05pools\x18\x01 \x03(\v2\x12.gavel.v1.PoolViewR\x05pools\x12\x1f\n" +
 	"\vfarm_millis\x18\x02 \x01(\x03R\n" +
-	"farmMillis\"\x98\x02\n" +
-	"\bPoolView\x12\"\n" +
+	"farmMillis\"\xb8\x02\n" +
+	"\bPoolView\x12\x1e\n" +
+	"\n" +
+	"is_default\x18\x97\x01 \x01(\bR\tisDefault\x12\"\n" +
 	"\x04pool\x18\x01 \x01(\v2\x0e.gavel.v1.PoolR\x04pool\x12\x14\n" +
 	"\x05rules\x18\x02 \x01(\fR\x05rules\x12\x16\n" +
 	"\x06market\x18\x03 \x01(\fR\x06market\x123\n" +

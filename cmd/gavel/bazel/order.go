@@ -23,7 +23,7 @@ type orderFlags struct {
 // add adds the flags to a command. lasts is the default of --for, and noTotal says what holds without --total.
 func (f *orderFlags) add(c *cobra.Command, lasts time.Duration, noTotal string) {
 	flags := c.Flags()
-	flags.StringVar(&f.pool, "pool", "", "the pool that builds (default: the farm's rate pool; its first pool if that is private, or with --max-price or --budget)")
+	flags.StringVar(&f.pool, "pool", "", "the pool that builds (default: the farm's rate pool; its default pool if that is private, or with --max-price or --budget)")
 	f.addAmounts(c, noTotal)
 	flags.StringVar(&f.verify, "verify", "100%", "the chance that other machines build an action again, such as 5%")
 	flags.Var(cli.Tests(&f.testsOnce), "tests", "once: nobody runs a test again; verify: tests follow --verify")

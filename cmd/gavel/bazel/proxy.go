@@ -56,7 +56,7 @@ which pool, how often it is built again, and what it may cost. What the actions
 cost together never exceeds --total. After --for the order expires.
 
 The actions go to the farm's rate pool, and cost their time. With --max-price or
---budget and without --pool they go to its first pool, at flat prices.
+--budget and without --pool they go to its default pool.
 
 With --early Bazel gets each result before others have built it again, where a
 private pool allows that. Run gavel confirm before you publish what was built.

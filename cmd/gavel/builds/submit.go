@@ -135,7 +135,7 @@ func (f *SubmitFlags) addMarket(c *cobra.Command) {
 	flags.Var(&cli.Credits{Value: client.DefaultMaxPrice}, "max-price", "the most that the winner is paid, in credits")
 	flags.Var(&f.worth, "worth-per-minute", "pay for speed: the result is worth --max-price at once, and so many credits less for each minute")
 	flags.Var(new(cli.Credits), "budget", "the most that you pay in total, in credits (default: --max-price and all fees)")
-	flags.String("pool", "", "the pool that builds it (default: the farm's first pool; gavel pool list shows all)")
+	flags.String("pool", "", "the pool that builds it (default: the farm's default pool; gavel pool list shows all)")
 	flags.Var(&f.priority, "priority", "the most that you pay to move up in the queue, in credits; you pay what the next build behind yours offers")
 	cli.KeyFlag(c, &f.Key)
 	flags.BoolVar(&f.detach, "detach", false, "do not wait for the result: print the build's id and end")

@@ -33,6 +33,7 @@ says which worker gets which build.
 
   gavel pool list
   gavel pool create burst --lane batch --pricing vcg --reserve 2 --epoch 10s
+  gavel pool set burst --validator-fee 0.1
   gavel pool show burst
   gavel pool verify burst                    compute its draws and prices again
   gavel pool show burst --case 0 | gavel lab clear --check -
@@ -50,7 +51,7 @@ The lanes:
 		Args: cli.Wants(),
 		RunE: cli.Action(func(_ context.Context, c *cobra.Command, _ []string) error { return c.Help() }),
 	}
-	c.AddCommand(poolCreateCommand(), poolListCommand(), poolShowCommand(), poolVerifyCommand())
+	c.AddCommand(poolCreateCommand(), poolSetCommand(), poolListCommand(), poolShowCommand(), poolVerifyCommand())
 	return c
 }
 
@@ -70,6 +71,18 @@ func (v *PoolView) name(id build.ID) string {
 		return n
 	}
 	return text[:12]
+}
+
+// settings describes what the admin has set for the pool.
+func (v *PoolView) settings() []string {
+	lines := poolwords.Settings(&v.rules)
+	if v.IsDefault {
+		lines = append(lines, "the default pool")
+	}
+	if v.Pool.Closed {
+		lines = append(lines, "closed: it takes no new builds")
+	}
+	return lines
 }
 
 // ReadPools returns one pool, or all pools if name is empty.
@@ -110,7 +123,7 @@ pool now, the pool whose workers it shares, and its rules.
   gavel pool list --json
 
 gavel submit --pool NAME sends a build to one of them. Without --pool it goes to
-the farm's first pool.`,
+the default pool.`,
 		Args: cli.Wants(),
 	}, connect.Requester, "print JSON, amounts in micro-credits", connect.First(func(ctx context.Context, f *client.Farm, call *connect.Call) error {
 		views, err := readPools(ctx, f, "", call.JSON)
@@ -126,7 +139,7 @@ the farm's first pool.`,
 		}
 		t := table.New("pool", "lane", "workers", "domains", "shares", "rules")
 		for _, v := range views {
-			t.Row(v.Pool.Name, v.Pool.Lane, v.Pool.Workers, words.Count(v.Pool.Domains, v.Pool.Domain), v.Pool.Shares, strings.Join(append([]string{v.sentence()}, poolwords.Settings(&v.rules)...), "; "))
+			t.Row(v.Pool.Name, v.Pool.Lane, v.Pool.Workers, words.Count(v.Pool.Domains, v.Pool.Domain), v.Pool.Shares, strings.Join(append([]string{v.sentence()}, v.settings()...), "; "))
 		}
 		return t.Print(call.Term)
 	}))

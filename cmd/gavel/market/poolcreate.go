@@ -13,6 +13,7 @@ import (
 	"gavel/api/words"
 	"gavel/cmd/gavel/cli"
 	"gavel/cmd/gavel/internal/connect"
+	"gavel/internal/protocol/sizing"
 	"gavel/raftfsm/auction"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/escrow"
@@ -47,13 +48,20 @@ var laneFlags = map[string][]build.Lane{
 	"bidding": {build.LaneSpot, build.LaneLease, build.LaneBatch, build.LaneRate}, "chance": {build.LaneSpot, build.LaneLease, build.LaneRate},
 }
 
+func checkLane(flag string, lane build.Lane) error {
+	if !slices.Contains(laneFlags[flag], lane) {
+		return cli.Usage("--%s has no effect with --lane %s: leave it out", flag, lane)
+	}
+	return nil
+}
+
 func poolCreateCommand() *cobra.Command {
 	f := defaultPoolFlags()
 	c := connect.Command(&cobra.Command{
 		Use:   "create NAME --lane LANE",
 		Short: "make a pool",
-		Long: `Makes a pool. Its rules cannot change later. This needs the admin's key,
-keys/admin in the farm's directory.
+		Long: `Makes a pool. Only its fees can change later (gavel pool set). This needs the
+admin's key, keys/admin in the farm's directory.
 
   gavel pool create fast --lane rate --validator-rate 0.05 --chance 3
   gavel pool create cheap --lane spot --validator-fee 0.1 --bidding 2s
@@ -64,7 +72,7 @@ keys/admin in the farm's directory.
   gavel pool create free --lane lottery --ticket 0.5 --rule winner-pays
 
 The workers of another pool serve the new pool too: name that pool with
---shares, or the farm's first pool is taken. With --own the new pool has no
+--shares, or the default pool is taken. With --own the new pool has no
 workers until some join it (gavel worker --pool).
 
 In a batch pool, workers that ask for more than --reserve get no work, and
@@ -89,8 +97,8 @@ Fees and the time for bids are the farm's unless you set them.`,
 		if err != nil {
 			return err
 		}
-		if !f.own && f.shares == "" && len(info.Pools) > 0 {
-			p.Shares = info.Pools[0].Name
+		if !f.own && f.shares == "" {
+			p.Shares = sizing.WorkersPool(info.Pools)
 		}
 		if err := f.settings.complete(p, info); err != nil {
 			return err
@@ -117,7 +125,7 @@ func (f *poolFlags) add(c *cobra.Command) {
 	flags.StringVar(&f.domain, "domain", "operator", "what counts as one independent domain: operator or machine")
 	flags.StringVar(&f.class, "class", "", "take only workers whose fingerprint class begins with this")
 	flags.StringSliceVar(&f.operators, "operators", nil, "take only workers of these operators, with commas between them (default: all that are admitted)")
-	flags.StringVar(&f.shares, "shares", "", "the workers of `POOL` serve this pool too (default: the farm's first pool)")
+	flags.StringVar(&f.shares, "shares", "", "the workers of `POOL` serve this pool too (default: those of the default pool)")
 	flags.BoolVar(&f.own, "own", false, "share no workers with another pool")
 	flags.DurationVar(&f.epoch, "epoch", 10*time.Second, "batch: how long builds are collected before they get their prices; rate: how long rates stand before workers can change them")
 	flags.Var(&f.reserve, "reserve", fmt.Sprintf("batch: the highest price of an action, or with --metered of a core-second (default %s); lease: the lowest bid for a period (default 0)", f.reserve.Value))
@@ -164,8 +172,8 @@ func (f *poolFlags) pool(name string, given func(string) bool) (*build.Pool, err
 		return nil, cli.Usage("--%v", err)
 	}
 	for _, flag := range wire.SortedKeys(laneFlags, strings.Compare) {
-		if given(flag) && !slices.Contains(laneFlags[flag], lane) {
-			return nil, cli.Usage("--%s has no effect with --lane %s: leave it out", flag, lane)
+		if err := checkLane(flag, lane); err != nil && given(flag) {
+			return nil, err
 		}
 	}
 	if f.own && f.shares != "" {

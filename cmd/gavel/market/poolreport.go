@@ -24,6 +24,8 @@ type poolReport struct {
 	Class     string   `json:"class,omitempty"`
 	Operators []string `json:"operators,omitempty"`
 	Shares    string   `json:"shares,omitempty"`
+	Default   bool     `json:"default,omitempty"`
+	Closed    bool     `json:"closed,omitempty"`
 	Workers   uint32   `json:"workers"`
 	Domains   uint32   `json:"domains"`
 	// SlotsWanted is how many slots its builds, and the actions that wait at front ends, could use now.
@@ -126,7 +128,7 @@ func (v *PoolView) report() *poolReport {
 	p, k := &v.rules, &v.Market
 	r := &poolReport{
 		Name: p.Name, Lane: p.Lane.String(), Domain: p.Domain.String(), Class: p.Class, Operators: p.Operators, Shares: p.Shares,
-		Workers: v.Pool.Workers, Domains: v.Pool.Domains, SlotsWanted: v.SlotsWanted, Rules: map[string]any{}, FarmMillis: v.now, Index: []quoteReport{},
+		Default: v.IsDefault, Closed: v.Pool.Closed, Workers: v.Pool.Workers, Domains: v.Pool.Domains, SlotsWanted: v.SlotsWanted, Rules: map[string]any{}, FarmMillis: v.now, Index: []quoteReport{},
 	}
 	for _, q := range k.Index {
 		r.Index = append(r.Index, quoteReport{At: q.At, Kind: q.Kind.String(), Amount: int64(q.Amount), Units: q.Units})
@@ -247,7 +249,7 @@ func (r *poolReport) write(term *cli.Terminal, v *PoolView) {
 	if r.Shares != "" {
 		term.Print("  the workers of pool %s serve it too", r.Shares)
 	}
-	for _, line := range append(poolwords.Rate(&v.rules), poolwords.Settings(&v.rules)...) {
+	for _, line := range append(poolwords.Rate(&v.rules), v.settings()...) {
 		term.Print("  %s", line)
 	}
 	switch {

@@ -144,6 +144,9 @@ func (d *Workers) find(pool string, account build.ID, root string, validators ui
 	defer d.mu.Unlock()
 	d.farm.FSM.Read(func(st *raftfsm.State) {
 		p, known := st.Pool(pool)
+		if closed, _ := st.PoolStanding(pool); closed { // the answer could not be verified
+			return
+		}
 		for _, h := range d.hands {
 			w, registered := st.Worker(h.worker)
 			if !known || !registered || h.busy || h.ctx.Err() != nil || d.book.Distrusts(h.worker) || st.KeyRevoked(h.worker) || st.Suspended(h.worker) {

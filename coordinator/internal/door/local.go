@@ -109,7 +109,7 @@ func (d *Door) localOrder() (*order, error) {
 	l, logKey := d.Local, d.Local.LogKey.Public()
 	terms := func(info *gavelv1.InfoResponse, a *action.Action) (*build.Terms, error) {
 		for _, p := range info.Pools {
-			if p.Lane == build.LaneHouse.String() {
+			if p.Lane == build.LaneHouse.String() && !p.Closed {
 				t := l.terms(p.Name, p.Domains)
 				t.Platform, t.TimeoutMillis, t.DeadlineMillis, t.LogKey = a.Root, a.TimeoutMillis, info.FarmMillis+localDeadline.Milliseconds(), logKey
 				return t, nil

@@ -71,14 +71,22 @@ func Check(s build.Size, a *action.Action, rows []*action.Action, lane build.Lan
 	return nil
 }
 
-// DefaultPool returns the pool of a standing order that names no pool and no price: the first rate pool that has the
-// workers of the farm's first pool, or any of its own. It returns "" for the farm's first pool. The actions of a private
+// DefaultPool returns the pool of a standing order that names no pool and no price: the first open rate pool that has the
+// workers of the farm's default pool, or any of its own. It returns "" for the farm's default pool. The actions of a private
 // farm never go to strangers by default.
 func DefaultPool(pools []*gavelv1.Pool) string {
 	for _, p := range pools {
-		if first := pools[0]; p.Lane == build.LaneRate.String() && first.Lane != build.LaneHouse.String() && (p.Shares == first.Name || p.Workers > 0) {
+		if first := pools[0]; !p.Closed && p.Lane == build.LaneRate.String() && first.Lane != build.LaneHouse.String() && (p.Shares == first.Name || p.Workers > 0) {
 			return p.Name
 		}
 	}
 	return ""
+}
+
+// WorkersPool returns the pool that has the workers of the farm's default pool.
+func WorkersPool(pools []*gavelv1.Pool) string {
+	if len(pools) == 0 {
+		return ""
+	}
+	return cmp.Or(pools[0].Shares, pools[0].Name)
 }

@@ -44,6 +44,7 @@ type orderError struct{ refusedError }
 // submit submits an action within the order's budget, and retries while the farm is busy.
 func (f *farm) submit(ctx context.Context, a Action) (*build.Terms, build.ID, error) {
 	for begun, hope, absent := time.Now(), true, false; ; {
+		known := f.heard.Load().info
 		terms, err := f.terms(ctx, a)
 		if err != nil {
 			return nil, build.ID{}, err
@@ -79,6 +80,7 @@ func (f *farm) submit(ctx context.Context, a Action) (*build.Terms, build.ID, er
 			hope = f.unsettled.Load() > 0 // once no build is unsettled, try once more: a receipt or a settlement may still be in transit
 		case refused.Code == build.CodeFunds:
 			return nil, id, orderError{refusedError{refused.Detail}}
+		case refused.Code == build.CodeRefused && f.repriced(ctx, known, terms.Pool):
 		case !terms.MayPass(refused.Code):
 			return nil, id, refusedError{refused.Detail}
 		case time.Since(begun) < workersPatience:
@@ -92,6 +94,12 @@ func (f *farm) submit(ctx context.Context, a Action) (*build.Terms, build.ID, er
 			return nil, id, ctx.Err()
 		}
 	}
+}
+
+// repriced reports whether the admin has changed a pool since the farm gave the known Info.
+func (f *farm) repriced(ctx context.Context, known *gavelv1.InfoResponse, pool string) bool {
+	info, err := f.to.Info(ctx)
+	return err == nil && !slices.Equal(poolNamed(info, pool).GetRules(), poolNamed(known, pool).GetRules())
 }
 
 // awaitsAbsent reports whether absent workers may make up for those that the terms lack. If the farm does not say, they may.

@@ -1,0 +1,98 @@
+package raftfsm
+
+import (
+	"gavel/raftfsm/build"
+	"gavel/raftfsm/wire"
+)
+
+// poolChange is what the admin has changed of a pool. The pool as it was made stays, for the builds that began with it.
+type poolChange struct {
+	Prices          build.Prices
+	Closed, Default bool
+	// Ceilings are the prices that held when each standing order was opened, for the orders that are older than Prices.
+	Ceilings map[ID]build.Prices
+}
+
+// Code is the canonical encoding.
+func (x *poolChange) Code(c *wire.Coder) {
+	x.Prices.Code(c)
+	c.Bool(&x.Closed)
+	c.Bool(&x.Default)
+	wire.SortedMap(c, &x.Ceilings, maxOrders, wire.Compare32, (*wire.Coder).Bytes32, func(c *wire.Coder, p *build.Prices) { p.Code(c) })
+}
+
+// change returns what has changed of a pool, which may be nothing.
+func (ms *markets) change(name string) poolChange {
+	if x := ms.changes[name]; x != nil {
+		return *x
+	}
+	return poolChange{}
+}
+
+func (ms *markets) codeChanges(c *wire.Coder) { codeByName(c, &ms.changes, MaxPools) }
+
+// PoolOf returns a build's pool, with the prices under which the build was submitted.
+func (s *State) PoolOf(b *build.Build) *build.Pool {
+	made, ok := s.markets.made(b.Terms.Pool)
+	if !ok {
+		return nil
+	}
+	return b.Prices.In(made)
+}
+
+// PoolStanding reports whether the admin has closed a pool, and whether the admin has made it the default.
+func (s *State) PoolStanding(name string) (closed, chosen bool) {
+	x := s.markets.change(name)
+	return x.Closed, x.Default
+}
+
+// setPool applies the admin's command to change a pool.
+func (s *State) setPool(m *build.SetPool) build.Outcome {
+	pool, ok := s.markets.pool(m.Name)
+	if !ok {
+		return build.Refuse(build.CodeRefused, "there is no pool %q (gavel pool list shows the pools)", m.Name)
+	}
+	x, params := s.markets.change(m.Name), &s.genesis.Params
+	x.Closed = (x.Closed || m.Close) && !m.Open
+	switch err := m.Prices.In(pool).Validate(); {
+	case m.Close && m.Open:
+		return build.Refuse(build.CodeMalformed, "a pool cannot be closed and opened at once")
+	case (m.Prices.Set || m.Close) && (pool.Lane == build.LaneLease || pool.Lane == build.LaneLottery):
+		return build.Refuse(build.CodeNotAllowed, "pool %q sells leases or tickets, whose holders have paid for its rules: it cannot change", m.Name)
+	case err != nil:
+		return build.Refuse(build.CodeRefused, "%v", err)
+	case m.Prices.Set && params.Prices(m.Prices.In(pool)) != m.Prices:
+		return build.Refuse(build.CodeRefused, "a rate pool has only a validators' rate, and any other pool has only fees")
+	case m.Default && x.Closed:
+		return build.Refuse(build.CodeWrongState, "pool %q is closed, so it cannot become the default", m.Name)
+	}
+	if old := params.Prices(pool); m.Prices.Set && m.Prices != old {
+		x.Prices, x.Ceilings = m.Prices, s.orders.ceilings(x.Ceilings, old)
+	}
+	x.Default = x.Default || m.Default
+	return build.Outcome{Subject: s.markets.setChange(m.Name, &x)}
+}
+
+// setChange stores a pool's change, and returns the id of its market. Only one pool is the default.
+func (ms *markets) setChange(name string, x *poolChange) ID {
+	for other, o := range ms.changes { // the order does not matter
+		if x.Default && o.Default {
+			o.Default = false
+			ms.touch(kindPoolChange, ms.byPool[other].ID)
+		}
+	}
+	ms.changes[name] = x
+	ms.touch(kindPoolChange, ms.byPool[name].ID)
+	return ms.byPool[name].ID
+}
+
+// ceilings returns a ceiling for each order: the one that it has, or else the given prices.
+func (os *standingOrders) ceilings(had map[ID]build.Prices, prices build.Prices) map[ID]build.Prices {
+	all := map[ID]build.Prices{}
+	for id := range os.byID { // the loop only fills a map, so the order does not matter
+		if all[id] = prices; had[id].Set {
+			all[id] = had[id]
+		}
+	}
+	return all
+}
