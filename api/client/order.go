@@ -80,7 +80,7 @@ type Order struct {
 	// command without outputs). Private pools allow it for any build.
 	Once bool
 
-	Pool       string // empty means the farm's first pool
+	Pool       string // empty means the farm's default pool
 	Validators uint32 // how many other workers rebuild the action
 	SamplePPM  uint32 // the probability of a rebuild, in millionths; 0 means always
 	Vary       build.Dimensions
@@ -205,7 +205,7 @@ func (f *Farm) Place(ctx context.Context, order *Order) (*Placed, error) {
 	if err != nil {
 		return nil, err
 	}
-	o, terms, pool := d.order, d.terms, d.pool
+	o, terms := d.order, d.terms
 	if terms.LogKey, err = f.sealsTo(); err != nil {
 		return nil, err
 	}
@@ -225,13 +225,19 @@ func (f *Farm) Place(ctx context.Context, order *Order) (*Placed, error) {
 	}
 	terms.ActionDigest, terms.ActionBytes = o.Action.Digest.Sum(), uint64(o.Action.Digest.Size)
 	terms.InputBytes = uint64(inputBytes) + d.imageBytes
-	receipt, err := f.submit(ctx, terms, pool, func() (*gavelv1.Receipt, error) { return f.Do(ctx, build.TypeSubmit, &build.Submit{Terms: *terms}) })
+	send := func() (*gavelv1.Receipt, error) { return f.Do(ctx, build.TypeSubmit, &build.Submit{Terms: *d.terms}) }
+	receipt, err := f.submit(ctx, d.terms, d.pool, send)
+	if refused, ok := errors.AsType[*api.RefusedError](err); ok && refused.Code == build.CodeFunds && f.afford(ctx, d) {
+		receipt, err = f.submit(ctx, d.terms, d.pool, send)
+	} else if fees := terms.Budget - terms.Reserve; ok && refused.Code == build.CodeFunds && o.MaxPrice == nil && o.Budget == nil && d.rules.Lane.Auctions() && sizing.DefaultPool(d.info.Pools) != "" {
+		err = fmt.Errorf("%w. The fees alone may be %s; --pool %s charges by time", err, fees, sizing.DefaultPool(d.info.Pools))
+	}
 	if err != nil {
 		return nil, f.withoutWorkers(ctx, refusal.OfOption(d.refusedOption(err), err))
 	}
-	placed := &Placed{ID: [32]byte(receipt.Subject), Pool: pool, Receipt: receipt}
+	placed := &Placed{ID: [32]byte(receipt.Subject), Pool: d.pool, Receipt: receipt}
 	f.keepWithheld(o, placed.ID)
-	if terms.Cached {
+	if d.terms.Cached {
 		b, _ := f.Farm().GetBuild(ctx, &gavelv1.GetBuildRequest{Build: receipt.Subject}) // without an answer the build counts as new
 		placed.Reused = b.GetState() == build.Settled.String()
 	}
@@ -259,7 +265,7 @@ func (d *draft) refusedOption(err error) string {
 	return ""
 }
 
-// choosePool returns the pool with this name, or the farm's first pool if name is empty.
+// choosePool returns the pool with this name, or the farm's default pool if name is empty.
 func choosePool(pools []*gavelv1.Pool, name string) (*gavelv1.Pool, error) {
 	if len(pools) == 0 {
 		return nil, errors.New("the farm has no pool of workers")

@@ -1,0 +1,66 @@
+package client
+
+import (
+	"bytes"
+	"context"
+	"slices"
+	"sort"
+
+	gavelv1 "gavel/api/gavel/v1"
+	"gavel/api/words"
+	"gavel/internal/protocol/sizing"
+	"gavel/raftfsm/build"
+	"gavel/raftfsm/escrow"
+)
+
+// afford fits a draft that the farm has refused for lack of credits to the account's balance, and says so. It
+// returns false if nothing fits.
+func (f *Farm) afford(ctx context.Context, d *draft) bool {
+	all, err := f.Farm().Accounts(ctx, &gavelv1.AccountsRequest{})
+	i := slices.IndexFunc(all.GetAccounts(), func(a *gavelv1.Account) bool { return bytes.Equal(a.Id, f.account[:]) })
+	if err != nil || i < 0 || d.order.MaxPrice != nil || d.order.Budget != nil {
+		return false
+	}
+	balance, fitted := escrow.Credits(all.Accounts[i].Available), *d
+	t := fitted.within(balance)
+	if other := sizing.DefaultPool(d.info.Pools); t == nil && d.order.Pool == "" && other != "" && other != d.pool.Name {
+		fitted.pool, _ = choosePool(d.info.Pools, other)
+		if fitted.rules = sizing.Rules(fitted.pool); f.estimate(ctx, &fitted) != nil {
+			return false
+		}
+		t = fitted.within(balance)
+	}
+	if t == nil {
+		return false
+	}
+	told := "the maximum price is " + t.Reserve.String()
+	if fitted.rules.Lane == build.LaneRate {
+		told = "pool " + t.Pool + " builds it, and stops it after " + words.LastingMillis(fitted.rules.LimitMillis(t))
+	}
+	f.Tell("a balance of %s credits does not cover the %s that pool %s would hold for this build, so %s", balance, d.terms.Budget, d.pool.Name, told)
+	t.LogKey, t.ActionDigest, t.ActionBytes, t.InputBytes = d.terms.LogKey, d.terms.ActionDigest, d.terms.ActionBytes, d.terms.InputBytes
+	*d, d.terms = fitted, t
+	return true
+}
+
+// within returns the draft's terms within a balance, or nil. It lowers only what nobody has stated: the time that
+// is guessed for a first build, down to shortGuess, or the maximum price of an auction, down to a validator's fee.
+func (d *draft) within(balance escrow.Credits) *build.Terms {
+	o, e := *d.order, d.estimate
+	fits := func() *build.Terms {
+		if t, err := o.terms(d.info, d.pool, e); err == nil && t.Budget+t.Priority <= balance {
+			return t
+		}
+		return nil
+	}
+	switch {
+	case d.rules.Lane == build.LaneRate && e == sizing.Estimate{Millis: firstGuess.Milliseconds(), Guess: true}:
+		step := shortGuess.Milliseconds()
+		steps := sort.Search(int(firstGuess/shortGuess), func(i int) bool { e.Millis = int64(i+1) * step; return fits() == nil })
+		e.Millis = int64(max(1, steps)) * step
+	case d.rules.Lane.Auctions():
+		price := balance - d.terms.Priority - (d.terms.Budget - d.terms.Reserve)
+		o.MaxPrice = new(min(d.terms.Reserve, max(1, price, sizing.Params(d.info).In(d.rules).ValidatorFee)))
+	}
+	return fits()
+}
