@@ -21,6 +21,7 @@ import (
 	"gavel/api/client/farmdir"
 	"gavel/api/invitation"
 	"gavel/cmd/gavel/cli"
+	"gavel/cmd/gavel/internal/toolclass"
 	"gavel/internal/base/format"
 	"gavel/internal/base/recoveries"
 	"gavel/internal/node/budget"
@@ -28,6 +29,7 @@ import (
 	"gavel/raftfsm/escrow"
 	"gavel/verify/keys"
 	"gavel/worker"
+	"gavel/worker/engine"
 )
 
 // ConfigName is the configuration in the directory of a worker that has joined.
@@ -161,9 +163,21 @@ func (n *newcomer) join(ctx context.Context, term *cli.Terminal, v *invitation.I
 		}
 	}
 	if !n.runs {
+		foretell(ctx, term, f, &c, key.ID)
 		term.Say("start it with: gavel worker --config %s", shellquote.Join(path))
 	}
 	return nil
+}
+
+// foretell says which work this machine will get. The worker has joined, so a failure only costs that line.
+func foretell(ctx context.Context, term *cli.Terminal, f *client.Farm, c *worker.Config, id [32]byte) {
+	class, err := engine.Fingerprint(ctx, engine.Native, true)
+	if err != nil {
+		return
+	}
+	if line, _ := toolclass.Foretell(ctx, f, client.Worker{ID: hex.EncodeToString(id[:]), Pool: c.Pool, Operator: c.Operator, Machine: c.Machine, Class: class}); line != "" {
+		term.Say("%s", line)
+	}
 }
 
 // key opens the worker's key. It makes one for a worker that has not joined yet.

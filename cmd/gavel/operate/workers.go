@@ -15,6 +15,7 @@ import (
 	"gavel/cmd/gavel/cli"
 	"gavel/cmd/gavel/internal/connect"
 	"gavel/cmd/gavel/internal/table"
+	"gavel/cmd/gavel/internal/toolclass"
 	"gavel/cmd/gavel/joining"
 	"gavel/raftfsm"
 	"gavel/raftfsm/build"
@@ -80,6 +81,10 @@ operator and the build's requester see that work here.
 		}
 		saySuspended(term, shown)
 		saySmallKinds(term, shown)
+		lines, _ := toolclass.Differences(ctx, f, shown) // the list is right without them
+		for _, line := range lines {
+			term.Say("%s", line)
+		}
 		return err
 	}))
 	c.Flags().BoolVar(&all, "all", false, "also list removed workers")

@@ -1,10 +1,11 @@
 //go:build linux
 
 // Package doctor has gavel doctor, which says how well this machine isolates builds. It starts a sandbox
-// exactly as a worker does, and guesses nothing from settings. It talks to no farm and changes no setting.
+// exactly as a worker does, and guesses nothing from settings. It changes no setting.
 package doctor
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"errors"
@@ -18,7 +19,11 @@ import (
 
 	"gavel/api/client"
 	"gavel/cmd/gavel/cli"
+	"gavel/cmd/gavel/cluster"
+	"gavel/cmd/gavel/internal/connect"
+	"gavel/cmd/gavel/internal/toolclass"
 	"gavel/internal/base/sandboxnote"
+	"gavel/raftfsm/build"
 	"gavel/sandbox"
 	"gavel/verify/typed"
 	"gavel/worker/engine"
@@ -36,22 +41,25 @@ type report struct {
 	Machine   machine  `json:"machine"`
 	Sandbox   string   `json:"sandbox"`
 	Isolation string   `json:"isolation"`
-	Problems  []string `json:"problems"` // why the isolation is not full
-	Changes   []string `json:"changes"`  // what to change, beyond what the problems say
-	Notes     []string `json:"notes"`    // differences that do not weaken the isolation
+	Problems  []string `json:"problems"`        // why the isolation is not full
+	Changes   []string `json:"changes"`         // what to change, beyond what the problems say
+	Notes     []string `json:"notes"`           // differences that do not weaken the isolation
+	Tools     string   `json:"tools,omitempty"` // the class of tools, if the sandbox shows the machine's own
+	Work      string   `json:"work,omitempty"`  // which builds the machine gets
 }
 
 // Command makes gavel doctor.
 func Command() *cobra.Command {
 	var config engine.RunnerConfig
-	var asJSON bool
-	c := &cobra.Command{
+	c := connect.Command(&cobra.Command{
 		Use:   "doctor",
 		Short: "say how well this machine isolates builds, and what to change",
 		Long: `Starts a sandbox as a worker would, and says which isolation it reaches and what
-to change. It needs no farm.
+to change. It needs no farm. With --farm it also says whether enough of the
+farm's workers have this machine's tools for it to get builds without an image.
 
   gavel doctor
+  gavel doctor --farm gavel-worker
   systemd-run --scope -p Delegate=yes gavel doctor
   kubectl exec POD -- gavel doctor
 
@@ -64,34 +72,53 @@ and as the worker runs. The second line has the cgroups of gavel's units.
 
 The exit status is 1 if no sandbox starts, and otherwise 0.`,
 		Args: cli.Wants(),
-		RunE: cli.Action(func(ctx context.Context, c *cobra.Command, _ []string) error {
-			if config.Kind = typed.Word(config.Kind); !slices.Contains(engine.Kinds, config.Kind) {
-				return cli.Usage("--sandbox is %q, want one of %s%s", config.Kind, strings.Join(engine.Kinds, ", "), typed.Meant(config.Kind, engine.Kinds))
-			}
-			if config.Runtime != "" && config.Kind == engine.Native {
-				return cli.Usage("--runtime is for --sandbox docker or oci")
-			}
-			r, err := examine(ctx, config)
-			if err != nil {
-				return err
-			}
-			if term := cli.NewTerminal(c); asJSON {
-				err = term.JSON(r)
-			} else {
-				r.print(term)
-			}
-			if err == nil && r.Isolation == none {
-				return &cli.Exit{Code: client.ExitFailed}
-			}
+	}, connect.Role{KeyFlag: cli.KeyFlag, Dial: cluster.Connect}, "print JSON", func(ctx context.Context, call *connect.Call) error {
+		if config.Kind = typed.Word(config.Kind); !slices.Contains(engine.Kinds, config.Kind) {
+			return cli.Usage("--sandbox is %q, want one of %s%s", config.Kind, strings.Join(engine.Kinds, ", "), typed.Meant(config.Kind, engine.Kinds))
+		}
+		if config.Runtime != "" && config.Kind == engine.Native {
+			return cli.Usage("--runtime is for --sandbox docker or oci")
+		}
+		r, err := examine(ctx, config)
+		if err != nil {
 			return err
-		}),
-	}
+		}
+		unknown := r.foretell(ctx, call)
+		if call.JSON {
+			err = call.Term.JSON(r)
+		} else {
+			r.print(call.Term)
+		}
+		if err == nil && r.Isolation == none {
+			return &cli.Exit{Code: client.ExitFailed}
+		}
+		return cmp.Or(err, unknown)
+	})
 	f := c.Flags()
 	f.StringVar(&config.Kind, "sandbox", engine.Native, "the `KIND` of sandbox to try: native, docker or oci")
 	f.StringVar(&config.Runtime, "runtime", "", "the OCI `RUNTIME` for docker or oci, such as crun or runsc")
 	f.StringVar(&config.Dir, "dir", os.TempDir(), "a `DIR` for temporary files, best on the disk of the worker's directory")
-	f.BoolVar(&asJSON, "json", false, "print JSON")
 	return c
+}
+
+// foretell adds the machine's class of tools, and which work it gets. It asks a farm only if --farm is given.
+func (r *report) foretell(ctx context.Context, call *connect.Call) error {
+	if r.Sandbox != engine.Native {
+		r.Work = "only builds with an image, because this sandbox does not show the machine's tools"
+		return nil
+	}
+	class, err := engine.Fingerprint(ctx, r.Sandbox, true)
+	if r.Tools = build.ToolClass(class); err != nil || !call.Command.Flags().Changed("farm") {
+		r.Work = "builds without an image need enough workers with these tools: gavel doctor --farm DIR counts them"
+		return err
+	}
+	f, err := call.Connect(ctx)
+	if err != nil {
+		return err
+	}
+	self, _ := f.Account(ctx) // without an account the machine counts as a newcomer
+	r.Work, err = toolclass.Foretell(ctx, f, client.Worker{ID: fmt.Sprintf("%x", self), Class: class})
+	return err
 }
 
 // examine tries a sandbox in a new directory below c.Dir, and leaves nothing.
@@ -148,7 +175,7 @@ func (r *report) print(term *cli.Terminal) {
 	for _, part := range []struct {
 		label string
 		lines []string
-	}{{"problem", r.Problems}, {"change", r.Changes}, {"note", r.Notes}} {
+	}{{"problem", r.Problems}, {"change", r.Changes}, {"note", r.Notes}, {"tools", strings.Fields(r.Tools)}, {"work", slices.Collect(strings.Lines(r.Work))}} {
 		for _, line := range part.lines {
 			term.Print("%-10s %s", part.label, strings.ReplaceAll(line, "\n", "; "))
 		}

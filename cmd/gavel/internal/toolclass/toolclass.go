@@ -1,0 +1,111 @@
+// Package toolclass tells people which machines get builds without an image. It counts the workers that are present
+// now, for a build with the default number of validators, and takes no account of their stakes.
+package toolclass
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+
+	"gavel/api/client"
+	"gavel/api/words"
+	"gavel/cmd/gavel/cli"
+	"gavel/internal/protocol/sizing"
+	"gavel/raftfsm/build"
+	"gavel/verify/dossier"
+)
+
+// census counts the domains of each class of tools in a pool.
+type census struct {
+	params  *build.Params
+	pool    *build.Pool
+	domains map[string]map[string]bool // by class
+	all     map[string]bool
+}
+
+func take(params *build.Params, pool *build.Pool, workers []*client.Worker) *census {
+	c := &census{params, pool, map[string]map[string]bool{}, map[string]bool{}}
+	for _, x := range workers {
+		w := build.Worker{Pool: x.Pool, Operator: x.Operator, Machine: x.Machine, Class: x.Class, Platforms: x.Platforms}
+		if class := build.ToolClass(w.Class); w.In(pool) && w.Offers(build.PlatformHost) && (x.State == client.WorkerIdle || x.State == client.WorkerBusy) {
+			if c.domains[class] == nil {
+				c.domains[class] = map[string]bool{}
+			}
+			c.domains[class][w.DomainIn(pool)], c.all[w.DomainIn(pool)] = true, true
+		}
+	}
+	return c
+}
+
+func (c *census) large(class string) bool {
+	return c.pool.LargeEnough(c.params, client.DefaultValidators, len(c.domains[class]), len(c.all))
+}
+
+// says returns how many domains have a class, and which work that class gets.
+func (c *census) says(class string) string {
+	work := "they get builds with and without an image"
+	switch {
+	case len(c.domains) == 1 || c.large(class):
+	case slices.ContainsFunc(slices.Collect(maps.Keys(c.domains)), c.large):
+		work = "that is too few, so they get only builds with an image"
+	default:
+		work = "no class is large enough, so all classes share the builds without an image. If their results differ, nobody is paid or fined"
+	}
+	return fmt.Sprintf("in pool %s, the tools %s are those of %d of %s: %s", c.pool.Name, cli.Visible(class), len(c.domains[class]), words.Count(len(c.all), c.pool.Domain.String()), work)
+}
+
+// censuses counts each pool that has workers of its own. It returns nothing under rules without classes.
+func censuses(ctx context.Context, f *client.Farm, workers func(firstPool string) []*client.Worker) (all []*census, _ error) {
+	info, err := f.Info(ctx)
+	if err != nil || !build.Rules(info.Rules).Has(build.RuleOneClass) {
+		return nil, err
+	}
+	g, err := dossier.ReadGenesis(info.Genesis)
+	if err != nil {
+		return nil, err
+	}
+	list := workers(sizing.WorkersPool(info.Pools))
+	for _, p := range info.Pools {
+		if slices.ContainsFunc(list, func(w *client.Worker) bool { return w.Pool == p.Name }) {
+			all = append(all, take(&g.Params, sizing.Rules(p), list))
+		}
+	}
+	return all, nil
+}
+
+// Foretell says which work a machine with the class of self gets, or returns "" under rules without classes. If the
+// farm lists a worker of that ID, this one takes its place. Without a pool it joins the default one.
+func Foretell(ctx context.Context, f *client.Farm, self client.Worker) (string, error) {
+	workers, err := f.Workers(ctx)
+	if err != nil {
+		return "", err
+	}
+	if i := slices.IndexFunc(workers, func(w *client.Worker) bool { return w.ID == self.ID }); i >= 0 {
+		self.Pool, self.Operator, self.Machine = workers[i].Pool, workers[i].Operator, workers[i].Machine
+		workers = slices.Delete(workers, i, i+1)
+	}
+	self.State, self.Platforms = client.WorkerIdle, []string{build.PlatformHost}
+	all, err := censuses(ctx, f, func(firstPool string) []*client.Worker {
+		self.Pool = cmp.Or(self.Pool, firstPool)
+		return append(workers, &self)
+	})
+	if i := slices.IndexFunc(all, func(c *census) bool { return c.pool.Name == self.Pool }); i >= 0 && len(all[i].all) > 0 {
+		return "with this machine " + all[i].says(build.ToolClass(self.Class)), nil
+	}
+	return "", err
+}
+
+// Differences returns a line for each class of tools of each pool that has several.
+func Differences(ctx context.Context, f *client.Farm, workers []*client.Worker) (lines []string, _ error) {
+	all, err := censuses(ctx, f, func(string) []*client.Worker { return workers })
+	for _, c := range all {
+		for _, class := range slices.Sorted(maps.Keys(c.domains)) {
+			if len(c.domains) > 1 {
+				lines = append(lines, c.says(class))
+			}
+		}
+	}
+	return lines, err
+}
