@@ -89,15 +89,15 @@ func worstLoss(t *testing.T, lane build.Lane, rules build.Rules, builds int) (wo
 }
 
 // The fine for a lapse waits for the paid time. The worker's stake is held meanwhile, also while the build is queued.
-func TestLapseCostsFourTimesThePay(t *testing.T) {
+func TestLapseCostsTwiceThePay(t *testing.T) {
 	for name, c := range map[string]struct {
 		declared int64
 		seat     uint32
 		sample   uint32
 		want     escrow.Credits // the runs take 1 s, and the successor's rate is 9,000
 	}{
-		"a validator":             {60_000, 1, 1_000_000, 4 * 20 * 1_020},
-		"a builder":               {60_000, 0, 1_000_000, 4 * 9 * 1_020},
+		"a validator":             {60_000, 1, 1_000_000, 2 * 20 * 1_020},
+		"a builder":               {60_000, 0, 1_000_000, 20 * 1_020}, // twice its own rate is less
 		"a run that is underpaid": {1, 0, 1_000, 20 * 1_020},
 	} {
 		f := rateFarm(t, farmOptions{}, 7_000, 8_000, 9_000, 10_000, 11_000, 12_000, 13_000, 14_000)
@@ -119,7 +119,7 @@ func TestLapseCostsFourTimesThePay(t *testing.T) {
 
 // If nobody reports a time, a lapse costs by the farm time that the requester pays for.
 func TestLapseInACancelledBuild(t *testing.T) {
-	for awarded, want := range map[bool]escrow.Credits{true: 4 * 9 * 3_020, false: 0} {
+	for awarded, want := range map[bool]escrow.Credits{true: 2 * 9 * 3_020, false: 0} {
 		f := rateFarm(t, farmOptions{}, 7_000, 8_000, 9_000, 10_000, 11_000, 12_000, 13_000)
 		id := f.submit(0, f.sized(60_000))
 		tell := func(w int, what build.Type) {
@@ -193,5 +193,22 @@ func TestOnlyAPromiseIsPaidByItsFinish(t *testing.T) {
 		if b := f.runTimed(id, c.took, takes(c.took)); f.builderOf(id) != 0 || b.Payment != c.want {
 			t.Errorf("%s: worker %d is paid %v, want worker 0 and %v", name, f.builderOf(id), b.Payment, c.want)
 		}
+	}
+}
+
+// A validator fails a flaky test. It pays the whole dispute only if no other worker ever fails it.
+func TestOddResultThatAnotherHadCostsLess(t *testing.T) {
+	for again, fees := range map[bool]escrow.Credits{false: 8, true: 2} {
+		f := rateFarm(t, farmOptions{workers: 10}, risingRates(10)...)
+		b := f.runTimed(f.submit(0, f.sized(1_000)), 1_000, func(a *build.Attempt) timedRun {
+			if a.Round == build.RoundFirst && a.Seat == 1 || again && a.Round == build.RoundRecheck && a.Worker == build.AccountID(f.workers[0]) {
+				return timedRun{millis: 1_000, content: "failed"}
+			}
+			return timedRun{millis: 1_000}
+		})
+		if got := gained(b, b.Attempts[1].Worker); b.Verdict != build.Judged || got != -fees*20*1_020 {
+			t.Errorf("the builder's recheck fails too (%v): %v, and the validator got %v, want a fine of %d fees", again, b.Verdict, got, fees)
+		}
+		f.same()
 	}
 }

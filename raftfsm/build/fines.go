@@ -12,8 +12,11 @@ import (
 // by a declared size, a maximum price or a value at risk. docs/reference/PROTOCOL.md, 9.2, has the table.
 
 const (
-	// lapseFees is what a lapse in a rate pool or an ask that stays shut costs, as a multiple of a run's pay.
-	lapseFees = 4
+	// chanceFees is what bad luck costs, as a multiple of a run's pay: a lapse in a rate pool, or an odd result that
+	// another worker had too. With 4, some workers in lab/attack's model lose more than a tenth of their earnings.
+	chanceFees = 2
+	// shutAskFees is what an ask that stays shut costs, likewise.
+	shutAskFees = 4
 	// riskTimes is how many times the requester's bill the value at risk may add to a fine.
 	riskTimes = 8
 )
@@ -33,6 +36,14 @@ func (b *Build) finedBy(e *Env, a *Attempt) *Params {
 	return &own
 }
 
+// oddTwice says that another worker had an attempt's result too, in any round. A flaky command mostly leaves that
+// record, and its requester pays the rest of the dispute. Accomplices who imitate it each lose a fine and their fees.
+func (b *Build) oddTwice(a *Attempt) bool {
+	return b.Rules.Has(RuleFinesFollowPay) && slices.ContainsFunc(b.Attempts, func(o Attempt) bool {
+		return o.Worker != a.Worker && o.State == AttemptOpened && o.Result() == a.Result()
+	})
+}
+
 // lapseFine is what it costs to leave a run. By time that is a multiple of the run's pay, and at least the validators'
 // rate for the time that others took: a run whose declaration is too short may be paid for less.
 func (b *Build) lapseFine(e *Env, a *Attempt) escrow.Credits {
@@ -49,10 +60,12 @@ func (b *Build) lapseFine(e *Env, a *Attempt) escrow.Credits {
 	}
 	if b.Verdict == Cancelled && b.Builder() != nil {
 		a = b.Builder()
+	} else if b.toolsDiffer() {
+		return 0 // the run would have earned nothing
 	} else if !slices.ContainsFunc(b.Attempts, func(o Attempt) bool { return o.State == AttemptOpened }) {
 		return 0 // nobody knows how long the command takes, and the fault may be the build's
 	}
-	return min(most, max(lapseFees*b.runCost(e.Pool, rate, a), r.Cost(r.ValidatorRate, b.Terms.Size, median(b.reports(e.Pool, a)))))
+	return min(most, max(chanceFees*b.runCost(e.Pool, rate, a), r.Cost(r.ValidatorRate, b.Terms.Size, median(b.reports(e.Pool, a)))))
 }
 
 // fineLapses takes the fines that have waited for the paid time. Their stakes are still held.
@@ -123,7 +136,7 @@ func (e *Env) askForfeit() escrow.Credits {
 	case !e.Rules.Has(RuleFinesFollowPay):
 		return e.Pool.askStake()
 	case e.Pool.Lane == LaneRate:
-		return lapseFees * e.Pool.Rate.ValidatorRate
+		return shutAskFees * e.Pool.Rate.ValidatorRate
 	}
-	return min(e.Pool.askStake(), lapseFees*e.Params.ValidatorFee)
+	return min(e.Pool.askStake(), shutAskFees*e.Params.ValidatorFee)
 }

@@ -28,7 +28,7 @@ func (b *Build) shareDispute(e *Env, losses map[int]escrow.Credits) {
 	}
 	n := escrow.Credits(len(losses))
 	for i := range b.Attempts {
-		if loss, ok := losses[i]; ok {
+		if loss, ok := losses[i]; ok && !b.oddTwice(&b.Attempts[i]) {
 			losses[i] = max(loss, min(b.Stake, (b.Terms.leastStake(b.finedBy(e, &b.Attempts[i]), b.Rules)+n-1)/n))
 		}
 	}

@@ -211,7 +211,11 @@ const oddFees = 3
 // not slashed for it. The builder pays twice what a forger could expect to gain,
 // computed from the same odds as the stake.
 func (b *Build) fine(e *Env, a *Attempt) escrow.Credits {
-	least := min(b.Stake, b.oddFine()*b.finedBy(e, a).ValidatorFee)
+	fees := b.oddFine()
+	if b.oddTwice(a) {
+		fees = chanceFees
+	}
+	least := min(b.Stake, fees*b.finedBy(e, a).ValidatorFee)
 	if a.Round != RoundFirst || a.Seat != 0 {
 		return least
 	}

@@ -94,6 +94,16 @@ func (j *judge) finedFee(a at) escrow.Credits {
 	return j.t.Params.ValidatorFee
 }
 
+// hadByAnother reports whether an odd result has the lower fine, because another worker has opened it too.
+func (j *judge) hadByAnother(a at) bool {
+	for i := range j.b.Attempts {
+		if o := (at{&j.b.Attempts[i], i}); o.opened() && o.Worker != a.Worker && o.result() == a.result() {
+			return j.has(build.RuleFinesFollowPay)
+		}
+	}
+	return false
+}
+
 // lapseFine returns the fine for leaving a run.
 func (j *judge) lapseFine(a at) escrow.Credits {
 	most := min(j.b.Stake, j.mostFee())
@@ -107,10 +117,10 @@ func (j *judge) lapseFine(a at) escrow.Credits {
 	}
 	if j.stopped() {
 		a = *j.attempts.winner
-	} else if j.openings() == 0 {
+	} else if j.openings() == 0 || j.ending.unpaid {
 		return 0
 	}
-	return min(most, max(4*j.cost(rate, j.paidTime(a)), j.cost(v, lowerMedian(j.othersTimes(a)))))
+	return min(most, max(2*j.cost(rate, j.paidTime(a)), j.cost(v, lowerMedian(j.othersTimes(a)))))
 }
 
 // forfeit returns the fine for a bid that was not opened.

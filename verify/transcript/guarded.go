@@ -88,7 +88,7 @@ func (j *judge) shareDispute(losses map[int]escrow.Credits) {
 	}
 	k, n := escrow.Credits(min(j.b.Terms.Validators, build.MaxSeats)), escrow.Credits(len(losses))
 	for i := range losses {
-		if a := (at{&j.b.Attempts[i], i}); j.staked(i) {
+		if a := (at{&j.b.Attempts[i], i}); j.staked(i) && !j.hadByAnother(a) {
 			all := (k+1)*j.finedFee(a) + (2*k+1)*j.panelFee(j.finedFee(a))
 			losses[i] = max(losses[i], min(j.b.Stake, (all+n-1)/n))
 		}

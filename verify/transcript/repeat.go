@@ -159,6 +159,9 @@ func (j *judge) losses() map[int]escrow.Credits {
 			continue
 		}
 		fine := j.fineOf(a)
+		if j.hadByAnother(a) {
+			fine = 2 * j.finedFee(a)
+		}
 		if w := j.attempts.winner; w != nil && w.index == a.index {
 			deterrent, _ := j.deterrent(*w)
 			fine = max(fine, deterrent)
