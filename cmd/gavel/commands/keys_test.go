@@ -66,7 +66,7 @@ var speaking = map[string]string{
 	"account deposit": "alice 1 --reference r", "account transfer": "alice 1", "worker unstake": "worker-1",
 	"account payout": "1", "account payout list": "", "account payout cancel": "gv1234", "treasurer set": "own.pub", "treasurer list": "",
 	"treasurer run": "--bank true", "treasurer send": "gv1234", "treasurer confirm": "gv1234", "treasurer return": "gv1234",
-	"pool list": "", "pool show": "free", "pool verify": "free", "pool create": "free",
+	"pool list": "", "pool show": "free", "pool verify": "free", "pool create": "free", "pool set": "free --close", "doctor": "",
 	"team list": "", "team set": "web alice", "team remove": "web", "team uploads": "web shared", "team withdrawn": "",
 	"lease list": "", "lease bid": "--price 1", "lease lend": "--to alice", "ticket list": "", "ticket buy": "1",
 	"lease sell": "--price 1", "lease buy": "1 --price 1", "lease withdraw": "1", "ticket sell": "1 --price 1", "ticket withdraw": "1",

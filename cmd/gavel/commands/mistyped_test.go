@@ -36,7 +36,7 @@ func TestMistypedWords(t *testing.T) {
 		"keys generate alice":                      "did you mean `gavel keys new`?",
 		"cluster stauts":                           "did you mean `gavel cluster status`?",
 		"worker rm worker-1":                       "did you mean `gavel worker remove`?",
-		"pool frobnicate":                          "The commands of gavel pool are create, list, show, verify",
+		"pool frobnicate":                          "The commands of gavel pool are create, list, set, show, verify",
 		"submit --ouput app . -- make":             "unknown flag: --ouput; did you mean --output?",
 		"submit --max_price 3 . -- make":           "unknown flag: --max_price; did you mean --max-price?",
 		"submit -output app . -- make":             "did you mean --output?",

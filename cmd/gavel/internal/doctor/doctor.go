@@ -79,11 +79,18 @@ The exit status is 1 if no sandbox starts, and otherwise 0.`,
 		if config.Runtime != "" && config.Kind == engine.Native {
 			return cli.Usage("--runtime is for --sandbox docker or oci")
 		}
+		var farm *client.Farm
+		var err error
+		if call.Command.Flags().Changed("farm") {
+			if farm, err = call.Connect(ctx); err != nil {
+				return err
+			}
+		}
 		r, err := examine(ctx, config)
 		if err != nil {
 			return err
 		}
-		unknown := r.foretell(ctx, call)
+		unknown := r.foretell(ctx, farm)
 		if call.JSON {
 			err = call.Term.JSON(r)
 		} else {
@@ -101,19 +108,15 @@ The exit status is 1 if no sandbox starts, and otherwise 0.`,
 	return c
 }
 
-// foretell adds the machine's class of tools, and which work it gets. It asks a farm only if --farm is given.
-func (r *report) foretell(ctx context.Context, call *connect.Call) error {
+// foretell adds the machine's class of tools, and which work it gets. f may be nil.
+func (r *report) foretell(ctx context.Context, f *client.Farm) error {
 	if r.Sandbox != engine.Native {
 		r.Work = "only builds with an image, because this sandbox does not show the machine's tools"
 		return nil
 	}
 	class, err := engine.Fingerprint(ctx, r.Sandbox, true)
-	if r.Tools = build.ToolClass(class); err != nil || !call.Command.Flags().Changed("farm") {
+	if r.Tools = build.ToolClass(class); err != nil || f == nil {
 		r.Work = "builds without an image need enough workers with these tools: gavel doctor --farm DIR counts them"
-		return err
-	}
-	f, err := call.Connect(ctx)
-	if err != nil {
 		return err
 	}
 	self, _ := f.Account(ctx) // without an account the machine counts as a newcomer
