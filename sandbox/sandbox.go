@@ -98,6 +98,9 @@ type Spec struct {
 	// Lost returns how long other load on the machine has delayed the command so far. The runner extends the
 	// time limit by that amount. Lost may be nil.
 	Lost func() time.Duration
+	// Started, unless nil, is called when the command starts, with the machine's id of the process whose descendants
+	// are the command's. A runner that cannot find that process does not call it. It must return at once.
+	Started func(first int)
 	// If Yield is not nil, the command runs at the lowest priority until the Yield context ends. A runner
 	// without cgroups cannot raise the priority again.
 	Yield context.Context
@@ -172,7 +175,10 @@ type Result struct {
 	// SetupNanos is the time until the command started, and RunNanos is how long
 	// it ran. Both use the monotonic clock.
 	SetupNanos, RunNanos int64
-	LogTruncated         bool
+	// CPUNanos is the processor time of the command's processes that have ended and were waited for. It is 0 if
+	// the sandbox was killed with the command.
+	CPUNanos     int64
+	LogTruncated bool
 }
 
 // Note adds a sentence to Detail.

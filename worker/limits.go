@@ -64,7 +64,7 @@ const (
 	// lostMost is the longest delay that builds in extra slots may cause to another build under older rules.
 	// The worker extends that build's time limit by the delay, but the farm waits only for the original limit
 	// plus a grace period (one minute by default). Both the delay and the commitment must fit into that
-	// period.
+	// period. For the same reason it bounds how far waiting for a processor lengthens a run in a rate pool.
 	lostMost = 30 * time.Second
 	// Extra slots are granted at once only if every running build has a time limit of at least
 	// sharedLeast. A build with a shorter limit ends soon anyway.

@@ -1,6 +1,7 @@
 package worker
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"maps"
@@ -15,6 +16,7 @@ import (
 	"gavel/raftfsm/wire"
 	"gavel/sandbox"
 	"gavel/worker/engine"
+	"gavel/worker/load"
 )
 
 // These are the smallest limits that a sandbox runs with. A smaller declared
@@ -63,7 +65,7 @@ func (a allowance) limits(of *action.Action) sandbox.Limits {
 }
 
 // sizedRunner is the sandbox runner of one job. It keeps each command within the job's allowance, and
-// records each command's run time.
+// records each command's run time. In a rate pool that time, also in the Result, is without waiting for a processor.
 type sizedRunner struct {
 	sandbox.Runner
 	allowance allowance
@@ -74,23 +76,25 @@ type sizedRunner struct {
 	mu    sync.Mutex
 	ran   map[string]time.Duration // run times, by the command's output directory; guarded by mu
 	spent time.Duration            // total run time of a shift's rows, without sandbox setup and delays; guarded by mu
+	until time.Time                // when the job must end however long it has waited, apart from heldUp; guarded by mu
 }
 
 // Run implements sandbox.Runner.
 func (r *sizedRunner) Run(ctx context.Context, s sandbox.Spec) (sandbox.Result, error) {
 	own := s.Limits.WithDefaults()
 	s.Limits = r.allowance.narrow(own)
-	var before time.Duration
-	shared := r.heldUp != nil && r.allowance.millis > 0
-	if shared {
-		before = r.heldUp()
-		r.mu.Lock()
-		s.Limits.TimeMillis = min(s.Limits.TimeMillis, r.allowance.millis-r.spent.Milliseconds())
-		r.mu.Unlock()
+	before := r.delays()
+	var watch *load.Stopwatch
+	if r.allowance.millis > 0 {
+		watch = r.discountWaiting(&s)
 	}
 	res, err := sandbox.Result{Status: sandbox.Timeout, Detail: "the time of the shift was over before this action began"}, error(nil)
 	if s.Limits.TimeMillis > 0 {
 		res, err = r.Runner.Run(ctx, s)
+	}
+	undelayed := max(0, time.Duration(res.RunNanos)-(r.delays()-before))
+	if watch != nil {
+		res.RunNanos = int64(watch.Stop(time.Duration(res.RunNanos), time.Duration(res.CPUNanos)))
 	}
 	if res.Status == sandbox.Timeout && s.Limits.TimeMillis < own.TimeMillis || res.Status == sandbox.OOM && s.Limits.MemoryBytes < own.MemoryBytes {
 		res.Detail += "; this limit follows from the size that the build declares"
@@ -101,10 +105,34 @@ func (r *sizedRunner) Run(ctx context.Context, s sandbox.Spec) (sandbox.Result, 
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.ran[s.OutputDir] = time.Duration(res.RunNanos)
-	if shared {
-		r.spent += max(0, time.Duration(res.RunNanos)-(r.heldUp()-before))
-	}
+	r.spent += min(time.Duration(res.RunNanos), undelayed)
 	return res, err
+}
+
+// delays is heldUp, or 0 for a job that is no shift.
+func (r *sizedRunner) delays() time.Duration {
+	if r.heldUp == nil {
+		return 0
+	}
+	return r.heldUp()
+}
+
+// discountWaiting sets the time limit of a command in a rate pool, so that waiting for a processor does not count. The
+// farm's bound does not grow by waiting, so the job still ends lostMost after its allowance.
+func (r *sizedRunner) discountWaiting(s *sandbox.Spec) *load.Stopwatch {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	now := time.Now().Add(-r.delays()) // the farm does give time for builds in extra slots
+	if r.until.IsZero() {
+		r.until = now.Add(time.Duration(r.allowance.millis)*time.Millisecond + lostMost)
+	}
+	left := r.until.Sub(now)
+	if r.heldUp != nil {
+		s.Limits.TimeMillis = min(s.Limits.TimeMillis, r.allowance.millis-r.spent.Milliseconds(), left.Milliseconds())
+	}
+	watch, spare := &load.Stopwatch{Cores: float64(cmp.Or(s.Limits.Quota(), 1000)) / 1000}, max(0, left-s.Limits.Timeout())
+	s.Started, s.Lost = watch.Start, func() time.Duration { return min(watch.Waited(), spare) }
+	return watch
 }
 
 // runTime returns how long the command with this output directory ran.

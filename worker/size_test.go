@@ -123,6 +123,27 @@ func TestShiftSaysTheTimeOfAllRows(t *testing.T) {
 	check("stopped between rows", time.Second, func(l *assignment) { l.allowance.millis = 2000 }, 2000, build.StatusTimeout)
 }
 
+// A run in a rate pool is timed by a stopwatch. Waiting never takes a shift beyond the farm's bound.
+func TestWaitingEndsBeforeTheFarmsBound(t *testing.T) {
+	b := newBench(t, nil)
+	r := &sizedRunner{Runner: timeExtendingRunner{b.runner, newNeighbours(1, 0)}, allowance: allowance{millis: 10_000, cpuMillis: 2000},
+		heldUp: func() time.Duration { return 0 }, ran: map[string]time.Duration{}}
+	var limit time.Duration
+	b.runner.run = func(_ context.Context, s sandbox.Spec) (sandbox.Result, error) {
+		if limit = s.Limits.Timeout() + s.Lost(); s.Started == nil {
+			t.Error("nobody watches the command")
+		}
+		return sandbox.Result{Status: sandbox.Exited, RunNanos: int64(time.Second), CPUNanos: int64(6 * time.Second)}, nil
+	}
+	if res, err := r.Run(t.Context(), sandbox.Spec{}); err != nil || res.RunNanos != int64(3*time.Second) || limit != 10*time.Second {
+		t.Errorf("6 s of processor time on 2 cores count as %v, with a limit of %v: %v", time.Duration(res.RunNanos), limit, err)
+	}
+	r.until = r.until.Add(-lostMost - 5*time.Second) // it has waited so long
+	if _, err := r.Run(t.Context(), sandbox.Spec{}); err != nil || limit <= 0 || limit > 5*time.Second {
+		t.Errorf("the next row has a limit of %v, want at most 5 s: %v", limit, err)
+	}
+}
+
 // An action that names no CPUs has all of them in other pools, so its own timeout can come as a surprise.
 func TestTimeoutNamesTheDeclaredCores(t *testing.T) {
 	b := newBench(t, nil)

@@ -25,10 +25,14 @@ func (f timeExtendingRunner) Run(ctx context.Context, s sandbox.Spec) (sandbox.R
 	}
 	t := f.neighbours.begin(s.Limits, spare)
 	defer t.end()
-	s.Lost = t.lost
+	if waited := s.Lost; waited != nil { // both measure the same delay
+		s.Lost = func() time.Duration { return max(t.lost(), waited()) }
+	} else {
+		s.Lost = t.lost
+	}
 	if s.Yield != nil {
 		var stop func() bool
-		s.Lost, stop = f.neighbours.withWait(t.lost, s.Yield)
+		s.Lost, stop = f.neighbours.withWait(s.Lost, s.Yield)
 		defer stop()
 	}
 	return f.Runner.Run(ctx, s)

@@ -29,6 +29,8 @@ type Course struct {
 	// OutOfMemory is set if the runner itself saw that the kernel killed a process for
 	// memory.
 	OutOfMemory bool
+	// First returns the machine's id of PID 1, if the runner knows it. It must be set before Watch if the Spec has Started.
+	First func() (pid int, ok bool)
 
 	began  time.Time
 	spec   sandbox.Spec
@@ -88,6 +90,11 @@ func (c *Course) Watch(ctx context.Context, ended <-chan error, kill func()) err
 		case c.startedAt = <-starts:
 			starts = nil
 			deadline.Reset(c.spec.Limits.Timeout())
+			if c.spec.Started != nil {
+				if pid, ok := c.First(); ok {
+					c.spec.Started(pid)
+				}
+			}
 		case c.endedAt = <-ends:
 			ends = nil
 			deadline.Reset(KillTimeout) // PID 1 is exiting
@@ -122,7 +129,7 @@ func (c *Course) Watch(ctx context.Context, ended <-chan error, kill func()) err
 // which the streams ended, and how says what else is known about the container's end.
 func (c *Course) Result(oomKilled func() bool, drained error, how string) (sandbox.Result, error) {
 	rep := c.Report.Report()
-	res := sandbox.Result{LogTruncated: c.Log.Truncated()}
+	res := sandbox.Result{LogTruncated: c.Log.Truncated(), CPUNanos: rep.CPUNanos}
 	c.times(&res)
 	switch {
 	case c.OutOfMemory, rep.Ended && rep.OOMKills > 0:

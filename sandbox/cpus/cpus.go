@@ -1,6 +1,6 @@
 // Package cpus controls which CPUs a command sees and uses. It distributes commands over
 // the machine's CPUs, binds them, and writes the files that replace those of /proc and
-// /sys. It mounts nothing and limits no CPU time; the runners do that. For the same count
+// /sys. It reads their processor time. It mounts nothing and limits no CPU time; the runners do that. For the same count
 // and model of CPU, the files are the same on every machine and at any time.
 package cpus
 
@@ -88,4 +88,11 @@ func (s *Spread) Take(n int) ([]int, error) {
 	}
 	slices.Sort(taken)
 	return taken, nil
+}
+
+// ChildrenNanos returns the processor time of all descendants of this process that have ended and were waited for.
+func ChildrenNanos() int64 {
+	var use unix.Rusage
+	_ = unix.Getrusage(unix.RUSAGE_CHILDREN, &use) // fails only for wrong arguments
+	return use.Utime.Nano() + use.Stime.Nano()
 }

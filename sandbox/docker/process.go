@@ -164,6 +164,15 @@ func (p *process) follow(ctx context.Context) (sandbox.Result, error) {
 			ended <- err
 		}
 	}()
+	p.course.First = func() (int, bool) {
+		asking, cancel := context.WithTimeout(ctx, time.Second) // the command runs meanwhile
+		defer cancel()
+		found, err := p.r.engine.ContainerInspect(asking, p.container)
+		if err != nil || found.State == nil {
+			return 0, false
+		}
+		return found.State.Pid, container.Holds(found.State.Pid, p.id) // the engine may count processes in another namespace
+	}
 	if err := p.course.Watch(ctx, ended, func() { p.kill(ctx) }); errors.Is(err, container.ErrUndead) {
 		return sandbox.Result{}, container.Unavailable(fmt.Errorf("container %s is still running %v after SIGKILL; inspect it with docker ps", p.container, container.KillTimeout))
 	} else if err != nil {

@@ -17,7 +17,7 @@ import (
 func (c *command) result(ctx context.Context, s sandbox.Spec, log *sandbox.CappedLog) (sandbox.Result, error) {
 	res := sandbox.Result{SetupNanos: int64(c.setup), RunNanos: int64(time.Since(c.start) - c.setup)}
 	if c.end != nil && c.end.Nanos > 0 {
-		res.RunNanos = c.end.Nanos
+		res.RunNanos, res.CPUNanos = c.end.Nanos, c.end.CPU
 	}
 	if err := c.judge(&res, s, log); err != nil {
 		return sandbox.Result{}, err

@@ -133,6 +133,11 @@ func (r *Runner) attempt(ctx context.Context, plan *box.Plan, s sandbox.Spec, k 
 	}
 	ready := func() {
 		c.yield(r, s)
+		if s.Started != nil {
+			if first, ok := c.pid(); ok {
+				s.Started(first)
+			}
+		}
 		if len(s.Argv) > 0 && !c.again { // a Spec without Argv only tests whether cgroups work
 			r.makeSpare()
 		}

@@ -69,6 +69,7 @@ func (p *process) execute(ctx context.Context, order pid1.Order, uid int) (_ san
 		<-p.reported
 		ended <- awaitExit(first)
 	}()
+	p.course.First = func() (int, bool) { return pid, container.Holds(pid, p.run) }
 	raise := p.lower()
 	defer raise()
 	if err := p.course.Watch(ctx, ended, func() { raise(); p.kill() }); err != nil { // a process needs a processor to die

@@ -1,6 +1,6 @@
 // Package load reads how busy this machine is. It owns the parsing of what the kernel
-// reports about memory and processors. It never judges whether that is enough. A value that
-// it cannot read is an error and never a guess.
+// reports about memory and processors. It never judges whether that is enough. A value of
+// the machine that it cannot read is an error and never a guess.
 package load
 
 import (

@@ -61,7 +61,12 @@ func ends(t *testing.T, h *harness) {
 		h.run(t, s).wantLog(t, "tool a\n")
 	})
 	t.Run("times", func(t *testing.T) {
-		o := h.script(t, "sleep 1")
+		s, first := h.spec(t, "i=0; while [ $i -lt 20000 ]; do i=$((i+1)); done; sleep 1", nil), 0
+		s.Started = func(pid int) { first = pid }
+		o := h.run(t, s)
+		if o.CPUNanos < int64(time.Millisecond) || o.CPUNanos >= o.RunNanos+o.SetupNanos || first <= 1 {
+			t.Errorf("%v of processor time below process %d", time.Duration(o.CPUNanos), first)
+		}
 		// The runner may notice the start a little late, but it never reports the end
 		// early.
 		if o.RunNanos <= 0 || o.SetupNanos <= 0 || o.RunNanos+o.SetupNanos < int64(time.Second) || o.RunNanos > int64(patience) {

@@ -66,7 +66,7 @@ func timeBuilds(ctx context.Context, f *farms, o options) (err error) {
 	case o.runs < 1 || o.warm < 0:
 		return errors.New("-runs must be at least 1, and -warm must be at least 0")
 	case len(o.ways) == 1:
-		return errors.New("none of the chosen ways runs the chosen builds: the way \"priced\" runs only the build \"wide\", and \"rate\" runs only \"many\" and \"chain\"")
+		return errors.New("none of the chosen ways runs the chosen builds: the way \"priced\" runs only the build \"wide\", and \"rate\" runs only \"c\", \"many\" and \"chain\"")
 	}
 	for _, program := range []string{"bazel", "cc"} {
 		if _, err := exec.LookPath(program); err != nil {
@@ -107,7 +107,15 @@ func timeBuilds(ctx context.Context, f *farms, o options) (err error) {
 // measure runs each build in each way, round after round. Rounds up to 0 are not counted. The
 // first is only local: Bazel starts in it and analyses the builds.
 func measure(ctx context.Context, o options, ws *workspace, doors map[string]door) (results, error) {
-	got, billed := results{}, map[string]bool{}
+	got, billed, needs := results{}, map[string]bool{}, map[string]float64{}
+	if c := builds[0]; slices.ContainsFunc(o.ways, func(w way) bool { return w.billed && w.runs(c) }) && o.builds[0].name == c.name {
+		seconds, err := compilerSeconds(ctx, ws.dir)
+		if err != nil {
+			return nil, err
+		}
+		fmt.Fprintf(os.Stderr, "the compiler needs %.1f s of processor time\n", seconds)
+		needs[c.name] = seconds
+	}
 	for round := -o.warm; round <= o.runs; round++ {
 		label := "warming"
 		if round > 0 {
@@ -124,7 +132,7 @@ func measure(ctx context.Context, o options, ws *workspace, doors map[string]doo
 					s.confirm, err = doors[w.name].confirm(ctx, began)
 				}
 				if err == nil && w.billed {
-					s.paid, s.worked, err = doors[w.name].bills(ctx, w.name, billed, round > 0)
+					s.paid, s.worked, err = doors[w.name].bills(ctx, w.name, billed, round > 0, needs[b.name])
 				}
 				if err != nil {
 					return nil, fmt.Errorf("build %s, way %s: %w", b, w, err)

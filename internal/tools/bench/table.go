@@ -73,8 +73,8 @@ func (r results) printCosts(to io.Writer) error {
 			if len(runs) == 0 || !w.billed {
 				continue
 			}
-			if b.name == "many" { // an action of the chain is a build, and pays the pool's fixed part alone
-				aim = fmt.Sprintf("%.1f", float64(costAim))
+			if costAims[b.name] > 0 {
+				aim = fmt.Sprintf("%.1f", costAims[b.name])
 			}
 			fmt.Fprintf(table, "%s%s\t%s\t%.4f\t%.4f\t%.2f\t%s\n", head, b, w, median(runs, paid), median(runs, worked), median(runs, cost), aim)
 			head = ""
@@ -93,5 +93,5 @@ func (r results) compared(w way, b build) string {
 	if w.early {
 		what, figure = "with confirm, to ", confirmed
 	}
-	return fmt.Sprintf("%s%s\t%.2f\t%.1f", what, w.against, median(r[cell{w.name, b.name}], figure)/median(other, wall), w.againstAims[b.name])
+	return fmt.Sprintf("%s%s\t%.2f\t%.3g", what, w.against, median(r[cell{w.name, b.name}], figure)/median(other, wall), w.againstAims[b.name])
 }

@@ -17,15 +17,17 @@ type way struct {
 	billed      bool               // its pool pays by time, and its bills are compared with its core-seconds
 }
 
-// costAim bounds what a rate pool charges, as a ratio to the time that its workers have run, each at its rate.
-const costAim = 2
+// costAims bound what a rate pool charges, as a ratio to the time that its workers have run, each at its rate. For
+// the C files that time is the compiler's processor time, and the fixed parts are left out. An action of the chain is a
+// build, and pays the pool's fixed part alone.
+var costAims = map[string]float64{"c": 1.3, "many": 2}
 
 var (
 	usualBuilds     = []string{"c", "wide", "chain"}
 	provisionalAims = map[string]float64{"c": 1.1, "wide": 1.0, "chain": 1.5}
 	confirmedAims   = map[string]float64{"c": 1.1, "wide": 1.1, "chain": 1.1}
 	waitingAims     = map[string]float64{"c": 3.3, "wide": 1.9, "chain": 3.5}
-	pricedAims      = map[string]float64{"wide": 1.3, "many": 1.3, "chain": 1.5}
+	pricedAims      = map[string]float64{"c": 1.15, "wide": 1.3, "many": 1.3, "chain": 1.5}
 
 	local = way{name: "local"}
 	ways  = []way{
@@ -34,7 +36,7 @@ var (
 		{name: "proxy", farm: "private", aims: waitingAims},
 		{name: "token", farm: "private", token: true, builds: usualBuilds, aims: waitingAims},
 		{name: "priced", farm: "priced", flags: []string{"--max-price", "2"}, builds: []string{"wide"}, against: "proxy", againstAims: pricedAims},
-		{name: "rate", farm: "priced", builds: []string{"many", "chain"}, against: "proxy", againstAims: pricedAims, billed: true},
+		{name: "rate", farm: "priced", builds: []string{"c", "many", "chain"}, against: "proxy", againstAims: pricedAims, billed: true},
 		{name: "rate-sampled", farm: "priced", sampled: true, flags: []string{"--verify", "5%"}, builds: []string{"many"}, billed: true},
 	}
 )

@@ -108,6 +108,7 @@ func Main() {
 	if kills > 0 && killedAbove() {
 		fail(oom.ErrAbove)
 	}
+	report(usedLine(cpus.ChildrenNanos()))
 	if status.Signaled() {
 		report(endedLine(0, int(status.Signal()), kills))
 	} else {

@@ -18,16 +18,20 @@ type Report struct {
 	// OOMKills is how many processes the kernel killed because of the container's memory
 	// limit, or -1 if PID 1 could not read that.
 	OOMKills int64
+	// CPUNanos is the processor time of the command's processes that were waited for.
+	CPUNanos int64
 	// Failure says why the command could not be started, if the sandbox is at fault.
 	Failure string
 	// Unlaunched says why the command could not be executed, if its streams are kept apart.
 	Unlaunched string
 }
 
-// maxReportBytes limits how much of standard error is kept. A report has three short lines.
+// maxReportBytes limits how much of standard error is kept. A report has four short lines.
 const maxReportBytes = 4 << 10
 
 func startedLine() string { return "started\n" }
+
+func usedLine(nanos int64) string { return fmt.Sprintf("used %d\n", nanos) }
 
 func endedLine(code, signal int, oomKills int64) string {
 	return fmt.Sprintf("ended %d %d %d\n", code, signal, oomKills)
@@ -60,6 +64,10 @@ func ParseReport(text string) Report {
 			r.Failure = args
 		case "unlaunched":
 			r.Unlaunched = args
+		case "used":
+			if nanos, err := strconv.ParseUint(args, 10, 63); err == nil {
+				r.CPUNanos = int64(nanos)
+			}
 		case "ended":
 			r.parseEnd(args)
 		}
@@ -109,7 +117,7 @@ func (r *ReportReader) Stray() string {
 	var b strings.Builder
 	for line := range strings.Lines(string(r.text)) {
 		verb, _, _ := strings.Cut(strings.TrimSuffix(line, "\n"), " ")
-		if verb != "started" && verb != "failed" && verb != "unlaunched" && verb != "ended" {
+		if verb != "started" && verb != "failed" && verb != "unlaunched" && verb != "used" && verb != "ended" {
 			b.WriteString(line)
 		}
 	}

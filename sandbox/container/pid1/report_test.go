@@ -18,6 +18,8 @@ func TestParseReport(t *testing.T) {
 		startedLine() + endedLine(0, 9, 2): {Started: true, Ended: true, Signal: 9, OOMKills: 2},
 		startedLine() + "ended 3 0":        {Started: true, OOMKills: -1},
 		startedLine() + "ended 3 0 0":      {Started: true, OOMKills: -1},
+		usedLine(7):                        {OOMKills: -1, CPUNanos: 7},
+		"used -7\n":                        {OOMKills: -1},
 		"ended 256 0 0\n":                  {OOMKills: -1},
 		"ended 0 128 0\n":                  {OOMKills: -1},
 		"ended 0 0 -2\n":                   {OOMKills: -1},

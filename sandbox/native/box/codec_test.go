@@ -32,7 +32,7 @@ func TestMessagesSurviveTheirEncoding(t *testing.T) {
 			t.Errorf("%+v became %+v (%v)", p, got, err)
 		}
 	}
-	r := Report{Kind: Signaled, Code: -9, Errno: unix.ENOENT, Nanos: 1 << 50, Kept: true, Text: "why"}
+	r := Report{Kind: Signaled, Code: -9, Errno: unix.ENOENT, Nanos: 1 << 50, CPU: 1 << 49, Kept: true, Text: "why"}
 	if got, err := DecodeReport(r.Encode()); err != nil || got != r {
 		t.Errorf("%+v became %+v (%v)", r, got, err)
 	}

@@ -118,7 +118,9 @@ func (p *Plan) run() Report {
 	err := p.missing
 	if err == nil {
 		var r Report
+		before := cpus.ChildrenNanos() // of a kept box's earlier commands
 		if r, err = p.start(); err == nil {
+			r.CPU = cpus.ChildrenNanos() - before
 			return r
 		}
 	}

@@ -18,13 +18,14 @@ const (
 	Killed                       // from the spawner: the box itself was killed by signal Code
 )
 
-// Report is one message to the runner. Nanos is how long the command ran. Kept means that
-// every process of the command is dead and that the box waits for another plan.
+// Report is one message to the runner. Nanos is how long the command ran, and CPU its processor time in
+// nanoseconds. Kept means that every process of the command is dead and that the box waits for another plan.
 type Report struct {
 	Kind  Kind
 	Code  int32
 	Errno unix.Errno
 	Nanos int64
+	CPU   int64
 	Kept  bool
 	Text  string
 }
@@ -39,15 +40,16 @@ func (r Report) Encode() []byte {
 	e.u64(uint64(int64(r.Code)))
 	e.u64(uint64(r.Errno))
 	e.u64(uint64(r.Nanos))
+	e.u64(uint64(r.CPU))
 	e.bool(r.Kept)
-	e.str(r.Text[:min(len(r.Text), MaxReportBytes-6*8)])
+	e.str(r.Text[:min(len(r.Text), MaxReportBytes-7*8)])
 	return e.b
 }
 
 // DecodeReport decodes what Encode returned.
 func DecodeReport(b []byte) (Report, error) {
 	d := decoder{b: b}
-	r := Report{Kind: Kind(d.max(uint64(Killed))), Code: d.i32(), Errno: unix.Errno(d.max(4095)), Nanos: int64(d.u64()), Kept: d.bool(), Text: d.str()}
+	r := Report{Kind: Kind(d.max(uint64(Killed))), Code: d.i32(), Errno: unix.Errno(d.max(4095)), Nanos: int64(d.u64()), CPU: int64(d.u64()), Kept: d.bool(), Text: d.str()}
 	if d.bad || len(d.b) != 0 || r.Kind == 0 {
 		return Report{}, ErrEncoding
 	}
