@@ -263,6 +263,7 @@ func TestLiarAboutItsClass(t *testing.T) {
 		{"baaaaa", "aaaaax", true},    // across classes, refuted by four of its own
 		{"bbbbaa", "bbbbba", false},   // the fifth claims the class of the honest builder, to have it convicted
 		{"bbbbbaa", "bbbbbba", false}, // the same in a larger pool
+		{"bbbaaa", "uvwxyz", false},   // made-up results split the panel, and earn no fees
 	} {
 		disputes := 0
 		f := newTooledFarm(t, build.LaneSpot, c.declared, 0)

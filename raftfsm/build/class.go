@@ -259,6 +259,13 @@ func (b *Build) toolsMayExplain(e *Env, judged ID) bool {
 	})
 }
 
+// votedAcross says that a build with prices has votes of several classes. Its panel then seldom agrees. If it were paid
+// all the same, made-up results would earn their authors the fees of a dispute.
+func (b *Build) votedAcross(e *Env) bool {
+	votes := b.votes()
+	return b.Classes.across() && !e.house() && slices.ContainsFunc(votes, func(a *Attempt) bool { return !b.Rules.alike(a.Class, votes[0].Class) })
+}
+
 // toolsDiffer says that the build has ended because results differ between classes.
 func (b *Build) toolsDiffer() bool { return b.Reason == ReasonToolsDiffer }
 

@@ -58,6 +58,10 @@ func (b *Build) decidePanel(e *Env) {
 		}
 	}
 	j := b.judgement()
+	if (j.Verdict == NonDeterministic || j.Verdict == EnvironmentDependent) && b.votedAcross(e) {
+		b.conclude(e, Unverified, ReasonToolsDiffer)
+		return
+	}
 	switch j.Verdict {
 	case Unverified:
 		if opened < leastPanel && b.deliverMajority(e) {

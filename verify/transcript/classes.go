@@ -142,3 +142,18 @@ func (j *judge) unrefuted(found [32]byte) bool {
 	}
 	return false
 }
+
+// withoutJudgement ends a build whose panel has judged no result. Across classes, and with prices, nobody is paid for that.
+func (j *judge) withoutJudgement(verdict build.State) {
+	classes := map[string]bool{}
+	for _, a := range j.opened() {
+		if !a.limited() {
+			classes[toolsOf(a.Class)] = true
+		}
+	}
+	if j.across() && !j.house && len(classes) > 1 {
+		j.ending.verdict, j.ending.unpaid = build.Unverified, true
+		return
+	}
+	j.deliverBuilders(verdict)
+}

@@ -69,7 +69,7 @@ func (j *judge) decideRepeat(parties []at) {
 			}
 		}
 		if !known && ended != 1 { // if only one party has a result, the panel alone may contradict it
-			j.deliverBuilders(build.NonDeterministic)
+			j.withoutJudgement(build.NonDeterministic)
 			return
 		}
 		if j.unrefuted(result) {
@@ -83,10 +83,10 @@ func (j *judge) decideRepeat(parties []at) {
 		return
 	}
 	if len(voters) >= 3 && len(votes) == len(voters) {
-		j.deliverBuilders(build.NonDeterministic)
+		j.withoutJudgement(build.NonDeterministic)
 		return
 	}
-	j.deliverBuilders(build.EnvironmentDependent)
+	j.withoutJudgement(build.EnvironmentDependent)
 }
 
 // guilty slashes the parties that twice got the same result, but not the judged one. It slashes
