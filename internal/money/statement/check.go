@@ -4,6 +4,8 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
+	"regexp"
+	"slices"
 	"strings"
 
 	"gavel/internal/base/shortid"
@@ -90,6 +92,9 @@ func (c *Check) Close(lines []byte) (*Checked, error) {
 	if lines, err = typed.Text(lines); err != nil {
 		return nil, fmt.Errorf("reading the statement: %w", err)
 	}
+	if bytes.HasPrefix(slices.Concat(lines, []byte("\n")), []byte(strings.Join(header[:releasedColumns], ",")+"\n")) {
+		wantLines = newColumns.ReplaceAll(wantLines, nil) // an earlier release has written the statement
+	}
 	if err := firstDifference("the statement", lines, wantLines); err != nil {
 		return nil, err
 	}
@@ -103,6 +108,9 @@ func (c *Check) Close(lines []byte) (*Checked, error) {
 	}
 	return &Checked{Issuer: c.books.state.Name(c.issuer), Key: c.key, Later: c.books.later}, nil
 }
+
+// newColumns matches the columns of each line that earlier releases did not write. None of them has a comma.
+var newColumns = regexp.MustCompile(fmt.Sprintf(`(?m)(,[^,\n]*){%d}$`, len(header)-releasedColumns))
 
 // firstDifference names the first line in which a text differs from the log's. The last line feed may be missing.
 func firstDifference(what string, got, want []byte) error {

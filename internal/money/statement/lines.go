@@ -22,6 +22,7 @@ type line struct {
 	// other runs of the build took.
 	coreMillis, rebuildMillis int64
 	amount                    escrow.Credits // below 0 if the account paid
+	meter                     *meter         // nil unless the line pays for runs in a rate pool
 }
 
 // lineKey says which movements of one entry are one line.
@@ -33,7 +34,16 @@ type lineKey struct {
 // kindBuild is the kind of a requester's line for a build. It has all that escrow paid to others.
 const kindBuild = "build"
 
-var header = []string{"time", "account", "team", "kind", "other", "build", "pool", "reference", "core_seconds", "rebuild_core_seconds", "credits"}
+// kindPrice is the kind of a builder's line.
+const kindPrice = "price"
+
+var header = []string{
+	"time", "account", "team", "kind", "other", "build", "pool", "reference", "core_seconds", "rebuild_core_seconds", "credits",
+	"cores", "fixed_seconds", "rate", "runs", "paid_seconds", "rebuild_rate", "rebuild_runs", "rebuild_paid_seconds", "other_credits",
+}
+
+// releasedColumns is how many columns the statements of earlier releases have.
+const releasedColumns = 11
 
 func (l *line) write(w *csv.Writer, s *raftfsm.State, at time.Time, team string) error {
 	var other, id string
@@ -43,10 +53,10 @@ func (l *line) write(w *csv.Writer, s *raftfsm.State, at time.Time, team string)
 	if l.build != (raftfsm.ID{}) {
 		id = hex.EncodeToString(l.build[:])
 	}
-	return w.Write([]string{
+	return w.Write(append([]string{
 		at.Format(time.RFC3339), text(s.Name(l.account)), text(team), l.kind, text(other), id, text(l.pool), text(l.reference),
 		Seconds(l.coreMillis), Seconds(l.rebuildMillis), l.amount.String(),
-	})
+	}, l.meter.columns(l.amount)...))
 }
 
 // Seconds writes milliseconds as seconds with three decimals.
@@ -103,6 +113,7 @@ func (o owners) linesOf(s *raftfsm.State, a *raftfsm.Applied) ([]*line, error) {
 			return nil, fmt.Errorf("reading the transcript of build %x: %w", raw.Build, err)
 		}
 		e.measure(&t.Build, o.ownerOf(s, t.Build.Requester))
+		e.addMeters(&t, o.ownerOf(s, t.Build.Requester))
 		delete(o, build.EscrowID(raw.Build))
 	}
 	for _, l := range e.all {
@@ -138,20 +149,27 @@ func (e *entryLines) measure(b *build.Build, requester raftfsm.ID) {
 	own := e.line(lineKey{account: requester, build: b.ID, kind: kindBuild})
 	for i := range b.Attempts {
 		a := &b.Attempts[i]
-		used, kind := coreMillis(b, a), a.Round.String()
-		switch {
-		case a == b.Builder():
-			own.coreMillis, kind = used, "price"
-		case a.Round == build.RoundFirst:
-			kind = "validator"
-			fallthrough
-		default:
+		used, kind := coreMillis(b, a), kindOf(b, a)
+		if kind == kindPrice {
+			own.coreMillis = used
+		} else {
 			own.rebuildMillis += used
 		}
 		if paid := e.byKey[lineKey{account: a.Worker, other: requester, build: b.ID, kind: kind}]; paid != nil {
 			paid.coreMillis += used
 		}
 	}
+}
+
+// kindOf returns the kind of the line that pays a run.
+func kindOf(b *build.Build, a *build.Attempt) string {
+	switch {
+	case a == b.Builder():
+		return kindPrice
+	case a.Round == build.RoundFirst:
+		return "validator"
+	}
+	return a.Round.String()
 }
 
 // coreMillis is the time that a run reports, times its declared cores, or one core. A run counts for at most the

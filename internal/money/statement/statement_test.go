@@ -147,6 +147,15 @@ func TestCheck(t *testing.T) {
 	shorter, shorterLines := issue(whole, func(_ *Invoice, lines []byte) []byte {
 		return lines[:bytes.LastIndexByte(lines[:len(lines)-1], '\n')+1]
 	})
+	released, releasedLines := issue(whole, func(_ *Invoice, lines []byte) []byte {
+		var out bytes.Buffer
+		w := csv.NewWriter(&out)
+		for _, row := range must(csv.NewReader(bytes.NewReader(lines)).ReadAll()) {
+			_ = w.Write(row[:11])
+		}
+		w.Flush()
+		return out.Bytes()
+	})
 	summed, _ := issue(whole, func(v *Invoice, lines []byte) []byte { v.Accounts[0].Cost++; return lines })
 	future, _ := issue(whole, func(v *Invoice, lines []byte) []byte { v.Entry++; return lines })
 	forged := must(must(Read(signed)).Invoice.Sign(lines, w.Admin.ID, w.Requesters[1].Sign))
@@ -165,6 +174,8 @@ func TestCheck(t *testing.T) {
 	}{
 		{"as written", signed, lines, "", false},
 		{"saved on Windows", windows(indented.Bytes()), windows(lines), "", false},
+		{"with the columns of an earlier release", released, releasedLines, "", false},
+		{"with columns removed after signing", signed, releasedLines, "sha256", false},
 		{"made within the month", early, earlyLines, "", true},
 		{"a line that was changed after signing", signed, dearerLines, "of the statement is", false},
 		{"a signed line that is wrong", dearer, dearerLines, "of the statement is", false},

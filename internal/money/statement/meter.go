@@ -1,0 +1,88 @@
+package statement
+
+import (
+	"slices"
+	"strconv"
+
+	"gavel/raftfsm"
+	"gavel/raftfsm/build"
+	"gavel/raftfsm/escrow"
+)
+
+// meter has the figures from which the amount of a line follows in a rate pool.
+type meter struct {
+	cpuMillis, fixedMillis int64
+	// own are a worker's runs, or in a build's line the builder's. rebuilds are the other runs of a build's line.
+	own, rebuilds runs
+}
+
+// runs are some runs at one rate. cost is the sum of what they earn, each rounded down.
+type runs struct {
+	rate, cost escrow.Credits
+	n, millis  int64
+}
+
+func (r *runs) add(more runs) {
+	r.rate, r.cost, r.n, r.millis = more.rate, r.cost+more.cost, r.n+more.n, r.millis+more.millis
+}
+
+// columns returns the columns behind the amount. The last is the part of the amount that does not pay for time.
+func (m *meter) columns(amount escrow.Credits) []string {
+	if m == nil {
+		return make([]string, len(header)-releasedColumns)
+	}
+	out := []string{Seconds(m.cpuMillis), Seconds(m.fixedMillis)}
+	for _, r := range []runs{m.own, m.rebuilds} {
+		out = append(out, r.rate.String(), strconv.FormatInt(r.n, 10), Seconds(r.millis))
+	}
+	return append(out, (max(amount, -amount) - m.own.cost - m.rebuilds.cost).String())
+}
+
+// addMeters adds the paid runs of a rate pool's build to its requester's line, and to the lines of its workers.
+func (e *entryLines) addMeters(t *build.Transcript, requester raftfsm.ID) {
+	b, rules := &t.Build, &t.Pool.Rate
+	if t.Pool.Lane != build.LaneRate {
+		return
+	}
+	meterOf := func(l *line) *meter {
+		if l.meter == nil {
+			l.meter = &meter{cpuMillis: rules.PaidCPUMillis(b.Terms.Size), fixedMillis: rules.FixedMillis}
+		}
+		return l.meter
+	}
+	bill := meterOf(e.line(lineKey{account: requester, build: b.ID, kind: kindBuild}))
+	for i := range b.Attempts {
+		a := &b.Attempts[i]
+		kind, rate, n, millis := kindOf(b, a), rules.ValidatorRate, int64(1), b.PaidMillis(&t.Pool, a)
+		if kind == kindPrice {
+			if rate = b.Share; b.Verdict == build.NonDeterministic || b.Verdict == build.EnvironmentDependent {
+				rate = b.Price // a result that nobody has confirmed earns the builder's own ask
+			}
+		} else if a.State != build.AttemptOpened && a.State != build.AttemptCommitted {
+			continue
+		} else if b.VariedBy(a) != 0 {
+			n = 2
+		}
+		run := runs{rate, escrow.Credits(n) * rules.Cost(rate, b.Terms.Size, millis), n, n * millis}
+		// A fine may pay a part of a fee. The worker then has two lines, and the run stands in the first.
+		first := true
+		for _, l := range e.all {
+			if l.account == a.Worker && l.build == b.ID && l.kind == kind && l.amount > 0 {
+				if m := meterOf(l); first {
+					m.own.add(run)
+				}
+				first = false
+			}
+		}
+		// The requester pays for the first runs also if their workers have not earned it. The treasury then gets the pay.
+		switch {
+		case !slices.ContainsFunc(b.Transfers, func(m build.Transfer) bool {
+			return m.From == build.EscrowID(b.ID) && m.Purpose == kind && (m.To == a.Worker || first && a.Round == build.RoundFirst && !slices.Contains(b.Named(), m.To))
+		}):
+		case kind == kindPrice:
+			bill.own.add(run)
+		default:
+			bill.rebuilds.add(run)
+		}
+	}
+}
