@@ -4,7 +4,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"path/filepath"
 
+	"gavel/coordinator/internal/standing"
 	"gavel/coordinator/publish"
 	"gavel/raftfsm"
 	"gavel/verify/keys"
@@ -52,6 +54,9 @@ func (n *node) openEvidence(ctx context.Context, g *raftfsm.Genesis, signer *key
 		n.metrics.queueSettled(&a)
 		n.in.Applied(n.fsm, a)
 	})
+	n.standings = standing.Open(filepath.Join(n.config.Dir, "standing.json"), n.log)
+	n.fsm.Inspect(n.standings.Observe)
+	n.begin(func(ctx context.Context) { n.standings.Run(ctx, n.log) })
 	return n.serveWeb()
 }
 

@@ -31,6 +31,7 @@ import (
 	"gavel/coordinator/internal/explainer"
 	"gavel/coordinator/internal/lineageindex"
 	provenance "gavel/coordinator/internal/signer"
+	"gavel/coordinator/internal/standing"
 	"gavel/coordinator/internal/vitals"
 	"gavel/coordinator/publish"
 	"gavel/coordinator/service"
@@ -126,6 +127,7 @@ type node struct {
 	// currentRetention brings stores.retained up to date. Call it before anything is deleted for its age.
 	currentRetention func(context.Context) error
 
+	standings   *standing.Book
 	clusterKeys []*keys.Signer // the current key, followed by the next key if one is configured
 }
 
@@ -341,7 +343,7 @@ func (n *node) openService(g *raftfsm.Genesis, signer *keys.Signer, links *peers
 		Name: c.Name, Address: c.self().Address, Signer: commandKey{signer}, RemoteKey: strings.Contains(c.Key, "://"), FSM: n.fsm, Consensus: raft, Duties: duties,
 		Archive: archive, Members: links.Set, Seats: raft.Seats, Changing: n.members.changing, Behind: n.members.storeBehind,
 		Blobs: files.access, Names: files.names, Hits: files.hits, Bazel: files.bazel, Evidence: n.evidence, LogURL: c.logURL(), Logs: files.logs, Stores: files, Log: n.log,
-		Early: c.early(), Direct: c.LocalDirect, Certificate: n.grpcMux.Foreign, Faults: n.faults, Reuse: n.reuse,
+		Early: c.early(), Direct: c.LocalDirect, Certificate: n.grpcMux.Foreign, Faults: n.faults, Reuse: n.reuse, Standings: n.standings,
 	})
 	n.onStop(n.service.Finder().Close)
 	n.answers.Farm = n.service

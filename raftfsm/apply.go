@@ -48,6 +48,8 @@ func (s *State) applyEntry(index uint64, data []byte) Applied {
 // conclude finishes applying an entry. It adds the entry's record to the hash chain, updates the state
 // hash, and ends the epoch if the epoch has reached a limit.
 func (s *State) conclude(index uint64, data []byte, outcomes []build.Outcome) Applied {
+	debts := s.participants.incurred
+	s.participants.incurred = nil
 	if s.rehearsed {
 		s.evidence.certifyNext()
 		s.forgetTouched()
@@ -61,7 +63,7 @@ func (s *State) conclude(index uint64, data []byte, outcomes []build.Outcome) Ap
 		s.evidence.leave(Item{Epoch: ended})
 	}
 	out := s.evidence.take(index, record, outcomes)
-	out.Bookings, out.WallMillis = bookings, s.wall
+	out.Bookings, out.WallMillis, out.Debts = bookings, s.wall, debts
 	return out
 }
 

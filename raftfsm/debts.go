@@ -20,8 +20,12 @@ func (d *debt) Code(c *wire.Coder) {
 	d.Amount.Code(c)
 }
 
-// owe increases a worker's debt.
-func (ps *participants) owe(worker ID, amount escrow.Credits) {
+// owe increases a worker's debt for something else than one build.
+func (ps *participants) owe(worker ID, amount escrow.Credits) { ps.oweFor(ID{}, worker, amount) }
+
+// oweFor increases a worker's debt because of a build.
+func (ps *participants) oweFor(id, worker ID, amount escrow.Credits) {
+	ps.incurred = append(ps.incurred, escrow.Booking{Movement: escrow.Movement{From: worker, Amount: amount}, Label: escrow.Label{Build: id}})
 	d := ps.debts[worker]
 	if d == nil {
 		d = &debt{Worker: worker}

@@ -70,6 +70,8 @@ type Applied struct {
 	// at the last tick.
 	Bookings   []escrow.Booking
 	WallMillis int64
+	// Debts lists the fines of this entry that no held stake covered. From is the worker that owes Amount.
+	Debts []escrow.Booking
 }
 
 // entryOf returns the record of the current entry's effects.

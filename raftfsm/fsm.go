@@ -19,12 +19,16 @@ type FSM struct {
 	state   *State
 	changed chan struct{} // closed, and replaced, by every Apply and Restore
 	observe func(Applied)
+	inspect func(*State, *Applied)
 	topics  map[ID]*topic // the topics that watchers follow
 }
 
 // Observe sets a function that is called for every entry from now on, in order and under the state's lock.
 // fn must return quickly. Call Observe before the first Apply.
 func (f *FSM) Observe(fn func(Applied)) { f.observe = fn }
+
+// Inspect is like Observe, for a second function that also reads the state after the entry.
+func (f *FSM) Inspect(fn func(*State, *Applied)) { f.inspect = fn }
 
 // New returns a cluster's state machine with no entries applied.
 func New(g *Genesis) (*FSM, error) {
@@ -46,6 +50,9 @@ func (f *FSM) Apply(index uint64, data []byte) []build.Outcome {
 	out := f.state.applyEntry(index, data)
 	if f.observe != nil {
 		f.observe(out)
+	}
+	if f.inspect != nil {
+		f.inspect(f.state, &out)
 	}
 	f.announce()
 	f.wakeFollowers(f.state.concerned)

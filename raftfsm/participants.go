@@ -28,6 +28,8 @@ type participants struct {
 	hosts     map[ID]*workerHost
 	penalties map[ID]*penalty
 
+	incurred []escrow.Booking // the debts of the current entry; not encoded
+
 	// Derived from the above; rebuilt at restore.
 	roster      []*build.Worker                  // all workers, sorted by id
 	inDomains   map[build.Domain][]*build.Worker // for each domain kind, all workers sorted by domain, then by id

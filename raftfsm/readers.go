@@ -14,6 +14,9 @@ func (s *State) Cluster() ID { return s.cluster }
 // Genesis returns the cluster's genesis. Callers must not change it.
 func (s *State) Genesis() *Genesis { return s.genesis }
 
+// Index returns the index of the last applied entry.
+func (s *State) Index() uint64 { return s.index }
+
 // Now returns farm time in milliseconds.
 func (s *State) Now() int64 { return s.now }
 

@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"gavel/raftfsm/build"
+	"gavel/raftfsm/escrow"
 	"gavel/raftfsm/wire"
 )
 
@@ -77,6 +78,7 @@ func (s *State) envOf(b *build.Build) (e *build.Env, done func()) {
 	e, done = s.env(pool)
 	_, e.Coordinators = s.RosterOf(b.ID)
 	e.Params, e.Prices = s.genesis.Params.For(pool, &b.Terms), b.Prices
+	e.Owe = func(worker ID, amount escrow.Credits) { s.participants.oweFor(b.ID, worker, amount) }
 	return e, done
 }
 

@@ -40,7 +40,7 @@ func (s *State) collectConcerned() {
 			if k.part == build.PartHead {
 				s.concernBuild(k.id)
 			}
-		case kindAccount, kindWorker, kindBalance, kindKeyring:
+		case kindAccount, kindWorker, kindBalance, kindKeyring, kindDebt, kindPenalty:
 			s.concerned.add(k.id)
 		case kindPool, kindMarket, kindOperator, kindRules, kindSuccession:
 			s.concerned.everyone = true

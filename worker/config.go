@@ -107,6 +107,9 @@ type Config struct {
 	// Stake is the stake that the worker puts up when it registers, in credits. The worker's account
 	// must cover this amount. Each build locks part of the stake.
 	Stake Amount `json:"stake,omitempty"`
+	// RefillStake makes the worker put its earnings into its stake after a fine, until the stake is as large as before.
+	// It never does so after a slash. The default is true.
+	RefillStake *bool `json:"refill_stake,omitempty"`
 	// MaxStake is the most stake that the worker risks on one build, in credits. The default is the
 	// whole stake. The worker gets no builds that need more than MaxStake.
 	MaxStake Amount `json:"max_stake,omitempty"`
@@ -207,6 +210,7 @@ func (c Config) withDefaults() Config {
 	if c.ExtraSeats == nil {
 		c.ExtraSeats = new(defaultExtraSlots)
 	}
+	c.RefillStake = cmp.Or(c.RefillStake, new(true))
 	if c.GraceSeconds == nil {
 		c.GraceSeconds = new(defaultGraceSeconds)
 	}

@@ -153,6 +153,17 @@ func (d *duties) end(key dutyKey, t *task, err error, cancelled bool) {
 	}
 }
 
+// hurry makes the tasks that wait for a condition due at once.
+func (d *duties) hurry() {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	for _, t := range d.tasks {
+		if t.waits {
+			t.notBefore = time.Time{}
+		}
+	}
+}
+
 // busy counts the tasks of one kind that are under way or wait for their next try.
 func (d *duties) busy(kind dutyKind) int {
 	d.mu.Lock()

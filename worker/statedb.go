@@ -25,6 +25,7 @@ const (
 	shelfOwed      shelf = "owed"      // the stake to deposit, under one key
 	shelfOverruns  shelf = "overruns"  // by account
 	shelfTools     shelf = "tools"     // when the machine's tools changed, under one key
+	shelfStanding  shelf = "standing"  // the losses that are logged, by farm and account
 )
 
 // stateDBName is the state database's file in the worker's directory.
@@ -140,7 +141,7 @@ func openStateDB(path string) (*stateDB, error) {
 		return nil, fmt.Errorf("opening the journal %s: %w", path, err)
 	}
 	err = db.Update(func(tx *bolt.Tx) error {
-		for _, s := range []shelf{shelfBids, shelfAsks, shelfFinished, shelfAttempts, shelfDurations, shelfOwed, shelfOverruns, shelfTools} {
+		for _, s := range []shelf{shelfBids, shelfAsks, shelfFinished, shelfAttempts, shelfDurations, shelfOwed, shelfOverruns, shelfTools, shelfStanding} {
 			if _, err := tx.CreateBucketIfNotExists([]byte(s)); err != nil {
 				return err
 			}

@@ -66,7 +66,8 @@ type worker struct {
 	depositWait  time.Duration // the pause before the next try to deposit a stake
 	told         uint64        // the last offer number sent to the farm; 0 before this process has registered
 	declared     string        // the class that the farm has on record; "" if unknown
-	declarations uint64        // how many times this process has declared a class
+	standing     standing
+	declarations uint64 // how many times this process has declared a class
 }
 
 // nudge makes loop check for work.
@@ -122,6 +123,7 @@ func (w *worker) follow(ctx context.Context) {
 			}
 			w.connected.Store(true)
 			w.showReady()
+			w.hearStanding(a.Standing, a.Draining)
 			w.hear(a)
 		}
 		w.connected.Store(false)
@@ -171,6 +173,7 @@ func (w *worker) dutiesFrom(a *gavelv1.Assignments) []duty {
 	if a.Direct && w.direct != nil {
 		ds = append(ds, duty{key: dutyKey{kind: dutyDirect}, run: w.direct.run})
 	}
+	ds = w.askedRefill(ds)
 	ds = w.askedAttendance(ds, a)
 	ds = w.askedAssignments(ds, a)
 	ds = w.askedBids(ds, a)

@@ -53,6 +53,11 @@ type Worker struct {
 	DrainedByAdmin bool `json:"drained_by_admin,omitempty"`
 	// TwinWallMillis is the last wall-clock time at which two processes used the worker's key at once.
 	TwinWallMillis int64 `json:"twin_wall_millis,omitempty"`
+	// Stake is in micro-credits. Understaked says that it is below StakeNeeded, which a build with default terms needs
+	// in the worker's pool. State does not show that.
+	Stake       int64 `json:"stake,omitempty"`
+	StakeNeeded int64 `json:"stake_needed,omitempty"`
+	Understaked bool  `json:"understaked,omitempty"`
 
 	minFee  int64
 	needing int
@@ -105,6 +110,7 @@ func (f *Farm) Workers(ctx context.Context) ([]*Worker, error) {
 			Kind: w.Kind, KindTooSmall: small, Suspended: w.Suspended, PenaltyPoints: w.PenaltyPoints, PenaltyBuild: hex.EncodeToString(w.PenaltyBuild),
 			OutvotedShifts: w.OutvotedShifts, LastOutvotedShift: hex.EncodeToString(w.LastOutvotedShift),
 			DrainedByAdmin: w.Held, TwinWallMillis: w.TwinWallMillis, needing: int(w.Needing),
+			Stake: w.Stake, StakeNeeded: w.StakeNeeded, Understaked: w.StakeNeeded > 0 && w.Stake < w.StakeNeeded,
 		})
 		if w.Suspended {
 			out[len(out)-1].Reinstate = "gavel worker reinstate " + w.Name

@@ -183,6 +183,7 @@ func (s *Server) Workers(ctx context.Context, _ *gavelv1.WorkersRequest) (*gavel
 			if n, last := st.OutvotedShifts(w.ID); n > 0 {
 				shown.OutvotedShifts, shown.LastOutvotedShift = n, raw(last)
 			}
+			shown.Stake, shown.StakeNeeded = int64(st.WholeStake(w.ID)), int64(s.Standings.Needed(st, w))
 			showPresence(st, w, shown)
 			out.Workers = append(out.Workers, shown)
 		}

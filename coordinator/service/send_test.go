@@ -16,6 +16,7 @@ import (
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/cas"
 	"gavel/coordinator/consensus"
+	"gavel/coordinator/internal/standing"
 	"gavel/raftfsm"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/wire"
@@ -280,8 +281,12 @@ func TestWorkIsSentWhenItChanges(t *testing.T) {
 		t.Errorf("after the award: %v", got)
 	}
 	var again *gavelv1.Assignments
-	f.fsm.Read(func(s *raftfsm.State) { again = assignments(s, f.workers[0].id()) })
+	f.fsm.Read(func(s *raftfsm.State) {
+		again = assignments(s, f.workers[0].id())
+		again.Standing = new(standing.Book).Of(s, f.workers[0].id(), 0)
+	})
 	again.FarmMillis += 5
+	again.Standing.Index += 5
 	again.Leases[0].LeaseUntilMillis += 5
 	if !sameWork(got, again) {
 		t.Error("time alone makes a difference")

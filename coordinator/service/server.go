@@ -20,6 +20,7 @@ import (
 	"gavel/coordinator/internal/farmimages"
 	"gavel/coordinator/internal/invocation"
 	"gavel/coordinator/internal/runstore"
+	"gavel/coordinator/internal/standing"
 	"gavel/coordinator/issuers"
 	"gavel/coordinator/members"
 	"gavel/coordinator/publish"
@@ -103,7 +104,8 @@ type Config struct {
 	Direct    bool        // whether workers of private pools also give direct answers
 	Log       *slog.Logger
 
-	Bazel *invocation.Store // if nil, invocations are kept in memory
+	Bazel     *invocation.Store // if nil, invocations are kept in memory
+	Standings *standing.Book    // if nil, workers are told of no losses
 
 	// Reuse is called before a build's result answers a submission, and may return ErrRefuted. It may be nil.
 	Reuse func(ctx context.Context, account build.ID, b *build.Build) error
@@ -132,6 +134,9 @@ type Server struct {
 
 // New makes a server.
 func New(c Config) *Server {
+	if c.Standings == nil {
+		c.Standings = new(standing.Book)
+	}
 	s := &Server{
 		Config: c, id: build.AccountID(c.Signer.PublicPKIX()), now: time.Now, checks: make(chan struct{}, submissions), issuers: new(issuers.Checker),
 		pending: newGate("calls", maxPending, maxPendingAll), streams: newGate("streams", maxStreams, maxStreamsAll),

@@ -33,6 +33,7 @@ func (s *Server) Work(_ *gavelv1.WorkRequest, stream grpc.ServerStreamingServer[
 		var revoked bool
 		s.FSM.Read(func(st *raftfsm.State) {
 			now, revoked = s.askEarly(st, worker, assignments(st, worker)), st.KeyRevoked(worker)
+			now.Standing = s.Standings.Of(st, worker, last.GetStanding().GetIndex())
 		})
 		if revoked {
 			return status.Error(codes.Unauthenticated, "the key of this worker was revoked")
@@ -42,7 +43,7 @@ func (s *Server) Work(_ *gavelv1.WorkRequest, stream grpc.ServerStreamingServer[
 				l.LogBytes = s.Logs.bound()
 			}
 		}
-		if last == nil || !sameWork(last, now) {
+		if last == nil || len(now.Standing.GetLosses()) > 0 || !sameWork(last, now) {
 			if err := stream.Send(now); err != nil {
 				return err
 			}
@@ -69,7 +70,9 @@ func sameWork(a, b *gavelv1.Assignments) bool {
 
 func timeless(a *gavelv1.Assignments) *gavelv1.Assignments {
 	c := proto.CloneOf(a)
-	c.FarmMillis = 0
+	if c.FarmMillis = 0; c.Standing != nil {
+		c.Standing.Index, c.Standing.Losses = 0, nil
+	}
 	for _, l := range c.Leases {
 		l.LeaseUntilMillis = 0
 	}

@@ -11,7 +11,9 @@ import (
 
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/coordinator/internal/buildindex"
+	"gavel/raftfsm"
 	"gavel/raftfsm/build"
+	"gavel/raftfsm/escrow"
 )
 
 // workerBuilds is how many builds the page of a worker lists.
@@ -23,6 +25,9 @@ type shownWorker struct {
 	Record *buildindex.Worker // nil in a list that does not show it
 	Left   bool               // the farm state no longer has it
 }
+
+// Understaked reports whether the worker lacks the stake for a build with default terms.
+func (m shownWorker) Understaked() bool { return m.StakeNeeded > 0 && m.Stake < m.StakeNeeded }
 
 // registered returns the workers of the farm state, by name.
 func (w *Window) registered(v *visit) (all []shownWorker, _ error) {
@@ -97,6 +102,7 @@ type workerPage struct {
 	Builds          []listedBuild
 	More            bool // it may have older builds
 	Market, Current bool
+	Rates           map[string]escrow.Credits // its standing asks, by rate pool
 }
 
 // rejection is a build that has rejected the worker's result.
@@ -115,6 +121,16 @@ func (w *Window) oneWorker(v *visit) (_ *view, err error) {
 	if p.shownWorker, err = w.findWorker(v, v.PathValue("worker")); err != nil {
 		return nil, err
 	}
+	p.Rates = map[string]escrow.Credits{}
+	w.Farm.FSM.Read(func(st *raftfsm.State) {
+		for _, pool := range st.Pools() {
+			if m, ok := st.Market(pool.Name); ok && pool.Lane == build.LaneRate {
+				if rate, stands := m.Rate(build.ID(p.Id)); stands {
+					p.Rates[pool.Name] = rate
+				}
+			}
+		}
+	})
 	for _, fill := range []func(*visit, *workerPage) error{w.fillRejections, w.fillWorkerBuilds} {
 		if err := fill(v, p); err != nil {
 			return nil, err

@@ -78,7 +78,7 @@ func (x VouchRequest_Kind) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use VouchRequest_Kind.Descriptor instead.
 func (VouchRequest_Kind) EnumDescriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{83, 0}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{85, 0}
 }
 
 type LoggedBuildsRequest struct {
@@ -4072,6 +4072,8 @@ type Worker struct {
 	Held              bool                   `protobuf:"varint,240,opt,name=held,proto3" json:"held,omitempty"`                                                    // the admin has drained it
 	Needing           uint32                 `protobuf:"varint,241,opt,name=needing,proto3" json:"needing,omitempty"`                                              // builds that still need it, if the admin has drained or removed it
 	TwinWallMillis    int64                  `protobuf:"varint,242,opt,name=twin_wall_millis,json=twinWallMillis,proto3" json:"twin_wall_millis,omitempty"`        // when two processes last ran with its key; 0: never
+	Stake             int64                  `protobuf:"varint,480,opt,name=stake,proto3" json:"stake,omitempty"`                                                  // as in Standing
+	StakeNeeded       int64                  `protobuf:"varint,481,opt,name=stake_needed,json=stakeNeeded,proto3" json:"stake_needed,omitempty"`
 	unknownFields     protoimpl.UnknownFields
 	sizeCache         protoimpl.SizeCache
 }
@@ -4274,6 +4276,20 @@ func (x *Worker) GetTwinWallMillis() int64 {
 	return 0
 }
 
+func (x *Worker) GetStake() int64 {
+	if x != nil {
+		return x.Stake
+	}
+	return 0
+}
+
+func (x *Worker) GetStakeNeeded() int64 {
+	if x != nil {
+		return x.StakeNeeded
+	}
+	return 0
+}
+
 // SmallKind says that a worker's kind has too few domains in a pool to take staked work there.
 type SmallKind struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -4397,6 +4413,7 @@ type Assignments struct {
 	Direct        bool                   `protobuf:"varint,12,opt,name=direct,proto3" json:"direct,omitempty"`         // true: offer yourself to every coordinator by Direct.Serve
 	Rules         uint32                 `protobuf:"varint,13,opt,name=rules,proto3" json:"rules,omitempty"`           // of the market, now: they decide the form of the worker's class
 	Attendance    *Attendance            `protobuf:"bytes,240,opt,name=attendance,proto3" json:"attendance,omitempty"` // left out under rules in which workers do not arrive and leave
+	Standing      *Standing              `protobuf:"bytes,480,opt,name=standing,proto3" json:"standing,omitempty"`     // left out by earlier releases
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -4529,6 +4546,215 @@ func (x *Assignments) GetAttendance() *Attendance {
 	return nil
 }
 
+func (x *Assignments) GetStanding() *Standing {
+	if x != nil {
+		return x.Standing
+	}
+	return nil
+}
+
+// Standing is a worker's stake and what it has lost, after one entry. Amounts are micro-credits.
+type Standing struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Index         uint64                 `protobuf:"varint,1,opt,name=index,proto3" json:"index,omitempty"`                                // of that entry
+	Recovery      []byte                 `protobuf:"bytes,2,opt,name=recovery,proto3" json:"recovery,omitempty"`                           // the id of the farm's last recovery, or zeros; a recovery may set index back
+	Stake         int64                  `protobuf:"varint,3,opt,name=stake,proto3" json:"stake,omitempty"`                                // with what builds hold; without debts and what is being withdrawn
+	StakeNeeded   int64                  `protobuf:"varint,4,opt,name=stake_needed,json=stakeNeeded,proto3" json:"stake_needed,omitempty"` // by a build with default terms in the worker's own pool; 0 in a private pool
+	Withdrawing   bool                   `protobuf:"varint,5,opt,name=withdrawing,proto3" json:"withdrawing,omitempty"`                    // some stake is being withdrawn
+	Earnings      int64                  `protobuf:"varint,6,opt,name=earnings,proto3" json:"earnings,omitempty"`                          // the part of its available credits that the worker has earned
+	SuspendedBy   []byte                 `protobuf:"bytes,7,opt,name=suspended_by,json=suspendedBy,proto3" json:"suspended_by,omitempty"`  // the build for which it is suspended; empty if it is not
+	Losses        []*Loss                `protobuf:"bytes,8,rep,name=losses,proto3" json:"losses,omitempty"`                               // oldest first: in a stream's first message the newest ones, then each new one
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Standing) Reset() {
+	*x = Standing{}
+	mi := &file_gavel_v1_gavel_proto_msgTypes[49]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Standing) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Standing) ProtoMessage() {}
+
+func (x *Standing) ProtoReflect() protoreflect.Message {
+	mi := &file_gavel_v1_gavel_proto_msgTypes[49]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Standing.ProtoReflect.Descriptor instead.
+func (*Standing) Descriptor() ([]byte, []int) {
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{49}
+}
+
+func (x *Standing) GetIndex() uint64 {
+	if x != nil {
+		return x.Index
+	}
+	return 0
+}
+
+func (x *Standing) GetRecovery() []byte {
+	if x != nil {
+		return x.Recovery
+	}
+	return nil
+}
+
+func (x *Standing) GetStake() int64 {
+	if x != nil {
+		return x.Stake
+	}
+	return 0
+}
+
+func (x *Standing) GetStakeNeeded() int64 {
+	if x != nil {
+		return x.StakeNeeded
+	}
+	return 0
+}
+
+func (x *Standing) GetWithdrawing() bool {
+	if x != nil {
+		return x.Withdrawing
+	}
+	return false
+}
+
+func (x *Standing) GetEarnings() int64 {
+	if x != nil {
+		return x.Earnings
+	}
+	return 0
+}
+
+func (x *Standing) GetSuspendedBy() []byte {
+	if x != nil {
+		return x.SuspendedBy
+	}
+	return nil
+}
+
+func (x *Standing) GetLosses() []*Loss {
+	if x != nil {
+		return x.Losses
+	}
+	return nil
+}
+
+// Loss is stake that a worker has lost, or owes.
+type Loss struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Index         uint64                 `protobuf:"varint,1,opt,name=index,proto3" json:"index,omitempty"` // of the entry
+	WallMillis    int64                  `protobuf:"varint,2,opt,name=wall_millis,json=wallMillis,proto3" json:"wall_millis,omitempty"`
+	Build         []byte                 `protobuf:"bytes,3,opt,name=build,proto3" json:"build,omitempty"` // empty if it belongs to no build
+	Amount        int64                  `protobuf:"varint,4,opt,name=amount,proto3" json:"amount,omitempty"`
+	Kind          string                 `protobuf:"bytes,5,opt,name=kind,proto3" json:"kind,omitempty"`        // fine, slash or forfeit
+	Reason        string                 `protobuf:"bytes,6,opt,name=reason,proto3" json:"reason,omitempty"`    // for a person
+	Owed          bool                   `protobuf:"varint,7,opt,name=owed,proto3" json:"owed,omitempty"`       // no held stake covered it, so the worker's next free stake pays it
+	Differs       bool                   `protobuf:"varint,8,opt,name=differs,proto3" json:"differs,omitempty"` // the worker's result is not the delivered one
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Loss) Reset() {
+	*x = Loss{}
+	mi := &file_gavel_v1_gavel_proto_msgTypes[50]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Loss) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Loss) ProtoMessage() {}
+
+func (x *Loss) ProtoReflect() protoreflect.Message {
+	mi := &file_gavel_v1_gavel_proto_msgTypes[50]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Loss.ProtoReflect.Descriptor instead.
+func (*Loss) Descriptor() ([]byte, []int) {
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{50}
+}
+
+func (x *Loss) GetIndex() uint64 {
+	if x != nil {
+		return x.Index
+	}
+	return 0
+}
+
+func (x *Loss) GetWallMillis() int64 {
+	if x != nil {
+		return x.WallMillis
+	}
+	return 0
+}
+
+func (x *Loss) GetBuild() []byte {
+	if x != nil {
+		return x.Build
+	}
+	return nil
+}
+
+func (x *Loss) GetAmount() int64 {
+	if x != nil {
+		return x.Amount
+	}
+	return 0
+}
+
+func (x *Loss) GetKind() string {
+	if x != nil {
+		return x.Kind
+	}
+	return ""
+}
+
+func (x *Loss) GetReason() string {
+	if x != nil {
+		return x.Reason
+	}
+	return ""
+}
+
+func (x *Loss) GetOwed() bool {
+	if x != nil {
+		return x.Owed
+	}
+	return false
+}
+
+func (x *Loss) GetDiffers() bool {
+	if x != nil {
+		return x.Differs
+	}
+	return false
+}
+
 // Attendance is what a worker's process must know to come and go.
 type Attendance struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -4543,7 +4769,7 @@ type Attendance struct {
 
 func (x *Attendance) Reset() {
 	*x = Attendance{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[49]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4555,7 +4781,7 @@ func (x *Attendance) String() string {
 func (*Attendance) ProtoMessage() {}
 
 func (x *Attendance) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[49]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4568,7 +4794,7 @@ func (x *Attendance) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Attendance.ProtoReflect.Descriptor instead.
 func (*Attendance) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{49}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{51}
 }
 
 func (x *Attendance) GetProcess() []byte {
@@ -4625,7 +4851,7 @@ type AskDuty struct {
 
 func (x *AskDuty) Reset() {
 	*x = AskDuty{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[50]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4637,7 +4863,7 @@ func (x *AskDuty) String() string {
 func (*AskDuty) ProtoMessage() {}
 
 func (x *AskDuty) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[50]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4650,7 +4876,7 @@ func (x *AskDuty) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AskDuty.ProtoReflect.Descriptor instead.
 func (*AskDuty) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{50}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{52}
 }
 
 func (x *AskDuty) GetPool() string {
@@ -4747,7 +4973,7 @@ type Auction struct {
 
 func (x *Auction) Reset() {
 	*x = Auction{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[51]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4759,7 +4985,7 @@ func (x *Auction) String() string {
 func (*Auction) ProtoMessage() {}
 
 func (x *Auction) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[51]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4772,7 +4998,7 @@ func (x *Auction) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Auction.ProtoReflect.Descriptor instead.
 func (*Auction) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{51}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{53}
 }
 
 func (x *Auction) GetAuction() []byte {
@@ -4897,7 +5123,7 @@ type ValueStep struct {
 
 func (x *ValueStep) Reset() {
 	*x = ValueStep{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[52]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4909,7 +5135,7 @@ func (x *ValueStep) String() string {
 func (*ValueStep) ProtoMessage() {}
 
 func (x *ValueStep) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[52]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4922,7 +5148,7 @@ func (x *ValueStep) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ValueStep.ProtoReflect.Descriptor instead.
 func (*ValueStep) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{52}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{54}
 }
 
 func (x *ValueStep) GetFromMillis() int64 {
@@ -4978,7 +5204,7 @@ type Lease struct {
 
 func (x *Lease) Reset() {
 	*x = Lease{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[53]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[55]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4990,7 +5216,7 @@ func (x *Lease) String() string {
 func (*Lease) ProtoMessage() {}
 
 func (x *Lease) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[53]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[55]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5003,7 +5229,7 @@ func (x *Lease) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Lease.ProtoReflect.Descriptor instead.
 func (*Lease) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{53}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{55}
 }
 
 func (x *Lease) GetLease() []byte {
@@ -5237,7 +5463,7 @@ type Upload struct {
 
 func (x *Upload) Reset() {
 	*x = Upload{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[54]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[56]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5249,7 +5475,7 @@ func (x *Upload) String() string {
 func (*Upload) ProtoMessage() {}
 
 func (x *Upload) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[54]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[56]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5262,7 +5488,7 @@ func (x *Upload) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Upload.ProtoReflect.Descriptor instead.
 func (*Upload) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{54}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{56}
 }
 
 func (x *Upload) GetBuild() []byte {
@@ -5312,7 +5538,7 @@ type AppendLogRequest struct {
 
 func (x *AppendLogRequest) Reset() {
 	*x = AppendLogRequest{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[55]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[57]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5324,7 +5550,7 @@ func (x *AppendLogRequest) String() string {
 func (*AppendLogRequest) ProtoMessage() {}
 
 func (x *AppendLogRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[55]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[57]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5337,7 +5563,7 @@ func (x *AppendLogRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AppendLogRequest.ProtoReflect.Descriptor instead.
 func (*AppendLogRequest) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{55}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{57}
 }
 
 func (x *AppendLogRequest) GetBuild() []byte {
@@ -5377,7 +5603,7 @@ type AppendLogResponse struct {
 
 func (x *AppendLogResponse) Reset() {
 	*x = AppendLogResponse{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[56]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[58]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5389,7 +5615,7 @@ func (x *AppendLogResponse) String() string {
 func (*AppendLogResponse) ProtoMessage() {}
 
 func (x *AppendLogResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[56]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[58]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5402,7 +5628,7 @@ func (x *AppendLogResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AppendLogResponse.ProtoReflect.Descriptor instead.
 func (*AppendLogResponse) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{56}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{58}
 }
 
 func (x *AppendLogResponse) GetChunks() uint64 {
@@ -5422,7 +5648,7 @@ type ReadLogRequest struct {
 
 func (x *ReadLogRequest) Reset() {
 	*x = ReadLogRequest{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[57]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[59]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5434,7 +5660,7 @@ func (x *ReadLogRequest) String() string {
 func (*ReadLogRequest) ProtoMessage() {}
 
 func (x *ReadLogRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[57]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[59]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5447,7 +5673,7 @@ func (x *ReadLogRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReadLogRequest.ProtoReflect.Descriptor instead.
 func (*ReadLogRequest) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{57}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{59}
 }
 
 func (x *ReadLogRequest) GetBuild() []byte {
@@ -5476,7 +5702,7 @@ type LogChunk struct {
 
 func (x *LogChunk) Reset() {
 	*x = LogChunk{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[58]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[60]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5488,7 +5714,7 @@ func (x *LogChunk) String() string {
 func (*LogChunk) ProtoMessage() {}
 
 func (x *LogChunk) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[58]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[60]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5501,7 +5727,7 @@ func (x *LogChunk) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LogChunk.ProtoReflect.Descriptor instead.
 func (*LogChunk) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{58}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{60}
 }
 
 func (x *LogChunk) GetOffset() uint64 {
@@ -5542,7 +5768,7 @@ type DeliverRequest struct {
 
 func (x *DeliverRequest) Reset() {
 	*x = DeliverRequest{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[59]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[61]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5554,7 +5780,7 @@ func (x *DeliverRequest) String() string {
 func (*DeliverRequest) ProtoMessage() {}
 
 func (x *DeliverRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[59]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[61]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5567,7 +5793,7 @@ func (x *DeliverRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeliverRequest.ProtoReflect.Descriptor instead.
 func (*DeliverRequest) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{59}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{61}
 }
 
 func (x *DeliverRequest) GetBuild() []byte {
@@ -5593,7 +5819,7 @@ type DeliverResponse struct {
 
 func (x *DeliverResponse) Reset() {
 	*x = DeliverResponse{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[60]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[62]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5605,7 +5831,7 @@ func (x *DeliverResponse) String() string {
 func (*DeliverResponse) ProtoMessage() {}
 
 func (x *DeliverResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[60]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[62]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5618,7 +5844,7 @@ func (x *DeliverResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeliverResponse.ProtoReflect.Descriptor instead.
 func (*DeliverResponse) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{60}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{62}
 }
 
 func (x *DeliverResponse) GetStored() bool {
@@ -5642,7 +5868,7 @@ type DeliverEarlyRequest struct {
 
 func (x *DeliverEarlyRequest) Reset() {
 	*x = DeliverEarlyRequest{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[61]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[63]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5654,7 +5880,7 @@ func (x *DeliverEarlyRequest) String() string {
 func (*DeliverEarlyRequest) ProtoMessage() {}
 
 func (x *DeliverEarlyRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[61]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[63]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5667,7 +5893,7 @@ func (x *DeliverEarlyRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeliverEarlyRequest.ProtoReflect.Descriptor instead.
 func (*DeliverEarlyRequest) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{61}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{63}
 }
 
 func (x *DeliverEarlyRequest) GetBuild() []byte {
@@ -5721,7 +5947,7 @@ type DeliverEarlyResponse struct {
 
 func (x *DeliverEarlyResponse) Reset() {
 	*x = DeliverEarlyResponse{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[62]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[64]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5733,7 +5959,7 @@ func (x *DeliverEarlyResponse) String() string {
 func (*DeliverEarlyResponse) ProtoMessage() {}
 
 func (x *DeliverEarlyResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[62]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[64]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5746,7 +5972,7 @@ func (x *DeliverEarlyResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeliverEarlyResponse.ProtoReflect.Descriptor instead.
 func (*DeliverEarlyResponse) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{62}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{64}
 }
 
 func (x *DeliverEarlyResponse) GetDelivered() bool {
@@ -5767,7 +5993,7 @@ type EarlyRequest struct {
 
 func (x *EarlyRequest) Reset() {
 	*x = EarlyRequest{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[63]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[65]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5779,7 +6005,7 @@ func (x *EarlyRequest) String() string {
 func (*EarlyRequest) ProtoMessage() {}
 
 func (x *EarlyRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[63]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[65]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5792,7 +6018,7 @@ func (x *EarlyRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EarlyRequest.ProtoReflect.Descriptor instead.
 func (*EarlyRequest) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{63}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{65}
 }
 
 func (x *EarlyRequest) GetBuild() []byte {
@@ -5824,7 +6050,7 @@ type EarlyResponse struct {
 
 func (x *EarlyResponse) Reset() {
 	*x = EarlyResponse{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[64]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[66]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5836,7 +6062,7 @@ func (x *EarlyResponse) String() string {
 func (*EarlyResponse) ProtoMessage() {}
 
 func (x *EarlyResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[64]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[66]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5849,7 +6075,7 @@ func (x *EarlyResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EarlyResponse.ProtoReflect.Descriptor instead.
 func (*EarlyResponse) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{64}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{66}
 }
 
 type AttestationsResponse struct {
@@ -5872,7 +6098,7 @@ type AttestationsResponse struct {
 
 func (x *AttestationsResponse) Reset() {
 	*x = AttestationsResponse{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[65]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[67]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5884,7 +6110,7 @@ func (x *AttestationsResponse) String() string {
 func (*AttestationsResponse) ProtoMessage() {}
 
 func (x *AttestationsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[65]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[67]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5897,7 +6123,7 @@ func (x *AttestationsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AttestationsResponse.ProtoReflect.Descriptor instead.
 func (*AttestationsResponse) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{65}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{67}
 }
 
 func (x *AttestationsResponse) GetAttestations() []*Attestation {
@@ -5983,7 +6209,7 @@ type Attestation struct {
 
 func (x *Attestation) Reset() {
 	*x = Attestation{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[66]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[68]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5995,7 +6221,7 @@ func (x *Attestation) String() string {
 func (*Attestation) ProtoMessage() {}
 
 func (x *Attestation) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[66]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[68]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6008,7 +6234,7 @@ func (x *Attestation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Attestation.ProtoReflect.Descriptor instead.
 func (*Attestation) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{66}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{68}
 }
 
 func (x *Attestation) GetName() string {
@@ -6068,7 +6294,7 @@ type Image struct {
 
 func (x *Image) Reset() {
 	*x = Image{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[67]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[69]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6080,7 +6306,7 @@ func (x *Image) String() string {
 func (*Image) ProtoMessage() {}
 
 func (x *Image) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[67]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[69]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6093,7 +6319,7 @@ func (x *Image) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Image.ProtoReflect.Descriptor instead.
 func (*Image) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{67}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{69}
 }
 
 func (x *Image) GetNames() []string {
@@ -6190,7 +6416,7 @@ type ImageLayer struct {
 
 func (x *ImageLayer) Reset() {
 	*x = ImageLayer{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[68]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[70]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6202,7 +6428,7 @@ func (x *ImageLayer) String() string {
 func (*ImageLayer) ProtoMessage() {}
 
 func (x *ImageLayer) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[68]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[70]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6215,7 +6441,7 @@ func (x *ImageLayer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ImageLayer.ProtoReflect.Descriptor instead.
 func (*ImageLayer) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{68}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{70}
 }
 
 func (x *ImageLayer) GetDigest() []byte {
@@ -6246,7 +6472,7 @@ type PutImageRequest struct {
 
 func (x *PutImageRequest) Reset() {
 	*x = PutImageRequest{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[69]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[71]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6258,7 +6484,7 @@ func (x *PutImageRequest) String() string {
 func (*PutImageRequest) ProtoMessage() {}
 
 func (x *PutImageRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[69]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[71]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6271,7 +6497,7 @@ func (x *PutImageRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutImageRequest.ProtoReflect.Descriptor instead.
 func (*PutImageRequest) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{69}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{71}
 }
 
 func (x *PutImageRequest) GetName() string {
@@ -6325,7 +6551,7 @@ type ImagesRequest struct {
 
 func (x *ImagesRequest) Reset() {
 	*x = ImagesRequest{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[70]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[72]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6337,7 +6563,7 @@ func (x *ImagesRequest) String() string {
 func (*ImagesRequest) ProtoMessage() {}
 
 func (x *ImagesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[70]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[72]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6350,7 +6576,7 @@ func (x *ImagesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ImagesRequest.ProtoReflect.Descriptor instead.
 func (*ImagesRequest) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{70}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{72}
 }
 
 func (x *ImagesRequest) GetImage() string {
@@ -6369,7 +6595,7 @@ type ImagesResponse struct {
 
 func (x *ImagesResponse) Reset() {
 	*x = ImagesResponse{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[71]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[73]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6381,7 +6607,7 @@ func (x *ImagesResponse) String() string {
 func (*ImagesResponse) ProtoMessage() {}
 
 func (x *ImagesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[71]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[73]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6394,7 +6620,7 @@ func (x *ImagesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ImagesResponse.ProtoReflect.Descriptor instead.
 func (*ImagesResponse) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{71}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{73}
 }
 
 func (x *ImagesResponse) GetImages() []*Image {
@@ -6413,7 +6639,7 @@ type RemoveImageRequest struct {
 
 func (x *RemoveImageRequest) Reset() {
 	*x = RemoveImageRequest{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[72]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[74]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6425,7 +6651,7 @@ func (x *RemoveImageRequest) String() string {
 func (*RemoveImageRequest) ProtoMessage() {}
 
 func (x *RemoveImageRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[72]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[74]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6438,7 +6664,7 @@ func (x *RemoveImageRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveImageRequest.ProtoReflect.Descriptor instead.
 func (*RemoveImageRequest) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{72}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{74}
 }
 
 func (x *RemoveImageRequest) GetName() string {
@@ -6457,7 +6683,7 @@ type RemoveImageResponse struct {
 
 func (x *RemoveImageResponse) Reset() {
 	*x = RemoveImageResponse{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[73]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[75]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6469,7 +6695,7 @@ func (x *RemoveImageResponse) String() string {
 func (*RemoveImageResponse) ProtoMessage() {}
 
 func (x *RemoveImageResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[73]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[75]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6482,7 +6708,7 @@ func (x *RemoveImageResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveImageResponse.ProtoReflect.Descriptor instead.
 func (*RemoveImageResponse) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{73}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{75}
 }
 
 func (x *RemoveImageResponse) GetDigest() string {
@@ -6505,7 +6731,7 @@ type RenameRequest struct {
 
 func (x *RenameRequest) Reset() {
 	*x = RenameRequest{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[74]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[76]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6517,7 +6743,7 @@ func (x *RenameRequest) String() string {
 func (*RenameRequest) ProtoMessage() {}
 
 func (x *RenameRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[74]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[76]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6530,7 +6756,7 @@ func (x *RenameRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RenameRequest.ProtoReflect.Descriptor instead.
 func (*RenameRequest) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{74}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{76}
 }
 
 func (x *RenameRequest) GetAction() string {
@@ -6559,7 +6785,7 @@ type RenameResponse struct {
 
 func (x *RenameResponse) Reset() {
 	*x = RenameResponse{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[75]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[77]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6571,7 +6797,7 @@ func (x *RenameResponse) String() string {
 func (*RenameResponse) ProtoMessage() {}
 
 func (x *RenameResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[75]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[77]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6584,7 +6810,7 @@ func (x *RenameResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RenameResponse.ProtoReflect.Descriptor instead.
 func (*RenameResponse) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{75}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{77}
 }
 
 func (x *RenameResponse) GetAction() string {
@@ -6610,7 +6836,7 @@ type CollectImagesRequest struct {
 
 func (x *CollectImagesRequest) Reset() {
 	*x = CollectImagesRequest{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[76]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[78]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6622,7 +6848,7 @@ func (x *CollectImagesRequest) String() string {
 func (*CollectImagesRequest) ProtoMessage() {}
 
 func (x *CollectImagesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[76]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[78]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6635,7 +6861,7 @@ func (x *CollectImagesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CollectImagesRequest.ProtoReflect.Descriptor instead.
 func (*CollectImagesRequest) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{76}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{78}
 }
 
 func (x *CollectImagesRequest) GetDryRun() bool {
@@ -6656,7 +6882,7 @@ type CollectImagesResponse struct {
 
 func (x *CollectImagesResponse) Reset() {
 	*x = CollectImagesResponse{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[77]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[79]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6668,7 +6894,7 @@ func (x *CollectImagesResponse) String() string {
 func (*CollectImagesResponse) ProtoMessage() {}
 
 func (x *CollectImagesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[77]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[79]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6681,7 +6907,7 @@ func (x *CollectImagesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CollectImagesResponse.ProtoReflect.Descriptor instead.
 func (*CollectImagesResponse) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{77}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{79}
 }
 
 func (x *CollectImagesResponse) GetImages() []*Image {
@@ -6714,7 +6940,7 @@ type ProposeRequest struct {
 
 func (x *ProposeRequest) Reset() {
 	*x = ProposeRequest{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[78]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[80]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6726,7 +6952,7 @@ func (x *ProposeRequest) String() string {
 func (*ProposeRequest) ProtoMessage() {}
 
 func (x *ProposeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[78]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[80]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6739,7 +6965,7 @@ func (x *ProposeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProposeRequest.ProtoReflect.Descriptor instead.
 func (*ProposeRequest) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{78}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{80}
 }
 
 func (x *ProposeRequest) GetCommands() [][]byte {
@@ -6759,7 +6985,7 @@ type ProposeResponse struct {
 
 func (x *ProposeResponse) Reset() {
 	*x = ProposeResponse{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[79]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[81]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6771,7 +6997,7 @@ func (x *ProposeResponse) String() string {
 func (*ProposeResponse) ProtoMessage() {}
 
 func (x *ProposeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[79]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[81]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6784,7 +7010,7 @@ func (x *ProposeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProposeResponse.ProtoReflect.Descriptor instead.
 func (*ProposeResponse) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{79}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{81}
 }
 
 func (x *ProposeResponse) GetOutcomes() []*Outcome {
@@ -6813,7 +7039,7 @@ type Outcome struct {
 
 func (x *Outcome) Reset() {
 	*x = Outcome{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[80]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[82]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6825,7 +7051,7 @@ func (x *Outcome) String() string {
 func (*Outcome) ProtoMessage() {}
 
 func (x *Outcome) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[80]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[82]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6838,7 +7064,7 @@ func (x *Outcome) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Outcome.ProtoReflect.Descriptor instead.
 func (*Outcome) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{80}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{82}
 }
 
 func (x *Outcome) GetCode() uint32 {
@@ -6882,7 +7108,7 @@ type PartialRequest struct {
 
 func (x *PartialRequest) Reset() {
 	*x = PartialRequest{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[81]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[83]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6894,7 +7120,7 @@ func (x *PartialRequest) String() string {
 func (*PartialRequest) ProtoMessage() {}
 
 func (x *PartialRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[81]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[83]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6907,7 +7133,7 @@ func (x *PartialRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PartialRequest.ProtoReflect.Descriptor instead.
 func (*PartialRequest) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{81}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{83}
 }
 
 func (x *PartialRequest) GetPurpose() string {
@@ -6953,7 +7179,7 @@ type PartialResponse struct {
 
 func (x *PartialResponse) Reset() {
 	*x = PartialResponse{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[82]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[84]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6965,7 +7191,7 @@ func (x *PartialResponse) String() string {
 func (*PartialResponse) ProtoMessage() {}
 
 func (x *PartialResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[82]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[84]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6978,7 +7204,7 @@ func (x *PartialResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PartialResponse.ProtoReflect.Descriptor instead.
 func (*PartialResponse) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{82}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{84}
 }
 
 type VouchRequest struct {
@@ -6994,7 +7220,7 @@ type VouchRequest struct {
 
 func (x *VouchRequest) Reset() {
 	*x = VouchRequest{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[83]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[85]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7006,7 +7232,7 @@ func (x *VouchRequest) String() string {
 func (*VouchRequest) ProtoMessage() {}
 
 func (x *VouchRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[83]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[85]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7019,7 +7245,7 @@ func (x *VouchRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VouchRequest.ProtoReflect.Descriptor instead.
 func (*VouchRequest) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{83}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{85}
 }
 
 func (x *VouchRequest) GetKind() VouchRequest_Kind {
@@ -7068,7 +7294,7 @@ type VouchResponse struct {
 
 func (x *VouchResponse) Reset() {
 	*x = VouchResponse{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[84]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[86]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7080,7 +7306,7 @@ func (x *VouchResponse) String() string {
 func (*VouchResponse) ProtoMessage() {}
 
 func (x *VouchResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[84]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[86]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7093,7 +7319,7 @@ func (x *VouchResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VouchResponse.ProtoReflect.Descriptor instead.
 func (*VouchResponse) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{84}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{86}
 }
 
 func (x *VouchResponse) GetCoordinator() []byte {
@@ -7126,7 +7352,7 @@ type ArchivedResponse struct {
 
 func (x *ArchivedResponse) Reset() {
 	*x = ArchivedResponse{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[85]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[87]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7138,7 +7364,7 @@ func (x *ArchivedResponse) String() string {
 func (*ArchivedResponse) ProtoMessage() {}
 
 func (x *ArchivedResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[85]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[87]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7151,7 +7377,7 @@ func (x *ArchivedResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ArchivedResponse.ProtoReflect.Descriptor instead.
 func (*ArchivedResponse) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{85}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{87}
 }
 
 func (x *ArchivedResponse) GetRecord() []byte {
@@ -7172,7 +7398,7 @@ type RowChecks_Row struct {
 
 func (x *RowChecks_Row) Reset() {
 	*x = RowChecks_Row{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[88]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[90]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7184,7 +7410,7 @@ func (x *RowChecks_Row) String() string {
 func (*RowChecks_Row) ProtoMessage() {}
 
 func (x *RowChecks_Row) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[88]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[90]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7614,7 +7840,7 @@ const file_gavel_v1_gavel_proto_rawDesc = "" +
 	"\x05value\x18\x02 \x01(\x04R\x05value:\x028\x01\"\x10\n" +
 	"\x0eWorkersRequest\"=\n" +
 	"\x0fWorkersResponse\x12*\n" +
-	"\aworkers\x18\x01 \x03(\v2\x10.gavel.v1.WorkerR\aworkers\"\xd5\x05\n" +
+	"\aworkers\x18\x01 \x03(\v2\x10.gavel.v1.WorkerR\aworkers\"\x90\x06\n" +
 	"\x06Worker\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\fR\x02id\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x12\n" +
@@ -7640,13 +7866,15 @@ const file_gavel_v1_gavel_proto_rawDesc = "" +
 	"\x13last_outvoted_shift\x18Q \x01(\fR\x11lastOutvotedShift\x12\x13\n" +
 	"\x04held\x18\xf0\x01 \x01(\bR\x04held\x12\x19\n" +
 	"\aneeding\x18\xf1\x01 \x01(\rR\aneeding\x12)\n" +
-	"\x10twin_wall_millis\x18\xf2\x01 \x01(\x03R\x0etwinWallMillis\"i\n" +
+	"\x10twin_wall_millis\x18\xf2\x01 \x01(\x03R\x0etwinWallMillis\x12\x15\n" +
+	"\x05stake\x18\xe0\x03 \x01(\x03R\x05stake\x12\"\n" +
+	"\fstake_needed\x18\xe1\x03 \x01(\x03R\vstakeNeeded\"i\n" +
 	"\tSmallKind\x12\x12\n" +
 	"\x04pool\x18\x01 \x01(\tR\x04pool\x12\x16\n" +
 	"\x06domain\x18\x02 \x01(\tR\x06domain\x12\x18\n" +
 	"\adomains\x18\x03 \x01(\rR\adomains\x12\x16\n" +
 	"\x06needed\x18\x04 \x01(\rR\x06needed\"\r\n" +
-	"\vWorkRequest\"\xdc\x03\n" +
+	"\vWorkRequest\"\x8d\x04\n" +
 	"\vAssignments\x12\x1f\n" +
 	"\vfarm_millis\x18\x01 \x01(\x03R\n" +
 	"farmMillis\x12-\n" +
@@ -7667,7 +7895,27 @@ const file_gavel_v1_gavel_proto_rawDesc = "" +
 	"\x05rules\x18\r \x01(\rR\x05rules\x125\n" +
 	"\n" +
 	"attendance\x18\xf0\x01 \x01(\v2\x14.gavel.v1.AttendanceR\n" +
-	"attendance\"\x8c\x01\n" +
+	"attendance\x12/\n" +
+	"\bstanding\x18\xe0\x03 \x01(\v2\x12.gavel.v1.StandingR\bstanding\"\xfe\x01\n" +
+	"\bStanding\x12\x14\n" +
+	"\x05index\x18\x01 \x01(\x04R\x05index\x12\x1a\n" +
+	"\brecovery\x18\x02 \x01(\fR\brecovery\x12\x14\n" +
+	"\x05stake\x18\x03 \x01(\x03R\x05stake\x12!\n" +
+	"\fstake_needed\x18\x04 \x01(\x03R\vstakeNeeded\x12 \n" +
+	"\vwithdrawing\x18\x05 \x01(\bR\vwithdrawing\x12\x1a\n" +
+	"\bearnings\x18\x06 \x01(\x03R\bearnings\x12!\n" +
+	"\fsuspended_by\x18\a \x01(\fR\vsuspendedBy\x12&\n" +
+	"\x06losses\x18\b \x03(\v2\x0e.gavel.v1.LossR\x06losses\"\xc5\x01\n" +
+	"\x04Loss\x12\x14\n" +
+	"\x05index\x18\x01 \x01(\x04R\x05index\x12\x1f\n" +
+	"\vwall_millis\x18\x02 \x01(\x03R\n" +
+	"wallMillis\x12\x14\n" +
+	"\x05build\x18\x03 \x01(\fR\x05build\x12\x16\n" +
+	"\x06amount\x18\x04 \x01(\x03R\x06amount\x12\x12\n" +
+	"\x04kind\x18\x05 \x01(\tR\x04kind\x12\x16\n" +
+	"\x06reason\x18\x06 \x01(\tR\x06reason\x12\x12\n" +
+	"\x04owed\x18\a \x01(\bR\x04owed\x12\x18\n" +
+	"\adiffers\x18\b \x01(\bR\adiffers\"\x8c\x01\n" +
 	"\n" +
 	"Attendance\x12\x18\n" +
 	"\aprocess\x18\x01 \x01(\fR\aprocess\x12\x16\n" +
@@ -7937,7 +8185,7 @@ func file_gavel_v1_gavel_proto_rawDescGZIP() []byte {
 }
 
 var file_gavel_v1_gavel_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_gavel_v1_gavel_proto_msgTypes = make([]protoimpl.MessageInfo, 90)
+var file_gavel_v1_gavel_proto_msgTypes = make([]protoimpl.MessageInfo, 92)
 var file_gavel_v1_gavel_proto_goTypes = []any{
 	(VouchRequest_Kind)(0),        // 0: gavel.v1.VouchRequest.Kind
 	(*LoggedBuildsRequest)(nil),   // 1: gavel.v1.LoggedBuildsRequest
@@ -7989,56 +8237,58 @@ var file_gavel_v1_gavel_proto_goTypes = []any{
 	(*SmallKind)(nil),             // 47: gavel.v1.SmallKind
 	(*WorkRequest)(nil),           // 48: gavel.v1.WorkRequest
 	(*Assignments)(nil),           // 49: gavel.v1.Assignments
-	(*Attendance)(nil),            // 50: gavel.v1.Attendance
-	(*AskDuty)(nil),               // 51: gavel.v1.AskDuty
-	(*Auction)(nil),               // 52: gavel.v1.Auction
-	(*ValueStep)(nil),             // 53: gavel.v1.ValueStep
-	(*Lease)(nil),                 // 54: gavel.v1.Lease
-	(*Upload)(nil),                // 55: gavel.v1.Upload
-	(*AppendLogRequest)(nil),      // 56: gavel.v1.AppendLogRequest
-	(*AppendLogResponse)(nil),     // 57: gavel.v1.AppendLogResponse
-	(*ReadLogRequest)(nil),        // 58: gavel.v1.ReadLogRequest
-	(*LogChunk)(nil),              // 59: gavel.v1.LogChunk
-	(*DeliverRequest)(nil),        // 60: gavel.v1.DeliverRequest
-	(*DeliverResponse)(nil),       // 61: gavel.v1.DeliverResponse
-	(*DeliverEarlyRequest)(nil),   // 62: gavel.v1.DeliverEarlyRequest
-	(*DeliverEarlyResponse)(nil),  // 63: gavel.v1.DeliverEarlyResponse
-	(*EarlyRequest)(nil),          // 64: gavel.v1.EarlyRequest
-	(*EarlyResponse)(nil),         // 65: gavel.v1.EarlyResponse
-	(*AttestationsResponse)(nil),  // 66: gavel.v1.AttestationsResponse
-	(*Attestation)(nil),           // 67: gavel.v1.Attestation
-	(*Image)(nil),                 // 68: gavel.v1.Image
-	(*ImageLayer)(nil),            // 69: gavel.v1.ImageLayer
-	(*PutImageRequest)(nil),       // 70: gavel.v1.PutImageRequest
-	(*ImagesRequest)(nil),         // 71: gavel.v1.ImagesRequest
-	(*ImagesResponse)(nil),        // 72: gavel.v1.ImagesResponse
-	(*RemoveImageRequest)(nil),    // 73: gavel.v1.RemoveImageRequest
-	(*RemoveImageResponse)(nil),   // 74: gavel.v1.RemoveImageResponse
-	(*RenameRequest)(nil),         // 75: gavel.v1.RenameRequest
-	(*RenameResponse)(nil),        // 76: gavel.v1.RenameResponse
-	(*CollectImagesRequest)(nil),  // 77: gavel.v1.CollectImagesRequest
-	(*CollectImagesResponse)(nil), // 78: gavel.v1.CollectImagesResponse
-	(*ProposeRequest)(nil),        // 79: gavel.v1.ProposeRequest
-	(*ProposeResponse)(nil),       // 80: gavel.v1.ProposeResponse
-	(*Outcome)(nil),               // 81: gavel.v1.Outcome
-	(*PartialRequest)(nil),        // 82: gavel.v1.PartialRequest
-	(*PartialResponse)(nil),       // 83: gavel.v1.PartialResponse
-	(*VouchRequest)(nil),          // 84: gavel.v1.VouchRequest
-	(*VouchResponse)(nil),         // 85: gavel.v1.VouchResponse
-	(*ArchivedResponse)(nil),      // 86: gavel.v1.ArchivedResponse
-	nil,                           // 87: gavel.v1.Pool.KindDomainsEntry
-	nil,                           // 88: gavel.v1.PoolView.NamesEntry
-	(*RowChecks_Row)(nil),         // 89: gavel.v1.RowChecks.Row
-	nil,                           // 90: gavel.v1.NodeStatus.QueuedEntry
+	(*Standing)(nil),              // 50: gavel.v1.Standing
+	(*Loss)(nil),                  // 51: gavel.v1.Loss
+	(*Attendance)(nil),            // 52: gavel.v1.Attendance
+	(*AskDuty)(nil),               // 53: gavel.v1.AskDuty
+	(*Auction)(nil),               // 54: gavel.v1.Auction
+	(*ValueStep)(nil),             // 55: gavel.v1.ValueStep
+	(*Lease)(nil),                 // 56: gavel.v1.Lease
+	(*Upload)(nil),                // 57: gavel.v1.Upload
+	(*AppendLogRequest)(nil),      // 58: gavel.v1.AppendLogRequest
+	(*AppendLogResponse)(nil),     // 59: gavel.v1.AppendLogResponse
+	(*ReadLogRequest)(nil),        // 60: gavel.v1.ReadLogRequest
+	(*LogChunk)(nil),              // 61: gavel.v1.LogChunk
+	(*DeliverRequest)(nil),        // 62: gavel.v1.DeliverRequest
+	(*DeliverResponse)(nil),       // 63: gavel.v1.DeliverResponse
+	(*DeliverEarlyRequest)(nil),   // 64: gavel.v1.DeliverEarlyRequest
+	(*DeliverEarlyResponse)(nil),  // 65: gavel.v1.DeliverEarlyResponse
+	(*EarlyRequest)(nil),          // 66: gavel.v1.EarlyRequest
+	(*EarlyResponse)(nil),         // 67: gavel.v1.EarlyResponse
+	(*AttestationsResponse)(nil),  // 68: gavel.v1.AttestationsResponse
+	(*Attestation)(nil),           // 69: gavel.v1.Attestation
+	(*Image)(nil),                 // 70: gavel.v1.Image
+	(*ImageLayer)(nil),            // 71: gavel.v1.ImageLayer
+	(*PutImageRequest)(nil),       // 72: gavel.v1.PutImageRequest
+	(*ImagesRequest)(nil),         // 73: gavel.v1.ImagesRequest
+	(*ImagesResponse)(nil),        // 74: gavel.v1.ImagesResponse
+	(*RemoveImageRequest)(nil),    // 75: gavel.v1.RemoveImageRequest
+	(*RemoveImageResponse)(nil),   // 76: gavel.v1.RemoveImageResponse
+	(*RenameRequest)(nil),         // 77: gavel.v1.RenameRequest
+	(*RenameResponse)(nil),        // 78: gavel.v1.RenameResponse
+	(*CollectImagesRequest)(nil),  // 79: gavel.v1.CollectImagesRequest
+	(*CollectImagesResponse)(nil), // 80: gavel.v1.CollectImagesResponse
+	(*ProposeRequest)(nil),        // 81: gavel.v1.ProposeRequest
+	(*ProposeResponse)(nil),       // 82: gavel.v1.ProposeResponse
+	(*Outcome)(nil),               // 83: gavel.v1.Outcome
+	(*PartialRequest)(nil),        // 84: gavel.v1.PartialRequest
+	(*PartialResponse)(nil),       // 85: gavel.v1.PartialResponse
+	(*VouchRequest)(nil),          // 86: gavel.v1.VouchRequest
+	(*VouchResponse)(nil),         // 87: gavel.v1.VouchResponse
+	(*ArchivedResponse)(nil),      // 88: gavel.v1.ArchivedResponse
+	nil,                           // 89: gavel.v1.Pool.KindDomainsEntry
+	nil,                           // 90: gavel.v1.PoolView.NamesEntry
+	(*RowChecks_Row)(nil),         // 91: gavel.v1.RowChecks.Row
+	nil,                           // 92: gavel.v1.NodeStatus.QueuedEntry
 }
 var file_gavel_v1_gavel_proto_depIdxs = []int32{
 	3,  // 0: gavel.v1.LoggedBuildsResponse.builds:type_name -> gavel.v1.LoggedBuild
 	10, // 1: gavel.v1.InfoResponse.pools:type_name -> gavel.v1.Pool
 	15, // 2: gavel.v1.InfoResponse.coordinators:type_name -> gavel.v1.Coordinator
-	87, // 3: gavel.v1.Pool.kind_domains:type_name -> gavel.v1.Pool.KindDomainsEntry
+	89, // 3: gavel.v1.Pool.kind_domains:type_name -> gavel.v1.Pool.KindDomainsEntry
 	14, // 4: gavel.v1.PoolsResponse.pools:type_name -> gavel.v1.PoolView
 	10, // 5: gavel.v1.PoolView.pool:type_name -> gavel.v1.Pool
-	88, // 6: gavel.v1.PoolView.names:type_name -> gavel.v1.PoolView.NamesEntry
+	90, // 6: gavel.v1.PoolView.names:type_name -> gavel.v1.PoolView.NamesEntry
 	27, // 7: gavel.v1.Build.attempts:type_name -> gavel.v1.Attempt
 	28, // 8: gavel.v1.Build.transfers:type_name -> gavel.v1.Transfer
 	26, // 9: gavel.v1.Build.opened:type_name -> gavel.v1.Bid
@@ -8049,98 +8299,100 @@ var file_gavel_v1_gavel_proto_depIdxs = []int32{
 	11, // 14: gavel.v1.Build.size:type_name -> gavel.v1.Size
 	21, // 15: gavel.v1.Build.waiting:type_name -> gavel.v1.Waiting
 	20, // 16: gavel.v1.Build.scoring:type_name -> gavel.v1.Scoring
-	53, // 17: gavel.v1.Scoring.finish:type_name -> gavel.v1.ValueStep
-	89, // 18: gavel.v1.RowChecks.rows:type_name -> gavel.v1.RowChecks.Row
+	55, // 17: gavel.v1.Scoring.finish:type_name -> gavel.v1.ValueStep
+	91, // 18: gavel.v1.RowChecks.rows:type_name -> gavel.v1.RowChecks.Row
 	19, // 19: gavel.v1.ListBuildsResponse.builds:type_name -> gavel.v1.Build
 	33, // 20: gavel.v1.AccountsResponse.accounts:type_name -> gavel.v1.Account
 	38, // 21: gavel.v1.KeysResponse.keys:type_name -> gavel.v1.KeyHistory
 	39, // 22: gavel.v1.KeyHistory.events:type_name -> gavel.v1.KeyEvent
 	43, // 23: gavel.v1.ClusterResponse.nodes:type_name -> gavel.v1.NodeStatus
-	90, // 24: gavel.v1.NodeStatus.queued:type_name -> gavel.v1.NodeStatus.QueuedEntry
+	92, // 24: gavel.v1.NodeStatus.queued:type_name -> gavel.v1.NodeStatus.QueuedEntry
 	46, // 25: gavel.v1.WorkersResponse.workers:type_name -> gavel.v1.Worker
 	47, // 26: gavel.v1.Worker.kind_too_small:type_name -> gavel.v1.SmallKind
-	52, // 27: gavel.v1.Assignments.auctions:type_name -> gavel.v1.Auction
-	54, // 28: gavel.v1.Assignments.leases:type_name -> gavel.v1.Lease
-	55, // 29: gavel.v1.Assignments.uploads:type_name -> gavel.v1.Upload
-	51, // 30: gavel.v1.Assignments.asks:type_name -> gavel.v1.AskDuty
-	50, // 31: gavel.v1.Assignments.attendance:type_name -> gavel.v1.Attendance
-	53, // 32: gavel.v1.Auction.value:type_name -> gavel.v1.ValueStep
-	11, // 33: gavel.v1.Auction.size:type_name -> gavel.v1.Size
-	11, // 34: gavel.v1.Lease.size:type_name -> gavel.v1.Size
-	67, // 35: gavel.v1.AttestationsResponse.attestations:type_name -> gavel.v1.Attestation
-	69, // 36: gavel.v1.Image.layers:type_name -> gavel.v1.ImageLayer
-	69, // 37: gavel.v1.PutImageRequest.layers:type_name -> gavel.v1.ImageLayer
-	68, // 38: gavel.v1.ImagesResponse.images:type_name -> gavel.v1.Image
-	68, // 39: gavel.v1.CollectImagesResponse.images:type_name -> gavel.v1.Image
-	81, // 40: gavel.v1.ProposeResponse.outcomes:type_name -> gavel.v1.Outcome
-	0,  // 41: gavel.v1.VouchRequest.kind:type_name -> gavel.v1.VouchRequest.Kind
-	8,  // 42: gavel.v1.Farm.Info:input_type -> gavel.v1.InfoRequest
-	16, // 43: gavel.v1.Farm.Send:input_type -> gavel.v1.SendRequest
-	18, // 44: gavel.v1.Farm.GetBuild:input_type -> gavel.v1.GetBuildRequest
-	18, // 45: gavel.v1.Farm.WatchBuild:input_type -> gavel.v1.GetBuildRequest
-	29, // 46: gavel.v1.Farm.ListBuilds:input_type -> gavel.v1.ListBuildsRequest
-	31, // 47: gavel.v1.Farm.Accounts:input_type -> gavel.v1.AccountsRequest
-	40, // 48: gavel.v1.Farm.Cluster:input_type -> gavel.v1.ClusterRequest
-	44, // 49: gavel.v1.Farm.Workers:input_type -> gavel.v1.WorkersRequest
-	12, // 50: gavel.v1.Farm.Pools:input_type -> gavel.v1.PoolsRequest
-	48, // 51: gavel.v1.Farm.Work:input_type -> gavel.v1.WorkRequest
-	56, // 52: gavel.v1.Farm.AppendLog:input_type -> gavel.v1.AppendLogRequest
-	58, // 53: gavel.v1.Farm.ReadLog:input_type -> gavel.v1.ReadLogRequest
-	60, // 54: gavel.v1.Farm.Deliver:input_type -> gavel.v1.DeliverRequest
-	62, // 55: gavel.v1.Farm.DeliverEarly:input_type -> gavel.v1.DeliverEarlyRequest
-	34, // 56: gavel.v1.Farm.Self:input_type -> gavel.v1.SelfRequest
-	36, // 57: gavel.v1.Farm.Keys:input_type -> gavel.v1.KeysRequest
-	18, // 58: gavel.v1.Farm.Attestations:input_type -> gavel.v1.GetBuildRequest
-	70, // 59: gavel.v1.Farm.PutImage:input_type -> gavel.v1.PutImageRequest
-	71, // 60: gavel.v1.Farm.Images:input_type -> gavel.v1.ImagesRequest
-	73, // 61: gavel.v1.Farm.RemoveImage:input_type -> gavel.v1.RemoveImageRequest
-	75, // 62: gavel.v1.Farm.Rename:input_type -> gavel.v1.RenameRequest
-	77, // 63: gavel.v1.Farm.CollectImages:input_type -> gavel.v1.CollectImagesRequest
-	79, // 64: gavel.v1.Node.Propose:input_type -> gavel.v1.ProposeRequest
-	82, // 65: gavel.v1.Node.Partial:input_type -> gavel.v1.PartialRequest
-	84, // 66: gavel.v1.Node.Vouch:input_type -> gavel.v1.VouchRequest
-	64, // 67: gavel.v1.Node.Early:input_type -> gavel.v1.EarlyRequest
-	42, // 68: gavel.v1.Node.Status:input_type -> gavel.v1.StatusRequest
-	18, // 69: gavel.v1.Node.Archived:input_type -> gavel.v1.GetBuildRequest
-	4,  // 70: gavel.v1.Node.Cosign:input_type -> gavel.v1.CosignRequest
-	6,  // 71: gavel.v1.Node.ReadLogFile:input_type -> gavel.v1.ReadLogFileRequest
-	1,  // 72: gavel.v1.Node.LoggedBuilds:input_type -> gavel.v1.LoggedBuildsRequest
-	9,  // 73: gavel.v1.Farm.Info:output_type -> gavel.v1.InfoResponse
-	17, // 74: gavel.v1.Farm.Send:output_type -> gavel.v1.Receipt
-	19, // 75: gavel.v1.Farm.GetBuild:output_type -> gavel.v1.Build
-	19, // 76: gavel.v1.Farm.WatchBuild:output_type -> gavel.v1.Build
-	30, // 77: gavel.v1.Farm.ListBuilds:output_type -> gavel.v1.ListBuildsResponse
-	32, // 78: gavel.v1.Farm.Accounts:output_type -> gavel.v1.AccountsResponse
-	41, // 79: gavel.v1.Farm.Cluster:output_type -> gavel.v1.ClusterResponse
-	45, // 80: gavel.v1.Farm.Workers:output_type -> gavel.v1.WorkersResponse
-	13, // 81: gavel.v1.Farm.Pools:output_type -> gavel.v1.PoolsResponse
-	49, // 82: gavel.v1.Farm.Work:output_type -> gavel.v1.Assignments
-	57, // 83: gavel.v1.Farm.AppendLog:output_type -> gavel.v1.AppendLogResponse
-	59, // 84: gavel.v1.Farm.ReadLog:output_type -> gavel.v1.LogChunk
-	61, // 85: gavel.v1.Farm.Deliver:output_type -> gavel.v1.DeliverResponse
-	63, // 86: gavel.v1.Farm.DeliverEarly:output_type -> gavel.v1.DeliverEarlyResponse
-	35, // 87: gavel.v1.Farm.Self:output_type -> gavel.v1.SelfResponse
-	37, // 88: gavel.v1.Farm.Keys:output_type -> gavel.v1.KeysResponse
-	66, // 89: gavel.v1.Farm.Attestations:output_type -> gavel.v1.AttestationsResponse
-	68, // 90: gavel.v1.Farm.PutImage:output_type -> gavel.v1.Image
-	72, // 91: gavel.v1.Farm.Images:output_type -> gavel.v1.ImagesResponse
-	74, // 92: gavel.v1.Farm.RemoveImage:output_type -> gavel.v1.RemoveImageResponse
-	76, // 93: gavel.v1.Farm.Rename:output_type -> gavel.v1.RenameResponse
-	78, // 94: gavel.v1.Farm.CollectImages:output_type -> gavel.v1.CollectImagesResponse
-	80, // 95: gavel.v1.Node.Propose:output_type -> gavel.v1.ProposeResponse
-	83, // 96: gavel.v1.Node.Partial:output_type -> gavel.v1.PartialResponse
-	85, // 97: gavel.v1.Node.Vouch:output_type -> gavel.v1.VouchResponse
-	65, // 98: gavel.v1.Node.Early:output_type -> gavel.v1.EarlyResponse
-	43, // 99: gavel.v1.Node.Status:output_type -> gavel.v1.NodeStatus
-	86, // 100: gavel.v1.Node.Archived:output_type -> gavel.v1.ArchivedResponse
-	5,  // 101: gavel.v1.Node.Cosign:output_type -> gavel.v1.CosignResponse
-	7,  // 102: gavel.v1.Node.ReadLogFile:output_type -> gavel.v1.LogFilePart
-	2,  // 103: gavel.v1.Node.LoggedBuilds:output_type -> gavel.v1.LoggedBuildsResponse
-	73, // [73:104] is the sub-list for method output_type
-	42, // [42:73] is the sub-list for method input_type
-	42, // [42:42] is the sub-list for extension type_name
-	42, // [42:42] is the sub-list for extension extendee
-	0,  // [0:42] is the sub-list for field type_name
+	54, // 27: gavel.v1.Assignments.auctions:type_name -> gavel.v1.Auction
+	56, // 28: gavel.v1.Assignments.leases:type_name -> gavel.v1.Lease
+	57, // 29: gavel.v1.Assignments.uploads:type_name -> gavel.v1.Upload
+	53, // 30: gavel.v1.Assignments.asks:type_name -> gavel.v1.AskDuty
+	52, // 31: gavel.v1.Assignments.attendance:type_name -> gavel.v1.Attendance
+	50, // 32: gavel.v1.Assignments.standing:type_name -> gavel.v1.Standing
+	51, // 33: gavel.v1.Standing.losses:type_name -> gavel.v1.Loss
+	55, // 34: gavel.v1.Auction.value:type_name -> gavel.v1.ValueStep
+	11, // 35: gavel.v1.Auction.size:type_name -> gavel.v1.Size
+	11, // 36: gavel.v1.Lease.size:type_name -> gavel.v1.Size
+	69, // 37: gavel.v1.AttestationsResponse.attestations:type_name -> gavel.v1.Attestation
+	71, // 38: gavel.v1.Image.layers:type_name -> gavel.v1.ImageLayer
+	71, // 39: gavel.v1.PutImageRequest.layers:type_name -> gavel.v1.ImageLayer
+	70, // 40: gavel.v1.ImagesResponse.images:type_name -> gavel.v1.Image
+	70, // 41: gavel.v1.CollectImagesResponse.images:type_name -> gavel.v1.Image
+	83, // 42: gavel.v1.ProposeResponse.outcomes:type_name -> gavel.v1.Outcome
+	0,  // 43: gavel.v1.VouchRequest.kind:type_name -> gavel.v1.VouchRequest.Kind
+	8,  // 44: gavel.v1.Farm.Info:input_type -> gavel.v1.InfoRequest
+	16, // 45: gavel.v1.Farm.Send:input_type -> gavel.v1.SendRequest
+	18, // 46: gavel.v1.Farm.GetBuild:input_type -> gavel.v1.GetBuildRequest
+	18, // 47: gavel.v1.Farm.WatchBuild:input_type -> gavel.v1.GetBuildRequest
+	29, // 48: gavel.v1.Farm.ListBuilds:input_type -> gavel.v1.ListBuildsRequest
+	31, // 49: gavel.v1.Farm.Accounts:input_type -> gavel.v1.AccountsRequest
+	40, // 50: gavel.v1.Farm.Cluster:input_type -> gavel.v1.ClusterRequest
+	44, // 51: gavel.v1.Farm.Workers:input_type -> gavel.v1.WorkersRequest
+	12, // 52: gavel.v1.Farm.Pools:input_type -> gavel.v1.PoolsRequest
+	48, // 53: gavel.v1.Farm.Work:input_type -> gavel.v1.WorkRequest
+	58, // 54: gavel.v1.Farm.AppendLog:input_type -> gavel.v1.AppendLogRequest
+	60, // 55: gavel.v1.Farm.ReadLog:input_type -> gavel.v1.ReadLogRequest
+	62, // 56: gavel.v1.Farm.Deliver:input_type -> gavel.v1.DeliverRequest
+	64, // 57: gavel.v1.Farm.DeliverEarly:input_type -> gavel.v1.DeliverEarlyRequest
+	34, // 58: gavel.v1.Farm.Self:input_type -> gavel.v1.SelfRequest
+	36, // 59: gavel.v1.Farm.Keys:input_type -> gavel.v1.KeysRequest
+	18, // 60: gavel.v1.Farm.Attestations:input_type -> gavel.v1.GetBuildRequest
+	72, // 61: gavel.v1.Farm.PutImage:input_type -> gavel.v1.PutImageRequest
+	73, // 62: gavel.v1.Farm.Images:input_type -> gavel.v1.ImagesRequest
+	75, // 63: gavel.v1.Farm.RemoveImage:input_type -> gavel.v1.RemoveImageRequest
+	77, // 64: gavel.v1.Farm.Rename:input_type -> gavel.v1.RenameRequest
+	79, // 65: gavel.v1.Farm.CollectImages:input_type -> gavel.v1.CollectImagesRequest
+	81, // 66: gavel.v1.Node.Propose:input_type -> gavel.v1.ProposeRequest
+	84, // 67: gavel.v1.Node.Partial:input_type -> gavel.v1.PartialRequest
+	86, // 68: gavel.v1.Node.Vouch:input_type -> gavel.v1.VouchRequest
+	66, // 69: gavel.v1.Node.Early:input_type -> gavel.v1.EarlyRequest
+	42, // 70: gavel.v1.Node.Status:input_type -> gavel.v1.StatusRequest
+	18, // 71: gavel.v1.Node.Archived:input_type -> gavel.v1.GetBuildRequest
+	4,  // 72: gavel.v1.Node.Cosign:input_type -> gavel.v1.CosignRequest
+	6,  // 73: gavel.v1.Node.ReadLogFile:input_type -> gavel.v1.ReadLogFileRequest
+	1,  // 74: gavel.v1.Node.LoggedBuilds:input_type -> gavel.v1.LoggedBuildsRequest
+	9,  // 75: gavel.v1.Farm.Info:output_type -> gavel.v1.InfoResponse
+	17, // 76: gavel.v1.Farm.Send:output_type -> gavel.v1.Receipt
+	19, // 77: gavel.v1.Farm.GetBuild:output_type -> gavel.v1.Build
+	19, // 78: gavel.v1.Farm.WatchBuild:output_type -> gavel.v1.Build
+	30, // 79: gavel.v1.Farm.ListBuilds:output_type -> gavel.v1.ListBuildsResponse
+	32, // 80: gavel.v1.Farm.Accounts:output_type -> gavel.v1.AccountsResponse
+	41, // 81: gavel.v1.Farm.Cluster:output_type -> gavel.v1.ClusterResponse
+	45, // 82: gavel.v1.Farm.Workers:output_type -> gavel.v1.WorkersResponse
+	13, // 83: gavel.v1.Farm.Pools:output_type -> gavel.v1.PoolsResponse
+	49, // 84: gavel.v1.Farm.Work:output_type -> gavel.v1.Assignments
+	59, // 85: gavel.v1.Farm.AppendLog:output_type -> gavel.v1.AppendLogResponse
+	61, // 86: gavel.v1.Farm.ReadLog:output_type -> gavel.v1.LogChunk
+	63, // 87: gavel.v1.Farm.Deliver:output_type -> gavel.v1.DeliverResponse
+	65, // 88: gavel.v1.Farm.DeliverEarly:output_type -> gavel.v1.DeliverEarlyResponse
+	35, // 89: gavel.v1.Farm.Self:output_type -> gavel.v1.SelfResponse
+	37, // 90: gavel.v1.Farm.Keys:output_type -> gavel.v1.KeysResponse
+	68, // 91: gavel.v1.Farm.Attestations:output_type -> gavel.v1.AttestationsResponse
+	70, // 92: gavel.v1.Farm.PutImage:output_type -> gavel.v1.Image
+	74, // 93: gavel.v1.Farm.Images:output_type -> gavel.v1.ImagesResponse
+	76, // 94: gavel.v1.Farm.RemoveImage:output_type -> gavel.v1.RemoveImageResponse
+	78, // 95: gavel.v1.Farm.Rename:output_type -> gavel.v1.RenameResponse
+	80, // 96: gavel.v1.Farm.CollectImages:output_type -> gavel.v1.CollectImagesResponse
+	82, // 97: gavel.v1.Node.Propose:output_type -> gavel.v1.ProposeResponse
+	85, // 98: gavel.v1.Node.Partial:output_type -> gavel.v1.PartialResponse
+	87, // 99: gavel.v1.Node.Vouch:output_type -> gavel.v1.VouchResponse
+	67, // 100: gavel.v1.Node.Early:output_type -> gavel.v1.EarlyResponse
+	43, // 101: gavel.v1.Node.Status:output_type -> gavel.v1.NodeStatus
+	88, // 102: gavel.v1.Node.Archived:output_type -> gavel.v1.ArchivedResponse
+	5,  // 103: gavel.v1.Node.Cosign:output_type -> gavel.v1.CosignResponse
+	7,  // 104: gavel.v1.Node.ReadLogFile:output_type -> gavel.v1.LogFilePart
+	2,  // 105: gavel.v1.Node.LoggedBuilds:output_type -> gavel.v1.LoggedBuildsResponse
+	75, // [75:106] is the sub-list for method output_type
+	44, // [44:75] is the sub-list for method input_type
+	44, // [44:44] is the sub-list for extension type_name
+	44, // [44:44] is the sub-list for extension extendee
+	0,  // [0:44] is the sub-list for field type_name
 }
 
 func init() { file_gavel_v1_gavel_proto_init() }
@@ -8149,14 +8401,14 @@ func file_gavel_v1_gavel_proto_init() {
 		return
 	}
 	file_gavel_v1_gavel_proto_msgTypes[25].OneofWrappers = []any{}
-	file_gavel_v1_gavel_proto_msgTypes[50].OneofWrappers = []any{}
+	file_gavel_v1_gavel_proto_msgTypes[52].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_gavel_v1_gavel_proto_rawDesc), len(file_gavel_v1_gavel_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   90,
+			NumMessages:   92,
 			NumExtensions: 0,
 			NumServices:   2,
 		},

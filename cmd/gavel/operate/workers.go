@@ -19,6 +19,7 @@ import (
 	"gavel/cmd/gavel/joining"
 	"gavel/raftfsm"
 	"gavel/raftfsm/build"
+	"gavel/raftfsm/escrow"
 	"gavel/raftfsm/wire"
 	"gavel/verify/dossier"
 )
@@ -35,8 +36,9 @@ func workerListCommand() *cobra.Command {
 		Short: "list the farm's workers and what they do",
 		Long: `Lists the workers that have registered, with their operators and machines, and
 what they do: idle, busy, draining (it takes no new work), absent (stopped, or
-silent) or suspended (it sent wrong results: see gavel worker reinstate). "1/2"
-means that one of its two slots is busy.
+silent), suspended (it sent wrong results: see gavel worker reinstate) or
+understaked (it lacks the stake for a build with default terms: see gavel worker
+stake). "1/2" means that one of its two slots is busy.
 The last column is its kind of machine, if it has one.
 
 Who validates a build is secret until its verdict. Only the admin, the worker's
@@ -63,9 +65,12 @@ operator and the build's requester see that work here.
 		t.Bare = true
 		for _, x := range shown {
 			state := table.Cell{Text: x.State}
+			if x.Understaked && x.State == client.WorkerIdle {
+				state.Text = "understaked"
+			}
 			if x.Suspended {
 				state.Colour = cli.Red
-			} else if x.State != client.WorkerIdle && x.State != client.WorkerBusy {
+			} else if state.Text != client.WorkerIdle && x.State != client.WorkerBusy {
 				state.Colour = cli.Yellow
 			}
 			t.Row(x.Name, state, fmt.Sprintf("%d/%d", x.Busy, x.Slots), x.Pool, x.Operator, x.Machine, x.Kind)
@@ -75,6 +80,9 @@ operator and the build's requester see that work here.
 			term.Say("This key does not see who validates the builds of others: such a worker may be listed as idle")
 		}
 		for _, x := range shown {
+			if x.Understaked && x.State == client.WorkerIdle {
+				term.Say("%s has a stake of %s credits, and a build with default terms needs %s. Its owner adds some with gavel worker stake", cli.Visible(x.Name), escrow.Credits(x.Stake), escrow.Credits(x.StakeNeeded))
+			}
 			if at := time.UnixMilli(x.TwinWallMillis); time.Since(at) < 24*time.Hour {
 				term.Say("Two processes ran with the key of %s at %s, and the older one has ended: give each worker a key of its own", cli.Visible(x.Name), at.Format(time.DateTime))
 			}

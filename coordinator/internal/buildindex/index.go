@@ -30,7 +30,7 @@ const (
 )
 
 // layout changes with the encoding of any row. An index of another layout is made again.
-const layout = 3
+const layout = 4
 
 // Config is what New needs.
 type Config struct {

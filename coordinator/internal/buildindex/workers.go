@@ -23,8 +23,10 @@ type Worker struct {
 	// refuted its result later.
 	Builds, Convicted, Outvoted, Refuted uint64
 	// Lost is all that it paid in the builds with a rejected result.
-	Lost       escrow.Credits
-	LastMillis int64
+	Lost escrow.Credits
+	// Earned is all that builds have paid it, and Fined is all that it has paid in them.
+	Earned, Fined escrow.Credits
+	LastMillis    int64
 	// Rejections are the newest ones, the newest first.
 	Rejections []Rejection
 
@@ -61,6 +63,8 @@ func (w *Worker) Code(c *wire.Coder) {
 		c.U64(n)
 	}
 	c.I64((*int64)(&w.Lost))
+	c.I64((*int64)(&w.Earned))
+	c.I64((*int64)(&w.Fined))
 	c.I64(&w.LastMillis)
 	wire.List(c, &w.Rejections, maxRejections, func(c *wire.Coder, r *Rejection) {
 		c.Bytes32(&r.Build)
@@ -117,6 +121,13 @@ func (c *counts) addRuns(item uint64, t *build.Transcript, view *gavelv1.Build) 
 		}
 		w.Name, w.Operator, w.Pool = run.Worker, run.Operator, view.Pool
 		w.Builds, w.LastMillis, w.last = w.Builds+1, t.WallMillis, item
+		for _, paid := range t.Build.Transfers {
+			if paid.To == w.ID {
+				w.Earned += paid.Amount
+			} else if paid.From == w.ID {
+				w.Fined += paid.Amount
+			}
+		}
 		switch {
 		case !slices.Contains(rejected, run.Worker):
 		case trust == overview.ForgerCaught:

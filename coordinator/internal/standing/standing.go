@@ -1,0 +1,204 @@
+// Package standing keeps what the farm state forgets of each worker: its newest losses with their reasons, and how much
+// of its available credits it has earned. It follows the entries that this coordinator applies, and decides nothing. A
+// coordinator knows nothing of the entries that it has skipped by a snapshot, so it may know fewer losses than another.
+package standing
+
+import (
+	"context"
+	"encoding/hex"
+	"encoding/json"
+	"errors"
+	"io/fs"
+	"log/slog"
+	"maps"
+	"os"
+	"sync"
+	"time"
+
+	"gavel/api/client"
+	gavelv1 "gavel/api/gavel/v1"
+	"gavel/internal/base/durable"
+	"gavel/raftfsm"
+	"gavel/raftfsm/build"
+	"gavel/raftfsm/escrow"
+	"gavel/raftfsm/wire"
+)
+
+const (
+	// maxLosses is how many losses of one worker are kept. A worker that is away gets no new work, so it misses only
+	// the losses of the builds that it had.
+	maxLosses = 128
+	// saveEvery is how often earnings are saved. A loss is saved at once.
+	saveEvery = 30 * time.Second
+	// neededLasts is how long the stake that a pool needs is cached, because computing it visits every worker.
+	neededLasts = time.Second
+)
+
+// Book is safe for concurrent use. The zero Book is empty and is never saved.
+type Book struct {
+	path string
+	lost chan struct{} // signals Run
+
+	mu      sync.Mutex
+	saved   saved
+	changed bool
+	needed  map[string]escrow.Credits // by pool
+	asOf    time.Time                 // of needed
+}
+
+// saved is the content of the file.
+type saved struct {
+	Index    uint64 // of the last entry that is counted; Raft applies some entries again after a restart
+	Recovery build.ID
+	Workers  map[string]*account // by id, in hex
+}
+
+type account struct {
+	Available, Earnings escrow.Credits
+	Losses              []*gavelv1.Loss
+}
+
+// Open reads a book. It begins an empty one if the file is missing or damaged.
+func Open(path string, log *slog.Logger) *Book {
+	b := &Book{path: path, lost: make(chan struct{}, 1)}
+	raw, err := os.ReadFile(path)
+	if err == nil {
+		err = json.Unmarshal(raw, &b.saved)
+	}
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		log.Warn("workers are not told the reasons of their earlier losses", "file", path, "error", err)
+		b.saved = saved{}
+	}
+	maps.DeleteFunc(b.saved.Workers, func(_ string, a *account) bool { return a == nil })
+	return b
+}
+
+// Run saves the book until ctx ends, and then once more.
+func (b *Book) Run(ctx context.Context, log *slog.Logger) {
+	for last := false; !last; {
+		select {
+		case <-b.lost:
+		case <-time.After(saveEvery):
+		case <-ctx.Done():
+			last = true
+		}
+		if err := b.save(); err != nil {
+			log.Warn("the losses of workers are not saved", "file", b.path, "error", err)
+		}
+	}
+}
+
+func (b *Book) save() error {
+	b.mu.Lock()
+	if !b.changed {
+		b.mu.Unlock()
+		return nil
+	}
+	raw, err := json.Marshal(&b.saved)
+	b.changed = false
+	b.mu.Unlock()
+	if err == nil {
+		err = durable.File{Temp: ".standing-*"}.Write(b.path, raw)
+	}
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	b.changed = b.changed || err != nil
+	return err
+}
+
+// Observe counts an entry. st is the state after it.
+func (b *Book) Observe(st *raftfsm.State, a *raftfsm.Applied) {
+	if len(a.Bookings)+len(a.Debts) == 0 {
+		return
+	}
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if recovery := st.Rosters().RecoveryID(st.Cluster()); recovery != b.saved.Recovery {
+		b.saved = saved{Recovery: recovery}
+	}
+	if a.Index <= b.saved.Index {
+		return
+	}
+	b.saved.Index = a.Index
+	for worker, earned := range earnings(st, a) {
+		now, _ := st.Ledger().Account(worker)
+		own := b.account(st, worker)
+		spent := max(0, own.Available+earned-now.Available) // earnings leave first, so no other credits count as earned
+		own.Available, own.Earnings = now.Available, min(max(0, own.Earnings+earned-spent), now.Available)
+	}
+	for worker, lost := range losses(st, a) {
+		own := b.account(st, worker)
+		own.Losses = append(own.Losses, lost...)
+		own.Losses = own.Losses[max(0, len(own.Losses)-maxLosses):]
+		select {
+		case b.lost <- struct{}{}:
+		default:
+		}
+	}
+}
+
+// account returns a worker's record for a change. Making a new one removes those of workers that have left.
+func (b *Book) account(st *raftfsm.State, worker build.ID) *account {
+	key := hex.EncodeToString(worker[:])
+	if b.changed = true; b.saved.Workers[key] == nil {
+		present := map[string]*account{key: {}}
+		for _, w := range st.Workers() {
+			if id := hex.EncodeToString(w.ID[:]); b.saved.Workers[id] != nil {
+				present[id] = b.saved.Workers[id]
+			}
+		}
+		b.saved.Workers = present
+	}
+	return b.saved.Workers[key]
+}
+
+// Of returns a worker's standing, with its losses after an entry. It returns nil for another account.
+func (b *Book) Of(st *raftfsm.State, worker build.ID, after uint64) *gavelv1.Standing {
+	w, ok := st.Worker(worker)
+	if !ok {
+		return nil
+	}
+	recovery := st.Rosters().RecoveryID(st.Cluster())
+	unbonding, _ := st.Unbonding(worker)
+	out := &gavelv1.Standing{
+		Index: st.Index(), Recovery: recovery[:], Stake: int64(st.WholeStake(worker)), StakeNeeded: int64(b.Needed(st, w)), Withdrawing: unbonding > 0,
+	}
+	if _, by := st.PenaltyPoints(worker); st.Suspended(worker) {
+		out.SuspendedBy = by[:]
+	}
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if own := b.saved.Workers[hex.EncodeToString(worker[:])]; own != nil && b.saved.Recovery == recovery {
+		now, _ := st.Ledger().Account(worker)
+		out.Earnings = int64(min(own.Earnings, now.Available))
+		for _, l := range own.Losses {
+			if l.GetIndex() > after && l.GetIndex() <= out.Index { // after a restart the book is ahead of the state
+				out.Losses = append(out.Losses, l)
+			}
+		}
+	}
+	return out
+}
+
+// Needed returns the stake that a build with default terms needs in a worker's own pool.
+func (b *Book) Needed(st *raftfsm.State, w *build.Worker) escrow.Credits {
+	pool, ok := st.Pool(w.Pool)
+	if !ok || pool.Lane == build.LaneHouse {
+		return 0
+	}
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if time.Since(b.asOf) > neededLasts {
+		b.needed, b.asOf = map[string]escrow.Credits{}, time.Now()
+	}
+	if b.needed[pool.Name] == 0 {
+		b.needed[pool.Name] = 1 // a pool with prices takes no worker without any stake
+		order := client.Order{Validators: client.DefaultValidators}
+		order.Action.Root, order.Action.TimeoutMillis = build.PlatformHost, client.DefaultTimeout.Milliseconds()
+		shown := &gavelv1.Pool{Name: pool.Name, Lane: pool.Lane.String(), Reserve: int64(pool.Batch.Reserve), Metered: pool.Batch.Metered, Rules: wire.Encode(pool)}
+		if t, _, err := order.Terms(&gavelv1.InfoResponse{Rules: uint32(st.Rules()), Pools: []*gavelv1.Pool{shown}}, build.ID{}); err == nil {
+			b.needed[pool.Name] = max(1, st.StakeFor(pool, t))
+		}
+	}
+	return b.needed[pool.Name]
+}

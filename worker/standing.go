@@ -1,0 +1,161 @@
+package worker
+
+import (
+	"context"
+	"encoding/hex"
+	"fmt"
+	"time"
+
+	"github.com/kballard/go-shellquote"
+
+	gavelv1 "gavel/api/gavel/v1"
+	"gavel/raftfsm/build"
+	"gavel/raftfsm/escrow"
+	"gavel/raftfsm/wire"
+)
+
+// standingRecord is what the worker has logged of its standing. It survives a restart, so that each loss is logged once.
+type standingRecord struct {
+	Index uint64         // losses up to this entry are logged
+	Stake escrow.Credits // after that entry
+	// Lacks is what fines have taken of the stake and nobody has put back. It is 0 after a slash or a withdrawal.
+	Lacks escrow.Credits
+	// Slashed says that the owner has added no stake since a slash. Fines then add nothing to Lacks.
+	Slashed     bool
+	SuspendedBy build.ID
+}
+
+// Code is the canonical encoding.
+func (r *standingRecord) Code(c *wire.Coder) {
+	c.U64(&r.Index)
+	c.I64((*int64)(&r.Stake))
+	c.I64((*int64)(&r.Lacks))
+	c.Bool(&r.Slashed)
+	c.Bytes32(&r.SuspendedBy)
+}
+
+// standing is what the worker knows of its stake. Only follow writes it.
+type standing struct {
+	key         build.ID // of record; it differs for each farm, account and recovery
+	record      standingRecord
+	understaked bool
+	refill      escrow.Credits // what the worker may add to its stake now
+}
+
+// hearStanding logs what is new in a standing, and works out the refill. It must see every message of a stream, because
+// each has only the new losses. A crash between a line and the record repeats the line.
+func (w *worker) hearStanding(s *gavelv1.Standing, draining bool) {
+	if s == nil {
+		return
+	}
+	now, stake := w.standing, escrow.Credits(s.Stake)
+	r, first := &now.record, false
+	if key := wire.NewHasher("standing").Fixed(w.owedKey()).Var(s.Recovery).Sum(); key != now.key {
+		now.key, *r = key, standingRecord{}
+		found, _ := w.records.Get(shelfStanding, key, r) // an unreadable record costs some repeated lines
+		first = !found
+	}
+	if s.Index < r.Index { // the coordinator lags
+		return
+	}
+	before := *r
+	w.logLosses(r, s, first)
+	w.logSuspension(r, s.SuspendedBy)
+	if first || *r != before {
+		r.Index = s.Index
+		if err := w.records.Put(shelfStanding, now.key, r); err != nil {
+			w.log.Warn("a restart will log the last losses again", "why", err)
+		}
+	}
+	needed := escrow.Credits(s.StakeNeeded)
+	if short := needed > 0 && stake < needed && !draining; short != now.understaked {
+		if now.understaked = short; short {
+			w.log.Warn("its stake is too small, so it gets no builds with default terms", "stake", stake, "needed", needed,
+				"add_with", w.command("worker", "stake", w.config.Name, "CREDITS"))
+		} else if !draining {
+			w.log.Info("its stake is large enough for builds", "stake", stake)
+		}
+	}
+	if now.refill = min(r.Lacks, escrow.Credits(s.Earnings)); draining || !*w.config.RefillStake {
+		now.refill = 0
+	}
+	w.mu.Lock()
+	w.standing = now
+	w.mu.Unlock()
+}
+
+// logLosses logs the losses that are newer than the record, and counts them in it.
+func (w *worker) logLosses(r *standingRecord, s *gavelv1.Standing, first bool) {
+	expected, slashed := r.Stake, false
+	for _, l := range s.Losses {
+		if l.Index <= r.Index {
+			continue
+		}
+		amount := escrow.Credits(l.Amount)
+		fields := []any{"credits", amount, "kind", l.Kind, "why", l.Reason}
+		if id := hex.EncodeToString(l.Build); l.Differs {
+			fields = append(fields, "build", id, "see", w.command("diff", fmt.Sprintf("%.12s", id)))
+		} else if id != "" {
+			fields = append(fields, "build", id, "see", w.command("status", fmt.Sprintf("%.12s", id)))
+		}
+		if l.Owed {
+			fields = append(fields, "debt", "its next free stake pays it")
+		}
+		w.log.Warn("lost stake", append(fields, "at", time.UnixMilli(l.WallMillis).UTC().Format(time.RFC3339))...)
+		expected, r.Lacks, slashed = expected-amount, r.Lacks+amount, slashed || l.Kind == "slash"
+	}
+	r.Stake = escrow.Credits(s.Stake)
+	switch more := r.Stake - expected; {
+	case first: // the owner may have made up for old fines long ago
+		r.Lacks = 0
+	case more > 0:
+		w.duties.hurry() // asks and bids may wait for stake
+		w.log.Info("its stake has risen, from its earnings or by its owner", "credits", more, "stake", r.Stake)
+		r.Lacks, r.Slashed = max(0, r.Lacks-more), false
+	case more < 0 && s.Withdrawing:
+		r.Lacks = 0
+		w.log.Info("its owner has withdrawn stake", "credits", -more, "stake", r.Stake)
+	case more < 0:
+		r.Lacks = 0
+		w.log.Warn("its stake has fallen by a withdrawal, or by a loss that this coordinator has no record of", "credits", -more, "see", w.command("statement"))
+	}
+	if r.Slashed = r.Slashed || slashed; r.Slashed {
+		r.Lacks = 0
+	}
+}
+
+func (w *worker) logSuspension(r *standingRecord, raw []byte) {
+	var by build.ID
+	if copy(by[:], raw); by == r.SuspendedBy {
+		return
+	}
+	if r.SuspendedBy = by; by == (build.ID{}) {
+		w.log.Info("no longer suspended")
+		return
+	}
+	w.log.Warn("suspended", "why", "its results differed from those of the other workers, so private pools give it no new builds", "build", full(by),
+		"see", w.command("diff", full(by)[:12]), "admin_ends_it_with", "gavel worker reinstate "+w.config.Name)
+}
+
+// command returns a gavel command for the worker's owner.
+func (w *worker) command(words ...string) string {
+	return "gavel " + shellquote.Join(append(words, "--farm", w.config.Dir)...)
+}
+
+// askedRefill adds the duty to put earnings back into the stake. The request's id follows from the record, which changes
+// with the stake. So the farm applies one refill once, also if the worker restarts or a coordinator lags.
+func (w *worker) askedRefill(ds []duty) []duty {
+	w.mu.Lock()
+	s := w.standing
+	w.mu.Unlock()
+	if s.refill <= 0 {
+		return ds
+	}
+	id := wire.NewHasher("refill").Fixed(s.key).U64(s.record.Index).Sum()
+	return append(ds, duty{key: dutyKey{dutyStake, id}, once: true, run: func(ctx context.Context) error {
+		if err := w.repeat(ctx, [16]byte(id[:16]), build.TypeStake, &build.Stake{Amount: s.refill}); err != nil {
+			return fmt.Errorf("refilling the stake with %s credits: %w", s.refill, err)
+		}
+		return nil
+	}})
+}
