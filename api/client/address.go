@@ -46,7 +46,7 @@ func toAddress(ctx context.Context, at *access.Place, named string) (*Farm, erro
 	kept.Follow(&o, nil) // if the rosters cannot be saved, the client asks the farm for them each time
 	o.Recoveries = func() [][32]byte { return append(recoveries.Accepted(), at.Recoveries...) }
 	if err := reachable(ctx, o.Addresses()); err != nil {
-		return nil, refusal.NoFarm(fmt.Errorf("no farm answers at %s (%w). Is the address right, and does the farm listen on that address (`gavel up --listen`)?", at, err))
+		return nil, refusal.NoFarm(fmt.Errorf("no farm answers at %s (%w). Is the address right, and does the farm listen on that address (`gavel up --listen`)?", strings.Join(at.Addresses, ","), err))
 	}
 	c, err := api.Dial(ctx, o)
 	if errors.Is(err, api.ErrStranger) || api.Unaccepted(err) {

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 	"strings"
 	"time"
 
@@ -46,6 +47,9 @@ func DiffBuild(ctx context.Context, farm, key, name string, o diff.Options) (*Di
 	store, err := f.blobs()
 	if err != nil {
 		return nil, err
+	}
+	if !f.owns(b) && slices.ContainsFunc(b.Attempts, f.ran) {
+		return f.compareOwn(ctx, store, b), nil
 	}
 	answer, err := compareBuild(ctx, store, b, o)
 	if err == nil && len(answer.Missing) > 0 && !f.owns(b) {

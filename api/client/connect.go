@@ -19,6 +19,7 @@ import (
 	"io/fs"
 	"net"
 	"os"
+	"slices"
 	"strings"
 	"time"
 
@@ -53,6 +54,7 @@ type Farm struct {
 	logKey     string
 	lineLogKey *seal.PrivateKey
 	again      string // see Again
+	atWorker   bool   // the farm was given by a worker's directory
 	// account is the account to which the signing key belongs.
 	account [32]byte
 	signer  api.Signer
@@ -65,6 +67,11 @@ func (f *Farm) Signer() api.Signer { return f.signer }
 
 // owns reports whether this account submitted a build.
 func (f *Farm) owns(b *gavelv1.Build) bool { return bytes.Equal(b.Requester, f.account[:]) }
+
+// worksOn reports whether this account is one of a build's workers.
+func (f *Farm) worksOn(b *gavelv1.Build) bool {
+	return slices.ContainsFunc(b.Attempts, func(a *gavelv1.Attempt) bool { return bytes.Equal(a.WorkerId, f.account[:]) })
+}
 
 // explainHiddenBlob replaces a "not found" error for a blob of another account's build. The new error explains
 // that only the account that submitted the build can see the blob. Other errors are returned unchanged.
@@ -89,6 +96,9 @@ func ConnectAs(ctx context.Context, farm, name string) (*Farm, error) {
 	at, err := access.Locate(farm)
 	if err != nil {
 		return nil, err
+	}
+	if name != "" && at.Dir == "" && at.WorkerKey != "" { // $GAVEL_KEY is more likely the key that is asked for
+		return ConnectAt(ctx, at, os.Getenv(access.KeyVariable))
 	}
 	if name == "" || at.Dir == "" {
 		return ConnectKey(ctx, farm, "")
@@ -115,11 +125,11 @@ func ConnectAt(ctx context.Context, at *access.Place, key string) (*Farm, error)
 	if at.Dir == "" {
 		connect = toAddress
 	}
-	f, err := connect(ctx, at, cmp.Or(key, os.Getenv(access.KeyVariable)))
+	f, err := connect(ctx, at, cmp.Or(key, at.WorkerKey, os.Getenv(access.KeyVariable)))
 	if err != nil {
 		return nil, err
 	}
-	if at.Dir != "" || at.Named {
+	if f.atWorker = at.WorkerKey != ""; at.Dir != "" || at.Named {
 		f.again = " --farm " + at.String()
 	}
 	if key != "" {

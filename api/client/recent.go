@@ -81,13 +81,13 @@ func (f *Farm) overviewOf(ctx context.Context, b *gavelv1.Build) *overview.Overv
 // maxListedBuilds is the largest number of builds that a farm lists at once.
 const maxListedBuilds = 500
 
-// ownBuilds returns this account's builds from the farm's build list, newest first.
+// ownBuilds returns the builds that this account has submitted or worked on, from the farm's build list, newest first.
 func (f *Farm) ownBuilds(ctx context.Context) ([]*gavelv1.Build, error) {
 	list, err := f.Farm().ListBuilds(ctx, &gavelv1.ListBuildsRequest{Limit: maxListedBuilds})
 	if err != nil {
 		return nil, fmt.Errorf("asking for the farm's builds: %w", refusal.Plain(err))
 	}
-	return slices.DeleteFunc(list.Builds, func(b *gavelv1.Build) bool { return !f.owns(b) }), nil
+	return slices.DeleteFunc(list.Builds, func(b *gavelv1.Build) bool { return !f.owns(b) && !f.worksOn(b) }), nil
 }
 
 // commandAndOutputs returns a build's command and declared outputs. Both are empty if the farm no longer has the

@@ -131,6 +131,7 @@ type Report struct {
 
 	Command   []string `json:"-"` // set if the build failed because a program was not found
 	Slashed   []string `json:"-"`
+	Lapsed    []Fine   `json:"-"` // what workers paid that did not finish their runs or open their bids
 	Delivered bool     `json:"-"`
 	Unsaved   bool     `json:"-"` // the attestations were not saved, because this user may not write to their directory
 	Reused    bool     `json:"-"` // an earlier build's result was reused; Run sets it
@@ -220,6 +221,11 @@ func NewReport(b *gavelv1.Build) *Report {
 		Priority: b.Priority, PriorityCharge: b.PriorityCharge, Epoch: b.Epoch, Seal: b.Seal, Slot: b.Slot,
 		Varied: b.Vary, DependsOn: dependences(b), WithdrawnBy: hex.EncodeToString(b.WithdrawnBy), Fined: fines(b), KindsLeftOut: b.KindsLeftOut, Finish: finishOf(b),
 	}
+	for _, t := range b.Transfers {
+		if t.Purpose == "silence" || t.Purpose == "default" || t.Purpose == "forfeit" {
+			r.Lapsed = append(r.Lapsed, Fine{Worker: t.From, Amount: t.Amount})
+		}
+	}
 	for _, x := range b.Opened {
 		r.Bids = append(r.Bids, Bid{Worker: x.Worker, Price: x.Price, FinishMillis: x.FinishMillis, Finished: len(x.Result) > 0, Defaulted: x.Defaulted, Score: x.Score})
 	}
@@ -281,6 +287,10 @@ func Gather(ctx context.Context, f *Farm, b *gavelv1.Build, wait time.Duration) 
 		return nil, err
 	}
 	r.Overview = f.overviewOf(ctx, b)
+	if !f.owns(b) && (f.atWorker || f.worksOn(b)) { // a worker may read neither outputs nor attestations
+		r.Tell(b)
+		return r, nil
+	}
 	var delivered *build.Manifest
 	if r.Delivered {
 		if delivered, err = readManifest(ctx, store, b.Manifest, b.ManifestBytes); err != nil {

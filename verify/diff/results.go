@@ -63,16 +63,29 @@ func Results(ctx context.Context, nameA, nameB string, a, b *build.Manifest, blo
 	if err != nil {
 		return nil, err
 	}
-	var ends []*Difference
-	for _, d := range result.Compare(a, b) {
-		if d.Path == "" {
-			ends = append(ends, &Difference{Name: string(d.Why), Kind: "end of the command", SizeA: -1, SizeB: -1,
-				Findings: []Finding{{Cause: Unknown, A: Quote(d.A), B: Quote(d.B)}}})
-		}
-	}
-	if len(ends) > 0 {
-		r.Differences = append(ends, r.Differences...)
+	if ends := Manifests(nameA, nameB, &build.Manifest{Status: a.Status, ExitCode: a.ExitCode, Signal: a.Signal}, &build.Manifest{Status: b.Status, ExitCode: b.ExitCode, Signal: b.Signal}); !ends.Same() {
+		r.Differences = append(ends.Differences, r.Differences...)
 		r.finish()
 	}
 	return r, nil
 }
+
+// Manifests compares two results without reading their files.
+func Manifests(nameA, nameB string, a, b *build.Manifest) *Report {
+	r := &Report{A: nameA, B: nameB}
+	for _, d := range result.Compare(a, b) {
+		shown := &Difference{Name: d.Path, Kind: string(d.Why), SizeA: -1, SizeB: -1, Findings: []Finding{{Cause: Unknown, A: Quote(d.A), B: Quote(d.B)}}}
+		if d.Path == "" {
+			shown.Name, shown.Kind = string(d.Why), "end of the command"
+		}
+		if len(r.Differences) < maxListedPaths {
+			r.Differences = append(r.Differences, shown)
+		} else {
+			r.Omitted++
+		}
+	}
+	return r.finish()
+}
+
+// maxListedPaths bounds a report of Manifests.
+const maxListedPaths = 100

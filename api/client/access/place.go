@@ -31,15 +31,21 @@ type Place struct {
 	LoginErr error
 	// Named says that --farm named the farm.
 	Named bool
+	// WorkerKey is the key of the worker by whose directory the farm was named; empty otherwise. Only --key comes before it.
+	WorkerKey string
+	workerDir string
 }
 
 // Locate finds the farm that a user means: that of --farm, else of $GAVEL_FARM, else ./farm, else
-// that of gavel login.
+// that of gavel login. A worker's directory stands for the worker's farm and key.
 func Locate(flag string) (*Place, error) {
 	named := farmdir.Named(flag)
 	p := &Place{Named: flag != "", Addresses: farmdir.Addresses(named)}
 	if named != "" && p.Addresses == nil {
 		p.Dir = farmdir.Dir(named)
+		if err := p.followWorker(); err != nil {
+			return nil, refusal.Because(err)
+		}
 		return p, nil
 	}
 	l, err := ReadLogin()
@@ -62,10 +68,7 @@ func Locate(flag string) (*Place, error) {
 
 // String is how the farm was named.
 func (p *Place) String() string {
-	if p.Dir != "" {
-		return string(p.Dir)
-	}
-	return strings.Join(p.Addresses, ",")
+	return cmp.Or(p.workerDir, string(p.Dir), strings.Join(p.Addresses, ","))
 }
 
 // Keep is the directory in which attestations of a farm are kept that is named by its addresses.

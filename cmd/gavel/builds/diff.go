@@ -46,6 +46,9 @@ With two builds it shows how their commands and inputs differ, and then their
 outputs. BUILD/N is action N of a shift. With A and B it needs no farm. A file
 whose name looks like a build's id counts as a file.
 
+With a worker's directory as --farm, it shows how that worker's result differs:
+the exit status, and the names and digests of files, but not their content.
+
 It looks into archives, compressed files and programs. It names a cause, such as
 a timestamp, a build path, a host name or an order, only if it can prove it.
 Links are compared by their targets and not followed. Of directories it also

@@ -118,6 +118,9 @@ func (r page) write(term *cli.Terminal) error {
 	if len(r.Slashed) > 0 {
 		term.Print("  slashed: %s", strings.Join(r.Slashed, ", "))
 	}
+	for _, f := range r.Lapsed {
+		term.Print("  fined: %s, %s credits, for not answering in time", f.Worker, escrow.Credits(f.Amount))
+	}
 	for _, f := range r.Fined {
 		why := "a result that most others do not have"
 		if f.LackedBytes {

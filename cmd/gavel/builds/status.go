@@ -31,7 +31,8 @@ submit -v prints at its end.
 
 BUILD is the build's id, or at least its first 8 digits. Without BUILD, gavel
 lists your 20 newest builds. On the machine of a private farm, Bazel builds as
-the account local: add --key farm/keys/local to list its builds.`,
+the account local: add --key farm/keys/local to list its builds. With a
+worker's directory as --farm, it shows that worker's builds, without their files.`,
 		Args: func(c *cobra.Command, args []string) error {
 			if len(args) == 0 {
 				return nil

@@ -97,7 +97,7 @@ func connectSilently(ctx context.Context, flag, key string) (*client.Farm, error
 	if err != nil {
 		return nil, err
 	}
-	path := cmp.Or(key, os.Getenv(access.KeyVariable), at.Key)
+	path := cmp.Or(key, at.WorkerKey, os.Getenv(access.KeyVariable), at.Key)
 	if path == "" && at.Dir != "" {
 		file, err := at.Dir.Read()
 		if err != nil {

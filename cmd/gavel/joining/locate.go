@@ -8,14 +8,14 @@ import (
 )
 
 // LocateWorker finds a worker's farm and key. farm may be the directory of gavel worker join. An
-// empty key stands for that of $GAVEL_KEY or gavel login.
+// empty key stands for that of such a directory, of $GAVEL_KEY or gavel login.
 func LocateWorker(farm, key, name string) (*access.Place, string, error) {
 	at, err := access.Locate(farm)
-	if err != nil || at.Dir == "" {
+	if err != nil || at.Dir == "" || at.WorkerKey != "" {
 		return at, key, err
 	}
 	if _, noFarm := at.Dir.Read(); noFarm != nil {
-		return locateJoined(at, key, noFarm)
+		return nil, "", noFarm
 	}
 	if key != "" {
 		return at, key, nil

@@ -35,16 +35,16 @@ func (o *owner) flags(c *cobra.Command) {
 	c.Flags().StringVar(&o.from, "from", "", "act for the account of this `NAME`, with its key in the farm's directory")
 }
 
-// dial connects. It also takes a worker's directory for a farm.
+// dial connects, with the key that --from names.
 func (o *owner) dial(ctx context.Context, farm, key string) (*client.Farm, error) {
 	at, err := access.Locate(farm)
 	if err != nil {
 		return nil, err
 	}
-	if _, noFarm := at.Dir.Read(); at.Dir == "" || o.from == "" && noFarm == nil {
+	if at.Dir == "" || o.from == "" {
 		return client.ConnectAt(ctx, at, key)
 	}
-	if err := cli.CheckName("an account", o.from); err != nil && o.from != "" {
+	if err := cli.CheckName("an account", o.from); err != nil {
 		return nil, err
 	}
 	at, key, err = joining.LocateWorker(farm, key, o.from)

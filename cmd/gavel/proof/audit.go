@@ -191,7 +191,7 @@ func connectAccepting(ctx context.Context, farm, key string, r *audit.Request) (
 	if err != nil {
 		return nil, err
 	}
-	at.Recoveries = r.Recoveries
+	at.Recoveries = append(at.Recoveries, r.Recoveries...)
 	return client.ConnectAt(ctx, at, key)
 }
 

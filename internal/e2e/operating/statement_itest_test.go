@@ -4,8 +4,11 @@ package operating
 
 import (
 	"bytes"
+	"encoding/csv"
+	"math"
 	"os"
 	"path/filepath"
+	"strconv"
 	"strings"
 	"testing"
 
@@ -81,4 +84,61 @@ func TestAPrivateFarmsStatementHasCoreSecondsByAccountAndTeam(t *testing.T) {
 		t.Errorf("a name of digits is not kept as text:\n%s", lines)
 	}
 	f.Cli(client.ExitDone, "verify", s.InvoiceFile, s.StatementFile)
+}
+
+// The formula is that of STATEMENTS.md, in floating point as a spreadsheet has it.
+func TestASpreadsheetRecomputesTheLinesOfARatePool(t *testing.T) {
+	t.Parallel()
+	f := farmtest.New(t, "--coordinators", "1", "--workers", "7")
+	f.Submit(farmtest.Honest, "--pool", "rate", "--cpus", "1.5").Report(client.ExitDone)
+	f.Submit("sleep 0.1; echo b >out", "--pool", "rate", "--vary").Report(client.ExitDone)
+	s := statementOf(t, f, f.Submit("head -c 8 /dev/urandom >out", "--pool", "rate").Report(farmtest.AnyExit), "--all")
+	raw, err := os.ReadFile(s.StatementFile)
+	if err != nil {
+		t.Fatal(err)
+	}
+	rows, err := csv.NewReader(bytes.NewReader(raw)).ReadAll()
+	if err != nil {
+		t.Fatal(err)
+	}
+	kinds := map[string]int{}
+	for _, row := range rows[1:] {
+		c := map[string]float64{}
+		for i, name := range rows[0] {
+			c[name], _ = strconv.ParseFloat(row[i], 64)
+		}
+		if row[6] != "rate" || row[3] != "build" && (c["credits"] < 0 || row[1] == "treasury") {
+			continue
+		}
+		kinds[row[3]]++
+		got := c["cores"] * (c["rate"]*(c["runs"]*c["fixed_seconds"]+c["paid_seconds"]) + c["rebuild_rate"]*(c["rebuild_runs"]*c["fixed_seconds"]+c["rebuild_paid_seconds"]))
+		if rounded := got - math.Abs(c["credits"]); rounded < -1e-9 || rounded > 1e-6*(c["runs"]+c["rebuild_runs"]) || c["other_credits"] != 0 {
+			t.Errorf("the formula gives %f for %v", got, row)
+		}
+	}
+	if kinds["build"] != 3 || kinds["price"] < 2 || kinds["validator"] != 6 || kinds["recheck"] == 0 {
+		t.Errorf("the statement has these lines of the pool: %v\n%s", kinds, raw)
+	}
+}
+
+func TestAWorkerReadsItsOwnBuildsAndNoFiles(t *testing.T) {
+	t.Parallel()
+	f := farmtest.New(t, "--coordinators", "1", "--workers", "7")
+	r := f.Submit("head -c 8 /dev/urandom | od -An >out; echo secret >>out").Report(farmtest.AnyExit)
+	as := func(worker string, args ...string) (code int, said string) {
+		code, stdout, stderr := farmtest.Call(t.Context(), append(args, "--farm", filepath.Join(f.Dir, worker))...)
+		return code, stdout + stderr
+	}
+	other := r.Validators[0].Worker
+	if code, said := as(other, "diff", r.Build); code != client.ExitFailed || !strings.Contains(said, r.Winner+" / "+other+": 1 path differs") || !strings.Contains(said, "out (content)") || strings.Contains(said, "secret") {
+		t.Errorf("gavel diff: exit status %d: %s", code, said)
+	}
+	for _, args := range [][]string{{"status"}, {"status", r.Build}, {"builds"}} {
+		if code, said := as(other, args...); code != client.ExitDone || !strings.Contains(said, r.Build[:8]) {
+			t.Errorf("%v: exit status %d: %s", args, code, said)
+		}
+	}
+	if code, said := as(other, "download", r.Build, "-o", t.TempDir()); code == client.ExitDone {
+		t.Errorf("a worker has downloaded the outputs: %s", said)
+	}
 }

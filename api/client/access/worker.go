@@ -1,0 +1,70 @@
+package access
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"strings"
+
+	"gavel/api"
+	"gavel/api/client/farmdir"
+	"gavel/internal/base/recoveries"
+	"gavel/verify/typed"
+)
+
+// followWorker makes p the place of a worker's farm, if p.Dir has a worker's configuration and no farm.
+func (p *Place) followWorker() error {
+	dir, path := string(p.Dir), p.Dir.Node("worker.json")
+	if _, err := os.Stat(p.Dir.File()); !errors.Is(err, fs.ErrNotExist) { // a farm, or an error that reading the farm explains
+		return nil
+	}
+	above := farmdir.Dir(filepath.Join(dir, ".."))
+	if name := filepath.Base(dir); !exists(path) && strings.HasPrefix(name, "worker-") { // as gavel up names it
+		path = p.Dir.Node(name + ".json")
+	}
+	raw, err := farmdir.ReadFile(path, farmdir.MaxFarmFileBytes)
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil
+	}
+	var c struct { // of worker.Config
+		Dir       string   `json:"dir"`
+		Endpoints []string `json:"endpoints"`
+		Cluster   string   `json:"cluster"`
+		KeyFile   string   `json:"key_file"`
+	}
+	if err == nil {
+		_, err = typed.JSON(raw, &c, typed.Options{MoreKeys: true})
+	}
+	if err == nil && (c.KeyFile == "" || len(c.Endpoints) == 0) {
+		err = errors.New(`"key_file" or "endpoints" is missing`)
+	}
+	if err != nil {
+		return fmt.Errorf("reading the worker's configuration %s: %w", path, err)
+	}
+	// Earlier releases took a relative path from the working directory.
+	beside := func(name string) string {
+		if filepath.IsAbs(name) || strings.Contains(name, "://") || !exists(filepath.Join(dir, name)) && exists(name) {
+			return name
+		}
+		return filepath.Join(dir, name)
+	}
+	p.WorkerKey, p.workerDir = beside(c.KeyFile), dir
+	if c.Cluster == "" && exists(above.File()) { // a worker of gavel up
+		p.Dir = above
+		return nil
+	}
+	if p.Cluster, err = ParseCluster(c.Cluster); err != nil {
+		return fmt.Errorf(`"cluster" in %s: %w`, path, err)
+	}
+	o := api.Options{Endpoints: c.Endpoints, Cluster: p.Cluster}
+	farmdir.Dir(beside(c.Dir)).Follow(&o, nil) // the coordinators of the configuration may all have been replaced
+	p.Dir, p.Addresses, p.Recoveries = "", o.Addresses(), recoveries.Accepted(beside(c.Dir))
+	return nil
+}
+
+func exists(path string) bool {
+	_, err := os.Stat(path)
+	return err == nil
+}

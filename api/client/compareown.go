@@ -1,0 +1,70 @@
+package client
+
+import (
+	"bytes"
+	"context"
+	"crypto/sha256"
+	"encoding/hex"
+	"slices"
+
+	gavelv1 "gavel/api/gavel/v1"
+	"gavel/cas"
+	"gavel/internal/base/retry"
+	"gavel/raftfsm/build"
+	"gavel/raftfsm/wire"
+	"gavel/verify/diff"
+	"gavel/verify/evidence"
+)
+
+// ran reports whether this account is the worker of an attempt that has a result.
+func (f *Farm) ran(a *gavelv1.Attempt) bool {
+	return bytes.Equal(a.WorkerId, f.account[:]) && len(a.Result) > 0
+}
+
+// compareOwn compares a worker's own results with the delivered one. It reads only what the worker may read anyway: the
+// manifests that it has uploaded, and the delivered manifest in the public log. So it names files and shows none.
+func (f *Farm) compareOwn(ctx context.Context, store cas.Store, b *gavelv1.Build) *DiffAnswer {
+	a, others := sides(b)
+	answer := &DiffAnswer{Build: hex.EncodeToString(b.Id), Same: len(others) == 0, Comparisons: []*diff.Report{}}
+	if own := slices.DeleteFunc(slices.Clone(others), func(p *party) bool { return !f.ran(p.attempt) }); len(own) > 0 {
+		others = own // otherwise the worker has the result of a, and the others differ from it
+	}
+	patience, cancel := context.WithTimeout(ctx, EvidencePatience)
+	defer cancel()
+	for _, group := range byResult(others) {
+		o := group[0]
+		// The log and the worker's upload come a moment after the verdict. A second try is never uploaded.
+		comes := b.Delivered && f.ran(o.attempt) && o.attempt.Round != build.RoundRecheck.String()
+		for !(f.readDelivered(ctx, a) && o.read(ctx, store)) && comes && retry.Pause(patience, evidenceEvery) {
+		}
+		x, y, note := a.manifest, o.manifest, "Only the account that submitted the build can read its files"
+		if x == nil || y == nil {
+			x, y, note = a.outline(), o.outline(), "The files are not listed, because this worker cannot read both lists"
+		}
+		r := diff.Manifests(a.name, namesOf(group), x, y)
+		r.Notes, answer.Comparisons = append(r.Notes, note), append(answer.Comparisons, r)
+	}
+	return answer
+}
+
+// readDelivered reads a party's manifest from the log, which has those of delivered results.
+func (f *Farm) readDelivered(ctx context.Context, p *party) bool {
+	if p.manifest == nil && len(p.attempt.Manifest) == sha256.Size {
+		sum, m := build.ID(p.attempt.Manifest), new(build.Manifest)
+		raw, err := published{f.Client}.Read(ctx, evidence.ManifestPath(sum), build.MaxManifestBytes)
+		if err == nil && sha256.Sum256(raw) == sum && wire.Decode(raw, m) == nil {
+			p.manifest = m
+		}
+	}
+	return p.manifest != nil
+}
+
+// outline returns what every account sees of a result: how its command ended, and one digest for all the rest.
+func (p *party) outline() *build.Manifest {
+	whole := build.Output{Path: "the whole result", Type: build.OutputFile, Size: p.attempt.ManifestBytes}
+	copy(whole.Digest[:], p.attempt.Manifest)
+	m := &build.Manifest{ExitCode: p.attempt.ExitCode, Outputs: []build.Output{whole}}
+	for m.Status = build.StatusExited; m.Status < build.StatusMissingOutput && m.Status.String() != p.attempt.Status; m.Status++ {
+	}
+	return m
+}
