@@ -3,6 +3,7 @@ package raftfsm
 import (
 	"math/rand/v2"
 	"slices"
+	"strings"
 	"testing"
 
 	"gavel/internal/testkit/part"
@@ -163,6 +164,18 @@ func TestRequesterPaysForItsValueAtRisk(t *testing.T) {
 		})
 		if lost, paid := -gained(b, b.Builder().Worker), -gained(b, b.Requester); lost != fine || paid != bill {
 			t.Errorf("with a budget of %v the builder lost %v and the requester paid %v, want %v and %v", terms.Budget, lost, paid, fine, bill)
+		}
+	}
+}
+
+func TestRefusalNamesTheValueAtRisk(t *testing.T) {
+	f := newFarm(t, farmOptions{lane: build.LaneSpot, workers: 13, replicas: 1, drop: 1_000 * credit, stake: 1_000 * credit})
+	for risk, code := range map[escrow.Credits]build.Code{5_000 * credit: build.CodeFunds, 9_999_999 * credit: build.CodeTooFew} {
+		terms := f.terms(build.LaneSpot)
+		terms.ValueAtRisk = risk
+		terms.Budget = terms.RiskBudget()
+		if said := f.refused(code, f.command(f.requesters[0], build.TypeSubmit, &build.Submit{Terms: terms})); !strings.Contains(said, "--value-at-risk") {
+			t.Errorf("%v at risk: %s", risk, said)
 		}
 	}
 }

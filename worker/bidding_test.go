@@ -273,6 +273,20 @@ func (b *bench) bidOn(a *gavelv1.Auction) (r bidRecord) {
 	return r
 }
 
+// Older rules refuse a promise, and the worker would forfeit its bid.
+func TestOnlyTheOwnerPromisesSpeed(t *testing.T) {
+	for _, asked := range []bool{false, true} {
+		b := newBench(t, func(c *Config) { c.PromiseSpeed = asked })
+		for _, rules := range []build.Rules{build.RulesAssured, build.NewestRules} {
+			a := auction(fmt.Sprint(rules))
+			a.Rules = uint32(rules)
+			if r := b.bidOn(a); r.FinishMillis < 0 != (asked && rules == build.NewestRules) {
+				t.Errorf("promise_speed %v under rules %d: a finish of %d ms", asked, rules, r.FinishMillis)
+			}
+		}
+	}
+}
+
 func TestNegativePriceNeedsItsRule(t *testing.T) {
 	b := newBench(t, func(c *Config) { c.Price = new(Amount(-escrow.One)) })
 	for rules, want := range map[build.Rules]escrow.Credits{build.NewestRules: -escrow.One, build.RuleNegativePrices.Since() - 1: 0} {

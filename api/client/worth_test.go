@@ -37,3 +37,14 @@ func TestWorthNeedsAnAuction(t *testing.T) {
 		}
 	}
 }
+
+// A smaller budget would buy a smaller fine for a forger.
+func TestDefaultBudgetCoversTheValueAtRisk(t *testing.T) {
+	info := &gavelv1.InfoResponse{Rules: uint32(build.NewestRules), Pools: []*gavelv1.Pool{{Name: "spot", Lane: "spot"}}}
+	for want, o := range map[escrow.Credits]Order{250 * escrow.One: {}, 750 * escrow.One: {SamplePPM: 500_000}, 30 * escrow.One: {Budget: new(30 * escrow.One)}} {
+		o.Validators, o.ValueAtRisk, o.Action.TimeoutMillis = 2, new(1_000*escrow.One), 1_000
+		if terms, _, err := o.Terms(info, [32]byte{}); err != nil || terms.Budget != want {
+			t.Errorf("the terms are %+v, want a budget of %v: %v", terms, want, err)
+		}
+	}
+}

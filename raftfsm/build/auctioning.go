@@ -58,7 +58,12 @@ func Acceptable(e *Env, requester ID, operator string, t *Terms) Outcome {
 	if !ok {
 		return Refuse(CodeUnknownAccount, "the requester has no account")
 	}
-	if need := t.Budget + t.Priority; a.Available < need && e.Pool.Lane == LaneRate {
+	if need := t.Budget + t.Priority; a.Available < need && e.Rules.Has(RuleFinesFollowPay) && t.ValueAtRisk > 0 && t.Budget == t.RiskBudget() {
+		if _, out := e.Field(t, requester, operator, e.wholeStake); out.Code != Done { // more credits would not help
+			return out
+		}
+		return Refuse(CodeFunds, "the balance of %s credits does not cover the %s that a build with a value at risk of %s may cost: lower --value-at-risk or add credits", a.Available, need, t.ValueAtRisk)
+	} else if a.Available < need && e.Pool.Lane == LaneRate {
 		return Refuse(CodeFunds, "the balance of %s credits does not cover the %s that a build of this size may cost: declare a smaller size or add credits", a.Available, need)
 	} else if a.Available < need {
 		return Refuse(CodeFunds, "the balance of %s credits does not cover the %s that this build may cost (maximum price %s, plus fees): lower --max-price or add credits", a.Available, need, t.Reserve)
