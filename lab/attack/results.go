@@ -10,11 +10,10 @@ import (
 )
 
 // takes is the time from the start of an assignment to its commitment.
-func (p *play) takes(b *build.Build, j *job, a *build.Attempt, c conduct) int64 {
-	worker := p.byID[a.Worker]
+func (p *play) takes(b *build.Build, j *job, worker int, c conduct) int64 {
 	switch {
 	case c.afterMillis == afterBound: // a flat pool's timeout is beyond the end of a play
-		return min(a.BoundUntil-p.state.Now()-1, p.lateMillis(&b.Terms)+p.genesis.Params.GraceMillis)
+		return p.lateMillis(&b.Terms) + p.genesis.Params.GraceMillis - 1
 	case c.afterMillis == afterLate:
 		return p.lateMillis(&b.Terms)
 	case c.afterMillis != afterRun:

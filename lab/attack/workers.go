@@ -148,7 +148,7 @@ func (p *play) labour(b *build.Build, j *job, attempt int) {
 		if c.result == Silent {
 			return // the assignment lapses
 		}
-		t.due = now + p.takes(b, j, a, c)
+		t.due = now + p.takes(b, j, worker, c)
 		p.command(a.Worker, build.TypeStart, &lease, nil)
 	case t.committed || t.due == 0 || a.State != build.AttemptStarted:
 	case now >= t.due:
