@@ -6,6 +6,7 @@ import (
 
 	"gavel/raftfsm/auction"
 	"gavel/raftfsm/build"
+	"gavel/raftfsm/escrow"
 )
 
 // A drawn worker whose stake is held elsewhere sits all the same, and owes what it loses. Its next free
@@ -17,6 +18,8 @@ func TestStakeHeldElsewhereIsNoWayOut(t *testing.T) {
 	f.auctioned(id, prices(16)...)
 	other := f.lockStakes(1, 1)
 	liar, treasury := ID{}, f.balance(f.state().Treasury())
+	var debts []escrow.Booking
+	f.replicas[0].Inspect(func(_ *State, a *Applied) { debts = append(debts, a.Debts...) })
 	for f.build(id).State != build.Settled && !f.build(id).State.Delivering() {
 		for _, a := range slices.Clone(f.build(id).Attempts) {
 			if !a.Active() {
@@ -44,6 +47,9 @@ func TestStakeHeldElsewhereIsNoWayOut(t *testing.T) {
 	owed, paid := f.state().participants.owed(liar), f.balance(f.state().Treasury())-treasury
 	if owed == 0 || owed+paid != 5*credit { // the little that was free is paid at once
 		t.Errorf("the liar owes %v and has paid %v, want a fine of 4, beside the fee of 1 that it has not earned", owed, paid)
+	}
+	if len(debts) != 1 || debts[0].From != liar || debts[0].Build != id || debts[0].Amount < owed {
+		t.Errorf("the entries name the debts %+v, want that of the liar in its build", debts)
 	}
 	f.refused(build.CodeStakeShort, f.command(f.workers[lies], build.TypeStake, &build.Stake{Amount: -credit}))
 	f.snapshotRestore(1)

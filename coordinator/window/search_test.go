@@ -187,9 +187,17 @@ func (h *history) workersAgree(t *testing.T, all []settledBuild) {
 			}
 		}
 	}
+	var earned escrow.Credits
+	for _, b := range all {
+		for _, paid := range b.Build.Transfers {
+			if paid.To == forger {
+				earned += paid.Amount
+			}
+		}
+	}
 	path := fmt.Sprintf("/worker/%x", forger)
 	top, recent, _ := strings.Cut(h.read(path, http.StatusOK), `id="recent"`)
-	for _, want := range []string{"convicted " + times(convictions), fmt.Sprintf("/build/%x", last), "<dd>" + lost.String() + "</dd>"} {
+	for _, want := range []string{"convicted " + times(convictions), fmt.Sprintf("/build/%x", last), "<dd>" + lost.String() + "</dd>", "earned</dt><dd>" + earned.String() + "</dd>"} {
 		if lost == 0 || !strings.Contains(top, want) {
 			t.Errorf("%s does not say %q:\n%s", path, want, top)
 		}
