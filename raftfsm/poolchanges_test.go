@@ -154,3 +154,12 @@ func TestOrdersKeepTheirFeesAsCeilings(t *testing.T) {
 	f.must(submit(open()))
 	f.same()
 }
+
+// A worker's assignments name the validators' rate, and idle workers once heard of a new one only with the next build.
+func TestWorkersHearOfANewRate(t *testing.T) {
+	f := newTooledFarm(t, build.LaneRate, "aaaaaa", 0)
+	f.must(f.setPool(build.SetPool{Prices: pricesTimes(build.LaneRate, 2, 1)}))
+	if !f.state().concerned.everyone {
+		t.Error("the change wakes no worker")
+	}
+}
