@@ -102,7 +102,9 @@ func explain(b *build.Build, worker build.ID, purpose string) (kind, reason stri
 		return kindFine, "its run hit a limit of time or memory, and other runs did not", true
 	case differs:
 		return kindFine, "its result differed from that of the other workers, as when a test is flaky", true
-	case purpose == "failure":
+	case purpose == "failure" && b.Price < 0:
+		return kindFine, "its bid was below 0, so it has paid the requester", false
+	case purpose == "failure" && !b.Rules.Has(build.RuleSpeedPromised):
 		return kindFine, "it finished later than its bid had promised", false
 	case ran(func(a *build.Attempt) bool { return a.State == build.AttemptSilent }):
 		return kindFine, silent, false

@@ -42,6 +42,7 @@ type Book struct {
 	mu      sync.Mutex
 	saved   saved
 	changed bool
+	sweepAt int                       // at so many records, those of workers that have left are removed
 	needed  map[string]escrow.Credits // by pool
 	asOf    time.Time                 // of needed
 }
@@ -94,9 +95,10 @@ func (b *Book) save() error {
 		b.mu.Unlock()
 		return nil
 	}
-	raw, err := json.Marshal(&b.saved)
-	b.changed = false
+	now := b.saved
+	now.Workers, b.changed = maps.Clone(now.Workers), false
 	b.mu.Unlock()
+	raw, err := json.Marshal(&now) // without the lock, for which Apply waits
 	if err == nil {
 		err = durable.File{Temp: ".standing-*"}.Write(b.path, raw)
 	}
@@ -137,19 +139,27 @@ func (b *Book) Observe(st *raftfsm.State, a *raftfsm.Applied) {
 	}
 }
 
-// account returns a worker's record for a change. Making a new one removes those of workers that have left.
+// account returns a worker's record for a change. It is a copy that replaces the old one, which save may be reading.
 func (b *Book) account(st *raftfsm.State, worker build.ID) *account {
-	key := hex.EncodeToString(worker[:])
-	if b.changed = true; b.saved.Workers[key] == nil {
-		present := map[string]*account{key: {}}
-		for _, w := range st.Workers() {
-			if id := hex.EncodeToString(w.ID[:]); b.saved.Workers[id] != nil {
-				present[id] = b.saved.Workers[id]
-			}
-		}
-		b.saved.Workers = present
+	if b.saved.Workers == nil {
+		b.saved.Workers = map[string]*account{}
 	}
-	return b.saved.Workers[key]
+	if len(b.saved.Workers) > b.sweepAt {
+		maps.DeleteFunc(b.saved.Workers, func(key string, _ *account) bool {
+			var id build.ID
+			raw, _ := hex.DecodeString(key) // a damaged key is no worker's
+			copy(id[:], raw)
+			_, present := st.Worker(id)
+			return !present
+		})
+		b.sweepAt = 2 * len(b.saved.Workers)
+	}
+	key, own := hex.EncodeToString(worker[:]), new(account)
+	if old := b.saved.Workers[key]; old != nil {
+		*own = *old
+	}
+	b.saved.Workers[key], b.changed = own, true
+	return own
 }
 
 // Of returns a worker's standing, with its losses after an entry. It returns nil for another account.

@@ -5,6 +5,7 @@ import (
 	"log/slog"
 	"os"
 	"path/filepath"
+	"strings"
 	"sync"
 	"testing"
 
@@ -147,5 +148,34 @@ func TestLossesSurviveARestartAndCountOnce(t *testing.T) {
 	}
 	if total == 0 {
 		t.Error("the book has no losses")
+	}
+}
+
+// Each new record once visited all workers, while Apply waited.
+func TestANewRecordVisitsFewOthers(t *testing.T) {
+	b := new(Book)
+	st := replay(t, b, 1<<30, func(*raftfsm.State, *raftfsm.Applied) {})
+	present, left := len(b.saved.Workers), build.ID{}
+	allocations := testing.AllocsPerRun(200, func() {
+		left[0]++
+		b.account(st, left)
+	})
+	if int(allocations) >= present {
+		t.Errorf("a new record takes %v allocations among %d workers", allocations, present)
+	}
+	if n := len(b.saved.Workers); n <= present || n > 2*present+1 {
+		t.Errorf("the book has %d records for %d workers", n, present)
+	}
+}
+
+// Under rules 10 lateness makes no builder pay.
+func TestABidBelowZeroIsNotToldAsLateness(t *testing.T) {
+	for _, c := range []struct {
+		b    build.Build
+		want string
+	}{{build.Build{Rules: build.NewestRules, Price: -1}, "below 0"}, {build.Build{Rules: build.RulesTolerant - 1, Price: 1}, "later"}} {
+		if _, reason, _ := explain(&c.b, build.ID{1}, "failure"); !strings.Contains(reason, c.want) {
+			t.Errorf("a bid of %v under rules %d is told as %q", c.b.Price, c.b.Rules, reason)
+		}
 	}
 }
