@@ -15,7 +15,7 @@ import (
 )
 
 // bidder places sealed bids and opens them. It writes a bid to the state database before it sends
-// the commitment, and never changes the record afterwards. The worker would lose its bond if it
+// the commitment, and never changes the record afterwards. The worker would be fined if it
 // sent two commitments to one auction, or could not open its commitment.
 type bidder struct {
 	id        build.ID

@@ -250,7 +250,7 @@ func (f *Farm) awaitNone(ctx context.Context, seen func(builds int)) error {
 }
 
 // countBuildsNeeding counts the builds that still need a worker. Each sealed bid or ask counts as a build too,
-// because the worker loses its bond if it leaves before revealing that bid or ask.
+// because the worker is fined if it leaves before revealing that bid or ask.
 func countBuildsNeeding(a *gavelv1.Assignments) int {
 	builds := make(map[string]bool)
 	for _, l := range a.Leases {
