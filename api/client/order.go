@@ -368,6 +368,7 @@ func (o *Order) terms(info *gavelv1.InfoResponse, pool *gavelv1.Pool, e sizing.E
 	}
 	if rules.Lane == build.LaneRate {
 		caps.Mark(t, rules)
+		coverRisk(t, info, caps)
 	}
 	if house || rules.Lane == build.LaneRate {
 		return t, o.worth(t, pool)
@@ -377,10 +378,18 @@ func (o *Order) terms(info *gavelv1.InfoResponse, pool *gavelv1.Pool, e sizing.E
 		return nil, err
 	}
 	t.Reserve, t.Value = price, auction.Constant(price)
-	if t.Budget = max(rules.LeastBudget(sizing.Params(info), t), t.RiskBudget()); o.Budget != nil {
+	if t.Budget = rules.LeastBudget(sizing.Params(info), t); o.Budget != nil {
 		t.Budget = *o.Budget
 	}
+	coverRisk(t, info, caps)
 	return t, o.worth(t, pool)
+}
+
+// coverRisk raises a budget that the user has not named, under rules in which a smaller one buys a smaller fine.
+func coverRisk(t *build.Terms, info *gavelv1.InfoResponse, caps sizing.Caps) {
+	if caps.Budget == nil && build.Rules(info.Rules).Has(build.RuleFinesFollowPay) {
+		t.Budget = max(t.Budget, t.RiskBudget())
+	}
 }
 
 // amountOrZero returns *amount, or 0 if amount is nil.

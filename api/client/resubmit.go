@@ -116,6 +116,7 @@ func nextTerms(ended *gavelv1.Build, info *gavelv1.InfoResponse) (*build.Terms, 
 			return nil, nil, tooLow{err}
 		}
 		caps.Mark(t, rules)
+		coverRisk(t, info, caps)
 	} else if t.Budget > rules.LeastBudget(sizing.Params(info), t) && t.Budget != t.RiskBudget() {
 		t.Budget -= cost
 	}

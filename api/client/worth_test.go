@@ -8,6 +8,7 @@ import (
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/escrow"
+	"gavel/raftfsm/wire"
 )
 
 // The steps are valid for all amounts, never below the line, and above it by at most a thirtieth of its fall, or a millisecond's.
@@ -45,6 +46,21 @@ func TestDefaultBudgetCoversTheValueAtRisk(t *testing.T) {
 		o.Validators, o.ValueAtRisk, o.Action.TimeoutMillis = 2, new(1_000*escrow.One), 1_000
 		if terms, _, err := o.Terms(info, [32]byte{}); err != nil || terms.Budget != want {
 			t.Errorf("the terms are %+v, want a budget of %v: %v", terms, want, err)
+		}
+	}
+}
+
+// Before rules 10 the larger budget buys nothing, and an account that could pay for the build would be refused.
+func TestOnlyRules10RaiseTheBudget(t *testing.T) {
+	rate := &build.Pool{Name: "rate", Lane: build.LaneRate, Domain: build.DomainOperator, Rate: build.DefaultRateRules()}
+	for _, pool := range []*gavelv1.Pool{{Name: "spot", Lane: "spot"}, {Name: "rate", Lane: "rate", Rules: wire.Encode(rate)}} {
+		for rules, want := range map[build.Rules]bool{build.RulesTolerant - 1: false, build.RulesTolerant: true} {
+			o := Order{Validators: 2, ValueAtRisk: new(1_000 * escrow.One)}
+			o.Action.TimeoutMillis = 1_000
+			terms, _, err := o.Terms(&gavelv1.InfoResponse{Rules: uint32(rules), Pools: []*gavelv1.Pool{pool}}, [32]byte{})
+			if err != nil || (terms.Budget == terms.RiskBudget()) != want {
+				t.Errorf("pool %s, rules %d: the terms are %+v: %v", pool.Name, rules, terms, err)
+			}
 		}
 	}
 }

@@ -74,7 +74,6 @@ func (c Caps) check(t *build.Terms, pool *build.Pool) error {
 
 // Mark writes the caps into terms that Declare has priced, so that CapsOf finds them in the farm's record of the build.
 // A cap that equals the least amount is written one micro-credit higher. No build can cost that micro-credit.
-// Without a cap the budget also covers the value at risk.
 func (c Caps) Mark(t *build.Terms, pool *build.Pool) {
 	if c.Price != nil {
 		t.Reserve = max(*c.Price, t.Reserve+1)
@@ -85,8 +84,6 @@ func (c Caps) Mark(t *build.Terms, pool *build.Pool) {
 	}
 	if c.Budget != nil {
 		t.Budget = max(*c.Budget, t.Budget+1)
-	} else {
-		t.Budget = max(t.Budget, t.RiskBudget())
 	}
 }
 
