@@ -34,7 +34,7 @@ const assuredDraft = 11
 
 // tolerantDraft is the draft of RulesTolerant. Each amendment before their release raises it, so that two
 // binaries which differ cannot both sign or store "rules 10".
-const tolerantDraft = 2
+const tolerantDraft = 3
 
 // Rule is one rule of the market. Its value is the version that brought it. Code asks for a rule by
 // its name, with [Rules.Has], and only this file compares versions.
