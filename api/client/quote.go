@@ -54,6 +54,9 @@ func (f *Farm) Quote(ctx context.Context, order *Order) (*Quote, error) {
 	if err != nil {
 		return nil, err
 	}
+	if d.pool.Closed {
+		return nil, refusal.Because(fmt.Errorf("pool %s is closed, so it takes no build: name another with --pool", d.pool.Name))
+	}
 	pools, err := f.Farm().Pools(ctx, &gavelv1.PoolsRequest{Name: d.pool.Name, ReadsRules: uint32(build.NewestRules)})
 	if err != nil {
 		return nil, fmt.Errorf("asking for pool %s: %w", d.pool.Name, refusal.Plain(err))

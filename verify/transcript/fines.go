@@ -191,7 +191,9 @@ func (j *judge) earlierFine(field string, t *build.Transfer) {
 	switch t.Purpose {
 	case "forfeit":
 	case "default":
-		m.to = j.b.Requester
+		if m.to = j.b.Requester; j.has(build.RuleFinesFollowPay) {
+			j.deviate(field+".Purpose", "forfeit or silence, because a default costs a fee", show(t.Purpose))
+		}
 	case "silence":
 		m.amount = min(t.Amount, j.mostFee())
 	default:

@@ -202,6 +202,9 @@ func remind(ctx context.Context, f *client.Farm, term *cli.Terminal, pool *gavel
 
 // won says who won an auction, and what it will be paid.
 func won(b *gavelv1.Build) string {
+	if len(b.Defaulted) > 0 && !b.GetScoring().GetFalls() { // a default raises the price only as far as the rules say
+		return fmt.Sprintf("%s takes over: it asked for %s and will be paid at most %s", b.Winner, escrow.Credits(b.Price), escrow.Credits(b.MaximumPrice-b.Reference))
+	}
 	how, price := "won", "second"
 	if b.GetScoring().GetChance() > 1 {
 		how, price = "was drawn among the best", "next"

@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"slices"
 	"strings"
 
 	"gavel/api/client"
@@ -234,6 +235,8 @@ func (r page) writeSeats(term *cli.Terminal, title string, seats []client.Seat) 
 			word = "it had only the digest, and confirms nothing"
 		case s.Agreed && r.Failed():
 			word = "it failed in the same way"
+		case s.Agreed && r.outvoted():
+			word = "the delivered result"
 		case s.Agreed:
 			word = "the same result"
 		case s.Digest != "":
@@ -248,6 +251,11 @@ func (r page) writeSeats(term *cli.Terminal, title string, seats []client.Seat) 
 		}
 		term.Print("  %s %s (%s): %s", role, s.Worker, whose, word)
 	}
+}
+
+// outvoted says that the builder was fined for another result than the delivered one.
+func (r page) outvoted() bool {
+	return slices.ContainsFunc(r.Fined, func(f client.Fine) bool { return f.Worker == r.Winner && !f.LackedBytes })
 }
 
 // wages says what the builder asked for and was paid, if its lane has prices.

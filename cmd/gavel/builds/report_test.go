@@ -119,3 +119,21 @@ func TestAllottedBuildSaysSo(t *testing.T) {
 		t.Errorf("once it runs: %v, %s", err, &out)
 	}
 }
+
+// The successor of a silent winner was promised the next price, and paid less.
+func TestSuccessorIsPromisedNoPrice(t *testing.T) {
+	b := &gavelv1.Build{Winner: "worker-2", Defaulted: []string{"worker-1"}, Price: 1_100_000, MaximumPrice: 10_000_000, Reference: 8_800_000}
+	if got, want := won(b), "worker-2 takes over: it asked for 1.1 and will be paid at most 1.2"; got != want {
+		t.Errorf("got %q, want %q", got, want)
+	}
+}
+
+// Validators "had the same result" as a builder that they had outvoted.
+func TestOutvotedBuilderHasNotTheSameResult(t *testing.T) {
+	r := client.NewReport(samples.Judged())
+	r.Fined = []client.Fine{{Worker: r.Winner}}
+	var out bytes.Buffer
+	if err := (page{r}).write(&cli.Terminal{Out: &out}); err != nil || strings.Contains(out.String(), "the same result") || !strings.Contains(out.String(), "the delivered result") {
+		t.Errorf("%v\n%s", err, &out)
+	}
+}

@@ -214,8 +214,8 @@ Pools with leases or tickets keep their fees, and cannot be closed.`,
 		for _, p := range prices {
 			if p.amount.Given {
 				*p.into = p.amount.Value
-				if err := checkLane(p.flag, pool.Lane); err != nil {
-					return err
+				if checkLane(p.flag, pool.Lane) != nil {
+					return cli.Usage("--%s has no effect in pool %s, whose lane is %s", p.flag, pool.Name, pool.Lane)
 				}
 			}
 		}
