@@ -25,8 +25,9 @@ const (
 
 type WatchRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
-	Tag           uint64                 `protobuf:"varint,1,opt,name=tag,proto3" json:"tag,omitempty"`    // the client's name of this watch
-	Build         []byte                 `protobuf:"bytes,2,opt,name=build,proto3" json:"build,omitempty"` // empty ends the watch
+	Tag           uint64                 `protobuf:"varint,1,opt,name=tag,proto3" json:"tag,omitempty"`           // the client's name of this watch
+	Build         []byte                 `protobuf:"bytes,2,opt,name=build,proto3" json:"build,omitempty"`        // empty ends the watch
+	Results       bool                   `protobuf:"varint,490,opt,name=results,proto3" json:"results,omitempty"` // the client reads Watched.blobs
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -75,12 +76,21 @@ func (x *WatchRequest) GetBuild() []byte {
 	return nil
 }
 
+func (x *WatchRequest) GetResults() bool {
+	if x != nil {
+		return x.Results
+	}
+	return false
+}
+
 type Watched struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Tag           uint64                 `protobuf:"varint,1,opt,name=tag,proto3" json:"tag,omitempty"`
-	Build         *Build                 `protobuf:"bytes,2,opt,name=build,proto3" json:"build,omitempty"` // the watch ends when it has settled
-	Code          uint32                 `protobuf:"varint,3,opt,name=code,proto3" json:"code,omitempty"`  // in place of build: the gRPC status with which the watch ends
-	Message       string                 `protobuf:"bytes,4,opt,name=message,proto3" json:"message,omitempty"`
+	state   protoimpl.MessageState `protogen:"open.v1"`
+	Tag     uint64                 `protobuf:"varint,1,opt,name=tag,proto3" json:"tag,omitempty"`
+	Build   *Build                 `protobuf:"bytes,2,opt,name=build,proto3" json:"build,omitempty"` // the watch ends when it has settled
+	Code    uint32                 `protobuf:"varint,3,opt,name=code,proto3" json:"code,omitempty"`  // in place of build: the gRPC status with which the watch ends
+	Message string                 `protobuf:"bytes,4,opt,name=message,proto3" json:"message,omitempty"`
+	// The manifest, the annex and small blobs of a result that the caller may read. Any may be left out.
+	Blobs         [][]byte `protobuf:"bytes,490,rep,name=blobs,proto3" json:"blobs,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -143,6 +153,13 @@ func (x *Watched) GetMessage() string {
 	return ""
 }
 
+func (x *Watched) GetBlobs() [][]byte {
+	if x != nil {
+		return x.Blobs
+	}
+	return nil
+}
+
 type RecentRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	unknownFields protoimpl.UnknownFields
@@ -183,15 +200,17 @@ var File_gavel_v1_builds_proto protoreflect.FileDescriptor
 
 const file_gavel_v1_builds_proto_rawDesc = "" +
 	"\n" +
-	"\x15gavel/v1/builds.proto\x12\bgavel.v1\x1a\x14gavel/v1/gavel.proto\"6\n" +
+	"\x15gavel/v1/builds.proto\x12\bgavel.v1\x1a\x14gavel/v1/gavel.proto\"Q\n" +
 	"\fWatchRequest\x12\x10\n" +
 	"\x03tag\x18\x01 \x01(\x04R\x03tag\x12\x14\n" +
-	"\x05build\x18\x02 \x01(\fR\x05build\"p\n" +
+	"\x05build\x18\x02 \x01(\fR\x05build\x12\x19\n" +
+	"\aresults\x18\xea\x03 \x01(\bR\aresults\"\x87\x01\n" +
 	"\aWatched\x12\x10\n" +
 	"\x03tag\x18\x01 \x01(\x04R\x03tag\x12%\n" +
 	"\x05build\x18\x02 \x01(\v2\x0f.gavel.v1.BuildR\x05build\x12\x12\n" +
 	"\x04code\x18\x03 \x01(\rR\x04code\x12\x18\n" +
-	"\amessage\x18\x04 \x01(\tR\amessage\"\x0f\n" +
+	"\amessage\x18\x04 \x01(\tR\amessage\x12\x15\n" +
+	"\x05blobs\x18\xea\x03 \x03(\fR\x05blobs\"\x0f\n" +
 	"\rRecentRequest2\x81\x01\n" +
 	"\x06Builds\x126\n" +
 	"\x05Watch\x12\x16.gavel.v1.WatchRequest\x1a\x11.gavel.v1.Watched(\x010\x01\x12?\n" +

@@ -31,6 +31,7 @@ type DirectCall struct {
 	Platform      string                 `protobuf:"bytes,3,opt,name=platform,proto3" json:"platform,omitempty"`
 	Account       []byte                 `protobuf:"bytes,4,opt,name=account,proto3" json:"account,omitempty"` // whose action it is
 	Upload        bool                   `protobuf:"varint,5,opt,name=upload,proto3" json:"upload,omitempty"`  // in place of all that: upload the outputs of the last answer, and answer with an empty message
+	Inputs        [][]byte               `protobuf:"bytes,490,rep,name=inputs,proto3" json:"inputs,omitempty"` // as in Assignments
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -98,6 +99,13 @@ func (x *DirectCall) GetUpload() bool {
 		return x.Upload
 	}
 	return false
+}
+
+func (x *DirectCall) GetInputs() [][]byte {
+	if x != nil {
+		return x.Inputs
+	}
+	return nil
 }
 
 type DirectAnswer struct {
@@ -432,14 +440,15 @@ var File_gavel_v1_direct_proto protoreflect.FileDescriptor
 
 const file_gavel_v1_direct_proto_rawDesc = "" +
 	"\n" +
-	"\x15gavel/v1/direct.proto\x12\bgavel.v1\"\xa2\x01\n" +
+	"\x15gavel/v1/direct.proto\x12\bgavel.v1\"\xbb\x01\n" +
 	"\n" +
 	"DirectCall\x12#\n" +
 	"\raction_digest\x18\x01 \x01(\fR\factionDigest\x12!\n" +
 	"\faction_bytes\x18\x02 \x01(\x04R\vactionBytes\x12\x1a\n" +
 	"\bplatform\x18\x03 \x01(\tR\bplatform\x12\x18\n" +
 	"\aaccount\x18\x04 \x01(\fR\aaccount\x12\x16\n" +
-	"\x06upload\x18\x05 \x01(\bR\x06upload\"\xd5\x01\n" +
+	"\x06upload\x18\x05 \x01(\bR\x06upload\x12\x17\n" +
+	"\x06inputs\x18\xea\x03 \x03(\fR\x06inputs\"\xd5\x01\n" +
 	"\fDirectAnswer\x12\x1a\n" +
 	"\bdeclined\x18\x01 \x01(\tR\bdeclined\x12\x1a\n" +
 	"\bmanifest\x18\x02 \x01(\fR\bmanifest\x12\x1c\n" +

@@ -4361,6 +4361,7 @@ func (x *SmallKind) GetNeeded() uint32 {
 
 type WorkRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
+	TakesInputs   bool                   `protobuf:"varint,490,opt,name=takes_inputs,json=takesInputs,proto3" json:"takes_inputs,omitempty"` // the worker reads Assignments.inputs
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -4395,25 +4396,34 @@ func (*WorkRequest) Descriptor() ([]byte, []int) {
 	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{47}
 }
 
+func (x *WorkRequest) GetTakesInputs() bool {
+	if x != nil {
+		return x.TakesInputs
+	}
+	return false
+}
+
 // Assignments is all that is asked of a worker now; what is missing from it is
 // no longer asked.
 type Assignments struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	FarmMillis    int64                  `protobuf:"varint,1,opt,name=farm_millis,json=farmMillis,proto3" json:"farm_millis,omitempty"`
-	Auctions      []*Auction             `protobuf:"bytes,2,rep,name=auctions,proto3" json:"auctions,omitempty"` // open for commitments
-	Reveals       [][]byte               `protobuf:"bytes,3,rep,name=reveals,proto3" json:"reveals,omitempty"`   // auction ids whose commitments may be opened
-	Leases        []*Lease               `protobuf:"bytes,4,rep,name=leases,proto3" json:"leases,omitempty"`
-	Uploads       []*Upload              `protobuf:"bytes,5,rep,name=uploads,proto3" json:"uploads,omitempty"`
-	Registered    bool                   `protobuf:"varint,6,opt,name=registered,proto3" json:"registered,omitempty"` // false: register first
-	Absent        bool                   `protobuf:"varint,7,opt,name=absent,proto3" json:"absent,omitempty"`         // true: say hello by UpdateWorker
-	Stake         int64                  `protobuf:"varint,8,opt,name=stake,proto3" json:"stake,omitempty"`           // free stake, micro-credits
-	Awarded       [][]byte               `protobuf:"bytes,9,rep,name=awarded,proto3" json:"awarded,omitempty"`        // builds this worker has a part in that have not settled
-	Asks          []*AskDuty             `protobuf:"bytes,10,rep,name=asks,proto3" json:"asks,omitempty"`
-	Draining      bool                   `protobuf:"varint,11,opt,name=draining,proto3" json:"draining,omitempty"`     // true: the worker takes no new work, and keeps to that when it says hello
-	Direct        bool                   `protobuf:"varint,12,opt,name=direct,proto3" json:"direct,omitempty"`         // true: offer yourself to every coordinator by Direct.Serve
-	Rules         uint32                 `protobuf:"varint,13,opt,name=rules,proto3" json:"rules,omitempty"`           // of the market, now: they decide the form of the worker's class
-	Attendance    *Attendance            `protobuf:"bytes,240,opt,name=attendance,proto3" json:"attendance,omitempty"` // left out under rules in which workers do not arrive and leave
-	Standing      *Standing              `protobuf:"bytes,480,opt,name=standing,proto3" json:"standing,omitempty"`     // left out by earlier releases
+	state      protoimpl.MessageState `protogen:"open.v1"`
+	FarmMillis int64                  `protobuf:"varint,1,opt,name=farm_millis,json=farmMillis,proto3" json:"farm_millis,omitempty"`
+	Auctions   []*Auction             `protobuf:"bytes,2,rep,name=auctions,proto3" json:"auctions,omitempty"` // open for commitments
+	Reveals    [][]byte               `protobuf:"bytes,3,rep,name=reveals,proto3" json:"reveals,omitempty"`   // auction ids whose commitments may be opened
+	Leases     []*Lease               `protobuf:"bytes,4,rep,name=leases,proto3" json:"leases,omitempty"`
+	Uploads    []*Upload              `protobuf:"bytes,5,rep,name=uploads,proto3" json:"uploads,omitempty"`
+	Registered bool                   `protobuf:"varint,6,opt,name=registered,proto3" json:"registered,omitempty"` // false: register first
+	Absent     bool                   `protobuf:"varint,7,opt,name=absent,proto3" json:"absent,omitempty"`         // true: say hello by UpdateWorker
+	Stake      int64                  `protobuf:"varint,8,opt,name=stake,proto3" json:"stake,omitempty"`           // free stake, micro-credits
+	Awarded    [][]byte               `protobuf:"bytes,9,rep,name=awarded,proto3" json:"awarded,omitempty"`        // builds this worker has a part in that have not settled
+	Asks       []*AskDuty             `protobuf:"bytes,10,rep,name=asks,proto3" json:"asks,omitempty"`
+	Draining   bool                   `protobuf:"varint,11,opt,name=draining,proto3" json:"draining,omitempty"`     // true: the worker takes no new work, and keeps to that when it says hello
+	Direct     bool                   `protobuf:"varint,12,opt,name=direct,proto3" json:"direct,omitempty"`         // true: offer yourself to every coordinator by Direct.Serve
+	Rules      uint32                 `protobuf:"varint,13,opt,name=rules,proto3" json:"rules,omitempty"`           // of the market, now: they decide the form of the worker's class
+	Attendance *Attendance            `protobuf:"bytes,240,opt,name=attendance,proto3" json:"attendance,omitempty"` // left out under rules in which workers do not arrive and leave
+	Standing   *Standing              `protobuf:"bytes,480,opt,name=standing,proto3" json:"standing,omitempty"`     // left out by earlier releases
+	// Blobs of the actions of new leases that the worker probably lacks. Each is sent once, and any may be left out.
+	Inputs        [][]byte `protobuf:"bytes,490,rep,name=inputs,proto3" json:"inputs,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -4549,6 +4559,13 @@ func (x *Assignments) GetAttendance() *Attendance {
 func (x *Assignments) GetStanding() *Standing {
 	if x != nil {
 		return x.Standing
+	}
+	return nil
+}
+
+func (x *Assignments) GetInputs() [][]byte {
+	if x != nil {
+		return x.Inputs
 	}
 	return nil
 }
@@ -5762,6 +5779,9 @@ type DeliverRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Build         []byte                 `protobuf:"bytes,1,opt,name=build,proto3" json:"build,omitempty"`
 	Lease         []byte                 `protobuf:"bytes,2,opt,name=lease,proto3" json:"lease,omitempty"`
+	Manifest      []byte                 `protobuf:"bytes,490,opt,name=manifest,proto3" json:"manifest,omitempty"` // canonical encoding; empty if the worker has uploaded everything
+	Annex         []byte                 `protobuf:"bytes,491,opt,name=annex,proto3" json:"annex,omitempty"`       // canonical encoding, if the opening names one
+	Files         [][]byte               `protobuf:"bytes,492,rep,name=files,proto3" json:"files,omitempty"`       // contents of small outputs, and of the annex's small blobs
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -5810,9 +5830,30 @@ func (x *DeliverRequest) GetLease() []byte {
 	return nil
 }
 
+func (x *DeliverRequest) GetManifest() []byte {
+	if x != nil {
+		return x.Manifest
+	}
+	return nil
+}
+
+func (x *DeliverRequest) GetAnnex() []byte {
+	if x != nil {
+		return x.Annex
+	}
+	return nil
+}
+
+func (x *DeliverRequest) GetFiles() [][]byte {
+	if x != nil {
+		return x.Files
+	}
+	return nil
+}
+
 type DeliverResponse struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
-	Stored        bool                   `protobuf:"varint,1,opt,name=stored,proto3" json:"stored,omitempty"`
+	Stored        bool                   `protobuf:"varint,1,opt,name=stored,proto3" json:"stored,omitempty"` // if false, upload the other outputs and repeat the call
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -7873,8 +7914,9 @@ const file_gavel_v1_gavel_proto_rawDesc = "" +
 	"\x04pool\x18\x01 \x01(\tR\x04pool\x12\x16\n" +
 	"\x06domain\x18\x02 \x01(\tR\x06domain\x12\x18\n" +
 	"\adomains\x18\x03 \x01(\rR\adomains\x12\x16\n" +
-	"\x06needed\x18\x04 \x01(\rR\x06needed\"\r\n" +
-	"\vWorkRequest\"\x8d\x04\n" +
+	"\x06needed\x18\x04 \x01(\rR\x06needed\"1\n" +
+	"\vWorkRequest\x12\"\n" +
+	"\ftakes_inputs\x18\xea\x03 \x01(\bR\vtakesInputs\"\xa6\x04\n" +
 	"\vAssignments\x12\x1f\n" +
 	"\vfarm_millis\x18\x01 \x01(\x03R\n" +
 	"farmMillis\x12-\n" +
@@ -7896,7 +7938,8 @@ const file_gavel_v1_gavel_proto_rawDesc = "" +
 	"\n" +
 	"attendance\x18\xf0\x01 \x01(\v2\x14.gavel.v1.AttendanceR\n" +
 	"attendance\x12/\n" +
-	"\bstanding\x18\xe0\x03 \x01(\v2\x12.gavel.v1.StandingR\bstanding\"\xfe\x01\n" +
+	"\bstanding\x18\xe0\x03 \x01(\v2\x12.gavel.v1.StandingR\bstanding\x12\x17\n" +
+	"\x06inputs\x18\xea\x03 \x03(\fR\x06inputs\"\xfe\x01\n" +
 	"\bStanding\x12\x14\n" +
 	"\x05index\x18\x01 \x01(\x04R\x05index\x12\x1a\n" +
 	"\brecovery\x18\x02 \x01(\fR\brecovery\x12\x14\n" +
@@ -8013,10 +8056,13 @@ const file_gavel_v1_gavel_proto_rawDesc = "" +
 	"\x06offset\x18\x01 \x01(\x04R\x06offset\x12\x12\n" +
 	"\x04data\x18\x02 \x01(\fR\x04data\x12\x14\n" +
 	"\x05lease\x18\x03 \x01(\fR\x05lease\x12\x14\n" +
-	"\x05order\x18d \x01(\fR\x05order\"<\n" +
+	"\x05order\x18d \x01(\fR\x05order\"\x87\x01\n" +
 	"\x0eDeliverRequest\x12\x14\n" +
 	"\x05build\x18\x01 \x01(\fR\x05build\x12\x14\n" +
-	"\x05lease\x18\x02 \x01(\fR\x05lease\")\n" +
+	"\x05lease\x18\x02 \x01(\fR\x05lease\x12\x1b\n" +
+	"\bmanifest\x18\xea\x03 \x01(\fR\bmanifest\x12\x15\n" +
+	"\x05annex\x18\xeb\x03 \x01(\fR\x05annex\x12\x15\n" +
+	"\x05files\x18\xec\x03 \x03(\fR\x05files\")\n" +
 	"\x0fDeliverResponse\x12\x16\n" +
 	"\x06stored\x18\x01 \x01(\bR\x06stored\"\xa3\x01\n" +
 	"\x13DeliverEarlyRequest\x12\x14\n" +

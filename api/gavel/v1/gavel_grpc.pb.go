@@ -80,7 +80,7 @@ type FarmClient interface {
 	AppendLog(ctx context.Context, opts ...grpc.CallOption) (grpc.ClientStreamingClient[AppendLogRequest, AppendLogResponse], error)
 	// ReadLog returns a build's log, still encrypted, to its requester.
 	ReadLog(ctx context.Context, in *ReadLogRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[LogChunk], error)
-	// Deliver says that the outputs of a lease are uploaded; it returns when t
+	// Deliver takes the outputs of a lease, or says that they are uploaded; it returns when t
 	// coordinators have checked and signed that they are stored.
 	Deliver(ctx context.Context, in *DeliverRequest, opts ...grpc.CallOption) (*DeliverResponse, error)
 	// DeliverEarly gives a build's requester what its builder has committed to, before the
@@ -395,7 +395,7 @@ type FarmServer interface {
 	AppendLog(grpc.ClientStreamingServer[AppendLogRequest, AppendLogResponse]) error
 	// ReadLog returns a build's log, still encrypted, to its requester.
 	ReadLog(*ReadLogRequest, grpc.ServerStreamingServer[LogChunk]) error
-	// Deliver says that the outputs of a lease are uploaded; it returns when t
+	// Deliver takes the outputs of a lease, or says that they are uploaded; it returns when t
 	// coordinators have checked and signed that they are stored.
 	Deliver(context.Context, *DeliverRequest) (*DeliverResponse, error)
 	// DeliverEarly gives a build's requester what its builder has committed to, before the
