@@ -1,10 +1,25 @@
 package worker
 
 import (
+	"context"
 	"log/slog"
+	"net"
 
+	"gavel/sandbox"
 	"gavel/worker/engine"
 )
+
+// Surroundings holds what a simulation gives a worker in place of this machine's network and sandbox. Any field may be nil.
+type Surroundings struct {
+	// Dial connects to a coordinator.
+	Dial func(ctx context.Context, address string) (net.Conn, error)
+	// Runner runs the commands. The worker closes it.
+	Runner sandbox.Runner
+	// Synced is called after each write to the state database. A write is one transaction, which syncs twice.
+	Synced func()
+	// Replace is the argument of RunWith.
+	Replace func(*Parts) error
+}
 
 // Parts are the parts of a worker that a caller of RunWith may read or replace.
 type Parts struct {

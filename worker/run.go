@@ -39,7 +39,12 @@ func Run(ctx context.Context, c Config) error {
 
 // RunWith is Run with some parts replaced by the caller. It calls replace before the worker
 // sends its first command to the farm. If replace fails, RunWith returns the error.
-func RunWith(ctx context.Context, c Config, replace func(*Parts) error) (err error) {
+func RunWith(ctx context.Context, c Config, replace func(*Parts) error) error {
+	return RunIn(ctx, c, Surroundings{Replace: replace})
+}
+
+// RunIn is like Run, but uses the network and the sandbox given by `in`.
+func RunIn(ctx context.Context, c Config, in Surroundings) (err error) {
 	c = c.withDefaults()
 	if err := c.validate(); err != nil {
 		return fmt.Errorf("checking the worker's configuration: %w", err)
@@ -91,7 +96,7 @@ func RunWith(ctx context.Context, c Config, replace func(*Parts) error) (err err
 		case <-opened:
 		}
 	}()
-	w, err := open(ctx, c, log, progress, counts, replace, &closers)
+	w, err := open(ctx, c, log, progress, counts, in, &closers)
 	close(opened)
 	if err != nil {
 		if ctx.Err() != nil {
@@ -116,21 +121,23 @@ func RunWith(ctx context.Context, c Config, replace func(*Parts) error) (err err
 
 // open creates the parts of a worker. It starts the sandbox first, because the sandbox
 // may fork this process, which is cheaper while the process is small.
-func open(ctx context.Context, c Config, log *slog.Logger, progress *daemon.Progress, counts metrics, replace func(*Parts) error, closers *[]func() error) (*worker, error) {
+func open(ctx context.Context, c Config, log *slog.Logger, progress *daemon.Progress, counts metrics, in Surroundings, closers *[]func() error) (*worker, error) {
 	signer, err := keys.Load(ctx, c.KeyFile)
 	if err != nil {
 		return nil, err
 	}
-	runner, err := openRunner(ctx, c, signer.ID)
-	if err != nil {
-		return nil, fmt.Errorf("starting the %s sandbox: %w", c.Sandbox, err)
+	runner := in.Runner
+	if runner == nil {
+		if runner, err = openRunner(ctx, c, signer.ID); err != nil {
+			return nil, fmt.Errorf("starting the %s sandbox: %w", c.Sandbox, err)
+		}
 	}
 	*closers = append(*closers, runner.Close)
 	rs, err := openStateDB(filepath.Join(c.Dir, stateDBName))
 	if err != nil {
 		return nil, err
 	}
-	*closers = append(*closers, rs.Close)
+	*closers, rs.synced = append(*closers, rs.Close), in.Synced
 	if err := errors.Join(forgetPromises(rs, time.Now()), estimator{rs}.forget()); err != nil {
 		return nil, err
 	}
@@ -142,7 +149,7 @@ func open(ctx context.Context, c Config, log *slog.Logger, progress *daemon.Prog
 	}
 	*closers = append(*closers, cache.Close)
 	progress.Set(daemon.Waiting, "it waits for a coordinator that answers")
-	farm, err := dial(ctx, c, signer, log)
+	farm, err := dial(ctx, c, in, signer, log)
 	if err != nil {
 		return nil, err
 	}
@@ -175,7 +182,7 @@ func open(ctx context.Context, c Config, log *slog.Logger, progress *daemon.Prog
 	if w.caches, err = w.openWarm(); err != nil {
 		return nil, err
 	}
-	if err := w.assemble(ctx, signer, from, farm, replace); err != nil {
+	if err := w.assemble(ctx, signer, from, farm, in.Replace); err != nil {
 		return nil, err
 	}
 	w.direct = &answerer{farm: farm, workshop: w.workshop, content: *from}

@@ -130,7 +130,10 @@ func (r *durationRecord) Code(c *wire.Coder) {
 
 // stateDB implements records in a bbolt file. Each Put is one transaction, which is on disk
 // when Put returns. A crash during Put leaves the earlier record.
-type stateDB struct{ db *bolt.DB }
+type stateDB struct {
+	db     *bolt.DB
+	synced func() // see Surroundings.Synced
+}
 
 func openStateDB(path string) (*stateDB, error) {
 	db, err := bolt.Open(path, 0o600, &bolt.Options{Timeout: 2 * time.Second, FreelistType: bolt.FreelistMapType})
@@ -154,10 +157,18 @@ func openStateDB(path string) (*stateDB, error) {
 	return &stateDB{db: db}, nil
 }
 
+// update changes a shelf in one transaction.
+func (j *stateDB) update(s shelf, change func(*bolt.Bucket) error) error {
+	if j.synced != nil {
+		defer j.synced()
+	}
+	return j.db.Update(func(tx *bolt.Tx) error { return change(tx.Bucket([]byte(s))) })
+}
+
 // Put implements records.
 func (j *stateDB) Put(s shelf, key build.ID, r wire.Record) error {
 	raw := wire.Encode(r)
-	if err := j.db.Update(func(tx *bolt.Tx) error { return tx.Bucket([]byte(s)).Put(key[:], raw) }); err != nil {
+	if err := j.update(s, func(b *bolt.Bucket) error { return b.Put(key[:], raw) }); err != nil {
 		return fmt.Errorf("writing %s %x to the journal: %w", s, key[:6], err)
 	}
 	return nil
@@ -184,9 +195,9 @@ func (j *stateDB) Delete(s shelf, keys ...build.ID) error {
 	if len(keys) == 0 {
 		return nil
 	}
-	err := j.db.Update(func(tx *bolt.Tx) error {
+	err := j.update(s, func(b *bolt.Bucket) error {
 		for _, k := range keys {
-			if err := tx.Bucket([]byte(s)).Delete(k[:]); err != nil {
+			if err := b.Delete(k[:]); err != nil {
 				return err
 			}
 		}
