@@ -15,6 +15,10 @@ const (
 	batchBlobs = 1000
 	// missingPerCall is how many digests one FindMissingBlobs asks for: about 1 MiB.
 	missingPerCall = 10_000
+	// treeBytes bounds the directories that one GetTree brings, each counted with treeEntryBytes. A Linux source tree
+	// has 8 MB. The rest of a larger tree is fetched level by level.
+	treeBytes      = 48 << 20
+	treeEntryBytes = 256
 	// writeChunkBytes is one message of an upload stream.
 	writeChunkBytes = 256 << 10
 	// zstdBytes is the smallest blob that is downloaded in zstd. A smaller one fits into one packet, and the buffers

@@ -11,6 +11,7 @@ import (
 	"gavel/cas"
 	"gavel/cas/disk"
 	"gavel/cas/pack"
+	"gavel/internal/store/held"
 )
 
 // through fetches blobs through the local stores: it fetches only missing blobs, and keeps them
@@ -146,4 +147,10 @@ func (t through) Fetch(ctx context.Context, ds []cas.Digest, sink func(cas.Diges
 		defer r.Close()
 		return sink(d, r)
 	})
+}
+
+// Tree serves tree.Load: after the first directory that the disk lacks, all others come in the same call.
+func (t through) Tree(root cas.Digest) cas.Fetcher {
+	t.remote = held.ForTree(t.remote, root)
+	return t
 }

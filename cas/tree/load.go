@@ -9,6 +9,7 @@ import (
 	"sync"
 
 	"gavel/cas"
+	"gavel/internal/store/held"
 )
 
 // ErrTooDeep says that a tree has more than MaxDepth levels. It wraps cas.ErrTooLarge.
@@ -28,13 +29,13 @@ type Tree struct {
 	order  []cas.Digest // keys of dirs, level by level from the root
 }
 
-// Load fetches all directories of the tree under root, one level at a time, and checks them and
-// the limits l. It fetches no files. If the tree is refused, the error wraps cas.ErrMalformed or
-// cas.ErrTooLarge.
+// Load fetches all directories of the tree under root, and checks them and the limits l. It asks for
+// one level at a time, through from's method Tree if it has one. It fetches no files. If the tree is
+// refused, the error wraps cas.ErrMalformed or cas.ErrTooLarge.
 func Load(ctx context.Context, from cas.Fetcher, root cas.Digest, l Limits) (*Tree, error) {
 	t := &Tree{Root: root, dirs: map[cas.Digest]*Directory{}}
 	l = l.orDefault()
-	if err := t.fetch(ctx, from, l, nil); err != nil {
+	if err := t.fetch(ctx, held.ForTree(from, root), l, nil); err != nil {
 		return nil, fmt.Errorf("loading tree %s: %w", root, err)
 	}
 	if err := t.check(l); err != nil {

@@ -75,6 +75,18 @@ type before struct {
 	next cas.Fetcher
 }
 
+// ForTree returns the fetcher for one walk over the directories under root. That is from, unless it has a method Tree,
+// as a client has that gets all directories in one call. A fetcher around another passes Tree on.
+func ForTree(from cas.Fetcher, root cas.Digest) cas.Fetcher {
+	if whole, ok := from.(interface{ Tree(cas.Digest) cas.Fetcher }); ok {
+		return whole.Tree(root)
+	}
+	return from
+}
+
+// Tree serves ForTree.
+func (f before) Tree(root cas.Digest) cas.Fetcher { return before{f.kept, ForTree(f.next, root)} }
+
 // Fetch implements cas.Fetcher.
 func (f before) Fetch(ctx context.Context, ds []cas.Digest, sink func(cas.Digest, io.Reader) error) error {
 	var rest []cas.Digest
