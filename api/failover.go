@@ -45,6 +45,7 @@ type failover struct {
 	fallbacks map[string]*secure.Fallback // plain-text fallback for each endpoint
 	creds     *Credentials                // nil for anonymous callers and until the cluster is known
 	members   []build.Coordinator         // the coordinators that may be called; nil (any) until the membership changes
+	greeting  time.Duration               // how long the newest connection that won a race took to open
 	closed    bool
 }
 

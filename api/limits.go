@@ -30,6 +30,9 @@ const (
 	// raceHeadStart is how long the client waits for the coordinator that answered last, before it also contacts
 	// the others. RFC 8305 (Happy Eyeballs) recommends this value.
 	raceHeadStart = 250 * time.Millisecond
+	// maxConnectPatience is the longest that a transfer waits for a connection to another coordinator. It allows for
+	// three round trips around the world.
+	maxConnectPatience = 1500 * time.Millisecond
 	// maxReplaced limits how many broken connections stay open so that their calls can finish.
 	maxReplaced = 8
 	// keepaliveTime and keepaliveTimeout decide when a silent coordinator counts as gone,

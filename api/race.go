@@ -19,6 +19,7 @@ type entrant struct {
 	at   int // index in the list of endpoints
 	conn *link
 	open bool // the connection existed before the race, and calls may be using it
+	took time.Duration
 	err  error
 }
 
@@ -94,7 +95,9 @@ func (f *failover) run(caller context.Context, tried map[int]bool, limit time.Du
 		for _, e := range group {
 			running = append(running, e)
 			greetings.Go(func() {
+				began := time.Now()
 				e.err = f.greet(ctx, e.conn)
+				e.took = time.Since(began)
 				answers <- e
 			})
 		}
@@ -185,7 +188,7 @@ func (f *failover) win(winner entrant, all []entrant) {
 	}
 	if old := f.conns[winner.at]; old != winner.conn {
 		f.replace(old)
-		f.conns[winner.at] = winner.conn
+		f.conns[winner.at], f.greeting = winner.conn, winner.took
 	}
 	f.current = winner.at
 	delete(f.doubted, winner.at)

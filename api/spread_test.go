@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"math/rand/v2"
+	"net"
 	"slices"
 	"strings"
 	"sync"
@@ -155,6 +156,25 @@ func TestLargeTransfersGoToAllCoordinators(t *testing.T) {
 		f.move(3, spreadBytes-1, [3]int64{3, 0, 0})
 		f.move(6, batched, [3]int64{2, 2, 2})
 		f.move(3, streamed, [3]int64{1, 1, 1})
+	})
+}
+
+// A client that was some 80 ms away could not connect to a second coordinator in time, so it never spread.
+func TestAFarClientSpreadsToo(t *testing.T) {
+	withSharers(t, func(t *testing.T, f *sharers) {
+		far := func(ctx context.Context, address string) (net.Conn, error) {
+			time.Sleep(2 * raceHeadStart)
+			return f.net.dial(ctx, address)
+		}
+		c, err := Dial(t.Context(), Options{Signer: newSigner(50), Dial: far, Endpoints: []string{"passthrough:///farm:7300"}})
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer c.Close()
+		if f.store, err = client.New([]grpc.ClientConnInterface{c.BlobConn()}, client.Options{}); err != nil {
+			t.Fatal(err)
+		}
+		f.move(3, batched, [3]int64{1, 1, 1})
 	})
 }
 

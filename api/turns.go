@@ -131,15 +131,16 @@ func (f *failover) readyAt(at int) *link {
 
 // connect opens a connection to address and checks the coordinator's identity. The connection is stored in
 // f.conns, so that it is health-checked and closed like the others, but it does not become the current one.
-// connect returns nil unless the coordinator answers within raceHeadStart.
+// connect returns nil unless the coordinator answers about as fast as the client's own did, which may be far away.
 func (f *failover) connect(ctx context.Context, address string) *link {
 	f.mu.Lock()
 	conn, err := f.dial(address)
+	patience := min(raceHeadStart+2*f.greeting, maxConnectPatience)
 	f.mu.Unlock()
 	if err != nil {
 		return nil
 	}
-	ctx, cancel := context.WithTimeout(ctx, raceHeadStart)
+	ctx, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()
 	err = f.greet(ctx, conn)
 	f.mu.Lock()
