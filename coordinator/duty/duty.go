@@ -130,7 +130,7 @@ func (d *Duties) Run(ctx context.Context) {
 	beacons := newTasks[keyedDemand](ctx, &d.loops, d.answerDemand)
 	endorsements := newTasks[string](ctx, &d.loops, d.endorse)
 	acts := newTasks[build.Auctioneer](ctx, &d.loops, d.act)
-	openings := newTasks[assignmentKey](ctx, &d.loops, d.open)
+	openings := newTasks[string](ctx, &d.loops, d.openRound)
 	for {
 		changed := d.config.Source.Changed() // before looking, so that no change is missed
 		look := d.look()
@@ -141,7 +141,7 @@ func (d *Duties) Run(ctx context.Context) {
 		endorsements.reconcile(wanted(look.Endorse, func(msg []byte) string { return string(msg) }))
 		d.partials.demanded(look.Demands)
 		acts.reconcile(wanted(look.Acts, func(x build.Auctioneer) build.Auctioneer { return x }))
-		openings.reconcile(d.lodgements(look))
+		openings.reconcile(d.rounds(look))
 		select {
 		case <-changed:
 		case <-ctx.Done():

@@ -105,6 +105,12 @@ func TestHouseBuildToTheEnd(t *testing.T) {
 		if n := b.count(build.TypeOpening); n != 3 {
 			t.Errorf("%d openings proposed, want 3", n)
 		}
+		b.mu.Lock()
+		var last build.Batch
+		if err := wire.Decode(b.entries[len(b.entries)-1], &last); err != nil || len(last.Commands) != 3 {
+			t.Errorf("the verdict's entry has %d commands, want all 3 openings: %v", len(last.Commands), err)
+		}
+		b.mu.Unlock()
 		assignment := rec.Attempts[rec.Uploader].Lease(id)
 		short, cancel := context.WithTimeout(t.Context(), time.Second)
 		defer cancel()

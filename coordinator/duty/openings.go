@@ -4,10 +4,15 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
+	"slices"
+	"sync"
 
 	"gavel/api/seal"
+	"gavel/internal/base/retry"
 	"gavel/raftfsm"
 	"gavel/raftfsm/build"
+	"gavel/raftfsm/wire"
 )
 
 // errNoMatch is wrapped if an opening cannot be decrypted or does not match its commitment.
@@ -32,6 +37,49 @@ func (d *Duties) lodgements(look *Look) map[assignmentKey]lodgement {
 		}
 	}
 	return out
+}
+
+// rounds returns the lodgements by build. A key names all its assignments, so a round starts again with those that
+// remain when some are decided.
+func (d *Duties) rounds(look *Look) map[string][]lodgement {
+	own, byBuild := d.lodgements(look), map[ID][]lodgement{}
+	for _, o := range look.Openings {
+		if l, ok := own[assignmentKey{o.Build, o.Lease}]; ok {
+			byBuild[o.Build] = append(byBuild[o.Build], l)
+		}
+	}
+	return wanted(slices.Collect(maps.Values(byBuild)), func(round []lodgement) (key string) {
+		for _, o := range round {
+			key += string(o.Lease[:])
+		}
+		return key
+	})
+}
+
+// openRound proposes the right openings of a build together, so that they take one round of Raft. If that fails, or
+// only wrong ones remain, each goes its own way.
+func (d *Duties) openRound(ctx context.Context, round []lodgement) {
+	if !d.turn(ctx) {
+		return
+	}
+	var right []wire.Record
+	if err := d.compute(ctx, func() {
+		for _, o := range round {
+			if opening, err := d.decrypt(o); err == nil {
+				right = append(right, &build.OpeningOf{Build: o.Build, Lease: o.Lease, Opening: *opening})
+			}
+		}
+	}); err != nil {
+		return
+	}
+	if len(right) > 0 && (d.propose(ctx, build.TypeOpening, right...) == nil || !retry.Pause(ctx, retryMin)) {
+		return
+	}
+	var each sync.WaitGroup
+	for _, o := range round {
+		each.Go(func() { d.open(ctx, o) })
+	}
+	each.Wait()
 }
 
 // decrypt decrypts an opening and checks it against the commitment. The error wraps
@@ -61,9 +109,6 @@ func (d *Duties) decrypt(o lodgement) (*build.Opening, error) {
 // to some coordinators and a wrong one to others. The first proposal then counts, and the
 // worker has itself to blame.
 func (d *Duties) open(ctx context.Context, o lodgement) {
-	if !d.turn(ctx) {
-		return
-	}
 	var opening *build.Opening
 	var err error
 	if e := d.compute(ctx, func() { opening, err = d.decrypt(o) }); e != nil {

@@ -9,30 +9,36 @@ import (
 	"gavel/raftfsm/wire"
 )
 
-// propose proposes one command. A refusal is an error too. It nearly always means that
-// another coordinator was faster, and the state will soon show that.
-func (d *Duties) propose(ctx context.Context, t build.Type, payload wire.Record) error {
+// propose proposes commands of one type in one entry. A refusal is an error too. It nearly
+// always means that another coordinator was faster, and the state will soon show that.
+func (d *Duties) propose(ctx context.Context, t build.Type, payloads ...wire.Record) error {
 	ctx, cancel := context.WithTimeout(ctx, proposeTimeout)
 	defer cancel()
-	c := build.Command{Version: build.Version, Type: t, Payload: wire.Encode(payload)}
-	if _, err := rand.Read(c.Request[:]); err != nil {
-		return fmt.Errorf("generating a request id: %w", err)
-	}
-	if t.Signed() {
-		c.Sender = d.config.Self
-		c.ValidUntilMillis = d.seen.Load().FarmMillis + validForMillis
-		sig, err := d.config.Sign.Sign(c.SigningBytes(d.cluster))
-		if err != nil {
-			return fmt.Errorf("signing a %v: %w", t, err)
+	var all []build.Command
+	for _, payload := range payloads {
+		c := build.Command{Version: build.Version, Type: t, Payload: wire.Encode(payload)}
+		if _, err := rand.Read(c.Request[:]); err != nil {
+			return fmt.Errorf("generating a request id: %w", err)
 		}
-		c.Signature = sig
+		if t.Signed() {
+			c.Sender = d.config.Self
+			c.ValidUntilMillis = d.seen.Load().FarmMillis + validForMillis
+			sig, err := d.config.Sign.Sign(c.SigningBytes(d.cluster))
+			if err != nil {
+				return fmt.Errorf("signing a %v: %w", t, err)
+			}
+			c.Signature = sig
+		}
+		all = append(all, c)
 	}
-	outcomes, _, err := d.config.Propose.Propose(ctx, []build.Command{c})
+	outcomes, _, err := d.config.Propose.Propose(ctx, all)
 	if err != nil {
 		return fmt.Errorf("proposing a %v: %w", t, err)
 	}
-	if o := outcomes[0]; o.Code != build.Done {
-		return fmt.Errorf("the %v command was refused (code %d): %s", t, o.Code, o.Detail)
+	for _, o := range outcomes {
+		if o.Code != build.Done {
+			return fmt.Errorf("the %v command was refused (code %d): %s", t, o.Code, o.Detail)
+		}
 	}
 	return nil
 }
