@@ -10,6 +10,7 @@ import (
 	"io/fs"
 	"slices"
 	"strings"
+	"sync"
 	"syscall"
 	"time"
 
@@ -286,7 +287,9 @@ func Gather(ctx context.Context, f *Farm, b *gavelv1.Build, wait time.Duration) 
 	if err != nil {
 		return nil, err
 	}
-	r.Overview = f.overviewOf(ctx, b)
+	var beside sync.WaitGroup // the overview's round trips overlap the others
+	defer beside.Wait()
+	beside.Go(func() { r.Overview = f.overviewOf(ctx, b) })
 	if !f.owns(b) && (f.atWorker || f.worksOn(b)) { // a worker may read neither outputs nor attestations
 		r.Tell(b)
 		return r, nil

@@ -120,33 +120,40 @@ func translate(err error) error {
 
 // Missing implements cas.Store and cas.Uploader.
 func (c *Client) Missing(ctx context.Context, ds []cas.Digest) ([]cas.Digest, error) {
-	var missing []cas.Digest
-	for part := range slices.Chunk(cas.Unique(ds), missingPerCall) {
+	ds = cas.Unique(ds)
+	var mu sync.Mutex
+	gone := make(map[cas.Digest]bool, len(ds)) // has a key for each digest that is asked for
+	for _, d := range ds {
+		gone[d] = false
+	}
+	err := cas.Parallel(ctx, calls, slices.Collect(slices.Chunk(ds, missingPerCall)), func(ctx context.Context, part []cas.Digest) error {
 		q := &repb.FindMissingBlobsRequest{InstanceName: c.options.Instance, DigestFunction: repb.DigestFunction_SHA256}
-		gone := make(map[cas.Digest]bool, len(part)) // has a key for each digest that is asked for
 		for _, d := range part {
 			q.BlobDigests = append(q.BlobDigests, d.Proto())
-			gone[d] = false
 		}
 		var a *repb.FindMissingBlobsResponse
 		err := c.retry(ctx, func(conn grpc.ClientConnInterface) (err error) {
 			a, err = repb.NewContentAddressableStorageClient(conn).FindMissingBlobs(ctx, q)
 			return err
 		})
-		if err != nil {
-			return nil, fmt.Errorf("asking for missing blobs: %w", err)
-		}
-		for _, p := range a.MissingBlobDigests {
+		mu.Lock()
+		defer mu.Unlock()
+		for _, p := range a.GetMissingBlobDigests() {
 			d, err := cas.FromProto(p)
 			if _, asked := gone[d]; err != nil || !asked {
-				return nil, fmt.Errorf("asking for missing blobs: the server returned %q, which was not requested", p.GetHash())
+				return fmt.Errorf("the server returned %q, which was not requested", p.GetHash())
 			}
 			gone[d] = true
 		}
-		for _, d := range part {
-			if gone[d] {
-				missing = append(missing, d)
-			}
+		return err
+	})
+	if err != nil {
+		return nil, fmt.Errorf("asking for missing blobs: %w", err)
+	}
+	var missing []cas.Digest
+	for _, d := range ds {
+		if gone[d] {
+			missing = append(missing, d)
 		}
 	}
 	return missing, nil

@@ -83,12 +83,13 @@ func (s *download) Read(p []byte) (n int, err error) {
 }
 
 // resume reads from a new stream, in zstd if the server sends that.
-func (s *download) resume(conn grpc.ClientConnInterface, p []byte) (int, error) {
-	zstd, err := s.client.takesZstd(s.ctx, conn)
-	if err != nil {
-		return 0, err
+func (s *download) resume(conn grpc.ClientConnInterface, p []byte) (_ int, err error) {
+	zstd := s.digest.Size >= zstdBytes
+	if zstd { // a small blob does not wait for the question
+		if zstd, err = s.client.takesZstd(s.ctx, conn); err != nil {
+			return 0, err
+		}
 	}
-	zstd = zstd && s.digest.Size >= zstdBytes
 	if err := s.open(conn, zstd); err != nil {
 		return 0, err
 	}

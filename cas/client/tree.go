@@ -3,6 +3,7 @@ package client
 import (
 	"context"
 	"io"
+	"slices"
 
 	repb "github.com/bazelbuild/remote-apis/build/bazel/remote/execution/v2"
 	"google.golang.org/grpc"
@@ -27,7 +28,7 @@ type wholeTree struct {
 // Fetch implements cas.Fetcher. A directory that did not come with the tree is fetched by its digest: the server may
 // lack it or refuse the tree, and its bytes may differ from the canonical encoding.
 func (t *wholeTree) Fetch(ctx context.Context, ds []cas.Digest, sink func(cas.Digest, io.Reader) error) error {
-	if t.got == nil && len(ds) > 0 && t.root != cas.Empty {
+	if t.got == nil && slices.ContainsFunc(ds, func(d cas.Digest) bool { return d != cas.Empty }) {
 		t.got = held.New()
 		err := t.client.retry(ctx, func(conn grpc.ClientConnInterface) error { return t.receive(ctx, conn) })
 		if code := status.Code(err); code == codes.Unavailable || code == codes.DeadlineExceeded { // a second call would wait as long
