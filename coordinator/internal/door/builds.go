@@ -51,6 +51,7 @@ func (b builds) Watch(stream grpc.BidiStreamingServer[gavelv1.WatchRequest, gave
 		defer func() { <-sending }()
 		return stream.Send(m)
 	}
+	results := newAttacher(account, b.farm.Blobs.View(account))
 	for {
 		q, err := stream.Recv()
 		if errors.Is(err, io.EOF) {
@@ -76,7 +77,13 @@ func (b builds) Watch(stream grpc.BidiStreamingServer[gavelv1.WatchRequest, gave
 		}
 		all.Go(func() {
 			defer stop()
-			err := b.farm.FollowBuild(ctx, account, build.ID(q.Build), func(v *gavelv1.Build) error { return send(&gavelv1.Watched{Tag: q.Tag, Build: v}) })
+			err := b.farm.FollowBuild(ctx, account, build.ID(q.Build), func(v *gavelv1.Build) error {
+				m := &gavelv1.Watched{Tag: q.Tag, Build: v}
+				if q.Results {
+					return results.send(life, m, send)
+				}
+				return send(m)
+			})
 			mu.Lock()
 			delete(stops, q.Tag)
 			mu.Unlock()
