@@ -35,6 +35,14 @@ func NewProxy(conn grpc.ClientConnInterface, s *Server) *Proxy {
 	return &Proxy{offers: repb.NewCapabilitiesClient(conn), blobs: repb.NewContentAddressableStorageClient(conn), results: repb.NewActionCacheClient(conn), streams: bspb.NewByteStreamClient(conn), assets: assetProxy{farm: conn}, server: s}
 }
 
+// memory returns nil if the farm executes too.
+func (p *Proxy) memory() *Memory {
+	if p.server == nil {
+		return nil
+	}
+	return p.server.memory
+}
+
 // Register adds the services to a gRPC server, those of execution too.
 func (p *Proxy) Register(to *grpc.Server) {
 	repb.RegisterCapabilitiesServer(to, p)
@@ -88,11 +96,21 @@ func (p *Proxy) FindMissingBlobs(ctx context.Context, q *repb.FindMissingBlobsRe
 
 // BatchUpdateBlobs implements repb.ContentAddressableStorageServer.
 func (p *Proxy) BatchUpdateBlobs(ctx context.Context, q *repb.BatchUpdateBlobsRequest) (*repb.BatchUpdateBlobsResponse, error) {
-	return p.blobs.BatchUpdateBlobs(ctx, q)
+	answer, err := p.blobs.BatchUpdateBlobs(ctx, q)
+	for i, r := range answer.GetResponses() { // the farm answers in the order of the request
+		if i < len(q.Requests) && r.Status.GetCode() == int32(codes.OK) {
+			sent := q.Requests[i]
+			p.memory().uploaded(inBatch(q.InstanceName, q.DigestFunction, sent.GetDigest()), sent.GetData(), sent.GetCompressor() == repb.Compressor_ZSTD)
+		}
+	}
+	return answer, err
 }
 
 // BatchReadBlobs implements repb.ContentAddressableStorageServer.
 func (p *Proxy) BatchReadBlobs(ctx context.Context, q *repb.BatchReadBlobsRequest) (*repb.BatchReadBlobsResponse, error) {
+	if batch := p.memory().batch(q); batch != nil {
+		return batch, nil
+	}
 	batch, err := p.blobs.BatchReadBlobs(ctx, q)
 	if err == nil && p.server != nil {
 		p.server.sealed.fill(ctx, batch)
@@ -113,6 +131,9 @@ func (p *Proxy) Read(q *bspb.ReadRequest, to bspb.ByteStream_ReadServer) error {
 			return p.server.ReadStdout(q, to)
 		}
 		if taken, err := p.server.sealed.read(q, to); taken {
+			return err
+		}
+		if taken, err := p.server.memory.read(q, to); taken {
 			return err
 		}
 	}
@@ -140,13 +161,19 @@ func (p *Proxy) Write(from bspb.ByteStream_WriteServer) error {
 	if err != nil {
 		return err
 	}
-	if err := pass(from, nil, to.Send); err != nil { // Send gives io.EOF if the farm has answered: it has the blob, or an error
+	var seen upload
+	send := func(q *bspb.WriteRequest) error {
+		seen.add(p.memory(), q)
+		return to.Send(q)
+	}
+	if err := pass(from, nil, send); err != nil { // Send gives io.EOF if the farm has answered: it has the blob, or an error
 		return err
 	}
 	answer, err := to.CloseAndRecv()
 	if err != nil {
 		return err
 	}
+	p.memory().uploaded(seen.name, seen.data, seen.zstd)
 	return from.SendAndClose(answer)
 }
 

@@ -54,11 +54,16 @@ func (s *sealedStreams) read(q *bspb.ReadRequest, to bspb.ByteStream_ReadServer)
 	if err != nil {
 		return true, err
 	}
-	if q.ReadOffset < 0 || q.ReadOffset > resource.Digest.Size {
-		return true, status.Errorf(codes.OutOfRange, "the offset %d lies outside blob %s", q.ReadOffset, resource.Digest)
+	return true, sendBlob(q, to, resource.Digest, plain, zstd)
+}
+
+// sendBlob answers a read of ByteStream with a blob in memory.
+func sendBlob(q *bspb.ReadRequest, to bspb.ByteStream_ReadServer, d cas.Digest, plain []byte, zstd bool) error {
+	if q.ReadOffset < 0 || q.ReadOffset > d.Size {
+		return status.Errorf(codes.OutOfRange, "the offset %d lies outside blob %s", q.ReadOffset, d)
 	}
 	if q.ReadLimit < 0 || zstd && q.ReadLimit != 0 {
-		return true, status.Errorf(codes.InvalidArgument, "a compressed read must not have a read limit, but the limit is %d", q.ReadLimit)
+		return status.Errorf(codes.InvalidArgument, "a compressed read must not have a read limit, but the limit is %d", q.ReadLimit)
 	}
 	if plain = plain[q.ReadOffset:]; q.ReadLimit > 0 {
 		plain = plain[:min(q.ReadLimit, int64(len(plain)))]
@@ -73,7 +78,7 @@ func (s *sealedStreams) read(q *bspb.ReadRequest, to bspb.ByteStream_ReadServer)
 			err = to.Send(&bspb.ReadResponse{Data: chunk})
 		}
 		if err != nil || len(chunk) < sealedChunkBytes {
-			return true, err
+			return err
 		}
 	}
 }

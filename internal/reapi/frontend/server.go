@@ -55,6 +55,7 @@ type Server struct {
 	onClose   func()
 	ops       operations
 	sealed    sealedStreams
+	memory    *Memory // nil except in a proxy
 	producers producers
 	renames   *semaphore.Weighted // of renamesAtOnce
 	ctx       context.Context     // of all operations

@@ -3,6 +3,7 @@ package pipeline
 import (
 	"context"
 	"log/slog"
+	"sync/atomic"
 
 	repb "github.com/bazelbuild/remote-apis/build/bazel/remote/execution/v2"
 
@@ -22,19 +23,34 @@ type Cache interface {
 // uploaded for the action against that build's result.
 const Unkept = -1
 
+// maxAhead is how many actions may be under way for one to be stored during its lookup. More actions probably share
+// a shift, which is stored as a whole.
+const maxAhead = 4
+
 // cache answers actions from the action cache, and offers the cache each result
 // that has a verdict.
 type cache struct {
-	next    Executor
+	next    *translate
 	results Cache
 	order   func() assurance.Order
 	tasks   *tasks
 	log     *slog.Logger
+	far     bool         // see Config.Far
+	running atomic.Int64 // calls of Execute
 }
 
 // Execute implements Executor.
 func (c *cache) Execute(ctx context.Context, a Action) (Answer, error) {
+	few := c.running.Add(1) <= maxAhead
+	defer c.running.Add(-1)
+	// The client's own lookup does not replace this one: only an account that has uploaded the inputs gets the
+	// verified result of another.
 	if !a.Fresh {
+		if c.far && few {
+			needed, stop := context.WithCancel(ctx)
+			defer stop()
+			a.ahead = c.next.begin(needed, a)
+		}
 		if known, err := c.results.Lookup(ctx, a, c.order()); err == nil {
 			return Answer{Result: known, Cached: true}, nil
 		}

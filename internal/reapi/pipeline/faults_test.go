@@ -5,13 +5,17 @@ import (
 	"io"
 	"sync/atomic"
 	"testing"
+	"time"
 
+	repb "github.com/bazelbuild/remote-apis/build/bazel/remote/execution/v2"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
 	"gavel/api"
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/cas"
+	"gavel/internal/assurance"
+	"gavel/internal/base/retry"
 	"gavel/internal/reapi/pipeline"
 	"gavel/internal/testkit/fakefarm"
 	"gavel/raftfsm/build"
@@ -124,5 +128,44 @@ func TestARefutationIsSentUntilTheFarmDecides(t *testing.T) {
 				r.Errorf("%v: the farm takes %d of %d refutations, want %d of %d", c.err, taken, tries, c.taken, c.tries)
 			}
 		})
+	}
+}
+
+// farStore and farCache take a round trip for each write and each lookup.
+type (
+	farStore struct{ pipeline.Store }
+	farCache struct{ pipeline.Cache }
+)
+
+const roundTrip = 100 * time.Millisecond
+
+func (s farStore) PutAll(ctx context.Context, blobs map[cas.Digest][]byte) error {
+	if !retry.Pause(ctx, roundTrip) {
+		return ctx.Err()
+	}
+	return s.Store.PutAll(ctx, blobs)
+}
+
+func (c farCache) Lookup(ctx context.Context, a pipeline.Action, o assurance.Order) (*repb.ActionResult, error) {
+	time.Sleep(roundTrip)
+	return c.Cache.Lookup(ctx, a, o)
+}
+
+func TestAFarActionIsStoredDuringItsLookup(t *testing.T) {
+	took := map[bool]time.Duration{}
+	for _, far := range []bool{false, true} {
+		onFarm(t, nil, func(r *rig) {
+			r.config.Store, r.config.Cache, r.config.Far = farStore{r.config.Store}, farCache{r.config.Cache}, far
+			r.restart()
+			c := r.run(job{Name: "a", Takes: short})
+			r.right(c)
+			took[far] = c.took
+			if again := r.run(c.job); !again.Cached || again.took != roundTrip || len(r.farm.Builds()) != 1 {
+				r.Errorf("the second time takes %v, and is cached: %t", again.took, again.Cached)
+			}
+		})
+	}
+	if took[false]-took[true] != roundTrip {
+		t.Errorf("an action takes %v, and %v if it is stored ahead", took[false], took[true])
 	}
 }

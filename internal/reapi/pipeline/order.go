@@ -44,10 +44,10 @@ func (s *standing) info(ctx context.Context) (*gavelv1.InfoResponse, error) {
 }
 
 // lastInfo returns the cached Info. It never waits for the farm, because the action cache must keep working while
-// the farm has no leader. If the Info is old, lastInfo starts a refresh in the background.
+// the farm has no leader. It starts a refresh in the background at half of InfoFor, so that info seldom waits.
 func (s *standing) lastInfo() *gavelv1.InfoResponse {
 	h := s.heard.Load()
-	if time.Since(h.at) >= InfoFor && s.tasks.ctx.Err() == nil && !s.asking.Swap(true) {
+	if time.Since(h.at) >= InfoFor/2 && s.tasks.ctx.Err() == nil && !s.asking.Swap(true) {
 		go func() { // ends with the pipeline
 			defer s.asking.Store(false)
 			_, _ = s.info(s.tasks.ctx)

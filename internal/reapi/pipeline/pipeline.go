@@ -50,13 +50,14 @@ type Action struct {
 	Progress func(Progress) // may be nil
 
 	*Prepared
-	provisional bool          // an answer before the verdict is acceptable
-	verified    bool          // always rebuild the action, whatever the order's sampling rate
-	tests       bool          // the action is a shift of tests
-	given       *Given        // a provisional answer that an earlier process gave to the client
-	builder     build.ID      // the worker that gave a direct answer, or zero
-	earlier     build.ID      // an existing build to follow instead of submitting a new one, or zero
-	kept        chan struct{} // closed when the result has been offered to the cache
+	provisional bool                      // an answer before the verdict is acceptable
+	verified    bool                      // always rebuild the action, whatever the order's sampling rate
+	tests       bool                      // the action is a shift of tests
+	given       *Given                    // a provisional answer that an earlier process gave to the client
+	builder     build.ID                  // the worker that gave a direct answer, or zero
+	earlier     build.ID                  // an existing build to follow instead of submitting a new one, or zero
+	kept        chan struct{}             // closed when the result has been offered to the cache
+	ahead       func() (*Prepared, error) // unless nil, it waits for a translation that has begun
 
 	rows     []*action.Action // set for a shift
 	expected sizing.Estimate  // how long the build is expected to run
@@ -142,6 +143,8 @@ type Config struct {
 	// OwnKey says that the coordinators lack the order's LogKey. Command output that was encrypted for this key is
 	// then not stored as plaintext, unless the action cache needs it (see addStreams).
 	OwnKey bool
+	// Far says that each call to the farm takes a round trip. An action is then stored while it is looked up.
+	Far bool
 	// Recent lists the account's newest builds. The list must include every
 	// recent build whose submission the farm has accepted.
 	Recent func(context.Context) ([]*gavelv1.Build, error)
@@ -173,8 +176,8 @@ func New(ctx context.Context, c Config) (*Pipeline, error) {
 	var next Executor = &resume{next: b, farm: f, recent: c.Recent, order: f.requiredChecks, store: store, tasks: t, turn: semaphore.NewWeighted(1)}
 	refuted, _ := lru.New[cas.Digest, build.ID](maxRefuted) // fails only if the size is not positive
 	next = &provisional{next: next, refuted: refuted, record: c.Record, direct: c.Direct, quiet: b.quiet, farm: f, store: store, tasks: t, log: c.Log}
-	next = &translate{next: next, store: store, info: f.info, key: c.Order.LogKey, ownKey: c.OwnKey, tasks: t, turns: semaphore.NewWeighted(translationsAtOnce)}
-	p := &Pipeline{first: &cache{next: next, results: c.Cache, order: f.requiredChecks, tasks: t, log: c.Log}, batcher: b, farm: f, tasks: t}
+	translator := &translate{next: next, store: store, info: f.info, key: c.Order.LogKey, ownKey: c.OwnKey, tasks: t, turns: semaphore.NewWeighted(translationsAtOnce)}
+	p := &Pipeline{first: &cache{next: translator, far: c.Far, results: c.Cache, order: f.requiredChecks, tasks: t, log: c.Log}, batcher: b, farm: f, tasks: t}
 	for _, g := range c.Record.Unconfirmed() {
 		t.run(func() { p.reconfirm(g, c) })
 	}

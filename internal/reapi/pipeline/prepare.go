@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"path"
+	"time"
 
 	repb "github.com/bazelbuild/remote-apis/build/bazel/remote/execution/v2"
 	"google.golang.org/protobuf/proto"
@@ -29,6 +30,7 @@ type Prepared struct {
 	inputs     int64                 // the number of input files, directories and links, plus outputWeight per output
 	files      func() []cas.Digest   // returns the input files
 	inputTree  *tree.Tree            // the input tree as the client sent it
+	stored     time.Time             // when Blobs were stored ahead of the submission, or zero
 	cacheless  bool                  // the result must not be cached
 }
 

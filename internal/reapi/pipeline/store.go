@@ -13,6 +13,7 @@ import (
 	"gavel/cas"
 	"gavel/internal/base/retry"
 	"gavel/internal/reapi/platform"
+	"gavel/internal/store/held"
 	"gavel/raftfsm/build"
 )
 
@@ -65,8 +66,17 @@ type blobs struct {
 	bytes int64
 }
 
-// Fetch implements cas.Fetcher, for directories.
-func (b *blobs) Fetch(ctx context.Context, ds []cas.Digest, sink func(cas.Digest, io.Reader) error) error {
+// Tree serves tree.Load.
+func (b *blobs) Tree(root cas.Digest) cas.Fetcher { return directories{b, held.ForTree(b.Store, root)} }
+
+// directories fetches the directories of one tree that are not known yet.
+type directories struct {
+	*blobs
+	rest cas.Fetcher
+}
+
+// Fetch implements cas.Fetcher.
+func (b directories) Fetch(ctx context.Context, ds []cas.Digest, sink func(cas.Digest, io.Reader) error) error {
 	var unknown []cas.Digest
 	for _, d := range cas.Unique(ds) {
 		b.mu.Lock()
@@ -78,7 +88,7 @@ func (b *blobs) Fetch(ctx context.Context, ds []cas.Digest, sink func(cas.Digest
 			return err
 		}
 	}
-	return b.Store.Fetch(ctx, unknown, func(d cas.Digest, r io.Reader) error {
+	return b.rest.Fetch(ctx, unknown, func(d cas.Digest, r io.Reader) error {
 		raw, err := io.ReadAll(r)
 		if err != nil {
 			return err

@@ -25,6 +25,8 @@ const (
 	// submitTimeout is the timeout for a submission. A submission continues when its client
 	// disconnects, because otherwise nobody would know which build to cancel.
 	submitTimeout = 2 * time.Minute
+	// storedFor is how long blobs that were stored ahead count as present. The store may evict them later.
+	storedFor = time.Second
 )
 
 // refusedError says that the farm refuses an action, perhaps because an input is missing.
@@ -157,8 +159,10 @@ func (f *farm) send(ctx context.Context, a Action, terms *build.Terms) (id build
 		return id, err
 	}
 	defer f.calls.Release(1)
-	if err := f.store.PutAll(ctx, a.Blobs); err != nil {
-		return id, err
+	if time.Since(a.stored) > storedFor {
+		if err := f.store.PutAll(ctx, a.Blobs); err != nil {
+			return id, err
+		}
 	}
 	if f.expired() {
 		return id, orderError{refusedError{"the standing order expired at " + f.Until.Format(time.DateTime) + ": start gavel proxy again"}}

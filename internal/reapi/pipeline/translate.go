@@ -47,7 +47,10 @@ type translate struct {
 
 // Execute implements Executor.
 func (t *translate) Execute(ctx context.Context, a Action) (Answer, error) {
-	p, err := t.prepare(ctx, a)
+	if a.ahead == nil {
+		a.ahead = func() (*Prepared, error) { return t.prepare(ctx, a) }
+	}
+	p, err := a.ahead()
 	if err != nil {
 		return Answer{}, err
 	}
@@ -69,6 +72,20 @@ func (t *translate) Execute(ctx context.Context, a Action) (Answer, error) {
 		})
 	}
 	return t.compose(ctx, a, answer)
+}
+
+// begin starts to translate an action and to store its blobs, and returns a function that waits for both.
+func (t *translate) begin(ctx context.Context, a Action) func() (*Prepared, error) {
+	var p *Prepared
+	var err error
+	done := make(chan struct{})
+	t.tasks.run(func() {
+		defer close(done)
+		if p, err = t.prepare(ctx, a); err == nil && t.store.PutAll(ctx, p.Blobs) == nil { // farm.send tries again
+			p.stored = time.Now()
+		}
+	})
+	return func() (*Prepared, error) { <-done; return p, err }
 }
 
 // prepare translates an action. It checks that the user owns the action and all its inputs, because the farm

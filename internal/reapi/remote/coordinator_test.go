@@ -8,6 +8,7 @@ import (
 	"iter"
 	"log/slog"
 	"net"
+	"path"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -17,12 +18,14 @@ import (
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/keepalive"
 	"google.golang.org/grpc/status"
+	"google.golang.org/grpc/tap"
 	"google.golang.org/grpc/test/bufconn"
 
 	"gavel/api"
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/cas"
 	"gavel/cas/server"
+	"gavel/internal/protocol/annex"
 	"gavel/internal/protocol/assured"
 	"gavel/internal/reapi/pipeline"
 	"gavel/internal/testkit/fakefarm"
@@ -55,6 +58,7 @@ type coordinator struct {
 
 	account          atomic.Pointer[build.ID] // of all builds in ListBuilds
 	streams, watches atomic.Int64             // calls of Watch so far, and their watches now
+	calls            chan string              // unless full, it gets the method of each call
 	breaks           chan error               // ends a call of Watch
 }
 
@@ -67,7 +71,14 @@ func (everybody) Grant(context.Context, [32]byte, []cas.Digest) error         { 
 
 func newCoordinator(t *testing.T, earlierRelease bool) *coordinator {
 	pings := grpc.KeepaliveEnforcementPolicy(keepalive.EnforcementPolicy{MinTime: time.Second})
-	c := &coordinator{farm: fakefarm.New(t), server: grpc.NewServer(grpc.WaitForHandlers(true), pings), listener: bufconn.Listen(1 << 16), breaks: make(chan error)}
+	c := &coordinator{farm: fakefarm.New(t), calls: make(chan string, 100), listener: bufconn.Listen(1 << 16), breaks: make(chan error)}
+	c.server = grpc.NewServer(grpc.WaitForHandlers(true), pings, grpc.InTapHandle(func(ctx context.Context, call *tap.Info) (context.Context, error) {
+		select {
+		case c.calls <- path.Base(call.FullMethodName):
+		default:
+		}
+		return ctx, nil
+	}))
 	c.account.Store(new(build.AccountID(key.PublicPKIX())))
 	blobs := server.New(server.Config{
 		Instance: server.Instance{Store: c.farm.Store, Access: everybody{}}, Log: slog.New(slog.DiscardHandler),
@@ -162,7 +173,9 @@ func (c *coordinator) Watch(stream grpc.BidiStreamingServer[gavelv1.WatchRequest
 			c.watches.Add(1)
 			go func() {
 				defer c.watches.Add(-1)
-				err := sendAll(c.farm.WatchBuild(ctx, build.ID(q.Build)), func(b *gavelv1.Build) error { return send(&gavelv1.Watched{Tag: q.Tag, Build: b}) })
+				err := sendAll(c.farm.WatchBuild(ctx, build.ID(q.Build)), func(b *gavelv1.Build) error {
+					return send(&gavelv1.Watched{Tag: q.Tag, Build: b, Blobs: c.attached(q, b)})
+				})
 				if err != nil && ctx.Err() == nil {
 					_ = send(&gavelv1.Watched{Tag: q.Tag, Code: uint32(status.Code(err))}) // the test waits for it
 				}
@@ -175,6 +188,29 @@ func (c *coordinator) Watch(stream grpc.BidiStreamingServer[gavelv1.WatchRequest
 	case <-stream.Context().Done():
 		return nil
 	}
+}
+
+// attached returns all blobs of a delivered result, if the watch asks for them.
+func (c *coordinator) attached(q *gavelv1.WatchRequest, b *gavelv1.Build) (blobs [][]byte) {
+	if !q.Results || !b.Delivered || len(b.Annex) == 0 {
+		return nil
+	}
+	add := func(d cas.Digest) []byte {
+		raw, _ := c.farm.Read(d) // the proxy's own read would fail too
+		blobs = append(blobs, raw)
+		return raw
+	}
+	var m build.Manifest
+	x, err := annex.Decode(add(cas.OfSum(build.ID(b.Annex), int64(b.AnnexBytes))))
+	if err == nil && wire.Decode(add(cas.OfSum(build.ID(b.Manifest), int64(b.ManifestBytes))), &m) == nil {
+		for _, d := range x.Blobs() {
+			add(d)
+		}
+		for _, o := range m.Outputs {
+			add(cas.OfSum(o.Digest, int64(o.Size)))
+		}
+	}
+	return blobs
 }
 
 func (c *coordinator) Recent(ctx context.Context, _ *gavelv1.RecentRequest) (*gavelv1.ListBuildsResponse, error) {

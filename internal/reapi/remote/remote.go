@@ -1,5 +1,5 @@
 // Package remote runs the pipeline of an order away from the coordinators, as gavel proxy does. All its calls are
-// signed with the account's key. It stores nothing.
+// signed with the account's key. It writes no file.
 package remote
 
 import (
@@ -28,8 +28,11 @@ import (
 // Parts returns what the pipeline of an order needs of a farm.
 func Parts(c *api.Client, o pipeline.Order, log *slog.Logger) (pipeline.Config, error) {
 	blobs, err := client.New([]grpc.ClientConnInterface{c.BlobConn()}, client.Options{})
-	a := account{c}
-	return pipeline.Config{Order: o, Farm: &farm{Client: c, opening: make(chan struct{}, 1)}, Store: store{blobs, newImages(c)}, Cache: a, Record: a, OwnKey: true, Recent: a.recent, Workers: a.workers, Demand: a.demand, Log: log}, err
+	a, memory := account{c}, frontend.NewMemory()
+	return pipeline.Config{
+		Order: o, Farm: &farm{Client: c, memory: memory, opening: make(chan struct{}, 1)}, Store: store{blobs, newImages(c), memory},
+		Cache: a, Far: true, Record: a, OwnKey: true, Recent: a.recent, Workers: a.workers, Demand: a.demand, Log: log,
+	}, err
 }
 
 // Serve makes a front end for one pipeline. Its callers have the given session, each with the id that user returns.
@@ -49,21 +52,32 @@ func Serve(ctx context.Context, c *api.Client, parts pipeline.Config, all fronte
 		own.Owner = own.ID == build.ID{}
 		return &own, nil
 	}
-	return frontend.New(admit, func() { p.Close(); all.Notes.Flush() }), nil
+	s := frontend.New(admit, func() { p.Close(); all.Notes.Flush() })
+	if own, ok := parts.Store.(store); ok {
+		own.memory.Serves(s)
+	}
+	return s, nil
 }
 
-// store implements pipeline.Store.
+// store implements pipeline.Store. Missing always asks the farm.
 type store struct {
 	*client.Client
 	images
+	memory *frontend.Memory
 }
+
+func (s store) Fetch(ctx context.Context, ds []cas.Digest, sink func(cas.Digest, io.Reader) error) error {
+	return s.memory.Before(s.Client).Fetch(ctx, ds, sink)
+}
+
+func (s store) Tree(root cas.Digest) cas.Fetcher { return s.memory.Before(s.Client.Tree(root)) }
 
 func (s store) PutAll(ctx context.Context, blobs map[cas.Digest][]byte) error {
 	var all []cas.Blob
 	for d, raw := range blobs {
 		all = append(all, cas.Blob{Digest: d, Open: func() (io.ReadCloser, error) { return io.NopCloser(bytes.NewReader(raw)), nil }})
 	}
-	return s.Upload(ctx, all, func(cas.Digest) {})
+	return s.Upload(ctx, all, func(d cas.Digest) { s.memory.Offer(blobs[d]) }) // a client reads the Tree of an output directory next
 }
 
 // account implements pipeline.Cache and pipeline.Record. The coordinators keep the record, by build, and

@@ -13,6 +13,7 @@ import (
 	"gavel/api"
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/internal/base/retry"
+	"gavel/internal/reapi/frontend"
 	"gavel/raftfsm/build"
 )
 
@@ -22,6 +23,7 @@ const reopenPause = 100 * time.Millisecond
 // farm implements pipeline.Farm. It watches all builds through one stream, because an account may have only 64.
 type farm struct {
 	*api.Client
+	memory *frontend.Memory // takes the blobs that come with views
 
 	opening chan struct{} // full while somebody looks at stream, or opens one
 	stream  *stream       // nil before the first watch
@@ -83,17 +85,18 @@ func (f *farm) open(ctx context.Context) (*stream, error) {
 		return nil, err
 	}
 	s := &stream{call: call, life: life, sending: make(chan struct{}, 1), watches: map[uint64]chan *gavelv1.Watched{}}
-	go func() { end(s.receive()) }()
+	go func() { end(s.receive(f.memory)) }()
 	f.stream = s
 	return s, nil
 }
 
-func (s *stream) receive() error {
+func (s *stream) receive(memory *frontend.Memory) error {
 	for {
 		m, err := s.call.Recv()
 		if err != nil {
 			return err
 		}
+		memory.Offer(m.Blobs...)
 		s.mu.Lock()
 		if to := s.watches[m.Tag]; to != nil {
 			select {
@@ -129,7 +132,7 @@ func (s *stream) watch(ctx context.Context, id [32]byte, yield func(*gavelv1.Bui
 			s.send(&gavelv1.WatchRequest{Tag: tag})
 		}
 	}()
-	s.send(&gavelv1.WatchRequest{Tag: tag, Build: id[:]})
+	s.send(&gavelv1.WatchRequest{Tag: tag, Build: id[:], Results: true})
 	for {
 		select {
 		case m := <-from:

@@ -1,0 +1,135 @@
+package frontend
+
+import (
+	"bytes"
+	"io"
+	"time"
+
+	repb "github.com/bazelbuild/remote-apis/build/bazel/remote/execution/v2"
+	lru "github.com/hashicorp/golang-lru/v2"
+	bspb "google.golang.org/genproto/googleapis/bytestream"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
+	"gavel/api"
+	"gavel/cas"
+	"gavel/cas/transit"
+	"gavel/internal/store/held"
+)
+
+const (
+	// offeredFor is how long a blob of a result waits for its download. Clients download right after their answer.
+	offeredFor = 5 * time.Second
+	// maxOffered bounds the blobs that wait.
+	maxOffered = 1 << 14
+)
+
+// Memory has the small blobs that have passed through a proxy, so that its pipeline reads them without a round trip.
+// A client gets a blob from here only once, just after the farm has shown that it has the blob. All other reads go to
+// the farm, which may have lost the blob since. A nil Memory keeps nothing.
+type Memory struct {
+	*held.Blobs
+	offered *lru.Cache[cas.Digest, time.Time]
+}
+
+// NewMemory returns an empty Memory.
+func NewMemory() *Memory {
+	offered, _ := lru.New[cas.Digest, time.Time](maxOffered) // it fails only without a size
+	return &Memory{held.New(), offered}
+}
+
+// Serves lets the proxy beside s use m. Call it before s serves.
+func (m *Memory) Serves(s *Server) { s.memory = m }
+
+// Offer keeps blobs that the farm has just sent or accepted, for the next download.
+func (m *Memory) Offer(blobs ...[]byte) {
+	m.Add(blobs...)
+	for _, raw := range blobs {
+		m.offered.Add(cas.Of(raw), time.Now())
+	}
+}
+
+// covers reports whether a blob with this name is kept. Images have a store of their own.
+func (m *Memory) covers(r cas.Resource) bool {
+	return m != nil && !r.Blake3 && r.Instance != api.ImagesInstance && r.Digest.Size <= held.MaxBlobBytes
+}
+
+// take returns an offered blob, and ends the offer.
+func (m *Memory) take(r cas.Resource) ([]byte, bool) {
+	if !m.covers(r) {
+		return nil, false
+	}
+	if at, ok := m.offered.Peek(r.Digest); !ok || !m.offered.Remove(r.Digest) || time.Since(at) > offeredFor {
+		return nil, false
+	}
+	return m.Get(r.Digest)
+}
+
+// uploaded keeps a blob that the farm has accepted from a client.
+func (m *Memory) uploaded(r cas.Resource, data []byte, zstd bool) {
+	if !m.covers(r) {
+		return
+	}
+	if zstd {
+		plain, err := transit.Unpack(bytes.NewReader(data))
+		if err != nil {
+			return
+		}
+		defer plain.Close()
+		data, _ = io.ReadAll(io.LimitReader(plain, r.Digest.Size)) // an error leaves it too short
+	}
+	if int64(len(data)) == r.Digest.Size {
+		m.Add(data)
+	}
+}
+
+// upload collects the messages of a ByteStream write, while its blob may be kept.
+type upload struct {
+	name cas.Resource
+	zstd bool
+	data []byte
+}
+
+func (u *upload) add(m *Memory, q *bspb.WriteRequest) {
+	if u.data == nil && q.ResourceName != "" {
+		var plain string
+		plain, u.zstd = cas.PlainName(q.ResourceName)
+		u.name, _ = cas.ParseWriteName(plain) // the farm refuses a wrong name
+	}
+	if m.covers(u.name) && len(u.data) <= held.MaxBlobBytes {
+		u.data = append(u.data, q.Data...)
+	}
+}
+
+// inBatch names a blob of a batch. Any digest function but SHA-256 counts as BLAKE3.
+func inBatch(instance string, by repb.DigestFunction_Value, d *repb.Digest) cas.Resource {
+	return cas.Resource{Instance: instance, Blake3: by != repb.DigestFunction_UNKNOWN && by != repb.DigestFunction_SHA256, Digest: cas.Digest{Hash: d.GetHash(), Size: d.GetSizeBytes()}}
+}
+
+// batch answers a read of blobs that are all offered. It returns nil otherwise.
+func (m *Memory) batch(q *repb.BatchReadBlobsRequest) *repb.BatchReadBlobsResponse {
+	out, room := new(repb.BatchReadBlobsResponse), int64(cas.MaxBatchBytes)
+	for _, d := range q.Digests {
+		name := inBatch(q.InstanceName, q.DigestFunction, d)
+		raw, ok := m.take(name)
+		if room -= cas.BatchCost(name.Digest); !ok || room < 0 {
+			return nil
+		}
+		out.Responses = append(out.Responses, &repb.BatchReadBlobsResponse_Response{Digest: d, Data: raw, Status: status.New(codes.OK, "").Proto()})
+	}
+	if len(out.Responses) == 0 {
+		return nil
+	}
+	return out
+}
+
+// read serves a read of ByteStream if it names an offered blob.
+func (m *Memory) read(q *bspb.ReadRequest, to bspb.ByteStream_ReadServer) (taken bool, err error) {
+	name, zstd := cas.PlainName(q.ResourceName)
+	resource, _ := cas.ParseReadName(name) // the farm refuses a wrong name
+	raw, ok := m.take(resource)
+	if !ok {
+		return false, nil
+	}
+	return true, sendBlob(q, to, resource.Digest, raw, zstd)
+}
