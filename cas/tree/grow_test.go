@@ -52,7 +52,7 @@ func TestWithDirectoriesIsTheTreeOfAllEntries(t *testing.T) {
 			}
 		}
 		root, encoded := treeOf(t, entries)
-		loaded, err := Load(t.Context(), held(encoded), root, Limits{})
+		loaded, err := Load(t.Context(), stored(encoded), root, Limits{})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -92,11 +92,11 @@ func treeOf(t *testing.T, entries map[string]Entry) (cas.Digest, map[cas.Digest]
 	return root, encoded
 }
 
-// held has the directories of a tree.
-type held map[cas.Digest][]byte
+// stored has the directories of a tree.
+type stored map[cas.Digest][]byte
 
 // Fetch implements cas.Fetcher.
-func (h held) Fetch(_ context.Context, ds []cas.Digest, sink func(cas.Digest, io.Reader) error) error {
+func (h stored) Fetch(_ context.Context, ds []cas.Digest, sink func(cas.Digest, io.Reader) error) error {
 	for _, d := range ds {
 		if err := sink(d, bytes.NewReader(h[d])); err != nil {
 			return err
