@@ -106,7 +106,7 @@ fuzz: ## every fuzz target, for FUZZTIME each
 bin/bench: build
 	$(GO) build -tags gavel_init -o $@ ./internal/tools/bench
 
-bench-builds: bin/bench ## four builds of Bazel on farms, as ratios to the same builds without a farm (needs bazel and cc)
+bench-builds: bin/bench ## builds of Bazel on farms, as ratios to the same builds without a farm; BENCH='-rtt 62ms' adds a network (needs bazel and c++)
 	@bin/bench builds $(BENCH)
 
 bench-reapi: bin/bench ## executions a second and more, beside their limits: of private farms, or of ADDRESS=HOST:PORT

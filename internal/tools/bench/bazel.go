@@ -16,21 +16,20 @@ import (
 // workspace is Bazel's directory with the builds. Its .bazelrc has a --config for each way.
 type workspace struct {
 	dir      string
+	line     *line
 	compiled map[string]string // by build, the first output without its salt
 }
 
-func newWorkspace(parent string, doors map[string]door) (*workspace, error) {
-	ws := &workspace{dir: filepath.Join(parent, "workspace"), compiled: map[string]string{}}
-	if err := os.Mkdir(ws.dir, 0o755); err != nil {
-		return nil, err
-	}
+func newWorkspace(parent string, doors map[string]door, l *line) (*workspace, error) {
+	ws := &workspace{line: l, dir: filepath.Join(parent, "workspace"), compiled: map[string]string{}}
 	files := sources()
 	files[".bazelrc"] = fmt.Sprintf("startup --output_user_root=%q\nbuild:local --spawn_strategy=local --jobs=2\n", filepath.Join(parent, "bazel"))
 	for name, d := range doors {
 		files[".bazelrc"] += fmt.Sprintf("build:%s --spawn_strategy=remote --jobs=64 %s\n", name, d.flags)
 	}
 	for name, text := range files {
-		if err := os.WriteFile(filepath.Join(ws.dir, name), []byte(text), 0o644); err != nil {
+		path := filepath.Join(ws.dir, name)
+		if err := errors.Join(os.MkdirAll(filepath.Dir(path), 0o755), os.WriteFile(path, []byte(text), 0o644)); err != nil {
 			return nil, err
 		}
 	}
@@ -38,7 +37,7 @@ func newWorkspace(parent string, doors map[string]door) (*workspace, error) {
 }
 
 func (ws *workspace) bazel(ctx context.Context, args ...string) *exec.Cmd {
-	c := command(ctx, "bazel", append([]string{"--nohome_rc"}, args...)...)
+	c := ws.line.command(ctx, "bazel", append([]string{"--nohome_rc"}, args...)...)
 	c.Dir = ws.dir
 	return c
 }

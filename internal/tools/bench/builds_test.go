@@ -6,6 +6,7 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 )
 
 func TestTable(t *testing.T) {
@@ -24,8 +25,8 @@ func TestTable(t *testing.T) {
 	want := `
 		build  way          ratio  aim  wall s  processor s  confirm s  compared                ratio  aim
 		wide   local        1.00   -    4.00    5.00         -          -                       -      -
-		wide   proxy-early  1.25   1.0  5.00    8.00         1.00       with confirm, to proxy  0.88   1.1
-		wide   token-early  0.75   1.0  3.00    1.00         1.00       -                       -      -
+		wide   proxy-early  1.25   1    5.00    8.00         1.00       with confirm, to proxy  0.88   1.1
+		wide   token-early  0.75   1    3.00    1.00         1.00       -                       -      -
 		wide   proxy        2.00   1.9  8.00    15.00        0.30       -                       -      -
 		wide   priced       3.00   -    12.00   22.00        4.00       to proxy                1.50   1.3
 		chain  local        1.00   -    1.00    1.00         -          -                       -      -
@@ -36,6 +37,20 @@ func TestTable(t *testing.T) {
 		chain  rate  0.3000        0.2000                       1.50   -
 `
 	if err != nil || "\n"+out.String() != strings.ReplaceAll(want, "\t", "") {
+		t.Errorf("%v\n%s", err, &out)
+	}
+}
+
+func TestDistantTable(t *testing.T) {
+	var out strings.Builder
+	near := results{{"proxy", "chain"}: {{wall: 5}}, {"proxy", "large"}: {{wall: 4}}, {"local", "large"}: {{wall: 1}}}
+	err := printDistant(&out, near, results{{"proxy", "chain"}: {{wall: 32}}, {"proxy", "large"}: {{wall: 14}}}, 62*time.Millisecond, 5)
+	want := `
+		build  way    wall s at 2ms  at 62ms  measure                         figure  aim
+		chain  proxy  5.00           32.00    round trips an action           9.0     10
+		large  proxy  4.00           14.00    beyond its runs, to two copies  1.20    1.3
+`
+	if err != nil || out.String() != strings.ReplaceAll(want, "\t", "") {
 		t.Errorf("%v\n%s", err, &out)
 	}
 }
@@ -109,7 +124,7 @@ func TestChoose(t *testing.T) {
 	if got, err := choose(builds, "chain,c"); fmt.Sprint(got) != "[c chain]" || err != nil {
 		t.Errorf("%v, %v", got, err)
 	}
-	if _, err := choose(builds, "c,long"); err == nil || !strings.Contains(err.Error(), `"long" is not one of [c wide many chain]`) {
+	if _, err := choose(builds, "c,long"); err == nil || !strings.Contains(err.Error(), `"long" is not one of [c wide many chain cpp deep large]`) {
 		t.Error(err)
 	}
 }

@@ -1,21 +1,22 @@
 package main
 
 import (
-	"bufio"
 	"context"
 	"errors"
 	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"slices"
-	"strings"
 	"time"
 )
 
 const (
 	// credits is what a team has and what its proxy may spend. A run on the priced pool costs up to 2,000.
 	credits = "1000000"
+	// marketWorkers is the number of workers that gavel up gives a market.
+	marketWorkers = 8
 	// sinceMargin lets gavel confirm look back to before the build, even if it is slow to start.
 	sinceMargin = 10 * time.Second
 )
@@ -28,17 +29,21 @@ type farms struct {
 	addresses  map[string]string // of the farms that run, by name
 	pid        int               // of the command that was started last
 	stops      []func()
+	line       *line // between the coordinators and everything else; nil for one machine
 }
+
+func (f *farms) path(name string) string { return filepath.Join(f.dir, name) }
 
 // door is a team's access to a farm.
 type door struct {
 	gavel string
 	env   []string // the farm's address and the team's key, as another machine has them
 	flags string   // for Bazel
+	line  *line
 }
 
 func (d door) command(ctx context.Context, args ...string) *exec.Cmd {
-	c := command(ctx, d.gavel, args...)
+	c := d.line.command(ctx, d.gavel, args...)
 	c.Env = append(os.Environ(), d.env...)
 	return c
 }
@@ -74,7 +79,7 @@ func (f *farms) open(ctx context.Context, w way) (d door, err error) {
 			return d, err
 		}
 	}
-	d = door{gavel: f.gavel, env: []string{"GAVEL_FARM=" + address, "GAVEL_KEY=" + line}}
+	d = door{gavel: f.gavel, line: f.line, env: []string{"GAVEL_FARM=" + address, "GAVEL_KEY=" + line}}
 	order := append([]string{"--for", "12h"}, w.flags...)
 	if w.early {
 		order = append(order, "--early")
@@ -84,10 +89,15 @@ func (f *farms) open(ctx context.Context, w way) (d door, err error) {
 	}
 	if w.token {
 		token, err := output(d.command(ctx, append([]string{"keys", "token"}, order...)...))
+		if err == nil && f.line != nil {
+			address, err = f.tunnel(ctx, w.name, address)
+		}
 		d.flags = fmt.Sprintf(`--remote_executor=grpc://%s --remote_header=authorization="Bearer %s"`, address, token)
 		return d, err
 	}
-	address, err = f.serve(ctx, d, w.name+"-proxy", append([]string{"proxy", "--listen", "127.0.0.1:0"}, order...))
+	address, err = f.serve(ctx, w.name+"-proxy", "^ready ", func(life context.Context) *exec.Cmd {
+		return d.command(life, append([]string{"proxy", "--listen", "127.0.0.1:0"}, order...)...)
+	})
 	d.flags = "--remote_executor=grpc://" + address
 	return d, err
 }
@@ -95,10 +105,11 @@ func (f *farms) open(ctx context.Context, w way) (d door, err error) {
 // up returns the address of a farm, which it starts if it does not run yet.
 func (f *farms) up(ctx context.Context, name string) (address string, err error) {
 	if f.addresses[name] == "" {
-		args := []string{"--coordinators", "3"}
-		if name != "priced" { // a market needs its default number of workers
-			args = append(args, "--private", "--workers", fmt.Sprint(f.workers))
+		args, workers := []string{"--coordinators", "3"}, marketWorkers
+		if name != "priced" {
+			args, workers = append(args, "--private"), f.workers
 		}
+		args = append(args, "--workers", fmt.Sprint(workers))
 		if name == "direct" {
 			args = append(args, "--direct")
 		}
@@ -107,48 +118,57 @@ func (f *farms) up(ctx context.Context, name string) (address string, err error)
 			fmt.Fprintf(os.Stderr, "%s-up serves profiles from http://%s/debug/pprof/ on, a port for each node\n", name, first)
 			args = append(args, "--metrics-listen", first)
 		}
-		f.addresses[name], err = f.start(ctx, name, args...)
+		if f.addresses[name], err = f.start(ctx, name, args...); err == nil && f.line != nil {
+			err = f.moveWorkers(ctx, name, workers)
+		}
 	}
 	return f.addresses[name], err
 }
 
 // start runs gavel up in the directory with this name, and returns the farm's address.
 func (f *farms) start(ctx context.Context, name string, flags ...string) (string, error) {
-	args := append([]string{"up", "--dir", filepath.Join(f.dir, name), "--listen", "127.0.0.1:0"}, flags...)
-	return f.serve(ctx, door{gavel: f.gavel}, name+"-up", args)
+	host := "127.0.0.1"
+	if f.line != nil {
+		host = nearAddress
+	}
+	args := append([]string{"up", "--dir", f.path(name), "--listen", host + ":0"}, flags...)
+	return f.serve(ctx, name+"-up", "^ready ", func(life context.Context) *exec.Cmd { return command(life, f.gavel, args...) })
 }
 
-// serve starts a command that runs until stop, and returns the address in its line "ready".
-func (f *farms) serve(ctx context.Context, d door, name string, args []string) (string, error) {
-	log, err := os.Create(filepath.Join(f.dir, name+".log"))
+// serve starts a command that runs until stop. It waits for a line that matches ready, and returns the rest of that line.
+func (f *farms) serve(ctx context.Context, name, ready string, command func(life context.Context) *exec.Cmd) (string, error) {
+	log, err := os.Create(f.path(name + ".log"))
 	if err != nil {
 		return "", err
 	}
 	defer log.Close()
 	life, end := context.WithCancel(context.Background())
-	c := d.command(life, args...)
-	c.Stderr = log
-	out, err := c.StdoutPipe()
-	if err == nil {
-		err = c.Start()
-	}
-	if err != nil {
+	c := command(life)
+	c.Stdout, c.Stderr = log, log
+	if err := c.Start(); err != nil {
 		end()
 		return "", err
 	}
+	ended := make(chan struct{})
+	go func() { c.Wait(); close(ended) }()
 	f.pid = c.Process.Pid
-	f.stops = append(f.stops, func() { end(); c.Wait() })
+	f.stops = append(f.stops, func() { end(); <-ended })
 	ctx, cancel := context.WithTimeout(ctx, stepLimit)
 	defer cancel()
-	defer context.AfterFunc(ctx, end)()
-	for lines := bufio.NewScanner(out); lines.Scan(); {
-		if address, ok := strings.CutPrefix(lines.Text(), "ready "); ok {
-			fmt.Fprintf(os.Stderr, "%s is process %d, at %s\n", name, c.Process.Pid, address)
-			return address, nil
+	for line := regexp.MustCompile(`(?m)` + ready + `(.*)\n`); ; pause(ctx, 20*time.Millisecond) {
+		said, err := os.ReadFile(log.Name())
+		if m := line.FindSubmatch(said); m != nil {
+			fmt.Fprintf(os.Stderr, "%s is process %d: %s\n", name, c.Process.Pid, m[1])
+			return string(m[1]), nil
 		}
+		select {
+		case <-ended:
+		case <-ctx.Done():
+		default:
+			continue
+		}
+		return "", errors.Join(fmt.Errorf("%s did not get ready:\n%s", c, said), err, ctx.Err())
 	}
-	said, err := os.ReadFile(log.Name())
-	return "", errors.Join(fmt.Errorf("%s ended before it was ready:\n%s", c, said), err)
 }
 
 // stop ends all that was started, the newest first, and waits for it.

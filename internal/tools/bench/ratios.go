@@ -20,9 +20,10 @@ type options struct {
 	runs, warm, workers int
 	metrics             int
 	keep                bool
+	trip                time.Duration // between the coordinators' site and the other; 0 for one machine
 }
 
-// buildsCommand times four builds of Bazel, and prints each as a ratio to the same build without a farm.
+// buildsCommand times builds of Bazel, and prints each as a ratio to the same build without a farm.
 // All farms run at once and the ways take turns, so a machine whose speed drifts slows all of them alike.
 // It fails if a build is wrong, cached or not confirmed, and never because an aim is missed.
 func buildsCommand() runner {
@@ -34,7 +35,15 @@ func buildsCommand() runner {
 	flag.IntVar(&o.workers, "workers", 4, "workers of a private farm")
 	flag.BoolVar(&o.keep, "keep", false, "afterwards keep the farms and Bazel up for profiling, until Ctrl-C")
 	flag.IntVar(&o.metrics, "metrics", 0, "the nodes serve metrics and profiles from this `PORT` on, 100 ports for each farm")
-	return func(ctx context.Context, f *farms) error {
+	flag.DurationVar(&o.trip, "rtt", 0, "put workers, proxies and Bazel at another site, and time each run with a round trip of 2ms and of this `TIME` (needs root and socat)")
+	return func(ctx context.Context, f *farms) (err error) {
+		if o.trip != 0 && o.trip <= shortTrip {
+			return fmt.Errorf("-rtt must be more than %v", shortTrip)
+		} else if o.trip != 0 {
+			if f.line, err = newLine(ctx, f); err != nil {
+				return fmt.Errorf("making two sites: %w", err)
+			}
+		}
 		o.ways = append([]way{local}, o.ways...)
 		f.workers, f.metrics = o.workers, o.metrics
 		return timeBuilds(ctx, f, o)
@@ -68,9 +77,9 @@ func timeBuilds(ctx context.Context, f *farms, o options) (err error) {
 	case len(o.ways) == 1:
 		return errors.New("none of the chosen ways runs the chosen builds: the way \"priced\" runs only the build \"wide\", and \"rate\" runs only \"c\", \"many\" and \"chain\"")
 	}
-	for _, program := range []string{"bazel", "cc"} {
+	for _, program := range []string{"bazel", "cc", "c++", "openssl"} {
 		if _, err := exec.LookPath(program); err != nil {
-			return fmt.Errorf("%w: install Debian's bazel-bootstrap and gcc", err)
+			return fmt.Errorf("%w: install Debian's bazel-bootstrap, g++ and openssl", err)
 		}
 	}
 	doors := map[string]door{}
@@ -79,16 +88,20 @@ func timeBuilds(ctx context.Context, f *farms, o options) (err error) {
 			return fmt.Errorf("way %s: %w", w, err)
 		}
 	}
-	ws, err := newWorkspace(f.dir, doors)
+	ws, err := newWorkspace(f.dir, doors, f.line)
 	if err != nil {
 		return err
 	}
 	defer func() { err = errors.Join(err, ws.shutdown()) }()
+	f.line.setTrip(shortTrip)
 	got, err := measure(ctx, o, ws, doors)
 	if err != nil {
 		return err
 	}
-	if err := got.print(os.Stdout); err != nil || !o.keep {
+	if err = got.print(os.Stdout); err == nil && f.line != nil {
+		err = measureDistant(ctx, o, ws, doors, got)
+	}
+	if err != nil || !o.keep {
 		return err
 	}
 	fmt.Printf("\nThe farms and Bazel stay up until Ctrl-C, or kill %d. To build again:\n  cd %s\n", os.Getpid(), ws.dir)
@@ -102,6 +115,24 @@ func timeBuilds(ctx context.Context, f *farms, o options) (err error) {
 	}
 	<-ctx.Done()
 	return nil
+}
+
+// measureDistant runs the builds again with the longer round trip, and prints what that adds.
+func measureDistant(ctx context.Context, o options, ws *workspace, doors map[string]door, near results) error {
+	ws.line.setTrip(o.trip)
+	o.ways, o.warm = o.ways[1:], 0
+	far, err := measure(ctx, o, ws, doors)
+	if err != nil {
+		return err
+	}
+	var copySeconds float64
+	if slices.ContainsFunc(o.builds, func(b build) bool { return b.name == "large" }) {
+		if copySeconds, err = ws.line.copySeconds(ctx, largeBytes); err != nil {
+			return err
+		}
+		fmt.Fprintf(os.Stderr, "a plain copy takes %.1f s\n", copySeconds)
+	}
+	return printDistant(os.Stdout, near, far, o.trip, copySeconds)
 }
 
 // measure runs each build in each way, round after round. Rounds up to 0 are not counted. The

@@ -5,6 +5,7 @@ import (
 	"io"
 	"slices"
 	"text/tabwriter"
+	"time"
 )
 
 // sample is one run, in seconds.
@@ -49,7 +50,7 @@ func (r results) print(to io.Writer) error {
 			}
 			aim, confirming := "-", "-"
 			if w.aims[b.name] > 0 {
-				aim = fmt.Sprintf("%.1f", w.aims[b.name])
+				aim = fmt.Sprintf("%.3g", w.aims[b.name])
 			}
 			if w.name != local.name && !w.sampled {
 				confirming = fmt.Sprintf("%.2f", median(runs, confirm))
@@ -78,6 +79,33 @@ func (r results) printCosts(to io.Writer) error {
 			}
 			fmt.Fprintf(table, "%s%s\t%s\t%.4f\t%.4f\t%.2f\t%s\n", head, b, w, median(runs, paid), median(runs, worked), median(runs, cost), aim)
 			head = ""
+		}
+	}
+	return table.Flush()
+}
+
+// printDistant writes what the longer round trip adds to each build in each way. An action of a chain adds so many
+// round trips. A large output takes two hops, which are compared with two plain copies of copySeconds.
+func printDistant(to io.Writer, near, far results, trip time.Duration, copySeconds float64) error {
+	table := tabwriter.NewWriter(to, 0, 0, 2, ' ', 0)
+	fmt.Fprintf(table, "\nbuild\tway\twall s at %v\tat %v\tmeasure\tfigure\taim\n", shortTrip, trip)
+	for _, b := range builds {
+		for _, w := range ways {
+			at := cell{w.name, b.name}
+			if len(far[at]) == 0 {
+				continue
+			}
+			short, long, figure := median(near[at], wall), median(far[at], wall), "-\t-\t-"
+			switch trips := (long - short) / (trip - shortTrip).Seconds() / float64(b.actions); {
+			case b.name == "deep":
+				figure = fmt.Sprintf("round trips an action\t%.1f\tthe chain's + 2", trips)
+			case b.serial:
+				figure = fmt.Sprintf("round trips an action\t%.1f\t%d", trips, w.trips)
+			case b.name == "large":
+				runs := map[bool]float64{true: 1, false: 2}[w.early] // one after the other
+				figure = fmt.Sprintf("beyond its runs, to two copies\t%.2f\t1.3", (long-runs*median(near[cell{local.name, b.name}], wall))/(2*copySeconds))
+			}
+			fmt.Fprintf(table, "%s\t%s\t%.2f\t%.2f\t%s\n", b, w, short, long, figure)
 		}
 	}
 	return table.Flush()

@@ -11,6 +11,7 @@ type way struct {
 	flags        []string           // of its order
 	builds       []string           // that it runs; nil for all
 	aims         map[string]float64 // by build, as ratios to local
+	trips        int                // the aim for the round trips of an action in a chain
 	// This way is also compared with the way against. If it is early, gavel confirm counts in that.
 	against     string
 	againstAims map[string]float64 // by build
@@ -23,20 +24,20 @@ type way struct {
 var costAims = map[string]float64{"c": 1.3, "many": 2}
 
 var (
-	usualBuilds     = []string{"c", "wide", "chain"}
-	provisionalAims = map[string]float64{"c": 1.1, "wide": 1.0, "chain": 1.5}
-	confirmedAims   = map[string]float64{"c": 1.1, "wide": 1.1, "chain": 1.1}
+	usualBuilds     = []string{"c", "wide", "chain", "cpp", "deep", "large"}
+	provisionalAims = map[string]float64{"c": 1.1, "wide": 1.0, "chain": 1.5, "cpp": 1.16}
+	confirmedAims   = map[string]float64{"c": 1.1, "cpp": 1.1, "wide": 1.1, "chain": 1.1}
 	waitingAims     = map[string]float64{"c": 3.3, "wide": 1.9, "chain": 3.5}
 	pricedAims      = map[string]float64{"c": 1.15, "wide": 1.3, "many": 1.3, "chain": 1.5}
 
 	local = way{name: "local"}
 	ways  = []way{
-		{name: "proxy-early", farm: "direct", early: true, builds: usualBuilds, aims: provisionalAims, against: "proxy", againstAims: confirmedAims},
-		{name: "token-early", farm: "direct", token: true, early: true, builds: usualBuilds, aims: provisionalAims, against: "token", againstAims: confirmedAims},
-		{name: "proxy", farm: "private", aims: waitingAims},
-		{name: "token", farm: "private", token: true, builds: usualBuilds, aims: waitingAims},
+		{name: "proxy-early", trips: 7, farm: "direct", early: true, builds: usualBuilds, aims: provisionalAims, against: "proxy", againstAims: confirmedAims},
+		{name: "token-early", trips: 7, farm: "direct", token: true, early: true, builds: usualBuilds, aims: provisionalAims, against: "token", againstAims: confirmedAims},
+		{name: "proxy", trips: 10, farm: "private", aims: waitingAims},
+		{name: "token", trips: 10, farm: "private", token: true, builds: usualBuilds, aims: waitingAims},
 		{name: "priced", farm: "priced", flags: []string{"--max-price", "2"}, builds: []string{"wide"}, against: "proxy", againstAims: pricedAims},
-		{name: "rate", farm: "priced", builds: []string{"c", "many", "chain"}, against: "proxy", againstAims: pricedAims, billed: true},
+		{name: "rate", trips: 12, farm: "priced", builds: []string{"c", "many", "chain"}, against: "proxy", againstAims: pricedAims, billed: true},
 		{name: "rate-sampled", farm: "priced", sampled: true, flags: []string{"--verify", "5%"}, builds: []string{"many"}, billed: true},
 	}
 )
