@@ -67,6 +67,22 @@ func (c *Cache) List(ctx context.Context, root cas.Digest, from cas.Fetcher) (*t
 	return tree.Load(ctx, c.through(from), root, c.config.Limits)
 }
 
+// Prefetch brings all blobs of the tree under root into the cache, so that the trees below root need no fetch of their own.
+// It leaves out the files if they would displace each other.
+func (c *Cache) Prefetch(ctx context.Context, root cas.Digest, from cas.Fetcher) error {
+	listed, err := c.List(ctx, root, from)
+	if err != nil {
+		return err
+	}
+	files, room := listed.Files(), c.config.BlobBytes/packsFraction
+	for _, d := range files {
+		if room -= d.Size; room < 0 {
+			return nil
+		}
+	}
+	return c.through(from).ensure(ctx, files)
+}
+
 // trimIfDue removes blobs until they are within their limit, once enough were fetched. It may
 // remove a blob of a tree that is being written; through.open then fetches it again.
 func (c *Cache) trimIfDue(ctx context.Context) error {

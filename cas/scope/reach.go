@@ -17,9 +17,19 @@ import (
 // Set has all blobs that an action needs: itself, its command, and all directories and files of
 // its input root. It never changes.
 type Set struct {
-	blobs  map[key]struct{}
-	Totals tree.Totals // of the input root, expanded
+	blobs           map[key]kind
+	action, command key
+	Totals          tree.Totals // of the input root, expanded
 }
+
+// kind is the use of a blob in a set.
+type kind uint8
+
+const (
+	kindFile kind = iota
+	kindDirectory
+	kindMessage // the action or its command
+)
 
 // key is a valid digest in 40 bytes, with no pointer for the collector to follow.
 type key struct {
@@ -50,9 +60,9 @@ func (s *Set) Digests() []cas.Digest {
 	return out
 }
 
-func (s *Set) add(ds ...cas.Digest) {
+func (s *Set) add(as kind, ds ...cas.Digest) {
 	for _, d := range ds {
-		s.blobs[keyOf(d)] = struct{}{}
+		s.blobs[keyOf(d)] = as
 	}
 }
 
@@ -107,10 +117,10 @@ func named(ctx context.Context, view cas.Store, action cas.Digest, l tree.Limits
 		return nil, nil, err
 	}
 	files := inputs.Files()
-	s := &Set{blobs: make(map[key]struct{}, len(files)+len(inputs.Directories())+2), Totals: inputs.Totals}
-	s.add(action, command)
-	s.add(inputs.Directories()...)
-	s.add(files...)
+	s := &Set{blobs: make(map[key]kind, len(files)+len(inputs.Directories())+2), action: keyOf(action), command: keyOf(command), Totals: inputs.Totals}
+	s.add(kindFile, files...)
+	s.add(kindDirectory, inputs.Directories()...)
+	s.add(kindMessage, action, command)
 	return s, files, nil
 }
 

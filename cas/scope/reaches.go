@@ -1,6 +1,7 @@
 package scope
 
 import (
+	"cmp"
 	"context"
 	"sync"
 
@@ -57,22 +58,30 @@ func (r *Reaches) findOrCompute(ctx context.Context, account [32]byte, action ca
 
 // Has reports whether d belongs to account's action, and the account may read it. Unlike Of it does not look at the
 // other files, of which a worker has most in its cache.
-func (r *Reaches) Has(ctx context.Context, account [32]byte, action, d cas.Digest) (_ bool, err error) {
+func (r *Reaches) Has(ctx context.Context, account [32]byte, action, d cas.Digest) (bool, error) {
 	if s := r.find(reachKey{account: account, action: action}); s != nil {
 		return s.Has(d), nil
 	}
-	k := reachKey{account, action, true}
-	s := r.find(k)
-	if s == nil {
-		if s, _, err = named(ctx, NewView(r.store, r.access, account), action, r.limits); err != nil {
-			return false, err
-		}
-		r.keep(k, s)
-	}
-	if !s.Has(d) {
-		return false, nil
+	s, err := r.Named(ctx, account, action)
+	if err != nil || !s.Has(d) {
+		return false, err
 	}
 	return r.access.MayRead(ctx, account, d)
+}
+
+// Named returns the blobs that account's action names. The account may have no right to read the files among them.
+func (r *Reaches) Named(ctx context.Context, account [32]byte, action cas.Digest) (s *Set, err error) {
+	if s = r.Remembered(account, action); s == nil {
+		if s, _, err = named(ctx, NewView(r.store, r.access, account), action, r.limits); err == nil {
+			r.keep(reachKey{account, action, true}, s)
+		}
+	}
+	return s, err
+}
+
+// Remembered is like Named, but reads nothing from the store. It returns nil if the set is not in memory.
+func (r *Reaches) Remembered(account [32]byte, action cas.Digest) *Set {
+	return cmp.Or(r.find(reachKey{account, action, false}), r.find(reachKey{account, action, true}))
 }
 
 // find returns a set that is remembered, or nil.

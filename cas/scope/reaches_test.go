@@ -10,9 +10,9 @@ import (
 // longest time makes room.
 func TestReachesStayWithinTheirLimit(t *testing.T) {
 	const each = 1 << 10
-	s := &Set{blobs: map[key]struct{}{}}
+	s := &Set{blobs: map[key]kind{}}
 	for size := range int64(each) {
-		s.blobs[key{size: size}] = struct{}{}
+		s.blobs[key{size: size}] = kindFile
 	}
 	key := func(i int) reachKey { return reachKey{account: [32]byte{byte(i), byte(i >> 8)}} }
 	r := NewReaches(nil, nil, tree.Limits{})
