@@ -63,6 +63,8 @@ type Options struct {
 	// list nor in Rosters, the client fails with a *build.UnacceptedError. The client does not cache the list: it
 	// calls Recoveries each time it checks a recovery.
 	Recoveries func() []build.ID
+	// TakesInputs makes Work ask for the inputs of new assignments too (Assignments.Inputs).
+	TakesInputs bool
 }
 
 // Client speaks to one cluster through any of its coordinators. It is safe for
@@ -76,6 +78,7 @@ type Client struct {
 	remembered  build.Rosters                            // from Options.Rosters; not verified
 	remember    func(build.Rosters)
 	recoveries  func() []build.ID
+	takesInputs bool
 	unfollow    func() // stops the watch and follow goroutines and waits for them; nil if they do not run
 
 	adopting sync.Mutex // held while rosters are added
@@ -101,7 +104,7 @@ func Dial(ctx context.Context, o Options) (*Client, error) {
 	if o.ReadGenesis != nil && o.Cluster == [32]byte{} {
 		return nil, errors.New("Options.ReadGenesis is set, but Options.Cluster is empty: the genesis cannot be checked without a cluster id")
 	}
-	c := &Client{turns: newTurns(), signer: o.Signer, cluster: o.Cluster, readGenesis: o.ReadGenesis, remembered: o.Rosters, remember: o.Remember, recoveries: o.Recoveries}
+	c := &Client{turns: newTurns(), signer: o.Signer, cluster: o.Cluster, readGenesis: o.ReadGenesis, remembered: o.Rosters, remember: o.Remember, recoveries: o.Recoveries, takesInputs: o.TakesInputs}
 	c.conn = newFailover(append([]string(nil), o.Endpoints...), o.Patience, o.Dial, c.greet)
 	c.conn.secure = o.Secure || o.ReadGenesis != nil
 	c.farm = gavelv1.NewFarmClient(c.conn)

@@ -41,7 +41,8 @@ type Blobs struct {
 	rights *lru.Cache[build.ID, *rights]         // by account
 	sets   *lru.Cache[listing, map[blobKey]bool] // the blobs that each manifest or annex names, cached during uploads
 
-	commands *lru.Cache[cas.Digest, command] // by action
+	commands *lru.Cache[cas.Digest, command]        // by action
+	visited  *lru.Cache[build.ID, []assignedAction] // each worker's last actions, the newest first; a list never changes
 }
 
 // rights holds an account's permissions, derived from the farm state at one Raft index.
@@ -83,9 +84,10 @@ func NewBlobs(store Store, accounts scope.Access, registry *images.Registry, ima
 	derived, _ := lru.New[build.ID, *rights](maxRights) // these fail only if the size is not positive
 	sets, _ := lru.New[listing, map[blobKey]bool](maxUploadSets)
 	commands, _ := lru.New[cas.Digest, command](maxCommands)
+	visited, _ := lru.New[build.ID, []assignedAction](maxRights)
 	return &Blobs{
 		store: store, accounts: users, images: registry, imageBlobs: imageBlobs, fsm: fsm, reaches: scope.NewReaches(store, users, tree.DefaultLimits),
-		rights: derived, sets: sets, commands: commands,
+		rights: derived, sets: sets, commands: commands, visited: visited,
 	}
 }
 

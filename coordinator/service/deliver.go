@@ -1,6 +1,7 @@
 package service
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -45,6 +46,17 @@ func readManifest(ctx context.Context, from cas.Store, d cas.Digest) (*build.Man
 // during the call may leave some outputs readable. That is harmless, because the requester may read
 // them after the verdict anyway.
 func (b *Blobs) Stored(ctx context.Context, of *build.Build, attempt int) error {
+	return b.stored(ctx, of, attempt, func(ctx context.Context, account [32]byte, ds []cas.Digest) error {
+		closed, err := b.accounts.Unreadable(ctx, account, ds) // usually none, because Deliver has granted all
+		if err != nil || len(closed) == 0 {
+			return err
+		}
+		return b.accounts.Grant(ctx, account, closed)
+	})
+}
+
+// stored is Stored with the function that lets the requester read the outputs.
+func (b *Blobs) stored(ctx context.Context, of *build.Build, attempt int, grant func(context.Context, [32]byte, []cas.Digest) error) error {
 	a := &of.Attempts[attempt]
 	if of.Verdict == 0 || a.State != build.AttemptOpened {
 		return fmt.Errorf("assignment %x has nothing to deliver", a.Lease(of.ID))
@@ -56,13 +68,12 @@ func (b *Blobs) Stored(ctx context.Context, of *build.Build, attempt int) error 
 	if err := b.checkOpening(ctx, of, a.Worker, &a.Opening, u); err != nil {
 		return err
 	}
-	if err := b.keep(ctx, of, u.manifest); err != nil {
-		return err
+	kept := make(chan error, 1)
+	go func() { kept <- b.keep(ctx, of, u.manifest) }()
+	if err = grant(ctx, of.Inputs(), u.blobs); err != nil {
+		err = fmt.Errorf("granting outputs to the requester: %w", err)
 	}
-	if err := b.accounts.Grant(ctx, of.Inputs(), u.blobs); err != nil {
-		return fmt.Errorf("granting outputs to the requester: %w", err)
-	}
-	return nil
+	return cmp.Or(<-kept, err)
 }
 
 // checkedRows returns the rows of a shift and their results, or an error if the opening's row digests do not match
@@ -131,8 +142,9 @@ func (b *Blobs) uploaded(ctx context.Context, worker build.ID, o *build.Opening)
 	return u, nil
 }
 
-// Deliver checks that the outputs of an assignment are uploaded. It returns when enough coordinators
-// have signed that the outputs are stored. The call is safe to repeat.
+// Deliver takes the outputs of an assignment, or checks that they are uploaded. It returns when enough coordinators
+// have signed that the outputs are stored. If the request has a manifest and some outputs are missing, the answer says
+// "not stored", and the worker uploads them and calls again. The call is safe to repeat.
 func (s *Server) Deliver(ctx context.Context, in *gavelv1.DeliverRequest) (*gavelv1.DeliverResponse, error) {
 	caller, err := s.Caller(ctx)
 	if err != nil {
@@ -160,12 +172,25 @@ func (s *Server) Deliver(ctx context.Context, in *gavelv1.DeliverRequest) (*gave
 	if b.Attempts[attempt].Stored {
 		return &gavelv1.DeliverResponse{Stored: true}, nil
 	}
-	// Check here first, so that the worker gets a clear error if it has not uploaded
-	// everything.
-	if err = s.Blobs.Stored(ctx, b, attempt); err == nil {
+	inline := len(in.Manifest) > 0
+	if o := &b.Attempts[attempt].Opening; inline {
+		// Every validator has an opened attempt, but only a worker that the farm asks may store anything.
+		asked := s.Blobs.rightsOf(caller).uploads
+		if slices.ContainsFunc(listingsOf(o), func(l listing) bool { return !slices.Contains(asked, l) }) {
+			return nil, status.Error(codes.PermissionDenied, "the farm has not asked this worker for the outputs")
+		}
+		if err := s.Blobs.takeInline(ctx, caller, o, in); err != nil {
+			return nil, err
+		}
+	}
+	// Check here first, so that the worker gets a clear error if it has not uploaded everything. All outputs are granted,
+	// because that renews the grants that the requester has already.
+	if err = s.Blobs.stored(ctx, b, attempt, s.Blobs.accounts.Grant); err == nil {
 		_, err = s.Blobs.Check(ctx, b, attempt)
 	}
-	if cas.StoreFailed(err) {
+	if missing := new(missingError); inline && errors.As(err, &missing) {
+		return &gavelv1.DeliverResponse{}, nil
+	} else if cas.StoreFailed(err) {
 		return nil, err
 	} else if err != nil {
 		return nil, status.Errorf(codes.FailedPrecondition, "the outputs are not complete: %v", err)

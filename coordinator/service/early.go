@@ -174,10 +174,8 @@ func (s *Server) DeliverEarly(ctx context.Context, in *gavelv1.DeliverEarlyReque
 	if a.Worker != caller {
 		return nil, errOtherWorker
 	}
-	if err := s.Blobs.takeEarly(ctx, caller, o, in); cas.StoreFailed(err) {
+	if err := s.Blobs.takeInline(ctx, caller, o, in); err != nil {
 		return nil, err
-	} else if err != nil {
-		return nil, status.Error(codes.InvalidArgument, err.Error())
 	}
 	u, err := s.Blobs.uploaded(ctx, caller, o)
 	if missing := new(missingError); errors.As(err, &missing) {
@@ -274,10 +272,23 @@ func (s *Server) checkEarlyOpening(ctx context.Context, caller build.ID, rawBuil
 	}
 }
 
-// takeEarly stores the manifest, the annex and the files included in a DeliverEarly request.
-func (b *Blobs) takeEarly(ctx context.Context, worker build.ID, o *build.Opening, in *gavelv1.DeliverEarlyRequest) error {
+// inlineResult is a request that carries a result.
+type inlineResult interface {
+	GetManifest() []byte
+	GetAnnex() []byte
+	GetFiles() [][]byte
+}
+
+// takeInline stores the manifest, the annex and the files of a request, if they belong to the opening. The caller must
+// check that the worker may store this result now. The error is a gRPC status or a failure of the store.
+func (b *Blobs) takeInline(ctx context.Context, worker build.ID, o *build.Opening, in inlineResult) (err error) {
+	defer func() {
+		if err != nil && !cas.StoreFailed(err) {
+			err = status.Error(codes.InvalidArgument, err.Error())
+		}
+	}()
 	var m build.Manifest
-	if err := wire.Decode(in.Manifest, &m); err != nil {
+	if err := wire.Decode(in.GetManifest(), &m); err != nil {
 		return err
 	}
 	if m.Summarise() != o.Summary {
@@ -285,15 +296,14 @@ func (b *Blobs) takeEarly(ctx context.Context, worker build.ID, o *build.Opening
 	}
 	var x *annex.Annex
 	if o.Annex.Present() {
-		if cas.Of(in.Annex) != annex.Digest(&o.Annex) {
+		if cas.Of(in.GetAnnex()) != annex.Digest(&o.Annex) {
 			return errors.New("the annex does not match the worker's commitment")
 		}
-		var err error
-		if x, err = annex.Decode(in.Annex); err != nil {
+		if x, err = annex.Decode(in.GetAnnex()); err != nil {
 			return err
 		}
 	}
-	blobs, _, err := contentsOf(&m, x, in.Files)
+	blobs, _, err := contentsOf(&m, x, in.GetFiles())
 	if err != nil {
 		return err
 	}

@@ -72,6 +72,14 @@ const (
 	// maxRights is the maximum number of accounts whose rights are cached. Deriving the rights again is cheap.
 	maxRights = 4096
 
+	// pushBytes bounds the inputs that one message to a worker carries, and pushTimeout the time to find them.
+	// pushReaders is how many of them are read at once.
+	pushBytes   = 1 << 20
+	pushTimeout = 250 * time.Millisecond
+	pushReaders = 8
+	// lastActions is how many of a worker's actions are remembered. The worker probably has their inputs.
+	lastActions = 16
+
 	// maxLogChunkBytes is the maximum size of an encrypted log chunk.
 	maxLogChunkBytes = seal.MaxSealedLogChunkBytes
 	// maxLogBytes is the maximum size of one assignment's log file. A worker sends up to 72 MiB, and a little more

@@ -9,13 +9,14 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	gavelv1 "gavel/api/gavel/v1"
+	"gavel/cas"
 	"gavel/raftfsm"
 	"gavel/raftfsm/build"
 )
 
 // Work sends a worker the full list of its duties, at once and after every change. A
-// change during a send is included in the next message.
-func (s *Server) Work(_ *gavelv1.WorkRequest, stream grpc.ServerStreamingServer[gavelv1.Assignments]) error {
+// change during a send is included in the next message. The message that first lists an assignment has its inputs too.
+func (s *Server) Work(in *gavelv1.WorkRequest, stream grpc.ServerStreamingServer[gavelv1.Assignments]) error {
 	ctx := stream.Context()
 	worker, leave, err := s.admit(ctx, s.streams)
 	if err != nil {
@@ -31,9 +32,13 @@ func (s *Server) Work(_ *gavelv1.WorkRequest, stream grpc.ServerStreamingServer[
 		changed := concerned.Changed()
 		var now *gavelv1.Assignments
 		var revoked bool
+		var begun []assignedAction
 		s.FSM.Read(func(st *raftfsm.State) {
 			now, revoked = s.askEarly(st, worker, assignments(st, worker)), st.KeyRevoked(worker)
 			now.Standing = s.Standings.Of(st, worker, last.GetStanding().GetIndex())
+			if in.TakesInputs {
+				begun = newActions(st, last, now)
+			}
 		})
 		if revoked {
 			return status.Error(codes.Unauthenticated, "the key of this worker was revoked")
@@ -44,10 +49,13 @@ func (s *Server) Work(_ *gavelv1.WorkRequest, stream grpc.ServerStreamingServer[
 			}
 		}
 		if last == nil || len(now.Standing.GetLosses()) > 0 || !sameWork(last, now) {
+			if last = now; len(begun) > 0 {
+				now = proto.CloneOf(last)
+				now.Inputs = s.Blobs.unsent(ctx, worker, begun)
+			}
 			if err := stream.Send(now); err != nil {
 				return err
 			}
-			last = now
 		}
 		var again <-chan time.Time
 		if now.Attendance.GetNeeding() > 0 { // poll: the count includes builds that may yet choose this worker, and their changes do not wake this stream
@@ -60,6 +68,20 @@ func (s *Server) Work(_ *gavelv1.WorkRequest, stream grpc.ServerStreamingServer[
 			return status.FromContextError(ctx.Err()).Err()
 		}
 	}
+}
+
+// newActions returns the actions of the assignments that a worker must begin, and did not have to begin in its last list.
+func newActions(st *raftfsm.State, last, now *gavelv1.Assignments) (out []assignedAction) {
+	told := map[string]bool{}
+	for _, l := range last.GetLeases() {
+		told[string(l.Lease)] = !l.Deferred
+	}
+	for _, l := range now.Leases {
+		if b, ok := st.Build(build.ID(l.Build)); ok && !l.Started && !l.Deferred && !told[string(l.Lease)] {
+			out = append(out, assignedAction{b.Inputs(), cas.OfSum(build.ID(l.ActionDigest), int64(l.ActionBytes))})
+		}
+	}
+	return out
 }
 
 // sameWork reports whether two assignment lists are equal. It ignores the time fields that change with every tick

@@ -57,7 +57,8 @@ func (q asker) Ask(ctx context.Context, a *action.Action, client cas.Digest) (_ 
 	}
 	defer errand.End()
 	sum := a.Digest.Sum()
-	said, err := w.call(ctx, &gavelv1.DirectCall{ActionDigest: sum[:], ActionBytes: uint64(a.Digest.Size), Platform: a.Root, Account: q.account[:]}, answerTimeout)
+	call := &gavelv1.DirectCall{ActionDigest: sum[:], ActionBytes: uint64(a.Digest.Size), Platform: a.Root, Account: q.account[:], Inputs: errand.Inputs(ctx)}
+	said, err := w.call(ctx, call, answerTimeout)
 	if err != nil {
 		return nil, fmt.Errorf("asking %s: %w", w.name, err)
 	}

@@ -1,0 +1,78 @@
+package service
+
+import (
+	"context"
+	"slices"
+
+	"gavel/cas"
+	"gavel/cas/scope"
+	"gavel/internal/store/bulk"
+	"gavel/raftfsm/build"
+)
+
+// Inputs returns the blobs of the errand's action that its worker probably lacks.
+func (x *Errand) Inputs(ctx context.Context) [][]byte {
+	return x.blobs.unsent(ctx, x.worker, []assignedAction{x.assignedAction})
+}
+
+// unsent returns the blobs of a worker's new actions that its last actions did not have, so that the worker need not
+// ask for them. They are read with the worker's rights. It returns none after pushTimeout, because the worker's
+// other duties wait meanwhile. The worker fetches whatever is left out.
+func (b *Blobs) unsent(ctx context.Context, worker build.ID, actions []assignedAction) [][]byte {
+	if len(actions) == 0 {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, pushTimeout)
+	defer cancel()
+	read := make(chan [][]byte, 1)
+	go func() { // a disk that hangs ignores ctx
+		read <- readSmall(ctx, scope.NewView(b.store, b.Access(), worker), b.chooseInputs(ctx, worker, actions))
+	}()
+	select {
+	case blobs := <-read:
+		return blobs
+	case <-ctx.Done():
+		return nil
+	}
+}
+
+// chooseInputs returns the digests for unsent, and notes the actions as the worker's last ones. An action's directories
+// are sent all or not at all, and so are its files: a worker that must ask for some gets all in that round trip.
+func (b *Blobs) chooseInputs(ctx context.Context, worker build.ID, actions []assignedAction) (chosen []cas.Digest) {
+	last, _ := b.visited.Get(worker) // of two calls at once, one may be forgotten, and its blobs are sent again
+	room := int64(pushBytes)
+	for _, a := range actions {
+		var had []*scope.Set
+		for _, l := range last {
+			if s := b.reaches.Remembered(l.requester, l.action); s != nil {
+				had = append(had, s)
+			}
+		}
+		if s, err := b.reaches.Named(ctx, a.requester, a.action); err == nil {
+			chosen = append(chosen, s.Beyond(had, &room)...)
+		}
+		last = slices.DeleteFunc(slices.Clone(last), func(l assignedAction) bool { return l == a })
+		last = slices.Insert(last[:min(len(last), lastActions-1)], 0, a)
+	}
+	b.visited.Add(worker, last)
+	return cas.Unique(chosen)
+}
+
+// readSmall returns the content of blobs. It stops at the first that it cannot read.
+func readSmall(ctx context.Context, from cas.Store, ds []cas.Digest) [][]byte {
+	together, blobs := bulk.Read(ctx, from, ds), make([][]byte, len(ds))
+	var rest []int
+	for i, d := range ds {
+		if blobs[i] = together[d]; blobs[i] == nil {
+			rest = append(rest, i)
+		}
+	}
+	_ = cas.Parallel(ctx, pushReaders, rest, func(ctx context.Context, i int) error { // the worker's own fetch reports the error
+		raw, err := cas.ReadAll(ctx, from, ds[i])
+		if err == nil {
+			blobs[i] = raw
+		}
+		return err
+	})
+	return slices.DeleteFunc(blobs, func(raw []byte) bool { return raw == nil })
+}
