@@ -8,8 +8,10 @@ import (
 	"io"
 	"log/slog"
 	"os"
+	"sync"
 	"time"
 
+	"gavel/api"
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/cas"
 	"gavel/internal/base/retry"
@@ -49,6 +51,8 @@ type assignment struct {
 	// The context `due` is cancelled when the farm stops deferring the assignment, so that the build can no
 	// longer wait for idle time. The field is nil if the assignment is not deferred.
 	due context.Context
+	// start tells the farm once, in the background, that the command is starting. workshop.serve sets it.
+	start func()
 }
 
 func assignmentOf(m *gavelv1.Lease, farmMillis int64) (assignment, error) {
@@ -97,7 +101,7 @@ type workshop struct {
 	attester   *attester
 	classes    classes
 	lodge      lodger
-	estimates  estimator
+	estimates  *estimator
 	slots      *slots
 	neighbours *neighbourTracker
 	idle       *idleTime
@@ -112,6 +116,13 @@ type workshop struct {
 // process or try has finished. It returns nil when the assignment needs no more work.
 func (w *workshop) serve(ctx context.Context, l assignment) error {
 	defer w.renew(ctx, l)()
+	var starting sync.WaitGroup
+	defer starting.Wait()
+	l.start = sync.OnceFunc(func() {
+		if !l.started {
+			starting.Go(func() { _ = w.sendStart(ctx, l) }) // it fails only when ctx ends
+		}
+	})
 	var r attemptRecord
 	found, err := w.stateDB.Get(shelfAttempts, l.id, &r)
 	if err != nil {
@@ -167,23 +178,21 @@ func (w *workshop) produce(ctx context.Context, l assignment, r *attemptRecord) 
 	defer place.leave()
 	j := &Job{Lease: l.id, Build: l.build, Action: l.action, Platform: l.platform, Builder: l.builder, Again: l.again, Rules: l.rules, Vary: l.vary, Account: l.account, Dir: w.kept.workDir(l.id), Log: io.Discard}
 	j.answered, j.rows, j.allowance, j.warm = w.useAnswers(l), l.rows, l.allowance, l.warm
-	started := l.started
-	begin := func(ctx context.Context) func() error { return w.begin(ctx, l, &started) }
 	var slotted time.Time // zero for a build that began outside the slots
 	if l.due != nil {
 		j.idle = w.idle.enter(ctx, l.due)
 	}
 	class := w.classes.beginBuild()
-	p, err := w.inIdleTime(ctx, l, j, place, begin)
+	p, err := w.inIdleTime(ctx, l, j, place)
 	if p == nil && err == nil {
-		p, err = w.runInExtraSlot(ctx, l, j, place, begin)
+		p, err = w.runInExtraSlot(ctx, l, j, place)
 	}
 	if p == nil && err == nil {
 		if err := place.wait(); err != nil {
 			return err
 		}
 		slotted = time.Now()
-		j.Begin, j.beside, class = begin, false, w.classes.beginBuild()
+		j.Begin, j.beside, class = beginWith(l.start), false, w.classes.beginBuild()
 		p, err = w.inSlot(ctx, l, j)
 	}
 	if err == nil {
@@ -304,19 +313,9 @@ func (w *workshop) openLog(l assignment) (log io.Writer, end func(ctx context.Co
 	}
 }
 
-// begin tells the farm in the background that the command is starting. The returned function waits for the
-// farm's answer and then sets *done. If *done is already set, begin sends nothing.
-func (w *workshop) begin(ctx context.Context, l assignment, done *bool) (wait func() error) {
-	if *done {
-		return func() error { return nil }
-	}
-	heard := make(chan error, 1)
-	go func() { heard <- w.insist(ctx, build.TypeStart, &build.LeaseRef{Build: l.build, Lease: l.id}, l) }()
-	return func() error {
-		err := <-heard
-		*done = err == nil
-		return err
-	}
+// sendStart tells the farm that the command has started. The farm accepts that any number of times.
+func (w *workshop) sendStart(ctx context.Context, l assignment) error {
+	return w.insist(ctx, build.TypeStart, &build.LeaseRef{Build: l.build, Lease: l.id}, l)
 }
 
 // conclude prepares the commitment to a product. It creates and signs the opening with the given
@@ -354,10 +353,21 @@ func (w *workshop) conclude(l assignment, j *Job, p *Product, nonce build.ID, r 
 	return w.stateDB.Put(shelfAttempts, j.Lease, r)
 }
 
-// commit sends the commitment until the farm accepts or refuses it.
+// commit sends the commitment until the farm accepts or refuses it. It does not wait for the answer to the start. The
+// farm refuses a commitment that has overtaken the start, or whose start a crash has lost. Both are then sent again, in order.
 func (w *workshop) commit(ctx context.Context, l assignment, r *attemptRecord) error {
 	m := &build.Commit{Build: l.build, Lease: l.id, Commitment: r.Commitment, Lodged: r.Lodged, LeftOut: r.LeftOut}
-	if err := w.classes.asClass(ctx, r.Class, func() error { return w.insist(ctx, build.TypeCommit, m, l) }); err != nil {
+	err := w.classes.asClass(ctx, r.Class, func() error {
+		err := w.send(ctx, build.TypeCommit, m, l)
+		if no := (*api.RefusedError)(nil); !errors.As(err, &no) || no.Code != build.CodeWrongState {
+			return w.passRefusal(err, build.TypeCommit, l)
+		}
+		if err := w.sendStart(ctx, l); err != nil {
+			return err
+		}
+		return w.insist(ctx, build.TypeCommit, m, l)
+	})
+	if err != nil {
 		return err
 	}
 	w.log.Info("committed", "build", full(l.build), "lease", short(l.id), "commitment", short(r.Commitment))
@@ -371,18 +381,27 @@ func (w *workshop) abandon(ctx context.Context, l assignment, why error) error {
 	return w.insist(ctx, build.TypeAbandon, &build.LeaseRef{Build: l.build, Lease: l.id}, l)
 }
 
-// insist sends a command until the farm applies it or refuses it permanently. A refusal is
-// only logged, because the worker can do nothing about it. insist fails only when ctx ends.
+// insist is like send, but fails only when ctx ends.
 func (w *workshop) insist(ctx context.Context, kind build.Type, m wire.Record, l assignment) error {
+	return w.passRefusal(w.send(ctx, kind, m, l), kind, l)
+}
+
+// passRefusal returns err, unless it is a refusal. A refusal is only logged, because the worker can do nothing about it.
+func (w *workshop) passRefusal(err error, kind build.Type, l assignment) error {
+	if !refused(err) {
+		return err
+	}
+	w.log.Warn("refused", "command", kind, "build", full(l.build), "lease", short(l.id), "why", err)
+	return nil
+}
+
+// send sends a command until the farm applies it or refuses it permanently, or until ctx ends.
+func (w *workshop) send(ctx context.Context, kind build.Type, m wire.Record, l assignment) error {
 	backoff := retry.Backoff{First: retryFirst, Most: retryMost}
 	for {
 		_, err := w.cluster.Do(ctx, kind, m)
-		if err == nil {
-			return nil
-		}
-		if refused(err) {
-			w.log.Warn("refused", "command", kind, "build", full(l.build), "lease", short(l.id), "why", err)
-			return nil
+		if err == nil || refused(err) {
+			return err
 		}
 		if !backoff.Pause(ctx) {
 			return ctx.Err()

@@ -23,7 +23,7 @@ type bidder struct {
 	cluster   Farm
 	stateDB   records
 	kept      *keptResults
-	estimates estimator
+	estimates *estimator
 	price     pricer // nil in a private pool
 	standing  standingAsks
 	finished  *escrow.Credits // price of a result that the worker already has; if nil, the worker bids only to build

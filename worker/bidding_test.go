@@ -299,7 +299,7 @@ func TestNegativePriceNeedsItsRule(t *testing.T) {
 
 func TestMedianAndMemoryAreBounded(t *testing.T) {
 	b := newBench(t, nil)
-	e := estimator{b.stateDB}
+	e := newEstimator(b.stateDB)
 	for i := range int64(40) {
 		if err := e.learn(id("x"), "host", i); err != nil {
 			t.Fatal(err)

@@ -41,6 +41,11 @@ func (c *content) Files(ctx context.Context, root cas.Digest) ([]cas.Digest, err
 	return listed.Files(), nil
 }
 
+// Prefetch implements blobs.
+func (c *content) Prefetch(ctx context.Context, root cas.Digest) error {
+	return c.cache.Prefetch(ctx, root, c.fetcher)
+}
+
 // Tree implements blobs.
 func (c *content) Tree(ctx context.Context, root cas.Digest, epoch int64) (string, func(), error) {
 	layout := c.layout

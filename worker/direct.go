@@ -18,6 +18,7 @@ import (
 	"gavel/cas"
 	"gavel/cas/client"
 	"gavel/internal/base/retry"
+	"gavel/internal/store/held"
 	"gavel/raftfsm/build"
 )
 
@@ -38,6 +39,7 @@ type answerer struct {
 	farm     *api.Client
 	workshop *workshop
 	content  content
+	pushed   *held.Blobs
 }
 
 type directStream = grpc.BidiStreamingClient[gavelv1.DirectAnswer, gavelv1.DirectCall]
@@ -96,7 +98,7 @@ func (d *answerer) serve(ctx context.Context, conn grpc.ClientConnInterface) err
 		return err
 	}
 	from := d.content
-	from.Uploader, from.fetcher = store, store
+	from.Uploader, from.fetcher = store, d.pushed.Before(store)
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	stream, err := gavelv1.NewDirectClient(conn).Serve(ctx)
@@ -120,6 +122,7 @@ func (d *answerer) serve(ctx context.Context, conn grpc.ClientConnInterface) err
 		}
 	}()
 	for call := range calls {
+		d.pushed.Add(call.Inputs...)
 		if err := d.answer(ctx, stream, calls, call, &from); err != nil {
 			return err
 		}
@@ -133,7 +136,7 @@ func (d *answerer) answer(ctx context.Context, stream directStream, calls <-chan
 	_, _ = rand.Read(id[:]) // never fails
 	j := &Job{
 		Lease: id, Build: id, Platform: call.Platform, Builder: true, Direct: true, Account: string(call.Account), Dir: d.workshop.kept.workDir(id), from: from,
-		Begin: func(context.Context) func() error { return func() error { return nil } },
+		Begin: beginWith(func() {}),
 	}
 	p, said, err := d.execute(ctx, call, j)
 	if err != nil {

@@ -3,33 +3,74 @@ package worker
 import (
 	"crypto/sha256"
 	"fmt"
+	"maps"
 	"slices"
+	"sync"
 
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/escrow"
+	"gavel/raftfsm/wire"
 )
 
 // estimator predicts the duration of a build that declares no size. The finish time of a bid and the capacity
 // of an ask are based on it. The estimate is the median of the action's past durations, or else the platform's
 // median, or else defaultEstimateMillis. It never exceeds the build's timeout. The estimator knows an action
 // only by its digest, because a worker may not read an action before it is assigned.
-type estimator struct{ rs records }
+type estimator struct {
+	rs records
+
+	mu      sync.Mutex
+	unsaved map[build.ID]*durationRecord // newer than those in rs; a record never changes, and a crash loses it
+}
+
+func newEstimator(rs records) *estimator {
+	return &estimator{rs: rs, unsaved: map[build.ID]*durationRecord{}}
+}
+
+// durations returns the newest durations of an action or a platform. The caller must not change them.
+func (e *estimator) durations(key build.ID) ([]int64, error) {
+	e.mu.Lock()
+	r := e.unsaved[key]
+	e.mu.Unlock()
+	if r != nil {
+		return r.Millis, nil
+	}
+	r = new(durationRecord)
+	_, err := e.rs.Get(shelfDurations, key, r)
+	return r.Millis, err
+}
+
+// save writes the durations that are only in memory, in one transaction.
+func (e *estimator) save() error {
+	all := map[build.ID]wire.Record{}
+	e.mu.Lock()
+	for key, r := range e.unsaved {
+		all[key] = r
+	}
+	e.mu.Unlock()
+	if err := e.rs.PutAll(shelfDurations, all); err != nil {
+		return err
+	}
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	maps.DeleteFunc(e.unsaved, func(key build.ID, r *durationRecord) bool { return all[key] == r })
+	return nil
+}
 
 func platformKey(platform string) build.ID {
 	return sha256.Sum256([]byte("platform/" + platform))
 }
 
 // estimate returns the expected time in milliseconds from getting a slot to committing.
-func (e estimator) estimate(action build.ID, platform string, timeoutMillis int64) (int64, error) {
+func (e *estimator) estimate(action build.ID, platform string, timeoutMillis int64) (int64, error) {
 	guess := int64(defaultEstimateMillis)
 	for _, key := range []build.ID{action, platformKey(platform)} {
-		var r durationRecord
-		found, err := e.rs.Get(shelfDurations, key, &r)
+		past, err := e.durations(key)
 		if err != nil {
 			return 0, err
 		}
-		if found && len(r.Millis) > 0 {
-			guess = median(r.Millis)
+		if len(past) > 0 {
+			guess = median(past)
 			break
 		}
 	}
@@ -39,9 +80,9 @@ func (e estimator) estimate(action build.ID, platform string, timeoutMillis int6
 // bidMillis returns the build time to state in a bid. If the worker has built the action before, this
 // is the measured time, not the time that the requester declared. The declared time is the same for all
 // bidders, so it would never let a faster machine win.
-func (e estimator) bidMillis(c call) (int64, error) {
-	known, err := e.rs.Get(shelfDurations, c.action, new(durationRecord))
-	if err != nil || !known && c.declaredMillis > 0 {
+func (e *estimator) bidMillis(c call) (int64, error) {
+	past, err := e.durations(c.action)
+	if err != nil || len(past) == 0 && c.declaredMillis > 0 {
 		return c.declaredMillis, err
 	}
 	return e.estimate(c.action, c.platform, c.timeoutMillis)
@@ -49,16 +90,15 @@ func (e estimator) bidMillis(c call) (int64, error) {
 
 // medianMillis returns the median build time on the slowest of the given platforms, in milliseconds.
 // Without past builds it returns defaultUnitMillis.
-func (e estimator) medianMillis(platforms []string) (int64, error) {
+func (e *estimator) medianMillis(platforms []string) (int64, error) {
 	slowest := int64(0)
 	for _, p := range platforms {
-		var r durationRecord
-		found, err := e.rs.Get(shelfDurations, platformKey(p), &r)
+		past, err := e.durations(platformKey(p))
 		if err != nil {
 			return 0, err
 		}
-		if found && len(r.Millis) > 0 {
-			slowest = max(slowest, median(r.Millis))
+		if len(past) > 0 {
+			slowest = max(slowest, median(past))
 		}
 	}
 	if slowest == 0 {
@@ -67,25 +107,26 @@ func (e estimator) medianMillis(platforms []string) (int64, error) {
 	return slowest, nil
 }
 
-// learn remembers how long a build took.
-func (e estimator) learn(action build.ID, platform string, millis int64) error {
+// learn remembers how long a build took. It writes nothing, because the commitment waits for it.
+func (e *estimator) learn(action build.ID, platform string, millis int64) error {
 	for _, key := range []build.ID{action, platformKey(platform)} {
-		var r durationRecord
-		if _, err := e.rs.Get(shelfDurations, key, &r); err != nil {
+		past, err := e.durations(key)
+		if err != nil {
 			return err
 		}
-		r.Millis = append(r.Millis, millis)
-		r.Millis = r.Millis[max(0, len(r.Millis)-estimateSamples):]
-		if err := e.rs.Put(shelfDurations, key, &r); err != nil {
-			return err
+		e.mu.Lock()
+		if r := e.unsaved[key]; r != nil { // another build may have ended meanwhile
+			past = r.Millis
 		}
+		e.unsaved[key] = &durationRecord{append(slices.Clone(past[max(0, len(past)+1-estimateSamples):]), millis)}
+		e.mu.Unlock()
 	}
 	return nil
 }
 
 // forget limits the number of duration records to estimateActions, by deleting the last ones. Records are
 // sorted by digest, so the deleted ones are effectively random.
-func (e estimator) forget() error {
+func (e *estimator) forget() error {
 	var keys []build.ID
 	err := e.rs.Each(shelfDurations, func(key build.ID, _ []byte) error {
 		keys = append(keys, key)

@@ -32,6 +32,8 @@ type blobs interface {
 	Tree(ctx context.Context, root cas.Digest, epoch int64) (dir string, release func(), err error)
 	// Files returns the files of the tree under root.
 	Files(ctx context.Context, root cas.Digest) ([]cas.Digest, error)
+	// Prefetch fetches all of the tree under root, so that Tree finds its subtrees on this machine.
+	Prefetch(ctx context.Context, root cas.Digest) error
 	cas.Uploader
 }
 
@@ -51,8 +53,8 @@ type Job struct {
 	// Log receives the command's output.
 	Log      io.Writer
 	logBytes int64 // how much of it is kept; 0 for the default
-	// Begin tells the farm that the command is starting. It returns at once; wait returns when
-	// the farm has answered.
+	// Begin tells the farm that the command is starting. It returns at once, and so does wait:
+	// the worker makes sure that the farm has the start before the commitment.
 	Begin func(ctx context.Context) (wait func() error)
 
 	// Direct says that the job is for a direct answer. Such a job has no build yet, so Build and Lease are
@@ -69,6 +71,14 @@ type Job struct {
 	rows      rowOrders // set only for a shift
 	allowance allowance
 	warm      warmOrder
+}
+
+// beginWith returns a Job.Begin that calls start, which must not block.
+func beginWith(start func()) func(context.Context) func() error {
+	return func(context.Context) func() error {
+		start()
+		return func() error { return nil }
+	}
 }
 
 // Outputs returns the directory for the command's outputs.
@@ -179,7 +189,7 @@ func (s *sandboxExecutor) Execute(ctx context.Context, j *Job) (*Product, error)
 	cool := s.warmUp(ctx, j, &spec)
 	p := &Product{Action: a, Started: time.Now(), Fetching: fetching, Warm: spec.Warm != nil}
 	s.log.Info("command begins", "build", full(j.Build), "lease", short(j.Lease))
-	heard := j.Begin(ctx)
+	j.Begin(ctx)
 	lost := s.neighbours.total()
 	begun := time.Now()
 	res, err := engine.Perform(ctx, s.runner, a, spec, spool)
@@ -196,8 +206,8 @@ func (s *sandboxExecutor) Execute(ctx context.Context, j *Job) (*Product, error)
 	if spool != "" {
 		p.Annex = &annex.Annex{Runs: []annex.Run{res.Run}}
 	}
-	if err := heard(); err != nil || j.Vary == 0 {
-		return p, err
+	if j.Vary == 0 {
+		return p, nil
 	}
 	began := time.Now()
 	p.Findings, err = s.explore(ctx, j, a, spec, p.Manifest)

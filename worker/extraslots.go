@@ -3,7 +3,6 @@ package worker
 import (
 	"context"
 	"errors"
-	"sync"
 	"time"
 
 	"gavel/worker/engine"
@@ -23,7 +22,7 @@ var errNotQuick = errors.New("the build exceeded the time limit for extra build 
 
 // runInExtraSlot runs a validation in an extra slot, if one becomes free before a normal slot does. It
 // returns nil, nil if the caller must build in a normal slot.
-func (w *workshop) runInExtraSlot(ctx context.Context, l assignment, j *Job, place *place, begin func(context.Context) func() error) (*Product, error) {
+func (w *workshop) runInExtraSlot(ctx context.Context, l assignment, j *Job, place *place) (*Product, error) {
 	if l.builder || place.ready() {
 		return nil, nil
 	}
@@ -38,13 +37,13 @@ func (w *workshop) runInExtraSlot(ctx context.Context, l assignment, j *Job, pla
 			j.beside = true
 			w.log.Info("builds beside its slots", "build", full(l.build), "lease", short(l.id))
 			if most > 0 {
-				return w.runWithoutSlot(ctx, j, place, sync.OnceValue(func() error { return begin(ctx)() }), leave, most)
+				return w.runWithoutSlot(ctx, j, place, l.start, leave, most)
 			}
 			go func() {
 				<-place.granted // a normal slot is granted, or the build has ended
 				leave()
 			}()
-			j.Begin = begin
+			j.Begin = beginWith(l.start)
 			return w.repeat(ctx, l, j)
 		}
 		again := time.NewTimer(look)
@@ -60,10 +59,10 @@ func (w *workshop) runInExtraSlot(ctx context.Context, l assignment, j *Job, pla
 // runWithoutSlot runs a build without a normal slot: in an extra slot with the time limit `most`, or in idle
 // time if `most` is 0. If a normal slot becomes free meanwhile, the build moves there and loses the time limit,
 // and `leave` is called to free the extra slot or idle turn.
-func (w *workshop) runWithoutSlot(ctx context.Context, j *Job, place *place, begun func() error, leave func(), most time.Duration) (*Product, error) {
+func (w *workshop) runWithoutSlot(ctx context.Context, j *Job, place *place, start, leave func(), most time.Duration) (*Product, error) {
 	run, stop := context.WithCancelCause(ctx)
 	defer stop(nil)
-	j.Begin = func(context.Context) func() error { return func() error { return nil } }
+	j.Begin = beginWith(func() {})
 	type end struct {
 		p   *Product
 		err error
@@ -91,12 +90,13 @@ func (w *workshop) runWithoutSlot(ctx context.Context, j *Job, place *place, beg
 			case !kept && j.idle != nil:
 				return e.p, nil // the farm accepts a rebuild's commitment without a start command
 			}
-			return e.p, begun()
+			start()
+			return e.p, nil
 		case <-granted:
 			if granted = nil; place.ready() {
 				kept = true
 				leave()
-				go func() { _ = begun() }() // if this fails, the call at the end of the build retries it
+				start()
 			}
 		case <-over:
 			if !kept {

@@ -20,7 +20,7 @@ const acceptPause = 2 * time.Second
 
 // dial connects to the farm. It retries until a coordinator answers or ctx ends.
 func dial(ctx context.Context, c Config, in Surroundings, signer *keys.Signer, log *slog.Logger) (*api.Client, error) {
-	o := api.Options{Endpoints: c.Endpoints, Signer: commandKey{signer}, Dial: in.Dial}
+	o := api.Options{Endpoints: c.Endpoints, Signer: commandKey{signer}, Dial: in.Dial, TakesInputs: true}
 	if c.Cluster != "" {
 		var err error
 		if o.Cluster, err = access.ParseCluster(c.Cluster); err != nil {

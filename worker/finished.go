@@ -156,12 +156,8 @@ func (w *workshop) handOver(ctx context.Context, l assignment, f *finishedRecord
 	}
 	log, end := w.openLog(l)
 	fmt.Fprintln(log, "gavel: this result was finished before the build was awarded; its log was not kept")
-	started := l.started
-	err = w.begin(ctx, l, &started)()
-	end(ctx, err == nil)
-	if err != nil {
-		return err
-	}
+	l.start()
+	end(ctx, true)
 	p := &Product{Action: a, Manifest: m, Started: time.UnixMilli(from.Opening.StartedWallMillis), Finished: time.UnixMilli(from.Opening.FinishedWallMillis)}
 	p.ran = ranFor(&from.Opening)
 	if len(from.Opening.Rows) > 0 { // the commitment in the bid includes the row digests, so the new opening needs them too

@@ -25,6 +25,7 @@ import (
 	"gavel/cas/inputs"
 	"gavel/cas/tree"
 	"gavel/internal/base/retry"
+	"gavel/internal/store/held"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/wire"
 	"gavel/sandbox"
@@ -210,6 +211,7 @@ type bench struct {
 	log        *lockedBuffer
 	config     Config
 	tools      atomic.Pointer[tools] // of the machine
+	fetches    atomic.Int32          // calls to the farm's store
 	wrap       func(records) records // around the state database
 	replace    func(*Parts) error
 	stateDB    *stateDB
@@ -306,7 +308,7 @@ func (b *bench) open() {
 	counts := newMetrics(&b.config)
 	b.w = &worker{
 		config: b.config, key: b.signer.Public, runner: timedRunner{b.runner, counts}, records: b.stateDB, log: log, wake: make(chan struct{}, 1),
-		metrics: counts,
+		metrics: counts, pushed: held.New(),
 	}
 	b.w.toolbox = &toolbox{
 		stamp: func() string { return b.tools.Load().stamp }, fingerprint: func() (string, error) { return b.tools.Load().fingerprint, nil },
@@ -325,7 +327,7 @@ func (b *bench) open() {
 		b.t.Fatal(err)
 	}
 	local := cas.InProcess{Store: b.store}
-	from := &lateCache{content: &content{Uploader: local, fetcher: local, layout: inputs.Options{UID: -1, GID: -1}}, b: b}
+	from := &lateCache{content: &content{Uploader: local, fetcher: b.w.pushed.Before(countedFetcher{local, &b.fetches}), layout: inputs.Options{UID: -1, GID: -1}}, b: b}
 	lodge := func(l assignment, commitment build.ID, o *build.Opening) ([]byte, error) {
 		return seal.Lodgement(b.members, b.cluster, l.build, l.id, commitment, o)
 	}
@@ -335,27 +337,6 @@ func (b *bench) open() {
 	if err != nil {
 		b.t.Fatal(err)
 	}
-}
-
-// lateCache opens the cache when it is first needed: that takes a while, and few
-// tests need it.
-type lateCache struct {
-	*content
-	b  *bench
-	mu sync.Mutex
-}
-
-func (l *lateCache) Tree(ctx context.Context, root cas.Digest, epoch int64) (string, func(), error) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	if l.b.cache == nil {
-		var err error
-		if l.b.cache, err = inputs.Open(filepath.Join(l.b.dir, "cache"), inputs.Config{}); err != nil {
-			return "", nil, err
-		}
-		l.cache = l.b.cache
-	}
-	return l.content.Tree(ctx, root, epoch)
 }
 
 // testWriter shows the worker's log with a failing test.

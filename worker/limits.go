@@ -20,6 +20,8 @@ const (
 	// uploadsAtOnce is how many uploads run at the same time, so that a large upload does not make
 	// another upload miss its deadline.
 	uploadsAtOnce = 2
+	// inlineListBytes bounds the manifest and the annex in a delivery's call. With earlyFileBytes they fit into one message.
+	inlineListBytes = 2 << 20
 
 	// logAssignmentBytes limits the total log output of all tries of one assignment. It is above the limit for
 	// one try (sandbox.DefaultLimits), and below the 96 MiB of encrypted chunks that the farm keeps. A new try

@@ -21,6 +21,7 @@ import (
 	"gavel/cas/inputs"
 	"gavel/daemon"
 	"gavel/internal/base/format"
+	"gavel/internal/store/held"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/escrow"
 	"gavel/sandbox"
@@ -138,7 +139,7 @@ func open(ctx context.Context, c Config, log *slog.Logger, progress *daemon.Prog
 		return nil, err
 	}
 	*closers, rs.synced = append(*closers, rs.Close), in.Synced
-	if err := errors.Join(forgetPromises(rs, time.Now()), estimator{rs}.forget()); err != nil {
+	if err := errors.Join(forgetPromises(rs, time.Now()), newEstimator(rs).forget()); err != nil {
 		return nil, err
 	}
 	layout := inputs.Options{UID: runner.Describe().InputUID, GID: runner.Describe().InputGID}
@@ -161,7 +162,8 @@ func open(ctx context.Context, c Config, log *slog.Logger, progress *daemon.Prog
 	if err != nil {
 		return nil, err
 	}
-	from := &content{Uploader: store, fetcher: store, cache: cache, layout: layout}
+	pushed := held.New()
+	from := &content{Uploader: store, fetcher: pushed.Before(store), cache: cache, layout: layout}
 	var images *imageFetcher
 	if taker, ok := runner.(sandbox.ImageTaker); ok {
 		imageBlobs, err := client.New([]grpc.ClientConnInterface{farm.BlobConn()}, client.Options{Instance: api.ImagesInstance, Outage: outage})
@@ -171,7 +173,7 @@ func open(ctx context.Context, c Config, log *slog.Logger, progress *daemon.Prog
 		images = &imageFetcher{find: farmImages(farm), store: imageBlobs, taker: taker, log: log}
 	}
 	w := &worker{
-		config: c, key: signer.Public, runner: timedRunner{runner, counts}, images: images, inputs: cache, records: rs, log: log, wake: make(chan struct{}, 1),
+		config: c, key: signer.Public, runner: timedRunner{runner, counts}, images: images, inputs: cache, pushed: pushed, records: rs, log: log, wake: make(chan struct{}, 1),
 		progress: progress, metrics: counts, attendance: attendance{ends: make(chan error, 1)},
 	}
 	_, _ = rand.Read(w.attendance.process[:]) // never fails
@@ -185,7 +187,7 @@ func open(ctx context.Context, c Config, log *slog.Logger, progress *daemon.Prog
 	if err := w.assemble(ctx, signer, from, farm, in.Replace); err != nil {
 		return nil, err
 	}
-	w.direct = &answerer{farm: farm, workshop: w.workshop, content: *from}
+	w.direct = &answerer{farm: farm, workshop: w.workshop, content: *from, pushed: pushed}
 	counts.watch(w, cache.Bytes)
 	return w, nil
 }
@@ -265,17 +267,18 @@ func (w *worker) connect(farm build.ID, rs records, from blobs, to Farm, lodge l
 	w.cluster = p.Farm
 	w.uploader = &deliverer{cluster: p.Farm, disk: &w.disk, stateDB: rs, blobs: from, kept: w.kept, slots: newSlots(uploadsAtOnce), log: w.log}
 	w.duties = newDuties(w.log, w.nudge)
+	estimates := newEstimator(rs)
 	w.bidder = &bidder{
 		standing: standingAsks{action: (*escrow.Credits)(c.Ask), second: (*escrow.Credits)(c.AskPerSecond), rate: c.rate(), capacity: c.AskCapacity, slots: c.Slots},
 		finished: (*escrow.Credits)(c.FinishedPrice),
 		promises: c.PromiseSpeed,
-		id:       id, farm: farm, cluster: p.Farm, stateDB: rs, kept: w.kept, estimates: estimator{rs}, price: price, offers: w.offers, log: w.log,
+		id:       id, farm: farm, cluster: p.Farm, stateDB: rs, kept: w.kept, estimates: estimates, price: price, offers: w.offers, log: w.log,
 		offered: func() []string { platforms, _ := w.offered(); return platforms },
 		class:   func() string { return w.toolbox.look().class(w.rules()) },
 	}
 	w.workshop = &workshop{
 		id: id, farm: farm, cluster: p.Farm, disk: &w.disk, stateDB: rs, executor: p.Executor, blobs: from, attester: a, classes: w, lodge: lodge,
-		estimates: estimator{rs}, slots: newSlots(c.Slots), neighbours: beside, kept: w.kept, answers: newAnswers(), log: w.log,
+		estimates: estimates, slots: newSlots(c.Slots), neighbours: beside, kept: w.kept, answers: newAnswers(), log: w.log,
 		logs: newLogStore(filepath.Join(c.Dir, "logs"), p.Farm, w.log), metrics: w.metrics,
 	}
 	w.workshop.idle = newIdleTime(beside.machine, w.workshop.slots, c.Slots)

@@ -56,6 +56,9 @@ func (s *sandboxExecutor) shift(ctx context.Context, j *Job, a *action.Action, r
 			toRun, memory = append(toRun, r), max(memory, j.allowance.limits(r).MemoryBytes)
 		}
 	}
+	if len(toRun) > 1 {
+		_ = s.blobs.Prefetch(ctx, a.InputRoot) // each row fetches what is still missing, and reports the error
+	}
 	leave, err := s.memory.takeFor(ctx, j.idle, memory)
 	if err != nil {
 		return nil, err
@@ -77,7 +80,7 @@ func (s *sandboxExecutor) shift(ctx context.Context, j *Job, a *action.Action, r
 	}()
 	p := &Product{Action: a, Started: time.Now(), shift: &shiftRows{rows}}
 	s.log.Info("shift begins", "build", full(j.Build), "lease", short(j.Lease), "actions", len(rows), "answered", len(given.ended), "runs", len(toRun))
-	heard := j.Begin(ctx)
+	j.Begin(ctx)
 	lost := s.neighbours.total()
 	heldUp := s.neighbours.total
 	if j.idle != nil {
@@ -111,7 +114,7 @@ func (s *sandboxExecutor) shift(ctx context.Context, j *Job, a *action.Action, r
 	given.widen(p, len(rows))
 	times := runner.ofRows(j, len(rows), given.times)
 	p.ran = times.sum()
-	return p, errors.Join(times.write(j.Dir, len(rows)), heard())
+	return p, times.write(j.Dir, len(rows))
 }
 
 // rowInputs are the inputs of a row.

@@ -36,6 +36,8 @@ type records interface {
 	// Put stores r under key and replaces an earlier record. If Put returns nil, the record
 	// survives a crash of the machine. If Put fails, the record may or may not be stored.
 	Put(s shelf, key build.ID, r wire.Record) error
+	// PutAll is like Put, for any number of records in one write.
+	PutAll(s shelf, rs map[build.ID]wire.Record) error
 	// Get fills r and returns whether there was a record.
 	Get(s shelf, key build.ID, r wire.Record) (bool, error)
 	// Delete removes records. Missing ones are ignored.
@@ -167,9 +169,24 @@ func (j *stateDB) update(s shelf, change func(*bolt.Bucket) error) error {
 
 // Put implements records.
 func (j *stateDB) Put(s shelf, key build.ID, r wire.Record) error {
-	raw := wire.Encode(r)
-	if err := j.update(s, func(b *bolt.Bucket) error { return b.Put(key[:], raw) }); err != nil {
-		return fmt.Errorf("writing %s %x to the journal: %w", s, key[:6], err)
+	return j.PutAll(s, map[build.ID]wire.Record{key: r})
+}
+
+// PutAll implements records.
+func (j *stateDB) PutAll(s shelf, rs map[build.ID]wire.Record) error {
+	if len(rs) == 0 {
+		return nil
+	}
+	err := j.update(s, func(b *bolt.Bucket) error {
+		for key, r := range rs {
+			if err := b.Put(key[:], wire.Encode(r)); err != nil {
+				return err
+			}
+		}
+		return nil
+	})
+	if err != nil {
+		return fmt.Errorf("writing %s to the journal: %w", s, err)
 	}
 	return nil
 }

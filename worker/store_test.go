@@ -4,9 +4,12 @@ import (
 	"bytes"
 	"context"
 	"io"
+	"path/filepath"
 	"sync"
+	"sync/atomic"
 
 	"gavel/cas"
+	"gavel/cas/inputs"
 )
 
 // memoryStore is a farm's store.
@@ -50,4 +53,50 @@ func (s *memoryStore) Put(_ context.Context, d cas.Digest, r io.Reader) error {
 	s.blobs[d] = raw
 	s.order = append(s.order, d)
 	return nil
+}
+
+// countedFetcher counts the calls of a fetcher.
+type countedFetcher struct {
+	cas.Fetcher
+	calls *atomic.Int32
+}
+
+func (c countedFetcher) Fetch(ctx context.Context, ds []cas.Digest, sink func(cas.Digest, io.Reader) error) error {
+	c.calls.Add(1)
+	return c.Fetcher.Fetch(ctx, ds, sink)
+}
+
+// lateCache opens the cache when it is first needed: that takes a while, and few
+// tests need it.
+type lateCache struct {
+	*content
+	b  *bench
+	mu sync.Mutex
+}
+
+// open opens the cache, unless it is open. The caller holds l.mu.
+func (l *lateCache) open() (err error) {
+	if l.b.cache == nil {
+		l.b.cache, err = inputs.Open(filepath.Join(l.b.dir, "cache"), inputs.Config{})
+		l.cache = l.b.cache
+	}
+	return err
+}
+
+func (l *lateCache) Tree(ctx context.Context, root cas.Digest, epoch int64) (string, func(), error) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if err := l.open(); err != nil {
+		return "", nil, err
+	}
+	return l.content.Tree(ctx, root, epoch)
+}
+
+func (l *lateCache) Prefetch(ctx context.Context, root cas.Digest) error {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if err := l.open(); err != nil {
+		return err
+	}
+	return l.content.Prefetch(ctx, root)
 }

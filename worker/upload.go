@@ -72,18 +72,59 @@ func (d *deliverer) Upload(ctx context.Context, u upload) error {
 		d.log.Error("another result is asked for than this worker has", "build", full(u.build), "lease", short(u.assignment))
 		return nil
 	}
-	if err := d.send(ctx, p); err != nil {
+	if err := d.deliver(ctx, u, p); err != nil {
+		return err
+	}
+	d.log.Info("outputs uploaded", "build", full(u.build), "lease", short(u.assignment), "evidence", u.evidence, "bytes", summary.OutputBytes)
+	return nil
+}
+
+// deliver sends a result in one call, and uploads what did not fit. If that call fails, as it does at a coordinator of
+// an earlier release, deliver uploads everything.
+func (d *deliverer) deliver(ctx context.Context, u upload, p parcel) error {
+	stored, err := d.sendInline(ctx, u, p)
+	switch {
+	case stored:
+		return nil
+	case err == nil:
+		err = p.upload(ctx, d.blobs)
+	default:
+		d.log.Debug("the outputs are uploaded one by one", "build", full(u.build), "lease", short(u.assignment), "why", err)
+		err = d.send(ctx, p)
+	}
+	if err != nil {
 		return err
 	}
 	err = d.cluster.Deliver(ctx, u.build, u.assignment)
 	for cas.StoreFailed(err) && retry.Pause(ctx, retryFirst) { // retry here, so that the heartbeats continue
 		err = d.cluster.Deliver(ctx, u.build, u.assignment)
 	}
-	if err != nil {
-		return err
+	return err
+}
+
+// inlineTaker is a Farm that takes a result in the call that delivers it.
+type inlineTaker interface {
+	// DeliverInline reports false without an error if the farm has the manifest and the annex, but lacks outputs.
+	DeliverInline(ctx context.Context, in *gavelv1.DeliverRequest) (stored bool, err error)
+}
+
+// DeliverInline implements inlineTaker.
+func (f farmClient) DeliverInline(ctx context.Context, in *gavelv1.DeliverRequest) (bool, error) {
+	r, err := f.Farm().Deliver(ctx, in)
+	return r.GetStored(), err
+}
+
+// sendInline delivers the manifest, the annex and the small blobs of a result.
+func (d *deliverer) sendInline(ctx context.Context, u upload, p parcel) (stored bool, err error) {
+	in := &gavelv1.DeliverRequest{Build: u.build[:], Lease: u.assignment[:], Manifest: p.manifest.Bytes(), Annex: p.encodedAnnex()}
+	to, ok := d.cluster.(inlineTaker)
+	if !ok || len(in.Manifest)+len(in.Annex) > inlineListBytes {
+		return false, errors.ErrUnsupported
 	}
-	d.log.Info("outputs uploaded", "build", full(u.build), "lease", short(u.assignment), "evidence", u.evidence, "bytes", summary.OutputBytes)
-	return nil
+	if in.Files, _, err = p.smallBlobs(); err != nil {
+		return false, err
+	}
+	return to.DeliverInline(ctx, in)
 }
 
 // send uploads a result. The manifest and the annex go first, because the

@@ -15,6 +15,7 @@ import (
 	"gavel/daemon"
 	"gavel/internal/base/retry"
 	"gavel/internal/node/diskprobe"
+	"gavel/internal/store/held"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/escrow"
 	"gavel/sandbox"
@@ -37,6 +38,7 @@ type worker struct {
 	uploader uploader
 	kept     *keptResults
 	inputs   *inputs.Cache // nil in tests
+	pushed   *held.Blobs   // the inputs that came with assignments and direct calls
 	records  records
 	duties   *duties
 	log      *slog.Logger
@@ -109,6 +111,13 @@ func (w *worker) loop(ctx context.Context) {
 	}
 	w.duties.wait()
 	background.Wait()
+	w.saveEstimates()
+}
+
+func (w *worker) saveEstimates() {
+	if err := w.workshop.estimates.save(); err != nil {
+		w.log.Warn("durations are not remembered", "why", err)
+	}
 }
 
 // follow receives the farm's lists of duties, and reconnects when the stream ends.
@@ -124,6 +133,7 @@ func (w *worker) follow(ctx context.Context) {
 			w.connected.Store(true)
 			w.showReady()
 			w.hearStanding(a.Standing, a.Draining)
+			w.pushed.Add(a.Inputs...)
 			w.hear(a)
 		}
 		w.connected.Store(false)
@@ -353,6 +363,7 @@ func (w *worker) housekeep(ctx context.Context) {
 		if a == nil {
 			continue
 		}
+		w.saveEstimates()
 		w.workshop.answers.tidy(time.Now())
 		asked, busy := listedIDs(a)
 		if err := w.kept.tidy(time.Now(), asked, busy); err != nil {

@@ -176,7 +176,8 @@ func TestDuties(t *testing.T) {
 }
 
 func TestRefusals(t *testing.T) {
-	for code, final := range map[build.Code]bool{build.CodeWrongState: true, build.CodeStale: true, build.CodeBusy: false, build.CodeNotReady: false} {
+	// A commitment in the wrong state may have overtaken its start, so it is sent once more.
+	for code, want := range map[build.Code]int{build.CodeWrongState: 2, build.CodeStale: 1, build.CodeBusy: 3, build.CodeNotReady: 3} {
 		b := newBench(t, nil)
 		tries := 0
 		b.farm.answer = func(kind build.Type, _ wire.Record) error {
@@ -191,8 +192,8 @@ func TestRefusals(t *testing.T) {
 		if err := b.w.workshop.serve(t.Context(), b.parsed(b.assignment("l", false))); err != nil {
 			t.Fatal(err)
 		}
-		if got := tries == 1; got != final {
-			t.Errorf("code %d: sent %d times", code, tries)
+		if tries != want {
+			t.Errorf("code %d: sent %d times, want %d", code, tries, want)
 		}
 	}
 }
