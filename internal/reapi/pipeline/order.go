@@ -36,6 +36,11 @@ func (s *standing) info(ctx context.Context) (*gavelv1.InfoResponse, error) {
 	if h := s.heard.Load(); h != nil && time.Since(h.at) < InfoFor {
 		return h.info, nil
 	}
+	return s.refresh(ctx)
+}
+
+// refresh asks the farm for its Info, and keeps the answer.
+func (s *standing) refresh(ctx context.Context) (*gavelv1.InfoResponse, error) {
 	info, err := s.to.Info(ctx)
 	if err == nil {
 		s.heard.Store(&heard{info, time.Now()})
@@ -50,7 +55,7 @@ func (s *standing) lastInfo() *gavelv1.InfoResponse {
 	if time.Since(h.at) >= InfoFor/2 && s.tasks.ctx.Err() == nil && !s.asking.Swap(true) {
 		go func() { // ends with the pipeline
 			defer s.asking.Store(false)
-			_, _ = s.info(s.tasks.ctx)
+			_, _ = s.refresh(s.tasks.ctx)
 		}()
 	}
 	return h.info
