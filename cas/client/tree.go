@@ -4,6 +4,7 @@ import (
 	"context"
 	"io"
 	"slices"
+	"sync"
 
 	repb "github.com/bazelbuild/remote-apis/build/bazel/remote/execution/v2"
 	"google.golang.org/grpc"
@@ -16,21 +17,25 @@ import (
 )
 
 // Tree returns a fetcher for one walk over the directories under root. Its first Fetch brings all of them in one call.
-// It is not safe for concurrent use.
-func (c *Client) Tree(root cas.Digest) cas.Fetcher { return &wholeTree{client: c, root: root} }
+func (c *Client) Tree(root cas.Digest) cas.Fetcher {
+	return &wholeTree{client: c, root: root, got: held.New()}
+}
 
 type wholeTree struct {
 	client *Client
 	root   cas.Digest
-	got    *held.Blobs // nil before the first Fetch
+	got    *held.Blobs
+	asked  sync.Once
 }
 
 // Fetch implements cas.Fetcher. A directory that did not come with the tree is fetched by its digest: the server may
 // lack it or refuse the tree, and its bytes may differ from the canonical encoding.
 func (t *wholeTree) Fetch(ctx context.Context, ds []cas.Digest, sink func(cas.Digest, io.Reader) error) error {
-	if t.got == nil && slices.ContainsFunc(ds, func(d cas.Digest) bool { return d != cas.Empty }) {
-		t.got = held.New()
-		err := t.client.retry(ctx, func(conn grpc.ClientConnInterface) error { return t.receive(ctx, conn) })
+	if slices.ContainsFunc(ds, func(d cas.Digest) bool { return d != cas.Empty }) {
+		var err error
+		t.asked.Do(func() {
+			err = t.client.retry(ctx, func(conn grpc.ClientConnInterface) error { return t.receive(ctx, conn) })
+		})
 		if code := status.Code(err); code == codes.Unavailable || code == codes.DeadlineExceeded { // a second call would wait as long
 			return err
 		}

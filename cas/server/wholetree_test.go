@@ -6,8 +6,10 @@ import (
 	"bytes"
 	"context"
 	"errors"
+	"io"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
 
 	repb "github.com/bazelbuild/remote-apis/build/bazel/remote/execution/v2"
@@ -23,16 +25,16 @@ import (
 // tallied is a connection that counts its calls.
 type tallied struct {
 	grpc.ClientConnInterface
-	calls int
+	calls atomic.Int32
 }
 
 func (c *tallied) Invoke(ctx context.Context, method string, in, out any, o ...grpc.CallOption) error {
-	c.calls++
+	c.calls.Add(1)
 	return c.ClientConnInterface.Invoke(ctx, method, in, out, o...)
 }
 
 func (c *tallied) NewStream(ctx context.Context, d *grpc.StreamDesc, method string, o ...grpc.CallOption) (grpc.ClientStream, error) {
-	c.calls++
+	c.calls.Add(1)
 	return c.ClientConnInterface.NewStream(ctx, d, method, o...)
 }
 
@@ -68,7 +70,7 @@ func TestADeepTreeComesInOneCall(t *testing.T) {
 	for _, c := range []struct {
 		name  string
 		root  cas.Digest
-		calls int
+		calls int32
 		err   error
 	}{
 		{"a new tree", deep, 1, nil},
@@ -76,10 +78,19 @@ func TestADeepTreeComesInOneCall(t *testing.T) {
 		{"fields in another order", put(slices.Concat(link, encode("d", deep))), 2, nil},
 		{"a missing directory", put(encode("d", cas.Of([]byte("gone")))), 2, cas.ErrNotFound},
 	} {
-		conn.calls = 0
-		if _, err := cache.List(ctx, c.root, a); !errors.Is(err, c.err) || conn.calls != c.calls {
-			t.Errorf("%s: %d calls and %v, want %d and %v", c.name, conn.calls, err, c.calls, c.err)
+		conn.calls.Store(0)
+		if _, err := cache.List(ctx, c.root, a); !errors.Is(err, c.err) || conn.calls.Load() != c.calls {
+			t.Errorf("%s: %d calls and %v, want %d and %v", c.name, conn.calls.Load(), err, c.calls, c.err)
 		}
+	}
+	// A cache fetches the damaged directories of a level side by side.
+	conn.calls.Store(0)
+	walk := a.Tree(deep)
+	check(cas.Parallel(ctx, 8, slices.Repeat([]cas.Digest{deep}, 8), func(ctx context.Context, d cas.Digest) error {
+		return walk.Fetch(ctx, []cas.Digest{d}, func(cas.Digest, io.Reader) error { return nil })
+	}))
+	if n := conn.calls.Load(); n != 1 {
+		t.Errorf("fetches side by side: %d calls, want 1", n)
 	}
 	if _, err := tree.Load(ctx, f.client("b"), deep, tree.Limits{}); !errors.Is(err, cas.ErrNotFound) {
 		t.Errorf("another account: %v", err)
