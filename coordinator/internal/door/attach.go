@@ -25,6 +25,9 @@ const (
 	attachPatience = time.Second
 	// maxAttached is how many results a stream remembers having sent.
 	maxAttached = 1024
+	// maxAttaching is how many views of a stream may hold blobs at once. Others go without, so a client that reads
+	// slowly does not fill the coordinator's memory.
+	maxAttaching = 16
 )
 
 // attacher sends the small blobs of each result once on a stream, with the first view that shows the result.
@@ -33,11 +36,13 @@ type attacher struct {
 	store   cas.Store // as the account sees it
 	// sent has a channel for each result, which is closed when its blobs are on the stream.
 	sent *lru.Cache[[3]string, chan struct{}]
+	// attaching has an element for each view that holds blobs.
+	attaching chan struct{}
 }
 
 func newAttacher(account build.ID, store cas.Store) attacher {
 	sent, _ := lru.New[[3]string, chan struct{}](maxAttached) // it fails only without a size
-	return attacher{account, store, sent}
+	return attacher{account, store, sent, make(chan struct{}, maxAttaching)}
 }
 
 // send sends a view. A priced build is watched twice, and neither view overtakes the blobs.
@@ -54,6 +59,12 @@ func (a attacher) send(ctx context.Context, m *gavelv1.Watched, send func(*gavel
 	defer close(own)
 	if other, known, _ := a.sent.PeekOrAdd([3]string{string(v.Id), string(sum), string(v.Annex)}, own); known {
 		<-other
+		return send(m)
+	}
+	select {
+	case a.attaching <- struct{}{}:
+		defer func() { <-a.attaching }()
+	default:
 		return send(m)
 	}
 	lists := []cas.Digest{cas.OfSum(build.ID(sum), int64(size))}

@@ -3,6 +3,7 @@ package door
 import (
 	"bytes"
 	"slices"
+	"sync"
 	"testing"
 
 	gavelv1 "gavel/api/gavel/v1"
@@ -61,4 +62,34 @@ func TestAResultComesOnceWithItsView(t *testing.T) {
 			t.Errorf("%s: %.40q, want %.40q", c.name, got, c.want)
 		}
 	}
+}
+
+func TestAStalledStreamHoldsFewResults(t *testing.T) {
+	t.Parallel()
+	account, manifest := requester.id(), (&build.Manifest{Status: build.StatusExited}).Bytes()
+	store, sum := newRig(t).Farm.Blobs.View(account), cas.Of(manifest).Sum()
+	check(t, store.Put(t.Context(), cas.Of(manifest), bytes.NewReader(manifest)))
+	a, holds, read := newAttacher(account, store), make(chan bool), make(chan struct{})
+	var all sync.WaitGroup
+	show := func(id byte) bool {
+		v := &gavelv1.Build{Id: []byte{id}, Requester: account[:], Delivered: true, Manifest: sum[:], ManifestBytes: uint64(len(manifest))}
+		all.Go(func() {
+			_ = a.send(t.Context(), &gavelv1.Watched{Build: v}, func(m *gavelv1.Watched) error {
+				holds <- len(m.Blobs) > 0
+				<-read
+				return nil
+			})
+		})
+		return <-holds
+	}
+	for id := range byte(maxAttaching + 2) {
+		if got := show(id); got != (id < maxAttaching) {
+			t.Errorf("view %d holds blobs: %v", id, got)
+		}
+	}
+	close(read)
+	if all.Wait(); !show(255) {
+		t.Error("a view has no blobs after the client has read the others")
+	}
+	all.Wait()
 }
