@@ -26,7 +26,7 @@ const (
 
 // Memory has the small blobs that have passed through a proxy, so that its pipeline reads them without a round trip.
 // A client gets a blob from here only once, just after the farm has shown that it has the blob. All other reads go to
-// the farm, which may have lost the blob since. A nil Memory keeps nothing.
+// the farm, which may have lost the blob since. A proxy without a pipeline has a nil Memory.
 type Memory struct {
 	*held.Blobs
 	offered *lru.Cache[cas.Digest, time.Time]
