@@ -82,6 +82,7 @@ func timeBuilds(ctx context.Context, f *farms, o options) (err error) {
 			return fmt.Errorf("%w: install Debian's bazel-bootstrap, g++ and openssl", err)
 		}
 	}
+	f.line.setTrip(o.trip) // from the first packet on: see measureNear
 	doors := map[string]door{}
 	for _, w := range o.ways[1:] {
 		if doors[w.name], err = f.open(ctx, w); err != nil {
@@ -93,13 +94,14 @@ func timeBuilds(ctx context.Context, f *farms, o options) (err error) {
 		return err
 	}
 	defer func() { err = errors.Join(err, ws.shutdown()) }()
-	f.line.setTrip(shortTrip)
 	got, err := measure(ctx, o, ws, doors)
 	if err != nil {
 		return err
 	}
-	if err = got.print(os.Stdout); err == nil && f.line != nil {
-		err = measureDistant(ctx, o, ws, doors, got)
+	if f.line == nil {
+		err = got.print(os.Stdout)
+	} else {
+		err = measureNear(ctx, o, ws, doors, got)
 	}
 	if err != nil || !o.keep {
 		return err
@@ -117,20 +119,30 @@ func timeBuilds(ctx context.Context, f *farms, o options) (err error) {
 	return nil
 }
 
-// measureDistant runs the builds again with the longer round trip, and prints what that adds.
-func measureDistant(ctx context.Context, o options, ws *workspace, doors map[string]door, near results) error {
-	ws.line.setTrip(o.trip)
-	o.ways, o.warm = o.ways[1:], 0
-	far, err := measure(ctx, o, ws, doors)
-	if err != nil {
-		return err
-	}
+// measureNear runs the builds again with the short round trip, and prints what the longer one has added. The longer
+// one comes first, because gRPC keeps the windows of the fastest line that a connection has had, and TCP's BBR keeps
+// the shortest round trip for 10 s. A line that grows longer would measure only that.
+func measureNear(ctx context.Context, o options, ws *workspace, doors map[string]door, far results) (err error) {
 	var copySeconds float64
 	if slices.ContainsFunc(o.builds, func(b build) bool { return b.name == "large" }) {
 		if copySeconds, err = ws.line.copySeconds(ctx, largeBytes); err != nil {
 			return err
 		}
 		fmt.Fprintf(os.Stderr, "a plain copy takes %.1f s\n", copySeconds)
+	}
+	ws.line.setTrip(shortTrip)
+	o.ways, o.warm = o.ways[1:], 0
+	near, err := measure(ctx, o, ws, doors)
+	if err != nil {
+		return err
+	}
+	for _, b := range o.builds { // a local build does not use the line
+		at := cell{local.name, b.name}
+		near[at] = far[at]
+		delete(far, at)
+	}
+	if err := near.print(os.Stdout); err != nil {
+		return err
 	}
 	return printDistant(os.Stdout, near, far, o.trip, copySeconds)
 }
