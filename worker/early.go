@@ -83,6 +83,10 @@ func (w *workshop) deliverEarly(ctx context.Context, l assignment, r *attemptRec
 			cancel()
 		}
 	})()
+	over := make(chan struct{})
+	w.kept.early.Store(l.id, over)
+	defer close(over)
+	defer w.kept.early.Delete(l.id)
 	if err := w.sendEarly(early, to, l, r); err != nil {
 		w.log.Info("the requester waits for the verdict", "build", full(l.build), "lease", short(l.id), "why", err)
 	}

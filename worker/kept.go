@@ -37,6 +37,7 @@ type keptResults struct {
 	limit   int64 // bytes
 	stateDB records
 	log     *slog.Logger
+	early   sync.Map // by assignment whose result is being delivered early: a channel that is closed at the end
 
 	// mu is held while the worker chooses a stored result to offer in a bid, and while tidy chooses results
 	// and deletes their records. Otherwise tidy could delete a result that a bid has just offered.

@@ -57,6 +57,13 @@ func (d *deliverer) Upload(ctx context.Context, u upload) error {
 			defer heartbeat{diskBound{d.cluster, d.disk}, d.log}.start(ctx, u.build, u.assignment, r.LeaseMillis, true)()
 		}
 	}
+	if over, runs := d.kept.early.Load(u.assignment); runs { // otherwise a large output would cross the line twice
+		select {
+		case <-over.(chan struct{}):
+		case <-ctx.Done():
+			return ctx.Err()
+		}
+	}
 	release, err := d.slots.take(ctx)
 	if err != nil {
 		return err
