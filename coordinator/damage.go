@@ -179,7 +179,7 @@ func (n *node) openEngine(ctx context.Context, store string) (db *kv.DB, err err
 		damage = &kv.Damage{Path: dir, Why: errors.New("it is missing")}
 	}
 	if damage == nil {
-		if db, err = kv.Open(dir, kv.Options{Log: n.log}); !errors.As(err, &damage) {
+		if db, err = kv.Open(dir, kv.Options{Log: n.log, Synced: n.in.Synced}); !errors.As(err, &damage) {
 			return db, err
 		}
 	}
@@ -192,7 +192,7 @@ func (n *node) openEngine(ctx context.Context, store string) (db *kv.DB, err err
 	if err != nil {
 		return nil, fmt.Errorf("%w; setting it aside: %w", damage, err)
 	}
-	return kv.Open(dir, kv.Options{Log: n.log})
+	return kv.Open(dir, kv.Options{Log: n.log, Synced: n.in.Synced})
 }
 
 // mendStore fills the store while a damaged engine is set aside, and restarts the node if the engine is found damaged

@@ -28,6 +28,7 @@ func (n *node) openAnswers() error {
 	if err != nil {
 		return err
 	}
+	book.Synced = n.in.Synced
 	n.onStop(book.Close)
 	n.answers = &answers.Server{Book: book}
 	return nil

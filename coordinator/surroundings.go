@@ -33,6 +33,8 @@ type Surroundings struct {
 	OpenBucket func(at remote.Address, recordUse time.Duration) (remote.Service, error)
 	// Applied is called after each entry, in order and with the state locked.
 	Applied func(fsm *raftfsm.FSM, a raftfsm.Applied)
+	// Synced is called after each write to the store's engine or to the record of answers that has waited for the disk.
+	Synced func()
 }
 
 // dialing returns the option for connections to other coordinators.

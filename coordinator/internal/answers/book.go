@@ -80,6 +80,8 @@ func hourOf(wallMillis int64) []byte {
 
 // Book is a coordinator's file of the cache hits and the answers before their verdict that it gave.
 type Book struct {
+	Synced func() // unless nil, it is called after each flush that writes; set it before the first use
+
 	db      *bbolt.DB
 	begun   time.Time  // see bucketBegun
 	writing sync.Mutex // held by flush, so that all who wait share the next write
@@ -194,6 +196,9 @@ func (b *Book) flush() error {
 	err := b.db.Update(func(tx *bbolt.Tx) error {
 		return errors.Join(put(tx.Bucket(bucketGiven), all), writeEntries(tx, entries), putUploads(tx.Bucket(bucketUploads), uploads), putRows(tx.Bucket(bucketRows), rows))
 	})
+	if b.Synced != nil {
+		b.Synced()
+	}
 	if err == nil {
 		return nil
 	}

@@ -36,6 +36,8 @@ type Options struct {
 	Log *slog.Logger
 	// FS has the engine's files. Nil means those of the operating system.
 	FS vfs.FS
+	// Synced is called after each write that has waited for the disk. It may be nil.
+	Synced func()
 }
 
 // DB is an open engine. It is safe for concurrent use.

@@ -48,6 +48,9 @@ func (db *DB) commit(changes []change, sync bool) error {
 	if err != nil {
 		return fmt.Errorf("writing to the store %s: %w", db.dir, err)
 	}
+	if sync && db.options.Synced != nil {
+		db.options.Synced()
+	}
 	db.dead.count(changes)
 	return nil
 }

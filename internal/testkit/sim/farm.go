@@ -70,6 +70,7 @@ type farm struct {
 	early   bool          // whether the private pool gives results before the verdict
 	given   atomic.Int64  // how many builds it gave such a result of
 	admin   party
+	meter   meter
 }
 
 // node is a coordinator with its machine.
@@ -260,7 +261,11 @@ func (n *node) start() {
 			}
 			n.mu.Unlock()
 			n.farm.history.applied(n.name, a)
+			if n == n.farm.nodes[0] {
+				n.farm.meter.applied(a)
+			}
 		},
+		Synced: func() { n.farm.meter.storeSyncs.Add(1) },
 	}
 	go func() {
 		defer close(ended)

@@ -20,6 +20,7 @@ type weather struct {
 	cut   bool          // nothing arrives until the link is mended
 	delay time.Duration // beyond the usual
 	loss  float64       // share of writes that are lost and sent again, as TCP does
+	speed int           // bytes a second for each connection; 0 is no limit
 }
 
 // network connects hosts by streams of bytes. Hosts are named by their addresses. Its streams
@@ -28,6 +29,7 @@ type weather struct {
 type network struct {
 	closed  sync.Map     // addresses whose ports refuse connections
 	written atomic.Int64 // bytes, on all connections
+	far     atomic.Int64 // of those, on links of limited speed
 
 	mu        sync.Mutex // guards what follows
 	random    *rand.Rand

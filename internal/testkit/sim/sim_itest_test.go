@@ -10,7 +10,6 @@ import (
 	"runtime"
 	"strings"
 	"testing"
-	"testing/synctest"
 
 	"gavel/internal/testkit/part"
 )
@@ -51,25 +50,6 @@ func TestFarms(t *testing.T) {
 	}
 }
 
-// inBubble runs a simulation in simulated time, with an empty directory.
-func inBubble(t *testing.T, run func(t *testing.T, dir string)) {
-	dir, err := os.MkdirTemp(memory(), "gavel-sim-")
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer os.RemoveAll(dir)
-	ended := false
-	defer func() {
-		if r := recover(); r != nil && !(ended && onlyForgotten()) {
-			panic(r)
-		}
-	}()
-	synctest.Test(t, func(t *testing.T) {
-		defer func() { ended = true }()
-		run(t, dir)
-	})
-}
-
 func simulate(t *testing.T, seed uint64) {
 	var faults []string
 	inBubble(t, func(t *testing.T, dir string) {
@@ -91,27 +71,4 @@ func simulate(t *testing.T, seed uint64) {
 		}
 		t.Logf("%d builds and %d of %d actions, of which %d in shifts, %d results before the verdict, %d faults, %d entries in %v of simulated time: %v", r.Builds, r.Settled-r.Builds, r.Actions, r.Shifted, r.Early, r.Faults, r.Entries, r.Took, r.Verdicts)
 	})
-}
-
-// memory is a directory in memory, where there is one.
-func memory() string {
-	if info, err := os.Stat("/dev/shm"); err == nil && info.IsDir() {
-		return "/dev/shm"
-	}
-	return ""
-}
-
-// onlyForgotten reports whether nothing is left of the simulation but goroutines that libraries forget. gRPC does so
-// now and then when a connection is closed while it is being made. Raft leaves a future unanswered when it shuts down.
-func onlyForgotten() bool {
-	stacks := make([]byte, 16<<20)
-	stacks = stacks[:runtime.Stack(stacks, true)]
-	for one := range strings.SplitSeq(string(stacks), "\n\n") {
-		first, _, _ := strings.Cut(one, "\n")
-		forgotten := strings.Contains(one, "grpcsync.NewCallbackSerializer") || strings.Contains(one, "consensus.(*Node).await.func1")
-		if strings.Contains(first, "synctest bubble") && !forgotten {
-			return false
-		}
-	}
-	return true
 }

@@ -18,7 +18,8 @@ type stream struct {
 
 	mu      sync.Mutex // guards what follows
 	flight  []segment
-	held    int // bytes in flight
+	held    int       // bytes in flight
+	free    time.Time // when a link of limited speed has sent all earlier writes
 	ended   bool
 	err     error         // of both reads and writes, at once
 	changed chan struct{} // closed at the next change
@@ -44,6 +45,7 @@ func (s *stream) change(fn func()) {
 
 func (s *stream) write(p []byte, d *deadline) (int, error) {
 	for {
+		w, _ := s.net.look(s.way)
 		s.mu.Lock()
 		changed := s.changed
 		switch {
@@ -55,6 +57,11 @@ func (s *stream) write(p []byte, d *deadline) (int, error) {
 			return 0, io.ErrClosedPipe
 		case s.held < windowBytes:
 			at := time.Now().Add(s.net.travel(s.way))
+			if w.speed > 0 {
+				s.net.far.Add(int64(len(p)))
+				takes := max(0, time.Until(s.free)) + time.Duration(len(p))*time.Second/time.Duration(w.speed)
+				s.free, at = time.Now().Add(takes), at.Add(takes)
+			}
 			if n := len(s.flight); n > 0 && s.flight[n-1].at.After(at) {
 				at = s.flight[n-1].at
 			}

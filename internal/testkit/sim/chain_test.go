@@ -1,0 +1,138 @@
+package sim
+
+import (
+	"flag"
+	"fmt"
+	"os"
+	"os/exec"
+	"slices"
+	"testing"
+	"time"
+
+	"gavel/internal/testkit/part"
+)
+
+var chainsHere = flag.Bool("chains-here", false, "count the steps of chains in this process")
+
+// chain is a case of the test.
+type chain struct {
+	name          string
+	way           way
+	inputs, depth int
+	most          steps // of one action; lower a number when a change saves a step
+}
+
+// manyInputs is the size of the large tree. The digests of 5,000 inputs fill the line for most of one more round trip.
+var manyInputs = part.Runs(5000, 300)
+
+// The aims for round trips are 10, 10, 12, the proxy's and 2 more, and 7.
+var chains = []chain{
+	{"proxy", way{pool: poolHouse}, 1, 3, steps{9, 11, 48, 3}},
+	{"token", way{pool: poolHouse, token: true}, 1, 3, steps{8, 11, 48, 3}},
+	{"rate pool", way{pool: poolRate}, 1, 3, steps{9, 11, 42, 3}},
+	{"large tree", way{pool: poolHouse}, manyInputs, 12, steps{9 + int64(manyInputs/5000), 11, 66, 3}},
+	{"direct", way{pool: poolHouse, token: true, early: true}, 1, 3, steps{6, 0, 31, 0}}, // last, because its rebuilds run at any later time
+}
+
+const (
+	smallBytes, largeBytes = 100, 12 << 20 // of outputs
+	// mostIdle is for how many round trips a large output may leave the line idle, on both hops together. Windows grow
+	// in that time. The aim of 1.3 times a plain copy allows 52 for 200 MB at 60 ms.
+	mostIdle = 32
+)
+
+// The waiting chain once became a third slower, and no test noticed. See "Counted steps" in docs/guides/TESTING.md.
+func TestStepsOfAChainedAction(t *testing.T) {
+	if !*chainsHere { // libraries keep things for later that belong to one simulated time
+		out, err := exec.CommandContext(t.Context(), os.Args[0], "-test.run", "^"+t.Name()+"$", "-test.v", "-test.timeout", "5m", "-chains-here").CombinedOutput()
+		if t.Logf("%s", out); err != nil {
+			t.Error(err)
+		}
+		return
+	}
+	seed := part.Seed(t)
+	inBubble(t, func(t *testing.T, dir string) {
+		err := inSites(dir, seed, len(chains)+1, func(s *sites) {
+			checkLargeOutput(t, s, len(chains))
+			for account, c := range chains {
+				c.check(t, s, account)
+			}
+		})
+		if err != nil {
+			t.Error(err)
+		}
+	})
+}
+
+func (c chain) check(t *testing.T, s *sites, account int) {
+	all, err := c.run(s, account)
+	if err != nil {
+		t.Errorf("%s: %v", c.name, err)
+		return
+	}
+	rank := len(all) / 2 // timers add a step to some actions, and two steps sometimes share one write
+	if c.way.early {
+		rank = 0 // rebuilds begin whenever the real machine is idle
+	}
+	for kind, most := range c.most {
+		var counts []int64
+		for _, one := range all {
+			counts = append(counts, one[kind])
+		}
+		slices.Sort(counts)
+		got := counts[rank]
+		t.Logf("%s: %d %s, of %v", c.name, got, stepNames[kind], counts)
+		if got > most {
+			t.Errorf("%s: an action takes %d %s, want at most %d", c.name, got, stepNames[kind], most)
+		} else if got < most/2 {
+			t.Errorf("%s: only %d %s are counted: mend the counter, or lower the limit of %d", c.name, got, stepNames[kind], most)
+		}
+	}
+}
+
+// run returns the steps of some actions. It leaves out the first, which finds empty caches.
+func (c chain) run(s *sites, account int) ([]steps, error) {
+	ctx, conn, err := s.connect(account, c.way)
+	if err != nil {
+		return nil, err
+	}
+	b, all := newBazel(conn, c.inputs, c.depth), make([]steps, 6)
+	for i := range all {
+		if all[i], err = s.count(func() error { return b.next(ctx, smallBytes) }); err != nil {
+			return nil, fmt.Errorf("action %d: %w", i+1, err)
+		}
+		if c.way.early { // otherwise the build that records this action would count for the next
+			time.Sleep(2 * time.Second)
+		}
+	}
+	return all[1:], nil
+}
+
+// checkLargeOutput compares the time that a large output adds to an action with the time that the line needs for its
+// two hops: from the builder to a coordinator, and from there to a proxy. The builder once uploaded the output twice,
+// if the verdict came during its early delivery.
+func checkLargeOutput(t *testing.T, s *sites, account int) {
+	ctx, conn, err := s.connect(account, way{pool: poolHouse})
+	if err != nil {
+		t.Error(err)
+		return
+	}
+	b := newBazel(conn, 1, 3)
+	var took []time.Duration
+	before := s.farm.net.far.Load()
+	for _, size := range []int{smallBytes, smallBytes, largeBytes} {
+		began := time.Now()
+		if err := b.next(ctx, size); err != nil {
+			t.Errorf("an output of %d bytes: %v", size, err)
+			return
+		}
+		took = append(took, time.Since(began))
+	}
+	if crossed := s.farm.net.far.Load() - before; crossed > 2*largeBytes+largeBytes/10 {
+		t.Errorf("%d bytes crossed the line for an output of %d, want two copies", crossed, largeBytes)
+	}
+	idle := int((took[2] - took[1] - 2*largeBytes*time.Second/lineSpeed) / trip)
+	if t.Logf("a large output leaves the line idle for %d round trips", idle); idle < 0 || idle > mostIdle {
+		t.Errorf("want 0 to %d", mostIdle)
+	}
+}
