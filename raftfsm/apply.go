@@ -48,8 +48,7 @@ func (s *State) applyEntry(index uint64, data []byte) Applied {
 // conclude finishes applying an entry. It adds the entry's record to the hash chain, updates the state
 // hash, and ends the epoch if the epoch has reached a limit.
 func (s *State) conclude(index uint64, data []byte, outcomes []build.Outcome) Applied {
-	debts := s.participants.incurred
-	s.participants.incurred = nil
+	debts := s.participants.takeIncurred()
 	if s.rehearsed {
 		s.evidence.certifyNext()
 		s.forgetTouched()

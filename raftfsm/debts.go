@@ -79,3 +79,10 @@ func (ps *participants) reduceDebt(worker ID, paid escrow.Credits) {
 func (ps *participants) codeDebts(c *wire.Coder) {
 	codeByID(c, &ps.debts, build.MaxWorkers*MaxPools, func(d *debt) ID { return d.Worker })
 }
+
+// takeIncurred returns the debts of the current entry, and forgets them.
+func (ps *participants) takeIncurred() []escrow.Booking {
+	debts := ps.incurred
+	ps.incurred = nil
+	return debts
+}
