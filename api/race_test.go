@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"google.golang.org/grpc"
+	"google.golang.org/grpc/connectivity"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 	"google.golang.org/grpc/test/bufconn"
@@ -81,6 +82,27 @@ func TestWhoIsGoneCostsNoTime(t *testing.T) {
 		}
 		if took := time.Since(began); took != 0 {
 			t.Errorf("it took %v", took)
+		}
+	})
+}
+
+// gRPC can finish a call on a connection whose state is still Connecting. That connection is not broken.
+func TestAConnectionMayAnswerBeforeItIsCalledReady(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n := network{}
+		n.serve(t, "a")
+		slowly := func(ctx context.Context, address string) (net.Conn, error) {
+			time.Sleep(time.Millisecond)
+			return n.dial(ctx, address)
+		}
+		f := newFailover([]string{"passthrough:///a:7300"}, time.Second, slowly, func(ctx context.Context, l *link) error {
+			l.Connect()
+			l.WaitForStateChange(ctx, connectivity.Idle)
+			return nil
+		})
+		defer f.close()
+		if _, _, _, err := f.pick(t.Context(), "", nil, infoTimeout); err != nil {
+			t.Error(err)
 		}
 	})
 }
