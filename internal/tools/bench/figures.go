@@ -9,7 +9,7 @@ import (
 	"strings"
 )
 
-// promised are the Go benchmarks behind docs/reference/PERFORMANCE.md. What is not listed promises nothing.
+// promised are the Go benchmarks that make bench runs. docs/reference/PERFORMANCE.md has the figures that users decide by.
 var promised = []struct{ dir, pattern, runs string }{
 	{"raftfsm", "Apply", "5x"},
 	{"raftfsm", "Batch", "3x"},
