@@ -72,8 +72,8 @@
 //
 // # Why it does not weaken the sandbox
 //
-// PID 1 uses ptrace and process_vm_writev itself, so the filter that refuses them must not
-// apply to PID 1. The launcher installs that filter for the command; the notifying filter
+// PID 1 uses ptrace and process_vm_writev itself, and is undumpable, so the command cannot
+// use them on it. The launcher installs the caller's filter for the command; the notifying filter
 // only picks calls. PID 1 reads a tracee's registers, its stack at exec, the two numbers of
 // a wait and the three or four times of a file. It trusts none of them: the search of the
 // stack is bounded, and at an address that it was given it only reads at most 64 bytes or

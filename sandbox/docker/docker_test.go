@@ -270,3 +270,11 @@ func TestRetryDoesNotRepeatACallThatHangs(t *testing.T) {
 		}
 	})
 }
+
+func TestKernelsWhoseTracersPassFilters(t *testing.T) {
+	for version, want := range map[string]bool{"3.10.0-1160.el7.x86_64": true, "4.7.10": true, "4.8.0": false, "4.19.0-6-amd64": false, "6.1.0": false} {
+		if got := tracersPassFilters(version); got != want {
+			t.Errorf("%s: %v, want %v", version, got, want)
+		}
+	}
+}

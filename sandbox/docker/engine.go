@@ -113,6 +113,7 @@ func weaknesses(info system.Info) []string {
 		{!hasSecurity(info, "seccomp"), "the Docker engine filters no system calls (no seccomp)"},
 		{!info.MemoryLimit, "the Docker engine cannot limit memory"},
 		{info.MemoryLimit && !info.SwapLimit, "the Docker engine cannot limit swap: commands may use swap beyond their memory limit"},
+		{tracersPassFilters(info.KernelVersion), "the Docker engine runs on a Linux before 4.8, where a debugger can get around the filter of system calls"},
 		{!info.PidsLimit, "the Docker engine cannot limit processes"},
 		{!info.CPUCfsQuota, "the Docker engine cannot limit CPU time"},
 		{containerdImages(info), sandboxnote.Containerd},
@@ -164,4 +165,11 @@ func (r *Runner) retry(ctx context.Context, what string, call func(context.Conte
 			return ctx.Err()
 		}
 	}
+}
+
+// tracersPassFilters reports whether a kernel lets a tracer change a system call after seccomp has judged it.
+func tracersPassFilters(version string) bool {
+	var major, minor int
+	_, err := fmt.Sscanf(version, "%d.%d", &major, &minor)
+	return err == nil && (major < 4 || major == 4 && minor < 8)
 }

@@ -21,7 +21,7 @@ const askKernel = "GAVEL_TEST_ASK_KERNEL"
 // callKernel is the command of TestTheKernelFilters.
 func callKernel() {
 	for _, c := range [][4]uintptr{
-		{unix.SYS_CLONE3}, {600}, {unix.SYS_IO_URING_SETUP}, {unix.SYS_PTRACE}, {unix.SYS_BPF}, {unix.SYS_KEYCTL},
+		{unix.SYS_CLONE3}, {600}, {unix.SYS_IO_URING_SETUP}, {unix.SYS_PIDFD_GETFD}, {unix.SYS_BPF}, {unix.SYS_KEYCTL},
 		{unix.SYS_SOCKET, unix.AF_ALG, unix.SOCK_SEQPACKET}, {unix.SYS_SOCKET, unix.AF_VSOCK, unix.SOCK_STREAM},
 		{unix.SYS_SOCKET, unix.AF_NETLINK, unix.SOCK_RAW, unix.NETLINK_ROUTE}, {unix.SYS_SOCKET, unix.AF_UNIX, unix.SOCK_STREAM},
 		{unix.SYS_PERSONALITY, 0xffffffff},

@@ -74,8 +74,8 @@ func namespaces(network bool) []specs.LinuxNamespace {
 	return list
 }
 
-// filterFor returns the filter of system calls. If the command has its own clock, the
-// filter allows its first process to trace it.
+// filterFor returns the filter of system calls. If the command has its own clock, it is
+// that of a supervisor.
 func (r *Runner) filterFor(s sandbox.Spec) *specs.LinuxSeccomp {
 	if s.Variation.Clock != nil {
 		return r.tracing

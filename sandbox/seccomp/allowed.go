@@ -53,4 +53,6 @@ var allowedCalls = []uint32{
 	unix.SYS_SETREGID, unix.SYS_SETRESGID, unix.SYS_SETRESUID, unix.SYS_SETREUID, unix.SYS_SETRLIMIT, unix.SYS_SETSID, unix.SYS_SETUID,
 	unix.SYS_SET_TID_ADDRESS, unix.SYS_SIGALTSTACK, unix.SYS_SYSINFO, unix.SYS_TGKILL, unix.SYS_TKILL, unix.SYS_UNAME, unix.SYS_WAIT4,
 	unix.SYS_WAITID,
+	// Debuggers. The kernel checks these like /proc/PID/mem, so they reach only the command's own processes.
+	unix.SYS_PROCESS_VM_READV, unix.SYS_PROCESS_VM_WRITEV,
 }

@@ -98,6 +98,11 @@ var families = [][]Condition{
 	{{0, whole, unix.AF_NETLINK}, {2, whole, unix.NETLINK_ROUTE}},
 }
 
+// oldSetOptions is another number of PTRACE_SETOPTIONS on amd64.
+const oldSetOptions = 21
+
+var stopAtExit = Condition{3, unix.PTRACE_O_TRACEEXIT, unix.PTRACE_O_TRACEEXIT}
+
 var judgements = []Judgement{
 	{Call: unix.SYS_CLONE, Cases: [][]Condition{{{0, newNamespaces, 0}}}},
 	// These type or paste text into the worker's terminal.
@@ -106,6 +111,11 @@ var judgements = []Judgement{
 	// other processes wait that open it. Builds need no leases. F_SETPIPE_SZ: a larger pipe
 	// uses memory that polling cannot see. Programs must expect that a kernel refuses it.
 	{Call: unix.SYS_FCNTL, Deny: true, Cases: [][]Condition{{{1, whole, unix.F_SETLEASE}}, {{1, whole, unix.F_SETPIPE_SZ}}}},
+	// A process that stops at its exit waits for its tracer, and SIGKILL does not end that. Two
+	// that traced each other would stay, with their memory, until the machine restarts.
+	{Call: unix.SYS_PTRACE, Deny: true, Cases: [][]Condition{
+		{{0, whole, unix.PTRACE_SEIZE}, stopAtExit}, {{0, whole, unix.PTRACE_SETOPTIONS}, stopAtExit}, {{0, whole, oldSetOptions}, stopAtExit},
+	}},
 	{Call: unix.SYS_SOCKET, Cases: families},
 	{Call: unix.SYS_SOCKETPAIR, Cases: families},
 	{Call: unix.SYS_PERSONALITY, Cases: [][]Condition{

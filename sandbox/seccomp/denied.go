@@ -3,7 +3,7 @@ package seccomp
 import "golang.org/x/sys/unix"
 
 // deniedCalls fail with EPERM on every architecture. They are about mounts, namespaces and
-// roots; other processes' memory; kernel keys; modules, time and the machine's name; and
+// roots; other processes' pages; kernel keys; modules, time and the machine's name; and
 // large interfaces that builds do not need and that exploits often use.
 // TestEveryCallIsDecided checks that each call is on a list.
 var deniedCalls = []uint32{
@@ -19,11 +19,9 @@ var deniedCalls = []uint32{
 	unix.SYS_SETDOMAINNAME,
 }
 
-// supervisorCalls are denied to commands. They are allowed to a first process that gives
-// its command another clock, because it has to trace the command and access its memory.
-var supervisorCalls = []uint32{
-	unix.SYS_PTRACE, unix.SYS_PROCESS_VM_READV, unix.SYS_PROCESS_VM_WRITEV, unix.SYS_PIDFD_GETFD,
-}
+// supervisorCalls are denied to commands, and allowed to a first process that gives its
+// command another clock.
+var supervisorCalls = []uint32{unix.SYS_PIDFD_GETFD}
 
 // absentCalls fail with ENOSYS, like calls that are newer than this list, so that libraries
 // use older ones: clone instead of clone3, whose flags a filter cannot read, and /proc,

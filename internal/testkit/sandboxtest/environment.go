@@ -94,6 +94,7 @@ func environment(t *testing.T, h *harness) {
 
 // isolation checks what a command must not see or do.
 func isolation(t *testing.T, h *harness) {
+	t.Run("tracing", func(t *testing.T) { tracing(t, h) })
 	t.Run("privileges", func(t *testing.T) {
 		o := h.script(t, "grep -E '^(Cap|NoNewPrivs|Seccomp:|Groups)' /proc/self/status")
 		const none = "\t0000000000000000\n"

@@ -44,7 +44,7 @@ func Main() {
 	}
 	settleThreads()
 	// The command runs as the same user. Because this process is undumpable, its
-	// descriptors in /proc belong to root, and the command cannot write a report.
+	// descriptors in /proc belong to root, and the command can neither trace it nor write a report.
 	if err := unix.Prctl(unix.PR_SET_DUMPABLE, 0, 0, 0, 0); err != nil {
 		fail(fmt.Errorf("making the first process undumpable: %w", err))
 	}
@@ -219,8 +219,8 @@ func startPlainly(o Order, file string, files [3]uintptr) (func() (syscall.WaitS
 	return func() (syscall.WaitStatus, error) { return reap(pid) }, err
 }
 
-// startWithClock also installs the strict filter for the command, because the container's
-// filter allows ptrace so that this process can trace.
+// startWithClock also installs the strict filter for the command, because the container has
+// that of a supervisor.
 func startWithClock(o Order, file string, files [3]uintptr) (func() (syscall.WaitStatus, error), error) {
 	tree, err := clock.Start(o.Time, clock.Command{
 		Program: file, Argv: o.Argv, Env: o.Env, Files: files, Filter: seccomp.Program(),
@@ -237,7 +237,8 @@ func startWithClock(o Order, file string, files [3]uintptr) (func() (syscall.Wai
 	}, nil
 }
 
-// reap waits for every child that ends, until pid ends.
+// reap waits for every child that ends, until pid ends. A child that calls PTRACE_TRACEME has its stops
+// reported here, too. It stays stopped, as below any parent that is no debugger.
 func reap(pid int) (syscall.WaitStatus, error) {
 	for {
 		var status syscall.WaitStatus
@@ -246,7 +247,7 @@ func reap(pid int) (syscall.WaitStatus, error) {
 		case errors.Is(err, unix.EINTR):
 		case err != nil:
 			return 0, fmt.Errorf("waiting for the command: %w", err)
-		case got == pid:
+		case got == pid && !status.Stopped():
 			return status, nil
 		}
 	}

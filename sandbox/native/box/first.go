@@ -174,7 +174,7 @@ func enter(p *Plan) error {
 	if err := unix.Prctl(unix.PR_SET_NAME, uintptr(unsafe.Pointer(&name[0])), 0, 0, 0); err != nil {
 		return &setupError{"naming this process", err}
 	}
-	// No other process of this user may read or write this one's memory.
+	// No other process of this user may trace this one, or read or write its memory.
 	if err := unix.Prctl(unix.PR_SET_DUMPABLE, 0, 0, 0, 0); err != nil {
 		return &setupError{"making this process undumpable", err}
 	}

@@ -184,11 +184,12 @@ func inGrace() bool {
 	return err == nil && string(body[:n]) == GraceMessage
 }
 
-// reap collects every process that ends, as a first process must, until the command ends.
+// reap collects every process that ends, as a first process must, until the command ends. A child that
+// calls PTRACE_TRACEME has its stops reported here, too. It stays stopped, as below any parent that is no debugger.
 func reap(command int) (st syscall.WaitStatus, err error) {
 	for {
 		pid, err := syscall.Wait4(-1, &st, 0, nil)
-		if err != nil && err != syscall.EINTR || pid == command {
+		if err != nil && err != syscall.EINTR || pid == command && !st.Stopped() {
 			return st, err
 		}
 	}
