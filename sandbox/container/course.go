@@ -11,6 +11,7 @@ import (
 
 	"gavel/sandbox"
 	"gavel/sandbox/container/pid1"
+	"gavel/sandbox/internal/reached"
 )
 
 // ErrUndead is returned by Watch if the container is still alive some time after SIGKILL.
@@ -29,6 +30,8 @@ type Course struct {
 	// OutOfMemory is set if the runner itself saw that the kernel killed a process for
 	// memory.
 	OutOfMemory bool
+	// Refused is set if the runner itself saw that a process or thread could not start.
+	Refused bool
 	// First returns the machine's id of PID 1, if the runner knows it. It must be set before Watch if the Spec has Started.
 	First func() (pid int, ok bool)
 
@@ -154,6 +157,12 @@ func (c *Course) Result(oomKilled func() bool, drained error, how string) (sandb
 		return sandbox.Result{}, Unavailable(fmt.Errorf("the connection to the container broke: %w", drained))
 	default:
 		return sandbox.Result{}, Unavailable(fmt.Errorf("the container was stopped from outside before its command ended (it exited %s)%s", how, c.stray()))
+	}
+	if c.Refused || rep.Refused {
+		res.Note(reached.Pids(c.spec.Limits.Pids))
+	}
+	if rep.Full {
+		res.Note(reached.Disk(c.spec.Limits.DiskBytes))
 	}
 	return res, nil
 }

@@ -13,6 +13,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"gavel/sandbox/internal/reached"
 	"gavel/sandbox/oom"
 )
 
@@ -103,6 +104,8 @@ type group struct {
 	dirs  []string // the group's directories, which remove deletes
 	procs []int    // descriptors of cgroup.procs; a process joins by writing "0" to them
 	kills oom.Group
+	// refusals counts the processes that earlier commands could not start. The kernel's count cannot be reset.
+	refusals int64
 }
 
 // setting is one limit. If it is optional, the kernel may not have it.
@@ -194,6 +197,16 @@ func (g *group) oomKilled() (bool, error) {
 		err = oom.ErrAbove
 	}
 	return kills == oom.Own, err
+}
+
+// refused returns whether the group could not start a process or thread since the last call.
+func (g *group) refused() bool {
+	dir, before := g.dirs[0], g.refusals
+	if !g.owner.unified {
+		dir = g.dirs[slices.Index(controllers, "pids")]
+	}
+	g.refusals = reached.Refusals(dir)
+	return g.refusals > before
 }
 
 // forget makes oomKilled say nothing about the commands so far. It returns false if that is

@@ -10,6 +10,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"gavel/sandbox"
+	"gavel/sandbox/internal/reached"
 	"gavel/sandbox/native/box"
 )
 
@@ -21,6 +22,15 @@ func (c *command) result(ctx context.Context, s sandbox.Spec, log *sandbox.Cappe
 	}
 	if err := c.judge(&res, s, log); err != nil {
 		return sandbox.Result{}, err
+	}
+	switch {
+	case c.refused:
+		res.Note(reached.Pids(s.Limits.Pids))
+	case c.end != nil && c.end.Code != 0 && c.end.Begun >= s.Limits.Pids: // nothing counts what RLIMIT_NPROC refuses
+		res.Note(reached.MaybePids(s.Limits.Pids))
+	}
+	if c.end != nil && c.end.Full {
+		res.Note(reached.Disk(s.Limits.DiskBytes))
 	}
 	if err := res.Collect(ctx, c.work, s); err != nil {
 		return sandbox.Result{}, err

@@ -276,3 +276,14 @@ func TestStreamsInAKeptBox(t *testing.T) {
 		t.Errorf("%+v, then %+v", res, next)
 	}
 }
+
+func TestALimitIsNamedOnlyToTheCommandThatReachedIt(t *testing.T) {
+	r := newRunner(t)
+	few := func(s *sandbox.Spec) { s.Limits.Pids = 5 }
+	const many = "for i in $(seq 50); do sleep 100 & done"
+	for i, script := range []string{many, "exit 1", many} {
+		if _, res := accountShell(t, r, "a", script, few); strings.Contains(res.Detail, "limit of 5 processes") != (script == many) {
+			t.Errorf("command %d, %s: %q", i, script, res.Detail)
+		}
+	}
+}

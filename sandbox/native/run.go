@@ -146,6 +146,7 @@ func (r *Runner) attempt(ctx context.Context, plan *box.Plan, s sandbox.Spec, k 
 	if c.raise(); err != nil {
 		return res, err
 	}
+	c.refused = c.group != nil && c.group.refused() // also without a result, because the box may be kept
 	if err := ctx.Err(); err != nil {
 		return res, err
 	}
@@ -169,6 +170,7 @@ type command struct {
 	work      *os.File    // WorkRoot inside the sandbox; nil before the box is ready
 	end       *box.Report // how the command ended; nil if it was killed with the box
 	sigkilled bool        // the first process ended by SIGKILL, from anyone
+	refused   bool        // its cgroup could not start a process or thread
 	setup     time.Duration
 	timedOut  atomic.Bool
 

@@ -15,6 +15,7 @@ import (
 	"gavel/sandbox/container"
 	"gavel/sandbox/container/pid1"
 	"gavel/sandbox/internal/priority"
+	"gavel/sandbox/internal/reached"
 	"gavel/sandbox/oom"
 )
 
@@ -85,6 +86,7 @@ func (p *process) execute(ctx context.Context, order pid1.Order, uid int) (_ san
 			return sandbox.Result{}, container.Unavailable(oom.ErrAbove)
 		}
 		p.course.OutOfMemory = kills == oom.Own
+		p.course.Refused = slices.ContainsFunc(mounts.groups(p.r.cgroup(p.run)), func(dir string) bool { return reached.Refusals(dir) > 0 })
 	}
 	return p.course.Result(func() bool { return false }, drainErr, "without a report from its first process")
 }

@@ -1,6 +1,7 @@
 package frontend
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"errors"
@@ -80,7 +81,12 @@ func remarksOn(a pipeline.Answer) string {
 	}
 	switch r := a.Result; {
 	case a.Manifest.Status == build.StatusTimeout:
-		text += fmt.Sprintf("The command was stopped at its time limit of %v\n", time.Duration(a.Of.Action.TimeoutMillis)*time.Millisecond)
+		text += fmt.Sprintf("The command was stopped at its time limit of %v: raise the action's own timeout, such as a test's, "+
+			"or if it has none the platform property default-timeout\n", time.Duration(a.Of.Action.TimeoutMillis)*time.Millisecond)
+	case a.Manifest.Status == build.StatusOOM:
+		text += "The command ran out of memory: raise its limit with the platform property memory\n"
+	case r.ExitCode != 0 && (wantsRoom(r.StdoutRaw) || wantsRoom(r.StderrRaw)): // a worker sees no full disk if the command has cleaned up
+		text += "If the command has filled /build or /tmp, the platform property disk gives it more room\n"
 	case r.ExitCode != 0 && (wantsNetwork(r.StdoutRaw) || wantsNetwork(r.StderrRaw)):
 		text += "Builds see no network: what an action needs must be among its inputs\n"
 	case r.ExitCode == 0 && a.Of.Action.Test:
@@ -88,6 +94,9 @@ func remarksOn(a pipeline.Answer) string {
 	}
 	return text
 }
+
+// wantsRoom reports whether a command's output speaks of a full disk. Only advice depends on it.
+func wantsRoom(log []byte) bool { return bytes.Contains(log, []byte("No space left on device")) }
 
 // whereToLook says where a person finds more about a build, or a row of it. Bazel prints it if the action fails.
 func (s *Session) whereToLook(id build.ID, row int, m *repb.RequestMetadata) string {

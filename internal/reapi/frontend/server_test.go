@@ -70,6 +70,12 @@ func TestHowExecutionsFail(t *testing.T) {
 		if wantCode(r.T, "a time limit", status.ErrorProto(late.Status), codes.DeadlineExceeded); late.Result == nil {
 			r.Error("a time limit gives no result")
 		}
+		if !strings.Contains(late.Message, "property default-timeout") {
+			r.Errorf("a time limit has the message %q", late.Message)
+		}
+		if got := r.run(r.Context(), job{Name: "No space left on device", Exit: 1}); !strings.Contains(got.Message, "property disk") {
+			r.Errorf("a full disk has the message %q", got.Message)
+		}
 		const offline = "Could not resolve host" // a job prints its name
 		if got := r.run(r.Context(), job{Name: offline, Exit: 6}); got.Status != nil || got.Result.ExitCode != 6 || !strings.Contains(got.Message, "no network") {
 			r.Errorf("a command that wants the network: %v", got)

@@ -117,6 +117,9 @@ func limits(t *testing.T, h *harness) {
 		if strings.Contains(o.log, "all started") || o.Status != sandbox.Exited || o.ExitCode == 0 {
 			t.Errorf("100 processes within a limit of 20: %+v\n%s", o.Result, o.log)
 		}
+		if !strings.Contains(o.Detail, "reached its limit of 20 processes and threads: raise it with the platform property pids") {
+			t.Errorf("the limit is not named: %q", o.Detail)
+		}
 		if left := alive(t, m); len(left) > 0 {
 			t.Errorf("still alive: %d processes", len(left))
 		}
@@ -135,6 +138,9 @@ func limits(t *testing.T, h *harness) {
 			o := h.run(t, s)
 			if o.Status != sandbox.Exited || o.ExitCode == 0 || !strings.Contains(o.log, "No space left") {
 				t.Errorf("wrote 64 MiB within 16: %+v\n%s", o.Result, o.log)
+			}
+			if !strings.Contains(o.Detail, "reached its disk limit of 16777216 bytes: raise it with the platform property disk") {
+				t.Errorf("the limit is not named: %q", o.Detail)
 			}
 		})
 	}

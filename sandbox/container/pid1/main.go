@@ -17,6 +17,7 @@ import (
 	"gavel/sandbox"
 	"gavel/sandbox/clock"
 	"gavel/sandbox/cpus"
+	"gavel/sandbox/internal/reached"
 	"gavel/sandbox/oom"
 	"gavel/sandbox/seccomp"
 	"gavel/sandbox/signals"
@@ -107,6 +108,12 @@ func Main() {
 	kills := oomKills()
 	if kills > 0 && killedAbove() {
 		fail(oom.ErrAbove)
+	}
+	if reached.Refusals("/sys/fs/cgroup")+reached.Refusals("/sys/fs/cgroup/pids") > 0 { // version 2, version 1
+		report(refusedLine)
+	}
+	if reached.Full(order.Dir) {
+		report(fullLine)
 	}
 	report(usedLine(cpus.ChildrenNanos()))
 	if status.Signaled() {

@@ -20,16 +20,20 @@ type Report struct {
 	OOMKills int64
 	// CPUNanos is the processor time of the command's processes that were waited for.
 	CPUNanos int64
+	// Refused says that a process or thread could not start, and Full that the command left no room for files.
+	Refused, Full bool
 	// Failure says why the command could not be started, if the sandbox is at fault.
 	Failure string
 	// Unlaunched says why the command could not be executed, if its streams are kept apart.
 	Unlaunched string
 }
 
-// maxReportBytes limits how much of standard error is kept. A report has four short lines.
+// maxReportBytes limits how much of standard error is kept. A report has a few short lines.
 const maxReportBytes = 4 << 10
 
 func startedLine() string { return "started\n" }
+
+const refusedLine, fullLine = "reached pids\n", "reached disk\n"
 
 func usedLine(nanos int64) string { return fmt.Sprintf("used %d\n", nanos) }
 
@@ -64,6 +68,8 @@ func ParseReport(text string) Report {
 			r.Failure = args
 		case "unlaunched":
 			r.Unlaunched = args
+		case "reached":
+			r.Refused, r.Full = r.Refused || args == "pids", r.Full || args == "disk"
 		case "used":
 			if nanos, err := strconv.ParseUint(args, 10, 63); err == nil {
 				r.CPUNanos = int64(nanos)
@@ -117,7 +123,7 @@ func (r *ReportReader) Stray() string {
 	var b strings.Builder
 	for line := range strings.Lines(string(r.text)) {
 		verb, _, _ := strings.Cut(strings.TrimSuffix(line, "\n"), " ")
-		if verb != "started" && verb != "failed" && verb != "unlaunched" && verb != "used" && verb != "ended" {
+		if verb != "started" && verb != "failed" && verb != "unlaunched" && verb != "used" && verb != "reached" && verb != "ended" {
 			b.WriteString(line)
 		}
 	}

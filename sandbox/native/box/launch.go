@@ -10,6 +10,7 @@ import (
 
 	"gavel/sandbox/clock"
 	"gavel/sandbox/cpus"
+	"gavel/sandbox/internal/reached"
 	"gavel/sandbox/seccomp"
 )
 
@@ -120,7 +121,10 @@ func (p *Plan) run() Report {
 		var r Report
 		before := cpus.ChildrenNanos() // of a kept box's earlier commands
 		if r, err = p.start(); err == nil {
-			r.CPU = cpus.ChildrenNanos() - before
+			r.CPU, r.Full = cpus.ChildrenNanos()-before, reached.Full(p.WorkRoot)
+			if p.PollBytes > 0 {
+				r.Begun = numbers.used()
+			}
 			return r
 		}
 	}

@@ -1,7 +1,9 @@
 package box
 
 import (
+	"os"
 	"strconv"
+	"strings"
 
 	"golang.org/x/sys/unix"
 )
@@ -35,4 +37,15 @@ func (l *lastNumber) restart() {
 	if _, err := unix.Pwrite(int(*l), []byte(strconv.Itoa(beforeCommand)), 0); err != nil {
 		*l = -1
 	}
+}
+
+// used returns how many numbers were given out since restart. The last one ends /proc/loadavg.
+func (l *lastNumber) used() int64 {
+	b, _ := os.ReadFile("/proc/loadavg") // without it the count is 0
+	text := strings.TrimSpace(string(b))
+	last := int64(number(text[strings.LastIndexByte(text, ' ')+1:]))
+	if l.known() {
+		last -= beforeCommand
+	}
+	return max(0, last)
 }

@@ -27,6 +27,8 @@ type Report struct {
 	Nanos int64
 	CPU   int64
 	Kept  bool
+	Full  bool  // the command left no room for files
+	Begun int64 // how many processes and threads it started in all; only with Plan.PollBytes
 	Text  string
 }
 
@@ -42,14 +44,17 @@ func (r Report) Encode() []byte {
 	e.u64(uint64(r.Nanos))
 	e.u64(uint64(r.CPU))
 	e.bool(r.Kept)
-	e.str(r.Text[:min(len(r.Text), MaxReportBytes-7*8)])
+	e.bool(r.Full)
+	e.u64(uint64(r.Begun))
+	e.str(r.Text[:min(len(r.Text), MaxReportBytes-9*8)])
 	return e.b
 }
 
 // DecodeReport decodes what Encode returned.
 func DecodeReport(b []byte) (Report, error) {
 	d := decoder{b: b}
-	r := Report{Kind: Kind(d.max(uint64(Killed))), Code: d.i32(), Errno: unix.Errno(d.max(4095)), Nanos: int64(d.u64()), CPU: int64(d.u64()), Kept: d.bool(), Text: d.str()}
+	r := Report{Kind: Kind(d.max(uint64(Killed))), Code: d.i32(), Errno: unix.Errno(d.max(4095)), Nanos: int64(d.u64()), CPU: int64(d.u64()), Kept: d.bool(),
+		Full: d.bool(), Begun: int64(d.u64()), Text: d.str()}
 	if d.bad || len(d.b) != 0 || r.Kind == 0 {
 		return Report{}, ErrEncoding
 	}

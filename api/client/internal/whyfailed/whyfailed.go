@@ -41,8 +41,8 @@ var (
 	packages   = regexp.MustCompile(`\b(?:apt-get|apt|apk|dnf|yum) (?:update|install|add)\b|Temporary failure resolving`)
 	missing    = regexp.MustCompile(`(?i)no such file|not found|does not (?:exist|contain)|no rule to make|no targets specified|cannot (?:find|open|stat)|can't open|missing|no meson\.build|submodule`)
 	noRepo     = regexp.MustCompile(`fatal: not a git repository|error obtaining VCS status`)
-	noRoom     = regexp.MustCompile(`(?i)no space left on device|\bENOSPC\b`)
-	noProcess  = regexp.MustCompile(`(?i)can(?:not|'t) fork|(?:fork|spawn|clone|pthread_create)\b.*resource temporarily unavailable|failed to create new OS thread|unable to create (?:new )?native thread|can't start new thread`)
+	noRoom     = regexp.MustCompile(`(?i)no space left on device|\bENOSPC\b|the command reached its disk limit`)
+	noProcess  = regexp.MustCompile(`(?i)can(?:not|'t) fork|(?:fork|spawn|clone|pthread_create)\b.*resource temporarily unavailable|failed to create new OS thread|unable to create (?:new )?native thread|can't start new thread|the command reached its limit of \d+ processes`)
 	noContents = regexp.MustCompile(`fatal: unable to read [0-9a-f]{40}`)
 )
 

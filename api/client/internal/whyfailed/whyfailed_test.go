@@ -32,6 +32,8 @@ func TestExplain(t *testing.T) {
 		"ld: final link failed: No space left on device":                                        "--disk",
 		"sh: can't fork: Resource temporarily unavailable":                                      "--pids",
 		"go: fork/exec /usr/bin/gcc: resource temporarily unavailable":                          "--pids",
+		"gavel: the command reached its limit of 512 processes and threads":                     "--pids",
+		"gavel: the command reached its disk limit of 1048576 bytes":                            "--disk",
 		"cp: cannot stat 'x': No such file or directory":                                        "",
 		"--- FAIL: TestServe\n dial tcp 127.0.0.1:80: connect: connection refused\nFAIL zip 1s": "",
 	} {
