@@ -57,6 +57,10 @@ func TestForeignActionsOfOldAndNewClients(t *testing.T) {
 	if a.Digest != b.Digest {
 		t.Errorf("the old client's action is %+v, the new one's %+v", a, b)
 	}
+	old.OutputPaths = young.OutputPaths // Justbuild sends both
+	if both, err := Foreign(encoded(t, action), encoded(t, old)); err != nil || both.Digest != a.Digest {
+		t.Errorf("with the outputs in the old and the new fields it is %+v: %v", both, err)
+	}
 	if !slices.Equal(a.Outputs, []string{"a/b", "a/c", "b"}) || a.Env[0].Name != "LANG" || a.Root != image || a.TimeoutMillis != ForeignTimeout || a.WorkDir != "src" {
 		t.Errorf("it is read as %+v", a)
 	}

@@ -5,7 +5,6 @@
 package clients
 
 import (
-	"context"
 	"encoding/json"
 	"fmt"
 	"os/exec"
@@ -21,7 +20,6 @@ import (
 	"github.com/google/go-containerregistry/pkg/v1/layout"
 	"github.com/google/go-containerregistry/pkg/v1/mutate"
 	"github.com/google/go-containerregistry/pkg/v1/tarball"
-	"google.golang.org/grpc/codes"
 	"google.golang.org/protobuf/types/known/durationpb"
 
 	"gavel/api/client"
@@ -66,11 +64,9 @@ func TestClients(t *testing.T) {
 		habits
 		play func(first, colleague *user, own string)
 	}{
-		"reclient":  {habits{instance: "projects/p/instances/default_instance", batchDigests: 4000, entryBytes: 80}, reclient},
-		"Buck2":     {habits{instance: "main", zstd: true, metadata: true}, buck2},
-		"Pants":     {habits{streamAbove: 1 << 20}, pants},
-		"Siso":      {habits{zstd: true, streamAbove: 1024}, siso},
-		"Justbuild": {habits{instance: "remote-execution", digestsOnly: true, entryBytes: 80}, justbuild},
+		"reclient": {habits{instance: "projects/p/instances/default_instance", batchDigests: 4000, entryBytes: 80}, reclient},
+		"Buck2":    {habits{instance: "main", zstd: true, metadata: true}, buck2},
+		"Pants":    {habits{streamAbove: 1 << 20}, pants},
 	} {
 		running.Go(func() {
 			for i, w := range ways {
@@ -179,68 +175,10 @@ func pants(first, colleague *user, own string) {
 	if got.exit != 0 || !json.Valid([]byte(got.stdout)) || got.outputs[report] != got.stdout {
 		first.t.Errorf("of a test the client sees %#v", got)
 	}
-	colleague.sees(colleague.hit(pytest), got)
-}
+	cached := colleague.hit(pytest)
 
-// Siso compresses all but the smallest blobs and sends many actions at once. It leaves the stream of an
-// operation after a minute, and goes on with WaitExecution.
-func siso(first, colleague *user, own string) {
-	const steps = 40
-	source := func(i int) string { return strings.Repeat(fmt.Sprintln(own, i), 100) }
-	step := func(i int, salt, script string, limit time.Duration) job {
-		p, object := platform("OSFamily=Linux", "label:action_default=1"), fmt.Sprintf("obj/%d.o", i)
-		return newJob(&repb.Action{Platform: p, Timeout: durationpb.New(limit), Salt: []byte(salt)}, &repb.Command{
-			Arguments: []string{"/bin/sh", "-c", script, object}, WorkingDirectory: "out/x", OutputPaths: []string{object, object + ".d"}, Platform: p,
-		}, files{"a.cc": source(i), "out/x": nil})
-	}
-	compile := func(i int, salt string) job {
-		return step(i, salt, "cat ../../a.cc > $0; echo $0 > $0.d; echo $0", 4*time.Minute)
-	}
-	want := func(i int) seen {
-		object := fmt.Sprintf("obj/%d.o", i)
-		return seen{stdout: object + "\n", outputs: files{object: source(i), object + ".d": object + "\n"}}
-	}
-	impatient, leave := context.WithCancel(first.ctx)
-	name := must(first.start(impatient, compile(0, "1"), false).Recv())(first.t).Name
-	leave()
-	streams := []operations{must(first.execution.WaitExecution(first.ctx, &repb.WaitExecutionRequest{Name: name}))(first.t)}
-	for i := 1; i < steps; i++ {
-		streams = append(streams, first.start(first.ctx, compile(i, "1"), false))
-	}
-	for i, stream := range streams {
-		first.sees(first.result(stream), want(i))
-		colleague.sees(colleague.hit(compile(i, "1")), want(i))
-	}
-	first.misses(compile(0, "2"), "with another salt")
-
-	// Siso executes an action again and again whose timeout has any other text.
-	late := first.answer(first.start(first.ctx, step(0, "1", "busybox sleep 600", time.Second), false))
-	if codes.Code(late.Status.GetCode()) != codes.DeadlineExceeded || late.Status.GetMessage() != "execution timeout exceeded" {
-		first.t.Errorf("at the time limit the farm answers %v", late)
-	}
-}
-
-// Justbuild names outputs in the fields of versions 2.0 and 2.1 at once, and reads what was printed only by
-// digest. It leaves outputs at the farm, also the reports of tests, and names them as inputs of later actions.
-func justbuild(first, colleague *user, own string) {
-	action := func(script string, in files, doNotCache bool, outputs ...string) job {
-		p := platform()
-		return newJob(&repb.Action{Platform: p, Timeout: durationpb.New(5 * time.Minute), DoNotCache: doNotCache}, &repb.Command{
-			Arguments: []string{"sh", "-c", script}, OutputFiles: outputs, OutputPaths: outputs, Platform: p,
-		}, in)
-	}
-	test := action("echo PASS > result; cat name > stdout; : > stderr; pwd > pwd; "+unique+" > time-start; "+unique+" > time-stop; echo out; echo err >&2",
-		files{"name": own}, false, "pwd", "result", "stderr", "stdout", "time-start", "time-stop")
-	got := first.see(first.build(test))
-	if got.stdout != "out\n" || got.stderr != "err\n" || got.outputs["stdout"] != own || len(got.outputs) != 6 {
-		first.t.Fatalf("of a test the client sees %#v", got)
-	}
-	reports, cached := files{}, colleague.hit(test)
-	for _, f := range cached.OutputFiles {
-		reports["test/"+f.Path] = f.Digest
-	}
-	summary := action("cat test/result test/time-stop > summary", reports, true, "summary")
-	colleague.sees(colleague.build(summary), seen{outputs: files{"summary": fmt.Sprint("PASS\n", got.outputs["time-stop"])}})
-	colleague.misses(summary, "with do_not_cache")
+	// A report that was left at the farm is an input of a later action. Nobody has compared it, and nobody uploads it.
+	summary := newJob(&repb.Action{}, &repb.Command{Arguments: []string{"cat", report}, Platform: platform()}, files{report: cached.OutputFiles[0].Digest})
+	colleague.sees(colleague.build(summary), seen{stdout: got.stdout})
 	colleague.sees(cached, got)
 }

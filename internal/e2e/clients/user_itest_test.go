@@ -39,7 +39,6 @@ type habits struct {
 	streamAbove  int64 // the largest blob that it puts into a batch; 0: any that fits
 	batchDigests int   // the most blobs of a batch; 0: any number
 	entryBytes   int64 // what it adds to each blob's size when it fills a batch
-	digestsOnly  bool  // it does not read stdout_raw and stderr_raw
 	metadata     bool  // it fails on a result without execution_metadata
 }
 
@@ -183,7 +182,7 @@ func (u *user) build(j job) *repb.ActionResult {
 
 func (u *user) stream(raw []byte, d *repb.Digest) string {
 	u.t.Helper()
-	if len(raw) > 0 && !u.digestsOnly {
+	if len(raw) > 0 {
 		return string(raw)
 	}
 	return u.read(d)

@@ -76,6 +76,9 @@ func TestHowExecutionsFail(t *testing.T) {
 		if got := r.run(r.Context(), job{Name: "No space left on device", Exit: 1}); !strings.Contains(got.Message, "property disk") {
 			r.Errorf("a full disk has the message %q", got.Message)
 		}
+		if got := late.Status.GetMessage(); got != "execution timeout exceeded" {
+			r.Errorf("a time limit has the text %q, after which Siso executes the action again and again", got)
+		}
 		const offline = "Could not resolve host" // a job prints its name
 		if got := r.run(r.Context(), job{Name: offline, Exit: 6}); got.Status != nil || got.Result.ExitCode != 6 || !strings.Contains(got.Message, "no network") {
 			r.Errorf("a command that wants the network: %v", got)
