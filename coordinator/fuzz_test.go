@@ -265,7 +265,7 @@ func fuzzSeeds() []fuzzSeed {
 		seed("2,048 missing files", codes.FailedPrecondition, directory(absentFiles, twoTo(11), correct), plain, execute),
 		seed("a file of another size", codes.FailedPrecondition, file, directory(files, 1, longer), plain, execute),
 		seed("a directory of an enormous size", codes.InvalidArgument, inputs, directory(directories, 1, enormous), plain, execute),
-		seed("a link out of the tree", codes.InvalidArgument, b{makeDirectory, 1, symlinks, 0, 1, 6}, plain, execute),
+		seed("a link out of the tree", codes.OK, b{makeDirectory, 1, symlinks, 0, 1, 6}, plain, execute),
 		seed("an output 200 levels down", codes.InvalidArgument, inputs, action(deepOutput), execute),
 		seed("an output with a name of 256 bytes", codes.InvalidArgument, inputs, action(longName), execute),
 		seed("25,000 directories above outputs", codes.OK, inputs,

@@ -3,12 +3,9 @@
 package sandbox
 
 import (
-	"errors"
 	"fmt"
-	"io/fs"
 	"os"
 	"path"
-	"path/filepath"
 	"strings"
 
 	"golang.org/x/sys/unix"
@@ -108,8 +105,12 @@ func likeness(missing, entry string) likenessKind {
 
 // wasInput reports whether p existed before the command started.
 func (c *collector) wasInput(p string) bool {
-	_, err := os.Lstat(filepath.Join(c.spec.InputDir, filepath.FromSlash(path.Join(c.spec.outputBase(), p))))
-	return !errors.Is(err, fs.ErrNotExist)
+	inputs, err := unix.Open(c.spec.InputDir, unix.O_PATH|unix.O_DIRECTORY|unix.O_CLOEXEC, 0)
+	if err != nil {
+		return false
+	}
+	defer unix.Close(inputs)
+	return liesBeneath(inputs, path.Join(c.spec.outputBase(), p)) // a link among the inputs may name a file of this machine
 }
 
 // entriesOf lists up to `most` entries of a directory. If the directory cannot be

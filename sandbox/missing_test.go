@@ -3,6 +3,7 @@
 package sandbox
 
 import (
+	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -76,5 +77,36 @@ func TestTheSearchForOutputsIsBounded(t *testing.T) {
 	}
 	if !strings.Contains(res.Detail, `"none-09" was not made; 6 more outputs were not made`) || strings.Contains(res.Detail, "late") {
 		t.Errorf("says %s", res.Detail)
+	}
+}
+
+func TestATestKeepsItsStatusAndItsOtherOutputs(t *testing.T) {
+	work, out := t.TempDir(), t.TempDir()
+	err := errors.Join(os.Mkdir(work+"/d", 0o755), os.WriteFile(work+"/d/kept", nil, 0o644), os.Symlink("gone", work+"/d/dangling"),
+		os.Symlink("/usr/bin/python3", work+"/d/python"), os.Symlink("../../x", work+"/d/up"), os.Symlink("/build/d", work+"/l"))
+	dir, openErr := os.Open(work)
+	if err != nil || openErr != nil {
+		t.Fatal(err, openErr)
+	}
+	defer dir.Close()
+	res := Result{Status: Exited}
+	err = res.Collect(t.Context(), dir, Spec{Outputs: []string{"d", "l"}, OutputDir: out, Optional: true, Wide: true, Test: true})
+	if kept, _ := filepath.Glob(out + "/*/*"); err != nil || res.Status != Exited || strings.Join(kept, " ") != out+"/d/dangling "+out+"/d/kept" {
+		t.Errorf("status %d, outputs %q, %v", res.Status, kept, err)
+	}
+	for _, want := range []string{`"d/python" is a symlink to "/usr/bin/python3"`, `"d/up" is a symlink to "../../x"`, `"l" is a symlink to "/build/d"`} {
+		if !strings.Contains(res.Detail, want) {
+			t.Errorf("%s lacks %s", res.Detail, want)
+		}
+	}
+}
+
+func TestNoLinkOfTheInputsIsFollowed(t *testing.T) {
+	input, outside := t.TempDir(), t.TempDir()
+	if err := errors.Join(os.WriteFile(outside+"/f", nil, 0o644), os.Symlink(outside, input+"/l")); err != nil {
+		t.Fatal(err)
+	}
+	if c := (collector{spec: Spec{InputDir: input}}); c.wasInput("l/f") || !c.wasInput("l") {
+		t.Error("the link is an input, and the file behind it is none")
 	}
 }

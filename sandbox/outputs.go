@@ -66,7 +66,7 @@ func (res *Result) Collect(ctx context.Context, work *os.File, s Spec) error {
 		before += "; "
 	}
 	res.Detail = before + res.Detail
-	if failed && res.Status == Exited && res.ExitCode == 0 {
+	if failed && !s.Test && res.Status == Exited && res.ExitCode == 0 {
 		res.Status = MissingOutput
 	}
 	return nil
@@ -95,8 +95,6 @@ func (res *Result) collect(ctx context.Context, work *os.File, s Spec) error {
 	slices.SortFunc(order, func(a, b string) int { return cmp.Compare(length(a), length(b)) })
 	const made, untouched, refused = 1, 2, 3
 	became := make(map[string]int, len(order))
-	var details []string
-	refusals := 0
 	for _, out := range order {
 		c.left = LeftOut{Output: out}
 		switch err := c.collect(base, out); {
@@ -111,15 +109,14 @@ func (res *Result) collect(ctx context.Context, work *os.File, s Spec) error {
 			became[out] = untouched
 		case errors.As(err, new(refusal)):
 			became[out] = refused
-			if refusals++; refusals <= maxNamed {
-				details = append(details, err.Error())
-			}
+			c.refuse(err)
 		case !errors.Is(err, unix.ENOENT):
 			return fmt.Errorf("collecting output %q: %w", out, err)
 		}
 	}
-	if refusals > maxNamed {
-		details = append(details, fmt.Sprintf("%d more outputs were refused", refusals-maxNamed))
+	details := c.refused
+	if c.refusals > maxNamed {
+		details = append(details, fmt.Sprintf("%d more outputs were refused", c.refusals-maxNamed))
 	}
 	var absent []string
 	for _, out := range s.Outputs {
@@ -174,7 +171,16 @@ type collector struct {
 	root                   string
 	links                  *symlinks.Walker[string]
 	bytesLeft, entriesLeft int64
-	buffer                 []byte // for copying; allocated at the first copy
+	buffer                 []byte   // for copying; allocated at the first copy
+	refused                []string // the first reasons
+	refusals               int
+}
+
+// refuse notes why an entry is not copied.
+func (c *collector) refuse(why error) {
+	if c.refusals++; c.refusals <= maxNamed {
+		c.refused = append(c.refused, why.Error())
+	}
 }
 
 // copyBytes is how much is copied at a time. The context is checked after each step.
@@ -372,6 +378,8 @@ func (c *collector) directory(parent, dst int, name, rel string, st *unix.Stat_t
 			err := c.entry(fd, to, n, path.Join(rel, n), depth+1)
 			if err == nil {
 				made++
+			} else if c.spec.Test && errors.As(err, new(refusal)) {
+				c.refuse(err)
 			} else if !errors.Is(err, errUntouched) {
 				return err
 			}

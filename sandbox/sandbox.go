@@ -66,6 +66,9 @@ type Spec struct {
 	// Optional says that the command need not make its outputs. The status is then MissingOutput only if
 	// the command made an output that is refused.
 	Optional bool
+	// Test says that no output changes the command's status. An entry that is refused is left out of its directory,
+	// and Result.Detail names it.
+	Test bool
 	// Reports lists the optional paths among Outputs. They never change the command's status.
 	Reports []string
 	// OnDisk puts WorkRoot and /tmp on one file system of Limits.DiskBytes on the machine's disk, so that files do not

@@ -37,7 +37,7 @@ func Capabilities(executes bool) *repb.ServerCapabilities {
 			DigestFunctions:        []repb.DigestFunction_Value{repb.DigestFunction_SHA256},
 			SupportedCompressors:   []repb.Compressor_Value{repb.Compressor_ZSTD},
 			MaxBatchTotalSizeBytes: offeredBatchBytes, MaxCasBlobSizeBytes: cas.MaxBlobBytes,
-			SymlinkAbsolutePathStrategy:   repb.SymlinkAbsolutePathStrategy_DISALLOWED,
+			SymlinkAbsolutePathStrategy:   repb.SymlinkAbsolutePathStrategy_ALLOWED,
 			ActionCacheUpdateCapabilities: &repb.ActionCacheUpdateCapabilities{},
 		},
 		ExecutionCapabilities: &repb.ExecutionCapabilities{

@@ -6,7 +6,6 @@ import (
 	"math"
 
 	"gavel/cas"
-	"gavel/internal/base/symlinks"
 )
 
 // measure has the sizes of one distinct directory. Those of a tree are computed from its
@@ -19,8 +18,6 @@ type measure struct {
 	path    int // length of the longest path below it
 	climbs  int // how far a link below it leads above this directory
 	climber string
-	winding []SymlinkNode // its own links with ".." after a name
-	winds   bool          // it or a directory below it has such links
 }
 
 type checker struct {
@@ -36,17 +33,28 @@ func (t *Tree) check(l Limits) error {
 		return err
 	}
 	switch {
-	case m.climbs > 0:
-		return fmt.Errorf("symlink %q: its target leads out of the tree", m.climber)
 	case m.path > MaxPathBytes:
-		return fmt.Errorf("%w: a path has %d bytes, at most %d are allowed", cas.ErrTooLarge, m.path, MaxPathBytes)
+		return fmt.Errorf("%w: a path has %d bytes, at most %d are allowed: %.200q…", cas.ErrTooLarge, m.path, MaxPathBytes, c.longest(t.Root))
 	case m.totals.Entries > l.Entries:
 		return fmt.Errorf("%w: the tree has more than %d entries when expanded", cas.ErrTooLarge, l.Entries)
 	case m.totals.Bytes > l.Bytes:
 		return fmt.Errorf("%w: the tree has more than %d bytes when expanded", cas.ErrTooLarge, l.Bytes)
 	}
 	t.Totals = m.totals
-	return c.checkWinding()
+	if m.climbs > 0 {
+		t.outward = m.climber
+	}
+	return nil
+}
+
+// longest returns the directory of the longest path below a directory.
+func (c *checker) longest(at cas.Digest) string {
+	for _, n := range c.tree.dirs[at].Directories {
+		if len(n.Name.name)+1+c.measures[n.Digest].path == c.measures[at].path {
+			return n.Name.name + "/" + c.longest(n.Digest)
+		}
+	}
+	return ""
 }
 
 func (c *checker) directory(at cas.Digest, path string, depth int) (*measure, error) {
@@ -89,7 +97,6 @@ func tooDeep(path string) error {
 func (m *measure) add(name Component, below *measure) {
 	m.totals.Entries = addCapped(m.totals.Entries, addCapped(1, below.totals.Entries))
 	m.totals.Bytes = addCapped(m.totals.Bytes, below.totals.Bytes)
-	m.winds = m.winds || below.winds
 	m.height = max(m.height, below.height+1)
 	m.path = max(m.path, len(name.name)+1+below.path)
 	if below.climbs-1 > m.climbs {
@@ -113,9 +120,6 @@ func (c *checker) symlinks(d *Directory, m *measure) error {
 		ups, err := climb(s.Target)
 		if err != nil {
 			return fmt.Errorf("symlink %q: %w", s.Name, err)
-		}
-		if symlinks.Winds(s.Target) {
-			m.winding, m.winds = append(m.winding, s), true
 		}
 		if ups > m.climbs {
 			m.climbs, m.climber = ups, s.Name.name

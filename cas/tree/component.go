@@ -53,14 +53,13 @@ func checkPath(p string) (depth int, err error) {
 // It counts only the ".." at the beginning, which lead exactly to the parents of a real directory.
 // If the target has no others, the rest leads downwards, perhaps through other links that follow the
 // same rule. So such a link cannot lead out of the tree unless it climbs above the root.
+// An absolute target climbs above the root of every tree.
 func climb(target string) (int, error) {
 	switch {
 	case target == "":
 		return 0, fmt.Errorf("its target is empty")
 	case len(target) > MaxTargetBytes:
 		return 0, fmt.Errorf("its target has %d bytes, but the limit is %d", len(target), MaxTargetBytes)
-	case strings.HasPrefix(target, "/"):
-		return 0, fmt.Errorf("its target %q is absolute; make it relative", target)
 	case strings.ContainsRune(target, 0) || !utf8.ValidString(target):
 		return 0, fmt.Errorf("its target %q contains a NUL or is not UTF-8", target)
 	}
@@ -77,11 +76,14 @@ func climb(target string) (int, error) {
 			down = true
 		}
 	}
+	if target[0] == '/' {
+		return MaxDepth + 1, nil
+	}
 	return ups, nil
 }
 
-// CheckLink returns an error if a symbolic link at path cannot be in a tree: its target leads out
-// of it, or might, or is not valid text.
+// CheckLink returns an error if a symbolic link at path cannot be uploaded or downloaded: its target leads out
+// of the tree, or might, or is not valid text.
 func CheckLink(path, target string) error {
 	if err := checkTarget(path, target); err != nil || !symlinks.Winds(target) {
 		return err
@@ -94,6 +96,9 @@ func checkTarget(path, target string) error {
 	ups, err := climb(target)
 	if err != nil {
 		return err
+	}
+	if target[0] == '/' {
+		return fmt.Errorf("its target %q is absolute; make it relative", target)
 	}
 	if ups > strings.Count(path, "/") {
 		return fmt.Errorf("its target %q leads out of the tree", target)

@@ -49,19 +49,12 @@ var kinds = []struct {
 	{"symlink", func(name string) *repb.Directory { return link(name, "target") }},
 }
 
-// badTargets lead out of a tree or nowhere, from a link that is depth directories below the root.
+// badTargets cannot be those of a link that is depth directories below the root.
 var badTargets = []struct {
 	depth           int
 	target, wantErr string
 }{
 	{0, "", "empty"},
-	{0, "//", "absolute"}, {0, "///etc/passwd", "absolute"}, {0, "/.", "absolute"}, {0, "/proc/self/root", "absolute"}, {0, "/build/x", "absolute"},
-	{0, "../", "out of the tree"}, {0, "..//x", "out of the tree"}, {0, "./..", "out of the tree"}, {0, ".//..//x", "out of the tree"}, {0, "../.", "out of the tree"},
-	{0, "../..", "out of the tree"}, {0, strings.Repeat("../", 100) + "x", "out of the tree"}, {0, "../self", "out of the tree"},
-	{1, "../..", "out of the tree"}, {1, "../../x", "out of the tree"}, {1, ".././../x", "out of the tree"}, {1, "..//../", "out of the tree"},
-	{2, "../../..", "out of the tree"}, {5, strings.Repeat("../", 6) + "x", "out of the tree"},
-	{0, "a/../..", "out of the tree"}, {0, "a//.././../b", "out of the tree"}, {3, "../a/../../../..", "out of the tree"},
-	{0, ".../../..", "out of the tree"},
 	{0, "a\x00", "NUL"}, {0, "\x00/etc/passwd", "NUL"}, {0, "..\x00", "NUL"},
 	{0, strings.Repeat("a", 256), "name in its target has 256 bytes"}, {0, "a/" + strings.Repeat("b", 300) + "/c", "name in its target has 300 bytes"},
 	{0, strings.Repeat("a/", 2048), "4095"}, {0, strings.Repeat("./", 3000) + "a", "4095"}, {0, strings.Repeat("x/", 1<<20), "4095"},

@@ -102,7 +102,7 @@ var hostile = []hostileTree{
 	{"directory with slash", "slash", Limits{}, func(t testing.TB, m rawBlobs) *repb.Directory { return dirs(cas.Empty.Proto(), "a/b") }},
 	{"symlink dot dot", "not a valid file name", Limits{}, func(t testing.TB, m rawBlobs) *repb.Directory { return link("..", "a") }},
 	{"symlink without name", "empty", Limits{}, func(t testing.TB, m rawBlobs) *repb.Directory { return link("", "a") }},
-	{"bad name deep below", "not a valid file name", Limits{}, func(t testing.TB, m rawBlobs) *repb.Directory { return chain(t, m, 5, "d", files("..")) }},
+	{"bad name deep below", `in "d/d/d/d/d/"`, Limits{}, func(t testing.TB, m rawBlobs) *repb.Directory { return chain(t, m, 5, "d", files("..")) }},
 
 	{"unsorted files", "out of order", Limits{}, func(t testing.TB, m rawBlobs) *repb.Directory { return files("b", "a") }},
 	{"file twice", "twice", Limits{}, func(t testing.TB, m rawBlobs) *repb.Directory { return files("a", "a") }},
@@ -127,29 +127,10 @@ var hostile = []hostileTree{
 		return &repb.Directory{Symlinks: []*repb.SymlinkNode{{Name: "b", Target: "x"}, {Name: "a", Target: "x"}}}
 	}},
 
-	{"absolute symlink", "absolute", Limits{}, func(t testing.TB, m rawBlobs) *repb.Directory { return link("a", "/etc/passwd") }},
-	{"symlink to root", "absolute", Limits{}, func(t testing.TB, m rawBlobs) *repb.Directory { return link("a", "/") }},
 	{"empty target", "empty", Limits{}, func(t testing.TB, m rawBlobs) *repb.Directory { return link("a", "") }},
 	{"NUL in target", "NUL", Limits{}, func(t testing.TB, m rawBlobs) *repb.Directory { return link("a", "b\x00c") }},
 	{"long target", "4095", Limits{}, func(t testing.TB, m rawBlobs) *repb.Directory { return link("a", strings.Repeat("b/", 2048)) }},
 	{"long name in target", "255", Limits{}, func(t testing.TB, m rawBlobs) *repb.Directory { return link("a", strings.Repeat("b", 256)) }},
-	{"target above root", "out of the tree", Limits{}, func(t testing.TB, m rawBlobs) *repb.Directory { return link("a", "../x") }},
-	{"target is parent of root", "out of the tree", Limits{}, func(t testing.TB, m rawBlobs) *repb.Directory { return link("a", "..") }},
-	{"target above root behind dots", "out of the tree", Limits{}, func(t testing.TB, m rawBlobs) *repb.Directory { return link("a", "././/../x") }},
-	{"target above root from below", "out of the tree", Limits{}, func(t testing.TB, m rawBlobs) *repb.Directory { return chain(t, m, 3, "d", link("a", "../../../../x")) }},
-	{"target climbs after a name", "out of the tree", Limits{}, func(t testing.TB, m rawBlobs) *repb.Directory { return link("a", "b/../../x") }},
-	{"target climbs through another link", "out of the tree", Limits{}, func(t testing.TB, m rawBlobs) *repb.Directory {
-		// d/up → .. is harmless, but d/up/.. is outside: lexically it is the root.
-		d := dirs(m.put(t, link("up", "..")), "d")
-		d.Symlinks = link("z", "d/up/..").Symlinks
-		return d
-	}},
-	{"shared directory, high enough in one place only", "out of the tree", Limits{}, func(t testing.TB, m rawBlobs) *repb.Directory {
-		leaf := m.put(t, link("a", "../../x")) // fine at depth 2, not at 1
-		d := dirs(m.put(t, dirs(leaf, "two")), "one")
-		d.Directories = append(d.Directories, dirs(leaf, "two").Directories...)
-		return d
-	}},
 
 	{"no file digest", "digest is missing", Limits{}, func(t testing.TB, m rawBlobs) *repb.Directory {
 		return &repb.Directory{Files: []*repb.FileNode{{Name: "a"}}}

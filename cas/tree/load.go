@@ -1,6 +1,7 @@
 package tree
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"io"
@@ -27,6 +28,8 @@ type Tree struct {
 	Totals Totals
 	dirs   map[cas.Digest]*Directory
 	order  []cas.Digest // keys of dirs, level by level from the root
+	// outward is the path of a link that is absolute or climbs above the root, or "".
+	outward string
 }
 
 // Load fetches all directories of the tree under root, and checks them and the limits l. It asks for
@@ -76,7 +79,7 @@ func (t *Tree) fetch(ctx context.Context, from cas.Fetcher, l Limits, choose fun
 	level := []cas.Digest{t.Root}
 	for depth := 0; len(level) > 0; depth++ {
 		if depth > MaxDepth {
-			return ErrTooDeep
+			return tooDeep(t.pathOf(level[0]))
 		}
 		chosen := level
 		if choose != nil {
@@ -94,7 +97,7 @@ func (t *Tree) fetch(ctx context.Context, from cas.Fetcher, l Limits, choose fun
 				_, known := t.dirs[child.Digest]
 				if _, queued := seen[child.Digest]; !known && !queued {
 					if err := budget.Admit(child.Digest); err != nil {
-						return err
+						return fmt.Errorf("at %q: %w", t.pathOf(d)+child.Name.name, err)
 					}
 					seen[child.Digest] = struct{}{}
 					next = append(next, child.Digest)
@@ -115,14 +118,29 @@ func (t *Tree) fetchLevel(ctx context.Context, from cas.Fetcher, level []cas.Dig
 			return err
 		}
 		dir, err := budget.parse(raw)
-		if err != nil {
-			return fmt.Errorf("directory %s: %w", d, err)
-		}
 		mu.Lock()
 		defer mu.Unlock()
+		if err != nil {
+			return fmt.Errorf("in %q, directory %s: %w", cmp.Or(t.pathOf(d), "."), d, err)
+		}
 		t.dirs[d] = dir
 		return nil
 	})
+}
+
+// pathOf returns the first path of a directory whose parent is in t.order, with a slash at its end. The root has "".
+func (t *Tree) pathOf(d cas.Digest) string {
+	if d == t.Root {
+		return ""
+	}
+	for _, at := range t.order {
+		for _, n := range t.dirs[at].Directories {
+			if n.Digest == d {
+				return t.pathOf(at) + n.Name.name + "/"
+			}
+		}
+	}
+	return ""
 }
 
 // Directories lists the distinct directories, root first. The caller must not change it.

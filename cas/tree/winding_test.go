@@ -22,10 +22,12 @@ func loadRaw(t *testing.T, m rawBlobs, root *repb.Directory) (*Tree, error) {
 	return Load(t.Context(), m, d, Limits{})
 }
 
-func TestLinksWithDotsAfterAName(t *testing.T) {
+// An input's link may lead anywhere. One that leaves the tree is never downloaded.
+func TestLinksOfInputsLeadAnywhere(t *testing.T) {
 	for target, inside := range map[string]bool{
 		"a/../b": true, "gone/..": true, "../d/../d/l": true, "../deep/../../../x": true, "up/d/../x": true,
 		"a/../../..": false, "up/..": false, "../deep/../../../../x": false, "l/../x": false,
+		"/usr/bin/python3": false, "/": false, "//": false, "/proc/self/root": false, "../..": false, ".//..//../x": false,
 	} {
 		m := rawBlobs{cas.Empty: nil}
 		d := chain(t, m, 2, "e", &repb.Directory{})
@@ -33,23 +35,16 @@ func TestLinksWithDotsAfterAName(t *testing.T) {
 		root := dirs(m.put(t, d), "d")
 		root.Symlinks = link("deep", "d/e/e").Symlinks
 		loaded, err := loadRaw(t, m, root)
-		if inside && (err != nil || !strings.Contains(loaded.Unusual(), target)) || !inside && (err == nil || !strings.Contains(err.Error(), `symlink "d/l"`)) {
-			t.Errorf("%s: %v", target, err)
+		if err != nil || !strings.Contains(loaded.Unusual(), `"d/l"`) {
+			t.Fatalf("%s: %v", target, err)
 		}
-	}
-}
-
-// A directory that the tree has twice is checked at both places.
-func TestAWindingLinkInASharedDirectory(t *testing.T) {
-	m := rawBlobs{cas.Empty: nil}
-	shared := m.put(t, link("l", "a/../../../x"))
-	root := dirs(m.put(t, dirs(shared, "deep")), "one")
-	if _, err := loadRaw(t, m, root); err != nil {
-		t.Fatal(err)
-	}
-	root.Directories = append(root.Directories, dirs(shared, "two").Directories...)
-	if _, err := loadRaw(t, m, root); err == nil || !strings.Contains(err.Error(), `"two/l"`) {
-		t.Errorf("got %v", err)
+		var es []Entry
+		_ = loaded.Walk(func(e Entry) error { es = append(es, e); return nil })
+		sortEntries(es)
+		err = Download(t.Context(), m, es, t.TempDir(), Options{Alone: true})
+		if (err == nil) != inside || !inside && !strings.Contains(err.Error(), `symlink "d/l": its target "`+target) {
+			t.Errorf("downloading %s: %v", target, err)
+		}
 	}
 }
 

@@ -38,7 +38,7 @@ func Spec(a *action.Action, inputDir, outputDir string) sandbox.Spec {
 	}
 	s := sandbox.Spec{
 		Root: a.Root, Argv: a.Argv, Env: env, WorkDir: a.WorkDir, InputDir: inputDir, OutputDir: outputDir,
-		Outputs: a.Declared(), Reports: a.Reports, OnDisk: a.OnDisk, Anew: a.Anew, SourceDateEpoch: action.SourceDateEpoch, InputEpoch: a.InputEpoch(),
+		Outputs: a.Declared(), Reports: a.Reports, Test: a.Test, OnDisk: a.OnDisk, Anew: a.Anew, SourceDateEpoch: action.SourceDateEpoch, InputEpoch: a.InputEpoch(),
 		Limits: sandbox.Limits{
 			TimeMillis: a.TimeoutMillis, MemoryBytes: a.Limits.MemoryBytes, CPUMillis: a.Limits.CPUMillis,
 			Pids: a.Limits.Pids, DiskBytes: a.Limits.DiskBytes,

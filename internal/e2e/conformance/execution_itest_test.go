@@ -327,11 +327,13 @@ var executionOthers = []demand{
 		}}))
 		c.want(c.file(r, "o") == "1", r)
 	}),
-	met("SymlinkAbsolutePathStrategy.Value.DISALLOWED", "an absolute link among the inputs is refused", func(c *caller) {
-		c.want(c.offers.CacheCapabilities.SymlinkAbsolutePathStrategy == repb.SymlinkAbsolutePathStrategy_DISALLOWED)
-		c.wantCode(codes.InvalidArgument, c.run(job{sh: "true", root: &repb.Directory{Symlinks: []*repb.SymlinkNode{{Name: "l", Target: "/bin"}}}}).err)
+	met("SymlinkAbsolutePathStrategy.Value.ALLOWED", "a link among the inputs may lead out of the input root", func(c *caller) {
+		c.want(c.offers.CacheCapabilities.SymlinkAbsolutePathStrategy == repb.SymlinkAbsolutePathStrategy_ALLOWED)
+		links := []*repb.SymlinkNode{{Name: "l", Target: "/bin"}, {Name: "up", Target: "../../../../bin/sh"}}
+		r := c.made(c.run(job{sh: "l/sh -c 'test -x up && echo 1' >o", out: []string{"o"}, root: &repb.Directory{Symlinks: links}}))
+		c.want(c.file(r, "o") == "1", r)
 	}),
-	met("SymlinkAbsolutePathStrategy.Value.DISALLOWED", "an absolute link as an output gives FAILED_PRECONDITION", func(c *caller) {
-		c.wantCode(codes.FailedPrecondition, c.run(job{sh: "ln -s /bin l", out: []string{"l"}}).err)
+	unmet("SymlinkAbsolutePathStrategy.Value.ALLOWED", "an output may be an absolute link", func(c *caller) {
+		c.wantCode(codes.OK, c.run(job{sh: "ln -s /bin l", out: []string{"l"}}).err)
 	}),
 }
