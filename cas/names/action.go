@@ -55,7 +55,7 @@ func (v View) Action(ctx context.Context, d cas.Digest) (cas.Digest, error) {
 	if err := w.find(ctx, []cas.Digest{command}); err != nil {
 		return cas.Digest{}, err
 	}
-	if root, err = w.directory(ctx, root, 0); err != nil {
+	if root, err = w.directory(ctx, root, ".", 0); err != nil {
 		return cas.Digest{}, err
 	}
 	if err := w.check(ctx); err != nil {
@@ -96,15 +96,16 @@ func (w *rewriting) find(ctx context.Context, files []cas.Digest) error {
 	return nil
 }
 
-func (w *rewriting) directory(ctx context.Context, d cas.Digest, depth int) (cas.Digest, error) {
+// directory translates the directory d, whose path is at.
+func (w *rewriting) directory(ctx context.Context, d cas.Digest, at string, depth int) (cas.Digest, error) {
 	if own, ok := w.done[d]; ok {
 		return own, nil
 	}
 	if depth > tree.MaxDepth {
-		return cas.Digest{}, tree.ErrTooDeep
+		return cas.Digest{}, fmt.Errorf("%w at %.64q…", tree.ErrTooDeep, at)
 	}
 	if err := cmp.Or(ctx.Err(), w.budget.Admit(d)); err != nil {
-		return cas.Digest{}, err
+		return cas.Digest{}, fmt.Errorf("at %q: %w", at, err)
 	}
 	raw, err := cas.ReadAll(ctx, w, d)
 	if errors.Is(err, cas.ErrNotFound) {
@@ -117,12 +118,12 @@ func (w *rewriting) directory(ctx context.Context, d cas.Digest, depth int) (cas
 	}
 	var m repb.Directory
 	if err := w.budget.Decode(raw, &m); err != nil {
-		return cas.Digest{}, fmt.Errorf("directory %s: %w", d, err)
+		return cas.Digest{}, fmt.Errorf("in %q, directory %s: %w", at, d, err)
 	}
 	files := make([]cas.Digest, len(m.Files))
 	for i, f := range m.Files {
 		if files[i], err = FromProto(f.Digest); err != nil {
-			return cas.Digest{}, fmt.Errorf("%w: file %q of directory %s: %w", ErrMalformed, f.Name, d, err)
+			return cas.Digest{}, fmt.Errorf("%w: file %q in %q: %w", ErrMalformed, f.Name, at, err)
 		}
 	}
 	if err := w.find(ctx, files); err != nil {
@@ -134,9 +135,9 @@ func (w *rewriting) directory(ctx context.Context, d cas.Digest, depth int) (cas
 	for _, c := range m.Directories {
 		child, err := FromProto(c.Digest)
 		if err != nil {
-			return cas.Digest{}, fmt.Errorf("%w: directory %q of directory %s: %w", ErrMalformed, c.Name, d, err)
+			return cas.Digest{}, fmt.Errorf("%w: directory %q in %q: %w", ErrMalformed, c.Name, at, err)
 		}
-		if child, err = w.directory(ctx, child, depth+1); err != nil {
+		if child, err = w.directory(ctx, child, fmt.Sprintf("%s/%.255s", at, c.Name), depth+1); err != nil {
 			return cas.Digest{}, err
 		}
 		c.Digest = child.Proto()

@@ -320,7 +320,7 @@ func (w *walk) directory(at string, raw []byte, depth int, child func(*repb.Dige
 	}
 	entry := func(name string, add func(p string) error) error {
 		if _, err := tree.NewComponent(name); err != nil {
-			return cas.Malformed(err)
+			return cas.Malformed(fmt.Errorf("in directory %q: %w", at, err))
 		}
 		return add(path.Join(at, name))
 	}
