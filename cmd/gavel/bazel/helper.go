@@ -57,7 +57,8 @@ farm's addresses. Bazel gets a token only for the addresses of its farm.`,
 
   echo '{"uri":"grpcs://farm.example:7300"}' | gavel credential-helper get
 
-The token is that of $GAVEL_TOKEN, or else the one that was stored for the address.`,
+The token is that of $GAVEL_TOKEN, or else the one that was stored for the address.
+Any other address gets no headers.`,
 		Args: cli.Wants(),
 		RunE: cli.Action(func(_ context.Context, c *cobra.Command, _ []string) error { return answerBazel(c) }),
 	}, changeStored(&cobra.Command{
@@ -180,19 +181,25 @@ func answerBazel(c *cobra.Command) error {
 		return cli.Usage(`the request has no "uri" with a host, such as grpcs://farm.example:7300`)
 	}
 	address := strings.ToLower(net.JoinHostPort(u.Hostname(), cmp.Or(u.Port(), "443")))
-	if u.Scheme != "grpcs" && u.Scheme != "https" && !secure.Loopback(address) {
-		return cli.Refused(fmt.Errorf("%s://%s is not encrypted, so no token is sent to it: use grpcs://", u.Scheme, address))
-	}
-	t, err := tokenFor(address)
-	if err != nil {
+	headers := map[string][]string{}
+	switch t, err := tokenFor(address); {
+	case errors.Is(err, errNoToken): // clients ask about every host, and a proxy needs no token
+		cli.NewTerminal(c).Say("%v", err)
+	case err != nil:
 		return cli.Refused(err)
+	case u.Scheme != "grpcs" && u.Scheme != "https" && !secure.Loopback(address): // Bazel says https for grpc:// too
+		return cli.Refused(fmt.Errorf("%s://%s is not encrypted, so no token is sent to it: use grpcs://", u.Scheme, address))
+	default:
+		headers["authorization"] = []string{"Bearer " + t.String()}
 	}
-	return json.NewEncoder(c.OutOrStdout()).Encode(map[string]any{"headers": map[string][]string{"authorization": {"Bearer " + t.String()}}})
+	return json.NewEncoder(c.OutOrStdout()).Encode(map[string]any{"headers": headers})
 }
+
+var errNoToken = errors.New("no token is stored")
 
 // tokenFor returns the token of $GAVEL_TOKEN if an address is its farm's, and else the stored one.
 func tokenFor(address string) (tokens.Token, error) {
-	missing := fmt.Errorf("no token is stored for %s. If that is your farm: gavel keys token | gavel credential-helper store --farm %[1]s", address)
+	missing := fmt.Errorf("%w for %s. If that is your farm: gavel keys token | gavel credential-helper store --farm %[2]s", errNoToken, address)
 	if text := os.Getenv(tokenVariable); text != "" {
 		addresses, err := addressesOf("")
 		if err == nil && slices.Contains(addresses, address) {
@@ -202,7 +209,7 @@ func tokenFor(address string) (tokens.Token, error) {
 			}
 			return t, nil
 		}
-		missing = fmt.Errorf("%s is only for the addresses in GAVEL_FARM, and %s is not among them", tokenVariable, address)
+		missing = fmt.Errorf("%w for %s. %s is only for the addresses in GAVEL_FARM, and this one is not among them", errNoToken, address, tokenVariable)
 	}
 	_, stored, err := readStored()
 	if err != nil {

@@ -48,8 +48,8 @@ func TestHelperServesOnlyItsFarm(t *testing.T) {
 	get("https://farm.example:7300/build.bazel.remote.execution.v2.Execution", header(stored))
 	get("https://b.example/x", header(stored))
 	get("grpc://farm.example:7300", "not encrypted")
-	for _, other := range []string{"https://farm.example/x", "https://farm.example.org:7300", "https://farm.example:7300@other.example:7300"} {
-		get(other, "no token is stored")
+	for _, other := range []string{"https://farm.example/x", "https://farm.example.org:7300", "https://farm.example:7300@other.example:7300", "https://127.0.0.1:8980/x", "http://other.example"} {
+		get(other, `{"headers":{}}`)
 	}
 	says("not a Bazel credential request", "", "get")
 	says(`no "uri"`, "{}", "get")
@@ -58,6 +58,7 @@ func TestHelperServesOnlyItsFarm(t *testing.T) {
 	get("grpcs://ci.example:7300", "only for the addresses in GAVEL_FARM")
 	t.Setenv("GAVEL_FARM", "ci.example:7300")
 	get("grpcs://ci.example:7300", header(job))
+	get("https://ci.example:7301", `{"headers":{}}`)
 	get("grpcs://farm.example:7300", header(stored))
 	says("has no token", "", "erase", "--farm", "farm.example:7300")
 	get("grpcs://farm.example:7300", "not among them")
