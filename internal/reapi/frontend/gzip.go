@@ -1,0 +1,46 @@
+package frontend
+
+import (
+	"io"
+
+	"google.golang.org/grpc/encoding"
+	"google.golang.org/grpc/encoding/gzip"
+)
+
+// inflatingAtOnce bounds the memory of gzip: a small message can inflate up to gRPC's limit before its caller is known.
+const inflatingAtOnce = 4
+
+// Siso can compress its calls with gzip. gRPC has one list of compressors for the whole program.
+func init() {
+	encoding.RegisterCompressor(boundedGzip{encoding.GetCompressor(gzip.Name), make(chan struct{}, inflatingAtOnce)})
+}
+
+type boundedGzip struct {
+	encoding.Compressor
+	turns chan struct{}
+}
+
+// Decompress implements encoding.Compressor. gRPC has the whole message by now, so no sender can hold a turn.
+func (g boundedGzip) Decompress(from io.Reader) (io.Reader, error) {
+	g.turns <- struct{}{}
+	plain, err := g.Compressor.Decompress(from)
+	if err != nil {
+		<-g.turns
+		return nil, err
+	}
+	return inflating{plain, g.turns}, nil
+}
+
+type inflating struct {
+	io.Reader
+	turns chan struct{}
+}
+
+// Close ends the turn. gRPC calls it once.
+func (i inflating) Close() error {
+	<-i.turns
+	if c, ok := i.Reader.(io.Closer); ok {
+		return c.Close()
+	}
+	return nil
+}
