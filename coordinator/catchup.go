@@ -78,10 +78,12 @@ func (c *catchUp) refusal() error {
 }
 
 // refuses returns the reason why a method is refused now, or nil. A fenced (unhealthy) node still serves
-// the calls that report its faults and list the members.
+// the calls that report its faults and list the members. It also takes Bazel's events, because their refusal
+// fails a build that has succeeded.
 func (c *catchUp) refuses(method string) error {
 	err := c.refusal()
-	if err == nil || alwaysServed(method) || c.reached.Load() && (method == gavelv1.Farm_Cluster_FullMethodName || method == gavelv1.History_Rosters_FullMethodName) {
+	events := strings.HasPrefix(method, "/google.devtools.build.v1.PublishBuildEvent/")
+	if err == nil || alwaysServed(method) || c.reached.Load() && (events || method == gavelv1.Farm_Cluster_FullMethodName || method == gavelv1.History_Rosters_FullMethodName) {
 		return nil
 	}
 	return err

@@ -166,6 +166,7 @@ func (rc bazelrc) String() string {
 	if rc.bes = rc.bes && rc.pages != ""; rc.bes {
 		option("bes_backend", endpoint)
 		option("bes_results_url", rc.pages+"/bazel/")
+		option("experimental_build_event_upload_strategy", "local") // no page reads the files that events name, and a failed upload fails Bazel
 	}
 	if rc.helper {
 		host, _, _ := net.SplitHostPort(rc.address)

@@ -86,7 +86,7 @@ func New(c Config) *Door {
 // Register adds the services of execution, of the action cache and of build events.
 func (d *Door) Register(to *grpc.Server) {
 	d.server.Register(to)
-	frontend.RegisterEvents(to, d.session)
+	frontend.RegisterEvents(to, d.eventSession)
 	repb.RegisterActionCacheServer(to, notedCache{d.Cache, d})
 	gavelv1.RegisterDirectServer(to, d.workers)
 	gavelv1.RegisterBuildsServer(to, builds{farm: d.Farm})
@@ -122,6 +122,19 @@ func (d *Door) session(ctx context.Context) (*frontend.Session, error) {
 			return d.Farm.RenameFor(ctx, c.reader(), q)
 		},
 	}, nil
+}
+
+// eventSession is session for build events. Those of a known caller are dropped if its pipeline does not start.
+func (d *Door) eventSession(ctx context.Context) (*frontend.Session, error) {
+	c, err := d.identify(ctx)
+	if err != nil {
+		return nil, err
+	}
+	s := new(frontend.Session)
+	if t, err := d.tenant(ctx, c.order); err == nil {
+		s.Notes = t.notes
+	}
+	return s, nil
 }
 
 // tenant returns the pipeline of an order, and starts it if necessary.

@@ -33,6 +33,8 @@ type Run struct {
 	Cached, Built, Failed, Differing int
 	// Caught counts the actions of which a result was rejected.
 	Caught int
+	// Incomplete says that events or notes were dropped. It is final after Store.Load.
+	Incomplete bool
 
 	// Store.Load fills the lists.
 	Actions                                 []*gavelv1.InvocationNote // in the order of their answers
@@ -119,6 +121,8 @@ func (r *Run) list(notes []*gavelv1.InvocationNote) {
 	r.verified = map[uint64]*gavelv1.ActionTimes{}
 	for _, n := range notes {
 		switch n.Kind {
+		case gavelv1.InvocationNote_KIND_UNSPECIFIED:
+			r.Incomplete = r.Incomplete || n.Detail == buildevents.Incomplete
 		case gavelv1.InvocationNote_KIND_CACHED, gavelv1.InvocationNote_KIND_BUILT:
 			r.Actions = append(r.Actions, n)
 		case gavelv1.InvocationNote_KIND_FAILED:

@@ -96,6 +96,9 @@ func (s *Store) Take(ctx context.Context, from Teller, coordinator [32]byte, bat
 	return nil
 }
 
+// room returns what this coordinator stores of one run.
+func (s *Store) room() int64 { return min(maxRunBytes, s.limit/runShare) }
+
 func (s *Store) read(ctx context.Context, key []byte) (found []byte, err error) {
 	err = s.table.scan(ctx, key, func(_, content []byte) { found = content })
 	return found, err
@@ -113,7 +116,7 @@ func (s *Store) write(ctx context.Context, keys [][]byte, from Teller, id string
 	}
 	h := readHead(old)
 	h.Teller, h.ID = from, id
-	batch, err := h.take(notes, now.UnixMilli(), min(maxRunBytes, s.limit/runShare))
+	batch, err := h.take(notes, now.UnixMilli(), s.room())
 	if err != nil {
 		return nil, err
 	}
@@ -140,6 +143,7 @@ func (s *Store) List(ctx context.Context, id string) ([]*Run, error) {
 				runs[key] = new(Run)
 			}
 			runs[key].add(h)
+			runs[key].Incomplete = runs[key].Incomplete || h.Bytes >= s.room()/2 // see head.count
 		}
 	})
 	for _, r := range runs {

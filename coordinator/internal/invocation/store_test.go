@@ -106,3 +106,18 @@ func TestAHeadReadsWithAndWithoutItsCatches(t *testing.T) {
 		t.Errorf("a head that ends before the count reads as %+v", got)
 	}
 }
+
+func TestARunSaysThatNotesAreMissing(t *testing.T) {
+	s := Open(Config{BudgetBytes: 16 << 20})
+	built := func(bytes int64) *note {
+		return &note{Kind: gavelv1.InvocationNote_KIND_BUILT, Target: strings.Repeat("x", int(bytes))}
+	}
+	tell(t, s, 1, 1, "whole", 1, built(1))
+	tell(t, s, 1, 1, "cut", 2, &note{Detail: buildevents.Incomplete})
+	tell(t, s, 1, 1, "full", 3, built(s.room()/2), built(1))
+	for id, want := range map[string]bool{"whole": false, "cut": true, "full": true} {
+		if got := load(t, s, id).Incomplete; got != want {
+			t.Errorf("%s: %v", id, got)
+		}
+	}
+}

@@ -24,6 +24,9 @@ const (
 // NotConfirmed is the detail of a note of KIND_DIFFERS if Bazel was given a wrong result before the verdict.
 const NotConfirmed = "the early answer was not confirmed"
 
+// Incomplete is the detail of a note without a kind. It says that events or notes of the invocation were dropped.
+const Incomplete = "incomplete"
+
 // A front end repeats the state Running every Heartbeat while Bazel is connected. An invocation without a note for
 // Silence has ended.
 const (
@@ -46,6 +49,7 @@ const (
 
 // The fields of a BuildEventId that are read. Field 1 of each is a label or a pattern.
 const (
+	idProgress         = 2
 	idPattern          = 4
 	idTargetCompleted  = 5
 	idTestSummary      = 7
@@ -118,6 +122,16 @@ func (r *Reader) Read(sequence int64, event []byte) {
 		})
 	} else if finished := e.field(eventFinished); finished != nil {
 		r.finish(finished)
+	}
+}
+
+// ReadCut reads the beginning of a BuildEvent. That tells how a target with very many files has ended.
+func (r *Reader) ReadCut(event []byte) {
+	id := message(event).field(eventID)
+	if target := message(event).begun(eventTargetComplete); len(target) > 1 {
+		r.target(id.field(idTargetCompleted), target.number(targetSuccess) != 0)
+	} else if id == nil || id.field(idProgress) != nil {
+		r.console.withhold = [2]withholder{{afterGap: true}, {afterGap: true}}
 	}
 }
 

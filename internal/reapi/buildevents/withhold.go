@@ -19,12 +19,17 @@ var (
 
 // withholder takes headers and the values of variables out of the lines of one stream.
 type withholder struct {
-	inEnv   bool // the next line may be a variable
-	inValue bool // the next line continues a quoted value
+	inEnv    bool // the next line may be a variable
+	inValue  bool // the next line continues a quoted value
+	afterGap bool // text was lost, so the next line may be the end of a secret, and variables may follow
 }
 
 // redactLine removes the secrets from a line and adds the line end. It returns nil if the whole line is secret.
 func (w *withholder) redactLine(line []byte) []byte {
+	if w.afterGap {
+		*w = withholder{inEnv: true}
+		return []byte("[gavel has left out a part of this console]\n")
+	}
 	// A value is in single quotes, within which Bazel writes a quote as '\''. Of a line that was cut nobody knows the end.
 	toggles := len(line) < partBytes && bytes.Count(bytes.ReplaceAll(line, []byte(`'\''`), nil), []byte(`'`))%2 == 1
 	if w.inValue {

@@ -1,11 +1,17 @@
 package frontend
 
 import (
+	"cmp"
 	"context"
+	"errors"
+	"io"
 	"sync"
+	"time"
 
+	"golang.org/x/sync/semaphore"
 	bespb "google.golang.org/genproto/googleapis/devtools/build/v1"
 	"google.golang.org/grpc"
+	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/emptypb"
 
 	gavelv1 "gavel/api/gavel/v1"
@@ -13,18 +19,17 @@ import (
 	"gavel/internal/reapi/buildevents"
 )
 
-// bazelEventType names Bazel's own events in a stream.
-const bazelEventType = "type.googleapis.com/build_event_stream.BuildEvent"
-
 // events is the Build Event Service, for Bazel's --bes_backend. Bazel's events hold the user's environment, which
-// must not reach the farm, so only what package buildevents reads of them goes on.
+// must not reach the farm, so only what package buildevents reads of them goes on. Bazel fails if an event is
+// refused, so a caller who is let in gets every event acknowledged.
 type events struct {
 	admit func(context.Context) (*Session, error)
+	large *semaphore.Weighted // of largeEventsAtOnce
 }
 
 // RegisterEvents adds the Build Event Service to a gRPC server. admit returns a session with the notes of a call.
 func RegisterEvents(to *grpc.Server, admit func(context.Context) (*Session, error)) {
-	bespb.RegisterPublishBuildEventServer(to, events{admit})
+	bespb.RegisterPublishBuildEventServer(to, events{admit, semaphore.NewWeighted(largeEventsAtOnce)})
 }
 
 // PublishLifecycleEvent implements bespb.PublishBuildEventServer.
@@ -54,34 +59,65 @@ func stateAfter(e *bespb.BuildEvent) string {
 	return buildevents.Ended
 }
 
-// PublishBuildToolEventStream implements bespb.PublishBuildEventServer. It sends all notes before it returns, so
-// the invocation's page is complete when Bazel ends.
+// PublishBuildToolEventStream implements bespb.PublishBuildEventServer. It waits up to notesTimeout for its notes to
+// be sent, so the invocation's page is complete when Bazel ends.
 func (e events) PublishBuildToolEventStream(stream bespb.PublishBuildEvent_PublishBuildToolEventStreamServer) error {
 	session, err := e.admit(stream.Context())
+	if err != nil {
+		return err
+	}
+	raw, ok := grpc.ServerTransportStreamFromContext(stream.Context()).(rawStream)
+	if !ok {
+		return errors.New("this version of gRPC does not let build events be read in pieces")
+	}
 	var reader *buildevents.Reader
 	var beating sync.WaitGroup
 	connected, disconnect := context.WithCancel(stream.Context())
-	err = pass(stream, err, func(q *bespb.PublishBuildToolEventStreamRequest) error {
-		event := q.GetOrderedBuildEvent()
-		if own := event.GetEvent().GetBazelEvent(); own.GetTypeUrl() == bazelEventType && session.Notes != nil {
-			if reader == nil {
-				id := event.GetStreamId().GetInvocationId()
-				reader = buildevents.NewReader(id, session.Notes.Console, session.Notes.add)
-				beating.Go(func() {
-					for retry.Pause(connected, buildevents.Heartbeat) {
-						session.Notes.add(&gavelv1.InvocationNote{Kind: gavelv1.InvocationNote_KIND_STATE, Invocation: id, Detail: buildevents.Running})
-					}
-				})
-			}
-			reader.Read(event.SequenceNumber, own.Value)
+	var id *bespb.StreamId
+	var sequence int64
+	var lost bool
+	take := func(request []byte, whole bool) {
+		event := buildevents.Open(request)
+		if named := new(bespb.StreamId); event.StreamID != nil && len(event.StreamID) < smallEventBytes && proto.Unmarshal(event.StreamID, named) == nil {
+			id = named
 		}
-		return stream.Send(&bespb.PublishBuildToolEventStreamResponse{StreamId: event.GetStreamId(), SequenceNumber: event.GetSequenceNumber()})
-	})
+		sequence = cmp.Or(event.Sequence, sequence+1) // Bazel counts from 1
+		lost = lost || !whole || event.Damaged
+		if invocation := id.GetInvocationId(); reader == nil && event.Event != nil && session.Notes != nil {
+			reader = buildevents.NewReader(invocation, session.Notes.Console, session.Notes.add)
+			beating.Go(func() {
+				for retry.Pause(connected, buildevents.Heartbeat) {
+					session.Notes.add(&gavelv1.InvocationNote{Kind: gavelv1.InvocationNote_KIND_STATE, Invocation: invocation, Detail: buildevents.Running})
+				}
+			})
+		}
+		if reader != nil && event.Damaged {
+			reader.ReadCut(event.Event)
+		} else if reader != nil {
+			reader.Read(sequence, event.Event)
+		}
+	}
+	for err == nil {
+		if err = nextEvent(raw, e.large, take); err == nil {
+			err = stream.Send(&bespb.PublishBuildToolEventStreamResponse{StreamId: id, SequenceNumber: sequence})
+		}
+	}
 	disconnect()
 	beating.Wait()
+	if lost {
+		session.Notes.add(incomplete(id.GetInvocationId()))
+	}
 	if reader != nil {
 		reader.Close()
-		session.Notes.Flush()
+		sent := make(chan struct{})
+		go func() { session.Notes.Flush(); close(sent) }()
+		select {
+		case <-sent:
+		case <-time.After(notesTimeout): // a disk hangs
+		}
+	}
+	if errors.Is(err, io.EOF) {
+		return nil
 	}
 	return err
 }

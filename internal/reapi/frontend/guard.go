@@ -9,6 +9,7 @@ import (
 	"time"
 
 	repb "github.com/bazelbuild/remote-apis/build/bazel/remote/execution/v2"
+	bespb "google.golang.org/genproto/googleapis/devtools/build/v1"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/encoding"
@@ -109,6 +110,10 @@ func (c guardCodec) Unmarshal(data mem.BufferSlice, to any) (err error) {
 
 // refuse notes in a request why it is refused: one byte with the code, and the text.
 func refuse(request proto.Message, why *status.Status) {
+	if _, ok := request.(*bespb.PublishLifecycleEventRequest); ok { // it only feeds a page, and a refusal would fail the build
+		proto.Reset(request)
+		return
+	}
 	text := append([]byte{byte(why.Code())}, why.Message()...)
 	request.ProtoReflect().SetUnknown(protowire.AppendBytes(protowire.AppendTag(nil, refusalField, protowire.BytesType), text))
 }

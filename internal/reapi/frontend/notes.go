@@ -36,7 +36,7 @@ const (
 )
 
 // Notes tells the farm what became of the actions of each invocation, for its web pages. No action
-// waits for that, and notes that the farm does not take are dropped. A nil *Notes tells nothing.
+// waits for that, and notes that the farm does not take are dropped; its next call says whose. A nil *Notes tells nothing.
 type Notes struct {
 	// Console is the key to which Bazel's console is encrypted. Without one the console is dropped. Set it
 	// before the first call.
@@ -47,12 +47,13 @@ type Notes struct {
 
 	mu      sync.Mutex // guards what follows
 	waiting []*gavelv1.InvocationNote
-	console int // bytes in waiting
+	console int             // bytes in waiting
+	lost    map[string]bool // up to MaxNotes invocations of which notes were dropped
 }
 
 // NewNotes makes Notes that reach the farm by send.
 func NewNotes(send func(context.Context, *gavelv1.InvocationNotes) error) *Notes {
-	return &Notes{send: send}
+	return &Notes{send: send, lost: map[string]bool{}}
 }
 
 // Bounded returns a copy of a note whose size is bounded: long texts keep their ends.
@@ -90,7 +91,22 @@ func (n *Notes) add(note *gavelv1.InvocationNote) {
 	}
 	if len(n.waiting) < maxWaitingNotes && n.console+len(note.Console) <= maxWaitingConsole {
 		n.waiting, n.console = append(n.waiting, Bounded(note)), n.console+len(note.Console)
+	} else {
+		n.lose(Bounded(note))
 	}
+}
+
+// lose remembers the invocations of notes that are dropped; n.mu is held.
+func (n *Notes) lose(notes ...*gavelv1.InvocationNote) {
+	for _, note := range notes {
+		if len(n.lost) < MaxNotes {
+			n.lost[note.Invocation] = true
+		}
+	}
+}
+
+func incomplete(invocation string) *gavelv1.InvocationNote {
+	return &gavelv1.InvocationNote{Invocation: invocation, Detail: buildevents.Incomplete}
 }
 
 // Flush sends the notes that wait.
@@ -101,7 +117,12 @@ func (n *Notes) Flush() {
 	n.sending.Lock()
 	defer n.sending.Unlock()
 	n.mu.Lock()
-	rest := n.waiting
+	var rest []*gavelv1.InvocationNote
+	for invocation := range n.lost {
+		rest = append(rest, incomplete(invocation))
+	}
+	clear(n.lost)
+	rest = append(rest, n.waiting...)
 	n.waiting, n.console = nil, 0
 	n.mu.Unlock()
 	ctx, cancel := context.WithTimeout(context.Background(), notesTimeout)
@@ -111,8 +132,11 @@ func (n *Notes) Flush() {
 		for console := 0; count < min(len(rest), MaxNotes) && console < maxCallConsole; count++ {
 			console += len(rest[count].Console)
 		}
-		if n.send(ctx, &gavelv1.InvocationNotes{Batch: rand.Uint64() | 1, Notes: rest[:count]}) != nil {
-			return // the farm is away, or of an earlier release
+		if n.send(ctx, &gavelv1.InvocationNotes{Batch: rand.Uint64() | 1, Notes: rest[:count]}) != nil { // the farm is away, full or of an earlier release
+			n.mu.Lock()
+			n.lose(rest...)
+			n.mu.Unlock()
+			return
 		}
 		rest = rest[count:]
 	}

@@ -17,6 +17,7 @@ import (
 
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/internal/assurance"
+	"gavel/internal/reapi/buildevents"
 	"gavel/internal/testkit/fakefarm"
 	"gavel/raftfsm/build"
 )
@@ -123,7 +124,7 @@ func TestBuildEvents(t *testing.T) {
 		}
 		stream, err := client.PublishBuildToolEventStream(r.Context())
 		check(r.T, err)
-		succeeded := &bespb.BuildEvent{Event: &bespb.BuildEvent_BazelEvent{BazelEvent: &anypb.Any{TypeUrl: bazelEventType, Value: []byte("\x72\x02\x1a\x00")}}}
+		succeeded := &bespb.BuildEvent{Event: &bespb.BuildEvent_BazelEvent{BazelEvent: &anypb.Any{TypeUrl: buildevents.BazelType, Value: []byte("\x72\x02\x1a\x00")}}}
 		check(r.T, errors.Join(stream.Send(&bespb.PublishBuildToolEventStreamRequest{OrderedBuildEvent: &bespb.OrderedBuildEvent{StreamId: id, SequenceNumber: 7, Event: succeeded}}), stream.CloseSend()))
 		if acks, err := all[bespb.PublishBuildToolEventStreamResponse](stream, nil); err != nil || len(acks) != 1 || acks[0].SequenceNumber != 7 {
 			r.Errorf("Bazel's own event: %v, %v", acks, err)
@@ -141,10 +142,14 @@ func TestNotesAreBounded(t *testing.T) {
 			n.add(&gavelv1.InvocationNote{Invocation: "run", Target: strings.Repeat("€", maxNoteText) + "end", Build: []byte("short")})
 		}
 		time.Sleep(notesPause)
-		if synctest.Wait(); len(calls) != maxWaitingNotes/MaxNotes {
+		if synctest.Wait(); len(calls) != maxWaitingNotes/MaxNotes+1 {
 			t.Fatalf("%d calls", len(calls))
 		}
-		if note := (<-calls)[0]; len(note.Target) > maxNoteText || !utf8.ValidString(note.Target) || !strings.HasSuffix(note.Target, "end") || note.Build != nil {
+		first := <-calls
+		if first[0].Detail != buildevents.Incomplete {
+			t.Errorf("the first note is %v", first[0])
+		}
+		if note := first[1]; len(note.Target) > maxNoteText || !utf8.ValidString(note.Target) || !strings.HasSuffix(note.Target, "end") || note.Build != nil {
 			t.Errorf("a note is %v", note)
 		}
 	})

@@ -1,0 +1,77 @@
+package frontend
+
+import (
+	"bytes"
+	"cmp"
+	"compress/gzip"
+	"encoding/binary"
+	"io"
+
+	"golang.org/x/sync/semaphore"
+	"google.golang.org/grpc/mem"
+
+	"gavel/api"
+)
+
+const (
+	// Every stream reads smallEventBytes of an event. largeEventsAtOnce streams read up to api.MaxMessageBytes.
+	smallEventBytes   = 64 << 10
+	largeEventsAtOnce = 16
+)
+
+// rawStream is gRPC's transport of one call. gRPC has one limit for the messages of all methods, and ends a call that
+// exceeds it. Reading below that limit lets one method skip a message of any size, and leaves the limit to all others.
+type rawStream interface {
+	Read(n int) (mem.BufferSlice, error)
+}
+
+// frame reads one message of a rawStream, piece by piece.
+type frame struct {
+	from rawStream
+	left int64
+	err  error // of the stream
+}
+
+// Read implements io.Reader.
+func (f *frame) Read(to []byte) (int, error) {
+	if f.left == 0 || f.err != nil {
+		return 0, cmp.Or(f.err, io.EOF)
+	}
+	var piece mem.BufferSlice
+	if piece, f.err = f.from.Read(int(min(f.left, int64(len(to))))); f.err == io.EOF {
+		f.err = io.ErrUnexpectedEOF
+	}
+	defer piece.Free()
+	f.left -= int64(piece.Len())
+	return piece.CopyTo(to), f.err
+}
+
+// nextEvent gives the beginning of a stream's next message to take, and drops the rest. large has largeEventsAtOnce
+// turns. The error is io.EOF after the last message.
+func nextEvent(from rawStream, large *semaphore.Weighted, take func(request []byte, whole bool)) error {
+	prefix, err := from.Read(5) // whether it is compressed, and its length
+	if err != nil {
+		return err
+	}
+	header := prefix.Materialize()
+	prefix.Free()
+	f := &frame{from: from, left: int64(binary.BigEndian.Uint32(header[1:]))}
+	var plain io.Reader = f
+	if header[0] != 0 { // gRPC has refused a call with another compression
+		plain, err = gzip.NewReader(f)
+	}
+	var kept bytes.Buffer
+	if err == nil {
+		_, err = io.CopyN(&kept, plain, smallEventBytes)
+	}
+	if err == nil && large.TryAcquire(1) {
+		defer large.Release(1)
+		_, err = io.CopyN(&kept, plain, api.MaxMessageBytes-smallEventBytes)
+	}
+	whole := err == io.EOF || header[0] == 0 && f.left == 0
+	if _, err := io.Copy(io.Discard, f); err != nil {
+		return err
+	}
+	take(kept.Bytes(), whole)
+	return nil
+}
