@@ -41,6 +41,7 @@ func TestActionsThatNeedRules9(t *testing.T) {
 		"the working one":    {"a/b", ".", &repb.Directory{}, []string{"a", "a/b"}},
 		"beside the working": {"a/b", "../gen/x", &repb.Directory{}, []string{"a", "a/b", "a/gen"}},
 		"a marked tool":      {"", "o/x", &repb.Directory{Files: []*repb.FileNode{{Name: "cc", Digest: cas.Empty.Proto(), NodeProperties: marked}}}, []string{"cc", "o"}},
+		"an absolute link":   {"", "x", &repb.Directory{Symlinks: []*repb.SymlinkNode{{Name: "l", Target: "/usr/bin/python3"}}}, []string{"l"}},
 		"a winding link":     {"", "x", &repb.Directory{Symlinks: []*repb.SymlinkNode{{Name: "l", Target: "a/../b"}}}, []string{"l"}},
 	} {
 		f := fakefarm.New(t)
