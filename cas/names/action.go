@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 
 	repb "github.com/bazelbuild/remote-apis/build/bazel/remote/execution/v2"
 	"google.golang.org/protobuf/proto"
@@ -55,7 +56,7 @@ func (v View) Action(ctx context.Context, d cas.Digest) (cas.Digest, error) {
 	if err := w.find(ctx, []cas.Digest{command}); err != nil {
 		return cas.Digest{}, err
 	}
-	if root, err = w.directory(ctx, root, ".", 0); err != nil {
+	if root, err = w.directory(ctx, root, make(place, 0, tree.MaxDepth+1)); err != nil {
 		return cas.Digest{}, err
 	}
 	if err := w.check(ctx); err != nil {
@@ -96,12 +97,17 @@ func (w *rewriting) find(ctx context.Context, files []cas.Digest) error {
 	return nil
 }
 
-// directory translates the directory d, whose path is at.
-func (w *rewriting) directory(ctx context.Context, d cas.Digest, at string, depth int) (cas.Digest, error) {
+// place has the names that lead from the input root to a directory. Only an error joins them, because a tree may have a
+// million long paths.
+type place []string
+
+func (p place) String() string { return cmp.Or(strings.Join(p, "/"), ".") }
+
+func (w *rewriting) directory(ctx context.Context, d cas.Digest, at place) (cas.Digest, error) {
 	if own, ok := w.done[d]; ok {
 		return own, nil
 	}
-	if depth > tree.MaxDepth {
+	if len(at) > tree.MaxDepth {
 		return cas.Digest{}, fmt.Errorf("%w at %.64q…", tree.ErrTooDeep, at)
 	}
 	if err := cmp.Or(ctx.Err(), w.budget.Admit(d)); err != nil {
@@ -137,7 +143,7 @@ func (w *rewriting) directory(ctx context.Context, d cas.Digest, at string, dept
 		if err != nil {
 			return cas.Digest{}, fmt.Errorf("%w: directory %q in %q: %w", ErrMalformed, c.Name, at, err)
 		}
-		if child, err = w.directory(ctx, child, fmt.Sprintf("%s/%.255s", at, c.Name), depth+1); err != nil {
+		if child, err = w.directory(ctx, child, append(at, c.Name[:min(len(c.Name), tree.MaxNameBytes)])); err != nil {
 			return cas.Digest{}, err
 		}
 		c.Digest = child.Proto()
