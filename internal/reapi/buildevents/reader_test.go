@@ -148,3 +148,14 @@ func TestManyShortEventsStayWhole(t *testing.T) {
 		t.Errorf("the console has %d lines of %d", strings.Count(console, "\n"), 2*maxParts)
 	}
 }
+
+// A gap in the console can end inside the value of a variable that has several lines.
+func TestNoSecretFollowsAGap(t *testing.T) {
+	w, got := withholder{afterGap: true}, ""
+	for _, line := range []string{"ret", "more secret' \\", "    TOKEN=secret \\", "  cc a.c)", "\x1b[31m\x1b[1mERROR: \x1b[0mno", "a.c:1"} {
+		got += string(w.redactLine([]byte(line)))
+	}
+	if want := "[gavel has left out a part of this console]\n\x1b[31m\x1b[1mERROR: \x1b[0mno\na.c:1\n"; got != want {
+		t.Errorf("got %q, want %q", got, want)
+	}
+}

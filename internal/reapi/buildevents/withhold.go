@@ -15,20 +15,26 @@ var (
 	// With --verbose_failures and --subcommands Bazel prints a line that ends in envBegins, and then one variable a line.
 	envBegins = []byte(`exec env - \`)
 	variable  = regexp.MustCompile(`^    ([^= ]+)=`)
+	// ownMessage matches the beginning of one of Bazel's messages, also in colour.
+	ownMessage = regexp.MustCompile(`^(\r|\x1b\[[0-9;]*[A-Za-z])*(INFO|WARNING|ERROR|FAILED|FAIL):`)
 )
 
 // withholder takes headers and the values of variables out of the lines of one stream.
 type withholder struct {
 	inEnv    bool // the next line may be a variable
 	inValue  bool // the next line continues a quoted value
-	afterGap bool // text was lost, so the next line may be the end of a secret, and variables may follow
+	afterGap bool // text was lost just now
+	lost     bool // since then Bazel has begun no message, so each line may be a part of a secret
 }
 
 // redactLine removes the secrets from a line and adds the line end. It returns nil if the whole line is secret.
 func (w *withholder) redactLine(line []byte) []byte {
 	if w.afterGap {
-		*w = withholder{inEnv: true}
+		*w = withholder{lost: true}
 		return []byte("[gavel has left out a part of this console]\n")
+	}
+	if w.lost = w.lost && !ownMessage.Match(line); w.lost {
+		return nil
 	}
 	// A value is in single quotes, within which Bazel writes a quote as '\''. Of a line that was cut nobody knows the end.
 	toggles := len(line) < partBytes && bytes.Count(bytes.ReplaceAll(line, []byte(`'\''`), nil), []byte(`'`))%2 == 1
