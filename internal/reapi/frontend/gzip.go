@@ -7,7 +7,8 @@ import (
 	"google.golang.org/grpc/encoding/gzip"
 )
 
-// inflatingAtOnce bounds the memory of gzip: a small message can inflate up to gRPC's limit before its caller is known.
+// inflatingAtOnce bounds how many messages are inflated at once: a small one can inflate up to gRPC's limit before its
+// caller is known. gRPC then decodes it like any message of that size.
 const inflatingAtOnce = 4
 
 // Siso can compress its calls with gzip. gRPC has one list of compressors for the whole program.
