@@ -26,7 +26,7 @@ const (
 	// environment variables. Linux limits the arguments and variables to 2 MiB in total.
 	MaxCommandBytes = 4 << 20
 	// MaxWideCommandBytes is used instead of MaxCommandBytes for an action with the platform property "annex"
-	// (docs/reference/PROTOCOL.md, 7.10). Such an action may declare 100,000 outputs or more.
+	// (docs/spec/PROTOCOL.md, 7.10). Such an action may declare 100,000 outputs or more.
 	MaxWideCommandBytes = 16 << 20
 	// MaxListItems limits the total number of list items in one request, Action or Command. Normal messages
 	// stay below the limit: a 4 MiB request has room for only 60,000 digests, and Linux cannot start a command

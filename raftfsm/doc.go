@@ -57,5 +57,5 @@
 //	the state hash, the snapshot                             hash.go and tree.go, snapshot.go
 //
 // The subpackages are pure: wire (the codec), escrow (the ledger), draw, auction and build (a build's
-// lifecycle). docs/reference/PROTOCOL.md describes the whole state machine.
+// lifecycle). docs/spec/PROTOCOL.md describes the whole state machine.
 package raftfsm

@@ -75,7 +75,7 @@ func leaseFarmUnder(t *testing.T, rules build.Rules, seed uint64, workers int) *
 }
 
 // candleStep is the step that the market's beacon draws, by the sentences of
-// docs/reference/PROTOCOL.md section 6 and not by the code that drew it.
+// docs/spec/PROTOCOL.md section 6 and not by the code that drew it.
 func (f *farm) candleStep(number uint64, samples uint64) uint32 {
 	s := f.state()
 	seed := beacon.Randomness(cheapBeacon(beacon.Message(s.Cluster(), build.PurposeCandle, f.market("pool").ID, number)))

@@ -406,7 +406,7 @@ func (c *chaos) oracle() {
 }
 
 // settlementOracle computes from the record what each party must have got. It follows
-// the sentences of docs/reference/PROTOCOL.md section 9, and does not use the code that paid.
+// the sentences of docs/spec/PROTOCOL.md section 9, and does not use the code that paid.
 func settlementOracle(s *State, b *build.Build) error {
 	got := map[string]escrow.Credits{}
 	var in, out escrow.Credits

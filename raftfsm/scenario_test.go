@@ -102,7 +102,7 @@ func prices(n int) []escrow.Credits {
 
 func honest(int, *build.Attempt) (string, build.Status) { return "right", build.StatusExited }
 
-// All agree: P + kf + a leave the escrow (docs/reference/PROTOCOL.md section 9).
+// All agree: P + kf + a leave the escrow (docs/spec/PROTOCOL.md section 9).
 func TestAgreed(t *testing.T) {
 	f, before := spot(t)
 	id := f.submit(0, f.terms(build.LaneSpot))

@@ -39,7 +39,7 @@ func (f *farm) hours(id ID, content func(a *build.Attempt) string) {
 }
 
 // Supplements are paid out of the budget, not out of the extra for a place in the queue: nobody waited
-// behind this build, so the extra returns whole (docs/reference/PROTOCOL.md, 9.1 and 7.1).
+// behind this build, so the extra returns whole (docs/spec/PROTOCOL.md, 9.1 and 7.1).
 func TestSupplementsLeaveThePriorityExtra(t *testing.T) {
 	f, before := spot(t)
 	terms := f.terms(build.LaneSpot)
@@ -76,7 +76,7 @@ func (f *farm) earnedNothing(id ID) {
 }
 
 // A builder that keeps back its result earns nothing for the stake that was held: its result is not the
-// delivered one, because none is (docs/reference/PROTOCOL.md, 9.1).
+// delivered one, because none is (docs/spec/PROTOCOL.md, 9.1).
 func TestSupplementNeedsDelivery(t *testing.T) {
 	f, id := risky(t)
 	f.hours(id, func(a *build.Attempt) string { return string(rune('a'+a.Seat)) + a.Round.String() })
@@ -87,7 +87,7 @@ func TestSupplementNeedsDelivery(t *testing.T) {
 	f.earnedNothing(id)
 }
 
-// A slashed builder earns nothing (docs/reference/PROTOCOL.md, 9), though the panel confirms its first result.
+// A slashed builder earns nothing (docs/spec/PROTOCOL.md, 9), though the panel confirms its first result.
 func TestSlashedBuilderEarnsNoSupplement(t *testing.T) {
 	f, id := risky(t)
 	f.hours(id, func(a *build.Attempt) string {
@@ -107,7 +107,7 @@ func TestSlashedBuilderEarnsNoSupplement(t *testing.T) {
 }
 
 // If nobody can take the seat of a run that hit a limit, everybody builds again, as before: then a panel
-// decides, whose members need no free stake (docs/reference/PROTOCOL.md, 7.6 and 8.1).
+// decides, whose members need no free stake (docs/spec/PROTOCOL.md, 7.6 and 8.1).
 func TestPanelAfterNobodyTookASeat(t *testing.T) {
 	f := newFarm(t, farmOptions{lane: build.LaneSpot, workers: 20, replicas: 1, drop: 10_000 * credit, stake: 30 * credit, seed: 7})
 	id := f.submit(0, f.terms(build.LaneSpot))

@@ -104,7 +104,7 @@ type Action struct {
 	// Action.
 	Silo string
 	// Annexed says that a run produces an annex: a blob beside the result that describes the run's stdout,
-	// stderr and reports (docs/reference/PROTOCOL.md, 7.10). With Annexed, the command may omit outputs, and
+	// stderr and reports (docs/spec/PROTOCOL.md, 7.10). With Annexed, the command may omit outputs, and
 	// it gets SIGTERM and a grace period at its time limit. Set Annexed only if the farm's rules include
 	// build.RuleAnnex.
 	Annexed bool

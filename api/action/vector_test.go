@@ -18,7 +18,7 @@ import (
 
 var updateVector = flag.Bool("update-shift", false, "rewrite testdata/shift.json")
 
-// shiftVector returns the shift that docs/reference/PROTOCOL.md describes, by the names that it has there. Values that are
+// shiftVector returns the shift that docs/spec/PROTOCOL.md describes, by the names that it has there. Values that are
 // no text are in hex.
 func shiftVector(t *testing.T) map[string]string {
 	var rows []*Action
@@ -69,7 +69,7 @@ func TestTheVectorOfAShift(t *testing.T) {
 	if want, err := os.ReadFile(file); err != nil || !bytes.Equal(got, want) {
 		t.Errorf("%s has another vector (%v); the code makes\n%s", file, err, got)
 	}
-	docs, err := os.ReadFile("../../docs/reference/PROTOCOL.md")
+	docs, err := os.ReadFile("../../docs/spec/PROTOCOL.md")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -79,7 +79,7 @@ func TestTheVectorOfAShift(t *testing.T) {
 			shown = "```\n" + value + "```"
 		}
 		if !strings.HasPrefix(name, "bytes of") && !strings.Contains(string(docs), shown) {
-			t.Errorf("docs/reference/PROTOCOL.md lacks %q", shown)
+			t.Errorf("docs/spec/PROTOCOL.md lacks %q", shown)
 		}
 	}
 }

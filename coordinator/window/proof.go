@@ -40,7 +40,7 @@ func (w *Window) fillProof(v *visit, p *buildPage) error {
 	return nil
 }
 
-// cosignPolicy is the policy of docs/reference/ATTESTATIONS.md, in jq's language. cosign checks a blob's signature and
+// cosignPolicy is the policy of docs/spec/ATTESTATIONS.md, in jq's language. cosign checks a blob's signature and
 // subject, and takes no policy for it.
 const cosignPolicy = `.dsseEnvelope.payload | @base64d | fromjson | .subject[0].name as $first | .predicate
     | .verificationResult == "PASSED" and (.verifiedLevels[0] | startswith("GAVEL_REPRODUCED_"))

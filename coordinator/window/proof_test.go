@@ -8,8 +8,8 @@ import (
 
 // The documented policy is the one that is tested with cosign (verify/attest).
 func TestThePageHasTheDocumentedPolicy(t *testing.T) {
-	doc, err := os.ReadFile("../../docs/reference/ATTESTATIONS.md")
+	doc, err := os.ReadFile("../../docs/spec/ATTESTATIONS.md")
 	if err != nil || !strings.Contains(string(doc), "jq -e '"+cosignPolicy+"'") {
-		t.Errorf("docs/reference/ATTESTATIONS.md has another policy (%v)", err)
+		t.Errorf("docs/spec/ATTESTATIONS.md has another policy (%v)", err)
 	}
 }

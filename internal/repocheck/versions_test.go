@@ -55,10 +55,10 @@ func TestProtocolHasTheTableOfRules(t *testing.T) {
 	for _, m := range find(rulesTable, `\tRule(\w+) += Rule\((\w+)\)`) {
 		code = append(code, numbers[m[2]]+" "+m[1])
 	}
-	for _, m := range find("docs/reference/PROTOCOL.md", "(?m)^\\| (\\d+) \\| `([A-Z]\\w+)` \\|") {
+	for _, m := range find("docs/spec/PROTOCOL.md", "(?m)^\\| (\\d+) \\| `([A-Z]\\w+)` \\|") {
 		page = append(page, m[1]+" "+m[2])
 	}
 	if len(code) == 0 || !slices.Equal(code, page) {
-		t.Errorf("%s has the rules\n%q\nand the appendix of docs/reference/PROTOCOL.md has\n%q", rulesTable, code, page)
+		t.Errorf("%s has the rules\n%q\nand the appendix of docs/spec/PROTOCOL.md has\n%q", rulesTable, code, page)
 	}
 }

@@ -10,7 +10,7 @@ import (
 
 // In a rate pool one operator gains at most 1 % of its honest income by overstated time, silence or claimed timeouts,
 // in every cell of the grid. A timeout that really happens is a result that can be guessed: the guesser sends what
-// an honest worker sends, and saves the run. docs/design/THREATS.md has that gain.
+// an honest worker sends, and saves the run. docs/spec/THREATS.md has that gain.
 func TestOneDeviatorGainsAtMostOnePercent(t *testing.T) {
 	chosen.Slow(t)
 	all, err := Deviations(t.Context(), Farm{Lane: build.LaneRate, Workers: 7, Rules: build.NewestRules}, 1, chosen.Runs(16, 2))
@@ -35,7 +35,7 @@ func TestOneDeviatorGainsAtMostOnePercent(t *testing.T) {
 	}
 }
 
-// Each line is a strategy that pays or does not, by what docs/design/THREATS.md says of it.
+// Each line is a strategy that pays or does not, by what docs/spec/THREATS.md says of it.
 func TestWhatUnpaidWorkGains(t *testing.T) {
 	for _, c := range []struct {
 		lane      build.Lane

@@ -226,7 +226,7 @@ func TestEveryKnownWeaknessIsReal(t *testing.T) {
 }
 
 func TestThreatsNameEveryKnownWeakness(t *testing.T) {
-	text, err := os.ReadFile("../../docs/design/THREATS.md")
+	text, err := os.ReadFile("../../docs/spec/THREATS.md")
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -57,7 +57,7 @@ func unhex(t *testing.T, s string) []byte {
 }
 
 // The message covers every field. Its bytes are fixed: they are a vector for
-// docs/reference/PROTOCOL.md, computed here field by field.
+// docs/spec/PROTOCOL.md, computed here field by field.
 func TestMessage(t *testing.T) {
 	cluster, subject := sha256.Sum256([]byte("c")), sha256.Sum256([]byte("s"))
 	plain := append([]byte("gavel/v1/draw\x00"), cluster[:]...)

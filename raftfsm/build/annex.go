@@ -6,7 +6,7 @@ import (
 	"gavel/raftfsm/wire"
 )
 
-// This file has RuleAnnex. docs/reference/PROTOCOL.md, 7.10, states it. What an opening says of its annex is its worker's own
+// This file has RuleAnnex. docs/spec/PROTOCOL.md, 7.10, states it. What an opening says of its annex is its worker's own
 // claim, and no verdict depends on it. Coordinators compare it with the annex before they sign that a result is stored.
 
 // Annexed is what an opening says of its worker's annex. The zero value says that there is none.

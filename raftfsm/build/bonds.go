@@ -8,7 +8,7 @@ import (
 
 // Since RulesGuarded a worker can bid and ask while its stake is held elsewhere. Before, a stranger's
 // auction could hold the free stake of all honest workers, and a coalition then bid alone.
-// docs/reference/PROTOCOL.md, 7.2 and 10.3.
+// docs/spec/PROTOCOL.md, 7.2 and 10.3.
 
 // owe notes that a worker owes an amount. Its next free stake pays it.
 func (e *Env) owe(worker ID, amount escrow.Credits) {

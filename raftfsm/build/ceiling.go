@@ -7,7 +7,7 @@ import (
 
 // Since RulesGuarded an auction has a ceiling if so few workers are free that colluders could set
 // its price alone. Otherwise a coalition could keep the others busy with builds of its own, and be
-// paid a stranger's maximum price. docs/reference/PROTOCOL.md, 7.4.
+// paid a stranger's maximum price. docs/spec/PROTOCOL.md, 7.4.
 
 // ceilingTimes is the ceiling as a multiple of the going price. It leaves room for dearer workers.
 const ceilingTimes = 2

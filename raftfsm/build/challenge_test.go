@@ -9,7 +9,7 @@ import (
 	"gavel/raftfsm/wire"
 )
 
-// naiveContest compares every pair, in the words of docs/reference/PROTOCOL.md.
+// naiveContest compares every pair, in the words of docs/spec/PROTOCOL.md.
 func naiveContest(old ID, panel []ID, killed map[ID]bool) (State, ID) {
 	for _, d := range panel {
 		same := 0

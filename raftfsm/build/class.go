@@ -11,7 +11,7 @@ import (
 )
 
 // This file has RuleOneClass: builder, validators and panel of a build without an image have the same tools.
-// docs/reference/PROTOCOL.md, 8.6, has the reasons.
+// docs/spec/PROTOCOL.md, 8.6, has the reasons.
 
 // stampPrefix begins the last component of a class that has a stamp.
 const stampPrefix = "/tools-"

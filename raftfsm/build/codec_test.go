@@ -76,7 +76,7 @@ func vectors() []vector {
 	}
 }
 
-// The vectors of docs/reference/PROTOCOL.md. If an encoding changes, it is another protocol.
+// The vectors of docs/spec/PROTOCOL.md. If an encoding changes, it is another protocol.
 func TestVectors(t *testing.T) {
 	got, err := json.MarshalIndent(slices.Concat(vectors(), directVectors(), rateVectors()), "", " ")
 	if err != nil {

@@ -2,7 +2,7 @@ package build
 
 import "slices"
 
-// This file has RuleDirectBuilder: a direct answer is the builder's run. docs/reference/PROTOCOL.md states it in the section
+// This file has RuleDirectBuilder: a direct answer is the builder's run. docs/spec/PROTOCOL.md states it in the section
 // on provisional answers.
 
 // awardNamed gives a new build to the worker that its terms name. That worker has run the rows, so it needs no

@@ -32,13 +32,13 @@ func directVectors() []vector {
 }
 
 func TestProtocolShowsTheVectorOfADirectAnswer(t *testing.T) {
-	page, err := os.ReadFile("../../docs/reference/PROTOCOL.md")
+	page, err := os.ReadFile("../../docs/spec/PROTOCOL.md")
 	if err != nil {
 		t.Fatal(err)
 	}
 	for _, v := range directVectors()[1:5] {
 		if !bytes.Contains(page, []byte(v.Hex)) {
-			t.Errorf("docs/reference/PROTOCOL.md lacks %s: %s", v.Name, v.Hex)
+			t.Errorf("docs/spec/PROTOCOL.md lacks %s: %s", v.Name, v.Hex)
 		}
 	}
 }

@@ -5,6 +5,6 @@
 // invariants. Every state is left by a deadline or by something that a coordinator must
 // do. A build settles exactly once. The escrow of a settled build is zero.
 //
-// docs/reference/PROTOCOL.md describes in prose what this package does. The table of transitions
+// docs/spec/PROTOCOL.md describes in prose what this package does. The table of transitions
 // is in lifecycle.go, the verdict in verdict.go and the payments in settle.go.
 package build

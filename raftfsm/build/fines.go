@@ -9,7 +9,7 @@ import (
 )
 
 // This file has RuleFinesFollowPay: a fine follows from what the build pays, so no requester raises a fine for free
-// by a declared size, a maximum price or a value at risk. docs/reference/PROTOCOL.md, 9.2, has the table.
+// by a declared size, a maximum price or a value at risk. docs/spec/PROTOCOL.md, 9.2, has the table.
 
 const (
 	// chanceFees is what bad luck costs, as a multiple of a run's pay: a lapse in a rate pool, or an odd result that

@@ -3,7 +3,7 @@ package build
 import "gavel/raftfsm/escrow"
 
 // Since RulesOperated a cheap build has a least stake, and a lottery's builder has a price.
-// docs/reference/PROTOCOL.md, 7.1 and 10.5, has the reasons.
+// docs/spec/PROTOCOL.md, 7.1 and 10.5, has the reasons.
 
 // leastStake is what rechecks and a full panel cost. Every fine is at most S, so with a smaller
 // stake the requester would pay for a forger's dispute.

@@ -3,7 +3,7 @@ package build
 import "gavel/raftfsm/escrow"
 
 // Since RulesGuarded a builder cannot fail an unsampled build by keeping its outputs back.
-// docs/reference/PROTOCOL.md, 8.2.
+// docs/spec/PROTOCOL.md, 8.2.
 
 // validateAfterAll takes the verdict Unsampled back after the builder has not delivered. Validators
 // are drawn, so that others have the outputs too. It returns false for all other builds.

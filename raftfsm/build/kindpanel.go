@@ -8,7 +8,7 @@ import (
 )
 
 // This file asks machines of an odd result's own kind before its author loses stake, since
-// RulesOperated. They never change which result is judged right. docs/reference/PROTOCOL.md, 8.3, has the odds.
+// RulesOperated. They never change which result is judged right. docs/spec/PROTOCOL.md, 8.3, has the odds.
 
 // fullPanel is the largest size of the first panel, 2k+1.
 func (b *Build) fullPanel() int { return 2*int(b.Terms.Validators) + 1 }

@@ -13,7 +13,7 @@ import (
 )
 
 // This file says which kinds of machines take staked work, and fixes them in a build's record
-// before anybody is drawn. docs/reference/PROTOCOL.md, 8.3, has the reasons.
+// before anybody is drawn. docs/spec/PROTOCOL.md, 8.3, has the reasons.
 
 // MaxKindWorkers bounds the workers of one SetKind, which must fit into a command.
 const MaxKindWorkers = 1024

@@ -8,7 +8,7 @@ import (
 )
 
 // Since RulesOperated a few asks that stay shut do not hold up an epoch. It goes on without them,
-// and their workers have the usual time to open them and keep their bonds. docs/reference/PROTOCOL.md, 10.3.
+// and their workers have the usual time to open them and keep their bonds. docs/spec/PROTOCOL.md, 10.3.
 
 // patienceMillis is how long an epoch waits for asks before it looks whether it can go on. Since
 // RulesGuarded it is also the time in which a bid is opened without a fine.

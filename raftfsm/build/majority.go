@@ -8,7 +8,7 @@ import (
 	"gavel/internal/assurance"
 )
 
-// This file has RuleNeverContradicted and RuleMajorityDecides. docs/reference/PROTOCOL.md, 8.4 and 8.5, states them.
+// This file has RuleNeverContradicted and RuleMajorityDecides. docs/spec/PROTOCOL.md, 8.4 and 8.5, states them.
 
 // votes lists the runs that say something about the result: the opened ones that are no recheck and
 // hit no limit. Each is of another machine.

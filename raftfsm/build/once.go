@@ -6,7 +6,7 @@ import (
 	"gavel/raftfsm/draw"
 )
 
-// This file has RuleTestsOnce and RuleBuildsOnce: terms with a sampling rate of 0 ask for no rebuild. docs/reference/PROTOCOL.md, 7.10, states them.
+// This file has RuleTestsOnce and RuleBuildsOnce: terms with a sampling rate of 0 ask for no rebuild. docs/spec/PROTOCOL.md, 7.10, states them.
 
 // once says that nobody builds again, whatever the builder's result is.
 func (t *Terms) once() bool { return t.SamplePPM == 0 }

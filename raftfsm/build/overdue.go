@@ -7,7 +7,7 @@ import (
 )
 
 // Since RulesGuarded a build does not wait for ever for a cheap builder. Otherwise one decoy on the cheapest
-// worker of a batch pool would stop all builds that are allotted to it. docs/reference/PROTOCOL.md, 10.3.
+// worker of a batch pool would stop all builds that are allotted to it. docs/spec/PROTOCOL.md, 10.3.
 
 // overdueAt is when a build has waited for half of its time, or for ten minutes.
 func (b *Build) overdueAt() int64 {

@@ -8,7 +8,7 @@ import (
 
 // This file has what RulesSecured changed of who pays whom: a requester always pays what an
 // ordinary build costs, so nobody builds for less by making a rival look guilty, and long work
-// and held stake have a price. docs/reference/PROTOCOL.md, 9.1, has the table.
+// and held stake have a price. docs/spec/PROTOCOL.md, 9.1, has the table.
 
 // oddFine is the most that a validator or a panel seat is fined for a result that others do not
 // have, as a multiple of the validator's fee: what the dispute costs the requester is then at

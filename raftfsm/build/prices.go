@@ -5,7 +5,7 @@ import (
 	"gavel/raftfsm/wire"
 )
 
-// This file has RulePoolsChange. docs/reference/PROTOCOL.md, section 10, states it.
+// This file has RulePoolsChange. docs/spec/PROTOCOL.md, section 10, states it.
 
 // TypeSetPool is signed by the admin, and changes a pool. Only under RulePoolsChange.
 const TypeSetPool Type = 104

@@ -10,7 +10,7 @@ import (
 
 // This file holds what RulesRepeat changed: which workers are slashed, what a worker
 // pays for a result that only it has, and which ends of a run cost nothing.
-// docs/reference/PROTOCOL.md, section 8.1, has the reasons and the odds.
+// docs/spec/PROTOCOL.md, section 8.1, has the reasons and the odds.
 
 // RecheckRuns is how often a worker builds again at most in a recheck. It stops at the
 // first result that differs from its first one, and commits to that. Three runs keep

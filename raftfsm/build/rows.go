@@ -8,7 +8,7 @@ import (
 	"gavel/raftfsm/wire"
 )
 
-// This file has RuleRowsCompared. docs/reference/PROTOCOL.md, 7.9, states it. Verdicts are about whole
+// This file has RuleRowsCompared. docs/spec/PROTOCOL.md, 7.9, states it. Verdicts are about whole
 // results. Row digests are each worker's own claim: only those of the delivered result are known to be true,
 // because coordinators compare them with its manifest before they sign that it is stored.
 

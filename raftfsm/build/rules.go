@@ -41,7 +41,7 @@ const tolerantDraft = 3
 type Rule Rules
 
 // The table of rules, by version. A version has its own rules and all that stand before them.
-// The appendix of docs/reference/PROTOCOL.md lists the same rules, each with its section and with what held before it.
+// The appendix of docs/spec/PROTOCOL.md lists the same rules, each with its section and with what held before it.
 const (
 	RuleNumberStored        = Rule(RulesRepeat) // genesis, builds and farm state store the number of their rules
 	RuleLimitsDoNotVote     = Rule(RulesRepeat) // runs that hit a limit agree with each other, and have no vote on a panel

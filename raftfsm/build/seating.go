@@ -7,7 +7,7 @@ import (
 )
 
 // This file keeps a coalition from choosing a build's validators by locking up the stake of all
-// others, since RulesSecured. docs/reference/PROTOCOL.md, 7.1, has the reasons.
+// others, since RulesSecured. docs/spec/PROTOCOL.md, 7.1, has the reasons.
 
 // stakeAt is what counts as a worker's stake when the build's eligible workers are fixed. What is
 // locked elsewhere counts since RulesSecured: others could lock it for that reason alone.

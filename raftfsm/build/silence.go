@@ -3,7 +3,7 @@ package build
 import "slices"
 
 // This file has RuleSilentTriedAgain. Silence may pass, because a host can stand still for a while. So a build does
-// not end while a worker that was merely silent can still do the work. docs/reference/PROTOCOL.md, 7.12, has the reasons.
+// not end while a worker that was merely silent can still do the work. docs/spec/PROTOCOL.md, 7.12, has the reasons.
 
 const (
 	// maxTries is how many assignments of a build a worker may have had before it is no longer tried again.

@@ -5,7 +5,7 @@ import (
 	"testing"
 )
 
-// naiveJudge judges by the sentences of docs/reference/PROTOCOL.md section 8. It counts by
+// naiveJudge judges by the sentences of docs/spec/PROTOCOL.md section 8. It counts by
 // comparing every pair.
 func naiveJudge(first, panel []ID) Judgement {
 	if len(panel) < 3 {

@@ -11,7 +11,7 @@ import (
 	"gavel/raftfsm/wire"
 )
 
-// This file has RuleWarmBuilds. docs/reference/PROTOCOL.md, 7.11, states it. A warm directory is an input that the requester's
+// This file has RuleWarmBuilds. docs/spec/PROTOCOL.md, 7.11, states it. A warm directory is an input that the requester's
 // earlier builds have written and nobody has verified. So a warm run alone proves nothing against its worker.
 
 const (

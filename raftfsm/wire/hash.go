@@ -9,7 +9,7 @@ import (
 
 // Hasher computes H = SHA-256(tag ‖ 0x00 ‖ fields): integers as 8 bytes
 // big-endian, fixed fields as they are, variable ones behind a u32 length.
-// The tags are listed with vectors in docs/reference/PROTOCOL.md.
+// The tags are listed with vectors in docs/spec/PROTOCOL.md.
 type Hasher struct{ buf []byte }
 
 // NewHasher starts a hash under "gavel/v1/"+tag.

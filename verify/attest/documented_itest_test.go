@@ -14,9 +14,9 @@ import (
 	"gavel/verify/keys"
 )
 
-// The command with cosign, exactly as docs/reference/ATTESTATIONS.md has it, passes only what gavel verify --strict passes.
+// The command with cosign, exactly as docs/spec/ATTESTATIONS.md has it, passes only what gavel verify --strict passes.
 func TestDocumentedCosignCommand(t *testing.T) {
-	doc, err := os.ReadFile("../../docs/reference/ATTESTATIONS.md")
+	doc, err := os.ReadFile("../../docs/spec/ATTESTATIONS.md")
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -17,7 +17,7 @@ var ErrProvenance = errors.New("the provenance cannot be written")
 
 // Role is the author's role in the build. A panel is a group of workers that decides when results differ. Its
 // members sign as validators, because they must not know that they are on a panel
-// (docs/reference/PROTOCOL.md, panel).
+// (docs/spec/PROTOCOL.md, panel).
 type Role string
 
 // The roles of authors.

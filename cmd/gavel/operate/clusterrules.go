@@ -45,7 +45,7 @@ Before you switch, start the new release on every coordinator: all of them must
 know the new rules. You need the admin's key, keys/admin in the farm's
 directory. Builds that were submitted before the switch end under the old rules.
 The farm cannot go back to older rules. Every change is in the appendix of
-docs/reference/PROTOCOL.md.
+docs/spec/PROTOCOL.md.
 
 --worker-timeout needs rules 10, the admin's key and every coordinator. It holds
 for builds that are submitted afterwards. --json shows the present timeout.

@@ -24,7 +24,7 @@ func TestMain(m *testing.M) { farmtest.Main(m) }
 type demand struct {
 	at, name string // at is the declaration in whose comment it stands
 	check    func(*caller)
-	unmet    bool // the check must find that gavel does otherwise, and docs/reference/CONFORMANCE.md must say why
+	unmet    bool // the check must find that gavel does otherwise, and docs/spec/CONFORMANCE.md must say why
 }
 
 func met(at, name string, check func(*caller)) demand   { return demand{at, name, check, false} }
@@ -47,7 +47,7 @@ func TestConformance(t *testing.T) {
 					t.Run(d.at+"/"+d.name, func(t *testing.T) {
 						c := &caller{T: t, endpoint: to, salt: rand.Text()}
 						if d.check(c); d.unmet && len(c.faults) == 0 {
-							t.Error("gavel meets this now: take it off the list in docs/reference/CONFORMANCE.md")
+							t.Error("gavel meets this now: take it off the list in docs/spec/CONFORMANCE.md")
 						} else if !d.unmet && len(c.faults) > 0 {
 							t.Error(strings.Join(c.faults, "\n"))
 						}
@@ -129,7 +129,7 @@ func TestEveryDemandHasACase(t *testing.T) {
 }
 
 func TestTheDocsListWhatIsNotMet(t *testing.T) {
-	page, err := os.ReadFile(filepath.Join(farmtest.Root(t), "docs", "reference", "CONFORMANCE.md"))
+	page, err := os.ReadFile(filepath.Join(farmtest.Root(t), "docs", "spec", "CONFORMANCE.md"))
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -40,7 +40,7 @@ import (
 	"gavel/verify/keys"
 )
 
-// callers are the identities of docs/reference/ACCESS.md on a farm where "owner" has a build and a blob.
+// callers are the identities of docs/spec/ACCESS.md on a farm where "owner" has a build and a blob.
 type callers struct {
 	t                          *testing.T
 	conn                       *grpc.ClientConn

@@ -130,13 +130,13 @@ func TestEveryMethodRefusesWhomItShould(t *testing.T) {
 			row("Farm.Send: "+command.Type.String(), "Farm", true, func(identity string) answer { return c.call(identity, m, c.signed(identity, command)) })
 		}
 	}
-	path := filepath.Join(farmtest.Root(t), "docs", "reference", "ACCESS.md")
+	path := filepath.Join(farmtest.Root(t), "docs", "spec", "ACCESS.md")
 	page, err := os.ReadFile(path)
 	c.check(err)
 	head, _, _ := strings.Cut(string(page), "| method |")
 	if files.Updating() {
 		c.check(os.WriteFile(path, []byte(head+table), 0o644))
 	} else if string(page) != head+table {
-		t.Error("docs/reference/ACCESS.md has another table: run this test with -update")
+		t.Error("docs/spec/ACCESS.md has another table: run this test with -update")
 	}
 }

@@ -129,7 +129,7 @@ func (p *pipelines) states(bundle []byte, texts ...string) {
 	}
 }
 
-// cosign runs the command of docs/reference/ATTESTATIONS.md.
+// cosign runs the command of docs/spec/ATTESTATIONS.md.
 func (p *pipelines) cosign(bundle []byte, file string) bool {
 	said, err := publictool.Offline(p.T, "", publictool.Path(p.T, "cosign"), "verify-blob-attestation", "--key", p.f.File().ClusterKey,
 		"--bundle", p.file(bundle), "--type", "slsaprovenance1", "--insecure-ignore-tlog", file)

@@ -24,7 +24,7 @@ import (
 	"gavel/verify/evidence"
 )
 
-// The values of buildType. docs/reference/ATTESTATIONS.md describes their parameters.
+// The values of buildType. docs/spec/ATTESTATIONS.md describes their parameters.
 const (
 	ActionType = "gavel:action/v1"
 	FileType   = "gavel:file/v1"

@@ -1,6 +1,6 @@
 // Package annex is what a run leaves beside its result: standard output, standard error, gavel's remarks, and files that
 // are not compared. It uploads and fetches nothing. An annex is its worker's own word, so it never decides a verdict,
-// and its files never count as verified. docs/reference/PROTOCOL.md, 7.10, specifies it.
+// and its files never count as verified. docs/spec/PROTOCOL.md, 7.10, specifies it.
 package annex
 
 import (

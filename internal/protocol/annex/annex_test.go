@@ -31,7 +31,7 @@ func never(int) bool { return false }
 
 func all(b byte) build.ID { return build.ID(bytes.Repeat([]byte{b}, 32)) }
 
-// example is the shift that docs/reference/PROTOCOL.md, 7.10, describes.
+// example is the shift that docs/spec/PROTOCOL.md, 7.10, describes.
 func example() (*Annex, []*action.Action, []*build.Manifest) {
 	a := &Annex{Runs: []Run{
 		{Stdout: printed("hello\n"), TookMillis: 7},
@@ -51,8 +51,8 @@ func TestTheDocsShowTheVector(t *testing.T) {
 		want += fmt.Sprintf("place %d     %x\n", d.Place, d.Digest)
 	}
 	want += fmt.Sprintf("commitment  %x\n", o.Commitment(all(1), all(2), all(3)))
-	if docs, err := os.ReadFile("../../../docs/reference/PROTOCOL.md"); err != nil || !strings.Contains(string(docs), want) {
-		t.Errorf("docs/reference/PROTOCOL.md lacks this (%v):\n%s", err, want)
+	if docs, err := os.ReadFile("../../../docs/spec/PROTOCOL.md"); err != nil || !strings.Contains(string(docs), want) {
+		t.Errorf("docs/spec/PROTOCOL.md lacks this (%v):\n%s", err, want)
 	}
 }
 

@@ -32,7 +32,7 @@ func ComparedOf(a *action.Action, m *build.Manifest, all []byte, row int) *Compa
 }
 
 // Describe sets a result's auxiliary metadata: the location of the proof, whether the result is provisional, and (if c
-// is not nil) which parts were compared. m.Worker must already be set. docs/reference/PROTOCOL.md lists the properties.
+// is not nil) which parts were compared. m.Worker must already be set. docs/spec/PROTOCOL.md lists the properties.
 //
 // The metadata is a REAPI Platform message, a sorted list of names and values. A message type of our own would
 // break clients, because protobuf's JSON printers fail on an Any of an unknown type. But every client that knows
