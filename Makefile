@@ -1,5 +1,5 @@
 # Two commands for a fresh machine with Go and make: make demo, make test.
-# docs/guides/TESTING.md says what each target needs.
+# docs/CONTRIBUTING.md says what each target needs.
 
 include internal/tools/settings.mk
 
@@ -42,7 +42,7 @@ test: ready ## a farm that catches a forger and proves a file, and the packages'
 	@test -e bin/tested || echo "Fetching and compiling every package and its tests. With the tests that takes some minutes on a new machine, and less the next time."
 	$(GO) test -vet=off -count=1 ./internal/e2e
 	GAVEL_TEST_QUICK=$(QUICK) $(GO) test -vet=off $(SHORT) -count=1 -timeout 30m -p $(PACKAGES) $(WAITING) $(REST)
-	@test -z "$(QUICK)" -o -n "$(WHOLE)" || echo "Not run: the slow tests, which call part.Slow, and the packages that docs/guides/TESTING.md lists. make test QUICK= runs them too, and so does CI."
+	@test -z "$(QUICK)" -o -n "$(WHOLE)" || echo "Not run: the slow tests, which call part.Slow, and the packages that docs/CONTRIBUTING.md lists. make test QUICK= runs them too, and so does CI."
 	@mkdir -p bin && touch bin/tested
 
 ready:

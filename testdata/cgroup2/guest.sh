@@ -83,7 +83,7 @@ farm() {
 
 start() { expect "$1 starts" '^active' eval "systemctl enable --now $1; systemctl is-active $1"; }
 
-# found NAME PORT [STEP]: starts a coordinator and the workers NAME-a and NAME-b, as docs/guides/operating/SERVICE.md says.
+# found NAME PORT [STEP]: starts a coordinator and the workers NAME-a and NAME-b, as docs/guides/operating/MACHINES.md says.
 # STEP runs before a unit starts, with its name and its configuration.
 found() {
 	export GAVEL_FARM=/var/lib/gavel/$1

@@ -66,6 +66,6 @@ load() {
 	fi
 	rm -rf "$load_dir"
 	docker image inspect "sha256:$load_id" >/dev/null 2>&1 ||
-		die "the engine gave $2 another id than sha256:$load_id: it does not name images by config digest (see docs/guides/operating/SANDBOXES.md, containerd image store)"
+		die "the engine gave $2 another id than sha256:$load_id: it does not name images by config digest (see docs/guides/operating/WORKERS.md, containerd image store)"
 	echo "sha256:$load_id"
 }

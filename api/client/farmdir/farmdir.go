@@ -1,6 +1,6 @@
 // Package farmdir knows the directory that gavel up makes for a farm: which file lies where,
 // what farm.json says, and how to recognise such a directory under any name. It never starts
-// a node and never changes a farm. docs/guides/operating/START.md lists the files.
+// a node and never changes a farm. docs/guides/operating/MACHINES.md lists the files.
 package farmdir
 
 import (
@@ -17,7 +17,7 @@ import (
 	"gavel/verify/typed"
 )
 
-// Dir is the directory of a farm that `gavel up` made. docs/guides/operating/START.md lists its files.
+// Dir is the directory of a farm that `gavel up` made. docs/guides/operating/MACHINES.md lists its files.
 type Dir string
 
 func (d Dir) File() string { return filepath.Join(string(d), "farm.json") }

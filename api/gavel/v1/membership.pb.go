@@ -61,7 +61,7 @@ func (*BackupRequest) Descriptor() ([]byte, []int) {
 
 type BackupPart struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
-	Data          []byte                 `protobuf:"bytes,1,opt,name=data,proto3" json:"data,omitempty"` // the next bytes of the file that docs/guides/operating/BACKUP.md describes
+	Data          []byte                 `protobuf:"bytes,1,opt,name=data,proto3" json:"data,omitempty"` // the next bytes of the file that docs/spec/STORAGE.md describes
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }

@@ -62,7 +62,7 @@ says which it is. It looks again at each start.
   --treasury        what happens to the treasury's income, which is slashed
                     stakes, forfeits, priority charges and ticket sales: keep
                     it, burn it, or share it equally among the workers (smooth)
-  --treasurer       credits are money (docs/guides/MONEY.md). Every account
+  --treasurer       credits are money (docs/guides/MARKET.md). Every account
                     begins empty, and workers without a stake
   --finished-price  workers also sell results that they built before. A worker
                     that still has the outputs of an action bids this price for

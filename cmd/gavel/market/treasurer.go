@@ -37,7 +37,7 @@ that ask for a payout. The farm keeps the books and holds no money.
   gavel treasurer folder bank init
   gavel treasurer run --folder bank --farm farm
 
-docs/guides/MONEY.md is the manual.`,
+docs/guides/MARKET.md is the manual.`,
 		Args: cobra.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error { return c.Help() },
 	}

@@ -183,7 +183,7 @@ for a coordinator to start, and with both flags as long for faults to end.`,
 func (r *ClusterReport) failure(check bool) error {
 	switch {
 	case r.StatesDiffer:
-		return &cli.Exit{Code: client.ExitFailed, Err: errors.New(`the coordinators' states differ. A coordinator that differs from the majority repairs itself; if there is no majority, see "States differ" in docs/guides/operating/FAULTS.md`)}
+		return &cli.Exit{Code: client.ExitFailed, Err: errors.New(`the coordinators' states differ. A coordinator that differs from the majority repairs itself; if there is no majority, see "States differ" in docs/guides/operating/TROUBLE.md`)}
 	case check && len(r.Faults) > 0:
 		return &cli.Exit{Code: client.ExitFailed, Err: errors.New("the farm has a fault: " + r.Faults[0])}
 	}

@@ -41,7 +41,7 @@ type fileKind struct {
 	same bool
 	// as is how a message names the file, unless by its base name.
 	as string
-	// unseen and unseenAlone list the harms that FAULTS.md names as limits. They must only cause no panic.
+	// unseen and unseenAlone list the harms that STORAGE.md names as limits. They must only cause no panic.
 	unseen, unseenAlone string
 }
 
@@ -121,7 +121,7 @@ func newStoppedFarm(t *testing.T, coordinators int) *stoppedFarm {
 		if i := slices.IndexFunc(fileKinds, func(k fileKind) bool { return regexp.MustCompile(`^(` + k.pattern + `)$`).MatchString(path) }); i >= 0 {
 			s.files[fileKinds[i].name] = append(s.files[fileKinds[i].name], path)
 		} else if mine.MatchString(path) {
-			t.Errorf("%s is of a new kind: add it to fileKinds and to FAULTS.md", path)
+			t.Errorf("%s is of a new kind: add it to fileKinds and to STORAGE.md", path)
 		}
 		return nil
 	})

@@ -147,7 +147,7 @@ func TestNodesHaveWhatAlertsAndDashboardName(t *testing.T) {
 	metrics := ports.Free(t, 4)
 	f := farmtest.New(t, "--coordinators", "2", "--workers", "2", "--private", "--metrics-listen", metrics)
 	f.Submit("echo >out", "--validators", "1").Report(client.ExitDone)
-	all := slices.Concat(queries(t), matchesOf(`expr: (.*)`, textOf(t, alertRules)), matchesOf("`(gavel_\\w+)[{`]", textOf(t, "docs/guides/operating/WATCHING.md")))
+	all := slices.Concat(queries(t), matchesOf(`expr: (.*)`, textOf(t, alertRules)), matchesOf("`(gavel_\\w+)[{`]", textOf(t, "docs/guides/operating/TROUBLE.md")))
 	all = append(all, matchesOf(`(gavel_\w+)`, textOf(t, autoscaler))...)
 	var values map[string]float64
 	var series, absent []string

@@ -86,7 +86,7 @@ func TestAPrivateFarmsStatementHasCoreSecondsByAccountAndTeam(t *testing.T) {
 	f.Cli(client.ExitDone, "verify", s.InvoiceFile, s.StatementFile)
 }
 
-// The formula is that of STATEMENTS.md, in floating point as a spreadsheet has it.
+// The formula is that of MONEY.md, in floating point as a spreadsheet has it.
 func TestASpreadsheetRecomputesTheLinesOfARatePool(t *testing.T) {
 	t.Parallel()
 	f := farmtest.New(t, "--coordinators", "1", "--workers", "7")

@@ -1,5 +1,5 @@
 // Package bank is the protocol between a treasurer and the program that talks to its bank, and the program
-// for a folder of files (docs/guides/MONEY.md). It never talks to a farm. An answer that is not exactly right
+// for a folder of files (docs/guides/MARKET.md). It never talks to a farm. An answer that is not exactly right
 // counts as unknown, and a payment that is not clear is named and left out.
 package bank
 

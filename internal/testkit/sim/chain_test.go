@@ -41,7 +41,7 @@ const (
 	mostIdle = 32
 )
 
-// The waiting chain once became a third slower, and no test noticed. See "Counted steps" in docs/guides/TESTING.md.
+// The waiting chain once became a third slower, and no test noticed. See "Counted steps" in docs/CONTRIBUTING.md.
 func TestStepsOfAChainedAction(t *testing.T) {
 	if !*chainsHere { // libraries keep things for later that belong to one simulated time
 		out, err := exec.CommandContext(t.Context(), os.Args[0], "-test.run", "^"+t.Name()+"$", "-test.v", "-test.timeout", "5m", "-chains-here").CombinedOutput()

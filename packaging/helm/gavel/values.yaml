@@ -1,4 +1,4 @@
-# docs/guides/operating/KUBERNETES.md has the steps. values.schema.json refuses keys that are not here.
+# docs/guides/operating/ELASTIC.md has the steps. values.schema.json refuses keys that are not here.
 
 # The image of make dist, by the name under which you have pushed it. Required.
 image: ""

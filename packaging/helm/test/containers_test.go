@@ -62,7 +62,7 @@ func (r *release) replicas(at *pod) int {
 	return int(math.Ceil(at.metric(series) / threshold))
 }
 
-// The steps are those of docs/guides/operating/KUBERNETES.md.
+// The steps are those of docs/guides/operating/ELASTIC.md.
 func TestFarmInContainers(t *testing.T) {
 	c := newCluster(t)
 	objects := c.startBucket()
