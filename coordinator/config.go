@@ -103,7 +103,7 @@ type Config struct {
 	// node's Raft address in Peers.
 	RaftListen string `json:"raft_listen,omitempty"`
 	// Secure requires TLS on all connections to and from other machines. If Secure is false, the node also
-	// talks to clients and coordinators of old releases that have no TLS.
+	// talks to clients and coordinators in plain text.
 	Secure bool `json:"secure,omitempty"`
 	// TLSCertificate and TLSKey are PEM files with the operator's certificate for programs other than
 	// gavel, such as Bazel. The node reloads the files when they change. If they are not set, the node

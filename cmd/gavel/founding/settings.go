@@ -73,8 +73,7 @@ type Settings struct {
 	// MetricsRemote allows an address that other machines reach.
 	MetricsListen string `json:"metrics_listen,omitempty"`
 	MetricsRemote bool   `json:"metrics_remote,omitempty"`
-	// Secure has other machines speak TLS with the coordinators. Farms that earlier releases made are
-	// without it, and go on to serve programs of those releases.
+	// Secure has other machines speak TLS with the coordinators. Without it they also take plain text.
 	Secure bool `json:"secure,omitempty"`
 	// TLSCertificate and TLSKey are the files of the operator's certificate for Bazel on other machines.
 	TLSCertificate string `json:"tls_certificate,omitempty"`
