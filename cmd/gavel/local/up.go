@@ -198,6 +198,7 @@ func up(ctx context.Context, c *cobra.Command, dir farmdir.Dir, want *founding.S
 	if shortage := farm.settings.Shortage(int(farm.pool.Domains)); shortage != "" {
 		say("%s", shortage)
 	}
+	say("the workers of gavel up share this machine, so they are no independent check of it")
 	say("%s", poolsize.Of(farm.pool, farm.rules).Says)
 	switch s := farm.settings; {
 	case s.Direct:

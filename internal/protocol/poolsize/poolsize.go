@@ -51,10 +51,10 @@ func Of(p *gavelv1.Pool, rules build.Rules) Decides {
 	default:
 		d.By, d.Says = "majority", fmt.Sprintf("a majority outvotes one wrong worker. Two that agree on a wrong result can win, and finding a worker guilty takes a panel, which needs %d", panel)
 	}
-	size := words.Count(n, "independent "+p.Domain)
+	size := words.Count(n, p.Domain)
 	if p.Suspended > 0 {
 		size += fmt.Sprintf(" and %d suspended", p.Suspended)
 	}
-	d.Says = fmt.Sprintf("pool %s has %s: %s", p.Name, size, d.Says)
+	d.Says = fmt.Sprintf("pool %s counts %s: %s", p.Name, size, d.Says)
 	return d
 }
