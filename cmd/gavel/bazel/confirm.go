@@ -39,7 +39,7 @@ func ConfirmCommand() *cobra.Command {
 	var f confirmFlags
 	c := &cobra.Command{
 		Use:   "confirm [FILE]",
-		Short: "have other machines confirm a file, or all results that Bazel was given",
+		Short: "have other machines confirm a file, or all results that Bazel got",
 		Long: `With FILE, finds all steps that led to it, and submits again those that fewer
 than --validators machines have confirmed. So you can build with --verify 5%,
 and pay for full checks only of the files that you ship:

@@ -20,10 +20,9 @@ func CancelCommand() *cobra.Command {
   gavel cancel 5f2c91aa --farm farm
 
 Before the first bid this costs nothing. After it you pay the auctioneer's fee.
-A worker that has won the build is paid as if it had finished now, and since
-rules 8 you also pay the validators' fees. Once the worker has finished, the
-build is checked and cannot be cancelled. Under rules before 7 (gavel cluster
-rules) a build can be cancelled only until a worker has won it.
+A worker that has won the build is paid as if it had finished now, and you also
+pay the validators' fees. Once the worker has finished, the build is checked and
+cannot be cancelled.
 
 If you submitted the build with --key, give the same --key here. The admin's
 key cancels anybody's build.`,

@@ -1,4 +1,4 @@
-// Package commands puts all commands of gavel together, with their groups in gavel --help,
+// Package commands puts all commands of gavel together, with their groups in gavel help all,
 // completion and manual pages. It runs one command and turns its error into an exit status.
 // It never does the work of a command: each group has a package of its own.
 package commands
@@ -77,13 +77,8 @@ func Root() *cobra.Command {
 		Short:         "run builds on a farm whose machines need not trust each other",
 		SilenceErrors: true, SilenceUsage: true,
 		Args: cobra.NoArgs,
-		RunE: func(c *cobra.Command, _ []string) error {
-			if !cli.IsTerminal(c.OutOrStdout()) {
-				return c.Help()
-			}
-			cli.NewTerminal(c).Print("%s\ngavel --help lists all commands, and gavel COMMAND --help explains one.", firstScreen(c))
-			return nil
-		},
+		Long: about,
+		RunE: func(c *cobra.Command, _ []string) error { return c.Help() },
 	}
 	root.CompletionOptions.HiddenDefaultCmd = true
 	root.Version = cli.Version()
@@ -97,52 +92,13 @@ func Root() *cobra.Command {
 			root.AddCommand(c)
 		}
 	}
-	root.Long = firstScreen(root) + "\n" + about
 	root.AddCommand(cli.VersionCommand())
+	shortenHelp(root)
 	complete(root)
 	root.SetFlagErrorFunc(cli.MistypedFlag)
 	cli.Understand(root)
 	return root
 }
-
-// everyday are the commands with which gavel --help begins, in the order in which a newcomer needs them.
-var everyday = []string{"up", "submit", "run", "status", "logs", "explain", "download", "verify"}
-
-// firstScreen lists the everyday commands, with an example.
-func firstScreen(root *cobra.Command) string {
-	text := "Everyday commands:\n"
-	for _, name := range everyday {
-		if c, _, err := root.Find([]string{name}); err == nil && c != root {
-			text += fmt.Sprintf("  %-9s %s\n", name, c.Short)
-		}
-	}
-	return text + `
-For example:
-  gavel up --dir farm &                   start a farm; wait for "ready"
-  gavel submit --output app src -- make   run make in a copy of src/
-  gavel download BUILD -o out             fetch the result
-  gavel verify out/app                    check where it came from
-  gavel down                              stop the farm
-`
-}
-
-// about follows the first screen of gavel --help.
-const about = `Gavel runs builds on workers that need not trust each other. One worker runs a
-build in a sandbox. Other workers, drawn at random, build it again, and a worker
-with a wrong result is caught.
-
-Commands use the farm of --farm, else of $GAVEL_FARM, else ./farm, else that of
-gavel login. Name a farm by its directory, or by its address, such as
-farm.example:7300. BUILD is a build's id, or at least its first 8 digits. With
---json, commands print their result as JSON; only logs cannot.
-
-Exit status:
-  0  done
-  1  failed
-  2  wrong usage, or refused before anything ran
-  4  no farm answers
-  130  interrupted
-Builds have two more: see gavel submit --help.`
 
 // group is a part of the list of commands.
 type group struct {
@@ -153,7 +109,7 @@ type group struct {
 // bySystem are the commands that are complete only on Linux.
 type bySystem struct{ up, down, demo, coordinator, rebuild, lab, proxy, doctor *cobra.Command }
 
-// groups are all commands but version, as gavel --help lists them. Each group is a package.
+// groups are all commands but version, as gavel help all lists them. Each group is a package.
 func groups() []group {
 	linux := linuxCommands()
 	return []group{

@@ -5,6 +5,8 @@ package commands_test
 import (
 	"os"
 	"path/filepath"
+	"regexp"
+	"slices"
 	"strings"
 	"testing"
 
@@ -55,26 +57,37 @@ func TestManualPages(t *testing.T) {
 	}
 }
 
-// gavel --help begins with eight commands that exist.
-func TestHelpBeginsWithTheEverydayCommands(t *testing.T) {
-	_, out, _ := farmtest.Call(t.Context(), "--help")
-	first, _, _ := strings.Cut(out, "\n\n")
-	lines := strings.Split(first, "\n")
-	if len(lines) != 1+8 || lines[0] != "Everyday commands:" || !strings.HasPrefix(lines[2], "  submit ") {
-		t.Errorf("it begins with:\n%s", first)
+// gavel --help fits a terminal of 80 by 24 with its prompt, and the help of each command in it begins with such a screen.
+func TestHelpBeginsWithOneScreen(t *testing.T) {
+	_, screen, _ := farmtest.Call(t.Context(), "--help")
+	if strings.Count(screen, "\n") > 23 || cli.Fit(screen, cli.UsualColumns) != screen {
+		t.Errorf("gavel --help does not fit:\n%s", screen)
 	}
-}
-
-func TestSubmitHelpBeginsWithOneScreen(t *testing.T) {
-	_, out, _ := farmtest.Call(t.Context(), "submit", "--help")
-	first, _, found := strings.Cut(out, "The whole manual follows")
-	if !found || strings.Count(first, "\n") > 22 || !strings.Contains(first, "DIR -- COMMAND") {
-		t.Fatalf("it begins with:\n%s", first)
+	var names []string
+	for _, m := range regexp.MustCompile(`(?m)^  (\w+)  `).FindAllStringSubmatch(screen, -1) {
+		names = append(names, m[1])
+		_, out, _ := farmtest.Call(t.Context(), m[1], "--help")
+		manual, _, _ := strings.Cut(out, "\nUsage:")
+		first, _, _ := strings.Cut(manual, "The whole manual follows")
+		if strings.Count(first, "\n") > 22 || !strings.Contains(first, "\n  ") {
+			t.Errorf("gavel %s --help begins with:\n%s", m[1], first)
+		}
+		c, _, _ := commands.Root().Find(m[1:])
+		for _, flag := range regexp.MustCompile(`(?m)^  --([a-z-]+)`).FindAllStringSubmatch(first, -1) {
+			if !listed(c.Flags().Lookup(flag[1])) {
+				t.Errorf("gavel %s has no flag --%s", m[1], flag[1])
+			}
+		}
 	}
-	submit, _, _ := commands.Root().Find([]string{"submit"})
-	for word := range strings.FieldsSeq(first) {
-		if name, ok := strings.CutPrefix(strings.TrimRight(word, ",;"), "--"); ok && name != "" && submit.Flags().Lookup(name) == nil {
-			t.Errorf("there is no flag %s", word)
+	for _, name := range []string{"init", "run", "release", "verify"} {
+		if !slices.Contains(names, name) {
+			t.Errorf("gavel --help lacks %s", name)
+		}
+	}
+	_, all, _ := farmtest.Call(t.Context(), "help", "all")
+	for _, c := range commands.Root().Commands() {
+		if !c.Hidden && !strings.Contains(all, "\n  "+c.Name()+" ") {
+			t.Errorf("gavel help all lacks %s", c.Name())
 		}
 	}
 }

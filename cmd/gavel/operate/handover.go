@@ -45,8 +45,7 @@ This needs the admin's key, keys/admin in the farm's directory. It happens so:
   2. The old key signs the new one, and the log shows it.
   3. Running builds end under the old key, and new ones start under the new key.
 When those have ended, shares of the old key are useless, even if somebody kept
-them. On a farm under rules 6 or older, step 2 and all new builds wait until
-the running builds have ended (gavel cluster rules).
+them.
 
 If a coordinator is away for half a minute, the others go on without it. It gets
 its share when it is back. If only half of them or fewer take part, the old key

@@ -99,6 +99,7 @@ bid.`,
 	out.define(c, "the expected utility over α")
 	c.Flags().IntVar(&r.Bidders, "blocks", 0, "`N`, the number of blocks in which the candle may go out")
 	c.Flags().IntVar(&r.Bidders, "bidders", 0, "the old name of --blocks; it never was the number of bidders")
+	c.Flags().Lookup("bidders").Hidden = true
 	c.Flags().Float64Var(&r.Value, "value", 0, "`V`, what winning is worth to you")
 	c.Flags().Float64Var(&r.Rival, "rival", 0, "`X`, what winning is worth to your highest rival")
 	c.Flags().Float64Var(&r.Alpha, "alpha", 0, "also show this strategy of your own, α")

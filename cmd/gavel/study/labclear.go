@@ -79,6 +79,7 @@ also have these fields:
 	}
 	c.Flags().BoolVar(&check, "check", false, "compare the result with the \"expect\" of the case")
 	c.Flags().Bool("json", true, "has no effect: the result is always JSON")
+	c.Flags().Lookup("json").Hidden = true
 	return c
 }
 

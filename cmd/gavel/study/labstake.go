@@ -43,7 +43,7 @@ The formula, with G = R + X:
 
   S = max(R, ⌈2·(G·(1 − s + s·(P_all + P_flip)) + s·R·P_split) / (s·P_slash)⌉)
 
-  R     the maximum price (--max-price; --reserve is another name for it)
+  R     the maximum price (--max-price)
   X     the value at risk (--value-at-risk)
   s     the share of builds that are validated (--sample)
   P_…   the chances that gavel lab odds shows
@@ -85,6 +85,7 @@ With --json amounts are micro-credits. "stake" is for the first share, and
 	out.define(c, "the stake over the sampling rate and the number of colluders")
 	c.Flags().Var(&f.price, "max-price", "R, the most that a builder is paid, in credits")
 	c.Flags().Var(&f.price, "reserve", "another name for --max-price; give only one of them")
+	c.Flags().Lookup("reserve").Hidden = true
 	c.Flags().Var(&f.risk, "value-at-risk", "X, what a forged output is worth to a forger, in credits")
 	return c
 }

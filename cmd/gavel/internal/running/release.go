@@ -37,7 +37,7 @@ func ReleaseCommand() *cobra.Command {
 	s, rel := &settings{atOnce: usualAtOnce}, &release{}
 	c := &cobra.Command{
 		Use:   "release [TAG]",
-		Short: "build a tag, and write a folder that anybody can check and build again",
+		Short: "build a tag into a folder that anybody can check and build again",
 		Long: `Builds the commit of TAG, by default the tag of HEAD, as its own gavel.toml
 says. The files come from git's objects, so the work tree does not matter. Each
 job is built cold, and at least two other machines build it again. In the build,

@@ -1,0 +1,122 @@
+package commands
+
+import (
+	"fmt"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"gavel/cmd/gavel/cli"
+)
+
+// everyday are the commands of gavel --help, in the order in which a newcomer needs them. A long manual
+// has its everyday flags after its first example, so that one screen is enough to begin.
+var everyday = []struct{ name, flags string }{
+	{"up", `
+  --dir D         the farm's directory; the same command starts it again
+  --private       your own machines, without bids and prices
+  --direct        with --private: Bazel gets answers before their verdicts
+  --workers 4     how many workers a new farm has
+  --listen ADDR   where the farm serves, such as 0.0.0.0:7300
+  --restart       start processes again when they die`},
+	{"init", `
+  --write         write gavel.toml, and print no command
+  --output PATH   a file or directory that the build makes
+  --image NAME    build in this image`},
+	{"run", `
+  --list          show the jobs, and run none
+  --no-cache      build again, although the farm has the result`},
+	{"release", ""},
+	{"verify", `
+  --release TAG   the file must be what this tag's gavel.toml makes
+  --source CLONE  the inputs must be the commit of this clone
+  --proof FILE    check offline, with the file of gavel prove
+  --cluster ID    the farm that you trust
+  --strict        fail unless other machines reproduced every step`},
+	{"submit", ""},
+	{"status", ""},
+	{"logs", ""},
+	{"download", ""},
+	{"explain", `
+  --json          print the causes as JSON`},
+	{"proxy", `
+  --early         give Bazel results before their verdicts
+  --verify 5%     build only this share again
+  --tests once    run each test on one worker only
+  --total 50      the most credits that all actions may cost
+  --only-me       serve only you and root`},
+	{"confirm", `
+  --strict        without FILE: fail unless all results of Bazel are confirmed
+  --since 2h      without FILE: how far to look back; one hour by default
+  --validators 3  with FILE: how many machines must confirm each step`},
+}
+
+const examples = `
+For example:
+  gavel up --dir farm &             start a farm; wait for "ready"
+  gavel init --write && gavel run   build the project in this directory
+  gavel verify FILE                 check where one of its outputs came from
+  gavel down                        stop the farm
+
+gavel COMMAND --help explains one command, and gavel help all lists them all.
+`
+
+// about stands above the list of all commands.
+const about = `Gavel runs builds on workers that need not trust each other. One worker runs a
+build in a sandbox. Other workers, drawn at random, build it again, and a worker
+with a wrong result is caught.
+
+Commands use the farm of --farm, else of $GAVEL_FARM, else ./farm, else that of
+gavel login. Name a farm by its directory, or by its address, such as
+farm.example:7300. BUILD is a build's id, or at least its first 8 digits. With
+--json, commands print their result as JSON; only logs cannot.
+
+Exit status:
+  0  done
+  1  failed
+  2  wrong usage, or refused before anything ran
+  4  no farm answers
+  130  interrupted
+Builds have two more: see gavel submit --help.`
+
+// shortenHelp makes gavel --help one screen, and gives the rest to gavel help all.
+func shortenHelp(root *cobra.Command) {
+	screen := "Gavel builds on one machine, and has others check the result.\n\nEveryday commands:\n"
+	for _, e := range everyday {
+		c, _, _ := root.Find([]string{e.name}) // it cannot fail for a command that is there
+		screen += fmt.Sprintf("  %-9s %s\n", e.name, c.Short)
+		c.Long = afterFirstExample(c.Long, e.flags)
+	}
+	whole := root.HelpFunc()
+	root.SetHelpFunc(func(c *cobra.Command, args []string) {
+		if c != root {
+			whole(c, args)
+			return
+		}
+		fmt.Fprint(c.OutOrStdout(), cli.Fit(screen+examples, cli.Columns(c.OutOrStdout())))
+	})
+	root.InitDefaultHelpCmd()
+	help, _, _ := root.Find([]string{"help"})
+	usual := help.Run
+	help.Run = func(c *cobra.Command, args []string) {
+		if len(args) == 1 && args[0] == "all" {
+			root.InitDefaultHelpFlag()
+			root.InitDefaultVersionFlag()
+			whole(root, nil)
+			return
+		}
+		usual(c, args)
+	}
+}
+
+// afterFirstExample puts flags into a manual, between its first indented lines and the paragraph that follows them.
+func afterFirstExample(manual, flags string) string {
+	paragraphs := strings.Split(manual, "\n\n")
+	for i := 1; flags != "" && i < len(paragraphs); i++ {
+		if strings.HasPrefix(paragraphs[i-1], " ") && !strings.HasPrefix(paragraphs[i], " ") {
+			paragraphs[i-1] += "\n\nEveryday flags:" + flags + "\n\nThe whole manual follows, and then all flags."
+			break
+		}
+	}
+	return strings.Join(paragraphs, "\n\n")
+}
