@@ -23,6 +23,7 @@ var (
 	heading  = regexp.MustCompile(`(?m)^#+ (.*)$`)
 	fenced   = regexp.MustCompile("(?ms)^```.*?^```")
 	dropped  = regexp.MustCompile(`[^\pL\pN _-]`) // from a heading, in its anchor
+	earlier  = regexp.MustCompile(`\b([Rr]ules \d+|4ff4668|c4bcb39|beabdd49)\b`)
 	quoted   = regexp.MustCompile("`([A-Za-z.]+)`")
 )
 
@@ -86,15 +87,12 @@ func manual(t *testing.T) (pages []string) {
 	return pages
 }
 
-// A reader finds each page from the README, or from the operators' index.
+// A reader finds each page in the index.
 func TestEveryPageIsListed(t *testing.T) {
+	const index = "docs/INDEX.md"
+	listed := strings.Join(linesOf(t, index), "\n")
 	for _, page := range manual(t) {
-		index := "README.md"
-		if filepath.Base(filepath.Dir(page)) == "operating" {
-			index = "docs/guides/OPERATING.md"
-		}
-		link := strings.TrimPrefix(page, filepath.Dir(index)+"/")
-		if !strings.Contains(strings.Join(linesOf(t, index), "\n"), "]("+link+")") {
+		if page != index && !strings.Contains(listed, "]("+strings.TrimPrefix(page, "docs/")+")") {
 			t.Errorf("%s does not link to %s", index, page)
 		}
 	}
@@ -155,4 +153,24 @@ func functionsOf(t *testing.T, file string) map[string]bool {
 		there[name] = true
 	}
 	return there
+}
+
+// The manual stays short enough to be read, and speaks of today's product. Only the page on upgrading and the
+// specification know earlier rules and releases.
+func TestTheManualIsShortAndOfToday(t *testing.T) {
+	const mostWords = 35_000
+	words := 0
+	for _, page := range append(manual(t), "README.md") {
+		if strings.HasPrefix(page, "docs/spec/") {
+			continue
+		}
+		text := strings.Join(linesOf(t, page), "\n")
+		words += len(strings.Fields(text))
+		if found := earlier.FindString(text); found != "" && filepath.Base(page) != "UPGRADING.md" {
+			t.Errorf("%s says %q, which belongs to UPGRADING.md", page, found)
+		}
+	}
+	if words > mostWords {
+		t.Errorf("the manual has %d words, and may have %d", words, mostWords)
+	}
 }
