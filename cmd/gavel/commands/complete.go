@@ -50,7 +50,7 @@ type choice struct {
 var choices = map[string]choice{
 	"vary":          {append([]string{builds.VaryDefault}, strings.Split(build.VaryAll.String(), ", ")...), true},
 	"treasury":      {named(build.TreasuryKeep, build.TreasurySmooth), false},
-	"lane":          {named(build.LaneSpot, build.LaneLottery), false},
+	"lane":          {named(build.LaneSpot, build.LaneRate), false},
 	"pricing":       {auction.PricingNames(), false},
 	"rule":          {named(auction.TicketAllPay, auction.TicketWinnerPays), false},
 	"domain":        {[]string{"operator", "machine"}, false},

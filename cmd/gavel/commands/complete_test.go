@@ -64,7 +64,7 @@ func TestCompletionWithoutFarm(t *testing.T) {
 		{"submit --image ", "", noFiles},
 		{"status ", "", noFiles},
 		{"diff ", "", anyFile},
-		{"pool create p --lane ", "spot house batch lease lottery", noFiles},
+		{"pool create p --lane ", "spot house batch lease lottery rate", noFiles},
 		{"pool create p --pricing ", "vcg uniform uniform-last gsp first", noFiles},
 		{"pool create p --rule ", "all-pay winner-pays", noFiles},
 		{"keys new k --algorithm ", "ed25519 ecdsa-p256", noFiles},
