@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	gavelv1 "gavel/api/gavel/v1"
+	"gavel/internal/base/errorlines"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/escrow"
 )
@@ -34,6 +35,16 @@ func TestReadableLines(t *testing.T) {
 	got := readable([]string{"", "compiling 1%\rcompiling 99%\r", "error: x", strings.Repeat("ä", shownLineBytes)})
 	if len(got) != 3 || got[0] != "compiling 99%" || got[1] != "error: x" || len(got[2]) > shownLineBytes+len("…") {
 		t.Errorf("lines %q", got)
+	}
+}
+
+func TestAnErrorAboveTheEndIsReported(t *testing.T) {
+	const failure = "a.c:1:2: error: no x"
+	noise := strings.Repeat("compiling\n", 40)
+	for log, want := range map[string]bool{noise + failure + "\n" + noise: true, noise + failure: false, noise: false} {
+		if got := errorAboveEnd(errorlines.In([]byte(log))); slices.Contains(got, failure) != want || (got != nil) != want {
+			t.Errorf("%q gives %q", log, got)
+		}
 	}
 }
 

@@ -3,12 +3,19 @@ package client
 import (
 	"bytes"
 	"context"
+	"fmt"
+	"io"
+	"slices"
 	"strings"
 	"time"
 
-	"gavel/api/client/internal/whyfailed"
+	"gavel/api/client/internal/submodules"
 	gavelv1 "gavel/api/gavel/v1"
+	"gavel/api/words"
 	"gavel/cas/client"
+	"gavel/internal/base/checkout"
+	"gavel/internal/base/errorlines"
+	"gavel/raftfsm/build"
 )
 
 const (
@@ -18,34 +25,49 @@ const (
 	logPatience = 5 * time.Second
 )
 
-// explainLog adds the last lines of a failed build's log to the report, and returns the cause of failure that it
-// finds in them.
-func (r *Report) explainLog(ctx context.Context, f *Farm, store *client.Client, b *gavelv1.Build) (cause string) {
-	end := f.logEnd(ctx, [32]byte(b.Id))
-	r.LogEnd = readable(end.Lines(ShownLogLines))
-	return whyfailed.Explain(end.buf.String(), func() []string {
-		ctx, cancel := context.WithTimeout(ctx, logPatience)
-		defer cancel()
-		return whyfailed.EmptySubmodules(ctx, store, storedAction(ctx, store, b).InputRoot)
-	})
-}
-
-// logEnd returns the last lines of a build's log. It gives up after logPatience, so that a slow log does not delay
-// the report.
-func (f *Farm) logEnd(ctx context.Context, id [32]byte) *Tail {
+// explainLog adds the error and the last lines of a failed build's log to the report. It gives up after logPatience,
+// so that a slow log does not delay the report.
+func (r *Report) explainLog(ctx context.Context, f *Farm, b *gavelv1.Build) {
 	ctx, cancel := context.WithTimeout(ctx, logPatience)
 	defer cancel()
-	end := &Tail{}
-	for part, err := range f.OpenLog(ctx, id, true) {
+	end, finder := &Tail{}, &errorlines.Finder{}
+	for part, err := range f.OpenLog(ctx, [32]byte(b.Id), true) {
 		if err != nil {
 			break
 		}
 		if part.Anew {
-			end = &Tail{}
+			end, finder = &Tail{}, &errorlines.Finder{}
 		}
-		_, _ = end.Write(part.Text) // never fails
+		_, _ = io.MultiWriter(end, finder).Write(part.Text) // never fails
 	}
-	return end
+	r.LogEnd = readable(end.Lines(ShownLogLines))
+	if b.Status == build.StatusExited.String() { // a limit or a signal strikes at the end
+		r.LogError = errorAboveEnd(finder.Lines())
+	}
+}
+
+// errorAboveEnd returns the lines as text if they have an error that the log's end may not show.
+func errorAboveEnd(lines []errorlines.Line) (text []string) {
+	const alwaysShown = 5 // last lines, also by a run in which many jobs fail
+	at, count := slices.IndexFunc(lines, errorlines.IsError), 0
+	for _, l := range lines {
+		text, count = append(text, l.Text), max(count, l.Number)
+	}
+	if at < 0 || count <= ShownLogLines || count-lines[at].Number < alwaysShown {
+		return nil
+	}
+	return readable(text)
+}
+
+// emptySubmodules names the submodules that a build's inputs lack, or returns "".
+func emptySubmodules(ctx context.Context, store *client.Client, b *gavelv1.Build) string {
+	ctx, cancel := context.WithTimeout(ctx, logPatience)
+	defer cancel()
+	empty := submodules.Empty(ctx, store, storedAction(ctx, store, b).InputRoot)
+	if len(empty) == 0 {
+		return ""
+	}
+	return fmt.Sprintf("a submodule is empty: %s. If the build needs it, run `%s` and submit again", words.Paths(empty), checkout.FetchSubmodules)
 }
 
 // readable returns lines as a terminal would show them, without empty ones.

@@ -79,6 +79,8 @@ type Report struct {
 	GuessableRows []uint32 `json:"guessable_rows,omitempty"`
 	// DeadLinks are outputs that are links to a path that is not an output.
 	DeadLinks []DeadLink `json:"dead_links,omitempty"`
+	// LogError has the error that a failed command printed, with its context, if that stands above the log's last lines.
+	LogError []string `json:"log_error,omitempty"`
 	// LogEnd has the last lines that a failed command printed.
 	LogEnd       []string `json:"log_end,omitempty"`
 	Attestations []string `json:"attestations"`
@@ -315,7 +317,8 @@ func Gather(ctx context.Context, f *Farm, b *gavelv1.Build, wait time.Duration) 
 		}
 	}
 	if r.Tell(b); r.Failed() {
-		r.Reason = sentences(r.Reason, r.explainLog(ctx, f, store, b))
+		r.explainLog(ctx, f, b)
+		r.Reason = sentences(r.Reason, emptySubmodules(ctx, store, b))
 	}
 	patience, cancel := context.WithTimeout(ctx, wait)
 	defer cancel()

@@ -348,13 +348,17 @@ func (r page) headline() string {
 	return r.Verdict
 }
 
-// writeLogEnd shows the last lines that a failed command printed.
+// writeLogEnd shows the error that a failed command printed, or else its last lines.
 func (r page) writeLogEnd(term *cli.Terminal) {
-	if len(r.LogEnd) == 0 {
+	part, lines := "the end of", r.LogEnd
+	if len(r.LogError) > 0 {
+		part, lines = "the error in", r.LogError
+	}
+	if len(lines) == 0 {
 		return
 	}
-	term.Print("  the end of its log (gavel logs %s shows all of it):", client.ShortID(r.Build))
-	for _, line := range r.LogEnd {
+	term.Print("  %s its log (gavel logs %s shows all of it):", part, client.ShortID(r.Build))
+	for _, line := range lines {
 		if cli.IsTerminal(term.Out) {
 			line = console.Plain(line)
 		}

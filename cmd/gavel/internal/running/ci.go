@@ -148,7 +148,11 @@ func (r *run) markdown(pages string) string {
 	for _, t := range r.troubled() {
 		fmt.Fprintf(&b, "\n**%s**: %s\n\n", inert(t.Name), inert(t.why()))
 		if t.report != nil {
-			for _, line := range t.report.LogEnd {
+			log := t.report.LogError
+			if log == nil {
+				log = t.report.LogEnd
+			}
+			for _, line := range log {
 				fmt.Fprintf(&b, "    %s\n", cli.Visible(line)) // no text ends an indented block
 			}
 		}

@@ -19,8 +19,9 @@ import (
 
 // A run with a few jobs fits a terminal of this size, with its prompts.
 const (
-	columns, rows = 80, 22
-	leastLogRows  = 5 // of a failed job, however many there are
+	columns, rows   = 80, 22
+	leastErrorLines = 8 // an error comes after some lines of context
+	leastLogRows    = 5 // of a failed job, however many there are
 )
 
 // Result is what gavel run --json prints.
@@ -234,8 +235,12 @@ func (r *run) showFailures(rows int) {
 		for left = max(left, leastLogRows); from > 0 && (left >= rowsOf(log[from-1]) || from == len(log)); from-- {
 			left -= rowsOf(log[from-1])
 		}
+		if log = log[from:]; t.report != nil && t.report.LogError != nil {
+			log = t.report.LogError
+			log = log[:min(len(log), max(leastErrorLines, rows/len(troubled)-1-len(heads)))]
+		}
 		r.term.Print("\n%s", heads[0])
-		for _, line := range log[from:] {
+		for _, line := range log {
 			if cli.IsTerminal(r.term.Out) {
 				line = console.Plain(line)
 			}

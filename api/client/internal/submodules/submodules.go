@@ -1,4 +1,5 @@
-package whyfailed
+// Package submodules finds the submodules that a build's inputs lack.
+package submodules
 
 import (
 	"context"
@@ -23,9 +24,9 @@ type Store interface {
 	cas.Opener
 }
 
-// EmptySubmodules returns the paths that a .gitmodules of an input tree names and that have nothing in
+// Empty returns the paths that a .gitmodules of an input tree names and that have nothing in
 // them, each relative to its .gitmodules. It leaves out what it cannot read, because the advice is optional.
-func EmptySubmodules(ctx context.Context, store Store, root cas.Digest) (empty []string) {
+func Empty(ctx context.Context, store Store, root cas.Digest) (empty []string) {
 	loaded, err := tree.Load(ctx, store, root, tree.Limits{})
 	if err != nil {
 		return nil
