@@ -145,29 +145,23 @@ func (w *Window) printed(v *visit, b *gavelv1.Build, row int) (text []byte, _ er
 	if v.Reader.logKey == nil {
 		return nil, status.Error(codes.FailedPrecondition, "the console output is encrypted, and this login has no log key because you logged in with --no-logs")
 	}
-	if len(b.Annex) != len(build.ID{}) || b.AnnexBytes > annex.MaxBytes {
-		return nil, status.Error(codes.FailedPrecondition, "the farm does not have this action's console output")
-	}
 	key, err := logkey.Of(v.Reader.logKey, b.Order)
 	if err != nil {
 		return nil, err
 	}
-	raw, err := w.blobsOf(v).Read(v.Context(), cas.OfSum(build.ID(b.Annex), int64(b.AnnexBytes)))
+	left, err := w.annexOf(v, b, row)
 	if err != nil {
 		return nil, err
 	}
-	x, err := annex.Decode(raw)
-	if err != nil || max(0, row) >= len(x.Runs) {
-		return nil, err
-	}
-	for _, s := range x.Runs[max(0, row)].Streams() {
+	for _, s := range left.Streams() {
 		if s.Plain.Size == 0 {
 			continue
 		}
 		if s.Stored().Size > maxStreamBytes {
 			return nil, status.Error(codes.FailedPrecondition, "this action's console output is too large to show on a page")
 		}
-		if raw, err = w.blobsOf(v).Read(v.Context(), s.Stored().Digest()); err != nil {
+		raw, err := w.blobsOf(v).Read(v.Context(), s.Stored().Digest())
+		if err != nil {
 			return nil, err
 		}
 		if raw, err = s.Open(key, raw); err != nil {
@@ -176,4 +170,20 @@ func (w *Window) printed(v *visit, b *gavelv1.Build, row int) (text []byte, _ er
 		text = append(text, raw...)
 	}
 	return text, nil
+}
+
+// annexOf returns what an action has left beside its result.
+func (w *Window) annexOf(v *visit, b *gavelv1.Build, row int) (left annex.Run, _ error) {
+	if len(b.Annex) != len(build.ID{}) || b.AnnexBytes > annex.MaxBytes {
+		return left, status.Error(codes.FailedPrecondition, "the farm does not have this action's console output")
+	}
+	raw, err := w.blobsOf(v).Read(v.Context(), cas.OfSum(build.ID(b.Annex), int64(b.AnnexBytes)))
+	if err != nil {
+		return left, err
+	}
+	x, err := annex.Decode(raw)
+	if err != nil || max(0, row) >= len(x.Runs) {
+		return left, err
+	}
+	return x.Runs[max(0, row)], nil
 }

@@ -3,7 +3,6 @@ package window
 import (
 	"bytes"
 	"cmp"
-	"fmt"
 	"net/url"
 	"path"
 	"slices"
@@ -54,7 +53,7 @@ func (r run) CachedPercent() int { return 100 * r.Cached / max(1, r.Count()) }
 
 // Rejections returns the trust that follows from the results that were rejected, or "".
 func (r run) Rejections() (how overview.Trust) {
-	for _, n := range r.Rows(r.Catches) {
+	for _, n := range r.Rows(without(r.Catches, r.flakyTests())) {
 		if how = n.How(); how == overview.ForgerCaught {
 			break
 		}
@@ -65,9 +64,9 @@ func (r run) Rejections() (how overview.Trust) {
 // Irreproducible returns how many of its actions have results that differ from run to run.
 func (r run) Irreproducible() int { return r.Differing - len(r.Refutations) }
 
-// Flaky returns the first of these actions. A refuted answer is none of them.
+// Flaky returns the first of these actions. A refuted answer is none of them, and a flaky test has its own card.
 func (r run) Flaky() []*gavelv1.InvocationNote {
-	return slices.DeleteFunc(slices.Clone(r.Differences), func(n *gavelv1.InvocationNote) bool { return slices.Contains(r.Refutations, n) })
+	return slices.DeleteFunc(without(r.Differences, r.flakyTests()), func(n *gavelv1.InvocationNote) bool { return slices.Contains(r.Refutations, n) })
 }
 
 // noted is an action, a target or a test of a run.
@@ -229,8 +228,8 @@ func (w *Window) bazelPage(v *visit) (*view, error) {
 	p.Listed = partOf(v, arrange(r.Actions, p.Query, p.Sort), actionRows)
 	p.Tests, p.Targets = arrange(r.Tests, p.Query, p.Sort), arrange(r.otherTargets(), p.Query, p.Sort)
 	console, why := r.console(v)
-	p.End, p.NoConsole = snippet(lastLines(console, 2*snippetLines)), why
-	p.Problems = problemsOf(r, console, func(n *gavelv1.InvocationNote) []byte { return w.printedBy(v, n) })
+	p.End, p.NoConsole = lastLines(console), why
+	p.Problems = problemsOf(r, console, func(n *gavelv1.InvocationNote) remains { return w.remainsOf(v, n) })
 	p.Why = w.whyRun(v, r)
 	return &view{Template: "invocation", Title: r.Title(), Tab: "Bazel", Live: r.changes(), Data: p}, nil
 }
@@ -265,7 +264,7 @@ func checksOf(r *run, t invocation.Timing) (c checks) {
 // Badge returns the trust of the whole run, or "" if its actions have no common one.
 func (p *invocationPage) Badge() string {
 	switch c := p.Checks; {
-	case p.Run.Irreproducible() > 0:
+	case p.Run.Irreproducible() > 0, len(p.Run.flakyTests()) > 0:
 		return string(overview.NotReproducible)
 	case p.Catch != nil, c.Built == 0:
 	case c.Pending > 0:
@@ -318,29 +317,15 @@ func arrange(all []*gavelv1.InvocationNote, text, order string) []*gavelv1.Invoc
 	return notes
 }
 
-// snippet returns the first and the last lines of a text.
-func snippet(text []byte) (lines [][]span) {
-	if text = bytes.TrimRight(text, "\r\n"); len(text) == 0 {
-		return nil
-	}
-	all := bytes.Split(text, []byte("\n"))
-	if over := len(all) - 2*snippetLines; over > 1 {
-		all = slices.Replace(all, snippetLines, snippetLines+over, fmt.Appendf(nil, "… %d more lines", over))
-	}
-	for _, line := range all {
-		lines = append(lines, new(pen).paint(string(line[:min(len(line), maxSnippetLineBytes)])))
-	}
-	return lines
-}
-
 // lastLines returns the end of a text. A console begins with what every invocation prints.
-func lastLines(text []byte, n int) []byte {
-	text = bytes.TrimRight(text, "\r\n")
-	from := len(text)
-	for ; n > 0 && from > 0; n-- {
-		from = max(0, bytes.LastIndexByte(text[:from], '\n'))
+func lastLines(text []byte) (lines [][]span) {
+	for text = bytes.TrimRight(text, "\r\n"); len(text) > 0 && len(lines) < consoleLines; {
+		from := bytes.LastIndexByte(text, '\n')
+		line := text[from+1:]
+		lines, text = append(lines, new(pen).paint(string(line[:min(len(line), maxSnippetLineBytes)]))), text[:max(0, from)]
 	}
-	return bytes.TrimPrefix(text[from:], []byte("\n"))
+	slices.Reverse(lines)
+	return lines
 }
 
 // console returns Bazel's console output, or the reason why the reader cannot see it.

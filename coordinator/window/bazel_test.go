@@ -26,7 +26,7 @@ func invocationOf(t *testing.T, console, printed string, notes ...*gavelv1.Invoc
 	shown, err := h.bazelPage(v)
 	h.must(err)
 	p := shown.Data.(*invocationPage)
-	p.End, p.Problems = snippet([]byte(console)), problemsOf(p.Run, []byte(console), func(*gavelv1.InvocationNote) []byte { return []byte(printed) })
+	p.End, p.Problems = lastLines([]byte(console)), problemsOf(p.Run, []byte(console), func(*gavelv1.InvocationNote) remains { return remains{[]byte(printed), []byte(printed)} })
 	return p.Run, rendered(t, "invocation", "main", p)
 }
 
@@ -36,7 +36,7 @@ func state(s string, millis int64) *gavelv1.InvocationNote {
 
 func TestAFailedInvocationIsNotGreenAndStaysText(t *testing.T) {
 	const markup = "<img src=x>"
-	r, page := invocationOf(t, "ERROR: missing input file '"+markup+"'", "first error\n"+strings.Repeat(markup+": No such file or directory\n", 99),
+	r, page := invocationOf(t, "ERROR: missing input file '"+markup+"'", "a.c:1: error: first error\n"+strings.Repeat(markup+": No such file or directory\n", 99),
 		state(buildevents.Failed, 0),
 		&gavelv1.InvocationNote{Kind: gavelv1.InvocationNote_KIND_COMMAND, Detail: markup},
 		&gavelv1.InvocationNote{Kind: gavelv1.InvocationNote_KIND_TARGET, Target: markup + "test", Detail: "built"},
@@ -49,7 +49,7 @@ func TestAFailedInvocationIsNotGreenAndStaysText(t *testing.T) {
 			t.Errorf("a page is green, or has markup:\n%s", page)
 		}
 	}
-	if top, _, _ := strings.Cut(page, `id="caught"`); !strings.Contains(top, "first error") || !strings.Contains(top, "86 more lines") {
+	if top, _, _ := strings.Cut(page, `id="caught"`); !strings.Contains(top, "first error") || !strings.Contains(top, "… 85 lines") {
 		t.Errorf("the error does not come first:\n%s", top)
 	}
 }
@@ -97,22 +97,79 @@ func TestTheListTellsRefutedAnswersFromResultsThatDoNotReproduce(t *testing.T) {
 }
 
 func TestProblemsAreNamed(t *testing.T) {
-	for _, c := range []struct{ mnemonic, printed, console, headline, advice string }{
-		{"CppCompile", "a.c:1: error: expected ';'", "ERROR: Compiling a.c failed", "//:a failed to compile", ""},
-		{"CppCompile", "a.c:1:10: fatal error: lib/b.h: No such file or directory", "", "//:a failed to compile", "did not find lib/b.h."},
-		{"CppCompile", "a.c:1:10: fatal error: 'b.h' file not found", "", "//:a failed to compile", "did not find b.h."},
-		{"TestRunner", "wanted 42", "", "Test //:a failed", ""},
-		{"", "", "\x1b[31mERROR: \x1b[0m/w/BUILD:1:8: //:a: missing input file '//:b.c'", "The input //:b.c is missing", "Add the file"},
-		{"", "", "ERROR: no such package 'x'", "Bazel reported an error", ""},
-		{"", "", "", "Bazel failed", ""},
+	const (
+		compiling = "ERROR: /w/BUILD:1:8: Compiling a.c failed: (Exit 1): gcc failed\na.c:1: error: no x\n"
+		analysis  = "\x1b[31mERROR: \x1b[0m/w/BUILD:2:8: in deps attribute of //:b: no such target\nWARNING: it will not be built\n"
+		summary   = "ERROR: command succeeded, but not all targets were analyzed\nINFO: Elapsed time: 1s\n"
+		testLog   = "==================== Test output for //:a:\nERROR: expected\nERROR: so is this\n"
+	)
+	for _, c := range []struct{ mnemonic, printed, console, want string }{
+		{"CppCompile", "a.c:1: error: no x", compiling, "//:a failed to compile|a.c:1: error: no x|"},
+		{"CppCompile", "a.c:1: fatal error: b.h: No such file or directory", "", "//:a failed to compile|a.c:1: fatal error: b.h: No such file or directory|"},
+		{"CppCompile", "a.c:1: error: no x", analysis + compiling + summary,
+			"Bazel reported an error|ERROR: /w/BUILD:2:8: in deps attribute of //:b: no such target|//:a failed to compile|a.c:1: error: no x|"},
+		{"TestRunner", "wanted 42", testLog, "Test //:a failed|wanted 42|"},
+		{"TestRunner", "wanted 42", compiling, "Bazel reported an error|" + strings.ReplaceAll(compiling, "\n", "|") + "Test //:a failed|wanted 42|"},
+		{"", "", "ERROR: Traceback:\n\tFile x\nError in fail: no\n" + summary, "Bazel reported an error|ERROR: Traceback:|\tFile x|Error in fail: no|"},
+		{"", "", summary, "Bazel reported an error|ERROR: command succeeded, but not all targets were analyzed|"},
+		{"", "", "", "Bazel failed before the farm saw an action fail|"},
 	} {
 		r := &run{&invocation.Run{State: buildevents.Failed}}
 		if c.mnemonic != "" {
-			r.Failures = append(r.Failures, &gavelv1.InvocationNote{Kind: gavelv1.InvocationNote_KIND_FAILED, Target: "//:a", Mnemonic: c.mnemonic})
+			r.Failed, r.Failures = 1, append(r.Failures, &gavelv1.InvocationNote{Kind: gavelv1.InvocationNote_KIND_FAILED, Target: "//:a", Mnemonic: c.mnemonic})
 		}
-		got := problemsOf(r, []byte(c.console), func(*gavelv1.InvocationNote) []byte { return []byte(c.printed) })
-		if len(got) != 1 || !strings.HasPrefix(got[0].Headline, c.headline) || !strings.Contains(got[0].Advice, c.advice) || (got[0].Advice == "") != (c.advice == "") {
-			t.Errorf("%+v gives %+v", c, got)
+		got := ""
+		for _, p := range problemsOf(r, []byte(c.console), func(*gavelv1.InvocationNote) remains { return remains{printed: []byte(c.printed)} }) {
+			got += p.Headline + p.Advice + "|"
+			for _, line := range p.Snippet {
+				for _, s := range line {
+					got += s.Text
+				}
+				got += "|"
+			}
+		}
+		if got != c.want {
+			t.Errorf("%+v gives %q", c, got)
+		}
+	}
+}
+
+func TestFailedCasesAreBoundedAndStayText(t *testing.T) {
+	report := `<?xml version="1.0" encoding="ISO-8859-1"?><testsuites><testsuite><testcase name="passes"/>` +
+		strings.Repeat(`<testcase classname="Cart" name="&lt;img>"><failure message="Failed"><![CDATA[want <img> 1497]]></failure></testcase>`, 5)
+	for text, cases := range map[string]int{report + "</testsuite></testsuites>": maxCases, report + "<testcase <": maxCases, "\x00<": 0} {
+		_, page := invocationOf(t, "", text, &gavelv1.InvocationNote{Kind: gavelv1.InvocationNote_KIND_FAILED, Target: "//:a", Mnemonic: testMnemonic})
+		if strings.Count(page, `"case">Cart.&lt;img&gt;</p><pre>want &lt;img&gt; 1497`) != cases || strings.Contains(page, "<img") ||
+			strings.Contains(page, "Further failed cases: 2.") != (cases > 0) {
+			t.Errorf("the page should have %d cases of %q:\n%s", cases, text, page)
+		}
+	}
+}
+
+func TestAFlakyTestIsOneCardAndBlamesNobody(t *testing.T) {
+	type notes = []*gavelv1.InvocationNote
+	note := func(kind gavelv1.InvocationNote_Kind, detail string) *gavelv1.InvocationNote {
+		return &gavelv1.InvocationNote{Kind: kind, Target: "//:t", Mnemonic: testMnemonic, Output: "t/run_1_of_2/test.xml", Detail: detail}
+	}
+	const failed, differs, caught, test = gavelv1.InvocationNote_KIND_FAILED, gavelv1.InvocationNote_KIND_DIFFERS, gavelv1.InvocationNote_KIND_CAUGHT, gavelv1.InvocationNote_KIND_TEST
+	for name, c := range map[string]struct {
+		notes notes
+		flaky bool
+	}{
+		"all at once": {notes{
+			note(failed, ""), note(failed, ""), note(differs, buildevents.NotConfirmed), note(differs, "non-deterministic"),
+			note(caught, "forger caught: w-1"), note(test, "flaky"),
+		}, true},
+		"outvoted":                            {notes{note(caught, "worker outvoted: w-1")}, true},
+		"a split panel":                       {notes{note(caught, "forger caught: w-1, w-2")}, true},
+		"one run of two":                      {notes{note(failed, ""), note(test, "failed")}, true},
+		"a forger":                            {notes{note(differs, buildevents.NotConfirmed), note(caught, "forger caught: w-1")}, false},
+		"a worker that differs elsewhere too": {notes{note(caught, "worker outvoted: w-1"), {Kind: caught, Detail: "worker outvoted: w-1"}}, false},
+	} {
+		_, page := invocationOf(t, "", "", c.notes...)
+		if strings.Contains(page, "Test //:t is flaky") != c.flaky || strings.Contains(page, "w-1") == c.flaky ||
+			c.flaky && (strings.Count(page, `class="problem"`) != 1 || strings.Contains(page, `id="differing"`)) {
+			t.Errorf("%s:\n%s", name, page)
 		}
 	}
 }

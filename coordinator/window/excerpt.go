@@ -9,6 +9,8 @@ import (
 	"strings"
 	"unicode"
 	"unicode/utf8"
+
+	"gavel/internal/base/errorlines"
 )
 
 // excerpt is a writer that keeps as much of a text as one page shows: the lines from a number on, or
@@ -22,7 +24,8 @@ type excerpt struct {
 	Total, Matches int
 	Next           int // the first line that had no room, or 0
 
-	sought string // Query, folded
+	errors errorlines.Finder // of a log
+	sought string            // Query, folded
 	pen    pen
 	rest   []byte // the line that has not ended yet
 	bytes  int    // of Lines
@@ -37,6 +40,9 @@ type textLine struct {
 
 // Write implements io.Writer.
 func (e *excerpt) Write(p []byte) (int, error) {
+	if e.Path == "" {
+		_, _ = e.errors.Write(p) // never fails
+	}
 	for line := range bytes.Lines(p) {
 		line, ended := bytes.CutSuffix(line, []byte("\n"))
 		if e.rest = append(e.rest, line[:min(len(line), maxLineBytes-len(e.rest))]...); ended {
@@ -44,6 +50,14 @@ func (e *excerpt) Write(p []byte) (int, error) {
 		}
 	}
 	return len(p), nil
+}
+
+// Cause returns the error of a log that has ended, with its context. It is nil if the log is short or shows none.
+func (e *excerpt) Cause() [][]span {
+	if lines := e.errors.Lines(); e.Total > errorlines.MaxLines && slices.ContainsFunc(lines, errorlines.IsError) {
+		return snippet(lines)
+	}
+	return nil
 }
 
 // SoFar returns the excerpt as if the text ended here.

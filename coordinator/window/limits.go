@@ -35,11 +35,13 @@ const (
 	buildsPerStage    = 5
 	recentBuilds      = 8
 
-	// An invocation's page shows a snippet of what its first failed actions printed: lines from the beginning, where
-	// a compiler's first error is, and from the end.
+	// An invocation's page shows the errors of its first failed actions, as many of Bazel's own, and the console's end.
 	maxSnippets         = 3
-	snippetLines        = 7
-	maxSnippetLineBytes = 300
+	consoleLines        = 14
+	maxSnippetLineBytes = 400
+	// A failed test shows its first failed cases, from a test.xml of up to maxStreamBytes.
+	maxCases     = 3
+	maxCaseLines = 8
 	// maxStreamBytes bounds a stream of an action that a page shows. It is decrypted in memory.
 	maxStreamBytes = 8 << 20
 

@@ -2,13 +2,14 @@ package window
 
 import (
 	"bytes"
-	"fmt"
+	"maps"
 	"regexp"
 	"slices"
 	"strings"
 
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/coordinator/internal/invocation"
+	"gavel/internal/base/errorlines"
 	"gavel/internal/protocol/assured"
 	"gavel/internal/protocol/overview"
 	"gavel/raftfsm/build"
@@ -16,111 +17,113 @@ import (
 
 // problem is one reason why an invocation failed.
 type problem struct {
-	Headline string
-	Action   *noted // nil if Bazel itself reports the problem
-	Snippet  [][]span
-	Advice   string
+	Headline  string
+	Action    *noted // nil if Bazel itself reports the problem
+	Cases     []failedCase
+	MoreCases int
+	Snippet   [][]span
+	Advice    string
 }
 
+// remains are what a failed action has left. Both parts may be nil.
+type remains struct{ printed, testXML []byte }
+
 var (
-	// absentFile matches how compilers and shells say that a file is missing.
-	absentFile = regexp.MustCompile(`([^\s:'"]{1,200})'?(?:: No such file or directory| file not found)`)
-	// missingInput matches how Bazel says that a declared source file is missing.
-	missingInput = regexp.MustCompile(`(?m)ERROR: .*missing input file '([^'\n]{1,200})'`)
 	// testPreamble matches the lines that Bazel's wrapper prints before every test.
 	testPreamble = regexp.MustCompile(`\A(?:exec \$\{PAGER.*\n)?Executing tests from .*\n-+\n`)
+	// testShard matches the part of an output's path that tells the shards of a test apart.
+	testShard = regexp.MustCompile(`shard_\d+_of_\d+`)
 )
 
 const testMnemonic = "TestRunner"
 
-// problemsOf returns what has failed in a run. printed returns what an action printed, or nil.
-func problemsOf(r *run, console []byte, printed func(*gavelv1.InvocationNote) []byte) (all []problem) {
-	for _, n := range r.Rows(r.Refutations) {
+// problemsOf returns what has failed in a run. The attempts of a test are one problem, and flaky tests come last.
+func problemsOf(r *run, console []byte, read func(*gavelv1.InvocationNote) remains) (all []problem) {
+	flaky, ends := r.flakyTests(), map[string]string{}
+	for _, n := range r.Rows(without(r.Refutations, flaky)) {
 		all = append(all, problem{
 			Headline: "Bazel was given a wrong result for " + n.Title(), Action: &n,
 			Advice: "Other machines refuted this early answer. Run bazel clean and build again.",
 		})
 	}
-	ends := map[string]string{} // of the tests
 	for _, n := range r.Tests {
 		ends[n.Target] = n.Detail
 	}
-	explained := false
-	for i, n := range r.Rows(r.Failures) {
-		var text []byte
-		if i < maxSnippets {
-			text = printed(n.InvocationNote)
+	var failed []problem
+	var printed []byte
+	describe := func(n noted) problem {
+		var e remains
+		if len(failed) < maxSnippets {
+			e = read(n.InvocationNote)
 		}
-		explained = explained || len(text) > 0
-		all = append(all, actionProblem(n, ends[n.Target], text))
+		printed = append(printed, e.printed...)
+		return actionProblem(n, ends[n.Target], e)
+	}
+	seen, explained := map[string]bool{}, 0
+	for _, n := range r.Rows(without(r.Failures, flaky)) {
+		if shard := n.Target + " " + testShard.FindString(n.Output); n.Mnemonic != testMnemonic || !seen[shard] {
+			p := describe(n)
+			if failed, seen[shard] = append(failed, p), seen[shard] || n.Mnemonic == testMnemonic; n.Mnemonic != testMnemonic && p.Snippet != nil {
+				explained = r.Failed // Bazel's words about these actions would repeat the cards
+			}
+		}
 	}
 	for _, n := range r.Rows(r.Tests) {
-		if invocation.Bad(n.InvocationNote) && !slices.ContainsFunc(r.Failures, func(f *gavelv1.InvocationNote) bool { return f.Target == n.Target }) {
-			all = append(all, problem{Headline: "Test " + n.Title() + " " + visible(n.Detail)})
+		if invocation.Bad(n.InvocationNote) && !flaky[n.Target] && !slices.ContainsFunc(r.Failures, of(n.Target)) {
+			failed = append(failed, problem{Headline: "Test " + n.Title() + " " + visible(n.Detail)})
 		}
 	}
-	if r.Outcome() != overview.Failed {
-		return all
+	for _, target := range slices.Sorted(maps.Keys(flaky))[:min(len(flaky), actionRows)] {
+		var p problem
+		if i := slices.IndexFunc(r.Failures, testOf(target)); i >= 0 {
+			p = describe(noted{r.Failures[i], *r})
+		}
+		failed = append(failed, r.flakyProblem(target, p))
 	}
-	if p, ok := consoleProblem(console); ok && (!explained || p.Advice != "") {
-		all = append(all, p)
+	if r.Outcome() == overview.Failed {
+		all = append(all, bazelProblems(console, printed, explained, len(all)+len(failed) > 0)...)
+		if len(all)+len(failed) == 0 {
+			return []problem{bareProblem(r)}
+		}
 	}
-	if len(all) == 0 {
-		all = append(all, bareProblem(r))
-	}
-	return all
+	return append(all, failed...)
+}
+
+func of(target string) func(*gavelv1.InvocationNote) bool {
+	return func(n *gavelv1.InvocationNote) bool { return n.Target == target }
 }
 
 // actionProblem describes a failed action. testEnd is how Bazel says that its test ended, or "".
-func actionProblem(n noted, testEnd string, printed []byte) problem {
-	printed = testPreamble.ReplaceAll(printed, nil)
-	p := problem{Headline: n.Title() + " failed", Action: &n, Snippet: snippet(printed)}
-	compiles := strings.Contains(n.Mnemonic, "Compile") || n.Mnemonic == "Javac" || n.Mnemonic == "Rustc"
+func actionProblem(n noted, testEnd string, e remains) problem {
+	p := problem{Headline: n.Title() + " failed", Action: &n, Snippet: snippet(errorlines.In(testPreamble.ReplaceAll(e.printed, nil)))}
+	p.Cases, p.MoreCases = failedCases(e.testXML)
 	switch {
-	case n.Mnemonic == testMnemonic && testEnd == "flaky":
-		p.Headline = "Test " + n.Title() + " failed, and passed in another attempt"
 	case n.Mnemonic == testMnemonic && testEnd == "timed out":
 		p.Headline = "Test " + n.Title() + " timed out"
 	case n.Mnemonic == testMnemonic:
 		p.Headline = "Test " + p.Headline
-	case compiles:
+	case strings.Contains(n.Mnemonic, "Compile") || n.Mnemonic == "Javac" || n.Mnemonic == "Rustc":
 		p.Headline += " to compile"
 	case strings.HasSuffix(n.Mnemonic, "Link"):
 		p.Headline += " to link"
 	}
-	if m := absentFile.FindSubmatch(escapes.ReplaceAll(printed[max(0, len(printed)-maxLineBytes):], nil)); m != nil {
-		file := clip(string(m[1]))
-		p.Advice = fmt.Sprintf("The action did not find %s. It gets only the files that its target declares. If it needs this one, add it to srcs, hdrs, data or deps.", file)
-		if compiles {
-			p.Headline += ": " + file + " is missing"
-		}
-	}
 	return p
 }
 
-// consoleProblem describes the errors that Bazel printed.
-func consoleProblem(console []byte) (_ problem, ok bool) {
-	at := bytes.Index(console, []byte("ERROR: "))
-	if at < 0 {
-		return problem{}, false
-	}
-	p := problem{Headline: "Bazel reported an error"}
-	if m := missingInput.FindSubmatchIndex(console); m != nil {
-		at, p.Headline = m[0], "The input "+clip(string(console[m[2]:m[3]]))+" is missing"
-		p.Advice = "A BUILD file names this file, and the workspace does not have it. Add the file, or correct its name."
-	}
-	var errors []byte
-	for line := range bytes.Lines(console[at:]) {
-		if plain := escapes.ReplaceAll(line, nil); !consoleNoise.Match(plain) {
-			errors = append(errors, line...)
+// snippet paints lines of a log. The error is bold.
+func snippet(lines []errorlines.Line) (painted [][]span) {
+	for _, l := range lines {
+		if len(l.Text) > maxSnippetLineBytes {
+			l.Text = strings.ToValidUTF8(l.Text[:maxSnippetLineBytes], "") + "…"
 		}
+		spans := (&pen{bold: l.Error}).paint(l.Text)
+		if l.Number == 0 {
+			spans = []span{{Text: l.Text, Class: "muted"}}
+		}
+		painted = append(painted, spans)
 	}
-	p.Snippet = snippet(errors)
-	return p, true
+	return painted
 }
-
-// consoleNoise matches the lines that Bazel prints after every error.
-var consoleNoise = regexp.MustCompile(`^\r?(INFO: |FAILED: Build did NOT|Use --verbose_failures|Loading: |Analyzing: |\[[\d,]+ / [\d,]+\]|\s*$)`)
 
 // bareProblem describes a failure whose errors the reader cannot see.
 func bareProblem(r *run) problem {
@@ -130,14 +133,16 @@ func bareProblem(r *run) problem {
 	return problem{Headline: "Bazel failed before the farm saw an action fail"}
 }
 
-// printedBy returns what an action printed, or nil. The action's own page says why there is nothing.
-func (w *Window) printedBy(v *visit, n *gavelv1.InvocationNote) []byte {
+// remainsOf returns what the reader may see of a failed action. The action's own page says why there is nothing.
+func (w *Window) remainsOf(v *visit, n *gavelv1.InvocationNote) (e remains) {
 	b := w.buildOfNote(v, n)
 	if b == nil || !v.owns(b) {
-		return nil
+		return e
 	}
-	text, _ := w.printed(v, b, rowOf(n))
-	return text
+	if e.printed, _ = w.printed(v, b, rowOf(n)); n.Mnemonic == testMnemonic && v.Reader.logKey != nil {
+		e.testXML = w.testXML(v, b, rowOf(n))
+	}
+	return e
 }
 
 // buildOfNote returns the build that a note names, or nil.
@@ -207,7 +212,7 @@ func onlyWarm(b *gavelv1.Build, n *gavelv1.InvocationNote) bool {
 
 // catchOf returns nil if no result was rejected.
 func (w *Window) catchOf(v *visit, r *run) *catch {
-	all := r.Rows(r.Catches)
+	all := r.Rows(without(r.Catches, r.flakyTests()))
 	if len(all) == 0 {
 		return nil
 	}

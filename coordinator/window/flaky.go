@@ -1,0 +1,71 @@
+package window
+
+import (
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+
+	gavelv1 "gavel/api/gavel/v1"
+	"gavel/coordinator/internal/invocation"
+	"gavel/internal/protocol/overview"
+)
+
+// testRun matches the directory of one run of a test under --runs_per_test. The group is the number of runs.
+var testRun = regexp.MustCompile(`/run_\d+_of_(\d+)/`)
+
+// flakyTests returns the targets of the tests that both passed and failed with the same inputs. A rejected result
+// is held against its worker only if that worker alone was convicted, or also differed in an action that is no test.
+func (r run) flakyTests() map[string]bool {
+	flaky, suspect := map[string]bool{}, map[string]bool{}
+	for _, n := range r.Rows(r.Catches) {
+		elsewhere := func(c *gavelv1.InvocationNote) bool { return c.Mnemonic != testMnemonic && c.Detail == n.Detail }
+		if n.How() == overview.ForgerCaught && !strings.Contains(n.Workers(), ", ") || slices.ContainsFunc(r.Catches, elsewhere) {
+			suspect[n.Target] = true
+		} else if n.Mnemonic == testMnemonic {
+			flaky[n.Target] = true
+		}
+	}
+	for _, n := range r.Differences {
+		if n.Mnemonic == testMnemonic && !(suspect[n.Target] && slices.Contains(r.Refutations, n)) {
+			flaky[n.Target] = true
+		}
+	}
+	failedRuns, runs := map[string]map[string]bool{}, map[string]int{}
+	for _, n := range r.Actions {
+		if n.Mnemonic != testMnemonic || !invocation.Bad(n) {
+			continue
+		}
+		if m := testRun.FindStringSubmatch(n.Output); m != nil {
+			if failedRuns[n.Target] == nil {
+				failedRuns[n.Target] = map[string]bool{}
+			}
+			failedRuns[n.Target][m[0]] = true
+			runs[n.Target], _ = strconv.Atoi(m[1]) // too large a number is the largest
+		}
+	}
+	for _, n := range r.Tests {
+		if n.Detail == "flaky" || n.Detail == "failed" && len(failedRuns[n.Target]) < runs[n.Target] && !r.Incomplete {
+			flaky[n.Target] = true
+		}
+	}
+	return flaky
+}
+
+func testOf(target string) func(*gavelv1.InvocationNote) bool {
+	return func(n *gavelv1.InvocationNote) bool { return n.Target == target && n.Mnemonic == testMnemonic }
+}
+
+// without returns the notes that are not about a run of these tests.
+func without(notes []*gavelv1.InvocationNote, tests map[string]bool) []*gavelv1.InvocationNote {
+	return slices.DeleteFunc(slices.Clone(notes), func(n *gavelv1.InvocationNote) bool { return tests[n.Target] && n.Mnemonic == testMnemonic })
+}
+
+// flakyProblem is the one card of a flaky test. p describes a failed attempt, if Bazel was given one.
+func (r run) flakyProblem(target string, p problem) problem {
+	p.Headline, p.Advice = "Test "+visible(target)+" is flaky", "It both passed and failed with the same inputs."
+	if slices.ContainsFunc(r.Refutations, testOf(target)) {
+		p.Advice += " Bazel took an early answer, and most machines then had the other outcome."
+	}
+	return p
+}
