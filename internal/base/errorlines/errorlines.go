@@ -138,7 +138,7 @@ func (f *Finder) endLine() {
 			f.heading = []Line{l}
 		}
 		f.best = append(slices.Clone(context), Line{l.Text, l.Number, true})
-	case f.open && len(f.best) < MaxLines && !beginsTest(plain):
+	case f.open && len(f.best) < MaxLines && !changesSubject(plain):
 		f.best = append(f.best, l)
 	default:
 		f.open = false
@@ -156,8 +156,10 @@ func rankOf(line string) (rank, before int) {
 	return 0, 0
 }
 
-func beginsTest(line string) bool {
-	return strings.HasPrefix(line, "=== RUN") || strings.HasPrefix(line, "[ RUN ")
+// changesSubject reports whether a line begins another test or a warning.
+func changesSubject(line string) bool {
+	return strings.HasPrefix(line, "=== RUN") || strings.HasPrefix(line, "[ RUN ") ||
+		strings.Contains(line, ": warning: ") || strings.Contains(line, ": In function ")
 }
 
 // saidBy follows the output of go test -v. At the line that says that a test has failed, it returns the test's messages.
