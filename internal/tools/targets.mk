@@ -124,7 +124,7 @@ profile-reapi: bin/bench ## where the processor time of a busy private farm goes
 
 ## Generated files
 
-pictures: build ## the screenshots in docs/pictures (needs chromium, bazel and curl)
+pictures: build ## the screenshots in docs/pictures (needs chromium, bazel, curl and libgtest-dev)
 	@sh $(SCRIPTS)/pictures
 
 proto: ## generated code of api/ (needs protoc)

@@ -1,14 +1,13 @@
 # The builds of make pictures. They use the WORKSPACE of testdata/bazel.
 
-# It has a compile error.
-cc_library(name = "checkout", srcs = ["checkout.c"], hdrs = ["config.h"], linkstatic = True)
+# It has a compile error between 200 warnings and 20 more.
+cc_library(name = "checkout", srcs = ["checkout.c"], hdrs = ["config.h"], copts = ["-ftrack-macro-expansion=0"], linkstatic = True)
 
-# It does not declare config.h.
-cc_library(name = "invoice", srcs = ["invoice.c"], linkstatic = True)
+# It has an analysis error.
+cc_library(name = "invoice", deps = [":taxes"], linkstatic = True)
 
-# The first one fails.
-sh_test(name = "price_test", srcs = ["price_test.sh"], args = ["3", "1497"])
-sh_test(name = "tax_test", srcs = ["price_test.sh"], args = ["1", "499"])
+# One of its 300 cases fails.
+cc_test(name = "price_test", srcs = ["price_test.cc"], linkopts = ["-lgtest_main", "-lgtest", "-pthread"], linkstatic = True)
 
 # Each of 39 sources includes config.h, and one more action makes the archive.
 [genrule(

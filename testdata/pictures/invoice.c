@@ -1,3 +1,0 @@
-#include "config.h"
-
-const char *currency(void) { return CURRENCY; }
