@@ -44,3 +44,19 @@ func TestNotesAreTheirAccountsAlone(t *testing.T) {
 		t.Error("a requester passed notes on for another account")
 	}
 }
+
+func TestNamesNeedAnAccountAndWholeIDs(t *testing.T) {
+	f := newFarm(t)
+	for want, c := range map[codes.Code]struct {
+		as  gavelv1.InvocationsClient
+		ids [][]byte
+	}{
+		codes.OK:               {gavelv1.NewInvocationsClient(f.requester.CASConn()), [][]byte{make([]byte, 32)}},
+		codes.InvalidArgument:  {gavelv1.NewInvocationsClient(f.requester.CASConn()), [][]byte{{1}}},
+		codes.PermissionDenied: {gavelv1.NewInvocationsClient(f.dial("nobody").CASConn()), nil},
+	} {
+		if got, err := c.as.Names(t.Context(), &gavelv1.NamesRequest{Builds: c.ids}); status.Code(err) != want || len(got.GetNotes()) > 0 {
+			t.Errorf("got %v, %v, want no name and %v", got, err, want)
+		}
+	}
+}

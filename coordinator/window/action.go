@@ -70,6 +70,8 @@ func (w *Window) fillOverview(v *visit, p *buildPage) (err error) {
 		}
 		p.Action, p.Overview = nil, f.Row(p.Row, nil)
 	}
+	names := w.names(v, p.Build)
+	p.Overview.Call(names, p.Id, p.Row)
 	if f.Action == nil || f.RowCount() == 0 {
 		return nil
 	}
@@ -79,6 +81,7 @@ func (w *Window) fillOverview(v *visit, p *buildPage) (err error) {
 	}
 	if p.Row >= 0 {
 		p.Action, p.Overview = actions[p.Row], f.Row(p.Row, actions[p.Row])
+		p.Overview.Call(names, p.Id, p.Row)
 		return nil
 	}
 	var failed, others []shiftRow
@@ -90,6 +93,9 @@ func (w *Window) fillOverview(v *visit, p *buildPage) (err error) {
 		}
 	}
 	p.Rows = partOf(v, append(failed, others...), actionRows)
+	for _, row := range p.Rows.Rows {
+		row.Overview.Call(names, p.Id, row.Row)
+	}
 	return nil
 }
 
@@ -104,7 +110,8 @@ func (w *Window) fillNote(v *visit, p *buildPage) (err error) {
 	}
 	o := p.Overview
 	p.Note = p.Run.Actions[at]
-	o.Name = cmp.Or(p.Note.Target, o.Name, p.Note.Output)
+	o.Name = cmp.Or(o.Name, overview.Name("", "", p.Note.Output))
+	o.Call(p.Run.Actions[at:at+1], p.Id, p.Row)
 	if invocation.Bad(p.Note) {
 		o.Outcome, o.Why = overview.Failed, cmp.Or(o.Why, p.Note.Detail)
 	} else if o.Outcome == overview.Ended {

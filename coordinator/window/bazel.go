@@ -84,7 +84,9 @@ func (r run) Rows(notes []*gavelv1.InvocationNote) (rows []noted) {
 }
 
 // Title names it.
-func (n noted) Title() string { return visible(cmp.Or(n.Target, n.Output, n.Mnemonic, "An action")) }
+func (n noted) Title() string {
+	return visible(cmp.Or(overview.Name(n.Target, "", n.Output), n.Mnemonic, "An action"))
+}
 
 // Outcome says whether it worked.
 func (n noted) Outcome() overview.Outcome {
@@ -97,12 +99,12 @@ func (n noted) Outcome() overview.Outcome {
 	return overview.Passed
 }
 
-// FirstOutput returns the path of its first output. It is empty for a test whose first one is only a marker of Bazel.
+// FirstOutput names its first output. It is empty for a test whose first one is only a marker of Bazel.
 func (n noted) FirstOutput() string {
 	if path.Base(n.Output) == "test.exited_prematurely" {
 		return ""
 	}
-	return n.Output
+	return overview.Name("", "", n.Output)
 }
 
 // OfFailedTest reports whether an action has passed for a test that failed, as the one that writes its report does.

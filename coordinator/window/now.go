@@ -62,11 +62,14 @@ func (w *Window) fillStages(v *visit, p *nowPage) error {
 		p.Stages[stageOf(state)].Count += n
 		p.UnderWay += n
 	}
+	var all []shownBuild
 	for _, b := range builds {
 		if s := &p.Stages[stageOf(b.State)]; len(s.Builds) < buildsPerStage {
-			s.Builds = append(s.Builds, w.shown(v, b))
+			shown := w.shown(v, b)
+			s.Builds, all = append(s.Builds, shown), append(all, shown)
 		}
 	}
+	w.name(v, all...)
 	p.Queue = p.Stages[0].Builds
 	for i := range p.Queue {
 		if err := w.explainWaiting(v, &p.Queue[i]); err != nil {

@@ -65,6 +65,7 @@ func (w *Window) buildsList(v *visit) (_ *view, err error) {
 	}
 	if len(p.Form) > 0 {
 		err = w.search(v, q, p)
+		w.nameRows(v, p.Builds)
 	} else {
 		var page []*build.Transcript
 		if page, p.Older, err = w.Farm.Settled(p.Before, listRows); err == nil {

@@ -77,7 +77,22 @@ func (w *Window) settledRows(v *visit, page []*build.Transcript) (rows []listedB
 		buildindex.Dated(row.Overview, t)
 		rows = append(rows, listedBuild{shownBuild: row})
 	}
+	w.nameRows(v, rows)
 	return rows, nil
+}
+
+// nameRows is name for rows, which may list actions.
+func (w *Window) nameRows(v *visit, rows []listedBuild) {
+	var list []shownBuild
+	for _, row := range rows {
+		list = append(list, row.shownBuild)
+	}
+	notes := w.name(v, list...)
+	for _, row := range rows {
+		for _, a := range row.Actions {
+			a.Overview.Call(notes, a.Id, a.Row)
+		}
+	}
 }
 
 // listPart is one page of a list that is in memory. The template "pager" shows its links.

@@ -38,7 +38,7 @@ type shownBuild struct {
 
 // Title is the build's name. A reader who may not know that gets its requester's.
 func (b shownBuild) Title() string {
-	return cmp.Or(clip(b.Overview.Name), "A build of "+b.RequesterName)
+	return cmp.Or(clip(b.Overview.Title()), "A build of "+b.RequesterName)
 }
 
 // Cost is all that the requester paid, in credits. It is empty in a private pool.
@@ -58,6 +58,31 @@ func (w *Window) shown(v *visit, b *gavelv1.Build) shownBuild {
 		}
 	}
 	return shownBuild{Build: b, Overview: facts.Whole()}
+}
+
+// names returns what the invocations that a login may see call some builds. A store that fails costs only the names.
+func (w *Window) names(v *visit, builds ...*gavelv1.Build) (all []*gavelv1.InvocationNote) {
+	if v.Reader.Name == "" {
+		return nil
+	}
+	for _, each := range w.visits(v) {
+		notes, _ := w.Farm.NamesOf(each.Context(), builds)
+		all = append(all, notes...)
+	}
+	return all
+}
+
+// name gives the builds of a list the names of their targets and jobs, and returns the notes that have them.
+func (w *Window) name(v *visit, list ...shownBuild) []*gavelv1.InvocationNote {
+	var builds []*gavelv1.Build
+	for _, b := range list {
+		builds = append(builds, b.Build)
+	}
+	notes := w.names(v, builds...)
+	for _, b := range list {
+		b.Overview.Call(notes, b.Id, -1)
+	}
+	return notes
 }
 
 // Stopped reports whether a rate pool ended the command before its timeout.

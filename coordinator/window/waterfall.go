@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"path"
 	"slices"
-	"strings"
 
 	"gavel/coordinator/internal/invocation"
 )
@@ -58,7 +57,7 @@ func (r waterfallRow) File() string {
 	if r.Target == "" || r.FirstOutput() == "" {
 		return ""
 	}
-	return strings.TrimSuffix(visible(path.Base(r.Output)), ".d") // a compiler's list of headers comes before its object
+	return visible(path.Base(r.FirstOutput()))
 }
 
 // waterfall shows where the time of an invocation went.

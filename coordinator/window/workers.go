@@ -140,12 +140,17 @@ func (w *Window) oneWorker(v *visit) (_ *view, err error) {
 }
 
 func (w *Window) fillRejections(v *visit, p *workerPage) error {
+	var builds []shownBuild
 	for _, r := range p.Record.Rejections {
 		b, err := w.Farm.GetBuild(v.Context(), &gavelv1.GetBuildRequest{Build: r.Build[:]})
 		if err != nil {
 			return err
 		}
-		p.Rejections = append(p.Rejections, rejection{r, w.shown(v, b).Title()})
+		builds = append(builds, w.shown(v, b))
+	}
+	w.name(v, builds...)
+	for i, r := range p.Record.Rejections {
+		p.Rejections = append(p.Rejections, rejection{r, builds[i].Title()})
 	}
 	return nil
 }
@@ -173,5 +178,6 @@ func (w *Window) fillWorkerBuilds(v *visit, p *workerPage) error {
 		}
 		p.Builds = append(p.Builds, row)
 	}
+	w.nameRows(v, p.Builds)
 	return nil
 }

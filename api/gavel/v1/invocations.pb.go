@@ -100,7 +100,51 @@ func (x InvocationNote_Kind) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use InvocationNote_Kind.Descriptor instead.
 func (InvocationNote_Kind) EnumDescriptor() ([]byte, []int) {
-	return file_gavel_v1_invocations_proto_rawDescGZIP(), []int{3, 0}
+	return file_gavel_v1_invocations_proto_rawDescGZIP(), []int{4, 0}
+}
+
+type NamesRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Builds        [][]byte               `protobuf:"bytes,1,rep,name=builds,proto3" json:"builds,omitempty"` // at most 500
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *NamesRequest) Reset() {
+	*x = NamesRequest{}
+	mi := &file_gavel_v1_invocations_proto_msgTypes[0]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *NamesRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*NamesRequest) ProtoMessage() {}
+
+func (x *NamesRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_gavel_v1_invocations_proto_msgTypes[0]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use NamesRequest.ProtoReflect.Descriptor instead.
+func (*NamesRequest) Descriptor() ([]byte, []int) {
+	return file_gavel_v1_invocations_proto_rawDescGZIP(), []int{0}
+}
+
+func (x *NamesRequest) GetBuilds() [][]byte {
+	if x != nil {
+		return x.Builds
+	}
+	return nil
 }
 
 type InvocationNotes struct {
@@ -113,7 +157,7 @@ type InvocationNotes struct {
 
 func (x *InvocationNotes) Reset() {
 	*x = InvocationNotes{}
-	mi := &file_gavel_v1_invocations_proto_msgTypes[0]
+	mi := &file_gavel_v1_invocations_proto_msgTypes[1]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -125,7 +169,7 @@ func (x *InvocationNotes) String() string {
 func (*InvocationNotes) ProtoMessage() {}
 
 func (x *InvocationNotes) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_invocations_proto_msgTypes[0]
+	mi := &file_gavel_v1_invocations_proto_msgTypes[1]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -138,7 +182,7 @@ func (x *InvocationNotes) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InvocationNotes.ProtoReflect.Descriptor instead.
 func (*InvocationNotes) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_invocations_proto_rawDescGZIP(), []int{0}
+	return file_gavel_v1_invocations_proto_rawDescGZIP(), []int{1}
 }
 
 func (x *InvocationNotes) GetBatch() uint64 {
@@ -165,7 +209,7 @@ type PassedNotes struct {
 
 func (x *PassedNotes) Reset() {
 	*x = PassedNotes{}
-	mi := &file_gavel_v1_invocations_proto_msgTypes[1]
+	mi := &file_gavel_v1_invocations_proto_msgTypes[2]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -177,7 +221,7 @@ func (x *PassedNotes) String() string {
 func (*PassedNotes) ProtoMessage() {}
 
 func (x *PassedNotes) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_invocations_proto_msgTypes[1]
+	mi := &file_gavel_v1_invocations_proto_msgTypes[2]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -190,7 +234,7 @@ func (x *PassedNotes) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PassedNotes.ProtoReflect.Descriptor instead.
 func (*PassedNotes) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_invocations_proto_rawDescGZIP(), []int{1}
+	return file_gavel_v1_invocations_proto_rawDescGZIP(), []int{2}
 }
 
 func (x *PassedNotes) GetAccount() []byte {
@@ -215,7 +259,7 @@ type NoteResponse struct {
 
 func (x *NoteResponse) Reset() {
 	*x = NoteResponse{}
-	mi := &file_gavel_v1_invocations_proto_msgTypes[2]
+	mi := &file_gavel_v1_invocations_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -227,7 +271,7 @@ func (x *NoteResponse) String() string {
 func (*NoteResponse) ProtoMessage() {}
 
 func (x *NoteResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_invocations_proto_msgTypes[2]
+	mi := &file_gavel_v1_invocations_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -240,7 +284,7 @@ func (x *NoteResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NoteResponse.ProtoReflect.Descriptor instead.
 func (*NoteResponse) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_invocations_proto_rawDescGZIP(), []int{2}
+	return file_gavel_v1_invocations_proto_rawDescGZIP(), []int{3}
 }
 
 type InvocationNote struct {
@@ -269,7 +313,7 @@ type InvocationNote struct {
 
 func (x *InvocationNote) Reset() {
 	*x = InvocationNote{}
-	mi := &file_gavel_v1_invocations_proto_msgTypes[3]
+	mi := &file_gavel_v1_invocations_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -281,7 +325,7 @@ func (x *InvocationNote) String() string {
 func (*InvocationNote) ProtoMessage() {}
 
 func (x *InvocationNote) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_invocations_proto_msgTypes[3]
+	mi := &file_gavel_v1_invocations_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -294,7 +338,7 @@ func (x *InvocationNote) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InvocationNote.ProtoReflect.Descriptor instead.
 func (*InvocationNote) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_invocations_proto_rawDescGZIP(), []int{3}
+	return file_gavel_v1_invocations_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *InvocationNote) GetKind() InvocationNote_Kind {
@@ -438,7 +482,7 @@ type ActionTimes struct {
 
 func (x *ActionTimes) Reset() {
 	*x = ActionTimes{}
-	mi := &file_gavel_v1_invocations_proto_msgTypes[4]
+	mi := &file_gavel_v1_invocations_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -450,7 +494,7 @@ func (x *ActionTimes) String() string {
 func (*ActionTimes) ProtoMessage() {}
 
 func (x *ActionTimes) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_invocations_proto_msgTypes[4]
+	mi := &file_gavel_v1_invocations_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -463,7 +507,7 @@ func (x *ActionTimes) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ActionTimes.ProtoReflect.Descriptor instead.
 func (*ActionTimes) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_invocations_proto_rawDescGZIP(), []int{4}
+	return file_gavel_v1_invocations_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *ActionTimes) GetStep() uint64 {
@@ -512,7 +556,9 @@ var File_gavel_v1_invocations_proto protoreflect.FileDescriptor
 
 const file_gavel_v1_invocations_proto_rawDesc = "" +
 	"\n" +
-	"\x1agavel/v1/invocations.proto\x12\bgavel.v1\"W\n" +
+	"\x1agavel/v1/invocations.proto\x12\bgavel.v1\"&\n" +
+	"\fNamesRequest\x12\x16\n" +
+	"\x06builds\x18\x01 \x03(\fR\x06builds\"W\n" +
 	"\x0fInvocationNotes\x12\x14\n" +
 	"\x05batch\x18\x01 \x01(\x06R\x05batch\x12.\n" +
 	"\x05notes\x18\x02 \x03(\v2\x18.gavel.v1.InvocationNoteR\x05notes\"X\n" +
@@ -566,10 +612,11 @@ const file_gavel_v1_invocations_proto_rawDesc = "" +
 	"\ffetch_millis\x18\x03 \x01(\x03R\vfetchMillis\x12#\n" +
 	"\rverify_millis\x18\x04 \x01(\x03R\fverifyMillis\x12\x14\n" +
 	"\x05early\x18\x05 \x01(\bR\x05early\x12$\n" +
-	"\rconfirmations\x18\x06 \x01(\rR\rconfirmations2\x7f\n" +
+	"\rconfirmations\x18\x06 \x01(\rR\rconfirmations2\xbb\x01\n" +
 	"\vInvocations\x129\n" +
 	"\x04Note\x12\x19.gavel.v1.InvocationNotes\x1a\x16.gavel.v1.NoteResponse\x125\n" +
-	"\x04Pass\x12\x15.gavel.v1.PassedNotes\x1a\x16.gavel.v1.NoteResponseB\x1cZ\x1agavel/api/gavel/v1;gavelv1b\x06proto3"
+	"\x04Pass\x12\x15.gavel.v1.PassedNotes\x1a\x16.gavel.v1.NoteResponse\x12:\n" +
+	"\x05Names\x12\x16.gavel.v1.NamesRequest\x1a\x19.gavel.v1.InvocationNotesB\x1cZ\x1agavel/api/gavel/v1;gavelv1b\x06proto3"
 
 var (
 	file_gavel_v1_invocations_proto_rawDescOnce sync.Once
@@ -584,26 +631,29 @@ func file_gavel_v1_invocations_proto_rawDescGZIP() []byte {
 }
 
 var file_gavel_v1_invocations_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_gavel_v1_invocations_proto_msgTypes = make([]protoimpl.MessageInfo, 5)
+var file_gavel_v1_invocations_proto_msgTypes = make([]protoimpl.MessageInfo, 6)
 var file_gavel_v1_invocations_proto_goTypes = []any{
 	(InvocationNote_Kind)(0), // 0: gavel.v1.InvocationNote.Kind
-	(*InvocationNotes)(nil),  // 1: gavel.v1.InvocationNotes
-	(*PassedNotes)(nil),      // 2: gavel.v1.PassedNotes
-	(*NoteResponse)(nil),     // 3: gavel.v1.NoteResponse
-	(*InvocationNote)(nil),   // 4: gavel.v1.InvocationNote
-	(*ActionTimes)(nil),      // 5: gavel.v1.ActionTimes
+	(*NamesRequest)(nil),     // 1: gavel.v1.NamesRequest
+	(*InvocationNotes)(nil),  // 2: gavel.v1.InvocationNotes
+	(*PassedNotes)(nil),      // 3: gavel.v1.PassedNotes
+	(*NoteResponse)(nil),     // 4: gavel.v1.NoteResponse
+	(*InvocationNote)(nil),   // 5: gavel.v1.InvocationNote
+	(*ActionTimes)(nil),      // 6: gavel.v1.ActionTimes
 }
 var file_gavel_v1_invocations_proto_depIdxs = []int32{
-	4, // 0: gavel.v1.InvocationNotes.notes:type_name -> gavel.v1.InvocationNote
-	1, // 1: gavel.v1.PassedNotes.notes:type_name -> gavel.v1.InvocationNotes
+	5, // 0: gavel.v1.InvocationNotes.notes:type_name -> gavel.v1.InvocationNote
+	2, // 1: gavel.v1.PassedNotes.notes:type_name -> gavel.v1.InvocationNotes
 	0, // 2: gavel.v1.InvocationNote.kind:type_name -> gavel.v1.InvocationNote.Kind
-	5, // 3: gavel.v1.InvocationNote.times:type_name -> gavel.v1.ActionTimes
-	1, // 4: gavel.v1.Invocations.Note:input_type -> gavel.v1.InvocationNotes
-	2, // 5: gavel.v1.Invocations.Pass:input_type -> gavel.v1.PassedNotes
-	3, // 6: gavel.v1.Invocations.Note:output_type -> gavel.v1.NoteResponse
-	3, // 7: gavel.v1.Invocations.Pass:output_type -> gavel.v1.NoteResponse
-	6, // [6:8] is the sub-list for method output_type
-	4, // [4:6] is the sub-list for method input_type
+	6, // 3: gavel.v1.InvocationNote.times:type_name -> gavel.v1.ActionTimes
+	2, // 4: gavel.v1.Invocations.Note:input_type -> gavel.v1.InvocationNotes
+	3, // 5: gavel.v1.Invocations.Pass:input_type -> gavel.v1.PassedNotes
+	1, // 6: gavel.v1.Invocations.Names:input_type -> gavel.v1.NamesRequest
+	4, // 7: gavel.v1.Invocations.Note:output_type -> gavel.v1.NoteResponse
+	4, // 8: gavel.v1.Invocations.Pass:output_type -> gavel.v1.NoteResponse
+	2, // 9: gavel.v1.Invocations.Names:output_type -> gavel.v1.InvocationNotes
+	7, // [7:10] is the sub-list for method output_type
+	4, // [4:7] is the sub-list for method input_type
 	4, // [4:4] is the sub-list for extension type_name
 	4, // [4:4] is the sub-list for extension extendee
 	0, // [0:4] is the sub-list for field type_name
@@ -614,14 +664,14 @@ func file_gavel_v1_invocations_proto_init() {
 	if File_gavel_v1_invocations_proto != nil {
 		return
 	}
-	file_gavel_v1_invocations_proto_msgTypes[3].OneofWrappers = []any{}
+	file_gavel_v1_invocations_proto_msgTypes[4].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_gavel_v1_invocations_proto_rawDesc), len(file_gavel_v1_invocations_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   5,
+			NumMessages:   6,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -22,8 +22,9 @@ import (
 const _ = grpc.SupportPackageIsVersion9
 
 const (
-	Invocations_Note_FullMethodName = "/gavel.v1.Invocations/Note"
-	Invocations_Pass_FullMethodName = "/gavel.v1.Invocations/Pass"
+	Invocations_Note_FullMethodName  = "/gavel.v1.Invocations/Note"
+	Invocations_Pass_FullMethodName  = "/gavel.v1.Invocations/Pass"
+	Invocations_Names_FullMethodName = "/gavel.v1.Invocations/Names"
 )
 
 // InvocationsClient is the client API for Invocations service.
@@ -36,6 +37,9 @@ type InvocationsClient interface {
 	Note(ctx context.Context, in *InvocationNotes, opts ...grpc.CallOption) (*NoteResponse, error)
 	// Pass takes notes that another coordinator was given. Only for coordinators.
 	Pass(ctx context.Context, in *PassedNotes, opts ...grpc.CallOption) (*NoteResponse, error)
+	// Names tells what the invocations of the caller and its team call some builds. A build gets one note, with only
+	// build, row, target and mnemonic, or none if no invocation names it. The caller needs an account.
+	Names(ctx context.Context, in *NamesRequest, opts ...grpc.CallOption) (*InvocationNotes, error)
 }
 
 type invocationsClient struct {
@@ -66,6 +70,16 @@ func (c *invocationsClient) Pass(ctx context.Context, in *PassedNotes, opts ...g
 	return out, nil
 }
 
+func (c *invocationsClient) Names(ctx context.Context, in *NamesRequest, opts ...grpc.CallOption) (*InvocationNotes, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(InvocationNotes)
+	err := c.cc.Invoke(ctx, Invocations_Names_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
 // InvocationsServer is the server API for Invocations service.
 // All implementations must embed UnimplementedInvocationsServer
 // for forward compatibility.
@@ -76,6 +90,9 @@ type InvocationsServer interface {
 	Note(context.Context, *InvocationNotes) (*NoteResponse, error)
 	// Pass takes notes that another coordinator was given. Only for coordinators.
 	Pass(context.Context, *PassedNotes) (*NoteResponse, error)
+	// Names tells what the invocations of the caller and its team call some builds. A build gets one note, with only
+	// build, row, target and mnemonic, or none if no invocation names it. The caller needs an account.
+	Names(context.Context, *NamesRequest) (*InvocationNotes, error)
 	mustEmbedUnimplementedInvocationsServer()
 }
 
@@ -91,6 +108,9 @@ func (UnimplementedInvocationsServer) Note(context.Context, *InvocationNotes) (*
 }
 func (UnimplementedInvocationsServer) Pass(context.Context, *PassedNotes) (*NoteResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method Pass not implemented")
+}
+func (UnimplementedInvocationsServer) Names(context.Context, *NamesRequest) (*InvocationNotes, error) {
+	return nil, status.Error(codes.Unimplemented, "method Names not implemented")
 }
 func (UnimplementedInvocationsServer) mustEmbedUnimplementedInvocationsServer() {}
 func (UnimplementedInvocationsServer) testEmbeddedByValue()                     {}
@@ -149,6 +169,24 @@ func _Invocations_Pass_Handler(srv interface{}, ctx context.Context, dec func(in
 	return interceptor(ctx, in, info, handler)
 }
 
+func _Invocations_Names_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(NamesRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(InvocationsServer).Names(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: Invocations_Names_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(InvocationsServer).Names(ctx, req.(*NamesRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
 // Invocations_ServiceDesc is the grpc.ServiceDesc for Invocations service.
 // It's only intended for direct use with grpc.RegisterService,
 // and not to be introspected or modified (even as a copy)
@@ -163,6 +201,10 @@ var Invocations_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "Pass",
 			Handler:    _Invocations_Pass_Handler,
+		},
+		{
+			MethodName: "Names",
+			Handler:    _Invocations_Names_Handler,
 		},
 	},
 	Streams:  []grpc.StreamDesc{},

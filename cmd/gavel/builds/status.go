@@ -96,11 +96,12 @@ func listBuilds(ctx context.Context, call *connect.Call) error {
 	if len(recent) == 0 {
 		call.Term.Say("this account has no build here")
 	}
+	var rows []table.Build
+	for _, r := range recent {
+		rows = append(rows, table.Build{Overview: r.Overview, ID: r.Build, Verdict: r.Verdict, Submitted: r.Submitted})
+	}
+	table.Name(ctx, f, rows)
 	if cli.IsTerminal(call.Term.Out) {
-		var rows []table.Build
-		for _, r := range recent {
-			rows = append(rows, table.Build{Overview: r.Overview, ID: r.Build, Verdict: r.Verdict, Submitted: r.Submitted})
-		}
 		return table.Builds(rows).Print(call.Term)
 	}
 	for _, r := range recent {
@@ -113,13 +114,17 @@ func listBuilds(ctx context.Context, call *connect.Call) error {
 		case r.ExitCode != nil && *r.ExitCode != 0:
 			how = fmt.Sprintf("%s, exit status %d", how, *r.ExitCode)
 		}
-		name := r.Outputs
-		if len(name) == 0 {
-			name = r.Command
-		}
-		call.Term.Print("%s  %s  %s  %s", client.ShortID(r.Build), how, words.First(name), glance(r.Overview))
+		call.Term.Print("%s  %s  %s  %s", client.ShortID(r.Build), how, quotedTitle(r.Overview), glance(r.Overview))
 	}
 	return nil
+}
+
+// quotedTitle returns the name of a build without control characters, or "".
+func quotedTitle(o *overview.Overview) string {
+	if o.Title() == "" {
+		return ""
+	}
+	return words.First([]string{o.Title()})
 }
 
 // glance returns the outcome, the trust, the date and the command of a build.
@@ -140,7 +145,12 @@ func printBuild(ctx context.Context, f *client.Farm, term *cli.Terminal, id [32]
 	if err := (page{r}).print(term, asJSON); err != nil || asJSON {
 		return err
 	}
-	term.Print("  %s", glance(r.Overview))
+	table.Name(ctx, f, []table.Build{{Overview: r.Overview, ID: r.Build}})
+	line := glance(r.Overview)
+	if r.Overview.Title() != r.Overview.Name { // the report has listed the outputs
+		line = quotedTitle(r.Overview) + "  " + line
+	}
+	term.Print("  %s", line)
 	if why := r.Overview.Why; why != "" && why != r.Reason {
 		term.Print("  %s", why)
 	}

@@ -24,8 +24,8 @@ func BuildsCommand() *cobra.Command {
 		Use:   "builds",
 		Short: "list the running and the latest builds of the whole farm",
 		Long: `Lists the newest builds of all accounts, the newest first. A terminal shows
-the outcome, the trust, the age, the account and the command of each. A wide one
-also shows the time, the cost, the worker and the pool. In a pipe the fields are
+the outcome, the trust, the age, the account, the name and the command of each.
+A wide one adds the time, cost, worker and pool. In a pipe the fields are
 the id, the verdict, the account, the pool and the worker.
 
   gavel builds --farm farm
@@ -76,6 +76,7 @@ func showBuilds(ctx context.Context, f *client.Farm, term *cli.Terminal, list []
 	for _, l := range list {
 		rows = append(rows, table.Build{Overview: f.OverviewOf(ctx, l), ID: l.Build, Verdict: l.Verdict, Account: l.Requester, Pool: l.Pool, Worker: l.Worker, Submitted: l.Submitted})
 	}
+	table.Name(ctx, f, rows)
 	err := table.Builds(rows).Print(term)
 	for _, l := range list {
 		if l.Verdict == "" {

@@ -86,12 +86,16 @@ func (f *Facts) RowCount() int {
 func (f *Facts) Whole() *Overview {
 	o := ofView(f.Build, -1)
 	if n := f.RowCount(); n > 0 {
-		o.Name = "A shift of " + words.Count(n, "action")
+		o.Name, o.rows = "A shift of "+words.Count(n, "action"), n
 	} else {
 		o.describe(f.Action)
 	}
 	if i := slices.IndexFunc(f.Rows, func(m *build.Manifest) bool { return len(m.Outputs) > 0 }); i >= 0 {
-		o.Name += ": " + f.Rows[i].Outputs[0].Path
+		var paths []string
+		for _, out := range f.Rows[i].Outputs {
+			paths = append(paths, out.Path)
+		}
+		o.Name, o.title = o.Name+": "+paths[0], Name("", "", paths...)
 	}
 	switch {
 	case o.Outcome != Passed || !f.needsResult():
@@ -151,5 +155,6 @@ func (o *Overview) describe(a *action.Action) {
 	if o.Name, o.Command = a.Argv[0], a.Argv; len(a.Outputs) > 0 {
 		o.Name = a.Outputs[0]
 	}
+	o.title = nameOf(a)
 	_, o.Commit, _ = attest.ParseSource(a.Source) // most actions name no source
 }

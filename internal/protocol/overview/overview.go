@@ -60,6 +60,7 @@ type Overview struct {
 	Rejected []string `json:"rejected,omitempty"`
 
 	// Name, Command and Commit are empty if the reader cannot read the action. A shift has no command.
+	// Name is for programs; people get Title.
 	Name    string   `json:"name,omitempty"`
 	Command []string `json:"command,omitempty"`
 	Commit  string   `json:"commit,omitempty"`
@@ -69,6 +70,9 @@ type Overview struct {
 	TotalMillis int64 `json:"total_millis"`
 	// Cost is all that the requester paid, in micro-credits. It is nil in a private pool, and before the settlement.
 	Cost *int64 `json:"cost,omitempty"`
+
+	title string // of the action, or of one action of a shift
+	rows  int    // of a whole shift
 }
 
 // Badge returns the trust in words, such as "reproduced by 2".

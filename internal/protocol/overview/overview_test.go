@@ -13,6 +13,7 @@ import (
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/cas"
 	"gavel/raftfsm/build"
+	"gavel/verify/attest"
 )
 
 func digest(b byte) []byte { return bytes.Repeat([]byte{b}, 32) }
@@ -136,5 +137,38 @@ func TestAShiftFailsWithOneAction(t *testing.T) {
 		if got := said(c.Overview); got != c.want {
 			t.Errorf("got %q, want %q", got, c.want)
 		}
+	}
+}
+
+func TestNames(t *testing.T) {
+	const objs, logs = "bazel-out/k8/bin/_objs/a/", "bazel-out/k8/testlogs/a_test"
+	for want, got := range map[string]string{
+		"//:a (CppCompile)": Name("//:a", "CppCompile", objs+"a.pic.d"),
+		"lint":              Name("lint", JobMnemonic, "report"),
+		objs + "a.pic.o":    Name("", "", objs+"a.pic.d", objs+"a.pic.gcno", objs+"a.pic.o"),
+		objs + "a.pic":      Name("", "", objs+"a.pic.d"),
+		logs:                Name("", "", logs+"/coverage.dat", logs+"/test.exited_prematurely", logs+"/test.xml"),
+		"conf.d":            Name("", "", "conf.d"),
+		"Genrule":           Name("", "Genrule"),
+	} {
+		if got != want {
+			t.Errorf("got %q, want %q", got, want)
+		}
+	}
+	test := script("true")
+	test.Outputs, test.Env = []string{logs + "/test.exited_prematurely"}, []attest.EnvVar{{Name: "TEST_TARGET", Value: "//:a_test"}}
+	if o := (&Facts{Build: agreed(), Action: test}).Whole(); o.Title() != "//:a_test" || o.Name != test.Outputs[0] {
+		t.Errorf("a test is called %q, and in JSON %q", o.Title(), o.Name)
+	}
+	shift := &Facts{Build: agreed()}
+	shift.Build.Rows = 3
+	notes := []*gavelv1.InvocationNote{
+		{Build: digest(8), Target: "//:other"}, {Build: digest(9), Row: new(uint32(0)), Target: "//:a"}, {Build: digest(9), Row: new(uint32(1)), Target: "//:b"},
+	}
+	whole, row := shift.Whole(), shift.Row(1, nil)
+	whole.Call(notes, digest(9), -1)
+	row.Call(notes, digest(9), 1)
+	if whole.Title() != "//:a and 2 more actions" || whole.Name != "A shift of 3 actions" || row.Title() != "//:b" {
+		t.Errorf("a shift is called %q, in JSON %q, and its second action %q", whole.Title(), whole.Name, row.Title())
 	}
 }

@@ -12,6 +12,7 @@ import (
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/cmd/gavel/internal/jobfile"
 	"gavel/internal/base/checkout"
+	"gavel/internal/protocol/overview"
 	"gavel/internal/reapi/buildevents"
 )
 
@@ -67,7 +68,7 @@ func notesOf(id string, tasks []*task, took time.Duration) (notes []*gavelv1.Inv
 		if t.report == nil {
 			continue
 		}
-		n := &gavelv1.InvocationNote{Kind: gavelv1.InvocationNote_KIND_BUILT, Invocation: id, Target: t.Name, Mnemonic: "Job"}
+		n := &gavelv1.InvocationNote{Kind: gavelv1.InvocationNote_KIND_BUILT, Invocation: id, Target: t.Name, Mnemonic: overview.JobMnemonic}
 		n.Build, _ = hex.DecodeString(t.report.Build) // the farm ignores an id of another length
 		n.Action, n.ActionBytes, n.AnswerMillis = t.build.GetActionDigest(), int64(t.build.GetActionBytes()), t.took.Milliseconds()
 		switch {

@@ -2,10 +2,14 @@ package table
 
 import (
 	"cmp"
+	"context"
+	"encoding/hex"
 	"fmt"
+	"slices"
 	"time"
 
 	"gavel/api/client"
+	gavelv1 "gavel/api/gavel/v1"
 	"gavel/api/words"
 	"gavel/cmd/gavel/cli"
 	"gavel/internal/protocol/overview"
@@ -27,7 +31,7 @@ func Builds(builds []Build) *Table {
 	t := &Table{Columns: []Column{
 		{Title: "build"}, {Title: "outcome"}, {Title: "trust"}, {Title: "age", Right: true}, {Title: "account"},
 		{Title: "time", Right: true, Optional: true}, {Title: "cost", Right: true, Optional: true},
-		{Title: "worker", Optional: true}, {Title: "pool", Optional: true}, {Title: "command", Cut: true},
+		{Title: "worker", Optional: true}, {Title: "pool", Optional: true}, {Title: "name and command", Cut: true},
 	}}
 	for _, b := range builds {
 		took, cost := "", ""
@@ -38,9 +42,37 @@ func Builds(builds []Build) *Table {
 			cost = escrow.Credits(*b.Cost).String()
 		}
 		t.Row(b.ID[:min(len(b.ID), client.MinBuildPrefix)], b.outcome(), b.Badge(), Age(cmp.Or(b.Date, b.Submitted)), b.Account,
-			took, cost, b.Worker, b.Pool, cmp.Or(b.Line(), b.Name, "(not readable)"))
+			took, cost, b.Worker, b.Pool, b.what())
 	}
 	return t
+}
+
+// what returns the name of a build and its command. A command without outputs is its own name.
+func (b *Build) what() string {
+	if len(b.Command) > 0 && b.Title() != "" && b.Title() != b.Command[0] {
+		return b.Title() + ": " + b.Line()
+	}
+	return cmp.Or(b.Line(), b.Title(), "(not readable)")
+}
+
+// namesTimeout bounds the wait for names, which a list can do without.
+const namesTimeout = 3 * time.Second
+
+// Name gives builds the names of their targets and jobs, as far as the farm tells them to the caller.
+func Name(ctx context.Context, f *client.Farm, builds []Build) {
+	ctx, cancel := context.WithTimeout(ctx, namesTimeout)
+	defer cancel()
+	for some := range slices.Chunk(builds, client.ListedBuilds) {
+		ids := make([][]byte, len(some))
+		for i, b := range some {
+			ids[i], _ = hex.DecodeString(b.ID) // the farm gave it
+		}
+		// A worker, or a farm of an earlier release, tells no names.
+		names, _ := gavelv1.NewInvocationsClient(f.CASConn()).Names(ctx, &gavelv1.NamesRequest{Builds: ids})
+		for i, b := range some {
+			b.Call(names.GetNotes(), ids[i], -1)
+		}
+	}
 }
 
 func (b *Build) outcome() Cell {

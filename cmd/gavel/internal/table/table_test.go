@@ -91,12 +91,12 @@ func TestRough(t *testing.T) {
 func TestBuilds(t *testing.T) {
 	id, ago := strings.Repeat("1a2b3c4d", 8), time.Now().Add(-90*time.Minute)
 	table := Builds([]Build{
-		{ID: id, Overview: &overview.Overview{Outcome: overview.Failed, Trust: overview.Reproduced, ReproducedBy: 2, Command: []string{"make", "all"}, Date: ago, TotalMillis: 1234}},
+		{ID: id, Overview: &overview.Overview{Outcome: overview.Failed, Trust: overview.Reproduced, ReproducedBy: 2, Name: "app", Command: []string{"make", "all"}, Date: ago, TotalMillis: 1234}},
 		{ID: id, Overview: &overview.Overview{Outcome: overview.Passed, Trust: overview.ForgerCaught, Name: "A shift of 3 actions", Date: ago, TotalMillis: 61_400, Cost: new(int64(3_300_000))}},
 		{ID: id, Overview: &overview.Overview{Outcome: overview.Failed}, Verdict: "cancelled", Submitted: ago.Add(-time.Hour)},
 	})
-	const want = `BUILD     OUTCOME    TRUST            AGE  TIME  COST  COMMAND
-1a2b3c4d  failed     reproduced by 2   1h  1.2s        make all
+	const want = `BUILD     OUTCOME    TRUST            AGE  TIME  COST  NAME AND COMMAND
+1a2b3c4d  failed     reproduced by 2   1h  1.2s        app: make all
 1a2b3c4d  passed     forger caught     1h  1m1s   3.3  A shift of 3 actions
 1a2b3c4d  cancelled                    2h              (not readable)
 `

@@ -1,0 +1,105 @@
+package service
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"time"
+
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
+	gavelv1 "gavel/api/gavel/v1"
+	"gavel/raftfsm/build"
+)
+
+const (
+	// maxNamed bounds the builds of one request for names.
+	maxNamed = 500
+	// The name of a build is looked for in the maxNamingRuns invocations that are nearest to it in time. One search
+	// reads no further invocation after maxNamingNotes notes.
+	maxNamingRuns  = 32
+	maxNamingNotes = 100_000
+	// liveWithin is how lately an invocation must have sent a note to be asked about a build without a verdict.
+	liveWithin = time.Minute
+)
+
+// Names implements gavelv1.InvocationsServer.
+func (s invocations) Names(ctx context.Context, in *gavelv1.NamesRequest) (*gavelv1.InvocationNotes, error) {
+	caller, leave, err := s.Admit(ctx)
+	if err != nil {
+		return nil, err
+	}
+	defer leave()
+	if !s.Known(caller) {
+		return nil, status.Error(codes.PermissionDenied, "asking for the names of builds requires an account in this farm")
+	}
+	if len(in.Builds) > maxNamed {
+		return nil, status.Errorf(codes.InvalidArgument, "the request names %d builds, want at most %d", len(in.Builds), maxNamed)
+	}
+	var builds []*gavelv1.Build
+	for _, raw := range in.Builds {
+		id, err := id32("build", raw)
+		if err != nil {
+			return nil, err
+		}
+		if b, _ := s.FindHere(ctx, id); b != nil { // a build that cannot be read has no name
+			builds = append(builds, s.ViewFor(caller, b))
+		}
+	}
+	notes, err := s.NamesOf(ctx, builds)
+	notes = slices.CompactFunc(notes, func(a, b *gavelv1.InvocationNote) bool { return slices.Equal(a.Build, b.Build) })
+	return &gavelv1.InvocationNotes{Notes: notes}, err
+}
+
+// NamesOf returns the targets of the actions in some builds, from the invocations that the caller may see. Only a
+// build's own requester names it. After an error it returns what it has found.
+func (s *Server) NamesOf(ctx context.Context, builds []*gavelv1.Build) (names []*gavelv1.InvocationNote, _ error) {
+	runs, err := s.TeamInvocations(ctx, "")
+	if err != nil {
+		return nil, err
+	}
+	loaded, read := map[*Invocation]map[string][]*gavelv1.InvocationNote{}, 0
+	for _, b := range builds {
+		for _, r := range s.runsNear(b, runs) {
+			if loaded[r] == nil && read < maxNamingNotes {
+				whole := *r
+				if err := s.Bazel.Load(ctx, &whole); err != nil {
+					return names, err
+				}
+				loaded[r], read = namesByBuild(whole.Actions), read+len(whole.Actions)+len(whole.Targets)+len(whole.Console)
+			}
+			if found := loaded[r][string(b.Id)]; found != nil {
+				names = append(names, found...)
+				break
+			}
+		}
+	}
+	return names, nil
+}
+
+// runsNear returns the invocations that may have asked for a build, the nearest in time first.
+func (s *Server) runsNear(b *gavelv1.Build, runs []*Invocation) (near []*Invocation) {
+	began := s.now()
+	if b.Verdict != "" && b.BeganWallMillis > 0 {
+		began = time.UnixMilli(b.BeganWallMillis)
+	}
+	distance := func(r *Invocation) time.Duration { return max(0, r.First.Sub(began), began.Sub(r.Last)) }
+	for _, r := range runs {
+		if r.Account == build.ID(b.Requester) && r.Cached+r.Built+r.Failed > 0 && (b.Verdict != "" || distance(r) < liveWithin) {
+			near = append(near, r)
+		}
+	}
+	slices.SortStableFunc(near, func(x, y *Invocation) int { return cmp.Compare(distance(x), distance(y)) })
+	return near[:min(len(near), maxNamingRuns)]
+}
+
+func namesByBuild(actions []*gavelv1.InvocationNote) map[string][]*gavelv1.InvocationNote {
+	names := map[string][]*gavelv1.InvocationNote{}
+	for _, n := range actions {
+		if id := string(n.Build); n.Target != "" {
+			names[id] = append(names[id], &gavelv1.InvocationNote{Build: n.Build, Row: n.Row, Target: n.Target, Mnemonic: n.Mnemonic})
+		}
+	}
+	return names
+}

@@ -1,0 +1,51 @@
+package window
+
+import (
+	"fmt"
+	"net/http"
+	"strings"
+	"testing"
+
+	gavelv1 "gavel/api/gavel/v1"
+	"gavel/coordinator/internal/invocation"
+	"gavel/internal/protocol/overview"
+	"gavel/internal/reapi/buildevents"
+	"gavel/internal/testkit/audittest"
+)
+
+// tell stores an invocation of an account with one action.
+func (h *history) tell(as *audittest.Party, run, target, mnemonic string, build []byte) {
+	h.must(h.Farm.TakeNotes(h.tb.Context(), as.ID, &gavelv1.InvocationNotes{Batch: 1, Notes: []*gavelv1.InvocationNote{
+		{Kind: gavelv1.InvocationNote_KIND_BUILT, Invocation: run, Target: target, Mnemonic: mnemonic, Build: build},
+	}}))
+}
+
+func TestOnlyItsTeamSeesWhatABuildIsCalled(t *testing.T) {
+	h := newHistory(t, 1, 0)
+	newest := h.newestFirst()[0].Build
+	owner, other := h.requesters[0], h.requesters[1]
+	if newest.Requester != owner.ID {
+		owner, other = other, owner
+	}
+	paths := []string{"/", "/builds", fmt.Sprintf("/builds?q=%x", newest.ID), fmt.Sprintf("/build/%x", newest.ID)}
+	for _, c := range []struct{ run, target, mnemonic, want string }{
+		{buildevents.JobsPrefix + "1", "secret-job", overview.JobMnemonic, ">secret-job"},
+		{"bazel", "//:secret", "CppCompile", ">//:secret (CppCompile)"},
+	} {
+		h.Farm.Bazel = invocation.Open(invocation.Config{})
+		h.tell(owner, c.run, c.target, c.mnemonic, newest.ID[:])
+		h.tell(other, "theirs", "//:claimed", "Genrule", newest.ID[:])
+		for _, path := range paths {
+			h.logIn(owner)
+			if page := h.read(path, http.StatusOK); !strings.Contains(page, c.want) || strings.Contains(page, "(Job)") {
+				t.Errorf("%s lacks %q:\n%s", path, c.want, page)
+			}
+			h.logIn(other)
+			page := h.read(path, http.StatusOK)
+			h.cookie = ""
+			if page += h.read(path, http.StatusOK); strings.Contains(page, c.target) || strings.Contains(page, "//:claimed") {
+				t.Errorf("%s names the build for a stranger:\n%s", path, page)
+			}
+		}
+	}
+}

@@ -1,0 +1,79 @@
+package overview
+
+import (
+	"cmp"
+	"path"
+	"slices"
+	"strings"
+
+	"gavel/api/action"
+	gavelv1 "gavel/api/gavel/v1"
+	"gavel/api/words"
+)
+
+const (
+	// JobMnemonic is the mnemonic in the note about a job of gavel run.
+	JobMnemonic = "Job"
+	// testMarker is among the outputs of every test of Bazel, although hardly any test writes it.
+	testMarker = "test.exited_prematurely"
+)
+
+// Name names an action for people: by its target, or else by its main output. A job's target is its name.
+func Name(target, mnemonic string, outputs ...string) string {
+	name := cmp.Or(target, mainOutput(outputs))
+	if name == "" || mnemonic == "" || mnemonic == JobMnemonic {
+		return cmp.Or(name, mnemonic)
+	}
+	return name + " (" + mnemonic + ")"
+}
+
+// mainOutput returns the output for which an action runs. For a test it is the directory of its reports.
+func mainOutput(outputs []string) string {
+	if i := slices.IndexFunc(outputs, func(o string) bool { return path.Base(o) == testMarker }); i >= 0 {
+		return path.Dir(outputs[i])
+	}
+	for _, o := range outputs {
+		if !slices.Contains([]string{".d", ".jdeps", ".dia", ".dwo", ".gcno"}, path.Ext(o)) {
+			return o
+		}
+	}
+	switch {
+	case len(outputs) == 0:
+		return ""
+	case strings.HasPrefix(outputs[0], "bazel-out/"): // a note has only the first output, such as main.d beside main.o
+		return strings.TrimSuffix(outputs[0], path.Ext(outputs[0]))
+	}
+	return outputs[0]
+}
+
+// nameOf names an action without a note. Bazel tells a test its target.
+func nameOf(a *action.Action) string {
+	for _, e := range a.Env {
+		if e.Name == "TEST_TARGET" && e.Value != "" {
+			return e.Value
+		}
+	}
+	return cmp.Or(Name("", "", a.Outputs...), a.Argv[0])
+}
+
+// Title is what lists and headings call the build or the action. It is empty if the reader may not know.
+func (o *Overview) Title() string {
+	switch {
+	case o.title == "":
+		return o.Name
+	case o.rows > 1:
+		return o.title + " and " + words.Count(o.rows-1, "more action")
+	}
+	return o.title
+}
+
+// Call gives a build the name that one of the notes has for it. A row other than -1 selects an action of a shift.
+// The reader must be allowed to see the notes.
+func (o *Overview) Call(notes []*gavelv1.InvocationNote, build []byte, row int) {
+	for _, n := range notes {
+		if n.Target != "" && slices.Equal(n.Build, build) && (row < 0 || n.Row != nil && int(*n.Row) == row) {
+			o.title = Name(n.Target, n.Mnemonic)
+			return
+		}
+	}
+}
