@@ -151,15 +151,22 @@ func (w *Window) bazelList(v *visit) (*view, error) {
 		}
 	}
 	listed := partOf(v, list, listRows)
-	for i, r := range listed.Rows {
-		// Only the notes say whether a worker was convicted, and whether an answer was refuted.
-		if err == nil && (r.Caught > 0 || r.Differing > 0 && r.State == buildevents.Failed) {
-			listed.Rows[i].Run = new(*r.Run)
-			err = w.Farm.Bazel.Load(v.Context(), listed.Rows[i].Run)
-		}
+	if err == nil {
+		err = w.loadTroubled(v, listed.Rows)
 	}
 	data := map[string]any{"Listed": listed, "Reader": v.Reader.Name, "Pages": secure.Pages(w.Farm.LogURL)}
 	return &view{Template: "bazel", Title: "Bazel", Tab: "Bazel", Live: true, Data: data}, err
+}
+
+// loadTroubled loads the runs of a list whose notes say whether a worker was convicted, or an answer was refuted.
+func (w *Window) loadTroubled(v *visit, rows []run) (err error) {
+	for i, r := range rows {
+		if err == nil && (r.Caught > 0 || r.Differing > 0 && r.State == buildevents.Failed) {
+			rows[i].Run = new(*r.Run)
+			err = w.Farm.Bazel.Load(v.Context(), rows[i].Run)
+		}
+	}
+	return err
 }
 
 // findRun returns the reader's invocation with an id, else the first that its team has told, else nil.

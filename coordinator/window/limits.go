@@ -34,6 +34,7 @@ const (
 	maxTableRows      = 100
 	buildsPerStage    = 5
 	recentBuilds      = 8
+	recentRuns        = 5
 
 	// An invocation's page shows the errors of its first failed actions, as many of Bazel's own, and the console's end.
 	maxSnippets         = 3

@@ -49,3 +49,15 @@ func TestOnlyItsTeamSeesWhatABuildIsCalled(t *testing.T) {
 		}
 	}
 }
+
+func TestTheFrontPageBeginsWithTheLatestRuns(t *testing.T) {
+	h := newHistory(t, 1, 0)
+	h.tell(h.requesters[0], "own", "//:a", "", nil)
+	h.tell(h.requesters[0], buildevents.JobsPrefix+"own", "lint", overview.JobMnemonic, nil)
+	h.tell(h.requesters[1], "theirs", "//:b", "", nil)
+	page := h.read("/", http.StatusOK)
+	top, _, _ := strings.Cut(page, "Builds under way")
+	if !strings.Contains(top, `"/bazel/own"`) || !strings.Contains(top, ">gavel run<") || strings.Contains(page, "/bazel/theirs") {
+		t.Errorf("the page should begin with the reader's two runs:\n%s", top)
+	}
+}

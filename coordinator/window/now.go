@@ -12,6 +12,7 @@ import (
 type nowPage struct {
 	Info                          *gavelv1.InfoResponse
 	Cluster                       *gavelv1.ClusterResponse
+	Runs                          []run // the latest of the reader's team, of Bazel and of gavel run
 	Stages                        []stage
 	Queue                         []shownBuild
 	Workers                       []shownWorker
@@ -42,12 +43,26 @@ func (w *Window) now(v *visit) (_ *view, err error) {
 	if p.Info, err = w.Farm.Info(v.Context(), &gavelv1.InfoRequest{}); err != nil {
 		return nil, err
 	}
-	for _, fill := range []func(*visit, *nowPage) error{w.fillStages, w.fillRecent, w.fillMachines} {
+	for _, fill := range []func(*visit, *nowPage) error{w.fillRuns, w.fillStages, w.fillRecent, w.fillMachines} {
 		if err := fill(v, p); err != nil {
 			return nil, err
 		}
 	}
 	return &view{Template: "now", Title: "Now", Tab: "Now", Live: true, Data: p}, nil
+}
+
+func (w *Window) fillRuns(v *visit, p *nowPage) error {
+	if v.Reader.Name == "" {
+		return nil
+	}
+	all, err := w.invocations(v, "")
+	if err != nil {
+		return err
+	}
+	for _, r := range all[:min(len(all), recentRuns)] {
+		p.Runs = append(p.Runs, run{r})
+	}
+	return w.loadTroubled(v, p.Runs)
 }
 
 func (w *Window) fillStages(v *visit, p *nowPage) error {
