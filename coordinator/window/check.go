@@ -49,19 +49,15 @@ func (w *Window) serveProof(out http.ResponseWriter, v *visit) error {
 	if err != nil || len(file) != sha256.Size {
 		return status.Error(codes.InvalidArgument, "a file's SHA-256 must have 64 hexadecimal digits")
 	}
-	if prover := signer.Of(v.Context()); prover != nil && v.Reader.Name != "" {
-		proof, err := prover.Proof(v.Context(), lineage.Sum(file))
-		switch {
-		case err == nil:
-			return attach(out, "file.proof", func(to io.Writer) error {
-				_, err := to.Write(proof)
-				return err
-			})
-		case errors.Is(err, walk.ErrPending):
-			return status.Errorf(codes.FailedPrecondition, "%v. Try again later, or run gavel confirm FILE", err)
-		case !errors.Is(err, walk.ErrUnknown) && !errors.Is(err, walk.ErrForeign):
+	proof, err := w.proofFor(v, lineage.Sum(file))
+	if err != nil {
+		return err
+	}
+	if proof != nil {
+		return attach(out, "file.proof", func(to io.Writer) error {
+			_, err := to.Write(proof)
 			return err
-		}
+		})
 	}
 	if w.Made != nil {
 		ids, err := w.Made(v.Context(), lineage.Sum(file), 1)
@@ -73,6 +69,24 @@ func (w *Window) serveProof(out http.ResponseWriter, v *visit) error {
 		}
 	}
 	return status.Error(codes.NotFound, "no build of this farm made the file")
+}
+
+// proofFor returns the proof that one account of a login gets for a file, or nil if none may read its steps.
+func (w *Window) proofFor(v *visit, file lineage.Sum) (_ []byte, pending error) {
+	prover := signer.Of(v.Context())
+	if prover == nil || v.Reader.Name == "" {
+		return nil, nil
+	}
+	for _, each := range w.visits(v) {
+		proof, err := prover.Proof(each.Context(), file)
+		switch {
+		case errors.Is(err, walk.ErrPending):
+			pending = status.Errorf(codes.FailedPrecondition, "the verdict is pending: %v. Try again later, or run gavel confirm FILE", err)
+		case !errors.Is(err, walk.ErrUnknown) && !errors.Is(err, walk.ErrForeign):
+			return proof, err
+		}
+	}
+	return nil, pending
 }
 
 // serveDossier sends the files that gavel verify reads, as JSON: name, and content in base64. The

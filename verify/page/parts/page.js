@@ -126,6 +126,9 @@ function hear(job, message) {
     end({ending: "unusable", title: "Log in to check this file", lines: [served
       ? "this farm is private. Run gavel login --web, open the link that it prints, and drop the file again."
       : "this farm is private, and a saved page cannot log in. Run gavel prove FILE, and drop the proof here."]}, job.what);
+  } else if (message.pending) {
+    end({ending: "unusable", title: "The verdict is pending", lines: [
+      "this farm built the file, and a step that led to it has no verdict yet. Drop the file again later, or wait with gavel confirm FILE."]}, job.what);
   } else if (message.answer) {
     if (job.bundle && job.file) message.answer.lines.push(`The record is ${job.bundle}, which you gave.`);
     end(message.answer, job.what);

@@ -36,6 +36,7 @@ async function get(path, limit) {
       if (response.status === 200) return await body(response, limit);
       if (response.status === 404) return null;
       if (response.status === 401) postMessage({login: true});
+      if (response.status === 409 && path.startsWith("check/file/")) postMessage({pending: true});
       again &&= response.status === 429 || response.status >= 500;
       why = `the server answered ${response.status}`;
       if (response.headers.get("Content-Type")?.startsWith("text/plain")) {
