@@ -6,6 +6,7 @@ import (
 
 	"gavel/coordinator/internal/invocation"
 	"gavel/coordinator/service"
+	"gavel/internal/base/shortid"
 	"gavel/raftfsm/build"
 )
 
@@ -42,8 +43,8 @@ func (w *Window) isAbout(r *http.Request, account build.ID) bool {
 		runs, _ := w.Farm.Bazel.List(r.Context(), id) // the page reports an error
 		return slices.ContainsFunc(runs, func(run *invocation.Run) bool { return run.Account == account })
 	}
-	id, err := (&visit{Request: r}).buildID()
-	if err != nil {
+	id, whole := shortid.Whole(r.PathValue("id"))
+	if !whole {
 		return false
 	}
 	b, _ := w.Farm.FindHere(r.Context(), id) // the page reports an error

@@ -48,7 +48,7 @@ type buildPage struct {
 
 // getBuild returns the build of a path, as the reader may see it.
 func (w *Window) getBuild(v *visit) (*gavelv1.Build, error) {
-	id, err := v.buildID()
+	id, err := w.buildID(v)
 	if err != nil {
 		return nil, err
 	}
@@ -58,9 +58,6 @@ func (w *Window) getBuild(v *visit) (*gavelv1.Build, error) {
 func (v *visit) owns(b *gavelv1.Build) bool { return bytes.Equal(b.Requester, v.Reader.Account[:]) }
 
 func (w *Window) oneBuild(v *visit) (*view, error) {
-	if digits := strings.ToLower(v.PathValue("id")); shortID.MatchString(digits) {
-		return nil, w.completeID(v, digits)
-	}
 	b, err := w.getBuild(v)
 	if err != nil {
 		return nil, err

@@ -77,7 +77,7 @@ func (w *Window) fillLog(v *visit, p *buildPage) error {
 
 // wholeLog sends a log as the command wrote it.
 func (w *Window) wholeLog(out http.ResponseWriter, v *visit) error {
-	id, err := v.buildID()
+	id, err := w.buildID(v)
 	if err != nil {
 		return err
 	}

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io/fs"
 	"net/http"
+	"net/url"
 	"regexp"
 	"slices"
 	"strings"
@@ -14,6 +15,8 @@ import (
 	"google.golang.org/grpc/status"
 
 	"gavel/api/client"
+	gavelv1 "gavel/api/gavel/v1"
+	"gavel/internal/base/shortid"
 	"gavel/raftfsm/build"
 	"gavel/verify/tlog"
 )
@@ -27,11 +30,26 @@ type movedError string
 // Error implements error.
 func (m movedError) Error() string { return "the page is at " + string(m) }
 
+// buildID reads the {id} of a path. A short one sends the reader to the same address with the whole id, which also
+// decides as which account of the login it is read.
+func (w *Window) buildID(v *visit) (build.ID, error) {
+	digits := strings.ToLower(v.PathValue("id"))
+	if id, whole := shortid.Whole(digits); whole {
+		return id, nil
+	}
+	if !shortID.MatchString(digits) {
+		return build.ID{}, status.Error(codes.InvalidArgument, "a build's id must have 8 to 64 hexadecimal digits")
+	}
+	return build.ID{}, w.completeID(v, digits)
+}
+
 // completeID returns a movedError if the id of exactly one build begins with these digits.
-func (w *Window) completeID(v *visit, digits string) error {
-	underWay, _, err := w.Farm.UnderWay(v.Context(), client.ListedBuilds)
-	if err != nil {
-		return err
+func (w *Window) completeID(v *visit, digits string) (err error) {
+	var underWay []*gavelv1.Build
+	if v.Reader.Name != "" || !w.private() { // others may know only the log
+		if underWay, _, err = w.Farm.UnderWay(v.Context(), client.ListedBuilds); err != nil {
+			return err
+		}
 	}
 	ids, err := w.Farm.SettledIDs(digits, 2)
 	if err != nil {
@@ -46,7 +64,8 @@ func (w *Window) completeID(v *visit, digits string) error {
 	case 0:
 		return status.Errorf(codes.NotFound, "no listed build has an id that begins with %s: give all 64 digits", digits)
 	case 1:
-		return movedError(fmt.Sprintf("/build/%x", ids[0]))
+		to := url.URL{Path: fmt.Sprintf("/build/%x%s", ids[0], strings.TrimPrefix(v.URL.Path, "/build/"+v.PathValue("id"))), RawQuery: v.URL.RawQuery}
+		return movedError(to.String())
 	}
 	return status.Errorf(codes.InvalidArgument, "the ids of several builds begin with %s: give more digits", digits)
 }

@@ -68,7 +68,7 @@ func proofCommands(id, cluster []byte, m *build.Manifest) []proofCommand {
 
 // attestation sends one worker's Sigstore bundle.
 func (w *Window) attestation(out http.ResponseWriter, v *visit) error {
-	id, err := v.buildID()
+	id, err := w.buildID(v)
 	if err != nil {
 		return err
 	}

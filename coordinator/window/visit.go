@@ -1,7 +1,6 @@
 package window
 
 import (
-	"encoding/hex"
 	"net/http"
 	"slices"
 	"strconv"
@@ -117,15 +116,6 @@ func (w *Window) readerOf(l *login) (who reader, err error) {
 		}
 	})
 	return who, err
-}
-
-// buildID reads the {id} of a path.
-func (v *visit) buildID() (build.ID, error) {
-	raw, err := hex.DecodeString(v.PathValue("id"))
-	if err != nil || len(raw) != len(build.ID{}) {
-		return build.ID{}, status.Error(codes.InvalidArgument, "a build's id must have 64 hexadecimal digits")
-	}
-	return build.ID(raw), nil
 }
 
 // position reads a place in a list from the query. It is 0 if the query has no such number.

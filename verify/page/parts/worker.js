@@ -26,6 +26,8 @@ async function body(response, limit) {
   return all;
 }
 
+let reached; // the address of the last answer, after redirects
+
 // get returns a file of the farm, or null if there is none. It passes by the browser's cache,
 // because a check is about what the farm serves now.
 async function get(path, limit) {
@@ -33,6 +35,7 @@ async function get(path, limit) {
     let why, again = n < tries;
     try {
       const response = await fetch(host.job.farm + path, {cache: "no-store", signal: AbortSignal.timeout(patienceMillis)});
+      reached = response.url;
       if (response.status === 200) return await body(response, limit);
       if (response.status === 404) return null;
       if (response.status === 401) postMessage({login: true});
@@ -48,6 +51,13 @@ async function get(path, limit) {
     if (!again) throw new Error(why);
     await new Promise(wake => setTimeout(wake, n * pauseMillis));
   }
+}
+
+// wholeID asks the farm for the rest of a build's id. The checker then holds the dossier against that id.
+async function wholeID(digits) {
+  if (!await get(`build/${digits}/dossier`, 0)) throw new Error(`the farm's log has no result of a build whose id begins with ${digits}`);
+  const id = reached.split("/").at(-2);
+  return id.startsWith(digits) ? id : digits;
 }
 
 let toldAt = -Infinity;
@@ -79,6 +89,11 @@ onmessage = async ({data: {job, checker}}) => {
     postMessage({compiled: checker}); // for the next job
   }
   host.job = job;
+  try {
+    if (job.kind === "build" && /^[0-9a-f]{8,63}$/i.test(job.build)) job.build = await wholeID(job.build.toLowerCase());
+  } catch (error) {
+    return host.refuse(error.message);
+  }
   const go = new Go();
   const instance = await WebAssembly.instantiate(checker, go.importObject);
   try {
