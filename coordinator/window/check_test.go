@@ -9,11 +9,13 @@ import (
 	"strings"
 	"testing"
 
+	"gavel/coordinator/internal/runstore"
 	"gavel/coordinator/internal/signer"
 	"gavel/coordinator/service"
 	"gavel/internal/assurance"
 	"gavel/internal/proof/lineage"
 	"gavel/internal/testkit/audittest"
+	"gavel/internal/testkit/kvtest"
 	"gavel/internal/testkit/prooftest"
 	"gavel/raftfsm/build"
 )
@@ -44,6 +46,7 @@ func TestALoginGetsTheProofOfItsSecondAccount(t *testing.T) {
 	f := prooftest.New(t)
 	id := f.Alone(audittest.Script{Validators: 2, Priced: true}, prooftest.Task{In: prooftest.Files{"in": "source"}, Out: prooftest.Files{"out": "made"}})
 	h, proof := historyOf(t, f.World, 0), f.All()
+	h.Farm.Hits = runstore.OpenHits(runstore.HitsConfig{DB: kvtest.Open(t)})
 	first, second := h.requesters[0].ID, h.requesters[1].ID
 	x := &oneStep{farm: h.Farm, owner: second, proof: proof, step: lineage.Producer{
 		Step: lineage.Step{Build: id, Row: proof.Builds[0].Actions[0].Row}, File: sha256.Sum256([]byte("made")), Path: "out",

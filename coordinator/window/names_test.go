@@ -3,6 +3,7 @@ package window
 import (
 	"fmt"
 	"net/http"
+	"slices"
 	"strings"
 	"testing"
 
@@ -22,11 +23,8 @@ func (h *history) tell(as *audittest.Party, run, target, mnemonic string, build 
 
 func TestOnlyItsTeamSeesWhatABuildIsCalled(t *testing.T) {
 	h := newHistory(t, 1, 0)
-	newest := h.newestFirst()[0].Build
-	owner, other := h.requesters[0], h.requesters[1]
-	if newest.Requester != owner.ID {
-		owner, other = other, owner
-	}
+	all, owner, other := h.newestFirst(), h.requesters[0], h.requesters[1]
+	newest := all[slices.IndexFunc(all, func(b settledBuild) bool { return b.Build.Requester == owner.ID && b.Build.Contest == nil })].Build
 	paths := []string{"/", "/builds", fmt.Sprintf("/builds?q=%x", newest.ID), fmt.Sprintf("/build/%x", newest.ID)}
 	for _, c := range []struct{ run, target, mnemonic, want string }{
 		{buildevents.JobsPrefix + "1", "secret-job", overview.JobMnemonic, ">secret-job"},
@@ -38,7 +36,7 @@ func TestOnlyItsTeamSeesWhatABuildIsCalled(t *testing.T) {
 		for _, path := range paths {
 			h.logIn(owner)
 			if page := h.read(path, http.StatusOK); !strings.Contains(page, c.want) || strings.Contains(page, "(Job)") {
-				t.Errorf("%s lacks %q:\n%s", path, c.want, page)
+				t.Errorf("%s lacks %q, or has a job's mnemonic", path, c.want)
 			}
 			h.logIn(other)
 			page := h.read(path, http.StatusOK)

@@ -219,7 +219,7 @@ func (s *scene) savedPageChecks(t *testing.T) {
 	// With a network, and without a login, it checks what the log shows of a build.
 	b.setOffline(false)
 	b.press("#farm", s.url)
-	b.press("#build-id", s.agreed)
+	b.press("#build-id", s.agreed[:8])
 	if report := b.checked("genuine", "their statements are not at hand"); strings.Contains(report, "signed a provenance for it") {
 		t.Errorf("a stranger got the workers' statements:\n%s", report)
 	}
@@ -330,4 +330,19 @@ func (b *tab) drop(path string) {
 		})
 		succeed(b.t, err)
 	}
+}
+
+// pendingIsSaid drops a file whose step has no verdict. A real farm gives that answer only for a moment.
+func (s *scene) pendingIsSaid(t *testing.T) {
+	mux := http.NewServeMux()
+	mux.Handle("/check", checking.Handler())
+	mux.HandleFunc("/check/file/", func(out http.ResponseWriter, _ *http.Request) { out.WriteHeader(http.StatusConflict) })
+	farm := httptest.NewServer(mux)
+	defer farm.Close()
+	file := filepath.Join(t.TempDir(), "app")
+	succeed(t, os.WriteFile(file, []byte("app"), 0o644))
+	b := &tab{t, s.shared}
+	b.open(farm.URL + "/check")
+	b.drop(file)
+	b.shows("#result", "The verdict is pending")
 }

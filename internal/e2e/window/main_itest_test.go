@@ -41,6 +41,7 @@ func TestWindow(t *testing.T) {
 	t.Run("saved", s.savedPageChecks)
 	t.Run("dropped", s.proofIsDropped)
 	t.Run("origin", s.droppedFileIsLookedUp)
+	t.Run("pending", s.pendingIsSaid)
 	t.Run("access", s.accessFollowsKeys)
 	t.Run("TLS", s.loginInTLS)
 	t.Run("controls", s.controlsAreNamedAndReached)

@@ -24,7 +24,7 @@ outputs = ["jam"]
 	s.farm.Cli(0, "run", "--file", file)
 	output := fmt.Sprintf("%x", sha256.Sum256([]byte("<i>Quince\n")))
 	b, stranger := &tab{t, s.shared}, newTab(t, startBrowser(t))
-	farmtest.Eventually(t, func() bool { return strings.Contains(b.fetch(s.url+"/builds"), ">jam<") }, "the log lacks the job")
+	farmtest.Eventually(t, func() bool { return strings.Contains(b.fetch(s.url+"/builds"), ">nightly<") }, "the log lacks the job")
 	b.open(s.url + "/trends") // it waits for the index
 	b.shows("#hits", "0 of ")
 	stranger.open(s.url)
