@@ -167,6 +167,9 @@ func TestAFlakyTestIsOneCardAndBlamesNobody(t *testing.T) {
 		"a worker that differs elsewhere too": {notes{note(caught, "worker outvoted: w-1"), {Kind: caught, Detail: "worker outvoted: w-1"}}, false},
 	} {
 		_, page := invocationOf(t, "", "", c.notes...)
+		if warns := c.flaky && name != "one run of two"; strings.Contains(page, "A forged outcome would look the same") != warns {
+			t.Errorf("%s: the page must warn of a forgery only if it hides a rejected result:\n%s", name, page)
+		}
 		if strings.Contains(page, "Test //:t is flaky") != c.flaky || strings.Contains(page, "w-1") == c.flaky ||
 			c.flaky && (strings.Count(page, `class="problem"`) != 1 || strings.Contains(page, `id="differing"`)) {
 			t.Errorf("%s:\n%s", name, page)

@@ -67,5 +67,8 @@ func (r run) flakyProblem(target string, p problem) problem {
 	if slices.ContainsFunc(r.Refutations, testOf(target)) {
 		p.Advice += " Bazel took an early answer, and most machines then had the other outcome."
 	}
+	if slices.ContainsFunc(r.Catches, testOf(target)) {
+		p.Advice += " A forged outcome would look the same, so see the page Workers if this test is otherwise steady."
+	}
 	return p
 }
