@@ -2,6 +2,7 @@ package box
 
 import (
 	"os"
+	"runtime"
 	"strconv"
 	"strings"
 
@@ -39,13 +40,15 @@ func (l *lastNumber) restart() {
 	}
 }
 
-// used returns how many numbers were given out since restart. The last one ends /proc/loadavg.
+// used returns how many numbers the command and this process's threads were given. RLIMIT_NPROC counts both, and
+// the number of these threads varies. The last number ends /proc/loadavg.
 func (l *lastNumber) used() int64 {
 	b, _ := os.ReadFile("/proc/loadavg") // without it the count is 0
 	text := strings.TrimSpace(string(b))
 	last := int64(number(text[strings.LastIndexByte(text, ' ')+1:]))
 	if l.known() {
-		last -= beforeCommand
+		threads, _ := runtime.ThreadCreateProfile(nil)
+		last += int64(threads) - beforeCommand
 	}
 	return max(0, last)
 }

@@ -28,7 +28,7 @@ type Report struct {
 	CPU   int64
 	Kept  bool
 	Full  bool  // the command left no room for files
-	Begun int64 // how many processes and threads it started in all; only with Plan.PollBytes
+	Begun int64 // how many processes and threads it and the box started in all; only with Plan.PollBytes
 	Text  string
 }
 
