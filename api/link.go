@@ -1,6 +1,7 @@
 package api
 
 import (
+	"context"
 	"slices"
 	"sync/atomic"
 
@@ -15,6 +16,16 @@ type link struct {
 	*grpc.ClientConn
 	socket oneShotCredentials
 	who    atomic.Pointer[build.ID] // the server's id, set by Client.greet; nil if the server does not report it
+}
+
+// open greets a coordinator, and waits until its connection counts as ready. gRPC lets calls use a new connection
+// a moment before it reports that state.
+func (f *failover) open(ctx context.Context, l *link) error {
+	err := f.greet(ctx, l)
+	if err == nil {
+		l.WaitForStateChange(ctx, connectivity.Connecting)
+	}
+	return err
 }
 
 // among reports whether the server is in members. It returns true if members is nil.

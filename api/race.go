@@ -96,10 +96,7 @@ func (f *failover) run(caller context.Context, tried map[int]bool, limit time.Du
 			running = append(running, e)
 			greetings.Go(func() {
 				began := time.Now()
-				if e.err = f.greet(ctx, e.conn); e.err == nil {
-					// gRPC lets calls use a new connection a moment before it reports the connection as ready.
-					e.conn.WaitForStateChange(ctx, connectivity.Connecting)
-				}
+				e.err = f.open(ctx, e.conn)
 				e.took = time.Since(began)
 				answers <- e
 			})

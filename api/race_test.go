@@ -90,7 +90,7 @@ func TestWhoIsGoneCostsNoTime(t *testing.T) {
 func TestAConnectionMayAnswerBeforeItIsCalledReady(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := network{}
-		n.serve(t, "a")
+		n.serve(t, "a", "b")
 		slowly := func(ctx context.Context, address string) (net.Conn, error) {
 			time.Sleep(time.Millisecond)
 			return n.dial(ctx, address)
@@ -103,6 +103,10 @@ func TestAConnectionMayAnswerBeforeItIsCalledReady(t *testing.T) {
 		defer f.close()
 		if _, _, _, err := f.pick(t.Context(), "", nil, infoTimeout); err != nil {
 			t.Error(err)
+		}
+		f.learn([]string{"passthrough:///b:7300"})
+		if f.connect(t.Context(), "passthrough:///b:7300") == nil {
+			t.Error("a second coordinator cannot be used for transfers")
 		}
 	})
 }

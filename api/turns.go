@@ -142,7 +142,7 @@ func (f *failover) connect(ctx context.Context, address string) *link {
 	}
 	ctx, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()
-	err = f.greet(ctx, conn)
+	err = f.open(ctx, conn)
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	at := slices.Index(f.endpoints, address)
