@@ -120,7 +120,7 @@ func (r *Runner) runOn(ctx context.Context, s sandbox.Spec, imageDir string, sta
 
 // attempt runs s in one box of kind k.
 func (r *Runner) attempt(ctx context.Context, plan *box.Plan, s sandbox.Spec, k kind) (res sandbox.Result, err error) {
-	c := &command{start: time.Now(), raise: func() {}}
+	c := &command{start: time.Now(), tasks: k.pids, raise: func() {}}
 	defer r.priorities.Enter()()
 	log := sandbox.NewEndedLog(s.Log, s.Limits.LogBytes)
 	defer log.End() // adds the end of a long log, after all of it was read
@@ -166,6 +166,7 @@ type command struct {
 	again bool // the cell has run others before
 	logs  logs
 	start time.Time
+	tasks int64 // the limit of processes and threads, with those of the box
 
 	work      *os.File    // WorkRoot inside the sandbox; nil before the box is ready
 	end       *box.Report // how the command ended; nil if it was killed with the box
