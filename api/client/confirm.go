@@ -12,6 +12,7 @@ import (
 
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/api/refusal"
+	"gavel/internal/proof/lineage"
 	"gavel/internal/protocol/assured"
 	"gavel/internal/protocol/remote"
 	"gavel/raftfsm/build"
@@ -23,6 +24,8 @@ type Confirmed struct {
 	Early bool `json:"early"`
 	// Builds is the number of builds that were checked. One build can have many actions.
 	Builds int `json:"builds"`
+	// Hits is the number of different results that came from the action cache. They are checked too.
+	Hits int `json:"hits,omitempty"`
 	// Fallen lists the refuted results and the results that were built from them. A result is listed after the
 	// result that it depends on.
 	Fallen []Fallen `json:"fallen"`
@@ -87,6 +90,7 @@ type Unconfirmed struct {
 // Add merges the findings for another account into c.
 func (c *Confirmed) Add(o *Confirmed) {
 	c.Early, c.Builds, c.Unchecked = c.Early || o.Early, c.Builds+o.Builds, c.Unchecked+o.Unchecked
+	c.Hits += o.Hits
 	c.Uploads, c.Unfollowed = append(c.Uploads, o.Uploads...), cmp.Or(c.Unfollowed, o.Unfollowed)
 	c.Nothing, c.Keyless, c.Partial = c.Nothing && o.Nothing, c.Keyless && o.Keyless, c.Partial || o.Partial
 	for _, x := range o.Fallen {
@@ -145,6 +149,7 @@ func (f *Farm) Confirm(ctx context.Context, since time.Duration) (*Confirmed, er
 	}
 	hits, err := remote.Steps(list.Hits)
 	if err == nil {
+		out.Hits = countDistinct(hits)
 		err = c.follow(f.survey(ctx), given, hits)
 	}
 	if err == nil && list.Some && !list.AllHits {
@@ -159,6 +164,15 @@ func (f *Farm) Confirm(ctx context.Context, since time.Duration) (*Confirmed, er
 	out.Fallen, out.NotRebuilt, out.NotReproducible = append(out.Fallen, c.refuted...), c.notRebuilt, c.notReproducible
 	out.Unchecked = len(out.NotReproducible)
 	return out, nil
+}
+
+// countDistinct counts a step once, although several coordinators may have handed it out.
+func countDistinct(steps []lineage.Step) int {
+	seen := map[lineage.Step]bool{}
+	for _, s := range steps {
+		seen[s] = true
+	}
+	return len(seen)
 }
 
 // awaitVerdicts waits for the verdict of each build whose result this account may have received. It returns

@@ -213,17 +213,21 @@ func (f *confirmFlags) confirmAs(ctx context.Context, at *access.Place, key stri
 
 func (f *confirmFlags) show(term *cli.Terminal, found *client.Confirmed) {
 	unconfirmed := len(found.NotRebuilt) + len(found.NotReproducible) + len(found.Uploads)
+	checked := words.Count(found.Builds, "build")
+	if found.Hits > 0 {
+		checked += " and " + words.Count(found.Hits, "cache hit")
+	}
 	switch {
 	case len(found.Fallen) > 0:
 		showFallen(term, found.Fallen)
 	case unconfirmed > 0:
-		term.Print("not confirmed: %s; none was refuted (%s)", words.Count(unconfirmed, "result"), words.Count(found.Builds, "build"))
+		term.Print("not confirmed: %s; none was refuted (%s)", words.Count(unconfirmed, "result"), checked)
 	case found.Nothing:
 		term.Print("nothing to confirm: the account was given no result in the last %v", f.since)
 	case found.Unfollowed != "":
-		term.Print("no result was refuted, but not all steps were checked (%s in the last %v)", words.Count(found.Builds, "build"), f.since)
+		term.Print("no result was refuted, but not all steps were checked (%s in the last %v)", checked, f.since)
 	default:
-		term.Print("all results held (%s in the last %v)", words.Count(found.Builds, "build"), f.since)
+		term.Print("all results held (%s in the last %v)", checked, f.since)
 	}
 	showUnconfirmed(term, found.NotRebuilt, whyWeak)
 	showUnconfirmed(term, found.NotReproducible, func(client.Unconfirmed) string { return "its result differs from build to build" })

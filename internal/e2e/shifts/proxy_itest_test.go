@@ -38,4 +38,7 @@ func TestAnswersOutliveTheirProxy(t *testing.T) {
 	if err != nil || cached.OutputFiles[0].Digest.Hash != given.out().Hash || string(cached.StdoutRaw) != "said\n" {
 		t.Errorf("a proxy that waits for verdicts finds %v in the cache (%v), want the answer", cached, err)
 	}
+	if said := f.Cli(client.ExitDone, "confirm", "--strict"); !strings.Contains(said, " and 1 cache hit in the last ") {
+		t.Errorf("confirm does not count the hit: %s", said)
+	}
 }
