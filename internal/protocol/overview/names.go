@@ -40,7 +40,9 @@ func mainOutput(outputs []string) string {
 	switch {
 	case len(outputs) == 0:
 		return ""
-	case strings.HasPrefix(outputs[0], "bazel-out/"): // a note has only the first output, such as main.d beside main.o
+	case strings.Contains(outputs[0], "/_objs/") && path.Ext(outputs[0]) == ".d": // a note has only the first output
+		return strings.TrimSuffix(outputs[0], ".d") + ".o"
+	case strings.HasPrefix(outputs[0], "bazel-out/"):
 		return strings.TrimSuffix(outputs[0], path.Ext(outputs[0]))
 	}
 	return outputs[0]
