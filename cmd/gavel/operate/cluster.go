@@ -10,6 +10,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -190,6 +191,14 @@ func (r *ClusterReport) failure(check bool) error {
 	return nil
 }
 
+// leadership says who leads. Followers go on naming a dead leader until they begin an election.
+func (r *ClusterReport) leadership() string {
+	if slices.ContainsFunc(r.Nodes, func(n clusterNodeReport) bool { return n.Name == r.Leader && n.State == "unreachable" }) {
+		return fmt.Sprintf("%s was elected in term %d and does not answer", r.Leader, r.Term)
+	}
+	return fmt.Sprintf("%s leads in term %d", cmp.Or(r.Leader, "nobody"), r.Term)
+}
+
 func (r *ClusterReport) write(term *cli.Terminal) error {
 	term.Print("cluster %s", r.Cluster)
 	if key := r.GroupKey; key != "" && cli.IsTerminal(term.Out) { // its 192 digits fit into no line
@@ -200,7 +209,7 @@ func (r *ClusterReport) write(term *cli.Terminal) error {
 	if r.LogURL != "" {
 		term.Print("log %s", r.LogURL)
 	}
-	term.Print("%s leads in term %d, rules %d", cmp.Or(r.Leader, "nobody"), r.Term, r.Rules)
+	term.Print("%s, rules %d", r.leadership(), r.Rules)
 	t := table.New("coordinator", "state", "index", "hash", "standing", "address")
 	t.Bare = true
 	for _, n := range r.Nodes {
