@@ -26,7 +26,7 @@ func (c *command) result(ctx context.Context, s sandbox.Spec, log *sandbox.Cappe
 	switch {
 	case c.refused:
 		res.Note(reached.Pids(s.Limits.Pids))
-	case c.end != nil && c.end.Code != 0 && c.end.Begun > 0 && c.end.Begun >= c.tasks: // nothing counts what RLIMIT_NPROC refuses
+	case c.end != nil && c.end.Code != 0 && c.end.Begun >= c.tasks: // nothing counts what RLIMIT_NPROC refuses
 		res.Note(reached.MaybePids(s.Limits.Pids))
 	}
 	if c.end != nil && c.end.Full {
