@@ -58,11 +58,8 @@ func (p *Performed) read(ctx context.Context, a *action.Action, spec sandbox.Spe
 	}
 	var notKept string
 	if spool != "" && len(kept) > 0 {
-		if p.Run.Files, notKept, err = Files(ctx, spec.OutputDir, kept); err != nil {
+		if p.Run.Files, notKept, err = reports(ctx, spec.OutputDir, kept); err != nil {
 			return err
-		}
-		if err := annex.CheckFiles(p.Run.Files); err != nil { // a link leads through an input, which coordinators do not follow
-			p.Run.Files, notKept = nil, fmt.Sprintf(notStored, err)
 		}
 	}
 	p.Notes = slices.DeleteFunc(append([]string{p.Detail, note, notKept}, Untouched(p.Result)...), func(n string) bool { return n == "" })
@@ -77,6 +74,35 @@ func (p *Performed) read(ctx context.Context, a *action.Action, spec sandbox.Spe
 		return err
 	}
 	return spool.TakeFiles(spec.OutputDir, p.Run.Files)
+}
+
+// reports lists the outputs that are not compared. It leaves out each declared one that cannot be stored, and note
+// says why. So a test keeps its test.xml, whatever else it has left.
+func reports(ctx context.Context, dir string, declared []string) (files []build.Output, note string, err error) {
+	if files, note, err = annexFiles(ctx, dir, declared); err != nil || note == "" {
+		return files, note, err
+	}
+	var good []string
+	for _, output := range declared {
+		if _, refused, err := annexFiles(ctx, dir, []string{output}); err != nil {
+			return nil, "", err
+		} else if refused == "" {
+			good = append(good, output)
+		}
+	}
+	files, _, err = annexFiles(ctx, dir, good) // none, if they are too many together
+	return files, note, err
+}
+
+// annexFiles is Files for an annex, which takes no link that leads through an input.
+func annexFiles(ctx context.Context, dir string, declared []string) (files []build.Output, note string, err error) {
+	if files, note, err = Files(ctx, dir, declared); err != nil {
+		return nil, "", err
+	}
+	if err := annex.CheckFiles(files); err != nil {
+		return nil, fmt.Sprintf(notStored, err), nil
+	}
+	return files, note, nil
 }
 
 // Remarks returns the notes as lines of a log.
