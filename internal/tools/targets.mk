@@ -95,15 +95,8 @@ cover-reapi: ## how much of the front end its own tests cover, without a farm; f
 # The inputs that fuzzing has found interesting. The next run goes on from them.
 CORPUS ?= $(or $(XDG_CACHE_HOME),$(HOME)/.cache)/gavel-corpus
 
-# Long inputs are minimised for a minute each by default, and nothing else is tried meanwhile.
 fuzz: ## every fuzz target, for FUZZTIME each
-	@set -e; for package in $$($(GO) list ./...); do \
-		targets=$$($(GO) test -list '^Fuzz' $$package); \
-		for target in $$targets; do case $$target in Fuzz*) \
-			echo "$$package $$target"; \
-			$(GO) test -run '^$$' -fuzz "^$$target\$$" -fuzztime $(FUZZTIME) -fuzzminimizetime 5x $$package -test.fuzzcachedir="$(abspath $(CORPUS))/$$package";; \
-		esac; done; \
-	done
+	@GO="$(GO)" sh $(SCRIPTS)/fuzz "$(abspath $(CORPUS))" $(FUZZTIME)
 
 ## Benchmarks. BENCH=-h lists the flags of each, such as BENCH='-ways proxy -builds chain -runs 1 -keep'.
 
