@@ -47,6 +47,28 @@ func script(first, recheck, panel string) outcome {
 	}
 }
 
+// The judge called this honest build a deviation, because it wanted a panel of the names that had been passed over.
+func TestNamesRunOutForARunThatHitALimit(t *testing.T) {
+	f := newFarm(t, farmOptions{lane: build.LaneHouse, workers: 9, replicas: 1})
+	terms := f.terms(build.LaneHouse)
+	terms.Validators = 2
+	id := f.submit(0, terms)
+	f.duties()
+	outcome := script("aaT", "aaT", "")
+	b := f.finished(id, func(w int, a *build.Attempt) (string, build.Status) {
+		if b := f.build(id); a.Round == build.RoundFirst && a.Seat == 2 {
+			for _, c := range b.Names[b.NextName:] {
+				away, _ := f.state().Worker(c.Worker)
+				f.state().participants.setAbsent(away, true)
+			}
+		}
+		return outcome(w, a)
+	})
+	if b.Panelled || b.NextName != 8 || b.Delivered != result2("a") {
+		t.Errorf("the build is %v after %d of 8 names: %s", b.Verdict, b.NextName, b.Reason)
+	}
+}
+
 // Under rules 8 a private farm of four workers delivered a builder's forgery that both validators contradicted.
 func TestMajorityDecides(t *testing.T) {
 	for name, c := range map[string]struct {

@@ -148,3 +148,18 @@ func (j *judge) stuck(limited []at) {
 		j.notChecked("that nobody else was there for %d runs that hit a limit", len(limited))
 	}
 }
+
+// ranOut reports whether the record says that all names after the last seat's were passed over, when the seat of a
+// run that hit a limit was to pass on.
+func (j *judge) ranOut(last int) bool {
+	b := j.b
+	if !j.has(build.RuleLimitedRunsSetAside) || b.Panelled || int(b.NextName) != len(b.Names) || last+4 >= len(b.Names) {
+		return false
+	}
+	limited, _, one := aside(j.firstParties())
+	if len(limited) == 0 || j.disputes(limited) || !one && j.ending.passed == 0 {
+		return false
+	}
+	j.notChecked("that the last %d names were away or without stake at their turn, so that none was left for a panel", len(b.Names)-last-1)
+	return true
+}

@@ -24,6 +24,8 @@ type ending struct {
 	// confirmed are the odd results that a kind of machine confirms; nil if no panel judged a result.
 	confirmed map[[32]byte]bool
 	kindFee   escrow.Credits
+	// ranOut: nobody was there to take the seat of a run that hit a limit, so no name is left for a panel.
+	ranOut bool
 	// displaced: the builder's result was to be delivered, and is contradicted.
 	displaced bool
 	// unpaid: results differ between classes of tools.
@@ -179,7 +181,8 @@ func (j *judge) seats() bool {
 	}
 	full := missing == 0 && empty == 0
 	_, extra := holders[k+1] // the seat that makes up for a builder is given after the openings
-	j.nextName(last, !full)
+	j.ending.ranOut = full && j.ranOut(last)
+	j.nextName(last, !full || j.ending.ranOut)
 	for _, a := range append([]at{*w}, j.attempts.seats...) {
 		switch {
 		case a.gone() && a.index != w.index:
@@ -305,7 +308,7 @@ func (j *judge) panel(parties []at) {
 	for _, a := range j.attempts.seats {
 		used = max(used, place(j.b.Names, a.Attempt))
 	}
-	if j.attempts.late > 0 {
+	if j.attempts.late > 0 || j.ending.ranOut {
 		used = len(j.b.Names) - 1
 	}
 	left := len(j.b.Names) - used - 1
