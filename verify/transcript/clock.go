@@ -100,7 +100,9 @@ func (j *judge) firstAward() {
 	b := j.b
 	earlier := map[int64]bool{}
 	for _, a := range j.attempts.builders {
-		if a.AssignedAt >= b.OpenedAt && a.AssignedAt > 0 {
+		// A successor may have got the build and left it in the millisecond in which the next auction opened.
+		successor := a.AssignedAt == b.OpenedAt && j.attempts.builders[0].AssignedAt < b.OpenedAt && a.AssignedAt != b.FirstAwardedAt
+		if a.AssignedAt >= b.OpenedAt && a.AssignedAt > 0 && !successor {
 			expect(j, "Build.FirstAwardedAt", a.AssignedAt, b.FirstAwardedAt)
 			return
 		}

@@ -159,26 +159,21 @@ func (j *judge) riskCharge(w at, losses map[int]escrow.Credits, bill escrow.Cred
 func (j *judge) takeSilences(first int, got []build.Transfer) {
 	want := j.silences()
 	from := len(got) - len(want)
-	used := make([]bool, len(want))
 	for i := from; i < len(got); i++ {
-		field := fmt.Sprintf("Build.Transfers[%d]", first+i)
-		at := -1
-		for k := range want {
-			if !used[k] && want[k].from == got[i].From && j.transferID(want[k]) == got[i].ID {
-				at = k
-			}
-		}
-		if at < 0 { // the next missing one
-			for k := range want {
-				if !used[k] {
-					at = k
-					break
-				}
-			}
-		}
-		used[at] = true
-		j.transfer(field, want[at], &got[i])
+		at := j.closestFine(want, &got[i])
+		j.transfer(fmt.Sprintf("Build.Transfers[%d]", first+i), want[at], &got[i])
+		want = slices.Delete(want, at, at+1)
 	}
+}
+
+// closestFine returns the index of the demanded fine that a transfer stands for, or 0 if there is none. A worker that
+// was silent as the builder and then on a seat has two fines with one id, and their amounts may differ.
+func (j *judge) closestFine(want []movement, t *build.Transfer) int {
+	same := func(m movement) bool { return m.from == t.From && j.transferID(m) == t.ID }
+	if at := slices.IndexFunc(want, func(m movement) bool { return same(m) && m.amount == t.Amount }); at >= 0 {
+		return at
+	}
+	return max(0, slices.IndexFunc(want, same))
 }
 
 // earlierFine checks the form of a transfer from an earlier auction.

@@ -1,0 +1,42 @@
+package transcript
+
+import (
+	"testing"
+
+	"gavel/raftfsm/build"
+	"gavel/raftfsm/escrow"
+)
+
+// The last auction opens at 20.
+func TestFirstAwardInTheMillisecondOfAnAuction(t *testing.T) {
+	for name, c := range map[string]struct {
+		awards     []int64
+		first      int64
+		deviations int
+	}{
+		"a successor, and then the auction's winner": {[]int64{10, 20, 30}, 30, 0},
+		"a successor, and no winner":                 {[]int64{10, 20}, 10, 0},
+		"the first of the auction before":            {[]int64{10, 20, 30}, 20, 0},
+		"no successor":                               {[]int64{20, 30}, 30, 1},
+		"an earlier award despite a winner":          {[]int64{10, 20, 30}, 10, 1},
+		"the winner's successor":                     {[]int64{10, 20, 30, 40}, 40, 1},
+	} {
+		j := &judge{b: &build.Build{OpenedAt: 20, FirstAwardedAt: c.first}, report: new(Report)}
+		for _, when := range c.awards {
+			j.attempts.builders = append(j.attempts.builders, at{Attempt: &build.Attempt{AssignedAt: when}})
+		}
+		if j.firstAward(); len(j.report.Deviations) != c.deviations {
+			t.Errorf("%s: %v", name, j.report.Deviations)
+		}
+	}
+}
+
+func TestTwoFinesOfOneWorkerAreToldApart(t *testing.T) {
+	j := &judge{t: new(build.Transcript), b: new(build.Build)}
+	want := []movement{{purpose: "silence", from: [32]byte{1}, amount: 5}, {purpose: "silence", from: [32]byte{2}, amount: 5}, {purpose: "silence", from: [32]byte{2}, amount: 7}}
+	for amount, index := range map[escrow.Credits]int{5: 1, 7: 2, 9: 1} {
+		if got := j.closestFine(want, &build.Transfer{ID: j.transferID(want[1]), From: want[1].from, Amount: amount}); got != index {
+			t.Errorf("a fine of %d is taken for number %d, want %d", amount, got, index)
+		}
+	}
+}
