@@ -86,6 +86,22 @@ func (a *auditor) replayEpoch(ctx context.Context, at uint64) (items []raftfsm.I
 	return items, nil
 }
 
+// stopIfReplayedOtherEntries ends the replay if the segment's last epoch has another chain and another state than its
+// leaf. Then a file of entries was changed in a way that the state machine accepts, and every later epoch would differ
+// too. If only one of them differs, the leaf is wrong, and the replay goes on.
+func (a *auditor) stopIfReplayedOtherEntries(s *segment, items []raftfsm.Item) {
+	replayed := slices.IndexFunc(items, func(x raftfsm.Item) bool { return x.Epoch != nil && x.Epoch.Number == s.last })
+	logged := s.epochLeaf(s.last)
+	if replayed < 0 || logged == nil {
+		return
+	}
+	if want, got := items[replayed].Epoch, logged.of.Epoch; want.Chain != raftfsm.ID(got.Chain) && want.State != raftfsm.ID(got.State) {
+		a.epochs, a.lastChain = s.last-1, raftfsm.ID(got.Chain)
+		a.report.Epochs = a.epochs
+		a.stop("at epoch %d, whose entries are not those that its leaf describes", s.last)
+	}
+}
+
 // replayEntry applies one entry and compares the result with the log's record of that entry. An error means
 // that this binary cannot replay the log, which is not a deviation. An error also ends the audit without a
 // report. So if the audit has already found deviations, replayEntry reports the failure as one more deviation

@@ -32,12 +32,20 @@ func (s *segment) end() uint64 { return s.leaves[len(s.leaves)-1].index }
 // epochLeafIndex returns the log index of the leaf that records the epoch with this number. If the segment
 // lacks that leaf, the result is the index of the segment's last leaf.
 func (s *segment) epochLeafIndex(number uint64) uint64 {
-	for i := range s.leaves {
-		if x := s.leaves[i].of; x != nil && x.Epoch != nil && x.Epoch.Number == number {
-			return s.leaves[i].index
-		}
+	if x := s.epochLeaf(number); x != nil {
+		return x.index
 	}
 	return s.end()
+}
+
+// epochLeaf returns the leaf that records the epoch with this number, or nil.
+func (s *segment) epochLeaf(number uint64) *leaf {
+	for i := range s.leaves {
+		if x := s.leaves[i].of; x != nil && x.Epoch != nil && x.Epoch.Number == number {
+			return &s.leaves[i]
+		}
+	}
+	return nil
 }
 
 // leafReader reads a log segment by segment.

@@ -344,6 +344,7 @@ func (a *auditor) segment(ctx context.Context, s *segment) error {
 			return err
 		}
 		a.lastEpoch, a.lastChain = s.last, a.replay.Chain()
+		a.stopIfReplayedOtherEntries(s, items)
 		return nil
 	}
 	if a.untold && len(items) == 0 {
