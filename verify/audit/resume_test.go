@@ -60,7 +60,7 @@ func TestResumedAuditHasTheSameReport(t *testing.T) {
 				ctx, cancel := context.WithCancel(t.Context())
 				r, err := Run(ctx, &interrupting{tlog.DirSource(dir), 2 + round*part.Runs(1, 4), cancel}, o)
 				cancel()
-				if errors.Is(err, context.Canceled) && round < 40 {
+				if errors.Is(err, context.Canceled) && round < len(s.Files) { // each round reads the earlier epochs again
 					continue
 				}
 				check(t, err)
