@@ -115,6 +115,9 @@ func (c *checker) node(id uint64, page, low, high []byte) error {
 	if kind != leafPage && (kind != branchPage || count == 0) || end > uint64(len(page)) {
 		return wrong
 	}
+	if count == 0 && len(bytes.Trim(page[headerBytes:], "\x00")) > 0 { // bbolt clears a page before it fills it
+		return wrong
+	}
 	var keys [][]byte
 	for at := uint64(headerBytes); uint64(len(keys)) < count; at += elementBytes {
 		e := page[at:]

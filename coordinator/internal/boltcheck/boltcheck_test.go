@@ -92,6 +92,28 @@ func TestAFileThatPassesHasAllItsKeys(t *testing.T) {
 	}
 }
 
+// One flipped bit turns a count of 8 into 0, and no element is then left that could contradict it.
+func TestAPageThatHasLostItsCountIsDamaged(t *testing.T) {
+	for _, valueBytes := range []int{1, 200} { // a bucket within its parent's page, and one with a page of its own
+		path := filepath.Join(t.TempDir(), "db")
+		db, err := bbolt.Open(path, 0o600, &bbolt.Options{NoSync: true})
+		must(t, err)
+		must(t, errors.Join(db.Update(func(tx *bbolt.Tx) error {
+			b, err := tx.CreateBucket([]byte("bucket"))
+			for i := 0; i < 8 && err == nil; i++ {
+				err = b.Put(fmt.Append(nil, "key", i), make([]byte, valueBytes))
+			}
+			return err
+		}), db.Close(), File(path, true)))
+		raw, err := os.ReadFile(path)
+		must(t, err)
+		raw[bytes.Index(raw, []byte("key0"))-8*elementBytes-headerBytes+10] ^= 8
+		if check(bytes.NewReader(raw), uint64(len(raw))) == nil {
+			t.Errorf("with values of %d bytes the file passes", valueBytes)
+		}
+	}
+}
+
 func FuzzCheck(f *testing.F) {
 	f.Add(sample(f, rand.New(rand.NewPCG(1, 0)), false, 1))
 	f.Fuzz(func(_ *testing.T, raw []byte) { _ = check(bytes.NewReader(raw), uint64(len(raw))) })
