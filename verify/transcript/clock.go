@@ -101,8 +101,8 @@ func (j *judge) firstAward() {
 	earlier := map[int64]bool{}
 	for _, a := range j.attempts.builders {
 		// A successor may have got the build and left it in the millisecond in which the next auction opened.
-		successor := a.AssignedAt == b.OpenedAt && j.attempts.builders[0].AssignedAt < b.OpenedAt && a.AssignedAt != b.FirstAwardedAt
-		if a.AssignedAt >= b.OpenedAt && a.AssignedAt > 0 && !successor {
+		ofEarlierAuction := a.AssignedAt == b.OpenedAt && j.attempts.builders[0].AssignedAt < b.OpenedAt && a.AssignedAt != b.FirstAwardedAt
+		if a.AssignedAt >= b.OpenedAt && a.AssignedAt > 0 && !ofEarlierAuction {
 			expect(j, "Build.FirstAwardedAt", a.AssignedAt, b.FirstAwardedAt)
 			return
 		}

@@ -167,7 +167,7 @@ func (j *judge) takeSilences(first int, got []build.Transfer) {
 }
 
 // closestFine returns the index of the demanded fine that a transfer stands for, or 0 if there is none. A worker that
-// was silent as the builder and then on a seat has two fines with one id, and their amounts may differ.
+// was silent twice in the first round has two fines with one id, and their amounts may differ.
 func (j *judge) closestFine(want []movement, t *build.Transfer) int {
 	same := func(m movement) bool { return m.from == t.From && j.transferID(m) == t.ID }
 	if at := slices.IndexFunc(want, func(m movement) bool { return same(m) && m.amount == t.Amount }); at >= 0 {

@@ -144,22 +144,32 @@ func (j *judge) stuck(limited []at) {
 	for _, a := range j.attempts.seats {
 		last = max(last, place(j.b.Names, a.Attempt))
 	}
-	if last+4 < len(j.b.Names) && j.ending.passed <= int(min(j.b.Terms.Validators, build.MaxSeats)) {
+	if !j.ending.ranOut && last+4 < len(j.b.Names) && j.ending.passed <= int(min(j.b.Terms.Validators, build.MaxSeats)) {
 		j.notChecked("that nobody else was there for %d runs that hit a limit", len(limited))
 	}
 }
 
-// ranOut reports whether the record says that all names after the last seat's were passed over, when the seat of a
-// run that hit a limit was to pass on.
+// ranOut reports whether the names were used up by a search for somebody to take the seat of a run that hit a limit.
+// The record cannot show that they were away, and ranOut notes that. last is the place of the last seat's name.
 func (j *judge) ranOut(last int) bool {
 	b := j.b
-	if !j.has(build.RuleLimitedRunsSetAside) || b.Panelled || int(b.NextName) != len(b.Names) || last+4 >= len(b.Names) {
+	if !j.has(build.RuleLimitedRunsSetAside) || b.Panelled || int(b.NextName) != len(b.Names) || last+4 >= len(b.Names) ||
+		int64(j.ending.passed) > int64(b.Terms.Validators) {
 		return false
 	}
 	limited, _, one := aside(j.firstParties())
-	if len(limited) == 0 || j.disputes(limited) || !one && j.ending.passed == 0 {
+	waiting := slices.DeleteFunc(limited, func(a at) bool { return a.Seat == 0 && j.madeUp() })
+	if len(waiting) == 0 || j.disputes(waiting) || !one && !slices.ContainsFunc(waiting, j.leftBehind) {
 		return false
 	}
 	j.notChecked("that the last %d names were away or without stake at their turn, so that none was left for a panel", len(b.Names)-last-1)
 	return true
+}
+
+// leftBehind reports whether a lower seat passed on after this run that hit a limit was assigned. A builder's turn comes last.
+func (j *judge) leftBehind(run at) bool {
+	return slices.ContainsFunc(j.attempts.seats, func(before at) bool {
+		next := slices.IndexFunc(j.attempts.seats, func(a at) bool { return a.Seat == before.Seat && a.index > before.index })
+		return before.State == build.AttemptLimited && next >= 0 && j.attempts.seats[next].index > run.index && (run.Seat == 0 || before.Seat < run.Seat)
+	})
 }

@@ -181,6 +181,7 @@ func (j *judge) seats() bool {
 	}
 	full := missing == 0 && empty == 0
 	_, extra := holders[k+1] // the seat that makes up for a builder is given after the openings
+	setAside := slices.ContainsFunc(j.attempts.seats, func(a at) bool { return a.State == build.AttemptLimited })
 	j.ending.ranOut = full && j.ranOut(last)
 	j.nextName(last, !full || j.ending.ranOut)
 	for _, a := range append([]at{*w}, j.attempts.seats...) {
@@ -188,7 +189,7 @@ func (j *judge) seats() bool {
 		case a.gone() && a.index != w.index:
 		case full && a.State != build.AttemptOpened && a.State != build.AttemptMismatched:
 			j.deviate(a.field("State"), "opened, or found not to match its commitment", stateName(a.State))
-		case !full && a.opened() && (j.ending.passed > 0 || extra):
+		case !full && a.opened() && (setAside || extra):
 		case !full && a.index == w.index && j.sampledAnyway():
 		case !full && a.State != build.AttemptCommitted && a.State != build.AttemptReleased:
 			j.deviate(a.field("State"), "committed or released, but not opened: seats were missing", stateName(a.State))
