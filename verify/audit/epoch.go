@@ -97,7 +97,7 @@ func (a *auditor) stopIfReplayedOtherEntries(s *segment, items []raftfsm.Item) {
 	}
 	if want, got := items[replayed].Epoch, logged.of.Epoch; want.Chain != raftfsm.ID(got.Chain) && want.State != raftfsm.ID(got.State) {
 		a.epochs, a.lastChain = s.last-1, raftfsm.ID(got.Chain)
-		a.report.Epochs = a.epochs
+		a.report.Epochs, a.ledgerSpoiled = a.epochs, true
 		a.stop("at epoch %d, whose entries are not those that its leaf describes", s.last)
 	}
 }

@@ -305,6 +305,26 @@ func TestTamperingIsNamed(t *testing.T) {
 	}
 }
 
+// The state machine accepts the changed entry, and each later epoch once had three deviations for it.
+func TestReplayStopsAtEntriesThatAreNotTheLeafs(t *testing.T) {
+	x := &attack{Served: small().Copy(), t: t}
+	var entries evidence.EpochEntries
+	check(t, wire.Decode(x.Files[evidence.EpochPath(3)], &entries))
+	var batch build.Batch
+	at := slices.IndexFunc(entries, func(e raftfsm.Entry) bool {
+		return wire.Decode(e.Data, &batch) == nil && batch.Commands[0].Type == build.TypeTick
+	})
+	var tick build.Tick
+	check(t, wire.Decode(batch.Commands[0].Payload, &tick))
+	tick.WallMillis++
+	batch.Commands[0].Payload = wire.Encode(&tick)
+	entries[at].Data = wire.Encode(&batch)
+	x.Files[evidence.EpochPath(3)] = wire.Encode(&entries)
+	if r := x.run(); !strings.HasPrefix(r.Stopped, "at epoch 3, whose entries are not") || r.Epochs != 2 || r.Clean() || len(r.Deviations) > 4 {
+		t.Errorf("it stopped %q after %d epochs, with %v", r.Stopped, r.Epochs, r.Deviations)
+	}
+}
+
 // Without a change, the farm of these tests has no deviation.
 func TestSmallWorldIsGood(t *testing.T) {
 	x := &attack{Served: small().Copy(), t: t}
