@@ -97,15 +97,15 @@ func playWithheldOutputsComeFromAnother(t *testing.T) {
 	f.Balanced()
 }
 
-// If a winner dies at its start, the next bidder builds, and the winner pays the extra cost.
+// If a winner dies at its start, the next bidder builds for its own bid. That is what the requester would have paid.
 func playCrashedWinnerIsSucceeded(t *testing.T) {
 	t.Parallel()
 	f := farmtest.New(t, "--coordinators", "1", "--misbehave", "1=crash")
 	r := f.Submit(farmtest.Honest).Report(client.ExitDone)
-	if r.Verdict != "agreed" || r.Winner != "worker-2" || *r.Payment != 1_300_000 {
+	if r.Verdict != "agreed" || r.Winner != "worker-2" || *r.Payment != 1_200_000 {
 		t.Errorf("report: %+v", r)
 	}
-	if a := f.Account("requester"); a.Available != startCredits-1_300_000+100_000-2_000_000-100_000 {
+	if a := f.Account("requester"); a.Available != startCredits-1_200_000-2_000_000-100_000 {
 		t.Errorf("the requester: %+v", a)
 	}
 	if text := f.Said.String(); strings.Count(text, "worker-1 (pid") != 1 {
