@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"gavel/api/client"
+	gavelv1 "gavel/api/gavel/v1"
 	"gavel/cmd/gavel/founding"
 	"gavel/cmd/gavel/market"
 	"gavel/internal/testkit/containertest"
@@ -426,17 +427,17 @@ func (c *killCell) check(r *client.Report, before *market.LedgerReport, hit bool
 		c.T.Fatalf("a settled build without a payment: %+v", r)
 	}
 	// A worker that dies before its commitment, or is so slow that its assignment expires,
-	// pays: as the winner the extra cost of the next bidder, as a validator one fee.
-	worst, paid := max(oneFee, *r.Payment), int64(0)
+	// pays a fine. It refills its stake from its earnings, so only the sum of both shows what it lost.
+	worst, paid, earned := max(oneFee, *r.Payment), int64(0), c.earnings()
 	for _, name := range c.workers() {
 		had, _ := before.Find(name)
 		has, _ := after.Find(name)
-		lost, least, most := had.Stake-has.Stake, int64(0), worst
+		lost, least, most := earned[name]+had.Stake+had.Available-has.Stake-has.Available, int64(0), worst
 		if name == c.culprit && hit && c.victim == theCommand {
 			least, most = 2*worst, had.Stake
 		}
 		if lost < least || lost > most {
-			c.T.Errorf("the stake of %s went from %d to %d", name, had.Stake, has.Stake)
+			c.T.Errorf("%s lost %d, want %d to %d: it earned %d, and went from %+v to %+v", name, lost, least, most, earned[name], had, has)
 		}
 		paid += lost
 	}
@@ -449,4 +450,27 @@ func (c *killCell) check(r *client.Report, before *market.LedgerReport, hit bool
 	if beside < max(fees-paid, -*r.Payment) || beside > most {
 		c.T.Errorf("the build cost %d micro-credits beside its price of %d, of which workers paid up to %d", beside, *r.Payment, paid)
 	}
+}
+
+// earnings returns what the build has paid to each account.
+func (c *killCell) earnings() map[string]int64 {
+	c.T.Helper()
+	farm, err := client.Connect(c.T.Context(), c.Dir)
+	if err != nil {
+		c.T.Fatal(err)
+	}
+	defer farm.Close()
+	id, err := farm.Build(c.T.Context(), c.build)
+	if err != nil {
+		c.T.Fatal(err)
+	}
+	b, err := farm.Farm().GetBuild(c.T.Context(), &gavelv1.GetBuildRequest{Build: id[:]})
+	if err != nil {
+		c.T.Fatal(err)
+	}
+	earned := map[string]int64{}
+	for _, t := range b.Transfers {
+		earned[t.To] += t.Amount
+	}
+	return earned
 }
