@@ -1,11 +1,14 @@
 package client
 
 import (
+	"bytes"
 	"context"
 	"encoding/hex"
+	"encoding/json"
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
@@ -20,6 +23,7 @@ import (
 	"gavel/raftfsm/wire"
 	"gavel/verify/attest"
 	"gavel/verify/dossier"
+	"gavel/verify/evidence"
 )
 
 // fetchAttestations fetches a build's attestations. Until the context `patience` is done, it waits for the build
@@ -95,6 +99,9 @@ func saveAttestationsTo(ctx, patience context.Context, f *Farm, b *gavelv1.Build
 		save(name+".pub", a.PublicKey)
 		out.bundles = append(out.bundles, filepath.Join(abs, name+dossier.BundleSuffix))
 	}
+	if saved, err := os.ReadFile(filepath.Join(abs, dossier.FileStatus)); err == nil && lacksNewestEvents([]byte(got.Status), saved) {
+		got.Status = "" // another coordinator was ahead of this one, and a withdrawn result must not pass again
+	}
 	for name, content := range map[string]string{ // each is a separate file, so the order does not matter
 		dossier.FileSummary: got.SummaryBundle, dossier.FileEnvelope: got.SummaryEnvelope, dossier.FileTranscript: string(got.Transcript),
 		dossier.FileTrustedRoot: got.TrustedRoot, dossier.FileGenesis: string(got.Genesis), dossier.FileClusterKey: got.ClusterKey,
@@ -109,6 +116,20 @@ func saveAttestationsTo(ctx, patience context.Context, f *Farm, b *gavelv1.Build
 		out.summary = filepath.Join(abs, dossier.FileSummary)
 	}
 	return out, nil
+}
+
+// lacksNewestEvents reports whether another status list has all events of a list, and more after them. It checks no
+// signatures, because gavel verify does that.
+func lacksNewestEvents(list, other []byte) bool {
+	var a, b struct {
+		Status evidence.Status `json:"status"`
+	}
+	if json.Unmarshal(list, &a) != nil || json.Unmarshal(other, &b) != nil || a.Status.Origin != b.Status.Origin {
+		return false
+	}
+	same := func(x, y evidence.Event) bool { return x.Leaf == y.Leaf && bytes.Equal(x.Entry, y.Entry) }
+	n := len(a.Status.Events)
+	return n < len(b.Status.Events) && slices.EqualFunc(a.Status.Events, b.Status.Events[:n], same)
 }
 
 // fetchEnds returns a shift's ends file, which says which rows failed. The file is needed because verification
