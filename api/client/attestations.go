@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"context"
 	"encoding/hex"
-	"encoding/json"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -27,18 +26,32 @@ import (
 )
 
 // fetchAttestations fetches a build's attestations. Until the context `patience` is done, it waits for the build
-// to appear in the log, and for workers to upload results that differ.
+// and its withdrawal to appear in the log, and for workers to upload results that differ.
 func fetchAttestations(ctx, patience context.Context, f *Farm, b *gavelv1.Build) (*gavelv1.AttestationsResponse, error) {
 	for {
 		answer, err := f.Farm().Attestations(ctx, &gavelv1.GetBuildRequest{Build: b.Id})
 		if err != nil {
 			return nil, fmt.Errorf("fetching the attestations: %w", refusal.Plain(err))
 		}
-		complete := len(answer.Attestations) >= expectedAttestations(b) && answer.Logged
+		complete := len(answer.Attestations) >= expectedAttestations(b) && answer.Logged && !lacksWithdrawal([]byte(answer.Status), b)
 		if complete || !retry.Pause(patience, evidenceEvery) {
 			return answer, nil
 		}
 	}
+}
+
+// lacksWithdrawal reports whether a build's result was withdrawn and a status list does not show that. Coordinators
+// sign a new list a moment after the withdrawal.
+func lacksWithdrawal(list []byte, b *gavelv1.Build) bool {
+	if len(b.WithdrawnBy) == 0 || len(b.Id) != len(build.ID{}) {
+		return false
+	}
+	s, err := evidence.ReadUnverifiedStatus(list)
+	if err != nil {
+		return true
+	}
+	_, _, listed := s.Withdrawn(build.ID(b.Id))
+	return !listed
 }
 
 // expectedAttestations returns how many attestations a build should have: one for each attempt whose result was
@@ -65,7 +78,7 @@ func saveAttestations(ctx, patience context.Context, f *Farm, b *gavelv1.Build) 
 
 // saveAttestationsTo fetches a build's attestations and writes them into dir, so that they can be verified without
 // the farm. Each attestation is saved as NAME.sigstore.json and NAME.pub. The log's files about the build are
-// saved too. A second call changes only the log proofs, which then refer to a newer checkpoint.
+// saved too. A second call replaces them, but keeps the status list if that is the newer one.
 func saveAttestationsTo(ctx, patience context.Context, f *Farm, b *gavelv1.Build, dir string) (*savedEvidence, error) {
 	out := &savedEvidence{bundles: []string{}}
 	got, err := fetchAttestations(ctx, patience, f, b)
@@ -99,7 +112,8 @@ func saveAttestationsTo(ctx, patience context.Context, f *Farm, b *gavelv1.Build
 		save(name+".pub", a.PublicKey)
 		out.bundles = append(out.bundles, filepath.Join(abs, name+dossier.BundleSuffix))
 	}
-	if saved, err := os.ReadFile(filepath.Join(abs, dossier.FileStatus)); err == nil && lacksNewestEvents([]byte(got.Status), saved) {
+	saved, unread := farmdir.ReadFile(filepath.Join(abs, dossier.FileStatus), evidence.MaxStatusBytes)
+	if unread == nil && isBehind(got, saved, f.Rosters().RecoveryID(f.Cluster())) {
 		got.Status = "" // another coordinator was ahead of this one, and a withdrawn result must not pass again
 	}
 	for name, content := range map[string]string{ // each is a separate file, so the order does not matter
@@ -118,18 +132,23 @@ func saveAttestationsTo(ctx, patience context.Context, f *Farm, b *gavelv1.Build
 	return out, nil
 }
 
-// lacksNewestEvents reports whether another status list has all events of a list, and more after them. It checks no
-// signatures, because gavel verify does that.
-func lacksNewestEvents(list, other []byte) bool {
-	var a, b struct {
-		Status evidence.Status `json:"status"`
-	}
-	if json.Unmarshal(list, &a) != nil || json.Unmarshal(other, &b) != nil || a.Status.Origin != b.Status.Origin {
+// isBehind reports whether the farm has signed a saved status list that has all events of the fetched list, and more
+// after them. recovery is the id of the farm's last recovery.
+func isBehind(got *gavelv1.AttestationsResponse, saved []byte, recovery build.ID) bool {
+	fetched, err := evidence.ReadUnverifiedStatus([]byte(got.Status))
+	if err != nil {
 		return false
 	}
-	same := func(x, y evidence.Event) bool { return x.Leaf == y.Leaf && bytes.Equal(x.Entry, y.Entry) }
-	n := len(a.Status.Events)
-	return n < len(b.Status.Events) && slices.EqualFunc(a.Status.Events, b.Status.Events[:n], same)
+	kept, err := evidence.ReadUnverifiedStatus(saved)
+	same := func(a, b evidence.Event) bool { return a.Leaf == b.Leaf && bytes.Equal(a.Entry, b.Entry) }
+	if n := len(fetched.Events); err != nil || n >= len(kept.Events) || !slices.EqualFunc(fetched.Events, kept.Events[:n], same) {
+		return false
+	}
+	genesis, err := dossier.ReadGenesis(got.Genesis)
+	if err == nil {
+		_, err = dossier.OpenFarm(&dossier.Trust{Genesis: genesis, Recoveries: []build.ID{recovery}}, saved)
+	}
+	return err == nil
 }
 
 // fetchEnds returns a shift's ends file, which says which rows failed. The file is needed because verification
