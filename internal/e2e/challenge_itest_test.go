@@ -119,7 +119,7 @@ func checkWithdrawn(t *testing.T, f *farmtest.Farm, old *client.Report, challeng
 	farmtest.Eventually(t, func() bool {
 		f.Cli(client.ExitDone, "status", old.Build) // fetches the new status list
 		list, err := os.ReadFile(filepath.Join(filepath.Dir(old.Summary), "status.json"))
-		return err == nil && strings.Contains(string(list), `"events":[{`)
+		return err == nil && strings.Contains(string(list), challenge)
 	}, "a status list with the withdrawal")
 	if said := f.Cli(client.ExitDone, "status", old.Build); !strings.Contains(said, "withdrawn later: challenge "+challenge) {
 		t.Errorf("gavel status prints %s", said)

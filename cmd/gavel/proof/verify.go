@@ -27,6 +27,7 @@ type verifySettings struct {
 	release string
 	build   string      // the whole id that the bundle must name, or empty
 	today   check.Today // of that build, if the farm answers
+	refuted string      // the challenge that has withdrawn its result, if the farm names one
 	verbose bool
 	asJSON  bool
 }
@@ -202,6 +203,9 @@ func (s *verifySettings) check(ctx context.Context, name string) (*proving.Bundl
 	}
 	if s.build != "" && report.Build != s.build && (report.Verified() || report.Build != "") {
 		report.Failures = append(report.Failures, fmt.Sprintf("the attestations are not of build %s: their summary names build %q", s.build, report.Build))
+	}
+	if s.refuted != "" && s.request.AsOf == "" && report.Verified() { // the status list is older than the withdrawal
+		report.Failures = append(report.Failures, fmt.Sprintf("the farm says that the result was withdrawn: challenge %s found another result", s.refuted))
 	}
 	before := len(report.Proven)
 	err = s.further.check(ctx, report)

@@ -33,7 +33,7 @@ func (s *verifySettings) verifyBuild(ctx context.Context, c *cobra.Command, id s
 	s.build = filepath.Base(filepath.Dir(s.request.Bundle)) // attestations are saved under their build's id
 	if n != nil {
 		defer n.Farm.Close()
-		s.today = n.Today()
+		s.today, s.refuted = n.Today(), n.Report.WithdrawnBy
 		if s.further != (further{}) { // --open and --source read a worker's attestation
 			if s.request.Bundle, err = n.Attestation(filepath.Dir(s.request.Bundle)); err != nil {
 				return err

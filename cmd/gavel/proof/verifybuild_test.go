@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
 
 	"gavel/internal/testkit/audittest"
@@ -11,17 +12,23 @@ import (
 	"gavel/verify/dossier"
 )
 
-func TestASummaryMustBeOfTheNamedBuild(t *testing.T) {
+// savedBuild returns the id of a build, and a request to check its output against its saved summary.
+func savedBuild(t *testing.T) ([32]byte, dossier.Request) {
 	f, dir := prooftest.New(t), t.TempDir()
 	id := f.Alone(audittest.Script{Validators: 2, Priced: true}, prooftest.Task{In: prooftest.Files{"in": "a"}, Out: prooftest.Files{"out": "b"}})
 	all := f.All()
-	for name, content := range map[string][]byte{dossier.FileSummary: all.Builds[0].Summary, dossier.FileGenesis: all.Genesis, "out": []byte("b")} {
+	for name, content := range map[string][]byte{dossier.FileSummary: all.Builds[0].Summary, dossier.FileGenesis: all.Genesis, dossier.FileStatus: all.Status, "out": []byte("b")} {
 		if err := os.WriteFile(filepath.Join(dir, name), content, 0o600); err != nil {
 			t.Fatal(err)
 		}
 	}
+	return id, dossier.Request{Bundle: filepath.Join(dir, dossier.FileSummary), File: filepath.Join(dir, "out")}
+}
+
+func TestASummaryMustBeOfTheNamedBuild(t *testing.T) {
+	id, request := savedBuild(t)
 	for named, want := range map[[32]byte]bool{id: true, {1}: false} {
-		s := verifySettings{build: fmt.Sprintf("%x", named), request: dossier.Request{Bundle: filepath.Join(dir, dossier.FileSummary), File: filepath.Join(dir, "out")}}
+		s := verifySettings{build: fmt.Sprintf("%x", named), request: request}
 		b, err := s.check(t.Context(), "out")
 		if err != nil {
 			t.Fatal(err)
@@ -29,5 +36,17 @@ func TestASummaryMustBeOfTheNamedBuild(t *testing.T) {
 		if b.Verified() != want {
 			t.Errorf("the summary of build %x, as that of %x, has the failures %q", id, named, b.Failures)
 		}
+	}
+}
+
+func TestAWithdrawalCountsBeforeTheStatusListHasIt(t *testing.T) {
+	id, request := savedBuild(t)
+	s := verifySettings{build: fmt.Sprintf("%x", id), refuted: "c4a1", request: request}
+	b, err := s.check(t.Context(), "out")
+	if err != nil {
+		t.Fatal(err)
+	}
+	if len(b.Failures) != 1 || !strings.Contains(b.Failures[0], "withdrawn: challenge c4a1") || b.Confirmed() {
+		t.Errorf("%s, with the failures %q", b.Headline(), b.Failures)
 	}
 }
