@@ -52,10 +52,44 @@ func (q *question) answerEvidence(in *gavelv1.EvidenceRequest, send func(*gavelv
 	}
 	last := &gavelv1.EvidenceResponse{}
 	q.Farm.FSM.Read(func(st *raftfsm.State) { last.Genesis = wire.Encode(st.Genesis()) })
-	if last.Status, err = q.Logged.ReadFile(evidence.StatusPath, evidence.MaxStatusBytes); unlessAbsent(err) != nil {
+	if last.Status, err = q.statusFor(order); err != nil {
 		return err
 	}
 	return send(last)
+}
+
+// statusFor returns the status list, when it has the withdrawals of these builds that the farm state has. A reader
+// trusts only the list, which is signed a moment after a withdrawal.
+func (q *question) statusFor(builds []build.ID) ([]byte, error) {
+	var awaited []build.ID
+	q.Farm.FSM.Read(func(st *raftfsm.State) {
+		for _, id := range builds {
+			if _, withdrawn := st.Withdrawn(id); withdrawn {
+				awaited = append(awaited, id)
+			}
+		}
+	})
+	ctx, cancel := q.forLog()
+	defer cancel()
+	for {
+		raw, err := q.Logged.ReadFile(evidence.StatusPath, evidence.MaxStatusBytes)
+		if len(awaited) == 0 || unlessAbsent(err) != nil {
+			return raw, unlessAbsent(err)
+		}
+		lacking := 0
+		if list, err := evidence.ReadUnverifiedStatus(raw); err == nil {
+			lacking = slices.IndexFunc(awaited, func(id build.ID) bool {
+				_, _, listed := list.Withdrawn(id)
+				return !listed
+			})
+		}
+		if lacking < 0 {
+			return raw, nil
+		}
+		if !retry.Pause(ctx, hopePause) {
+			return nil, status.Errorf(codes.Unavailable, "the result of build %x was withdrawn, and the status list does not show that yet: try again later", awaited[lacking][:6])
+		}
+	}
 }
 
 // resolve finds the runs that a request names, each once.

@@ -1,6 +1,7 @@
 package lineageindex
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -12,6 +13,9 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
 
 	"gavel/api/action"
 	"gavel/cas"
@@ -289,6 +293,31 @@ func TestAWithdrawalThatOnlyTheStatusListHas(t *testing.T) {
 	f.files[evidence.StatusPath], q = []byte("damaged"), s.ask(t.Context(), build.ID{1})
 	if q.now(old); q.failed == nil {
 		t.Error("a question is answered although the withdrawals are not known")
+	}
+}
+
+// With the list from before the withdrawal, a proof of the withdrawn result would pass.
+func TestEvidenceComesWithAListThatHasItsWithdrawals(t *testing.T) {
+	built, f := prooftest.New(t), newFakeFarm(t)
+	id := built.Alone(audittest.Script{Validators: 2, Priced: true}, prooftest.Task{Out: prooftest.Files{"a.o": "A"}})
+	f.files[evidence.StatusPath] = built.All().Status
+	must(built.World.Challenge(id, audittest.FindsOther))
+	fsm := must(raftfsm.New(built.World.Genesis))
+	if err := fsm.Restore(bytes.NewReader(built.World.Snapshot())); err != nil {
+		t.Fatal(err)
+	}
+	impatient, cancel := context.WithCancel(t.Context())
+	cancel()
+	q := New(Config{Logged: f, Farm: &service.Server{Config: service.Config{FSM: fsm}}}).ask(impatient, build.ID{1})
+	if _, err := q.statusFor([]build.ID{{2}, id}); status.Code(err) != codes.Unavailable {
+		t.Errorf("the list from before the withdrawal: %v", err)
+	}
+	if list, err := q.statusFor([]build.ID{{2}}); err != nil || !bytes.Equal(list, f.files[evidence.StatusPath]) {
+		t.Errorf("another build does not get that list: %v", err)
+	}
+	f.files[evidence.StatusPath] = built.All().Status
+	if list, err := q.statusFor([]build.ID{{2}, id}); err != nil || !bytes.Equal(list, f.files[evidence.StatusPath]) {
+		t.Errorf("the list with the withdrawal is not returned: %v", err)
 	}
 }
 
