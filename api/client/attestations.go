@@ -78,7 +78,7 @@ func saveAttestations(ctx, patience context.Context, f *Farm, b *gavelv1.Build) 
 
 // saveAttestationsTo fetches a build's attestations and writes them into dir, so that they can be verified without
 // the farm. Each attestation is saved as NAME.sigstore.json and NAME.pub. The log's files about the build are
-// saved too. A second call replaces them, but keeps the status list if that is the newer one.
+// saved too. A second call replaces them, but keeps the status list if it is genuine and has more events.
 func saveAttestationsTo(ctx, patience context.Context, f *Farm, b *gavelv1.Build, dir string) (*savedEvidence, error) {
 	out := &savedEvidence{bundles: []string{}}
 	got, err := fetchAttestations(ctx, patience, f, b)

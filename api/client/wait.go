@@ -129,5 +129,5 @@ func (f *Farm) Verify(ctx context.Context, r *Report, file string) (*dossier.Rep
 	if raw, err := hex.DecodeString(r.Build); err == nil {
 		copy(id[:], raw)
 	}
-	return (&check.Request{Request: request}).CheckBundle(ctx, remote.Today(&remote.Farm{Client: f.Client}, id))
+	return (&check.Request{Request: request, WithdrawnBy: r.WithdrawnBy}).CheckBundle(ctx, remote.Today(&remote.Farm{Client: f.Client}, id))
 }

@@ -197,15 +197,12 @@ func (s *verifySettings) verifyBundle(ctx context.Context, t *cli.Terminal, file
 
 // check reads the files and checks them. A file that cannot be read counts as wrong usage.
 func (s *verifySettings) check(ctx context.Context, name string) (*proving.Bundle, error) {
-	report, err := (&check.Request{Request: s.request}).CheckBundle(ctx, s.today)
+	report, err := (&check.Request{Request: s.request, WithdrawnBy: s.refuted}).CheckBundle(ctx, s.today)
 	if err != nil {
 		return nil, proving.Usage(err)
 	}
 	if s.build != "" && report.Build != s.build && (report.Verified() || report.Build != "") {
 		report.Failures = append(report.Failures, fmt.Sprintf("the attestations are not of build %s: their summary names build %q", s.build, report.Build))
-	}
-	if s.refuted != "" && s.request.AsOf == "" && report.Verified() { // the status list is older than the withdrawal
-		report.Failures = append(report.Failures, fmt.Sprintf("the farm says that the result was withdrawn: challenge %s found another result", s.refuted))
 	}
 	before := len(report.Proven)
 	err = s.further.check(ctx, report)

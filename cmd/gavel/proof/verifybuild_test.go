@@ -41,12 +41,14 @@ func TestASummaryMustBeOfTheNamedBuild(t *testing.T) {
 
 func TestAWithdrawalCountsBeforeTheStatusListHasIt(t *testing.T) {
 	id, request := savedBuild(t)
-	s := verifySettings{build: fmt.Sprintf("%x", id), refuted: "c4a1", request: request}
-	b, err := s.check(t.Context(), "out")
-	if err != nil {
-		t.Fatal(err)
-	}
-	if len(b.Failures) != 1 || !strings.Contains(b.Failures[0], "withdrawn: challenge c4a1") || b.Confirmed() {
-		t.Errorf("%s, with the failures %q", b.Headline(), b.Failures)
+	for _, request.AsOf = range []string{"", "2999-01-01"} {
+		s := verifySettings{build: fmt.Sprintf("%x", id), refuted: "c4a1", request: request}
+		b, err := s.check(t.Context(), "out")
+		if err != nil {
+			t.Fatal(err)
+		}
+		if len(b.Failures) != 1 || !strings.Contains(b.Failures[0], "withdrawn: challenge c4a1") || !b.Assurance.Withdrawn {
+			t.Errorf("as of %q: %s, with the failures %q", request.AsOf, b.Headline(), b.Failures)
+		}
 	}
 }

@@ -5,6 +5,7 @@ package check
 import (
 	"cmp"
 	"context"
+	"encoding/hex"
 	"errors"
 	"fmt"
 	"io"
@@ -30,6 +31,12 @@ func (r *Request) CheckBundle(ctx context.Context, today Today) (*dossier.Report
 	if err != nil {
 		return nil, err
 	}
+	if r.WithdrawnBy != "" && report.Verified() && !r.listsWithdrawal(report.Build) {
+		report.Failures = append(report.Failures, fmt.Sprintf("the farm says that the result was withdrawn: challenge %s found another result. The status list does not show that yet", r.WithdrawnBy))
+		if report.Assurance != nil {
+			report.Assurance.Withdrawn = true
+		}
+	}
 	b := &Bundle{Report: report}
 	if r.Alone || !b.open() {
 		return report, nil
@@ -44,6 +51,22 @@ func (r *Request) CheckBundle(ctx context.Context, today Today) (*dossier.Report
 		b.Failures = append(b.Failures, "--strict: "+b.Assurance.Lacks)
 	}
 	return report, nil
+}
+
+// listsWithdrawal reports whether the request's status list has the withdrawal of a build. If so, the bundle's check has
+// compared its date with AsOf.
+func (r *Request) listsWithdrawal(id string) bool {
+	o, err := r.optionsBelow(cmp.Or(r.With, filepath.Dir(r.Bundle)))
+	if err != nil {
+		return false
+	}
+	list, err := evidence.ReadUnverifiedStatus(o.Status)
+	raw, _ := hex.DecodeString(id)
+	if err != nil || len(raw) != len(evidence.ID{}) {
+		return false
+	}
+	_, _, listed := list.Withdrawn(evidence.ID(raw))
+	return listed
 }
 
 func (r *Request) checkBelow(ctx context.Context, b *Bundle, today Today) error {

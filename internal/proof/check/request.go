@@ -28,6 +28,8 @@ type Request struct {
 	Gathered *lineage.Proof
 	// Build, unless zero, is the build that must have the last step when the proof is gathered from a farm.
 	Build [32]byte
+	// WithdrawnBy is for CheckBundle: the challenge that has withdrawn the bundle's result, if the farm names one.
+	WithdrawnBy string
 	// Source is the path of a clone. Checkout stands in its place.
 	Source   string
 	Checkout *Checkout
