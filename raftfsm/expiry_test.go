@@ -166,7 +166,8 @@ func comeAndGo(t *testing.T, lane build.Lane, seed uint64, steps int) {
 		tokens = append(tokens, c.reusable(n, 2, o.stake))
 	}
 	before, came := c.records(), 0
-	for step := range steps {
+	const leastWorkers = 10 // some seeds need more steps for them
+	for step := 0; step < steps || came < leastWorkers && step < 10*steps; step++ {
 		w, v := c.rng.IntN(len(c.workers)), tokens[c.rng.IntN(len(tokens))]
 		m, ok := c.workerCommand(w)
 		switch p := c.rng.IntN(200); {
@@ -220,7 +221,7 @@ func comeAndGo(t *testing.T, lane build.Lane, seed uint64, steps int) {
 		c.tick(5000)
 		c.duties()
 	}
-	if c.same(); c.records() != before || came < 10 || c.state().builds.settlements == 0 {
+	if c.same(); c.records() != before || came < leastWorkers || c.state().builds.settlements == 0 {
 		t.Errorf("seed %d: after %d workers and %d builds the records are %s, want %s", seed, came, c.state().builds.settlements, c.records(), before)
 	}
 }
