@@ -9,6 +9,7 @@ import (
 
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/api/words"
+	"gavel/internal/protocol/overview"
 )
 
 // The reasons of a cause, besides Changed. gavelv1.Cause describes them.
@@ -106,10 +107,11 @@ func fileName(name string) string {
 
 // Example names an action in a list.
 func Example(a *gavelv1.ExplainedAction) string {
-	if a.Target == "" || a.Output == "" {
-		return cmp.Or(a.Target, a.Output, "an action")
+	output := overview.Name("", "", a.Output)
+	if a.Target == "" || output == "" {
+		return cmp.Or(a.Target, output, "an action")
 	}
-	return a.Target + " (" + path.Base(a.Output) + ")"
+	return a.Target + " (" + path.Base(output) + ")"
 }
 
 // quote keeps a value on one line, and shows where it ends.
