@@ -128,6 +128,11 @@ func checkWithdrawn(t *testing.T, f *farmtest.Farm, old *client.Report, challeng
 	verify(client.ExitFailed, challenge)
 	verify(client.ExitDone, "the result was withdrawn later", "--as-of", before.UTC().Format(time.RFC3339Nano))
 	verify(client.ExitFailed, "the result was withdrawn on", "--as-of", time.Now().Add(time.Hour).UTC().Format(time.RFC3339))
+	for want, flags := range map[int][]string{client.ExitFailed: nil, client.ExitDone: {"--as-of", before.UTC().Format(time.RFC3339Nano)}} {
+		if code, stdout, stderr := farmtest.Call(t.Context(), append([]string{"verify", old.Build, hello, "--farm", f.Dir}, flags...)...); code != want {
+			t.Errorf("gavel verify of the build's id %q: exit status %d, want %d: %s%s", flags, code, want, stdout, stderr)
+		}
+	}
 	if code, _, stderr := farmtest.Call(t.Context(), "download", old.Build, "--farm", f.Dir, "-o", filepath.Join(t.TempDir(), "again")); code != client.ExitFailed || !strings.Contains(stderr, "withdrawn later, because challenge "+challenge) {
 		t.Errorf("gavel download says nothing of it: %s", stderr)
 	}

@@ -31,7 +31,7 @@ func (r *Request) CheckBundle(ctx context.Context, today Today) (*dossier.Report
 	if err != nil {
 		return nil, err
 	}
-	if r.WithdrawnBy != "" && report.Verified() && !r.listsWithdrawal(report.Build) {
+	if r.WithdrawnBy != "" && report.Verified() && (r.AsOf == "" || !r.listsWithdrawal(report.Build)) {
 		report.Failures = append(report.Failures, fmt.Sprintf("the farm says that the result was withdrawn: challenge %s found another result. The status list does not show that yet", r.WithdrawnBy))
 		if report.Assurance != nil {
 			report.Assurance.Withdrawn = true
