@@ -191,8 +191,7 @@ func statusOf(err error) *status.Status {
 	switch {
 	case err == nil:
 		return nil
-	case cas.StoreFailed(err):
-	case errors.Is(err, api.ErrNoCluster), errors.Is(err, api.ErrOutcomeUnknown):
+	case cas.StoreFailed(err), errors.Is(err, api.ErrNoCluster), errors.Is(err, api.ErrOutcomeUnknown):
 		code = codes.Unavailable
 	case code != codes.Unknown:
 	case errors.Is(err, cas.ErrMalformed), errors.Is(err, cas.ErrTooLarge), errors.Is(err, action.ErrMalformed):

@@ -21,6 +21,9 @@ import (
 )
 
 func TestEveryErrorHasAStatusThatCanBeSent(t *testing.T) {
+	// The farm's client gives up with this code. To Bazel it means that the action has timed out.
+	givenUp := (&cas.StoreError{}).GRPCStatus().Proto()
+	givenUp.Code = int32(codes.DeadlineExceeded)
 	for _, c := range []struct {
 		err  error
 		want codes.Code
@@ -32,6 +35,7 @@ func TestEveryErrorHasAStatusThatCanBeSent(t *testing.T) {
 		{cas.NotFound(cas.Empty), codes.NotFound},
 		{&names.MissingError{Digests: []cas.Digest{cas.Empty}}, codes.FailedPrecondition},
 		{&cas.StoreError{}, codes.Unavailable},
+		{errors.Join(api.ErrNoCluster, status.ErrorProto(givenUp)), codes.Unavailable},
 		{api.ErrNoCluster, codes.Unavailable},
 		{context.Canceled, codes.Canceled},
 		{context.DeadlineExceeded, codes.DeadlineExceeded},
