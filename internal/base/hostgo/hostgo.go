@@ -1,0 +1,132 @@
+// Package hostgo finds the Go of this machine, which builds without an image get. It downloads
+// nothing, and no project's files influence the answer.
+package hostgo
+
+import (
+	"context"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+)
+
+// patience bounds one question to the go command. A snap takes some seconds at its first start.
+const patience = 10 * time.Second
+
+var root = sync.OnceValue(func() string { return find(patience) })
+
+// Root returns the machine's GOROOT without symbolic links, or "" if it has no Go. It is the first of:
+// $GOROOT, the Go that the command go in PATH runs, and the places of go.dev's archive and of
+// distributions. The answer does not change while the process lives.
+func Root() string { return root() }
+
+// First reports whether Root's bin must come before the directories of searchPath in a build's PATH.
+// That is so if the user has chosen a Go outside /usr, and another go in searchPath would hide it.
+func First(searchPath string) bool { return hidden(Root(), searchPath) }
+
+// Path returns the directories in which builds find programs, with their names on this machine.
+func Path(searchPath string) string {
+	switch bin := filepath.Join(Root(), "bin"); {
+	case Root() == "":
+		return searchPath
+	case First(searchPath):
+		return bin + ":" + searchPath
+	default:
+		return searchPath + ":" + bin
+	}
+}
+
+func hidden(root, searchPath string) bool {
+	if root == "" || strings.HasPrefix(root, "/usr/") {
+		return false
+	}
+	for _, dir := range filepath.SplitList(searchPath) {
+		if other, err := filepath.EvalSymlinks(filepath.Join(dir, "go")); err == nil {
+			return other != filepath.Join(root, "bin", "go")
+		}
+	}
+	return false
+}
+
+func find(patience time.Duration) string {
+	if dir := resolve(os.Getenv("GOROOT")); dir != "" {
+		return dir
+	}
+	if dir := ofCommand(patience); dir != "" {
+		return dir
+	}
+	distributed, _ := filepath.Glob("/usr/lib/go-*") // the pattern is constant and well-formed
+	slices.Reverse(distributed)
+	for _, place := range append([]string{"/usr/local/go", "/usr/lib/go"}, distributed...) {
+		if dir := resolve(place); dir != "" {
+			return dir
+		}
+	}
+	return ""
+}
+
+// resolve returns dir without links if it is a GOROOT, and otherwise "". A bin/go alone proves nothing:
+// with a launcher in ~/bin, builds would see the whole home.
+func resolve(dir string) string {
+	if dir == "" {
+		return ""
+	}
+	dir, err := filepath.EvalSymlinks(dir)
+	if err != nil {
+		return ""
+	}
+	for _, part := range []string{"bin/go", "pkg/tool"} {
+		if _, err := os.Stat(filepath.Join(dir, part)); err != nil {
+			return ""
+		}
+	}
+	return dir
+}
+
+// ofCommand returns the GOROOT behind the command go. It runs the command only if that is a launcher,
+// or may switch to another toolchain.
+func ofCommand(patience time.Duration) string {
+	command, err := exec.LookPath("go")
+	if err != nil {
+		return ""
+	}
+	if switches() {
+		if dir := ask(command, patience); dir != "" {
+			return dir
+		}
+	}
+	if file, err := filepath.EvalSymlinks(command); err == nil {
+		if dir := resolve(filepath.Dir(filepath.Dir(file))); dir != "" {
+			return dir
+		}
+	}
+	return ask(command, patience, "GOTOOLCHAIN=local")
+}
+
+// switches reports whether the environment or go env -w names a toolchain.
+func switches() bool {
+	if name := os.Getenv("GOTOOLCHAIN"); name != "" {
+		return strings.HasPrefix(name, "go")
+	}
+	file := os.Getenv("GOENV")
+	if dir, err := os.UserConfigDir(); file == "" && err == nil {
+		file = filepath.Join(dir, "go", "env")
+	}
+	settings, _ := os.ReadFile(file) // most users have none
+	return strings.Contains("\n"+string(settings), "\nGOTOOLCHAIN=go")
+}
+
+// ask returns the GOROOT that the command names, or "".
+func ask(command string, patience time.Duration, env ...string) string {
+	ctx, cancel := context.WithTimeout(context.Background(), patience)
+	defer cancel()
+	c := exec.CommandContext(ctx, command, "env", "GOROOT")
+	c.Dir, c.WaitDelay = "/", patience/10 // a launcher's child may hold the output open
+	c.Env = slices.Concat(os.Environ(), []string{"PWD=/", "GOROOT=", "GOFLAGS=-mod=mod", "GOWORK=off", "GOPROXY=off", "MISE_OFFLINE=1"}, env)
+	out, _ := c.Output() // a command that fails names no GOROOT
+	lines := strings.Split(strings.TrimSpace(string(out)), "\n")
+	return resolve(lines[len(lines)-1]) // a launcher may print a notice first
+}
