@@ -1,0 +1,44 @@
+// Package apparmor writes the AppArmor profile that lets gavel make user namespaces where
+// kernel.apparmor_restrict_unprivileged_userns is 1, as on Ubuntu 24.04. It loads nothing.
+//
+// The profile restricts nothing, and needs AppArmor 4. The native sandbox makes its namespaces in a
+// program that it starts from memory. No profile attaches to such a program, so it keeps gavel's.
+package apparmor
+
+import (
+	"crypto/sha256"
+	"fmt"
+	"strings"
+)
+
+// Packaged is where the package installs the program.
+const Packaged = "/usr/bin/gavel"
+
+// Name returns the name of a program's profile, and of its file in /etc/apparmor.d. Each path has its
+// own, because loading a profile replaces the one of the same name.
+func Name(program string) string {
+	if program == Packaged {
+		return "gavel"
+	}
+	sum := sha256.Sum256([]byte(program))
+	return fmt.Sprintf("gavel-%x", sum[:4])
+}
+
+// Profile returns the profile for the program at an absolute path without symbolic links.
+// The text has no single quote, so a shell takes it between two of them.
+func Profile(program string) string {
+	return fmt.Sprintf("abi <abi/4.0>,\nprofile %s \"%s\" flags=(unconfined) {\n  userns,\n}\n", Name(program), escape(program))
+}
+
+// escape writes each byte that could be part of a pattern, a variable or a quotation as an octal escape.
+func escape(path string) string {
+	var b strings.Builder
+	for _, c := range []byte(path) {
+		if 'a' <= c && c <= 'z' || 'A' <= c && c <= 'Z' || '0' <= c && c <= '9' || strings.IndexByte("/._- ", c) >= 0 {
+			b.WriteByte(c)
+		} else {
+			fmt.Fprintf(&b, `\%03o`, c)
+		}
+	}
+	return b.String()
+}
