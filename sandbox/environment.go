@@ -6,7 +6,7 @@ import (
 )
 
 // SearchPath is the PATH of every command. A runner whose root has tools in another
-// directory appends that directory, and never prepends it.
+// directory appends that directory. Only a Go that the machine's user has chosen may come first.
 const SearchPath = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
 
 // The fixed environment's values of LC_ALL and TZ.

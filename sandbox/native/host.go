@@ -6,10 +6,12 @@ import (
 	"io"
 	"io/fs"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"slices"
 	"strings"
+
+	"gavel/internal/base/hostgo"
+	"gavel/sandbox"
 )
 
 // hostDirs are the directories of the machine that HostRoot shows, besides /etc and GOROOT.
@@ -140,41 +142,28 @@ func copyFile(src, dst string) error {
 type goroot struct {
 	outside string // path on the machine; empty if there is none
 	inside  string
+	first   bool // it comes first in PATH, because another go would hide it
 }
 
 // shownGoroot is where the sandbox shows a GOROOT that is outside /usr. It is the same on
 // every machine, because compilers write paths into their output.
 const shownGoroot = "/opt/go"
 
-// findGoroot looks for Go in the usual places: $GOROOT, the go in PATH, and where go.dev's
-// archive and distributions install it, the newest version first.
-func findGoroot(getenv func(string) string) goroot {
-	candidates := []string{getenv("GOROOT")}
-	if p, err := exec.LookPath("go"); err == nil {
-		if p, err = filepath.EvalSymlinks(p); err == nil {
-			candidates = append(candidates, filepath.Dir(filepath.Dir(p)))
-		}
+// findGoroot returns the machine's Go.
+func findGoroot() goroot {
+	dir := hostgo.Root()
+	if dir == "" || strings.HasPrefix(dir, "/usr/") {
+		return goroot{outside: dir, inside: dir}
 	}
-	candidates = append(candidates, "/usr/local/go", "/usr/lib/go")
-	distributed, _ := filepath.Glob("/usr/lib/go-*") // the pattern is constant and well-formed
-	slices.Reverse(distributed)
-	for _, c := range append(candidates, distributed...) {
-		if c == "" {
-			continue
-		}
-		dir, err := filepath.EvalSymlinks(c)
-		if err != nil {
-			continue
-		}
-		if info, err := os.Stat(filepath.Join(dir, "bin", "go")); err != nil || info.IsDir() {
-			continue
-		}
-		if strings.HasPrefix(dir, "/usr/") {
-			return goroot{outside: dir, inside: dir}
-		}
-		return goroot{outside: dir, inside: shownGoroot}
+	return goroot{outside: dir, inside: shownGoroot, first: hostgo.First(sandbox.SearchPath)}
+}
+
+// environment returns the environment of a command in HostRoot.
+func (g goroot) environment(s sandbox.Spec) []string {
+	if g.first {
+		s.Env = append([]string{"PATH=" + g.inside + "/bin:" + sandbox.SearchPath}, s.Env...)
 	}
-	return goroot{}
+	return sandbox.Environment(s, g.pathTail()...)
 }
 
 // pathTail returns the directory of Go that HostRoot appends to PATH. It returns nothing if

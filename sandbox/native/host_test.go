@@ -6,6 +6,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"gavel/sandbox"
 )
 
 func TestFilteredEtcTellsNothing(t *testing.T) {
@@ -52,20 +54,14 @@ func TestFilteredEtcTellsNothing(t *testing.T) {
 	}
 }
 
-func TestGorootIsFoundWhereItIs(t *testing.T) {
-	root := filepath.Join(t.TempDir(), "sdk", "go")
-	if err := os.MkdirAll(filepath.Join(root, "bin"), 0o755); err != nil {
-		t.Fatal(err)
-	}
-	if err := os.WriteFile(filepath.Join(root, "bin", "go"), nil, 0o755); err != nil {
-		t.Fatal(err)
-	}
-	g := findGoroot(func(string) string { return root })
-	if g.outside != root || g.inside != shownGoroot || !slices.Equal(g.pathTail(), []string{"/opt/go/bin"}) {
-		t.Errorf("found %+v, PATH tail %q", g, g.pathTail())
-	}
-	// A wrong GOROOT does not hide another one.
-	if other := findGoroot(func(string) string { return "/no/such/go" }); other.outside == "/no/such/go" {
-		t.Errorf("found %+v", other)
+func TestAChosenGoComesFirstOnlyIfAnotherWouldHideIt(t *testing.T) {
+	for first, want := range map[bool]string{false: sandbox.SearchPath + ":/opt/go/bin", true: "/opt/go/bin:" + sandbox.SearchPath} {
+		g := goroot{outside: "/home/a/sdk", inside: shownGoroot, first: first}
+		if env := g.environment(sandbox.Spec{}); !slices.Contains(env, "PATH="+want) {
+			t.Errorf("first %v: %q", first, env)
+		}
+		if env := g.environment(sandbox.Spec{Env: []string{"PATH=/own"}}); !slices.Contains(env, "PATH=/own") {
+			t.Errorf("first %v: the build's own PATH is lost: %q", first, env)
+		}
 	}
 }

@@ -67,7 +67,7 @@ func (r *Runner) planFor(s sandbox.Spec, imageDir string, standing sandbox.Stand
 		p.User = v.UID // with a clock, the first process traces the command, and so must be the same user
 	}
 	if s.Root == sandbox.HostRoot {
-		p.Env = sandbox.Environment(s, r.goroot.pathTail()...)
+		p.Env = r.goroot.environment(s)
 	} else {
 		p.Env = sandbox.Environment(s)
 	}

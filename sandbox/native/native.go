@@ -88,7 +88,7 @@ const dirPrefix = "gavel-"
 // New starts a runner and builds one sandbox to try it. Its errors wrap ErrUnavailable and
 // say what the operator of the machine can do.
 func New(ctx context.Context, c Config) (*Runner, error) {
-	r := &Runner{config: c, goroot: findGoroot(os.Getenv)}
+	r := &Runner{config: c, goroot: findGoroot()}
 	r.rooms, _ = lru.New[roomKey, *room](maxRooms) // fails only without a size
 	if err := r.open(ctx, initBinary); err != nil {
 		return nil, errors.Join(err, r.release())

@@ -89,7 +89,7 @@ func contract(t *testing.T, whole bool, change func(*Runner)) {
 			return r
 		},
 		Root:            sandbox.HostRoot,
-		PathTail:        findGoroot(os.Getenv).pathTail(),
+		PathTail:        findGoroot().pathTail(),
 		ForeignRoot:     "sha256:" + strings.Repeat("0", 64),
 		ForeignRootSays: "start the worker with an image directory, or with --sandbox docker",
 		Leftovers:       func(t testing.TB) []string { return held(t, r) },

@@ -3,7 +3,6 @@
 package native
 
 import (
-	"os"
 	"strings"
 	"testing"
 
@@ -19,7 +18,7 @@ func TestContractWithoutCgroups(t *testing.T) {
 	sandboxtest.Contract(t, sandboxtest.Config{
 		New:             func(t testing.TB) sandbox.Runner { return withoutCgroups(t, Config{ScratchDir: t.TempDir()}) },
 		Root:            sandbox.HostRoot,
-		PathTail:        findGoroot(os.Getenv).pathTail(),
+		PathTail:        findGoroot().pathTail(),
 		ForeignRoot:     "sha256:" + strings.Repeat("0", 64),
 		ForeignRootSays: "start the worker with an image directory, or with --sandbox docker",
 		Leftovers:       func(t testing.TB) []string { return nil },

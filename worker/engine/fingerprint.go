@@ -16,6 +16,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"gavel/internal/base/hostgo"
 	"gavel/sandbox"
 )
 
@@ -124,10 +125,6 @@ var toolchain = [][]string{
 	{"ldd", "--version"}, {"cc", "--version"}, {"ld", "--version"}, {"make", "--version"}, {"go", "version"}, {"python3", "--version"},
 }
 
-// toolPath is where tools are looked for: the sandbox's PATH and the usual directories of
-// Go. The PATH of this process does not matter.
-const toolPath = sandbox.SearchPath + ":/usr/local/go/bin:/usr/lib/go/bin"
-
 // hostRoot describes the machine's own root. Missing tools are part of the description.
 func hostRoot(ctx context.Context) (string, error) {
 	var b strings.Builder
@@ -147,6 +144,7 @@ func hostRoot(ctx context.Context) (string, error) {
 func version(ctx context.Context, tool []string) string {
 	ctx, cancel := context.WithTimeout(ctx, toolPatience)
 	defer cancel()
+	toolPath := hostgo.Path(sandbox.SearchPath) // the PATH of builds, and not that of this process
 	for dir := range strings.SplitSeq(toolPath, ":") {
 		path := filepath.Join(dir, tool[0])
 		if info, err := os.Stat(path); err != nil || !info.Mode().IsRegular() {

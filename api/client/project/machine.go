@@ -8,12 +8,12 @@ import (
 	"slices"
 	"strings"
 
+	"gavel/internal/base/hostgo"
 	"gavel/sandbox"
 )
 
-// machinePath is where builds without an image find programs: the sandbox's PATH, and the usual
-// directories of Go.
-const machinePath = sandbox.SearchPath + ":/usr/local/go/bin:/usr/lib/go/bin"
+// machinePath returns where builds without an image find programs.
+func machinePath() string { return hostgo.Path(sandbox.SearchPath) }
 
 // flagsOfVersion are the arguments by which programs print their version, other than --version.
 var flagsOfVersion = map[string][]string{"go": {"version"}, "javac": {"-version"}, "mvn": {"-version"}}
@@ -58,11 +58,7 @@ func find(program string) string {
 		found, _ := filepath.Glob("/usr/lib/python3/dist-packages/" + program) // a constant pattern
 		return strings.Join(found, "")
 	}
-	dirs := strings.Split(machinePath, ":")
-	if at, err := exec.LookPath("go"); program == "go" && err == nil { // the sandbox shows the whole GOROOT, wherever it is
-		dirs = append([]string{filepath.Dir(at)}, dirs...)
-	}
-	for _, dir := range dirs {
+	for dir := range strings.SplitSeq(machinePath(), ":") {
 		at := filepath.Join(dir, program)
 		if info, err := os.Stat(at); err == nil && info.Mode().IsRegular() && info.Mode()&0o111 != 0 {
 			return at
@@ -88,7 +84,7 @@ func versionOf(ctx context.Context, t Tool, at string) string {
 	}
 	c := exec.CommandContext(ctx, at, args...)
 	c.Dir = "/"
-	c.Env = []string{"PATH=" + machinePath, "LC_ALL=C", "HOME=/nonexistent", "GOTOOLCHAIN=local"}
+	c.Env = []string{"PATH=" + machinePath(), "LC_ALL=C", "HOME=/nonexistent", "GOTOOLCHAIN=local"}
 	out, _ := c.CombinedOutput() // a program that fails has no version
 	return numbers.FindString(string(out))
 }
