@@ -24,6 +24,7 @@ func (s Scratch) MakeAhead(t Tree) error {
 	if err := errors.Join(
 		unix.Mount("", s.Dir, "", unix.MS_SHARED, ""), // so that the container's mount can be a slave of it
 		os.Mkdir(s.path(slotDir), 0o755),
+		os.Chmod(s.path(slotDir), 0o755), // independent of this process's umask
 		s.writeNames(t),
 	); err != nil {
 		return errors.Join(fmt.Errorf("preparing a scratch directory in advance: %w", err), s.Remove())

@@ -143,6 +143,7 @@ func (b bootstrap) run(ctx context.Context, tool, dir string, progress func(stri
 // completion is the shell script of complete; its arguments are the root and packages. No package
 // may start a service here. A few look at /proc when they are set up.
 const completion = `set -e
+umask 022
 root=$1
 shift
 mount -t proc proc "$root/proc"
@@ -244,7 +245,12 @@ func forgetMachine(dir string) error {
 		}
 	}
 	for _, name := range machineOwn.emptiedFiles {
-		if err := root.WriteFile(name, nil, 0o444); err != nil {
+		_, missing := root.Lstat(name)
+		err := root.WriteFile(name, nil, 0o444)
+		if err == nil && missing != nil {
+			err = root.Chmod(name, 0o444) // independent of this process's umask
+		}
+		if err != nil {
 			return err
 		}
 	}

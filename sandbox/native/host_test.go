@@ -7,6 +7,8 @@ import (
 	"strings"
 	"testing"
 
+	"golang.org/x/sys/unix"
+
 	"gavel/sandbox"
 )
 
@@ -62,6 +64,32 @@ func TestAChosenGoComesFirstOnlyIfAnotherWouldHideIt(t *testing.T) {
 		}
 		if env := g.environment(sandbox.Spec{Env: []string{"PATH=/own"}}); !slices.Contains(env, "PATH=/own") {
 			t.Errorf("first %v: the build's own PATH is lost: %q", first, env)
+		}
+	}
+}
+
+// With umask 027 root's sandbox once did not start, and a user's builds saw other modes in /etc.
+func TestTheWorkersUmaskChangesNothing(t *testing.T) {
+	inputs := t.TempDir()
+	if err := os.Chmod(inputs, 0o755); err != nil {
+		t.Fatal(err)
+	}
+	seen := func(mask int) string {
+		defer unix.Umask(unix.Umask(mask))
+		var log strings.Builder
+		res, err := newRunner(t).Run(t.Context(), sandbox.Spec{
+			Root: sandbox.HostRoot, InputDir: inputs, OutputDir: t.TempDir(), Log: &log, Network: true,
+			Argv: []string{"sh", "-ec", "umask; cat /etc/passwd /etc/resolv.conf; find /etc /build /tmp /sys /proc/cpuinfo ! -type l | sort | xargs stat -c '%n %a'"},
+		})
+		if err != nil || res.Status != sandbox.Exited || res.ExitCode != 0 {
+			t.Fatalf("umask %03o: %+v, %v: %s", mask, res, err, &log)
+		}
+		return log.String()
+	}
+	usual := seen(0o022)
+	for _, mask := range []int{0o027, 0o077, 0} {
+		if got := seen(mask); got != usual {
+			t.Errorf("with umask %03o a command sees\n%s\nand otherwise\n%s", mask, got, usual)
 		}
 	}
 }

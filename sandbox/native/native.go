@@ -12,6 +12,7 @@ import (
 	"encoding/hex"
 	"errors"
 	"fmt"
+	"io/fs"
 	"os"
 	"path/filepath"
 	"slices"
@@ -187,7 +188,23 @@ func (r *Runner) makeDir() error {
 			return err
 		}
 	}
-	return nil
+	return makeReadable(r.etcDir(), filepath.Join(r.dir, resolvConf), filepath.Join(r.dir, "empty"))
+}
+
+// makeReadable gives all files and directories at and below paths their usual modes, whatever the umask was.
+func makeReadable(paths ...string) (err error) {
+	for _, path := range paths {
+		err = errors.Join(err, filepath.WalkDir(path, func(p string, e fs.DirEntry, err error) error {
+			switch {
+			case err != nil || e.Type()&fs.ModeSymlink != 0:
+				return err
+			case e.IsDir():
+				return os.Chmod(p, 0o755)
+			}
+			return os.Chmod(p, 0o644)
+		}))
+	}
+	return err
 }
 
 func (r *Runner) etcDir() string { return filepath.Join(r.dir, "etc") }

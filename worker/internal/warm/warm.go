@@ -134,7 +134,7 @@ func (c *Cache) mount(ctx context.Context) error {
 		return err
 	}
 	for i := range c.Dirs {
-		err = errors.Join(err, os.Mkdir(c.dir(i), 0o755), os.Chown(c.dir(i), c.store.user, c.store.user))
+		err = errors.Join(err, os.Mkdir(c.dir(i), 0o755), os.Chmod(c.dir(i), 0o755), os.Chown(c.dir(i), c.store.user, c.store.user))
 	}
 	return err
 }

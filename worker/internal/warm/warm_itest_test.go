@@ -5,6 +5,7 @@ package warm
 import (
 	"errors"
 	"os"
+	"syscall"
 	"testing"
 )
 
@@ -13,11 +14,15 @@ func TestCachesAreApartAndBounded(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+	defer syscall.Umask(syscall.Umask(0o077))
 	// use writes a file into an owner's cache, and says whether one was there.
 	use := func(owner string, bytes int) (had bool, _ error) {
 		c, err := s.Take(t.Context(), Key{Owner: owner, Dirs: []string{"c"}, Bytes: 16 << 20})
 		if err != nil {
 			t.Fatal(err)
+		}
+		if info, err := os.Stat(c.dir(0)); err != nil || info.Mode().Perm() != 0o755 {
+			t.Errorf("the worker's umask shows in a cache: %v, %v", info, err)
 		}
 		_, absent := os.Stat(c.dir(0) + "/file")
 		return absent == nil, errors.Join(os.WriteFile(c.dir(0)+"/file", make([]byte, bytes), 0o644), c.Keep(t.Context()))
