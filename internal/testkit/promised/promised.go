@@ -13,7 +13,7 @@ import (
 )
 
 // releases are the commits whose offers every later one keeps.
-var releases = []string{"4ff4668", "c4bcb39", "beabdd49"}
+var releases = []string{"4ff4668", "c4bcb39", "beabdd49", "0b7fcf57"}
 
 var listAs = flag.String("list-as", "", "write the listings of this checkout as testdata/released/`NAME`-*.txt, and compare nothing")
 
