@@ -1,0 +1,137 @@
+// Package procmem measures the memory of a command's processes where no cgroup does. A page that
+// several of them share counts once, and programs and other files on disk do not count. It only reads
+// /proc, and is small enough for the first processes of sandboxes.
+package procmem
+
+import (
+	"os"
+	"strconv"
+	"strings"
+	"time"
+
+	"golang.org/x/sys/unix"
+)
+
+const (
+	// A walk through all pages takes some 10 ms for each GiB that a process maps. The next one waits
+	// restFactor times as long, but at most maxRest. So walks take about a fifth of one processor.
+	restFactor = 4
+	maxRest    = time.Second
+	// maxWalks bounds the walks of one poll, so that processes that keep ending cannot put off its answer.
+	maxWalks = 6
+)
+
+// Meter polls one command. Its zero value is ready, and it is not safe for concurrent use.
+type Meter struct {
+	restUntil time.Time
+}
+
+// Exceeds reports whether the processes hold more than limitBytes. Processes that have ended count as
+// nothing. fileBytes is what the command holds in files in memory. It counts too, but not again where
+// a process maps such a file.
+func (m *Meter) Exceeds(pids []int, fileBytes, limitBytes int64) bool {
+	var all, largest int64
+	for _, pid := range pids {
+		_, own, shared := resident(pid)
+		all, largest = all+own+shared, max(largest, own)
+	}
+	switch {
+	case all+fileBytes <= limitBytes:
+		return false
+	case largest+fileBytes > limitBytes:
+		return true
+	case time.Now().Before(m.restUntil):
+		return false
+	}
+	began := time.Now()
+	defer func() { m.restUntil = time.Now().Add(min(restFactor*time.Since(began), maxRest)) }()
+	// A process that ends during a walk leaves its share to the others, so the share may count twice.
+	// The next walk shows whether one has ended.
+	for i, before := 0, -1; i < maxWalks; i++ {
+		own, mapped, alive := walk(pids)
+		if own+max(fileBytes, mapped) <= limitBytes {
+			return false
+		}
+		if alive == before {
+			break
+		}
+		before = alive
+	}
+	return true
+}
+
+// resident returns all that a process has in memory: its own pages, including those that it shares with
+// its forks, and those of files and shared memory. dir describes that memory, and is "" if the process has ended.
+func resident(pid int) (dir string, own, shared int64) {
+	dir = "/proc/" + strconv.Itoa(pid)
+	if own, shared, ok := statm(dir); ok {
+		return dir, own, shared
+	}
+	threads, _ := os.ReadDir(dir + "/task") // the first thread may have ended alone
+	for _, t := range threads {
+		if own, shared, ok := statm(dir + "/task/" + t.Name()); ok {
+			return dir + "/task/" + t.Name(), own, shared
+		}
+	}
+	return "", 0, 0
+}
+
+func statm(dir string) (own, shared int64, ok bool) {
+	f := strings.Fields(read(dir + "/statm"))
+	if len(f) < 3 || f[0] == "0" {
+		return 0, 0, false
+	}
+	all, _ := strconv.ParseInt(f[1], 10, 64)
+	shared, _ = strconv.ParseInt(f[2], 10, 64)
+	page := int64(os.Getpagesize())
+	return max(all-shared, 0) * page, shared * page, true
+}
+
+// walk adds up each process's share of its own pages and of shared memory. A process can refuse to be
+// examined, without privileges. All its pages then count, as if it shared none.
+func walk(pids []int) (own, mapped int64, alive int) {
+	for _, pid := range pids {
+		dir, _, _ := resident(pid)
+		if dir == "" {
+			continue
+		}
+		alive++
+		if parent, _ := field(read(dir+"/status"), "PPid:"); sameMemory(pid, int(parent)) {
+			continue
+		}
+		text, prefix := read(dir+"/smaps_rollup"), "Pss_"
+		if _, ok := field(text, "Pss_Anon:"); !ok {
+			text, prefix = read(dir+"/status"), "Rss"
+		}
+		anonKiB, _ := field(text, prefix+"Anon:")
+		shmemKiB, _ := field(text, prefix+"Shmem:")
+		own, mapped = own+anonKiB<<10, mapped+shmemKiB<<10
+	}
+	return own, mapped, alive
+}
+
+// sameMemory reports whether a child runs in its parent's memory, as it does between vfork and exec.
+// Each of the two then shows all of it.
+func sameMemory(child, parent int) bool {
+	const kcmpVM = 1 // linux/kcmp.h
+	order, _, errno := unix.Syscall6(unix.SYS_KCMP, uintptr(child), uintptr(parent), kcmpVM, 0, 0, 0)
+	if errno != 0 || order != 0 {
+		return false
+	}
+	_, _, ok := statm("/proc/" + strconv.Itoa(parent)) // two first threads that have ended are equal too
+	return ok
+}
+
+// field returns the number behind a key that begins a line other than the first.
+func field(text, key string) (n int64, ok bool) {
+	_, rest, ok := strings.Cut(text, "\n"+key)
+	line, _, _ := strings.Cut(rest, "\n")
+	n, _ = strconv.ParseInt(strings.TrimSpace(strings.TrimSuffix(line, "kB")), 10, 64)
+	return n, ok
+}
+
+// read returns "" if the process has ended or refuses.
+func read(path string) string {
+	b, _ := os.ReadFile(path)
+	return string(b)
+}
