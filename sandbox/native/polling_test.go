@@ -7,6 +7,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strconv"
+	"syscall"
 	"testing"
 	"time"
 	"unsafe"
@@ -123,12 +124,45 @@ func mapOutput() ([]byte, error) {
 
 const heldBytes = 128 << 20
 
+// vfork fills memory, and starts a child that runs in it without ever calling exec.
+func vfork() ([]byte, error) {
+	b, err := unix.Mmap(-1, 0, heldBytes, unix.PROT_READ|unix.PROT_WRITE, unix.MAP_PRIVATE|unix.MAP_ANON|unix.MAP_POPULATE)
+	if err == nil {
+		cloneAndWait(unix.CLONE_VM | unix.CLONE_VFORK)
+	}
+	return b, err
+}
+
+// forks fills memory, and starts four children that share it.
+func forks() ([]byte, error) {
+	_, err := unix.Mmap(-1, 0, heldBytes, unix.PROT_READ|unix.PROT_WRITE, unix.MAP_PRIVATE|unix.MAP_ANON|unix.MAP_POPULATE)
+	for range 4 {
+		cloneAndWait(0)
+	}
+	return nil, err
+}
+
+// cloneAndWait starts a child, which has no Go runtime and waits until it is killed.
+//
+//go:nosplit
+//go:norace
+func cloneAndWait(flags uintptr) {
+	if pid, _, _ := syscall.RawSyscall6(unix.SYS_CLONE, flags|uintptr(unix.SIGCHLD), 0, 0, 0, 0, 0); pid == 0 {
+		for {
+			syscall.RawSyscall6(unix.SYS_PPOLL, 0, 0, 0, 0, 0, 0)
+		}
+	}
+}
+
+// once are kinds of memory that show in several places.
+var once = map[string]func() ([]byte, error){"output": mapOutput, "forks": forks, "vfork": vfork}
+
 func beHolder(kind string) {
 	fill := kinds[kind]
 	if take := unmapped[kind]; take != nil {
 		fill = func() ([]byte, error) { return nil, take(heldBytes) }
 	} else if fill == nil {
-		fill = mapOutput
+		fill = once[kind]
 	}
 	b, err := fill()
 	if err == nil {
@@ -201,12 +235,14 @@ func TestSharedMemoryCounts(t *testing.T) {
 	}
 }
 
-// Outputs that a program maps are in memory only once, and must count only once.
-func TestMappedOutputsCountOnce(t *testing.T) {
+// Outputs that a program maps, and pages that it shares with its children, are in memory only once.
+func TestSharedPagesCountOnce(t *testing.T) {
 	part.Slow(t)
 	r := withoutCgroups(t, Config{ScratchDir: t.TempDir()})
 	defer r.Close()
-	if res := hold(t, r, "output", heldBytes*3/2, 2000); res.Status != sandbox.Timeout {
-		t.Errorf("%+v", res)
+	for kind := range once {
+		if res := hold(t, r, kind, heldBytes*3/2, 2000); res.Status != sandbox.Timeout {
+			t.Errorf("%s: %+v", kind, res)
+		}
 	}
 }

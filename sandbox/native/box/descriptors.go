@@ -3,6 +3,7 @@ package box
 import (
 	"math"
 	"os"
+	"strconv"
 
 	"golang.org/x/sys/unix"
 )
@@ -23,7 +24,7 @@ const lookedAt = 2048
 // descriptors, that takes several polls.
 type descriptors struct {
 	nameless uint64                 // device number of the file system of files without a name
-	rest     []string               // processes that this round has not examined yet
+	rest     []int                  // processes that this round has not examined yet
 	seen     map[openFile]heldBytes // what this round has found
 	round    heldBytes              // sum of seen
 	last     heldBytes              // result of the previous round
@@ -47,7 +48,7 @@ func newDescriptors() *descriptors {
 
 // held returns how much the descriptors of pids hold, as far as is known. Each file counts
 // once, even if several processes have it open.
-func (d *descriptors) held(pids []string) (files, buffers uint64) {
+func (d *descriptors) held(pids []int) (files, buffers uint64) {
 	if len(d.rest) == 0 {
 		d.last, d.round, d.seen, d.rest = d.round, heldBytes{}, map[openFile]heldBytes{}, pids
 	}
@@ -62,8 +63,8 @@ func (d *descriptors) held(pids []string) (files, buffers uint64) {
 
 // process examines one process and returns how many descriptors it has, or 1 if it is gone
 // or cannot be examined.
-func (d *descriptors) process(pid string) int {
-	dir, err := os.Open("/proc/" + pid + "/fd")
+func (d *descriptors) process(pid int) int {
+	dir, err := os.Open("/proc/" + strconv.Itoa(pid) + "/fd")
 	if err != nil {
 		return 1
 	}

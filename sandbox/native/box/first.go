@@ -58,7 +58,7 @@ func runBox() {
 	// With its own clock, the command gets the filter from its launcher, because this
 	// process has to trace it.
 	if err = dropPrivileges(kept); err == nil && !plan.Clock {
-		err = filter()
+		err = filter(plan.PollBytes > 0)
 	}
 	if err != nil {
 		exit(failure(err))

@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"gavel/sandbox/internal/procmem"
 )
 
 // pollInterval is how long a command may exceed its memory limit if there are no cgroups.
@@ -22,6 +24,7 @@ func watchMemory(p *Plan) {
 	if st := new(unix.Statfs_t); unix.Statfs("/tmp", st) != nil || st.Type == unix.TMPFS_MAGIC { // otherwise both are on disk
 		inMemory = append(inMemory, p.WorkRoot, "/tmp")
 	}
+	var meter procmem.Meter
 	for range time.Tick(pollInterval) {
 		pids, err := processes()
 		if err != nil {
@@ -33,74 +36,25 @@ func watchMemory(p *Plan) {
 			files += writtenBytes(dir)
 		}
 		buffers += messageBytes()
-		var own, shared uint64
-		for _, pid := range pids {
-			o, s := residentBytes(pid)
-			own, shared = own+o, shared+s
-		}
-		if own+files+shared+buffers <= p.PollBytes {
-			continue
-		}
-		// Most shared memory is programs, which do not count. Shared mappings without a
-		// file are only found by a slow walk through each process's pages. That walk also
-		// counts mapped files again, so the larger of both numbers counts.
-		var mapped uint64
-		for _, pid := range pids {
-			mapped += mappedBytes(pid)
-		}
-		if own+max(files, mapped)+buffers > p.PollBytes {
+		if meter.Exceeds(pids, int64(files), int64(p.PollBytes)-int64(buffers)) {
 			exit(Report{Kind: MemoryOver})
 		}
 	}
 }
 
-// processes lists all processes but this one, by their names in /proc.
-func processes() ([]string, error) {
+// processes lists all processes but this one.
+func processes() ([]int, error) {
 	entries, err := os.ReadDir("/proc")
 	if err != nil {
 		return nil, err
 	}
-	var pids []string
+	var pids []int
 	for _, e := range entries {
-		if _, err := strconv.Atoi(e.Name()); err == nil && e.Name() != "1" {
-			pids = append(pids, e.Name())
+		if pid, err := strconv.Atoi(e.Name()); err == nil && pid != 1 {
+			pids = append(pids, pid)
 		}
 	}
 	return pids, nil
-}
-
-// residentBytes returns how much a process has in memory: its own, and what it shares with
-// other processes or the page cache. It returns 0 if the process has ended.
-func residentBytes(pid string) (own, shared uint64) {
-	b, err := os.ReadFile("/proc/" + pid + "/statm")
-	if err != nil {
-		return 0, 0
-	}
-	if f := strings.Fields(string(b)); len(f) > 2 {
-		resident, _ := strconv.ParseUint(f[1], 10, 64)
-		shared, _ = strconv.ParseUint(f[2], 10, 64)
-		shared = min(shared, resident)
-		own = resident - shared
-	}
-	page := uint64(os.Getpagesize())
-	return own * page, shared * page
-}
-
-// mappedBytes returns a process's part of the shared memory that it maps. If the process
-// cannot be examined, which it can arrange without privileges, everything that it shares
-// counts.
-func mappedBytes(pid string) uint64 {
-	b, err := os.ReadFile("/proc/" + pid + "/smaps_rollup")
-	if err == nil {
-		for line := range strings.Lines(string(b)) {
-			if rest, ok := strings.CutPrefix(line, "Pss_Shmem:"); ok {
-				kilobytes, _ := strconv.ParseUint(strings.TrimSpace(strings.TrimSuffix(strings.TrimSpace(rest), "kB")), 10, 64)
-				return kilobytes << 10
-			}
-		}
-	}
-	_, shared := residentBytes(pid)
-	return shared
 }
 
 // FileBytes is how much memory a file of a tmpfs takes besides its content, in the tmpfs

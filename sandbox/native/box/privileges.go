@@ -39,9 +39,13 @@ func dropPrivileges(kept uint32) error {
 }
 
 // filter blocks the system calls that package seccomp does not allow, for every thread of
-// this process.
-func filter() error {
-	if _, errno := install(seccomp.Program(), unix.SECCOMP_FILTER_FLAG_TSYNC); errno != 0 {
+// this process. If memory is polled, only this thread and its command get the filter, because the poll calls kcmp.
+func filter(polled bool) error {
+	flags := uintptr(unix.SECCOMP_FILTER_FLAG_TSYNC)
+	if polled {
+		flags = 0
+	}
+	if _, errno := install(seccomp.Program(), flags); errno != 0 {
 		return &setupError{"filtering system calls", errno}
 	}
 	return nil
