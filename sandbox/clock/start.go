@@ -184,7 +184,7 @@ func launcherFailure(at stage, errno unix.Errno, err error) error {
 	if err == nil { // this was output of the Go runtime as it ended
 		err = unix.EPROTO
 	}
-	return &SetupError{"waiting for the launcher's report (a limit on processes or memory may have ended it)", err}
+	return &SetupError{"waiting for the launcher's report", err}
 }
 
 // hear receives a message of the launcher. fd is -1 if the message carried no descriptor.

@@ -7,6 +7,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strconv"
+	"strings"
 	"syscall"
 	"testing"
 	"time"
@@ -243,6 +244,24 @@ func TestSharedPagesCountOnce(t *testing.T) {
 	for kind := range once {
 		if res := hold(t, r, kind, heldBytes*3/2, 2000); res.Status != sandbox.Timeout {
 			t.Errorf("%s: %+v", kind, res)
+		}
+	}
+}
+
+// Any failure after many short processes was once blamed on their limit.
+func TestAPolledLimitOfProcessesIsNamedOnlyIfReached(t *testing.T) {
+	r := withoutCgroups(t, Config{ScratchDir: t.TempDir()})
+	defer r.Close()
+	for script, reached := range map[string]bool{
+		"i=0; while [ $i -lt 100 ]; do (:); i=$((i+1)); done; exit 1":                false,
+		"i=0; while [ $i -lt 12 ]; do sleep 1000 & i=$((i+1)); done; exit 1":         false,
+		"i=0; while [ $i -lt 100 ]; do sleep 1000 & i=$((i+1)); done; echo too many": true,
+	} {
+		res, err := r.Run(t.Context(), sandbox.Spec{
+			Root: sandbox.HostRoot, Argv: []string{"sh", "-c", script}, InputDir: t.TempDir(), OutputDir: t.TempDir(), Limits: sandbox.Limits{Pids: 20},
+		})
+		if err != nil || res.ExitCode == 0 || strings.Contains(res.Detail, "the command reached its limit of 20 processes") != reached || !reached && res.Detail != "" {
+			t.Errorf("%s: %+v, %v", script, res, err)
 		}
 	}
 }

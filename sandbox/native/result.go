@@ -23,11 +23,8 @@ func (c *command) result(ctx context.Context, s sandbox.Spec, log *sandbox.Cappe
 	if err := c.judge(&res, s, log); err != nil {
 		return sandbox.Result{}, err
 	}
-	switch {
-	case c.refused:
+	if c.refused || c.end != nil && c.end.Code != 0 && c.end.Begun >= c.tasks {
 		res.Note(reached.Pids(s.Limits.Pids))
-	case c.end != nil && c.end.Code != 0 && c.end.Begun >= c.tasks: // nothing counts what RLIMIT_NPROC refuses
-		res.Note(reached.MaybePids(s.Limits.Pids))
 	}
 	if c.end != nil && c.end.Full {
 		res.Note(reached.Disk(s.Limits.DiskBytes))

@@ -124,6 +124,14 @@ func limits(t *testing.T, h *harness) {
 			t.Errorf("still alive: %d processes", len(left))
 		}
 	})
+	t.Run("none reached", func(t *testing.T) {
+		s := h.spec(t, "i=0; while [ $i -lt 100 ]; do (:); i=$((i+1)); done; dd if=/dev/zero of=big bs=65536 count=254 && exit 7", nil)
+		s.Limits.Pids, s.Limits.DiskBytes = 20, 16<<20
+		o := h.run(t, s)
+		if o.want(t, sandbox.Exited, 7); strings.Contains(o.Detail, "limit") {
+			t.Errorf("a command that failed by itself is told: %s", o.Detail)
+		}
+	})
 	t.Run("fork bomb", func(t *testing.T) {
 		s := h.spec(t, "f() { f | f & }; f; sleep 100", nil)
 		s.Limits.Pids, s.Limits.TimeMillis = 64, 1000

@@ -123,7 +123,7 @@ func (p *Plan) run() Report {
 		if r, err = p.start(); err == nil {
 			r.CPU, r.Full = cpus.ChildrenNanos()-before, reached.Full(p.WorkRoot)
 			if p.PollBytes > 0 {
-				r.Begun = numbers.used()
+				r.Begun = peakTasks()
 			}
 			return r
 		}

@@ -30,6 +30,7 @@ func watchMemory(p *Plan) {
 		if err != nil {
 			exit(Report{Kind: SetupFailed, Text: "watching memory: " + err.Error()})
 		}
+		mostTasks.Store(max(mostTasks.Load(), tasks(pids)))
 		files, buffers := open.held(pids)
 		files += segmentBytes()
 		for _, dir := range inMemory {

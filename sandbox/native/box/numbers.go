@@ -1,10 +1,7 @@
 package box
 
 import (
-	"os"
-	"runtime"
 	"strconv"
-	"strings"
 
 	"golang.org/x/sys/unix"
 )
@@ -38,17 +35,4 @@ func (l *lastNumber) restart() {
 	if _, err := unix.Pwrite(int(*l), []byte(strconv.Itoa(beforeCommand)), 0); err != nil {
 		*l = -1
 	}
-}
-
-// used returns how many numbers the command and this process's threads were given. RLIMIT_NPROC counts both, and
-// the number of these threads varies. The last number ends /proc/loadavg.
-func (l *lastNumber) used() int64 {
-	b, _ := os.ReadFile("/proc/loadavg") // without it the count is 0
-	text := strings.TrimSpace(string(b))
-	last := int64(number(text[strings.LastIndexByte(text, ' ')+1:]))
-	if l.known() {
-		threads, _ := runtime.ThreadCreateProfile(nil)
-		last += int64(threads) - beforeCommand
-	}
-	return max(0, last)
 }

@@ -28,7 +28,7 @@ type Report struct {
 	CPU   int64
 	Kept  bool
 	Full  bool  // the command left no room for files
-	Begun int64 // how many processes and threads it and the box started in all; only with Plan.PollBytes
+	Begun int64 // the most processes and threads that it and the box had at once; only with Plan.PollBytes
 	Text  string
 }
 

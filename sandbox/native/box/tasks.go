@@ -1,0 +1,32 @@
+package box
+
+import (
+	"strconv"
+	"sync/atomic"
+
+	"golang.org/x/sys/unix"
+)
+
+// mostTasks is the most processes and threads that a poll has seen at once. Nothing counts what RLIMIT_NPROC
+// refuses, so only this shows that a command has reached that limit. It misses a peak between two polls.
+var mostTasks atomic.Int64
+
+// tasks counts the threads of these processes and of this one. Processes that are not reaped yet count too.
+func tasks(pids []int) int64 {
+	const ownLinks = 2 // a directory of threads has one more link for each
+	n := max(int64(ownThreads.count())-ownLinks, 0)
+	for _, pid := range pids {
+		var st unix.Stat_t
+		if unix.Stat("/proc/"+strconv.Itoa(pid)+"/task", &st) == nil {
+			n += max(int64(st.Nlink)-ownLinks, 0)
+		}
+	}
+	return n
+}
+
+// peakTasks returns the most processes and threads that were there at once. Call it when the command has just been
+// reaped. A shell ends as soon as it cannot fork, so the command itself and what it has left count too.
+func peakTasks() int64 {
+	left, _ := processes() // without the list, the polls decide
+	return max(mostTasks.Load(), tasks(left)+1)
+}
