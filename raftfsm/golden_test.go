@@ -4,7 +4,9 @@ import (
 	"fmt"
 	"testing"
 
+	"gavel/raftfsm/auction"
 	"gavel/raftfsm/build"
+	"gavel/raftfsm/escrow"
 )
 
 // A release must make of an old log the state that earlier releases made of it: else
@@ -49,4 +51,56 @@ func TestRules9ReachTheReleasedStates(t *testing.T) {
 			t.Errorf("%v: the state hash is %x, want %s", lane, hash, want)
 		}
 	}
+}
+
+// Rules 10 are released. These hashes come from the state machine of that release, 0b7fcf57.
+func TestRules10ReachTheReleasedStates(t *testing.T) {
+	for lane, want := range map[build.Lane]string{
+		build.LaneSpot:  "c60177efe65777b0f25c4b184a216211450139df6d66f5bbb45d98b9f33f277f",
+		build.LaneHouse: "ff8dd1170bb85b590bcf5a0ff8ee0e5a8739c54fe7c9fbb4e2f990f158fe6e36",
+	} {
+		f := newChaosUnder(t, build.RulesTolerant, lane, lane != build.LaneHouse, 18, 1)
+		f.promise = true
+		done := map[build.Type]int{}
+		for f.applied < 12_000 {
+			if f.step(); f.rng.IntN(8) == 0 {
+				if m := f.ofRules10(); f.send(m)[0].Code == build.Done {
+					done[m.Type]++
+				}
+			}
+		}
+		if len(done) != 5 {
+			t.Errorf("%v: the farm took only these commands of rules 10: %v", lane, done)
+		}
+		if _, hash := f.replicas[0].Applied(); fmt.Sprintf("%x", hash) != want {
+			t.Errorf("%v: the state hash is %x, want %s", lane, hash, want)
+		}
+	}
+}
+
+// ofRules10 returns a random command that rules 10 have brought, or that they treat in a new way.
+func (c *chaos) ofRules10() build.Command {
+	n := c.rng.IntN(12)
+	switch c.rng.IntN(8) {
+	case 0:
+		return c.command(key("coordinator", n%3), build.TypeRetain, &build.Retain{Keys: build.Periods{int64(n) * 3_600_000}})
+	case 1:
+		fee := escrow.Credits(n) * credit / 20
+		return c.command(c.admin, build.TypeSetPool, &build.SetPool{Name: c.anyPool().Name, Default: n%2 == 0,
+			Prices: build.Prices{Set: c.lane != build.LaneHouse, AuctioneerFee: fee / 10, ValidatorFee: fee, UploadFee: fee / 10}})
+	case 2:
+		return c.timeoutCommand(int64(2+n) * 1_000)
+	case 3:
+		k := c.workers[n%3]
+		w, _ := c.state().Worker(build.AccountID(k))
+		return c.command(k, build.TypeRegister, &build.Register{Key: k, Name: w.Name, Pool: w.Pool, Operator: w.Operator, Machine: w.Machine,
+			Class: []string{w.Class, "linux/amd64", "linux/amd64/v3/host-other"}[n/4], Platforms: w.Platforms, Slots: w.Slots})
+	}
+	t := c.randomTerms()
+	if t.Reserve > 0 {
+		t.ValueAtRisk = escrow.Credits(n%3) * 4 * credit
+		t.Value = auction.ValueFunction{Steps: []auction.Step{{Value: t.Reserve}, {StartMillis: 2_000, Value: t.Reserve / 2}}}
+		t.Budget += 4 * credit
+	}
+	return c.command(c.requesters[n%2], build.TypeSubmit, &build.Submit{Terms: t})
 }

@@ -47,6 +47,7 @@ type chaos struct {
 	ends    map[build.State]int
 	placed  map[build.Lane]int // builders found without an auction
 	record  *certified
+	promise bool // half of the bids promise their finish
 }
 
 // newChaos is a farm of one lane, or, mixed, one of all lanes but house, each a pool
@@ -334,6 +335,9 @@ func (c *chaos) bid(w int, o AuctionOffer) build.Command {
 	id := build.AccountID(c.workers[w])
 	r := build.Reveal{Build: o.Build, Auction: o.Auction, Price: escrow.Credits(c.rng.IntN(110)) * credit / 10, FinishMillis: int64(c.rng.IntN(5000))}
 	seeded{c.rng}.Read(r.Nonce[:])
+	if c.promise && r.Nonce[0]%2 == 0 {
+		r.FinishMillis = -r.FinishMillis
+	}
 	slot := wire.NewHasher("test").Fixed(o.Auction).Fixed(id).Sum()
 	if _, had := c.nonces[slot]; !had {
 		c.nonces[slot] = r

@@ -273,7 +273,7 @@ func TestLastUploaderMayBeSilent(t *testing.T) {
 
 func (f *farm) timeoutCommand(millis int64) build.Command {
 	var m build.SetRules
-	check(f.t, wire.Decode(f.rulesCommand(build.NewestRules, 3).Payload, &m))
+	check(f.t, wire.Decode(f.rulesCommand(max(build.RulesTolerant, f.state().Rules()), 3).Payload, &m))
 	m.LeaseMillis = millis
 	return f.command(f.admin, build.TypeRules, &m)
 }

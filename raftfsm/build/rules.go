@@ -32,8 +32,8 @@ const (
 // assuredDraft is the draft in which RulesAssured were released. It never changes.
 const assuredDraft = 11
 
-// tolerantDraft is the draft of RulesTolerant. Each amendment before their release raises it, so that two
-// binaries which differ cannot both sign or store "rules 10".
+// tolerantDraft is the draft in which RulesTolerant were released. It never changes. Each amendment of a version
+// before its release raises its draft, so that two binaries which differ cannot both sign or store the same number.
 const tolerantDraft = 3
 
 // Rule is one rule of the market. Its value is the version that brought it. Code asks for a rule by

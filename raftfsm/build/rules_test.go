@@ -12,10 +12,10 @@ import (
 	"gavel/raftfsm/wire"
 )
 
-// Rules 9 are released as draft 11. A farm of that release stores these bytes and its coordinators have signed them,
-// so a program with other bytes cannot open the farm. Never change the expected values: amend the newest rules.
-func TestRules9KeepTheirBytes(t *testing.T) {
-	rules := Rules(9)
+// Rules 9 are released as draft 11, and rules 10 as draft 3. A released farm stores these bytes and its coordinators have
+// signed them, so a program with other bytes cannot open the farm. Never change the expected values: add a version.
+func TestReleasedRulesKeepTheirBytes(t *testing.T) {
+	rules, ten := Rules(9), Rules(10)
 	for _, c := range []struct {
 		what string
 		got  []byte
@@ -24,6 +24,9 @@ func TestRules9KeepTheirBytes(t *testing.T) {
 		{"the stored number", wire.Encode(&rules), "00000009" + "0000000b"},
 		{"the command that switches to them", wire.Encode(&SetRules{Rules: rules, Reason: "r"}), "00000009" + "00000000" + "0000000172" + "0000000b"},
 		{"the statement that coordinators sign", RulesBytes(ID{1}, rules), "42a35e409a278f23454de5d848357e8a56a679951cbca08999d7f527c8330722"},
+		{"the stored number of rules 10", wire.Encode(&ten), "0000000a" + "00000003"},
+		{"the command that switches to rules 10", wire.Encode(&SetRules{Rules: ten, Reason: "r", LeaseMillis: 0x2000}), "0000000a" + "00000000" + "0000000172" + "0000000000002000" + "00000003"},
+		{"the statement about rules 10", RulesBytes(ID{1}, ten), "4a718ce6594649578600faa390e5af15f713044d0b5990c5faea880cf6065748"},
 	} {
 		if got := hex.EncodeToString(c.got); got != c.want {
 			t.Errorf("%s is %s, want %s", c.what, got, c.want)
@@ -44,8 +47,12 @@ const rules9 = `
 	BiddingWaits EqualChance NegativePrices FreeWorkerFirst SpareCapacity SaltedOutputs Treasurer LeaseDeposits Resale Attendance
 	BuildsAwaitWorkers NewcomersValidate Recovery HigherBounds SettledListsGo WarmBuilds BuildsOnce`
 
-// A rule that is added to version 9, or taken from it, changes how the logs of released farms replay.
-func TestRules9KeepTheirRules(t *testing.T) {
+// rules10 are the same for version 10.
+const rules10 = rules9 + `
+	GenesisEnvelope SilentTriedAgain LastUploaderWaits WorkerTimeout Retention OneClass PoolsChange FinesFollowPay SpeedPromised`
+
+// A rule that is added to a released version, or taken from it, changes how the logs of released farms replay.
+func TestReleasedRulesKeepTheirRules(t *testing.T) {
 	table, err := os.ReadFile("rules.go")
 	if err != nil {
 		t.Fatal(err)
@@ -55,13 +62,15 @@ func TestRules9KeepTheirRules(t *testing.T) {
 		n, _ := strconv.Atoi(m[2]) // the pattern admits only digits
 		versions[m[1]] = Rules(n)
 	}
-	var got []string
-	for _, m := range regexp.MustCompile(`\tRule(\w+) += Rule\((\w+)\)`).FindAllStringSubmatch(string(table), -1) {
-		if Rules(9).Has(Rule(versions[m[2]])) {
-			got = append(got, m[1])
+	for rules, released := range map[Rules]string{9: rules9, 10: rules10} {
+		var got []string
+		for _, m := range regexp.MustCompile(`\tRule(\w+) += Rule\((\w+)\)`).FindAllStringSubmatch(string(table), -1) {
+			if rules.Has(Rule(versions[m[2]])) {
+				got = append(got, m[1])
+			}
 		}
-	}
-	if want := strings.Fields(rules9); !slices.Equal(got, want) {
-		t.Errorf("rules 9 have\n%q\nand were released with\n%q", got, want)
+		if want := strings.Fields(released); !slices.Equal(got, want) {
+			t.Errorf("rules %d have\n%q\nand were released with\n%q", rules, got, want)
+		}
 	}
 }
