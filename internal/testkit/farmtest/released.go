@@ -22,7 +22,7 @@ func Unpack(t *testing.T, archive string) *Farm {
 func UnpackStopped(t *testing.T, archive string) *Farm {
 	t.Helper()
 	dir := t.TempDir()
-	unpack(t, archive, dir)
+	Extract(t, archive, dir)
 	f := &Farm{T: t, Dir: filepath.Join(dir, "farm")}
 	reserve(t, f.File().Endpoints[0])
 	t.Cleanup(f.end)
@@ -43,9 +43,9 @@ func reserve(t *testing.T, address string) {
 	}
 }
 
-// unpack writes a farm's archive out as it was packed, owners and links included. Its files get the
-// present time, or the farm would sweep its old blobs.
-func unpack(t *testing.T, archive, dir string) {
+// Extract writes an archive out as it was packed, owners and links included. Its files get the
+// present time, or a farm would sweep its old blobs.
+func Extract(t *testing.T, archive, dir string) {
 	t.Helper()
 	file, err := os.Open(archive)
 	if err != nil {

@@ -1,0 +1,51 @@
+package e2e
+
+import (
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"gavel/api/client"
+	"gavel/internal/testkit/farmtest"
+	"gavel/internal/testkit/files"
+	"gavel/internal/testkit/needs"
+)
+
+// A folder that gavel release of an earlier release wrote is checked and rebuilt by every later one, with neither a farm
+// nor a registry. testdata/released/make-folders makes the archives.
+func TestReleasedFolders(t *testing.T) {
+	archives, err := filepath.Glob("../../testdata/released/folders/*.tar.xz")
+	if err != nil || len(archives) == 0 {
+		t.Fatalf("testdata/released/folders has no archive (%v)", err)
+	}
+	t.Setenv("GOPROXY", "off")
+	t.Setenv("GOMODCACHE", t.TempDir())
+	t.Setenv("XDG_CACHE_HOME", t.TempDir())
+	for _, archive := range archives {
+		t.Run(strings.TrimSuffix(filepath.Base(archive), ".tar.xz"), func(t *testing.T) {
+			dir := t.TempDir()
+			farmtest.Extract(t, archive, dir)
+			files.GitIn(t, dir, "clone", "-q", "app.git")
+			gavel := func(t *testing.T, command, file, tag string, want int, says string) {
+				t.Helper()
+				code, stdout, stderr := farmtest.Call(t.Context(), command, filepath.Join(dir, file), "--release", tag, "--source", filepath.Join(dir, "app"))
+				if code != want || !strings.Contains(stdout+stderr, says) {
+					t.Errorf("gavel %s %s --release %s: exit status %d, want %d and %q: %s%s", command, file, tag, code, want, says, stdout, stderr)
+				}
+			}
+			gavel(t, "verify", "own/hello", "own", client.ExitDone, "is from tag own")
+			gavel(t, "verify", "own/doc/page", "own", client.ExitDone, "is from tag own")
+			gavel(t, "verify", "image/hello", "image", client.ExitDone, "is from tag image")
+			gavel(t, "verify", "image/hello", "own", client.ExitFailed, "the proof is for the tag")
+			if err := os.WriteFile(filepath.Join(dir, "own/other"), []byte("other\n"), 0o644); err != nil {
+				t.Fatal(err)
+			}
+			gavel(t, "verify", "own/other", "own", client.ExitFailed, "no released job of own made the file")
+			t.Run("rebuild", func(t *testing.T) {
+				needs.Namespaces(t)
+				gavel(t, "rebuild", "own/hello", "own", client.ExitDone, "this machine built the same bytes")
+			})
+		})
+	}
+}
