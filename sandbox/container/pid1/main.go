@@ -17,6 +17,7 @@ import (
 	"gavel/sandbox"
 	"gavel/sandbox/clock"
 	"gavel/sandbox/cpus"
+	"gavel/sandbox/internal/execpath"
 	"gavel/sandbox/internal/reached"
 	"gavel/sandbox/oom"
 	"gavel/sandbox/seccomp"
@@ -195,7 +196,7 @@ func start(o Order, streams [2]uintptr) (wait func() (syscall.WaitStatus, error)
 	if err := os.Chdir(o.Dir); err != nil {
 		return nil, fmt.Errorf("entering the working directory: %w", err)
 	}
-	file, err := lookPath(o.Argv[0], o.Env)
+	file, err := execpath.Find(o.Argv[0], o.Env)
 	if err != nil {
 		return nil, launchError{err}
 	}

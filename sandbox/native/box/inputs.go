@@ -1,10 +1,11 @@
 package box
 
 import (
-	"os"
 	"slices"
 
 	"golang.org/x/sys/unix"
+
+	"gavel/sandbox/internal/treecopy"
 )
 
 // showInputs puts the tmpfs that is mounted on Options over the inputs, or copies them to
@@ -88,7 +89,7 @@ func (s Step) copyInputs(upper string) error {
 		return err
 	}
 	// Copies keep the order of their source, unless it is to be reversed.
-	return copyDirectory(s.Source, upper, newestFirst != (s.Flags&Reversed != 0))
+	return treecopy.Directory(s.Source, upper, newestFirst != (s.Flags&Reversed != 0))
 }
 
 // copyStanding copies the given paths of Source to upper, where the copies hide the
@@ -113,7 +114,7 @@ func (s Step) copyStanding(upper string, paths []string) error {
 				return err
 			}
 		}
-		if err := copyEntry(s.Source+"/"+p, upper+"/"+p, newestFirst); err != nil {
+		if err := treecopy.Entry(s.Source+"/"+p, upper+"/"+p, newestFirst); err != nil {
 			return err
 		}
 		var st unix.Stat_t
@@ -131,7 +132,7 @@ func (s Step) copyStanding(upper string, paths []string) error {
 		if err := unix.Lstat(s.Source+"/"+dir, &st); err != nil {
 			return err
 		}
-		if err := copyAttributes(upper+"/"+dir, st); err != nil {
+		if err := treecopy.Attributes(upper+"/"+dir, st); err != nil {
 			return err
 		}
 	}
@@ -150,7 +151,7 @@ func listsNewestFirst(dir string) (bool, error) {
 			return false, err
 		}
 	}
-	listed, err := list(dir)
+	listed, err := treecopy.List(dir)
 	if err != nil {
 		return false, err
 	}
@@ -162,14 +163,4 @@ func listsNewestFirst(dir string) (bool, error) {
 		return true, nil
 	}
 	return false, unix.EOPNOTSUPP
-}
-
-// list returns the names in dir, in the kernel's order.
-func list(dir string) ([]string, error) {
-	d, err := os.Open(dir)
-	if err != nil {
-		return nil, err
-	}
-	defer d.Close()
-	return d.Readdirnames(-1)
 }

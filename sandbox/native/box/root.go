@@ -7,6 +7,8 @@ import (
 	"strings"
 
 	"golang.org/x/sys/unix"
+
+	"gavel/sandbox/internal/treecopy"
 )
 
 // newRoot is the directory in this process's own mount namespace in which the new root is
@@ -160,7 +162,7 @@ func (s Step) copyAttributes() error {
 	if err := unix.Stat(s.Target, &own); err != nil {
 		return err
 	}
-	if err := copyAttributes(s.Target, st); err != nil {
+	if err := treecopy.Attributes(s.Target, st); err != nil {
 		return err
 	}
 	if st.Uid == own.Uid && st.Gid == own.Gid {

@@ -1,4 +1,5 @@
-package pid1
+// Package execpath finds the file of a command. It is small enough for the first processes of sandboxes.
+package execpath
 
 import (
 	"errors"
@@ -10,11 +11,11 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// lookPath finds the file of a command as execvp(3) does. A name with a slash is the path
+// Find finds the file of a command as execvp(3) does. A name with a slash is the path
 // of the file. Any other name is looked up in the PATH of env, not of this process. A file
 // that exists but cannot be executed does not hide a later one. If there is no later one,
 // the error is about that file.
-func lookPath(name string, env []string) (string, error) {
+func Find(name string, env []string) (string, error) {
 	if strings.Contains(name, "/") {
 		return name, nil
 	}

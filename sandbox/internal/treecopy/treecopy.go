@@ -1,4 +1,6 @@
-package box
+// Package treecopy copies input trees with their modes and times. It is small enough for the first processes of
+// sandboxes.
+package treecopy
 
 import (
 	"io"
@@ -8,11 +10,11 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// copyDirectory copies the content of src to the existing directory dst: files, directories
+// Directory copies the content of src to the existing directory dst: files, directories
 // and links, with their modes and times. Inputs have nothing else. It makes the entries in
 // the order in which src lists them, or with lastFirst in the reverse order.
-func copyDirectory(src, dst string, lastFirst bool) error {
-	names, err := list(src)
+func Directory(src, dst string, lastFirst bool) error {
+	names, err := List(src)
 	if err != nil {
 		return err
 	}
@@ -20,15 +22,15 @@ func copyDirectory(src, dst string, lastFirst bool) error {
 		slices.Reverse(names)
 	}
 	for _, name := range names {
-		if err := copyEntry(src+"/"+name, dst+"/"+name, lastFirst); err != nil {
+		if err := Entry(src+"/"+name, dst+"/"+name, lastFirst); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// copyEntry copies one entry, with everything in it.
-func copyEntry(from, to string, lastFirst bool) error {
+// Entry copies one entry, with everything in it.
+func Entry(from, to string, lastFirst bool) error {
 	var st unix.Stat_t
 	if err := unix.Lstat(from, &st); err != nil {
 		return err
@@ -37,7 +39,7 @@ func copyEntry(from, to string, lastFirst bool) error {
 	switch st.Mode & unix.S_IFMT {
 	case unix.S_IFDIR:
 		if err = unix.Mkdir(to, 0o755); err == nil {
-			err = copyDirectory(from, to, lastFirst)
+			err = Directory(from, to, lastFirst)
 		}
 	case unix.S_IFREG:
 		err = copyContent(from, to)
@@ -52,10 +54,11 @@ func copyEntry(from, to string, lastFirst bool) error {
 	if err != nil {
 		return err
 	}
-	return copyAttributes(to, st)
+	return Attributes(to, st)
 }
 
-func copyAttributes(to string, st unix.Stat_t) error {
+// Attributes gives an entry the mode and the time of st.
+func Attributes(to string, st unix.Stat_t) error {
 	if st.Mode&unix.S_IFMT != unix.S_IFLNK {
 		if err := unix.Chmod(to, st.Mode&0o777); err != nil {
 			return err
@@ -79,4 +82,14 @@ func copyContent(from, to string) error {
 		return err
 	}
 	return out.Close()
+}
+
+// List returns the names in a directory, in the order in which the directory lists them.
+func List(dir string) ([]string, error) {
+	d, err := os.Open(dir)
+	if err != nil {
+		return nil, err
+	}
+	defer d.Close()
+	return d.Readdirnames(-1)
 }
