@@ -92,7 +92,7 @@ func New(ctx context.Context, c Config) (*Runner, error) {
 	r := &Runner{config: c, goroot: findGoroot()}
 	r.rooms, _ = lru.New[roomKey, *room](maxRooms) // fails only without a size
 	if err := r.open(ctx, initBinary); err != nil {
-		return nil, errors.Join(err, r.release())
+		return nil, errors.Join(withChange(err), r.release())
 	}
 	r.makeSpare()
 	return r, nil

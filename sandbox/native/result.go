@@ -2,13 +2,13 @@ package native
 
 import (
 	"context"
+	"errors"
 	"fmt"
-	"os"
-	"strings"
 	"time"
 
 	"golang.org/x/sys/unix"
 
+	"gavel/internal/base/userns"
 	"gavel/sandbox"
 	"gavel/sandbox/internal/reached"
 	"gavel/sandbox/native/box"
@@ -101,44 +101,29 @@ func (c *cell) spawnerDied() bool {
 	}
 }
 
-// setupFailure returns the error for a sandbox that could not be built, with what the
-// operator can do.
+// setupFailure returns the error for a sandbox that could not be built.
 func setupFailure(r box.Report) error {
 	what := r.Text
 	if r.Kind == box.SpawnFailed {
 		what = "cloning into new namespaces"
 	}
-	if r.Errno != 0 {
-		what += ": " + r.Errno.Error()
+	if r.Errno == 0 {
+		return fmt.Errorf("%w: %s", sandbox.ErrUnavailable, what)
 	}
-	return fmt.Errorf("%w: %s%s", sandbox.ErrUnavailable, what, remedy(r.Errno, readSetting))
+	return fmt.Errorf("%w: %s: %w", sandbox.ErrUnavailable, what, r.Errno)
 }
 
-func readSetting(name string) string {
-	b, err := os.ReadFile("/proc/sys/" + strings.ReplaceAll(name, ".", "/"))
-	if err != nil {
-		return "" // this kernel does not have the setting
-	}
-	return strings.TrimSpace(string(b))
-}
-
-// remedy returns what the operator can do. If a kernel setting forbids user namespaces, it
-// names the setting.
-func remedy(errno unix.Errno, setting func(string) string) string {
-	for _, s := range []struct{ name, forbids, allows string }{
-		{"kernel.unprivileged_userns_clone", "0", "1"},
-		{"kernel.apparmor_restrict_unprivileged_userns", "1", "0"},
-		{"user.max_user_namespaces", "0", "10000"},
-	} {
-		if setting(s.name) == s.forbids {
-			return fmt.Sprintf("; this machine forbids user namespaces: run `sudo sysctl -w %s=%s`, or start the worker with --sandbox docker", s.name, s.allows)
-		}
-	}
-	switch errno {
+// withChange adds to the failure of a runner's start what the operator can do, if that is known.
+func withChange(err error) error {
+	var change string
+	switch errno, _ := errors.AsType[unix.Errno](err); errno {
 	case unix.EPERM, unix.EACCES, unix.ENOSPC, unix.EUSERS:
-		return "; if the worker runs in a container, allow that to make namespaces (docker run --privileged), or start the worker with --sandbox docker"
+		change = userns.Change()
 	case unix.EINVAL, unix.ENOSYS, unix.EOPNOTSUPP:
-		return "; the native sandbox needs Linux 5.12 or later with user namespaces and overlayfs; on this machine, start the worker with --sandbox docker"
+		change = "use Linux 5.12 or later, with user namespaces and overlayfs"
 	}
-	return ""
+	if change == "" {
+		return err
+	}
+	return &userns.Error{Err: err, Change: change}
 }

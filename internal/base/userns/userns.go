@@ -1,0 +1,114 @@
+// Package userns says what keeps this process from the user namespaces of the native sandbox, and which command
+// changes that. It names only a cause that the machine's own files show, and changes nothing.
+package userns
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"strconv"
+	"strings"
+
+	"gavel/internal/base/apparmor"
+)
+
+// Kubernetes is the Container of a pod.
+const Kubernetes = "kubernetes"
+
+// Error is a sandbox's failure, with the change that this machine needs.
+type Error struct {
+	Err    error
+	Change string
+}
+
+// Error implements error.
+func (e *Error) Error() string { return e.Err.Error() + "; " + e.Change }
+
+// Unwrap returns the failure.
+func (e *Error) Unwrap() error { return e.Err }
+
+// machine is what Change reads.
+type machine struct {
+	files   func(path string) (text string, exists bool)
+	env     func(name string) string
+	root    bool
+	program string
+}
+
+func thisMachine() machine {
+	program, _ := os.Executable() // it fails only without /proc
+	program, _ = filepath.EvalSymlinks(program)
+	return machine{env: os.Getenv, root: os.Geteuid() == 0, program: program, files: func(path string) (string, bool) {
+		b, err := os.ReadFile(path)
+		return strings.TrimSpace(string(b)), err == nil
+	}}
+}
+
+// Container returns kubernetes, docker or podman if this process runs in one of their containers, and otherwise "".
+func Container() string { return thisMachine().container() }
+
+// Change returns what allows the native sandbox its namespaces here, or "" if nothing is known to forbid them.
+func Change() string { return thisMachine().change() }
+
+// Privilege says how a container gets all rights.
+func Privilege(container string) string {
+	if container == Kubernetes {
+		return "give the container securityContext: {privileged: true}, in a namespace whose pod security level is privileged"
+	}
+	return "start the container with " + container + " run --privileged"
+}
+
+func (m machine) container() string {
+	_, docker := m.files("/.dockerenv")
+	_, podman := m.files("/run/.containerenv")
+	switch {
+	case m.env("KUBERNETES_SERVICE_HOST") != "":
+		return Kubernetes
+	case docker:
+		return "docker"
+	case podman:
+		return "podman"
+	}
+	return ""
+}
+
+func (m machine) change() string {
+	const sysAdmin = 1 << 21 // CAP_SYS_ADMIN
+	capabilities, err := strconv.ParseUint(m.status("CapBnd"), 16, 64)
+	limited, filtered := err == nil && capabilities&sysAdmin == 0, m.status("Seccomp") == "2"
+	profile, _ := m.files("/proc/self/attr/current")
+	switch {
+	case m.container() != "" && (limited || filtered): // its settings are the host's, and cannot be changed in it
+		return Privilege(m.container())
+	case m.setting("user.max_user_namespaces") == "0":
+		return set("user.max_user_namespaces=10000")
+	case m.root && limited:
+		return "root lacks the capability CAP_SYS_ADMIN here: give it back, or run gavel as an ordinary user"
+	case !m.root && m.setting("kernel.unprivileged_userns_clone") == "0":
+		return set("kernel.unprivileged_userns_clone=1")
+	case !m.root && m.setting("kernel.apparmor_restrict_unprivileged_userns") == "1" && !strings.HasPrefix(profile, "gavel"):
+		return fmt.Sprintf("allow this program user namespaces: echo '%s' | sudo tee /etc/apparmor.d/%s | sudo apparmor_parser -r",
+			strings.ReplaceAll(strings.TrimSpace(apparmor.Profile(m.program)), "\n", " "), apparmor.Name(m.program))
+	case filtered && m.env("INVOCATION_ID") != "": // systemd sets it for units
+		return "remove SystemCallFilter= and RestrictNamespaces= from this process's unit"
+	}
+	return ""
+}
+
+// set returns the command that changes a setting of the kernel, now and at each boot.
+func set(setting string) string {
+	return "allow user namespaces: echo " + setting + " | sudo tee -a /etc/sysctl.d/60-gavel.conf | sudo sysctl -p -"
+}
+
+func (m machine) setting(name string) string {
+	value, _ := m.files("/proc/sys/" + strings.ReplaceAll(name, ".", "/"))
+	return value
+}
+
+// status returns a field of this process's status (proc_pid_status(5)).
+func (m machine) status(field string) string {
+	text, _ := m.files("/proc/self/status")
+	_, rest, _ := strings.Cut(text, "\n"+field+":")
+	value, _, _ := strings.Cut(rest, "\n")
+	return strings.TrimSpace(value)
+}
