@@ -14,6 +14,10 @@ func SupervisorProgram() []unix.SockFilter { return compile(forSupervisor) }
 // because these can outlive their process. The listener must let the calls continue.
 func WatchedProgram() []unix.SockFilter { return compile(forWatched) }
 
+// ProcessProgram returns the filter for a command without namespaces. It also denies the calls that would reach the
+// machine's sockets and queues, and the limits of other processes.
+func ProcessProgram() []unix.SockFilter { return compile(forProcess) }
+
 // kind says whom a filter is for.
 type kind uint8
 
@@ -21,6 +25,7 @@ const (
 	forCommand kind = iota
 	forSupervisor
 	forWatched
+	forProcess
 )
 
 // lastingCalls make objects that outlive their process.
@@ -70,14 +75,23 @@ func steps(k kind) []step {
 			decided[n] = l.decision
 		}
 	}
-	for _, j := range judgements {
-		decided[j.Call] = Judged
+	var judged [callNumbers]*Judgement
+	judge := func(all []Judgement) {
+		for i, j := range all {
+			decided[j.Call], judged[j.Call] = Judged, &all[i]
+		}
+	}
+	if judge(judgements); k == forProcess {
+		judge(processJudgements)
+		for _, n := range machineCalls {
+			decided[n] = Denied
+		}
 	}
 	found := make([]step, 0, callNumbers/2)
 	for n, d := range decided {
 		switch {
 		case d == Judged:
-			found = append(found, step{first: uint32(n), decision: d, judgement: judgementOf(uint32(n))})
+			found = append(found, step{first: uint32(n), decision: d, judgement: judged[n]})
 		case n == 0 || decided[n-1] != d || reported[n-1] != reported[n]:
 			found = append(found, step{first: uint32(n), decision: d, reported: reported[n]})
 		}
@@ -87,15 +101,6 @@ func steps(k kind) []step {
 		found = append(found, step{first: foreignCalls, kill: true}, step{first: ^uint32(0)})
 	}
 	return found
-}
-
-func judgementOf(call uint32) *Judgement {
-	for i := range judgements {
-		if judgements[i].Call == call {
-			return &judgements[i]
-		}
-	}
-	return nil
 }
 
 // compile makes a program that finds the step by a binary search. If a decision depends

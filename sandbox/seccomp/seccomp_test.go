@@ -176,6 +176,36 @@ func TestFilterAnswers(t *testing.T) {
 	}
 }
 
+func TestTheFilterWithoutNamespaces(t *testing.T) {
+	for name, c := range map[string]struct {
+		call uint32
+		args [6]uint64
+		want uint32
+	}{
+		"a local socket":           {unix.SYS_SOCKET, [6]uint64{unix.AF_UNIX, unix.SOCK_STREAM}, answerEPERM},
+		"an IPv4 socket":           {unix.SYS_SOCKET, [6]uint64{unix.AF_INET, unix.SOCK_DGRAM}, answerEPERM},
+		"a pair of streams":        {unix.SYS_SOCKETPAIR, [6]uint64{unix.AF_UNIX, unix.SOCK_STREAM | unix.SOCK_CLOEXEC}, answerAllow},
+		"a pair for packets":       {unix.SYS_SOCKETPAIR, [6]uint64{unix.AF_UNIX, unix.SOCK_SEQPACKET}, answerAllow},
+		"a pair for datagrams":     {unix.SYS_SOCKETPAIR, [6]uint64{unix.AF_UNIX, unix.SOCK_DGRAM}, answerEPERM},
+		"a raw pair, the same":     {unix.SYS_SOCKETPAIR, [6]uint64{unix.AF_UNIX, unix.SOCK_RAW}, answerEPERM},
+		"shared memory by its id":  {unix.SYS_SHMAT, [6]uint64{1}, answerEPERM},
+		"its own limits":           {unix.SYS_PRLIMIT64, [6]uint64{0, unix.RLIMIT_NOFILE}, answerAllow},
+		"another process's limits": {unix.SYS_PRLIMIT64, [6]uint64{7, unix.RLIMIT_CPU}, answerEPERM},
+		"its own priority":         {unix.SYS_SETPRIORITY, [6]uint64{unix.PRIO_PROCESS, 0, 19}, answerAllow},
+		"its user's priority":      {unix.SYS_SETPRIORITY, [6]uint64{unix.PRIO_USER, 0, 19}, answerEPERM},
+	} {
+		if got, _ := interpret(t, ProcessProgram(), c.call, nativeArch, c.args); got != c.want {
+			t.Errorf("%s: %#x, want %#x", name, got, c.want)
+		}
+	}
+	for call := range uint32(callNumbers) {
+		usual, _ := interpret(t, Program(), call, nativeArch, [6]uint64{})
+		if got, _ := interpret(t, ProcessProgram(), call, nativeArch, [6]uint64{}); got != usual && got != answerEPERM {
+			t.Errorf("call %d: %#x, but other commands get %#x", call, got, usual)
+		}
+	}
+}
+
 // Every call that x/sys knows must be on exactly one list. So after an update of x/sys,
 // somebody has to decide about the new calls.
 func TestEveryCallIsDecided(t *testing.T) {

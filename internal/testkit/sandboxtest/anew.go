@@ -30,7 +30,7 @@ var anewCases = map[string]struct {
 	"opened for writing":     {script: ": >>out; : >>lib/a; exec 5<>lib/b", outputs: []string{"out", "lib"}, missing: []string{"out", "lib"}},
 	"appended":               {script: "echo more >>out", outputs: []string{"out"}, want: "-rw-r--r-- out \"old\\nmore\\n\"\n"},
 	"same bytes in place":    {script: "echo old >out", outputs: []string{"out"}, want: "-rw-r--r-- out \"old\\n\"\n"},
-	"same bytes, old times":  {script: "touch -r out /tmp/t; echo old >out; touch -r /tmp/t out", outputs: []string{"out"}, want: "-rw-r--r-- out \"old\\n\"\n"},
+	"same bytes, old times":  {script: "touch -r out $TMPDIR/t; echo old >out; touch -r $TMPDIR/t out", outputs: []string{"out"}, want: "-rw-r--r-- out \"old\\n\"\n"},
 	"emptied when empty":     {script: ": >empty", outputs: []string{"empty"}, want: "-rw-r--r-- empty \"\"\n"},
 	"replaced":               {script: "cp -p out new; mv new out", outputs: []string{"out"}, want: "-rw-r--r-- out \"old\\n\"\n"},
 	"removed and made":       {script: "rm out; echo old >out", outputs: []string{"out"}, want: "-rw-r--r-- out \"old\\n\"\n"},

@@ -13,6 +13,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -37,6 +38,8 @@ type Config struct {
 	PathTail []string
 	// CannotVary are the dimensions (VaryPath and so on) that the runner refuses.
 	CannotVary []string
+	// Lacks names the groups and tests, as "group" or "group/test", that a weaker runner does not keep. They skip.
+	Lacks []string
 	// Leftovers returns what the runner still holds on the machine for commands (cgroups,
 	// containers, volumes, mounts). It is called when no command runs.
 	Leftovers func(t testing.TB) []string
@@ -89,7 +92,7 @@ func Contract(t *testing.T, c Config) {
 		n = len(groups)
 	}
 	for _, g := range part.Some(t, n, groups) {
-		t.Run(g.name, func(t *testing.T) { g.run(t, h) })
+		t.Run(g.name, func(t *testing.T) { h.skipIfLacking(t); g.run(t, h) })
 	}
 	if left := c.Leftovers(t); len(left) > 0 {
 		t.Errorf("left behind: %v", left)
@@ -99,6 +102,14 @@ func Contract(t *testing.T, c Config) {
 type harness struct {
 	Config
 	r sandbox.Runner
+}
+
+// skipIfLacking skips a test that Config.Lacks names.
+func (h *harness) skipIfLacking(t testing.TB) {
+	t.Helper()
+	if _, name, _ := strings.Cut(t.Name(), "/"); slices.Contains(h.Lacks, strings.ReplaceAll(name, "_", " ")) {
+		t.Skip("this runner does not promise it")
+	}
 }
 
 // input is one entry of an input tree: a file with content and mode, a
@@ -119,6 +130,7 @@ type outcome struct {
 // spec returns a Spec that runs a shell script over an input tree.
 func (h *harness) spec(t testing.TB, script string, tree map[string]input) sandbox.Spec {
 	t.Helper()
+	h.skipIfLacking(t)
 	return sandbox.Spec{
 		Root:            h.Root,
 		Argv:            []string{"/bin/sh", "-c", script},
@@ -184,6 +196,9 @@ func (h *harness) tree(t testing.TB, tree map[string]input) string {
 // run runs s to a Result; an error fails the test.
 func (h *harness) run(t testing.TB, s sandbox.Spec) outcome {
 	t.Helper()
+	if s.Variation.Varies() && slices.Contains(h.Lacks, "variation") {
+		t.Skip("this runner has no variation")
+	}
 	ctx, cancel := context.WithTimeout(context.Background(), 2*patience)
 	defer cancel()
 	log := &syncBuffer{}

@@ -117,7 +117,7 @@ func lifetime(t *testing.T, h *harness) {
 	t.Run("concurrent", func(t *testing.T) {
 		var wg sync.WaitGroup
 		for i := range 8 {
-			s := h.spec(t, fmt.Sprintf("echo %d > f; echo %d > /tmp/f; sleep 1; cat f /tmp/f; exit %d", i, i, i), nil)
+			s := h.spec(t, fmt.Sprintf("echo %d > f; echo %d > $TMPDIR/f; sleep 1; cat f $TMPDIR/f; exit %d", i, i, i), nil)
 			s.Outputs = []string{"f"}
 			wg.Go(func() {
 				log := &syncBuffer{}

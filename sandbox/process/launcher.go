@@ -1,0 +1,97 @@
+package process
+
+import (
+	"encoding/gob"
+	"errors"
+	"fmt"
+	"io/fs"
+	"math"
+	"os"
+	"runtime"
+	"unsafe"
+
+	"golang.org/x/sys/unix"
+
+	"gavel/sandbox"
+	"gavel/sandbox/internal/execpath"
+	"gavel/sandbox/seccomp"
+	"gavel/sandbox/signals"
+)
+
+// launch gives up this process's rights and replaces it with the command. It returns only if that fails.
+func launch() report {
+	runtime.LockOSThread() // the restrictions are this thread's, and execve ends all others
+	var p plan
+	err := gob.NewDecoder(os.NewFile(planFD, "plan")).Decode(&p)
+	if err == nil {
+		err = p.confine()
+	}
+	if err != nil {
+		return report{Setup: err.Error()}
+	}
+	program, err := execpath.Find(p.Argv[0], p.Env)
+	if err == nil {
+		err = unix.Exec(program, p.Argv, p.Env)
+	}
+	errno := unix.EACCES
+	if !errors.As(err, &errno) && errors.Is(err, fs.ErrNotExist) {
+		errno = unix.ENOENT
+	}
+	return report{Launch: errno}
+}
+
+// confine prepares this thread for the command. The filter comes last, because it may deny the other steps.
+func (p *plan) confine() error {
+	unix.Umask(sandbox.Umask)
+	for _, step := range []struct {
+		what string
+		do   func() error
+	}{
+		{"closing inherited descriptors", func() error { return unix.CloseRange(planFD, math.MaxUint32, unix.CLOSE_RANGE_CLOEXEC) }},
+		{"resetting signals", signals.Default},
+		{"setting resource limits", setLimits},
+		{"giving up capabilities", dropCapabilities},
+		{"entering " + p.Dir, func() error { return unix.Chdir(p.Dir) }},
+		{"starting Landlock", func() error { return restrict(p.Landlock, p.Readable, p.Writable) }},
+		{"filtering system calls", filter},
+	} {
+		if err := step.do(); err != nil {
+			return fmt.Errorf("%s: %w", step.what, err)
+		}
+	}
+	return nil
+}
+
+func setLimits() error {
+	for _, l := range sandbox.ResourceLimits() {
+		var now unix.Rlimit
+		if err := unix.Getrlimit(l.Resource, &now); err != nil {
+			return err
+		}
+		if err := unix.Setrlimit(l.Resource, &unix.Rlimit{Cur: min(l.Soft, now.Max), Max: min(l.Hard, now.Max)}); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// dropCapabilities leaves root a user like any other. With no_new_privs no program brings a capability back, so the
+// bounding set may stay where this process cannot change it.
+func dropCapabilities() error {
+	for c := uintptr(0); unix.Prctl(unix.PR_CAPBSET_DROP, c, 0, 0, 0) == nil; c++ {
+	}
+	var none [2]unix.CapUserData
+	if err := unix.Capset(&unix.CapUserHeader{Version: unix.LINUX_CAPABILITY_VERSION_3}, &none[0]); err != nil {
+		return err
+	}
+	return unix.Prctl(unix.PR_SET_NO_NEW_PRIVS, 1, 0, 0, 0)
+}
+
+func filter() error {
+	code := seccomp.ProcessProgram()
+	program := unix.SockFprog{Len: uint16(len(code)), Filter: &code[0]}
+	if _, _, errno := unix.Syscall(unix.SYS_SECCOMP, unix.SECCOMP_SET_MODE_FILTER, 0, uintptr(unsafe.Pointer(&program))); errno != 0 {
+		return errno
+	}
+	return nil
+}

@@ -1,0 +1,68 @@
+package process
+
+import (
+	"io"
+	"os"
+	"sync/atomic"
+	"syscall"
+	"time"
+
+	"golang.org/x/sys/unix"
+
+	"gavel/sandbox/cpus"
+	"gavel/sandbox/internal/descendants"
+)
+
+// killPause is the time between two rounds of SIGKILL. A process that started during one round dies in the next.
+const killPause = 2 * time.Millisecond
+
+// supervise starts the launcher, and returns when the command and all its descendants have ended. As a subreaper this
+// process becomes the parent of every orphan, so none gets away. It is outside the command's Landlock domain, so the
+// command cannot trace it.
+func supervise() report {
+	if err := unix.Prctl(unix.PR_SET_CHILD_SUBREAPER, 1, 0, 0, 0); err != nil {
+		return report{Setup: "adopting orphans: " + err.Error()}
+	}
+	command, err := syscall.ForkExec(self, []string{launcherName}, &syscall.ProcAttr{
+		Files: []uintptr{0, 1, 2, planFD, reportFD}, Sys: &syscall.SysProcAttr{Setsid: true},
+	})
+	if err != nil {
+		return report{Setup: "starting the launcher: " + err.Error()}
+	}
+	unix.Close(planFD) // the runner's write then fails if the launcher has died
+	var inGrace atomic.Bool
+	go func() {
+		leash := os.NewFile(leashFD, "leash")
+		if n, _ := leash.Read(make([]byte, 1)); n > 0 {
+			inGrace.Store(true)
+			descendants.Signal(os.Getpid(), unix.SIGTERM)
+			_, _ = io.Copy(io.Discard, leash) // any end of the pipe counts
+		}
+		killAll()
+	}()
+	var r report
+	for {
+		var status unix.WaitStatus
+		switch pid, err := unix.Wait4(-1, &status, unix.WALL, nil); {
+		case err == unix.ECHILD:
+			r.CPUNanos = cpus.ChildrenNanos()
+			return r
+		case pid == command && !status.Stopped(): // a child that calls PTRACE_TRACEME has its stops reported here, too
+			if r.Status = status; !inGrace.Load() {
+				go killAll()
+			}
+		}
+	}
+}
+
+// killAll kills this process's descendants, and never returns. It signals their process groups, which no fork can
+// outrun. The command has a session of its own, so those groups have no other members.
+func killAll() {
+	for ; ; time.Sleep(killPause) {
+		for _, p := range descendants.Of(os.Getpid()) {
+			if p.Group > 1 { // kill(-1) would mean all processes of the user
+				_ = unix.Kill(-p.Group, unix.SIGKILL) // ESRCH means that it has ended
+			}
+		}
+	}
+}

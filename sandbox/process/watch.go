@@ -1,0 +1,147 @@
+package process
+
+import (
+	"context"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"sync"
+	"syscall"
+	"time"
+
+	"golang.org/x/sys/unix"
+
+	"gavel/sandbox"
+	"gavel/sandbox/internal/descendants"
+	"gavel/sandbox/internal/procmem"
+	"gavel/sandbox/internal/reached"
+)
+
+const (
+	// A command may exceed a limit for pollInterval. After a slow poll the pause is pollShare times as long as the
+	// poll, which bounds the processor time of polling.
+	pollInterval = 25 * time.Millisecond
+	pollShare    = 20
+	// entryBytes is what an empty file counts against the disk limit.
+	entryBytes = 512
+)
+
+// watch ends a command that reaches a limit.
+type watch struct {
+	spec       sandbox.Spec
+	dir        string // with all files of the command
+	inputBytes int64
+	memory     procmem.Meter
+
+	mu      sync.Mutex
+	reached *sandbox.Result // by the first limit that was reached; guarded by mu
+}
+
+func newWatch(s sandbox.Spec, dir string) *watch {
+	return &watch{spec: s, dir: dir, inputBytes: diskBytes(dir)}
+}
+
+// start watches the processes below a supervisor, until stop is called. Closing the leash kills them.
+func (w *watch) start(ctx context.Context, supervisor int, leash *os.File) (stop func()) {
+	ctx, cancel := context.WithCancel(ctx)
+	context.AfterFunc(ctx, func() { leash.Close() })
+	inTime := w.spec.AtTimeLimit(func() {
+		w.note(&sandbox.Result{Status: sandbox.Timeout, Detail: w.spec.TimeoutDetail()})
+		if w.spec.Grace > 0 {
+			_, _ = leash.Write([]byte{0}) // it fails if the command has ended
+		}
+		time.AfterFunc(w.spec.Grace, cancel)
+	})
+	var polls sync.WaitGroup
+	for _, look := range []func() *sandbox.Result{func() *sandbox.Result { return w.processes(supervisor) }, w.disk} {
+		polls.Go(func() {
+			if res := poll(ctx, look); res != nil {
+				w.note(res)
+				cancel()
+			}
+		})
+	}
+	return func() {
+		inTime()
+		cancel()
+		polls.Wait()
+	}
+}
+
+// poll returns the first result of look, or nil when ctx has ended.
+func poll(ctx context.Context, look func() *sandbox.Result) *sandbox.Result {
+	for pause := pollInterval; ; {
+		select {
+		case <-ctx.Done():
+			return nil
+		case <-time.After(pause):
+		}
+		began := time.Now()
+		if res := look(); res != nil {
+			return res
+		}
+		pause = min(time.Second, max(pollInterval, pollShare*time.Since(began)))
+	}
+}
+
+func (w *watch) note(res *sandbox.Result) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if w.reached == nil {
+		w.reached = res
+	}
+}
+
+// judge returns the result of a command that has ended with own. A limit that it reached has precedence. The disk is
+// measured once more, so that a quick command gets the same result on every machine.
+func (w *watch) judge(own sandbox.Result) sandbox.Result {
+	w.note(w.disk())
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if w.reached != nil {
+		return *w.reached
+	}
+	return own
+}
+
+func (w *watch) processes(supervisor int) *sandbox.Result {
+	var pids []int
+	var threads int64
+	for _, p := range descendants.Of(supervisor) {
+		pids, threads = append(pids, p.ID), threads+p.Threads
+	}
+	switch limits := w.spec.Limits; {
+	case threads > limits.Pids:
+		return killed(reached.Pids(limits.Pids))
+	case w.memory.Exceeds(pids, 0, limits.MemoryBytes):
+		return &sandbox.Result{Status: sandbox.OOM, Detail: fmt.Sprintf("killed at its memory limit of %d bytes", limits.MemoryBytes)}
+	}
+	return nil
+}
+
+func (w *watch) disk() *sandbox.Result {
+	if limit := w.spec.Limits.DiskBytes; diskBytes(w.dir)-w.inputBytes > limit {
+		return killed(reached.Disk(limit))
+	}
+	return nil
+}
+
+func killed(detail string) *sandbox.Result {
+	return &sandbox.Result{Status: sandbox.Signaled, Signal: int(unix.SIGKILL), Detail: detail}
+}
+
+// diskBytes returns how much disk the files below dir take. It leaves out those that vanish or cannot be listed.
+func diskBytes(dir string) (total int64) {
+	const blockBytes = 512 // the unit of stat(2)
+	_ = filepath.WalkDir(dir, func(_ string, e fs.DirEntry, err error) error {
+		if err != nil {
+			return nil
+		}
+		if info, err := e.Info(); err == nil {
+			total += max(entryBytes, info.Sys().(*syscall.Stat_t).Blocks*blockBytes)
+		}
+		return nil
+	})
+	return total
+}
