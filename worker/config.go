@@ -13,6 +13,7 @@ import (
 	"gavel/api/client/access"
 	"gavel/daemon"
 	"gavel/internal/node/budget"
+	"gavel/internal/protocol/trial"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/escrow"
 	"gavel/verify/typed"
@@ -26,7 +27,7 @@ const (
 	SandboxOCI    = engine.OCI
 )
 
-// Sandboxes lists all kinds of sandbox.
+// Sandboxes lists the full sandboxes.
 var Sandboxes = engine.Kinds
 
 // The values of Config.Misbehave.
@@ -254,9 +255,9 @@ func (c Config) validate() error {
 	switch {
 	case len(c.Endpoints) == 0:
 		return typed.At("endpoints", "names no coordinator; write HOST:PORT of at least one")
-	case !slices.Contains(Sandboxes, c.Sandbox):
+	case !slices.Contains(Sandboxes, c.Sandbox) && c.Sandbox != trial.Sandbox:
 		return typed.At("sandbox", "is %q, want one of %s%s", c.Sandbox, strings.Join(Sandboxes, ", "), typed.Meant(c.Sandbox, Sandboxes))
-	case c.Runtime != "" && c.Sandbox == SandboxNative:
+	case c.Runtime != "" && engine.ShowsTools(c.Sandbox):
 		return typed.At("runtime", "is %q, which needs the sandbox %q or %q", c.Runtime, SandboxDocker, SandboxOCI)
 	case c.SpareContainer && c.Sandbox != SandboxDocker:
 		return typed.At("spare_container", "is true, which needs the sandbox %q", SandboxDocker)

@@ -17,10 +17,12 @@ import (
 
 	"gavel/api"
 	gavelv1 "gavel/api/gavel/v1"
+	"gavel/api/secure"
 	"gavel/cas/client"
 	"gavel/cas/inputs"
 	"gavel/daemon"
 	"gavel/internal/base/format"
+	"gavel/internal/protocol/trial"
 	"gavel/internal/store/held"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/escrow"
@@ -212,7 +214,7 @@ func (w *worker) assemble(ctx context.Context, signer *keys.Signer, from blobs, 
 	if err != nil {
 		return err
 	}
-	if err := checkPool(info, c.Pool); err != nil {
+	if err := checkPool(info, c); err != nil {
 		return err
 	}
 	if err := w.readRoots(ctx); err != nil {
@@ -285,13 +287,19 @@ func (w *worker) connect(farm build.ID, rs records, from blobs, to Farm, lodge l
 	return nil
 }
 
-func checkPool(info *gavelv1.InfoResponse, name string) error {
+// checkPool also keeps the sandbox process to the farms that were made for it, whose coordinators serve only their owner.
+func checkPool(info *gavelv1.InfoResponse, c *Config) error {
 	var names []string
+	name, remote := c.Pool, slices.ContainsFunc(c.Endpoints, func(address string) bool { return !secure.Loopback(address) })
 	for _, p := range info.Pools {
-		if p.Name == name {
+		switch {
+		case p.Name != name:
+			names = append(names, p.Name)
+		case c.Sandbox == trial.Sandbox && (!trial.Pool(p.Class) || remote):
+			return errors.New("the sandbox process is too weak for other people's builds, so it serves only a farm that gavel up has made for it on this machine. gavel doctor says how to get a full sandbox")
+		default:
 			return nil
 		}
-		names = append(names, p.Name)
 	}
 	return fmt.Errorf("the farm has no pool %q; its pools are: %s", name, strings.Join(names, ", "))
 }

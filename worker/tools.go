@@ -10,6 +10,7 @@ import (
 
 	"gavel/internal/base/format"
 	"gavel/internal/base/retry"
+	"gavel/internal/protocol/trial"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/wire"
 	"gavel/sandbox"
@@ -84,7 +85,9 @@ func (w *worker) openToolbox(ctx context.Context, runner sandbox.Runner) (closeI
 	b := &toolbox{
 		stamp: func() string { return "" }, wait: func(context.Context) bool { return false }, walk: func(context.Context) {},
 		changed: w.nudge, log: w.log,
-		fingerprint: func() (string, error) { return engine.Fingerprint(context.WithoutCancel(ctx), w.config.Sandbox, shown) },
+		fingerprint: func() (string, error) {
+			return engine.Fingerprint(context.WithoutCancel(ctx), w.config.Sandbox, shown || w.config.Sandbox == trial.Sandbox)
+		},
 	}
 	closeIt = func() error { return nil }
 	if shown {

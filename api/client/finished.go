@@ -8,6 +8,7 @@ import (
 	"gavel/api/client/upload"
 	"gavel/api/refusal"
 	"gavel/cas"
+	"gavel/internal/protocol/trial"
 	"gavel/raftfsm/build"
 	"gavel/sandbox"
 )
@@ -37,6 +38,9 @@ func (f *Farm) uploadInputs(ctx context.Context, d *draft, own *Order, store cas
 	brought, err := f.bring(ctx, o, rules)
 	if err != nil {
 		return 0, err
+	}
+	if brought != nil && !brought.set.Empty() && trial.Farm(d.info.Pools) {
+		return 0, refusal.OfOption("lock", refusal.Because(trial.Lacks("packages (vendor them, and give --lock none)")))
 	}
 	in := &upload.Inputs{Dir: o.Dir, Whole: o.Whole, Git: o.Git, Action: &o.Action, Added: brought.added(), Products: o.Products, Made: o.Made, Observer: f.Observer}
 	totals, err := in.Upload(ctx, store, d.pool.Lane != build.LaneHouse.String())

@@ -12,6 +12,7 @@ import (
 	"gavel/api/invitation"
 	"gavel/api/refusal"
 	"gavel/internal/protocol/sizing"
+	"gavel/internal/protocol/trial"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/escrow"
 )
@@ -49,6 +50,9 @@ func (f *Farm) Invite(ctx context.Context, o *Invite) (*invitation.Invitation, e
 	info, accounts, err := f.administered(ctx, "invitations")
 	if err != nil {
 		return nil, err
+	}
+	if trial.Farm(info.Pools) {
+		return nil, refusal.Because(trial.Lacks("other machines"))
 	}
 	v := build.JoinInvitation{Cluster: f.Cluster(), Role: o.Role, Operator: o.Operator, ExpiresWallMillis: time.Now().Add(o.Life).UnixMilli()}
 	if o.Role == escrow.Worker {

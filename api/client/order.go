@@ -23,6 +23,7 @@ import (
 	"gavel/api/words"
 	"gavel/cas"
 	"gavel/internal/protocol/sizing"
+	"gavel/internal/protocol/trial"
 	"gavel/raftfsm/auction"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/draw"
@@ -135,6 +136,18 @@ func (o *Order) check() error {
 		return err
 	}
 	return refusal.OfOption("report", o.CheckReports())
+}
+
+// suitsTrial refuses an order that needs a full sandbox, if the farm has only the weak one.
+func (o *Order) suitsTrial(info *gavelv1.InfoResponse) error {
+	switch {
+	case !trial.Farm(info.Pools):
+	case o.Action.Root != sandbox.HostRoot:
+		return refusal.OfOption("image", refusal.Because(trial.Lacks("images")))
+	case o.Vary != 0:
+		return refusal.OfOption("vary", refusal.Because(trial.Lacks("variation")))
+	}
+	return nil
 }
 
 // OneWord returns advice if the first word of a command contains spaces, as in -- "make all". It returns "" if

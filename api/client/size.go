@@ -66,6 +66,9 @@ func (f *Farm) draft(ctx context.Context, order *Order) (d *draft, err error) {
 	if d.info, err = f.Info(ctx); err != nil {
 		return nil, err
 	}
+	if err := o.suitsTrial(d.info); err != nil {
+		return nil, err
+	}
 	if o.Action.Root, d.imageBytes, err = f.resolveImage(ctx, o.Action.Root); errors.As(err, new(*refusal.Error)) {
 		return nil, refusal.OfOption("image", err)
 	} else if err != nil {

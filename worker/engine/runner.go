@@ -7,10 +7,12 @@ import (
 	"os/exec"
 	"path/filepath"
 
+	"gavel/internal/protocol/trial"
 	"gavel/sandbox"
 	"gavel/sandbox/docker"
 	"gavel/sandbox/native"
 	"gavel/sandbox/oci"
+	"gavel/sandbox/process"
 )
 
 // The kinds of sandbox.
@@ -20,12 +22,15 @@ const (
 	OCI    = "oci"
 )
 
-// Kinds lists all kinds of sandbox.
+// Kinds lists the full sandboxes. There is also trial.Sandbox, which no other user's builds may reach.
 var Kinds = []string{Native, Docker, OCI}
+
+// ShowsTools reports whether a kind of sandbox runs builds with the machine's own tools.
+func ShowsTools(kind string) bool { return kind == Native || kind == trial.Sandbox }
 
 // RunnerConfig chooses and configures a sandbox.
 type RunnerConfig struct {
-	// Kind is one of Kinds.
+	// Kind is one of Kinds, or trial.Sandbox.
 	Kind string
 	// Runtime is an OCI runtime. For the kind docker it is one that the Docker engine
 	// knows. For the kind oci it is a program of this machine. If it is empty, the engine's
@@ -53,6 +58,8 @@ func OpenRunner(ctx context.Context, c RunnerConfig) (sandbox.Runner, error) {
 	switch c.Kind {
 	case Docker:
 		return docker.New(ctx, docker.Config{Runtime: c.Runtime, ScratchDir: scratch, ImageBytes: c.ImageBytes, NoSpare: !c.SpareContainer, DropImages: c.DropImages, Owner: c.Owner})
+	case trial.Sandbox:
+		return process.New(scratch)
 	case OCI:
 		return openOCI(ctx, c.Runtime, oci.Config{ScratchDir: scratch, ImageDir: images, ImageBytes: c.ImageBytes, Owner: c.Owner})
 	}

@@ -24,6 +24,7 @@ import (
 	"gavel/cmd/gavel/internal/connect"
 	"gavel/internal/node/localuser"
 	"gavel/internal/protocol/sizing"
+	"gavel/internal/protocol/trial"
 	"gavel/internal/reapi/buildevents"
 	"gavel/internal/reapi/frontend"
 	"gavel/internal/reapi/pipeline"
@@ -115,6 +116,14 @@ func proxy(ctx context.Context, call *connect.Call, f *proxyFlags) error {
 	farm, err := call.Connect(ctx)
 	if err != nil {
 		return err
+	}
+	info, err := farm.Info(ctx)
+	if err != nil {
+		return err
+	}
+	if !f.onlyMe && trial.Farm(info.Pools) {
+		call.Term.Say("the farm has the weak sandbox process, so this proxy serves only you, as with --only-me")
+		f.onlyMe = true
 	}
 	listener, err := net.Listen("tcp", f.listen)
 	if err != nil {

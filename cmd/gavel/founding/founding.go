@@ -21,6 +21,7 @@ import (
 	"gavel/api/seal"
 	"gavel/coordinator"
 	"gavel/internal/base/format"
+	"gavel/internal/protocol/trial"
 	"gavel/internal/testkit/cheat"
 	"gavel/raftfsm"
 	"gavel/raftfsm/build"
@@ -96,6 +97,9 @@ func newGenesis(s *Settings) (*raftfsm.Genesis, error) {
 		g.Pools[0].Lane, g.Pools[0].Domain, g.Drop = build.LaneHouse, build.DomainMachine, 0
 	} else if g.Rules.Has(build.RuleRates) {
 		g.Pools = append(g.Pools, build.Pool{Name: ratePoolName, Lane: build.LaneRate, Domain: build.DomainOperator, Shares: PoolName, Rate: build.DefaultRateRules()})
+	}
+	for i := 0; s.isTrial() && i < len(g.Pools); i++ {
+		g.Pools[i].Class = trial.Class
 	}
 	return g, nil
 }
@@ -188,11 +192,16 @@ func CheckNew(dir farmdir.Dir) error {
 	}
 	ours := []string{"keys", "genesis.bin", farmdir.LockName, farmdir.NodesLockName}
 	for _, e := range entries {
-		if !slices.Contains(ours, e.Name()) && !format.IsMark(e.Name()) && !strings.HasPrefix(e.Name(), ".genesis-") && !strings.HasPrefix(e.Name(), ".up.json-") {
+		if !slices.Contains(ours, e.Name()) && !format.IsMark(e.Name()) && !temporary(e.Name()) {
 			return refusal.Because(fmt.Errorf("%s is not empty (it contains %q) and is not a farm directory: nothing was done. Name a new or empty directory with --dir", dir, e.Name()))
 		}
 	}
 	return nil
+}
+
+// temporary reports whether a file is one that an interrupted start leaves.
+func temporary(name string) bool {
+	return slices.ContainsFunc([]string{".genesis-", ".up.json-", ".gavel-doctor-"}, func(prefix string) bool { return strings.HasPrefix(name, prefix) })
 }
 
 // WriteConfigs writes the configuration of each node. It does so at every start, so that the

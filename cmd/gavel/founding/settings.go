@@ -17,13 +17,16 @@ import (
 
 	"gavel/api/client/farmdir"
 	"gavel/api/refusal"
+	"gavel/api/secure"
 	"gavel/cmd/gavel/internal/workertimeout"
 	"gavel/daemon"
+	"gavel/internal/protocol/trial"
 	"gavel/internal/testkit/cheat"
 	"gavel/raftfsm"
 	"gavel/raftfsm/build"
 	"gavel/verify/typed"
 	"gavel/worker"
+	"gavel/worker/engine"
 )
 
 // Settings is up.json, the settings with which a farm was made. This file is written last: a
@@ -35,6 +38,7 @@ type Settings struct {
 	// Private says that the farm has no bids and no prices.
 	Private bool `json:"private"`
 	// Sandbox is "native", "docker" or "oci", or several with commas between, which workers take in turn.
+	// It is "process" in a farm for trying gavel where no full sandbox starts.
 	Sandbox string `json:"sandbox"`
 	// Runtime is the OCI runtime of the sandboxes "docker" and "oci".
 	Runtime string `json:"runtime,omitempty"`
@@ -105,11 +109,11 @@ func (s *Settings) Validate() error {
 		return refusal.Malformed("%d workers: want 1 to %d", s.Workers, maxUpWorkers)
 	}
 	for _, kind := range s.sandboxes() {
-		if !slices.Contains(worker.Sandboxes, kind) {
-			return refusal.Malformed("--sandbox %q: want one of %s", kind, strings.Join(worker.Sandboxes, ", "))
+		if !slices.Contains(worker.Sandboxes, kind) && !s.isTrial() {
+			return refusal.Malformed("--sandbox %q: want one of %s, or process alone", kind, strings.Join(worker.Sandboxes, ", "))
 		}
 	}
-	if s.Runtime != "" && !slices.ContainsFunc(s.sandboxes(), func(kind string) bool { return kind != worker.SandboxNative }) {
+	if s.Runtime != "" && !slices.ContainsFunc(s.sandboxes(), func(kind string) bool { return !engine.ShowsTools(kind) }) {
 		return refusal.Malformed("--runtime %s: only the docker and oci sandboxes use a runtime", s.Runtime)
 	}
 	if s.Runtime != "" && slices.Contains(s.sandboxes(), worker.SandboxOCI) {
@@ -119,6 +123,9 @@ func (s *Settings) Validate() error {
 	}
 	if _, _, err := s.parseListen(); err != nil {
 		return err
+	}
+	if s.isTrial() && !s.onLoopback() {
+		return refusal.Because(fmt.Errorf("--listen %s: %w", s.Listen, trial.Lacks("clients on other machines")))
 	}
 	if s.Colluding > mostColluding {
 		return refusal.Malformed("--colluding %d: want 1 to %d percent", s.Colluding, mostColluding)
@@ -157,6 +164,15 @@ func (s *Settings) Validate() error {
 
 // sandboxes are the kinds that workers take in turn.
 func (s *Settings) sandboxes() []string { return strings.Split(typed.Word(s.Sandbox), ",") }
+
+// isTrial reports whether the workers have the weak sandbox.
+func (s *Settings) isTrial() bool { return typed.Word(s.Sandbox) == trial.Sandbox }
+
+// onLoopback reports whether only this machine reaches the farm.
+func (s *Settings) onLoopback() bool {
+	host, port, err := s.parseListen()
+	return err == nil && secure.Loopback(Address(host, port))
+}
 
 // sandbox is worker i's kind and OCI runtime.
 func (s *Settings) sandbox(i int) (kind, runtime string) {

@@ -18,6 +18,7 @@ import (
 	"gavel/cmd/gavel/cli"
 	"gavel/cmd/gavel/internal/connect"
 	"gavel/internal/ociimage"
+	"gavel/internal/protocol/trial"
 	"gavel/sandbox"
 	"gavel/sandbox/image"
 	"gavel/sandbox/rootfs"
@@ -78,6 +79,11 @@ func addImage(ctx context.Context, call *connect.Call) error {
 	farm, err := call.Connect(ctx)
 	if err != nil {
 		return err
+	}
+	if info, err := farm.Info(ctx); err != nil {
+		return err
+	} else if trial.Farm(info.Pools) {
+		return cli.Refused(trial.Lacks("images"))
 	}
 	stop := term.During(ctx, "reading and packing the image")
 	src, err := image.Open(ctx, source, image.Options{Progress: func(line string) { term.Say("%s", line) }})

@@ -17,6 +17,7 @@ import (
 	"gavel/cmd/gavel/internal/recipe"
 	"gavel/cmd/gavel/internal/releasing"
 	"gavel/internal/proof/lineage"
+	"gavel/internal/protocol/trial"
 	"gavel/sandbox"
 )
 
@@ -116,10 +117,16 @@ func (s *settings) build(ctx context.Context, term *cli.Terminal, rel *release) 
 // checkOrderer refuses a farm or an account whose release nobody would accept.
 func (rel *release) checkOrderer(ctx context.Context, farm *client.Farm) error {
 	c := rel.commit
+	info, err := farm.Info(ctx)
+	if err != nil {
+		return err
+	}
 	account, err := farm.Account(ctx)
 	switch {
 	case err != nil:
 		return err
+	case trial.Farm(info.Pools):
+		err = trial.Lacks("releases")
 	case rel.first != nil && farm.Cluster() == c.Farm:
 		err = errors.New("this farm has built the release: name another one, or leave --farm out to build on this machine")
 	case rel.first != nil:
