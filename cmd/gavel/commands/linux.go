@@ -13,9 +13,11 @@ import (
 	"gavel/cmd/gavel/proof"
 	"gavel/cmd/gavel/study"
 	"gavel/daemon"
+	"gavel/internal/protocol/trial"
 	"gavel/lab"
 	"gavel/sandbox/container/pid1"
 	"gavel/sandbox/native"
+	"gavel/sandbox/process"
 	"gavel/worker"
 )
 
@@ -24,6 +26,7 @@ import (
 func MaybeInit() {
 	pid1.MaybeRun()    // in a container that has no smaller init program, gavel is PID 1
 	native.MaybeInit() // a worker starts its sandboxes by starting this program again
+	process.MaybeInit()
 }
 
 func linuxCommands() bySystem {
@@ -36,8 +39,9 @@ func linuxCommands() bySystem {
 func init() {
 	maps.Copy(choices, map[string]choice{
 		"sandbox":                {worker.Sandboxes, false},
+		"doctor sandbox":         {doctor.Kinds, false},
 		"up sandbox":             {worker.Sandboxes, true},
-		"demo sandbox":           {[]string{worker.SandboxNative, worker.SandboxDocker}, false},
+		"demo sandbox":           {[]string{worker.SandboxNative, worker.SandboxDocker, trial.Sandbox}, false},
 		"lab compare mechanism":  {solvable(), true},
 		"lab simulate mechanism": {lab.SimulatedMechanisms(), false},
 		"log-format":             {daemon.LogFormats, false},

@@ -7,13 +7,12 @@ package doctor
 import (
 	"cmp"
 	"context"
-	"crypto/rand"
 	"errors"
 	"fmt"
 	"os"
-	"path/filepath"
 	"slices"
 	"strings"
+	"syscall"
 
 	"github.com/spf13/cobra"
 
@@ -23,6 +22,8 @@ import (
 	"gavel/cmd/gavel/internal/connect"
 	"gavel/cmd/gavel/internal/toolclass"
 	"gavel/internal/base/sandboxnote"
+	"gavel/internal/base/userns"
+	"gavel/internal/protocol/trial"
 	"gavel/raftfsm/build"
 	"gavel/sandbox"
 	"gavel/verify/typed"
@@ -36,16 +37,25 @@ const (
 	none   = "none"
 )
 
+// Kinds are the full sandboxes and the weak one.
+var Kinds = append(slices.Clone(engine.Kinds), trial.Sandbox)
+
 // report is what doctor prints as JSON.
 type report struct {
 	Machine   machine  `json:"machine"`
 	Sandbox   string   `json:"sandbox"`
 	Isolation string   `json:"isolation"`
-	Problems  []string `json:"problems"`        // why the isolation is not full
-	Changes   []string `json:"changes"`         // what to change, beyond what the problems say
-	Notes     []string `json:"notes"`           // differences that do not weaken the isolation
-	Tools     string   `json:"tools,omitempty"` // the class of tools, if the sandbox shows the machine's own
-	Work      string   `json:"work,omitempty"`  // which builds the machine gets
+	Problems  []string `json:"problems"`           // why the isolation is not full
+	Changes   []string `json:"changes"`            // what to change, beyond what the problems say
+	Notes     []string `json:"notes"`              // differences that do not weaken the isolation
+	Tools     string   `json:"tools,omitempty"`    // the class of tools, if the sandbox shows the machine's own
+	Work      string   `json:"work,omitempty"`     // which builds the machine gets
+	Runs      []string `json:"runs"`               // the machine's tools that ran in the sandbox
+	Fallback  string   `json:"fallback,omitempty"` // what serves where this sandbox does not start
+
+	cause        string // why the sandbox does not start, in short
+	noShell      bool
+	toolFailures []string // those of Problems and Notes that are about tools
 }
 
 // Command makes gavel doctor.
@@ -54,9 +64,10 @@ func Command() *cobra.Command {
 	c := connect.Command(&cobra.Command{
 		Use:   "doctor",
 		Short: "say how well this machine isolates builds, and what to change",
-		Long: `Starts a sandbox as a worker would, and says which isolation it reaches and what
-to change. It needs no farm. With --farm it also says whether enough of the
-farm's workers have this machine's tools for it to get builds without an image.
+		Long: `Starts a sandbox as a worker would, and runs a shell and your usual tools in it.
+It says which isolation it reaches and what to change. It needs no farm. With
+--farm it also says whether enough of the farm's workers have this machine's
+tools for it to get builds without an image.
 
   gavel doctor
   gavel doctor --farm gavel-worker
@@ -68,15 +79,16 @@ and as the worker runs. The second line has the cgroups of gavel's units.
 
   full     builds have users of their own, and the kernel enforces their limits
   weaker   builds are isolated, but something that it names is missing
-  none     no sandbox starts, so a worker does not either
+  none     no sandbox starts, so a worker does not either. gavel demo and a new
+           farm of gavel up then use the weaker sandbox process
 
 The exit status is 1 if no sandbox starts, and otherwise 0.`,
 		Args: cli.Wants(),
 	}, connect.Role{KeyFlag: cli.KeyFlag, Dial: cluster.Connect}, "print JSON", func(ctx context.Context, call *connect.Call) error {
-		if config.Kind = typed.Word(config.Kind); !slices.Contains(engine.Kinds, config.Kind) {
-			return cli.Usage("--sandbox is %q, want one of %s%s", config.Kind, strings.Join(engine.Kinds, ", "), typed.Meant(config.Kind, engine.Kinds))
+		if config.Kind = typed.Word(config.Kind); !slices.Contains(Kinds, config.Kind) {
+			return cli.Usage("--sandbox is %q, want one of %s%s", config.Kind, strings.Join(Kinds, ", "), typed.Meant(config.Kind, Kinds))
 		}
-		if config.Runtime != "" && config.Kind == engine.Native {
+		if config.Runtime != "" && engine.ShowsTools(config.Kind) {
 			return cli.Usage("--runtime is for --sandbox docker or oci")
 		}
 		var farm *client.Farm
@@ -90,7 +102,7 @@ The exit status is 1 if no sandbox starts, and otherwise 0.`,
 		if err != nil {
 			return err
 		}
-		unknown := r.foretell(ctx, farm)
+		unknown := errors.Join(r.tryFallback(ctx, config.Dir), r.foretell(ctx, farm))
 		if call.JSON {
 			err = call.Term.JSON(r)
 		} else {
@@ -102,15 +114,36 @@ The exit status is 1 if no sandbox starts, and otherwise 0.`,
 		return cmp.Or(err, unknown)
 	})
 	f := c.Flags()
-	f.StringVar(&config.Kind, "sandbox", engine.Native, "the `KIND` of sandbox to try: native, docker or oci")
+	f.StringVar(&config.Kind, "sandbox", engine.Native, "the `KIND` of sandbox to try: native, docker, oci or process")
 	f.StringVar(&config.Runtime, "runtime", "", "the OCI `RUNTIME` for docker or oci, such as crun or runsc")
 	f.StringVar(&config.Dir, "dir", os.TempDir(), "a `DIR` for temporary files, best on the disk of the worker's directory")
 	return c
 }
 
+// tryFallback adds whether the sandbox process serves, if the native one does not start.
+func (r *report) tryFallback(ctx context.Context, dir string) error {
+	if r.Sandbox != engine.Native || r.Isolation != none {
+		return nil
+	}
+	weak, err := examine(ctx, engine.RunnerConfig{Kind: trial.Sandbox, Dir: dir})
+	if err != nil {
+		return err
+	}
+	if r.Fallback = "gavel demo and a new farm of gavel up use " + weakness; weak.Isolation == none {
+		r.Fallback = "none, because " + weak.failure()
+	}
+	return nil
+}
+
 // foretell adds the machine's class of tools, and which work it gets. f may be nil.
 func (r *report) foretell(ctx context.Context, f *client.Farm) error {
-	if r.Sandbox != engine.Native {
+	switch {
+	case r.Isolation == none:
+		return nil
+	case r.Sandbox == trial.Sandbox:
+		r.Work = "only your own builds, on a farm of gavel up or gavel demo"
+		return nil
+	case r.Sandbox != engine.Native || r.noShell:
 		r.Work = "only builds with an image, because this sandbox does not show the machine's tools"
 		return nil
 	}
@@ -124,29 +157,9 @@ func (r *report) foretell(ctx context.Context, f *client.Farm) error {
 	return err
 }
 
-// examine tries a sandbox in a new directory below c.Dir, and leaves nothing.
-func examine(ctx context.Context, c engine.RunnerConfig) (_ *report, err error) {
-	if c.Dir, err = os.MkdirTemp(c.Dir, "gavel-doctor-"); err != nil {
-		return nil, cli.Refused(fmt.Errorf("creating a temporary directory: %w. Name another directory with --dir", err))
-	}
-	defer func() { err = errors.Join(err, os.RemoveAll(c.Dir)) }()
-	if c.Dir, err = filepath.Abs(c.Dir); err == nil {
-		err = os.Mkdir(filepath.Join(c.Dir, "sandbox"), 0o755)
-	}
-	if err != nil {
-		return nil, err
-	}
-	c.Owner = fmt.Sprintf("%x", rand.Text()[:16])
-	runner, failure := engine.OpenRunner(ctx, c)
-	if failure != nil {
-		return judge(thisMachine(), sandbox.Description{Name: c.Kind}, failure), ctx.Err()
-	}
-	return judge(thisMachine(), runner.Describe(), nil), runner.Close()
-}
-
 // judge makes the report about a runner, or about its failure to start.
 func judge(m machine, d sandbox.Description, failure error) *report {
-	r := &report{Machine: m, Sandbox: d.Name, Isolation: full, Problems: []string{}, Changes: []string{}, Notes: []string{}}
+	r := &report{Machine: m, Sandbox: d.Name, Isolation: full, Problems: []string{}, Changes: []string{}, Notes: []string{}, Runs: []string{}}
 	for _, note := range d.Notes {
 		if sandboxnote.Harmless(note) {
 			r.Notes = append(r.Notes, note)
@@ -154,19 +167,25 @@ func judge(m machine, d sandbox.Description, failure error) *report {
 			r.Problems = append(r.Problems, note)
 		}
 	}
+	if known, ok := errors.AsType[*userns.Error](failure); ok {
+		failure, r.Changes = known.Err, append(r.Changes, known.Change)
+	}
 	if failure != nil {
-		r.Problems = append(r.Problems, failure.Error())
+		r.Isolation, r.Problems = none, append(r.Problems, failure.Error())
+		r.cause = strings.ReplaceAll(failure.Error(), "\n", "; ")
+		if errno, ok := errors.AsType[syscall.Errno](failure); ok && len(r.Changes) > 0 { // the change says the rest
+			r.cause = errno.Error()
+		}
+		return r
 	}
 	if len(r.Problems) > 0 && d.Name == engine.Native {
-		r.Changes = append(r.Changes, m.changes(failure != nil)...)
+		r.Changes = append(r.Changes, m.changes()...)
 	}
 	if d.Name == engine.Native && d.InputUID < 0 {
 		r.Problems = append(r.Problems, "builds run as the worker's own user, so only namespaces keep them from its key")
 		r.Changes = append(r.Changes, "run the worker as the machine's root, as the unit gavel-worker@NAME does")
 	}
-	if failure != nil {
-		r.Isolation = none
-	} else if len(r.Problems) > 0 {
+	if len(r.Problems) > 0 {
 		r.Isolation = weaker
 	}
 	return r
@@ -178,7 +197,10 @@ func (r *report) print(term *cli.Terminal) {
 	for _, part := range []struct {
 		label string
 		lines []string
-	}{{"problem", r.Problems}, {"change", r.Changes}, {"note", r.Notes}, {"tools", strings.Fields(r.Tools)}, {"work", slices.Collect(strings.Lines(r.Work))}} {
+	}{
+		{"problem", r.Problems}, {"change", r.Changes}, {"fallback", slices.Collect(strings.Lines(r.Fallback))}, {"note", r.Notes},
+		{"runs", slices.Collect(strings.Lines(strings.Join(r.Runs, " ")))}, {"tools", strings.Fields(r.Tools)}, {"work", slices.Collect(strings.Lines(r.Work))},
+	} {
 		for _, line := range part.lines {
 			term.Print("%-10s %s", part.label, strings.ReplaceAll(line, "\n", "; "))
 		}

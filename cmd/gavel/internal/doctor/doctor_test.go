@@ -4,22 +4,29 @@ package doctor
 
 import (
 	"bytes"
+	"context"
 	"encoding/json"
 	"errors"
+	"fmt"
 	"io"
 	"os"
+	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
 	"gavel/api/client"
 	"gavel/cmd/gavel/cli"
 	"gavel/internal/base/sandboxnote"
+	"gavel/internal/base/userns"
 	"gavel/sandbox"
 	"gavel/sandbox/native"
+	"gavel/sandbox/process"
 )
 
 func TestMain(m *testing.M) {
 	native.MaybeInit()
+	process.MaybeInit()
 	os.Exit(m.Run())
 }
 
@@ -39,9 +46,10 @@ func TestJudge(t *testing.T) {
 		"a user":              {on: machine{Cgroups: 2, User: 1000}, uid: -1, want: weaker, change: "as the machine's root"},
 		"a user on version 1": {on: machine{Cgroups: 1, User: 1000}, uid: -1, notes: polled, want: weaker, change: "unified_cgroup_hierarchy"},
 		"a shell":             {on: machine{Cgroups: 2, Systemd: true}, uid: 1, notes: polled, want: weaker, change: "use the unit"},
-		"a pod":               {on: machine{Container: kubernetes, Seccomp: true}, failure: refused, want: none, change: "privileged: true"},
+		"a known cause":       {failure: fmt.Errorf("starting: %w", &userns.Error{Err: refused, Change: "allow it"}), want: none, change: "allow it"},
+		"no known cause":      {on: machine{Container: "docker", Seccomp: true, User: 1000}, uid: -1, failure: refused, want: none},
 		"a container":         {on: machine{Container: "podman", Cgroups: 2, ReadOnly: true}, uid: 1, notes: polled, want: weaker, change: "podman run --privileged"},
-		"a hardened unit":     {on: machine{Cgroups: 2, Systemd: true, Seccomp: true}, failure: refused, want: none, change: "RestrictNamespaces="},
+		"a hardened unit":     {on: machine{Cgroups: 2, Systemd: true, ReadOnly: true}, uid: 1, notes: polled, want: weaker, change: "ProtectControlGroups="},
 	} {
 		r := judge(c.on, sandbox.Description{Name: "native", InputUID: c.uid, Notes: c.notes}, c.failure)
 		if changes := strings.Join(r.Changes, "\n"); r.Isolation != c.want || !strings.Contains(changes, c.change) || c.change == "" && changes != "" {
@@ -75,5 +83,53 @@ func TestDoctorTriesASandboxAndLeavesNothing(t *testing.T) {
 		if left, err := os.ReadDir(dir); len(left) > 0 || err != nil {
 			t.Errorf("%q leaves %v: %v", flags, left, err)
 		}
+	}
+}
+
+// shellless is a sandbox on a machine whose tools are all outside /usr.
+type shellless struct{ sandbox.Runner }
+
+func (r shellless) Run(ctx context.Context, s sandbox.Spec) (sandbox.Result, error) {
+	s.Env = []string{"PATH=/nonexistent"}
+	return r.Runner.Run(ctx, s)
+}
+
+// On NixOS the doctor once said "isolation full", although no build found a shell.
+func TestTheTrialRunsAShellAndTheUsersTools(t *testing.T) {
+	dir := t.TempDir()
+	err := errors.Join(os.Mkdir(dir+"/in", 0o755), os.Mkdir(dir+"/out", 0o755), os.WriteFile(filepath.Join(dir, "mine"), []byte("#!/bin/sh\n"), 0o755))
+	runner, failure := process.New(dir)
+	if err != nil || failure != nil {
+		t.Fatal(err, failure)
+	}
+	defer runner.Close()
+	t.Setenv("PATH", dir+":"+os.Getenv("PATH"))
+	try := func(runner sandbox.Runner) *report {
+		ran, err := tryTools(t.Context(), runner, dir, []string{"mine --version", "echo a", "absent --version"})
+		if err != nil {
+			t.Fatal(err)
+		}
+		r := judge(machine{}, sandbox.Description{Name: "native"}, nil)
+		r.addTools(ran)
+		return r
+	}
+	if r := try(runner); r.Isolation != full || !slices.Equal(r.Runs, []string{"echo"}) || len(r.Notes) != 1 || !strings.Contains(r.Notes[0], dir+"/mine, but mine does not run") {
+		t.Errorf("with a shell: %+v", r)
+	}
+	r := try(shellless{runner})
+	if said := strings.Join(verdict(r, nil).Lines, "\n"); r.Isolation == full || !strings.Contains(said, "no shell runs in a build without an image: sh: command not found") {
+		t.Errorf("without a shell: %+v\n%s", r, said)
+	}
+}
+
+func TestAVerdictEndsWithTheChange(t *testing.T) {
+	refused := judge(machine{}, sandbox.Description{Name: "native"}, &userns.Error{Err: errors.New("not permitted"), Change: "run this"})
+	weak := judge(machine{}, sandbox.Description{Name: "process", Notes: []string{"weak"}}, nil)
+	if v := verdict(weak, refused); v.Sandbox != "process" || len(v.Lines) != 1 || !strings.Contains(v.Lines[0], "only for your own code") || !strings.HasSuffix(v.Lines[0], "(not permitted). To get it, run this") {
+		t.Errorf("with the weaker sandbox: %+v", v)
+	}
+	neither := judge(machine{}, sandbox.Description{Name: "process"}, errors.New("no Landlock"))
+	if v := verdict(neither, refused); v.Sandbox != "" || len(v.Lines) != 2 || !strings.Contains(v.Lines[1], "no Landlock") {
+		t.Errorf("without any sandbox: %+v", v)
 	}
 }

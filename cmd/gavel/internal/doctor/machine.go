@@ -7,6 +7,8 @@ import (
 	"os"
 
 	"golang.org/x/sys/unix"
+
+	"gavel/internal/base/userns"
 )
 
 // machine is what explains a weak sandbox.
@@ -20,22 +22,12 @@ type machine struct {
 	Seccomp   bool   `json:"seccomp"` // this process's system calls are filtered
 }
 
-const kubernetes = "kubernetes"
-
 func thisMachine() machine {
 	exists := func(path string) bool { _, err := os.Stat(path); return err == nil }
-	m := machine{User: os.Geteuid(), Systemd: exists("/run/systemd/system")}
+	m := machine{User: os.Geteuid(), Container: userns.Container(), Systemd: exists("/run/systemd/system")}
 	var name unix.Utsname
 	if unix.Uname(&name) == nil {
 		m.Kernel = unix.ByteSliceToString(name.Release[:])
-	}
-	switch {
-	case os.Getenv("KUBERNETES_SERVICE_HOST") != "":
-		m.Container = kubernetes
-	case exists("/.dockerenv"):
-		m.Container = "docker"
-	case exists("/run/.containerenv"):
-		m.Container = "podman"
 	}
 	for _, dir := range []string{"/sys/fs/cgroup", "/sys/fs/cgroup/memory"} {
 		var fs unix.Statfs_t
@@ -68,18 +60,13 @@ func (m machine) String() string {
 	return text + fmt.Sprintf(", cgroups v%d", m.Cgroups)
 }
 
-// changes says what gives the native sandbox its cgroups here, or lets it start if it has failed.
-func (m machine) changes(failed bool) []string {
-	confined := m.ReadOnly || failed && m.Seccomp
+// changes says what gives the native sandbox its cgroups here.
+func (m machine) changes() []string {
 	switch {
-	case confined && m.Container == kubernetes:
-		return []string{"give the worker's container securityContext: {privileged: true}, in a namespace whose pod security level is privileged"}
-	case confined && m.Container != "":
-		return []string{"start the container with " + m.Container + " run --privileged"}
-	case confined:
-		return []string{"remove SystemCallFilter=, RestrictNamespaces= and ProtectControlGroups= from the worker's unit"}
-	case failed:
-		return nil // the runner's error names the setting
+	case m.ReadOnly && m.Container != "":
+		return []string{userns.Privilege(m.Container)}
+	case m.ReadOnly:
+		return []string{"remove ProtectControlGroups= from the worker's unit"}
 	case m.Cgroups == 0:
 		return []string{"mount cgroups: mount -t cgroup2 cgroup2 /sys/fs/cgroup"}
 	case m.Cgroups == 1 && m.User != 0:

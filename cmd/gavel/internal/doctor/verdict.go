@@ -1,0 +1,70 @@
+//go:build linux
+
+package doctor
+
+import (
+	"context"
+	"fmt"
+	"slices"
+
+	"gavel/internal/protocol/trial"
+	"gavel/worker/engine"
+)
+
+// weakness says what the sandbox process is for, and what it lacks.
+const weakness = "the weaker sandbox process, which is only for your own code. It has no /build, /tmp or loopback, and no packages, images, variation or releases"
+
+// Verdict is the doctor's report in short, for commands that start workers.
+type Verdict struct {
+	// Sandbox is the kind that starts here, or "" if none does.
+	Sandbox string
+	// Lines say which isolation builds get, or why no sandbox starts, and what to change.
+	Lines []string
+	// Runs are the machine's tools that run in a build.
+	Runs []string
+}
+
+// Try tries a kind of sandbox below dir. If it does not start and orProcess is set, Try goes on with the sandbox process.
+func Try(ctx context.Context, kind, dir string, orProcess bool) (*Verdict, error) {
+	asked, err := examine(ctx, engine.RunnerConfig{Kind: kind, Dir: dir})
+	if err != nil {
+		return nil, err
+	}
+	if asked.Isolation != none || !orProcess {
+		return verdict(asked, nil), nil
+	}
+	weak, err := examine(ctx, engine.RunnerConfig{Kind: trial.Sandbox, Dir: dir})
+	if err != nil {
+		return nil, err
+	}
+	return verdict(weak, asked), nil
+}
+
+// verdict shortens a report. refused, unless nil, is the report about a full sandbox that has not started.
+func verdict(r, refused *report) *Verdict {
+	v := &Verdict{Sandbox: r.Sandbox, Runs: r.Runs}
+	line := fmt.Sprintf("builds run in the sandbox %s, with %s isolation", r.Sandbox, r.Isolation)
+	switch {
+	case r.Isolation == none && refused != nil:
+		return &Verdict{Lines: []string{refused.failure(), r.failure()}}
+	case r.Isolation == none:
+		return &Verdict{Lines: []string{r.failure()}}
+	case refused != nil:
+		line = "builds run in " + weakness + ". The reason is that " + refused.failure()
+	case r.Sandbox == trial.Sandbox:
+		line = "builds run in " + weakness
+	case r.Isolation == weaker:
+		line += ": gavel doctor says why"
+	}
+	v.Lines = slices.Concat([]string{line}, r.toolFailures)
+	return v
+}
+
+// failure says why a sandbox does not start, and what to change. It ends with the change, which may be a command to copy.
+func (r *report) failure() string {
+	text := fmt.Sprintf("the sandbox %s does not start here (%s)", r.Sandbox, r.cause)
+	if len(r.Changes) > 0 {
+		text += ". To get it, " + r.Changes[0]
+	}
+	return text
+}
