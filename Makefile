@@ -32,13 +32,12 @@ clean:
 
 ## The first two commands
 
-demo: ready ## a farm on this machine, three builds, one cheat, and the proof of a file
-	@test -e bin/demo/gavel || echo "Fetching and compiling gavel and the libraries that it uses. On a new machine that takes some 3 minutes with two processors; the next time it takes seconds."
-	$(GO) build -ldflags "-s -w" -o bin/demo/gavel ./cmd/gavel
+demo: ready ## a farm on this machine, three builds, a cheat, a lost leader, and the proof of a file
 	bin/demo/gavel demo
 
 # The farm runs first and alone, with no compiler beside it.
 test: ready ## a farm that catches a forger and proves a file, and the packages' own tests but the slow ones; needs neither root nor Docker
+	@bin/demo/gavel doctor || test $$? = 1 # without a full sandbox, the tests that need one are left out and counted
 	@test -e bin/tested || echo "Fetching and compiling every package and its tests. With the tests that takes some minutes on a new machine, and less the next time."
 	$(GO) test -vet=off -count=1 ./internal/e2e
 	GAVEL_TEST_QUICK=$(QUICK) $(GO) test -vet=off $(SHORT) -count=1 -timeout 30m -p $(PACKAGES) $(WAITING) $(REST)
@@ -47,8 +46,8 @@ test: ready ## a farm that catches a forger and proves a file, and the packages'
 
 ready:
 	@command -v git >/dev/null || { echo "git is missing, and gavel's tests and its demonstration need it: apt-get install git" >&2; exit 1; }
-	@command -v unshare >/dev/null || { echo "unshare is missing, which checks for user namespaces: apt-get install util-linux" >&2; exit 1; }
-	@unshare --map-root-user --mount --net true || { echo "This user cannot make user namespaces, in which builds run. Allow them as root: sysctl kernel.unprivileged_userns_clone=1, or on Ubuntu sysctl kernel.apparmor_restrict_unprivileged_userns=0" >&2; exit 1; }
+	@test -e bin/demo/gavel || echo "Fetching and compiling gavel and the libraries that it uses. On a new machine that takes some 3 minutes with two processors; the next time it takes seconds."
+	$(GO) build -ldflags "-s -w" -o bin/demo/gavel ./cmd/gavel
 
 ## What CI runs besides
 

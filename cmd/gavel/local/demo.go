@@ -5,6 +5,8 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
+	"strings"
 	"time"
 
 	"github.com/opencontainers/go-digest"
@@ -43,6 +45,7 @@ type demoFlags struct {
 	dir     string
 	keep    bool
 	sandbox string
+	chosen  bool // the user has named the sandbox
 	image   string
 }
 
@@ -50,7 +53,7 @@ func DemoCommand() *cobra.Command {
 	f := &demoFlags{}
 	c := &cobra.Command{
 		Use:   "demo",
-		Short: "show a farm at work: three builds, one of them forged",
+		Short: "show a farm at work: a forger is caught, and the leader dies",
 		Long: `Starts a farm of three coordinators and eight workers on this machine, and
 builds three projects on it. It shows every auction, draw and payment, and then
 checks the results. This takes about half a minute.
@@ -62,9 +65,10 @@ checks the results. This takes about half a minute.
 The three projects:
   a C program       worker-8 makes a low bid, wins, and forges the result. The
                     farm notices it. worker-8 loses its stake, and the requester
-                    gets the right output and pays nothing. (Without a C
-                    compiler it is a small Go program.)
-  a Go program      The winner is paid the second price. Two other workers build
+                    gets the right output and pays nothing for the dispute.
+                    (Without a C compiler it is a small Go program.)
+  a Go program      The demo kills the leader of Raft in mid-build. The winner is
+                    paid the second price all the same. Two other workers build
                     it again, and all results agree.
   a program that embeds the time
                     Every build of it is different, so nobody is punished.
@@ -75,12 +79,13 @@ that the accounts balance. A last build packs the first program into an
 archive, and the demo follows that file back to its commit, as gavel prove and
 gavel verify do. Then it stops the farm.
 
-It needs Go in the PATH, but neither root nor Docker. An --image must have Go, a
-C compiler and make.
+It needs Go, but neither root nor Docker. Where the native sandbox does not
+start, it uses the weaker sandbox process, and says so. An --image must have Go,
+a C compiler and make.
 
 With --json the story goes to standard error, and standard output is one line:
   {"builds":[… as submit --json prints them …],"slashed":[NAME…],
-   "ledger_ok":BOOL,"audit_ok":BOOL,"elapsed_ms":N}
+   "ledger_ok":BOOL,"audit_ok":BOOL,"elapsed_ms":N,"lost_leader":NAME}
 It names files with attestations; they stay only with --dir or --keep.
 
 Exit status:
@@ -88,13 +93,16 @@ Exit status:
   1  something did not; the last lines say what
   2  wrong usage, or something that the demo needs is missing`,
 		Args: cli.Wants(),
-		RunE: cli.Action(func(ctx context.Context, c *cobra.Command, _ []string) error { return demo(ctx, cli.NewTerminal(c), f) }),
+		RunE: cli.Action(func(ctx context.Context, c *cobra.Command, _ []string) error {
+			f.chosen = c.Flags().Changed("sandbox")
+			return demo(ctx, cli.NewTerminal(c), f)
+		}),
 	}
 	flags := c.Flags()
 	flags.BoolVar(&f.json, "json", false, "print one line of JSON on standard output; the story goes to standard error")
 	flags.StringVar(&f.dir, "dir", "", "make the farm in `D`, which must be new or empty, and keep it (default: a temporary directory)")
 	flags.BoolVar(&f.keep, "keep", false, "keep all files, and say where they are")
-	flags.StringVar(&f.sandbox, "sandbox", worker.SandboxNative, "native or docker")
+	flags.StringVar(&f.sandbox, "sandbox", worker.SandboxNative, "native, docker or process")
 	flags.StringVar(&f.image, "image", "", "with --sandbox docker: the `DIGEST` (sha256:…) of the image to build in")
 	return c
 }
@@ -122,7 +130,10 @@ type demonstration struct {
 	place  *demoPlace
 	screen *screen
 	story  *story
+	up     *upFarm
 	farm   *client.Farm
+	// lostLeader is the coordinator that the demo has killed.
+	lostLeader string
 }
 
 // demo runs from nothing to the summary.
@@ -139,18 +150,22 @@ func demo(ctx context.Context, term *cli.Terminal, f *demoFlags) (err error) {
 		return err
 	}
 	defer func() { err = errors.Join(err, d.place.leave(d.screen, err)) }()
-	projects, err := d.place.projects(ctx, root)
-	if err != nil {
-		return err
+	defer d.screen.beat()()
+	if err := d.openFarm(ctx, f); err != nil {
+		return stopped(ctx, err)
 	}
-	up, err := d.startFarm(ctx, f.sandbox)
+	defer d.up.stop()
+	d.screen.passing("building the first project without a farm, to compare it later …")
+	projects, err := d.place.projects(ctx, root, d.up.verdict.Runs)
 	if err != nil {
 		return stopped(ctx, err)
 	}
+	if err := d.startFarm(ctx); err != nil {
+		return stopped(ctx, err)
+	}
 	watching, unwatch := context.WithCancel(ctx)
-	defer up.stop()
 	defer unwatch() // nodes that stop ends are not reported as dead
-	go up.watch(watching)
+	go d.up.watch(watching)
 	if d.farm, err = client.ConnectAs(ctx, string(d.place.farm), farmdir.KeyRequester); err != nil {
 		return err
 	}
@@ -171,35 +186,53 @@ func stopped(ctx context.Context, err error) error {
 	return fmt.Errorf("the demo and its farm were stopped early: %w", context.Cause(ctx))
 }
 
-// startFarm starts the farm and returns when it accepts builds. The forger's stake covers the
-// bond of one build only, so after it was slashed it cannot bid for the others.
-func (d *demonstration) startFarm(ctx context.Context, sandbox string) (*upFarm, error) {
+// demoTools must run in a build without an image.
+var demoTools = []string{"go", "tar"}
+
+// openFarm makes the farm, and says what it consists of. The forger's stake covers the bond of one build only, so
+// after it was slashed it cannot bid for the others.
+func (d *demonstration) openFarm(ctx context.Context, f *demoFlags) error {
 	stake, err := forgerStake()
 	if err != nil {
-		return nil, err
+		return err
 	}
 	s := &founding.Settings{
-		Coordinators: demoCoordinators, Workers: demoWorkers, Sandbox: sandbox, Listen: "127.0.0.1:0",
+		Coordinators: demoCoordinators, Workers: demoWorkers, Sandbox: f.sandbox, Listen: "127.0.0.1:0",
 		Misbehave: map[int]string{demoForger: cheat.Forge}, Stake: map[int]worker.Amount{demoForger: worker.Amount(stake)},
 	}
+	if d.up, err = openFarm(ctx, d.place.farm, s, func(flag string) bool { return flag == "sandbox" && f.chosen }, d.screen.warn); err != nil {
+		return err
+	}
+	v := d.up.verdict
+	for _, tool := range demoTools {
+		if d.root == sandbox.HostRoot && !slices.Contains(v.Runs, tool) {
+			d.up.stop()
+			return cli.Refused(fmt.Errorf("the demo needs %s, and no build finds it: nothing was started. Install it (for Go see https://go.dev/dl), set GOROOT, or use --sandbox docker with an image that has it\n%s", tool, strings.Join(v.Lines, "\n")))
+		}
+	}
 	d.screen.heading("A farm on this machine")
-	d.screen.step("nodes", "%d coordinators and %d workers; each is a process that plays a separate operator", demoCoordinators, demoWorkers)
+	d.screen.step("Raft", "%d coordinators store every decision, and a majority of them is enough", demoCoordinators)
+	d.screen.step("workers", "%d processes, each of which plays a separate operator", demoWorkers)
+	if len(v.Lines) > 0 {
+		d.screen.whole("sandbox", v.Lines[0])
+	}
 	d.screen.step("prices", "%s asks for %s credits a build, the next for a little more, up to %s for %s", founding.WorkerName(1), askOf(d.place.farm, s, 1), askOf(d.place.farm, s, demoForger-1), founding.WorkerName(demoForger-1))
 	d.screen.step("cheat", "%s forges every build that it wins. To win, it asks for a tenth of its price. Its stake is %s", founding.WorkerName(demoForger), stake)
-	up, err := openFarm(d.place.farm, s, func(string) bool { return false }, d.screen.warn)
-	if err != nil {
-		return nil, err
+	return nil
+}
+
+// startFarm starts the farm and returns when it accepts builds.
+func (d *demonstration) startFarm(ctx context.Context) error {
+	d.screen.passing("the nodes start …")
+	if err := d.up.start(); err != nil {
+		return err
 	}
-	if err = up.start(); err == nil {
-		err = up.waitReady(ctx)
-	}
-	if err != nil {
-		up.stop()
-		return nil, err
+	if err := d.up.waitReady(ctx); err != nil {
+		return err
 	}
 	d.screen.step("ready", "after %.1f s", time.Since(d.began).Seconds())
-	d.screen.because("The coordinators made a key together. Each has only a part of it, so none can influence a draw.")
-	return up, nil
+	d.screen.because("The coordinators made a threshold key together. Each has only a part of it, so none can influence a draw.")
+	return nil
 }
 
 // askOf returns the price that worker i asks for a build.
@@ -225,6 +258,11 @@ func (d *demonstration) runAll(ctx context.Context, projects []*demoProject) ([]
 			builds = append(builds, b)
 			break
 		}
+		if p.losesLeader && d.lostLeader != "" {
+			if err := d.reviveLeader(ctx); err != nil {
+				return nil, err
+			}
+		}
 	}
 	return builds, nil
 }
@@ -242,6 +280,7 @@ type demoBuild struct {
 
 // build submits a project, reports its events, and downloads the result.
 func (d *demonstration) build(ctx context.Context, p *demoProject) (*demoBuild, error) {
+	d.screen.passing("building it without a farm, to compare it later …")
 	if err := p.ready(); err != nil {
 		return nil, err
 	}
@@ -249,6 +288,7 @@ func (d *demonstration) build(ctx context.Context, p *demoProject) (*demoBuild, 
 	if err != nil {
 		return nil, err
 	}
+	d.screen.passing("uploading the inputs …")
 	began := time.Now()
 	id, err := d.farm.Submit(ctx, order)
 	if err != nil {
@@ -256,11 +296,15 @@ func (d *demonstration) build(ctx context.Context, p *demoProject) (*demoBuild, 
 	}
 	b := &demoBuild{demoProject: p}
 	d.story.begin()
+	var crash error
 	b.report, err = d.farm.Wait(ctx, id, func(view *gavelv1.Build) {
 		b.view, b.took = view, time.Since(began)
 		d.story.showNewEvents(view)
+		if p.losesLeader && view.StartedMillis > 0 && d.lostLeader == "" && crash == nil {
+			crash = d.killLeader(ctx, view)
+		}
 	})
-	if err != nil {
+	if err = errors.Join(crash, err); err != nil {
 		return nil, fmt.Errorf("the build could not be followed to its end: %w", err)
 	}
 	if err = d.place.download(ctx, d.farm, id, b); err != nil {
@@ -272,6 +316,9 @@ func (d *demonstration) build(ctx context.Context, p *demoProject) (*demoBuild, 
 
 // conclude prints the summary, and returns an error if something did not end as promised.
 func (d *demonstration) conclude(ctx context.Context, builds []*demoBuild, out io.Writer, asJSON bool) error {
+	if !builds[0].view.Delivered {
+		return fmt.Errorf("%s was not delivered, so there is nothing to prove: %s", builds[0].name, builds[0].report.Reason)
+	}
 	proof, err := d.prove(ctx, builds[0])
 	if err != nil {
 		return stopped(ctx, err)
@@ -285,7 +332,11 @@ func (d *demonstration) conclude(ctx context.Context, builds []*demoBuild, out i
 		return stopped(ctx, err)
 	}
 	s := newDemoSummary(builds, ledger, audited.Clean(), time.Since(d.began))
+	s.LostLeader = d.lostLeader
 	broken := append(s.broken(builds), proof.broken()...)
+	if s.LostLeader == "" {
+		broken = append(broken, "the leader was not killed")
+	}
 	if d.screen.width > 0 { // the last screen of a terminal has the result
 		proof.write(d.screen)
 		s.write(d.screen, builds, ledger, broken)

@@ -221,7 +221,7 @@ func TestDemoSummaryJSON(t *testing.T) {
 	if err := json.Unmarshal(out.Bytes(), &got); err != nil {
 		t.Fatal(err)
 	}
-	if len(got) != 5 || string(got["audit_ok"]) != "true" || string(got["slashed"]) != `["worker-8"]` || string(got["ledger_ok"]) != "true" || string(got["elapsed_ms"]) != "20000" {
+	if len(got) != 6 || got["lost_leader"] == nil || string(got["audit_ok"]) != "true" || string(got["slashed"]) != `["worker-8"]` || string(got["ledger_ok"]) != "true" || string(got["elapsed_ms"]) != "20000" {
 		t.Errorf("got %s", &out)
 	}
 	one, err := json.Marshal(builds[0].report)
@@ -300,5 +300,20 @@ func TestDemoProjectsBuildHere(t *testing.T) {
 	}
 	if err := p.buildHere(t.Context(), &demoProject{name: "absent", command: []string{"sh"}}); err == nil {
 		t.Error("a project that is not there was built")
+	}
+}
+
+// In a pipe, as in CI, the demo says what it waits for, but only after a silence.
+func TestDemoIsNotSilentForLong(t *testing.T) {
+	var out bytes.Buffer
+	s := &screen{w: &out}
+	s.line("first")
+	s.began = s.wrote
+	s.passing("building …")
+	if s.remind(s.began.Add(longestSilence - 1)); out.String() != "first\n" {
+		t.Errorf("before the silence is over: %q", &out)
+	}
+	if s.remind(s.began.Add(longestSilence)); !strings.HasSuffix(out.String(), " building … (4 s)\n") {
+		t.Errorf("after the silence: %q", &out)
 	}
 }

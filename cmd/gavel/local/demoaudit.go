@@ -18,7 +18,8 @@ const demoAuditPatience = 15 * time.Second
 
 // audit checks the farm's log, as anybody could, as soon as it has all builds.
 func (d *demonstration) audit(ctx context.Context, builds int) (*audit.Report, error) {
-	d.screen.heading("An audit, from the log alone")
+	d.screen.heading("An audit, from the transparency log alone")
+	d.screen.passing("replaying the log …")
 	for deadline := time.Now().Add(demoAuditPatience); ; {
 		r := audit.Request{Genesis: d.place.farm.Genesis(), Fresh: true, Out: io.Discard}
 		if err := proof.FindLog(ctx, d.place.farm, "", &r); err != nil {

@@ -3,18 +3,18 @@ package local
 import (
 	"bytes"
 	"context"
-	"errors"
 	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"sync"
 	"time"
 
 	"github.com/opencontainers/go-digest"
 
 	"gavel/api/client"
-	"gavel/cmd/gavel/cli"
+	"gavel/internal/base/hostgo"
 	"gavel/raftfsm/build"
 	"gavel/sandbox"
 )
@@ -30,6 +30,7 @@ type demoProject struct {
 	command     []string
 	output      string
 	verdict     build.State
+	losesLeader bool // the demo kills the leader while the winner builds it
 	// ready returns once the project can be submitted.
 	ready func() error
 	// reference is the digest of the output when built on this machine without the farm. It is
@@ -39,11 +40,11 @@ type demoProject struct {
 }
 
 // projects returns the three projects in their order. The forged one comes first, because it
-// is built eleven times.
-func (p *demoPlace) projects(ctx context.Context, root string) ([]*demoProject, error) {
+// is built eleven times. tools are those that run in a build without an image.
+func (p *demoPlace) projects(ctx context.Context, root string, tools []string) ([]*demoProject, error) {
 	all := []*demoProject{
 		{name: "hello-c", title: "a C program, with make", command: []string{"make"}, output: "hello", verdict: build.Judged},
-		{name: "hello-go", title: "a Go program", command: []string{"sh", "build.sh"}, output: "hello", verdict: build.Agreed},
+		{name: "hello-go", title: "a Go program", command: []string{"sh", "build.sh"}, output: "hello", verdict: build.Agreed, losesLeader: true},
 		{name: "clock", title: "a program that embeds the time it is built", command: []string{"sh", "build.sh"}, output: "clock", verdict: build.NonDeterministic},
 	}
 	for _, project := range all {
@@ -57,10 +58,8 @@ func (p *demoPlace) projects(ctx context.Context, root string) ([]*demoProject, 
 		p.compileForImage(ctx, all[1])
 		return all, nil
 	}
-	if _, err := exec.LookPath("go"); err != nil {
-		return nil, cli.Refused(errors.New("the demo builds Go programs, and there is no go in the PATH: nothing was started. Install Go from https://go.dev/dl, or use --sandbox docker with an image that has Go"))
-	}
-	if err := p.buildHere(ctx, all[0]); err != nil {
+	if !slices.Contains(tools, "cc") || !slices.Contains(tools, "make") || p.buildHere(ctx, all[0]) != nil {
+		var err error
 		if all[0], err = p.tiny(ctx); err != nil {
 			return nil, fmt.Errorf("nothing was started: %w", err)
 		}
@@ -76,7 +75,7 @@ func (p *demoPlace) projects(ctx context.Context, root string) ([]*demoProject, 
 // image has the same Go release, and an error does not matter. The result is not a reference
 // for what the image's tools build.
 func (p *demoPlace) compileForImage(ctx context.Context, project *demoProject) {
-	if _, err := exec.LookPath("go"); err != nil {
+	if hostgo.Root() == "" {
 		return
 	}
 	compiled := make(chan struct{})
@@ -118,11 +117,7 @@ func (p *demoPlace) buildHere(ctx context.Context, project *demoProject, env ...
 	if err != nil {
 		return err
 	}
-	var tail []string
-	if goTool, err := exec.LookPath("go"); err == nil {
-		tail = append(tail, filepath.Dir(goTool))
-	}
-	environment := sandbox.Environment(sandbox.Spec{Env: append([]string{"HOME=" + p.scratch, "TMPDIR=" + p.scratch}, env...)}, tail...)
+	environment := sandbox.Environment(sandbox.Spec{Env: append([]string{"PATH=" + hostgo.Path(sandbox.SearchPath), "HOME=" + p.scratch, "TMPDIR=" + p.scratch}, env...)})
 	path, err := lookIn(project.command[0])
 	if err != nil {
 		return err

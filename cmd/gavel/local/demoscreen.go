@@ -6,6 +6,7 @@ import (
 	"os"
 	"strings"
 	"sync"
+	"time"
 
 	"gavel/cmd/gavel/cli"
 )
@@ -19,7 +20,10 @@ type screen struct {
 	width  int  // of the terminal; 0 for a pipe
 
 	mu    sync.Mutex
-	shown bool // the last line is one that will be replaced
+	shown bool   // the last line is one that will be replaced
+	now   string // what happens now
+	began time.Time
+	wrote time.Time // when the last line that stays was written
 }
 
 // newScreen writes to standard output, or to standard error if standard output is for JSON.
@@ -47,8 +51,14 @@ func (s *screen) paint(colour, text string) string {
 func (s *screen) line(text string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	s.write(cli.Fit(strings.TrimRight(text, " "), s.width))
+}
+
+// write writes a line as it is. The caller holds mu.
+func (s *screen) write(text string) {
 	s.clear()
-	fmt.Fprintln(s.w, cli.Fit(strings.TrimRight(text, " "), s.width))
+	fmt.Fprintln(s.w, text)
+	s.wrote = time.Now()
 }
 
 // clear removes the line that can be replaced. The caller holds mu.
@@ -59,13 +69,48 @@ func (s *screen) clear() {
 	}
 }
 
-// passing writes a line that the next one replaces, on a terminal only.
-func (s *screen) passing(text string) {
-	if !s.live || text == "" {
-		return
+// longestSilence is after how long the demo says again what it waits for, if it cannot keep that on the last line.
+const longestSilence = 4 * time.Second
+
+// beat repeats the last text of passing after each silence, until stop is called.
+func (s *screen) beat() (stop func()) {
+	if s.live {
+		return func() {}
 	}
+	s.began, s.wrote = time.Now(), time.Now()
+	ticks, stopped := time.NewTicker(longestSilence/4), make(chan struct{})
+	var beating sync.WaitGroup
+	beating.Go(func() {
+		for {
+			select {
+			case now := <-ticks.C:
+				s.remind(now)
+			case <-stopped:
+				return
+			}
+		}
+	})
+	return func() {
+		close(stopped)
+		beating.Wait()
+	}
+}
+
+func (s *screen) remind(now time.Time) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	if s.now != "" && now.Sub(s.wrote) >= longestSilence {
+		s.write(fmt.Sprintf("%s%s (%.0f s)", spaces(labelWidth+4), s.now, now.Sub(s.began).Seconds()))
+	}
+}
+
+// passing says what happens now. A terminal shows it in a line that the next one replaces.
+func (s *screen) passing(text string) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.now = text; !s.live || text == "" {
+		return
+	}
 	s.clear()
 	if lines := s.wrap(text); len(lines) > 1 { // only one line can be replaced
 		text = lines[0]
@@ -91,6 +136,13 @@ func (s *screen) painted(colour, label, text string) {
 		}
 		s.line("  " + s.paint(colour, label) + spaces(labelWidth-len(label)) + "  " + line)
 	}
+}
+
+// whole is a step in one line, however long, because it may end with a command to copy.
+func (s *screen) whole(label, text string) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.write("  " + s.paint(cli.Blue, label) + spaces(labelWidth-len(label)) + "  " + text)
 }
 
 // because explains the step above it.

@@ -61,7 +61,7 @@ func (s *story) auction(b *gavelv1.Build) {
 	}
 	if b.Auctioneer != "" {
 		s.once("auctioneer "+b.Auctioneer, "auction", "The draw follows from a signature that only a majority of the coordinators can make, so nobody can predict or choose it.",
-			"%s was drawn to run the auction", b.Auctioneer)
+			"%s was drawn to run the Vickrey auction: sealed bids, second price", b.Auctioneer)
 	}
 	if b.Bids > 0 && (b.State == build.Revealing.String() || b.Winner != "") {
 		s.once("bids", "bids", "Bids stay secret until all are in, so nobody can bid just a little less than somebody else.",
@@ -81,10 +81,10 @@ func (s *story) firstBuild(b *gavelv1.Build) {
 		s.once("defaulted "+name, "default", "", "%s did not deliver: the next best bid takes its place", name)
 	}
 	if b.StartedMillis > 0 {
-		s.once("started "+b.Winner, "build", "In there the build sees only its inputs: no network, and nothing of the machine.", "%s builds it in a sandbox", b.Winner)
+		s.once("started "+b.Winner, "build", "In there the build has its inputs and the machine's tools, and no network.", "%s builds it in a sandbox", b.Winner)
 	}
 	if b.CommittedMillis > 0 {
-		s.once("committed "+b.Winner, "sealed", "It cannot change its result any more, and nobody knows yet who will check it.", "%s is done and has committed to its result", b.Winner)
+		s.once("committed "+b.Winner, "commit", "It cannot change its result any more, and nobody knows yet who will check it.", "%s is done and has committed to its result", b.Winner)
 	}
 }
 
@@ -92,10 +92,10 @@ func (s *story) rebuilds(b *gavelv1.Build) {
 	seats, panel := members(b, build.RoundFirst, anyState), members(b, build.RoundPanel, anyState)
 	if len(seats) > 0 {
 		s.once("draw "+enumerate(seats), "draw", "They are drawn at random, after the builder committed to its result, and no two belong to one operator.",
-			"%s, drawn from %d others, build it again", enumerate(seats), int(b.Eligible)-1)
+			"the validators %s, drawn from %d others, build it again", enumerate(seats), int(b.Eligible)-1)
 	}
 	if done := members(b, build.RoundFirst, committed); len(done) > 0 && len(done) == int(b.Validators) {
-		s.once("rebuilt", "sealed", "Results are shown only now, so nobody could copy one, and nobody can change one any more.", "%s have committed to theirs", enumerate(done))
+		s.once("rebuilt", "reveal", "Results are revealed only now, so nobody could copy one, and nobody can change one any more.", "%s have committed to theirs", enumerate(done))
 	}
 	if again := members(b, build.RoundRecheck, anyState); len(again) > 0 {
 		s.once("recheck", "recheck", "If each of them gets another result than before, the build is the reason and not the builder.", "the results differ: all three build it once more")
@@ -125,6 +125,8 @@ func (s *story) passing(b *gavelv1.Build) {
 		}
 		if len(busy) > 0 {
 			s.screen.passing(enumerate(busy) + " building …")
+		} else {
+			s.screen.passing("waiting for the workers …")
 		}
 	}
 }

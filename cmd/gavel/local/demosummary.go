@@ -25,6 +25,8 @@ type demoSummary struct {
 	LedgerOK  bool             `json:"ledger_ok"`
 	AuditOK   bool             `json:"audit_ok"` // nothing in the log deviates
 	ElapsedMS int64            `json:"elapsed_ms"`
+	// LostLeader is the coordinator that was killed in mid-build.
+	LostLeader string `json:"lost_leader"`
 }
 
 func newDemoSummary(builds []*demoBuild, ledger *market.LedgerReport, audited bool, elapsed time.Duration) *demoSummary {
@@ -156,6 +158,9 @@ func (s *demoSummary) write(to *screen, builds []*demoBuild, ledger *market.Ledg
 	_ = t.Print(&cli.Terminal{Out: to.w}) // the exit status says how the demo went
 	to.line("")
 	to.line("  slashed: " + to.paint(cli.Red, enumerate(s.Slashed)))
+	if s.LostLeader != "" {
+		to.line("  killed:  " + s.LostLeader + ", the leader of Raft, in mid-build")
+	}
 	sum := fmt.Sprintf("%s credits on all accounts = %s minted − %s burned", escrow.Credits(ledger.Total), escrow.Credits(ledger.Minted), escrow.Credits(ledger.Burned))
 	if s.LedgerOK {
 		to.line("  ledger:  " + to.paint(cli.Green, "balances") + ", no credits are held; " + sum)

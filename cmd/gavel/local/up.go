@@ -16,6 +16,7 @@ import (
 	"gavel/api/client/farmdir"
 	"gavel/cmd/gavel/cli"
 	"gavel/cmd/gavel/founding"
+	"gavel/cmd/gavel/internal/doctor"
 	"gavel/cmd/gavel/internal/workertimeout"
 	"gavel/daemon/systemd"
 	"gavel/internal/protocol/poolsize"
@@ -44,6 +45,10 @@ farm.json, which tells other commands where the farm is. The same command starts
 the same farm again. These settings are fixed when D is made: the numbers of
 coordinators and workers, the sandbox and its runtime, --private, --treasury,
 --treasurer and --colluding. gavel cluster rules changes --worker-timeout later.
+
+Where the native sandbox does not start, a new farm on a loopback address gets
+the weaker sandbox process, and says so. That farm serves only you, and has no
+packages, images, variation or releases. gavel doctor says what to change.
 
 Each coordinator and worker is a process of its own. The farm works as long as
 more than half of the coordinators run. If a process dies, gavel up starts it
@@ -141,7 +146,7 @@ says which it is. It looks again at each start.
 	f.IntVar(&s.Coordinators, "coordinators", 3, "how many coordinators; an odd number, 1 to 9")
 	f.IntVar(&s.Workers, "workers", 8, "how many workers, each of an operator of its own: at least 6, or 3 with --private, to verify builds as usual")
 	f.BoolVar(&s.Private, "private", false, "make a private pool: one owner's machines, without bids and prices")
-	f.StringVar(&s.Sandbox, "sandbox", worker.SandboxNative, typed.Choice(worker.Sandboxes)+"; with several, such as native,docker, the workers take turns")
+	f.StringVar(&s.Sandbox, "sandbox", worker.SandboxNative, typed.Choice(doctor.Kinds)+"; with several, such as native,docker, the workers take turns")
 	f.StringVar(&s.Runtime, "runtime", "", "the OCI runtime: for the sandbox docker one that the Docker engine knows, for oci a program such as crun, runc or runsc")
 	f.Uint32Var(&s.Colluding, "colluding", 0, "the `PERCENT` of operators that stakes and odds assume to collude (default 25)")
 	f.StringVar(&s.Treasury, "treasury", "keep", "what happens to the treasury's income: keep, burn or smooth")
@@ -175,11 +180,14 @@ const firstCredits = `this farm has a treasurer, so all accounts are empty. The 
 // up runs a farm until it is told to stop.
 func up(ctx context.Context, c *cobra.Command, dir farmdir.Dir, want *founding.Settings, restart bool) error {
 	say := func(format string, args ...any) { fmt.Fprintf(c.ErrOrStderr(), format+"\n", args...) }
-	farm, err := openFarm(dir, want, c.Flags().Changed, say)
+	farm, err := openFarm(ctx, dir, want, c.Flags().Changed, say)
 	if err != nil {
 		return err
 	}
 	defer farm.stop()
+	for _, line := range farm.verdict.Lines {
+		say("%s", line)
+	}
 	farm.again = restart
 	ctx, farm.hangups = cli.Hangups(ctx, false)
 	manager := systemd.Take() // before a node inherits it

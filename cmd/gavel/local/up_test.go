@@ -1,9 +1,12 @@
 package local
 
 import (
+	"context"
 	"fmt"
 	"strings"
 	"testing"
+
+	"google.golang.org/grpc"
 
 	"gavel/api/client/farmdir"
 	gavelv1 "gavel/api/gavel/v1"
@@ -29,11 +32,11 @@ func TestParseMisbehave(t *testing.T) {
 // this once.
 func TestEvenCoordinators(t *testing.T) {
 	for n, want := range map[int]string{1: "", 2: "with 2 it survives the loss of as many as with 1, which is 0", 3: "", 4: "with 4 it survives the loss of as many as with 3, which is 1"} {
-		s, said := &founding.Settings{Coordinators: n, Workers: 1, Sandbox: "native", Listen: "127.0.0.1:0"}, ""
+		s, said := &founding.Settings{Coordinators: n, Workers: 1, Sandbox: "docker", Listen: "127.0.0.1:0"}, ""
 		say := func(format string, args ...any) { said += fmt.Sprintf(format+"\n", args...) }
 		dir := farmdir.Dir(t.TempDir())
 		for range 2 {
-			f, err := openFarm(dir, s, func(string) bool { return false }, say)
+			f, err := openFarm(t.Context(), dir, s, func(string) bool { return false }, say)
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -56,6 +59,43 @@ func TestReadyWithWorkersThatTakeNoWork(t *testing.T) {
 	for _, other := range []*gavelv1.Worker{{Pool: founding.PoolName, Absent: true}, {Pool: "another"}} {
 		if f.allIn([]*gavelv1.Worker{idle, other}) {
 			t.Errorf("the farm is ready without a worker that is to come: %v", other)
+		}
+	}
+}
+
+// joiningFarm gets one more worker before each answer, until it has three.
+type joiningFarm struct {
+	gavelv1.FarmClient
+	workers []*gavelv1.Worker
+}
+
+func (f *joiningFarm) join() {
+	if len(f.workers) < 3 {
+		f.workers = append(f.workers, &gavelv1.Worker{Pool: founding.PoolName})
+	}
+}
+
+func (f *joiningFarm) Workers(context.Context, *gavelv1.WorkersRequest, ...grpc.CallOption) (*gavelv1.WorkersResponse, error) {
+	f.join()
+	return &gavelv1.WorkersResponse{Workers: f.workers}, nil
+}
+
+func (f *joiningFarm) Info(context.Context, *gavelv1.InfoRequest, ...grpc.CallOption) (*gavelv1.InfoResponse, error) {
+	f.join()
+	return &gavelv1.InfoResponse{Ready: true, Pools: []*gavelv1.Pool{{Name: founding.PoolName, Domains: uint32(len(f.workers))}}}, nil
+}
+
+// The last worker once came between two questions, and gavel up said that the farm had too few.
+func TestReadyCountsTheLastWorker(t *testing.T) {
+	for before := range 2 {
+		f, farm := &upFarm{settings: &founding.Settings{Workers: 3}}, new(joiningFarm)
+		for range before {
+			farm.join()
+		}
+		for !f.isReady(t.Context(), farm) {
+		}
+		if f.pool.Domains != 3 {
+			t.Errorf("the farm is ready with %d of 3 workers", f.pool.Domains)
 		}
 	}
 }

@@ -25,6 +25,7 @@ import (
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/cmd/gavel/cli"
 	"gavel/cmd/gavel/founding"
+	"gavel/cmd/gavel/internal/doctor"
 	"gavel/coordinator"
 	"gavel/daemon/systemd"
 	"gavel/internal/base/format"
@@ -39,9 +40,10 @@ import (
 type upFarm struct {
 	dir       farmdir.Dir
 	settings  *founding.Settings
-	made      bool         // the farm existed before this start
-	gone      atomic.Int32 // workers that ended while it was starting
-	lost      atomic.Int32 // coordinators that ended while it was starting
+	made      bool           // the farm existed before this start
+	verdict   doctor.Verdict // on the workers' sandbox
+	gone      atomic.Int32   // workers that ended while it was starting
+	lost      atomic.Int32   // coordinators that ended while it was starting
 	say       func(format string, args ...any)
 	manager   *systemd.Manager
 	lock      *os.File        // while it is held, nobody else can run `up` on dir
@@ -64,6 +66,7 @@ type nodeProcess struct {
 	ended   chan struct{} // closed once it has
 	err     error         // how it ended; read after ended
 	ready   chan struct{} // closed once it does its part
+	killed  atomic.Bool   // the demo has killed it on purpose
 	began   time.Time
 	pause   time.Duration // between the death of the process before it and its start
 }
@@ -76,7 +79,7 @@ const (
 )
 
 // openFarm makes the farm in dir, or prepares the existing one. It starts no node.
-func openFarm(dir farmdir.Dir, want *founding.Settings, given func(flag string) bool, say func(format string, args ...any)) (_ *upFarm, err error) {
+func openFarm(ctx context.Context, dir farmdir.Dir, want *founding.Settings, given func(flag string) bool, say func(format string, args ...any)) (_ *upFarm, err error) {
 	if err := founding.CheckFormat(dir); err != nil {
 		return nil, err
 	}
@@ -119,6 +122,9 @@ func openFarm(dir farmdir.Dir, want *founding.Settings, given func(flag string) 
 	}
 	for i := 1; i <= f.settings.Coordinators; i++ { // the files below need room
 		budget.Reserve(dir.Node(founding.CoordinatorName(i))).Release()
+	}
+	if err := f.trySandbox(ctx, given("sandbox")); err != nil {
+		return nil, err
 	}
 	if err := format.Mark(string(dir)); err != nil { // each node marks its own directories
 		return nil, err
@@ -373,18 +379,27 @@ func (f *upFarm) pollReady(ctx context.Context) error {
 		}
 	}
 	defer c.Close()
-	for {
-		if info, err := c.Info(ctx); err == nil && info.Ready {
-			workers, err := c.Farm().Workers(ctx, &gavelv1.WorkersRequest{})
-			if err == nil && f.allIn(workers.Workers) {
-				f.pool, f.rules = firstPool(info.Pools), build.Rules(info.Rules)
-				return nil
-			}
-		}
+	for !f.isReady(ctx, c.Farm()) {
 		if !retry.Pause(ctx, 50*time.Millisecond) {
 			return ctx.Err()
 		}
 	}
+	return nil
+}
+
+// isReady reports whether the farm takes builds and has all workers. It asks for the pool after the workers, so that
+// the pool's count includes the last of them.
+func (f *upFarm) isReady(ctx context.Context, farm gavelv1.FarmClient) bool {
+	workers, err := farm.Workers(ctx, &gavelv1.WorkersRequest{})
+	if err != nil || !f.allIn(workers.Workers) {
+		return false
+	}
+	info, err := farm.Info(ctx, &gavelv1.InfoRequest{})
+	if err != nil || !info.Ready {
+		return false
+	}
+	f.pool, f.rules = firstPool(info.Pools), build.Rules(info.Rules)
+	return true
 }
 
 // allIn reports whether every running worker is in the pool with which the farm was made, also

@@ -25,6 +25,9 @@ func (f *upFarm) watch(ctx context.Context) {
 	for {
 		select {
 		case p := <-f.deaths:
+			if p.killed.Load() {
+				continue
+			}
 			log := filepath.Join(f.dir.Node(p.Name), "log")
 			if !f.again || p.err == nil || coordinator.Removed(f.dir.Node(p.Name)) {
 				f.say("%s (pid %d) ended: %s. It is not started again; see %s", p.Name, p.PID, p.how(), log)
