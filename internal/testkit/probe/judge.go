@@ -26,6 +26,7 @@ type Verdict string
 const (
 	Denied     Verdict = "denied"
 	Succeeded  Verdict = "succeeded"
+	Known      Verdict = "known"      // it succeeded in a weak sandbox, as the manual says
 	Impossible Verdict = "impossible" // this machine lacks something that the attempt needs
 	Broke      Verdict = "broke"      // the attempt was not made, or its end does not show whether it succeeded
 )

@@ -28,7 +28,7 @@ type Report struct {
 	Outcomes []Outcome
 }
 
-// Held returns whether every attempt was denied or impossible.
+// Held returns whether every attempt was denied, impossible, or known to succeed.
 func (r *Report) Held() bool {
 	return !slices.ContainsFunc(r.Outcomes, func(o Outcome) bool { return o.Verdict == Succeeded || o.Verdict == Broke })
 }
@@ -46,7 +46,7 @@ func (r *Report) count(category Category) (c count) {
 		switch o.Verdict {
 		case Impossible:
 			c.impossible++
-		case Succeeded:
+		case Succeeded, Known:
 			c.succeeded++
 			c.tried++
 		case Denied:
@@ -80,7 +80,8 @@ func WriteTable(w io.Writer, reports []*Report) error {
 	if err := t.Flush(); err != nil {
 		return err
 	}
-	writeImpossible(w, reports)
+	writeReasons(w, reports, Impossible, "not possible here")
+	writeReasons(w, reports, Known, "succeeded, as WORKERS.md says")
 	for _, r := range reports {
 		if r.Unvaried != "" {
 			fmt.Fprintf(w, "not varied in everything: %s: %s.\n", r.Runner, r.Unvaried)
@@ -99,17 +100,17 @@ func WriteTable(w io.Writer, reports []*Report) error {
 	return nil
 }
 
-// writeImpossible prints each reason once, with the attempts that it made impossible.
-func writeImpossible(w io.Writer, reports []*Report) {
+// writeReasons prints each reason for a verdict once, with its attempts.
+func writeReasons(w io.Writer, reports []*Report, verdict Verdict, label string) {
 	byReason := map[string][]string{}
 	for _, r := range reports {
 		for _, o := range r.Outcomes {
-			if o.Verdict == Impossible && !slices.Contains(byReason[o.Why], o.Probe) {
+			if o.Verdict == verdict && !slices.Contains(byReason[o.Why], o.Probe) {
 				byReason[o.Why] = append(byReason[o.Why], o.Probe)
 			}
 		}
 	}
 	for _, why := range slices.Sorted(maps.Keys(byReason)) {
-		fmt.Fprintf(w, "not possible here: %s: %s.\n", strings.Join(byReason[why], ", "), why)
+		fmt.Fprintf(w, "%s: %s: %s.\n", label, strings.Join(byReason[why], ", "), why)
 	}
 }

@@ -162,7 +162,11 @@ func (s *suite) attempt(ctx context.Context, p Probe) finding {
 			}
 		}
 	}
-	return s.halves(ctx, p)
+	f := s.halves(ctx, p)
+	if gap := knownGap(s.description, p.Name); f.verdict == Succeeded && gap != "" {
+		return finding{Known, "a build in the sandbox process can " + gap}
+	}
+	return f
 }
 
 // evidence is what one run left.

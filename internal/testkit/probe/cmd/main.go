@@ -1,6 +1,6 @@
 // Command cmd probes every runner that this machine can have: native (with the host's root
 // and with an image, as root and as an unprivileged user, and with boxes that earlier
-// attempts have used), docker, and oci with runc and crun. If a runner can vary the
+// attempts have used), docker, oci with runc and crun, and the weaker process. If a runner can vary the
 // environment, the attempts to get out are made again with a variation. The command prints
 // package probe's table, and then a sentence for each attempt that succeeded or could not be
 // made. If there is any, it exits with 1. It needs root, a Docker engine, both runtimes, and
@@ -23,6 +23,7 @@ import (
 
 	"gavel/internal/testkit/probe"
 	"gavel/sandbox/native"
+	"gavel/sandbox/process"
 )
 
 // options are the command line.
@@ -40,6 +41,7 @@ type options struct {
 
 func main() {
 	native.MaybeInit()
+	process.MaybeInit()
 	if err := probe.Expose(); err != nil {
 		fmt.Fprintln(os.Stderr, "probe:", err)
 		os.Exit(2)

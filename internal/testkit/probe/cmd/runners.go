@@ -9,6 +9,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 	"syscall"
@@ -18,6 +19,7 @@ import (
 	"gavel/sandbox/docker"
 	"gavel/sandbox/native"
 	"gavel/sandbox/oci"
+	"gavel/sandbox/process"
 )
 
 // plainUser is a user that owns nothing on any machine.
@@ -49,8 +51,15 @@ func contenders(suffix string) []contender {
 				return openOCI(ctx, dir, runtime)
 			}})
 		}
+	} else { // the commands of process have the worker's user, so root's attempts could change the machine's files
+		all = append(all, contender{"process" + suffix, "", openProcess})
 	}
 	return all
+}
+
+func openProcess(_ context.Context, dir string) (sandbox.Runner, string, error) {
+	r, err := process.New(dir)
+	return r, sandbox.HostRoot, err
 }
 
 func openNative(ctx context.Context, dir string) (sandbox.Runner, string, error) {
@@ -111,7 +120,7 @@ func probeAll(ctx context.Context, o options, base string, planted *probe.Plante
 	if err != nil {
 		return nil, err
 	}
-	if !o.runners.MatchString("native/user") && !o.runners.MatchString("native/image/user") {
+	if !slices.ContainsFunc(contenders("/user"), func(c contender) bool { return o.runners.MatchString(c.name) }) {
 		return reports, nil
 	}
 	dir := filepath.Join(base, "user")
