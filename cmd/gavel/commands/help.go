@@ -12,6 +12,9 @@ import (
 // everyday are the commands of gavel --help, in the order in which a newcomer needs them. A long manual
 // has its everyday flags after its first example, so that one screen is enough to begin.
 var everyday = []struct{ name, flags string }{
+	{"demo", `
+  --dir D         keep the farm in D
+  --json          print the result as JSON`},
 	{"up", `
   --dir D         the farm's directory; the same command starts it again
   --private       your own machines, without bids and prices
@@ -49,15 +52,20 @@ var everyday = []struct{ name, flags string }{
   --strict        without FILE: fail unless all results of Bazel are confirmed
   --since 2h      without FILE: how far to look back; one hour by default
   --validators 3  with FILE: how many machines must confirm each step`},
+	{"worker", `
+  --config FILE   the configuration that gavel worker join has written
+  --slots 4       how many builds it runs at once
+  --rate 0.01     what it asks for a core-second`},
+	{"audit", `
+  --cluster ID    the farm that you trust
+  --fresh         start again at the first entry`},
 }
 
 const examples = `
 For example:
   gavel up --dir farm &             start a farm; wait for "ready"
   gavel init --write && gavel run   build the project in this directory
-  gavel verify FILE                 check where one of its outputs came from
   gavel down                        stop the farm
-
 gavel COMMAND --help explains one command, and gavel help all lists them all.
 `
 
@@ -81,7 +89,7 @@ Builds have two more: see gavel submit --help.`
 
 // shortenHelp makes gavel --help one screen, and gives the rest to gavel help all.
 func shortenHelp(root *cobra.Command) {
-	screen := "Gavel builds on one machine, and has others check the result.\n\nEveryday commands:\n"
+	screen := "Gavel builds on one machine, and has others check the result.\n\n"
 	for _, e := range everyday {
 		c, _, _ := root.Find([]string{e.name}) // it cannot fail for a command that is there
 		screen += fmt.Sprintf("  %-9s %s\n", e.name, c.Short)

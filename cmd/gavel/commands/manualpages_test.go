@@ -84,7 +84,7 @@ func TestHelpBeginsWithOneScreen(t *testing.T) {
 			}
 		}
 	}
-	for _, name := range []string{"init", "run", "release", "verify"} {
+	for _, name := range []string{"demo", "init", "run", "release", "verify", "worker", "audit"} {
 		if !slices.Contains(names, name) {
 			t.Errorf("gavel --help lacks %s", name)
 		}
