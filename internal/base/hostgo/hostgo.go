@@ -69,7 +69,8 @@ func find(patience time.Duration) string {
 }
 
 // resolve returns dir without links if it is a GOROOT, and otherwise "". A bin/go alone proves nothing:
-// with a launcher in ~/bin, builds would see the whole home.
+// with a launcher in ~/bin, builds would see the whole home. The builds of root run as a user that owns
+// nothing, so a Go that only root may enter is none.
 func resolve(dir string) string {
 	if dir == "" {
 		return ""
@@ -78,8 +79,8 @@ func resolve(dir string) string {
 	if err != nil {
 		return ""
 	}
-	for _, part := range []string{"bin/go", "pkg/tool"} {
-		if _, err := os.Stat(filepath.Join(dir, part)); err != nil {
+	for _, part := range []string{".", "bin/go", "pkg/tool"} {
+		if info, err := os.Stat(filepath.Join(dir, part)); err != nil || os.Geteuid() == 0 && info.Mode()&0o001 == 0 {
 			return ""
 		}
 	}

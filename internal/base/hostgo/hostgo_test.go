@@ -1,9 +1,12 @@
+//go:build unix
+
 package hostgo
 
 import (
 	"os"
 	"path/filepath"
 	"strings"
+	"syscall"
 	"testing"
 	"time"
 )
@@ -20,6 +23,7 @@ func write(t *testing.T, path, text string) {
 
 // newHome returns a home with two versions of Go. The command of sdk switches to cached, as the real one does.
 func newHome(t *testing.T) string {
+	defer syscall.Umask(syscall.Umask(0o022))
 	home, err := filepath.EvalSymlinks(t.TempDir())
 	if err != nil {
 		t.Fatal(err)
@@ -100,5 +104,15 @@ func TestOnlyAnotherGoHidesTheChosenOne(t *testing.T) {
 		if got := hidden(c.root, c.path); got != c.want {
 			t.Errorf("hidden(%q, %q) = %v", c.root, c.path, got)
 		}
+	}
+}
+
+func TestAGoThatBuildsCannotEnterIsNone(t *testing.T) {
+	sdk := newHome(t) + "/sdk"
+	if err := os.Chmod(sdk, 0o700); err != nil {
+		t.Fatal(err)
+	}
+	if got := resolve(sdk); (got == "") != (os.Geteuid() == 0) {
+		t.Errorf("user %d finds %q", os.Geteuid(), got)
 	}
 }
