@@ -5,12 +5,14 @@ package sandboxtest_test
 import (
 	"archive/tar"
 	"crypto/sha256"
+	"errors"
 	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"slices"
 	"strings"
+	"syscall"
 	"testing"
 	"time"
 
@@ -107,7 +109,7 @@ func kinds(t *testing.T) map[string]sandbox.ImageTaker {
 	scratch := func(name string) string {
 		t.Helper()
 		d := filepath.Join(dir, name)
-		if err := os.Mkdir(d, 0o755); err != nil {
+		if err := os.Mkdir(d, 0o700); err != nil {
 			t.Fatal(err)
 		}
 		return d
@@ -208,6 +210,29 @@ func TestAllRunnersShowTheSame(t *testing.T) {
 	}
 }
 
+// Hardened machines give root the umask 027 or 077.
+func TestTheWorkersUmaskChangesNothing(t *testing.T) {
+	usual := map[string]string{}
+	defer syscall.Umask(syscall.Umask(0o022))
+	for _, mask := range []int{0o022, 0o077, 0} {
+		t.Run(fmt.Sprintf("%03o", mask), func(t *testing.T) {
+			syscall.Umask(mask)
+			img := busyboxImage(t, false)
+			for name, r := range kinds(t) {
+				root, err := r.TakeImage(t.Context(), img)
+				if err != nil {
+					t.Fatalf("%s: %v", name, err)
+				}
+				if seen := look(t, name, r, root, sandbox.Variation{}); mask == 0o022 {
+					usual[name] = seen
+				} else if seen != usual[name] {
+					t.Errorf("%s shows something else:\n%s", name, difference(usual[name], seen))
+				}
+			}
+		})
+	}
+}
+
 // look runs the action and returns what it saw.
 func look(t *testing.T, name string, r sandbox.Runner, root string, v sandbox.Variation) string {
 	t.Helper()
@@ -223,9 +248,9 @@ func look(t *testing.T, name string, r sandbox.Runner, root string, v sandbox.Va
 	}
 	d := r.Describe()
 	when := time.Unix(1_500_000_000, 0)
-	for _, p := range []string{"in/data", "in", "out", "."} {
+	for p, mode := range map[string]os.FileMode{"in/data": 0o644, "in": 0o755, "out": 0o755, ".": 0o755} {
 		path := filepath.Join(input, p)
-		if err := os.Chown(path, d.InputUID, d.InputGID); err != nil {
+		if err := errors.Join(os.Chown(path, d.InputUID, d.InputGID), os.Chmod(path, mode)); err != nil {
 			t.Fatal(err)
 		}
 		if err := os.Chtimes(path, when, when); err != nil {
