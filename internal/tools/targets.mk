@@ -79,7 +79,7 @@ CHART ?=
 chart: build ## the Helm chart: rendered, decoded with Kubernetes' types, and run in containers (needs Docker and .ci/tools); not in CI
 	$(GO) -C packaging/helm/test test -tags itest -count=1 -timeout 30m -v . $(CHART)
 
-cgroup2: build ## the units, limits and probes on Debian's kernel and systemd, under QEMU (needs root); not in CI
+cgroup2: build ## the units, a login session, AppArmor, limits and probes on Debian 13, under QEMU (needs root); a part of make long
 	$(GO) build -tags gavel_init -o bin/probe ./internal/testkit/probe/cmd
 	$(GO) build -o bin/probe-inside ./internal/testkit/probe/inside
 	@sh $(SCRIPTS)/cgroup2

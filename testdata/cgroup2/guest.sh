@@ -37,6 +37,7 @@ doctor() {
 	expect "root without delegation is told what to change" 'Delegate=yes' gavel doctor
 	expect "a user with delegation lacks only users of its own" '^1$' eval 'service -p User=gavel -p Delegate=yes gavel doctor >report; cat report; grep -c ^problem report'
 	expect "a unit without namespaces" '^isolation +none' service -p RestrictNamespaces=yes gavel doctor
+	expect "root with a strict umask" '^isolation +full' eval '(umask 077; scope gavel doctor)'
 	for runtime in crun runc; do
 		expect "$runtime in a delegated scope" '^isolation +full' scope gavel doctor --sandbox oci --runtime $runtime
 	done
@@ -106,6 +107,72 @@ units() {
 	expect "the units stop" '^success$' eval 'systemctl stop "gavel-worker@*" && systemctl stop gavel-coordinator@first && systemctl show -P Result gavel-coordinator@first'
 }
 
+# session COMMAND: runs it in a new login session of an ordinary user.
+session() { su --login somebody --command "$1" </dev/null; }
+
+# up DIR [LAUNCHER]: the user starts a farm, which runs until down.
+up() {
+	export GAVEL_FARM=/home/somebody/$1
+	session "echo \$\$ >pid; exec ${2:-} gavel up --dir $1 --listen 127.0.0.1:0 --private --coordinators 1 --workers 2" >"$1.up" 2>&1 &
+	expect "the user's farm $1 starts" '^done$' eventually grep -q '^ready' "$1.up"
+}
+down() { kill "$(cat /home/somebody/pid)" && wait; }
+
+# submit SCRIPT [FLAGS]: the user builds on that farm.
+submit() { session "mkdir -p src; gavel submit --farm $GAVEL_FARM --validators 1 --output out ${2:-} src -- sh -c '$1'"; }
+
+# login: a shell's session has no cgroups of its own, so limits are polled. The user's systemd gives some.
+login() {
+	expect "the user has a session" '^0::/user.slice/user-1000.slice/session-.*scope$' session 'cat /proc/self/cgroup'
+	expect "gavel doctor says how a user gets cgroups" 'systemd-run' session 'gavel doctor'
+	up polled
+	expect "its limits are polled" 'limits are weaker' cat "$GAVEL_FARM/worker-1/log"
+	expect "it builds within limits" '^done$' eval 'submit "echo >out" "--memory 64MiB --pids 20" && echo done'
+	expect "it stops a build at its memory limit" 'out.of.memory' submit "tail /dev/zero" "--memory 64MiB --json"
+	expect "it names the limit of processes" 'reached its limit of 20 processes' submit 'while :; do sleep 1000 & done' "--pids 20"
+	down
+	up delegated "systemd-run --user --quiet --scope -p Delegate=yes"
+	expect "its workers have cgroups" '^0$' eval 'cat $GAVEL_FARM/worker-[12]/log | grep -c "limits are weaker"'
+	limits user@1000.service
+	down
+}
+
+# labels PATTERN: prints the AppArmor profiles of the processes whose command line begins with it.
+labels() { grep -la "^$1" /proc/[0-9]*/cmdline 2>/dev/null | sed 's/cmdline$/attr\/apparmor\/current/' | xargs cat | sort -u | paste -s; }
+
+# apparmor: Debian lacks Ubuntu's restriction of user namespaces, so a profile around the user's shell imitates it.
+apparmor() {
+	cat >restricted <<-'END'
+		abi <abi/4.0>,
+		profile restricted flags=(attach_disconnected,mediate_deleted) {
+		  capability, network, mount, umount, pivot_root, signal, ptrace, unix, dbus, mqueue,
+		  /{,**} rwlkm,
+		  /** pix,
+		  deny userns,
+		}
+	END
+	apparmor_parser --replace restricted
+	within='aa-exec -p restricted -- env'
+	expect "the package has loaded its profile" '^gavel \(unconfined\)$' cat /sys/kernel/security/apparmor/profiles
+	expect "other programs get no user namespace" 'denied' session "$within unshare --user true"
+	expect "a copy of gavel gets none" '^problem.*namespaces: permission denied' session "cp /usr/bin/gavel copy; $within ./copy doctor"
+	odd=$(printf '/home/o\047b "é"/@{a,b}*\\\n/gavel') # as in the test of internal/base/apparmor
+	install -D /usr/bin/cat "$odd"
+	printf '%s\n' 'profile odd "/home/o\047b \042\303\251\042/\100\173a\054b\175\052\134\012/gavel" flags=(unconfined) {}' | apparmor_parser --replace
+	expect "a profile finds a program with an odd path" '^odd ' "$odd" /proc/self/attr/apparmor/current
+	up confined "$within"
+	expect "the installed gavel builds under its profile" '^done$' eval 'submit "grep -qx \"gavel (unconfined)\" /proc/self/attr/apparmor/current && echo >out" && echo done'
+	expect "the program that it starts from memory has the profile" '^gavel \(unconfined\)$' labels gavel-spawner
+	expect "a build gets no user namespace through it" 'not permitted' submit "unshare --user true"
+	down
+	sh /mnt/prerm remove
+	expect "a removal takes the profile away" '^0$' eval '{ cat /sys/kernel/security/apparmor/profiles; ls /etc/apparmor.d; } | grep -c ^gavel'
+	mv /etc/apparmor.d/abi/4.0 abi
+	expect "an older AppArmor gets no profile" '^0$' eval 'sh /mnt/postinst configure && ls /etc/apparmor.d | grep -c ^gavel'
+	mv abi /etc/apparmor.d/abi/4.0
+	sh /mnt/postinst configure
+}
+
 # override UNIT CONFIGURATION: the units of releases up to beabdd49 must be told where a configuration is.
 override() {
 	role=${1%@*}
@@ -152,14 +219,14 @@ probes() {
 
 if [ -d /mnt/usr ]; then
 	cp -a /mnt/usr /
-	systemd-sysusers >/dev/null 2>&1
-	systemctl daemon-reload
+	sh /mnt/postinst configure >/dev/null
 fi
-systemctl start dbus
+systemctl start dbus systemd-logind systemd-user-sessions
+useradd --create-home --uid 1000 somebody
 mkdir src
 echo "Linux $(uname -r), $(systemctl --version | head -n 1)"
 expect "cgroups are of version 2" '^cgroup2fs$' stat -fc %T /sys/fs/cgroup
-for part in $(echo "${PARTS:-doctor,farm,units,probes}" | tr , ' '); do
+for part in $(echo "${PARTS:-doctor,login,apparmor,farm,units,probes}" | tr , ' '); do
 	echo "== $part"
 	$part || failed=1
 done
