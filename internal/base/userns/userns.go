@@ -87,7 +87,7 @@ func (m machine) change() string {
 	case !m.root && m.setting("kernel.unprivileged_userns_clone") == "0":
 		return set("kernel.unprivileged_userns_clone=1")
 	case !m.root && m.setting("kernel.apparmor_restrict_unprivileged_userns") == "1" && !strings.HasPrefix(profile, "gavel"):
-		return fmt.Sprintf("allow this program user namespaces: echo '%s' | sudo tee /etc/apparmor.d/%s | sudo apparmor_parser -r",
+		return fmt.Sprintf("allow this program user namespaces: printf %%s '%s' | sudo tee /etc/apparmor.d/%s | sudo apparmor_parser -r",
 			strings.ReplaceAll(strings.TrimSpace(apparmor.Profile(m.program)), "\n", " "), apparmor.Name(m.program))
 	case filtered && m.env("INVOCATION_ID") != "": // systemd sets it for units
 		return "remove SystemCallFilter= and RestrictNamespaces= from this process's unit"
