@@ -140,6 +140,11 @@ login() {
 # labels PATTERN: prints the AppArmor profiles of the processes whose command line begins with it.
 labels() { grep -la "^$1" /proc/[0-9]*/cmdline 2>/dev/null | sed 's/cmdline$/attr\/apparmor\/current/' | xargs cat | sort -u | paste -s; }
 
+# as_on_ubuntu COMMAND: the user runs it, and sees the setting that only Ubuntu's kernel has.
+as_on_ubuntu() {
+	unshare --mount sh -c 'mount -t tmpfs none /proc/sys/kernel && echo 1 >/proc/sys/kernel/apparmor_restrict_unprivileged_userns && su --login somebody --command "$0"' "$1"
+}
+
 # apparmor: Debian lacks Ubuntu's restriction of user namespaces, so a profile around the user's shell imitates it.
 apparmor() {
 	cat >restricted <<-'END'
@@ -147,7 +152,7 @@ apparmor() {
 		profile restricted flags=(attach_disconnected,mediate_deleted) {
 		  capability, network, mount, umount, pivot_root, signal, ptrace, unix, dbus, mqueue,
 		  /{,**} rwlkm,
-		  /** pix,
+		  /{,**} pix,
 		  deny userns,
 		}
 	END
@@ -155,11 +160,12 @@ apparmor() {
 	within='aa-exec -p restricted -- env'
 	expect "the package has loaded its profile" '^gavel \(unconfined\)$' cat /sys/kernel/security/apparmor/profiles
 	expect "other programs get no user namespace" 'denied' session "$within unshare --user true"
-	expect "a copy of gavel gets none" '^problem.*namespaces: permission denied' session "cp /usr/bin/gavel copy; $within ./copy doctor"
-	odd=$(printf '/home/o\047b "é"/@{a,b}*\\\n/gavel') # as in the test of internal/base/apparmor
-	install -D /usr/bin/cat "$odd"
-	printf '%s\n' 'profile odd "/home/o\047b \042\303\251\042/\100\173a\054b\175\052\134\012/gavel" flags=(unconfined) {}' | apparmor_parser --replace
-	expect "a profile finds a program with an odd path" '^odd ' "$odd" /proc/self/attr/apparmor/current
+	copy='/home/somebody/o'\''b "é"/@{a,b}*\/gavel'
+	install -D /usr/bin/gavel "$copy"
+	expect "a copy of gavel gets none" '^problem.*namespaces: permission denied' as_on_ubuntu "$within ./o*/*/gavel doctor"
+	sed -n 's/^change.*user namespaces: //p' said | sed 's/sudo //g' | sh
+	expect "the command that its doctor prints allows them" '^isolation +weaker, with the sandbox native' session "$within ./o*/*/gavel doctor"
+	apparmor_parser --remove /etc/apparmor.d/gavel-* && rm /etc/apparmor.d/gavel-*
 	up confined "$within"
 	expect "the installed gavel builds under its profile" '^done$' eval 'submit "grep -qx \"gavel (unconfined)\" /proc/self/attr/apparmor/current && echo >out" && echo done'
 	expect "the program that it starts from memory has the profile" '^gavel \(unconfined\)$' labels gavel-spawner
@@ -226,7 +232,7 @@ useradd --create-home --uid 1000 somebody
 mkdir src
 echo "Linux $(uname -r), $(systemctl --version | head -n 1)"
 expect "cgroups are of version 2" '^cgroup2fs$' stat -fc %T /sys/fs/cgroup
-for part in $(echo "${PARTS:-doctor,login,apparmor,farm,units,probes}" | tr , ' '); do
+for part in $(echo "${PARTS:-apparmor,doctor,login,farm,units,probes}" | tr , ' '); do
 	echo "== $part"
 	$part || failed=1
 done
