@@ -47,8 +47,11 @@ type Options struct {
 	// Secure makes the client refuse plain-text connections to other machines. Coordinators of earlier releases
 	// use plain text, so they are refused too. Setting ReadGenesis implies Secure.
 	Secure bool
-	// Dial opens a connection to HOST:PORT. If Dial is nil, the client uses TCP.
+	// Dial opens a connection to HOST:PORT. If Dial is nil, the client uses TCP, through the proxy in HTTPS_PROXY
+	// unless NO_PROXY has the host.
 	Dial func(ctx context.Context, address string) (net.Conn, error)
+	// NoProxy makes the client ignore HTTPS_PROXY.
+	NoProxy bool
 	// Follow makes the client poll for membership changes every second, so the client keeps working even if all
 	// original coordinators are replaced. Without Follow, the client learns of changes only when it connects or
 	// calls Info.
@@ -93,13 +96,16 @@ type Client struct {
 }
 
 // Dial finds a coordinator that answers and learns its cluster. It fails with
-// ErrNoCluster when ctx ends or Patience runs out.
+// ErrNoCluster when ctx ends or Patience runs out, and at once if a proxy gives no connection.
 func Dial(ctx context.Context, o Options) (*Client, error) {
 	if len(o.Endpoints) == 0 || len(o.Endpoints) > MaxEndpoints {
 		return nil, fmt.Errorf("%d endpoints given, want 1 to %d: choose a farm with --farm DIR", len(o.Endpoints), MaxEndpoints)
 	}
 	if o.Patience == 0 {
 		o.Patience = DefaultPatience
+	}
+	if o.Dial == nil && o.NoProxy {
+		o.Dial = dialTCP
 	}
 	if o.ReadGenesis != nil && o.Cluster == [32]byte{} {
 		return nil, errors.New("Options.ReadGenesis is set, but Options.Cluster is empty: the genesis cannot be checked without a cluster id")

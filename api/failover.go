@@ -151,16 +151,13 @@ func (f *failover) dial(endpoint string) (*link, error) {
 		grpc.WithConnectParams(grpc.ConnectParams{Backoff: reconnect, MinConnectTimeout: infoTimeout}),
 		grpc.WithDefaultCallOptions(grpc.MaxCallRecvMsgSize(MaxAnswerBytes), grpc.MaxCallSendMsgSize(MaxListMessageBytes)),
 	}
-	if f.dialer != nil {
-		options = append(options, grpc.WithContextDialer(server.dial(fallback.Through(f.dialer))))
-	} else if !proxied(endpoint) {
-		options = append(options, grpc.WithContextDialer(server.dial(fallback.Through(dialTCP))))
+	l, open := &link{socket: server}, f.dialer
+	if open == nil {
+		open = l.route(endpoint)
 	}
-	conn, err := grpc.NewClient(endpoint, flow.Client(options...)...)
-	if err != nil {
-		return nil, err
-	}
-	return &link{ClientConn: conn, socket: server}, nil
+	var err error
+	l.ClientConn, err = grpc.NewClient(endpoint, flow.Client(append(options, grpc.WithContextDialer(server.dial(fallback.Through(open))))...)...)
+	return l, err
 }
 
 // doubt marks an endpoint at which a call timed out. The next call then looks
@@ -203,6 +200,9 @@ func (f *failover) each(ctx context.Context, method string, perTry time.Duration
 		}
 		if err == nil || !retryable(err) {
 			return err
+		}
+		if errors.As(err, new(proxyError)) && !f.everReached() { // a wrong setting is likelier than a restart
+			return f.giveUp(err)
 		}
 		roundEnds := !picked
 		if picked {
@@ -274,6 +274,9 @@ func (e *unservedError) Error() string {
 	}
 	if status.Code(e.last) == codes.Aborted {
 		return fmt.Sprintf("the farm at %s cannot act now: %s; more than half of its coordinators must run (see `gavel cluster status`)", at, status.Convert(e.last).Message())
+	}
+	if errors.As(e.last, new(proxyError)) {
+		return fmt.Sprintf("%v: %s", ErrNoCluster, status.Convert(e.last).Message())
 	}
 	return fmt.Sprintf("%v at %s: is `gavel up` running? (%s)", ErrNoCluster, at, status.Convert(e.last).Message())
 }

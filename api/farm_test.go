@@ -170,6 +170,7 @@ func startFarm(t *testing.T, n int) []*fakeFarm {
 		gavelv1.RegisterHistoryServer(s, fakeHistory{of: f})
 		go s.Serve(l)
 		t.Cleanup(s.Stop)
+		f.stop = s.Stop
 	}
 	return farms
 }

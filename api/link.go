@@ -8,6 +8,7 @@ import (
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/connectivity"
 
+	"gavel/internal/base/webproxy"
 	"gavel/raftfsm/build"
 )
 
@@ -16,6 +17,8 @@ type link struct {
 	*grpc.ClientConn
 	socket oneShotCredentials
 	who    atomic.Pointer[build.ID] // the server's id, set by Client.greet; nil if the server does not report it
+	// noTunnel says why the proxy has given no connection. It is nil if there is no proxy, or if it has given one.
+	noTunnel atomic.Pointer[webproxy.Error]
 }
 
 // open greets a coordinator, and waits until its connection counts as ready. gRPC lets calls use a new connection
@@ -24,6 +27,8 @@ func (f *failover) open(ctx context.Context, l *link) error {
 	err := f.greet(ctx, l)
 	if err == nil {
 		l.WaitForStateChange(ctx, connectivity.Connecting)
+	} else if why := l.noTunnel.Load(); why != nil {
+		return proxyError{why.Error(), why}
 	}
 	return err
 }

@@ -12,6 +12,8 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/connectivity"
 	"google.golang.org/grpc/status"
+
+	"gavel/internal/base/webproxy"
 )
 
 // entrant is one of the parallel connection attempts in a race.
@@ -216,6 +218,7 @@ func (f *failover) allFailedError(lost []entrant, others bool) error {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	var why []string
+	var proxy *webproxy.Error
 	final, stranger := !others, false
 	for _, e := range lost {
 		if Unaccepted(e.err) { // do not retry: the farm was recovered, so the coordinators that did not answer are gone for good
@@ -225,7 +228,7 @@ func (f *failover) allFailedError(lost []entrant, others bool) error {
 		if isCut(e.err) {
 			text = "it does not answer"
 		}
-		if len(lost) > 1 {
+		if !errors.As(e.err, &proxy) && len(lost) > 1 { // a proxy's error has the address
 			text = f.endpoints[e.at] + ": " + text
 		}
 		why = append(why, text)
@@ -237,6 +240,9 @@ func (f *failover) allFailedError(lost []entrant, others bool) error {
 	}
 	if stranger {
 		return strangerError(strings.Join(why, "; "))
+	}
+	if proxy != nil {
+		return proxyError{strings.Join(why, "; "), proxy}
 	}
 	return status.Error(codes.Unavailable, strings.Join(why, "; "))
 }

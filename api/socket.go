@@ -4,8 +4,6 @@ import (
 	"context"
 	"errors"
 	"net"
-	"net/http"
-	"net/url"
 	"sync/atomic"
 
 	"google.golang.org/grpc/credentials"
@@ -60,10 +58,4 @@ func (o oneShotCredentials) ClientHandshake(ctx context.Context, authority strin
 // Clone implements credentials.TransportCredentials.
 func (o oneShotCredentials) Clone() credentials.TransportCredentials {
 	return oneShotCredentials{o.TransportCredentials.Clone(), o.used}
-}
-
-// proxied reports whether the environment names a proxy for an endpoint. If so, gRPC connects through that proxy.
-func proxied(endpoint string) bool {
-	proxy, err := http.ProxyFromEnvironment(&http.Request{URL: &url.URL{Scheme: "https", Host: endpoint}})
-	return proxy != nil || err != nil
 }

@@ -37,10 +37,11 @@ type Surroundings struct {
 	Synced func()
 }
 
-// dialing returns the option for connections to other coordinators.
+// dialing returns the option for connections to other coordinators. They never use HTTPS_PROXY, which is set
+// for registries and buckets. Raft's connections cannot use it either.
 func (s Surroundings) dialing() grpc.DialOption {
 	if s.Dial == nil {
-		return grpc.EmptyDialOption{}
+		return grpc.WithNoProxy()
 	}
 	return grpc.WithContextDialer(s.Dial)
 }

@@ -18,6 +18,9 @@ import (
 // acceptPause is how often a worker checks whether the farm's recovery has been accepted.
 const acceptPause = 2 * time.Second
 
+// redialFirst and redialMost bound the pause between tries to reach the farm. A try that a proxy refuses takes no time.
+const redialFirst, redialMost = 250 * time.Millisecond, 5 * time.Second
+
 // dial connects to the farm. It retries until a coordinator answers or ctx ends.
 func dial(ctx context.Context, c Config, in Surroundings, signer *keys.Signer, log *slog.Logger) (*api.Client, error) {
 	o := api.Options{Endpoints: c.Endpoints, Signer: commandKey{signer}, Dial: in.Dial, TakesInputs: true}
@@ -30,6 +33,7 @@ func dial(ctx context.Context, c Config, in Surroundings, signer *keys.Signer, l
 	}
 	dir := farmdir.Dir(c.Dir)
 	dir.Follow(&o, func(err error) { log.Warn("the present coordinators will not be known after a restart", "why", err) })
+	backoff := retry.Backoff{First: redialFirst, Most: redialMost}
 	for {
 		farm, err := api.Dial(ctx, o)
 		if api.Unaccepted(err) { // the worker continues by itself once somebody accepts the recovery
@@ -43,6 +47,9 @@ func dial(ctx context.Context, c Config, in Surroundings, signer *keys.Signer, l
 			return farm, err
 		}
 		log.Warn("no coordinator answers, tries again", "endpoints", strings.Join(o.Addresses(), ","), "why", err)
+		if !backoff.Pause(ctx) {
+			return nil, err
+		}
 	}
 }
 

@@ -41,11 +41,11 @@ func toAddress(ctx context.Context, at *access.Place, named string) (*Farm, erro
 		return nil, refusal.Because(fmt.Errorf("the key in %s has no farm id, so the identity of the server at %s cannot be checked. Nothing was sent. Run `gavel "+
 			"login %s --key %s --cluster ID`; `gavel cluster status` prints the ID on the farm's machine", key.File, at, at, key.File))
 	}
-	o := api.Options{Endpoints: at.Addresses, Signer: key, Cluster: cluster, ReadGenesis: access.ReadGenesis}
+	o := api.Options{Endpoints: at.Addresses, Signer: key, Cluster: cluster, ReadGenesis: access.ReadGenesis, NoProxy: at.NoProxy}
 	kept := access.Keep(cluster)
 	kept.Follow(&o, nil) // if the rosters cannot be saved, the client asks the farm for them each time
 	o.Recoveries = func() [][32]byte { return append(recoveries.Accepted(), at.Recoveries...) }
-	if err := reachable(ctx, o.Addresses()); err != nil {
+	if err := reachable(ctx, &o); err != nil {
 		return nil, refusal.NoFarm(fmt.Errorf("no farm answers at %s (%w). Is the address right, and does the farm listen on that address (`gavel up --listen`)?", strings.Join(at.Addresses, ","), err))
 	}
 	c, err := api.Dial(ctx, o)

@@ -36,6 +36,7 @@ import (
 	"gavel/cas/client"
 	"gavel/internal/base/recoveries"
 	"gavel/internal/base/retry"
+	"gavel/internal/base/webproxy"
 )
 
 // Signer adapts a key from a file or a KMS to api.Signer.
@@ -180,7 +181,7 @@ func toDir(ctx context.Context, at *access.Place, named string) (*Farm, error) {
 	}
 	dir.Follow(&o, nil) // ignore errors from caching the rosters in dir: the next client can ask the farm again
 	o.Recoveries = func() [][32]byte { return append(recoveries.Accepted(string(dir)), at.Recoveries...) }
-	if err := reachable(ctx, o.Addresses()); err != nil {
+	if err := reachable(ctx, &o); err != nil {
 		return nil, refusal.NoFarm(fmt.Errorf("the farm in %s does not answer at %s (%w). All accepted work is safe in that directory. Start the farm with `%s`",
 			dir, strings.Join(o.Addresses(), ", "), err, dir.Start()))
 	}
@@ -203,8 +204,12 @@ func toDir(ctx context.Context, at *access.Place, named string) (*Farm, error) {
 const ReachTimeout = 3 * time.Second
 
 // reachable returns as soon as one endpoint accepts a connection. It tries all endpoints in
-// parallel, so a dead machine causes no delay.
-func reachable(ctx context.Context, endpoints []string) error {
+// parallel, so a dead machine causes no delay. An endpoint behind a proxy is left to api.Dial, which is as quick then.
+func reachable(ctx context.Context, o *api.Options) error {
+	endpoints := o.Addresses()
+	if !o.NoProxy && slices.ContainsFunc(endpoints, func(e string) bool { return webproxy.For(e) != nil }) {
+		return nil
+	}
 	ctx, cancel := context.WithTimeout(ctx, ReachTimeout)
 	defer cancel()
 	answers := make(chan error, len(endpoints))

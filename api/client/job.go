@@ -17,6 +17,7 @@ import (
 	"gavel/api/openid"
 	"gavel/api/refusal"
 	"gavel/api/seal"
+	"gavel/internal/base/webproxy"
 	"gavel/raftfsm/build"
 )
 
@@ -85,7 +86,7 @@ func askGitHub(ctx context.Context, audience string) (string, error) {
 	query.Set("audience", audience)
 	q.URL.RawQuery = query.Encode()
 	q.Header.Set("Authorization", "Bearer "+os.Getenv(gitHubRequest))
-	r, err := (&http.Client{Timeout: gitHubTimeout}).Do(q)
+	r, err := (&http.Client{Transport: webproxy.Default(), Timeout: gitHubTimeout}).Do(q)
 	if err != nil {
 		return "", err
 	}

@@ -11,6 +11,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"gavel/internal/base/webproxy"
 )
 
 const (
@@ -57,7 +59,7 @@ func (s *site) get(q *http.Request, now time.Time) ([]byte, error) {
 func fetch(q *http.Request) ([]byte, error) {
 	ctx, cancel := context.WithTimeout(context.Background(), fetchTimeout)
 	defer cancel()
-	r, err := http.DefaultTransport.RoundTrip(q.WithContext(ctx))
+	r, err := webproxy.Default().RoundTrip(q.WithContext(ctx))
 	if err != nil {
 		return nil, err
 	}

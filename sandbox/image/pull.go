@@ -14,6 +14,8 @@ import (
 	"time"
 
 	"github.com/google/go-containerregistry/pkg/name"
+
+	"gavel/internal/base/webproxy"
 )
 
 // silence is how long a server may send nothing during a pull.
@@ -22,8 +24,9 @@ const silence = time.Minute
 // Puller reads images from registries for a server, whose clients choose the image. A registry may redirect it, and
 // name the server of its tokens. The Puller follows only to public addresses with TLS, and to trusted hosts.
 type Puller struct {
-	trusted     []string        // origins
-	any, public *http.Transport // public refuses to connect to other addresses
+	trusted     []string          // origins
+	any, public *http.Transport   // public refuses to connect to other addresses
+	named       http.RoundTripper // any, with errors that name the proxy
 }
 
 // NewPuller returns a Puller that trusts the hosts of these prefixes, each HOST[:PORT][/PATH].
@@ -36,6 +39,7 @@ func NewPuller(prefixes []string) *Puller {
 		return err
 	})}
 	p.any.Proxy = http.ProxyFromEnvironment
+	p.named = webproxy.Named(p.any)
 	for _, prefix := range prefixes {
 		host, _, _ := strings.Cut(prefix, "/")
 		if r, err := name.NewRegistry(host); err == nil {
@@ -87,7 +91,7 @@ var errInternal = errors.New("not a public address")
 // roundTrip sends every request of a pull, also those for tokens and after redirects.
 func (p *Puller) roundTrip(q *http.Request) (*http.Response, error) {
 	if slices.Contains(p.trusted, origin(q.URL)) {
-		return p.any.RoundTrip(q)
+		return p.named.RoundTrip(q)
 	}
 	r, err := p.toPublic(q)
 	if errors.Is(err, errInternal) {
@@ -108,7 +112,7 @@ func (p *Puller) toPublic(q *http.Request) (*http.Response, error) {
 	if slices.ContainsFunc(addresses, func(a netip.Addr) bool { return !isPublic(a) }) {
 		return nil, errInternal
 	}
-	return p.any.RoundTrip(q)
+	return p.named.RoundTrip(q)
 }
 
 // origin returns SCHEME://HOST:PORT.

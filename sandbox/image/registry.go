@@ -16,6 +16,7 @@ import (
 	"github.com/opencontainers/go-digest"
 	imagespec "github.com/opencontainers/image-spec/specs-go/v1"
 
+	"gavel/internal/base/webproxy"
 	"gavel/internal/ociimage"
 )
 
@@ -83,7 +84,7 @@ func dialRegistry(source string, via http.RoundTripper) (name.Reference, *regist
 		return nil, nil, refuse("%v; write HOST/NAME:TAG or HOST/NAME@sha256:...", err)
 	}
 	if via == nil {
-		via = remote.DefaultTransport
+		via = webproxy.Named(remote.DefaultTransport.(*http.Transport).Clone())
 	}
 	puller, err := remote.NewPuller(remote.WithAuthFromKeychain(authn.DefaultKeychain), remote.WithUserAgent("gavel"), remote.WithTransport(via))
 	return ref, &registry{ref.Context(), puller}, err

@@ -11,13 +11,15 @@ import (
 	"net/url"
 	"strings"
 	"time"
+
+	"gavel/internal/base/webproxy"
 )
 
 // HTTPSource reads a log from its URL, such as https://farm.example/log. If client is nil,
 // requests time out after a minute.
 func HTTPSource(base string, client *http.Client) Source {
 	if client == nil {
-		client = &http.Client{Timeout: time.Minute}
+		client = &http.Client{Transport: webproxy.Default(), Timeout: time.Minute}
 	}
 	return &httpSource{strings.TrimSuffix(base, "/"), client}
 }

@@ -12,6 +12,8 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"gavel/internal/base/webproxy"
 )
 
 // The protocol is https://c2sp.org/tlog-witness: one call, add-checkpoint.
@@ -172,7 +174,7 @@ func (w *WitnessClient) ask(ctx context.Context, body, signed []byte) ([]byte, e
 	}
 	client := w.HTTP
 	if client == nil {
-		client = &http.Client{Timeout: 10 * time.Second}
+		client = &http.Client{Transport: webproxy.Default(), Timeout: 10 * time.Second}
 	}
 	response, err := client.Do(request)
 	if err != nil {

@@ -29,6 +29,8 @@ type Place struct {
 	// LoginErr says why it is unknown what gavel login remembered. It matters only to those who
 	// need that: a farm that was named needs it no more than its key does.
 	LoginErr error
+	// NoProxy says that the addresses are reached without HTTPS_PROXY, as a coordinator reaches them.
+	NoProxy bool
 	// Named says that --farm named the farm.
 	Named bool
 	// WorkerKey is the key of the worker by whose directory the farm was named; empty otherwise. Only --key comes before it.

@@ -126,7 +126,8 @@ func (d Dir) Read() (*File, error) {
 }
 
 // Trust sets what a connection to this farm must find: the same cluster, and receipts signed
-// by the coordinators that the genesis names, or by their successors.
+// by the coordinators that the genesis names, or by their successors. A directory
+// with coordinators is on a machine of the farm, so the connection then uses no proxy.
 func (d Dir) Trust(o *api.Options) error {
 	raw, err := ReadFile(d.Genesis(), MaxGenesisBytes)
 	if err != nil {
@@ -137,6 +138,11 @@ func (d Dir) Trust(o *api.Options) error {
 		return err
 	}
 	o.Cluster = g.Digest()
+	for _, name := range []string{d.Settings(), d.Node("coordinator.json")} {
+		if _, err := os.Stat(name); err == nil {
+			o.NoProxy = true
+		}
+	}
 	for i := range g.Coordinators {
 		o.CoordinatorKeys = append(o.CoordinatorKeys, g.Coordinators[i].Key)
 	}

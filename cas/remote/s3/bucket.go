@@ -24,6 +24,7 @@ import (
 	"gavel/cas"
 	"gavel/cas/health"
 	"gavel/cas/remote"
+	"gavel/internal/base/webproxy"
 )
 
 // bucket has these objects below its prefix:
@@ -50,12 +51,13 @@ func Open(at remote.Address, recordUse time.Duration) (remote.Service, error) {
 		return nil, err
 	}
 	transport.MaxIdleConnsPerHost = remote.AtOnce
-	creds, err := provider(at.Region, transport)
+	named := webproxy.Named(transport)
+	creds, err := provider(at.Region, named)
 	if err != nil {
 		return nil, err
 	}
 	client, err := minio.New(host, &minio.Options{
-		Creds: credentials.New(creds), Secure: scheme == "https", Region: at.Region, Transport: transport, MaxRetries: remote.Attempts,
+		Creds: credentials.New(creds), Secure: scheme == "https", Region: at.Region, Transport: named, MaxRetries: remote.Attempts,
 	})
 	if err != nil {
 		return nil, err

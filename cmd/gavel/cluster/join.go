@@ -87,7 +87,7 @@ func (n *newcomer) join(ctx context.Context, term *cli.Terminal) error {
 	if err != nil {
 		return err
 	}
-	f, err := client.ConnectAt(ctx, &access.Place{Addresses: n.invited.Addresses, Cluster: n.invited.Cluster, Recoveries: [][32]byte{n.invited.Recovery}}, n.Dir.Key(founding.MachineNode))
+	f, err := client.ConnectAt(ctx, &access.Place{Addresses: n.invited.Addresses, Cluster: n.invited.Cluster, Recoveries: [][32]byte{n.invited.Recovery}, NoProxy: true}, n.Dir.Key(founding.MachineNode))
 	if err != nil {
 		return err
 	}

@@ -2,15 +2,19 @@ package local
 
 import (
 	"context"
+	"errors"
 	"fmt"
+	"os"
 	"strings"
 	"testing"
 
 	"google.golang.org/grpc"
 
+	"gavel/api"
 	"gavel/api/client/farmdir"
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/cmd/gavel/founding"
+	"gavel/internal/testkit/farmfiles"
 )
 
 func TestParseMisbehave(t *testing.T) {
@@ -97,5 +101,14 @@ func TestReadyCountsTheLastWorker(t *testing.T) {
 		if f.pool.Domains != 3 {
 			t.Errorf("the farm is ready with %d of 3 workers", f.pool.Domains)
 		}
+	}
+}
+
+// With HTTPS_PROXY and an address that is not loopback, gavel up waited for its own coordinators without a word.
+func TestTheFarmsDirectoryIsReachedWithoutAProxy(t *testing.T) {
+	dir := farmfiles.New(t, t.TempDir())
+	var own, copied api.Options
+	if err := errors.Join(dir.Trust(&own), os.Remove(dir.Settings()), dir.Trust(&copied)); err != nil || !own.NoProxy || copied.NoProxy {
+		t.Errorf("NoProxy is %v with the nodes' settings, and %v without them: %v", own.NoProxy, copied.NoProxy, err)
 	}
 }

@@ -245,6 +245,9 @@ func (f *upFarm) startNode(n farmdir.Node) error {
 	c := exec.Command(self, n.Role, "--tethered", "--config", filepath.Join(dir, founding.ConfigName(n.Name)))
 	c.Stdin, c.Stdout, c.Stderr = f.stdin, output, output
 	c.ExtraFiles, c.Env = []*os.File{f.nodesLock, tells}, append(os.Environ(), announced)
+	if n.Role == "worker" { // it calls only this farm's coordinators
+		c.Env = append(c.Env, "NO_PROXY=*")
+	}
 	// Each node has its own process group, so that a Ctrl-C reaches only `up`, which then
 	// stops the nodes.
 	c.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}

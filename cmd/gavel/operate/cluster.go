@@ -26,6 +26,7 @@ import (
 	"gavel/cmd/gavel/internal/table"
 	"gavel/cmd/gavel/joining"
 	"gavel/internal/base/retry"
+	"gavel/internal/base/webproxy"
 	"gavel/internal/protocol/poolsize"
 	"gavel/raftfsm/build"
 )
@@ -129,6 +130,9 @@ for a coordinator to start, and with both flags as long for faults to end.`,
 		f, err := call.Connect(ctx)
 		if wait && errors.Is(err, api.ErrNoCluster) {
 			call.Term.Say("waiting: no coordinator answers")
+			if proxy := new(webproxy.Error); errors.As(err, &proxy) {
+				call.Term.Say("%v", proxy)
+			}
 			for errors.Is(err, api.ErrNoCluster) && time.Now().Before(giveUp) && retry.Pause(ctx, connectPause) {
 				f, err = call.Connect(ctx)
 			}

@@ -10,6 +10,8 @@ import (
 	"os"
 	"sync"
 	"time"
+
+	"gavel/internal/base/webproxy"
 )
 
 // transports has one HTTP client for each way to reach a registry.
@@ -54,7 +56,7 @@ func (t *transports) client(v Via) (*http.Client, error) {
 	if v.Insecure {
 		own.TLSClientConfig = &tls.Config{InsecureSkipVerify: true} // the user's settings say so; hashes are checked all the same
 	}
-	c := &http.Client{Transport: own, CheckRedirect: redirected}
+	c := &http.Client{Transport: webproxy.Named(own), CheckRedirect: redirected}
 	if t.known == nil {
 		t.known = map[Via]*http.Client{}
 	}

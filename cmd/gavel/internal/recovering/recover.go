@@ -228,7 +228,7 @@ func answering(ctx context.Context, s *recovery.Survivor) (names []string) {
 				return
 			}
 			_ = conn.Close() // nothing was sent
-			c, err := api.Dial(ctx, api.Options{Endpoints: []string{m.Addresses.API}, Cluster: s.Cluster()})
+			c, err := api.Dial(ctx, api.Options{Endpoints: []string{m.Addresses.API}, Cluster: s.Cluster(), NoProxy: true})
 			if err == nil {
 				_ = c.Close() // nothing was sent but a question
 			}

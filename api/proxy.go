@@ -1,0 +1,56 @@
+package api
+
+import (
+	"context"
+	"errors"
+	"net"
+	"slices"
+
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
+	"gavel/internal/base/webproxy"
+)
+
+// proxyError says that a proxy gave no connection to a coordinator. It has the code Unavailable, because a proxy
+// also refuses while the coordinator restarts.
+type proxyError struct {
+	text string // about all coordinators that were tried
+	one  *webproxy.Error
+}
+
+func (e proxyError) Error() string              { return e.text }
+func (e proxyError) Unwrap() error              { return e.one }
+func (e proxyError) GRPCStatus() *status.Status { return status.New(codes.Unavailable, e.text) }
+
+var errProxySilent = errors.New("it does not answer")
+
+// route returns the dialer for an endpoint, which uses the environment's proxy if there is one. gRPC keeps only
+// the text of a dialer's error, so the dialer also notes it in l.noTunnel.
+func (l *link) route(endpoint string) func(context.Context, string) (net.Conn, error) {
+	proxy := webproxy.For(endpoint)
+	if proxy == nil {
+		return dialTCP
+	}
+	failed := func(err error) *webproxy.Error { return &webproxy.Error{Proxy: proxy, Address: endpoint, Err: err} }
+	l.noTunnel.Store(failed(errProxySilent))
+	return func(ctx context.Context, address string) (net.Conn, error) {
+		c, err := webproxy.Tunnel(ctx, proxy, address, dialTCP)
+		if err == nil {
+			l.noTunnel.Store(nil)
+			return c, nil
+		}
+		if ctx.Err() != nil {
+			err = errProxySilent
+		}
+		l.noTunnel.Store(failed(err))
+		return nil, failed(err)
+	}
+}
+
+// everReached reports whether a coordinator has ever answered.
+func (f *failover) everReached() bool {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	return slices.ContainsFunc(f.conns, func(l *link) bool { return l != nil })
+}
