@@ -241,7 +241,7 @@ func (c *Client) learn(info *gavelv1.InfoResponse) {
 // new one.
 func (c *Client) recent(ctx context.Context) (*gavelv1.InfoResponse, time.Duration, error) {
 	c.mu.Lock()
-	info, age := c.info, time.Since(c.asked)
+	info, age := c.info, max(time.Since(c.asked), time.Since(c.asked.Round(0))) // the farm goes on while this machine sleeps
 	c.mu.Unlock()
 	if age <= infoMaxAge {
 		return info, age, nil

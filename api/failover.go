@@ -66,6 +66,20 @@ func (f *failover) authenticate(c *Credentials) {
 	f.creds = c
 }
 
+// renews reports whether err refuses the caller's token or key. If so, the next call has a new token.
+func (f *failover) renews(err error) bool {
+	if status.Code(err) != codes.Unauthenticated {
+		return false
+	}
+	f.mu.Lock()
+	creds := f.creds
+	f.mu.Unlock()
+	if creds != nil {
+		creds.refused()
+	}
+	return creds != nil
+}
+
 // pick returns a connection to a coordinator that answers, the endpoint's index, and the call options. It skips
 // the endpoints that were already tried, and waits no longer than limit. If no connection is ready, pick starts a
 // race: it contacts the endpoints in parallel and uses the first that answers. Only one race runs at a time, and
@@ -182,6 +196,7 @@ func (f *failover) each(ctx context.Context, method string, perTry time.Duration
 	pause := backoffFirst
 	tried := make(map[int]bool) // endpoints tried in this round
 	var last error              // the last retryable error
+	renewed := false
 	for {
 		limit := min(infoTimeout, max(time.Until(deadline), raceHeadStart))
 		if len(tried) > 0 { // the endpoints tried so far are reachable and can be retried, so wait only briefly for the rest
@@ -197,6 +212,10 @@ func (f *failover) each(ctx context.Context, method string, perTry time.Duration
 				f.doubt(at)
 			}
 			return f.giveUp(cmp.Or(last, err))
+		}
+		if !renewed && f.renews(err) { // the token may have been signed just before a sleep
+			renewed = true
+			continue
 		}
 		if err == nil || !retryable(err) {
 			return err

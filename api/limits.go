@@ -5,6 +5,8 @@ import "time"
 const (
 	// MaxTokenLifetime limits how long a stolen token can be used.
 	MaxTokenLifetime = 10 * time.Minute
+	// renewPause is the least time between two signatures for tokens that the farm refuses.
+	renewPause = time.Second
 	// maxClockSkew is how far a caller's clock may run ahead of a coordinator's.
 	maxClockSkew = 2 * time.Minute
 	// maxTokenBytes limits how much metadata a coordinator decodes for an unauthenticated caller. A token has less

@@ -29,12 +29,13 @@ func receive[M any](ctx context.Context, patience time.Duration, open func(conte
 	ctx, cancel := context.WithCancel(ctx) // ends the stream when the consumer stops
 	defer cancel()
 	broken, backoff := time.Now(), retry.Backoff{First: backoffFirst, Most: backoffLast}
+	renewed := false // a token was refused since the last message; failoverStream has then dropped that token
 	for {
 		stream, err := open(ctx)
 		for err == nil {
 			var m *M
 			if m, err = stream.Recv(); err == nil {
-				broken = time.Time{}
+				broken, renewed = time.Time{}, false
 				backoff.Reset()
 				if !yield(m, nil) {
 					return
@@ -48,6 +49,9 @@ func receive[M any](ctx context.Context, patience time.Duration, open func(conte
 			broken = time.Now()
 		}
 		again := retryable(err) || errors.Is(err, ErrNoCluster)
+		if status.Code(err) == codes.Unauthenticated && !renewed {
+			again, renewed = true, true
+		}
 		if ctx.Err() != nil || !again || (patience > 0 && time.Since(broken) > patience) {
 			yield(nil, err)
 			return

@@ -133,9 +133,9 @@ type Credentials struct {
 	signer   Signer
 	now      func() time.Time
 
-	mu      sync.Mutex // guards the fields below; held while a token is signed
-	text    string
-	refresh time.Time
+	mu     sync.Mutex // guards the fields below; held while a token is signed
+	text   string
+	signed time.Time // by the wall clock
 }
 
 // NewCredentials makes credentials for a cluster and audience.
@@ -147,8 +147,8 @@ func NewCredentials(cluster [32]byte, audience string, signer Signer) *Credentia
 func (c *Credentials) GetRequestMetadata(context.Context, ...string) (map[string]string, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	now := c.now()
-	if c.text == "" || now.After(c.refresh) || c.refresh.Sub(now) > MaxTokenLifetime {
+	now := c.now().Round(0) // a coordinator judges by wall time, and the monotonic clock stops while a machine sleeps
+	if age := now.Sub(c.signed); c.text == "" || age < 0 || age > MaxTokenLifetime/2 {
 		t := Token{Cluster: c.cluster, Key: c.signer.PublicPKIX(), Audience: c.audience, ExpiresWallMillis: now.Add(MaxTokenLifetime).UnixMilli()}
 		t.Account = build.AccountID(t.Key)
 		var err error
@@ -156,9 +156,19 @@ func (c *Credentials) GetRequestMetadata(context.Context, ...string) (map[string
 			return nil, status.Errorf(codes.Unauthenticated, "signing a token: %v", err)
 		}
 		c.text = base64.RawURLEncoding.EncodeToString(wire.Encode(&t))
-		c.refresh = now.Add(MaxTokenLifetime / 2)
+		c.signed = now
 	}
 	return map[string]string{tokenKey: c.text}, nil
+}
+
+// refused makes the next call sign a new token. A token that was just signed stays, because many calls may report
+// the same refusal, and a revoked key is refused with any token.
+func (c *Credentials) refused() {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.now().Round(0).Sub(c.signed) >= renewPause {
+		c.text = ""
+	}
 }
 
 // RequireTransportSecurity returns false, so that tokens work on the unencrypted connections of a one-machine

@@ -3,15 +3,18 @@ package api
 import (
 	"context"
 	"encoding/base64"
+	"errors"
 	"slices"
 	"testing"
 	"time"
 
+	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/metadata"
 	"google.golang.org/grpc/status"
 
 	gavelv1 "gavel/api/gavel/v1"
+	"gavel/internal/testkit/sleeptest"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/wire"
 )
@@ -130,4 +133,67 @@ func FuzzToken(f *testing.F) {
 			t.Fatalf("two texts for one token: %q and %q", text, again)
 		}
 	})
+}
+
+// The monotonic clock stops in a sleep. A laptop that woke up sent its expired token for up to five minutes.
+func TestATokenIsRenewedAfterASleep(t *testing.T) {
+	for _, slept := range []time.Duration{time.Hour, -3 * time.Minute} { // or the clock was set back
+		now := time.Now()
+		c := NewCredentials(cluster, AudienceFarm, newSigner(1))
+		c.now = func() time.Time { return now }
+		for range 2 {
+			md, err := c.GetRequestMetadata(t.Context())
+			if err == nil {
+				_, err = Authenticate(incoming(md[tokenKey]), cluster, AudienceFarm, now)
+			}
+			if err != nil {
+				t.Errorf("after %v: %v", slept, err)
+			}
+			now = sleeptest.Add(t, now, slept)
+		}
+	}
+}
+
+// The client's clock is 9 minutes behind, so the farm takes its token only while the token is young.
+func TestARefusedTokenIsRenewed(t *testing.T) {
+	farm := startFarm(t, 1)[0]
+	farm.watch = func(_ int, s grpc.ServerStreamingServer[gavelv1.Build]) error {
+		_, err := Authenticate(s.Context(), cluster, AudienceFarm, time.Now())
+		return err
+	}
+	for name, call := range map[string]func(*Client) error{
+		"a call": func(c *Client) error { _, err := c.Account(t.Context()); return err },
+		"a stream": func(c *Client) error {
+			for _, err := range c.WatchBuild(t.Context(), [32]byte{}) {
+				return err
+			}
+			return nil
+		},
+	} {
+		for behind, want := range map[time.Duration]codes.Code{9 * time.Minute: codes.OK, time.Hour: codes.Unauthenticated} {
+			c, signed, now := dialFarm(t, farm.address), 0, time.Now().Add(-behind-4*time.Minute)
+			creds := NewCredentials(cluster, AudienceFarm, countingSigner{newSigner(1), &signed})
+			creds.now = func() time.Time { return now }
+			if _, err := creds.GetRequestMetadata(t.Context()); err != nil {
+				t.Fatal(err)
+			}
+			now = now.Add(4 * time.Minute)
+			c.conn.authenticate(creds)
+			if err := errors.Join(call(c), call(c)); status.Code(err) != want || signed != 2 {
+				t.Errorf("%s, %v behind: %d tokens were signed, want 2: %v", name, behind, signed, err)
+			}
+		}
+	}
+}
+
+func TestFarmTimeIsAskedAgainAfterASleep(t *testing.T) {
+	farm := startFarm(t, 1)[0]
+	c := dialFarm(t, farm.address)
+	farm.mu.Lock()
+	farm.millis = 3_600_000
+	farm.mu.Unlock()
+	c.asked = sleeptest.Add(t, c.asked, -time.Hour)
+	if millis, err := c.FarmMillis(t.Context()); err != nil || millis != 3_600_000 {
+		t.Errorf("the client thinks that it is %d: %v", millis, err)
+	}
 }

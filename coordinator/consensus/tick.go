@@ -85,7 +85,7 @@ func (t *ticker) untilNext() time.Duration {
 func (t *ticker) stale() (stale bool, age time.Duration) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	age = time.Since(t.sent)
+	age = max(time.Since(t.sent), time.Since(t.sent.Round(0))) // wall time goes on while the machine sleeps
 	return age > clockAge || !t.last.IsZero() && age >= t.interval, age
 }
 

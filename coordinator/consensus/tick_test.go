@@ -10,6 +10,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"gavel/internal/testkit/sleeptest"
 	"gavel/raftfsm/build"
 )
 
@@ -212,4 +213,12 @@ func TestTicksAddUp(t *testing.T) {
 			t.Errorf("%d ms ticked in 7300 ms", sum)
 		}
 	})
+}
+
+// Otherwise the first commands after a sleep see the wall time of before, and an expired invitation is accepted.
+func TestTheLastTickIsStaleAfterASleep(t *testing.T) {
+	woken := &ticker{sent: sleeptest.Add(t, time.Now(), -time.Hour)}
+	if stale, age := woken.stale(); !stale || age < time.Hour {
+		t.Errorf("stale is %v, and the age %v", stale, age)
+	}
 }

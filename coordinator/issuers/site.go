@@ -45,7 +45,7 @@ func (s *site) get(q *http.Request, now time.Time) ([]byte, error) {
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	maps.DeleteFunc(s.documents, func(_ string, d document) bool { return now.Sub(d.asked) >= keepFor })
+	maps.DeleteFunc(s.documents, func(_ string, d document) bool { return now.Round(0).Sub(d.asked).Abs() >= keepFor }) // a sleep counts too
 	d, ok := s.documents[q.URL.String()]
 	if !ok {
 		d.asked = now

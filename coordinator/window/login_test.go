@@ -11,6 +11,7 @@ import (
 
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/coordinator/service"
+	"gavel/internal/testkit/sleeptest"
 	"gavel/raftfsm"
 	"gavel/raftfsm/build"
 )
@@ -135,4 +136,17 @@ func TestLoginsEnd(t *testing.T) {
 			t.Errorf("%d logins are still in memory after their end", len(s.all))
 		}
 	})
+}
+
+func TestALoginEndsDuringASleep(t *testing.T) {
+	var s logins
+	secret, err := s.add(login{}, loginLife)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer s.end(secret)
+	l := s.find(secret, false)
+	if l.ends = sleeptest.Add(t, l.ends, -loginLife); s.find(secret, false) != nil {
+		t.Error("the login has outlived its time")
+	}
 }

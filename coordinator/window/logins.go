@@ -20,6 +20,7 @@ type login struct {
 	second *login           // a further account, or nil
 	link   bool             // the secret is a link's, and does not work as a cookie
 	made   time.Time
+	ends   time.Time // by the wall clock, because the timer stops while the machine sleeps
 	expiry *time.Timer
 }
 
@@ -42,6 +43,7 @@ func (s *logins) add(l login, life time.Duration) (string, error) {
 	}
 	secret := rand.Text()
 	l.made, l.expiry = time.Now(), time.AfterFunc(life, func() { s.end(secret) })
+	l.ends = l.made.Add(life)
 	s.all[sha256.Sum256([]byte(secret))] = &l
 	return secret, nil
 }
@@ -68,7 +70,7 @@ func (s *logins) makeRoom(key build.ID) {
 func (s *logins) find(secret string, link bool) *login {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if l := s.all[sha256.Sum256([]byte(secret))]; l != nil && l.link == link {
+	if l := s.all[sha256.Sum256([]byte(secret))]; l != nil && l.link == link && time.Now().Before(l.ends.Round(0)) {
 		return l
 	}
 	return nil

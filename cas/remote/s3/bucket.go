@@ -181,7 +181,7 @@ const maxRecorded = 1 << 16
 // bucket must stay readable, and the next use tries again.
 func (b *bucket) used(ctx context.Context, hash string, written time.Time) {
 	last, _ := b.recorded.Get(hash)
-	if b.recordUse == 0 || time.Since(written) < b.recordUse || time.Since(last) < b.recordUse {
+	if b.recordUse == 0 || time.Since(written) < b.recordUse || time.Since(last.Round(0)) < b.recordUse { // others evict by wall time
 		return
 	}
 	if b.Use(ctx, hash) == nil {

@@ -54,7 +54,7 @@ func (k *keys) Retrieve() (credentials.Value, error) {
 	if v.AccessKeyID == "" || v.SecretAccessKey == "" {
 		return credentials.Value{}, fmt.Errorf("%s must have both AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY", from)
 	}
-	k.SetExpiration(time.Now().Add(keysLast), 0)
+	k.SetExpiration(time.Now().Round(0).Add(keysLast), 0) // by the wall clock, which goes on in a sleep
 	return v, nil
 }
 

@@ -96,7 +96,7 @@ func (w *webIdentity) RetrieveWithCredContext(cc *credentials.CredContext) (cred
 		return v, nil
 	}
 	left := time.Until(w.last.Expiration)
-	w.SetExpiration(time.Now().Add(min(left, renewAgain)), 0)
+	w.SetExpiration(time.Now().Round(0).Add(min(left, renewAgain)), 0) // by the wall clock, as the service judges
 	if left > 0 {
 		return w.last, nil
 	}

@@ -15,6 +15,7 @@ import (
 
 	"gavel/cas"
 	"gavel/cas/remote"
+	"gavel/internal/testkit/sleeptest"
 )
 
 func check(t *testing.T, err error) {
@@ -151,4 +152,26 @@ func TestWhereCredentialsComeFrom(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestKeysAreRenewedAfterASleep(t *testing.T) {
+	setToken := asPod(t, time.Hour)
+	pod, err := newWebIdentity("", nil)
+	check(t, err)
+	file := new(keys)
+	renewal := func(p credentials.Provider, e *credentials.Expiry, after string) {
+		e.CurrentTime = time.Now
+		_, err := p.RetrieveWithCredContext(nil)
+		check(t, err)
+		e.CurrentTime = func() time.Time { return sleeptest.Add(t, time.Now(), time.Hour) }
+		if !p.IsExpired() {
+			t.Errorf("the keys of %s outlast a sleep of an hour", after)
+		}
+	}
+	renewal(pod, &pod.Expiry, "a token")
+	setToken("refused")
+	renewal(pod, &pod.Expiry, "a renewal that failed")
+	t.Setenv("AWS_ACCESS_KEY_ID", "id")
+	t.Setenv("AWS_SECRET_ACCESS_KEY", "secret")
+	renewal(file, &file.Expiry, "the environment")
 }

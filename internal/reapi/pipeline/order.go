@@ -88,7 +88,9 @@ func (s *standing) orderNow(a Action) assurance.Order {
 	return o
 }
 
-func (s *standing) expired() bool { return !s.Until.IsZero() && time.Now().After(s.Until) }
+func (s *standing) expired() bool {
+	return !s.Until.IsZero() && time.Now().After(s.Until.Round(0)) // by the wall clock, which goes on in a sleep
+}
 
 // givesEarly reports whether the order accepts answers before the verdict and
 // its pool gives them.

@@ -7,6 +7,8 @@ import (
 	"time"
 
 	gavelv1 "gavel/api/gavel/v1"
+
+	"gavel/internal/testkit/sleeptest"
 )
 
 // farInfo is a farm whose Info takes a round trip.
@@ -30,4 +32,11 @@ func TestABusyPipelineNeverWaitsForInfo(t *testing.T) {
 			time.Sleep(InfoFor / 5)
 		}
 	})
+}
+
+func TestAnOrderExpiresDuringASleep(t *testing.T) {
+	var s standing
+	if s.Until = sleeptest.Add(t, time.Now().Add(time.Hour), -2*time.Hour); !s.expired() {
+		t.Error("an order for an hour is valid after a sleep of two")
+	}
 }
