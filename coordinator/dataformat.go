@@ -2,6 +2,8 @@ package coordinator
 
 import (
 	"cmp"
+	"os"
+	"path/filepath"
 
 	"gavel/internal/base/format"
 )
@@ -24,6 +26,10 @@ func (c *Config) checkFormat() error {
 // markFormat writes the data format into the node's directories.
 func (n *node) markFormat() error {
 	c := &n.config
+	// A new store is private: it has every account's blobs, and its engine leaves modes to the umask. Mark reports a failure.
+	if store := filepath.Clean(c.StoreDir()); os.MkdirAll(filepath.Dir(store), 0o755) == nil {
+		_ = os.Mkdir(store, 0o700)
+	}
 	if err := format.Mark(c.markedDirs()...); err != nil || c.Farm == "" {
 		return err
 	}

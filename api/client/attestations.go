@@ -16,6 +16,7 @@ import (
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/api/refusal"
 	"gavel/cas"
+	"gavel/internal/base/durable"
 	"gavel/internal/base/retry"
 	"gavel/raftfsm"
 	"gavel/raftfsm/build"
@@ -73,6 +74,7 @@ type savedEvidence struct {
 
 // saveAttestations keeps a build's attestations in the farm's directory.
 func saveAttestations(ctx, patience context.Context, f *Farm, b *gavelv1.Build) (*savedEvidence, error) {
+	_ = os.MkdirAll(f.Dir.Attestations(""), 0o700) // they have commands with their environment; a failure shows below
 	return saveAttestationsTo(ctx, patience, f, b, f.Dir.Attestations(hex.EncodeToString(b.Id)))
 }
 
@@ -90,14 +92,14 @@ func saveAttestationsTo(ctx, patience context.Context, f *Farm, b *gavelv1.Build
 	}
 	abs, err := filepath.Abs(dir)
 	if err == nil {
-		err = os.MkdirAll(abs, 0o755)
+		err = os.MkdirAll(abs, 0o777)
 	}
 	if err != nil {
 		return nil, fmt.Errorf("saving the attestations: %w", err)
 	}
 	save := func(name, content string) {
 		if content != "" && err == nil {
-			err = farmdir.WriteFile(filepath.Join(abs, name), []byte(content), 0o644)
+			err = farmdir.WriteFile(filepath.Join(abs, name), []byte(content), durable.Ordinary)
 		}
 	}
 	for _, a := range got.Attestations {

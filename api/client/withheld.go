@@ -33,7 +33,7 @@ func (f *Farm) keepWithheld(o *Order, id [32]byte) {
 	path := filepath.Join(dir, withheldName)
 	raw, err := w.File()
 	if err == nil {
-		err = errors.Join(os.MkdirAll(dir, 0o755), farmdir.WriteFile(path, raw, 0o600))
+		err = errors.Join(os.MkdirAll(dir, 0o700), farmdir.WriteFile(path, raw, 0o600))
 	}
 	if errors.Is(err, fs.ErrPermission) { // the farm's directory is another user's
 		path = "withheld-" + hex.EncodeToString(id[:4]) + ".json"

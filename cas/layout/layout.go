@@ -121,7 +121,7 @@ func (d *Dir) Put(ctx context.Context, g cas.Digest, r io.Reader) error {
 		return err
 	}
 	temp := fmt.Sprintf("%s/.incoming-%d-%d", blobsDir, os.Getpid(), d.next.Add(1))
-	f, err := d.root.OpenFile(temp, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o644)
+	f, err := d.root.OpenFile(temp, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o666)
 	if err != nil {
 		return fmt.Errorf("writing blob %s: %w", g, err)
 	}

@@ -103,4 +103,4 @@ func writeLayer(ctx context.Context, dir string, img sandbox.Image, n int) error
 }
 
 // wholeFile writes a file so that it is never there incomplete.
-var wholeFile = durable.File{Temp: ".incoming-*", Mode: 0o644, Sync: durable.SyncNothing}
+var wholeFile = durable.File{Temp: ".incoming-*", Mode: durable.Ordinary, Sync: durable.SyncNothing}

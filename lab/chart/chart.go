@@ -94,7 +94,7 @@ func Write(path string, f *Figure) error {
 
 // replace draws into a temporary file and then renames it.
 func (f *Figure) replace(path, format string) error {
-	file := durable.File{Temp: ".chart-*", Mode: 0o644, Sync: durable.SyncContent}
+	file := durable.File{Temp: ".chart-*", Mode: durable.Ordinary, Sync: durable.SyncContent}
 	return file.Stream(path, func(w io.Writer) error { return f.draw(w, format) })
 }
 

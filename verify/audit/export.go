@@ -28,7 +28,7 @@ func Export(ctx context.Context, src tlog.Source, dir string, o Options) (*Repor
 	case len(entries) > 0:
 		return nil, fmt.Errorf("%w: %s is not empty. Choose a new or empty directory", ErrTarget, dir)
 	}
-	if err := os.MkdirAll(dir, 0o755); err != nil {
+	if err := os.MkdirAll(dir, 0o777); err != nil {
 		return nil, fmt.Errorf("%w: %w", ErrTarget, err)
 	}
 	a, err := run(ctx, &copyingSource{tlog.Grown(src), dir}, o, forgetfulMemory{}) // a resumed audit would not copy every file
@@ -93,10 +93,10 @@ func (c *copyingSource) Read(ctx context.Context, path string, limit int64) ([]b
 
 func write(dir, path string, content []byte) error {
 	name := filepath.Join(dir, filepath.FromSlash(path))
-	if err := os.MkdirAll(filepath.Dir(name), 0o755); err != nil {
+	if err := os.MkdirAll(filepath.Dir(name), 0o777); err != nil {
 		return fmt.Errorf("exporting: %w", err)
 	}
-	if err := os.WriteFile(name, content, 0o644); err != nil {
+	if err := os.WriteFile(name, content, 0o666); err != nil {
 		return fmt.Errorf("exporting: %w", err)
 	}
 	return nil

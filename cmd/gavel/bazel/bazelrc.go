@@ -135,7 +135,7 @@ func (f *bazelrcFlags) trust(rc *bazelrc, chain [][]byte, term *cli.Terminal) er
 		term.Say("this machine does not know the authority %q: put its certificate into %s", leaf.Issuer.String(), f.certificate)
 		return nil
 	}
-	if err := (durable.File{Temp: ".crt-*", Mode: 0o644}).Write(f.certificate, pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: leaf.Raw})); err != nil {
+	if err := (durable.File{Temp: ".crt-*", Mode: durable.Ordinary}).Write(f.certificate, pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: leaf.Raw})); err != nil {
 		return fmt.Errorf("writing the coordinator's certificate: %w. Name another file with --certificate", err)
 	}
 	term.Say("wrote the coordinator's self-signed certificate to %s. It is no secret", f.certificate)

@@ -176,7 +176,7 @@ func (f *InitFlags) writeJobs(term *cli.Terminal, dir string, r *InitReport, has
 	}
 	name := filepath.Join(dir, jobfile.Name)
 	if err == nil {
-		err = durable.File{Temp: ".gavel-*", Mode: 0o644, New: true}.Write(name, text)
+		err = durable.File{Temp: ".gavel-*", Mode: durable.Ordinary, New: true}.Write(name, text)
 	}
 	if errors.Is(err, fs.ErrExist) {
 		return cli.Refused(fmt.Errorf("%s exists already, and was not changed: remove it to get a new one", name))

@@ -13,7 +13,7 @@ import (
 func KeepReceipt(path string, r *gavelv1.Receipt) error {
 	raw, err := protojson.Marshal(r)
 	if err == nil {
-		err = os.WriteFile(path, append(raw, '\n'), 0o644)
+		err = os.WriteFile(path, append(raw, '\n'), 0o666)
 	}
 	if err != nil {
 		return fmt.Errorf("saving the receipt: %w", err)
@@ -23,7 +23,7 @@ func KeepReceipt(path string, r *gavelv1.Receipt) error {
 
 // writable makes sure that a file can be written, and leaves what it holds.
 func writable(path string) error {
-	f, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE, 0o644)
+	f, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE, 0o666)
 	if err != nil {
 		return err
 	}

@@ -12,6 +12,7 @@ import (
 	"gavel/api/words"
 	"gavel/cmd/gavel/cli"
 	"gavel/cmd/gavel/internal/proving"
+	"gavel/internal/base/durable"
 	"gavel/internal/base/recoveries"
 	"gavel/internal/proof/lineage"
 )
@@ -98,7 +99,7 @@ func (s *proveSettings) prove(ctx context.Context, t *cli.Terminal) error {
 	}
 	defer farm.Close()
 	if g.Proof != nil {
-		size, err := proving.Write(s.to, g.Proof, 0o644)
+		size, err := proving.Write(s.to, g.Proof, durable.Ordinary)
 		if err != nil {
 			return cli.Refused(err)
 		}

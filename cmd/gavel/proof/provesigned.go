@@ -10,6 +10,7 @@ import (
 	"gavel/api/client/farmdir"
 	"gavel/cmd/gavel/cli"
 	"gavel/cmd/gavel/internal/proving"
+	"gavel/internal/base/durable"
 	"gavel/internal/proof/provenance"
 )
 
@@ -32,7 +33,7 @@ func (s *proveSettings) writeStatement(ctx context.Context, t *cli.Terminal) err
 		_, err = fmt.Fprintf(t.Out, "%s\n", got.Bundle)
 		return err
 	}
-	if err := farmdir.WriteFile(s.to, got.Bundle, 0o644); err != nil {
+	if err := farmdir.WriteFile(s.to, got.Bundle, durable.Ordinary); err != nil {
 		return cli.Refused(err)
 	}
 	t.Say("wrote %s, the statement of step %s. It includes the step's command and environment, unless they are withheld", s.to, provenance.Name(got.Step))
@@ -50,7 +51,7 @@ func (s *proveSettings) writeProvenance(t *cli.Terminal, g *proving.Gathered) er
 	case len(g.Proof.Provenance) == 0:
 		return &cli.Exit{Code: client.ExitFailed, Err: errors.New("the farm returned no provenance, so only the proof was written")}
 	}
-	if err := farmdir.WriteFile(s.provenance, g.Proof.Provenance, 0o644); err != nil {
+	if err := farmdir.WriteFile(s.provenance, g.Proof.Provenance, durable.Ordinary); err != nil {
 		return cli.Refused(err)
 	}
 	t.Say("wrote %s, the file's SLSA provenance", s.provenance)

@@ -111,7 +111,7 @@ func (s *statementSettings) run(ctx context.Context, call *connect.Call) error {
 	}
 	r := statementReport{v, filepath.Join(s.out, "statement-"+v.Month+".csv"), filepath.Join(s.out, "invoice-"+v.Month+".json")}
 	for path, content := range map[string][]byte{r.StatementFile: lines, r.InvoiceFile: signed} {
-		if err := (durable.File{Temp: ".statement-*", Mode: 0o644}).Write(path, content); err != nil {
+		if err := (durable.File{Temp: ".statement-*", Mode: durable.Ordinary}).Write(path, content); err != nil {
 			return cli.Refused(err)
 		}
 	}

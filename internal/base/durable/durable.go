@@ -8,9 +8,12 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
+	"math/rand/v2"
 	"os"
 	"path/filepath"
 	"runtime"
+	"strconv"
+	"strings"
 )
 
 // Sync says what is on the disk when a write returns.
@@ -23,10 +26,13 @@ const (
 	SyncNothing             // a power cut may damage the file
 )
 
+// Ordinary is the mode of a user's own output. Only this mode is reduced by the umask, as with any other tool.
+const Ordinary fs.FileMode = 0o666
+
 // File says how a kind of file is written.
 type File struct {
 	Temp string      // pattern of the temporary name, as for os.CreateTemp
-	Mode fs.FileMode // whatever the umask; without one, only the owner may read and write
+	Mode fs.FileMode // whatever the umask, except Ordinary; without one, only the owner may read and write
 	Sync Sync
 	New  bool // a file that is there stays, and the error wraps fs.ErrExist
 }
@@ -39,13 +45,13 @@ func (f File) Write(path string, content []byte) error {
 // Stream writes to path what fill writes. If fill fails, path stays as it was.
 func (f File) Stream(path string, fill func(io.Writer) error) error {
 	dir := filepath.Dir(path)
-	temp, err := os.CreateTemp(dir, f.Temp)
+	temp, err := f.create(dir)
 	if err != nil {
 		return err
 	}
 	defer os.Remove(temp.Name()) // does nothing once it is renamed
 	err = fill(temp)
-	if err == nil && f.Mode != 0 {
+	if err == nil && f.Mode != 0 && f.Mode != Ordinary {
 		err = temp.Chmod(f.Mode)
 	}
 	if err == nil && f.Sync != SyncNothing {
@@ -65,6 +71,15 @@ func (f File) Stream(path string, fill func(io.Writer) error) error {
 		return fmt.Errorf("syncing %s: %w", dir, err)
 	}
 	return nil
+}
+
+// create makes the temporary file.
+func (f File) create(dir string) (*os.File, error) {
+	if f.Mode != Ordinary {
+		return os.CreateTemp(dir, f.Temp)
+	}
+	name := strings.TrimSuffix(f.Temp, "*") + strconv.FormatUint(rand.Uint64(), 36)
+	return os.OpenFile(filepath.Join(dir, name), os.O_RDWR|os.O_CREATE|os.O_EXCL, Ordinary)
 }
 
 // SyncDir puts the names in a directory on the disk, so that they outlast a crash. On Windows,

@@ -35,7 +35,7 @@ func TestAFileIsReplacedWholeOrStays(t *testing.T) {
 			t.Fatal(err)
 		}
 		holds(t, path, "old", 0o600)
-		file := durable.File{Temp: ".part-*", Mode: 0o666, Sync: sync}
+		file := durable.File{Temp: ".part-*", Mode: 0o664, Sync: sync}
 		err := file.Stream(path, func(w io.Writer) error {
 			if parts, _ := filepath.Glob(filepath.Join(dir, ".part-*")); len(parts) != 1 {
 				t.Errorf("temporary files: %q", parts)
@@ -50,7 +50,7 @@ func TestAFileIsReplacedWholeOrStays(t *testing.T) {
 		if err := file.Write(path, []byte("new")); err != nil {
 			t.Fatal(err)
 		}
-		holds(t, path, "new", 0o666)
+		holds(t, path, "new", 0o664)
 	}
 }
 

@@ -75,6 +75,7 @@ func Accept(dir string, id [32]byte) error {
 	f, err := os.OpenFile(filepath.Join(dir, fileName), os.O_WRONLY|os.O_CREATE|os.O_APPEND, 0o644)
 	if err == nil {
 		_, err = fmt.Fprintf(f, "\n%x\n", id) // an editor may have left the last line open
+		_ = f.Chmod(0o644)                    // other users of a farm's directory read the list, whatever the umask; only its owner may do this
 		err = errors.Join(err, f.Sync(), f.Close())
 	}
 	if err != nil {

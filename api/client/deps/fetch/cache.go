@@ -84,7 +84,7 @@ func (c *Client) adopt(f *File, from string) (Got, error) {
 		return Got{}, err
 	}
 	if os.Link(from, temporary) != nil { // such as in another file system
-		if err := copyFile(from, temporary); err != nil {
+		if err := copyFile(from, temporary, 0o600); err != nil {
 			return Got{}, err
 		}
 	}
@@ -104,13 +104,13 @@ func (c *Client) temporary() (string, error) {
 	return t.Name(), t.Close()
 }
 
-func copyFile(from, to string) error {
+func copyFile(from, to string, mode os.FileMode) error {
 	in, err := os.Open(from)
 	if err != nil {
 		return err
 	}
 	defer in.Close()
-	out, err := os.OpenFile(to, os.O_CREATE|os.O_EXCL|os.O_WRONLY, 0o600)
+	out, err := os.OpenFile(to, os.O_CREATE|os.O_EXCL|os.O_WRONLY, mode)
 	if err != nil {
 		return err
 	}

@@ -54,10 +54,7 @@ func (r *Release) keep(files []Got) error {
 		}
 		err := os.MkdirAll(r.Copies, 0o777)
 		if err == nil {
-			err = copyFile(g.Path, to)
-		}
-		if err == nil {
-			err = os.Chmod(to, 0o644) // they are published
+			err = copyFile(g.Path, to, 0o666) // as the rest of the release's folder
 		}
 		if err != nil && !errors.Is(err, fs.ErrExist) { // several jobs have the same packages
 			return fmt.Errorf("keeping a copy of %s: %w", g.Label, err)

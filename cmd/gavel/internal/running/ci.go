@@ -20,6 +20,7 @@ import (
 	"gavel/cmd/gavel/cli"
 	"gavel/cmd/gavel/internal/proving"
 	"gavel/internal/base/checkout"
+	"gavel/internal/base/durable"
 	"gavel/internal/proof/check"
 	"gavel/verify/dossier"
 )
@@ -55,7 +56,7 @@ func (r *run) prove(ctx context.Context, t *task) error {
 			err = os.MkdirAll(filepath.Dir(to), 0o777)
 		}
 		if err == nil {
-			_, err = proving.Write(to, g.Proof, 0o644)
+			_, err = proving.Write(to, g.Proof, durable.Ordinary)
 		}
 		if err != nil {
 			return fmt.Errorf("saving the proof of %s: %w", m.Path, err)

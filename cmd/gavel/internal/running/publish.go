@@ -24,6 +24,7 @@ import (
 	"gavel/cmd/gavel/internal/recipe"
 	"gavel/cmd/gavel/internal/releasing"
 	"gavel/internal/base/checkout"
+	"gavel/internal/base/durable"
 	"gavel/internal/base/recoveries"
 	"gavel/internal/ociimage"
 	"gavel/internal/proof/lineage"
@@ -107,7 +108,7 @@ func (r *run) publish(ctx context.Context) error {
 		err = r.writeFolder(ctx, outputs, files)
 	}
 	if err == nil {
-		_, err = proving.Write(result.Proof, p, 0o644)
+		_, err = proving.Write(result.Proof, p, durable.Ordinary)
 	}
 	if err != nil {
 		return fmt.Errorf("writing %s: %w", rel.folder, err)
