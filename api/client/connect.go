@@ -23,6 +23,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/kballard/go-shellquote"
 	"google.golang.org/grpc"
 
 	"gavel/api"
@@ -131,10 +132,10 @@ func ConnectAt(ctx context.Context, at *access.Place, key string) (*Farm, error)
 		return nil, err
 	}
 	if f.atWorker = at.WorkerKey != ""; at.Dir != "" || at.Named {
-		f.again = " --farm " + at.String()
+		f.again = " --farm " + shellquote.Join(at.String())
 	}
 	if key != "" {
-		f.again += " --key " + access.Shown(key)
+		f.again += " --key " + shellquote.Join(access.Shown(key))
 	}
 	return f, nil
 }

@@ -11,6 +11,8 @@ import (
 	"path/filepath"
 	"strings"
 
+	"github.com/kballard/go-shellquote"
+
 	"gavel/api"
 	"gavel/api/refusal"
 	"gavel/verify/dossier"
@@ -42,9 +44,9 @@ func (d Dir) Attestations(build string) string {
 func (d Dir) Start() string {
 	config := d.Node("coordinator.json")
 	if _, err := os.Stat(config); err == nil {
-		return "gavel coordinator --config " + config
+		return "gavel coordinator --config " + shellquote.Join(config)
 	}
-	return "gavel up --dir " + string(d)
+	return "gavel up --dir " + shellquote.Join(string(d))
 }
 
 // The files that a running farm holds locked.
@@ -103,7 +105,7 @@ const MaxFarmFileBytes = 1 << 20
 func (d Dir) Read() (*File, error) {
 	raw, err := ReadFile(d.File(), MaxFarmFileBytes)
 	if errors.Is(err, fs.ErrNotExist) {
-		next := fmt.Sprintf("Start one with `gavel up --dir %s`", d)
+		next := fmt.Sprintf("Start one with `%s`", d.Start())
 		if strings.Contains(string(d), ".") && !strings.ContainsAny(string(d), "/,") {
 			next += fmt.Sprintf(". If %s is an address, add the port: %s:7300", d, d)
 		}
@@ -120,7 +122,7 @@ func (d Dir) Read() (*File, error) {
 	}
 	f := new(File)
 	if _, err := typed.JSON(raw, f, typed.Options{MoreKeys: true}); err != nil {
-		return nil, refusal.Because(fmt.Errorf("reading %s: %w. `gavel up --dir %s` writes this file again", d.File(), err, d))
+		return nil, refusal.Because(fmt.Errorf("reading %s: %w. `gavel up --dir %s` writes this file again", d.File(), err, shellquote.Join(string(d))))
 	}
 	return f, nil
 }
