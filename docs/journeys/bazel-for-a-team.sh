@@ -1,7 +1,7 @@
 # The set-up of bazel-for-a-team.md, which testdata/machines/journey.sh runs.
 for tool in bazel busybox curl socat; do command -v $tool >/dev/null || fail "$page needs $tool"; done
 
-# clone MACHINE…: gives each the team's workspace, in app.
+# clone MACHINE…: gives each the team's workspace, in app. Bazel refuses paths with a space, so its files lie outside the home.
 clone() {
 	local app=$WORK/app name
 	mkdir "$app"
@@ -26,7 +26,10 @@ clone() {
 	chmod +x "$app/greeting_test.sh"
 	echo 'helo, NAME' >"$app/greeting.in"
 	printf 'pears 3\napples 2\n' >"$app/prices.in"
-	for name; do give "$name" . "$app"; done
+	for name; do
+		give "$name" . "$app"
+		as_user on "$name" 'mv app /tmp/app && ln -s ../../tmp/app app && echo startup --output_user_root=/tmp/bazel >.bazelrc'
+	done
 }
 
 # image_files MACHINE: gives it the root directory of an image, in tools.

@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
-# journey.sh GAVEL PAGE: types the commands of a page of docs/journeys, each on its own machine and as an ordinary
-# user, and compares what they print with the page. Exit status 0 says that all went as the page says.
+# journey.sh GAVEL PAGE: types the commands of a page of docs/journeys, each on its own machine and with that
+# machine's habits, and compares what they print with the page. Exit status 0 says that all went as the page says.
 # KEEP=DIR keeps the machines' files. Every fenced block of the page must be of the kind "console", and has these lines:
 #
 #   ann$ COMMAND     runs in Bash on the machine ann, which others reach as ann.example. Its directory and its exported
@@ -17,7 +17,9 @@
 page=${2:?usage: $0 GAVEL PAGE}
 export LC_ALL=C.UTF-8
 placeholder='<([A-Z][A-Z0-9_]*)>'
+for tool in go localedef socat; do command -v $tool >/dev/null || fail "$0 needs $tool"; done
 declare -A uid=() copied=()
+proxy=10.77.0.254
 # A step has an entry in each of these. The machine of a set-up is empty.
 places=() machines=() commands=() shown=()
 
@@ -55,15 +57,111 @@ read_page() {
 	[[ ${machines[*]} == *[a-z]* ]] || fail "$page has no command"
 }
 
-# install_machine NAME: makes a machine with one user of the same name. Only this is done as root.
-install_machine() {
+# habits: says how machines differ, one habit a line. A habit is a function of this script, and gets the machine's name.
+habits() {
+	habit all in_shell "export HTTPS_PROXY=http://$proxy:3128"
+	habit no_coordinator in_shell "export NO_PROXY=$(coordinator_hosts)" # as MACHINES.md says
+	habit first_worker as_root
+	habit first_worker in_shell 'umask 077'
+	habit user home_in '/srv/My Home'
+	habit user in_shell 'umask 027'
+	habit user in_shell 'ulimit -n 1024'
+	habit user time_zone Pacific/Chatham
+	habit user locale_of de_CH
+	habit user go_behind_a_launcher
+}
+
+# running PATTERN: prints the machines on which the page begins such a command, in the page's order.
+running() {
+	local step
+	for step in "${!commands[@]}"; do [[ ! ${commands[step]} =~ ^gavel\ ($1) ]] || echo "${machines[step]}"; done
+}
+
+# The kinds of machines. A machine with gavel up is a user's, and has coordinators.
+all() { :; }
+no_coordinator() { ! grep -qx "$1" <<<"$(running 'coordinator|up')"; }
+first_worker() { [[ $(running 'worker --config' | sed -n 1p) == "$1" ]]; }
+user() { ! grep -qx "$1" <<<"$(running 'coordinator|worker --config')"; }
+
+# habit KIND FUNCTION ARGUMENT…: gives the habit to the machine $name, if it is of that kind.
+habit() { ! "$1" "$name" || "$2" "$name" "${@:3}"; }
+
+in_shell() { echo "$2" >>"$WORK/$1/srv/habits"; }
+
+as_root() { uid[$1]=0; }
+
+# home_in MACHINE DIR: /srv/home stays as a link, for the set-up.
+home_in() {
+	on "$1" sh -ec 'mv home "$1"; ln -s "${1#/srv/}" home' sh "$2"
+	in_shell "$1" "HOME='$2'"
+	home=$2
+}
+
+time_zone() {
+	[[ -e /usr/share/zoneinfo/$2 ]] || fail "$0 needs tzdata"
+	in_shell "$1" "export TZ=$2"
+}
+
+locale_of() {
+	[[ -d $WORK/$2.UTF-8 ]] || localedef -i "$2" -f UTF-8 "$WORK/$2.UTF-8"
+	cp -al "$WORK/$2.UTF-8" "$WORK/$1/srv/"
+	in_shell "$1" "export LOCPATH=/srv LANG=$2.UTF-8"
+}
+
+# go_behind_a_launcher MACHINE: the command go is a script, as with asdf or snap, and the usual places have no Go.
+go_behind_a_launcher() {
+	on "$1" sh -ec 'mkdir sdk; mount --bind -o ro "$1" sdk
+		for place in /usr/local/go /usr/lib/go*; do [ ! -d "$place" ] || mount -t tmpfs -o mode=755 none "$place"; done
+		printf "#!/bin/sh\nexec /srv/sdk/bin/go \"\$@\"\n" >bin/go; chmod 755 bin/go' sh "$(go env GOROOT)"
+}
+
+# coordinator_hosts: prints their names. On all addresses, gavel up advertises the machine's address.
+coordinator_hosts() {
+	local name
+	{
+		running 'coordinator|up' | sed 's/$/.example/'
+		for name in $(running up); do echo "${address[$name]}"; done
+	} | sort -u | paste -sd,
+}
+
+# start_proxy: starts a proxy that refuses all calls. Its log has the caller's address and the request of each.
+start_proxy() {
+	cat >"$WORK/proxy" <<-END
+		read -r method target _
+		echo "\$SOCAT_PEERADDR \$method \$target" >>"$WORK/logs/proxy"
+		sed -n '/^\r$/q'
+		printf 'HTTP/1.1 403 Forbidden\r\nContent-Length: 0\r\n\r\n'
+	END
+	: >"$WORK/logs/proxy"
+	ip address add $proxy/24 dev farm
+	socat -d -d -lf "$WORK/socat" TCP4-LISTEN:3128,fork EXEC:"sh $WORK/proxy" &
+	await "the proxy listens" grep -q listening "$WORK/socat"
+}
+
+# check_proxy: fails if the proxy was asked for a machine of the journey. Coordinators must not ask, and NO_PROXY must be enough for all others.
+check_proxy() {
+	awk 'NR == FNR { name[$1] = name[$2] = name[$3] = $3; next }
+		{ host = $3; sub(/:[0-9]+$/, "", host) }
+		host in name { calls[name[$1] " called the proxy for " $3]++ }
+		END { for (call in calls) { print call ": " calls[call] " calls"; found = 1 }; exit found }' "$WORK/hosts" "$WORK/logs/proxy" >"$WORK/why" ||
+		fail "$(<"$WORK/why")"
+}
+
+add_machine() {
 	machine "$1"
 	uid[$1]=$((2000 + ${#address[@]}))
 	echo "${address[$1]} $1.example $1" >>"$WORK/hosts"
-	{ cat /etc/passwd; echo "$1:x:${uid[$1]}:${uid[$1]}::/srv/home:/bin/bash"; } >"$WORK/$1/srv/passwd"
-	ln "$WORK/hosts" "$WORK/$1/srv/hosts"
+}
+
+# install_machine NAME: gives a machine its habits, and one user of the same name.
+install_machine() {
+	local name=$1 home=/srv/home
+	[[ ${address[$1]:-} ]] || add_machine "$1"
 	echo cd >"$WORK/$1/srv/home/.shell"
-	chown -R "${uid[$1]}:${uid[$1]}" "$WORK/$1/srv/home"
+	habits
+	{ cat /etc/passwd; echo "$1:x:${uid[$1]}:${uid[$1]}::$home:/bin/bash"; } >"$WORK/$1/srv/passwd"
+	ln "$WORK/hosts" "$WORK/$1/srv/hosts"
+	chown -R "${uid[$1]}:${uid[$1]}" "$WORK/$1$home"
 	on "$1" sh -ec 'mount --bind hosts /etc/hosts; mount --bind passwd /etc/passwd; ip route add default dev eth0'
 }
 
@@ -72,7 +170,7 @@ as_user() {
 	local name=${2%.*} limit=()
 	[[ $1 == start ]] || limit=(timeout --foreground --verbose 5m)
 	"$1" "$2" "USER=$name" LANG=C.UTF-8 setpriv --reuid "${uid[$name]}" --regid "${uid[$name]}" --clear-groups \
-		"${limit[@]}" bash -uo pipefail -c ". ~/.shell; $3" </dev/null
+		"${limit[@]}" bash -uo pipefail -c ". /srv/habits; . ~/.shell; $3" </dev/null
 }
 
 # give MACHINE DIR FILE…: copies files into a directory below the home of the machine's user.
@@ -138,6 +236,7 @@ indent() { awk '{ print "          " $0 }' "$1"; }
 # wrong STEP FILE WHY: ends the journey, and shows what the step has printed.
 wrong() {
 	indent "$2"
+	(check_proxy) || true # the likelier cause
 	fail "${places[$1]}: ${machines[$1]}\$ ${commands[$1]}: $3"
 }
 
@@ -164,7 +263,9 @@ type_step() {
 [[ ! -e ${page%.md}.sh ]] || . "${page%.md}.sh"
 read_page
 echo '127.0.0.1 localhost' >"$WORK/hosts"
-for name in "${machines[@]}"; do [[ -z $name || ${uid[$name]:-} ]] || install_machine "$name"; done
+start_proxy
+for name in "${machines[@]}"; do [[ -z $name || ${uid[$name]:-} ]] || add_machine "$name"; done
+for name in "${!address[@]}"; do install_machine "$name"; done
 status=0
 for step in "${!commands[@]}"; do
 	if [[ ${machines[step]} ]]; then
@@ -174,5 +275,6 @@ for step in "${!commands[@]}"; do
 		read -ra words <<<"$(fill "${commands[step]}")"
 		"${words[@]}"
 	fi
+	check_proxy
 done
-say "all went as $page says"
+say "all went as $page says; the proxy refused $(wc -l <"$WORK/logs/proxy") calls"
