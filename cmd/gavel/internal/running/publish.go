@@ -13,6 +13,8 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/kballard/go-shellquote"
+
 	"gavel/api/client"
 	"gavel/api/client/project"
 	"gavel/api/client/upload"
@@ -241,12 +243,23 @@ var sumsEscaper = strings.NewReplacer(`\`, `\\`, "\n", `\n`, "\r", `\r`)
 func (r *run) showRelease() {
 	x := r.release.result
 	if r.release.first != nil {
-		r.term.Print("%s  %s: this farm built the same %s, and %s shows that", r.term.Paint(cli.Green, "equal"), x.Tag, words.Count(len(x.Files), "file"), x.Proof)
+		r.term.Print("%s  %s: this farm built the same %s, and %s shows that", r.term.Paint(cli.Green, "equal"), x.Tag, words.Count(len(x.Files), "file"), toType(x.Proof))
 		r.term.Print("A policy demands both farms with \"release_farms\": [\"%x\", \"%s\"]", r.release.commit.Farm, x.Farm)
 		return
 	}
 	r.term.Print("Released %s, commit %.12s: %s, %s and %s in %s", x.Tag, x.Commit, words.Count(len(x.Files), "file"), releasing.ProofName, releasing.SumsName, x.Folder)
 	r.term.Print("Anybody can check it in a clone: %s", x.verifyCommand())
+}
+
+// toType returns a path as a user types it into a shell: from the working directory if that is shorter, and quoted.
+func toType(name string) string {
+	if dir, err := os.Getwd(); err == nil {
+		dir, _ = filepath.EvalSymlinks(dir) // .. leads to the real parent; Rel refuses the empty name
+		if near, err := filepath.Rel(dir, name); err == nil && filepath.IsAbs(name) && len(near) < len(name) {
+			name = near
+		}
+	}
+	return shellquote.Join(name)
 }
 
 // verifyCommand returns the line for a shell that checks the first file.

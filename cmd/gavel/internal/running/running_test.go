@@ -186,3 +186,18 @@ func TestTheCommandThatChecksAReleaseIsQuoted(t *testing.T) {
 		t.Errorf("got %s, want %s", got, want)
 	}
 }
+
+// gavel rebuild printed the whole path of its proof, which was two words for a user with a space in their home.
+func TestAPathIsPrintedAsOneWord(t *testing.T) {
+	home, err := filepath.EvalSymlinks(t.TempDir())
+	app := filepath.Join(home, "My Home", "app")
+	if err = errors.Join(err, os.MkdirAll(app, 0o700)); err != nil {
+		t.Fatal(err)
+	}
+	t.Chdir(app)
+	for name, want := range map[string]string{filepath.Join(app, "../v1/a.proof"): "../v1/a.proof", "/a b": "'/a b'", "v1/a.proof": "v1/a.proof"} {
+		if got := toType(name); got != want {
+			t.Errorf("%s is printed as %s, want %s", name, got, want)
+		}
+	}
+}
