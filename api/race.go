@@ -218,17 +218,21 @@ func (f *failover) allFailedError(lost []entrant, others bool) error {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	var why []string
-	var proxy *webproxy.Error
+	var proxied []*webproxy.Error
 	final, stranger := !others, false
 	for _, e := range lost {
 		if Unaccepted(e.err) { // do not retry: the farm was recovered, so the coordinators that did not answer are gone for good
 			return e.err
 		}
+		if proxy := new(webproxy.Error); errors.As(e.err, &proxy) {
+			proxied, final = append(proxied, proxy), false
+			continue
+		}
 		text := status.Convert(e.err).Message()
 		if isCut(e.err) {
 			text = "it does not answer"
 		}
-		if !errors.As(e.err, &proxy) && len(lost) > 1 { // a proxy's error has the address
+		if len(lost) > 1 {
 			text = f.endpoints[e.at] + ": " + text
 		}
 		why = append(why, text)
@@ -238,11 +242,14 @@ func (f *failover) allFailedError(lost []entrant, others bool) error {
 	if final {
 		return lost[0].err
 	}
+	if proxied != nil {
+		why = append(why, webproxy.Describe(proxied...))
+	}
 	if stranger {
 		return strangerError(strings.Join(why, "; "))
 	}
-	if proxy != nil {
-		return proxyError{strings.Join(why, "; "), proxy}
+	if proxied != nil {
+		return proxyError{strings.Join(why, "; "), proxied[0]}
 	}
 	return status.Error(codes.Unavailable, strings.Join(why, "; "))
 }

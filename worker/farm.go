@@ -10,7 +10,9 @@ import (
 	"gavel/api"
 	"gavel/api/client/access"
 	"gavel/api/client/farmdir"
+	"gavel/daemon"
 	"gavel/internal/base/retry"
+	"gavel/internal/base/webproxy"
 	"gavel/raftfsm/build"
 	"gavel/verify/keys"
 )
@@ -22,7 +24,7 @@ const acceptPause = 2 * time.Second
 const redialFirst, redialMost = 250 * time.Millisecond, 5 * time.Second
 
 // dial connects to the farm. It retries until a coordinator answers or ctx ends.
-func dial(ctx context.Context, c Config, in Surroundings, signer *keys.Signer, log *slog.Logger) (*api.Client, error) {
+func dial(ctx context.Context, c Config, in Surroundings, signer *keys.Signer, log *slog.Logger, progress *daemon.Progress) (*api.Client, error) {
 	o := api.Options{Endpoints: c.Endpoints, Signer: commandKey{signer}, Dial: in.Dial, TakesInputs: true}
 	if c.Cluster != "" {
 		var err error
@@ -47,6 +49,9 @@ func dial(ctx context.Context, c Config, in Surroundings, signer *keys.Signer, l
 			return farm, err
 		}
 		log.Warn("no coordinator answers, tries again", "endpoints", strings.Join(o.Addresses(), ","), "why", err)
+		if proxy := new(webproxy.Error); errors.As(err, &proxy) {
+			progress.Set(daemon.Waiting, "it tries again, because "+proxy.Error())
+		}
 		if !backoff.Pause(ctx) {
 			return nil, err
 		}

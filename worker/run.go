@@ -152,7 +152,7 @@ func open(ctx context.Context, c Config, log *slog.Logger, progress *daemon.Prog
 	}
 	*closers = append(*closers, cache.Close)
 	progress.Set(daemon.Waiting, "it waits for a coordinator that answers")
-	farm, err := dial(ctx, c, in, signer, log)
+	farm, err := dial(ctx, c, in, signer, log, progress)
 	if err != nil {
 		return nil, err
 	}

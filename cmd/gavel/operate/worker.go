@@ -104,7 +104,9 @@ it away. At 16 MiB the worker renames the file to NAME.1 by itself.`,
 				cli.NewTerminal(c).Say("%s is running. What it does stands in %s", cfg.Name, cmp.Or(cfg.LogFile, filepath.Join(cfg.Dir, "worker.log")))
 			}
 			err := hostUntil(context.WithoutCancel(ctx), ctx, tethered, func(ctx context.Context, h daemon.Host) error {
-				cfg.Host = h
+				if cfg.Host = h; !tethered {
+					cfg.Host.Tell = sayWhyItWaits(h.Tell, func(why string) { cli.NewTerminal(c).Say("%s waits: %s", cfg.Name, why) })
+				}
 				return cheat.Run(ctx, cfg)
 			})
 			if errors.Is(err, cheat.ErrRefused) {
@@ -232,4 +234,17 @@ func (w *workerFlags) apply(c *cobra.Command, cfg *worker.Config) error {
 		cfg.MinFee = *w.minFee.Amount()
 	}
 	return nil
+}
+
+// sayWhyItWaits wraps tell. Each worker waits once at its start. If it then waits for another reason, such as a
+// proxy that refuses, the person who has just started it hears that reason.
+func sayWhyItWaits(tell func(daemon.Condition, string), say func(why string)) func(daemon.Condition, string) {
+	waited, ready := false, false
+	return func(c daemon.Condition, sentence string) {
+		if c == daemon.Waiting && waited && !ready {
+			say(sentence)
+		}
+		waited, ready = waited || c == daemon.Waiting, ready || c == daemon.Ready
+		tell(c, sentence)
+	}
 }

@@ -5,9 +5,9 @@ package webproxy
 import (
 	"cmp"
 	"fmt"
-	"net"
 	"net/url"
 	"os"
+	"slices"
 	"strings"
 
 	"golang.org/x/net/http/httpproxy"
@@ -34,16 +34,22 @@ type Error struct {
 	Err     error
 }
 
-func (e *Error) Error() string {
-	host, _, err := net.SplitHostPort(e.Address)
-	if err != nil {
-		host = e.Address
+func (e *Error) Error() string { return Describe(e) }
+
+// Describe returns one sentence for one or more errors of the same proxy.
+func Describe(errs ...*Error) string {
+	u := errs[0].Proxy
+	if strings.Contains(u.Path+u.RawQuery+u.Fragment, "@") { // a part of the password may count as the host
+		return "the proxy in HTTPS_PROXY cannot be used, because its password has a character that a URL must write with %; to connect without the proxy, set NO_PROXY"
 	}
-	proxy, why := e.Proxy.Scheme+"://"+e.Proxy.Host, e.Err.Error()
-	if strings.Contains(e.Proxy.Path+e.Proxy.RawQuery+e.Proxy.Fragment, "@") { // a part of the password may count as the host
-		proxy, why = "in HTTPS_PROXY", "its password has a character that a URL must write with %"
+	var servers, hosts []string
+	for _, e := range errs {
+		servers = append(servers, fmt.Sprintf("%s (%v)", e.Address, e.Err))
+		hosts = append(hosts, (&url.URL{Host: e.Address}).Hostname())
 	}
-	return fmt.Sprintf("the proxy %s gave no connection to %s (%s); to connect without the proxy, add %s to NO_PROXY", proxy, e.Address, why, host)
+	slices.Sort(hosts)
+	return fmt.Sprintf("the proxy %s://%s gave no connection to %s; to connect without the proxy, add %s to NO_PROXY",
+		u.Scheme, u.Host, strings.Join(servers, ", "), strings.Join(slices.Compact(hosts), ","))
 }
 
 func (e *Error) Unwrap() error { return e.Err }
