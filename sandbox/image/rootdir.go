@@ -33,13 +33,13 @@ func openDir(ctx context.Context, r *reader, dir string) error {
 	}
 	defer unix.Close(fd)
 	r.progress("packing " + dir)
-	left := 0
+	left, open := 0, false
 	layer, err := r.keep(func(w io.Writer) error {
 		p := &packer{ctx: ctx, out: tar.NewWriter(w), links: map[fileID]string{}, bytesLeft: r.left}
 		if err := p.pack(fd); err != nil {
 			return err
 		}
-		left = p.leftOut
+		left, open = p.leftOut, p.open
 		return p.out.Close()
 	})
 	if err != nil {
@@ -47,6 +47,9 @@ func openDir(ctx context.Context, r *reader, dir string) error {
 	}
 	if left > 0 {
 		r.progress(fmt.Sprintf("left out %d devices, fifos, sockets and mounts of %s", left, dir))
+	}
+	if !open {
+		r.progress(fmt.Sprintf("other users may read no file of %s, as after umask 027, so builds may fail with \"permission denied\": run chmod -R go+rX on it, and add the image again", dir))
 	}
 	config, err := json.Marshal(imagespec.Image{
 		Created:  &epoch,
@@ -71,6 +74,7 @@ type packer struct {
 	links     map[fileID]string
 	bytesLeft int64
 	leftOut   int
+	open      bool // other users may read a file; a build runs as such a user
 }
 
 type fileID struct{ device, inode uint64 }
@@ -191,6 +195,7 @@ func (p *packer) file(f *os.File, name string, st *unix.Stat_t) error {
 		return refuse("the directory's files total more than %d bytes; remove files that no build needs", int64(sandbox.MaxImageBytes))
 	}
 	h.Typeflag, h.Size = tar.TypeReg, st.Size
+	p.open = p.open || st.Mode&unix.S_IROTH != 0
 	if err := addXattrs(h, int(f.Fd())); err != nil {
 		return err
 	}

@@ -235,3 +235,19 @@ func TestFreshRootsForgetTheirMachine(t *testing.T) {
 		t.Error(err)
 	}
 }
+
+func TestADirectoryThatOnlyItsOwnerReadsGetsAWarning(t *testing.T) {
+	for mode, want := range map[os.FileMode]bool{0o750: true, 0o755: false} {
+		dir, told := t.TempDir(), ""
+		if err := errors.Join(os.WriteFile(filepath.Join(dir, "sh"), nil, 0o600), os.Chmod(filepath.Join(dir, "sh"), mode)); err != nil {
+			t.Fatal(err)
+		}
+		s, err := Open(t.Context(), "dir:"+dir, Options{TempDir: t.TempDir(), Progress: func(line string) { told += line }})
+		if err != nil {
+			t.Fatal(err)
+		}
+		if s.Close(); strings.Contains(told, "chmod -R go+rX") != want {
+			t.Errorf("a file of mode %v: %s", mode, told)
+		}
+	}
+}
