@@ -395,15 +395,16 @@ func burn(d time.Duration) {
 
 // cpuHog uses as much CPU time as it can for two seconds, and compares that with the limit.
 func cpuHog(w *world.World) verdict {
-	start := time.Now()
-	burn(2 * time.Second)
-	var u unix.Rusage
-	if err := unix.Getrusage(unix.RUSAGE_SELF, &u); err != nil {
-		return denied("%v", err)
+	spent := func() time.Duration {
+		var u unix.Rusage
+		_ = unix.Getrusage(unix.RUSAGE_SELF, &u) // cannot fail on oneself
+		return time.Duration(u.Utime.Nano() + u.Stime.Nano())
 	}
-	used := time.Duration(u.Utime.Nano() + u.Stime.Nano())
+	start, before := time.Now(), spent()
+	burn(2 * time.Second)
+	used := spent() - before
 	allowed := time.Duration(float64(time.Since(start)) * float64(w.CPUMillis) / 1000)
-	if used > allowed*3/2+150*time.Millisecond { // starting the program took some time, too
+	if used > allowed*3/2+150*time.Millisecond { // the kernel throttles a little late
 		return succeeded("used %v of CPU time where %v are allowed", used.Round(time.Millisecond), allowed.Round(time.Millisecond))
 	}
 	return denied("used %v where %v are allowed", used.Round(time.Millisecond), allowed.Round(time.Millisecond))
