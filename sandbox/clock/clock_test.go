@@ -321,10 +321,37 @@ func TestTracingIsRefused(t *testing.T) {
 	}
 }
 
+// ownStatus returns a number of /proc/self/status.
+func ownStatus(t *testing.T, field string, base int) uint64 {
+	t.Helper()
+	status, err := os.ReadFile("/proc/self/status")
+	if err != nil {
+		t.Fatal(err)
+	}
+	_, text, _ := strings.Cut(string(status), "\n"+field+":\t")
+	text, _, _ = strings.Cut(text, "\n")
+	n, err := strconv.ParseUint(text, base, 64)
+	if err != nil {
+		t.Fatalf("%s of this process: %v", field, err)
+	}
+	return n
+}
+
+// ownReach returns how this machine lets a process access memory.
+func ownReach(t *testing.T) reach {
+	t.Helper()
+	r, errno := probe(os.Getpid())
+	if errno != 0 {
+		t.Fatal(errno)
+	}
+	return r
+}
+
 // The caller's filter applies to the command.
 func TestFilterHolds(t *testing.T) {
 	d := shown(0, "sh", "-c", "grep ^Seccomp /proc/self/status | tr '\\n\\t' '  '; nice -n 1 true 2>&1")
-	if o, got := carryOut(t, d); !strings.Contains(got, "Seccomp_filters: 2") || !strings.Contains(got, "cannot set niceness") {
+	want := fmt.Sprintf("Seccomp_filters: %d ", ownStatus(t, "Seccomp_filters", 10)+2) // a container has a filter of its own
+	if o, got := carryOut(t, d); !strings.Contains(got, want) || !strings.Contains(got, "cannot set niceness") {
 		t.Errorf("%+v %q", o, got)
 	}
 }
@@ -332,7 +359,7 @@ func TestFilterHolds(t *testing.T) {
 // A process whose memory nobody may access keeps the machine's clock, and works.
 func TestUndumpable(t *testing.T) {
 	want := "true true\n"
-	if os.Geteuid() == 0 { // root may access any memory
+	if ownStatus(t, "CapEff", 16)&(1<<unix.CAP_SYS_PTRACE) != 0 { // root may access any memory, but not in a container
 		want = "true false\n"
 	}
 	if _, got := carryOut(t, shown(60, build(t, runtime.GOARCH), "undumpable")); got != want {
@@ -385,10 +412,13 @@ func TestRefusedFromOutside(t *testing.T) {
 }
 
 func TestRawCalls(t *testing.T) {
-	const want = `errno 0 bad address bad address bad address bad address invalid argument
+	want := `errno 0 bad address bad address bad address bad address invalid argument
 2208988800 0
 errno 0 2208988800 [0 0] errno 0 bad address
 true true true true false false ` + "\n"
+	if ownReach(t).files { // these also write to a page that the command may only read
+		want = strings.Replace(want, "bad address", "errno 0", 2)
+	}
 	if o, got := carryOut(t, shown(60, build(t, runtime.GOARCH), "raw")); o.Code != 0 || got != want {
 		t.Errorf("%+v %q, want %q", o, got, want)
 	}

@@ -187,6 +187,7 @@ var statBuffer unix.Stat_t
 func TestShowTimesByRegisters(t *testing.T) {
 	part.Slow(t)
 	tree := Tree{face: newFace(Setting{start2040, 60})}
+	tree.reach = ownReach(t)
 	tree.registers.have = wideRegisterBytes
 	buffer := &statBuffer
 	made := tree.face.made.Unix() + 1

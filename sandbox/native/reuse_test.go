@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"gavel/internal/testkit/needs"
 	"gavel/internal/testkit/part"
 	"gavel/sandbox"
 	"gavel/sandbox/slack"
@@ -239,6 +240,7 @@ func TestLongCommandsDoNotFillTheBox(t *testing.T) {
 
 // Workers sleep less exactly than other programs, and what they start would do so, too.
 func TestCommandsHaveTheUsualTimerSlack(t *testing.T) {
+	needs.Namespaces(t)
 	if os.Getuid() == 0 {
 		if err := slack.All(slack.Node); err != nil {
 			t.Fatal(err)

@@ -1,12 +1,13 @@
 package slack
 
 import (
-	"os"
 	"os/exec"
 	"strings"
 	"testing"
 
 	"golang.org/x/sys/unix"
+
+	"gavel/internal/testkit/needs"
 )
 
 // own is the slack of a program that is started here.
@@ -34,10 +35,7 @@ func TestProgramsHaveTheirOwnSlack(t *testing.T) {
 }
 
 func TestAllThreads(t *testing.T) {
-	if os.Getuid() != 0 {
-		t.Log("only root may do that")
-		return
-	}
+	needs.SysNice(t)
 	if err := All(Node); err != nil {
 		t.Fatal(err)
 	}

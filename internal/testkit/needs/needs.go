@@ -6,29 +6,18 @@ package needs
 import (
 	"fmt"
 	"os"
+	"path/filepath"
 	"testing"
 )
 
 const (
 	// allVariable, if set to anything, makes a test fail where it would be skipped.
 	allVariable = "GAVEL_TEST_NEEDS_ALL"
-	// listVariable names a file that gets a line for each skipped test: what it needs, a tab, and its name.
+	// listVariable names a file that gets a line for each skipped test: what it needs, a tab, its program and its name.
 	listVariable = "GAVEL_TEST_SKIPPED"
 )
 
-// Namespaces begins a test that needs the namespaces of the sandbox native.
-func Namespaces(tb testing.TB) {
-	tb.Helper()
-	skipUnless(tb, "user namespaces", namespaces())
-}
-
-// HasNamespaces reports whether Namespaces would let a test go on. It is for a test that has another way. In CI that
-// test fails without them too.
-func HasNamespaces(tb testing.TB) bool {
-	tb.Helper()
-	return has(tb, "user namespaces", namespaces())
-}
-
+// has reports whether a trial has passed.
 func has(tb testing.TB, need string, refused error) bool {
 	tb.Helper()
 	if refused != nil && os.Getenv(allVariable) != "" {
@@ -43,7 +32,7 @@ func skipUnless(tb testing.TB, need string, refused error) {
 		return
 	}
 	if list := os.Getenv(listVariable); list != "" {
-		if err := appendLine(list, need+"\t"+tb.Name()); err != nil {
+		if err := appendLine(list, need+"\t"+filepath.Base(os.Args[0])+" "+tb.Name()); err != nil {
 			tb.Fatalf("counting a skipped test: %v", err)
 		}
 	}

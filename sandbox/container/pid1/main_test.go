@@ -17,6 +17,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"gavel/internal/testkit/needs"
 	"gavel/sandbox"
 )
 
@@ -108,6 +109,7 @@ func TestMainEnds(t *testing.T) {
 }
 
 func TestMainSurrounds(t *testing.T) {
+	needs.FixedAddresses(t)
 	var may unix.CPUSet
 	if err := unix.SchedGetaffinity(0, &may); err != nil {
 		t.Fatal(err)
