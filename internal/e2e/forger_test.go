@@ -9,6 +9,7 @@ import (
 
 	"gavel/api/client"
 	"gavel/internal/testkit/farmtest"
+	"gavel/internal/testkit/needs"
 )
 
 func TestMain(m *testing.M) { farmtest.Main(m) }
@@ -20,9 +21,17 @@ const (
 
 // This is the one farm of make test. A forger wins with a low bid, is found out, and loses its stake. The requester
 // gets the output of the honest workers, and a proof that holds without the farm, for these bytes alone.
+// Where namespaces are refused, the farm has the sandbox process.
 func TestAForgerIsCaughtAndTheOutputIsProved(t *testing.T) {
 	t.Parallel()
+	weak := !needs.HasNamespaces(t)
+	if weak {
+		needs.Landlock(t)
+	}
 	f := farmtest.New(t, "--misbehave", "8=forge")
+	if kind := f.Kind("worker-8"); (kind == "process") != weak {
+		t.Fatalf("gavel up has chosen the sandbox %q, and namespaces are refused: %v. It said %s", kind, weak, f.Said)
+	}
 	r := f.Submit(farmtest.Honest).Report(client.ExitDone)
 	checkForgerIsSlashed(t, f, r)
 

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"testing"
 
+	"gavel/internal/testkit/needs"
 	"gavel/internal/testkit/sandboxtest"
 	"gavel/sandbox"
 )
@@ -20,6 +21,7 @@ func TestMain(m *testing.M) {
 
 func newRunner(t testing.TB) *Runner {
 	t.Helper()
+	needs.Landlock(t)
 	r, err := New(t.TempDir())
 	if err != nil {
 		t.Fatal(err)
@@ -134,6 +136,7 @@ func TestWhatNeedsAFullSandboxIsRefusedByName(t *testing.T) {
 }
 
 func TestKeysAmongTheToolsAreRefused(t *testing.T) {
+	needs.Landlock(t)
 	if _, err := New("/usr/share"); !errors.Is(err, sandbox.ErrUnavailable) || !strings.Contains(err.Error(), "could read the keys") {
 		t.Errorf("a runner in /usr/share: %v", err)
 	}

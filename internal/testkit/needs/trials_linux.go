@@ -25,6 +25,16 @@ func HasNamespaces(tb testing.TB) bool {
 	return has(tb, "user namespaces", namespaces())
 }
 
+// Landlock begins a test of the sandbox process.
+func Landlock(tb testing.TB) {
+	tb.Helper()
+	var refused error
+	if _, _, errno := unix.Syscall(unix.SYS_LANDLOCK_CREATE_RULESET, 0, 0, unix.LANDLOCK_CREATE_RULESET_VERSION); errno != 0 {
+		refused = errno
+	}
+	skipUnless(tb, "Landlock", refused)
+}
+
 // FixedAddresses begins a test that turns the randomisation of addresses off, which Docker's filter refuses.
 func FixedAddresses(tb testing.TB) {
 	tb.Helper()
