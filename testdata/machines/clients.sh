@@ -52,8 +52,14 @@ grep -q '1 remote' "$WORK/logs/bazel" && [[ $(on ci cat ws/bazel-bin/d1/out.txt)
 stop ci.proxy
 say "Bazel builds through the old gavel proxy"
 
-! job gavel audit --fresh &>"$WORK/logs/old-audit" || fail "the old release audits rules that it does not know"
-grep -q 'needs a newer gavel' "$WORK/logs/old-audit" || fail "the old release does not say why it cannot audit the farm"
+if (($(job gavel cluster rules --json | jq .newest) == $(admin cluster rules --json | jq .rules))); then
+	check first
+	audit 2
+	say "the old release knows the farm's rules, and verifies and audits"
+else
+	! job gavel audit --fresh &>"$WORK/logs/old-audit" || fail "the old release audits rules that it does not know"
+	grep -q 'needs a newer gavel' "$WORK/logs/old-audit" || fail "the old release does not say why it cannot audit the farm"
+fi
 on ci ln -f bin/new bin/gavel
 check first
 audit 2 # the log that is read may lack the newest
