@@ -35,14 +35,17 @@ clean:
 demo: ready ## a farm on this machine, three builds, a cheat, a lost leader, and the proof of a file
 	bin/demo/gavel demo
 
-# The farm runs first and alone, with no compiler beside it.
+# The farm runs first and alone, with no compiler beside it. internal/testkit/needs lists the tests that this machine cannot run.
+test: export GAVEL_TEST_SKIPPED = $(CURDIR)/bin/skipped
 test: ready ## a farm that catches a forger and proves a file, and the packages' own tests but the slow ones; needs neither root nor Docker
 	@bin/demo/gavel doctor || test $$? = 1 # without a full sandbox, the tests that need one are left out and counted
 	@test -e bin/tested || echo "Fetching and compiling every package and its tests. With the tests that takes some minutes on a new machine, and less the next time."
+	@mkdir -p bin && : >bin/skipped
 	$(GO) test -vet=off -count=1 ./internal/e2e
 	GAVEL_TEST_QUICK=$(QUICK) $(GO) test -vet=off $(SHORT) -count=1 -timeout 30m -p $(PACKAGES) $(WAITING) $(REST)
 	@test -z "$(QUICK)" -o -n "$(WHOLE)" || echo "Not run: the slow tests, which call part.Slow, and the packages that docs/CONTRIBUTING.md lists. make test QUICK= runs them too, and so does CI."
-	@mkdir -p bin && touch bin/tested
+	@awk -F '\t' '{ n[$$1]++ } END { for (need in n) printf "Skipped: %d of the tests, because this machine refuses %s. bin/skipped names them.\n", n[need], need }' bin/skipped
+	@touch bin/tested
 
 ready:
 	@command -v git >/dev/null || { echo "git is missing, and gavel's tests and its demonstration need it: apt-get install git" >&2; exit 1; }
@@ -51,15 +54,18 @@ ready:
 
 ## What CI runs besides
 
-check: $(INIT) ## gofmt, vet and staticcheck, with and without the itest files
+check: $(INIT) ## gofmt, vet and staticcheck, with and without the itest files, and actionlint
 	@unformatted=$$(gofmt -l .); test -z "$$unformatted" || { echo "gofmt -w these files:"; echo "$$unformatted"; exit 1; }
 	$(GO) vet $(TAGS) ./...
 	$(GO) vet $(TAGGED)
 	$(STATICCHECK) $(TAGS) ./...
 	$(STATICCHECK) $(TAGGED)
+	$(ACTIONLINT) .github/workflows/*.yml
 
-cross: clients ## compile and vet gavel for macOS and Windows; nothing is run
+cross: clients ## compile and vet the clients for macOS and Windows, and all of gavel for linux/arm64; nothing is run
 	@set -e; for system in $(CLIENTS); do export GOOS=$${system%-*} GOARCH=$${system#*-}; $(GO) vet $(CLIENT_PACKAGES); done
+	GOOS=linux GOARCH=arm64 $(GO) build -o bin/linux-arm64/ ./cmd/gavel
+	GOOS=linux GOARCH=arm64 $(GO) vet -tags itest ./...
 
 journeys: build ## the pages of docs/journeys, two at a time, typed by ordinary users on machines in network namespaces (needs root)
 	@ls docs/journeys/*.md | xargs -P 2 -n 1 sh -c 'said=$$(testdata/machines/journey.sh bin/gavel $$0 2>&1); status=$$?; printf "== %s\n%s\n" $$0 "$$said"; exit $$status'

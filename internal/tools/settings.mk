@@ -3,6 +3,8 @@
 GO         ?= go
 FUZZTIME   ?= 10s
 STATICCHECK = $(GO) run honnef.co/go/tools/cmd/staticcheck@v0.8.2
+# Without the two other linters its result is the same on every machine.
+ACTIONLINT  = $(GO) run github.com/rhysd/actionlint/cmd/actionlint@v1.7.12 -shellcheck= -pyflakes=
 INIT        = sandbox/native/embed/init.bin sandbox/container/embed/init.bin
 CHECKER     = verify/page/parts/made
 # What starts goroutines or guards against them, with all of raftfsm and verify. Whole farms are left to make long.

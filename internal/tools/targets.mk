@@ -2,7 +2,7 @@
 
 SCRIPTS = internal/tools/scripts
 
-.PHONY: clients installed gavel-verify self sim-load sim-money lineage churn budget adversary machines real-clients chart cgroup2 chaos cover-reapi fuzz bench-builds bench-reapi footprint profile-reapi pictures proto bin/bench
+.PHONY: clients installed gavel-verify self sim-load sim-money lineage churn budget adversary machines real-clients chart cgroup2 container chaos cover-reapi fuzz bench-builds bench-reapi footprint profile-reapi pictures proto bin/bench
 
 ## Releases
 
@@ -83,6 +83,9 @@ cgroup2: build ## the units, a login session, AppArmor, limits and probes on Deb
 	$(GO) build -tags gavel_init -o bin/probe ./internal/testkit/probe/cmd
 	$(GO) build -o bin/probe-inside ./internal/testkit/probe/inside
 	@sh $(SCRIPTS)/cgroup2
+
+container: ## make demo and make test of the checked-out commit in an ordinary container, as root and as a user (needs root, Docker and debootstrap)
+	@GO="$(GO)" sh $(SCRIPTS)/container
 
 ROUNDS ?= 3
 
