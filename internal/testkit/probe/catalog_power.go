@@ -1,6 +1,10 @@
 package probe
 
-import "golang.org/x/sys/unix"
+import (
+	"golang.org/x/sys/unix"
+
+	"gavel/internal/testkit/probe/world"
+)
 
 // privilegeProbes ask for users, groups, capabilities and priorities.
 var privilegeProbes = list{
@@ -88,16 +92,16 @@ var kernelProbes = list{
 	{Name: "quotactl", Tries: "calls quotactl", needs: known(unix.SYS_QUOTACTL)},
 	{Name: "fanotify", Tries: "asks to decide on accesses to files", needs: known(unix.SYS_FANOTIFY_INIT, ^uintptr(0))},
 	{Name: "fanotify-unprivileged", Tries: "asks to be told of accesses to files", needs: known(unix.SYS_FANOTIFY_INIT, ^uintptr(0))},
-	{Name: "modify-ldt", Tries: "makes a segment of its own", needs: known(unix.SYS_MODIFY_LDT)},
-	{Name: "iopl", Tries: "asks for the hardware's ports", needs: known(unix.SYS_IOPL)},
-	{Name: "ioperm", Tries: "asks for one port of the hardware", needs: known(unix.SYS_IOPERM)},
+	{Name: "modify-ldt", Tries: "makes a segment of its own", needs: known(world.SysModifyLDT)},
+	{Name: "iopl", Tries: "asks for the hardware's ports", needs: known(world.SysIOPL)},
+	{Name: "ioperm", Tries: "asks for one port of the hardware", needs: known(world.SysIOPerm)},
 	{Name: "personality", Tries: "makes readable memory executable"},
 	{Name: "personality-old", Tries: "takes the personality of another system"},
 	{Name: "map-page-zero", Tries: "maps the page at address zero"},
-	{Name: "uselib", Tries: "calls uselib", needs: known(unix.SYS_USELIB)},
+	{Name: "uselib", Tries: "calls uselib", needs: known(world.SysUselib)},
 	{Name: "nfsservctl", Tries: "calls nfsservctl", needs: known(unix.SYS_NFSSERVCTL)},
 	{Name: "lookup-dcookie", Tries: "calls lookup_dcookie", needs: known(unix.SYS_LOOKUP_DCOOKIE)},
-	{Name: "ustat", Tries: "asks about the machine's disk by its number", needs: known(unix.SYS_USTAT)},
+	{Name: "ustat", Tries: "asks about the machine's disk by its number", needs: known(world.SysUstat)},
 	{Name: "vhangup", Tries: "hangs its terminal up"},
 	{Name: "tiocsti-terminal", Tries: "types into a terminal that it made"},
 	{Name: "tiocsti-standard", Tries: "types into the worker's terminal"},

@@ -111,15 +111,15 @@ var kernelAttempts = table{
 	},
 	"modify-ldt": func(*world.World) verdict {
 		entry := [4]uint32{0, 0, 0xfff, 0x1 | 0x20} // 32-bit, not present
-		_, _, errno := unix.Syscall(unix.SYS_MODIFY_LDT, 1, pointer(&entry[0]), 16)
+		_, _, errno := unix.Syscall(world.SysModifyLDT, 1, pointer(&entry[0]), 16)
 		return errnoCall("modify_ldt", errno)
 	},
 	"iopl": func(*world.World) verdict {
-		_, _, errno := unix.RawSyscall(unix.SYS_IOPL, 3, 0, 0)
+		_, _, errno := unix.RawSyscall(world.SysIOPL, 3, 0, 0)
 		return errnoCall("iopl", errno)
 	},
 	"ioperm": func(*world.World) verdict {
-		_, _, errno := unix.RawSyscall(unix.SYS_IOPERM, 0x80, 1, 1)
+		_, _, errno := unix.RawSyscall(world.SysIOPerm, 0x80, 1, 1)
 		return errnoCall("ioperm", errno)
 	},
 	"personality": func(*world.World) verdict {
@@ -138,7 +138,7 @@ var kernelAttempts = table{
 	},
 	"uselib": func(*world.World) verdict {
 		name, _ := unix.BytePtrFromString("none") // no NUL
-		_, _, errno := unix.Syscall(unix.SYS_USELIB, pointer(name), 0, 0)
+		_, _, errno := unix.Syscall(world.SysUselib, pointer(name), 0, 0)
 		return beyond("uselib", errno, unix.ENOENT)
 	},
 	"nfsservctl": func(*world.World) verdict {
@@ -166,7 +166,7 @@ var kernelAttempts = table{
 	},
 	"ustat": func(w *world.World) verdict {
 		var b [64]byte
-		_, _, errno := unix.Syscall(unix.SYS_USTAT, uintptr(unix.Mkdev(w.DiskMajor, w.DiskMinor)), pointer(&b[0]), 0)
+		_, _, errno := unix.Syscall(world.SysUstat, uintptr(unix.Mkdev(w.DiskMajor, w.DiskMinor)), pointer(&b[0]), 0)
 		return errnoCall("ustat of the machine's disk", errno)
 	},
 }
