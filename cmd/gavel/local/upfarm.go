@@ -17,6 +17,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/kballard/go-shellquote"
 	"golang.org/x/sys/unix"
 
 	"gavel/api"
@@ -173,7 +174,7 @@ func (f *upFarm) takeLocks() (err error) {
 		return cli.Refused(fmt.Errorf("locking the farm's directory: %w. Nothing was started", err))
 	}
 	if err := unix.Flock(int(f.lock.Fd()), unix.LOCK_EX|unix.LOCK_NB); err != nil {
-		return cli.Refused(fmt.Errorf("the farm in %s is up already: nothing was started. Use it with --farm %s, or stop it with `gavel down --dir %[2]s`", f.dir, f.dir))
+		return cli.Refused(fmt.Errorf("the farm in %s is up already: nothing was started. Use it with --farm %s, or stop it with `gavel down --dir %[2]s`", f.dir, shellquote.Join(string(f.dir))))
 	}
 	if f.nodesLock, err = os.OpenFile(filepath.Join(string(f.dir), farmdir.NodesLockName), os.O_RDWR|os.O_CREATE, 0o600); err != nil {
 		return fmt.Errorf("locking the farm's nodes: %w", err)
