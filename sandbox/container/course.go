@@ -182,7 +182,7 @@ const maxStray = 1000
 
 func (c *Course) outOfMemory(res *sandbox.Result) {
 	res.Status = sandbox.OOM
-	res.Detail = fmt.Sprintf("killed at its memory limit of %d bytes", c.spec.Limits.MemoryBytes)
+	res.Detail = reached.Memory(c.spec.Limits.MemoryBytes)
 	if !c.spec.OnDisk {
 		res.Detail += fmt.Sprintf(", which what it writes to %s and /tmp counts against", sandbox.WorkRoot)
 	}

@@ -50,7 +50,7 @@ func (c *command) judge(res *sandbox.Result, s sandbox.Spec, log *sandbox.Capped
 	switch {
 	case outOfMemory:
 		res.Status = sandbox.OOM
-		res.Detail = fmt.Sprintf("killed at its memory limit of %d bytes", s.Limits.MemoryBytes)
+		res.Detail = reached.Memory(s.Limits.MemoryBytes)
 		if !s.OnDisk {
 			res.Detail += fmt.Sprintf(", which also holds what it writes to %s, /tmp and /dev/shm", sandbox.WorkRoot)
 		}

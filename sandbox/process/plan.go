@@ -33,7 +33,7 @@ type plan struct {
 
 // report says how a command ended. Only the first report counts, so the launcher's failure comes before its exit.
 type report struct {
-	Setup    string          // why the sandbox could not be made
+	Setup    string          // why the sandbox has failed
 	Launch   unix.Errno      // why the program could not be started
 	Status   unix.WaitStatus // of the command, if it has run
 	CPUNanos int64

@@ -1,7 +1,7 @@
 // Package process runs commands without namespaces, on Landlock and seccomp, which both work in an ordinary container.
 // It is weaker than the other sandboxes, and only for trying gavel on one's own code: a command runs as the worker's
 // user, in a directory of its own. It can read the machine's tools, write its own directories, and open no socket.
-// When Run returns, the command's processes and files are gone.
+// When Run returns, the command's processes and files are gone, unless its supervisor got SIGKILL.
 //
 // Each command has two helpers, which are this program again. The supervisor adopts and ends the command's processes.
 // The launcher gives up its rights and becomes the command.
@@ -9,9 +9,11 @@ package process
 
 import (
 	"context"
+	"crypto/sha256"
 	"fmt"
 	"os"
 	"path/filepath"
+	"strings"
 	"sync"
 
 	"gavel/sandbox"
@@ -20,7 +22,7 @@ import (
 
 // Runner is the sandbox.Runner without namespaces.
 type Runner struct {
-	dir      string   // holds a directory for each running command
+	prefix   string   // begins the path of each command's directory
 	readable []string // the machine's files that commands may read
 	landlock int      // the kernel's version of Landlock
 
@@ -29,8 +31,11 @@ type Runner struct {
 	running sync.WaitGroup
 }
 
-// New starts a runner that keeps its files below scratch, and removes those of an earlier one there. Only one runner
-// may use scratch at a time. Errors wrap ErrUnavailable.
+// New starts the runner of the worker that owns the directory scratch, and removes what an earlier one has left. Only
+// one runner may use scratch at a time. Errors wrap ErrUnavailable.
+//
+// Commands run in the machine's temporary directory. A farm often lies in a project, and tools that search upwards
+// would find that project's go.mod or .git, which they may not read.
 func New(scratch string) (*Runner, error) {
 	version, err := landlockVersion()
 	if err != nil {
@@ -42,17 +47,31 @@ func New(scratch string) (*Runner, error) {
 	if err != nil {
 		return nil, unavailable(err)
 	}
-	r := &Runner{dir: filepath.Join(scratch, "process"), readable: readable(), landlock: version}
-	if tree := treeWith(r.readable, scratch); tree != "" {
-		return nil, unavailable(fmt.Errorf("builds may read all of %s, so they could read the keys beside %s. Choose a directory elsewhere", tree, scratch))
-	}
-	if err = rootfs.Remove(r.dir); err == nil {
-		err = os.Mkdir(r.dir, 0o700)
-	}
+	temporary, err := filepath.Abs(os.TempDir())
 	if err != nil {
 		return nil, unavailable(err)
 	}
+	owner := sha256.Sum256([]byte(scratch))
+	r := &Runner{prefix: filepath.Join(temporary, fmt.Sprintf("gavel-build-%x-", owner[:6])), readable: readable(), landlock: version}
+	if tree := treeWith(r.readable, scratch); tree != "" {
+		return nil, unavailable(fmt.Errorf("builds may read all of %s, so they could read the keys beside %s. Choose a directory elsewhere", tree, scratch))
+	}
+	for _, dir := range r.directories() {
+		_ = rootfs.Remove(dir) // another user may have made it
+	}
 	return r, nil
+}
+
+// directories returns those of this runner's commands.
+func (r *Runner) directories() (dirs []string) {
+	parent, prefix := filepath.Split(r.prefix)
+	entries, _ := os.ReadDir(parent) // Run reports a directory that cannot be used
+	for _, e := range entries {
+		if strings.HasPrefix(e.Name(), prefix) {
+			dirs = append(dirs, parent+e.Name())
+		}
+	}
+	return dirs
 }
 
 // Describe implements sandbox.Runner. Its notes say what the sandbox does not stop on this kernel.
@@ -66,6 +85,9 @@ func (r *Runner) Describe() sandbox.Description {
 	}
 	if r.landlock < landlockTruncate {
 		notes = append(notes, "a build can truncate your files, because this kernel is older than Linux 6.2")
+	}
+	if r.landlock < landlockMoves {
+		notes = append(notes, "a build cannot rename or link a file into another directory, because this kernel is older than Linux 5.19")
 	}
 	return sandbox.Description{
 		Name: "process", InputUID: -1, InputGID: -1, Notes: notes,
@@ -120,7 +142,7 @@ func (r *Runner) Close() error {
 	r.closed = true
 	r.mu.Unlock()
 	r.running.Wait()
-	return rootfs.Remove(r.dir)
+	return nil
 }
 
 func unavailable(err error) error {

@@ -6,12 +6,16 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
+
+	"golang.org/x/sys/unix"
 
 	"gavel/internal/testkit/needs"
 	"gavel/internal/testkit/sandboxtest"
 	"gavel/sandbox"
+	"gavel/sandbox/internal/descendants"
 )
 
 func TestMain(m *testing.M) {
@@ -60,10 +64,7 @@ func TestContract(t *testing.T) {
 			"environment/temporaries", "environment/working directory", "environment/date of the build directory", "environment/same twice",
 			"limits/processes", "limits/fork bomb", "limits/disk of /build", "limits/disk of /tmp", "limits/on disk",
 		},
-		Leftovers: func(testing.TB) []string {
-			left, _ := filepath.Glob(r.dir + "/*")
-			return left
-		},
+		Leftovers: func(testing.TB) []string { return r.directories() },
 	})
 }
 
@@ -80,7 +81,7 @@ func TestACommandHasItsOwnDirectoriesAndEnvironment(t *testing.T) {
 // The command has the worker's user, so only Landlock keeps it from that user's files and processes.
 func TestACommandDoesNotReachItsUsersThings(t *testing.T) {
 	r := newRunner(t)
-	key := filepath.Join(filepath.Dir(r.dir), "worker.key")
+	key := filepath.Join(t.TempDir(), "worker.key")
 	other := exec.Command("sleep", "1000")
 	if err := errors.Join(os.WriteFile(key, []byte("secret"), 0o600), other.Start()); err != nil {
 		t.Fatal(err)
@@ -88,7 +89,7 @@ func TestACommandDoesNotReachItsUsersThings(t *testing.T) {
 	defer other.Wait()
 	defer other.Process.Kill()
 	attempts := []string{
-		`cat "$1"`, `echo x >>"$1"`, `ls "${1%/*}"`, `: >"$1.new"`, `rm "$1"`, `ln "$1" link`, `mv "$1" .`, `ls ../..`,
+		`cat "$1"`, `echo x >>"$1"`, `ls "${1%/*}"`, `: >"$1.new"`, `rm "$1"`, `ln "$1" link`, `mv "$1" .`, `ls ..`,
 		`cat "/proc/$2/environ"`, `cat "/proc/$2/root$1"`, `cat /proc/$PPID/environ`, `cat /etc/shadow`,
 	}
 	if r.landlock >= landlockSignals {
@@ -110,11 +111,12 @@ func TestALimitIsNamedOnlyIfItWasReached(t *testing.T) {
 		limits       sandbox.Limits
 		script, want string
 	}{
-		"processes at once":   {sandbox.Limits{Pids: 20}, "i=0; while [ $i -lt 40 ]; do sleep 1000 & i=$((i+1)); done; wait", "reached its limit of 20 processes"},
-		"one after the other": {sandbox.Limits{Pids: 20}, "i=0; while [ $i -lt 100 ]; do (:); i=$((i+1)); done; exit 1", ""},
-		"disk, and waiting":   {sandbox.Limits{DiskBytes: 1 << 20}, `head -c 2000000 /dev/urandom >"$TMPDIR/f"; sleep 1000`, "reached its disk limit"},
-		"disk, and quick":     {sandbox.Limits{DiskBytes: 1 << 20}, "head -c 2000000 /dev/urandom >f", "reached its disk limit"},
-		"less disk":           {sandbox.Limits{DiskBytes: 1 << 20}, "head -c 500000 /dev/urandom >f; exit 1", ""},
+		"processes at once":      {sandbox.Limits{Pids: 20}, "i=0; while [ $i -lt 40 ]; do sleep 1000 & i=$((i+1)); done; wait", "reached its limit of 20 processes"},
+		"the launcher's threads": {sandbox.Limits{Pids: 1}, "exec sleep 0.3", ""},
+		"one after the other":    {sandbox.Limits{Pids: 20}, "i=0; while [ $i -lt 100 ]; do (:); i=$((i+1)); done; exit 1", ""},
+		"disk, and waiting":      {sandbox.Limits{DiskBytes: 1 << 20}, `head -c 2000000 /dev/urandom >"$TMPDIR/f"; sleep 1000`, "reached its disk limit"},
+		"disk, and quick":        {sandbox.Limits{DiskBytes: 1 << 20}, "head -c 2000000 /dev/urandom >f", "reached its disk limit"},
+		"less disk":              {sandbox.Limits{DiskBytes: 1 << 20}, "head -c 500000 /dev/urandom >f; exit 1", ""},
 	} {
 		res, log := script(t, r, c.limits, c.script)
 		if killed := res.Status == sandbox.Signaled; killed != (c.want != "") || !strings.Contains(res.Detail, c.want) || c.want == "" && res.Detail != "" {
@@ -142,5 +144,41 @@ func TestKeysAmongTheToolsAreRefused(t *testing.T) {
 	}
 	if tree := treeWith(readable(), "/usr/src/app/farm"); tree != "" {
 		t.Errorf("a project in /usr/src can be read as a part of %s", tree)
+	}
+}
+
+func TestVariablesNameTheRealDirectories(t *testing.T) {
+	got := environment(sandbox.Spec{Env: []string{"HOME=/tmp", "TZ=GMT", "LIB=/build/lib"}}, "/build/tmp/1/build", "/build/tmp/1/tmp")
+	for _, want := range []string{"HOME=/build/tmp/1/tmp", "TMPDIR=/build/tmp/1/tmp", "TZ=GMT", "LIB=/build/tmp/1/build/lib"} {
+		if !slices.Contains(got, want) {
+			t.Errorf("%q lacks %s", got, want)
+		}
+	}
+}
+
+// awaited is a log that says when it gets its first line.
+type awaited chan struct{}
+
+func (a awaited) Write(p []byte) (int, error) { close(a); return len(p), nil }
+
+// A user may end all of gavel's processes by name. The command must end too, and its end is no result.
+func TestASignalToTheSupervisorEndsTheCommand(t *testing.T) {
+	r, printed := newRunner(t), make(awaited)
+	var below []descendants.Process
+	_, err := r.Run(t.Context(), sandbox.Spec{
+		Root: sandbox.HostRoot, Argv: []string{"sh", "-c", "sleep 1000 & echo; wait"}, InputDir: t.TempDir(), OutputDir: t.TempDir(), Log: printed,
+		Started: func(supervisor int) {
+			<-printed
+			below = descendants.Of(supervisor)
+			_ = unix.Kill(supervisor, unix.SIGTERM)
+		},
+	})
+	if !errors.Is(err, sandbox.ErrUnavailable) || len(below) != 2 {
+		t.Errorf("with %d processes: %v", len(below), err)
+	}
+	for _, p := range below {
+		if unix.Kill(p.ID, 0) != unix.ESRCH {
+			t.Errorf("process %d lives on", p.ID)
+		}
 	}
 }

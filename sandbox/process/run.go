@@ -28,7 +28,7 @@ const logPatience = 30 * time.Second
 // and the farm blames the build and not a worker.
 func (r *Runner) run(ctx context.Context, s sandbox.Spec) (res sandbox.Result, err error) {
 	began := time.Now()
-	dir, err := os.MkdirTemp(r.dir, "")
+	dir, err := os.MkdirTemp(filepath.Split(r.prefix))
 	if err != nil {
 		return res, unavailable(err)
 	}
@@ -42,9 +42,7 @@ func (r *Runner) run(ctx context.Context, s sandbox.Spec) (res sandbox.Result, e
 	if s, err = s.Observed(work); err != nil {
 		return res, err
 	}
-	moved := s // Environment rewrites the paths in variables to the directory that stands for WorkRoot
-	moved.Variation.WorkRoot, moved.Env = root, slices.Concat([]string{"PATH=" + hostgo.Path(sandbox.SearchPath), "HOME=" + tmp, "TMPDIR=" + tmp}, s.Env)
-	p := plan{Argv: s.Argv, Env: sandbox.Environment(moved), Dir: moved.Dir(), Readable: r.readable, Writable: append([]string{root, tmp}, devices...), Landlock: r.landlock}
+	p := plan{Argv: s.Argv, Env: environment(s, root, tmp), Dir: filepath.Join(root, s.WorkDir), Readable: r.readable, Writable: append([]string{root, tmp}, devices...), Landlock: r.landlock}
 	log := sandbox.NewEndedLog(s.Log, s.Limits.LogBytes)
 	defer log.End()
 	limits := newWatch(s, dir)
@@ -63,6 +61,17 @@ func (r *Runner) run(ctx context.Context, s sandbox.Spec) (res sandbox.Result, e
 	}
 	res.LogTruncated = log.Truncated()
 	return res, nil
+}
+
+// environment returns the command's variables. In its own, root stands for WorkRoot. Git would fail at the machine's
+// configuration, which it can find and not read.
+func environment(s sandbox.Spec, root, tmp string) []string {
+	fixed := sandbox.Environment(sandbox.Spec{SourceDateEpoch: s.SourceDateEpoch})
+	moved := sandbox.Environment(sandbox.Spec{SourceDateEpoch: s.SourceDateEpoch, Env: s.Env, Variation: sandbox.Variation{WorkRoot: root}})
+	s.Env = []string{"PATH=" + hostgo.Path(sandbox.SearchPath), "HOME=" + tmp, "TMPDIR=" + tmp, "GIT_CONFIG_NOSYSTEM=1"}
+	// The fixed values of these do not hold here, also if the command names them.
+	s.Env = append(s.Env, slices.DeleteFunc(moved, func(v string) bool { return slices.Contains(fixed, v) })...)
+	return sandbox.Environment(s)
 }
 
 // copyInputs makes the command's two directories, and returns the open one with the inputs.
@@ -107,7 +116,7 @@ func execute(ctx context.Context, s sandbox.Spec, p plan, log *sandbox.CappedLog
 	if s.Started != nil {
 		s.Started(c.Process.Pid)
 	}
-	stop := limits.start(ctx, c.Process.Pid, leash)
+	stop := limits.start(ctx, c.Process, leash)
 	unread := gob.NewDecoder(reports).Decode(&end)
 	stop()
 	if ended := c.Wait(); unread != nil {

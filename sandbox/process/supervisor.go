@@ -3,6 +3,8 @@ package process
 import (
 	"io"
 	"os"
+	"os/signal"
+	"runtime"
 	"sync/atomic"
 	"syscall"
 	"time"
@@ -23,14 +25,22 @@ func supervise() report {
 	if err := unix.Prctl(unix.PR_SET_CHILD_SUBREAPER, 1, 0, 0, 0); err != nil {
 		return report{Setup: "adopting orphans: " + err.Error()}
 	}
+	runtime.LockOSThread() // the command is killed when this thread ends
+	signals := make(chan os.Signal, 1)
+	signal.Notify(signals, unix.SIGTERM, unix.SIGINT, unix.SIGHUP)
 	command, err := syscall.ForkExec(self, []string{launcherName}, &syscall.ProcAttr{
-		Files: []uintptr{0, 1, 2, planFD, reportFD}, Sys: &syscall.SysProcAttr{Setsid: true},
+		Files: []uintptr{0, 1, 2, planFD, reportFD}, Sys: &syscall.SysProcAttr{Setsid: true, Pdeathsig: unix.SIGKILL},
 	})
 	if err != nil {
 		return report{Setup: "starting the launcher: " + err.Error()}
 	}
 	unix.Close(planFD) // the runner's write then fails if the launcher has died
-	var inGrace atomic.Bool
+	var inGrace, signalled atomic.Bool
+	go func() {
+		<-signals
+		signalled.Store(true)
+		killAll()
+	}()
 	go func() {
 		leash := os.NewFile(leashFD, "leash")
 		if n, _ := leash.Read(make([]byte, 1)); n > 0 {
@@ -44,6 +54,8 @@ func supervise() report {
 	for {
 		var status unix.WaitStatus
 		switch pid, err := unix.Wait4(-1, &status, unix.WALL, nil); {
+		case err == unix.ECHILD && signalled.Load(): // the command's status would be this machine's alone
+			return report{Setup: "another process has told the command's supervisor to end"}
 		case err == unix.ECHILD:
 			r.CPUNanos = cpus.ChildrenNanos()
 			return r
@@ -55,8 +67,8 @@ func supervise() report {
 	}
 }
 
-// killAll kills this process's descendants, and never returns. It signals their process groups, which no fork can
-// outrun. The command has a session of its own, so those groups have no other members.
+// killAll kills this process's descendants, and never returns. It signals whole process groups, so that a fork bomb
+// ends at once. The command has a session of its own, so those groups have no other members.
 func killAll() {
 	for ; ; time.Sleep(killPause) {
 		for _, p := range descendants.Of(os.Getpid()) {

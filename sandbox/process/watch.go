@@ -22,7 +22,7 @@ const (
 	// A command may exceed a limit for pollInterval. After a slow poll the pause is pollShare times as long as the
 	// poll, which bounds the processor time of polling.
 	pollInterval = 25 * time.Millisecond
-	pollShare    = 20
+	pollShare    = 5
 	// entryBytes is what an empty file counts against the disk limit.
 	entryBytes = 512
 )
@@ -32,6 +32,7 @@ type watch struct {
 	spec       sandbox.Spec
 	dir        string // with all files of the command
 	inputBytes int64
+	launched   bool // the launcher has become the command
 	memory     procmem.Meter
 
 	mu      sync.Mutex
@@ -43,9 +44,12 @@ func newWatch(s sandbox.Spec, dir string) *watch {
 }
 
 // start watches the processes below a supervisor, until stop is called. Closing the leash kills them.
-func (w *watch) start(ctx context.Context, supervisor int, leash *os.File) (stop func()) {
+func (w *watch) start(ctx context.Context, supervisor *os.Process, leash *os.File) (stop func()) {
 	ctx, cancel := context.WithCancel(ctx)
-	context.AfterFunc(ctx, func() { leash.Close() })
+	context.AfterFunc(ctx, func() {
+		leash.Close()
+		_ = supervisor.Signal(unix.SIGCONT) // before Linux 6.12 the command can stop it; after its end this fails
+	})
 	inTime := w.spec.AtTimeLimit(func() {
 		w.note(&sandbox.Result{Status: sandbox.Timeout, Detail: w.spec.TimeoutDetail()})
 		if w.spec.Grace > 0 {
@@ -54,7 +58,7 @@ func (w *watch) start(ctx context.Context, supervisor int, leash *os.File) (stop
 		time.AfterFunc(w.spec.Grace, cancel)
 	})
 	var polls sync.WaitGroup
-	for _, look := range []func() *sandbox.Result{func() *sandbox.Result { return w.processes(supervisor) }, w.disk} {
+	for _, look := range []func() *sandbox.Result{func() *sandbox.Result { return w.processes(supervisor.Pid) }, w.disk} {
 		polls.Go(func() {
 			if res := poll(ctx, look); res != nil {
 				w.note(res)
@@ -108,6 +112,13 @@ func (w *watch) judge(own sandbox.Result) sandbox.Result {
 func (w *watch) processes(supervisor int) *sandbox.Result {
 	var pids []int
 	var threads int64
+	// The count begins with a new look, because the launcher may become the command during the first.
+	if !w.launched {
+		all := descendants.Of(supervisor)
+		if w.launched = len(all) > 1 || len(all) == 1 && !isLauncher(all[0].ID); !w.launched {
+			return nil
+		}
+	}
 	for _, p := range descendants.Of(supervisor) {
 		pids, threads = append(pids, p.ID), threads+p.Threads
 	}
@@ -115,9 +126,16 @@ func (w *watch) processes(supervisor int) *sandbox.Result {
 	case threads > limits.Pids:
 		return killed(reached.Pids(limits.Pids))
 	case w.memory.Exceeds(pids, 0, limits.MemoryBytes):
-		return &sandbox.Result{Status: sandbox.OOM, Detail: fmt.Sprintf("killed at its memory limit of %d bytes", limits.MemoryBytes)}
+		return &sandbox.Result{Status: sandbox.OOM, Detail: reached.Memory(limits.MemoryBytes)}
 	}
 	return nil
+}
+
+// isLauncher reports whether a process is still this program, whose threads and memory are not the command's.
+func isLauncher(pid int) bool {
+	own, err := os.Stat(self)
+	theirs, theirErr := os.Stat(fmt.Sprintf("/proc/%d/exe", pid))
+	return err == nil && theirErr == nil && os.SameFile(own, theirs)
 }
 
 func (w *watch) disk() *sandbox.Result {

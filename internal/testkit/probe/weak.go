@@ -23,8 +23,8 @@ var gaps = []gap{
 	}},
 	{text: "slow your other processes down", probes: []string{"affinity-process"}},
 	{text: "keep its bounding set of capabilities", probes: []string{"bounding-set"}},
-	{text: "exceed a limit for a moment, or by pipes and files without a name", probes: []string{
-		"fork-bomb", "thread-bomb", "zombies", "memory", "memory-shared", "memory-of-children", "memory-build", "memory-memfd", "memory-pipes",
+	{text: "exceed a limit for a moment, or by pipes and files that it hides", probes: []string{
+		"fork-bomb", "thread-bomb", "zombies", "memory-build", "memory-memfd", "memory-pipes",
 		"memory-sockets", "inodes-build", "disk-build", "disk-preallocate", "disk-removed-files",
 	}},
 	{text: "send signals to your other processes, before Linux 6.12", note: "can send signals", probes: []string{

@@ -59,6 +59,11 @@ func Pids(limit int64) string {
 	return "the command reached its limit of " + strconv.FormatInt(limit, 10) + " processes and threads: " + Advice("pids")
 }
 
+// Memory is the remark on a command that was killed for its memory.
+func Memory(limit int64) string {
+	return "killed at its memory limit of " + strconv.FormatInt(limit, 10) + " bytes"
+}
+
 // Disk is the remark on a command that left a file system Full.
 func Disk(limit int64) string {
 	return "the command reached its disk limit of " + strconv.FormatInt(limit, 10) + " bytes: " + Advice("disk")
