@@ -18,12 +18,15 @@ import (
 	"gavel/api/refusal"
 	"gavel/cmd/gavel/cli"
 	"gavel/cmd/gavel/founding"
+	"gavel/cmd/gavel/internal/doctor"
 	"gavel/cmd/gavel/market"
 	"gavel/internal/testkit/cheat"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/escrow"
 	"gavel/sandbox"
+	"gavel/verify/typed"
 	"gavel/worker"
+	"gavel/worker/engine"
 )
 
 const (
@@ -189,6 +192,26 @@ func stopped(ctx context.Context, err error) error {
 // demoTools must run in a build without an image.
 var demoTools = []string{"go", "tar"}
 
+// chooseSandbox asks the doctor before a farm is made, and returns the kind of sandbox and the line about it.
+func (d *demonstration) chooseSandbox(ctx context.Context, f *demoFlags) (kind, verdict string, _ error) {
+	if kind = typed.Word(f.sandbox); !engine.ShowsTools(kind) {
+		return kind, "", nil
+	}
+	v, err := doctor.Try(ctx, kind, d.place.scratch, !f.chosen)
+	if err != nil {
+		return "", "", err
+	}
+	if v.Sandbox == "" {
+		return "", "", cli.Refused(noSandbox(v))
+	}
+	for _, tool := range demoTools {
+		if !slices.Contains(v.Runs, tool) {
+			return "", "", cli.Refused(fmt.Errorf("the demo needs %s, and no build finds it: nothing was started. Install it (for Go see https://go.dev/dl, or set GOROOT), or use --sandbox docker with an image that has it\n%s", tool, strings.Join(v.Lines, "\n")))
+		}
+	}
+	return v.Sandbox, v.Lines[0], nil
+}
+
 // openFarm makes the farm, and says what it consists of. The forger's stake covers the bond of one build only, so
 // after it was slashed it cannot bid for the others.
 func (d *demonstration) openFarm(ctx context.Context, f *demoFlags) error {
@@ -196,25 +219,22 @@ func (d *demonstration) openFarm(ctx context.Context, f *demoFlags) error {
 	if err != nil {
 		return err
 	}
-	s := &founding.Settings{
-		Coordinators: demoCoordinators, Workers: demoWorkers, Sandbox: f.sandbox, Listen: "127.0.0.1:0",
-		Misbehave: map[int]string{demoForger: cheat.Forge}, Stake: map[int]worker.Amount{demoForger: worker.Amount(stake)},
-	}
-	if d.up, err = openFarm(ctx, d.place.farm, s, func(flag string) bool { return flag == "sandbox" && f.chosen }, d.screen.warn); err != nil {
+	kind, verdict, err := d.chooseSandbox(ctx, f)
+	if err != nil {
 		return err
 	}
-	v := d.up.verdict
-	for _, tool := range demoTools {
-		if d.root == sandbox.HostRoot && !slices.Contains(v.Runs, tool) {
-			d.up.stop()
-			return cli.Refused(fmt.Errorf("the demo needs %s, and no build finds it: nothing was started. Install it (for Go see https://go.dev/dl), set GOROOT, or use --sandbox docker with an image that has it\n%s", tool, strings.Join(v.Lines, "\n")))
-		}
+	s := &founding.Settings{
+		Coordinators: demoCoordinators, Workers: demoWorkers, Sandbox: kind, Listen: "127.0.0.1:0",
+		Misbehave: map[int]string{demoForger: cheat.Forge}, Stake: map[int]worker.Amount{demoForger: worker.Amount(stake)},
+	}
+	if d.up, err = openFarm(ctx, d.place.farm, s, func(string) bool { return true }, d.screen.warn); err != nil {
+		return err
 	}
 	d.screen.heading("A farm on this machine")
 	d.screen.step("Raft", "%d coordinators store every decision, and a majority of them is enough", demoCoordinators)
 	d.screen.step("workers", "%d processes, each of which plays a separate operator", demoWorkers)
-	if len(v.Lines) > 0 {
-		d.screen.whole("sandbox", v.Lines[0])
+	if verdict != "" {
+		d.screen.whole("sandbox", verdict)
 	}
 	d.screen.step("prices", "%s asks for %s credits a build, the next for a little more, up to %s for %s", founding.WorkerName(1), askOf(d.place.farm, s, 1), askOf(d.place.farm, s, demoForger-1), founding.WorkerName(demoForger-1))
 	d.screen.step("cheat", "%s forges every build that it wins. To win, it asks for a tenth of its price. Its stake is %s", founding.WorkerName(demoForger), stake)

@@ -30,9 +30,13 @@ func (f *upFarm) trySandbox(ctx context.Context, chosen bool) error {
 	case f.made:
 		f.verdict = *v
 	case v.Sandbox == "":
-		return errors.New("nothing was started, because " + strings.Join(v.Lines, "\nAnd "))
+		return noSandbox(v)
 	default:
 		f.verdict, f.settings.Sandbox = *v, v.Sandbox
 	}
 	return nil
+}
+
+func noSandbox(v *doctor.Verdict) error {
+	return errors.New("nothing was started, because " + strings.Join(v.Lines, "\nAnd "))
 }
