@@ -95,6 +95,10 @@ type Client struct {
 	asked    time.Time // when info was received
 }
 
+// UserAgent names this client to coordinators. A farm with the weak sandbox refuses clients without it, because those
+// of earlier releases do not know what that sandbox lacks.
+const UserAgent = "gavel-client"
+
 // Dial finds a coordinator that answers and learns its cluster. It fails with
 // ErrNoCluster when ctx ends or Patience runs out, and at once if a proxy gives no connection.
 func Dial(ctx context.Context, o Options) (*Client, error) {

@@ -170,7 +170,7 @@ func (f *failover) dial(endpoint string) (*link, error) {
 		open = l.route(endpoint)
 	}
 	var err error
-	l.ClientConn, err = grpc.NewClient(endpoint, flow.Client(append(options, grpc.WithContextDialer(server.dial(fallback.Through(open))))...)...)
+	l.ClientConn, err = grpc.NewClient(endpoint, flow.Client(append(options, grpc.WithUserAgent(UserAgent), grpc.WithContextDialer(server.dial(fallback.Through(open))))...)...)
 	return l, err
 }
 

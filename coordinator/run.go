@@ -38,7 +38,6 @@ import (
 	"gavel/coordinator/window"
 	"gavel/daemon"
 	"gavel/internal/node/localuser"
-	"gavel/internal/protocol/trial"
 	"gavel/internal/reapi/frontend"
 	"gavel/raftfsm"
 	"gavel/raftfsm/build"
@@ -118,7 +117,7 @@ type node struct {
 	found      *findings
 	losses     losses
 	starting   starting
-	trial      bool // the farm's workers have the weak sandbox
+	admission  []grpc.ServerOption
 	odd        bool // the node discarded a wrong state at this start
 	copies     []copying
 	progress   *daemon.Progress
@@ -178,7 +177,7 @@ func start(ctx context.Context, c Config, in Surroundings, found *findings) (_ *
 	if err != nil {
 		return nil, err
 	}
-	n.cluster, n.trial = g.Digest(), slices.ContainsFunc(g.Pools, func(p build.Pool) bool { return trial.Pool(p.Class) })
+	n.cluster, n.admission = g.Digest(), admission(g)
 	signer, err := keys.Load(ctx, c.Key)
 	if err != nil {
 		return nil, fmt.Errorf("loading the signing key: %w", err)
@@ -413,11 +412,7 @@ func (n *node) begin(loop func(context.Context)) {
 // serve registers all gRPC services and answers calls until the node stops.
 func (n *node) serve(reapi *door.Door, storage *server.Server) {
 	n.callers.TransportCredentials = localuser.Credentials(secure.Serving(n.grpcMux), n.in.UserOf)
-	var admission []grpc.ServerOption
-	if n.trial {
-		admission = localuser.OnlyOwner("this farm has the weak sandbox process, so it serves only the user who started it", "Start your own with gavel up")
-	}
-	g := grpc.NewServer(slices.Concat(flow.Server(), admission, []grpc.ServerOption{
+	g := grpc.NewServer(slices.Concat(flow.Server(), n.admission, []grpc.ServerOption{
 		grpc.Creds(&n.callers),
 		grpc.NumStreamWorkers(streamWorkers),
 		grpc.ChainUnaryInterceptor(n.metrics.unary, n.catchUpBeforeInfo, n.catchUp.unary), grpc.ChainStreamInterceptor(n.metrics.stream, n.catchUp.stream),

@@ -295,7 +295,7 @@ func checkPool(info *gavelv1.InfoResponse, c *Config) error {
 		switch {
 		case p.Name != name:
 			names = append(names, p.Name)
-		case c.Sandbox == trial.Sandbox && (!trial.Pool(p.Class) || remote):
+		case c.Sandbox == trial.Sandbox && (!trial.Farm(info) || remote):
 			return errors.New("the sandbox process is too weak for other people's builds, so it serves only a farm that gavel up has made for it on this machine. gavel doctor says how to get a full sandbox")
 		default:
 			return nil

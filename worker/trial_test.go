@@ -7,19 +7,14 @@ import (
 	"gavel/internal/protocol/trial"
 )
 
-func TestTheWeakSandboxServesOnlyItsOwnFarm(t *testing.T) {
-	info := &gavelv1.InfoResponse{Pools: []*gavelv1.Pool{{Name: "own", Class: trial.Class}, {Name: "open"}}}
-	for _, c := range []struct {
-		sandbox, pool, endpoint string
-		serves                  bool
-	}{
-		{trial.Sandbox, "own", "127.0.0.1:7300", true},
-		{trial.Sandbox, "open", "127.0.0.1:7300", false},
-		{trial.Sandbox, "own", "farm.example:7300", false},
-		{SandboxNative, "open", "farm.example:7300", true},
-	} {
-		if err := checkPool(info, &Config{Sandbox: c.sandbox, Pool: c.pool, Endpoints: []string{c.endpoint}}); (err == nil) != c.serves {
-			t.Errorf("%+v: %v", c, err)
+// The admin of any farm can make a pool with the weak sandbox's class, but its coordinators serve strangers.
+func TestTheWeakSandboxServesNoFarmThatWasNotFoundedForIt(t *testing.T) {
+	info := &gavelv1.InfoResponse{Pools: []*gavelv1.Pool{{Name: "later", Class: trial.Class}, {Name: "open"}}}
+	for _, pool := range info.Pools {
+		for kind, serves := range map[string]bool{trial.Sandbox: false, SandboxNative: true} {
+			if err := checkPool(info, &Config{Sandbox: kind, Pool: pool.Name, Endpoints: []string{"127.0.0.1:7300"}}); (err == nil) != serves {
+				t.Errorf("%s in pool %s: %v", kind, pool.Name, err)
+			}
 		}
 	}
 }

@@ -39,7 +39,7 @@ func (f *Farm) uploadInputs(ctx context.Context, d *draft, own *Order, store cas
 	if err != nil {
 		return 0, err
 	}
-	if brought != nil && !brought.set.Empty() && trial.Farm(d.info.Pools) {
+	if brought != nil && !brought.set.Empty() && trial.Farm(d.info) {
 		return 0, refusal.OfOption("lock", refusal.Because(trial.Lacks("packages (vendor them, and give --lock none)")))
 	}
 	in := &upload.Inputs{Dir: o.Dir, Whole: o.Whole, Git: o.Git, Action: &o.Action, Added: brought.added(), Products: o.Products, Made: o.Made, Observer: f.Observer}

@@ -51,7 +51,7 @@ func (f *Farm) Invite(ctx context.Context, o *Invite) (*invitation.Invitation, e
 	if err != nil {
 		return nil, err
 	}
-	if trial.Farm(info.Pools) {
+	if trial.Farm(info) {
 		return nil, refusal.Because(trial.Lacks("other machines"))
 	}
 	v := build.JoinInvitation{Cluster: f.Cluster(), Role: o.Role, Operator: o.Operator, ExpiresWallMillis: time.Now().Add(o.Life).UnixMilli()}

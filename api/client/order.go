@@ -141,7 +141,7 @@ func (o *Order) check() error {
 // suitsTrial refuses an order that needs a full sandbox, if the farm has only the weak one.
 func (o *Order) suitsTrial(info *gavelv1.InfoResponse) error {
 	switch {
-	case !trial.Farm(info.Pools):
+	case !trial.Farm(info):
 	case o.Action.Root != sandbox.HostRoot:
 		return refusal.OfOption("image", refusal.Because(trial.Lacks("images")))
 	case o.Vary != 0:

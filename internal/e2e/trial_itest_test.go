@@ -22,6 +22,8 @@ import (
 	"google.golang.org/grpc/status"
 
 	"gavel/api/client"
+	gavelv1 "gavel/api/gavel/v1"
+	"gavel/internal/protocol/trial"
 	"gavel/internal/testkit/farmtest"
 )
 
@@ -65,6 +67,15 @@ func TestAFarmWithoutNamespacesServesOnlyItsOwner(t *testing.T) {
 		}
 	}
 
+	conn, err := grpc.NewClient(f.File().Endpoints[0], grpc.WithTransportCredentials(insecure.NewCredentials()))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer conn.Close()
+	if _, err := gavelv1.NewFarmClient(conn).Info(t.Context(), &gavelv1.InfoRequest{}); status.Code(err) != codes.PermissionDenied {
+		t.Errorf("a client of an earlier release: %v", err)
+	}
+
 	project := t.TempDir()
 	if err := os.WriteFile(filepath.Join(project, "gavel.toml"), []byte("[jobs.build]\ncommand = 'date >out'\noutputs = ['out']\n[release]\njobs = ['build']\nfarm = '"+
 		strings.Repeat("ab", 32)+"'\naccount = '"+strings.Repeat("cd", 32)+"'\n"), 0o644); err != nil {
@@ -82,7 +93,7 @@ func TestAFarmWithoutNamespacesServesOnlyItsOwner(t *testing.T) {
 		"releases":       "release",
 		"other machines": "cluster invite --worker --operator acme",
 	} {
-		if code, _, said := farmtest.Call(t.Context(), strings.Fields(args)...); code != client.ExitUsage || !strings.Contains(said, "sandbox process, which has no "+lacks) {
+		if code, _, said := farmtest.Call(t.Context(), strings.Fields(args)...); code != client.ExitUsage || !strings.Contains(said, "weak sandbox, so it takes no "+lacks) {
 			t.Errorf("gavel %s: exit status %d: %s", args, code, said)
 		}
 	}
@@ -92,6 +103,11 @@ func TestAFarmWithoutNamespacesServesOnlyItsOwner(t *testing.T) {
 func TestNoOtherFarmFallsBackToTheWeakSandbox(t *testing.T) {
 	small := []string{"--private", "--coordinators", "1", "--workers", "3"}
 	existing := farmtest.New(t, small...)
+	existing.Cli(client.ExitDone, "pool", "create", "weak", "--lane", "spot", "--own", "--class", trial.Class)
+	code, _, said := farmtest.Call(t.Context(), "worker", "--config", filepath.Join(existing.Dir, "worker-1", "worker-1.json"), "--dir", t.TempDir(), "--pool", "weak", "--sandbox", trial.Sandbox)
+	if code == client.ExitDone || !strings.Contains(said, "too weak for other people's builds") {
+		t.Errorf("a weak worker in a later pool of its class: exit status %d: %s", code, said)
+	}
 	existing.Stop()
 	for name, args := range map[string][]string{
 		"an existing farm":   {"--dir", existing.Dir},

@@ -121,8 +121,8 @@ func proxy(ctx context.Context, call *connect.Call, f *proxyFlags) error {
 	if err != nil {
 		return err
 	}
-	if !f.onlyMe && trial.Farm(info.Pools) {
-		call.Term.Say("the farm has the weak sandbox process, so this proxy serves only you, as with --only-me")
+	if !f.onlyMe && trial.Farm(info) {
+		call.Term.Say("the farm has the weak sandbox, so this proxy serves only you, as with --only-me")
 		f.onlyMe = true
 	}
 	listener, err := net.Listen("tcp", f.listen)

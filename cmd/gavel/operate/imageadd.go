@@ -82,7 +82,7 @@ func addImage(ctx context.Context, call *connect.Call) error {
 	}
 	if info, err := farm.Info(ctx); err != nil {
 		return err
-	} else if trial.Farm(info.Pools) {
+	} else if trial.Farm(info) {
 		return cli.Refused(trial.Lacks("images"))
 	}
 	stop := term.During(ctx, "reading and packing the image")

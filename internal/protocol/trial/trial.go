@@ -12,6 +12,9 @@ import (
 
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/internal/base/userns"
+	"gavel/raftfsm"
+	"gavel/raftfsm/build"
+	"gavel/verify/dossier"
 )
 
 // Sandbox is the name of the weak sandbox.
@@ -21,20 +24,29 @@ const Sandbox = "process"
 // so that the farm outlasts an upgrade of the machine.
 const Class = runtime.GOOS + "/" + runtime.GOARCH + "/" + Sandbox
 
-// Pool reports whether a pool with this class admits only workers with that sandbox.
-func Pool(class string) bool {
-	parts := strings.Split(class, "/")
-	return len(parts) == 3 && parts[2] == Sandbox
+// Founded reports whether a genesis is that of such a farm. A pool that the admin of another farm makes later does not
+// count, whatever its class.
+func Founded(g *raftfsm.Genesis) bool {
+	return slices.ContainsFunc(g.Pools, func(p build.Pool) bool { return admitsOnlyIt(p.Class) })
 }
 
-// Farm reports whether a farm has such a pool.
-func Farm(pools []*gavelv1.Pool) bool {
-	return slices.ContainsFunc(pools, func(p *gavelv1.Pool) bool { return Pool(p.Class) })
+// Farm is Founded for the farm that has sent this answer. It reads the genesis only if a pool has such a class.
+func Farm(info *gavelv1.InfoResponse) bool {
+	if !slices.ContainsFunc(info.Pools, func(p *gavelv1.Pool) bool { return admitsOnlyIt(p.Class) }) {
+		return false
+	}
+	g, err := dossier.ReadGenesis(info.Genesis)
+	return err == nil && Founded(g)
+}
+
+func admitsOnlyIt(class string) bool {
+	parts := strings.Split(class, "/")
+	return len(parts) == 3 && parts[2] == Sandbox
 }
 
 // Lacks returns the refusal of something that such a farm cannot do. The farm serves only its own machine, so the
 // advice is for this one.
 func Lacks(what string) error {
-	return fmt.Errorf("this farm has the sandbox process, which has no %s. Make a new farm with the full sandbox. For that, %s", what,
+	return fmt.Errorf("this farm has only the weak sandbox, so it takes no %s. Make a new farm with the full sandbox. For that, %s", what,
 		cmp.Or(userns.Change(), "see what gavel doctor says"))
 }

@@ -125,7 +125,7 @@ func (rel *release) checkOrderer(ctx context.Context, farm *client.Farm) error {
 	switch {
 	case err != nil:
 		return err
-	case trial.Farm(info.Pools):
+	case trial.Farm(info):
 		err = trial.Lacks("releases")
 	case rel.first != nil && farm.Cluster() == c.Farm:
 		err = errors.New("this farm has built the release: name another one, or leave --farm out to build on this machine")

@@ -1,0 +1,36 @@
+package coordinator
+
+import (
+	"context"
+	"strings"
+
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/metadata"
+	"google.golang.org/grpc/status"
+
+	"gavel/api"
+	gavelv1 "gavel/api/gavel/v1"
+	"gavel/internal/node/localuser"
+	"gavel/internal/protocol/trial"
+	"gavel/raftfsm"
+)
+
+// admission returns the server's options that keep a farm with the weak sandbox to its owner.
+func admission(g *raftfsm.Genesis) []grpc.ServerOption {
+	if !trial.Founded(g) {
+		return nil
+	}
+	return append(localuser.OnlyOwner("this farm has the weak sandbox, so it serves only the user who started it", "Start your own with gavel up"),
+		grpc.ChainUnaryInterceptor(refuseEarlierReleases))
+}
+
+// refuseEarlierReleases refuses the first call of a client that does not know the weak sandbox. Such a client would
+// make a release there, and its proxy would pass on other users' builds.
+func refuseEarlierReleases(ctx context.Context, in any, call *grpc.UnaryServerInfo, next grpc.UnaryHandler) (any, error) {
+	agent := strings.Join(metadata.ValueFromIncomingContext(ctx, "user-agent"), " ")
+	if call.FullMethod == gavelv1.Farm_Info_FullMethodName && !strings.Contains(agent, api.UserAgent) {
+		return nil, status.Error(codes.PermissionDenied, "this farm has the weak sandbox, which your gavel does not know. Use the gavel that started the farm")
+	}
+	return next(ctx, in)
+}
