@@ -63,6 +63,7 @@ func (e *privateEngine) start(t *testing.T) {
 	e.daemon = exec.Command("dockerd", append([]string{"--config-file", filepath.Join(e.dir, "daemon.json"), "--data-root", filepath.Join(e.dir, "data"),
 		"--exec-root", filepath.Join(e.dir, "exec"), "--pidfile", filepath.Join(e.dir, "pid"), "--host", e.host,
 		"--bridge", "none", "--iptables=false", "--ip6tables=false", "--storage-driver", "vfs"}, e.flags...)...)
+	e.daemon.SysProcAttr = &syscall.SysProcAttr{Cloneflags: syscall.CLONE_NEWNET} // --bridge none deletes the docker0 that it finds
 	e.daemon.Stdout, e.daemon.Stderr = out, out
 	if err := e.daemon.Start(); err != nil {
 		t.Fatalf("starting a Docker engine for this test: %v; install dockerd", err)

@@ -58,6 +58,7 @@ func (e *ownEngine) start(t *testing.T) {
 		"--exec-root", filepath.Join(e.dir, "exec"), "--pidfile", filepath.Join(e.dir, "pid"), "--host", e.host,
 		"--bridge", "none", "--iptables=false", "--ip6tables=false", "--storage-driver", "overlay2",
 		"--cgroup-parent", "/"+e.group())
+	e.daemon.SysProcAttr = &syscall.SysProcAttr{Cloneflags: syscall.CLONE_NEWNET} // --bridge none deletes the docker0 that it finds
 	e.daemon.Stdout, e.daemon.Stderr = out, out
 	if err := e.daemon.Start(); err != nil {
 		t.Fatalf("starting a Docker engine for this test: %v; install dockerd", err)
