@@ -87,13 +87,21 @@ func TestAFarmWithoutNamespacesServesOnlyItsOwner(t *testing.T) {
 	}
 	t.Chdir(project)
 	t.Setenv("GAVEL_FARM", f.Dir)
+	fresh := t.TempDir()
+	if err := os.WriteFile(filepath.Join(fresh, "Makefile"), []byte("out:\n\ttouch out\n"), 0o644); err != nil {
+		t.Fatal(err)
+	}
+	_, _, said := farmtest.Call(t.Context(), "init", "--write", "--output", "out", fresh)
+	if jobs, err := os.ReadFile(filepath.Join(fresh, "gavel.toml")); err != nil || strings.Contains(string(jobs), "[release]") || !strings.Contains(said, "takes no releases") {
+		t.Errorf("gavel init has written %q (%v), and said: %s", jobs, err, said)
+	}
 	for lacks, args := range map[string]string{
 		"images":         "submit --image debian . -- true",
 		"variation":      "submit --vary=clock --output out . -- touch out",
 		"releases":       "release",
 		"other machines": "cluster invite --worker --operator acme",
 	} {
-		if code, _, said := farmtest.Call(t.Context(), strings.Fields(args)...); code != client.ExitUsage || !strings.Contains(said, "weak sandbox, so it takes no "+lacks) {
+		if code, _, said := farmtest.Call(t.Context(), strings.Fields(args)...); code != client.ExitUsage || !strings.Contains(said, "weaker sandbox, so it takes no "+lacks) {
 			t.Errorf("gavel %s: exit status %d: %s", args, code, said)
 		}
 	}

@@ -29,6 +29,7 @@ import (
 	"gavel/internal/base/durable"
 	"gavel/internal/base/hostos"
 	"gavel/internal/ociimage"
+	"gavel/internal/protocol/trial"
 	"gavel/sandbox"
 )
 
@@ -169,7 +170,7 @@ func (f *InitFlags) writeJobs(term *cli.Terminal, dir string, r *InitReport, has
 		jobs = append(jobs, test)
 	}
 	text, err := jobfile.Write(jobs...)
-	released := has.release != nil && len(job.Outputs()) > 0
+	released := has.release != nil && !has.weak && len(job.Outputs()) > 0
 	if released {
 		has.release.Jobs, has.release.Images = jobs[:1], inRegistry(pinned)
 		text = append(text, has.release.Text()...)
@@ -185,6 +186,8 @@ func (f *InitFlags) writeJobs(term *cli.Terminal, dir string, r *InitReport, has
 		return cli.Refused(fmt.Errorf("writing %s: %w", name, err))
 	}
 	switch {
+	case has.weak:
+		term.Say("%s gets no table [release], because %v", jobfile.Name, trial.Lacks("releases"))
 	case pinned != nil:
 		term.Say("the jobs pin image %s by its digest, so that others can rebuild a release", r.Image)
 	case r.Image == "" || r.Image == sandbox.HostRoot:
@@ -250,6 +253,7 @@ type offer struct {
 	here   bool // it runs on this machine, and shows builds the machine's tools
 
 	records []*gavelv1.Image // of images
+	weak    bool             // the farm has only the weak sandbox
 	release *jobfile.Release // with the farm and the account; nil if no farm was reached
 }
 
@@ -337,7 +341,7 @@ func (f *InitFlags) ask(ctx context.Context) (offer, error) {
 	if err != nil {
 		return alone, refusal.Plain(err)
 	}
-	o := offer{here: alone.here && near(farm.File.Endpoints), records: list.Images, release: &jobfile.Release{Farm: farm.Cluster(), Account: account}}
+	o := offer{here: alone.here && near(farm.File.Endpoints), weak: trial.Farm(info), records: list.Images, release: &jobfile.Release{Farm: farm.Cluster(), Account: account}}
 	if len(info.Pools) > 0 && !slices.Contains(info.Pools[0].Platforms, sandbox.HostRoot) {
 		o.here = false
 	}
