@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"io/fs"
 
+	"github.com/kballard/go-shellquote"
+
 	"gavel/api/client/access"
 	"gavel/api/client/farmdir"
 	"gavel/api/refusal"
@@ -13,8 +15,9 @@ import (
 
 // notYours returns the error for a user who may not read the key of the farm's requester.
 func notYours(dir farmdir.Dir, key string) error {
+	quoted := shellquote.Join(string(dir))
 	return fmt.Errorf("you may not read the farm's requester key, %s: it belongs to another user. Nothing was sent. Use a key of your own: `gavel keys new mykey`, "+
-		"`gavel account open NAME --key mykey --farm %s`, and then --key mykey with each command. The farm's owner can give the account credits: `gavel account mint NAME 100 --farm %s`", key, dir, dir)
+		"`gavel account open NAME --key mykey --farm %s`, and then --key mykey with each command. The farm's owner can give the account credits: `gavel account mint NAME 100 --farm %s`", key, quoted, quoted)
 }
 
 // notAdmin returns the error for a user who cannot read the admin's key in the farm's directory.
