@@ -21,7 +21,7 @@ func admission(g *raftfsm.Genesis) []grpc.ServerOption {
 	if !trial.Founded(g) {
 		return nil
 	}
-	return append(localuser.OnlyOwner("this farm has the weak sandbox, so it serves only the user who started it", "Start your own with gavel up"),
+	return append(localuser.OnlyOwner("this farm has the weaker sandbox, so it serves only the user who started it", "Start your own with gavel up"),
 		grpc.ChainUnaryInterceptor(refuseEarlierReleases))
 }
 
@@ -30,7 +30,7 @@ func admission(g *raftfsm.Genesis) []grpc.ServerOption {
 func refuseEarlierReleases(ctx context.Context, in any, call *grpc.UnaryServerInfo, next grpc.UnaryHandler) (any, error) {
 	agent := strings.Join(metadata.ValueFromIncomingContext(ctx, "user-agent"), " ")
 	if call.FullMethod == gavelv1.Farm_Info_FullMethodName && !strings.Contains(agent, api.UserAgent) {
-		return nil, status.Error(codes.PermissionDenied, "this farm has the weak sandbox, which your gavel does not know. Use the gavel that started the farm")
+		return nil, status.Error(codes.PermissionDenied, "this farm has the weaker sandbox, which your gavel does not know. Use the gavel that started the farm")
 	}
 	return next(ctx, in)
 }

@@ -118,7 +118,9 @@ func withChange(err error) error {
 	var change string
 	switch errno, _ := errors.AsType[unix.Errno](err); errno {
 	case unix.EPERM, unix.EACCES, unix.ENOSPC, unix.EUSERS:
-		change = userns.Change()
+		if change = userns.Change(); change != "" {
+			err = fmt.Errorf("%w: %w", userns.ErrRefused, err)
+		}
 	case unix.EINVAL, unix.ENOSYS, unix.EOPNOTSUPP:
 		change = "use Linux 5.12 or later, with user namespaces and overlayfs"
 	}

@@ -122,7 +122,7 @@ func proxy(ctx context.Context, call *connect.Call, f *proxyFlags) error {
 		return err
 	}
 	if !f.onlyMe && trial.Farm(info) {
-		call.Term.Say("the farm has the weak sandbox, so this proxy serves only you, as with --only-me")
+		call.Term.Say("the farm has the weaker sandbox, so this proxy serves only you, as with --only-me")
 		f.onlyMe = true
 	}
 	listener, err := net.Listen("tcp", f.listen)

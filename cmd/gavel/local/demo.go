@@ -70,9 +70,9 @@ The three projects:
                     farm notices it. worker-8 loses its stake, and the requester
                     gets the right output and pays nothing for the dispute.
                     (Without a C compiler it is a small Go program.)
-  a Go program      The demo kills the leader of Raft in mid-build. The winner is
-                    paid the second price all the same. Two other workers build
-                    it again, and all results agree.
+  a Go program      The demo kills the leader of Raft in mid-build. The winner
+                    is paid the second price all the same. Two other workers
+                    build it again, and all results agree.
   a program that embeds the time
                     Every build of it is different, so nobody is punished.
 

@@ -3,6 +3,7 @@
 package userns
 
 import (
+	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -14,6 +15,9 @@ import (
 
 // Kubernetes is the Container of a pod.
 const Kubernetes = "kubernetes"
+
+// ErrRefused is wrapped by the failure of a sandbox on a machine for which Change knows a cause.
+var ErrRefused = errors.New("namespaces are refused")
 
 // Error is a sandbox's failure, with the change that this machine needs.
 type Error struct {
@@ -55,7 +59,7 @@ func Privilege(container string) string {
 	if container == Kubernetes {
 		return "give the container securityContext: {privileged: true}, in a namespace whose pod security level is privileged"
 	}
-	return "start the container with " + container + " run --privileged"
+	return "start the container with " + container + " run --privileged, which gives its root all rights on the host"
 }
 
 func (m machine) container() string {

@@ -47,6 +47,6 @@ func admitsOnlyIt(class string) bool {
 // Lacks returns the refusal of something that such a farm cannot do. The farm serves only its own machine, so the
 // advice is for this one.
 func Lacks(what string) error {
-	return fmt.Errorf("this farm has only the weak sandbox, so it takes no %s. Make a new farm with the full sandbox. For that, %s", what,
+	return fmt.Errorf("this farm has only the weaker sandbox, so it takes no %s. Make a new farm with the full sandbox. For that, %s", what,
 		cmp.Or(userns.Change(), "see what gavel doctor says"))
 }

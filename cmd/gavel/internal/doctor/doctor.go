@@ -12,7 +12,6 @@ import (
 	"os"
 	"slices"
 	"strings"
-	"syscall"
 
 	"github.com/spf13/cobra"
 
@@ -138,7 +137,7 @@ func (r *report) tryFallback(ctx context.Context, dir string) error {
 // foretell adds the machine's class of tools, and which work it gets. f may be nil.
 func (r *report) foretell(ctx context.Context, f *client.Farm) error {
 	switch {
-	case r.Isolation == none:
+	case r.Isolation == none, r.Sandbox == trial.Sandbox && r.noShell:
 		return nil
 	case r.Sandbox == trial.Sandbox:
 		r.Work = "only your own builds, on a farm of gavel up or gavel demo"
@@ -173,8 +172,8 @@ func judge(m machine, d sandbox.Description, failure error) *report {
 	if failure != nil {
 		r.Isolation, r.Problems = none, append(r.Problems, failure.Error())
 		r.cause = strings.ReplaceAll(failure.Error(), "\n", "; ")
-		if errno, ok := errors.AsType[syscall.Errno](failure); ok && len(r.Changes) > 0 { // the change says the rest
-			r.cause = errno.Error()
+		if errors.Is(failure, userns.ErrRefused) { // the change says the rest
+			r.cause = userns.ErrRefused.Error()
 		}
 		return r
 	}

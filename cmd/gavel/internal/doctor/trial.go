@@ -114,6 +114,8 @@ func (r *report) addTools(ran toolRun) {
 	if r.noShell {
 		problem := "no shell runs in a build without an image: " + ran.noShell
 		r.Isolation, r.Problems, r.toolFailures = weaker, append(r.Problems, problem), []string{problem}
+	}
+	if r.noShell && r.Sandbox == engine.Native {
 		r.Changes = append(r.Changes, "give each build an image (gavel image add). Without one, a build sees only the tools below /usr, /bin and /lib")
 	}
 }

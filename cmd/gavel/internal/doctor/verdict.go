@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"slices"
 
+	"gavel/internal/base/userns"
 	"gavel/internal/protocol/trial"
 	"gavel/worker/engine"
 )
@@ -53,6 +54,9 @@ func verdict(r, refused *report) *Verdict {
 		line = "builds run in " + weakness + ". The reason is that " + refused.failure()
 	case r.Sandbox == trial.Sandbox:
 		line = "builds run in " + weakness
+		if change := userns.Change(); change != "" {
+			line += ". For a new farm with the full sandbox, " + change
+		}
 	case r.Isolation == weaker:
 		line += ": gavel doctor says why"
 	}
