@@ -268,8 +268,8 @@ func TestANodeThatWasAwayTakesOver(t *testing.T) {
 	if got, want := f.complete(c), f.complete(a); got != want {
 		t.Fatalf("the node that was away has %+v, the others %+v", got, want)
 	}
-	want := contents(t, a)
-	eventually(t, "everything lies beside its log", func() bool { return fmt.Sprint(contents(t, c)) == fmt.Sprint(want) })
+	// Each node publishes the files of epochs in its own time, so c may be ahead of a for a while.
+	eventually(t, "everything lies beside its log", func() bool { return fmt.Sprint(contents(t, c)) == fmt.Sprint(contents(t, a)) })
 	var builds [2][]LoggedBuild
 	for i, n := range []*node{a, c} {
 		var err error
