@@ -18,6 +18,8 @@ var deliberate = map[string]string{
 	"gavel/raftfsm, const DataFormat untyped int = 10":                                           "it names the newest format, and every older one is read",
 	"gavel/raftfsm/build, const NewestRules gavel/raftfsm/build.Rules = 8":                       "it names the newest rules, and all older ones still count",
 	"gavel/raftfsm/build, const NewestRules gavel/raftfsm/build.Rules = 9":                       "it names the newest rules, and all older ones still count",
+	"gavel/raftfsm/build, const NewestRules gavel/raftfsm/build.Rules = 10":                      "it names the newest rules, and all older ones still count",
+	"gavel/raftfsm, const DataFormat untyped int = 11":                                           "it names the newest format, and every older one is read",
 }
 
 // Whoever builds on gavel's packages can go on: each exported identifier is still there,

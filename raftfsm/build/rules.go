@@ -25,16 +25,20 @@ const (
 	RulesGuarded      Rules = 8  // decoys, delays and disputes cost those who cause them
 	RulesAssured      Rules = 9  // no result is delivered against a majority
 	RulesTolerant     Rules = 10 // a worker that was silent is tried again
+	RulesShared       Rules = 11 // the members of a team read each other's logs
 	// NewestRules are the newest rules that this binary knows. New farms begin with them.
-	NewestRules = RulesTolerant
+	NewestRules = RulesShared
 )
 
 // assuredDraft is the draft in which RulesAssured were released. It never changes.
 const assuredDraft = 11
 
-// tolerantDraft is the draft in which RulesTolerant were released. It never changes. Each amendment of a version
-// before its release raises its draft, so that two binaries which differ cannot both sign or store the same number.
+// tolerantDraft is the draft in which RulesTolerant were released. It never changes.
 const tolerantDraft = 3
+
+// sharedDraft is the draft of RulesShared. Each amendment of a version before its release raises its draft, so that
+// two binaries which differ cannot both sign or store the same number.
+const sharedDraft = 1
 
 // Rule is one rule of the market. Its value is the version that brought it. Code asks for a rule by
 // its name, with [Rules.Has], and only this file compares versions.
@@ -162,6 +166,9 @@ const (
 
 	RuleFinesFollowPay = Rule(RulesTolerant) // a fine follows from what the build pays, and not from what its requester declares
 	RuleSpeedPromised  = Rule(RulesTolerant) // only a bid that promises its finish is paid by its finish, and lateness makes no builder pay
+
+	RuleTeamLogs        = Rule(RulesShared) // the members of a team may read each other's logs in private pools
+	RuleAnswersRecorded = Rule(RulesShared) // coordinators record the answers of each invocation, which changes no farm state
 )
 
 // Has reports whether a version has a rule.
@@ -180,6 +187,8 @@ func (r Rules) Draft() uint32 {
 		return assuredDraft
 	case RulesTolerant:
 		return tolerantDraft
+	case RulesShared:
+		return sharedDraft
 	}
 	return 0
 }

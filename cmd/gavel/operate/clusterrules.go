@@ -69,7 +69,9 @@ for each result with any bytes, because it sends no salted digest.
            and a private pool suspends a worker that sends wrong results. A rate
            pool pays by time, and a treasurer lets money in and out.
   rules 10 A build waits for workers that were silent, and tries them again.
-           The admin can change the worker timeout.`,
+           The admin can change the worker timeout.
+  rules 11 A team can share its logs, and coordinators record the answers that
+           each invocation of Bazel got.`,
 		Args: cobra.MaximumNArgs(1),
 	}, connect.Admin, "print JSON", func(ctx context.Context, call *connect.Call) error {
 		if !build.ValidReason(reason) {
