@@ -12,6 +12,7 @@ import (
 	"os"
 	"path/filepath"
 
+	"gavel/api/secure"
 	"gavel/cas/remote"
 	"gavel/coordinator/consensus"
 	"gavel/daemon"
@@ -59,6 +60,9 @@ type Config struct {
 	// programs build in the private pool. Without LocalKey the node does not serve them.
 	LocalKey    string `json:"local_key,omitempty"`
 	LocalLogKey string `json:"local_log_key,omitempty"`
+	// Keyless says that LocalKey is wanted although other machines reach the node. A load balancer or tunnel on
+	// this machine then lets everybody build. Without Keyless, gavel cluster status warns about such a node.
+	Keyless bool `json:"keyless,omitempty"`
 	// LocalVerifyPPM is the chance, in millionths, that an action of a program that uses LocalKey
 	// is built again. 0 means always.
 	LocalVerifyPPM uint32 `json:"local_verify_ppm,omitempty"`
@@ -286,6 +290,11 @@ func (c *Config) Addresses() build.Addresses {
 		at.Log = u.Host
 	}
 	return at
+}
+
+// Reachable reports whether the node listens for other machines, or tells them an address that leads to it.
+func (c *Config) Reachable() bool {
+	return !secure.Loopback(c.self().Address) || c.Listen != "" && !secure.Loopback(c.Listen)
 }
 
 // PrepareDir creates a new node's directory with an empty Raft log and an empty record of answers. Call it only

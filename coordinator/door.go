@@ -20,6 +20,14 @@ import (
 // early reports whether builds in private pools return their results before validators have checked them.
 func (c *Config) early() bool { return c.LocalEarly || c.LocalDirect }
 
+// warnings returns a sentence for each unsafe setting that the node's owner has not asked for.
+func (c *Config) warnings() []string {
+	if c.LocalKey == "" || c.Keyless || !c.Reachable() {
+		return nil
+	}
+	return []string{`it serves callers without a key, so a load balancer or tunnel on its machine lets everybody build. Remove the line "local_key" from its configuration and restart it, or start gavel up with --keyless=false. To keep it, add "keyless": true, or give --keyless`}
+}
+
 // openAnswers opens the database of results that this coordinator has handed out. Call it before Raft's
 // directory is created: openAnswers takes the existence of that directory as the sign that the coordinator
 // has run before.
@@ -49,6 +57,9 @@ func (n *node) openDoor(files *stores) (*door.Door, error) {
 	local, err := n.config.loadLocalAccount()
 	if err != nil {
 		return nil, err
+	}
+	for _, warning := range n.config.warnings() {
+		n.log.Warn("this coordinator has an unsafe setting", "why", warning)
 	}
 	d := door.New(door.Config{
 		Farm: n.service, Book: n.answers.Book, Local: local, Pages: secure.Pages(n.config.logURL()), Log: n.log,

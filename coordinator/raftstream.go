@@ -43,6 +43,8 @@ func listenRaft(c *Config, e *encryption, peers *members.Set) (*raftStream, erro
 	}
 	s := &raftStream{address: advertised(self), encryption: e, peers: peers}
 	s.mux = e.mux(secure.Raft, s.accept)
+	// Raft in plain text proves no identity. Coordinators use it only for loopback addresses.
+	s.mux.OnlyTLS = c.Secure && !slices.ContainsFunc(c.Peers, func(p Peer) bool { return secure.Loopback(p.RaftAddress) })
 	s.caller = secure.Caller{Protocol: secure.Raft, Certificate: e.certificate, Open: func(ctx context.Context, address string) (net.Conn, error) {
 		return new(net.Dialer).DialContext(ctx, "tcp", address)
 	}}

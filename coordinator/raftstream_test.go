@@ -118,3 +118,25 @@ func loadKey(t *testing.T, path string) *keys.Signer {
 	check(t, err)
 	return s
 }
+
+// A tunnel or a sidecar on a coordinator's machine passed a stranger's plain text to Raft, which took it.
+func TestAForwardedRaftPortTakesNoPlainText(t *testing.T) {
+	c := newCluster(t, 1)
+	config := &c.configs[0]
+	config.Secure, config.RaftListen = true, "127.0.0.1:0"
+	e, err := newEncryption(config, c.genesis, commandKey{loadKey(t, config.Key)}, slog.New(slog.DiscardHandler))
+	check(t, err)
+	for address, takes := range map[string]bool{"192.0.2.1:7401": false, "127.0.0.1:7401": true} {
+		config.Peers[0].RaftAddress = address
+		s, err := listenRaft(config, e, nil)
+		check(t, err)
+		defer s.Close()
+		go echo(s)
+		conn, err := net.Dial("tcp", s.Listener.Addr().String())
+		check(t, err)
+		defer conn.Close()
+		if err := ping(conn); (err == nil) != takes {
+			t.Errorf("plain text to the Raft of %s: %v", address, err)
+		}
+	}
+}

@@ -22,6 +22,8 @@ var ErrPlainRefused = errors.New("plain text from another machine is refused, be
 type Door struct {
 	// Secure refuses plain text from other machines.
 	Secure bool
+	// OnlyTLS refuses plain text from this machine too, where a load balancer or a tunnel may pass it on.
+	OnlyTLS bool
 	// Refused, unless nil, is told why a connection was refused, at most once a minute.
 	Refused func(from net.Addr, why error)
 	// Foreign, unless nil, returns the certificate for other programs than gavel, such as Bazel. They
@@ -52,7 +54,7 @@ func (d *Door) open(raw net.Conn) (_ net.Conn, encrypted bool, err error) {
 	if first[0] == recordHandshake {
 		return tls.Server(whole, d.config), true, nil
 	}
-	if d.Secure && !within(raw) {
+	if d.OnlyTLS || d.Secure && !within(raw) {
 		err := fmt.Errorf("a connection from %s: %w", raw.RemoteAddr(), ErrPlainRefused)
 		d.report(raw.RemoteAddr(), err)
 		return nil, false, err

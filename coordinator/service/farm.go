@@ -250,6 +250,7 @@ func (s *Server) ownStatus() *gavelv1.NodeStatus {
 	out := &gavelv1.NodeStatus{Name: s.Name, State: c.State, Index: index, StateHash: hash[:], Term: c.Term, Leader: c.Leader.Name, Address: s.Address, Id: raw(s.id)}
 	out.StoreTrouble, out.StoreBehind = s.aboutStore(StoreHealth.Trouble), s.Behind != nil && s.Behind()
 	s.FSM.Read(func(st *raftfsm.State) { out.FarmMillis = st.Now() })
+	out.Warnings = s.Warnings
 	if s.Faults != nil {
 		out.Faults, out.StateDiffers = s.Faults()
 	}

@@ -92,6 +92,7 @@ type Config struct {
 	Seats     func() []consensus.Seat                  // Raft's configuration; may be nil
 	Changing  func() string                            // describes the step that a membership change waits for; may be nil
 	Behind    func() bool                              // see NodeStatus.StoreBehind; may be nil
+	Warnings  []string                                 // see NodeStatus
 	Faults    func() (all []string, stateDiffers bool) // see NodeStatus; may be nil
 	Blobs     *Blobs
 	Names     *names.Table   // maps the BLAKE3 names of blobs

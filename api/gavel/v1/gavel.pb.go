@@ -3792,6 +3792,7 @@ type NodeStatus struct {
 	StateDiffers  bool              `protobuf:"varint,231,opt,name=state_differs,json=stateDiffers,proto3" json:"state_differs,omitempty"`                                           // its state hash and that of another coordinator differ after the same entry
 	Connected     [][]byte          `protobuf:"bytes,240,rep,name=connected,proto3" json:"connected,omitempty"`                                                                      // the workers that have a stream of assignments there
 	Queued        map[string]uint64 `protobuf:"bytes,241,rep,name=queued,proto3" json:"queued,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"` // runs that wait at the front ends which talk to it, by pool
+	Warnings      []string          `protobuf:"bytes,590,rep,name=warnings,proto3" json:"warnings,omitempty"`                                                                        // its unsafe settings, a sentence each; they are no faults
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3962,6 +3963,13 @@ func (x *NodeStatus) GetConnected() [][]byte {
 func (x *NodeStatus) GetQueued() map[string]uint64 {
 	if x != nil {
 		return x.Queued
+	}
+	return nil
+}
+
+func (x *NodeStatus) GetWarnings() []string {
+	if x != nil {
+		return x.Warnings
 	}
 	return nil
 }
@@ -7849,7 +7857,7 @@ const file_gavel_v1_gavel_proto_rawDesc = "" +
 	"\x05nodes\x18\x03 \x03(\v2\x14.gavel.v1.NodeStatusR\x05nodes\"G\n" +
 	"\rStatusRequest\x12\x1d\n" +
 	"\tconnected\x18\xf0\x01 \x01(\bR\tconnected\x12\x17\n" +
-	"\x06queued\x18\xf1\x01 \x01(\bR\x06queued\"\x83\x05\n" +
+	"\x06queued\x18\xf1\x01 \x01(\bR\x06queued\"\xa0\x05\n" +
 	"\n" +
 	"NodeStatus\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x14\n" +
@@ -7875,7 +7883,8 @@ const file_gavel_v1_gavel_proto_rawDesc = "" +
 	"\x06faults\x18\xe6\x01 \x03(\tR\x06faults\x12$\n" +
 	"\rstate_differs\x18\xe7\x01 \x01(\bR\fstateDiffers\x12\x1d\n" +
 	"\tconnected\x18\xf0\x01 \x03(\fR\tconnected\x129\n" +
-	"\x06queued\x18\xf1\x01 \x03(\v2 .gavel.v1.NodeStatus.QueuedEntryR\x06queued\x1a9\n" +
+	"\x06queued\x18\xf1\x01 \x03(\v2 .gavel.v1.NodeStatus.QueuedEntryR\x06queued\x12\x1b\n" +
+	"\bwarnings\x18\xce\x04 \x03(\tR\bwarnings\x1a9\n" +
 	"\vQueuedEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\x04R\x05value:\x028\x01\"\x10\n" +

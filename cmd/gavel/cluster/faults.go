@@ -45,6 +45,16 @@ func Faults(status *gavelv1.ClusterResponse) (all []string, statesDiffer bool) {
 	return all, statesDiffer
 }
 
+// Warnings returns a sentence for each unsafe setting of a coordinator.
+func Warnings(status *gavelv1.ClusterResponse) (all []string) {
+	for _, n := range status.Nodes {
+		for _, warning := range n.Warnings {
+			all = append(all, printable(n.Name+": "+warning))
+		}
+	}
+	return all
+}
+
 // printable keeps another machine's sentence from steering a terminal.
 func printable(text string) string {
 	return strings.Map(func(r rune) rune {

@@ -19,7 +19,7 @@ import (
 // InitCommand makes gavel cluster init.
 func InitCommand() *cobra.Command {
 	var m founding.Machine
-	var private bool
+	var private, keyless bool
 	c := &cobra.Command{
 		Use:   "init",
 		Short: "found a farm that other machines can join",
@@ -40,6 +40,9 @@ coordinator if its disk is lost.`,
 			if err := cli.CheckName("a coordinator", m.Name); err != nil {
 				return err
 			}
+			if c.Flags().Changed("keyless") {
+				m.Keyless = &keyless
+			}
 			id, err := m.Found(ctx, private)
 			if err != nil {
 				return err
@@ -57,6 +60,7 @@ coordinator if its disk is lost.`,
 	c.Flags().BoolVar(&private, "private", false, "a farm of your own machines: no bids and no prices")
 	c.Flags().BoolVar(&m.Early, "early", false, "with --private: let Bazel ask for results before others have built them again")
 	c.Flags().BoolVar(&m.Direct, "direct", false, "with --private: as --early, and idle workers run short actions at once")
+	c.Flags().BoolVar(&keyless, "keyless", false, founding.KeylessUsage)
 	c.Flags().StringVar(&m.Treasurer, "treasurer", "", founding.TreasurerUsage)
 	c.Flags().StringVar(&m.WorkerTimeout, "worker-timeout", "", workertimeout.Usage+" (default 4.5s)")
 	return c

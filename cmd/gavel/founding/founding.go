@@ -76,7 +76,7 @@ func CreateFarm(dir farmdir.Dir, s *Settings) error {
 	if err != nil {
 		return err
 	}
-	s.Secure = true
+	s.Secure, s.Keyless = true, cmp.Or(s.Keyless, keylessOnLoopback)
 	if err := foundFarm(dir, s, g); err != nil {
 		return fmt.Errorf("creating the farm's genesis: %w", err)
 	}
@@ -229,7 +229,7 @@ func WriteConfigs(dir farmdir.Dir, s *Settings) error {
 			LocalKey: local, LocalLogKey: localLog, LocalVerifyPPM: s.VerifyPPM, LocalTestsOnce: s.TestsOnce, LocalEarly: s.Early, LocalDirect: s.Direct,
 			Store: store, Mirror: apart, Retain: s.Retain, RetainProofs: s.RetainProofs, Secure: s.Secure, Peers: peers, LogFile: filepath.Join(d.Node(p.Name), "log"),
 			LogFormat: s.LogFormat, LogLevel: s.LogLevel, MetricsListen: s.metricsOf(i), MetricsRemote: s.MetricsRemote,
-			TLSCertificate: s.TLSCertificate, TLSKey: s.TLSKey,
+			TLSCertificate: s.TLSCertificate, TLSKey: s.TLSKey, Keyless: s.Keyless == keylessAlways,
 		}
 		s.Budget.configure(&c)
 		if s.Everywhere() {
@@ -245,19 +245,6 @@ func WriteConfigs(dir farmdir.Dir, s *Settings) error {
 		}
 	}
 	return nil
-}
-
-// localKeys returns the keys with which programs of this machine build that have none. Only a
-// private farm has them. On farms of earlier releases, which cannot have another founder, they
-// build as the requester.
-func localKeys(d farmdir.Dir, s *Settings) (key, log string) {
-	if !s.Private {
-		return "", ""
-	}
-	if _, err := os.Stat(d.Key(farmdir.KeyLocal)); err != nil {
-		return d.Key(farmdir.KeyRequester), d.Key(farmdir.KeyRequesterLog)
-	}
-	return d.Key(farmdir.KeyLocal), d.Key(farmdir.KeyLocalLog)
 }
 
 func writeConfig(d farmdir.Dir, node string, config any) error {

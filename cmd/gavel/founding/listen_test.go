@@ -104,3 +104,40 @@ func written(t *testing.T, s *Settings) (c coordinator.Config) {
 	}
 	return c
 }
+
+func TestUpServesCallersWithoutAKeyOnlyOnLoopback(t *testing.T) {
+	const here, there, released = "127.0.0.1:7300", "192.0.2.1:7300", ""
+	for _, c := range []struct {
+		was, listened, flag, listen string
+		serves                      bool
+	}{
+		{keylessOnLoopback, here, "", here, true},
+		{keylessOnLoopback, here, "", there, false},
+		{keylessOnLoopback, there, "", here, true},
+		{keylessOnLoopback, here, keylessNever, here, false},
+		{keylessOnLoopback, there, keylessAlways, there, true},
+		{keylessAlways, there, "", there, true},
+		{released, here, "", here, true},
+		{released, here, "", there, false},
+		{released, there, "", there, true},
+		{released, there, keylessNever, there, false},
+	} {
+		s := settings()
+		s.Private, s.Keyless, s.Listen = true, c.was, c.listened
+		given := func(flag string) bool { return flag == "listen" || flag == "keyless" && c.flag != "" }
+		if err := s.Resume("farm", &Settings{Keyless: c.flag, Listen: c.listen}, given); err != nil {
+			t.Fatal(err)
+		}
+		if err := s.ChoosePorts(); err != nil {
+			t.Fatal(err)
+		}
+		if got := written(t, s); (got.LocalKey != "") != c.serves || got.Keyless != (c.was == keylessAlways || c.flag == keylessAlways) {
+			t.Errorf("%+v: local_key is %q, and keyless %t", c, got.LocalKey, got.Keyless)
+		}
+	}
+	s := settings()
+	s.Private, s.Listen = true, there
+	if err := CreateFarm(farmdir.Dir(t.TempDir()), s); err != nil || s.ServesKeyless() {
+		t.Errorf("a new farm at %s has keyless %q: %v", there, s.Keyless, err)
+	}
+}

@@ -34,6 +34,8 @@ type Machine struct {
 	TLSCertificate, TLSKey, Treasurer, WorkerTimeout string // as in Settings
 	Early, Direct                                    bool   // as in Settings; only Found reads them
 	Retain, RetainProofs                             string // as in Settings
+	// Keyless is the value of --keyless, or nil if that flag was not given. Only Found reads it.
+	Keyless *bool
 	Budget
 }
 
@@ -154,7 +156,10 @@ func (m *Machine) makeKeys(signing, sealing string) error {
 // Found makes a farm whose only coordinator is this machine's, and returns the cluster's id.
 func (m *Machine) Found(ctx context.Context, private bool) (id build.ID, err error) {
 	s := &Settings{Private: private, Treasurer: m.Treasurer, Early: m.Early, Direct: m.Direct, WorkerTimeout: m.WorkerTimeout}
-	if err := cmp.Or(m.CheckFormat(), s.checkTreasurer(), s.checkProvisional(), s.checkWorkerTimeout()); err != nil {
+	if m.Keyless != nil {
+		s.SetKeyless(*m.Keyless)
+	}
+	if err := cmp.Or(m.CheckFormat(), s.checkTreasurer(), s.checkProvisional(), s.checkWorkerTimeout(), s.checkKeyless()); err != nil {
 		return id, err
 	}
 	own := []string{m.Dir.Keys(), m.Dir.Genesis(), m.Dir.File(), m.Dir.Node(MachineNode)}
@@ -184,9 +189,9 @@ func (m *Machine) Found(ctx context.Context, private bool) (id build.ID, err err
 	if id, err = m.writeGenesis(ctx, private); err != nil {
 		return id, err
 	}
-	if private {
+	c.LocalEarly, c.LocalDirect, c.Keyless = m.Early, m.Direct, s.Keyless == keylessAlways
+	if c.Keyless || private && m.Keyless == nil && !c.Reachable() {
 		c.LocalKey, c.LocalLogKey = farmdir.Dir("").Key(farmdir.KeyLocal), farmdir.Dir("").Key(farmdir.KeyLocalLog)
-		c.LocalEarly, c.LocalDirect = m.Early, m.Direct
 	}
 	if err := m.WriteFarmFile(c); err != nil {
 		return id, err

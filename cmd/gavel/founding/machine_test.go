@@ -54,3 +54,25 @@ func TestWorkerTimeoutStays(t *testing.T) {
 		}
 	}
 }
+
+// A load balancer on the coordinator's machine let everybody build, because gavel cluster init --private set local_key.
+func TestAReachableCoordinatorServesNobodyWithoutAKey(t *testing.T) {
+	for _, c := range []struct {
+		advertise string
+		keyless   *bool
+		serves    bool
+	}{{"", nil, true}, {"", new(false), false}, {"farm.example", nil, false}, {"farm.example", new(true), true}} {
+		m := Machine{Dir: farmdir.Dir(t.TempDir()), Name: "first", Listen: "127.0.0.1:0", Advertise: c.advertise, Keyless: c.keyless, Direct: true}
+		if _, err := m.Found(t.Context(), true); err != nil {
+			t.Fatal(err)
+		}
+		got, err := coordinator.LoadConfig(m.ConfigFile())
+		if err != nil || (got.LocalKey != "") != c.serves || got.Keyless != (c.serves && got.Reachable()) || !got.LocalDirect {
+			t.Errorf("%+v: %+v, %v", c, got, err)
+		}
+	}
+	m := Machine{Dir: farmdir.Dir(t.TempDir()), Name: "first", Listen: "127.0.0.1:0", Keyless: new(true)}
+	if _, err := m.Found(t.Context(), false); err == nil || !strings.Contains(err.Error(), "needs --private") {
+		t.Errorf("--keyless in a farm with prices: %v", err)
+	}
+}

@@ -69,6 +69,9 @@ type Settings struct {
 	Early bool `json:"early,omitempty"`
 	// Direct gives them results of short actions straight from an idle worker. It includes Early.
 	Direct bool `json:"direct,omitempty"`
+	// Keyless says when programs of this machine may build without a key: "always", "never", or "loopback" while no
+	// other machine reaches the farm. A farm of an earlier release lacks it, and serves them.
+	Keyless string `json:"keyless,omitempty"`
 	// LogFormat and LogLevel are those of all nodes.
 	LogFormat string `json:"log_format,omitempty"`
 	LogLevel  string `json:"log_level,omitempty"`
@@ -136,7 +139,7 @@ func (s *Settings) Validate() error {
 	if err := (daemon.Log{Format: s.LogFormat, Level: s.LogLevel}).Validate(); err != nil {
 		return refusal.Because(err)
 	}
-	if err := cmp.Or(checkRetention(s.Retain, s.RetainProofs), s.Budget.check(), s.checkMetrics(), s.checkCertificate(), s.checkTreasurer(), s.checkWorkerTimeout()); err != nil {
+	if err := cmp.Or(checkRetention(s.Retain, s.RetainProofs), s.Budget.check(), s.checkMetrics(), s.checkCertificate(), s.checkTreasurer(), s.checkWorkerTimeout(), s.checkKeyless()); err != nil {
 		return err
 	}
 	if !s.Private && s.VerifyPPM != 0 {
@@ -296,6 +299,7 @@ func (s *Settings) Resume(dir farmdir.Dir, want *Settings, given func(flag strin
 	if given("tls-key") {
 		s.TLSKey = want.TLSKey
 	}
+	s.resumeKeyless(want, given("keyless"))
 	if given("listen") && want.Listen != s.Listen {
 		s.Listen, s.Host, s.GRPCPorts, s.RaftPorts, s.LogPorts = want.Listen, "", nil, nil, nil
 	}

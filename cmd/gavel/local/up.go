@@ -27,7 +27,7 @@ import (
 func UpCommand() *cobra.Command {
 	var dir, verify string
 	var misbehave []string
-	var restart bool
+	var restart, keyless bool
 	var finished cli.Credits
 	s := founding.Settings{}
 	c := &cobra.Command{
@@ -100,6 +100,9 @@ says which it is. It looks again at each start.
                     before the coordinators have agreed on it. The farm builds
                     it afterwards. This helps where actions wait for one
                     another. It stays for later starts, until --direct=false
+  --keyless         a private farm on a loopback address lets Bazel build
+                    without a key. On other addresses it needs this flag. It
+                    stays for later starts. --keyless=false always demands a key
   --metrics-listen  where Prometheus and others watch the nodes: /metrics,
                     /healthz, /readyz and /debug/pprof/. Coordinator i has port
                     + i - 1, and worker i the port + coordinators + i - 1. You
@@ -134,6 +137,9 @@ says which it is. It looks again at each start.
 					return err
 				}
 			}
+			if c.Flags().Changed("keyless") {
+				s.SetKeyless(keyless)
+			}
 			if finished.Given {
 				price := worker.Amount(finished.Value)
 				s.FinishedPrice = &price
@@ -160,6 +166,7 @@ says which it is. It looks again at each start.
 	f.StringVar(&verify, "verify", "100%", "with --private: the chance that others build an action of Bazel again, such as 5%")
 	f.BoolVar(&s.Early, "early", false, "with --private: give Bazel each result before others have built it again")
 	f.BoolVar(&s.Direct, "direct", false, "with --private: as --early, and idle workers run short actions at once")
+	f.BoolVar(&keyless, "keyless", false, founding.KeylessUsage)
 	f.BoolVar(&s.Mirror, "mirror", false, "in a new farm: give each coordinator its own copy of large files too, in place of hard links")
 	f.StringVar(&s.Listen, "listen", "127.0.0.1:7300", "`HOST:PORT` of the first coordinator; 0.0.0.0 stands for all addresses of this machine")
 	f.StringVar(&s.TLSCertificate, "tls-certificate", "", "the PEM `FILE` with your certificate and its chain, for Bazel on other machines")
@@ -208,6 +215,9 @@ func up(ctx context.Context, c *cobra.Command, dir farmdir.Dir, want *founding.S
 	}
 	say("the workers of gavel up share this machine, so they are no independent check of it")
 	say("%s", poolsize.Of(farm.pool, farm.rules).Says)
+	if s := farm.settings; s.Private && !s.ServesKeyless() {
+		say("Bazel needs gavel proxy or a token, also on this machine: see --keyless in gavel up --help")
+	}
 	switch s := farm.settings; {
 	case s.Direct:
 		say("Bazel gets direct answers and results before their verdicts: run gavel confirm --strict after it. --direct=false ends the direct answers")

@@ -56,6 +56,8 @@ type ClusterReport struct {
 	StatesDiffer bool `json:"states_differ"`
 	// Faults has a sentence for each fault of a coordinator; --check fails if there is one.
 	Faults []string `json:"faults"`
+	// Warnings has a sentence for each unsafe setting of a coordinator. They do not fail --check.
+	Warnings []string `json:"warnings,omitempty"`
 }
 
 type clusterNodeReport struct {
@@ -163,7 +165,7 @@ for a coordinator to start, and with both flags as long for faults to end.`,
 		r := ClusterReport{
 			Cluster: hex.EncodeToString(id[:]), GroupKey: hex.EncodeToString(info.GroupKey),
 			LogURL: info.LogUrl, Leader: answer.Leader, Term: answer.Term, Rules: max(info.Rules, uint32(build.RulesFirst)), Nodes: []clusterNodeReport{},
-			Changing: cluster.Changing(answer.Nodes),
+			Changing: cluster.Changing(answer.Nodes), Warnings: cluster.Warnings(answer),
 		}
 		for _, p := range info.Pools {
 			r.Decides = append(r.Decides, poolsize.Of(p, build.Rules(r.Rules)))
@@ -227,6 +229,9 @@ func (r *ClusterReport) write(term *cli.Terminal) error {
 	err := t.Print(term)
 	for _, fault := range r.Faults {
 		term.Print("%s", term.Paint(cli.Red, fault))
+	}
+	for _, warning := range r.Warnings {
+		term.Print("warning: %s", warning)
 	}
 	for _, d := range r.Decides {
 		term.Print("%s", d.Says)

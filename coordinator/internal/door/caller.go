@@ -18,7 +18,7 @@ import (
 )
 
 // errNoKey tells how to use the Remote Execution API from elsewhere.
-var errNoKey = status.Error(codes.Unauthenticated, "this call has no key. Only programs on a private farm's own machine may call without a key. Send a token from gavel keys token, or run gavel proxy and connect to the proxy instead")
+var errNoKey = status.Error(codes.Unauthenticated, "this call has no key. Send a token from gavel keys token, or run gavel proxy and connect to the proxy instead. Only programs on a private farm's own machine may call without a key, if the farm listens on a loopback address or has --keyless")
 
 // source names an order, and makes it when its pipeline starts.
 type source struct {

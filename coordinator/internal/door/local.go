@@ -44,7 +44,8 @@ type Local struct {
 	Flags     string // that name the farm and the key, with a space before them
 }
 
-// fromHere reports whether a call comes from this machine.
+// fromHere reports whether a call comes from this machine. The caller may be a load balancer or a tunnel, so a
+// coordinator that other machines reach has no Local by default.
 func fromHere(ctx context.Context) bool {
 	p, ok := peer.FromContext(ctx)
 	if !ok {

@@ -184,6 +184,9 @@ func (r *restoration) machine(h *backup.Head) (path string, complete func() erro
 			*k.ref = farmdir.Dir("").Key(k.name)
 		}
 	}
+	if c.Keyless = was.Keyless; c.Reachable() && !was.Reachable() && !was.Keyless { // a restore must not open the farm
+		c.LocalKey, c.LocalLogKey = "", ""
+	}
 	c.LocalVerifyPPM, c.LocalTestsOnce, c.LocalEarly, c.LocalDirect = was.LocalVerifyPPM, was.LocalTestsOnce, was.LocalEarly, was.LocalDirect
 	c.Retain, c.RetainProofs, c.Secure, c.LogFormat, c.LogLevel = was.Retain, was.RetainProofs, was.Secure, was.LogFormat, was.LogLevel
 	c.HistoryStore, c.HistoryAfter = was.HistoryStore, was.HistoryAfter // the backup lacks the bundles that have moved

@@ -1,0 +1,65 @@
+package founding
+
+import (
+	"os"
+
+	"gavel/api/client/farmdir"
+	"gavel/api/refusal"
+)
+
+// KeylessUsage describes --keyless.
+const KeylessUsage = "with --private: let this machine's programs build without a key although other machines reach the farm; a load balancer or tunnel here then lets everybody build"
+
+// The values of Settings.Keyless.
+const (
+	keylessAlways     = "always"
+	keylessNever      = "never"
+	keylessOnLoopback = "loopback"
+)
+
+// SetKeyless records the value of --keyless.
+func (s *Settings) SetKeyless(on bool) {
+	if s.Keyless = keylessNever; on {
+		s.Keyless = keylessAlways
+	}
+}
+
+func (s *Settings) checkKeyless() error {
+	switch s.Keyless {
+	case keylessAlways:
+		if !s.Private {
+			return refusal.Malformed("--keyless needs --private: in a farm with prices, somebody's key must pay for each build")
+		}
+	case keylessNever, keylessOnLoopback, "":
+	default:
+		return refusal.Malformed("the setting keyless is %q: want %s, %s or %s", s.Keyless, keylessAlways, keylessNever, keylessOnLoopback)
+	}
+	return nil
+}
+
+// resumeKeyless must run before Listen changes. A farm of an earlier release gets today's default, unless it
+// already listens for other machines.
+func (s *Settings) resumeKeyless(want *Settings, given bool) {
+	if given {
+		s.Keyless = want.Keyless
+	} else if s.Keyless == "" && s.onLoopback() {
+		s.Keyless = keylessOnLoopback
+	}
+}
+
+// ServesKeyless reports whether programs of this machine may build without a key.
+func (s *Settings) ServesKeyless() bool {
+	return s.Private && s.Keyless != keylessNever && (s.Keyless != keylessOnLoopback || s.onLoopback())
+}
+
+// localKeys returns the keys with which programs of this machine build that have none. On farms of earlier
+// releases, which cannot have another founder, they build as the requester.
+func localKeys(d farmdir.Dir, s *Settings) (key, log string) {
+	if !s.ServesKeyless() {
+		return "", ""
+	}
+	if _, err := os.Stat(d.Key(farmdir.KeyLocal)); err != nil {
+		return d.Key(farmdir.KeyRequester), d.Key(farmdir.KeyRequesterLog)
+	}
+	return d.Key(farmdir.KeyLocal), d.Key(farmdir.KeyLocalLog)
+}
