@@ -73,7 +73,9 @@ func (n *node) openDoor(files *stores) (*door.Door, error) {
 	})
 	n.onStop(d.Close)
 	n.answers.Keyless, n.answers.Judged = d.Keyless, d.Cache.Judged
-	n.begin(d.Run)
+	if n.begin(d.Run); n.in.Opened != nil {
+		n.in.Opened(d.Parts)
+	}
 	return d, nil
 }
 

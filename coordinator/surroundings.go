@@ -12,6 +12,7 @@ import (
 	"gavel/cas/remote"
 	"gavel/coordinator/consensus"
 	"gavel/internal/node/localuser"
+	"gavel/internal/reapi/pipeline"
 	"gavel/raftfsm"
 )
 
@@ -35,6 +36,8 @@ type Surroundings struct {
 	Applied func(fsm *raftfsm.FSM, a raftfsm.Applied)
 	// Synced is called after each write to the store's engine or to the record of answers that has waited for the disk.
 	Synced func()
+	// Opened is called when the Remote Execution API starts. parts returns what the pipeline of a call's order gets.
+	Opened func(parts func(call context.Context) (pipeline.Config, error))
 }
 
 // dialing returns the option for connections to other coordinators. They never use HTTPS_PROXY, which is set

@@ -15,6 +15,7 @@ import (
 	"gavel/internal/reapi/pipeline"
 	"gavel/raftfsm"
 	"gavel/raftfsm/build"
+	"gavel/raftfsm/wire"
 )
 
 // builds implements the service Builds, for pipelines that run elsewhere.
@@ -101,25 +102,24 @@ func (b builds) Recent(ctx context.Context, _ *gavelv1.RecentRequest) (*gavelv1.
 		return nil, err
 	}
 	defer leave()
-	list, err := recent(ctx, b.farm, account)
-	return &gavelv1.ListBuildsResponse{Builds: list}, err
-}
-
-// recent lists the newest builds of an account, after all commands that were proposed before. A build has only what
-// names it and says how far it is.
-func recent(ctx context.Context, farm *service.Server, account build.ID) (out []*gavelv1.Build, err error) {
-	if err := farm.CatchUp(ctx); err != nil {
+	if err := b.farm.CatchUp(ctx); err != nil {
 		return nil, err
 	}
+	return &gavelv1.ListBuildsResponse{Builds: recent(b.farm, account, build.ID{})}, nil
+}
+
+// recent lists the newest builds of an account under one standing order, or under none. Each order has its own key
+// for what commands print. A build has only the fields that pipeline.Config.Recent names.
+func recent(farm *service.Server, account, order build.ID) (out []*gavelv1.Build) {
 	farm.FSM.Read(func(st *raftfsm.State) {
 		for _, b := range st.Builds() {
-			if id, action := b.ID, b.Terms.ActionDigest; b.Requester == account && b.Contest == nil && len(out) < pipeline.MaxRecent {
+			if id, action := b.ID, b.Terms.ActionDigest; b.Requester == account && b.Order == order && b.Contest == nil && len(out) < pipeline.MaxRecent {
 				out = append(out, &gavelv1.Build{
-					Id: id[:], State: b.State.String(), ActionDigest: action[:], ActionBytes: b.Terms.ActionBytes,
+					Id: id[:], State: b.State.String(), Pool: b.Terms.Pool, Terms: wire.Encode(&b.Terms), ActionDigest: action[:], ActionBytes: b.Terms.ActionBytes,
 					SubmittedMillis: b.SubmittedAt, SettledMillis: b.SettledAt, Delivered: b.Delivers,
 				})
 			}
 		}
 	})
-	return out, nil
+	return out
 }

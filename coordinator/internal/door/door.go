@@ -149,13 +149,7 @@ func (d *Door) tenant(ctx context.Context, of source) (*tenant, error) {
 	if err != nil {
 		return nil, err
 	}
-	here := &farm{d.Farm, o}
-	c := pipeline.Config{
-		Order: o.pipeline, Farm: here, Store: newStore(d.Farm, o.Account), Cache: results{d.Cache, o.Account},
-		Record: d.Book.Of(o.Order, d.Farm.FSM), Direct: d.workers.For(o.Account, o.pool, o.validators), Recent: here.recent, Workers: here.workers, Log: d.Log,
-		Demand: func(_ context.Context, r *gavelv1.DemandReport) error { return d.Farm.TakeDemand(o.Account, r) },
-	}
-	p, err := pipeline.New(ctx, c)
+	p, err := pipeline.New(ctx, d.partsOf(o))
 	if err != nil {
 		return nil, err
 	}

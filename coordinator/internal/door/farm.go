@@ -17,6 +17,7 @@ import (
 	"gavel/cas"
 	"gavel/coordinator/service"
 	"gavel/internal/base/retry"
+	"gavel/internal/reapi/pipeline"
 	"gavel/raftfsm"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/wire"
@@ -29,6 +30,30 @@ const (
 	patience   = api.DefaultPatience
 	againAfter = 100 * time.Millisecond
 )
+
+// partsOf returns what the pipeline of an order needs of this coordinator.
+func (d *Door) partsOf(o *order) pipeline.Config {
+	here := &farm{d.Farm, o}
+	return pipeline.Config{
+		Order: o.pipeline, Farm: here, Store: newStore(d.Farm, o.Account), Cache: results{d.Cache, o.Account},
+		Record: d.Book.Of(o.Order, d.Farm.FSM), Direct: d.workers.For(o.Account, o.pool, o.validators),
+		Recent: here.recent, RecentHere: here.recentHere, Workers: here.workers, Log: d.Log,
+		Demand: func(_ context.Context, r *gavelv1.DemandReport) error { return d.Farm.TakeDemand(o.Account, r) },
+	}
+}
+
+// Parts is partsOf for the order under which a call is made. The test of the pipeline's contract uses it.
+func (d *Door) Parts(call context.Context) (pipeline.Config, error) {
+	c, err := d.identify(call)
+	if err != nil {
+		return pipeline.Config{}, err
+	}
+	o, err := c.order.load()
+	if err != nil {
+		return pipeline.Config{}, err
+	}
+	return d.partsOf(o), nil
+}
 
 // farm implements pipeline.Farm for an order, in the coordinator's process.
 type farm struct {
@@ -113,13 +138,14 @@ func sequence[M any](stream func(send func(*M) error) error) iter.Seq2[*M, error
 	}
 }
 
-func (f *farm) recent(ctx context.Context) (list []*gavelv1.Build, err error) {
-	err = patiently(ctx, func() (err error) {
-		list, err = recent(ctx, f.Server, f.order.Account)
-		return err
-	})
-	return list, err
+func (f *farm) recent(ctx context.Context) ([]*gavelv1.Build, error) {
+	if err := patiently(ctx, func() error { return f.CatchUp(ctx) }); err != nil {
+		return nil, err
+	}
+	return f.recentHere(), nil
 }
+
+func (f *farm) recentHere() []*gavelv1.Build { return recent(f.Server, f.order.Account, f.order.ID) }
 
 func (f *farm) workers(context.Context) (all []*gavelv1.Worker, _ error) {
 	f.FSM.Read(func(st *raftfsm.State) {

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	repb "github.com/bazelbuild/remote-apis/build/bazel/remote/execution/v2"
+	lru "github.com/hashicorp/golang-lru/v2"
 	"golang.org/x/sync/semaphore"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
@@ -56,11 +57,14 @@ type farm struct {
 
 	workers func(context.Context) ([]*gavelv1.Worker, error)
 
-	unsettled atomic.Int64 // builds that hold credits of the account
+	unsettled atomic.Int64                   // builds that hold credits of the account
+	own       *lru.Cache[build.ID, struct{}] // the newest builds that this process has submitted, unless it has lost sight of them
 }
 
 func newFarm(c Config, store *blobs, t *tasks) *farm {
+	own, _ := lru.New[build.ID, struct{}](2 * MaxRecent) // fails only if the size is not positive
 	return &farm{
+		own:      own,
 		standing: &standing{Order: c.Order, to: c.Farm, tasks: t}, store: store, record: c.Record, log: c.Log, workers: c.Workers,
 		logs:   &logs{farm: c.Farm, key: c.Order.LogKey, streams: semaphore.NewWeighted(callsAtOnce), log: c.Log},
 		budget: &budget{limit: c.Order.Total, changed: make(chan struct{})}, calls: semaphore.NewWeighted(callsAtOnce),
@@ -82,6 +86,7 @@ func (f *farm) build(ctx context.Context, a Action, again int) (Answer, error) {
 			return Answer{}, err
 		}
 		id, order = submitted, terms.Order()
+		f.own.Add(id, struct{}{})
 		a.report(Progress{Stage: repb.ExecutionStage_QUEUED, Build: id})
 	} else {
 		again = 0
@@ -92,7 +97,11 @@ func (f *farm) build(ctx context.Context, a Action, again int) (Answer, error) {
 		}
 		err := deliverable(b, order)
 		if err == nil {
-			return f.read(ctx, a, b, early)
+			answer, err := f.read(ctx, a, b, early)
+			if err != nil { // the client's next try resumes the build
+				f.own.Remove(id)
+			}
+			return answer, err
 		}
 		if assured.Contradicted(b) != nil && early.Manifest == nil && a.earlier == (build.ID{}) {
 			if err := f.record.Withhold(ctx, id); err != nil {
@@ -116,7 +125,7 @@ func (f *farm) build(ctx context.Context, a Action, again int) (Answer, error) {
 		}
 	}
 	if err != nil {
-		if errors.Is(context.Cause(ctx), ErrCancelled) {
+		if f.own.Remove(id); errors.Is(context.Cause(ctx), ErrCancelled) {
 			f.sendOnce(0, build.TypeCancel, &build.Cancel{Build: id})
 		}
 		return Answer{}, err
@@ -153,7 +162,7 @@ func (f *farm) await(ctx context.Context, a Action, id build.ID) (*gavelv1.Build
 	hurry := time.AfterFunc(math.MaxInt64, func() { f.sendOnce(build.RuleIdleRebuilds, build.TypeHurry, &build.Hurry{Build: id}) })
 	defer hurry.Stop()
 	return f.watch(ctx, id, func(b *gavelv1.Build) bool {
-		if b.CommittedMillis > 0 && !committed && a.provisional {
+		if b.CommittedMillis > 0 && !committed && (a.provisional || a.earlier != build.ID{}) { // an earlier build's rebuilds may wait too
 			committed = true
 			hurry.Reset(earlyPatience)
 		}

@@ -145,9 +145,12 @@ type Config struct {
 	OwnKey bool
 	// Far says that each call to the farm takes a round trip. An action is then stored while it is looked up.
 	Far bool
-	// Recent lists the account's newest builds. The list must include every
-	// recent build whose submission the farm has accepted.
+	// Recent lists the order's newest builds, newest first. The list must include every recent build whose submission
+	// the farm has accepted. Each has its id, state, action, times of submission and settlement, and whether it was
+	// delivered. It also has its pool and terms, except on a farm of an earlier release.
 	Recent func(context.Context) ([]*gavelv1.Build, error)
+	// RecentHere, unless nil, is Recent without waiting for anybody. It may lack the very newest builds.
+	RecentHere func() []*gavelv1.Build
 	// Workers lists the farm's workers, at least with their pools and whether they are absent or draining.
 	Workers func(context.Context) ([]*gavelv1.Worker, error)
 	Log     *slog.Logger
@@ -173,7 +176,7 @@ func New(ctx context.Context, c Config) (*Pipeline, error) {
 		return nil, err
 	}
 	b := newBatcher(f, f.standing, store, t, c)
-	var next Executor = &resume{next: b, farm: f, recent: c.Recent, order: f.requiredChecks, store: store, tasks: t, turn: semaphore.NewWeighted(1)}
+	var next Executor = &resume{next: b, farm: f, recent: c.Recent, recentHere: c.RecentHere, store: store, tasks: t, turn: semaphore.NewWeighted(1)}
 	refuted, _ := lru.New[cas.Digest, build.ID](maxRefuted) // fails only if the size is not positive
 	next = &provisional{next: next, refuted: refuted, record: c.Record, direct: c.Direct, quiet: b.quiet, farm: f, store: store, tasks: t, log: c.Log}
 	translator := &translate{next: next, store: store, info: f.info, key: c.Order.LogKey, ownKey: c.OwnKey, tasks: t, turns: semaphore.NewWeighted(translationsAtOnce)}

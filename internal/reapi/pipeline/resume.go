@@ -1,9 +1,9 @@
 package pipeline
 
 import (
-	"cmp"
 	"context"
 	"errors"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -17,13 +17,14 @@ import (
 	"gavel/cas"
 	"gavel/internal/assurance"
 	"gavel/raftfsm/build"
+	"gavel/raftfsm/wire"
 )
 
 const (
-	// MaxRecent is how many of an account's newest builds are searched.
+	// MaxRecent is how many of an order's newest builds are searched.
 	MaxRecent = 500
 	// A process can die before it caches its last results, so recently settled builds are resumed too.
-	// tailMillis is how far to look back from the account's last submission.
+	// tailMillis is how far to look back from the order's last submission.
 	tailMillis = 2 * 60_000
 	// runningFor applies to a build that was still running when the list of builds was fetched. For this long
 	// after the fetch, a request for the same action is treated as resuming that build.
@@ -32,36 +33,48 @@ const (
 	readsAtOnce = 16
 )
 
-// resume is the stage that answers an action from a build that the account has already submitted, so that the
-// account does not pay for the action twice. It fetches the list of those builds from the farm in three cases: for
+// resume is the stage that answers an action from a build that another process has submitted under the order, so that
+// the account does not pay for the action twice. It fetches the list of those builds from the farm in three cases: for
 // the first action, when a client resumes an execution that this process does not know, and after the farm was
-// unreachable.
+// unreachable. In a coordinator it also reads the list every InfoFor, because a load balancer may send it the clients
+// of another coordinator at any time.
 type resume struct {
-	next, farm Executor
+	next       Executor
+	farm       *farm
 	recent     func(context.Context) ([]*gavelv1.Build, error)
-	order      func() assurance.Order
+	recentHere func() []*gavelv1.Build // may be nil
 	store      *blobs
 	tasks      *tasks
 
-	stale  atomic.Bool         // the next action must fetch the list again
-	turn   *semaphore.Weighted // guards the fields below, and is held while the farm is asked
-	looked time.Time           // when the last lookup began
-	rows   map[build.ID]*earlierAction
+	stale   atomic.Bool         // the next action must fetch the list again
+	turn    *semaphore.Weighted // guards the fields below, and is held while the farm is asked
+	fetched time.Time           // when the last call of recent began
+	listed  time.Time           // when the last list of either kind was read
+	builds  map[build.ID]*earlierBuild
+	rows    map[build.ID]*earlierAction // of the newest build of each action
 }
 
-// earlierAction describes one action of a build that the account has already submitted.
+// earlierBuild is a build that another process has submitted.
+type earlierBuild struct {
+	id      build.ID
+	terms   *build.Terms // only the pool is known on a farm of an earlier release
+	whole   bool         // all terms are known
+	running bool         // in the last list; resume.turn guards it
+	actions []*earlierAction
+	all     func() ([]outcome, error) // waits for the answers of all actions in the build
+	lost    atomic.Bool               // all has failed, because the farm was unreachable
+}
+
+// earlierAction is one action of an earlier build.
 type earlierAction struct {
-	build *gavelv1.Build
-	row   int                       // -1 if the action was built alone
-	all   func() ([]outcome, error) // waits for the answers of all actions in the build
-	used  atomic.Bool               // a client has received the answer
+	*earlierBuild
+	sum  build.ID
+	row  int         // -1 if the action was built alone
+	used atomic.Bool // a client has received the answer, or no further client may have it
 }
 
 // Execute implements Executor.
 func (r *resume) Execute(ctx context.Context, a Action) (answer Answer, err error) {
-	if a.User != nil { // a build does not record its user, so a user's action cannot resume a build
-		return r.next.Execute(ctx, a)
-	}
 	defer func() {
 		if errors.Is(err, api.ErrOutcomeUnknown) || errors.Is(err, api.ErrNoCluster) { // the action's build may be running
 			r.stale.Store(true)
@@ -71,10 +84,10 @@ func (r *resume) Execute(ctx context.Context, a Action) (answer Answer, err erro
 	if err != nil {
 		return Answer{}, err
 	}
-	if e == nil || a.Fresh && !own || e.build.Pool != cmp.Or(a.Place.Pool, r.order().Pool) {
+	if e == nil {
 		return r.next.Execute(ctx, a)
 	}
-	a.report(Progress{repb.ExecutionStage_EXECUTING, build.ID(e.build.Id), e.row >= 0})
+	a.report(Progress{repb.ExecutionStage_EXECUTING, e.id, e.row >= 0})
 	all, err := wait(ctx, r.tasks, e.all) // other clients may want the build, so this client must not cancel it
 	if errors.Is(err, api.ErrNoCluster) || err != nil && ctx.Err() != nil {
 		return Answer{}, err
@@ -89,75 +102,139 @@ func (r *resume) Execute(ctx context.Context, a Action) (answer Answer, err erro
 	return answer, nil
 }
 
-// find returns the earlier build of an action, if there is one. `own` is true if the client is resuming this very
-// build. The build's result is then used even if the command failed or a.Fresh is set.
+// find returns the earlier build that may answer an action, or nil. `own` is true if the client is resuming this very
+// build. The build's result is then used even if the command failed.
 func (r *resume) find(ctx context.Context, a Action) (e *earlierAction, own bool, err error) {
+	if a.User != nil { // a build does not record its user, so a user's action cannot resume a build
+		return nil, false, nil
+	}
 	asked := time.Now()
 	if err := r.turn.Acquire(ctx, 1); err != nil {
 		return nil, false, err
 	}
 	defer r.turn.Release(1)
-	sum := a.Action.Digest.Sum()
-	if e = r.rows[sum]; e != nil && e.used.Load() {
-		delete(r.rows, sum)
+	if err := r.refresh(ctx, a.Resumed && r.fetched.Compare(asked) <= 0); err != nil {
+		return nil, false, err
 	}
-	if r.stale.Swap(false) || r.rows == nil || a.Resumed && r.rows[sum] == nil && r.looked.Before(asked) {
-		r.looked = time.Now()
-		if r.rows, err = r.look(ctx); err != nil {
-			return nil, false, err
+	if e = r.rows[a.Action.Digest.Sum()]; e == nil || e.used.Load() || r.farm.own.Contains(e.id) || !e.suits(a, r.farm.orderNow(a)) {
+		return nil, false, nil
+	}
+	running := e.running && time.Since(r.listed) < runningFor
+	switch {
+	case a.cacheless: // a build that has ended may be an earlier request's, and no two requests may share one
+		if own = a.Resumed && running && !e.used.Swap(true); !own {
+			return nil, false, nil
 		}
+	case a.Resumed:
+		own = true
+	default: // a client that runs a test again wants another run
+		own = running && !a.Action.Test && !a.verified && a.builder == build.ID{}
 	}
-	e = r.rows[sum]
-	ran := e != nil && !ended(e.build) && time.Since(r.looked) < runningFor
-	return e, a.Resumed || ran && !a.verified && a.builder == build.ID{}, nil
+	if a.Fresh && !own {
+		return nil, false, nil
+	}
+	return e, own, nil
 }
 
-// look returns the actions of the account's builds that are running or have just settled, by action digest.
-func (r *resume) look(ctx context.Context) (map[build.ID]*earlierAction, error) {
-	builds, err := r.recent(ctx)
-	if err != nil {
-		return nil, err
+// suits reports whether a build runs where an action must, and is checked as well as its order asks.
+func (b *earlierBuild) suits(a Action, o assurance.Order) bool {
+	return b.terms.Pool == o.Pool && (a.Place.Kind == "" || a.Place.Kind == b.terms.Kind) && (!b.whole || b.terms.Order().Validators >= o.Validators)
+}
+
+// refresh reads the list of builds again if that is due, or if fetch is set.
+func (r *resume) refresh(ctx context.Context, fetch bool) (err error) {
+	var list []*gavelv1.Build
+	switch now := time.Now(); {
+	case r.stale.Swap(false) || r.rows == nil || fetch:
+		r.fetched = now
+		list, err = r.recent(ctx)
+	case r.recentHere != nil && now.Sub(r.listed) >= InfoFor:
+		list = r.recentHere()
+	default:
+		return nil
 	}
+	if err == nil {
+		err = r.take(ctx, list)
+	}
+	if err != nil { // the next action tries again
+		r.stale.Store(true)
+	}
+	return err
+}
+
+// take notes the actions of the listed builds that are running or have just settled.
+func (r *resume) take(ctx context.Context, list []*gavelv1.Build) error {
 	var last int64
-	for _, b := range builds {
+	for _, b := range list {
 		last = max(last, b.SubmittedMillis)
 	}
+	list = slices.DeleteFunc(list, func(b *gavelv1.Build) bool {
+		return len(b.Id) != len(build.ID{}) || r.farm.own.Contains(build.ID(b.Id)) || ended(b) && (!b.Delivered || b.SettledMillis > 0 && b.SettledMillis < last-tailMillis)
+	})
 	var mu sync.Mutex
-	rows := map[build.ID]*earlierAction{}
-	err = cas.Parallel(ctx, readsAtOnce, builds, func(ctx context.Context, b *gavelv1.Build) error {
-		if ended(b) && (!b.Delivered || b.SettledMillis > 0 && b.SettledMillis < last-tailMillis) {
-			return nil
+	builds := map[build.ID]*earlierBuild{}
+	err := cas.Parallel(ctx, readsAtOnce, list, func(ctx context.Context, b *gavelv1.Build) (err error) {
+		e := r.builds[build.ID(b.Id)]
+		if e == nil || e.lost.Load() {
+			e, err = r.read(ctx, b)
 		}
-		of, actions, err := r.actionsOf(ctx, b)
-		if errors.Is(err, api.ErrNoCluster) || cas.StoreFailed(err) { // the next action tries again
+		if errors.Is(err, api.ErrNoCluster) || cas.StoreFailed(err) {
 			return err
 		}
 		if err != nil { // the action is gone from the store, or the build challenges another account's build
 			return ctx.Err()
 		}
-		all := once(func() ([]outcome, error) {
-			whole, err := r.farm.Execute(r.tasks.ctx, Action{Prepared: &Prepared{Action: of, Place: action.Place{Pool: b.Pool}}, tests: actions[0].Test, earlier: build.ID(b.Id)})
-			if err != nil {
-				return nil, err
-			}
-			return split(r.tasks.ctx, r.store, whole, of.Rows()), nil
-		})
 		mu.Lock()
 		defer mu.Unlock()
-		for i, a := range actions {
-			if of.Rows() == 0 {
-				i = -1
-			}
-			if had := rows[a.Digest.Sum()]; had == nil || had.build.SubmittedMillis < b.SubmittedMillis {
-				rows[a.Digest.Sum()] = &earlierAction{build: b, row: i, all: all}
-			}
-		}
+		builds[e.id], e.running = e, !ended(b)
 		return nil
 	})
 	if err != nil {
+		return err
+	}
+	r.builds, r.rows, r.listed = builds, map[build.ID]*earlierAction{}, time.Now()
+	for _, b := range slices.Backward(list) {
+		if e := builds[build.ID(b.Id)]; e != nil {
+			for _, a := range e.actions {
+				r.rows[a.sum] = a
+			}
+		}
+	}
+	return nil
+}
+
+// read reads the terms and the actions of a listed build.
+func (r *resume) read(ctx context.Context, b *gavelv1.Build) (*earlierBuild, error) {
+	e := &earlierBuild{id: build.ID(b.Id), terms: new(build.Terms)}
+	if e.whole = wire.Decode(b.Terms, e.terms) == nil; !e.whole {
+		e.terms = &build.Terms{Pool: b.Pool}
+	}
+	if e.terms.Pool == "" { // release 0b7fcf57 lists no pool
+		view, err := r.farm.watch(ctx, e.id, func(*gavelv1.Build) bool { return true })
+		if err != nil {
+			return nil, err
+		}
+		e.terms.Pool = view.Pool
+	}
+	of, actions, err := r.actionsOf(ctx, b)
+	if err != nil {
 		return nil, err
 	}
-	return rows, nil
+	for i, a := range actions {
+		if of.Rows() == 0 {
+			i = -1
+		}
+		e.actions = append(e.actions, &earlierAction{earlierBuild: e, sum: a.Digest.Sum(), row: i})
+	}
+	tests := actions[0].Test
+	e.all = once(func() ([]outcome, error) {
+		whole, err := r.farm.Execute(r.tasks.ctx, Action{Prepared: &Prepared{Action: of, Place: action.Place{Pool: e.terms.Pool, Kind: e.terms.Kind}}, tests: tests, earlier: e.id})
+		if e.lost.Store(errors.Is(err, api.ErrNoCluster)); err != nil {
+			return nil, err
+		}
+		return split(r.tasks.ctx, r.store, whole, of.Rows()), nil
+	})
+	return e, nil
 }
 
 // actionsOf returns the action of a build, and its rows. If the action is not a

@@ -89,6 +89,37 @@ func TestWhichEarlierBuildsCount(t *testing.T) {
 	}
 }
 
+// Two requests for a test that skip the cache, or for an action with do_not_cache, want two runs.
+func TestWhichRunningBuildsAnswerAClientThatWantsItsOwnRun(t *testing.T) {
+	for name, c := range map[string]struct {
+		job    job
+		away   time.Duration
+		again  []pipeline.Action
+		builds int
+	}{
+		"a test, for its own client":          {job{Test: true}, 0, []pipeline.Action{{Resumed: true}}, 1},
+		"no test for another":                 {job{Test: true}, 0, []pipeline.Action{{Fresh: true}}, 2},
+		"do_not_cache, for its own client":    {job{NoCache: true}, 0, []pipeline.Action{{Resumed: true}}, 1},
+		"do_not_cache, for one client only":   {job{NoCache: true}, 0, []pipeline.Action{{Resumed: true}, {Resumed: true}}, 2},
+		"do_not_cache, for no other":          {job{NoCache: true}, 0, []pipeline.Action{{}}, 2},
+		"do_not_cache, not when it has ended": {job{NoCache: true}, 2 * long, []pipeline.Action{{Resumed: true}}, 2},
+	} {
+		onFarm(t, priced, func(r *rig) {
+			c.job.Name = "a"
+			r.beginAll([]job{c.job})
+			r.restart()
+			time.Sleep(c.away)
+			var calls []*call
+			for _, a := range c.again {
+				calls = append(calls, r.begin(c.job, a))
+			}
+			if r.right(calls...); len(r.farm.Builds()) != c.builds {
+				r.Errorf("%s: the action has %d builds, want %d", name, len(r.farm.Builds()), c.builds)
+			}
+		})
+	}
+}
+
 // The client of another coordinator comes here when that one dies.
 func TestAnExecutionOfAnotherProcessIsFound(t *testing.T) {
 	onFarm(t, priced, func(r *rig) {

@@ -57,6 +57,7 @@ type coordinator struct {
 	listener *bufconn.Listener
 
 	account          atomic.Pointer[build.ID] // of all builds in ListBuilds
+	poolless         atomic.Bool              // Recent is that of release 0b7fcf57
 	streams, watches atomic.Int64             // calls of Watch so far, and their watches now
 	calls            chan string              // unless full, it gets the method of each call
 	breaks           chan error               // ends a call of Watch
@@ -215,13 +216,18 @@ func (c *coordinator) attached(q *gavelv1.WatchRequest, b *gavelv1.Build) (blobs
 
 func (c *coordinator) Recent(ctx context.Context, _ *gavelv1.RecentRequest) (*gavelv1.ListBuildsResponse, error) {
 	list, err := c.farm.Recent(ctx)
+	for _, b := range list {
+		if c.poolless.Load() {
+			b.Pool, b.Terms = "", nil
+		}
+	}
 	return &gavelv1.ListBuildsResponse{Builds: list}, err
 }
 
 func (c *coordinator) ListBuilds(ctx context.Context, _ *gavelv1.ListBuildsRequest) (*gavelv1.ListBuildsResponse, error) {
 	list, err := c.Recent(ctx, nil)
 	for _, b := range list.Builds {
-		b.Requester = c.account.Load()[:]
+		b.Requester, b.Terms = c.account.Load()[:], nil
 	}
 	return list, err
 }

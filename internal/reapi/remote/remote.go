@@ -118,7 +118,7 @@ func (c account) recent(ctx context.Context) ([]*gavelv1.Build, error) {
 	if err == nil {
 		list, err = c.farm.Farm().ListBuilds(ctx, &gavelv1.ListBuildsRequest{Limit: pipeline.MaxRecent})
 	}
-	return slices.DeleteFunc(list.GetBuilds(), func(b *gavelv1.Build) bool { return !bytes.Equal(b.Requester, own[:]) }), err
+	return slices.DeleteFunc(list.GetBuilds(), func(b *gavelv1.Build) bool { return !bytes.Equal(b.Requester, own[:]) || len(b.Order) > 0 }), err
 }
 
 func (c account) demand(ctx context.Context, r *gavelv1.DemandReport) error {

@@ -163,8 +163,9 @@ func TestAWatchEndsWhenTheFarmHasGone(t *testing.T) {
 }
 
 func TestARestartedProxyPaysNothingTwice(t *testing.T) {
-	for _, earlierRelease := range []bool{false, true} {
-		onFarm(t, earlierRelease, func(r *rig) {
+	for _, release := range []string{"this", "0b7fcf57", "without the service Builds"} {
+		onFarm(t, release == "without the service Builds", func(r *rig) {
+			r.poolless.Store(release == "0b7fcf57")
 			r.begin(3)
 			r.proxy.Close()
 			r.start()

@@ -2,7 +2,9 @@ package fakefarm
 
 import (
 	"context"
+	"encoding/hex"
 	"errors"
+	"slices"
 	"time"
 
 	repb "github.com/bazelbuild/remote-apis/build/bazel/remote/execution/v2"
@@ -13,32 +15,45 @@ import (
 	"gavel/cas"
 	"gavel/internal/assurance"
 	"gavel/internal/base/retry"
+	"gavel/internal/protocol/assured"
 	"gavel/internal/reapi/pipeline"
 	"gavel/raftfsm/build"
+	"gavel/raftfsm/wire"
 )
 
 // cache implements pipeline.Cache. Each user has their own.
 type cache struct{ *Farm }
 
 type cacheKey struct {
-	user   build.ID
-	action cas.Digest
+	user     build.ID
+	action   cas.Digest
+	instance string
 }
 
 func keyOf(a pipeline.Action) cacheKey {
+	k := cacheKey{action: a.Name, instance: a.Instance}
 	if a.User != nil {
-		return cacheKey{a.User.ID, a.Name}
+		k.user = a.User.ID
 	}
-	return cacheKey{action: a.Name}
+	return k
 }
 
-func (c cache) Lookup(_ context.Context, a pipeline.Action, _ assurance.Order) (*repb.ActionResult, error) {
+func (c cache) Lookup(_ context.Context, a pipeline.Action, o assurance.Order) (*repb.ActionResult, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if r := c.kept[keyOf(a)]; r != nil {
-		return r, nil
+	k := c.kept[keyOf(a)]
+	if k == nil || k.is.Meets(o.For(k.test, k.place.Pool, k.place.Kind)) != nil {
+		return nil, status.Error(codes.NotFound, "there is no result")
 	}
-	return nil, status.Error(codes.NotFound, "there is no result")
+	return k.result, nil
+}
+
+// kept is an entry of the cache.
+type kept struct {
+	result *repb.ActionResult
+	is     assurance.Assurance
+	test   bool
+	place  action.Place
 }
 
 // Keep takes a moment, as a write does.
@@ -48,11 +63,29 @@ func (c cache) Keep(ctx context.Context, a pipeline.Action, r *repb.ActionResult
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if id, _, err := pipeline.BuildOf(r.GetExecutionMetadata().GetWorker()); err != nil || !c.find(id).View.Delivered {
+	id, row, err := pipeline.BuildOf(r.GetExecutionMetadata().GetWorker())
+	if err != nil || !c.find(id).View.Delivered {
 		c.t.Errorf("the cache is offered a result without a verdict: %v", r)
+		return status.Error(codes.InvalidArgument, "the build has no result")
 	}
-	if r.ExitCode != pipeline.Unkept {
-		c.kept[keyOf(a)] = r
+	if r.ExitCode == pipeline.Unkept {
+		return nil
+	}
+	b := c.find(id)
+	j, m := c.jobs[b.Jobs[max(0, row)]], new(build.Manifest)
+	raw, err := c.Read(cas.OfSum(build.ID(b.View.Manifest), int64(b.View.ManifestBytes)))
+	if err = errors.Join(err, wire.Decode(raw, m)); err != nil || r.ExitCode != 0 {
+		return status.Errorf(codes.InvalidArgument, "the command failed, or its manifest is gone: %v", err)
+	}
+	for _, file := range r.OutputFiles {
+		named := func(o build.Output) bool { return hex.EncodeToString(o.Digest[:]) == file.Digest.Hash }
+		if !j.Test && !slices.ContainsFunc(m.Outputs, named) { // a test's files are in the annex
+			return status.Error(codes.InvalidArgument, "the build delivered a different result")
+		}
+	}
+	k := &kept{result: r, is: assured.OfRow(b.View, row), test: j.Test}
+	if c.kept[keyOf(a)] = k; a.Prepared != nil {
+		k.place = a.Place
 	}
 	return nil
 }
@@ -103,6 +136,7 @@ func (r record) Close(g *pipeline.Given, o pipeline.Outcome) error {
 func (r record) Unconfirmed() (out []*pipeline.Given) {
 	for _, a := range r.Answers() {
 		if a.Outcome == nil && !a.Withheld {
+			a.Build, a.Log, a.Took, a.Run = build.ID{}, nil, 0, nil // a coordinator does not store these
 			out = append(out, &a.Given)
 		}
 	}

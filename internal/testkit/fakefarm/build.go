@@ -56,22 +56,22 @@ func (f *Farm) run(ctx context.Context, b *Build) {
 	}
 	f.show(b, func(v *gavelv1.Build, now int64) {
 		v.State, v.Verdict, v.SettledMillis, v.EarlyManifest = build.Settled.String(), verdict.String(), now, nil
-		if verdict != w.verdict {
+		if v.VerdictMillis = now; verdict != w.verdict {
 			v.Interrupted = s.Interrupted
 			return
 		}
-		runs := []*build.Manifest{w.builder, w.honest, w.honest}
-		for i, m := range runs {
+		delivered := w.builder
+		if verdict == build.Judged {
+			delivered = w.honest
+		}
+		for i, m := range []*build.Manifest{w.builder, w.honest, w.honest} {
 			sum := f.Add(m.Bytes()).Sum()
-			v.Attempts = append(v.Attempts, &gavelv1.Attempt{WorkerId: []byte{byte(i)}, Result: sum[:]})
+			v.Attempts = append(v.Attempts, &gavelv1.Attempt{WorkerId: []byte{byte(i)}, Seat: uint32(i), Result: sum[:], Agreed: bytes.Equal(m.Bytes(), delivered.Bytes())})
 		}
 		if b.Terms.Size.Declared() {
 			v.Attempts[0].Round, v.Attempts[0].WorkedMillis = build.RoundFirst.String(), (w.took - time.Duration(len(b.Jobs))*s.Sandbox).Milliseconds()
 		}
-		if verdict == build.Judged {
-			runs = runs[1:]
-		}
-		m, d := runs[0], f.Add(runs[0].Bytes())
+		m, d := delivered, f.Add(delivered.Bytes())
 		sum := d.Sum()
 		v.Delivered, v.Result, v.Manifest, v.ManifestBytes, v.Status, v.ExitCode = true, sum[:], sum[:], uint64(d.Size), m.Status.String(), m.ExitCode
 		f.showAnnex(b, v, &w)
@@ -96,7 +96,9 @@ func (f *Farm) execute(ctx context.Context, b *Build, w *work) bool {
 		return false
 	}
 	defer f.change(func() { f.busy-- })
-	f.show(b, func(v *gavelv1.Build, now int64) { v.State, v.StartedMillis = build.Running.String(), now })
+	f.show(b, func(v *gavelv1.Build, now int64) {
+		v.State, v.AwardedMillis, v.StartedMillis = build.Running.String(), now, now
+	})
 	sealed, err := seal.Log(b.Terms.LogKey, b.ID, b.ID, 0, w.log)
 	if err != nil {
 		f.t.Error(err)

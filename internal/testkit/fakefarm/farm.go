@@ -1,5 +1,6 @@
 // Package fakefarm is a farm in memory, for tests of the front end. It has all that a pipeline needs, and runs no
 // command: a [Job] says what its action does. It only sleeps and waits on channels, so testing/synctest can be its clock.
+// TestTheContractOfAPipelineWithItsFarm in package sim holds it to what real coordinators do.
 package fakefarm
 
 import (
@@ -12,7 +13,6 @@ import (
 	"testing"
 	"time"
 
-	repb "github.com/bazelbuild/remote-apis/build/bazel/remote/execution/v2"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/proto"
@@ -69,7 +69,7 @@ type Farm struct {
 	builds  []*Build
 	busy    int // slots
 	told    []wire.Record
-	kept    map[cacheKey]*repb.ActionResult
+	kept    map[cacheKey]*kept
 	answers []*Answer
 }
 
@@ -81,7 +81,7 @@ func New(t testing.TB) *Farm {
 	}
 	return &Farm{
 		Store: NewStore(), t: t, logKey: key, set: Settings{Slots: 4, Rules: build.NewestRules, Verify: time.Second},
-		changed: make(chan struct{}), jobs: map[string]*Job{}, kept: map[cacheKey]*repb.ActionResult{},
+		changed: make(chan struct{}), jobs: map[string]*Job{}, kept: map[cacheKey]*kept{},
 	}
 }
 
@@ -181,7 +181,7 @@ func (f *Farm) Info(context.Context) (*gavelv1.InfoResponse, error) {
 	if s.Rate {
 		lane, rules = build.LaneRate, wire.Encode(&RatePool)
 	}
-	return &gavelv1.InfoResponse{Rules: uint32(s.Rules), Early: s.Early, Platforms: s.Platforms, Pools: append([]*gavelv1.Pool{{Name: pool, Lane: lane.String(), Slots: uint32(s.Slots), Rules: rules}}, s.Pools...)}, nil
+	return &gavelv1.InfoResponse{Rules: uint32(s.Rules), Early: s.Early, Platforms: s.Platforms, Pools: append([]*gavelv1.Pool{{Name: pool, Lane: lane.String(), Slots: uint32(s.Slots), Workers: uint32(s.Slots), Domains: uint32(s.Slots), Rules: rules}}, s.Pools...)}, nil
 }
 
 // Do implements pipeline.Farm.
@@ -192,16 +192,24 @@ func (f *Farm) Do(ctx context.Context, _ build.Type, payload wire.Record) (*gave
 	if submit, ok := payload.(*build.Submit); ok {
 		return f.submit(ctx, submit.Terms)
 	}
+	var err error
+	about := func(id build.ID, do func(*Build)) {
+		if b := f.find(id); b != nil {
+			do(b)
+		} else {
+			err = &api.RefusedError{Code: build.CodeUnknownBuild, Detail: "the farm has no such build"}
+		}
+	}
 	f.change(func() {
 		f.told = append(f.told, payload)
 		switch m := payload.(type) {
 		case *build.Cancel:
-			f.find(m.Build).cancel()
+			about(m.Build, func(b *Build) { b.cancel() })
 		case *build.Hurry:
-			f.find(m.Build).hurried = true
+			about(m.Build, func(b *Build) { b.hurried = true })
 		}
 	})
-	return &gavelv1.Receipt{}, nil
+	return &gavelv1.Receipt{}, err
 }
 
 // submit checks the inputs of a build as a coordinator does, and starts it.
@@ -212,11 +220,11 @@ func (f *Farm) submit(ctx context.Context, terms build.Terms) (*gavelv1.Receipt,
 	}
 	a, rows, err := f.readAction(cas.OfSum(terms.ActionDigest, int64(terms.ActionBytes)))
 	if err != nil {
-		return nil, &api.RefusedError{Code: build.CodeMalformed, Detail: err.Error()}
+		return nil, &api.RefusedError{Code: build.CodeRefused, Detail: err.Error()}
 	}
 	inputs, err := tree.Load(ctx, f.Store, a.InputRoot, tree.Limits{})
 	if gone, _ := tree.Missing(ctx, f.Store, a.InputRoot); err != nil || len(gone) > 0 {
-		return nil, &api.RefusedError{Code: build.CodeMalformed, Detail: "an input is missing"}
+		return nil, &api.RefusedError{Code: build.CodeRefused, Detail: "an input is missing"}
 	}
 	if uint64(inputs.Totals.Bytes) != terms.InputBytes {
 		f.t.Errorf("terms name %d bytes of inputs, and the action has %d", terms.InputBytes, inputs.Totals.Bytes)
@@ -299,8 +307,12 @@ func (f *Farm) Recent(context.Context) (out []*gavelv1.Build, err error) {
 	if f.settings().Away {
 		return nil, api.ErrNoCluster
 	}
-	for _, b := range f.Builds() {
-		out = append(out, proto.CloneOf(b.View))
+	for _, b := range slices.Backward(f.Builds()) {
+		v := b.View
+		out = append(out, &gavelv1.Build{
+			Id: v.Id, State: v.State, Pool: v.Pool, Terms: wire.Encode(&b.Terms), ActionDigest: v.ActionDigest, ActionBytes: v.ActionBytes,
+			SubmittedMillis: v.SubmittedMillis, SettledMillis: v.SettledMillis, Delivered: v.Delivered,
+		})
 	}
-	return out, nil
+	return out[:min(len(out), pipeline.MaxRecent)], nil
 }

@@ -4,8 +4,10 @@ import (
 	"bytes"
 	"context"
 	"io"
-	"strings"
 	"sync"
+
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
 
 	"gavel/cas"
 	"gavel/internal/reapi/platform"
@@ -66,14 +68,16 @@ func (s *Store) Put(_ context.Context, d cas.Digest, r io.Reader) error {
 }
 
 // PutAll implements pipeline.Store.
-func (s *Store) PutAll(_ context.Context, blobs map[cas.Digest][]byte) error {
-	for _, raw := range blobs {
-		s.Add(raw)
+func (s *Store) PutAll(ctx context.Context, blobs map[cas.Digest][]byte) error {
+	for d, raw := range blobs {
+		if err := s.Put(ctx, d, bytes.NewReader(raw)); err != nil {
+			return err
+		}
 	}
 	return nil
 }
 
 // Image implements pipeline.Store. There are no images.
 func (*Store) Image(_ context.Context, name string) (platform.Image, error) {
-	return platform.Image{Root: strings.TrimPrefix(name, "docker://")}, nil
+	return platform.Image{}, status.Errorf(codes.FailedPrecondition, "the farm has no image %q", name)
 }

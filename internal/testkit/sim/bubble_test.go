@@ -1,12 +1,29 @@
 package sim
 
 import (
+	"flag"
 	"os"
+	"os/exec"
 	"runtime"
 	"strings"
 	"testing"
 	"testing/synctest"
 )
+
+var here = flag.Bool("here", false, "run a farm of real workers in this process")
+
+// ranApart runs a test in a process of its own, unless this is that process. A farm of real workers needs one, because
+// libraries keep things for later that belong to one simulated time.
+func ranApart(t *testing.T) bool {
+	if *here {
+		return false
+	}
+	out, err := exec.CommandContext(t.Context(), os.Args[0], "-test.run", "^"+t.Name()+"$", "-test.v", "-test.timeout", "5m", "-here").CombinedOutput()
+	if t.Logf("%s", out); err != nil {
+		t.Error(err)
+	}
+	return true
+}
 
 // inBubble runs a simulation in simulated time, with an empty directory.
 func inBubble(t *testing.T, run func(t *testing.T, dir string)) {

@@ -18,6 +18,7 @@ import (
 	"google.golang.org/grpc/credentials/insecure"
 	"google.golang.org/grpc/metadata"
 
+	"gavel/api"
 	"gavel/api/action"
 	"gavel/api/client"
 	gavelv1 "gavel/api/gavel/v1"
@@ -49,13 +50,15 @@ type sites struct {
 	*simulation
 	ctx     context.Context // ends the workers, proxies and clients
 	running sync.WaitGroup
+	runner  sandbox.Runner // of all workers
+	slots   int            // of each worker
 }
 
 // inSites calls use with such a farm. It must be called in a bubble of testing/synctest.
-func inSites(dir string, seed uint64, accounts int, use func(*sites)) (err error) {
+func inSites(dir string, seed uint64, accounts int, runner sandbox.Runner, slots int, use func(*sites)) (err error) {
 	ctx, cancel := context.WithCancel(context.Background())
 	defer cancel()
-	s := &sites{simulation: &simulation{random: rand.New(rand.NewPCG(seed, 0))}, ctx: ctx}
+	s := &sites{simulation: &simulation{random: rand.New(rand.NewPCG(seed, 0))}, ctx: ctx, runner: runner, slots: slots}
 	if s.farm, err = found(dir, s.random, 3, 2*crew, crew, accounts); err != nil {
 		return fmt.Errorf("founding the simulated farm: %w", err)
 	}
@@ -94,7 +97,7 @@ func (s *sites) employ(w *worker) {
 	s.move(w.host)
 	c := genuine.Config{
 		Name: w.name, Dir: filepath.Join(s.farm.dir, w.name), KeyFile: filepath.Join(s.farm.dir, w.name+".key"),
-		Pool: w.pool, Operator: w.operator, Machine: "machine-" + w.name, Stake: genuine.Amount(w.stake), Slots: 2,
+		Pool: w.pool, Operator: w.operator, Machine: "machine-" + w.name, Stake: genuine.Amount(w.stake), Slots: s.slots,
 	}
 	if w.pool == poolMarket {
 		c.Price = new(genuine.Amount(1000))
@@ -102,7 +105,7 @@ func (s *sites) employ(w *worker) {
 	for _, n := range s.farm.nodes {
 		c.Endpoints = append(c.Endpoints, net.JoinHostPort(n.host, grpcPort))
 	}
-	in := genuine.Surroundings{Dial: s.farm.net.dialer(w.host), Runner: mixer{}, Synced: func() { s.farm.meter.workerSyncs.Add(1) }}
+	in := genuine.Surroundings{Dial: s.farm.net.dialer(w.host), Runner: s.runner, Synced: func() { s.farm.meter.workerSyncs.Add(1) }}
 	s.running.Go(func() {
 		if err := genuine.RunIn(s.ctx, c, in); err != nil {
 			s.farm.history.find("%s ended by itself: %v", w.name, err)
@@ -147,55 +150,113 @@ type way struct {
 	token, early bool // without a token, the client has a proxy on its machine
 }
 
-// connect gives the i-th account a client at the far site. The client's calls must have the context that it returns.
-func (s *sites) connect(i int, w way) (context.Context, *grpc.ClientConn, error) {
-	ctx, host, owner := s.ctx, fmt.Sprintf("10.0.5.%d", i+1), s.farm.buyers[i]
-	s.move(host)
-	c, err := s.farm.dial(ctx, host, owner, 0)
-	if err != nil {
-		return nil, nil, err
-	}
-	s.atEnd(func() { _ = c.Close() })
+// member is an account with an order and a machine at the far site.
+type member struct {
+	*sites
+	host  string
+	owner party
+	first int // the coordinator that it tries first
+	order build.StandingOrder
+	key   *seal.PrivateKey // of its logs
+}
+
+// member returns the i-th account. Its order has every build verified.
+func (s *sites) member(i int, w way) (*member, error) {
 	logKey, err := seal.GenerateKey()
 	if err != nil {
+		return nil, err
+	}
+	m := &member{sites: s, host: fmt.Sprintf("10.0.5.%d", i+1), owner: s.farm.buyers[i], key: logKey}
+	m.order = build.StandingOrder{Pool: w.pool, Validators: client.DefaultValidators, SamplePPM: draw.PPM, Early: w.early, LogKey: logKey.Public()}
+	s.move(m.host)
+	return m, nil
+}
+
+// dial returns a client with the member's key.
+func (m *member) dial() (*api.Client, error) {
+	c, err := m.farm.dial(m.ctx, m.host, m.owner, m.first)
+	if err == nil {
+		m.atEnd(func() { _ = c.Close() })
+	}
+	return c, err
+}
+
+// token opens the member's order, and returns a context whose calls have its token.
+func (m *member) token() (context.Context, error) {
+	c, err := m.dial()
+	if err != nil {
+		return nil, err
+	}
+	var request [16]byte
+	copy(request[:], m.order.LogKey[:])
+	order := &build.OpenOrder{Order: m.order, LifeMillis: build.MaxOrderMillis}
+	token := tokens.New(build.OrderID(c.Cluster(), m.owner.ID, request), m.key, 0, &order.Order)
+	_, err = c.DoAs(m.ctx, request, build.TypeOpenOrder, order)
+	return metadata.AppendToOutgoingContext(m.ctx, "authorization", "Bearer "+token.String()), err
+}
+
+// parts returns what the member's proxy gives its pipeline.
+func (m *member) parts(c *api.Client) (pipeline.Config, error) {
+	terms := func(info *gavelv1.InfoResponse, a *action.Action) (*build.Terms, error) {
+		return tokens.Terms(&m.order, info, a)
+	}
+	log := slog.New(slog.NewTextHandler(complaints{m.farm.history}, &slog.HandlerOptions{Level: slog.LevelError}))
+	return away.Parts(c, pipeline.Order{Terms: terms, LogKey: m.key, TestsOnce: m.order.TestsOnce}, log)
+}
+
+// proxy starts the member's proxy. It runs until stop is called, or the farm ends.
+func (m *member) proxy() (address string, stop func(), err error) {
+	c, err := m.dial()
+	if err != nil {
+		return "", nil, err
+	}
+	parts, err := m.parts(c)
+	if err != nil {
+		return "", nil, err
+	}
+	server, err := away.Serve(m.ctx, c, parts, frontend.Session{}, func(context.Context) build.ID { return build.ID{} })
+	if err != nil {
+		return "", nil, err
+	}
+	g := grpc.NewServer(frontend.Guard()...)
+	stop = sync.OnceFunc(func() { g.Stop(); server.Close() })
+	m.atEnd(stop)
+	frontend.NewProxy(c.BlobConn(), server).Register(g)
+	address = net.JoinHostPort(m.host, "8980")
+	l, err := m.farm.net.listen(address)
+	if err == nil {
+		m.running.Go(func() { _ = g.Serve(l) })
+	}
+	return address, stop, err
+}
+
+// reach returns a connection from the member's machine that has no key.
+func (m *member) reach(address string) (*grpc.ClientConn, error) {
+	conn, err := grpc.NewClient(address, grpc.WithTransportCredentials(insecure.NewCredentials()), m.farm.dialer(m.host))
+	if err == nil {
+		m.atEnd(func() { _ = conn.Close() })
+	}
+	return conn, err
+}
+
+func (n *node) address() string { return net.JoinHostPort(n.host, grpcPort) }
+
+// connect gives the i-th account a client at the far site. The client's calls must have the context that it returns.
+func (s *sites) connect(i int, w way) (context.Context, *grpc.ClientConn, error) {
+	m, err := s.member(i, w)
+	if err != nil {
 		return nil, nil, err
 	}
-	order := &build.OpenOrder{Order: build.StandingOrder{Pool: w.pool, Validators: client.DefaultValidators, SamplePPM: draw.PPM, Early: w.early, LogKey: logKey.Public()}, LifeMillis: build.MaxOrderMillis}
-	address := net.JoinHostPort(s.farm.nodes[0].host, grpcPort)
+	ctx, address := s.ctx, s.farm.nodes[0].address()
 	if w.token {
-		var request [16]byte // the account's only one
-		token := tokens.New(build.OrderID(c.Cluster(), owner.ID, request), logKey, 0, &order.Order)
-		if _, err := c.DoAs(ctx, request, build.TypeOpenOrder, order); err != nil {
-			return nil, nil, err
-		}
-		ctx = metadata.AppendToOutgoingContext(ctx, "authorization", "Bearer "+token.String())
+		ctx, err = m.token()
 	} else {
-		terms := func(info *gavelv1.InfoResponse, a *action.Action) (*build.Terms, error) {
-			return tokens.Terms(&order.Order, info, a)
-		}
-		log := slog.New(slog.NewTextHandler(complaints{s.farm.history}, &slog.HandlerOptions{Level: slog.LevelError}))
-		parts, err := away.Parts(c, pipeline.Order{Terms: terms, LogKey: logKey}, log)
-		if err != nil {
-			return nil, nil, err
-		}
-		server, err := away.Serve(ctx, c, parts, frontend.Session{}, func(context.Context) build.ID { return build.ID{} })
-		if err != nil {
-			return nil, nil, err
-		}
-		g := grpc.NewServer(frontend.Guard()...)
-		s.atEnd(func() { g.Stop(); server.Close() })
-		frontend.NewProxy(c.BlobConn(), server).Register(g)
-		address = net.JoinHostPort(host, "8980")
-		l, err := s.farm.net.listen(address)
-		if err != nil {
-			return nil, nil, err
-		}
-		s.running.Go(func() { _ = g.Serve(l) })
+		address, _, err = m.proxy()
 	}
-	conn, err := grpc.NewClient(address, grpc.WithTransportCredentials(insecure.NewCredentials()), s.farm.dialer(host))
-	if err == nil {
-		s.atEnd(func() { _ = conn.Close() })
+	if err != nil {
+		return nil, nil, err
 	}
+	conn, err := m.reach(address)
 	return ctx, conn, err
 }
 

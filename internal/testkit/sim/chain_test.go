@@ -1,18 +1,13 @@
 package sim
 
 import (
-	"flag"
 	"fmt"
-	"os"
-	"os/exec"
 	"slices"
 	"testing"
 	"time"
 
 	"gavel/internal/testkit/part"
 )
-
-var chainsHere = flag.Bool("chains-here", false, "count the steps of chains in this process")
 
 // chain is a case of the test.
 type chain struct {
@@ -43,16 +38,12 @@ const (
 
 // The waiting chain once became a third slower, and no test noticed. See "Counted steps" in docs/CONTRIBUTING.md.
 func TestStepsOfAChainedAction(t *testing.T) {
-	if !*chainsHere { // libraries keep things for later that belong to one simulated time
-		out, err := exec.CommandContext(t.Context(), os.Args[0], "-test.run", "^"+t.Name()+"$", "-test.v", "-test.timeout", "5m", "-chains-here").CombinedOutput()
-		if t.Logf("%s", out); err != nil {
-			t.Error(err)
-		}
+	if ranApart(t) {
 		return
 	}
 	seed := part.Seed(t)
 	inBubble(t, func(t *testing.T, dir string) {
-		err := inSites(dir, seed, len(chains)+1, func(s *sites) {
+		err := inSites(dir, seed, len(chains)+1, mixer{}, 2, func(s *sites) {
 			checkLargeOutput(t, s, len(chains))
 			for account, c := range chains {
 				c.check(t, s, account)

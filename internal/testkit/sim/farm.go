@@ -23,6 +23,7 @@ import (
 	"gavel/api/seal"
 	"gavel/coordinator"
 	"gavel/coordinator/consensus"
+	"gavel/internal/reapi/pipeline"
 	"gavel/raftfsm"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/escrow"
@@ -92,6 +93,7 @@ type node struct {
 	disk    *disk
 	started time.Time
 	fsm     *raftfsm.FSM // the present life's, once it has applied something
+	parts   func(call context.Context) (pipeline.Config, error)
 }
 
 func newParty(dir, name string) (party, error) {
@@ -266,6 +268,11 @@ func (n *node) start() {
 			}
 		},
 		Synced: func() { n.farm.meter.storeSyncs.Add(1) },
+		Opened: func(parts func(context.Context) (pipeline.Config, error)) {
+			n.mu.Lock()
+			defer n.mu.Unlock()
+			n.parts = parts
+		},
 	}
 	go func() {
 		defer close(ended)
