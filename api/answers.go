@@ -23,6 +23,20 @@ func (c *Client) Given(ctx context.Context, in *gavelv1.GivenRequest) (all *gave
 	return all, err
 }
 
+// Invocation returns the answers that one run of Bazel got with this account.
+func (c *Client) Invocation(ctx context.Context, id string) (all *gavelv1.InvocationRecord, err error) {
+	err = c.conn.each(ctx, gavelv1.Answers_Invocation_FullMethodName, 0, func(ctx context.Context, conn *grpc.ClientConn, opts []grpc.CallOption) error {
+		ctx, cancel := context.WithCancel(ctx)
+		defer cancel()
+		stream, err := gavelv1.NewAnswersClient(conn).Invocation(ctx, &gavelv1.InvocationRequest{Invocation: id}, opts...)
+		if err == nil {
+			all, err = assured.Merged(stream)
+		}
+		return err
+	})
+	return all, err
+}
+
 // Record tells the farm what this account did with a build's result, so that gavel confirm can check the result
 // later. If `early` is true, the account passed the builder's result to a client before the verdict. If `early` is
 // false, the account held the result back because other machines contradicted it.

@@ -62,7 +62,7 @@ func (n *node) openDoor(files *stores) (*door.Door, error) {
 		n.log.Warn("this coordinator has an unsafe setting", "why", warning)
 	}
 	d := door.New(door.Config{
-		Farm: n.service, Book: n.answers.Book, Local: local, Pages: secure.Pages(n.config.logURL()), Log: n.log,
+		Farm: n.service, Book: n.answers.Book, Note: n.answers.NoteAnswer, Local: local, Pages: secure.Pages(n.config.logURL()), Log: n.log,
 		Results: actioncache.Config{
 			Entries: files.results, AccountOf: files.access.AccountOf, Known: n.service.Known, Blobs: files.access,
 			Names: files.names, Build: n.service.Find, Release: n.answers.Release, Note: n.answers.NoteUpload, Log: n.log,

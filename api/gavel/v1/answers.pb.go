@@ -23,6 +23,399 @@ const (
 	_ = protoimpl.EnforceVersion(protoimpl.MaxVersion - 20)
 )
 
+type NoteAnswerRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Invocation    string                 `protobuf:"bytes,1,opt,name=invocation,proto3" json:"invocation,omitempty"` // tool_invocation_id of REAPI's RequestMetadata
+	Answer        *InvocationAnswer      `protobuf:"bytes,2,opt,name=answer,proto3" json:"answer,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *NoteAnswerRequest) Reset() {
+	*x = NoteAnswerRequest{}
+	mi := &file_gavel_v1_answers_proto_msgTypes[0]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *NoteAnswerRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*NoteAnswerRequest) ProtoMessage() {}
+
+func (x *NoteAnswerRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_gavel_v1_answers_proto_msgTypes[0]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use NoteAnswerRequest.ProtoReflect.Descriptor instead.
+func (*NoteAnswerRequest) Descriptor() ([]byte, []int) {
+	return file_gavel_v1_answers_proto_rawDescGZIP(), []int{0}
+}
+
+func (x *NoteAnswerRequest) GetInvocation() string {
+	if x != nil {
+		return x.Invocation
+	}
+	return ""
+}
+
+func (x *NoteAnswerRequest) GetAnswer() *InvocationAnswer {
+	if x != nil {
+		return x.Answer
+	}
+	return nil
+}
+
+type InvocationRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Invocation    string                 `protobuf:"bytes,1,opt,name=invocation,proto3" json:"invocation,omitempty"`
+	Account       []byte                 `protobuf:"bytes,2,opt,name=account,proto3" json:"account,omitempty"` // for InvocationHere
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *InvocationRequest) Reset() {
+	*x = InvocationRequest{}
+	mi := &file_gavel_v1_answers_proto_msgTypes[1]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *InvocationRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*InvocationRequest) ProtoMessage() {}
+
+func (x *InvocationRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_gavel_v1_answers_proto_msgTypes[1]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use InvocationRequest.ProtoReflect.Descriptor instead.
+func (*InvocationRequest) Descriptor() ([]byte, []int) {
+	return file_gavel_v1_answers_proto_rawDescGZIP(), []int{1}
+}
+
+func (x *InvocationRequest) GetInvocation() string {
+	if x != nil {
+		return x.Invocation
+	}
+	return ""
+}
+
+func (x *InvocationRequest) GetAccount() []byte {
+	if x != nil {
+		return x.Account
+	}
+	return nil
+}
+
+type InvocationRecords struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Records       []*InvocationRecord    `protobuf:"bytes,1,rep,name=records,proto3" json:"records,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *InvocationRecords) Reset() {
+	*x = InvocationRecords{}
+	mi := &file_gavel_v1_answers_proto_msgTypes[2]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *InvocationRecords) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*InvocationRecords) ProtoMessage() {}
+
+func (x *InvocationRecords) ProtoReflect() protoreflect.Message {
+	mi := &file_gavel_v1_answers_proto_msgTypes[2]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use InvocationRecords.ProtoReflect.Descriptor instead.
+func (*InvocationRecords) Descriptor() ([]byte, []int) {
+	return file_gavel_v1_answers_proto_rawDescGZIP(), []int{2}
+}
+
+func (x *InvocationRecords) GetRecords() []*InvocationRecord {
+	if x != nil {
+		return x.Records
+	}
+	return nil
+}
+
+// InvocationRecord lists the answers that one run of a client got.
+type InvocationRecord struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Key           []byte                 `protobuf:"bytes,1,opt,name=key,proto3" json:"key,omitempty"` // for Copy: names account and invocation
+	Answers       []*InvocationAnswer    `protobuf:"bytes,2,rep,name=answers,proto3" json:"answers,omitempty"`
+	Uploads       []*UploadedResult      `protobuf:"bytes,3,rep,name=uploads,proto3" json:"uploads,omitempty"`                                // that were used; Invocation leaves out the confirmed ones
+	Torn          bool                   `protobuf:"varint,4,opt,name=torn,proto3" json:"torn,omitempty"`                                     // this coordinator has lost answers that it had taken
+	Unshared      bool                   `protobuf:"varint,5,opt,name=unshared,proto3" json:"unshared,omitempty"`                             // an answer was given under rules before 11, and is in no record
+	AgeMillis     int64                  `protobuf:"varint,6,opt,name=age_millis,json=ageMillis,proto3" json:"age_millis,omitempty"`          // since this coordinator took the first answer
+	CoversMillis  int64                  `protobuf:"varint,7,opt,name=covers_millis,json=coversMillis,proto3" json:"covers_millis,omitempty"` // since this coordinator began to keep records
+	Open          [][]byte               `protobuf:"bytes,8,rep,name=open,proto3" json:"open,omitempty"`                                      // the actions of the direct answers that a coordinator is still confirming
+	Some          bool                   `protobuf:"varint,9,opt,name=some,proto3" json:"some,omitempty"`                                     // from Invocation: there is a record
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *InvocationRecord) Reset() {
+	*x = InvocationRecord{}
+	mi := &file_gavel_v1_answers_proto_msgTypes[3]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *InvocationRecord) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*InvocationRecord) ProtoMessage() {}
+
+func (x *InvocationRecord) ProtoReflect() protoreflect.Message {
+	mi := &file_gavel_v1_answers_proto_msgTypes[3]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use InvocationRecord.ProtoReflect.Descriptor instead.
+func (*InvocationRecord) Descriptor() ([]byte, []int) {
+	return file_gavel_v1_answers_proto_rawDescGZIP(), []int{3}
+}
+
+func (x *InvocationRecord) GetKey() []byte {
+	if x != nil {
+		return x.Key
+	}
+	return nil
+}
+
+func (x *InvocationRecord) GetAnswers() []*InvocationAnswer {
+	if x != nil {
+		return x.Answers
+	}
+	return nil
+}
+
+func (x *InvocationRecord) GetUploads() []*UploadedResult {
+	if x != nil {
+		return x.Uploads
+	}
+	return nil
+}
+
+func (x *InvocationRecord) GetTorn() bool {
+	if x != nil {
+		return x.Torn
+	}
+	return false
+}
+
+func (x *InvocationRecord) GetUnshared() bool {
+	if x != nil {
+		return x.Unshared
+	}
+	return false
+}
+
+func (x *InvocationRecord) GetAgeMillis() int64 {
+	if x != nil {
+		return x.AgeMillis
+	}
+	return 0
+}
+
+func (x *InvocationRecord) GetCoversMillis() int64 {
+	if x != nil {
+		return x.CoversMillis
+	}
+	return 0
+}
+
+func (x *InvocationRecord) GetOpen() [][]byte {
+	if x != nil {
+		return x.Open
+	}
+	return nil
+}
+
+func (x *InvocationRecord) GetSome() bool {
+	if x != nil {
+		return x.Some
+	}
+	return false
+}
+
+// InvocationAnswer is a result of the farm that a client got.
+type InvocationAnswer struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The step that has the verdict on the answer. A direct answer has none at first, and is noted again with its step.
+	Step   *Step  `protobuf:"bytes,1,opt,name=step,proto3" json:"step,omitempty"`
+	Plain  bool   `protobuf:"varint,2,opt,name=plain,proto3" json:"plain,omitempty"`  // the command succeeded, and all its runs had this result
+	Target string `protobuf:"bytes,3,opt,name=target,proto3" json:"target,omitempty"` // unless it is plain
+	// These are set for an answer before the verdict.
+	Manifest    []byte `protobuf:"bytes,4,opt,name=manifest,proto3" json:"manifest,omitempty"` // the SHA-256 of the result that the client got
+	Action      []byte `protobuf:"bytes,5,opt,name=action,proto3" json:"action,omitempty"`     // as the farm builds it
+	ActionBytes uint64 `protobuf:"varint,6,opt,name=action_bytes,json=actionBytes,proto3" json:"action_bytes,omitempty"`
+	Pool        string `protobuf:"bytes,7,opt,name=pool,proto3" json:"pool,omitempty"`
+	Judged      bool   `protobuf:"varint,8,opt,name=judged,proto3" json:"judged,omitempty"` // step is the front end's last word on the answer
+	Held        bool   `protobuf:"varint,9,opt,name=held,proto3" json:"held,omitempty"`     // the front end found no proof against it; if step has another result, the action does not reproduce
+	// These are set for a direct answer.
+	Worker        []byte `protobuf:"bytes,10,opt,name=worker,proto3" json:"worker,omitempty"`
+	WorkerName    string `protobuf:"bytes,11,opt,name=worker_name,json=workerName,proto3" json:"worker_name,omitempty"`
+	Signature     []byte `protobuf:"bytes,12,opt,name=signature,proto3" json:"signature,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *InvocationAnswer) Reset() {
+	*x = InvocationAnswer{}
+	mi := &file_gavel_v1_answers_proto_msgTypes[4]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *InvocationAnswer) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*InvocationAnswer) ProtoMessage() {}
+
+func (x *InvocationAnswer) ProtoReflect() protoreflect.Message {
+	mi := &file_gavel_v1_answers_proto_msgTypes[4]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use InvocationAnswer.ProtoReflect.Descriptor instead.
+func (*InvocationAnswer) Descriptor() ([]byte, []int) {
+	return file_gavel_v1_answers_proto_rawDescGZIP(), []int{4}
+}
+
+func (x *InvocationAnswer) GetStep() *Step {
+	if x != nil {
+		return x.Step
+	}
+	return nil
+}
+
+func (x *InvocationAnswer) GetPlain() bool {
+	if x != nil {
+		return x.Plain
+	}
+	return false
+}
+
+func (x *InvocationAnswer) GetTarget() string {
+	if x != nil {
+		return x.Target
+	}
+	return ""
+}
+
+func (x *InvocationAnswer) GetManifest() []byte {
+	if x != nil {
+		return x.Manifest
+	}
+	return nil
+}
+
+func (x *InvocationAnswer) GetAction() []byte {
+	if x != nil {
+		return x.Action
+	}
+	return nil
+}
+
+func (x *InvocationAnswer) GetActionBytes() uint64 {
+	if x != nil {
+		return x.ActionBytes
+	}
+	return 0
+}
+
+func (x *InvocationAnswer) GetPool() string {
+	if x != nil {
+		return x.Pool
+	}
+	return ""
+}
+
+func (x *InvocationAnswer) GetJudged() bool {
+	if x != nil {
+		return x.Judged
+	}
+	return false
+}
+
+func (x *InvocationAnswer) GetHeld() bool {
+	if x != nil {
+		return x.Held
+	}
+	return false
+}
+
+func (x *InvocationAnswer) GetWorker() []byte {
+	if x != nil {
+		return x.Worker
+	}
+	return nil
+}
+
+func (x *InvocationAnswer) GetWorkerName() string {
+	if x != nil {
+		return x.WorkerName
+	}
+	return ""
+}
+
+func (x *InvocationAnswer) GetSignature() []byte {
+	if x != nil {
+		return x.Signature
+	}
+	return nil
+}
+
 type RecordRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Build         []byte                 `protobuf:"bytes,1,opt,name=build,proto3" json:"build,omitempty"`
@@ -33,7 +426,7 @@ type RecordRequest struct {
 
 func (x *RecordRequest) Reset() {
 	*x = RecordRequest{}
-	mi := &file_gavel_v1_answers_proto_msgTypes[0]
+	mi := &file_gavel_v1_answers_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -45,7 +438,7 @@ func (x *RecordRequest) String() string {
 func (*RecordRequest) ProtoMessage() {}
 
 func (x *RecordRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_answers_proto_msgTypes[0]
+	mi := &file_gavel_v1_answers_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -58,7 +451,7 @@ func (x *RecordRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RecordRequest.ProtoReflect.Descriptor instead.
 func (*RecordRequest) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_answers_proto_rawDescGZIP(), []int{0}
+	return file_gavel_v1_answers_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *RecordRequest) GetBuild() []byte {
@@ -83,7 +476,7 @@ type RecordResponse struct {
 
 func (x *RecordResponse) Reset() {
 	*x = RecordResponse{}
-	mi := &file_gavel_v1_answers_proto_msgTypes[1]
+	mi := &file_gavel_v1_answers_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -95,7 +488,7 @@ func (x *RecordResponse) String() string {
 func (*RecordResponse) ProtoMessage() {}
 
 func (x *RecordResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_answers_proto_msgTypes[1]
+	mi := &file_gavel_v1_answers_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -108,7 +501,7 @@ func (x *RecordResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RecordResponse.ProtoReflect.Descriptor instead.
 func (*RecordResponse) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_answers_proto_rawDescGZIP(), []int{1}
+	return file_gavel_v1_answers_proto_rawDescGZIP(), []int{6}
 }
 
 type GivenRequest struct {
@@ -123,7 +516,7 @@ type GivenRequest struct {
 
 func (x *GivenRequest) Reset() {
 	*x = GivenRequest{}
-	mi := &file_gavel_v1_answers_proto_msgTypes[2]
+	mi := &file_gavel_v1_answers_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -135,7 +528,7 @@ func (x *GivenRequest) String() string {
 func (*GivenRequest) ProtoMessage() {}
 
 func (x *GivenRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_answers_proto_msgTypes[2]
+	mi := &file_gavel_v1_answers_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -148,7 +541,7 @@ func (x *GivenRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GivenRequest.ProtoReflect.Descriptor instead.
 func (*GivenRequest) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_answers_proto_rawDescGZIP(), []int{2}
+	return file_gavel_v1_answers_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *GivenRequest) GetWindowMillis() int64 {
@@ -188,7 +581,7 @@ type GivenBuilds struct {
 
 func (x *GivenBuilds) Reset() {
 	*x = GivenBuilds{}
-	mi := &file_gavel_v1_answers_proto_msgTypes[3]
+	mi := &file_gavel_v1_answers_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -200,7 +593,7 @@ func (x *GivenBuilds) String() string {
 func (*GivenBuilds) ProtoMessage() {}
 
 func (x *GivenBuilds) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_answers_proto_msgTypes[3]
+	mi := &file_gavel_v1_answers_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -213,7 +606,7 @@ func (x *GivenBuilds) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GivenBuilds.ProtoReflect.Descriptor instead.
 func (*GivenBuilds) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_answers_proto_rawDescGZIP(), []int{3}
+	return file_gavel_v1_answers_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *GivenBuilds) GetBuilds() []*GivenBuild {
@@ -285,7 +678,7 @@ type GivenBuild struct {
 
 func (x *GivenBuild) Reset() {
 	*x = GivenBuild{}
-	mi := &file_gavel_v1_answers_proto_msgTypes[4]
+	mi := &file_gavel_v1_answers_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -297,7 +690,7 @@ func (x *GivenBuild) String() string {
 func (*GivenBuild) ProtoMessage() {}
 
 func (x *GivenBuild) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_answers_proto_msgTypes[4]
+	mi := &file_gavel_v1_answers_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -310,7 +703,7 @@ func (x *GivenBuild) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GivenBuild.ProtoReflect.Descriptor instead.
 func (*GivenBuild) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_answers_proto_rawDescGZIP(), []int{4}
+	return file_gavel_v1_answers_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *GivenBuild) GetId() []byte {
@@ -369,7 +762,7 @@ type UploadedResult struct {
 
 func (x *UploadedResult) Reset() {
 	*x = UploadedResult{}
-	mi := &file_gavel_v1_answers_proto_msgTypes[5]
+	mi := &file_gavel_v1_answers_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -381,7 +774,7 @@ func (x *UploadedResult) String() string {
 func (*UploadedResult) ProtoMessage() {}
 
 func (x *UploadedResult) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_answers_proto_msgTypes[5]
+	mi := &file_gavel_v1_answers_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -394,7 +787,7 @@ func (x *UploadedResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UploadedResult.ProtoReflect.Descriptor instead.
 func (*UploadedResult) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_answers_proto_rawDescGZIP(), []int{5}
+	return file_gavel_v1_answers_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *UploadedResult) GetId() []byte {
@@ -492,7 +885,7 @@ type UploadedFile struct {
 
 func (x *UploadedFile) Reset() {
 	*x = UploadedFile{}
-	mi := &file_gavel_v1_answers_proto_msgTypes[6]
+	mi := &file_gavel_v1_answers_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -504,7 +897,7 @@ func (x *UploadedFile) String() string {
 func (*UploadedFile) ProtoMessage() {}
 
 func (x *UploadedFile) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_answers_proto_msgTypes[6]
+	mi := &file_gavel_v1_answers_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -517,7 +910,7 @@ func (x *UploadedFile) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UploadedFile.ProtoReflect.Descriptor instead.
 func (*UploadedFile) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_answers_proto_rawDescGZIP(), []int{6}
+	return file_gavel_v1_answers_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *UploadedFile) GetPath() string {
@@ -542,7 +935,7 @@ type TeamsRequest struct {
 
 func (x *TeamsRequest) Reset() {
 	*x = TeamsRequest{}
-	mi := &file_gavel_v1_answers_proto_msgTypes[7]
+	mi := &file_gavel_v1_answers_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -554,7 +947,7 @@ func (x *TeamsRequest) String() string {
 func (*TeamsRequest) ProtoMessage() {}
 
 func (x *TeamsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_answers_proto_msgTypes[7]
+	mi := &file_gavel_v1_answers_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -567,7 +960,7 @@ func (x *TeamsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TeamsRequest.ProtoReflect.Descriptor instead.
 func (*TeamsRequest) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_answers_proto_rawDescGZIP(), []int{7}
+	return file_gavel_v1_answers_proto_rawDescGZIP(), []int{12}
 }
 
 type TeamsResponse struct {
@@ -579,7 +972,7 @@ type TeamsResponse struct {
 
 func (x *TeamsResponse) Reset() {
 	*x = TeamsResponse{}
-	mi := &file_gavel_v1_answers_proto_msgTypes[8]
+	mi := &file_gavel_v1_answers_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -591,7 +984,7 @@ func (x *TeamsResponse) String() string {
 func (*TeamsResponse) ProtoMessage() {}
 
 func (x *TeamsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_answers_proto_msgTypes[8]
+	mi := &file_gavel_v1_answers_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -604,7 +997,7 @@ func (x *TeamsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TeamsResponse.ProtoReflect.Descriptor instead.
 func (*TeamsResponse) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_answers_proto_rawDescGZIP(), []int{8}
+	return file_gavel_v1_answers_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *TeamsResponse) GetTeams() []*Team {
@@ -628,7 +1021,7 @@ type Team struct {
 
 func (x *Team) Reset() {
 	*x = Team{}
-	mi := &file_gavel_v1_answers_proto_msgTypes[9]
+	mi := &file_gavel_v1_answers_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -640,7 +1033,7 @@ func (x *Team) String() string {
 func (*Team) ProtoMessage() {}
 
 func (x *Team) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_answers_proto_msgTypes[9]
+	mi := &file_gavel_v1_answers_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -653,7 +1046,7 @@ func (x *Team) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Team.ProtoReflect.Descriptor instead.
 func (*Team) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_answers_proto_rawDescGZIP(), []int{9}
+	return file_gavel_v1_answers_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *Team) GetName() string {
@@ -695,7 +1088,45 @@ var File_gavel_v1_answers_proto protoreflect.FileDescriptor
 
 const file_gavel_v1_answers_proto_rawDesc = "" +
 	"\n" +
-	"\x16gavel/v1/answers.proto\x12\bgavel.v1\x1a\x14gavel/v1/gavel.proto\x1a\x16gavel/v1/lineage.proto\";\n" +
+	"\x16gavel/v1/answers.proto\x12\bgavel.v1\x1a\x14gavel/v1/gavel.proto\x1a\x16gavel/v1/lineage.proto\"g\n" +
+	"\x11NoteAnswerRequest\x12\x1e\n" +
+	"\n" +
+	"invocation\x18\x01 \x01(\tR\n" +
+	"invocation\x122\n" +
+	"\x06answer\x18\x02 \x01(\v2\x1a.gavel.v1.InvocationAnswerR\x06answer\"M\n" +
+	"\x11InvocationRequest\x12\x1e\n" +
+	"\n" +
+	"invocation\x18\x01 \x01(\tR\n" +
+	"invocation\x12\x18\n" +
+	"\aaccount\x18\x02 \x01(\fR\aaccount\"I\n" +
+	"\x11InvocationRecords\x124\n" +
+	"\arecords\x18\x01 \x03(\v2\x1a.gavel.v1.InvocationRecordR\arecords\"\xaa\x02\n" +
+	"\x10InvocationRecord\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\fR\x03key\x124\n" +
+	"\aanswers\x18\x02 \x03(\v2\x1a.gavel.v1.InvocationAnswerR\aanswers\x122\n" +
+	"\auploads\x18\x03 \x03(\v2\x18.gavel.v1.UploadedResultR\auploads\x12\x12\n" +
+	"\x04torn\x18\x04 \x01(\bR\x04torn\x12\x1a\n" +
+	"\bunshared\x18\x05 \x01(\bR\bunshared\x12\x1d\n" +
+	"\n" +
+	"age_millis\x18\x06 \x01(\x03R\tageMillis\x12#\n" +
+	"\rcovers_millis\x18\a \x01(\x03R\fcoversMillis\x12\x12\n" +
+	"\x04open\x18\b \x03(\fR\x04open\x12\x12\n" +
+	"\x04some\x18\t \x01(\bR\x04some\"\xd2\x02\n" +
+	"\x10InvocationAnswer\x12\"\n" +
+	"\x04step\x18\x01 \x01(\v2\x0e.gavel.v1.StepR\x04step\x12\x14\n" +
+	"\x05plain\x18\x02 \x01(\bR\x05plain\x12\x16\n" +
+	"\x06target\x18\x03 \x01(\tR\x06target\x12\x1a\n" +
+	"\bmanifest\x18\x04 \x01(\fR\bmanifest\x12\x16\n" +
+	"\x06action\x18\x05 \x01(\fR\x06action\x12!\n" +
+	"\faction_bytes\x18\x06 \x01(\x04R\vactionBytes\x12\x12\n" +
+	"\x04pool\x18\a \x01(\tR\x04pool\x12\x16\n" +
+	"\x06judged\x18\b \x01(\bR\x06judged\x12\x12\n" +
+	"\x04held\x18\t \x01(\bR\x04held\x12\x16\n" +
+	"\x06worker\x18\n" +
+	" \x01(\fR\x06worker\x12\x1f\n" +
+	"\vworker_name\x18\v \x01(\tR\n" +
+	"workerName\x12\x1c\n" +
+	"\tsignature\x18\f \x01(\fR\tsignature\";\n" +
 	"\rRecordRequest\x12\x14\n" +
 	"\x05build\x18\x01 \x01(\fR\x05build\x12\x14\n" +
 	"\x05early\x18\x02 \x01(\bR\x05early\"\x10\n" +
@@ -745,12 +1176,17 @@ const file_gavel_v1_answers_proto_rawDesc = "" +
 	"\baccounts\x18\x02 \x03(\tR\baccounts\x12\x14\n" +
 	"\x05rules\x18\x03 \x03(\tR\x05rules\x12\x1a\n" +
 	"\boperator\x18\x04 \x01(\bR\boperator\x12\x18\n" +
-	"\auploads\x18\x05 \x01(\bR\auploads2\xf8\x01\n" +
+	"\auploads\x18\x05 \x01(\bR\auploads2\x8c\x04\n" +
 	"\aAnswers\x128\n" +
 	"\x05Given\x12\x16.gavel.v1.GivenRequest\x1a\x15.gavel.v1.GivenBuilds0\x01\x12<\n" +
 	"\tGivenHere\x12\x16.gavel.v1.GivenRequest\x1a\x15.gavel.v1.GivenBuilds0\x01\x12;\n" +
 	"\x06Record\x12\x17.gavel.v1.RecordRequest\x1a\x18.gavel.v1.RecordResponse\x128\n" +
-	"\x05Teams\x12\x16.gavel.v1.TeamsRequest\x1a\x17.gavel.v1.TeamsResponseB\x1cZ\x1agavel/api/gavel/v1;gavelv1b\x06proto3"
+	"\x05Teams\x12\x16.gavel.v1.TeamsRequest\x1a\x17.gavel.v1.TeamsResponse\x12=\n" +
+	"\x04Note\x12\x1b.gavel.v1.NoteAnswerRequest\x1a\x18.gavel.v1.RecordResponse\x12=\n" +
+	"\x04Copy\x12\x1b.gavel.v1.InvocationRecords\x1a\x18.gavel.v1.RecordResponse\x12G\n" +
+	"\n" +
+	"Invocation\x12\x1b.gavel.v1.InvocationRequest\x1a\x1a.gavel.v1.InvocationRecord0\x01\x12K\n" +
+	"\x0eInvocationHere\x12\x1b.gavel.v1.InvocationRequest\x1a\x1a.gavel.v1.InvocationRecord0\x01B\x1cZ\x1agavel/api/gavel/v1;gavelv1b\x06proto3"
 
 var (
 	file_gavel_v1_answers_proto_rawDescOnce sync.Once
@@ -764,41 +1200,59 @@ func file_gavel_v1_answers_proto_rawDescGZIP() []byte {
 	return file_gavel_v1_answers_proto_rawDescData
 }
 
-var file_gavel_v1_answers_proto_msgTypes = make([]protoimpl.MessageInfo, 10)
+var file_gavel_v1_answers_proto_msgTypes = make([]protoimpl.MessageInfo, 15)
 var file_gavel_v1_answers_proto_goTypes = []any{
-	(*RecordRequest)(nil),  // 0: gavel.v1.RecordRequest
-	(*RecordResponse)(nil), // 1: gavel.v1.RecordResponse
-	(*GivenRequest)(nil),   // 2: gavel.v1.GivenRequest
-	(*GivenBuilds)(nil),    // 3: gavel.v1.GivenBuilds
-	(*GivenBuild)(nil),     // 4: gavel.v1.GivenBuild
-	(*UploadedResult)(nil), // 5: gavel.v1.UploadedResult
-	(*UploadedFile)(nil),   // 6: gavel.v1.UploadedFile
-	(*TeamsRequest)(nil),   // 7: gavel.v1.TeamsRequest
-	(*TeamsResponse)(nil),  // 8: gavel.v1.TeamsResponse
-	(*Team)(nil),           // 9: gavel.v1.Team
-	(*Step)(nil),           // 10: gavel.v1.Step
-	(*Build)(nil),          // 11: gavel.v1.Build
+	(*NoteAnswerRequest)(nil), // 0: gavel.v1.NoteAnswerRequest
+	(*InvocationRequest)(nil), // 1: gavel.v1.InvocationRequest
+	(*InvocationRecords)(nil), // 2: gavel.v1.InvocationRecords
+	(*InvocationRecord)(nil),  // 3: gavel.v1.InvocationRecord
+	(*InvocationAnswer)(nil),  // 4: gavel.v1.InvocationAnswer
+	(*RecordRequest)(nil),     // 5: gavel.v1.RecordRequest
+	(*RecordResponse)(nil),    // 6: gavel.v1.RecordResponse
+	(*GivenRequest)(nil),      // 7: gavel.v1.GivenRequest
+	(*GivenBuilds)(nil),       // 8: gavel.v1.GivenBuilds
+	(*GivenBuild)(nil),        // 9: gavel.v1.GivenBuild
+	(*UploadedResult)(nil),    // 10: gavel.v1.UploadedResult
+	(*UploadedFile)(nil),      // 11: gavel.v1.UploadedFile
+	(*TeamsRequest)(nil),      // 12: gavel.v1.TeamsRequest
+	(*TeamsResponse)(nil),     // 13: gavel.v1.TeamsResponse
+	(*Team)(nil),              // 14: gavel.v1.Team
+	(*Step)(nil),              // 15: gavel.v1.Step
+	(*Build)(nil),             // 16: gavel.v1.Build
 }
 var file_gavel_v1_answers_proto_depIdxs = []int32{
-	4,  // 0: gavel.v1.GivenBuilds.builds:type_name -> gavel.v1.GivenBuild
-	5,  // 1: gavel.v1.GivenBuilds.uploads:type_name -> gavel.v1.UploadedResult
-	10, // 2: gavel.v1.GivenBuilds.hits:type_name -> gavel.v1.Step
-	11, // 3: gavel.v1.GivenBuild.build:type_name -> gavel.v1.Build
-	6,  // 4: gavel.v1.UploadedResult.wrong:type_name -> gavel.v1.UploadedFile
-	9,  // 5: gavel.v1.TeamsResponse.teams:type_name -> gavel.v1.Team
-	2,  // 6: gavel.v1.Answers.Given:input_type -> gavel.v1.GivenRequest
-	2,  // 7: gavel.v1.Answers.GivenHere:input_type -> gavel.v1.GivenRequest
-	0,  // 8: gavel.v1.Answers.Record:input_type -> gavel.v1.RecordRequest
-	7,  // 9: gavel.v1.Answers.Teams:input_type -> gavel.v1.TeamsRequest
-	3,  // 10: gavel.v1.Answers.Given:output_type -> gavel.v1.GivenBuilds
-	3,  // 11: gavel.v1.Answers.GivenHere:output_type -> gavel.v1.GivenBuilds
-	1,  // 12: gavel.v1.Answers.Record:output_type -> gavel.v1.RecordResponse
-	8,  // 13: gavel.v1.Answers.Teams:output_type -> gavel.v1.TeamsResponse
-	10, // [10:14] is the sub-list for method output_type
-	6,  // [6:10] is the sub-list for method input_type
-	6,  // [6:6] is the sub-list for extension type_name
-	6,  // [6:6] is the sub-list for extension extendee
-	0,  // [0:6] is the sub-list for field type_name
+	4,  // 0: gavel.v1.NoteAnswerRequest.answer:type_name -> gavel.v1.InvocationAnswer
+	3,  // 1: gavel.v1.InvocationRecords.records:type_name -> gavel.v1.InvocationRecord
+	4,  // 2: gavel.v1.InvocationRecord.answers:type_name -> gavel.v1.InvocationAnswer
+	10, // 3: gavel.v1.InvocationRecord.uploads:type_name -> gavel.v1.UploadedResult
+	15, // 4: gavel.v1.InvocationAnswer.step:type_name -> gavel.v1.Step
+	9,  // 5: gavel.v1.GivenBuilds.builds:type_name -> gavel.v1.GivenBuild
+	10, // 6: gavel.v1.GivenBuilds.uploads:type_name -> gavel.v1.UploadedResult
+	15, // 7: gavel.v1.GivenBuilds.hits:type_name -> gavel.v1.Step
+	16, // 8: gavel.v1.GivenBuild.build:type_name -> gavel.v1.Build
+	11, // 9: gavel.v1.UploadedResult.wrong:type_name -> gavel.v1.UploadedFile
+	14, // 10: gavel.v1.TeamsResponse.teams:type_name -> gavel.v1.Team
+	7,  // 11: gavel.v1.Answers.Given:input_type -> gavel.v1.GivenRequest
+	7,  // 12: gavel.v1.Answers.GivenHere:input_type -> gavel.v1.GivenRequest
+	5,  // 13: gavel.v1.Answers.Record:input_type -> gavel.v1.RecordRequest
+	12, // 14: gavel.v1.Answers.Teams:input_type -> gavel.v1.TeamsRequest
+	0,  // 15: gavel.v1.Answers.Note:input_type -> gavel.v1.NoteAnswerRequest
+	2,  // 16: gavel.v1.Answers.Copy:input_type -> gavel.v1.InvocationRecords
+	1,  // 17: gavel.v1.Answers.Invocation:input_type -> gavel.v1.InvocationRequest
+	1,  // 18: gavel.v1.Answers.InvocationHere:input_type -> gavel.v1.InvocationRequest
+	8,  // 19: gavel.v1.Answers.Given:output_type -> gavel.v1.GivenBuilds
+	8,  // 20: gavel.v1.Answers.GivenHere:output_type -> gavel.v1.GivenBuilds
+	6,  // 21: gavel.v1.Answers.Record:output_type -> gavel.v1.RecordResponse
+	13, // 22: gavel.v1.Answers.Teams:output_type -> gavel.v1.TeamsResponse
+	6,  // 23: gavel.v1.Answers.Note:output_type -> gavel.v1.RecordResponse
+	6,  // 24: gavel.v1.Answers.Copy:output_type -> gavel.v1.RecordResponse
+	3,  // 25: gavel.v1.Answers.Invocation:output_type -> gavel.v1.InvocationRecord
+	3,  // 26: gavel.v1.Answers.InvocationHere:output_type -> gavel.v1.InvocationRecord
+	19, // [19:27] is the sub-list for method output_type
+	11, // [11:19] is the sub-list for method input_type
+	11, // [11:11] is the sub-list for extension type_name
+	11, // [11:11] is the sub-list for extension extendee
+	0,  // [0:11] is the sub-list for field type_name
 }
 
 func init() { file_gavel_v1_answers_proto_init() }
@@ -814,7 +1268,7 @@ func file_gavel_v1_answers_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_gavel_v1_answers_proto_rawDesc), len(file_gavel_v1_answers_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   10,
+			NumMessages:   15,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

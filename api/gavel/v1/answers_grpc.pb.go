@@ -21,10 +21,14 @@ import (
 const _ = grpc.SupportPackageIsVersion9
 
 const (
-	Answers_Given_FullMethodName     = "/gavel.v1.Answers/Given"
-	Answers_GivenHere_FullMethodName = "/gavel.v1.Answers/GivenHere"
-	Answers_Record_FullMethodName    = "/gavel.v1.Answers/Record"
-	Answers_Teams_FullMethodName     = "/gavel.v1.Answers/Teams"
+	Answers_Given_FullMethodName          = "/gavel.v1.Answers/Given"
+	Answers_GivenHere_FullMethodName      = "/gavel.v1.Answers/GivenHere"
+	Answers_Record_FullMethodName         = "/gavel.v1.Answers/Record"
+	Answers_Teams_FullMethodName          = "/gavel.v1.Answers/Teams"
+	Answers_Note_FullMethodName           = "/gavel.v1.Answers/Note"
+	Answers_Copy_FullMethodName           = "/gavel.v1.Answers/Copy"
+	Answers_Invocation_FullMethodName     = "/gavel.v1.Answers/Invocation"
+	Answers_InvocationHere_FullMethodName = "/gavel.v1.Answers/InvocationHere"
 )
 
 // AnswersClient is the client API for Answers service.
@@ -43,6 +47,16 @@ type AnswersClient interface {
 	Record(ctx context.Context, in *RecordRequest, opts ...grpc.CallOption) (*RecordResponse, error)
 	// Teams lists the caller's team, and for the admin all teams.
 	Teams(ctx context.Context, in *TeamsRequest, opts ...grpc.CallOption) (*TeamsResponse, error)
+	// Note adds an answer to the record of one of the caller's invocations. A majority of the coordinators has it when
+	// the call returns. Only a plain answer is taken without a majority.
+	Note(ctx context.Context, in *NoteAnswerRequest, opts ...grpc.CallOption) (*RecordResponse, error)
+	// Copy takes parts of records from another coordinator. Only for coordinators.
+	Copy(ctx context.Context, in *InvocationRecords, opts ...grpc.CallOption) (*RecordResponse, error)
+	// Invocation returns the record of one of the caller's invocations. It may list an answer several times. It fails
+	// unless a majority of the coordinators has kept its record whole.
+	Invocation(ctx context.Context, in *InvocationRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[InvocationRecord], error)
+	// InvocationHere returns one coordinator's record. Only for coordinators.
+	InvocationHere(ctx context.Context, in *InvocationRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[InvocationRecord], error)
 }
 
 type answersClient struct {
@@ -111,6 +125,64 @@ func (c *answersClient) Teams(ctx context.Context, in *TeamsRequest, opts ...grp
 	return out, nil
 }
 
+func (c *answersClient) Note(ctx context.Context, in *NoteAnswerRequest, opts ...grpc.CallOption) (*RecordResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(RecordResponse)
+	err := c.cc.Invoke(ctx, Answers_Note_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *answersClient) Copy(ctx context.Context, in *InvocationRecords, opts ...grpc.CallOption) (*RecordResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(RecordResponse)
+	err := c.cc.Invoke(ctx, Answers_Copy_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *answersClient) Invocation(ctx context.Context, in *InvocationRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[InvocationRecord], error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	stream, err := c.cc.NewStream(ctx, &Answers_ServiceDesc.Streams[2], Answers_Invocation_FullMethodName, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	x := &grpc.GenericClientStream[InvocationRequest, InvocationRecord]{ClientStream: stream}
+	if err := x.ClientStream.SendMsg(in); err != nil {
+		return nil, err
+	}
+	if err := x.ClientStream.CloseSend(); err != nil {
+		return nil, err
+	}
+	return x, nil
+}
+
+// This type alias is provided for backwards compatibility with existing code that references the prior non-generic stream type by name.
+type Answers_InvocationClient = grpc.ServerStreamingClient[InvocationRecord]
+
+func (c *answersClient) InvocationHere(ctx context.Context, in *InvocationRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[InvocationRecord], error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	stream, err := c.cc.NewStream(ctx, &Answers_ServiceDesc.Streams[3], Answers_InvocationHere_FullMethodName, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	x := &grpc.GenericClientStream[InvocationRequest, InvocationRecord]{ClientStream: stream}
+	if err := x.ClientStream.SendMsg(in); err != nil {
+		return nil, err
+	}
+	if err := x.ClientStream.CloseSend(); err != nil {
+		return nil, err
+	}
+	return x, nil
+}
+
+// This type alias is provided for backwards compatibility with existing code that references the prior non-generic stream type by name.
+type Answers_InvocationHereClient = grpc.ServerStreamingClient[InvocationRecord]
+
 // AnswersServer is the server API for Answers service.
 // All implementations must embed UnimplementedAnswersServer
 // for forward compatibility.
@@ -127,6 +199,16 @@ type AnswersServer interface {
 	Record(context.Context, *RecordRequest) (*RecordResponse, error)
 	// Teams lists the caller's team, and for the admin all teams.
 	Teams(context.Context, *TeamsRequest) (*TeamsResponse, error)
+	// Note adds an answer to the record of one of the caller's invocations. A majority of the coordinators has it when
+	// the call returns. Only a plain answer is taken without a majority.
+	Note(context.Context, *NoteAnswerRequest) (*RecordResponse, error)
+	// Copy takes parts of records from another coordinator. Only for coordinators.
+	Copy(context.Context, *InvocationRecords) (*RecordResponse, error)
+	// Invocation returns the record of one of the caller's invocations. It may list an answer several times. It fails
+	// unless a majority of the coordinators has kept its record whole.
+	Invocation(*InvocationRequest, grpc.ServerStreamingServer[InvocationRecord]) error
+	// InvocationHere returns one coordinator's record. Only for coordinators.
+	InvocationHere(*InvocationRequest, grpc.ServerStreamingServer[InvocationRecord]) error
 	mustEmbedUnimplementedAnswersServer()
 }
 
@@ -148,6 +230,18 @@ func (UnimplementedAnswersServer) Record(context.Context, *RecordRequest) (*Reco
 }
 func (UnimplementedAnswersServer) Teams(context.Context, *TeamsRequest) (*TeamsResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method Teams not implemented")
+}
+func (UnimplementedAnswersServer) Note(context.Context, *NoteAnswerRequest) (*RecordResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method Note not implemented")
+}
+func (UnimplementedAnswersServer) Copy(context.Context, *InvocationRecords) (*RecordResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method Copy not implemented")
+}
+func (UnimplementedAnswersServer) Invocation(*InvocationRequest, grpc.ServerStreamingServer[InvocationRecord]) error {
+	return status.Error(codes.Unimplemented, "method Invocation not implemented")
+}
+func (UnimplementedAnswersServer) InvocationHere(*InvocationRequest, grpc.ServerStreamingServer[InvocationRecord]) error {
+	return status.Error(codes.Unimplemented, "method InvocationHere not implemented")
 }
 func (UnimplementedAnswersServer) mustEmbedUnimplementedAnswersServer() {}
 func (UnimplementedAnswersServer) testEmbeddedByValue()                 {}
@@ -228,6 +322,64 @@ func _Answers_Teams_Handler(srv interface{}, ctx context.Context, dec func(inter
 	return interceptor(ctx, in, info, handler)
 }
 
+func _Answers_Note_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(NoteAnswerRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(AnswersServer).Note(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: Answers_Note_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(AnswersServer).Note(ctx, req.(*NoteAnswerRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _Answers_Copy_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(InvocationRecords)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(AnswersServer).Copy(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: Answers_Copy_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(AnswersServer).Copy(ctx, req.(*InvocationRecords))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _Answers_Invocation_Handler(srv interface{}, stream grpc.ServerStream) error {
+	m := new(InvocationRequest)
+	if err := stream.RecvMsg(m); err != nil {
+		return err
+	}
+	return srv.(AnswersServer).Invocation(m, &grpc.GenericServerStream[InvocationRequest, InvocationRecord]{ServerStream: stream})
+}
+
+// This type alias is provided for backwards compatibility with existing code that references the prior non-generic stream type by name.
+type Answers_InvocationServer = grpc.ServerStreamingServer[InvocationRecord]
+
+func _Answers_InvocationHere_Handler(srv interface{}, stream grpc.ServerStream) error {
+	m := new(InvocationRequest)
+	if err := stream.RecvMsg(m); err != nil {
+		return err
+	}
+	return srv.(AnswersServer).InvocationHere(m, &grpc.GenericServerStream[InvocationRequest, InvocationRecord]{ServerStream: stream})
+}
+
+// This type alias is provided for backwards compatibility with existing code that references the prior non-generic stream type by name.
+type Answers_InvocationHereServer = grpc.ServerStreamingServer[InvocationRecord]
+
 // Answers_ServiceDesc is the grpc.ServiceDesc for Answers service.
 // It's only intended for direct use with grpc.RegisterService,
 // and not to be introspected or modified (even as a copy)
@@ -243,6 +395,14 @@ var Answers_ServiceDesc = grpc.ServiceDesc{
 			MethodName: "Teams",
 			Handler:    _Answers_Teams_Handler,
 		},
+		{
+			MethodName: "Note",
+			Handler:    _Answers_Note_Handler,
+		},
+		{
+			MethodName: "Copy",
+			Handler:    _Answers_Copy_Handler,
+		},
 	},
 	Streams: []grpc.StreamDesc{
 		{
@@ -253,6 +413,16 @@ var Answers_ServiceDesc = grpc.ServiceDesc{
 		{
 			StreamName:    "GivenHere",
 			Handler:       _Answers_GivenHere_Handler,
+			ServerStreams: true,
+		},
+		{
+			StreamName:    "Invocation",
+			Handler:       _Answers_Invocation_Handler,
+			ServerStreams: true,
+		},
+		{
+			StreamName:    "InvocationHere",
+			Handler:       _Answers_InvocationHere_Handler,
 			ServerStreams: true,
 		},
 	},

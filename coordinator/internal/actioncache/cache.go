@@ -73,7 +73,7 @@ type Config struct {
 	// MayUpload returns nil if a caller may store blobs, and so results. With nil every account may.
 	MayUpload func(ctx context.Context, caller build.ID) error
 	// Note records that an account has used an upload, or must hear that it was withdrawn. With nil no upload is taken.
-	Note func(account build.ID, u *gavelv1.UploadedResult) error
+	Note func(ctx context.Context, account build.ID, u *gavelv1.UploadedResult) error
 	Log  *slog.Logger
 }
 

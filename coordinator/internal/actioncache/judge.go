@@ -87,7 +87,7 @@ func (s uploads) unjudged(ctx context.Context, who reader, n name, instance stri
 // judgeBy confirms or withdraws uploads.
 func (s uploads) judgeBy(ctx context.Context, who reader, q Query, n name, o *outcome, open []waiting) error {
 	id, row, err := pipeline.BuildOf(o.result.ExecutionMetadata.GetWorker())
-	if err != nil || s.config.Release(ctx, who.account, id, row, assurance.Order{Confirmations: 1}) != nil {
+	if err != nil || s.config.Release(assured.WithMetadata(ctx, nil), who.account, id, row, assurance.Order{Confirmations: 1}) != nil {
 		return err // only a verified result says anything about another
 	}
 	outputs, test := &repb.ActionResult{ExitCode: o.result.ExitCode}, o.test || hasReport(o.result)
@@ -121,7 +121,7 @@ func (s uploads) judgeBy(ctx context.Context, who reader, q Query, n name, o *ou
 			return err
 		}
 		if j.Differs != "" {
-			if err := s.announce(who, q, &u.upload, o, j); err != nil {
+			if err := s.announce(ctx, who, q, &u.upload, o, j); err != nil {
 				return err
 			}
 			if err := s.unlist(ctx, n, q.Instance, &u.upload); err != nil {
@@ -214,7 +214,7 @@ func (s uploads) wrongFiles(ctx context.Context, n name, u *upload, farm *listin
 
 // announce tells the log, the uploader and those who asked for the build that an upload is withdrawn. Those who have
 // used it find the judgement by its id.
-func (s uploads) announce(who reader, q Query, u *upload, o *outcome, j *gavelv1.UploadedResult) error {
+func (s uploads) announce(ctx context.Context, who reader, q Query, u *upload, o *outcome, j *gavelv1.UploadedResult) error {
 	s.config.Log.Warn("an uploaded result is withdrawn, because a verified build contradicts it", "action", j.Action, "instance", j.Instance,
 		"uploader", j.UploaderName, "outputs", j.Outputs, "build", fmt.Sprintf("%x", j.Build), "why", j.Differs)
 	hear := []build.ID{u.Account}
@@ -226,7 +226,7 @@ func (s uploads) announce(who reader, q Query, u *upload, o *outcome, j *gavelv1
 	}
 	var err error
 	for _, account := range hear {
-		err = errors.Join(err, s.config.Note(account, j))
+		err = errors.Join(err, s.config.Note(ctx, account, j))
 	}
 	return err
 }

@@ -36,7 +36,7 @@ func newTeam(t *testing.T, verdict build.State, uploads bool) *team {
 	}}
 	c := &w.server.config
 	c.Blobs, c.Teammate = w, func(account build.ID, _ string) raftfsm.Teammate { return w.members[account] }
-	c.Note = func(account build.ID, u *gavelv1.UploadedResult) error {
+	c.Note = func(_ context.Context, account build.ID, u *gavelv1.UploadedResult) error {
 		w.heard[account] = append(w.heard[account], proto.CloneOf(u))
 		return nil
 	}

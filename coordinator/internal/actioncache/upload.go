@@ -19,6 +19,7 @@ import (
 	"gavel/cas/names"
 	"gavel/cas/scope"
 	"gavel/internal/assurance"
+	"gavel/internal/protocol/assured"
 	"gavel/internal/reapi/pipeline"
 	"gavel/internal/reapi/tokens"
 	"gavel/raftfsm/build"
@@ -65,7 +66,7 @@ func (s *Server) take(ctx context.Context, q Query, r *repb.ActionResult) (*repb
 		return nil, err
 	}
 	// The farm may have built the action before. A hit compares the uploads with its result.
-	_, _ = s.findIn(ctx, who, q, assurance.Order{Confirmations: 1}, results)
+	_, _ = s.findIn(assured.WithMetadata(ctx, nil), who, q, assurance.Order{Confirmations: 1}, results)
 	return r, nil
 }
 
@@ -224,7 +225,7 @@ func (s uploads) uploaded(ctx context.Context, who reader, q Query, n name) (*re
 		} else if err != nil {
 			continue
 		}
-		if err := s.config.Note(who.account, u.shown(n, q.Instance)); err != nil {
+		if err := s.config.Note(ctx, who.account, u.shown(n, q.Instance)); err != nil {
 			return nil, status.Error(codes.Unavailable, "the farm cannot write its record of answers; ask its operator")
 		}
 		for _, key := range lists {

@@ -161,7 +161,7 @@ func TestAWithdrawalIsStoredBeforeItIsTold(t *testing.T) {
 	w := newTeam(t, build.Agreed, true)
 	w.must(w.offer(mate, assured.Client, "", w.made("poison")))
 	note, tried := w.server.config.Note, false
-	w.server.config.Note = func(_ build.ID, u *gavelv1.UploadedResult) error {
+	w.server.config.Note = func(_ context.Context, _ build.ID, u *gavelv1.UploadedResult) error {
 		if j, err := w.server.readJudgement(keyOf(w.digest(w.action), (*build.ID)(u.Id))); j.GetDiffers() == "" {
 			t.Errorf("it is told, and stored is %v, %v", j, err)
 		}

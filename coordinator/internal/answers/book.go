@@ -1,6 +1,6 @@
 // Package answers knows which results an account was given, for gavel confirm. The account's own builds are
 // in the farm state and the log. Cache hits and answers before their verdict are in neither, so each coordinator
-// records its own in a book. The package judges no result, and fails whenever its list may lack one.
+// records its own in a book. The answers of each invocation are also copied to a majority. The package judges no result, and fails whenever its list may lack one.
 package answers
 
 import (
@@ -82,6 +82,8 @@ func hourOf(wallMillis int64) []byte {
 type Book struct {
 	Synced func() // unless nil, it is called after each flush that writes; set it before the first use
 
+	invocations invocations
+
 	db      *bbolt.DB
 	begun   time.Time  // see bucketBegun
 	writing sync.Mutex // held by flush, so that all who wait share the next write
@@ -118,7 +120,7 @@ func Open(path string, ranBefore bool) (*Book, error) {
 		if at := begun.Sequence(); at > 0 {
 			b.begun = time.UnixMilli(int64(at))
 		}
-		return errors.Join(err, b.read(tx))
+		return errors.Join(err, b.read(tx), b.invocations.open(tx, b.synced))
 	})
 	if err != nil {
 		return nil, errors.Join(fmt.Errorf("preparing the record of answers %s: %w", path, err), db.Close())
@@ -132,7 +134,13 @@ func (b *Book) Covers(window time.Duration) bool {
 }
 
 // Close writes what is pending and closes the file.
-func (b *Book) Close() error { return errors.Join(b.flush(), b.db.Close()) }
+func (b *Book) Close() error { return errors.Join(b.flush(), b.invocations.close(), b.db.Close()) }
+
+func (b *Book) synced() {
+	if b.Synced != nil {
+		b.Synced()
+	}
+}
 
 // Note records that an account is given a result of a build. The record is on the disk when Note returns, unless
 // other machines have confirmed the result. Such a record matters only if a challenge withdraws the result, so it is
@@ -196,10 +204,7 @@ func (b *Book) flush() error {
 	err := b.db.Update(func(tx *bbolt.Tx) error {
 		return errors.Join(put(tx.Bucket(bucketGiven), all), writeEntries(tx, entries), putUploads(tx.Bucket(bucketUploads), uploads), putRows(tx.Bucket(bucketRows), rows))
 	})
-	if b.Synced != nil {
-		b.Synced()
-	}
-	if err == nil {
+	if b.synced(); err == nil {
 		return nil
 	}
 	b.mu.Lock()
@@ -275,10 +280,13 @@ func (b *Book) scan(account build.ID, wallMillis int64, visit func(build.ID, rec
 	})
 }
 
-// CopyTo writes the book as it is now to a file.
+// CopyTo writes the book as it is now to a file, without the records of invocations.
 func (b *Book) CopyTo(path string) error {
 	if err := b.flush(); err != nil {
 		return err
 	}
-	return b.db.View(func(tx *bbolt.Tx) error { return tx.CopyFile(path, 0o600) })
+	if err := b.db.View(func(tx *bbolt.Tx) error { return tx.CopyFile(path, 0o600) }); err != nil {
+		return err
+	}
+	return dropInvocations(path)
 }

@@ -56,8 +56,17 @@ func (c *clock) reached(at time.Time) int64 {
 	return c.samples[i-1].farmMillis
 }
 
-// Run follows the farm's time until ctx ends.
+// Run follows the farm's time and deletes old records of invocations, until ctx ends.
 func (s *Server) Run(ctx context.Context) {
+	var forgetting sync.WaitGroup
+	defer forgetting.Wait()
+	forgetting.Go(func() {
+		for pause := time.Minute; retry.Pause(ctx, pause); pause = time.Hour {
+			if err := s.Book.invocations.forget(); err != nil {
+				s.Farm.Log.Warn("old records of invocations cannot be deleted", "error", err)
+			}
+		}
+	})
 	for {
 		changed := s.Farm.FSM.Changed()
 		s.Farm.FSM.Read(func(st *raftfsm.State) { s.clock.add(sample{time.Now(), st.Now()}) })

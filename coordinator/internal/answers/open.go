@@ -118,6 +118,18 @@ func (b *Book) Orphaned() (out []Order) {
 	return out
 }
 
+// openDirect returns the actions of an account's direct answers that this process is confirming.
+func (b *Book) openDirect(account build.ID) (actions [][]byte) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	for number, e := range b.open {
+		if e.account == account && e.direct() && !b.orphans[number] {
+			actions = append(actions, new(e.action.Sum())[:])
+		}
+	}
+	return actions
+}
+
 // Distrusts reports whether the farm has refuted a direct answer of a worker lately.
 func (b *Book) Distrusts(worker build.ID) bool {
 	b.mu.Lock()

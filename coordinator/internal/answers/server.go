@@ -5,6 +5,7 @@ import (
 	"errors"
 	"maps"
 	"slices"
+	"sync"
 	"time"
 
 	"google.golang.org/grpc"
@@ -42,7 +43,8 @@ type Server struct {
 	// Refuted reports whether a verified run has refuted a result for an account.
 	Refuted func(ctx context.Context, account build.ID, s lineage.Step) (bool, error)
 
-	clock clock
+	clock    clock
+	outboxes sync.Map // of *outbox, by the id of a coordinator
 }
 
 // Release returns nil if the action cache may give an account a result of a build under an order. It records
@@ -79,7 +81,13 @@ func (s *Server) Hit(ctx context.Context, account build.ID, b *build.Build, row 
 		s.Book.noteRow(account, Row{b.ID, row}, time.Now().UnixMilli())
 	}
 	s.Book.noteHit(account, Row{b.ID, row}, time.Now().UnixMilli())
-	return s.note(account, b.ID, how)
+	if err := s.note(account, b.ID, how); err != nil {
+		return err
+	}
+	m := assured.MetadataOf(ctx)
+	return s.NoteAnswer(ctx, account, m.GetToolInvocationId(), &gavelv1.InvocationAnswer{
+		Step: remote.StepMessage(lineage.Step{Build: b.ID, Row: row}), Plain: how == Cached && b.Verdict == build.Agreed, Target: m.GetTargetId(),
+	})
 }
 
 func confirmed(b *build.Build, row int) bool {

@@ -16,6 +16,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	gavelv1 "gavel/api/gavel/v1"
+	"gavel/internal/protocol/assured"
 	"gavel/raftfsm"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/escrow"
@@ -77,12 +78,15 @@ func (b *Book) UploadsSince(wallMillis int64, wanted func(account build.ID, u *g
 }
 
 // NoteUpload records that an account has used an upload, or must hear that it was withdrawn.
-func (s *Server) NoteUpload(account build.ID, u *gavelv1.UploadedResult) error {
-	err := s.Book.NoteUpload(account, u, time.Now().UnixMilli())
-	if err != nil {
+func (s *Server) NoteUpload(ctx context.Context, account build.ID, u *gavelv1.UploadedResult) error {
+	if err := s.Book.NoteUpload(account, u, time.Now().UnixMilli()); err != nil {
 		s.Farm.Log.Error("an upload cannot be recorded", "error", err)
+		return err
 	}
-	return err
+	if u.Differs != "" { // the call has withdrawn the upload, and does not get it
+		return nil
+	}
+	return s.share(ctx, account, assured.MetadataOf(ctx).GetToolInvocationId(), &gavelv1.InvocationRecord{Uploads: []*gavelv1.UploadedResult{u}}, false)
 }
 
 // uploadsHere returns an account's uploads in this coordinator's book. withdrawn asks for all that it may see withdrawn.

@@ -31,8 +31,10 @@ const unusedFor = time.Hour
 
 // Config is what New needs.
 type Config struct {
-	Farm    *service.Server
-	Book    *answers.Book
+	Farm *service.Server
+	Book *answers.Book
+	// Note is answers.Server.NoteAnswer. Only calls that name an invocation need it.
+	Note    func(ctx context.Context, account build.ID, invocation string, a *gavelv1.InvocationAnswer) error
 	Results actioncache.Config // New sets who calls, and under which order
 	Local   *Local             // nil if the programs of this machine have no account
 	Pages   string             // the address of the farm's web pages; may be empty

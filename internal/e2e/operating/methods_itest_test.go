@@ -67,6 +67,7 @@ var served = map[string]string{
 	"Invocations.Names": accounts, "Invocations.Note": accounts, "Invocations.Pass": "coordinator",
 	"Direct.Fallen": accounts, "Direct.FallenHere": "coordinator", "Direct.Serve": nobody, // but a worker of a private pool
 	"Answers.Given": accounts, "Answers.Record": accounts, "Answers.Teams": accounts, "Answers.GivenHere": "coordinator",
+	"Answers.Note": accounts, "Answers.Invocation": accounts, "Answers.Copy": "coordinator", "Answers.InvocationHere": "coordinator",
 	"Provenance": accounts,                                                              // about the steps that the caller may read
 	"Lineage":    anyKey, "Lineage.Recall": accounts, "Lineage.Answered": "coordinator", // what a stranger is told is in the public log
 	"Builds.Recent": accounts, "Builds.Watch": accounts,

@@ -6,13 +6,14 @@ import (
 
 	"google.golang.org/grpc"
 	"google.golang.org/protobuf/proto"
-
-	gavelv1 "gavel/api/gavel/v1"
 )
 
 // Merged reads a stream of the service Answers to its end. It returns nothing of a stream that breaks.
-func Merged(stream grpc.ServerStreamingClient[gavelv1.GivenBuilds]) (*gavelv1.GivenBuilds, error) {
-	all := &gavelv1.GivenBuilds{}
+func Merged[M any, P interface {
+	*M
+	proto.Message
+}](stream grpc.ServerStreamingClient[M]) (P, error) {
+	all := P(new(M))
 	for {
 		part, err := stream.Recv()
 		if errors.Is(err, io.EOF) {
@@ -21,6 +22,6 @@ func Merged(stream grpc.ServerStreamingClient[gavelv1.GivenBuilds]) (*gavelv1.Gi
 		if err != nil {
 			return nil, err
 		}
-		proto.Merge(all, part)
+		proto.Merge(all, P(part))
 	}
 }

@@ -15,6 +15,7 @@ import (
 
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/internal/assurance"
+	"gavel/internal/protocol/assured"
 	"gavel/internal/protocol/overview"
 	"gavel/internal/reapi/buildevents"
 	"gavel/internal/reapi/pipeline"
@@ -147,7 +148,7 @@ func (n *Notes) Cached(ctx context.Context, r *repb.ActionResult) { NoteHit(ctx,
 
 // NoteHit is Notes.Cached with the request, which names the action.
 func NoteHit(ctx context.Context, n *Notes, q *repb.GetActionResultRequest, r *repb.ActionResult) {
-	m := metadataOf(ctx)
+	m := assured.MetadataOf(ctx)
 	note := noteOf(gavelv1.InvocationNote_KIND_CACHED, m, r)
 	if d, blake3, err := ActionOf(q.GetActionDigest(), q.GetDigestFunction()); err == nil {
 		named{action: d, blake3: blake3}.addTo(note)

@@ -35,6 +35,9 @@ type operation struct {
 	cancel context.CancelCauseFunc
 	fresh  bool // it takes no result from the cache
 
+	invocation string                    // of the request that started it
+	noted      *gavelv1.InvocationAnswer // its answer, for the other invocations that get it; set before it ends
+
 	mu sync.Mutex // guards what follows
 	pipeline.Progress
 	response  *repb.ExecuteResponse // nil until it has ended

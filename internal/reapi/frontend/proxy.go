@@ -77,7 +77,8 @@ func (p *Proxy) GetActionResult(ctx context.Context, q *repb.GetActionResultRequ
 	if err != nil {
 		return nil, err
 	}
-	r, err := p.results.GetActionResult(assured.WithOrder(assured.AsClient(ctx), session.Pipeline.Order()), q)
+	call := assured.WithMetadata(assured.AsClient(ctx), assured.MetadataOf(ctx))
+	r, err := p.results.GetActionResult(assured.WithOrder(call, session.Pipeline.Order()), q)
 	if err == nil {
 		NoteHit(ctx, session.Notes, q, r)
 	}

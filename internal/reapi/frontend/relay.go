@@ -10,6 +10,7 @@ import (
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/emptypb"
 
+	"gavel/internal/protocol/assured"
 	"gavel/raftfsm/build"
 )
 
@@ -37,7 +38,7 @@ type withToken struct {
 func (c withToken) headers(ctx context.Context) context.Context {
 	user := c.user(ctx)
 	md := metadata.Pairs("authorization", "Bearer "+c.token, UserHeader, string(user[:]))
-	md.Set(metadataHeader, metadata.ValueFromIncomingContext(ctx, metadataHeader)...)
+	md.Set(assured.MetadataHeader, metadata.ValueFromIncomingContext(ctx, assured.MetadataHeader)...)
 	return metadata.NewOutgoingContext(ctx, md)
 }
 

@@ -34,6 +34,9 @@ func (s *Server) respond(ctx context.Context, session *Session, op *operation, a
 	answer, err := s.execute(ctx, session, a, op.blake3)
 	out, remarks := &repb.ExecuteResponse{Result: answer.Result, CachedResult: answer.Cached}, ""
 	row := -1
+	if err == nil {
+		op.noted = answer.Noted()
+	}
 	switch cause := context.Cause(ctx); {
 	case err == nil && answer.Cached:
 		if pipeline.IsNotReproducible(answer.Result) {

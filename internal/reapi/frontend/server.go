@@ -14,14 +14,13 @@ import (
 	"golang.org/x/sync/semaphore"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
-	"google.golang.org/grpc/metadata"
 	"google.golang.org/grpc/status"
-	"google.golang.org/protobuf/proto"
 
 	"gavel/api"
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/cas"
 	"gavel/internal/assurance"
+	"gavel/internal/protocol/assured"
 	"gavel/internal/reapi/pipeline"
 	"gavel/raftfsm/build"
 )
@@ -31,6 +30,7 @@ type Pipeline interface {
 	pipeline.Executor
 	Order() assurance.Order
 	Cacheable(ctx context.Context, action cas.Digest) bool
+	NoteShared(ctx context.Context, m *repb.RequestMetadata, a *gavelv1.InvocationAnswer) error
 	ReadLog(ctx context.Context, id build.ID, take func(text []byte, anew bool) error) error
 }
 
@@ -121,12 +121,12 @@ func (s *Server) WaitExecution(q *repb.WaitExecutionRequest, stream grpc.ServerS
 // attend follows the operation of an action for a client, and starts it if there is none.
 func (s *Server) attend(session *Session, n named, a pipeline.Action, stream grpc.ServerStreamingServer[longrunningpb.Operation]) error {
 	began := time.Now()
-	a.Name, a.Instance, a.User, a.Metadata = n.action, n.instance, session.User, metadataOf(stream.Context())
+	a.Name, a.Instance, a.User, a.Metadata = n.action, n.instance, session.User, assured.MetadataOf(stream.Context())
 	started := false
 	start := func(op *operation) {
 		var ctx context.Context
 		ctx, op.cancel = context.WithCancelCause(s.ctx)
-		a.Progress, op.fresh, started = op.advance, a.Fresh, true
+		a.Progress, op.fresh, op.invocation, started = op.advance, a.Fresh, a.Metadata.GetToolInvocationId(), true
 		s.work.Go(func() {
 			defer op.cancel(nil)
 			response := s.respond(ctx, session, op, a)
@@ -139,7 +139,14 @@ func (s *Server) attend(session *Session, n named, a pipeline.Action, stream grp
 		n.apart = rand.Text()
 		op = s.ops.join(key{session.ID, n}, false, start)
 	}
-	err := op.follow(stream.Context(), stream.Send)
+	err := op.follow(stream.Context(), func(state *longrunningpb.Operation) error {
+		if state.Done && op.invocation != a.Metadata.GetToolInvocationId() {
+			if err := session.Pipeline.NoteShared(stream.Context(), a.Metadata, op.noted); err != nil {
+				return err
+			}
+		}
+		return stream.Send(state)
+	})
 	if err == nil {
 		session.Notes.answered(a.Metadata, op, began)
 	}
@@ -163,16 +170,4 @@ func (s *Server) mayShare(ctx context.Context, session *Session, op *operation, 
 		}
 	}
 	return session.Pipeline.Cacheable(ctx, own)
-}
-
-// metadataHeader carries what a client says about a call, such as the invocation that it is for.
-const metadataHeader = "build.bazel.remote.execution.v2.requestmetadata-bin"
-
-func metadataOf(ctx context.Context) *repb.RequestMetadata {
-	for _, raw := range metadata.ValueFromIncomingContext(ctx, metadataHeader) {
-		if m := new(repb.RequestMetadata); proto.Unmarshal([]byte(raw), m) == nil {
-			return m
-		}
-	}
-	return nil
 }

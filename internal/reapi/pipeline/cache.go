@@ -32,6 +32,7 @@ const maxAhead = 4
 type cache struct {
 	next    *translate
 	results Cache
+	note    Note
 	order   func() assurance.Order
 	tasks   *tasks
 	log     *slog.Logger
@@ -62,7 +63,11 @@ func (c *cache) Execute(ctx context.Context, a Action) (Answer, error) {
 		return answer, err
 	}
 	if answer.Final == nil {
+		noted := c.note.begin(ctx, a.Metadata, answer.Noted())
 		c.keep(ctx, a, answer)
+		if err := noted(); err != nil {
+			return Answer{}, err
+		}
 		return answer, nil
 	}
 	c.tasks.run(func() {

@@ -24,6 +24,7 @@ import (
 	"gavel/cas"
 	"gavel/internal/assurance"
 	"gavel/internal/protocol/annex"
+	"gavel/internal/protocol/assured"
 	"gavel/internal/protocol/sizing"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/escrow"
@@ -103,6 +104,8 @@ type Answer struct {
 	cut     bool   // part of the log did not arrive
 	direct  *Given // set instead of Build for a direct answer
 	earlier bool   // another process submitted the build
+
+	early *gavelv1.InvocationAnswer // set if the answer has no verdict yet; see Noted
 }
 
 // Order holds the terms and limits for all actions of a pipeline.
@@ -138,6 +141,7 @@ type Config struct {
 	Store  Store
 	Cache  Cache
 	Record Record
+	Note   Note   // may be nil
 	Direct Direct // nil if there are no direct answers
 	Demand Demand // may be nil
 	// OwnKey says that the coordinators lack the order's LogKey. Command output that was encrypted for this key is
@@ -161,6 +165,7 @@ type Pipeline struct {
 	first   Executor
 	batcher *batcher
 	farm    *farm
+	note    Note
 	tasks   *tasks
 }
 
@@ -178,9 +183,9 @@ func New(ctx context.Context, c Config) (*Pipeline, error) {
 	b := newBatcher(f, f.standing, store, t, c)
 	var next Executor = &resume{next: b, farm: f, recent: c.Recent, recentHere: c.RecentHere, store: store, tasks: t, turn: semaphore.NewWeighted(1)}
 	refuted, _ := lru.New[cas.Digest, build.ID](maxRefuted) // fails only if the size is not positive
-	next = &provisional{next: next, refuted: refuted, record: c.Record, direct: c.Direct, quiet: b.quiet, farm: f, store: store, tasks: t, log: c.Log}
+	next = &provisional{next: next, refuted: refuted, record: c.Record, note: c.Note, direct: c.Direct, quiet: b.quiet, farm: f, store: store, tasks: t, log: c.Log}
 	translator := &translate{next: next, store: store, info: f.info, key: c.Order.LogKey, ownKey: c.OwnKey, tasks: t, turns: semaphore.NewWeighted(translationsAtOnce)}
-	p := &Pipeline{first: &cache{next: translator, far: c.Far, results: c.Cache, order: f.requiredChecks, tasks: t, log: c.Log}, batcher: b, farm: f, tasks: t}
+	p := &Pipeline{first: &cache{next: translator, far: c.Far, results: c.Cache, note: c.Note, order: f.requiredChecks, tasks: t, log: c.Log}, batcher: b, farm: f, note: c.Note, tasks: t}
 	for _, g := range c.Record.Unconfirmed() {
 		t.run(func() { p.reconfirm(g, c) })
 	}
@@ -192,7 +197,7 @@ func (p *Pipeline) Execute(ctx context.Context, a Action) (Answer, error) {
 	p.tasks.active.Add(1)
 	defer p.tasks.active.Add(-1)
 	a.provisional = p.farm.givesEarly()
-	return p.first.Execute(ctx, a)
+	return p.first.Execute(assured.WithMetadata(ctx, a.Metadata), a)
 }
 
 // Order returns how well a cached result must be checked.

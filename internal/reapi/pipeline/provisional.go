@@ -95,6 +95,7 @@ type Direct interface {
 type provisional struct {
 	next   Executor
 	record Record
+	note   Note
 	direct Direct            // may be nil
 	quiet  func(Action) bool // reports whether a direct answer is worthwhile
 	farm   *farm
@@ -115,13 +116,15 @@ func (p *provisional) Execute(ctx context.Context, a Action) (Answer, error) {
 		return Answer{}, err
 	}
 	a.provisional = a.provisional && p.open.Load() < maxOpen
-	if g := p.ask(ctx, a); g != nil && p.mayGive(ctx, a, g) {
-		return p.give(a, g, Answer{Manifest: g.Manifest, Row: -1, log: g.Log, run: g.Run, direct: g}), nil
+	if g := p.ask(ctx, a); g != nil {
+		if answer := (Answer{Manifest: g.Manifest, Row: -1, log: g.Log, run: g.Run, direct: g}); p.mayGive(ctx, a, g, &answer) {
+			return p.give(a, g, answer), nil
+		}
 	}
 	answer, err := p.next.Execute(ctx, a)
 	if err == nil && answer.Final != nil {
 		id := build.ID(answer.Build.Id)
-		if g := (&Given{Manifest: answer.Manifest, Build: id}); p.mayGive(ctx, a, g) {
+		if g := (&Given{Manifest: answer.Manifest, Build: id}); p.mayGive(ctx, a, g, &answer) {
 			return p.give(a, g, answer), nil
 		}
 		p.farm.sendOnce(build.RuleIdleRebuilds, build.TypeHurry, &build.Hurry{Build: id})
@@ -166,14 +169,21 @@ func (p *provisional) ask(ctx context.Context, a Action) *Given {
 // mayGive reports whether a client may have an answer before the verdict, and records the answer if so. The result
 // of a failed command must wait for its verdict, so that one bad machine cannot fail anybody's build. A result
 // that contains a previously refuted file must wait too.
-func (p *provisional) mayGive(ctx context.Context, a Action, g *Given) bool {
+func (p *provisional) mayGive(ctx context.Context, a Action, g *Given, answer *Answer) bool {
 	is := assurance.Assurance{Failed: failed(g.Manifest), Withdrawn: slices.ContainsFunc(filesOf(g.Manifest), p.refuted.Contains)}
 	if is.Meets(assurance.Order{Provisional: a.provisional, Succeeded: true}) != nil {
 		return false
 	}
 	g.Client, g.Action = a.Name, a.Action.Digest
+	early := p.notedEarly(a, g, *answer)
+	noted := p.note.begin(ctx, a.Metadata, early)
 	err := p.record.Open(ctx, g)
-	if err != nil && ctx.Err() == nil {
+	if unnoted := noted(); err == nil && unnoted != nil {
+		err = errors.Join(unnoted, p.record.Close(g, Outcome{Held: true})) // nobody has it
+	}
+	if err == nil {
+		answer.early = early
+	} else if ctx.Err() == nil {
 		p.log.Warn("an answer waits for its verdict, because it cannot be recorded", "action", a.Name, "why", err)
 	}
 	return err == nil
@@ -188,7 +198,7 @@ func (p *provisional) give(a Action, g *Given, answer Answer) Answer {
 		bound.builder, bound.Fresh = g.Worker, true
 		first = func() (Answer, error) { return p.next.Execute(p.tasks.ctx, bound) }
 	}
-	answer.Final = once(func() (Answer, error) { return p.confirm(a, g, first) })
+	answer.Final = once(func() (Answer, error) { return p.confirm(a, g, answer.early, first) })
 	p.open.Add(1)
 	p.tasks.run(func() {
 		defer p.open.Add(-1)
@@ -199,7 +209,7 @@ func (p *provisional) give(a Action, g *Given, answer Answer) Answer {
 
 // confirm returns the final answer and closes the record. If the pipeline stops first, the record stays open for
 // the next process.
-func (p *provisional) confirm(a Action, g *Given, first func() (Answer, error)) (Answer, error) {
+func (p *provisional) confirm(a Action, g *Given, early *gavelv1.InvocationAnswer, first func() (Answer, error)) (Answer, error) {
 	final, against, err := p.judge(a, g, first)
 	switch {
 	case err != nil && p.tasks.ctx.Err() != nil:
@@ -217,6 +227,7 @@ func (p *provisional) confirm(a Action, g *Given, first func() (Answer, error)) 
 		}
 	}
 	p.tasks.run(func() {
+		p.noteJudged(a, early, against, !final.Refuted)
 		<-a.kept // close the record only after the result was offered to the cache: gavel confirm then returns, and the next build may expect a hit
 		if lost := p.record.Close(g, Outcome{Held: err == nil && !final.Refuted, Build: against.Build, Row: against.Row}); lost != nil {
 			p.log.Warn("an answer is confirmed again after the next start", "action", a.Name, "why", lost)

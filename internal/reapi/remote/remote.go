@@ -31,7 +31,7 @@ func Parts(c *api.Client, o pipeline.Order, log *slog.Logger) (pipeline.Config, 
 	a, memory := account{c}, frontend.NewMemory()
 	return pipeline.Config{
 		Order: o, Farm: &farm{Client: c, memory: memory, opening: make(chan struct{}, 1)}, Store: store{blobs, newImages(c), memory},
-		Cache: a, Far: true, Record: a, OwnKey: true, Recent: a.recent, Workers: a.workers, Demand: a.demand, Log: log,
+		Cache: a, Far: true, Record: a, Note: a.note, OwnKey: true, Recent: a.recent, Workers: a.workers, Demand: a.demand, Log: log,
 	}, err
 }
 
@@ -100,6 +100,11 @@ func (c account) Open(ctx context.Context, g *pipeline.Given) error {
 		return nil
 	}
 	return c.farm.Record(ctx, g.Build[:], true)
+}
+
+func (c account) note(ctx context.Context, invocation string, a *gavelv1.InvocationAnswer) error {
+	_, err := gavelv1.NewAnswersClient(c.farm.CASConn()).Note(ctx, &gavelv1.NoteAnswerRequest{Invocation: invocation, Answer: a})
+	return err
 }
 
 func (c account) Withhold(ctx context.Context, of build.ID) error {

@@ -1,0 +1,272 @@
+package answers
+
+import (
+	"bytes"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"go.etcd.io/bbolt"
+	"google.golang.org/protobuf/proto"
+
+	gavelv1 "gavel/api/gavel/v1"
+	"gavel/raftfsm/build"
+	"gavel/raftfsm/wire"
+)
+
+const (
+	// invocationsFor is how long an invocation can be confirmed. Its record stays a day longer, so that no coordinator
+	// has dropped its part while the others' parts are read.
+	invocationsFor  = 3 * 24 * time.Hour
+	invocationsKept = invocationsFor + 24*time.Hour
+	// writeAfter is how long answers wait in memory. An invocation that gets none for so long is marked as whole.
+	writeAfter = time.Second
+)
+
+var (
+	// bucketInvocations maps the key of an invocation to its head. Its sequence is the wall time at which it was made.
+	bucketInvocations = []byte("invocations")
+	// bucketParts maps that key ‖ a number of 8 bytes, big-endian, to a gavelv1.InvocationRecord.
+	bucketParts = []byte("invocationparts")
+)
+
+// invocationKey ignores case, because Bazel writes an id in lower case, and uuidgen of macOS in upper case.
+func invocationKey(account build.ID, id string) build.ID {
+	return wire.NewHasher("invocation").Fixed(account).Text(strings.ToLower(id)).Sum()
+}
+
+// head is what the disk says about an invocation.
+type head struct {
+	firstMillis, lastMillis int64 // wall times of its parts
+	writing                 bool  // more answers may be in memory, so a crash tears the record
+}
+
+// Code implements wire.Record.
+func (h *head) Code(c *wire.Coder) {
+	c.I64(&h.firstMillis)
+	c.I64(&h.lastMillis)
+	c.Bool(&h.writing)
+}
+
+// invocations is the part of a book that lists the answers of each invocation. Only the first answer after a pause
+// waits for the disk. A crash can lose later ones, and the record then says so.
+type invocations struct {
+	db     *bbolt.DB
+	synced func()
+
+	disk sync.Mutex // held while parts move from pending to the disk, and by readers
+
+	mu      sync.Mutex // guards what follows
+	pending map[build.ID]*gavelv1.InvocationRecord
+	writing map[build.ID]bool // the heads on the disk say so
+	later   *time.Timer       // calls write; nil unless it runs
+	closed  bool
+}
+
+// open prepares the buckets, and marks the records as torn that the last process was writing.
+func (v *invocations) open(tx *bbolt.Tx, synced func()) error {
+	v.db, v.synced, v.pending, v.writing = tx.DB(), synced, map[build.ID]*gavelv1.InvocationRecord{}, map[build.ID]bool{}
+	heads, err := tx.CreateBucketIfNotExists(bucketInvocations)
+	if _, failed := tx.CreateBucketIfNotExists(bucketParts); err != nil || failed != nil {
+		return errors.Join(err, failed)
+	}
+	if heads.Sequence() == 0 {
+		err = heads.SetSequence(uint64(time.Now().UnixMilli()))
+	}
+	for _, k := range keysWhere(heads, func(h head) bool { return h.writing }) {
+		err = errors.Join(err, putPart(tx, k, &gavelv1.InvocationRecord{Torn: true}, false))
+	}
+	return err
+}
+
+// headOf reads a head. A damaged one counts as being written.
+func headOf(raw []byte) (h head) {
+	if raw != nil && wire.Decode(raw, &h) != nil {
+		return head{writing: true}
+	}
+	return h
+}
+
+func keysWhere(heads *bbolt.Bucket, is func(head) bool) (keys []build.ID) {
+	c := heads.Cursor()
+	for k, raw := c.First(); k != nil; k, raw = c.Next() {
+		if len(k) == len(build.ID{}) && is(headOf(raw)) {
+			keys = append(keys, build.ID(k))
+		}
+	}
+	return keys
+}
+
+// putPart writes an invocation's head, and one more part unless that is nil.
+func putPart(tx *bbolt.Tx, k build.ID, part *gavelv1.InvocationRecord, writing bool) error {
+	heads, parts := tx.Bucket(bucketInvocations), tx.Bucket(bucketParts)
+	h := headOf(heads.Get(k[:]))
+	if h.lastMillis, h.writing = time.Now().UnixMilli(), writing; h.firstMillis == 0 {
+		h.firstMillis = h.lastMillis
+	}
+	if err := heads.Put(k[:], wire.Encode(&h)); err != nil || part == nil {
+		return err
+	}
+	number, err := parts.NextSequence()
+	raw, failed := proto.Marshal(part)
+	if err = errors.Join(err, failed); err != nil {
+		return err
+	}
+	return parts.Put(binary.BigEndian.AppendUint64(slices.Clone(k[:]), number), raw)
+}
+
+// add adds parts to the records that their keys name. After a crash each record has its part, or is torn.
+func (v *invocations) add(parts ...*gavelv1.InvocationRecord) error {
+	v.mu.Lock()
+	if v.closed {
+		v.mu.Unlock()
+		return errors.New("the record of answers is closed")
+	}
+	unmarked := false
+	for _, part := range parts {
+		k := build.ID(part.Key)
+		if v.pending[k] == nil {
+			v.pending[k] = new(gavelv1.InvocationRecord)
+		}
+		all := v.pending[k]
+		all.Answers, all.Uploads, all.Unshared = append(all.Answers, part.Answers...), append(all.Uploads, part.Uploads...), all.Unshared || part.Unshared
+		unmarked = unmarked || !v.writing[k]
+	}
+	v.writeSoon()
+	v.mu.Unlock()
+	if unmarked {
+		return v.write(false)
+	}
+	return nil
+}
+
+// writeSoon starts the timer. v.mu is held.
+func (v *invocations) writeSoon() {
+	if v.later == nil && !v.closed {
+		v.later = time.AfterFunc(writeAfter, func() { _ = v.write(true) }) // a failure tears the records
+	}
+}
+
+// write writes the pending parts. If timed is set, it also marks the invocations without new parts as whole.
+func (v *invocations) write(timed bool) error {
+	v.disk.Lock()
+	defer v.disk.Unlock()
+	v.mu.Lock()
+	parts, closed := v.pending, v.closed
+	v.pending = map[build.ID]*gavelv1.InvocationRecord{}
+	if timed {
+		v.later = nil
+		for k := range v.writing {
+			if parts[k] == nil {
+				parts[k] = nil
+				delete(v.writing, k)
+			}
+		}
+	}
+	v.mu.Unlock()
+	var err error
+	if len(parts) > 0 {
+		err = v.db.Update(func(tx *bbolt.Tx) (err error) {
+			for k, part := range parts {
+				err = errors.Join(err, putPart(tx, k, part, part != nil && !closed))
+			}
+			return err
+		})
+		v.synced()
+	}
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	for k, part := range parts {
+		switch {
+		case part == nil:
+		case err == nil:
+			v.writing[k] = true
+		default: // a full disk must not fill the memory too
+			v.pending[k] = &gavelv1.InvocationRecord{Torn: true, Unshared: part.Unshared}
+			delete(v.writing, k)
+		}
+	}
+	if len(v.writing)+len(v.pending) > 0 {
+		v.writeSoon()
+	}
+	return err
+}
+
+// close writes what is pending, and marks all records as whole.
+func (v *invocations) close() error {
+	v.mu.Lock()
+	if v.closed = true; v.later != nil {
+		v.later.Stop()
+	}
+	v.mu.Unlock()
+	return v.write(true)
+}
+
+// read returns this coordinator's record of an invocation.
+func (v *invocations) read(k build.ID) (*gavelv1.InvocationRecord, error) {
+	v.disk.Lock()
+	defer v.disk.Unlock()
+	all := new(gavelv1.InvocationRecord)
+	err := v.db.View(func(tx *bbolt.Tx) error {
+		c := tx.Bucket(bucketParts).Cursor()
+		for at, raw := c.Seek(k[:]); bytes.HasPrefix(at, k[:]); at, raw = c.Next() {
+			if err := (proto.UnmarshalOptions{Merge: true}).Unmarshal(raw, all); err != nil {
+				return fmt.Errorf("the record %x is damaged", at)
+			}
+		}
+		heads, now := tx.Bucket(bucketInvocations), time.Now().UnixMilli()
+		if raw := heads.Get(k[:]); raw != nil {
+			all.AgeMillis = now - headOf(raw).firstMillis
+		}
+		all.CoversMillis = now - int64(heads.Sequence())
+		return nil
+	})
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	if part := v.pending[k]; part != nil {
+		proto.Merge(all, part)
+	}
+	return all, err
+}
+
+// forget deletes the records whose last part is older than invocationsKept.
+func (v *invocations) forget() error {
+	var old []build.ID
+	err := v.db.View(func(tx *bbolt.Tx) error {
+		old = keysWhere(tx.Bucket(bucketInvocations), func(h head) bool { return time.Since(time.UnixMilli(h.lastMillis)) > invocationsKept })
+		return nil
+	})
+	for some := range slices.Chunk(old, forgetInvocations) {
+		err = errors.Join(err, v.db.Update(func(tx *bbolt.Tx) (err error) {
+			for _, k := range some {
+				c := tx.Bucket(bucketParts).Cursor()
+				for at, _ := c.Seek(k[:]); err == nil && bytes.HasPrefix(at, k[:]); at, _ = c.Seek(k[:]) {
+					err = c.Delete()
+				}
+				err = errors.Join(err, tx.Bucket(bucketInvocations).Delete(k[:]))
+			}
+			return err
+		}))
+	}
+	return err
+}
+
+// forgetInvocations is how many records forget deletes in one transaction, so that answers need not wait.
+const forgetInvocations = 32
+
+// dropInvocations deletes these records from the copy of a book. A farm that is restored from the copy would lack the
+// later answers of the invocations that were running.
+func dropInvocations(path string) error {
+	db, err := bbolt.Open(path, 0o600, &bbolt.Options{Timeout: lockTimeout, NoFreelistSync: true})
+	if err != nil {
+		return err
+	}
+	err = db.Update(func(tx *bbolt.Tx) error {
+		return errors.Join(tx.DeleteBucket(bucketInvocations), tx.DeleteBucket(bucketParts))
+	})
+	return errors.Join(err, db.Close())
+}

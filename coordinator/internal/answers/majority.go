@@ -1,0 +1,192 @@
+package answers
+
+import (
+	"context"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+	"google.golang.org/protobuf/proto"
+
+	gavelv1 "gavel/api/gavel/v1"
+	"gavel/coordinator/members"
+	"gavel/internal/protocol/remote"
+	"gavel/raftfsm"
+	"gavel/raftfsm/build"
+)
+
+// This file writes the answers of an invocation to a majority of the coordinators. gate.go reads them from a majority.
+
+const (
+	// maxTargetBytes bounds a target's name, and maxAnswerBytes the rest of an answer.
+	maxTargetBytes = 1024
+	maxAnswerBytes = 2048
+	// partAnswers is how many answers one message has at most.
+	partAnswers = 500
+	// copyTimeout bounds one call of Copy.
+	copyTimeout = 10 * time.Second
+)
+
+// Note implements gavelv1.AnswersServer.
+func (s *Server) Note(ctx context.Context, in *gavelv1.NoteAnswerRequest) (*gavelv1.RecordResponse, error) {
+	account, err := s.Farm.Caller(ctx)
+	if err != nil {
+		return nil, err
+	}
+	if !s.Farm.Known(account) {
+		return nil, errNoAccount
+	}
+	return &gavelv1.RecordResponse{}, s.NoteAnswer(ctx, account, in.Invocation, in.Answer)
+}
+
+// NoteAnswer is Note for an account.
+func (s *Server) NoteAnswer(ctx context.Context, account build.ID, invocation string, a *gavelv1.InvocationAnswer) error {
+	if _, err := remote.Step(a.GetStep()); err != nil && (a.GetStep() != nil || len(a.GetManifest()) == 0) || proto.Size(a) > len(a.Target)+maxAnswerBytes {
+		return status.Errorf(codes.InvalidArgument, "an answer needs a step or a manifest, and may have %d bytes", maxAnswerBytes)
+	}
+	if a = proto.CloneOf(a); a.Plain {
+		a.Target = ""
+	} else if len(a.Target) > maxTargetBytes {
+		a.Target = strings.ToValidUTF8(a.Target[:maxTargetBytes], "")
+	}
+	return s.share(ctx, account, invocation, &gavelv1.InvocationRecord{Answers: []*gavelv1.InvocationAnswer{a}}, a.Plain)
+}
+
+// recordsAnswers reports whether the farm's rules make sure that all coordinators keep the records of invocations.
+func (s *Server) recordsAnswers() (has bool) {
+	s.Farm.FSM.Read(func(st *raftfsm.State) { has = st.Rules().Has(build.RuleAnswersRecorded) })
+	return has
+}
+
+// share returns when a majority has a part of an invocation's record. A plain answer may do without, because the cache
+// must give confirmed results also while the coordinators are apart.
+func (s *Server) share(ctx context.Context, account build.ID, invocation string, part *gavelv1.InvocationRecord, plain bool) error {
+	if invocation == "" {
+		return nil
+	}
+	part.Key = new(invocationKey(account, invocation))[:]
+	if !s.recordsAnswers() {
+		_ = s.Book.invocations.add(&gavelv1.InvocationRecord{Key: part.Key, Unshared: true}) // it matters only if the rules change during the invocation
+		return nil
+	}
+	if plain {
+		_ = s.copyOnce(ctx, part, true)
+		return ctx.Err()
+	}
+	return members.Patiently(ctx, func() error { return s.copyOnce(ctx, part, false) })
+}
+
+// copyOnce gives a part to all coordinators, and waits for a majority. If hurried is set, it does not wait for a
+// coordinator whose last call has failed.
+func (s *Server) copyOnce(ctx context.Context, part *gavelv1.InvocationRecord, hurried bool) error {
+	counts, others, lacking := s.quorum()
+	results, awaited := make(chan error, len(others)), 0
+	for _, p := range others {
+		if s.outboxOf(p).put(p, part, results, hurried) {
+			awaited++
+		}
+	}
+	if err := s.Book.invocations.add(part); err != nil {
+		s.Farm.Log.Warn("the answers of an invocation cannot be recorded", "error", err)
+	} else if counts {
+		lacking--
+	}
+	for ; lacking > 0 && lacking <= awaited; awaited-- {
+		select {
+		case err := <-results:
+			if err == nil {
+				lacking--
+			}
+		case <-ctx.Done():
+			return status.FromContextError(ctx.Err()).Err()
+		}
+	}
+	if lacking > 0 {
+		return status.Errorf(codes.Unavailable, "%s cannot record the answer on a majority of the coordinators", s.Farm.Name)
+	}
+	return nil
+}
+
+// quorum reports whether this coordinator counts for a majority, and returns the others that do and the majority's size.
+func (s *Server) quorum() (counts bool, others []members.Peer, majority int) {
+	self, others := s.Farm.Members.Now()
+	others = slices.DeleteFunc(slices.Clone(others), func(p members.Peer) bool { return p.Standing != members.Counting })
+	if self.Standing == members.Counting {
+		return true, others, (len(others)+1)/2 + 1
+	}
+	return false, others, len(others)/2 + 1
+}
+
+// outbox sends parts to one coordinator. Those that come during a call share the next call.
+type outbox struct {
+	mu      sync.Mutex // guards what follows
+	parts   []*gavelv1.InvocationRecord
+	results []chan<- error // one for each part; nil if nobody waits
+	sending bool
+	failing bool // the last call has failed
+}
+
+func (s *Server) outboxOf(p members.Peer) *outbox {
+	o, known := s.outboxes.Load(p.ID)
+	if !known {
+		o, _ = s.outboxes.LoadOrStore(p.ID, new(outbox))
+	}
+	return o.(*outbox)
+}
+
+// put queues a part, and reports whether result will get the outcome.
+func (o *outbox) put(to members.Peer, part *gavelv1.InvocationRecord, result chan<- error, hurried bool) bool {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	if hurried && o.failing {
+		result = nil
+	}
+	if o.parts, o.results = append(o.parts, part), append(o.results, result); !o.sending {
+		o.sending = true
+		go o.send(to) // it ends when the connection is closed
+	}
+	return result != nil
+}
+
+func (o *outbox) send(to members.Peer) {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	for len(o.parts) > 0 {
+		parts, results := o.parts, o.results
+		o.parts, o.results = nil, nil
+		o.mu.Unlock()
+		var err error
+		for some := range slices.Chunk(parts, partAnswers) {
+			if err == nil {
+				ctx, cancel := context.WithTimeout(context.Background(), copyTimeout)
+				_, err = gavelv1.NewAnswersClient(to.Conn).Copy(ctx, &gavelv1.InvocationRecords{Records: some})
+				cancel()
+			}
+		}
+		o.mu.Lock()
+		o.failing = err != nil
+		for _, result := range results {
+			if result != nil {
+				result <- err
+			}
+		}
+	}
+	o.sending = false
+}
+
+// Copy implements gavelv1.AnswersServer.
+func (s *Server) Copy(ctx context.Context, in *gavelv1.InvocationRecords) (*gavelv1.RecordResponse, error) {
+	if _, err := s.Farm.Coordinator(ctx); err != nil {
+		return nil, err
+	}
+	if slices.ContainsFunc(in.Records, func(r *gavelv1.InvocationRecord) bool { return len(r.Key) != len(build.ID{}) }) {
+		return nil, status.Error(codes.InvalidArgument, "each record needs a key of 32 bytes")
+	}
+	if err := s.Book.invocations.add(in.Records...); err != nil {
+		return nil, status.Errorf(codes.Unavailable, "%s cannot write its record of answers", s.Farm.Name)
+	}
+	return &gavelv1.RecordResponse{}, nil
+}

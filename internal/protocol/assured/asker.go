@@ -1,0 +1,38 @@
+package assured
+
+import (
+	"context"
+
+	repb "github.com/bazelbuild/remote-apis/build/bazel/remote/execution/v2"
+	"google.golang.org/grpc/metadata"
+	"google.golang.org/protobuf/proto"
+)
+
+// MetadataHeader carries what a client of REAPI says about a call, such as the invocation that it is for.
+const MetadataHeader = "build.bazel.remote.execution.v2.requestmetadata-bin"
+
+type metadataKey struct{}
+
+// MetadataOf returns the metadata that WithMetadata was given, or else that of the incoming call, or nil.
+func MetadataOf(ctx context.Context) *repb.RequestMetadata {
+	if m, ok := ctx.Value(metadataKey{}).(*repb.RequestMetadata); ok {
+		return m
+	}
+	for _, raw := range metadata.ValueFromIncomingContext(ctx, MetadataHeader) {
+		if m := new(repb.RequestMetadata); proto.Unmarshal([]byte(raw), m) == nil {
+			return m
+		}
+	}
+	return nil
+}
+
+// WithMetadata returns a context for which the action cache records its hits under the invocation of m, in this process
+// or in a coordinator that is called. If m is nil, a hit belongs to no invocation.
+func WithMetadata(ctx context.Context, m *repb.RequestMetadata) context.Context {
+	ctx = context.WithValue(ctx, metadataKey{}, m)
+	raw, err := proto.Marshal(&repb.RequestMetadata{ToolInvocationId: m.GetToolInvocationId(), TargetId: m.GetTargetId()})
+	if err != nil || m.GetToolInvocationId() == "" {
+		return ctx
+	}
+	return metadata.AppendToOutgoingContext(ctx, MetadataHeader, string(raw))
+}

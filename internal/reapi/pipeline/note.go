@@ -1,0 +1,91 @@
+package pipeline
+
+import (
+	"context"
+
+	repb "github.com/bazelbuild/remote-apis/build/bazel/remote/execution/v2"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+	"google.golang.org/protobuf/proto"
+
+	gavelv1 "gavel/api/gavel/v1"
+	"gavel/cas"
+	"gavel/internal/assurance"
+	"gavel/raftfsm/build"
+)
+
+// Note adds an answer to the farm's record of an invocation, which gavel confirm --invocation judges. The action cache
+// notes its hits itself.
+type Note func(ctx context.Context, invocation string, a *gavelv1.InvocationAnswer) error
+
+// begin starts to note an answer for a request, so that the call shares a round trip with another one. The client may
+// have the answer only if wait returns nil. A nil answer, a nil Note and a request without an invocation note nothing.
+func (n Note) begin(ctx context.Context, m *repb.RequestMetadata, a *gavelv1.InvocationAnswer) (wait func() error) {
+	if n == nil || a == nil || m.GetToolInvocationId() == "" {
+		return func() error { return nil }
+	}
+	a = proto.CloneOf(a)
+	a.Target = m.TargetId
+	ended := make(chan error, 1)
+	go func() { ended <- n(ctx, m.ToolInvocationId, a) }()
+	return func() error {
+		if err := <-ended; err != nil && status.Code(err) != codes.Unimplemented { // earlier releases keep no record
+			return status.Errorf(codes.Unavailable, "the result cannot be recorded for gavel confirm: %s", status.Convert(err).Message())
+		}
+		return nil
+	}
+}
+
+// NoteShared records that a request gets the answer of another request. Answer.Noted returns the answer in this form.
+func (p *Pipeline) NoteShared(ctx context.Context, m *repb.RequestMetadata, a *gavelv1.InvocationAnswer) error {
+	return p.note.begin(ctx, m, a)()
+}
+
+// Noted returns an answer of Execute as the record of an invocation has it. It returns nil for a failure that is no
+// test's, because nothing is built on that.
+func (a Answer) Noted() *gavelv1.InvocationAnswer {
+	switch {
+	case a.early != nil:
+		return a.early
+	case a.Cached:
+		id, row, err := BuildOf(a.Result.GetExecutionMetadata().GetWorker())
+		if err != nil {
+			return nil
+		}
+		return &gavelv1.InvocationAnswer{Step: &gavelv1.Step{Build: id[:], Row: int32(row)}}
+	case !a.Of.Action.Test && (a.Result.ExitCode != 0 || a.Fault() != nil):
+		return nil
+	}
+	plain := !failed(a.Manifest) && a.Build.Verdict == build.Agreed.String() && a.Assurance.Meets(assurance.Strict()) == nil
+	return &gavelv1.InvocationAnswer{Step: a.step(), Plain: plain}
+}
+
+// step returns nil if an answer has no build.
+func (a Answer) step() *gavelv1.Step {
+	if a.Build == nil {
+		return nil
+	}
+	return &gavelv1.Step{Build: a.Build.Id, Row: int32(a.Row)}
+}
+
+// notedEarly is Noted for an answer before its verdict.
+func (p *provisional) notedEarly(a Action, g *Given, answer Answer) *gavelv1.InvocationAnswer {
+	out := &gavelv1.InvocationAnswer{
+		Step: answer.step(), Manifest: new(cas.Of(g.Manifest.Bytes()).Sum())[:], Action: new(a.Action.Digest.Sum())[:], ActionBytes: uint64(a.Action.Digest.Size),
+		Pool: p.farm.orderNow(a).Pool, WorkerName: g.WorkerName, Signature: g.Signature,
+	}
+	if g.Worker != (build.ID{}) {
+		out.Worker = g.Worker[:]
+	}
+	return out
+}
+
+// noteJudged notes a direct answer again, with the step that has its verdict. Without this note gavel confirm has the
+// action built once more.
+func (p *provisional) noteJudged(a Action, early *gavelv1.InvocationAnswer, against Answer, held bool) {
+	if early == nil || early.Step != nil || against.Build == nil {
+		return
+	}
+	judged := &gavelv1.InvocationAnswer{Step: against.step(), Manifest: early.Manifest, Action: early.Action, Judged: true, Held: held}
+	_ = p.note.begin(p.tasks.ctx, a.Metadata, judged)()
+}
