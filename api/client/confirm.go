@@ -38,6 +38,12 @@ type Confirmed struct {
 	NotRebuilt []Unconfirmed `json:"not_rebuilt,omitempty"`
 	// Uploads are the results that a client has uploaded and the account has used. No verified build has confirmed them.
 	Uploads []UsedUpload `json:"uploads,omitempty"`
+	// TestsOnce is the number of tests that their order asked to run once. Their status is one worker's word.
+	TestsOnce int `json:"tests_once,omitempty"`
+	// Answers is the number of different answers that an invocation got. Only ConfirmInvocation sets it.
+	Answers int `json:"answers,omitempty"`
+	// Flaky lists the tests whose runs differ, each once. Only ConfirmInvocation lists them here.
+	Flaky []Unconfirmed `json:"flaky,omitempty"`
 	// Nothing says that the account was given no result at all, not even from the cache.
 	Nothing bool `json:"nothing,omitempty"`
 	// Keyless says that programs on this machine called the farm without a key and received results that may be
@@ -73,6 +79,8 @@ type Fallen struct {
 	Upload *WithdrawnUpload `json:"upload,omitempty"`
 	// Warm says that no machine built the result cold.
 	Warm bool `json:"warm,omitempty"`
+	// Target is Bazel's name for what the action belongs to, if an invocation has recorded it.
+	Target string `json:"target,omitempty"`
 }
 
 // Unconfirmed is a result that is neither refuted nor confirmed by another
@@ -84,13 +92,14 @@ type Unconfirmed struct {
 	Outputs []string `json:"outputs"`
 	Warm    bool     `json:"warm,omitempty"`
 	// With names an input, at any depth, whose own step is not confirmed.
-	With string `json:"with,omitempty"`
+	With   string `json:"with,omitempty"`
+	Target string `json:"target,omitempty"`
 }
 
 // Add merges the findings for another account into c.
 func (c *Confirmed) Add(o *Confirmed) {
 	c.Early, c.Builds, c.Unchecked = c.Early || o.Early, c.Builds+o.Builds, c.Unchecked+o.Unchecked
-	c.Hits += o.Hits
+	c.Hits, c.Answers, c.TestsOnce, c.Flaky = c.Hits+o.Hits, c.Answers+o.Answers, c.TestsOnce+o.TestsOnce, append(c.Flaky, o.Flaky...)
 	c.Uploads, c.Unfollowed = append(c.Uploads, o.Uploads...), cmp.Or(c.Unfollowed, o.Unfollowed)
 	c.Nothing, c.Keyless, c.Partial = c.Nothing && o.Nothing, c.Keyless && o.Keyless, c.Partial || o.Partial
 	for _, x := range o.Fallen {
@@ -162,7 +171,7 @@ func (f *Farm) Confirm(ctx context.Context, since time.Duration) (*Confirmed, er
 	}
 	out.Fallen, out.Uploads = sortUploads(list.Uploads)
 	out.Fallen, out.NotRebuilt, out.NotReproducible = append(out.Fallen, c.refuted...), c.notRebuilt, c.notReproducible
-	out.Unchecked = len(out.NotReproducible)
+	out.Unchecked, out.TestsOnce = len(out.NotReproducible), len(c.once)
 	return out, nil
 }
 

@@ -106,6 +106,7 @@ type confirmation struct {
 	wrong   map[cas.Digest]string          // file name by digest, for refuted files and files built from them
 	named   map[place]bool                 // the refuted actions, by build and row
 	listed  map[cas.Digest]bool            // the actions that the field `refuted` already lists
+	once    map[place]bool                 // the tests that an order asked to run once
 
 	refuted                     []Fallen
 	notRebuilt, notReproducible []Unconfirmed
@@ -115,6 +116,7 @@ func newConfirmation(store blobSource) *confirmation {
 	return &confirmation{
 		store: store, held: map[cas.Digest]map[string]bool{}, rebuilt: map[cas.Digest]map[string]bool{}, varied: map[cas.Digest]bool{},
 		differs: map[cas.Digest]bool{}, wrong: map[cas.Digest]string{}, named: map[place]bool{}, listed: map[cas.Digest]bool{},
+		once: map[place]bool{},
 	}
 }
 
@@ -160,8 +162,8 @@ func (c *confirmation) look(ctx context.Context, given []*givenBuild, direct []*
 	return nil
 }
 
-// learn reads the actions and results of a build, and records the valid results.
-func (c *confirmation) learn(ctx context.Context, b *givenBuild) (err error) {
+// read reads the actions and results of a build.
+func (c *confirmation) read(ctx context.Context, b *givenBuild) (err error) {
 	if b.actions, err = c.actions(ctx, b.Build); err == nil && b.Delivered {
 		b.results, err = c.results(ctx, b.Manifest, b.ManifestBytes, b.actions)
 	}
@@ -169,7 +171,12 @@ func (c *confirmation) learn(ctx context.Context, b *givenBuild) (err error) {
 		b.actions, b.results = nil, nil
 		return nil
 	}
-	if err != nil {
+	return err
+}
+
+// learn reads a build, and records its valid results.
+func (c *confirmation) learn(ctx context.Context, b *givenBuild) error {
+	if err := c.read(ctx, b); err != nil {
 		return err
 	}
 	for i, a := range b.actions {
@@ -323,6 +330,8 @@ func (c *confirmation) listUnconfirmed(given []*givenBuild) {
 		}
 		for i, m := range b.results {
 			switch d := b.actions[i].Digest; {
+			case b.Once && b.actions[i].Test:
+				c.once[place{string(b.Id), b.actions[i].number}] = true
 			case c.varies(d):
 				add(&c.notReproducible, b, b.actions[i])
 			case b.weak() && succeeded(m) && !c.rebuilt[d][string(m.Bytes())]:

@@ -23,13 +23,16 @@ const inputPatience = 2 * time.Minute
 // survey is walk.Survey for one farm.
 type survey func(steps []lineage.Step, files []lineage.Sum) ([]walk.Finding, map[lineage.Sum]*walk.Flaw, error)
 
-// survey checks the farm's evidence as gavel verify FILE does.
-func (f *Farm) survey(ctx context.Context) survey {
+// checker checks the farm's evidence as gavel verify FILE does.
+func (f *Farm) checker() walk.Checker {
 	cluster := build.ID(f.Cluster())
 	o := check.Options{Cluster: &cluster, Trust: dossier.Trust{Recoveries: []build.ID{f.Rosters().RecoveryID(cluster)}}} // the connection takes only accepted ones
-	checker := func(p *lineage.Proof) (map[lineage.Step]assurance.Assurance, error) { return check.Steps(p, o) }
+	return func(p *lineage.Proof) (map[lineage.Step]assurance.Assurance, error) { return check.Steps(p, o) }
+}
+
+func (f *Farm) survey(ctx context.Context) survey {
 	return func(steps []lineage.Step, files []lineage.Sum) ([]walk.Finding, map[lineage.Sum]*walk.Flaw, error) {
-		return walk.Survey(ctx, &remote.Farm{Client: f.Client, Patience: inputPatience}, checker, steps, files)
+		return walk.Survey(ctx, &remote.Farm{Client: f.Client, Patience: inputPatience}, f.checker(), steps, files)
 	}
 }
 
@@ -72,6 +75,9 @@ func (c *confirmation) follow(ask survey, given []*givenBuild, hits []lineage.St
 			settled, listed = b != nil && b.lacks(f.Row) != nil, false
 		}
 		switch {
+		case f.Flaw.Input == "" && !f.Flaw.Refuted && f.Recipe.Test && b != nil && b.Once:
+			c.unlist(id, wholeBuild) // look cannot read a colleague's action
+			c.once[at] = true
 		case c.named[at], settled:
 		case f.Flaw.Refuted:
 			c.unlist(id, f.Row)

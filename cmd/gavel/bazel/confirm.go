@@ -1,12 +1,10 @@
 package bazel
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"io/fs"
-	"maps"
 	"os"
 	"slices"
 	"strings"
@@ -18,7 +16,6 @@ import (
 	"gavel/api/client/access"
 	"gavel/api/client/farmdir"
 	"gavel/api/refusal"
-	"gavel/api/words"
 	"gavel/cmd/gavel/cli"
 	"gavel/internal/base/recoveries"
 )
@@ -27,6 +24,7 @@ import (
 type confirmFlags struct {
 	farm, key      string
 	since          time.Duration
+	invocations    []string
 	strict, asJSON bool
 	recoveries     [][32]byte
 	// These are for a FILE.
@@ -57,24 +55,32 @@ confirmed, 1 if one is not, and 2 if inputs are gone and nothing was submitted.
 A CI job that got FILE from the cache also builds the last step again, so that
 the log names this job, as gavel verify --release demands.
 
-Without FILE, waits for the verdicts about all results that Bazel was given,
-also from the action cache. Run it after Bazel, before you publish its files:
+With --invocation, waits for the verdicts on all results that this run of Bazel
+got, also from the action cache. It follows their inputs to steps of any age,
+and checks the evidence of each step as gavel verify FILE does. Run it after
+Bazel, before you publish its files:
 
-  bazel build --remote_executor=grpc://127.0.0.1:7300 //...
-  gavel confirm --strict --farm farm
+  id=$(uuidgen)
+  bazel test --invocation_id=$id //...
+  gavel confirm --strict --invocation $id
 
-It lists the results that did not hold, with what was built from them: answers
-of --early or --direct that other machines contradict, and results that a
-challenge has withdrawn. It also lists each result that a client has uploaded
-and a verified build contradicts, if this account uploaded it, used it or ran
-that build. Then remove what was built (bazel clean), build again, and give
---since the time since that clean. --since chooses only the results: their
-inputs are followed to steps of any age, and the evidence of each step is
-checked as by gavel verify FILE.
+Name every invocation since the last bazel clean, because Bazel keeps results.
+A majority of the coordinators is enough, and the record stays for three days.
+A flaky test is reported. It fails the check only if a worker was convicted for
+the status that Bazel got.
 
-It also names the results that nobody built again (--verify below 100%) or that
+Without FILE and --invocation, looks at all results that the account got within
+--since. That needs all coordinators, and with --strict a flaky test fails it.
+It also lists the account's own uploads that a verified build contradicts.
+
+Both forms list the results that did not hold, with what was built from them:
+answers of --early or --direct that other machines contradict, and results or
+uploads that were withdrawn. Then run bazel clean, and build again.
+
+They also name the results that nobody built again (--verify below 100%) or that
 were only built warm, the uploads that were used, and the actions that give
-another result each time. They change the exit status only with --strict.
+another result each time. These change the exit status only with --strict. Tests
+that ran once by --tests once never do, but their inputs count.
 
 It looks at the account of --key. Without that flag it looks at your usual
 account, and at Bazel without a proxy if --farm has its key, FARM/keys/local.
@@ -83,9 +89,9 @@ Exit status without FILE:
   0  it has looked at everything, and no result was refuted; with --strict,
      other machines have also confirmed each one
   1  a result did not hold; or, with --strict, one is not confirmed
-  2  it could not look at everything, such as while a coordinator is away; or,
-     with --strict, the account was given nothing in that time, or the farm
-     cannot prove a result or the steps below it
+  2  it could not look at everything, or the invocation has no record; or, with
+     --strict, the account was given nothing, or the farm cannot prove a result
+     or the steps below it
   4  the farm does not answer`,
 		Args: func(c *cobra.Command, args []string) error {
 			if len(args) == 0 {
@@ -94,6 +100,12 @@ Exit status without FILE:
 			return cli.Wants("FILE")(c, args)
 		},
 		RunE: cli.Action(func(ctx context.Context, c *cobra.Command, args []string) error {
+			if len(f.invocations) > 0 && (len(args) == 1 || c.Flags().Changed("since")) {
+				return cli.Usage("--invocation cannot be used with FILE or --since: it chooses the results itself")
+			}
+			if slices.ContainsFunc(f.invocations, func(id string) bool { return strings.TrimSpace(id) == "" }) {
+				return cli.Usage("--invocation is empty: give the id that Bazel got with --invocation_id")
+			}
 			if len(args) == 1 {
 				return f.confirmFile(ctx, c, args[0])
 			}
@@ -108,6 +120,7 @@ Exit status without FILE:
 	}
 	cli.FarmFlag(c, &f.farm)
 	cli.KeyFlag(c, &f.key)
+	c.Flags().StringArrayVar(&f.invocations, "invocation", nil, "look at the results of Bazel's invocation `ID`; can be repeated")
 	c.Flags().DurationVar(&f.since, "since", time.Hour, "look at the results of the last `TIME`")
 	c.Flags().BoolVar(&f.strict, "strict", false, "also fail on results that nobody built again, or that do not reproduce")
 	f.addAmounts(c, "default: no limit")
@@ -124,21 +137,16 @@ func (f *confirmFlags) confirm(ctx context.Context, term *cli.Terminal) error {
 		return err
 	}
 	at.Recoveries = f.recoveries
-	var found *client.Confirmed
-	seen := map[[32]byte]bool{} // accounts
+	found := &client.Confirmed{Fallen: []client.Fallen{}, Nothing: true, Keyless: len(f.invocations) == 0}
+	seen, recorded := map[[32]byte]bool{}, map[string]bool{} // accounts, and invocations
 	for _, key := range f.keys(at) {
-		more, err := f.confirmAs(ctx, at, key, seen)
-		switch {
-		case err != nil:
+		if err := f.confirmAs(ctx, at, key, seen, recorded, found); err != nil {
 			return err
-		case found == nil:
-			found = more
-		case more != nil:
-			found.Add(more)
 		}
 	}
+	unknown := slices.DeleteFunc(slices.Clone(f.invocations), func(id string) bool { return recorded[id] })
 	failed := len(found.Fallen) > 0 || f.strict && len(found.NotRebuilt)+len(found.NotReproducible)+len(found.Uploads) > 0
-	if err := f.overlooked(found); err != nil && !failed {
+	if err := f.overlooked(found, unknown); err != nil && !failed {
 		return cli.Refused(err)
 	}
 	if found.Unfollowed != "" {
@@ -157,9 +165,15 @@ func (f *confirmFlags) confirm(ctx context.Context, term *cli.Terminal) error {
 	return nil
 }
 
-// overlooked returns an error if results that the user probably means were not looked at.
-func (f *confirmFlags) overlooked(found *client.Confirmed) error {
+// overlooked returns an error if results that the user probably means were not looked at. unknown are the
+// invocations without a record.
+func (f *confirmFlags) overlooked(found *client.Confirmed, unknown []string) error {
 	switch {
+	case len(unknown) > 0:
+		return fmt.Errorf("the farm has no record of the invocation %.80q for this account: give the --key that Bazel built with. "+
+			"There is also no record if Bazel had all results already, if its gavel proxy is of an earlier release, or if a load balancer drops Bazel's metadata", unknown[0])
+	case len(f.invocations) > 0 && found.Unfollowed != "":
+		return errors.New(unfollowed(found))
 	case found.Keyless && (f.key == "" || found.Nothing):
 		return errors.New("results that Bazel got without a proxy were not checked and may be wrong: give --key FARM/keys/local. To check the results of your proxy, give the proxy's key with --key")
 	case f.strict && found.Nothing:
@@ -189,133 +203,35 @@ func (f *confirmFlags) keys(at *access.Place) []string {
 	return []string{"", local} // if it cannot be read, that is an error later
 }
 
-// confirmAs looks at the account of a key. It returns nil for one that it has seen.
-func (f *confirmFlags) confirmAs(ctx context.Context, at *access.Place, key string, seen map[[32]byte]bool) (*client.Confirmed, error) {
+// confirmAs adds the findings about a key's account, unless it has seen that account.
+func (f *confirmFlags) confirmAs(ctx context.Context, at *access.Place, key string, seen map[[32]byte]bool, recorded map[string]bool, found *client.Confirmed) error {
 	farm, err := client.ConnectAt(ctx, at, key)
 	if err != nil {
-		return nil, err
+		return err
 	}
 	defer farm.Close()
 	account, err := farm.Account(ctx)
 	if err != nil {
-		return nil, cli.Refused(refusal.Plain(err))
+		return cli.Refused(refusal.Plain(err))
 	}
 	if seen[account] {
-		return nil, nil
+		return nil
 	}
 	seen[account] = true
-	found, err := farm.Confirm(ctx, f.since)
-	if err != nil {
-		return nil, cli.Refused(err)
-	}
-	return found, nil
-}
-
-func (f *confirmFlags) show(term *cli.Terminal, found *client.Confirmed) {
-	unconfirmed := len(found.NotRebuilt) + len(found.NotReproducible) + len(found.Uploads)
-	checked := words.Count(found.Builds, "build")
-	if found.Hits > 0 {
-		checked += " and " + words.Count(found.Hits, "cache hit")
-	}
-	switch {
-	case len(found.Fallen) > 0:
-		showFallen(term, found.Fallen)
-	case unconfirmed > 0:
-		term.Print("not confirmed: %s; none was refuted (%s)", words.Count(unconfirmed, "result"), checked)
-	case found.Nothing:
-		term.Print("nothing to confirm: the account was given no result in the last %v", f.since)
-	case found.Unfollowed != "":
-		term.Print("no result was refuted, but not all steps were checked (%s in the last %v)", checked, f.since)
-	default:
-		term.Print("all results held (%s in the last %v)", checked, f.since)
-	}
-	showUnconfirmed(term, found.NotRebuilt, whyWeak)
-	showUnconfirmed(term, found.NotReproducible, func(client.Unconfirmed) string { return "its result differs from build to build" })
-	showUploads(term, found.Uploads)
-	if n := len(found.NotRebuilt); n > 0 {
-		term.Say("no cold run has confirmed %s: gavel confirm FILE repeats the steps of one file. To check all, run bazel clean, build through gavel proxy --verify 100%%, and confirm with its --key and with --since the time since that clean", words.Count(n, "result"))
-	}
-	if n := len(found.NotReproducible); n > 0 {
-		term.Say("nothing confirms %s whose results differ from build to build: gavel flaky says why", words.Count(n, "action"))
-	}
-}
-
-// line is a result in a list.
-func line(build string, action int, outputs []string, why string) string {
-	place := cmp.Or(client.ShortID(build), "no build")
-	if action >= 0 {
-		place += fmt.Sprintf(" action %d", action)
-	}
-	return fmt.Sprintf("%s  %s: %s", place, cmp.Or(words.First(outputs), "its outputs"), why)
-}
-
-// maxShown is how many unconfirmed results of one kind are listed for a person. A farm that samples has thousands.
-const maxShown = 20
-
-func whyWeak(x client.Unconfirmed) string {
-	switch {
-	case x.With != "":
-		return "it was built with " + x.With + ", whose step is not confirmed"
-	case x.Warm:
-		return "it was only built warm"
-	}
-	return "nobody built it again"
-}
-
-func showUnconfirmed(term *cli.Terminal, list []client.Unconfirmed, why func(client.Unconfirmed) string) {
-	for _, x := range list[:min(len(list), maxShown)] {
-		term.Print("%s", line(x.Build, x.Action, x.Outputs, why(x)))
-	}
-	if len(list) > maxShown {
-		term.Print("and %d more: --json lists them", len(list)-maxShown)
-	}
-}
-
-func showUploads(term *cli.Terminal, list []client.UsedUpload) {
-	for _, u := range list[:min(len(list), maxShown)] {
-		term.Print("upload of %s  %s: no build of the farm has confirmed it", u.Uploader, cmp.Or(words.First(u.Outputs), "action "+u.Action))
-	}
-	if len(list) > maxShown {
-		term.Print("and %d more: --json lists them", len(list)-maxShown)
-	}
-	if len(list) > 0 {
-		term.Say("%s came from clients: to check them, run bazel clean and build with --remote_executor and --noremote_accept_cached", words.Count(len(list), "result"))
-	}
-}
-
-// withdrawnLine is an upload that a verified build contradicts, in a list.
-func withdrawnLine(x client.Fallen) string {
-	if len(x.Outputs) == 0 {
-		x.Outputs = []string{cmp.Or(strings.Join(x.Command, " "), "action "+x.Upload.Action)}
-	}
-	return line(x.Build, x.Action, x.Outputs, "this build contradicts the upload of "+x.Upload.Uploader+", which is withdrawn: "+x.Upload.Why)
-}
-
-func showFallen(term *cli.Terminal, fallen []client.Fallen) {
-	workers := map[string]bool{} // whose direct answers were refuted
-	for _, x := range fallen {
-		why := "no other machine has this result"
-		switch {
-		case x.Upload != nil:
-			term.Print("%s", withdrawnLine(x))
-			continue
-		case x.With != "":
-			why = "it was built with " + x.With
-		case x.WithdrawnBy != "":
-			why = "challenge " + client.ShortID(x.WithdrawnBy) + " has withdrawn the result"
-		case x.Warm:
-			why = "it was only built warm, and a cold run has another result"
-		case x.Direct != nil && x.Build == "":
-			why = "it is a direct answer of " + x.Direct.Worker + ", and the farm could not build it again"
-		case x.Direct != nil:
-			why = x.Direct.Worker + " gave Bazel a result that this build does not have"
-			workers[x.Direct.Worker] = true
+	if len(f.invocations) == 0 {
+		more, err := farm.Confirm(ctx, f.since)
+		if err != nil {
+			return cli.Refused(err)
 		}
-		term.Print("%s", line(x.Build, x.Action, x.Outputs, why))
+		found.Add(more)
 	}
-	term.Say("%s did not hold: remove what was built (bazel clean) and build again", words.Count(len(fallen), "result"))
-	term.Say("then give --since the time since that clean, or this list comes again")
-	for _, name := range slices.Sorted(maps.Keys(workers)) {
-		term.Say("unless these actions depend on the machine or the date, %s is not to be trusted: gavel worker remove %[1]s", name)
+	for _, id := range f.invocations {
+		more, err := farm.ConfirmInvocation(ctx, id)
+		if err != nil {
+			return cli.Refused(err)
+		}
+		found.Add(more)
+		recorded[id] = recorded[id] || !more.Nothing
 	}
+	return nil
 }

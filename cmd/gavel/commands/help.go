@@ -49,9 +49,9 @@ var everyday = []struct{ name, flags string }{
   --total 50      the most credits that all actions may cost
   --only-me       serve only you and root`},
 	{"confirm", `
-  --strict        without FILE: fail unless all results of Bazel are confirmed
-  --since 2h      without FILE: how far to look back; one hour by default
-  --validators 3  with FILE: how many machines must confirm each step`},
+  --invocation ID  without FILE: judge the results of this run of Bazel
+  --strict         without FILE: fail unless all results are confirmed
+  --validators 3   with FILE: how many machines must confirm each step`},
 	{"worker", `
   --config FILE   the configuration that gavel worker join has written
   --slots 4       how many builds it runs at once

@@ -121,6 +121,8 @@ func TestExitStatusWithoutFarm(t *testing.T) {
 		{[]string{"prove", file, "-o", file}, client.ExitUsage, "is not a proof"},
 		{[]string{"confirm", "--validators", "3"}, client.ExitUsage, "needs a file"},
 		{[]string{"confirm", file, "--since", "1h"}, client.ExitUsage, "cannot be used with FILE"},
+		{[]string{"confirm", "--invocation", "a", "--since", "1h"}, client.ExitUsage, "cannot be used with FILE or --since"},
+		{[]string{"confirm", "--invocation", ""}, client.ExitUsage, "--invocation is empty"},
 		{[]string{"confirm", file, "--validators", "0"}, client.ExitUsage, "confirms nothing"},
 		{[]string{"verify", file, file}, client.ExitUsage, "--key"},
 		{[]string{"verify", os.DevNull, file}, client.ExitUsage, "give BUNDLE first"},

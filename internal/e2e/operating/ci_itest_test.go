@@ -25,6 +25,7 @@ type job struct {
 	scripts   []string
 	artefacts []string
 	audience  string // of the token that GitLab gives the job
+	bazel     bool   // it leaves Bazel's outputs, and no artefacts
 }
 
 // installs is the name of GitHub's step that installs gavel. GitLab's job does that in its
@@ -57,7 +58,11 @@ func TestCIExamples(t *testing.T) {
 	}
 	github(t, "github.yml").run(t, "GAVEL_FARM="+address, "GAVEL_KEY="+line)
 	issuer := issuertest.New(t)
-	github(t, "github-openid.yml").run(t, append(accept(f, issuer, "github"), issuer.Runner("push", "refs/heads/main")...)...)
+	onGitHub := accept(f, issuer, "github")
+	github(t, "github-openid.yml").run(t, append(onGitHub, issuer.Runner("push", "refs/heads/main")...)...)
+	withBazel := github(t, "github-bazel.yml")
+	withBazel.bazel = true
+	withBazel.run(t, append(onGitHub, issuer.Runner("push", "refs/heads/main")...)...)
 	settings := accept(f, issuer, "gitlab")
 	f.Stop()
 	f.Start()
@@ -131,6 +136,10 @@ func gitlab(t *testing.T, name string) job {
 	return job{scripts: []string{strings.Join(farm.Script, "\n")}, artefacts: farm.Artifacts.Paths, audience: farm.Tokens["GAVEL_ID_TOKEN"].Aud}
 }
 
+const bazelBuild = `genrule(name = "copy", srcs = ["greeting"], outs = ["hello"], cmd = "cat $< >$@")
+sh_test(name = "test", srcs = ["test.sh"], data = [":copy"])
+`
+
 // run does a job in a fresh checkout, as a user with a home directory of its own.
 func (j job) run(t *testing.T, env ...string) {
 	t.Helper()
@@ -143,7 +152,20 @@ func (j job) run(t *testing.T, env ...string) {
 	); err != nil {
 		t.Fatal(err)
 	}
-	if len(j.scripts) == 0 || len(j.artefacts) == 0 {
+	out := "out"
+	if j.bazel {
+		out = "bazel-bin"
+		if err := errors.Join(
+			os.CopyFS(filepath.Join(checkout, "third_party"), os.DirFS(filepath.Join(farmtest.Root(t), "testdata", "bazel", "third_party"))),
+			os.Symlink(filepath.Join(farmtest.Root(t), "testdata", "bazel", "WORKSPACE"), filepath.Join(checkout, "WORKSPACE")),
+			os.WriteFile(filepath.Join(checkout, ".bazelrc"), []byte("startup --batch --output_user_root="+home+"/bazel\n"), 0o644),
+			os.WriteFile(filepath.Join(checkout, "test.sh"), []byte("#!/bin/sh\ngrep hello hello\n"), 0o755),
+			os.WriteFile(filepath.Join(checkout, "BUILD"), []byte(bazelBuild), 0o644),
+		); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if len(j.scripts) == 0 || len(j.artefacts) == 0 && !j.bazel {
 		t.Fatalf("the example does nothing: %+v", j)
 	}
 	for _, script := range j.scripts {
@@ -161,7 +183,7 @@ func (j job) run(t *testing.T, env ...string) {
 			t.Errorf("the artefact %s has %d files: %v", path, len(files), err)
 		}
 	}
-	if built, err := os.ReadFile(filepath.Join(checkout, "out", "hello")); err != nil || string(built) != "hello\n" {
+	if built, err := os.ReadFile(filepath.Join(checkout, out, "hello")); err != nil || string(built) != "hello\n" {
 		t.Errorf("the farm built %q, %v", built, err)
 	}
 }

@@ -28,6 +28,7 @@ type Recipe struct {
 	Packages      []attest.Dependency
 	Beside        bool
 	OutputsAtRoot bool // outputs are relative to the input root, not to WorkDir
+	Test          bool // only the exit status is compared
 	hasRows       bool // the platform says so, and workers that know no shifts refuse that
 
 	// These are of the command. ParseAction leaves them empty.
@@ -157,6 +158,8 @@ func (r *Recipe) readPlatform(raw []byte) error {
 			r.Source = text
 		case "paths":
 			r.OutputsAtRoot = text == "root"
+		case "annex":
+			r.Test = text == "reports"
 		case "rows":
 			r.hasRows = true
 		case "dependencies":

@@ -26,10 +26,32 @@ type Finding struct {
 // Checker is check.Steps for the caller's farm.
 type Checker func(*lineage.Proof) (map[lineage.Step]assurance.Assurance, error)
 
-// Survey follows some results of the caller down to their sources, however old the steps are. It returns the steps
-// that are not confirmed, and those that have a flaw below them. Each file that a step made is a key of made, with the
-// flaw at or below that step, or nil. If the evidence fails its check, it returns the error with what the farm says.
+// Result is a step that Inspect was asked about.
+type Result struct {
+	lineage.Producer // without a file
+	Action           lineage.Sum
+	Recipe           *lineage.Recipe
+	Below            *Flaw // the worst flaw among the steps below it, or nil
+}
+
+// Survey is Inspect, and returns only the steps that are not confirmed or have a flaw below them.
 func Survey(ctx context.Context, farm lineage.Farm, check Checker, steps []lineage.Step, files []lineage.Sum) (found []Finding, made map[lineage.Sum]*Flaw, _ error) {
+	all, made, err := Inspect(ctx, farm, check, steps, files)
+	for _, r := range all {
+		if err == nil && r.Assurance.Meets(assurance.Confirmed()) != nil {
+			found = append(found, Finding{r.Step, r.Recipe, &Flaw{Producer: r.Producer}})
+		}
+		if r.Below != nil {
+			found = append(found, Finding{r.Step, r.Recipe, r.Below})
+		}
+	}
+	return found, made, err
+}
+
+// Inspect follows some results of the caller down to their sources, however old the steps are. Each file that a step
+// made is a key of made, with the flaw at or below that step, or nil. If the evidence fails its check, Inspect returns
+// the error with what the farm says about the steps below.
+func Inspect(ctx context.Context, farm lineage.Farm, check Checker, steps []lineage.Step, files []lineage.Sum) (all []Result, made map[lineage.Sum]*Flaw, _ error) {
 	w := newWalker(farm, Options{})
 	var tops []*step
 	for _, s := range steps {
@@ -53,16 +75,12 @@ func Survey(ctx context.Context, farm lineage.Farm, check Checker, steps []linea
 	}
 	unchecked := w.believeOnly(check)
 	for _, s := range tops {
-		recipe, err := w.blobs.Recipe(s.evidence.Actions[0].Digest)
+		action := s.evidence.Actions[0].Digest
+		recipe, err := w.blobs.Recipe(action)
 		if err != nil {
 			return nil, nil, err
 		}
-		if unchecked == nil && s.Assurance.Meets(assurance.Confirmed()) != nil {
-			found = append(found, Finding{s.Step, recipe, &Flaw{Producer: s.Producer}})
-		}
-		if f := w.worst(s.inputs); f != nil {
-			found = append(found, Finding{s.Step, recipe, flawOf(f)})
-		}
+		all = append(all, Result{s.Producer, action, recipe, flawOf(w.worst(s.inputs))})
 	}
 	made = map[lineage.Sum]*Flaw{}
 	for _, sum := range files {
@@ -70,7 +88,7 @@ func Survey(ctx context.Context, farm lineage.Farm, check Checker, steps []linea
 			made[sum] = flawOf(w.flaw(f))
 		}
 	}
-	return found, made, unchecked
+	return all, made, unchecked
 }
 
 // believeOnly replaces the farm's word about each step with what its evidence shows. That a step was refuted needs no

@@ -1,0 +1,219 @@
+package client
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"encoding/hex"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
+	gavelv1 "gavel/api/gavel/v1"
+	"gavel/api/refusal"
+	"gavel/internal/assurance"
+	"gavel/internal/base/retry"
+	"gavel/internal/proof/lineage"
+	"gavel/internal/proof/walk"
+	"gavel/internal/protocol/assured"
+	"gavel/internal/protocol/overview"
+	"gavel/internal/protocol/remote"
+	"gavel/raftfsm/build"
+)
+
+// ConfirmInvocation is Confirm for the answers that one run of Bazel got with this account, and for all steps below
+// them. id is Bazel's invocation id. A majority of the coordinators is enough.
+//
+// A test whose runs differ is listed as flaky. It is refuted only if Bazel got another result than the verdict's, and a
+// worker was convicted for that. If nobody has confirmed an answer that was given before its verdict, as when its
+// coordinator has died, ConfirmInvocation has the action built again.
+func (f *Farm) ConfirmInvocation(ctx context.Context, id string) (*Confirmed, error) {
+	info, err := f.Info(ctx)
+	if err != nil {
+		return nil, refusal.Plain(err)
+	}
+	defer f.hurry(ctx, build.Rules(info.Rules))()
+	record, err := f.closedRecord(ctx, id)
+	if err != nil {
+		return nil, err
+	}
+	answers, err := f.verdictsOn(ctx, distinct(record.Answers))
+	if err != nil {
+		return nil, err
+	}
+	out := &Confirmed{Early: info.Early, Nothing: !record.Some, Answers: len(answers) + len(record.Uploads)}
+	out.Fallen, out.Uploads = sortUploads(record.Uploads)
+	var steps []lineage.Step
+	var unsampled []lineage.Sum
+	builds := map[build.ID]bool{}
+	for _, a := range answers {
+		if builds[a.step.Build] = true; a.unknown != nil {
+			out.Unfollowed = cmp.Or(out.Unfollowed, refusal.Plain(a.unknown).Error())
+			continue
+		}
+		steps, unsampled = append(steps, a.step), append(unsampled, a.files...)
+	}
+	out.Builds = len(builds)
+	results, made, err := walk.Inspect(ctx, &remote.Farm{Client: f.Client, Patience: inputPatience}, f.checker(), steps, unsampled)
+	if ctx.Err() != nil {
+		return nil, ctx.Err()
+	} else if err != nil {
+		out.Unfollowed = refusal.Plain(err).Error()
+	}
+	out.judgeAnswers(answers, results, made, err == nil)
+	return out, nil
+}
+
+// closedRecord returns the record of an invocation, when no coordinator is confirming one of its direct answers any more.
+func (f *Farm) closedRecord(ctx context.Context, id string) (*gavelv1.InvocationRecord, error) {
+	for pauses := (retry.Backoff{First: 200 * time.Millisecond, Most: 2 * time.Second}); ; {
+		record, err := f.Invocation(ctx, id)
+		if status.Code(err) == codes.Unimplemented {
+			return nil, refusal.Because(errors.New("the farm runs an earlier release, which does not record the answers of an invocation: upgrade its coordinators, or leave --invocation out"))
+		} else if err != nil {
+			return nil, refusal.Plain(err)
+		}
+		open := map[string]bool{}
+		for _, action := range record.Open {
+			open[string(action)] = true
+		}
+		if !slices.ContainsFunc(distinct(record.Answers), func(a *gavelv1.InvocationAnswer) bool { return a.Step == nil && open[string(a.Action)] }) {
+			return record, nil
+		}
+		if !pauses.Pause(ctx) {
+			return nil, ctx.Err()
+		}
+	}
+}
+
+// distinct returns each answer once, and gives a direct answer the step that was noted for it later.
+func distinct(all []*gavelv1.InvocationAnswer) (out []*gavelv1.InvocationAnswer) {
+	type result struct{ action, manifest string }
+	type key struct {
+		result
+		build string
+		row   int32
+	}
+	judged := map[result]*gavelv1.InvocationAnswer{}
+	for _, a := range all {
+		if a.Judged {
+			judged[result{string(a.Action), string(a.Manifest)}] = a
+		}
+	}
+	seen := map[key]*gavelv1.InvocationAnswer{}
+	for _, a := range all {
+		r := result{string(a.Action), string(a.Manifest)}
+		if later := judged[r]; a.Step == nil && later != nil {
+			a.Step, a.Held = later.Step, later.Held
+		}
+		switch k := (key{r, string(a.Step.GetBuild()), a.Step.GetRow()}); {
+		case a.Judged:
+		case seen[k] == nil:
+			seen[k], out = a, append(out, a)
+		case !a.Plain:
+			seen[k].Plain, seen[k].Target = false, a.Target
+		}
+	}
+	return out
+}
+
+// judgeAnswers sorts the answers of an invocation into c's lists. results and made are those of walk.Inspect. Unless
+// checked is set, the evidence has failed its check, and only what is refuted counts.
+func (c *Confirmed) judgeAnswers(answers []*answer, results []walk.Result, made map[lineage.Sum]*walk.Flaw, checked bool) {
+	steps := map[lineage.Step]*walk.Result{}
+	for i := range results {
+		steps[results[i].Step] = &results[i]
+	}
+	flaky := flakyActions(answers, steps)
+	var heirs []Fallen // they come after the results that they were built from
+	for _, a := range answers {
+		s := steps[a.step]
+		if s == nil || a.unknown != nil {
+			continue
+		}
+		if len(a.Action) > 0 && !bytes.Equal(a.Action, s.Action[:]) {
+			c.Unfollowed = fmt.Sprintf("the farm names build %x for an answer, but that build has another action", a.step.Build[:6])
+			continue
+		}
+		x := Unconfirmed{Build: hex.EncodeToString(a.step.Build[:]), Action: a.step.Row, Command: s.Recipe.Argv, Outputs: s.Recipe.Outputs, Target: a.Target}
+		lacks := s.Assurance.Meets(assurance.Confirmed())
+		switch {
+		case a.refuted(s, made):
+			c.Fallen = append(c.Fallen, a.fallen(x, ""))
+		case s.Below != nil && s.Below.Refuted:
+			heirs = append(heirs, a.fallen(x, s.Below.Input))
+		case !checked:
+		case s.Below != nil:
+			x.With = s.Below.Input
+			c.NotRebuilt = append(c.NotRebuilt, x)
+		case s.Recipe.Test && flaky[s.Action]:
+			if same := func(y Unconfirmed) bool {
+				return y.Target == x.Target && (x.Target != "" || slices.Equal(x.Outputs, y.Outputs))
+			}; !slices.ContainsFunc(c.Flaky, same) {
+				c.Flaky = append(c.Flaky, x)
+			}
+		case s.Recipe.Test && a.view.GetOnce():
+			c.TestsOnce++
+		case a.differs || errors.Is(lacks, assurance.ErrNotReproducible):
+			c.NotReproducible = append(c.NotReproducible, x)
+		case lacks != nil:
+			x.Warm = s.Assurance.Warm
+			c.NotRebuilt = append(c.NotRebuilt, x)
+		}
+	}
+	c.Fallen, c.Unchecked = append(c.Fallen, heirs...), len(c.NotReproducible)
+}
+
+// flakyActions returns the actions whose runs differ: within one build, or between two answers.
+func flakyActions(answers []*answer, steps map[lineage.Step]*walk.Result) map[lineage.Sum]bool {
+	flaky, failed := map[lineage.Sum]bool{}, map[lineage.Sum]bool{}
+	for _, a := range answers {
+		if s := steps[a.step]; s != nil {
+			before, seen := failed[s.Action]
+			failed[s.Action] = s.Assurance.Failed
+			flaky[s.Action] = flaky[s.Action] || a.differs || a.view != nil && runsDiffer(a.view, a.step.Row) || seen && before != s.Assurance.Failed
+		}
+	}
+	return flaky
+}
+
+// runsDiffer reports whether two runs of a build have different results in a row.
+func runsDiffer(b *gavelv1.Build, row int) bool {
+	if row != wholeBuild {
+		return slices.Contains(b.DifferingRows, uint32(row))
+	}
+	return slices.ContainsFunc(b.Attempts, func(a *gavelv1.Attempt) bool { return len(a.Result) > 0 && !bytes.Equal(a.Result, b.Result) })
+}
+
+// refuted reports whether the result that the client got is known to be wrong. s is the answer's step.
+func (a *answer) refuted(s *walk.Result, made map[lineage.Sum]*walk.Flaw) bool {
+	switch {
+	case s.Refuted || len(a.view.GetWithdrawnBy()) > 0:
+		return true
+	case !a.differs:
+		return slices.ContainsFunc(a.files, func(file lineage.Sum) bool { return made[file] != nil && made[file].Refuted && made[file].File == file })
+	case s.Recipe.Test:
+		how, _ := overview.Rejected(a.view, a.step.Row)
+		return how == overview.ForgerCaught
+	}
+	return !a.Held && assured.OfRow(a.view, a.step.Row).Verdict != assurance.NotReproducible
+}
+
+// fallen describes a refuted answer. with names the refuted input, or is empty if the answer itself is wrong.
+func (a *answer) fallen(x Unconfirmed, with string) Fallen {
+	out := Fallen{
+		Build: x.Build, Action: x.Action, Command: x.Command, Outputs: x.Outputs, Target: x.Target, With: with,
+		Verdict: cmp.Or(a.view.GetVerdict(), build.Agreed.String()), WithdrawnBy: hex.EncodeToString(a.view.GetWithdrawnBy()),
+	}
+	if len(a.Worker) > 0 && with == "" {
+		out.Direct = &DirectAnswer{
+			Worker: a.WorkerName, WorkerID: hex.EncodeToString(a.Worker), Action: hex.EncodeToString(a.Action),
+			Manifest: hex.EncodeToString(a.Manifest), Signature: hex.EncodeToString(a.Signature),
+		}
+	}
+	return out
+}

@@ -1,0 +1,190 @@
+package client
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"sync"
+
+	"gavel/api/action"
+	gavelv1 "gavel/api/gavel/v1"
+	"gavel/api/refusal"
+	"gavel/api/stored"
+	"gavel/cas"
+	"gavel/cas/tree"
+	"gavel/internal/assurance"
+	"gavel/internal/proof/lineage"
+	"gavel/internal/protocol/assured"
+	"gavel/internal/protocol/remote"
+	"gavel/raftfsm/build"
+)
+
+// verdictsAtOnce is how many answers wait for their verdicts at once. An account may have 64 streams, and other jobs
+// may use the same key.
+const verdictsAtOnce = 16
+
+// answer is one answer of an invocation, with the step that has the verdict on it.
+type answer struct {
+	*gavelv1.InvocationAnswer
+	step    lineage.Step
+	view    *gavelv1.Build // of the step's build; nil for a plain answer
+	differs bool           // the client got another result than the step has
+	files   []lineage.Sum  // of a result that nobody built again; a later run may have refuted them
+	unknown error          // why it has no verdict
+}
+
+// verdicts finds the verdicts on the answers of an invocation.
+type verdicts struct {
+	farm   *Farm
+	reader *confirmation
+	builds sync.Map // of func() (*givenBuild, error), by build.ID
+}
+
+// verdictsOn waits until each answer has a verdict, or can get none.
+func (f *Farm) verdictsOn(ctx context.Context, recorded []*gavelv1.InvocationAnswer) (all []*answer, _ error) {
+	store, err := f.blobs()
+	if err != nil {
+		return nil, err
+	}
+	for _, a := range recorded {
+		all = append(all, &answer{InvocationAnswer: a})
+	}
+	v := &verdicts{farm: f, reader: newConfirmation(store)}
+	return all, cas.Parallel(ctx, verdictsAtOnce, all, v.find)
+}
+
+// find gives an answer its step.
+func (v *verdicts) find(ctx context.Context, a *answer) (err error) {
+	var b *givenBuild
+	if a.Step != nil {
+		if a.step, err = remote.Step(a.Step); err != nil || a.Plain {
+			return err
+		}
+		if b, err = v.ended(ctx, a.step.Build); err != nil {
+			return err
+		}
+	}
+	if len(a.Manifest) > 0 && !b.decides(a.step.Row) {
+		if b, a.unknown = v.repeat(ctx, a, b); a.unknown != nil {
+			a.unknown = fmt.Errorf("a result that Bazel got early has no verdict, and building it again failed: %w", a.unknown)
+			return ctx.Err()
+		}
+		a.step = lineage.Step{Build: build.ID(b.Id), Row: lineage.Alone}
+	}
+	result := b.resultOf(a.step.Row)
+	if a.view = b.Build; len(a.Manifest) > 0 {
+		a.differs = !bytes.Equal(a.Manifest, new(cas.Of(result.Bytes()).Sum())[:])
+	}
+	if result != nil && b.weak() {
+		a.files = filesOf(result)
+	}
+	if b.State == build.Pricing.String() {
+		a.unknown = fmt.Errorf("build %x has no price yet, so it is not in the log", b.Id[:6])
+	}
+	return nil
+}
+
+// resultOf returns the delivered result of a row, or nil if there is none that the account can read.
+func (b *givenBuild) resultOf(row int) *build.Manifest {
+	if b == nil || max(0, row) >= len(b.results) {
+		return nil
+	}
+	return b.results[max(0, row)]
+}
+
+// decides reports whether a build, which may be nil, has a verdict on a row. A run that hit a limit decides nothing.
+func (b *givenBuild) decides(row int) bool {
+	m := b.resultOf(row)
+	if m == nil || m.Status.ResourceLimit() {
+		return false
+	}
+	is := b.assuranceOf(row)
+	is.Withdrawn = false
+	return is.Meets(assurance.Order{}) == nil
+}
+
+// ended waits for the end of a build, and reads its actions and results.
+func (v *verdicts) ended(ctx context.Context, id build.ID) (*givenBuild, error) {
+	once, _ := v.builds.LoadOrStore(id, sync.OnceValues(func() (*givenBuild, error) {
+		view, err := v.farm.verdictOf(ctx, &gavelv1.Build{Id: id[:]})
+		if err != nil {
+			return nil, err
+		}
+		b := &givenBuild{Build: view, assurance: assured.Of(view)}
+		if err := v.reader.read(ctx, b); err != nil {
+			return nil, fmt.Errorf("checking build %x: %w", id[:6], refusal.Plain(err))
+		}
+		return b, nil
+	}))
+	return once.(func() (*givenBuild, error))()
+}
+
+// repeat has the action of an answer built alone. earlier is the answer's own build, or nil.
+func (v *verdicts) repeat(ctx context.Context, a *answer, earlier *givenBuild) (*givenBuild, error) {
+	var of *action.Action
+	var err error
+	if row := max(0, a.step.Row); earlier != nil && row < len(earlier.actions) {
+		of = earlier.actions[row].Action
+	} else if len(a.Action) != len(build.ID{}) {
+		return nil, errors.New("its record names no action")
+	} else if of, err = stored.Action(ctx, storedReader{v.reader.store}, cas.OfSum(build.ID(a.Action), int64(a.ActionBytes))); err != nil {
+		return nil, err
+	}
+	for tries := 0; ; tries++ {
+		id, err := v.submit(ctx, *of, a.Pool)
+		if err != nil {
+			return nil, err
+		}
+		b, err := v.ended(ctx, id)
+		if err != nil || b.decides(wholeBuild) {
+			return b, err
+		}
+		if tries == assured.MaxResubmissions {
+			return nil, fmt.Errorf("build %x ended %s: %s", id[:6], b.Verdict, b.Reason)
+		}
+	}
+}
+
+// submit submits an action whose inputs are in the store. Only private pools give answers before the verdict, so
+// that costs nothing.
+func (v *verdicts) submit(ctx context.Context, a action.Action, pool string) (id build.ID, _ error) {
+	f := v.farm
+	info, err := f.Info(ctx)
+	if err != nil {
+		return id, err
+	}
+	logKey, err := f.sealsTo()
+	if err != nil {
+		return id, err
+	}
+	o := &Order{Action: a, Pool: pool, Validators: DefaultValidators}
+	terms, in, err := o.Terms(info, logKey)
+	if err != nil {
+		return id, err
+	} else if in.Lane != build.LaneHouse.String() {
+		return id, fmt.Errorf("its pool %s has prices", in.Name)
+	}
+	inputs, err := tree.Load(ctx, v.reader.store, a.InputRoot, tree.Limits{})
+	if err != nil {
+		return id, err
+	}
+	_, imageBytes, err := f.resolveImage(ctx, a.Root)
+	if err != nil {
+		return id, err
+	}
+	store, err := f.blobs()
+	if err == nil {
+		err = o.uploadAction(ctx, store)
+	}
+	if err != nil {
+		return id, err
+	}
+	terms.Validators = min(terms.Validators, max(2, in.Domains)-1)
+	terms.ActionDigest, terms.ActionBytes, terms.InputBytes = o.Action.Digest.Sum(), uint64(o.Action.Digest.Size), uint64(inputs.Totals.Bytes)+imageBytes
+	receipt, err := f.submit(ctx, terms, in, func() (*gavelv1.Receipt, error) { return f.Do(ctx, build.TypeSubmit, &build.Submit{Terms: *terms}) })
+	if err != nil {
+		return id, err
+	}
+	return remote.Sum(receipt.Subject)
+}

@@ -1,0 +1,59 @@
+# Builds and tests a Bazel workspace on a gavel farm, without a secret. Copy this file to .github/workflows/farm.yml.
+#
+# The farm's admin runs
+#   gavel ci add app --github OWNER/REPOSITORY --branch main --pull-requests
+# The repository's settings, under "Secrets and variables", need
+#   the variable GAVEL_FARM     the farm's addresses, as that command printed them
+#   the variable GAVEL_CLUSTER  the farm's id, as that command printed it
+#   the variable GAVEL_ARCHIVE  the URL of a release's archive, gavel-VERSION-linux-amd64.tar.gz
+#   the variable GAVEL_SHA256   the archive's checksum, from the release's SHA256SUMS
+name: farm
+on:
+  push:
+    branches: [main]
+  pull_request:
+
+permissions:
+  contents: read
+  id-token: write
+
+jobs:
+  build:
+    # GitHub gives no OpenID token to pull requests from forks. This job is then skipped,
+    # which GitHub counts as a success. To build such a change, look at it first, then push it to a
+    # branch of this repository and open a pull request from there.
+    if: github.event_name == 'push' || github.event.pull_request.head.repo.full_name == github.repository
+    runs-on: ubuntu-latest
+    env:
+      GAVEL_FARM: ${{ vars.GAVEL_FARM }}
+      GAVEL_CLUSTER: ${{ vars.GAVEL_CLUSTER }}
+    steps:
+      - uses: actions/checkout@v4
+        with:
+          persist-credentials: false # no later step needs the job's token
+      - name: Install gavel
+        env:
+          GAVEL_ARCHIVE: ${{ vars.GAVEL_ARCHIVE }}
+          GAVEL_SHA256: ${{ vars.GAVEL_SHA256 }}
+        run: |
+          curl -fsSL -o "$RUNNER_TEMP/gavel.tar.gz" "$GAVEL_ARCHIVE"
+          echo "$GAVEL_SHA256  $RUNNER_TEMP/gavel.tar.gz" | sha256sum --check
+          mkdir "$RUNNER_TEMP/gavel"
+          tar -xzf "$RUNNER_TEMP/gavel.tar.gz" -C "$RUNNER_TEMP/gavel" --strip-components=1
+          echo "$RUNNER_TEMP/gavel/bin" >>"$GITHUB_PATH"
+      - name: Log in
+        run: |
+          gavel ci login "$RUNNER_TEMP/gavel-key"
+          echo "GAVEL_KEY=$RUNNER_TEMP/gavel-key" >>"$GITHUB_ENV"
+      - name: Build and test on the farm
+        run: |
+          mkfifo "$RUNNER_TEMP/ready"
+          gavel proxy --listen 127.0.0.1:0 >"$RUNNER_TEMP/ready" &
+          trap 'kill $!' EXIT
+          read -r _ address <"$RUNNER_TEMP/ready"
+          id=$(cat /proc/sys/kernel/random/uuid)
+          bazel test --invocation_id="$id" --remote_executor="grpc://$address" //...
+          gavel confirm --strict --invocation "$id"
+      - name: Log out
+        if: always() && env.GAVEL_KEY != ''
+        run: gavel ci logout
