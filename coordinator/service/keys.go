@@ -59,7 +59,12 @@ func (s *Server) Self(ctx context.Context, _ *gavelv1.SelfRequest) (*gavelv1.Sel
 		return nil, err
 	}
 	if s.hasAccount(account) {
-		return &gavelv1.SelfResponse{Account: raw(account), Known: true}, nil
+		out := &gavelv1.SelfResponse{Account: raw(account), Known: true}
+		s.FSM.Read(func(st *raftfsm.State) {
+			job, isJob := st.Job(account)
+			out.JobEnded = isJob && (job.Ended || s.now().UnixMilli() >= job.UntilWallMillis) // an idle farm ends it later
+		})
+		return out, nil
 	}
 	leave, err := s.enter(s.pending, account)
 	if err != nil {

@@ -3297,8 +3297,9 @@ func (*SelfRequest) Descriptor() ([]byte, []int) {
 
 type SelfResponse struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
-	Account       []byte                 `protobuf:"bytes,1,opt,name=account,proto3" json:"account,omitempty"` // of a key without one the id that it would have
-	Known         bool                   `protobuf:"varint,2,opt,name=known,proto3" json:"known,omitempty"`    // there is such an account
+	Account       []byte                 `protobuf:"bytes,1,opt,name=account,proto3" json:"account,omitempty"`                    // of a key without one the id that it would have
+	Known         bool                   `protobuf:"varint,2,opt,name=known,proto3" json:"known,omitempty"`                       // there is such an account
+	JobEnded      bool                   `protobuf:"varint,3,opt,name=job_ended,json=jobEnded,proto3" json:"job_ended,omitempty"` // the account is a CI job's, and can submit no more builds
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3343,6 +3344,13 @@ func (x *SelfResponse) GetAccount() []byte {
 func (x *SelfResponse) GetKnown() bool {
 	if x != nil {
 		return x.Known
+	}
+	return false
+}
+
+func (x *SelfResponse) GetJobEnded() bool {
+	if x != nil {
+		return x.JobEnded
 	}
 	return false
 }
@@ -7823,10 +7831,11 @@ const file_gavel_v1_gavel_proto_rawDesc = "" +
 	"\boperator\x18\a \x01(\tR\boperator\x12\x12\n" +
 	"\x04loan\x18\b \x01(\x03R\x04loan\x12\x18\n" +
 	"\asponsor\x18\t \x01(\tR\asponsor\"\r\n" +
-	"\vSelfRequest\">\n" +
+	"\vSelfRequest\"[\n" +
 	"\fSelfResponse\x12\x18\n" +
 	"\aaccount\x18\x01 \x01(\fR\aaccount\x12\x14\n" +
-	"\x05known\x18\x02 \x01(\bR\x05known\"!\n" +
+	"\x05known\x18\x02 \x01(\bR\x05known\x12\x1b\n" +
+	"\tjob_ended\x18\x03 \x01(\bR\bjobEnded\"!\n" +
 	"\vKeysRequest\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\"8\n" +
 	"\fKeysResponse\x12(\n" +

@@ -32,10 +32,15 @@ const (
 	jobsPerSlot      = 4
 )
 
+// retries is Bazel's --remote_retries. Bazel waits 0.1 s before its first retry, and twice as long before each next
+// one, but at most 5 s. So its default of 5 lasts 3 s, and 20 last 76 s: enough for the restart of a proxy, or for
+// a load balancer to change the coordinator.
+const retries = 20
+
 // bazelrcFlags are the flags of bazelrc.
 type bazelrcFlags struct {
 	address, certificate string
-	helper, noBES        bool
+	helper, noBES, proxy bool
 }
 
 // BazelrcCommand makes gavel bazelrc.
@@ -43,7 +48,7 @@ func BazelrcCommand() *cobra.Command {
 	var f bazelrcFlags
 	c := connect.Command(&cobra.Command{
 		Use:   "bazelrc",
-		Short: "print the lines with which Bazel uses a token",
+		Short: "print the lines with which Bazel uses a token or a proxy",
 		Long: `Prints the lines of a .bazelrc with which Bazel builds on a farm, with a token of
 gavel keys token. The lines have no secret, so you can commit them.
 
@@ -56,13 +61,17 @@ credential-helper instead.
 If the coordinator's certificate is self-signed, it is written to the file of
 --certificate. Run the command at the top of the workspace, and commit that too.
 
-Bazel 4 needs --no-bes, because it cannot send the token with its events.`,
+Bazel 4 needs --no-bes, because it cannot send the token with its events.
+
+With --proxy the lines are for gavel proxy, and need no token or certificate.
+In both forms Bazel retries for a minute, so a build outlasts a restart.`,
 		Args: cli.Wants(),
 	}, connect.Requester, connect.NoJSON, connect.First(f.run))
 	flags := c.Flags()
-	flags.StringVar(&f.address, "address", "", "the `HOST:PORT` at which Bazel reaches the coordinator (default: the coordinator's own)")
+	flags.StringVar(&f.address, "address", "", "the `HOST:PORT` at which Bazel reaches the coordinator, its load balancer or the proxy (default: the coordinator's own, or "+proxyAddress+")")
 	flags.StringVar(&f.certificate, "certificate", "gavel-farm.crt", "the `FILE` with the certificate that Bazel trusts, if it needs one")
 	flags.BoolVar(&f.helper, "helper", false, "take the token from gavel credential-helper")
+	flags.BoolVar(&f.proxy, "proxy", false, "print the lines for gavel proxy")
 	flags.BoolVar(&f.noBES, "no-bes", false, "send no build events, so that the farm's pages do not show Bazel's runs")
 	return c
 }
@@ -71,14 +80,10 @@ func (f *bazelrcFlags) run(ctx context.Context, farm *client.Farm, call *connect
 	if host, _, err := net.SplitHostPort(f.address); f.address != "" && (err != nil || host == "") {
 		return cli.Usage("--address %q: want HOST:PORT, such as farm.example:7300", f.address)
 	}
-	if _, err := tokens.Supported(ctx, farm); err != nil {
-		return err
+	if f.proxy && f.helper {
+		return cli.Usage("--helper gives Bazel a token, and a proxy needs none: leave --helper or --proxy out")
 	}
-	pages, err := farm.Pages(ctx) // it picks the first coordinator, which then answers the next call too
-	if err != nil {
-		return refusal.Plain(err)
-	}
-	at, err := gavelv1.NewTokensClient(farm.CASConn()).Endpoint(ctx, &gavelv1.EndpointRequest{})
+	pages, err := farm.Pages(ctx) // it picks the first coordinator, which then answers the next calls too
 	if err != nil {
 		return refusal.Plain(err)
 	}
@@ -86,20 +91,38 @@ func (f *bazelrcFlags) run(ctx context.Context, farm *client.Farm, call *connect
 	if err != nil {
 		return refusal.Plain(err)
 	}
-	rc := bazelrc{address: cmp.Or(f.address, at.Address), helper: f.helper, bes: !f.noBES, pages: pages}
+	rc := bazelrc{address: cmp.Or(f.address, proxyAddress), proxy: f.proxy, helper: f.helper, bes: !f.noBES, pages: pages}
 	for _, w := range workers.Workers {
 		if !w.Absent && !w.Draining {
 			rc.slots += int(w.Slots)
 		}
 	}
-	if err := f.trust(&rc, at.Certificates, call.Term); err != nil {
+	if !f.proxy {
+		if err := f.forToken(ctx, farm, &rc, call.Term); err != nil {
+			return err
+		}
+	}
+	_, err = io.WriteString(call.Term.Out, rc.String())
+	return err
+}
+
+// forToken sets the address and the certificate with which Bazel reaches the farm itself.
+func (f *bazelrcFlags) forToken(ctx context.Context, farm *client.Farm, rc *bazelrc, term *cli.Terminal) error {
+	if _, err := tokens.Supported(ctx, farm); err != nil {
+		return err
+	}
+	at, err := gavelv1.NewTokensClient(farm.CASConn()).Endpoint(ctx, &gavelv1.EndpointRequest{})
+	if err != nil {
+		return refusal.Plain(err)
+	}
+	rc.address = cmp.Or(f.address, at.Address)
+	if err := f.trust(rc, at.Certificates, term); err != nil {
 		return cli.Refused(err)
 	}
 	if f.helper && strings.HasPrefix(rc.address, "[") {
 		return cli.Usage("Bazel chooses a credential helper by host name, and %s has no host name: give --address NAME:PORT", rc.address)
 	}
-	_, err = io.WriteString(call.Term.Out, rc.String())
-	return err
+	return nil
 }
 
 // trust sets the address and the certificate with which Bazel accepts the coordinator's chain.
@@ -123,7 +146,7 @@ func (f *bazelrcFlags) trust(rc *bazelrc, chain [][]byte, term *cli.Terminal) er
 	host, port, _ := net.SplitHostPort(rc.address)
 	if err := leaf.VerifyHostname(host); err != nil {
 		if f.address != "" || len(leaf.DNSNames) == 0 || strings.HasPrefix(leaf.DNSNames[0], "*") {
-			return fmt.Errorf("the coordinator's certificate does not match the coordinator's address, so Bazel would refuse to connect: %w. Give one of the certificate's names with --address", err)
+			return fmt.Errorf("the coordinator's certificate does not match the coordinator's address, so Bazel would refuse to connect: %w. Give one of the certificate's names with --address. A load balancer's name must be in each coordinator's --tls-certificate", err)
 		}
 		rc.address = net.JoinHostPort(leaf.DNSNames[0], port)
 	}
@@ -146,7 +169,7 @@ func (f *bazelrcFlags) trust(rc *bazelrc, chain [][]byte, term *cli.Terminal) er
 type bazelrc struct {
 	address, certificate, pages string
 	slots                       int // of the farm's workers
-	helper, bes                 bool
+	helper, bes, proxy          bool
 }
 
 func (rc bazelrc) String() string {
@@ -155,7 +178,7 @@ func (rc bazelrc) String() string {
 		fmt.Fprintf(&b, "build --%s=%s\n", name, shellquote.Join(cli.Visible(value)))
 	}
 	endpoint := "grpcs://" + rc.address
-	if secure.Loopback(rc.address) {
+	if rc.proxy || secure.Loopback(rc.address) {
 		endpoint = "grpc://" + rc.address
 	}
 	option("remote_executor", endpoint)
@@ -163,10 +186,16 @@ func (rc bazelrc) String() string {
 		option("tls_certificate", rc.certificate)
 	}
 	option("jobs", fmt.Sprint(min(max(minJobs, jobsPerSlot*rc.slots), maxJobs)))
+	option("remote_retries", fmt.Sprint(retries))
 	if rc.bes = rc.bes && rc.pages != ""; rc.bes {
 		option("bes_backend", endpoint)
 		option("bes_results_url", rc.pages+"/bazel/")
+		// Bazel retries its events for only some seconds. If it waited for them, it would then fail a good build with 38.
+		option("bes_upload_mode", "nowait_for_upload_complete")
 		option("experimental_build_event_upload_strategy", "local") // no page reads the files that events name, and a failed upload fails Bazel
+	}
+	if rc.proxy {
+		return b.String()
 	}
 	if rc.helper {
 		host, _, _ := net.SplitHostPort(rc.address)

@@ -5,6 +5,7 @@ package bazel
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"log/slog"
 	"net"
@@ -31,30 +32,41 @@ import (
 	"gavel/internal/reapi/remote"
 	"gavel/internal/reapi/tokens"
 	"gavel/raftfsm/build"
+	"gavel/raftfsm/escrow"
 )
+
+// proxyAddress is where a proxy listens by default.
+const proxyAddress = "127.0.0.1:8980"
 
 // proxyFlags are the flags of proxy.
 type proxyFlags struct {
 	orderFlags
 	listen string
 	onlyMe bool
+	renews bool // --for was not given
 }
 
 // ProxyCommand makes gavel proxy.
 func ProxyCommand() *cobra.Command {
 	var f proxyFlags
-	c := connect.Command(&cobra.Command{
+	var c *cobra.Command
+	c = connect.Command(&cobra.Command{
 		Use:   "proxy",
 		Short: "let Bazel build on a farm, with your key",
 		Long: `Speaks the Remote Execution API to programs of this machine, such as Bazel, and
-has the farm build what they ask for. It runs until you stop it.
+has the farm build what they ask for. It runs until you stop it, or until its
+order is over.
 
   gavel proxy --farm farm --total 50 &
   bazel build --remote_executor=grpc://127.0.0.1:8980 //...
 
 Each action is submitted with your key, under one order: the flags below say in
 which pool, how often it is built again, and what it may cost. What the actions
-cost together never exceeds --total. After --for the order expires.
+cost together never exceeds --total. Without --for the order is renewed.
+
+The proxy ends with status 0 after --for. It ends with 2 when --total is spent,
+its key or token is revoked, or its CI job has ended. With the lines of gavel
+bazelrc --proxy, Bazel outlasts a restart of the proxy.
 
 The actions go to the farm's rate pool, and cost their time. With --max-price or
 --budget and without --pool they go to its default pool.
@@ -72,12 +84,14 @@ On the machine of a private farm Bazel needs no proxy. Give it the address that
 gavel up prints.`,
 		Args: cli.Wants(),
 	}, connect.Requester, connect.NoJSON, func(ctx context.Context, call *connect.Call) error {
+		f.renews = !c.Flags().Changed("for")
 		return proxy(ctx, call, &f)
 	})
 	flags := c.Flags()
-	flags.StringVar(&f.listen, "listen", "127.0.0.1:8980", "`HOST:PORT` for Bazel; whoever reaches it builds with your key")
+	flags.StringVar(&f.listen, "listen", proxyAddress, "`HOST:PORT` for Bazel; whoever reaches it builds with your key")
 	flags.BoolVar(&f.onlyMe, "only-me", false, "refuse the other users of this machine, who could otherwise build with your key")
 	f.add(c, 12*time.Hour, "default: no limit")
+	flags.Lookup("for").Usage = "how long the order is valid; with this flag the proxy then ends, and without it renews the order"
 	return c
 }
 
@@ -144,36 +158,63 @@ func proxy(ctx context.Context, call *connect.Call, f *proxyFlags) error {
 	}
 	notes.Console = &buildevents.Key{Public: logKey.Public()}
 	defer notes.Flush()
-	g := grpc.NewServer(slices.Concat(tellUsersApart(localuser.Of, f.onlyMe), frontend.Guard())...)
-	until := time.Now().Add(f.lasts)
+	var running executions
+	g := grpc.NewServer(slices.Concat(tellUsersApart(localuser.Of, f.onlyMe), frontend.Guard(), []grpc.ServerOption{grpc.ChainStreamInterceptor(running.count)})...)
+	valid, end := context.WithCancelCause(ctx) // ends with the order
+	defer end(nil)
+	var until time.Time
+	if !f.renews {
+		until = time.Now().Add(f.lasts)
+		go func() { end(awaitTime(valid, until)) }()
+	}
+	var token *tokens.Holder
 	if order.Early { // the coordinators run its pipeline, so that its answers get their verdicts without this process
-		token, err := tokens.Open(ctx, farm, order)
-		if err != nil {
+		if token, err = tokens.Hold(ctx, farm, order, f.renews); err != nil {
 			return cli.Refused(err)
 		}
-		defer revoke(call.Term, farm, token)
-		frontend.RegisterRelay(g, farm.BlobConn(), token.String(), userOf, notes)
+		defer func() {
+			if ctx.Err() != nil || valid.Err() == nil { // otherwise the order is over already
+				revoke(call.Term, token)
+			}
+		}()
+		frontend.RegisterRelay(g, farm.BlobConn(), token.Token, userOf, notes)
 	} else {
 		session := frontend.Session{Notes: notes, Pages: pages, Flags: again(call.Farm, call.Key)}
-		s, err := f.server(ctx, farm, order, until, session, slog.New(slog.NewTextHandler(call.Term.Err, nil)))
+		s, err := f.server(ctx, farm, order, until, session, end, slog.New(slog.NewTextHandler(call.Term.Err, nil)))
 		if err != nil {
 			return err
 		}
 		defer s.Close()
 		frontend.NewProxy(farm.BlobConn(), s).Register(g)
 	}
-	stop := context.AfterFunc(ctx, g.Stop)
-	defer stop()
-	f.warnIfOpen(call.Term, listener.Addr().String())
-	call.Term.Say("the order is valid until %s", until.Format(time.DateTime))
-	if pages != "" {
-		call.Term.Say("Bazel prints a link to each run if you add --bes_backend=grpc://%s --bes_results_url=%s/bazel/", listener.Addr(), pages)
-	}
-	call.Term.Print("ready %s", listener.Addr())
-	if err := g.Serve(listener); err != nil && ctx.Err() == nil {
+	go func() { end(awaitRefusal(valid, farm.Farm(), token)) }()
+	defer context.AfterFunc(ctx, g.Stop)()
+	// Bazel can download nothing with a key or a token that the farm refuses.
+	defer context.AfterFunc(valid, func() { running.drain(ctx, g, token == nil && !errors.Is(context.Cause(valid), errKeyRefused)) })()
+	f.announce(call.Term, listener.Addr().String(), pages, until)
+	if err := g.Serve(listener); err != nil && valid.Err() == nil {
 		return fmt.Errorf("serving Bazel: %w", err)
 	}
+	switch why := context.Cause(valid); {
+	case ctx.Err() != nil:
+	case errors.Is(why, errTimeOver):
+		call.Term.Say("the proxy ends, because %v. Without --for it runs until you stop it", why)
+	default:
+		return cli.Refused(fmt.Errorf("the proxy ends, because %w", why))
+	}
 	return nil
+}
+
+// announce says that the proxy is ready, and what its user must know.
+func (f *proxyFlags) announce(term *cli.Terminal, address, pages string, until time.Time) {
+	f.warnIfOpen(term, address)
+	if !f.renews {
+		term.Say("the order is valid until %s", until.Format(time.DateTime))
+	}
+	if pages != "" {
+		term.Say("Bazel prints a link to each run if you add --bes_backend=grpc://%s --bes_results_url=%s/bazel/", address, pages)
+	}
+	term.Print("ready %s", address)
 }
 
 // warnIfOpen says so if other machines can use a proxy at this address.
@@ -183,11 +224,14 @@ func (f *proxyFlags) warnIfOpen(term *cli.Terminal, address string) {
 	}
 }
 
-// server starts the pipeline of an order in this process.
-func (f *proxyFlags) server(ctx context.Context, farm *client.Farm, order tokens.Order, until time.Time, session frontend.Session, log *slog.Logger) (*frontend.Server, error) {
+// server starts the pipeline of an order in this process. It calls end when the total is spent.
+func (f *proxyFlags) server(ctx context.Context, farm *client.Farm, order tokens.Order, until time.Time, session frontend.Session, end func(error), log *slog.Logger) (*frontend.Server, error) {
 	parts, err := f.parts(ctx, farm, order, until, log)
 	if err != nil {
 		return nil, err
+	}
+	parts.Order.Spent = func(left escrow.Credits) {
+		end(fmt.Errorf("--total %v is spent: the last %v credits are too little for the next build. A new proxy begins a new total", f.total.Value, left))
 	}
 	return remote.Serve(ctx, farm.Client, parts, session, userOf)
 }
@@ -223,10 +267,10 @@ func (f *orderFlags) parts(ctx context.Context, farm *client.Farm, order tokens.
 const revokeTimeout = 3 * time.Second
 
 // revoke ends the standing order of a proxy that stops.
-func revoke(term *cli.Terminal, farm *client.Farm, token tokens.Token) {
+func revoke(term *cli.Terminal, token *tokens.Holder) {
 	ctx, cancel := context.WithTimeout(context.Background(), revokeTimeout)
 	defer cancel()
-	if err := tokens.Revoke(ctx, farm, token.Order()); err != nil {
+	if err := token.Revoke(ctx); err != nil {
 		term.Say("the order stays in the farm until it expires, but nobody has its token: %v", err)
 	}
 }

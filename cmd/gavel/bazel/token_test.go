@@ -80,8 +80,10 @@ func TestBazelrcForAnotherMachine(t *testing.T) {
 	const want = `build --remote_executor=grpcs://farm.example:7300
 build --tls_certificate='my farm.crt'
 build --jobs=200
+build --remote_retries=20
 build --bes_backend=grpcs://farm.example:7300
 build --bes_results_url=https://farm.example:7501/bazel/
+build --bes_upload_mode=nowait_for_upload_complete
 build --experimental_build_event_upload_strategy=local
 # Each user runs: gavel keys token | gavel credential-helper store --farm farm.example:7300
 build --credential_helper=farm.example=gavel

@@ -118,7 +118,7 @@ func TestTheRelayAddsItsTokenAndNothingOfTheClient(t *testing.T) {
 		}
 		farm := r.coordinator(r.server.Register)
 		r.conn = serve(r.T, func(g *grpc.Server) {
-			RegisterRelay(g, farm, "secret", func(context.Context) build.ID { return user }, nil)
+			RegisterRelay(g, farm, func(context.Context) (string, error) { return "secret", nil }, func(context.Context) build.ID { return user }, nil)
 		})
 		ops, ctx := longrunningpb.NewOperationsClient(r.conn), metadata.AppendToOutgoingContext(within(r.Context(), "//t"), "authorization", "other", UserHeader, "other")
 		name, stream := r.begin(ctx, long)

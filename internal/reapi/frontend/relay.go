@@ -19,8 +19,8 @@ const UserHeader = "gavel-user-bin"
 
 // RegisterRelay adds the services of REAPI to a gRPC server, and passes all their calls on to the farm with a token.
 // The coordinators then run the token's pipeline, so answers get their verdicts although this process has ended.
-// user returns who makes a call.
-func RegisterRelay(to *grpc.Server, farm grpc.ClientConnInterface, token string, user func(context.Context) build.ID, n *Notes) {
+// token returns the token for a call, and user returns who makes it.
+func RegisterRelay(to *grpc.Server, farm grpc.ClientConnInterface, token func(context.Context) (string, error), user func(context.Context) build.ID, n *Notes) {
 	r := &relay{conn: withToken{farm, token, user}}
 	NewProxy(r.conn, nil).Register(to)
 	RegisterEvents(to, func(context.Context) (*Session, error) { return &Session{Notes: n}, nil })
@@ -31,25 +31,37 @@ func RegisterRelay(to *grpc.Server, farm grpc.ClientConnInterface, token string,
 // withToken is a connection whose calls have a token, and what the client said about the call that they serve.
 type withToken struct {
 	to    grpc.ClientConnInterface
-	token string
+	token func(context.Context) (string, error)
 	user  func(context.Context) build.ID
 }
 
-func (c withToken) headers(ctx context.Context) context.Context {
+func (c withToken) headers(ctx context.Context) (context.Context, error) {
+	token, err := c.token(ctx)
+	if err != nil {
+		return nil, err
+	}
 	user := c.user(ctx)
-	md := metadata.Pairs("authorization", "Bearer "+c.token, UserHeader, string(user[:]))
+	md := metadata.Pairs("authorization", "Bearer "+token, UserHeader, string(user[:]))
 	md.Set(assured.MetadataHeader, metadata.ValueFromIncomingContext(ctx, assured.MetadataHeader)...)
-	return metadata.NewOutgoingContext(ctx, md)
+	return metadata.NewOutgoingContext(ctx, md), nil
 }
 
 // Invoke implements grpc.ClientConnInterface.
 func (c withToken) Invoke(ctx context.Context, method string, in, out any, opts ...grpc.CallOption) error {
-	return c.to.Invoke(c.headers(ctx), method, in, out, opts...)
+	ctx, err := c.headers(ctx)
+	if err != nil {
+		return err
+	}
+	return c.to.Invoke(ctx, method, in, out, opts...)
 }
 
 // NewStream implements grpc.ClientConnInterface.
 func (c withToken) NewStream(ctx context.Context, desc *grpc.StreamDesc, method string, opts ...grpc.CallOption) (grpc.ClientStream, error) {
-	return c.to.NewStream(c.headers(ctx), desc, method, opts...)
+	ctx, err := c.headers(ctx)
+	if err != nil {
+		return nil, err
+	}
+	return c.to.NewStream(ctx, desc, method, opts...)
 }
 
 // relay implements the services Execution and Operations by the farm's.

@@ -2,6 +2,7 @@ package pipeline_test
 
 import (
 	"slices"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -185,10 +186,14 @@ const price = escrow.One
 
 // A build holds twice its price until it has settled.
 func TestTotalHoldsInShifts(t *testing.T) {
-	onFarm(t, func(s *settings, o *pipeline.Order) { s.Price, o.Total = price, 19*price }, func(r *rig) {
+	var spent atomic.Bool
+	onFarm(t, func(s *settings, o *pipeline.Order) {
+		s.Price, o.Total, o.Spent = price, 19*price, func(escrow.Credits) { spent.Store(true) }
+	}, func(r *rig) {
 		before := r.learn()
 		r.right(r.beginAll(jobs("a", rows, short))...)
 		r.built(before, rows)
+		early := spent.Load()
 		var calls []*call
 		for _, j := range jobs("b", 20, long) {
 			j.Tool = "ld"
@@ -202,6 +207,9 @@ func TestTotalHoldsInShifts(t *testing.T) {
 		}
 		for _, c := range r.beginAll(jobs("c", rows, short)) {
 			r.fails(c, codes.FailedPrecondition, "--total")
+		}
+		if early || !spent.Load() {
+			r.Errorf("the total counts as spent: at first %t, at last %t", early, spent.Load())
 		}
 		if n := len(r.farm.Builds()); n != 18 || answered != n-before-1 {
 			r.Errorf("%d builds are paid, and %d long actions answered; 19 credits are enough for 18", n, answered)

@@ -51,6 +51,17 @@ func (b *budget) spend(most, cost escrow.Credits) {
 	b.changed = make(chan struct{})
 }
 
+// reportSpent calls Order.Spent if a build that may cost `most` can never be paid. One action that is dearer than
+// usual does not count, because others can still be built.
+func (f *farm) reportSpent(a Action, most escrow.Credits) {
+	f.budget.mu.Lock()
+	left := f.budget.limit - f.budget.spent
+	f.budget.mu.Unlock()
+	if usual, _ := f.defaultTerms(); f.Spent != nil && most > left && (len(a.rows) > 1 || usual.Budget+usual.Priority > left) {
+		f.Spent(left)
+	}
+}
+
 // costOf returns the amount that a settled build's requester paid.
 func costOf(b *gavelv1.Build) (cost escrow.Credits) {
 	for _, t := range b.Transfers {

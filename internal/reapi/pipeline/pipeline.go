@@ -122,6 +122,8 @@ type Order struct {
 	// Validators, unless nil, returns the number of validators for an action whose platform
 	// names a pool or a kind. domains is the number of domains that can build the action.
 	Validators func(domains uint32) uint32
+	// Spent, unless nil, is called when a build is refused because the rest of Total is too little for usual work.
+	Spent func(left escrow.Credits)
 }
 
 // Farm runs builds for the order's account. It is implemented by api.Client,

@@ -1,0 +1,112 @@
+package bazel
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+	"sync/atomic"
+	"time"
+
+	repb "github.com/bazelbuild/remote-apis/build/bazel/remote/execution/v2"
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
+	gavelv1 "gavel/api/gavel/v1"
+	"gavel/internal/base/retry"
+	"gavel/internal/reapi/tokens"
+)
+
+const (
+	// askEvery is how often a proxy asks the farm whether its key and its token still count.
+	askEvery = 5 * time.Second
+	// lookEvery is how often it reads the wall clock. A timer would stand still while the machine sleeps.
+	lookEvery = 200 * time.Millisecond
+	// lingerFor lets Bazel begin to download its last results, or print why it got none. stopWithin bounds the
+	// calls that are still open after that.
+	lingerFor, stopWithin = 2 * time.Second, 30 * time.Second
+)
+
+// Reasons why a proxy's order is over.
+var (
+	errTimeOver   = errors.New("the time of --for has passed")
+	errKeyRefused = errors.New("the farm refuses its key")
+	errJobEnded   = errors.New("its CI job has ended")
+)
+
+// awaitTime returns errTimeOver when the wall clock has passed until.
+func awaitTime(ctx context.Context, until time.Time) error {
+	for time.Now().Before(until.Round(0)) {
+		if !retry.Pause(ctx, lookEvery) {
+			return ctx.Err()
+		}
+	}
+	return errTimeOver
+}
+
+// keyWatch finds out whether a key can still build.
+type keyWatch struct {
+	farm       gavelv1.FarmClient
+	hadAccount bool
+}
+
+// check returns why the key will never build again, or nil. A farm that does not answer is no such reason.
+func (w *keyWatch) check(ctx context.Context) error {
+	self, err := w.farm.Self(ctx, &gavelv1.SelfRequest{})
+	if status.Code(err) == codes.Unauthenticated {
+		// A wrong clock gives that code too. Keys refuses a wrong clock, and takes a revoked key.
+		if _, err := w.farm.Keys(ctx, &gavelv1.KeysRequest{}); err != nil {
+			return nil
+		}
+		if self, err = w.farm.Self(ctx, &gavelv1.SelfRequest{}); status.Code(err) == codes.Unauthenticated {
+			return fmt.Errorf("%w: %s", errKeyRefused, status.Convert(err).Message())
+		}
+	}
+	switch {
+	case err != nil:
+		return nil
+	case self.JobEnded:
+		return errJobEnded
+	case w.hadAccount && !self.Known: // as some time after the end of a CI job
+		return fmt.Errorf("%w: the key has no account any more", errKeyRefused)
+	}
+	w.hadAccount = self.Known
+	return nil
+}
+
+// awaitRefusal renews the token, if there is one, until the farm refuses the key or the token for good.
+func awaitRefusal(ctx context.Context, farm gavelv1.FarmClient, token *tokens.Holder) error {
+	for key := (keyWatch{farm: farm}); ; {
+		revoked := token != nil && errors.Is(token.Keep(ctx), tokens.ErrRevoked)
+		if err := key.check(ctx); err != nil { // the better reason, because a token ends with its key
+			return err
+		}
+		if revoked {
+			return tokens.ErrRevoked
+		}
+		if !retry.Pause(ctx, askEvery) {
+			return ctx.Err()
+		}
+	}
+}
+
+// executions counts the calls that wait for an action.
+type executions struct{ open atomic.Int64 }
+
+func (e *executions) count(server any, s grpc.ServerStream, call *grpc.StreamServerInfo, next grpc.StreamHandler) error {
+	if strings.HasPrefix(call.FullMethod, "/"+repb.Execution_ServiceDesc.ServiceName+"/") {
+		e.open.Add(1)
+		defer e.open.Add(-1)
+	}
+	return next(server, s)
+}
+
+// drain stops the server of an order that is over. With deliver, the actions that are paid for reach Bazel first.
+func (e *executions) drain(ctx context.Context, g *grpc.Server, deliver bool) {
+	for deliver && e.open.Load() > 0 && retry.Pause(ctx, lookEvery) {
+	}
+	retry.Pause(ctx, lingerFor)
+	defer time.AfterFunc(stopWithin, g.Stop).Stop()
+	g.GracefulStop()
+}
