@@ -99,6 +99,8 @@ func (c notedCache) GetActionResult(ctx context.Context, q *repb.GetActionResult
 		if s, err := c.door.session(ctx); err == nil {
 			frontend.NoteHit(ctx, s.Notes, q, r)
 		}
+	} else if status.Code(err) == codes.NotFound {
+		c.door.arbiter.afterMiss(ctx)
 	}
 	return r, err
 }

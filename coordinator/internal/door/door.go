@@ -1,5 +1,6 @@
 // Package door serves the Remote Execution API at a coordinator. It finds out under which order a call is made, by its
-// token or because it comes from this machine, and runs the pipeline of each order in this process. It never dials.
+// token or because it comes from this machine, and runs the pipeline of each order in this process. It never dials, and
+// calls only the leader, about claims.
 package door
 
 import (
@@ -48,6 +49,7 @@ type Door struct {
 	Cache   *actioncache.Server
 	workers *direct.Workers
 	server  *frontend.Server
+	arbiter *arbiter
 
 	mu      sync.Mutex // guards tenants and their times
 	tenants map[build.ID]*tenant
@@ -73,7 +75,7 @@ type tenant struct {
 
 // New makes a door.
 func New(c Config) *Door {
-	d := &Door{Config: c, workers: direct.New(c.Farm, c.Book), tenants: map[build.ID]*tenant{}}
+	d := &Door{Config: c, workers: direct.New(c.Farm, c.Book), arbiter: &arbiter{farm: c.Farm}, tenants: map[build.ID]*tenant{}}
 	c.Results.Caller, c.Results.Order, c.Results.Platforms = d.Caller, d.wants, d.platforms
 	c.Results.Client, c.Results.Valid = d.client, d.tokenValid
 	c.Results.Teammate = func(account build.ID, rule string) (m raftfsm.Teammate) {
@@ -91,6 +93,7 @@ func (d *Door) Register(to *grpc.Server) {
 	frontend.RegisterEvents(to, d.eventSession)
 	repb.RegisterActionCacheServer(to, notedCache{d.Cache, d})
 	gavelv1.RegisterDirectServer(to, d.workers)
+	gavelv1.RegisterClaimsServer(to, d.arbiter)
 	gavelv1.RegisterBuildsServer(to, builds{farm: d.Farm})
 }
 

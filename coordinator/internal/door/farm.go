@@ -33,9 +33,9 @@ const (
 
 // partsOf returns what the pipeline of an order needs of this coordinator.
 func (d *Door) partsOf(o *order) pipeline.Config {
-	here := &farm{d.Farm, o}
+	here, cache := &farm{d.Farm, o}, results{d.Cache, o.Account}
 	return pipeline.Config{
-		Order: o.pipeline, Farm: here, Store: newStore(d.Farm, o.Account), Cache: results{d.Cache, o.Account},
+		Order: o.pipeline, Farm: here, Store: newStore(d.Farm, o.Account), Cache: cache, Claims: claimsOf{cache, d.arbiter},
 		Record: d.Book.Of(o.Order, d.Farm.FSM), Direct: d.workers.For(o.Account, o.pool, o.validators),
 		Recent: here.recent, RecentHere: here.recentHere, Workers: here.workers, Log: d.Log,
 		Note: func(ctx context.Context, invocation string, a *gavelv1.InvocationAnswer) error {

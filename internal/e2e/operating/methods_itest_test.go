@@ -70,6 +70,7 @@ var served = map[string]string{
 	"Answers.Note": accounts, "Answers.Invocation": accounts, "Answers.Copy": "coordinator", "Answers.InvocationHere": "coordinator",
 	"Provenance": accounts,                                                              // about the steps that the caller may read
 	"Lineage":    anyKey, "Lineage.Recall": accounts, "Lineage.Answered": "coordinator", // what a stranger is told is in the public log
+	"Claims.Renew": accounts, "Claims.Decide": "coordinator",
 	"Builds.Recent": accounts, "Builds.Watch": accounts,
 	"Window.Login": accounts,
 

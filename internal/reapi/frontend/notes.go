@@ -223,7 +223,7 @@ func (n *Notes) answered(m *repb.RequestMetadata, op *operation, asked time.Time
 		note.Build = id[:]
 	}
 	switch end := status.FromProto(answer.Status); {
-	case answer.CachedResult:
+	case op.hit.Load():
 		note.Kind = gavelv1.InvocationNote_KIND_CACHED
 		n.stillDiffers(m, answer.Result)
 	case end.Code() == codes.FailedPrecondition && len(answer.Status.Details) > 0:

@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"cloud.google.com/go/longrunning/autogen/longrunningpb"
@@ -33,7 +34,8 @@ var errAbandoned = fmt.Errorf("%w: no client has watched it for %v", pipeline.Er
 type operation struct {
 	key
 	cancel context.CancelCauseFunc
-	fresh  bool // it takes no result from the cache
+	fresh  bool        // it takes no result from the cache
+	hit    atomic.Bool // its result is from the cache; a client that has waited for it is told that it was executed
 
 	invocation string                    // of the request that started it
 	noted      *gavelv1.InvocationAnswer // its answer, for the other invocations that get it; set before it ends

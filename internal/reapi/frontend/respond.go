@@ -32,13 +32,14 @@ const notReproducible = "This result is not reproducible: the same inputs gave d
 func (s *Server) respond(ctx context.Context, session *Session, op *operation, a pipeline.Action) *repb.ExecuteResponse {
 	began := time.Now()
 	answer, err := s.execute(ctx, session, a, op.blake3)
-	out, remarks := &repb.ExecuteResponse{Result: answer.Result, CachedResult: answer.Cached}, ""
+	out, remarks := &repb.ExecuteResponse{Result: answer.Result, CachedResult: answer.Cached && !answer.Followed}, ""
 	row := -1
 	if err == nil {
 		op.noted = answer.Noted()
 	}
 	switch cause := context.Cause(ctx); {
 	case err == nil && answer.Cached:
+		op.hit.Store(true)
 		if pipeline.IsNotReproducible(answer.Result) {
 			id, row, _ := pipeline.BuildOf(answer.Result.ExecutionMetadata.Worker) // without a build there is no link
 			out.Message = strings.TrimSpace(notReproducible + session.whereToLook(id, row, a.Metadata))

@@ -105,10 +105,7 @@ func (b *batcher) change(do func()) {
 	b.mu.Lock()
 	do()
 	b.mu.Unlock()
-	select {
-	case b.changed <- struct{}{}:
-	default:
-	}
+	wake(b.changed)
 }
 
 // Execute implements Executor.
@@ -169,13 +166,13 @@ func (b *batcher) dispatch() {
 	for {
 		c := b.order.capacity()
 		b.mu.Lock()
-		queued, wake := b.queue.Next(time.Now(), c)
-		for ; queued != nil; queued, wake = b.queue.Next(time.Now(), c) {
+		queued, at := b.queue.Next(time.Now(), c)
+		for ; queued != nil; queued, at = b.queue.Next(time.Now(), c) {
 			b.start(queued)
 		}
 		pause := time.Duration(math.MaxInt64)
-		if !wake.IsZero() {
-			pause = time.Until(wake)
+		if !at.IsZero() {
+			pause = time.Until(at)
 		}
 		if b.queue.InFlight() > 0 {
 			pause = min(pause, InfoFor) // more workers may have arrived

@@ -27,44 +27,61 @@ const Unkept = -1
 // a shift, which is stored as a whole.
 const maxAhead = 4
 
-// cache answers actions from the action cache, and offers the cache each result
-// that has a verdict.
+// cache answers actions from the action cache, and offers the cache each result that has a verdict. If another request
+// builds an equal action, it waits for that, and then asks the cache again.
 type cache struct {
 	next    *translate
 	results Cache
 	note    Note
-	order   func() assurance.Order
+	claims  *claimer
+	earlier *resume
+	order   *standing
 	tasks   *tasks
 	log     *slog.Logger
 	far     bool         // see Config.Far
-	running atomic.Int64 // calls of Execute
+	running atomic.Int64 // calls of execute
 }
 
 // Execute implements Executor.
 func (c *cache) Execute(ctx context.Context, a Action) (Answer, error) {
+	a.claim = c.claims.claim(a, c.order.requiredChecks())
+	return a.claim.outlast(ctx, func(ctx context.Context) (Answer, error) { return c.execute(ctx, a) })
+}
+
+func (c *cache) execute(ctx context.Context, a Action) (Answer, error) {
 	few := c.running.Add(1) <= maxAhead
 	defer c.running.Add(-1)
 	// The client's own lookup does not replace this one: only an account that has uploaded the inputs gets the
 	// verified result of another.
 	if !a.Fresh {
 		if c.far && few {
-			needed, stop := context.WithCancel(ctx)
-			defer stop()
-			a.ahead = c.next.begin(needed, a)
+			a.ahead = c.next.begin(ctx, a)
 		}
-		if known, err := c.results.Lookup(ctx, a, c.order()); err == nil {
-			return Answer{Result: known, Cached: true}, nil
+		known, follows, err := c.lookup(ctx, a)
+		if follows = follows && c.mayFollow(ctx, &a); follows {
+			a.claim.follow(ctx)
+			known, err = c.results.Lookup(ctx, a, c.order.requiredChecks())
+			a.ahead = nil // the farm's platforms may have changed meanwhile
+		}
+		if err == nil || ctx.Err() != nil {
+			if a.claim.end(false); err != nil {
+				return Answer{}, ctx.Err()
+			}
+			return Answer{Result: known, Cached: true, Followed: follows}, nil
 		}
 	}
+	a.claim.build()
 	a.kept = make(chan struct{})
 	answer, err := c.next.Execute(ctx, a)
 	if err != nil {
 		close(a.kept)
+		a.claim.end(ctx.Err() == nil)
 		return answer, err
 	}
 	if answer.Final == nil {
 		noted := c.note.begin(ctx, a.Metadata, answer.Noted())
 		c.keep(ctx, a, answer)
+		a.claim.end(true)
 		if err := noted(); err != nil {
 			return Answer{}, err
 		}
@@ -75,8 +92,35 @@ func (c *cache) Execute(ctx context.Context, a Action) (Answer, error) {
 		if final, err := answer.Final(); err == nil {
 			c.keep(c.tasks.ctx, a, final)
 		}
+		a.claim.end(true)
 	})
 	return answer, nil
+}
+
+// lookup asks the cache. After a miss in a private pool, it reports whether another request builds the action.
+func (c *cache) lookup(ctx context.Context, a Action) (known *repb.ActionResult, follows bool, err error) {
+	if _, pool := c.order.defaultTerms(); private(pool) {
+		return a.claim.ask(ctx, a, c.order.requiredChecks())
+	}
+	known, err = c.results.Lookup(ctx, a, c.order.requiredChecks())
+	return known, false, err
+}
+
+// mayFollow translates an action, and reports whether it should wait for another request. It should not if it has
+// do_not_cache, or can resume a build: the other request may be that of a process which has died.
+func (c *cache) mayFollow(ctx context.Context, a *Action) bool {
+	if a.ahead == nil {
+		p, err := c.next.prepare(ctx, *a)
+		a.ahead = func() (*Prepared, error) { return p, err }
+	}
+	translated := *a
+	var err error
+	if translated.Prepared, err = a.ahead(); err != nil || translated.cacheless {
+		return false
+	}
+	a.claim.translated(translated.Prepared)
+	earlier, _, err := c.earlier.find(ctx, translated)
+	return earlier == nil && err == nil
 }
 
 func (c *cache) keep(ctx context.Context, a Action, answer Answer) {
@@ -89,6 +133,6 @@ func (c *cache) keep(ctx context.Context, a Action, answer Answer) {
 	if err := c.results.Keep(ctx, a, answer.Result); err != nil {
 		c.log.Warn("a result is not in the action cache", "action", a.Name, "why", err)
 	} else if answer.earlier { // the lookup records a cache hit, so that gavel confirm checks this build even if it is old
-		_, _ = c.results.Lookup(ctx, a, c.order())
+		_, _ = c.results.Lookup(ctx, a, c.order.requiredChecks())
 	}
 }

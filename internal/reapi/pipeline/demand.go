@@ -18,10 +18,7 @@ func (b *batcher) count(r *row, waits bool) {
 	switch {
 	case waits && r.builder == [32]byte{}:
 		b.waiting[r] = true
-		select {
-		case b.crowded <- struct{}{}:
-		default:
-		}
+		wake(b.crowded)
 	case !waits:
 		delete(b.waiting, r)
 	}

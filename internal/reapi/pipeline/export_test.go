@@ -8,4 +8,6 @@ const (
 	TailMillis         = tailMillis
 	TranslationsAtOnce = translationsAtOnce
 	StorePatience      = storePatience
+	StalledAfter       = stalledAfter
+	QueuedAtMost       = queuedAtMost
 )

@@ -134,7 +134,7 @@ func TestARefutationIsSentUntilTheFarmDecides(t *testing.T) {
 // farStore and farCache take a round trip for each write and each lookup.
 type (
 	farStore struct{ pipeline.Store }
-	farCache struct{ pipeline.Cache }
+	farCache struct{ pipeline.Claims }
 )
 
 const roundTrip = 100 * time.Millisecond
@@ -146,16 +146,16 @@ func (s farStore) PutAll(ctx context.Context, blobs map[cas.Digest][]byte) error
 	return s.Store.PutAll(ctx, blobs)
 }
 
-func (c farCache) Lookup(ctx context.Context, a pipeline.Action, o assurance.Order) (*repb.ActionResult, error) {
+func (c farCache) Ask(ctx context.Context, a pipeline.Action, o assurance.Order, claim *gavelv1.Claim) (*repb.ActionResult, *gavelv1.ClaimState, error) {
 	time.Sleep(roundTrip)
-	return c.Cache.Lookup(ctx, a, o)
+	return c.Claims.Ask(ctx, a, o, claim)
 }
 
 func TestAFarActionIsStoredDuringItsLookup(t *testing.T) {
 	took := map[bool]time.Duration{}
 	for _, far := range []bool{false, true} {
 		onFarm(t, nil, func(r *rig) {
-			r.config.Store, r.config.Cache, r.config.Far = farStore{r.config.Store}, farCache{r.config.Cache}, far
+			r.config.Store, r.config.Claims, r.config.Far = farStore{r.config.Store}, farCache{r.config.Claims}, far
 			r.restart()
 			c := r.run(job{Name: "a", Takes: short})
 			r.right(c)

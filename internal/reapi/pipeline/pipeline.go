@@ -57,6 +57,7 @@ type Action struct {
 	given       *Given                    // a provisional answer that an earlier process gave to the client
 	builder     build.ID                  // the worker that gave a direct answer, or zero
 	earlier     build.ID                  // an existing build to follow instead of submitting a new one, or zero
+	claim       *claim                    // nil for a shift, and for a build that is repeated
 	kept        chan struct{}             // closed when the result has been offered to the cache
 	ahead       func() (*Prepared, error) // unless nil, it waits for a translation that has begun
 
@@ -73,7 +74,7 @@ type Progress struct {
 }
 
 func (a Action) report(p Progress) {
-	if a.Progress != nil {
+	if a.claim.advance(p); a.Progress != nil {
 		a.Progress(p)
 	}
 }
@@ -81,7 +82,8 @@ func (a Action) report(p Progress) {
 // Answer is the result of an action.
 type Answer struct {
 	Result    *repb.ActionResult
-	Cached    bool // if true, only Result is set
+	Cached    bool // if true, only Result and Followed are set
+	Followed  bool // the cache got the result from another request, for which this one has waited
 	Of        *Prepared
 	Assurance assurance.Assurance
 	Manifest  *build.Manifest
@@ -142,6 +144,7 @@ type Config struct {
 	Farm   Farm
 	Store  Store
 	Cache  Cache
+	Claims Claims
 	Record Record
 	Note   Note   // may be nil
 	Direct Direct // nil if there are no direct answers
@@ -183,11 +186,12 @@ func New(ctx context.Context, c Config) (*Pipeline, error) {
 		return nil, err
 	}
 	b := newBatcher(f, f.standing, store, t, c)
-	var next Executor = &resume{next: b, farm: f, recent: c.Recent, recentHere: c.RecentHere, store: store, tasks: t, turn: semaphore.NewWeighted(1)}
+	earlier := &resume{next: b, farm: f, recent: c.Recent, recentHere: c.RecentHere, store: store, tasks: t, turn: semaphore.NewWeighted(1)}
 	refuted, _ := lru.New[cas.Digest, build.ID](maxRefuted) // fails only if the size is not positive
-	next = &provisional{next: next, refuted: refuted, record: c.Record, note: c.Note, direct: c.Direct, quiet: b.quiet, farm: f, store: store, tasks: t, log: c.Log}
+	next := &provisional{next: earlier, refuted: refuted, record: c.Record, note: c.Note, direct: c.Direct, quiet: b.quiet, farm: f, store: store, tasks: t, log: c.Log}
 	translator := &translate{next: next, store: store, info: f.info, key: c.Order.LogKey, ownKey: c.OwnKey, tasks: t, turns: semaphore.NewWeighted(translationsAtOnce)}
-	p := &Pipeline{first: &cache{next: translator, far: c.Far, results: c.Cache, note: c.Note, order: f.requiredChecks, tasks: t, log: c.Log}, batcher: b, farm: f, note: c.Note, tasks: t}
+	first := &cache{next: translator, far: c.Far, results: c.Cache, note: c.Note, claims: newClaimer(c.Claims, f, t), earlier: earlier, order: f.standing, tasks: t, log: c.Log}
+	p := &Pipeline{first: first, batcher: b, farm: f, note: c.Note, tasks: t}
 	for _, g := range c.Record.Unconfirmed() {
 		t.run(func() { p.reconfirm(g, c) })
 	}

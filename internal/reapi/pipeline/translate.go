@@ -55,6 +55,7 @@ func (t *translate) Execute(ctx context.Context, a Action) (Answer, error) {
 		return Answer{}, err
 	}
 	a.Prepared, a.Fresh = p, a.Fresh || p.cacheless
+	a.claim.translated(p)
 	answer, err := t.next.Execute(ctx, a)
 	if errors.As(err, new(refusedError)) {
 		err = t.missingInputsError(ctx, a, err)

@@ -60,6 +60,7 @@ func TestAProxyFetchesNothingThatHasPassedThroughIt(t *testing.T) {
 	_, err := io.Copy(io.Discard, transit.Pack(strings.NewReader("no hole")))
 	check(t, err)
 	onFarm(t, false, func(r *rig) {
+		r.farm.Set(func(s *fakefarm.Settings) { s.Verify = time.Second / 2 }) // a longer build renews its claim
 		ctx, conn := r.Context(), r.bazel()
 		store, err := client.New([]grpc.ClientConnInterface{conn}, client.Options{})
 		check(r.T, err)

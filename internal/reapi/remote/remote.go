@@ -31,7 +31,7 @@ func Parts(c *api.Client, o pipeline.Order, log *slog.Logger) (pipeline.Config, 
 	a, memory := account{c}, frontend.NewMemory()
 	return pipeline.Config{
 		Order: o, Farm: &farm{Client: c, memory: memory, opening: make(chan struct{}, 1)}, Store: store{blobs, newImages(c), memory},
-		Cache: a, Far: true, Record: a, Note: a.note, OwnKey: true, Recent: a.recent, Workers: a.workers, Demand: a.demand, Log: log,
+		Cache: a, Claims: a, Far: true, Record: a, Note: a.note, OwnKey: true, Recent: a.recent, Workers: a.workers, Demand: a.demand, Log: log,
 	}, err
 }
 
@@ -80,13 +80,17 @@ func (s store) PutAll(ctx context.Context, blobs map[cas.Digest][]byte) error {
 	return s.Upload(ctx, all, func(d cas.Digest) { s.memory.Offer(blobs[d]) }) // a client reads the Tree of an output directory next
 }
 
-// account implements pipeline.Cache and pipeline.Record. The coordinators keep the record, by build, and
-// gavel confirm judges those builds itself.
+// account implements pipeline.Cache, pipeline.Claims and pipeline.Record. The coordinators keep the record, by build,
+// and gavel confirm judges those builds itself.
 type account struct{ farm *api.Client }
 
 func (c account) Lookup(ctx context.Context, a pipeline.Action, o assurance.Order) (*repb.ActionResult, error) {
+	return c.lookup(ctx, a, o)
+}
+
+func (c account) lookup(ctx context.Context, a pipeline.Action, o assurance.Order, opts ...grpc.CallOption) (*repb.ActionResult, error) {
 	q := &repb.GetActionResultRequest{InstanceName: a.Instance, ActionDigest: a.Name.Proto()}
-	return repb.NewActionCacheClient(c.farm.CASConn()).GetActionResult(assured.WithOrder(assured.AsExecute(ctx, a.Blake3), o), q)
+	return repb.NewActionCacheClient(c.farm.CASConn()).GetActionResult(assured.WithOrder(assured.AsExecute(ctx, a.Blake3), o), q, opts...)
 }
 
 func (c account) Keep(ctx context.Context, a pipeline.Action, r *repb.ActionResult) error {

@@ -10,6 +10,7 @@ import (
 	"log/slog"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -23,6 +24,7 @@ import (
 	"gavel/api/seal"
 	"gavel/cas"
 	"gavel/cas/tree"
+	"gavel/internal/reapi/claims"
 	"gavel/internal/reapi/pipeline"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/draw"
@@ -61,6 +63,7 @@ type Farm struct {
 	*Store
 	t      testing.TB
 	logKey *seal.PrivateKey
+	claims atomic.Pointer[claims.Table]
 
 	mu      sync.Mutex // guards what follows, and all builds
 	set     Settings
@@ -79,10 +82,12 @@ func New(t testing.TB) *Farm {
 	if err != nil {
 		t.Fatal(err)
 	}
-	return &Farm{
+	f := &Farm{
 		Store: NewStore(), t: t, logKey: key, set: Settings{Slots: 4, Rules: build.NewestRules, Verify: time.Second},
 		changed: make(chan struct{}), jobs: map[string]*Job{}, kept: map[cacheKey]*kept{},
 	}
+	f.Elect()
+	return f
 }
 
 // Config returns the parts of a pipeline whose order has two validators and waits for verdicts.
@@ -94,7 +99,7 @@ func (f *Farm) Config() pipeline.Config {
 		}, nil
 	}
 	return pipeline.Config{
-		Order: pipeline.Order{Terms: terms, LogKey: f.logKey}, Farm: f, Store: f.Store, Cache: cache{f}, Record: record{f}, Direct: direct{f},
+		Order: pipeline.Order{Terms: terms, LogKey: f.logKey}, Farm: f, Store: f.Store, Cache: cache{f}, Claims: arbiter{f}, Record: record{f}, Direct: direct{f},
 		Recent: f.Recent, Workers: f.workers, Log: slog.New(slog.DiscardHandler),
 	}
 }

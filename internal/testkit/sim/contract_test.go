@@ -66,7 +66,7 @@ type contract struct {
 
 func holdTo(t *testing.T, form string, parts pipeline.Config, priced bool, learn func(job)) {
 	c := &contract{t, parts, t.Context(), form, priced, learn}
-	for _, check := range []func(){c.store, c.pool, c.builds, c.refusals, c.cancelling, c.cache, c.record} {
+	for _, check := range []func(){c.store, c.pool, c.builds, c.refusals, c.cancelling, c.cache, c.claims, c.record} {
 		check()
 	}
 }
@@ -331,6 +331,40 @@ func (c *contract) cache() {
 
 	a, r = c.offered(job{Name: "failed", Exit: 1})
 	c.want(c.Cache.Keep(c.ctx, a, r) != nil, "Keep refuses a failure")
+}
+
+// claims has two requests ask for one action. Only in a private pool does the second follow the first.
+func (c *contract) claims() {
+	_, a := c.upload(job{Name: "claimed", Takes: 3 * time.Second})
+	t, sum := c.terms(a), cas.Of([]byte(c.form)).Sum()
+	var both []*gavelv1.Claim
+	other := func(state *gavelv1.ClaimState, want gavelv1.ClaimState_Other, what string) {
+		if c.Helper(); c.priced {
+			want = gavelv1.ClaimState_OTHER_UNSPECIFIED
+		}
+		c.want(state != nil && state.Other == want, fmt.Sprint(what, " is ", want), state)
+	}
+	for i, want := range []gavelv1.ClaimState_Other{gavelv1.ClaimState_OTHER_UNSPECIFIED, gavelv1.ClaimState_OTHER_QUEUED} {
+		both = append(both, &gavelv1.Claim{Ticket: uint64(i), Action: sum[:], Stage: gavelv1.Claim_STAGE_ASKS, Pool: t.Pool})
+		_, state, err := c.Claims.Ask(c.ctx, a, t.Order(), proto.CloneOf(both[i]))
+		c.want(status.Code(err) == codes.NotFound, "Ask misses", err)
+		other(state, want, "the answer to a claim")
+	}
+	id := c.submit(t)
+	for v := range c.Farm.WatchBuild(c.ctx, id) {
+		if v.GetStartedMillis() > 0 {
+			break
+		}
+	}
+	renew := func(i int, stage gavelv1.Claim_Stage) *gavelv1.ClaimState {
+		both[i].Stage = stage
+		return must(c.Claims.Renew(c.ctx, []*gavelv1.Claim{proto.CloneOf(both[i])}))[0]
+	}
+	both[0].Build = id[:]
+	c.want(renew(0, gavelv1.Claim_STAGE_BUILDS).Wanted != c.priced, "a build with a follower is wanted")
+	other(renew(1, gavelv1.Claim_STAGE_FOLLOWS), gavelv1.ClaimState_OTHER_AWARDED, "a build at a worker")
+	renew(0, gavelv1.Claim_STAGE_FINISHED)
+	other(renew(1, gavelv1.Claim_STAGE_FOLLOWS), gavelv1.ClaimState_OTHER_FINISHED, "a finished request")
 }
 
 func (c *contract) record() {

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"sync"
 	"testing"
 	"time"
@@ -71,16 +72,14 @@ func (r *jobs) ran(all ...job) (runs int) {
 	return runs
 }
 
-// awaitRuns waits until the workers have begun each job.
-func (r *jobs) awaitRuns(t *testing.T, all ...job) {
+// awaitRuns waits until the workers have begun n of some jobs.
+func (r *jobs) awaitRuns(t *testing.T, n int, all ...job) {
 	t.Helper()
-	until := time.Now().Add(time.Minute)
-	for _, j := range all {
-		for ; r.ran(j) == 0; time.Sleep(10 * time.Millisecond) {
-			if time.Now().After(until) {
-				t.Errorf("no worker begins %s", j.Name)
-				return
-			}
+	waits := func(j job) bool { return r.ran(j) == 0 }
+	for until := time.Now().Add(time.Minute); len(slices.DeleteFunc(slices.Clone(all), waits)) < n; time.Sleep(10 * time.Millisecond) {
+		if time.Now().After(until) {
+			t.Errorf("the workers begin fewer than %d jobs", n)
+			return
 		}
 	}
 }
@@ -188,17 +187,14 @@ func (a asker) try(conn *grpc.ClientConn, j job, operation *string) (*repb.Execu
 	return response, err
 }
 
-// answered waits for the right results, and returns how many came from the cache.
-func answered(t *testing.T, who string, all []*asked) (hits int) {
+// answered waits for the right results.
+func answered(t *testing.T, who string, all []*asked) {
 	t.Helper()
 	for _, one := range all {
 		if <-one.done; one.err != nil {
 			t.Errorf("%s, %s: %v", who, one.Name, one.err)
-		} else if one.response.CachedResult {
-			hits++
 		}
 	}
-	return hits
 }
 
 // series makes n jobs known, and returns them.

@@ -56,7 +56,7 @@ func TestARestartBuildsNothingTwice(t *testing.T) {
 				context.AfterFunc(ended, stop)
 				first.begin(all[i][2])
 			}
-			r.awaitRuns(t, slices.Concat(all...)...)
+			r.awaitRuns(t, 3*len(all), slices.Concat(all...)...)
 			end()
 			disturb()
 			for i, a := range askers {
