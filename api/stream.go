@@ -98,13 +98,23 @@ func (c *Client) Work(ctx context.Context) iter.Seq2[*gavelv1.Assignments, error
 // waits for new chunks until the log is complete. If the build moves to another
 // worker, that worker's chunks follow from offset 0, under another assignment.
 func (c *Client) ReadLog(ctx context.Context, id [32]byte, follow bool) iter.Seq2[*gavelv1.LogChunk, error] {
+	return c.readLog(ctx, &gavelv1.ReadLogRequest{Build: id[:], Follow: follow})
+}
+
+// ReadTeamLog is like ReadLog, and also reads a colleague's log. The chunks of a log that a team shares are
+// encrypted to the team key (docs/spec/PROTOCOL.md, 5.8).
+func (c *Client) ReadTeamLog(ctx context.Context, id [32]byte, follow bool) iter.Seq2[*gavelv1.LogChunk, error] {
+	return c.readLog(ctx, &gavelv1.ReadLogRequest{Build: id[:], Follow: follow, Team: true})
+}
+
+func (c *Client) readLog(ctx context.Context, q *gavelv1.ReadLogRequest) iter.Seq2[*gavelv1.LogChunk, error] {
 	return func(yield func(*gavelv1.LogChunk, error) bool) {
 		next := make(map[string]uint64) // each assignment's next expected offset, used to skip chunks that a reconnect repeats
 		receive(ctx, c.conn.patience, func(ctx context.Context) (grpc.ServerStreamingClient[gavelv1.LogChunk], error) {
-			return c.farm.ReadLog(ctx, &gavelv1.ReadLogRequest{Build: id[:], Follow: follow})
+			return c.farm.ReadLog(ctx, q)
 		}, func(chunk *gavelv1.LogChunk, err error) bool {
 			if err != nil {
-				return yield(nil, fmt.Errorf("reading the log of build %x: %w", id[:4], err))
+				return yield(nil, fmt.Errorf("reading the log of build %x: %w", q.Build[:4], err))
 			}
 			if chunk.Offset < next[string(chunk.Lease)] {
 				return true

@@ -94,6 +94,8 @@ func needsDeduplication(t build.Type, rules build.Rules) bool {
 		return rules.Has(build.RuleRetention)
 	case build.TypeSetPool: // a replayed command must not restore earlier prices
 		return rules.Has(build.RulePoolsChange)
+	case build.TypeTeamLogs, build.TypeTeam: // a replayed command must not share logs again, or restore a member who would read them
+		return rules.Has(build.RuleTeamLogs)
 	case build.TypeCIRule:
 		return rules.Has(build.RuleNewcomers)
 	}

@@ -57,6 +57,10 @@ func (s *State) applySigned(m *build.Command) build.Outcome {
 		if s.Rules().Has(build.RuleTeams) {
 			return s.applyAdmin(m)
 		}
+	case build.TypeTeamLogs:
+		if s.Rules().Has(build.RuleTeamLogs) {
+			return s.applyAdmin(m)
+		}
 	case build.TypeJoin, build.TypeReady, build.TypeRemove, build.TypeEndorse:
 		if s.Rules().Has(build.RuleMembersChange) {
 			return s.applyRoster(m)
@@ -155,7 +159,9 @@ func (s *State) applyAdmin(m *build.Command) build.Outcome {
 	case build.TypeManage:
 		return decoded(m, s.manage)
 	case build.TypeTeam:
-		return decoded(m, s.teams.set)
+		return decoded(m, func(p *build.SetTeam) build.Outcome { return s.teams.set(p, s.Rules()) })
+	case build.TypeTeamLogs:
+		return decoded(m, s.teams.setLogs)
 	case build.TypeTeamUploads:
 		return decoded(m, s.teams.setUploads)
 	case build.TypePool:

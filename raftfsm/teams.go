@@ -17,13 +17,31 @@ type Team struct {
 	Name    string
 	Members build.TeamMembers
 	Uploads bool // results that a member uploads are shared with the whole team
+	Logs    bool // the members read each other's logs in private pools; since build.RuleTeamLogs
 }
+
+// The bits of a team's byte of flags.
+const (
+	teamUploads = 1 << iota
+	teamLogs
+)
 
 // Code is the canonical encoding.
 func (t *Team) Code(c *wire.Coder) {
 	c.String(&t.Name, build.MaxNameBytes)
 	t.Members.Code(c)
-	c.Bool(&t.Uploads)
+	var flags uint8
+	if t.Uploads {
+		flags |= teamUploads
+	}
+	if t.Logs {
+		flags |= teamLogs
+	}
+	if c.U8(&flags); flags > teamUploads|teamLogs {
+		c.Refuse("a team has the unknown flags %#x", flags)
+	} else if c.Decoding() {
+		t.Uploads, t.Logs = flags&teamUploads != 0, flags&teamLogs != 0
+	}
 }
 
 func teamID(name string) ID { return wire.NewHasher("team").Text(name).Sum() }
@@ -63,7 +81,7 @@ func (ts *teams) named(name string) *Team {
 		return t
 	}
 	if ts.byDefault() && ts.participants.isOperator(name) {
-		return &Team{Name: name, Members: build.TeamMembers{Operator: true}}
+		return &Team{Name: name, Members: build.TeamMembers{Operator: true}, Logs: ts.genesis.Rules.Has(build.RuleTeamLogs)}
 	}
 	return nil
 }
@@ -99,6 +117,7 @@ type Teammate struct {
 	Isolated bool   // the account reads the team's results but adds none
 	Team     string // empty if the account has no team
 	Uploads  bool   // see Team.Uploads
+	Logs     bool   // see Team.Logs
 	Outsider bool   // the account may use only the priced pools of a farm that also has private ones; it gets cached results only from itself and its team
 }
 
@@ -120,7 +139,7 @@ func (s *State) Teammate(account ID, rule string) Teammate {
 		m.Rule, t = r.Name, s.teams.ofJobs(r)
 	}
 	if t != nil {
-		m.Team, m.Uploads = t.Name, t.Uploads
+		m.Team, m.Uploads, m.Logs = t.Name, t.Uploads, t.Logs
 	}
 	return m
 }
@@ -142,8 +161,8 @@ func (ts *teams) all() (all []*Team) {
 	return all
 }
 
-// set replaces the members of a team, and keeps the team's Uploads setting.
-func (ts *teams) set(m *build.SetTeam) build.Outcome {
+// set replaces the members of a team, and keeps its settings. A new team shares its logs, if the rules allow that.
+func (ts *teams) set(m *build.SetTeam, rules build.Rules) build.Outcome {
 	id := teamID(m.Name)
 	if m.Remove {
 		if ts.byID[id] == nil {
@@ -155,8 +174,12 @@ func (ts *teams) set(m *build.SetTeam) build.Outcome {
 	if out := ts.mayHave(m.Name, &m.Members); out.Code != build.Done {
 		return out
 	}
-	old := ts.byID[id]
-	return ts.put(Team{Name: m.Name, Members: m.Members, Uploads: old != nil && old.Uploads})
+	t := Team{Name: m.Name, Logs: rules.Has(build.RuleTeamLogs)}
+	if old := ts.named(m.Name); old != nil {
+		t = *old
+	}
+	t.Members = m.Members
+	return ts.put(t)
 }
 
 func (ts *teams) mayHave(name string, m *build.TeamMembers) build.Outcome {
@@ -195,11 +218,22 @@ func (ts *teams) mayHave(name string, m *build.TeamMembers) build.Outcome {
 }
 
 func (ts *teams) setUploads(m *build.SetTeamUploads) build.Outcome {
-	t := ts.named(m.Name)
-	if t == nil {
-		return build.Refuse(build.CodeRefused, "there is no team %q (gavel team list shows the teams)", m.Name)
+	return ts.change(m.Name, func(t *Team) { t.Uploads = m.Shared })
+}
+
+func (ts *teams) setLogs(m *build.SetTeamLogs) build.Outcome {
+	return ts.change(m.Name, func(t *Team) { t.Logs = m.Shared })
+}
+
+// change replaces an existing team with an edited copy.
+func (ts *teams) change(name string, edit func(*Team)) build.Outcome {
+	old := ts.named(name)
+	if old == nil {
+		return build.Refuse(build.CodeRefused, "there is no team %q (gavel team list shows the teams)", name)
 	}
-	return ts.put(Team{Name: t.Name, Members: t.Members, Uploads: m.Shared})
+	t := *old
+	edit(&t)
+	return ts.put(t)
 }
 
 func (ts *teams) put(t Team) build.Outcome {

@@ -108,3 +108,48 @@ func TestJobsAreInTheTeamOfTheirRule(t *testing.T) {
 		t.Errorf("an earlier job of a removed rule is %+v", m)
 	}
 }
+
+func TestOnlyNewTeamsShareLogsUnasked(t *testing.T) {
+	var f *farm
+	logs := func(key []byte, name string, shared bool) build.Command {
+		return f.command(key, build.TypeTeamLogs, &build.SetTeamLogs{Name: name, Shared: shared})
+	}
+	want := func(account ID, shared bool) {
+		t.Helper()
+		f.snapshotRestore(1)
+		for _, r := range f.replicas {
+			if m := r.state.Teammate(account, ""); m.Logs != shared || m.Team == "" {
+				t.Errorf("%+v, want a team whose Logs is %v", m, shared)
+			}
+		}
+	}
+	f, ann, ben := admitted(t, build.LaneHouse, build.NewestRules)
+	want(ann, true)
+	f.refused(build.CodeNotAllowed, logs(f.requesters[0], "op-000", false))
+	f.refusedFor("no team", logs(f.admin, "nobody", true))
+	on, with := logs(f.admin, "op-000", true), f.setTeam("op-000", build.TeamMembers{Accounts: []ID{ben}})
+	f.must(on)
+	f.must(with)
+	f.must(logs(f.admin, "op-000", false))
+	f.must(f.setTeam("op-000", build.TeamMembers{Accounts: []ID{ann}}))
+	f.must(f.command(f.admin, build.TypeTeamUploads, &build.SetTeamUploads{Name: "op-000", Shared: true}))
+	f.send(on, with) // somebody replays them
+	want(ann, false)
+	f.wantTeam(ben, "")
+	f.same()
+
+	f, ann, ben = admitted(t, build.LaneHouse, build.RulesTolerant)
+	f.must(f.setTeam("web", build.TeamMembers{Accounts: []ID{ben}}))
+	f.refusedFor("registered worker", logs(f.admin, "web", true)) // as in the releases
+	f.must(f.rulesCommand(build.NewestRules, 3))
+	want(ann, false)
+	f.must(f.setTeam("op-000", build.TeamMembers{Operator: true}))
+	f.must(f.setTeam("web", build.TeamMembers{Accounts: []ID{ben}}))
+	want(ann, false)
+	want(ben, false)
+	f.must(logs(f.admin, "web", true))
+	want(ben, true)
+	f.must(f.setTeam("new", build.TeamMembers{Accounts: []ID{ann}}))
+	want(ann, true)
+	f.same()
+}

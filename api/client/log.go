@@ -2,6 +2,7 @@ package client
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -23,16 +24,13 @@ type LogPart struct {
 	Offset     uint64
 }
 
-// OpenLog decrypts a build's log with the first of the user's keys that fits.
+// OpenLog decrypts a build's log with the first of the user's keys that fits. It also reads the logs that the
+// user's team shares.
 func (f *Farm) OpenLog(ctx context.Context, id [32]byte, followIt bool) iter.Seq2[LogPart, error] {
 	return func(yield func(LogPart, error) bool) {
-		keys, err := f.logKeys()
-		if err != nil {
-			yield(LogPart{}, err)
-			return
-		}
+		keys, noKey := f.logKeys() // a shared log needs none
 		var assignment []byte
-		for chunk, err := range f.ReadLog(ctx, id, followIt) {
+		for chunk, err := range f.ReadTeamLog(ctx, id, followIt) {
 			if err != nil {
 				yield(LogPart{}, refusal.Plain(err))
 				return
@@ -52,17 +50,18 @@ func (f *Farm) OpenLog(ctx context.Context, id [32]byte, followIt bool) iter.Seq
 						return
 					}
 				}
+				keys = append(keys, logkey.Team())
 			}
 			assignment = chunk.Lease
 			var opened error
 			for i, k := range keys {
 				if part.Text, opened = seal.OpenLog(k, id, part.Assignment, part.Offset, chunk.Data); opened == nil {
-					keys = keys[i : i+1] // the other keys do not fit this log
+					keys[0], keys[i] = k, keys[0] // it fits the rest of this builder's log
 					break
 				}
 			}
 			if opened != nil {
-				yield(LogPart{}, fmt.Errorf("reading the log: %w. Was the build submitted with another --key?", opened))
+				yield(LogPart{}, cmp.Or(noKey, fmt.Errorf("reading the log: %w. Was the build submitted with another --key?", opened)))
 				return
 			}
 			if !yield(part, nil) {

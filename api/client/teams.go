@@ -25,6 +25,8 @@ type Team struct {
 	// SharedUploads says that results uploaded by a member are shared with the whole team. SetTeam ignores this
 	// field.
 	SharedUploads bool `json:"shared_uploads"`
+	// SharedLogs says that the members read each other's logs in private pools. SetTeam ignores this field.
+	SharedLogs bool `json:"shared_logs"`
 }
 
 // withoutTeams converts the error of a call. It explains the error if the
@@ -44,7 +46,7 @@ func (f *Farm) Teams(ctx context.Context) ([]Team, error) {
 	}
 	all := []Team{}
 	for _, t := range answer.Teams {
-		all = append(all, Team{t.Name, append([]string{}, t.Accounts...), append([]string{}, t.Rules...), t.Operator, t.Uploads})
+		all = append(all, Team{t.Name, append([]string{}, t.Accounts...), append([]string{}, t.Rules...), t.Operator, t.Uploads, t.Logs})
 	}
 	return all, nil
 }
@@ -70,27 +72,33 @@ func (f *Farm) SetTeam(ctx context.Context, t Team) error {
 	}
 	slices.SortFunc(m.Accounts, wire.Compare32)
 	m.Accounts = slices.Compact(m.Accounts)
-	return f.changeTeam(ctx, build.TypeTeam, &build.SetTeam{Name: t.Name, Members: m})
+	return f.changeTeam(ctx, build.RuleTeams, "teams", build.TypeTeam, &build.SetTeam{Name: t.Name, Members: m})
 }
 
 // RemoveTeam removes the admin's settings for a team. It needs the admin's key.
 func (f *Farm) RemoveTeam(ctx context.Context, name string) error {
-	return f.changeTeam(ctx, build.TypeTeam, &build.SetTeam{Name: name, Remove: true})
+	return f.changeTeam(ctx, build.RuleTeams, "teams", build.TypeTeam, &build.SetTeam{Name: name, Remove: true})
 }
 
 // ShareUploads sets whether results uploaded by a member are shared with the
 // whole team. It needs the admin's key.
 func (f *Farm) ShareUploads(ctx context.Context, team string, shared bool) error {
-	return f.changeTeam(ctx, build.TypeTeamUploads, &build.SetTeamUploads{Name: team, Shared: shared})
+	return f.changeTeam(ctx, build.RuleTeams, "teams", build.TypeTeamUploads, &build.SetTeamUploads{Name: team, Shared: shared})
 }
 
-func (f *Farm) changeTeam(ctx context.Context, kind build.Type, m wire.Record) error {
+// ShareLogs sets whether the members of a team read each other's logs in private pools. It needs the admin's key.
+func (f *Farm) ShareLogs(ctx context.Context, team string, shared bool) error {
+	return f.changeTeam(ctx, build.RuleTeamLogs, "shared logs", build.TypeTeamLogs, &build.SetTeamLogs{Name: team, Shared: shared})
+}
+
+// changeTeam sends a command that needs a rule. `what` names the rule's subject in the error.
+func (f *Farm) changeTeam(ctx context.Context, needs build.Rule, what string, kind build.Type, m wire.Record) error {
 	info, err := f.Info(ctx)
 	if err != nil {
 		return refusal.Plain(err)
 	}
-	if !build.Rules(info.Rules).Has(build.RuleTeams) {
-		return refusal.Because(fmt.Errorf("teams need rules %d: switch the farm with gavel cluster rules newest", build.RuleTeams.Since()))
+	if !build.Rules(info.Rules).Has(needs) {
+		return refusal.Because(fmt.Errorf("%s need rules %d: switch the farm with gavel cluster rules newest", what, needs.Since()))
 	}
 	_, err = f.Do(ctx, kind, m)
 	return err

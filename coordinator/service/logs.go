@@ -116,7 +116,7 @@ func writesLog(b *build.Build, worker, assignment build.ID, now int64) error {
 	return nil
 }
 
-// ReadLog sends a build's encrypted log to its requester. If `follow` is set, ReadLog continues until
+// ReadLog sends a build's encrypted log to its requester or a colleague. If `follow` is set, ReadLog continues until
 // the log is complete. After the command has ended, ReadLog keeps waiting as long as new chunks
 // arrive. If the first builder failed, the next builder's log follows, again from offset 0.
 func (s *Server) ReadLog(in *gavelv1.ReadLogRequest, stream grpc.ServerStreamingServer[gavelv1.LogChunk]) error {
@@ -126,22 +126,23 @@ func (s *Server) ReadLog(in *gavelv1.ReadLogRequest, stream grpc.ServerStreaming
 		return err
 	}
 	defer leave()
-	return s.sendLog(ctx, caller, b, in.Follow, stream.Send)
+	return s.sendLog(ctx, caller, b, in.Follow, in.Team, stream.Send)
 }
 
-// FollowLog is like ReadLog, for a given account. The caller must limit the number of concurrent
+// FollowLog is like ReadLog, for a given requester. The caller must limit the number of concurrent
 // calls.
 func (s *Server) FollowLog(ctx context.Context, account, id build.ID, follow bool, send func(*gavelv1.LogChunk) error) error {
 	b, err := s.find(ctx, id)
 	if err != nil {
 		return err
 	}
-	return s.sendLog(ctx, account, b, follow, send)
+	return s.sendLog(ctx, account, b, follow, false, send)
 }
 
-func (s *Server) sendLog(ctx context.Context, caller build.ID, b *build.Build, follow bool, send func(*gavelv1.LogChunk) error) error {
-	if b.Requester != caller {
-		return status.Error(codes.PermissionDenied, "only the build's requester may read its log")
+func (s *Server) sendLog(ctx context.Context, caller build.ID, b *build.Build, follow, team bool, send sendChunk) error {
+	send, err := s.logSender(ctx, caller, b, team, send)
+	if err != nil {
+		return err
 	}
 	f := &follower{server: s, build: b, readers: make(map[build.ID]*logReader)}
 	defer f.close()

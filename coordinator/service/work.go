@@ -133,6 +133,9 @@ func assignments(st *raftfsm.State, worker build.ID) *gavelv1.Assignments {
 		}
 		if l.Builder {
 			lease.LogKey = raw(l.LogKey)
+			if b, ok := st.Build(l.Build); ok {
+				lease.LogKey = raw(logKeyOf(st, b))
+			}
 		}
 		if b, ok := st.Build(l.Build); ok && l.Rules.Has(build.RuleAnnex) && !isPrivate(st, b.Terms.Pool) {
 			lease.SealTo = raw(l.LogKey)

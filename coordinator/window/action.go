@@ -75,7 +75,8 @@ func (w *Window) fillOverview(v *visit, p *buildPage) (err error) {
 	if f.Action == nil || f.RowCount() == 0 {
 		return nil
 	}
-	actions, err := f.Action.ReadRows(func(d cas.Digest) ([]byte, error) { return w.blobsOf(v).Read(v.Context(), d) })
+	from := w.blobsFor(v, p.Build)
+	actions, err := f.Action.ReadRows(func(d cas.Digest) ([]byte, error) { return from.Read(v.Context(), d) })
 	if err != nil {
 		return err
 	}
@@ -130,9 +131,14 @@ func rowOf(n *gavelv1.InvocationNote) int {
 
 // fillPrinted shows as the log of a shift's action what it printed.
 func (w *Window) fillPrinted(v *visit, p *buildPage) error {
-	if !p.Own || p.Row < 0 {
+	if !p.Reads() || p.Row < 0 {
 		return nil
 	}
+	return w.showPrinted(v, p)
+}
+
+// showPrinted shows an action's streams in place of its log.
+func (w *Window) showPrinted(v *visit, p *buildPage) error {
 	text, err := w.printed(v, p.Build, p.Row)
 	if status.Code(err) == codes.FailedPrecondition {
 		p.NoLog = status.Convert(err).Message()
@@ -167,7 +173,7 @@ func (w *Window) printed(v *visit, b *gavelv1.Build, row int) (text []byte, _ er
 		if s.Stored().Size > maxStreamBytes {
 			return nil, status.Error(codes.FailedPrecondition, "this action's console output is too large to show on a page")
 		}
-		raw, err := w.blobsOf(v).Read(v.Context(), s.Stored().Digest())
+		raw, err := w.blobsFor(v, b).Read(v.Context(), s.Stored().Digest())
 		if err != nil {
 			return nil, err
 		}
@@ -184,7 +190,7 @@ func (w *Window) annexOf(v *visit, b *gavelv1.Build, row int) (left annex.Run, _
 	if len(b.Annex) != len(build.ID{}) || b.AnnexBytes > annex.MaxBytes {
 		return left, status.Error(codes.FailedPrecondition, "the farm does not have this action's console output")
 	}
-	raw, err := w.blobsOf(v).Read(v.Context(), cas.OfSum(build.ID(b.Annex), int64(b.AnnexBytes)))
+	raw, err := w.blobsFor(v, b).Read(v.Context(), cas.OfSum(build.ID(b.Annex), int64(b.AnnexBytes)))
 	if err != nil {
 		return left, err
 	}

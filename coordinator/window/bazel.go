@@ -236,7 +236,7 @@ func (w *Window) bazelPage(v *visit) (*view, error) {
 	p.Catch, p.Waterfall, p.Checks = w.catchOf(v, r), newWaterfall(r, timing), checksOf(r, timing)
 	p.Listed = partOf(v, arrange(r.Actions, p.Query, p.Sort), actionRows)
 	p.Tests, p.Targets = arrange(r.Tests, p.Query, p.Sort), arrange(r.otherTargets(), p.Query, p.Sort)
-	console, why := r.console(v)
+	console, why := w.console(v, r)
 	p.End, p.NoConsole = lastLines(console), why
 	p.Problems = problemsOf(r, console, func(n *gavelv1.InvocationNote) remains { return w.remainsOf(v, n) })
 	p.Why = w.whyRun(v, r)
@@ -297,17 +297,6 @@ func (p *invocationPage) Heading(name, order, section string) heading {
 	return heading{name, "?" + url.Values{"q": {p.Query}, "sort": {order}}.Encode() + "#" + section, order == p.Sort}
 }
 
-// whyUnread says why the reader does not see what a run's actions printed, or returns "".
-func (w *Window) whyUnread(v *visit, r *run) string {
-	switch {
-	case r.Account != v.Reader.Account:
-		return "Only " + r.Name + " sees what the actions printed. To see it, " + w.howToLogIn()
-	case v.Reader.logKey == nil:
-		return "What the actions printed is encrypted, and this login has withheld its key (--no-logs)."
-	}
-	return ""
-}
-
 // arrange returns the notes that have a text in their names, in an order: by "time", by "name", or the failed first.
 func arrange(all []*gavelv1.InvocationNote, text, order string) []*gavelv1.InvocationNote {
 	text = strings.ToLower(text)
@@ -337,29 +326,12 @@ func lastLines(text []byte) (lines [][]span) {
 	return lines
 }
 
-// console returns Bazel's console output, or the reason why the reader cannot see it.
-func (r run) console(v *visit) (text []byte, whyNot string) {
-	switch {
-	case len(r.Console) == 0:
-		return nil, "Bazel has sent no console. It needs --bes_backend for that."
-	case r.Account != v.Reader.Account:
-		return nil, "The console is as private as logs, so only " + r.Name + " sees it."
-	case v.Reader.logKey == nil:
-		return nil, "The console is encrypted, and this login has withheld its key (--no-logs)."
-	}
-	text, err := buildevents.OpenConsole(v.Reader.logKey, r.ID, r.Console)
-	if err != nil {
-		return nil, "The log key of this login does not decrypt the console."
-	}
-	return text, ""
-}
-
 func (w *Window) consolePage(v *visit) (*view, error) {
 	r, err := w.runOf(v)
 	if err != nil {
 		return nil, err
 	}
-	text, why := r.console(v)
+	text, why := w.console(v, r)
 	lines := &excerpt{Query: v.FormValue("q"), from: v.position("from")}
 	_, err = lines.Write(text)
 	data := map[string]any{"Run": r, "Lines": lines, "NoConsole": why}

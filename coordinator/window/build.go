@@ -13,6 +13,7 @@ import (
 	"gavel/api/action"
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/cas"
+	"gavel/coordinator/service"
 	"gavel/internal/protocol/assured"
 	"gavel/internal/protocol/overview"
 	"gavel/raftfsm/build"
@@ -22,8 +23,9 @@ import (
 type buildPage struct {
 	shownBuild
 	Info   *gavelv1.InfoResponse
-	Own    bool // the reader has submitted it
-	Logged bool // the transparency log has it
+	Own    bool              // the reader has submitted it
+	Team   service.LogAccess // of a reader who has not
+	Logged bool              // the transparency log has it
 
 	facts *overview.Facts
 	Row   int                     // the action of a shift that the page is about, or -1
@@ -46,6 +48,9 @@ type buildPage struct {
 	UnlistedBids, UnlistedTransfers int
 }
 
+// Reads reports whether the reader may see the build's log.
+func (p *buildPage) Reads() bool { return p.Own || p.Team.Shared }
+
 // getBuild returns the build of a path, as the reader may see it.
 func (w *Window) getBuild(v *visit) (*gavelv1.Build, error) {
 	id, err := w.buildID(v)
@@ -62,11 +67,11 @@ func (w *Window) oneBuild(v *visit) (*view, error) {
 	if err != nil {
 		return nil, err
 	}
-	p := &buildPage{shownBuild: shownBuild{Build: b}, Own: v.owns(b)}
+	p := &buildPage{shownBuild: shownBuild{Build: b}, Own: v.owns(b), Team: w.accessTo(v, b)}
 	if p.Info, err = w.Farm.Info(v.Context(), &gavelv1.InfoRequest{}); err != nil {
 		return nil, err
 	}
-	if p.facts, err = overview.Read(v.Context(), w.blobsOf(v), b); err != nil {
+	if p.facts, err = overview.Read(v.Context(), w.blobsFor(v, b), b); err != nil {
 		return nil, err
 	}
 	for _, fill := range []func(*visit, *buildPage) error{w.fillOverview, w.fillNote, w.fillWhy, w.fillWaiting, w.fillAction, w.fillLog, w.fillPrinted, w.fillOutputs, w.fillPassedOver, w.fillProof} {

@@ -73,7 +73,7 @@ func (w *Window) manifestOf(v *visit, b *gavelv1.Build) (*build.Manifest, error)
 	if err := assured.Contradicted(b); err != nil {
 		return nil, status.Errorf(codes.NotFound, "this build's outputs are withheld: %v", err)
 	}
-	return w.Farm.Blobs.Manifest(v.Context(), v.Reader.Account, cas.OfSum([32]byte(b.Manifest), int64(b.ManifestBytes)))
+	return w.Farm.Blobs.Manifest(v.Context(), w.viewerOf(v, b), cas.OfSum([32]byte(b.Manifest), int64(b.ManifestBytes)))
 }
 
 func outputEntries(m *build.Manifest) (all []fileEntry) {
@@ -137,7 +137,7 @@ func (w *Window) readDirectory(v *visit, dir fileEntry) (in []fileEntry, _ error
 		return nil, nil
 	}
 	var raw bytes.Buffer
-	if err := w.copyBlob(&raw, v, dir.Digest); err != nil {
+	if err := w.copyBlob(&raw, v, v.Reader.Account, dir.Digest); err != nil {
 		return nil, err
 	}
 	d, err := tree.ParseDirectory(raw.Bytes())
@@ -156,8 +156,8 @@ func (w *Window) readDirectory(v *visit, dir fileEntry) (in []fileEntry, _ error
 	return in, nil
 }
 
-func (w *Window) copyBlob(to io.Writer, v *visit, d cas.Digest) error {
-	r, err := w.Farm.Blobs.View(v.Reader.Account).Open(v.Context(), d)
+func (w *Window) copyBlob(to io.Writer, v *visit, as build.ID, d cas.Digest) error {
+	r, err := w.Farm.Blobs.View(as).Open(v.Context(), d)
 	if err != nil {
 		return err
 	}
@@ -186,14 +186,18 @@ func (w *Window) buildFiles(side string, find fileFinder) func(http.ResponseWrit
 		}
 		e, in, err := find(v, b, v.FormValue("path"))
 		p := &filePage{fileEntry: e, Build: b.Id, Side: side}
+		as := v.Reader.Account
+		if side == "outputs" { // a team does not share the content of inputs
+			as = w.viewerOf(v, b)
+		}
 		switch {
 		case err != nil:
 		case e.Dir:
 			p.Listing = newListing(b.Id, side, e.Path, in, v.position("from"))
 		case v.URL.Query().Has("download"):
-			return v.unreadable(b, attach(out, path.Base(e.Name()), func(to io.Writer) error { return w.copyBlob(to, v, e.Digest) }))
+			return v.unreadable(b, attach(out, path.Base(e.Name()), func(to io.Writer) error { return w.copyBlob(to, v, as, e.Digest) }))
 		default:
-			err = w.fillContent(v, p)
+			err = w.fillContent(v, as, p)
 		}
 		if err != nil {
 			return v.unreadable(b, err)
@@ -218,7 +222,7 @@ func (v *visit) unreadable(b *gavelv1.Build, err error) error {
 // largeReads has a value for each large file that is read for a page. Each keeps a processor busy.
 var largeReads = make(chan struct{}, maxLargeReads)
 
-func (w *Window) fillContent(v *visit, p *filePage) error {
+func (w *Window) fillContent(v *visit, as build.ID, p *filePage) error {
 	if p.Digest.Size > largeFileBytes {
 		select {
 		case largeReads <- struct{}{}:
@@ -227,7 +231,7 @@ func (w *Window) fillContent(v *visit, p *filePage) error {
 			return status.FromContextError(v.Context().Err()).Err()
 		}
 	}
-	blob, err := w.Farm.Blobs.View(v.Reader.Account).Open(v.Context(), p.Digest)
+	blob, err := w.Farm.Blobs.View(as).Open(v.Context(), p.Digest)
 	if err != nil {
 		return err
 	}

@@ -43,11 +43,13 @@ func (l *buildLog) Send(c *gavelv1.LogChunk) error {
 	if l.visit.Reader.logKey == nil {
 		return status.Error(codes.FailedPrecondition, "the log is encrypted, and this login has no log key because you logged in with --no-logs")
 	}
-	key, err := logkey.Of(l.visit.Reader.logKey, c.Order)
+	text, err := seal.OpenLog(logkey.Team(), l.build, assignment, c.Offset, c.Data)
 	if err != nil {
-		return err
+		var key *seal.PrivateKey
+		if key, err = logkey.Of(l.visit.Reader.logKey, c.Order); err == nil {
+			text, err = seal.OpenLog(key, l.build, assignment, c.Offset, c.Data)
+		}
 	}
-	text, err := seal.OpenLog(key, l.build, assignment, c.Offset, c.Data)
 	if err != nil {
 		return status.Error(codes.FailedPrecondition, "the log key of this login does not decrypt the log")
 	}
@@ -60,13 +62,19 @@ func (l *buildLog) Send(c *gavelv1.LogChunk) error {
 }
 
 func (w *Window) fillLog(v *visit, p *buildPage) error {
-	if !p.Own || p.facts.RowCount() > 0 {
+	if !p.Reads() || p.facts.RowCount() > 0 {
 		return nil
 	}
 	if v.log == nil {
 		v.log = newBuildLog(v, build.ID(p.Id), &excerpt{Query: v.FormValue("q"), from: v.position("from")})
 	}
-	err := w.Farm.ReadLog(&gavelv1.ReadLogRequest{Build: p.Id}, v.log)
+	err := w.Farm.ReadLog(&gavelv1.ReadLogRequest{Build: p.Id, Team: true}, v.log)
+	if status.Code(err) == codes.PermissionDenied && !p.Own { // the team did not share this log
+		if p.NoLog = status.Convert(err).Message(); len(p.Annex) > 0 {
+			return w.showPrinted(v, p)
+		}
+		return nil
+	}
 	if status.Code(err) == codes.FailedPrecondition {
 		p.NoLog = status.Convert(err).Message()
 		return nil
@@ -82,6 +90,6 @@ func (w *Window) wholeLog(out http.ResponseWriter, v *visit) error {
 		return err
 	}
 	return attach(out, fmt.Sprintf("%.6x.log", id), func(to io.Writer) error {
-		return w.Farm.ReadLog(&gavelv1.ReadLogRequest{Build: id[:]}, newBuildLog(v, id, to))
+		return w.Farm.ReadLog(&gavelv1.ReadLogRequest{Build: id[:], Team: true}, newBuildLog(v, id, to))
 	})
 }

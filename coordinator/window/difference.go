@@ -38,7 +38,7 @@ func (w *Window) difference(v *visit) (*view, error) {
 		return nil, err
 	}
 	p := &differencePage{shownBuild: w.shown(v, b)}
-	if !v.owns(b) {
+	if !w.reads(v, b) {
 		return nil, v.unreadable(b, cas.ErrNotFound)
 	}
 	if !p.Differs() {
@@ -50,7 +50,7 @@ func (w *Window) difference(v *visit) (*view, error) {
 	select {
 	case w.comparing <- struct{}{}:
 		defer func() { <-w.comparing }()
-		answer, err = client.CompareResults(ctx, w.Farm.Blobs.View(v.Reader.Account), b, diff.Options{MaxDecompressedBytes: maxComparedBytes}, 0)
+		answer, err = client.CompareResults(ctx, w.Farm.Blobs.View(w.viewerOf(v, b)), b, diff.Options{MaxDecompressedBytes: maxComparedBytes}, 0)
 	case <-ctx.Done():
 	}
 	if ctx.Err() != nil {

@@ -136,7 +136,7 @@ func bareProblem(r *run) problem {
 // remainsOf returns what the reader may see of a failed action. The action's own page says why there is nothing.
 func (w *Window) remainsOf(v *visit, n *gavelv1.InvocationNote) (e remains) {
 	b := w.buildOfNote(v, n)
-	if b == nil || !v.owns(b) {
+	if b == nil || !w.reads(v, b) {
 		return e
 	}
 	if e.printed, _ = w.printed(v, b, rowOf(n)); n.Mnemonic == testMnemonic && v.Reader.logKey != nil {

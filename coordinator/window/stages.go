@@ -53,8 +53,8 @@ func (b shownBuild) Cost() string {
 func (w *Window) shown(v *visit, b *gavelv1.Build) shownBuild {
 	facts := &overview.Facts{Build: b}
 	for _, each := range w.visits(v) {
-		if each.owns(b) {
-			facts, _ = overview.Read(each.Context(), w.blobsOf(each), b)
+		if w.reads(each, b) {
+			facts, _ = overview.Read(each.Context(), blobs{w.Farm.Blobs.View(build.ID(b.Requester))}, b)
 		}
 	}
 	return shownBuild{Build: b, Overview: facts.Whole()}

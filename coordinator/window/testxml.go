@@ -34,7 +34,7 @@ func (w *Window) testXML(v *visit, b *gavelv1.Build, row int) []byte {
 	}
 	for _, o := range files {
 		if path.Base(o.Path) == "test.xml" && o.Size <= maxStreamBytes {
-			report, _ := w.blobsOf(v).Read(v.Context(), cas.OfSum(o.Digest, int64(o.Size))) // the card does without it
+			report, _ := w.blobsFor(v, b).Read(v.Context(), cas.OfSum(o.Digest, int64(o.Size))) // the card does without it
 			return report
 		}
 	}

@@ -86,7 +86,7 @@ var typeNames = [...]string{
 	TypeTreasurer: "treasurer", TypeDeposit: "deposit", TypeTransfer: "transfer", TypePayout: "payout", TypePayoutStep: "payout step",
 	TypeOffer: "offer", TypeWithdrawOffer: "withdraw offer", TypeTakeOffer: "take offer",
 	TypeReusable: "reusable invitation", TypeArrive: "arrive", TypeLeave: "leave", TypeRollCall: "roll call", TypeManage: "manage worker",
-	TypeTeam: "team", TypeTeamUploads: "team uploads",
+	TypeTeam: "team", TypeTeamUploads: "team uploads", TypeTeamLogs: "team logs",
 	TypePlatformRow: "platform row", TypePlatformLimits: "platform limits",
 	TypeJoin: "join", TypeReady: "ready", TypeRemove: "remove", TypeEndorse: "endorse",
 	TypeRecover: "recover", TypeReconcile: "reconcile", TypeRetain: "retain", TypeSetPool: "set pool",

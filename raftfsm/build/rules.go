@@ -169,6 +169,7 @@ const (
 
 	RuleTeamLogs        = Rule(RulesShared) // the members of a team may read each other's logs in private pools
 	RuleAnswersRecorded = Rule(RulesShared) // coordinators record the answers of each invocation, which changes no farm state
+	RuleBranchesStored  = Rule(RulesShared) // coordinators store the branch of each invocation, which changes no farm state
 )
 
 // Has reports whether a version has a rule.

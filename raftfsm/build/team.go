@@ -8,6 +8,9 @@ const (
 	TypeTeamUploads Type = 59 // signed, admin: whether uploaded results answer the whole team
 )
 
+// TypeTeamLogs is signed by the admin, and says whether a team shares its logs. Only under RuleTeamLogs.
+const TypeTeamLogs Type = 60
+
 // A team lists at most so many accounts and rules for CI jobs. Both lists fit into one command.
 const MaxTeamAccounts, MaxTeamRules = 1024, 256
 
@@ -50,3 +53,9 @@ func (m *SetTeamUploads) Code(c *wire.Coder) {
 	c.String(&m.Name, MaxNameBytes)
 	c.Bool(&m.Shared)
 }
+
+// SetTeamLogs says whether the members of a team read each other's logs in private pools.
+type SetTeamLogs SetTeamUploads
+
+// Code is the canonical encoding.
+func (m *SetTeamLogs) Code(c *wire.Coder) { (*SetTeamUploads)(m).Code(c) }

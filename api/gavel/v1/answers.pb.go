@@ -1015,6 +1015,7 @@ type Team struct {
 	Rules         []string               `protobuf:"bytes,3,rep,name=rules,proto3" json:"rules,omitempty"`        // for CI, whose jobs are members
 	Operator      bool                   `protobuf:"varint,4,opt,name=operator,proto3" json:"operator,omitempty"` // the requesters of the operator of this name are members
 	Uploads       bool                   `protobuf:"varint,5,opt,name=uploads,proto3" json:"uploads,omitempty"`   // a result that a member uploads answers the whole team
+	Logs          bool                   `protobuf:"varint,6,opt,name=logs,proto3" json:"logs,omitempty"`         // the members read each other's logs in private pools
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1080,6 +1081,13 @@ func (x *Team) GetOperator() bool {
 func (x *Team) GetUploads() bool {
 	if x != nil {
 		return x.Uploads
+	}
+	return false
+}
+
+func (x *Team) GetLogs() bool {
+	if x != nil {
+		return x.Logs
 	}
 	return false
 }
@@ -1170,13 +1178,14 @@ const file_gavel_v1_answers_proto_rawDesc = "" +
 	"\x06digest\x18\x02 \x01(\tR\x06digest\"\x0e\n" +
 	"\fTeamsRequest\"5\n" +
 	"\rTeamsResponse\x12$\n" +
-	"\x05teams\x18\x01 \x03(\v2\x0e.gavel.v1.TeamR\x05teams\"\x82\x01\n" +
+	"\x05teams\x18\x01 \x03(\v2\x0e.gavel.v1.TeamR\x05teams\"\x96\x01\n" +
 	"\x04Team\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x1a\n" +
 	"\baccounts\x18\x02 \x03(\tR\baccounts\x12\x14\n" +
 	"\x05rules\x18\x03 \x03(\tR\x05rules\x12\x1a\n" +
 	"\boperator\x18\x04 \x01(\bR\boperator\x12\x18\n" +
-	"\auploads\x18\x05 \x01(\bR\auploads2\x8c\x04\n" +
+	"\auploads\x18\x05 \x01(\bR\auploads\x12\x12\n" +
+	"\x04logs\x18\x06 \x01(\bR\x04logs2\x8c\x04\n" +
 	"\aAnswers\x128\n" +
 	"\x05Given\x12\x16.gavel.v1.GivenRequest\x1a\x15.gavel.v1.GivenBuilds0\x01\x12<\n" +
 	"\tGivenHere\x12\x16.gavel.v1.GivenRequest\x1a\x15.gavel.v1.GivenBuilds0\x01\x12;\n" +

@@ -5675,6 +5675,7 @@ type ReadLogRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Build         []byte                 `protobuf:"bytes,1,opt,name=build,proto3" json:"build,omitempty"`
 	Follow        bool                   `protobuf:"varint,2,opt,name=follow,proto3" json:"follow,omitempty"`
+	Team          bool                   `protobuf:"varint,3,opt,name=team,proto3" json:"team,omitempty"` // the caller also opens chunks that are encrypted to the team key (docs/spec/PROTOCOL.md, 5.8)
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -5719,6 +5720,13 @@ func (x *ReadLogRequest) GetBuild() []byte {
 func (x *ReadLogRequest) GetFollow() bool {
 	if x != nil {
 		return x.Follow
+	}
+	return false
+}
+
+func (x *ReadLogRequest) GetTeam() bool {
+	if x != nil {
+		return x.Team
 	}
 	return false
 }
@@ -8066,10 +8074,11 @@ const file_gavel_v1_gavel_proto_rawDesc = "" +
 	"\x06offset\x18\x03 \x01(\x04R\x06offset\x12\x12\n" +
 	"\x04data\x18\x04 \x01(\fR\x04data\"+\n" +
 	"\x11AppendLogResponse\x12\x16\n" +
-	"\x06chunks\x18\x01 \x01(\x04R\x06chunks\">\n" +
+	"\x06chunks\x18\x01 \x01(\x04R\x06chunks\"R\n" +
 	"\x0eReadLogRequest\x12\x14\n" +
 	"\x05build\x18\x01 \x01(\fR\x05build\x12\x16\n" +
-	"\x06follow\x18\x02 \x01(\bR\x06follow\"b\n" +
+	"\x06follow\x18\x02 \x01(\bR\x06follow\x12\x12\n" +
+	"\x04team\x18\x03 \x01(\bR\x04team\"b\n" +
 	"\bLogChunk\x12\x16\n" +
 	"\x06offset\x18\x01 \x01(\x04R\x06offset\x12\x12\n" +
 	"\x04data\x18\x02 \x01(\fR\x04data\x12\x14\n" +

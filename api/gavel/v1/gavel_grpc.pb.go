@@ -78,7 +78,7 @@ type FarmClient interface {
 	Work(ctx context.Context, in *WorkRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[Assignments], error)
 	// AppendLog adds ciphertext to the log of a build that the caller builds.
 	AppendLog(ctx context.Context, opts ...grpc.CallOption) (grpc.ClientStreamingClient[AppendLogRequest, AppendLogResponse], error)
-	// ReadLog returns a build's log, still encrypted, to its requester.
+	// ReadLog returns a build's log, still encrypted, to its requester, or to a colleague who sets team.
 	ReadLog(ctx context.Context, in *ReadLogRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[LogChunk], error)
 	// Deliver takes the outputs of a lease, or says that they are uploaded; it returns when t
 	// coordinators have checked and signed that they are stored.
@@ -393,7 +393,7 @@ type FarmServer interface {
 	Work(*WorkRequest, grpc.ServerStreamingServer[Assignments]) error
 	// AppendLog adds ciphertext to the log of a build that the caller builds.
 	AppendLog(grpc.ClientStreamingServer[AppendLogRequest, AppendLogResponse]) error
-	// ReadLog returns a build's log, still encrypted, to its requester.
+	// ReadLog returns a build's log, still encrypted, to its requester, or to a colleague who sets team.
 	ReadLog(*ReadLogRequest, grpc.ServerStreamingServer[LogChunk]) error
 	// Deliver takes the outputs of a lease, or says that they are uploaded; it returns when t
 	// coordinators have checked and signed that they are stored.

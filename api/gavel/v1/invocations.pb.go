@@ -40,6 +40,7 @@ const (
 	InvocationNote_KIND_CONSOLE     InvocationNote_Kind = 10
 	InvocationNote_KIND_CAUGHT      InvocationNote_Kind = 11 // beside an action's note: detail names the workers that sent a wrong result
 	InvocationNote_KIND_VERIFIED    InvocationNote_Kind = 12 // an early answer has its verdict; times has step, verify_millis and confirmations
+	InvocationNote_KIND_BRANCH      InvocationNote_Kind = 13 // detail is the branch of the workspace
 )
 
 // Enum value maps for InvocationNote_Kind.
@@ -58,6 +59,7 @@ var (
 		10: "KIND_CONSOLE",
 		11: "KIND_CAUGHT",
 		12: "KIND_VERIFIED",
+		13: "KIND_BRANCH",
 	}
 	InvocationNote_Kind_value = map[string]int32{
 		"KIND_UNSPECIFIED": 0,
@@ -73,6 +75,7 @@ var (
 		"KIND_CONSOLE":     10,
 		"KIND_CAUGHT":      11,
 		"KIND_VERIFIED":    12,
+		"KIND_BRANCH":      13,
 	}
 )
 
@@ -100,7 +103,95 @@ func (x InvocationNote_Kind) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use InvocationNote_Kind.Descriptor instead.
 func (InvocationNote_Kind) EnumDescriptor() ([]byte, []int) {
-	return file_gavel_v1_invocations_proto_rawDescGZIP(), []int{4, 0}
+	return file_gavel_v1_invocations_proto_rawDescGZIP(), []int{6, 0}
+}
+
+type SharingRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Pool          string                 `protobuf:"bytes,1,opt,name=pool,proto3" json:"pool,omitempty"` // empty for the farm's default pool
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *SharingRequest) Reset() {
+	*x = SharingRequest{}
+	mi := &file_gavel_v1_invocations_proto_msgTypes[0]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *SharingRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*SharingRequest) ProtoMessage() {}
+
+func (x *SharingRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_gavel_v1_invocations_proto_msgTypes[0]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use SharingRequest.ProtoReflect.Descriptor instead.
+func (*SharingRequest) Descriptor() ([]byte, []int) {
+	return file_gavel_v1_invocations_proto_rawDescGZIP(), []int{0}
+}
+
+func (x *SharingRequest) GetPool() string {
+	if x != nil {
+		return x.Pool
+	}
+	return ""
+}
+
+type SharingResponse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Shared        bool                   `protobuf:"varint,1,opt,name=shared,proto3" json:"shared,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *SharingResponse) Reset() {
+	*x = SharingResponse{}
+	mi := &file_gavel_v1_invocations_proto_msgTypes[1]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *SharingResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*SharingResponse) ProtoMessage() {}
+
+func (x *SharingResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_gavel_v1_invocations_proto_msgTypes[1]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use SharingResponse.ProtoReflect.Descriptor instead.
+func (*SharingResponse) Descriptor() ([]byte, []int) {
+	return file_gavel_v1_invocations_proto_rawDescGZIP(), []int{1}
+}
+
+func (x *SharingResponse) GetShared() bool {
+	if x != nil {
+		return x.Shared
+	}
+	return false
 }
 
 type NamesRequest struct {
@@ -112,7 +203,7 @@ type NamesRequest struct {
 
 func (x *NamesRequest) Reset() {
 	*x = NamesRequest{}
-	mi := &file_gavel_v1_invocations_proto_msgTypes[0]
+	mi := &file_gavel_v1_invocations_proto_msgTypes[2]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -124,7 +215,7 @@ func (x *NamesRequest) String() string {
 func (*NamesRequest) ProtoMessage() {}
 
 func (x *NamesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_invocations_proto_msgTypes[0]
+	mi := &file_gavel_v1_invocations_proto_msgTypes[2]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -137,7 +228,7 @@ func (x *NamesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NamesRequest.ProtoReflect.Descriptor instead.
 func (*NamesRequest) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_invocations_proto_rawDescGZIP(), []int{0}
+	return file_gavel_v1_invocations_proto_rawDescGZIP(), []int{2}
 }
 
 func (x *NamesRequest) GetBuilds() [][]byte {
@@ -157,7 +248,7 @@ type InvocationNotes struct {
 
 func (x *InvocationNotes) Reset() {
 	*x = InvocationNotes{}
-	mi := &file_gavel_v1_invocations_proto_msgTypes[1]
+	mi := &file_gavel_v1_invocations_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -169,7 +260,7 @@ func (x *InvocationNotes) String() string {
 func (*InvocationNotes) ProtoMessage() {}
 
 func (x *InvocationNotes) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_invocations_proto_msgTypes[1]
+	mi := &file_gavel_v1_invocations_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -182,7 +273,7 @@ func (x *InvocationNotes) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InvocationNotes.ProtoReflect.Descriptor instead.
 func (*InvocationNotes) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_invocations_proto_rawDescGZIP(), []int{1}
+	return file_gavel_v1_invocations_proto_rawDescGZIP(), []int{3}
 }
 
 func (x *InvocationNotes) GetBatch() uint64 {
@@ -209,7 +300,7 @@ type PassedNotes struct {
 
 func (x *PassedNotes) Reset() {
 	*x = PassedNotes{}
-	mi := &file_gavel_v1_invocations_proto_msgTypes[2]
+	mi := &file_gavel_v1_invocations_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -221,7 +312,7 @@ func (x *PassedNotes) String() string {
 func (*PassedNotes) ProtoMessage() {}
 
 func (x *PassedNotes) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_invocations_proto_msgTypes[2]
+	mi := &file_gavel_v1_invocations_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -234,7 +325,7 @@ func (x *PassedNotes) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PassedNotes.ProtoReflect.Descriptor instead.
 func (*PassedNotes) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_invocations_proto_rawDescGZIP(), []int{2}
+	return file_gavel_v1_invocations_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *PassedNotes) GetAccount() []byte {
@@ -259,7 +350,7 @@ type NoteResponse struct {
 
 func (x *NoteResponse) Reset() {
 	*x = NoteResponse{}
-	mi := &file_gavel_v1_invocations_proto_msgTypes[3]
+	mi := &file_gavel_v1_invocations_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -271,7 +362,7 @@ func (x *NoteResponse) String() string {
 func (*NoteResponse) ProtoMessage() {}
 
 func (x *NoteResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_invocations_proto_msgTypes[3]
+	mi := &file_gavel_v1_invocations_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -284,7 +375,7 @@ func (x *NoteResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NoteResponse.ProtoReflect.Descriptor instead.
 func (*NoteResponse) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_invocations_proto_rawDescGZIP(), []int{3}
+	return file_gavel_v1_invocations_proto_rawDescGZIP(), []int{5}
 }
 
 type InvocationNote struct {
@@ -302,7 +393,7 @@ type InvocationNote struct {
 	RunMillis       int64                  `protobuf:"varint,8,opt,name=run_millis,json=runMillis,proto3" json:"run_millis,omitempty"`                       // of the command, the test or the invocation; 0 if it is not known
 	AnswerMillis    int64                  `protobuf:"varint,9,opt,name=answer_millis,json=answerMillis,proto3" json:"answer_millis,omitempty"`              // from the request to the answer
 	Row             *uint32                `protobuf:"varint,370,opt,name=row,proto3,oneof" json:"row,omitempty"`                                            // the action's number in its build, if that is a shift
-	Console         []byte                 `protobuf:"bytes,371,opt,name=console,proto3" json:"console,omitempty"`                                           // a part of what Bazel printed, encrypted to a log key of the account
+	Console         []byte                 `protobuf:"bytes,371,opt,name=console,proto3" json:"console,omitempty"`                                           // a part of what Bazel printed, encrypted to a log key of the account or to the team key
 	Order           []byte                 `protobuf:"bytes,372,opt,name=order,proto3" json:"order,omitempty"`                                               // the standing order that has that log key; empty for the account's own key
 	Sequence        int64                  `protobuf:"varint,373,opt,name=sequence,proto3" json:"sequence,omitempty"`                                        // of the part, which Bazel may send twice
 	AskedWallMillis int64                  `protobuf:"varint,400,opt,name=asked_wall_millis,json=askedWallMillis,proto3" json:"asked_wall_millis,omitempty"` // when the request came, by the front end's clock
@@ -313,7 +404,7 @@ type InvocationNote struct {
 
 func (x *InvocationNote) Reset() {
 	*x = InvocationNote{}
-	mi := &file_gavel_v1_invocations_proto_msgTypes[4]
+	mi := &file_gavel_v1_invocations_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -325,7 +416,7 @@ func (x *InvocationNote) String() string {
 func (*InvocationNote) ProtoMessage() {}
 
 func (x *InvocationNote) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_invocations_proto_msgTypes[4]
+	mi := &file_gavel_v1_invocations_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -338,7 +429,7 @@ func (x *InvocationNote) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InvocationNote.ProtoReflect.Descriptor instead.
 func (*InvocationNote) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_invocations_proto_rawDescGZIP(), []int{4}
+	return file_gavel_v1_invocations_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *InvocationNote) GetKind() InvocationNote_Kind {
@@ -482,7 +573,7 @@ type ActionTimes struct {
 
 func (x *ActionTimes) Reset() {
 	*x = ActionTimes{}
-	mi := &file_gavel_v1_invocations_proto_msgTypes[5]
+	mi := &file_gavel_v1_invocations_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -494,7 +585,7 @@ func (x *ActionTimes) String() string {
 func (*ActionTimes) ProtoMessage() {}
 
 func (x *ActionTimes) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_invocations_proto_msgTypes[5]
+	mi := &file_gavel_v1_invocations_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -507,7 +598,7 @@ func (x *ActionTimes) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ActionTimes.ProtoReflect.Descriptor instead.
 func (*ActionTimes) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_invocations_proto_rawDescGZIP(), []int{5}
+	return file_gavel_v1_invocations_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *ActionTimes) GetStep() uint64 {
@@ -556,7 +647,11 @@ var File_gavel_v1_invocations_proto protoreflect.FileDescriptor
 
 const file_gavel_v1_invocations_proto_rawDesc = "" +
 	"\n" +
-	"\x1agavel/v1/invocations.proto\x12\bgavel.v1\"&\n" +
+	"\x1agavel/v1/invocations.proto\x12\bgavel.v1\"$\n" +
+	"\x0eSharingRequest\x12\x12\n" +
+	"\x04pool\x18\x01 \x01(\tR\x04pool\")\n" +
+	"\x0fSharingResponse\x12\x16\n" +
+	"\x06shared\x18\x01 \x01(\bR\x06shared\"&\n" +
 	"\fNamesRequest\x12\x16\n" +
 	"\x06builds\x18\x01 \x03(\fR\x06builds\"W\n" +
 	"\x0fInvocationNotes\x12\x14\n" +
@@ -565,7 +660,7 @@ const file_gavel_v1_invocations_proto_rawDesc = "" +
 	"\vPassedNotes\x12\x18\n" +
 	"\aaccount\x18\x01 \x01(\fR\aaccount\x12/\n" +
 	"\x05notes\x18\x02 \x01(\v2\x19.gavel.v1.InvocationNotesR\x05notes\"\x0e\n" +
-	"\fNoteResponse\"\xad\x06\n" +
+	"\fNoteResponse\"\xbe\x06\n" +
 	"\x0eInvocationNote\x121\n" +
 	"\x04kind\x18\x01 \x01(\x0e2\x1d.gavel.v1.InvocationNote.KindR\x04kind\x12\x1e\n" +
 	"\n" +
@@ -587,7 +682,7 @@ const file_gavel_v1_invocations_proto_rawDesc = "" +
 	"\x05order\x18\xf4\x02 \x01(\fR\x05order\x12\x1b\n" +
 	"\bsequence\x18\xf5\x02 \x01(\x03R\bsequence\x12+\n" +
 	"\x11asked_wall_millis\x18\x90\x03 \x01(\x03R\x0faskedWallMillis\x12,\n" +
-	"\x05times\x18\x91\x03 \x01(\v2\x15.gavel.v1.ActionTimesR\x05times\"\xe9\x01\n" +
+	"\x05times\x18\x91\x03 \x01(\v2\x15.gavel.v1.ActionTimesR\x05times\"\xfa\x01\n" +
 	"\x04Kind\x12\x14\n" +
 	"\x10KIND_UNSPECIFIED\x10\x00\x12\x0f\n" +
 	"\vKIND_CACHED\x10\x01\x12\x0e\n" +
@@ -604,7 +699,8 @@ const file_gavel_v1_invocations_proto_rawDesc = "" +
 	"\fKIND_CONSOLE\x10\n" +
 	"\x12\x0f\n" +
 	"\vKIND_CAUGHT\x10\v\x12\x11\n" +
-	"\rKIND_VERIFIED\x10\fB\x06\n" +
+	"\rKIND_VERIFIED\x10\f\x12\x0f\n" +
+	"\vKIND_BRANCH\x10\rB\x06\n" +
 	"\x04_row\"\xbb\x01\n" +
 	"\vActionTimes\x12\x12\n" +
 	"\x04step\x18\x01 \x01(\x06R\x04step\x12\x14\n" +
@@ -612,11 +708,12 @@ const file_gavel_v1_invocations_proto_rawDesc = "" +
 	"\ffetch_millis\x18\x03 \x01(\x03R\vfetchMillis\x12#\n" +
 	"\rverify_millis\x18\x04 \x01(\x03R\fverifyMillis\x12\x14\n" +
 	"\x05early\x18\x05 \x01(\bR\x05early\x12$\n" +
-	"\rconfirmations\x18\x06 \x01(\rR\rconfirmations2\xbb\x01\n" +
+	"\rconfirmations\x18\x06 \x01(\rR\rconfirmations2\xfb\x01\n" +
 	"\vInvocations\x129\n" +
 	"\x04Note\x12\x19.gavel.v1.InvocationNotes\x1a\x16.gavel.v1.NoteResponse\x125\n" +
 	"\x04Pass\x12\x15.gavel.v1.PassedNotes\x1a\x16.gavel.v1.NoteResponse\x12:\n" +
-	"\x05Names\x12\x16.gavel.v1.NamesRequest\x1a\x19.gavel.v1.InvocationNotesB\x1cZ\x1agavel/api/gavel/v1;gavelv1b\x06proto3"
+	"\x05Names\x12\x16.gavel.v1.NamesRequest\x1a\x19.gavel.v1.InvocationNotes\x12>\n" +
+	"\aSharing\x12\x18.gavel.v1.SharingRequest\x1a\x19.gavel.v1.SharingResponseB\x1cZ\x1agavel/api/gavel/v1;gavelv1b\x06proto3"
 
 var (
 	file_gavel_v1_invocations_proto_rawDescOnce sync.Once
@@ -631,29 +728,33 @@ func file_gavel_v1_invocations_proto_rawDescGZIP() []byte {
 }
 
 var file_gavel_v1_invocations_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_gavel_v1_invocations_proto_msgTypes = make([]protoimpl.MessageInfo, 6)
+var file_gavel_v1_invocations_proto_msgTypes = make([]protoimpl.MessageInfo, 8)
 var file_gavel_v1_invocations_proto_goTypes = []any{
 	(InvocationNote_Kind)(0), // 0: gavel.v1.InvocationNote.Kind
-	(*NamesRequest)(nil),     // 1: gavel.v1.NamesRequest
-	(*InvocationNotes)(nil),  // 2: gavel.v1.InvocationNotes
-	(*PassedNotes)(nil),      // 3: gavel.v1.PassedNotes
-	(*NoteResponse)(nil),     // 4: gavel.v1.NoteResponse
-	(*InvocationNote)(nil),   // 5: gavel.v1.InvocationNote
-	(*ActionTimes)(nil),      // 6: gavel.v1.ActionTimes
+	(*SharingRequest)(nil),   // 1: gavel.v1.SharingRequest
+	(*SharingResponse)(nil),  // 2: gavel.v1.SharingResponse
+	(*NamesRequest)(nil),     // 3: gavel.v1.NamesRequest
+	(*InvocationNotes)(nil),  // 4: gavel.v1.InvocationNotes
+	(*PassedNotes)(nil),      // 5: gavel.v1.PassedNotes
+	(*NoteResponse)(nil),     // 6: gavel.v1.NoteResponse
+	(*InvocationNote)(nil),   // 7: gavel.v1.InvocationNote
+	(*ActionTimes)(nil),      // 8: gavel.v1.ActionTimes
 }
 var file_gavel_v1_invocations_proto_depIdxs = []int32{
-	5, // 0: gavel.v1.InvocationNotes.notes:type_name -> gavel.v1.InvocationNote
-	2, // 1: gavel.v1.PassedNotes.notes:type_name -> gavel.v1.InvocationNotes
+	7, // 0: gavel.v1.InvocationNotes.notes:type_name -> gavel.v1.InvocationNote
+	4, // 1: gavel.v1.PassedNotes.notes:type_name -> gavel.v1.InvocationNotes
 	0, // 2: gavel.v1.InvocationNote.kind:type_name -> gavel.v1.InvocationNote.Kind
-	6, // 3: gavel.v1.InvocationNote.times:type_name -> gavel.v1.ActionTimes
-	2, // 4: gavel.v1.Invocations.Note:input_type -> gavel.v1.InvocationNotes
-	3, // 5: gavel.v1.Invocations.Pass:input_type -> gavel.v1.PassedNotes
-	1, // 6: gavel.v1.Invocations.Names:input_type -> gavel.v1.NamesRequest
-	4, // 7: gavel.v1.Invocations.Note:output_type -> gavel.v1.NoteResponse
-	4, // 8: gavel.v1.Invocations.Pass:output_type -> gavel.v1.NoteResponse
-	2, // 9: gavel.v1.Invocations.Names:output_type -> gavel.v1.InvocationNotes
-	7, // [7:10] is the sub-list for method output_type
-	4, // [4:7] is the sub-list for method input_type
+	8, // 3: gavel.v1.InvocationNote.times:type_name -> gavel.v1.ActionTimes
+	4, // 4: gavel.v1.Invocations.Note:input_type -> gavel.v1.InvocationNotes
+	5, // 5: gavel.v1.Invocations.Pass:input_type -> gavel.v1.PassedNotes
+	3, // 6: gavel.v1.Invocations.Names:input_type -> gavel.v1.NamesRequest
+	1, // 7: gavel.v1.Invocations.Sharing:input_type -> gavel.v1.SharingRequest
+	6, // 8: gavel.v1.Invocations.Note:output_type -> gavel.v1.NoteResponse
+	6, // 9: gavel.v1.Invocations.Pass:output_type -> gavel.v1.NoteResponse
+	4, // 10: gavel.v1.Invocations.Names:output_type -> gavel.v1.InvocationNotes
+	2, // 11: gavel.v1.Invocations.Sharing:output_type -> gavel.v1.SharingResponse
+	8, // [8:12] is the sub-list for method output_type
+	4, // [4:8] is the sub-list for method input_type
 	4, // [4:4] is the sub-list for extension type_name
 	4, // [4:4] is the sub-list for extension extendee
 	0, // [0:4] is the sub-list for field type_name
@@ -664,14 +765,14 @@ func file_gavel_v1_invocations_proto_init() {
 	if File_gavel_v1_invocations_proto != nil {
 		return
 	}
-	file_gavel_v1_invocations_proto_msgTypes[4].OneofWrappers = []any{}
+	file_gavel_v1_invocations_proto_msgTypes[6].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_gavel_v1_invocations_proto_rawDesc), len(file_gavel_v1_invocations_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   6,
+			NumMessages:   8,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -22,9 +22,10 @@ import (
 const _ = grpc.SupportPackageIsVersion9
 
 const (
-	Invocations_Note_FullMethodName  = "/gavel.v1.Invocations/Note"
-	Invocations_Pass_FullMethodName  = "/gavel.v1.Invocations/Pass"
-	Invocations_Names_FullMethodName = "/gavel.v1.Invocations/Names"
+	Invocations_Note_FullMethodName    = "/gavel.v1.Invocations/Note"
+	Invocations_Pass_FullMethodName    = "/gavel.v1.Invocations/Pass"
+	Invocations_Names_FullMethodName   = "/gavel.v1.Invocations/Names"
+	Invocations_Sharing_FullMethodName = "/gavel.v1.Invocations/Sharing"
 )
 
 // InvocationsClient is the client API for Invocations service.
@@ -40,6 +41,9 @@ type InvocationsClient interface {
 	// Names tells what the invocations of the caller and its team call some builds. A build gets one note, with only
 	// build, row, target and mnemonic, or none if no invocation names it. The caller needs an account.
 	Names(ctx context.Context, in *NamesRequest, opts ...grpc.CallOption) (*InvocationNotes, error)
+	// Sharing tells whether the caller's team reads what the caller builds in a pool. A console is then encrypted to
+	// the team key (docs/spec/PROTOCOL.md, 5.8). The caller needs an account.
+	Sharing(ctx context.Context, in *SharingRequest, opts ...grpc.CallOption) (*SharingResponse, error)
 }
 
 type invocationsClient struct {
@@ -80,6 +84,16 @@ func (c *invocationsClient) Names(ctx context.Context, in *NamesRequest, opts ..
 	return out, nil
 }
 
+func (c *invocationsClient) Sharing(ctx context.Context, in *SharingRequest, opts ...grpc.CallOption) (*SharingResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(SharingResponse)
+	err := c.cc.Invoke(ctx, Invocations_Sharing_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
 // InvocationsServer is the server API for Invocations service.
 // All implementations must embed UnimplementedInvocationsServer
 // for forward compatibility.
@@ -93,6 +107,9 @@ type InvocationsServer interface {
 	// Names tells what the invocations of the caller and its team call some builds. A build gets one note, with only
 	// build, row, target and mnemonic, or none if no invocation names it. The caller needs an account.
 	Names(context.Context, *NamesRequest) (*InvocationNotes, error)
+	// Sharing tells whether the caller's team reads what the caller builds in a pool. A console is then encrypted to
+	// the team key (docs/spec/PROTOCOL.md, 5.8). The caller needs an account.
+	Sharing(context.Context, *SharingRequest) (*SharingResponse, error)
 	mustEmbedUnimplementedInvocationsServer()
 }
 
@@ -111,6 +128,9 @@ func (UnimplementedInvocationsServer) Pass(context.Context, *PassedNotes) (*Note
 }
 func (UnimplementedInvocationsServer) Names(context.Context, *NamesRequest) (*InvocationNotes, error) {
 	return nil, status.Error(codes.Unimplemented, "method Names not implemented")
+}
+func (UnimplementedInvocationsServer) Sharing(context.Context, *SharingRequest) (*SharingResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method Sharing not implemented")
 }
 func (UnimplementedInvocationsServer) mustEmbedUnimplementedInvocationsServer() {}
 func (UnimplementedInvocationsServer) testEmbeddedByValue()                     {}
@@ -187,6 +207,24 @@ func _Invocations_Names_Handler(srv interface{}, ctx context.Context, dec func(i
 	return interceptor(ctx, in, info, handler)
 }
 
+func _Invocations_Sharing_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(SharingRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(InvocationsServer).Sharing(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: Invocations_Sharing_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(InvocationsServer).Sharing(ctx, req.(*SharingRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
 // Invocations_ServiceDesc is the grpc.ServiceDesc for Invocations service.
 // It's only intended for direct use with grpc.RegisterService,
 // and not to be introspected or modified (even as a copy)
@@ -205,6 +243,10 @@ var Invocations_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "Names",
 			Handler:    _Invocations_Names_Handler,
+		},
+		{
+			MethodName: "Sharing",
+			Handler:    _Invocations_Sharing_Handler,
 		},
 	},
 	Streams:  []grpc.StreamDesc{},

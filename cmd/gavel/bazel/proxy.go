@@ -157,6 +157,10 @@ func proxy(ctx context.Context, call *connect.Call, f *proxyFlags) error {
 		return err
 	}
 	notes.Console = &buildevents.Key{Public: logKey.Public()}
+	notes.Shared = func(ctx context.Context) bool { // after an error, as from an earlier release, the console stays the account's
+		answer, _ := gavelv1.NewInvocationsClient(farm.CASConn()).Sharing(ctx, &gavelv1.SharingRequest{Pool: order.In(info).Pool})
+		return answer.GetShared()
+	}
 	defer notes.Flush()
 	var running executions
 	g := grpc.NewServer(slices.Concat(tellUsersApart(localuser.Of, f.onlyMe), frontend.Guard(), []grpc.ServerOption{grpc.ChainStreamInterceptor(running.count)})...)

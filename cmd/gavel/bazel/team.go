@@ -20,7 +20,7 @@ import (
 func TeamCommand() *cobra.Command {
 	c := &cobra.Command{
 		Use:   "team",
-		Short: "say which accounts share cached results",
+		Short: "say which accounts share cached results and logs",
 		Long: `Says which accounts share cached results. The accounts of a team get each
 other's results from the action cache, with their output and their tests. In a
 farm that was made with --private by this release, the accounts of one operator
@@ -28,13 +28,14 @@ are a team already.
 
   gavel team set web ann ben --ci app     by the admin
   gavel team uploads web shared           all members get each upload
+  gavel team logs web shared              they read each other's logs
   gavel team withdrawn                    uploads that builds have contradicted`,
 		Args: cobra.NoArgs,
 		RunE: cli.Action(func(context.Context, *cobra.Command, []string) error {
-			return cli.Usage("the subcommand is missing: gavel team list, set, remove, uploads or withdrawn")
+			return cli.Usage("the subcommand is missing: gavel team list, set, remove, uploads, logs or withdrawn")
 		}),
 	}
-	c.AddCommand(teamListCommand(), teamSetCommand(), teamRemoveCommand(), teamUploadsCommand(), teamWithdrawnCommand())
+	c.AddCommand(teamListCommand(), teamSetCommand(), teamRemoveCommand(), teamUploadsCommand(), teamLogsCommand(), teamWithdrawnCommand())
 	return c
 }
 
@@ -71,10 +72,10 @@ other account sees its own.
 			call.Term.Say("no team: the admin makes one with gavel team set")
 		}
 		if cli.IsTerminal(call.Term.Out) {
-			rows := table.New("team", "members", "uploads")
+			rows := table.New("team", "members", "uploads", "logs")
 			for _, t := range all {
 				members, uploads := describeTeam(t)
-				rows.Row(t.Name, members, strings.TrimPrefix(uploads, "uploads "))
+				rows.Row(t.Name, members, strings.TrimPrefix(uploads, "uploads "), logsOf(t))
 			}
 			return rows.Print(call.Term)
 		}
@@ -87,7 +88,14 @@ other account sees its own.
 
 func teamLine(t client.Team) string {
 	members, uploads := describeTeam(t)
-	return t.Name + ": " + members + "; " + uploads
+	return t.Name + ": " + members + "; " + uploads + "; logs are " + logsOf(t)
+}
+
+func logsOf(t client.Team) string {
+	if t.SharedLogs {
+		return "shared"
+	}
+	return "not shared"
 }
 
 func describeTeam(t client.Team) (string, string) {
@@ -122,7 +130,8 @@ func teamSetCommand() *cobra.Command {
 		Short: "make a team, or replace its members",
 		Long: `Makes a team, or replaces its members. An account is in one team: the one that
 lists it, or else its operator's. A CI job is in the team that lists its rule,
-or else in its payer's. An account that is left out gets no more hits.
+or else in its payer's. An account that is left out gets no more hits. A new
+team shares its logs; see gavel team logs.
 
   gavel team set web ann ben --ci app --farm farm
   gavel team set acme --operator      all requesters of the operator acme
@@ -148,7 +157,7 @@ func teamRemoveCommand() *cobra.Command {
 	return aboutTeams(&cobra.Command{
 		Use:   "remove TEAM",
 		Short: "remove a team's members and settings",
-		Long: `Removes the members and the setting that the admin has given a team. Where each
+		Long: `Removes the members and the settings that the admin has given a team. Where each
 operator is a team by default, that of this name is one again.
 
   gavel team remove web --farm farm`,
@@ -158,8 +167,19 @@ operator is a team by default, that of this name is one again.
 	})
 }
 
+// teamSwitch makes c a command that sets one setting of a team to shared or own.
+func teamSwitch(c *cobra.Command, share func(*client.Farm, context.Context, string, bool) error) *cobra.Command {
+	c.Args = cli.Wants("TEAM", "shared|own")
+	return aboutTeams(c, connect.NoJSON, func(ctx context.Context, f *client.Farm, call *connect.Call) error {
+		if call.Args[1] != "shared" && call.Args[1] != "own" {
+			return cli.Usage("the %s setting must be \"shared\" or \"own\", not %.40q", c.Name(), call.Args[1])
+		}
+		return sayTeam(ctx, f, call.Term, call.Args[0], share(f, ctx, call.Args[0], call.Args[1] == "shared"))
+	})
+}
+
 func teamUploadsCommand() *cobra.Command {
-	return aboutTeams(&cobra.Command{
+	return teamSwitch(&cobra.Command{
 		Use:   "uploads TEAM shared|own",
 		Short: "choose who gets the results that members upload",
 		Long: `Chooses who gets a result that a member has built locally and uploaded, as Bazel
@@ -168,13 +188,24 @@ With shared the whole team gets it. Nobody has verified such a result, so
 each member can then put any file into the builds of the others.
 
   gavel team uploads web shared --farm farm`,
-		Args: cli.Wants("TEAM", "shared|own"),
-	}, connect.NoJSON, func(ctx context.Context, f *client.Farm, call *connect.Call) error {
-		if call.Args[1] != "shared" && call.Args[1] != "own" {
-			return cli.Usage("the uploads setting must be \"shared\" or \"own\", not %.40q", call.Args[1])
-		}
-		return sayTeam(ctx, f, call.Term, call.Args[0], f.ShareUploads(ctx, call.Args[0], call.Args[1] == "shared"))
-	})
+	}, (*client.Farm).ShareUploads)
+}
+
+func teamLogsCommand() *cobra.Command {
+	return teamSwitch(&cobra.Command{
+		Use:   "logs TEAM shared|own",
+		Short: "choose who reads the logs of members",
+		Long: `Chooses who reads what a team's members and CI jobs build in private pools: the
+commands, logs, outputs and test reports, and Bazel's console. With shared every
+member does, on the web pages and with gavel logs. With own only the account
+itself does. An isolated CI job never reads a colleague's log.
+
+  gavel team logs web shared --farm farm
+
+A new team shares. Logs can hold secrets, and coordinators can read shared ones.
+A log or console that was written under own stays encrypted to its account, but
+the pages show the output of earlier Bazel actions too.`,
+	}, (*client.Farm).ShareLogs)
 }
 
 func teamWithdrawnCommand() *cobra.Command {

@@ -25,9 +25,9 @@ standard output and standard error together.
   gavel logs -f 5f2c91aa --farm farm
   gavel logs --tail 20 5f2c91aa
 
-With -f it goes on until the log is complete. The farm has the log only
-encrypted, to a key of the requester, so nobody else can read it. If you
-submitted the build with --key, give the same --key here.
+With -f it goes on until the log is complete. Only the requester can read a log,
+and in a private pool its team; see gavel team logs. If you submitted the build
+with --key, give the same --key here.
 
 A terminal gets the text and its colours, and no other control sequence. A pipe
 gets the bytes as they are.

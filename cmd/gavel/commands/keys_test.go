@@ -67,7 +67,7 @@ var speaking = map[string]string{
 	"account payout": "1", "account payout list": "", "account payout cancel": "gv1234", "treasurer set": "own.pub", "treasurer list": "",
 	"treasurer run": "--bank true", "treasurer send": "gv1234", "treasurer confirm": "gv1234", "treasurer return": "gv1234",
 	"pool list": "", "pool show": "free", "pool verify": "free", "pool create": "free", "pool set": "free --close", "doctor": "",
-	"team list": "", "team set": "web alice", "team remove": "web", "team uploads": "web shared", "team withdrawn": "",
+	"team list": "", "team set": "web alice", "team remove": "web", "team uploads": "web shared", "team logs": "web shared", "team withdrawn": "",
 	"lease list": "", "lease bid": "--price 1", "lease lend": "--to alice", "ticket list": "", "ticket buy": "1",
 	"lease sell": "--price 1", "lease buy": "1 --price 1", "lease withdraw": "1", "ticket sell": "1 --price 1", "ticket withdraw": "1",
 	"image add": "debian src", "image list": "", "image show": "debian", "image rm": "debian", "image gc": "",

@@ -30,7 +30,7 @@ func (s *Server) Teams(ctx context.Context, _ *gavelv1.TeamsRequest) (*gavelv1.T
 	s.Farm.FSM.Read(func(st *raftfsm.State) {
 		for _, t := range st.Teams() {
 			if admin || t.Name == own {
-				byName[t.Name] = &gavelv1.Team{Name: t.Name, Operator: t.Members.Operator, Uploads: t.Uploads}
+				byName[t.Name] = &gavelv1.Team{Name: t.Name, Operator: t.Members.Operator, Uploads: t.Uploads, Logs: t.Logs}
 				out.Teams = append(out.Teams, byName[t.Name])
 			}
 		}

@@ -161,6 +161,7 @@ func (d *Door) tenant(ctx context.Context, of source) (*tenant, error) {
 	notes := frontend.NewNotes(func(ctx context.Context, n *gavelv1.InvocationNotes) error {
 		return d.Farm.TakeNotes(ctx, o.Account, n)
 	})
+	notes.Shared = func(context.Context) bool { return d.Farm.SharesLogs(o.Account, o.pool) }
 	notes.Console = &buildevents.Key{Public: o.pipeline.LogKey.Public()}
 	if o.ID != (build.ID{}) {
 		notes.Console.Order = o.ID[:]

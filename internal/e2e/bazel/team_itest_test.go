@@ -238,7 +238,9 @@ func (w *team) failsOneTest(args []string) {
 	if text := ann.at(link+"/console", `--remote_header \[withheld.* 1 test passes and 1 fails`); !strings.Contains(string(out), secret) || strings.Contains(text, secret) {
 		w.t.Errorf("Bazel must print the header, and the page must not:\n%s\n%s", out, text)
 	}
-	if text := ben.at(link, top+".*Only ann sees what the actions printed"); strings.Contains(text, "wanted 42") {
+	ben.at(link, top+".*wanted 42, got 41 .* Console .* 1 test passes and 1 fails")
+	w.f.Cli(client.ExitDone, "team", "logs", "team", "own")
+	if text := ben.at(link, top+".*Only ann sees what the actions printed.* gavel team logs team shared"); strings.Contains(text, "wanted 42") {
 		w.t.Errorf("a teammate reads the test's log: %s", text)
 	}
 	logIn(w.t, w.f, "local").at(link, "has no such invocation")

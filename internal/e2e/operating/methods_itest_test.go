@@ -64,7 +64,7 @@ var served = map[string]string{
 	"ActionCache.GetActionResult": accounts, "ActionCache.UpdateActionResult": nobody,
 	"Fetch": anyKey, "Push": uploaders, // Fetch finds only what the caller or its team can read
 	"Execution": nobody, "Operations": nobody, "PublishBuildEvent": nobody,
-	"Invocations.Names": accounts, "Invocations.Note": accounts, "Invocations.Pass": "coordinator",
+	"Invocations.Names": accounts, "Invocations.Note": accounts, "Invocations.Sharing": accounts, "Invocations.Pass": "coordinator",
 	"Direct.Fallen": accounts, "Direct.FallenHere": "coordinator", "Direct.Serve": nobody, // but a worker of a private pool
 	"Answers.Given": accounts, "Answers.Record": accounts, "Answers.Teams": accounts, "Answers.GivenHere": "coordinator",
 	"Answers.Note": accounts, "Answers.Invocation": accounts, "Answers.Copy": "coordinator", "Answers.InvocationHere": "coordinator",

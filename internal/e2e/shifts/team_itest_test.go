@@ -36,7 +36,7 @@ func TestATeamLearnsThatItsCacheIsPoisoned(t *testing.T) {
 	requester := filepath.Join(f.Dir, "keys", "requester")
 	f.Cli(client.ExitDone, "team", "set", "web", "local", "requester")
 	f.Cli(client.ExitDone, "team", "uploads", "web", "shared")
-	if said := f.Cli(client.ExitDone, "team", "list"); said != "web: local, requester; uploads answer the team\n" {
+	if said := f.Cli(client.ExitDone, "team", "list"); said != "web: local, requester; uploads answer the team; logs are shared\n" {
 		t.Errorf("the teams are %q", said)
 	}
 	uploader, colleague := dial(t, f.File().Endpoints[2]), dial(t, f.Proxy())

@@ -118,15 +118,19 @@ func placeOf(invocation string, sequence int64) [32]byte {
 // cursorUp begins the erasing of a line. Bazel erases its progress bar that way on a terminal.
 var cursorUp = []byte("\x1b[1A")
 
-// OpenConsole decrypts the parts of a console with the log key of their account. It drops the lines that Bazel erased.
+// OpenConsole decrypts the parts of a console with the team key, or with the log key of their account unless that is
+// nil. It drops the lines that Bazel erased.
 func OpenConsole(owner *seal.PrivateKey, invocation string, parts []*gavelv1.InvocationNote) (text []byte, _ error) {
 	var printed []byte
 	for _, n := range parts[max(0, len(parts)-maxParts):] {
-		key, err := logkey.Of(owner, n.Order)
-		if err != nil {
-			return nil, err
+		place := placeOf(invocation, n.Sequence)
+		part, err := seal.OpenStream(logkey.Team(), place, n.Console)
+		if err != nil && owner != nil {
+			var key *seal.PrivateKey
+			if key, err = logkey.Of(owner, n.Order); err == nil {
+				part, err = seal.OpenStream(key, place, n.Console)
+			}
 		}
-		part, err := seal.OpenStream(key, placeOf(invocation, n.Sequence), n.Console)
 		if err != nil {
 			return nil, fmt.Errorf("decrypting the console: %w", err)
 		}

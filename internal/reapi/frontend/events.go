@@ -84,7 +84,7 @@ func (e events) PublishBuildToolEventStream(stream bespb.PublishBuildEvent_Publi
 		sequence = cmp.Or(event.Sequence, sequence+1) // Bazel counts from 1
 		lost = lost || !whole || event.Damaged
 		if invocation := id.GetInvocationId(); reader == nil && event.Event != nil && session.Notes != nil {
-			reader = buildevents.NewReader(invocation, session.Notes.Console, session.Notes.add)
+			reader = buildevents.NewReader(invocation, session.Notes.consoleKey(connected), session.Notes.add)
 			beating.Go(func() {
 				for retry.Pause(connected, buildevents.Heartbeat) {
 					session.Notes.add(&gavelv1.InvocationNote{Kind: gavelv1.InvocationNote_KIND_STATE, Invocation: invocation, Detail: buildevents.Running})

@@ -16,6 +16,7 @@ import (
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/internal/assurance"
 	"gavel/internal/protocol/assured"
+	"gavel/internal/protocol/logkey"
 	"gavel/internal/protocol/overview"
 	"gavel/internal/reapi/buildevents"
 	"gavel/internal/reapi/pipeline"
@@ -42,6 +43,8 @@ type Notes struct {
 	// Console is the key to which Bazel's console is encrypted. Without one the console is dropped. Set it
 	// before the first call.
 	Console *buildevents.Key
+	// Shared reports whether the account's team reads its consoles now. It may be nil. Set it before the first call.
+	Shared func(context.Context) bool
 
 	send    func(context.Context, *gavelv1.InvocationNotes) error
 	sending sync.Mutex // held by Flush, so that notes stay in order
@@ -55,6 +58,16 @@ type Notes struct {
 // NewNotes makes Notes that reach the farm by send.
 func NewNotes(send func(context.Context, *gavelv1.InvocationNotes) error) *Notes {
 	return &Notes{send: send, lost: map[string]bool{}}
+}
+
+// consoleKey returns the key for the console of an invocation that begins now.
+func (n *Notes) consoleKey(ctx context.Context) *buildevents.Key {
+	ctx, cancel := context.WithTimeout(ctx, notesTimeout)
+	defer cancel()
+	if n.Shared != nil && n.Shared(ctx) {
+		return &buildevents.Key{Public: logkey.Team().Public()}
+	}
+	return n.Console
 }
 
 // Bounded returns a copy of a note whose size is bounded: long texts keep their ends.

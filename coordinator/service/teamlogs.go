@@ -1,0 +1,150 @@
+package service
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
+	gavelv1 "gavel/api/gavel/v1"
+	"gavel/api/seal"
+	"gavel/cas"
+	"gavel/internal/protocol/logkey"
+	"gavel/raftfsm"
+	"gavel/raftfsm/build"
+)
+
+// A builder encrypts its log to the key that its assignment names. That is logkey.Team while the requester's team
+// shares its logs, so workers and requesters of every release take part. A colleague gets only such chunks.
+
+// sharesLogs reports whether an account's team reads what the account builds in a pool now.
+func sharesLogs(st *raftfsm.State, account build.ID, pool string) bool {
+	return isPrivate(st, pool) && st.Teammate(account, "").Logs
+}
+
+// logKeyOf returns the key to which the builder of b encrypts its log.
+func logKeyOf(st *raftfsm.State, b *build.Build) build.ID {
+	if b.Rules.Has(build.RuleTeamLogs) && sharesLogs(st, b.Requester, b.Terms.Pool) {
+		return logkey.Team().Public()
+	}
+	return b.Terms.LogKey
+}
+
+// SharesLogs reports whether an account's team reads what the account builds in a pool, or in the default pool if
+// that is empty.
+func (s *Server) SharesLogs(account build.ID, pool string) (shared bool) {
+	s.FSM.Read(func(st *raftfsm.State) {
+		if pool == "" {
+			pool = poolsInOrder(st)[0].Name
+		}
+		shared = sharesLogs(st, account, pool)
+	})
+	return shared
+}
+
+// Sharing implements gavelv1.InvocationsServer.
+func (s invocations) Sharing(ctx context.Context, in *gavelv1.SharingRequest) (*gavelv1.SharingResponse, error) {
+	caller, leave, err := s.Admit(ctx)
+	if err != nil {
+		return nil, err
+	}
+	defer leave()
+	if !s.Known(caller) {
+		return nil, status.Error(codes.PermissionDenied, "your key has no account in this farm, so it is in no team")
+	}
+	return &gavelv1.SharingResponse{Shared: s.SharesLogs(caller, in.Pool)}, nil
+}
+
+// colleagues reports whether a reader may see what the team sees of an account. rule admitted that account, if it is
+// or was a CI job's. An isolated job runs a stranger's code, so it has no colleagues.
+func colleagues(st *raftfsm.State, reader raftfsm.Teammate, account build.ID, rule string) bool {
+	return reader.Team != "" && !reader.Isolated && st.Teammate(account, rule).Team == reader.Team
+}
+
+// LogAccess says what a reader may see of another account's logs. The zero value is a stranger's.
+type LogAccess struct {
+	Shared bool
+	// Advice tells a colleague how the admin shares the team's logs. It is empty if they are shared.
+	Advice string
+}
+
+// AccessTo returns a reader's access to the logs of another account in private pools. rule admitted that account, if
+// it is or was a CI job's.
+func (s *Server) AccessTo(reader, account build.ID, rule string) (a LogAccess) {
+	s.FSM.Read(func(st *raftfsm.State) {
+		m := st.Teammate(reader, "")
+		if !colleagues(st, m, account, rule) {
+			return
+		}
+		if a.Shared = m.Logs; a.Shared {
+			return
+		}
+		command := fmt.Sprintf("gavel team logs %s shared", m.Team)
+		if !st.Rules().Has(build.RuleTeamLogs) {
+			command = "gavel cluster rules newest, and then " + command
+		}
+		a.Advice = "The admin can share the team's logs with " + command
+	})
+	return a
+}
+
+// AccessToBuild returns a reader's access to the logs of another account's build.
+func (s *Server) AccessToBuild(ctx context.Context, reader build.ID, b *build.Build) (LogAccess, error) {
+	var possible bool
+	s.FSM.Read(func(st *raftfsm.State) { possible = isPrivate(st, b.Terms.Pool) && st.Teammate(reader, "").Team != "" })
+	if !possible {
+		return LogAccess{}, nil
+	}
+	var rule string
+	if run, err := s.Runs.Get(ctx, b.Job); run != nil { // it outlasts the job's account
+		rule = run.Rule
+	} else if err != nil && !errors.Is(err, cas.ErrNotFound) {
+		return LogAccess{}, status.Errorf(codes.Unavailable, "%s cannot read the record of this build's CI job", s.Name)
+	}
+	return s.AccessTo(reader, b.Requester, rule), nil
+}
+
+type sendChunk = func(*gavelv1.LogChunk) error
+
+// openShared returns the text of a chunk, if the chunk is encrypted to the team key.
+func openShared(b *build.Build, c *gavelv1.LogChunk) (text []byte, shared bool) {
+	text, err := seal.OpenLog(logkey.Team(), b.ID, build.ID(c.Lease), c.Offset, c.Data)
+	return text, err == nil
+}
+
+// logSender returns how the chunks of b's log reach a caller, or why they must not. team is that of ReadLogRequest.
+func (s *Server) logSender(ctx context.Context, caller build.ID, b *build.Build, team bool, send sendChunk) (sendChunk, error) {
+	switch {
+	case caller == b.Requester && (team || !b.Rules.Has(build.RuleTeamLogs)):
+		return send, nil
+	case caller == b.Requester:
+		return func(c *gavelv1.LogChunk) (err error) { // this caller knows only the key in its terms
+			if text, shared := openShared(b, c); shared {
+				if c.Data, err = seal.Log(b.Terms.LogKey, b.ID, build.ID(c.Lease), c.Offset, text); err != nil {
+					return status.Errorf(codes.FailedPrecondition, "the build's log key cannot be used: %v", err)
+				}
+			}
+			return send(c)
+		}, nil
+	}
+	allowed := func() error {
+		switch a, err := s.AccessToBuild(ctx, caller, b); {
+		case err != nil, a.Shared && team:
+			return err
+		case a.Advice != "":
+			return status.Error(codes.PermissionDenied, "only the build's requester may read its log. "+a.Advice)
+		}
+		return status.Error(codes.PermissionDenied, "only the build's requester may read its log")
+	}
+	return func(c *gavelv1.LogChunk) error {
+		if _, shared := openShared(b, c); !shared {
+			return status.Error(codes.PermissionDenied, "only the build's requester may read this log, because its team did not share logs when it was written")
+		}
+		if err := allowed(); err != nil { // the admin may end the access while a log is followed
+			return err
+		}
+		return send(c)
+	}, allowed()
+}
