@@ -11,7 +11,9 @@ import (
 
 	"gavel/api/action"
 	gavelv1 "gavel/api/gavel/v1"
+	"gavel/api/stored"
 	"gavel/cas"
+	"gavel/internal/protocol/overview"
 	"gavel/verify/diff"
 	"gavel/verify/result"
 )
@@ -31,6 +33,12 @@ type Flaky struct {
 	Verdict string `json:"verdict"`
 	// Causes explains why the results differ. It covers only results that could be compared.
 	Causes []diff.Cause `json:"causes"`
+	// Test says that the action is a test, so only its exit status differed. Target is the label that Bazel gave the
+	// test. All runs and shards of a target are one entry, whose other fields are those of the newest.
+	Test   bool   `json:"test,omitempty"`
+	Target string `json:"target,omitempty"`
+	// Convicted says that each of these builds has convicted a worker of a wrong result.
+	Convicted bool `json:"convicted,omitempty"`
 }
 
 // flakyPatience is how long to wait for a result that is not uploaded yet. The results of old
@@ -47,7 +55,7 @@ func (f *Farm) Flaky(ctx context.Context, o diff.Options) ([]*Flaky, error) {
 	if err != nil {
 		return nil, err
 	}
-	found := []*Flaky{}
+	list := flakyList{}
 	for _, b := range own {
 		if _, others := sides(b); len(others) == 0 {
 			continue
@@ -65,17 +73,43 @@ func (f *Farm) Flaky(ctx context.Context, o diff.Options) ([]*Flaky, error) {
 			}
 			return answer.Comparisons
 		})
-		for _, a := range actions {
-			if i := slices.IndexFunc(found, func(x *Flaky) bool { return x.Action == a.Digest.Hash }); i >= 0 {
-				found[i].Builds++
-				continue
-			}
-			x := &Flaky{Action: a.Digest.Hash, Command: a.Argv, Outputs: a.Outputs, Build: hex.EncodeToString(b.Id), Builds: 1, Verdict: b.Verdict, Causes: []diff.Cause{}}
-			x.explain(compared(), a.number)
-			found = append(found, x)
+		for _, x := range list.add(b, actions) {
+			x.explain(compared(), x.row)
 		}
 	}
-	return found, nil
+	return list, nil
+}
+
+type flakyList []*Flaky
+
+// flakyRow is a new entry with the number of its action in the build.
+type flakyRow struct {
+	*Flaky
+	row int
+}
+
+// add counts a build whose actions differ, and returns the entries that are new.
+func (l *flakyList) add(b *gavelv1.Build, actions []numberedAction) (added []flakyRow) {
+	counted := map[*Flaky]bool{}
+	for _, a := range actions {
+		how, _ := overview.Rejected(b, a.number)
+		x := &Flaky{
+			Action: a.Digest.Hash, Command: a.Argv, Outputs: a.Outputs, Build: hex.EncodeToString(b.Id), Verdict: b.Verdict, Causes: []diff.Cause{},
+			Test: a.Test, Convicted: true,
+		}
+		if a.Test {
+			x.Target = overview.TestTarget(a.Action)
+		}
+		if i := slices.IndexFunc(*l, func(o *Flaky) bool { return o.Action == x.Action || x.Target != "" && o.Target == x.Target }); i >= 0 {
+			x = (*l)[i]
+		} else {
+			*l, added = append(*l, x), append(added, flakyRow{x, a.number})
+		}
+		if x.Convicted = x.Convicted && how == overview.ForgerCaught; !counted[x] {
+			x.Builds, counted[x] = x.Builds+1, true
+		}
+	}
+	return added
 }
 
 // differing returns the rows of a shift whose results differ. If those rows are
@@ -93,9 +127,11 @@ func differing(ctx context.Context, store blobSource, b *gavelv1.Build) ([]numbe
 			return rows, nil
 		}
 	}
-	a := &action.Action{Digest: cas.OfSum([32]byte(b.ActionDigest), int64(b.ActionBytes))}
-	var err error
-	a.Argv, a.Outputs, err = commandAndOutputs(ctx, storedReader{store}, b)
+	digest := cas.OfSum([32]byte(b.ActionDigest), int64(b.ActionBytes))
+	a, err := stored.Action(ctx, storedReader{store}, digest)
+	if errors.Is(err, cas.ErrNotFound) {
+		a, err = &action.Action{Digest: digest, Argv: []string{}, Outputs: []string{}}, nil
+	}
 	return []numberedAction{{a, wholeBuild}}, err
 }
 

@@ -70,12 +70,17 @@ func (s *Server) keepNotes(ctx context.Context, account, coordinator build.ID, i
 	if in.GetBatch() == 0 || len(in.Notes) > frontend.MaxNotes {
 		return status.Errorf(codes.InvalidArgument, "the request needs a batch number and may have at most %d notes", frontend.MaxNotes)
 	}
+	var who raftfsm.Teammate
+	var branches bool // a coordinator of an earlier release cannot read an invocation that has one
+	s.FSM.Read(func(st *raftfsm.State) {
+		who, branches = st.Teammate(account, ""), st.Rules().Has(build.RuleBranchesStored)
+	})
 	bounded := &gavelv1.InvocationNotes{Batch: in.Batch}
 	for _, n := range in.Notes {
-		bounded.Notes = append(bounded.Notes, frontend.Bounded(n))
+		if branches || n.Kind != gavelv1.InvocationNote_KIND_BRANCH {
+			bounded.Notes = append(bounded.Notes, frontend.Bounded(n))
+		}
 	}
-	var who raftfsm.Teammate
-	s.FSM.Read(func(st *raftfsm.State) { who = st.Teammate(account, "") })
 	if err := s.Bazel.Take(ctx, invocation.Teller{Account: account, Name: who.Name, Rule: who.Rule}, coordinator, bounded, s.now()); err != nil {
 		s.Log.Debug("notes are lost", "why", err) // the storage engine already logs a warning about a failing disk
 		return status.Error(codes.Unavailable, "this coordinator cannot store notes at the moment")

@@ -85,7 +85,7 @@ func (s *Server) AccessTo(reader, account build.ID, rule string) (a LogAccess) {
 		if !st.Rules().Has(build.RuleTeamLogs) {
 			command = "gavel cluster rules newest, and then " + command
 		}
-		a.Advice = "The admin can share the team's logs with " + command
+		a.Advice = "The admin can share the team's logs: " + command
 	})
 	return a
 }

@@ -150,7 +150,7 @@ func TestWhoReadsATeamsLogs(t *testing.T) {
 	refused("a former member", ben, id, true, "its log")
 	f.setTeam(nil, ann, ben)
 	f.asAdmin(build.TypeTeamLogs, &build.SetTeamLogs{Name: "web"})
-	refused("a colleague after the switch", ben, id, true, "with gavel team logs web shared")
+	refused("a colleague after the switch", ben, id, true, "logs: gavel team logs web shared")
 	reads("the requester after the switch", ann, id, false, f.seal)
 	if _, key := f.printing("after the switch"); key != f.seal.Public() {
 		t.Error("after the switch a log is not encrypted to its requester")

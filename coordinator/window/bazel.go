@@ -61,8 +61,12 @@ func (r run) Rejections() (how overview.Trust) {
 	return how
 }
 
-// Irreproducible returns how many of its actions have results that differ from run to run.
-func (r run) Irreproducible() int { return r.Differing - len(r.Refutations) }
+// Irreproducible returns how many of its actions have results that differ from run to run. Flaky tests are
+// not among them.
+func (r run) Irreproducible() int { return r.Differing - len(r.Refutations) - r.DifferingTests }
+
+// ListedFailures returns how many failed actions the cards stand for.
+func (r run) ListedFailures() int { return len(r.Failures) + r.RepeatedFailures }
 
 // Flaky returns the first of these actions. A refuted answer is none of them, and a flaky test has its own card.
 func (r run) Flaky() []*gavelv1.InvocationNote {
@@ -158,10 +162,11 @@ func (w *Window) bazelList(v *visit) (*view, error) {
 	return &view{Template: "bazel", Title: "Bazel", Tab: "Bazel", Live: true, Data: data}, err
 }
 
-// loadTroubled loads the runs of a list whose notes say whether a worker was convicted, or an answer was refuted.
+// loadTroubled loads the runs of a list whose notes say whether a worker was convicted, an answer was refuted, or a test
+// is flaky.
 func (w *Window) loadTroubled(v *visit, rows []run) (err error) {
 	for i, r := range rows {
-		if err == nil && (r.Caught > 0 || r.Differing > 0 && r.State == buildevents.Failed) {
+		if err == nil && (r.Caught > 0 || r.Differing > 0 || r.Failed > 0 && r.State == buildevents.Succeeded) {
 			rows[i].Run = new(*r.Run)
 			err = w.Farm.Bazel.Load(v.Context(), rows[i].Run)
 		}
@@ -244,12 +249,15 @@ func (w *Window) bazelPage(v *visit) (*view, error) {
 }
 
 // otherTargets returns the targets that did not run as tests. A test that has failed is not also shown as built.
+// Bazel says "failed" of a target that Ctrl-C has interrupted, so that is left out.
 func (r run) otherTargets() []*gavelv1.InvocationNote {
 	tests := map[string]bool{}
 	for _, n := range r.Tests {
 		tests[n.Target] = true
 	}
-	return slices.DeleteFunc(slices.Clone(r.Targets), func(n *gavelv1.InvocationNote) bool { return tests[n.Target] })
+	return slices.DeleteFunc(slices.Clone(r.Targets), func(n *gavelv1.InvocationNote) bool {
+		return tests[n.Target] || r.State == buildevents.Cancelled && invocation.Bad(n) && !slices.ContainsFunc(r.Failures, of(n.Target))
+	})
 }
 
 // checks counts how well the actions that a run has built were checked.
@@ -273,8 +281,10 @@ func checksOf(r *run, t invocation.Timing) (c checks) {
 // Badge returns the trust of the whole run, or "" if its actions have no common one.
 func (p *invocationPage) Badge() string {
 	switch c := p.Checks; {
-	case p.Run.Irreproducible() > 0, len(p.Run.flakyTests()) > 0:
+	case p.Run.Irreproducible() > 0:
 		return string(overview.NotReproducible)
+	case len(p.Run.flakyTests()) > 0:
+		return "flaky test"
 	case p.Catch != nil, c.Built == 0:
 	case c.Pending > 0:
 		return string(overview.NotCheckedYet)

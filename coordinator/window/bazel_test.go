@@ -226,3 +226,39 @@ func TestASlowChainIsDrawnToScale(t *testing.T) {
 		}
 	}
 }
+
+// The first ten failures and differences were all runs of one flaky test, so the page named nothing else.
+func TestManyRunsOfAFlakyTestHideNothing(t *testing.T) {
+	type note = gavelv1.InvocationNote
+	var notes []*note
+	for _, target := range []string{"//:coin", "//:dice"} {
+		for range 40 {
+			notes = append(notes,
+				&note{Kind: gavelv1.InvocationNote_KIND_FAILED, Target: target, Mnemonic: testMnemonic},
+				&note{Kind: gavelv1.InvocationNote_KIND_DIFFERS, Target: target, Mnemonic: testMnemonic, Detail: "environment-dependent"})
+		}
+	}
+	r, page := invocationOf(t, "", "", append(notes, &note{Kind: gavelv1.InvocationNote_KIND_FAILED, Target: "//:app", Mnemonic: "CppLink"})...)
+	for text, want := range map[string]int{
+		"Test //:coin is flaky": 1, "Test //:dice is flaky": 1, "//:app failed to link": 1, "These are the first": 0, "environment-dependent": 0, "not reproducible": 0,
+	} {
+		if got := strings.Count(page, text); got != want {
+			t.Errorf("the page has %q %d times, want %d", text, got, want)
+		}
+	}
+	if row := rendered(t, "bazel", "run-rows", []run{*r}); !strings.Contains(row, "Flaky: //:coin and 1 more") || strings.Contains(row, "not reproducible") {
+		t.Errorf("the list has:\n%s", row)
+	}
+}
+
+func TestAnInvocationShowsBranchCommitAndCancellation(t *testing.T) {
+	r, page := invocationOf(t, "ERROR: build interrupted", "", state(buildevents.Cancelled, 9), state(buildevents.Failed, 0),
+		&gavelv1.InvocationNote{Kind: gavelv1.InvocationNote_KIND_TARGET, Target: "//:slow", Detail: buildevents.Failed},
+		&gavelv1.InvocationNote{Kind: gavelv1.InvocationNote_KIND_BRANCH, Detail: "fix/<img>"},
+		&gavelv1.InvocationNote{Kind: gavelv1.InvocationNote_KIND_COMMIT, Detail: strings.Repeat("c0", 20)})
+	for _, page := range []string{page, rendered(t, "bazel", "run-rows", []run{*r})} {
+		if !strings.Contains(page, ">cancelled<") || !strings.Contains(page, "fix/&lt;img&gt;") || !strings.Contains(page, "c0c0c0c0c0c0<") || strings.Contains(page, `bad"`) {
+			t.Error(page)
+		}
+	}
+}

@@ -1,6 +1,8 @@
 package window
 
 import (
+	"fmt"
+	"maps"
 	"regexp"
 	"slices"
 	"strconv"
@@ -18,7 +20,8 @@ var testRun = regexp.MustCompile(`/run_\d+_of_(\d+)/`)
 // is held against its worker only if that worker alone was convicted, or also differed in an action that is no test.
 func (r run) flakyTests() map[string]bool {
 	flaky, suspect := map[string]bool{}, map[string]bool{}
-	for _, n := range r.Rows(r.Catches) {
+	for _, note := range r.Catches {
+		n := noted{note, r}
 		elsewhere := func(c *gavelv1.InvocationNote) bool { return c.Mnemonic != testMnemonic && c.Detail == n.Detail }
 		if n.How() == overview.ForgerCaught && !strings.Contains(n.Workers(), ", ") || slices.ContainsFunc(r.Catches, elsewhere) {
 			suspect[n.Target] = true
@@ -50,6 +53,23 @@ func (r run) flakyTests() map[string]bool {
 		}
 	}
 	return flaky
+}
+
+// FlakyNames names the flaky tests for a list, or returns "".
+func (r run) FlakyNames() string {
+	names := slices.Sorted(maps.Keys(r.flakyTests()))
+	switch len(names) {
+	case 0:
+		return ""
+	case 1:
+		return clip(names[0])
+	}
+	return fmt.Sprintf("%s and %d more", clip(names[0]), len(names)-1)
+}
+
+// FlakyTest reports whether the page is about a test that ended differently on different machines.
+func (p *buildPage) FlakyTest() bool {
+	return p.Action != nil && p.Action.Test && p.Overview.Trust == overview.NotReproducible
 }
 
 func testOf(target string) func(*gavelv1.InvocationNote) bool {

@@ -28,14 +28,10 @@ type problem struct {
 // remains are what a failed action has left. Both parts may be nil.
 type remains struct{ printed, testXML []byte }
 
-var (
-	// testPreamble matches the lines that Bazel's wrapper prints before every test.
-	testPreamble = regexp.MustCompile(`\A(?:exec \$\{PAGER.*\n)?Executing tests from .*\n-+\n`)
-	// testShard matches the part of an output's path that tells the shards of a test apart.
-	testShard = regexp.MustCompile(`shard_\d+_of_\d+`)
-)
+// testPreamble matches the lines that Bazel's wrapper prints before every test.
+var testPreamble = regexp.MustCompile(`\A(?:exec \$\{PAGER.*\n)?Executing tests from .*\n-+\n`)
 
-const testMnemonic = "TestRunner"
+const testMnemonic = invocation.TestMnemonic
 
 // problemsOf returns what has failed in a run. The attempts of a test are one problem, and flaky tests come last.
 func problemsOf(r *run, console []byte, read func(*gavelv1.InvocationNote) remains) (all []problem) {
@@ -61,7 +57,7 @@ func problemsOf(r *run, console []byte, read func(*gavelv1.InvocationNote) remai
 	}
 	seen, explained := map[string]bool{}, 0
 	for _, n := range r.Rows(without(r.Failures, flaky)) {
-		if shard := n.Target + " " + testShard.FindString(n.Output); n.Mnemonic != testMnemonic || !seen[shard] {
+		if shard := n.Target + " " + invocation.ShardOf(n.InvocationNote); n.Mnemonic != testMnemonic || !seen[shard] {
 			p := describe(n)
 			if failed, seen[shard] = append(failed, p), seen[shard] || n.Mnemonic == testMnemonic; n.Mnemonic != testMnemonic && p.Snippet != nil {
 				explained = r.Failed // Bazel's words about these actions would repeat the cards

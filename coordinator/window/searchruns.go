@@ -52,13 +52,13 @@ func (w *Window) searchRuns(v *visit, q *buildindex.Query, skip int) (*foundRuns
 	return out, err
 }
 
-// matchRun finds a text in an invocation's command, id and commit, in the names of its tests, targets and actions, and
-// in the digests that Bazel gave its actions.
+// matchRun finds a text in an invocation's command, id, branch and commit, in the names of its tests, targets and
+// actions, and in the digests that Bazel gave its actions.
 func matchRun(r *invocation.Run, text buildindex.Text) (hit foundRun, found bool) {
 	hit.Run = run{Run: r}
 	whole := len(text.Words) == 1 && len(text.Words[0]) >= 4 &&
 		(strings.HasPrefix(strings.ToLower(r.Commit), text.Words[0]) || strings.HasPrefix(strings.ToLower(r.ID), text.Words[0]))
-	whole = whole || (r.Command != "" || hit.Run.Jobs()) && text.In(hit.Run.Title())
+	whole = whole || (r.Command != "" || hit.Run.Jobs()) && text.In(hit.Run.Title()) || r.Branch != "" && text.In(r.Branch)
 	allJobs := whole && hit.Run.Jobs()
 	notes := slices.DeleteFunc(slices.Concat(r.Tests, r.Actions, r.Targets), func(n *gavelv1.InvocationNote) bool {
 		return !allJobs && !text.In(n.Target+" "+n.Output) && !text.Begins(n.Action)

@@ -23,7 +23,8 @@ func FlakyCommand() *cobra.Command {
 		Use:   "flaky",
 		Short: "list builds and actions that do not reproduce",
 		Long: `Lists your recent builds and actions whose results differed between machines.
-Each is listed once, with the cause that gavel diff finds.
+Each is listed once, with the cause that gavel diff finds. A flaky test is named
+by its target, once for all its runs.
 
   gavel flaky --farm farm
 
@@ -64,32 +65,21 @@ func show(term *cli.Terminal, found []*client.Flaky, flags string) {
 	if len(found) == 0 {
 		term.Print("all results of your newest builds were equal")
 	}
-	t := table.New("build", "output", "why it differs", "builds")
+	t := table.New("build", "output or test", "why it differs", "builds")
 	t.Columns[1].Cut = true
 	for _, x := range found {
-		name := "a command that the farm no longer has"
-		if len(x.Outputs) > 0 {
-			name = words.First(x.Outputs)
-		} else if len(x.Command) > 0 {
-			name = words.First(x.Command)
-		}
-		causes := make([]string, len(x.Causes))
-		for i, c := range x.Causes {
-			causes[i] = string(c)
-		}
-		why := strings.Join(causes, ", ")
-		if why == "" {
-			why = "its results cannot be compared any more"
-		}
+		name, why := describeFlaky(x)
 		if cli.IsTerminal(term.Out) {
 			t.Row(client.ShortID(x.Build), name, why, x.Builds)
 			continue
 		}
-		times := ""
-		if x.Builds > 1 {
-			times = fmt.Sprintf(", in %d builds", x.Builds)
+		remark := x.Verdict
+		if x.Test { // for a test that depends on chance, the verdict does too
+			remark = "in " + words.Count(x.Builds, "build")
+		} else if x.Builds > 1 {
+			remark += fmt.Sprintf(", in %d builds", x.Builds)
 		}
-		term.Print("%s  %s: %s (%s%s)", client.ShortID(x.Build), name, why, x.Verdict, times)
+		term.Print("%s  %s: %s (%s)", client.ShortID(x.Build), name, why, remark)
 	}
 	if cli.IsTerminal(term.Out) {
 		_ = t.Print(term) // as for every line, a terminal's errors are ignored
@@ -97,4 +87,31 @@ func show(term *cli.Terminal, found []*client.Flaky, flags string) {
 	if len(found) > 0 {
 		term.Say("gavel diff BUILD%s shows the differences", flags)
 	}
+}
+
+// describeFlaky names an entry, and says why its results differ.
+func describeFlaky(x *client.Flaky) (name, why string) {
+	switch {
+	case x.Target != "":
+		name = x.Target
+	case len(x.Outputs) > 0 && !x.Test:
+		name = words.First(x.Outputs)
+	case len(x.Command) > 0:
+		name = words.First(x.Command)
+	default:
+		name = "a command that the farm no longer has"
+	}
+	switch {
+	case x.Test && x.Convicted:
+		return name, "a worker was convicted for this test's exit status"
+	case x.Test:
+		return name, "flaky test"
+	case len(x.Causes) == 0:
+		return name, "its results cannot be compared any more"
+	}
+	causes := make([]string, len(x.Causes))
+	for i, c := range x.Causes {
+		causes[i] = string(c)
+	}
+	return name, strings.Join(causes, ", ")
 }

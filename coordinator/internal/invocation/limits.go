@@ -21,6 +21,8 @@ const (
 	maxTextBytes = 1 << 10
 	// maxSingledOut bounds the lists of the slowest, failed and differing actions.
 	maxSingledOut = 10
+	// maxSingledOutTests bounds the tests in the lists of troubles. A flaky one has a note for each worker that it outvoted.
+	maxSingledOutTests = 100
 
 	// tidyEvery is how often expired runs are removed.
 	tidyEvery = 10 * time.Minute

@@ -48,7 +48,8 @@ type head struct {
 	FirstMillis, LastMillis, StateMillis int64
 	TookMillis, Bytes                    int64
 	Cached, Built, Failed, Differing     int64
-	Caught                               int64 // is encoded only if it is not 0
+	Caught                               int64  // is encoded only if it or Branch is set
+	Branch                               string // is encoded only if it is set
 }
 
 // Code is the canonical encoding.
@@ -61,8 +62,11 @@ func (h *head) Code(c *wire.Coder) {
 	for _, n := range []*int64{&h.FirstMillis, &h.LastMillis, &h.StateMillis, &h.TookMillis, &h.Bytes, &h.Cached, &h.Built, &h.Failed, &h.Differing} {
 		c.I64(n)
 	}
-	if c.More(h.Caught != 0) {
+	if c.More(h.Caught != 0 || h.Branch != "") {
 		c.I64(&h.Caught)
+	}
+	if c.More(h.Branch != "") {
+		c.String(&h.Branch, maxTextBytes)
 	}
 }
 
@@ -88,6 +92,9 @@ func (h *head) count(n *gavelv1.InvocationNote, room int64) (listed bool) {
 		return false
 	case gavelv1.InvocationNote_KIND_COMMIT:
 		h.Commit = n.Detail
+		return false
+	case gavelv1.InvocationNote_KIND_BRANCH:
+		h.Branch = n.Detail
 		return false
 	case gavelv1.InvocationNote_KIND_CACHED:
 		h.Cached++

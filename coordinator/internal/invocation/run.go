@@ -25,10 +25,10 @@ type Teller struct {
 type Run struct {
 	Teller
 	ID string
-	// State, Command, Commit and TookMillis are zero unless Bazel sent its build events.
-	State, Command, Commit string
-	TookMillis             int64
-	First, Last            time.Time // of its notes
+	// State, Command, Branch, Commit and TookMillis are zero unless Bazel sent its build events.
+	State, Command, Branch, Commit string
+	TookMillis                     int64
+	First, Last                    time.Time // of its notes
 	// How many actions there were of each kind. One that differs is also counted as built or failed.
 	Cached, Built, Failed, Differing int
 	// Caught counts the actions of which a result was rejected.
@@ -38,10 +38,12 @@ type Run struct {
 
 	// Store.Load fills the lists.
 	Actions                                 []*gavelv1.InvocationNote // in the order of their answers
-	Slowest, Failures, Differences, Catches []*gavelv1.InvocationNote // the first ones
+	Slowest, Failures, Differences, Catches []*gavelv1.InvocationNote // the first ones; a test that repeats itself is listed once
 	Targets, Tests                          []*gavelv1.InvocationNote // those that failed first, then by name
 	Console                                 []*gavelv1.InvocationNote // in order
 	Refutations                             []*gavelv1.InvocationNote // all wrong results that Bazel was given; they fail the run
+	// Store.Load counts the failures of tests that Failures has already, and the runs of tests that did not reproduce.
+	RepeatedFailures, DifferingTests int
 
 	verified map[uint64]*gavelv1.ActionTimes // of early answers, by their steps
 	stateAt  time.Time
@@ -55,6 +57,8 @@ func (r *Run) Outcome() overview.Outcome {
 		return overview.Passed
 	case r.State == buildevents.Running:
 		return overview.Running
+	case r.State == buildevents.Cancelled:
+		return overview.Cancelled
 	case r.State == buildevents.Failed, r.Failed > 0:
 		return overview.Failed
 	case r.State != "":
@@ -86,7 +90,9 @@ func refutes(n *gavelv1.InvocationNote) bool {
 }
 
 // final reports whether Bazel has said how a run ended. Only a refuted answer changes that.
-func final(state string) bool { return state == buildevents.Succeeded || state == buildevents.Failed }
+func final(state string) bool {
+	return state == buildevents.Succeeded || state == buildevents.Failed || state == buildevents.Cancelled
+}
 
 // add counts what one coordinator was told.
 func (r *Run) add(h *head) {
@@ -97,9 +103,12 @@ func (r *Run) add(h *head) {
 	if last.After(r.Last) {
 		r.Last = last
 	}
-	if h.State == buildevents.Failed || h.State != "" && !final(r.State) && (final(h.State) || stateAt.After(r.stateAt)) {
+	switch {
+	case r.State == buildevents.Cancelled: // Bazel's last call says "failed", and may reach another coordinator
+	case h.State == buildevents.Cancelled, h.State == buildevents.Failed, h.State != "" && !final(r.State) && (final(h.State) || stateAt.After(r.stateAt)):
 		r.State, r.stateAt = h.State, stateAt
 	}
+	r.Branch = cmp.Or(r.Branch, h.Branch)
 	r.Command, r.Commit, r.TookMillis = cmp.Or(r.Command, h.Command), cmp.Or(r.Commit, h.Commit), max(r.TookMillis, h.TookMillis)
 	r.Cached, r.Built, r.Failed, r.Differing = r.Cached+int(h.Cached), r.Built+int(h.Built), r.Failed+int(h.Failed), r.Differing+int(h.Differing)
 	r.Caught, r.bytes = r.Caught+int(h.Caught), r.bytes+h.Bytes
@@ -108,11 +117,8 @@ func (r *Run) add(h *head) {
 // list sorts notes into the lists. Bazel sends events again after a broken connection, and these count once.
 func (r *Run) list(notes []*gavelv1.InvocationNote) {
 	targets, tests, console := map[string]*gavelv1.InvocationNote{}, map[string]*gavelv1.InvocationNote{}, map[int64]*gavelv1.InvocationNote{}
-	single := func(list *[]*gavelv1.InvocationNote, n *gavelv1.InvocationNote) {
-		if len(*list) < maxSingledOut {
-			*list = append(*list, n)
-		}
-	}
+	var failures, differences, catches firstNotes
+	r.RepeatedFailures, r.DifferingTests = 0, 0
 	worst := func(of map[string]*gavelv1.InvocationNote, n *gavelv1.InvocationNote) { // of a target's configurations
 		if of[n.Target] == nil || Bad(n) {
 			of[n.Target] = n
@@ -127,15 +133,19 @@ func (r *Run) list(notes []*gavelv1.InvocationNote) {
 			r.Actions = append(r.Actions, n)
 		case gavelv1.InvocationNote_KIND_FAILED:
 			r.Actions = append(r.Actions, n)
-			single(&r.Failures, n)
+			if failures.add(n) {
+				r.RepeatedFailures++
+			}
 		case gavelv1.InvocationNote_KIND_DIFFERS:
-			if single(&r.Differences, n); refutes(n) {
+			if differences.add(n); refutes(n) {
 				r.Refutations = append(r.Refutations, n)
+			} else if n.Mnemonic == TestMnemonic {
+				r.DifferingTests++
 			}
 		case gavelv1.InvocationNote_KIND_VERIFIED:
 			r.verified[n.Times.GetStep()] = n.Times
 		case gavelv1.InvocationNote_KIND_CAUGHT:
-			single(&r.Catches, n)
+			catches.add(n)
 		case gavelv1.InvocationNote_KIND_TARGET:
 			worst(targets, n)
 		case gavelv1.InvocationNote_KIND_TEST:
@@ -144,6 +154,7 @@ func (r *Run) list(notes []*gavelv1.InvocationNote) {
 			console[n.Sequence] = n
 		}
 	}
+	r.Failures, r.Differences, r.Catches = failures.notes, differences.notes, catches.notes
 	timed := slices.DeleteFunc(slices.Clone(r.Actions), func(n *gavelv1.InvocationNote) bool { return n.RunMillis <= 0 })
 	slices.SortStableFunc(timed, func(a, b *gavelv1.InvocationNote) int { return cmp.Compare(b.RunMillis, a.RunMillis) })
 	r.Slowest = timed[:min(len(timed), maxSingledOut)]

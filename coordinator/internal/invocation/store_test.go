@@ -49,6 +49,18 @@ func TestARunThatTwoCoordinatorsWereTold(t *testing.T) {
 	}
 }
 
+// Behind a load balancer Bazel's last call, which says "failed" after Ctrl-C, may reach another coordinator.
+func TestACancelledRunStaysCancelled(t *testing.T) {
+	for first := range byte(2) {
+		s := Open(Config{})
+		tell(t, s, 1, first, "run", 1, &note{Kind: gavelv1.InvocationNote_KIND_STATE, Detail: "cancelled"}, &note{Kind: gavelv1.InvocationNote_KIND_BRANCH, Detail: "main"})
+		tell(t, s, 1, 1-first, "run", 2, &note{Kind: gavelv1.InvocationNote_KIND_STATE, Detail: "failed"})
+		if r := load(t, s, "run"); r.Outcome() != overview.Cancelled || r.Branch != "main" {
+			t.Errorf("the run is %+v", r)
+		}
+	}
+}
+
 func TestALargeRunKeepsItsFailures(t *testing.T) {
 	s, long := Open(Config{}), strings.Repeat("x", 1<<20)
 	for batch := range uint64(20) {

@@ -197,7 +197,7 @@ func TestPatienceEnds(t *testing.T) {
 		q := question(m.build(project{config: "2"}), m.build(project{}))
 		m.stuck = true
 		began := time.Now()
-		says(t, q, "42 actions were not compared, because that takes too long")
+		says(t, q, "42 actions ran, but the search for the cause took too long. This does not affect their verification")
 		if took := time.Since(began); took != q.Patience || m.reads != 1 {
 			t.Errorf("%d reads in %v", m.reads, took)
 		}

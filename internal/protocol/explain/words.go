@@ -124,9 +124,9 @@ func quote(value string) string {
 
 // sentence says why some actions ran. It has no value of a variable, because people share screens.
 func sentence(subject string, c *gavelv1.Cause) string {
-	its, has, was := "their", "have", "were"
+	its, has := "their", "have"
 	if c.Actions == 1 {
-		its, has, was = "its", "has", "was"
+		its, has = "its", "has"
 	}
 	switch subject = cmp.Or(subject, words.Count(c.Actions, "action")); c.Reason {
 	case New:
@@ -140,7 +140,7 @@ func sentence(subject string, c *gavelv1.Cause) string {
 	case Same:
 		return subject + " ran again although nothing changed"
 	case NotCompared:
-		return subject + " " + was + " not compared, because that takes too long"
+		return subject + " ran, but the search for the cause took too long. This does not affect " + its + " verification"
 	}
 	short := func(c *gavelv1.Change) string { return phrase(c, c.Kind == Argument && !c.Withheld) }
 	first, others := c.Changes[0], uint32(len(c.Changes)-1)+c.MoreChanges

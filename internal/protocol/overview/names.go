@@ -48,14 +48,19 @@ func mainOutput(outputs []string) string {
 	return outputs[0]
 }
 
-// nameOf names an action without a note. Bazel tells a test its target.
-func nameOf(a *action.Action) string {
+// TestTarget returns the target that Bazel has told a test, or "".
+func TestTarget(a *action.Action) string {
 	for _, e := range a.Env {
-		if e.Name == "TEST_TARGET" && e.Value != "" {
+		if e.Name == "TEST_TARGET" {
 			return e.Value
 		}
 	}
-	return cmp.Or(Name("", "", a.Outputs...), a.Argv[0])
+	return ""
+}
+
+// nameOf names an action without a note.
+func nameOf(a *action.Action) string {
+	return cmp.Or(TestTarget(a), Name("", "", a.Outputs...), a.Argv[0])
 }
 
 // Title is what lists and headings call the build or the action. It is empty if the reader may not know.

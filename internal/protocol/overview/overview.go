@@ -28,6 +28,8 @@ const (
 	Running Outcome = "running"
 	Passed  Outcome = "passed"
 	Failed  Outcome = "failed"
+	// Cancelled is an invocation that its user has interrupted.
+	Cancelled Outcome = "cancelled"
 	// Ended is for a reader who may not read the files that tell Passed from Failed, such as those of a shift.
 	Ended Outcome = "ended"
 )

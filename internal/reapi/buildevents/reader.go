@@ -1,5 +1,5 @@
 // Package buildevents turns Bazel's build events into notes for the window, by an allow-list. It reads the command,
-// the target patterns, the commit, the ends of targets and tests, times and the console. It never decodes another
+// the target patterns, branch and commit, the ends of targets and tests, times and the console. It never decodes another
 // field, so options, headers and the environment cannot reach a note, and it encrypts the console.
 //
 // The field numbers are those of build_event_stream.proto in Bazel's source.
@@ -18,7 +18,8 @@ const (
 	Running   = "running"
 	Succeeded = "succeeded"
 	Failed    = "failed"
-	Ended     = "ended" // Bazel did not say how
+	Cancelled = "cancelled" // as by Ctrl-C
+	Ended     = "ended"     // Bazel did not say how
 )
 
 // NotConfirmed is the detail of a note of KIND_DIFFERS if Bazel was given a wrong result before the verdict.
@@ -45,6 +46,7 @@ const (
 	eventTestSummary     = 9
 	eventFinished        = 14
 	eventWorkspaceStatus = 16
+	eventBuildMetadata   = 26
 )
 
 // The fields of a BuildEventId that are read. Field 1 of each is a label or a pattern.
@@ -68,16 +70,21 @@ const (
 	abortReason                    = 1
 
 	loadingFailure, analysisFailure = 5, 6
+	exitInterrupted                 = 8
 )
 
 // testEnds names the values of TestStatus. Tests with another value did not run.
 var testEnds = map[uint64]string{1: "passed", 2: "flaky", 3: "timed out", 4: "failed", 6: "failed", 7: "failed to build"}
 
-// A commit is taken from the workspace status only under a usual key, and only if it looks like one.
-var (
-	commitKey = regexp.MustCompile(`^(STABLE_)?(BUILD_SCM_REVISION|COMMIT_SHA|GIT_COMMIT)$`)
-	commitID  = regexp.MustCompile(`^([0-9a-f]{40}|[0-9a-f]{64})$`)
-)
+// sourceKeys says what is taken from the workspace status and the build metadata: a value that stands under a usual
+// key, and looks like a commit or a branch.
+var sourceKeys = []struct {
+	kind       gavelv1.InvocationNote_Kind
+	key, value *regexp.Regexp
+}{
+	{gavelv1.InvocationNote_KIND_COMMIT, regexp.MustCompile(`^(STABLE_)?(BUILD_SCM_REVISION|COMMIT_SHA|GIT_COMMIT)$`), regexp.MustCompile(`^([0-9a-f]{7,64})$`)},
+	{gavelv1.InvocationNote_KIND_BRANCH, regexp.MustCompile(`^(STABLE_)?(BUILD_SCM_BRANCH|BRANCH_NAME|GIT_BRANCH)$`), regexp.MustCompile(`^(?:refs/heads/)?([^\pC\pZ:]+)$`)},
+}
 
 // Reader reads one stream of events.
 type Reader struct {
@@ -86,11 +93,12 @@ type Reader struct {
 	console     console
 	beganMillis uint64
 	finished    bool
+	noted       map[gavelv1.InvocationNote_Kind]bool // of sourceKeys
 }
 
 // NewReader returns a reader that gives the notes of an invocation to take. Without a key it drops the console.
 func NewReader(invocation string, key *Key, take func(*gavelv1.InvocationNote)) *Reader {
-	r := &Reader{invocation: invocation, take: take}
+	r := &Reader{invocation: invocation, take: take, noted: map[gavelv1.InvocationNote_Kind]bool{}}
 	r.console = console{key: key, invocation: invocation, take: r.note}
 	r.note(&gavelv1.InvocationNote{Kind: gavelv1.InvocationNote_KIND_STATE, Detail: Running})
 	return r
@@ -110,7 +118,9 @@ func (r *Reader) Read(sequence int64, event []byte) {
 	} else if started := e.field(eventStarted); started != nil {
 		r.started(started, e)
 	} else if status := e.field(eventWorkspaceStatus); status != nil {
-		r.commit(status)
+		r.source(status, false)
+	} else if metadata := e.field(eventBuildMetadata); metadata != nil {
+		r.source(metadata, true)
 	} else if target := e.field(eventTargetComplete); target != nil {
 		r.target(id.field(idTargetCompleted), target.number(targetSuccess) != 0)
 	} else if why := e.field(eventAborted).number(abortReason); why == loadingFailure || why == analysisFailure {
@@ -148,11 +158,18 @@ func (r *Reader) started(started, event message) {
 	r.note(&gavelv1.InvocationNote{Kind: gavelv1.InvocationNote_KIND_COMMAND, Detail: strings.Join(command, " ")})
 }
 
-func (r *Reader) commit(status message) {
-	for item := range status.fields(statusItem) {
-		if value := item.field(itemValue); commitKey.Match(item.field(itemKey)) && commitID.Match(value) {
-			r.note(&gavelv1.InvocationNote{Kind: gavelv1.InvocationNote_KIND_COMMIT, Detail: string(value)})
-			return
+// source notes branch and commit. The build metadata come from the command line, so they override the workspace
+// status. Both events list their items in the same way.
+func (r *Reader) source(items message, overrides bool) {
+	for item := range items.fields(statusItem) {
+		for _, s := range sourceKeys {
+			if !s.key.Match(item.field(itemKey)) || r.noted[s.kind] && !overrides {
+				continue
+			}
+			if m := s.value.FindSubmatch(item.field(itemValue)); m != nil && string(m[1]) != "HEAD" { // git's word for no branch
+				r.noted[s.kind] = true
+				r.note(&gavelv1.InvocationNote{Kind: s.kind, Detail: string(m[1])})
+			}
 		}
 	}
 }
@@ -171,6 +188,8 @@ func (r *Reader) finish(finished message) {
 	n := &gavelv1.InvocationNote{Kind: gavelv1.InvocationNote_KIND_STATE, Detail: Failed}
 	if exit := finished.field(finishedExit); exit != nil && exit.number(exitCode) == 0 {
 		n.Detail = Succeeded
+	} else if exit.number(exitCode) == exitInterrupted {
+		n.Detail = Cancelled
 	}
 	if end := finished.number(finishedMillis); r.beganMillis > 0 && end > r.beganMillis {
 		n.RunMillis = int64(end - r.beganMillis)

@@ -159,3 +159,18 @@ func TestNoSecretFollowsAGap(t *testing.T) {
 		t.Errorf("got %q, want %q", got, want)
 	}
 }
+
+func TestBranchCommitAndInterruption(t *testing.T) {
+	item := func(key, value string) string { return in(1, in(1, key), in(2, value)) }
+	status := in(16, item("STABLE_GIT_BRANCH", "refs/heads/a/b"), item("BUILD_SCM_REVISION", commit))
+	for want, events := range map[string][]string{
+		"KIND_BRANCH a/b 0|KIND_COMMIT " + commit + " 0":  {status},
+		"KIND_BRANCH main 0|KIND_COMMIT " + commit + " 0": {in(26, item("BRANCH_NAME", "main"), item("TOKEN", "SECRET")), status},
+		"KIND_COMMIT c0ffee1 0":                           {in(26, item("GIT_BRANCH", "HEAD"), item("BRANCH_NAME", "a\nb"), item("BRANCH_NAME", "https://u:p@h"), item("COMMIT_SHA", "c0ffee1"))},
+	} {
+		notes, _ := read(t, append(events, in(14, in(3, in(1, "INTERRUPTED"), num(2, 8))))...)
+		if got := strings.Join(notes[1:], "|"); got != want+"|KIND_STATE cancelled 0" {
+			t.Errorf("got %s, want %s", got, want)
+		}
+	}
+}

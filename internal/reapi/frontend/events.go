@@ -55,6 +55,8 @@ func stateAfter(e *bespb.BuildEvent) string {
 		return buildevents.Succeeded
 	case end.GetInvocationStatus().GetResult() == bespb.BuildStatus_COMMAND_FAILED:
 		return buildevents.Failed
+	case end.GetInvocationStatus().GetResult() == bespb.BuildStatus_CANCELLED:
+		return buildevents.Cancelled
 	}
 	return buildevents.Ended
 }

@@ -30,6 +30,9 @@ func (r *run) tellNames(ctx context.Context) {
 	defer cancel()
 	id := buildevents.JobsPrefix + rand.Text()
 	all := notesOf(id, r.tasks, time.Since(r.began))
+	if i := slices.IndexFunc(all, func(n *gavelv1.InvocationNote) bool { return n.Kind == gavelv1.InvocationNote_KIND_STATE }); i >= 0 && r.interrupted() {
+		all[i].Detail = buildevents.Cancelled
+	}
 	var commit string // a project need not have one
 	if r.release != nil {
 		commit = r.release.commit.ID
