@@ -93,7 +93,7 @@ func (w *Window) linked(v *visit) (secrets []string, l *login, err error) {
 // askLogin says how to log in, or shows the button that uses a link. Opening a link does not use it,
 // because browsers and chat programs open links by themselves.
 func (w *Window) askLogin(out http.ResponseWriter, v *visit) error {
-	data := map[string]any{}
+	data := map[string]any{"Address": w.Farm.Address}
 	if v.URL.Query().Has("link") {
 		_, l, err := w.linked(v)
 		if err != nil {

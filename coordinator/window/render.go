@@ -105,7 +105,7 @@ func (w *Window) fail(out http.ResponseWriter, v *visit, err error) {
 	if code == http.StatusUnauthorized || v.PathValue("invocation") != "" {
 		w.rememberPage(out, v)
 	}
-	if w.render(out, v, code, &view{Template: page, Title: title, Data: map[string]any{"Title": title, "Text": text, "Local": w.aboutLocalBazel(v)}}) != nil {
+	if w.render(out, v, code, &view{Template: page, Title: title, Data: map[string]any{"Title": title, "Text": text, "Local": w.aboutLocalBazel(v), "Address": w.Farm.Address}}) != nil {
 		http.Error(out, text, code)
 	}
 }
