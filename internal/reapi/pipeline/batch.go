@@ -110,7 +110,7 @@ func (b *batcher) change(do func()) {
 
 // Execute implements Executor.
 func (b *batcher) Execute(ctx context.Context, a Action) (Answer, error) {
-	if b.alone {
+	if b.alone || a.outran > 0 {
 		return b.finish(ctx, a, outcome{again: 1})
 	}
 	return b.finish(ctx, a, b.try(ctx, a, action.MaxRows))

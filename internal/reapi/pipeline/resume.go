@@ -93,7 +93,9 @@ func (r *resume) Execute(ctx context.Context, a Action) (answer Answer, err erro
 		return Answer{}, err
 	}
 	if e.used.Store(true); err == nil {
-		answer = all[max(0, e.row)].answer
+		answer, a.outran = all[max(0, e.row)].answer, all[max(0, e.row)].outran
+	} else if stop, ok := errors.AsType[stoppedError](err); ok {
+		a.outran = stop.after
 	}
 	if m := answer.Manifest; m == nil || !own && failed(m) { // do not reuse an earlier failure
 		return r.next.Execute(ctx, a)

@@ -73,6 +73,9 @@ func TestARestartDoesNotHandOutAStop(t *testing.T) {
 		time.Sleep(5 * time.Second)
 		r.restart()
 		r.right(r.begin(j, pipeline.Action{Resumed: true}))
+		if got := r.declared(0); !slices.Equal(got, []int64{1000, 20_000}) { // the new process once paid for the same stop again
+			r.Errorf("the builds declare %v ms", got)
+		}
 	})
 }
 

@@ -94,7 +94,11 @@ func TestTenMembersBuildTheSameActionsOnce(t *testing.T) {
 		leave()
 		time.Sleep(trip)
 		operations := longrunningpb.NewOperationsClient(first.conns[0])
-		for _, op := range must(operations.ListOperations(s.ctx, &longrunningpb.ListOperationsRequest{})).Operations {
+		list := must(operations.ListOperations(s.ctx, &longrunningpb.ListOperationsRequest{})).Operations
+		if list = slices.DeleteFunc(list, (*longrunningpb.Operation).GetDone); len(list) != actions {
+			t.Errorf("the first asker cancels %d actions, want all", len(list))
+		}
+		for _, op := range list {
 			must(operations.CancelOperation(s.ctx, &longrunningpb.CancelOperationRequest{Name: op.Name}))
 		}
 		await(1)
@@ -108,7 +112,7 @@ func TestTenMembersBuildTheSameActionsOnce(t *testing.T) {
 				t.Error("want the strict member and the stranger to have their own builds, and the others those of the first or the strict one")
 			}
 		}
-		most := actions * (2 + 3 + 2)
+		most := actions * (2 + 3 + 2) // of the first asker, the strict member and the stranger
 		if t.Logf("the first asker cancels, one order is stricter, and a stranger asks too: %d runs", r.ran(all...)); r.ran(all...) > most {
 			t.Errorf("want at most %d", most)
 		}
