@@ -51,15 +51,20 @@ func (b *budget) spend(most, cost escrow.Credits) {
 	b.changed = make(chan struct{})
 }
 
-// reportSpent calls Order.Spent if a build that may cost `most` can never be paid. One action that is dearer than
-// usual does not count, because others can still be built.
-func (f *farm) reportSpent(a Action, most escrow.Credits) {
+// unpaid returns the error for a build that may cost `most`, and that the budget has refused with err. It calls
+// Order.Spent if no usual action can be paid any more. Otherwise a shift is tried again in smaller ones.
+func (f *farm) unpaid(a Action, most escrow.Credits, err error) error {
 	f.budget.mu.Lock()
 	left := f.budget.limit - f.budget.spent
 	f.budget.mu.Unlock()
-	if usual, _ := f.defaultTerms(); f.Spent != nil && most > left && (len(a.rows) > 1 || usual.Budget+usual.Priority > left) {
+	switch usual, _ := f.defaultTerms(); {
+	case most <= left:
+	case usual.Budget+usual.Priority <= left && len(a.rows) > 1:
+		return refusedError{err.Error()}
+	case usual.Budget+usual.Priority > left && f.Spent != nil:
 		f.Spent(left)
 	}
+	return err
 }
 
 // costOf returns the amount that a settled build's requester paid.

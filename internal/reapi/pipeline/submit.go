@@ -53,8 +53,7 @@ func (f *farm) submit(ctx context.Context, a Action) (*build.Terms, build.ID, er
 		}
 		most := terms.Budget + terms.Priority
 		if err := f.budget.hold(ctx, most); err != nil {
-			f.reportSpent(a, most)
-			return nil, build.ID{}, err
+			return nil, build.ID{}, f.unpaid(a, most, err)
 		}
 		id, err := f.send(ctx, a, terms)
 		switch {
