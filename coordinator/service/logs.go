@@ -129,7 +129,7 @@ func (s *Server) ReadLog(in *gavelv1.ReadLogRequest, stream grpc.ServerStreaming
 	return s.sendLog(ctx, caller, b, in.Follow, in.Team, stream.Send)
 }
 
-// FollowLog is like ReadLog, for a given requester. The caller must limit the number of concurrent
+// FollowLog is like ReadLog, for a given account that does not open a colleague's log. The caller must limit the number of concurrent
 // calls.
 func (s *Server) FollowLog(ctx context.Context, account, id build.ID, follow bool, send func(*gavelv1.LogChunk) error) error {
 	b, err := s.find(ctx, id)

@@ -158,7 +158,8 @@ func teamRemoveCommand() *cobra.Command {
 		Use:   "remove TEAM",
 		Short: "remove a team's members and settings",
 		Long: `Removes the members and the settings that the admin has given a team. Where each
-operator is a team by default, that of this name is one again.
+operator is a team by default, that of this name is one again. In a new farm it
+then shares its logs again.
 
   gavel team remove web --farm farm`,
 		Args: cli.Wants("TEAM"),
