@@ -14,6 +14,7 @@ import (
 	"gavel/coordinator/internal/actioncache"
 	"gavel/coordinator/internal/answers"
 	"gavel/coordinator/internal/door"
+	"gavel/internal/protocol/assured"
 	"gavel/verify/keys"
 )
 
@@ -65,7 +66,7 @@ func (n *node) openDoor(files *stores) (*door.Door, error) {
 		Farm: n.service, Book: n.answers.Book, Note: n.answers.NoteAnswer, Local: local, Pages: secure.Pages(n.config.logURL()), Log: n.log,
 		Results: actioncache.Config{
 			Entries: files.results, AccountOf: files.access.AccountOf, Known: n.service.Known, Blobs: files.access,
-			Names: files.names, Build: n.service.Find, Release: n.answers.Release, Note: n.answers.NoteUpload, Log: n.log,
+			Names: files.names, Build: n.service.Find, Release: n.answers.Release, Hit: n.answers.NoteHit, Note: n.answers.NoteUpload, Log: n.log,
 			MayUpload: func(ctx context.Context, caller [32]byte) error {
 				return files.access.Access().MayWrite(ctx, caller, cas.Empty)
 			},
@@ -77,6 +78,19 @@ func (n *node) openDoor(files *stores) (*door.Door, error) {
 		n.in.Opened(d.Parts)
 	}
 	return d, nil
+}
+
+// greet returns what GetCapabilities asks about uploads. Bazel begins each invocation with that call, so the function
+// also records the start.
+func (n *node) greet(d *door.Door, files *stores) func(context.Context) bool {
+	return func(ctx context.Context) bool {
+		if assured.MetadataOf(ctx).GetToolInvocationId() != "" {
+			if caller, err := d.Caller(ctx); err == nil && n.service.Known(files.access.AccountOf(caller)) {
+				n.answers.NoteStart(ctx, files.access.AccountOf(caller))
+			}
+		}
+		return d.Cache.TakesUploads(ctx)
+	}
 }
 
 // loadLocalAccount loads the account for programs on this machine that have no key of their own, such as

@@ -383,7 +383,7 @@ func (n *node) openService(g *raftfsm.Genesis, signer *keys.Signer, links *peers
 		Instance: server.Instance{Store: files.served, Access: files.access.Access()}, AccountFrom: reapi.Caller, Log: n.log,
 		Instances: map[string]server.Instance{api.ImagesInstance: {Store: files.imageBlobs, Access: files.access.ImageAccess()}},
 		Executes:  true, // always true, so that a client without a key calls Execute and gets instructions in the error
-		Uploads:   reapi.Cache.TakesUploads,
+		Uploads:   n.greet(reapi, files),
 		Names:     files.names,
 		Stream:    reapi.Stream, ReadsAtOnce: files.readsAtOnce,
 	}))

@@ -94,6 +94,8 @@ type Unconfirmed struct {
 	// With names an input, at any depth, whose own step is not confirmed.
 	With   string `json:"with,omitempty"`
 	Target string `json:"target,omitempty"`
+	// Outvoted says of a flaky test that Bazel was told early that it passed, and that the verdict has another status.
+	Outvoted bool `json:"outvoted,omitempty"`
 }
 
 // Add merges the findings for another account into c.

@@ -20,15 +20,14 @@ import (
 	"gavel/internal/proof/lineage"
 	"gavel/internal/proof/walk"
 	"gavel/internal/protocol/assured"
-	"gavel/internal/protocol/overview"
 	"gavel/internal/protocol/remote"
 	"gavel/raftfsm/build"
 )
 
 // ConfirmInvocation is Confirm for the answers that one run of Bazel got with this account, and for all steps below
-// them. id is Bazel's invocation id. A majority of the coordinators is enough.
+// them. id is Bazel's invocation id. A majority of the coordinators is enough. Nothing is set if there is no record.
 //
-// A test whose runs differ is listed as flaky. It is refuted only if Bazel got another result than the verdict's, and a
+// A test whose runs differ is listed as flaky. It is refuted only if Bazel got another result than the verdict's, and its
 // worker was convicted for that. If nobody has confirmed an answer that was given before its verdict, as when its
 // coordinator has died, ConfirmInvocation has the action built again.
 func (f *Farm) ConfirmInvocation(ctx context.Context, id string) (*Confirmed, error) {
@@ -151,11 +150,7 @@ func (c *Confirmed) judgeAnswers(answers []*answer, results []walk.Result, made 
 			x.With = s.Below.Input
 			c.NotRebuilt = append(c.NotRebuilt, x)
 		case s.Recipe.Test && flaky[s.Action]:
-			if same := func(y Unconfirmed) bool {
-				return y.Target == x.Target && (x.Target != "" || slices.Equal(x.Outputs, y.Outputs))
-			}; !slices.ContainsFunc(c.Flaky, same) {
-				c.Flaky = append(c.Flaky, x)
-			}
+			c.addFlaky(x, a.differs)
 		case s.Recipe.Test && a.view.GetOnce():
 			c.TestsOnce++
 		case a.differs || errors.Is(lacks, assurance.ErrNotReproducible):
@@ -166,6 +161,17 @@ func (c *Confirmed) judgeAnswers(answers []*answer, results []walk.Result, made 
 		}
 	}
 	c.Fallen, c.Unchecked = append(c.Fallen, heirs...), len(c.NotReproducible)
+}
+
+// addFlaky lists a test once for its target.
+func (c *Confirmed) addFlaky(x Unconfirmed, outvoted bool) {
+	at := slices.IndexFunc(c.Flaky, func(y Unconfirmed) bool {
+		return y.Target == x.Target && (x.Target != "" || slices.Equal(x.Outputs, y.Outputs))
+	})
+	if at < 0 {
+		at, c.Flaky = len(c.Flaky), append(c.Flaky, x)
+	}
+	c.Flaky[at].Outvoted = c.Flaky[at].Outvoted || outvoted
 }
 
 // flakyActions returns the actions whose runs differ: within one build, or between two answers.
@@ -197,8 +203,7 @@ func (a *answer) refuted(s *walk.Result, made map[lineage.Sum]*walk.Flaw) bool {
 	case !a.differs:
 		return slices.ContainsFunc(a.files, func(file lineage.Sum) bool { return made[file] != nil && made[file].Refuted && made[file].File == file })
 	case s.Recipe.Test:
-		how, _ := overview.Rejected(a.view, a.step.Row)
-		return how == overview.ForgerCaught
+		return a.guilty
 	}
 	return !a.Held && assured.OfRow(a.view, a.step.Row).Verdict != assurance.NotReproducible
 }

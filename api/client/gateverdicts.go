@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"sync"
 
 	"gavel/api/action"
@@ -29,6 +30,7 @@ type answer struct {
 	*gavelv1.InvocationAnswer
 	step    lineage.Step
 	view    *gavelv1.Build // of the step's build; nil for a plain answer
+	guilty  bool           // its worker was convicted in the answer's own build
 	differs bool           // the client got another result than the step has
 	files   []lineage.Sum  // of a result that nobody built again; a later run may have refuted them
 	unknown error          // why it has no verdict
@@ -64,6 +66,7 @@ func (v *verdicts) find(ctx context.Context, a *answer) (err error) {
 		if b, err = v.ended(ctx, a.step.Build); err != nil {
 			return err
 		}
+		a.guilty = slices.ContainsFunc(b.Attempts, func(run *gavelv1.Attempt) bool { return run.Slashed && a.givenBy(run) })
 	}
 	if len(a.Manifest) > 0 && !b.decides(a.step.Row) {
 		if b, a.unknown = v.repeat(ctx, a, b); a.unknown != nil {
@@ -83,6 +86,14 @@ func (v *verdicts) find(ctx context.Context, a *answer) (err error) {
 		a.unknown = fmt.Errorf("build %x has no price yet, so it is not in the log", b.Id[:6])
 	}
 	return nil
+}
+
+// givenBy reports whether a run of the answer's build is that of the worker who gave the answer before the verdict.
+func (a *answer) givenBy(run *gavelv1.Attempt) bool {
+	if len(a.Worker) > 0 {
+		return bytes.Equal(run.WorkerId, a.Worker)
+	}
+	return run.Round == build.RoundFirst.String() && run.Seat == 0
 }
 
 // resultOf returns the delivered result of a row, or nil if there is none that the account can read.
@@ -132,7 +143,7 @@ func (v *verdicts) repeat(ctx context.Context, a *answer, earlier *givenBuild) (
 		return nil, err
 	}
 	for tries := 0; ; tries++ {
-		id, err := v.submit(ctx, *of, a.Pool)
+		id, err := v.submit(ctx, *of, a.Pool, a.Kind)
 		if err != nil {
 			return nil, err
 		}
@@ -148,7 +159,7 @@ func (v *verdicts) repeat(ctx context.Context, a *answer, earlier *givenBuild) (
 
 // submit submits an action whose inputs are in the store. Only private pools give answers before the verdict, so
 // that costs nothing.
-func (v *verdicts) submit(ctx context.Context, a action.Action, pool string) (id build.ID, _ error) {
+func (v *verdicts) submit(ctx context.Context, a action.Action, pool, kind string) (id build.ID, _ error) {
 	f := v.farm
 	info, err := f.Info(ctx)
 	if err != nil {
@@ -180,7 +191,11 @@ func (v *verdicts) submit(ctx context.Context, a action.Action, pool string) (id
 	if err != nil {
 		return id, err
 	}
-	terms.Validators = min(terms.Validators, max(2, in.Domains)-1)
+	domains := in.Domains
+	if terms.Kind = kind; kind != "" {
+		domains = in.KindDomains[kind]
+	}
+	terms.Validators = min(terms.Validators, max(2, domains)-1)
 	terms.ActionDigest, terms.ActionBytes, terms.InputBytes = o.Action.Digest.Sum(), uint64(o.Action.Digest.Size), uint64(inputs.Totals.Bytes)+imageBytes
 	receipt, err := f.submit(ctx, terms, in, func() (*gavelv1.Receipt, error) { return f.Do(ctx, build.TypeSubmit, &build.Submit{Terms: *terms}) })
 	if err != nil {

@@ -182,7 +182,7 @@ type InvocationRecord struct {
 	AgeMillis     int64                  `protobuf:"varint,6,opt,name=age_millis,json=ageMillis,proto3" json:"age_millis,omitempty"`          // since this coordinator took the first answer
 	CoversMillis  int64                  `protobuf:"varint,7,opt,name=covers_millis,json=coversMillis,proto3" json:"covers_millis,omitempty"` // since this coordinator began to keep records
 	Open          [][]byte               `protobuf:"bytes,8,rep,name=open,proto3" json:"open,omitempty"`                                      // the actions of the direct answers that a coordinator is still confirming
-	Some          bool                   `protobuf:"varint,9,opt,name=some,proto3" json:"some,omitempty"`                                     // from Invocation: there is a record
+	Some          bool                   `protobuf:"varint,9,opt,name=some,proto3" json:"some,omitempty"`                                     // there is a record, if only of the invocation's start
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -292,6 +292,7 @@ type InvocationAnswer struct {
 	Action      []byte `protobuf:"bytes,5,opt,name=action,proto3" json:"action,omitempty"`     // as the farm builds it
 	ActionBytes uint64 `protobuf:"varint,6,opt,name=action_bytes,json=actionBytes,proto3" json:"action_bytes,omitempty"`
 	Pool        string `protobuf:"bytes,7,opt,name=pool,proto3" json:"pool,omitempty"`
+	Kind        string `protobuf:"bytes,13,opt,name=kind,proto3" json:"kind,omitempty"`     // of machines, if the action's platform names one
 	Judged      bool   `protobuf:"varint,8,opt,name=judged,proto3" json:"judged,omitempty"` // step is the front end's last word on the answer
 	Held        bool   `protobuf:"varint,9,opt,name=held,proto3" json:"held,omitempty"`     // the front end found no proof against it; if step has another result, the action does not reproduce
 	// These are set for a direct answer.
@@ -377,6 +378,13 @@ func (x *InvocationAnswer) GetActionBytes() uint64 {
 func (x *InvocationAnswer) GetPool() string {
 	if x != nil {
 		return x.Pool
+	}
+	return ""
+}
+
+func (x *InvocationAnswer) GetKind() string {
+	if x != nil {
+		return x.Kind
 	}
 	return ""
 }
@@ -1119,7 +1127,7 @@ const file_gavel_v1_answers_proto_rawDesc = "" +
 	"age_millis\x18\x06 \x01(\x03R\tageMillis\x12#\n" +
 	"\rcovers_millis\x18\a \x01(\x03R\fcoversMillis\x12\x12\n" +
 	"\x04open\x18\b \x03(\fR\x04open\x12\x12\n" +
-	"\x04some\x18\t \x01(\bR\x04some\"\xd2\x02\n" +
+	"\x04some\x18\t \x01(\bR\x04some\"\xe6\x02\n" +
 	"\x10InvocationAnswer\x12\"\n" +
 	"\x04step\x18\x01 \x01(\v2\x0e.gavel.v1.StepR\x04step\x12\x14\n" +
 	"\x05plain\x18\x02 \x01(\bR\x05plain\x12\x16\n" +
@@ -1127,7 +1135,8 @@ const file_gavel_v1_answers_proto_rawDesc = "" +
 	"\bmanifest\x18\x04 \x01(\fR\bmanifest\x12\x16\n" +
 	"\x06action\x18\x05 \x01(\fR\x06action\x12!\n" +
 	"\faction_bytes\x18\x06 \x01(\x04R\vactionBytes\x12\x12\n" +
-	"\x04pool\x18\a \x01(\tR\x04pool\x12\x16\n" +
+	"\x04pool\x18\a \x01(\tR\x04pool\x12\x12\n" +
+	"\x04kind\x18\r \x01(\tR\x04kind\x12\x16\n" +
 	"\x06judged\x18\b \x01(\bR\x06judged\x12\x12\n" +
 	"\x04held\x18\t \x01(\bR\x04held\x12\x16\n" +
 	"\x06worker\x18\n" +

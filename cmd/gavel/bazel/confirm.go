@@ -171,7 +171,9 @@ func (f *confirmFlags) overlooked(found *client.Confirmed, unknown []string) err
 	switch {
 	case len(unknown) > 0:
 		return fmt.Errorf("the farm has no record of the invocation %.80q for this account: give the --key that Bazel built with. "+
-			"There is also no record if Bazel had all results already, if its gavel proxy is of an earlier release, or if a load balancer drops Bazel's metadata", unknown[0])
+			"There is also no record if Bazel never called the farm, if its gavel proxy is of an earlier release, or if a load balancer drops Bazel's metadata", unknown[0])
+	case len(f.invocations) > 0 && found.Answers == 0 && f.strict:
+		return errors.New("nothing was checked, because Bazel got no result from the farm: name the invocations that built the files too, or run bazel clean and build again")
 	case len(f.invocations) > 0 && found.Unfollowed != "":
 		return errors.New(unfollowed(found))
 	case found.Keyless && (f.key == "" || found.Nothing):

@@ -50,7 +50,11 @@ func (f *confirmFlags) show(term *cli.Terminal, found *client.Confirmed) {
 // showTests names the tests whose status no other machine has confirmed.
 func showTests(term *cli.Terminal, found *client.Confirmed) {
 	for _, x := range found.Flaky[:min(len(found.Flaky), maxShown)] {
-		term.Print("flaky: %s has runs that differ, so its status is not confirmed", cli.Visible(cmp.Or(x.Target, words.First(x.Outputs), "a test of build "+client.ShortID(x.Build))))
+		name, early := cmp.Or(x.Target, words.First(x.Outputs), "a test of build "+client.ShortID(x.Build)), ""
+		if x.Outvoted {
+			early = ". Bazel was told early that it passed, and the verdict is that it failed"
+		}
+		term.Print("flaky: %s has runs that differ, so its status is not confirmed%s", cli.Visible(name), early)
 	}
 	if len(found.Flaky) > maxShown {
 		term.Print("and %d more: --json lists them", len(found.Flaky)-maxShown)

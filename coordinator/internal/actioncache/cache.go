@@ -3,7 +3,8 @@
 // and they can read all inputs themselves. Every such hit must meet the caller's order, by what is known of its build now.
 // A result that a client uploads is marked as unverified, answers no Execute, ends with the token that made it,
 // and is withdrawn when a verified build contradicts it.
-// The cache needs neither a leader nor a worker. Coordinators that mirror a store share it.
+// The cache needs neither a leader nor a worker, but an invocation gets an unconfirmed result only when a majority of
+// the coordinators has recorded that. Coordinators that mirror a store share it.
 package actioncache
 
 import (
@@ -23,6 +24,7 @@ import (
 	"gavel/internal/assurance"
 	"gavel/internal/protocol/assured"
 	"gavel/internal/reapi/frontend"
+	"gavel/internal/reapi/pipeline"
 	"gavel/internal/reapi/platform"
 	"gavel/internal/reapi/tokens"
 	"gavel/raftfsm"
@@ -61,6 +63,9 @@ type Config struct {
 	// Release returns nil if an account may now be given a result of a build under an order. row is the
 	// result's number in a shift, or -1. If Release is nil, the record that Build returns decides alone.
 	Release func(ctx context.Context, account, id build.ID, row int, o assurance.Order) error
+	// Hit, unless nil, records for the invocation of a call that it gets this result. It is called last, when nothing
+	// else can keep the result back.
+	Hit func(ctx context.Context, account, id build.ID, row int) error
 	// Platforms returns what platforms mean for an account now. With nil they mean what they do in the releases.
 	Platforms func(account build.ID) platform.Farm
 	// Teammate is raftfsm.State.Teammate. With nil no account has a team.
@@ -205,6 +210,26 @@ func (s *Server) GetActionResult(ctx context.Context, in *repb.GetActionResultRe
 	if err != nil {
 		return nil, err
 	}
+	r, err := s.get(ctx, q, in)
+	return s.noted(ctx, q, r, err)
+}
+
+// noted returns the outcome of a look-up, when a result of the farm is in the record of the call's invocation.
+func (s *Server) noted(ctx context.Context, q Query, r *repb.ActionResult, err error) (*repb.ActionResult, error) {
+	if err != nil || s.config.Hit == nil {
+		return r, err
+	}
+	id, row, noBuild := pipeline.BuildOf(r.GetExecutionMetadata().GetWorker())
+	if noBuild != nil { // an upload, which Note has recorded
+		return r, nil
+	}
+	if err := s.config.Hit(ctx, s.config.accountOf(q.Caller), id, row); err != nil {
+		return nil, err
+	}
+	return r, nil
+}
+
+func (s *Server) get(ctx context.Context, q Query, in *repb.GetActionResultRequest) (*repb.ActionResult, error) {
 	leave, err := s.enter(ctx)
 	if err != nil {
 		return nil, err

@@ -21,7 +21,8 @@ import (
 // Find returns a result of the farm that answers a caller's Execute under an order.
 func (s *Server) Find(ctx context.Context, q Query, o assurance.Order) (*repb.ActionResult, error) {
 	q.origin = assured.Execute
-	return s.find(ctx, s.config.readerOf(q.Caller), q, name{Digest: q.Action}, o)
+	r, err := s.find(ctx, s.config.readerOf(q.Caller), q, name{Digest: q.Action}, o)
+	return s.noted(ctx, q, r, err)
 }
 
 func notFound(n name) error {

@@ -87,7 +87,7 @@ func (s uploads) unjudged(ctx context.Context, who reader, n name, instance stri
 // judgeBy confirms or withdraws uploads.
 func (s uploads) judgeBy(ctx context.Context, who reader, q Query, n name, o *outcome, open []waiting) error {
 	id, row, err := pipeline.BuildOf(o.result.ExecutionMetadata.GetWorker())
-	if err != nil || s.config.Release(assured.WithMetadata(ctx, nil), who.account, id, row, assurance.Order{Confirmations: 1}) != nil {
+	if err != nil || s.config.Release(ctx, who.account, id, row, assurance.Order{Confirmations: 1}) != nil {
 		return err // only a verified result says anything about another
 	}
 	outputs, test := &repb.ActionResult{ExitCode: o.result.ExitCode}, o.test || hasReport(o.result)

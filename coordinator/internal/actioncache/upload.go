@@ -19,7 +19,6 @@ import (
 	"gavel/cas/names"
 	"gavel/cas/scope"
 	"gavel/internal/assurance"
-	"gavel/internal/protocol/assured"
 	"gavel/internal/reapi/pipeline"
 	"gavel/internal/reapi/tokens"
 	"gavel/raftfsm/build"
@@ -66,7 +65,7 @@ func (s *Server) take(ctx context.Context, q Query, r *repb.ActionResult) (*repb
 		return nil, err
 	}
 	// The farm may have built the action before. A hit compares the uploads with its result.
-	_, _ = s.findIn(assured.WithMetadata(ctx, nil), who, q, assurance.Order{Confirmations: 1}, results)
+	_, _ = s.findIn(ctx, who, q, assurance.Order{Confirmations: 1}, results)
 	return r, nil
 }
 

@@ -104,6 +104,7 @@ func merge(reports []report, majority int) (*gavelv1.InvocationRecord, error) {
 			continue
 		}
 		all.Answers, all.Uploads, all.Open = append(all.Answers, r.record.Answers...), append(all.Uploads, r.record.Uploads...), append(all.Open, r.record.Open...)
+		all.Some = all.Some || r.record.Some
 		if all.Unshared = all.Unshared || r.record.Unshared; r.record.AgeMillis > 0 && r.ago(r.record.AgeMillis).Before(began) {
 			began = r.ago(r.record.AgeMillis)
 		}
@@ -114,7 +115,7 @@ func merge(reports []report, majority int) (*gavelv1.InvocationRecord, error) {
 		case r.err != nil:
 			faults = append(faults, fmt.Sprintf("%s does not answer (%s)", r.name, status.Convert(r.err).Message()))
 		case r.record.Torn:
-			faults = append(faults, r.name+" has lost answers in a crash or on a full disk")
+			faults = append(faults, r.name+" has lost answers, by a crash, a full disk or the limit of one record")
 		case r.ago(r.record.CoversMillis).After(began):
 			faults = append(faults, r.name+" began its record later")
 		case r.counts:
@@ -122,7 +123,7 @@ func merge(reports []report, majority int) (*gavelv1.InvocationRecord, error) {
 		}
 	}
 	const again = "Run bazel clean, and build again with a new --invocation_id"
-	switch all.Some = len(all.Answers)+len(all.Uploads) > 0; {
+	switch {
 	case all.Unshared:
 		return nil, status.Errorf(codes.FailedPrecondition, "the invocation began before the farm had rules %d, so its answers are not recorded. %s", build.RuleAnswersRecorded.Since(), again)
 	case time.Since(began) > invocationsFor:

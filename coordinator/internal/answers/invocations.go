@@ -42,6 +42,7 @@ func invocationKey(account build.ID, id string) build.ID {
 // head is what the disk says about an invocation.
 type head struct {
 	firstMillis, lastMillis int64 // wall times of its parts
+	sizeBytes               int64 // of all parts that it was given
 	writing                 bool  // more answers may be in memory, so a crash tears the record
 }
 
@@ -49,6 +50,7 @@ type head struct {
 func (h *head) Code(c *wire.Coder) {
 	c.I64(&h.firstMillis)
 	c.I64(&h.lastMillis)
+	c.I64(&h.sizeBytes)
 	c.Bool(&h.writing)
 }
 
@@ -108,6 +110,9 @@ func putPart(tx *bbolt.Tx, k build.ID, part *gavelv1.InvocationRecord, writing b
 	if h.lastMillis, h.writing = time.Now().UnixMilli(), writing; h.firstMillis == 0 {
 		h.firstMillis = h.lastMillis
 	}
+	if h.sizeBytes += int64(proto.Size(part)); h.sizeBytes > invocationBytes {
+		part = nil
+	}
 	if err := heads.Put(k[:], wire.Encode(&h)); err != nil || part == nil {
 		return err
 	}
@@ -134,6 +139,7 @@ func (v *invocations) add(parts ...*gavelv1.InvocationRecord) error {
 		}
 		all := v.pending[k]
 		all.Answers, all.Uploads, all.Unshared = append(all.Answers, part.Answers...), append(all.Uploads, part.Uploads...), all.Unshared || part.Unshared
+		all.Some = true
 		unmarked = unmarked || !v.writing[k]
 	}
 	v.writeSoon()
@@ -220,7 +226,8 @@ func (v *invocations) read(k build.ID) (*gavelv1.InvocationRecord, error) {
 		}
 		heads, now := tx.Bucket(bucketInvocations), time.Now().UnixMilli()
 		if raw := heads.Get(k[:]); raw != nil {
-			all.AgeMillis = now - headOf(raw).firstMillis
+			h := headOf(raw)
+			all.AgeMillis, all.Torn = now-h.firstMillis, all.Torn || h.sizeBytes > invocationBytes
 		}
 		all.CoversMillis = now - int64(heads.Sequence())
 		return nil

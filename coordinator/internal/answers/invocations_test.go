@@ -11,8 +11,11 @@ import (
 	"testing/synctest"
 	"time"
 
+	"go.etcd.io/bbolt"
+
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/raftfsm/build"
+	"gavel/raftfsm/wire"
 )
 
 var run = invocationKey(account, "run")
@@ -157,5 +160,20 @@ func TestAMergeHasEveryAnswerOrFails(t *testing.T) {
 		if _, err := merge([]report{{counts: true, at: time.Now(), record: r}}, 1); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%v gives %v, want %q", r, err, want)
 		}
+	}
+}
+
+func TestRecordsAreBounded(t *testing.T) {
+	var q quota
+	noon := time.Date(2026, 1, 1, 12, 0, 0, 0, time.UTC)
+	if !q.take(account, dailyBytes-partBytes, noon) || q.take(account, 0, noon) || !q.take(other, 0, noon) || !q.take(account, 0, noon.Add(12*time.Hour)) {
+		t.Error("the quota is not one of each account and day")
+	}
+	b := open(t, filepath.Join(t.TempDir(), "answers.db"))
+	err := b.db.Update(func(tx *bbolt.Tx) error {
+		return errors.Join(tx.Bucket(bucketInvocations).Put(run[:], wire.Encode(&head{sizeBytes: invocationBytes})), putPart(tx, run, partWith(run, 1), false))
+	})
+	if r := recordOf(t, b, run); err != nil || !r.Torn || len(r.Answers) > 0 {
+		t.Errorf("a full record is %v (%v)", r, err)
 	}
 }

@@ -13,6 +13,8 @@ import (
 
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/coordinator/members"
+	"gavel/internal/proof/lineage"
+	"gavel/internal/protocol/assured"
 	"gavel/internal/protocol/remote"
 	"gavel/raftfsm"
 	"gavel/raftfsm/build"
@@ -55,6 +57,22 @@ func (s *Server) NoteAnswer(ctx context.Context, account build.ID, invocation st
 	return s.share(ctx, account, invocation, &gavelv1.InvocationRecord{Answers: []*gavelv1.InvocationAnswer{a}}, a.Plain)
 }
 
+// NoteHit records that the action cache gives a result to the invocation of a call.
+func (s *Server) NoteHit(ctx context.Context, account, id build.ID, row int) error {
+	m := assured.MetadataOf(ctx)
+	if m.GetToolInvocationId() == "" {
+		return nil
+	}
+	b, _ := s.Farm.FindHere(ctx, id) // without it the gate reads the build
+	plain := b != nil && b.Verdict == build.Agreed && confirmed(b, row)
+	return s.NoteAnswer(ctx, account, m.ToolInvocationId, &gavelv1.InvocationAnswer{Step: remote.StepMessage(lineage.Step{Build: id, Row: row}), Plain: plain, Target: m.TargetId})
+}
+
+// NoteStart gives the invocation of a call a record, so that it is known although it may need no answer.
+func (s *Server) NoteStart(ctx context.Context, account build.ID) {
+	_ = s.share(ctx, account, assured.MetadataOf(ctx).GetToolInvocationId(), &gavelv1.InvocationRecord{Some: true}, true) // the gate then ends with 2
+}
+
 // recordsAnswers reports whether the farm's rules make sure that all coordinators keep the records of invocations.
 func (s *Server) recordsAnswers() (has bool) {
 	s.Farm.FSM.Read(func(st *raftfsm.State) { has = st.Rules().Has(build.RuleAnswersRecorded) })
@@ -68,6 +86,9 @@ func (s *Server) share(ctx context.Context, account build.ID, invocation string,
 		return nil
 	}
 	part.Key = new(invocationKey(account, invocation))[:]
+	if !s.quota.take(account, proto.Size(part), time.Now()) {
+		return status.Errorf(codes.FailedPrecondition, "the answers to this account have filled their %d MiB of records for today (UTC): give each team or job its own account", dailyBytes>>20)
+	}
 	if !s.recordsAnswers() {
 		_ = s.Book.invocations.add(&gavelv1.InvocationRecord{Key: part.Key, Unshared: true}) // it matters only if the rules change during the invocation
 		return nil

@@ -44,6 +44,7 @@ type Server struct {
 	Refuted func(ctx context.Context, account build.ID, s lineage.Step) (bool, error)
 
 	clock    clock
+	quota    quota
 	outboxes sync.Map // of *outbox, by the id of a coordinator
 }
 
@@ -81,13 +82,7 @@ func (s *Server) Hit(ctx context.Context, account build.ID, b *build.Build, row 
 		s.Book.noteRow(account, Row{b.ID, row}, time.Now().UnixMilli())
 	}
 	s.Book.noteHit(account, Row{b.ID, row}, time.Now().UnixMilli())
-	if err := s.note(account, b.ID, how); err != nil {
-		return err
-	}
-	m := assured.MetadataOf(ctx)
-	return s.NoteAnswer(ctx, account, m.GetToolInvocationId(), &gavelv1.InvocationAnswer{
-		Step: remote.StepMessage(lineage.Step{Build: b.ID, Row: row}), Plain: how == Cached && b.Verdict == build.Agreed, Target: m.GetTargetId(),
-	})
+	return s.note(account, b.ID, how)
 }
 
 func confirmed(b *build.Build, row int) bool {

@@ -39,7 +39,7 @@ func (d *Door) partsOf(o *order) pipeline.Config {
 		Record: d.Book.Of(o.Order, d.Farm.FSM), Direct: d.workers.For(o.Account, o.pool, o.validators),
 		Recent: here.recent, RecentHere: here.recentHere, Workers: here.workers, Log: d.Log,
 		Note: func(ctx context.Context, invocation string, a *gavelv1.InvocationAnswer) error {
-			return d.Note(ctx, o.Account, invocation, a)
+			return patiently(ctx, func() error { return d.Note(ctx, o.Account, invocation, a) })
 		},
 		Demand: func(_ context.Context, r *gavelv1.DemandReport) error { return d.Farm.TakeDemand(o.Account, r) },
 	}

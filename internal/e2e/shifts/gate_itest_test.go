@@ -126,6 +126,11 @@ func TestTheGateOfAnInvocationStaysGreen(t *testing.T) {
 			t.Errorf("%s got one answer, and its gate says %+v", id, found)
 		}
 	}
+	if _, err := repb.NewCapabilitiesClient(proxied.conn).GetCapabilities(job{nil, t, "idle"}.context(""), &repb.GetCapabilitiesRequest{}); err != nil {
+		t.Fatal(err)
+	}
+	f.Cli(client.ExitDone, "confirm", "--strict", "--invocation", "hit", "--invocation", "idle") // Bazel had all results already
+	f.Cli(client.ExitUsage, "confirm", "--strict", "--invocation", "idle")
 	if code, _, stderr := farmtest.Call(t.Context(), "confirm", "--farm", f.Dir, "--invocation", "abc", "--invocation", "mistyped"); code != client.ExitUsage || !strings.Contains(stderr, `no record of the invocation "mistyped"`) {
 		t.Errorf("for an unknown invocation the gate ends with %d: %s", code, stderr)
 	}

@@ -27,7 +27,7 @@ func MetadataOf(ctx context.Context) *repb.RequestMetadata {
 }
 
 // WithMetadata returns a context for which the action cache records its hits under the invocation of m, in this process
-// or in a coordinator that is called. If m is nil, a hit belongs to no invocation.
+// or in a coordinator that is called.
 func WithMetadata(ctx context.Context, m *repb.RequestMetadata) context.Context {
 	ctx = context.WithValue(ctx, metadataKey{}, m)
 	raw, err := proto.Marshal(&repb.RequestMetadata{ToolInvocationId: m.GetToolInvocationId(), TargetId: m.GetTargetId()})

@@ -58,7 +58,7 @@ func (p *Proxy) Register(to *grpc.Server) {
 
 // GetCapabilities implements repb.CapabilitiesServer: it offers what the farm does, and execution.
 func (p *Proxy) GetCapabilities(ctx context.Context, q *repb.GetCapabilitiesRequest) (*repb.ServerCapabilities, error) {
-	out, err := p.offers.GetCapabilities(assured.AsClient(ctx), q)
+	out, err := p.offers.GetCapabilities(assured.WithMetadata(assured.AsClient(ctx), assured.MetadataOf(ctx)), q)
 	if status.Code(err) == codes.Unimplemented { // an earlier release, which offers what all do
 		return server.Capabilities(true), nil
 	}

@@ -72,7 +72,7 @@ func (a Answer) step() *gavelv1.Step {
 func (p *provisional) notedEarly(a Action, g *Given, answer Answer) *gavelv1.InvocationAnswer {
 	out := &gavelv1.InvocationAnswer{
 		Step: answer.step(), Manifest: new(cas.Of(g.Manifest.Bytes()).Sum())[:], Action: new(a.Action.Digest.Sum())[:], ActionBytes: uint64(a.Action.Digest.Size),
-		Pool: p.farm.orderNow(a).Pool, WorkerName: g.WorkerName, Signature: g.Signature,
+		Pool: p.farm.orderNow(a).Pool, Kind: a.Place.Kind, WorkerName: g.WorkerName, Signature: g.Signature,
 	}
 	if g.Worker != (build.ID{}) {
 		out.Worker = g.Worker[:]
