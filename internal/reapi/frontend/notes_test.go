@@ -129,7 +129,7 @@ func TestBuildEvents(t *testing.T) {
 		if acks, err := all[bespb.PublishBuildToolEventStreamResponse](stream, nil); err != nil || len(acks) != 1 || acks[0].SequenceNumber != 7 {
 			r.Errorf("Bazel's own event: %v, %v", acks, err)
 		}
-		r.noted("run KIND_STATE 0 running", "run KIND_STATE 0 succeeded", "run KIND_STATE 0 failed", "run KIND_STATE 0 ended",
+		r.noted("run KIND_STATE 0 running", "run KIND_STATE 0 succeeded", "run KIND_STATE 0 failed", "run KIND_STATE 0 cancelled",
 			"run KIND_STATE 0 running", "run KIND_STATE 0 succeeded")
 	})
 }
