@@ -10,6 +10,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	gavelv1 "gavel/api/gavel/v1"
+	"gavel/raftfsm/build"
 )
 
 func builtNotes(batch uint64, invocation string, n int) *gavelv1.InvocationNotes {
@@ -57,6 +58,18 @@ func TestNamesNeedAnAccountAndWholeIDs(t *testing.T) {
 	} {
 		if got, err := c.as.Names(t.Context(), &gavelv1.NamesRequest{Builds: c.ids}); status.Code(err) != want || len(got.GetNotes()) > 0 {
 			t.Errorf("got %v, %v, want no name and %v", got, err, want)
+		}
+	}
+}
+
+// Coordinators copy invocations to each other, and one of an earlier release cannot read a branch.
+func TestBranchesAreStoredOnlyUnderTheirRule(t *testing.T) {
+	for rules, want := range map[build.Rules]string{build.RulesTolerant: "", build.NewestRules: "main"} {
+		f, notes := newFarmUnder(t, rules), builtNotes(1, "run", 1)
+		notes.Notes = append(notes.Notes, &gavelv1.InvocationNote{Kind: gavelv1.InvocationNote_KIND_BRANCH, Invocation: "run", Detail: "main"})
+		check(t, f.server.TakeNotes(t.Context(), f.requester.id(), notes))
+		if got, err := f.server.Invocations(As(t.Context(), f.requester.id())); err != nil || len(got) != 1 || got[0].Branch != want {
+			t.Errorf("rules %d: %v, %v; want the branch %q", rules, got, err, want)
 		}
 	}
 }
