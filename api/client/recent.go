@@ -3,15 +3,12 @@ package client
 import (
 	"context"
 	"encoding/hex"
-	"errors"
 	"fmt"
 	"slices"
 	"time"
 
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/api/refusal"
-	"gavel/api/stored"
-	"gavel/cas"
 	"gavel/internal/protocol/overview"
 	"gavel/internal/protocol/sizing"
 )
@@ -88,17 +85,4 @@ func (f *Farm) ownBuilds(ctx context.Context) ([]*gavelv1.Build, error) {
 		return nil, fmt.Errorf("asking for the farm's builds: %w", refusal.Plain(err))
 	}
 	return slices.DeleteFunc(list.Builds, func(b *gavelv1.Build) bool { return !f.owns(b) && !f.worksOn(b) }), nil
-}
-
-// commandAndOutputs returns a build's command and declared outputs. Both are empty if the farm no longer has the
-// build's action.
-func commandAndOutputs(ctx context.Context, from storedReader, b *gavelv1.Build) (command, outputs []string, err error) {
-	a, err := stored.Action(ctx, from, cas.OfSum([32]byte(b.ActionDigest), int64(b.ActionBytes)))
-	if errors.Is(err, cas.ErrNotFound) {
-		return []string{}, []string{}, nil
-	}
-	if err != nil {
-		return nil, nil, err
-	}
-	return a.Argv, a.Outputs, nil
 }
