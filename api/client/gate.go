@@ -139,6 +139,9 @@ func (c *Confirmed) judgeAnswers(answers []*answer, results []walk.Result, made 
 			continue
 		}
 		x := Unconfirmed{Build: hex.EncodeToString(a.step.Build[:]), Action: a.step.Row, Command: s.Recipe.Argv, Outputs: s.Recipe.Outputs, Target: a.Target}
+		if s.Recipe.Test && x.Target != "" {
+			x.Outputs = []string{} // they are only reports, and the target names the test better
+		}
 		lacks := s.Assurance.Meets(assurance.Confirmed())
 		switch {
 		case a.refuted(s, made):

@@ -70,10 +70,8 @@ func line(build string, action int, target string, outputs []string, why string)
 	if action >= 0 {
 		place += fmt.Sprintf(" action %d", action)
 	}
-	if target != "" {
-		place += "  " + cli.Visible(target)
-	}
-	return fmt.Sprintf("%s  %s: %s", place, cmp.Or(words.First(outputs), "its outputs"), why)
+	name := strings.TrimSpace(cli.Visible(target) + "  " + words.First(outputs))
+	return fmt.Sprintf("%s  %s: %s", place, cmp.Or(name, "its outputs"), why)
 }
 
 // maxShown is how many unconfirmed results of one kind are listed for a person. A farm that samples has thousands.
