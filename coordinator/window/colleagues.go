@@ -73,7 +73,7 @@ func (w *Window) whyUnread(v *visit, r *run) string {
 func (w *Window) console(v *visit, r *run) (text []byte, whyNot string) {
 	key, closed := v.Reader.logKey, "The log key of this login does not decrypt the console."
 	if len(r.Console) == 0 {
-		return nil, "Bazel has sent no console. It needs --bes_backend for that."
+		return nil, "Bazel has sent no console. It needs --bes_backend for that. After that address was unreachable, Bazel may send nothing for some minutes."
 	}
 	if r.Account != v.Reader.Account {
 		a, priced := w.accessToRun(v, r)

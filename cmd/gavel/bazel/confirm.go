@@ -61,8 +61,8 @@ and checks the evidence of each step as gavel verify FILE does. Run it after
 Bazel, before you publish its files:
 
   id=$(uuidgen)
-  bazel test --invocation_id=$id //...
-  gavel confirm --strict --invocation $id
+  bazel test --invocation_id=$id //... &&
+    gavel confirm --strict --invocation $id
 
 Name every invocation since the last bazel clean, because Bazel keeps results.
 A majority of the coordinators is enough, and the record stays for three days.
@@ -170,7 +170,7 @@ func (f *confirmFlags) confirm(ctx context.Context, term *cli.Terminal) error {
 func (f *confirmFlags) overlooked(found *client.Confirmed, unknown []string) error {
 	switch {
 	case len(unknown) > 0:
-		return fmt.Errorf("the farm has no record of the invocation %.80q for this account: give the --key that Bazel built with. "+
+		return fmt.Errorf("the farm has no record of the invocation %.80q for this account: give the whole id, and the --key that Bazel built with. "+
 			"There is also no record if Bazel never called the farm, if its gavel proxy is of an earlier release, or if a load balancer drops Bazel's metadata", unknown[0])
 	case len(f.invocations) > 0 && found.Answers == 0 && f.strict:
 		return errors.New("nothing was checked, because Bazel got no result from the farm: name the invocations that built the files too, or run bazel clean and build again")
