@@ -1,10 +1,10 @@
 package cli
 
 import (
-	"errors"
 	"fmt"
 	"strconv"
 
+	"gavel/cmd/gavel/internal/ordering"
 	"gavel/raftfsm/escrow"
 )
 
@@ -19,10 +19,7 @@ func (c *Credits) String() string { return c.Value.String() }
 
 // Set reads an amount.
 func (c *Credits) Set(text string) error {
-	v, err := ParseCredits(text)
-	if err == nil && v < 0 {
-		err = fmt.Errorf("%s is negative", text)
-	}
+	v, err := ordering.ParseAmount(text)
 	if err != nil {
 		return err
 	}
@@ -43,16 +40,7 @@ func (c *Credits) Asked() *escrow.Credits {
 }
 
 // ParseCredits reads an amount. If it is too large, the error says what the highest amount is.
-func ParseCredits(text string) (escrow.Credits, error) {
-	v, err := escrow.Parse(text)
-	switch {
-	case errors.Is(err, escrow.ErrOverflow):
-		return 0, fmt.Errorf("%.40s credits are too many: the limit is %s, which is 2^62 micro-credits", text, escrow.MaxCredits)
-	case err != nil:
-		return 0, fmt.Errorf("%.40q is not an amount: give credits with at most six decimals, such as 12.5", text)
-	}
-	return v, nil
-}
+func ParseCredits(text string) (escrow.Credits, error) { return ordering.ParseCredits(text) }
 
 // number is a flag with a whole number between two others.
 type number[N ~uint8 | ~uint32] struct {

@@ -289,7 +289,7 @@ func rebuildRelease(ctx context.Context, c *cobra.Command, f *rebuildFlags, file
 		return running.Repeat(ctx, term, f.farm, f.key, f.json, checked, cmp.Or(f.output, checked.Folder))
 	}
 	o := rebuild.Options{Runner: b.runner, Dir: b.dir, OutputDir: f.output, Log: b.log, Progress: func(line string) { term.Say("%s", line) }}
-	result, err := checked.Rebuild(ctx, o, f.image)
+	result, err := releasing.Rebuild(ctx, checked, o, f.image)
 	if err != nil {
 		return cli.Refused(err) // exit status 1 would say that the results differ
 	}

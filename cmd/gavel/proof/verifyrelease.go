@@ -4,15 +4,19 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
 
+	"gavel/api/client"
 	"gavel/cmd/gavel/cli"
 	"gavel/cmd/gavel/internal/proving"
+	"gavel/cmd/gavel/internal/recipe"
 	"gavel/cmd/gavel/internal/releasing"
 	"gavel/internal/proof/check"
+	"gavel/verify/dossier"
 )
 
 // proofsFlag is --proof. It can be repeated, and has the type under which it was released.
@@ -46,8 +50,13 @@ func (s *verifySettings) verifyRelease(ctx context.Context, c *cobra.Command, ar
 		return s.verifyWorkflow(ctx, cli.NewTerminal(c), r.File)
 	}
 	checked, err := r.Check(ctx)
-	if err != nil {
-		return err
+	switch {
+	case errors.Is(err, recipe.ErrNoRelease):
+		return &cli.Exit{Code: client.ExitFailed, Err: fmt.Errorf("NOT verified: %w", err)}
+	case errors.As(err, new(*dossier.BadRequest)):
+		return proving.Usage(err)
+	case err != nil:
+		return cli.Refused(err)
 	}
 	checked.Commit.Close()
 	return proving.Show(cli.NewTerminal(c), checked.Report.OfTag(r.File), checked.Report, s.verbose, s.asJSON)

@@ -15,7 +15,7 @@ import (
 	"gavel/api/client"
 	"gavel/api/client/deps"
 	"gavel/api/refusal"
-	"gavel/cmd/gavel/cli"
+	"gavel/internal/base/quantity"
 	"gavel/internal/base/shortid"
 	"gavel/internal/ociimage"
 	"gavel/raftfsm/build"
@@ -52,7 +52,7 @@ func (all Options) Order(dir string, command []string) (*client.Order, error) {
 	if len(all["validators"]) > 0 && len(all["verify"]) > 0 {
 		return nil, refusal.OfOption("verify", refusal.Malformed("--validators and --verify cannot be used together: with --verify there are always two validators, or none"))
 	}
-	if o.Action.Env, err = cli.ParseEnv(all["env"]); err != nil {
+	if o.Action.Env, err = ParseEnv(all["env"]); err != nil {
 		return nil, refusal.OfOption("env", err)
 	}
 	return o, all.Fill(o)
@@ -128,7 +128,7 @@ func set(o *client.Order, option, text string) (err error) {
 		a.Limits.DiskBytes, err = parseSize(option, text)
 		return cmp.Or(err, checkLimits(sandbox.Limits{DiskBytes: a.Limits.DiskBytes}))
 	case "cpus":
-		a.Limits.CPUMillis, err = cli.ParseThousandths(text)
+		a.Limits.CPUMillis, err = ParseThousandths(text)
 		return cmp.Or(err, checkLimits(sandbox.Limits{CPUMillis: a.Limits.CPUMillis}))
 	case "pids":
 		if a.Limits.Pids, err = strconv.ParseInt(text, 10, 64); err != nil || a.Limits.Pids < 1 {
@@ -144,7 +144,7 @@ func set(o *client.Order, option, text string) (err error) {
 		}
 	case "verify":
 		if o.Once = typed.Word(text) == "never"; !o.Once {
-			o.SamplePPM, err = cli.ParsePercent(text)
+			o.SamplePPM, err = ParsePercent(text)
 		}
 	case "vary":
 		d, err := build.ParseDimensions(strings.Split(text, ","))
@@ -164,7 +164,7 @@ func set(o *client.Order, option, text string) (err error) {
 }
 
 func parseSize(option, text string) (int64, error) {
-	n, err := cli.ParseBytes(text)
+	n, err := quantity.Bytes(text, 1)
 	if err == nil && n < 1<<20 && text == strconv.FormatInt(n, 10) {
 		return 0, refusal.Malformed("--%s %s has no unit, so it means %[2]s bytes: did you mean %[2]sMiB?", option, text)
 	}
@@ -179,7 +179,9 @@ func checkLimits(l sandbox.Limits) error {
 }
 
 func parseCredits(text string) (*escrow.Credits, error) {
-	var c cli.Credits
-	err := c.Set(text)
-	return c.Asked(), err
+	v, err := ParseAmount(text)
+	if err != nil {
+		return nil, err
+	}
+	return &v, nil
 }

@@ -122,8 +122,8 @@ func buildOf(p *lineage.Proof, j *jobfile.Job) *lineage.Build {
 	return nil
 }
 
-// configOf returns the configuration that a proof has for an image, or nil.
-func configOf(p *lineage.Proof, image string) []byte {
+// ConfigOf returns the configuration that a proof has for an image, or nil.
+func ConfigOf(p *lineage.Proof, image string) []byte {
 	for _, config := range p.Release.Images {
 		if cas.Of(config).OCI().String() == image {
 			return config
@@ -132,8 +132,8 @@ func configOf(p *lineage.Proof, image string) []byte {
 	return nil
 }
 
-// made returns the outputs of a result as inputs of other jobs.
-func made(m *build.Manifest) (all []upload.Made) {
+// Made returns the outputs of a result as inputs of other jobs.
+func Made(m *build.Manifest) (all []upload.Made) {
 	for _, e := range annex.Entries(m.Outputs) {
 		all = append(all, upload.Made{Entry: e})
 	}
@@ -153,11 +153,11 @@ func (q *inquiry) checkJob(ctx context.Context, j *jobfile.Job) error {
 	}
 	wrong := func(format string, args ...any) { q.fail("job %s %s", j.Name, fmt.Sprintf(format, args...)) }
 	if len(j.Outputs()) > 0 {
-		q.results[j] = made(step.Result)
+		q.results[j] = Made(step.Result)
 	}
 	q.checkOrderer(&transcript.Build, wrong)
 	image, pinned := recipe.Image(j)
-	config := configOf(q.proof, image)
+	config := ConfigOf(q.proof, image)
 	switch {
 	case !pinned:
 		wrong("names the image %.200q, which the commit does not pin by its digest, so the requester chose it", image)

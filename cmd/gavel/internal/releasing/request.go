@@ -10,11 +10,8 @@ import (
 	"slices"
 	"time"
 
-	"gavel/api/client"
 	"gavel/api/client/deps/fetch"
 	"gavel/api/client/farmdir"
-	"gavel/cmd/gavel/cli"
-	"gavel/cmd/gavel/internal/proving"
 	"gavel/cmd/gavel/internal/recipe"
 	"gavel/internal/base/checkout"
 	"gavel/internal/proof/check"
@@ -49,22 +46,22 @@ func (r *Request) ByWorkflow() (bool, error) {
 }
 
 // Check reads the files and checks them. The caller closes the commit unless there is an error. The error wraps
-// recipe.ErrNoRelease if the commit has no recipe. The file is then not verified, and the exit status says so.
+// recipe.ErrNoRelease if the commit has no recipe. The file is then not verified.
 func (r *Request) Check(ctx context.Context) (_ *Checked, err error) {
 	if info, err := os.Stat(r.File); err == nil && info.IsDir() {
-		return nil, cli.Refused(fmt.Errorf("%s is a directory: name one of the release's files. Its %s lists them", r.File, SumsName))
+		return nil, fmt.Errorf("%s is a directory: name one of the release's files. Its %s lists them", r.File, SumsName)
 	}
 	d, err := r.Demands()
 	if err != nil {
-		return nil, proving.Usage(err)
+		return nil, err
 	}
 	out := &Checked{}
 	if out.Commit, err = recipe.Open(ctx, cmp.Or(r.Source, "."), r.Tag); errors.Is(err, recipe.ErrNoRelease) {
-		return nil, &cli.Exit{Code: client.ExitFailed, Err: fmt.Errorf("NOT verified: %w, so it has no recipe to compare with. For a file of Bazel, give a --policy with release_workflow", err)}
+		return nil, fmt.Errorf("%w, so it has no recipe to compare with. For a file of Bazel, give a --policy with release_workflow", err)
 	} else if err != nil && !checkout.InWorkTree(cmp.Or(r.Source, ".")) {
-		return nil, cli.Refused(fmt.Errorf("%w. The check needs a clone of the project: run it in one, or name its directory with --source", err))
+		return nil, fmt.Errorf("%w. The check needs a clone of the project: run it in one, or name its directory with --source", err)
 	} else if err != nil {
-		return nil, cli.Refused(err)
+		return nil, err
 	}
 	proofs := r.Proofs
 	if len(proofs) == 0 {
@@ -77,7 +74,7 @@ func (r *Request) Check(ctx context.Context) (_ *Checked, err error) {
 	}
 	if err != nil {
 		out.Commit.Close()
-		return nil, cli.Refused(err)
+		return nil, err
 	}
 	return out, nil
 }

@@ -21,13 +21,13 @@ func resultOf(p *lineage.Proof, j *jobfile.Job) *build.Manifest {
 // Differing names the outputs in which two proofs of a release differ. Both have passed Check.
 func Differing(c *recipe.Commit, first, second *lineage.Proof) (all []string) {
 	for _, j := range c.All {
-		all = append(all, differing(j, resultOf(first, j), resultOf(second, j))...)
+		all = append(all, DifferingJob(first, j, resultOf(second, j))...)
 	}
 	return all
 }
 
-// differing compares a job's result with the released one.
-func differing(j *jobfile.Job, released, got *build.Manifest) []string {
+// DifferingJob compares a job's result with the one in a proof that has passed Check.
+func DifferingJob(p *lineage.Proof, j *jobfile.Job, got *build.Manifest) []string {
 	if got.Status != build.StatusExited || got.ExitCode != 0 {
 		return []string{fmt.Sprintf("job %s failed: %v %d", j.Name, got.Status, got.ExitCode+got.Signal)}
 	}
@@ -41,7 +41,7 @@ func differing(j *jobfile.Job, released, got *build.Manifest) []string {
 		return all
 	}
 	c := &comparison{other: "the release"}
-	c.named("output", describe(got), describe(released))
+	c.named("output", describe(got), describe(resultOf(p, j)))
 	for i, difference := range c.found {
 		c.found[i] = "job " + j.Name + ": " + difference
 	}

@@ -107,7 +107,7 @@ type forgery struct {
 func (p *project) build(c *recipe.Commit, name string, f forgery) build.ID {
 	results := recipe.Results{}
 	for _, j := range c.All {
-		if results[j] = made(prooftest.Manifest(outputs[j.Name], 0)); j.Name != name {
+		if results[j] = Made(prooftest.Manifest(outputs[j.Name], 0)); j.Name != name {
 			continue
 		}
 		honest := must(must(c.Prepare(p.Context(), j, []byte(config))).Action(results))
