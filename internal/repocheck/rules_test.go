@@ -28,7 +28,7 @@ var rooms = []room{
 	{6, []string{"worker"}},
 	{5, []string{"api/execution", "internal/reapi"}},
 	{5, []string{"internal/money"}},
-	{4, []string{"api/client"}},
+	{4, []string{"api/client", "internal/release"}},
 	{4, []string{"daemon", "internal/node"}},
 	{4, []string{"lab"}},
 	{3, []string{"api", "internal/protocol"}},

@@ -25,11 +25,11 @@ import (
 	"gavel/api/refusal"
 	"gavel/api/words"
 	"gavel/cmd/gavel/cli"
-	"gavel/cmd/gavel/internal/jobfile"
 	"gavel/internal/base/durable"
 	"gavel/internal/base/hostos"
 	"gavel/internal/ociimage"
 	"gavel/internal/protocol/trial"
+	"gavel/internal/release/jobfile"
 	"gavel/sandbox"
 )
 

@@ -13,9 +13,9 @@ import (
 	"gavel/api/client"
 	"gavel/api/client/upload"
 	"gavel/cmd/gavel/cli"
-	"gavel/cmd/gavel/internal/jobfile"
-	"gavel/cmd/gavel/internal/ordering"
 	"gavel/internal/base/checkout"
+	"gavel/internal/release/jobfile"
+	"gavel/internal/release/ordering"
 	"gavel/raftfsm/build"
 	"gavel/verify/attest"
 )

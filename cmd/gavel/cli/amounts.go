@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"strconv"
 
-	"gavel/cmd/gavel/internal/ordering"
+	"gavel/internal/release/ordering"
 	"gavel/raftfsm/escrow"
 )
 

@@ -3,8 +3,8 @@ package cli
 import (
 	"errors"
 
-	"gavel/cmd/gavel/internal/ordering"
 	"gavel/internal/base/quantity"
+	"gavel/internal/release/ordering"
 	"gavel/verify/attest"
 )
 

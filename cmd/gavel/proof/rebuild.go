@@ -29,6 +29,7 @@ import (
 	"gavel/cmd/gavel/internal/running"
 	"gavel/internal/base/format"
 	"gavel/internal/base/recoveries"
+	"gavel/internal/release/verifying"
 	"gavel/sandbox"
 	"gavel/sandbox/image"
 	"gavel/sandbox/rootfs"
@@ -168,7 +169,7 @@ type rebuildFlags struct {
 	image        string
 	key          string
 	outputs      string
-	release      releasing.Request
+	release      verifying.Request
 	allowChanged bool
 	json         bool
 }
@@ -328,7 +329,7 @@ func rebuildBuild(ctx context.Context, term *cli.Terminal, f *rebuildFlags, id s
 
 func rebuildBundle(ctx context.Context, term *cli.Terminal, f *rebuildFlags, bundle string) (err error) {
 	recipe, err := ReadRecipe(bundle, f.key)
-	if err != nil && releasing.InFolder(bundle) {
+	if err != nil && verifying.InFolder(bundle) {
 		return cli.Refused(fmt.Errorf("%w. For a file of a release, add --release TAG", err))
 	} else if err != nil {
 		return err

@@ -13,9 +13,9 @@ import (
 	"gavel/api/client"
 	"gavel/cmd/gavel/cli"
 	"gavel/cmd/gavel/internal/proving"
-	"gavel/cmd/gavel/internal/recipe"
-	"gavel/cmd/gavel/internal/releasing"
 	"gavel/internal/proof/check"
+	"gavel/internal/release/recipe"
+	"gavel/internal/release/verifying"
 	"gavel/verify/dossier"
 )
 
@@ -42,7 +42,7 @@ func (s *verifySettings) verifyRelease(ctx context.Context, c *cobra.Command, ar
 	if len(args) > 1 {
 		return cli.Usage("--release takes one FILE: gavel verify FILE --release TAG")
 	}
-	r := releasing.Request{Request: s.request, Tag: s.release, Source: s.further.source, Proofs: s.proofs}
+	r := verifying.Request{Request: s.request, Tag: s.release, Source: s.further.source, Proofs: s.proofs}
 	r.File = args[0]
 	if byWorkflow, err := r.ByWorkflow(); err != nil {
 		return proving.Usage(err)

@@ -16,8 +16,9 @@ import (
 	"gavel/cas/layout"
 	"gavel/cas/tree"
 	"gavel/cmd/gavel/cli"
-	"gavel/cmd/gavel/internal/jobfile"
-	"gavel/cmd/gavel/internal/recipe"
+	"gavel/internal/release/jobfile"
+	"gavel/internal/release/recipe"
+	"gavel/internal/release/verifying"
 	"gavel/sandbox"
 	"gavel/sandbox/image"
 	"gavel/sandbox/rootfs"
@@ -39,7 +40,7 @@ type Rebuilt struct {
 
 // rebuilder builds the jobs of one release on this machine.
 type rebuilder struct {
-	*Checked
+	*verifying.Checked
 	rebuild.Options
 	source  string // of the image, as the user named it
 	temp    string
@@ -50,7 +51,7 @@ type rebuilder struct {
 
 // Rebuild runs the jobs of a verified release on this machine, each with the outputs that it got here. imageSource, unless
 // empty, is tried before the folder and the registries. o.OutputDir, unless empty, gets the outputs.
-func Rebuild(ctx context.Context, c *Checked, o rebuild.Options, imageSource string) (_ *Rebuilt, err error) {
+func Rebuild(ctx context.Context, c *verifying.Checked, o rebuild.Options, imageSource string) (_ *Rebuilt, err error) {
 	b := &rebuilder{Checked: c, Options: o, source: imageSource, images: map[string]*image.Source{}, results: recipe.Results{}}
 	if b.temp, err = os.MkdirTemp(o.Dir, "release-"); err != nil {
 		return nil, err
@@ -94,12 +95,12 @@ func (b *rebuilder) run(ctx context.Context, j *jobfile.Job, out *Rebuilt) error
 		return err
 	}
 	out.Jobs, out.OwnTools = append(out.Jobs, j.Name), out.OwnTools || o.Image == nil
-	out.Differences = append(out.Differences, DifferingJob(b.Proof, j, built.Manifest)...)
+	out.Differences = append(out.Differences, verifying.DifferingJob(b.Proof, j, built.Manifest)...)
 	if len(j.Outputs()) == 0 {
 		return nil
 	}
 	released := slices.Contains(b.Commit.Jobs, j)
-	for _, m := range Made(built.Manifest) {
+	for _, m := range verifying.Made(built.Manifest) {
 		m.Local = filepath.Join(o.OutputDir, filepath.FromSlash(m.Path))
 		if b.results[j] = append(b.results[j], m); released && m.Type == tree.File && len(out.Differences) == 0 {
 			out.Outputs = append(out.Outputs, client.Output{Path: path.Join(j.Dir, m.Path), Digest: m.Digest.OCI(), Size: uint64(m.Digest.Size)})
@@ -112,7 +113,7 @@ func (b *rebuilder) run(ctx context.Context, j *jobfile.Job, out *Rebuilt) error
 }
 
 func (b *rebuilder) plan(ctx context.Context, j *jobfile.Job, root string) (*rebuild.Plan, error) {
-	prepared, err := b.Commit.Prepare(ctx, j, ConfigOf(b.Proof, root))
+	prepared, err := b.Commit.Prepare(ctx, j, verifying.ConfigOf(b.Proof, root))
 	if err != nil {
 		return nil, err
 	}
@@ -135,7 +136,7 @@ func (b *rebuilder) image(ctx context.Context, root string) (*sandbox.Image, err
 	if b.source != "" {
 		sources = append(sources, b.source)
 	}
-	if dir := filepath.Join(b.Folder, ImageDir(root)); layout.Is(dir) {
+	if dir := filepath.Join(b.Folder, verifying.ImageDir(root)); layout.Is(dir) {
 		sources = append(sources, "oci:"+dir)
 	}
 	errs := []error{fmt.Errorf("the image %s is not at hand: name its source with --image, or ask for a folder of gavel release --with-inputs", root)}

@@ -19,8 +19,8 @@ import (
 	"gavel/api/refusal"
 	"gavel/cmd/gavel/cli"
 	"gavel/cmd/gavel/internal/console"
-	"gavel/cmd/gavel/internal/jobfile"
-	"gavel/cmd/gavel/internal/ordering"
+	"gavel/internal/release/jobfile"
+	"gavel/internal/release/ordering"
 )
 
 // maxAtOnce limits the jobs that run side by side. Each needs a stream from the farm.

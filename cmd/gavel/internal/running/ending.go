@@ -13,8 +13,8 @@ import (
 	"gavel/api/words"
 	"gavel/cmd/gavel/cli"
 	"gavel/cmd/gavel/internal/console"
-	"gavel/cmd/gavel/internal/jobfile"
 	"gavel/internal/protocol/overview"
+	"gavel/internal/release/jobfile"
 )
 
 // failureRows is what a terminal has left above an ending.

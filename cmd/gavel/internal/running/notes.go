@@ -10,10 +10,10 @@ import (
 
 	"gavel/api/client"
 	gavelv1 "gavel/api/gavel/v1"
-	"gavel/cmd/gavel/internal/jobfile"
 	"gavel/internal/base/checkout"
 	"gavel/internal/protocol/overview"
 	"gavel/internal/reapi/buildevents"
+	"gavel/internal/release/jobfile"
 )
 
 const (

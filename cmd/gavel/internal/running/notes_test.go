@@ -7,9 +7,9 @@ import (
 
 	"gavel/api/client"
 	gavelv1 "gavel/api/gavel/v1"
-	"gavel/cmd/gavel/internal/jobfile"
 	"gavel/internal/protocol/overview"
 	"gavel/internal/reapi/buildevents"
+	"gavel/internal/release/jobfile"
 )
 
 // Without the actions, gavel explain said of every job that the store lacked its inputs.

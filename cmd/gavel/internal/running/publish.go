@@ -23,8 +23,6 @@ import (
 	"gavel/cas/tree"
 	"gavel/cmd/gavel/cli"
 	"gavel/cmd/gavel/internal/proving"
-	"gavel/cmd/gavel/internal/recipe"
-	"gavel/cmd/gavel/internal/releasing"
 	"gavel/internal/base/checkout"
 	"gavel/internal/base/durable"
 	"gavel/internal/base/recoveries"
@@ -33,6 +31,8 @@ import (
 	"gavel/internal/proof/provenance"
 	"gavel/internal/protocol/fetch"
 	"gavel/internal/protocol/remote"
+	"gavel/internal/release/recipe"
+	"gavel/internal/release/verifying"
 	"gavel/verify/dossier"
 	"gavel/verify/evidence"
 )
@@ -54,7 +54,7 @@ var ignoreFiles = []string{".gitignore", upload.IgnoreName}
 // checkFolder refuses a folder that is in use, and outputs that would replace the folder's own files.
 func (rel *release) checkFolder() error {
 	rel.folder = cmp.Or(rel.folder, filepath.Join("release", filepath.FromSlash(rel.commit.Tag)))
-	own := append([]string{releasing.ProofName, releasing.SumsName, releasing.InputsName}, ignoreFiles...)
+	own := append([]string{verifying.ProofName, verifying.SumsName, verifying.InputsName}, ignoreFiles...)
 	for _, j := range rel.commit.Jobs {
 		for _, p := range j.Outputs() {
 			if within(path.Join(j.Dir, p), own) {
@@ -99,7 +99,7 @@ func (r *run) publish(ctx context.Context) error {
 	if stop(); err != nil {
 		return err
 	}
-	result := &ReleaseResult{Tag: rel.commit.Tag, Commit: rel.commit.ID, Folder: rel.folder, Proof: filepath.Join(rel.folder, releasing.ProofName), Farm: farm}
+	result := &ReleaseResult{Tag: rel.commit.Tag, Commit: rel.commit.ID, Folder: rel.folder, Proof: filepath.Join(rel.folder, verifying.ProofName), Farm: farm}
 	for _, m := range files {
 		result.Files = append(result.Files, m.Path)
 	}
@@ -116,7 +116,7 @@ func (r *run) publish(ctx context.Context) error {
 		return fmt.Errorf("writing %s: %w", rel.folder, err)
 	}
 	if rel.first != nil {
-		if differences := releasing.Differing(rel.commit, rel.first, p); len(differences) > 0 {
+		if differences := verifying.Differing(rel.commit, rel.first, p); len(differences) > 0 {
 			return fmt.Errorf("this farm got other results than the release has, and %s shows them: %s", result.Proof, strings.Join(differences, "; "))
 		}
 	}
@@ -143,7 +143,7 @@ func (r *run) proveRelease(ctx context.Context, file upload.Made) (p *lineage.Pr
 	}
 	p.Trim()
 	p.Commit, p.Release = c.ID, claim
-	cluster, w := r.farm.Cluster(), releasing.Wanted{File: file.Digest.Sum()}
+	cluster, w := r.farm.Cluster(), verifying.Wanted{File: file.Digest.Sum()}
 	w.Cluster, w.Trust.Recoveries = &cluster, append(recoveries.Accepted(), r.farm.Rosters().RecoveryID(cluster))
 	if r.release.first != nil {
 		w.Account = account
@@ -152,7 +152,7 @@ func (r *run) proveRelease(ctx context.Context, file upload.Made) (p *lineage.Pr
 			return nil, "", fmt.Errorf("only a CI job of %s may release, and the farm does not say that one ordered these builds: %w", c.Repository, err)
 		}
 	}
-	report, err := releasing.Check(ctx, c, p, w)
+	report, err := verifying.Check(ctx, c, p, w)
 	if err == nil && !report.Verified() {
 		err = fmt.Errorf("nothing was written, because the release would not be verified: %s", strings.Join(report.Failures, "; "))
 	}
@@ -223,15 +223,15 @@ func (r *run) writeFolder(ctx context.Context, outputs, files []upload.Made) err
 		}
 		sums = fmt.Appendf(sums, "%s  %s\n", m.Digest.Hash, name)
 	}
-	errs = append(errs, root.WriteFile(releasing.SumsName, sums, 0o666))
+	errs = append(errs, root.WriteFile(verifying.SumsName, sums, 0o666))
 	if !rel.withInputs {
 		return errors.Join(errs...)
 	}
 	if _, err := os.Stat(rel.commit.Packages.Copies); err == nil { // a project need not have packages
-		errs = append(errs, os.CopyFS(filepath.Join(rel.folder, releasing.PackagesDir), os.DirFS(rel.commit.Packages.Copies)))
+		errs = append(errs, os.CopyFS(filepath.Join(rel.folder, verifying.PackagesDir), os.DirFS(rel.commit.Packages.Copies)))
 	}
 	for image, img := range rel.images {
-		errs = append(errs, refusal.Plain(ociimage.WriteLayout(ctx, filepath.Join(rel.folder, releasing.ImageDir(image)), img)))
+		errs = append(errs, refusal.Plain(ociimage.WriteLayout(ctx, filepath.Join(rel.folder, verifying.ImageDir(image)), img)))
 	}
 	return errors.Join(errs...)
 }
@@ -247,7 +247,7 @@ func (r *run) showRelease() {
 		r.term.Print("A policy demands both farms with \"release_farms\": [\"%x\", \"%s\"]", r.release.commit.Farm, x.Farm)
 		return
 	}
-	r.term.Print("Released %s, commit %.12s: %s, %s and %s in %s", x.Tag, x.Commit, words.Count(len(x.Files), "file"), releasing.ProofName, releasing.SumsName, x.Folder)
+	r.term.Print("Released %s, commit %.12s: %s, %s and %s in %s", x.Tag, x.Commit, words.Count(len(x.Files), "file"), verifying.ProofName, verifying.SumsName, x.Folder)
 	r.term.Print("Anybody can check it in a clone: %s", x.verifyCommand())
 }
 

@@ -13,11 +13,11 @@ import (
 	"gavel/api/client"
 	"gavel/api/words"
 	"gavel/cmd/gavel/cli"
-	"gavel/cmd/gavel/internal/jobfile"
-	"gavel/cmd/gavel/internal/recipe"
-	"gavel/cmd/gavel/internal/releasing"
 	"gavel/internal/proof/lineage"
 	"gavel/internal/protocol/trial"
+	"gavel/internal/release/jobfile"
+	"gavel/internal/release/recipe"
+	"gavel/internal/release/verifying"
 	"gavel/sandbox"
 )
 
@@ -91,7 +91,7 @@ Exit status: that of gavel run. The folder gets a proof only with status 0.`,
 }
 
 // Repeat builds a checked release on another farm, compares the results, and writes a second proof into folder.
-func Repeat(ctx context.Context, term *cli.Terminal, farm, key string, asJSON bool, of *releasing.Checked, folder string) error {
+func Repeat(ctx context.Context, term *cli.Terminal, farm, key string, asJSON bool, of *verifying.Checked, folder string) error {
 	s := &settings{farm: farm, key: key, json: asJSON, atOnce: usualAtOnce}
 	return s.build(ctx, term, &release{commit: of.Commit, folder: folder, first: of.Proof})
 }
@@ -146,7 +146,7 @@ func (r *run) planRelease(ctx context.Context) error {
 	c := r.release.commit
 	c.Observer.Say = func(format string, args ...any) { r.note(&task{Job: &jobfile.Job{Name: c.Tag}}, format, args...) }
 	if r.release.withInputs {
-		c.Packages.Copies, c.Packages.Keep = filepath.Join(r.stage, releasing.PackagesDir), true
+		c.Packages.Copies, c.Packages.Keep = filepath.Join(r.stage, verifying.PackagesDir), true
 	}
 	byJob := map[*jobfile.Job]*task{}
 	for _, j := range c.All {
@@ -162,8 +162,8 @@ func (r *run) planRelease(ctx context.Context) error {
 			return cli.Refused(fmt.Errorf("the commit has gavel's private keys or other secrets, so nothing was submitted: %s. Remove them from the repository, and replace the keys", words.Paths(secrets)))
 		}
 		t, o := &task{Job: j, order: new(*prepared.Order), recipe: prepared}, prepared.Order
-		if len(o.Warm) > 0 || o.Once || o.SamplePPM != 0 || o.Validators < releasing.Validators {
-			r.note(t, "a release is built cold and by at least %d validators, whatever warm, verify and validators say", releasing.Validators)
+		if len(o.Warm) > 0 || o.Once || o.SamplePPM != 0 || o.Validators < verifying.Validators {
+			r.note(t, "a release is built cold and by at least %d validators, whatever warm, verify and validators say", verifying.Validators)
 		}
 		if left := prepared.LeftOut(); len(left) > 0 {
 			r.note(t, "left out, because .gavelignore names them or they are links that lead out: %s", words.Paths(left))
@@ -172,7 +172,7 @@ func (r *run) planRelease(ctx context.Context) error {
 			r.note(t, "warning: a job without an image uses the workers' own tools, so nobody else can rebuild this release")
 		}
 		o = t.order
-		o.Warm, o.Once, o.SamplePPM, o.Cached, o.Validators = nil, false, 0, false, max(o.Validators, releasing.Validators)
+		o.Warm, o.Once, o.SamplePPM, o.Cached, o.Validators = nil, false, 0, false, max(o.Validators, verifying.Validators)
 		for _, need := range j.Needs {
 			t.needs = append(t.needs, byJob[need])
 		}
@@ -190,7 +190,7 @@ func (rel *release) openImage(ctx context.Context, farm *client.Farm, j *jobfile
 	img, err := farm.OpenImage(ctx, image)
 	switch {
 	case err != nil && rel.first != nil:
-		sources := append([]string{"oci:FOLDER/" + releasing.ImageDir(image)}, rel.commit.Images...)
+		sources := append([]string{"oci:FOLDER/" + verifying.ImageDir(image)}, rel.commit.Images...)
 		return nil, fmt.Errorf("%w. Add the release's image with `gavel image add NAME SOURCE`; SOURCE may be %s", err, strings.Join(sources, " or "))
 	case err != nil:
 		return nil, fmt.Errorf("the image of job %s: %w", j.Name, err)

@@ -13,8 +13,8 @@ import (
 	"gavel/cmd/gavel/builds"
 	"gavel/cmd/gavel/cli"
 	"gavel/cmd/gavel/internal/console"
-	"gavel/cmd/gavel/internal/jobfile"
 	"gavel/internal/assurance"
+	"gavel/internal/release/jobfile"
 )
 
 // A run with a few jobs fits a terminal of this size, with its prompts.

@@ -16,8 +16,8 @@ import (
 	"gavel/cas/tree"
 	"gavel/cmd/gavel/builds"
 	"gavel/cmd/gavel/cli"
-	"gavel/cmd/gavel/internal/jobfile"
-	"gavel/cmd/gavel/internal/ordering"
+	"gavel/internal/release/jobfile"
+	"gavel/internal/release/ordering"
 	"gavel/internal/testkit/files"
 )
 

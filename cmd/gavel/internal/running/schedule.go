@@ -20,8 +20,8 @@ import (
 	"gavel/cas/tree"
 	"gavel/cmd/gavel/builds"
 	"gavel/cmd/gavel/cli"
-	"gavel/cmd/gavel/internal/jobfile"
-	"gavel/cmd/gavel/internal/recipe"
+	"gavel/internal/release/jobfile"
+	"gavel/internal/release/recipe"
 	"gavel/raftfsm/build"
 )
 

@@ -10,7 +10,7 @@ import (
 	"testing"
 
 	"gavel/cas"
-	"gavel/cmd/gavel/internal/jobfile"
+	"gavel/internal/release/jobfile"
 	"gavel/internal/testkit/files"
 	"gavel/internal/testkit/registry"
 )

@@ -1,4 +1,4 @@
-package releasing
+package verifying
 
 import (
 	"fmt"
@@ -7,9 +7,9 @@ import (
 	"strings"
 
 	"gavel/api/action"
-	"gavel/cmd/gavel/internal/recipe"
 	"gavel/internal/proof/check"
 	"gavel/internal/proof/lineage"
+	"gavel/internal/release/recipe"
 )
 
 // maxDifferences limits what is named of one job.

@@ -1,12 +1,12 @@
-package releasing
+package verifying
 
 import (
 	"fmt"
 	"path"
 
-	"gavel/cmd/gavel/internal/jobfile"
-	"gavel/cmd/gavel/internal/recipe"
 	"gavel/internal/proof/lineage"
+	"gavel/internal/release/jobfile"
+	"gavel/internal/release/recipe"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/wire"
 )

@@ -1,6 +1,6 @@
 //go:build linux
 
-package releasing
+package verifying
 
 import (
 	"fmt"

@@ -12,7 +12,7 @@ import (
 	"gavel/api/client/upload"
 	"gavel/cas"
 	"gavel/cas/tree"
-	"gavel/cmd/gavel/internal/jobfile"
+	"gavel/internal/release/jobfile"
 	"gavel/verify/attest"
 )
 

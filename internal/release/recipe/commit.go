@@ -14,8 +14,8 @@ import (
 
 	"gavel/api/client/deps"
 	"gavel/api/client/deps/fetch"
-	"gavel/cmd/gavel/internal/jobfile"
 	"gavel/internal/base/checkout"
+	"gavel/internal/release/jobfile"
 	"gavel/verify/source"
 )
 

@@ -1,7 +1,7 @@
-// Package releasing checks and rebuilds a release. Package check judges the evidence, and this one compares each step
+// Package verifying checks a release. Package check judges the evidence, and this one compares each step
 // with the action that package recipe computes from the reader's clone. Whom it trusts comes from the commit or from the
 // reader, and nothing in a proof or in its folder makes the check less strict.
-package releasing
+package verifying
 
 import (
 	"cmp"
@@ -13,11 +13,11 @@ import (
 	"gavel/api/client/upload"
 	"gavel/cas"
 	"gavel/cas/tree"
-	"gavel/cmd/gavel/internal/jobfile"
-	"gavel/cmd/gavel/internal/recipe"
 	"gavel/internal/proof/check"
 	"gavel/internal/proof/lineage"
 	"gavel/internal/protocol/annex"
+	"gavel/internal/release/jobfile"
+	"gavel/internal/release/recipe"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/wire"
 	"gavel/sandbox"

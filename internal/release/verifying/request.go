@@ -1,4 +1,4 @@
-package releasing
+package verifying
 
 import (
 	"cmp"
@@ -12,10 +12,10 @@ import (
 
 	"gavel/api/client/deps/fetch"
 	"gavel/api/client/farmdir"
-	"gavel/cmd/gavel/internal/recipe"
 	"gavel/internal/base/checkout"
 	"gavel/internal/proof/check"
 	"gavel/internal/proof/lineage"
+	"gavel/internal/release/recipe"
 	"gavel/raftfsm/build"
 	"gavel/verify/dossier"
 	"gavel/verify/policy"

@@ -137,7 +137,7 @@ func TestFind(t *testing.T) {
 }
 
 func TestTheGuideIsValid(t *testing.T) {
-	guide, err := os.ReadFile("../../../../docs/guides/PROJECTS.md")
+	guide, err := os.ReadFile("../../../docs/guides/PROJECTS.md")
 	_, example, _ := strings.Cut(string(guide), "```toml\n")
 	example, _, _ = strings.Cut(example, "```")
 	if _, readErr := Read([]byte(example)); err != nil || readErr != nil {

@@ -1,6 +1,6 @@
 //go:build linux
 
-package releasing
+package verifying
 
 import (
 	"cmp"
@@ -16,9 +16,9 @@ import (
 	"gavel/api/action"
 	"gavel/cas"
 	"gavel/cas/tree"
-	"gavel/cmd/gavel/internal/recipe"
 	"gavel/internal/proof/check"
 	"gavel/internal/proof/lineage"
+	"gavel/internal/release/recipe"
 	"gavel/internal/testkit/audittest"
 	"gavel/internal/testkit/files"
 	"gavel/internal/testkit/prooftest"

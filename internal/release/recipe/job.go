@@ -20,9 +20,9 @@ import (
 	"gavel/cas"
 	"gavel/cas/tree"
 	"gavel/cas/tree/secret"
-	"gavel/cmd/gavel/internal/jobfile"
-	"gavel/cmd/gavel/internal/ordering"
 	"gavel/internal/ociimage"
+	"gavel/internal/release/jobfile"
+	"gavel/internal/release/ordering"
 	"gavel/sandbox"
 	"gavel/verify/attest"
 )
