@@ -23,7 +23,9 @@ const (
 	version = 1
 	// releaseVersion has a Release at the end of the body. Other proofs keep version 1, which every gavel reads.
 	releaseVersion = 2
-	headerBytes    = len(magic) + 1 + 4
+	// folderVersion is for recipe 2 and later. Its Release ends with Manifests and Attached.
+	folderVersion = 3
+	headerBytes   = len(magic) + 1 + 4
 	// converted is the magic of a proof that was copied as text to Windows.
 	converted = "gavel-proof\r\n"
 )
@@ -49,10 +51,7 @@ func Encode(p *Proof) ([]byte, error) {
 	if len(body) > MaxBodyBytes {
 		return nil, fmt.Errorf("writing a proof: it has %d bytes, at most %d are allowed", len(body), MaxBodyBytes)
 	}
-	v := byte(version)
-	if p.Release != nil {
-		v = releaseVersion
-	}
+	v := p.version()
 	raw, err := pack(v, body, flate.DefaultCompression)
 	if err == nil && bomb(len(body), len(raw)) {
 		raw, err = pack(v, body, flate.HuffmanOnly) // which shrinks by 8 at most
@@ -61,6 +60,17 @@ func Encode(p *Proof) ([]byte, error) {
 		err = fmt.Errorf("writing a proof: its file has %d bytes, at most %d are allowed", len(raw), MaxProofBytes)
 	}
 	return raw, err
+}
+
+// version returns the oldest version of the file that can hold the proof.
+func (p *Proof) version() byte {
+	switch {
+	case p.Release == nil:
+		return version
+	case p.Release.Recipe < 2:
+		return releaseVersion
+	}
+	return folderVersion
 }
 
 func bomb(bodyBytes, fileBytes int) bool {
@@ -88,10 +98,13 @@ func Decode(raw []byte) (*Proof, error) {
 	p := new(Proof)
 	body, err := unpack(raw)
 	if err == nil {
-		if raw[len(magic)] == releaseVersion {
+		if raw[len(magic)] != version {
 			p.Release = new(Release)
 		}
 		err = wire.Decode(body, (*record)(p))
+	}
+	if err == nil && raw[len(magic)] != p.version() {
+		err = fmt.Errorf("its version %d does not fit its recipe", raw[len(magic)])
 	}
 	if err == nil {
 		err = p.validate()
@@ -116,8 +129,8 @@ func unpack(raw []byte) ([]byte, error) {
 		return nil, fmt.Errorf("it has more than %d bytes", MaxProofBytes)
 	case end < headerBytes || sha256.Sum256(raw[:end]) != Sum(raw[end:]):
 		return nil, errors.New("its checksum is wrong, so it was changed or cut short")
-	case raw[len(magic)] != version && raw[len(magic)] != releaseVersion:
-		return nil, fmt.Errorf("it has version %d, but this gavel reads versions %d and %d", raw[len(magic)], version, releaseVersion)
+	case raw[len(magic)] < version || raw[len(magic)] > folderVersion:
+		return nil, fmt.Errorf("it has version %d, but this gavel reads versions %d to %d", raw[len(magic)], version, folderVersion)
 	}
 	size := binary.BigEndian.Uint32(raw[len(magic)+1:])
 	if size > MaxBodyBytes || bomb(int(size), len(raw)) {
@@ -156,11 +169,14 @@ func (p *Proof) sorted() *Proof {
 	if p.Release != nil {
 		r := *p.Release
 		r.Jobs, r.Images, out.Release = distinct(r.Jobs, compareJobs), distinct(r.Images, bytes.Compare), &r
+		r.Manifests, r.Attached = distinct(r.Manifests, bytes.Compare), distinct(r.Attached, compareAttached)
 	}
 	return &out
 }
 
 func compareJobs(a, b Job) int { return strings.Compare(a.Name, b.Name) }
+
+func compareAttached(a, b Attached) int { return strings.Compare(a.Name, b.Name) }
 
 func compareBuilds(a, b Build) int { return wire.Compare32(a.ID, b.ID) }
 
@@ -199,6 +215,9 @@ func (p *Proof) validate() error {
 	}
 	if r := p.Release; r != nil && (p.File != Sum{} || len(p.Provenance) > 0 || !ascending(r.Jobs, compareJobs) || !ascending(r.Images, bytes.Compare)) {
 		return errors.New("it is the proof of a release, but names one file, or its jobs or images are out of order")
+	}
+	if r := p.Release; r != nil && (!ascending(r.Manifests, bytes.Compare) || !ascending(r.Attached, compareAttached)) {
+		return errors.New("its manifests or attached files are out of order")
 	}
 	steps := 0
 	for i := range p.Builds {
@@ -260,7 +279,14 @@ func (r *Release) code(c *wire.Coder) {
 		c.Bytes32(&j.Build)
 	})
 	wire.List(c, &r.Images, maxJobs, codePart)
-	codePart(c, &r.Run)
+	if codePart(c, &r.Run); r.Recipe < 2 {
+		return
+	}
+	wire.List(c, &r.Manifests, 2*maxJobs, codePart) // an index and a manifest for each image
+	wire.List(c, &r.Attached, 2*maxJobs, func(c *wire.Coder, a *Attached) {
+		c.String(&a.Name, maxNameBytes)
+		c.Bytes32(&a.SHA256)
+	})
 }
 
 func codeAction(c *wire.Coder, a *Action) {

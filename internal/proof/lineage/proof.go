@@ -41,6 +41,20 @@ type Release struct {
 	Images [][]byte // the configurations of the jobs' images, ascending
 	// Run is the record of the CI job that ordered the builds, or empty. The log has its digest.
 	Run []byte
+
+	// The fields below are empty for recipe 1.
+
+	// Manifests lead from the addresses in the commit's list of images to the pinned images. They ascend.
+	Manifests [][]byte
+	// Attached are the files that gavel release wrote beside the outputs, the list of sums and the proof. They are
+	// sorted by name.
+	Attached []Attached
+}
+
+// Attached is a file in the folder of a release.
+type Attached struct {
+	Name   string
+	SHA256 Sum
 }
 
 // Job names the build of one job of a release.
