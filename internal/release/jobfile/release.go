@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"net/url"
 	"slices"
+	"strconv"
 	"strings"
 
 	"gavel/internal/base/shortid"
@@ -19,9 +20,14 @@ type Release struct {
 	Repository, Workflow string
 	// Images are addresses in registries. A rebuild looks there for the images that the jobs pin.
 	Images []string
+	// Recipe is the only version of the recipe that the commit accepts. Zero accepts all.
+	Recipe uint8
+	// Flat says that the folder has no directories. Names is the pattern of its files' names, or empty.
+	Flat  bool
+	Names string
 }
 
-var releaseKeys = []string{"jobs", "farm", "account", "repository", "workflow", "images"}
+var releaseKeys = []string{"jobs", "farm", "account", "repository", "workflow", "images", "recipe", "flat", "names"}
 
 // readRelease returns nil if the file has no such table.
 func readRelease(table *value, jobs []*Job) (*Release, error) {
@@ -56,6 +62,8 @@ func readRelease(table *value, jobs []*Job) (*Release, error) {
 		return nil, table.Wrong(`names no farm: add farm = "ID", with the id that gavel cluster status shows`)
 	case byJob == (r.Account != [32]byte{}), byJob && (r.Repository == "" || r.Workflow == ""):
 		return nil, table.Wrong("must say who releases: set either account, or both repository and workflow")
+	case r.Names != "" && !r.Flat:
+		return nil, table.Wrong("has a pattern of names, which is for a flat folder: add flat = true")
 	}
 	return r, nil
 }
@@ -79,6 +87,18 @@ func (r *Release) set(key, text string, jobs []*Job) (err error) {
 		if r.Workflow = text; text == "" || strings.Contains(text, "@") {
 			return fmt.Errorf("%.100q is not a file of the repository, such as .github/workflows/release.yml. The ref is always the tag", text)
 		}
+	case "recipe":
+		n, err := strconv.ParseUint(text, 10, 8)
+		if r.Recipe = uint8(n); err != nil || n == 0 {
+			return fmt.Errorf("%.100q is not a version of the recipe, such as 2", text)
+		}
+	case "flat":
+		if r.Flat = text == "true"; !r.Flat && text != "false" {
+			return fmt.Errorf("%.100q is neither true nor false", text)
+		}
+	case "names":
+		r.Names = text
+		return checkNames(text)
 	case "images":
 		ref, err := ociimage.ParseReference(text)
 		if err != nil || ref.Registry == "" {
@@ -105,6 +125,12 @@ func (r *Release) Text() string {
 	}
 	text := fmt.Sprintf("\n# `gavel release` builds these jobs. `gavel verify --release` accepts them only from this farm and this account.\n"+
 		"[release]\njobs = %s\nfarm = \"%x\"\naccount = \"%x\"\n", quoteList(names), r.Farm, r.Account)
+	if r.Recipe != 0 {
+		text += fmt.Sprintf("recipe = %d\n", r.Recipe)
+	}
+	if r.Flat {
+		text += "flat = true\n"
+	}
 	if len(r.Images) > 0 {
 		text += "images = " + quoteList(r.Images) + "\n"
 	}

@@ -1,0 +1,41 @@
+package jobfile
+
+import (
+	"cmp"
+	"fmt"
+	"path"
+	"regexp"
+	"slices"
+	"strings"
+)
+
+var (
+	nameField  = regexp.MustCompile(`\{[^{}]*\}`)
+	nameFields = []string{"{name}", "{stem}", "{ext}", "{path}", "{job}", "{tag}"}
+	// extension includes the .tar of a compressed archive. A version such as 1.2 is no extension.
+	extension = regexp.MustCompile(`(\.tar)?\.[A-Za-z][A-Za-z0-9]*$`)
+)
+
+// checkNames refuses a pattern with an unknown field, or with a directory.
+func checkNames(pattern string) error {
+	for _, field := range nameField.FindAllString(pattern, -1) {
+		if !slices.Contains(nameFields, field) {
+			return fmt.Errorf("%.100q is unknown%s", field, advice(field, nameFields))
+		}
+	}
+	if rest := nameField.ReplaceAllString(pattern, ""); rest == pattern || strings.ContainsAny(rest, `/\{}`) {
+		return fmt.Errorf(`%.100q is not a pattern of names without a directory, such as "{stem}-{tag}-{job}{ext}"`, pattern)
+	}
+	return nil
+}
+
+// Place returns the path in the release's folder of a job's output. p is its path in the job's directory.
+func (r *Release) Place(tag string, j *Job, p string) string {
+	if p = path.Join(j.Dir, p); !r.Flat {
+		return p
+	}
+	name := path.Base(p)
+	ext := extension.FindString(name[1:]) // .profile has none
+	filled := strings.NewReplacer("{name}", name, "{stem}", strings.TrimSuffix(name, ext), "{ext}", ext, "{path}", p, "{job}", j.Name, "{tag}", tag).Replace(cmp.Or(r.Names, "{name}"))
+	return strings.ReplaceAll(filled, "/", "-")
+}
