@@ -4,6 +4,7 @@
 package recipe
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -19,8 +20,8 @@ import (
 	"gavel/verify/source"
 )
 
-// Version is the version of the function. It is in every action and in the proof.
-const Version = 1
+// Version is the newest version of the function. A version is in every action and in the proof.
+const Version = 2
 
 // ErrNoRelease says that a commit has no gavel.toml with a table [release].
 var ErrNoRelease = errors.New("has no " + jobfile.Name + " with a table [release]")
@@ -30,6 +31,8 @@ type Commit struct {
 	Tag, ID string
 	File    string // the path of its gavel.toml
 	*jobfile.Release
+	// Version is the recipe with which Prepare makes actions: the one that the commit names, or the newest. Use changes it.
+	Version uint8
 	// All are the released jobs and those that they need, each after its needs.
 	All []*jobfile.Job
 	// Packages and Observer are for the packages of the jobs. Set them before the first Prepare.
@@ -40,8 +43,8 @@ type Commit struct {
 	top      string // of the project in the commit, or "."
 	seconds  string // the committer's time
 	temp     string
-	trees    map[string]*directory // by directory in the commit
-	prepared map[*jobfile.Job]*Job
+	trees    map[string]*directory // of Version, by directory in the commit
+	prepared map[*jobfile.Job]*Job // of Version
 }
 
 // Open reads a tag's commit. An empty tag means the one of HEAD. It takes the gavel.toml that the commit has in dir, or in
@@ -56,7 +59,7 @@ func Open(ctx context.Context, dir, tag string) (*Commit, error) {
 		return nil, err
 	}
 	defer r.Close()
-	c := &Commit{Tag: t.Name, ID: t.Commit, clone: t.Top, trees: map[string]*directory{}, prepared: map[*jobfile.Job]*Job{}}
+	c := &Commit{Tag: t.Name, ID: t.Commit, clone: t.Top}
 	committer := strings.Fields(checkout.Committer(string(r.Commit)))
 	if len(committer) < 3 {
 		return nil, fmt.Errorf("commit %.12s has no committer with a time", c.ID)
@@ -65,10 +68,27 @@ func Open(ctx context.Context, dir, tag string) (*Commit, error) {
 	if err := c.readJobs(r, path.Clean(t.Prefix)); err != nil {
 		return nil, err
 	}
+	if err := c.Use(cmp.Or(c.Recipe, Version)); err != nil {
+		return nil, c.Locate(err)
+	}
 	if c.temp, err = os.MkdirTemp("", "gavel-release-"); err != nil {
 		return nil, err
 	}
 	return c, nil
+}
+
+// Use chooses the version of the recipe, such as the one that a proof claims. It returns an error if this gavel does not
+// know that version, or if the commit demands another.
+func (c *Commit) Use(version uint8) error {
+	switch {
+	case c.Recipe != 0 && version != c.Recipe:
+		return fmt.Errorf("the commit's %s accepts only recipe %d", c.File, c.Recipe)
+	case version < 1 || version > Version:
+		return fmt.Errorf("this gavel does not know recipe %d, and its newest is %d: upgrade gavel", version, Version)
+	case version != c.Version:
+		c.Version, c.trees, c.prepared = version, map[string]*directory{}, map[*jobfile.Job]*Job{}
+	}
+	return nil
 }
 
 // Close removes the commit's files from this machine.

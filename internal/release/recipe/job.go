@@ -94,7 +94,7 @@ func (j *Job) command(c *Commit, config []byte) (err error) {
 	}
 	a := &j.Order.Action
 	// With this salt no other tag, commit or job has the action, even if its files and command are the same.
-	a.Silo = fmt.Sprintf("gavel release %d: job %s of %s, commit %s, tag %s", Version, j.Name, c.File, c.ID, c.Tag)
+	a.Silo = fmt.Sprintf("gavel release %d: job %s of %s, commit %s, tag %s", c.Version, j.Name, c.File, c.ID, c.Tag)
 	a.LaterInputs, j.own = true, slices.Clone(a.Env)
 	a.Limits.MemoryBytes, a.Limits.DiskBytes, a.Limits.Pids = cmp.Or(a.Limits.MemoryBytes, memoryBytes), cmp.Or(a.Limits.DiskBytes, diskBytes), cmp.Or(a.Limits.Pids, pids)
 	reports := slices.Sorted(slices.Values(j.Reports()))

@@ -86,11 +86,15 @@ disk = "1GiB"
 	return dir
 }
 
-// actions returns the action of each job of a tag. Each output is a file with its own path as content.
+// version2 sets a commit up for recipe 2.
+func version2(c *Commit) { must(0, c.Use(2)) }
+
+// actions returns the action of each job of a tag, by default with recipe 1. Each output is a file with its own path as content.
 func actions(t *testing.T, dir, tag string, setUp ...func(*Commit)) map[string]*Action {
 	t.Helper()
 	c := must(Open(t.Context(), dir, tag))
 	t.Cleanup(c.Close)
+	must(0, c.Use(1))
 	for _, f := range setUp {
 		f(c)
 	}

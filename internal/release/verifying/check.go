@@ -54,9 +54,9 @@ type inquiry struct {
 }
 
 // Check reports whether a proof shows that a commit's own recipe made a file. An error says that the check could not
-// be made, as when a package cannot be fetched.
+// be made, as when a package cannot be fetched. Afterwards the commit uses the proof's recipe, if it accepts that.
 func Check(ctx context.Context, c *recipe.Commit, p *lineage.Proof, w Wanted) (*check.Report, error) {
-	about := &check.Release{Tag: c.Tag, Commit: c.ID, File: c.File, Recipe: recipe.Version, FarmByCommit: w.Cluster == nil, LeftOut: []string{}}
+	about := &check.Release{Tag: c.Tag, Commit: c.ID, File: c.File, Recipe: int(c.Version), FarmByCommit: w.Cluster == nil, LeftOut: []string{}}
 	if w.Cluster = cmp.Or(w.Cluster, &c.Farm); c.Repository != "" && w.Account == (build.ID{}) {
 		about.Source = "git+" + c.Repository + "@" + c.ID
 	}
@@ -65,6 +65,7 @@ func Check(ctx context.Context, c *recipe.Commit, p *lineage.Proof, w Wanted) (*
 		r.Release = about
 		return r, nil
 	}
+	about.Recipe = int(c.Version)
 	q := &inquiry{Wanted: w, commit: c, proof: p, report: check.OfRelease(p, w.File, about, w.Options), results: recipe.Results{}}
 	if len(q.report.Steps) == 0 { // the evidence is bad
 		return q.report, nil
@@ -79,17 +80,18 @@ func Check(ctx context.Context, c *recipe.Commit, p *lineage.Proof, w Wanted) (*
 	return q.report, nil
 }
 
-// claims returns an error unless the proof says that it is of this release.
+// claims returns an error unless the proof says that it is of this release. It makes the commit use the proof's recipe.
 func claims(c *recipe.Commit, p *lineage.Proof) error {
 	switch r := p.Release; {
 	case r == nil:
 		return fmt.Errorf("the proof is of an older kind, which does not show the recipe: --release needs the %s that gavel release writes", ProofName)
-	case r.Recipe != recipe.Version:
-		return fmt.Errorf("the proof has version %d of the recipe, but this gavel accepts only version %d", r.Recipe, recipe.Version)
 	case r.Tag != c.Tag:
 		return fmt.Errorf("the proof is for the tag %.200q, not for %s", r.Tag, c.Tag)
 	case p.Commit != c.ID:
 		return fmt.Errorf("the tag %s points at commit %s in the clone, but the proof is for commit %s", c.Tag, c.ID, p.Commit)
+	}
+	if err := c.Use(p.Release.Recipe); err != nil {
+		return fmt.Errorf("the proof is of recipe %d, but %w", p.Release.Recipe, err)
 	}
 	return nil
 }

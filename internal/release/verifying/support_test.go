@@ -170,7 +170,7 @@ func (p *project) forge(c *recipe.Commit, honest builds, f forgery) builds {
 // proof returns the proof that says that builds, which are among all, are the release of a commit.
 func (b builds) proof(all *lineage.Proof, c *recipe.Commit) *lineage.Proof {
 	p := *all
-	p.Commit, p.Builds, p.Release = c.ID, nil, &lineage.Release{Recipe: recipe.Version, Tag: c.Tag, Images: [][]byte{[]byte(config)}}
+	p.Commit, p.Builds, p.Release = c.ID, nil, &lineage.Release{Recipe: c.Version, Tag: c.Tag, Images: [][]byte{[]byte(config)}}
 	for name, id := range b {
 		p.Release.Jobs = append(p.Release.Jobs, lineage.Job{Name: name, Build: id})
 		p.Builds = append(p.Builds, all.Builds[slices.IndexFunc(all.Builds, func(b lineage.Build) bool { return b.ID == id })])

@@ -52,6 +52,9 @@ type rebuilder struct {
 // Rebuild runs the jobs of a verified release on this machine, each with the outputs that it got here. imageSource, unless
 // empty, is tried before the folder and the registries. o.OutputDir, unless empty, gets the outputs.
 func Rebuild(ctx context.Context, c *verifying.Checked, o rebuild.Options, imageSource string) (_ *Rebuilt, err error) {
+	if err := c.Commit.Use(c.Proof.Release.Recipe); err != nil { // a further proof may have had another
+		return nil, err
+	}
 	b := &rebuilder{Checked: c, Options: o, source: imageSource, images: map[string]*image.Source{}, results: recipe.Results{}}
 	if b.temp, err = os.MkdirTemp(o.Dir, "release-"); err != nil {
 		return nil, err

@@ -31,7 +31,6 @@ import (
 	"gavel/internal/proof/provenance"
 	"gavel/internal/protocol/fetch"
 	"gavel/internal/protocol/remote"
-	"gavel/internal/release/recipe"
 	"gavel/internal/release/verifying"
 	"gavel/verify/dossier"
 	"gavel/verify/evidence"
@@ -126,7 +125,7 @@ func (r *run) publish(ctx context.Context) error {
 
 // proveRelease returns the proof of all tasks if it passes for a file, and the farm as CLUSTER/ACCOUNT.
 func (r *run) proveRelease(ctx context.Context, file upload.Made) (p *lineage.Proof, farm string, _ error) {
-	c, claim := r.release.commit, &lineage.Release{Recipe: recipe.Version, Tag: r.release.commit.Tag}
+	c, claim := r.release.commit, &lineage.Release{Recipe: r.release.commit.Version, Tag: r.release.commit.Tag}
 	var steps []lineage.Producer
 	for _, t := range r.tasks {
 		claim.Jobs, steps = append(claim.Jobs, lineage.Job{Name: t.Name, Build: t.step().Build}), append(steps, lineage.Producer{Step: t.step()})

@@ -92,6 +92,9 @@ Exit status: that of gavel run. The folder gets a proof only with status 0.`,
 
 // Repeat builds a checked release on another farm, compares the results, and writes a second proof into folder.
 func Repeat(ctx context.Context, term *cli.Terminal, farm, key string, asJSON bool, of *verifying.Checked, folder string) error {
+	if err := of.Commit.Use(of.Proof.Release.Recipe); err != nil { // a further proof may have had another
+		return err
+	}
 	s := &settings{farm: farm, key: key, json: asJSON, atOnce: usualAtOnce}
 	return s.build(ctx, term, &release{commit: of.Commit, folder: folder, first: of.Proof})
 }
