@@ -205,10 +205,11 @@ A build without an image (--image host) used the tools of the worker's machine.
 The report says whether this machine has the same.
 
 With --release, gavel checks FILE as gavel verify --release does, builds all jobs
-of that release from the clone, and compares every output. The image and the
-packages come from the release's folder, or from their registries. With --farm a
-second farm builds them, and gavel writes that farm's proof beside the first one,
-or into the directory of -o.
+of that release from the clone, and compares every output. If one differs, gavel
+names the cause, as gavel diff does. The image and the packages come from the
+release's folder, or from their registries. With --farm a second farm builds them,
+and gavel writes that farm's proof beside the first one, or into the directory of
+-o.
 
   gavel rebuild app --release v1.0.0 --source clone
 
@@ -290,7 +291,7 @@ func rebuildRelease(ctx context.Context, c *cobra.Command, f *rebuildFlags, file
 		return running.Repeat(ctx, term, f.farm, f.key, f.json, checked, cmp.Or(f.output, checked.Folder))
 	}
 	o := rebuild.Options{Runner: b.runner, Dir: b.dir, OutputDir: f.output, Log: b.log, Progress: func(line string) { term.Say("%s", line) }}
-	result, err := releasing.Rebuild(ctx, checked, o, f.image)
+	result, err := releasing.Rebuild(ctx, checked, file, o, f.image)
 	if err != nil {
 		return cli.Refused(err) // exit status 1 would say that the results differ
 	}

@@ -3,6 +3,7 @@ package verifying
 import (
 	"fmt"
 	"path"
+	"time"
 
 	"gavel/internal/proof/lineage"
 	"gavel/internal/release/jobfile"
@@ -11,17 +12,24 @@ import (
 	"gavel/raftfsm/wire"
 )
 
-// resultOf returns a job's result in a proof that has passed Check.
-func resultOf(p *lineage.Proof, j *jobfile.Job) *build.Manifest {
+// ResultOf returns a job's result in a proof that has passed Check.
+func ResultOf(p *lineage.Proof, j *jobfile.Job) *build.Manifest {
 	m := new(build.Manifest)
 	_ = wire.Decode(buildOf(p, j).Manifest, m) // the check has read it
 	return m
 }
 
+// BuiltAt returns about when a job was built, by the farm's word. The proof has passed Check.
+func BuiltAt(p *lineage.Proof, j *jobfile.Job) time.Time {
+	t := new(build.Transcript)
+	_ = wire.Decode(buildOf(p, j).Transcript, t) // the check has read it
+	return time.UnixMilli(t.WallMillis)
+}
+
 // Differing names the outputs in which two proofs of a release differ. Both have passed Check.
 func Differing(c *recipe.Commit, first, second *lineage.Proof) (all []string) {
 	for _, j := range c.All {
-		all = append(all, DifferingJob(first, j, resultOf(second, j))...)
+		all = append(all, DifferingJob(first, j, ResultOf(second, j))...)
 	}
 	return all
 }
@@ -41,7 +49,7 @@ func DifferingJob(p *lineage.Proof, j *jobfile.Job, got *build.Manifest) []strin
 		return all
 	}
 	c := &comparison{other: "the release"}
-	c.named("output", describe(got), describe(resultOf(p, j)))
+	c.named("output", describe(got), describe(ResultOf(p, j)))
 	for i, difference := range c.found {
 		c.found[i] = "job " + j.Name + ": " + difference
 	}

@@ -22,6 +22,7 @@ import (
 	"gavel/sandbox"
 	"gavel/sandbox/image"
 	"gavel/sandbox/rootfs"
+	"gavel/verify/diff"
 	"gavel/worker/rebuild"
 )
 
@@ -36,12 +37,17 @@ type Rebuilt struct {
 	Differences []string        `json:"differences"`
 	// OwnTools says that a job has no image, so it ran with this machine's tools.
 	OwnTools bool `json:"own_tools"`
+	// Diff explains the files that differ, as gavel diff does. It is nil if none could be compared.
+	Diff *diff.Report `json:"diff,omitempty"`
+	// NotAtHand are the outputs that differ, and whose released content is neither in the folder nor the reader's file.
+	NotAtHand []string `json:"not_at_hand,omitempty"`
 }
 
 // rebuilder builds the jobs of one release on this machine.
 type rebuilder struct {
 	*verifying.Checked
 	rebuild.Options
+	file    string // that the reader named
 	source  string // of the image, as the user named it
 	temp    string
 	inputs  *layout.Dir
@@ -50,12 +56,13 @@ type rebuilder struct {
 }
 
 // Rebuild runs the jobs of a verified release on this machine, each with the outputs that it got here. imageSource, unless
-// empty, is tried before the folder and the registries. o.OutputDir, unless empty, gets the outputs.
-func Rebuild(ctx context.Context, c *verifying.Checked, o rebuild.Options, imageSource string) (_ *Rebuilt, err error) {
+// empty, is tried before the folder and the registries. o.OutputDir, unless empty, gets the outputs. file is the one
+// that was checked.
+func Rebuild(ctx context.Context, c *verifying.Checked, file string, o rebuild.Options, imageSource string) (_ *Rebuilt, err error) {
 	if err := c.Commit.Use(c.Proof.Release.Recipe); err != nil { // a further proof may have had another
 		return nil, err
 	}
-	b := &rebuilder{Checked: c, Options: o, source: imageSource, images: map[string]*image.Source{}, results: recipe.Results{}}
+	b := &rebuilder{Checked: c, Options: o, file: file, source: imageSource, images: map[string]*image.Source{}, results: recipe.Results{}}
 	if b.temp, err = os.MkdirTemp(o.Dir, "release-"); err != nil {
 		return nil, err
 	}
@@ -101,6 +108,11 @@ func (b *rebuilder) run(ctx context.Context, j *jobfile.Job, out *Rebuilt) error
 	out.Differences = append(out.Differences, verifying.DifferingJob(b.Proof, j, built.Manifest)...)
 	if len(j.Outputs()) == 0 {
 		return nil
+	}
+	if len(out.Differences) > 0 {
+		if err := out.explain(ctx, b.sides(j, built.Manifest, o.OutputDir)); err != nil {
+			b.Progress("the causes are unknown: " + err.Error()) // the difference stands without them
+		}
 	}
 	released := slices.Contains(b.Commit.Jobs, j)
 	for _, m := range verifying.Made(built.Manifest) {
@@ -171,6 +183,7 @@ func (r *Rebuilt) Show(term *cli.Terminal, log *client.Tail, asJSON bool) (err e
 		for _, difference := range r.Differences {
 			term.Print("  %s", difference)
 		}
+		r.showCauses(term)
 		for _, line := range log.Lines(client.ShownLogLines) {
 			term.Say("  | %s", line)
 		}
