@@ -25,9 +25,11 @@ type Release struct {
 	// Flat says that the folder has no directories. Names is the pattern of its files' names, or empty.
 	Flat  bool
 	Names string
+	// VaryClock says that validators must build each job once more with another clock.
+	VaryClock bool
 }
 
-var releaseKeys = []string{"jobs", "farm", "account", "repository", "workflow", "images", "recipe", "flat", "names"}
+var releaseKeys = []string{"jobs", "farm", "account", "repository", "workflow", "images", "recipe", "flat", "names", "vary-clock"}
 
 // readRelease returns nil if the file has no such table.
 func readRelease(table *value, jobs []*Job) (*Release, error) {
@@ -93,9 +95,9 @@ func (r *Release) set(key, text string, jobs []*Job) (err error) {
 			return fmt.Errorf("%.100q is not a version of the recipe, such as 2", text)
 		}
 	case "flat":
-		if r.Flat = text == "true"; !r.Flat && text != "false" {
-			return fmt.Errorf("%.100q is neither true nor false", text)
-		}
+		r.Flat, err = parseBool(text)
+	case "vary-clock":
+		r.VaryClock, err = parseBool(text)
 	case "names":
 		r.Names = text
 		return checkNames(text)
@@ -107,6 +109,13 @@ func (r *Release) set(key, text string, jobs []*Job) (err error) {
 		r.Images = append(r.Images, ref.Source())
 	}
 	return err
+}
+
+func parseBool(text string) (bool, error) {
+	if text != "true" && text != "false" {
+		return false, fmt.Errorf("%.100q is neither true nor false", text)
+	}
+	return text == "true", nil
 }
 
 func parseID(text string) (id [32]byte, _ error) {
@@ -130,6 +139,12 @@ func (r *Release) Text() string {
 	}
 	if r.Flat {
 		text += "flat = true\n"
+	}
+	if r.Names != "" {
+		text += "names = " + quote(r.Names) + "\n"
+	}
+	if r.VaryClock {
+		text += "vary-clock = true\n"
 	}
 	if len(r.Images) > 0 {
 		text += "images = " + quoteList(r.Images) + "\n"

@@ -21,6 +21,7 @@ func TestTheReleaseTable(t *testing.T) {
 		"jobs = 'build'\n" + farm + account + byJob:                       "who releases",
 		"jobs = 'build'\n" + farm + "workflow = 'r.yml'":                  "who releases",
 		"jobs = 'build'\n" + farm + "repository = 'acme/app'":             "not a repository's address",
+		"jobs = 'build'\n" + farm + account + "vary-clock = 'yes'":        "neither true nor false",
 		"jobs = 'build'\n" + farm + account + "acount = 1":                "did you mean account",
 		"jobs = 'build'\n" + farm + account + "images = ['oci:/etc/one']": "not an image in a registry",
 	} {
@@ -32,8 +33,8 @@ func TestTheReleaseTable(t *testing.T) {
 			t.Errorf("%s: got %+v, %v", table, r, err)
 		}
 	}
-	written := &Release{Jobs: []*Job{{Name: "build"}}, Farm: [32]byte{1}, Account: [32]byte{2}, Images: []string{"docker://registry.example/tools:1"}}
-	if _, r, err := ReadRelease([]byte(jobs + written.Text())); err != nil || r.Farm != written.Farm || r.Account != written.Account || r.Images[0] != written.Images[0] {
+	written := &Release{Jobs: []*Job{{Name: "build"}}, Farm: [32]byte{1}, Account: [32]byte{2}, Images: []string{"docker://registry.example/tools:1"}, Flat: true, Names: "{path}", VaryClock: true}
+	if _, r, err := ReadRelease([]byte(jobs + written.Text())); err != nil || r.Farm != written.Farm || r.Account != written.Account || r.Images[0] != written.Images[0] || r.Names != written.Names || !r.VaryClock {
 		t.Errorf("read %+v, %v", r, err)
 	}
 }

@@ -176,6 +176,7 @@ func (q *inquiry) checkJob(ctx context.Context, j *jobfile.Job) error {
 		return err
 	}
 	checkTerms(step, &transcript.Build.Terms, prepared.Order.Pool, wrong)
+	q.checkClock(&transcript.Build, wrong)
 	for _, p := range prepared.LeftOut() {
 		if p = path.Join(j.Dir, p); !slices.Contains(q.report.Release.LeftOut, p) {
 			q.report.Release.LeftOut = append(q.report.Release.LeftOut, p)

@@ -48,6 +48,7 @@ git describe gives TAG.
   jobs = ["build"]      these jobs' outputs are published
   farm = "CLUSTER"      the farm's id
   account = "ACCOUNT"   the id of the account that releases
+  vary-clock = true     stop if a result depends on the day of its build
 
 gavel init --write writes this table. gavel cluster status shows the farm's id,
 and gavel keys show KEY the account's. For a CI job, set repository and workflow
@@ -176,6 +177,9 @@ func (r *run) planRelease(ctx context.Context) error {
 		}
 		o = t.order
 		o.Warm, o.Once, o.SamplePPM, o.Cached, o.Validators = nil, false, 0, false, max(o.Validators, verifying.Validators)
+		if err := r.varyClock(t); err != nil {
+			return err
+		}
 		for _, need := range j.Needs {
 			t.needs = append(t.needs, byJob[need])
 		}

@@ -94,7 +94,7 @@ func (t *task) about(badge bool) string {
 	case badge && (t.state == passed || len(r.Overview.Rejected) > 0):
 		parts = append(parts, r.Overview.Badge())
 	case t.state != passed:
-	case r.ExitStatus(false) != client.ExitDone:
+	case t.exitStatus(false) != client.ExitDone:
 		parts = append(parts, "NOT verified")
 	case same == 0:
 		parts = append(parts, "not rebuilt")

@@ -42,6 +42,7 @@ type task struct {
 	order  *client.Order
 	recipe *recipe.Job // nil unless the run is a release
 	warn   bool        // a result that is not verified counts as a success
+	clock  bool        // only the table [release] asks for variation
 	needs  []*task
 	alone  bool // no other task ran beside it
 	state  string
@@ -155,7 +156,8 @@ func (r *run) do(ctx context.Context, t *task, dir string) {
 		t.report, t.err = new(builds.SubmitFlags).Build(ctx, term, &farm, order, r.stream(t))
 	}
 	if t.err == nil {
-		t.code = t.report.ExitStatus(t.warn)
+		t.code = t.exitStatus(t.warn)
+		r.explainClock(t)
 		t.build = buildOf(ctx, &farm, t.report)
 		t.err = t.download(ctx, &farm, dir)
 	}

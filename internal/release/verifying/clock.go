@@ -1,0 +1,60 @@
+package verifying
+
+import (
+	"slices"
+
+	"gavel/raftfsm/build"
+)
+
+// Clock counts the validators of one job that built it with another clock. Their findings are their own word, so one
+// alone neither stops a release nor clears it.
+type Clock struct {
+	Asked     bool // the build's terms vary the clock
+	Same      int  // got the same result
+	Dependent int  // found that the clock alone changes the result
+}
+
+// Dated reports whether the result depends on the clock.
+func (c Clock) Dated() bool { return c.Dependent >= Validators }
+
+// Doubt says why a rebuild on another day may differ. It returns "" if nothing suggests that.
+func (c Clock) Doubt() string {
+	const follows = ", so a rebuild on another day may give other bytes"
+	switch {
+	case !c.Asked:
+		return "the clock was not varied" + follows
+	case c.Dated():
+		return "validators found that a result depends on the clock" + follows
+	case c.Dependent > 0:
+		return "one validator found that a result depends on the clock" + follows
+	case c.Same < Validators:
+		return "validators could not show that the clock does not matter" + follows
+	}
+	return ""
+}
+
+func clockOf(b *build.Build) Clock {
+	c := Clock{Asked: b.Terms.Vary&build.VaryClock != 0}
+	for i := range b.Attempts {
+		switch f := b.Reported(&b.Attempts[i]); {
+		case f.Broke&build.VaryClock != 0:
+			c.Dependent++
+		case f.Tried&build.VaryClock != 0 && f.Finding == build.FindSame:
+			c.Same++
+		}
+	}
+	return c
+}
+
+// checkClock fails if the commit demands that the clock is varied, and the build was not or is dated. Any other doubt
+// becomes a note.
+func (q *inquiry) checkClock(b *build.Build, wrong func(format string, args ...any)) {
+	switch c, about := clockOf(b), q.report.Release; {
+	case q.commit.VaryClock && !c.Asked:
+		wrong("was ordered without varying the clock, but the commit has vary-clock = true")
+	case q.commit.VaryClock && c.Dated():
+		wrong("depends on the clock, as %d validators found, and the commit has vary-clock = true", c.Dependent)
+	case c.Doubt() != "" && !slices.Contains(about.Notes, c.Doubt()):
+		about.Notes = append(about.Notes, c.Doubt())
+	}
+}
