@@ -7,12 +7,14 @@ import (
 	"strings"
 	"testing"
 	"testing/fstest"
+
+	"gavel/api/client/deps"
 )
 
 // fuzzed are the files that Look reads. Each is tried beside a source file of every language.
 var fuzzed = []string{
 	"go.mod", "go.work", "Cargo.toml", "pom.xml", "settings.gradle", "package.json", "tsconfig.json", "pyproject.toml", "requirements.txt",
-	"meson.build", "CMakeLists.txt", "configure", "Makefile", "build.sh", "debian/control",
+	"meson.build", "CMakeLists.txt", "configure", "Makefile", "build.sh", "debian/control", "WORKSPACE", "MODULE.bazel",
 }
 
 // Whatever a file has in it, Look returns an error or a command that submit takes: its words are
@@ -50,6 +52,11 @@ func FuzzLook(f *testing.F) {
 		}
 		if len(p.Outputs) == 0 || len(p.Command) == 0 || slices.Contains(p.Command, "") {
 			t.Errorf("%s: outputs %q of the command %q", name, p.Outputs, p.Command)
+		}
+		for _, file := range p.Fetch {
+			if _, err := deps.ParseFile(file); err != nil {
+				t.Errorf("%s: %v", name, err)
+			}
 		}
 		for _, out := range p.Outputs {
 			if !plain(out) {

@@ -14,6 +14,12 @@ const (
 	maxDirs = 5_000
 	// maxScripts limits how many scripts are followed that run each other.
 	maxScripts = 20
+	// maxStarlarkFiles limits how many files of a Bazel workspace are read.
+	maxStarlarkFiles = 200
+	// maxStarlarkDepth limits how deep the brackets of such a file are followed.
+	maxStarlarkDepth = 100
+	// maxStarlarkBytes limits a string or a list that such a file computes. Addresses are far shorter.
+	maxStarlarkBytes = 4096
 	// maxOutputs is how many outputs are named one by one. With more, the command line is hard to
 	// read.
 	maxOutputs = 12

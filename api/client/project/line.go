@@ -23,6 +23,12 @@ func (p *Project) Submit(dir, image string) []string {
 	if slices.Contains(p.Locks, hashedRequirements) {
 		args = append(args, "--lock", hashedRequirements)
 	}
+	for _, file := range p.Fetch {
+		args = append(args, "--fetch", file)
+	}
+	if p.Kind == bazelKind {
+		args = append(args, "--memory", bazelMemory, "--pids", bazelPids)
+	}
 	for _, out := range p.Outputs {
 		args = append(args, "--output", out)
 	}

@@ -63,6 +63,42 @@ func TestOddFiles(t *testing.T) {
 	}
 }
 
+// The job of Bazel writes only into its own directory.
+func TestAnOutputOfBazelIsInTheJobsDirectory(t *testing.T) {
+	dir := t.TempDir()
+	files.Write(t, dir, map[string]string{"WORKSPACE": ""})
+	if _, err := project.Look(dir, "bazel-bin/app"); err == nil || !strings.Contains(err.Error(), "into dist") {
+		t.Errorf("a path of Bazel: %v", err)
+	}
+	if _, err := project.Look(dir, "dist/app"); err != nil {
+		t.Error(err)
+	}
+}
+
+func TestWhichResultsAreTrees(t *testing.T) {
+	dir := t.TempDir()
+	files.Write(t, dir, map[string]string{"build.sh": "cp a bin/app; cp b site/css/all.css\n"})
+	for outputs, want := range map[string]bool{"bin": false, "bin/app site/css/all.css": false, "site": true, "linux/app debug/app": true} {
+		if p, err := project.Look(dir, strings.Fields(outputs)...); err != nil || p.Tree != want {
+			t.Errorf("%s: %+v, %v", outputs, p, err)
+		}
+	}
+}
+
+// A workspace that nests or doubles without end gets an answer.
+func TestEndlessWorkspaces(t *testing.T) {
+	for _, text := range []string{
+		strings.Repeat("f([(", 20_000), strings.Repeat(`"".format(`, 10_000),
+		"a = 'x'\n" + strings.Repeat("a = a + a\n", 100), "a = 'x'\n" + strings.Repeat("a = [a, a]\n", 100), "a = '{0}{0}'\n" + strings.Repeat("a = a.format(a)\n", 100),
+	} {
+		dir := t.TempDir()
+		files.Write(t, dir, map[string]string{"WORKSPACE": text})
+		if _, err := project.Look(dir); err != nil {
+			t.Error(err)
+		}
+	}
+}
+
 // --output takes the place of what the files show, and of what they do not.
 func TestLookWithOutputs(t *testing.T) {
 	dir := t.TempDir()

@@ -54,7 +54,7 @@ func lookMake(t *tree, file string) *Project {
 	if installs {
 		to := t.installDir()
 		p.Command = []string{"sh", "-c", fmt.Sprintf(`make && make install DESTDIR="$PWD/%s"`, to)}
-		p.Outputs = []string{to}
+		p.Outputs, p.Tree = []string{to}, true
 	}
 	return p
 }

@@ -79,7 +79,7 @@ func lookCMake(t *tree, file string) *Project {
 			steps[0] += fmt.Sprintf(` -DCMAKE_INSTALL_PREFIX="$PWD/%s"`, to)
 		}
 		steps = append(steps, install)
-		p.Outputs = []string{to}
+		p.Outputs, p.Tree = []string{to}, true
 	} else {
 		if len(c.targets) == 0 {
 			c.targets = c.libraries
@@ -222,7 +222,7 @@ func lookMeson(t *tree, file string) *Project {
 	if installs {
 		to := t.installDir()
 		steps = append(steps, fmt.Sprintf(`meson install -C %s --destdir "$PWD/%s"`, out, to))
-		p.Outputs = []string{to}
+		p.Outputs, p.Tree = []string{to}, true
 	} else {
 		for _, name := range programs {
 			p.Outputs = append(p.Outputs, path.Join(out, name))
@@ -250,7 +250,7 @@ var configured = strings.NewReplacer("@EXEEXT@", "", "@OBJEXT@", "o", "@srcdir@"
 
 func lookConfigure(t *tree, file string) *Project {
 	to := t.installDir()
-	p := &Project{Outputs: []string{to}, Tools: append(t.compilers(), tool("make", ""))}
+	p := &Project{Outputs: []string{to}, Tree: true, Tools: append(t.compilers(), tool("make", ""))}
 	var steps []string
 	if file != "configure" {
 		steps = []string{"autoreconf --force --install"}
@@ -266,7 +266,7 @@ func lookConfigure(t *tree, file string) *Project {
 		p.Test = m.test(steps...)
 		made := slices.DeleteFunc(m.outputs(), func(name string) bool { return strings.Contains(name, "@") })
 		if m.rules["install"] == nil && len(made) > 0 && len(made) <= maxOutputs {
-			p.Outputs, install = made, nil
+			p.Outputs, p.Tree, install = made, false, nil
 		} else if m.rules["install"] != nil && !strings.Contains(m.text, "DESTDIR") {
 			steps[len(steps)-2] += fmt.Sprintf(` --prefix="$PWD/%s"`, to)
 			install = []string{"make install"}

@@ -77,7 +77,7 @@ func lookNode(t *tree, file string) *Project {
 	switch {
 	case n.Scripts["build"] != "":
 		steps = append(steps, manager+" run build")
-		p.Outputs = n.writtenByScript("build")
+		p.Outputs, p.Tree = n.writtenByScript("build"), true
 		if len(p.Outputs) == 0 {
 			p.Outputs = n.published()
 		}
@@ -97,7 +97,7 @@ func lookNode(t *tree, file string) *Project {
 		p.Notes = append(p.Notes, "package.json has no script build, so the result is the package as npm would publish it")
 	case len(steps) > 0:
 		p.weak = true
-		p.Outputs = []string{"node_modules"}
+		p.Outputs, p.Tree = []string{"node_modules"}, true
 		p.Notes = append(p.Notes, "package.json has no script build, so the result is the directory with the installed packages")
 	default:
 		return nil

@@ -58,12 +58,14 @@ var programs = map[string]packaged{
 	"flex":           {[]string{"flex"}, [3]string{}},
 	"javac":          {[]string{"default-jdk-headless"}, [3]string{"17", "21", "25"}},
 	"mvn":            {[]string{"maven"}, [3]string{"3.8", "3.9", "3.9"}},
+	"bazel":          {[]string{"bazel-bootstrap", "bazel-rules-cc", "bazel-rules-java"}, [3]string{"4.2", "4.2", "7.7"}},
 	"gradle":         {[]string{"gradle"}, [3]string{"4.4", "4.4", "4.7"}},
 }
 
 // brings are the packages that others depend on, as far as programs has them.
 var brings = map[string][]string{
 	"build-essential": {"gcc", "g++", "make", "libc6-dev"},
+	"bazel-bootstrap": {"build-essential", "default-jdk-headless", "python3"},
 	"golang":          {"golang-go"},
 	"cargo":           {"rustc", "gcc", "libc6-dev"},
 	"npm":             {"nodejs"},

@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"io/fs"
 	"os"
+	"path"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -23,6 +25,10 @@ type Project struct {
 	Notes   []string `json:"notes"`          // what people should know before they submit it
 	Others  []string `json:"others"`         // files for other ways to build the directory
 	Test    *Test    `json:"test,omitempty"` // nil if the files show no tests
+	// Fetch are downloads that the project pins by their digests, as --fetch takes them.
+	Fetch []string `json:"fetch,omitempty"`
+	// Tree says that the names of the result's files need their directories, as those of a site do.
+	Tree bool `json:"tree,omitempty"`
 
 	// weak says that the files name tools, such as for formatting, but not what is built.
 	weak bool
@@ -52,6 +58,7 @@ var kinds = []kind{
 	{"Python", []string{"pyproject.toml", "setup.py", "setup.cfg", "requirements.txt"}, lookPython},
 	{"Meson", []string{"meson.build"}, lookMeson},
 	{"CMake", []string{"CMakeLists.txt"}, lookCMake},
+	{bazelKind, workspaceFiles, lookBazel},
 	{"Autotools", []string{"configure", "configure.ac", "configure.in"}, lookConfigure},
 	{"Make", []string{"GNUmakefile", "makefile", "Makefile"}, lookMake},
 	{"Shell", []string{"build.sh"}, lookScript},
@@ -116,13 +123,35 @@ func look(files fs.FS, outputs []string) (*Project, error) {
 		}
 		return nil, fmt.Errorf("gavel cannot tell how to build this directory: there is none of the files %s. Name the command yourself: gavel submit --output PATH DIR -- COMMAND", strings.Join(wanted, ", "))
 	}
-	return best.complete(from, others, outputs)
+	p, err := best.complete(from, others, outputs)
+	if err == nil && p.Kind != "Java" { // its directories have equal names, but their archives do not
+		p.Tree = p.Tree || nested(p.Outputs, (&tree{files: files}).text(from))
+	}
+	return p, err
+}
+
+// nested reports whether two outputs have the same name, or the text names a directory inside an output.
+func nested(outputs []string, text string) bool {
+	names := map[string]bool{}
+	for _, out := range outputs {
+		inside, err := regexp.Compile(`\b` + regexp.QuoteMeta(path.Clean(out)) + `/[^\s/]+/`) // a name need not be UTF-8
+		if names[path.Base(out)] || err == nil && inside.MatchString(text) {
+			return true
+		}
+		names[path.Base(out)] = true
+	}
+	return false
 }
 
 // complete returns the project if it can be submitted.
 func (p *Project) complete(from string, others, outputs []string) (*Project, error) {
 	if p.unfit != nil {
 		return nil, p.unfit
+	}
+	for _, out := range outputs {
+		if p.Kind == bazelKind && !strings.HasPrefix(path.Clean(out)+"/", p.Outputs[0]+"/") {
+			return nil, fmt.Errorf("--output %s: the job copies the files of Bazel's targets into %s, so name a file there, or leave --output out", out, p.Outputs[0])
+		}
 	}
 	if len(outputs) > 0 {
 		p.Outputs = outputs

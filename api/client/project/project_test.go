@@ -60,6 +60,9 @@ func says(dir string) string {
 	if len(p.Others) > 0 {
 		fmt.Fprintf(&out, "; not used: %s", strings.Join(p.Others, ", "))
 	}
+	if p.Tree {
+		out.WriteString("; a tree")
+	}
 	fmt.Fprintln(&out)
 	if p.Test != nil {
 		fmt.Fprintln(&out, "test:", project.Line(p.Test.Command), p.Test.Reports)

@@ -113,7 +113,7 @@ func installed(t *tree) *Project {
 	}
 	p := &Project{
 		Command: []string{"pip", "install", "--require-hashes", "--no-compile", "--target", out, "--requirement", file},
-		Outputs: []string{out}, Locks: []string{file}, Tools: []Tool{tool("pip", ""), tool("python3", "")}, weak: true,
+		Outputs: []string{out}, Tree: true, Locks: []string{file}, Tools: []Tool{tool("pip", ""), tool("python3", "")}, weak: true,
 		Notes: []string{"there is no pyproject.toml or setup.py, so the result is the directory with the packages of " + file},
 	}
 	const bareFile = "%s has packages without a hash, so the downloads cannot be checked"

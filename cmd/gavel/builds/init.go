@@ -30,6 +30,7 @@ import (
 	"gavel/internal/ociimage"
 	"gavel/internal/protocol/trial"
 	"gavel/internal/release/jobfile"
+	"gavel/internal/release/recipe"
 	"gavel/sandbox"
 )
 
@@ -64,8 +65,8 @@ builds it. Everything else goes to standard error, so a shell can run it:
   gavel init --output app src   the files of the project do not show the result
 
 It reads files such as go.mod, Cargo.toml, package.json, pyproject.toml,
-CMakeLists.txt, Makefile and build.sh, and runs nothing of the project. If there
-are several, it takes the most specific one and names the others.
+CMakeLists.txt, WORKSPACE, Makefile and build.sh, and runs nothing of the project.
+If there are several, it takes the most specific one and names the others.
 
 The command names an --image if the farm has one with the tools that the build
 needs, as far as its name or source says so. It needs none if the farm runs on
@@ -74,7 +75,8 @@ image. Without a farm it assumes that you start one here. --image names an image
 whose tools init cannot know.
 
 --write pins the image by its digest, and writes the table [release] with this
-farm and this account, for gavel release.
+farm and this account, for gavel release. Such a release has no directories, and
+stops if its result depends on the clock.
 
 Exit status:
   0  it printed a command
@@ -173,6 +175,10 @@ func (f *InitFlags) writeJobs(term *cli.Terminal, dir string, r *InitReport, has
 	released := has.release != nil && !has.weak && len(job.Outputs()) > 0
 	if released {
 		has.release.Jobs, has.release.Images = jobs[:1], inRegistry(pinned)
+		has.release.Recipe, has.release.Flat, has.release.VaryClock = recipe.Version, true, true
+		if r.Tree {
+			has.release.Names = "{path}"
+		}
 		text = append(text, has.release.Text()...)
 	}
 	name := filepath.Join(dir, jobfile.Name)
@@ -197,6 +203,9 @@ func (f *InitFlags) writeJobs(term *cli.Terminal, dir string, r *InitReport, has
 	}
 	if has.release == nil {
 		term.Say(`no farm was reached. For gavel release, add a table [release] with jobs = ["build"], farm = "CLUSTER" and account = "ACCOUNT": ` + "`gavel release --help` explains it")
+	}
+	if released && r.Tree {
+		term.Say("a release page has no directories or links, so a release names each file by its path, with - for /. To publish the tree, let the job pack it into an archive, or remove flat and names from [release]")
 	}
 	next := append([]string{called(), "run"}, f.farmAndKeyArgs()...)
 	if name != jobfile.Name {

@@ -48,7 +48,13 @@ func (f field) line(values []string) string {
 	text := quote(values[0])
 	switch f.shape {
 	case several, paths:
-		text = quoteList(values)
+		if text = quoteList(values); f.flag == "fetch" { // each fills a line
+			text = "[\n"
+			for _, v := range values {
+				text += "  " + quote(v) + ",\n"
+			}
+			text += "]"
+		}
 	case variables:
 		var pairs []string
 		for _, v := range values {
@@ -88,6 +94,9 @@ func quoteList(values []string) string {
 
 // quote writes a string of TOML. The library's encoder prefers single quotes and sorts keys, unlike people.
 func quote(text string) string {
+	if strings.HasSuffix(text, "\n") && !strings.Contains(text, "'''") && !strings.ContainsFunc(text, func(r rune) bool { return r != '\n' && unicode.IsControl(r) }) {
+		return "'''\n" + text + "'''"
+	}
 	if strings.ContainsAny(text, `"\`) && !strings.ContainsFunc(text, func(r rune) bool { return r == '\'' || unicode.IsControl(r) }) {
 		return "'" + text + "'"
 	}

@@ -57,7 +57,7 @@ func (r *Request) Check(ctx context.Context) (_ *Checked, err error) {
 	}
 	out := &Checked{}
 	if out.Commit, err = recipe.Open(ctx, cmp.Or(r.Source, "."), r.Tag); errors.Is(err, recipe.ErrNoRelease) {
-		return nil, fmt.Errorf("%w, so it has no recipe to compare with. For a file of Bazel, give a --policy with release_workflow", err)
+		return nil, fmt.Errorf("%w, so it has no recipe to compare with. `gavel init --write` writes one, also for Bazel. If you trust the CI job that built the file, give a --policy with release_workflow", err)
 	} else if err != nil && !checkout.InWorkTree(cmp.Or(r.Source, ".")) {
 		return nil, fmt.Errorf("%w. The check needs a clone of the project: run it in one, or name its directory with --source", err)
 	} else if err != nil {

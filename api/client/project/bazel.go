@@ -1,0 +1,189 @@
+package project
+
+import (
+	"encoding/base64"
+	"encoding/hex"
+	"fmt"
+	"path"
+	"regexp"
+	"slices"
+	"strings"
+
+	"gavel/api/client/deps"
+	"gavel/api/words"
+)
+
+const (
+	bazelKind = "Bazel"
+	// bazelDownloads is the repository cache, in the build's copy of the workspace.
+	bazelDownloads = ".downloads"
+	// Bazel's server runs beside the compilers, and has several threads for each processor.
+	bazelMemory, bazelPids = "4GiB", "4096"
+)
+
+var workspaceFiles = []string{"WORKSPACE.bazel", "WORKSPACE", "MODULE.bazel"}
+
+// bazelScript takes the targets and the output directory. The empty flags undo a .bazelrc that names a farm. Bazel 7
+// would take a download from the cache only with a record of its addresses. A build without an image does not see
+// Debian's /etc/bazel, and Debian's launcher finds no program for a .bazelversion.
+const bazelScript = `targets="%s"
+bazel="bazel --batch --nohome_rc --output_user_root=/tmp/bazel --output_base=/tmp/bazel/base"
+flags="-c opt --incompatible_strict_action_env --remote_executor= --remote_cache= --bes_backend="
+flags="$flags --repository_cache=$PWD/` + bazelDownloads + ` --repo_env=BAZEL_HTTP_RULES_URLS_AS_DEFAULT_CANONICAL_ID=0"
+if [ -d /usr/share/bazel/embedded_tools ]; then # Debian's Bazel
+  export USE_BAZEL_VERSION=latest
+  bazel="$bazel --install_base=/usr/share/bazel --trust_install_base"
+%sfi
+$bazel build $flags $targets
+$bazel cquery $flags "set($targets)" --output=starlark --starlark:expr='"\n".join([f.path for f in target.files.to_list()])' >/tmp/files
+mkdir -p %s
+out=$PWD/%[3]s
+cd /tmp/bazel/base/execroot/*/
+grep . /tmp/files | sort -u | xargs -d '\n' cp -RL -t "$out"
+`
+
+// debianRules replaces a repository that Bazel would download by itself.
+const debianRules = `  [ ! -d /usr/share/bazel/rules/%s ] || flags="$flags --override_repository=rules_%[1]s=/usr/share/bazel/rules/%[1]s"` + "\n"
+
+// workspace is what the files of a Bazel workspace download.
+type workspace struct {
+	*tree
+	constants map[string]literal
+	read      map[string]bool // files
+	defined   map[string]bool // repositories
+	fetch     []string
+	// The job lacks these repositories and modules, and what the macros of these repositories download.
+	unpinned, modules, macros []string
+}
+
+func lookBazel(t *tree, file string) *Project {
+	w := &workspace{tree: t, constants: map[string]literal{}, read: map[string]bool{}, defined: map[string]bool{}}
+	for _, name := range workspaceFiles {
+		w.readFile(name)
+	}
+	version := numbers.FindString(t.text(".bazelversion"))
+	if file == "MODULE.bazel" && version == "" {
+		version = "7"
+	}
+	var lacking []string
+	overrides := ""
+	for _, language := range []string{"cc", "java"} {
+		if !w.defined["rules_"+language] {
+			lacking, overrides = append(lacking, "bazel-rules-"+language), overrides+fmt.Sprintf(debianRules, language)
+		}
+	}
+	out, targets := t.freeDir("dist", "released", "bazel_outputs"), t.bazelTargets()
+	p := &Project{
+		Command: []string{"sh", "-ec", fmt.Sprintf(bazelScript, targets, overrides, out)}, Outputs: []string{out}, Fetch: w.fetch, Tools: []Tool{tool("bazel", version)},
+		Notes: []string{fmt.Sprintf("the job builds %s, and copies the files into %s. Its first line names the targets", targets, out)},
+	}
+	note := func(names []string, format string) {
+		if slices.Sort(names); len(names) > 0 {
+			p.Notes = append(p.Notes, fmt.Sprintf(format, strings.Join(slices.Compact(names), ", ")))
+		}
+	}
+	if len(w.fetch) > 0 {
+		p.Notes = append(p.Notes, fmt.Sprintf("the job fetches %s that the workspace pins. If one changes there, change it in the job too", words.Count(len(w.fetch), "download")))
+	}
+	const add = "add each file to fetch as URL=sha256:HEX=" + bazelDownloads + "/content_addressable/sha256/HEX/file"
+	note(w.unpinned, "builds have no network, and the job lacks these downloads: %s. If the targets need one, make it an http_archive with a plain url and sha256")
+	note(w.macros, "gavel does not read the macros of %s. If they download what the targets need, "+add)
+	note(w.modules, "the job lacks these modules of a registry: %s. Commit what `bazel vendor` writes, and name its --vendor_dir in .bazelrc")
+	note(lacking, "Bazel downloads rules that the workspace does not name. With Debian's Bazel the job takes these packages in their place: %s")
+	return p
+}
+
+// readFile reads a file, and those of the workspace that it loads.
+func (w *workspace) readFile(name string) {
+	if w.read[name] || len(w.read) >= maxStarlarkFiles {
+		return
+	}
+	w.read[name] = true
+	readStarlark(w.text(name), w.constants, func(c call) {
+		rule, repository := c.function, c.named["name"].first()
+		if rule == "maybe" {
+			if rule = c.head; repository == "" && len(c.plain) > 1 {
+				repository = c.plain[1].first()
+			}
+		}
+		if repository += c.named["module_name"].first(); !plain(repository) {
+			repository = "one of " + name
+		}
+		w.defined[repository] = true
+		switch {
+		case slices.Contains([]string{"load", "include", "use_extension"}, rule) && len(c.plain) > 0:
+			w.load(name, c.plain[0].first())
+		case downloadRule.MatchString(rule):
+			w.download(repository, c.named)
+		case checkoutRule.MatchString(rule):
+			w.unpinned = append(w.unpinned, fmt.Sprintf("%s (%s)", repository, rule))
+		case rule == "bazel_dep":
+			w.modules = append(w.modules, repository)
+		}
+	})
+}
+
+var (
+	downloadRule = regexp.MustCompile(`(http_(archive|file|jar)|archive_override)$`)
+	checkoutRule = regexp.MustCompile(`(git_repository|git_override|go_repository|maven_install|maven_jar)$`)
+)
+
+// load follows a label in the file from.
+func (w *workspace) load(from, label string) {
+	repository, file, absolute := strings.Cut(label, "//")
+	if !absolute {
+		repository, file = "", path.Dir(from)+"/"+label
+	}
+	file = path.Join(".", strings.ReplaceAll(file, ":", "/"))
+	if repository = strings.TrimLeft(repository, "@"); repository == "" && plain(file) {
+		w.readFile(file)
+	} else if repository != "bazel_tools" && plain(repository) {
+		w.macros = append(w.macros, repository)
+	}
+}
+
+// download puts a file where Bazel's repository cache has it, or notes why it cannot.
+func (w *workspace) download(repository string, args map[string]literal) {
+	sum := strings.ToLower(args["sha256"].first())
+	if encoded, ok := strings.CutPrefix(args["integrity"].first(), "sha256-"); ok {
+		raw, _ := base64.StdEncoding.DecodeString(encoded) // a part has the wrong length
+		sum = hex.EncodeToString(raw)
+	}
+	urls := slices.Concat(args["url"], args["urls"])
+	if len(urls) > 2 && strings.HasPrefix(urls[0], "https://mirror.bazel.build/") { // it lacks many files, and Bazel then tries the next
+		urls = urls[1:]
+	}
+	pin := fmt.Sprintf("=sha256:%s=%s/content_addressable/sha256/%[1]s/file", sum, bazelDownloads)
+	_, err := deps.ParseFile(urls.first() + pin)
+	_, hasID := args["canonical_id"]
+	switch {
+	case !sha256Hex.MatchString(sum):
+		w.unpinned = append(w.unpinned, repository+" (no SHA-256)")
+	case err != nil:
+		w.unpinned = append(w.unpinned, repository+" (no plain address)")
+	case hasID:
+		w.unpinned = append(w.unpinned, repository+" (canonical_id)")
+	case !slices.ContainsFunc(w.fetch, func(file string) bool { return strings.HasSuffix(file, pin) }):
+		w.fetch = append(w.fetch, urls.first()+pin)
+	}
+}
+
+var sha256Hex, targetName = regexp.MustCompile(`^[0-9a-f]{64}$`), regexp.MustCompile(`^[\w.+/-]+$`)
+
+// bazelTargets returns the programs of the top package, or else its libraries, or else everything.
+func (t *tree) bazelTargets() string {
+	byKind := map[string][]string{}
+	readStarlark(t.text(t.first("BUILD.bazel", "BUILD")), map[string]literal{}, func(c call) {
+		_, forTests := c.named["testonly"]
+		if name := c.named["name"].first(); targetName.MatchString(name) && !forTests {
+			kind := c.function[strings.LastIndexByte(c.function, '_')+1:]
+			byKind[kind] = append(byKind[kind], "//:"+name)
+		}
+	})
+	for _, kind := range []string{"binary", "library"} {
+		if n := len(byKind[kind]); n > 0 && n <= maxOutputs {
+			return strings.Join(byKind[kind], " ")
+		}
+	}
+	return "//..."
+}
