@@ -134,6 +134,12 @@ func (c *checker) apart() (out []Party) {
 	return out
 }
 
+// Machines counts the parties with this result as min_validators does: those of one domain, or on one machine, are one.
+func (e *Evidence) Machines() int {
+	c := &checker{policy: new(Policy), evidence: e, parties: e.Agreed}
+	return len(distinct(c.apart(), func(p Party) string { return p.Domain }))
+}
+
 func distinct(list []Party, of func(Party) string) []string {
 	var out []string
 	for _, p := range list {

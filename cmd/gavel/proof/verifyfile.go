@@ -18,6 +18,7 @@ import (
 	"gavel/cmd/gavel/internal/proving"
 	"gavel/internal/proof/check"
 	"gavel/internal/proof/lineage"
+	"gavel/internal/release/verifying"
 	"gavel/verify/dossier"
 )
 
@@ -43,6 +44,7 @@ func (s *verifySettings) verifyFile(ctx context.Context, c *cobra.Command, file 
 	if err != nil {
 		return proving.Usage(err)
 	}
+	report.InRelease = report.InRelease || verifying.InFolder(file)
 	return proving.Show(t, file, report, s.verbose, s.asJSON)
 }
 
@@ -52,6 +54,9 @@ func (s *verifySettings) ask(ctx context.Context, t *cli.Terminal, r check.Reque
 	q := proving.Question{
 		Request: r, Farm: s.invoice.farm, Account: s.request.Key, Provenances: r.Policy != "",
 		Advice: "To verify without a farm, give --proof PROOF, or BUNDLE FILE",
+	}
+	if verifying.InFolder(r.File) {
+		q.Advice = "No farm is needed: " + check.AsRelease
 	}
 	farm, g, err := q.Ask(ctx, t)
 	if err == nil {

@@ -134,6 +134,11 @@ func (q *inquiry) finish() *Report {
 	if q.Policy != nil {
 		q.hold(steps, inputs)
 	}
+	if r := q.report; q.proof.Release != nil && r.Release == nil {
+		if r.InRelease = true; !r.Farm.Named { // anybody can make such a proof, of any repository
+			r.lack("not checked as a release", "only the proof says which farm and which commands made the file")
+		}
+	}
 	if q.Strict {
 		q.demandStrict()
 	}

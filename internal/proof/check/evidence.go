@@ -60,6 +60,7 @@ func (b *binder) bind(s *step) error {
 			break
 		}
 	}
+	s.dissenters = dissenters(t, s.Row)
 	if p, ok := t.Party(t.Build.Requester); ok {
 		s.account.Name = p.Name
 	}
@@ -73,6 +74,19 @@ func (b *binder) bind(s *step) error {
 		s.fault = err.Error()
 	}
 	return nil
+}
+
+// dissenters names the workers that opened another result than the delivered one.
+func dissenters(t *build.Transcript, row int) (names []string) {
+	rows := t.Build.DeliveredRows()
+	for i := range t.Build.Attempts {
+		a := &t.Build.Attempts[i]
+		sameRow := row != lineage.Alone && row < min(len(rows), len(a.Opening.Rows)) && a.Opening.Rows[row] == rows[row]
+		if name := nameOf(t, a.Worker); a.State == build.AttemptOpened && !t.Build.Has(a) && !sameRow && !slices.Contains(names, name) {
+			names = append(names, name)
+		}
+	}
+	return names
 }
 
 // ran checks that a step's action is the one that gave its result.

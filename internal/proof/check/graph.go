@@ -47,11 +47,12 @@ type step struct {
 	broken error
 
 	// These are known once its build is checked. A step with a fault explains nothing.
-	fault     string
-	worker    string
-	account   build.Party // that ordered its build
-	assurance assurance.Assurance
-	evidence  policy.Evidence
+	fault      string
+	worker     string
+	dissenters []string    // workers that got another result
+	account    build.Party // that ordered its build
+	assurance  assurance.Assurance
+	evidence   policy.Evidence
 }
 
 // identity is the digest of a file or the target of a symbolic link.

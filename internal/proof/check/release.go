@@ -8,6 +8,12 @@ import (
 	"gavel/raftfsm/build"
 )
 
+// ReleaseConfirmations is how many workers besides the first must have got each result of a release.
+const ReleaseConfirmations = 2
+
+// AsRelease tells the reader of a release's file how to check it.
+const AsRelease = "the file belongs to a release. To compare it with the project's commit, run gavel verify FOLDER in a clone, or gavel verify FILE --release TAG"
+
 // Release is what a report says about a file of a release. The caller of OfRelease fills it in.
 type Release struct {
 	Tag    string `json:"tag"`
@@ -19,6 +25,15 @@ type Release struct {
 	// Job made the file, at the path Output. Both are empty if no released job did.
 	Job    string `json:"job,omitempty"`
 	Output string `json:"output,omitempty"`
+	// Path is where the release's folder has that output. Renamed says that the reader has it at another path.
+	Path    string `json:"path,omitempty"`
+	Renamed bool   `json:"renamed,omitempty"`
+	// Files are the paths of all released files, if the whole folder was checked. Job is then empty.
+	Files []string `json:"files,omitempty"`
+	// Dissent has a sentence for each job in which a worker got another result.
+	Dissent []string `json:"dissent,omitempty"`
+	// Notes say what else the reader should know before relying on the check.
+	Notes []string `json:"notes,omitempty"`
 	// CIJob describes the job that ordered the builds. It is empty if the commit or the policy names an account.
 	CIJob string `json:"ci_job,omitempty"`
 	// LeftOut are the paths that the commit's .gavelignore names, and its links that lead out.
@@ -53,11 +68,16 @@ func OfRelease(p *lineage.Proof, file lineage.Sum, about *Release, o Options) *R
 	steps := q.graph.steps
 	q.describeLog()
 	r.describeSteps(steps, steps[0])
+	job := func(id build.ID) string {
+		at := slices.IndexFunc(p.Release.Jobs, func(j lineage.Job) bool { return j.Build == id })
+		return "job " + shown(p.Release.Jobs[max(at, 0)].Name)
+	}
 	for _, s := range steps {
-		if at := slices.IndexFunc(p.Release.Jobs, func(j lineage.Job) bool { return j.Build == s.Build }); s.fault != "" {
-			r.fail("job %s, step %s: %s", shown(p.Release.Jobs[max(at, 0)].Name), s.name(), s.fault)
+		if s.fault != "" {
+			r.fail("%s, step %s: %s", job(s.Build), s.name(), s.fault)
 		}
 	}
+	r.noteDissent(func(s *Step) string { return job(s.Build) })
 	if q.Policy != nil {
 		q.hold(steps, nil)
 	}
@@ -93,37 +113,14 @@ func (r *Report) MadeBy(id build.ID) {
 	}
 }
 
-// OfTag returns a file's name with the tag, the commit and the job, for the first line of a report on a release.
-func (r *Report) OfTag(name string) string {
-	switch x := r.Release; {
-	case x == nil:
-		return name
-	case !r.Verified():
-		return fmt.Sprintf("%s as a file of tag %s, commit %.12s", name, x.Tag, x.Commit)
-	case x.Workflow != "":
-		return fmt.Sprintf("%s is from tag %s, commit %.12s, as a job of the workflow %s built it", name, x.Tag, x.Commit, x.Workflow)
-	case r.OwnTools:
-		return fmt.Sprintf("%s is from tag %s, commit %.12s, job %s, built with the farm's own tools", name, x.Tag, x.Commit, x.Job)
-	default:
-		return fmt.Sprintf("%s is from tag %s, commit %.12s, job %s", name, x.Tag, x.Commit, x.Job)
+// noteDissent names the workers that got other results. place says where a step stands in the release.
+func (r *Report) noteDissent(place func(*Step) string) {
+	for i := range r.Steps {
+		if s := &r.Steps[i]; len(s.Dissenters) > 0 {
+			r.Release.Dissent = append(r.Release.Dissent, fmt.Sprintf("in %s, %s got another result, against %s with this one", place(s), shown(few(s.Dissenters, " and ")), count(s.Confirmations+1, "worker")))
+		}
 	}
 }
 
 // byRecipe reports whether the steps were compared with a commit's recipe.
 func (r *Report) byRecipe() bool { return r.Release != nil && r.Release.Workflow == "" }
-
-// recipe is the beginning of the line that says where a file of a release is from.
-func (r *Report) recipe() string {
-	x := r.Release
-	if !r.Verified() {
-		return fmt.Sprintf("compared with the recipe in %s of commit %.12s", x.File, x.Commit)
-	}
-	text := fmt.Sprintf("the output %s of the recipe in the commit's %s", shown(x.Output), x.File)
-	if n := len(x.LeftOut); n > 0 {
-		text += fmt.Sprintf("; %s of the commit left out, such as %s", count(n, "path"), shown(x.LeftOut[0]))
-	}
-	if n := len(x.Farms); n > 1 {
-		text += fmt.Sprintf("; %d farms built the same bytes", n)
-	}
-	return text
-}

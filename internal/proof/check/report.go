@@ -56,6 +56,9 @@ type Report struct {
 	Failures  []string `json:"failures"`
 	NotProven []string `json:"not_proven"`
 
+	// InRelease says that the file or its proof belongs to a release, and was not checked against that release's commit.
+	InRelease bool `json:"-"`
+
 	failedCommands int      // how many of the failures say only that a command failed
 	doubt          string   // Lacks in a few words
 	alsoLacks      []string // further reasons
@@ -88,6 +91,9 @@ type Step struct {
 	AccountID     string `json:"account_id"`
 	Worker        string `json:"worker"`
 	Confirmations int    `json:"confirmations"`
+	// Machines is how many independent machines got the result, as a policy counts them. Dissenters got another one.
+	Machines   int      `json:"machines"`
+	Dissenters []string `json:"dissenters,omitempty"`
 	// NoInputs says that all it wrote came from its command and its image.
 	NoInputs bool `json:"no_inputs,omitempty"`
 
@@ -183,6 +189,7 @@ func (r *Report) describeSteps(steps []*step, last *step) {
 			Step: s.Step, Action: s.action.Digest, Assurance: s.assurance, Result: s.result, Recipe: s.recipe,
 			ID: s.id(), ActionSHA256: hex.EncodeToString(s.action.Digest[:]), Arguments: s.recipe.Argv, Outputs: s.recipe.Outputs,
 			Worker: s.worker, Confirmations: s.assurance.Confirmations, NoInputs: !s.needs[0].hasFiles, name: s.name(),
+			Machines: s.evidence.Machines(), Dissenters: s.dissenters,
 			Environment: environment, Directory: s.recipe.WorkDir, Account: s.account.Name, AccountID: hex.EncodeToString(s.account.ID[:]),
 		})
 		if image := s.assurance.Image; image == "" {
@@ -238,7 +245,7 @@ func (q *inquiry) remark() {
 			r.NotProven = append(r.NotProven, sentence)
 		}
 	}
-	say(r.byRecipe(), "that your clone and its tag are the project's: the commit says which recipe, farm and account count")
+	say(r.byRecipe(), "that your clone and its tag are the project's: clone from an address that you trust")
 	say(q.answered, "that the workflow is sound: its job chose the commands, and wrote or fetched the build tool's inputs")
 	say(r.Release == nil, "that the commands and their variables are the project's: "+r.accounts()+" chose them, and a command can hold any bytes")
 	say(len(r.LeftOut) > 0, "that the files of the commit which no step had do not belong in the file")
@@ -253,8 +260,13 @@ func (q *inquiry) remark() {
 	say(!r.Farm.Named, "that the genesis belongs to the farm you mean: compare its cluster with the id that you know")
 	say(true, "that no step was withdrawn after the date of the status list: give a recent one with --status")
 	say(r.Farm.Recovery != "", "that the farm lost nothing, such as a withdrawal: you accept recovery "+r.Farm.Recovery)
-	say(true, "that the parties are independent of each other: only the farm says whom they belong to")
-	say(true, "that the file is harmless: a build that others reproduced can still contain harmful code")
+	say(r.byRecipe(), "that the farm is honest: gavel rebuild builds the release on your machine")
+	say(r.byRecipe(), "that the commit, its packages and its image are harmless: review them")
+	say(!r.byRecipe(), "that the parties are independent of each other: only the farm says whom they belong to")
+	say(!r.byRecipe(), "that the file is harmless: a build that others reproduced can still contain harmful code")
+	if r.byRecipe() && len(q.Trust.Witnesses) == 0 && q.Trust.AsOf.IsZero() {
+		return // the recipe and the lines above answer the builds' own caveats, except those on witnesses and dates
+	}
 	said := map[string]bool{}
 	for _, s := range r.Steps {
 		for _, sentence := range q.builds[s.Build].Report.NotProven {

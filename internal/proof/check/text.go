@@ -17,18 +17,25 @@ func (r *Report) Headline() string {
 	switch {
 	case !r.Verified():
 		return "NOT verified"
+	case r.Confirmed() && r.InRelease:
+		return "verified, but not as a release"
 	case r.Confirmed():
 		return "verified"
 	}
 	return "genuine, but " + r.doubt
 }
 
-// Brief returns the six lines of a report, and the first failures. Lines that bad evidence leaves open are left out.
+// Brief returns the first lines of a report, and the first failures. Lines that bad evidence leaves open are left out.
 func (r *Report) Brief(name string) string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "%s: %s (sha256:%s)\n", r.Headline(), shown(name), r.SHA256)
-	if r.Weakest != nil {
+	if r.Weakest != nil && r.Release != nil {
+		b.WriteString(r.releaseLines())
+	} else if r.Weakest != nil {
 		fmt.Fprintf(&b, "from: %s\nsteps: %s\ncommand: %s\nlog: %s\nfarm: %s\n", plain(r.origin()), plain(r.work()), r.last.briefCommand(), r.logged(), plain(r.trusted()))
+	}
+	if r.InRelease && r.Verified() {
+		b.WriteString("note: " + AsRelease + "\n")
 	}
 	failures := r.Failures
 	if more := len(failures) - maxBriefFailures; more > 0 {
@@ -104,7 +111,7 @@ func (r *Report) work() string {
 	}
 	line := fmt.Sprintf("%d, whose commands %s chose; the weakest is %s, %s", len(r.Steps), r.accounts(), r.Weakest.name, r.Weakest.checked())
 	if r.byRecipe() && r.Verified() {
-		line = fmt.Sprintf("%d, whose commands the commit chose and %s ordered; the weakest is %s, %s", len(r.Steps), cmp.Or(r.Release.CIJob, r.accounts()), r.Weakest.name, r.Weakest.checked())
+		line = fmt.Sprintf("%d, whose commands the commit chose and %s ordered", len(r.Steps), cmp.Or(r.Release.CIJob, r.accounts()))
 	}
 	if weak == 2 {
 		line += ", and 1 more is as weak"
@@ -244,6 +251,9 @@ func (s *Step) describe() string {
 	line := fmt.Sprintf("%s by %s for %s, %s", s.name, quoted(s.Worker), s.account(), s.checked())
 	if s.NoInputs {
 		line += ", without inputs"
+	}
+	if len(s.Dissenters) > 0 {
+		line += ", against " + few(s.Dissenters, " and ")
 	}
 	return line + ": " + s.command()
 }

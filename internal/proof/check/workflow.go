@@ -5,9 +5,6 @@ import (
 	"gavel/verify/policy"
 )
 
-// releaseConfirmations is how many other machines must have built each step of a release.
-const releaseConfirmations = 2
-
 // trustWorkflow begins the check of a release that has no recipe, such as one of Bazel. It takes the workflow out of the
 // policy. The job answers for the build tool's inputs, unless the policy lists them.
 func (q *inquiry) trustWorkflow() *policy.Workflow {
@@ -42,11 +39,12 @@ func (q *inquiry) checkWorkflow(steps []*step, inputs []*input) {
 		r.Release.CIJob, q.answered = job.String(), true
 	}
 	for _, s := range steps {
-		if s.assurance.Meets(assurance.Strict()) == nil && s.assurance.Confirmations < releaseConfirmations { // --strict names the others
-			r.fail("step %s was built by only one other machine, and a release needs %d: run gavel confirm FILE", s.name(), releaseConfirmations)
+		if s.assurance.Meets(assurance.Strict()) == nil && s.assurance.Confirmations < ReleaseConfirmations { // --strict names the others
+			r.fail("step %s was built by only one other machine, and a release needs %d: run gavel confirm FILE", s.name(), ReleaseConfirmations)
 			break
 		}
 	}
+	r.noteDissent(func(s *Step) string { return "step " + s.name })
 	for _, in := range inputs {
 		if q.answered && in.class == classUnexplained && in.tree.bazel && generated(in.path) {
 			in.class = classTool

@@ -41,6 +41,11 @@ func IsProof(start []byte) bool {
 	return bytes.HasPrefix(start, []byte(magic)) || bytes.HasPrefix(start, []byte(converted))
 }
 
+// IsRelease reports whether a file begins as the proof of a release does.
+func IsRelease(start []byte) bool {
+	return bytes.HasPrefix(start, []byte(magic)) && len(start) > len(magic) && start[len(magic)] >= releaseVersion
+}
+
 // Encode returns the file of a proof. It sorts the records and writes equal ones once; p stays as it is.
 func Encode(p *Proof) ([]byte, error) {
 	sorted := p.sorted()

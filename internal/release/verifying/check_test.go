@@ -254,7 +254,7 @@ func TestAnOutputFailsUnderTheNameOfAnother(t *testing.T) {
 
 func TestAMistakenRequestGetsTheNextStep(t *testing.T) {
 	dir := t.TempDir()
-	files.Write(t, dir, map[string]string{"v1/bin/app": "the app", "v1/" + ProofName: ""})
+	files.Write(t, dir, map[string]string{"v1/bin/app": "the app", "v1/" + ProofName: "gavel-proof\n\x02", "plain/" + ProofName: "gavel-proof\n\x01"})
 	for file, words := range map[string]string{"v1": "name one of the release's files", "v1/bin/app": "name its directory with --source"} {
 		r := Request{Tag: "v1", Source: dir}
 		r.File = filepath.Join(dir, file)
@@ -262,7 +262,7 @@ func TestAMistakenRequestGetsTheNextStep(t *testing.T) {
 			t.Errorf("%s: want %q, got %v", file, words, err)
 		}
 	}
-	if !InFolder(filepath.Join(dir, "v1/bin/app")) || InFolder(filepath.Join(dir, "app")) {
+	if !InFolder(filepath.Join(dir, "v1/bin/app")) || InFolder(filepath.Join(dir, "app")) || InFolder(filepath.Join(dir, "plain/app")) {
 		t.Error("InFolder must hold only below the proof")
 	}
 }

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"os"
 	"path/filepath"
 	"slices"
@@ -81,8 +82,17 @@ func (r *Request) Check(ctx context.Context) (_ *Checked, err error) {
 
 // InFolder reports whether a file lies in the folder of a release.
 func InFolder(file string) bool {
-	_, err := proofAbove(file)
-	return err == nil
+	proofs, err := proofAbove(file)
+	if err != nil {
+		return false
+	}
+	f, err := os.Open(proofs[0])
+	if err != nil {
+		return false
+	}
+	defer f.Close()
+	start, _ := io.ReadAll(io.LimitReader(f, 64)) // gavel prove may have written another proof under that name
+	return lineage.IsRelease(start)
 }
 
 // proofAbove finds the proof of the folder in which a file lies.

@@ -3,6 +3,7 @@ package verifying
 import (
 	"cmp"
 	"errors"
+	"strings"
 
 	"gavel/internal/assurance"
 	"gavel/internal/proof/check"
@@ -17,7 +18,7 @@ const Validators = 2
 // checkTerms refuses terms with which the requester could choose who builds, or get a result that is checked less.
 func checkTerms(step *check.Step, t *build.Terms, pool string, wrong func(format string, args ...any)) {
 	order := assurance.Strict()
-	order.Validators, order.Pool = Validators, pool
+	order.Validators, order.Confirmations, order.Pool = Validators, check.ReleaseConfirmations, pool
 	switch err := step.Assurance.Meets(order); {
 	case t.Builder != build.ID{} || t.Kind != "" || t.Provisional:
 		wrong("was ordered with a chosen builder, a kind of machine or a provisional result")
@@ -25,6 +26,8 @@ func checkTerms(step *check.Step, t *build.Terms, pool string, wrong func(format
 		wrong("was ordered with warm directories, but a release is built cold")
 	case t.SamplePPM != draw.PPM:
 		wrong("was ordered with only a chance of being built again")
+	case errors.Is(err, assurance.ErrTooFew) && len(step.Dissenters) > 0:
+		wrong("is disputed: %s got another result, and too few workers confirm this one. A release needs %d beside the first, and it has %d", strings.Join(step.Dissenters, " and "), order.Confirmations, step.Confirmations)
 	case err != nil && !errors.Is(err, assurance.ErrFailed): // package check names a failed job
 		wrong("is not verified as a release must be: %v", err)
 	}

@@ -78,7 +78,7 @@ type brief struct {
 	failures       []string
 	// genuine says that the only failure is the build's own.
 	genuine bool
-	// confirmed says that the file would pass --strict.
+	// confirmed says that the file would pass --strict, and that its first line has no reservation.
 	confirmed bool
 }
 
@@ -92,6 +92,9 @@ func (b *brief) add(label, format string, args ...any) {
 // ofFile takes the labelled lines of the report's own short form.
 func ofFile(name string, r *check.Report) *brief {
 	b := &brief{headline: r.Headline(), name: name, failures: r.Failures, confirmed: r.Confirmed(), genuine: r.OfFailedBuild()}
+	if r.InRelease || r.Release != nil && len(r.Release.Dissent) > 0 {
+		b.confirmed = false
+	}
 	for _, line := range strings.Split(r.Brief(name), "\n")[1:] {
 		label, text, ok := strings.Cut(line, ": ")
 		if !ok {

@@ -1,0 +1,99 @@
+package check
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+)
+
+// OfTag returns the name of a file or a folder with the tag and the commit, for the first line of a report on a release.
+func (r *Report) OfTag(name string) string {
+	x := r.Release
+	if x == nil {
+		return name
+	}
+	tag := fmt.Sprintf("tag %s, commit %.12s", x.Tag, x.Commit)
+	switch {
+	case !r.Verified():
+		return name + " as a release of " + tag
+	case x.Workflow != "":
+		name += fmt.Sprintf(" is from %s, as a job of the workflow %s built it", tag, x.Workflow)
+	case x.Files != nil:
+		name += " is the whole release of " + tag
+	case x.Renamed:
+		name += fmt.Sprintf(" is the released file %s from %s, job %s", x.Path, tag, x.Job)
+	default:
+		name += fmt.Sprintf(" is from %s, job %s", tag, x.Job)
+	}
+	if r.OwnTools && r.byRecipe() {
+		name += ", built with the farm's own tools"
+	}
+	if len(x.Dissent) > 0 {
+		name += ", but not all workers agreed"
+	}
+	return name
+}
+
+// releaseLines returns what follows the first line of a report on a release.
+func (r *Report) releaseLines() string {
+	var b strings.Builder
+	add := func(label string, lines ...string) {
+		for _, line := range lines {
+			b.WriteString(label + ": " + plain(line) + "\n")
+		}
+	}
+	add("from", r.origin())
+	add("steps", r.work())
+	add("machines", r.Machines())
+	add("dissent", r.Release.Dissent...)
+	if r.Release.Files == nil || len(r.Steps) == 1 { // a folder may have many commands, and -v lists them
+		add("command", r.last.briefCommand())
+	}
+	add("log", r.logged())
+	add("farm", r.trusted())
+	if r.byRecipe() {
+		add("trust", "this is the word of that farm, whose owner can have any bytes signed. gavel rebuild needs nobody's word")
+	} else {
+		add("trust", "this is the word of that farm, and of the CI job that chose the commands")
+	}
+	add("note", r.Release.Notes...)
+	return b.String()
+}
+
+// Machines says how many independent machines got the result of the weakest step. The report must have steps.
+func (r *Report) Machines() string {
+	s := slices.MinFunc(r.Steps, func(a, b Step) int {
+		return cmp.Or(a.Machines-b.Machines, a.Confirmations-b.Confirmations)
+	})
+	workers := count(s.Confirmations+1, "worker") + " got the same bytes"
+	if len(r.Steps) > 1 {
+		workers += " in the weakest step"
+	}
+	switch {
+	case s.Machines <= 1:
+		return "1 only: " + workers + " on one machine, which is no independent check"
+	case s.Machines <= s.Confirmations:
+		return fmt.Sprintf("%d independent: %s, and some share a machine", s.Machines, workers)
+	}
+	return fmt.Sprintf("%d independent: %s, each on its own", s.Machines, workers)
+}
+
+// recipe is the beginning of the line that says where a file of a release is from.
+func (r *Report) recipe() string {
+	x := r.Release
+	if !r.Verified() {
+		return fmt.Sprintf("compared with the recipe in %s of commit %.12s", x.File, x.Commit)
+	}
+	text := fmt.Sprintf("the output %s of the recipe in the commit's %s", shown(x.Output), x.File)
+	if x.Files != nil {
+		text = fmt.Sprintf("%s of the recipe in the commit's %s, with their names and their list of sums", count(len(x.Files), "file"), x.File)
+	}
+	if n := len(x.LeftOut); n > 0 {
+		text += fmt.Sprintf("; %s of the commit left out, such as %s", count(n, "path"), shown(x.LeftOut[0]))
+	}
+	if n := len(x.Farms); n > 1 {
+		text += fmt.Sprintf("; %d farms built the same bytes", n)
+	}
+	return text
+}
