@@ -128,8 +128,11 @@ func (x *FileProvenanceResponse) GetBundle() []byte {
 }
 
 type StepStatementsRequest struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Steps         []*Step                `protobuf:"bytes,1,rep,name=steps,proto3" json:"steps,omitempty"` // 1 to 256
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Steps []*Step                `protobuf:"bytes,1,rep,name=steps,proto3" json:"steps,omitempty"` // 1 to 256
+	// release asks for one statement about the files of all steps, which must be jobs of one release. Coordinators of
+	// earlier releases ignore it.
+	Release       bool `protobuf:"varint,2,opt,name=release,proto3" json:"release,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -171,9 +174,17 @@ func (x *StepStatementsRequest) GetSteps() []*Step {
 	return nil
 }
 
+func (x *StepStatementsRequest) GetRelease() bool {
+	if x != nil {
+		return x.Release
+	}
+	return false
+}
+
 type StepStatementsResponse struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Statements    []*StepStatement       `protobuf:"bytes,1,rep,name=statements,proto3" json:"statements,omitempty"`
+	Release       bool                   `protobuf:"varint,2,opt,name=release,proto3" json:"release,omitempty"` // the only statement is that of the release
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -213,6 +224,13 @@ func (x *StepStatementsResponse) GetStatements() []*StepStatement {
 		return x.Statements
 	}
 	return nil
+}
+
+func (x *StepStatementsResponse) GetRelease() bool {
+	if x != nil {
+		return x.Release
+	}
+	return false
 }
 
 type StepStatement struct {
@@ -277,13 +295,15 @@ const file_gavel_v1_provenance_proto_rawDesc = "" +
 	"\x04step\x18\x02 \x01(\v2\x0e.gavel.v1.StepR\x04step\x12\x16\n" +
 	"\x06commit\x18\x03 \x01(\tR\x06commit\"0\n" +
 	"\x16FileProvenanceResponse\x12\x16\n" +
-	"\x06bundle\x18\x01 \x01(\fR\x06bundle\"=\n" +
+	"\x06bundle\x18\x01 \x01(\fR\x06bundle\"W\n" +
 	"\x15StepStatementsRequest\x12$\n" +
-	"\x05steps\x18\x01 \x03(\v2\x0e.gavel.v1.StepR\x05steps\"Q\n" +
+	"\x05steps\x18\x01 \x03(\v2\x0e.gavel.v1.StepR\x05steps\x12\x18\n" +
+	"\arelease\x18\x02 \x01(\bR\arelease\"k\n" +
 	"\x16StepStatementsResponse\x127\n" +
 	"\n" +
 	"statements\x18\x01 \x03(\v2\x17.gavel.v1.StepStatementR\n" +
-	"statements\"A\n" +
+	"statements\x12\x18\n" +
+	"\arelease\x18\x02 \x01(\bR\arelease\"A\n" +
 	"\rStepStatement\x12\x16\n" +
 	"\x06bundle\x18\x01 \x01(\fR\x06bundle\x12\x18\n" +
 	"\arefused\x18\x02 \x01(\tR\arefused2\xa3\x01\n" +

@@ -73,7 +73,7 @@ func (e *opened) facts(step lineage.Step) (*provenance.Facts, error) {
 	}
 	f := &provenance.Facts{
 		Of:  a.Provenance(action.Author{Cluster: t.Cluster, Build: b.ID, Simulated: t.Simulated, Worker: new(build.Worker)}, result),
-		Row: step.Row, Transcript: sha256.Sum256(b.Transcript), Assurance: t.Build.RowAssurance(step.Row),
+		Row: step.Row, Transcript: sha256.Sum256(b.Transcript), Assurance: t.Build.RowAssurance(step.Row), Salt: a.Silo,
 	}
 	f.Assurance.Withdrawn = e.withdrawn(b.ID)
 	f.Inputs, err = e.blobs.Inputs(recipe.InputRoot)

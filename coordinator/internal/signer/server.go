@@ -15,6 +15,7 @@ import (
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/coordinator/service"
 	"gavel/internal/proof/lineage"
+	"gavel/internal/proof/provenance"
 	"gavel/internal/protocol/fetch"
 	"gavel/internal/protocol/remote"
 	"gavel/raftfsm"
@@ -97,6 +98,9 @@ func (s *Server) Steps(ctx context.Context, in *gavelv1.StepStatementsRequest) (
 	if err != nil {
 		return nil, err
 	}
+	if in.Release {
+		return s.release(evidence, of)
+	}
 	out := &gavelv1.StepStatementsResponse{}
 	for i, size := 0, 0; i < len(of) && size < fullBytes; i++ {
 		one := &gavelv1.StepStatement{}
@@ -109,6 +113,19 @@ func (s *Server) Steps(ctx context.Context, in *gavelv1.StepStatementsRequest) (
 		out.Statements, size = append(out.Statements, one), size+len(one.Bundle)
 	}
 	return out, nil
+}
+
+// release returns one signed statement about the jobs of a release.
+func (s *Server) release(e *opened, of []lineage.Producer) (_ *gavelv1.StepStatementsResponse, err error) {
+	jobs := make([]*provenance.Facts, len(of))
+	for i, p := range of {
+		if jobs[i], err = e.facts(p.Step); err != nil {
+			return nil, refusal{err}
+		}
+		jobs[i].Inputs = nil // the statement does not list them, and 256 lists may be large
+	}
+	bundle, err := s.sign(provenance.Release(jobs))
+	return &gavelv1.StepStatementsResponse{Statements: []*gavelv1.StepStatement{{Bundle: bundle}}, Release: true}, err
 }
 
 // stated returns the signed statement of a step.

@@ -34,23 +34,9 @@ type Claims struct {
 // Check returns the claims of a file's provenance if a key of the cluster signed it, which was not revoked. events
 // are those of a status list that the caller has verified. A bundle has one form, so every changed byte fails.
 func Check(bundle []byte, file lineage.Sum, g *raftfsm.Genesis, events []evidence.Event) (*Claims, error) {
-	if len(bundle) > maxFileBytes {
-		return nil, fmt.Errorf("the file's provenance has %d bytes, but the limit is %d", len(bundle), maxFileBytes)
-	}
-	pkix, replaced, err := signerOf(bundle, g, events)
+	r, replaced, err := open(bundle, file, g, events)
 	if err != nil {
-		return nil, fmt.Errorf("the file's provenance: %w", err)
-	}
-	public, err := keys.ParsePKIX(pkix)
-	if err != nil {
-		return nil, fmt.Errorf("the cluster's key: %w", err)
-	}
-	r, err := attest.VerifyBundle(bundle, file, public)
-	if err != nil {
-		return nil, fmt.Errorf("the file's provenance: %w", err)
-	}
-	if again, err := attest.Assemble(r.Statement, r.Signature, public); err != nil || !bytes.Equal(again, bundle) {
-		return nil, errors.New("the file's provenance is not in the farm's format")
+		return nil, err
 	}
 	var s statement
 	d := &s.Predicate.BuildDefinition
@@ -66,6 +52,29 @@ func Check(bundle []byte, file lineage.Sum, g *raftfsm.Genesis, events []evidenc
 		c.Job, c.JobStep, c.Cached = j.Run, lineage.Step{Build: j.Had.Build, Row: j.Had.Row}, j.Cached
 	}
 	return c, nil
+}
+
+// open checks the form of a bundle, that it is about a file, and that a key of the cluster signed it.
+func open(bundle []byte, file lineage.Sum, g *raftfsm.Genesis, events []evidence.Event) (_ *attest.Report, keyReplaced bool, _ error) {
+	if len(bundle) > maxFileBytes {
+		return nil, false, fmt.Errorf("the file's provenance has %d bytes, but the limit is %d", len(bundle), maxFileBytes)
+	}
+	pkix, replaced, err := signerOf(bundle, g, events)
+	if err != nil {
+		return nil, false, fmt.Errorf("the file's provenance: %w", err)
+	}
+	public, err := keys.ParsePKIX(pkix)
+	if err != nil {
+		return nil, false, fmt.Errorf("the cluster's key: %w", err)
+	}
+	r, err := attest.VerifyBundle(bundle, file, public)
+	if err != nil {
+		return nil, false, fmt.Errorf("the file's provenance: %w", err)
+	}
+	if again, err := attest.Assemble(r.Statement, r.Signature, public); err != nil || !bytes.Equal(again, bundle) {
+		return nil, false, errors.New("the file's provenance is not in the farm's format")
+	}
+	return r, replaced, nil
 }
 
 // signerOf returns the key of the cluster that a bundle names.

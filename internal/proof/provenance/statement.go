@@ -26,8 +26,9 @@ import (
 
 // The values of buildType. docs/spec/ATTESTATIONS.md describes their parameters.
 const (
-	ActionType = "gavel:action/v1"
-	FileType   = "gavel:file/v1"
+	ActionType  = "gavel:action/v1"
+	FileType    = "gavel:file/v1"
+	ReleaseType = "gavel:release/v1"
 )
 
 // Facts are what the farm's evidence says about one step.
@@ -38,6 +39,7 @@ type Facts struct {
 	Transcript lineage.Sum // the SHA-256 of the build's
 	Assurance  assurance.Assurance
 	Inputs     []lineage.File
+	Salt       string // of the action
 	// Below are the other steps that led to a file of the step.
 	Below []Earlier
 }
@@ -56,15 +58,19 @@ type Job struct {
 	Cached bool         // it got that step's result from a cache; else it ordered the step
 }
 
-type statement struct {
+// statement is that of an action or of a file.
+type statement struct{ slsa[external, internal] }
+
+// slsa is an in-toto statement with SLSA provenance, whose external and internal parameters are E and I.
+type slsa[E, I any] struct {
 	Type          string     `json:"_type"`
 	Subject       []resource `json:"subject"`
 	PredicateType string     `json:"predicateType"`
 	Predicate     struct {
 		BuildDefinition struct {
 			BuildType    string     `json:"buildType"`
-			External     external   `json:"externalParameters"`
-			Internal     internal   `json:"internalParameters"`
+			External     E          `json:"externalParameters"`
+			Internal     I          `json:"internalParameters"`
 			Dependencies []resource `json:"resolvedDependencies"`
 		} `json:"buildDefinition"`
 		RunDetails struct {
@@ -223,7 +229,8 @@ func (f *Facts) statement(buildType string) (*statement, error) {
 	if err := a.Meets(assurance.Order{}); err != nil {
 		return nil, err
 	}
-	s := &statement{Type: intoto.StatementTypeUri, PredicateType: attest.PredicateSLSA}
+	s := new(statement)
+	s.Type, s.PredicateType = intoto.StatementTypeUri, attest.PredicateSLSA
 	s.Predicate.RunDetails.Metadata.InvocationID = Name(lineage.Step{Build: p.Build, Row: f.Row})
 	d := &s.Predicate.BuildDefinition
 	d.BuildType, d.Dependencies = buildType, []resource{}
@@ -289,7 +296,7 @@ func (s *statement) addSource(source string) {
 
 // bytes returns RFC 8785 JSON. It refuses paths that are not UTF-8, because JSON would change them. The action's own
 // texts are UTF-8, as protobuf demands.
-func (s *statement) bytes() ([]byte, error) {
+func (s *slsa[E, I]) bytes() ([]byte, error) {
 	for _, list := range [][]resource{s.Subject, s.Predicate.BuildDefinition.Dependencies} {
 		for _, r := range list {
 			if !utf8.ValidString(r.Name) || !utf8.ValidString(r.Annotations["symlink"]) {

@@ -36,6 +36,20 @@ func Provenance(ctx context.Context, c Client, file lineage.Sum, last lineage.St
 	return out.GetBundle(), remote.Explained(err)
 }
 
+// Release returns the bundle of a release, whose released jobs are steps. It returns nil if the coordinator is too old
+// to sign one.
+func Release(ctx context.Context, c Client, steps []lineage.Step) ([]byte, error) {
+	in := &gavelv1.StepStatementsRequest{Release: true}
+	for _, s := range steps {
+		in.Steps = append(in.Steps, remote.StepMessage(s))
+	}
+	out, err := c.Provenance().Steps(ctx, in)
+	if err != nil || !out.Release || len(out.Statements) != 1 {
+		return nil, remote.Explained(err)
+	}
+	return out.Statements[0].Bundle, nil
+}
+
 // Statement is the signed statement of a step, or why there is none.
 type Statement struct {
 	lineage.Step
