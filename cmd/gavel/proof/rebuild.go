@@ -227,10 +227,10 @@ Exit status:
 			return cli.Wants("BUNDLE")(c, args)
 		},
 		RunE: cli.Action(func(ctx context.Context, c *cobra.Command, args []string) error {
-			if f.release.Tag != "" {
+			if f.release.Tag != "" || verifying.IsFolder(args[0]) && !proving.NamesBuild(args[0]) {
 				return rebuildRelease(ctx, c, f, args[0])
 			} else if f.release.Source != "" || len(f.release.Proofs) > 0 {
-				return cli.Usage("--source and --proof need --release TAG")
+				return cli.Usage("--source and --proof need a release's FOLDER, or --release TAG")
 			}
 			if proving.NamesBuild(args[0]) {
 				return rebuildBuild(ctx, cli.NewTerminal(c), f, args[0])
@@ -283,7 +283,7 @@ func rebuildRelease(ctx context.Context, c *cobra.Command, f *rebuildFlags, file
 	if err != nil {
 		return cli.Refused(err)
 	}
-	defer checked.Commit.Close()
+	defer checked.Close()
 	if !checked.Report.Verified() {
 		return cli.Refused(fmt.Errorf("nothing was built, because the release is NOT verified: %s", checked.Report.Failures[0]))
 	}

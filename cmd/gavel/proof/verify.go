@@ -14,6 +14,7 @@ import (
 	"gavel/cmd/gavel/internal/proving"
 	"gavel/internal/base/recoveries"
 	"gavel/internal/proof/check"
+	"gavel/internal/release/verifying"
 	"gavel/verify/dossier"
 )
 
@@ -127,7 +128,7 @@ Exit status:
 		},
 		RunE: cli.Action(func(ctx context.Context, c *cobra.Command, args []string) error {
 			s.request.Recoveries = append(s.request.Recoveries, recoveries.Accepted()...)
-			if s.request.ReadOnce(); s.release != "" {
+			if s.request.ReadOnce(); s.release != "" || len(args) == 1 && verifying.IsFolder(args[0]) && !proving.NamesBuild(args[0]) {
 				return s.verifyRelease(ctx, c, args)
 			}
 			if s.proof = strings.Join(s.proofs, ""); len(s.proofs) > 1 {

@@ -33,20 +33,20 @@ func (f proofsFlag) Set(path string) error {
 	return nil
 }
 
-// verifyRelease checks that the recipe of a tag's commit made a file.
+// verifyRelease checks that the recipe of a tag's commit made a file, or all files of a folder.
 func (s *verifySettings) verifyRelease(ctx context.Context, c *cobra.Command, args []string) error {
 	others := []string{"with", "alone", "open", "url", "dir", "farm", "key"}
 	if i := slices.IndexFunc(others, c.Flags().Changed); i >= 0 {
-		return cli.Usage("--release works offline, with a proof and a clone: leave --%s out", others[i])
+		return cli.Usage("the check of a release needs only its files and a clone: leave --%s out", others[i])
 	}
 	if len(args) > 1 {
-		return cli.Usage("--release takes one FILE: gavel verify FILE --release TAG")
+		return cli.Usage("the check of a release takes one argument: gavel verify FOLDER, or gavel verify FILE --release TAG")
 	}
 	r := verifying.Request{Request: s.request, Tag: s.release, Source: s.further.source, Proofs: s.proofs}
 	r.File = args[0]
 	if byWorkflow, err := r.ByWorkflow(); err != nil {
 		return proving.Usage(err)
-	} else if byWorkflow {
+	} else if byWorkflow && !verifying.IsFolder(r.File) {
 		return s.verifyWorkflow(ctx, cli.NewTerminal(c), r.File)
 	}
 	checked, err := r.Check(ctx)
@@ -58,7 +58,7 @@ func (s *verifySettings) verifyRelease(ctx context.Context, c *cobra.Command, ar
 	case err != nil:
 		return cli.Refused(err)
 	}
-	checked.Commit.Close()
+	checked.Close()
 	return proving.Show(cli.NewTerminal(c), checked.Report.OfTag(r.File), checked.Report, s.verbose, s.asJSON)
 }
 

@@ -12,6 +12,8 @@ import (
 var (
 	nameField  = regexp.MustCompile(`\{[^{}]*\}`)
 	nameFields = []string{"{name}", "{stem}", "{ext}", "{path}", "{job}", "{tag}"}
+	// unsafeInName finds what the release pages of GitHub and GitLab change or refuse in a name.
+	unsafeInName = regexp.MustCompile(`[^A-Za-z0-9._+-]+`)
 	// extension includes the .tar of a compressed archive. A version such as 1.2 is no extension.
 	extension = regexp.MustCompile(`(\.tar)?\.[A-Za-z][A-Za-z0-9]*$`)
 )
@@ -37,5 +39,10 @@ func (r *Release) Place(tag string, j *Job, p string) string {
 	name := path.Base(p)
 	ext := extension.FindString(name[1:]) // .profile has none
 	filled := strings.NewReplacer("{name}", name, "{stem}", strings.TrimSuffix(name, ext), "{ext}", ext, "{path}", p, "{job}", j.Name, "{tag}", tag).Replace(cmp.Or(r.Names, "{name}"))
-	return strings.ReplaceAll(filled, "/", "-")
+	if filled = unsafeInName.ReplaceAllString(filled, "-"); filled == "" {
+		return "_"
+	} else if filled[0] == '.' || filled[0] == '-' {
+		filled = "_" + filled[1:]
+	}
+	return strings.TrimRight(filled, ".")
 }

@@ -12,7 +12,6 @@ import (
 
 	"gavel/api/client/upload"
 	"gavel/cas"
-	"gavel/cas/tree"
 	"gavel/internal/proof/check"
 	"gavel/internal/proof/lineage"
 	"gavel/internal/protocol/annex"
@@ -40,7 +39,8 @@ func ImageDir(image string) string {
 type Wanted struct {
 	check.Options // Cluster is the farm; without it, the commit's
 	File          lineage.Sum
-	Name          string   // of the file. It chooses among outputs with equal content, and must not be that of another output
+	Name          string   // the file's path in the release's folder, or its name. It must not be that of another released file
+	Whole         bool     // the question is about all released files, and File and Name are not read
 	Account       build.ID // that must have ordered the builds; if it is zero, the commit says who
 }
 
@@ -76,7 +76,7 @@ func Check(ctx context.Context, c *recipe.Commit, p *lineage.Proof, w Wanted) (*
 			return nil, err
 		}
 	}
-	q.findOutput()
+	q.findOutputs()
 	return q.report, nil
 }
 
@@ -191,47 +191,4 @@ func (q *inquiry) checkJob(ctx context.Context, j *jobfile.Job) error {
 		}
 	}
 	return nil
-}
-
-// findOutput names the released job that made the file.
-func (q *inquiry) findOutput() {
-	about, unreleased := q.report.Release, ""
-	for _, j := range q.commit.All {
-		for _, m := range q.results[j] {
-			switch {
-			case m.Digest == (cas.Digest{}) || m.Digest.Sum() != q.File:
-			case !slices.Contains(q.commit.Jobs, j):
-				unreleased = j.Name
-			case about.Job == "" || path.Base(m.Path) == q.Name && path.Base(about.Output) != q.Name:
-				about.Job, about.Output = j.Name, path.Join(j.Dir, m.Path)
-				q.report.MadeBy(buildOf(q.proof, j).ID)
-			}
-		}
-	}
-	switch other := q.namesake(); {
-	case about.Job != "" && other != "" && path.Base(about.Output) != q.Name:
-		q.fail("the file has the name of the output %s, but the content of the output %s: the files were swapped, or this one was renamed", other, about.Output)
-	case about.Job != "":
-	case unreleased != "":
-		q.fail("the file is an output of job %s, which the commit does not release", unreleased)
-	default:
-		q.fail("no released job of %s made the file", q.commit.Tag)
-	}
-}
-
-// namesake returns a released file that has the name of the reader's file. It returns "" if there is none, or if a
-// released link has that name too, because a link has the content of another output.
-func (q *inquiry) namesake() (found string) {
-	for _, j := range q.commit.Jobs {
-		for _, m := range q.results[j] {
-			switch {
-			case path.Base(m.Path) != q.Name:
-			case m.Type == tree.Symlink:
-				return ""
-			case m.Type == tree.File:
-				found = path.Join(j.Dir, m.Path)
-			}
-		}
-	}
-	return found
 }

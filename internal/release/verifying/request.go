@@ -9,6 +9,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 	"time"
 
 	"gavel/api/client/deps/fetch"
@@ -32,9 +33,9 @@ type Request struct {
 // Checked is a release whose proofs were checked.
 type Checked struct {
 	Report *check.Report
-	Commit *recipe.Commit
+	Commit *recipe.Commit // nil if a damaged proof was to name the tag
 	Proof  *lineage.Proof // the first one; nil if it is damaged
-	Folder string         // in which that proof lies
+	Folder string         // the release's: the one that was checked, or in which that proof lies
 }
 
 // ByWorkflow reports whether the policy trusts a workflow in place of a recipe. It does not read the file, which may
@@ -46,38 +47,112 @@ func (r *Request) ByWorkflow() (bool, error) {
 	return err == nil && d.Policy != nil && d.Policy.Workflow != nil, err
 }
 
-// Check reads the files and checks them. The caller closes the commit unless there is an error. The error wraps
-// recipe.ErrNoRelease if the commit has no recipe. The file is then not verified.
-func (r *Request) Check(ctx context.Context) (_ *Checked, err error) {
-	if info, err := os.Stat(r.File); err == nil && info.IsDir() {
-		return nil, fmt.Errorf("%s is a directory: name one of the release's files. Its %s lists them", r.File, SumsName)
+// Close removes the commit's files from this machine.
+func (c *Checked) Close() {
+	if c.Commit != nil {
+		c.Commit.Close()
 	}
-	d, err := r.Demands()
+}
+
+// IsFolder reports whether a path leads to a directory.
+func IsFolder(name string) bool {
+	info, err := os.Stat(name)
+	return err == nil && info.IsDir()
+}
+
+// Check reads the files and checks them. File may be the release's folder, and without Tag the proof names the tag. The
+// caller closes the result unless there is an error. The error wraps recipe.ErrNoRelease if the commit has no recipe.
+// The file is then not verified.
+func (r *Request) Check(ctx context.Context) (_ *Checked, err error) {
+	asked, whole := r.Request, IsFolder(r.File)
+	if whole {
+		asked.File = os.DevNull
+	}
+	d, err := asked.Demands()
 	if err != nil {
 		return nil, err
 	}
-	out := &Checked{}
-	if out.Commit, err = recipe.Open(ctx, cmp.Or(r.Source, "."), r.Tag); errors.Is(err, recipe.ErrNoRelease) {
+	proofs, err := r.proofs(d.Policy)
+	if err != nil {
+		return nil, err
+	}
+	out, w := &Checked{Folder: filepath.Dir(proofs[0])}, Wanted{Whole: whole, File: d.Artifact, Name: nameInFolder(r.File, proofs[0])}
+	if whole {
+		out.Folder = r.File
+	}
+	tag := r.Tag
+	if tag == "" {
+		if tag, err = tagOf(proofs[0]); errors.Is(err, lineage.ErrProof) {
+			out.Report = check.Failed(d.Artifact, fmt.Errorf("%s: %w", proofs[0], err))
+			return out, nil
+		} else if err != nil {
+			return nil, err
+		}
+	}
+	if out.Commit, err = recipe.Open(ctx, cmp.Or(r.Source, "."), tag); errors.Is(err, recipe.ErrNoRelease) {
 		return nil, fmt.Errorf("%w, so it has no recipe to compare with. `gavel init --write` writes one, also for Bazel. If you trust the CI job that built the file, give a --policy with release_workflow", err)
 	} else if err != nil && !checkout.InWorkTree(cmp.Or(r.Source, ".")) {
 		return nil, fmt.Errorf("%w. The check needs a clone of the project: run it in one, or name its directory with --source", err)
 	} else if err != nil {
 		return nil, err
 	}
-	proofs := r.Proofs
-	if len(proofs) == 0 {
-		proofs, err = proofAbove(r.File)
-	}
-	if err == nil {
-		out.Folder = filepath.Dir(proofs[0])
-		out.Commit.Packages = fetch.Release{Copies: filepath.Join(out.Folder, PackagesDir), Foreign: true}
-		err = out.check(ctx, proofs, d, filepath.Base(r.File))
-	}
-	if err != nil {
-		out.Commit.Close()
+	out.Commit.Packages = fetch.Release{Copies: filepath.Join(out.Folder, PackagesDir), Foreign: true}
+	if err = out.check(ctx, proofs, d, w); err != nil {
+		out.Close()
 		return nil, err
 	}
 	return out, nil
+}
+
+// proofs returns the paths of the proofs to check. A policy with release_farms takes all proofs of a folder.
+func (r *Request) proofs(rules *policy.Policy) ([]string, error) {
+	if len(r.Proofs) > 0 {
+		return r.Proofs, nil
+	} else if !IsFolder(r.File) {
+		return proofAbove(r.File)
+	}
+	proofs := []string{filepath.Join(r.File, ProofName)}
+	if info, err := os.Stat(proofs[0]); err != nil || !info.Mode().IsRegular() {
+		return nil, fmt.Errorf("%s has no file %s, so it is not the folder of a release. Download all of the release's files into one directory", r.File, ProofName)
+	}
+	entries, err := os.ReadDir(r.File)
+	for _, e := range entries {
+		if rules != nil && len(rules.ReleaseFarms) > 1 && e.Type().IsRegular() && furtherProof.MatchString(e.Name()) {
+			proofs = append(proofs, filepath.Join(r.File, e.Name()))
+		}
+	}
+	return proofs, err
+}
+
+// tagOf returns the tag that a proof claims.
+func tagOf(proof string) (string, error) {
+	p, err := readProof(proof)
+	if err != nil {
+		return "", err
+	} else if p.Release == nil || p.Release.Tag == "" {
+		return "", fmt.Errorf("%w: it is the proof of one file, and gavel release did not write it", lineage.ErrProof)
+	}
+	return p.Release.Tag, nil
+}
+
+func readProof(path string) (*lineage.Proof, error) {
+	raw, err := farmdir.ReadFile(path, lineage.MaxProofBytes)
+	if err != nil {
+		return nil, fmt.Errorf("reading the proof: %w", err)
+	}
+	return lineage.Decode(raw)
+}
+
+// nameInFolder returns a file's path below the folder that it lies in, or else below the directory of the proof, or else
+// its name.
+func nameInFolder(file, proof string) string {
+	above, _ := proofAbove(file) // a lone file has none
+	abs, _ := filepath.Abs(file) // without it Rel fails
+	dir, _ := filepath.Abs(filepath.Dir(append(above, proof)[0]))
+	if below, err := filepath.Rel(dir, abs); err == nil && filepath.IsLocal(below) {
+		return filepath.ToSlash(below)
+	}
+	return filepath.Base(file)
 }
 
 // InFolder reports whether a file lies in the folder of a release.
@@ -108,8 +183,8 @@ func proofAbove(file string) ([]string, error) {
 }
 
 // check wants each proof to pass, and one proof of each farm that the policy names.
-func (out *Checked) check(ctx context.Context, proofs []string, d *dossier.Demands, name string) error {
-	w := Wanted{File: d.Artifact, Name: name, Options: check.Options{Trust: d.Trust, Cluster: d.Cluster, Status: d.Status, Now: cmp.Or(d.Trust.AsOf, time.Now())}}
+func (out *Checked) check(ctx context.Context, proofs []string, d *dossier.Demands, w Wanted) error {
+	w.Options = check.Options{Trust: d.Trust, Cluster: d.Cluster, Status: d.Status, Now: cmp.Or(d.Trust.AsOf, time.Now())}
 	if w.Cluster == nil && d.Trust.Genesis != nil {
 		w.Cluster = new(d.Trust.Genesis.Digest())
 	}
@@ -119,6 +194,7 @@ func (out *Checked) check(ctx context.Context, proofs []string, d *dossier.Deman
 		farms, w.Policy.ReleaseFarms = w.Policy.ReleaseFarms, nil
 	}
 	var passed []string
+	var published *lineage.Proof // that came with the folder
 	for i, path := range proofs {
 		p, report, err := out.checkOne(ctx, path, w, farms)
 		if err != nil {
@@ -127,9 +203,18 @@ func (out *Checked) check(ctx context.Context, proofs []string, d *dossier.Deman
 		if report.Verified() && !slices.Contains(passed, report.Farm.Cluster) {
 			passed = append(passed, report.Farm.Cluster)
 		}
+		if i == 0 || filepath.Base(path) == ProofName {
+			published = p
+		}
 		if i == 0 {
 			out.Proof, out.Report = p, report
 			continue
+		}
+		if report.Verified() && out.Report.Verified() {
+			if report.SHA256 != out.Report.SHA256 { // of a folder it is that of the list of sums
+				report.Failures = append(report.Failures, "its farm got other files: "+strings.Join(Differing(out.Commit, out.Proof, p), "; "))
+			}
+			out.Report.Release.Dissent = append(out.Report.Release.Dissent, report.Release.Dissent...)
 		}
 		for _, failure := range report.Failures {
 			out.Report.Failures = append(out.Report.Failures, path+": "+failure)
@@ -146,17 +231,18 @@ func (out *Checked) check(ctx context.Context, proofs []string, d *dossier.Deman
 			out.Report.Violations, out.Report.Failures = append(out.Report.Violations, check.Violation{Violation: v}), append(out.Report.Failures, "the release breaks the policy's "+v.String())
 		}
 	}
+	if w.Whole {
+		return out.checkFolder(ctx, proofs, published)
+	}
 	return nil
 }
 
 func (out *Checked) checkOne(ctx context.Context, path string, w Wanted, farms []policy.ReleaseFarm) (*lineage.Proof, *check.Report, error) {
-	raw, err := farmdir.ReadFile(path, lineage.MaxProofBytes)
-	if err != nil {
-		return nil, nil, fmt.Errorf("reading the proof: %w", err)
-	}
-	p, err := lineage.Decode(raw)
-	if err != nil {
-		return nil, check.Failed(w.File, err), nil
+	p, err := readProof(path)
+	if errors.Is(err, lineage.ErrProof) {
+		return nil, check.Failed(w.File, fmt.Errorf("%s: %w", filepath.Base(path), err)), nil
+	} else if err != nil {
+		return nil, nil, err
 	}
 	if len(farms) > 0 {
 		var says build.ID // it only chooses among the policy's farms, and the check compares it again

@@ -20,13 +20,10 @@ import (
 	"gavel/api/client/upload"
 	"gavel/api/refusal"
 	"gavel/api/words"
-	"gavel/cas/tree"
 	"gavel/cmd/gavel/cli"
 	"gavel/cmd/gavel/internal/proving"
-	"gavel/internal/base/checkout"
 	"gavel/internal/base/durable"
 	"gavel/internal/base/recoveries"
-	"gavel/internal/ociimage"
 	"gavel/internal/proof/lineage"
 	"gavel/internal/proof/provenance"
 	"gavel/internal/protocol/fetch"
@@ -47,16 +44,13 @@ type ReleaseResult struct {
 	Farm string `json:"farm"`
 }
 
-// ignoreFiles keep a folder in a work tree out of commits and uploads.
-var ignoreFiles = []string{".gitignore", upload.IgnoreName}
-
 // checkFolder refuses a folder that is in use, and outputs that would replace the folder's own files.
 func (rel *release) checkFolder() error {
 	rel.folder = cmp.Or(rel.folder, filepath.Join("release", filepath.FromSlash(rel.commit.Tag)))
-	own := append([]string{verifying.ProofName, verifying.SumsName, verifying.InputsName}, ignoreFiles...)
+	own := append([]string{verifying.ProofName, verifying.SumsName, verifying.InputsName}, verifying.IgnoreNames...)
 	for _, j := range rel.commit.Jobs {
 		for _, p := range j.Outputs() {
-			if within(path.Join(j.Dir, p), own) {
+			if !rel.commit.Flat && within(path.Join(j.Dir, p), own) {
 				return cli.Refused(rel.commit.Locate(j.Wrong("has the output %s, but gavel release writes a file of that name: rename the output", p)))
 			}
 		}
@@ -80,33 +74,32 @@ func (rel *release) checkWritable() error {
 // publish gathers the proof, checks it as a stranger would, and only then writes the folder.
 func (r *run) publish(ctx context.Context) error {
 	rel := r.release
-	var outputs, files []upload.Made
-	for _, t := range r.released() {
-		for _, m := range t.outputs {
-			m.Path = path.Join(t.Dir, m.Path)
-			if outputs = append(outputs, m); m.Type == tree.File {
-				files = append(files, m)
-			}
-		}
+	results := recipe.Results{}
+	for _, t := range r.tasks {
+		results[t.Job] = t.outputs
 	}
-	if len(files) == 0 {
+	layout, err := verifying.Layout(rel.commit, results)
+	if err != nil {
+		return fmt.Errorf("nothing was written: %w", rel.commit.Locate(err))
+	}
+	if len(verifying.Files(layout)) == 0 {
 		return errors.New("the released jobs made no file, so there is nothing to publish")
 	}
-	slices.SortFunc(files, func(a, b upload.Made) int { return strings.Compare(a.Path, b.Path) })
 	stop := r.term.During(ctx, "gathering the proof")
-	p, farm, err := r.proveRelease(ctx, files[0])
+	p, farm, err := r.proveRelease(ctx)
+	var signed map[string][]byte
+	if err == nil && rel.first == nil && rel.commit.Flat && p.Release.Recipe > 1 {
+		signed, err = r.signRelease(ctx, p)
+	}
 	if stop(); err != nil {
 		return err
 	}
-	result := &ReleaseResult{Tag: rel.commit.Tag, Commit: rel.commit.ID, Folder: rel.folder, Proof: filepath.Join(rel.folder, verifying.ProofName), Farm: farm}
-	for _, m := range files {
-		result.Files = append(result.Files, m.Path)
-	}
+	result := &ReleaseResult{Tag: rel.commit.Tag, Commit: rel.commit.ID, Folder: rel.folder, Proof: filepath.Join(rel.folder, verifying.ProofName), Farm: farm, Files: rel.report.Release.Files}
 	if rel.first != nil {
 		result.Proof = filepath.Join(rel.folder, fmt.Sprintf("release-%.12s.proof", farm))
 	}
 	if err = os.MkdirAll(rel.folder, 0o777); err == nil && rel.first == nil {
-		err = r.writeFolder(ctx, outputs, files)
+		p.Release.Attached, err = r.writeFolder(ctx, layout, signed)
 	}
 	if err == nil {
 		_, err = proving.Write(result.Proof, p, durable.Ordinary)
@@ -119,12 +112,15 @@ func (r *run) publish(ctx context.Context) error {
 			return fmt.Errorf("this farm got other results than the release has, and %s shows them: %s", result.Proof, strings.Join(differences, "; "))
 		}
 	}
+	for _, dissent := range rel.report.Release.Dissent {
+		r.term.Say("warning: %s. Every check of the release will say so", dissent)
+	}
 	rel.result = result
 	return nil
 }
 
-// proveRelease returns the proof of all tasks if it passes for a file, and the farm as CLUSTER/ACCOUNT.
-func (r *run) proveRelease(ctx context.Context, file upload.Made) (p *lineage.Proof, farm string, _ error) {
+// proveRelease returns the proof of all tasks if it passes, and the farm as CLUSTER/ACCOUNT.
+func (r *run) proveRelease(ctx context.Context) (p *lineage.Proof, farm string, _ error) {
 	c, claim := r.release.commit, &lineage.Release{Recipe: r.release.commit.Version, Tag: r.release.commit.Tag}
 	var steps []lineage.Producer
 	for _, t := range r.tasks {
@@ -142,7 +138,7 @@ func (r *run) proveRelease(ctx context.Context, file upload.Made) (p *lineage.Pr
 	}
 	p.Trim()
 	p.Commit, p.Release = c.ID, claim
-	cluster, w := r.farm.Cluster(), verifying.Wanted{File: file.Digest.Sum()}
+	cluster, w := r.farm.Cluster(), verifying.Wanted{Whole: true}
 	w.Cluster, w.Trust.Recoveries = &cluster, append(recoveries.Accepted(), r.farm.Rosters().RecoveryID(cluster))
 	if r.release.first != nil {
 		w.Account = account
@@ -155,6 +151,7 @@ func (r *run) proveRelease(ctx context.Context, file upload.Made) (p *lineage.Pr
 	if err == nil && !report.Verified() {
 		err = fmt.Errorf("nothing was written, because the release would not be verified: %s", strings.Join(report.Failures, "; "))
 	}
+	r.release.report = report
 	return p, fmt.Sprintf("%x/%x", cluster, account), err
 }
 
@@ -197,50 +194,10 @@ func (r *run) ciRun(ctx context.Context, p *lineage.Proof) ([]byte, error) {
 	return nil, errors.New("this key is not that of a job")
 }
 
-// writeFolder writes all but the proof.
-func (r *run) writeFolder(ctx context.Context, outputs, files []upload.Made) error {
-	rel := r.release
-	root, err := os.OpenRoot(rel.folder)
-	if err != nil {
-		return err
-	}
-	defer root.Close()
-	var errs []error
-	for _, name := range ignoreFiles {
-		if checkout.InWorkTree(rel.folder) {
-			errs = append(errs, root.WriteFile(name, []byte("*\n"), 0o666))
-		}
-	}
-	for _, m := range outputs {
-		errs = append(errs, put(root, m))
-	}
-	var sums []byte
-	for _, m := range files {
-		name := sumsEscaper.Replace(m.Path)
-		if name != m.Path {
-			sums = append(sums, '\\')
-		}
-		sums = fmt.Appendf(sums, "%s  %s\n", m.Digest.Hash, name)
-	}
-	errs = append(errs, root.WriteFile(verifying.SumsName, sums, 0o666))
-	if !rel.withInputs {
-		return errors.Join(errs...)
-	}
-	if _, err := os.Stat(rel.commit.Packages.Copies); err == nil { // a project need not have packages
-		errs = append(errs, os.CopyFS(filepath.Join(rel.folder, verifying.PackagesDir), os.DirFS(rel.commit.Packages.Copies)))
-	}
-	for image, img := range rel.images {
-		errs = append(errs, refusal.Plain(ociimage.WriteLayout(ctx, filepath.Join(rel.folder, verifying.ImageDir(image)), img)))
-	}
-	return errors.Join(errs...)
-}
-
-// sumsEscaper writes a name as sha256sum does.
-var sumsEscaper = strings.NewReplacer(`\`, `\\`, "\n", `\n`, "\r", `\r`)
-
 // showRelease prints what was written, and the next step.
 func (r *run) showRelease() {
 	x := r.release.result
+	r.term.Print("machines: %s", r.release.report.Machines())
 	if r.release.first != nil {
 		r.term.Print("%s  %s: this farm built the same %s, and %s shows that", r.term.Paint(cli.Green, "equal"), x.Tag, words.Count(len(x.Files), "file"), toType(x.Proof))
 		r.term.Print("A policy demands both farms with \"release_farms\": [\"%x\", \"%s\"]", r.release.commit.Farm, x.Farm)
@@ -261,7 +218,7 @@ func toType(name string) string {
 	return shellquote.Join(name)
 }
 
-// verifyCommand returns the line for a shell that checks the first file.
+// verifyCommand returns the line for a shell that checks the folder.
 func (x *ReleaseResult) verifyCommand() string {
-	return project.Line([]string{"gavel", "verify", filepath.Join(x.Folder, x.Files[0]), "--release", x.Tag})
+	return project.Line([]string{"gavel", "verify", x.Folder})
 }

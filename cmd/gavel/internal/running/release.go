@@ -13,6 +13,7 @@ import (
 	"gavel/api/client"
 	"gavel/api/words"
 	"gavel/cmd/gavel/cli"
+	"gavel/internal/proof/check"
 	"gavel/internal/proof/lineage"
 	"gavel/internal/protocol/trial"
 	"gavel/internal/release/jobfile"
@@ -30,6 +31,7 @@ type release struct {
 	first *lineage.Proof
 
 	images map[string]sandbox.Image // by digest
+	report *check.Report            // on the proof, once it is gathered
 	result *ReleaseResult           // nil until the proof is written
 }
 

@@ -182,7 +182,7 @@ func TestAReleasesFolderIsTriedFirst(t *testing.T) {
 
 func TestTheCommandThatChecksAReleaseIsQuoted(t *testing.T) {
 	x := &ReleaseResult{Tag: "v1.0.0", Folder: "my release", Files: []string{"app"}}
-	if got, want := x.verifyCommand(), "gavel verify 'my release/app' --release v1.0.0"; got != want {
+	if got, want := x.verifyCommand(), "gavel verify 'my release'"; got != want {
 		t.Errorf("got %s, want %s", got, want)
 	}
 }

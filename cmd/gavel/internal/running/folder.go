@@ -1,0 +1,92 @@
+package running
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"path"
+
+	"gavel/api/refusal"
+	"gavel/api/words"
+	"gavel/cas/tree"
+	"gavel/internal/base/checkout"
+	"gavel/internal/proof/lineage"
+	"gavel/internal/protocol/fetch"
+	"gavel/internal/release/verifying"
+	"gavel/verify/attest"
+)
+
+// signRelease returns the Sigstore bundle of a proof's release and the key that signed it, by their names in the folder.
+func (r *run) signRelease(ctx context.Context, p *lineage.Proof) (map[string][]byte, error) {
+	var steps []lineage.Step
+	for _, id := range verifying.ReleasedBuilds(r.release.commit, p) {
+		steps = append(steps, lineage.Step{Build: id, Row: lineage.Alone})
+	}
+	bundle, err := fetch.Release(ctx, r.farm.Client, steps)
+	if err == nil && bundle == nil {
+		r.term.Say("warning: the folder gets no %s for cosign, because the coordinator is too old to sign one", verifying.BundleName)
+		return nil, nil
+	}
+	var key []byte
+	if err == nil {
+		key, err = verifying.CheckBundle(r.release.commit, p, bundle)
+	}
+	if err != nil {
+		return nil, fmt.Errorf("nothing was written, because the farm gave no sound Sigstore bundle: %w", refusal.Plain(err))
+	}
+	return map[string][]byte{verifying.BundleName: bundle, verifying.KeyName: key}, nil
+}
+
+// writeFolder writes all but the proof, and returns the files that the proof must list.
+func (r *run) writeFolder(ctx context.Context, layout []verifying.Placed, signed map[string][]byte) (attached []lineage.Attached, _ error) {
+	root, err := os.OpenRoot(r.release.folder)
+	if err != nil {
+		return nil, err
+	}
+	defer root.Close()
+	var errs []error
+	for _, name := range verifying.IgnoreNames {
+		if checkout.InWorkTree(r.release.folder) {
+			errs = append(errs, root.WriteFile(name, []byte(verifying.IgnoreAll), 0o666))
+		}
+	}
+	for _, p := range layout {
+		errs = append(errs, put(root, p.Made))
+	}
+	r.nameLinks()
+	names, err := r.writeInputs(ctx)
+	errs = append(errs, err, root.WriteFile(verifying.SumsName, verifying.Sums(layout), 0o666))
+	for name, content := range signed {
+		names, errs = append(names, name), append(errs, root.WriteFile(name, content, 0o666))
+	}
+	for _, name := range names {
+		sum, err := digestIn(root, name)
+		attached, errs = append(attached, lineage.Attached{Name: name, SHA256: sum}), append(errs, err)
+	}
+	return attached, errors.Join(errs...)
+}
+
+func digestIn(root *os.Root, name string) (lineage.Sum, error) {
+	f, err := root.Open(name)
+	if err != nil {
+		return lineage.Sum{}, err
+	}
+	defer f.Close()
+	return attest.DigestOf(f)
+}
+
+// nameLinks says which outputs a flat folder lacks.
+func (r *run) nameLinks() {
+	var links []string
+	for _, t := range r.released() {
+		for _, m := range t.outputs {
+			if m.Type == tree.Symlink && r.release.commit.Flat {
+				links = append(links, path.Join(t.Dir, m.Path))
+			}
+		}
+	}
+	if len(links) > 0 {
+		r.term.Say("warning: a flat folder has only files, so these links are left out: %s. To publish them, let the job pack them into an archive", words.Paths(links))
+	}
+}

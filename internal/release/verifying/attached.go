@@ -1,0 +1,83 @@
+package verifying
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"io/fs"
+	"path/filepath"
+	"slices"
+
+	"gavel/api/client/farmdir"
+	"gavel/internal/proof/lineage"
+	"gavel/internal/proof/provenance"
+	"gavel/internal/release/recipe"
+	"gavel/raftfsm/build"
+	"gavel/verify/dossier"
+	"gavel/verify/evidence"
+	"gavel/verify/keys"
+)
+
+// checkAttached checks a file that the proof lists. Nobody has signed that list, so the bundle and the key must also
+// be the farm's.
+func (c *Checked) checkAttached(of *lineage.Proof, a lineage.Attached, name string, d fs.DirEntry) error {
+	if err := hasContent(name, d, a.SHA256, "is not the file that the proof lists"); err != nil {
+		return err
+	}
+	if a.Name == InputsArchive {
+		c.Report.Release.Notes = append(c.Report.Release.Notes, "no farm has signed "+InputsArchive+". A check or a rebuild takes a part of it only by its digest")
+		return nil
+	}
+	bundle, err := farmdir.ReadFile(filepath.Join(filepath.Dir(name), BundleName), lineage.MaxProofBytes)
+	var key []byte
+	if err == nil {
+		key, err = CheckBundle(c.Commit, of, bundle)
+	}
+	switch {
+	case err != nil && a.Name == KeyName:
+		return fmt.Errorf("cannot be checked without a sound %s", BundleName)
+	case err != nil:
+		return fmt.Errorf("is not the farm's statement about this release: %w", err)
+	case a.Name == KeyName:
+		if got, err := farmdir.ReadFile(name, lineage.MaxProofBytes); err != nil || !bytes.Equal(got, key) {
+			return errors.New("is not the farm's key that signed " + BundleName)
+		}
+	}
+	return nil
+}
+
+// ReleasedBuilds returns the builds of the jobs whose outputs are published, in a proof that has passed Check.
+func ReleasedBuilds(c *recipe.Commit, p *lineage.Proof) (ids []build.ID) {
+	for _, j := range c.All {
+		if slices.Contains(c.Jobs, j) && len(j.Outputs()) > 0 {
+			ids = append(ids, buildOf(p, j).ID)
+		}
+	}
+	return ids
+}
+
+// CheckBundle returns the signer's key in PEM if a bundle is the farm's statement about the released builds of a proof
+// that has passed Check.
+func CheckBundle(c *recipe.Commit, p *lineage.Proof, bundle []byte) (key []byte, _ error) {
+	genesis, err := dossier.ReadGenesis(p.Genesis)
+	if err != nil {
+		return nil, err
+	}
+	status, err := evidence.ReadUnverifiedStatus(p.Status) // Check has verified it
+	if err != nil {
+		return nil, err
+	}
+	layout, err := layoutOf(c, p)
+	files := Files(layout)
+	if len(files) == 0 {
+		return nil, errors.Join(errors.New("the release has no file"), err)
+	}
+	claims, err := provenance.CheckRelease(bundle, files[0].Digest.Sum(), genesis, status.Events)
+	if err != nil {
+		return nil, err
+	}
+	if claims.Commit != c.ID || claims.Tag != c.Tag || !slices.Equal(claims.Builds, ReleasedBuilds(c, p)) {
+		return nil, fmt.Errorf("it is about other builds, of tag %.200q and commit %.12s", claims.Tag, claims.Commit)
+	}
+	return keys.PEM(claims.PKIX), nil
+}

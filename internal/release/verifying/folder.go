@@ -1,0 +1,197 @@
+package verifying
+
+import (
+	"bytes"
+	"context"
+	"crypto/sha256"
+	"errors"
+	"fmt"
+	"io/fs"
+	"maps"
+	"os"
+	"path"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"gavel/api/client/farmdir"
+	"gavel/cas/tree"
+	"gavel/internal/proof/check"
+	"gavel/internal/proof/lineage"
+	"gavel/verify/attest"
+)
+
+// folder compares a directory with the release that its proofs have shown.
+type folder struct {
+	dir    string
+	report *check.Report
+	proofs []string // that were checked
+	layout []Placed
+	// wanted has the check of each entry that the folder must have. The walk removes those that it finds.
+	wanted map[string]func(name string, d fs.DirEntry) error
+	dirs   map[string]bool // that it may have
+}
+
+// checkFolder adds a failure for each entry that differs from the release, that is missing, or that is no part of it.
+// of is the proof that came with the folder. An error says that the folder cannot be read.
+func (c *Checked) checkFolder(ctx context.Context, proofs []string, of *lineage.Proof) (err error) {
+	f := &folder{report: c.Report, proofs: proofs, dirs: map[string]bool{".": true}}
+	if f.layout, err = layoutOf(c.Commit, of); err != nil {
+		return err
+	}
+	if f.dir, err = filepath.EvalSymlinks(c.Folder); err != nil {
+		return err
+	}
+	f.wanted = map[string]func(string, fs.DirEntry) error{SumsName: f.checkSums}
+	for _, p := range f.layout {
+		for dir := path.Dir(p.Path); !f.dirs[dir]; dir = path.Dir(dir) {
+			f.dirs[dir] = true
+		}
+		if p.Type == tree.Dir { // many archives lose an empty directory
+			f.dirs[p.Path] = true
+		} else {
+			f.wanted[p.Path] = func(name string, d fs.DirEntry) error { return f.checkOutput(p, name, d) }
+		}
+	}
+	for _, a := range of.Release.Attached {
+		if !slices.Contains(attachable, a.Name) || f.wanted[a.Name] != nil {
+			f.fail(a.Name, errors.New("is listed in the proof, but gavel release attaches no such file"))
+			continue
+		}
+		f.wanted[a.Name] = func(name string, d fs.DirEntry) error { return c.checkAttached(of, a, name, d) }
+	}
+	err = filepath.WalkDir(f.dir, func(name string, d fs.DirEntry, err error) error {
+		if err = errors.Join(err, ctx.Err()); err != nil {
+			return err
+		}
+		return f.visit(c, name, d)
+	})
+	for _, p := range slices.Sorted(maps.Keys(f.wanted)) {
+		f.fail(p, errors.New("is missing. gavel verify FILE --release TAG checks a single file"))
+	}
+	return err
+}
+
+func (f *folder) fail(p string, wrong error) {
+	f.report.Failures = append(f.report.Failures, fmt.Sprintf("%.400q %v", p, wrong))
+}
+
+func (f *folder) note(format string, args ...any) {
+	f.report.Release.Notes = append(f.report.Release.Notes, fmt.Sprintf(format, args...))
+}
+
+// visit judges one entry. It returns an error if the entry cannot be read.
+func (f *folder) visit(c *Checked, name string, d fs.DirEntry) error {
+	p, err := filepath.Rel(f.dir, name)
+	if p = filepath.ToSlash(p); err != nil || d.IsDir() && f.dirs[p] {
+		return err
+	}
+	switch judge := f.wanted[p]; {
+	case judge != nil:
+		delete(f.wanted, p)
+		err = judge(name, d)
+	case p == InputsName && d.IsDir() && !c.Commit.Flat:
+		f.note("the directory %s was not searched. A check or a rebuild takes a part of it only by its digest", p)
+	case slices.Contains(IgnoreNames, p):
+		err = hasContent(name, d, sha256.Sum256([]byte(IgnoreAll)), "is no part of the release")
+	case p == ProofName || furtherProof.MatchString(p):
+		err = f.checkProof(c, name, d)
+	default:
+		err = errors.New("is no part of the release")
+	}
+	if errors.As(err, new(*fs.PathError)) {
+		return err
+	} else if err != nil {
+		f.fail(p, err)
+	}
+	if d.IsDir() {
+		return fs.SkipDir
+	}
+	return nil
+}
+
+// errNoFile is for a link, a directory or a pipe in the place of a file.
+var errNoFile = errors.New("is not a regular file, as it is in the release")
+
+func digestOf(name string, d fs.DirEntry) (lineage.Sum, error) {
+	if !d.Type().IsRegular() {
+		return lineage.Sum{}, errNoFile
+	}
+	in, err := os.Open(name)
+	if err != nil {
+		return lineage.Sum{}, err
+	}
+	defer in.Close()
+	return attest.DigestOf(in)
+}
+
+// hasContent returns the error otherwise if a file has another digest.
+func hasContent(name string, d fs.DirEntry, want lineage.Sum, otherwise string) error {
+	got, err := digestOf(name, d)
+	if err == nil && got != want {
+		return errors.New(otherwise)
+	}
+	return err
+}
+
+func (f *folder) checkOutput(want Placed, name string, d fs.DirEntry) error {
+	if want.Type == tree.Symlink {
+		if target, err := os.Readlink(name); err != nil || filepath.ToSlash(target) != want.Target {
+			return fmt.Errorf("is not a link to %q, as it is in the release", want.Target)
+		}
+		return nil
+	}
+	got, err := digestOf(name, d)
+	if err != nil || got == want.Digest.Sum() {
+		return err
+	}
+	if at := slices.IndexFunc(f.layout, func(p Placed) bool { return p.Type == tree.File && p.Digest.Sum() == got }); at >= 0 {
+		return fmt.Errorf("has the content of the released file %q", f.layout[at].Path)
+	}
+	return fmt.Errorf("is not the file that job %s made", want.Job.Name)
+}
+
+// checkSums compares the list with the one that follows from the proof, and names the first line that differs.
+func (f *folder) checkSums(name string, d fs.DirEntry) error {
+	if !d.Type().IsRegular() {
+		return errNoFile
+	}
+	want := Sums(f.layout)
+	got, err := farmdir.ReadFile(name, int64(2*len(want)+1<<16))
+	switch {
+	case err != nil:
+		return fmt.Errorf("cannot be compared: %w", err)
+	case bytes.Equal(got, want):
+		return nil
+	case bytes.Equal(bytes.ReplaceAll(got, []byte("\r\n"), []byte("\n")), want):
+		return errors.New("has CRLF line ends: download it again as a binary file")
+	}
+	is, should := strings.SplitAfter(string(got), "\n"), strings.SplitAfter(string(want), "\n")
+	line := 0
+	for is[line] == should[line] { // they differ at the latest where the shorter one ends
+		line++
+	}
+	return fmt.Errorf("does not follow from the proof: its line %d is %.200q, and should be %.200q", line+1, is[line], should[line])
+}
+
+// checkProof accepts a proof that the reader has had checked. The proof of a further farm is named as unchecked.
+func (f *folder) checkProof(c *Checked, name string, d fs.DirEntry) error {
+	info, err := d.Info()
+	if err != nil {
+		return err
+	} else if !info.Mode().IsRegular() {
+		return errNoFile
+	}
+	if slices.ContainsFunc(f.proofs, func(p string) bool { given, err := os.Stat(p); return err == nil && os.SameFile(info, given) }) {
+		return nil
+	}
+	p, err := readProof(name)
+	if err == nil && (p.Release == nil || p.Commit != c.Commit.ID) {
+		err = errors.New("it is for another commit")
+	}
+	if err != nil {
+		return fmt.Errorf("is not a proof of this release: %w", err)
+	}
+	f.note("%s was not checked. Give it with --proof, and name its farm in the release_farms of a policy", d.Name())
+	return nil
+}

@@ -1,0 +1,96 @@
+package verifying
+
+import (
+	"fmt"
+	"path"
+	"regexp"
+	"slices"
+	"strings"
+
+	"gavel/api/client/upload"
+	"gavel/cas/tree"
+	"gavel/internal/proof/lineage"
+	"gavel/internal/release/jobfile"
+	"gavel/internal/release/recipe"
+)
+
+// The names of the Sigstore bundle in a flat folder, and of the key that signed it.
+const (
+	BundleName = "release.sigstore.json"
+	KeyName    = "release.pub"
+)
+
+// IgnoreNames are the files that keep a folder in a work tree out of commits and uploads. Each holds IgnoreAll.
+var IgnoreNames = []string{".gitignore", upload.IgnoreName}
+
+// IgnoreAll is the content of the files of IgnoreNames.
+const IgnoreAll = "*\n"
+
+// attachable are the files that a proof may list as attached.
+var attachable = []string{BundleName, KeyName, InputsArchive}
+
+// furtherProof matches the name that gavel rebuild --farm gives its proof.
+var furtherProof = regexp.MustCompile(`^release-[0-9a-f]{12}\.proof$`)
+
+// Placed is an output of a released job. Its Path is the one in the release's folder.
+type Placed struct {
+	upload.Made
+	Job    *jobfile.Job
+	Output string // its path in the project
+}
+
+// Layout lists what a release's folder has of the results, sorted by path. A flat folder has only the files. The error
+// says that two of them cannot lie side by side.
+func Layout(c *recipe.Commit, results recipe.Results) (all []Placed, _ error) {
+	taken := map[string]string{}
+	for _, name := range slices.Concat([]string{ProofName, SumsName}, attachable) {
+		taken[strings.ToLower(name)] = "a file that gavel release writes"
+	}
+	for _, j := range c.All {
+		for _, m := range results[j] {
+			if !slices.Contains(c.Jobs, j) || c.Flat && m.Type != tree.File {
+				continue
+			}
+			p := Placed{m, j, path.Join(j.Dir, m.Path)}
+			p.Path = c.Place(c.Tag, j, m.Path)
+			folded := strings.ToLower(p.Path) // as GitHub, macOS and Windows compare names
+			if other, twice := taken[folded]; twice && c.Flat {
+				return nil, fmt.Errorf(`the output %q and %s would both be named %s in the flat folder: add a pattern such as names = "{path}" or names = "{stem}-{job}{ext}" to [release]`, p.Output, other, p.Path)
+			}
+			all, taken[folded] = append(all, p), fmt.Sprintf("the output %q", p.Output)
+		}
+	}
+	slices.SortFunc(all, func(a, b Placed) int { return strings.Compare(a.Path, b.Path) })
+	return all, nil
+}
+
+// layoutOf is Layout for a proof that has passed Check.
+func layoutOf(c *recipe.Commit, p *lineage.Proof) ([]Placed, error) {
+	results := recipe.Results{}
+	for _, j := range c.Jobs {
+		if len(j.Outputs()) > 0 {
+			results[j] = Made(ResultOf(p, j))
+		}
+	}
+	return Layout(c, results)
+}
+
+// Files returns the entries of a layout that are files.
+func Files(layout []Placed) []Placed {
+	return slices.DeleteFunc(slices.Clone(layout), func(p Placed) bool { return p.Type != tree.File })
+}
+
+// sumsEscaper writes a name as sha256sum does.
+var sumsEscaper = strings.NewReplacer(`\`, `\\`, "\n", `\n`, "\r", `\r`)
+
+// Sums returns the content of a folder's SHA256SUMS.
+func Sums(layout []Placed) (sums []byte) {
+	for _, f := range Files(layout) {
+		name := sumsEscaper.Replace(f.Path)
+		if name != f.Path {
+			sums = append(sums, '\\')
+		}
+		sums = fmt.Appendf(sums, "%s  %s\n", f.Digest.Hash, name)
+	}
+	return sums
+}

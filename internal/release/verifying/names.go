@@ -1,0 +1,80 @@
+package verifying
+
+import (
+	"crypto/sha256"
+	"fmt"
+	"path"
+	"slices"
+
+	"gavel/api/client/upload"
+	"gavel/cas/tree"
+	"gavel/internal/release/jobfile"
+)
+
+// maxLinks limits the links that lead to one file, as Linux does.
+const maxLinks = 40
+
+// findOutputs names the released file that the reader has, or all of them.
+func (q *inquiry) findOutputs() {
+	layout, err := Layout(q.commit, q.results)
+	about, files := q.report.Release, Files(layout)
+	switch {
+	case err != nil:
+		q.fail("%v", err)
+		return
+	case q.Whole:
+		about.Files, q.report.SHA256 = []string{}, fmt.Sprintf("%x", sha256.Sum256(Sums(layout)))
+		for _, f := range files {
+			about.Files = append(about.Files, f.Path)
+		}
+		return
+	}
+	equal := slices.DeleteFunc(files, func(f Placed) bool { return f.Digest.Sum() != q.File })
+	if len(equal) == 0 {
+		q.refuseUnknown()
+		return
+	}
+	found, named := equal[0], namedBy(layout, q.Name)
+	if at := slices.IndexFunc(named, func(f Placed) bool { return f.Digest.Sum() == q.File }); at >= 0 {
+		found = named[at]
+	} else if len(named) > 0 {
+		q.fail("the file has the name of the released file %s, but the content of %s: the files were swapped, or this one was renamed", named[0].Path, found.Path)
+	}
+	about.Job, about.Output, about.Path, about.Renamed = found.Job.Name, found.Output, found.Path, q.Name != "" && q.Name != found.Path
+	q.report.MadeBy(buildOf(q.proof, found.Job).ID)
+}
+
+// namedBy returns the released files that a reader may mean by a name: the one at that path, or else all with its last
+// part. A link stands for the file that it leads to.
+func namedBy(layout []Placed, name string) (files []Placed) {
+	entries := slices.DeleteFunc(slices.Clone(layout), func(p Placed) bool { return p.Path != name })
+	if len(entries) == 0 {
+		entries = slices.DeleteFunc(slices.Clone(layout), func(p Placed) bool { return path.Base(p.Path) != path.Base(name) })
+	}
+	for _, e := range entries {
+		for range maxLinks {
+			target := path.Join(path.Dir(e.Path), e.Target)
+			at := slices.IndexFunc(layout, func(p Placed) bool { return p.Path == target })
+			if e.Type != tree.Symlink || at < 0 {
+				break
+			}
+			e = layout[at]
+		}
+		if e.Type == tree.File {
+			files = append(files, e)
+		}
+	}
+	return files
+}
+
+// refuseUnknown fails a file that no released job made.
+func (q *inquiry) refuseUnknown() {
+	made := func(j *jobfile.Job) bool {
+		return slices.ContainsFunc(q.results[j], func(m upload.Made) bool { return m.Type == tree.File && m.Digest.Sum() == q.File })
+	}
+	if at := slices.IndexFunc(q.commit.All, made); at >= 0 {
+		q.fail("the file is an output of job %s, which the commit does not release", q.commit.All[at].Name)
+	} else {
+		q.fail("no released job of %s made the file", q.commit.Tag)
+	}
+}
