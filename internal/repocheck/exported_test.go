@@ -14,7 +14,7 @@ import (
 // public are the packages that other programs are meant to use, as docs/CONTRIBUTING.md lists
 // them. The packages below them are not public by that.
 var public = []string{
-	"api/gavel/v1", "api", "api/client", "api/refusal",
+	"api/gavel/v1", "api", "api/client", "api/client/release", "api/refusal",
 	"verify/attest", "verify/dossier", "verify/policy", "verify/audit",
 }
 

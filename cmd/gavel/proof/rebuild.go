@@ -177,7 +177,7 @@ type rebuildFlags struct {
 func RebuildCommand() *cobra.Command {
 	f := &rebuildFlags{}
 	c := &cobra.Command{
-		Use:   "rebuild BUILD | BUNDLE | FILE --release TAG",
+		Use:   "rebuild BUILD | BUNDLE | FOLDER | FILE --release TAG",
 		Short: "repeat a build on this machine, and compare the results",
 		Long: `Repeats a build on this machine, and compares the result with the build's
 attestation. With BUILD, an id or at least its first 8 digits, gavel first
@@ -204,14 +204,14 @@ it builds with the inputs that are there, and the result says so.
 A build without an image (--image host) used the tools of the worker's machine.
 The report says whether this machine has the same.
 
-With --release, gavel checks FILE as gavel verify --release does, builds all jobs
-of that release from the clone, and compares every output. If one differs, gavel
-names the cause, as gavel diff does. The image and the packages come from the
-release's folder, or from their registries. With --farm a second farm builds them,
+A release's FOLDER, or its FILE with --release, is first checked as gavel verify
+does. gavel then builds all jobs from the clone, and compares every output. If one
+differs, it names the cause, as gavel diff does. The image and the packages come
+from the folder, or from their registries. With --farm a second farm builds them,
 and gavel writes that farm's proof beside the first one, or into the directory of
 -o.
 
-  gavel rebuild app --release v1.0.0 --source clone
+  gavel rebuild downloads --source clone
 
 rebuild deb and rebuild gotoolchain compare with packages that others published.
 
@@ -227,7 +227,7 @@ Exit status:
 			return cli.Wants("BUNDLE")(c, args)
 		},
 		RunE: cli.Action(func(ctx context.Context, c *cobra.Command, args []string) error {
-			if f.release.Tag != "" || verifying.IsFolder(args[0]) && !proving.NamesBuild(args[0]) {
+			if f.release.Tag != "" || verifying.IsFolder(args[0]) {
 				return rebuildRelease(ctx, c, f, args[0])
 			} else if f.release.Source != "" || len(f.release.Proofs) > 0 {
 				return cli.Usage("--source and --proof need a release's FOLDER, or --release TAG")

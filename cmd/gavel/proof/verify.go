@@ -36,12 +36,13 @@ type verifySettings struct {
 func VerifyCommand() *cobra.Command {
 	var s verifySettings
 	c := &cobra.Command{
-		Use:   "verify FILE | BUILD [FILE] | BUNDLE FILE",
+		Use:   "verify FOLDER | FILE | BUILD [FILE] | BUNDLE FILE",
 		Short: "check how a file was built, back to its sources",
 		Long: `Checks which commands made FILE, from which files, and whether other machines
 got the same results.
 
-  gavel verify app --release v1.0.0              a release, in a clone; offline
+  gavel verify downloads                         a release, in a clone; offline
+  gavel verify app --release v1.0.0              one file of a release
   gavel verify app --source .                    asks the farm
   gavel verify app --source . --proof app.proof --cluster ID         offline
   gavel verify 1a2b3c4d                          all outputs of one build
@@ -60,24 +61,28 @@ writes the file for --proof, and gavel confirm FILE rebuilds the weak steps.
 
 The first line begins with one of:
   verified:       every step succeeded, and was reproduced by other machines
+  verified, but … the same, but a release's file was not compared with its tag
   genuine, but …  the attestation holds, but the file was not built again, or
                   a failed command left it, or the farm's summary is missing,
                   or an input is not explained
   NOT verified:   something is wrong
---strict passes only the first, and only with the genesis, status list,
+--strict passes only "verified", and only with the genesis, status list,
 transcript and manifest at hand. Use it before you publish a file. A saved
 status list knows no later withdrawal: give a recent one with --status.
 With --proof it needs a farm that you name: by --cluster, --genesis, $GAVEL_FARM,
 $GAVEL_KEY, gavel login or the policy. With --source it refuses an input from
 another repository of Bazel, unless the policy pins its digest.
 
---release TAG computes each job's action from the gavel.toml of TAG's commit, and
-compares it with the proof: release.proof beside FILE or above it, or --proof. It
-passes only if that recipe made FILE, strictly verified, on the farm and for the
-account or CI job that the commit names. --cluster or the policy's release_farms
-name other farms. Packages come from the release's folder, or their registries.
-A file of Bazel has no recipe. It needs --proof, and a --policy that names the
-repository, ref and workflow of the CI job that must have had the file.
+FOLDER has all files of a release. Its release.proof names the tag, and
+--release TAG demands one. gavel computes each job's action from the gavel.toml
+of that tag's commit, and compares it with the proof. The folder passes only if
+that recipe made every file under its name, and SHA256SUMS lists just those. Two
+more workers must have got each result, on the farm and for the account or CI job
+that the commit names. --cluster or the policy's release_farms name other farms.
+FILE --release TAG checks one file in that way, with the release.proof beside it
+or above it, or with --proof. Packages come from the folder, or their registries.
+A file that a CI job built with Bazel's own remote execution has no recipe. It
+needs --proof, and a --policy that names that job's repository, ref and workflow.
 
 BUILD is a build's id, or at least its first 8 digits. It stands for the farm's
 summary of that build, and for the steps that made its inputs, as the farm knows
@@ -128,7 +133,7 @@ Exit status:
 		},
 		RunE: cli.Action(func(ctx context.Context, c *cobra.Command, args []string) error {
 			s.request.Recoveries = append(s.request.Recoveries, recoveries.Accepted()...)
-			if s.request.ReadOnce(); s.release != "" || len(args) == 1 && verifying.IsFolder(args[0]) && !proving.NamesBuild(args[0]) {
+			if s.request.ReadOnce(); s.release != "" || len(args) == 1 && verifying.IsFolder(args[0]) {
 				return s.verifyRelease(ctx, c, args)
 			}
 			if s.proof = strings.Join(s.proofs, ""); len(s.proofs) > 1 {

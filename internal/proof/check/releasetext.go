@@ -61,11 +61,14 @@ func (r *Report) releaseLines() string {
 	return b.String()
 }
 
-// Machines says how many independent machines got the result of the weakest step. The report must have steps.
+// FewestMachines returns the step whose result the fewest independent machines got. The report must have steps.
+func (r *Report) FewestMachines() Step {
+	return slices.MinFunc(r.Steps, func(a, b Step) int { return cmp.Or(a.Machines-b.Machines, a.Confirmations-b.Confirmations) })
+}
+
+// Machines says how many independent machines got the result of that step.
 func (r *Report) Machines() string {
-	s := slices.MinFunc(r.Steps, func(a, b Step) int {
-		return cmp.Or(a.Machines-b.Machines, a.Confirmations-b.Confirmations)
-	})
+	s := r.FewestMachines()
 	workers := count(s.Confirmations+1, "worker") + " got the same bytes"
 	if len(r.Steps) > 1 {
 		workers += " in the weakest step"

@@ -1,10 +1,11 @@
 package verifying
 
 import (
-	"bytes"
+	"crypto/sha256"
 	"errors"
 	"fmt"
 	"io/fs"
+	"os"
 	"path/filepath"
 	"slices"
 
@@ -13,6 +14,7 @@ import (
 	"gavel/internal/proof/provenance"
 	"gavel/internal/release/recipe"
 	"gavel/raftfsm/build"
+	"gavel/verify/attest"
 	"gavel/verify/dossier"
 	"gavel/verify/evidence"
 	"gavel/verify/keys"
@@ -28,22 +30,28 @@ func (c *Checked) checkAttached(of *lineage.Proof, a lineage.Attached, name stri
 		c.Report.Release.Notes = append(c.Report.Release.Notes, "no farm has signed "+InputsArchive+". A check or a rebuild takes a part of it only by its digest")
 		return nil
 	}
-	bundle, err := farmdir.ReadFile(filepath.Join(filepath.Dir(name), BundleName), lineage.MaxProofBytes)
-	var key []byte
-	if err == nil {
-		key, err = CheckBundle(c.Commit, of, bundle)
-	}
+	key, err := c.signerOf(of, filepath.Join(filepath.Dir(name), BundleName))
 	switch {
 	case err != nil && a.Name == KeyName:
 		return fmt.Errorf("cannot be checked without a sound %s", BundleName)
 	case err != nil:
 		return fmt.Errorf("is not the farm's statement about this release: %w", err)
 	case a.Name == KeyName:
-		if got, err := farmdir.ReadFile(name, lineage.MaxProofBytes); err != nil || !bytes.Equal(got, key) {
-			return errors.New("is not the farm's key that signed " + BundleName)
-		}
+		return hasContent(name, d, sha256.Sum256(key), "is not the farm's key that signed "+BundleName)
 	}
 	return nil
+}
+
+// signerOf is CheckBundle for a file. It does not wait for a pipe, because somebody else has filled the folder.
+func (c *Checked) signerOf(of *lineage.Proof, name string) (key []byte, _ error) {
+	if info, err := os.Lstat(name); err != nil || !info.Mode().IsRegular() {
+		return nil, errNoFile
+	}
+	bundle, err := farmdir.ReadFile(name, attest.MaxBundleBytes)
+	if err != nil {
+		return nil, err
+	}
+	return CheckBundle(c.Commit, of, bundle)
 }
 
 // ReleasedBuilds returns the builds of the jobs whose outputs are published, in a proof that has passed Check.

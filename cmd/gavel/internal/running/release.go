@@ -59,8 +59,12 @@ in place of account. A job's image must be pinned by its digest.
 The folder gets every output, release.proof and SHA256SUMS. Whoever has it and a
 clone needs no account:
 
-  gavel verify FILE --release TAG
-  gavel rebuild FILE --release TAG
+  gavel verify FOLDER
+  gavel rebuild FOLDER
+
+With flat = true the folder has no directories, as a release page needs it, and
+a Sigstore bundle for cosign. If two files have one name, add a pattern such as
+names = "{stem}-{tag}-{job}{ext}". It may also have {name} and {path}.
 
 Exit status: that of gavel run. The folder gets a proof only with status 0.`,
 		Args: func(c *cobra.Command, args []string) error {
