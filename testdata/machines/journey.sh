@@ -14,7 +14,7 @@
 # Outside of blocks, a line <!-- setup: FUNCTION ARGUMENT… --> does what a reader would not type. It calls `copy`,
 # or a function of the script that has the page's name with .sh in place of .md.
 . "$(dirname "$0")/lib.sh"
-page=${2:?usage: $0 GAVEL PAGE}
+gavel=$1 page=${2:?usage: $0 GAVEL PAGE}
 export LC_ALL=C.UTF-8
 placeholder='<([A-Z][A-Z0-9_]*)>'
 for tool in go localedef socat; do command -v $tool >/dev/null || fail "$0 needs $tool"; done
@@ -69,6 +69,7 @@ habits() {
 	habit user time_zone Pacific/Chatham
 	habit user locale_of de_CH
 	habit user go_behind_a_launcher
+	habit reader next_year
 }
 
 # running PATTERN: prints the machines on which the page begins such a command, in the page's order.
@@ -82,6 +83,7 @@ all() { :; }
 no_coordinator() { ! grep -qx "$1" <<<"$(running 'coordinator|up')"; }
 first_worker() { [[ $(running 'worker --config' | sed -n 1p) == "$1" ]]; }
 user() { ! grep -qx "$1" <<<"$(running 'coordinator|worker --config')"; }
+reader() { grep -qx "$1" <<<"$(running rebuild)"; }
 
 # habit KIND FUNCTION ARGUMENT…: gives the habit to the machine $name, if it is of that kind.
 habit() { ! "$1" "$name" || "$2" "$name" "${@:3}"; }
@@ -113,6 +115,13 @@ go_behind_a_launcher() {
 	on "$1" sh -ec 'mkdir sdk; mount --bind -o ro "$1" sdk
 		for place in /usr/local/go /usr/lib/go*; do [ ! -d "$place" ] || mount -t tmpfs -o mode=755 none "$place"; done
 		printf "#!/bin/sh\nexec /srv/sdk/bin/go \"\$@\"\n" >bin/go; chmod 755 bin/go' sh "$(go env GOROOT)"
+}
+
+# next_year MACHINE: its checks and its own rebuilds happen 400 days later. A farm would refuse a client with that clock.
+next_year() {
+	cp "$(dirname "$gavel")/nextyear" "$WORK/$1/srv/bin/" || fail "$0 needs nextyear beside GAVEL: make journeys builds it"
+	(($(on "$1" nextyear date +%Y) > $(date +%Y))) || fail "nextyear does not change the date"
+	in_shell "$1" 'gavel() { if [[ $1 =~ ^(verify|rebuild)$ && $* != *--farm* ]]; then nextyear gavel "$@"; else command gavel "$@"; fi; }'
 }
 
 # coordinator_hosts: prints their names. On all addresses, gavel up advertises the machine's address.
