@@ -246,7 +246,7 @@ func TestAnOutputFailsUnderTheNameOfAnother(t *testing.T) {
 	honest := p.release(c, nil)
 	proof := honest.proof(p.All(), c)
 	for name, words := range map[string]string{
-		"page": "", "page (1)": "", "doc": "", "tool": "", "app": "the name of the output app, but the content of the output doc/page",
+		"page": "", "page (1)": "", "doc": "", "tool": "", "app": "the name of the released file app, but the content of doc/page",
 	} {
 		names(t, name, must(Check(t.Context(), c, proof, Wanted{File: cas.Of([]byte("a page")).Sum(), Name: name})), words)
 	}
@@ -255,7 +255,7 @@ func TestAnOutputFailsUnderTheNameOfAnother(t *testing.T) {
 func TestAMistakenRequestGetsTheNextStep(t *testing.T) {
 	dir := t.TempDir()
 	files.Write(t, dir, map[string]string{"v1/bin/app": "the app", "v1/" + ProofName: "gavel-proof\n\x02", "plain/" + ProofName: "gavel-proof\n\x01"})
-	for file, words := range map[string]string{"v1": "name one of the release's files", "v1/bin/app": "name its directory with --source"} {
+	for file, words := range map[string]string{".": "is not the folder of a release", "v1/bin/app": "name its directory with --source"} {
 		r := Request{Tag: "v1", Source: dir}
 		r.File = filepath.Join(dir, file)
 		if _, err := r.Check(t.Context()); err == nil || !strings.Contains(err.Error(), words) {
