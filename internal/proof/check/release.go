@@ -40,8 +40,6 @@ type Release struct {
 	LeftOut []string `json:"left_out"`
 	// Farms are the clusters whose proofs have passed. It is empty unless the file is verified.
 	Farms []string `json:"farms,omitempty"`
-	// Notes are sentences for the report's first lines.
-	Notes []string `json:"notes,omitempty"`
 
 	FarmByCommit bool   `json:"-"` // the reader has named no farm
 	Source       string `json:"-"` // git+URL@COMMIT if a CI job of that repository must have ordered the builds

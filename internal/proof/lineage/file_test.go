@@ -107,7 +107,7 @@ func TestOtherFormsAndBombsAreRefused(t *testing.T) {
 		return resealed(good, func(b []byte) []byte { binary.BigEndian.PutUint32(b[len(magic)+1:], size); return b })
 	}
 	for want, raw := range map[string][]byte{
-		"version 3":                         resealed(good, func(b []byte) []byte { b[len(magic)] = 3; return b }),
+		"version 4":                         resealed(good, func(b []byte) []byte { b[len(magic)] = 4; return b }),
 		"does not have the length":          resealed(good, func(b []byte) []byte { return append(b, 0) }),
 		"the length that its header states": sized(10),
 		"inflating it":                      sized(1 << 20),
