@@ -28,6 +28,8 @@ const (
 	SumsName    = "SHA256SUMS"
 	InputsName  = "release.inputs"
 	PackagesDir = InputsName + "/packages"
+	// InputsArchive takes the place of InputsName in a flat folder.
+	InputsArchive = "release.inputs.tar"
 )
 
 // ImageDir returns the OCI layout of an image in a release's folder.

@@ -28,6 +28,7 @@ import (
 	"gavel/internal/proof/provenance"
 	"gavel/internal/protocol/fetch"
 	"gavel/internal/protocol/remote"
+	"gavel/internal/release/recipe"
 	"gavel/internal/release/verifying"
 	"gavel/verify/dossier"
 	"gavel/verify/evidence"
