@@ -10,6 +10,7 @@ import (
 	"strings"
 	"testing"
 
+	"gavel/api/client/deps/fetch"
 	"gavel/internal/testkit/registry"
 )
 
@@ -204,5 +205,26 @@ func TestSeveralLockFiles(t *testing.T) {
 	dir = write(t, map[string]string{"Cargo.lock": lock, "tools/Cargo.lock": registry.CargoLock("tools", "0.1.0", other)})
 	if err := fails(t, dir, "Cargo.lock", "tools/Cargo.lock"); !strings.Contains(err, "Cargo.lock and tools/Cargo.lock have different hashes for x 0.1.0") {
 		t.Error(err)
+	}
+}
+
+// The names that a builder's own settings had for a registry were in a release's action, and its reader has none.
+func TestAReleaseHasNoNamesOfTheUsersSettings(t *testing.T) {
+	public, url := serve(t, crates...)
+	private, index := company(t, "")
+	dir := write(t, map[string]string{"Cargo.lock": registry.CargoLock("app", "0.1.0", public, private)})
+	var envs []map[string]string
+	for _, settings := range []string{"", "[registries.my-company]\nindex = '" + index + "'\n"} {
+		user(t, map[string]string{".cargo/config.toml": registry.CargoConfig(url) + settings})
+		c := client(t)
+		c.Release = &fetch.Release{ByContent: true}
+		w, err := Read(t.Context(), c, dir, []string{"Cargo.lock"}, at)
+		if err != nil {
+			t.Fatal(err)
+		}
+		envs = append(envs, w.Env)
+	}
+	if !maps.Equal(envs[0], envs[1]) {
+		t.Errorf("the settings change the variables: %v", envs)
 	}
 }

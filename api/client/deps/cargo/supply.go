@@ -22,7 +22,9 @@ type supply struct {
 // add adds crates that are all from the same source.
 func (s *supply) add(ctx context.Context, crates []*crate) error {
 	from := crates[0].from
-	s.build.know(s.user, s.project, from)
+	if !s.web.ByContent() { // a release's reader has other settings, so only the project can name its registries
+		s.build.know(s.user, s.project, from)
+	}
 	inBuild, err := s.project.route(from)
 	if err != nil {
 		return err

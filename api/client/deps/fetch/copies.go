@@ -17,7 +17,15 @@ type Release struct {
 	Keep bool
 	// Foreign says that the project is somebody else's, so its files may not read the user's variables.
 	Foreign bool
+	// ByContent says that the user's proxies and settings choose only where packages come from. The client writes the
+	// zip of each Go module again in one form. It is false for recipe 1.
+	ByContent bool
+	// Python, unless empty, is the build's version of Python. With ByContent it replaces that of the user's pip settings.
+	Python string
 }
+
+// ByContent reports whether the client is for a release with that setting.
+func (c *Client) ByContent() bool { return c != nil && c.Release != nil && c.Release.ByContent }
 
 // MayExpand returns an error if a file of a foreign project has taken the value of a variable. The project chooses the
 // hosts of its packages, so it could have a secret sent anywhere. written is the place with the variable's name.
@@ -32,6 +40,9 @@ func (c *Client) MayExpand(file, written string) error {
 func (r *Release) copyOf(f *File) string {
 	if r == nil || r.Copies == "" || len(f.Sums) == 0 {
 		return ""
+	}
+	if r.repacks(f) { // recipe 1 must not take this file for a proxy's
+		return filepath.Join(r.Copies, f.Sums[0].key()+".stored")
 	}
 	return filepath.Join(r.Copies, f.Sums[0].key())
 }

@@ -42,6 +42,9 @@ func (c *Client) Fetch(ctx context.Context, files []*File, progress func(Progres
 		return nil
 	})
 	if err == nil {
+		err = c.repackAll(ctx, out)
+	}
+	if err == nil {
 		err = c.Release.keep(out)
 	}
 	return out, err

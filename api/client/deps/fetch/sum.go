@@ -28,6 +28,8 @@ const (
 	GoZip Kind = "gozip"
 	// GoMod is the h1: hash of go.sum for a go.mod file.
 	GoMod Kind = "gomod"
+	// goStored is GoZip for a zip that gavel has written again. The cache keeps both forms.
+	goStored Kind = "gostored"
 )
 
 var hashes = map[Kind]func() hash.Hash{SHA1: sha1.New, SHA256: sha256.New, SHA384: sha512.New384, SHA512: sha512.New}
@@ -85,7 +87,7 @@ func (s Sum) key() string { return string(s.Kind) + "-" + s.Hex }
 // hashFile returns a file's hash of this kind.
 func (k Kind) hashFile(path string) (Sum, error) {
 	switch k {
-	case GoZip:
+	case GoZip, goStored:
 		text, err := dirhash.HashZip(path, dirhash.Hash1)
 		if err != nil {
 			return Sum{}, fmt.Errorf("the module archive is not a zip file: %w", err)

@@ -17,7 +17,14 @@ func Read(ctx context.Context, web *fetch.Client, dir string, locks []string, at
 	if err != nil {
 		return nil, err
 	}
-	set := every
+	set, howToName := every, "PIP_PYTHON_VERSION=%s gavel submit …"
+	if web.ByContent() { // these settings choose among a package's files
+		for _, name := range []string{"python-version", "no-binary", "only-binary"} {
+			delete(own, name)
+		}
+		set, _ = parseRelease(web.Release.Python) // other forms leave all versions
+		howToName = "PYTHON_VERSION=%s in the job's env"
+	}
 	if version := own["python-version"]; version != "" {
 		if set, err = parseRelease(version); err != nil {
 			return nil, fmt.Errorf("your pip settings have an invalid python-version: %w", err)
@@ -53,7 +60,7 @@ func Read(ctx context.Context, web *fetch.Client, dir string, locks []string, at
 		case poetryLock:
 			out.forPoetry()
 		}
-		notes = append(append(notes, l.notes...), about(l, part, set == every)...)
+		notes = append(append(notes, l.notes...), about(l, part, set == every, howToName)...)
 		chosen = append(chosen, part...)
 	}
 	wanted := out.wanted()
@@ -100,8 +107,9 @@ func (f *finder) lock(ctx context.Context, l *lock) ([]*choice, error) {
 }
 
 // about says what a user should know about the files for a lock file. guessed says that the version
-// of Python is not one that the user named.
-func about(l *lock, found []*choice, guessed bool) (notes []string) {
+// of Python is not one that the user named. howToName is a format that shows how to name a version.
+func about(l *lock, found []*choice, guessed bool, howToName string) (notes []string) {
+	example := fmt.Sprintf(howToName, "3.11")
 	all, files := every, 0 // the versions for which every package has a file
 	var several, taken []string
 	made := every
@@ -126,15 +134,15 @@ func about(l *lock, found []*choice, guessed bool) (notes []string) {
 		}
 	}
 	if minor, one := made.single(); one && guessed {
-		notes = append(notes, fmt.Sprintf("%s was made with Python 3.%d, so that files for other versions are left out: if the build's image has another one, name it, as in PIP_PYTHON_VERSION=3.%d gavel submit …", l.name, minor, minor+1))
+		notes = append(notes, fmt.Sprintf("%s was made with Python 3.%d, so that files for other versions are left out: if the build's image has another one, name it, as in %s", l.name, minor, fmt.Sprintf(howToName, fmt.Sprint("3.", minor+1))))
 	}
 	switch {
 	case len(several) > 0 && all == 0:
 		notes = append(notes, fmt.Sprintf("%s names packages that have no version of Python in common, such as %s", l.name, words.Paths(several)))
 	case len(several) > 0 && ofProject(l.name):
-		notes = append(notes, fmt.Sprintf("%s is for several versions of Python, so the build gets %s for %s. PIP_PYTHON_VERSION=3.11 gavel submit … takes those for one version, or a source archive if there are none", l.name, words.Count(files, "file"), words.Paths(several)))
+		notes = append(notes, fmt.Sprintf("%s is for several versions of Python, so the build gets %s for %s. %s takes those for one version, or a source archive if there are none", l.name, words.Count(files, "file"), words.Paths(several), example))
 	case len(several) > 0:
-		notes = append(notes, fmt.Sprintf("%s does not say for which Python it is, so that it gets %s for %s, which work with Python %s. PIP_PYTHON_VERSION=3.11 gavel submit … takes those for one version, or a source archive if there are none", l.name, words.Count(files, "file"), words.Paths(several), all))
+		notes = append(notes, fmt.Sprintf("%s does not say for which Python it is, so that it gets %s for %s, which work with Python %s. %s takes those for one version, or a source archive if there are none", l.name, words.Count(files, "file"), words.Paths(several), all, example))
 	}
 	if len(taken) > 0 {
 		notes = append(notes, fmt.Sprintf("%s names %s, which the authors have taken back (yanked): a newer version is better", l.name, words.Paths(slices.Compact(taken))))

@@ -338,3 +338,33 @@ func TestNamesInPipsCache(t *testing.T) {
 		}
 	}
 }
+
+// A reader's pip settings, or a mirror without Requires-Python, gave an honest release other files.
+func TestTheUsersSettingsAndMirrorChooseNoFileOfARelease(t *testing.T) {
+	files := func(t *testing.T, python string, list []registry.PyPIProject, settings ...string) string {
+		r, _ := index(t, nil, list...)
+		for _, setting := range settings {
+			name, value, _ := strings.Cut(setting, "=")
+			t.Setenv(name, value)
+		}
+		web := client(t)
+		web.Release = &fetch.Release{ByContent: true, Python: python}
+		_, got, err := bring(t, web, r.Locked("fast-math", "2.0")+r.Locked("archive", "0.1"))
+		if err != nil {
+			t.Fatal(err)
+		}
+		return places(got)
+	}
+	want, limited := files(t, "", projects()), projects()
+	limited[1].RequiresPython = ">=3.11"
+	for _, setting := range []string{"PIP_PYTHON_VERSION=3.10", "PIP_NO_BINARY=:all:", "PIP_ONLY_BINARY=:all:"} {
+		t.Run(setting, func(t *testing.T) {
+			if got := files(t, "", limited, setting); got != want {
+				t.Errorf("got\n%s\nwant\n%s", got, want)
+			}
+		})
+	}
+	if got := files(t, "3.10.4", projects()); !strings.Contains(got, "cp310") || strings.Contains(got, "cp311") {
+		t.Errorf("the build's own version gives\n%s", got)
+	}
+}

@@ -1,0 +1,99 @@
+package fetch
+
+import (
+	"archive/zip"
+	"context"
+	"errors"
+	"hash/crc32"
+	"io"
+	"os"
+	"slices"
+	"strings"
+
+	"gavel/cas"
+)
+
+// repacks reports whether a release gets a file in gavel's own form.
+func (r *Release) repacks(f *File) bool {
+	return r != nil && r.ByContent && len(f.Sums) > 0 && f.Sums[0].Kind == GoZip
+}
+
+// repackAll replaces the zips of Go modules by their one form. A go.sum hashes only the names and the contents in a zip,
+// so honest proxies serve different bytes.
+func (c *Client) repackAll(ctx context.Context, files []Got) error {
+	var zips []*Got
+	for i := range files {
+		if c.Release.repacks(files[i].File) {
+			zips = append(zips, &files[i])
+		}
+	}
+	return cas.Parallel(ctx, atOnce, zips, func(_ context.Context, g *Got) error {
+		stored, err := c.repack(g)
+		if err != nil {
+			c.Recheck(g.Digest) // the next try downloads a file that was damaged in the cache
+			return g.failed(err)
+		}
+		g.Path, g.Digest = stored.Path, stored.Digest
+		return nil
+	})
+}
+
+func (c *Client) repack(g *Got) (Got, error) {
+	f := &File{Sums: []Sum{{goStored, g.Sums[0].Hex}}}
+	if stored, found := c.find(f); found {
+		return stored, nil
+	}
+	in, err := zip.OpenReader(g.Path)
+	if err != nil {
+		return Got{}, err
+	}
+	defer in.Close()
+	temporary, err := c.temporary()
+	if err != nil {
+		return Got{}, err
+	}
+	defer os.Remove(temporary)
+	out, err := os.Create(temporary)
+	if err != nil {
+		return Got{}, err
+	}
+	if err := errors.Join(writeStored(out, in.File), out.Close()); err != nil {
+		return Got{}, err
+	}
+	return c.keep(f, temporary) // which checks the new zip against go.sum
+}
+
+// writeStored writes files sorted by name, without compression, times, modes or comments.
+func writeStored(to io.Writer, files []*zip.File) error {
+	const version = 20 // 2.0, as package zip writes it
+	slices.SortStableFunc(files, func(a, b *zip.File) int { return strings.Compare(a.Name, b.Name) })
+	out, left := zip.NewWriter(to), uint64(MaxFileBytes)
+	for _, f := range files {
+		size, sum := f.UncompressedSize64, crc32.NewIEEE() // a zip may state zero in place of the checksum
+		if size > left {
+			return errTooLarge
+		}
+		left -= size
+		if err := copyMember(sum, f); err != nil {
+			return err
+		}
+		w, err := out.CreateRaw(&zip.FileHeader{Name: f.Name, CreatorVersion: version, ReaderVersion: version, CRC32: sum.Sum32(), CompressedSize64: size, UncompressedSize64: size})
+		if err == nil {
+			err = copyMember(w, f)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return out.Close()
+}
+
+func copyMember(to io.Writer, f *zip.File) error {
+	in, err := f.Open()
+	if err != nil {
+		return err
+	}
+	defer in.Close()
+	_, err = io.Copy(to, in)
+	return err
+}
