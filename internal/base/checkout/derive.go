@@ -99,6 +99,9 @@ func (out *Derived) derive(ctx context.Context, d *gitDir, seen Seen) error {
 	}
 	out.Lacks = append(out.Lacks, d.chooseTags(seen)...)
 	d.putHead()
+	if err := out.deriveContent(ctx, d, seen); err != nil {
+		return err
+	}
 	for _, epoch := range epochs {
 		err := d.putIndex(ctx, Upload{Epoch: epoch, Size: func(p string) (int64, bool) { size, ok := seen.Sizes[p]; return size, ok }})
 		if err != nil {
@@ -165,7 +168,7 @@ func (d *gitDir) chooseTags(seen Seen) (lacks []string) {
 	}
 	for _, ref := range slices.Sorted(maps.Keys(d.refs)) {
 		id := d.refs[ref]
-		if _, has := seen.Sums[d.at+".git/objects/"+id[:2]+"/"+id[2:]]; has && strings.HasPrefix(ref, "refs/tags/") {
+		if _, has := seen.Sums[d.at+ObjectPath(id)]; has && strings.HasPrefix(ref, "refs/tags/") {
 			tags = append(tags, ref)
 		} else if strings.HasPrefix(ref, "refs/tags/") {
 			remove(ref)

@@ -1,16 +1,15 @@
 package checkout
 
 import (
+	"bytes"
 	"context"
 	"crypto/sha1"
 	"crypto/sha256"
 	"encoding/binary"
 	"encoding/hex"
 	"fmt"
-	"hash/adler32"
 	"os"
 	"path/filepath"
-	"slices"
 	"strings"
 )
 
@@ -94,20 +93,11 @@ func (d *gitDir) sum(content []byte) []byte {
 
 // putObject writes a loose object and returns its id.
 func (d *gitDir) putObject(o object) string {
-	raw := append(fmt.Appendf(nil, "%s %d\x00", o.kind, len(o.content)), o.content...)
-	id := hex.EncodeToString(d.sum(raw))
-	d.put("objects/"+id[:2]+"/"+id[2:], stored(raw))
+	id := hex.EncodeToString(d.sum(fmt.Appendf(nil, "%s %d\x00%s", o.kind, len(o.content), o.content)))
+	var loose bytes.Buffer
+	_ = WriteLoose(&loose, o.kind, int64(len(o.content)), strings.NewReader(o.content)) // both are in memory
+	d.put(objectName(id), loose.Bytes())
 	return id
-}
-
-// stored returns a zlib stream without compression (RFC 1950 and 1951). A release's inputs must never change, and
-// the library's stream may change with Go's version.
-func stored(raw []byte) []byte {
-	out, le := []byte{0x78, 1}, binary.LittleEndian
-	for block := range slices.Chunk(raw, 0xffff) {
-		out = append(le.AppendUint16(le.AppendUint16(append(out, 0), uint16(len(block))), ^uint16(len(block))), block...)
-	}
-	return binary.BigEndian.AppendUint32(append(out, 1, 0, 0, 0xff, 0xff), adler32.Checksum(raw))
 }
 
 // copy writes objects of the repository.

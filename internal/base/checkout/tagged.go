@@ -72,6 +72,8 @@ type Committed struct {
 	Trees     []string // the contents of Own and of the trees below it
 	Index     []Tracked
 	Epoch     int64 // as in Upload
+	// Archives prepares the .git for git archive. The caller adds the blobs of the files that the build gets.
+	Archives bool
 }
 
 // Tracked is a file, a link or a submodule of a commit.
@@ -82,6 +84,7 @@ type Tracked struct {
 	Target    string // of a link
 	// Unchanged tells git not to look at the file: the build does not get it, or gets the content of Git LFS.
 	Unchanged bool
+	Absent    bool // the build does not get it
 }
 
 // GitFiles returns the files of a small .git with one commit, by path. Its tag is always annotated and has no
@@ -106,7 +109,9 @@ func (c *Committed) GitFiles() map[string][]byte {
 			d.putObject(object{kind: "blob", content: t.Target})
 		}
 	}
-	d.putHead()
+	if d.putHead(); c.Archives {
+		d.putExportIgnore(c.Index)
+	}
 	d.encodeIndex(slices.SortedFunc(slices.Values(c.Index), func(a, b Tracked) int { return strings.Compare(a.Path, b.Path) }), c.Epoch)
 	return d.files
 }
@@ -125,7 +130,7 @@ func (d *gitDir) adoptReleaseTag(ctx context.Context, seen Seen) error {
 	names, err := d.git(ctx, "", "for-each-ref", "--points-at="+d.commit, "--format=%(refname:strip=2)", "refs/tags")
 	for name := range strings.Lines(names) {
 		name = strings.TrimSuffix(name, "\n")
-		if id := d.putReleaseTag(name, commit[0].content); d.fits("objects/"+id[:2]+"/"+id[2:], seen) {
+		if id := d.putReleaseTag(name, commit[0].content); d.fits(objectName(id), seen) {
 			d.refs["refs/tags/"+name] = id
 		}
 	}
