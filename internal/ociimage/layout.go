@@ -16,20 +16,36 @@ import (
 	"gavel/sandbox"
 )
 
-// WriteLayout writes an image to dir as an OCI layout, and makes dir if necessary. Layers
+// WriteLayout writes images to dir as an OCI layout, and makes dir if necessary. Layers
 // stay uncompressed, so that their files are named by the same digests as in the config.
-// Other files in dir stay, and blobs that exist are not written again. The same image
-// always gives the same bytes.
-func WriteLayout(ctx context.Context, dir string, img sandbox.Image) error {
-	if err := writeLayout(ctx, dir, img); err != nil {
-		return fmt.Errorf("writing image %s to %s: %w", img.Root(), dir, err)
+// Other files in dir stay, and blobs that exist are not written again. The same images
+// always give the same bytes.
+func WriteLayout(ctx context.Context, dir string, images ...sandbox.Image) error {
+	index := imagespec.Index{Versioned: specs.Versioned{SchemaVersion: 2}, MediaType: imagespec.MediaTypeImageIndex}
+	for _, img := range images {
+		manifest, err := writeImage(ctx, dir, img)
+		if err != nil {
+			return fmt.Errorf("writing image %s to %s: %w", img.Root(), dir, err)
+		}
+		index.Manifests = append(index.Manifests, imagespec.Descriptor{MediaType: imagespec.MediaTypeImageManifest, Digest: digest.FromBytes(manifest), Size: int64(len(manifest))})
 	}
-	return nil
+	write := func(name string, value any) error {
+		content, err := json.Marshal(value)
+		if err == nil {
+			err = wholeFile.Write(filepath.Join(dir, name), content)
+		}
+		return err
+	}
+	if err := write(imagespec.ImageLayoutFile, imagespec.ImageLayout{Version: imagespec.ImageLayoutVersion}); err != nil {
+		return err
+	}
+	return write(imagespec.ImageIndexFile, index) // last, so that it never names an image that is incomplete
 }
 
-func writeLayout(ctx context.Context, dir string, img sandbox.Image) error {
+// writeImage writes the blobs of an image, and returns its manifest.
+func writeImage(ctx context.Context, dir string, img sandbox.Image) ([]byte, error) {
 	if err := os.MkdirAll(filepath.Join(dir, "blobs", "sha256"), 0o777); err != nil {
-		return err
+		return nil, err
 	}
 	m := imagespec.Manifest{
 		Versioned: specs.Versioned{SchemaVersion: 2}, MediaType: imagespec.MediaTypeImageManifest,
@@ -39,37 +55,16 @@ func writeLayout(ctx context.Context, dir string, img sandbox.Image) error {
 	for n, l := range img.Layers {
 		m.Layers = append(m.Layers, imagespec.Descriptor{MediaType: imagespec.MediaTypeImageLayer, Digest: l.DiffID, Size: l.Size})
 		if err := writeLayer(ctx, dir, img, n); err != nil {
-			return err
+			return nil, err
 		}
 	}
 	manifest, err := json.Marshal(m)
-	if err != nil {
-		return err
-	}
-	index, err := json.Marshal(imagespec.Index{
-		Versioned: specs.Versioned{SchemaVersion: 2}, MediaType: imagespec.MediaTypeImageIndex,
-		Manifests: []imagespec.Descriptor{{MediaType: imagespec.MediaTypeImageManifest, Digest: digest.FromBytes(manifest), Size: int64(len(manifest))}},
-	})
-	if err != nil {
-		return err
-	}
-	version, err := json.Marshal(imagespec.ImageLayout{Version: imagespec.ImageLayoutVersion})
-	if err != nil {
-		return err
-	}
-	// The index comes last, so that it never names an image that is incomplete.
-	for _, f := range []struct {
-		name    string
-		content []byte
-	}{
-		{blobFile(digest.FromBytes(img.Config)), img.Config}, {blobFile(digest.FromBytes(manifest)), manifest},
-		{imagespec.ImageLayoutFile, version}, {imagespec.ImageIndexFile, index},
-	} {
-		if err := wholeFile.Write(filepath.Join(dir, f.name), f.content); err != nil {
-			return err
+	for _, content := range [][]byte{img.Config, manifest} {
+		if err == nil {
+			err = wholeFile.Write(filepath.Join(dir, blobFile(digest.FromBytes(content))), content)
 		}
 	}
-	return nil
+	return manifest, err
 }
 
 func BlobName(d digest.Digest) (string, error) {

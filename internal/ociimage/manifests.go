@@ -20,7 +20,7 @@ const (
 func Naming(config digest.Digest, architecture string, documents [][]byte) (naming [][]byte) {
 	next := map[digest.Digest]digest.Digest{}
 	for _, raw := range documents {
-		next[digest.FromBytes(raw)] = leadsTo(raw, architecture)
+		next[digest.FromBytes(raw)], _ = leadsTo(raw, architecture)
 	}
 	for _, raw := range documents {
 		d := next[digest.FromBytes(raw)]
@@ -34,17 +34,36 @@ func Naming(config digest.Digest, architecture string, documents [][]byte) (nami
 	return naming
 }
 
+// Follow returns the digest of the config to which the digest of a manifest or an index leads on linux/architecture, or
+// "". get returns a document. Follow checks its digest, so it parses only the documents that the first digest names.
+func Follow(from digest.Digest, architecture string, get func(digest.Digest) ([]byte, error)) (digest.Digest, error) {
+	for range MaxManifests {
+		raw, err := get(from)
+		if err != nil {
+			return "", err
+		}
+		if len(raw) > MaxManifestBytes || digest.FromBytes(raw) != from {
+			return "", Refuse("manifest %s has more than %d bytes, or another digest", from, MaxManifestBytes)
+		}
+		var isConfig bool
+		if from, isConfig = leadsTo(raw, architecture); isConfig || from == "" {
+			return from, nil
+		}
+	}
+	return "", nil
+}
+
 // leadsTo returns the config of a manifest, or the entry of an index that is for an architecture, or "".
-func leadsTo(raw []byte, architecture string) digest.Digest {
+func leadsTo(raw []byte, architecture string) (_ digest.Digest, isConfig bool) {
 	var d struct {
 		Config    imagespec.Descriptor   `json:"config"`
 		Manifests []imagespec.Descriptor `json:"manifests"`
 	}
 	if json.Unmarshal(raw, &d) != nil || d.Config.Digest != "" && len(d.Manifests) > 0 {
-		return ""
+		return "", false
 	}
 	if d.Config.Digest != "" {
-		return d.Config.Digest
+		return d.Config.Digest, true
 	}
 	var fit []imagespec.Descriptor
 	for _, m := range d.Manifests {
@@ -54,9 +73,9 @@ func leadsTo(raw []byte, architecture string) digest.Digest {
 		}
 	}
 	if fit = Plainest(fit); len(fit) != 1 {
-		return ""
+		return "", false
 	}
-	return fit[0].Digest
+	return fit[0].Digest, false
 }
 
 // IsAttestation reports whether an entry of an index is about an image, and is none itself.

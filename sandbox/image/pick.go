@@ -39,7 +39,7 @@ func isForeign(d imagespec.Descriptor) bool {
 // machine.
 type picker struct {
 	from   blobs
-	chosen digest.Digest // if not empty, the digest of the image, or of the index that contains it
+	chosen digest.Digest // if not empty, the digest of the image's config or manifest, or of the index that contains it
 
 	looked int
 	seen   map[digest.Digest]bool
@@ -99,10 +99,17 @@ func (p *picker) look(ctx context.Context, d imagespec.Descriptor, depth int) er
 		}
 	}
 	p.note(d, platform.OS+"/"+platform.Architecture+platform.Variant)
-	if platform.OS == "linux" && platform.Architecture == runtime.GOARCH && (p.chosen == "" || p.chosen == d.Digest) {
+	if platform.OS == "linux" && platform.Architecture == runtime.GOARCH && (p.chosen == "" || p.chosen == d.Digest || p.hasChosenConfig(ctx, d)) {
 		p.fit = append(p.fit, d)
 	}
 	return nil
+}
+
+// hasChosenConfig reports whether a manifest is that of the image whose own digest was chosen.
+func (p *picker) hasChosenConfig(ctx context.Context, d imagespec.Descriptor) bool {
+	var m imagespec.Manifest
+	b, err := fetchManifest(ctx, p.from, d) // a layout need not have the images that were not chosen
+	return err == nil && json.Unmarshal(b, &m) == nil && m.Config.Digest == p.chosen
 }
 
 // platform reads an image's platform from its config, if its descriptor does not name one.

@@ -16,6 +16,7 @@ import (
 	"github.com/google/go-containerregistry/pkg/name"
 
 	"gavel/internal/base/webproxy"
+	"gavel/sandbox/image/internal/dial"
 )
 
 // silence is how long a server may send nothing during a pull.
@@ -68,7 +69,7 @@ func (p *Puller) Digest(ctx context.Context, source string) (string, error) {
 	}
 	got, err := from.puller.Get(ctx, ref) // its answer has the reason, and some registries know no HEAD
 	if err != nil {
-		return "", registryError(err)
+		return "", dial.Explain(err)
 	}
 	return got.Digest.String(), nil
 }

@@ -2,22 +2,17 @@ package image
 
 import (
 	"context"
-	"errors"
-	"fmt"
 	"io"
-	"io/fs"
 	"net/http"
 	"strings"
 
-	"github.com/google/go-containerregistry/pkg/authn"
 	"github.com/google/go-containerregistry/pkg/name"
 	"github.com/google/go-containerregistry/pkg/v1/remote"
-	"github.com/google/go-containerregistry/pkg/v1/remote/transport"
 	"github.com/opencontainers/go-digest"
 	imagespec "github.com/opencontainers/image-spec/specs-go/v1"
 
-	"gavel/internal/base/webproxy"
 	"gavel/internal/ociimage"
+	"gavel/sandbox/image/internal/dial"
 )
 
 // isReference returns whether source, without docker:// before it, is the name of an image
@@ -42,7 +37,7 @@ type registry struct {
 func (r *registry) manifest(ctx context.Context, d imagespec.Descriptor) ([]byte, error) {
 	got, err := r.puller.Get(ctx, r.repository.Digest(d.Digest.String()))
 	if err != nil {
-		return nil, registryError(err)
+		return nil, dial.Explain(err)
 	}
 	return got.Manifest, nil
 }
@@ -53,41 +48,22 @@ func (r *registry) blob(ctx context.Context, d imagespec.Descriptor) (io.ReadClo
 	}
 	l, err := r.puller.Layer(ctx, r.repository.Digest(d.Digest.String()))
 	if err != nil {
-		return nil, registryError(err)
+		return nil, dial.Explain(err)
 	}
 	b, err := l.Compressed()
 	if err != nil {
-		return nil, registryError(err)
+		return nil, dial.Explain(err)
 	}
 	return b, nil
 }
 
-// registryError describes an error of a registry. If the registry lacks something, the
-// error wraps fs.ErrNotExist. If the registry refuses access, the error says what to do.
-func registryError(err error) error {
-	var answer *transport.Error
-	if errors.As(err, &answer) {
-		switch answer.StatusCode {
-		case http.StatusNotFound:
-			return fmt.Errorf("the registry does not have this image: %w: %w", fs.ErrNotExist, err)
-		case http.StatusUnauthorized, http.StatusForbidden:
-			return fmt.Errorf("the registry refuses access to this image, or does not have it; check the image's name, or log in with docker login: %w", err)
-		}
-	}
-	return fmt.Errorf("querying the registry: %w", err)
-}
-
 // dialRegistry returns the repository of a reference. via may be nil.
 func dialRegistry(source string, via http.RoundTripper) (name.Reference, *registry, error) {
-	ref, err := name.ParseReference(source)
+	ref, puller, err := dial.Registry(source, via)
 	if err != nil {
-		return nil, nil, refuse("%v; write HOST/NAME:TAG or HOST/NAME@sha256:...", err)
+		return nil, nil, err
 	}
-	if via == nil {
-		via = webproxy.Named(remote.DefaultTransport.(*http.Transport).Clone())
-	}
-	puller, err := remote.NewPuller(remote.WithAuthFromKeychain(authn.DefaultKeychain), remote.WithUserAgent("gavel"), remote.WithTransport(via))
-	return ref, &registry{ref.Context(), puller}, err
+	return ref, &registry{ref.Context(), puller}, nil
 }
 
 // openRegistry reads the image of a reference. If the reference stands for several images,
@@ -101,7 +77,7 @@ func openRegistry(ctx context.Context, r *reader, source string) error {
 	r.progress("asking " + ref.Context().RegistryStr() + " for " + ref.Name())
 	got, err := repository.puller.Get(ctx, ref)
 	if err != nil {
-		return registryError(err)
+		return dial.Explain(err)
 	}
 	top := imagespec.Descriptor{MediaType: string(got.MediaType), Digest: digest.Digest(got.Digest.String()), Size: got.Size}
 	if isManifest[top.MediaType] {
