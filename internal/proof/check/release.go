@@ -38,11 +38,21 @@ type Release struct {
 	CIJob string `json:"ci_job,omitempty"`
 	// LeftOut are the paths that the commit's .gavelignore names, and its links that lead out.
 	LeftOut []string `json:"left_out"`
+	// LFS are the files whose content a pointer of Git LFS names.
+	LFS []string `json:"lfs,omitempty"`
+	// Addresses are those in the commit's list of images that the proof follows to a pinned image.
+	Addresses []ImageAddress `json:"addresses,omitempty"`
 	// Farms are the clusters whose proofs have passed. It is empty unless the file is verified.
 	Farms []string `json:"farms,omitempty"`
 
 	FarmByCommit bool   `json:"-"` // the reader has named no farm
 	Source       string `json:"-"` // git+URL@COMMIT if a CI job of that repository must have ordered the builds
+}
+
+// ImageAddress is an address with a digest in a registry, and the digest of the image that it has.
+type ImageAddress struct {
+	Address string `json:"address"`
+	Image   string `json:"image"`
 }
 
 // OfRelease checks the evidence of all jobs in the proof of a release, and applies the policy to each. It reads no

@@ -44,6 +44,9 @@ func (r *Report) releaseLines() string {
 		}
 	}
 	add("from", r.origin())
+	for _, a := range r.Release.Addresses {
+		add("image", a.Address+" has "+a.Image+", which the commit pins")
+	}
 	add("steps", r.work())
 	add("machines", r.Machines())
 	add("dissent", r.Release.Dissent...)
@@ -94,6 +97,9 @@ func (r *Report) recipe() string {
 	}
 	if n := len(x.LeftOut); n > 0 {
 		text += fmt.Sprintf("; %s of the commit left out, such as %s", count(n, "path"), shown(x.LeftOut[0]))
+	}
+	if n := len(x.LFS); n > 0 {
+		text += fmt.Sprintf("; %s from Git LFS", count(n, "file"))
 	}
 	if n := len(x.Farms); n > 1 {
 		text += fmt.Sprintf("; %d farms built the same bytes", n)

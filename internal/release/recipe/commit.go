@@ -8,6 +8,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io/fs"
 	"os"
 	"path"
 	"slices"
@@ -30,6 +31,7 @@ var ErrNoRelease = errors.New("has no " + jobfile.Name + " with a table [release
 type Commit struct {
 	Tag, ID string
 	File    string // the path of its gavel.toml
+	Named   bool   // OpenFile chose File, and not the user's directory
 	*jobfile.Release
 	// Version is the recipe with which Prepare makes actions: the one that the commit names, or the newest. Use changes it.
 	Version uint8
@@ -43,13 +45,18 @@ type Commit struct {
 	top      string // of the project in the commit, or "."
 	seconds  string // the committer's time
 	temp     string
-	trees    map[string]*directory // of Version, by directory in the commit
-	prepared map[*jobfile.Job]*Job // of Version
+	trees    map[string]*directory   // of Version, by directory in the commit
+	prepared map[*jobfile.Job]*Job   // of Version
+	inputs   string                  // the directory with copies of packages and of the content of Git LFS, or empty
+	unpack   map[string]func() error // fills a directory of inputs from their archive
 }
 
 // Open reads a tag's commit. An empty tag means the one of HEAD. It takes the gavel.toml that the commit has in dir, or in
 // the nearest directory above. The caller closes the commit unless there is an error.
-func Open(ctx context.Context, dir, tag string) (*Commit, error) {
+func Open(ctx context.Context, dir, tag string) (*Commit, error) { return OpenFile(ctx, dir, tag, "") }
+
+// OpenFile is Open for the gavel.toml at a path of the commit, unless that path is empty. dir is anywhere in the clone.
+func OpenFile(ctx context.Context, dir, tag, file string) (*Commit, error) {
 	t, err := checkout.FindTag(ctx, dir, tag)
 	if err != nil {
 		return nil, err
@@ -59,7 +66,7 @@ func Open(ctx context.Context, dir, tag string) (*Commit, error) {
 		return nil, err
 	}
 	defer r.Close()
-	c := &Commit{Tag: t.Name, ID: t.Commit, clone: t.Top}
+	c := &Commit{Tag: t.Name, ID: t.Commit, File: file, Named: file != "", clone: t.Top, unpack: map[string]func() error{}}
 	committer := strings.Fields(checkout.Committer(string(r.Commit)))
 	if len(committer) < 3 {
 		return nil, fmt.Errorf("commit %.12s has no committer with a time", c.ID)
@@ -99,10 +106,17 @@ func (c *Commit) Locate(err error) error { return fmt.Errorf("%s of %s: %w", c.F
 
 func (c *Commit) readJobs(r *source.Repository, dir string) error {
 	none := fmt.Errorf("commit %.12s of tag %s %w", c.ID, c.Tag, ErrNoRelease)
+	named := c.File
+	if c.Named {
+		dir = path.Dir(named)
+	}
+	if !fs.ValidPath(dir) && c.Named {
+		return none
+	}
 	id, err := c.findFile(r, dir)
 	if err != nil {
 		return err
-	} else if id == "" {
+	} else if id == "" || c.Named && c.File != named {
 		return none
 	}
 	var raw strings.Builder

@@ -54,13 +54,15 @@ func onDisk(name string) opener { return func() (io.ReadCloser, error) { return 
 
 // directory is one directory of a commit, as a build gets it.
 type directory struct {
+	commit *Commit
 	// dir has a copy, from which lock files and scripts are read. Names, modes and links come only from git's objects,
 	// because a file system may lack some of them.
 	dir     string
 	root    *os.Root // of dir, while it is written
 	entries []tree.Entry
 	open    map[cas.Digest]opener
-	leftOut []string // the topmost paths that a .gavelignore names, and links that lead out
+	leftOut []string     // the topmost paths that a .gavelignore names, and links that lead out
+	lfs     []tree.Entry // the files whose content a pointer of Git LFS names
 
 	seen  int64 // entries, also those that are left out
 	bytes int64
@@ -71,7 +73,7 @@ func (c *Commit) filesOf(ctx context.Context, dir string) (f *directory, err err
 	if f = c.trees[dir]; f != nil {
 		return f, nil
 	}
-	f = &directory{open: map[cas.Digest]opener{}}
+	f = &directory{commit: c, open: map[cas.Digest]opener{}}
 	if f.dir, err = os.MkdirTemp(c.temp, ""); err != nil {
 		return nil, err
 	}
@@ -95,6 +97,16 @@ type walk struct {
 	clone string // the directory of the work tree that the build gets
 	at    string // its path in the build: empty, or with a slash at its end
 	git   checkout.Committed
+
+	dir        string                    // of the commit that the build gets
+	blobs      map[string]copied         // of the files that the build gets, by id
+	attributes map[string]*attributeFile // by directory of the commit, once they are read
+}
+
+// copied is the content of a blob on this machine.
+type copied struct {
+	name      string
+	sizeBytes int64
 }
 
 // addRepository adds a directory of a commit, with its small .git.
@@ -113,14 +125,53 @@ func (f *directory) addRepository(ctx context.Context, w *walk, dir string, rule
 		return errors.New("the commit has no such directory")
 	}
 	w.git.Commit, w.git.Root, w.git.Own, w.git.Epoch = string(w.Commit), w.Tree, e.ID, action.LaterInputEpoch
+	w.dir, w.blobs, w.attributes, w.git.Archives = dir, map[string]copied{}, map[string]*attributeFile{}, f.commit.Version >= 2
 	if rules, err = f.addDirectory(ctx, w, e.ID, "", rules, false); err != nil || rules.Ignored(w.at+".git", true) {
 		return err
 	}
+	return f.addGit(w)
+}
+
+// addGit adds the small .git. From recipe 2 on it has the content of the build's files too, which git archive reads. Each
+// blob is a loose object, so the farm has most of them from the last release.
+func (f *directory) addGit(w *walk) error {
+	all := map[string]opener{}
 	for name, content := range w.git.GitFiles() {
-		d := cas.Of(content)
-		f.entries, f.open[d] = append(f.entries, tree.Entry{Path: w.at + name, Type: tree.File, Digest: d}), inMemory(content)
+		all[name] = inMemory(content)
+	}
+	for id, blob := range w.blobs {
+		all[checkout.ObjectPath(id)] = blob.asObject
+	}
+	for name, open := range all {
+		d, err := digestOf(open)
+		if err != nil {
+			return err
+		}
+		f.entries, f.open[d] = append(f.entries, tree.Entry{Path: w.at + name, Type: tree.File, Digest: d}), open
 	}
 	return nil
+}
+
+// asObject opens a blob as a loose object.
+func (b copied) asObject() (io.ReadCloser, error) {
+	in, err := os.Open(b.name)
+	if err != nil {
+		return nil, err
+	}
+	r, w := io.Pipe()
+	go func() { w.CloseWithError(errors.Join(checkout.WriteLoose(w, "blob", b.sizeBytes, in), in.Close())) }()
+	return r, nil
+}
+
+func digestOf(open opener) (cas.Digest, error) {
+	in, err := open()
+	if err != nil {
+		return cas.Digest{}, err
+	}
+	defer in.Close()
+	sum := sha256.New()
+	size, err := io.Copy(sum, in)
+	return cas.OfSum([32]byte(sum.Sum(nil)), size), err
 }
 
 func (f *directory) addSubmodule(ctx context.Context, w *walk, dir string, rules *ignore.Rules) error {
@@ -169,7 +220,7 @@ func (f *directory) add(ctx context.Context, w *walk, e source.Entry, rules *ign
 		f.entries = append(f.entries, tree.Entry{Path: p, Type: tree.Dir})
 		_ = f.root.Mkdir(p, 0o700) // see create
 	}
-	t := checkout.Tracked{Path: e.Name, ID: e.ID, Mode: e.Mode, Unchanged: leftOut}
+	t := checkout.Tracked{Path: e.Name, ID: e.ID, Mode: e.Mode, Unchanged: leftOut, Absent: leftOut}
 	switch {
 	case e.Mode == modeDirectory:
 		_, err := f.addDirectory(ctx, w, e.ID, e.Name+"/", rules, leftOut)
@@ -192,7 +243,7 @@ func (f *directory) addLink(w *walk, t *checkout.Tracked) error {
 	var target strings.Builder
 	size, err := w.Blob(t.ID, tree.MaxTargetBytes, &target)
 	if p := w.at + t.Path; tree.CheckLink(p, target.String()) != nil {
-		t.Unchanged, f.leftOut = true, append(f.leftOut, p)
+		t.Unchanged, t.Absent, f.leftOut = true, true, append(f.leftOut, p)
 	} else {
 		t.Target, t.SizeBytes = target.String(), size
 		f.entries = append(f.entries, tree.Entry{Path: p, Type: tree.Symlink, Target: t.Target})
@@ -213,12 +264,21 @@ func (f *directory) addFile(ctx context.Context, w *walk, t *checkout.Tracked) e
 	if err = errors.Join(err, out.Close()); err != nil {
 		return err
 	}
+	if w.git.Archives {
+		w.blobs[t.ID] = copied{out.Name(), size}
+	}
 	d, open := cas.OfSum([32]byte(sum.Sum(nil)), size), onDisk(out.Name())
-	if pointer := lfsPointer.FindSubmatch(head[:n]); pointer != nil {
+	pointer := lfsPointer.FindSubmatch(head[:n])
+	if t.Unchanged = pointer != nil; t.Unchanged && f.commit.Version >= 2 { // recipe 1 follows every pointer
+		if t.Unchanged, err = w.hasLFSFilter(path.Join(w.dir, t.Path)); err != nil {
+			return err
+		}
+	}
+	if t.Unchanged {
 		if d, err = cas.ParseDigest(string(pointer[1]) + "/" + string(pointer[2])); err != nil {
 			return err
 		}
-		t.Unchanged, open = true, inLFS(ctx, w.clone, t.Path, d)
+		open, f.lfs = f.commit.inLFS(ctx, w.clone, t.Path, d), append(f.lfs, tree.Entry{Path: w.at + t.Path, Digest: d})
 	}
 	if f.bytes, t.SizeBytes = f.bytes+size, d.Size; !t.Unchanged || f.open[d] == nil {
 		f.open[d] = open
@@ -234,21 +294,4 @@ func (f *directory) create(p string) (*os.File, error) {
 		return out, nil
 	}
 	return os.CreateTemp(filepath.Dir(f.dir), "")
-}
-
-// inLFS opens the content that a pointer names. Only a build needs it. Whoever reads it checks its digest, so it may
-// come from the work tree.
-func inLFS(ctx context.Context, clone, p string, d cas.Digest) opener {
-	return func() (io.ReadCloser, error) {
-		stored, err := checkout.LFSPath(ctx, clone, d.Hash)
-		if err != nil {
-			return nil, err
-		}
-		for _, name := range []string{stored, filepath.Join(clone, filepath.FromSlash(p))} {
-			if info, err := os.Stat(name); err == nil && info.Mode().IsRegular() && info.Size() == d.Size {
-				return os.Open(name)
-			}
-		}
-		return nil, fmt.Errorf("%q is a pointer of Git LFS, and the clone lacks its content: run `git lfs fetch`, or name the file in %s", p, upload.IgnoreName)
-	}
 }

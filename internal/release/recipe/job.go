@@ -34,6 +34,9 @@ const (
 	pids        = 512
 )
 
+// maxPathBytes limits the path of a gavel.toml, as Linux limits all paths.
+const maxPathBytes = 4096
+
 // Job has all that a job's action depends on, but for the outputs of the jobs that it needs.
 type Job struct {
 	*jobfile.Job
@@ -120,6 +123,15 @@ func (j *Job) command(c *Commit, config []byte) (err error) {
 	return nil
 }
 
+// FileIn returns the path of the gavel.toml that the salt of a job's encoded action names, or "".
+func FileIn(action []byte, job, commit string) string {
+	before, _, isAction := bytes.Cut(action, []byte(", commit "+commit+", tag "))
+	if _, file, found := bytes.Cut(before, []byte(": job "+job+" of ")); isAction && found && len(file) <= maxPathBytes {
+		return string(file)
+	}
+	return ""
+}
+
 // hasInput reports whether a path leads into a file of the commit, or into an output of a needed job.
 func (j *Job) hasInput(p string) bool {
 	leads := func(top string) bool { return strings.HasPrefix(path.Clean(p)+"/", top+"/") }
@@ -152,16 +164,31 @@ func (j *Job) bring(ctx context.Context, c *Commit) (err error) {
 	if err != nil {
 		return fmt.Errorf("the cache directory for downloaded packages cannot be used: %w", err)
 	}
+	unread := c.unpacked(packagesDir)
 	if _, err := os.Stat(c.Packages.Copies); err == nil && c.Packages.Foreign {
-		cache = filepath.Join(c.temp, "packages") // a folder's archive of a Go module must not replace the registry's for later checks
+		cache = filepath.Join(c.temp, fmt.Sprint("packages-", c.Version)) // a folder's archive of a Go module must not replace the registry's for later checks
 	}
 	web := fetch.New(cache)
-	web.Release = &c.Packages
-	if j.fetched, err = deps.Files(ctx, web, o.Fetch, c.Observer); err != nil {
-		return refusal.OfOption("fetch", err)
+	web.Release = new(c.Packages)
+	web.Release.ByContent = c.Version >= 2
+	if at := slices.IndexFunc(o.Action.Env, func(v attest.EnvVar) bool { return v.Name == "PYTHON_VERSION" }); at >= 0 {
+		web.Release.Python = o.Action.Env[at].Value // Python's own images set it
 	}
-	j.packages, err = deps.BringWith(ctx, web, o.Dir, locks, toolchain, c.Observer)
-	return err
+	if j.fetched, err = deps.Files(ctx, web, o.Fetch, c.Observer); err != nil {
+		return refusal.OfOption("fetch", errors.Join(err, unread))
+	}
+	if j.packages, err = deps.BringWith(ctx, web, o.Dir, locks, toolchain, c.Observer); err != nil {
+		return errors.Join(err, unread)
+	}
+	return nil
+}
+
+// FromLFS lists the paths in the job's directory whose content a pointer of Git LFS names.
+func (j *Job) FromLFS() (paths []string) {
+	for _, e := range j.files.lfs {
+		paths = append(paths, e.Path)
+	}
+	return paths
 }
 
 // LeftOut lists the paths of the job's directory that the commit has and the build does not get.

@@ -248,7 +248,7 @@ func TestPackagesComeFromTheFolderOnlyIfTheLockHasThem(t *testing.T) {
 const crate = "H4sIAAAAAAACA+3SsQ6CMBDG8c59ioZdLIo4OfkYhKGYSohASSnGxxdYTBx0MRqT/2+5u+9uvKYuV0msY70+Gl+5OLi2ER+mJ1maLnXyXLXebx/9nCebLN0JpcUXjEMwXinhnQuv7t7t/1Tem9PFVLaQnWmtOqioqctIXq0fatfN8/IdkczP1oTR26GQtynOCykAAAAAAAAAAAAAAAAAAL9zBypLPwcAKAAA"
 
 // Gavel writes an index and settings beside the crates, and those belong to the version too.
-func TestVersion1GivesItsVectorForCargo(t *testing.T) {
+func TestEachVersionGivesItsVectorForCargo(t *testing.T) {
 	dir, copies, content := t.TempDir(), t.TempDir(), must(base64.StdEncoding.DecodeString(crate))
 	t.Setenv("XDG_CACHE_HOME", t.TempDir())
 	t.Setenv("CARGO_HOME", t.TempDir())
@@ -262,10 +262,11 @@ func TestVersion1GivesItsVectorForCargo(t *testing.T) {
 	if got := digests(all); got != "build e6abf80dfda1f1ccf96ff928cce94db2892c9e36f9cfc6596cb435ea4e0f5691\n" || len(all["build"].Dependencies) != 1 {
 		t.Errorf("got %s with %v", got, all["build"].Dependencies)
 	}
+	givesVersion2(t, dir, copies, version2Cargo)
 }
 
 // The registry has another port in each run, and no action may depend on that.
-func TestVersion1GivesItsVectorsForNPMPythonAndMeson(t *testing.T) {
+func TestEachVersionGivesItsVectorsForNPMPythonAndMeson(t *testing.T) {
 	const wheel = "pad-1.0-py3-none-any.whl"
 	dir, copies, content := t.TempDir(), t.TempDir(), must(base64.StdEncoding.DecodeString(crate))
 	sum := cas.Of(content).Hash
@@ -307,6 +308,7 @@ func TestVersion1GivesItsVectorsForNPMPythonAndMeson(t *testing.T) {
 	if got := digests(all); got != version1Packages {
 		t.Errorf("got\n%s", got)
 	}
+	givesVersion2(t, dir, copies, version2Packages)
 }
 
 const version1Packages = `meson 34f245ea82ef002b2d2bb99c09f0dc7914ce00ed209ba48f84b7628f8b26f13b

@@ -28,7 +28,7 @@ yarn 60ce4a61ca0860546c4de9f26a96f2d328450b73e48288e3b8a16ecb4d3894e6
 `
 
 // These vectors have the remaining kinds of packages, and the fields of a gavel.toml that the others lack.
-func TestVersion1GivesItsVectorsForGoYarnUVAndAllFields(t *testing.T) {
+func TestEachVersionGivesItsVectorsForGoYarnUVAndAllFields(t *testing.T) {
 	dir, copies, content := t.TempDir(), t.TempDir(), must(base64.StdEncoding.DecodeString(crate))
 	for _, name := range []string{"HOME", "XDG_CACHE_HOME", "GOMODCACHE"} {
 		t.Setenv(name, t.TempDir())
@@ -91,4 +91,5 @@ vary = ["clock"]
 	if got := digests(all); got != version1More {
 		t.Errorf("got\n%s", got)
 	}
+	givesVersion2(t, dir, copies, version2More) // the cache has the module's zip now
 }

@@ -24,12 +24,11 @@ import (
 
 // The names in a release's folder, beside the outputs.
 const (
-	ProofName   = "release.proof"
-	SumsName    = "SHA256SUMS"
-	InputsName  = "release.inputs"
-	PackagesDir = InputsName + "/packages"
+	ProofName  = "release.proof"
+	SumsName   = "SHA256SUMS"
+	InputsName = recipe.InputsDir
 	// InputsArchive takes the place of InputsName in a flat folder.
-	InputsArchive = "release.inputs.tar"
+	InputsArchive = recipe.InputsArchive
 )
 
 // ImageDir returns the OCI layout of an image in a release's folder.
@@ -78,6 +77,8 @@ func Check(ctx context.Context, c *recipe.Commit, p *lineage.Proof, w Wanted) (*
 			return nil, err
 		}
 	}
+	q.noteProject()
+	q.checkVersion()
 	q.findOutputs()
 	return q.report, nil
 }
@@ -95,7 +96,7 @@ func claims(c *recipe.Commit, p *lineage.Proof) error {
 	if err := c.Use(p.Release.Recipe); err != nil {
 		return fmt.Errorf("the proof is of recipe %d, but %w", p.Release.Recipe, err)
 	}
-	return nil
+	return sameProject(c, p)
 }
 
 func (q *inquiry) fail(format string, args ...any) {
@@ -184,6 +185,7 @@ func (q *inquiry) checkJob(ctx context.Context, j *jobfile.Job) error {
 			q.report.Release.LeftOut = append(q.report.Release.LeftOut, p)
 		}
 	}
+	q.listLFS(prepared)
 	want, err := prepared.Action(q.results)
 	if err != nil {
 		wrong("cannot have run: %v", err)

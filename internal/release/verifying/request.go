@@ -12,7 +12,6 @@ import (
 	"strings"
 	"time"
 
-	"gavel/api/client/deps/fetch"
 	"gavel/api/client/farmdir"
 	"gavel/internal/base/checkout"
 	"gavel/internal/proof/check"
@@ -89,14 +88,14 @@ func (r *Request) Check(ctx context.Context) (_ *Checked, err error) {
 			return nil, err
 		}
 	}
-	if out.Commit, err = recipe.Open(ctx, cmp.Or(r.Source, "."), tag); errors.Is(err, recipe.ErrNoRelease) {
+	if out.Commit, err = openProject(ctx, cmp.Or(r.Source, "."), tag, proofs[0]); errors.Is(err, recipe.ErrNoRelease) {
 		return nil, fmt.Errorf("%w, so it has no recipe to compare with. `gavel init --write` writes one, also for Bazel. If you trust the CI job that built the file, give a --policy with release_workflow", err)
 	} else if err != nil && !checkout.InWorkTree(cmp.Or(r.Source, ".")) {
 		return nil, fmt.Errorf("%w. The check needs a clone of the project: run it in one, or name its directory with --source", err)
 	} else if err != nil {
 		return nil, err
 	}
-	out.Commit.Packages = fetch.Release{Copies: filepath.Join(out.Folder, PackagesDir), Foreign: true}
+	out.Commit.TakeInputs(out.Folder)
 	if err = out.check(ctx, proofs, d, w); err != nil {
 		out.Close()
 		return nil, err

@@ -9,8 +9,11 @@ import (
 	"strings"
 	"testing"
 
+	"gavel/cas"
+	"gavel/internal/proof/check"
 	"gavel/internal/proof/lineage"
 	"gavel/internal/release/recipe"
+	"gavel/internal/testkit/files"
 )
 
 // commitWith commits further lines of [release], which is the file's last table.
@@ -58,4 +61,34 @@ func TestACommitThatNamesItsRecipeAcceptsNoOther(t *testing.T) {
 	if _, err := recipe.Open(t.Context(), p.dir, "v2"); err == nil || !strings.Contains(err.Error(), "does not know recipe 3") {
 		t.Errorf("a later recipe: %v", err)
 	}
+}
+
+// A build got bytes that no clone has, and no report said so.
+func TestTheReportNamesWhatCameThroughAPointer(t *testing.T) {
+	p := newProject(t, "")
+	pointer := fmt.Sprintf("version https://git-lfs.github.com/spec/v1\noid %s\nsize 3\n", cas.Of([]byte("big")).OCI())
+	p.commit("v2", map[string]string{".gitattributes": "*.bin filter=lfs\n", "a.bin": pointer, "sample.txt": pointer})
+	p.commitWith("v3", "images = ['"+address(manifestOf(pinned))+"']")
+	c := p.open("v3")
+	old := p.check(c, p.proofOf(c, 1), "the app")
+	names(t, "recipe 1", old, "")
+	for _, want := range []string{"note: the proof is of the older recipe 1", "a.bin, sample.txt", address(manifestOf(pinned))} {
+		if !strings.Contains(old.Brief(""), want) {
+			t.Errorf("the report lacks %q:\n%s", want, old.Brief(""))
+		}
+	}
+	c = p.open("v2")
+	r := p.check(c, p.proofOf(c, 2), "the app")
+	if names(t, "recipe 2", r, ""); fmt.Sprint(r.Release.LFS) != "[a.bin]" || !strings.Contains(r.Brief(""), "1 file from Git LFS") || strings.Contains(r.Brief(""), "recipe 1") {
+		t.Errorf("recipe 2 has %q:\n%s", r.Release.LFS, r.Brief(""))
+	}
+}
+
+// A check with a clone and without a tag makes the build's .git again, with all that git archive needs.
+func TestTheGitOfRecipe2ComesFromTheClone(t *testing.T) {
+	p := newProject(t, "")
+	p.commit("v2", map[string]string{".gavelignore": "notes/\n", "notes/a": "left out"})
+	proof := p.proofOf(p.open("v2"), 2)
+	files.GitIn(t, p.dir, "gc", "-q")
+	names(t, "with --source", check.Proof(proof, file("the app").Digest.Sum(), check.Options{Checkout: must(check.OpenCheckout(t.Context(), p.dir))}), "")
 }

@@ -151,8 +151,8 @@ func (b *rebuilder) image(ctx context.Context, root string) (*sandbox.Image, err
 	if b.source != "" {
 		sources = append(sources, b.source)
 	}
-	if dir := filepath.Join(b.Folder, verifying.ImageDir(root)); layout.Is(dir) {
-		sources = append(sources, "oci:"+dir)
+	if inFolder, exists := verifying.ImageSource(b.Commit, b.Folder, root); exists {
+		sources = append(sources, inFolder)
 	}
 	errs := []error{fmt.Errorf("the image %s is not at hand: name its source with --image, or ask for a folder of gavel release --with-inputs", root)}
 	for _, source := range append(sources, b.Commit.Images...) {

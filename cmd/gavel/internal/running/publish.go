@@ -122,7 +122,7 @@ func (r *run) publish(ctx context.Context) error {
 
 // proveRelease returns the proof of all tasks if it passes, and the farm as CLUSTER/ACCOUNT.
 func (r *run) proveRelease(ctx context.Context) (p *lineage.Proof, farm string, _ error) {
-	c, claim := r.release.commit, &lineage.Release{Recipe: r.release.commit.Version, Tag: r.release.commit.Tag}
+	c, claim := r.release.commit, &lineage.Release{Recipe: r.release.commit.Version, Tag: r.release.commit.Tag, Manifests: r.release.manifests}
 	var steps []lineage.Producer
 	for _, t := range r.tasks {
 		claim.Jobs, steps = append(claim.Jobs, lineage.Job{Name: t.Name, Build: t.step().Build}), append(steps, lineage.Producer{Step: t.step()})

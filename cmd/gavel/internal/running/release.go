@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"path/filepath"
 	"slices"
 	"strings"
 
@@ -30,9 +29,10 @@ type release struct {
 	// first is the release's own proof, if this run repeats the release on another farm.
 	first *lineage.Proof
 
-	images map[string]sandbox.Image // by digest
-	report *check.Report            // on the proof, once it is gathered
-	result *ReleaseResult           // nil until the proof is written
+	images    map[string]sandbox.Image // by digest
+	manifests [][]byte                 // for the proof
+	report    *check.Report            // on the proof, once it is gathered
+	result    *ReleaseResult           // nil until the proof is written
 }
 
 // ReleaseCommand makes gavel release.
@@ -91,7 +91,7 @@ Exit status: that of gavel run. The folder gets a proof only with status 0.`,
 	s.voice.AddFlags(c)
 	f := c.Flags()
 	f.StringVarP(&rel.folder, "output", "o", "", "write the release into `DIR`, which must be new or empty (default: release/TAG)")
-	f.BoolVar(&rel.withInputs, "with-inputs", false, "add the images and the packages, so that a check and a rebuild need no registry")
+	f.BoolVar(&rel.withInputs, "with-inputs", false, "add the images, the packages and the content of Git LFS, so that a check and a rebuild need no registry")
 	f.BoolVar(&s.json, "json", false, "print the result as JSON; progress goes to standard error")
 	f.StringVar(&s.summary, "summary", "", "add a summary in Markdown to `FILE`, with links to the builds")
 	return c
@@ -155,8 +155,10 @@ func (rel *release) checkOrderer(ctx context.Context, farm *client.Farm) error {
 func (r *run) planRelease(ctx context.Context) error {
 	c := r.release.commit
 	c.Observer.Say = func(format string, args ...any) { r.note(&task{Job: &jobfile.Job{Name: c.Tag}}, format, args...) }
-	if r.release.withInputs {
-		c.Packages.Copies, c.Packages.Keep = filepath.Join(r.stage, verifying.PackagesDir), true
+	if r.release.withInputs && c.Flat && c.Version < 2 {
+		return cli.Refused(c.Locate(fmt.Errorf("a proof of recipe 1 cannot list %s: write recipe = 2, or leave --with-inputs out", verifying.InputsArchive)))
+	} else if r.release.withInputs {
+		c.KeepInputs(r.stagedInputs())
 	}
 	byJob := map[*jobfile.Job]*task{}
 	for _, j := range c.All {
@@ -191,7 +193,7 @@ func (r *run) planRelease(ctx context.Context) error {
 		}
 		r.tasks, byJob[j] = append(r.tasks, t), t
 	}
-	return nil
+	return r.release.followAddresses(ctx)
 }
 
 // openImage returns the configuration of a job's image, or nil if the job has none.
@@ -203,7 +205,8 @@ func (rel *release) openImage(ctx context.Context, farm *client.Farm, j *jobfile
 	img, err := farm.OpenImage(ctx, image)
 	switch {
 	case err != nil && rel.first != nil:
-		sources := append([]string{"oci:FOLDER/" + verifying.ImageDir(image)}, rel.commit.Images...)
+		inFolder, _ := verifying.ImageSource(rel.commit, "FOLDER", image)
+		sources := append([]string{inFolder}, rel.commit.Images...)
 		return nil, fmt.Errorf("%w. Add the release's image with `gavel image add NAME SOURCE`; SOURCE may be %s", err, strings.Join(sources, " or "))
 	case err != nil:
 		return nil, fmt.Errorf("the image of job %s: %w", j.Name, err)

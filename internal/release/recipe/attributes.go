@@ -1,0 +1,125 @@
+package recipe
+
+import (
+	"fmt"
+	"path"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+
+	"gavel/cas/tree/ignore"
+)
+
+// This file reads .gitattributes as gitattributes(5) describes them. git check-attr cannot do that for a release: it
+// also reads the work tree and the clone's info/attributes, and its answers may change with git's version.
+
+const (
+	attributesName = ".gitattributes"
+	// maxAttributesBytes is enough for a line for each of 100,000 files.
+	maxAttributesBytes = 16 << 20
+	// maxAttributesLineBytes is the length from which git ignores a line.
+	maxAttributesLineBytes = 2048
+)
+
+// attributeState matches NAME, -NAME, !NAME and NAME=VALUE.
+var attributeState = regexp.MustCompile(`^[-!]?([\w.][\w.-]*)(=|$)`)
+
+// attributeFile is one .gitattributes.
+type attributeFile struct {
+	lines  []attributeLine
+	macros map[string][]string // they count only at the top of a repository
+}
+
+type attributeLine struct {
+	pattern *ignore.Rules
+	states  []string
+}
+
+// parseAttributes reads the file of a directory. As git does, it skips the lines that are wrong.
+func parseAttributes(dir, text string) *attributeFile {
+	f := &attributeFile{macros: map[string][]string{}}
+	text, _, _ = strings.Cut(strings.TrimPrefix(text, "\ufeff"), "\x00")
+	blank := func(c rune) bool { return c == ' ' || c == '\t' || c == '\r' }
+	for line := range strings.SplitSeq(text, "\n") {
+		words := strings.FieldsFunc(line, blank)
+		if len(words) == 0 || words[0][0] == '#' || len(line) >= maxAttributesLineBytes {
+			continue
+		}
+		pattern, states := words[0], words[1:]
+		line = strings.TrimLeftFunc(line, blank)
+		if quoted, err := strconv.QuotedPrefix(line); err == nil && line[0] == '"' {
+			pattern, _ = strconv.Unquote(quoted)
+			states = strings.FieldsFunc(line[len(quoted):], blank)
+		}
+		switch macro, isMacro := strings.CutPrefix(pattern, "[attr]"); {
+		case slices.ContainsFunc(states, func(s string) bool { return !attributeState.MatchString(s) }):
+		case isMacro && macro != "":
+			f.macros[macro] = states
+		case !strings.HasPrefix(pattern, "!") && !strings.Contains(pattern, "\n"):
+			f.lines = append(f.lines, attributeLine{(*ignore.Rules)(nil).Below(dir, asPattern(pattern)), states})
+		}
+	}
+	return f
+}
+
+// asPattern reads a pattern. In a .gitignore it could be a comment or a byte-order mark, or lose its last space.
+func asPattern(text string) ignore.Patterns {
+	if strings.HasPrefix(text, "#") {
+		text = `\` + text
+	}
+	if rest, ok := strings.CutSuffix(text, " "); ok && !strings.HasSuffix(rest, `\`) {
+		text = rest + `\ `
+	}
+	return ignore.Parse([]byte("\n" + text))
+}
+
+// attributesIn returns the file of a directory of the commit. Git follows no link of that name.
+func (w *walk) attributesIn(dir string) (*attributeFile, error) {
+	if w.attributes[dir] == nil {
+		var text strings.Builder
+		name := path.Join(dir, attributesName)
+		e, rest, err := descend(w.Repository, name)
+		if err == nil && rest == "" && regular(e) {
+			_, err = w.Blob(e.ID, maxAttributesBytes, &text)
+		}
+		if err != nil {
+			return nil, fmt.Errorf("reading %q: %w", name, err)
+		}
+		w.attributes[dir] = parseAttributes(dir, text.String())
+	}
+	return w.attributes[dir], nil
+}
+
+// hasLFSFilter reports whether a file of the commit has the attribute filter=lfs. For each attribute the nearest file
+// decides, and in it the last line. A macro counts if it is set.
+func (w *walk) hasLFSFilter(p string) (bool, error) {
+	top, err := w.attributesIn(".")
+	if err != nil {
+		return false, err
+	}
+	decided := map[string]string{}
+	var apply func(states []string)
+	apply = func(states []string) {
+		for _, state := range slices.Backward(states) {
+			if name := attributeState.FindStringSubmatch(state)[1]; decided[name] == "" {
+				if decided[name] = state; state == name {
+					apply(top.macros[name])
+				}
+			}
+		}
+	}
+	for dir := p; dir != "."; {
+		dir = path.Dir(dir)
+		f, err := w.attributesIn(dir)
+		if err != nil {
+			return false, err
+		}
+		for _, line := range slices.Backward(f.lines) {
+			if line.pattern.Ignored(p, false) {
+				apply(line.states)
+			}
+		}
+	}
+	return decided["filter"] == "filter=lfs", nil
+}

@@ -1,0 +1,100 @@
+package verifying
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"maps"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/opencontainers/go-digest"
+
+	"gavel/internal/ociimage"
+	"gavel/internal/proof/check"
+	"gavel/internal/release/recipe"
+	"gavel/sandbox"
+)
+
+// ErrOtherImage says that a reviewer of the commit's images would review an image in which no job runs.
+var ErrOtherImage = errors.New("the commit pins another image than its images address has")
+
+// ImageSource returns how gavel image add names an image of a release's folder, and whether the folder has such inputs.
+func ImageSource(c *recipe.Commit, folder, image string) (source string, exists bool) {
+	at, chosen := filepath.Join(folder, ImageDir(image)), ""
+	if c.Flat {
+		at, chosen = filepath.Join(folder, InputsArchive), "@"+image
+	}
+	_, err := os.Stat(at)
+	return "oci:" + at + chosen, err == nil
+}
+
+// withDigest returns those addresses of the commit's images that have a digest.
+func withDigest(c *recipe.Commit) (all []ociimage.Reference) {
+	for _, address := range c.Images {
+		if ref, _ := ociimage.ParseReference(address); ref.Digest != "" { // package jobfile has checked it
+			all = append(all, ref)
+		}
+	}
+	return all
+}
+
+// FollowAddresses returns the pinned image of each address of the commit that has a digest. configs are those of the
+// pinned images, by digest. get returns the manifest or index of an address.
+func FollowAddresses(c *recipe.Commit, configs map[string][]byte, get func(ociimage.Reference) ([]byte, error)) (all []check.ImageAddress, _ error) {
+	pinned := slices.Sorted(maps.Keys(configs))
+	for _, ref := range withDigest(c) {
+		has := digest.Digest(ref.Digest) // it may be the image's own
+		for i := 0; i < len(pinned) && configs[has.String()] == nil; i++ {
+			var image struct{ Architecture string } // the reader's machine may have another
+			err := json.Unmarshal(configs[pinned[i]], &image)
+			if err == nil {
+				has, err = ociimage.Follow(digest.Digest(ref.Digest), image.Architecture, func(d digest.Digest) ([]byte, error) {
+					return get(ociimage.Reference{Registry: ref.Registry, Path: ref.Path, Digest: d.String()})
+				})
+			}
+			if err != nil {
+				return nil, fmt.Errorf("nothing shows that the address %s has a pinned image: %w", ref.Source(), err)
+			}
+		}
+		switch {
+		case len(pinned) == 0:
+			return nil, fmt.Errorf("%w: no job of the release has an image, but images names %s", ErrOtherImage, ref.Source())
+		case has == "":
+			return nil, fmt.Errorf("%w: %s has no image for the architecture of %s", ErrOtherImage, ref.Source(), strings.Join(pinned, " and "))
+		case configs[has.String()] == nil:
+			return nil, fmt.Errorf("%w: %s has %.100s, but the release's jobs run in %s", ErrOtherImage, ref.Source(), has, strings.Join(pinned, " and "))
+		}
+		all = append(all, check.ImageAddress{Image: has.String(), Address: ref.Source()})
+	}
+	return all, nil
+}
+
+// checkAddresses follows the commit's addresses through the proof's manifests.
+func (q *inquiry) checkAddresses() {
+	configs, manifests, used := map[string][]byte{}, map[string][]byte{}, map[string]bool{}
+	for _, j := range q.commit.All {
+		if image, _ := recipe.Image(j); image != sandbox.HostRoot {
+			if configs[image] = ConfigOf(q.proof, image); configs[image] == nil {
+				return // checkJob has failed
+			}
+		}
+	}
+	for _, raw := range q.proof.Release.Manifests {
+		manifests[digest.FromBytes(raw).String()] = raw
+	}
+	var err error
+	q.report.Release.Addresses, err = FollowAddresses(q.commit, configs, func(ref ociimage.Reference) ([]byte, error) {
+		if used[ref.Digest] = true; manifests[ref.Digest] == nil {
+			return nil, fmt.Errorf("the proof lacks the manifest %.100s", ref.Digest)
+		}
+		return manifests[ref.Digest], nil
+	})
+	if err != nil {
+		q.fail("%v", err)
+	} else if len(used) != len(manifests) {
+		q.fail("the proof has a manifest to which no address of the commit leads")
+	}
+}

@@ -1,0 +1,50 @@
+package verifying
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"path"
+
+	"gavel/internal/proof/lineage"
+	"gavel/internal/release/recipe"
+)
+
+// openProject opens the project in which the directory source lies. If that has no release, the proof in a file chooses
+// among the commit's projects. It may not choose otherwise: a vendored project has its own farm and account.
+func openProject(ctx context.Context, source, tag, proof string) (*recipe.Commit, error) {
+	c, none := recipe.Open(ctx, source, tag)
+	if !errors.Is(none, recipe.ErrNoRelease) {
+		return c, none
+	}
+	p, err := readProof(proof)
+	if err != nil {
+		return nil, fmt.Errorf("%w for this directory, and the proof names no other (%w)", none, err)
+	}
+	return recipe.OpenFile(ctx, source, tag, claimedFile(p))
+}
+
+// claimedFile returns the path of the gavel.toml that a proof's actions name, or "".
+func claimedFile(p *lineage.Proof) string {
+	for i := 0; i < len(p.Blobs) && p.Release != nil && len(p.Release.Jobs) > 0; i++ {
+		if file := recipe.FileIn(p.Blobs[i], p.Release.Jobs[0].Name, p.Commit); file != "" {
+			return file
+		}
+	}
+	return ""
+}
+
+// sameProject returns an error if a proof is of another project of the commit.
+func sameProject(c *recipe.Commit, p *lineage.Proof) error {
+	if file := claimedFile(p); file != "" && file != c.File {
+		return fmt.Errorf("the proof is of the project %.400q, but the check is of %s: if you trust that project, run the check in %.400q of the clone", file, c.File, path.Dir(file))
+	}
+	return nil
+}
+
+// noteProject tells the reader if the proof has chosen the project.
+func (q *inquiry) noteProject() {
+	if q.commit.Named {
+		q.report.Release.Notes = append(q.report.Release.Notes, fmt.Sprintf("the proof chose the project %s, which names the farm and the account. To demand a project, run the check in its directory", q.commit.File))
+	}
+}

@@ -1,0 +1,41 @@
+package verifying
+
+import (
+	"path"
+	"slices"
+	"strings"
+
+	"gavel/api/words"
+	"gavel/internal/release/recipe"
+)
+
+// listLFS adds the files of Git LFS that a job gets to the report.
+func (q *inquiry) listLFS(j *recipe.Job) {
+	about := q.report.Release
+	for _, p := range j.FromLFS() {
+		about.LFS = append(about.LFS, path.Join(j.Dir, p))
+	}
+	slices.Sort(about.LFS)
+	about.LFS = slices.Compact(about.LFS)
+}
+
+// checkVersion checks what only recipe 2 can show. For recipe 1 it says what stays unchecked.
+func (q *inquiry) checkVersion() {
+	about := q.report.Release
+	if q.commit.Version >= 2 {
+		q.checkAddresses()
+		return
+	}
+	var open []string
+	if len(about.LFS) > 0 {
+		open = append(open, "whether the commit means Git LFS for "+words.Paths(about.LFS)+", whose bytes came through a pointer and are not in the commit")
+	}
+	for _, ref := range withDigest(q.commit) {
+		open = append(open, "whether "+ref.Source()+" has the pinned image")
+	}
+	note := "the proof is of the older recipe 1, which checks neither pointers of Git LFS nor the digests of images' addresses. This release has none"
+	if len(open) > 0 {
+		note = "the proof is of the older recipe 1, which does not check " + strings.Join(open, "; nor ")
+	}
+	about.Notes = append(about.Notes, note)
+}
