@@ -245,6 +245,12 @@ func (s *search) find(f *build.Findings) error {
 		f.Finding = build.FindSame
 		return nil
 	}
+	if dated, err := s.dated(); err != nil {
+		return err
+	} else if dated {
+		f.Finding, f.Broke = build.FindDepends, build.VaryClock
+		return nil
+	}
 	still, err := s.build(s.controlledEnvironment(0, s.able))
 	if err != nil {
 		return err
@@ -289,4 +295,19 @@ func (s *search) find(f *build.Findings) error {
 		f.Finding = build.FindUnstable
 	}
 	return nil
+}
+
+// dated reports whether the date changes the result, if only the clock is tried. It never stops the clock, because some
+// programs, such as Bazel, wait until the clock has moved. A traced build at today's time must give the fixed result,
+// and a second build with the clock ahead must differ again.
+func (s *search) dated() (bool, error) {
+	if s.tried != build.VaryClock {
+		return false, nil
+	}
+	today, err := s.build(sandbox.Variation{Clock: &sandbox.Clock{StartSeconds: s.now}})
+	if err != nil || today != s.fixed {
+		return false, err
+	}
+	ahead, err := s.build(s.variedEnvironment(s.tried))
+	return ahead != s.fixed, err
 }

@@ -126,6 +126,31 @@ func TestCertificateThatExpires(t *testing.T) {
 	}
 }
 
+// Bazel never ends under a clock that stands still, so the date in its result was not found.
+func TestADateIsFoundWithoutStoppingTheClock(t *testing.T) {
+	now := time.Now().Unix()
+	for name, c := range map[string]struct {
+		result func(c *sandbox.Clock, builds int) any
+		want   build.Finding
+	}{
+		"a date":                  {func(c *sandbox.Clock, _ int) any { return c != nil && c.StartSeconds > now+day }, build.FindDepends},
+		"a failure under tracing": {func(c *sandbox.Clock, _ int) any { return c != nil }, build.FindUnfinished},
+		"a failure by chance":     {func(_ *sandbox.Clock, builds int) any { return builds == 2 }, build.FindUnfinished},
+	} {
+		builds := 0
+		s := search{environments: fourCPUs(now), tried: build.VaryClock, able: build.VaryAll, build: func(v sandbox.Variation) (build.ID, error) {
+			if builds++; v.Clock != nil && v.Clock.StepSeconds > 0 {
+				return build.ID{}, errLimit
+			}
+			return wire.NewHasher("result").Text(fmt.Sprint(c.result(v.Clock, builds))).Sum(), nil
+		}}
+		s.fixed, _ = s.build(sandbox.Variation{})
+		if f, err := s.run(); err != nil || f.Finding != c.want {
+			t.Errorf("%s: %+v, %v", name, f, err)
+		}
+	}
+}
+
 func TestSearchOfWhatCannotBeNamed(t *testing.T) {
 	now := time.Now().Unix()
 	run := dependent(0, true, &now)
