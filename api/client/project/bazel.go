@@ -23,7 +23,7 @@ const (
 
 var workspaceFiles = []string{"WORKSPACE.bazel", "WORKSPACE", "MODULE.bazel"}
 
-// bazelScript takes the targets and the output directory. The empty flags undo a .bazelrc that names a farm. Bazel 7
+// bazelScript takes the targets, further lines and the output directory. The empty flags undo a .bazelrc that names a farm. Bazel 7
 // would take a download from the cache only with a record of its addresses. A build without an image does not see
 // Debian's /etc/bazel, and Debian's launcher finds no program for a .bazelversion.
 const bazelScript = `targets="%s"
@@ -33,8 +33,8 @@ flags="$flags --repository_cache=$PWD/` + bazelDownloads + ` --repo_env=BAZEL_HT
 if [ -d /usr/share/bazel/embedded_tools ]; then # Debian's Bazel
   export USE_BAZEL_VERSION=latest
   bazel="$bazel --install_base=/usr/share/bazel --trust_install_base"
-%sfi
-$bazel build $flags $targets
+fi
+%s$bazel build $flags $targets
 $bazel cquery $flags "set($targets)" --output=starlark --starlark:expr='"\n".join([f.path for f in target.files.to_list()])' >/tmp/files
 mkdir -p %s
 out=$PWD/%[3]s
@@ -42,8 +42,16 @@ cd /tmp/bazel/base/execroot/*/
 grep . /tmp/files | sort -u | xargs -d '\n' cp -RL -t "$out"
 `
 
-// debianRules replaces a repository that Bazel would download by itself.
-const debianRules = `  [ ! -d /usr/share/bazel/rules/%s ] || flags="$flags --override_repository=rules_%[1]s=/usr/share/bazel/rules/%[1]s"` + "\n"
+// builtInRules takes the names of languages. It replaces the repositories with their rules, which Bazel 4 would download
+// although it has the rules built in. Debian's packages of those repositories are too new for its Bazel 4.
+const builtInRules = `[ ! -x /usr/bin/bazel-4 ] || for l in %s; do # it needs no download for these rules
+  mkdir -p /tmp/rules_$l/$l && touch /tmp/rules_$l/WORKSPACE /tmp/rules_$l/$l/BUILD
+  for rule in binary import library proto_library runtime test toolchain toolchain_suite; do
+    echo "${l}_$rule = getattr(native, '${l}_$rule', None)"
+  done >/tmp/rules_$l/$l/defs.bzl
+  flags="$flags --override_repository=rules_$l=/tmp/rules_$l"
+done
+`
 
 // workspace is what the files of a Bazel workspace download.
 type workspace struct {
@@ -65,12 +73,9 @@ func lookBazel(t *tree, file string) *Project {
 	if file == "MODULE.bazel" && version == "" {
 		version = "7"
 	}
-	var lacking []string
-	overrides := ""
-	for _, language := range []string{"cc", "java"} {
-		if !w.defined["rules_"+language] {
-			lacking, overrides = append(lacking, "bazel-rules-"+language), overrides+fmt.Sprintf(debianRules, language)
-		}
+	var overrides string
+	if lacking := slices.DeleteFunc([]string{"cc", "java"}, func(l string) bool { return w.defined["rules_"+l] }); len(lacking) > 0 && older(version, "5") {
+		overrides = fmt.Sprintf(builtInRules, strings.Join(lacking, " "))
 	}
 	out, targets := t.freeDir("dist", "released", "bazel_outputs"), t.bazelTargets()
 	p := &Project{
@@ -88,8 +93,10 @@ func lookBazel(t *tree, file string) *Project {
 	const add = "add each file to fetch as URL=sha256:HEX=" + bazelDownloads + "/content_addressable/sha256/HEX/file"
 	note(w.unpinned, "builds have no network, and the job lacks these downloads: %s. If the targets need one, make it an http_archive with a plain url and sha256")
 	note(w.macros, "gavel does not read the macros of %s. If they download what the targets need, "+add)
+	if !older(version, "5") && len(w.modules) == 0 {
+		p.Notes = append(p.Notes, "Bazel may download rules that the workspace does not name, such as rules_cc. If the log shows that, "+add)
+	}
 	note(w.modules, "the job lacks these modules of a registry: %s. Commit what `bazel vendor` writes, and name its --vendor_dir in .bazelrc")
-	note(lacking, "Bazel downloads rules that the workspace does not name. With Debian's Bazel the job takes these packages in their place: %s")
 	return p
 }
 

@@ -121,7 +121,11 @@ func (p *Project) fromDebian() (name, source string) {
 	proposed := func(suite string) (name, source string) {
 		return strings.ToLower(p.Kind) + "-" + suite, "debootstrap:" + suite + query
 	}
-	for at := firstSuite; at < len(suites); at++ {
+	first := firstSuite
+	if p.Kind == bazelKind { // the Bazel of trixie lacks a Java class, and crashes on every tar archive
+		first = 0
+	}
+	for at := first; at < len(suites); at++ {
 		if !slices.ContainsFunc(p.Tools, func(t Tool) bool {
 			return older(programs[t.Program].versions[at], t.Version)
 		}) {

@@ -51,6 +51,7 @@ func TestProposal(t *testing.T) {
 		{needs("Go", project.Tool{Program: "go", Version: "1.22"}), "go-trixie-2", "debootstrap:trixie?include=gcc,golang-go,libc6-dev"},
 		{needs("Go", project.Tool{Program: "go", Version: "1.26.8"}), "go-testing", "debootstrap:testing?include=gcc,golang-go,libc6-dev"},
 		{needs("Go", project.Tool{Program: "go", Version: "1.30.1"}), "golang:1.30", "docker://docker.io/library/golang:1.30"},
+		{needs("Bazel", project.Tool{Program: "bazel"}), "bazel-bookworm", "debootstrap:bookworm?include=bazel-bootstrap"},
 		{needs("Shell"), "shell-trixie", "debootstrap:trixie"},
 		{needs("Rust", project.Tool{Program: "cargo"}), "rust-trixie", "debootstrap:trixie?include=cargo,libc6-dev"},
 		{needs("Node", project.Tool{Program: "node"}, project.Tool{Program: "npm"}), "node-trixie", "debootstrap:trixie?include=nodejs,npm"},

@@ -58,7 +58,7 @@ var programs = map[string]packaged{
 	"flex":           {[]string{"flex"}, [3]string{}},
 	"javac":          {[]string{"default-jdk-headless"}, [3]string{"17", "21", "25"}},
 	"mvn":            {[]string{"maven"}, [3]string{"3.8", "3.9", "3.9"}},
-	"bazel":          {[]string{"bazel-bootstrap", "bazel-rules-cc", "bazel-rules-java"}, [3]string{"4.2", "4.2", "7.7"}},
+	"bazel":          {[]string{"bazel-bootstrap"}, [3]string{"4.2", "4.2", "7.7"}},
 	"gradle":         {[]string{"gradle"}, [3]string{"4.4", "4.4", "4.7"}},
 }
 
