@@ -205,6 +205,17 @@ func (c *Coder) Blob(v *[]byte, limit int) {
 	}
 }
 
+// View is Blob, but a decoded value shares the memory of the input.
+func (c *Coder) View(v *[]byte, limit int) {
+	if !c.decoding {
+		c.Blob(v, limit)
+	} else if b := c.take(c.length(0, limit)); len(b) > 0 {
+		*v = b[:len(b):len(b)]
+	} else {
+		*v = nil
+	}
+}
+
 // String codes at most limit bytes of text behind their u32 length. It refuses NUL,
 // because C programs would cut the text there.
 func (c *Coder) String(v *string, limit int) {

@@ -4,6 +4,8 @@ const (
 	// MaxBundleBytes limits a bundle's size. The limit is enough for a result with a few hundred thousand
 	// files. Parsing a bundle needs several times its size in memory.
 	MaxBundleBytes = 64 << 20
+	// maxFrameBytes limits a bundle without its payload. The largest part of that is a checkpoint.
+	maxFrameBytes = 4 * maxCheckpointBytes
 	// maxClaimBytes limits the length of each text that a report quotes from a statement.
 	maxClaimBytes = 256
 	// MaxLeafBytes limits the size of a statement's log entry. The digest, signature and key take less

@@ -1,6 +1,7 @@
 package attest
 
 import (
+	"bytes"
 	"crypto"
 	"crypto/sha256"
 	"encoding/base64"
@@ -46,6 +47,15 @@ func DigestOf(artifact io.Reader) ([32]byte, error) {
 // must check separately that the log contains the entry. The Report lists the proven and the
 // unproven facts.
 func VerifyBundle(bundleJSON []byte, artifact [32]byte, pub crypto.PublicKey) (*Report, error) {
+	return verifyBundle(bundleJSON, &artifact, pub)
+}
+
+// VerifyFirstSubject is VerifyBundle for the first file that the statement is about.
+func VerifyFirstSubject(bundleJSON []byte, pub crypto.PublicKey) (*Report, error) {
+	return verifyBundle(bundleJSON, nil, pub)
+}
+
+func verifyBundle(bundleJSON []byte, artifact *[32]byte, pub crypto.PublicKey) (*Report, error) {
 	pkix, err := keys.PKIX(pub)
 	if err != nil {
 		return nil, err
@@ -73,7 +83,7 @@ func VerifyBundle(bundleJSON []byte, artifact [32]byte, pub crypto.PublicKey) (*
 // Hint returns the key id (keys.ID) that a bundle gives for its signer. The id proves nothing, but tells
 // the caller which of many keys to try. ok is false if the bundle names no key.
 func Hint(bundleJSON []byte) (id [32]byte, ok bool) {
-	b, err := parseBundle(bundleJSON)
+	b, _, err := parseFrame(bundleJSON)
 	if err != nil {
 		return id, false
 	}
@@ -98,7 +108,7 @@ func VerifyEnvelope(dsseJSON []byte, artifact [32]byte, pub crypto.PublicKey) (*
 	if err := keys.Verify(pkix, Payload(statement), sig); err != nil {
 		return nil, fmt.Errorf("%w: the payload or signature was changed, or a different key was used: %w", ErrSignature, err)
 	}
-	r, err := reportOn(statement, sig, pkix, artifact)
+	r, err := reportOn(statement, sig, pkix, &artifact)
 	if err != nil {
 		return nil, err
 	}
@@ -106,35 +116,58 @@ func VerifyEnvelope(dsseJSON []byte, artifact [32]byte, pub crypto.PublicKey) (*
 	return r, nil
 }
 
-// reportOn reports on a statement whose signature was checked.
-func reportOn(payload, sig, pkix []byte, artifact [32]byte) (*Report, error) {
+// reportOn reports on a statement whose signature was checked. A nil artifact stands for the first subject.
+func reportOn(payload, sig, pkix []byte, artifact *[32]byte) (*Report, error) {
 	st, err := parseStatement(payload)
 	if err != nil {
 		return nil, fmt.Errorf("%w: %w", ErrStatement, err)
 	}
-	names, err := matchSubject(st, artifact)
+	if artifact == nil {
+		artifact = new([32]byte)
+		if *artifact, err = st.firstSubject(); err != nil {
+			return nil, err
+		}
+	}
+	names, err := matchSubject(st, *artifact)
 	if err != nil {
 		return nil, err
 	}
-	r := newReport(st, names, artifact, keys.ID(pkix))
+	r := newReport(st, names, *artifact, keys.ID(pkix))
 	r.Statement, r.Signature, r.PKIX = payload, sig, pkix
 	return r, nil
 }
 
 // parseBundle parses a bundle and checks its form.
 func parseBundle(raw []byte) (*bundlepb.Bundle, error) {
-	if len(raw) > MaxBundleBytes {
-		return nil, fmt.Errorf("it has %d bytes, but the limit is %d", len(raw), MaxBundleBytes)
+	b, payload, err := parseFrame(raw)
+	if err == nil && payload != nil {
+		b.GetDsseEnvelope().Payload, err = decodePayload(payload)
 	}
+	return b, err
+}
+
+// parseFrame is parseBundle, but it leaves the payload of a large bundle in base64.
+func parseFrame(raw []byte) (_ *bundlepb.Bundle, payload []byte, err error) {
+	if len(raw) > MaxBundleBytes {
+		return nil, nil, fmt.Errorf("it has %d bytes, but the limit is %d", len(raw), MaxBundleBytes)
+	}
+	if raw, payload, err = cutPayload(raw); err != nil {
+		return nil, nil, err
+	}
+	b, err := parseSmall(raw)
+	return b, payload, err
+}
+
+func parseSmall(raw []byte) (*bundlepb.Bundle, error) {
 	b := new(bundlepb.Bundle)
 	if err := protojson.Unmarshal(raw, b); err != nil {
-		if _, _, envelopeErr := ReadEnvelope(raw); envelopeErr == nil {
+		if bytes.HasPrefix(raw, []byte(`{"payload":"`)) {
 			return nil, errors.New("it is a raw DSSE envelope, which does not carry the log's proof: use the " + bundleSuffix + " file in the same directory")
 		}
 		return nil, fmt.Errorf("reading its JSON: %w", err)
 	}
 	if b.MediaType != mediaType && !slices.Contains(olderMediaTypes, b.MediaType) {
-		return nil, fmt.Errorf("its media type is %q, want %s or an older Sigstore bundle type (0.1 to 0.3)", b.MediaType, mediaType)
+		return nil, fmt.Errorf("its media type is %.200q, want %s or an older Sigstore bundle type (0.1 to 0.3)", b.MediaType, mediaType)
 	}
 	envelope := b.GetDsseEnvelope()
 	if envelope == nil {
@@ -147,7 +180,7 @@ func parseBundle(raw []byte) (*bundlepb.Bundle, error) {
 		return nil, fmt.Errorf("its envelope has %d signatures, want exactly one", n)
 	}
 	if envelope.PayloadType != payloadType {
-		return nil, fmt.Errorf("its payload type is %q, want %s", envelope.PayloadType, payloadType)
+		return nil, fmt.Errorf("its payload type is %.200q, want %s", envelope.PayloadType, payloadType)
 	}
 	return b, nil
 }
@@ -216,6 +249,10 @@ func FirstSubject(bundleJSON []byte) (digest [32]byte, err error) {
 	if err != nil {
 		return digest, fmt.Errorf("%w: %w", ErrStatement, err)
 	}
+	return st.firstSubject()
+}
+
+func (st *parsedStatement) firstSubject() (digest [32]byte, _ error) {
 	for _, s := range st.statement.Subject {
 		if raw, err := hex.DecodeString(s.GetDigest()["sha256"]); err == nil && len(raw) == len(digest) {
 			return [32]byte(raw), nil

@@ -9,6 +9,7 @@ import (
 	"slices"
 	"time"
 
+	"gavel/internal/proof/statusfile"
 	"gavel/raftfsm"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/wire"
@@ -126,16 +127,15 @@ func (q *inquiry) openStatus() {
 	if len(q.files.Status) == 0 {
 		return
 	}
-	cluster := clusterKeys(g, q.files.Status)
 	members, trust, err := q.members.Accepting(q.trust.Recoveries...).OfStatus(q.files.Status)
 	if err == nil {
-		q.status, q.asOf, err = evidence.OpenStatus(q.files.Status, trust, cluster...)
+		q.status, q.asOf, err = evidence.OpenStatus(q.files.Status, trust, clusterKeys(g, claimedKeys(g, q.files.Status))...)
 	}
 	if err != nil {
 		q.report.fail("the status list: %v", err)
 		return
 	}
-	q.members, q.cluster = members, cluster
+	q.members, q.cluster = members, clusterKeys(g, q.status)
 	if r := members.Rosters().LastRecovery(); r != nil {
 		q.report.notProven("that the farm lost nothing after %s, such as a withdrawal: you accept recovery %x", date(r.Recovery.KeptMillis/1000), r.ID(g.Digest()))
 	} else if n := len(members.Rosters()); n > 0 {
@@ -143,14 +143,20 @@ func (q *inquiry) openStatus() {
 	}
 }
 
-// clusterKeys returns the cluster's key of genesis, then the replacements that an unchecked status
-// list names.
-func clusterKeys(g *raftfsm.Genesis, status []byte) [][]byte {
-	out := [][]byte{g.ClusterKey}
-	s, err := evidence.ReadUnverifiedStatus(status)
-	if err != nil {
-		return out
+// claimedKeys returns the last changes of the cluster's key in an unchecked status list, and parses nothing else.
+func claimedKeys(g *raftfsm.Genesis, status []byte) *evidence.Status {
+	s := new(evidence.Status)
+	if f, err := statusfile.Split(status); err == nil {
+		for leaf, entry := range f.Events(fmt.Sprintf(`{"account":"%x"`, build.ClusterKeyID(g.Digest()))) {
+			s.Events = append(s.Events[max(0, len(s.Events)+1-maxTried):], evidence.Event{Leaf: leaf, Entry: entry})
+		}
 	}
+	return s
+}
+
+// clusterKeys returns the cluster's key of genesis, then the replacements that a status list names.
+func clusterKeys(g *raftfsm.Genesis, s *evidence.Status) [][]byte {
+	out := [][]byte{g.ClusterKey}
 	events, _ := s.KeyEvents(build.ClusterKeyID(g.Digest()))
 	for _, e := range events {
 		if key, err := hex.DecodeString(string(e.NewKey)); err == nil && len(key) > 0 {

@@ -1,6 +1,7 @@
 package dossier
 
 import (
+	"crypto/sha256"
 	"errors"
 	"fmt"
 	"slices"
@@ -74,15 +75,17 @@ func (f *Farm) Check(id ID, files *Files) *Build {
 	status.Events = slices.Concat(f.others, f.withdrawals[id])
 	q.files, q.status, q.report, q.manifest = &own, &status, &Report{}, new(build.Manifest)
 	b := &Build{Report: q.report}
-	if err := wire.Decode(files.Manifest, q.manifest); err != nil || len(files.Summary) == 0 || len(files.Transcript) == 0 {
-		q.report.fail("the build's summary or transcript is missing, or its manifest cannot be read")
+	if len(files.Summary) == 0 || len(files.Transcript) == 0 {
+		q.report.fail("the build's summary or transcript is missing")
 		return b
 	}
-	own.Bundle, own.Artifact = files.Summary, attest.SubjectsOf(q.manifest)[0].SHA256
+	own.Bundle = files.Summary
 	if err := q.openBundle(); err != nil {
 		q.report.fail("the summary: %v", err)
 	} else if q.bundle != nil && (q.bundle.Summary == nil || q.bundle.Summary.Build != id) {
 		q.report.fail("the bundle is not the summary of this build")
+	} else if q.bundle != nil {
+		q.openNamed()
 	}
 	if !q.report.Verified() {
 		return b
@@ -99,7 +102,7 @@ func (f *Farm) Check(id ID, files *Files) *Build {
 	case q.summaryAt == nil:
 		q.report.fail("the summary has no entry in the log")
 	case q.accepted < len(files.Provenances):
-		q.report.fail("%d provenances come from workers that did not produce the build's result", len(files.Provenances)-q.accepted)
+		q.report.fail("a provenance was changed, or comes from a worker that did not produce the build's result")
 	default:
 		q.report.evidence = q.evidence()
 		b.Transcript, b.summary, b.withdrawal = q.record.Transcript, q.summary.Summary, q.withdrawal
@@ -107,6 +110,18 @@ func (f *Farm) Check(id ID, files *Files) *Build {
 		b.assurance.Confirmations = b.summary.Reproduced() // the summary counts parties, not workers
 	}
 	return b
+}
+
+// openNamed compares transcript and manifest with the digests in the signed summary, before either is parsed.
+func (q *inquiry) openNamed() {
+	switch s := q.bundle.Summary; {
+	case build.TranscriptDigest(q.files.Transcript) != s.Transcript:
+		q.report.fail("the transcript is not the one that the summary names")
+	case sha256.Sum256(q.files.Manifest) != s.Manifest || wire.Decode(q.files.Manifest, q.manifest) != nil:
+		q.report.fail("the manifest is missing, or is not the one that the summary names")
+	default:
+		q.files.Artifact = attest.SubjectsOf(q.manifest)[0].SHA256
+	}
 }
 
 // Standing returns how well a row of a shift was checked, or the whole build for row -1, and what a policy needs

@@ -16,6 +16,9 @@ import (
 // verifyBundle checks a bundle about the file. A shift's summary leaves the files of failed rows out of its
 // subjects. Such a file is genuine all the same if the manifest that the summary names has it.
 func (q *inquiry) verifyBundle(raw []byte, pub crypto.PublicKey) (*attest.Report, error) {
+	if q.whole {
+		return attest.VerifyFirstSubject(raw, pub)
+	}
 	r, err := attest.VerifyBundle(raw, q.files.Artifact, pub)
 	var m build.Manifest
 	if !errors.Is(err, attest.ErrSubject) || wire.Decode(q.files.Manifest, &m) != nil {

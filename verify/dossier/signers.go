@@ -71,7 +71,10 @@ func (q *inquiry) statements() {
 	if q.bundle != q.summary {
 		bundles = append([][]byte{q.files.Bundle}, bundles...)
 	}
-	for _, raw := range bundles {
+	for i, raw := range bundles {
+		if q.whole && (q.accepted < i || i == len(all)) { // each must count, so the build has failed already
+			break
+		}
 		id, _ := attest.Hint(raw)
 		if len(agreeing[id]) == 0 {
 			continue

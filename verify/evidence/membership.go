@@ -2,8 +2,10 @@ package evidence
 
 import (
 	"fmt"
+	"iter"
 	"slices"
 
+	"gavel/internal/proof/statusfile"
 	"gavel/raftfsm"
 	"gavel/raftfsm/build"
 	"gavel/verify/tlog"
@@ -32,7 +34,9 @@ func (m Membership) Accepting(recoveries ...ID) Membership {
 // After returns the membership after more events of the log. If a roster among them is not signed by a
 // majority of the one before, it returns an error, and the membership up to there. If the newest
 // recovery among them is not accepted, it returns a *build.UnacceptedError and the membership before.
-func (m Membership) After(events []Event) (Membership, error) {
+func (m Membership) After(events []Event) (Membership, error) { return m.after(slices.Values(events)) }
+
+func (m Membership) after(events iter.Seq[Event]) (Membership, error) {
 	next, err := m.signed(events)
 	if refused := next.rosters[len(m.rosters):].Accepted(m.cluster, m.recoveries); refused != nil {
 		return m, refused
@@ -40,9 +44,9 @@ func (m Membership) After(events []Event) (Membership, error) {
 	return next, err
 }
 
-func (m Membership) signed(events []Event) (Membership, error) {
+func (m Membership) signed(events iter.Seq[Event]) (Membership, error) {
 	m.rosters, m.leaves = slices.Clip(m.rosters), slices.Clip(m.leaves)
-	for _, e := range events {
+	for e := range events {
 		l, err := Read(e.Entry)
 		if err != nil || l.Roster == nil {
 			continue
@@ -114,10 +118,16 @@ func StatusMembership(raw []byte, g *raftfsm.Genesis) (Membership, tlog.Trust, e
 
 // OfStatus is StatusMembership for a reader that may accept recoveries. m must have no rosters yet.
 func (m Membership) OfStatus(raw []byte) (Membership, tlog.Trust, error) {
-	s, err := ReadUnverifiedStatus(raw)
+	f, err := statusfile.Split(raw)
 	if err != nil {
 		return m, m.Trust(0), nil // OpenStatus says what is wrong with it
 	}
-	m, err = m.After(s.Events)
-	return m, m.Trust(s.Size), err
+	m, err = m.after(func(yield func(Event) bool) { // only the rosters, because nothing is signed so far
+		for leaf, entry := range f.Events(`{"endorsements":`) {
+			if l, err := Read(entry); err != nil || l.Roster == nil || !yield(Event{leaf, entry}) {
+				return
+			}
+		}
+	})
+	return m, m.Trust(f.Says.Size), err
 }

@@ -64,7 +64,9 @@ func read(entry []byte) (*Leaf, error) {
 		l.Withdrawal = new(Withdrawal)
 		return l, exactly(entry, l.Withdrawal)
 	case TypeRoster:
-		l.Roster = new(Roster)
+		if l.Roster = new(Roster); bytes.Count(entry, []byte(",")) > maxRosterCommas {
+			return nil, errors.New("the roster has too many members or signatures")
+		}
 		return l, exactly(entry, l.Roster)
 	case TypeHandover:
 		l.Handover = new(Handover)

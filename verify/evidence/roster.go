@@ -15,6 +15,9 @@ const TypeRoster = "gavel.roster/v1"
 // maxKeyBytes is the longest key that build.Coordinator encodes.
 const maxKeyBytes = 512
 
+// maxRosterCommas bounds the lists of a roster before it is parsed. Its names and addresses may have commas too.
+const maxRosterCommas = 1024 + build.MaxRosterMembers*(2*build.MaxNameBytes+3*build.MaxAddressBytes)
+
 // Roster is the leaf of a change of members: a build.Roster, and when it came into force. Its members
 // cosign the checkpoints that cover this leaf and no later roster's.
 type Roster struct {

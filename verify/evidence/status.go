@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"slices"
 
+	"gavel/internal/proof/statusfile"
 	"gavel/verify/tlog"
 )
 
@@ -86,39 +87,57 @@ func openStatus(raw []byte, t tlog.Trust, others [][]byte) (*Status, *tlog.Opene
 	if len(raw) > MaxStatusBytes {
 		return nil, nil, fmt.Errorf("the list has %d bytes, but the limit is %d", len(raw), MaxStatusBytes)
 	}
-	var signed signedStatus
-	if err := exactly(raw, &signed); err != nil {
-		return nil, nil, err
+	f, err := statusfile.Split(raw)
+	if err == nil {
+		err = exactly(f.Frame, new(signedStatus))
 	}
-	if key := tlog.SignedBy([]byte(signed.Note), StatusOrigin(t.Origin), others); key != nil {
-		t.LogKey = key
-	}
-	trust := StatusTrust(t)
-	opened, err := trust.Open([]byte(signed.Note))
 	if err != nil {
 		return nil, nil, err
 	}
-	s := new(Status)
-	if err := exactly(signed.Status, s); err != nil {
+	if key := tlog.SignedBy(f.Note, StatusOrigin(t.Origin), others); key != nil {
+		t.LogKey = key
+	}
+	trust := StatusTrust(t)
+	opened, err := trust.Open(f.Note)
+	if err != nil {
 		return nil, nil, err
 	}
-	if want := StatusCheckpoint(t.Origin, s.Size, signed.Status); s.Type != TypeStatus || s.Origin != t.Origin || opened.Checkpoint != want {
-		return nil, nil, errors.New("the signatures belong to another list")
+	errOther := errors.New("the signatures belong to another list")
+	if opened.Checkpoint != StatusCheckpoint(t.Origin, opened.Size, f.List) {
+		return nil, nil, errOther
 	}
-	for i := range s.Events {
-		e := &s.Events[i]
-		leaf, err := Read(e.Entry)
-		if err != nil {
-			return nil, nil, fmt.Errorf("event %d: %w", i, err)
-		}
-		if !leaf.IsEvent() || e.Leaf >= s.Size || i > 0 && e.Leaf <= s.Events[i-1].Leaf {
-			return nil, nil, fmt.Errorf("event %d (leaf %d) is invalid or out of order", i, e.Leaf)
-		}
+	s, err := readList(f)
+	if err != nil {
+		return nil, nil, err
+	}
+	if s.Type != TypeStatus || s.Origin != t.Origin || s.Size != opened.Size {
+		return nil, nil, errOther
 	}
 	// The list itself may revoke the key of one of its signers.
 	trust = StatusTrust(Unrevoked(t, s.Size, s.Events))
-	opened, err = trust.Open([]byte(signed.Note))
+	opened, err = trust.Open(f.Note)
 	return s, opened, err
+}
+
+// readList reads the events one by one before it parses the whole, because anybody can start a farm that signs a list.
+func readList(f *statusfile.File) (*Status, error) {
+	const frameBytes, eventFrameBytes = 512, 48 // at most, around all events and around an entry
+	n, last, explained := 0, uint64(0), frameBytes
+	for at, entry := range f.Events("") {
+		leaf, err := Read(entry)
+		if err != nil {
+			return nil, fmt.Errorf("event %d: %w", n, err)
+		}
+		if !leaf.IsEvent() || at >= f.Says.Size || n > 0 && at <= last {
+			return nil, fmt.Errorf("event %d (leaf %d) is invalid or out of order", n, at)
+		}
+		n, last, explained = n+1, at, explained+len(entry)+eventFrameBytes
+	}
+	if len(f.List) > explained {
+		return nil, statusfile.ErrForm
+	}
+	s := new(Status)
+	return s, exactly(f.List, s)
 }
 
 // Withdrawn returns the withdrawal of a build's result and the index of its leaf.

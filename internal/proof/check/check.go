@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"gavel/internal/assurance"
+	"gavel/internal/proof/cirun"
 	"gavel/internal/proof/lineage"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/wire"
@@ -224,7 +225,7 @@ func (q *inquiry) openBuilds() {
 	q.builds = map[build.ID]*dossier.Build{}
 	for i, b := range checkBuilds(q.farm, q.proof.Builds) {
 		id := q.proof.Builds[i].ID
-		if q.builds[id] = b; b != nil {
+		if q.builds[id] = b; b != nil && len(q.report.Failures) < maxBriefFailures { // the later ones depend on chance
 			for _, failure := range b.Report.Failures {
 				q.report.fail("build %x: %s", id[:6], failure)
 			}
@@ -276,11 +277,11 @@ func (q *inquiry) readInputs() {
 }
 
 func (q *inquiry) refuseUnneeded() {
-	if q.shared {
+	if q.shared && q.proof.Release == nil {
 		return
 	}
 	for _, s := range q.graph.steps {
-		if !s.needed {
+		if !s.needed && !q.shared {
 			q.report.fail("the proof has step %s, which the file does not need", s.name())
 		}
 	}
@@ -292,13 +293,31 @@ func (q *inquiry) refuseUnneeded() {
 			q.report.fail("the proof's list of exit statuses does not match build %x", b.ID[:6])
 		}
 	}
-	broken := slices.ContainsFunc(q.graph.steps, func(s *step) bool { return s.broken != nil })
-	if q.report.Verified() && !broken {
-		for _, sum := range wire.SortedKeys(q.graph.blobs, wire.Compare32) {
-			if !q.graph.usedBlob[sum] {
-				q.report.fail("the proof has the blob %x, which no step needs", sum)
-			}
+	if broken := slices.ContainsFunc(q.graph.steps, func(s *step) bool { return s.broken != nil }); broken || !q.report.Verified() {
+		return
+	}
+	used := q.graph.usedBlob
+	if r := q.proof.Release; r != nil {
+		q.refuseClaims(r)
+		used = q.proof.Needed(q.graph.blobs)
+	}
+	for _, sum := range wire.SortedKeys(q.graph.blobs, wire.Compare32) {
+		if !used[sum] && len(q.report.Failures) < maxBriefFailures {
+			q.report.fail("the proof has the blob %x, which no step needs", sum)
 		}
+	}
+}
+
+// refuseClaims fails for images that no step of a release ran in, and for a record of a CI job that cannot be read.
+func (q *inquiry) refuseClaims(r *lineage.Release) {
+	for _, config := range r.Images {
+		image := fmt.Sprintf("sha256:%x", sha256.Sum256(config))
+		if !slices.ContainsFunc(q.graph.steps, func(s *step) bool { return s.assurance.Image == image }) {
+			q.report.fail("the proof has the configuration of the image %s, in which no step ran", image)
+		}
+	}
+	if _, err := cirun.Read(r.Run); err != nil && len(r.Run) > 0 {
+		q.report.fail("%v", err)
 	}
 }
 

@@ -17,17 +17,22 @@ import (
 )
 
 // checkBuilds checks each build's evidence once, on all processors. A build stays nil if it has only refuted steps
-// and no summary: those steps explain nothing anyway.
+// and no summary: those steps explain nothing anyway. The builds after maxBriefFailures failed ones may stay nil too.
 func checkBuilds(farm *dossier.Farm, builds []lineage.Build) []*dossier.Build {
 	out := make([]*dossier.Build, len(builds))
-	var next atomic.Int64
+	var next, failed atomic.Int64
 	var running sync.WaitGroup
 	for range min(runtime.GOMAXPROCS(0), len(builds)) {
 		running.Go(func() {
-			for i := next.Add(1) - 1; i < int64(len(builds)); i = next.Add(1) - 1 {
+			for failed.Load() < maxBriefFailures {
+				i := next.Add(1) - 1
+				if i >= int64(len(builds)) {
+					return
+				}
 				b := &builds[i]
 				if len(b.Summary) > 0 || slices.ContainsFunc(b.Actions, func(a lineage.Action) bool { return len(a.Refuted) == 0 }) {
 					out[i] = farm.Check(b.ID, &dossier.Files{Summary: b.Summary, Transcript: b.Transcript, Manifest: b.Manifest, Provenances: b.Provenances})
+					failed.Add(int64(min(1, len(out[i].Report.Failures))))
 				}
 			}
 		})

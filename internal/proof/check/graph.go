@@ -131,8 +131,11 @@ func (g *graph) unfold(file lineage.Sum) *graph {
 
 func (g *graph) addBuild(b *lineage.Build) {
 	var rows []*build.Manifest
+	var errWhole error
 	whole := new(build.Manifest)
-	errWhole := wire.Decode(b.Manifest, whole)
+	if slices.ContainsFunc(b.Actions, func(a lineage.Action) bool { return len(a.Refuted) == 0 }) { // else nobody need have signed it
+		errWhole = wire.Decode(b.Manifest, whole)
+	}
 	errRows := errWhole
 	if errWhole == nil && slices.ContainsFunc(b.Actions, func(a lineage.Action) bool { return a.Row != lineage.Alone }) {
 		rows, errRows = lineage.Results(whole, b.Ends)

@@ -9,6 +9,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"math"
 	"slices"
 	"strings"
 
@@ -98,7 +99,7 @@ func pack(version byte, body []byte, level int) ([]byte, error) {
 	return append(out.Bytes(), sum[:]...), nil
 }
 
-// Decode reads the file of a proof. It checks the form and nothing that the proof says. Errors wrap ErrProof.
+// Decode reads the file of a proof. The parts of the result share one buffer. It checks the form and nothing that the proof says. Errors wrap ErrProof.
 func Decode(raw []byte) (*Proof, error) {
 	p := new(Proof)
 	body, err := unpack(raw)
@@ -106,7 +107,7 @@ func Decode(raw []byte) (*Proof, error) {
 		if raw[len(magic)] != version {
 			p.Release = new(Release)
 		}
-		err = wire.Decode(body, (*record)(p))
+		err = wire.Decode(body, &counted{p, freeRecords + len(raw)/recordBytes})
 	}
 	if err == nil && raw[len(magic)] != p.version() {
 		err = fmt.Errorf("its version %d does not fit its recipe", raw[len(magic)])
@@ -254,23 +255,47 @@ func (p *Proof) validate() error {
 // record is a proof as the body of its file has it.
 type record Proof
 
-func codePart(c *wire.Coder, part *[]byte) { c.Blob(part, MaxBodyBytes) }
+func (r *record) Code(c *wire.Coder) { (&counted{(*Proof)(r), math.MaxInt}).Code(c) }
 
-func (r *record) Code(c *wire.Coder) {
+func codePart(c *wire.Coder, part *[]byte) { c.View(part, MaxBodyBytes) }
+
+// counted is a record that may have only so many more records in its lists.
+type counted struct {
+	*Proof
+	left int
+}
+
+func (r *counted) spend(c *wire.Coder, records int) {
+	if r.left -= records; r.left < 0 {
+		c.Refuse("it has more builds, steps or blobs than a proof of its size can have")
+	}
+}
+
+func (r *counted) codeListed(c *wire.Coder, part *[]byte) {
+	r.spend(c, 1)
+	codePart(c, part)
+}
+
+func (r *counted) Code(c *wire.Coder) {
 	c.Bytes32(&r.File)
 	c.String(&r.Commit, maxCommitBytes)
 	for _, part := range []*[]byte{&r.Genesis, &r.Status, &r.Provenance} {
 		codePart(c, part)
 	}
+	r.spend(c, len(r.Genesis)/genesisRecordBytes)
 	wire.List(c, &r.Builds, MaxSteps, func(c *wire.Coder, b *Build) {
+		r.spend(c, buildRecords)
 		c.Bytes32(&b.ID)
 		for _, part := range []*[]byte{&b.Summary, &b.Transcript, &b.Manifest, &b.Ends} {
 			codePart(c, part)
 		}
-		wire.List(c, &b.Provenances, maxProvenances, codePart)
-		wire.List(c, &b.Actions, MaxSteps, codeAction)
+		wire.List(c, &b.Provenances, maxProvenances, r.codeListed)
+		wire.List(c, &b.Actions, MaxSteps, func(c *wire.Coder, a *Action) {
+			codeAction(c, a)
+			r.spend(c, 1+min(len(a.Refuted), refutedRecords)+len(a.Refuted)/refutedRecordBytes)
+		})
 	})
-	wire.List(c, &r.Blobs, maxBlobs, codePart)
+	wire.List(c, &r.Blobs, maxBlobs, r.codeListed)
 	if r.Release != nil {
 		r.Release.code(c)
 	}

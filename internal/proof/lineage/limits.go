@@ -10,6 +10,15 @@ const (
 	maxRatio      = 200
 	freeBodyBytes = 16 << 20
 
+	// A file may have freeRecords records, and one more for each recordBytes of its size. An honest record has a digest
+	// of 32 bytes that do not compress, and a reader needs some hundred bytes of memory for it.
+	freeRecords = 10_000
+	recordBytes = 16
+	// A build and a refuted step count as several records, because checking them takes longer. So do the genesis and a
+	// refuted manifest, by their size, because they are parsed although no trusted key has signed them.
+	buildRecords, refutedRecords           = 4, 8
+	genesisRecordBytes, refutedRecordBytes = 64, 128
+
 	// MaxSteps limits the builds of a proof, and its steps.
 	MaxSteps = 200_000
 	// maxBlobs limits the actions, commands and directories of a proof.

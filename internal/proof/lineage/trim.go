@@ -10,8 +10,13 @@ import (
 
 // Trim removes the blobs that no step needs, because a checker refuses them and they may show other actions.
 func (p *Proof) Trim() {
-	blobs, needed := NewBlobs(p.Blobs), map[Sum]bool{}
-	listed := map[Sum]bool{}
+	needed := p.Needed(NewBlobs(p.Blobs))
+	p.Blobs = slices.DeleteFunc(slices.Clone(p.Blobs), func(raw []byte) bool { return !needed[sha256.Sum256(raw)] })
+}
+
+// Needed returns the digests of the blobs that the steps need. blobs are the proof's.
+func (p *Proof) Needed(blobs Blobs) map[Sum]bool {
+	needed, listed := map[Sum]bool{}, map[Sum]bool{}
 	var directories []Digest
 	for i := range p.Builds {
 		b := &p.Builds[i]
@@ -43,5 +48,5 @@ func (p *Proof) Trim() {
 			}
 		}
 	}
-	p.Blobs = slices.DeleteFunc(slices.Clone(p.Blobs), func(raw []byte) bool { return !needed[sha256.Sum256(raw)] })
+	return needed
 }

@@ -1,0 +1,46 @@
+package attest
+
+import (
+	"bytes"
+	"encoding/base64"
+	"errors"
+	"fmt"
+	"regexp"
+	"slices"
+)
+
+var payloadStart = regexp.MustCompile(`"payload"\s*:\s*"`)
+
+// cutPayload takes the payload's base64 out of a large bundle, and returns a small bundle as it is. Package protojson
+// needs up to 100 times the size of its input, and it reads a bundle before the signature can be checked.
+func cutPayload(raw []byte) (frame, payload []byte, _ error) {
+	if len(raw) <= maxFrameBytes {
+		return raw, nil, nil
+	}
+	at := payloadStart.FindIndex(raw[:maxFrameBytes])
+	if at == nil {
+		at = []int{0, len(raw)}
+	}
+	payload, _, _ = bytes.Cut(raw[at[1]:], []byte(`"`))
+	if len(raw)-len(payload) > maxFrameBytes {
+		return nil, nil, fmt.Errorf("it has more than %d bytes beside its payload", maxFrameBytes)
+	}
+	return slices.Concat(raw[:at[1]], raw[at[1]+len(payload):]), payload, nil
+}
+
+// decodePayload takes either alphabet, with or without padding, as protojson does.
+func decodePayload(text []byte) ([]byte, error) {
+	has := func(b byte) bool { return bytes.IndexByte(text, b) >= 0 }
+	encoding := base64.StdEncoding
+	if has('-') || has('_') {
+		encoding = base64.URLEncoding
+	}
+	if len(text)%4 != 0 {
+		encoding = encoding.WithPadding(base64.NoPadding)
+	}
+	payload, err := encoding.AppendDecode(nil, text)
+	if err != nil || has('\n') || has('\r') { // package base64 skips line ends
+		return nil, errors.New("its payload is not base64")
+	}
+	return payload, nil
+}
