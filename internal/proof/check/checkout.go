@@ -88,9 +88,11 @@ func above(own, name string) (dir string, ok bool) {
 }
 
 // locate returns the directory of the commit that has the most inputs of a tree. Nothing records it, because a
-// workspace or a submitted directory can lie anywhere in a repository. Of equal ones it takes the reader's.
-func (c *Checkout) locate(t *tree) string {
-	votes := map[string]int{}
+// workspace or a submitted directory can lie anywhere in a repository. Of equal ones it takes the reader's. top is where
+// that directory lies among the inputs: a client may put the repository at or above a step's working directory.
+func (c *Checkout) locate(t *tree) (top, prefix string) {
+	type choice struct{ top, prefix string }
+	votes := map[choice]int{}
 	for _, in := range t.inputs {
 		name, ok := in.sourcePath()
 		if !ok || in.sum == lineage.EmptySum {
@@ -98,17 +100,21 @@ func (c *Checkout) locate(t *tree) string {
 		}
 		for _, own := range c.paths[in.identity] {
 			if dir, ok := above(own, name); ok {
-				votes[dir]++
+				votes[choice{"", dir}]++
+			} else if dir, ok := above(name, own); ok && !t.beside && t.workDirs[strings.TrimSuffix(dir, "/")] {
+				votes[choice{dir, ""}]++
 			}
 		}
 	}
-	best := c.dir
-	for dir, n := range votes {
-		if n > votes[best] || n == votes[best] && best != c.dir && cmp.Or(len(dir)-len(best), strings.Compare(dir, best)) < 0 {
-			best = dir
+	readers := choice{"", c.dir}
+	best := readers
+	for x, n := range votes {
+		before := cmp.Or(strings.Compare(x.top, best.top), len(x.prefix)-len(best.prefix), strings.Compare(x.prefix, best.prefix)) < 0
+		if n > votes[best] || n == votes[best] && best != readers && before {
+			best = x
 		}
 	}
-	return best
+	return best.top, best.prefix
 }
 
 // compare says whether the commit has a file's content, and whether it is executable there. Bazel sends the content of

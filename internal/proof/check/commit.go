@@ -74,7 +74,7 @@ func (g *graph) place(c *Checkout) (err error) {
 	uploads := 0
 	for _, t := range g.trees {
 		if !t.whole {
-			t.prefix = c.locate(t)
+			t.top, t.prefix = c.locate(t)
 		}
 		u := t.upload()
 		if u == nil {

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strings"
 
 	"gavel/internal/assurance"
 	"gavel/internal/proof/lineage"
@@ -85,6 +84,8 @@ type place struct {
 	path string // of a directory with a slash at its end
 	identity
 	executable bool
+	// workspace is set for an input root in Bazel's sibling layout. Its entries get the paths of the usual layout.
+	workspace string
 }
 
 // tree is a group of steps whose inputs are from the same directory of a commit: the actions of one client of the
@@ -95,8 +96,10 @@ type tree struct {
 	beside   bool // the sources lie beside packages
 	packages map[lineage.Sum]bool
 	inputs   []*input
-	dirs     []string // with a slash at their ends
-	prefix   string   // in the commit
+	dirs     []string        // with a slash at their ends
+	workDirs map[string]bool // of its steps, and the directories above them
+	top      string          // among the inputs; it is the directory prefix of the commit
+	prefix   string
 	shared   bool
 	git      smallGit // what the clone gives for the .git among its inputs
 }
@@ -196,7 +199,12 @@ func (g *graph) load(s *step, found *[]*content) (err error) {
 		return err
 	}
 	s.tree = g.treeOf(s)
-	root, err := g.directory(place{tree: s.tree, identity: identity{sum: s.recipe.InputRoot.SHA256}}, 0, found)
+	for i := 1; !s.tree.bazel && r.WorkDir != "" && i <= min(len(r.WorkDir), lineage.MaxPathBytes); i++ {
+		if i == len(r.WorkDir) || r.WorkDir[i] == '/' {
+			s.tree.workDirs[r.WorkDir[:i]] = true
+		}
+	}
+	root, err := g.directory(place{tree: s.tree, identity: identity{sum: r.InputRoot.SHA256}, workspace: r.Workspace()}, 0, found)
 	if err == nil {
 		s.needs = []*node{root}
 	}
@@ -217,7 +225,7 @@ func (g *graph) use(sums ...lineage.Sum) error {
 
 func (g *graph) treeOf(s *step) *tree {
 	r := s.recipe
-	t := &tree{bazel: slices.ContainsFunc(r.Outputs, generated), whole: r.Source != "", beside: r.Beside, packages: map[lineage.Sum]bool{}}
+	t := &tree{bazel: slices.ContainsFunc(r.Outputs, generated) || r.Workspace() != "", whole: r.Source != "", beside: r.Beside, packages: map[lineage.Sum]bool{}, workDirs: map[string]bool{}}
 	for _, p := range r.Packages {
 		t.packages[p.Digest.SHA256] = true
 	}
@@ -261,10 +269,10 @@ func (g *graph) directory(at place, depth int, found *[]*content) (*node, error)
 	}
 	n := &node{needs: make([]*node, 0, count), hasFiles: len(d.Files) > 0}
 	for _, f := range d.Files {
-		n.needs = append(n.needs, g.input(place{at.tree, at.path + f.Path, identity{f.SHA256, f.Target}, f.Executable}, f.SizeBytes, found))
+		n.needs = append(n.needs, g.input(place{at.tree, at.entry(f.Path), identity{f.SHA256, f.Target}, f.Executable, ""}, f.SizeBytes, found))
 	}
 	for _, sub := range d.Directories {
-		below, err := g.directory(place{at.tree, at.path + sub.Path + "/", identity{sum: sub.SHA256}, false}, depth+1, found)
+		below, err := g.directory(place{tree: at.tree, path: at.entry(sub.Path + "/"), identity: identity{sum: sub.SHA256}}, depth+1, found)
 		if err != nil {
 			return nil, err
 		}
@@ -273,6 +281,9 @@ func (g *graph) directory(at place, depth int, found *[]*content) (*node, error)
 	g.places[at], at.tree.dirs = n, append(at.tree.dirs, at.path)
 	return n, nil
 }
+
+// entry returns the path of a directory's entry.
+func (at *place) entry(name string) string { return lineage.Usual(at.workspace, at.path+name) }
 
 func (g *graph) input(at place, sizeBytes int64, found *[]*content) *node {
 	if n := g.places[at]; n != nil {
@@ -297,7 +308,7 @@ func (id identity) digest() lineage.Sum {
 }
 
 // generated says that a path is among the outputs of Bazel.
-func generated(path string) bool { return strings.HasPrefix(path, "bazel-out/") }
+func generated(path string) bool { return lineage.Generated(path) }
 
 // Narrow returns the proof of one file among those that p has steps for. It leaves out the steps, builds and blobs
 // that the file does not reach, and a provenance of another file. It checks no signature, so p must be from a farm that

@@ -145,7 +145,7 @@ func (t *tree) sourcePath(path string) (string, bool) {
 	if t.beside {
 		return strings.CutPrefix(path, attest.SourceDir+"/")
 	}
-	return path, true
+	return strings.CutPrefix(path, t.top)
 }
 
 // pathIn returns the path of a source in its commit. A link below bazel-out/ keeps its own if several files fit.
@@ -190,15 +190,28 @@ var bazelsOwn = []string{"bazel_tools", "local_config_cc", "local_config_platfor
 
 // foreign says that an input from the build tool is a file of another repository than Bazel's own, or a link to one.
 func (in *input) foreign() bool {
-	rest, ok := strings.CutPrefix(in.path, "external/")
-	if generated(in.path) && in.target == "" && (strings.Contains(in.path, "/_virtual_includes/") || strings.Contains(in.path, ".runfiles/")) {
-		_, rest, ok = strings.Cut(in.path, "/external/")
+	name, ok := repositoryOf(in.path)
+	if generated(in.path) && (in.target != "" || !strings.Contains(in.path, "/_virtual_includes/") && !strings.Contains(in.path, ".runfiles/")) {
+		return false
 	}
-	name, _, _ := strings.Cut(rest, "/")
 	if at := strings.LastIndexAny(name, "~+"); at >= 0 && (strings.HasPrefix(name, "bazel_tools") || strings.HasPrefix(name, "rules_")) {
 		name = name[at+1:] // of a module extension, such as rules_cc++cc_configure_extension+local_config_cc
 	}
 	return ok && in.sum != lineage.EmptySum && !slices.Contains(bazelsOwn, name)
+}
+
+// repositoryOf returns the other repository of Bazel that a path names, if it names one.
+func repositoryOf(path string) (name string, ok bool) {
+	rest, ok := strings.CutPrefix(path, lineage.External)
+	if generated(path) {
+		// In the sibling layout a repository's outputs are in bazel-out/REPOSITORY/CONFIGURATION/bin.
+		if parts := strings.SplitN(path, "/", 5); len(parts) == 5 && parts[3] == "bin" && parts[2] != "bin" && parts[2] != "genfiles" {
+			return parts[1], true
+		}
+		_, rest, ok = strings.Cut(path, "/"+lineage.External)
+	}
+	name, _, _ = strings.Cut(rest, "/")
+	return name, ok
 }
 
 // fromTool says that an input's path is one of those at which a build tool puts files by itself.
@@ -207,9 +220,10 @@ func (in *input) fromTool(compared bool) bool {
 	case in.tree.beside:
 		return strings.HasPrefix(in.path, attest.DependenciesDir+"/") // the indexes that package managers read
 	case !generated(in.path):
-		return in.tree.bazel && strings.HasPrefix(in.path, "external/")
+		return in.tree.bazel && strings.HasPrefix(in.path, lineage.External)
 	case strings.Contains(in.path, "/_virtual_includes/"): // links to headers; a checkout has those of the workspace
-		return !compared || strings.Contains(in.path, "/external/")
+		_, external := repositoryOf(in.path)
+		return !compared || external
 	}
 	return in.target != "" || strings.Contains(in.path, ".runfiles/") || path.Base(path.Dir(in.path)) == "_middlemen" ||
 		slices.ContainsFunc(bazelWrites, func(end string) bool { return strings.HasSuffix(in.path, end) })

@@ -99,13 +99,13 @@ func (w *walker) read(s *step, b lineage.Build) error {
 	if err != nil {
 		return err
 	}
-	seen := map[lineage.Sum]bool{}
+	seen, workspace := map[lineage.Sum]bool{}, recipe.Workspace()
 	for _, in := range inputs {
-		if w.leaf(recipe, in) {
+		if in.Path = lineage.Usual(workspace, in.Path); w.leaf(recipe, in) {
 			continue
 		}
 		f := w.file(in.SHA256, in.Path)
-		if f.generated = f.generated || strings.HasPrefix(in.Path, "bazel-out/"); seen[in.SHA256] {
+		if f.generated = f.generated || lineage.Generated(in.Path); seen[in.SHA256] {
 			continue
 		}
 		if seen[in.SHA256], s.inputs = true, append(s.inputs, f); !f.settled {

@@ -28,6 +28,7 @@ type Store interface {
 func Supply(ctx context.Context, to Store, blobs lineage.Blobs, steps []check.Step, dir string) (gone []string, _ error) {
 	var upload []cas.Blob
 	paths, listed := map[cas.Digest][]string{}, map[string]bool{}
+	var workspace string // of the step that is listed
 	var list func(d lineage.Digest, prefix string) error
 	list = func(d lineage.Digest, prefix string) error {
 		key := prefix + string(d.SHA256[:])
@@ -41,8 +42,8 @@ func Supply(ctx context.Context, to Store, blobs lineage.Blobs, steps []check.St
 		}
 		upload = append(upload, cas.Blob{Digest: digestOf(d), Open: func() (io.ReadCloser, error) { return io.NopCloser(bytes.NewReader(blobs[d.SHA256])), nil }})
 		for _, f := range entries.Files {
-			if at := digestOf(f.Digest); f.Target == "" && !slices.Contains(paths[at], prefix+f.Path) {
-				paths[at] = append(paths[at], prefix+f.Path)
+			if at, path := digestOf(f.Digest), lineage.Usual(workspace, prefix+f.Path); f.Target == "" && !slices.Contains(paths[at], path) {
+				paths[at] = append(paths[at], path)
 			}
 		}
 		for _, sub := range entries.Directories {
@@ -53,6 +54,7 @@ func Supply(ctx context.Context, to Store, blobs lineage.Blobs, steps []check.St
 		return nil
 	}
 	for i := range steps {
+		workspace = steps[i].Recipe.Workspace()
 		if err := list(steps[i].Recipe.InputRoot, ""); err != nil {
 			return nil, err
 		}
