@@ -310,9 +310,14 @@ func (q *inquiry) refuseUnneeded() {
 
 // refuseClaims fails for images that no step of a release ran in, and for a record of a CI job that cannot be read.
 func (q *inquiry) refuseClaims(r *lineage.Release) {
+	ran := map[string]bool{}
+	for _, s := range q.graph.steps {
+		if action, err := lineage.ParseAction(q.graph.blobs[s.action.Digest]); err == nil {
+			ran[action.Root] = true
+		}
+	}
 	for _, config := range r.Images {
-		image := fmt.Sprintf("sha256:%x", sha256.Sum256(config))
-		if !slices.ContainsFunc(q.graph.steps, func(s *step) bool { return s.assurance.Image == image }) {
+		if image := fmt.Sprintf("sha256:%x", sha256.Sum256(config)); !ran[image] {
 			q.report.fail("the proof has the configuration of the image %s, in which no step ran", image)
 		}
 	}

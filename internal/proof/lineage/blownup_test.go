@@ -11,6 +11,7 @@ import (
 	"fmt"
 	"maps"
 	"reflect"
+	"regexp"
 	"runtime"
 	"slices"
 	"strings"
@@ -61,11 +62,8 @@ func honest(t *testing.T) (file, release *lineage.Proof) {
 	}
 	release = new(*file)
 	release.File, release.Release = lineage.Sum{}, &lineage.Release{
-		Recipe: 2, Tag: "v1", Jobs: []lineage.Job{{Name: "build", Build: id}}, Run: new(cirun.Run).Bytes(),
+		Recipe: 2, Tag: "v1", Jobs: []lineage.Job{{Name: "build", Build: id}}, Images: [][]byte{config}, Run: new(cirun.Run).Bytes(),
 		Manifests: [][]byte{[]byte("{}")}, Attached: []lineage.Attached{{Name: "bundle"}},
-	}
-	if record.Build.Terms.Platform == image {
-		release.Release.Images = [][]byte{config}
 	}
 	facts := provenance.Facts{Row: lineage.Alone, Assurance: record.Build.Assurance(), Of: &attest.Provenance{
 		Cluster: w.Cluster, Build: id, Action: attest.Digest{SHA256: b.Actions[0].Digest}, Result: prooftest.Manifest(prooftest.Files{"app": "app"}, 0),
@@ -77,13 +75,17 @@ func honest(t *testing.T) (file, release *lineage.Proof) {
 
 // bomber blows up one list or text at a time to about size bytes. It calls try while the value is changed.
 type bomber struct {
-	size int
-	try  func(name string) (fits bool)
+	size  int
+	skips func(name string) bool
+	try   func(name string) (fits bool)
 }
 
 // value goes through a record. A change that exceeds a limit of the encoding is tried again at half the size.
 func (b bomber) value(name string, v reflect.Value) {
 	change := func(how string, to func(size int) reflect.Value) {
+		if b.skips(name + how) {
+			return
+		}
 		was := reflect.ValueOf(v.Interface())
 		for size := b.size; size > 0; size /= 2 {
 			if v.Set(to(size).Convert(v.Type())); b.try(name + how) {
@@ -102,7 +104,7 @@ func (b bomber) value(name string, v reflect.Value) {
 			}
 		}
 	case v.Kind() == reflect.String || isBytes:
-		change(" long", func(size int) reflect.Value { return reflect.ValueOf(strings.Repeat("a", size)) })
+		change(" long", func(size int) reflect.Value { return reflect.ValueOf(strings.Repeat("z", size)) })
 		if isBytes {
 			b.inside(name, raw, func(changed []byte) { v.SetBytes(changed) })
 			v.SetBytes(raw)
@@ -177,7 +179,7 @@ func (b bomber) inside(name string, raw []byte, set func([]byte)) {
 	}
 	for _, r := range []wire.Record{new(raftfsm.Genesis), new(build.Transcript), new(build.Manifest)} {
 		if wire.Decode(raw, r) == nil {
-			bomber{b.size, func(name string) bool {
+			bomber{b.size, b.skips, func(name string) bool {
 				changed := encoded(func() []byte { return wire.Encode(r) })
 				if changed == nil || bytes.Equal(changed, raw) { // the encoding may leave a field out
 					return changed != nil
@@ -192,6 +194,9 @@ func (b bomber) inside(name string, raw []byte, set func([]byte)) {
 // json blows up each list, text, number and name. It keeps the canonical form where it can.
 func (b bomber) json(name string, raw []byte, set func([]byte)) {
 	try := func(how, open, repeated, end string) {
+		if b.skips(name + how) {
+			return
+		}
 		set(slices.Concat([]byte(open), bytes.Repeat([]byte(repeated), b.size/len(repeated)), []byte(end)))
 		b.try(name + how)
 	}
@@ -254,8 +259,12 @@ func checked(raw []byte) (r *check.Report, allocated uint64, took time.Duration)
 	return r, after.TotalAlloc - before.TotalAlloc, took
 }
 
-// blowUp tries those bombs of a size whose names chosen takes. Each must be refused within mostBytes.
-func blowUp(t *testing.T, size int, mostBytes uint64, chosen func(name string) bool) {
+// always matches the bombs that every run tries: those of the outer record, and the worst of each part.
+var always = regexp.MustCompile(`^(file|release)(\.Release|\.Builds\[0\])?\.\w+(\[0\])? |\.(events|members|signatures|payload|Outputs|Members) `)
+
+// blowUp tries bombs of a size: one in every so many, unless all cases are wanted. Each must be refused within mostBytes.
+func blowUp(t *testing.T, size int, mostBytes uint64, every uint64) {
+	turn := part.Seed(t)
 	type cost struct {
 		name      string
 		allocated uint64
@@ -264,12 +273,22 @@ func blowUp(t *testing.T, size int, mostBytes uint64, chosen func(name string) b
 	var costs []cost
 	file, release := honest(t)
 	var p *lineage.Proof
-	b := bomber{size, func(name string) bool {
-		if !chosen(name) {
-			return true
-		}
-		if strings.HasPrefix(name, "file.Blobs") {
-			slices.SortFunc(p.Blobs, func(a, b []byte) int { return wire.Compare32(sha256.Sum256(a), sha256.Sum256(b)) })
+	needed := slices.Clone(file.Blobs)
+	skips := func(name string) bool {
+		turn++
+		return turn%every != 0 && !part.Whole() && !always.MatchString(name)
+	}
+	b := bomber{size, skips, func(name string) bool {
+		p := new(*p)
+		if strings.Contains(name, ".Blobs") && !strings.Contains(name, " with entries ") {
+			blobs := lineage.NewBlobs(p.Blobs)
+			if strings.Contains(name, ".Blobs with") { // the needed ones stay, so the check goes on to its end
+				blobs.Add(needed...)
+			}
+			p.Blobs = nil
+			for _, sum := range wire.SortedKeys(blobs, wire.Compare32) {
+				p.Blobs = append(p.Blobs, blobs[sum])
+			}
 		}
 		body := encoded(func() []byte { return lineage.Body(p) })
 		if body == nil {
@@ -280,12 +299,15 @@ func blowUp(t *testing.T, size int, mostBytes uint64, chosen func(name string) b
 			return false
 		}
 		r, allocated, took := checked(raw)
+		if took > time.Second/4 || allocated > mostBytes/2 {
+			t.Logf("%s: %d kB took %d MiB and %v", name, len(raw)/1000, allocated>>20, took.Round(time.Millisecond))
+		}
 		// Only the reader's clone can refute what a release claims, and nobody signs the wrapping of a bundle.
 		if r.Verified() && !strings.Contains(name, ".Release.") && !strings.Contains(name, ".verificationMaterial") {
 			t.Errorf("%s: the proof passes", name)
 		}
 		if costs = append(costs, cost{name, allocated, took}); allocated > mostBytes {
-			t.Errorf("%s: a proof of %d bytes took %d MiB: %.200s", name, len(raw), allocated>>20, r.Failures)
+			t.Errorf("%s: a proof of %d bytes took %d MiB: %.200s", name, len(raw), allocated>>20, fmt.Sprint(r.Failures))
 		}
 		return true
 	}}
@@ -302,7 +324,7 @@ func blowUp(t *testing.T, size int, mostBytes uint64, chosen func(name string) b
 	p = new(*file)
 	p.Genesis = wire.Encode(w.Genesis)
 	list := must(evidence.ReadUnverifiedStatus(must(served.Status(uint64(len(served.Leaves)), [32]byte{}))))
-	list.Events = list.Events[:1]
+	list.Events = slices.DeleteFunc(list.Events, func(e evidence.Event) bool { return must(evidence.Read(e.Entry)).Roster == nil })[:1]
 	note, _, _ := bytes.Cut(must(served.Status(list.Size, [32]byte{})), []byte(`"status":`))
 	b.json("rosters", must(list.Bytes()), func(changed []byte) { p.Status = slices.Concat(note, []byte(`"status":`), changed, []byte("}")) })
 	// The parts of a release's builds go the same way as those of a file's.
@@ -318,14 +340,14 @@ func blowUp(t *testing.T, size int, mostBytes uint64, chosen func(name string) b
 // A proof of 29 kB with a long status list took 1.5 GiB, before any signature was checked.
 func TestABlownUpProofIsRefusedCheaply(t *testing.T) {
 	part.Slow(t)
-	blowUp(t, 1<<20, 24<<20, func(string) bool { return true })
+	blowUp(t, 1<<20, 16<<20, 8)
 }
 
-// The sizes are just below the limits: of a transcript or of any body, of a bundle, and of the body in a file of 1 MiB.
-// The limit leaves 16 MiB for the program itself.
+// The sizes are just below the limits: of an event, of a bundle without its payload, of any body, of a bundle, and of the
+// body in a file of 1 MiB. The limit leaves 16 MiB for the program itself.
 func TestTheLargestBombsAreRefusedWithin256MiB(t *testing.T) {
 	part.Long(t)
-	for _, size := range []int{15 << 20, 63 << 20, 199 << 20} {
-		t.Run(fmt.Sprint(size>>20, " MiB"), func(t *testing.T) { blowUp(t, size, 240<<20, func(string) bool { return true }) })
+	for _, size := range []int{120 << 10, 500 << 10, 15 << 20, 63 << 20, 199 << 20} {
+		t.Run(fmt.Sprint(size>>10, " KiB"), func(t *testing.T) { blowUp(t, size, 240<<20, 30) })
 	}
 }

@@ -107,7 +107,10 @@ func Decode(raw []byte) (*Proof, error) {
 		if raw[len(magic)] != version {
 			p.Release = new(Release)
 		}
-		err = wire.Decode(body, &counted{p, freeRecords + len(raw)/recordBytes})
+		r := &counted{p, freeRecords + len(raw)/recordBytes}
+		if err = wire.Decode(body, r); r.left < 0 {
+			err = fmt.Errorf("it has more builds, steps, blobs or keys than a proof of %d bytes can have", len(raw))
+		}
 	}
 	if err == nil && raw[len(magic)] != p.version() {
 		err = fmt.Errorf("its version %d does not fit its recipe", raw[len(magic)])
@@ -267,7 +270,7 @@ type counted struct {
 
 func (r *counted) spend(c *wire.Coder, records int) {
 	if r.left -= records; r.left < 0 {
-		c.Refuse("it has more builds, steps or blobs than a proof of its size can have")
+		c.Refuse("too many records")
 	}
 }
 

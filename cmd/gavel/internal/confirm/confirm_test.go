@@ -153,3 +153,19 @@ func TestExternalInputsComeFromBazelsOutputBase(t *testing.T) {
 		t.Errorf("gone are %q, and the farm has %v: %v", gone, farm, err)
 	}
 }
+
+// In Bazel's sibling layout the workspace is a directory of the input root, and its files were not found.
+func TestSourcesOfTheSiblingLayoutAreFound(t *testing.T) {
+	main, err1 := tree.NewComponent("_main")
+	name, err2 := tree.NewComponent("a.c")
+	source, workspace := cas.Of([]byte("int a;")), t.TempDir()
+	below, err3 := (&tree.Directory{Files: []tree.FileNode{{Name: name, Digest: source}}}).Encode()
+	root, err4 := (&tree.Directory{Directories: []tree.DirectoryNode{{Name: main, Digest: cas.Of(below)}}}).Encode()
+	if err := errors.Join(err1, err2, err3, err4, os.WriteFile(filepath.Join(workspace, "a.c"), []byte("int a;"), 0o644)); err != nil {
+		t.Fatal(err)
+	}
+	farm, recipe := store{}, &lineage.Recipe{WorkDir: "_main", Outputs: []string{"bazel-out/a.o"}, InputRoot: lineage.Digest{SHA256: cas.Of(root).Sum(), SizeBytes: int64(len(root))}}
+	if gone, err := confirm.Supply(t.Context(), farm, lineage.NewBlobs([][]byte{root, below}), []check.Step{{Recipe: recipe}}, workspace); err != nil || gone != nil || !farm[source] {
+		t.Errorf("gone are %q, and the farm has %v: %v", gone, farm, err)
+	}
+}
