@@ -14,7 +14,7 @@ var payloadStart = regexp.MustCompile(`"payload"\s*:\s*"`)
 // cutPayload takes the payload's base64 out of a large bundle, and returns a small bundle as it is. Package protojson
 // needs up to 100 times the size of its input, and it reads a bundle before the signature can be checked.
 func cutPayload(raw []byte) (frame, payload []byte, _ error) {
-	if len(raw) <= maxFrameBytes {
+	if raw = bytes.TrimRight(raw, " \t\r\n"); len(raw) <= maxFrameBytes {
 		return raw, nil, nil
 	}
 	at := payloadStart.FindIndex(raw[:maxFrameBytes])

@@ -16,7 +16,7 @@ import (
 // can run a farm that meets every rule.
 func (r *Report) Hold(p *policy.Policy, now time.Time) {
 	e := r.evidence
-	if !r.named && p.Clusters == nil && p.Builders == nil {
+	if !r.named && !p.NamesFarm() {
 		r.fail("the policy names no farm to trust: name the farm with --cluster or --genesis, or list its key in the policy's clusters")
 	}
 	e.NowMillis = now.UnixMilli()

@@ -62,6 +62,8 @@ type Request struct {
 	Quorum       int      // of witnesses; 0 means all, unless the policy says how many
 	Recoveries   []ID     // as in Trust
 	Strict       bool     // it is a failure unless the report is Confirmed
+	// MoreStatus and MorePolicies are further files beside Status and Policy. Each counts.
+	MoreStatus, MorePolicies []string
 
 	read *sync.Map // see ReadOnce; a func() ([]byte, error) for each path
 }
@@ -120,10 +122,9 @@ func (r *Request) check() (*Report, error) {
 	if err != nil {
 		return nil, unreadable("%w", err)
 	}
-	if r.Status != "" {
-		if files.Status, err = r.status(); err != nil {
-			return nil, err
-		}
+	lists, err := r.statusLists()
+	if err != nil {
+		return nil, err
 	}
 	if t.Genesis == nil {
 		t.Genesis = beside
@@ -145,6 +146,11 @@ func (r *Request) check() (*Report, error) {
 	if files.Artifact, err = digestOfFile(r.File); err != nil {
 		return nil, unreadable("reading the file: %w", err)
 	}
+	if len(lists) > 0 {
+		if files.Status, err = newest(t, lists); err != nil {
+			return &Report{SHA256: hex.EncodeToString(files.Artifact[:]), Failures: []string{err.Error()}}, nil
+		}
+	}
 	files.Ends = append(files.Ends, endsAbove(r.File)...)
 	report, err := Check(files, t)
 	if err != nil {
@@ -165,9 +171,10 @@ type Demands struct {
 	Artifact [32]byte // SHA-256 of the file
 	Trust    Trust
 	// These are nil unless the request names them.
-	Cluster *ID
-	Status  []byte
-	Policy  *policy.Policy
+	Cluster     *ID
+	Status      []byte         // the first of StatusLists
+	Policy      *policy.Policy // all of them as one
+	StatusLists [][]byte
 }
 
 // Demands reads all that the request names but the dossier. Errors are of the type *BadRequest.
@@ -183,11 +190,14 @@ func (r *Request) Demands() (*Demands, error) {
 	if r.Cluster != "" {
 		d.Cluster, err = r.cluster()
 	}
-	if r.Status != "" && err == nil {
-		d.Status, err = r.status()
+	if err == nil {
+		d.StatusLists, err = r.statusLists()
 	}
 	if err != nil {
 		return nil, err
+	}
+	if len(d.StatusLists) > 0 {
+		d.Status = d.StatusLists[0]
 	}
 	if d.Artifact, err = digestOfFile(r.File); err != nil {
 		return nil, unreadable("reading the file: %w", err)
@@ -203,27 +213,47 @@ func (r *Request) cluster() (*ID, error) {
 	return (*ID)(&id), nil
 }
 
-func (r *Request) status() ([]byte, error) {
-	raw, err := r.file(r.Status, evidence.MaxStatusBytes)
-	if err != nil {
-		return nil, unreadable("reading the status list: %w", err)
+// given returns the paths of a flag that may be repeated.
+func given(first string, more []string) []string {
+	if first == "" {
+		return more
 	}
-	if len(raw) == 0 {
-		return nil, unreadable("the status list %s is empty", r.Status)
-	}
-	return raw, nil
+	return append([]string{first}, more...)
 }
 
-func (r *Request) policy() (*policy.Policy, error) {
-	raw, err := r.file(r.Policy, policy.MaxFileBytes)
-	if err != nil {
-		return nil, unreadable("reading the policy: %w", err)
+func (r *Request) statusLists() (lists [][]byte, _ error) {
+	for _, path := range given(r.Status, r.MoreStatus) {
+		raw, err := r.file(path, evidence.MaxStatusBytes)
+		if err != nil {
+			return nil, unreadable("reading the status list: %w", err)
+		}
+		if len(raw) == 0 {
+			return nil, unreadable("the status list %s is empty", path)
+		}
+		lists = append(lists, raw)
 	}
-	rules, err := policy.Parse(raw)
-	if err != nil {
-		return nil, unreadable("%s: %w", r.Policy, err)
+	return lists, nil
+}
+
+// policy returns the policies as one, or nil. witnesses says that one of them has a number of witnesses.
+func (r *Request) policy() (_ *policy.Policy, witnesses bool, _ error) {
+	var each []*policy.Policy
+	for _, path := range given(r.Policy, r.MorePolicies) {
+		raw, err := r.file(path, policy.MaxFileBytes)
+		if err != nil {
+			return nil, false, unreadable("reading the policy: %w", err)
+		}
+		rules, err := policy.Parse(raw)
+		if err != nil {
+			return nil, false, unreadable("%s: %w", path, err)
+		}
+		each, witnesses = append(each, rules), witnesses || rules.Witnesses > 0
 	}
-	return rules, nil
+	all, err := policy.All(each...)
+	if err != nil {
+		return nil, false, unreadable("%w", err)
+	}
+	return all, witnesses, nil
 }
 
 func digestOfFile(path string) ([32]byte, error) {
@@ -237,10 +267,11 @@ func digestOfFile(path string) ([32]byte, error) {
 
 // trust reads what the reader trusts, and the policy if there is one.
 func (r *Request) trust() (t *Trust, rules *policy.Policy, err error) {
-	if t, err = r.named(); err == nil && r.Policy != "" {
-		rules, err = r.policy()
+	counted := false
+	if t, err = r.named(); err == nil {
+		rules, counted, err = r.policy()
 	}
-	if err == nil && r.Quorum == 0 && (rules == nil || rules.Witnesses == 0) {
+	if err == nil && r.Quorum == 0 && !counted {
 		t.WitnessQuorum = len(t.Witnesses)
 	}
 	return t, rules, err

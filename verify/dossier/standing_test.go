@@ -5,7 +5,10 @@ import (
 	"testing"
 	"time"
 
+	"gavel/internal/testkit/audittest"
+	"gavel/internal/testkit/files"
 	"gavel/internal/testkit/part"
+	"gavel/internal/testkit/prooftest"
 	"gavel/raftfsm"
 	"gavel/raftfsm/build"
 	"gavel/verify/dossier"
@@ -95,5 +98,24 @@ func TestListOfManyKeysIsReadOnce(t *testing.T) {
 	check(t, err)
 	if took := time.Since(begun); r.Verified() || took > part.Patience(time.Minute) {
 		t.Errorf("after %v: %v", took, r.Failures)
+	}
+}
+
+// Of two --status flags the first was dropped in silence, and with it a withdrawal.
+func TestEachStatusListOfARequestCounts(t *testing.T) {
+	f, dir := prooftest.New(t), t.TempDir()
+	id := f.Alone(audittest.Script{Validators: 2, Priced: true}, prooftest.Task{Out: prooftest.Files{"app": "app"}})
+	p := f.All()
+	_, err := f.World.Challenge(id, audittest.FindsOther)
+	check(t, err)
+	files.Write(t, dir, map[string]string{
+		"app": "app", dossier.FileSummary: string(p.Builds[0].Summary), dossier.FileGenesis: string(p.Genesis), "old": string(p.Status), "new": string(f.All().Status),
+	})
+	t.Chdir(dir)
+	for lists, want := range map[[2]string]string{{"old", "old"}: "", {"old", "new"}: "withdrawn", {"new", "old"}: "withdrawn", {"app", "old"}: "status list", {"old", "app"}: "status list"} {
+		r, err := (&dossier.Request{Bundle: dossier.FileSummary, File: "app", Status: lists[0], MoreStatus: lists[1:]}).Check(t.Context())
+		if check(t, err); r.Verified() != (want == "") || want != "" && !said(r.Failures, want) {
+			t.Errorf("%s: want %q, got %q", lists, want, r.Failures)
+		}
 	}
 }

@@ -87,6 +87,13 @@ func (p *Policy) Check(e *Evidence) []Violation {
 	c.age()
 	c.log()
 	c.workflow()
+	for i := range p.more {
+		for _, v := range p.more[i].Check(e) {
+			if !slices.Contains(c.found, v) {
+				c.found = append(c.found, v)
+			}
+		}
+	}
 	return c.found
 }
 

@@ -41,6 +41,8 @@ type Policy struct {
 	Expected      bool
 	Cold          bool
 	ReleaseFarms  []ReleaseFarm
+
+	more []Policy // that must be met too; see All
 }
 
 func (p *Policy) verdicts() []string {

@@ -45,18 +45,23 @@ func parseInputs(list []string) (out []Input, err error) {
 func (p *Policy) AllowsToolInput(path string, sha256 [32]byte) bool {
 	return slices.ContainsFunc(p.ToolInputs, func(in Input) bool {
 		return (in.SHA256 == nil || *in.SHA256 == sha256) && matches(in.Pattern, path)
-	})
+	}) && !slices.ContainsFunc(p.more, func(also Policy) bool { return !also.AllowsToolInput(path, sha256) })
 }
 
 // Pins reports whether an entry of tool_inputs has a file's digest and matches its path. byPath says that such an entry
-// names exactly that path.
+// names exactly that path. Of several policies one must pin the file, and all must allow it.
 func (p *Policy) Pins(path string, sha256 [32]byte) (pinned, byPath bool) {
-	for _, in := range p.ToolInputs {
-		if in.SHA256 != nil && *in.SHA256 == sha256 && matches(in.Pattern, path) {
-			pinned, byPath = true, byPath || in.Pattern == path
+	for _, one := range p.each() {
+		for _, in := range one.ToolInputs {
+			if in.SHA256 != nil && *in.SHA256 == sha256 && matches(in.Pattern, path) {
+				pinned, byPath = true, byPath || in.Pattern == path
+			}
 		}
 	}
-	return pinned, byPath
+	if !pinned || !p.AllowsToolInput(path, sha256) {
+		return false, false
+	}
+	return true, byPath
 }
 
 func matches(pattern, path string) bool {

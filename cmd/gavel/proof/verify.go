@@ -13,6 +13,7 @@ import (
 	"gavel/cmd/gavel/cli"
 	"gavel/cmd/gavel/internal/proving"
 	"gavel/internal/base/recoveries"
+	"gavel/internal/base/repeated"
 	"gavel/internal/proof/check"
 	"gavel/internal/release/verifying"
 	"gavel/verify/dossier"
@@ -175,9 +176,9 @@ Exit status:
 	f.StringVar(&s.request.Genesis, "genesis", "", "the genesis `FILE` of the farm that you trust (default: the one beside BUNDLE, unchecked)")
 	f.StringVar(&s.request.GroupKey, "group-key", "", "the coordinators' group key, in `HEX` (default: the one in the summary, unchecked)")
 	f.StringVar(&s.request.With, "with", "", "the `DIR` with the files that belong to BUNDLE (default: where BUNDLE is)")
-	f.StringVar(&s.request.Status, "status", "", "a recent status list, `FILE`, that you have from the farm itself (default: the one beside BUNDLE)")
+	f.Var(repeated.Flag{First: &s.request.Status, More: &s.request.MoreStatus}, "status", "a recent status list, `FILE`, that you have from the farm itself; repeat it for more (default: the one beside BUNDLE)")
 	f.BoolVar(&s.request.Alone, "alone", false, "check only BUNDLE and --key, and not the files beside BUNDLE")
-	f.StringVar(&s.request.Policy, "policy", "", "a `FILE` with your own conditions; all must be met")
+	f.Var(repeated.Flag{First: &s.request.Policy, More: &s.request.MorePolicies}, "policy", "a `FILE` with your own conditions; all must be met; repeat it for more")
 	f.StringVar(&s.request.AsOf, "as-of", "", "check what was true on `DATE`, such as 2026-01-31 (until its end in UTC), or a time as in RFC 3339")
 	f.StringArrayVar(&s.request.Witnesses, "witness", nil, "a witness of the log and its public key in PEM, as `NAME=KEY`; repeat it for more")
 	f.IntVar(&s.request.Quorum, "witness-quorum", 0, "how many of these witnesses must have signed the checkpoint (default: all, or as many as the policy says)")

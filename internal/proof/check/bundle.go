@@ -42,8 +42,10 @@ func Given(g *dossier.Given) (*Bundle, error) {
 	}
 	o := Options{Cluster: g.Cluster, Trust: dossier.Trust{Recoveries: g.Recoveries}}
 	if status := g.Parts[dossier.FileStatus]; status != nil {
-		if o.Status, err = io.ReadAll(io.NewSectionReader(status, 0, evidence.MaxStatusBytes+1)); err != nil {
+		if list, err := io.ReadAll(io.NewSectionReader(status, 0, evidence.MaxStatusBytes+1)); err != nil {
 			return nil, err
+		} else if len(list) > 0 {
+			o.StatusLists = [][]byte{list}
 		}
 	}
 	b.followSaved(raw, o)

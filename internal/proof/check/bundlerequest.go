@@ -5,14 +5,15 @@ package check
 import (
 	"cmp"
 	"context"
-	"encoding/hex"
 	"errors"
 	"fmt"
 	"io"
 	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
 
+	"gavel/internal/base/shortid"
 	"gavel/internal/proof/lineage"
 	"gavel/verify/dossier"
 	"gavel/verify/evidence"
@@ -60,13 +61,13 @@ func (r *Request) listsWithdrawal(id string) bool {
 	if err != nil {
 		return false
 	}
-	list, err := evidence.ReadUnverifiedStatus(o.Status)
-	raw, _ := hex.DecodeString(id)
-	if err != nil || len(raw) != len(evidence.ID{}) {
-		return false
-	}
-	_, _, listed := list.Withdrawn(evidence.ID(raw))
-	return listed
+	build, _ := shortid.Whole(id) // zeros are no build's id
+	return slices.ContainsFunc(o.StatusLists, func(raw []byte) (listed bool) {
+		if list, err := evidence.ReadUnverifiedStatus(raw); err == nil {
+			_, _, listed = list.Withdrawn(build)
+		}
+		return listed
+	})
 }
 
 func (r *Request) checkBelow(ctx context.Context, b *Bundle, today Today) error {
@@ -114,9 +115,11 @@ func (r *Request) optionsBelow(dir string) (Options, error) {
 		return Options{}, err
 	}
 	if d.Status == nil {
-		d.Status, _ = readBeside(filepath.Join(dir, dossier.FileStatus), evidence.MaxStatusBytes) // the bundle's check says if it is missing
+		if beside, _ := readBeside(filepath.Join(dir, dossier.FileStatus), evidence.MaxStatusBytes); len(beside) > 0 { // the bundle's check says if it is missing
+			d.StatusLists = [][]byte{beside}
+		}
 	}
-	return Options{Trust: d.Trust, Cluster: d.Cluster, Status: d.Status, pins: d.Policy}, nil
+	return Options{Trust: d.Trust, Cluster: d.Cluster, StatusLists: d.StatusLists, pins: d.Policy}, nil
 }
 
 // readBeside does not wait for a pipe, because somebody else may have filled the directory. It reads one byte more than

@@ -1,7 +1,6 @@
 package check
 
 import (
-	"bytes"
 	"cmp"
 	"crypto/sha256"
 	"encoding/hex"
@@ -16,7 +15,6 @@ import (
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/wire"
 	"gavel/verify/dossier"
-	"gavel/verify/evidence"
 	"gavel/verify/policy"
 )
 
@@ -24,11 +22,11 @@ import (
 type Options struct {
 	Trust   dossier.Trust // without a genesis, the proof's is used; Key is not read
 	Cluster *build.ID
-	// Status is a status list from elsewhere. The later of this one and the proof's counts.
-	Status   []byte
-	Policy   *policy.Policy
-	Now      time.Time // for a policy's max_age
-	Checkout *Checkout
+	// StatusLists are from elsewhere. The newest of these and the proof's counts.
+	StatusLists [][]byte
+	Policy      *policy.Policy
+	Now         time.Time // for a policy's max_age
+	Checkout    *Checkout
 	// Known are the farms that the reader uses. Unlike Cluster they refuse no other farm.
 	Known []build.ID
 	// Strict makes it a failure if the report has Lacks, or if the reader has not named the farm.
@@ -184,27 +182,12 @@ func (q *inquiry) openFarm() {
 	}
 	t.Genesis, t.Key = g, nil
 	q.report.Farm = &Farm{Name: g.Name, Cluster: hex.EncodeToString(id[:]), Named: t.Pinned || slices.Contains(q.Known, id), Simulated: g.Simulated}
-	if q.farm, err = dossier.OpenFarm(t, q.proof.Status); err != nil {
+	if q.farm, err = dossier.OpenFarm(t, q.proof.Status); err == nil {
+		q.farm, err = q.farm.With(q.StatusLists...)
+	}
+	if err != nil {
 		q.report.fail("%v", err)
-		return
 	}
-	if len(q.Status) == 0 {
-		return
-	}
-	switch given, err := dossier.OpenFarm(t, q.Status); {
-	case err != nil:
-		q.report.fail("the status list that you gave is not usable: %v", err)
-	case given.Status.Size >= q.farm.Status.Size && (q.farm.Recovery == nil || continues(given.Status.Events, q.farm.Status.Events)):
-		// a list from before a recovery may be the longer one, by the leaves that were lost
-		q.farm = given
-	case !continues(q.farm.Status.Events, given.Status.Events):
-		q.report.fail("the proof's status list claims to be newer than yours, but lacks some of its entries")
-	}
-}
-
-func continues(later, earlier []evidence.Event) bool {
-	same := func(a, b evidence.Event) bool { return a.Leaf == b.Leaf && bytes.Equal(a.Entry, b.Entry) }
-	return len(later) >= len(earlier) && slices.EqualFunc(later[:len(earlier)], earlier, same)
 }
 
 // checkEvidence checks the builds, binds the steps to them, reads their inputs, and refuses records that the file does
@@ -335,7 +318,7 @@ func endsOf(b *lineage.Build) bool {
 // hold applies the policy to every step, and to the build tool's inputs.
 func (q *inquiry) hold(steps []*step, inputs []*input) {
 	r, p := q.report, q.Policy
-	if !q.Trust.Pinned && p.Clusters == nil && p.Builders == nil {
+	if !q.Trust.Pinned && !p.NamesFarm() {
 		r.fail("the policy names no farm to trust: name the farm with --cluster or --genesis, or list its key in the policy's clusters")
 	}
 	for _, s := range steps {
@@ -349,7 +332,7 @@ func (q *inquiry) hold(steps []*step, inputs []*input) {
 			r.fail("step %s breaks the policy's %s", s.name(), v)
 		}
 	}
-	if (p.Clusters != nil || p.Builders != nil) && len(r.Violations) == 0 {
+	if p.NamesFarm() && len(r.Violations) == 0 {
 		r.Farm.Named = true
 	}
 	refused := map[identity]bool{}

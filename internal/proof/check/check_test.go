@@ -220,9 +220,9 @@ func TestAFreshStatusListWithdrawsAStep(t *testing.T) {
 	must(f.World.Challenge(withdrawn, audittest.FindsOther))
 	after := f.prove("app")
 	passes(t, before, Options{})
-	fails(t, before, Options{Status: after.Status}, `"a.o"`, "step "+short(withdrawn), `by worker "worker-`, "was withdrawn")
-	fails(t, after, Options{Status: before.Status}, "was withdrawn")
-	fails(t, before, Options{Status: after.Status[1:]}, "the status list that you gave")
+	fails(t, before, Options{StatusLists: [][]byte{after.Status}}, `"a.o"`, "step "+short(withdrawn), `by worker "worker-`, "was withdrawn")
+	fails(t, after, Options{StatusLists: [][]byte{before.Status}}, "was withdrawn")
+	fails(t, before, Options{StatusLists: [][]byte{after.Status[1:]}}, "the status list that you gave")
 
 	// Another step with the same output explains the input.
 	again := compileA
@@ -241,6 +241,7 @@ func TestALongerStatusListCannotHideAWithdrawal(t *testing.T) {
 		withdrawn = f.Alone(audittest.Script{Validators: 2, Priced: true}, compileA)
 		f.Alone(once, link(files{"a.o": "A"}))
 	}
+	early := honest.prove("app")
 	must(honest.World.Challenge(withdrawn, audittest.FindsOther))
 	seen := honest.prove("app").Status
 	size := func(status []byte) uint64 { return must(evidence.ReadUnverifiedStatus(status)).Size }
@@ -249,7 +250,9 @@ func TestALongerStatusListCannotHideAWithdrawal(t *testing.T) {
 	}
 	p := hiding.prove("app")
 	passes(t, p, Options{})
-	fails(t, p, Options{Status: seen}, "lacks some of its entries")
+	fails(t, p, Options{StatusLists: [][]byte{seen}}, "lacks some of its entries")
+	fails(t, early, Options{StatusLists: [][]byte{seen, p.Status}}, "lacks some of its entries")
+	fails(t, early, Options{StatusLists: [][]byte{p.Status, seen}}, "lacks some of its entries")
 }
 
 func TestFailedAndFlakyStepsExplainNothing(t *testing.T) {

@@ -128,7 +128,7 @@ func (r *Request) check(ctx context.Context) (*Report, error) {
 			return nil, fmt.Errorf("reading the proof: %w", err)
 		}
 	}
-	o := Options{Trust: d.Trust, Cluster: d.Cluster, Known: r.Known, Tag: r.Tag, Status: d.Status, Policy: d.Policy, Now: d.Trust.AsOf, Strict: r.Strict, AllowUnexplained: r.AllowUnexplained}
+	o := Options{Trust: d.Trust, Cluster: d.Cluster, Known: r.Known, Tag: r.Tag, StatusLists: d.StatusLists, Policy: d.Policy, Now: d.Trust.AsOf, Strict: r.Strict, AllowUnexplained: r.AllowUnexplained}
 	if o.Now.IsZero() {
 		o.Now = time.Now()
 	}

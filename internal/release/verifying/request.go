@@ -183,7 +183,7 @@ func proofAbove(file string) ([]string, error) {
 
 // check wants each proof to pass, and one proof of each farm that the policy names.
 func (out *Checked) check(ctx context.Context, proofs []string, d *dossier.Demands, w Wanted) error {
-	w.Options = check.Options{Trust: d.Trust, Cluster: d.Cluster, Status: d.Status, Now: cmp.Or(d.Trust.AsOf, time.Now())}
+	w.Options = check.Options{Trust: d.Trust, Cluster: d.Cluster, StatusLists: d.StatusLists, Now: cmp.Or(d.Trust.AsOf, time.Now())}
 	if w.Cluster == nil && d.Trust.Genesis != nil {
 		w.Cluster = new(d.Trust.Genesis.Digest())
 	}

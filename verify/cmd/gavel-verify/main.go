@@ -25,6 +25,7 @@ import (
 	"syscall"
 
 	"gavel/internal/base/recoveries"
+	"gavel/internal/base/repeated"
 	"gavel/internal/proof/check"
 	"gavel/verify/audit"
 	"gavel/verify/dossier"
@@ -128,7 +129,7 @@ func parse(f *flag.FlagSet, args []string) (err error) {
 		return err
 	}
 	f.Visit(func(g *flag.Flag) {
-		if g.Value.String() == "" {
+		if g.Value.String() == "" && g.Name != "recovery" { // which never shows its value
 			err = fmt.Errorf("--%s has an empty value", g.Name)
 		}
 	})
@@ -142,8 +143,8 @@ func demands(f *flag.FlagSet, r *dossier.Request, where string) {
 	f.StringVar(&r.Cluster, "cluster", "", "the farm's `ID` in hex: the genesis must have it")
 	f.StringVar(&r.Genesis, "genesis", "", "the farm's genesis `FILE` (default: the one "+where+", taken as given)")
 	f.StringVar(&r.GroupKey, "group-key", "", "the coordinators' group key in `HEX`")
-	f.StringVar(&r.Status, "status", "", "a recent status list, `FILE`, that you have from the farm itself (default: the one "+where+")")
-	f.StringVar(&r.Policy, "policy", "", "a `FILE` of demands that must all be kept")
+	f.Var(repeated.Flag{First: &r.Status, More: &r.MoreStatus}, "status", "a recent status list, `FILE`, that you have from the farm itself; repeat it (default: the one "+where+")")
+	f.Var(repeated.Flag{First: &r.Policy, More: &r.MorePolicies}, "policy", "a `FILE` of demands that must all be kept; repeat it")
 	f.StringVar(&r.AsOf, "as-of", "", "what stood on `DATE`: 2026-01-31, at its end in UTC, or RFC 3339")
 	f.Var(recoveries.Flag{IDs: &r.Recoveries}, "recovery", recoveries.FlagUsage)
 	f.Var((*list)(&r.Witnesses), "witness", "a witness of the log as `NAME=KEY`, its public key in PEM; repeat it")

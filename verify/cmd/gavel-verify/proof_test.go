@@ -24,6 +24,7 @@ func TestAFileIsCheckedWithItsProof(t *testing.T) {
 	t.Chdir(t.TempDir())
 	for name, content := range map[string][]byte{
 		"app": []byte("app"), "p": proof, "cut": proof[:len(proof)-1], "policy": []byte(`{"type": "gavel.policy/v1", "min_validators": 2}`),
+		"lax": []byte(`{"type": "gavel.policy/v1", "simulated": true, "verdicts": ["agreed", "unsampled"]}`), "status": f.All().Status,
 	} {
 		err = errors.Join(err, os.WriteFile(name, content, 0o644))
 	}
@@ -43,6 +44,13 @@ func TestAFileIsCheckedWithItsProof(t *testing.T) {
 		{"app --proof p --strict", "NOT verified: app", exitBad},
 		{"app --proof p --policy policy", "min_validators", exitBad},
 		{"app --proof p --status app", "the status list that you gave", exitBad},
+		{fmt.Sprintf("app --proof p --policy lax --policy lax --status status --status status --cluster %x", f.World.Cluster), "genuine", exitGood},
+		{fmt.Sprintf("app --proof p --policy policy --policy lax --cluster %x", f.World.Cluster), "min_validators", exitBad},
+		{fmt.Sprintf("app --proof p --policy lax --policy policy --cluster %x", f.World.Cluster), "min_validators", exitBad},
+		{"app --proof p --status app --status status", "the status list that you gave", exitBad},
+		{"app --proof p --status status --status app", "the status list that you gave", exitBad},
+		{"app --proof p --status= --status status", "empty value", exitUnusable},
+		{fmt.Sprintf("app --proof p --recovery %x", f.World.Cluster), "genuine", exitGood},
 		{"app --proof cut", "checksum is wrong", exitBad},
 		{"p --proof app", "is not a file from gavel prove", exitBad},
 		{"cut --proof p", "for another file", exitBad},

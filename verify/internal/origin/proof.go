@@ -51,7 +51,7 @@ func OfProof(given *dossier.Given, file lineage.Sum) (*Answer, error) {
 	}
 	r, graph := check.Trace(p, file, o)
 	if graph == nil {
-		if a := begin(r); a.untrusted(given, p.Genesis, p.Status) || a.untrusted(given, p.Genesis, o.Status) {
+		if a := begin(r); a.untrusted(given, p.Genesis, p.Status) || len(o.StatusLists) > 0 && a.untrusted(given, p.Genesis, o.StatusLists[0]) {
 			return a, nil
 		}
 	}
@@ -62,7 +62,8 @@ func OfProof(given *dossier.Given, file lineage.Sum) (*Answer, error) {
 func optionsOf(given *dossier.Given) (o check.Options, err error) {
 	o = check.Options{Cluster: given.Cluster, Trust: dossier.Trust{Recoveries: given.Recoveries}}
 	if given.Parts[dossier.FileStatus] != nil {
-		if o.Status, err = read(given, dossier.FileStatus, evidence.MaxStatusBytes); err == nil && len(o.Status) == 0 {
+		o.StatusLists = make([][]byte, 1)
+		if o.StatusLists[0], err = read(given, dossier.FileStatus, evidence.MaxStatusBytes); err == nil && len(o.StatusLists[0]) == 0 {
 			err = fmt.Errorf("%s is empty", dossier.FileStatus)
 		}
 	}

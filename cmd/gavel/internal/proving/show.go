@@ -152,7 +152,7 @@ func (b *Bundle) brief() *brief {
 		out.add("farm", "not checked. If this is your farm, give --cluster %s", b.Cluster)
 	}
 	if b.Request.Policy != "" {
-		out.add("policy", "all rules of %s are met", b.Request.Policy)
+		out.add("policy", "all rules of %s are met", strings.Join(append([]string{b.Request.Policy}, b.Request.MorePolicies...), " and "))
 	}
 	for _, fact := range b.Opened {
 		out.add("proven", "%s", fact)

@@ -1,0 +1,50 @@
+package dossier
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"slices"
+
+	"gavel/verify/evidence"
+)
+
+// With returns the farm as the newest of its status list and the given ones shows it. Each list must be usable, and
+// the newest must have the entries of all others. Only a recovery may have lost entries.
+func (f *Farm) With(lists ...[]byte) (*Farm, error) {
+	for _, raw := range lists {
+		given, err := OpenFarm(f.opened.trust, raw)
+		if err != nil {
+			return nil, fmt.Errorf("the status list that you gave is not usable: %w", err)
+		}
+		had, has := f.Status, given.Status
+		newer := has.Size > had.Size || has.Size == had.Size && !given.SignedAt.Before(f.SignedAt)
+		switch {
+		case newer && continues(has.Events, had.Events), has.Size >= had.Size && given.Recovery != nil && f.Recovery == nil:
+			f = given
+		case !continues(had.Events, has.Events), has.Size > had.Size && f.Recovery == nil: // a list from before a recovery may be the longer one
+			return nil, errors.New("the status lists contradict each other: the one that claims to be newer than another lacks some of its entries")
+		}
+	}
+	return f, nil
+}
+
+func continues(later, earlier []evidence.Event) bool {
+	same := func(a, b evidence.Event) bool { return a.Leaf == b.Leaf && bytes.Equal(a.Entry, b.Entry) }
+	return len(later) >= len(earlier) && slices.EqualFunc(later[:len(earlier)], earlier, same)
+}
+
+// newest returns the list that counts among those that a reader gave. Check says what is wrong with a single one.
+func newest(t *Trust, lists [][]byte) ([]byte, error) {
+	if len(lists) == 1 || t.Genesis == nil {
+		return lists[0], nil
+	}
+	f, err := OpenFarm(t, lists[0])
+	if err == nil {
+		f, err = f.With(lists[1:]...)
+	}
+	if err != nil {
+		return nil, err
+	}
+	return f.opened.files.Status, nil
+}

@@ -1,0 +1,50 @@
+package policy
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+)
+
+// All returns the policy that is met if each of the policies is. Its fields are those of the first, but it has the
+// release_farms and the workflow of all. It returns nil for no policy.
+func All(policies ...*Policy) (*Policy, error) {
+	if len(policies) == 0 {
+		return nil, nil
+	}
+	all := *policies[0]
+	all.ReleaseFarms, all.more = slices.Clone(all.ReleaseFarms), slices.Clone(all.more)
+	for _, p := range policies[1:] {
+		for _, f := range p.ReleaseFarms {
+			switch at := slices.IndexFunc(all.ReleaseFarms, func(had ReleaseFarm) bool { return had.Cluster == f.Cluster }); {
+			case at < 0:
+				all.ReleaseFarms = append(all.ReleaseFarms, f)
+			case all.ReleaseFarms[at] != f:
+				return nil, fmt.Errorf("the policies name different accounts for the farm %x in release_farms", f.Cluster)
+			}
+		}
+		if all.Workflow == nil {
+			all.Workflow = p.Workflow
+		} else if p.Workflow != nil && *p.Workflow != *all.Workflow {
+			return nil, errors.New("the policies differ in release_repository, release_ref or release_workflow: keep these rules in one of them")
+		}
+		for _, one := range p.each() {
+			one.ReleaseFarms, one.Workflow, one.more = nil, nil, nil
+			all.more = append(all.more, one)
+		}
+	}
+	for i := range all.more {
+		if all.Workflow != nil && all.more[i].ToolInputs == nil { // the workflow's job answers for them
+			all.more[i].ToolInputs = []Input{{Pattern: "*"}}
+		}
+	}
+	return &all, nil
+}
+
+// each returns the policies of which p consists.
+func (p *Policy) each() []Policy { return append([]Policy{*p}, p.more...) }
+
+// NamesFarm reports whether only farms or builders with certain keys can meet the policy.
+func (p *Policy) NamesFarm() bool {
+	return slices.ContainsFunc(p.each(), func(p Policy) bool { return p.Clusters != nil || p.Builders != nil })
+}
