@@ -15,7 +15,7 @@ func (f *Farm) With(lists ...[]byte) (*Farm, error) {
 	for _, raw := range lists {
 		given, err := OpenFarm(f.opened.trust, raw)
 		if err != nil {
-			return nil, fmt.Errorf("the status list that you gave is not usable: %w", err)
+			return nil, fmt.Errorf("the status list that you gave or fetched is not usable: %w", err)
 		}
 		had, has := f.Status, given.Status
 		newer := has.Size > had.Size || has.Size == had.Size && !given.SignedAt.Before(f.SignedAt)

@@ -1,10 +1,12 @@
 // Package release checks a release of gavel against a clone of its project, as gavel verify FOLDER does. It needs the
-// program git, and no farm and no account. It fetches only those packages that the release's folder lacks.
+// program git, and no farm and no account. It fetches only those packages that the release's folder lacks, and
+// on request the farm's status list.
 package release
 
 import (
 	"context"
 	"errors"
+	"slices"
 
 	"gavel/internal/proof/check"
 	"gavel/internal/release/recipe"
@@ -23,6 +25,10 @@ type Request struct {
 	Tag string
 	// Proofs are the paths of the proofs. Without any, the one of the folder counts.
 	Proofs []string
+	// Online demands a recent list of withdrawals and revoked keys of each farm. Check fetches it from one of Logs, which are
+	// addresses, or else from the log that the commit names. Without such a list it returns an error.
+	Online bool
+	Logs   []string
 }
 
 // Report is the result of a check.
@@ -49,7 +55,7 @@ func (r *Report) Verified() bool { return len(r.Failures) == 0 }
 // Check checks a release. An error says that no check could be made, as when a file cannot be read or the clone lacks
 // the tag. A release that is wrong gives a report with failures.
 func Check(ctx context.Context, r Request) (*Report, error) {
-	checked, err := (&verifying.Request{Request: r.Request, Tag: r.Tag, Source: r.Clone, Proofs: r.Proofs}).Check(ctx)
+	checked, err := (&verifying.Request{Request: r.Request, Tag: r.Tag, Source: r.Clone, Proofs: r.Proofs, Online: r.Online, Logs: r.Logs}).Check(ctx)
 	if errors.Is(err, recipe.ErrNoRelease) {
 		return &Report{Failures: []string{err.Error()}, Text: "NOT verified: " + err.Error() + "\n"}, nil
 	} else if err != nil {
@@ -65,7 +71,7 @@ func reportOf(r *check.Report, name string) *Report {
 		return out
 	}
 	x := r.Release
-	out.Tag, out.Commit, out.Files, out.Farms, out.Dissent, out.Notes = x.Tag, x.Commit, x.Files, x.Farms, x.Dissent, x.Notes
+	out.Tag, out.Commit, out.Files, out.Farms, out.Dissent, out.Notes = x.Tag, x.Commit, x.Files, x.Farms, x.Dissent, slices.Concat(x.Notes, r.Revoked)
 	if out.Machines = r.FewestMachines().Machines; x.Files == nil {
 		out.Files = []string{x.Path}
 	}

@@ -351,6 +351,7 @@ func (f *InitFlags) ask(ctx context.Context) (offer, error) {
 		return alone, refusal.Plain(err)
 	}
 	o := offer{here: alone.here && near(farm.File.Endpoints), weak: trial.Farm(info), records: list.Images, release: &jobfile.Release{Farm: farm.Cluster(), Account: account}}
+	o.release.Describe(info.LogUrl, farm.Rosters().RecoveryID(farm.Cluster()))
 	if len(info.Pools) > 0 && !slices.Contains(info.Pools[0].Platforms, sandbox.HostRoot) {
 		o.here = false
 	}

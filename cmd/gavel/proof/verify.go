@@ -27,6 +27,7 @@ type verifySettings struct {
 	proof   string // the only one of proofs, unless the check is of a release
 	proofs  []string
 	release string
+	online  bool
 	build   string      // the whole id that the bundle must name, or empty
 	today   check.Today // of that build, if the farm answers
 	refuted string      // the challenge that has withdrawn its result, if the farm names one
@@ -85,6 +86,11 @@ or above it, or with --proof. Packages come from the folder, or their registries
 A file that a CI job built with Bazel's own remote execution has no recipe. It
 needs --proof, and a --policy that names that job's repository, ref and workflow.
 
+A release fails if a result was withdrawn, or if it rests on a worker whose key
+was revoked. The proof knows that only up to its date. --online fetches the farm's
+present list from the log that the commit names. With it, --status may be the
+address of a log, such as a second farm's. Each --status goes to its own farm.
+
 BUILD is a build's id, or at least its first 8 digits. It stands for the farm's
 summary of that build, and for the steps that made its inputs, as the farm knows
 them now. Without FILE, gavel downloads and checks every output, and reports the
@@ -137,6 +143,9 @@ Exit status:
 			if s.request.ReadOnce(); s.release != "" || len(args) == 1 && verifying.IsFolder(args[0]) {
 				return s.verifyRelease(ctx, c, args)
 			}
+			if s.online {
+				return cli.Usage("--online is for a release: give its FOLDER, or FILE --release TAG. For other files give a recent list with --status FILE")
+			}
 			if s.proof = strings.Join(s.proofs, ""); len(s.proofs) > 1 {
 				return cli.Usage("several proofs need --release TAG")
 			}
@@ -169,6 +178,7 @@ Exit status:
 	f := c.Flags()
 	f.Var(proofsFlag{&s.proofs}, "proof", "check FILE offline, with the `PROOF` that gavel prove or gavel release wrote; with --release, repeat it for more farms")
 	f.StringVar(&s.release, "release", "", "pass only a file that the recipe of this `TAG`'s commit made; the clone is --source, or the working directory")
+	f.BoolVar(&s.online, "online", false, "for a release: fetch each farm's list of withdrawals and revoked keys, and fail without a recent one")
 	f.BoolVarP(&s.verbose, "verbose", "v", false, "list every check and what is not proven; for FILE alone, also all steps and inputs")
 	f.BoolVar(&s.request.Strict, "strict", false, "pass only a file whose steps all succeeded and were reproduced by other machines")
 	f.StringVar(&s.request.Key, "key", "", "the public `KEY` that must have signed BUNDLE, in PEM, such as NAME.pub; for FILE alone or BUILD, the key of the account that asks the farm")

@@ -42,8 +42,11 @@ func (s *verifySettings) verifyRelease(ctx context.Context, c *cobra.Command, ar
 	if len(args) > 1 {
 		return cli.Usage("the check of a release takes one argument: gavel verify FOLDER, or gavel verify FILE --release TAG")
 	}
-	r := verifying.Request{Request: s.request, Tag: s.release, Source: s.further.source, Proofs: s.proofs}
+	r := verifying.Request{Request: s.request, Tag: s.release, Source: s.further.source, Proofs: s.proofs, Online: s.online}
 	r.File = args[0]
+	if err := r.SortAddresses(); err != nil {
+		return cli.Usage("%w", err)
+	}
 	if byWorkflow, err := r.ByWorkflow(); err != nil {
 		return proving.Usage(err)
 	} else if byWorkflow && !verifying.IsFolder(r.File) {
@@ -53,6 +56,8 @@ func (s *verifySettings) verifyRelease(ctx context.Context, c *cobra.Command, ar
 	switch {
 	case errors.Is(err, recipe.ErrNoRelease):
 		return &cli.Exit{Code: client.ExitFailed, Err: fmt.Errorf("NOT verified: %w", err)}
+	case errors.Is(err, verifying.ErrOffline):
+		return &cli.Exit{Code: client.ExitNoFarm, Err: err}
 	case errors.As(err, new(*dossier.BadRequest)):
 		return proving.Usage(err)
 	case err != nil:
@@ -66,6 +71,9 @@ func (s *verifySettings) verifyRelease(ctx context.Context, c *cobra.Command, ar
 func (s *verifySettings) verifyWorkflow(ctx context.Context, t *cli.Terminal, file string) error {
 	if len(s.proofs) != 1 || s.proofs[0] == "" {
 		return cli.Usage("a policy with release_workflow needs one --proof: the one that the job wrote with gavel prove")
+	}
+	if s.online {
+		return cli.Usage("--online needs a release with a recipe, whose commit names the farm's log: give a recent list with --status FILE")
 	}
 	r := check.Request{Request: s.request, Proof: s.proofs[0], Source: cmp.Or(s.further.source, "."), Tag: s.release, Known: knownFarms()}
 	r.File = file

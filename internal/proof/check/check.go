@@ -193,7 +193,7 @@ func (q *inquiry) openFarm() {
 // checkEvidence checks the builds, binds the steps to them, reads their inputs, and refuses records that the file does
 // not need. Each of these begins only if all was well before, so nothing is unfolded that the farm has not signed.
 func (q *inquiry) checkEvidence() {
-	q.inTurn(q.openBuilds, q.bindSteps, q.needMaker, q.readInputs, q.refuseUnneeded)
+	q.inTurn(q.openBuilds, q.bindSteps, q.weighRevoked, q.needMaker, q.readInputs, q.refuseUnneeded)
 }
 
 func (q *inquiry) inTurn(checks ...func()) {

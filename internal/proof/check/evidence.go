@@ -83,15 +83,19 @@ func (b *binder) bind(s *step) error {
 
 // dissenters names the workers that opened another result than the delivered one.
 func dissenters(t *build.Transcript, row int) (names []string) {
-	rows := t.Build.DeliveredRows()
 	for i := range t.Build.Attempts {
 		a := &t.Build.Attempts[i]
-		sameRow := row != lineage.Alone && row < min(len(rows), len(a.Opening.Rows)) && a.Opening.Rows[row] == rows[row]
-		if name := nameOf(t, a.Worker); a.State == build.AttemptOpened && !t.Build.Has(a) && !sameRow && !slices.Contains(names, name) {
+		if name := nameOf(t, a.Worker); a.State == build.AttemptOpened && !gave(&t.Build, a, row) && !slices.Contains(names, name) {
 			names = append(names, name)
 		}
 	}
 	return names
+}
+
+// gave reports whether an attempt has the delivered result of a row, or of the whole build.
+func gave(b *build.Build, a *build.Attempt, row int) bool {
+	rows := b.DeliveredRows()
+	return b.Has(a) || row != lineage.Alone && row < min(len(rows), len(a.Opening.Rows)) && a.Opening.Rows[row] == rows[row]
 }
 
 // ran checks that a step's action is the one that gave its result.

@@ -45,8 +45,9 @@ type Release struct {
 	// Farms are the clusters whose proofs have passed. It is empty unless the file is verified.
 	Farms []string `json:"farms,omitempty"`
 
-	FarmByCommit bool   `json:"-"` // the reader has named no farm
-	Source       string `json:"-"` // git+URL@COMMIT if a CI job of that repository must have ordered the builds
+	Recoveries   []string `json:"-"` // that the commit accepts, in hex
+	FarmByCommit bool     `json:"-"` // the reader has named no farm
+	Source       string   `json:"-"` // git+URL@COMMIT if a CI job of that repository must have ordered the builds
 }
 
 // ImageAddress is an address with a digest in a registry, and the digest of the image that it has.

@@ -50,6 +50,8 @@ type Report struct {
 	Lacks string `json:"lacks,omitempty"`
 	Log   *Log   `json:"log,omitempty"`
 	Farm  *Farm  `json:"farm,omitempty"`
+	// Revoked has a sentence for each worker that got a step's result, and whose key was revoked later.
+	Revoked []string `json:"revoked,omitempty"`
 
 	Violations []Violation `json:"violations,omitempty"`
 	// Failures lists all that is wrong. If there is any, the file is not verified.
@@ -258,8 +260,8 @@ func (q *inquiry) remark() {
 	say(len(r.Packages) > 0 && !r.byRecipe(), "that each package's file is that package: the requester says so, by its lock file")
 	say(r.OwnTools, "which tools built it: a step had no image and used the workers' own tools, which no digest covers")
 	say(!r.Farm.Named, "that the genesis belongs to the farm you mean: compare its cluster with the id that you know")
-	say(true, "that no step was withdrawn after the date of the status list: give a recent one with --status")
-	say(r.Farm.Recovery != "", "that the farm lost nothing, such as a withdrawal: you accept recovery "+r.Farm.Recovery)
+	say(true, "that no step was withdrawn and no key revoked after the date of the status list: give a recent one with --status")
+	say(r.Farm.Recovery != "", "that the farm lost nothing, such as a withdrawal: "+r.accepts()+" recovery "+r.Farm.Recovery)
 	say(r.byRecipe(), "that the farm is honest: gavel rebuild builds the release on your machine")
 	say(r.byRecipe(), "that the commit, its packages and its image are harmless: review them")
 	say(!r.byRecipe(), "that the parties are independent of each other: only the farm says whom they belong to")

@@ -3,6 +3,7 @@ package check
 import (
 	"cmp"
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -33,6 +34,9 @@ func (r *Report) Brief(name string) string {
 		b.WriteString(r.releaseLines())
 	} else if r.Weakest != nil {
 		fmt.Fprintf(&b, "from: %s\nsteps: %s\ncommand: %s\nlog: %s\nfarm: %s\n", plain(r.origin()), plain(r.work()), r.last.briefCommand(), r.logged(), plain(r.trusted()))
+	}
+	if len(r.Revoked) > 0 && r.Verified() {
+		b.WriteString("note: " + plain(few(r.Revoked, "; ")) + "\n")
 	}
 	if r.InRelease && r.Verified() {
 		b.WriteString("note: " + AsRelease + "\n")
@@ -206,6 +210,14 @@ func (r *Report) logged() string {
 	return line + "; withdrawals are known up to " + l.StatusAt.Format(time.RFC3339)
 }
 
+// accepts says who accepts the farm's recovery.
+func (r *Report) accepts() string {
+	if r.Release != nil && slices.Contains(r.Release.Recoveries, r.Farm.Recovery) {
+		return "the commit accepts"
+	}
+	return "you accept"
+}
+
 func (r *Report) trusted() string {
 	f := r.Farm
 	line := quoted(f.Name)
@@ -213,7 +225,7 @@ func (r *Report) trusted() string {
 		line += " (SIMULATED on one machine)"
 	}
 	if f.Recovery != "" {
-		line += fmt.Sprintf(" (RECOVERED: you accept recovery %.12s, which kept the log up to %s)", f.Recovery, f.KeptUntil.Format(time.RFC3339))
+		line += fmt.Sprintf(" (RECOVERED: %s recovery %.12s, which kept the log up to %s)", r.accepts(), f.Recovery, f.KeptUntil.Format(time.RFC3339))
 	}
 	if r.Release != nil && r.Release.FarmByCommit {
 		return fmt.Sprintf("%s, cluster %.12s, which the commit names", line, f.Cluster)

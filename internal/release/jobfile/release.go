@@ -2,6 +2,7 @@ package jobfile
 
 import (
 	"fmt"
+	"net/netip"
 	"net/url"
 	"slices"
 	"strconv"
@@ -27,9 +28,12 @@ type Release struct {
 	Names string
 	// VaryClock says that validators must build each job once more with another clock.
 	VaryClock bool
+	// Log is the address at which the farm serves its log, or empty. Recoveries are those of the farm that readers accept.
+	Log        string
+	Recoveries [][32]byte
 }
 
-var releaseKeys = []string{"jobs", "farm", "account", "repository", "workflow", "images", "recipe", "flat", "names", "vary-clock"}
+var releaseKeys = []string{"jobs", "farm", "account", "repository", "workflow", "images", "recipe", "flat", "names", "vary-clock", "log", "recoveries"}
 
 // readRelease returns nil if the file has no such table.
 func readRelease(table *value, jobs []*Job) (*Release, error) {
@@ -43,7 +47,7 @@ func readRelease(table *value, jobs []*Job) (*Release, error) {
 		switch {
 		case !slices.Contains(releaseKeys, v.key):
 			return nil, v.Wrong("is unknown%s", advice(v.key, releaseKeys))
-		case v.key == "jobs" || v.key == "images":
+		case v.key == "jobs" || v.key == "images" || v.key == "recoveries":
 			values = v.list()
 		}
 		for _, one := range values {
@@ -85,6 +89,14 @@ func (r *Release) set(key, text string, jobs []*Job) (err error) {
 			return fmt.Errorf("%.100q is not a repository's address, such as https://github.com/acme/app", text)
 		}
 		r.Repository = strings.TrimSuffix(strings.TrimSuffix(text, "/"), ".git")
+	case "log":
+		if r.Log = text; logHost(text) == "" {
+			return fmt.Errorf("%.100q is not the address of a farm's log, such as https://log.example. gavel cluster status shows it", text)
+		}
+	case "recoveries":
+		id, err := parseID(text)
+		r.Recoveries = append(r.Recoveries, id)
+		return err
 	case "workflow":
 		if r.Workflow = text; text == "" || strings.Contains(text, "@") {
 			return fmt.Errorf("%.100q is not a file of the repository, such as .github/workflows/release.yml. The ref is always the tag", text)
@@ -111,6 +123,36 @@ func (r *Release) set(key, text string, jobs []*Job) (err error) {
 	return err
 }
 
+// logHost returns the host of a log's address, or "" if the text is no such address.
+func logHost(text string) string {
+	u, err := url.Parse(text)
+	if err != nil || u.Scheme != "https" && u.Scheme != "http" || u.User != nil || strings.ContainsAny(text, "?#") {
+		return ""
+	}
+	return u.Hostname()
+}
+
+// Describe sets Log and Recoveries to what a farm says: the address of its log, and its newest recovery or zeros. That
+// recovery covers all earlier ones. An address that only leads to the reader's own machine is left out.
+func (r *Release) Describe(log string, recovery [32]byte) {
+	host := strings.ToLower(logHost(log))
+	if ip, _ := netip.ParseAddr(host); host != "" && !strings.HasSuffix("."+host, ".localhost") && !ip.IsLoopback() && !ip.IsUnspecified() {
+		r.Log = log
+	}
+	if recovery != [32]byte{} {
+		r.Recoveries = [][32]byte{recovery}
+	}
+}
+
+// RecoveriesLine returns the line of the table that accepts these recoveries.
+func RecoveriesLine(ids [][32]byte) string {
+	var texts []string
+	for _, id := range ids {
+		texts = append(texts, fmt.Sprintf("%x", id))
+	}
+	return "recoveries = " + quoteList(texts)
+}
+
 func parseBool(text string) (bool, error) {
 	if text != "true" && text != "false" {
 		return false, fmt.Errorf("%.100q is neither true nor false", text)
@@ -134,6 +176,12 @@ func (r *Release) Text() string {
 	}
 	text := fmt.Sprintf("\n# `gavel release` builds these jobs. `gavel verify --release` accepts them only from this farm and this account.\n"+
 		"[release]\njobs = %s\nfarm = \"%x\"\naccount = \"%x\"\n", quoteList(names), r.Farm, r.Account)
+	if r.Log != "" {
+		text += "log = " + quote(r.Log) + "\n"
+	}
+	if len(r.Recoveries) > 0 {
+		text += RecoveriesLine(r.Recoveries) + "\n"
+	}
 	if r.Recipe != 0 {
 		text += fmt.Sprintf("recipe = %d\n", r.Recipe)
 	}

@@ -38,3 +38,28 @@ func TestTheReleaseTable(t *testing.T) {
 		t.Errorf("read %+v, %v", r, err)
 	}
 }
+
+func TestTheTableNamesTheLogAndTheRecoveries(t *testing.T) {
+	const jobs = "[jobs.build]\ncommand = 'make'\noutputs = ['app']\n"
+	table := func() *Release {
+		return &Release{Jobs: []*Job{{Name: "build"}}, Farm: [32]byte{1}, Account: [32]byte{2}}
+	}
+	for log, written := range map[string]bool{
+		"https://farm.example/log": true, "http://192.0.2.1:7380": true, "": false,
+		"http://127.0.0.1:7380": false, "http://[::1]:7380": false, "http://0.0.0.0:7380": false, "http://LocalHost:7380": false, "http://:7380": false,
+	} {
+		r := table()
+		r.Describe(log, [32]byte{3})
+		if _, got, err := ReadRelease([]byte(jobs + r.Text())); err != nil || (got.Log == log && log != "") != written || len(got.Recoveries) != 1 || got.Recoveries[0] != [32]byte{3} {
+			t.Errorf("%q: read %+v, %v", log, got, err)
+		}
+	}
+	for line, want := range map[string]string{
+		"log = 'farm.example'": "not the address", "log = 'file:///etc'": "not the address", "log = 'https://ann:secret@farm.example'": "not the address",
+		"log = 'https://farm.example/?x'": "not the address", "recoveries = ['abcd']": "not a whole id",
+	} {
+		if _, _, err := ReadRelease([]byte(jobs + table().Text() + line)); err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("%s: want %q, got %v", line, want, err)
+		}
+	}
+}

@@ -61,6 +61,9 @@ func Check(ctx context.Context, c *recipe.Commit, p *lineage.Proof, w Wanted) (*
 	if w.Cluster = cmp.Or(w.Cluster, &c.Farm); c.Repository != "" && w.Account == (build.ID{}) {
 		about.Source = "git+" + c.Repository + "@" + c.ID
 	}
+	for _, id := range c.Recoveries {
+		w.Trust.Recoveries, about.Recoveries = append(slices.Clip(w.Trust.Recoveries), id), append(about.Recoveries, fmt.Sprintf("%x", id))
+	}
 	if err := claims(c, p); err != nil {
 		r := check.Failed(w.File, err)
 		r.Release = about

@@ -12,12 +12,12 @@ import (
 
 // openProject opens the project in which the directory source lies. If that has no release, the proof in a file chooses
 // among the commit's projects. It may not choose otherwise: a vendored project has its own farm and account.
-func openProject(ctx context.Context, source, tag, proof string) (*recipe.Commit, error) {
+func openProject(ctx context.Context, source, tag string, proof proofFile) (*recipe.Commit, error) {
 	c, none := recipe.Open(ctx, source, tag)
 	if !errors.Is(none, recipe.ErrNoRelease) {
 		return c, none
 	}
-	p, err := readProof(proof)
+	p, err := proof()
 	if err != nil {
 		return nil, fmt.Errorf("%w for this directory, and the proof names no other (%w)", none, err)
 	}

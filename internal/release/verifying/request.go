@@ -10,6 +10,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"gavel/api/client/farmdir"
@@ -27,6 +28,9 @@ type Request struct {
 	dossier.Request
 	Tag, Source string
 	Proofs      []string // without any, the one of the file's folder
+	// Online demands a recent status list of each farm. It comes from one of Logs, or from the log that the commit names.
+	Online bool
+	Logs   []string
 }
 
 // Checked is a release whose proofs were checked.
@@ -35,6 +39,16 @@ type Checked struct {
 	Commit *recipe.Commit // nil if a damaged proof was to name the tag
 	Proof  *lineage.Proof // the first one; nil if it is damaged
 	Folder string         // the release's: the one that was checked, or in which that proof lies
+
+	first proofFile
+	lists *statusLists
+}
+
+// proofFile returns a proof, which it reads only once: a proof may be large, or come from a pipe.
+type proofFile func() (*lineage.Proof, error)
+
+func proofAt(path string) proofFile {
+	return sync.OnceValues(func() (*lineage.Proof, error) { return readProof(path) })
 }
 
 // ByWorkflow reports whether the policy trusts a workflow in place of a recipe. It does not read the file, which may
@@ -75,20 +89,20 @@ func (r *Request) Check(ctx context.Context) (_ *Checked, err error) {
 	if err != nil {
 		return nil, err
 	}
-	out, w := &Checked{Folder: filepath.Dir(proofs[0])}, Wanted{Whole: whole, File: d.Artifact, Name: nameInFolder(r.File, proofs[0])}
+	out, w := &Checked{Folder: filepath.Dir(proofs[0]), first: proofAt(proofs[0])}, Wanted{Whole: whole, File: d.Artifact, Name: nameInFolder(r.File, proofs[0])}
 	if whole {
 		out.Folder = r.File
 	}
 	tag := r.Tag
 	if tag == "" {
-		if tag, err = tagOf(proofs[0]); errors.Is(err, lineage.ErrProof) {
+		if tag, err = tagOf(out.first); errors.Is(err, lineage.ErrProof) {
 			out.Report = check.Failed(d.Artifact, fmt.Errorf("%s: %w", proofs[0], err))
 			return out, nil
 		} else if err != nil {
 			return nil, err
 		}
 	}
-	if out.Commit, err = openProject(ctx, cmp.Or(r.Source, "."), tag, proofs[0]); errors.Is(err, recipe.ErrNoRelease) {
+	if out.Commit, err = openProject(ctx, cmp.Or(r.Source, "."), tag, out.first); errors.Is(err, recipe.ErrNoRelease) {
 		return nil, fmt.Errorf("%w, so it has no recipe to compare with. `gavel init --write` writes one, also for Bazel. If you trust the CI job that built the file, give a --policy with release_workflow", err)
 	} else if err != nil && !checkout.InWorkTree(cmp.Or(r.Source, ".")) {
 		return nil, fmt.Errorf("%w. The check needs a clone of the project: run it in one, or name its directory with --source", err)
@@ -96,7 +110,10 @@ func (r *Request) Check(ctx context.Context) (_ *Checked, err error) {
 		return nil, err
 	}
 	out.Commit.TakeInputs(out.Folder)
-	if err = out.check(ctx, proofs, d, w); err != nil {
+	if out.lists, err = r.statusLists(ctx, d.StatusLists); err == nil {
+		err = out.check(ctx, proofs, d, w)
+	}
+	if err != nil {
 		out.Close()
 		return nil, err
 	}
@@ -124,8 +141,8 @@ func (r *Request) proofs(rules *policy.Policy) ([]string, error) {
 }
 
 // tagOf returns the tag that a proof claims.
-func tagOf(proof string) (string, error) {
-	p, err := readProof(proof)
+func tagOf(proof proofFile) (string, error) {
+	p, err := proof()
 	if err != nil {
 		return "", err
 	} else if p.Release == nil || p.Release.Tag == "" {
@@ -183,7 +200,7 @@ func proofAbove(file string) ([]string, error) {
 
 // check wants each proof to pass, and one proof of each farm that the policy names.
 func (out *Checked) check(ctx context.Context, proofs []string, d *dossier.Demands, w Wanted) error {
-	w.Options = check.Options{Trust: d.Trust, Cluster: d.Cluster, StatusLists: d.StatusLists, Now: cmp.Or(d.Trust.AsOf, time.Now())}
+	w.Options = check.Options{Trust: d.Trust, Cluster: d.Cluster, Now: cmp.Or(d.Trust.AsOf, time.Now())}
 	if w.Cluster == nil && d.Trust.Genesis != nil {
 		w.Cluster = new(d.Trust.Genesis.Digest())
 	}
@@ -195,7 +212,14 @@ func (out *Checked) check(ctx context.Context, proofs []string, d *dossier.Deman
 	var passed []string
 	var published *lineage.Proof // that came with the folder
 	for i, path := range proofs {
-		p, report, err := out.checkOne(ctx, path, w, farms)
+		proof := out.first
+		if i > 0 {
+			proof = proofAt(path)
+		}
+		p, report, err := out.checkOne(ctx, path, proof, w, farms)
+		if err == nil {
+			err = out.lists.age(report, cmp.Or(out.Report, report), out.Commit, w.Now)
+		}
 		if err != nil {
 			return err
 		}
@@ -213,6 +237,7 @@ func (out *Checked) check(ctx context.Context, proofs []string, d *dossier.Deman
 			if report.SHA256 != out.Report.SHA256 { // of a folder it is that of the list of sums
 				report.Failures = append(report.Failures, "its farm got other files: "+strings.Join(Differing(out.Commit, out.Proof, p), "; "))
 			}
+			out.Report.Revoked = append(out.Report.Revoked, report.Revoked...)
 			out.Report.Release.Dissent = append(out.Report.Release.Dissent, report.Release.Dissent...)
 		}
 		for _, failure := range report.Failures {
@@ -224,6 +249,7 @@ func (out *Checked) check(ctx context.Context, proofs []string, d *dossier.Deman
 		return nil
 	}
 	out.Report.Release.Farms = passed
+	defer out.lists.refuseUnused(out.Report) // after a missing proof, which is the likelier cause
 	for _, f := range farms {
 		if !slices.Contains(passed, fmt.Sprintf("%x", f.Cluster)) {
 			v := policy.Violation{Rule: "release_farms", Why: fmt.Sprintf("no proof of the farm %x was given: add it with another --proof", f.Cluster)}
@@ -236,8 +262,8 @@ func (out *Checked) check(ctx context.Context, proofs []string, d *dossier.Deman
 	return nil
 }
 
-func (out *Checked) checkOne(ctx context.Context, path string, w Wanted, farms []policy.ReleaseFarm) (*lineage.Proof, *check.Report, error) {
-	p, err := readProof(path)
+func (out *Checked) checkOne(ctx context.Context, path string, proof proofFile, w Wanted, farms []policy.ReleaseFarm) (*lineage.Proof, *check.Report, error) {
+	p, err := proof()
 	if errors.Is(err, lineage.ErrProof) {
 		return nil, check.Failed(w.File, fmt.Errorf("%s: %w", filepath.Base(path), err)), nil
 	} else if err != nil {
@@ -253,6 +279,9 @@ func (out *Checked) checkOne(ctx context.Context, path string, w Wanted, farms [
 			return p, check.Failed(w.File, fmt.Errorf("the proof is of the farm %x, which the policy's release_farms does not name", says)), nil
 		}
 		w.Cluster, w.Account = cmp.Or(w.Cluster, &says), farms[at].Account
+	}
+	if w.StatusLists, err = out.lists.take(ctx, out.Commit, *cmp.Or(w.Cluster, &out.Commit.Farm)); err != nil {
+		return nil, nil, err
 	}
 	report, err := Check(ctx, out.Commit, p, w)
 	return p, report, err

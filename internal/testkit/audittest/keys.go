@@ -73,3 +73,8 @@ func (w *World) Worker(id build.ID) *Party {
 	}
 	return nil
 }
+
+// Revoke lets the admin revoke a party's key.
+func (w *World) Revoke(p *Party) error {
+	return w.do(w.Admin, build.TypeRevoke, &build.Revoke{Account: p.ID, Key: build.AccountID(p.PKIX), Reason: "stolen"})
+}

@@ -140,7 +140,7 @@ func (r *run) proveRelease(ctx context.Context) (p *lineage.Proof, farm string, 
 	p.Trim()
 	p.Commit, p.Release = c.ID, claim
 	cluster, w := r.farm.Cluster(), verifying.Wanted{Whole: true}
-	w.Cluster, w.Trust.Recoveries = &cluster, append(recoveries.Accepted(), r.farm.Rosters().RecoveryID(cluster))
+	w.Cluster, w.Trust.Recoveries = &cluster, append(recoveries.Accepted(), r.newestRecovery())
 	if r.release.first != nil {
 		w.Account = account
 	} else if c.Repository != "" {
@@ -198,6 +198,10 @@ func (r *run) ciRun(ctx context.Context, p *lineage.Proof) ([]byte, error) {
 // showRelease prints what was written, and the next step.
 func (r *run) showRelease() {
 	x := r.release.result
+	recovery := r.newestRecovery()
+	if r.release.lacks(recovery) {
+		defer r.term.Print("The commit does not accept this farm's recovery, so readers must give gavel verify --recovery %x", recovery)
+	}
 	r.term.Print("machines: %s", r.release.report.Machines())
 	if r.release.first != nil {
 		r.term.Print("%s  %s: this farm built the same %s, and %s shows that", r.term.Paint(cli.Green, "equal"), x.Tag, words.Count(len(x.Files), "file"), toType(x.Proof))
@@ -205,7 +209,9 @@ func (r *run) showRelease() {
 		return
 	}
 	r.term.Print("Released %s, commit %.12s: %s, %s and %s in %s", x.Tag, x.Commit, words.Count(len(x.Files), "file"), verifying.ProofName, verifying.SumsName, x.Folder)
-	r.term.Print("Anybody can check it in a clone: %s", x.verifyCommand())
+	if !r.release.lacks(recovery) {
+		r.term.Print("Anybody can check it in a clone: %s", x.verifyCommand())
+	}
 }
 
 // toType returns a path as a user types it into a shell: from the working directory if that is shorter, and quoted.

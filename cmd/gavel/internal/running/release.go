@@ -50,6 +50,8 @@ git describe gives TAG.
   jobs = ["build"]      these jobs' outputs are published
   farm = "CLUSTER"      the farm's id
   account = "ACCOUNT"   the id of the account that releases
+  log = "URL"           where readers hear of withdrawals and revoked keys
+  recoveries = ["ID"]   the farm's recoveries that readers accept
   vary-clock = true     stop if a result depends on the day of its build
 
 gavel init --write writes this table. gavel cluster status shows the farm's id,
@@ -119,6 +121,9 @@ func (s *settings) build(ctx context.Context, term *cli.Terminal, rel *release) 
 	s.file, rel.images = rel.commit.File, map[string]sandbox.Image{}
 	r := &run{settings: s, term: term, farm: farm, release: rel}
 	if err := rel.checkOrderer(ctx, farm); err != nil {
+		return err
+	}
+	if err := rel.checkRecovery(r.newestRecovery(), term.Say); err != nil {
 		return err
 	}
 	return r.carryOut(ctx)

@@ -1,0 +1,154 @@
+package verifying
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"gavel/api/words"
+	"gavel/internal/proof/check"
+	"gavel/internal/proof/statusfile"
+	"gavel/internal/release/recipe"
+	"gavel/raftfsm/build"
+	"gavel/verify/evidence"
+	"gavel/verify/tlog"
+)
+
+const (
+	// fetchPatience limits the fetching of one status list.
+	fetchPatience = 30 * time.Second
+	// recent is the age up to which a list counts as the farm's present one. A farm signs one each minute, and the
+	// reader's clock may be some minutes off.
+	recent = 15 * time.Minute
+)
+
+// ErrOffline says that a check was to fetch a recent status list, and got none.
+var ErrOffline = errors.New("later withdrawals are unknown, so nothing was verified")
+
+// statusLists gives each farm of a check its own status lists.
+type statusLists struct {
+	online bool
+	all    []statusList
+}
+
+type statusList struct {
+	name          string // its path or address
+	raw           []byte
+	fetched, used bool
+}
+
+// of reports whether a list says that it is a farm's. The check compares its signatures.
+func (l *statusList) of(farm build.ID) bool {
+	f, err := statusfile.Split(l.raw)
+	return err == nil && f.Says.Origin == evidence.StatusOrigin(tlog.Origin(farm))
+}
+
+// SortAddresses moves the addresses among the paths of status lists to Logs. Only a check that is online may have some.
+func (r *Request) SortAddresses() error {
+	paths := append([]string{r.Status}, r.MoreStatus...)
+	r.Status, r.MoreStatus = "", nil
+	for _, path := range paths {
+		if strings.HasPrefix(path, "https://") || strings.HasPrefix(path, "http://") {
+			r.Logs = append(r.Logs, path)
+		} else if path != "" {
+			r.MoreStatus = append(r.MoreStatus, path)
+		}
+	}
+	if len(r.Logs) > 0 && !r.Online {
+		return errors.New("--status names an address, and the check is offline: add --online")
+	}
+	return nil
+}
+
+// statusLists returns the lists that the reader names. read are those of the request's files.
+func (r *Request) statusLists(ctx context.Context, read [][]byte) (*statusLists, error) {
+	s, paths := &statusLists{online: r.Online}, append([]string{r.Status}, r.MoreStatus...)
+	for i, raw := range read {
+		s.all = append(s.all, statusList{name: paths[len(paths)-len(read)+i], raw: raw})
+	}
+	for _, address := range r.Logs {
+		if err := s.fetch(ctx, address); err != nil {
+			return nil, err
+		}
+	}
+	return s, nil
+}
+
+func (s *statusLists) fetch(ctx context.Context, log string) error {
+	bounded, stop := context.WithTimeout(ctx, fetchPatience)
+	defer stop()
+	raw, err := tlog.HTTPSource(strings.TrimSuffix(log, "/"+evidence.StatusPath), nil).Read(bounded, evidence.StatusPath, evidence.MaxStatusBytes)
+	if ctx.Err() != nil {
+		return ctx.Err()
+	} else if err != nil {
+		return fmt.Errorf("%w: %v. Name another address of the farm's log with --status URL, or leave --online out", ErrOffline, err)
+	}
+	s.all = append(s.all, statusList{name: log, raw: raw, fetched: true})
+	return nil
+}
+
+// take returns the lists of a farm. Online it asks the log that the commit names, unless the reader has named one.
+func (s *statusLists) take(ctx context.Context, c *recipe.Commit, farm build.ID) (lists [][]byte, _ error) {
+	if s.online && !slices.ContainsFunc(s.all, func(l statusList) bool { return l.fetched && l.of(farm) }) {
+		if farm != c.Farm || c.Log == "" {
+			return nil, fmt.Errorf("%w: the commit names no log of the farm %.6x, and no --status URL has its list. gavel cluster status shows the address", ErrOffline, farm)
+		} else if err := s.fetch(ctx, c.Log); err != nil {
+			return nil, err
+		} else if !s.all[len(s.all)-1].of(farm) {
+			return nil, fmt.Errorf("%w: %s has no status list of the farm %.6x. Name another address of its log with --status URL", ErrOffline, c.Log, farm)
+		}
+	}
+	for i := range s.all {
+		if l := &s.all[i]; l.of(farm) {
+			l.used, lists = true, append(lists, l.raw)
+		}
+	}
+	return lists, nil
+}
+
+// age notes in the report shown if the list of a verified report is old at the date that was asked about. Online such a
+// list is an error, because anybody who has kept it can serve it again.
+func (s *statusLists) age(r, shown *check.Report, c *recipe.Commit, now time.Time) error {
+	if !r.Verified() || !shown.Verified() {
+		return nil
+	} else if today := time.Now(); now.After(today) { // --as-of means the end of a day
+		now = today
+	}
+	list, old := fmt.Sprintf("the list of withdrawals and revoked keys of the farm %.12s", r.Farm.Cluster), now.Sub(r.Log.StatusAt)
+	switch how := "--status FILE takes a recent one"; {
+	case r.Log.StatusAt.IsZero():
+		shown.Release.Notes = append(shown.Release.Notes, list+" has no date, so it may be old")
+	case old <= recent:
+	case s.online:
+		return fmt.Errorf("%w: %s is %s old, and a running farm signs one each minute. The server has an old copy, or your clock is wrong", ErrOffline, list, roughly(old))
+	default:
+		if c.Log != "" && r.Farm.Cluster == fmt.Sprintf("%x", c.Farm) {
+			how = "--online fetches a recent one"
+		}
+		shown.Release.Notes = append(shown.Release.Notes, fmt.Sprintf("%s is %s old. %s", list, roughly(old), how))
+	}
+	return nil
+}
+
+func roughly(d time.Duration) string {
+	const day = 24 * time.Hour
+	switch {
+	case d >= 2*day:
+		return words.Count(int(d/day), "day")
+	case d >= 2*time.Hour:
+		return words.Count(int(d/time.Hour), "hour")
+	}
+	return words.Count(int(d/time.Minute), "minute")
+}
+
+// refuseUnused fails for each list that fits no farm of the check, because the reader relies on it.
+func (s *statusLists) refuseUnused(r *check.Report) {
+	for _, l := range s.all {
+		if !l.used {
+			r.Failures = append(r.Failures, fmt.Sprintf("%s is not a status list of a farm of this check", l.name))
+		}
+	}
+}
