@@ -18,10 +18,8 @@ import (
 	"gavel/internal/testkit/audittest"
 	"gavel/internal/testkit/files"
 	"gavel/internal/testkit/prooftest"
-	"gavel/raftfsm"
 	"gavel/raftfsm/build"
 	"gavel/verify/dossier"
-	"gavel/verify/evidence"
 )
 
 // logServer serves one status list.
@@ -199,14 +197,9 @@ func TestEachStatusListGoesToItsFarm(t *testing.T) {
 	names(t, "online", must(p.ask(r, dir, now, other.URL+"/status.json")), "was withdrawn")
 }
 
-// recovered returns the id of a recovery that leaves the first coordinator, and the farm's status list after it.
 func recovered(w *audittest.World) (build.ID, []byte) {
-	only := w.Genesis.Coordinators[0]
-	r := build.Roster{Version: 1, Members: []build.Coordinator{only}, Addresses: make([]build.Addresses, 1), Recovery: &build.Recovery{AdminKey: w.Admin.PKIX, Reason: "fire"}}
-	r.Endorsements = []build.Vouch{{Coordinator: w.Admin.ID, Signature: must(w.Admin.Sign(r.SigningBytes(w.Cluster)))}}
-	served := must(w.Serve())
-	served.Leaves, served.Cosigners = append(served.Leaves, must(evidence.RosterLeaf(&raftfsm.RosterItem{Roster: r}))), w.Members(0)[:1]
-	return r.ID(w.Cluster), must(served.Status(uint64(len(served.Leaves)), [32]byte{}))
+	id, list, err := w.Recovered()
+	return id, must(list, err)
 }
 
 // Every release of a farm that was once restored failed for a stranger.

@@ -63,6 +63,7 @@ func New(t *testing.T, f *prooftest.Farm) *Project {
 type Order struct {
 	Dir     string            // of the project in the clone
 	Files   map[string]string // by their paths in the clone
+	Job     string            // further lines of the job
 	Release string            // further lines of [release]
 	Recipe  uint8             // by default the newest
 	Script  audittest.Script
@@ -80,15 +81,15 @@ type Release struct {
 func (p *Project) Release(o Order) *Release {
 	files.Write(p.t, p.Clone, o.Files)
 	files.Write(p.t, filepath.Join(p.Clone, o.Dir), map[string]string{"gavel.toml": fmt.Sprintf(
-		"[jobs.build]\nimage = '%s'\ncommand = 'make'\noutputs = 'out'\n[release]\njobs = 'build'\nfarm = '%x'\naccount = '%x'\n%s",
-		cas.Of([]byte(Config)).OCI(), p.World.Cluster, p.World.Requesters[0].ID, o.Release)})
+		"[jobs.build]\nimage = '%s'\ncommand = 'make'\noutputs = 'out'\n%s\n[release]\njobs = 'build'\nfarm = '%x'\naccount = '%x'\n%s",
+		cas.Of([]byte(Config)).OCI(), o.Job, p.World.Cluster, p.World.Requesters[0].ID, o.Release)})
 	for _, command := range []string{"add -A", "commit -qm release", "tag v1"} {
 		files.GitIn(p.t, p.Clone, strings.Fields(command)...)
 	}
 	return p.Build(o)
 }
 
-// Build has the farm build v1, which another project may have committed. It reads only the order's terms.
+// Build has the farm build v1. It reads only the order's terms.
 func (p *Project) Build(o Order) *Release {
 	c := must(recipe.Open(p.t.Context(), filepath.Join(p.Clone, o.Dir), "v1"))
 	p.t.Cleanup(c.Close)
@@ -98,9 +99,6 @@ func (p *Project) Build(o Order) *Release {
 	o.Script.Validators = cmp.Or(o.Script.Validators, verifying.Validators)
 	return &Release{c, p.Alone(o.Script, prooftest.Task{Out: Outputs, Forged: o.Forged, Change: func(to *action.Action) { *to = a.Action }}), p}
 }
-
-// On returns the project with another farm.
-func (p *Project) On(f *prooftest.Farm) *Project { return &Project{f, p.Clone, p.t} }
 
 // Proof returns the release's proof. all is the result of the farm's All.
 func (r *Release) Proof(all *lineage.Proof) *lineage.Proof {

@@ -12,6 +12,7 @@ import (
 	"strings"
 	"testing"
 
+	"gavel/api/action"
 	"gavel/cmd/gavel/cli"
 	commands "gavel/cmd/gavel/proof"
 	"gavel/internal/proof/check"
@@ -41,6 +42,7 @@ func TestAllCheckersGiveTheSameAnswers(t *testing.T) {
 		"withdrawn library": {checked, checked, answer{}},
 		"forged library":    {checked, checked, answer{}},
 		"changed file":      {checked, checked, answer{}},
+		"sibling layout":    {checked, checked, answer{true, true}},
 		"another farm":      {checked, checked, answer{}},
 	}
 	ids := map[string]build.ID{}
@@ -50,7 +52,11 @@ func TestAllCheckersGiveTheSameAnswers(t *testing.T) {
 			library.Out, library.Forged = files{"lib": "right"}, library.Out
 		}
 		ids[name+" library"] = f.Alone(c.library, library)
-		ids[name+"!"] = f.Alone(c.program, prooftest.Task{In: files{"lib": "library of " + name}, Out: files{"app": name}})
+		program := prooftest.Task{In: files{"lib": "library of " + name}, Out: files{"app": name}}
+		if name == "sibling layout" {
+			program.In, program.Change = files{"_main/bazel-out/k8/bin/lib": "library of " + name}, func(a *action.Action) { a.WorkDir = "_main" }
+		}
+		ids[name+"!"] = f.Alone(c.program, program)
 	}
 	for _, id := range []build.ID{ids["withdrawn!"], ids["withdrawn library library"]} {
 		if _, err := f.World.Challenge(id, audittest.FindsOther); err != nil {
@@ -93,16 +99,7 @@ func TestAllCheckersGiveTheSameAnswers(t *testing.T) {
 			return answer{with(""), with("--strict")}
 		}
 		small := func(args []string) int { return run(t.Context(), args, io.Discard, io.Discard, false) }
-		gavel := func(args []string) int {
-			command := commands.VerifyCommand()
-			command.SetArgs(args)
-			command.SetOut(io.Discard)
-			command.SetErr(io.Discard)
-			if err := command.ExecuteContext(t.Context()); err != nil {
-				return cli.StatusOf(err)
-			}
-			return exitGood
-		}
+		gavel := func(args []string) int { status, _ := verify(t, args...); return status }
 		browser := func(evidence string) answer {
 			a, err := origin.Check(&dossier.Given{Parts: parts, Bundle: evidence, File: strings.NewReader(content), Cluster: &cluster})
 			if err != nil {
@@ -140,4 +137,17 @@ func TestAllCheckersGiveTheSameAnswers(t *testing.T) {
 			}
 		}
 	}
+}
+
+// verify runs gavel verify, and returns its exit status and all that it said.
+func verify(t *testing.T, args ...string) (int, string) {
+	command, said := commands.VerifyCommand(), new(strings.Builder)
+	command.SetArgs(args)
+	command.SetOut(said)
+	command.SetErr(io.Discard)
+	command.SilenceUsage = true
+	if err := command.ExecuteContext(t.Context()); err != nil {
+		return cli.StatusOf(err), said.String() + err.Error()
+	}
+	return exitGood, said.String()
 }
