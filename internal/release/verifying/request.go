@@ -111,7 +111,9 @@ func (r *Request) Check(ctx context.Context) (_ *Checked, err error) {
 	}
 	out.Commit.TakeInputs(out.Folder)
 	if out.lists, err = r.statusLists(ctx, d.StatusLists); err == nil {
-		err = out.check(ctx, proofs, d, w)
+		if err = out.check(ctx, proofs, d, w); err != nil {
+			err = out.blameArchive(proofs[0], w, err)
+		}
 	}
 	if err != nil {
 		out.Close()
