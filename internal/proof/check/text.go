@@ -29,7 +29,11 @@ func (r *Report) Headline() string {
 // Brief returns the first lines of a report, and the first failures. Lines that bad evidence leaves open are left out.
 func (r *Report) Brief(name string) string {
 	var b strings.Builder
-	fmt.Fprintf(&b, "%s: %s (sha256:%s)\n", r.Headline(), shown(name), r.SHA256)
+	if r.Release != nil && r.Release.Files != nil {
+		fmt.Fprintf(&b, "%s: %s\n", r.Headline(), shown(name)) // a folder has no digest
+	} else {
+		fmt.Fprintf(&b, "%s: %s (sha256:%s)\n", r.Headline(), shown(name), r.SHA256)
+	}
 	if r.Weakest != nil && r.Release != nil {
 		b.WriteString(r.releaseLines())
 	} else if r.Weakest != nil {
@@ -116,6 +120,8 @@ func (r *Report) work() string {
 	line := fmt.Sprintf("%d, whose commands %s chose; the weakest is %s, %s", len(r.Steps), r.accounts(), r.Weakest.name, r.Weakest.checked())
 	if r.byRecipe() && r.Verified() {
 		line = fmt.Sprintf("%d, whose commands the commit chose and %s ordered", len(r.Steps), cmp.Or(r.Release.CIJob, r.accounts()))
+	} else if r.byRecipe() {
+		line = fmt.Sprintf("%d, which %s ordered", len(r.Steps), r.accounts())
 	}
 	if weak == 2 {
 		line += ", and 1 more is as weak"
