@@ -99,7 +99,8 @@ func pack(version byte, body []byte, level int) ([]byte, error) {
 	return append(out.Bytes(), sum[:]...), nil
 }
 
-// Decode reads the file of a proof. The parts of the result share one buffer. It checks the form and nothing that the proof says. Errors wrap ErrProof.
+// Decode reads the file of a proof. It checks the form and nothing that the proof says. The parts of the result share one
+// buffer. Errors wrap ErrProof.
 func Decode(raw []byte) (*Proof, error) {
 	p := new(Proof)
 	body, err := unpack(raw)
