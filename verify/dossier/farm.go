@@ -115,7 +115,7 @@ func (f *Farm) Check(id ID, files *Files) *Build {
 // openNamed compares transcript and manifest with the digests in the signed summary, before either is parsed.
 func (q *inquiry) openNamed() {
 	switch s := q.bundle.Summary; {
-	case build.TranscriptDigest(q.files.Transcript) != s.Transcript:
+	case len(q.files.Transcript) > build.MaxTranscriptBytes || build.TranscriptDigest(q.files.Transcript) != s.Transcript:
 		q.report.fail("the transcript is not the one that the summary names")
 	case sha256.Sum256(q.files.Manifest) != s.Manifest || wire.Decode(q.files.Manifest, q.manifest) != nil:
 		q.report.fail("the manifest is missing, or is not the one that the summary names")

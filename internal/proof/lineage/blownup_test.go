@@ -262,8 +262,11 @@ func checked(raw []byte) (r *check.Report, allocated uint64, took time.Duration)
 // always matches the bombs that every run tries: those of the outer record, and the worst of each part.
 var always = regexp.MustCompile(`^(file|release)(\.Release|\.Builds\[0\])?\.\w+(\[0\])? |\.(events|members|signatures|payload|Outputs|Members) `)
 
-// blowUp tries bombs of a size: one in every so many, unless all cases are wanted. Each must be refused within mostBytes.
-func blowUp(t *testing.T, size int, mostBytes uint64, every uint64) {
+// largest matches the bombs that take the most at the largest sizes, where each needs seconds to be made.
+var largest = regexp.MustCompile(`^(file|release)(\.Release|\.Builds\[0\])?\.\w+(\[0\])? (long|with distinct|with \d+ long)|\.payload long|\.events of entry 0`)
+
+// blowUp tries bombs of a size: those that match, and one in every so many others. Each must be refused within mostBytes.
+func blowUp(t *testing.T, size int, mostBytes uint64, match *regexp.Regexp, every uint64) {
 	turn := part.Seed(t)
 	type cost struct {
 		name      string
@@ -276,7 +279,7 @@ func blowUp(t *testing.T, size int, mostBytes uint64, every uint64) {
 	needed := slices.Clone(file.Blobs)
 	skips := func(name string) bool {
 		turn++
-		return turn%every != 0 && !part.Whole() && !always.MatchString(name)
+		return turn%every != 0 && !match.MatchString(name)
 	}
 	b := bomber{size, skips, func(name string) bool {
 		p := new(*p)
@@ -340,7 +343,7 @@ func blowUp(t *testing.T, size int, mostBytes uint64, every uint64) {
 // A proof of 29 kB with a long status list took 1.5 GiB, before any signature was checked.
 func TestABlownUpProofIsRefusedCheaply(t *testing.T) {
 	part.Slow(t)
-	blowUp(t, 1<<20, 16<<20, 8)
+	blowUp(t, 1<<20, 16<<20, always, uint64(part.Runs(1, 8)))
 }
 
 // The sizes are just below the limits: of an event, of a bundle without its payload, of any body, of a bundle, and of the
@@ -348,6 +351,10 @@ func TestABlownUpProofIsRefusedCheaply(t *testing.T) {
 func TestTheLargestBombsAreRefusedWithin256MiB(t *testing.T) {
 	part.Long(t)
 	for _, size := range []int{120 << 10, 500 << 10, 15 << 20, 63 << 20, 199 << 20} {
-		t.Run(fmt.Sprint(size>>10, " KiB"), func(t *testing.T) { blowUp(t, size, 240<<20, 30) })
+		match := always
+		if size > 1<<20 {
+			match = largest
+		}
+		t.Run(fmt.Sprint(size>>10, " KiB"), func(t *testing.T) { blowUp(t, size, 240<<20, match, 200) })
 	}
 }

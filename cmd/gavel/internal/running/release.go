@@ -44,29 +44,21 @@ func ReleaseCommand() *cobra.Command {
 		Long: `Builds the commit of TAG, by default the tag of HEAD, as its own gavel.toml
 says. The files come from git's objects, so the work tree does not matter. Each
 job is built cold, and at least two other machines build it again. In the build,
-git describe gives TAG.
+git describe gives TAG. A job's image must be pinned by its digest.
 
-  [release]
+  [release]             gavel init --write writes this table
   jobs = ["build"]      these jobs' outputs are published
-  farm = "CLUSTER"      the farm's id
-  account = "ACCOUNT"   the id of the account that releases
+  farm = "CLUSTER"      the farm's id, as gavel cluster status shows it
+  account = "ACCOUNT"   who releases, as gavel keys show KEY shows it. For a
+                        CI job, set repository and workflow in its place
   log = "URL"           where readers hear of withdrawals and revoked keys
   recoveries = ["ID"]   the farm's recoveries that readers accept
   vary-clock = true     stop if a result depends on the day of its build
+  flat = true           no directories, for a release page; a bundle for cosign
+  names = "{stem}-{tag}-{job}{ext}"   for equal names; also {name} and {path}
 
-gavel init --write writes this table. gavel cluster status shows the farm's id,
-and gavel keys show KEY the account's. For a CI job, set repository and workflow
-in place of account. A job's image must be pinned by its digest.
-
-The folder gets every output, release.proof and SHA256SUMS. Whoever has it and a
-clone needs no account:
-
-  gavel verify FOLDER
-  gavel rebuild FOLDER
-
-With flat = true the folder has no directories, as a release page needs it, and
-a Sigstore bundle for cosign. If two files have one name, add a pattern such as
-names = "{stem}-{tag}-{job}{ext}". It may also have {name} and {path}.
+The folder gets every output, release.proof and SHA256SUMS. With it and a clone,
+gavel verify FOLDER and gavel rebuild FOLDER need no account.
 
 Exit status: that of gavel run. The folder gets a proof only with status 0.`,
 		Args: func(c *cobra.Command, args []string) error {
