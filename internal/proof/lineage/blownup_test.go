@@ -347,14 +347,14 @@ func TestABlownUpProofIsRefusedCheaply(t *testing.T) {
 }
 
 // The sizes are just below the limits: of an event, of a bundle without its payload, of any body, of a bundle, and of the
-// body in a file of 1 MiB. The limit leaves 16 MiB for the program itself.
+// body in a file of 1 MiB. The limit leaves 70 MiB for the program itself.
 func TestTheLargestBombsAreRefusedWithin256MiB(t *testing.T) {
 	part.Long(t)
-	for _, size := range []int{120 << 10, 500 << 10, 15 << 20, 63 << 20, 199 << 20} {
+	for _, size := range []int{120 << 10, 500 << 10, 15 << 20, 63 << 20, 159 << 20} {
 		match := always
 		if size > 1<<20 {
 			match = largest
 		}
-		t.Run(fmt.Sprint(size>>10, " KiB"), func(t *testing.T) { blowUp(t, size, 240<<20, match, 200) })
+		t.Run(fmt.Sprint(size>>10, " KiB"), func(t *testing.T) { blowUp(t, size, 186<<20, match, 200) })
 	}
 }

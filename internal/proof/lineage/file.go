@@ -80,7 +80,7 @@ func (p *Proof) version() byte {
 }
 
 func bomb(bodyBytes, fileBytes int) bool {
-	return bodyBytes > freeBodyBytes && bodyBytes/maxRatio > fileBytes
+	return bodyBytes > freeBodyBytes && bodyBytes/maxRatio > fileBytes || bodyBytes > smallBodyBytes && fileBytes <= smallProofBytes
 }
 
 func pack(version byte, body []byte, level int) ([]byte, error) {
@@ -144,7 +144,7 @@ func unpack(raw []byte) ([]byte, error) {
 	}
 	size := binary.BigEndian.Uint32(raw[len(magic)+1:])
 	if size > MaxBodyBytes || bomb(int(size), len(raw)) {
-		return nil, fmt.Errorf("its %d bytes would inflate to %d bytes, but the limits are %d bytes and a compression ratio of %d", len(raw), size, MaxBodyBytes, maxRatio)
+		return nil, fmt.Errorf("its %d bytes would inflate to %d bytes, which is more than the limit for a proof of that size", len(raw), size)
 	}
 	packed := bytes.NewReader(raw[headerBytes:end])
 	r, body := flate.NewReader(packed), make([]byte, size)

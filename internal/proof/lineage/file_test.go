@@ -127,6 +127,12 @@ func TestOtherFormsAndBombsAreRefused(t *testing.T) {
 	}
 }
 
+func TestASmallFileHasALimitedBody(t *testing.T) {
+	if !bomb(161<<20, 1<<20) || bomb(160<<20, 1<<20) || bomb(MaxBodyBytes, MaxBodyBytes/maxRatio) {
+		t.Error("a file of 1 MiB may inflate to 160 MiB, and a larger one by 200")
+	}
+}
+
 func TestAnHonestProofOfZerosIsNoBomb(t *testing.T) {
 	if _, err := Decode(encoded(t, &Proof{Blobs: [][]byte{make([]byte, freeBodyBytes+1)}})); err != nil {
 		t.Fatal(err)

@@ -9,6 +9,9 @@ const (
 	// digests and grow by less than 20; deflate allows 1,032.
 	maxRatio      = 200
 	freeBodyBytes = 16 << 20
+	// A file of up to smallProofBytes has a body of at most smallBodyBytes. So gavel, which takes about 70 MiB itself,
+	// refuses it within 256 MiB.
+	smallProofBytes, smallBodyBytes = 1 << 20, 160 << 20
 
 	// A file may have freeRecords records, and one more for each recordBytes of its size. An honest record has a digest
 	// of 32 bytes that do not compress, and a reader needs some hundred bytes of memory for it.
