@@ -40,7 +40,7 @@ func ImageDir(image string) string {
 type Wanted struct {
 	check.Options // Cluster is the farm; without it, the commit's
 	File          lineage.Sum
-	Name          string   // the file's path in the release's folder, or its name. It must not be that of another released file
+	Name          string   // the file's path, with slashes. Its end must not be the path or the name of another released file
 	Whole         bool     // the question is about all released files, and File and Name are not read
 	Account       build.ID // that must have ordered the builds; if it is zero, the commit says who
 }

@@ -170,6 +170,7 @@ func TestAFileIsCheckedByItsWholePath(t *testing.T) {
 		"install.sh":    "the name of the released file out/install.sh",
 	} {
 		dir := r.Publish(proof)
+		replace(filepath.Join(dir, "out/linux", verifying.ProofName), must(lineage.Encode(proof))) // it must not shorten the path
 		passes, said := checked(t, p.Clone, replace(filepath.Join(dir, name), []byte("with symbols")))
 		if passes != strings.HasPrefix(want, "verified") || !strings.Contains(said, want) {
 			t.Errorf("%s: want %q, got\n%s", name, want, said)

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"path"
 	"slices"
+	"strings"
 
 	"gavel/api/client/upload"
 	"gavel/cas/tree"
@@ -40,15 +41,20 @@ func (q *inquiry) findOutputs() {
 	} else if len(named) > 0 {
 		q.fail("the file has the name of the released file %s, but the content of %s: the files were swapped, or this one was renamed", named[0].Path, found.Path)
 	}
-	about.Job, about.Output, about.Path, about.Renamed = found.Job.Name, found.Output, found.Path, q.Name != "" && q.Name != found.Path
+	about.Job, about.Output, about.Path, about.Renamed = found.Job.Name, found.Output, found.Path, q.Name != "" && !endsWith(q.Name, found.Path)
 	q.report.MadeBy(buildOf(q.proof, found.Job).ID)
 }
 
-// namedBy returns the released files that a reader may mean by a name: the one at that path, or else all with its last
-// part. A link stands for the file that it leads to.
+func endsWith(name, end string) bool { return strings.HasSuffix("/"+name, "/"+end) }
+
+// namedBy returns the released files that a reader may mean by a path: the one whose path is its longest end, or else all
+// with its last part. A link stands for the file that it leads to. Where the proof lies does not matter, because
+// anybody can copy it into a subdirectory.
 func namedBy(layout []Placed, name string) (files []Placed) {
-	entries := slices.DeleteFunc(slices.Clone(layout), func(p Placed) bool { return p.Path != name })
-	if len(entries) == 0 {
+	entries := slices.DeleteFunc(slices.Clone(layout), func(p Placed) bool { return p.Type == tree.Dir || !endsWith(name, p.Path) })
+	if len(entries) > 0 {
+		entries = []Placed{slices.MaxFunc(entries, func(a, b Placed) int { return len(a.Path) - len(b.Path) })}
+	} else {
 		entries = slices.DeleteFunc(slices.Clone(layout), func(p Placed) bool { return path.Base(p.Path) != path.Base(name) })
 	}
 	for _, e := range entries {

@@ -85,11 +85,15 @@ func (r *Request) Check(ctx context.Context) (_ *Checked, err error) {
 	if err != nil {
 		return nil, err
 	}
-	proofs, err := r.proofs(d.Policy)
+	name, err := filepath.Abs(r.File)
 	if err != nil {
 		return nil, err
 	}
-	out, w := &Checked{Folder: filepath.Dir(proofs[0]), first: proofAt(proofs[0])}, Wanted{Whole: whole, File: d.Artifact, Name: nameInFolder(r.File, proofs[0])}
+	proofs, err := r.proofs(d.Policy)
+	if err != nil {
+		return nil, cmp.Or(r.lacksRecipe(ctx), err)
+	}
+	out, w := &Checked{Folder: filepath.Dir(proofs[0]), first: proofAt(proofs[0])}, Wanted{Whole: whole, File: d.Artifact, Name: filepath.ToSlash(name)}
 	if whole {
 		out.Folder = r.File
 	}
@@ -103,7 +107,7 @@ func (r *Request) Check(ctx context.Context) (_ *Checked, err error) {
 		}
 	}
 	if out.Commit, err = openProject(ctx, cmp.Or(r.Source, "."), tag, out.first); errors.Is(err, recipe.ErrNoRelease) {
-		return nil, fmt.Errorf("%w, so it has no recipe to compare with. `gavel init --write` writes one, also for Bazel. If you trust the CI job that built the file, give a --policy with release_workflow", err)
+		return nil, adviseRecipe(err)
 	} else if err != nil && !checkout.InWorkTree(cmp.Or(r.Source, ".")) {
 		return nil, fmt.Errorf("%w. The check needs a clone of the project: run it in one, or name its directory with --source", err)
 	} else if err != nil {
@@ -120,6 +124,21 @@ func (r *Request) Check(ctx context.Context) (_ *Checked, err error) {
 		return nil, err
 	}
 	return out, nil
+}
+
+func adviseRecipe(none error) error {
+	return fmt.Errorf("%w, so it has no recipe to compare with. `gavel init --write` writes one, also for Bazel. If you trust the CI job that built the file, give a --policy with release_workflow", none)
+}
+
+// lacksRecipe returns an error if the reader names a tag whose commit has no recipe. That explains a missing proof.
+func (r *Request) lacksRecipe(ctx context.Context) error {
+	c, err := recipe.Open(ctx, cmp.Or(r.Source, "."), r.Tag)
+	if err == nil {
+		c.Close()
+	} else if r.Tag != "" && errors.Is(err, recipe.ErrNoRelease) {
+		return adviseRecipe(err)
+	}
+	return nil
 }
 
 // proofs returns the paths of the proofs to check. A policy with release_farms takes all proofs of a folder.
@@ -159,18 +178,6 @@ func readProof(path string) (*lineage.Proof, error) {
 		return nil, fmt.Errorf("reading the proof: %w", err)
 	}
 	return lineage.Decode(raw)
-}
-
-// nameInFolder returns a file's path below the folder that it lies in, or else below the directory of the proof, or else
-// its name.
-func nameInFolder(file, proof string) string {
-	above, _ := proofAbove(file) // a lone file has none
-	abs, _ := filepath.Abs(file) // without it Rel fails
-	dir, _ := filepath.Abs(filepath.Dir(append(above, proof)[0]))
-	if below, err := filepath.Rel(dir, abs); err == nil && filepath.IsLocal(below) {
-		return filepath.ToSlash(below)
-	}
-	return filepath.Base(file)
 }
 
 // InFolder reports whether a file lies in the folder of a release.
