@@ -39,6 +39,9 @@ type Report struct {
 	Text string
 
 	Tag, Commit string
+	// Project is the directory in the commit whose gavel.toml counts, or ".". If Clone lies in no project with a
+	// release, the proof chooses one, so compare it.
+	Project string
 	// Files are the paths in the release's folder of the files that were checked.
 	Files []string
 	// Farms are the ids, in hex, of the farms whose word the result is.
@@ -72,6 +75,7 @@ func reportOf(r *check.Report, name string) *Report {
 	}
 	x := r.Release
 	out.Tag, out.Commit, out.Files, out.Farms, out.Dissent, out.Notes = x.Tag, x.Commit, x.Files, x.Farms, x.Dissent, slices.Concat(x.Notes, r.Revoked)
+	out.Project = x.Project()
 	if out.Machines = r.FewestMachines().Machines; x.Files == nil {
 		out.Files = []string{x.Path}
 	}

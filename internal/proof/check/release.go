@@ -2,6 +2,7 @@ package check
 
 import (
 	"fmt"
+	"path"
 	"slices"
 
 	"gavel/internal/proof/lineage"
@@ -48,6 +49,14 @@ type Release struct {
 	Recoveries   []string `json:"-"` // that the commit accepts, in hex
 	FarmByCommit bool     `json:"-"` // the reader has named no farm
 	Source       string   `json:"-"` // git+URL@COMMIT if a CI job of that repository must have ordered the builds
+}
+
+// Project returns the directory in the commit of the project whose recipe counts, or ".".
+func (x *Release) Project() string {
+	if dir := path.Dir(x.File); path.Base(dir) != ".ci" {
+		return dir
+	}
+	return path.Dir(path.Dir(x.File))
 }
 
 // ImageAddress is an address with a digest in a registry, and the digest of the image that it has.

@@ -14,6 +14,9 @@ func (r *Report) OfTag(name string) string {
 		return name
 	}
 	tag := fmt.Sprintf("tag %s, commit %.12s", x.Tag, x.Commit)
+	if x.File != "" && x.Project() != "." {
+		tag = "the project " + x.Project() + " in " + tag
+	}
 	switch {
 	case !r.Verified():
 		return name + " as a release of " + tag

@@ -5,6 +5,8 @@ import (
 	"errors"
 	"fmt"
 	"path"
+	"slices"
+	"strings"
 
 	"gavel/internal/proof/lineage"
 	"gavel/internal/release/recipe"
@@ -21,8 +23,15 @@ func openProject(ctx context.Context, source, tag string, proof proofFile) (*rec
 	if err != nil {
 		return nil, fmt.Errorf("%w for this directory, and the proof names no other (%w)", none, err)
 	}
-	return recipe.OpenFile(ctx, source, tag, claimedFile(p))
+	file := claimedFile(p)
+	if slices.ContainsFunc(strings.Split(file, "/"), func(dir string) bool { return slices.Contains(foreignDirs, strings.ToLower(dir)) }) {
+		return nil, fmt.Errorf("%w for this directory, and the proof is of %.400q, which may be a copy of somebody else's project. If you trust that project, run the check in its directory", none, file)
+	}
+	return recipe.OpenFile(ctx, source, tag, file)
 }
+
+// foreignDirs are the usual places of other people's projects. Their owners can have any bytes signed for the commit.
+var foreignDirs = []string{"vendor", "vendored", "node_modules", "third_party", "third-party", "thirdparty", "3rdparty", "external", "extern", "deps", "subprojects", "testdata"}
 
 // claimedFile returns the path of the gavel.toml that a proof's actions name, or "".
 func claimedFile(p *lineage.Proof) string {

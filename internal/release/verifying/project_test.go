@@ -18,7 +18,7 @@ import (
 func TestAProofChoosesItsProjectUnlessTheReaderIsInOne(t *testing.T) {
 	p, folder := newProject(t, ""), t.TempDir()
 	jobs := string(must(os.ReadFile(filepath.Join(p.dir, "gavel.toml"))))
-	projects := map[string]string{"apps/one/gavel.toml": jobs, "apps/one/src/a": "a", "two/.ci/gavel.toml": jobs, "docs/a": "a"}
+	projects := map[string]string{"apps/one/gavel.toml": jobs, "apps/one/src/a": "a", "two/.ci/gavel.toml": jobs, "docs/a": "a", "vendor/x/gavel.toml": jobs}
 	p.commit("vendored", projects)
 	p.commit("unreleased", map[string]string{"gavel.toml": "[jobs.lint]\ncommand = 'true'\n"})
 	must(0, os.Remove(filepath.Join(p.dir, "gavel.toml")))
@@ -44,6 +44,12 @@ func TestAProofChoosesItsProjectUnlessTheReaderIsInOne(t *testing.T) {
 		if x.words == "" && (!strings.Contains(brief, "the commit's "+x.project) || strings.Contains(brief, "the proof chose the project "+x.project) != chosen) {
 			t.Errorf("%s from %s:\n%s", x.project, x.reader, brief)
 		}
+	}
+	vendored := must(recipe.Open(t.Context(), filepath.Join(p.dir, "vendor/x"), "none"))
+	defer vendored.Close()
+	theirs := func() (*lineage.Proof, error) { return p.proofOf(vendored, 2), nil }
+	if _, err := openProject(t.Context(), p.dir, "none", theirs); !errors.Is(err, recipe.ErrNoRelease) || !strings.Contains(err.Error(), "somebody else's project") {
+		t.Errorf("the proof of a vendored project: %v", err)
 	}
 	for _, file := range []string{"../gavel.toml", "/gavel.toml", "docs/a", "apps/one/src/gavel.toml", "apps//one/gavel.toml", "gavel.toml"} {
 		if _, err := recipe.OpenFile(t.Context(), p.dir, "none", file); !errors.Is(err, recipe.ErrNoRelease) {

@@ -110,7 +110,7 @@ func releaseTable() map[string]evidenceRow {
 			p.must(err)
 			p.proof.Status = list
 		}},
-		"in a subdirectory": {order: releasetest.Order{Dir: "apps/one"}, says: "the commit's apps/one/gavel.toml"},
+		"in a subdirectory": {order: releasetest.Order{Dir: "apps/one"}, says: "is the whole release of the project apps/one in tag v1"},
 		"a long status list": {wrong: inProof, says: "status list", proved: func(p *published) {
 			p.proof.Status = bytes.Replace(p.proof.Status, []byte(`"events":[`), []byte(`"events":[{}`+strings.Repeat(",{}", 1<<20)), 1)
 		}},
