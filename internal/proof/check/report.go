@@ -11,6 +11,7 @@ import (
 	"gavel/internal/proof/lineage"
 	"gavel/raftfsm/build"
 	"gavel/verify/dossier"
+	"gavel/verify/evidence"
 	"gavel/verify/policy"
 )
 
@@ -61,11 +62,12 @@ type Report struct {
 	// InRelease says that the file or its proof belongs to a release, and was not checked against that release's commit.
 	InRelease bool `json:"-"`
 
-	failedCommands int      // how many of the failures say only that a command failed
-	doubt          string   // Lacks in a few words
-	alsoLacks      []string // further reasons
-	last           *Step    // that made the file
-	otherHistory   bool     // a small .git has other commits than the clone would give it
+	failedCommands int                      // how many of the failures say only that a command failed
+	doubt          string                   // Lacks in a few words
+	alsoLacks      []string                 // further reasons
+	last           *Step                    // that made the file
+	revokedKeys    map[string]*evidence.Key // see revocations
+	otherHistory   bool                     // a small .git has other commits than the clone would give it
 }
 
 // Leaf is an input that no step made. The digest of a symbolic link is that of its target's text.

@@ -14,13 +14,18 @@ import (
 // key is revoked some time after it was stolen, so a release must not rest on it: the release fails if it is the
 // builder's, and another worker with such a key is no confirmation.
 
-// revocations returns the revoked keys by their hex, as of the date that the reader asks about.
+// revocations returns the revoked keys by their hex, as of the date that the reader asks about. The keys that a revoked
+// one replaced count too: a thief can replace a stolen key, and only the present key can be revoked.
 func (q *inquiry) revocations() map[string]*evidence.Key {
 	revoked := map[string]*evidence.Key{}
-	for _, e := range q.farm.Status.Events {
+	for _, e := range slices.Backward(q.farm.Status.Events) {
 		l, err := evidence.Read(e.Entry)
-		if as := q.Trust.AsOf; err == nil && l.Key != nil && l.Key.Revoked && (as.IsZero() || l.Key.WallMillis <= as.UnixMilli()) {
+		switch as := q.Trust.AsOf; {
+		case err != nil || l.Key == nil || !as.IsZero() && l.Key.WallMillis > as.UnixMilli():
+		case l.Key.Revoked:
 			revoked[string(l.Key.OldKey)] = l.Key
+		case revoked[string(l.Key.NewKey)] != nil:
+			revoked[string(l.Key.OldKey)] = revoked[string(l.Key.NewKey)]
 		}
 	}
 	return revoked
@@ -29,6 +34,7 @@ func (q *inquiry) revocations() map[string]*evidence.Key {
 // weighRevoked looks for revoked keys among the workers that got the results of the steps.
 func (q *inquiry) weighRevoked() {
 	revoked, said := q.revocations(), map[string]bool{}
+	q.report.revokedKeys = revoked
 	for _, s := range q.graph.steps {
 		if s.fault != "" || len(revoked) == 0 {
 			continue
@@ -57,6 +63,9 @@ func (q *inquiry) weighRevoked() {
 		}
 	}
 }
+
+// KeyRevoked reports whether the newest status list revokes a key in PKIX DER, or one that replaced it.
+func (r *Report) KeyRevoked(pkix []byte) bool { return r.revokedKeys[hex.EncodeToString(pkix)] != nil }
 
 // refuseRevoked gives a step of a release a fault, if it rests on a worker whose key was revoked.
 func (s *step) refuseRevoked(worker, fact string) {

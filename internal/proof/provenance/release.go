@@ -87,7 +87,8 @@ func Release(jobs []*Facts) ([]byte, error) {
 type ReleaseClaims struct {
 	Commit, Tag string
 	Builds      []build.ID
-	PKIX        []byte // of the key that signed
+	Files       []string // the subjects' SHA-256 in hex
+	PKIX        []byte   // of the key that signed
 }
 
 // CheckRelease is Check for the statement of a release. file is one of its files.
@@ -102,6 +103,9 @@ func CheckRelease(bundle []byte, file lineage.Sum, g *raftfsm.Genesis, events []
 		return nil, errors.New("the statement is not about a release of this farm")
 	}
 	c := &ReleaseClaims{Commit: d.External.Commit, Tag: d.External.Tag, PKIX: r.PKIX}
+	for _, subject := range s.Subject {
+		c.Files = append(c.Files, subject.Digest["sha256"])
+	}
 	for _, j := range d.Internal.Jobs {
 		c.Builds = append(c.Builds, j.Build)
 	}

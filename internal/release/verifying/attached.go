@@ -37,7 +37,9 @@ func (c *Checked) checkAttached(of *lineage.Proof, a lineage.Attached, name stri
 	case err != nil:
 		return fmt.Errorf("is not the farm's statement about this release: %w", err)
 	case a.Name == KeyName:
-		return hasContent(name, d, sha256.Sum256(key), "is not the farm's key that signed "+BundleName)
+		return hasContent(name, d, sha256.Sum256(keys.PEM(key)), "is not the farm's key that signed "+BundleName)
+	case c.Report.KeyRevoked(key):
+		c.Report.Release.Notes = append(c.Report.Release.Notes, "the farm has revoked the key in "+KeyName+" since, so do not rely on cosign with it")
 	}
 	return nil
 }
@@ -64,7 +66,7 @@ func ReleasedBuilds(c *recipe.Commit, p *lineage.Proof) (ids []build.ID) {
 	return ids
 }
 
-// CheckBundle returns the signer's key in PEM if a bundle is the farm's statement about the released builds of a proof
+// CheckBundle returns the signer's key in PKIX DER if a bundle is the farm's statement about the released builds of a proof
 // that has passed Check.
 func CheckBundle(c *recipe.Commit, p *lineage.Proof, bundle []byte) (key []byte, _ error) {
 	genesis, err := dossier.ReadGenesis(p.Genesis)
@@ -87,5 +89,12 @@ func CheckBundle(c *recipe.Commit, p *lineage.Proof, bundle []byte) (key []byte,
 	if claims.Commit != c.ID || claims.Tag != c.Tag || !slices.Equal(claims.Builds, ReleasedBuilds(c, p)) {
 		return nil, fmt.Errorf("it is about other builds, of tag %.200q and commit %.12s", claims.Tag, claims.Commit)
 	}
-	return keys.PEM(claims.PKIX), nil
+	var released []string
+	for _, f := range files {
+		released = append(released, f.Digest.Hash)
+	}
+	if slices.Sort(released); !slices.Equal(released, slices.Sorted(slices.Values(claims.Files))) {
+		return nil, errors.New("its subjects are not the released files")
+	}
+	return claims.PKIX, nil
 }

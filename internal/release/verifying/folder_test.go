@@ -138,8 +138,9 @@ func TestAttachedFilesMustBeTheFarms(t *testing.T) {
 	all := p.All()
 	for want, content := range map[string]map[string][]byte{
 		`"release.pub" is not the farm's key`:    {verifying.KeyName: keys.PEM(stranger.PKIX)},
-		"no key of the cluster signed it":        {verifying.KeyName: keys.PEM(stranger.PKIX), verifying.BundleName: r.Bundle(stranger)},
-		"it is about other builds":               {verifying.BundleName: again.Bundle(p.World.ClusterKey)},
+		"no key of the cluster signed it":        {verifying.KeyName: keys.PEM(stranger.PKIX), verifying.BundleName: r.Bundle(stranger, releasetest.Outputs)},
+		"it is about other builds":               {verifying.BundleName: again.Bundle(p.World.ClusterKey, releasetest.Outputs)},
+		"subjects are not the released files":    {verifying.BundleName: r.Bundle(p.World.ClusterKey, prooftest.Files{"app": "with symbols", "more": "a backdoor"})},
 		`"setup.sh" is listed in the proof, but`: {"setup.sh": []byte("a backdoor")},
 	} {
 		proof := r.Proof(all)

@@ -119,7 +119,7 @@ func (r *Release) Publish(p *lineage.Proof) string {
 		content[f.Path] = Outputs[f.Output[strings.Index(f.Output, "out/"):]]
 	}
 	if p.Release.Attached = nil; r.Commit.Flat {
-		content[verifying.BundleName], content[verifying.KeyName] = string(r.Bundle(r.p.World.ClusterKey)), string(keys.PEM(r.p.World.ClusterKey.PKIX))
+		content[verifying.BundleName], content[verifying.KeyName] = string(r.Bundle(r.p.World.ClusterKey, Outputs)), string(keys.PEM(r.p.World.ClusterKey.PKIX))
 		for _, name := range []string{verifying.BundleName, verifying.KeyName} {
 			p.Release.Attached = append(p.Release.Attached, lineage.Attached{Name: name, SHA256: sha256.Sum256([]byte(content[name]))})
 		}
@@ -135,10 +135,10 @@ func (r *Release) Publish(p *lineage.Proof) string {
 }
 
 // Bundle returns the statement about the release, as a party signs it.
-func (r *Release) Bundle(signer *audittest.Party) []byte {
+func (r *Release) Bundle(signer *audittest.Party, subjects prooftest.Files) []byte {
 	a := must(must(r.Commit.Prepare(r.p.t.Context(), r.Commit.Jobs[0], []byte(Config))).Action(nil))
 	statement := must(provenance.Release([]*provenance.Facts{{
-		Of:  a.Provenance(action.Author{Cluster: r.p.World.Cluster, Build: r.Build, Worker: new(build.Worker)}, prooftest.Manifest(Outputs, 0)),
+		Of:  a.Provenance(action.Author{Cluster: r.p.World.Cluster, Build: r.Build, Worker: new(build.Worker)}, prooftest.Manifest(subjects, 0)),
 		Row: lineage.Alone, Salt: a.Silo, Assurance: assurance.Assurance{Verdict: assurance.Reproduced, Confirmations: 2},
 	}}))
 	return must(attest.Assemble(statement, must(signer.Sign(attest.Payload(statement))), must(keys.ParsePKIX(signer.PKIX))))

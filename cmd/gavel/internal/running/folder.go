@@ -15,6 +15,7 @@ import (
 	"gavel/internal/protocol/fetch"
 	"gavel/internal/release/verifying"
 	"gavel/verify/attest"
+	"gavel/verify/keys"
 )
 
 // signRelease returns the Sigstore bundle of a proof's release and the key that signed it, by their names in the folder.
@@ -35,7 +36,7 @@ func (r *run) signRelease(ctx context.Context, p *lineage.Proof) (map[string][]b
 	if err != nil {
 		return nil, fmt.Errorf("nothing was written, because the farm gave no sound Sigstore bundle: %w", refusal.Plain(err))
 	}
-	return map[string][]byte{verifying.BundleName: bundle, verifying.KeyName: key}, nil
+	return map[string][]byte{verifying.BundleName: bundle, verifying.KeyName: keys.PEM(key)}, nil
 }
 
 // writeFolder writes all but the proof, and returns the files that the proof must list.
