@@ -17,7 +17,7 @@ import (
 
 // Report is the result of checking a proof. If the evidence itself is bad, it has little besides its failures.
 type Report struct {
-	SHA256 string `json:"sha256"` // of the file, or of the SHA256SUMS that a release's folder must have
+	SHA256 string `json:"sha256"` // of the file; empty for a release's folder
 	// Commit is the proof's. Compared says that the leaves were compared with a checkout.
 	Commit   string `json:"commit,omitempty"`
 	Compared bool   `json:"compared"`

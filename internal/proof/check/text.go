@@ -29,7 +29,7 @@ func (r *Report) Headline() string {
 // Brief returns the first lines of a report, and the first failures. Lines that bad evidence leaves open are left out.
 func (r *Report) Brief(name string) string {
 	var b strings.Builder
-	if r.Release != nil && r.Release.Files != nil {
+	if r.SHA256 == "" {
 		fmt.Fprintf(&b, "%s: %s\n", r.Headline(), shown(name)) // a folder has no digest
 	} else {
 		fmt.Fprintf(&b, "%s: %s (sha256:%s)\n", r.Headline(), shown(name), r.SHA256)

@@ -13,8 +13,8 @@ import (
 
 // blameArchive names the archive of inputs if it has changed, because that explains why a check found no package. A
 // folder is then not verified, so the error becomes its report. A single file needs no archive, and keeps the error.
-func (c *Checked) blameArchive(proof string, w Wanted, cause error) error {
-	p, err := readProof(proof)
+func (c *Checked) blameArchive(w Wanted, cause error) error {
+	p, err := c.first()
 	if err != nil || p.Release == nil {
 		return cause
 	}

@@ -1,8 +1,6 @@
 package verifying
 
 import (
-	"crypto/sha256"
-	"fmt"
 	"path"
 	"slices"
 	"strings"
@@ -24,7 +22,7 @@ func (q *inquiry) findOutputs() {
 		q.fail("%v", err)
 		return
 	case q.Whole:
-		about.Files, q.report.SHA256 = []string{}, fmt.Sprintf("%x", sha256.Sum256(Sums(layout)))
+		about.Files = []string{}
 		for _, f := range files {
 			about.Files = append(about.Files, f.Path)
 		}

@@ -76,8 +76,17 @@ func IsFolder(name string) bool {
 // Check reads the files and checks them. File may be the release's folder, and without Tag the proof names the tag. The
 // caller closes the result unless there is an error. The error wraps recipe.ErrNoRelease if the commit has no recipe.
 // The file is then not verified.
-func (r *Request) Check(ctx context.Context) (_ *Checked, err error) {
-	asked, whole := r.Request, IsFolder(r.File)
+func (r *Request) Check(ctx context.Context) (*Checked, error) {
+	whole := IsFolder(r.File)
+	out, err := r.check(ctx, whole)
+	if err == nil && whole {
+		out.Report.SHA256 = "" // a folder has none
+	}
+	return out, err
+}
+
+func (r *Request) check(ctx context.Context, whole bool) (_ *Checked, err error) {
+	asked := r.Request
 	if whole {
 		asked.File = os.DevNull
 	}
@@ -115,8 +124,8 @@ func (r *Request) Check(ctx context.Context) (_ *Checked, err error) {
 	}
 	out.Commit.TakeInputs(out.Folder)
 	if out.lists, err = r.statusLists(ctx, d.StatusLists); err == nil {
-		if err = out.check(ctx, proofs, d, w); err != nil {
-			err = out.blameArchive(proofs[0], w, err)
+		if err = out.check(ctx, proofs, d, w); err != nil && !errors.Is(err, ErrOffline) && ctx.Err() == nil {
+			err = out.blameArchive(w, err)
 		}
 	}
 	if err != nil {
@@ -243,11 +252,7 @@ func (out *Checked) check(ctx context.Context, proofs []string, d *dossier.Deman
 			continue
 		}
 		if report.Verified() && out.Report.Verified() {
-			if report.SHA256 != out.Report.SHA256 { // of a folder it is that of the list of sums
-				report.Failures = append(report.Failures, "its farm got other files: "+strings.Join(Differing(out.Commit, out.Proof, p), "; "))
-			}
-			out.Report.Revoked = append(out.Report.Revoked, report.Revoked...)
-			out.Report.Release.Dissent = append(out.Report.Release.Dissent, report.Release.Dissent...)
+			out.join(p, report, w.Whole)
 		}
 		for _, failure := range report.Failures {
 			out.Report.Failures = append(out.Report.Failures, path+": "+failure)
@@ -269,6 +274,22 @@ func (out *Checked) check(ctx context.Context, proofs []string, d *dossier.Deman
 		return out.checkFolder(ctx, proofs, published)
 	}
 	return nil
+}
+
+// join adds what a further farm's verified report says. For a whole folder all its results must be the first farm's.
+func (out *Checked) join(p *lineage.Proof, report *check.Report, whole bool) {
+	for _, j := range out.Commit.Jobs {
+		if differences := DifferingJob(out.Proof, j, ResultOf(p, j)); whole && len(differences) > 0 {
+			report.Failures = append(report.Failures, "its farm got other results: "+strings.Join(differences, "; "))
+		}
+	}
+	about := out.Report.Release
+	out.Report.Revoked, about.Dissent = append(out.Report.Revoked, report.Revoked...), append(about.Dissent, report.Release.Dissent...)
+	for _, note := range report.Release.Notes {
+		if !slices.Contains(about.Notes, note) {
+			about.Notes = append(about.Notes, note)
+		}
+	}
 }
 
 func (out *Checked) checkOne(ctx context.Context, path string, proof proofFile, w Wanted, farms []policy.ReleaseFarm) (*lineage.Proof, *check.Report, error) {

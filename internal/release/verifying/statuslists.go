@@ -119,6 +119,8 @@ func (s *statusLists) age(r, shown *check.Report, c *recipe.Commit, now time.Tim
 	}
 	list, old := fmt.Sprintf("the list of withdrawals and revoked keys of the farm %.12s", r.Farm.Cluster), now.Sub(r.Log.StatusAt)
 	switch how := "--status FILE takes a recent one"; {
+	case r.Log.StatusAt.IsZero() && s.online:
+		return fmt.Errorf("%w: %s has no date, so it may be an old copy", ErrOffline, list)
 	case r.Log.StatusAt.IsZero():
 		shown.Release.Notes = append(shown.Release.Notes, list+" has no date, so it may be old")
 	case old <= recent:
