@@ -168,7 +168,8 @@ func keysRevokeCommand() *cobra.Command {
 		Use:   "revoke NAME",
 		Short: "revoke an account's key",
 		Long: `Revokes the key of the account NAME: the farm refuses whatever the key signs
-from now on. What it signed before stays valid.
+from now on. What it signed before stays valid, but a release that rests on a
+revoked worker fails a check with a recent status list.
 
   gavel keys revoke worker-3 --reason "laptop lost" --farm farm
   gavel keys revoke alice --key alice --farm farm

@@ -11,7 +11,7 @@ import (
 // over. No build may be under way.
 func (w *World) ChangeKeys() error {
 	r, k := w.Requesters[2], w.workers[len(w.workers)-1].Party
-	if err := w.rotate(r, r); err != nil {
+	if err := w.Rotate(r, r); err != nil {
 		return err
 	}
 	steps := []build.Command{
@@ -23,7 +23,7 @@ func (w *World) ChangeKeys() error {
 			return fmt.Errorf("%v: %s", steps[i].Type, out.Detail)
 		}
 	}
-	if err := w.rotate(w.Admin, k); err != nil {
+	if err := w.Rotate(w.Admin, k); err != nil {
 		return err
 	}
 	share, err := w.ceremony(func() *raftfsm.KeyGeneration { return w.state().NextKeys() })
@@ -39,8 +39,8 @@ func (w *World) ChangeKeys() error {
 	return nil
 }
 
-// rotate replaces a party's key by a command that by signs.
-func (w *World) rotate(by, p *Party) error {
+// Rotate replaces a party's key by a command that by signs.
+func (w *World) Rotate(by, p *Party) error {
 	anew := newParty(p.Name + " anew")
 	m := &build.Rotate{Account: p.ID, OldKey: build.AccountID(p.PKIX), NewKey: anew.PKIX, Reason: "a new machine"}
 	m.Possession = anew.sign(build.RotationBytes(w.Cluster, m.Account, m.OldKey, anew.ID))

@@ -97,6 +97,13 @@ func releaseTable() map[string]evidenceRow {
 			p.must(w.Revoke(w.Worker(prooftest.Transcript(&p.proof.Builds[0]).Build.Attempts[0].Worker)))
 			p.status = p.project.All().Status
 		}},
+		"builder revoked after a new key": {wrong: withClone, says: "that worker built it", after: func(p *published) {
+			w := p.project.World
+			builder := w.Worker(prooftest.Transcript(&p.proof.Builds[0]).Build.Attempts[0].Worker)
+			p.must(w.Rotate(builder, builder))
+			p.must(w.Revoke(builder))
+			p.status = p.project.All().Status
+		}},
 		"another Go proxy": {says: "1 package", before: func(p *published, o *releasetest.Order) {
 			o.Files = map[string]string{"go.mod": "module app\n\ngo 1.20\n\nrequire example.org/lib v1.0.0\n", "go.sum": p.useProxy(false)}
 			o.Job = "lock = ['go.sum']"
