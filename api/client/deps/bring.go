@@ -169,7 +169,7 @@ func (s *Set) bring(ctx context.Context, dir string, locks []string, toolchain s
 		}
 	}
 	if toolchain != "" {
-		wanted, err := golang.Toolchain(ctx, toolchain, path.Join(Root, "go"))
+		wanted, err := golang.ToolchainFor(ctx, s.web.Arch(), toolchain, path.Join(Root, "go"))
 		if err == nil {
 			err = s.include(ctx, "go", wanted, o)
 		}

@@ -22,11 +22,16 @@ func ObjectPath(id string) string { return ".git/" + objectName(id) }
 // WriteLoose writes the file of a loose object: a zlib stream without compression (RFC 1950 and 1951). A release's
 // inputs must never change, and the library's stream may change with Go's version.
 func WriteLoose(to io.Writer, kind string, sizeBytes int64, content io.Reader) error {
+	header := fmt.Sprintf("%s %d\x00", kind, sizeBytes)
+	return WriteZlib(to, int64(len(header))+sizeBytes, io.MultiReader(strings.NewReader(header), content))
+}
+
+// WriteZlib writes content as the stream of WriteLoose.
+func WriteZlib(to io.Writer, sizeBytes int64, content io.Reader) error {
 	const blockBytes = 0xffff
-	header, sum, le := fmt.Sprintf("%s %d\x00", kind, sizeBytes), adler32.New(), binary.LittleEndian
-	in := io.TeeReader(io.MultiReader(strings.NewReader(header), content), sum)
-	out := []byte{0x78, 1}
-	for left := int64(len(header)) + sizeBytes; left > 0; left -= blockBytes {
+	sum, le := adler32.New(), binary.LittleEndian
+	in, out := io.TeeReader(content, sum), []byte{0x78, 1}
+	for left := sizeBytes; left > 0; left -= blockBytes {
 		n := uint16(min(left, blockBytes))
 		if _, err := to.Write(le.AppendUint16(le.AppendUint16(append(out, 0), n), ^n)); err != nil {
 			return err
@@ -36,7 +41,7 @@ func WriteLoose(to io.Writer, kind string, sizeBytes int64, content io.Reader) e
 		}
 		out = nil
 	}
-	_, err := to.Write(sum.Sum([]byte{1, 0, 0, 0xff, 0xff}))
+	_, err := to.Write(sum.Sum(append(out, 1, 0, 0, 0xff, 0xff)))
 	return err
 }
 

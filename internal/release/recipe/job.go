@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"cmp"
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"os"
@@ -72,7 +73,7 @@ func (c *Commit) Prepare(ctx context.Context, of *jobfile.Job, config []byte) (j
 		return nil, err
 	}
 	if err = j.command(c, config); err == nil {
-		err = j.bring(ctx, c)
+		err = j.bring(ctx, c, config)
 	}
 	if refused, ok := errors.AsType[*refusal.OptionError](err); ok {
 		if located := of.Locate(refused, err.Error()); located != nil {
@@ -147,7 +148,7 @@ func (j *Job) hasInput(p string) bool {
 
 // bring gets the files that the job fetches and the packages of its lock files. Each is checked against its hash in the
 // commit.
-func (j *Job) bring(ctx context.Context, c *Commit) (err error) {
+func (j *Job) bring(ctx context.Context, c *Commit, config []byte) (err error) {
 	o, locks, toolchain := j.Order, j.Order.Locks, ""
 	if locks == nil || len(locks) > 0 {
 		toolchain = deps.Toolchain(o.Action.Env)
@@ -170,7 +171,13 @@ func (j *Job) bring(ctx context.Context, c *Commit) (err error) {
 	}
 	web := fetch.New(cache)
 	web.Release = new(c.Packages)
-	web.Release.ByContent = c.Version >= 2
+	if web.Release.ByContent = c.Version >= 2; web.Release.ByContent {
+		var image struct{ Architecture string }
+		if o.Action.Root != sandbox.HostRoot {
+			_ = json.Unmarshal(config, &image) // command has read it
+		}
+		web.Release.Arch = cmp.Or(image.Architecture, "amd64") // a commit does not say which processors its farm has
+	}
 	if at := slices.IndexFunc(o.Action.Env, func(v attest.EnvVar) bool { return v.Name == "PYTHON_VERSION" }); at >= 0 {
 		web.Release.Python = o.Action.Env[at].Value // Python's own images set it
 	}

@@ -6,6 +6,8 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+
+	"gavel/internal/base/hostos"
 )
 
 // Release sets a client up for the packages of a release, which must be the same for every user.
@@ -18,10 +20,20 @@ type Release struct {
 	// Foreign says that the project is somebody else's, so its files may not read the user's variables.
 	Foreign bool
 	// ByContent says that the user's proxies and settings choose only where packages come from. The client writes the
-	// zip of each Go module again in one form. It is false for recipe 1.
+	// zip of each Go module, and the files of each commit, in one form. It is false for recipe 1.
 	ByContent bool
 	// Python, unless empty, is the build's version of Python. With ByContent it replaces that of the user's pip settings.
 	Python string
+	// Arch, unless empty, is the build's architecture as Go names it. It replaces the one of this machine.
+	Arch string
+}
+
+// Arch returns the architecture for which packages are chosen, as Go names it.
+func (c *Client) Arch() string {
+	if c != nil && c.Release != nil && c.Release.Arch != "" {
+		return c.Release.Arch
+	}
+	return hostos.WorkerArch()
 }
 
 // ByContent reports whether the client is for a release with that setting.

@@ -30,6 +30,9 @@ type packed struct {
 // packedCommit returns a commit's files, and asks its repository if they are not in the cache.
 func (c *Client) packedCommit(ctx context.Context, commit *Commit) (p *packed, fresh bool, err error) {
 	record := filepath.Join(c.dir, commitsDir, commit.ID)
+	if c.ByContent() {
+		record += ".stored" // the cache keeps both forms
+	}
 	lacks := func(s Sum) bool {
 		_, found := c.find(&File{Sums: []Sum{s}})
 		return !found
@@ -109,11 +112,13 @@ func (c *Client) pack(ctx context.Context, r repository, id string) (*packed, er
 	if err != nil {
 		return nil, err
 	}
-	name, err := r.run(ctx, objects, "pack-objects", "--quiet", "--window=0", "--compression=0", "--no-reuse-object", "only")
-	if err != nil {
-		return nil, err
+	var name []byte
+	if c.ByContent() {
+		name, err = []byte("stored"), r.packStored(ctx, id, objects)
+	} else if name, err = r.run(ctx, objects, "pack-objects", "--quiet", "--window=0", "--compression=0", "--no-reuse-object", "only"); err == nil {
+		_, err = r.run(ctx, nil, "-c", "core.eol=lf", "-c", "tar.umask=022", "archive", "--format=tar", "--prefix=package/", "--output=only.tar", id)
 	}
-	if _, err := r.run(ctx, nil, "-c", "core.eol=lf", "-c", "tar.umask=022", "archive", "--format=tar", "--prefix=package/", "--output=only.tar", id); err != nil {
+	if err != nil {
 		return nil, err
 	}
 	p, stem := &packed{}, "only-"+strings.TrimSpace(string(name))

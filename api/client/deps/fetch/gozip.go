@@ -67,13 +67,14 @@ func (c *Client) repack(g *Got) (Got, error) {
 func writeStored(to io.Writer, files []*zip.File) error {
 	const version = 20 // 2.0, as package zip writes it
 	slices.SortStableFunc(files, func(a, b *zip.File) int { return strings.Compare(a.Name, b.Name) })
-	out, left := zip.NewWriter(to), uint64(MaxFileBytes)
+	out, left := zip.NewWriter(to), uint64(maxModuleBytes-zipEndBytes)
 	for _, f := range files {
 		size, sum := f.UncompressedSize64, crc32.NewIEEE() // a zip may state zero in place of the checksum
-		if size > left {
-			return errTooLarge
+		headers := uint64(zipHeadersBytes + 2*len(f.Name))
+		if size > left || headers > left-size {
+			return errors.New("the module's zip has more than 500 MiB without compression, and the go command refuses such a zip")
 		}
-		left -= size
+		left -= size + headers
 		if err := copyMember(sum, f); err != nil {
 			return err
 		}

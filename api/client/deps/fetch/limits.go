@@ -17,6 +17,8 @@ const (
 	maxRedirects = 10
 	// MaxFileBytes limits a downloaded file. The largest wheels have 3 GB.
 	MaxFileBytes = 8 << 30
+	// maxModuleBytes is Go's limit for a module's zip. The others are a zip's bytes for each file, and at most at its end.
+	maxModuleBytes, zipHeadersBytes, zipEndBytes = 500 << 20, 76, 98
 	// maxCommits limits the packages and submodules from git in one build. Large Rust projects have some 300.
 	maxCommits = 2000
 	// partsKept is how long the beginning of a file stays that nobody asked for again.

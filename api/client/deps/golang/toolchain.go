@@ -21,7 +21,12 @@ func IsRelease(name string) bool { return release.MatchString(name) }
 // Toolchain returns a release of Go for the workers, as the module that the go command switches to. No lock
 // file has its hash, so the go command of this machine downloads it and checks it in the checksum database.
 func Toolchain(ctx context.Context, name, at string) (*fetch.Wanted, error) {
-	v := module.Version{Path: "golang.org/toolchain", Version: "v0.0.1-" + name + ".linux-" + hostos.WorkerArch()}
+	return ToolchainFor(ctx, hostos.WorkerArch(), name, at)
+}
+
+// ToolchainFor is Toolchain for an architecture.
+func ToolchainFor(ctx context.Context, arch, name, at string) (*fetch.Wanted, error) {
+	v := module.Version{Path: "golang.org/toolchain", Version: "v0.0.1-" + name + ".linux-" + arch}
 	got, err := download(ctx, v)
 	var sum fetch.Sum
 	if err == nil {

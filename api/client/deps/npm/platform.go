@@ -1,9 +1,8 @@
 package npm
 
 import (
+	"cmp"
 	"strings"
-
-	"gavel/internal/base/hostos"
 )
 
 // processors are Node's names for processors, where they differ from Go's.
@@ -12,12 +11,7 @@ var processors = map[string]string{
 }
 
 // processor returns Node's name for the workers' processor.
-func processor() string {
-	if name := processors[hostos.WorkerArch()]; name != "" {
-		return name
-	}
-	return hostos.WorkerArch()
-}
+func (w *wanted) processor() string { return cmp.Or(processors[w.web.Arch()], w.web.Arch()) }
 
 // suits reports whether npm installs an optional package on Linux with a processor. Which C library
 // the build has follows from its image, so that packages for both count.

@@ -113,7 +113,7 @@ func (r *reading) pnpm(text []byte) error {
 				e.about[word], _ = json.Marshal(list) // strings can always be written
 			}
 		}
-		if (optional[key] || field(p, "optional").Value == "true") && !e.suits(processor()) {
+		if (optional[key] || field(p, "optional").Value == "true") && !e.suits(r.processor()) {
 			r.others++
 		} else if err := r.resolution(e, field(p, "resolution")); err != nil {
 			return fmt.Errorf("line %d: %s: %w", p.Line, e.label(), err)

@@ -101,7 +101,7 @@ func (w *wanted) read(name string) error {
 		return err
 	}
 	if r.others > 0 {
-		r.note("%s: %d optional packages are not for linux on %s, so they are left out", r.name, r.others, processor())
+		r.note("%s: %d optional packages are not for linux on %s, so they are left out", r.name, r.others, r.processor())
 	}
 	r.unused()
 	return nil

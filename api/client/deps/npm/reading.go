@@ -62,7 +62,7 @@ func (w *wanted) note(format string, args ...any) {
 
 // add adds the package at one place.
 func (r *reading) add(e *entry) error {
-	suits := !e.optional || e.suits(processor())
+	suits := !e.optional || e.suits(r.processor())
 	web := e.resolved == "" || strings.HasPrefix(e.resolved, "https:") || strings.HasPrefix(e.resolved, "http:")
 	switch {
 	case e.link:

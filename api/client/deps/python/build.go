@@ -49,7 +49,7 @@ func (f *finder) isolation(ctx context.Context, dir string, locks []string, file
 			return false, "", fmt.Errorf("%s names %s, whose source archive %s cannot be read: %w", g.Lock, g.Label, g.Name, err)
 		}
 		needs, _ := buildNeeds(text)
-		lacks := lacking(needs, chosen)
+		lacks := lacking(needs, chosen, f.on)
 		if len(lacks) > 0 {
 			labels = append(labels, g.Label)
 			missing = append(missing, lacks...)
@@ -57,7 +57,7 @@ func (f *finder) isolation(ctx context.Context, dir string, locks []string, file
 		isolated = isolated || len(lacks) == 0 && len(needs) > 0
 	}
 	if len(labels) == 0 {
-		return isolated || len(lacking(ownNeeds(dir, locks), chosen)) == 0, "", nil
+		return isolated || len(lacking(ownNeeds(dir, locks), chosen, f.on)) == 0, "", nil
 	}
 	if slices.Sort(missing); slices.ContainsFunc(locks, ofProject) {
 		return false, fmt.Sprintf("%s: there are only source archives, and the lock file lacks %s to build them. If the build installs them, add these with `uv add --dev` or `poetry add --group dev`",
@@ -163,13 +163,13 @@ func unpack(f io.ReadSeeker) (io.Reader, error) {
 }
 
 // lacking returns the names of what a build needs and no chosen package is.
-func lacking(needs []string, chosen []*choice) (out []string) {
+func lacking(needs []string, chosen []*choice, on machine) (out []string) {
 	for _, text := range needs {
 		need, err := pypi.ParseDependency(text)
 		if err != nil {
 			continue
 		}
-		if m, err := parseMarker(need.Environment); need.Environment != "" && err == nil && every.where(func(minor int) bool { return m(minor) != no }) == 0 {
+		if m, err := parseMarker(need.Environment, on); need.Environment != "" && err == nil && every.where(func(minor int) bool { return m(minor) != no }) == 0 {
 			continue
 		}
 		if !slices.ContainsFunc(chosen, func(c *choice) bool { return c.meets(need) }) {

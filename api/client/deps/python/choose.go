@@ -48,7 +48,7 @@ func (f *finder) choose(ctx context.Context, q *requirement, c *scope) (*choice,
 		}
 	}
 	if failed == nil {
-		failed = q.missing(there, wanted)
+		failed = q.missing(there, wanted, f.on)
 	}
 	return nil, fmt.Errorf("%s names %s, but %w", q.place(), q.label(), failed)
 }
@@ -91,7 +91,7 @@ func (c *choice) take(o *offer) {
 }
 
 // missing says why there is no file for a requirement.
-func (q *requirement) missing(there *found, wanted format) error {
+func (q *requirement) missing(there *found, wanted format, on machine) error {
 	where := words.Paths(there.looked)
 	var named, hashed []string
 	for _, o := range there.offers {
@@ -104,7 +104,7 @@ func (q *requirement) missing(there *found, wanted format) error {
 	case len(hashed) > 0 && wanted != either:
 		return fmt.Errorf("the options --no-binary and --only-binary exclude all its files: %s", words.Paths(hashed))
 	case len(hashed) > 0:
-		return fmt.Errorf("none of its files suits this build's Python version on Linux/%s: %s", machine(), words.Paths(hashed))
+		return fmt.Errorf("none of its files suits this build's Python version on Linux/%s: %s", on, words.Paths(hashed))
 	case there.err != nil:
 		return there.err
 	case len(named) > 0:

@@ -77,23 +77,23 @@ func isVersion(text string) bool {
 	return text != "" && text[0] >= '0' && text[0] <= '9' && !strings.Contains(text, "-")
 }
 
-// serves returns the versions of CPython 3 for which a wheel can be installed on Linux and this
-// machine's architecture. The C library of the build's image is not known.
-func (f *packageFile) serves() (out pythons) {
+// serves returns the versions of CPython 3 for which a wheel can be installed on Linux with an
+// architecture. The C library of the build's image is not known.
+func (f *packageFile) serves(on machine) (out pythons) {
 	for _, t := range f.tags {
-		if onLinux(t.Platform) {
+		if onLinux(t.Platform, on) {
 			out |= interpreters(t)
 		}
 	}
 	return out
 }
 
-func onLinux(platform string) bool {
+func onLinux(platform string, on machine) bool {
 	if platform == "any" {
 		return true
 	}
 	for _, system := range []string{"linux_", "manylinux", "musllinux_"} {
-		if strings.HasPrefix(platform, system) && strings.HasSuffix(platform, "_"+machine()) {
+		if strings.HasPrefix(platform, system) && strings.HasSuffix(platform, "_"+string(on)) {
 			return true
 		}
 	}

@@ -3,7 +3,7 @@ package python
 import "testing"
 
 func TestWhichPythonsUseAWheel(t *testing.T) {
-	here := machine()
+	here := string(thisMachine)
 	for tag, want := range map[string]string{
 		"py3-none-any": "always", "py2.py3-none-any": "always", "py2-none-any": "never", "py37-none-any": "3.7+",
 		"cp311-cp311-manylinux_2_17_" + here + ".manylinux2014_" + here: "3.11",
@@ -26,7 +26,7 @@ func TestWhichPythonsUseAWheel(t *testing.T) {
 		if !ok || f.version != "1.0" {
 			t.Errorf("%s: %+v, %v", tag, f, ok)
 		}
-		if got := shown(f.serves()); got != want {
+		if got := shown(f.serves(thisMachine)); got != want {
 			t.Errorf("%s: %s, want %s", tag, got, want)
 		}
 	}

@@ -19,6 +19,7 @@ import (
 type finder struct {
 	web    *fetch.Client
 	access *access
+	on     machine
 
 	mu    sync.Mutex
 	pages map[string]*page   // by address or path
@@ -26,7 +27,7 @@ type finder struct {
 }
 
 func newFinder(web *fetch.Client, s settings) *finder {
-	return &finder{web: web, access: newAccess(s), pages: map[string]*page{}, limit: map[string]pythons{}}
+	return &finder{web: web, access: newAccess(s), on: machineOf(web.Arch()), pages: map[string]*page{}, limit: map[string]pythons{}}
 }
 
 // page is what one place offers. It is read once for all packages.
@@ -78,7 +79,7 @@ func (f *finder) find(ctx context.Context, q *requirement, c *scope) *found {
 			o.can = f.allowed(o.requires)
 		}
 		if o.format() == wheel {
-			o.can &= o.file.serves()
+			o.can &= o.file.serves(f.on)
 		}
 	}
 	return out

@@ -32,6 +32,7 @@ type lock struct {
 type reader struct {
 	dir      string  // of the project
 	set      pythons // the versions of Python that the user names
+	on       machine
 	scope    *scope
 	found    []*requirement
 	notes    []string
@@ -40,13 +41,13 @@ type reader struct {
 	markers  map[string]pythons // those that were read, with the versions for which they hold
 }
 
-func newReader(dir string, s settings, set pythons) *reader {
-	return &reader{dir: dir, set: set, scope: s.scope(), markers: map[string]pythons{}}
+func newReader(dir string, s settings, set pythons, on machine) *reader {
+	return &reader{dir: dir, set: set, on: on, scope: s.scope(), markers: map[string]pythons{}}
 }
 
 // readLock reads a requirements file. set are the versions of Python that the user's settings name.
-func readLock(dir, name string, s settings, set pythons) (*lock, error) {
-	r := newReader(dir, s, set)
+func readLock(dir, name string, s settings, set pythons, on machine) (*lock, error) {
+	r := newReader(dir, s, set, on)
 	if err := r.file(name, every, false); err != nil {
 		return nil, err
 	}
@@ -140,7 +141,7 @@ func (r *reader) when(condition string, among pythons) (pythons, error) {
 	}
 	holds, known := r.markers[condition]
 	if !known {
-		m, err := parseMarker(condition)
+		m, err := parseMarker(condition, r.on)
 		if err != nil {
 			return 0, err
 		}

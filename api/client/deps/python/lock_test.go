@@ -60,7 +60,7 @@ byhand.txt:4 sniffio 1.3.1, 1 hashes, always
 byhand.txt:5 en-core-web-sm 3.7.1, 1 hashes, always
 `,
 	} {
-		l, err := readLock("testdata", name, settings{}, every)
+		l, err := readLock("testdata", name, settings{}, every, thisMachine)
 		if err != nil {
 			t.Errorf("%s: %v", name, err)
 			continue
@@ -86,7 +86,7 @@ func TestOptionsOfFiles(t *testing.T) {
 		"-r sub/more.txt\n-fwheels":                                            "[https://own/ https://own/1 https://own/2] [/own DIR/sub/wheels DIR/wheels] false [own b:8080]",
 	} {
 		files.Write(t, dir, map[string]string{"r.txt": text})
-		l, err := readLock(dir, "r.txt", s, every)
+		l, err := readLock(dir, "r.txt", s, every, thisMachine)
 		if err != nil {
 			t.Errorf("%q: %v", text, err)
 			continue
@@ -106,7 +106,7 @@ func TestFormats(t *testing.T) {
 	} {
 		dir := t.TempDir()
 		files.Write(t, dir, map[string]string{"r.txt": text})
-		l, err := readLock(dir, "r.txt", settings{}, every)
+		l, err := readLock(dir, "r.txt", settings{}, every, thisMachine)
 		if err != nil {
 			t.Errorf("%q: %v", text, err)
 			continue
@@ -150,7 +150,7 @@ func TestRefusals(t *testing.T) {
 	} {
 		dir := t.TempDir()
 		files.Write(t, dir, map[string]string{"r.txt": text})
-		_, err := readLock(dir, "r.txt", settings{}, every)
+		_, err := readLock(dir, "r.txt", settings{}, every, thisMachine)
 		if err == nil || !strings.Contains(err.Error(), says) {
 			t.Errorf("%q: %v, want %q", text, err, says)
 		}
@@ -173,7 +173,7 @@ pywin32 ; sys_platform == "win32"
 --newer-option x
 --extra-index-url https://${INDEX_TOKEN}:${ABSENT}@h/
 `})
-	l, err := readLock(dir, "r.txt", settings{}, every)
+	l, err := readLock(dir, "r.txt", settings{}, every, thisMachine)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -194,7 +194,7 @@ pywin32 ; sys_platform == "win32"
 func TestHashesOfConstraints(t *testing.T) {
 	dir := t.TempDir()
 	files.Write(t, dir, map[string]string{"r.txt": "anyio\n-c c.txt", "c.txt": "AnyIO==4.0.0 " + hashed + "\nidna==3.6 " + hashed + "\nflask<3\n"})
-	l, err := readLock(dir, "r.txt", settings{}, every)
+	l, err := readLock(dir, "r.txt", settings{}, every, thisMachine)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -215,7 +215,7 @@ func TestRequirementsAsPeopleSaveThem(t *testing.T) {
 		return strings.HasPrefix(w.Name, "with blanks") || strings.HasPrefix(w.Name, "with tabs") || w.Name == "with empty lines around it" || strings.HasPrefix(w.Name, "joined")
 	}) // pip does not join lines with a blank behind the backslash, and line numbers differ
 	typedtest.Hold(t, ways, func(raw []byte) (string, error) {
-		r := newReader("testdata", settings{}, every)
+		r := newReader("testdata", settings{}, every, thisMachine)
 		if err := r.content("r.txt", raw, every, false); err != nil {
 			return "", err
 		}
@@ -235,7 +235,7 @@ func FuzzRequirements(f *testing.F) {
 	f.Add("a @ https://h/a.zip ; extra == 'x' " + hashed)
 	f.Add("a===1 ; (os_name in 'posix' or '3.9' < python_full_version) and platform_release not in \"x\" " + hashed)
 	f.Fuzz(func(t *testing.T, text string) {
-		r := newReader("testdata", settings{}, every)
+		r := newReader("testdata", settings{}, every, thisMachine)
 		if r.content("r.txt", []byte(text), every, false) != nil {
 			return
 		}

@@ -1,6 +1,7 @@
 package python
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"regexp"
@@ -8,8 +9,6 @@ import (
 	"strings"
 
 	"deps.dev/util/semver"
-
-	"gavel/internal/base/hostos"
 )
 
 // verdict says whether a marker holds. It is maybe where that depends on what only the build's
@@ -35,7 +34,7 @@ type marker func(minor int) verdict
 
 // fixed are the variables whose value is known of every build: it runs CPython on Linux.
 var fixed = map[string]string{
-	"os_name": "posix", "sys_platform": "linux", "platform_system": "Linux", "platform_machine": machine(),
+	"os_name": "posix", "sys_platform": "linux", "platform_system": "Linux",
 	"platform_python_implementation": "CPython", "implementation_name": "cpython",
 	"extra": "", // a requirements file asks for no extra of itself
 }
@@ -47,12 +46,11 @@ var formerly = map[string]string{
 }
 
 // machine is how Python calls the workers' architecture.
-func machine() string {
-	names := map[string]string{"amd64": "x86_64", "arm64": "aarch64", "386": "i686", "arm": "armv7l", "loong64": "loongarch64"}
-	if name := names[hostos.WorkerArch()]; name != "" {
-		return name
-	}
-	return hostos.WorkerArch()
+type machine string
+
+func machineOf(arch string) machine {
+	names := map[string]machine{"amd64": "x86_64", "arm64": "aarch64", "386": "i686", "arm": "armv7l", "loong64": "loongarch64"}
+	return cmp.Or(names[arch], machine(arch))
 }
 
 var markerToken = regexp.MustCompile(`^\s*('[^']*'|"[^"]*"|[()]|[<>=!~]+|[A-Za-z_][A-Za-z0-9_.]*)`)
@@ -61,10 +59,11 @@ var markerToken = regexp.MustCompile(`^\s*('[^']*'|"[^"]*"|[()]|[<>=!~]+|[A-Za-z
 type markerParser struct {
 	tokens []string
 	depth  int
+	on     machine
 }
 
-func parseMarker(text string) (marker, error) {
-	p := &markerParser{}
+func parseMarker(text string, on machine) (marker, error) {
+	p := &markerParser{on: on}
 	for rest := strings.TrimSpace(text); rest != ""; rest = strings.TrimSpace(rest) {
 		found := markerToken.FindStringSubmatch(rest)
 		if found == nil {
@@ -131,7 +130,7 @@ func (p *markerParser) one() (marker, error) {
 		p.depth--
 		return m, err
 	}
-	left, err := parseOperand(p.next())
+	left, err := parseOperand(p.next(), p.on)
 	if err != nil {
 		return nil, err
 	}
@@ -142,7 +141,7 @@ func (p *markerParser) one() (marker, error) {
 	if !slices.Contains([]string{"==", "===", "!=", "<", "<=", ">", ">=", "~=", "in", "not in"}, operator) {
 		return nil, fmt.Errorf("%q is not a comparison operator", operator)
 	}
-	right, err := parseOperand(p.next())
+	right, err := parseOperand(p.next(), p.on)
 	if err != nil {
 		return nil, err
 	}
@@ -155,7 +154,7 @@ type operand struct {
 	variable string
 }
 
-func parseOperand(token string) (operand, error) {
+func parseOperand(token string, on machine) (operand, error) {
 	if token == "" {
 		return operand{}, errors.New("the marker ends too early")
 	}
@@ -165,6 +164,9 @@ func parseOperand(token string) (operand, error) {
 	name := token
 	if now := formerly[name]; now != "" {
 		name = now
+	}
+	if name == "platform_machine" {
+		return operand{text: string(on)}, nil
 	}
 	_, known := fixed[name]
 	if !known && !slices.Contains([]string{"python_version", "python_full_version", "implementation_version", "platform_release", "platform_version"}, name) {

@@ -3,7 +3,11 @@ package python
 import (
 	"strings"
 	"testing"
+
+	"gavel/internal/base/hostos"
 )
+
+var thisMachine = machineOf(hostos.WorkerArch())
 
 func TestMarkers(t *testing.T) {
 	for text, want := range map[string]string{
@@ -29,12 +33,12 @@ func TestMarkers(t *testing.T) {
 		`implementation_name not in "pypy jython"`:                             "always",
 		`platform_release >= "5"`:                                              "always", // nobody knows
 		`platform_version == "x" and sys_platform == "win32"`:                  "never",
-		`platform_machine == "` + machine() + `"`:                              "always",
+		`platform_machine == "` + string(thisMachine) + `"`:                    "always",
 		`platform_machine == "s390"`:                                           "never",
 		`sys_platform === "linux"`:                                             "always",
 		`"linux" in sys_platform`:                                              "always",
 	} {
-		m, err := parseMarker(text)
+		m, err := parseMarker(text, thisMachine)
 		if err != nil {
 			t.Errorf("%s: %v", text, err)
 			continue
@@ -53,7 +57,7 @@ func TestMarkers(t *testing.T) {
 		`os_nam == "nt"`:                  "is not a marker variable",
 		strings.Repeat("(", 1000) + "'a'": "too many nested parentheses",
 	} {
-		if _, err := parseMarker(text); err == nil || !strings.Contains(err.Error(), says) {
+		if _, err := parseMarker(text, thisMachine); err == nil || !strings.Contains(err.Error(), says) {
 			t.Errorf("%.50s: %v, want %q", text, err, says)
 		}
 	}

@@ -31,7 +31,7 @@ type poetryPackage struct {
 }
 
 // parsePoetry reads a poetry.lock. requires are the versions of Python that it is for.
-func parsePoetry(text []byte) (out []locked, requires string, err error) {
+func parsePoetry(text []byte, on machine) (out []locked, requires string, err error) {
 	var all struct {
 		Packages []poetryPackage `toml:"package"`
 		Metadata struct {
@@ -55,7 +55,7 @@ func parsePoetry(text []byte) (out []locked, requires string, err error) {
 		files[pypi.CanonPackageName(name)] = list
 	}
 	for _, p := range all.Packages {
-		l := locked{name: p.Name, version: p.Version, needed: p.needed(), files: append(p.Files, files[pypi.CanonPackageName(p.Name)]...)}
+		l := locked{name: p.Name, version: p.Version, needed: p.needed(on), files: append(p.Files, files[pypi.CanonPackageName(p.Name)]...)}
 		switch p.Source.Type {
 		case "directory", "file":
 			l.path = p.Source.URL
@@ -77,15 +77,15 @@ func parsePoetry(text []byte) (out []locked, requires string, err error) {
 }
 
 // needed returns the versions of Python for which a build on Linux may need the package.
-func (p *poetryPackage) needed() (out pythons) {
+func (p *poetryPackage) needed(on machine) (out pythons) {
 	byGroup, _ := p.Markers.(map[string]any)
 	if len(byGroup) == 0 || len(p.Groups) == 0 {
 		one, _ := p.Markers.(string)
-		return mayHold(one)
+		return mayHold(one, on)
 	}
 	for _, group := range p.Groups {
 		one, _ := byGroup[group].(string)
-		out |= mayHold(one)
+		out |= mayHold(one, on)
 	}
 	return out
 }

@@ -50,7 +50,7 @@ func (f *finder) readProject(dir, name string, s settings, set pythons) (*lock, 
 			set, _ = parseRelease(strings.TrimSpace(string(pin))) // other forms leave all versions
 		}
 	}
-	list, requires, err := parse(l.text)
+	list, requires, err := parse(l.text, f.on)
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", name, err)
 	}
@@ -61,7 +61,7 @@ func (f *finder) readProject(dir, name string, s settings, set pythons) (*lock, 
 		if !safeName.MatchString(p.name) {
 			return nil, fmt.Errorf("%s has a package with the invalid name %.100q: restore the file from version control", name, p.name)
 		}
-		if err := l.add(p, set); err != nil {
+		if err := l.add(p, set, f.on); err != nil {
 			return nil, fmt.Errorf("%s names %s %s: %w", name, p.name, p.version, err)
 		}
 	}
@@ -69,7 +69,7 @@ func (f *finder) readProject(dir, name string, s settings, set pythons) (*lock, 
 }
 
 // add adds a package, unless no build on Linux can use it.
-func (l *lock) add(p locked, set pythons) error {
+func (l *lock) add(p locked, set pythons, on machine) error {
 	q := &requirement{lock: l.name, name: pypi.CanonPackageName(p.name), version: p.version, made: set, needed: p.needed & set, commit: p.commit}
 	if q.needed == 0 {
 		return nil
@@ -94,7 +94,7 @@ func (l *lock) add(p locked, set pythons) error {
 			file.Name = fileName(file.URL)
 		}
 		parsed, ok := parseFile(q.name, file.Name)
-		if ok && parsed.tags != nil && parsed.serves()&q.needed == 0 || !isArchive(file.Name) {
+		if ok && parsed.tags != nil && parsed.serves(on)&q.needed == 0 || !isArchive(file.Name) {
 			continue
 		}
 		usable = true
@@ -115,7 +115,7 @@ func (l *lock) add(p locked, set pythons) error {
 	}
 	switch {
 	case !usable:
-		l.notes = append(l.notes, fmt.Sprintf("%s has no file of %s for Linux on %s, so it is left out", l.name, q.label(), machine()))
+		l.notes = append(l.notes, fmt.Sprintf("%s has no file of %s for Linux on %s, so it is left out", l.name, q.label(), on))
 	case len(q.sums) > 0:
 		l.packages = append(l.packages, q)
 	case unhashed != nil:
@@ -128,8 +128,8 @@ func (l *lock) add(p locked, set pythons) error {
 
 // mayHold returns the versions of Python for which a marker may hold. One about extras may, because
 // the command chooses them.
-func mayHold(condition string) pythons {
-	m, err := parseMarker(condition)
+func mayHold(condition string, on machine) pythons {
+	m, err := parseMarker(condition, on)
 	if err != nil || strings.Contains(condition, "extra") {
 		return every
 	}
@@ -144,5 +144,5 @@ func (f *finder) readAny(dir, name string, s settings, set pythons) (*lock, erro
 	if ofProject(name) {
 		return f.readProject(dir, name, s, set)
 	}
-	return readLock(dir, name, s, set)
+	return readLock(dir, name, s, set, f.on)
 }

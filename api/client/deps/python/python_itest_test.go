@@ -24,13 +24,13 @@ func TestPipInstallsWithoutNetwork(t *testing.T) {
 	}
 	path := os.Getenv("PATH")
 	tag := "cp" + version + "-cp" + version
-	linux := "-manylinux_2_17_" + machine() + ".manylinux2014_" + machine()
+	linux := "-manylinux_2_17_" + string(thisMachine) + ".manylinux2014_" + string(thisMachine)
 	r, url := index(t, func(r *registry.PyPI) { r.User, r.Password = "ada", "secret" },
 		registry.PyPIProject{Name: "Web.App", Version: "2.1", Wheels: []string{"py3-none-any"}, Source: registry.SelfBuilding, Needs: []string{"templates>=1", `speedups; extra == "fast"`}},
 		registry.PyPIProject{Name: "templates", Version: "1.4.post1", Wheels: []string{"py2.py3-none-any"}, Needs: []string{"escape_html"}},
-		registry.PyPIProject{Name: "escape_html", Version: "3.0", Wheels: []string{tag + linux, tag + "-musllinux_1_2_" + machine(), tag + "-win_amd64", "cp36-cp36m" + linux}, Source: registry.Setuptools},
+		registry.PyPIProject{Name: "escape_html", Version: "3.0", Wheels: []string{tag + linux, tag + "-musllinux_1_2_" + string(thisMachine), tag + "-win_amd64", "cp36-cp36m" + linux}, Source: registry.Setuptools},
 		registry.PyPIProject{Name: "speedups", Version: "0.9", Wheels: []string{"cp37-abi3" + linux, "cp37-abi3-macosx_11_0_arm64"}},
-		registry.PyPIProject{Name: "learning", Version: "2.1.0+cpu", Wheels: []string{tag + "-linux_" + machine()}},
+		registry.PyPIProject{Name: "learning", Version: "2.1.0+cpu", Wheels: []string{tag + "-linux_" + string(thisMachine)}},
 		registry.PyPIProject{Name: "old-archive", Version: "0.3", Source: registry.SelfBuilding},
 		registry.PyPIProject{Name: "taken-back", Version: "1!1.0", Wheels: []string{"py3-none-any"}, Yanked: "it is broken", RequiresPython: ">=3.6"},
 		registry.PyPIProject{Name: "model", Version: "3.7.1", Wheels: []string{"py3-none-any"}},
@@ -87,7 +87,7 @@ func TestPipInstallsWithoutNetwork(t *testing.T) {
 	run("-m", "pip", "install", "--require-hashes", "--target", "out", "-r", "requirements.txt")
 	env = append(env, "PYTHONPATH=out")
 	const modules = "web_app, templates, escape_html, speedups, learning, old_archive, taken_back, model"
-	want := strings.Join([]string{"py3-none-any", "py2.py3-none-any", tag + linux, "cp37-abi3" + linux, tag + "-linux_" + machine(), "source", "py3-none-any", "py3-none-any"}, " ")
+	want := strings.Join([]string{"py3-none-any", "py2.py3-none-any", tag + linux, "cp37-abi3" + linux, tag + "-linux_" + string(thisMachine), "source", "py3-none-any", "py3-none-any"}, " ")
 	if said := strings.TrimSpace(run("-c", "import "+modules+"; print(*[m.FILE for m in ("+modules+")])")); said != want {
 		t.Errorf("installed from\n%s, want\n%s", said, want)
 	}

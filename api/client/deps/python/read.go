@@ -56,7 +56,7 @@ func Read(ctx context.Context, web *fetch.Client, dir string, locks []string, at
 		}
 		switch path.Base(name) {
 		case uvLock:
-			notes = append(notes, out.forUV(dir, l, part)...)
+			notes = append(notes, out.forUV(dir, l, part, f.on)...)
 		case poetryLock:
 			out.forPoetry()
 		}

@@ -19,10 +19,10 @@ import (
 
 // projects are on the index of these tests.
 func projects() []registry.PyPIProject {
-	linux := "manylinux_2_17_" + machine() + ".manylinux2014_" + machine()
+	linux := "manylinux_2_17_" + string(thisMachine) + ".manylinux2014_" + string(thisMachine)
 	return []registry.PyPIProject{
 		{Name: "Pure", Version: "1.0", Wheels: []string{"py3-none-any"}, Source: registry.SelfBuilding},
-		{Name: "fast.math", Version: "2.0", Wheels: []string{"cp310-cp310-" + linux, "cp311-cp311-" + linux, "cp311-cp311-musllinux_1_2_" + machine(), "cp311-cp311-win_amd64", "pp39-pypy39_pp73-" + linux}, Source: registry.SelfBuilding},
+		{Name: "fast.math", Version: "2.0", Wheels: []string{"cp310-cp310-" + linux, "cp311-cp311-" + linux, "cp311-cp311-musllinux_1_2_" + string(thisMachine), "cp311-cp311-win_amd64", "pp39-pypy39_pp73-" + linux}, Source: registry.SelfBuilding},
 		{Name: "stable", Version: "3.0", Wheels: []string{"cp37-abi3-" + linux, "cp37-abi3-macosx_11_0_arm64"}},
 		{Name: "archive", Version: "0.1", Source: registry.SelfBuilding},
 		{Name: "classic", Version: "0.2", Source: registry.SetupPy},
@@ -79,7 +79,7 @@ func bring(t *testing.T, web *fetch.Client, text string) (*fetch.Wanted, []fetch
 func places(got []fetch.Got) string {
 	var out []string
 	for _, g := range got {
-		out = append(out, strings.ReplaceAll(g.Place, machine(), "ARCH"))
+		out = append(out, strings.ReplaceAll(g.Place, string(thisMachine), "ARCH"))
 	}
 	return strings.Join(out, "\n")
 }
@@ -122,7 +122,7 @@ archive-0.1.tar.gz`
 			if p := w.Files[0].Package; p != "pkg:pypi/pure@1.0" {
 				t.Errorf("package URL %s", p)
 			}
-			if p := w.Files[2].Package; p != "pkg:pypi/fast-math@2.0?file_name=fast_math-2.0-cp311-cp311-musllinux_1_2_"+machine()+".whl" {
+			if p := w.Files[2].Package; p != "pkg:pypi/fast-math@2.0?file_name=fast_math-2.0-cp311-cp311-musllinux_1_2_"+string(thisMachine)+".whl" {
 				t.Errorf("package URL %s", p)
 			}
 			if len(w.Notes) != 1 || !strings.Contains(w.Notes[0], "requirements.txt was made with Python 3.11") {
@@ -180,7 +180,7 @@ func TestWhatCannotBeHad(t *testing.T) {
 		"pure==1.0 " + hashed:                                "requirements.txt line 1 names pure 1.0, but no file on 127.0.0.1:PORT has a hash from the lock file. The index now has pure-1.0-py3-none-any.whl, pure-1.0.tar.gz: the files were replaced or removed",
 		"pure==9.0 " + hashed:                                "pure 9.0, but 127.0.0.1:PORT has no file of this version",
 		"absent==1.0 " + hashed:                              "absent 1.0, but 127.0.0.1:PORT does not list this package",
-		r.Locked("pywin32", "306"):                           "pywin32 306, but none of its files suits this build's Python version on Linux/" + machine() + ": pywin32-306-cp311-cp311-win_amd64.whl",
+		r.Locked("pywin32", "306"):                           "pywin32 306, but none of its files suits this build's Python version on Linux/" + string(thisMachine) + ": pywin32-306-cp311-cp311-win_amd64.whl",
 		madeWith311 + r.Locked("modest", "1.0"):              "none of its files suits this build's Python",
 		"--only-binary :all:\n" + r.Locked("archive", "0.1"): "the options --no-binary and --only-binary exclude all its files: archive-0.1.tar.gz",
 		"--no-index\npure==1.0 " + hashed:                    "specify no index to search",

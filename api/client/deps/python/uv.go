@@ -32,7 +32,7 @@ type uvEdge struct {
 }
 
 // parseUV reads a uv.lock. requires are the versions of Python that it is for.
-func parseUV(text []byte) (out []locked, requires string, err error) {
+func parseUV(text []byte, on machine) (out []locked, requires string, err error) {
 	var all struct {
 		Version  int         `toml:"version"`
 		Requires string      `toml:"requires-python"`
@@ -48,12 +48,12 @@ func parseUV(text []byte) (out []locked, requires string, err error) {
 	if len(all.Former) > 0 {
 		return nil, "", errors.New("the file was written by a uv older than 0.3: run `uv lock` to regenerate it")
 	}
-	needed, err := uvNeeded(all.Packages)
+	needed, err := uvNeeded(all.Packages, on)
 	if err != nil {
 		return nil, "", err
 	}
 	for _, p := range all.Packages {
-		l := locked{name: p.Name, version: p.Version, needed: needed[p.Name] & p.counts(), files: p.Wheels}
+		l := locked{name: p.Name, version: p.Version, needed: needed[p.Name] & p.counts(on), files: p.Wheels}
 		if p.Sdist != nil {
 			l.files = append(l.files, *p.Sdist)
 		}
@@ -78,12 +78,12 @@ func parseUV(text []byte) (out []locked, requires string, err error) {
 }
 
 // counts returns the versions of Python on Linux for which uv may choose this version of the package.
-func (p *uvPackage) counts() (out pythons) {
+func (p *uvPackage) counts(on machine) (out pythons) {
 	if len(p.Forks) == 0 {
 		return every
 	}
 	for _, marker := range p.Forks {
-		out |= mayHold(marker)
+		out |= mayHold(marker, on)
 	}
 	return out
 }
@@ -95,7 +95,7 @@ func (p *uvPackage) own() bool {
 
 // uvNeeded returns for each package the versions of Python for which a build on Linux may need it, with
 // any extras and groups.
-func uvNeeded(packages []uvPackage) (map[string]pythons, error) {
+func uvNeeded(packages []uvPackage, on machine) (map[string]pythons, error) {
 	edges, named := map[string][]uvEdge{}, map[string]bool{}
 	for _, p := range packages {
 		lists := slices.AppendSeq(slices.AppendSeq([][]uvEdge{edges[p.Name], p.Dependencies}, maps.Values(p.Optional)), maps.Values(p.Groups))
@@ -108,7 +108,7 @@ func uvNeeded(packages []uvPackage) (map[string]pythons, error) {
 				return nil, fmt.Errorf("%s needs %s, but the lock file has no entry for that package: the file was cut off or edited, so restore it from version control", name, e.Name)
 			}
 			if _, known := holds[e.Marker]; !known {
-				holds[e.Marker] = mayHold(e.Marker)
+				holds[e.Marker] = mayHold(e.Marker, on)
 			}
 			named[e.Name] = true
 		}
@@ -133,7 +133,7 @@ func uvNeeded(packages []uvPackage) (map[string]pythons, error) {
 
 // forUV gives the build a uv.lock that names the files here. uv takes each file from the URL in the lock
 // file, whatever its settings say.
-func (l *layout) forUV(dir string, of *lock, chosen []*choice) (notes []string) {
+func (l *layout) forUV(dir string, of *lock, chosen []*choice, on machine) (notes []string) {
 	var pairs []string
 	for _, c := range chosen {
 		for _, o := range c.files {
@@ -144,7 +144,7 @@ func (l *layout) forUV(dir string, of *lock, chosen []*choice) (notes []string) 
 		l.written[fetch.InProject(of.name)] = []byte(strings.NewReplacer(pairs...).Replace(string(of.text)))
 	}
 	maps.Copy(l.env, map[string]string{"UV_OFFLINE": "1", "UV_FIND_LINKS": l.at, "UV_PYTHON_DOWNLOADS": "never"})
-	lacks := slices.DeleteFunc(lacking(ownNeeds(dir, []string{of.name}), chosen), func(name string) bool { return name == "uv-build" }) // uv has it inside
+	lacks := slices.DeleteFunc(lacking(ownNeeds(dir, []string{of.name}), chosen, on), func(name string) bool { return name == "uv-build" }) // uv has it inside
 	if slices.Sort(lacks); len(lacks) > 0 {
 		lacks = slices.Compact(lacks)
 		if slices.Contains(lacks, "hatchling") {
