@@ -23,12 +23,11 @@ import (
 // checkAttached checks a file that the proof lists. Nobody has signed that list, so the bundle and the key must also
 // be the farm's.
 func (c *Checked) checkAttached(of *lineage.Proof, a lineage.Attached, name string, d fs.DirEntry) error {
+	if a.Name == InputsArchive || a.Name == InputsName {
+		return c.checkInputs(name, d, &a.SHA256)
+	}
 	if err := hasContent(name, d, a.SHA256, "is not the file that the proof lists"); err != nil {
 		return err
-	}
-	if a.Name == InputsArchive {
-		c.Report.Release.Notes = append(c.Report.Release.Notes, "no farm has signed "+InputsArchive+". A check or a rebuild takes a part of it only by its digest")
-		return nil
 	}
 	key, err := c.signerOf(of, filepath.Join(filepath.Dir(name), BundleName))
 	switch {

@@ -23,10 +23,11 @@ import (
 
 // folder compares a directory with the release that its proofs have shown.
 type folder struct {
-	dir    string
-	report *check.Report
-	proofs []string // that were checked
-	layout []Placed
+	dir         string
+	report      *check.Report
+	proofs      []string // that were checked
+	layout      []Placed
+	olderRecipe bool // the proof is of recipe 1, and lists no attached files
 	// wanted has the check of each entry that the folder must have. The walk removes those that it finds.
 	wanted map[string]func(name string, d fs.DirEntry) error
 	dirs   map[string]bool // that it may have
@@ -35,7 +36,7 @@ type folder struct {
 // checkFolder adds a failure for each entry that differs from the release, that is missing, or that is no part of it.
 // of is the proof that came with the folder. An error says that the folder cannot be read.
 func (c *Checked) checkFolder(ctx context.Context, proofs []string, of *lineage.Proof) (err error) {
-	f := &folder{report: c.Report, proofs: proofs, dirs: map[string]bool{".": true}}
+	f := &folder{report: c.Report, proofs: proofs, olderRecipe: of.Release.Recipe < 2, dirs: map[string]bool{".": true}}
 	if f.layout, err = layoutOf(c.Commit, of); err != nil {
 		return err
 	}
@@ -90,8 +91,8 @@ func (f *folder) visit(c *Checked, name string, d fs.DirEntry) error {
 	case judge != nil:
 		delete(f.wanted, p)
 		err = judge(name, d)
-	case p == InputsName && d.IsDir() && !c.Commit.Flat:
-		f.note("the directory %s was not searched. A check or a rebuild takes a part of it only by its digest", p)
+	case p == InputsName && f.olderRecipe && !c.Commit.Flat:
+		err = c.checkInputs(name, d, nil)
 	case slices.Contains(IgnoreNames, p):
 		err = hasContent(name, d, sha256.Sum256([]byte(IgnoreAll)), "is no part of the release")
 	case p == ProofName || furtherProof.MatchString(p):

@@ -130,6 +130,27 @@ func replace(name string, content []byte) string {
 	return name
 }
 
+// Any file passed in the directory of inputs.
+func TestTheDirectoryOfInputsIsSearched(t *testing.T) {
+	known, other := verifying.InputsName+"/packages/sha1-"+strings.Repeat("0", 40), verifying.InputsName+"/lfs/sha256-"+strings.Repeat("1", 64)
+	for _, version := range []uint8{1, 2} {
+		p := releasetest.New(t, prooftest.New(t))
+		r := p.Release(releasetest.Order{Recipe: version})
+		proof := r.Proof(p.All())
+		for name, fails := range map[string]bool{"": false, verifying.InputsName + "/install.sh": true, known: version > 1, other: version > 1} {
+			dir := r.Publish(proof)
+			files.Write(t, dir, map[string]string{known: "a package"})
+			proof.Release.Attached = []lineage.Attached{{Name: verifying.InputsName, SHA256: must(verifying.SumOfInputs(filepath.Join(dir, verifying.InputsName)))}}
+			if replace(filepath.Join(dir, verifying.ProofName), must(lineage.Encode(proof))); name != "" {
+				files.Write(t, dir, map[string]string{name: "a backdoor"})
+			}
+			if passes, said := checked(t, p.Clone, dir); passes == fails || !strings.Contains(said, verifying.InputsName) {
+				t.Errorf("recipe %d, %q:\n%s", version, name, said)
+			}
+		}
+	}
+}
+
 // Nobody signs the proof's list of attached files, so a forger writes it again.
 func TestAttachedFilesMustBeTheFarms(t *testing.T) {
 	p := releasetest.New(t, prooftest.New(t))

@@ -1,15 +1,54 @@
 package verifying
 
 import (
+	"crypto/sha256"
+	"errors"
 	"fmt"
 	"io/fs"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 
 	"gavel/internal/proof/check"
 	"gavel/internal/proof/lineage"
 )
+
+// inputName matches the paths of the files that gavel release writes into the directory of inputs.
+var inputName = regexp.MustCompile(`^((packages|lfs)/[a-z0-9]+-[0-9a-f]+(\.stored)?|image-[0-9a-f]{12}/(index\.json|oci-layout|blobs/sha256/[0-9a-f]{64}))$`)
+
+// SumOfInputs returns one digest of the paths and the contents of the files in a directory of inputs. The error names an
+// entry that gavel release does not write.
+func SumOfInputs(dir string) (lineage.Sum, error) {
+	list := sha256.New()
+	err := filepath.WalkDir(dir, func(name string, d fs.DirEntry, err error) error { // in lexical order
+		if err != nil || d.IsDir() {
+			return err
+		}
+		p, _ := filepath.Rel(dir, name) // the walk has joined them
+		if p = filepath.ToSlash(p); !inputName.MatchString(p) || !d.Type().IsRegular() {
+			return fmt.Errorf("has %.400q, which is no part of the release", p)
+		}
+		sum, err := digestOf(name, d)
+		fmt.Fprintf(list, "%x  %s\n", sum, p)
+		return err
+	})
+	return lineage.Sum(list.Sum(nil)), err
+}
+
+// checkInputs checks the archive or the directory of inputs. listed is nil if the proof does not list the directory, as
+// one of recipe 1 cannot.
+func (c *Checked) checkInputs(name string, d fs.DirEntry, listed *lineage.Sum) error {
+	sum, err := digestOf(name, d)
+	if d.Name() == InputsName {
+		sum, err = SumOfInputs(name)
+	}
+	if err == nil && listed != nil && sum != *listed {
+		return errors.New("does not have the content that the proof lists")
+	}
+	c.Report.Release.Notes = append(c.Report.Release.Notes, "no farm has signed "+d.Name()+". A check or a rebuild takes a part of it only by its digest")
+	return err
+}
 
 // blameArchive names the archive of inputs if it has changed, because that explains why a check found no package. A
 // folder is then not verified, so the error becomes its report. A single file needs no archive, and keeps the error.

@@ -27,7 +27,7 @@ var IgnoreNames = []string{".gitignore", upload.IgnoreName}
 const IgnoreAll = "*\n"
 
 // attachable are the files that a proof may list as attached.
-var attachable = []string{BundleName, KeyName, InputsArchive}
+var attachable = []string{BundleName, KeyName, InputsArchive, InputsName}
 
 // furtherProof matches the name that gavel rebuild --farm gives its proof.
 var furtherProof = regexp.MustCompile(`^release-[0-9a-f]{12}\.proof$`)

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"os"
 	"path"
+	"path/filepath"
 
 	"gavel/api/refusal"
 	"gavel/api/words"
@@ -69,6 +70,9 @@ func (r *run) writeFolder(ctx context.Context, layout []verifying.Placed, signed
 }
 
 func digestIn(root *os.Root, name string) (lineage.Sum, error) {
+	if name == verifying.InputsName {
+		return verifying.SumOfInputs(filepath.Join(root.Name(), name))
+	}
 	f, err := root.Open(name)
 	if err != nil {
 		return lineage.Sum{}, err

@@ -26,7 +26,7 @@ import (
 func (r *run) stagedInputs() string { return filepath.Join(r.stage, verifying.InputsName) }
 
 // writeInputs writes the packages, the content of Git LFS and the images into the folder, if the user asked for them. It
-// returns the names of the files that it wrote at the folder's top.
+// returns the names that it wrote at the folder's top.
 func (r *run) writeInputs(ctx context.Context) (written []string, err error) {
 	rel, staged := r.release, r.stagedInputs()
 	if !rel.withInputs {
@@ -43,7 +43,10 @@ func (r *run) writeInputs(ctx context.Context) (written []string, err error) {
 		for _, img := range images {
 			err = errors.Join(err, refusal.Plain(ociimage.WriteLayout(ctx, filepath.Join(rel.folder, verifying.ImageDir(img.Root())), img)))
 		}
-		return nil, err
+		if verifying.IsFolder(filepath.Join(rel.folder, verifying.InputsName)) {
+			written = []string{verifying.InputsName}
+		}
+		return written, err
 	}
 	if len(images) > 0 { // the archive is an OCI layout, which may have other files too
 		if err := ociimage.WriteLayout(ctx, staged, images...); err != nil {
