@@ -252,7 +252,7 @@ func (r *Report) String() string {
 		sources = "sources, of commit " + r.Commit
 	}
 	section(&b, "also FAILED", r.Failures[min(len(r.Failures), maxBriefFailures):], same)
-	section(&b, "steps", r.Steps, func(s Step) string { return s.describe() })
+	section(&b, "steps", r.Steps, func(s Step) string { return s.describe(r.Release != nil) })
 	section(&b, sources, r.Sources, leaf)
 	section(&b, "files of the commit that no step had", r.LeftOut, shown)
 	section(&b, "files of .git, as your clone gives them", r.Git, leaf)
@@ -265,8 +265,13 @@ func (r *Report) String() string {
 	return b.String()
 }
 
-func (s *Step) describe() string {
-	line := fmt.Sprintf("%s by %s for %s, %s", s.name, quoted(s.Worker), s.account(), s.checked())
+// describe returns a step's line. The report on a release counts machines as a policy does, so it speaks of workers here.
+func (s *Step) describe(ofRelease bool) string {
+	checked := s.checked()
+	if ofRelease && strength(s.Assurance) > 0 {
+		checked = "confirmed by " + count(s.Confirmations, "other worker")
+	}
+	line := fmt.Sprintf("%s by %s for %s, %s", s.name, quoted(s.Worker), s.account(), checked)
 	if s.NoInputs {
 		line += ", without inputs"
 	}

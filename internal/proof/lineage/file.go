@@ -132,7 +132,7 @@ func unpack(raw []byte) ([]byte, error) {
 	end := len(raw) - sha256.Size
 	switch {
 	case !IsProof(raw):
-		return nil, errors.New("it is not a file from gavel prove")
+		return nil, errors.New("it is not a file from gavel prove or gavel release")
 	case bytes.HasPrefix(raw, []byte(converted)):
 		return nil, errors.New("its line ends were converted to CRLF. Copy it again as a binary file; for Git, put `*.proof binary` in .gitattributes")
 	case len(raw) > MaxProofBytes:

@@ -98,7 +98,7 @@ func (f *folder) visit(c *Checked, name string, d fs.DirEntry) error {
 	case p == ProofName || furtherProof.MatchString(p):
 		err = f.checkProof(c, name, d)
 	default:
-		err = errors.New("is no part of the release")
+		err = f.stray(name, d)
 	}
 	if errors.As(err, new(*fs.PathError)) {
 		return err
@@ -109,6 +109,16 @@ func (f *folder) visit(c *Checked, name string, d fs.DirEntry) error {
 		return fs.SkipDir
 	}
 	return nil
+}
+
+// stray says what to do about an entry that the release does not have. Browsers change the names of downloads.
+func (f *folder) stray(name string, d fs.DirEntry) error {
+	if sum, err := digestOf(name, d); err == nil && sum != lineage.EmptySum {
+		if at := slices.IndexFunc(f.layout, func(p Placed) bool { return p.Type == tree.File && p.Digest.Sum() == sum }); at >= 0 {
+			return fmt.Errorf("is no part of the release, but has the content of the released file %q: rename it or remove it", f.layout[at].Path)
+		}
+	}
+	return errors.New("is no part of the release: move it out of the folder")
 }
 
 // errNoFile is for a link, a directory or a pipe in the place of a file.

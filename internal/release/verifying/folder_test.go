@@ -209,6 +209,10 @@ func TestEqualNamesInAFlatFolderGetAdvice(t *testing.T) {
 			t.Errorf("%v: %v", outputs, err)
 		}
 	}
+	_, err := verifying.Layout(c, recipe.Results{c.Jobs[0]: verifying.Made(prooftest.Manifest(prooftest.Files{"说明.txt": "", "手册.txt": ""}, 0))})
+	if err == nil || !strings.Contains(err.Error(), "pack them into an archive") {
+		t.Errorf("names that no pattern tells apart: %v", err)
+	}
 }
 
 func TestOrdinaryFoldersPassOrNameTheCause(t *testing.T) {

@@ -55,7 +55,11 @@ func Layout(c *recipe.Commit, results recipe.Results) (all []Placed, _ error) {
 			p.Path = c.Place(c.Tag, j, m.Path)
 			folded := strings.ToLower(p.Path) // as GitHub, macOS and Windows compare names
 			if other, twice := taken[folded]; twice && c.Flat {
-				return nil, fmt.Errorf(`the output %q and %s would both be named %s in the flat folder: add a pattern such as names = "{path}" or names = "{stem}-{job}{ext}" to [release]`, p.Output, other, p.Path)
+				advice := `Add a pattern such as names = "{path}" or names = "{stem}-{job}{ext}" to [release]`
+				if c.Names != "" || !strings.EqualFold(p.Path, path.Base(m.Path)) {
+					advice = "Its names have only letters of ASCII, digits and ._+-, so change names in [release], let the job rename the files or pack them into an archive, or remove flat"
+				}
+				return nil, fmt.Errorf("the output %q and %s would both be named %s in the flat folder. %s. Then commit, and tag the new commit", p.Output, other, p.Path, advice)
 			}
 			all, taken[folded] = append(all, p), fmt.Sprintf("the output %q", p.Output)
 		}

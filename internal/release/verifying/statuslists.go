@@ -94,7 +94,7 @@ func (s *statusLists) fetch(ctx context.Context, log string) error {
 func (s *statusLists) take(ctx context.Context, c *recipe.Commit, farm build.ID) (lists [][]byte, _ error) {
 	if s.online && !slices.ContainsFunc(s.all, func(l statusList) bool { return l.fetched && l.of(farm) }) {
 		if farm != c.Farm || c.Log == "" {
-			return nil, fmt.Errorf("%w: the commit names no log of the farm %.6x, and no --status URL has its list. gavel cluster status shows the address", ErrOffline, farm)
+			return nil, fmt.Errorf("%w: the commit names no log of the farm %.6x, and no --status URL has its list. Ask the project for its address", ErrOffline, farm)
 		} else if err := s.fetch(ctx, c.Log); err != nil {
 			return nil, err
 		} else if !s.all[len(s.all)-1].of(farm) {

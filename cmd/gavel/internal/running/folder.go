@@ -7,13 +7,16 @@ import (
 	"os"
 	"path"
 	"path/filepath"
+	"strings"
 
+	"gavel/api/client/upload"
 	"gavel/api/refusal"
 	"gavel/api/words"
 	"gavel/cas/tree"
 	"gavel/internal/base/checkout"
 	"gavel/internal/proof/lineage"
 	"gavel/internal/protocol/fetch"
+	"gavel/internal/release/recipe"
 	"gavel/internal/release/verifying"
 	"gavel/verify/attest"
 	"gavel/verify/keys"
@@ -57,6 +60,7 @@ func (r *run) writeFolder(ctx context.Context, layout []verifying.Placed, signed
 		errs = append(errs, put(root, p.Made))
 	}
 	r.nameLinks()
+	r.nameRenamed(layout)
 	names, err := r.writeInputs(ctx)
 	errs = append(errs, err, root.WriteFile(verifying.SumsName, verifying.Sums(layout), 0o666))
 	for name, content := range signed {
@@ -79,6 +83,36 @@ func digestIn(root *os.Root, name string) (lineage.Sum, error) {
 	}
 	defer f.Close()
 	return attest.DigestOf(f)
+}
+
+// nameRenamed says which outputs have lost a part of their name in a flat folder.
+func (r *run) nameRenamed(layout []verifying.Placed) {
+	var renamed []string
+	for _, p := range layout {
+		if stem, _, _ := strings.Cut(path.Base(p.Output), "."); r.release.commit.Flat && (stem == "" || !strings.Contains(p.Path, stem)) {
+			renamed = append(renamed, p.Output+" is "+p.Path)
+		}
+	}
+	if len(renamed) > 0 {
+		r.term.Say("in the flat folder, %s", words.Paths(renamed))
+	}
+}
+
+// warnOfEqualNames warns before the jobs run if their declared outputs cannot lie side by side. Only the results show
+// whether an output is a directory, whose own name does not matter.
+func (r *run) warnOfEqualNames() {
+	c, declared := r.release.commit, recipe.Results{}
+	for _, j := range c.Jobs {
+		declared[j] = nil
+		for _, p := range j.Outputs() {
+			if path.Ext(p) != "" {
+				declared[j] = append(declared[j], upload.Made{Entry: tree.Entry{Path: p, Type: tree.File}})
+			}
+		}
+	}
+	if _, err := verifying.Layout(c, declared); err != nil {
+		r.term.Say("warning: unless they are directories, %v", err)
+	}
 }
 
 // nameLinks says which outputs a flat folder lacks.

@@ -190,6 +190,7 @@ func (r *run) planRelease(ctx context.Context) error {
 		}
 		r.tasks, byJob[j] = append(r.tasks, t), t
 	}
+	r.warnOfEqualNames()
 	return r.release.followAddresses(ctx)
 }
 
