@@ -71,7 +71,7 @@ func TestTheInputsOfAFlatFolderAreOneArchiveWithItsImages(t *testing.T) {
 		t.Error("equal inputs give different archives")
 	}
 	rel, written := write(false, 0o022)
-	if packages, _ := filepath.Glob(filepath.Join(rel.folder, "release.inputs/packages/*")); len(packages) != 1 || written != nil {
+	if packages, _ := filepath.Glob(filepath.Join(rel.folder, "release.inputs/packages/*")); len(packages) != 1 || len(written) != 1 || written[0] != "release.inputs" {
 		t.Errorf("a folder with directories has %q, and lists %q", packages, written)
 	}
 }
