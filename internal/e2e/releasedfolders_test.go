@@ -34,6 +34,7 @@ func TestReleasedFolders(t *testing.T) {
 					t.Errorf("gavel %s %s --release %s: exit status %d, want %d and %q: %s%s", command, file, tag, code, want, says, stdout, stderr)
 				}
 			}
+			gavel(t, "verify", "own", "own", client.ExitDone, "is the whole release of tag own")
 			gavel(t, "verify", "own/hello", "own", client.ExitDone, "is from tag own")
 			gavel(t, "verify", "own/doc/page", "own", client.ExitDone, "is from tag own")
 			gavel(t, "verify", "image/hello", "image", client.ExitDone, "is from tag image")
@@ -42,6 +43,7 @@ func TestReleasedFolders(t *testing.T) {
 				t.Fatal(err)
 			}
 			gavel(t, "verify", "own/other", "own", client.ExitFailed, "no released job of own made the file")
+			gavel(t, "verify", "own", "own", client.ExitFailed, `"other" is no part of the release`)
 			t.Run("rebuild", func(t *testing.T) {
 				needs.Namespaces(t)
 				gavel(t, "rebuild", "own/hello", "own", client.ExitDone, "this machine built the same bytes")
