@@ -24,7 +24,7 @@ import (
 // be the farm's.
 func (c *Checked) checkAttached(of *lineage.Proof, a lineage.Attached, name string, d fs.DirEntry) error {
 	if a.Name == InputsArchive || a.Name == InputsName {
-		return c.checkInputs(name, d, &a.SHA256)
+		return checkInputs(name, d, &a.SHA256)
 	}
 	if err := hasContent(name, d, a.SHA256, "is not the file that the proof lists"); err != nil {
 		return err

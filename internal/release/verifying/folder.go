@@ -92,7 +92,7 @@ func (f *folder) visit(c *Checked, name string, d fs.DirEntry) error {
 		delete(f.wanted, p)
 		err = judge(name, d)
 	case p == InputsName && f.olderRecipe && !c.Commit.Flat:
-		err = c.checkInputs(name, d, nil)
+		err = checkInputs(name, d, nil)
 	case slices.Contains(IgnoreNames, p):
 		err = hasContent(name, d, sha256.Sum256([]byte(IgnoreAll)), "is no part of the release")
 	case p == ProofName || furtherProof.MatchString(p):
@@ -104,6 +104,9 @@ func (f *folder) visit(c *Checked, name string, d fs.DirEntry) error {
 		return err
 	} else if err != nil {
 		f.fail(p, err)
+	}
+	if err == nil && (p == InputsName || p == InputsArchive) {
+		f.note("no farm has signed %s. A check or a rebuild takes a part of it only by its digest", p)
 	}
 	if d.IsDir() {
 		return fs.SkipDir

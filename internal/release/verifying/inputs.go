@@ -38,7 +38,7 @@ func SumOfInputs(dir string) (lineage.Sum, error) {
 
 // checkInputs checks the archive or the directory of inputs. listed is nil if the proof does not list the directory, as
 // one of recipe 1 cannot.
-func (c *Checked) checkInputs(name string, d fs.DirEntry, listed *lineage.Sum) error {
+func checkInputs(name string, d fs.DirEntry, listed *lineage.Sum) error {
 	sum, err := digestOf(name, d)
 	if d.Name() == InputsName {
 		sum, err = SumOfInputs(name)
@@ -46,27 +46,27 @@ func (c *Checked) checkInputs(name string, d fs.DirEntry, listed *lineage.Sum) e
 	if err == nil && listed != nil && sum != *listed {
 		return errors.New("does not have the content that the proof lists")
 	}
-	c.Report.Release.Notes = append(c.Report.Release.Notes, "no farm has signed "+d.Name()+". A check or a rebuild takes a part of it only by its digest")
 	return err
 }
 
-// blameArchive names the archive of inputs if it has changed, because that explains why a check found no package. A
-// folder is then not verified, so the error becomes its report. A single file needs no archive, and keeps the error.
-func (c *Checked) blameArchive(w Wanted, cause error) error {
+// blameInputs names the inputs if they have changed, because that explains why a check found no package. A
+// folder is then not verified, so the error becomes its report. A single file needs no inputs, and keeps the error.
+func (c *Checked) blameInputs(w Wanted, cause error) error {
 	p, err := c.first()
 	if err != nil || p.Release == nil {
 		return cause
 	}
-	at := slices.IndexFunc(p.Release.Attached, func(a lineage.Attached) bool { return a.Name == InputsArchive })
+	at := slices.IndexFunc(p.Release.Attached, func(a lineage.Attached) bool { return a.Name == InputsArchive || a.Name == InputsName })
 	if at < 0 {
 		return cause
 	}
-	name := filepath.Join(c.Folder, InputsArchive)
+	listed := p.Release.Attached[at]
+	name := filepath.Join(c.Folder, listed.Name)
 	info, err := os.Stat(name)
 	if err != nil {
-		err = fmt.Errorf("%q is missing", InputsArchive)
-	} else if err = hasContent(name, fs.FileInfoToDirEntry(info), p.Release.Attached[at].SHA256, "is not the file that the proof lists"); err != nil {
-		err = fmt.Errorf("%q %w", InputsArchive, err)
+		err = fmt.Errorf("%q is missing", listed.Name)
+	} else if err = checkInputs(name, fs.FileInfoToDirEntry(info), &listed.SHA256); err != nil {
+		err = fmt.Errorf("%q %w", listed.Name, err)
 	}
 	switch {
 	case err == nil:

@@ -20,7 +20,7 @@ func TestAChangedArchiveIsNamedWhenAPackageIsMissing(t *testing.T) {
 	proof.Release.Attached = []lineage.Attached{{Name: InputsArchive, SHA256: cas.Of([]byte("as listed")).Sum()}}
 	t.Setenv("XDG_CACHE_HOME", t.TempDir())
 	t.Setenv("GOPROXY", "off")
-	for archive, words := range map[string]string{"": "is missing", "cut off": "is not the file that the proof lists", "as listed": ""} {
+	for archive, words := range map[string]string{"": "is missing", "cut off": "does not have the content that the proof lists", "as listed": ""} {
 		folder := t.TempDir()
 		files.Write(t, folder, map[string]string{"app": "the app", ProofName: string(must(lineage.Encode(proof)))})
 		if archive != "" {

@@ -125,7 +125,7 @@ func (r *Request) check(ctx context.Context, whole bool) (_ *Checked, err error)
 	out.Commit.TakeInputs(out.Folder)
 	if out.lists, err = r.statusLists(ctx, d.StatusLists); err == nil {
 		if err = out.check(ctx, proofs, d, w); err != nil && !errors.Is(err, ErrOffline) && ctx.Err() == nil {
-			err = out.blameArchive(w, err)
+			err = out.blameInputs(w, err)
 		}
 	}
 	if err != nil {
