@@ -41,6 +41,9 @@ type Spec struct {
 	// Root selects the command's root file system: HostRoot, or an image's config
 	// digest ("sha256:" and 64 hex digits).
 	Root string
+	// Profile is the behaviour that the command needs. Run refuses one that is not in Description.Profiles.
+	// With HostRoot only the number counts.
+	Profile Profile
 	// Argv is the command. If Argv[0] has no slash, it is looked up in the sandbox's PATH.
 	Argv []string
 	// Env holds "K=V" entries. They follow the fixed variables, in the order given, and override them.
@@ -215,6 +218,8 @@ type Description struct {
 	// so that the command sees them as its own. They are -1 if the caller cannot
 	// and need not change owners.
 	InputUID, InputGID int
+	// Profiles lists all profiles that the runner gives, the preferred one first.
+	Profiles []Profile
 	// CannotVary names the fields of Variation that Run refuses here, such as "Clock".
 	CannotVary []string
 	// Warm says that Run supports Spec.Warm.

@@ -59,6 +59,7 @@ func (r *Runner) survey(ctx context.Context) error {
 		Name:     "docker",
 		InputUID: sandbox.UID,
 		InputGID: sandbox.UID,
+		Profiles: []sandbox.Profile{{Number: 1}},
 		Notes:    weaknesses(info),
 	}
 	return nil

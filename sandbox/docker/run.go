@@ -16,6 +16,9 @@ import (
 func (r *Runner) Run(ctx context.Context, s sandbox.Spec) (sandbox.Result, error) {
 	began := time.Now()
 	s, err := s.Complete()
+	if err == nil {
+		_, err = s.ProfileAmong(r.description.Profiles)
+	}
 	if err != nil {
 		return sandbox.Result{}, err
 	}

@@ -37,6 +37,9 @@ var errSpawnerLost = fmt.Errorf("%w: the process that starts sandboxes died", sa
 // Run runs one command; see sandbox.Runner.
 func (r *Runner) Run(ctx context.Context, s sandbox.Spec) (sandbox.Result, error) {
 	s, err := s.Complete()
+	if err == nil {
+		s.Profile, err = s.ProfileAmong(r.profiles())
+	}
 	if err != nil {
 		return sandbox.Result{}, err
 	}

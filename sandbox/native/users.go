@@ -5,6 +5,7 @@ import (
 	"os"
 	"strings"
 
+	"gavel/sandbox"
 	"gavel/sandbox/native/box"
 )
 
@@ -24,6 +25,11 @@ func chooseUsers(uid int, idMaps ...string) (ranged bool, err error) {
 		return false, fmt.Errorf("this worker runs as root in a user namespace that lacks user ids %d to %d; start the worker as an ordinary user, or add these ids to the namespace", box.HostBase, box.HostBase+box.Users-1)
 	}
 	return ranged, nil
+}
+
+// profiles returns the profiles that the runner gives, the preferred one first.
+func (r *Runner) profiles() []sandbox.Profile {
+	return []sandbox.Profile{{Number: 1, OneUser: !r.ranged}}
 }
 
 // readIDMaps reads which users and groups this process's user namespace has.

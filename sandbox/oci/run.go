@@ -15,6 +15,9 @@ import (
 // Run runs one command in its own container. The container is removed when Run returns.
 func (r *Runner) Run(ctx context.Context, s sandbox.Spec) (sandbox.Result, error) {
 	s, err := s.Complete()
+	if err == nil {
+		_, err = s.ProfileAmong(r.description.Profiles)
+	}
 	if err != nil {
 		return sandbox.Result{}, err
 	}

@@ -13,6 +13,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync"
 
@@ -90,10 +91,13 @@ func (r *Runner) Describe() sandbox.Description {
 		notes = append(notes, "a build cannot rename or link a file into another directory, because this kernel is older than Linux 5.19")
 	}
 	return sandbox.Description{
-		Name: "process", InputUID: -1, InputGID: -1, Notes: notes,
+		Name: "process", InputUID: -1, InputGID: -1, Notes: notes, Profiles: slices.Clone(profiles),
 		CannotVary: []string{"WorkRoot", "Hostname", "UID", "Umask", "Locale", "TimeZone", "Clock", "CPUs", "ReverseOrder", "FixedAddresses"},
 	}
 }
+
+// profiles has both kinds of owners, because this runner shows no image.
+var profiles = []sandbox.Profile{{Number: 1, OneUser: true}, {Number: 1}}
 
 // Roots implements sandbox.Runner.
 func (r *Runner) Roots(context.Context) ([]string, error) { return []string{sandbox.HostRoot}, nil }
@@ -101,6 +105,9 @@ func (r *Runner) Roots(context.Context) ([]string, error) { return []string{sand
 // Run implements sandbox.Runner.
 func (r *Runner) Run(ctx context.Context, s sandbox.Spec) (sandbox.Result, error) {
 	s, err := s.Complete()
+	if err == nil {
+		_, err = s.ProfileAmong(profiles)
+	}
 	if err != nil {
 		return sandbox.Result{}, err
 	}

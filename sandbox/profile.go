@@ -1,0 +1,36 @@
+package sandbox
+
+import (
+	"fmt"
+	"slices"
+)
+
+// Profile names all that a command can see of its sandbox. Runners that give the same Profile give the same results.
+//
+// The zero Profile is number 1, with an image's owners if the runner can keep them.
+type Profile struct {
+	// Number counts the sandbox's behaviours from 1. A behaviour never changes once it is released.
+	Number uint32
+	// OneUser says that all files of an image belong to the command's user, as they do without root.
+	OneUser bool
+}
+
+// String returns the profile as users write it: "1" or "1-one-user".
+func (p Profile) String() string {
+	if p.OneUser {
+		return fmt.Sprintf("%d-one-user", max(p.Number, 1))
+	}
+	return fmt.Sprint(max(p.Number, 1))
+}
+
+// ProfileAmong returns the first of a runner's profiles that serves s. If none does, the error wraps ErrRefused.
+func (s Spec) ProfileAmong(given []Profile) (Profile, error) {
+	anyOwners := s.Root == HostRoot || s.Profile == Profile{}
+	i := slices.IndexFunc(given, func(p Profile) bool {
+		return p.Number == max(s.Profile.Number, 1) && (anyOwners || p.OneUser == s.Profile.OneUser)
+	})
+	if i < 0 {
+		return Profile{}, refuse("the build needs sandbox profile %s, but this machine gives only %s", s.Profile, given)
+	}
+	return given[i], nil
+}
