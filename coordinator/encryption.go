@@ -6,7 +6,9 @@ import (
 	"log/slog"
 	"net"
 	"path/filepath"
+	"slices"
 	"sync/atomic"
+	"time"
 
 	"google.golang.org/grpc"
 
@@ -14,6 +16,7 @@ import (
 	"gavel/api/secure"
 	"gavel/coordinator/members"
 	"gavel/internal/node/tlsfiles"
+	"gavel/internal/node/watch"
 	"gavel/raftfsm"
 	"gavel/raftfsm/build"
 )
@@ -60,6 +63,27 @@ func (e *encryption) foreign() *tls.Certificate {
 		return e.operator.Current()
 	}
 	return cmp.Or(e.selfSigned.Load(), e.certificate)
+}
+
+// warnings says that the operator's certificate has ended, or ends soon.
+func (e *encryption) warnings() []string {
+	if e.operator == nil {
+		return nil
+	}
+	return slices.DeleteFunc([]string{e.operator.Warning()}, func(w string) bool { return w == "" })
+}
+
+// watch adds the metrics of the operator's certificate, if there is one.
+func (e *encryption) watch(r *watch.Registry) {
+	if e.operator == nil {
+		return
+	}
+	r.Gauge("gavel_certificate_left_seconds", "Time until the operator's TLS certificate expires; below 0 after that.", nil, func(set watch.Set) {
+		set(time.Until(e.operator.Current().Leaf.NotAfter).Seconds())
+	})
+	r.Gauge("gavel_certificate_ending", "1 while the operator's TLS certificate is not valid or expires soon, otherwise 0.", nil, func(set watch.Set) {
+		set(float64(len(e.warnings())))
+	})
 }
 
 // grpcMux returns the multiplexer for incoming gRPC connections. It reads or makes the self-signed certificate

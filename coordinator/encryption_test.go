@@ -1,19 +1,25 @@
 package coordinator
 
 import (
+	"crypto/rand"
 	"crypto/tls"
 	"crypto/x509"
+	"encoding/pem"
+	"io"
 	"log/slog"
 	"net/http"
 	"os"
 	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/credentials"
 	"google.golang.org/grpc/health/grpc_health_v1"
 
+	"gavel/api"
+	gavelv1 "gavel/api/gavel/v1"
 	"gavel/api/secure"
 	"gavel/internal/node/tlsfiles"
 	"gavel/internal/testkit/ports"
@@ -90,6 +96,47 @@ func TestBazelGetsTheOperatorsCertificate(t *testing.T) {
 	check(t, c.call(c.fromAfar()))
 	if err := c.call(credentials.NewTLS(first)); err == nil {
 		t.Error("the first certificate is still served")
+	}
+}
+
+// A coordinator once did not start with an expired certificate, which stopped gavel's own programs too.
+func TestAnExpiredCertificateStopsOnlyThoseWhoCheckIt(t *testing.T) {
+	c := newCluster(t, 1)
+	dir, config := t.TempDir(), &c.configs[0]
+	config.TLSCertificate, config.TLSKey = filepath.Join(dir, "old.crt"), filepath.Join(dir, "old.key")
+	pair, err := tlsfiles.SelfSigned(config.TLSCertificate, config.TLSKey, "farm.example", slog.Default())
+	check(t, err)
+	old := *pair.Leaf
+	old.NotAfter = time.Now().Add(-time.Hour)
+	expired, err := x509.CreateCertificate(rand.Reader, &old, &old, old.PublicKey, pair.PrivateKey)
+	check(t, err)
+	check(t, os.WriteFile(config.TLSCertificate, pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: expired}), 0o600))
+	config.MetricsListen = ports.Apart(t, 1)[0]
+	c.start(0)
+	c.ready(0)
+
+	check(t, c.call(c.fromAfar()))
+	if err := c.call(credentials.NewTLS(trusting(t, config.TLSCertificate, "farm.example"))); err == nil || !strings.Contains(err.Error(), "expired") {
+		t.Errorf("Bazel gets %v", err)
+	}
+	conn, err := grpc.NewClient(config.self().Address, grpc.WithTransportCredentials(c.fromAfar()),
+		grpc.WithPerRPCCredentials(api.NewCredentials(c.genesis.Digest(), api.AudienceFarm, commandKey{loadKey(t, config.LocalKey)})))
+	check(t, err)
+	defer conn.Close()
+	view, err := gavelv1.NewFarmClient(conn).Cluster(t.Context(), &gavelv1.ClusterRequest{})
+	check(t, err)
+	if got := strings.Join(view.Nodes[0].Warnings, "\n"); !strings.Contains(got, "old.crt expired at") {
+		t.Errorf("the coordinator warns %q", got)
+	}
+	page, err := http.Get("http://" + config.MetricsListen + "/metrics")
+	check(t, err)
+	defer page.Body.Close()
+	text, err := io.ReadAll(page.Body)
+	check(t, err)
+	for _, want := range []string{"\ngavel_certificate_ending 1\n", "\ngavel_certificate_left_seconds -36"} {
+		if !strings.Contains(string(text), want) {
+			t.Errorf("the metrics lack %q", want)
+		}
 	}
 }
 

@@ -251,6 +251,9 @@ func (s *Server) ownStatus() *gavelv1.NodeStatus {
 	out.StoreTrouble, out.StoreBehind = s.aboutStore(StoreHealth.Trouble), s.Behind != nil && s.Behind()
 	s.FSM.Read(func(st *raftfsm.State) { out.FarmMillis = st.Now() })
 	out.Warnings = s.Warnings
+	if s.Expiring != nil {
+		out.Warnings = slices.Concat(s.Warnings, s.Expiring())
+	}
 	if s.Faults != nil {
 		out.Faults, out.StateDiffers = s.Faults()
 	}

@@ -93,6 +93,7 @@ type Config struct {
 	Changing  func() string                            // describes the step that a membership change waits for; may be nil
 	Behind    func() bool                              // see NodeStatus.StoreBehind; may be nil
 	Warnings  []string                                 // see NodeStatus
+	Expiring  func() []string                          // more warnings, which change with time; may be nil
 	Faults    func() (all []string, stateDiffers bool) // see NodeStatus; may be nil
 	Blobs     *Blobs
 	Names     *names.Table   // maps the BLAKE3 names of blobs

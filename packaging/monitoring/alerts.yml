@@ -55,6 +55,12 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "The clocks of {{ $labels.instance }} and {{ $labels.peer }} differ by more than 5 s."
+      - alert: GavelCertificateEnding
+        expr: gavel_certificate_ending == 1
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "The TLS certificate of {{ $labels.instance }} has expired, or expires soon."
       - alert: GavelStoreFailing
         expr: gavel_store_failing == 1
         for: 1m

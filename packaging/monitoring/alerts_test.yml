@@ -128,6 +128,16 @@ tests:
             exp_annotations: {summary: "The store of a is full or gone."}
   - interval: 1m
     input_series:
+      - {series: 'gavel_certificate_ending{job="gavel",instance="a"}', values: 0x4 1x15}
+    alert_rule_test:
+      - {alertname: GavelCertificateEnding, eval_time: 9m}
+      - alertname: GavelCertificateEnding
+        eval_time: 10m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: gavel, instance: a}
+            exp_annotations: {summary: "The TLS certificate of a has expired, or expires soon."}
+  - interval: 1m
+    input_series:
       - {series: 'gavel_store_free_bytes{job="gavel",instance="a"}', values: 11000000000x4 9000000000x15}
     alert_rule_test:
       - {alertname: GavelStoreAlmostFull, eval_time: 14m}

@@ -45,7 +45,7 @@ func Faults(status *gavelv1.ClusterResponse) (all []string, statesDiffer bool) {
 	return all, statesDiffer
 }
 
-// Warnings returns a sentence for each unsafe setting of a coordinator.
+// Warnings returns a sentence for each unsafe setting of a coordinator, and for a certificate that ends.
 func Warnings(status *gavelv1.ClusterResponse) (all []string) {
 	for _, n := range status.Nodes {
 		for _, warning := range n.Warnings {

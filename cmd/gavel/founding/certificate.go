@@ -24,7 +24,7 @@ func (s *Settings) checkCertificate() (err error) {
 			return err
 		}
 	}
-	if _, err := tlsfiles.Load(s.TLSCertificate, s.TLSKey); err != nil {
+	if _, err := tlsfiles.Read(s.TLSCertificate, s.TLSKey); err != nil {
 		return refusal.Because(err)
 	}
 	return nil

@@ -56,7 +56,7 @@ type ClusterReport struct {
 	StatesDiffer bool `json:"states_differ"`
 	// Faults has a sentence for each fault of a coordinator; --check fails if there is one.
 	Faults []string `json:"faults"`
-	// Warnings has a sentence for each unsafe setting of a coordinator. They do not fail --check.
+	// Warnings has a sentence for each unsafe setting of a coordinator, and for a certificate that ends. They do not fail --check.
 	Warnings []string `json:"warnings,omitempty"`
 }
 

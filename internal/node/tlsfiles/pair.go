@@ -16,8 +16,13 @@ import (
 	"time"
 )
 
-// maxFileBytes is far above a chain of certificates, which has a few KiB.
-const maxFileBytes = 1 << 20
+const (
+	// maxFileBytes is far above a chain of certificates, which has a few KiB.
+	maxFileBytes = 1 << 20
+	// A certificate ends soon in its last two weeks, or in the last sixth of its life if that is shorter. ACME clients
+	// renew it when a third is left.
+	soon, soonShare = 14 * 24 * time.Hour, 6
+)
 
 // Pair is a certificate that follows its files. It is safe for concurrent use.
 type Pair struct {
@@ -29,15 +34,31 @@ type Pair struct {
 	problem string // guarded by reading; the last one that was logged
 }
 
-// Open reads a certificate, which its chain may follow, and its key. Later problems go to log.
+// Open reads a certificate, which its chain may follow, and its key. Later problems go to log. It takes a certificate
+// that is not valid now, because a server has other callers than those who check it.
 func Open(certificateFile, keyFile string, log *slog.Logger) (*Pair, error) {
-	c, err := Load(certificateFile, keyFile)
+	c, err := Read(certificateFile, keyFile)
 	if err != nil {
 		return nil, err
 	}
 	p := &Pair{certificateFile: certificateFile, keyFile: keyFile, log: log}
 	p.good.Store(c)
+	p.Current()
 	return p, nil
+}
+
+// Warning says that the certificate is not valid now, or ends soon. Otherwise it is empty.
+func (p *Pair) Warning() string { return Warning(p.certificateFile, p.Current()) }
+
+// Warning is Pair.Warning for a certificate that was read from file.
+func Warning(file string, c *tls.Certificate) string {
+	if err := validNow(file, c); err != nil {
+		return err.Error() + ". Bazel and browsers refuse it, and gavel's own programs do not need it"
+	}
+	if life := c.Leaf.NotAfter.Sub(c.Leaf.NotBefore); time.Until(c.Leaf.NotAfter) < min(soon, life/soonShare) {
+		return fmt.Sprintf("the TLS certificate %s expires at %s. Renew it, or Bazel and browsers will refuse it", file, date(c.Leaf.NotAfter))
+	}
+	return ""
 }
 
 // Current reads the files and returns their certificate, or the last good one if they cannot be used.
@@ -48,7 +69,11 @@ func (p *Pair) Current() *tls.Certificate {
 	}
 	defer p.reading.Unlock()
 	last := p.good.Load()
-	c, err := Load(p.certificateFile, p.keyFile)
+	c, err := Read(p.certificateFile, p.keyFile)
+	renewed := err == nil && !slices.EqualFunc(c.Certificate, last.Certificate, bytes.Equal)
+	if renewed {
+		err = validNow(p.certificateFile, c)
+	}
 	if err != nil {
 		if err.Error() != p.problem {
 			p.log.Warn("keeps the TLS certificate that it read before", "why", err, "expires", date(last.Leaf.NotAfter))
@@ -56,16 +81,20 @@ func (p *Pair) Current() *tls.Certificate {
 		p.problem = err.Error()
 		return last
 	}
-	if !slices.EqualFunc(c.Certificate, last.Certificate, bytes.Equal) {
+	if renewed {
 		p.log.Info("serves a new TLS certificate", "file", p.certificateFile, "expires", date(c.Leaf.NotAfter))
 	}
-	p.problem = ""
+	warning := Warning(p.certificateFile, c)
+	if warning != "" && warning != p.problem {
+		p.log.Warn("its TLS certificate needs attention", "why", warning)
+	}
+	p.problem = warning
 	p.good.Store(c)
 	return c
 }
 
-// Load reads a certificate and its key once. It refuses a certificate that is not valid now.
-func Load(certificateFile, keyFile string) (*tls.Certificate, error) {
+// Read reads a certificate and its key once. It does not look at the certificate's dates.
+func Read(certificateFile, keyFile string) (*tls.Certificate, error) {
 	chain, err := readPEM(certificateFile)
 	if err != nil {
 		return nil, fmt.Errorf("reading the TLS certificate: %w", err)
@@ -78,15 +107,20 @@ func Load(certificateFile, keyFile string) (*tls.Certificate, error) {
 		return nil, fmt.Errorf("the TLS key %s has a passphrase. Remove the passphrase with: openssl pkey -in OLD -out NEW", keyFile)
 	}
 	c, err := tls.X509KeyPair(chain, key)
-	switch now := time.Now(); {
-	case err != nil:
+	if err != nil {
 		return nil, fmt.Errorf("%s and %s are not a TLS certificate and its key (%w). Give a certificate and its matching key", certificateFile, keyFile, err)
-	case now.After(c.Leaf.NotAfter):
-		return nil, fmt.Errorf("the TLS certificate %s expired at %s. Renew it", certificateFile, date(c.Leaf.NotAfter))
-	case now.Before(c.Leaf.NotBefore):
-		return nil, fmt.Errorf("the TLS certificate %s is not valid before %s. Check this machine's clock", certificateFile, date(c.Leaf.NotBefore))
 	}
 	return &c, nil
+}
+
+func validNow(file string, c *tls.Certificate) error {
+	switch now := time.Now(); {
+	case now.After(c.Leaf.NotAfter):
+		return fmt.Errorf("the TLS certificate %s expired at %s. Renew it", file, date(c.Leaf.NotAfter))
+	case now.Before(c.Leaf.NotBefore):
+		return fmt.Errorf("the TLS certificate %s is not valid before %s. Check this machine's clock", file, date(c.Leaf.NotBefore))
+	}
+	return nil
 }
 
 // readPEM refuses a file that ends within a block. crypto/tls would skip that block, and serve a chain

@@ -24,7 +24,7 @@ func SelfSigned(certificateFile, keyFile, host string, log *slog.Logger) (*tls.C
 	if notIP == nil {
 		host = ip.WithZone("").String() // certificates have no zones
 	}
-	c, stale := Load(certificateFile, keyFile)
+	c, stale := Read(certificateFile, keyFile)
 	if stale == nil {
 		if stale = c.Leaf.VerifyHostname(host); stale == nil {
 			return c, nil
@@ -36,7 +36,7 @@ func SelfSigned(certificateFile, keyFile, host string, log *slog.Logger) (*tls.C
 	if err := writeSelfSigned(certificateFile, keyFile, host, "localhost", "127.0.0.1", "::1"); err != nil {
 		return nil, fmt.Errorf("creating a self-signed TLS certificate: %w", err)
 	}
-	return Load(certificateFile, keyFile)
+	return Read(certificateFile, keyFile)
 }
 
 // writeSelfSigned uses P-256, because Bazel refuses Ed25519. A crash between the two files leaves a pair

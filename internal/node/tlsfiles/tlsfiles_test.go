@@ -8,6 +8,7 @@ import (
 	"crypto/x509"
 	"crypto/x509/pkix"
 	"encoding/pem"
+	"errors"
 	"log/slog"
 	"os"
 	"path/filepath"
@@ -50,7 +51,7 @@ func write(t testing.TB, dir string, certificate, key []byte) (string, string) {
 	return filepath.Join(dir, "crt"), filepath.Join(dir, "key")
 }
 
-// Files that cannot be used stop a start. Later they leave the last good certificate, and one line in the log.
+// Files that cannot be used stop a start, and wrong dates are only a warning. Later both leave the last good certificate, and one line in the log.
 func TestBadFiles(t *testing.T) {
 	good, key := issue(t, "good", -time.Hour)
 	other, otherKey := issue(t, "other", -time.Hour)
@@ -78,8 +79,14 @@ func TestBadFiles(t *testing.T) {
 		p, err := Open(certificateFile, keyFile, slog.New(slog.NewTextHandler(&said, nil)))
 		check(t, err)
 		write(t, dir, c.certificate, c.key)
-		if _, err := Open(certificateFile, keyFile, nil); err == nil || !strings.Contains(err.Error(), c.says) || !strings.Contains(err.Error(), dir) {
-			t.Errorf("%s: a start gets %v", c.says, err)
+		started, err := Open(certificateFile, keyFile, slog.New(slog.DiscardHandler))
+		if onlyDates := c.says == "expired at" || c.says == "not valid before"; onlyDates != (err == nil) {
+			t.Fatalf("%s: a start gets %v", c.says, err)
+		} else if onlyDates {
+			err = errors.New(started.Warning())
+		}
+		if !strings.Contains(err.Error(), c.says) || !strings.Contains(err.Error(), dir) {
+			t.Errorf("%s: a start is told %v", c.says, err)
 		}
 		for range 3 {
 			if name := p.Current().Leaf.Subject.CommonName; name != "good" {
@@ -139,6 +146,32 @@ func TestTimePasses(t *testing.T) {
 	})
 }
 
+func TestTheEndIsAnnouncedOnceAndARenewalEndsTheWarning(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var said strings.Builder
+		dir := t.TempDir()
+		certificate, key := issue(t, "day", 0)
+		certificateFile, keyFile := write(t, dir, certificate, key)
+		p, err := Open(certificateFile, keyFile, slog.New(slog.NewTextHandler(&said, nil)))
+		check(t, err)
+		for _, c := range []struct {
+			after time.Duration
+			says  string
+			lines int
+		}{{19 * time.Hour, "", 0}, {2 * time.Hour, "expires at", 1}, {time.Hour, "expires at", 1}, {3 * time.Hour, "expired at", 2}} {
+			time.Sleep(c.after)
+			if got := p.Warning(); !strings.Contains(got, c.says) || (got == "") != (c.says == "") || strings.Count(said.String(), "\n") != c.lines {
+				t.Errorf("at %v it warns %q, and the log has %s", time.Now(), got, &said)
+			}
+		}
+		certificate, key = issue(t, "renewed", 0)
+		write(t, dir, certificate, key)
+		if got := p.Warning(); got != "" {
+			t.Errorf("after the renewal it warns %q", got)
+		}
+	})
+}
+
 func TestSelfSigned(t *testing.T) {
 	var said strings.Builder
 	certificateFile, keyFile := write(t, t.TempDir(), nil, nil)
@@ -170,7 +203,7 @@ func FuzzLoad(f *testing.F) {
 	certificate, key := issue(f, "seed", -time.Hour)
 	f.Add(certificate, key)
 	f.Fuzz(func(t *testing.T, certificate, key []byte) {
-		if c, err := Load(write(t, t.TempDir(), certificate, key)); err == nil && (c.Leaf == nil || c.PrivateKey == nil) {
+		if c, err := Read(write(t, t.TempDir(), certificate, key)); err == nil && (c.Leaf == nil || c.PrivateKey == nil) {
 			t.Error("a pair is incomplete")
 		}
 	})
