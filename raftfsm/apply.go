@@ -41,6 +41,7 @@ func (s *State) applyEntry(index uint64, data []byte) Applied {
 	s.participants.collect(s.Rules())
 	s.participants.spendIncome()
 	s.participants.repayLoans()
+	s.books.recoverOverpaid()
 	must(s.books.balanced())
 	return s.conclude(index, data, outcomes)
 }

@@ -48,6 +48,7 @@ const (
 	kindBooks       recordKind = 44
 	kindDeposit     recordKind = 45
 	kindSpender     recordKind = 46
+	kindOverpaid    recordKind = 47
 	kindPresence    recordKind = 57
 	kindReusable    recordKind = 58
 	kindRetention   recordKind = 59
@@ -176,7 +177,7 @@ func (s *State) record(k recordKey) (r wire.Record) {
 		r = s.teams.record(k)
 	case kindCIRule, kindJob:
 		r = s.jobs.record(k)
-	case kindBooks, kindDeposit, kindSpender:
+	case kindBooks, kindDeposit, kindSpender, kindOverpaid:
 		r = s.books.record(k)
 	case kindOrder:
 		r = s.orders.record(k)

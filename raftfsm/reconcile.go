@@ -22,18 +22,24 @@ func (s *State) refuseUntilReconciled(t build.Type) build.Outcome {
 
 // reconcile records the payouts that the bank has paid but the farm lost in a recovery. It records either
 // all of them or none. A payout that is already recorded changes nothing.
-func (s *State) reconcile(sender ID, m *build.Reconcile) build.Outcome {
+func (s *State) reconcile(sender ID, m *build.Reconcile, strangers []build.StrangerPayout) build.Outcome {
 	if out := s.books.mustBeTreasurer(sender); out.Code != build.Done {
 		return out
 	}
-	if m.Recovery != s.membership.rosters().RecoveryID(s.cluster) || !s.membership.awaitsBooks() && len(m.Paid) > 0 {
+	if m.Recovery != s.membership.rosters().RecoveryID(s.cluster) || !s.membership.awaitsBooks() && len(m.Paid)+len(strangers) > 0 {
 		return build.Refuse(build.CodeWrongState, "there is nothing to reconcile: this recovery is already reconciled, or is not the newest")
 	}
-	if out := s.books.mayBookLost(m.Paid); out.Code != build.Done {
+	if out := s.books.mayBookLost(m.Paid, s.Rules()); out.Code != build.Done {
+		return out
+	}
+	if out := s.books.mayOwe(strangers, len(m.Paid)); out.Code != build.Done {
 		return out
 	}
 	for _, p := range m.Paid {
 		s.books.bookLost(sender, p)
+	}
+	for _, p := range strangers {
+		s.books.owe(ID{}, p)
 	}
 	if m.Done && s.membership.awaitsBooks() {
 		s.membership.reconciled()
@@ -54,25 +60,29 @@ func (s *spender) payout(number uint64) *Payout {
 // use.
 const maxLostNumbers = 1 << 20
 
-func (bk *treasuryBooks) mayBookLost(paid []build.LostPayout) build.Outcome {
+func (bk *treasuryBooks) mayBookLost(paid []build.LostPayout, rules build.Rules) build.Outcome {
 	last, taken := map[ID]uint64{}, map[ID]escrow.Credits{}
 	for _, p := range paid {
 		_, known := bk.participants.account(p.Account)
 		a, _ := bk.ledger.Account(p.Account)
 		s := bk.spender(p.Account)
+		owed := bk.overpaid.find(bk.reference(p.Account, p.Number))
 		switch had := s.payout(p.Number); {
 		case !known:
 			return build.Refuse(build.CodeUnknownAccount, "there is no account %x", p.Account[:6])
 		case p.Amount <= 0 || p.Number <= last[p.Account] || p.Number > s.next()+maxLostNumbers:
 			return build.Refuse(build.CodeMalformed, "amounts must be above 0, and each account's payouts must be listed once and in order")
 		case had != nil && had.Amount == p.Amount && (had.State.Open() || had.State == build.PayoutPaid):
-		case p.Number < s.next():
+		case p.Amount > maxOverpaidAmount && p.Amount > a.Available-taken[p.Account] && rules.Has(build.RuleOverpaid):
+			return build.Refuse(build.CodeMalformed, "a debt of %s credits is too large", p.Amount)
+		case owed != nil && owed.Amount == p.Amount:
+		case p.Number < s.next() || owed != nil:
 			return build.Refuse(build.CodeExists, "payout number %d of account %s was used before the recovery, and is not an open payout of %s credits", p.Number, a.Name, p.Amount)
-		case p.Amount > a.Available-taken[p.Account]:
+		case p.Amount > a.Available-taken[p.Account] && !rules.Has(build.RuleOverpaid):
 			return build.Refuse(build.CodeFunds, "%s was paid %s credits more than its current balance, so the bank account is short by that amount. Record any lost deposits first, or deposit the difference (gavel account deposit)",
 				a.Name, p.Amount-(a.Available-taken[p.Account]))
 		default:
-			taken[p.Account] += p.Amount
+			taken[p.Account] = min(taken[p.Account]+p.Amount, a.Available)
 		}
 		last[p.Account] = p.Number
 	}
@@ -81,13 +91,20 @@ func (bk *treasuryBooks) mayBookLost(paid []build.LostPayout) build.Outcome {
 
 // bookLost marks a payout as paid. If the farm has no record of the payout, bookLost creates one and
 // advances the account's sequence number past p.Number. The bank reference is derived from that number, so
-// no later payout gets the same reference.
+// no later payout gets the same reference. A payout that the account cannot cover becomes its debt.
 func (bk *treasuryBooks) bookLost(treasurer ID, p build.LostPayout) {
-	s := bk.spender(p.Account)
+	s, reference := bk.spender(p.Account), bk.reference(p.Account, p.Number)
+	if bk.overpaid.find(reference) != nil {
+		return
+	}
 	if p.Number >= s.next() {
 		m := &build.Spend{Number: p.Number, Amount: p.Amount}
-		bk.holdPayout(s, m.Movement(bk.cluster, p.Account), m)
 		bk.spent(s, m)
+		if a, _ := bk.ledger.Account(p.Account); p.Amount > a.Available {
+			bk.owe(p.Account, build.StrangerPayout{Name: a.Name, Reference: reference, Amount: p.Amount})
+			return
+		}
+		bk.holdPayout(s, m.Movement(bk.cluster, p.Account), m)
 	}
 	if had := s.payout(p.Number); had.State.Open() {
 		had.State, had.SentBy = build.PayoutSent, treasurer

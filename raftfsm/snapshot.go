@@ -113,6 +113,9 @@ func (n snapshot) Code(c *wire.Coder) {
 	if s.Rules().Has(build.RuleTreasurer) {
 		s.books.codeAll(c)
 	}
+	if s.Rules().Has(build.RuleOverpaid) {
+		s.books.overpaid.Code(c)
+	}
 	if s.Rules().Has(build.RuleAttendance) {
 		s.attendance.codeAll(c)
 	}

@@ -27,7 +27,7 @@ func (s *spender) Code(c *wire.Coder) {
 }
 
 // NextSpend returns the number of an account's next transfer or payout.
-func (s *State) NextSpend(account ID) uint64 { return s.books.spender(account).next() }
+func (s *State) NextSpend(account ID) uint64 { return s.books.nextNumber(s.books.spender(account)) }
 
 // spender returns an account's record. If the account has none, spender returns a new, empty record
 // without storing it.
@@ -49,17 +49,18 @@ func (s *spender) next() uint64 {
 // is applied only once. Outcome.Subject is the transfer's id in the ledger.
 func (bk *treasuryBooks) spend(sender ID, t build.Type, m *build.Spend) build.Outcome {
 	s, id := bk.spender(sender), m.Movement(bk.cluster, sender)
+	next := bk.nextNumber(s)
 	switch used := slices.IndexFunc(s.Recent, func(r build.Spend) bool { return r.Number == m.Number }); {
 	case m.Amount <= 0 || (m.To == ID{}) != (t == build.TypePayout):
 		return build.Refuse(build.CodeMalformed, "the amount must be above 0, and only a transfer may name a receiver")
 	case used >= 0 && s.Recent[used] == *m:
 		return build.Outcome{Subject: id, Detail: doneBefore}
 	case used >= 0:
-		return build.Refuse(build.CodeExists, "sequence number %d was used for another transfer or payout of this account. The next free number is %d", m.Number, s.next())
-	case m.Number > s.next() || m.Number == 0:
-		return build.Refuse(build.CodeWrongState, "the next transfer or payout of this account must have sequence number %d, not %d", s.next(), m.Number)
-	case m.Number < s.next():
-		return build.Refuse(build.CodeWrongState, "sequence number %d was used for an old transfer or payout (see gavel statement). The next free number is %d", m.Number, s.next())
+		return build.Refuse(build.CodeExists, "sequence number %d was used for another transfer or payout of this account. The next free number is %d", m.Number, next)
+	case m.Number > next || m.Number == 0:
+		return build.Refuse(build.CodeWrongState, "the next transfer or payout of this account must have sequence number %d, not %d", next, m.Number)
+	case m.Number < next:
+		return build.Refuse(build.CodeWrongState, "sequence number %d was used for an old transfer or payout (see gavel statement). The next free number is %d", m.Number, next)
 	}
 	carry := bk.transfer
 	if t == build.TypePayout {
@@ -93,6 +94,7 @@ func (bk *treasuryBooks) transfer(s *spender, id escrow.TransferID, m *build.Spe
 	bk.ledger.Label(escrow.Label{Purpose: "transfer"})
 	must(bk.ledger.Retire(id))
 	bk.participants.repay(m.To) // repay any sponsor's loan now, before another command in this entry can stake the credits
+	bk.takeOverpaid(m.To)
 	return build.Outcome{}
 }
 
@@ -100,9 +102,12 @@ func (bk *treasuryBooks) transfer(s *spender, id escrow.TransferID, m *build.Spe
 // credits, minus any loan from its sponsor, minus debt (its unpaid fines).
 func (bk *treasuryBooks) affords(account ID, amount, debt escrow.Credits) build.Outcome {
 	a, _ := bk.ledger.Account(account)
+	overpaid := bk.overpaidTo(account)
 	switch sponsor, loan := bk.participants.loanOf(account); {
-	case amount <= max(0, a.Available-loan)-debt:
+	case amount <= max(0, a.Available-loan)-debt-overpaid:
 		return build.Outcome{}
+	case overpaid > 0:
+		return build.Refuse(build.CodeFunds, "%s owes %s credits that the bank paid it before the farm was restored, and its next credits repay this debt first", a.Name, overpaid)
 	case loan > 0:
 		return build.Refuse(build.CodeFunds, "%s owes its sponsor %s %s credits for its stake, and its earnings repay this debt first", a.Name, bk.participants.name(sponsor), loan)
 	case debt > 0:

@@ -26,6 +26,7 @@ type treasuryBooks struct {
 	head     booksHead
 	deposits map[ID]*deposit
 	spenders map[ID]*spender
+	overpaid overpayments
 
 	// Derived from the above; rebuilt at restore.
 	open int // number of payouts that have not ended
@@ -87,7 +88,11 @@ func (s *State) applyMoney(m *build.Command) (out build.Outcome, known bool) {
 	bk := &s.books
 	switch m.Type {
 	case build.TypeReconcile:
-		return decoded(m, func(p *build.Reconcile) build.Outcome { return s.reconcile(m.Sender, p) }), true
+		return decoded(m, func(p *build.Reconcile) build.Outcome { return s.reconcile(m.Sender, p, nil) }), true
+	case build.TypeReconcileAll:
+		if s.Rules().Has(build.RuleOverpaid) {
+			return decoded(m, func(p *build.ReconcileAll) build.Outcome { return s.reconcile(m.Sender, &p.Reconcile, p.Strangers) }), true
+		}
 	case build.TypeTreasurer:
 		return decoded(m, func(p *build.SetTreasurer) build.Outcome { return bk.appoint(m.Sender, p) }), true
 	case build.TypeDeposit:
@@ -185,6 +190,7 @@ func (bk *treasuryBooks) deposit(sender ID, m *build.Deposit) build.Outcome {
 	bk.ledger.Label(escrow.Label{Purpose: "deposit", Reference: m.Reference})
 	must(bk.ledger.Retire(id))
 	bk.participants.repay(m.Account) // repay any sponsor's loan now, before another command in this entry can stake the credits
+	bk.takeOverpaid(m.Account)
 	bk.deposits[d.ID] = d
 	bk.head.Deposited += m.Amount
 	bk.touch(kindDeposit, d.ID)
@@ -210,7 +216,9 @@ func (bk *treasuryBooks) record(k recordKey) wire.Record {
 		return recordIn(bk.deposits, k.id)
 	case k.kind == kindSpender:
 		return recordIn(bk.spenders, k.id)
-	case bk.head.Treasurer == ID{}:
+	case k.kind == kindOverpaid && len(bk.overpaid) > 0:
+		return &bk.overpaid
+	case k.kind == kindOverpaid, bk.head.Treasurer == ID{}:
 		return nil
 	}
 	return &bk.head
@@ -229,6 +237,7 @@ func (bk *treasuryBooks) codeAll(c *wire.Coder) {
 
 func (bk *treasuryBooks) rebuild() {
 	bk.touch(kindBooks, ID{})
+	bk.touch(kindOverpaid, ID{})
 	for id := range bk.deposits { // touch only adds to a set, so the order does not matter
 		bk.touch(kindDeposit, id)
 	}

@@ -89,7 +89,7 @@ var typeNames = [...]string{
 	TypeTeam: "team", TypeTeamUploads: "team uploads", TypeTeamLogs: "team logs",
 	TypePlatformRow: "platform row", TypePlatformLimits: "platform limits",
 	TypeJoin: "join", TypeReady: "ready", TypeRemove: "remove", TypeEndorse: "endorse",
-	TypeRecover: "recover", TypeReconcile: "reconcile", TypeRetain: "retain", TypeSetPool: "set pool",
+	TypeRecover: "recover", TypeReconcile: "reconcile", TypeReconcileAll: "reconcile all", TypeRetain: "retain", TypeSetPool: "set pool",
 }
 
 func (t Type) String() string {

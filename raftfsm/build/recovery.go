@@ -13,6 +13,8 @@ import (
 const (
 	TypeRecover   Type = 95 // has the admin's signature in its roster: one coordinator takes the place of all
 	TypeReconcile Type = 96 // signed, treasurer: books the payouts that a recovery has lost
+	// TypeReconcileAll is TypeReconcile with payouts to accounts that the recovery has lost too. Only under RuleOverpaid.
+	TypeReconcileAll Type = 99
 )
 
 // Recovery is the part of a roster that the admin has signed in place of the roster before it. It says
@@ -146,5 +148,32 @@ type LostPayout struct {
 func (p *LostPayout) Code(c *wire.Coder) {
 	c.Bytes32(&p.Account)
 	c.U64(&p.Number)
+	p.Amount.Code(c)
+}
+
+// ReconcileAll is the payload of TypeReconcileAll.
+type ReconcileAll struct {
+	Reconcile
+	Strangers []StrangerPayout
+}
+
+// Code is the canonical encoding.
+func (m *ReconcileAll) Code(c *wire.Coder) {
+	m.Reconcile.Code(c)
+	wire.Records(c, &m.Strangers, MaxLostPayouts)
+}
+
+// StrangerPayout is a payout that the bank has paid to an account that the recovered farm does not have. The bank
+// knows only the account's name.
+type StrangerPayout struct {
+	Name      string
+	Reference string
+	Amount    escrow.Credits
+}
+
+// Code is the canonical encoding.
+func (p *StrangerPayout) Code(c *wire.Coder) {
+	c.String(&p.Name, MaxNameBytes)
+	c.String(&p.Reference, maxReferenceBytes)
 	p.Amount.Code(c)
 }

@@ -170,6 +170,8 @@ const (
 	RuleTeamLogs        = Rule(RulesShared) // the members of a team may read each other's logs in private pools
 	RuleAnswersRecorded = Rule(RulesShared) // coordinators record the answers of each invocation, which changes no farm state
 	RuleBranchesStored  = Rule(RulesShared) // coordinators store the branch of each invocation, which changes no farm state
+
+	RuleOverpaid = Rule(RulesShared) // a lost payout that its account cannot cover becomes a debt of that account
 )
 
 // Has reports whether a version has a rule.

@@ -94,7 +94,9 @@ type BooksResponse struct {
 	// payouts are sorted by account and number. Of other accounts only the open ones are listed.
 	Payouts []*Payout `protobuf:"bytes,14,rep,name=payouts,proto3" json:"payouts,omitempty"`
 	// deposits are those of the references that are booked.
-	Deposits      []*BookedDeposit `protobuf:"bytes,15,rep,name=deposits,proto3" json:"deposits,omitempty"`
+	Deposits []*BookedDeposit `protobuf:"bytes,15,rep,name=deposits,proto3" json:"deposits,omitempty"`
+	// overpaid are the caller's, or all for the treasurer and the admin. They are sorted by age.
+	Overpaid      []*Overpaid `protobuf:"bytes,16,rep,name=overpaid,proto3" json:"overpaid,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -234,6 +236,74 @@ func (x *BooksResponse) GetDeposits() []*BookedDeposit {
 	return nil
 }
 
+func (x *BooksResponse) GetOverpaid() []*Overpaid {
+	if x != nil {
+		return x.Overpaid
+	}
+	return nil
+}
+
+// Overpaid is a payout that a recovery has lost, and that its account has not covered yet.
+type Overpaid struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Reference     string                 `protobuf:"bytes,1,opt,name=reference,proto3" json:"reference,omitempty"`
+	Name          string                 `protobuf:"bytes,2,opt,name=name,proto3" json:"name,omitempty"` // of the account, which the farm may not have
+	Owed          int64                  `protobuf:"varint,3,opt,name=owed,proto3" json:"owed,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Overpaid) Reset() {
+	*x = Overpaid{}
+	mi := &file_gavel_v1_books_proto_msgTypes[2]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Overpaid) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Overpaid) ProtoMessage() {}
+
+func (x *Overpaid) ProtoReflect() protoreflect.Message {
+	mi := &file_gavel_v1_books_proto_msgTypes[2]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Overpaid.ProtoReflect.Descriptor instead.
+func (*Overpaid) Descriptor() ([]byte, []int) {
+	return file_gavel_v1_books_proto_rawDescGZIP(), []int{2}
+}
+
+func (x *Overpaid) GetReference() string {
+	if x != nil {
+		return x.Reference
+	}
+	return ""
+}
+
+func (x *Overpaid) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *Overpaid) GetOwed() int64 {
+	if x != nil {
+		return x.Owed
+	}
+	return 0
+}
+
 type Payout struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Reference     string                 `protobuf:"bytes,1,opt,name=reference,proto3" json:"reference,omitempty"`
@@ -251,7 +321,7 @@ type Payout struct {
 
 func (x *Payout) Reset() {
 	*x = Payout{}
-	mi := &file_gavel_v1_books_proto_msgTypes[2]
+	mi := &file_gavel_v1_books_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -263,7 +333,7 @@ func (x *Payout) String() string {
 func (*Payout) ProtoMessage() {}
 
 func (x *Payout) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_books_proto_msgTypes[2]
+	mi := &file_gavel_v1_books_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -276,7 +346,7 @@ func (x *Payout) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Payout.ProtoReflect.Descriptor instead.
 func (*Payout) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_books_proto_rawDescGZIP(), []int{2}
+	return file_gavel_v1_books_proto_rawDescGZIP(), []int{3}
 }
 
 func (x *Payout) GetReference() string {
@@ -353,7 +423,7 @@ type BookedDeposit struct {
 
 func (x *BookedDeposit) Reset() {
 	*x = BookedDeposit{}
-	mi := &file_gavel_v1_books_proto_msgTypes[3]
+	mi := &file_gavel_v1_books_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -365,7 +435,7 @@ func (x *BookedDeposit) String() string {
 func (*BookedDeposit) ProtoMessage() {}
 
 func (x *BookedDeposit) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_books_proto_msgTypes[3]
+	mi := &file_gavel_v1_books_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -378,7 +448,7 @@ func (x *BookedDeposit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BookedDeposit.ProtoReflect.Descriptor instead.
 func (*BookedDeposit) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_books_proto_rawDescGZIP(), []int{3}
+	return file_gavel_v1_books_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *BookedDeposit) GetReference() string {
@@ -411,7 +481,7 @@ const file_gavel_v1_books_proto_rawDesc = "" +
 	"\acurrent\x18\x01 \x01(\bR\acurrent\x12\x1e\n" +
 	"\n" +
 	"references\x18\x02 \x03(\tR\n" +
-	"references\"\xde\x03\n" +
+	"references\"\x8e\x04\n" +
 	"\rBooksResponse\x12\x14\n" +
 	"\x05rules\x18\x01 \x01(\rR\x05rules\x12\x1c\n" +
 	"\ttreasurer\x18\x02 \x01(\fR\ttreasurer\x12%\n" +
@@ -430,7 +500,12 @@ const file_gavel_v1_books_proto_rawDesc = "" +
 	"\n" +
 	"free_stake\x18\r \x01(\x03R\tfreeStake\x12*\n" +
 	"\apayouts\x18\x0e \x03(\v2\x10.gavel.v1.PayoutR\apayouts\x123\n" +
-	"\bdeposits\x18\x0f \x03(\v2\x17.gavel.v1.BookedDepositR\bdeposits\"\xea\x01\n" +
+	"\bdeposits\x18\x0f \x03(\v2\x17.gavel.v1.BookedDepositR\bdeposits\x12.\n" +
+	"\boverpaid\x18\x10 \x03(\v2\x12.gavel.v1.OverpaidR\boverpaid\"P\n" +
+	"\bOverpaid\x12\x1c\n" +
+	"\treference\x18\x01 \x01(\tR\treference\x12\x12\n" +
+	"\x04name\x18\x02 \x01(\tR\x04name\x12\x12\n" +
+	"\x04owed\x18\x03 \x01(\x03R\x04owed\"\xea\x01\n" +
 	"\x06Payout\x12\x1c\n" +
 	"\treference\x18\x01 \x01(\tR\treference\x12\x18\n" +
 	"\aaccount\x18\x02 \x01(\fR\aaccount\x12\x12\n" +
@@ -461,23 +536,25 @@ func file_gavel_v1_books_proto_rawDescGZIP() []byte {
 	return file_gavel_v1_books_proto_rawDescData
 }
 
-var file_gavel_v1_books_proto_msgTypes = make([]protoimpl.MessageInfo, 4)
+var file_gavel_v1_books_proto_msgTypes = make([]protoimpl.MessageInfo, 5)
 var file_gavel_v1_books_proto_goTypes = []any{
 	(*BooksRequest)(nil),  // 0: gavel.v1.BooksRequest
 	(*BooksResponse)(nil), // 1: gavel.v1.BooksResponse
-	(*Payout)(nil),        // 2: gavel.v1.Payout
-	(*BookedDeposit)(nil), // 3: gavel.v1.BookedDeposit
+	(*Overpaid)(nil),      // 2: gavel.v1.Overpaid
+	(*Payout)(nil),        // 3: gavel.v1.Payout
+	(*BookedDeposit)(nil), // 4: gavel.v1.BookedDeposit
 }
 var file_gavel_v1_books_proto_depIdxs = []int32{
-	2, // 0: gavel.v1.BooksResponse.payouts:type_name -> gavel.v1.Payout
-	3, // 1: gavel.v1.BooksResponse.deposits:type_name -> gavel.v1.BookedDeposit
-	0, // 2: gavel.v1.Books.Read:input_type -> gavel.v1.BooksRequest
-	1, // 3: gavel.v1.Books.Read:output_type -> gavel.v1.BooksResponse
-	3, // [3:4] is the sub-list for method output_type
-	2, // [2:3] is the sub-list for method input_type
-	2, // [2:2] is the sub-list for extension type_name
-	2, // [2:2] is the sub-list for extension extendee
-	0, // [0:2] is the sub-list for field type_name
+	3, // 0: gavel.v1.BooksResponse.payouts:type_name -> gavel.v1.Payout
+	4, // 1: gavel.v1.BooksResponse.deposits:type_name -> gavel.v1.BookedDeposit
+	2, // 2: gavel.v1.BooksResponse.overpaid:type_name -> gavel.v1.Overpaid
+	0, // 3: gavel.v1.Books.Read:input_type -> gavel.v1.BooksRequest
+	1, // 4: gavel.v1.Books.Read:output_type -> gavel.v1.BooksResponse
+	4, // [4:5] is the sub-list for method output_type
+	3, // [3:4] is the sub-list for method input_type
+	3, // [3:3] is the sub-list for extension type_name
+	3, // [3:3] is the sub-list for extension extendee
+	0, // [0:3] is the sub-list for field type_name
 }
 
 func init() { file_gavel_v1_books_proto_init() }
@@ -491,7 +568,7 @@ func file_gavel_v1_books_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_gavel_v1_books_proto_rawDesc), len(file_gavel_v1_books_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   4,
+			NumMessages:   5,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

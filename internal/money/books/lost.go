@@ -3,38 +3,73 @@ package books
 import (
 	"cmp"
 	"fmt"
+	"maps"
 	"slices"
+	"strings"
 
 	"gavel/internal/money/bank"
 	"gavel/raftfsm/build"
 )
 
-// maxNumber is how far the number of a payout is looked for. That takes about a second.
-const maxNumber = 1 << 20
+const (
+	// maxNumber is how far the number of a payout is looked for. That takes about a second.
+	maxNumber = 1 << 20
+	// mistypedNumbers is how far it is looked for in each other account, if the farm has no account of its name.
+	mistypedNumbers = 1 << 10
+)
 
 // LostPayouts reads a bank's table of the payouts that it has paid. A reference is a hash of account and
-// number, so a line with a wrong account or of another farm is an error.
-func LostPayouts(table []byte, cluster build.ID, accounts map[string]build.ID) (lost []build.LostPayout, _ error) {
+// number, so a line with a wrong account or of another farm is an error. Lines of accounts that the farm
+// does not have are returned as strangers.
+func LostPayouts(table []byte, cluster build.ID, accounts map[string]build.ID) (lost []build.LostPayout, strangers []build.StrangerPayout, _ error) {
 	paid, err := bank.ReadPayments(table)
 	if err != nil {
-		return nil, err
+		return nil, nil, err
 	}
 	if len(paid) > build.MaxLostPayouts {
-		return nil, fmt.Errorf("the list has %d payouts, but the limit is %d: book the older ones first, with --more", len(paid), build.MaxLostPayouts)
+		return nil, nil, fmt.Errorf("the list has %d payouts, but the limit is %d: book the older ones first, with --more", len(paid), build.MaxLostPayouts)
 	}
 	for _, p := range paid {
 		account, known := accounts[p.Account]
 		if !known {
-			return nil, fmt.Errorf("payout %s: the farm has no account %q. Open the account again with the same key", p.Reference, p.Account)
+			strangers = append(strangers, build.StrangerPayout{Name: p.Account, Reference: p.Reference, Amount: p.Amount})
+			continue
 		}
-		m := build.Spend{Number: 1}
-		for build.PayoutReference(m.Movement(cluster, account)) != p.Reference {
-			if m.Number++; m.Number > maxNumber {
-				return nil, fmt.Errorf("the reference %s does not match any payout of %s in this farm", p.Reference, p.Account)
+		number := uint64(1)
+		for referenceOf(cluster, account, number) != p.Reference {
+			if number++; number > maxNumber {
+				return nil, nil, fmt.Errorf("the reference %s does not match any payout of %s in this farm. If an earlier account of that name was paid, write a name that the farm does not have", p.Reference, p.Account)
 			}
 		}
-		lost = append(lost, build.LostPayout{Account: account, Number: m.Number, Amount: p.Amount})
+		lost = append(lost, build.LostPayout{Account: account, Number: number, Amount: p.Amount})
 	}
 	slices.SortStableFunc(lost, func(a, b build.LostPayout) int { return cmp.Compare(a.Number, b.Number) })
-	return lost, nil
+	return lost, strangers, checkStrangers(strangers, cluster, accounts)
+}
+
+// checkStrangers refuses a line that belongs to an account of the farm, under a mistyped or former name. That
+// account could otherwise be paid twice.
+func checkStrangers(strangers []build.StrangerPayout, cluster build.ID, accounts map[string]build.ID) error {
+	if len(strangers) == 0 {
+		return nil
+	}
+	names := map[string]string{}
+	for _, p := range strangers {
+		if len(p.Reference) != len(referenceOf(cluster, cluster, 1)) || !strings.HasPrefix(p.Reference, "gv") {
+			return fmt.Errorf("%q is not the reference of a payout, and the farm has no account %q", p.Reference, p.Name)
+		}
+		names[p.Reference] = p.Name
+	}
+	for _, name := range slices.Sorted(maps.Keys(accounts)) {
+		for number := uint64(1); number <= mistypedNumbers; number++ {
+			if reference := referenceOf(cluster, accounts[name], number); names[reference] != "" {
+				return fmt.Errorf("payout %s belongs to the account %s, not to %q: correct its line", reference, name, names[reference])
+			}
+		}
+	}
+	return nil
+}
+
+func referenceOf(cluster, account build.ID, number uint64) string {
+	return build.PayoutReference((&build.Spend{Number: number}).Movement(cluster, account))
 }

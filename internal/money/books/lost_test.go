@@ -7,6 +7,7 @@ import (
 	"crypto/hpke"
 	"crypto/rand"
 	"fmt"
+	"strings"
 	"testing"
 
 	"gavel/raftfsm"
@@ -65,7 +66,7 @@ func TestPayoutsSinceABackupAreNotPaidTwice(t *testing.T) {
 		return fmt.Sprintf("%s,%s,%d\n", build.PayoutReference((&build.Spend{Number: number}).Movement(cluster, idOf(name))), name, amount)
 	}
 	accounts, _ := as{w, ""}.Accounts(t.Context())
-	paid, err := LostPayouts([]byte("reference,account,amount\n"+line("alice", 3, 20)+line("bob", 1, 5)+line("alice", 1, 10)), cluster, accounts)
+	paid, _, err := LostPayouts([]byte("reference,account,amount\n"+line("alice", 3, 20)+line("bob", 1, 5)+line("alice", 1, 10)), cluster, accounts)
 	check(t, err)
 
 	m := &build.Reconcile{Recovery: w.restore(backup), Paid: paid}
@@ -75,7 +76,7 @@ func TestPayoutsSinceABackupAreNotPaidTwice(t *testing.T) {
 	w.does(build.CodeWrongState, "alice", build.TypePayoutStep, &build.PayoutStep{Account: alice, Number: 1, State: build.PayoutCancelled})
 	w.does(build.CodeNotAllowed, "alice", build.TypeReconcile, &build.Reconcile{Recovery: m.Recovery, Done: true})
 	w.does(build.CodeWrongState, TreasurerName, build.TypeReconcile, &build.Reconcile{Done: true})
-	w.does(build.CodeFunds, TreasurerName, build.TypeReconcile, m)
+	w.does(build.CodeMalformed, TreasurerName, build.TypeReconcile, &build.Reconcile{Recovery: m.Recovery, Paid: append(paid[:3:3], paid[0])})
 	if own := w.own("alice"); own.Available != int64(90*escrow.One) || own.Payouts[0].Waits == "" {
 		t.Fatalf("after a refusal alice has %v", own)
 	}
@@ -95,4 +96,71 @@ func TestPayoutsSinceABackupAreNotPaidTwice(t *testing.T) {
 	m.Paid = []build.LostPayout{{Account: alice, Number: 4, Amount: escrow.One}}
 	w.does(build.CodeWrongState, TreasurerName, build.TypeReconcile, m)
 	w.does(build.Done, "alice", build.TypePayout, &build.Spend{Number: 4, Amount: escrow.One})
+}
+
+// Bob earned credits after the backup and was paid. Sam joined after it. Both once made all payouts wait.
+func TestAnAccountThatCannotCoverItsLostPayoutOwesItAlone(t *testing.T) {
+	w := newWorld(t)
+	cluster, alice, bob, sam := w.genesis.Digest(), idOf("alice"), idOf("bob"), idOf("sam")
+	deal, _ := w.dealt(beacon.Ceremony{Cluster: cluster, Members: 1})
+	w.does(build.Done, "c", build.TypeDeal, &build.Deal{Deal: deal})
+	w.does(build.Done, "c", build.TypeComplain, &build.Complain{})
+	deposit := func(reference string, to build.ID, amount escrow.Credits) {
+		w.does(build.Done, TreasurerName, build.TypeDeposit, &build.Deposit{Reference: reference, Account: to, Amount: amount * escrow.One})
+	}
+	deposit("a", alice, 100)
+	deposit("b", bob, 2)
+	_, backup := w.fsm.Snapshot()
+	accounts, _ := as{w, ""}.Accounts(t.Context())
+	table := func(name string, of build.ID) []byte {
+		return fmt.Appendf(nil, "reference,account,amount\n%s,bob,5\n%s,%s,7\n", referenceOf(cluster, bob, 1), referenceOf(cluster, of, 1), name)
+	}
+	if _, _, err := LostPayouts(table("alcie", alice), cluster, accounts); err == nil || !strings.Contains(err.Error(), "belongs to the account alice") {
+		t.Errorf("a mistyped name gets %v", err)
+	}
+	paid, strangers, err := LostPayouts(table("sam", sam), cluster, accounts)
+	check(t, err)
+	m := &build.ReconcileAll{Reconcile: build.Reconcile{Recovery: w.restore(backup), Paid: paid}, Strangers: strangers}
+	owes := func(want string) {
+		t.Helper()
+		w.restart()
+		got := ""
+		for _, o := range w.own(TreasurerName).Overpaid {
+			got += fmt.Sprintf("%s %s;", o.Name, escrow.Credits(o.Owed))
+		}
+		if got != want {
+			t.Errorf("the debts are %q, want %q", got, want)
+		}
+	}
+	w.does(build.CodeNotAllowed, "alice", build.TypeReconcileAll, m)
+	w.does(build.CodeMalformed, TreasurerName, build.TypeReconcileAll, &build.ReconcileAll{Reconcile: m.Reconcile, Strangers: append(strangers[:1:1], strangers...)})
+	owes("")
+	w.does(build.Done, TreasurerName, build.TypeReconcileAll, m)
+	m.Done = true
+	w.does(build.Done, TreasurerName, build.TypeReconcileAll, m)
+	owes("bob 3;sam 7;")
+	if len(w.own("alice").Overpaid) != 0 || len(w.own("bob").Overpaid) != 1 {
+		t.Errorf("alice sees %v, bob %v", w.own("alice").Overpaid, w.own("bob").Overpaid)
+	}
+
+	w.does(build.Done, "alice", build.TypePayout, &build.Spend{Number: 1, Amount: 10 * escrow.One})
+	w.does(build.Done, "alice", build.TypeTransfer, &build.Spend{Number: 2, To: bob, Amount: escrow.One})
+	w.does(build.CodeFunds, "bob", build.TypePayout, &build.Spend{Number: 2, Amount: escrow.One})
+	owes("bob 2;sam 7;")
+	deposit("b2", bob, 3)
+	w.does(build.Done, "bob", build.TypePayout, &build.Spend{Number: 2, Amount: escrow.One})
+
+	w.does(build.Done, "sam", build.TypeOpen, &build.Open{Key: public("sam"), Name: "sam"})
+	deposit("s", sam, 50)
+	owes("")
+	if own := w.own("sam"); own.Available != int64(43*escrow.One) || own.NextNumber != 2 {
+		t.Errorf("sam, with his old key, has %v", own)
+	}
+	w.does(build.CodeWrongState, "sam", build.TypePayout, &build.Spend{Number: 1, Amount: escrow.One}) // the bank has paid that reference
+	w.does(build.Done, "sam", build.TypePayout, &build.Spend{Number: 2, Amount: escrow.One})
+	w.fsm.Read(func(st *raftfsm.State) {
+		if out := st.Ledger().Burned(); out != 12*escrow.One {
+			t.Errorf("%v credits have left, and the bank has paid 12", out)
+		}
+	})
 }

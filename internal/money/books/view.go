@@ -48,6 +48,11 @@ func View(st *raftfsm.State, caller build.ID, references []string) (*gavelv1.Boo
 			})
 		}
 	})
+	for _, o := range st.Overpayments() {
+		if all || o.OwedBy(caller, own.Name) {
+			out.Overpaid = append(out.Overpaid, &gavelv1.Overpaid{Reference: o.Reference, Name: o.Name, Owed: int64(o.Owed)})
+		}
+	}
 	for _, reference := range references {
 		if account, amount := st.Deposited(reference); amount > 0 {
 			out.Deposits = append(out.Deposits, &gavelv1.BookedDeposit{Reference: reference, Name: st.Name(account), Amount: int64(amount)})

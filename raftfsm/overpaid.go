@@ -1,0 +1,150 @@
+package raftfsm
+
+import (
+	"slices"
+
+	"gavel/raftfsm/build"
+	"gavel/raftfsm/escrow"
+	"gavel/raftfsm/wire"
+)
+
+// This file has build.RuleOverpaid. A recovery can lose earnings, or a whole account, that the bank has already paid
+// out. The bank is then short of that amount. The one account owes it, and all others go on.
+
+// maxOverpaid limits the overpayments in a farm's lifetime. Each stays after it is repaid, so that its reference is not
+// used again.
+const maxOverpaid = 8 * build.MaxLostPayouts
+
+// Overpayment is a lost payout that its account could not cover.
+type Overpayment struct {
+	// Account is zero while the farm has no account of that name. The bank knows accounts only by name, so whoever
+	// takes the name gets its lost deposits and its debt.
+	Account ID
+	build.StrangerPayout
+	Owed escrow.Credits // the part that is not repaid
+}
+
+// Code is the canonical encoding.
+func (o *Overpayment) Code(c *wire.Coder) {
+	c.Bytes32(&o.Account)
+	o.StrangerPayout.Code(c)
+	o.Owed.Code(c)
+}
+
+// overpayments are one record, oldest first.
+type overpayments []Overpayment
+
+// Code is the canonical encoding.
+func (list *overpayments) Code(c *wire.Coder) { wire.Records(c, (*[]Overpayment)(list), maxOverpaid) }
+
+func (list overpayments) find(reference string) *Overpayment {
+	if i := slices.IndexFunc(list, func(o Overpayment) bool { return o.Reference == reference }); i >= 0 {
+		return &list[i]
+	}
+	return nil
+}
+
+// Overpayments returns those that are not repaid, oldest first.
+func (s *State) Overpayments() []Overpayment {
+	return slices.DeleteFunc(slices.Clone(s.books.overpaid), func(o Overpayment) bool { return o.Owed == 0 })
+}
+
+// OwedBy reports whether an account still owes a part of the overpayment.
+func (o *Overpayment) OwedBy(account ID, name string) bool {
+	return o.Owed > 0 && (o.Account == account || o.Account == ID{} && o.Name == name)
+}
+
+// reference returns the bank's reference of an account's payout.
+func (bk *treasuryBooks) reference(account ID, number uint64) string {
+	return build.PayoutReference((&build.Spend{Number: number}).Movement(bk.cluster, account))
+}
+
+// nextNumber returns the number of an account's next transfer or payout. It skips numbers whose references the bank
+// has paid, because a lost account may come back with its old key.
+func (bk *treasuryBooks) nextNumber(s *spender) uint64 {
+	n := s.next()
+	for len(bk.overpaid) > 0 && bk.overpaid.find(bk.reference(s.Account, n)) != nil {
+		n++
+	}
+	return n
+}
+
+// mayOwe checks payouts to lost accounts. So many other payouts may become debts in the same command.
+func (bk *treasuryBooks) mayOwe(strangers []build.StrangerPayout, others int) build.Outcome {
+	if len(bk.overpaid)+len(strangers)+others > maxOverpaid {
+		return build.Refuse(build.CodeRefused, "the farm remembers at most %d payouts that their accounts could not cover, and has %d: list fewer at once, with --more", maxOverpaid, len(bk.overpaid))
+	}
+	listed := map[string]bool{}
+	for _, p := range strangers {
+		switch had := bk.overpaid.find(p.Reference); {
+		case p.Amount <= 0 || p.Amount > maxOverpaidAmount || !ValidName(p.Name) || build.CheckReference(p.Reference) != nil || listed[p.Reference]:
+			return build.Refuse(build.CodeMalformed, "each payout needs an account's name, a reference of its own and an amount above 0")
+		case had != nil && had.StrangerPayout != p:
+			return build.Refuse(build.CodeExists, "the payout %s was already booked as %s credits for %s", p.Reference, had.Amount, had.Name)
+		}
+		listed[p.Reference] = true
+	}
+	return build.Outcome{}
+}
+
+// maxOverpaidAmount keeps the sum of all overpayments from overflowing.
+const maxOverpaidAmount = escrow.MaxCredits / maxOverpaid
+
+// owe records an overpayment unless it is known, and takes what its account has.
+func (bk *treasuryBooks) owe(account ID, p build.StrangerPayout) {
+	if bk.overpaid.find(p.Reference) != nil {
+		return
+	}
+	if a := bk.participants.named(p.Name); account == (ID{}) && a != nil {
+		account = a.ID
+	}
+	bk.overpaid = append(bk.overpaid, Overpayment{Account: account, StrangerPayout: p, Owed: p.Amount})
+	bk.touch(kindOverpaid, ID{})
+	bk.takeOverpaid(account)
+}
+
+// overpaidTo returns what an account still owes.
+func (bk *treasuryBooks) overpaidTo(account ID) (sum escrow.Credits) {
+	for i := range bk.overpaid {
+		if o := &bk.overpaid[i]; o.OwedBy(account, bk.participants.name(account)) {
+			sum += o.Owed
+		}
+	}
+	return sum
+}
+
+// recoverOverpaid runs at the end of an entry, for the accounts whose balances have changed.
+func (bk *treasuryBooks) recoverOverpaid() {
+	if !slices.ContainsFunc(bk.overpaid, func(o Overpayment) bool { return o.Owed > 0 }) {
+		return
+	}
+	changed, _ := bk.ledger.Touched()
+	for _, id := range changed {
+		bk.takeOverpaid(id)
+	}
+}
+
+// takeOverpaid books an account's available credits as paid out, until they cover what the bank has paid it.
+func (bk *treasuryBooks) takeOverpaid(account ID) {
+	owner, known := bk.participants.account(account)
+	for i := 0; known && i < len(bk.overpaid); i++ {
+		o := &bk.overpaid[i]
+		if !o.OwedBy(account, owner.Name) {
+			continue
+		}
+		a, _ := bk.ledger.Account(account)
+		part := min(o.Owed, a.Available)
+		if part == 0 {
+			return
+		}
+		id := bk.nextTransferID("overpaid", account, account)
+		must(bk.ledger.Hold(id, account, escrow.FromAvailable, part))
+		must(bk.ledger.PayOut(id))
+		bk.ledger.Label(escrow.Label{Purpose: "payout", Reference: o.Reference})
+		must(bk.ledger.Retire(id))
+		o.Account, o.Owed = account, o.Owed-part
+		bk.head.PaidOut += part
+		bk.touch(kindOverpaid, ID{})
+		bk.touch(kindBooks, ID{})
+	}
+}
