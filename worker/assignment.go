@@ -1,6 +1,7 @@
 package worker
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"errors"
@@ -95,6 +96,7 @@ type workshop struct {
 	id, farm   build.ID
 	cluster    Farm
 	disk       *diskprobe.Probe
+	slash      *slashStop
 	stateDB    records
 	executor   Executor
 	blobs      blobs
@@ -158,6 +160,9 @@ func (w *workshop) serve(ctx context.Context, l assignment) error {
 // fulfil produces the result to commit to. It runs the build, unless this worker won the auction by offering a
 // result that it already had.
 func (w *workshop) fulfil(ctx context.Context, l assignment, r *attemptRecord) error {
+	if err := w.stoppedFor(l); err != nil {
+		return err
+	}
 	if l.builder && !l.again {
 		f, found, err := w.offeredResult(l.build)
 		if err != nil {
@@ -196,7 +201,7 @@ func (w *workshop) produce(ctx context.Context, l assignment, r *attemptRecord) 
 		p, err = w.inSlot(ctx, l, j)
 	}
 	if err == nil {
-		err = w.salt(ctx, l, j, p)
+		err = cmp.Or(w.salt(ctx, l, j, p), w.stoppedFor(l))
 	}
 	if err != nil {
 		return errors.Join(err, os.RemoveAll(j.Dir))

@@ -111,6 +111,9 @@ type Config struct {
 	// RefillStake makes the worker put its earnings into its stake after a fine, until the stake is as large as before.
 	// It never does so after a slash. The default is true.
 	RefillStake *bool `json:"refill_stake,omitempty"`
+	// DrainAfterSlash makes the worker drain itself after a slash, and give up the results that it has not committed to.
+	// The default is true.
+	DrainAfterSlash *bool `json:"drain_after_slash,omitempty"`
 	// MaxStake is the most stake that the worker risks on one build, in credits. The default is the
 	// whole stake. The worker gets no builds that need more than MaxStake.
 	MaxStake Amount `json:"max_stake,omitempty"`
@@ -212,6 +215,7 @@ func (c Config) withDefaults() Config {
 		c.ExtraSeats = new(defaultExtraSlots)
 	}
 	c.RefillStake = cmp.Or(c.RefillStake, new(true))
+	c.DrainAfterSlash = cmp.Or(c.DrainAfterSlash, new(true))
 	if c.GraceSeconds == nil {
 		c.GraceSeconds = new(defaultGraceSeconds)
 	}

@@ -25,7 +25,7 @@ const (
 	shelfOwed      shelf = "owed"      // the stake to deposit, under one key
 	shelfOverruns  shelf = "overruns"  // by account
 	shelfTools     shelf = "tools"     // when the machine's tools changed, under one key
-	shelfStanding  shelf = "standing"  // the losses that are logged, by farm and account
+	shelfStanding  shelf = "standing"  // the losses that are logged and the last slash, by farm and account
 )
 
 // stateDBName is the state database's file in the worker's directory.

@@ -48,6 +48,7 @@ type worker struct {
 
 	deferred   deferrals // used only by loop
 	attendance attendance
+	slash      slashStop
 	recovery   [96]byte // the group key of the farm's newest recovery; used only by follow
 
 	wake   chan struct{}                       // signals that loop has work to do
@@ -133,6 +134,7 @@ func (w *worker) follow(ctx context.Context) {
 			w.connected.Store(true)
 			w.showReady()
 			w.hearStanding(a.Standing, a.Draining)
+			w.hearSlashes(a)
 			w.pushed.Add(a.Inputs...)
 			w.hear(a)
 		}
@@ -183,6 +185,7 @@ func (w *worker) dutiesFrom(a *gavelv1.Assignments) []duty {
 	if a.Direct && w.direct != nil {
 		ds = append(ds, duty{key: dutyKey{kind: dutyDirect}, run: w.direct.run})
 	}
+	ds = w.askedDrain(ds, a)
 	ds = w.askedRefill(ds)
 	ds = w.askedAttendance(ds, a)
 	ds = w.askedAssignments(ds, a)
@@ -214,7 +217,7 @@ func (w *worker) askedBids(ds []duty, a *gavelv1.Assignments) []duty {
 			w.log.Error("ill-formed auction", "why", err)
 			continue
 		}
-		if !m.Committed && !w.attendance.leaving.Load() {
+		if !m.Committed && !w.attendance.leaving.Load() && !w.slash.now().Stopped {
 			ds = append(ds, duty{key: dutyKey{dutyBid, c.auction}, once: true, run: func(ctx context.Context) error { return w.bidder.bid(ctx, c) }})
 		}
 	}
@@ -298,7 +301,7 @@ func (w *worker) hello(ctx context.Context) error {
 		return fmt.Errorf("%w for its disk to respond: %w", errWaits, err)
 	}
 	platforms, offer := w.offered()
-	m := &build.Update{Platforms: platforms, MinFee: escrow.Credits(w.config.MinFee), Draining: w.latest.Load().Draining}
+	m := &build.Update{Platforms: platforms, MinFee: escrow.Credits(w.config.MinFee), Draining: w.latest.Load().Draining || w.slash.now().mustDrain()}
 	if _, err := w.cluster.Do(ctx, build.TypeUpdate, m); err != nil {
 		return fmt.Errorf("sending this worker's offer to the farm: %w", err)
 	}

@@ -58,9 +58,19 @@ type Worker struct {
 	Stake       int64 `json:"stake,omitempty"`
 	StakeNeeded int64 `json:"stake_needed,omitempty"`
 	Understaked bool  `json:"understaked,omitempty"`
+	// Slashes are those among the worker's last 128 losses that the coordinator remembers, oldest first.
+	Slashes []Slash `json:"slashes,omitempty"`
 
 	minFee  int64
 	needing int
+}
+
+// Slash is stake that a worker has lost for a wrong result.
+type Slash struct {
+	Build      string `json:"build"`
+	Requester  string `json:"requester"` // the name of the account that has paid for the build; empty if it is not known
+	Amount     int64  `json:"amount"`    // in micro-credits
+	WallMillis int64  `json:"wall_millis"`
 }
 
 // The states of a worker.
@@ -112,6 +122,10 @@ func (f *Farm) Workers(ctx context.Context) ([]*Worker, error) {
 			DrainedByAdmin: w.Held, TwinWallMillis: w.TwinWallMillis, needing: int(w.Needing),
 			Stake: w.Stake, StakeNeeded: w.StakeNeeded, Understaked: w.StakeNeeded > 0 && w.Stake < w.StakeNeeded,
 		})
+		for _, l := range w.Slashes {
+			shown := out[len(out)-1]
+			shown.Slashes = append(shown.Slashes, Slash{Build: hex.EncodeToString(l.Build), Requester: l.Requester, Amount: l.Amount, WallMillis: l.WallMillis})
+		}
 		if w.Suspended {
 			out[len(out)-1].Reinstate = "gavel worker reinstate " + w.Name
 		}

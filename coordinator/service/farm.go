@@ -184,6 +184,7 @@ func (s *Server) Workers(ctx context.Context, _ *gavelv1.WorkersRequest) (*gavel
 				shown.OutvotedShifts, shown.LastOutvotedShift = n, raw(last)
 			}
 			shown.Stake, shown.StakeNeeded = int64(st.WholeStake(w.ID)), int64(s.Standings.Needed(st, w))
+			shown.Slashes = s.Standings.Slashes(st, w.ID)
 			showPresence(st, w, shown)
 			out.Workers = append(out.Workers, shown)
 		}

@@ -3800,7 +3800,7 @@ type NodeStatus struct {
 	StateDiffers  bool              `protobuf:"varint,231,opt,name=state_differs,json=stateDiffers,proto3" json:"state_differs,omitempty"`                                           // its state hash and that of another coordinator differ after the same entry
 	Connected     [][]byte          `protobuf:"bytes,240,rep,name=connected,proto3" json:"connected,omitempty"`                                                                      // the workers that have a stream of assignments there
 	Queued        map[string]uint64 `protobuf:"bytes,241,rep,name=queued,proto3" json:"queued,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"` // runs that wait at the front ends which talk to it, by pool
-	Warnings      []string          `protobuf:"bytes,590,rep,name=warnings,proto3" json:"warnings,omitempty"`                                                                        // its unsafe settings, a sentence each; they are no faults
+	Warnings      []string          `protobuf:"bytes,590,rep,name=warnings,proto3" json:"warnings,omitempty"`                                                                        // its unsafe settings and a certificate that ends, a sentence each; they are no faults
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -4090,6 +4090,7 @@ type Worker struct {
 	TwinWallMillis    int64                  `protobuf:"varint,242,opt,name=twin_wall_millis,json=twinWallMillis,proto3" json:"twin_wall_millis,omitempty"`        // when two processes last ran with its key; 0: never
 	Stake             int64                  `protobuf:"varint,480,opt,name=stake,proto3" json:"stake,omitempty"`                                                  // as in Standing
 	StakeNeeded       int64                  `protobuf:"varint,481,opt,name=stake_needed,json=stakeNeeded,proto3" json:"stake_needed,omitempty"`
+	Slashes           []*Loss                `protobuf:"bytes,482,rep,name=slashes,proto3" json:"slashes,omitempty"` // that this coordinator remembers, oldest first
 	unknownFields     protoimpl.UnknownFields
 	sizeCache         protoimpl.SizeCache
 }
@@ -4304,6 +4305,13 @@ func (x *Worker) GetStakeNeeded() int64 {
 		return x.StakeNeeded
 	}
 	return 0
+}
+
+func (x *Worker) GetSlashes() []*Loss {
+	if x != nil {
+		return x.Slashes
+	}
+	return nil
 }
 
 // SmallKind says that a worker's kind has too few domains in a pool to take staked work there.
@@ -4694,10 +4702,11 @@ type Loss struct {
 	WallMillis    int64                  `protobuf:"varint,2,opt,name=wall_millis,json=wallMillis,proto3" json:"wall_millis,omitempty"`
 	Build         []byte                 `protobuf:"bytes,3,opt,name=build,proto3" json:"build,omitempty"` // empty if it belongs to no build
 	Amount        int64                  `protobuf:"varint,4,opt,name=amount,proto3" json:"amount,omitempty"`
-	Kind          string                 `protobuf:"bytes,5,opt,name=kind,proto3" json:"kind,omitempty"`        // fine, slash or forfeit
-	Reason        string                 `protobuf:"bytes,6,opt,name=reason,proto3" json:"reason,omitempty"`    // for a person
-	Owed          bool                   `protobuf:"varint,7,opt,name=owed,proto3" json:"owed,omitempty"`       // no held stake covered it, so the worker's next free stake pays it
-	Differs       bool                   `protobuf:"varint,8,opt,name=differs,proto3" json:"differs,omitempty"` // the worker's result is not the delivered one
+	Kind          string                 `protobuf:"bytes,5,opt,name=kind,proto3" json:"kind,omitempty"`           // fine, slash or forfeit
+	Reason        string                 `protobuf:"bytes,6,opt,name=reason,proto3" json:"reason,omitempty"`       // for a person
+	Owed          bool                   `protobuf:"varint,7,opt,name=owed,proto3" json:"owed,omitempty"`          // no held stake covered it, so the worker's next free stake pays it
+	Differs       bool                   `protobuf:"varint,8,opt,name=differs,proto3" json:"differs,omitempty"`    // the worker's result is not the delivered one
+	Requester     string                 `protobuf:"bytes,9,opt,name=requester,proto3" json:"requester,omitempty"` // the name of the account that has paid for the build; empty if the coordinator did not note it
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -4786,6 +4795,13 @@ func (x *Loss) GetDiffers() bool {
 		return x.Differs
 	}
 	return false
+}
+
+func (x *Loss) GetRequester() string {
+	if x != nil {
+		return x.Requester
+	}
+	return ""
 }
 
 // Attendance is what a worker's process must know to come and go.
@@ -7907,7 +7923,7 @@ const file_gavel_v1_gavel_proto_rawDesc = "" +
 	"\x05value\x18\x02 \x01(\x04R\x05value:\x028\x01\"\x10\n" +
 	"\x0eWorkersRequest\"=\n" +
 	"\x0fWorkersResponse\x12*\n" +
-	"\aworkers\x18\x01 \x03(\v2\x10.gavel.v1.WorkerR\aworkers\"\x90\x06\n" +
+	"\aworkers\x18\x01 \x03(\v2\x10.gavel.v1.WorkerR\aworkers\"\xbb\x06\n" +
 	"\x06Worker\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\fR\x02id\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x12\n" +
@@ -7935,7 +7951,8 @@ const file_gavel_v1_gavel_proto_rawDesc = "" +
 	"\aneeding\x18\xf1\x01 \x01(\rR\aneeding\x12)\n" +
 	"\x10twin_wall_millis\x18\xf2\x01 \x01(\x03R\x0etwinWallMillis\x12\x15\n" +
 	"\x05stake\x18\xe0\x03 \x01(\x03R\x05stake\x12\"\n" +
-	"\fstake_needed\x18\xe1\x03 \x01(\x03R\vstakeNeeded\"i\n" +
+	"\fstake_needed\x18\xe1\x03 \x01(\x03R\vstakeNeeded\x12)\n" +
+	"\aslashes\x18\xe2\x03 \x03(\v2\x0e.gavel.v1.LossR\aslashes\"i\n" +
 	"\tSmallKind\x12\x12\n" +
 	"\x04pool\x18\x01 \x01(\tR\x04pool\x12\x16\n" +
 	"\x06domain\x18\x02 \x01(\tR\x06domain\x12\x18\n" +
@@ -7974,7 +7991,7 @@ const file_gavel_v1_gavel_proto_rawDesc = "" +
 	"\vwithdrawing\x18\x05 \x01(\bR\vwithdrawing\x12\x1a\n" +
 	"\bearnings\x18\x06 \x01(\x03R\bearnings\x12!\n" +
 	"\fsuspended_by\x18\a \x01(\fR\vsuspendedBy\x12&\n" +
-	"\x06losses\x18\b \x03(\v2\x0e.gavel.v1.LossR\x06losses\"\xc5\x01\n" +
+	"\x06losses\x18\b \x03(\v2\x0e.gavel.v1.LossR\x06losses\"\xe3\x01\n" +
 	"\x04Loss\x12\x14\n" +
 	"\x05index\x18\x01 \x01(\x04R\x05index\x12\x1f\n" +
 	"\vwall_millis\x18\x02 \x01(\x03R\n" +
@@ -7984,7 +8001,8 @@ const file_gavel_v1_gavel_proto_rawDesc = "" +
 	"\x04kind\x18\x05 \x01(\tR\x04kind\x12\x16\n" +
 	"\x06reason\x18\x06 \x01(\tR\x06reason\x12\x12\n" +
 	"\x04owed\x18\a \x01(\bR\x04owed\x12\x18\n" +
-	"\adiffers\x18\b \x01(\bR\adiffers\"\x8c\x01\n" +
+	"\adiffers\x18\b \x01(\bR\adiffers\x12\x1c\n" +
+	"\trequester\x18\t \x01(\tR\trequester\"\x8c\x01\n" +
 	"\n" +
 	"Attendance\x12\x18\n" +
 	"\aprocess\x18\x01 \x01(\fR\aprocess\x12\x16\n" +
@@ -8382,90 +8400,91 @@ var file_gavel_v1_gavel_proto_depIdxs = []int32{
 	92, // 24: gavel.v1.NodeStatus.queued:type_name -> gavel.v1.NodeStatus.QueuedEntry
 	46, // 25: gavel.v1.WorkersResponse.workers:type_name -> gavel.v1.Worker
 	47, // 26: gavel.v1.Worker.kind_too_small:type_name -> gavel.v1.SmallKind
-	54, // 27: gavel.v1.Assignments.auctions:type_name -> gavel.v1.Auction
-	56, // 28: gavel.v1.Assignments.leases:type_name -> gavel.v1.Lease
-	57, // 29: gavel.v1.Assignments.uploads:type_name -> gavel.v1.Upload
-	53, // 30: gavel.v1.Assignments.asks:type_name -> gavel.v1.AskDuty
-	52, // 31: gavel.v1.Assignments.attendance:type_name -> gavel.v1.Attendance
-	50, // 32: gavel.v1.Assignments.standing:type_name -> gavel.v1.Standing
-	51, // 33: gavel.v1.Standing.losses:type_name -> gavel.v1.Loss
-	55, // 34: gavel.v1.Auction.value:type_name -> gavel.v1.ValueStep
-	11, // 35: gavel.v1.Auction.size:type_name -> gavel.v1.Size
-	11, // 36: gavel.v1.Lease.size:type_name -> gavel.v1.Size
-	69, // 37: gavel.v1.AttestationsResponse.attestations:type_name -> gavel.v1.Attestation
-	71, // 38: gavel.v1.Image.layers:type_name -> gavel.v1.ImageLayer
-	71, // 39: gavel.v1.PutImageRequest.layers:type_name -> gavel.v1.ImageLayer
-	70, // 40: gavel.v1.ImagesResponse.images:type_name -> gavel.v1.Image
-	70, // 41: gavel.v1.CollectImagesResponse.images:type_name -> gavel.v1.Image
-	83, // 42: gavel.v1.ProposeResponse.outcomes:type_name -> gavel.v1.Outcome
-	0,  // 43: gavel.v1.VouchRequest.kind:type_name -> gavel.v1.VouchRequest.Kind
-	8,  // 44: gavel.v1.Farm.Info:input_type -> gavel.v1.InfoRequest
-	16, // 45: gavel.v1.Farm.Send:input_type -> gavel.v1.SendRequest
-	18, // 46: gavel.v1.Farm.GetBuild:input_type -> gavel.v1.GetBuildRequest
-	18, // 47: gavel.v1.Farm.WatchBuild:input_type -> gavel.v1.GetBuildRequest
-	29, // 48: gavel.v1.Farm.ListBuilds:input_type -> gavel.v1.ListBuildsRequest
-	31, // 49: gavel.v1.Farm.Accounts:input_type -> gavel.v1.AccountsRequest
-	40, // 50: gavel.v1.Farm.Cluster:input_type -> gavel.v1.ClusterRequest
-	44, // 51: gavel.v1.Farm.Workers:input_type -> gavel.v1.WorkersRequest
-	12, // 52: gavel.v1.Farm.Pools:input_type -> gavel.v1.PoolsRequest
-	48, // 53: gavel.v1.Farm.Work:input_type -> gavel.v1.WorkRequest
-	58, // 54: gavel.v1.Farm.AppendLog:input_type -> gavel.v1.AppendLogRequest
-	60, // 55: gavel.v1.Farm.ReadLog:input_type -> gavel.v1.ReadLogRequest
-	62, // 56: gavel.v1.Farm.Deliver:input_type -> gavel.v1.DeliverRequest
-	64, // 57: gavel.v1.Farm.DeliverEarly:input_type -> gavel.v1.DeliverEarlyRequest
-	34, // 58: gavel.v1.Farm.Self:input_type -> gavel.v1.SelfRequest
-	36, // 59: gavel.v1.Farm.Keys:input_type -> gavel.v1.KeysRequest
-	18, // 60: gavel.v1.Farm.Attestations:input_type -> gavel.v1.GetBuildRequest
-	72, // 61: gavel.v1.Farm.PutImage:input_type -> gavel.v1.PutImageRequest
-	73, // 62: gavel.v1.Farm.Images:input_type -> gavel.v1.ImagesRequest
-	75, // 63: gavel.v1.Farm.RemoveImage:input_type -> gavel.v1.RemoveImageRequest
-	77, // 64: gavel.v1.Farm.Rename:input_type -> gavel.v1.RenameRequest
-	79, // 65: gavel.v1.Farm.CollectImages:input_type -> gavel.v1.CollectImagesRequest
-	81, // 66: gavel.v1.Node.Propose:input_type -> gavel.v1.ProposeRequest
-	84, // 67: gavel.v1.Node.Partial:input_type -> gavel.v1.PartialRequest
-	86, // 68: gavel.v1.Node.Vouch:input_type -> gavel.v1.VouchRequest
-	66, // 69: gavel.v1.Node.Early:input_type -> gavel.v1.EarlyRequest
-	42, // 70: gavel.v1.Node.Status:input_type -> gavel.v1.StatusRequest
-	18, // 71: gavel.v1.Node.Archived:input_type -> gavel.v1.GetBuildRequest
-	4,  // 72: gavel.v1.Node.Cosign:input_type -> gavel.v1.CosignRequest
-	6,  // 73: gavel.v1.Node.ReadLogFile:input_type -> gavel.v1.ReadLogFileRequest
-	1,  // 74: gavel.v1.Node.LoggedBuilds:input_type -> gavel.v1.LoggedBuildsRequest
-	9,  // 75: gavel.v1.Farm.Info:output_type -> gavel.v1.InfoResponse
-	17, // 76: gavel.v1.Farm.Send:output_type -> gavel.v1.Receipt
-	19, // 77: gavel.v1.Farm.GetBuild:output_type -> gavel.v1.Build
-	19, // 78: gavel.v1.Farm.WatchBuild:output_type -> gavel.v1.Build
-	30, // 79: gavel.v1.Farm.ListBuilds:output_type -> gavel.v1.ListBuildsResponse
-	32, // 80: gavel.v1.Farm.Accounts:output_type -> gavel.v1.AccountsResponse
-	41, // 81: gavel.v1.Farm.Cluster:output_type -> gavel.v1.ClusterResponse
-	45, // 82: gavel.v1.Farm.Workers:output_type -> gavel.v1.WorkersResponse
-	13, // 83: gavel.v1.Farm.Pools:output_type -> gavel.v1.PoolsResponse
-	49, // 84: gavel.v1.Farm.Work:output_type -> gavel.v1.Assignments
-	59, // 85: gavel.v1.Farm.AppendLog:output_type -> gavel.v1.AppendLogResponse
-	61, // 86: gavel.v1.Farm.ReadLog:output_type -> gavel.v1.LogChunk
-	63, // 87: gavel.v1.Farm.Deliver:output_type -> gavel.v1.DeliverResponse
-	65, // 88: gavel.v1.Farm.DeliverEarly:output_type -> gavel.v1.DeliverEarlyResponse
-	35, // 89: gavel.v1.Farm.Self:output_type -> gavel.v1.SelfResponse
-	37, // 90: gavel.v1.Farm.Keys:output_type -> gavel.v1.KeysResponse
-	68, // 91: gavel.v1.Farm.Attestations:output_type -> gavel.v1.AttestationsResponse
-	70, // 92: gavel.v1.Farm.PutImage:output_type -> gavel.v1.Image
-	74, // 93: gavel.v1.Farm.Images:output_type -> gavel.v1.ImagesResponse
-	76, // 94: gavel.v1.Farm.RemoveImage:output_type -> gavel.v1.RemoveImageResponse
-	78, // 95: gavel.v1.Farm.Rename:output_type -> gavel.v1.RenameResponse
-	80, // 96: gavel.v1.Farm.CollectImages:output_type -> gavel.v1.CollectImagesResponse
-	82, // 97: gavel.v1.Node.Propose:output_type -> gavel.v1.ProposeResponse
-	85, // 98: gavel.v1.Node.Partial:output_type -> gavel.v1.PartialResponse
-	87, // 99: gavel.v1.Node.Vouch:output_type -> gavel.v1.VouchResponse
-	67, // 100: gavel.v1.Node.Early:output_type -> gavel.v1.EarlyResponse
-	43, // 101: gavel.v1.Node.Status:output_type -> gavel.v1.NodeStatus
-	88, // 102: gavel.v1.Node.Archived:output_type -> gavel.v1.ArchivedResponse
-	5,  // 103: gavel.v1.Node.Cosign:output_type -> gavel.v1.CosignResponse
-	7,  // 104: gavel.v1.Node.ReadLogFile:output_type -> gavel.v1.LogFilePart
-	2,  // 105: gavel.v1.Node.LoggedBuilds:output_type -> gavel.v1.LoggedBuildsResponse
-	75, // [75:106] is the sub-list for method output_type
-	44, // [44:75] is the sub-list for method input_type
-	44, // [44:44] is the sub-list for extension type_name
-	44, // [44:44] is the sub-list for extension extendee
-	0,  // [0:44] is the sub-list for field type_name
+	51, // 27: gavel.v1.Worker.slashes:type_name -> gavel.v1.Loss
+	54, // 28: gavel.v1.Assignments.auctions:type_name -> gavel.v1.Auction
+	56, // 29: gavel.v1.Assignments.leases:type_name -> gavel.v1.Lease
+	57, // 30: gavel.v1.Assignments.uploads:type_name -> gavel.v1.Upload
+	53, // 31: gavel.v1.Assignments.asks:type_name -> gavel.v1.AskDuty
+	52, // 32: gavel.v1.Assignments.attendance:type_name -> gavel.v1.Attendance
+	50, // 33: gavel.v1.Assignments.standing:type_name -> gavel.v1.Standing
+	51, // 34: gavel.v1.Standing.losses:type_name -> gavel.v1.Loss
+	55, // 35: gavel.v1.Auction.value:type_name -> gavel.v1.ValueStep
+	11, // 36: gavel.v1.Auction.size:type_name -> gavel.v1.Size
+	11, // 37: gavel.v1.Lease.size:type_name -> gavel.v1.Size
+	69, // 38: gavel.v1.AttestationsResponse.attestations:type_name -> gavel.v1.Attestation
+	71, // 39: gavel.v1.Image.layers:type_name -> gavel.v1.ImageLayer
+	71, // 40: gavel.v1.PutImageRequest.layers:type_name -> gavel.v1.ImageLayer
+	70, // 41: gavel.v1.ImagesResponse.images:type_name -> gavel.v1.Image
+	70, // 42: gavel.v1.CollectImagesResponse.images:type_name -> gavel.v1.Image
+	83, // 43: gavel.v1.ProposeResponse.outcomes:type_name -> gavel.v1.Outcome
+	0,  // 44: gavel.v1.VouchRequest.kind:type_name -> gavel.v1.VouchRequest.Kind
+	8,  // 45: gavel.v1.Farm.Info:input_type -> gavel.v1.InfoRequest
+	16, // 46: gavel.v1.Farm.Send:input_type -> gavel.v1.SendRequest
+	18, // 47: gavel.v1.Farm.GetBuild:input_type -> gavel.v1.GetBuildRequest
+	18, // 48: gavel.v1.Farm.WatchBuild:input_type -> gavel.v1.GetBuildRequest
+	29, // 49: gavel.v1.Farm.ListBuilds:input_type -> gavel.v1.ListBuildsRequest
+	31, // 50: gavel.v1.Farm.Accounts:input_type -> gavel.v1.AccountsRequest
+	40, // 51: gavel.v1.Farm.Cluster:input_type -> gavel.v1.ClusterRequest
+	44, // 52: gavel.v1.Farm.Workers:input_type -> gavel.v1.WorkersRequest
+	12, // 53: gavel.v1.Farm.Pools:input_type -> gavel.v1.PoolsRequest
+	48, // 54: gavel.v1.Farm.Work:input_type -> gavel.v1.WorkRequest
+	58, // 55: gavel.v1.Farm.AppendLog:input_type -> gavel.v1.AppendLogRequest
+	60, // 56: gavel.v1.Farm.ReadLog:input_type -> gavel.v1.ReadLogRequest
+	62, // 57: gavel.v1.Farm.Deliver:input_type -> gavel.v1.DeliverRequest
+	64, // 58: gavel.v1.Farm.DeliverEarly:input_type -> gavel.v1.DeliverEarlyRequest
+	34, // 59: gavel.v1.Farm.Self:input_type -> gavel.v1.SelfRequest
+	36, // 60: gavel.v1.Farm.Keys:input_type -> gavel.v1.KeysRequest
+	18, // 61: gavel.v1.Farm.Attestations:input_type -> gavel.v1.GetBuildRequest
+	72, // 62: gavel.v1.Farm.PutImage:input_type -> gavel.v1.PutImageRequest
+	73, // 63: gavel.v1.Farm.Images:input_type -> gavel.v1.ImagesRequest
+	75, // 64: gavel.v1.Farm.RemoveImage:input_type -> gavel.v1.RemoveImageRequest
+	77, // 65: gavel.v1.Farm.Rename:input_type -> gavel.v1.RenameRequest
+	79, // 66: gavel.v1.Farm.CollectImages:input_type -> gavel.v1.CollectImagesRequest
+	81, // 67: gavel.v1.Node.Propose:input_type -> gavel.v1.ProposeRequest
+	84, // 68: gavel.v1.Node.Partial:input_type -> gavel.v1.PartialRequest
+	86, // 69: gavel.v1.Node.Vouch:input_type -> gavel.v1.VouchRequest
+	66, // 70: gavel.v1.Node.Early:input_type -> gavel.v1.EarlyRequest
+	42, // 71: gavel.v1.Node.Status:input_type -> gavel.v1.StatusRequest
+	18, // 72: gavel.v1.Node.Archived:input_type -> gavel.v1.GetBuildRequest
+	4,  // 73: gavel.v1.Node.Cosign:input_type -> gavel.v1.CosignRequest
+	6,  // 74: gavel.v1.Node.ReadLogFile:input_type -> gavel.v1.ReadLogFileRequest
+	1,  // 75: gavel.v1.Node.LoggedBuilds:input_type -> gavel.v1.LoggedBuildsRequest
+	9,  // 76: gavel.v1.Farm.Info:output_type -> gavel.v1.InfoResponse
+	17, // 77: gavel.v1.Farm.Send:output_type -> gavel.v1.Receipt
+	19, // 78: gavel.v1.Farm.GetBuild:output_type -> gavel.v1.Build
+	19, // 79: gavel.v1.Farm.WatchBuild:output_type -> gavel.v1.Build
+	30, // 80: gavel.v1.Farm.ListBuilds:output_type -> gavel.v1.ListBuildsResponse
+	32, // 81: gavel.v1.Farm.Accounts:output_type -> gavel.v1.AccountsResponse
+	41, // 82: gavel.v1.Farm.Cluster:output_type -> gavel.v1.ClusterResponse
+	45, // 83: gavel.v1.Farm.Workers:output_type -> gavel.v1.WorkersResponse
+	13, // 84: gavel.v1.Farm.Pools:output_type -> gavel.v1.PoolsResponse
+	49, // 85: gavel.v1.Farm.Work:output_type -> gavel.v1.Assignments
+	59, // 86: gavel.v1.Farm.AppendLog:output_type -> gavel.v1.AppendLogResponse
+	61, // 87: gavel.v1.Farm.ReadLog:output_type -> gavel.v1.LogChunk
+	63, // 88: gavel.v1.Farm.Deliver:output_type -> gavel.v1.DeliverResponse
+	65, // 89: gavel.v1.Farm.DeliverEarly:output_type -> gavel.v1.DeliverEarlyResponse
+	35, // 90: gavel.v1.Farm.Self:output_type -> gavel.v1.SelfResponse
+	37, // 91: gavel.v1.Farm.Keys:output_type -> gavel.v1.KeysResponse
+	68, // 92: gavel.v1.Farm.Attestations:output_type -> gavel.v1.AttestationsResponse
+	70, // 93: gavel.v1.Farm.PutImage:output_type -> gavel.v1.Image
+	74, // 94: gavel.v1.Farm.Images:output_type -> gavel.v1.ImagesResponse
+	76, // 95: gavel.v1.Farm.RemoveImage:output_type -> gavel.v1.RemoveImageResponse
+	78, // 96: gavel.v1.Farm.Rename:output_type -> gavel.v1.RenameResponse
+	80, // 97: gavel.v1.Farm.CollectImages:output_type -> gavel.v1.CollectImagesResponse
+	82, // 98: gavel.v1.Node.Propose:output_type -> gavel.v1.ProposeResponse
+	85, // 99: gavel.v1.Node.Partial:output_type -> gavel.v1.PartialResponse
+	87, // 100: gavel.v1.Node.Vouch:output_type -> gavel.v1.VouchResponse
+	67, // 101: gavel.v1.Node.Early:output_type -> gavel.v1.EarlyResponse
+	43, // 102: gavel.v1.Node.Status:output_type -> gavel.v1.NodeStatus
+	88, // 103: gavel.v1.Node.Archived:output_type -> gavel.v1.ArchivedResponse
+	5,  // 104: gavel.v1.Node.Cosign:output_type -> gavel.v1.CosignResponse
+	7,  // 105: gavel.v1.Node.ReadLogFile:output_type -> gavel.v1.LogFilePart
+	2,  // 106: gavel.v1.Node.LoggedBuilds:output_type -> gavel.v1.LoggedBuildsResponse
+	76, // [76:107] is the sub-list for method output_type
+	45, // [45:76] is the sub-list for method input_type
+	45, // [45:45] is the sub-list for extension type_name
+	45, // [45:45] is the sub-list for extension extendee
+	0,  // [0:45] is the sub-list for field type_name
 }
 
 func init() { file_gavel_v1_gavel_proto_init() }

@@ -88,6 +88,7 @@ operator and the build's requester see that work here.
 			}
 		}
 		saySuspended(term, shown)
+		saySlashes(term, shown, workers, time.Now())
 		saySmallKinds(term, shown)
 		lines, _ := toolclass.Differences(ctx, f, shown) // the list is right without them
 		for _, line := range lines {

@@ -44,7 +44,7 @@ func losses(st *raftfsm.State, a *raftfsm.Applied) map[build.ID][]*gavelv1.Loss 
 			ok = ok && slices.Contains(b.Named(), m.From)
 		}
 		if ok {
-			l.Build = slices.Clone(b.ID[:])
+			l.Build, l.Requester = slices.Clone(b.ID[:]), st.Name(payerOf(st, b.Requester))
 			l.Kind, l.Reason, l.Differs = explain(b, m.From, m.Purpose)
 		} else if l.Kind, l.Reason = kindForfeit, "it did not open its sealed ask in time"; m.Purpose == "default" {
 			l.Kind, l.Reason = kindFine, "it did not do the work that its ask had won"
@@ -66,6 +66,14 @@ func losses(st *raftfsm.State, a *raftfsm.Applied) map[build.ID][]*gavelv1.Loss 
 		add(&a.Debts[i], true)
 	}
 	return out
+}
+
+// payerOf returns the account that pays for a requester, because each CI job is another one.
+func payerOf(st *raftfsm.State, requester build.ID) build.ID {
+	if job, ok := st.Job(requester); ok {
+		return job.Payer
+	}
+	return requester
 }
 
 // The kinds of losses.

@@ -12,6 +12,7 @@ import (
 	"log/slog"
 	"maps"
 	"os"
+	"slices"
 	"sync"
 	"time"
 
@@ -188,6 +189,11 @@ func (b *Book) Of(st *raftfsm.State, worker build.ID, after uint64) *gavelv1.Sta
 		}
 	}
 	return out
+}
+
+// Slashes returns the slashes among a worker's newest losses, oldest first.
+func (b *Book) Slashes(st *raftfsm.State, worker build.ID) []*gavelv1.Loss {
+	return slices.DeleteFunc(b.Of(st, worker, 0).GetLosses(), func(l *gavelv1.Loss) bool { return l.GetKind() != kindSlash })
 }
 
 // Needed returns the stake that a build with default terms needs in a worker's own pool.

@@ -5,6 +5,7 @@ import (
 	"log/slog"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -57,6 +58,9 @@ func TestLossesAreAllThatAStakeFallsBy(t *testing.T) {
 			for _, l := range now.Losses {
 				want -= l.Amount
 				kinds[l.Kind]++
+				if all := b.Slashes(st, w.ID); l.Kind == kindSlash && (!slices.Contains(all, l) || l.Requester == "") || slices.Contains(all, l) && l.Kind != kindSlash {
+					t.Errorf("after the loss %v the slashes of %s are %v", l, w.Name, all)
+				}
 				if of, ok := st.Build(build.ID(append(l.Build, make([]byte, 32)...))); ok && l.Kind == kindFine && l.Differs {
 					for _, run := range of.Attempts {
 						if run.Worker == w.ID && run.Slashed {

@@ -61,6 +61,7 @@ func Run(ctx context.Context, c worker.Config) error {
 		return fmt.Errorf(`%w: "misbehave" is %q, want one of %s`, ErrRefused, kind, strings.Join(Kinds, ", "))
 	}
 	Set(&c, "")
+	c.DrainAfterSlash = new(false) // a cheat goes on
 	if kind == Forge {
 		lowball(&c)
 	}

@@ -1,0 +1,47 @@
+package operate
+
+import (
+	"time"
+
+	"gavel/api/client"
+	"gavel/api/words"
+	"gavel/cmd/gavel/cli"
+	"gavel/raftfsm/escrow"
+)
+
+// slashShown is how long gavel worker list names a slash. A worker that is draining keeps its last one.
+const slashShown = 30 * 24 * time.Hour
+
+// saySlashes names the slashes of the shown workers. It also says how many of all workers each requester's builds have
+// convicted, because a build can recognise a machine and have an honest worker slashed.
+func saySlashes(term *cli.Terminal, shown, all []*client.Worker, now time.Time) {
+	convicted := map[string]map[string]bool{}
+	for _, w := range all {
+		for _, s := range w.Slashes {
+			if convicted[s.Requester] == nil {
+				convicted[s.Requester] = map[string]bool{}
+			}
+			convicted[s.Requester][w.ID] = true
+		}
+	}
+	said := false
+	for _, w := range shown {
+		for i, s := range w.Slashes {
+			at, drained := time.UnixMilli(s.WallMillis), i == len(w.Slashes)-1 && w.State == client.WorkerDraining
+			if now.Sub(at) > slashShown && !drained {
+				continue
+			}
+			whose := ""
+			if s.Requester != "" {
+				whose = " of " + cli.Visible(s.Requester) + ", whose builds have convicted " + words.Count(len(convicted[s.Requester]), "worker")
+			}
+			term.Say("%s was slashed %s credits on %s in a build%s: gavel diff %.12s", cli.Visible(w.Name), escrow.Credits(s.Amount), at.Format(time.DateOnly), whose, s.Build)
+			if said = true; drained {
+				term.Say("%s takes no work. Its owner lets it go on with: gavel worker drain %[1]s --undo", cli.Visible(w.Name))
+			}
+		}
+	}
+	if said {
+		term.Say("A build can recognise a machine, and so convict an honest worker. The admin makes a wrong slash good with: gavel account grant NAME CREDITS")
+	}
+}
