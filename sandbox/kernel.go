@@ -17,15 +17,23 @@ func ResourceLimits() []ResourceLimit {
 	const (
 		lockedBytes = 64 << 10  // memory that cannot be swapped; enough for a few keys
 		queueBytes  = 800 << 10 // for POSIX message queues; the kernel's default
+		none        = math.MaxUint64
 	)
 	return []ResourceLimit{
+		{unix.RLIMIT_AS, none, none},
 		{unix.RLIMIT_CORE, 0, 0},
+		{unix.RLIMIT_CPU, none, none},
+		{unix.RLIMIT_DATA, none, none},
+		{unix.RLIMIT_FSIZE, none, none},
+		{unix.RLIMIT_LOCKS, none, none},
 		{unix.RLIMIT_MEMLOCK, lockedBytes, lockedBytes},
 		{unix.RLIMIT_MSGQUEUE, queueBytes, queueBytes},
 		{unix.RLIMIT_NICE, 0, 0},
 		{unix.RLIMIT_NOFILE, OpenFiles, OpenFiles},
+		{unix.RLIMIT_RSS, none, none},
 		{unix.RLIMIT_RTPRIO, 0, 0},
-		{unix.RLIMIT_STACK, StackBytes, math.MaxUint64},
+		{unix.RLIMIT_RTTIME, none, none},
+		{unix.RLIMIT_STACK, StackBytes, none},
 	}
 }
 

@@ -77,7 +77,7 @@ func (res *Result) collect(ctx context.Context, work *os.File, s Spec) error {
 	base := int(work.Fd())
 	defer runtime.KeepAlive(work)
 	if s.outputBase() != "" {
-		fd, err := openBeneath(base, s.WorkDir, unix.O_PATH|unix.O_DIRECTORY)
+		fd, err := openEnterable(base, s.WorkDir)
 		if err != nil {
 			if res.Missing = slices.Clone(s.Outputs); !s.Optional || !errors.Is(err, unix.ENOENT) {
 				res.Detail = fmt.Sprintf("working directory %q is gone", s.WorkDir)
@@ -188,7 +188,7 @@ const copyBytes = 1 << 20
 
 func (c *collector) collect(base int, out string) error {
 	dir, name := path.Split(out)
-	parent, err := openBeneath(base, path.Clean(dir), unix.O_PATH|unix.O_DIRECTORY)
+	parent, err := openEnterable(base, path.Clean(dir))
 	switch {
 	case errors.Is(err, unix.ELOOP) || errors.Is(err, unix.EXDEV):
 		return refusal{out, "lies behind a symlink"}
@@ -430,6 +430,32 @@ func openReadable(parent int, name, rel string, mode uint32, flags int) (int, er
 		return -1, refusal{rel, "cannot be read"}
 	}
 	return fd, err
+}
+
+// openEnterable opens the directory p below dir with O_PATH. The command may have closed it or a directory above it, and
+// then only root could enter. So openEnterable restores the owner's permission, like openReadable.
+func openEnterable(dir int, p string) (int, error) {
+	const flags = unix.O_PATH | unix.O_DIRECTORY
+	fd, err := openBeneath(dir, p+"/.", flags) // the last lookup needs the permission to enter p
+	if !errors.Is(err, unix.EACCES) {
+		return fd, err
+	}
+	if p == "." {
+		if err := unix.Chmod(fmt.Sprint("/proc/self/fd/", dir), 0o700); err != nil {
+			return -1, unix.EACCES
+		}
+		return openBeneath(dir, p, flags)
+	}
+	above, err := openEnterable(dir, path.Dir(p))
+	if err != nil {
+		return -1, err
+	}
+	defer unix.Close(above)
+	if fd, err = openBeneath(above, path.Base(p), flags); err != nil {
+		return -1, err
+	}
+	defer unix.Close(fd)
+	return openEnterable(fd, ".")
 }
 
 // openBeneath opens p below dir without following any symlink or crossing a mount.

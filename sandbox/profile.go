@@ -23,12 +23,14 @@ func (p Profile) String() string {
 	return fmt.Sprint(max(p.Number, 1))
 }
 
-// ProfileAmong returns the first of a runner's profiles that serves s. If none does, the error wraps ErrRefused.
+// ProfileAmong returns the profile of s if a runner gives it. For HostRoot and for the zero Profile, the runner's first
+// profile with the same number serves too. If none serves, the error wraps ErrRefused.
 func (s Spec) ProfileAmong(given []Profile) (Profile, error) {
-	anyOwners := s.Root == HostRoot || s.Profile == Profile{}
-	i := slices.IndexFunc(given, func(p Profile) bool {
-		return p.Number == max(s.Profile.Number, 1) && (anyOwners || p.OneUser == s.Profile.OneUser)
-	})
+	want := Profile{Number: max(s.Profile.Number, 1), OneUser: s.Profile.OneUser}
+	i := slices.Index(given, want)
+	if i < 0 && (s.Root == HostRoot || s.Profile == Profile{}) {
+		i = slices.IndexFunc(given, func(p Profile) bool { return p.Number == want.Number })
+	}
 	if i < 0 {
 		return Profile{}, refuse("the build needs sandbox profile %s, but this machine gives only %s", s.Profile, given)
 	}

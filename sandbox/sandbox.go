@@ -42,7 +42,7 @@ type Spec struct {
 	// digest ("sha256:" and 64 hex digits).
 	Root string
 	// Profile is the behaviour that the command needs. Run refuses one that is not in Description.Profiles.
-	// With HostRoot only the number counts.
+	// With HostRoot it refuses only another number.
 	Profile Profile
 	// Argv is the command. If Argv[0] has no slash, it is looked up in the sandbox's PATH.
 	Argv []string

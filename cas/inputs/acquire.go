@@ -21,7 +21,7 @@ func (c *Cache) Materialise(ctx context.Context, root cas.Digest, from cas.Fetch
 		return nil, fmt.Errorf("materialising input tree: %w", err)
 	}
 	// All negative ids mean the same.
-	k := key{root, Options{UID: max(o.UID, -1), GID: max(o.GID, -1), Epoch: o.Epoch}}
+	k := key{root, Options{UID: max(o.UID, -1), GID: max(o.GID, -1), Epoch: o.Epoch, NoVolume: o.NoVolume}}
 	if err := c.dropDoubted(k); err != nil {
 		return nil, fmt.Errorf("materialising input tree %s: %w", root, err)
 	}

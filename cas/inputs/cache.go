@@ -31,6 +31,9 @@ type Config struct {
 type Options struct {
 	UID, GID int   // owner of everything; -1 leaves the process's own
 	Epoch    int64 // default modification time, seconds since 1970
+	// NoVolume has the tree written file by file, as a process without root must. A volume lists
+	// directories in another order, and gives them other sizes.
+	NoVolume bool
 }
 
 // Cache is a directory of one process:

@@ -34,7 +34,7 @@ func (c *Cache) materialise(ctx context.Context, t *cachedTree, from cas.Fetcher
 	}
 	building, shelf := c.newPath(), treesName
 	w := writer{dir: filepath.Join(building, rootName), options: t.key.options, blobs: through}
-	volume := suitsVolume(loaded.Totals) && c.mounts()
+	volume := !t.key.options.NoVolume && suitsVolume(loaded.Totals) && c.mounts()
 	if err = through.ensure(ctx, loaded.Files()); err != nil {
 		return err
 	}

@@ -19,14 +19,22 @@ const (
 
 // name is the directory name of a tree; parseName reads it back.
 func (k key) name(bytes int64) string {
-	return fmt.Sprintf("%s_%d_%d_%d_%d_%d", k.root.Hash, k.root.Size, k.options.UID, k.options.GID, k.options.Epoch, bytes)
+	name := fmt.Sprintf("%s_%d_%d_%d_%d_%d", k.root.Hash, k.root.Size, k.options.UID, k.options.GID, k.options.Epoch, bytes)
+	if k.options.NoVolume {
+		name += noVolumeSuffix
+	}
+	return name
 }
 
 func parseName(name string) (k key, bytes int64, err error) {
+	name, k.options.NoVolume = strings.CutSuffix(name, noVolumeSuffix)
 	fields := strings.ReplaceAll(name, "_", " ")
 	_, err = fmt.Sscanf(fields, "%s %d %d %d %d %d", &k.root.Hash, &k.root.Size, &k.options.UID, &k.options.GID, &k.options.Epoch, &bytes)
 	return k, bytes, errors.Join(err, k.root.Validate())
 }
+
+// noVolumeSuffix ends the name of a tree with Options.NoVolume.
+const noVolumeSuffix = "_files"
 
 // restore finds the trees of an earlier process. It removes those from before a reboot: they were
 // never fsynced, and a power cut may have emptied files.

@@ -166,3 +166,24 @@ func sizeOf(t *testing.T, file string) int64 {
 	}
 	return info.Size()
 }
+
+func TestNoVolumeGivesFiles(t *testing.T) {
+	r, dir, files := newRemote(t), t.TempDir(), owned
+	root := manyFiles(t, r, 1)
+	files.NoVolume = true
+	var first string
+	for range 2 { // the second process finds the tree of the first
+		c := openCache(t, dir, Config{Volumes: new(volumeUser)})
+		seen(t, c, r, root)
+		out, err := c.Materialise(t.Context(), root, r, files)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if strings.HasPrefix(out.Dir, "/proc/") || first != "" && out.Dir != first {
+			t.Errorf("the tree is at %s, and was at %q", out.Dir, first)
+		}
+		first = out.Dir
+		out.Release()
+		c.Close()
+	}
+}

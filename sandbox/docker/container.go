@@ -76,11 +76,11 @@ func (r *Runner) hostConfig(run string, s sandbox.Spec, facts imageFacts, f file
 		ReadonlyRootfs: true,
 		IpcMode:        "private",
 		CgroupnsMode:   engine.CgroupnsModePrivate, // hides the host's cgroup paths
-		ShmSize:        container.SharedMemoryBytes,
 		LogConfig:      engine.LogConfig{Type: "none"},
 		Mounts:         r.mounts(run, s, facts, f),
 		Tmpfs: map[string]string{
-			"/tmp": fmt.Sprintf("rw,exec,nosuid,nodev,mode=1777,size=%d", s.Limits.DiskBytes),
+			"/tmp":     fmt.Sprintf("rw,exec,nosuid,nodev,mode=1777,size=%d", s.Limits.DiskBytes),
+			"/dev/shm": fmt.Sprintf("rw,exec,nosuid,nodev,mode=1777,size=%d", container.SharedMemoryBytes), // the engine's own is noexec
 		},
 		Resources: engine.Resources{
 			Memory:     s.Limits.MemoryBytes,
@@ -90,7 +90,8 @@ func (r *Runner) hostConfig(run string, s sandbox.Spec, facts imageFacts, f file
 		},
 	}
 	if tmp, onDisk := f.scratch.Tmp(); onDisk {
-		h.Tmpfs, h.Mounts = nil, append(h.Mounts, mount.Mount{Type: mount.TypeBind, Source: tmp, Target: "/tmp"})
+		delete(h.Tmpfs, "/tmp")
+		h.Mounts = append(h.Mounts, mount.Mount{Type: mount.TypeBind, Source: tmp, Target: "/tmp"})
 	}
 	if s.Yield != nil {
 		h.CPUShares = lowShares

@@ -41,26 +41,36 @@ func (r *Runner) TakeImage(ctx context.Context, img sandbox.Image) (root string,
 		return "", fmt.Errorf("%w: this worker cannot store images, because it was started without an image directory", sandbox.ErrUnavailable)
 	}
 	root, err = r.shelf.Take(ctx, img)
-	if err != nil && ctx.Err() == nil && !errors.Is(err, sandbox.ErrRefused) && !errors.Is(err, sandbox.ErrUnavailable) {
-		err = unavailable(err)
-	}
-	return root, err
+	return root, blameMachine(ctx, err)
 }
 
-// acquire returns the directory of an image, which stays until release is called. For
+// blameMachine wraps an error of the shelf in ErrUnavailable, unless its cause is known.
+func blameMachine(ctx context.Context, err error) error {
+	if ctx.Err() != nil || errors.Is(err, sandbox.ErrRefused) || errors.Is(err, sandbox.ErrUnavailable) {
+		return err
+	}
+	return unavailable(err)
+}
+
+// acquire returns the directory of the image of s, which stays until release is called. For
 // HostRoot it returns "".
-func (r *Runner) acquire(root string) (dir string, release func(), err error) {
+func (r *Runner) acquire(ctx context.Context, s sandbox.Spec) (dir string, release func(), err error) {
+	root := s.Root
 	if root == sandbox.HostRoot {
 		return "", func() {}, nil
 	}
 	if r.shelf == nil {
 		return "", nil, fmt.Errorf("%w: this worker has no image directory, so it cannot run image %s; start the worker with an image directory, or with --sandbox docker", sandbox.ErrRefused, root)
 	}
-	dir, release, err = r.shelf.Acquire(root)
+	if r.ranged && s.Profile.OneUser {
+		dir, release, err = r.shelf.AcquireForOneUser(ctx, root)
+	} else {
+		dir, release, err = r.shelf.Acquire(root)
+	}
 	if errors.Is(err, fs.ErrNotExist) {
 		return "", nil, fmt.Errorf("%w: this worker does not have image %s; add the image to the worker first", sandbox.ErrRefused, root)
 	}
-	return dir, release, err
+	return dir, release, blameMachine(ctx, err)
 }
 
 // Roots returns HostRoot and the unpacked images.

@@ -163,7 +163,7 @@ func TestImagesInUseStay(t *testing.T) {
 	if _, err := r.TakeImage(context.Background(), first); err != nil {
 		t.Fatal(err)
 	}
-	dir, release, err := r.acquire(first.Root())
+	dir, release, err := r.acquire(t.Context(), sandbox.Spec{Root: first.Root()})
 	if err != nil {
 		t.Fatal(err)
 	}

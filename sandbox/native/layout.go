@@ -53,9 +53,9 @@ const (
 func (r *Runner) planFor(s sandbox.Spec, imageDir string, standing sandbox.Standing, scratch *os.File) (*box.Plan, *room, error) {
 	v := s.Surroundings()
 	p := &box.Plan{
-		Hostname: v.Hostname, Loopback: !s.Network, Epoch: s.FileEpoch(), Rooted: r.ranged,
+		Hostname: v.Hostname, Loopback: !s.Network, Epoch: s.FileEpoch(), Rooted: r.rooted(s),
 		WorkRoot: v.WorkRoot, Dir: s.Dir(), Argv: s.Argv, Umask: v.Umask, User: -1, FixedAddresses: v.FixedAddresses,
-		Standing: standing.Paths, Waits: s.Anew, Apart: s.Apart(), Idle: r.yieldsByPolicy(s),
+		Standing: standing.Paths, Waits: s.Anew, Apart: s.Apart(), Idle: r.yieldsByPolicy(s), NoGroups: s.Profile.OneUser,
 	}
 	p.Kept = r.keeps(s) && !p.Idle
 	for _, l := range sandbox.ResourceLimits() {
@@ -63,7 +63,7 @@ func (r *Runner) planFor(s sandbox.Spec, imageDir string, standing sandbox.Stand
 	}
 	if c := v.Clock; c != nil {
 		p.Clock, p.Time = true, clock.Setting{StartSeconds: c.StartSeconds, StepSeconds: c.StepSeconds}
-	} else if r.ranged {
+	} else if p.Rooted {
 		p.User = v.UID // with a clock, the first process traces the command, and so must be the same user
 	}
 	if s.Root == sandbox.HostRoot {
@@ -71,7 +71,7 @@ func (r *Runner) planFor(s sandbox.Spec, imageDir string, standing sandbox.Stand
 	} else {
 		p.Env = sandbox.Environment(s)
 	}
-	key := roomKey{imageDir: imageDir, goroot: r.goroot, hostname: v.Hostname, network: s.Network, epoch: p.Epoch}
+	key := roomKey{imageDir: imageDir, goroot: r.goroot, hostname: v.Hostname, network: s.Network, epoch: p.Epoch, rooted: p.Rooted}
 	var err error
 	if key.image, err = identify(imageDir); err != nil {
 		return nil, nil, err
@@ -107,7 +107,7 @@ func (r *Runner) roomSteps(root string, key roomKey) ([]box.Step, error) {
 	if err != nil {
 		return nil, unavailable(fmt.Errorf("creating the /proc and /sys files for %d CPUs: %w", key.cpus, err))
 	}
-	return append(steps, r.systemMounts(dir)...), nil
+	return append(steps, systemMounts(dir, key.rooted)...), nil
 }
 
 func directory(target string) box.Step {
@@ -180,12 +180,12 @@ func (r *Runner) imageRoot(dir, hostname string, network bool) ([]box.Step, erro
 
 // systemMounts are the parts that every sandbox has, independent of its root: devices,
 // /proc, and the CPUs.
-func (r *Runner) systemMounts(cpuDir string) []box.Step {
+func systemMounts(cpuDir string, rooted bool) []box.Step {
 	var steps []box.Step
-	if r.ranged {
+	if rooted {
 		// Containers have such a /dev, too. Without a user root inside, it would belong to
 		// the command, which could then write to it.
-		steps = append(steps, directory("dev"), box.Step{Op: box.Tmpfs, Target: "dev", Options: "mode=0755,size=64k,nr_inodes=64" + r.rootsOwn()})
+		steps = append(steps, directory("dev"), box.Step{Op: box.Tmpfs, Target: "dev", Options: "mode=0755,size=64k,nr_inodes=64" + owned(rooted, 0)})
 	}
 	steps = append(steps, directory("dev/shm"), directory("dev/pts"), directory("dev/mqueue"), directory("proc"), directory("tmp"))
 	for _, d := range []string{"null", "zero", "full", "random", "urandom", "tty"} {
@@ -196,7 +196,7 @@ func (r *Runner) systemMounts(cpuDir string) []box.Step {
 		steps = append(steps, box.Step{Op: box.Symlink, Source: l[1], Target: "dev/" + l[0]})
 	}
 	terminals := "newinstance,ptmxmode=0666,mode=0620"
-	if r.ranged {
+	if rooted {
 		terminals += ",gid=5" // 5 is the id of the group tty everywhere, and container engines use it, too
 	}
 	steps = append(steps,
@@ -222,7 +222,7 @@ func (r *Runner) systemMounts(cpuDir string) []box.Step {
 // ownMounts are what each command has for itself: the inputs, and memory or scratch to write to. held
 // is how many bytes the inputs take there from the start.
 func (r *Runner) ownMounts(s sandbox.Spec, held int64, scratch *os.File) []box.Step {
-	v := s.Surroundings()
+	v, rooted := s.Surroundings(), r.rooted(s)
 	inputs := box.Step{Op: box.Overlay, Source: inputTree, Target: strings.TrimPrefix(v.WorkRoot, "/"), Options: workRoot}
 	if r.copies || v.UID != sandbox.UID || v.ReverseOrder || v.CopiedInputs {
 		inputs.Op = box.Copy
@@ -231,13 +231,13 @@ func (r *Runner) ownMounts(s sandbox.Spec, held int64, scratch *os.File) []box.S
 		}
 	}
 	written := []box.Step{
-		r.tmpfs("tmp", "1777"+r.rootsOwn(), s.Limits.DiskBytes, s.Limits),
-		r.tmpfs(workRoot, "0755"+r.owned(v.UID), s.Limits.DiskBytes+held, s.Limits),
+		r.tmpfs("tmp", "1777"+owned(rooted, 0), s.Limits.DiskBytes, s.Limits),
+		r.tmpfs(workRoot, "0755"+owned(rooted, v.UID), s.Limits.DiskBytes+held, s.Limits),
 	}
 	if scratch != nil {
 		written = onDisk(scratch)
 	}
-	return slices.Concat([]box.Step{r.tmpfs("dev/shm", "1777"+r.rootsOwn(), sharedMemoryBytes, s.Limits)}, written,
+	return slices.Concat([]box.Step{r.tmpfs("dev/shm", "1777"+owned(rooted, 0), sharedMemoryBytes, s.Limits)}, written,
 		warmSteps(s.Warm), []box.Step{directory(inputTree), tree(s.InputDir, inputTree), inputs})
 }
 

@@ -28,4 +28,5 @@ type roomKey struct {
 	network  bool
 	epoch    int64
 	cpus     int
+	rooted   bool
 }

@@ -51,7 +51,7 @@ func identify(imageDir string) (id imageID, err error) {
 
 // request returns the request for the box of s.
 func (r *Runner) request(s sandbox.Spec, p *box.Plan) box.Request {
-	q := box.Request{Network: s.Network, UID: s.Surroundings().UID, Ranged: r.ranged, Clock: p.Clock}
+	q := box.Request{Network: s.Network, UID: s.Surroundings().UID, Ranged: p.Rooted, Single: r.ranged && !p.Rooted, Clock: p.Clock}
 	if p.User >= 0 {
 		q.UID = 0
 	}
@@ -62,7 +62,7 @@ func (r *Runner) request(s sandbox.Spec, p *box.Plan) box.Request {
 // change the first process's limits, and without cgroups nobody would count its memory
 // alone. Volumes are unmounted by the end of the box.
 func (r *Runner) keeps(s sandbox.Spec) bool {
-	return s.Account != "" && !s.OnDisk && s.Warm == nil && !s.Network && s.Variation == (sandbox.Variation{}) && r.ranged && r.cgroups != nil
+	return s.Account != "" && !s.OnDisk && s.Warm == nil && !s.Network && s.Variation == (sandbox.Variation{}) && r.rooted(s) && r.cgroups != nil
 }
 
 // take returns a box of kind k that waits for its plan, and whether it ran commands before.

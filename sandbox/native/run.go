@@ -26,6 +26,8 @@ const (
 	// spawnAttempts is how often a command that did not start is tried, each time with
 	// another spawner.
 	spawnAttempts = 3
+	// pendingSignals is the limit of queued signals in a sandbox with one user. It is the kernel's default for 512 MiB of memory.
+	pendingSignals = 2048
 )
 
 // errStale means that a kept box died before the command started.
@@ -38,7 +40,7 @@ var errSpawnerLost = fmt.Errorf("%w: the process that starts sandboxes died", sa
 func (r *Runner) Run(ctx context.Context, s sandbox.Spec) (sandbox.Result, error) {
 	s, err := s.Complete()
 	if err == nil {
-		s.Profile, err = s.ProfileAmong(r.profiles())
+		_, err = s.ProfileAmong(r.profiles())
 	}
 	if err != nil {
 		return sandbox.Result{}, err
@@ -51,7 +53,7 @@ func (r *Runner) Run(ctx context.Context, s sandbox.Spec) (sandbox.Result, error
 		return sandbox.Result{}, err
 	}
 	defer leave()
-	imageDir, release, err := r.acquire(s.Root)
+	imageDir, release, err := r.acquire(ctx, s)
 	if err != nil {
 		return sandbox.Result{}, err
 	}
@@ -99,8 +101,15 @@ func (r *Runner) runOn(ctx context.Context, s sandbox.Spec, imageDir string, sta
 	}
 	if r.cgroups == nil {
 		plan.PollBytes = uint64(limits.MemoryBytes)
-		processes := uint64(limits.Pids + own)
-		plan.Limits = append(plan.Limits, box.Limit{Resource: unix.RLIMIT_NPROC, Soft: processes, Hard: processes})
+	}
+	limit := func(resource int, n int64) {
+		plan.Limits = append(plan.Limits, box.Limit{Resource: resource, Soft: uint64(n), Hard: uint64(n)})
+	}
+	if s.Profile.OneUser { // ulimit shows the same on every machine, with and without cgroups
+		limit(unix.RLIMIT_SIGPENDING, pendingSignals)
+		limit(unix.RLIMIT_NPROC, limits.Pids+own+1) // a cgroup refuses first, and so can report it
+	} else if r.cgroups == nil {
+		limit(unix.RLIMIT_NPROC, limits.Pids+own)
 	}
 	k := kind{
 		account: s.Account, image: in.image, request: r.request(s, plan), memory: limits.MemoryBytes, cpu: limits.Quota(), pids: limits.Pids + own,
@@ -206,7 +215,7 @@ func (c *command) begin(r *Runner, plan *box.Plan, s sandbox.Spec, log *sandbox.
 	defer closeAll(trees)
 	owner := -1
 	if r.ranged {
-		owner = IDBase + s.Surroundings().UID
+		owner = hostUID(s)
 	}
 	fds, err := c.logs.open(s, log, owner)
 	defer closeAll(fds)

@@ -3,6 +3,7 @@ package native
 import (
 	"fmt"
 	"os"
+	"slices"
 	"strings"
 
 	"gavel/sandbox"
@@ -29,7 +30,19 @@ func chooseUsers(uid int, idMaps ...string) (ranged bool, err error) {
 
 // profiles returns the profiles that the runner gives, the preferred one first.
 func (r *Runner) profiles() []sandbox.Profile {
-	return []sandbox.Profile{{Number: 1, OneUser: !r.ranged}}
+	all := []sandbox.Profile{{Number: 1}, {Number: 1, OneUser: true}}
+	return slices.DeleteFunc(all, func(p sandbox.Profile) bool { return !r.ranged && !p.OneUser })
+}
+
+// rooted returns whether the sandbox of s has a user root, and all other users. If not, the command's user is the only one.
+func (r *Runner) rooted(s sandbox.Spec) bool { return r.ranged && !s.Profile.OneUser }
+
+// hostUID returns the machine's id of the command's user. Only a ranged runner may call it.
+func hostUID(s sandbox.Spec) int {
+	if s.Profile.OneUser {
+		return box.HostSingle
+	}
+	return IDBase + s.Surroundings().UID
 }
 
 // readIDMaps reads which users and groups this process's user namespace has.
@@ -55,16 +68,10 @@ func isRoot(idMap string) bool {
 	return false
 }
 
-// rootsOwn returns the mount options for a directory that belongs to root inside, if the
-// sandbox has a root.
-func (r *Runner) rootsOwn() string {
-	return r.owned(0)
-}
-
 // owned returns the mount options for a directory that belongs to a user inside, if the
 // sandbox has more than one user.
-func (r *Runner) owned(uid int) string {
-	if !r.ranged {
+func owned(rooted bool, uid int) string {
+	if !rooted {
 		return ""
 	}
 	return fmt.Sprintf(",uid=%d,gid=%d", uid, uid)

@@ -25,11 +25,14 @@ func (r *Runner) scratch(ctx context.Context, s sandbox.Spec, held int64) (*os.F
 	if !r.ranged {
 		return nil, errors.New("disk volumes need root, but the worker does not run as root")
 	}
-	mount, err := volume.Scratch(ctx, r.dir, s.Limits.DiskBytes+held, IDBase)
+	root, owner := IDBase, hostUID(s)
+	if s.Profile.OneUser {
+		root = owner
+	}
+	mount, err := volume.Scratch(ctx, r.dir, s.Limits.DiskBytes+held, root)
 	if err != nil {
 		return nil, err
 	}
-	owner := IDBase + s.Surroundings().UID
 	if err := os.Chown(volume.Path(mount), owner, owner); err != nil {
 		return nil, errors.Join(fmt.Errorf("preparing a volume: %w", err), mount.Close())
 	}

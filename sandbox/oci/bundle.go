@@ -117,7 +117,7 @@ func (r *Runner) mounts(s sandbox.Spec, d shown) []specs.Mount {
 		{Destination: "/dev", Type: "tmpfs", Source: "tmpfs", Options: []string{"nosuid", "noexec", "strictatime", "mode=755", "size=65536k"}},
 		{Destination: "/dev/pts", Type: "devpts", Source: "devpts", Options: []string{"nosuid", "noexec", "newinstance", "ptmxmode=0666", "mode=0620", "gid=5"}},
 		{Destination: "/dev/mqueue", Type: "mqueue", Source: "mqueue", Options: []string{"nosuid", "noexec", "nodev"}},
-		tmpfs("/dev/shm", fmt.Sprintf("noexec,mode=1777,size=%d", container.SharedMemoryBytes)),
+		tmpfs("/dev/shm", fmt.Sprintf("mode=1777,size=%d", container.SharedMemoryBytes)),
 		tmp,
 		bind(d.work, s.Surroundings().WorkRoot, "rprivate"),
 		// This replaces all of /sys, because the kernel's own shows the whole machine.

@@ -65,7 +65,8 @@ func (u *unpacker) setFile(fd int, a attributes) error {
 		if err := unix.Fchown(fd, a.uid+u.shift, a.gid+u.shift); err != nil {
 			return u.ownerError(a, err)
 		}
-	} else {
+	}
+	if u.oneUser {
 		mode |= 0o400
 	}
 	if err := u.setXattrs(procPath(fd), a.xattrs); err != nil {
@@ -85,7 +86,8 @@ func (u *unpacker) setDirectory(fd int, a attributes, ino uint64, existed bool) 
 		if err := unix.Fchownat(fd, "", a.uid+u.shift, a.gid+u.shift, unix.AT_EMPTY_PATH); err != nil {
 			return u.ownerError(a, err)
 		}
-	} else {
+	}
+	if u.oneUser {
 		mode |= 0o700
 	}
 	if err := unix.Chmod(at, mode); err != nil {
@@ -142,7 +144,7 @@ func setTime(at string, t unix.Timespec) error {
 
 func (u *unpacker) setXattrs(at string, xattrs map[string]string) error {
 	for _, name := range slices.Sorted(maps.Keys(xattrs)) {
-		if name == capability && !u.owns {
+		if name == capability && u.oneUser {
 			continue // only root may set it
 		}
 		err := unix.Setxattr(at, name, []byte(xattrs[name]), 0)

@@ -100,3 +100,35 @@ func TestOwnersThatTheMachineLacks(t *testing.T) {
 		t.Errorf("%v\n%s", err, out)
 	}
 }
+
+func TestCopyForOneUserCountsAgainstTheLimit(t *testing.T) {
+	const size = 400 << 10
+	dir := t.TempDir()
+	s := openShelf(t, dir, 2*size+size/2)
+	a, b := take(t, s, imageOf(t, "a", size)), take(t, s, imageOf(t, "b", size))
+	copied, release, err := s.AcquireForOneUser(t.Context(), a)
+	if err != nil {
+		t.Fatal(err)
+	}
+	var st unix.Stat_t
+	if err := unix.Lstat(filepath.Join(copied, "f"), &st); err != nil || st.Uid != sandbox.UID || st.Size != size+1 {
+		t.Errorf("the copy's file is %+v, %v", st, err)
+	}
+	if roots := s.Roots(); len(roots) != 1 || roots[0] != a {
+		t.Errorf("the shelf has %v, want only %s: %s must make room for the copy", roots, a, b)
+	}
+	if _, _, err := s.Acquire(a + oneUserSuffix); !errors.Is(err, sandbox.ErrRefused) {
+		t.Errorf("the copy can be acquired as an image: %v", err)
+	}
+	release()
+	s.Close()
+
+	s = openShelf(t, dir, size+size/2) // the original was used first, so it goes
+	if roots := s.Roots(); len(roots) != 0 {
+		t.Errorf("after a restart with room for one tree the shelf has %v and the copy", roots)
+	}
+	take(t, s, imageOf(t, "a", size))
+	if _, _, err := s.AcquireForOneUser(t.Context(), a); !errors.Is(err, sandbox.ErrUnavailable) {
+		t.Errorf("a copy without room: %v", err)
+	}
+}

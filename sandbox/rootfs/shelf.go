@@ -117,11 +117,13 @@ func (s *Shelf) load() error {
 }
 
 // isName returns whether name is the name of an image's directory.
-func isName(name string) bool { return sandbox.ValidRoot("sha256:" + name) }
+func isName(name string) bool {
+	return sandbox.ValidRoot("sha256:" + strings.TrimSuffix(name, oneUserSuffix))
+}
 
 func nameOf(root string) (string, error) {
 	name, ok := strings.CutPrefix(root, "sha256:")
-	if !ok || !isName(name) {
+	if !ok || !sandbox.ValidRoot(root) {
 		return "", fmt.Errorf("%w: root file system %q is not an image digest (sha256: and 64 hex digits)", sandbox.ErrRefused, root)
 	}
 	return name, nil
@@ -133,7 +135,9 @@ func (s *Shelf) Roots() []string {
 	defer s.mu.Unlock()
 	var roots []string
 	for name := range s.images {
-		roots = append(roots, "sha256:"+name)
+		if !strings.HasSuffix(name, oneUserSuffix) {
+			roots = append(roots, "sha256:"+name)
+		}
 	}
 	slices.Sort(roots)
 	return roots
@@ -146,11 +150,20 @@ func (s *Shelf) Acquire(root string) (dir string, release func(), err error) {
 	if err != nil {
 		return "", nil, err
 	}
+	dir, release, held := s.hold(name)
+	if !held {
+		return "", nil, fmt.Errorf("image %s is not unpacked on this worker: %w", root, fs.ErrNotExist)
+	}
+	return dir, release, nil
+}
+
+// hold keeps a directory on the shelf until release is called. ok is false if it is not there.
+func (s *Shelf) hold(name string) (dir string, release func(), ok bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	held := s.images[name]
 	if held == nil {
-		return "", nil, fmt.Errorf("image %s is not unpacked on this worker: %w", root, fs.ErrNotExist)
+		return "", nil, false
 	}
 	s.use(name, held)
 	held.users++
@@ -158,7 +171,7 @@ func (s *Shelf) Acquire(root string) (dir string, release func(), err error) {
 		s.mu.Lock()
 		defer s.mu.Unlock()
 		held.users--
-	}), nil
+	}), true
 }
 
 // Take unpacks img, unless it is on the shelf, and returns its name. If several callers
@@ -171,25 +184,36 @@ func (s *Shelf) Take(ctx context.Context, img sandbox.Image) (root string, err e
 	if err != nil {
 		return "", err
 	}
+	var expected int64
+	for _, l := range img.Layers {
+		expected += max(l.Size, 0) // unpackStaged refuses a wrong size
+	}
+	err = s.once(ctx, name, func() error {
+		return s.shelve(name, expected, func(st *staging) error { return unpackStaged(ctx, img, st, s.opts) })
+	})
+	if err != nil {
+		return "", err
+	}
+	return root, nil
+}
+
+// once calls create, unless the directory is on the shelf or another caller puts it there meanwhile.
+func (s *Shelf) once(ctx context.Context, name string, create func() error) error {
 	for {
 		done, here := s.begin(name)
 		if here {
-			return root, nil
+			return nil
 		}
 		if done == nil {
-			break
+			defer s.end(name)
+			return create()
 		}
 		select {
 		case <-done: // the other caller may have failed for its own reasons, so look again
 		case <-ctx.Done():
-			return "", ctx.Err()
+			return ctx.Err()
 		}
 	}
-	defer s.end(name)
-	if err := s.unpack(ctx, img, name); err != nil {
-		return "", err
-	}
-	return root, nil
 }
 
 // begin returns without waiting. here is true if the image is on the shelf. Otherwise, done
@@ -216,12 +240,8 @@ func (s *Shelf) end(name string) {
 	delete(s.taking, name)
 }
 
-// unpack makes the image's directory. The shelf never exceeds its size limit meanwhile.
-func (s *Shelf) unpack(ctx context.Context, img sandbox.Image, name string) (err error) {
-	var expected int64
-	for _, l := range img.Layers {
-		expected += max(l.Size, 0) // unpackStaged refuses a wrong size
-	}
+// shelve makes a directory, which fill writes. The shelf never exceeds its size limit meanwhile.
+func (s *Shelf) shelve(name string, expected int64, fill func(*staging) error) (err error) {
 	reserved := expected
 	if err := s.reserve(expected); err != nil {
 		return err
@@ -232,12 +252,12 @@ func (s *Shelf) unpack(ctx context.Context, img sandbox.Image, name string) (err
 		return err
 	}
 	defer func() { err = errors.Join(err, st.discard()) }()
-	if err := unpackStaged(ctx, img, st, s.opts); err != nil {
+	if err := fill(st); err != nil {
 		return err
 	}
 	taken, err := diskBytes(st.root())
 	if err != nil {
-		return fmt.Errorf("measuring image %s: %w", img.Root(), err)
+		return fmt.Errorf("measuring image %s: %w", name, err)
 	}
 	// Small files take more space on the disk than in an archive.
 	if over := taken - expected; over > 0 {

@@ -19,6 +19,8 @@ type unpacker struct {
 	root  int // descriptor of the directory
 	shift int
 	owns  bool // this process is root and sets owners
+	// oneUser says that all files get one owner, who may read them all. It is always true without root.
+	oneUser bool
 
 	entries   int   // how many of maxEntries are left
 	bytesLeft int64 // how many of sandbox.MaxImageBytes are left; each file counts with its full size
@@ -74,7 +76,7 @@ func newUnpacker(dir string, opts Options) (*unpacker, error) {
 		return nil, fmt.Errorf("opening %s: %w", dir, err)
 	}
 	u := &unpacker{
-		root: root, beside: filepath.Dir(dir), shift: opts.Shift, owns: os.Geteuid() == 0,
+		root: root, beside: filepath.Dir(dir), shift: opts.Shift, owns: os.Geteuid() == 0, oneUser: os.Geteuid() != 0,
 		entries: maxEntries, bytesLeft: sandbox.MaxImageBytes,
 		dirs: map[uint64]dirFacts{}, buffer: make([]byte, 64<<10),
 	}

@@ -19,7 +19,7 @@ func samplePlan() *Plan {
 		Hostname: "gavel", Loopback: true, Epoch: -1, Rooted: true,
 		Limits: []Limit{{Resource: unix.RLIMIT_NOFILE, Soft: 1, Hard: 1 << 40}, {Resource: unix.RLIMIT_STACK, Hard: ^uint64(0)}},
 		Own:    []Step{{Op: Protect, Target: "proc/sys", Options: "x=\x00y"}},
-		CPUs:   []int{3, 1}, FixedAddresses: true, Clock: true, Time: clock.Setting{StartSeconds: 1_000_000_000, StepSeconds: 60},
+		CPUs:   []int{3, 1}, FixedAddresses: true, NoGroups: true, Clock: true, Time: clock.Setting{StartSeconds: 1_000_000_000, StepSeconds: 60},
 		WorkRoot: "/build", Dir: "/build/x", Argv: []string{"make", ""}, Env: []string{"A=1"}, Umask: 0o22, User: -1,
 		Standing: []string{"out", "a/b"}, Waits: true, PollBytes: ^uint64(0), Kept: true,
 	}
@@ -36,7 +36,7 @@ func TestMessagesSurviveTheirEncoding(t *testing.T) {
 	if got, err := DecodeReport(r.Encode()); err != nil || got != r {
 		t.Errorf("%+v became %+v (%v)", r, got, err)
 	}
-	q := Request{Network: true, UID: 1234, Ranged: true, Clock: true}
+	q := Request{Network: true, UID: 1234, Ranged: true, Single: true, Clock: true}
 	if got, err := DecodeRequest(q.Encode()); err != nil || got != q {
 		t.Errorf("%+v became %+v (%v)", q, got, err)
 	}

@@ -55,9 +55,12 @@ func runBox() {
 	if plan.User >= 0 {
 		kept = launching
 	}
+	if err = dropPrivileges(kept); err == nil && plan.NoGroups {
+		err = hideGroups()
+	}
 	// With its own clock, the command gets the filter from its launcher, because this
 	// process has to trace it.
-	if err = dropPrivileges(kept); err == nil && !plan.Clock {
+	if err == nil && !plan.Clock {
 		err = filter(plan.PollBytes > 0)
 	}
 	if err != nil {

@@ -78,6 +78,8 @@ type Plan struct {
 	CPUs []int
 	// FixedAddresses turns address space randomisation off.
 	FixedAddresses bool
+	// NoGroups hides the supplementary groups, which a worker without root cannot drop. The box must not be Kept.
+	NoGroups bool
 	// Idle runs the command under SCHED_IDLE. The box must not be Kept.
 	Idle bool
 	// Clock gives the command its own time of day, as Time says.
@@ -198,6 +200,7 @@ func (p *Plan) Encode() []byte {
 		e.u64(uint64(n))
 	}
 	e.bool(p.FixedAddresses)
+	e.bool(p.NoGroups)
 	e.bool(p.Clock)
 	e.u64(uint64(p.Time.StartSeconds))
 	e.u64(uint64(p.Time.StepSeconds))
@@ -219,7 +222,7 @@ func DecodePlan(b []byte) (*Plan, error) {
 	for n := d.count(); n > 0 && !d.bad; n-- {
 		p.CPUs = append(p.CPUs, int(d.max(math.MaxInt32)))
 	}
-	p.FixedAddresses = d.bool()
+	p.FixedAddresses, p.NoGroups = d.bool(), d.bool()
 	p.Clock = d.bool()
 	p.Time = clock.Setting{StartSeconds: int64(d.u64()), StepSeconds: int64(d.u64())}
 	p.Standing = d.strs()

@@ -51,6 +51,20 @@ func filter(polled bool) error {
 	return nil
 }
 
+// hideGroups makes getgroups return 0 in this thread and its commands. The usual filter kills calls of other architectures.
+func hideGroups() error {
+	_, errno := install([]unix.SockFilter{
+		{Code: unix.BPF_LD | unix.BPF_W | unix.BPF_ABS}, // the call's number
+		{Code: unix.BPF_JMP | unix.BPF_JEQ | unix.BPF_K, K: unix.SYS_GETGROUPS, Jf: 1},
+		{Code: unix.BPF_RET | unix.BPF_K, K: unix.SECCOMP_RET_ERRNO},
+		{Code: unix.BPF_RET | unix.BPF_K, K: unix.SECCOMP_RET_ALLOW},
+	}, 0)
+	if errno != 0 {
+		return &setupError{"hiding the worker's groups", errno}
+	}
+	return nil
+}
+
 func install(filter []unix.SockFilter, flags uintptr) (fd int, errno unix.Errno) {
 	program := unix.SockFprog{Len: uint16(len(filter)), Filter: &filter[0]}
 	r, _, errno := unix.Syscall(unix.SYS_SECCOMP, unix.SECCOMP_SET_MODE_FILTER, flags, uintptr(unsafe.Pointer(&program)))

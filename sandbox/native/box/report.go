@@ -87,6 +87,9 @@ type Request struct {
 	// privileged spawner. Otherwise the only user inside is the first process's, and it is
 	// the spawner's own outside.
 	Ranged bool
+	// Single makes the only user inside HostSingle outside, in place of the spawner's own. That
+	// takes a privileged spawner too, and excludes Ranged.
+	Single bool
 	// Clock means that the command will have its own time of day. The first process then answers
 	// its calls, so its threads must wake on time.
 	Clock bool
@@ -102,6 +105,7 @@ func (q Request) Encode() []byte {
 	e.bool(q.Network)
 	e.u64(uint64(q.UID))
 	e.bool(q.Ranged)
+	e.bool(q.Single)
 	e.bool(q.Clock)
 	return e.b
 }
@@ -109,7 +113,7 @@ func (q Request) Encode() []byte {
 // DecodeRequest decodes what Encode returned.
 func DecodeRequest(b []byte) (Request, error) {
 	d := decoder{b: b}
-	q := Request{Network: d.bool(), UID: int(d.max(Users - 1)), Ranged: d.bool(), Clock: d.bool()}
+	q := Request{Network: d.bool(), UID: int(d.max(Users - 1)), Ranged: d.bool(), Single: d.bool(), Clock: d.bool()}
 	if d.bad || len(d.b) != 0 {
 		return Request{}, ErrEncoding
 	}

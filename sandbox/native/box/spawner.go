@@ -21,6 +21,9 @@ const HostBase = 0x7a7a0000
 // Users is the number of users inside. It covers all users of images and the build's own.
 const Users = 1 << 16
 
+// HostSingle is the machine's id of a sandbox's only user, if the worker can choose users. The inputs belong to it.
+const HostSingle = HostBase + 65534
+
 // boxCapabilities are the capabilities that the first process needs in its own user
 // namespace: for mounts, the host name, the loopback interface, dropping capabilities,
 // writing to directories of other owners, and changing owners. It drops them all before the
@@ -142,8 +145,11 @@ func boxAttributes(q Request, pidfd *int) *syscall.SysProcAttr {
 	if q.Network {
 		sys.Cloneflags &^= syscall.CLONE_NEWNET
 	}
-	if q.Ranged {
+	if q.Ranged || q.Single {
 		all := []syscall.SysProcIDMap{{ContainerID: 0, HostID: HostBase, Size: Users}}
+		if q.Single {
+			all[0] = syscall.SysProcIDMap{ContainerID: q.UID, HostID: HostSingle, Size: 1}
+		}
 		sys.UidMappings, sys.GidMappings = all, all
 		sys.Credential = &syscall.Credential{Uid: uint32(q.UID), Gid: uint32(q.UID)}
 		if q.UID != 0 {
