@@ -15,6 +15,9 @@ import (
 // releases are the commits whose offers every later one keeps.
 var releases = []string{"4ff4668", "c4bcb39", "beabdd49", "0b7fcf57"}
 
+// Last returns the commit of the newest release.
+func Last() string { return releases[len(releases)-1] }
+
 var listAs = flag.String("list-as", "", "write the listings of this checkout as testdata/released/`NAME`-*.txt, and compare nothing")
 
 // Hold calls check with each release's listing of one kind, such as "go". root is the way from
