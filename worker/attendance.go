@@ -56,8 +56,10 @@ func (w *worker) askedAttendance(ds []duty, a *gavelv1.Assignments) []duty {
 	}
 	switch told, _ := w.hasTold(); {
 	case now == nil: // the farm's rules are too old to track when workers start and stop
-	case now.Expired || before != nil && !a.Registered && a.FarmMillis > before.FarmMillis:
+	case now.Expired:
 		end(errExpired)
+	case before != nil && !a.Registered && a.FarmMillis > before.FarmMillis:
+		end(w.orLostByRecovery(errExpired))
 	case told == 0 || !a.Registered:
 	case before == nil:
 		ds = append(ds, duty{key: dutyKey{kind: dutyArrive}, run: func(ctx context.Context) error {

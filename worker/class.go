@@ -4,8 +4,10 @@ import (
 	"context"
 	"crypto/rand"
 	"encoding/hex"
+	"errors"
 	"fmt"
 
+	"gavel/api"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/escrow"
 )
@@ -101,6 +103,9 @@ func (w *worker) declare(ctx context.Context, class string) error {
 	}
 	if !refused(err) {
 		w.declared = "" // the farm may have applied the command despite the error, so the class on record is unknown
+	}
+	if r, ok := errors.AsType[*api.RefusedError](err); ok && r.Code == build.CodeNotAllowed && !w.latest.Load().GetRegistered() {
+		err = w.orLostByRecovery(err)
 	}
 	return fmt.Errorf("registering in pool %q as worker %q (operator %q, stake %s credits): %w", c.Pool, c.Name, c.Operator, escrow.Credits(c.Stake), err)
 }

@@ -3,9 +3,12 @@ package worker
 import (
 	"context"
 	"errors"
+	"fmt"
 	"log/slog"
 	"strings"
 	"time"
+
+	"github.com/kballard/go-shellquote"
 
 	"gavel/api"
 	"gavel/api/client/access"
@@ -83,4 +86,15 @@ func (w *worker) recovered() bool {
 	}
 	w.recovery = r.GroupKey
 	return true
+}
+
+// orLostByRecovery adds the likelier cause to an error that says that the farm does not know this worker, if the farm was
+// recovered. The worker's records do not say whether it has joined before the backup.
+func (w *worker) orLostByRecovery(unknown error) error {
+	farm, ok := w.cluster.(rosterSource)
+	if !ok || farm.Rosters().LastRecovery() == nil {
+		return unknown
+	}
+	return fmt.Errorf("the farm was restored, and has lost the workers that joined after its backup. Get a new invitation, and run: gavel worker join INVITATION --dir %s. Otherwise: %w",
+		shellquote.Join(w.config.Dir), unknown)
 }

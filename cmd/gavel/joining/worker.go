@@ -19,6 +19,7 @@ import (
 	"gavel/api/client"
 	"gavel/api/client/access"
 	"gavel/api/client/farmdir"
+	gavelv1 "gavel/api/gavel/v1"
 	"gavel/api/invitation"
 	"gavel/cmd/gavel/cli"
 	"gavel/cmd/gavel/internal/toolclass"
@@ -138,12 +139,16 @@ func (n *newcomer) join(ctx context.Context, term *cli.Terminal, v *invitation.I
 		return err
 	}
 	defer f.Close()
+	self, err := f.Farm().Self(ctx, &gavelv1.SelfRequest{})
+	lost := joined && err == nil && !self.Known
 	private, err := f.JoinWorker(ctx, v, c.Name, c.Machine)
 	if err != nil {
 		return cli.NotDone("the worker has not joined", err)
 	}
 	if joined && n.runs {
 		return nil
+	} else if lost {
+		term.Say("%s has joined again. The farm had no account of it, as after a restore from an older backup, so its former stake and credits are gone. A treasurer books its lost deposits and payouts", c.Name)
 	} else if joined {
 		term.Say("%s has joined before, and nothing was changed. Another worker needs another --dir", c.Name)
 	} else {

@@ -23,7 +23,7 @@ func View(st *raftfsm.State, caller build.ID, references []string) (*gavelv1.Boo
 	all := caller == treasurer || caller == build.AccountID(st.Genesis().AdminKey)
 	switch {
 	case !ok:
-		return nil, status.Error(codes.PermissionDenied, "this key has no account: create one with gavel account open")
+		return nil, status.Error(codes.PermissionDenied, "this key has no account: create one with gavel account open. A worker that a restore has lost runs gavel worker join again")
 	case len(references) > 0 && !all:
 		return nil, status.Error(codes.PermissionDenied, "only the treasurer and the admin may look up deposits")
 	case len(references) > maxReferences:
