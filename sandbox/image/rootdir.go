@@ -49,7 +49,7 @@ func openDir(ctx context.Context, r *reader, dir string) error {
 		r.progress(fmt.Sprintf("left out %d devices, fifos, sockets and mounts of %s", left, dir))
 	}
 	if !open {
-		r.progress(fmt.Sprintf("other users may read no file of %s, as after umask 027, so builds may fail with \"permission denied\": run chmod -R go+rX on it, and add the image again", dir))
+		r.progress(fmt.Sprintf("other users may read no file of %s, as after umask 027, so builds fail with \"permission denied\" where images keep their owners (sandbox profile 1): run chmod -R go+rX on it, and add the image again", dir))
 	}
 	config, err := json.Marshal(imagespec.Image{
 		Created:  &epoch,
@@ -74,7 +74,7 @@ type packer struct {
 	links     map[fileID]string
 	bytesLeft int64
 	leftOut   int
-	open      bool // other users may read a file; a build runs as such a user
+	open      bool // other users may reach and read a file; a build runs as such a user
 }
 
 type fileID struct{ device, inode uint64 }
@@ -122,6 +122,9 @@ func (p *packer) directory(fd int, name string, st *unix.Stat_t) error {
 		return fmt.Errorf("listing %q: %w", name, err)
 	}
 	slices.Sort(names)
+	if name != "." && st.Mode&unix.S_IXOTH == 0 {
+		defer func(before bool) { p.open = before }(p.open)
+	}
 	for _, base := range names {
 		if strings.HasPrefix(base, ".wh.") {
 			return refuse("%q has a reserved name: in an image, the prefix .wh. marks a removed file; rename the file", path.Join(name, base))

@@ -251,3 +251,24 @@ func TestADirectoryThatOnlyItsOwnerReadsGetsAWarning(t *testing.T) {
 		}
 	}
 }
+
+func TestADirectoryThatOthersCannotReadGetsAWarning(t *testing.T) {
+	for _, c := range []struct {
+		dir, file os.FileMode
+		warned    bool
+	}{{0o755, 0o755, false}, {0o750, 0o750, true}, {0o755, 0o750, true}, {0o750, 0o755, true}} {
+		root := t.TempDir()
+		bin, tool := filepath.Join(root, "bin"), filepath.Join(root, "bin", "tool")
+		if err := errors.Join(os.Mkdir(bin, 0o700), os.WriteFile(tool, nil, 0o700), os.Chmod(bin, c.dir), os.Chmod(tool, c.file)); err != nil {
+			t.Fatal(err)
+		}
+		warned := false
+		s, err := Open(t.Context(), "dir:"+root, Options{Progress: func(line string) { warned = warned || strings.Contains(line, "chmod -R go+rX") }})
+		if err != nil {
+			t.Fatal(err)
+		}
+		if s.Close(); warned != c.warned {
+			t.Errorf("directory %o, file %o: warned is %v", c.dir, c.file, warned)
+		}
+	}
+}

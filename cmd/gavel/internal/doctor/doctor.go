@@ -44,6 +44,7 @@ type report struct {
 	Machine   machine  `json:"machine"`
 	Sandbox   string   `json:"sandbox"`
 	Isolation string   `json:"isolation"`
+	Profiles  []string `json:"profiles"`           // the sandbox profiles that the machine gives
 	Problems  []string `json:"problems"`           // why the isolation is not full
 	Changes   []string `json:"changes"`            // what to change, beyond what the problems say
 	Notes     []string `json:"notes"`              // differences that do not weaken the isolation
@@ -158,7 +159,10 @@ func (r *report) foretell(ctx context.Context, f *client.Farm) error {
 
 // judge makes the report about a runner, or about its failure to start.
 func judge(m machine, d sandbox.Description, failure error) *report {
-	r := &report{Machine: m, Sandbox: d.Name, Isolation: full, Problems: []string{}, Changes: []string{}, Notes: []string{}, Runs: []string{}}
+	r := &report{Machine: m, Sandbox: d.Name, Isolation: full, Problems: []string{}, Changes: []string{}, Notes: []string{}, Runs: []string{}, Profiles: []string{}}
+	for _, p := range d.Profiles {
+		r.Profiles = append(r.Profiles, p.String())
+	}
 	for _, note := range d.Notes {
 		if sandboxnote.Harmless(note) {
 			r.Notes = append(r.Notes, note)
@@ -197,6 +201,7 @@ func (r *report) print(term *cli.Terminal) {
 		label string
 		lines []string
 	}{
+		{"profiles", slices.Collect(strings.Lines(strings.Join(r.Profiles, " ")))},
 		{"problem", r.Problems}, {"change", r.Changes}, {"fallback", slices.Collect(strings.Lines(r.Fallback))}, {"note", r.Notes},
 		{"runs", slices.Collect(strings.Lines(strings.Join(r.Runs, " ")))}, {"tools", strings.Fields(r.Tools)}, {"work", slices.Collect(strings.Lines(r.Work))},
 	} {
