@@ -116,7 +116,7 @@ func TestMemberWithoutItsLogIsRefused(t *testing.T) {
 	}
 }
 
-// The steps in docs/guides/operating/UPGRADING.md for a coordinator that has lost its disk work.
+// The steps in docs/spec/STORAGE.md for a coordinator that has lost its disk work.
 func TestMemberComesBackWithTheLeadersLog(t *testing.T) {
 	c := newCluster(t, 3)
 	c.start()
