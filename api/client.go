@@ -68,6 +68,8 @@ type Options struct {
 	Recoveries func() []build.ID
 	// TakesInputs makes Work ask for the inputs of new assignments too (Assignments.Inputs).
 	TakesInputs bool
+	// Sandbox is what Work tells the coordinator about the worker's program. It may be nil.
+	Sandbox *gavelv1.Sandbox
 }
 
 // Client speaks to one cluster through any of its coordinators. It is safe for
@@ -82,6 +84,7 @@ type Client struct {
 	remember    func(build.Rosters)
 	recoveries  func() []build.ID
 	takesInputs bool
+	sandbox     *gavelv1.Sandbox
 	unfollow    func() // stops the watch and follow goroutines and waits for them; nil if they do not run
 
 	adopting sync.Mutex // held while rosters are added
@@ -114,7 +117,7 @@ func Dial(ctx context.Context, o Options) (*Client, error) {
 	if o.ReadGenesis != nil && o.Cluster == [32]byte{} {
 		return nil, errors.New("Options.ReadGenesis is set, but Options.Cluster is empty: the genesis cannot be checked without a cluster id")
 	}
-	c := &Client{turns: newTurns(), signer: o.Signer, cluster: o.Cluster, readGenesis: o.ReadGenesis, remembered: o.Rosters, remember: o.Remember, recoveries: o.Recoveries, takesInputs: o.TakesInputs}
+	c := &Client{turns: newTurns(), signer: o.Signer, cluster: o.Cluster, readGenesis: o.ReadGenesis, remembered: o.Rosters, remember: o.Remember, recoveries: o.Recoveries, takesInputs: o.TakesInputs, sandbox: o.Sandbox}
 	c.conn = newFailover(append([]string(nil), o.Endpoints...), o.Patience, o.Dial, c.greet)
 	c.conn.secure = o.Secure || o.ReadGenesis != nil
 	c.farm = gavelv1.NewFarmClient(c.conn)

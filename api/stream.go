@@ -89,7 +89,7 @@ func (c *Client) WatchBuild(ctx context.Context, id [32]byte) iter.Seq2[*gavelv1
 func (c *Client) Work(ctx context.Context) iter.Seq2[*gavelv1.Assignments, error] {
 	return func(yield func(*gavelv1.Assignments, error) bool) {
 		receive(ctx, 0, func(ctx context.Context) (grpc.ServerStreamingClient[gavelv1.Assignments], error) {
-			return c.farm.Work(ctx, &gavelv1.WorkRequest{TakesInputs: c.takesInputs})
+			return c.farm.Work(ctx, &gavelv1.WorkRequest{TakesInputs: c.takesInputs, Sandbox: c.sandbox})
 		}, yield)
 	}
 }

@@ -152,8 +152,8 @@ func (s *State) SenderKey(m *build.Command) ([]byte, build.Outcome) {
 		}
 		key = p.Key
 	case build.TypeRegister:
-		var p build.Register
-		if err := wire.Decode(m.Payload, &p); err != nil {
+		p, err := build.DecodeRegister(m.Payload, s.Rules())
+		if err != nil {
 			return nil, build.Refuse(build.CodeMalformed, "%v", err)
 		}
 		key = p.Key

@@ -32,6 +32,7 @@ type AuctionOffer struct {
 	OpenedAt, EndsAt             int64
 	Committed                    bool       // the worker has bid
 	Size                         build.Size // the size that the build's terms declare
+	Profile                      build.Profile
 }
 
 // RevealDuty is an auction in which the worker must open its bid.
@@ -60,6 +61,7 @@ type Lease struct {
 	Deferred                   bool             // the assignment waits for idle time, and needs no heartbeat
 	LimitMillis                int64            // the run's time limit; below the action's timeout only in a rate pool
 	Size                       build.Size       // the size that the build's terms declare
+	Profile                    build.Profile    // of the sandbox
 	// WarmOwner identifies the requester or CI rule for which the worker may keep directories between builds
 	// (warm directories). Zero means that the worker keeps none. A recheck must not use those directories.
 	WarmOwner ID
@@ -141,7 +143,7 @@ func (s *State) lease(b *build.Build, a *build.Attempt) Lease {
 		Started: a.State == build.AttemptStarted, Again: a.Round == build.RoundRecheck,
 		LeaseUntil: a.LeaseUntil, BoundUntil: a.BoundUntil, LeaseMillis: b.Lease(&s.genesis.Params), Vary: b.VariedBy(a), Runs: b.Runs(a), Rules: b.Rules, Account: b.Requester, Isolated: b.Isolated,
 		Roster: roster, Deferred: a.Deferred, Answered: b.Answered(a), Rows: b.Plan(a), MayLeaveOut: b.MayLeaveOut(a, pool), Salts: b.Salts(a, pool),
-		LimitMillis: pool.LimitMillis(&b.Terms), Size: b.Terms.Size,
+		LimitMillis: pool.LimitMillis(&b.Terms), Size: b.Terms.Size, Profile: b.Profile,
 	}
 	if len(b.Terms.Warm) > 0 && !b.Isolated && a.Round != build.RoundPanel {
 		l.WarmOwner = b.Requester
@@ -170,7 +172,7 @@ func (s *State) assignAuction(out *Assignments, w *build.Worker, b *build.Build)
 		out.Auctions = append(out.Auctions, AuctionOffer{
 			Auction: b.Auction(), Build: b.ID, ActionDigest: t.ActionDigest, ActionBytes: t.ActionBytes, Platform: t.Platform,
 			TimeoutMillis: t.TimeoutMillis, InputBytes: t.InputBytes, Reserve: t.Reserve, Bond: b.Bond(), Value: t.Value,
-			OpenedAt: b.OpenedAt, EndsAt: b.Deadline, Committed: committed, Size: t.Size,
+			OpenedAt: b.OpenedAt, EndsAt: b.Deadline, Committed: committed, Size: t.Size, Profile: b.Profile,
 		})
 	}
 	if b.State == build.Revealing && committed && !revealed && !b.RevealsDone {

@@ -33,6 +33,9 @@ func (s *State) refuteAnswer(m *build.RefuteAnswer) build.Outcome {
 	if b.Delivers && b.OtherTools(w.Class) {
 		return build.Refuse(build.CodeRefused, "the direct answer is not counted against %s: workers with other tools verified the build", w.Name)
 	}
+	if at := s.poolProfile(b.Terms.Pool).ChangedAt; at != 0 && at >= b.SubmittedAt-answerMillis {
+		return build.Refuse(build.CodeRefused, "the direct answer is not counted against %s: the pool's sandbox profile has changed since", w.Name)
+	}
 	points, out := b.Refute(m)
 	if points > 0 {
 		s.changed(b)
@@ -45,8 +48,9 @@ func (s *State) refuteAnswer(m *build.RefuteAnswer) build.Outcome {
 // its class of tools is too small for so many validators, and another class is large enough.
 func (s *State) HasPeers(pool *build.Pool, w *build.Worker, validators uint32) bool {
 	class, domains := build.ToolClass(w.Class), map[string]bool{}
+	profile, _ := s.Profile(pool.Name)
 	for _, o := range s.participants.everyWorker() { // the usual answer needs only a few workers
-		if o.In(pool) && !o.Absent && !o.Draining && !s.Suspended(o.ID) && build.ToolClass(o.Class) == class {
+		if o.In(pool) && !o.Absent && !o.Draining && !s.Suspended(o.ID) && s.Sandbox(o.ID).Gives(profile, build.PlatformHost, pool.Lane) && build.ToolClass(o.Class) == class {
 			if domains[o.DomainIn(pool)] = true; len(domains) > int(validators) {
 				return true
 			}

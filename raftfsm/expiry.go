@@ -181,6 +181,7 @@ func (s *State) closeWorker(p *Presence) bool {
 	}
 	s.participants.payOff(id, p.Payee)
 	s.participants.deregister(id)
+	s.profiles.state(id, build.Sandbox{})
 	s.attendance.forget(id)
 	s.orders.endAll(id)
 	if s.ledger.Empty(id) && len(s.keyrings.events(id)) == 0 && !s.books.knows(id) && !s.participants.sponsors(id) {

@@ -239,8 +239,18 @@ func check(t testing.TB, err error) {
 
 func (f *farm) state() *State { return f.replicas[0].state }
 
+// The profiles of today's workers.
+var (
+	owners1, oneUser1     = build.Profile{Number: 1}, build.Profile{Number: 1, OneUser: true}
+	withRoot, withoutRoot = []build.Profile{owners1, oneUser1}, []build.Profile{oneUser1}
+)
+
 // command signs a command that is valid for a minute of farm time.
 func (f *farm) command(key []byte, t build.Type, payload wire.Record) build.Command {
+	if r, ok := payload.(*build.Register); ok && r.Sandbox.Profiles == nil && f.state().Rules().Has(build.RuleOneProfile) {
+		stating := *r // as a worker with root; a test that states none gives an empty list
+		stating.Sandbox, payload = build.Sandbox{Profiles: withRoot}, &stating
+	}
 	m := build.Command{Version: build.Version, Type: t, Sender: build.AccountID(key), Payload: wire.Encode(payload)}
 	if !t.Signed() {
 		m.Sender = ID{}

@@ -53,6 +53,8 @@ const (
 	kindReusable    recordKind = 58
 	kindRetention   recordKind = 59
 	kindPoolChange  recordKind = 64
+	kindSandbox     recordKind = 65
+	kindProfile     recordKind = 66
 )
 
 // recordKey identifies a record in the state tree. A market is stored as several records, whose keys
@@ -189,6 +191,8 @@ func (s *State) record(k recordKey) (r wire.Record) {
 		r = s.platforms.record()
 	case kindRules:
 		r = s.rules.record()
+	case kindSandbox, kindProfile:
+		r = s.profiles.record(k)
 	case kindRetention:
 		r = s.retention.record()
 	}

@@ -66,6 +66,12 @@ func (s *State) setPool(m *build.SetPool) build.Outcome {
 	case m.Default && x.Closed:
 		return build.Refuse(build.CodeWrongState, "pool %q is closed, so it cannot become the default", m.Name)
 	}
+	if m.Profile.Number != 0 {
+		if out := s.checkProfile(pool, m.Profile); out.Code != build.Done {
+			return out
+		}
+		s.chooseProfile(pool, m.Profile, true)
+	}
 	if old := params.Prices(pool); m.Prices.Set && m.Prices != old {
 		x.Prices, x.Ceilings = m.Prices, s.orders.ceilings(x.Ceilings, old)
 	}

@@ -96,7 +96,11 @@ func (s *State) applySigned(m *build.Command) build.Outcome {
 			return s.participants.open(sender, p.Key, p.Name, s.participants.operatorOf(sender), escrow.Requester)
 		})
 	case build.TypeRegister:
-		return decoded(m, func(p *build.Register) build.Outcome { return s.declare(sender, p) })
+		p, err := build.DecodeRegister(m.Payload, s.Rules())
+		if err != nil {
+			return build.Refuse(build.CodeMalformed, "%v", err)
+		}
+		return s.declare(sender, p)
 	case build.TypeStake:
 		return decoded(m, func(p *build.Stake) build.Outcome { return s.stake(requestKey(m), sender, p.Amount) })
 	case build.TypeSubmit:
@@ -165,9 +169,14 @@ func (s *State) applyAdmin(m *build.Command) build.Outcome {
 	case build.TypeTeamUploads:
 		return decoded(m, s.teams.setUploads)
 	case build.TypePool:
+		defer s.followFirstWorkers() // the new pool may share workers
 		return decoded(m, func(p *build.MakePool) build.Outcome { return s.markets.add(p, s.Rules()) })
 	case build.TypeSetPool:
-		return decoded(m, s.setPool)
+		p, err := build.DecodeSetPool(m.Payload, s.Rules())
+		if err != nil {
+			return build.Refuse(build.CodeMalformed, "%v", err)
+		}
+		return s.setPool(p)
 	case build.TypeRemove:
 		return decoded(m, s.removeMember)
 	case build.TypeHandover:

@@ -122,7 +122,10 @@ func (n snapshot) Code(c *wire.Coder) {
 	if s.Rules().Has(build.RulePoolsChange) {
 		s.markets.codeChanges(c)
 	}
-	if s.Rules().Has(build.RuleRetention) {
+	if s.Rules().Has(build.RuleOneProfile) {
+		s.profiles.codeAll(c)
+	}
+	if s.Rules().Has(build.RuleRetention) { // its end is optional, so it stays last
 		s.retention.codeAll(c)
 	}
 }

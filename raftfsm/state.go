@@ -29,6 +29,7 @@ type State struct {
 	books        treasuryBooks  // the treasurer, deposits, transfers and payouts
 	evidence     evidence       // items that have yet to be written to the transparency log
 	rules        marketRules    // the rules for builds that are submitted now
+	profiles     profiles       // the sandbox profiles of workers and pools
 	retention    retention      // how long the stores keep what they have
 }
 
@@ -60,6 +61,7 @@ func emptyState(g *Genesis, v verifier) *State {
 	s.evidence = evidence{basis: b}
 	s.rules = marketRules{basis: b, inUse: g.Rules}
 	s.retention = retention{basis: b}
+	s.profiles = profiles{basis: b, stated: map[ID]*build.Sandbox{}, chosen: map[ID]*poolProfile{}}
 	return s
 }
 
@@ -84,7 +86,7 @@ func (s *State) rebuild() {
 	for _, c := range []interface{ rebuild() }{
 		&s.participants, &s.attendance, &s.keyrings, &s.groupKeys, &s.membership, &s.oldGroups, &s.markets,
 		&s.teams, &s.withdrawals, &s.builds, // builds come after withdrawals, because withdrawn results must stay out of the cache
-		&s.requests, &s.invitations, &s.jobs, &s.orders, &s.platforms, &s.books, &s.evidence, &s.rules, &s.retention,
+		&s.requests, &s.invitations, &s.jobs, &s.orders, &s.platforms, &s.books, &s.evidence, &s.rules, &s.retention, &s.profiles,
 	} {
 		c.rebuild()
 	}

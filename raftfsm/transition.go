@@ -93,6 +93,7 @@ func (s *State) env(pool *build.Pool) (e *build.Env, done func()) {
 		Cluster: s.cluster, Rules: s.rules.stored(), LeaseMillis: s.rules.lease(), Now: s.now, Params: s.genesis.Params.In(pool), Pool: pool, Ledger: s.ledger,
 		Treasury: s.treasury, Coordinators: s.membership.present(), Market: k,
 		Prices: s.markets.change(pool.Name).Prices, Farm: &s.genesis.Params, PoolOf: s.PoolOf,
+		Profile: s.poolProfile(pool.Name).Profile, Sandbox: s.profiles.sandbox,
 		Touch:     func() { s.touch(kindMarket, k.ID) },
 		TouchPart: func(part build.Part, name ID) { s.touchPart(k.ID, part, name) },
 		Peek:      s.participants.peek,

@@ -42,7 +42,7 @@ func (s *State) collectConcerned() {
 			}
 		case kindAccount, kindWorker, kindBalance, kindKeyring, kindDebt, kindPenalty:
 			s.concerned.add(k.id)
-		case kindPool, kindPoolChange, kindMarket, kindOperator, kindRules, kindSuccession:
+		case kindPool, kindPoolChange, kindProfile, kindMarket, kindOperator, kindRules, kindSuccession:
 			s.concerned.everyone = true
 		}
 	}

@@ -43,7 +43,7 @@ type answerKey struct {
 type answer struct {
 	engine.EndedRow
 	dir               string // the job's directory
-	class             string
+	class             string // the worker's class, and behind it the sandbox profile
 	started, finished time.Time
 	ran               time.Duration
 	bytes             uint64
@@ -67,7 +67,7 @@ func newAnswers() *answers {
 func (k *answers) keep(j *Job, p *Product, log []byte) {
 	a := &answer{
 		EndedRow: engine.EndedRow{Result: p.Manifest, Log: action.RowLog{Took: p.Finished.Sub(p.Started), Text: log}},
-		dir:      j.Dir, class: j.class, started: p.Started, finished: p.Finished, ran: p.ran,
+		dir:      j.Dir, class: j.class + j.profile.String(), started: p.Started, finished: p.Finished, ran: p.ran,
 	}
 	s := p.Manifest.Summarise()
 	a.bytes = s.OutputBytes + memoryWeight*(s.ManifestBytes+uint64(len(log)))
@@ -181,7 +181,7 @@ func (w *workshop) useAnswers(l assignment) func([]*action.Action, string) (answ
 		return nil
 	}
 	return func(rows []*action.Action, dir string) (answeredRows, error) {
-		return w.answers.use(l.account, w.classes.beginBuild()(), rows, dir)
+		return w.answers.use(l.account, w.classes.beginBuild()()+l.profile.String(), rows, dir)
 	}
 }
 
@@ -196,7 +196,7 @@ func (w *workshop) slotsFor(ctx context.Context, l assignment) *slots {
 	if err == nil {
 		rows, err = a.ReadRows(func(d cas.Digest) ([]byte, error) { return w.blobs.Read(ctx, d) })
 	}
-	if err != nil || !w.answers.cover(l.account, w.classes.beginBuild()(), rows) {
+	if err != nil || !w.answers.cover(l.account, w.classes.beginBuild()()+l.profile.String(), rows) {
 		return w.slots // the build reports any error once it has a slot
 	}
 	return newSlots(1)

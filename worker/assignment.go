@@ -28,6 +28,7 @@ type assignment struct {
 	id, build     build.ID
 	action        cas.Digest
 	platform      string
+	profile       build.Profile
 	builder       bool
 	again         bool
 	rules         build.Rules
@@ -70,6 +71,10 @@ func assignmentOf(m *gavelv1.Lease, farmMillis int64) (assignment, error) {
 	}
 	var action build.ID
 	if err := errors.Join(idOf(m.Lease, &l.id), idOf(m.Build, &l.build), idOf(m.ActionDigest, &action)); err != nil {
+		return l, err
+	}
+	var err error
+	if l.profile, err = build.ParseProfile(m.SandboxProfile); err != nil {
 		return l, err
 	}
 	if l.builder {
@@ -182,7 +187,7 @@ func (w *workshop) produce(ctx context.Context, l assignment, r *attemptRecord) 
 	place := w.slotsFor(ctx, l).queueWhen(ctx, l.due)
 	defer place.leave()
 	j := &Job{Lease: l.id, Build: l.build, Action: l.action, Platform: l.platform, Builder: l.builder, Again: l.again, Rules: l.rules, Vary: l.vary, Account: l.account, Dir: w.kept.workDir(l.id), Log: io.Discard}
-	j.answered, j.rows, j.allowance, j.warm = w.useAnswers(l), l.rows, l.allowance, l.warm
+	j.answered, j.rows, j.allowance, j.warm, j.profile = w.useAnswers(l), l.rows, l.allowance, l.warm, l.profile
 	var slotted time.Time // zero for a build that began outside the slots
 	if l.due != nil {
 		j.idle = w.idle.enter(ctx, l.due)

@@ -39,6 +39,7 @@ type bidder struct {
 type call struct {
 	auction, build, action   build.ID
 	platform                 string
+	profile                  build.Profile
 	account                  string
 	rules                    build.Rules
 	timeoutMillis            int64
@@ -56,7 +57,9 @@ func callOf(a *gavelv1.Auction, farmMillis int64, stake escrow.Credits, unstarte
 		account: string(a.Account), rules: build.Rules(a.Rules), declaredMillis: min(a.Size.GetMillis(), a.TimeoutMillis),
 		stake: stake, farmMillis: farmMillis, openedMillis: a.OpenedMillis, unstarted: unstarted, slots: slots,
 	}
-	err := errors.Join(idOf(a.Auction, &c.auction), idOf(a.Build, &c.build), idOf(a.ActionDigest, &c.action))
+	var err error
+	c.profile, err = build.ParseProfile(a.SandboxProfile)
+	err = errors.Join(err, idOf(a.Auction, &c.auction), idOf(a.Build, &c.build), idOf(a.ActionDigest, &c.action))
 	return c, err
 }
 

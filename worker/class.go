@@ -91,6 +91,10 @@ func (w *worker) declare(ctx context.Context, class string) error {
 		Key: w.key, Name: c.Name, Pool: c.Pool, Operator: c.Operator, Machine: c.Machine, Class: class,
 		Platforms: platforms, MinFee: escrow.Credits(c.MinFee), Slots: uint32(c.Slots), Stake: escrow.Credits(c.Stake),
 	}
+	states := w.rules().Has(build.RuleOneProfile)
+	if states {
+		m.Sandbox = w.sandbox
+	}
 	_, err := w.cluster.Do(ctx, build.TypeRegister, m)
 	if shortOfFunds(err) {
 		err = w.registerWithout(ctx, m)
@@ -98,7 +102,7 @@ func (w *worker) declare(ctx context.Context, class string) error {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if err == nil {
-		w.declared, w.declarations, w.withdrawn = class, w.declarations+1, false
+		w.declared, w.declarations, w.withdrawn, w.stated = class, w.declarations+1, false, states
 		return nil
 	}
 	if !refused(err) {
@@ -125,11 +129,11 @@ func (w *worker) declarePresent(ctx context.Context) error {
 	return err
 }
 
-// redeclare tells the farm that the class has changed.
+// redeclare tells the farm that the class has changed, or states the profiles after a switch of rules.
 func (w *worker) redeclare(ctx context.Context) error {
 	w.declaring.Lock()
 	defer w.declaring.Unlock()
-	if declared, _ := w.hasDeclared(); declared == w.class() {
+	if declared, _ := w.hasDeclared(); declared == w.class() && !w.mustState() {
 		return nil // asClass has declared the class meanwhile
 	}
 	if err := w.declarePresent(ctx); err != nil {

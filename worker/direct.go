@@ -167,7 +167,11 @@ func (d *answerer) execute(ctx context.Context, call *gavelv1.DirectCall, j *Job
 	if err := idOf(call.ActionDigest, &sum); err != nil {
 		return nil, nil, err
 	}
-	j.Action = cas.OfSum(sum, int64(call.ActionBytes))
+	profile, err := build.ParseProfile(call.SandboxProfile)
+	if err != nil {
+		return nil, nil, err
+	}
+	j.Action, j.profile = cas.OfSum(sum, int64(call.ActionBytes)), profile
 	place := w.slots.queue(ctx)
 	defer place.leave()
 	if !place.ready() {

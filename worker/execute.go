@@ -71,6 +71,7 @@ type Job struct {
 	rows      rowOrders // set only for a shift
 	allowance allowance
 	warm      warmOrder
+	profile   build.Profile // of every command of the job
 }
 
 // beginWith returns a Job.Begin that calls start, which must not block.
@@ -139,7 +140,7 @@ func (s *sandboxExecutor) Execute(ctx context.Context, j *Job) (*Product, error)
 	if j.idle != nil {
 		s.runner = yieldingRunner{s.runner, j.idle.low}
 	}
-	runner := &sizedRunner{Runner: s.runner, allowance: j.allowance, ran: map[string]time.Duration{}}
+	runner := &sizedRunner{Runner: s.runner, allowance: j.allowance, profile: sandbox.Profile(j.profile), ran: map[string]time.Duration{}}
 	s.runner = runner
 	a, err := engine.FetchAction(ctx, s.blobs, j.Action)
 	if err != nil {

@@ -16,6 +16,7 @@ import (
 	"gavel/daemon"
 	"gavel/internal/base/retry"
 	"gavel/internal/base/webproxy"
+	"gavel/internal/protocol/profiles"
 	"gavel/raftfsm/build"
 	"gavel/verify/keys"
 )
@@ -27,8 +28,8 @@ const acceptPause = 2 * time.Second
 const redialFirst, redialMost = 250 * time.Millisecond, 5 * time.Second
 
 // dial connects to the farm. It retries until a coordinator answers or ctx ends.
-func dial(ctx context.Context, c Config, in Surroundings, signer *keys.Signer, log *slog.Logger, progress *daemon.Progress) (*api.Client, error) {
-	o := api.Options{Endpoints: c.Endpoints, Signer: commandKey{signer}, Dial: in.Dial, TakesInputs: true}
+func dial(ctx context.Context, c Config, in Surroundings, stated build.Sandbox, signer *keys.Signer, log *slog.Logger, progress *daemon.Progress) (*api.Client, error) {
+	o := api.Options{Endpoints: c.Endpoints, Signer: commandKey{signer}, Dial: in.Dial, TakesInputs: true, Sandbox: profiles.Show(stated)}
 	if c.Cluster != "" {
 		var err error
 		if o.Cluster, err = access.ParseCluster(c.Cluster); err != nil {

@@ -54,7 +54,7 @@ func (l *assignment) resoldAs() build.ID {
 	if l.isolated {
 		return build.ID{}
 	}
-	return l.action.Sum()
+	return resultKey(l.action.Sum(), l.profile)
 }
 
 // offer adds a finished result to a bid, if the worker has such a result and sells finished results. It first
@@ -72,7 +72,7 @@ func (b *bidder) offer(c call) (sells bool, err error) {
 	if _, err := rand.Read(r.Nonce[:]); err != nil {
 		return false, fmt.Errorf("generating a nonce: %w", err)
 	}
-	return b.kept.reserveForBid(c.auction, c.action, b.class(), &r, now, func(o *build.Opening) (_ build.ID, err error) {
+	return b.kept.reserveForBid(c.auction, resultKey(c.action, c.profile), b.class(), &r, now, func(o *build.Opening) (_ build.ID, err error) {
 		sold := build.Opening{Summary: o.Summary, Nonce: r.Nonce, StartedWallMillis: o.StartedWallMillis, FinishedWallMillis: o.FinishedWallMillis, Rows: o.Rows}
 		sold.Work.Millis = workMillis(c.rules, ranFor(o))
 		if c.rules.Has(build.RuleSaltedOutputs) { // only pools with prices need a salted digest, and every pool with auctions has prices

@@ -22,6 +22,7 @@ import (
 	"gavel/cas/inputs"
 	"gavel/daemon"
 	"gavel/internal/base/format"
+	"gavel/internal/protocol/profiles"
 	"gavel/internal/protocol/trial"
 	"gavel/internal/store/held"
 	"gavel/raftfsm/build"
@@ -152,7 +153,8 @@ func open(ctx context.Context, c Config, log *slog.Logger, progress *daemon.Prog
 	}
 	*closers = append(*closers, cache.Close)
 	progress.Set(daemon.Waiting, "it waits for a coordinator that answers")
-	farm, err := dial(ctx, c, in, signer, log, progress)
+	stated := profiles.Of(runner.Describe(), c.Host.Version)
+	farm, err := dial(ctx, c, in, stated, signer, log, progress)
 	if err != nil {
 		return nil, err
 	}
@@ -176,7 +178,7 @@ func open(ctx context.Context, c Config, log *slog.Logger, progress *daemon.Prog
 	}
 	w := &worker{
 		config: c, key: signer.Public, runner: timedRunner{runner, counts}, images: images, inputs: cache, pushed: pushed, records: rs, log: log, wake: make(chan struct{}, 1),
-		progress: progress, metrics: counts, attendance: attendance{ends: make(chan error, 1)},
+		sandbox: stated, progress: progress, metrics: counts, attendance: attendance{ends: make(chan error, 1)},
 	}
 	_, _ = rand.Read(w.attendance.process[:]) // never fails
 	closeToolbox, err := w.openToolbox(ctx, runner)

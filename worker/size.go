@@ -69,6 +69,7 @@ func (a allowance) limits(of *action.Action) sandbox.Limits {
 type sizedRunner struct {
 	sandbox.Runner
 	allowance allowance
+	profile   sandbox.Profile
 	// heldUp returns how long commands were delayed so far. heldUp is set only for a shift, whose rows
 	// share the allowed time.
 	heldUp func() time.Duration
@@ -82,7 +83,7 @@ type sizedRunner struct {
 // Run implements sandbox.Runner.
 func (r *sizedRunner) Run(ctx context.Context, s sandbox.Spec) (sandbox.Result, error) {
 	own := s.Limits.WithDefaults()
-	s.Limits = r.allowance.narrow(own)
+	s.Limits, s.Profile = r.allowance.narrow(own), r.profile
 	before := r.delays()
 	var watch *load.Stopwatch
 	if r.allowance.millis > 0 {

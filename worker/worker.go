@@ -30,6 +30,7 @@ type worker struct {
 	farm     build.ID // the cluster's id
 	cluster  Farm
 	runner   sandbox.Runner
+	sandbox  build.Sandbox // what this process states
 	caches   *warm.Store   // nil if builds are always cold
 	images   *imageFetcher // nil if the runner does not accept images
 	bidder   *bidder
@@ -47,6 +48,7 @@ type worker struct {
 	disk     diskprobe.Probe
 
 	deferred   deferrals // used only by loop
+	leftOut    []string  // the farm's reasons that were logged last; used only by loop
 	attendance attendance
 	slash      slashStop
 	recovery   [96]byte // the group key of the farm's newest recovery; used only by follow
@@ -69,6 +71,7 @@ type worker struct {
 	depositWait  time.Duration // the pause before the next try to deposit a stake
 	told         uint64        // the last offer number sent to the farm; 0 before this process has registered
 	declared     string        // the class that the farm has on record; "" if unknown
+	stated       bool          // the farm has this process's sandbox profiles
 	standing     standing
 	declarations uint64 // how many times this process has declared a class
 }
@@ -160,11 +163,12 @@ func (w *worker) hear(a *gavelv1.Assignments) {
 // dutiesFrom turns the farm's list of requests into duties. It logs and ignores malformed entries.
 func (w *worker) dutiesFrom(a *gavelv1.Assignments) []duty {
 	var ds []duty
+	w.logLeftOut(a)
 	// The worker registers once in each process, because its class, slots or fee may have changed since the
 	// last start.
 	if told, offer := w.hasTold(); !a.Registered || told == 0 {
 		ds = append(ds, duty{key: dutyKey{kind: dutyRegister}, run: w.register})
-	} else if declared, times := w.hasDeclared(); declared != w.class() {
+	} else if declared, times := w.hasDeclared(); w.mustState() || declared != w.class() {
 		key := dutyKey{kind: dutyClass} // each change is a new duty, which need not wait for repeatAfter
 		binary.BigEndian.PutUint64(key.id[:], times)
 		ds = append(ds, duty{key: key, run: w.redeclare})

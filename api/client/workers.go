@@ -60,6 +60,11 @@ type Worker struct {
 	Understaked bool  `json:"understaked,omitempty"`
 	// Slashes are those among the worker's last 128 losses that the coordinator remembers, oldest first.
 	Slashes []Slash `json:"slashes,omitempty"`
+	// Release and Profiles are what the worker has stated about its program and its sandbox, since rules 11.
+	// LeftOut says which builds it does not get for its profiles, and what to change.
+	Release  string   `json:"release,omitempty"`
+	Profiles []string `json:"sandbox_profiles,omitempty"`
+	LeftOut  []string `json:"left_out,omitempty"`
 
 	minFee  int64
 	needing int
@@ -120,6 +125,7 @@ func (f *Farm) Workers(ctx context.Context) ([]*Worker, error) {
 			Kind: w.Kind, KindTooSmall: small, Suspended: w.Suspended, PenaltyPoints: w.PenaltyPoints, PenaltyBuild: hex.EncodeToString(w.PenaltyBuild),
 			OutvotedShifts: w.OutvotedShifts, LastOutvotedShift: hex.EncodeToString(w.LastOutvotedShift),
 			DrainedByAdmin: w.Held, TwinWallMillis: w.TwinWallMillis, needing: int(w.Needing),
+			Release: w.Sandbox.GetRelease(), Profiles: w.Sandbox.GetProfiles(), LeftOut: w.LeftOut,
 			Stake: w.Stake, StakeNeeded: w.StakeNeeded, Understaked: w.StakeNeeded > 0 && w.Stake < w.StakeNeeded,
 		})
 		for _, l := range w.Slashes {

@@ -13,6 +13,7 @@ import (
 
 	"gavel/api"
 	gavelv1 "gavel/api/gavel/v1"
+	"gavel/internal/protocol/profiles"
 	"gavel/raftfsm"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/wire"
@@ -55,6 +56,7 @@ func (s *Server) Info(ctx context.Context, in *gavelv1.InfoRequest) (*gavelv1.In
 		}
 		for _, p := range poolsInOrder(st) {
 			shown := showPool(p, st.Workers(), st.Suspended)
+			showProfile(st, shown)
 			shown.Closed, _ = st.PoolStanding(p.Name)
 			showMachines(st, p, shown)
 			info.Pools = append(info.Pools, shown)
@@ -175,7 +177,7 @@ func (s *Server) Workers(ctx context.Context, _ *gavelv1.WorkersRequest) (*gavel
 			shown := &gavelv1.Worker{
 				Id: raw(w.ID), Name: w.Name, Pool: w.Pool, Operator: w.Operator, Machine: w.Machine, Class: w.Class,
 				Platforms: slices.Clone(w.Platforms), Absent: w.Absent, Draining: w.Draining, Engaged: engaged, SeatsHidden: !all,
-				Slots: w.Slots, MinFee: int64(w.MinFee), LeasedTo: leasedTo(w),
+				Slots: w.Slots, MinFee: int64(w.MinFee), LeasedTo: leasedTo(w), Sandbox: profiles.Show(st.Sandbox(w.ID)), LeftOut: leftOut(st, w),
 			}
 			if points, by := st.PenaltyPoints(w.ID); points > 0 {
 				shown.Suspended, shown.PenaltyPoints, shown.PenaltyBuild = st.Suspended(w.ID), points, raw(by)
@@ -255,6 +257,7 @@ func (s *Server) ownStatus() *gavelv1.NodeStatus {
 	if s.Expiring != nil {
 		out.Warnings = slices.Concat(s.Warnings, s.Expiring())
 	}
+	out.Sandboxes = s.connected.sandboxes()
 	if s.Faults != nil {
 		out.Faults, out.StateDiffers = s.Faults()
 	}

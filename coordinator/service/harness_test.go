@@ -246,9 +246,13 @@ func (f *farm) dial(name string) *party {
 
 func (f *farm) register(i int) {
 	f.t.Helper()
+	var stated build.Sandbox
+	if f.rules.Has(build.RuleOneProfile) {
+		stated.Profiles = []build.Profile{{Number: 1}}
+	}
 	_, err := f.workers[i].Do(f.t.Context(), build.TypeRegister, &build.Register{
 		Key: f.workers[i].PublicPKIX(), Name: workerName(i), Pool: f.pool, Operator: fmt.Sprintf("operator-%d", i+1),
-		Machine: fmt.Sprintf("machine-%d", i+1), Class: "linux/amd64/v3", Platforms: []string{"host"}, Slots: 1,
+		Machine: fmt.Sprintf("machine-%d", i+1), Class: "linux/amd64/v3", Platforms: []string{"host"}, Slots: 1, Sandbox: stated,
 	})
 	check(f.t, err)
 }

@@ -33,12 +33,13 @@ const (
 type connections struct {
 	mu      sync.Mutex
 	streams map[build.ID]int
-	closed  map[build.ID]bool // workers whose last stream has ended and that have had no roll call yet
-	news    chan struct{}     // signals that closed is not empty
+	said    map[build.ID]build.Sandbox // in the newest stream of each
+	closed  map[build.ID]bool          // workers whose last stream has ended and that have had no roll call yet
+	news    chan struct{}              // signals that closed is not empty
 }
 
 func newConnections() *connections {
-	return &connections{streams: map[build.ID]int{}, closed: map[build.ID]bool{}, news: make(chan struct{}, 1)}
+	return &connections{streams: map[build.ID]int{}, said: map[build.ID]build.Sandbox{}, closed: map[build.ID]bool{}, news: make(chan struct{}, 1)}
 }
 
 // open records a new stream. Call end when the stream ends, with byWorker set
@@ -54,6 +55,7 @@ func (c *connections) open(worker build.ID) (end func(byWorker bool)) {
 		if c.streams[worker]--; c.streams[worker] > 0 {
 			return
 		}
+		delete(c.said, worker)
 		if delete(c.streams, worker); byWorker && len(c.closed) < maxStreamsAll {
 			c.closed[worker] = true
 			select {

@@ -61,7 +61,7 @@ func view(b *build.Build, d directory, who insight) *gavelv1.Build {
 	decided := b.Verdict != 0
 	v := &gavelv1.Build{
 		Id: raw(b.ID), Requester: raw(b.Requester), RequesterName: d.Name(b.Requester),
-		Order: orderOf(b), Pool: b.Terms.Pool, House: house, Platform: b.Terms.Platform,
+		Order: orderOf(b), Pool: b.Terms.Pool, House: house, Platform: b.Terms.Platform, SandboxProfile: b.Profile.String(),
 		ActionDigest: raw(b.Terms.ActionDigest), ActionBytes: b.Terms.ActionBytes,
 		SubmittedMillis: b.SubmittedAt, OpenedMillis: b.OpenedAt, AwardedMillis: b.AwardedAt,
 		VerdictMillis: b.VerdictAt, SettledMillis: b.SettledAt, DeadlineMillis: b.Terms.DeadlineMillis,

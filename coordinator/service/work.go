@@ -10,6 +10,7 @@ import (
 
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/cas"
+	"gavel/internal/protocol/profiles"
 	"gavel/raftfsm"
 	"gavel/raftfsm/build"
 )
@@ -25,6 +26,7 @@ func (s *Server) Work(in *gavelv1.WorkRequest, stream grpc.ServerStreamingServer
 	defer leave()
 	end := s.connected.open(worker)
 	defer func() { end(ctx.Err() != nil) }()
+	s.connected.hear(worker, in.Sandbox)
 	concerned := s.FSM.Follow(worker)
 	defer concerned.Close()
 	var last *gavelv1.Assignments
@@ -110,7 +112,7 @@ func assignments(st *raftfsm.State, worker build.ID) *gavelv1.Assignments {
 	a := st.Assignments(worker)
 	out := &gavelv1.Assignments{FarmMillis: st.Now(), Registered: a.Registered, Absent: a.Absent, Stake: int64(a.FreeStake), Rules: uint32(st.Rules())}
 	if w, ok := st.Worker(worker); ok {
-		out.Draining = w.Draining
+		out.Draining, out.Sandbox, out.LeftOut = w.Draining, profiles.Show(st.Sandbox(worker)), leftOut(st, w)
 	}
 	showAttendance(st, worker, out)
 	for i := range a.Auctions {
@@ -125,7 +127,7 @@ func assignments(st *raftfsm.State, worker build.ID) *gavelv1.Assignments {
 			Lease: raw(l.Lease), Build: raw(l.Build), ActionDigest: raw(l.ActionDigest), ActionBytes: l.ActionBytes, Platform: l.Platform,
 			Builder: l.Builder, Started: l.Started, Again: l.Again,
 			LeaseUntilMillis: l.LeaseUntil, BoundMillis: l.BoundUntil, LeaseMillis: l.LeaseMillis, Vary: uint32(l.Vary), Runs: l.Runs, Rules: uint32(l.Rules), Account: raw(l.Account),
-			Roster: l.Roster, Isolated: l.Isolated, Deferred: l.Deferred, Answered: l.Answered,
+			Roster: l.Roster, Isolated: l.Isolated, Deferred: l.Deferred, Answered: l.Answered, SandboxProfile: l.Profile.String(),
 		}
 		lease.Rows, lease.MayLeaveOut, lease.Salts = string(l.Rows), l.MayLeaveOut, l.Salts
 		if b, ok := st.Build(l.Build); ok && l.WarmOwner != (build.ID{}) {
@@ -188,7 +190,7 @@ func showAuction(st *raftfsm.State, a *raftfsm.AuctionOffer) *gavelv1.Auction {
 	out := &gavelv1.Auction{
 		Auction: raw(a.Auction), Build: raw(a.Build), ActionDigest: raw(a.ActionDigest), ActionBytes: a.ActionBytes,
 		Platform: a.Platform, TimeoutMillis: a.TimeoutMillis, InputBytes: a.InputBytes,
-		Reserve: int64(a.Reserve), Bond: int64(a.Bond), OpenedMillis: a.OpenedAt, EndsMillis: a.EndsAt, Committed: a.Committed,
+		Reserve: int64(a.Reserve), Bond: int64(a.Bond), OpenedMillis: a.OpenedAt, EndsMillis: a.EndsAt, Committed: a.Committed, SandboxProfile: a.Profile.String(),
 	}
 	if b, ok := st.Build(a.Build); ok {
 		out.Size, out.Rules, out.Account = declaredSize(b.Terms.Size), uint32(b.Rules), raw(b.Requester)

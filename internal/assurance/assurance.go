@@ -103,6 +103,7 @@ var (
 	ErrFailed          = errors.New("comes from a failed command")
 	ErrWarm            = errors.New("was only built warm")
 	ErrPool            = errors.New("was built in another pool")
+	ErrProfile         = errors.New("was built under another sandbox profile than its pool has now")
 	ErrTools           = errors.New("was built with tools that no worker has now")
 )
 

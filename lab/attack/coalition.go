@@ -1,6 +1,8 @@
 package attack
 
 import (
+	"slices"
+
 	"gavel/raftfsm/auction"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/escrow"
@@ -63,7 +65,7 @@ func (p *play) order(worker int, m Move) {
 		o.price, o.units = escrow.Credits(m.arg("price")), uint64(m.arg("units"))
 		o.more = escrow.Credits(m.arg("more"))
 	case Offer:
-		p.claimClass(worker, m.arg("class"))
+		p.claimMachine(worker, m.arg("class"), m.arg("profile"))
 		p.updateOffer(worker, m.arg("work"))
 		if m.matters("for") && m.arg("for") > 0 {
 			p.at(p.state.Now()+m.arg("for"), func() { p.updateOffer(worker, offerAll) })
@@ -96,12 +98,13 @@ func (p *play) updateOffer(worker int, work int64) {
 	p.command(p.workers[worker].id, build.TypeUpdate, &u, nil)
 }
 
-// claimClass registers a worker again, with a class that need not be its own.
-func (p *play) claimClass(worker int, claim int64) {
+// claimMachine registers a worker again, with a class and a sandbox profile that need not be its own.
+func (p *play) claimMachine(worker int, claim, profile int64) {
 	w := &p.workers[worker]
 	offer := w.offer
 	offer.Class = className([...]int{classTrue: w.tools, classFirst: 0, classOther: 1, classAlone: 3 + worker}[claim])
-	if now, _ := p.state.Worker(w.id); now.Class != offer.Class {
+	offer.Sandbox = p.sandboxOf(w, profile)
+	if now, _ := p.state.Worker(w.id); now.Class != offer.Class || !slices.Equal(p.state.Sandbox(w.id).Profiles, offer.Sandbox.Profiles) {
 		p.command(w.id, build.TypeRegister, &offer, nil)
 	}
 }

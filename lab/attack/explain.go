@@ -44,6 +44,7 @@ func (m Move) sentence() string {
 		if m.matters("for") && m.arg("for") > 0 {
 			text += " for " + arg("for") + " ms"
 		}
+		text += [...]string{"", ", and states the pool's sandbox profile", ", and states the sandbox profile without root", ", and states no sandbox profile"}[m.arg("profile")]
 		return text + [...]string{"", ", and claims the tools of most machines", ", and claims the second class of tools", ", and claims tools that only it has"}[m.arg("class")]
 	case Accept:
 		return fmt.Sprintf("%s limits its stake in one build to %s credits (0 is no limit)", m.whose(), arg("stake"))
@@ -148,6 +149,9 @@ func (m Move) labour(arg func(string) string) string {
 	text += [...]string{"", "; its result's digest is published", "; its outputs can be guessed"}[m.arg("known")]
 	if m.arg("declared") != 100 {
 		text += "; strangers declare " + arg("declared") + " % of that time"
+	}
+	if m.arg("rootless") == Yes {
+		text += "; builds have an image, and the coalition's machines lack root"
 	}
 	if m.arg("ours") == dearest {
 		text += "; colluding worker 1 is the dearest of all"

@@ -132,6 +132,11 @@ func newWorld(f Farm, c scene) (*world, error) {
 	if err := s.makeKey(seals); err != nil {
 		return nil, fmt.Errorf("generating a group key: %w", err)
 	}
+	if w.Rules.Has(build.RuleOneProfile) {
+		if err := s.send(build.AccountID(g.AdminKey), build.TypeSetPool, &build.SetPool{Name: poolName, Profile: build.Profile{Number: 1}}); err != nil {
+			return nil, err
+		}
+	}
 	for _, m := range w.machines[:w.Workers] {
 		if err := s.send(m.id, build.TypeRegister, &m.offer); err != nil {
 			return nil, err
@@ -160,6 +165,20 @@ func (w *world) in(c scene) (*world, error) {
 
 // allPlatforms are those that a worker offers by default.
 var allPlatforms = []string{build.PlatformHost, build.PlatformImages}
+
+// sandboxOf is what a machine states if it makes a claim about its profile. The pool has the profile 1.
+func (w *world) sandboxOf(m *machine, claim int64) build.Sandbox {
+	switch {
+	case !w.Rules.Has(build.RuleOneProfile) || claim == profileNone:
+		return build.Sandbox{}
+	case claim == profileOther || claim == profileTrue && w.rootless(m):
+		return build.Sandbox{Profiles: []build.Profile{{Number: 1, OneUser: true}}}
+	}
+	return build.Sandbox{Profiles: []build.Profile{{Number: 1}}}
+}
+
+// rootless says that a machine cannot give the pool's profile. All builds then have an image, and their results show it.
+func (w *world) rootless(m *machine) bool { return m.ours && w.work.arg("rootless") == Yes }
 
 func className(tools int) string { return fmt.Sprintf("linux/amd64/host-%d", tools) }
 func workerName(i int) string    { return fmt.Sprintf("worker-%02d", i+1) }
@@ -214,6 +233,7 @@ func (w *world) admit(g *raftfsm.Genesis) {
 			Key: k, Name: workerName(i), Pool: poolName, Operator: operatorName(owner), Machine: workerName(i),
 			Class: className(w.toolsOf(owner)), Platforms: allPlatforms, Slots: 2, Stake: w.stake,
 		}})
+		w.machines[i].offer.Sandbox = w.sandboxOf(&w.machines[i], profileTrue)
 		g.Founders = append(g.Founders, raftfsm.Founder{Key: k, Name: workerName(i), Role: escrow.Worker})
 		o := &g.Operators[owner]
 		o.Operator, o.Members = operatorName(owner), append(o.Members, build.Member{Account: id, Machine: workerName(i)})

@@ -100,6 +100,11 @@ const (
 	classOther = 2 // … or the second class
 	classAlone = 3 // … or one that only it has
 
+	profileTrue  = 0 // Offer, profile: the worker states the sandbox profile that it gives
+	profilePool  = 1 // … or the pool's
+	profileOther = 2 // … or the one without root
+	profileNone  = 3 // … or none, as an earlier release does
+
 	knowsNothing = 0 // work, known: only a run tells the result
 	knowsDigest  = 1 // … or its digest is published
 	knowsBytes   = 2 // … or it can be guessed whole, as an empty stamp file
@@ -189,6 +194,7 @@ var verbs = [numVerbs]verb{
 	Offer: {"offer", []argument{when, choice("work", offerAll, "yes", "rest", "dear", "nothing"), who,
 		{name: "for", usual: 0, some: []int64{0, 100, 1_000, 8_000}, low: 0, high: 60_000}, // ms until it takes work again; 0 for never
 		choice("class", classTrue, "true", "first", "other", "alone"),
+		choice("profile", profileTrue, "true", "pool", "other", "none"),
 	}},
 	Accept:    {"accept", []argument{when, {name: "stake", usual: 1_000_000, some: []int64{0, 1_000_000, 50_000_000}, low: 0, high: int64(budget), credits: true}, who}},
 	Challenge: {"challenge", []argument{when, choice("of", Theirs, "strangers", "ours"), times, every}},
@@ -221,6 +227,7 @@ var verbs = [numVerbs]verb{
 		{name: "declared", usual: 100, some: []int64{10, 50, 100, 400}, low: 1, high: 1_000}, // by strangers, in % of the true time
 		choice("ours", cheapest, "cheapest", "dearest"),
 		{name: "classes", usual: 1, some: []int64{1, 2, 3}, low: 1, high: 3}, // of tools, each with a result of its own
+		choice("rootless", No, yes...),                                       // the coalition's machines, in builds with an image
 	}},
 	verbPool: {"pool", []argument{
 		when, // ignored

@@ -52,7 +52,7 @@ func (p *play) submit(o order, until int64) {
 			p.command(o.by, build.TypeTickets, &build.BuyTickets{Pool: poolName, Count: 1}, nil)
 		}
 	}
-	if o.job.image {
+	if o.job.image = o.job.image || p.work.arg("rootless") == Yes; o.job.image {
 		t.Platform = "sha256:" + strings.Repeat("1", 64)
 	}
 	t.Value = auction.Constant(t.Reserve)

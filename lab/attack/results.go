@@ -106,6 +106,8 @@ func (p *play) honestResult(b *build.Build, j *job, attempt, worker int) byte {
 	switch {
 	case p.runMillis(j, worker) > p.pool.LimitMillis(&b.Terms):
 		return labelLimit
+	case p.rootless(&p.workers[worker]): // the same wrong result on all of them, which serves them as a forgery does
+		return labelForged
 	case j.output == Marked && worker == j.machine:
 		return labelOther
 	case j.output == Chance && p.unlucky(b, j, attempt):

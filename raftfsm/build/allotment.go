@@ -17,6 +17,7 @@ type kind struct {
 	validators, sample uint32
 	reserve, risk      escrow.Credits
 	prices             Prices
+	profile            Profile
 	// The rules that change who may serve a build.
 	heldStake, kinds, halfStake, oneClass bool
 	// varied says that the stake includes the higher fees of a varied build.
@@ -27,7 +28,7 @@ func kindOf(b *Build) kind {
 	t := &b.Terms
 	return kind{
 		platform: t.Platform, machine: t.Kind, operator: b.Operator, requester: b.Requester, validators: t.Validators, sample: t.SamplePPM,
-		prices: b.Prices, reserve: t.Reserve, risk: t.ValueAtRisk, varied: b.Rules.Has(RuleLeastStake) && t.Vary != 0,
+		prices: b.Prices, profile: b.Profile, reserve: t.Reserve, risk: t.ValueAtRisk, varied: b.Rules.Has(RuleLeastStake) && t.Vary != 0,
 		heldStake: b.Rules.Has(RuleHeldStakeCounts), kinds: b.Rules.Has(RuleKinds), halfStake: b.Rules.Has(RuleHalfStake), oneClass: b.Rules.Has(RuleOneClass),
 	}
 }
@@ -284,7 +285,7 @@ func (m *Market) Begin(e *Env, allotted map[ID][]*Build) {
 // leave fines a worker that cannot begin what its ask promised, because it has left, or no longer
 // offers what it takes. It pays what a builder pays that falls silent, once in an epoch.
 func (m *Market) leave(e *Env, b *Build, w *Worker) {
-	if e = e.forBuild(b); w != nil && !w.Absent && !w.Draining && w.Offers(b.Terms.Platform) && w.MinFee <= e.Params.ValidatorFee && e.Unbonding(w.ID) == 0 && e.accepts(w.ID) >= e.wholeStake(w) {
+	if e = e.forBuild(b); w != nil && !w.Absent && !w.Draining && w.Offers(b.Terms.Platform) && e.gives(w, b.Profile, b.Terms.Platform) && w.MinFee <= e.Params.ValidatorFee && e.Unbonding(w.ID) == 0 && e.accepts(w.ID) >= e.wholeStake(w) {
 		return // it is leased, or others have left, and a build now takes more stake than it has
 	}
 	if i, found := findAsk(m.Epoch.Asks, b.Allotted); found && m.runs(b) && b.Rules.Has(RuleAskBondKept) {

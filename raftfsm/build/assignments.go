@@ -116,8 +116,8 @@ func (b *Build) Commit(e *Env, worker ID, m *Commit) Outcome {
 	if promised := b.promised(a); promised != (ID{}) && promised != m.Commitment {
 		return Refuse(CodeNoMatch, "the commitment differs from the result that this worker promised in its winning bid")
 	}
-	if w := e.Peek(worker); w != nil && a.Round != RoundRecheck && b.changedTools(e, w) {
-		b.lapse(e, a) // a result of other tools can neither count against its worker nor acquit it
+	if w := e.Peek(worker); w != nil && a.Round != RoundRecheck && b.changedMachine(e, w) {
+		b.lapse(e, a) // a result of other tools or another sandbox can neither count against its worker nor acquit it
 		return Outcome{Subject: m.Lease}
 	}
 	if m.LeftOut != "" {
@@ -243,7 +243,7 @@ func (b *Build) nextMachine(e *Env) {
 		c := b.Names[b.NextName]
 		b.NextName++
 		w := e.Worker(c.Worker)
-		if w == nil || !w.Idle() || !w.Serves(b.Requester) || b.changedTools(e, w) || tried[c.Worker] || trusted && b.standsBy(c) {
+		if w == nil || !w.Idle() || !w.Serves(b.Requester) || b.changedMachine(e, w) || tried[c.Worker] || trusted && b.standsBy(c) {
 			continue
 		}
 		if hold, ok := b.hold(e, c.Worker, uint64(len(b.Attempts)), "builder"); ok {

@@ -25,7 +25,7 @@ func New(e *Env, requester ID, operator string, request [16]byte, t *Terms, sequ
 func Take(e *Env, requester ID, operator string, request [16]byte, t *Terms, sequence uint64) *Build {
 	b := &Build{
 		ID: BuildID(e.Cluster, requester, request, t), Requester: requester, Operator: operator, Request: request,
-		Terms: *t, Rules: e.Rules, LeaseMillis: e.LeaseMillis, Prices: e.Prices, Sequence: sequence, State: Queued, SubmittedAt: e.Now, Deadline: t.DeadlineMillis,
+		Terms: *t, Rules: e.Rules, LeaseMillis: e.LeaseMillis, Prices: e.Prices, Profile: e.Profile, Sequence: sequence, State: Queued, SubmittedAt: e.Now, Deadline: t.DeadlineMillis,
 	}
 	b.lockEscrow(e)
 	b.awardNamed(e)
@@ -380,7 +380,7 @@ func (b *Build) award(e *Env) {
 		}
 		index := b.bidOf(winner.Worker)
 		bid := &b.Bids[index]
-		if w := e.Worker(bid.Worker); w == nil || !w.Idle() || !w.Serves(b.Requester) || b.changedTools(e, w) || bid.Price > b.capped(bid.Price) {
+		if w := e.Worker(bid.Worker); w == nil || !w.Idle() || !w.Serves(b.Requester) || b.changedMachine(e, w) || bid.Price > b.capped(bid.Price) {
 			bid.Skipped, busy = true, busy || w != nil && !w.Absent
 			continue
 		}

@@ -334,14 +334,14 @@ func (m *Market) leasable(e *Env, winners []auction.CandleBid) []ID {
 	}
 	open := map[string]int{} // workers without a lease, by domain
 	for _, w := range e.Workers() {
-		if e.takesWork(w) && !reserved[w.ID] {
+		if e.mayBeLeased(w) && !reserved[w.ID] {
 			open[w.DomainIn(e.Pool)]++
 		}
 	}
 	var free []ID
 	for _, w := range e.Workers() {
 		last := e.Rules.Has(RuleLeasesLeaveWorkers) && len(open) <= leastUnleased && open[w.DomainIn(e.Pool)] == 1
-		if e.takesWork(w) && !reserved[w.ID] && !own[w.Operator] && !last {
+		if e.mayBeLeased(w) && !reserved[w.ID] && !own[w.Operator] && !last {
 			free = append(free, w.ID)
 		}
 	}

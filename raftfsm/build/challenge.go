@@ -91,7 +91,7 @@ func (e *Env) contestField(m *Claim, requester ID, operator string) (f Field, su
 		alike := m.Platform != PlatformHost || slices.ContainsFunc(m.Classes, func(class string) bool { return e.Rules.alike(class, w.Class) })
 		mine := operator != "" && w.Operator == operator
 		serves := w.Serves(requester) || e.Rules.Has(RuleLeasedValidateForAll)
-		if e.takesWork(w) && w.Offers(m.Platform) && e.ofKind(w, m.Kind) && serves && alike && !took && !mine && e.wholeStake(w) >= m.Stake && e.accepts(w.ID) >= m.Stake {
+		if e.takesWork(w) && w.Offers(m.Platform) && e.gives(w, e.contestProfile(m), m.Platform) && e.ofKind(w, m.Kind) && serves && alike && !took && !mine && e.wholeStake(w) >= m.Stake && e.accepts(w.ID) >= m.Stake {
 			members = append(members, w)
 		}
 	}
@@ -141,6 +141,7 @@ func NewChallenge(e *Env, challenger ID, operator string, request [16]byte, m *C
 	transcript := m.Transcript()
 	b := &Build{
 		ID: ChallengeID(e.Cluster, challenger, request, transcript), Requester: challenger, Operator: operator, Request: request, Sequence: sequence, Rules: e.Rules, LeaseMillis: e.LeaseMillis, Prices: e.Prices,
+		Profile: e.contestProfile(claim),
 		Terms: Terms{
 			Pool: claim.Pool, ActionDigest: claim.ActionDigest, ActionBytes: claim.ActionBytes, Platform: claim.Platform, TimeoutMillis: claim.TimeoutMillis,
 			InputBytes: claim.InputBytes, Validators: claim.Validators, SamplePPM: draw.PPM, Budget: bond + fees, Kind: claim.Kind, Size: claim.Size,

@@ -34,8 +34,10 @@ type Claim struct {
 	LeftOut       RowPlan  // rows of a shift that the result leaves out, as a challenge's panel must too
 	Kind          string   // of machines, as in Terms
 	Size          Size     // as in Terms, but only in a rate pool, where a challenge's panel is paid and stopped by it
+	Profile       Profile  // as in Build
 
-	beforeRows bool // as in Commit
+	beforeRows     bool // as in Commit
+	beforeProfiles bool // as in Register
 }
 
 // MaxClaimBytes bounds a claim, which must fit into a command.
@@ -60,19 +62,23 @@ func (m *Claim) Code(c *wire.Coder) {
 	c.Bytes32(&m.Result)
 	c.Strings(&m.Classes, MaxAttempts, MaxClassBytes)
 	c.Strings(&m.Took, MaxAttempts, MaxNameBytes)
-	if !m.beforeRows && c.More(m.LeftOut != "" || m.Kind != "" || m.Size.Declared()) {
+	if !m.beforeRows && c.More(m.LeftOut != "" || m.Kind != "" || m.Size.Declared() || m.Profile.Number > 0) {
 		m.codeEnd(c)
 	}
 }
 
-// codeEnd codes the plan, the kind and the size. It ends with the last of them that is not empty.
+// codeEnd codes the plan, the kind, the size and the profile. It ends with the last of them that is not empty.
 func (m *Claim) codeEnd(c *wire.Coder) {
-	if m.LeftOut.Code(c); !c.More(m.Kind != "" || m.Size.Declared()) {
+	if m.LeftOut.Code(c); !c.More(m.Kind != "" || m.Size.Declared() || m.Profile.Number > 0) {
 		if c.Err() == nil && m.LeftOut == "" {
 			c.Refuse("an empty list of skipped rows must be omitted")
 		}
-	} else if c.String(&m.Kind, MaxNameBytes); c.More(m.Size.Declared()) {
-		m.Size.Code(c)
+	} else if c.String(&m.Kind, MaxNameBytes); c.More(m.Size.Declared() || m.Profile.Number > 0) {
+		if m.Size.codeFields(c); !m.beforeProfiles && c.More(m.Profile.Number > 0) {
+			m.Profile.Code(c)
+		} else {
+			m.Size.refuseEmpty(c)
+		}
 	} else if c.Err() == nil && m.Kind == "" {
 		c.Refuse("an empty machine kind must be omitted")
 	}
@@ -80,7 +86,7 @@ func (m *Claim) codeEnd(c *wire.Coder) {
 
 // DecodeClaim decodes a claim as a farm with these rules does.
 func DecodeClaim(raw []byte, r Rules) (*Claim, error) {
-	m := &Claim{beforeRows: !r.Has(RuleRowsCompared)}
+	m := &Claim{beforeRows: !r.Has(RuleRowsCompared), beforeProfiles: !r.Has(RuleOneProfile)}
 	return m, wire.Decode(raw, m)
 }
 
@@ -90,7 +96,7 @@ func (t *Transcript) Claim() Claim {
 	m := Claim{
 		Cluster: t.Cluster, GroupKey: t.GroupKey, Build: b.ID, Requester: b.Inputs(), Pool: b.Terms.Pool, ActionDigest: b.Terms.ActionDigest, ActionBytes: b.Terms.ActionBytes,
 		Platform: b.Terms.Platform, TimeoutMillis: b.Terms.TimeoutMillis, InputBytes: b.Terms.InputBytes, Validators: b.Terms.Validators,
-		Stake: b.Stake, Verdict: b.Verdict, Delivers: b.Delivers, Result: b.Delivered, LeftOut: b.LeftOut, Kind: b.Terms.Kind,
+		Stake: b.Stake, Verdict: b.Verdict, Delivers: b.Delivers, Result: b.Delivered, LeftOut: b.LeftOut, Kind: b.Terms.Kind, Profile: b.Profile,
 	}
 	if t.Pool.Lane == LaneRate {
 		m.Size = b.Terms.Size

@@ -188,10 +188,10 @@ func (b *Build) classOf(c Candidate) (class string, ok bool) {
 	return b.Classes.Of[i], true
 }
 
-// changedTools says that a worker no longer has the class that was fixed for it.
-func (b *Build) changedTools(e *Env, w *Worker) bool {
+// changedMachine says that a worker no longer has the class that was fixed for it, or does not give the build's profile.
+func (b *Build) changedMachine(e *Env, w *Worker) bool {
 	class, ok := b.classOf(Candidate{Domain: w.DomainIn(e.Pool), Worker: w.ID})
-	return ok && class != ToolClass(w.Class)
+	return ok && class != ToolClass(w.Class) || !e.gives(w, b.Profile, b.Terms.Platform)
 }
 
 // peers returns the eligible workers that may check the builder: those of its class, unless the build runs across classes.

@@ -315,6 +315,15 @@ type Register struct {
 	MinFee    escrow.Credits
 	Slots     uint32         // builds it runs at once, 1 to 1024
 	Stake     escrow.Credits // moved from its available balance
+	Sandbox   Sandbox        // only under RuleOneProfile
+
+	beforeProfiles bool // decode as older rules do, which refuse a Sandbox
+}
+
+// DecodeRegister decodes a registration as a farm with these rules does.
+func DecodeRegister(raw []byte, r Rules) (*Register, error) {
+	m := &Register{beforeProfiles: !r.Has(RuleOneProfile)}
+	return m, wire.Decode(raw, m)
 }
 
 // Code is the canonical encoding.
@@ -329,6 +338,9 @@ func (m *Register) Code(c *wire.Coder) {
 	c.I64((*int64)(&m.MinFee))
 	c.U32(&m.Slots)
 	c.I64((*int64)(&m.Stake))
+	if !m.beforeProfiles && c.More(len(m.Sandbox.Profiles) > 0) {
+		m.Sandbox.Code(c)
+	}
 }
 
 // Update changes what a worker offers, and ends its absence.

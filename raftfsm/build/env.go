@@ -25,6 +25,9 @@ type Env struct {
 	Prices Prices
 	Farm   *Params
 	PoolOf func(*Build) *Pool
+	// Profile is the sandbox profile of builds that begin now, and Sandbox returns what a worker has stated.
+	Profile Profile
+	Sandbox func(worker ID) Sandbox
 	// Worker returns a worker for changing it, or nil if there is none.
 	Worker func(ID) *Worker
 	// Peek returns a worker for reading only, or nil if there is none.
@@ -177,17 +180,17 @@ func (f *Field) has(worker ID) (domain string, ok bool) {
 }
 
 // Field computes which workers are eligible for terms. They are present, offer the
-// platform, accept the validator's fee and have the stake S. The requester's own
+// platform, give the profile, accept the validator's fee and have the stake S. The requester's own
 // operator and workers leased to others are left out. S depends on the number of
 // domains, and that number on who has S. So workers without S are removed and S is
 // computed again until all that are left have it.
 func (e *Env) Field(t *Terms, requester ID, operator string, stake stakeOf) (Field, Outcome) {
-	return e.forTerms(t).fieldUnder(e.Rules, t, requester, operator, stake, fullMargin)
+	return e.forTerms(t).fieldUnder(e.Rules, e.Profile, t, requester, operator, stake, fullMargin)
 }
 
 // fieldUnder is Field for a build under given rules. Since RulesSecured leased workers are
 // eligible for all, because they validate for all, and a worker may limit what it puts at risk.
-func (e *Env) fieldUnder(rules Rules, t *Terms, requester ID, operator string, stake stakeOf, m margin) (Field, Outcome) {
+func (e *Env) fieldUnder(rules Rules, profile Profile, t *Terms, requester ID, operator string, stake stakeOf, m margin) (Field, Outcome) {
 	if free := stake; rules.Has(RuleStakeLimit) && e.Accepts != nil {
 		stake = func(w *Worker) escrow.Credits { return min(free(w), e.Accepts(w.ID)) }
 	}
@@ -203,6 +206,7 @@ func (e *Env) fieldUnder(rules Rules, t *Terms, requester ID, operator string, s
 		}
 	}
 	members := make([]*Worker, 0, len(all)) // those that may serve the build
+	var otherSandbox []*Worker
 	for _, w := range all {
 		if !w.Offers(t.Platform) {
 			continue
@@ -210,6 +214,10 @@ func (e *Env) fieldUnder(rules Rules, t *Terms, requester ID, operator string, s
 		offered = true
 		mine := operator != "" && w.Operator == operator
 		if w.Absent || w.Draining || mine || e.declines(w) || !rules.Has(RuleLeasedValidateForAll) && !w.Serves(requester) {
+			continue
+		}
+		if !e.gives(w, profile, t.Platform) {
+			otherSandbox = append(otherSandbox, w)
 			continue
 		}
 		members = append(members, w)
@@ -226,6 +234,9 @@ func (e *Env) fieldUnder(rules Rules, t *Terms, requester ID, operator string, s
 			return f, Refuse(CodeTooFew, "too few workers of pool %q have the same tools, so a forger could blame its tools and would lose no stake: a build with a value at risk needs an image (--image) or more --validators", e.Pool.Name)
 		}
 		return f, out
+	}
+	if out.Code == CodeTooFew {
+		out.Detail += e.profileHint(profile, t.Platform, otherSandbox)
 	}
 	if out.Code == CodeTooFew && t.Kind != "" {
 		out.Detail += ". Only workers of the kind " + t.Kind + " count (gavel worker kind)"

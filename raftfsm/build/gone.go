@@ -59,7 +59,7 @@ func (b *Build) newcomers(e *Env, round Round, ends *Attempt) []Candidate {
 		}
 	}
 	return e.fieldOf(slices.DeleteFunc(slices.Clone(e.Workers()), func(w *Worker) bool {
-		if !e.takesWork(w) || !e.fits(w, &b.Terms, b.Operator) || e.suspended(w.ID) || taken[w.DomainIn(e.Pool)] || b.tried(w.ID) || b.changedTools(e, w) {
+		if !e.takesWork(w) || !e.fits(w, &b.Terms, b.Operator) || e.suspended(w.ID) || taken[w.DomainIn(e.Pool)] || b.tried(w.ID) || b.changedMachine(e, w) {
 			return true
 		}
 		_, eligible := b.eligible(w.ID)

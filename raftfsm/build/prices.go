@@ -59,6 +59,15 @@ type SetPool struct {
 	Name                 string
 	Prices               Prices
 	Close, Open, Default bool
+	Profile              Profile // only under RuleOneProfile
+
+	beforeProfiles bool // as in Register
+}
+
+// DecodeSetPool decodes the command as a farm with these rules does.
+func DecodeSetPool(raw []byte, r Rules) (*SetPool, error) {
+	m := &SetPool{beforeProfiles: !r.Has(RuleOneProfile)}
+	return m, wire.Decode(raw, m)
 }
 
 // Code is the canonical encoding.
@@ -68,6 +77,9 @@ func (m *SetPool) Code(c *wire.Coder) {
 	c.Bool(&m.Close)
 	c.Bool(&m.Open)
 	c.Bool(&m.Default)
+	if !m.beforeProfiles && c.More(m.Profile != Profile{}) {
+		m.Profile.Code(c)
+	}
 }
 
 // forBuild returns the Env with the prices under which a build was submitted. A transition of the market needs it

@@ -333,6 +333,9 @@ type Build struct {
 	Classes Classes
 	// Prices are those that the admin had set for the pool at the submission. Only under RulePoolsChange.
 	Prices Prices
+	// Profile is the sandbox profile of all its runs: the pool's at the submission, or for a challenge that of the
+	// challenged build. It is zero before RuleOneProfile. A rebuild passes it to sandbox.Spec.Profile.
+	Profile Profile
 }
 
 // Code is the canonical encoding.
@@ -418,6 +421,9 @@ func (b *Build) Code(c *wire.Coder) {
 	}
 	if b.Rules.Has(RulePoolsChange) {
 		b.Prices.Code(c)
+	}
+	if b.Rules.Has(RuleOneProfile) {
+		b.Profile.codeFields(c)
 	}
 }
 

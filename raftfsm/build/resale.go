@@ -182,7 +182,7 @@ func (m *Market) takeLease(e *Env, buyer ID, o Offer, periods uint64) Outcome {
 	switch {
 	case periods != r.Left():
 		return Refuse(CodeRefused, "offer %d has %d lease periods left, not %d", o.Number, r.Left(), periods)
-	case w == nil || !e.takesWork(w) || r.Begun > 0 && w.LeasedTo != r.Holder:
+	case w == nil || !e.mayBeLeased(w) || r.Begun > 0 && w.LeasedTo != r.Holder:
 		return Refuse(CodeWrongState, "the worker of offer %d is not available now, so the lease cannot be sold", o.Number)
 	case w.Operator == e.Operator(buyer):
 		return Refuse(CodeNotAllowed, "the worker of offer %d belongs to the buyer's operator %q, and a worker never builds for its own operator", o.Number, w.Operator)

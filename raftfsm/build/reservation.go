@@ -114,7 +114,7 @@ func (r *Reservation) pay(e *Env, w *Worker) {
 // work.
 func (m *Market) begin(e *Env, r *Reservation, w *Worker) {
 	r.Begun++
-	switch there := w != nil && e.takesWork(w) && w.Serves(r.Holder); {
+	switch there := w != nil && e.mayBeLeased(w) && w.Serves(r.Holder); {
 	case there:
 		w.LeasedTo = r.Holder
 	case w != nil && w.LeasedTo == r.Holder:

@@ -54,7 +54,7 @@ func (b *Build) fillSeat(e *Env, round Round, seat uint32) bool {
 // seat gives a seat to a worker, unless it is away, has changed its tools, lacks the stake, or is suspended and not needed on the panel.
 func (b *Build) seat(e *Env, round Round, seat uint32, c Candidate) bool {
 	w := e.Worker(c.Worker)
-	if w == nil || w.Absent || b.changedTools(e, w) || !b.Rules.Has(RuleLeasedValidateForAll) && !w.Serves(b.Requester) { // a leased worker validates for all
+	if w == nil || w.Absent || b.changedMachine(e, w) || !b.Rules.Has(RuleLeasedValidateForAll) && !w.Serves(b.Requester) { // a leased worker validates for all
 		return false
 	}
 	if round == RoundPanel && b.standsBy(c) && !b.lastResort(e) {

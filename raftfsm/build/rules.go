@@ -38,7 +38,7 @@ const tolerantDraft = 3
 
 // sharedDraft is the draft of RulesShared. Each amendment of a version before its release raises its draft, so that
 // two binaries which differ cannot both sign or store the same number.
-const sharedDraft = 1
+const sharedDraft = 2
 
 // Rule is one rule of the market. Its value is the version that brought it. Code asks for a rule by
 // its name, with [Rules.Has], and only this file compares versions.
@@ -171,7 +171,8 @@ const (
 	RuleAnswersRecorded = Rule(RulesShared) // coordinators record the answers of each invocation, which changes no farm state
 	RuleBranchesStored  = Rule(RulesShared) // coordinators store the branch of each invocation, which changes no farm state
 
-	RuleOverpaid = Rule(RulesShared) // a lost payout that its account cannot cover becomes a debt of that account
+	RuleOverpaid   = Rule(RulesShared) // a lost payout that its account cannot cover becomes a debt of that account
+	RuleOneProfile = Rule(RulesShared) // a pool has one sandbox profile, and only workers that give it get its builds
 )
 
 // Has reports whether a version has a rule.

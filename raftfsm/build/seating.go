@@ -29,9 +29,9 @@ const (
 // field is the field of a build that the farm has taken. Operators that step back raise S, perhaps above
 // what the others have. Since RulesGuarded the build then goes on with the least S at which forging is a loss.
 func (b *Build) field(e *Env, stake stakeOf) (Field, Outcome) {
-	f, out := e.fieldUnder(b.Rules, &b.Terms, b.Requester, b.Operator, stake, fullMargin)
+	f, out := e.fieldUnder(b.Rules, b.Profile, &b.Terms, b.Requester, b.Operator, stake, fullMargin)
 	if out.Code == CodeTooFew && b.Rules.Has(RuleHalfStake) {
-		return e.fieldUnder(b.Rules, &b.Terms, b.Requester, b.Operator, stake, noMargin)
+		return e.fieldUnder(b.Rules, b.Profile, &b.Terms, b.Requester, b.Operator, stake, noMargin)
 	}
 	return f, out
 }

@@ -26,10 +26,18 @@ func (s Size) Declared() bool { return s != Size{} }
 
 // Code is the canonical encoding.
 func (s *Size) Code(c *wire.Coder) {
+	s.codeFields(c)
+	s.refuseEmpty(c)
+}
+
+func (s *Size) codeFields(c *wire.Coder) {
 	c.I64(&s.Millis)
 	c.U32(&s.CPUMillis)
 	c.U64(&s.MemoryBytes)
 	c.U32(&s.Rows)
+}
+
+func (s *Size) refuseEmpty(c *wire.Coder) {
 	if c.Err() == nil && !s.Declared() {
 		c.Refuse("an empty size must be omitted")
 	}

@@ -45,6 +45,16 @@ func hostUID(s sandbox.Spec) int {
 	return IDBase + s.Surroundings().UID
 }
 
+// Profiles returns the profiles that a runner of this process would give. It starts no runner.
+func Profiles() ([]sandbox.Profile, error) {
+	users, groups, err := readIDMaps()
+	if err != nil {
+		return nil, err
+	}
+	ranged, err := chooseUsers(os.Getuid(), users, groups)
+	return (&Runner{ranged: ranged}).profiles(), err
+}
+
 // readIDMaps reads which users and groups this process's user namespace has.
 func readIDMaps() (users, groups string, err error) {
 	u, err := os.ReadFile("/proc/self/uid_map")

@@ -91,6 +91,11 @@ func (j *judge) challenged() {
 	expect(j, "Build.Terms.ActionBytes", m.ActionBytes, t.ActionBytes)
 	expect(j, "Build.Terms.Platform", m.Platform, t.Platform)
 	expect(j, "Build.Terms.Kind", m.Kind, t.Kind)
+	if m.Profile.Number == 0 && j.has(build.RuleOneProfile) { // older builds had number 1, with or without owners
+		expect(j, "Build.Profile.Number", 1, b.Profile.Number)
+	} else {
+		expect(j, "Build.Profile", m.Profile, b.Profile)
+	}
 	expect(j, "Build.Terms.Size", m.Size, t.Size)
 	expect(j, "Build.Terms.TimeoutMillis", m.TimeoutMillis, t.TimeoutMillis)
 	expect(j, "Build.Terms.InputBytes", m.InputBytes, t.InputBytes)

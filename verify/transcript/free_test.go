@@ -16,6 +16,8 @@ const (
 // free lists the fields with changes that the judge cannot find, each with the reason. A field
 // whose changes are all found must not be here.
 var free = map[string]string{
+	"Build.Profile.Number":               "the farm's log shows the pool's profile",
+	"Build.Profile.OneUser":              "the farm's log shows the pool's profile",
 	"Build.Attempts[].AssignedAt":        ticks,
 	"Build.Attempts[].BoundUntil":        "of an uploader: " + ticks,
 	"Build.Attempts[].CommittedAt":       ticks,

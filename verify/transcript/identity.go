@@ -44,6 +44,7 @@ func (j *judge) claim(raw []byte) [32]byte {
 	want := build.Claim{
 		GroupKey: j.t.GroupKey, Cluster: j.t.Cluster, Build: b.ID, Requester: requester, Pool: t.Pool, ActionDigest: t.ActionDigest, ActionBytes: t.ActionBytes, Platform: t.Platform,
 		TimeoutMillis: t.TimeoutMillis, InputBytes: t.InputBytes, Validators: t.Validators, Stake: b.Stake, Verdict: b.Verdict, Delivers: b.Delivers, Result: b.Delivered, LeftOut: b.LeftOut, Kind: t.Kind,
+		Profile: b.Profile,
 	}
 	if j.rated() {
 		want.Size = t.Size
@@ -162,6 +163,11 @@ func (j *judge) founding() {
 	}
 	expect(j, "Pool.Name", j.b.Terms.Pool, j.t.Pool.Name)
 	j.prices()
+	if j.has(build.RuleOneProfile) && j.b.Profile.Number == 0 {
+		j.deviate("Build.Profile.Number", "at least 1", "0")
+	} else if j.has(build.RuleOneProfile) && j.b.Contest == nil {
+		j.notChecked("that pool %q had the sandbox profile %v, and that the workers had stated it: the farm's log shows it", j.t.Pool.Name, j.b.Profile)
+	}
 }
 
 // repriced returns a pool with the prices that the build's record has, if the admin had set some.

@@ -25,15 +25,16 @@ const (
 )
 
 type DirectCall struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	ActionDigest  []byte                 `protobuf:"bytes,1,opt,name=action_digest,json=actionDigest,proto3" json:"action_digest,omitempty"` // SHA-256
-	ActionBytes   uint64                 `protobuf:"varint,2,opt,name=action_bytes,json=actionBytes,proto3" json:"action_bytes,omitempty"`
-	Platform      string                 `protobuf:"bytes,3,opt,name=platform,proto3" json:"platform,omitempty"`
-	Account       []byte                 `protobuf:"bytes,4,opt,name=account,proto3" json:"account,omitempty"` // whose action it is
-	Upload        bool                   `protobuf:"varint,5,opt,name=upload,proto3" json:"upload,omitempty"`  // in place of all that: upload the outputs of the last answer, and answer with an empty message
-	Inputs        [][]byte               `protobuf:"bytes,490,rep,name=inputs,proto3" json:"inputs,omitempty"` // as in Assignments
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	state          protoimpl.MessageState `protogen:"open.v1"`
+	ActionDigest   []byte                 `protobuf:"bytes,1,opt,name=action_digest,json=actionDigest,proto3" json:"action_digest,omitempty"` // SHA-256
+	ActionBytes    uint64                 `protobuf:"varint,2,opt,name=action_bytes,json=actionBytes,proto3" json:"action_bytes,omitempty"`
+	Platform       string                 `protobuf:"bytes,3,opt,name=platform,proto3" json:"platform,omitempty"`
+	Account        []byte                 `protobuf:"bytes,4,opt,name=account,proto3" json:"account,omitempty"`                                       // whose action it is
+	Upload         bool                   `protobuf:"varint,5,opt,name=upload,proto3" json:"upload,omitempty"`                                        // in place of all that: upload the outputs of the last answer, and answer with an empty message
+	Inputs         [][]byte               `protobuf:"bytes,490,rep,name=inputs,proto3" json:"inputs,omitempty"`                                       // as in Assignments
+	SandboxProfile string                 `protobuf:"bytes,610,opt,name=sandbox_profile,json=sandboxProfile,proto3" json:"sandbox_profile,omitempty"` // as in Lease
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *DirectCall) Reset() {
@@ -106,6 +107,13 @@ func (x *DirectCall) GetInputs() [][]byte {
 		return x.Inputs
 	}
 	return nil
+}
+
+func (x *DirectCall) GetSandboxProfile() string {
+	if x != nil {
+		return x.SandboxProfile
+	}
+	return ""
 }
 
 type DirectAnswer struct {
@@ -440,7 +448,7 @@ var File_gavel_v1_direct_proto protoreflect.FileDescriptor
 
 const file_gavel_v1_direct_proto_rawDesc = "" +
 	"\n" +
-	"\x15gavel/v1/direct.proto\x12\bgavel.v1\"\xbb\x01\n" +
+	"\x15gavel/v1/direct.proto\x12\bgavel.v1\"\xe5\x01\n" +
 	"\n" +
 	"DirectCall\x12#\n" +
 	"\raction_digest\x18\x01 \x01(\fR\factionDigest\x12!\n" +
@@ -448,7 +456,8 @@ const file_gavel_v1_direct_proto_rawDesc = "" +
 	"\bplatform\x18\x03 \x01(\tR\bplatform\x12\x18\n" +
 	"\aaccount\x18\x04 \x01(\fR\aaccount\x12\x16\n" +
 	"\x06upload\x18\x05 \x01(\bR\x06upload\x12\x17\n" +
-	"\x06inputs\x18\xea\x03 \x03(\fR\x06inputs\"\xd5\x01\n" +
+	"\x06inputs\x18\xea\x03 \x03(\fR\x06inputs\x12(\n" +
+	"\x0fsandbox_profile\x18\xe2\x04 \x01(\tR\x0esandboxProfile\"\xd5\x01\n" +
 	"\fDirectAnswer\x12\x1a\n" +
 	"\bdeclined\x18\x01 \x01(\tR\bdeclined\x12\x1a\n" +
 	"\bmanifest\x18\x02 \x01(\fR\bmanifest\x12\x1c\n" +

@@ -78,7 +78,7 @@ func (x VouchRequest_Kind) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use VouchRequest_Kind.Descriptor instead.
 func (VouchRequest_Kind) EnumDescriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{85, 0}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{86, 0}
 }
 
 type LoggedBuildsRequest struct {
@@ -735,8 +735,10 @@ type Pool struct {
 	KindDomains      map[string]uint32      `protobuf:"bytes,120,rep,name=kind_domains,json=kindDomains,proto3" json:"kind_domains,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"` // domains, by the kind of their present workers
 	LeastMemoryBytes uint64                 `protobuf:"varint,121,opt,name=least_memory_bytes,json=leastMemoryBytes,proto3" json:"least_memory_bytes,omitempty"`                                                          // that one of its present workers says it has for builds; 0 if none has said it
 	MostMemoryBytes  uint64                 `protobuf:"varint,122,opt,name=most_memory_bytes,json=mostMemoryBytes,proto3" json:"most_memory_bytes,omitempty"`
-	Rules            []byte                 `protobuf:"bytes,150,opt,name=rules,proto3" json:"rules,omitempty"`    // canonical build.Pool; earlier releases leave it out
-	Closed           bool                   `protobuf:"varint,151,opt,name=closed,proto3" json:"closed,omitempty"` // it takes no new builds
+	Rules            []byte                 `protobuf:"bytes,150,opt,name=rules,proto3" json:"rules,omitempty"`                                         // canonical build.Pool; earlier releases leave it out
+	Closed           bool                   `protobuf:"varint,151,opt,name=closed,proto3" json:"closed,omitempty"`                                      // it takes no new builds
+	SandboxProfile   string                 `protobuf:"bytes,610,opt,name=sandbox_profile,json=sandboxProfile,proto3" json:"sandbox_profile,omitempty"` // of its new builds, such as "1" or "1-one-user"; empty before rules 11
+	ProfileOpen      bool                   `protobuf:"varint,611,opt,name=profile_open,json=profileOpen,proto3" json:"profile_open,omitempty"`         // its first workers may still change sandbox_profile
 	unknownFields    protoimpl.UnknownFields
 	sizeCache        protoimpl.SizeCache
 }
@@ -893,6 +895,20 @@ func (x *Pool) GetRules() []byte {
 func (x *Pool) GetClosed() bool {
 	if x != nil {
 		return x.Closed
+	}
+	return false
+}
+
+func (x *Pool) GetSandboxProfile() string {
+	if x != nil {
+		return x.SandboxProfile
+	}
+	return ""
+}
+
+func (x *Pool) GetProfileOpen() bool {
+	if x != nil {
+		return x.ProfileOpen
 	}
 	return false
 }
@@ -1518,6 +1534,7 @@ type Build struct {
 	BeganWallMillis    int64                  `protobuf:"varint,370,opt,name=began_wall_millis,json=beganWallMillis,proto3" json:"began_wall_millis,omitempty"` // when the command of the delivered result began, by its worker's clock
 	Rows               uint32                 `protobuf:"varint,371,opt,name=rows,proto3" json:"rows,omitempty"`                                                // of the delivered result, if it is a shift's
 	Interrupted        bool                   `protobuf:"varint,380,opt,name=interrupted,proto3" json:"interrupted,omitempty"`                                  // it has no result because workers were silent, so another try may succeed; terms is set
+	SandboxProfile     string                 `protobuf:"bytes,610,opt,name=sandbox_profile,json=sandboxProfile,proto3" json:"sandbox_profile,omitempty"`       // as in Pool
 	unknownFields      protoimpl.UnknownFields
 	sizeCache          protoimpl.SizeCache
 }
@@ -2138,6 +2155,13 @@ func (x *Build) GetInterrupted() bool {
 		return x.Interrupted
 	}
 	return false
+}
+
+func (x *Build) GetSandboxProfile() string {
+	if x != nil {
+		return x.SandboxProfile
+	}
+	return ""
 }
 
 type Scoring struct {
@@ -3789,18 +3813,19 @@ type NodeStatus struct {
 	Error      string                 `protobuf:"bytes,9,opt,name=error,proto3" json:"error,omitempty"`
 	// For each number of the rules of the market from 2 on that the node knows, its signature that
 	// it does, which the command that switches to them carries. None: a release without numbers.
-	KnownRules    [][]byte          `protobuf:"bytes,10,rep,name=known_rules,json=knownRules,proto3" json:"known_rules,omitempty"`
-	Id            []byte            `protobuf:"bytes,11,opt,name=id,proto3" json:"id,omitempty"`                                                                                     // the coordinator's account
-	StoreTrouble  string            `protobuf:"bytes,30,opt,name=store_trouble,json=storeTrouble,proto3" json:"store_trouble,omitempty"`                                             // why its store does not work; empty if it does
-	Standing      string            `protobuf:"bytes,12,opt,name=standing,proto3" json:"standing,omitempty"`                                                                         // candidate, ready, member, removing, leaving; in the answer of Cluster
-	Changing      string            `protobuf:"bytes,13,opt,name=changing,proto3" json:"changing,omitempty"`                                                                         // what a change of members waits for, as this node sees it; empty if none is under way
-	Votes         bool              `protobuf:"varint,14,opt,name=votes,proto3" json:"votes,omitempty"`                                                                              // in Raft; in the answer of Cluster
-	StoreBehind   bool              `protobuf:"varint,15,opt,name=store_behind,json=storeBehind,proto3" json:"store_behind,omitempty"`                                               // its store may lack what was written before the last change of members
-	Faults        []string          `protobuf:"bytes,230,rep,name=faults,proto3" json:"faults,omitempty"`                                                                            // what is wrong with it, or as it sees it with others, a sentence each
-	StateDiffers  bool              `protobuf:"varint,231,opt,name=state_differs,json=stateDiffers,proto3" json:"state_differs,omitempty"`                                           // its state hash and that of another coordinator differ after the same entry
-	Connected     [][]byte          `protobuf:"bytes,240,rep,name=connected,proto3" json:"connected,omitempty"`                                                                      // the workers that have a stream of assignments there
-	Queued        map[string]uint64 `protobuf:"bytes,241,rep,name=queued,proto3" json:"queued,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"` // runs that wait at the front ends which talk to it, by pool
-	Warnings      []string          `protobuf:"bytes,590,rep,name=warnings,proto3" json:"warnings,omitempty"`                                                                        // its unsafe settings and a certificate that ends, a sentence each; they are no faults
+	KnownRules    [][]byte            `protobuf:"bytes,10,rep,name=known_rules,json=knownRules,proto3" json:"known_rules,omitempty"`
+	Id            []byte              `protobuf:"bytes,11,opt,name=id,proto3" json:"id,omitempty"`                                                                                          // the coordinator's account
+	StoreTrouble  string              `protobuf:"bytes,30,opt,name=store_trouble,json=storeTrouble,proto3" json:"store_trouble,omitempty"`                                                  // why its store does not work; empty if it does
+	Standing      string              `protobuf:"bytes,12,opt,name=standing,proto3" json:"standing,omitempty"`                                                                              // candidate, ready, member, removing, leaving; in the answer of Cluster
+	Changing      string              `protobuf:"bytes,13,opt,name=changing,proto3" json:"changing,omitempty"`                                                                              // what a change of members waits for, as this node sees it; empty if none is under way
+	Votes         bool                `protobuf:"varint,14,opt,name=votes,proto3" json:"votes,omitempty"`                                                                                   // in Raft; in the answer of Cluster
+	StoreBehind   bool                `protobuf:"varint,15,opt,name=store_behind,json=storeBehind,proto3" json:"store_behind,omitempty"`                                                    // its store may lack what was written before the last change of members
+	Faults        []string            `protobuf:"bytes,230,rep,name=faults,proto3" json:"faults,omitempty"`                                                                                 // what is wrong with it, or as it sees it with others, a sentence each
+	StateDiffers  bool                `protobuf:"varint,231,opt,name=state_differs,json=stateDiffers,proto3" json:"state_differs,omitempty"`                                                // its state hash and that of another coordinator differ after the same entry
+	Connected     [][]byte            `protobuf:"bytes,240,rep,name=connected,proto3" json:"connected,omitempty"`                                                                           // the workers that have a stream of assignments there
+	Queued        map[string]uint64   `protobuf:"bytes,241,rep,name=queued,proto3" json:"queued,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"`      // runs that wait at the front ends which talk to it, by pool
+	Warnings      []string            `protobuf:"bytes,590,rep,name=warnings,proto3" json:"warnings,omitempty"`                                                                             // its unsafe settings and a certificate that ends, a sentence each; they are no faults
+	Sandboxes     map[string]*Sandbox `protobuf:"bytes,610,rep,name=sandboxes,proto3" json:"sandboxes,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"` // of the workers that have a stream of assignments there, by account in hex; empty for an earlier release
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3982,6 +4007,13 @@ func (x *NodeStatus) GetWarnings() []string {
 	return nil
 }
 
+func (x *NodeStatus) GetSandboxes() map[string]*Sandbox {
+	if x != nil {
+		return x.Sandboxes
+	}
+	return nil
+}
+
 type WorkersRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	unknownFields protoimpl.UnknownFields
@@ -4090,7 +4122,9 @@ type Worker struct {
 	TwinWallMillis    int64                  `protobuf:"varint,242,opt,name=twin_wall_millis,json=twinWallMillis,proto3" json:"twin_wall_millis,omitempty"`        // when two processes last ran with its key; 0: never
 	Stake             int64                  `protobuf:"varint,480,opt,name=stake,proto3" json:"stake,omitempty"`                                                  // as in Standing
 	StakeNeeded       int64                  `protobuf:"varint,481,opt,name=stake_needed,json=stakeNeeded,proto3" json:"stake_needed,omitempty"`
-	Slashes           []*Loss                `protobuf:"bytes,482,rep,name=slashes,proto3" json:"slashes,omitempty"` // that this coordinator remembers, oldest first
+	Slashes           []*Loss                `protobuf:"bytes,482,rep,name=slashes,proto3" json:"slashes,omitempty"`                // that this coordinator remembers, oldest first
+	Sandbox           *Sandbox               `protobuf:"bytes,610,opt,name=sandbox,proto3" json:"sandbox,omitempty"`                // as it has registered; left out if it has stated none
+	LeftOut           []string               `protobuf:"bytes,611,rep,name=left_out,json=leftOut,proto3" json:"left_out,omitempty"` // as in Assignments
 	unknownFields     protoimpl.UnknownFields
 	sizeCache         protoimpl.SizeCache
 }
@@ -4314,6 +4348,73 @@ func (x *Worker) GetSlashes() []*Loss {
 	return nil
 }
 
+func (x *Worker) GetSandbox() *Sandbox {
+	if x != nil {
+		return x.Sandbox
+	}
+	return nil
+}
+
+func (x *Worker) GetLeftOut() []string {
+	if x != nil {
+		return x.LeftOut
+	}
+	return nil
+}
+
+// Sandbox is what a worker states about its program.
+type Sandbox struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Profiles      []string               `protobuf:"bytes,1,rep,name=profiles,proto3" json:"profiles,omitempty"` // that it gives, as in Pool
+	Release       string                 `protobuf:"bytes,2,opt,name=release,proto3" json:"release,omitempty"`   // for people
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Sandbox) Reset() {
+	*x = Sandbox{}
+	mi := &file_gavel_v1_gavel_proto_msgTypes[46]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Sandbox) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Sandbox) ProtoMessage() {}
+
+func (x *Sandbox) ProtoReflect() protoreflect.Message {
+	mi := &file_gavel_v1_gavel_proto_msgTypes[46]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Sandbox.ProtoReflect.Descriptor instead.
+func (*Sandbox) Descriptor() ([]byte, []int) {
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{46}
+}
+
+func (x *Sandbox) GetProfiles() []string {
+	if x != nil {
+		return x.Profiles
+	}
+	return nil
+}
+
+func (x *Sandbox) GetRelease() string {
+	if x != nil {
+		return x.Release
+	}
+	return ""
+}
+
 // SmallKind says that a worker's kind has too few domains in a pool to take staked work there.
 type SmallKind struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -4327,7 +4428,7 @@ type SmallKind struct {
 
 func (x *SmallKind) Reset() {
 	*x = SmallKind{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[46]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4339,7 +4440,7 @@ func (x *SmallKind) String() string {
 func (*SmallKind) ProtoMessage() {}
 
 func (x *SmallKind) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[46]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4352,7 +4453,7 @@ func (x *SmallKind) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SmallKind.ProtoReflect.Descriptor instead.
 func (*SmallKind) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{46}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *SmallKind) GetPool() string {
@@ -4386,13 +4487,14 @@ func (x *SmallKind) GetNeeded() uint32 {
 type WorkRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	TakesInputs   bool                   `protobuf:"varint,490,opt,name=takes_inputs,json=takesInputs,proto3" json:"takes_inputs,omitempty"` // the worker reads Assignments.inputs
+	Sandbox       *Sandbox               `protobuf:"bytes,610,opt,name=sandbox,proto3" json:"sandbox,omitempty"`                             // left out by earlier releases
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *WorkRequest) Reset() {
 	*x = WorkRequest{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[47]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4404,7 +4506,7 @@ func (x *WorkRequest) String() string {
 func (*WorkRequest) ProtoMessage() {}
 
 func (x *WorkRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[47]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4417,7 +4519,7 @@ func (x *WorkRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WorkRequest.ProtoReflect.Descriptor instead.
 func (*WorkRequest) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{47}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *WorkRequest) GetTakesInputs() bool {
@@ -4425,6 +4527,13 @@ func (x *WorkRequest) GetTakesInputs() bool {
 		return x.TakesInputs
 	}
 	return false
+}
+
+func (x *WorkRequest) GetSandbox() *Sandbox {
+	if x != nil {
+		return x.Sandbox
+	}
+	return nil
 }
 
 // Assignments is all that is asked of a worker now; what is missing from it is
@@ -4441,11 +4550,13 @@ type Assignments struct {
 	Stake      int64                  `protobuf:"varint,8,opt,name=stake,proto3" json:"stake,omitempty"`           // free stake, micro-credits
 	Awarded    [][]byte               `protobuf:"bytes,9,rep,name=awarded,proto3" json:"awarded,omitempty"`        // builds this worker has a part in that have not settled
 	Asks       []*AskDuty             `protobuf:"bytes,10,rep,name=asks,proto3" json:"asks,omitempty"`
-	Draining   bool                   `protobuf:"varint,11,opt,name=draining,proto3" json:"draining,omitempty"`     // true: the worker takes no new work, and keeps to that when it says hello
-	Direct     bool                   `protobuf:"varint,12,opt,name=direct,proto3" json:"direct,omitempty"`         // true: offer yourself to every coordinator by Direct.Serve
-	Rules      uint32                 `protobuf:"varint,13,opt,name=rules,proto3" json:"rules,omitempty"`           // of the market, now: they decide the form of the worker's class
-	Attendance *Attendance            `protobuf:"bytes,240,opt,name=attendance,proto3" json:"attendance,omitempty"` // left out under rules in which workers do not arrive and leave
-	Standing   *Standing              `protobuf:"bytes,480,opt,name=standing,proto3" json:"standing,omitempty"`     // left out by earlier releases
+	Draining   bool                   `protobuf:"varint,11,opt,name=draining,proto3" json:"draining,omitempty"`              // true: the worker takes no new work, and keeps to that when it says hello
+	Direct     bool                   `protobuf:"varint,12,opt,name=direct,proto3" json:"direct,omitempty"`                  // true: offer yourself to every coordinator by Direct.Serve
+	Rules      uint32                 `protobuf:"varint,13,opt,name=rules,proto3" json:"rules,omitempty"`                    // of the market, now: they decide the form of the worker's class
+	Attendance *Attendance            `protobuf:"bytes,240,opt,name=attendance,proto3" json:"attendance,omitempty"`          // left out under rules in which workers do not arrive and leave
+	Sandbox    *Sandbox               `protobuf:"bytes,611,opt,name=sandbox,proto3" json:"sandbox,omitempty"`                // as in Worker
+	LeftOut    []string               `protobuf:"bytes,610,rep,name=left_out,json=leftOut,proto3" json:"left_out,omitempty"` // which builds the worker does not get for its sandbox, and what to change; a sentence each
+	Standing   *Standing              `protobuf:"bytes,480,opt,name=standing,proto3" json:"standing,omitempty"`              // left out by earlier releases
 	// Blobs of the actions of new leases that the worker probably lacks. Each is sent once, and any may be left out.
 	Inputs        [][]byte `protobuf:"bytes,490,rep,name=inputs,proto3" json:"inputs,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -4454,7 +4565,7 @@ type Assignments struct {
 
 func (x *Assignments) Reset() {
 	*x = Assignments{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[48]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4466,7 +4577,7 @@ func (x *Assignments) String() string {
 func (*Assignments) ProtoMessage() {}
 
 func (x *Assignments) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[48]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4479,7 +4590,7 @@ func (x *Assignments) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Assignments.ProtoReflect.Descriptor instead.
 func (*Assignments) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{48}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *Assignments) GetFarmMillis() int64 {
@@ -4580,6 +4691,20 @@ func (x *Assignments) GetAttendance() *Attendance {
 	return nil
 }
 
+func (x *Assignments) GetSandbox() *Sandbox {
+	if x != nil {
+		return x.Sandbox
+	}
+	return nil
+}
+
+func (x *Assignments) GetLeftOut() []string {
+	if x != nil {
+		return x.LeftOut
+	}
+	return nil
+}
+
 func (x *Assignments) GetStanding() *Standing {
 	if x != nil {
 		return x.Standing
@@ -4611,7 +4736,7 @@ type Standing struct {
 
 func (x *Standing) Reset() {
 	*x = Standing{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[49]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4623,7 +4748,7 @@ func (x *Standing) String() string {
 func (*Standing) ProtoMessage() {}
 
 func (x *Standing) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[49]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4636,7 +4761,7 @@ func (x *Standing) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Standing.ProtoReflect.Descriptor instead.
 func (*Standing) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{49}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *Standing) GetIndex() uint64 {
@@ -4713,7 +4838,7 @@ type Loss struct {
 
 func (x *Loss) Reset() {
 	*x = Loss{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[50]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4725,7 +4850,7 @@ func (x *Loss) String() string {
 func (*Loss) ProtoMessage() {}
 
 func (x *Loss) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[50]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4738,7 +4863,7 @@ func (x *Loss) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Loss.ProtoReflect.Descriptor instead.
 func (*Loss) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{50}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{51}
 }
 
 func (x *Loss) GetIndex() uint64 {
@@ -4818,7 +4943,7 @@ type Attendance struct {
 
 func (x *Attendance) Reset() {
 	*x = Attendance{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[51]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4830,7 +4955,7 @@ func (x *Attendance) String() string {
 func (*Attendance) ProtoMessage() {}
 
 func (x *Attendance) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[51]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4843,7 +4968,7 @@ func (x *Attendance) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Attendance.ProtoReflect.Descriptor instead.
 func (*Attendance) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{51}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{52}
 }
 
 func (x *Attendance) GetProcess() []byte {
@@ -4900,7 +5025,7 @@ type AskDuty struct {
 
 func (x *AskDuty) Reset() {
 	*x = AskDuty{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[52]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4912,7 +5037,7 @@ func (x *AskDuty) String() string {
 func (*AskDuty) ProtoMessage() {}
 
 func (x *AskDuty) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[52]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4925,7 +5050,7 @@ func (x *AskDuty) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AskDuty.ProtoReflect.Descriptor instead.
 func (*AskDuty) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{52}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{53}
 }
 
 func (x *AskDuty) GetPool() string {
@@ -4999,30 +5124,31 @@ func (x *AskDuty) GetStanding() int64 {
 }
 
 type Auction struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Auction       []byte                 `protobuf:"bytes,1,opt,name=auction,proto3" json:"auction,omitempty"`
-	Build         []byte                 `protobuf:"bytes,2,opt,name=build,proto3" json:"build,omitempty"`
-	ActionDigest  []byte                 `protobuf:"bytes,3,opt,name=action_digest,json=actionDigest,proto3" json:"action_digest,omitempty"`
-	ActionBytes   uint64                 `protobuf:"varint,4,opt,name=action_bytes,json=actionBytes,proto3" json:"action_bytes,omitempty"`
-	Platform      string                 `protobuf:"bytes,5,opt,name=platform,proto3" json:"platform,omitempty"`
-	TimeoutMillis int64                  `protobuf:"varint,6,opt,name=timeout_millis,json=timeoutMillis,proto3" json:"timeout_millis,omitempty"`
-	InputBytes    uint64                 `protobuf:"varint,7,opt,name=input_bytes,json=inputBytes,proto3" json:"input_bytes,omitempty"`
-	Reserve       int64                  `protobuf:"varint,8,opt,name=reserve,proto3" json:"reserve,omitempty"`
-	Bond          int64                  `protobuf:"varint,9,opt,name=bond,proto3" json:"bond,omitempty"`
-	OpenedMillis  int64                  `protobuf:"varint,10,opt,name=opened_millis,json=openedMillis,proto3" json:"opened_millis,omitempty"` // finish is measured from here
-	EndsMillis    int64                  `protobuf:"varint,11,opt,name=ends_millis,json=endsMillis,proto3" json:"ends_millis,omitempty"`
-	Committed     bool                   `protobuf:"varint,12,opt,name=committed,proto3" json:"committed,omitempty"` // this worker's commitment is in
-	Value         []*ValueStep           `protobuf:"bytes,13,rep,name=value,proto3" json:"value,omitempty"`
-	Size          *Size                  `protobuf:"bytes,150,opt,name=size,proto3" json:"size,omitempty"`       // if the terms declare one
-	Rules         uint32                 `protobuf:"varint,170,opt,name=rules,proto3" json:"rules,omitempty"`    // of the market, that the build was submitted under
-	Account       []byte                 `protobuf:"bytes,171,opt,name=account,proto3" json:"account,omitempty"` // whose build it is
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	state          protoimpl.MessageState `protogen:"open.v1"`
+	Auction        []byte                 `protobuf:"bytes,1,opt,name=auction,proto3" json:"auction,omitempty"`
+	Build          []byte                 `protobuf:"bytes,2,opt,name=build,proto3" json:"build,omitempty"`
+	ActionDigest   []byte                 `protobuf:"bytes,3,opt,name=action_digest,json=actionDigest,proto3" json:"action_digest,omitempty"`
+	ActionBytes    uint64                 `protobuf:"varint,4,opt,name=action_bytes,json=actionBytes,proto3" json:"action_bytes,omitempty"`
+	Platform       string                 `protobuf:"bytes,5,opt,name=platform,proto3" json:"platform,omitempty"`
+	TimeoutMillis  int64                  `protobuf:"varint,6,opt,name=timeout_millis,json=timeoutMillis,proto3" json:"timeout_millis,omitempty"`
+	InputBytes     uint64                 `protobuf:"varint,7,opt,name=input_bytes,json=inputBytes,proto3" json:"input_bytes,omitempty"`
+	Reserve        int64                  `protobuf:"varint,8,opt,name=reserve,proto3" json:"reserve,omitempty"`
+	Bond           int64                  `protobuf:"varint,9,opt,name=bond,proto3" json:"bond,omitempty"`
+	OpenedMillis   int64                  `protobuf:"varint,10,opt,name=opened_millis,json=openedMillis,proto3" json:"opened_millis,omitempty"` // finish is measured from here
+	EndsMillis     int64                  `protobuf:"varint,11,opt,name=ends_millis,json=endsMillis,proto3" json:"ends_millis,omitempty"`
+	Committed      bool                   `protobuf:"varint,12,opt,name=committed,proto3" json:"committed,omitempty"` // this worker's commitment is in
+	Value          []*ValueStep           `protobuf:"bytes,13,rep,name=value,proto3" json:"value,omitempty"`
+	Size           *Size                  `protobuf:"bytes,150,opt,name=size,proto3" json:"size,omitempty"`                                           // if the terms declare one
+	Rules          uint32                 `protobuf:"varint,170,opt,name=rules,proto3" json:"rules,omitempty"`                                        // of the market, that the build was submitted under
+	Account        []byte                 `protobuf:"bytes,171,opt,name=account,proto3" json:"account,omitempty"`                                     // whose build it is
+	SandboxProfile string                 `protobuf:"bytes,610,opt,name=sandbox_profile,json=sandboxProfile,proto3" json:"sandbox_profile,omitempty"` // as in Lease
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *Auction) Reset() {
 	*x = Auction{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[53]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5034,7 +5160,7 @@ func (x *Auction) String() string {
 func (*Auction) ProtoMessage() {}
 
 func (x *Auction) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[53]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5047,7 +5173,7 @@ func (x *Auction) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Auction.ProtoReflect.Descriptor instead.
 func (*Auction) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{53}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{54}
 }
 
 func (x *Auction) GetAuction() []byte {
@@ -5162,6 +5288,13 @@ func (x *Auction) GetAccount() []byte {
 	return nil
 }
 
+func (x *Auction) GetSandboxProfile() string {
+	if x != nil {
+		return x.SandboxProfile
+	}
+	return ""
+}
+
 type ValueStep struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	FromMillis    int64                  `protobuf:"varint,1,opt,name=from_millis,json=fromMillis,proto3" json:"from_millis,omitempty"`
@@ -5172,7 +5305,7 @@ type ValueStep struct {
 
 func (x *ValueStep) Reset() {
 	*x = ValueStep{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[54]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[55]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5184,7 +5317,7 @@ func (x *ValueStep) String() string {
 func (*ValueStep) ProtoMessage() {}
 
 func (x *ValueStep) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[54]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[55]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5197,7 +5330,7 @@ func (x *ValueStep) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ValueStep.ProtoReflect.Descriptor instead.
 func (*ValueStep) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{54}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{55}
 }
 
 func (x *ValueStep) GetFromMillis() int64 {
@@ -5247,13 +5380,14 @@ type Lease struct {
 	LimitMillis      int64                  `protobuf:"varint,151,opt,name=limit_millis,json=limitMillis,proto3" json:"limit_millis,omitempty"`          // unless 0, the run is stopped after this time, before its action's timeout
 	DeclaredMillis   int64                  `protobuf:"varint,170,opt,name=declared_millis,json=declaredMillis,proto3" json:"declared_millis,omitempty"` // for the winner of an auction: the time that the terms declare, if any
 	LogBytes         int64                  `protobuf:"varint,470,opt,name=log_bytes,json=logBytes,proto3" json:"log_bytes,omitempty"`                   // unless 0, how much the farm keeps of what the command prints: send the beginning and the end
+	SandboxProfile   string                 `protobuf:"bytes,610,opt,name=sandbox_profile,json=sandboxProfile,proto3" json:"sandbox_profile,omitempty"`  // under which the command must run; empty for a build under rules up to 10
 	unknownFields    protoimpl.UnknownFields
 	sizeCache        protoimpl.SizeCache
 }
 
 func (x *Lease) Reset() {
 	*x = Lease{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[55]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[56]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5265,7 +5399,7 @@ func (x *Lease) String() string {
 func (*Lease) ProtoMessage() {}
 
 func (x *Lease) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[55]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[56]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5278,7 +5412,7 @@ func (x *Lease) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Lease.ProtoReflect.Descriptor instead.
 func (*Lease) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{55}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{56}
 }
 
 func (x *Lease) GetLease() []byte {
@@ -5498,6 +5632,13 @@ func (x *Lease) GetLogBytes() int64 {
 	return 0
 }
 
+func (x *Lease) GetSandboxProfile() string {
+	if x != nil {
+		return x.SandboxProfile
+	}
+	return ""
+}
+
 // Upload asks for the outputs of a lease whose opening was accepted.
 type Upload struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -5512,7 +5653,7 @@ type Upload struct {
 
 func (x *Upload) Reset() {
 	*x = Upload{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[56]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[57]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5524,7 +5665,7 @@ func (x *Upload) String() string {
 func (*Upload) ProtoMessage() {}
 
 func (x *Upload) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[56]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[57]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5537,7 +5678,7 @@ func (x *Upload) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Upload.ProtoReflect.Descriptor instead.
 func (*Upload) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{56}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{57}
 }
 
 func (x *Upload) GetBuild() []byte {
@@ -5587,7 +5728,7 @@ type AppendLogRequest struct {
 
 func (x *AppendLogRequest) Reset() {
 	*x = AppendLogRequest{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[57]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[58]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5599,7 +5740,7 @@ func (x *AppendLogRequest) String() string {
 func (*AppendLogRequest) ProtoMessage() {}
 
 func (x *AppendLogRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[57]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[58]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5612,7 +5753,7 @@ func (x *AppendLogRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AppendLogRequest.ProtoReflect.Descriptor instead.
 func (*AppendLogRequest) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{57}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{58}
 }
 
 func (x *AppendLogRequest) GetBuild() []byte {
@@ -5652,7 +5793,7 @@ type AppendLogResponse struct {
 
 func (x *AppendLogResponse) Reset() {
 	*x = AppendLogResponse{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[58]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[59]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5664,7 +5805,7 @@ func (x *AppendLogResponse) String() string {
 func (*AppendLogResponse) ProtoMessage() {}
 
 func (x *AppendLogResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[58]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[59]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5677,7 +5818,7 @@ func (x *AppendLogResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AppendLogResponse.ProtoReflect.Descriptor instead.
 func (*AppendLogResponse) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{58}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{59}
 }
 
 func (x *AppendLogResponse) GetChunks() uint64 {
@@ -5698,7 +5839,7 @@ type ReadLogRequest struct {
 
 func (x *ReadLogRequest) Reset() {
 	*x = ReadLogRequest{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[59]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[60]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5710,7 +5851,7 @@ func (x *ReadLogRequest) String() string {
 func (*ReadLogRequest) ProtoMessage() {}
 
 func (x *ReadLogRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[59]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[60]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5723,7 +5864,7 @@ func (x *ReadLogRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReadLogRequest.ProtoReflect.Descriptor instead.
 func (*ReadLogRequest) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{59}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{60}
 }
 
 func (x *ReadLogRequest) GetBuild() []byte {
@@ -5759,7 +5900,7 @@ type LogChunk struct {
 
 func (x *LogChunk) Reset() {
 	*x = LogChunk{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[60]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[61]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5771,7 +5912,7 @@ func (x *LogChunk) String() string {
 func (*LogChunk) ProtoMessage() {}
 
 func (x *LogChunk) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[60]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[61]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5784,7 +5925,7 @@ func (x *LogChunk) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LogChunk.ProtoReflect.Descriptor instead.
 func (*LogChunk) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{60}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{61}
 }
 
 func (x *LogChunk) GetOffset() uint64 {
@@ -5828,7 +5969,7 @@ type DeliverRequest struct {
 
 func (x *DeliverRequest) Reset() {
 	*x = DeliverRequest{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[61]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[62]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5840,7 +5981,7 @@ func (x *DeliverRequest) String() string {
 func (*DeliverRequest) ProtoMessage() {}
 
 func (x *DeliverRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[61]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[62]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5853,7 +5994,7 @@ func (x *DeliverRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeliverRequest.ProtoReflect.Descriptor instead.
 func (*DeliverRequest) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{61}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{62}
 }
 
 func (x *DeliverRequest) GetBuild() []byte {
@@ -5900,7 +6041,7 @@ type DeliverResponse struct {
 
 func (x *DeliverResponse) Reset() {
 	*x = DeliverResponse{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[62]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[63]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5912,7 +6053,7 @@ func (x *DeliverResponse) String() string {
 func (*DeliverResponse) ProtoMessage() {}
 
 func (x *DeliverResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[62]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[63]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5925,7 +6066,7 @@ func (x *DeliverResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeliverResponse.ProtoReflect.Descriptor instead.
 func (*DeliverResponse) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{62}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{63}
 }
 
 func (x *DeliverResponse) GetStored() bool {
@@ -5949,7 +6090,7 @@ type DeliverEarlyRequest struct {
 
 func (x *DeliverEarlyRequest) Reset() {
 	*x = DeliverEarlyRequest{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[63]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[64]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5961,7 +6102,7 @@ func (x *DeliverEarlyRequest) String() string {
 func (*DeliverEarlyRequest) ProtoMessage() {}
 
 func (x *DeliverEarlyRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[63]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[64]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5974,7 +6115,7 @@ func (x *DeliverEarlyRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeliverEarlyRequest.ProtoReflect.Descriptor instead.
 func (*DeliverEarlyRequest) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{63}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{64}
 }
 
 func (x *DeliverEarlyRequest) GetBuild() []byte {
@@ -6028,7 +6169,7 @@ type DeliverEarlyResponse struct {
 
 func (x *DeliverEarlyResponse) Reset() {
 	*x = DeliverEarlyResponse{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[64]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[65]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6040,7 +6181,7 @@ func (x *DeliverEarlyResponse) String() string {
 func (*DeliverEarlyResponse) ProtoMessage() {}
 
 func (x *DeliverEarlyResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[64]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[65]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6053,7 +6194,7 @@ func (x *DeliverEarlyResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeliverEarlyResponse.ProtoReflect.Descriptor instead.
 func (*DeliverEarlyResponse) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{64}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{65}
 }
 
 func (x *DeliverEarlyResponse) GetDelivered() bool {
@@ -6074,7 +6215,7 @@ type EarlyRequest struct {
 
 func (x *EarlyRequest) Reset() {
 	*x = EarlyRequest{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[65]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[66]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6086,7 +6227,7 @@ func (x *EarlyRequest) String() string {
 func (*EarlyRequest) ProtoMessage() {}
 
 func (x *EarlyRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[65]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[66]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6099,7 +6240,7 @@ func (x *EarlyRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EarlyRequest.ProtoReflect.Descriptor instead.
 func (*EarlyRequest) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{65}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{66}
 }
 
 func (x *EarlyRequest) GetBuild() []byte {
@@ -6131,7 +6272,7 @@ type EarlyResponse struct {
 
 func (x *EarlyResponse) Reset() {
 	*x = EarlyResponse{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[66]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[67]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6143,7 +6284,7 @@ func (x *EarlyResponse) String() string {
 func (*EarlyResponse) ProtoMessage() {}
 
 func (x *EarlyResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[66]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[67]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6156,7 +6297,7 @@ func (x *EarlyResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EarlyResponse.ProtoReflect.Descriptor instead.
 func (*EarlyResponse) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{66}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{67}
 }
 
 type AttestationsResponse struct {
@@ -6179,7 +6320,7 @@ type AttestationsResponse struct {
 
 func (x *AttestationsResponse) Reset() {
 	*x = AttestationsResponse{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[67]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[68]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6191,7 +6332,7 @@ func (x *AttestationsResponse) String() string {
 func (*AttestationsResponse) ProtoMessage() {}
 
 func (x *AttestationsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[67]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[68]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6204,7 +6345,7 @@ func (x *AttestationsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AttestationsResponse.ProtoReflect.Descriptor instead.
 func (*AttestationsResponse) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{67}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{68}
 }
 
 func (x *AttestationsResponse) GetAttestations() []*Attestation {
@@ -6290,7 +6431,7 @@ type Attestation struct {
 
 func (x *Attestation) Reset() {
 	*x = Attestation{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[68]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[69]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6302,7 +6443,7 @@ func (x *Attestation) String() string {
 func (*Attestation) ProtoMessage() {}
 
 func (x *Attestation) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[68]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[69]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6315,7 +6456,7 @@ func (x *Attestation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Attestation.ProtoReflect.Descriptor instead.
 func (*Attestation) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{68}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{69}
 }
 
 func (x *Attestation) GetName() string {
@@ -6375,7 +6516,7 @@ type Image struct {
 
 func (x *Image) Reset() {
 	*x = Image{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[69]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[70]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6387,7 +6528,7 @@ func (x *Image) String() string {
 func (*Image) ProtoMessage() {}
 
 func (x *Image) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[69]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[70]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6400,7 +6541,7 @@ func (x *Image) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Image.ProtoReflect.Descriptor instead.
 func (*Image) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{69}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{70}
 }
 
 func (x *Image) GetNames() []string {
@@ -6497,7 +6638,7 @@ type ImageLayer struct {
 
 func (x *ImageLayer) Reset() {
 	*x = ImageLayer{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[70]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[71]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6509,7 +6650,7 @@ func (x *ImageLayer) String() string {
 func (*ImageLayer) ProtoMessage() {}
 
 func (x *ImageLayer) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[70]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[71]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6522,7 +6663,7 @@ func (x *ImageLayer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ImageLayer.ProtoReflect.Descriptor instead.
 func (*ImageLayer) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{70}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{71}
 }
 
 func (x *ImageLayer) GetDigest() []byte {
@@ -6553,7 +6694,7 @@ type PutImageRequest struct {
 
 func (x *PutImageRequest) Reset() {
 	*x = PutImageRequest{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[71]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[72]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6565,7 +6706,7 @@ func (x *PutImageRequest) String() string {
 func (*PutImageRequest) ProtoMessage() {}
 
 func (x *PutImageRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[71]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[72]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6578,7 +6719,7 @@ func (x *PutImageRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutImageRequest.ProtoReflect.Descriptor instead.
 func (*PutImageRequest) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{71}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{72}
 }
 
 func (x *PutImageRequest) GetName() string {
@@ -6632,7 +6773,7 @@ type ImagesRequest struct {
 
 func (x *ImagesRequest) Reset() {
 	*x = ImagesRequest{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[72]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[73]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6644,7 +6785,7 @@ func (x *ImagesRequest) String() string {
 func (*ImagesRequest) ProtoMessage() {}
 
 func (x *ImagesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[72]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[73]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6657,7 +6798,7 @@ func (x *ImagesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ImagesRequest.ProtoReflect.Descriptor instead.
 func (*ImagesRequest) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{72}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{73}
 }
 
 func (x *ImagesRequest) GetImage() string {
@@ -6676,7 +6817,7 @@ type ImagesResponse struct {
 
 func (x *ImagesResponse) Reset() {
 	*x = ImagesResponse{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[73]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[74]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6688,7 +6829,7 @@ func (x *ImagesResponse) String() string {
 func (*ImagesResponse) ProtoMessage() {}
 
 func (x *ImagesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[73]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[74]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6701,7 +6842,7 @@ func (x *ImagesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ImagesResponse.ProtoReflect.Descriptor instead.
 func (*ImagesResponse) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{73}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{74}
 }
 
 func (x *ImagesResponse) GetImages() []*Image {
@@ -6720,7 +6861,7 @@ type RemoveImageRequest struct {
 
 func (x *RemoveImageRequest) Reset() {
 	*x = RemoveImageRequest{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[74]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[75]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6732,7 +6873,7 @@ func (x *RemoveImageRequest) String() string {
 func (*RemoveImageRequest) ProtoMessage() {}
 
 func (x *RemoveImageRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[74]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[75]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6745,7 +6886,7 @@ func (x *RemoveImageRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveImageRequest.ProtoReflect.Descriptor instead.
 func (*RemoveImageRequest) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{74}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{75}
 }
 
 func (x *RemoveImageRequest) GetName() string {
@@ -6764,7 +6905,7 @@ type RemoveImageResponse struct {
 
 func (x *RemoveImageResponse) Reset() {
 	*x = RemoveImageResponse{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[75]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[76]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6776,7 +6917,7 @@ func (x *RemoveImageResponse) String() string {
 func (*RemoveImageResponse) ProtoMessage() {}
 
 func (x *RemoveImageResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[75]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[76]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6789,7 +6930,7 @@ func (x *RemoveImageResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveImageResponse.ProtoReflect.Descriptor instead.
 func (*RemoveImageResponse) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{75}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{76}
 }
 
 func (x *RemoveImageResponse) GetDigest() string {
@@ -6812,7 +6953,7 @@ type RenameRequest struct {
 
 func (x *RenameRequest) Reset() {
 	*x = RenameRequest{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[76]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[77]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6824,7 +6965,7 @@ func (x *RenameRequest) String() string {
 func (*RenameRequest) ProtoMessage() {}
 
 func (x *RenameRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[76]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[77]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6837,7 +6978,7 @@ func (x *RenameRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RenameRequest.ProtoReflect.Descriptor instead.
 func (*RenameRequest) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{76}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{77}
 }
 
 func (x *RenameRequest) GetAction() string {
@@ -6866,7 +7007,7 @@ type RenameResponse struct {
 
 func (x *RenameResponse) Reset() {
 	*x = RenameResponse{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[77]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[78]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6878,7 +7019,7 @@ func (x *RenameResponse) String() string {
 func (*RenameResponse) ProtoMessage() {}
 
 func (x *RenameResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[77]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[78]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6891,7 +7032,7 @@ func (x *RenameResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RenameResponse.ProtoReflect.Descriptor instead.
 func (*RenameResponse) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{77}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{78}
 }
 
 func (x *RenameResponse) GetAction() string {
@@ -6917,7 +7058,7 @@ type CollectImagesRequest struct {
 
 func (x *CollectImagesRequest) Reset() {
 	*x = CollectImagesRequest{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[78]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[79]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6929,7 +7070,7 @@ func (x *CollectImagesRequest) String() string {
 func (*CollectImagesRequest) ProtoMessage() {}
 
 func (x *CollectImagesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[78]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[79]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6942,7 +7083,7 @@ func (x *CollectImagesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CollectImagesRequest.ProtoReflect.Descriptor instead.
 func (*CollectImagesRequest) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{78}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{79}
 }
 
 func (x *CollectImagesRequest) GetDryRun() bool {
@@ -6963,7 +7104,7 @@ type CollectImagesResponse struct {
 
 func (x *CollectImagesResponse) Reset() {
 	*x = CollectImagesResponse{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[79]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[80]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6975,7 +7116,7 @@ func (x *CollectImagesResponse) String() string {
 func (*CollectImagesResponse) ProtoMessage() {}
 
 func (x *CollectImagesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[79]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[80]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6988,7 +7129,7 @@ func (x *CollectImagesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CollectImagesResponse.ProtoReflect.Descriptor instead.
 func (*CollectImagesResponse) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{79}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{80}
 }
 
 func (x *CollectImagesResponse) GetImages() []*Image {
@@ -7021,7 +7162,7 @@ type ProposeRequest struct {
 
 func (x *ProposeRequest) Reset() {
 	*x = ProposeRequest{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[80]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[81]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7033,7 +7174,7 @@ func (x *ProposeRequest) String() string {
 func (*ProposeRequest) ProtoMessage() {}
 
 func (x *ProposeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[80]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[81]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7046,7 +7187,7 @@ func (x *ProposeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProposeRequest.ProtoReflect.Descriptor instead.
 func (*ProposeRequest) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{80}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{81}
 }
 
 func (x *ProposeRequest) GetCommands() [][]byte {
@@ -7066,7 +7207,7 @@ type ProposeResponse struct {
 
 func (x *ProposeResponse) Reset() {
 	*x = ProposeResponse{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[81]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[82]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7078,7 +7219,7 @@ func (x *ProposeResponse) String() string {
 func (*ProposeResponse) ProtoMessage() {}
 
 func (x *ProposeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[81]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[82]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7091,7 +7232,7 @@ func (x *ProposeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProposeResponse.ProtoReflect.Descriptor instead.
 func (*ProposeResponse) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{81}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{82}
 }
 
 func (x *ProposeResponse) GetOutcomes() []*Outcome {
@@ -7120,7 +7261,7 @@ type Outcome struct {
 
 func (x *Outcome) Reset() {
 	*x = Outcome{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[82]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[83]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7132,7 +7273,7 @@ func (x *Outcome) String() string {
 func (*Outcome) ProtoMessage() {}
 
 func (x *Outcome) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[82]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[83]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7145,7 +7286,7 @@ func (x *Outcome) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Outcome.ProtoReflect.Descriptor instead.
 func (*Outcome) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{82}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{83}
 }
 
 func (x *Outcome) GetCode() uint32 {
@@ -7189,7 +7330,7 @@ type PartialRequest struct {
 
 func (x *PartialRequest) Reset() {
 	*x = PartialRequest{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[83]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[84]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7201,7 +7342,7 @@ func (x *PartialRequest) String() string {
 func (*PartialRequest) ProtoMessage() {}
 
 func (x *PartialRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[83]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[84]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7214,7 +7355,7 @@ func (x *PartialRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PartialRequest.ProtoReflect.Descriptor instead.
 func (*PartialRequest) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{83}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{84}
 }
 
 func (x *PartialRequest) GetPurpose() string {
@@ -7260,7 +7401,7 @@ type PartialResponse struct {
 
 func (x *PartialResponse) Reset() {
 	*x = PartialResponse{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[84]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[85]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7272,7 +7413,7 @@ func (x *PartialResponse) String() string {
 func (*PartialResponse) ProtoMessage() {}
 
 func (x *PartialResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[84]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[85]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7285,7 +7426,7 @@ func (x *PartialResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PartialResponse.ProtoReflect.Descriptor instead.
 func (*PartialResponse) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{84}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{85}
 }
 
 type VouchRequest struct {
@@ -7301,7 +7442,7 @@ type VouchRequest struct {
 
 func (x *VouchRequest) Reset() {
 	*x = VouchRequest{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[85]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[86]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7313,7 +7454,7 @@ func (x *VouchRequest) String() string {
 func (*VouchRequest) ProtoMessage() {}
 
 func (x *VouchRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[85]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[86]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7326,7 +7467,7 @@ func (x *VouchRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VouchRequest.ProtoReflect.Descriptor instead.
 func (*VouchRequest) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{85}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{86}
 }
 
 func (x *VouchRequest) GetKind() VouchRequest_Kind {
@@ -7375,7 +7516,7 @@ type VouchResponse struct {
 
 func (x *VouchResponse) Reset() {
 	*x = VouchResponse{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[86]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[87]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7387,7 +7528,7 @@ func (x *VouchResponse) String() string {
 func (*VouchResponse) ProtoMessage() {}
 
 func (x *VouchResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[86]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[87]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7400,7 +7541,7 @@ func (x *VouchResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VouchResponse.ProtoReflect.Descriptor instead.
 func (*VouchResponse) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{86}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{87}
 }
 
 func (x *VouchResponse) GetCoordinator() []byte {
@@ -7433,7 +7574,7 @@ type ArchivedResponse struct {
 
 func (x *ArchivedResponse) Reset() {
 	*x = ArchivedResponse{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[87]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[88]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7445,7 +7586,7 @@ func (x *ArchivedResponse) String() string {
 func (*ArchivedResponse) ProtoMessage() {}
 
 func (x *ArchivedResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[87]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[88]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7458,7 +7599,7 @@ func (x *ArchivedResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ArchivedResponse.ProtoReflect.Descriptor instead.
 func (*ArchivedResponse) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{87}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{88}
 }
 
 func (x *ArchivedResponse) GetRecord() []byte {
@@ -7479,7 +7620,7 @@ type RowChecks_Row struct {
 
 func (x *RowChecks_Row) Reset() {
 	*x = RowChecks_Row{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[90]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[91]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7491,7 +7632,7 @@ func (x *RowChecks_Row) String() string {
 func (*RowChecks_Row) ProtoMessage() {}
 
 func (x *RowChecks_Row) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[90]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[91]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7585,7 +7726,7 @@ const file_gavel_v1_gavel_proto_rawDesc = "" +
 	"\tsignature\x18& \x01(\fR\tsignature\x12%\n" +
 	"\x0eroster_changes\x182 \x03(\fR\rrosterChanges\x12\x1c\n" +
 	"\tplatforms\x18x \x01(\fR\tplatforms\x123\n" +
-	"\x15worker_timeout_millis\x18\xfc\x02 \x01(\x03R\x13workerTimeoutMillis\"\xd2\x04\n" +
+	"\x15worker_timeout_millis\x18\xfc\x02 \x01(\x03R\x13workerTimeoutMillis\"\xa0\x05\n" +
 	"\x04Pool\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x12\n" +
 	"\x04lane\x18\x02 \x01(\tR\x04lane\x12\x16\n" +
@@ -7605,7 +7746,9 @@ const file_gavel_v1_gavel_proto_rawDesc = "" +
 	"\x12least_memory_bytes\x18y \x01(\x04R\x10leastMemoryBytes\x12*\n" +
 	"\x11most_memory_bytes\x18z \x01(\x04R\x0fmostMemoryBytes\x12\x15\n" +
 	"\x05rules\x18\x96\x01 \x01(\fR\x05rules\x12\x17\n" +
-	"\x06closed\x18\x97\x01 \x01(\bR\x06closed\x1a>\n" +
+	"\x06closed\x18\x97\x01 \x01(\bR\x06closed\x12(\n" +
+	"\x0fsandbox_profile\x18\xe2\x04 \x01(\tR\x0esandboxProfile\x12\"\n" +
+	"\fprofile_open\x18\xe3\x04 \x01(\bR\vprofileOpen\x1a>\n" +
 	"\x10KindDomainsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\rR\x05value:\x028\x01\"t\n" +
@@ -7655,7 +7798,7 @@ const file_gavel_v1_gavel_proto_rawDesc = "" +
 	"\vcoordinator\x18\x06 \x01(\fR\vcoordinator\x12\x1c\n" +
 	"\tsignature\x18\a \x01(\fR\tsignature\"'\n" +
 	"\x0fGetBuildRequest\x12\x14\n" +
-	"\x05build\x18\x01 \x01(\fR\x05build\"\x93\x15\n" +
+	"\x05build\x18\x01 \x01(\fR\x05build\"\xbd\x15\n" +
 	"\x05Build\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\fR\x02id\x12\x1c\n" +
 	"\trequester\x18\x02 \x01(\fR\trequester\x12\x14\n" +
@@ -7751,7 +7894,8 @@ const file_gavel_v1_gavel_proto_rawDesc = "" +
 	"\ascoring\x18\xb4\x01 \x01(\v2\x11.gavel.v1.ScoringR\ascoring\x12+\n" +
 	"\x11began_wall_millis\x18\xf2\x02 \x01(\x03R\x0fbeganWallMillis\x12\x13\n" +
 	"\x04rows\x18\xf3\x02 \x01(\rR\x04rows\x12!\n" +
-	"\vinterrupted\x18\xfc\x02 \x01(\bR\vinterrupted\"d\n" +
+	"\vinterrupted\x18\xfc\x02 \x01(\bR\vinterrupted\x12(\n" +
+	"\x0fsandbox_profile\x18\xe2\x04 \x01(\tR\x0esandboxProfile\"d\n" +
 	"\aScoring\x12\x14\n" +
 	"\x05falls\x18\x01 \x01(\bR\x05falls\x12\x16\n" +
 	"\x06chance\x18\x02 \x01(\rR\x06chance\x12+\n" +
@@ -7890,7 +8034,7 @@ const file_gavel_v1_gavel_proto_rawDesc = "" +
 	"\x05nodes\x18\x03 \x03(\v2\x14.gavel.v1.NodeStatusR\x05nodes\"G\n" +
 	"\rStatusRequest\x12\x1d\n" +
 	"\tconnected\x18\xf0\x01 \x01(\bR\tconnected\x12\x17\n" +
-	"\x06queued\x18\xf1\x01 \x01(\bR\x06queued\"\xa0\x05\n" +
+	"\x06queued\x18\xf1\x01 \x01(\bR\x06queued\"\xb5\x06\n" +
 	"\n" +
 	"NodeStatus\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x14\n" +
@@ -7917,13 +8061,17 @@ const file_gavel_v1_gavel_proto_rawDesc = "" +
 	"\rstate_differs\x18\xe7\x01 \x01(\bR\fstateDiffers\x12\x1d\n" +
 	"\tconnected\x18\xf0\x01 \x03(\fR\tconnected\x129\n" +
 	"\x06queued\x18\xf1\x01 \x03(\v2 .gavel.v1.NodeStatus.QueuedEntryR\x06queued\x12\x1b\n" +
-	"\bwarnings\x18\xce\x04 \x03(\tR\bwarnings\x1a9\n" +
+	"\bwarnings\x18\xce\x04 \x03(\tR\bwarnings\x12B\n" +
+	"\tsandboxes\x18\xe2\x04 \x03(\v2#.gavel.v1.NodeStatus.SandboxesEntryR\tsandboxes\x1a9\n" +
 	"\vQueuedEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\x04R\x05value:\x028\x01\"\x10\n" +
+	"\x05value\x18\x02 \x01(\x04R\x05value:\x028\x01\x1aO\n" +
+	"\x0eSandboxesEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12'\n" +
+	"\x05value\x18\x02 \x01(\v2\x11.gavel.v1.SandboxR\x05value:\x028\x01\"\x10\n" +
 	"\x0eWorkersRequest\"=\n" +
 	"\x0fWorkersResponse\x12*\n" +
-	"\aworkers\x18\x01 \x03(\v2\x10.gavel.v1.WorkerR\aworkers\"\xbb\x06\n" +
+	"\aworkers\x18\x01 \x03(\v2\x10.gavel.v1.WorkerR\aworkers\"\x85\a\n" +
 	"\x06Worker\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\fR\x02id\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x12\n" +
@@ -7952,14 +8100,20 @@ const file_gavel_v1_gavel_proto_rawDesc = "" +
 	"\x10twin_wall_millis\x18\xf2\x01 \x01(\x03R\x0etwinWallMillis\x12\x15\n" +
 	"\x05stake\x18\xe0\x03 \x01(\x03R\x05stake\x12\"\n" +
 	"\fstake_needed\x18\xe1\x03 \x01(\x03R\vstakeNeeded\x12)\n" +
-	"\aslashes\x18\xe2\x03 \x03(\v2\x0e.gavel.v1.LossR\aslashes\"i\n" +
+	"\aslashes\x18\xe2\x03 \x03(\v2\x0e.gavel.v1.LossR\aslashes\x12,\n" +
+	"\asandbox\x18\xe2\x04 \x01(\v2\x11.gavel.v1.SandboxR\asandbox\x12\x1a\n" +
+	"\bleft_out\x18\xe3\x04 \x03(\tR\aleftOut\"?\n" +
+	"\aSandbox\x12\x1a\n" +
+	"\bprofiles\x18\x01 \x03(\tR\bprofiles\x12\x18\n" +
+	"\arelease\x18\x02 \x01(\tR\arelease\"i\n" +
 	"\tSmallKind\x12\x12\n" +
 	"\x04pool\x18\x01 \x01(\tR\x04pool\x12\x16\n" +
 	"\x06domain\x18\x02 \x01(\tR\x06domain\x12\x18\n" +
 	"\adomains\x18\x03 \x01(\rR\adomains\x12\x16\n" +
-	"\x06needed\x18\x04 \x01(\rR\x06needed\"1\n" +
+	"\x06needed\x18\x04 \x01(\rR\x06needed\"_\n" +
 	"\vWorkRequest\x12\"\n" +
-	"\ftakes_inputs\x18\xea\x03 \x01(\bR\vtakesInputs\"\xa6\x04\n" +
+	"\ftakes_inputs\x18\xea\x03 \x01(\bR\vtakesInputs\x12,\n" +
+	"\asandbox\x18\xe2\x04 \x01(\v2\x11.gavel.v1.SandboxR\asandbox\"\xf0\x04\n" +
 	"\vAssignments\x12\x1f\n" +
 	"\vfarm_millis\x18\x01 \x01(\x03R\n" +
 	"farmMillis\x12-\n" +
@@ -7980,7 +8134,9 @@ const file_gavel_v1_gavel_proto_rawDesc = "" +
 	"\x05rules\x18\r \x01(\rR\x05rules\x125\n" +
 	"\n" +
 	"attendance\x18\xf0\x01 \x01(\v2\x14.gavel.v1.AttendanceR\n" +
-	"attendance\x12/\n" +
+	"attendance\x12,\n" +
+	"\asandbox\x18\xe3\x04 \x01(\v2\x11.gavel.v1.SandboxR\asandbox\x12\x1a\n" +
+	"\bleft_out\x18\xe2\x04 \x03(\tR\aleftOut\x12/\n" +
 	"\bstanding\x18\xe0\x03 \x01(\v2\x12.gavel.v1.StandingR\bstanding\x12\x17\n" +
 	"\x06inputs\x18\xea\x03 \x03(\fR\x06inputs\"\xfe\x01\n" +
 	"\bStanding\x12\x14\n" +
@@ -8021,7 +8177,7 @@ const file_gavel_v1_gavel_proto_rawDesc = "" +
 	"\fepoch_millis\x18\b \x01(\x03R\vepochMillis\x12\x13\n" +
 	"\x04rate\x18\xaa\x01 \x01(\bR\x04rate\x12 \n" +
 	"\bstanding\x18\xab\x01 \x01(\x03H\x00R\bstanding\x88\x01\x01B\v\n" +
-	"\t_standing\"\xf9\x03\n" +
+	"\t_standing\"\xa3\x04\n" +
 	"\aAuction\x12\x18\n" +
 	"\aauction\x18\x01 \x01(\fR\aauction\x12\x14\n" +
 	"\x05build\x18\x02 \x01(\fR\x05build\x12#\n" +
@@ -8041,11 +8197,12 @@ const file_gavel_v1_gavel_proto_rawDesc = "" +
 	"\x05value\x18\r \x03(\v2\x13.gavel.v1.ValueStepR\x05value\x12#\n" +
 	"\x04size\x18\x96\x01 \x01(\v2\x0e.gavel.v1.SizeR\x04size\x12\x15\n" +
 	"\x05rules\x18\xaa\x01 \x01(\rR\x05rules\x12\x19\n" +
-	"\aaccount\x18\xab\x01 \x01(\fR\aaccount\"B\n" +
+	"\aaccount\x18\xab\x01 \x01(\fR\aaccount\x12(\n" +
+	"\x0fsandbox_profile\x18\xe2\x04 \x01(\tR\x0esandboxProfile\"B\n" +
 	"\tValueStep\x12\x1f\n" +
 	"\vfrom_millis\x18\x01 \x01(\x03R\n" +
 	"fromMillis\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\x03R\x05value\"\xf6\x06\n" +
+	"\x05value\x18\x02 \x01(\x03R\x05value\"\xa0\a\n" +
 	"\x05Lease\x12\x14\n" +
 	"\x05lease\x18\x01 \x01(\fR\x05lease\x12\x14\n" +
 	"\x05build\x18\x02 \x01(\fR\x05build\x12#\n" +
@@ -8079,7 +8236,8 @@ const file_gavel_v1_gavel_proto_rawDesc = "" +
 	"\x04size\x18\x96\x01 \x01(\v2\x0e.gavel.v1.SizeR\x04size\x12\"\n" +
 	"\flimit_millis\x18\x97\x01 \x01(\x03R\vlimitMillis\x12(\n" +
 	"\x0fdeclared_millis\x18\xaa\x01 \x01(\x03R\x0edeclaredMillis\x12\x1c\n" +
-	"\tlog_bytes\x18\xd6\x03 \x01(\x03R\blogBytes\"\x8b\x01\n" +
+	"\tlog_bytes\x18\xd6\x03 \x01(\x03R\blogBytes\x12(\n" +
+	"\x0fsandbox_profile\x18\xe2\x04 \x01(\tR\x0esandboxProfile\"\x8b\x01\n" +
 	"\x06Upload\x12\x14\n" +
 	"\x05build\x18\x01 \x01(\fR\x05build\x12\x14\n" +
 	"\x05lease\x18\x02 \x01(\fR\x05lease\x12\x16\n" +
@@ -8276,7 +8434,7 @@ func file_gavel_v1_gavel_proto_rawDescGZIP() []byte {
 }
 
 var file_gavel_v1_gavel_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_gavel_v1_gavel_proto_msgTypes = make([]protoimpl.MessageInfo, 92)
+var file_gavel_v1_gavel_proto_msgTypes = make([]protoimpl.MessageInfo, 94)
 var file_gavel_v1_gavel_proto_goTypes = []any{
 	(VouchRequest_Kind)(0),        // 0: gavel.v1.VouchRequest.Kind
 	(*LoggedBuildsRequest)(nil),   // 1: gavel.v1.LoggedBuildsRequest
@@ -8325,61 +8483,63 @@ var file_gavel_v1_gavel_proto_goTypes = []any{
 	(*WorkersRequest)(nil),        // 44: gavel.v1.WorkersRequest
 	(*WorkersResponse)(nil),       // 45: gavel.v1.WorkersResponse
 	(*Worker)(nil),                // 46: gavel.v1.Worker
-	(*SmallKind)(nil),             // 47: gavel.v1.SmallKind
-	(*WorkRequest)(nil),           // 48: gavel.v1.WorkRequest
-	(*Assignments)(nil),           // 49: gavel.v1.Assignments
-	(*Standing)(nil),              // 50: gavel.v1.Standing
-	(*Loss)(nil),                  // 51: gavel.v1.Loss
-	(*Attendance)(nil),            // 52: gavel.v1.Attendance
-	(*AskDuty)(nil),               // 53: gavel.v1.AskDuty
-	(*Auction)(nil),               // 54: gavel.v1.Auction
-	(*ValueStep)(nil),             // 55: gavel.v1.ValueStep
-	(*Lease)(nil),                 // 56: gavel.v1.Lease
-	(*Upload)(nil),                // 57: gavel.v1.Upload
-	(*AppendLogRequest)(nil),      // 58: gavel.v1.AppendLogRequest
-	(*AppendLogResponse)(nil),     // 59: gavel.v1.AppendLogResponse
-	(*ReadLogRequest)(nil),        // 60: gavel.v1.ReadLogRequest
-	(*LogChunk)(nil),              // 61: gavel.v1.LogChunk
-	(*DeliverRequest)(nil),        // 62: gavel.v1.DeliverRequest
-	(*DeliverResponse)(nil),       // 63: gavel.v1.DeliverResponse
-	(*DeliverEarlyRequest)(nil),   // 64: gavel.v1.DeliverEarlyRequest
-	(*DeliverEarlyResponse)(nil),  // 65: gavel.v1.DeliverEarlyResponse
-	(*EarlyRequest)(nil),          // 66: gavel.v1.EarlyRequest
-	(*EarlyResponse)(nil),         // 67: gavel.v1.EarlyResponse
-	(*AttestationsResponse)(nil),  // 68: gavel.v1.AttestationsResponse
-	(*Attestation)(nil),           // 69: gavel.v1.Attestation
-	(*Image)(nil),                 // 70: gavel.v1.Image
-	(*ImageLayer)(nil),            // 71: gavel.v1.ImageLayer
-	(*PutImageRequest)(nil),       // 72: gavel.v1.PutImageRequest
-	(*ImagesRequest)(nil),         // 73: gavel.v1.ImagesRequest
-	(*ImagesResponse)(nil),        // 74: gavel.v1.ImagesResponse
-	(*RemoveImageRequest)(nil),    // 75: gavel.v1.RemoveImageRequest
-	(*RemoveImageResponse)(nil),   // 76: gavel.v1.RemoveImageResponse
-	(*RenameRequest)(nil),         // 77: gavel.v1.RenameRequest
-	(*RenameResponse)(nil),        // 78: gavel.v1.RenameResponse
-	(*CollectImagesRequest)(nil),  // 79: gavel.v1.CollectImagesRequest
-	(*CollectImagesResponse)(nil), // 80: gavel.v1.CollectImagesResponse
-	(*ProposeRequest)(nil),        // 81: gavel.v1.ProposeRequest
-	(*ProposeResponse)(nil),       // 82: gavel.v1.ProposeResponse
-	(*Outcome)(nil),               // 83: gavel.v1.Outcome
-	(*PartialRequest)(nil),        // 84: gavel.v1.PartialRequest
-	(*PartialResponse)(nil),       // 85: gavel.v1.PartialResponse
-	(*VouchRequest)(nil),          // 86: gavel.v1.VouchRequest
-	(*VouchResponse)(nil),         // 87: gavel.v1.VouchResponse
-	(*ArchivedResponse)(nil),      // 88: gavel.v1.ArchivedResponse
-	nil,                           // 89: gavel.v1.Pool.KindDomainsEntry
-	nil,                           // 90: gavel.v1.PoolView.NamesEntry
-	(*RowChecks_Row)(nil),         // 91: gavel.v1.RowChecks.Row
-	nil,                           // 92: gavel.v1.NodeStatus.QueuedEntry
+	(*Sandbox)(nil),               // 47: gavel.v1.Sandbox
+	(*SmallKind)(nil),             // 48: gavel.v1.SmallKind
+	(*WorkRequest)(nil),           // 49: gavel.v1.WorkRequest
+	(*Assignments)(nil),           // 50: gavel.v1.Assignments
+	(*Standing)(nil),              // 51: gavel.v1.Standing
+	(*Loss)(nil),                  // 52: gavel.v1.Loss
+	(*Attendance)(nil),            // 53: gavel.v1.Attendance
+	(*AskDuty)(nil),               // 54: gavel.v1.AskDuty
+	(*Auction)(nil),               // 55: gavel.v1.Auction
+	(*ValueStep)(nil),             // 56: gavel.v1.ValueStep
+	(*Lease)(nil),                 // 57: gavel.v1.Lease
+	(*Upload)(nil),                // 58: gavel.v1.Upload
+	(*AppendLogRequest)(nil),      // 59: gavel.v1.AppendLogRequest
+	(*AppendLogResponse)(nil),     // 60: gavel.v1.AppendLogResponse
+	(*ReadLogRequest)(nil),        // 61: gavel.v1.ReadLogRequest
+	(*LogChunk)(nil),              // 62: gavel.v1.LogChunk
+	(*DeliverRequest)(nil),        // 63: gavel.v1.DeliverRequest
+	(*DeliverResponse)(nil),       // 64: gavel.v1.DeliverResponse
+	(*DeliverEarlyRequest)(nil),   // 65: gavel.v1.DeliverEarlyRequest
+	(*DeliverEarlyResponse)(nil),  // 66: gavel.v1.DeliverEarlyResponse
+	(*EarlyRequest)(nil),          // 67: gavel.v1.EarlyRequest
+	(*EarlyResponse)(nil),         // 68: gavel.v1.EarlyResponse
+	(*AttestationsResponse)(nil),  // 69: gavel.v1.AttestationsResponse
+	(*Attestation)(nil),           // 70: gavel.v1.Attestation
+	(*Image)(nil),                 // 71: gavel.v1.Image
+	(*ImageLayer)(nil),            // 72: gavel.v1.ImageLayer
+	(*PutImageRequest)(nil),       // 73: gavel.v1.PutImageRequest
+	(*ImagesRequest)(nil),         // 74: gavel.v1.ImagesRequest
+	(*ImagesResponse)(nil),        // 75: gavel.v1.ImagesResponse
+	(*RemoveImageRequest)(nil),    // 76: gavel.v1.RemoveImageRequest
+	(*RemoveImageResponse)(nil),   // 77: gavel.v1.RemoveImageResponse
+	(*RenameRequest)(nil),         // 78: gavel.v1.RenameRequest
+	(*RenameResponse)(nil),        // 79: gavel.v1.RenameResponse
+	(*CollectImagesRequest)(nil),  // 80: gavel.v1.CollectImagesRequest
+	(*CollectImagesResponse)(nil), // 81: gavel.v1.CollectImagesResponse
+	(*ProposeRequest)(nil),        // 82: gavel.v1.ProposeRequest
+	(*ProposeResponse)(nil),       // 83: gavel.v1.ProposeResponse
+	(*Outcome)(nil),               // 84: gavel.v1.Outcome
+	(*PartialRequest)(nil),        // 85: gavel.v1.PartialRequest
+	(*PartialResponse)(nil),       // 86: gavel.v1.PartialResponse
+	(*VouchRequest)(nil),          // 87: gavel.v1.VouchRequest
+	(*VouchResponse)(nil),         // 88: gavel.v1.VouchResponse
+	(*ArchivedResponse)(nil),      // 89: gavel.v1.ArchivedResponse
+	nil,                           // 90: gavel.v1.Pool.KindDomainsEntry
+	nil,                           // 91: gavel.v1.PoolView.NamesEntry
+	(*RowChecks_Row)(nil),         // 92: gavel.v1.RowChecks.Row
+	nil,                           // 93: gavel.v1.NodeStatus.QueuedEntry
+	nil,                           // 94: gavel.v1.NodeStatus.SandboxesEntry
 }
 var file_gavel_v1_gavel_proto_depIdxs = []int32{
 	3,  // 0: gavel.v1.LoggedBuildsResponse.builds:type_name -> gavel.v1.LoggedBuild
 	10, // 1: gavel.v1.InfoResponse.pools:type_name -> gavel.v1.Pool
 	15, // 2: gavel.v1.InfoResponse.coordinators:type_name -> gavel.v1.Coordinator
-	89, // 3: gavel.v1.Pool.kind_domains:type_name -> gavel.v1.Pool.KindDomainsEntry
+	90, // 3: gavel.v1.Pool.kind_domains:type_name -> gavel.v1.Pool.KindDomainsEntry
 	14, // 4: gavel.v1.PoolsResponse.pools:type_name -> gavel.v1.PoolView
 	10, // 5: gavel.v1.PoolView.pool:type_name -> gavel.v1.Pool
-	90, // 6: gavel.v1.PoolView.names:type_name -> gavel.v1.PoolView.NamesEntry
+	91, // 6: gavel.v1.PoolView.names:type_name -> gavel.v1.PoolView.NamesEntry
 	27, // 7: gavel.v1.Build.attempts:type_name -> gavel.v1.Attempt
 	28, // 8: gavel.v1.Build.transfers:type_name -> gavel.v1.Transfer
 	26, // 9: gavel.v1.Build.opened:type_name -> gavel.v1.Bid
@@ -8390,101 +8550,106 @@ var file_gavel_v1_gavel_proto_depIdxs = []int32{
 	11, // 14: gavel.v1.Build.size:type_name -> gavel.v1.Size
 	21, // 15: gavel.v1.Build.waiting:type_name -> gavel.v1.Waiting
 	20, // 16: gavel.v1.Build.scoring:type_name -> gavel.v1.Scoring
-	55, // 17: gavel.v1.Scoring.finish:type_name -> gavel.v1.ValueStep
-	91, // 18: gavel.v1.RowChecks.rows:type_name -> gavel.v1.RowChecks.Row
+	56, // 17: gavel.v1.Scoring.finish:type_name -> gavel.v1.ValueStep
+	92, // 18: gavel.v1.RowChecks.rows:type_name -> gavel.v1.RowChecks.Row
 	19, // 19: gavel.v1.ListBuildsResponse.builds:type_name -> gavel.v1.Build
 	33, // 20: gavel.v1.AccountsResponse.accounts:type_name -> gavel.v1.Account
 	38, // 21: gavel.v1.KeysResponse.keys:type_name -> gavel.v1.KeyHistory
 	39, // 22: gavel.v1.KeyHistory.events:type_name -> gavel.v1.KeyEvent
 	43, // 23: gavel.v1.ClusterResponse.nodes:type_name -> gavel.v1.NodeStatus
-	92, // 24: gavel.v1.NodeStatus.queued:type_name -> gavel.v1.NodeStatus.QueuedEntry
-	46, // 25: gavel.v1.WorkersResponse.workers:type_name -> gavel.v1.Worker
-	47, // 26: gavel.v1.Worker.kind_too_small:type_name -> gavel.v1.SmallKind
-	51, // 27: gavel.v1.Worker.slashes:type_name -> gavel.v1.Loss
-	54, // 28: gavel.v1.Assignments.auctions:type_name -> gavel.v1.Auction
-	56, // 29: gavel.v1.Assignments.leases:type_name -> gavel.v1.Lease
-	57, // 30: gavel.v1.Assignments.uploads:type_name -> gavel.v1.Upload
-	53, // 31: gavel.v1.Assignments.asks:type_name -> gavel.v1.AskDuty
-	52, // 32: gavel.v1.Assignments.attendance:type_name -> gavel.v1.Attendance
-	50, // 33: gavel.v1.Assignments.standing:type_name -> gavel.v1.Standing
-	51, // 34: gavel.v1.Standing.losses:type_name -> gavel.v1.Loss
-	55, // 35: gavel.v1.Auction.value:type_name -> gavel.v1.ValueStep
-	11, // 36: gavel.v1.Auction.size:type_name -> gavel.v1.Size
-	11, // 37: gavel.v1.Lease.size:type_name -> gavel.v1.Size
-	69, // 38: gavel.v1.AttestationsResponse.attestations:type_name -> gavel.v1.Attestation
-	71, // 39: gavel.v1.Image.layers:type_name -> gavel.v1.ImageLayer
-	71, // 40: gavel.v1.PutImageRequest.layers:type_name -> gavel.v1.ImageLayer
-	70, // 41: gavel.v1.ImagesResponse.images:type_name -> gavel.v1.Image
-	70, // 42: gavel.v1.CollectImagesResponse.images:type_name -> gavel.v1.Image
-	83, // 43: gavel.v1.ProposeResponse.outcomes:type_name -> gavel.v1.Outcome
-	0,  // 44: gavel.v1.VouchRequest.kind:type_name -> gavel.v1.VouchRequest.Kind
-	8,  // 45: gavel.v1.Farm.Info:input_type -> gavel.v1.InfoRequest
-	16, // 46: gavel.v1.Farm.Send:input_type -> gavel.v1.SendRequest
-	18, // 47: gavel.v1.Farm.GetBuild:input_type -> gavel.v1.GetBuildRequest
-	18, // 48: gavel.v1.Farm.WatchBuild:input_type -> gavel.v1.GetBuildRequest
-	29, // 49: gavel.v1.Farm.ListBuilds:input_type -> gavel.v1.ListBuildsRequest
-	31, // 50: gavel.v1.Farm.Accounts:input_type -> gavel.v1.AccountsRequest
-	40, // 51: gavel.v1.Farm.Cluster:input_type -> gavel.v1.ClusterRequest
-	44, // 52: gavel.v1.Farm.Workers:input_type -> gavel.v1.WorkersRequest
-	12, // 53: gavel.v1.Farm.Pools:input_type -> gavel.v1.PoolsRequest
-	48, // 54: gavel.v1.Farm.Work:input_type -> gavel.v1.WorkRequest
-	58, // 55: gavel.v1.Farm.AppendLog:input_type -> gavel.v1.AppendLogRequest
-	60, // 56: gavel.v1.Farm.ReadLog:input_type -> gavel.v1.ReadLogRequest
-	62, // 57: gavel.v1.Farm.Deliver:input_type -> gavel.v1.DeliverRequest
-	64, // 58: gavel.v1.Farm.DeliverEarly:input_type -> gavel.v1.DeliverEarlyRequest
-	34, // 59: gavel.v1.Farm.Self:input_type -> gavel.v1.SelfRequest
-	36, // 60: gavel.v1.Farm.Keys:input_type -> gavel.v1.KeysRequest
-	18, // 61: gavel.v1.Farm.Attestations:input_type -> gavel.v1.GetBuildRequest
-	72, // 62: gavel.v1.Farm.PutImage:input_type -> gavel.v1.PutImageRequest
-	73, // 63: gavel.v1.Farm.Images:input_type -> gavel.v1.ImagesRequest
-	75, // 64: gavel.v1.Farm.RemoveImage:input_type -> gavel.v1.RemoveImageRequest
-	77, // 65: gavel.v1.Farm.Rename:input_type -> gavel.v1.RenameRequest
-	79, // 66: gavel.v1.Farm.CollectImages:input_type -> gavel.v1.CollectImagesRequest
-	81, // 67: gavel.v1.Node.Propose:input_type -> gavel.v1.ProposeRequest
-	84, // 68: gavel.v1.Node.Partial:input_type -> gavel.v1.PartialRequest
-	86, // 69: gavel.v1.Node.Vouch:input_type -> gavel.v1.VouchRequest
-	66, // 70: gavel.v1.Node.Early:input_type -> gavel.v1.EarlyRequest
-	42, // 71: gavel.v1.Node.Status:input_type -> gavel.v1.StatusRequest
-	18, // 72: gavel.v1.Node.Archived:input_type -> gavel.v1.GetBuildRequest
-	4,  // 73: gavel.v1.Node.Cosign:input_type -> gavel.v1.CosignRequest
-	6,  // 74: gavel.v1.Node.ReadLogFile:input_type -> gavel.v1.ReadLogFileRequest
-	1,  // 75: gavel.v1.Node.LoggedBuilds:input_type -> gavel.v1.LoggedBuildsRequest
-	9,  // 76: gavel.v1.Farm.Info:output_type -> gavel.v1.InfoResponse
-	17, // 77: gavel.v1.Farm.Send:output_type -> gavel.v1.Receipt
-	19, // 78: gavel.v1.Farm.GetBuild:output_type -> gavel.v1.Build
-	19, // 79: gavel.v1.Farm.WatchBuild:output_type -> gavel.v1.Build
-	30, // 80: gavel.v1.Farm.ListBuilds:output_type -> gavel.v1.ListBuildsResponse
-	32, // 81: gavel.v1.Farm.Accounts:output_type -> gavel.v1.AccountsResponse
-	41, // 82: gavel.v1.Farm.Cluster:output_type -> gavel.v1.ClusterResponse
-	45, // 83: gavel.v1.Farm.Workers:output_type -> gavel.v1.WorkersResponse
-	13, // 84: gavel.v1.Farm.Pools:output_type -> gavel.v1.PoolsResponse
-	49, // 85: gavel.v1.Farm.Work:output_type -> gavel.v1.Assignments
-	59, // 86: gavel.v1.Farm.AppendLog:output_type -> gavel.v1.AppendLogResponse
-	61, // 87: gavel.v1.Farm.ReadLog:output_type -> gavel.v1.LogChunk
-	63, // 88: gavel.v1.Farm.Deliver:output_type -> gavel.v1.DeliverResponse
-	65, // 89: gavel.v1.Farm.DeliverEarly:output_type -> gavel.v1.DeliverEarlyResponse
-	35, // 90: gavel.v1.Farm.Self:output_type -> gavel.v1.SelfResponse
-	37, // 91: gavel.v1.Farm.Keys:output_type -> gavel.v1.KeysResponse
-	68, // 92: gavel.v1.Farm.Attestations:output_type -> gavel.v1.AttestationsResponse
-	70, // 93: gavel.v1.Farm.PutImage:output_type -> gavel.v1.Image
-	74, // 94: gavel.v1.Farm.Images:output_type -> gavel.v1.ImagesResponse
-	76, // 95: gavel.v1.Farm.RemoveImage:output_type -> gavel.v1.RemoveImageResponse
-	78, // 96: gavel.v1.Farm.Rename:output_type -> gavel.v1.RenameResponse
-	80, // 97: gavel.v1.Farm.CollectImages:output_type -> gavel.v1.CollectImagesResponse
-	82, // 98: gavel.v1.Node.Propose:output_type -> gavel.v1.ProposeResponse
-	85, // 99: gavel.v1.Node.Partial:output_type -> gavel.v1.PartialResponse
-	87, // 100: gavel.v1.Node.Vouch:output_type -> gavel.v1.VouchResponse
-	67, // 101: gavel.v1.Node.Early:output_type -> gavel.v1.EarlyResponse
-	43, // 102: gavel.v1.Node.Status:output_type -> gavel.v1.NodeStatus
-	88, // 103: gavel.v1.Node.Archived:output_type -> gavel.v1.ArchivedResponse
-	5,  // 104: gavel.v1.Node.Cosign:output_type -> gavel.v1.CosignResponse
-	7,  // 105: gavel.v1.Node.ReadLogFile:output_type -> gavel.v1.LogFilePart
-	2,  // 106: gavel.v1.Node.LoggedBuilds:output_type -> gavel.v1.LoggedBuildsResponse
-	76, // [76:107] is the sub-list for method output_type
-	45, // [45:76] is the sub-list for method input_type
-	45, // [45:45] is the sub-list for extension type_name
-	45, // [45:45] is the sub-list for extension extendee
-	0,  // [0:45] is the sub-list for field type_name
+	93, // 24: gavel.v1.NodeStatus.queued:type_name -> gavel.v1.NodeStatus.QueuedEntry
+	94, // 25: gavel.v1.NodeStatus.sandboxes:type_name -> gavel.v1.NodeStatus.SandboxesEntry
+	46, // 26: gavel.v1.WorkersResponse.workers:type_name -> gavel.v1.Worker
+	48, // 27: gavel.v1.Worker.kind_too_small:type_name -> gavel.v1.SmallKind
+	52, // 28: gavel.v1.Worker.slashes:type_name -> gavel.v1.Loss
+	47, // 29: gavel.v1.Worker.sandbox:type_name -> gavel.v1.Sandbox
+	47, // 30: gavel.v1.WorkRequest.sandbox:type_name -> gavel.v1.Sandbox
+	55, // 31: gavel.v1.Assignments.auctions:type_name -> gavel.v1.Auction
+	57, // 32: gavel.v1.Assignments.leases:type_name -> gavel.v1.Lease
+	58, // 33: gavel.v1.Assignments.uploads:type_name -> gavel.v1.Upload
+	54, // 34: gavel.v1.Assignments.asks:type_name -> gavel.v1.AskDuty
+	53, // 35: gavel.v1.Assignments.attendance:type_name -> gavel.v1.Attendance
+	47, // 36: gavel.v1.Assignments.sandbox:type_name -> gavel.v1.Sandbox
+	51, // 37: gavel.v1.Assignments.standing:type_name -> gavel.v1.Standing
+	52, // 38: gavel.v1.Standing.losses:type_name -> gavel.v1.Loss
+	56, // 39: gavel.v1.Auction.value:type_name -> gavel.v1.ValueStep
+	11, // 40: gavel.v1.Auction.size:type_name -> gavel.v1.Size
+	11, // 41: gavel.v1.Lease.size:type_name -> gavel.v1.Size
+	70, // 42: gavel.v1.AttestationsResponse.attestations:type_name -> gavel.v1.Attestation
+	72, // 43: gavel.v1.Image.layers:type_name -> gavel.v1.ImageLayer
+	72, // 44: gavel.v1.PutImageRequest.layers:type_name -> gavel.v1.ImageLayer
+	71, // 45: gavel.v1.ImagesResponse.images:type_name -> gavel.v1.Image
+	71, // 46: gavel.v1.CollectImagesResponse.images:type_name -> gavel.v1.Image
+	84, // 47: gavel.v1.ProposeResponse.outcomes:type_name -> gavel.v1.Outcome
+	0,  // 48: gavel.v1.VouchRequest.kind:type_name -> gavel.v1.VouchRequest.Kind
+	47, // 49: gavel.v1.NodeStatus.SandboxesEntry.value:type_name -> gavel.v1.Sandbox
+	8,  // 50: gavel.v1.Farm.Info:input_type -> gavel.v1.InfoRequest
+	16, // 51: gavel.v1.Farm.Send:input_type -> gavel.v1.SendRequest
+	18, // 52: gavel.v1.Farm.GetBuild:input_type -> gavel.v1.GetBuildRequest
+	18, // 53: gavel.v1.Farm.WatchBuild:input_type -> gavel.v1.GetBuildRequest
+	29, // 54: gavel.v1.Farm.ListBuilds:input_type -> gavel.v1.ListBuildsRequest
+	31, // 55: gavel.v1.Farm.Accounts:input_type -> gavel.v1.AccountsRequest
+	40, // 56: gavel.v1.Farm.Cluster:input_type -> gavel.v1.ClusterRequest
+	44, // 57: gavel.v1.Farm.Workers:input_type -> gavel.v1.WorkersRequest
+	12, // 58: gavel.v1.Farm.Pools:input_type -> gavel.v1.PoolsRequest
+	49, // 59: gavel.v1.Farm.Work:input_type -> gavel.v1.WorkRequest
+	59, // 60: gavel.v1.Farm.AppendLog:input_type -> gavel.v1.AppendLogRequest
+	61, // 61: gavel.v1.Farm.ReadLog:input_type -> gavel.v1.ReadLogRequest
+	63, // 62: gavel.v1.Farm.Deliver:input_type -> gavel.v1.DeliverRequest
+	65, // 63: gavel.v1.Farm.DeliverEarly:input_type -> gavel.v1.DeliverEarlyRequest
+	34, // 64: gavel.v1.Farm.Self:input_type -> gavel.v1.SelfRequest
+	36, // 65: gavel.v1.Farm.Keys:input_type -> gavel.v1.KeysRequest
+	18, // 66: gavel.v1.Farm.Attestations:input_type -> gavel.v1.GetBuildRequest
+	73, // 67: gavel.v1.Farm.PutImage:input_type -> gavel.v1.PutImageRequest
+	74, // 68: gavel.v1.Farm.Images:input_type -> gavel.v1.ImagesRequest
+	76, // 69: gavel.v1.Farm.RemoveImage:input_type -> gavel.v1.RemoveImageRequest
+	78, // 70: gavel.v1.Farm.Rename:input_type -> gavel.v1.RenameRequest
+	80, // 71: gavel.v1.Farm.CollectImages:input_type -> gavel.v1.CollectImagesRequest
+	82, // 72: gavel.v1.Node.Propose:input_type -> gavel.v1.ProposeRequest
+	85, // 73: gavel.v1.Node.Partial:input_type -> gavel.v1.PartialRequest
+	87, // 74: gavel.v1.Node.Vouch:input_type -> gavel.v1.VouchRequest
+	67, // 75: gavel.v1.Node.Early:input_type -> gavel.v1.EarlyRequest
+	42, // 76: gavel.v1.Node.Status:input_type -> gavel.v1.StatusRequest
+	18, // 77: gavel.v1.Node.Archived:input_type -> gavel.v1.GetBuildRequest
+	4,  // 78: gavel.v1.Node.Cosign:input_type -> gavel.v1.CosignRequest
+	6,  // 79: gavel.v1.Node.ReadLogFile:input_type -> gavel.v1.ReadLogFileRequest
+	1,  // 80: gavel.v1.Node.LoggedBuilds:input_type -> gavel.v1.LoggedBuildsRequest
+	9,  // 81: gavel.v1.Farm.Info:output_type -> gavel.v1.InfoResponse
+	17, // 82: gavel.v1.Farm.Send:output_type -> gavel.v1.Receipt
+	19, // 83: gavel.v1.Farm.GetBuild:output_type -> gavel.v1.Build
+	19, // 84: gavel.v1.Farm.WatchBuild:output_type -> gavel.v1.Build
+	30, // 85: gavel.v1.Farm.ListBuilds:output_type -> gavel.v1.ListBuildsResponse
+	32, // 86: gavel.v1.Farm.Accounts:output_type -> gavel.v1.AccountsResponse
+	41, // 87: gavel.v1.Farm.Cluster:output_type -> gavel.v1.ClusterResponse
+	45, // 88: gavel.v1.Farm.Workers:output_type -> gavel.v1.WorkersResponse
+	13, // 89: gavel.v1.Farm.Pools:output_type -> gavel.v1.PoolsResponse
+	50, // 90: gavel.v1.Farm.Work:output_type -> gavel.v1.Assignments
+	60, // 91: gavel.v1.Farm.AppendLog:output_type -> gavel.v1.AppendLogResponse
+	62, // 92: gavel.v1.Farm.ReadLog:output_type -> gavel.v1.LogChunk
+	64, // 93: gavel.v1.Farm.Deliver:output_type -> gavel.v1.DeliverResponse
+	66, // 94: gavel.v1.Farm.DeliverEarly:output_type -> gavel.v1.DeliverEarlyResponse
+	35, // 95: gavel.v1.Farm.Self:output_type -> gavel.v1.SelfResponse
+	37, // 96: gavel.v1.Farm.Keys:output_type -> gavel.v1.KeysResponse
+	69, // 97: gavel.v1.Farm.Attestations:output_type -> gavel.v1.AttestationsResponse
+	71, // 98: gavel.v1.Farm.PutImage:output_type -> gavel.v1.Image
+	75, // 99: gavel.v1.Farm.Images:output_type -> gavel.v1.ImagesResponse
+	77, // 100: gavel.v1.Farm.RemoveImage:output_type -> gavel.v1.RemoveImageResponse
+	79, // 101: gavel.v1.Farm.Rename:output_type -> gavel.v1.RenameResponse
+	81, // 102: gavel.v1.Farm.CollectImages:output_type -> gavel.v1.CollectImagesResponse
+	83, // 103: gavel.v1.Node.Propose:output_type -> gavel.v1.ProposeResponse
+	86, // 104: gavel.v1.Node.Partial:output_type -> gavel.v1.PartialResponse
+	88, // 105: gavel.v1.Node.Vouch:output_type -> gavel.v1.VouchResponse
+	68, // 106: gavel.v1.Node.Early:output_type -> gavel.v1.EarlyResponse
+	43, // 107: gavel.v1.Node.Status:output_type -> gavel.v1.NodeStatus
+	89, // 108: gavel.v1.Node.Archived:output_type -> gavel.v1.ArchivedResponse
+	5,  // 109: gavel.v1.Node.Cosign:output_type -> gavel.v1.CosignResponse
+	7,  // 110: gavel.v1.Node.ReadLogFile:output_type -> gavel.v1.LogFilePart
+	2,  // 111: gavel.v1.Node.LoggedBuilds:output_type -> gavel.v1.LoggedBuildsResponse
+	81, // [81:112] is the sub-list for method output_type
+	50, // [50:81] is the sub-list for method input_type
+	50, // [50:50] is the sub-list for extension type_name
+	50, // [50:50] is the sub-list for extension extendee
+	0,  // [0:50] is the sub-list for field type_name
 }
 
 func init() { file_gavel_v1_gavel_proto_init() }
@@ -8493,14 +8658,14 @@ func file_gavel_v1_gavel_proto_init() {
 		return
 	}
 	file_gavel_v1_gavel_proto_msgTypes[25].OneofWrappers = []any{}
-	file_gavel_v1_gavel_proto_msgTypes[52].OneofWrappers = []any{}
+	file_gavel_v1_gavel_proto_msgTypes[53].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_gavel_v1_gavel_proto_rawDesc), len(file_gavel_v1_gavel_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   92,
+			NumMessages:   94,
 			NumExtensions: 0,
 			NumServices:   2,
 		},

@@ -22,12 +22,17 @@ import (
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/api/invitation"
 	"gavel/cmd/gavel/cli"
+	"gavel/cmd/gavel/internal/leftout"
 	"gavel/cmd/gavel/internal/toolclass"
 	"gavel/internal/base/format"
 	"gavel/internal/base/recoveries"
 	"gavel/internal/node/budget"
+	"gavel/internal/protocol/profiles"
 	"gavel/raftfsm"
+	"gavel/raftfsm/build"
 	"gavel/raftfsm/escrow"
+	"gavel/sandbox"
+	"gavel/sandbox/native"
 	"gavel/verify/keys"
 	"gavel/worker"
 	"gavel/worker/engine"
@@ -182,6 +187,10 @@ func foretell(ctx context.Context, term *cli.Terminal, f *client.Farm, c *worker
 	}
 	if line, _ := toolclass.Foretell(ctx, f, client.Worker{ID: hex.EncodeToString(id[:]), Pool: c.Pool, Operator: c.Operator, Machine: c.Machine, Class: class}); line != "" {
 		term.Say("%s", line)
+	}
+	if given, err := native.Profiles(); err == nil {
+		self := client.Worker{Name: "as this user, " + c.Name, Pool: c.Pool, Operator: c.Operator, Class: class, Platforms: []string{build.PlatformHost, build.PlatformImages}}
+		leftout.Foretell(ctx, term, f, self, profiles.Of(sandbox.Description{Profiles: given}, ""))
 	}
 }
 

@@ -26,8 +26,11 @@ type poolReport struct {
 	Shares    string   `json:"shares,omitempty"`
 	Default   bool     `json:"default,omitempty"`
 	Closed    bool     `json:"closed,omitempty"`
-	Workers   uint32   `json:"workers"`
-	Domains   uint32   `json:"domains"`
+	// Profile is the sandbox profile, since rules 11. ProfileOpen says that the first workers may still change it.
+	Profile     string `json:"sandbox_profile,omitempty"`
+	ProfileOpen bool   `json:"sandbox_profile_open,omitempty"`
+	Workers     uint32 `json:"workers"`
+	Domains     uint32 `json:"domains"`
 	// SlotsWanted is how many slots its builds, and the actions that wait at front ends, could use now.
 	SlotsWanted uint64 `json:"slots_wanted"`
 	// Rules are the lane's.
@@ -128,6 +131,7 @@ func (v *PoolView) report() *poolReport {
 	p, k := &v.rules, &v.Market
 	r := &poolReport{
 		Name: p.Name, Lane: p.Lane.String(), Domain: p.Domain.String(), Class: p.Class, Operators: p.Operators, Shares: p.Shares,
+		Profile: v.Pool.SandboxProfile, ProfileOpen: v.Pool.ProfileOpen,
 		Default: v.IsDefault, Closed: v.Pool.Closed, Workers: v.Pool.Workers, Domains: v.Pool.Domains, SlotsWanted: v.SlotsWanted, Rules: map[string]any{}, FarmMillis: v.now, Index: []quoteReport{},
 	}
 	for _, q := range k.Index {
@@ -246,6 +250,11 @@ func (v *PoolView) lotCase(lot int) (*MarketCase, error) {
 func (r *poolReport) write(term *cli.Terminal, v *PoolView) {
 	term.Print("pool %s, lane %s: %s", r.Name, r.Lane, v.sentence())
 	term.Print("  %s present, %s; %s", words.Count(r.Workers, "worker"), words.Count(r.Domains, r.Domain), words.FarmNow(r.FarmMillis))
+	if r.ProfileOpen {
+		term.Print("  sandbox profile %s, until its first workers decide", r.Profile)
+	} else if r.Profile != "" {
+		term.Print("  sandbox profile %s", r.Profile)
+	}
 	if r.Shares != "" {
 		term.Print("  the workers of pool %s serve it too", r.Shares)
 	}

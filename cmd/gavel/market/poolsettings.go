@@ -11,6 +11,7 @@ import (
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/cmd/gavel/cli"
 	"gavel/cmd/gavel/internal/connect"
+	"gavel/cmd/gavel/internal/leftout"
 	"gavel/internal/protocol/sizing"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/escrow"
@@ -151,6 +152,7 @@ func settingsReport(s *build.Settings) map[string]any {
 
 func poolSetCommand() *cobra.Command {
 	var m build.SetPool
+	var profile string
 	prices := []struct {
 		flag, usage string
 		low, high   escrow.Credits
@@ -164,16 +166,22 @@ func poolSetCommand() *cobra.Command {
 	}
 	c := connect.Command(&cobra.Command{
 		Use:   "set NAME",
-		Short: "change a pool's fees, close it, or make it the default",
+		Short: "change a pool's fees or sandbox, close it, or make it the default",
 		Long: `Changes a pool for later builds. This needs the admin's key.
 
   gavel pool set default --validator-fee 0.1 --upload-fee 0.1
   gavel pool set rate --validator-rate 0.03 --default
   gavel pool set burst --close
+  gavel pool set default --sandbox-profile 1-one-user
 
 Builds that are under way keep their fees, and finish in a closed pool too.
 A token is refused while a fee is higher than it was when the token was made.
-Pools with leases or tickets keep their fees, and cannot be closed.`,
+Pools with leases or tickets keep their fees, and cannot be closed.
+
+Only workers that give a pool's sandbox profile get its builds. Under 1, the
+files of an image keep their owners, which needs a worker with root. Under
+1-one-user they all belong to the command's user. A profile that too few workers
+give is refused. Builds that are under way keep theirs.`,
 		Args: cli.Wants("NAME"),
 	}, connect.Admin, "print the pool as JSON", func(ctx context.Context, call *connect.Call) error {
 		m.Name = call.Args[0]
@@ -184,13 +192,17 @@ Pools with leases or tickets keep their fees, and cannot be closed.`,
 			}
 			priced = priced || p.amount.Given
 		}
+		var err error
+		if m.Profile, err = build.ParseProfile(profile); err != nil {
+			return cli.Usage("%v", err)
+		}
 		switch err := cli.CheckName("a pool", m.Name); {
 		case err != nil:
 			return err
 		case m.Close && (m.Open || m.Default):
 			return cli.Usage("--close cannot be used with --open or --default")
-		case !priced && !m.Close && !m.Open && !m.Default:
-			return cli.Usage("nothing to change: give a fee, --validator-rate, --close, --open or --default")
+		case !priced && !m.Close && !m.Open && !m.Default && profile == "":
+			return cli.Usage("nothing to change: give a fee, --validator-rate, --sandbox-profile, --close, --open or --default")
 		}
 		farm, err := call.Connect(ctx)
 		if err != nil {
@@ -202,6 +214,9 @@ Pools with leases or tickets keep their fees, and cannot be closed.`,
 		}
 		if !build.Rules(info.Rules).Has(build.RulePoolsChange) {
 			return cli.Refused(fmt.Errorf("nothing was changed: pools can change since rules %d, but the farm has rules %d. The admin can switch with gavel cluster rules newest", build.RulePoolsChange.Since(), info.Rules))
+		}
+		if profile != "" && !build.Rules(info.Rules).Has(build.RuleOneProfile) {
+			return cli.Refused(fmt.Errorf("nothing was changed: pools have a sandbox profile since rules %d, but the farm has rules %d. The admin can switch with gavel cluster rules newest", build.RuleOneProfile.Since(), info.Rules))
 		}
 		views, err := ReadPools(ctx, farm, m.Name)
 		if err != nil {
@@ -222,12 +237,17 @@ Pools with leases or tickets keep their fees, and cannot be closed.`,
 		if _, err := farm.Do(ctx, build.TypeSetPool, &m); err != nil {
 			return cli.NotDone("nothing was changed", err)
 		}
+		if profile != "" {
+			workers, _ := farm.Workers(ctx) // the pool has changed, and gavel worker list says the same
+			leftout.Say(call.Term, workers)
+		}
 		return showPools(ctx, farm, call.Term, m.Name, call.JSON)
 	})
 	for i := range prices {
 		c.Flags().Var(&prices[i].amount, prices[i].flag, prices[i].usage)
 		c.Flags().Lookup(prices[i].flag).DefValue = "0"
 	}
+	c.Flags().StringVar(&profile, "sandbox-profile", "", "the sandbox `PROFILE` of its builds: 1 or 1-one-user")
 	c.Flags().BoolVar(&m.Close, "close", false, "take no new builds")
 	c.Flags().BoolVar(&m.Open, "open", false, "take builds again")
 	c.Flags().BoolVar(&m.Default, "default", false, "send builds here that name no pool")

@@ -16,6 +16,7 @@ import (
 	"gavel/api/words"
 	"gavel/cmd/gavel/cli"
 	"gavel/cmd/gavel/internal/connect"
+	"gavel/cmd/gavel/internal/leftout"
 	"gavel/cmd/gavel/internal/workertimeout"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/wire"
@@ -71,7 +72,9 @@ for each result with any bytes, because it sends no salted digest.
   rules 10 A build waits for workers that were silent, and tries them again.
            The admin can change the worker timeout.
   rules 11 A team can share its logs, and coordinators record the answers that
-           each invocation of Bazel got.`,
+           each invocation of Bazel got. A pool has one sandbox profile, and
+           workers of earlier releases get no work in pools with prices. Without
+           a number, this command names them and changes nothing.`,
 		Args: cobra.MaximumNArgs(1),
 	}, connect.Admin, "print JSON", func(ctx context.Context, call *connect.Call) error {
 		if !build.ValidReason(reason) {
@@ -94,6 +97,9 @@ for each result with any bytes, because it sends no salted digest.
 		f, err := call.Connect(ctx)
 		if err != nil {
 			return err
+		}
+		if info, err := f.Info(ctx); err == nil && !build.Rules(info.Rules).Has(build.RuleOneProfile) && (want == 0 || want.Has(build.RuleOneProfile)) {
+			leftout.AtSwitch(ctx, call.Term, f, info)
 		}
 		if want > 0 {
 			if err := switchRules(ctx, f, want, reason); err != nil {

@@ -1,9 +1,11 @@
 package operate
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -14,6 +16,7 @@ import (
 	"gavel/api/words"
 	"gavel/cmd/gavel/cli"
 	"gavel/cmd/gavel/internal/connect"
+	"gavel/cmd/gavel/internal/leftout"
 	"gavel/cmd/gavel/internal/table"
 	"gavel/cmd/gavel/internal/toolclass"
 	"gavel/cmd/gavel/joining"
@@ -39,7 +42,9 @@ what they do: idle, busy, draining (it takes no new work), absent (stopped, or
 silent), suspended (it sent wrong results: see gavel worker reinstate) or
 understaked (it lacks the stake for a build with default terms: see gavel worker
 stake). "1/2" means that one of its two slots is busy.
-The last column is its kind of machine, if it has one.
+Since rules 11 a worker states its sandbox profiles and its release. Lines below
+the list say who lacks the profile of a pool. The last column is its kind of
+machine, if it has one.
 
 Who validates a build is secret until its verdict. Only the admin, the worker's
 operator and the build's requester see that work here.
@@ -61,7 +66,7 @@ operator and the build's requester see that work here.
 		if call.JSON {
 			return term.JSON(shown)
 		}
-		t := table.New("worker", "state", "busy", "pool", "operator", "machine", "kind")
+		t := table.New("worker", "state", "busy", "pool", "operator", "machine", "profiles", "release", "kind")
 		t.Bare = true
 		for _, x := range shown {
 			state := table.Cell{Text: x.State}
@@ -73,7 +78,7 @@ operator and the build's requester see that work here.
 			} else if state.Text != client.WorkerIdle && x.State != client.WorkerBusy {
 				state.Colour = cli.Yellow
 			}
-			t.Row(x.Name, state, fmt.Sprintf("%d/%d", x.Busy, x.Slots), x.Pool, x.Operator, x.Machine, x.Kind)
+			t.Row(x.Name, state, fmt.Sprintf("%d/%d", x.Busy, x.Slots), x.Pool, x.Operator, x.Machine, cmp.Or(strings.Join(x.Profiles, ","), "-"), cmp.Or(x.Release, "-"), x.Kind)
 		}
 		err = t.Print(term)
 		if slices.ContainsFunc(shown, func(x *client.Worker) bool { return x.SeatsHidden }) {
@@ -87,6 +92,7 @@ operator and the build's requester see that work here.
 				term.Say("Two processes ran with the key of %s at %s, and the older one has ended: give each worker a key of its own", cli.Visible(x.Name), at.Format(time.DateTime))
 			}
 		}
+		leftout.Say(term, shown)
 		saySuspended(term, shown)
 		saySlashes(term, shown, workers, time.Now())
 		saySmallKinds(term, shown)

@@ -58,6 +58,7 @@ func (q asker) Ask(ctx context.Context, a *action.Action, client cas.Digest) (_ 
 	defer errand.End()
 	sum := a.Digest.Sum()
 	call := &gavelv1.DirectCall{ActionDigest: sum[:], ActionBytes: uint64(a.Digest.Size), Platform: a.Root, Account: q.account[:], Inputs: errand.Inputs(ctx)}
+	call.SandboxProfile = w.profile.String()
 	said, err := w.call(ctx, call, answerTimeout)
 	if err != nil {
 		return nil, fmt.Errorf("asking %s: %w", w.name, err)

@@ -133,8 +133,9 @@ func (h *hand) call(ctx context.Context, call *gavelv1.DirectCall, limit time.Du
 // candidate is a worker that may be asked.
 type candidate struct {
 	*hand
-	name string
-	key  []byte
+	name    string
+	key     []byte
+	profile build.Profile // the pool's
 }
 
 // find returns a worker of a pool that could run an action of the account now. If take is set, the worker is
@@ -147,14 +148,16 @@ func (d *Workers) find(pool string, account build.ID, root string, validators ui
 		if closed, _ := st.PoolStanding(pool); closed { // the answer could not be verified
 			return
 		}
+		profile, _ := st.Profile(pool)
 		for _, h := range d.hands {
 			w, registered := st.Worker(h.worker)
 			if !known || !registered || h.busy || h.ctx.Err() != nil || d.book.Distrusts(h.worker) || st.KeyRevoked(h.worker) || st.Suspended(h.worker) {
 				continue
 			}
 			// A worker that has not fetched the image yet declines, because that takes long.
-			if a, has := st.Account(h.worker); has && w.In(p) && w.Idle() && w.Serves(account) && w.Offers(root) && (root != build.PlatformHost || st.HasPeers(p, w, validators)) {
-				found, ok, h.busy = candidate{h, w.Name, a.Key}, true, take
+			if a, has := st.Account(h.worker); has && w.In(p) && w.Idle() && w.Serves(account) && w.Offers(root) && st.Sandbox(w.ID).Gives(profile, root, p.Lane) &&
+				(root != build.PlatformHost || st.HasPeers(p, w, validators)) {
+				found, ok, h.busy = candidate{h, w.Name, a.Key, profile}, true, take
 				return
 			}
 		}

@@ -58,6 +58,7 @@ func (w *World) switchRules() {
 		m.Known = append(m.Known, build.Vouch{Coordinator: c.ID, Signature: c.sign(build.RulesBytes(w.Cluster, m.Rules))})
 	}
 	w.send(w.command(w.Admin, build.TypeRules, m))
+	w.register()
 }
 
 // settled says whether every build came to an end.
@@ -87,11 +88,16 @@ func (w *World) count() {
 	}
 }
 
+// register registers the workers, with their sandbox profile if the rules ask for it.
 func (w *World) register() {
+	var stated build.Sandbox
+	if w.state().Rules().Has(build.RuleOneProfile) {
+		stated.Profiles = []build.Profile{{Number: 1}}
+	}
 	for _, k := range w.workers {
 		w.send(w.command(k.Party, build.TypeRegister, &build.Register{
 			Key: k.PKIX, Name: k.Name, Pool: k.pool, Operator: k.operator, Machine: k.machine, Class: k.class,
-			Platforms: []string{"host"}, Slots: 16, Stake: creditsOf(k.stake),
+			Platforms: []string{"host"}, Slots: 16, Stake: creditsOf(k.stake), Sandbox: stated,
 		}))
 	}
 }

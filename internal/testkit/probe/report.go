@@ -81,7 +81,7 @@ func WriteTable(w io.Writer, reports []*Report) error {
 		return err
 	}
 	writeReasons(w, reports, Impossible, "not possible here")
-	writeReasons(w, reports, Known, "succeeded, as WORKERS.md says")
+	writeReasons(w, reports, Known, "succeeded, as THREATS.md says")
 	for _, r := range reports {
 		if r.Unvaried != "" {
 			fmt.Fprintf(w, "not varied in everything: %s: %s.\n", r.Runner, r.Unvaried)

@@ -7,7 +7,7 @@ import (
 	"gavel/sandbox"
 )
 
-// gap is something that the sandbox process does not stop. Its text is a row of the table in WORKERS.md.
+// gap is something that the sandbox process does not stop. Its text is a row of the table in THREATS.md.
 type gap struct {
 	text string
 	// note, unless empty, is a part of the note with which the runner admits the gap. Newer kernels close it.

@@ -10,13 +10,13 @@ import (
 )
 
 func TestTheManualListsEachGapOfTheWeakSandbox(t *testing.T) {
-	manual, err := os.ReadFile("../../../docs/guides/operating/WORKERS.md")
+	manual, err := os.ReadFile("../../../docs/spec/THREATS.md")
 	if err != nil {
 		t.Fatal(err)
 	}
 	for _, g := range gaps {
 		if !strings.Contains(string(manual), "| "+g.text+" |") {
-			t.Errorf("WORKERS.md has no row %q", g.text)
+			t.Errorf("THREATS.md has no row %q", g.text)
 		}
 		for _, name := range g.probes {
 			if !slices.ContainsFunc(Probes(), func(p Probe) bool { return p.Name == name }) {

@@ -138,7 +138,7 @@ func (mixer) Roots(context.Context) ([]string, error) { return []string{sandbox.
 
 // Describe implements sandbox.Runner.
 func (mixer) Describe() sandbox.Description {
-	return sandbox.Description{Name: genuine.SandboxNative, InputUID: -1, InputGID: -1}
+	return sandbox.Description{Name: genuine.SandboxNative, InputUID: -1, InputGID: -1, Profiles: []sandbox.Profile{{Number: 1}}}
 }
 
 // Close implements sandbox.Runner.

@@ -196,7 +196,7 @@ func (h *hands) do(ctx context.Context, a *gavelv1.Assignments) {
 		h.once("register", nil, func() error {
 			return h.send(ctx, build.TypeRegister, &build.Register{
 				Key: h.signer.Public, Name: h.name, Pool: h.pool, Operator: h.operator, Machine: "machine-" + h.name, Class: "linux/amd64",
-				Platforms: []string{"host"}, Slots: h.slots, Stake: h.stake,
+				Platforms: []string{"host"}, Slots: h.slots, Stake: h.stake, Sandbox: build.Sandbox{Profiles: []build.Profile{{Number: 1}}},
 			})
 		})
 	case a.Absent:

@@ -1,0 +1,49 @@
+package service
+
+import (
+	"encoding/hex"
+
+	gavelv1 "gavel/api/gavel/v1"
+	"gavel/internal/protocol/profiles"
+	"gavel/raftfsm"
+	"gavel/raftfsm/build"
+)
+
+// leftOut says which builds of its pools a worker does not get for its sandbox, a sentence for each pool.
+func leftOut(st *raftfsm.State, w *build.Worker) (out []string) {
+	for _, pool := range st.Pools() {
+		if closed, _ := st.PoolStanding(pool.Name); closed || !w.In(pool) {
+			continue
+		}
+		p, _ := st.Profile(pool.Name)
+		if why := profiles.LeftOut(st.Sandbox(w.ID), w.Platforms, pool.Name, pool.Lane, p); why != "" {
+			out = append(out, why)
+		}
+	}
+	return out
+}
+
+func showProfile(st *raftfsm.State, pool *gavelv1.Pool) {
+	p, fixed := st.Profile(pool.Name)
+	pool.SandboxProfile, pool.ProfileOpen = p.String(), p.Number > 0 && !fixed
+}
+
+// hear notes what a worker says about its sandbox when it opens a stream. Before rules 11 the farm state cannot hold it.
+func (c *connections) hear(worker build.ID, said *gavelv1.Sandbox) {
+	s := profiles.Read(said)
+	s.Profiles, s.Release = s.Profiles[:min(len(s.Profiles), 16)], "" // a stranger's message must not grow the node's status
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.said[worker] = s
+}
+
+// sandboxes returns what the connected workers of the farm have said.
+func (c *connections) sandboxes() map[string]*gavelv1.Sandbox {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	out := map[string]*gavelv1.Sandbox{}
+	for id, s := range c.said {
+		out[hex.EncodeToString(id[:])] = &gavelv1.Sandbox{Profiles: profiles.Show(s).GetProfiles()}
+	}
+	return out
+}

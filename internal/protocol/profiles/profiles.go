@@ -1,0 +1,66 @@
+// Package profiles puts sandbox profiles into messages and into words. Coordinators, workers and commands
+// say the same sentence about a worker that a pool leaves out. The rules are in raftfsm/build.
+package profiles
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	gavelv1 "gavel/api/gavel/v1"
+	"gavel/raftfsm/build"
+	"gavel/sandbox"
+)
+
+// Of returns the statement of a worker with a runner, in a program of a release.
+func Of(d sandbox.Description, release string) build.Sandbox {
+	release, _, _ = strings.Cut(release, ", go") // the version and the commit are enough
+	release = strings.NewReplacer(", commit ", "+", " with changes", "-changed").Replace(release)
+	s := build.Sandbox{Release: fmt.Sprintf("%.60s", release)}
+	for _, p := range d.Profiles {
+		s.Profiles = append(s.Profiles, build.Profile(p))
+	}
+	return s
+}
+
+// Show returns a statement as a message, or nil if it states nothing.
+func Show(s build.Sandbox) *gavelv1.Sandbox {
+	if len(s.Profiles) == 0 {
+		return nil
+	}
+	m := &gavelv1.Sandbox{Release: s.Release}
+	for _, p := range s.Profiles {
+		m.Profiles = append(m.Profiles, p.String())
+	}
+	return m
+}
+
+// Read returns the statement in a message. It leaves out the profiles that it cannot read.
+func Read(m *gavelv1.Sandbox) build.Sandbox {
+	s := build.Sandbox{Release: m.GetRelease()}
+	for _, text := range m.GetProfiles() {
+		if p, _ := build.ParseProfile(text); p.Number > 0 {
+			s.Profiles = append(s.Profiles, p)
+		}
+	}
+	return s
+}
+
+// LeftOut says which builds a worker does not get from a pool with the profile p, and what to change. It returns ""
+// if the worker gives p on all of its platforms.
+func LeftOut(s build.Sandbox, platforms []string, pool string, lane build.Lane, p build.Profile) string {
+	switch {
+	case s.GivesAll(p, platforms, lane):
+		return ""
+	case len(s.Profiles) == 0:
+		return fmt.Sprintf("gets no builds from pool %s, because its release states no sandbox profile: upgrade it", pool)
+	case !slices.ContainsFunc(s.Profiles, func(own build.Profile) bool { return own.Number == p.Number }):
+		return fmt.Sprintf("gets no builds from pool %s, which has the sandbox profile %v: install a release that gives it, or the admin types gavel pool set %[1]s --sandbox-profile %[3]v", pool, p, s.Profiles[0])
+	}
+	remedy := "run it as root"
+	if p.OneUser {
+		remedy = "give it the native sandbox"
+	}
+	return fmt.Sprintf("gets no builds with an image from pool %s, which has the sandbox profile %v: %s, or the admin types gavel pool set %[1]s --sandbox-profile %[4]v",
+		pool, p, remedy, build.Profile{Number: p.Number, OneUser: !p.OneUser})
+}

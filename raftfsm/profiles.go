@@ -1,0 +1,184 @@
+package raftfsm
+
+import (
+	"slices"
+	"strings"
+
+	"gavel/raftfsm/build"
+	"gavel/raftfsm/wire"
+)
+
+// firstWorkersMillis is how long after the first statement a pool waits for its other workers to state their
+// profiles. They all do so within seconds of a switch of rules, unless their release is too old.
+const firstWorkersMillis = 30_000
+
+// profiles holds the workers' statements and the pools' sandbox profiles, under build.RuleOneProfile.
+type profiles struct {
+	*basis
+	stated map[ID]*build.Sandbox // by worker
+	chosen map[ID]*poolProfile   // by market; a pool has none until a worker of it states some, or the admin sets it
+}
+
+// poolProfile is a pool's sandbox profile.
+type poolProfile struct {
+	build.Profile
+	Fixed              bool  // only the admin can change it
+	FirstAt, ChangedAt int64 // farm times of the record's making, and of the last change of Profile (0 for none)
+}
+
+// Code is the canonical encoding.
+func (p *poolProfile) Code(c *wire.Coder) {
+	p.Profile.Code(c)
+	c.Bool(&p.Fixed)
+	c.I64(&p.FirstAt)
+	c.I64(&p.ChangedAt)
+}
+
+func (ps *profiles) sandbox(worker ID) build.Sandbox {
+	if s := ps.stated[worker]; s != nil {
+		return *s
+	}
+	return build.Sandbox{}
+}
+
+func (ps *profiles) state(worker ID, s build.Sandbox) {
+	if delete(ps.stated, worker); len(s.Profiles) > 0 {
+		ps.stated[worker] = &s
+	}
+	ps.touch(kindSandbox, worker)
+}
+
+func (ps *profiles) of(market ID) poolProfile {
+	if p := ps.chosen[market]; p != nil {
+		return *p
+	}
+	return poolProfile{Profile: build.Profile{Number: 1}, FirstAt: ps.now}
+}
+
+func (ps *profiles) choose(market ID, to build.Profile, fixed bool) {
+	p := ps.of(market)
+	if p.Profile != to {
+		p.ChangedAt = ps.now
+	}
+	p.Profile, p.Fixed = to, fixed
+	ps.chosen[market] = &p
+	ps.touch(kindProfile, market)
+}
+
+func (ps *profiles) record(k recordKey) wire.Record {
+	if k.kind == kindSandbox {
+		return recordIn(ps.stated, k.id)
+	}
+	return recordIn(ps.chosen, k.id)
+}
+
+func (ps *profiles) codeAll(c *wire.Coder) {
+	wire.SortedMap(c, &ps.stated, MaxAccounts, wire.Compare32, (*wire.Coder).Bytes32, codePointer[build.Sandbox])
+	wire.SortedMap(c, &ps.chosen, MaxPools, wire.Compare32, (*wire.Coder).Bytes32, codePointer[poolProfile])
+}
+
+func (ps *profiles) rebuild() {
+	for id := range ps.stated { // touch only adds to a set, so the order does not matter
+		ps.touch(kindSandbox, id)
+	}
+	for id := range ps.chosen {
+		ps.touch(kindProfile, id)
+	}
+}
+
+// Sandbox returns what a worker has stated about its program.
+func (s *State) Sandbox(worker ID) build.Sandbox { return s.profiles.sandbox(worker) }
+
+// Profile returns the sandbox profile of a pool's new builds, which is zero under older rules. If it is not fixed,
+// the pool's first workers may still change it.
+func (s *State) Profile(pool string) (p build.Profile, fixed bool) {
+	x := s.poolProfile(pool)
+	return x.Profile, x.Fixed
+}
+
+func (s *State) poolProfile(pool string) poolProfile {
+	if k, ok := s.markets.market(pool); ok && s.Rules().Has(build.RuleOneProfile) {
+		return s.profiles.of(k.ID)
+	}
+	return poolProfile{}
+}
+
+// working returns the workers of a pool that take work.
+func (s *State) working(pool *build.Pool) []*build.Worker {
+	return slices.DeleteFunc(s.participants.serving(pool), func(w *build.Worker) bool { return w.Absent || w.Draining || len(w.Platforms) == 0 })
+}
+
+// lacking returns the names of the workers that would lose work under a profile, and counts the domains of the others.
+func (s *State) lacking(pool *build.Pool, p build.Profile) (names []string, domainsLeft int) {
+	left := map[string]bool{}
+	for _, w := range s.working(pool) {
+		if s.Sandbox(w.ID).GivesAll(p, w.Platforms, pool.Lane) {
+			left[w.DomainIn(pool)] = true
+		} else {
+			names = append(names, w.Name)
+		}
+	}
+	return names, len(left)
+}
+
+// followFirstWorkers gives each pool whose profile is not fixed the one under which the fewest of its workers lose
+// work. The profile is fixed once enough workers give it for a build, and the others have stated theirs or have
+// had the time to.
+func (s *State) followFirstWorkers() {
+	for _, pool := range s.markets.all() {
+		was := s.poolProfile(pool.Name)
+		if was.Fixed || was.Number == 0 {
+			continue
+		}
+		workers, stating := s.working(pool), 0
+		offers := make([]build.Offering, len(workers))
+		for i, w := range workers {
+			offers[i] = build.Offering{Sandbox: s.Sandbox(w.ID), Platforms: w.Platforms}
+			stating += min(1, len(offers[i].Profiles))
+		}
+		if stating > 0 {
+			best := build.CommonProfile(offers, pool.Lane)
+			_, givers := s.lacking(pool, best)
+			s.chooseProfile(pool, best, givers >= pool.LeastDomains(1) && (stating == len(workers) || s.now >= was.FirstAt+firstWorkersMillis))
+		}
+	}
+}
+
+// chooseProfile sets a pool's profile. Builds that have been waiting for the pool's first workers take it too.
+func (s *State) chooseProfile(pool *build.Pool, p build.Profile, fixed bool) {
+	was := s.poolProfile(pool.Name)
+	k, _ := s.markets.market(pool.Name)
+	if s.profiles.choose(k.ID, p, fixed); was.Fixed || was.Profile == p {
+		return
+	}
+	for _, b := range slices.Clone(s.builds.underWay()) {
+		if b.State == build.Queued && b.Terms.Pool == pool.Name && b.Profile.Number != 0 && len(b.Eligible) == 0 && b.Allotted == (ID{}) {
+			b.Profile = p
+			s.changed(b)
+		}
+	}
+}
+
+// checkProfile refuses a profile that would leave a pool too few workers for a build with two validators.
+func (s *State) checkProfile(pool *build.Pool, p build.Profile) build.Outcome {
+	names, left := s.lacking(pool, p)
+	now, _ := s.Profile(pool.Name)
+	if _, has := s.lacking(pool, now); left >= min(has, pool.LeastDomains(2)) && (left > 0 || len(names) == 0) {
+		return build.Outcome{}
+	}
+	if slices.Sort(names); len(names) > 8 {
+		names = append(names[:8], "…")
+	}
+	return build.Refuse(build.CodeTooFew, "the sandbox profile %v would leave pool %q only %d %ss, and a build needs %d. These workers do not give it: %s. Upgrade them, run them as root, or drain them first",
+		p, pool.Name, left, pool.Domain, pool.LeastDomains(2), strings.Join(names, ", "))
+}
+
+// otherProfile says that a build's result is not one of its pool's present profile. A build under older rules had
+// number 1, with or without owners.
+func (s *State) otherProfile(b *build.Build) bool {
+	now, _ := s.Profile(b.Terms.Pool)
+	if b.Profile.Number == 0 {
+		return now.Number > 1
+	}
+	return !now.Like(b.Profile, b.Terms.Platform)
+}

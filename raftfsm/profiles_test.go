@@ -1,0 +1,226 @@
+package raftfsm
+
+import (
+	"bytes"
+	"errors"
+	"slices"
+	"strings"
+	"testing"
+
+	"gavel/internal/assurance"
+	"gavel/raftfsm/build"
+	"gavel/raftfsm/wire"
+)
+
+func inImage(t *build.Terms) { t.Platform = "sha256:" + strings.Repeat("1", 64) }
+
+// statement is the registration of worker w with a sandbox: r has root, u has none, o is an old release, and n gives only number 2.
+func (f *farm) statement(w int, sandbox byte) build.Command {
+	x := f.worker(w)
+	given := map[byte][]build.Profile{'r': withRoot, 'u': withoutRoot, 'o': {}, 'n': {{Number: 2}}}[sandbox]
+	return f.command(f.workers[w], build.TypeRegister, &build.Register{
+		Key: f.workers[w], Name: x.Name, Pool: x.Pool, Operator: x.Operator, Machine: x.Machine, Class: x.Class,
+		Platforms: []string{build.PlatformHost, build.PlatformImages}, Slots: x.Slots, Sandbox: build.Sandbox{Profiles: given},
+	})
+}
+
+// restart registers worker i with the sandbox that letter i names. A dot leaves it alone.
+func (f *farm) restart(sandboxes string) {
+	f.t.Helper()
+	for w := range sandboxes {
+		if sandboxes[w] != '.' {
+			f.must(f.statement(w, sandboxes[w]))
+		}
+	}
+}
+
+func (f *farm) wantProfile(want build.Profile, wantFixed bool) {
+	f.t.Helper()
+	if p, fixed := f.state().Profile("pool"); p != want || fixed != wantFixed {
+		f.t.Fatalf("the pool has the profile %v, fixed %v; want %v, %v", p, fixed, want, wantFixed)
+	}
+}
+
+func profiledFarm(t *testing.T, lane build.Lane, sandboxes string) *tooledFarm {
+	f := newTooledFarm(t, lane, strings.Repeat("a", len(sandboxes)), 0)
+	f.restart(sandboxes)
+	return f
+}
+
+func (f *farm) eligible(b *build.Build, w int) bool {
+	return slices.ContainsFunc(b.Eligible, func(c build.Candidate) bool { return c.Worker == build.AccountID(f.workers[w]) })
+}
+
+// Honest sellers without root, or with an older release, were convicted as forgers. The last worker is the cheapest.
+func TestOnlyWorkersWithTheProfileGetABuild(t *testing.T) {
+	for _, lane := range []build.Lane{build.LaneHouse, build.LaneSpot, build.LaneRate, build.LaneBatch, build.LaneLottery} {
+		for _, c := range []struct {
+			last        string
+			image, gets bool
+		}{{"u", true, false}, {"u", false, true}, {"o", false, lane == build.LaneHouse}, {"n", false, false}} {
+			f := profiledFarm(t, lane, "rrrrrrr"+c.last)
+			id := f.awarded(func(t *build.Terms) {
+				if c.image {
+					inImage(t)
+				}
+			})
+			if l := f.state().Assignments(f.build(id).Builder().Worker).Leases[0]; l.Profile != owners1 || f.eligible(f.build(id), 7) != c.gets {
+				t.Errorf("%v, %+v: the assignment has the profile %v, or the last worker's eligibility is wrong", lane, c, l.Profile)
+			}
+			if b := f.ends(id, honest); b.Verdict != build.Agreed {
+				t.Errorf("%v, %+v: %v", lane, c, b.Verdict)
+			}
+			f.snapshotRestore(1)
+		}
+	}
+}
+
+func TestFirstWorkersChooseTheProfile(t *testing.T) {
+	switched := func() *tooledFarm {
+		f := newTooledFarm(t, build.LaneSpot, "aaaaaaaa", build.RulesTolerant)
+		f.refused(build.CodeMalformed, f.statement(0, 'r')) // as the release of rules 10 does
+		f.refused(build.CodeMalformed, f.setPool(build.SetPool{Profile: owners1}))
+		f.wantProfile(build.Profile{}, false)
+		f.must(f.rulesCommand(build.RulesShared, 3))
+		return f
+	}
+	for sandboxes, want := range map[string]build.Profile{"rrrrrrrr": owners1, "rrrrrrru": oneUser1, "urrrrrrr": oneUser1, "nnrrrrrr": owners1} {
+		f := switched()
+		f.restart(sandboxes)
+		f.wantProfile(want, true)
+		f.restart("uuuuuuuu")
+		f.wantProfile(want, true)
+	}
+	f := switched()
+	f.refusedFor("sandbox profile 1 do not count: there are 8", f.command(f.requesters[0], build.TypeSubmit, &build.Submit{Terms: f.terms(build.LaneSpot)}))
+	f.restart("rrrrrrr.")
+	f.wantProfile(owners1, false)
+	f.snapshotRestore(1)
+	f.tick(firstWorkersMillis)
+	f.restart(".......u") // a seller that upgrades later changes nothing
+	f.wantProfile(owners1, true)
+}
+
+func TestWaitingBuildTakesTheProfileOfTheFirstWorkers(t *testing.T) {
+	f := newTooledFarm(t, build.LaneHouse, "aaa", build.RulesTolerant)
+	f.must(f.rulesCommand(build.RulesShared, 3))
+	id := f.submit(0, f.terms(build.LaneHouse))
+	if f.restart("uuu"); f.build(id).Profile != oneUser1 {
+		t.Errorf("the build has the profile %v, which no worker gives", f.build(id).Profile)
+	}
+}
+
+func TestAdminSetsTheProfile(t *testing.T) {
+	f := profiledFarm(t, build.LaneSpot, "rrrrruuu")
+	terms := f.terms(build.LaneSpot)
+	inImage(&terms)
+	f.refusedFor("gavel pool set pool --sandbox-profile 1-one-user", f.command(f.requesters[0], build.TypeSubmit, &build.Submit{Terms: terms}))
+	before := f.awarded()
+	f.must(f.setPool(build.SetPool{Profile: oneUser1}))
+	f.refusedFor("worker-6, worker-7, worker-8", f.setPool(build.SetPool{Profile: owners1}))
+	f.refused(build.CodeTooFew, f.setPool(build.SetPool{Profile: build.Profile{Number: 2}}))
+	if b := f.ends(before, honest); b.Profile != owners1 || f.state().Meets(b, assurance.Order{}) != nil {
+		t.Errorf("an earlier build without an image has the profile %v, or no longer answers", b.Profile)
+	}
+	after := f.ends(f.awarded(inImage), honest)
+	if after.Profile != oneUser1 || f.state().Meets(after, assurance.Order{}) != nil {
+		t.Errorf("a later build has the profile %v, or does not answer", after.Profile)
+	}
+	f.restart("rrrrrrrr")
+	f.must(f.setPool(build.SetPool{Profile: owners1}))
+	if err := f.state().Meets(after, assurance.Order{}); !errors.Is(err, assurance.ErrProfile) {
+		t.Errorf("a result without owners answers a pool with owners: %v", err)
+	}
+}
+
+func TestProfileChangesWhileABuildRuns(t *testing.T) {
+	for seat := range uint32(3) {
+		f, changed := profiledFarm(t, build.LaneSpot, "rrrrrrrr"), -1
+		b := f.ends(f.awarded(inImage), func(w int, a *build.Attempt) (string, build.Status) {
+			if a.Seat == seat && changed < 0 {
+				changed = w
+				f.must(f.statement(w, "uou"[seat]))
+				return "other owners", build.StatusExited
+			}
+			return honest(w, a)
+		})
+		a := b.Attempts[slices.IndexFunc(b.Attempts, func(a build.Attempt) bool { return f.workerIndex(a.Worker) == changed })]
+		if b.Verdict != build.Agreed || a.State != build.AttemptSilent || a.Slashed {
+			t.Errorf("seat %d: %v, and the changed worker is %v", seat, b.Verdict, a.State)
+		}
+	}
+	f := profiledFarm(t, build.LaneSpot, "rrrrrrrr")
+	id := f.awarded(inImage)
+	forger := f.builderOf(id)
+	b := f.ends(id, func(w int, a *build.Attempt) (string, build.Status) {
+		if w == forger {
+			return "forged", build.StatusExited
+		}
+		f.must(f.statement(forger, 'u')) // after its commitment
+		return honest(w, a)
+	})
+	if b.Verdict != build.Judged || !b.Builder().Slashed {
+		t.Errorf("a forger escapes by another statement: %v", b.Verdict)
+	}
+}
+
+func TestChallengeKeepsTheProfile(t *testing.T) {
+	f, m, _ := oldResult(t, 12)
+	r := f.certify()
+	f.restart("nnnnnnnnnnnn")
+	f.must(f.setPool(build.SetPool{Profile: build.Profile{Number: 2}}))
+	f.refused(build.CodeTooFew, f.command(f.requesters[1], build.TypeChallenge, m))
+	f.restart("rrrrrrrrnnnn")
+	b := f.contest(f.requesters[1], m, func(w int, a *build.Attempt) (string, build.Status) {
+		if w >= 8 {
+			t.Errorf("worker %d sits on the panel without the build's profile", w)
+		}
+		return honest(w, a)
+	})
+	if b.Profile != owners1 || b.Verdict != build.Upheld || r.find(b.ID) == nil {
+		t.Errorf("the challenge has the profile %v, and ends %v", b.Profile, b.Verdict)
+	}
+}
+
+func TestLeasedWorkerKeepsItsProfile(t *testing.T) {
+	f := profiledFarm(t, build.LaneLease, "uuurrrrrrr")
+	w := f.buyLease(0, 2, credit)
+	if w < 3 || f.worker(w).LeasedTo == (ID{}) {
+		t.Fatalf("worker %d is leased to %x", w, f.worker(w).LeasedTo)
+	}
+	if f.must(f.statement(w, 'u')); f.worker(w).LeasedTo != (ID{}) {
+		t.Error("a worker that no longer gives the profile keeps its rent")
+	}
+}
+
+func TestDirectAnswerOfAnotherProfileIsNotRefuted(t *testing.T) {
+	f := houseFarm(t, 0, 4)
+	f.tick(1)
+	f.must(f.setPool(build.SetPool{Profile: oneUser1}))
+	f.refusedFor("sandbox profile", f.refute(f.answeredShift(allHave("right")), nil))
+	f.tick(answerMillis + 1)
+	f.must(f.refute(f.answeredShift(allHave("right")), nil))
+}
+
+func FuzzProfileRecords(f *testing.F) {
+	for _, r := range []wire.Record{
+		&build.Register{Sandbox: build.Sandbox{Profiles: withRoot, Release: "v1"}}, &build.SetPool{Profile: oneUser1},
+		&build.Claim{Profile: owners1}, &build.Claim{Profile: oneUser1, Size: build.Size{Millis: 1}},
+	} {
+		f.Add(wire.Encode(r))
+	}
+	f.Add([]byte("1-one-user"))
+	f.Fuzz(func(t *testing.T, raw []byte) {
+		for _, r := range []wire.Record{new(build.Register), new(build.SetPool), new(build.Claim), new(poolProfile)} {
+			if wire.Decode(raw, r) == nil && !bytes.Equal(wire.Encode(r), raw) {
+				t.Errorf("%T has two encodings", r)
+			}
+		}
+		if m, err := build.DecodeClaim(raw, build.RulesTolerant); err == nil && m.Profile != (build.Profile{}) {
+			t.Error("rules 10 take a claim with a profile")
+		}
+		if p, err := build.ParseProfile(string(raw)); err == nil && p.String() != string(raw) {
+			t.Errorf("%q is read as %v", raw, p)
+		}
+	})
+}
