@@ -1,12 +1,14 @@
 # The set-up of sell-your-machines-time.md, which testdata/machines/journey.sh runs.
 for tool in busybox cc; do command -v $tool >/dev/null || fail "$page needs $tool"; done
 
-# project MACHINE: gives it sources in app, and the root directory of an image in tools. build.sh takes so many seconds.
+# project MACHINE: gives it sources in app, and the root directory of an image in tools. build.sh takes so many seconds,
+# and records who owns a file of the image. mark.sh finds Sam's directory in the sandbox's list of mounts.
 project() {
 	mkdir -p "$WORK/app" "$WORK/tools/bin"
 	cp "$(command -v busybox)" "$WORK/tools/bin/sh" # of busybox-static
-	ln -s sh "$WORK/tools/bin/sleep"
-	echo 'sleep "$1"; echo "$1" >out' >"$WORK/app/build.sh"
+	for tool in sleep stat grep; do ln -s sh "$WORK/tools/bin/$tool"; done
+	echo 'sleep "$1"; stat -c "$1 %u %g" /bin/sh >out' >"$WORK/app/build.sh"
+	echo 'echo "$1" >out; ! grep -q /gavel-worker/ /proc/self/mountinfo || echo sam >>out' >"$WORK/app/mark.sh"
 	echo 'int main(void) { return 0; }' >"$WORK/app/main.c"
 	give "$1" . "$WORK/app" "$WORK/tools"
 }
