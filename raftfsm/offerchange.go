@@ -14,10 +14,11 @@ type offered struct {
 	leaving   escrow.Credits // stake that is being withdrawn
 	tools     string         // its class of tools
 	profiles  []build.Profile
+	room      build.Room
 }
 
 func (s *State) offered(w *build.Worker) offered {
-	return offered{w.Platforms, s.participants.accepts(w.ID), s.participants.unbondingStake(w.ID), build.ToolClass(w.Class), s.Sandbox(w.ID).Profiles}
+	return offered{w.Platforms, s.participants.accepts(w.ID), s.participants.unbondingStake(w.ID), build.ToolClass(w.Class), s.Sandbox(w.ID).Profiles, s.Sandbox(w.ID).Room}
 }
 
 // changeOffer applies a command that may reduce a worker's offer. If a leased worker reduces its offer,
@@ -33,7 +34,7 @@ func (s *State) changeOffer(w *build.Worker, command func() build.Outcome) build
 	now := s.offered(w)
 	dropped := slices.ContainsFunc(before.platforms, func(p string) bool { return !slices.Contains(now.platforms, p) })
 	dropped = dropped || slices.ContainsFunc(before.profiles, func(p build.Profile) bool { return !slices.Contains(now.profiles, p) })
-	if dropped || now.tools != before.tools || w.Draining || w.MinFee > s.leaseFee(w) || now.most < before.most || now.leaving > before.leaving {
+	if dropped || now.room.Below(before.room) || now.tools != before.tools || w.Draining || w.MinFee > s.leaseFee(w) || now.most < before.most || now.leaving > before.leaving {
 		w.LeasedTo = ID{}
 		s.participants.touch(kindWorker, w.ID)
 	}
@@ -51,11 +52,11 @@ func (s *State) leaseFee(w *build.Worker) escrow.Credits {
 	return s.genesis.Params.ValidatorFee
 }
 
-// declare registers a worker. A leased one may get fewer builds if it changes its tools or its profiles.
+// declare registers a worker. A leased one may get fewer builds if it changes its tools, its profiles or its room.
 func (s *State) declare(id ID, m *build.Register) build.Outcome {
 	command := func() build.Outcome { return s.register(id, m) }
 	if w, ok := s.participants.worker(id); ok && (s.Rules().Has(build.RuleOneClass) && build.ToolClass(w.Class) != build.ToolClass(m.Class) ||
-		!slices.Equal(s.Sandbox(id).Profiles, m.Sandbox.Profiles)) {
+		!slices.Equal(s.Sandbox(id).Profiles, m.Sandbox.Profiles) || m.Sandbox.Room.Below(s.Sandbox(id).Room)) {
 		return s.changeOffer(w, command)
 	}
 	return command()

@@ -29,6 +29,7 @@ type bidder struct {
 	finished  *escrow.Credits // price of a result that the worker already has; if nil, the worker bids only to build
 	promises  bool            // bids promise their finish
 	offers    func(platform string) bool
+	room      func() build.Room
 	offered   func() []string // returns the offered platforms
 	class     func() string   // returns the worker's current class
 	log       *slog.Logger
@@ -108,6 +109,8 @@ func (b *bidder) decide(c call, r *bidRecord) (why string, err error) {
 	switch {
 	case !b.offers(c.platform):
 		return fmt.Sprintf("platform %s is not offered here", c.platform), nil
+	case b.room().TooSmall(c.platform, c.inputBytes):
+		return fmt.Sprintf("its %d bytes of inputs do not fit into this worker's caches or its disk", c.inputBytes), nil
 	case c.unstarted >= c.slots:
 		return fmt.Sprintf("all %d slots are taken", c.slots), nil
 	case b.price == nil:

@@ -94,6 +94,7 @@ func (w *worker) declare(ctx context.Context, class string) error {
 	states := w.rules().Has(build.RuleOneProfile)
 	if states {
 		m.Sandbox = w.sandbox
+		m.Sandbox.Room = w.room()
 	}
 	_, err := w.cluster.Do(ctx, build.TypeRegister, m)
 	if shortOfFunds(err) {
@@ -103,6 +104,7 @@ func (w *worker) declare(ctx context.Context, class string) error {
 	defer w.mu.Unlock()
 	if err == nil {
 		w.declared, w.declarations, w.withdrawn, w.stated = class, w.declarations+1, false, states
+		w.statedRoom = m.Sandbox.Room
 		return nil
 	}
 	if !refused(err) {

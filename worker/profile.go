@@ -18,7 +18,7 @@ func (w *worker) mustState() bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.stated = w.stated && asked // a recovery may take the farm back to older rules
-	return asked && !w.stated
+	return asked && (!w.stated || w.statedRoom != w.room())
 }
 
 // logLeftOut warns once of each reason why the farm leaves this worker out. It waits until the farm has this

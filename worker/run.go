@@ -223,6 +223,7 @@ func (w *worker) assemble(ctx context.Context, signer *keys.Signer, from blobs, 
 		return err
 	}
 	w.logStart()
+	w.measureRoom()
 	if w.kept, err = openKept(c.Dir, c.CacheBytes, w.records, w.log); err != nil {
 		return err
 	}
@@ -276,7 +277,7 @@ func (w *worker) connect(farm build.ID, rs records, from blobs, to Farm, lodge l
 		standing: standingAsks{action: (*escrow.Credits)(c.Ask), second: (*escrow.Credits)(c.AskPerSecond), rate: c.rate(), capacity: c.AskCapacity, slots: c.Slots},
 		finished: (*escrow.Credits)(c.FinishedPrice),
 		promises: c.PromiseSpeed,
-		id:       id, farm: farm, cluster: p.Farm, stateDB: rs, kept: w.kept, estimates: estimates, price: price, offers: w.offers, log: w.log,
+		id:       id, farm: farm, cluster: p.Farm, stateDB: rs, kept: w.kept, estimates: estimates, price: price, offers: w.offers, room: w.room, log: w.log,
 		offered: func() []string { platforms, _ := w.offered(); return platforms },
 		class:   func() string { return w.toolbox.look().class(w.rules()) },
 	}

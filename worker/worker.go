@@ -56,6 +56,8 @@ type worker struct {
 	wake   chan struct{}                       // signals that loop has work to do
 	latest atomic.Pointer[gavelv1.Assignments] // the newest list of duties, by farm time
 
+	measured atomic.Pointer[build.Room] // see measureRoom
+
 	connected atomic.Bool // the stream of duties from the farm is open
 	unlimited atomic.Bool // the farm's rules did not support max_stake
 	hostNamed atomic.Bool // this process has told the farm which machine it runs on
@@ -73,6 +75,7 @@ type worker struct {
 	declared     string        // the class that the farm has on record; "" if unknown
 	stated       bool          // the farm has this process's sandbox profiles
 	standing     standing
+	statedRoom   build.Room
 	declarations uint64 // how many times this process has declared a class
 }
 
@@ -357,6 +360,7 @@ func (w *worker) readRoots(ctx context.Context) error {
 
 func (w *worker) watchRoots(ctx context.Context) {
 	for retry.Pause(ctx, rootsEvery) {
+		w.measureRoom()
 		if err := w.readRoots(ctx); err != nil && ctx.Err() == nil {
 			w.log.Warn("roots are not refreshed", "why", err)
 		}

@@ -191,6 +191,8 @@ func hinders(st *raftfsm.State, pool *build.Pool, market *build.Market, b *build
 		return hindrance{"without the image that the build runs in", true}
 	case !st.Sandbox(w.ID).Gives(b.Profile, b.Terms.Platform, pool.Lane):
 		return hindrance{"without the sandbox profile " + b.Profile.String() + " (gavel worker list)", true}
+	case !private && st.Sandbox(w.ID).Room.TooSmall(b.Terms.Platform, b.Terms.InputBytes):
+		return hindrance{"without room for the build's inputs (--store-size)", true}
 	case b.Terms.Kind != "" && st.Kind(w.ID) != b.Terms.Kind:
 		return hindrance{"not of the kind " + b.Terms.Kind, true}
 	case b.Operator != "" && b.Operator == w.Operator:

@@ -18,6 +18,7 @@ type kind struct {
 	reserve, risk      escrow.Credits
 	prices             Prices
 	profile            Profile
+	bulk               bulk
 	// The rules that change who may serve a build.
 	heldStake, kinds, halfStake, oneClass bool
 	// varied says that the stake includes the higher fees of a varied build.
@@ -28,7 +29,7 @@ func kindOf(b *Build) kind {
 	t := &b.Terms
 	return kind{
 		platform: t.Platform, machine: t.Kind, operator: b.Operator, requester: b.Requester, validators: t.Validators, sample: t.SamplePPM,
-		prices: b.Prices, profile: b.Profile, reserve: t.Reserve, risk: t.ValueAtRisk, varied: b.Rules.Has(RuleLeastStake) && t.Vary != 0,
+		prices: b.Prices, profile: b.Profile, bulk: bulkOf(b.Rules, t), reserve: t.Reserve, risk: t.ValueAtRisk, varied: b.Rules.Has(RuleLeastStake) && t.Vary != 0,
 		heldStake: b.Rules.Has(RuleHeldStakeCounts), kinds: b.Rules.Has(RuleKinds), halfStake: b.Rules.Has(RuleHalfStake), oneClass: b.Rules.Has(RuleOneClass),
 	}
 }
@@ -285,7 +286,8 @@ func (m *Market) Begin(e *Env, allotted map[ID][]*Build) {
 // leave fines a worker that cannot begin what its ask promised, because it has left, or no longer
 // offers what it takes. It pays what a builder pays that falls silent, once in an epoch.
 func (m *Market) leave(e *Env, b *Build, w *Worker) {
-	if e = e.forBuild(b); w != nil && !w.Absent && !w.Draining && w.Offers(b.Terms.Platform) && e.gives(w, b.Profile, b.Terms.Platform) && w.MinFee <= e.Params.ValidatorFee && e.Unbonding(w.ID) == 0 && e.accepts(w.ID) >= e.wholeStake(w) {
+	if e = e.forBuild(b); w != nil && !w.Absent && !w.Draining && w.Offers(b.Terms.Platform) && e.gives(w, b.Profile, b.Terms.Platform) && w.MinFee <= e.Params.ValidatorFee && e.Unbonding(w.ID) == 0 && e.accepts(w.ID) >= e.wholeStake(w) &&
+		(!b.Rules.Has(RuleRoom) || !e.Sandbox(w.ID).Room.TooSmall(b.Terms.Platform, b.Terms.InputBytes)) {
 		return // it is leased, or others have left, and a build now takes more stake than it has
 	}
 	if i, found := findAsk(m.Epoch.Asks, b.Allotted); found && m.runs(b) && b.Rules.Has(RuleAskBondKept) {

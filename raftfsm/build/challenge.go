@@ -91,7 +91,8 @@ func (e *Env) contestField(m *Claim, requester ID, operator string) (f Field, su
 		alike := m.Platform != PlatformHost || slices.ContainsFunc(m.Classes, func(class string) bool { return e.Rules.alike(class, w.Class) })
 		mine := operator != "" && w.Operator == operator
 		serves := w.Serves(requester) || e.Rules.Has(RuleLeasedValidateForAll)
-		if e.takesWork(w) && w.Offers(m.Platform) && e.gives(w, e.contestProfile(m), m.Platform) && e.ofKind(w, m.Kind) && serves && alike && !took && !mine && e.wholeStake(w) >= m.Stake && e.accepts(w.ID) >= m.Stake {
+		small := e.Rules.Has(RuleRoom) && !e.house() && e.Sandbox(w.ID).Room.TooSmall(m.Platform, m.InputBytes)
+		if e.takesWork(w) && !small && w.Offers(m.Platform) && e.gives(w, e.contestProfile(m), m.Platform) && e.ofKind(w, m.Kind) && serves && alike && !took && !mine && e.wholeStake(w) >= m.Stake && e.accepts(w.ID) >= m.Stake {
 			members = append(members, w)
 		}
 	}

@@ -228,6 +228,7 @@ func (e *Env) fieldUnder(rules Rules, profile Profile, t *Terms, requester ID, o
 	if !offered {
 		return Field{}, Refuse(CodePlatform, "no worker of pool %q offers %s; the workers offer: %s%s", e.Pool.Name, t.Platform, e.offers(), e.platformHint(t.Platform))
 	}
+	stake, small := e.withRoom(rules, t, members, stake)
 	f, out := e.stakedField(rules, t, members, stake, m)
 	if out.Code == Done {
 		if f = e.withinClasses(rules, t, f, stake, m); f.Classes.across() && t.ValueAtRisk > 0 {
@@ -237,6 +238,9 @@ func (e *Env) fieldUnder(rules Rules, profile Profile, t *Terms, requester ID, o
 	}
 	if out.Code == CodeTooFew {
 		out.Detail += e.profileHint(profile, t.Platform, otherSandbox)
+	}
+	if out.Code == CodeTooFew && small > 0 {
+		out.Detail += fmt.Sprintf(". Workers without room for the %d MiB of inputs and image count as having no stake: there are %d. Upload less, or give them a larger --store-size", t.InputBytes>>20, small)
 	}
 	if out.Code == CodeTooFew && t.Kind != "" {
 		out.Detail += ". Only workers of the kind " + t.Kind + " count (gavel worker kind)"

@@ -65,6 +65,7 @@ const (
 type Sandbox struct {
 	Profiles []Profile // that the worker gives; empty for a release that states none
 	Release  string    // only for people
+	Room     Room
 }
 
 // Code is the canonical encoding.
@@ -73,6 +74,7 @@ func (s *Sandbox) Code(c *wire.Coder) {
 	if c.String(&s.Release, maxReleaseBytes); c.Err() == nil && (len(s.Profiles) == 0 || !ValidReason(s.Release)) {
 		c.Refuse("a worker must state at least one sandbox profile, and a release without control characters")
 	}
+	s.Room.Code(c)
 }
 
 // Gives reports whether the worker may run builds of a profile on a platform, in a pool of the lane. A worker that

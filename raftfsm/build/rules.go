@@ -171,6 +171,7 @@ const (
 	RuleAnswersRecorded = Rule(RulesShared) // coordinators record the answers of each invocation, which changes no farm state
 	RuleBranchesStored  = Rule(RulesShared) // coordinators store the branch of each invocation, which changes no farm state
 
+	RuleRoom       = Rule(RulesShared) // a worker states its room, and a pool with prices gives it no build that is too large
 	RuleOverpaid   = Rule(RulesShared) // a lost payout that its account cannot cover becomes a debt of that account
 	RuleOneProfile = Rule(RulesShared) // a pool has one sandbox profile, and only workers that give it get its builds
 )

@@ -1,0 +1,101 @@
+package build
+
+import (
+	"math/bits"
+	"slices"
+
+	"gavel/raftfsm/escrow"
+	"gavel/raftfsm/wire"
+)
+
+// This file has RuleRoom. In a pool with prices a worker is fined for a build that it cannot hold, and it cannot
+// decline a seat or an award by rate. So it states its room, and builds go to others. docs/spec/PROTOCOL.md, 8.8.
+
+// Room is what a worker's machine has for one build. The zero Room is enough for every build.
+type Room struct {
+	InputBytes, ImageBytes, MemoryBytes uint64
+}
+
+// Code is the canonical encoding.
+func (r *Room) Code(c *wire.Coder) {
+	c.U64(&r.InputBytes)
+	c.U64(&r.ImageBytes)
+	if c.U64(&r.MemoryBytes); c.Err() == nil && max(r.InputBytes, r.ImageBytes, r.MemoryBytes) > MaxRoomBytes {
+		c.Refuse("a worker's room must be at most %d bytes", uint64(MaxRoomBytes))
+	}
+}
+
+const (
+	// MaxRoomBytes is the limit of Terms.InputBytes.
+	MaxRoomBytes = 1 << 50
+	// leastBulkBytes is the smallest cache that a worker can have.
+	leastBulkBytes = 1 << 20
+	// unpackedTimes is about how much larger an image is on a disk than in the store.
+	unpackedTimes = 3
+	// doubtfulShare bounds the domains that are left out although a build may fit. Colluders can state any room, so
+	// leaving out many would raise their share.
+	doubtfulShare = 4
+)
+
+// Below reports whether r is less than other in some respect.
+func (r Room) Below(other Room) bool {
+	return r != Room{} && (other == Room{} || r.InputBytes < other.InputBytes || r.ImageBytes < other.ImageBytes || r.MemoryBytes < other.MemoryBytes)
+}
+
+// TooSmall reports whether a build's inputs cannot fit. They include its image.
+func (r Room) TooSmall(platform string, inputBytes uint64) bool {
+	if platform == PlatformHost {
+		return r != Room{} && inputBytes > r.InputBytes
+	}
+	return r != Room{} && inputBytes > r.InputBytes+r.ImageBytes
+}
+
+// bulk is what a build needs, rounded up to powers of two so that builds of like size have the same field.
+// The zero bulk fits everywhere.
+type bulk struct{ inputBytes, memoryBytes uint64 }
+
+func bulkOf(rules Rules, t *Terms) bulk {
+	up := func(n uint64) uint64 {
+		if n <= leastBulkBytes || !rules.Has(RuleRoom) || len(t.Value.Steps) == 0 { // only terms with prices have a value
+			return 0
+		}
+		return 1 << bits.Len64(n-1)
+	}
+	return bulk{up(t.InputBytes), up(t.Size.MemoryBytes)}
+}
+
+// cannotHold reports whether no build of a bulk fits.
+func (r Room) cannotHold(platform string, b bulk) bool {
+	return b.inputBytes > 0 && r.TooSmall(platform, b.inputBytes/2+1)
+}
+
+// surelyHolds reports whether every build of a bulk fits. Terms do not say how much of their inputs is the image.
+func (r Room) surelyHolds(platform string, b bulk) bool {
+	return r == Room{} || b.inputBytes <= r.InputBytes && b.memoryBytes <= r.MemoryBytes && (platform == PlatformHost || b.inputBytes*unpackedTimes <= r.ImageBytes)
+}
+
+// withRoom returns a stakeOf in which workers without room have no stake, as if they had limited it. So the rules for
+// workers that step back apply. It also counts those workers.
+func (e *Env) withRoom(rules Rules, t *Terms, members []*Worker, stake stakeOf) (stakeOf, int) {
+	b := bulkOf(rules, t)
+	doubtful := func(w *Worker) bool { return !e.Sandbox(w.ID).Room.surelyHolds(t.Platform, b) }
+	if b == (bulk{}) || !slices.ContainsFunc(members, doubtful) {
+		return stake, 0
+	}
+	able := slices.DeleteFunc(slices.Clone(members), func(w *Worker) bool { return e.Sandbox(w.ID).Room.cannotHold(t.Platform, b) })
+	sure := slices.DeleteFunc(slices.Clone(able), doubtful)
+	all, left := e.fieldOf(able).Domains, e.fieldOf(sure).Domains
+	if (all-left)*doubtfulShare <= all && left >= e.Pool.LeastDomains(t.Validators) {
+		able = sure
+	}
+	has := make(map[ID]bool, len(able))
+	for _, w := range able {
+		has[w.ID] = true
+	}
+	return func(w *Worker) escrow.Credits {
+		if !has[w.ID] {
+			return 0
+		}
+		return stake(w)
+	}, len(members) - len(able)
+}

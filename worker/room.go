@@ -1,0 +1,56 @@
+package worker
+
+import (
+	"cmp"
+	"math/bits"
+
+	"gavel/internal/base/hostos"
+	"gavel/raftfsm/build"
+	"gavel/worker/load"
+)
+
+// measureRoom updates what the worker has for one build. After a change the worker registers again.
+func (w *worker) measureRoom() {
+	c := &w.config
+	memory := c.MemoryBytes
+	if memory == 0 {
+		total, _ := load.Machine{}.TotalBytes()
+		memory = cmp.Or(total, build.MaxRoomBytes) // 0 means unknown
+	}
+	free := int64(build.MaxRoomBytes)
+	if total, left, _ := hostos.Room(c.Dir); total > 0 && w.inputs != nil {
+		free = int64(left) + w.inputs.Bytes() - diskSpareBytes // cached trees make way
+	}
+	was, limit := w.room(), min(c.CacheBytes, build.MaxRoomBytes)
+	now := build.Room{
+		InputBytes:  roomWithin(limit, free/2, was.InputBytes), // each input is there as a blob and in a tree
+		ImageBytes:  uint64(min(c.ImageBytes, build.MaxRoomBytes)),
+		MemoryBytes: uint64(min(memory, build.MaxRoomBytes)),
+	}
+	if now == was {
+		return
+	}
+	if now.InputBytes < uint64(limit) {
+		w.log.Warn("its disk has less room than its caches may take, so it gets only smaller builds", "input_bytes", now.InputBytes, "cache_bytes", c.CacheBytes)
+	}
+	w.measured.Store(&now)
+	w.nudge()
+}
+
+// room returns the zero Room before the first measurement.
+func (w *worker) room() build.Room { return *cmp.Or(w.measured.Load(), &build.Room{}) }
+
+// roomWithin returns the cache's limit, or a power of two below it if the disk has less. It raises the last value only
+// with a fifth to spare, because each change costs an entry of the farm's log.
+func roomWithin(limit, disk int64, last uint64) uint64 {
+	within := func(disk int64) uint64 {
+		if disk >= limit {
+			return uint64(limit)
+		}
+		return 1 << (bits.Len64(uint64(max(1, disk))) - 1)
+	}
+	if now := within(disk); last == 0 || now <= last {
+		return now
+	}
+	return max(last, within(disk/5*4))
+}

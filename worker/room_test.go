@@ -1,0 +1,30 @@
+package worker
+
+import (
+	"strings"
+	"testing"
+)
+
+func TestRoomFollowsTheDiskWithoutFlapping(t *testing.T) {
+	var last uint64
+	for _, c := range []struct {
+		disk int64
+		want uint64
+	}{{5000, 1000}, {1000, 1000}, {999, 512}, {1001, 512}, {1250, 1000}, {300, 256}, {255, 128}, {257, 128}, {320, 256}, {-5, 1}} {
+		if last = roomWithin(1000, c.disk, last); last != c.want {
+			t.Errorf("with a disk of %d the room is %d, want %d", c.disk, last, c.want)
+		}
+	}
+}
+
+// A worker with a small cache won builds that it had to give up, and was fined for each.
+func TestNoBidForInputsThatDoNotFit(t *testing.T) {
+	b := newBench(t, func(c *Config) { c.CacheBytes = 8 << 20 })
+	b.w.measureRoom()
+	for size, bids := range map[uint64]bool{8 << 20: true, 8<<20 + 1: false} {
+		why, err := b.w.bidder.decide(call{platform: "host", inputBytes: size, slots: 1, reserve: 1 << 40, timeoutMillis: 1000}, new(bidRecord))
+		if err != nil || bids != (why == "") || !bids && !strings.Contains(why, "do not fit") {
+			t.Errorf("for %d bytes: %q, %v", size, why, err)
+		}
+	}
+}
