@@ -121,6 +121,9 @@ func (s *spawner) keep() {
 }
 
 func (s *spawner) start() (*spawnerProcess, error) {
+	if box.IsRole() { // each spawner would start the next, until the machine has no process ids left
+		return nil, errors.New("this program was started as a part of the sandbox, and did not hand over to it at its start")
+	}
 	ours, theirsFD, err := socketPair("spawner")
 	if err != nil {
 		return nil, fmt.Errorf("creating the spawner's socket: %w", err)
