@@ -64,7 +64,7 @@ adversary: build ## search for what a dishonest coalition gains by the market's 
 	bin/gavel lab attack --for $(SEARCH) $(ATTACK)
 
 # What make machines plays; compose wants the image of make dist.
-PLAYS ?= mirror s3 upgrade clients
+PLAYS ?= mirror s3 upgrade clients mixed
 
 machines: build ## farms of a dozen machines in network namespaces: founded, damaged, restored, upgraded (needs root)
 	@sh $(SCRIPTS)/machines $(PLAYS)

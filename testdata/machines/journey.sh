@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # journey.sh GAVEL PAGE: types the commands of a page of docs/journeys, each on its own machine and with that
 # machine's habits, and compares what they print with the page. Exit status 0 says that all went as the page says.
-# KEEP=DIR keeps the machines' files. Every fenced block of the page must be of the kind "console", and has these lines:
+# KEEP=DIR keeps the machines' files. OLD=PROGRAM gives the second worker an earlier release. Every fenced block of the page must be of the kind "console", and has these lines:
 #
 #   ann$ COMMAND     runs in Bash on the machine ann, which others reach as ann.example. Its directory and its exported
 #                    variables stay for the next command. It must end within five minutes, and succeed unless the
@@ -63,6 +63,7 @@ habits() {
 	habit no_coordinator in_shell "export NO_PROXY=$(coordinator_hosts)" # as MACHINES.md says
 	habit first_worker as_root
 	habit first_worker in_shell 'umask 077'
+	habit second_worker earlier_release
 	habit user home_in '/srv/My Home'
 	habit user in_shell 'umask 027'
 	habit user in_shell 'ulimit -n 1024'
@@ -82,6 +83,7 @@ running() {
 all() { :; }
 no_coordinator() { ! grep -qx "$1" <<<"$(running 'coordinator|up')"; }
 first_worker() { [[ $(running 'worker --config' | sed -n 1p) == "$1" ]]; }
+second_worker() { [[ $(running 'worker --config' | sed -n 2p) == "$1" ]]; }
 user() { ! grep -qx "$1" <<<"$(running 'coordinator|worker --config')"; }
 reader() { grep -qx "$1" <<<"$(running rebuild)"; }
 
@@ -91,6 +93,9 @@ habit() { ! "$1" "$name" || "$2" "$name" "${@:3}"; }
 in_shell() { echo "$2" >>"$WORK/$1/srv/habits"; }
 
 as_root() { uid[$1]=0; }
+
+# earlier_release MACHINE: make long gives OLD. CI has no time to build it.
+earlier_release() { [[ -z ${OLD:-} ]] || cp --remove-destination "$OLD" "$WORK/$1/srv/bin/gavel"; }
 
 # home_in MACHINE DIR: /srv/home stays as a link, for the set-up.
 home_in() {
