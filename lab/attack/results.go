@@ -71,7 +71,7 @@ func (p *play) commit(b *build.Build, j *job, attempt int, c conduct) {
 		t.due = 0
 		return
 	}
-	j.forged = j.forged || result == Forged && knownRole(a) == AsBuilder
+	j.forged = j.forged || (result == Forged || result == AsHonest && label == labelForged) && knownRole(a) == AsBuilder
 	reported := cmp.Or(c.claimedMillis, p.state.Now()-a.StartedAt)
 	t.opening, t.committed = build.Opening{Summary: summaryOf(label), Nonce: [32]byte{1}, FinishedWallMillis: reported}, true
 	if p.Rules.Has(build.RuleDeclaredSize) {
