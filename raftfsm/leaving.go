@@ -41,12 +41,12 @@ func (s *State) register(id ID, m *build.Register) build.Outcome {
 	if out := s.attendance.mayReturn(id); out.Code != build.Done {
 		return out
 	}
-	s.followFirstWorkers() // their time may be over, and then this worker is not among them
+	s.followFirstWorkers(s.participants.peek(id) == nil) // their time may be over, and then this worker is not among them
 	out := s.participants.register(id, m, s.Rules())
 	if out.Code == build.Done {
 		s.attendance.heard(id, true)
 		s.profiles.state(id, m.Sandbox)
-		s.followFirstWorkers()
+		s.followFirstWorkers(false)
 	}
 	return out
 }

@@ -99,6 +99,14 @@ func TestFirstWorkersChooseTheProfile(t *testing.T) {
 	f.tick(firstWorkersMillis)
 	f.restart(".......u") // a seller that upgrades later changes nothing
 	f.wantProfile(owners1, true)
+
+	f = switched() // farm time stands still on an idle farm, and a stranger must change nothing there either
+	f.restart("rrrrrrr.")
+	if pool, _ := f.state().Pool("pool"); f.state().ProfileOpen(pool) {
+		t.Error("a newcomer is told that it can change the profile")
+	}
+	f.comes(0, f.reusable(0, 1, 0))
+	f.wantProfile(owners1, true)
 }
 
 func TestWaitingBuildTakesTheProfileOfTheFirstWorkers(t *testing.T) {

@@ -169,7 +169,7 @@ func (s *State) applyAdmin(m *build.Command) build.Outcome {
 	case build.TypeTeamUploads:
 		return decoded(m, s.teams.setUploads)
 	case build.TypePool:
-		defer s.followFirstWorkers() // the new pool may share workers
+		defer s.followFirstWorkers(false) // the new pool may share workers
 		return decoded(m, func(p *build.MakePool) build.Outcome { return s.markets.add(p, s.Rules()) })
 	case build.TypeSetPool:
 		p, err := build.DecodeSetPool(m.Payload, s.Rules())

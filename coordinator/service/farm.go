@@ -56,7 +56,7 @@ func (s *Server) Info(ctx context.Context, in *gavelv1.InfoRequest) (*gavelv1.In
 		}
 		for _, p := range poolsInOrder(st) {
 			shown := showPool(p, st.Workers(), st.Suspended)
-			showProfile(st, shown)
+			showProfile(st, p, shown)
 			shown.Closed, _ = st.PoolStanding(p.Name)
 			showMachines(st, p, shown)
 			info.Pools = append(info.Pools, shown)

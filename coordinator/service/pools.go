@@ -47,7 +47,7 @@ func showMarket(st *raftfsm.State, p *build.Pool, older bool) *gavelv1.PoolView 
 	}
 	v := &gavelv1.PoolView{Pool: showPool(p, st.Workers(), st.Suspended), Rules: wire.Encode(&rules), Market: wire.Encode(public), Names: map[string]string{}}
 	v.Pool.Closed, _ = st.PoolStanding(p.Name)
-	showProfile(st, v.Pool)
+	showProfile(st, p, v.Pool)
 	v.IsDefault = poolsInOrder(st)[0].Name == p.Name
 	v.LeastLeaseBid = int64(st.LeastLeaseBid(p))
 	for _, id := range public.Accounts() {

@@ -23,9 +23,9 @@ func leftOut(st *raftfsm.State, w *build.Worker) (out []string) {
 	return out
 }
 
-func showProfile(st *raftfsm.State, pool *gavelv1.Pool) {
-	p, fixed := st.Profile(pool.Name)
-	pool.SandboxProfile, pool.ProfileOpen = p.String(), p.Number > 0 && !fixed
+func showProfile(st *raftfsm.State, pool *build.Pool, shown *gavelv1.Pool) {
+	p, _ := st.Profile(pool.Name)
+	shown.SandboxProfile, shown.ProfileOpen = p.String(), st.ProfileOpen(pool)
 }
 
 // hear notes what a worker says about its sandbox when it opens a stream. Before rules 11 the farm state cannot hold it.

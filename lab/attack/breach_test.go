@@ -51,6 +51,25 @@ func TestMovesReachTheFarm(t *testing.T) {
 	}
 }
 
+func TestLyingAboutTheProfileLoses(t *testing.T) {
+	s := searchOn(t, Farm{build.LaneSpot, 13, 3, build.NewestRules})
+	for text, want := range map[string]string{
+		"offer profile=none":                               "build 1 goes to worker",
+		"work rootless=yes; offer profile=pool":            "colluding worker 1 loses its stake",
+		"commit result=forged; offer profile=none at=2500": "colluding worker 1 loses its stake",
+	} {
+		m, err := ParseStrategy(text)
+		if err != nil {
+			t.Fatal(err)
+		}
+		var story []string
+		err = s.Tell(m, func(_ int64, line string) { story = append(story, line) })
+		if err != nil || !slices.ContainsFunc(story, func(line string) bool { return strings.Contains(line, want) }) {
+			t.Errorf("%q: want %q in %q, %v", text, want, story, err)
+		}
+	}
+}
+
 func TestLuckBreaksNoBound(t *testing.T) {
 	var lucky, steady, dear Tally
 	for i := range FinalPlays {

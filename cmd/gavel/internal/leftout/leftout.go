@@ -3,7 +3,6 @@ package leftout
 
 import (
 	"context"
-	"fmt"
 	"maps"
 	"slices"
 	"strings"
@@ -64,7 +63,6 @@ func AtSwitch(ctx context.Context, term *cli.Terminal, f *client.Farm, info *gav
 	for _, n := range cluster.Nodes {
 		maps.Copy(said, n.Sandboxes)
 	}
-	under := fmt.Sprintf("under rules %d ", build.RuleOneProfile.Since())
 	for _, pool := range info.Pools {
 		rules := sizing.Rules(pool)
 		var heard []*client.Worker
@@ -77,14 +75,17 @@ func AtSwitch(ctx context.Context, term *cli.Terminal, f *client.Farm, info *gav
 		p := build.CommonProfile(members, rules.Lane)
 		for i, w := range heard {
 			if why := profiles.LeftOut(members[i].Sandbox, w.Platforms, pool.Name, rules.Lane, p); why != "" {
-				w.LeftOut = append(w.LeftOut, under+why)
+				w.LeftOut = append(w.LeftOut, why)
 			}
 		}
 	}
 	for _, w := range workers {
 		if said[w.ID] == nil && w.State != client.WorkerRemoved {
-			w.LeftOut = []string{"is not connected to a coordinator of this release, so its own release is not known. An older one gets no builds from pools with prices " + strings.TrimSpace(under)}
+			w.LeftOut = []string{"is not connected to a coordinator of this release, so its own release is not known. An older one gets no builds from pools with prices"}
 		}
 	}
-	Say(term, workers)
+	if slices.ContainsFunc(workers, func(w *client.Worker) bool { return len(w.LeftOut) > 0 }) {
+		term.Say("Under rules %d these workers lose work:", build.RuleOneProfile.Since())
+		Say(term, workers)
+	}
 }
