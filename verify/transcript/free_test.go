@@ -46,7 +46,6 @@ var free = map[string]string{
 	"Build.Dispatched":                   "of a build that ended in the queue: whether its turn had come decides nothing",
 	"Build.BiddingDone":                  "of a build that was cancelled: whether the window was over decides nothing",
 	"Build.Reason":                       sentence,
-	"Build.Rules":                        "where both come to the same; the log has the command that switched them",
 	"Build.Contest.Reason":               sentence,
 	"Build.Bids":                         "a bid that lost and was left out: the log has it, and whoever made it has a receipt",
 	"Build.Bids swapped":                 unordered,

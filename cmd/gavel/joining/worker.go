@@ -185,13 +185,18 @@ func foretell(ctx context.Context, term *cli.Terminal, f *client.Farm, c *worker
 	if err != nil {
 		return
 	}
-	if line, _ := toolclass.Foretell(ctx, f, client.Worker{ID: hex.EncodeToString(id[:]), Pool: c.Pool, Operator: c.Operator, Machine: c.Machine, Class: class}); line != "" {
+	line, _ := toolclass.Foretell(ctx, f, client.Worker{ID: hex.EncodeToString(id[:]), Pool: c.Pool, Operator: c.Operator, Machine: c.Machine, Class: class})
+	self := &client.Worker{Name: "as this user, " + c.Name, Pool: c.Pool, Operator: c.Operator, Class: class, Platforms: []string{build.PlatformHost, build.PlatformImages}}
+	if given, err := native.Profiles(); err == nil {
+		self = leftout.Foretell(ctx, f, *self, profiles.Of(sandbox.Description{Profiles: given}, ""))
+	}
+	if len(self.LeftOut) > 0 { // the next lines speak of images
+		line = strings.Replace(line, "with and without", "without", 1)
+	}
+	if line != "" {
 		term.Say("%s", line)
 	}
-	if given, err := native.Profiles(); err == nil {
-		self := client.Worker{Name: "as this user, " + c.Name, Pool: c.Pool, Operator: c.Operator, Class: class, Platforms: []string{build.PlatformHost, build.PlatformImages}}
-		leftout.Foretell(ctx, term, f, self, profiles.Of(sandbox.Description{Profiles: given}, ""))
-	}
+	leftout.Say(term, []*client.Worker{self})
 }
 
 // key opens the worker's key. It makes one for a worker that has not joined yet.

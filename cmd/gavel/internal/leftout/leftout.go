@@ -36,9 +36,9 @@ func serves(w *client.Worker, pool *build.Pool) bool {
 	return w.State != client.WorkerRemoved && (&build.Worker{Pool: w.Pool, Operator: w.Operator, Class: w.Class}).In(pool)
 }
 
-// Foretell says which builds a worker that has not registered will not get. A pool that still follows its first
+// Foretell returns a worker that has not registered, with the builds that it will not get. A pool that still follows its first
 // workers will take this one into account.
-func Foretell(ctx context.Context, term *cli.Terminal, f *client.Farm, self client.Worker, s build.Sandbox) {
+func Foretell(ctx context.Context, f *client.Farm, self client.Worker, s build.Sandbox) *client.Worker {
 	info, _ := f.Info(ctx) // the running worker logs the same
 	for _, pool := range info.GetPools() {
 		p, _ := build.ParseProfile(pool.SandboxProfile)
@@ -47,7 +47,7 @@ func Foretell(ctx context.Context, term *cli.Terminal, f *client.Farm, self clie
 			self.LeftOut = append(self.LeftOut, why)
 		}
 	}
-	Say(term, []*client.Worker{&self})
+	return &self
 }
 
 // AtSwitch says which workers the rules with profiles would leave without work. The farm state knows no profiles
