@@ -10,6 +10,7 @@ import (
 	"strings"
 	"testing"
 
+	"gavel/internal/testkit/part"
 	"gavel/internal/testkit/sandboxtest"
 	"gavel/sandbox"
 )
@@ -45,7 +46,25 @@ func busyboxImage(t testing.TB) sandbox.Image {
 }
 
 // The contract must also hold in an image.
-func TestContractInAnImage(t *testing.T) {
+func TestContractInAnImage(t *testing.T) { contractInAnImage(t, sandbox.Profile{}) }
+
+func TestContractWithOneUser(t *testing.T) {
+	part.Long(t)
+	contractInAnImage(t, sandbox.Profile{Number: 1, OneUser: true})
+}
+
+// profiled runs every command under one profile.
+type profiled struct {
+	*Runner
+	profile sandbox.Profile
+}
+
+func (p profiled) Run(ctx context.Context, s sandbox.Spec) (sandbox.Result, error) {
+	s.Profile = p.profile
+	return p.Runner.Run(ctx, s)
+}
+
+func contractInAnImage(t *testing.T, p sandbox.Profile) {
 	img := busyboxImage(t)
 	var r *Runner
 	sandboxtest.Contract(t, sandboxtest.Config{
@@ -54,7 +73,7 @@ func TestContractInAnImage(t *testing.T) {
 			if _, err := r.TakeImage(context.Background(), img); err != nil {
 				t.Fatal(err)
 			}
-			return r
+			return profiled{r, p}
 		},
 		Root:            img.Root(),
 		ForeignRoot:     "sha256:" + strings.Repeat("0", 64),
