@@ -7,6 +7,7 @@ import (
 
 	"gavel/cas"
 	"gavel/cas/inputs"
+	"gavel/raftfsm/build"
 )
 
 // content reads blobs from the farm's store, if this worker may see them. It caches input trees
@@ -47,9 +48,9 @@ func (c *content) Prefetch(ctx context.Context, root cas.Digest) error {
 }
 
 // Tree implements blobs.
-func (c *content) Tree(ctx context.Context, root cas.Digest, epoch int64) (string, func(), error) {
+func (c *content) Tree(ctx context.Context, root cas.Digest, epoch int64, p build.Profile) (string, func(), error) {
 	layout := c.layout
-	layout.Epoch = epoch
+	layout.Epoch, layout.NoVolume = epoch, p.OneUser
 	out, err := c.cache.Materialise(ctx, root, c.fetcher, layout)
 	if err != nil {
 		return "", nil, err

@@ -28,8 +28,8 @@ type blobs interface {
 	Read(ctx context.Context, d cas.Digest) ([]byte, error)
 	// Tree returns a read-only directory with the tree under root. The files have the owner that the
 	// sandbox needs. Their times are set to epoch, which is in seconds since 1970. The directory stays
-	// until release is called.
-	Tree(ctx context.Context, root cas.Digest, epoch int64) (dir string, release func(), err error)
+	// until release is called. For a profile with one user, it is written as a worker without root writes it.
+	Tree(ctx context.Context, root cas.Digest, epoch int64, p build.Profile) (dir string, release func(), err error)
 	// Files returns the files of the tree under root.
 	Files(ctx context.Context, root cas.Digest) ([]cas.Digest, error)
 	// Prefetch fetches all of the tree under root, so that Tree finds its subtrees on this machine.
@@ -165,7 +165,7 @@ func (s *sandboxExecutor) Execute(ctx context.Context, j *Job) (*Product, error)
 		return nil, err
 	}
 	fetching := time.Since(asked)
-	dir, release, err := s.blobs.Tree(ctx, a.InputRoot, a.InputEpoch())
+	dir, release, err := s.blobs.Tree(ctx, a.InputRoot, a.InputEpoch(), j.profile)
 	if err != nil {
 		return nil, fmt.Errorf("fetching the input tree: %w", err)
 	}

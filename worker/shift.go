@@ -9,6 +9,7 @@ import (
 
 	"gavel/api/action"
 	"gavel/cas"
+	"gavel/raftfsm/build"
 	"gavel/worker/engine"
 )
 
@@ -71,7 +72,7 @@ func (s *sandboxExecutor) shift(ctx context.Context, j *Job, a *action.Action, r
 	more, leaveMore := s.memory.takeFree(memory, atOnce-1, s.otherBuilds)
 	defer leaveMore()
 	ctx, cancel := context.WithCancel(ctx)
-	ahead := s.materialiseAhead(ctx, toRun)
+	ahead := s.materialiseAhead(ctx, toRun, j.profile)
 	defer func() {
 		cancel()
 		for l := range ahead { // release the inputs that were not used
@@ -125,12 +126,12 @@ type rowInputs struct {
 }
 
 // materialiseAhead materialises the inputs of the rows in order, a few rows before they are needed.
-func (s *sandboxExecutor) materialiseAhead(ctx context.Context, rows []*action.Action) <-chan rowInputs {
+func (s *sandboxExecutor) materialiseAhead(ctx context.Context, rows []*action.Action, p build.Profile) <-chan rowInputs {
 	out := make(chan rowInputs, rowsAhead)
 	go func() {
 		defer close(out)
 		for _, r := range rows {
-			dir, release, err := s.blobs.Tree(ctx, r.InputRoot, r.InputEpoch())
+			dir, release, err := s.blobs.Tree(ctx, r.InputRoot, r.InputEpoch(), p)
 			if err != nil {
 				release, err = func() {}, fmt.Errorf("fetching the input tree: %w", err)
 			}

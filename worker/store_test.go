@@ -10,6 +10,7 @@ import (
 
 	"gavel/cas"
 	"gavel/cas/inputs"
+	"gavel/raftfsm/build"
 )
 
 // memoryStore is a farm's store.
@@ -83,13 +84,13 @@ func (l *lateCache) open() (err error) {
 	return err
 }
 
-func (l *lateCache) Tree(ctx context.Context, root cas.Digest, epoch int64) (string, func(), error) {
+func (l *lateCache) Tree(ctx context.Context, root cas.Digest, epoch int64, p build.Profile) (string, func(), error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if err := l.open(); err != nil {
 		return "", nil, err
 	}
-	return l.content.Tree(ctx, root, epoch)
+	return l.content.Tree(ctx, root, epoch, p)
 }
 
 func (l *lateCache) Prefetch(ctx context.Context, root cas.Digest) error {

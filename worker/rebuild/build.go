@@ -21,6 +21,8 @@ type Options struct {
 	Runner sandbox.Runner
 	// Image is the image that the build runs in; nil for the machine's own root.
 	Image *sandbox.Image
+	// Profile is the sandbox profile that the build had. If Runner does not give it, the build runs under the nearest one.
+	Profile sandbox.Profile
 	// Dir is a directory for the inputs. Nothing else may use it during the call.
 	Dir string
 	// OutputDir is emptied first and then receives the outputs.
@@ -42,6 +44,8 @@ type Built struct {
 	Root      string
 	// Notes are sentences about how the build ended, for the user.
 	Notes []string
+	// OtherProfile, unless empty, says that the build ran under another profile than it had. Show it if the result differs.
+	OtherProfile string
 	// SetupNanos is the time until the command started, and RunNanos the time that it took.
 	SetupNanos, RunNanos int64
 	Started, Finished    time.Time
@@ -67,8 +71,10 @@ func (p *Plan) Build(ctx context.Context, o Options) (*Built, error) {
 		return nil, err
 	}
 	defer cache.Close()
-	d := o.Runner.Describe()
-	checkout, err := cache.Materialise(ctx, from.root, from.from, inputs.Options{UID: d.InputUID, GID: d.InputGID, Epoch: p.Action.InputEpoch()})
+	runner, otherProfile := nearest(o.Runner, root, o.Profile)
+	o.Runner = runner
+	d := runner.Describe()
+	checkout, err := cache.Materialise(ctx, from.root, from.from, inputs.Options{UID: d.InputUID, GID: d.InputGID, Epoch: p.Action.InputEpoch(), NoVolume: runner.profile.OneUser})
 	if err != nil {
 		return nil, err
 	}
@@ -76,7 +82,7 @@ func (p *Plan) Build(ctx context.Context, o Options) (*Built, error) {
 	if err := engine.ClearDir(o.OutputDir); err != nil {
 		return nil, err
 	}
-	b := &Built{InputRoot: from.root, Root: root, Started: time.Now()}
+	b := &Built{InputRoot: from.root, Root: root, OtherProfile: otherProfile, Started: time.Now()}
 	if p.Action.Rows() > 0 {
 		return b, b.shift(ctx, p.Action, checkout.Dir, from.from, o)
 	}

@@ -30,6 +30,8 @@ import (
 	"gavel/internal/base/format"
 	"gavel/internal/base/recoveries"
 	"gavel/internal/release/verifying"
+	"gavel/raftfsm/build"
+	"gavel/raftfsm/wire"
 	"gavel/sandbox"
 	"gavel/sandbox/image"
 	"gavel/sandbox/rootfs"
@@ -357,8 +359,9 @@ func rebuildBundle(ctx context.Context, term *cli.Terminal, f *rebuildFlags, bun
 	if err != nil {
 		return err
 	}
+	profile, known := profileBeside(bundle, recipe.Build)
 	o := rebuild.Options{
-		Runner: b.runner, Dir: b.dir, OutputDir: b.output, AllowChanged: f.allowChanged, Log: b.log,
+		Runner: b.runner, Profile: profile, Dir: b.dir, OutputDir: b.output, AllowChanged: f.allowChanged, Log: b.log,
 		Progress: func(line string) { term.Say("%s", line) },
 	}
 	if img != nil {
@@ -375,6 +378,9 @@ func rebuildBundle(ctx context.Context, term *cli.Terminal, f *rebuildFlags, bun
 	}
 	report := newRebuildReport(plan, built, compared)
 	report.machine(ctx, f.Sandbox, recipe)
+	if !known && !report.Equal {
+		report.Notes = append(report.Notes, "the build's sandbox profile is unknown, because its "+dossier.FileTranscript+" is not beside the bundle. Another profile can be the reason for a difference")
+	}
 	if f.outputs != "" && !report.Equal {
 		if report.Explained, err = diffTrees(ctx, "the farm's", "this machine's", f.outputs, b.output); err != nil {
 			return cli.Refused(fmt.Errorf("comparing with the farm's outputs: %w", err))
@@ -387,6 +393,17 @@ func rebuildBundle(ctx context.Context, term *cli.Terminal, f *rebuildFlags, bun
 		return &cli.Exit{Code: client.ExitFailed}
 	}
 	return nil
+}
+
+// profileBeside returns the sandbox profile in the transcript beside a build's bundle. The transcript is not checked,
+// because a wrong profile can only make the results differ.
+func profileBeside(bundle string, id build.ID) (_ sandbox.Profile, known bool) {
+	var t build.Transcript
+	raw, err := farmdir.ReadFile(filepath.Join(filepath.Dir(bundle), dossier.FileTranscript), build.MaxTranscriptBytes)
+	if err != nil || wire.Decode(raw, &t) != nil || t.Build.ID != id {
+		return sandbox.Profile{}, false
+	}
+	return sandbox.Profile(t.Build.Profile), true
 }
 
 // unusable gives errors about the inputs exit status 2, and returns other errors unchanged.

@@ -112,6 +112,9 @@ func (r *RebuildReport) explain(p *rebuild.Plan, b *rebuild.Built) {
 	if n := len(r.ChangedInputs); n > 0 {
 		r.Notes = append(r.Notes, fmt.Sprintf("it was built from other inputs than the attestation names: %s changed", words.Count(n, "file")))
 	}
+	if !r.Equal && b.OtherProfile != "" {
+		r.Notes = append(r.Notes, b.OtherProfile)
+	}
 	if !r.Equal && len(r.Differences) == 0 {
 		r.Notes = append(r.Notes, "all that the attestation lists is equal. The results differ in something that it does not list: an executable bit, a link, a directory or a size. To see what, get the inputs with gavel download --inputs, which include the manifest of the attested result")
 	}

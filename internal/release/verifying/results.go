@@ -21,9 +21,18 @@ func ResultOf(p *lineage.Proof, j *jobfile.Job) *build.Manifest {
 
 // BuiltAt returns about when a job was built, by the farm's word. The proof has passed Check.
 func BuiltAt(p *lineage.Proof, j *jobfile.Job) time.Time {
+	return time.UnixMilli(transcriptOf(p, j).WallMillis)
+}
+
+// ProfileOf returns the sandbox profile under which a job was built. The proof has passed Check.
+func ProfileOf(p *lineage.Proof, j *jobfile.Job) build.Profile {
+	return transcriptOf(p, j).Build.Profile
+}
+
+func transcriptOf(p *lineage.Proof, j *jobfile.Job) *build.Transcript {
 	t := new(build.Transcript)
 	_ = wire.Decode(buildOf(p, j).Transcript, t) // the check has read it
-	return time.UnixMilli(t.WallMillis)
+	return t
 }
 
 // Differing names the outputs in which two proofs of a release differ. Both have passed Check.

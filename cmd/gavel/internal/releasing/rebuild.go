@@ -100,12 +100,16 @@ func (b *rebuilder) run(ctx context.Context, j *jobfile.Job, out *Rebuilt) error
 		return err
 	}
 	o.OutputDir, o.Progress = filepath.Join(b.temp, fmt.Sprint("outputs-", len(out.Jobs))), func(line string) { b.Progress(j.Name + ": " + line) }
+	o.Profile = sandbox.Profile(verifying.ProfileOf(b.Proof, j))
 	built, err := plan.Build(ctx, o)
 	if err != nil {
 		return err
 	}
 	out.Jobs, out.OwnTools = append(out.Jobs, j.Name), out.OwnTools || o.Image == nil
 	out.Differences = append(out.Differences, verifying.DifferingJob(b.Proof, j, built.Manifest)...)
+	if len(out.Differences) > 0 && built.OtherProfile != "" {
+		out.Differences = append(out.Differences, "job "+j.Name+": "+built.OtherProfile)
+	}
 	if len(j.Outputs()) == 0 {
 		return nil
 	}
