@@ -1,6 +1,7 @@
 package client
 
 import (
+	"bytes"
 	"context"
 	"encoding/hex"
 	"errors"
@@ -14,6 +15,7 @@ import (
 	"gavel/api/refusal"
 	"gavel/cas"
 	"gavel/internal/base/retry"
+	"gavel/raftfsm/escrow"
 	"gavel/verify/diff"
 )
 
@@ -49,13 +51,24 @@ func DiffBuild(ctx context.Context, farm, key, name string, o diff.Options) (*Di
 		return nil, err
 	}
 	if !f.owns(b) && slices.ContainsFunc(b.Attempts, f.ran) {
-		return f.compareOwn(ctx, store, b), nil
+		return f.compareLists(ctx, store, b, f.ran), nil
+	}
+	if !f.owns(b) && len(b.Slashed) > 0 && f.isAdmin(ctx) {
+		return f.compareLists(ctx, store, b, func(a *gavelv1.Attempt) bool { return len(a.Result) > 0 && slices.Contains(b.Slashed, a.Worker) }), nil
 	}
 	answer, err := compareBuild(ctx, store, b, o)
 	if err == nil && len(answer.Missing) > 0 && !f.owns(b) {
 		return nil, f.explainHiddenBlob(b, cas.ErrNotFound)
 	}
 	return answer, err
+}
+
+// isAdmin is false if the farm does not say.
+func (f *Farm) isAdmin(ctx context.Context) bool {
+	ledger, _ := f.Farm().Accounts(ctx, &gavelv1.AccountsRequest{})
+	return slices.ContainsFunc(ledger.GetAccounts(), func(a *gavelv1.Account) bool {
+		return bytes.Equal(a.Id, f.account[:]) && a.Role == escrow.Admin.String()
+	})
 }
 
 // compareBuild compares the first result with each distinct other result. It waits up to

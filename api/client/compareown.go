@@ -21,12 +21,12 @@ func (f *Farm) ran(a *gavelv1.Attempt) bool {
 	return bytes.Equal(a.WorkerId, f.account[:]) && len(a.Result) > 0
 }
 
-// compareOwn compares a worker's own results with the delivered one. It reads only what the worker may read anyway: the
-// manifests that it has uploaded, and the delivered manifest in the public log. So it names files and shows none.
-func (f *Farm) compareOwn(ctx context.Context, store cas.Store, b *gavelv1.Build) *DiffAnswer {
+// compareLists compares the chosen results with the delivered one, for another account than the requester. It names files
+// and shows none. The public log has the delivered manifest. A worker may read its own, and the admin that of a slash.
+func (f *Farm) compareLists(ctx context.Context, store cas.Store, b *gavelv1.Build, chosen func(*gavelv1.Attempt) bool) *DiffAnswer {
 	a, others := sides(b)
 	answer := &DiffAnswer{Build: hex.EncodeToString(b.Id), Same: len(others) == 0, Comparisons: []*diff.Report{}}
-	if own := slices.DeleteFunc(slices.Clone(others), func(p *party) bool { return !f.ran(p.attempt) }); len(own) > 0 {
+	if own := slices.DeleteFunc(slices.Clone(others), func(p *party) bool { return !chosen(p.attempt) }); len(own) > 0 {
 		others = own // otherwise the worker has the result of a, and the others differ from it
 	}
 	patience, cancel := context.WithTimeout(ctx, EvidencePatience)
@@ -34,12 +34,12 @@ func (f *Farm) compareOwn(ctx context.Context, store cas.Store, b *gavelv1.Build
 	for _, group := range byResult(others) {
 		o := group[0]
 		// The log and the worker's upload come a moment after the verdict. A second try is never uploaded.
-		comes := b.Delivered && f.ran(o.attempt) && o.attempt.Round != build.RoundRecheck.String()
+		comes := b.Delivered && chosen(o.attempt) && o.attempt.Round != build.RoundRecheck.String()
 		for !(f.readDelivered(ctx, a) && o.read(ctx, store)) && comes && retry.Pause(patience, evidenceEvery) {
 		}
 		x, y, note := a.manifest, o.manifest, "Only the account that submitted the build can read its files"
 		if x == nil || y == nil {
-			x, y, note = a.outline(), o.outline(), "The files are not listed, because this worker cannot read both lists"
+			x, y, note = a.outline(), o.outline(), "The files are not listed, because this key cannot read both lists"
 		}
 		r := diff.Manifests(a.name, namesOf(group), x, y)
 		r.Notes, answer.Comparisons = append(r.Notes, note), append(answer.Comparisons, r)

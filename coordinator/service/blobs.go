@@ -34,6 +34,10 @@ type Blobs struct {
 	// upload. Set it before the first upload.
 	Room func(context.Context, cas.Digest) error
 
+	// Convicted, unless nil, reports whether a worker was slashed for the result with this manifest. The admin may read
+	// such a list of files, to judge whether the slash was right.
+	Convicted func(manifest [32]byte) bool
+
 	early   earlyResults
 	errands errands
 	salts   saltPasses
@@ -52,6 +56,7 @@ type rights struct {
 	uploads []listing // the manifests and annexes of the results that the account must upload
 	images  []string  // the platforms of the account's assignments
 	worker  bool
+	admin   bool
 	job     bool // the account belongs to a CI job
 	writes  bool // the account is a requester or an admin, and may store anything
 }
@@ -96,9 +101,12 @@ func (b *Blobs) Access() scope.Access {
 	return scope.WithLeases(b.accounts, b.mayRead, b.mayWrite)
 }
 
-// mayRead reports whether d belongs to an action assigned to the account.
+// mayRead reports whether d belongs to an action assigned to the account, or is a list that the admin may read.
 func (b *Blobs) mayRead(ctx context.Context, account [32]byte, d cas.Digest) (bool, error) {
 	r := b.rightsOf(account)
+	if r.admin && b.Convicted != nil && b.Convicted(d.Sum()) {
+		return true, nil
+	}
 	for _, l := range append(b.errands.actionsOf(account), r.actions...) {
 		has, err := b.reaches.Has(ctx, l.requester, l.action, d)
 		if err != nil {
@@ -164,6 +172,7 @@ func (r *rights) derive(st *raftfsm.State, account build.ID) {
 		return
 	}
 	_, r.job = st.Job(account)
+	r.admin = a.Role == escrow.Admin
 	r.writes = a.Role == escrow.Requester || a.Role == escrow.Admin
 	if _, r.worker = st.Worker(account); !r.worker {
 		return

@@ -4832,6 +4832,7 @@ type Loss struct {
 	Owed          bool                   `protobuf:"varint,7,opt,name=owed,proto3" json:"owed,omitempty"`          // no held stake covered it, so the worker's next free stake pays it
 	Differs       bool                   `protobuf:"varint,8,opt,name=differs,proto3" json:"differs,omitempty"`    // the worker's result is not the delivered one
 	Requester     string                 `protobuf:"bytes,9,opt,name=requester,proto3" json:"requester,omitempty"` // the name of the account that has paid for the build; empty if the coordinator did not note it
+	Manifest      []byte                 `protobuf:"bytes,10,opt,name=manifest,proto3" json:"manifest,omitempty"`  // of a slash: the SHA-256 of the list of the worker's files, which the admin may read
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -4927,6 +4928,13 @@ func (x *Loss) GetRequester() string {
 		return x.Requester
 	}
 	return ""
+}
+
+func (x *Loss) GetManifest() []byte {
+	if x != nil {
+		return x.Manifest
+	}
+	return nil
 }
 
 // Attendance is what a worker's process must know to come and go.
@@ -8147,7 +8155,7 @@ const file_gavel_v1_gavel_proto_rawDesc = "" +
 	"\vwithdrawing\x18\x05 \x01(\bR\vwithdrawing\x12\x1a\n" +
 	"\bearnings\x18\x06 \x01(\x03R\bearnings\x12!\n" +
 	"\fsuspended_by\x18\a \x01(\fR\vsuspendedBy\x12&\n" +
-	"\x06losses\x18\b \x03(\v2\x0e.gavel.v1.LossR\x06losses\"\xe3\x01\n" +
+	"\x06losses\x18\b \x03(\v2\x0e.gavel.v1.LossR\x06losses\"\xff\x01\n" +
 	"\x04Loss\x12\x14\n" +
 	"\x05index\x18\x01 \x01(\x04R\x05index\x12\x1f\n" +
 	"\vwall_millis\x18\x02 \x01(\x03R\n" +
@@ -8158,7 +8166,9 @@ const file_gavel_v1_gavel_proto_rawDesc = "" +
 	"\x06reason\x18\x06 \x01(\tR\x06reason\x12\x12\n" +
 	"\x04owed\x18\a \x01(\bR\x04owed\x12\x18\n" +
 	"\adiffers\x18\b \x01(\bR\adiffers\x12\x1c\n" +
-	"\trequester\x18\t \x01(\tR\trequester\"\x8c\x01\n" +
+	"\trequester\x18\t \x01(\tR\trequester\x12\x1a\n" +
+	"\bmanifest\x18\n" +
+	" \x01(\fR\bmanifest\"\x8c\x01\n" +
 	"\n" +
 	"Attendance\x12\x18\n" +
 	"\aprocess\x18\x01 \x01(\fR\aprocess\x12\x16\n" +

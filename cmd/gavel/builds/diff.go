@@ -47,7 +47,8 @@ outputs. BUILD/N is action N of a shift. With A and B it needs no farm. A file
 whose name looks like a build's id counts as a file.
 
 With a worker's directory as --farm, it shows how that worker's result differs:
-the exit status, and the names and digests of files, but not their content.
+the exit status, and the names and digests of files, but not their content. The
+admin's key shows the same of a result for which a worker was slashed.
 
 It looks into archives, compressed files and programs. It names a cause, such as
 a timestamp, a build path, a host name or an order, only if it can prove it.

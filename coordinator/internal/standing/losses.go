@@ -46,6 +46,9 @@ func losses(st *raftfsm.State, a *raftfsm.Applied) map[build.ID][]*gavelv1.Loss 
 		if ok {
 			l.Build, l.Requester = slices.Clone(b.ID[:]), st.Name(payerOf(st, b.Requester))
 			l.Kind, l.Reason, l.Differs = explain(b, m.From, m.Purpose)
+			if i := slices.IndexFunc(b.Attempts, func(a build.Attempt) bool { return a.Worker == m.From && a.Slashed }); i >= 0 {
+				l.Manifest = slices.Clone(b.Attempts[i].Opening.Summary.Content[:])
+			}
 		} else if l.Kind, l.Reason = kindForfeit, "it did not open its sealed ask in time"; m.Purpose == "default" {
 			l.Kind, l.Reason = kindFine, "it did not do the work that its ask had won"
 		}

@@ -4,6 +4,7 @@
 package standing
 
 import (
+	"bytes"
 	"context"
 	"encoding/hex"
 	"encoding/json"
@@ -194,6 +195,18 @@ func (b *Book) Of(st *raftfsm.State, worker build.ID, after uint64) *gavelv1.Sta
 // Slashes returns the slashes among a worker's newest losses, oldest first.
 func (b *Book) Slashes(st *raftfsm.State, worker build.ID) []*gavelv1.Loss {
 	return slices.DeleteFunc(b.Of(st, worker, 0).GetLosses(), func(l *gavelv1.Loss) bool { return l.GetKind() != kindSlash })
+}
+
+// Convicted reports whether a remembered slash is for the result with this manifest.
+func (b *Book) Convicted(manifest [32]byte) bool {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	for _, own := range b.saved.Workers {
+		if slices.ContainsFunc(own.Losses, func(l *gavelv1.Loss) bool { return bytes.Equal(l.GetManifest(), manifest[:]) }) {
+			return true
+		}
+	}
+	return false
 }
 
 // Needed returns the stake that a build with default terms needs in a worker's own pool.
