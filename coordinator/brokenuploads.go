@@ -21,12 +21,12 @@ const (
 // removeBrokenUploads regularly removes the parts of broken uploads until ctx ends, if the service
 // supports that. The sweeper, which deletes unused blobs, cannot do this job: it does not run in a farm
 // that keeps its blobs forever.
-func removeBrokenUploads(ctx context.Context, from remote.Service, log *slog.Logger) {
+func (s *stores) removeBrokenUploads(ctx context.Context, from remote.Service, log *slog.Logger) {
 	bucket, ok := from.(interface {
 		RemoveBroken(ctx context.Context, before time.Time) (uploads int, err error)
 	})
 	for ; ok; ok = retry.Pause(ctx, brokenEvery) {
-		n, err := bucket.RemoveBroken(ctx, time.Now().Add(-brokenAfter))
+		n, err := bucket.RemoveBroken(ctx, s.outlived(brokenAfter))
 		if n > 0 {
 			log.Info("removed the parts of broken uploads", "uploads", n)
 		}

@@ -7,6 +7,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -244,7 +245,8 @@ func (n *node) needs(s *stores) func(context.Context) (budget.Needs, error) {
 		if s.budget.Config().Lease() == 0 { // every blob stays forever
 			return needs, nil
 		}
-		needs.Known = k.refresh(ctx)
+		lease := s.budget.Config().Lease()
+		needs.Known = slices.MinFunc([]time.Time{k.refresh(ctx).Round(0), s.outlived(lease).Add(lease)}, time.Time.Compare)
 		needs.Builds, err = s.access.InUse(ctx, here, !n.bounded(s))
 		return needs, err
 	}

@@ -31,7 +31,7 @@ func (n *node) openLineage(files *stores) error {
 		}
 	}
 	n.lineage = lineageindex.New(lineageindex.Config{
-		Index: x, Farm: n.service, Logged: n.evidence, Store: indexedBlobs{files}, Book: n.answers.Book, Retain: func() time.Duration { return files.retained().Proofs },
+		Index: x, Farm: n.service, Logged: n.evidence, Store: indexedBlobs{files}, Book: n.answers.Book, Retain: func() time.Duration { return n.uptime.Age(files.retained().Proofs) },
 		Silent: n.vitals.Load().Silent, Full: n.vitals.Load().Full,
 	})
 	n.answers.Refuted = n.lineage.Refuted

@@ -124,7 +124,7 @@ func (n *node) openRemote(s *stores, c *mirror.Config) error {
 		service, probed, s.swept = s.bucket, s.bucket.Probed(), s.bucket
 	}
 	n.begin(func(ctx context.Context) { c.Service.Run(ctx, probed) })
-	n.begin(func(ctx context.Context) { removeBrokenUploads(ctx, direct, n.log) })
+	n.begin(func(ctx context.Context) { s.removeBrokenUploads(ctx, direct, n.log) })
 	s.served.Store, s.readsAtOnce = remote.New(service, c.Service, s.dir), remote.AtOnce
 	if s.budget.Config().Bytes > 0 {
 		s.served.Store = budget.Cached{Store: s.served.Store, Here: s.here.blobs, Budget: s.budget}
@@ -140,6 +140,9 @@ func (n *node) serveMirror(g *grpc.Server) {
 	n.begin(n.leaveOldStore)
 	n.begin(func(ctx context.Context) {
 		for retry.Pause(ctx, tidyImagesEvery) {
+			if s.uptime.Doubt(tidyImagesEvery) > 0 { // the layers of an upload in progress would look old
+				continue
+			}
 			if err := s.access.TidyImages(ctx); err != nil && ctx.Err() == nil {
 				n.log.Warn("layers of collected images stay for now", "why", err)
 			}

@@ -37,6 +37,7 @@ import (
 	"gavel/coordinator/service"
 	"gavel/coordinator/window"
 	"gavel/daemon"
+	"gavel/internal/base/uptime"
 	"gavel/internal/node/localuser"
 	"gavel/internal/reapi/frontend"
 	"gavel/raftfsm"
@@ -102,6 +103,7 @@ type node struct {
 	lineage    *lineageindex.Server
 	provenance *provenance.Server
 	window     atomic.Pointer[window.Window] // nil while the node starts
+	uptime     *uptime.Clock
 	links      *peers
 	stores     *stores
 	members    *membership
@@ -208,6 +210,7 @@ func start(ctx context.Context, c Config, in Surroundings, found *findings) (_ *
 	if err != nil {
 		return nil, err
 	}
+	n.onStop(n.uptime.Start())
 	if err := n.checkFiles(ctx); err != nil {
 		return nil, err
 	}
@@ -282,6 +285,7 @@ func (n *node) openConsensus(g *raftfsm.Genesis, links *peers) (*consensus.Node,
 			v := n.vitals.Load()
 			return n.stores.Outage() != nil || v != nil && v.Deaf()
 		},
+		Doubt: n.tickDoubt,
 		Unrenewed: func() (found bool) {
 			n.fsm.Read(func(s *raftfsm.State) {
 				found = slices.ContainsFunc(s.Live(), func(b *build.Build) bool { return expiresBefore(b, s.Now()+b.Lease(&g.Params)) })

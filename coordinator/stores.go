@@ -23,6 +23,7 @@ import (
 	"gavel/coordinator/retention"
 	"gavel/coordinator/service"
 	"gavel/internal/base/format"
+	"gavel/internal/base/uptime"
 	"gavel/internal/node/budget"
 	"gavel/internal/store/kv"
 )
@@ -31,6 +32,7 @@ import (
 type stores struct {
 	dir    string
 	keeper *keeping.Keeper
+	uptime *uptime.Clock
 	here   directory
 
 	// The following stores are mirrored, or kept in a storage service.
@@ -84,6 +86,8 @@ func (n *node) openStores(ctx context.Context, self [32]byte) (_ *stores, err er
 	if s.here, err = n.openDirectory(ctx, s.dir, s.recordUse(), s.budget); err != nil {
 		return nil, err
 	}
+	n.uptime = uptime.Open(filepath.Join(n.config.Dir, uptime.File), n.log) // the engine's lock keeps a second process out
+	s.uptime = n.uptime
 	if err := s.keeper.Load(s.here.db, n.config.retentionFile(), n.members.joined() && !n.members.chain.Names(self)); err != nil {
 		return nil, err
 	}
@@ -109,7 +113,7 @@ func (n *node) openStores(ctx context.Context, self [32]byte) (_ *stores, err er
 		Writers: func() [][32]byte { return runstore.Coordinators(n.fsm) },
 	})
 	room := s.budget.Config()
-	s.bazel = invocation.Open(invocation.Config{DB: s.here.db, Mirror: s.mirror, BudgetBytes: room.Bytes / int64(room.Sharers), Retain: func() time.Duration { return s.retained().Blobs }})
+	s.bazel = invocation.Open(invocation.Config{DB: s.here.db, Mirror: s.mirror, BudgetBytes: room.Bytes / int64(room.Sharers), Retain: func() time.Duration { return s.uptime.Age(s.retained().Blobs) }})
 	s.access = service.NewBlobs(s.served, s.accounts, s.registry, s.imageBlobs, n.fsm)
 	s.access.Convicted = func(manifest [32]byte) bool { return n.standings.Convicted(manifest) }
 	n.stores = s

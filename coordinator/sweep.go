@@ -31,10 +31,10 @@ func (n *node) sweep(ctx context.Context, s *stores, results *actioncache.Server
 	}
 	p := s.retained()
 	if p.Proofs > 0 {
-		err = s.hits.Sweep(ctx, time.Now().Add(-p.Proofs))
+		err = s.hits.Sweep(ctx, s.outlived(p.Proofs))
 	}
 	if p.Proofs > 0 && p.Blobs > 0 { // evidence stays for the longer of the two
-		err = errors.Join(err, n.lineage.Expire(ctx, time.Now().Add(-max(p.Proofs, p.Blobs))))
+		err = errors.Join(err, n.lineage.Expire(ctx, s.outlived(max(p.Proofs, p.Blobs))))
 	}
 	if p.Blobs == 0 && s.bucket != nil { // the listing still shows which blobs have vanished
 		_, _, unlisted := s.bucket.Sweep(ctx, time.Time{}, func(string) bool { return true })
@@ -44,7 +44,7 @@ func (n *node) sweep(ctx context.Context, s *stores, results *actioncache.Server
 		return 0, 0, err
 	}
 	sweeper, invalid := retention.New(retention.Config{
-		Retain: p.Blobs, Dir: s.dir, Store: unlessChanged{s, p.Blobs}, Log: n.log,
+		Retain: p.Blobs, Now: func() time.Time { return s.outlived(p.Blobs).Add(p.Blobs) }, Dir: s.dir, Store: unlessChanged{s, p.Blobs}, Log: n.log,
 		Also: func(ctx context.Context, before time.Time) error {
 			if before.Sub(time.UnixMilli(s.rowsSwept.Load())).Abs() < p.Blobs/rowSweepsPerRetain {
 				return nil

@@ -11,17 +11,27 @@ func (s *State) tick(m *build.Tick) build.Outcome {
 	if m.ElapsedMillis < 0 || m.ElapsedMillis > maxElapsedMillis {
 		return build.Refuse(build.CodeMalformed, "the tick advances farm time by %d ms, want 0 to %d", m.ElapsedMillis, maxElapsedMillis)
 	}
+	guarded := s.Rules().Has(build.RuleJumpsEndNothing)
+	if m.DoubtMillis != 0 && !guarded {
+		return build.Refuse(build.CodeMalformed, "a tick has no doubt before rules %d", build.RuleJumpsEndNothing.Since())
+	}
+	back := m.WallMillis < s.wall
 	s.now += m.ElapsedMillis
-	s.wall = m.WallMillis
+	if s.wall = m.WallMillis; back && guarded {
+		s.jobs.shortenGrace()
+	}
+	// Commands are refused by s.wall. Records are removed by the wall time that has surely passed.
+	passed := s.wall - m.DoubtMillis
 	s.expireWorkers()
+	s.attendance.dropReusable(func(id ID, v *build.JoinInvitation) bool { return s.admitsAt(passed, id, v) })
 	s.expireBuilds()
 	s.expireMarkets()
 	s.groupKeys.expire()
 	s.expireOldGroups()
 	s.participants.payUnbonded()
-	s.invitations.forget()
-	s.jobs.expire()
-	s.orders.expire()
+	s.invitations.forget(passed)
+	s.jobs.expire(s.wall - m.RecentDoubtMillis)
+	s.orders.expire(passed)
 	return build.Outcome{}
 }
 

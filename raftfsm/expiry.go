@@ -39,7 +39,6 @@ func (s *State) expireWorkers() {
 			s.attendance.expire(id)
 		}
 	}
-	s.attendance.dropReusable(s.admits)
 }
 
 // reinstate ends a suspension. The record of a suspended worker does not expire, so if the worker is gone,

@@ -209,21 +209,30 @@ func (js *jobs) giveBack(j *Job) {
 }
 
 // expire ends the jobs that have timed out, closes their accounts after the grace period, and forgets old tokens.
-func (js *jobs) expire() {
-	js.reserved.forget()
-	js.used.forget()
-	if js.wall < js.nextWall {
+func (js *jobs) expire(passed int64) {
+	js.reserved.forget(passed)
+	js.used.forget(passed)
+	if passed < js.nextWall {
 		return
 	}
 	js.nextWall = math.MaxInt64
 	for _, j := range sortedValues(js.byAccount) {
 		switch {
-		case js.wall < j.UntilWallMillis:
+		case passed < j.UntilWallMillis:
 			js.nextWall = min(js.nextWall, j.UntilWallMillis)
 		case !j.Ended:
 			js.end(j)
 		case j.Builds == 0:
 			js.close(j)
+		}
+	}
+}
+
+// shortenGrace is called when the clock has gone back. A job that ended under the later clock would keep its account until then.
+func (js *jobs) shortenGrace() {
+	for _, j := range js.byAccount { // jobs are independent, so the order does not matter
+		if j.Ended && j.UntilWallMillis > js.wall+jobGraceMillis {
+			js.dueIn(j, jobGraceMillis)
 		}
 	}
 }

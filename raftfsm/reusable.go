@@ -127,9 +127,11 @@ func (at *attendance) dropReusable(valid func(id ID, v *build.JoinInvitation) bo
 }
 
 // admits reports whether an invitation has not expired and was neither used nor revoked.
-func (s *State) admits(id ID, v *build.JoinInvitation) bool {
+func (s *State) admits(id ID, v *build.JoinInvitation) bool { return s.admitsAt(s.wall, id, v) }
+
+func (s *State) admitsAt(wall int64, id ID, v *build.JoinInvitation) bool {
 	_, spent := s.invitations.user(id)
-	return !spent && !s.invitations.expired(v.ExpiresWallMillis)
+	return !spent && !s.invitations.expiredAt(wall, v.ExpiresWallMillis)
 }
 
 // outlook returns the function for build.Env.Outlook, which lists the workers that pool may still get:

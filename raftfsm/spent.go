@@ -51,7 +51,11 @@ func (w *wallMillis) Code(c *wire.Coder) { c.I64((*int64)(w)) }
 
 // expired reports whether a pass with the given expiry time is no longer valid.
 func (p *spentPasses) expired(expiresWallMillis int64) bool {
-	return expiresWallMillis <= max(p.wall, int64(p.forgotten))
+	return p.expiredAt(p.wall, expiresWallMillis)
+}
+
+func (p *spentPasses) expiredAt(wall, expiresWallMillis int64) bool {
+	return expiresWallMillis <= max(wall, int64(p.forgotten))
 }
 
 // user returns the account that has used a pass.
@@ -79,9 +83,9 @@ func (p *spentPasses) add(pass, by ID, expiresWallMillis int64) {
 	}
 }
 
-// forget drops the passes that have expired.
-func (p *spentPasses) forget() {
-	for len(p.expiry) > 0 && p.expiry[0].at <= p.wall {
+// forget drops the passes that had expired at a wall time.
+func (p *spentPasses) forget(passed int64) {
+	for len(p.expiry) > 0 && p.expiry[0].at <= passed {
 		e := heap.Pop(&p.expiry).(deadlineEntry)
 		delete(p.uses, e.id)
 		p.forgotten = max(p.forgotten, wallMillis(e.at))

@@ -22,6 +22,8 @@ const (
 // coordinators to submit builds on its behalf. Users know it as a token.
 type standingOrders struct {
 	*basis
+	rules *marketRules
+
 	byID map[ID]*build.StandingOrder
 
 	// Derived from the above; rebuilt at restore.
@@ -116,8 +118,9 @@ func noSuchOrder() build.Outcome {
 }
 
 func (os *standingOrders) end(o *build.StandingOrder) {
-	if !o.Ended(os.wall) {
-		o.Revoked, o.UntilWallMillis = true, os.wall
+	// An order that has expired is revoked too, because it would work again if the clock went back.
+	if !o.Ended(os.wall) || !o.Revoked && os.rules.stored().Has(build.RuleJumpsEndNothing) {
+		o.Revoked, o.UntilWallMillis = true, min(o.UntilWallMillis, os.wall)
 		os.changed(o)
 	}
 }
@@ -158,15 +161,15 @@ func (os *standingOrders) settled(b *build.Build) {
 // expire deletes the orders whose grace period is over and whose builds have settled. It runs on each tick
 // (the command that advances the farm's clock). No tick is scheduled just for this purpose, because a tick
 // precedes the next command anyway.
-func (os *standingOrders) expire() {
-	if os.wall < os.nextWall {
+func (os *standingOrders) expire(passed int64) {
+	if passed < os.nextWall {
 		return
 	}
 	os.nextWall = math.MaxInt64
 	for _, o := range os.byID { // orders are independent, so the order of iteration does not matter
 		switch leaves := o.UntilWallMillis + build.OrderGraceMillis; {
 		case o.Builds > 0:
-		case os.wall >= leaves:
+		case passed >= leaves:
 			os.remove(o)
 		default:
 			os.nextWall = min(os.nextWall, leaves)

@@ -55,7 +55,7 @@ func emptyState(g *Genesis, v verifier) *State {
 	s.teams = teams{basis: b, participants: &s.participants, jobs: &s.jobs, byID: map[ID]*Team{}}
 	s.invitations = newSpent(b, "invitations")
 	s.jobs = newJobs(b, &s.participants, &s.keyrings, &s.orders)
-	s.orders = standingOrders{basis: b, byID: map[ID]*build.StandingOrder{}}
+	s.orders = standingOrders{basis: b, rules: &s.rules, byID: map[ID]*build.StandingOrder{}}
 	s.platforms = platforms{basis: b}
 	s.books = treasuryBooks{basis: b, participants: &s.participants, keyrings: &s.keyrings, jobs: &s.jobs, builds: &s.builds, deposits: map[ID]*deposit{}, spenders: map[ID]*spender{}}
 	s.evidence = evidence{basis: b}

@@ -107,7 +107,7 @@ func (s *State) poolFor(requester ID, name string, grace bool) (*build.Pool, bui
 	if closed, _ := s.PoolStanding(name); closed {
 		return nil, build.Refuse(build.CodeNotAllowed, "pool %q is closed and takes no new builds: choose another with --pool (gavel pool list shows them)", name)
 	}
-	if j, _ := s.jobs.job(requester); j.Ended && !grace {
+	if j, ok := s.jobs.job(requester); (j.Ended || ok && s.wall >= j.UntilWallMillis) && !grace {
 		return nil, build.Refuse(build.CodeNotAllowed, "the key of this CI job has ended and can submit no more builds: a longer job needs a rule with a longer --lifetime (gavel ci add)")
 	}
 	if _, ok := s.participants.account(s.jobs.principal(requester)); !ok {

@@ -22,6 +22,7 @@ import (
 	"gavel/cas/inputs"
 	"gavel/daemon"
 	"gavel/internal/base/format"
+	"gavel/internal/base/uptime"
 	"gavel/internal/protocol/profiles"
 	"gavel/internal/protocol/trial"
 	"gavel/internal/store/held"
@@ -142,7 +143,9 @@ func open(ctx context.Context, c Config, log *slog.Logger, progress *daemon.Prog
 		return nil, err
 	}
 	*closers, rs.synced = append(*closers, rs.Close), in.Synced
-	if err := errors.Join(forgetPromises(rs, time.Now()), newEstimator(rs).forget()); err != nil {
+	ran := uptime.Open(filepath.Join(c.Dir, uptime.File), log)
+	*closers = append(*closers, ran.Start())
+	if err := errors.Join(forgetPromises(rs, time.Now().Add(-ran.Doubt(bidAge))), newEstimator(rs).forget()); err != nil {
 		return nil, err
 	}
 	layout := inputs.Options{UID: runner.Describe().InputUID, GID: runner.Describe().InputGID}

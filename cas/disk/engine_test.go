@@ -196,3 +196,16 @@ func TestEveryWayInPassesTheGateOnce(t *testing.T) {
 		}
 	}
 }
+
+func TestAUseInTheFutureIsSetBack(t *testing.T) {
+	s := withEngine(t, Options{RecordUse: time.Hour})
+	for _, b := range []cas.Content{content(1, 100), content(2, smallblobs.MaxBytes+1)} {
+		putContent(t, s, b)
+		_, err := s.UsedAt(b.Digest, time.Now().AddDate(1, 0, 0))
+		must(t, err)
+		must(t, s.SetBack(b.Digest))
+		if gone, err := s.Evict(t.Context(), []cas.Digest{b.Digest}, time.Now().Add(time.Minute)); len(gone) != 1 {
+			t.Errorf("the blob of %d bytes stays (%v)", b.Digest.Size, err)
+		}
+	}
+}

@@ -73,3 +73,11 @@ func advance(path string, to time.Time) error {
 	}
 	return nil
 }
+
+// SetBack records the present as a blob's last use, even if a later one is recorded. It is for uses that a wrong clock has written.
+func (s *Store) SetBack(d cas.Digest) error {
+	if s.isRow(d) {
+		return s.rows.SetBack(d)
+	}
+	return ignoreAbsent(os.Chtimes(s.path(d), time.Time{}, time.Now()))
+}

@@ -82,6 +82,8 @@ type Config struct {
 	Due func() time.Duration
 	// Paused, if set, reports whether farm time must stand still. Ticks then add no time.
 	Paused func() bool
+	// Doubt, if set, returns build.Tick's DoubtMillis and RecentDoubtMillis.
+	Doubt func() (millis, recentMillis int64)
 	// Unrenewed, if set, reports whether a worker has an assignment that it has not renewed at the present
 	// farm time. After all coordinators were down, farm time stands still while that is so, for up to 15 s.
 	Unrenewed func() bool

@@ -17,8 +17,9 @@ import (
 type ticker struct {
 	interval time.Duration
 	pending  func() bool
-	due      func() time.Duration // farm time until the next deadline; nil counts as 0
-	paused   func() bool          // may be nil
+	due      func() time.Duration                // farm time until the next deadline; nil counts as 0
+	paused   func() bool                         // may be nil
+	doubt    func() (millis, recentMillis int64) // may be nil
 	changed  func() <-chan struct{}
 	leading  <-chan bool // receives true or false when this node gains or loses the lead
 	propose  func(build.Tick) error
@@ -91,12 +92,15 @@ func (t *ticker) stale() (stale bool, age time.Duration) {
 
 // take returns a tick that covers the time since the previous tick. The caller must propose the new tick. If
 // resume is true, the tick ends a pause.
-func (t *ticker) take(resume bool) build.Tick {
+func (t *ticker) take(resume bool) (tick build.Tick) {
+	if t.doubt != nil { // after the clock is read and mu is free, so that the doubt covers a jump in between
+		defer func() { tick.DoubtMillis, tick.RecentDoubtMillis = t.doubt() }()
+	}
 	stands := t.paused != nil && t.paused()
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.sent = time.Now()
-	tick := build.Tick{WallMillis: t.sent.UnixMilli()}
+	tick.WallMillis = t.sent.UnixMilli()
 	switch {
 	case !t.last.IsZero() && !stands:
 		// Only whole milliseconds are added; the rest counts for the next tick.

@@ -61,3 +61,16 @@ func TestAFlatStoreHasOneFileForALogAndKeepsOldOnes(t *testing.T) {
 		}
 	}
 }
+
+func TestALogFromTheFutureExpires(t *testing.T) {
+	l, err := OpenLogs(t.TempDir())
+	check(t, err)
+	path := filepath.Join(l.dir, "log")
+	check(t, os.WriteFile(path, []byte("chunks"), 0o644))
+	check(t, os.Chtimes(path, time.Time{}, time.Now().AddDate(1, 0, 0)))
+	for hours, want := range []int{0, 1} {
+		if got, err := l.RemoveBefore(t.Context(), time.Now().Add(time.Duration(2*hours-1)*time.Hour)); got != want || err != nil {
+			t.Errorf("%d logs go (%v), want %d", got, err, want)
+		}
+	}
+}

@@ -210,11 +210,22 @@ func Failure(o Outcome) error {
 // Tick advances farm time.
 type Tick struct {
 	ElapsedMillis int64 // since the leader's previous tick; 0 at its first and after a pause
-	WallMillis    int64 // the leader's clock, informative
+	WallMillis    int64 // the leader's clock
+	// DoubtMillis is how much of WallMillis may come from jumps of that clock in the leader's last 30 days of running, and
+	// RecentDoubtMillis the same for its last hour. Only under RuleJumpsEndNothing.
+	DoubtMillis, RecentDoubtMillis int64
 }
 
 // Code is the canonical encoding.
-func (m *Tick) Code(c *wire.Coder) { c.I64(&m.ElapsedMillis); c.I64(&m.WallMillis) }
+func (m *Tick) Code(c *wire.Coder) {
+	c.I64(&m.ElapsedMillis)
+	if c.I64(&m.WallMillis); c.More(m.DoubtMillis != 0) {
+		c.I64(&m.DoubtMillis)
+		if c.I64(&m.RecentDoubtMillis); c.Err() == nil && (m.DoubtMillis <= 0 || m.RecentDoubtMillis < 0) {
+			c.Refuse("a tick's doubt must be positive, or omitted")
+		}
+	}
+}
 
 // Deal carries an encoded beacon.Deal, which the state machine decodes.
 type Deal struct{ Deal []byte }

@@ -169,6 +169,7 @@ const (
 
 	RuleTeamLogs        = Rule(RulesShared) // the members of a team may read each other's logs in private pools
 	RuleAnswersRecorded = Rule(RulesShared) // coordinators record the answers of each invocation, which changes no farm state
+	RuleJumpsEndNothing = Rule(RulesShared) // a jump of the leader's clock removes no token, invitation or CI job
 	RuleBranchesStored  = Rule(RulesShared) // coordinators store the branch of each invocation, which changes no farm state
 
 	RuleRoom       = Rule(RulesShared) // a worker states its room, and a pool with prices gives it no build that is too large

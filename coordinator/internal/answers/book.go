@@ -14,6 +14,7 @@ import (
 
 	"go.etcd.io/bbolt"
 
+	"gavel/internal/base/uptime"
 	"gavel/raftfsm/build"
 )
 
@@ -80,7 +81,8 @@ func hourOf(wallMillis int64) []byte {
 
 // Book is a coordinator's file of the cache hits and the answers before their verdict that it gave.
 type Book struct {
-	Synced func() // unless nil, it is called after each flush that writes; set it before the first use
+	Synced func()        // unless nil, it is called after each flush that writes; set it before the first use
+	Uptime *uptime.Clock // set it before the first use too
 
 	invocations invocations
 
@@ -201,8 +203,9 @@ func (b *Book) flush() error {
 	if len(all)+len(entries)+len(uploads)+len(rows) == 0 {
 		return nil
 	}
+	age := b.Uptime.Age(keptMillis * time.Millisecond).Milliseconds()
 	err := b.db.Update(func(tx *bbolt.Tx) error {
-		return errors.Join(put(tx.Bucket(bucketGiven), all), writeEntries(tx, entries), putUploads(tx.Bucket(bucketUploads), uploads), putRows(tx.Bucket(bucketRows), rows))
+		return errors.Join(put(tx.Bucket(bucketGiven), all, age), writeEntries(tx, entries), putUploads(tx.Bucket(bucketUploads), uploads, age), putRows(tx.Bucket(bucketRows), rows))
 	})
 	if b.synced(); err == nil {
 		return nil
@@ -219,7 +222,7 @@ func (b *Book) flush() error {
 	return fmt.Errorf("recording answers: %w", err)
 }
 
-func put(given *bbolt.Bucket, all map[key]record) error {
+func put(given *bbolt.Bucket, all map[key]record, ageMillis int64) error {
 	var now int64
 	for k, r := range all {
 		old, _ := decode(given.Get(k[:]))
@@ -229,12 +232,12 @@ func put(given *bbolt.Bucket, all map[key]record) error {
 			return err
 		}
 	}
-	return dropOld(given, now)
+	return dropOld(given, now-ageMillis)
 }
 
-// dropOld deletes the records that are too old at a wall time. Each begins with its own.
-func dropOld(from *bbolt.Bucket, now int64) error {
-	kept, c := hourOf(now-keptMillis), from.Cursor()
+// dropOld deletes the records from before a wall time. Each begins with its own.
+func dropOld(from *bbolt.Bucket, before int64) error {
+	kept, c := hourOf(before), from.Cursor()
 	for k, v := c.First(); k != nil && bytes.Compare(k, kept) < 0; k, v = c.First() {
 		var millis uint64
 		if len(v) >= 8 {

@@ -62,7 +62,7 @@ func (s *Server) Run(ctx context.Context) {
 	defer forgetting.Wait()
 	forgetting.Go(func() {
 		for pause := time.Minute; retry.Pause(ctx, pause); pause = time.Hour {
-			if err := s.Book.invocations.forget(); err != nil {
+			if err := s.Book.invocations.forget(s.Book.Uptime.Age(invocationsKept)); err != nil {
 				s.Farm.Log.Warn("old records of invocations cannot be deleted", "error", err)
 			}
 		}

@@ -14,6 +14,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	gavelv1 "gavel/api/gavel/v1"
+	"gavel/internal/base/uptime"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/wire"
 )
@@ -76,7 +77,7 @@ func (v *invocations) open(tx *bbolt.Tx, synced func()) error {
 	if _, failed := tx.CreateBucketIfNotExists(bucketParts); err != nil || failed != nil {
 		return errors.Join(err, failed)
 	}
-	if heads.Sequence() == 0 {
+	if at := heads.Sequence(); at == 0 || uptime.Ahead(time.UnixMilli(int64(at))) {
 		err = heads.SetSequence(uint64(time.Now().UnixMilli()))
 	}
 	for _, k := range keysWhere(heads, func(h head) bool { return h.writing }) {
@@ -240,11 +241,11 @@ func (v *invocations) read(k build.ID) (*gavelv1.InvocationRecord, error) {
 	return all, err
 }
 
-// forget deletes the records whose last part is older than invocationsKept.
-func (v *invocations) forget() error {
+// forget deletes the records whose last part is older than age.
+func (v *invocations) forget(age time.Duration) error {
 	var old []build.ID
 	err := v.db.View(func(tx *bbolt.Tx) error {
-		old = keysWhere(tx.Bucket(bucketInvocations), func(h head) bool { return time.Since(time.UnixMilli(h.lastMillis)) > invocationsKept })
+		old = keysWhere(tx.Bucket(bucketInvocations), func(h head) bool { return time.Since(time.UnixMilli(h.lastMillis)) > age })
 		return nil
 	})
 	for some := range slices.Chunk(old, forgetInvocations) {

@@ -94,7 +94,7 @@ func TestRecordsOutlastARestartButNoBackupAndNoWeek(t *testing.T) {
 		}
 		time.Sleep(invocationsKept)
 		b, newer := open(t, path), invocationKey(account, "newer")
-		if err := b.invocations.forget(); err != nil {
+		if err := b.invocations.forget(invocationsKept); err != nil {
 			t.Fatal(err)
 		}
 		if r := recordOf(t, b, run); r.Torn || !slices.Equal(rowsOf(r), []int{1, 2}) || r.AgeMillis != invocationsKept.Milliseconds() {
@@ -104,7 +104,7 @@ func TestRecordsOutlastARestartButNoBackupAndNoWeek(t *testing.T) {
 			t.Errorf("a backup has the record %v", r)
 		}
 		time.Sleep(time.Hour)
-		if err := errors.Join(b.invocations.add(partWith(newer, 3)), b.invocations.forget()); err != nil {
+		if err := errors.Join(b.invocations.add(partWith(newer, 3)), b.invocations.forget(invocationsKept)); err != nil {
 			t.Fatal(err)
 		}
 		if old, kept := recordOf(t, b, run), recordOf(t, b, newer); len(old.Answers) > 0 || old.AgeMillis > 0 || len(kept.Answers) != 1 {

@@ -44,7 +44,7 @@ func (b *Book) NoteUpload(account build.ID, u *gavelv1.UploadedResult, wallMilli
 }
 
 // putUploads writes records, and drops old ones.
-func putUploads(to *bbolt.Bucket, all map[key][]byte) error {
+func putUploads(to *bbolt.Bucket, all map[key][]byte, ageMillis int64) error {
 	var now int64
 	for k, v := range all {
 		now = max(now, int64(binary.BigEndian.Uint64(v)))
@@ -52,7 +52,7 @@ func putUploads(to *bbolt.Bucket, all map[key][]byte) error {
 			return err
 		}
 	}
-	return dropOld(to, now)
+	return dropOld(to, now-ageMillis)
 }
 
 // UploadsSince returns the uploads that were recorded since a wall time, and that wanted takes for their account.

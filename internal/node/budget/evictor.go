@@ -20,6 +20,8 @@ type Store interface {
 	Evict(ctx context.Context, blobs []cas.Digest, before time.Time) (gone []cas.Digest, err error)
 	// UsedAt records a use.
 	UsedAt(d cas.Digest, at time.Time) (there bool, err error)
+	// SetBack records the present as the last use, even if a later one is recorded.
+	SetBack(d cas.Digest) error
 }
 
 // Needs is what must stay in a store, whatever its age.

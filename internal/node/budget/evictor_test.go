@@ -353,3 +353,25 @@ func FuzzParseSize(f *testing.F) {
 		}
 	})
 }
+
+func (w *world) SetBack(d cas.Digest) error {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.used[d] = time.Now()
+	return nil
+}
+
+// Blobs that were used under a clock that was a year ahead stayed leased for that year.
+func TestUsesInTheFutureDoNotFillTheStore(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(100<<20, 1<<40, time.Hour)
+		for range 99 {
+			w.add(1<<20, -400*24*time.Hour)
+		}
+		w.run(t)
+		time.Sleep(2 * time.Hour)
+		if err := w.upload(t.Context(), 10<<20); err != nil {
+			t.Error(err)
+		}
+	})
+}

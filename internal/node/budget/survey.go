@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"gavel/cas"
+	"gavel/internal/base/uptime"
 )
 
 // Amount counts blobs, and the room that they take. An eviction counts the logs that it removes too.
@@ -95,6 +96,9 @@ func (e *Evictor) survey(ctx context.Context, needs Needs, exact bool) error {
 	var all, apart split
 	counts := e.Unleased()
 	err := e.Store.Each(ctx, func(d cas.Digest, used time.Time) error {
+		if uptime.Ahead(used) { // the blob would stay leased until then
+			_ = e.Store.SetBack(d) // the next survey tries again
+		}
 		cost, leased, old := b.Cost(d), !used.Before(before), used.Before(counts)
 		all.add(d, cost)
 		switch s.listed++; {

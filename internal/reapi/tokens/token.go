@@ -169,6 +169,9 @@ func Check(st *raftfsm.State, t Token, now time.Time) (build.StandingOrder, erro
 	if _, ok := t.Limits(&o); !ok {
 		return build.StandingOrder{}, status.Error(codes.Unauthenticated, "the token's secret is wrong: copy the token again, or make a new one with gavel keys token")
 	}
+	if made := time.UnixMilli(o.OpenedWallMillis); !o.Revoked && made.Sub(now) > time.Hour { // it would outlast its lifetime
+		return build.StandingOrder{}, status.Errorf(codes.Unauthenticated, "the token was made at %s, which is in the future: set the coordinator's clock, or revoke the token and make a new one", made.UTC().Format(time.RFC3339))
+	}
 	if !o.Ended(now.UnixMilli()) {
 		return o, nil
 	}

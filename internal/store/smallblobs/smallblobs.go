@@ -214,6 +214,19 @@ func (s *Store) look(lock sync.Locker, ds []cas.Digest, used time.Time, record b
 	return missing, b.Len() > 0, nil
 }
 
+// SetBack records the present as a blob's last use, even if a later one is recorded.
+func (s *Store) SetBack(d cas.Digest) error {
+	s.removing.Lock()
+	defer s.removing.Unlock()
+	last, err := s.lastUses([]cas.Digest{d})
+	if err != nil || last[0].IsZero() || s.unsynced.has(d, last[0]) {
+		return err
+	}
+	var b kv.Batch
+	b.Set(s.uses, key(d), use{d.Size, time.Now()}.encode())
+	return s.db.Note(&b)
+}
+
 // remember keeps the uses of the blobs that exist in memory, where Remove finds them.
 func (s *Store) remember(ds []cas.Digest, last []time.Time, used time.Time) {
 	for i, d := range ds {

@@ -1,0 +1,130 @@
+// Package uptime records in which spans of wall time a node has run. It never sets or corrects the wall clock. A node
+// deletes nothing for its age until it has run for that age, so a clock that has jumped deletes nothing.
+package uptime
+
+import (
+	"context"
+	"encoding/json"
+	"log/slog"
+	"os"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"gavel/internal/base/durable"
+	"gavel/internal/base/retry"
+)
+
+const (
+	// File is the record's name in a node's directory.
+	File = "uptime"
+	// Skew is the largest step of the clock that counts as time that has passed. Nodes refuse each other beyond it.
+	Skew = 2 * time.Minute
+	// usualPause is the longest time between a stop and a start about which the node logs nothing.
+	usualPause = 24 * time.Hour
+	// lookEvery is how soon a jump is logged and saved. looksPerSave bounds the running time that a crash loses.
+	lookEvery    = time.Minute
+	looksPerSave = 10
+	// maxSpans bounds the record. It holds a start on each day for ten years.
+	maxSpans = 4096
+	// maxDoubt keeps sums of durations from overflowing.
+	maxDoubt = 100 * 365 * 24 * time.Hour
+)
+
+// span is a time in which the node ran and its clock did not jump, in Unix milliseconds.
+type span struct{ From, Until int64 }
+
+// Clock is the record of one node. It is safe for concurrent use. A nil Clock has no doubts.
+type Clock struct {
+	path   string
+	log    *slog.Logger
+	wall   func() time.Time
+	jumped atomic.Bool // since the last save
+
+	mu     sync.Mutex // guards what follows
+	spans  []span     // the oldest first; never empty
+	looked time.Time  // when the last span was extended, by the monotonic clock
+}
+
+// Open reads the record at path. Without a readable one, it believes the clock.
+func Open(path string, log *slog.Logger) *Clock { return open(path, log, time.Now) }
+
+func open(path string, log *slog.Logger, wall func() time.Time) *Clock {
+	c := &Clock{path: path, log: log, wall: wall, looked: time.Now()}
+	if raw, err := os.ReadFile(path); err != nil || json.Unmarshal(raw, &c.spans) != nil || len(c.spans) == 0 {
+		now := wall().UnixMilli()
+		c.spans = []span{{now, now}}
+	}
+	if step := c.look(); step < -Skew || step > usualPause {
+		log.Warn("the clock has jumped since this node last ran, or the node was off for that long. Nothing is deleted for the jump", "by", step.Round(time.Second).String())
+	}
+	c.save()
+	return c
+}
+
+// look extends the last span, or begins one after a jump. It returns the clock's step since the last look, and needs mu.
+func (c *Clock) look() (step time.Duration) {
+	now, last, ran := c.wall().UnixMilli(), &c.spans[len(c.spans)-1], time.Since(c.looked)
+	c.looked = c.looked.Add(ran)
+	if step = time.UnixMilli(now).Sub(time.UnixMilli(last.Until).Add(ran)); step.Abs() <= Skew {
+		last.Until = now
+		return step
+	}
+	// The time since the last look belongs to neither span, because the moment of the jump is not known.
+	c.spans = append(c.spans[max(0, len(c.spans)+1-maxSpans):], span{now, now})
+	c.jumped.Store(true)
+	return step
+}
+
+// Doubt returns by how much a period must be longer, so that the node has run for the whole period since anything that
+// is older by the wall clock was written. It is 0 if the clock has not jumped in that much running time.
+func (c *Clock) Doubt(period time.Duration) time.Duration {
+	if c == nil {
+		return 0
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if step := c.look(); step.Abs() > Skew {
+		c.log.Warn("the clock has jumped, or the machine has slept. Nothing is deleted for the jump", "by", step.Round(time.Second).String())
+	}
+	if period == 0 {
+		return 0
+	}
+	left := period.Milliseconds()
+	plain := c.spans[len(c.spans)-1].Until - left
+	earliest, i := plain, len(c.spans)-1 // the earliest time that the clock has shown in the period
+	for ; i > 0 && c.spans[i].Until-c.spans[i].From < left; i-- {
+		earliest, left = min(earliest, c.spans[i].From), left-max(0, c.spans[i].Until-c.spans[i].From)
+	}
+	return time.Duration(max(0, min(plain-min(earliest, c.spans[i].Until-left), maxDoubt.Milliseconds()))) * time.Millisecond
+}
+
+// Age returns the age by the wall clock beyond which something has outlived a period. A period of 0 is for ever, and stays 0.
+func (c *Clock) Age(period time.Duration) time.Duration { return period + c.Doubt(period) }
+
+// Start keeps the file up to date until stop is called.
+func (c *Clock) Start() (stop func() error) {
+	ctx, cancel := context.WithCancel(context.Background())
+	var keeping sync.WaitGroup
+	keeping.Go(func() {
+		for looks, running := 1, true; running; looks++ {
+			running = retry.Pause(ctx, lookEvery)
+			if c.Doubt(0); !running || looks%looksPerSave == 0 || c.jumped.Load() {
+				c.save()
+			}
+		}
+	})
+	return func() error { cancel(); keeping.Wait(); return nil }
+}
+
+// save writes the file. After a failure or a crash, the time since the last write counts as a pause.
+func (c *Clock) save() {
+	c.mu.Lock()
+	raw, _ := json.Marshal(c.spans) // numbers always encode
+	c.jumped.Store(false)
+	c.mu.Unlock() // a disk may hang
+	_ = durable.File{}.Write(c.path, raw)
+}
+
+// Ahead reports whether a recorded time lies so far in the future that a wrong clock has written it.
+func Ahead(recorded time.Time) bool { return time.Until(recorded) > Skew }
