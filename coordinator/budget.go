@@ -7,7 +7,6 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
-	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -23,6 +22,7 @@ import (
 	"gavel/internal/base/durable"
 	"gavel/internal/base/format"
 	"gavel/internal/base/retry"
+	"gavel/internal/base/uptime"
 	"gavel/internal/node/budget"
 	"gavel/internal/store/kv"
 	"gavel/internal/store/lastuse"
@@ -207,9 +207,8 @@ func (n *node) beginEvicting(s *stores, results *actioncache.Server) {
 			return errors.Join(results.SweepLost(ctx, before, have), s.names.Sweep(ctx, before, have), s.here.accounts.SweepLost(ctx, before, have))
 		}
 	}
-	if n.bounded(s) {
-		s.access.Room = s.budget.Check
-	}
+	e.Holdings, s.access.RoomFor = n.holdings, s.budget.Check
+	e.Elsewhere = func(d cas.Digest) bool { return s.budget.ServiceFull != nil || s.here.imageBlobs.Has(d) }
 	n.begin(e.Run)
 	for _, r := range n.config.reserves() {
 		n.begin(func(ctx context.Context) { r.Run(ctx, s.budget, s.here.db.RoomToReclaim, n.log) })
@@ -245,8 +244,7 @@ func (n *node) needs(s *stores) func(context.Context) (budget.Needs, error) {
 		if s.budget.Config().Lease() == 0 { // every blob stays forever
 			return needs, nil
 		}
-		lease := s.budget.Config().Lease()
-		needs.Known = slices.MinFunc([]time.Time{k.refresh(ctx).Round(0), s.outlived(lease).Add(lease)}, time.Time.Compare)
+		needs.Known, needs.Doubt = k.refresh(ctx), s.uptime.Doubt(s.budget.Config().Lease())
 		needs.Builds, err = s.access.InUse(ctx, here, !n.bounded(s))
 		return needs, err
 	}
@@ -311,6 +309,9 @@ func (k *knowledge) refresh(ctx context.Context) time.Time {
 	retry.PauseOr(ctx, indexWait, k.moved)
 	k.mu.Lock()
 	defer k.mu.Unlock()
+	if uptime.Ahead(k.at.Round(0)) { // the clock has gone back since
+		return time.Time{}
+	}
 	return k.at
 }
 

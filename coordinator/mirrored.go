@@ -103,6 +103,7 @@ func (n *node) openRemote(s *stores, c *mirror.Config) error {
 	}
 	n.onStop(service.Close)
 	c.Service = health.New(at.String(), n.log)
+	s.budget.ServiceFull = c.Service.LatelyFull
 	c.Service.Idle = func() (idle bool) {
 		n.fsm.Read(func(st *raftfsm.State) { idle = len(st.Live()) == 0 })
 		return idle

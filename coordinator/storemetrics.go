@@ -1,16 +1,20 @@
 package coordinator
 
 import (
+	"cmp"
 	"context"
 	"io/fs"
+	"maps"
 	"os"
 	"path/filepath"
+	"slices"
 	"sync"
 	"time"
 
 	"gavel/cas/disk"
 	"gavel/coordinator/publish"
 	"gavel/internal/base/retry"
+	"gavel/internal/node/budget"
 	"gavel/internal/node/watch"
 	"gavel/verify/tlog"
 )
@@ -22,6 +26,9 @@ const (
 	measureEvery       = time.Minute
 	measurePauseFactor = 100
 )
+
+// shownHolders bounds the series of gavel_store_held_bytes.
+const shownHolders = 5
 
 // sized is a store that can measure itself.
 type sized interface {
@@ -78,6 +85,13 @@ func (n *node) watchBudget(r *watch.Registry) {
 		r.Gauge("gavel_store_used_bytes", "What counts against the store's budget.", nil, func(set watch.Set) { set(float64(b.Used())) })
 		r.Gauge("gavel_store_staying_bytes", "What counts against the store's budget and cannot be evicted.", nil, func(set watch.Set) { set(float64(b.Staying())) })
 	}
+	r.Gauge("gavel_store_held_bytes", "What the largest accounts hold of the store, while room is short.", []string{"account"}, func(set watch.Set) {
+		held, names := b.Held(), n.holders()
+		largest := slices.SortedFunc(maps.Keys(held), func(x, y budget.Holder) int { return cmp.Compare(held[y], held[x]) })
+		for _, h := range largest[:min(len(largest), shownHolders)] {
+			set(float64(held[h]), names[h])
+		}
+	})
 	r.Total("gavel_store_evicted_blobs_total", "Blobs that were evicted from the store.", nil, func(set watch.Set) { set(float64(e.Evicted().Blobs)) })
 	r.Total("gavel_store_evicted_bytes_total", "Size of the blobs that were evicted from the store.", nil, func(set watch.Set) { set(float64(e.Evicted().Bytes)) })
 	r.Total("gavel_store_refused_writes_total", "Writes for which the store's budget or its disk had no room.", nil, func(set watch.Set) { set(float64(b.Refusals())) })

@@ -1,6 +1,6 @@
 // Package health knows whether a store works. It learns of failures from the store's users and
 // from a probe of its own, and never repairs anything. After a failure the store counts as working
-// only when it has taken a write again.
+// only when it has taken a write again. A refused blob is no failure, because its sender chooses it.
 package health
 
 import (
@@ -26,10 +26,10 @@ const (
 	// idleProbeEvery is the pause between probes while nobody needs the store.
 	idleProbeEvery = time.Minute
 	// failureLasts is for how long a failed call counts although probes succeed: longer than the
-	// pause of a client between two attempts. fullLasts is the same for a full store, where the
-	// small probe may fit and a large upload takes long to fail again.
+	// pause of a client between two attempts.
 	failureLasts = 4 * time.Second
-	fullLasts    = 30 * time.Second
+	// fullLasts is for how long LatelyFull is true after a refusal.
+	fullLasts = 5 * time.Minute
 )
 
 // ErrFull is wrapped by errors of a service that has no room.
@@ -41,13 +41,15 @@ type Watch struct {
 	// probed seldom, because services bill each request. Set it before Run.
 	Idle func() bool
 
-	name  string
-	log   *slog.Logger
-	calls atomic.Int64 // that Bound has begun and that are not released
+	name    string
+	log     *slog.Logger
+	calls   atomic.Int64 // that Bound has begun and that are not released
+	refused atomic.Bool  // a write was refused since the last probe
 
 	mu      sync.Mutex // guards what follows
 	trouble error
 	until   time.Time       // before then no probe ends the trouble
+	full    time.Time       // before then LatelyFull is true
 	answers context.Context // has ended while the store leaves probes without an answer
 	silence context.CancelCauseFunc
 }
@@ -75,13 +77,31 @@ func (w *Watch) Named(err error) *cas.StoreError {
 	return &cas.StoreError{Store: w.name, Full: full, Why: hashes.ReplaceAllString(err.Error(), "…")}
 }
 
-// Failed notes a failure of the store, and returns it with the store's name.
+// Failed notes a failure of the store, and returns it with the store's name. A lack of room goes to Refused.
 func (w *Watch) Failed(err error) error {
-	named := w.Named(err)
-	if named.Full {
-		return w.note(named, fullLasts)
+	if named := w.Named(err); !named.Full && !errors.Is(err, syscall.EFBIG) {
+		return w.note(named, failureLasts)
 	}
-	return w.note(named, failureLasts)
+	return w.Refused(err)
+}
+
+// Refused is Failed for a write that may have failed because of its size. The next probe writes, and decides whether
+// the store works.
+func (w *Watch) Refused(err error) error {
+	named := w.Named(err)
+	if w.refused.Store(true); named.Full {
+		w.mu.Lock()
+		defer w.mu.Unlock()
+		w.full = time.Now().Add(fullLasts)
+	}
+	return named
+}
+
+// LatelyFull reports whether the store has had no room for a write in the last minutes.
+func (w *Watch) LatelyFull() bool {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return time.Now().Before(w.full)
 }
 
 func (w *Watch) note(trouble error, lasts time.Duration) error {
@@ -117,16 +137,16 @@ func (w *Watch) Bound(ctx context.Context) (_ context.Context, release func()) {
 	return ctx, sync.OnceFunc(func() { stop(); cancel(nil); w.calls.Add(-1) })
 }
 
-// Run probes the store until ctx ends. It writes only at first and after a failure, because
+// Run probes the store until ctx ends. It writes only at first and after a failure or refusal, because
 // services charge more for writes.
 func (w *Watch) Run(ctx context.Context, store cas.Store) {
-	for write := true; ; write = w.Trouble() != nil {
+	for write := true; ; write = w.refused.Swap(false) || w.Trouble() != nil {
 		w.probe(ctx, store, write)
 		for probed, rests := time.Now(), true; rests; {
 			if !retry.Pause(ctx, probeEvery) {
 				return
 			}
-			rests = w.Idle != nil && w.Trouble() == nil && w.calls.Load() == 0 && time.Since(probed) < idleProbeEvery && w.Idle()
+			rests = w.Idle != nil && w.Trouble() == nil && !w.refused.Load() && w.calls.Load() == 0 && time.Since(probed) < idleProbeEvery && w.Idle()
 		}
 	}
 }

@@ -26,6 +26,9 @@ type Service interface {
 // maxHeldBytes is the largest blob that waits in memory for its upload. A larger one waits in a file.
 const maxHeldBytes = 1 << 20
 
+// refusableBytes is the largest write that every service that works takes.
+const refusableBytes = 4 << 10
+
 // Store is a Service whose failures are *cas.StoreError.
 type Store struct {
 	service Service
@@ -39,7 +42,10 @@ var _ cas.Batcher = (*Store)(nil)
 func New(service Service, watch *health.Watch, dir string) *Store { return &Store{service, watch, dir} }
 
 // failed says whose failure an error of the service is. ctx comes from Bound.
-func (s *Store) failed(ctx context.Context, err error) error {
+func (s *Store) failed(ctx context.Context, err error) error { return s.failedWrite(ctx, 0, err) }
+
+// failedWrite is failed for a write of so many bytes. Services and proxies refuse large ones with all kinds of errors.
+func (s *Store) failedWrite(ctx context.Context, bytes int64, err error) error {
 	switch {
 	case err == nil, errors.Is(err, cas.ErrNotFound):
 		return err
@@ -47,6 +53,8 @@ func (s *Store) failed(ctx context.Context, err error) error {
 		return context.Cause(ctx)
 	case ended(ctx):
 		return context.DeadlineExceeded
+	case bytes > refusableBytes:
+		return s.watch.Refused(err)
 	}
 	return s.watch.Failed(err)
 }
@@ -165,7 +173,7 @@ func (s *Store) Put(ctx context.Context, d cas.Digest, r io.Reader) error {
 func (s *Store) send(ctx context.Context, d cas.Digest, r io.ReadSeeker) error {
 	ctx, release := s.watch.Bound(ctx)
 	defer release()
-	return s.failed(ctx, s.service.Put(ctx, d, r))
+	return s.failedWrite(ctx, d.Size, s.service.Put(ctx, d, r))
 }
 
 // PutAll implements cas.Batcher.
@@ -176,16 +184,18 @@ func (s *Store) PutAll(ctx context.Context, blobs []cas.Content) []error {
 	}
 	errs := make([]error, len(blobs))
 	var right []cas.Blob
+	var total int64
 	for i, b := range blobs {
 		if got := cas.Of(b.Data); got != b.Digest {
 			errs[i] = cas.Mismatch(b.Digest, "its digest is "+got.String())
 			continue
 		}
+		total += b.Digest.Size
 		right = append(right, cas.Blob{Digest: b.Digest, Open: func() (io.ReadCloser, error) { return io.NopCloser(bytes.NewReader(b.Data)), nil }})
 	}
 	ctx, release := s.watch.Bound(ctx)
 	defer release()
-	err := s.failed(ctx, many.Upload(ctx, right, func(cas.Digest) {}))
+	err := s.failedWrite(ctx, total, many.Upload(ctx, right, func(cas.Digest) {}))
 	for i := range errs {
 		if errs[i] == nil {
 			errs[i] = err

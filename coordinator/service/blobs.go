@@ -24,7 +24,7 @@ import (
 // store before the verdict.
 type Blobs struct {
 	store      Store
-	accounts   *scope.Users // the blobs that each account uploaded or was granted
+	accounts   charging // the blobs that each account uploaded or was granted
 	images     *images.Registry
 	imageBlobs ImageStore // the store of the images' blobs
 	fsm        *raftfsm.FSM
@@ -33,6 +33,8 @@ type Blobs struct {
 	// Room, unless nil, returns an error if the store has no room for a client's
 	// upload. Set it before the first upload.
 	Room func(context.Context, cas.Digest) error
+	// RoomFor, unless nil, replaces Room. It learns who is charged, and is asked for the outputs of builds too.
+	RoomFor func(ctx context.Context, payer scope.Family, d cas.Digest, output bool) error
 
 	// Convicted, unless nil, reports whether a worker was slashed for the result with this manifest. The admin may read
 	// such a list of files, to judge whether the slash was right.
@@ -53,12 +55,19 @@ type Blobs struct {
 type rights struct {
 	index   uint64
 	actions []assignedAction
-	uploads []listing // the manifests and annexes of the results that the account must upload
-	images  []string  // the platforms of the account's assignments
+	uploads []upload // the manifests and annexes of the results that the account must upload
+	images  []string // the platforms of the account's assignments
+	payer   build.ID // who is charged for the account's blobs
 	worker  bool
 	admin   bool
 	job     bool // the account belongs to a CI job
 	writes  bool // the account is a requester or an admin, and may store anything
+}
+
+// upload is a manifest or an annex whose blobs a worker may store.
+type upload struct {
+	listing
+	to recipient
 }
 
 // blobKey is a digest without pointers, which saves memory and the garbage collector's time.
@@ -90,15 +99,17 @@ func NewBlobs(store Store, accounts scope.Access, registry *images.Registry, ima
 	sets, _ := lru.New[listing, map[blobKey]bool](maxUploadSets)
 	commands, _ := lru.New[cas.Digest, command](maxCommands)
 	visited, _ := lru.New[build.ID, []assignedAction](maxRights)
-	return &Blobs{
-		store: store, accounts: users, images: registry, imageBlobs: imageBlobs, fsm: fsm, reaches: scope.NewReaches(store, users, tree.DefaultLimits),
+	b := &Blobs{
+		store: store, images: registry, imageBlobs: imageBlobs, fsm: fsm, reaches: scope.NewReaches(store, users, tree.DefaultLimits),
 		rights: derived, sets: sets, commands: commands, visited: visited,
 	}
+	b.accounts = charging{users, b}
+	return b
 }
 
 // Access returns the access rules for the blob store's gRPC server.
 func (b *Blobs) Access() scope.Access {
-	return scope.WithLeases(b.accounts, b.mayRead, b.mayWrite)
+	return scope.WithLeases(uploading{b.accounts}, b.mayRead, b.mayWrite)
 }
 
 // mayRead reports whether d belongs to an action assigned to the account, or is a list that the admin may read.
@@ -120,37 +131,52 @@ func (b *Blobs) mayRead(ctx context.Context, account [32]byte, d cas.Digest) (bo
 }
 
 // mayWrite returns an error if the account may not store d.
-func (b *Blobs) mayWrite(ctx context.Context, account [32]byte, d cas.Digest) error {
-	r := b.rightsOf(account)
-	if r.writes {
-		return b.room(ctx, d)
+func (b *Blobs) mayWrite(ctx context.Context, account [32]byte, d cas.Digest) (err error) {
+	if !b.rightsOf(account).writes {
+		_, err = b.recipients(ctx, account, d)
 	}
-	if !r.worker {
-		return fmt.Errorf("%w: this key may not store blobs. Only requesters, and workers that must deliver a result, may store them: open an account first", scope.ErrDenied)
-	}
-	uploads := slices.Concat(b.errands.uploadsOf(account), b.earlyUploads(account), r.uploads)
-	for _, l := range uploads {
-		if d == l.Digest {
-			return nil
-		}
-	}
-	for _, l := range uploads {
-		set, err := b.outputs(ctx, account, l)
-		if cas.StoreFailed(err) {
-			return err
-		}
-		if err == nil && set[blobKeyOf(d)] {
-			return nil
-		}
-	}
-	return fmt.Errorf("%w: blob %s does not belong to a result that this worker must upload (upload the manifest before its blobs)", scope.ErrDenied, d)
+	return err
 }
 
-func (b *Blobs) room(ctx context.Context, d cas.Digest) error {
-	if b.Room == nil {
-		return nil
+// recipients returns for whom a worker must upload d, or an error if there is nobody.
+func (b *Blobs) recipients(ctx context.Context, account [32]byte, d cas.Digest) (all []recipient, err error) {
+	r := b.rightsOf(account)
+	if !r.worker {
+		return nil, fmt.Errorf("%w: this key may not store blobs. Only requesters, and workers that must deliver a result, may store them: open an account first", scope.ErrDenied)
 	}
-	return b.Room(ctx, d)
+	uploads := slices.Concat(b.errands.uploadsOf(account), b.earlyUploads(account), r.uploads)
+	for _, u := range uploads {
+		if d == u.Digest {
+			all = append(all, u.to)
+		}
+	}
+	if all != nil {
+		return all, nil
+	}
+	for _, u := range uploads {
+		// Once a recipient is found, only the listings in memory are asked. The others may not be uploaded yet.
+		if all != nil && !b.sets.Contains(u.listing) {
+			continue
+		}
+		set, err := b.outputs(ctx, account, u.listing)
+		if cas.StoreFailed(err) {
+			return nil, err
+		}
+		if err == nil && set[blobKeyOf(d)] {
+			all = append(all, u.to)
+		}
+	}
+	if all == nil {
+		err = fmt.Errorf("%w: blob %s does not belong to a result that this worker must upload (upload the manifest before its blobs)", scope.ErrDenied, d)
+	}
+	return all, err
+}
+
+func uploadsOf(listings []listing, to recipient) (out []upload) {
+	for _, l := range listings {
+		out = append(out, upload{l, to})
+	}
+	return out
 }
 
 // rightsOf returns an account's rights. The rights are cached until this node applies the next Raft entry.
@@ -160,7 +186,7 @@ func (b *Blobs) rightsOf(account build.ID) *rights {
 	if known, ok := b.rights.Get(account); ok && known.index == index {
 		return known
 	}
-	r := &rights{index: index} // if an entry is applied meanwhile, this index is stale and the next call derives the rights again
+	r := &rights{index: index, payer: account} // if an entry is applied meanwhile, this index is stale and the next call derives the rights again
 	b.fsm.Read(func(st *raftfsm.State) { r.derive(st, account) })
 	b.rights.Add(account, r)
 	return r
@@ -171,8 +197,10 @@ func (r *rights) derive(st *raftfsm.State, account build.ID) {
 	if !ok {
 		return
 	}
-	_, r.job = st.Job(account)
 	r.admin = a.Role == escrow.Admin
+	if j, ok := st.Job(account); ok {
+		r.job, r.payer = true, j.Payer
+	}
 	r.writes = a.Role == escrow.Requester || a.Role == escrow.Admin
 	if _, r.worker = st.Worker(account); !r.worker {
 		return
@@ -189,7 +217,11 @@ func (r *rights) derive(st *raftfsm.State, account build.ID) {
 		u := &work.Uploads[i]
 		if b, ok := st.Build(u.Build); ok {
 			if attempt := b.Attempt(u.Lease); attempt != nil {
-				r.uploads = append(r.uploads, listingsOf(&attempt.Opening)...)
+				to := recipient{requester: b.Requester}
+				if !u.Evidence {
+					to = recipientOf(b)
+				}
+				r.uploads = append(r.uploads, uploadsOf(listingsOf(&attempt.Opening), to)...)
 			}
 		}
 	}

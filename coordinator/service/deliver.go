@@ -176,10 +176,12 @@ func (s *Server) Deliver(ctx context.Context, in *gavelv1.DeliverRequest) (*gave
 	if o := &b.Attempts[attempt].Opening; inline {
 		// Every validator has an opened attempt, but only a worker that the farm asks may store anything.
 		asked := s.Blobs.rightsOf(caller).uploads
-		if slices.ContainsFunc(listingsOf(o), func(l listing) bool { return !slices.Contains(asked, l) }) {
+		if slices.ContainsFunc(listingsOf(o), func(l listing) bool {
+			return !slices.ContainsFunc(asked, func(u upload) bool { return u.listing == l })
+		}) {
 			return nil, status.Error(codes.PermissionDenied, "the farm has not asked this worker for the outputs")
 		}
-		if err := s.Blobs.takeInline(ctx, caller, o, in); err != nil {
+		if err := s.Blobs.takeInline(ctx, caller, recipientOf(b), o, in); err != nil {
 			return nil, err
 		}
 	}

@@ -12,7 +12,6 @@ import (
 
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/cas"
-	"gavel/cas/scope"
 	"gavel/internal/protocol/annex"
 	"gavel/raftfsm"
 	"gavel/raftfsm/build"
@@ -85,11 +84,13 @@ func (e *earlyResults) committedBy(worker build.ID) map[build.ID][]listing {
 }
 
 // earlyUploads returns the listings whose blobs a worker may upload before the verdict.
-func (b *Blobs) earlyUploads(worker build.ID) (out []listing) {
+func (b *Blobs) earlyUploads(worker build.ID) (out []upload) {
 	for id, listings := range b.early.committedBy(worker) {
-		if !b.decided(id) {
-			out = append(out, listings...)
-		}
+		b.fsm.Read(func(st *raftfsm.State) {
+			if of, ok := st.Build(id); ok && of.Verdict == 0 {
+				out = append(out, uploadsOf(listings, recipientOf(of))...)
+			}
+		})
 	}
 	return out
 }
@@ -174,7 +175,7 @@ func (s *Server) DeliverEarly(ctx context.Context, in *gavelv1.DeliverEarlyReque
 	if a.Worker != caller {
 		return nil, errOtherWorker
 	}
-	if err := s.Blobs.takeInline(ctx, caller, o, in); err != nil {
+	if err := s.Blobs.takeInline(ctx, caller, recipientOf(b), o, in); err != nil {
 		return nil, err
 	}
 	u, err := s.Blobs.uploaded(ctx, caller, o)
@@ -281,9 +282,9 @@ type inlineResult interface {
 
 // takeInline stores the manifest, the annex and the files of a request, if they belong to the opening. The caller must
 // check that the worker may store this result now. The error is a gRPC status or a failure of the store.
-func (b *Blobs) takeInline(ctx context.Context, worker build.ID, o *build.Opening, in inlineResult) (err error) {
+func (b *Blobs) takeInline(ctx context.Context, worker build.ID, to recipient, o *build.Opening, in inlineResult) (err error) {
 	defer func() {
-		if err != nil && !cas.StoreFailed(err) {
+		if err != nil && !cas.StoreFailed(err) && status.Code(err) != codes.ResourceExhausted {
 			err = status.Error(codes.InvalidArgument, err.Error())
 		}
 	}()
@@ -307,7 +308,7 @@ func (b *Blobs) takeInline(ctx context.Context, worker build.ID, o *build.Openin
 	if err != nil {
 		return err
 	}
-	return errors.Join(scope.NewView(b.store, b.accounts, worker).PutAll(ctx, blobs)...)
+	return b.putOutputs(ctx, worker, to, blobs)
 }
 
 // contentsOf returns the blobs for a manifest, an optional annex, and the files sent with them. Every file must be

@@ -7,7 +7,6 @@ import (
 	"sync"
 
 	"gavel/cas"
-	"gavel/cas/scope"
 	"gavel/internal/protocol/annex"
 	"gavel/raftfsm"
 	"gavel/raftfsm/build"
@@ -38,12 +37,12 @@ func (e *errands) actionsOf(worker build.ID) (out []assignedAction) {
 	return out
 }
 
-func (e *errands) uploadsOf(worker build.ID) (out []listing) {
+func (e *errands) uploadsOf(worker build.ID) (out []upload) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	for _, x := range e.of[worker] {
 		if x.result != nil {
-			out = append(out, listingsOf(x.result)...)
+			out = append(out, uploadsOf(listingsOf(x.result), recipient{requester: x.requester})...)
 		}
 	}
 	return out
@@ -100,9 +99,9 @@ func (x *Errand) DeliverAnnexed(ctx context.Context, m *build.Manifest, beside *
 		if !whole {
 			return errors.New("the manifest lists a file that was not sent")
 		}
-		return errors.Join(scope.NewView(b.store, b.accounts, x.requester).PutAll(ctx, contents)...)
+		return b.putOutputs(ctx, x.requester, recipient{requester: x.requester}, contents)
 	}
-	if err := errors.Join(scope.NewView(b.store, b.accounts, x.worker).PutAll(ctx, contents)...); err != nil {
+	if err := b.putOutputs(ctx, x.worker, recipient{requester: x.requester}, contents); err != nil {
 		return err
 	}
 	o := &build.Opening{Summary: m.Summarise()}

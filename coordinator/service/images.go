@@ -357,14 +357,15 @@ func (a imageAccess) MayWrite(ctx context.Context, account [32]byte, d cas.Diges
 		return fmt.Errorf("%w: %s", scope.ErrDenied, noImagesForJobs)
 	}
 	if a.blobs.rightsOf(account).writes {
-		return a.blobs.room(ctx, d)
+		return a.blobs.room(ctx, account, d, false)
 	}
 	return fmt.Errorf("%w: only requesters and admins can own images; open an account first", scope.ErrDenied)
 }
 
-// Grant implements scope.Access. It does nothing, because images' blobs do not belong to
-// accounts.
-func (imageAccess) Grant(context.Context, [32]byte, []cas.Digest) error { return nil }
+// Grant implements scope.Access. It only charges the blobs, because every requester may read images.
+func (a imageAccess) Grant(ctx context.Context, account [32]byte, ds []cas.Digest) error {
+	return a.blobs.accounts.Grant(ctx, chargeID(account), ds)
+}
 
 // assignedImage reports whether d belongs to an image with one of these platforms.
 func (b *Blobs) assignedImage(ctx context.Context, platforms []string, d cas.Digest) (bool, error) {

@@ -52,6 +52,11 @@ func (s *Server) checkSubmission(ctx context.Context, m *build.Command) (build.O
 	if err != nil || outcome.Code != build.Done && !judged.Answered { // if an existing result is reused, no worker is needed
 		return outcome, err
 	}
+	if !judged.Answered { // an account that waits for room begins no build, whose outputs would need more
+		if err := s.Blobs.room(ctx, requester, cas.Empty, false); err != nil {
+			return build.Outcome{}, err
+		}
+	}
 	a, set, err := s.readOwnedAction(ctx, requester, cas.OfSum(p.Terms.ActionDigest, int64(p.Terms.ActionBytes)))
 	if err != nil {
 		return submissionError(ctx, err)

@@ -9,8 +9,7 @@ import (
 	"syscall"
 	"time"
 
-	"google.golang.org/grpc/codes"
-	"google.golang.org/grpc/status"
+	lru "github.com/hashicorp/golang-lru/v2"
 
 	"gavel/api/words"
 	"gavel/cas"
@@ -43,7 +42,11 @@ func (p *part) add(bytes int64) { p.bytes, p.written = p.bytes+bytes, p.written+
 
 // Budget knows how much room a store takes, and admits writes. It is safe for concurrent use.
 type Budget struct {
+	// ServiceFull is set if the blobs are in a service, before the first call. It reports whether that has lately had no room.
+	ServiceFull func() bool
+
 	config Config
+	claims *lru.Cache[cas.Digest, claim] // of the large blobs between Check and Admit
 	disk   func() disk
 	wake   chan struct{} // has a token if the evictor should look
 	owed   atomic.Int64  // free room that belongs to the reserve
@@ -52,6 +55,11 @@ type Budget struct {
 	mu sync.Mutex // guards what follows
 
 	files, engine, logs part
+
+	held     map[Holder]int64 // as last counted, with the large writes since; empty unless room is short
+	sending  map[Holder]int64 // by large writes under way
+	starved  int64            // the largest write that waits because the store is at mostPercent
+	lastDisk disk             // as last seen by a write
 
 	evidence  int64         // the room that does not count, as last surveyed
 	evictable int64         // as last surveyed, less the evictions since
@@ -82,7 +90,9 @@ func New(c Config) *Budget {
 			return measure(ctx, filepath.Join(c.Dir, name), int64(c.Sharers))
 		}}
 	}
+	claims, _ := lru.New[cas.Digest, claim](maxClaims) // it fails only without a size
 	return &Budget{
+		claims: claims, sending: map[Holder]int64{},
 		config: c, wake: make(chan struct{}, 1), changed: make(chan struct{}),
 		files: below(""), engine: below(engineDir), logs: below(logsDir),
 		disk: func() disk {
@@ -171,21 +181,6 @@ func (b *Budget) over(percent, more int64) int64 {
 	return b.counted() + more - b.share(percent)
 }
 
-// Check returns nil if the budget has room for a client's upload, perhaps after an eviction. Otherwise the error is
-// RESOURCE_EXHAUSTED. The upload must still be admitted.
-func (b *Budget) Check(ctx context.Context, blob cas.Digest) error {
-	bytes := b.Cost(blob)
-	if b.config.Bytes == 0 || b.Used()+bytes <= b.config.Bytes { // await would ask the disk for each blob of a batch
-		return nil
-	}
-	return b.await(ctx, bytes, func(disk) error {
-		if b.over(100, bytes) <= 0 {
-			return nil
-		}
-		return status.Error(codes.ResourceExhausted, "the farm's blob store is full: "+b.advice(bytes))
-	})
-}
-
 func (b *Budget) advice(bytes int64) string {
 	size := words.Size(b.config.Bytes)
 	if bytes > b.config.Bytes {
@@ -201,17 +196,39 @@ type noRoom string
 func (e noRoom) Error() string { return string(e) }
 func (e noRoom) Unwrap() error { return syscall.ENOSPC }
 
+// starving is noRoom for a write for which the largest holder may still lose blobs.
+type starving struct{ noRoom }
+
 // Admit returns when blobs may be written, perhaps after an eviction. Call done when the write has ended, however
 // it ended. A refusal wraps ENOSPC. Nothing is refused before an Evictor runs, so that an old store is moved whole.
 func (b *Budget) Admit(ctx context.Context, blobs []cas.Digest) (done func(), err error) {
 	costs := b.costs(blobs)
 	bytes := costs.small + costs.large
+	var c claim
+	var charged int64
+	if len(blobs) == 1 && !lastuse.IsRoutine(ctx) {
+		if known, ok := b.claims.Peek(blobs[0]); ok && b.claims.Remove(blobs[0]) {
+			c, charged = known, bytes
+		}
+	}
 	err = b.await(ctx, bytes, func(d disk) error {
+		if charged > 0 {
+			if err := b.refuse(d, c, bytes); err != nil {
+				return err
+			}
+		}
 		if b.started && d.total > 0 && d.free-b.owed.Load()-bytes < d.reserve() {
 			return noRoom(fmt.Sprintf("%v, and no more blobs may be evicted: free room on that disk", syscall.ENOSPC))
 		}
 		if b.started && b.over(mostPercent, bytes) > 0 && bytes > tinyBytes {
+			if bytes*smallParts <= b.config.Bytes && !lastuse.IsRoutine(ctx) {
+				b.starved = max(b.starved, bytes)
+				return starving{noRoom(b.advice(bytes))}
+			}
 			return noRoom(b.advice(bytes))
+		}
+		if charged > 0 {
+			b.sending[c.holder] += charged
 		}
 		if b.writing += bytes; b.over(highPercent, 0) > 0 {
 			retry.Wake(b.wake)
@@ -225,6 +242,12 @@ func (b *Budget) Admit(ctx context.Context, blobs []cas.Digest) (done func(), er
 		b.mu.Lock()
 		defer b.mu.Unlock()
 		b.writing -= bytes
+		if b.sending[c.holder] -= charged; b.sending[c.holder] == 0 {
+			delete(b.sending, c.holder)
+		}
+		if charged > 0 && b.held != nil {
+			b.held[c.holder] += charged
+		}
 		b.engine.add(costs.small)
 		if b.files.add(costs.large); lastuse.IsRoutine(ctx) {
 			b.copies.Add(1)
@@ -237,6 +260,7 @@ func (b *Budget) await(ctx context.Context, bytes int64, try func(disk) error) e
 	d := b.disk() // never under mu, because a disk may hang
 	b.mu.Lock()
 	defer b.mu.Unlock()
+	b.lastDisk = d
 	err := try(d)
 	if err == nil {
 		return nil
@@ -247,7 +271,8 @@ func (b *Budget) await(ctx context.Context, bytes int64, try func(disk) error) e
 	outlasts := b.config.Lease() < patience && time.Since(b.refused) > restMost
 	hopeless := !b.evicting || b.config.Lease() == 0 || b.config.Bytes > 0 && bytes > b.config.Bytes
 	for pass := b.begun + 1; err != nil; err = try(d) {
-		if hopeless || waiting.Err() != nil || !outlasts && (b.ended >= pass || time.Now().Before(b.dryUntil)) {
+		_, starves := err.(starving)
+		if hopeless || waiting.Err() != nil || !outlasts && (b.ended >= pass || !starves && time.Now().Before(b.dryUntil)) {
 			if ctx.Err() != nil {
 				return ctx.Err()
 			}

@@ -31,6 +31,8 @@ type Needs struct {
 	Known time.Time
 	// Builds has the blobs of running builds.
 	Builds map[cas.Digest]bool
+	// Doubt lengthens the leases after a jump of the clock.
+	Doubt time.Duration
 }
 
 // Evictor removes blobs for a Budget. Set its exported fields before the first call.
@@ -48,8 +50,12 @@ type Evictor struct {
 	Tidy func(ctx context.Context, before time.Time) error
 	// Reclaim has the engine give the room of removed rows back, if that pays. needed says that nothing else makes room.
 	Reclaim func(ctx context.Context, needed bool) error
-	Logs    Logs
-	Log     *slog.Logger
+	// Holdings, unless nil, visits the blobs that are charged to each holder, one holder after the other. It may repeat blobs and
+	// name absent ones. Elsewhere reports whether a blob takes room although it is not in Store.
+	Holdings  func(ctx context.Context, visit func(Holder, cas.Digest)) error
+	Elsewhere func(cas.Digest) bool
+	Logs      Logs
+	Log       *slog.Logger
 
 	turn   sync.Mutex // held by whoever lists the store or removes from it; guards the next two
 	last   *survey    // nil before the first
@@ -69,9 +75,17 @@ func (e *Evictor) Run(ctx context.Context) {
 	b := e.Budget
 	b.update(func() { b.started, b.evicting = true, true })
 	defer b.update(func() { b.evicting = false })
-	var surveyed, measured, renewed chore
+	var surveyed, measured, renewed, counted chore
 	var renewEvery time.Duration
 	for ; ctx.Err() == nil; retry.PauseOr(ctx, lookEvery, b.wake) {
+		if e.Holdings != nil && b.short() {
+			e.report(ctx, "the accounts' shares of the store were not counted", counted.run(countEvery, measureFactor, func() error {
+				_, err := e.count(ctx)
+				return err
+			}))
+		} else if len(b.Held()) > 0 {
+			b.update(func() { b.held, counted = nil, chore{} })
+		}
 		if every := b.config.Lease() / renewalsPerLease; every == 0 {
 			continue
 		} else if every != renewEvery {

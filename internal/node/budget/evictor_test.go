@@ -48,7 +48,9 @@ func newWorld(bytes, diskBytes int64, lease time.Duration) *world {
 	b.disk = func() disk { return disk{w.total, w.total - w.other - w.bytes()} }
 	w.Evictor = &Evictor{
 		Budget: b, Store: w, Log: slog.New(slog.DiscardHandler),
-		Needs:    func(context.Context) (Needs, error) { return Needs{time.Now().Add(-w.behind), w.builds}, nil },
+		Needs: func(context.Context) (Needs, error) {
+			return Needs{Known: time.Now().Add(-w.behind), Builds: w.builds}, nil
+		},
 		Evidence: func(d cas.Digest) bool { return w.evidence[d] },
 		Rooms:    func(context.Context) (int64, int64, error) { return 0, w.bytes(), nil },
 		Tidy:     func(context.Context, time.Time) error { w.tidied++; return nil },
@@ -85,7 +87,7 @@ func (w *world) add(size int64, age time.Duration) cas.Digest {
 
 // upload stores a blob as a client does.
 func (w *world) upload(ctx context.Context, size int64) error {
-	if err := w.Budget.Check(ctx, cas.Digest{Size: size}); err != nil {
+	if err := w.Budget.Check(ctx, Holder{}, w.digest(size), false); err != nil {
 		return err
 	}
 	return w.deliver(ctx, size)

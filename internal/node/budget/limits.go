@@ -15,11 +15,18 @@ const (
 	leastBytes = 32 << 20
 
 	// Eviction begins above highPercent of the size and ends at lowPercent, so that uploads seldom wait and
-	// the store is seldom listed. Clients may fill it to 100 percent. Results of running builds and copies
-	// of other coordinators may fill it to mostPercent, so that those builds end and their inputs can go.
-	lowPercent  = 80
-	highPercent = 90
-	mostPercent = 105
+	// the store is seldom listed. Clients may fill it to 100 percent. Results of running builds may fill it to
+	// outputPercent, so that those builds end and their inputs can go. The rest up to mostPercent is for small holders,
+	// for the results of an account that is alone, and for copies of other coordinators.
+	lowPercent    = 80
+	highPercent   = 90
+	outputPercent = 102
+	mostPercent   = 105
+	// A small holder has at most one part in smallParts of what the largest has. So two large ones do not displace each other.
+	smallParts = 2
+	// maxClaims is more than the uploads that can be between Check and Admit. countEvery is the least pause between two counts of holders.
+	maxClaims  = 1 << 14
+	countEvery = time.Second
 	// While more than watchedPercent must stay, the store is surveyed for leases that have ended.
 	watchedPercent = 70
 

@@ -52,6 +52,13 @@ func (e *Evictor) pass(ctx context.Context, q request) (freed Amount, dry bool, 
 		e.bytes.Add(freed.Bytes)
 		e.horizon.Store(max(e.horizon.Load(), newest.UnixMilli()))
 	}
+	lost, stuck := e.displace(ctx)
+	if lost.Blobs > 0 {
+		e.Log.Warn("the account that holds most of the full store has lost its oldest blobs; gavel_store_held_bytes names it", "blobs", lost.Blobs, "bytes", lost.Bytes)
+		e.blobs.Add(lost.Blobs)
+		e.bytes.Add(lost.Bytes)
+		freed.Blobs, freed.Bytes = freed.Blobs+lost.Blobs, freed.Bytes+lost.Bytes
+	}
 	dry = len(e.last.due(before)) == 0
 	// Tidy reads all rows, so it waits until a part of the blobs is gone.
 	var untidy error
@@ -64,7 +71,7 @@ func (e *Evictor) pass(ctx context.Context, q request) (freed Amount, dry bool, 
 	if kept == nil && (dry && b.pressed() || freed.Blobs > 0 && lacking() > 0) {
 		kept = e.reclaim(ctx, true)
 	}
-	return freed, dry, errors.Join(err, untrimmed, untidy, kept)
+	return freed, dry, errors.Join(err, stuck, untrimmed, untidy, kept)
 }
 
 func (e *Evictor) reclaim(ctx context.Context, needed bool) error {

@@ -79,7 +79,7 @@ func (e *Evictor) leasesEnded(needs Needs) time.Time {
 	if lease == 0 {
 		return time.Time{}
 	}
-	return needs.Known.Add(-lease).Add(-2 * UseEvery(lease))
+	return needs.Known.Add(-lease - needs.Doubt).Add(-2 * UseEvery(lease))
 }
 
 // Unleased returns the newest last use that gives no lease now. Such a blob cannot be evicted until Needs.Known has

@@ -23,6 +23,7 @@ import (
 	"gavel/api/client"
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/api/seal"
+	"gavel/coordinator"
 	"gavel/internal/reapi/frontend"
 	"gavel/internal/reapi/pipeline"
 	away "gavel/internal/reapi/remote"
@@ -55,7 +56,7 @@ type sites struct {
 }
 
 // inSites calls use with such a farm. It must be called in a bubble of testing/synctest.
-func inSites(dir string, seed uint64, accounts int, runner sandbox.Runner, slots int, use func(*sites)) (err error) {
+func inSites(dir string, seed uint64, accounts int, runner sandbox.Runner, slots int, use func(*sites), configure ...func(*coordinator.Config)) (err error) {
 	ctx, cancel := context.WithCancel(context.Background())
 	defer cancel()
 	s := &sites{simulation: &simulation{random: rand.New(rand.NewPCG(seed, 0))}, ctx: ctx, runner: runner, slots: slots}
@@ -64,6 +65,9 @@ func inSites(dir string, seed uint64, accounts int, runner sandbox.Runner, slots
 	}
 	for _, n := range s.farm.nodes {
 		n.config.LocalDirect = true
+		for _, change := range configure {
+			change(&n.config)
+		}
 		n.start()
 	}
 	for _, w := range s.farm.workers {

@@ -1,0 +1,35 @@
+package coordinator
+
+import (
+	"context"
+
+	"gavel/cas"
+	"gavel/cas/scope"
+	"gavel/internal/node/budget"
+	"gavel/raftfsm"
+	"gavel/raftfsm/escrow"
+)
+
+// holders returns the names of the accounts to which blobs are charged.
+func (n *node) holders() map[budget.Holder]string {
+	names := map[budget.Holder]string{}
+	n.fsm.Read(func(st *raftfsm.State) {
+		for _, a := range st.Accounts() {
+			if _, job := st.Job(a.ID); !job && a.Role != escrow.Worker {
+				names[scope.FamilyOf(a.ID)] = a.Name
+			}
+		}
+	})
+	return names
+}
+
+// holdings is budget.Evictor.Holdings.
+func (n *node) holdings(ctx context.Context, visit func(budget.Holder, cas.Digest)) error {
+	names := n.holders()
+	return n.stores.here.accounts.Each(ctx, func(id [32]byte, d cas.Digest) error {
+		if h := scope.FamilyOf(id); names[h] != "" {
+			visit(h, d)
+		}
+		return nil
+	})
+}
