@@ -157,3 +157,43 @@ func FuzzParse(f *testing.F) {
 		}
 	})
 }
+
+// picky is a service that refuses all but small blobs.
+type picky struct {
+	Service
+	refusal error
+}
+
+func (p picky) Put(ctx context.Context, d cas.Digest, r io.Reader) error {
+	if d.Size > 100_000 {
+		return p.refusal
+	}
+	return p.Service.Put(ctx, d, r)
+}
+
+// A requester that kept sending a blob that the bucket refused stopped farm time.
+func TestARefusedBlobIsNoFailure(t *testing.T) {
+	for _, refusal := range []error{health.ErrFull, errors.New("413 Request Entity Too Large")} {
+		synctest.Test(t, func(t *testing.T) {
+			behind, watch, large := newFaulty(t), health.New("NAME", quiet), make([]byte, 200_000)
+			store := New(picky{behind, refusal}, watch, "")
+			go watch.Run(t.Context(), behind)
+			send := func() error {
+				if err := store.Put(t.Context(), cas.Of(large), bytes.NewReader(large)); !cas.StoreFailed(err) {
+					t.Errorf("the upload ends with %v", err)
+				}
+				time.Sleep(3 * time.Second)
+				return watch.Trouble()
+			}
+			for range 5 {
+				check(t, send())
+			}
+			if watch.LatelyFull() != (refusal == health.ErrFull) {
+				t.Errorf("after %q the store was lately full: %v", refusal, watch.LatelyFull())
+			}
+			if behind.full.Store(true); send() == nil {
+				t.Error("a store that takes nothing counts as working")
+			}
+		})
+	}
+}

@@ -309,8 +309,14 @@ func TestMissedWritesArriveAndOutagesAreKnown(t *testing.T) {
 			t.Errorf("reading where the directory is gone: %v", err)
 		}
 		outage("<nil>")
+		if err := nodes[1].Disk.Failed(syscall.ENOSPC); !strings.HasPrefix(err.Error(), "the store of node-1 is full") || nodes[1].Trouble() != nil {
+			t.Errorf("a refusal says %v, and leaves the trouble %v", err, nodes[1].Trouble())
+		}
+		outage("<nil>")
+		check(t, os.Rename(stores[1].dir, stores[1].dir+"-away"))
 		_ = nodes[1].Disk.Failed(syscall.ENOSPC)
-		outage("the store of node-1 is full")
+		outage("the store of node-1 is unavailable")
+		check(t, os.Rename(stores[1].dir+"-away", stores[1].dir))
 		check(t, os.Rename(stores[2].dir+"-away", stores[2].dir))
 		outage("<nil>")
 	})

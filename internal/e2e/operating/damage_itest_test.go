@@ -56,7 +56,7 @@ var fileKinds = []fileKind{
 	{name: "data-format", pattern: `(` + victim + `|` + victim + `tlog/|` + victimStore + `)data-format`, own: true, as: "data format"},
 	{name: "certificate", pattern: victim + `self-signed\.(crt|key)`},
 	{name: "share", pattern: victim + `beacon-share\.pem`},
-	{name: "no-content", pattern: victim + `(log|output|needs-known|\.reserve)|` + victimStore + `(engine/LOCK|images/lock|sweep\.lock|\.reserve)`},
+	{name: "no-content", pattern: victim + `(log|output|needs-known|uptime|\.reserve)|` + victimStore + `(engine/LOCK|images/lock|sweep\.lock|\.reserve)`},
 	{name: "retention", pattern: victim + `retention`},
 	{name: "raft", pattern: victim + `raft/raft\.db`},
 	{name: "snapshot", pattern: victim + `raft/snapshots/.*/state\.bin`},

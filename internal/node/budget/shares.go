@@ -71,7 +71,9 @@ func (b *Budget) refuse(d disk, c claim, bytes int64) error {
 		spare = d.reserve()
 	}
 	// The spare room above a disk's reserve is shared like the room above the size.
-	onDisk := d.total > 0 && d.free-b.owed.Load()-b.writing-bytes < d.reserve()+spare*(mostPercent-percent)/(mostPercent-100)
+	// Admit refuses if there is none, so that the store counts as failing.
+	free := d.free - b.owed.Load() - d.reserve()
+	onDisk := d.total > 0 && free > 0 && free-b.writing-bytes < spare*(mostPercent-percent)/(mostPercent-100)
 	over := b.over(percent, bytes) > 0
 	if !over && !onDisk {
 		return nil

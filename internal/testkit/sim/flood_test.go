@@ -139,7 +139,7 @@ func TestAFloodedStoreDelaysOnlyTheFlooder(t *testing.T) {
 			check("after a coordinator's restart")
 			s.farm.nodes[1].machine().Read(func(st *raftfsm.State) {
 				for _, a := range st.Accounts() {
-					if a.Role == escrow.Worker && a.Available+a.Held+a.Stake < drop {
+					if a, _ := st.Ledger().Account(a.ID); a.Role == escrow.Worker && a.Available+a.Held+a.Stake < drop {
 						t.Errorf("%s has lost credits: %+v", a.Name, a)
 					}
 				}
