@@ -55,17 +55,17 @@ type Blobs struct {
 type rights struct {
 	index   uint64
 	actions []assignedAction
-	uploads []upload // the manifests and annexes of the results that the account must upload
-	images  []string // the platforms of the account's assignments
-	payer   build.ID // who is charged for the account's blobs
+	uploads []awaited // the manifests and annexes of the results that the account must upload
+	images  []string  // the platforms of the account's assignments
+	payer   build.ID  // who is charged for the account's blobs
 	worker  bool
 	admin   bool
 	job     bool // the account belongs to a CI job
 	writes  bool // the account is a requester or an admin, and may store anything
 }
 
-// upload is a manifest or an annex whose blobs a worker may store.
-type upload struct {
+// awaited is a manifest or an annex whose blobs a worker may store.
+type awaited struct {
 	listing
 	to recipient
 }
@@ -172,9 +172,9 @@ func (b *Blobs) recipients(ctx context.Context, account [32]byte, d cas.Digest) 
 	return all, err
 }
 
-func uploadsOf(listings []listing, to recipient) (out []upload) {
+func uploadsOf(listings []listing, to recipient) (out []awaited) {
 	for _, l := range listings {
-		out = append(out, upload{l, to})
+		out = append(out, awaited{l, to})
 	}
 	return out
 }

@@ -177,7 +177,7 @@ func (s *Server) Deliver(ctx context.Context, in *gavelv1.DeliverRequest) (*gave
 		// Every validator has an opened attempt, but only a worker that the farm asks may store anything.
 		asked := s.Blobs.rightsOf(caller).uploads
 		if slices.ContainsFunc(listingsOf(o), func(l listing) bool {
-			return !slices.ContainsFunc(asked, func(u upload) bool { return u.listing == l })
+			return !slices.ContainsFunc(asked, func(u awaited) bool { return u.listing == l })
 		}) {
 			return nil, status.Error(codes.PermissionDenied, "the farm has not asked this worker for the outputs")
 		}

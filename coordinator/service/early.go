@@ -84,7 +84,7 @@ func (e *earlyResults) committedBy(worker build.ID) map[build.ID][]listing {
 }
 
 // earlyUploads returns the listings whose blobs a worker may upload before the verdict.
-func (b *Blobs) earlyUploads(worker build.ID) (out []upload) {
+func (b *Blobs) earlyUploads(worker build.ID) (out []awaited) {
 	for id, listings := range b.early.committedBy(worker) {
 		b.fsm.Read(func(st *raftfsm.State) {
 			if of, ok := st.Build(id); ok && of.Verdict == 0 {

@@ -110,8 +110,7 @@ func TestAFloodedStoreDelaysOnlyTheFlooder(t *testing.T) {
 				}
 				return time.Since(began)
 			}
-			measure("at first", 1)
-			calm := measure("without a flood", otherBuilds)
+			calm := min(measure("at first", otherBuilds), measure("without a flood", otherBuilds))
 
 			ctx, cancel := context.WithCancel(s.ctx)
 			var flooding sync.WaitGroup
