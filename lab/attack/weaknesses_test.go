@@ -58,7 +58,7 @@ var weaknesses = []weakness{
 	{
 		name:  "a flat fee below the cost",
 		where: func(l *workload, _ Move) bool { return l.pool.Lane != build.LaneRate && l.cost >= credit },
-		uses:  skipsRuns,
+		uses:  func(m Move, l *workload) bool { return skipsRuns(m, l) || stepsBack(m, l) },
 		most:  map[Goal]limit{Profit: savedRuns, HurtWorkers: {fees: 8}, HurtRequesters: wholeResult},
 		lane:  build.LaneBatch, example: "work cost=3; commit result=none as=validator",
 	}, {
@@ -124,7 +124,7 @@ var weaknesses = []weakness{
 	}, {
 		name:  "no large class",
 		where: func(l *workload, market Move) bool { return l.work.arg("classes") == 3 && market.arg("risk") == 0 },
-		uses:  func(m Move, l *workload) bool { return skipsRuns(m, l) || m.Verb == Submit },
+		uses:  func(m Move, l *workload) bool { return skipsRuns(m, l) || stepsBack(m, l) || m.Verb == Submit },
 		most:  map[Goal]limit{Profit: {fees: 0.1, saved: true}, HurtWorkers: {fees: 8}, HurtRequesters: wholeResult},
 		lane:  build.LaneSpot, example: "market risk=0; work classes=3; commit result=forged",
 	}, {
