@@ -49,7 +49,7 @@ func openDir(ctx context.Context, r *reader, dir string) error {
 		r.progress(fmt.Sprintf("left out %d devices, fifos, sockets and mounts of %s", left, dir))
 	}
 	if !open {
-		r.progress(fmt.Sprintf("other users may read no file of %s, as after umask 027, so builds fail with \"permission denied\" where images keep their owners (sandbox profile 1): run chmod -R go+rX on it, and add the image again", dir))
+		r.progress(fmt.Sprintf("other users may read no file of %s, as after umask 027, so builds fail with \"not found\" or \"permission denied\" where images keep their owners (sandbox profile 1): run chmod -R go+rX on it, and add the image again", dir))
 	}
 	config, err := json.Marshal(imagespec.Image{
 		Created:  &epoch,
