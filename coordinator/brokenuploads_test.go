@@ -27,7 +27,7 @@ func TestBrokenUploadsAreLookedForAgainAfterAFailure(t *testing.T) {
 		ctx, cancel := context.WithTimeout(t.Context(), 90*time.Minute)
 		defer cancel()
 		b := new(refusingBucket)
-		removeBrokenUploads(ctx, b, slog.New(slog.DiscardHandler))
+		new(stores).removeBrokenUploads(ctx, b, slog.New(slog.DiscardHandler))
 		if len(b.ages) != 2 || b.ages[1] != 24*time.Hour {
 			t.Errorf("in 90 minutes it asked for uploads of the ages %v", b.ages)
 		}
