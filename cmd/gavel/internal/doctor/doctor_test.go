@@ -139,3 +139,10 @@ func TestAVerdictEndsWithTheChange(t *testing.T) {
 		t.Errorf("without any sandbox: %+v", v)
 	}
 }
+
+func TestTheReportHasTheProfiles(t *testing.T) {
+	r := judge(machine{}, sandbox.Description{Name: "native", Profiles: []sandbox.Profile{{Number: 1}, {Number: 1, OneUser: true}}}, nil)
+	if !slices.Equal(r.Profiles, []string{"1", "1-one-user"}) {
+		t.Errorf("profiles %q", r.Profiles)
+	}
+}
