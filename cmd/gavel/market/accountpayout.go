@@ -13,6 +13,7 @@ import (
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/cmd/gavel/cli"
 	"gavel/cmd/gavel/internal/connect"
+	"gavel/cmd/gavel/internal/overpaid"
 	"gavel/cmd/gavel/internal/table"
 	"gavel/internal/base/shortid"
 	"gavel/internal/money/books"
@@ -104,9 +105,9 @@ func writePayouts(term *cli.Terminal, own *gavelv1.BooksResponse, asJSON bool) e
 	}
 	slices.SortStableFunc(list, func(a, b payoutReport) int { return a.Asked.Compare(b.Asked) })
 	if asJSON {
-		return term.JSON(withOverpaid(map[string]any{"treasurer": own.TreasurerName, "payouts": list}, own))
+		return term.JSON(overpaid.AddTo(map[string]any{"treasurer": own.TreasurerName, "payouts": list}, own))
 	}
-	defer sayOverpaid(term, own)
+	defer overpaid.Say(term, own)
 	if len(list) == 0 {
 		term.Say("there are no payouts to show")
 		return nil

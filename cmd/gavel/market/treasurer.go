@@ -13,10 +13,12 @@ import (
 
 	"gavel/api/client"
 	"gavel/api/client/access"
+	"gavel/api/client/farmdir"
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/api/words"
 	"gavel/cmd/gavel/cli"
 	"gavel/cmd/gavel/internal/connect"
+	"gavel/cmd/gavel/internal/overpaid"
 	"gavel/internal/base/retry"
 	"gavel/internal/money/bank"
 	"gavel/internal/money/books"
@@ -314,4 +316,68 @@ folder, and incoming shows how its files are read.
 			return cli.Usage("usage: %s", c.UseLine())
 		}),
 	}
+}
+
+// maxPaidBytes is enough for build.MaxLostPayouts lines.
+const maxPaidBytes = 1 << 20
+
+func treasurerReconcileCommand() *cobra.Command {
+	var none, more bool
+	c := &cobra.Command{
+		Use:   "reconcile [FILE]",
+		Short: "after a recovery, book the payouts that the farm has lost",
+		Long: `Books the payouts that the bank has paid and a recovered farm may have lost.
+Transfers and payouts wait for this, or their credits could leave twice.
+
+  gavel treasurer run --once --folder bank --farm farm   books lost deposits first
+  gavel treasurer reconcile paid.csv --farm farm
+  gavel treasurer reconcile --none --farm farm           the bank has paid nothing
+
+FILE has the columns reference, account and amount, with a line for each payout
+that the bank has paid since the time that the recovery names, at most 1024. Wait
+until the bank has no order open. All lines are booked, or none.
+
+An account may lack the credits, or the farm may have lost the account too. That
+account then owes the rest, and its next credits repay it. The others go on.`,
+		Args: cobra.MaximumNArgs(1),
+	}
+	c.Flags().BoolVar(&none, "none", false, "the bank has paid nothing that the farm lacks")
+	c.Flags().BoolVar(&more, "more", false, "another file follows, so transfers and payouts still wait")
+	return treasurerCommand(c, func(ctx context.Context, f *client.Farm, own *gavelv1.BooksResponse, args []string, asJSON bool) error {
+		m := &build.ReconcileAll{Reconcile: build.Reconcile{Recovery: f.Rosters().RecoveryID(f.Cluster()), Done: !more}}
+		switch {
+		case none == (len(args) == 1):
+			return cli.Usage("give either a FILE that lists the bank's completed payouts, or --none")
+		case m.Recovery == build.ID{}:
+			return cli.Refused(errors.New("there is nothing to reconcile: this command is for a farm after a recovery, and this farm was never recovered"))
+		case !none:
+			text, err := farmdir.ReadFile(args[0], maxPaidBytes)
+			if err != nil {
+				return cli.Refused(err)
+			}
+			accounts, err := booksOf(f).Accounts(ctx)
+			if err != nil {
+				return err
+			}
+			if m.Paid, m.Strangers, err = books.LostPayouts(text, f.Cluster(), accounts); err != nil {
+				return cli.Usage("%s: %v", args[0], err)
+			}
+		}
+		if err := overpaid.Book(ctx, f, build.Rules(own.Rules), m); err != nil {
+			return err
+		}
+		now, err := booksOf(f).Books(ctx, &gavelv1.BooksRequest{Current: true})
+		if err != nil {
+			return fmt.Errorf("the payouts are booked, but asking for the debts failed: %w", err)
+		}
+		term, paid := cli.NewTerminal(c), len(m.Paid)+len(m.Strangers)
+		if asJSON {
+			return term.JSON(overpaid.AddTo(map[string]any{"paid": paid, "done": m.Done}, now))
+		}
+		term.Say("payouts that the books now have as paid: %d", paid)
+		if overpaid.Say(term, now); m.Done {
+			term.Say("transfers and payouts go on")
+		}
+		return nil
+	})
 }

@@ -17,6 +17,7 @@ import (
 	"gavel/cmd/gavel/cli"
 	"gavel/cmd/gavel/internal/connect"
 	"gavel/cmd/gavel/internal/leftout"
+	"gavel/cmd/gavel/internal/slashes"
 	"gavel/cmd/gavel/internal/table"
 	"gavel/cmd/gavel/internal/toolclass"
 	"gavel/cmd/gavel/joining"
@@ -94,7 +95,7 @@ operator and the build's requester see that work here.
 		}
 		leftout.Say(term, shown)
 		saySuspended(term, shown)
-		saySlashes(term, shown, workers, time.Now())
+		slashes.Say(term, shown, workers, time.Now())
 		saySmallKinds(term, shown)
 		lines, _ := toolclass.Differences(ctx, f, shown) // the list is right without them
 		for _, line := range lines {

@@ -1,4 +1,5 @@
-package operate
+// Package slashes tells the readers of gavel worker list who was slashed, and in whose build. It only prints.
+package slashes
 
 import (
 	"time"
@@ -12,9 +13,9 @@ import (
 // slashShown is how long gavel worker list names a slash. A worker that is draining keeps its last one.
 const slashShown = 30 * 24 * time.Hour
 
-// saySlashes names the slashes of the shown workers. It also says how many of all workers each requester's builds have
+// Say names the slashes of the shown workers. It also says how many of all workers each requester's builds have
 // convicted, because a build can recognise a machine and have an honest worker slashed.
-func saySlashes(term *cli.Terminal, shown, all []*client.Worker, now time.Time) {
+func Say(term *cli.Terminal, shown, all []*client.Worker, now time.Time) {
 	convicted := map[string]map[string]bool{}
 	for _, w := range all {
 		for _, s := range w.Slashes {

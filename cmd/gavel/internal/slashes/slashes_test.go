@@ -1,4 +1,4 @@
-package operate
+package slashes
 
 import (
 	"strings"
@@ -24,7 +24,7 @@ func TestTheListNamesEachRecentSlashAndWhoseBuildsConvict(t *testing.T) {
 	var said strings.Builder
 	c := &cobra.Command{}
 	c.SetErr(&said)
-	saySlashes(cli.NewTerminal(c), all[:2], all, now)
+	Say(cli.NewTerminal(c), all[:2], all, now)
 	want := `sam was slashed 10.56 credits on 2026-05-01 in a build of cat, whose builds have convicted 2 workers: gavel diff bb
 sam takes no work. Its owner lets it go on with: gavel worker drain sam --undo
 tom was slashed 10.56 credits on 2026-06-28 in a build of ann, whose builds have convicted 1 worker: gavel diff dd

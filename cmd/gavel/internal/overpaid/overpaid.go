@@ -1,0 +1,54 @@
+// Package overpaid books the payouts that a recovery has lost, and names the debts that they leave. The farm state
+// decides who owes what.
+package overpaid
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"gavel/api"
+	"gavel/api/client"
+	gavelv1 "gavel/api/gavel/v1"
+	"gavel/cmd/gavel/cli"
+	"gavel/raftfsm/build"
+	"gavel/raftfsm/escrow"
+)
+
+// Book sends the command that older rules know too, unless the farm has lost accounts.
+func Book(ctx context.Context, f *client.Farm, rules build.Rules, m *build.ReconcileAll) (err error) {
+	const newer = "Under the newest rules that account alone owes the amount: gavel cluster rules newest"
+	switch {
+	case len(m.Strangers) == 0:
+		_, err = f.Do(ctx, build.TypeReconcile, &m.Reconcile)
+	case rules.Has(build.RuleOverpaid):
+		_, err = f.Do(ctx, build.TypeReconcileAll, m)
+	default:
+		return cli.Usage("payout %s: the farm has no account %q. %s", m.Strangers[0].Reference, m.Strangers[0].Name, newer)
+	}
+	if refused, ok := errors.AsType[*api.RefusedError](err); ok && refused.Code == build.CodeFunds {
+		err = fmt.Errorf("%w. %s", err, newer)
+	}
+	if err != nil {
+		return cli.NotDone("nothing was booked", err)
+	}
+	return nil
+}
+
+// Say names the debts that a recovery has left.
+func Say(term *cli.Terminal, own *gavelv1.BooksResponse) {
+	for _, o := range own.Overpaid {
+		term.Say("%s owes %s credits of payout %s, and the bank is short of that much. The next credits of an account of that name repay it",
+			cli.Visible(o.Name), escrow.Credits(o.Owed), cli.Visible(o.Reference))
+	}
+}
+
+// AddTo adds those debts to a JSON object, in micro-credits.
+func AddTo(report map[string]any, own *gavelv1.BooksResponse) map[string]any {
+	var list []map[string]any
+	for _, o := range own.Overpaid {
+		list = append(list, map[string]any{"reference": o.Reference, "account": o.Name, "owed": o.Owed})
+		report["overpaid"] = list
+	}
+	return report
+}
