@@ -68,6 +68,7 @@ func TestCheck(t *testing.T) {
 		"an unknown order":       {Token{build.ID{1}, good.secret}, now, "does not know the token"},
 		"revoked":                {revoked, now, "was revoked"},
 		"expired":                {good, end.Add(time.Millisecond), "expired"},
+		"made in the future":     {good, time.UnixMilli(order.OpenedWallMillis).AddDate(-1, 0, 0), "in the future"},
 	} {
 		if _, err := Check(farm.State(), c.token, c.at); status.Code(err) != codes.Unauthenticated || !strings.Contains(err.Error(), c.says) {
 			t.Errorf("%s: %v, want a refusal that says %q", name, err, c.says)
