@@ -45,9 +45,13 @@ func (list overpayments) find(reference string) *Overpayment {
 }
 
 // Overpayments returns those that are not repaid, oldest first.
-func (s *State) Overpayments() []Overpayment {
-	return slices.DeleteFunc(slices.Clone(s.books.overpaid), func(o Overpayment) bool { return o.Owed == 0 })
+func (s *State) Overpayments() []Overpayment { return s.books.unpaid() }
+
+func (bk *treasuryBooks) unpaid() []Overpayment {
+	return slices.DeleteFunc(slices.Clone(bk.overpaid), func(o Overpayment) bool { return o.Owed == 0 })
 }
+
+func (bk *treasuryBooks) codeOverpaid(c *wire.Coder) { bk.overpaid.Code(c) }
 
 // OwedBy reports whether an account still owes a part of the overpayment.
 func (o *Overpayment) OwedBy(account ID, name string) bool {

@@ -114,7 +114,7 @@ func (n snapshot) Code(c *wire.Coder) {
 		s.books.codeAll(c)
 	}
 	if s.Rules().Has(build.RuleOverpaid) {
-		s.books.overpaid.Code(c)
+		s.books.codeOverpaid(c)
 	}
 	if s.Rules().Has(build.RuleAttendance) {
 		s.attendance.codeAll(c)
