@@ -57,7 +57,7 @@ func TestOnlyWorkersWithTheProfileGetABuild(t *testing.T) {
 		for _, c := range []struct {
 			last        string
 			image, gets bool
-		}{{"u", true, false}, {"u", false, true}, {"o", false, lane == build.LaneHouse}, {"n", false, false}} {
+		}{{"u", true, false}, {"u", false, lane == build.LaneHouse}, {"o", false, lane == build.LaneHouse}, {"n", false, false}} {
 			f := profiledFarm(t, lane, "rrrrrrr"+c.last)
 			id := f.awarded(func(t *build.Terms) {
 				if c.image {
@@ -119,17 +119,20 @@ func TestWaitingBuildTakesTheProfileOfTheFirstWorkers(t *testing.T) {
 }
 
 func TestAdminSetsTheProfile(t *testing.T) {
-	f := profiledFarm(t, build.LaneSpot, "rrrrruuu")
-	terms := f.terms(build.LaneSpot)
-	inImage(&terms)
-	f.refusedFor("gavel pool set pool --sandbox-profile 1-one-user", f.command(f.requesters[0], build.TypeSubmit, &build.Submit{Terms: terms}))
+	f := profiledFarm(t, build.LaneSpot, "rrrrrrrr")
 	before := f.awarded()
 	f.must(f.setPool(build.SetPool{Profile: oneUser1}))
-	f.refusedFor("worker-6, worker-7, worker-8", f.setPool(build.SetPool{Profile: owners1}))
-	f.refused(build.CodeTooFew, f.setPool(build.SetPool{Profile: build.Profile{Number: 2}}))
 	if b := f.ends(before, honest); b.Profile != owners1 || f.state().Meets(b, assurance.Order{}) != nil {
 		t.Errorf("an earlier build without an image has the profile %v, or no longer answers", b.Profile)
 	}
+	f.must(f.setPool(build.SetPool{Profile: owners1}))
+	f.restart(".....uuu")
+	terms := f.terms(build.LaneSpot)
+	inImage(&terms)
+	f.refusedFor("gavel pool set pool --sandbox-profile 1-one-user", f.command(f.requesters[0], build.TypeSubmit, &build.Submit{Terms: terms}))
+	f.must(f.setPool(build.SetPool{Profile: oneUser1}))
+	f.refusedFor("worker-6, worker-7, worker-8", f.setPool(build.SetPool{Profile: owners1}))
+	f.refused(build.CodeTooFew, f.setPool(build.SetPool{Profile: build.Profile{Number: 2}}))
 	after := f.ends(f.awarded(inImage), honest)
 	if after.Profile != oneUser1 || f.state().Meets(after, assurance.Order{}) != nil {
 		t.Errorf("a later build has the profile %v, or does not answer", after.Profile)

@@ -50,7 +50,7 @@ func (p *Profile) Code(c *wire.Coder) {
 	}
 }
 
-// Like reports whether a build on a platform sees no difference between two profiles. Owners count only in an image.
+// Like reports whether two profiles give ordinary builds on a platform the same results. Owners count only in an image.
 func (p Profile) Like(other Profile, platform string) bool {
 	return p.Number == other.Number && (platform == PlatformHost || p.OneUser == other.OneUser)
 }
@@ -78,12 +78,13 @@ func (s *Sandbox) Code(c *wire.Coder) {
 }
 
 // Gives reports whether the worker may run builds of a profile on a platform, in a pool of the lane. A worker that
-// states nothing gives number 1 in a private pool, and nothing where it could lose stake.
+// states nothing gives number 1 in a private pool, and nothing where it could lose stake. There it needs the very
+// profile also without an image, because a build sees the owner of /tmp and the order of its inputs.
 func (s Sandbox) Gives(p Profile, platform string, lane Lane) bool {
 	if len(s.Profiles) == 0 && lane == LaneHouse {
 		return p.Number <= 1
 	}
-	return p.Number == 0 || slices.ContainsFunc(s.Profiles, func(own Profile) bool { return own.Like(p, platform) })
+	return p.Number == 0 || slices.ContainsFunc(s.Profiles, func(own Profile) bool { return own == p || lane == LaneHouse && own.Like(p, platform) })
 }
 
 // GivesAll is Gives for each of the platforms.

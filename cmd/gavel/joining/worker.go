@@ -190,10 +190,7 @@ func foretell(ctx context.Context, term *cli.Terminal, f *client.Farm, c *worker
 	if given, err := native.Profiles(); err == nil {
 		self = leftout.Foretell(ctx, f, *self, profiles.Of(sandbox.Description{Profiles: given}, ""))
 	}
-	if len(self.LeftOut) > 0 { // the next lines speak of images
-		line = strings.Replace(line, "with and without", "without", 1)
-	}
-	if line != "" {
+	if line != "" && len(self.LeftOut) == 0 { // the line would promise builds that it does not get
 		term.Say("%s", line)
 	}
 	leftout.Say(term, []*client.Worker{self})

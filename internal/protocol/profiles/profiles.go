@@ -57,10 +57,13 @@ func LeftOut(s build.Sandbox, platforms []string, pool string, lane build.Lane, 
 	case !slices.ContainsFunc(s.Profiles, func(own build.Profile) bool { return own.Number == p.Number }):
 		return fmt.Sprintf("gets no builds from pool %s, which has the sandbox profile %v: install a release that gives it, or the admin types gavel pool set %[1]s --sandbox-profile %[3]v", pool, p, s.Profiles[0])
 	}
-	remedy := "run it as root"
+	builds, remedy := "builds", "run it as root"
+	if lane == build.LaneHouse {
+		builds = "builds with an image"
+	}
 	if p.OneUser {
 		remedy = "give it the native sandbox"
 	}
-	return fmt.Sprintf("gets no builds with an image from pool %s, which has the sandbox profile %v: %s, or the admin types gavel pool set %[1]s --sandbox-profile %[4]v",
-		pool, p, remedy, build.Profile{Number: p.Number, OneUser: !p.OneUser})
+	return fmt.Sprintf("gets no %s from pool %s, which has the sandbox profile %v: %s, or the admin types gavel pool set %[2]s --sandbox-profile %[5]v",
+		builds, pool, p, remedy, build.Profile{Number: p.Number, OneUser: !p.OneUser})
 }

@@ -27,7 +27,7 @@ func TestSaysWhoIsLeftOutAndWhatToChange(t *testing.T) {
 	var out bytes.Buffer
 	Say(&cli.Terminal{Out: &out, Err: &out}, workers)
 	for _, want := range []string{
-		"each of ann, bob gets no builds with an image from pool p, which has the sandbox profile 1: run it as root, or the admin types gavel pool set p --sandbox-profile 1-one-user\n",
+		"each of ann, bob gets no builds from pool p, which has the sandbox profile 1: run it as root, or the admin types gavel pool set p --sandbox-profile 1-one-user\n",
 		"old gets no builds from pool p, because its release states no sandbox profile: upgrade it\n",
 		"new gets no builds from pool p, which has the sandbox profile 1: install a release that gives it, or the admin types gavel pool set p --sandbox-profile 2\n",
 	} {

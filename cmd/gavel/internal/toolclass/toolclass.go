@@ -28,8 +28,8 @@ type census struct {
 func take(params *build.Params, pool *build.Pool, workers []*client.Worker) *census {
 	c := &census{params, pool, map[string]map[string]bool{}, map[string]bool{}}
 	for _, x := range workers {
-		if pool.Lane != build.LaneHouse && len(x.Profiles) == 0 && len(x.LeftOut) > 0 {
-			continue // its release is too old for this pool
+		if pool.Lane != build.LaneHouse && len(x.LeftOut) > 0 {
+			continue // it does not give the sandbox profile
 		}
 		w := build.Worker{Pool: x.Pool, Operator: x.Operator, Machine: x.Machine, Class: x.Class, Platforms: x.Platforms}
 		if class := build.ToolClass(w.Class); w.In(pool) && w.Offers(build.PlatformHost) && (x.State == client.WorkerIdle || x.State == client.WorkerBusy) {
