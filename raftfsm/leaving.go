@@ -41,7 +41,8 @@ func (s *State) register(id ID, m *build.Register) build.Outcome {
 	if out := s.attendance.mayReturn(id); out.Code != build.Done {
 		return out
 	}
-	s.followFirstWorkers(s.participants.peek(id) == nil) // their time may be over, and then this worker is not among them
+	newcomer := s.participants.peek(id) == nil && s.participants.admitted(id, m.Operator, m.Machine)
+	s.followFirstWorkers(newcomer) // their time may be over, and then this worker is not among them
 	out := s.participants.register(id, m, s.Rules())
 	if out.Code == build.Done {
 		s.attendance.heard(id, true)

@@ -121,18 +121,25 @@ func (s *State) lacking(pool *build.Pool, p build.Profile) (names []string, doma
 	return names, len(left)
 }
 
+// widelyGiven reports whether enough domains give a profile for a build, and more than half of all. Otherwise a few
+// workers that state theirs first could keep the pool for themselves.
+func (s *State) widelyGiven(pool *build.Pool, p build.Profile) bool {
+	_, givers := s.lacking(pool, p)
+	_, all := s.lacking(pool, build.Profile{})
+	return givers >= pool.LeastDomains(1) && 2*givers > all
+}
+
 // ProfileOpen reports whether a worker that registers for the first time can still change a pool's profile.
 func (s *State) ProfileOpen(pool *build.Pool) bool {
 	p := s.poolProfile(pool.Name)
 	if p.Fixed || p.Number == 0 {
 		return false
 	}
-	_, givers := s.lacking(pool, p.Profile)
-	return givers < pool.LeastDomains(1) || !slices.ContainsFunc(s.working(pool), func(w *build.Worker) bool { return len(s.Sandbox(w.ID).Profiles) > 0 })
+	return !s.widelyGiven(pool, p.Profile) || !slices.ContainsFunc(s.working(pool), func(w *build.Worker) bool { return len(s.Sandbox(w.ID).Profiles) > 0 })
 }
 
 // followFirstWorkers gives each pool whose profile is not fixed the one under which the fewest of its workers lose
-// work. The profile is fixed once enough workers give it for a build, and the others have stated theirs or have
+// work. The profile is fixed once it is widely given, and the others have stated theirs or have
 // had the time to. Farm time stands still while the farm is idle, so the coming of a newcomer ends that time too.
 func (s *State) followFirstWorkers(newcomer bool) {
 	for _, pool := range s.markets.all() {
@@ -148,8 +155,7 @@ func (s *State) followFirstWorkers(newcomer bool) {
 		}
 		if stating > 0 {
 			best := build.CommonProfile(offers, pool.Lane)
-			_, givers := s.lacking(pool, best)
-			s.chooseProfile(pool, best, givers >= pool.LeastDomains(1) && (stating == len(workers) || newcomer || s.now >= was.FirstAt+firstWorkersMillis))
+			s.chooseProfile(pool, best, s.widelyGiven(pool, best) && (stating == len(workers) || newcomer || s.now >= was.FirstAt+firstWorkersMillis))
 		}
 	}
 }

@@ -109,6 +109,30 @@ func TestFirstWorkersChooseTheProfile(t *testing.T) {
 	f.wantProfile(owners1, true)
 }
 
+// Six of twenty workers once kept a pool for themselves, by stating a profile of their own first.
+func TestAMinorityDoesNotFixTheProfile(t *testing.T) {
+	f := newTooledFarm(t, build.LaneSpot, strings.Repeat("a", 14), build.RulesTolerant)
+	f.must(f.rulesCommand(build.RulesShared, 3))
+	f.restart("nnnnnn")
+	f.tick(firstWorkersMillis)
+	f.restart("n")
+	f.wantProfile(build.Profile{Number: 2}, false)
+	f.restart("......rrrrrrrr")
+	f.wantProfile(owners1, true)
+}
+
+// Workers of an earlier release keep owners if they are root, and the farm cannot know. The upgraded ones are the best guess.
+func TestAPrivatePoolWithOldWorkersTakesWhatMostNewOnesPrefer(t *testing.T) {
+	for sandboxes, want := range map[string]build.Profile{"rru..": owners1, "ruu..": oneUser1, "rrrru": oneUser1} {
+		f := newTooledFarm(t, build.LaneHouse, "aaaaa", build.RulesTolerant)
+		f.must(f.rulesCommand(build.RulesShared, 3))
+		f.restart(sandboxes)
+		if got, _ := f.state().Profile("pool"); got != want {
+			t.Errorf("%s: the pool takes %v, want %v", sandboxes, got, want)
+		}
+	}
+}
+
 func TestWaitingBuildTakesTheProfileOfTheFirstWorkers(t *testing.T) {
 	f := newTooledFarm(t, build.LaneHouse, "aaa", build.RulesTolerant)
 	f.must(f.rulesCommand(build.RulesShared, 3))

@@ -99,7 +99,8 @@ type Offering struct {
 }
 
 // CommonProfile returns the stated profile under which the fewest workers of a pool lose work, or number 1 if they
-// state none. A tie goes to the higher number, and then to the profile with owners.
+// state none. A tie goes to the higher number, and then to the profile with owners. A private pool also gives work to workers
+// without a statement, so it then takes what they most likely do.
 func CommonProfile(workers []Offering, lane Lane) Profile {
 	best, most, seen := Profile{Number: 1}, -1, map[Profile]bool{}
 	for _, w := range workers {
@@ -114,7 +115,24 @@ func CommonProfile(workers []Offering, lane Lane) Profile {
 			seen[p] = true
 		}
 	}
+	if lane == LaneHouse && most >= 0 && slices.ContainsFunc(workers, func(o Offering) bool { return len(o.Profiles) == 0 }) {
+		best.OneUser = mostlyOneUser(workers, func(o Offering) Sandbox { return o.Sandbox })
+	}
 	return best
+}
+
+// mostlyOneUser reports whether at least half of the workers with a statement prefer one user. That is the best guess of
+// what the pool's machines did under older rules, and of what those without a statement still do.
+func mostlyOneUser[W any](workers []W, stated func(W) Sandbox) bool {
+	lead, some := 0, false
+	for _, w := range workers {
+		if own := stated(w).Profiles; len(own) > 0 {
+			if lead, some = lead-1, true; own[0].OneUser {
+				lead += 2
+			}
+		}
+	}
+	return some && lead >= 0
 }
 
 // gives says that a worker gives a profile on a platform.
@@ -140,10 +158,10 @@ func (e *Env) profileHint(p Profile, platform string, leftOut []*Worker) string 
 }
 
 // contestProfile is the profile of a challenge's panel. A build under older rules had number 1, with or without
-// owners. Its panel must still agree on one, so it takes the pool's choice.
+// owners. Its panel must still agree on one, so it takes the one that most workers give by themselves.
 func (e *Env) contestProfile(m *Claim) Profile {
 	if m.Profile.Number == 0 && e.Rules.Has(RuleOneProfile) {
-		return Profile{1, e.Profile.OneUser}
+		return Profile{1, mostlyOneUser(e.Workers(), func(w *Worker) Sandbox { return e.Sandbox(w.ID) })}
 	}
 	return m.Profile
 }
