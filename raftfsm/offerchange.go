@@ -34,7 +34,8 @@ func (s *State) changeOffer(w *build.Worker, command func() build.Outcome) build
 	now := s.offered(w)
 	dropped := slices.ContainsFunc(before.platforms, func(p string) bool { return !slices.Contains(now.platforms, p) })
 	dropped = dropped || slices.ContainsFunc(before.profiles, func(p build.Profile) bool { return !slices.Contains(now.profiles, p) })
-	if dropped || now.room.Below(before.room) || now.tools != before.tools || w.Draining || w.MinFee > s.leaseFee(w) || now.most < before.most || now.leaving > before.leaving {
+	shrunk := len(before.profiles) > 0 && now.room.Below(before.room) // the first statement takes nothing back
+	if dropped || shrunk || now.tools != before.tools || w.Draining || w.MinFee > s.leaseFee(w) || now.most < before.most || now.leaving > before.leaving {
 		w.LeasedTo = ID{}
 		s.participants.touch(kindWorker, w.ID)
 	}

@@ -69,3 +69,15 @@ func TestARefusalNamesTheLackOfRoom(t *testing.T) {
 		t.Errorf("the outcome is %+v", out)
 	}
 }
+
+func TestALeasedWorkerKeepsItsRoom(t *testing.T) {
+	f := newTooledFarm(t, build.LaneLease, strings.Repeat("a", 10), build.RulesTolerant)
+	w := f.buyLease(0, 2, credit)
+	f.must(f.rulesCommand(build.RulesShared, 3))
+	if f.stateRooms(strings.Repeat("L", 10)); f.worker(w).LeasedTo == (ID{}) {
+		t.Error("the first statement of a room costs the worker its rent")
+	}
+	if f.stateRooms(strings.Repeat("s", 10)); f.worker(w).LeasedTo != (ID{}) {
+		t.Error("a worker that has lowered its room keeps its rent")
+	}
+}
