@@ -97,6 +97,9 @@ func (ps *participants) mayOpen(id ID, key []byte, name string, yielding ID) bui
 	if a := ps.named(name); a != nil && a.ID != yielding {
 		return build.Refuse(build.CodeExists, "the name %q is taken", name)
 	}
+	if ps.books.reserves(name, id) {
+		return build.Refuse(build.CodeExists, "the name %q belongs to an account that a restore has lost, and that has a debt: use that account's key, or another name", name)
+	}
 	if len(ps.accounts) >= MaxAccounts {
 		return build.Refuse(build.CodeBusy, "the limit of %d accounts is reached", MaxAccounts)
 	}

@@ -191,7 +191,7 @@ func (s *State) closeWorker(p *Presence) bool {
 	return true
 }
 
-// payOff distributes a worker's credits. Fines are paid first, then the sponsor's loan, and the rest goes
+// payOff distributes a worker's credits. Fines are paid first, then the sponsor's loan and overpayments, and the rest goes
 // to the payee. Without a payee the worker keeps the rest, and the remaining stake is withdrawn as usual.
 func (ps *participants) payOff(worker, payee ID) {
 	_, lent := ps.loanOf(worker)
@@ -209,6 +209,7 @@ func (ps *participants) payOff(worker, payee ID) {
 		ps.reduceDebt(worker, fine)
 	}
 	ps.repay(worker)
+	ps.books.takeOverpaid(worker)
 	if a, _ = ps.ledger.Account(worker); payee != (ID{}) {
 		ps.move("worker's earnings", worker, payee, a.Available)
 	} else if a.Stake > 0 {
@@ -255,5 +256,5 @@ func (ps *participants) writeOff(id ID) {
 // payments. Such an account must stay, so that a payment's number is never used
 // twice.
 func (bk *treasuryBooks) knows(account ID) bool {
-	return bk.spenders[account] != nil || bk.treasurer() == account
+	return bk.spenders[account] != nil || bk.treasurer() == account || bk.overpaidTo(account) > 0
 }

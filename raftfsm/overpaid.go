@@ -17,8 +17,8 @@ const maxOverpaid = 8 * build.MaxLostPayouts
 
 // Overpayment is a lost payout that its account could not cover.
 type Overpayment struct {
-	// Account is zero while the farm has no account of that name. The bank knows accounts only by name, so whoever
-	// takes the name gets its lost deposits and its debt.
+	// Account is zero while the farm has no account of that name. The bank knows accounts only by name, so
+	// the name is reserved for the key that was paid.
 	Account ID
 	build.StrangerPayout
 	Owed escrow.Credits // the part that is not repaid
@@ -71,6 +71,20 @@ func (bk *treasuryBooks) nextNumber(s *spender) uint64 {
 		n++
 	}
 	return n
+}
+
+// searchedNumbers is how many payouts of a key are compared with a lost account's reference.
+const searchedNumbers = 1 << 12
+
+// reserves reports whether a name has a debt that is another account's. A newcomer would inherit it.
+func (bk *treasuryBooks) reserves(name string, account ID) bool {
+	i := slices.IndexFunc(bk.overpaid, func(o Overpayment) bool { return o.Account == ID{} && o.OwedBy(account, name) })
+	for n := uint64(1); i >= 0 && n <= searchedNumbers; n++ {
+		if bk.reference(account, n) == bk.overpaid[i].Reference {
+			return false
+		}
+	}
+	return i >= 0
 }
 
 // mayOwe checks payouts to lost accounts. So many other payouts may become debts in the same command.

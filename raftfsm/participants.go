@@ -16,6 +16,7 @@ type participants struct {
 	markets    *markets
 	jobs       *jobs
 	attendance *attendance
+	books      *treasuryBooks
 
 	accounts  map[ID]*Account
 	operators map[string]*build.Admit // by name

@@ -58,6 +58,7 @@ func emptyState(g *Genesis, v verifier) *State {
 	s.orders = standingOrders{basis: b, rules: &s.rules, byID: map[ID]*build.StandingOrder{}}
 	s.platforms = platforms{basis: b}
 	s.books = treasuryBooks{basis: b, participants: &s.participants, keyrings: &s.keyrings, jobs: &s.jobs, builds: &s.builds, deposits: map[ID]*deposit{}, spenders: map[ID]*spender{}}
+	s.participants.books = &s.books
 	s.evidence = evidence{basis: b}
 	s.rules = marketRules{basis: b, inUse: g.Rules}
 	s.retention = retention{basis: b}

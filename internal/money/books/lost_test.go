@@ -150,6 +150,7 @@ func TestAnAccountThatCannotCoverItsLostPayoutOwesItAlone(t *testing.T) {
 	deposit("b2", bob, 3)
 	w.does(build.Done, "bob", build.TypePayout, &build.Spend{Number: 2, Amount: escrow.One})
 
+	w.does(build.CodeExists, "namesake", build.TypeOpen, &build.Open{Key: public("namesake"), Name: "sam"})
 	w.does(build.Done, "sam", build.TypeOpen, &build.Open{Key: public("sam"), Name: "sam"})
 	deposit("s", sam, 50)
 	owes("")

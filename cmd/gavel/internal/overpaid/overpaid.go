@@ -38,7 +38,7 @@ func Book(ctx context.Context, f *client.Farm, rules build.Rules, m *build.Recon
 // Say names the debts that a recovery has left.
 func Say(term *cli.Terminal, own *gavelv1.BooksResponse) {
 	for _, o := range own.Overpaid {
-		term.Say("%s owes %s credits of payout %s, and the bank is short of that much. The next credits of an account of that name repay it",
+		term.Say("%s owes %s credits of payout %s, and the bank is short of that much. Its next credits repay it",
 			cli.Visible(o.Name), escrow.Credits(o.Owed), cli.Visible(o.Reference))
 	}
 }
