@@ -36,9 +36,9 @@ type Blobs struct {
 	// RoomFor, unless nil, replaces Room. It learns who is charged, and is asked for the outputs of builds too.
 	RoomFor func(ctx context.Context, payer scope.Family, d cas.Digest, output bool) error
 
-	// Convicted, unless nil, reports whether a worker was slashed for the result with this manifest. The admin may read
+	// Convicted, unless nil, returns a worker that was slashed for the result with this manifest. The admin may read
 	// such a list of files, to judge whether the slash was right.
-	Convicted func(manifest [32]byte) bool
+	Convicted func(manifest [32]byte) (worker build.ID, ok bool)
 
 	early   earlyResults
 	errands errands
@@ -115,8 +115,10 @@ func (b *Blobs) Access() scope.Access {
 // mayRead reports whether d belongs to an action assigned to the account, or is a list that the admin may read.
 func (b *Blobs) mayRead(ctx context.Context, account [32]byte, d cas.Digest) (bool, error) {
 	r := b.rightsOf(account)
-	if r.admin && b.Convicted != nil && b.Convicted(d.Sum()) {
-		return true, nil
+	if r.admin && b.Convicted != nil {
+		if worker, ok := b.Convicted(d.Sum()); ok { // it can name any digest as its list, so it must have uploaded the blob
+			return b.accounts.MayRead(ctx, worker, d)
+		}
 	}
 	for _, l := range append(b.errands.actionsOf(account), r.actions...) {
 		has, err := b.reaches.Has(ctx, l.requester, l.action, d)

@@ -197,16 +197,18 @@ func (b *Book) Slashes(st *raftfsm.State, worker build.ID) []*gavelv1.Loss {
 	return slices.DeleteFunc(b.Of(st, worker, 0).GetLosses(), func(l *gavelv1.Loss) bool { return l.GetKind() != kindSlash })
 }
 
-// Convicted reports whether a remembered slash is for the result with this manifest.
-func (b *Book) Convicted(manifest [32]byte) bool {
+// Convicted returns the worker of a remembered slash for the result with this manifest.
+func (b *Book) Convicted(manifest [32]byte) (worker build.ID, ok bool) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	for _, own := range b.saved.Workers {
+	for key, own := range b.saved.Workers {
 		if slices.ContainsFunc(own.Losses, func(l *gavelv1.Loss) bool { return bytes.Equal(l.GetManifest(), manifest[:]) }) {
-			return true
+			raw, _ := hex.DecodeString(key) // a damaged key is no worker's
+			copy(worker[:], raw)
+			return worker, true
 		}
 	}
-	return false
+	return worker, false
 }
 
 // Needed returns the stake that a build with default terms needs in a worker's own pool.

@@ -58,7 +58,12 @@ func TestLossesAreAllThatAStakeFallsBy(t *testing.T) {
 			for _, l := range now.Losses {
 				want -= l.Amount
 				kinds[l.Kind]++
-				if all := b.Slashes(st, w.ID); l.Kind == kindSlash && (!slices.Contains(all, l) || l.Requester == "" || l.Differs && !b.Convicted([32]byte(l.Manifest))) || slices.Contains(all, l) && l.Kind != kindSlash {
+				if l.Kind == kindSlash && l.Differs {
+					if _, ok := b.Convicted([32]byte(l.Manifest)); !ok {
+						t.Errorf("the list of the slash %v is not known", l)
+					}
+				}
+				if all := b.Slashes(st, w.ID); l.Kind == kindSlash && (!slices.Contains(all, l) || l.Requester == "") || slices.Contains(all, l) && l.Kind != kindSlash {
 					t.Errorf("after the loss %v the slashes of %s are %v", l, w.Name, all)
 				}
 				if of, ok := st.Build(build.ID(append(l.Build, make([]byte, 32)...))); ok && l.Kind == kindFine && l.Differs {
