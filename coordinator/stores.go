@@ -115,7 +115,7 @@ func (n *node) openStores(ctx context.Context, self [32]byte) (_ *stores, err er
 	room := s.budget.Config()
 	s.bazel = invocation.Open(invocation.Config{DB: s.here.db, Mirror: s.mirror, BudgetBytes: room.Bytes / int64(room.Sharers), Retain: func() time.Duration { return s.uptime.Age(s.retained().Blobs) }})
 	s.access = service.NewBlobs(s.served, s.accounts, s.registry, s.imageBlobs, n.fsm)
-	s.access.Convicted = func(manifest [32]byte) (build.ID, bool) { return n.standings.Convicted(manifest) }
+	s.access.Convicted = func(manifest [32]byte) ([32]byte, bool) { return n.standings.Convicted(manifest) }
 	n.stores = s
 	return s, nil
 }

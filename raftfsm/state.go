@@ -39,7 +39,7 @@ func emptyState(g *Genesis, v verifier) *State {
 	b := newBasis(g, v)
 	s := &State{basis: b}
 	s.participants = participants{
-		basis: b, keyrings: &s.keyrings, markets: &s.markets, jobs: &s.jobs, attendance: &s.attendance,
+		basis: b, keyrings: &s.keyrings, markets: &s.markets, jobs: &s.jobs, attendance: &s.attendance, books: &s.books,
 		accounts: map[ID]*Account{}, operators: map[string]*build.Admit{}, workers: map[ID]*build.Worker{}, limits: map[ID]*stakeLimit{}, debts: map[ID]*debt{}, loans: map[ID]*loan{}, inDomains: map[build.Domain][]*build.Worker{},
 		kinds: map[ID]*machineKind{}, hosts: map[ID]*workerHost{}, penalties: map[ID]*penalty{},
 	}
@@ -58,7 +58,6 @@ func emptyState(g *Genesis, v verifier) *State {
 	s.orders = standingOrders{basis: b, rules: &s.rules, byID: map[ID]*build.StandingOrder{}}
 	s.platforms = platforms{basis: b}
 	s.books = treasuryBooks{basis: b, participants: &s.participants, keyrings: &s.keyrings, jobs: &s.jobs, builds: &s.builds, deposits: map[ID]*deposit{}, spenders: map[ID]*spender{}}
-	s.participants.books = &s.books
 	s.evidence = evidence{basis: b}
 	s.rules = marketRules{basis: b, inUse: g.Rules}
 	s.retention = retention{basis: b}

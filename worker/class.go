@@ -122,8 +122,7 @@ func (w *worker) declare(ctx context.Context, class string) error {
 func (w *worker) declarePresent(ctx context.Context) error {
 	err := w.declare(ctx, w.class())
 	if a := w.latest.Load(); refused(err) && a.Registered && !w.withdrawn {
-		_, failed := w.cluster.Do(ctx, build.TypeUpdate, &build.Update{MinFee: escrow.Credits(w.config.MinFee), Draining: a.Draining})
-		w.withdrawn = failed == nil
+		w.withdrawn = w.update(ctx, nil) == nil
 		w.mu.Lock()
 		w.declared = "" // forces a new registration and offer, even if the old class returns
 		w.mu.Unlock()

@@ -35,6 +35,8 @@ func (r *slashRecord) Code(c *wire.Coder) {
 
 // slashStop holds the record. Only follow writes it.
 type slashStop struct {
+	updating sync.Mutex // held while an offer is sent
+
 	mu     sync.Mutex
 	key    build.ID // of record; it differs for each farm, account and recovery
 	record slashRecord
@@ -106,7 +108,15 @@ func (w *worker) askedDrain(ds []duty, a *gavelv1.Assignments) []duty {
 	}
 	return append(ds, duty{key: dutyKey{kind: dutyDrain}, run: func(ctx context.Context) error {
 		platforms, _ := w.offered()
-		_, err := w.cluster.Do(ctx, build.TypeUpdate, &build.Update{Platforms: platforms, MinFee: escrow.Credits(w.config.MinFee), Draining: true})
-		return err
+		return w.update(ctx, platforms)
 	}})
+}
+
+// update sends the worker's offer, and keeps a drain. Offers go one at a time, so that an older one cannot undo the drain.
+func (w *worker) update(ctx context.Context, platforms []string) error {
+	w.slash.updating.Lock()
+	defer w.slash.updating.Unlock()
+	draining := w.latest.Load().GetDraining() || w.slash.now().Stopped
+	_, err := w.cluster.Do(ctx, build.TypeUpdate, &build.Update{Platforms: platforms, MinFee: escrow.Credits(w.config.MinFee), Draining: draining})
+	return err
 }

@@ -63,6 +63,13 @@ func TestTheFarmHearsOfTheDrain(t *testing.T) {
 		sent := b.farm.of(build.TypeUpdate)
 		return len(sent) > 0 && sent[len(sent)-1].(*build.Update).Draining
 	})
+	b.w.hearSlashes(standingAt(3, true))
+	if err := b.w.hello(t.Context()); err != nil { // its newest list of duties is older than the drain
+		t.Fatal(err)
+	}
+	if sent := b.farm.of(build.TypeUpdate); !sent[len(sent)-1].(*build.Update).Draining {
+		t.Error("a later offer undoes the drain")
+	}
 }
 
 // A build that runs beside the one with the slash would cost the same again. A recheck can only clear the worker.

@@ -308,8 +308,7 @@ func (w *worker) hello(ctx context.Context) error {
 		return fmt.Errorf("%w for its disk to respond: %w", errWaits, err)
 	}
 	platforms, offer := w.offered()
-	m := &build.Update{Platforms: platforms, MinFee: escrow.Credits(w.config.MinFee), Draining: w.latest.Load().Draining || w.slash.now().mustDrain()}
-	if _, err := w.cluster.Do(ctx, build.TypeUpdate, m); err != nil {
+	if err := w.update(ctx, platforms); err != nil {
 		return fmt.Errorf("sending this worker's offer to the farm: %w", err)
 	}
 	w.mu.Lock()
