@@ -5,6 +5,7 @@ import (
 
 	"gavel/cas"
 	"gavel/cas/scope"
+	"gavel/coordinator/internal/charge"
 	"gavel/internal/node/budget"
 	"gavel/raftfsm"
 	"gavel/raftfsm/escrow"
@@ -17,6 +18,7 @@ func (n *node) holders() map[budget.Holder]string {
 		for _, a := range st.Accounts() {
 			if _, job := st.Job(a.ID); !job && a.Role != escrow.Worker {
 				names[scope.FamilyOf(a.ID)] = a.Name
+				names[charge.Reports(scope.FamilyOf(a.ID))] = a.Name + " (reports)"
 			}
 		}
 	})
@@ -26,9 +28,10 @@ func (n *node) holders() map[budget.Holder]string {
 // holdings is budget.Evictor.Holdings.
 func (n *node) holdings(ctx context.Context, visit func(budget.Holder, cas.Digest)) error {
 	names := n.holders()
+	count := charge.Count(visit)
 	return n.stores.here.accounts.Each(ctx, func(id [32]byte, d cas.Digest) error {
-		if h := scope.FamilyOf(id); names[h] != "" {
-			visit(h, d)
+		if names[scope.FamilyOf(id)] != "" {
+			count(id, d)
 		}
 		return nil
 	})

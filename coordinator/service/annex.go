@@ -15,7 +15,8 @@ import (
 // listing is a blob that names other blobs: a manifest or an annex.
 type listing struct {
 	cas.Digest
-	annex bool
+	annex     bool
+	blobBytes uint64 // what the opening says of an annex
 }
 
 // listingsOf returns the digests of the manifest and, if there is one, the annex of the result that a worker has
@@ -23,7 +24,7 @@ type listing struct {
 func listingsOf(o *build.Opening) []listing {
 	out := []listing{{Digest: manifestDigest(&o.Summary)}}
 	if o.Annex.Present() {
-		out = append(out, listing{annex.Digest(&o.Annex), true})
+		out = append(out, listing{annex.Digest(&o.Annex), true, o.Annex.BlobBytes})
 	}
 	return out
 }
@@ -40,13 +41,25 @@ func (l listing) read(ctx context.Context, from cas.Store) ([]cas.Digest, error)
 		if err != nil {
 			return nil, err
 		}
-		return x.Blobs(), nil
+		blobs := x.Blobs()
+		return blobs, checkSizes(blobs, l.blobBytes)
 	}
 	m, err := readManifest(ctx, from, l.Digest)
 	if err != nil {
 		return nil, err
 	}
 	return filesOf(m), nil
+}
+
+// checkSizes returns an error if the blobs of an annex are larger than its opening says.
+func checkSizes(blobs []cas.Digest, left uint64) error {
+	for _, d := range blobs {
+		if uint64(d.Size) > left {
+			return errors.New("the annex lists more bytes than the worker's revealed result says")
+		}
+		left -= uint64(d.Size)
+	}
+	return nil
 }
 
 // filesOf returns the digests of a manifest's files.

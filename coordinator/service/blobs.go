@@ -176,7 +176,9 @@ func (b *Blobs) recipients(ctx context.Context, account [32]byte, d cas.Digest) 
 
 func uploadsOf(listings []listing, to recipient) (out []awaited) {
 	for _, l := range listings {
-		out = append(out, awaited{l, to})
+		u := awaited{l, to}
+		u.to.reports = to.reports && l.annex
+		out = append(out, u)
 	}
 	return out
 }
@@ -221,8 +223,9 @@ func (r *rights) derive(st *raftfsm.State, account build.ID) {
 			if attempt := b.Attempt(u.Lease); attempt != nil {
 				to := recipient{requester: b.Requester}
 				if !u.Evidence {
-					to = recipientOf(b)
+					to = recipientOf(b, attempt)
 				}
+				to.reports = unconfirmed(b, attempt)
 				r.uploads = append(r.uploads, uploadsOf(listingsOf(&attempt.Opening), to)...)
 			}
 		}

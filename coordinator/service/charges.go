@@ -9,44 +9,64 @@ import (
 
 	"gavel/cas"
 	"gavel/cas/scope"
+	"gavel/coordinator/internal/charge"
 	"gavel/internal/base/later"
+	"gavel/internal/protocol/annex"
 	"gavel/raftfsm/build"
 )
 
-// This file charges blobs to accounts. An account holds the blobs that are granted to an id of its scope.Family. So a charge
-// is a grant, and is mirrored, saved and swept as all grants are.
-
-// chargeID returns an id in an account's family that no key and no user has.
-func chargeID(account build.ID) build.ID {
-	copy(account[len(scope.Family{}):], "\xff\xff\xff\xff\xff\xff\xff\xff")
-	return account
-}
+// This file charges blobs to accounts, and asks for their room.
 
 // recipient is whom an upload is for.
 type recipient struct {
 	requester build.ID
-	// These are set for the delivery of a build's result. again says that another worker was asked for it before.
-	build  build.ID
-	action cas.Digest
-	again  bool
+	reports   bool // the blob is charged to the requester's reports
+	// These are set for the delivery of a build's result. earlier has the assignments that were asked before this one,
+	// unless their annex outgrows this one's.
+	lease   build.ID
+	action  cas.Digest
+	earlier []build.ID
 }
 
-func recipientOf(b *build.Build) recipient {
+func recipientOf(b *build.Build, a *build.Attempt) recipient {
 	to := recipient{requester: b.Requester}
-	if !b.State.Delivering() {
+	if !b.State.Delivering() || !b.Has(a) {
 		return to
 	}
-	to.build, to.action, to.again = b.ID, cas.OfSum(b.Terms.ActionDigest, int64(b.Terms.ActionBytes)), b.KeptBack
+	to.lease, to.action = a.Lease(b.ID), cas.OfSum(b.Terms.ActionDigest, int64(b.Terms.ActionBytes))
 	for i := range b.Attempts {
-		to.again = to.again || b.Attempts[i].UploadTried && i != int(b.Uploader)
+		other := &b.Attempts[i]
+		if asked := other != a && other.UploadTried || b.KeptBack && other == b.Builder(); asked && !outgrows(&other.Opening.Annex, &a.Opening.Annex) {
+			to.earlier = append(to.earlier, other.Lease(b.ID))
+		}
 	}
 	return to
 }
 
-// room returns an error if the store has no room for a blob that is charged to an account.
-func (b *Blobs) room(ctx context.Context, account build.ID, d cas.Digest, output bool) error {
+// outgrows reports whether an annex has more than twice the bytes of another, and 256 KiB.
+func outgrows(x, other *build.Annexed) bool {
+	size := func(x *build.Annexed) uint64 { return min(x.Bytes, 1<<60) + min(x.BlobBytes, 1<<60) }
+	return size(x) > 2*size(other)+256<<10
+}
+
+// unconfirmed reports whether the size of an annex in a pool with prices is only its worker's word.
+func unconfirmed(b *build.Build, a *build.Attempt) bool {
+	for i := range b.Attempts {
+		if other := &b.Attempts[i]; other.Worker != a.Worker && b.Has(other) && !outgrows(&a.Opening.Annex, &other.Opening.Annex) {
+			return false
+		}
+	}
+	return len(b.Terms.Value.Steps) > 0 && outgrows(&a.Opening.Annex, new(build.Annexed)) // only terms with prices have a value
+}
+
+// room returns an error if the store has no room for a blob of a recipient.
+func (b *Blobs) room(ctx context.Context, to recipient, d cas.Digest, output bool) error {
 	if b.RoomFor != nil {
-		return b.RoomFor(ctx, scope.FamilyOf(b.rightsOf(account).payer), d, output)
+		holder := scope.FamilyOf(b.rightsOf(to.requester).payer)
+		if to.reports {
+			holder = charge.Reports(holder)
+		}
+		return b.RoomFor(ctx, holder, d, output)
 	}
 	if b.Room != nil && !output {
 		return b.Room(ctx, d)
@@ -55,20 +75,30 @@ func (b *Blobs) room(ctx context.Context, account build.ID, d cas.Digest, output
 }
 
 // roomForOutput is room for a worker's upload. A worker pays a fee if another one delivers in its place. So after a
-// refusal no other worker may deliver that build. The mark of that is a grant of the action to the build's id.
+// refusal only a worker with a far smaller annex may deliver that build. The mark of a refusal is a grant of the action
+// to the assignment's id.
 func (b *Blobs) roomForOutput(ctx context.Context, to recipient, d cas.Digest) error {
-	if to.again {
-		if marked, err := b.accounts.MayRead(ctx, to.build, to.action); marked || err != nil {
+	for _, lease := range to.earlier {
+		if marked, err := b.accounts.MayRead(ctx, lease, to.action); marked || err != nil {
 			return cmp.Or(err, status.Error(codes.ResourceExhausted, "the farm's blob store had no room for the outputs of this build, so the build fails"))
 		}
 	}
-	err := b.room(ctx, to.requester, d, true)
-	if err != nil && ctx.Err() == nil && to.build != (build.ID{}) {
-		if marked, _ := b.accounts.MayRead(ctx, to.build, to.action); !marked {
-			_ = b.accounts.Grant(ctx, to.build, []cas.Digest{to.action}) // the next refusal tries again
+	err := b.room(ctx, to, d, true)
+	if err != nil && ctx.Err() == nil && to.lease != (build.ID{}) {
+		if marked, _ := b.accounts.MayRead(ctx, to.lease, to.action); !marked {
+			_ = b.accounts.Grant(ctx, to.lease, []cas.Digest{to.action}) // the next refusal tries again
 		}
 	}
 	return err
+}
+
+// chargeReports charges the blobs of an unconfirmed annex to the requester's reports, unless the requester has them already.
+func (b *Blobs) chargeReports(ctx context.Context, of *build.Build, x *build.Annexed, u *uploadedResult) error {
+	ds, err := b.accounts.Unreadable(ctx, of.Requester, scope.Without(append(u.annex.Blobs(), annex.Digest(x)), filesOf(u.manifest)))
+	if err != nil || len(ds) == 0 {
+		return err
+	}
+	return b.accounts.Grant(ctx, charge.OnlyReport.ID(b.rightsOf(of.Requester).payer), ds)
 }
 
 // charging is the farm's grants. It charges what a CI job is granted to the job's payer, because the job's account ends.
@@ -83,7 +113,7 @@ func (c charging) Grant(ctx context.Context, account [32]byte, ds []cas.Digest) 
 	if !r.job {
 		return c.Users.Grant(ctx, account, ds)
 	}
-	return c.grantAll(ctx, map[build.ID][]cas.Digest{account: ds, chargeID(r.payer): ds})
+	return c.grantAll(ctx, map[build.ID][]cas.Digest{account: ds, charge.Own.ID(r.payer): ds})
 }
 
 // grantAll makes grants that share one sync.
@@ -102,7 +132,7 @@ type uploading struct{ charging }
 // MayWrite implements scope.Access.
 func (u uploading) MayWrite(ctx context.Context, account [32]byte, d cas.Digest) error {
 	if u.blobs.rightsOf(account).writes {
-		return u.blobs.room(ctx, account, d, false)
+		return u.blobs.room(ctx, recipient{requester: account}, d, false)
 	}
 	all, err := u.blobs.recipients(ctx, account, d)
 	for _, to := range all {
@@ -122,7 +152,10 @@ func (u uploading) Grant(ctx context.Context, account [32]byte, ds []cas.Digest)
 	for _, d := range ds {
 		all, _ := u.blobs.recipients(ctx, account, d) // none if the build has ended meanwhile
 		for _, to := range all {
-			id := chargeID(u.blobs.rightsOf(to.requester).payer)
+			id := charge.Own.ID(u.blobs.rightsOf(to.requester).payer)
+			if to.reports {
+				id = charge.Report.ID(id)
+			}
 			grants[id] = append(grants[id], d)
 		}
 	}

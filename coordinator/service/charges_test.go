@@ -1,23 +1,29 @@
 package service
 
 import (
+	"bytes"
 	"context"
+	"slices"
 	"sync/atomic"
 	"testing"
 
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
+	"gavel/api/action"
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/cas"
 	"gavel/cas/scope"
+	"gavel/coordinator/internal/charge"
+	"gavel/internal/protocol/annex"
 	"gavel/raftfsm/build"
+	"gavel/raftfsm/wire"
 	"gavel/verify/attest"
 )
 
 // charged reports whether a blob is charged to the requester.
 func (f *farm) charged(raw []byte) bool {
-	ok, err := f.server.Blobs.accounts.MayRead(f.t.Context(), chargeID(keyOf("requester").id()), cas.Of(raw))
+	ok, err := f.server.Blobs.accounts.MayRead(f.t.Context(), charge.Own.ID(keyOf("requester").id()), cas.Of(raw))
 	check(f.t, err)
 	return ok
 }
@@ -81,5 +87,108 @@ func TestNobodyDeliversInPlaceOfAWorkerThatFoundNoRoom(t *testing.T) {
 		if err := deliver(1); refused && status.Code(err) != codes.ResourceExhausted || !refused && err != nil {
 			t.Errorf("the builder was refused: %v; the validator's delivery ends with %v", refused, err)
 		}
+	}
+}
+
+// reporter is a worker whose annex has one stream.
+type reporter struct {
+	*party
+	lease         build.ID
+	annex, stream []byte
+}
+
+const reportedOutput = "the binary"
+
+// reported returns a build with prices and a verdict. Its builder and its two validators have streams of these sizes.
+// change alters what the builder says of its annex.
+func reported(t *testing.T, sizes [3]int, change func(*build.Annexed)) (f *farm, id build.ID, all []reporter) {
+	f, p, id := awardedFor(t, annexedProject(t, false))
+	for i, size := range sizes {
+		r := reporter{stream: bytes.Repeat([]byte{byte(i)}, size)}
+		sealed := annex.BlobOf(cas.Of(r.stream))
+		x := &annex.Annex{Runs: []annex.Run{{Stdout: annex.Stream{Plain: annex.Blob{Sum: build.ID{1}, Size: sealed.Size - 48}, Sealed: sealed}, TookMillis: 1}}}
+		r.annex, p.annex = wire.Encode(x), x.Claim([]*action.Action{&p.action}, []*build.Manifest{result(reportedOutput)}, func(int) bool { return true })
+		if i == 0 && change != nil {
+			change(&p.annex)
+		}
+		r.party, r.lease = f.commitSalted(p, id, reportedOutput, itself)
+		all = append(all, r)
+	}
+	f.openAll()
+	return f, id, all
+}
+
+// deliver uploads the blobs one by one, and delivers them.
+func (r reporter) deliver(ctx context.Context, id build.ID) error {
+	for _, raw := range [][]byte{result(reportedOutput).Bytes(), r.annex, r.stream, []byte(reportedOutput)} {
+		if err := r.put(ctx, raw); err != nil {
+			return err
+		}
+	}
+	_, err := r.Farm().Deliver(ctx, &gavelv1.DeliverRequest{Build: id[:], Lease: r.lease[:]})
+	return err
+}
+
+func TestABuilderCannotBlockDeliveryWithItsAnnex(t *testing.T) {
+	const large = 400 << 10
+	for name, c := range map[string]struct {
+		sizes     [3]int
+		change    func(*build.Annexed)
+		delivered bool
+	}{
+		"all have large annexes":        {sizes: [3]int{large, large - 1000, large}},
+		"only the builder has one":      {sizes: [3]int{large, 100, 100}, delivered: true},
+		"the builder conceals its size": {[3]int{large, 100, 100}, func(x *build.Annexed) { x.BlobBytes = 100 }, true},
+	} {
+		f, id, all := reported(t, c.sizes, c.change)
+		f.server.Blobs.RoomFor = func(_ context.Context, _ scope.Family, d cas.Digest, _ bool) error {
+			if d == cas.Of(all[0].stream) {
+				return status.Error(codes.ResourceExhausted, "no room")
+			}
+			return nil
+		}
+		_, err := all[0].Farm().Deliver(t.Context(), &gavelv1.DeliverRequest{
+			Build: id[:], Lease: all[0].lease[:], Manifest: result(reportedOutput).Bytes(), Annex: all[0].annex, Files: [][]byte{all[0].stream},
+		})
+		if err == nil || all[0].deliver(t.Context(), id) == nil {
+			t.Fatalf("%s: the builder was not refused", name)
+		}
+		f.must(f.command(signer{}, build.TypeTick, &build.Tick{ElapsedMillis: build.DefaultParams().LeaseMillis}))
+		if err := all[1].deliver(t.Context(), id); c.delivered && err != nil || !c.delivered && status.Code(err) != codes.ResourceExhausted {
+			t.Errorf("%s: the validator's delivery ends with %v", name, err)
+		}
+	}
+}
+
+func TestOnlyAConfirmedAnnexCountsAgainstItsRequester(t *testing.T) {
+	const large = 400 << 10
+	own := scope.FamilyOf(keyOf("requester").id())
+	for sizes, want := range map[[3]int]scope.Family{{large, 100, 100}: charge.Reports(own), {large, 100, large / 2}: own, {1000, 100, 100}: own} {
+		f, id, all := reported(t, sizes, nil)
+		stream, output := cas.Of(all[0].stream), cas.Of([]byte(reportedOutput))
+		f.server.Blobs.RoomFor = func(_ context.Context, holder scope.Family, d cas.Digest, _ bool) error {
+			if d == stream && holder != want || d == output && holder != own {
+				t.Errorf("%v: %v takes the room of %x", sizes, d, holder)
+			}
+			return nil
+		}
+		holds := func(when string, d cas.Digest, want scope.Family) {
+			var got []scope.Family
+			count := charge.Count(func(h scope.Family, held cas.Digest) {
+				if held == d && (h == own || h == charge.Reports(own)) {
+					got = append(got, h)
+				}
+			})
+			check(t, f.server.Blobs.accounts.Access.(*scope.Accounts).Each(t.Context(), func(id [32]byte, d cas.Digest) error { count(id, d); return nil }))
+			if !slices.Equal(slices.Compact(got), []scope.Family{want}) {
+				t.Errorf("%v, %s: %x hold %v, want %x", sizes, when, got, d, want)
+			}
+		}
+		upload(t, all[0].party, all[0].annex, all[0].stream)
+		holds("before the delivery", stream, want)
+		check(t, all[0].deliver(t.Context(), id))
+		holds("after it", stream, want)
+		holds("after it", output, own)
+		check(t, read(f.requester, t.Context(), all[0].stream))
 	}
 }

@@ -68,6 +68,11 @@ func (b *Blobs) stored(ctx context.Context, of *build.Build, attempt int, grant 
 	if err := b.checkOpening(ctx, of, a.Worker, &a.Opening, u); err != nil {
 		return err
 	}
+	if unconfirmed(of, a) {
+		if err := b.chargeReports(ctx, of, &a.Opening.Annex, u); err != nil {
+			return fmt.Errorf("charging the annex: %w", err)
+		}
+	}
 	kept := make(chan error, 1)
 	go func() { kept <- b.keep(ctx, of, u.manifest) }()
 	if err = grant(ctx, of.Inputs(), u.blobs); err != nil {
@@ -181,7 +186,7 @@ func (s *Server) Deliver(ctx context.Context, in *gavelv1.DeliverRequest) (*gave
 		}) {
 			return nil, status.Error(codes.PermissionDenied, "the farm has not asked this worker for the outputs")
 		}
-		if err := s.Blobs.takeInline(ctx, caller, recipientOf(b), o, in); err != nil {
+		if err := s.Blobs.takeInline(ctx, caller, recipientOf(b, &b.Attempts[attempt]), o, in); err != nil {
 			return nil, err
 		}
 	}

@@ -88,7 +88,7 @@ func (b *Blobs) earlyUploads(worker build.ID) (out []awaited) {
 	for id, listings := range b.early.committedBy(worker) {
 		b.fsm.Read(func(st *raftfsm.State) {
 			if of, ok := st.Build(id); ok && of.Verdict == 0 {
-				out = append(out, uploadsOf(listings, recipientOf(of))...)
+				out = append(out, uploadsOf(listings, recipient{requester: of.Requester})...)
 			}
 		})
 	}
@@ -175,7 +175,7 @@ func (s *Server) DeliverEarly(ctx context.Context, in *gavelv1.DeliverEarlyReque
 	if a.Worker != caller {
 		return nil, errOtherWorker
 	}
-	if err := s.Blobs.takeInline(ctx, caller, recipientOf(b), o, in); err != nil {
+	if err := s.Blobs.takeInline(ctx, caller, recipient{requester: b.Requester}, o, in); err != nil {
 		return nil, err
 	}
 	u, err := s.Blobs.uploaded(ctx, caller, o)
@@ -301,6 +301,9 @@ func (b *Blobs) takeInline(ctx context.Context, worker build.ID, to recipient, o
 			return errors.New("the annex does not match the worker's commitment")
 		}
 		if x, err = annex.Decode(in.GetAnnex()); err != nil {
+			return err
+		}
+		if err := checkSizes(x.Blobs(), o.Annex.BlobBytes); err != nil {
 			return err
 		}
 	}

@@ -20,6 +20,7 @@ import (
 	"gavel/cas"
 	"gavel/cas/scope"
 	"gavel/coordinator/images"
+	"gavel/coordinator/internal/charge"
 	"gavel/coordinator/internal/farmimages"
 	"gavel/internal/ociimage"
 	"gavel/raftfsm"
@@ -357,14 +358,14 @@ func (a imageAccess) MayWrite(ctx context.Context, account [32]byte, d cas.Diges
 		return fmt.Errorf("%w: %s", scope.ErrDenied, noImagesForJobs)
 	}
 	if a.blobs.rightsOf(account).writes {
-		return a.blobs.room(ctx, account, d, false)
+		return a.blobs.room(ctx, recipient{requester: account}, d, false)
 	}
 	return fmt.Errorf("%w: only requesters and admins can own images; open an account first", scope.ErrDenied)
 }
 
 // Grant implements scope.Access. It only charges the blobs, because every requester may read images.
 func (a imageAccess) Grant(ctx context.Context, account [32]byte, ds []cas.Digest) error {
-	return a.blobs.accounts.Grant(ctx, chargeID(account), ds)
+	return a.blobs.accounts.Grant(ctx, charge.Own.ID(account), ds)
 }
 
 // assignedImage reports whether d belongs to an image with one of these platforms.

@@ -64,16 +64,23 @@ func (f *farm) auctioneer() {
 
 // awarded returns a farm with prices, and a build that its first worker has won. All such farms have the same
 // ids, and each has a group key of its own.
-func awarded(t *testing.T) (f *farm, p *project, id build.ID) {
+func awarded(t *testing.T) (*farm, *project, build.ID) {
+	return awardedFor(t, newProject(t, "int main(){}"))
+}
+
+func awardedFor(t *testing.T, p *project) (f *farm, _ *project, id build.ID) {
 	key, err := seal.NewKey(bytes.Repeat([]byte{7}, 32))
 	check(t, err)
-	f, p = newFarmOf(t, build.NewestRules, "spot", key), newProject(t, "int main(){}")
+	f = newFarmOf(t, build.NewestRules, "spot", key)
 	for _, w := range f.workers {
 		f.must(f.command(w.signer, build.TypeStake, &build.Stake{Amount: 5_000 * escrow.One}))
 	}
 	upload(t, f.requester, p.blobs...)
 	terms := p.terms("spot")
 	terms.Validators, terms.Budget = 2, 100*escrow.One
+	if p.action.Annexed {
+		terms.LogKey = build.ID{9}
+	}
 	m := f.command(f.requester.signer, build.TypeSubmit, &build.Submit{Terms: terms})
 	m.Request = [16]byte{1}
 	m.Signature, _ = f.requester.Sign(m.SigningBytes(f.server.cluster))

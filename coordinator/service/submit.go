@@ -53,7 +53,7 @@ func (s *Server) checkSubmission(ctx context.Context, m *build.Command) (build.O
 		return outcome, err
 	}
 	if !judged.Answered { // an account that waits for room begins no build, whose outputs would need more
-		if err := s.Blobs.room(ctx, requester, cas.Empty, false); err != nil {
+		if err := s.Blobs.room(ctx, recipient{requester: requester}, cas.Empty, false); err != nil {
 			return build.Outcome{}, err
 		}
 	}
