@@ -10,6 +10,8 @@ import (
 	"slices"
 	"strings"
 
+	"golang.org/x/sys/unix"
+
 	"gavel/internal/base/hostgo"
 	"gavel/sandbox"
 )
@@ -77,8 +79,16 @@ func writeEtc(dir, machineEtc string) error {
 			return err
 		}
 	}
-	return nil
+	return filepath.WalkDir(dir, func(p string, _ fs.DirEntry, err error) error {
+		if err != nil {
+			return err
+		}
+		return unix.Lutimes(p, []unix.Timeval{{Sec: etcEpoch}, {Sec: etcEpoch}})
+	})
 }
+
+// etcEpoch is the time of the filtered /etc, 1980-01-03. The time of the worker's start would tell machines apart.
+const etcEpoch = 315_705_600
 
 // copyPublic copies the files that everybody may read from one entry of /etc. Others, such
 // as private keys beside certificates, are left out. Links stay links, and lead to files of

@@ -74,6 +74,14 @@ func TestGorootElsewhereIsShownAtAFixedPlace(t *testing.T) {
 	}
 }
 
+// A seller was slashed for a tar of /etc/passwd, which had the time at which its worker had started.
+func TestEtcHasFixedTimes(t *testing.T) {
+	got := runShell(t, newRunner(t), "stat -c %Y /etc /etc/passwd /etc/os-release /etc/ld.so.cache", func(*sandbox.Spec) {})
+	if got != strings.Repeat("315705600\n", 4) {
+		t.Errorf("log %q", got)
+	}
+}
+
 func TestEtcIsFiltered(t *testing.T) {
 	r := newRunner(t)
 	got := runShell(t, r, "cat /etc/passwd /etc/hostname; for f in shadow machine-id ssh sudoers; do test -e /etc/$f && echo $f; done; true", func(*sandbox.Spec) {})
