@@ -221,7 +221,7 @@ func (b *Budget) Admit(ctx context.Context, blobs []cas.Digest) (done func(), er
 			return noRoom(fmt.Sprintf("%v, and no more blobs may be evicted: free room on that disk", syscall.ENOSPC))
 		}
 		if b.started && b.over(mostPercent, bytes) > 0 && bytes > tinyBytes {
-			if bytes*smallParts <= b.config.Bytes && !lastuse.IsRoutine(ctx) {
+			if 2*bytes <= b.config.Bytes && !lastuse.IsRoutine(ctx) {
 				b.starved = max(b.starved, bytes)
 				return starving{noRoom(b.advice(bytes))}
 			}

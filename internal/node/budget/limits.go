@@ -22,8 +22,8 @@ const (
 	highPercent   = 90
 	outputPercent = 102
 	mostPercent   = 105
-	// A small holder has at most one part in smallParts of what the largest has. So two large ones do not displace each other.
-	smallParts = 2
+	// A small holder has at most smallPercent of what the largest has. So two equal ones do not displace each other.
+	smallPercent = 75
 	// maxClaims is more than the uploads that can be between Check and Admit. countEvery is the least pause between two counts of holders.
 	maxClaims  = 1 << 14
 	countEvery = time.Second

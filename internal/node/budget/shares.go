@@ -59,6 +59,8 @@ func (b *Budget) holds(of Holder) (own, most int64) {
 	return b.held[of] + b.sending[of], most
 }
 
+func isSmall(own, most int64) bool { return own <= most/100*smallPercent }
+
 // refuse returns why a write must wait, or nil. It needs mu.
 func (b *Budget) refuse(d disk, c claim, bytes int64) error {
 	percent := int64(100)
@@ -80,7 +82,7 @@ func (b *Budget) refuse(d disk, c claim, bytes int64) error {
 	}
 	own, most := b.holds(c.holder)
 	switch {
-	case (own+bytes)*smallParts <= most, c.output && alone && b.over(mostPercent, bytes) <= 0:
+	case isSmall(own+bytes, most), c.output && alone && b.over(mostPercent, bytes) <= 0:
 		return nil
 	case !over:
 		return &cas.StoreError{Store: "of this coordinator", Full: true, Why: holding(own, most) + "the disk has no space left for more: try again later, or ask the farm's operator to free room"}
@@ -186,7 +188,7 @@ func (e *Evictor) displace(ctx context.Context) (freed Amount, err error) {
 	}
 	spared := map[[32]byte]bool{}
 	for h, some := range blobs {
-		for i := 0; i < len(some) && held[h]*smallParts <= held[largest]; i++ {
+		for i := 0; i < len(some) && isSmall(held[h], held[largest]); i++ {
 			spared[some[i].sum] = true
 		}
 	}

@@ -88,8 +88,8 @@ func TestTheLargestHolderMakesRoom(t *testing.T) {
 			}
 			_, _ = s.write(t, flooder, 200, true)
 		}
-		if n, _ := s.write(t, other, 200, false); n > 15 {
-			t.Errorf("the other account takes %d MiB more, which is over half of the flooder's", n)
+		if n, _ := s.write(t, other, 200, false); n < 15 || n > 20 {
+			t.Errorf("the other account takes %d MiB more, want about three quarters of the flooder's in all", n)
 		}
 		for _, d := range append(s.grants[other], running) {
 			if _, there := s.blobs()[d]; !there {
