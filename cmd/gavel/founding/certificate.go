@@ -29,3 +29,12 @@ func (s *Settings) checkCertificate() (err error) {
 	}
 	return nil
 }
+
+// CertificateWarning says that the certificate is not valid now, or ends soon. Otherwise it is empty.
+func (s *Settings) CertificateWarning() string {
+	c, err := tlsfiles.Read(s.TLSCertificate, s.TLSKey)
+	if err != nil { // there is none, or the start has reported it
+		return ""
+	}
+	return tlsfiles.Warning(s.TLSCertificate, c)
+}

@@ -213,6 +213,9 @@ func up(ctx context.Context, c *cobra.Command, dir farmdir.Dir, want *founding.S
 	if shortage := farm.settings.Shortage(int(farm.pool.Domains)); shortage != "" {
 		say("%s", shortage)
 	}
+	if warning := farm.settings.CertificateWarning(); warning != "" {
+		say("%s", warning)
+	}
 	say("the workers of gavel up share this machine, so they are no independent check of it")
 	say("%s", poolsize.Of(farm.pool, farm.rules).Says)
 	if s := farm.settings; s.Private && !s.ServesKeyless() {
