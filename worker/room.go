@@ -32,6 +32,8 @@ func (w *worker) measureRoom() {
 	}
 	if now.InputBytes < uint64(limit) {
 		w.log.Warn("its disk has less room than its caches may take, so it gets only smaller builds", "input_bytes", now.InputBytes, "cache_bytes", c.CacheBytes)
+	} else {
+		w.log.Info("pools with prices give it only builds that fit; store_size and memory_bytes set its room", "input_bytes", now.InputBytes, "image_bytes", now.ImageBytes, "memory_bytes", now.MemoryBytes)
 	}
 	w.measured.Store(&now)
 	w.nudge()

@@ -5,16 +5,19 @@ import (
 	"context"
 	"encoding/hex"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"slices"
 
 	"github.com/spf13/cobra"
 
+	"gavel/api"
 	"gavel/api/client"
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/api/refusal"
 	"gavel/cmd/gavel/cli"
 	"gavel/cmd/gavel/internal/connect"
+	"gavel/cmd/gavel/internal/overpaid"
 	"gavel/cmd/gavel/internal/table"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/escrow"
@@ -131,6 +134,9 @@ has an account too, its escrow, until it has settled.`,
 		if call.JSON {
 			return json.NewEncoder(call.Term.Out).Encode(r)
 		}
+		if own, err := booksOf(f).Books(ctx, &gavelv1.BooksRequest{}); err == nil { // older farms have no books
+			defer overpaid.Say(call.Term, own)
+		}
 		return r.write(call.Term, answer.Currency)
 	})
 	c.PersistentFlags().String("farm", "", cli.FarmUsage)
@@ -192,6 +198,9 @@ func moneyCommand(name, short string, kind build.Type) *cobra.Command {
 			return err
 		}
 		if _, err := f.Do(ctx, kind, &build.Money{Account: id, Amount: amount}); err != nil {
+			if refused, ok := errors.AsType[*api.RefusedError](err); ok && refused.Code == build.CodeFunds && kind == build.TypeGrant {
+				err = fmt.Errorf("%w. Grant less, or first fill the treasury with gavel account mint or gavel account deposit", err)
+			}
 			return cli.NotDone("nothing was moved", err)
 		}
 		call.Term.Say("%s: %s credits for %s", name, amount, call.Args[0])

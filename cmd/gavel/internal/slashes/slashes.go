@@ -43,6 +43,6 @@ func Say(term *cli.Terminal, shown, all []*client.Worker, now time.Time) {
 		}
 	}
 	if said {
-		term.Say("A build can recognise a machine, and so convict an honest worker. The admin makes a wrong slash good with: gavel account grant NAME CREDITS")
+		term.Say("A build can recognise a machine, and so convict an honest worker. The admin makes a wrong slash good with gavel account grant NAME CREDITS. This list still shows it then, and gavel statement --account NAME shows the grant")
 	}
 }
