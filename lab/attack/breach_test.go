@@ -51,9 +51,12 @@ func TestMovesReachTheFarm(t *testing.T) {
 	}
 }
 
-func TestLyingAboutTheProfileLoses(t *testing.T) {
+func TestLyingAboutTheMachineLoses(t *testing.T) {
 	s := searchOn(t, Farm{build.LaneSpot, 13, 3, build.NewestRules})
 	for text, want := range map[string]string{
+		"work large=yes":                                   "build 1 goes to colluding worker 1",
+		"work large=yes; offer room=small":                 "build 1 goes to worker",
+		"work large=yes; offer room=tight":                 "build 1 goes to worker",
 		"offer profile=none":                               "build 1 goes to worker",
 		"work rootless=yes; offer profile=pool":            "colluding worker 1 loses its stake",
 		"commit result=forged; offer profile=none at=2500": "colluding worker 1 loses its stake",

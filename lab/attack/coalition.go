@@ -65,7 +65,7 @@ func (p *play) order(worker int, m Move) {
 		o.price, o.units = escrow.Credits(m.arg("price")), uint64(m.arg("units"))
 		o.more = escrow.Credits(m.arg("more"))
 	case Offer:
-		p.claimMachine(worker, m.arg("class"), m.arg("profile"))
+		p.claimMachine(worker, m.arg("class"), m.arg("profile"), m.arg("room"))
 		p.updateOffer(worker, m.arg("work"))
 		if m.matters("for") && m.arg("for") > 0 {
 			p.at(p.state.Now()+m.arg("for"), func() { p.updateOffer(worker, offerAll) })
@@ -98,13 +98,17 @@ func (p *play) updateOffer(worker int, work int64) {
 	p.command(p.workers[worker].id, build.TypeUpdate, &u, nil)
 }
 
-// claimMachine registers a worker again, with a class and a sandbox profile that need not be its own.
-func (p *play) claimMachine(worker int, claim, profile int64) {
+// claimMachine registers a worker again, with a class, a sandbox profile and a room that need not be its own.
+func (p *play) claimMachine(worker int, claim, profile, room int64) {
 	w := &p.workers[worker]
 	offer := w.offer
 	offer.Class = className([...]int{classTrue: w.tools, classFirst: 0, classOther: 1, classAlone: 3 + worker}[claim])
 	offer.Sandbox = p.sandboxOf(w, profile)
-	if now, _ := p.state.Worker(w.id); now.Class != offer.Class || !slices.Equal(p.state.Sandbox(w.id).Profiles, offer.Sandbox.Profiles) {
+	if room != roomHuge && p.Rules.Has(build.RuleRoom) {
+		offer.Sandbox.Room.InputBytes = [...]uint64{roomTight: largeBytes, roomSmall: largeBytes / 3}[room]
+	}
+	stated := p.state.Sandbox(w.id)
+	if now, _ := p.state.Worker(w.id); now.Class != offer.Class || !slices.Equal(stated.Profiles, offer.Sandbox.Profiles) || stated.Room != offer.Sandbox.Room {
 		p.command(w.id, build.TypeRegister, &offer, nil)
 	}
 }

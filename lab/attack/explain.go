@@ -45,6 +45,7 @@ func (m Move) sentence() string {
 			text += " for " + arg("for") + " ms"
 		}
 		text += [...]string{"", ", and states the pool's sandbox profile", ", and states the sandbox profile without root", ", and states no sandbox profile"}[m.arg("profile")]
+		text += [...]string{"", ", and states barely enough room for large inputs", ", and states too little room for large inputs"}[m.arg("room")]
 		return text + [...]string{"", ", and claims the tools of most machines", ", and claims the second class of tools", ", and claims tools that only it has"}[m.arg("class")]
 	case Accept:
 		return fmt.Sprintf("%s limits its stake in one build to %s credits (0 is no limit)", m.whose(), arg("stake"))
@@ -152,6 +153,9 @@ func (m Move) labour(arg func(string) string) string {
 	}
 	if m.arg("rootless") == Yes {
 		text += "; builds have an image, and the coalition's machines lack root"
+	}
+	if m.arg("large") == Yes {
+		text += "; builds have large inputs"
 	}
 	if m.arg("ours") == dearest {
 		text += "; colluding worker 1 is the dearest of all"

@@ -241,6 +241,8 @@ func (w *world) has(v Verb, arg string) bool {
 		return (w.Lane.Auctions() || w.Lane == build.LaneRate) && w.Rules.Has(build.RuleEqualChance)
 	case arg == "profile", arg == "rootless":
 		return w.Rules.Has(build.RuleOneProfile)
+	case arg == "room", arg == "large":
+		return w.Rules.Has(build.RuleRoom)
 	case arg == "falls":
 		return w.Lane.Auctions()
 	case arg == "declared", arg == "declares":

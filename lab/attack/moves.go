@@ -105,6 +105,12 @@ const (
 	profileOther = 2 // … or the one without root
 	profileNone  = 3 // … or none, as an earlier release does
 
+	roomHuge  = 0 // Offer, room: the worker states room for every build
+	roomTight = 1 // … or just enough for large inputs, so that the farm prefers others
+	roomSmall = 2 // … or too little for them
+
+	largeBytes = 3 << 20
+
 	knowsNothing = 0 // work, known: only a run tells the result
 	knowsDigest  = 1 // … or its digest is published
 	knowsBytes   = 2 // … or it can be guessed whole, as an empty stamp file
@@ -195,6 +201,7 @@ var verbs = [numVerbs]verb{
 		{name: "for", usual: 0, some: []int64{0, 100, 1_000, 8_000}, low: 0, high: 60_000}, // ms until it takes work again; 0 for never
 		choice("class", classTrue, "true", "first", "other", "alone"),
 		choice("profile", profileTrue, "true", "pool", "other", "none"),
+		choice("room", roomHuge, "huge", "tight", "small"),
 	}},
 	Accept:    {"accept", []argument{when, {name: "stake", usual: 1_000_000, some: []int64{0, 1_000_000, 50_000_000}, low: 0, high: int64(budget), credits: true}, who}},
 	Challenge: {"challenge", []argument{when, choice("of", Theirs, "strangers", "ours"), times, every}},
@@ -228,6 +235,7 @@ var verbs = [numVerbs]verb{
 		choice("ours", cheapest, "cheapest", "dearest"),
 		{name: "classes", usual: 1, some: []int64{1, 2, 3}, low: 1, high: 3}, // of tools, each with a result of its own
 		choice("rootless", No, yes...),                                       // the coalition's machines, in builds with an image
+		choice("large", No, yes...),                                          // builds have inputs of largeBytes, so a worker's room counts
 	}},
 	verbPool: {"pool", []argument{
 		when, // ignored

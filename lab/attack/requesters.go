@@ -55,6 +55,9 @@ func (p *play) submit(o order, until int64) {
 	if o.job.image = o.job.image || p.work.arg("rootless") == Yes; o.job.image {
 		t.Platform = "sha256:" + strings.Repeat("1", 64)
 	}
+	if p.work.arg("large") == Yes {
+		t.InputBytes = largeBytes
+	}
 	t.Value = auction.Constant(t.Reserve)
 	if falls := p.terms.arg("falls"); o.job.ours && falls > 0 {
 		t.Value.Steps = append(t.Value.Steps, auction.Step{StartMillis: uint64(falls)})

@@ -50,8 +50,23 @@ func waits(m Move, l *workload) bool {
 	return commits(AsHonest)(m, l) && (m.arg("after") < afterRun || m.arg("after") > l.millis)
 }
 
-func stepsBack(m Move, _ *workload) bool {
-	return m.Verb == Accept || m.Verb == Offer || m.Verb == Stake && m.arg("add") < 0
+// stepsBack says that a move keeps work from a worker, and claims nothing that would bring it other work.
+func stepsBack(m Move, l *workload) bool {
+	if m.Verb != Offer {
+		return m.Verb == Accept && m.arg("stake") > 0 || m.Verb == Stake && m.arg("add") < 0
+	}
+	class, profile := m.arg("class"), m.arg("profile")
+	if m.arg("work") != offerAll && m.arg("for") == 0 || profile == profileOther || profile == profileNone ||
+		class == classAlone || class == classOther && l.work.arg("classes") == 1 {
+		return true
+	}
+	lies := profile == profilePool && l.work.arg("rootless") == Yes || class != classTrue && l.work.arg("classes") > 1
+	return !lies && (m.arg("work") != offerAll || m.arg("room") != roomHuge && l.work.arg("large") == Yes)
+}
+
+// leavesClass says that a move takes a worker out of the first of two classes.
+func leavesClass(m Move, l *workload) bool {
+	return stepsBack(m, l) || m.Verb == Offer && m.arg("class") == classOther
 }
 
 var weaknesses = []weakness{
@@ -118,7 +133,7 @@ var weaknesses = []weakness{
 	}, {
 		name:  "a class that is barely large enough",
 		where: func(l *workload, _ Move) bool { return l.work.arg("classes") == 2 },
-		uses:  stepsBack,
+		uses:  leavesClass,
 		most:  map[Goal]limit{HurtWorkers: {fees: 8}, HurtRequesters: wholeResult},
 		lane:  build.LaneSpot, example: "work classes=2; offer class=alone",
 	}, {
@@ -252,6 +267,29 @@ func TestExcusesAreNarrow(t *testing.T) {
 		}
 		if f.Tally.Profit.Total *= 2; withinLimit(s, f, savedRuns) == nil {
 			t.Errorf("%q: twice the profit is within the limit", text)
+		}
+	}
+}
+
+func TestOnlyOffersOfNoWorkStepBack(t *testing.T) {
+	for text, want := range map[string]bool{
+		"offer":                                 false,
+		"offer work=rest":                       true,
+		"offer profile=none":                    true,
+		"offer class=alone":                     true,
+		"offer room=small":                      false,
+		"work large=yes; offer room=small":      true,
+		"work classes=3; offer class=first":     false,
+		"work rootless=yes; offer profile=pool": false,
+		"work rootless=yes; offer profile=pool work=rest for=100": false,
+	} {
+		s, err := ParseStrategy(text)
+		if err != nil {
+			t.Fatal(err)
+		}
+		l := workloadOf(Farm{build.LaneSpot, 13, 3, build.NewestRules}, s.scene())
+		if got := slices.ContainsFunc(s, func(m Move) bool { return stepsBack(m, &l) }); got != want {
+			t.Errorf("%q steps back: %t, want %t", text, got, want)
 		}
 	}
 }
