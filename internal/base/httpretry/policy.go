@@ -1,0 +1,80 @@
+// Package httpretry is the one policy for HTTP servers that say "slow down", fail for a moment or
+// cut a connection. It never follows a redirect and never adds credentials: that is the work of
+// the http.Client above it. Every wait is bounded, and ends with its request's context.
+package httpretry
+
+import (
+	"cmp"
+	"context"
+	"math/rand/v2"
+	"net/http"
+	"strconv"
+	"time"
+
+	"gavel/internal/base/retry"
+)
+
+// Policy bounds the tries of one request. A field that is zero has its default.
+type Policy struct {
+	// Tries is 10 by default. A server that refuses 30 % then fails 6 requests of a million.
+	Tries int
+	// First is the mean of the first pause, 100 ms by default. Each pause is twice the last, up to maxPause.
+	First time.Duration
+	// Within is the time after the first failure in which a try may begin, 2 minutes by default.
+	// A request fails at once if Retry-After asks for more.
+	Within time.Duration
+}
+
+// maxPause limits the mean of a pause that the server did not ask for.
+const maxPause = 8 * time.Second
+
+// Passing reports whether a later try may get another answer than this status.
+func Passing(status int) bool {
+	return status == http.StatusRequestTimeout || status == http.StatusTooManyRequests ||
+		status >= 500 && status != http.StatusNotImplemented && status != http.StatusHTTPVersionNotSupported
+}
+
+// series counts the failures of one request.
+type series struct {
+	Policy
+	failures int
+	began    time.Time
+}
+
+// next counts a failure, and returns the pause before the next try, or false if none follows.
+// The pause is at least what the answer's header asks for. The header may be nil.
+func (s *series) next(ctx context.Context, h http.Header) (time.Duration, bool) {
+	if s.failures++; s.failures == 1 {
+		s.began = time.Now()
+	}
+	mean := min(cmp.Or(s.First, 100*time.Millisecond)<<min(s.failures-1, 20), maxPause)
+	pause := retryAfter(h) + mean/2 + rand.N(mean)
+	end := s.began.Add(cmp.Or(s.Within, 2*time.Minute))
+	if deadline, ok := ctx.Deadline(); ok && deadline.Before(end) {
+		end = deadline
+	}
+	return pause, ctx.Err() == nil && s.failures < cmp.Or(s.Tries, 10) && pause < time.Until(end)
+}
+
+// wait makes the next pause. It returns false if no try follows.
+func (s *series) wait(ctx context.Context) bool {
+	pause, ok := s.next(ctx, nil)
+	return ok && retry.Pause(ctx, pause)
+}
+
+// retryAfter reads the header Retry-After, which has seconds or a date (RFC 9110, 10.2.3).
+func retryAfter(h http.Header) time.Duration {
+	value := h.Get("Retry-After")
+	if seconds, err := strconv.ParseUint(value, 10, 32); err == nil {
+		return time.Duration(seconds) * time.Second
+	}
+	then, err := http.ParseTime(value)
+	if err != nil {
+		return 0
+	}
+	now, err := http.ParseTime(h.Get("Date")) // the server's clock may differ from ours
+	if err != nil {
+		now = time.Now()
+	}
+	return min(max(then.Sub(now), 0), 24*time.Hour)
+}
