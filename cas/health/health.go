@@ -5,6 +5,7 @@ package health
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"log/slog"
@@ -15,6 +16,7 @@ import (
 	"time"
 
 	"gavel/cas"
+	"gavel/internal/base/httpretry"
 	"gavel/internal/base/retry"
 )
 
@@ -28,6 +30,8 @@ const (
 	// failureLasts is for how long a failed call counts although probes succeed: longer than the
 	// pause of a client between two attempts.
 	failureLasts = 4 * time.Second
+	// busyLasts is for how long a store may tell every probe to slow down and still count as working.
+	busyLasts = 20 * time.Second
 	// fullLasts is for how long LatelyFull is true after a refusal.
 	fullLasts = 5 * time.Minute
 )
@@ -45,6 +49,7 @@ type Watch struct {
 	log     *slog.Logger
 	calls   atomic.Int64 // that Bound has begun and that are not released
 	refused atomic.Bool  // a write was refused since the last probe
+	busy    time.Time    // since then every probe was told to slow down; Run owns it
 
 	mu      sync.Mutex // guards what follows
 	trouble error
@@ -77,16 +82,16 @@ func (w *Watch) Named(err error) *cas.StoreError {
 	return &cas.StoreError{Store: w.name, Full: full, Why: hashes.ReplaceAllString(err.Error(), "…")}
 }
 
-// Failed notes a failure of the store, and returns it with the store's name. A lack of room goes to Refused.
+// Failed notes a failure of the store, and returns it with the store's name. A lack of room and "slow down" go to Refused.
 func (w *Watch) Failed(err error) error {
-	if named := w.Named(err); !named.Full && !errors.Is(err, syscall.EFBIG) {
+	if named := w.Named(err); !named.Full && !errors.Is(err, syscall.EFBIG) && !errors.Is(err, httpretry.ErrBusy) {
 		return w.note(named, failureLasts)
 	}
 	return w.Refused(err)
 }
 
-// Refused is Failed for a write that may have failed because of its size. The next probe writes, and decides whether
-// the store works.
+// Refused is Failed for a write that may have failed because of its size, or another call that says little about the store.
+// The next probe writes, and decides whether the store works.
 func (w *Watch) Refused(err error) error {
 	named := w.Named(err)
 	if w.refused.Store(true); named.Full {
@@ -161,6 +166,12 @@ func (w *Watch) probe(ctx context.Context, store cas.Store, write bool) {
 		err = store.Put(bounded, cas.Of(content), bytes.NewReader(content))
 	}
 	if ctx.Err() != nil {
+		return
+	}
+	if !errors.Is(err, httpretry.ErrBusy) {
+		w.busy = time.Time{}
+	} else if w.busy = cmp.Or(w.busy, began); time.Since(w.busy) < busyLasts {
+		w.refused.Store(true)
 		return
 	}
 	silent := err != nil && time.Since(began) >= probeLimit

@@ -18,7 +18,7 @@ import (
 	"gavel/cas/health"
 )
 
-// Attempts is how often a call of a service is tried. The farm's clients repeat their own calls.
+// Attempts is how often a call of a CAS is tried. The farm's clients repeat their own calls.
 const Attempts = 3
 
 // AtOnce is how many small requests one call sends at the same time, to hide their latency.

@@ -5,6 +5,7 @@ package s3
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -24,6 +25,7 @@ import (
 	"gavel/cas"
 	"gavel/cas/health"
 	"gavel/cas/remote"
+	"gavel/internal/base/httpretry"
 	"gavel/internal/base/webproxy"
 )
 
@@ -51,13 +53,14 @@ func Open(at remote.Address, recordUse time.Duration) (remote.Service, error) {
 		return nil, err
 	}
 	transport.MaxIdleConnsPerHost = remote.AtOnce
-	named := webproxy.Named(transport)
-	creds, err := provider(at.Region, named)
+	patient := repeating(webproxy.Named(transport))
+	creds, err := provider(at.Region, patient)
 	if err != nil {
 		return nil, err
 	}
 	client, err := minio.New(host, &minio.Options{
-		Creds: credentials.New(creds), Secure: scheme == "https", Region: at.Region, Transport: named, MaxRetries: remote.Attempts,
+		Creds: credentials.New(creds), Secure: scheme == "https", Region: at.Region, Transport: patient,
+		MaxRetries: 1, // the number of tries: the transport repeats requests
 	})
 	if err != nil {
 		return nil, err
@@ -74,15 +77,68 @@ func (b *bucket) Close() error {
 func (b *bucket) blob(hash string) string { return path.Join(b.at.Path, "blobs") + "/" + hash }
 func (b *bucket) use(hash string) string  { return path.Join(b.at.Path, "used") + "/" + hash }
 
-func absent(err error) bool { return minio.ToErrorResponse(err).Code == minio.NoSuchKey }
-
 // stat describes an object. One that is absent has size 0 and the zero time.
-func (b *bucket) stat(ctx context.Context, object string) (minio.ObjectInfo, error) {
-	info, err := b.client.StatObject(ctx, b.at.Host, object, minio.StatObjectOptions{})
-	if absent(err) {
-		return minio.ObjectInfo{}, nil
+func (b *bucket) stat(ctx context.Context, object string) (info minio.ObjectInfo, err error) {
+	there, err := b.find(ctx, object, func() (err error) {
+		info, err = b.client.StatObject(ctx, b.at.Host, object, minio.StatObjectOptions{})
+		return err
+	})
+	if !there {
+		return minio.ObjectInfo{}, err
 	}
-	return info, err
+	return info, nil
+}
+
+// get opens an object. The body is nil if the bucket is there and lacks the object.
+func (b *bucket) get(ctx context.Context, object string, part minio.GetObjectOptions) (body io.ReadCloser, info minio.ObjectInfo, err error) {
+	_, err = b.find(ctx, object, func() (err error) {
+		body, info, _, err = minio.Core{Client: b.client}.GetObject(ctx, b.at.Host, object, part)
+		return err
+	})
+	return body, info, err
+}
+
+// find calls read, and reports whether the object is there. Under a policy for one prefix, S3 may answer 403 for an
+// absent object, and does not name the bucket's region. A listing of the object's name settles both.
+func (b *bucket) find(ctx context.Context, object string, read func() error) (there bool, err error) {
+	err = read()
+	if status := minio.ToErrorResponse(err).StatusCode; status == http.StatusForbidden || status == http.StatusBadRequest {
+		if there, err = b.lists(ctx, object); minio.ToErrorResponse(err).Region != "" { // the client knows the region now
+			there, err = b.lists(ctx, object)
+		}
+		if there {
+			err = read()
+		} else if err == nil {
+			return false, nil
+		}
+	}
+	if minio.ToErrorResponse(err).Code == minio.NoSuchKey {
+		return false, nil
+	}
+	return err == nil, explain(err)
+}
+
+func (b *bucket) lists(ctx context.Context, object string) (bool, error) {
+	for o := range b.client.ListObjectsIter(ctx, b.at.Host, minio.ListObjectsOptions{Prefix: object, Recursive: true, MaxKeys: 1}) {
+		return o.Key == object, o.Err
+	}
+	return false, ctx.Err()
+}
+
+// fullCodes are how services say that they have no room, besides status 507.
+var fullCodes = []string{"QuotaExceeded", "XMinioAdminBucketQuotaExceeded", "InsufficientCapacity"}
+
+// explain adds to a service's error what callers must tell apart.
+func explain(err error) error {
+	switch answer := minio.ToErrorResponse(err); {
+	case answer.StatusCode == http.StatusInsufficientStorage, slices.Contains(fullCodes, answer.Code):
+		return fmt.Errorf("%w: %w", health.ErrFull, err)
+	case answer.StatusCode == http.StatusTooManyRequests, answer.StatusCode == http.StatusServiceUnavailable:
+		return fmt.Errorf("%w: %w", httpretry.ErrBusy, err)
+	case answer.Code == minio.NoSuchBucket:
+		return errors.New("the bucket does not exist; create it")
+	}
+	return err
 }
 
 func (b *bucket) remove(ctx context.Context, object string) error {
@@ -115,21 +171,19 @@ func (b *bucket) Missing(ctx context.Context, ds []cas.Digest) ([]cas.Digest, er
 	if len(missing) == 0 {
 		return nil, nil
 	}
-	// The answer to HEAD does not say whether the object is absent or the whole bucket.
-	exists, err := b.client.BucketExists(ctx, b.at.Host)
-	if err == nil && !exists {
-		err = errors.New("the bucket does not exist; create it")
+	// The answer to HEAD does not say whether the object is absent or the whole bucket. The answer to GET does, and
+	// unlike HeadBucket it needs no right beyond the prefix.
+	body, _, err := b.get(ctx, b.blob(missing[0].Hash), minio.GetObjectOptions{})
+	if body != nil {
+		body.Close()
 	}
 	return missing, err
 }
 
 func (b *bucket) Open(ctx context.Context, d cas.Digest) (io.ReadCloser, error) {
-	body, info, _, err := minio.Core{Client: b.client}.GetObject(ctx, b.at.Host, b.blob(d.Hash), minio.GetObjectOptions{})
-	if absent(err) {
-		return nil, cas.NotFound(d)
-	}
-	if err != nil {
-		return nil, err
+	body, info, err := b.get(ctx, b.blob(d.Hash), minio.GetObjectOptions{})
+	if body == nil {
+		return nil, cmp.Or(err, cas.NotFound(d))
 	}
 	if info.Size != d.Size {
 		body.Close()
@@ -163,15 +217,8 @@ func (o *object) Read(p []byte) (int, error) {
 	return n, err
 }
 
-// fullCodes are how services say that they have no room, besides status 507.
-var fullCodes = []string{"QuotaExceeded", "XMinioAdminBucketQuotaExceeded", "InsufficientCapacity"}
-
 func (b *bucket) Put(ctx context.Context, d cas.Digest, r io.Reader) error {
-	_, err := b.client.PutObject(ctx, b.at.Host, b.blob(d.Hash), r, d.Size, minio.PutObjectOptions{})
-	if answer := minio.ToErrorResponse(err); answer.StatusCode == http.StatusInsufficientStorage || slices.Contains(fullCodes, answer.Code) {
-		return fmt.Errorf("%w: %w", health.ErrFull, err)
-	}
-	return err
+	return b.put(ctx, b.blob(d.Hash), r, d.Size)
 }
 
 // maxRecorded bounds the uses that are remembered, to some megabytes.

@@ -13,8 +13,7 @@ import (
 
 // PutFile writes an object that is no blob, by its name below the prefix. Sweep never removes it.
 func (b *bucket) PutFile(ctx context.Context, name string, content io.Reader, size int64) error {
-	_, err := b.client.PutObject(ctx, b.at.Host, path.Join(b.at.Path, name), content, size, minio.PutObjectOptions{})
-	return err
+	return b.put(ctx, path.Join(b.at.Path, name), content, size)
 }
 
 // ReadFile returns n bytes of such an object, or fewer at its end. The error wraps fs.ErrNotExist if the
@@ -24,9 +23,9 @@ func (b *bucket) ReadFile(ctx context.Context, name string, offset, n int64) ([]
 	if err := part.SetRange(offset, offset+n-1); err != nil {
 		return nil, err
 	}
-	body, _, _, err := minio.Core{Client: b.client}.GetObject(ctx, b.at.Host, path.Join(b.at.Path, name), part)
+	body, _, err := b.get(ctx, path.Join(b.at.Path, name), part)
 	switch {
-	case absent(err):
+	case body == nil && err == nil:
 		return nil, fmt.Errorf("%s: %w", name, fs.ErrNotExist)
 	case minio.ToErrorResponse(err).StatusCode == http.StatusRequestedRangeNotSatisfiable:
 		return nil, nil

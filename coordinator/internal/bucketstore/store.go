@@ -66,6 +66,7 @@ type Store struct {
 	// known has a blob's sum as key, its size and Place as content, and the last use that the bucket has as time.
 	known  *rows.Table
 	small  *memory
+	writes sync.Map     // the *write under way, by a blob's digest, or by its hash for a use
 	probed atomic.Value // the hash of the blob that checks the bucket's health
 
 	listing  atomic.Pointer[listing] // the last one
@@ -121,13 +122,16 @@ func (s *Store) has(d cas.Digest) bool { return bytes.Equal(s.trusted(d.Hash), s
 // found records the use of a blob that was written at a time. Routine work is no use. A failure is ignored, because a full
 // bucket or disk must stay readable. The blob then has no trusted row, so the next use tries again.
 func (s *Store) found(ctx context.Context, d cas.Digest, written time.Time) {
-	if now := time.Now(); now.Sub(written) > s.trust()/2 {
-		if lastuse.IsRoutine(ctx) || s.Bucket.Use(ctx, d.Hash) != nil {
-			return
-		}
-		written = now
+	if time.Since(written) <= s.trust()/2 {
+		s.note(d, written)
+	} else if !lastuse.IsRoutine(ctx) {
+		_ = s.once(ctx, d.Hash, d, func() error { return s.Bucket.Use(ctx, d.Hash) })
 	}
-	_ = s.known.Put(rows.Row{Key: key(d.Hash), Content: s.content(d), Time: written})
+}
+
+// note writes a blob's row.
+func (s *Store) note(d cas.Digest, used time.Time) {
+	_ = s.known.Put(rows.Row{Key: key(d.Hash), Content: s.content(d), Time: used})
 }
 
 // doubt drops all rows, because somebody else has removed a blob from the bucket, and may have removed more.
@@ -209,7 +213,7 @@ func (d download) Read(p []byte) (int, error) {
 	return n, d.failed(err)
 }
 
-// Put implements remote.Service. It also writes a blob that is known, so an upload always mends the bucket.
+// Put implements remote.Service. It also writes a known blob whose row is older than sameWrite, so a later upload mends the bucket.
 func (s *Store) Put(ctx context.Context, d cas.Digest, r io.Reader) (err error) {
 	var content []byte
 	if d.Size <= bulk.MaxBytes {
@@ -218,15 +222,17 @@ func (s *Store) Put(ctx context.Context, d cas.Digest, r io.Reader) (err error) 
 		}
 		r = bytes.NewReader(content)
 	}
-	began := time.Now()
-	if err := s.Bucket.Put(ctx, d, r); err != nil {
+	err = s.once(ctx, d, d, func() error {
+		err := s.Bucket.Put(ctx, d, r)
+		if err == nil {
+			s.added.Add(d.Size)
+		}
 		return err
-	}
-	s.added.Add(d.Size)
-	if s.found(ctx, d, began); content != nil {
+	})
+	if err == nil && content != nil {
 		s.small.add(d, content)
 	}
-	return nil
+	return err
 }
 
 // Probed returns the bucket for health.Watch.Run. If the probe's blob is gone, others may be gone too.

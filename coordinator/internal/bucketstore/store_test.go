@@ -9,7 +9,9 @@ import (
 	"math/rand/v2"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"google.golang.org/grpc"
@@ -276,6 +278,55 @@ func FuzzAPeersAnswer(f *testing.F) {
 		s.take(d, answer, time.Now(), askContent)
 		if content, ok := s.small.get(d); ok && cas.Of(content) != d {
 			t.Errorf("the memory has %q", content)
+		}
+	})
+}
+
+// Eight jobs with the same 21 files once made 817 writes that R2 would refuse.
+func TestEqualWritesWithinAMinuteAreOne(t *testing.T) {
+	f := newFarm(t, 2)
+	f.OneWrite, f.apart = true, true
+	s, d := f.stores[0], cas.Of([]byte("same"))
+	eight := func(do func() error) {
+		var jobs sync.WaitGroup
+		for range 8 {
+			jobs.Go(func() {
+				if err := do(); err != nil {
+					t.Error(err)
+				}
+			})
+		}
+		jobs.Wait()
+	}
+	eight(func() error { return s.Put(t.Context(), d, strings.NewReader("same")) })
+	f.put(s, "same")
+	f.costs("nine uploads", map[string]int{"PUT blobs": 1})
+	f.put(f.stores[1], "same")
+	if kinds, _ := f.Requests(); kinds["PUT blobs"] != 1 || kinds["PUT again"] > 1 {
+		t.Errorf("another coordinator's upload has made the requests %v", kinds)
+	}
+	f.pass(sameWrite)
+	f.Remove(d.Hash)
+	if f.put(s, "same"); !f.Has(d.Hash) {
+		t.Error("a later upload has not mended the bucket")
+	}
+	f.pass(4 * day)
+	eight(func() error { _, err := s.Missing(t.Context(), []cas.Digest{d}); return err })
+	if kinds, _ := f.Requests(); kinds["PUT used"] != 1 || kinds["PUT again"] > 0 {
+		t.Errorf("eight uses have made the requests %v", kinds)
+	}
+}
+
+func TestAnAbandonedWriteFailsNoOther(t *testing.T) {
+	s, d := newFarm(t, 1).stores[0], cas.Of([]byte("same"))
+	synctest.Test(t, func(t *testing.T) {
+		first, giveUp := context.WithCancel(t.Context())
+		go func() { _ = s.once(first, d, d, func() error { <-first.Done(); return first.Err() }) }()
+		synctest.Wait()
+		go func() { synctest.Wait(); giveUp() }()
+		own := errors.New("its own write")
+		if err := s.once(t.Context(), d, d, func() error { return own }); err != own {
+			t.Errorf("the second write says %v", err)
 		}
 	})
 }

@@ -6,6 +6,7 @@ package httpretry
 import (
 	"cmp"
 	"context"
+	"errors"
 	"math/rand/v2"
 	"net/http"
 	"strconv"
@@ -18,20 +19,21 @@ import (
 type Policy struct {
 	// Tries is 10 by default. A server that refuses 30 % then fails 6 requests of a million.
 	Tries int
-	// First is the mean of the first pause, 100 ms by default. Each pause is twice the last, up to maxPause.
-	First time.Duration
+	// First is the mean of the first pause, 100 ms by default. The mean doubles up to Most, 8 s by default.
+	// Retry-After comes on top.
+	First, Most time.Duration
 	// Within is the time after the first failure in which a try may begin, 2 minutes by default.
 	// A request fails at once if Retry-After asks for more.
 	Within time.Duration
 }
 
-// maxPause limits the mean of a pause that the server did not ask for.
-const maxPause = 8 * time.Second
+// ErrBusy is for callers to wrap if the last try's answer still said "slow down".
+var ErrBusy = errors.New("the service is busy")
 
 // Passing reports whether a later try may get another answer than this status.
 func Passing(status int) bool {
 	return status == http.StatusRequestTimeout || status == http.StatusTooManyRequests ||
-		status >= 500 && status != http.StatusNotImplemented && status != http.StatusHTTPVersionNotSupported
+		status >= 500 && status != http.StatusNotImplemented && status != http.StatusHTTPVersionNotSupported && status != http.StatusInsufficientStorage
 }
 
 // series counts the failures of one request.
@@ -47,7 +49,7 @@ func (s *series) next(ctx context.Context, h http.Header) (time.Duration, bool) 
 	if s.failures++; s.failures == 1 {
 		s.began = time.Now()
 	}
-	mean := min(cmp.Or(s.First, 100*time.Millisecond)<<min(s.failures-1, 20), maxPause)
+	mean := min(cmp.Or(s.First, 100*time.Millisecond)<<min(s.failures-1, 20), cmp.Or(s.Most, 8*time.Second))
 	pause := retryAfter(h) + mean/2 + rand.N(mean)
 	end := s.began.Add(cmp.Or(s.Within, 2*time.Minute))
 	if deadline, ok := ctx.Deadline(); ok && deadline.Before(end) {

@@ -13,6 +13,9 @@ import (
 // errChanged says that a download cannot go on, because its parts would not belong together.
 var errChanged = errors.New("the content has changed meanwhile")
 
+// ErrExpired says that a download cannot go on, because its token or signed address is no longer accepted.
+var ErrExpired = errors.New("the download's permission has expired")
+
 // resumed is the body of a GET. After a cut it asks for the rest with Range. If the server sends
 // the whole again, it skips the bytes that were read, and checks that they are the same.
 type resumed struct {
@@ -98,6 +101,8 @@ func (r *resumed) goOn(cut error) error {
 			}
 			r.size = answer.ContentLength
 			return nil
+		case answer.StatusCode == http.StatusUnauthorized, answer.StatusCode == http.StatusForbidden:
+			return fmt.Errorf("%w, and %w", cut, ErrExpired)
 		case r.ranges && !Passing(answer.StatusCode):
 			r.ranges = false // the server may refuse only the Range
 		default:

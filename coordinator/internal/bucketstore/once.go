@@ -1,0 +1,51 @@
+package bucketstore
+
+import (
+	"bytes"
+	"context"
+	"time"
+
+	"gavel/cas"
+)
+
+// sameWrite is the time in which equal writes are one. R2 and GCS refuse a second write to a key within a second,
+// and the jobs of one run all upload the same files.
+const sameWrite = time.Minute
+
+// write is a write to the bucket that is under way. Its other fields are set when done is closed.
+type write struct {
+	done      chan struct{}
+	err       error
+	abandoned bool // its caller has given up, so err says nothing about the bucket
+}
+
+// once calls do, which writes a blob or its use, and renews the blob's row. It does nothing if the row is younger than
+// sameWrite. Callers with the same name share one call.
+func (s *Store) once(ctx context.Context, name any, d cas.Digest, do func() error) error {
+	w := &write{done: make(chan struct{})}
+	for {
+		found, busy := s.writes.LoadOrStore(name, w)
+		if !busy {
+			break
+		}
+		select {
+		case <-ctx.Done():
+			return ctx.Err()
+		case <-found.(*write).done:
+		}
+		if other := found.(*write); !other.abandoned {
+			return other.err
+		}
+	}
+	defer close(w.done)
+	defer s.writes.Delete(name)
+	began := time.Now()
+	if r, _ := s.known.Get(key(d.Hash)); r != nil && bytes.Equal(r.Content, s.content(d)) && began.Sub(r.Time).Abs() < min(sameWrite, s.trust()) {
+		return nil
+	}
+	if w.err = do(); w.err == nil {
+		s.note(d, began)
+	}
+	w.abandoned = w.err != nil && ctx.Err() != nil
+	return w.err
+}
