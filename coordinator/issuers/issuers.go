@@ -1,6 +1,6 @@
 // Package issuers checks an OpenID token against its issuer's keys and the admin's rules. It contacts
 // only issuers that a rule names, and only at the issuer's own scheme, host and port. However many tokens
-// come, it asks for each document at most once in a few seconds.
+// come, it fetches each document at most once in a few seconds.
 package issuers
 
 import (

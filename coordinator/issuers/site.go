@@ -12,6 +12,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"gavel/internal/base/httpretry"
 	"gavel/internal/base/webproxy"
 )
 
@@ -20,6 +21,8 @@ const (
 	// of the issuer can go unnoticed.
 	keepFor      = 10 * time.Second
 	fetchTimeout = 5 * time.Second
+	// fetchTries is how often one fetch asks an issuer that is busy. Their pauses fit into fetchTimeout.
+	fetchTries = 6
 	// maxDocumentBytes is far above a set of keys, which has a few KiB.
 	maxDocumentBytes = 1 << 20
 )
@@ -59,7 +62,7 @@ func (s *site) get(q *http.Request, now time.Time) ([]byte, error) {
 func fetch(q *http.Request) ([]byte, error) {
 	ctx, cancel := context.WithTimeout(context.Background(), fetchTimeout)
 	defer cancel()
-	r, err := webproxy.Default().RoundTrip(q.WithContext(ctx))
+	r, err := (&httpretry.Transport{Base: webproxy.Default(), Policy: httpretry.Policy{Tries: fetchTries}}).RoundTrip(q.WithContext(ctx))
 	if err != nil {
 		return nil, err
 	}

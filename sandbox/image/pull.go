@@ -66,6 +66,8 @@ func (p *Puller) Digest(ctx context.Context, source string) (string, error) {
 	}
 	if head, err := from.puller.Head(ctx, ref); err == nil { // registries do not count HEAD as a pull
 		return head.Digest.String(), nil
+	} else if dial.Busy(err) {
+		return "", dial.Explain(err)
 	}
 	got, err := from.puller.Get(ctx, ref) // its answer has the reason, and some registries know no HEAD
 	if err != nil {

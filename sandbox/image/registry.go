@@ -2,6 +2,7 @@ package image
 
 import (
 	"context"
+	"errors"
 	"io"
 	"net/http"
 	"strings"
@@ -11,6 +12,7 @@ import (
 	"github.com/opencontainers/go-digest"
 	imagespec "github.com/opencontainers/image-spec/specs-go/v1"
 
+	"gavel/internal/base/httpretry"
 	"gavel/internal/ociimage"
 	"gavel/sandbox/image/internal/dial"
 )
@@ -54,7 +56,29 @@ func (r *registry) blob(ctx context.Context, d imagespec.Descriptor) (io.ReadClo
 	if err != nil {
 		return nil, dial.Explain(err)
 	}
-	return b, nil
+	return &download{ReadCloser: b, open: l.Compressed}, nil
+}
+
+// download is a blob on its way. If it is cut after its token or signed address has expired, it is opened anew.
+type download struct {
+	io.ReadCloser
+	open         func() (io.ReadCloser, error)
+	read, opened int64 // opened is the value of read at the last open
+}
+
+func (d *download) Read(p []byte) (int, error) {
+	n, err := d.ReadCloser.Read(p)
+	if d.read += int64(n); !errors.Is(err, httpretry.ErrExpired) || d.read == d.opened {
+		return n, err
+	}
+	d.Close()
+	again, err := d.open()
+	if err != nil {
+		return n, dial.Explain(err)
+	}
+	d.ReadCloser, d.opened = again, d.read
+	_, err = io.CopyN(io.Discard, again, d.read)
+	return n, err
 }
 
 // dialRegistry returns the repository of a reference. via may be nil.

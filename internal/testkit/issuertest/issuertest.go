@@ -17,6 +17,8 @@ import (
 	"sync/atomic"
 	"testing"
 	"time"
+
+	"gavel/internal/testkit/unfriendly"
 )
 
 // Claims are a token's.
@@ -27,6 +29,8 @@ type Issuer struct {
 	URL     string
 	KeysURL atomic.Value // a string: where the configuration says that the keys are
 	Asked   atomic.Int64 // how many requests came
+	// Faults throttles, redirects and cuts. Set its fields while no request is under way.
+	Faults *unfriendly.Handler
 
 	t   testing.TB
 	key atomic.Pointer[rsa.PrivateKey]
@@ -38,7 +42,8 @@ var encode = base64.RawURLEncoding.EncodeToString
 func New(t testing.TB) *Issuer {
 	i := &Issuer{t: t}
 	i.NewKey()
-	s := httptest.NewServer(http.HandlerFunc(i.serve))
+	i.Faults = &unfriendly.Handler{Next: http.HandlerFunc(i.serve)}
+	s := httptest.NewServer(i.Faults)
 	t.Cleanup(s.Close)
 	i.URL = s.URL
 	i.KeysURL.Store(s.URL + "/keys")

@@ -7,12 +7,14 @@ import (
 	"fmt"
 	"io/fs"
 	"net/http"
+	"strings"
 
 	"github.com/google/go-containerregistry/pkg/authn"
 	"github.com/google/go-containerregistry/pkg/name"
 	"github.com/google/go-containerregistry/pkg/v1/remote"
 	"github.com/google/go-containerregistry/pkg/v1/remote/transport"
 
+	"gavel/internal/base/httpretry"
 	"gavel/internal/base/webproxy"
 	"gavel/internal/ociimage"
 )
@@ -26,8 +28,26 @@ func Registry(source string, via http.RoundTripper) (name.Reference, *remote.Pul
 	if via == nil {
 		via = webproxy.Named(remote.DefaultTransport.(*http.Transport).Clone())
 	}
-	puller, err := remote.NewPuller(remote.WithAuthFromKeychain(authn.DefaultKeychain), remote.WithUserAgent("gavel"), remote.WithTransport(via))
+	puller, err := remote.NewPuller(remote.WithAuthFromKeychain(authn.DefaultKeychain), remote.WithUserAgent("gavel"), remote.WithTransport(patient{via}),
+		remote.WithRetryStatusCodes(), remote.WithRetryBackoff(remote.Backoff{Steps: 1})) // the library repeats nothing itself
 	return ref, puller, err
+}
+
+// patient repeats the requests of a pull, also those for tokens and after redirects.
+type patient struct{ via http.RoundTripper }
+
+func (p patient) RoundTrip(q *http.Request) (*http.Response, error) {
+	first := q
+	for first.Response != nil {
+		first = first.Response.Request
+	}
+	return (&httpretry.Transport{Base: p.via, Verified: strings.Contains(first.URL.Path, "/blobs/sha")}).RoundTrip(q)
+}
+
+// Busy reports whether a registry has refused all tries of a request for the moment.
+func Busy(err error) bool {
+	answer, ok := errors.AsType[*transport.Error](err)
+	return ok && httpretry.Passing(answer.StatusCode)
 }
 
 // Explain describes an error of a registry. If the registry lacks something, the
