@@ -92,7 +92,7 @@ func (s *Server) BatchUpdateBlobs(ctx context.Context, q *repb.BatchUpdateBlobsR
 		answer(at[i], s.fail(ctx, err))
 	}
 	out := &repb.BatchUpdateBlobsResponse{Responses: answers}
-	shorten(out, answers)
+	shorten(out, &out.Responses)
 	return out, nil
 }
 
@@ -139,20 +139,38 @@ func (s *Server) BatchReadBlobs(ctx context.Context, q *repb.BatchReadBlobsReque
 		return nil, s.fail(ctx, err)
 	}
 	out := &repb.BatchReadBlobsResponse{Responses: answers}
-	shorten(out, answers)
+	shorten(out, &out.Responses)
 	return out, nil
 }
 
-// shorten drops the texts of the errors in a batch's answer, but for the first, if clients would not take it otherwise.
-func shorten[A interface{ GetStatus() *spb.Status }](whole proto.Message, answers []A) {
-	failed := func(a A) bool { return a.GetStatus() != nil }
-	first := slices.IndexFunc(answers, failed)
-	if first < 0 || proto.Size(whole) <= clientMessageBytes {
+// blobAnswer is the part of a batch's answer for one blob.
+type blobAnswer interface {
+	GetDigest() *repb.Digest
+	GetStatus() *spb.Status
+}
+
+// shorten makes a batch's answer smaller if clients would not take it otherwise. It drops the texts of all errors but
+// the first. If that is not enough, it answers only once for a blob that the batch names several times.
+func shorten[A blobAnswer](whole proto.Message, answers *[]A) {
+	if proto.Size(whole) <= clientMessageBytes {
 		return
 	}
-	for _, a := range answers[first+1:] {
-		if failed(a) {
-			a.GetStatus().Message = ""
+	explained := false
+	for _, a := range *answers {
+		if failure := a.GetStatus(); failure != nil && explained {
+			failure.Message = ""
+		} else if failure != nil {
+			explained = true
 		}
 	}
+	if proto.Size(whole) <= clientMessageBytes {
+		return
+	}
+	served := map[cas.Digest]bool{}
+	*answers = slices.DeleteFunc(*answers, func(a A) bool {
+		d, ok := cas.Digest{Hash: a.GetDigest().GetHash(), Size: a.GetDigest().GetSizeBytes()}, a.GetStatus() == nil
+		again := ok && served[d]
+		served[d] = served[d] || ok
+		return again
+	})
 }

@@ -15,6 +15,7 @@ import (
 
 	repb "github.com/bazelbuild/remote-apis/build/bazel/remote/execution/v2"
 	bspb "google.golang.org/genproto/googleapis/bytestream"
+	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
@@ -54,35 +55,54 @@ func inMemory(t *testing.T) *farm {
 	return f
 }
 
-// Buck2 fills a batch until the sizes of its blobs reach the offer. Server and client here have gRPC's default limits.
-func TestBatchOfTheOfferedSizeWithTheSmallestBlobs(t *testing.T) {
+// Buck2 fills a batch until the sizes of its blobs reach the offer, and takes answers of twice the offer. With an offer
+// of 100 KiB it could not read 3,000 files of 40 bytes. Server and client here have gRPC's default limits otherwise.
+func TestBatchesWithinTheOfferFitTwiceTheOffer(t *testing.T) {
 	conn := inMemory(t).as("a")
 	offer, err := repb.NewCapabilitiesClient(conn).GetCapabilities(t.Context(), &repb.GetCapabilitiesRequest{})
 	if err != nil {
 		t.Fatal(err)
 	}
-	store, up, down := repb.NewContentAddressableStorageClient(conn), new(repb.BatchUpdateBlobsRequest), new(repb.BatchReadBlobsRequest)
-	for i, left := 0, offer.CacheCapabilities.MaxBatchTotalSizeBytes; left > 0; i++ {
-		b := []byte{byte(i), byte(i >> 8), byte(i >> 16)}
-		b = b[:max(1, len(bytes.TrimRight(b, "\x00")))]
-		left -= int64(len(b))
-		up.Requests = append(up.Requests, &repb.BatchUpdateBlobsRequest_Request{Digest: cas.Of(b).Proto(), Data: b})
-		down.Digests = append(down.Digests, cas.Of(b).Proto())
-	}
-	absent, err := store.BatchReadBlobs(t.Context(), down)
-	if err != nil || absent.Responses[0].Status.GetMessage() == "" || absent.Responses[1].Status.GetCode() != int32(codes.NotFound) {
-		t.Fatalf("reading %d blobs that are missing: %v", len(down.Digests), err)
-	}
-	if _, err := store.BatchUpdateBlobs(t.Context(), up); err != nil {
-		t.Fatal(err)
-	}
-	got, err := store.BatchReadBlobs(t.Context(), down)
-	if err != nil {
-		t.Fatal(err)
-	}
-	for i, r := range up.Requests {
-		if !bytes.Equal(got.Responses[i].Data, r.Data) {
-			t.Fatalf("blob %d: %v", i, got.Responses[i])
+	store, offered := repb.NewContentAddressableStorageClient(conn), int(offer.CacheCapabilities.MaxBatchTotalSizeBytes)
+	buck2 := grpc.MaxCallRecvMsgSize(min(2*offered, clientMessageBytes))
+	for name, c := range map[string]struct {
+		blobs int
+		blob  func(int) []byte
+	}{
+		"a full batch": {25_000, func(i int) []byte { return fmt.Appendf(nil, "%*d", offered/25_000, i) }},
+		"40 bytes":     {36_000, func(i int) []byte { return fmt.Appendf(nil, "%40d", i) }},
+		"the smallest": {51_328, func(i int) []byte { return bytes.TrimRight([]byte{byte(i + 1), byte((i + 1) >> 8)}, "\x00") }},
+		"1 byte":       {58_000, func(i int) []byte { return []byte{byte(i)} }},
+	} {
+		up, down, want := new(repb.BatchUpdateBlobsRequest), new(repb.BatchReadBlobsRequest), map[string][]byte{}
+		for i := range c.blobs {
+			b := c.blob(i)
+			d := cas.Of(b).Proto()
+			if down.Digests = append(down.Digests, d); want[d.Hash] == nil {
+				up.Requests, want[d.Hash] = append(up.Requests, &repb.BatchUpdateBlobsRequest_Request{Digest: d, Data: b}), b
+			}
+		}
+		if len(want) == c.blobs {
+			absent, err := store.BatchReadBlobs(t.Context(), down, buck2)
+			if err != nil || absent.Responses[c.blobs-1].Status.GetCode() != int32(codes.NotFound) ||
+				!slices.ContainsFunc(absent.Responses, func(r *repb.BatchReadBlobsResponse_Response) bool { return r.Status.GetMessage() != "" }) {
+				t.Fatalf("%s: reading blobs that are missing: %v", name, err)
+			}
+		}
+		if _, err := store.BatchUpdateBlobs(t.Context(), up, buck2); err != nil {
+			t.Fatalf("%s: %v", name, err)
+		}
+		got, err := store.BatchReadBlobs(t.Context(), down, buck2)
+		if err != nil {
+			t.Fatalf("%s: %v", name, err)
+		}
+		for _, r := range got.Responses {
+			if bytes.Equal(r.Data, want[r.Digest.Hash]) {
+				delete(want, r.Digest.Hash)
+			}
+		}
+		if len(want) > 0 {
+			t.Errorf("%s: the answer lacks %d blobs", name, len(want))
 		}
 	}
 }

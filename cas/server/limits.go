@@ -26,10 +26,10 @@ const (
 	// othersPatience is how long an upload waits for those of other accounts. It is shorter than Bazel's time
 	// limit for a call.
 	othersPatience = 30 * time.Second
-	// offeredBatchBytes is the size of a batch that GetCapabilities names. Clients count only the content, but each blob
-	// adds up to 76 bytes to a message, and gRPC's clients take 4 MiB unless they are told otherwise. The smallest
-	// blobs that add up to this size are 51,328, and they fit. Batches up to cas.MaxBatchBytes are taken too.
-	offeredBatchBytes = 100 << 10
+	// offeredBatchBytes is the size of a batch that GetCapabilities names. Buck2 takes answers of twice the offer, so it
+	// takes as much as other clients. Clients count only the content, but each blob adds some 76 bytes to an answer.
+	// So no offer fits every batch: this one fits all of up to 25,000 blobs. Batches up to cas.MaxBatchBytes are taken too.
+	offeredBatchBytes = clientMessageBytes / 2
 	// maxDigests limits the digests of one FindMissingBlobs or batch call. It has room for all outputs of an action.
 	maxDigests = 2 * cas.MaxMissingDigests
 	// clientMessageBytes is the largest message that gRPC's clients take by default.

@@ -116,7 +116,7 @@ echo 'a.cc:1: warning' >&2
 // Buck2 has the platform only in the command, and does not sort outputs. It fills a batch by the sizes of
 // its blobs alone, and compresses what is larger than a batch. Its outputs are often trees of links to inputs.
 func buck2(first, colleague *user, own string) {
-	const size = 64
+	const size = 1024
 	small := blobs{}
 	for i := range first.batchBytes/size + 1 {
 		small.add(fmt.Appendf(nil, "%*s", size, fmt.Sprint(own, i)))

@@ -182,11 +182,12 @@ var storageOthers = []demand{
 			c.wantCode(codes.NotFound, errorOf(c.cached(digest(b))))
 		})
 	}),
-	met("CacheCapabilities.max_batch_total_size_bytes", "holds for tiny blobs", func(c *caller) {
+	met("CacheCapabilities.max_batch_total_size_bytes", "holds for 25,000 blobs", func(c *caller) {
 		var blobs [][]byte
 		var ds []*repb.Digest
-		for i := range c.offers.CacheCapabilities.MaxBatchTotalSizeBytes / 3 {
-			b := []byte{byte(i), byte(i >> 8), byte(i >> 16)}
+		for i := range 25_000 {
+			b := make([]byte, c.offers.CacheCapabilities.MaxBatchTotalSizeBytes/25_000)
+			b[0], b[1] = byte(i), byte(i>>8)
 			blobs, ds = append(blobs, b), append(ds, digest(b))
 		}
 		c.put(blobs...)
