@@ -28,7 +28,7 @@ nodes_of() { printf '%s\n' "${!node[@]}" | grep "^$1\."; }
 rot() {
 	stop $(nodes_of "$1")
 	local manifest at byte
-	manifest=$(ls "$WORK/$1"/srv/home/farm/store/engine/MANIFEST-* | tail -n 1)
+	manifest=$(find "$WORK/$1/srv/home/farm" -path '*/store/engine/MANIFEST-*' | sort | tail -n 1)
 	at=$(($(stat -c %s "$manifest") / 5))
 	byte=$(od -An -tu1 -j "$at" -N 1 "$manifest")
 	printf "\\$(printf %o $((byte ^ 1)))" | dd of="$manifest" bs=1 seek="$at" conv=notrunc status=none
@@ -42,4 +42,5 @@ burn() {
 		stop $(nodes_of "$name")
 		rm -r "$WORK/$name/srv/home/farm"
 	done
+	[[ -z ${BUCKET:-} ]] || echo burned >>"$WORK/logs/s3.requests"
 }

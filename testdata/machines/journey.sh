@@ -1,7 +1,8 @@
 #!/usr/bin/env bash
 # journey.sh GAVEL PAGE: types the commands of a page of docs/journeys, each on its own machine and with that
 # machine's habits, and compares what they print with the page. Exit status 0 says that all went as the page says.
-# KEEP=DIR keeps the machines' files. OLD=PROGRAM gives the second worker an earlier release. Every fenced block of the page must be of the kind "console", and has these lines:
+# KEEP=DIR keeps the machines' files. OLD=PROGRAM gives the second worker an earlier release. BUCKET=1 keeps the blobs in a busy S3 server.
+# Every fenced block of the page must be of the kind "console", and has these lines:
 #
 #   ann$ COMMAND     runs in Bash on the machine ann, which others reach as ann.example. Its directory and its exported
 #                    variables stay for the next command. It must end within five minutes, and succeed unless the
@@ -61,6 +62,7 @@ read_page() {
 habits() {
 	habit all in_shell "export HTTPS_PROXY=http://$proxy:3128"
 	habit no_coordinator in_shell "export NO_PROXY=$(coordinator_hosts)" # as MACHINES.md says
+	[[ -z ${BUCKET:-} ]] || habit coordinator with_bucket
 	habit first_worker as_root
 	habit first_worker in_shell 'umask 077'
 	habit second_worker earlier_release
@@ -81,6 +83,7 @@ running() {
 
 # The kinds of machines. A machine with gavel up is a user's, and has coordinators.
 all() { :; }
+coordinator() { grep -qx "$1" <<<"$(running coordinator)"; }
 no_coordinator() { ! grep -qx "$1" <<<"$(running 'coordinator|up')"; }
 first_worker() { [[ $(running 'worker --config' | sed -n 1p) == "$1" ]]; }
 second_worker() { [[ $(running 'worker --config' | sed -n 2p) == "$1" ]]; }
@@ -279,7 +282,8 @@ read_page
 echo '127.0.0.1 localhost' >"$WORK/hosts"
 start_proxy
 for name in "${machines[@]}"; do [[ -z $name || ${uid[$name]:-} ]] || add_machine "$name"; done
-for name in "${!address[@]}"; do install_machine "$name"; done
+[[ -z ${BUCKET:-} ]] || { . "$(dirname "$0")/busybucket.sh" && start_bucket; }
+for name in "${!uid[@]}"; do install_machine "$name"; done
 status=0
 for step in "${!commands[@]}"; do
 	if [[ ${machines[step]} ]]; then
@@ -291,4 +295,5 @@ for step in "${!commands[@]}"; do
 	fi
 	check_proxy
 done
+[[ -z ${BUCKET:-} ]] || count_requests
 say "all went as $page says; the proxy refused $(wc -l <"$WORK/logs/proxy") calls"

@@ -9,6 +9,8 @@ import (
 	"log/slog"
 	"net/http"
 	"net/http/httptest"
+	"net/http/httputil"
+	"net/url"
 	"os"
 	"path/filepath"
 	"slices"
@@ -22,6 +24,7 @@ import (
 	"gavel/cas/health"
 	"gavel/cas/remote"
 	"gavel/internal/testkit/publictool"
+	"gavel/internal/testkit/unfriendly"
 )
 
 func open(t *testing.T, address string) (*remote.Store, *bucket) {
@@ -97,6 +100,27 @@ func TestBucket(t *testing.T) {
 	s, _ = open(t, "s3://builds?region=any&endpoint="+full.URL)
 	if err := s.Put(ctx, all[0], strings.NewReader("read")); !strings.Contains(fmt.Sprint(err), "the store s3://builds at "+full.URL+" is full") {
 		t.Errorf("a full bucket: %v", err)
+	}
+}
+
+// A real server checks the signatures of repeated and resumed requests.
+func TestARealServerBehindAnUnfriendlyProxy(t *testing.T) {
+	server := publictool.NewS3(t)
+	t.Setenv("AWS_ACCESS_KEY_ID", server.Access)
+	t.Setenv("AWS_SECRET_ACCESS_KEY", server.Secret)
+	t.Setenv("AWS_SESSION_TOKEN", "")
+	bucket, endpoint, _ := strings.Cut(server.Store, "endpoint=")
+	to, err := url.Parse(endpoint)
+	check(t, err)
+	faults := &unfriendly.Handler{Next: httputil.NewSingleHostReverseProxy(to), Drop: 1, Refuse: 1, Status: http.StatusServiceUnavailable, CutAfter: 6 << 20}
+	s, _ := open(t, bucket+"endpoint="+serve(t, faults.ServeHTTP))
+	for _, content := range []string{"small", strings.Repeat("in parts ", 2<<20)} {
+		d := cas.Of([]byte(content))
+		check(t, s.Put(t.Context(), d, strings.NewReader(content)))
+		check(t, read(t, s, d))
+	}
+	if faults.Ranged.Load() != 2 {
+		t.Errorf("%d requests had Range, want 2", faults.Ranged.Load())
 	}
 }
 

@@ -24,6 +24,7 @@ func TestAnActionCostsFewRequestsToS3(t *testing.T) {
 	t.Parallel()
 	const coordinators, actions, inputs = 3, 3, 200
 	ctx, bucket := t.Context(), fakes3.New(t)
+	bucket.Faults.Percent, bucket.OneWrite = 30, true
 	f := takeApart(farmtest.New(t, "--private", "--coordinators", fmt.Sprint(coordinators), "--workers", "3"), fakes3.Env, "--store", bucket.Store)
 	check := func(err error) {
 		t.Helper()
@@ -88,8 +89,8 @@ func TestAnActionCostsFewRequestsToS3(t *testing.T) {
 	}
 	f.Cli(0, "store", "gc") // it waits until the evidence is indexed
 	kinds, sum := bucket.Requests()
-	// Probes of the bucket's health follow the clock, and so this machine's load. The listings are those of gc.
-	sum -= min(kinds["HEAD blobs"], coordinators*int(time.Since(began)/(2*time.Second))) + kinds["GET list"]
+	// Probes of the bucket's health follow the clock, and so this machine's load. The listings are those of gc. Only accepted requests count.
+	sum -= min(kinds["HEAD blobs"], coordinators*int(time.Since(began)/(2*time.Second))) + kinds["GET list"] + kinds["PUT again"]
 	if t.Logf("%d actions: %v", actions, kinds); sum > 10*actions {
 		t.Errorf("%d actions have cost %d requests, want at most 10 each", actions, sum)
 	}
