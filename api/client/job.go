@@ -1,6 +1,7 @@
 package client
 
 import (
+	"bytes"
 	"context"
 	"crypto/ed25519"
 	"encoding/json"
@@ -17,6 +18,7 @@ import (
 	"gavel/api/openid"
 	"gavel/api/refusal"
 	"gavel/api/seal"
+	"gavel/internal/base/httpretry"
 	"gavel/internal/base/webproxy"
 	"gavel/raftfsm/build"
 )
@@ -28,8 +30,8 @@ const (
 	gitHubRequest = "ACTIONS_ID_TOKEN_REQUEST_TOKEN"
 )
 
-// gitHubTimeout is the timeout for requesting a token from GitHub.
-const gitHubTimeout = 30 * time.Second
+// gitHubTimeout bounds all tries to get a token from GitHub.
+const gitHubTimeout = 2 * time.Minute
 
 // NewJobKey creates a key for a CI job, as a line of text that ConnectKey accepts.
 func NewJobKey(cluster [32]byte) (string, error) {
@@ -86,7 +88,7 @@ func askGitHub(ctx context.Context, audience string) (string, error) {
 	query.Set("audience", audience)
 	q.URL.RawQuery = query.Encode()
 	q.Header.Set("Authorization", "Bearer "+os.Getenv(gitHubRequest))
-	r, err := (&http.Client{Transport: webproxy.Default(), Timeout: gitHubTimeout}).Do(q)
+	r, err := (&http.Client{Transport: &httpretry.Transport{Base: wholeAnswers{webproxy.Default()}}, Timeout: gitHubTimeout}).Do(q)
 	if err != nil {
 		return "", err
 	}
@@ -95,6 +97,23 @@ func askGitHub(ctx context.Context, audience string) (string, error) {
 		return "", fmt.Errorf("the HTTP status is %s", r.Status)
 	}
 	var answer struct{ Value string }
-	err = json.NewDecoder(io.LimitReader(r.Body, 2*openid.MaxTokenBytes)).Decode(&answer)
+	err = json.NewDecoder(r.Body).Decode(&answer)
 	return answer.Value, err
+}
+
+// wholeAnswers fails a request whose answer is cut. Each answer has another token, so none can be resumed.
+type wholeAnswers struct{ http.RoundTripper }
+
+func (w wholeAnswers) RoundTrip(q *http.Request) (*http.Response, error) {
+	r, err := w.RoundTripper.RoundTrip(q)
+	if err != nil {
+		return nil, err
+	}
+	defer r.Body.Close()
+	body, err := io.ReadAll(io.LimitReader(r.Body, 2*openid.MaxTokenBytes))
+	if err != nil {
+		return nil, err
+	}
+	r.Body, r.ContentLength = io.NopCloser(bytes.NewReader(body)), int64(len(body))
+	return r, nil
 }
