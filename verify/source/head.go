@@ -71,6 +71,9 @@ func (cloneError) Unwrap() error   { return ErrRepository }
 // noClone says why git found no commit in dir. says is its standard error.
 func noClone(dir, says string, err error) error {
 	const advice = "Give the directory that git clone made"
+	if err := checkout.ForeignOwner(dir, says); err != nil {
+		return cloneError(err.Error())
+	}
 	switch info, absent := os.Stat(dir); {
 	case absent != nil || !info.IsDir():
 		return cloneError(fmt.Sprintf("%s is no clone: there is no such directory. %s", dir, advice))

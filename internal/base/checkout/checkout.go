@@ -75,17 +75,23 @@ func Open(ctx context.Context, dir string) (*Checkout, error) {
 }
 
 // InWorkTree reports whether dir or a directory above it has a .git.
-func InWorkTree(dir string) bool {
+func InWorkTree(dir string) bool { return workTree(dir) != "" }
+
+// workTree returns the real path of the nearest directory with a .git, or "".
+func workTree(dir string) string {
 	dir, err := filepath.Abs(dir)
 	if err == nil {
 		dir, err = filepath.EvalSymlinks(dir)
 	}
 	for ; err == nil && !hasGit(dir); dir = filepath.Dir(dir) {
 		if dir == filepath.Dir(dir) {
-			return false
+			return ""
 		}
 	}
-	return err == nil
+	if err != nil {
+		return ""
+	}
+	return dir
 }
 
 func hasGit(dir string) bool {

@@ -16,7 +16,7 @@ import (
 // No switch turns all filters and diff drivers off. So args must not compare or convert the content of files, as
 // status, diff, add and describe --dirty do. Status is the safe form of git status.
 func Git(ctx context.Context, dir string, args ...string) *exec.Cmd {
-	return command(ctx, dir, args, isUserSetting, offline...)
+	return command(ctx, dir, append(trustWorkspace(dir), args...), isUserSetting, offline...)
 }
 
 // Isolated returns a command for a repository that gavel has made. No setting of the user or of the system counts, so

@@ -36,6 +36,9 @@ func (r *repository) git(ctx context.Context, input string, args ...string) (str
 	case errors.Is(err, exec.ErrNotFound):
 		return "", fmt.Errorf("git is needed to read the checkout %s: install git", r.dir)
 	}
+	if err := ForeignOwner(r.dir, says.String()); err != nil {
+		return "", err
+	}
 	return "", fmt.Errorf("git cannot read the checkout %s: %q", r.dir, cmp.Or(strings.Join(strings.Fields(says.String()), " "), err.Error()))
 }
 
