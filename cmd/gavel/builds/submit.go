@@ -22,6 +22,7 @@ import (
 	"gavel/cas"
 	"gavel/cmd/gavel/cli"
 	"gavel/cmd/gavel/internal/console"
+	"gavel/cmd/gavel/internal/joblogin"
 	"gavel/raftfsm/build"
 )
 
@@ -91,12 +92,12 @@ func (f *SubmitFlags) command(c *cobra.Command, run func(*SubmitFlags, context.C
 		if err != nil {
 			return err
 		}
-		farm, err := client.ConnectKey(ctx, f.Farm, f.Key)
+		session, err := joblogin.Connect(ctx, term, f.Farm, f.Key)
 		if err != nil {
 			return err
 		}
-		defer farm.Close()
-		return run(f, ctx, term, farm, order)
+		defer session.Close()
+		return session.Submit(ctx, func(farm *client.Farm) error { return run(f, ctx, term, farm, order) })
 	})
 	f.addMarket(c)
 	flags := c.Flags()

@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"os"
 	"strings"
-	"time"
 
 	"github.com/spf13/cobra"
 
@@ -16,8 +15,8 @@ import (
 	"gavel/api/client/access"
 	"gavel/cmd/gavel/cli"
 	"gavel/cmd/gavel/internal/connect"
+	"gavel/cmd/gavel/internal/joblogin"
 	"gavel/raftfsm/build"
-	"gavel/raftfsm/escrow"
 )
 
 // clusterVariable is the environment variable with the farm's id.
@@ -39,8 +38,9 @@ GAVEL_FARM and GAVEL_CLUSTER name the farm, as gavel ci add printed them. At
 GitHub the job needs the permission id-token: write. At GitLab it needs
 GAVEL_ID_TOKEN under id_tokens, with the audience gavel:$GAVEL_CLUSTER.
 
-When the key's time is over, it can submit no more builds. It can still wait for
-those that it has submitted, and download their results.`,
+When the key's time is over, it can only wait for its builds and download them.
+gavel run, submit and release then log in again, and replace FILE by the key of
+a new account. At GitLab that needs GAVEL_ID_TOKEN_2, then _3, and so on.`,
 		Args: cli.Wants("FILE"),
 		RunE: cli.Action(func(ctx context.Context, c *cobra.Command, args []string) error {
 			id, err := access.ParseCluster(strings.TrimSpace(cmp.Or(cluster, os.Getenv(clusterVariable))))
@@ -61,7 +61,7 @@ those that it has submitted, and download their results.`,
 			}
 			_, err = fmt.Fprintln(file, line)
 			if err = errors.Join(err, file.Close()); err == nil {
-				err = login(ctx, cli.NewTerminal(c), farm, line)
+				err = joblogin.Start(ctx, cli.NewTerminal(c), farm, args[0], line)
 			}
 			if err != nil {
 				_ = os.Remove(args[0]) // a key without an account does no harm
@@ -72,23 +72,6 @@ those that it has submitted, and download their results.`,
 	cli.FarmFlag(c, &farm)
 	c.Flags().StringVar(&cluster, "cluster", "", "the farm's `ID` (default: $GAVEL_CLUSTER)")
 	return c
-}
-
-func login(ctx context.Context, term *cli.Terminal, farm, key string) error {
-	f, err := client.ConnectKey(ctx, farm, key)
-	if err != nil {
-		return err
-	}
-	defer f.Close()
-	job, err := f.StartJob(ctx)
-	if err != nil {
-		return cli.NotDone("the job has no account", err)
-	}
-	term.Say("this job is %s. It has %s credits, and can submit builds until %s UTC", job.Account, escrow.Credits(job.Budget), time.UnixMilli(job.UntilWallMillis).UTC().Format(time.TimeOnly))
-	if job.Isolated {
-		term.Say("it may run code from outside, so it is isolated: no other account gets its results")
-	}
-	return nil
 }
 
 func logoutCommand() *cobra.Command {
@@ -108,6 +91,6 @@ that are running go on.
 			return cli.NotDone("nothing was changed", err)
 		}
 		call.Term.Say("the job's key has ended, and its payer has what it did not spend")
-		return nil
+		return joblogin.Forget(call.Key)
 	}))
 }

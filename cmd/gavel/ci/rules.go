@@ -136,6 +136,9 @@ func (o *ruleFlags) add(ctx context.Context, f *client.Farm, call *connect.Call)
 	default:
 		call.Term.Say("tags that are not protected are accepted too, so everybody who may push to %s can start such a job. --protected refuses them", r.Repository)
 	}
+	if (len(o.tags) > 0 || r.System == build.GitLab) && !call.Command.Flags().Changed("lifetime") {
+		call.Term.Say("all builds of a release must start within one login, and GitLab's tokens count for an hour: give slow jobs a longer --lifetime")
+	}
 	call.Term.Say("a job of %s gets %s credits of %s for %s. Set these variables in the repository:", r.Repository, escrow.Credits(*r.Budget), r.Payer, words.Lasting(o.life))
 	_, err = fmt.Fprintf(call.Term.Out, "GAVEL_FARM=%s\n%s=%x\n", cli.Visible(strings.Join(addresses, ",")), clusterVariable, f.Cluster())
 	return err

@@ -175,6 +175,7 @@ func (r *Release) Text() string {
 		names = append(names, j.Name)
 	}
 	text := fmt.Sprintf("\n# `gavel release` builds these jobs. `gavel verify --release` accepts them only from this farm and this account.\n"+
+		"# To release from CI, replace account by repository and workflow: the CI templates release a tag only then.\n"+
 		"[release]\njobs = %s\nfarm = \"%x\"\naccount = \"%x\"\n", quoteList(names), r.Farm, r.Account)
 	if r.Log != "" {
 		text += "log = " + quote(r.Log) + "\n"

@@ -47,7 +47,7 @@ func (r *run) prove(ctx context.Context, t *task) error {
 		r.term.Say("%s: its directories have %s, and more than %d get no proofs. gavel release writes one proof for all", t.Name, words.Count(left, "file"), maxProofsInDirs)
 	}
 	for _, m := range proved {
-		g, err := proving.Gather(ctx, r.farm, check.Request{Request: dossier.Request{File: m.Local}, Build: [32]byte(id)}, false)
+		g, err := proving.Gather(ctx, t.farm, check.Request{Request: dossier.Request{File: m.Local}, Build: [32]byte(id)}, false)
 		if err == nil && g.Proof == nil {
 			err = errors.New(g.Report.Failures[0])
 		}

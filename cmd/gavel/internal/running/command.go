@@ -15,10 +15,10 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"gavel/api/client"
 	"gavel/api/refusal"
 	"gavel/cmd/gavel/cli"
 	"gavel/cmd/gavel/internal/console"
+	"gavel/cmd/gavel/internal/joblogin"
 	"gavel/internal/release/jobfile"
 	"gavel/internal/release/ordering"
 )
@@ -128,12 +128,12 @@ func (s *settings) run(ctx context.Context, term *cli.Terminal, names []string) 
 			term.Say("warning: the proofs will not pass gavel verify --source, because %s", why)
 		}
 	}
-	farm, err := client.ConnectKey(ctx, s.farm, s.key)
+	session, err := joblogin.Connect(ctx, term, s.farm, s.key)
 	if err != nil {
 		return err
 	}
-	defer farm.Close()
-	return (&run{settings: s, term: term, farm: farm, tasks: tasks}).carryOut(ctx)
+	defer session.Close()
+	return (&run{settings: s, term: term, session: session, farm: session.Farm(), tasks: tasks}).carryOut(ctx)
 }
 
 // carryOut runs the tasks, or those of the run's release.
@@ -148,6 +148,9 @@ func (r *run) carryOut(ctx context.Context) (err error) {
 		}
 	}
 	r.schedule(ctx)
+	if r.session != nil {
+		r.farm = r.session.Farm()
+	}
 	r.tellNames(ctx)
 	return r.finish(ctx)
 }

@@ -12,6 +12,7 @@ import (
 	"gavel/api/client"
 	"gavel/api/words"
 	"gavel/cmd/gavel/cli"
+	"gavel/cmd/gavel/internal/joblogin"
 	"gavel/internal/proof/check"
 	"gavel/internal/proof/lineage"
 	"gavel/internal/protocol/trial"
@@ -105,11 +106,12 @@ func (s *settings) build(ctx context.Context, term *cli.Terminal, rel *release) 
 	if err := rel.checkWritable(); err != nil {
 		return err
 	}
-	farm, err := client.ConnectKey(ctx, s.farm, s.key)
+	session, err := joblogin.Connect(ctx, term, s.farm, s.key)
 	if err != nil {
 		return err
 	}
-	defer farm.Close()
+	defer session.Close()
+	farm := session.Farm()
 	s.file, rel.images = rel.commit.File, map[string]sandbox.Image{}
 	r := &run{settings: s, term: term, farm: farm, release: rel}
 	if err := rel.checkOrderer(ctx, farm); err != nil {
@@ -186,7 +188,10 @@ func (r *run) planRelease(ctx context.Context) error {
 			return err
 		}
 		for _, need := range j.Needs {
-			t.needs = append(t.needs, byJob[need])
+			// A CI job's login is short, so no build waits for a test. The release still needs every job to pass.
+			if len(need.Outputs()) > 0 || c.Repository == "" {
+				t.needs = append(t.needs, byJob[need])
+			}
 		}
 		r.tasks, byJob[j] = append(r.tasks, t), t
 	}

@@ -153,7 +153,7 @@ func (r *run) troubled() (all []*task) {
 
 // finish puts the results in place, and prints the failures and the last line.
 func (r *run) finish(ctx context.Context) error {
-	var problems []error
+	problems := []error{r.unproved}
 	result := Result{}
 	for _, t := range r.tasks {
 		if r.release == nil && t.state == passed && len(t.outputs) > 0 {
@@ -161,9 +161,6 @@ func (r *run) finish(ctx context.Context) error {
 		}
 		if r.release == nil && t.report != nil && len(t.Reports()) > 0 {
 			problems = append(problems, place(t.order.Dir, t.Reports(), t.reports))
-		}
-		if r.proofs != "" && t.state == passed && ctx.Err() == nil {
-			problems = append(problems, r.prove(ctx, t))
 		}
 		j := JobResult{Name: t.Name, State: t.state, Cached: t.cached(), Millis: t.took.Milliseconds(), Report: t.report}
 		if t.err != nil {

@@ -20,6 +20,7 @@ import (
 	"gavel/cas/tree"
 	"gavel/cmd/gavel/builds"
 	"gavel/cmd/gavel/cli"
+	"gavel/cmd/gavel/internal/joblogin"
 	"gavel/internal/release/jobfile"
 	"gavel/internal/release/recipe"
 	"gavel/raftfsm/build"
@@ -47,6 +48,7 @@ type task struct {
 	alone  bool // no other task ran beside it
 	state  string
 
+	farm             *client.Farm // its account ordered the build
 	report           *client.Report
 	build            *gavelv1.Build // names the action; nil if the farm did not answer
 	err              error
@@ -58,15 +60,17 @@ type task struct {
 // run is one gavel run.
 type run struct {
 	*settings
-	term    *cli.Terminal
-	farm    *client.Farm
-	stage   string // the directory with the downloaded results
-	tasks   []*task
-	release *release // nil for gavel run
-	brief   bool     // a terminal gets the jobs' output and an ending
-	noted   string   // the id under which the farm knows the run, or ""
-	began   time.Time
-	said    sync.Map // the notes that were shown; jobs of one directory have the same
+	term     *cli.Terminal
+	farm     *client.Farm
+	session  *joblogin.Session // nil for a release, whose proof names one account
+	unproved error             // why proofs are missing
+	stage    string            // the directory with the downloaded results
+	tasks    []*task
+	release  *release // nil for gavel run
+	brief    bool     // a terminal gets the jobs' output and an ending
+	noted    string   // the id under which the farm knows the run, or ""
+	began    time.Time
+	said     sync.Map // the notes that were shown; jobs of one directory have the same
 }
 
 // schedule runs all tasks whose needs succeed. A failure stops only the tasks that need the failed one.
@@ -105,6 +109,9 @@ func (r *run) schedule(ctx context.Context) {
 		}
 		t.state = t.outcome()
 		r.show(t)
+		if r.proofs != "" && t.state == passed && ctx.Err() == nil { // now, because the account of an earlier login is closed soon
+			r.unproved = errors.Join(r.unproved, r.prove(ctx, t))
+		}
 	}
 }
 
@@ -146,20 +153,28 @@ func (t *task) outcome() string {
 func (r *run) do(ctx context.Context, t *task, dir string) {
 	began := time.Now()
 	term := &cli.Terminal{Err: prefixed{r.term, t.Name}, Quiet: !r.voice.Verbose}
-	farm := *r.farm
-	farm.Observer = upload.Observer{Say: func(format string, args ...any) { r.note(t, format, args...) }}
-	if !r.voice.Verbose {
-		farm.Detail = func(string, ...any) {}
+	submit := func(farm *client.Farm) error {
+		t.farm = new(*farm)
+		t.farm.Observer = upload.Observer{Say: func(format string, args ...any) { r.note(t, format, args...) }}
+		if !r.voice.Verbose {
+			t.farm.Detail = func(string, ...any) {}
+		}
+		order, err := t.nextOrder()
+		if err == nil {
+			t.report, err = new(builds.SubmitFlags).Build(ctx, term, t.farm, order, r.stream(t))
+		}
+		return err
 	}
-	var order *client.Order
-	if order, t.err = t.nextOrder(); t.err == nil {
-		t.report, t.err = new(builds.SubmitFlags).Build(ctx, term, &farm, order, r.stream(t))
+	if r.session != nil {
+		t.err = r.session.Submit(ctx, submit)
+	} else {
+		t.err = submit(r.farm)
 	}
 	if t.err == nil {
 		t.code = t.exitStatus(t.warn)
 		r.explainClock(t)
-		t.build = buildOf(ctx, &farm, t.report)
-		t.err = t.download(ctx, &farm, dir)
+		t.build = buildOf(ctx, t.farm, t.report)
+		t.err = t.download(ctx, t.farm, dir)
 	}
 	if t.took = time.Since(began); t.err != nil {
 		t.code = cli.StatusOf(t.err)
