@@ -9,7 +9,7 @@ inputs:
     description: The farm's id, as gavel ci add printed it.
     required: true
   archive:
-    description: The URL of gavel-VERSION-linux-amd64.tar.gz. Without it gavel must be installed.
+    description: The URL of gavel-VERSION-linux-amd64.tar.gz. Without it, an installed gavel is used, or gavel is built from this action's commit.
     default: ""
   sha256:
     description: The archive's checksum, from the release's SHA256SUMS.
@@ -24,7 +24,7 @@ inputs:
     description: The name of the artifact with the proofs. Each use in one workflow needs its own.
     default: gavel-proofs
   release:
-    description: The name of the artifact with the release's folder.
+    description: The name of the artifact with the release's folder. NAME-tar has the folder as a tar file, which keeps modes and links.
     default: gavel-release
 runs:
   using: composite
@@ -41,6 +41,46 @@ runs:
         echo "${GAVEL_SHA256:?the input sha256 is missing}  $dir/archive" | sha256sum --check
         tar -xzf "$dir/archive" -C "$dir" --strip-components=1
         echo "$dir/bin" >>"$GITHUB_PATH"
+    # GitHub has unpacked gavel's whole repository. In a container, only $GITHUB_ACTION_PATH has the right path.
+    - name: Look for gavel
+      id: sources
+      shell: bash
+      run: |
+        if command -v gavel; then exit; fi
+        cd "$GITHUB_ACTION_PATH/../.."
+        sum=$(find . -name .git -prune -o -type f -print0 | LC_ALL=C sort -z | xargs -0 sha256sum | sha256sum)
+        echo "key=gavel-$RUNNER_OS-$RUNNER_ARCH-${sum%% *}" >>"$GITHUB_OUTPUT"
+        # Go 1.21 and later fetch the version that go.mod names, so the job can keep its own Go.
+        if [ -z "$(GOTOOLCHAIN='' go -C / env GOTOOLCHAIN 2>/dev/null)" ]; then
+          echo "go=$(sed -n 's/^go //p' go.mod)" >>"$GITHUB_OUTPUT"
+        fi
+        echo "$RUNNER_TEMP/gavel-built" >>"$GITHUB_PATH"
+    - name: Restore gavel
+      id: cache
+      if: steps.sources.outputs.key != ''
+      uses: actions/cache/restore@v4
+      with:
+        key: ${{ steps.sources.outputs.key }}
+        path: ${{ runner.temp }}/gavel-built
+    - name: Install Go
+      if: steps.sources.outputs.go != '' && steps.cache.outputs.cache-hit != 'true'
+      uses: actions/setup-go@v5
+      with:
+        go-version: ${{ steps.sources.outputs.go }}
+        cache: false
+    - name: Build gavel
+      if: steps.sources.outputs.key != '' && steps.cache.outputs.cache-hit != 'true'
+      shell: bash
+      run: |
+        cd "$GITHUB_ACTION_PATH/../.."
+        unset GOOS GOARCH
+        CGO_ENABLED=0 GOTOOLCHAIN=auto GOWORK=off go build -mod=readonly -trimpath -buildvcs=false -ldflags '-s -w' -o "$RUNNER_TEMP/gavel-built/gavel" ./cmd/gavel
+    - name: Save gavel
+      if: steps.sources.outputs.key != '' && steps.cache.outputs.cache-hit != 'true'
+      uses: actions/cache/save@v4
+      with:
+        key: ${{ steps.sources.outputs.key }}
+        path: ${{ runner.temp }}/gavel-built
     - name: Run the jobs
       shell: bash
       env:
@@ -49,15 +89,27 @@ runs:
         GAVEL_JOBS: ${{ inputs.jobs }}
         GAVEL_FILE: ${{ inputs.file }}
       run: |
-        rm -rf "$RUNNER_TEMP/gavel-proofs" "$RUNNER_TEMP/gavel-release"
+        rm -rf "$RUNNER_TEMP/gavel-proofs" "$RUNNER_TEMP/gavel-release" "$RUNNER_TEMP/gavel-release.tar"
         export GAVEL_KEY="$(mktemp -d "$RUNNER_TEMP/gavel.XXXXXX")/key"
         gavel ci login "$GAVEL_KEY"
         trap 'gavel ci logout || true; rm -f "$GAVEL_KEY"' EXIT
         set -f
         gavel run ${GAVEL_FILE:+--file "$GAVEL_FILE"} --summary "$GITHUB_STEP_SUMMARY" --proofs "$RUNNER_TEMP/gavel-proofs" $GAVEL_JOBS
         if [ "${GITHUB_REF_TYPE:-}" = tag ] && grep -qsE '^\s*workflow\s*=' gavel.toml .ci/gavel.toml; then
+          # One account must order all builds of a release, so the release gets a whole login.
+          gavel ci logout || true
+          rm "$GAVEL_KEY"
+          gavel ci login "$GAVEL_KEY"
           gavel release --summary "$GITHUB_STEP_SUMMARY" -o "$RUNNER_TEMP/gavel-release" -- "$GITHUB_REF_NAME"
+          tar -cf "$RUNNER_TEMP/gavel-release.tar" -C "$RUNNER_TEMP" --owner=0 --group=0 gavel-release
         fi
+    # An artifact loses modes, and has copies in place of links. The tar file keeps both.
+    - name: Keep the release as a tar file
+      uses: actions/upload-artifact@v4
+      with:
+        name: ${{ inputs.release }}-tar
+        path: ${{ runner.temp }}/gavel-release.tar
+        if-no-files-found: ignore
     - name: Keep the release
       uses: actions/upload-artifact@v4
       with:

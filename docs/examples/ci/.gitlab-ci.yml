@@ -12,11 +12,13 @@ farm:
   # is then left out. To build such a change, look at it first, then push it to a branch of this project.
   rules:
     - if: $GAVEL_KEY
-  image: buildpack-deps:curl
+  image: buildpack-deps:scm # has git and curl
   before_script:
-    - curl -fsSL -o /tmp/gavel.tar.gz "$GAVEL_ARCHIVE"
-    - echo "$GAVEL_SHA256  /tmp/gavel.tar.gz" | sha256sum --check
-    - tar -xzf /tmp/gavel.tar.gz -C /usr/local --strip-components=1
+    - dir=$(mktemp -d)
+    - curl -fsSL -o "$dir/archive" "$GAVEL_ARCHIVE"
+    - echo "$GAVEL_SHA256  $dir/archive" | sha256sum --check
+    - tar -xzf "$dir/archive" -C "$dir" --strip-components=1
+    - export PATH="$dir/bin:$PATH"
   # GitLab leaves the job's token in the URL of the remote origin. gavel submit uploads the URL without it.
   script:
     - build=$(gavel submit --detach --output hello . -- make)

@@ -1,7 +1,8 @@
 # Builds and tests a Bazel workspace on a gavel farm, without a secret. Copy this file to .github/workflows/farm.yml.
 #
 # The farm's admin runs
-#   gavel ci add app --github OWNER/REPOSITORY --branch main --pull-requests
+#   gavel ci add app --github OWNER/REPOSITORY --branch main --pull-requests --lifetime 2h
+# The proxy does not log in again, so the lifetime must cover Bazel's whole run.
 # The repository's settings, under "Secrets and variables", need
 #   the variable GAVEL_FARM     the farm's addresses, as that command printed them
 #   the variable GAVEL_CLUSTER  the farm's id, as that command printed it

@@ -47,11 +47,12 @@ jobs:
           cp -R ~/.local/share/gavel/*/attestations/"$build" attestations
       - name: Verify the result
         run: gavel verify --strict attestations/summary.sigstore.json out/hello
+      # An artefact loses modes, and has copies in place of links. A tar file keeps both.
+      - name: Pack the result
+        run: tar -cf hello.tar out attestations
       # Whoever may download the artefact can read the build's command and environment in it.
       - uses: actions/upload-artifact@v4
         with:
           name: hello
-          path: |
-            out
-            attestations
+          path: hello.tar
           if-no-files-found: error

@@ -3,18 +3,13 @@
 package operating
 
 import (
-	"crypto/sha256"
 	"fmt"
-	"net/http"
-	"net/http/httptest"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"regexp"
 	"strings"
 	"testing"
-
-	"go.yaml.in/yaml/v3"
 
 	"gavel/api/client"
 	"gavel/internal/testkit/farmtest"
@@ -81,98 +76,81 @@ func TestProjectFile(t *testing.T) {
 	}
 	has(t, filepath.Join(dir, "junit.xml"), "sums")
 
-	issuer, release := issuertest.New(t), released(t)
-	var action struct {
-		Inputs map[string]struct{ Default string }
-		Runs   struct {
-			Steps []struct {
-				Run       string
-				Env, With map[string]string
-			}
-		}
-	}
-	template(t, "github/action.yml", &action)
-	dir, temp := checkout(t), t.TempDir()
-	given := map[string]string{}
-	for _, v := range append(accept(f, issuer, "github", "--tag", "v*"), release...) {
-		name, value, _ := strings.Cut(v, "=")
-		given[strings.ToLower(strings.TrimPrefix(name, "GAVEL_"))] = value
-	}
-	expressions := []string{"${{ runner.temp }}", temp}
-	for name, input := range action.Inputs {
-		expressions = append(expressions, "${{ inputs."+name+" }}", given[name]+input.Default)
-	}
-	evaluate, artifacts := strings.NewReplacer(expressions...).Replace, map[string]string{}
-	commit := tagRelease(t, dir, given["cluster"], `repository = "`+issuer.URL+`/acme/app"`+"\nworkflow = '.github/workflows/ci.yml'")
-	for _, step := range action.Runs.Steps {
-		added, _ := os.ReadFile(filepath.Join(temp, "path")) // by earlier steps, if at all
-		env := issuer.Runner("push", "refs/tags/v1")
-		env[len(env)-1] += "&sha=" + commit
-		env = append(env, "RUNNER_TEMP="+temp, "GITHUB_PATH="+filepath.Join(temp, "path"), "GITHUB_REF_TYPE=tag", "GITHUB_REF_NAME=v1",
-			"GITHUB_STEP_SUMMARY="+filepath.Join(temp, "summary"), "PATH="+strings.Join(append(strings.Fields(string(added)), os.Getenv("PATH")), ":"))
-		for name, value := range step.Env {
-			env = append(env, name+"="+evaluate(value))
-		}
-		shell(t, dir, step.Run, env)
-		artifacts[evaluate(step.With["name"])] = evaluate(step.With["path"])
-	}
-	proved(t, dir, filepath.Join(temp, "summary"), artifacts["gavel-proofs"], given["cluster"])
-	ends(t, client.ExitDone, "verify", filepath.Join(artifacts["gavel-release"], "all"), "--release", "v1", "--source", dir)
-
-	var pipeline map[string]struct {
-		Script    []string
-		Artifacts struct{ Paths []string }
-		Tokens    map[string]struct{ Aud string } `yaml:"id_tokens"`
-	}
-	template(t, "gitlab/gavel.yml", &pipeline)
-	j, dir := pipeline[".gavel"], checkout(t)
-	commit = tagRelease(t, dir, given["cluster"], `repository = "`+issuer.URL+`/acme/app"`+"\nworkflow = '.gitlab-ci.yml'")
-	token := issuer.Token(strings.ReplaceAll(j.Tokens["GAVEL_ID_TOKEN"].Aud, "$GAVEL_CLUSTER", given["cluster"]), issuertest.GitLab("push", "v1"),
-		issuertest.Claims{"ref_type": "tag", "ref_protected": "true", "sha": commit, "ci_config_ref_uri": "gitlab.example/acme/app//.gitlab-ci.yml@refs/tags/v1"})
-	env := append(accept(f, issuer, "gitlab", "--tag", "v*"), "GAVEL_ID_TOKEN="+token, "CI_COMMIT_TAG=v1", "PATH="+os.Getenv("PATH"))
-	shell(t, dir, strings.Join(j.Script, "\n"), append(env, release...))
-	proved(t, dir, filepath.Join(dir, j.Artifacts.Paths[0]), filepath.Join(dir, j.Artifacts.Paths[1]), given["cluster"])
-	ends(t, client.ExitDone, "verify", filepath.Join(dir, j.Artifacts.Paths[2], "all"), "--release", "v1", "--source", dir)
+	templates(t, f)
 }
 
-// tagRelease commits a table [release] that says who releases, tags that as v1, and returns the commit.
-func tagRelease(t *testing.T, dir, cluster, who string) string {
-	files.Write(t, dir, map[string]string{"gavel.toml": fmt.Sprintf("%s\n[release]\njobs = ['join']\nfarm = %q\n%s\n", projectFile, cluster, who)})
+// programJobs adds a program and a link to the project, and a test that the program needs.
+const programJobs = `
+[jobs.check]
+manual = true
+command = "test -s greeting"
+
+[jobs.app]
+manual = true
+needs = "check"
+command = "mkdir -p bin; printf '#!/bin/sh\\necho hello' >bin/app; chmod +x bin/app; ln -s app bin/link"
+outputs = "bin"
+`
+
+// templates releases a tag with each template. Gavel is built in the job, and logins end early.
+func templates(t *testing.T, f *farmtest.Farm) {
+	issuer, sources, archive := issuertest.New(t), gavelSources(t), released(t)
+	failTokensOnce(issuer)
+	settings := accept(f, issuer, "github", "--tag", "v*", "--lifetime", shortLogin)
+	cluster := strings.TrimPrefix(settings[1], "GAVEL_CLUSTER=")
+	dir, commit := tagRelease(t, cluster, issuer, ".github/workflows/ci.yml")
+	env := issuer.Runner("push", "refs/tags/v1")
+	env[len(env)-1] += "&sha=" + commit
+	j := newJob(t, dir, append(env, "GITHUB_REF_TYPE=tag", "GITHUB_REF_NAME=v1", endLogins)...)
+	j.action(sources, settings)
+	proved(t, j.workspace, j.env["GITHUB_STEP_SUMMARY"], j.artifact("gavel-proofs"), cluster)
+	isRelease(t, filepath.Join(untar(t, filepath.Join(j.artifact("gavel-release-tar"), "gavel-release.tar")), "gavel-release"), dir)
+	ends(t, client.ExitDone, "verify", filepath.Join(j.artifact("gavel-release"), "all"), "--release", "v1", "--source", dir)
+	// Later jobs need no Go: one has the cache, and one an archive.
+	for cache, inputs := range map[string][]string{j.cache: nil, t.TempDir(): archive} {
+		later := newJob(t, dir, append(issuer.Runner("push", "refs/heads/main"), "GOFLAGS=-broken")...)
+		later.cache = cache
+		later.action(sources, append(append(settings, "GAVEL_JOBS=check"), inputs...))
+		has(t, later.env["GITHUB_STEP_SUMMARY"], "Passed: 1 job")
+	}
+
+	settings = accept(f, issuer, "gitlab", "--tag", "v*", "--lifetime", shortLogin)
+	dir, commit = tagRelease(t, cluster, issuer, ".gitlab-ci.yml")
+	token := func(audience string) string {
+		return issuer.Token(audience, issuertest.GitLab("push", "v1"),
+			issuertest.Claims{"ref_type": "tag", "ref_protected": "true", "sha": commit, "ci_config_ref_uri": "gitlab.example/acme/app//.gitlab-ci.yml@refs/tags/v1"})
+	}
+	from := []string{"GAVEL_REPOSITORY=file://" + sources, "GAVEL_COMMIT=" + strings.TrimSpace(files.GitIn(t, sources, "rev-parse", "HEAD"))}
+	j = newJob(t, dir, append(append(settings, from...), "CI_COMMIT_TAG=v1", endLogins)...)
+	j.gitLab("packaging/gitlab/gavel.yml", ".gavel", token)
+	kept := j.artifact(".gavel")
+	proved(t, j.workspace, filepath.Join(kept, "gavel-summary.md"), filepath.Join(kept, "gavel-proofs"), cluster)
+	isRelease(t, filepath.Join(kept, "gavel-release"), dir)
+	ends(t, client.ExitDone, "verify", filepath.Join(j.workspace, "all"), "--proof", filepath.Join(kept, "gavel-proofs", "all.proof"), "--cluster", cluster, "--source", dir)
+	for cache, variables := range map[string][]string{j.cache: from, t.TempDir(): archive} {
+		later := newJob(t, dir, append(append(settings, variables...), "GAVEL_JOBS=check", "GOFLAGS=-broken")...)
+		later.cache = cache
+		later.gitLab("packaging/gitlab/gavel.yml", ".gavel", token)
+		has(t, filepath.Join(later.artifact(".gavel"), "gavel-summary.md"), "Passed: 1 job")
+	}
+}
+
+// tagRelease makes a project that a workflow releases, and tags it as v1.
+func tagRelease(t *testing.T, cluster string, issuer *issuertest.Issuer, workflow string) (dir, commit string) {
+	dir = checkout(t)
+	files.Write(t, dir, map[string]string{"gavel.toml": fmt.Sprintf("%s%s\n[release]\njobs = ['join', 'app']\nfarm = %q\nrepository = '%s/acme/app'\nworkflow = %q\n",
+		projectFile, programJobs, cluster, issuer.URL, workflow)})
 	files.GitIn(t, dir, "commit", "-am", "release")
 	files.GitIn(t, dir, "tag", "v1")
-	return strings.TrimSpace(files.GitIn(t, dir, "rev-parse", "HEAD"))
+	return dir, strings.TrimSpace(files.GitIn(t, dir, "rev-parse", "HEAD"))
 }
 
-// released serves an archive like a release's, and returns the variables that name it.
-func released(t *testing.T) []string {
-	dir := t.TempDir()
-	files.Write(t, dir, map[string]string{"gavel-1/bin/gavel": "#!/bin/sh\n" + farmtest.PlayVariable + "=1 exec '" + os.Args[0] + "' \"$@\"\n"})
-	archive, err := exec.Command("tar", "-C", dir, "--mode=755", "-cz", "gavel-1").Output()
-	if err != nil {
-		t.Fatal(err)
-	}
-	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { _, _ = w.Write(archive) }))
-	t.Cleanup(server.Close)
-	return []string{"GAVEL_ARCHIVE=" + server.URL, fmt.Sprintf("GAVEL_SHA256=%x", sha256.Sum256(archive))}
-}
-
-func template(t *testing.T, name string, into any) {
+// isRelease checks a downloaded folder, and runs its program.
+func isRelease(t *testing.T, folder, clone string) {
 	t.Helper()
-	raw, err := os.ReadFile(filepath.Join(farmtest.Root(t), "packaging", name))
-	if err == nil {
-		err = yaml.Unmarshal(raw, into)
-	}
-	if err != nil {
-		t.Fatalf("%s: %v", name, err)
-	}
-}
-
-func shell(t *testing.T, dir, script string, env []string) {
-	t.Helper()
-	c := exec.CommandContext(t.Context(), "bash", "-eo", "pipefail", "-c", script)
-	c.Dir, c.Env = dir, append(env, "HOME="+t.TempDir(), "TMPDIR="+t.TempDir())
-	if said, err := c.CombinedOutput(); err != nil {
-		t.Fatalf("%v of\n%s\nIt said\n%s", err, script, said)
+	ends(t, client.ExitDone, "verify", folder, "--source", clone)
+	if said, err := exec.Command(filepath.Join(folder, "bin", "link")).Output(); err != nil || string(said) != "hello\n" {
+		t.Errorf("the released program says %q: %v", said, err)
 	}
 }
 
@@ -184,4 +162,10 @@ func proved(t *testing.T, dir, summary, proofs, cluster string) {
 	if code, out, said := farmtest.Call(t.Context(), "verify", filepath.Join(dir, "all"), "--proof", filepath.Join(proofs, "all.proof"), "--cluster", cluster); code != client.ExitDone {
 		t.Errorf("the proof: %s%s", out, said)
 	}
+}
+
+func shell(t *testing.T, dir, script string, env []string) {
+	t.Helper()
+	j := &job{t: t, workspace: dir, env: map[string]string{"HOME": t.TempDir(), "TMPDIR": t.TempDir()}}
+	j.shell(script, variables(env), "bash", "-eo", "pipefail")
 }
