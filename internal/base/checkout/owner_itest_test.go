@@ -1,4 +1,4 @@
-//go:build linux
+//go:build linux && itest
 
 package checkout
 
@@ -11,9 +11,6 @@ import (
 
 // In a container the job's workspace belongs to another user, and git refused it.
 func TestOnlyTheJobsWorkspaceIsTrusted(t *testing.T) {
-	if os.Getuid() != 0 {
-		t.Skip("only root can give files to another user")
-	}
 	c := newClone(t)
 	c.sh(`git config core.fsmonitor "touch $MARKS/monitor"; mkdir "$PWD-other" deep; touch deep/file; chown -R 1001 .`)
 	t.Cleanup(func() { os.Remove(c.dir + "-other") })
