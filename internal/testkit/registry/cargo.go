@@ -111,7 +111,7 @@ func (r *Cargo) ServeHTTP(w http.ResponseWriter, q *http.Request) {
 		http.NotFound(w, q)
 		return
 	}
-	_, _ = w.Write(answer)
+	serveFile(w, q, answer)
 }
 
 // entry is a crate's line in the index.

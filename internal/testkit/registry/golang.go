@@ -109,5 +109,5 @@ func (r *Go) ServeHTTP(w http.ResponseWriter, q *http.Request) {
 		return
 	}
 	w.Header().Set("Content-Type", "application/octet-stream")
-	_, _ = w.Write(content) // a client that is gone needs no answer
+	serveFile(w, q, content)
 }

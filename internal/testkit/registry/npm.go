@@ -103,7 +103,7 @@ func NPMIntegrity(tarball []byte) string {
 func (r *NPM) ServeHTTP(w http.ResponseWriter, q *http.Request) {
 	if tarball := r.tarballs[q.URL.Path]; tarball != nil {
 		w.Header().Set("Content-Type", "application/octet-stream")
-		_, _ = w.Write(tarball)
+		serveFile(w, q, tarball)
 		return
 	}
 	name := strings.TrimPrefix(q.URL.Path, "/")

@@ -122,7 +122,7 @@ func (r *PyPI) ServeHTTP(w http.ResponseWriter, q *http.Request) {
 	}
 	if name, ok := strings.CutPrefix(q.URL.Path, "/files/"); ok && r.files[name] != nil {
 		w.Header().Set("Content-Type", "application/octet-stream")
-		_, _ = w.Write(r.files[name])
+		serveFile(w, q, r.files[name])
 		return
 	}
 	project, ok := strings.CutPrefix(q.URL.Path, "/simple/")
