@@ -39,6 +39,9 @@ func (c *Client) Arch() string {
 // ByContent reports whether the client is for a release with that setting.
 func (c *Client) ByContent() bool { return c != nil && c.Release != nil && c.Release.ByContent }
 
+// Recipe1 reports whether the client is for a release of recipe 1, whose inputs never change.
+func (c *Client) Recipe1() bool { return c != nil && c.Release != nil && !c.Release.ByContent }
+
 // MayExpand returns an error if a file of a foreign project has taken the value of a variable. The project chooses the
 // hosts of its packages, so it could have a secret sent anywhere. written is the place with the variable's name.
 func (c *Client) MayExpand(file, written string) error {

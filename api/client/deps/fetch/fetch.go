@@ -8,6 +8,7 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+	"slices"
 	"sync"
 
 	"gavel/cas"
@@ -34,7 +35,7 @@ func (c *Client) Fetch(ctx context.Context, files []*File, progress func(Progres
 	m.add(0, 0, 0)
 	err := cas.Parallel(ctx, atOnce, missing, func(ctx context.Context, i int) error {
 		got, err := c.bring(ctx, files[i], m)
-		if err != nil {
+		if err != nil && (!files[i].Optional || c.Release != nil || ctx.Err() != nil || errors.Is(err, ErrReplaced)) {
 			return err
 		}
 		out[i] = got // each index belongs to one call
@@ -42,6 +43,7 @@ func (c *Client) Fetch(ctx context.Context, files []*File, progress func(Progres
 		return nil
 	})
 	if err == nil {
+		out = slices.DeleteFunc(out, func(g Got) bool { return g.File == nil })
 		err = c.repackAll(ctx, out)
 	}
 	if err == nil {
@@ -139,13 +141,11 @@ func (c *Client) download(ctx context.Context, f *File, s Source, m *meter) (Got
 	}
 	defer part.close()
 	for {
-		resumed := part.size > 0
-		var page bool
-		err := c.again(ctx, func(ctx context.Context) error {
-			var err error
-			page, err = c.receive(ctx, s, part, m)
-			return err
-		})
+		had := part.size
+		page, err := c.receive(ctx, s, part, m)
+		if err != nil && 0 < had && had < part.size && ctx.Err() == nil {
+			continue // httpretry cannot move the start of a Range that it did not set
+		}
 		if err != nil {
 			return Got{}, err
 		}
@@ -157,7 +157,7 @@ func (c *Client) download(ctx context.Context, f *File, s Source, m *meter) (Got
 		if rerr := part.restart(); rerr != nil {
 			return Got{}, rerr
 		}
-		if !resumed { // else what was there of an earlier download may be wrong
+		if had == 0 { // else what was there of an earlier download may be wrong
 			return Got{}, f.explain(err, Shown(s.URL), page)
 		}
 	}
@@ -165,14 +165,14 @@ func (c *Client) download(ctx context.Context, f *File, s Source, m *meter) (Got
 
 // receive continues a download to its end.
 func (c *Client) receive(ctx context.Context, s Source, part *part, m *meter) (page bool, err error) {
-	body, begin, err := c.open(ctx, s, part.size, part.etag)
+	body, begin, err := c.open(ctx, s, part.size, true)
 	if err != nil {
 		var answer *answerError
 		if errors.As(err, &answer) && answer.code == 416 { // what is here is not a beginning of it, or all of it
 			if err := part.restart(); err != nil {
 				return false, err
 			}
-			body, begin, err = c.open(ctx, s, 0, "")
+			body, begin, err = c.open(ctx, s, 0, true)
 		}
 		if err != nil {
 			return false, err
@@ -187,7 +187,6 @@ func (c *Client) receive(ctx context.Context, s Source, part *part, m *meter) (p
 			return false, err
 		}
 	}
-	part.etag = begin.etag
 	buffer := make([]byte, 64<<10)
 	for {
 		n, err := body.Read(buffer)
@@ -218,9 +217,8 @@ func (c *Client) receive(ctx context.Context, s Source, part *part, m *meter) (p
 type part struct {
 	*os.File
 	size int64
-	etag string // of this process's own download
-	kept bool   // the file has moved to its place
-	own  bool   // no other process uses it
+	kept bool // the file has moved to its place
+	own  bool // no other process uses it
 
 	wholeTold, sizeTold int64 // to the meter
 }
@@ -275,7 +273,7 @@ func reserve(f *os.File) bool {
 }
 
 func (p *part) restart() error {
-	p.size, p.etag = 0, ""
+	p.size = 0
 	return p.Truncate(0)
 }
 

@@ -19,6 +19,7 @@ import (
 	"time"
 
 	"gavel/cas"
+	"gavel/internal/testkit/unfriendly"
 )
 
 // client is one that tries again at once.
@@ -39,7 +40,7 @@ func served(t *testing.T, h http.Handler) *Client {
 	way := &http.Transport{DialContext: l.dial}
 	t.Cleanup(func() { way.CloseIdleConnections(); server.Close() })
 	c := New(t.TempDir())
-	c.transports.known = map[Via]*http.Client{{}: {Transport: way}}
+	c.transports.known = map[Via]http.RoundTripper{{}: way}
 	return c
 }
 
@@ -102,13 +103,13 @@ func TestRegistries(t *testing.T) {
 			w.Header().Set("Content-Type", "text/html; charset=utf-8")
 			fmt.Fprint(w, "<html>")
 		}, "is a web page", 1},
-		"silent": {func(_ http.ResponseWriter, r *http.Request) { <-r.Context().Done() }, "has sent nothing for 1m0s", attempts},
+		"silent": {func(_ http.ResponseWriter, r *http.Request) { <-r.Context().Done() }, "has sent nothing for 1m0s", 3},
 		"silent later": {func(w http.ResponseWriter, r *http.Request) {
 			fmt.Fprint(w, "the")
 			_ = http.NewResponseController(w).Flush()
 			<-r.Context().Done()
-		}, "has sent nothing for 1m0s", attempts},
-		"broken": {func(w http.ResponseWriter, _ *http.Request) { http.Error(w, "down", http.StatusServiceUnavailable) }, "answers 503 Service Unavailable (down)", attempts},
+		}, "has sent nothing for 1m0s", 3},
+		"broken": {func(w http.ResponseWriter, _ *http.Request) { http.Error(w, "down", http.StatusServiceUnavailable) }, "answers 503 Service Unavailable (down)", 10},
 		"busy first": {func(w http.ResponseWriter, _ *http.Request) {
 			if asked.Load() < 3 {
 				w.WriteHeader(http.StatusTooManyRequests)
@@ -119,7 +120,7 @@ func TestRegistries(t *testing.T) {
 		"ends early": {func(w http.ResponseWriter, _ *http.Request) {
 			w.Header().Set("Content-Length", "100")
 			fmt.Fprint(w, content)
-		}, "unexpected EOF", attempts},
+		}, "unexpected EOF", 10},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -341,4 +342,40 @@ func FuzzNetrc(f *testing.F) {
 			t.Errorf("a password without success: %q %q", user, password)
 		}
 	})
+}
+
+// A registry throttles, and redirects to a store on another port, which cuts every connection. The store gets no token.
+func TestUnfriendlySource(t *testing.T) {
+	content := strings.Repeat("0123456789", 10_000)
+	store := &unfriendly.Handler{Drop: 1, Refuse: 1, Status: http.StatusServiceUnavailable, CutAfter: 4000, Next: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if r.Header.Get("Authorization") != "" {
+			t.Error("another port got the registry's credentials")
+		}
+		if r.URL.Path == "/index" {
+			w.Header().Set("ETag", `"1"`)
+		}
+		http.ServeContent(w, r, "left", time.Time{}, strings.NewReader(content))
+	})}
+	registry := &unfriendly.Handler{Refuse: 5, RedirectTo: serve(t, store.ServeHTTP)}
+	url := serve(t, registry.ServeHTTP)
+	for _, earlier := range []string{"", content[:10]} {
+		c, f := client(t), wanted(content, url+"/left")
+		c.Pause, f.From[0].Header = time.Microsecond, Basic("ada", "secret")
+		part, err := c.part(f.Sums[0])
+		if err != nil {
+			t.Fatal(err)
+		}
+		n, _ := part.WriteString(earlier)
+		part.size = int64(n)
+		part.close()
+		if got, err := c.Fetch(t.Context(), []*File{f}, nil); err != nil || got[0].Digest != cas.Of([]byte(content)) {
+			t.Errorf("after %d bytes: %+v, %v", n, got, err)
+		}
+	}
+	if got, err := client(t).Get(t.Context(), []Source{{URL: url + "/index"}}, 1<<20); err != nil || string(got) != content {
+		t.Errorf("an index: %d bytes, %v", len(got), err)
+	}
+	if registry.Refused.Load() != 10 || store.Cut.Load() < 3*24 {
+		t.Errorf("%d refusals and %d cuts", registry.Refused.Load(), store.Cut.Load())
+	}
 }

@@ -31,12 +31,14 @@ type File struct {
 	Otherwise func(ctx context.Context) (path string, err error)
 	// Place is the file's path among the dependencies that the build sees.
 	Place string
+	// Optional says that few commands need the file. Fetch leaves it out if it cannot be downloaded, except for a release.
+	Optional bool
 }
 
 // Source is a place from which a file can be downloaded.
 type Source struct {
 	URL string // http, https or file
-	// Header has the credentials for the URL's host. A redirection to another host does not get them.
+	// Header has the credentials for the URL's host. A redirection to another host or port does not get them.
 	Header http.Header
 	Via    Via
 	// Skip says that the next source is tried after any error. Otherwise it is tried only if this
@@ -88,7 +90,7 @@ type Progress struct {
 type Client struct {
 	dir string // of the cache
 	// Patience is how long a registry may send nothing. Pause is the time before the first
-	// retry, and doubles with each further one.
+	// retry, and doubles with each further one. Zero is the default of all retries.
 	Patience, Pause time.Duration
 	// Release is nil unless the packages are those of a release.
 	Release    *Release
@@ -97,5 +99,5 @@ type Client struct {
 
 // New returns a client whose cache is in dir, which is made when it is first needed.
 func New(dir string) *Client {
-	return &Client{dir: dir, Patience: defaultPatience, Pause: defaultPause}
+	return &Client{dir: dir, Patience: defaultPatience}
 }

@@ -5,17 +5,12 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"io/fs"
 	"maps"
-	"math/rand/v2"
-	"net"
 	"net/http"
 	"net/url"
-	"strconv"
 	"strings"
-	"time"
 
-	"gavel/internal/base/retry"
+	"gavel/internal/base/httpretry"
 )
 
 // ErrAbsent says that a registry answered that it does not have what was asked for.
@@ -24,15 +19,11 @@ var ErrAbsent = errors.New("is not available")
 // ErrUnknown says that a registry wants to know who asks (401).
 var ErrUnknown = errors.New("wants credentials")
 
-// errSilent says that a registry has sent nothing for the client's Patience.
-var errSilent = errors.New("the registry does not answer")
-
 // answerError is the error for an answer that has not what was asked for.
 type answerError struct {
 	host, status string
 	code         int
-	after        time.Duration // how long the registry wants to be left alone
-	text         string        // the answer's first line, if it is text
+	text         string // the answer's first line, if it is text
 }
 
 func (e *answerError) Error() string {
@@ -54,35 +45,17 @@ func (e *answerError) Is(target error) bool {
 	return target == ErrAbsent && (e.code == http.StatusNotFound || e.code == http.StatusGone) || target == ErrUnknown && e.code == http.StatusUnauthorized
 }
 
-// lasting reports whether the same request would get the same answer again.
-func lasting(err error) bool {
-	var answer *answerError
-	if errors.As(err, &answer) {
-		return answer.code < 500 && answer.code != http.StatusTooManyRequests && answer.code != http.StatusRequestTimeout
-	}
-	var here *fs.PathError // such as a full disk
-	if errors.As(err, &here) || errors.Is(err, errTooLarge) {
-		return true
-	}
-	var unknown *net.DNSError
-	return errors.As(err, &unknown) && unknown.IsNotFound
-}
-
 // Get returns a small document, such as a registry's index, of at most limit bytes. Its sources
 // are tried in order. The error wraps ErrAbsent if none has it.
 func (c *Client) Get(ctx context.Context, from []Source, limit int64) ([]byte, error) {
 	err := fmt.Errorf("the file %w, because no registry is configured for it", ErrAbsent)
 	for _, s := range from {
 		var content []byte
-		err = c.again(ctx, func(ctx context.Context) error {
-			body, _, err := c.open(ctx, s, 0, "")
-			if err != nil {
-				return err
-			}
-			defer body.Close()
+		var body io.ReadCloser
+		if body, _, err = c.open(ctx, s, 0, false); err == nil {
 			content, err = io.ReadAll(io.LimitReader(body, limit+1))
-			return err
-		})
+			body.Close()
+		}
 		if err == nil && int64(len(content)) > limit {
 			return nil, fmt.Errorf("%s sends more than %d bytes", Shown(s.URL), limit)
 		}
@@ -96,65 +69,34 @@ func (c *Client) Get(ctx context.Context, from []Source, limit int64) ([]byte, e
 	return nil, err
 }
 
-// again calls try until it succeeds, or fails in a way that lasts, or has failed too often.
-func (c *Client) again(ctx context.Context, try func(context.Context) error) error {
-	pause := c.Pause
-	for n := 1; ; n++ {
-		err := try(ctx)
-		if err == nil || ctx.Err() != nil || lasting(err) || n == attempts {
-			return err
-		}
-		wait := pause/2 + rand.N(pause+1)
-		var answer *answerError
-		if errors.As(err, &answer) {
-			wait = max(wait, min(answer.after, maxPause))
-		}
-		if !retry.Pause(ctx, wait) {
-			return ctx.Err()
-		}
-		pause *= 2
-	}
-}
-
-// open asks a source for its content from the byte at on. validator is the ETag of what is here
-// of it. The size is that of the whole, or -1; begun says whether the content begins at byte at
-// and not at 0.
-func (c *Client) open(ctx context.Context, s Source, at int64, validator string) (io.ReadCloser, *start, error) {
-	client, err := c.transports.client(s.Via)
+// open asks a source for its content from the byte at on. It waits if the source is busy, and the body goes on
+// after a cut. verified says that the caller checks the content's hash.
+func (c *Client) open(ctx context.Context, s Source, at int64, verified bool) (io.ReadCloser, *start, error) {
+	way, err := c.transports.get(s.Via)
 	if err != nil {
-		return nil, nil, err
-	}
-	ctx, cancel := context.WithCancelCause(ctx)
-	watch := time.AfterFunc(c.Patience, func() { cancel(errSilent) })
-	fail := func(err error) (io.ReadCloser, *start, error) {
-		watch.Stop()
-		if errors.Is(context.Cause(ctx), errSilent) {
-			err = c.silent(s)
-		}
-		cancel(nil)
 		return nil, nil, err
 	}
 	request, err := http.NewRequestWithContext(ctx, http.MethodGet, s.URL, nil)
 	if err != nil { // its text has the URL, which may have a password
-		return fail(errors.New("the address in your settings is not a URL"))
+		return nil, nil, errors.New("the address in your settings is not a URL")
 	}
 	maps.Copy(request.Header, s.Header)
 	request.Header.Set("User-Agent", "gavel")
 	if at > 0 {
 		request.Header.Set("Range", fmt.Sprintf("bytes=%d-", at))
-		if validator != "" {
-			request.Header.Set("If-Range", validator)
-		}
 	}
+	client := http.Client{CheckRedirect: redirected, Transport: &httpretry.Transport{
+		Base: patient{way, c.Patience}, Policy: httpretry.Policy{First: c.Pause}, Verified: verified,
+	}}
 	answer, err := client.Do(request)
 	if err != nil {
 		var inner *url.Error // its text has the URL, which may have a password
 		if errors.As(err, &inner) {
 			err = inner.Err
 		}
-		return fail(fmt.Errorf("sending a request to %s: %w", host(s.URL), err))
+		return nil, nil, fmt.Errorf("sending a request to %s: %w", host(s.URL), err)
 	}
-	got := &start{size: answer.ContentLength, etag: strongETag(answer.Header), page: strings.Contains(answer.Header.Get("Content-Type"), "html")}
+	got := &start{size: answer.ContentLength, page: strings.Contains(answer.Header.Get("Content-Type"), "html")}
 	switch {
 	case answer.StatusCode == http.StatusPartialContent && at > 0:
 		got.at = at
@@ -162,60 +104,16 @@ func (c *Client) open(ctx context.Context, s Source, at int64, validator string)
 			got.size += at
 		}
 	case answer.StatusCode != http.StatusOK:
-		e := &answerError{host: host(s.URL), status: answer.Status, code: answer.StatusCode, text: firstLine(answer)}
-		if seconds, err := strconv.Atoi(answer.Header.Get("Retry-After")); err == nil {
-			e.after = time.Duration(min(seconds, int(maxPause/time.Second))) * time.Second
-		}
-		answer.Body.Close()
-		return fail(e)
+		defer answer.Body.Close()
+		return nil, nil, &answerError{host: host(s.URL), status: answer.Status, code: answer.StatusCode, text: firstLine(answer)}
 	}
-	return &patient{body: answer.Body, watch: watch, patience: c.Patience, cancel: cancel, ctx: ctx, silent: func() error { return c.silent(s) }}, got, nil
+	return answer.Body, got, nil
 }
 
-// start says where an answer's content begins.
+// start says where an answer's content begins. size is that of the whole, or -1.
 type start struct {
 	at, size int64
-	etag     string
 	page     bool // it is a web page
-}
-
-// strongETag returns an ETag that stands for exactly these bytes.
-func strongETag(h http.Header) string {
-	if tag := h.Get("ETag"); !strings.HasPrefix(tag, "W/") {
-		return tag
-	}
-	return ""
-}
-
-func (c *Client) silent(s Source) error {
-	return fmt.Errorf("%s has sent nothing for %s", host(s.URL), c.Patience)
-}
-
-// patient is the body of an answer. Reading ends if nothing comes for some time.
-type patient struct {
-	body     io.ReadCloser
-	watch    *time.Timer
-	patience time.Duration
-	cancel   context.CancelCauseFunc
-	ctx      context.Context
-	silent   func() error
-}
-
-func (p *patient) Read(b []byte) (int, error) {
-	n, err := p.body.Read(b)
-	if n > 0 {
-		p.watch.Reset(p.patience)
-	}
-	if err != nil && !errors.Is(err, io.EOF) && errors.Is(context.Cause(p.ctx), errSilent) {
-		err = p.silent()
-	}
-	return n, err
-}
-
-func (p *patient) Close() error {
-	p.watch.Stop()
-	p.cancel(nil)
-	return p.body.Close()
 }
 
 // firstLine returns the first line of an answer's text, which often says what is wrong.

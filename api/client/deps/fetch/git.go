@@ -71,7 +71,7 @@ func (r repository) run(ctx context.Context, input []byte, args ...string) ([]by
 		git = checkout.Online
 	}
 	cmd := git(ctx, string(r), args...)
-	cmd.Env, cmd.Stdin, cmd.WaitDelay = append(cmd.Env, "GIT_DIR=."), bytes.NewReader(input), defaultPause
+	cmd.Env, cmd.Stdin, cmd.WaitDelay = append(cmd.Env, "GIT_DIR=."), bytes.NewReader(input), gitExitDelay
 	out, err := cmd.Output()
 	if errors.Is(err, exec.ErrNotFound) {
 		return nil, errors.New("git is not installed on this machine")

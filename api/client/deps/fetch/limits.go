@@ -6,13 +6,10 @@ const (
 	// atOnce is how many files are downloaded at the same time. Most are small, so that the way
 	// to the registry takes longer than their bytes.
 	atOnce = 16
-	// attempts is how often a file is asked for before the registry counts as unable to send it.
-	attempts = 4
 	// defaultPatience is long enough for a registry that first fetches the file itself.
 	defaultPatience = time.Minute
-	defaultPause    = time.Second
-	// maxPause limits what a registry can ask for with Retry-After.
-	maxPause = time.Minute
+	// gitExitDelay is how long the output of a git that has ended may stay open.
+	gitExitDelay = time.Second
 	// maxRedirects is what browsers and curl allow at least.
 	maxRedirects = 10
 	// MaxFileBytes limits a downloaded file. The largest wheels have 3 GB.

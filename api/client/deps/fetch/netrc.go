@@ -6,6 +6,7 @@ import (
 	"net/http"
 	"net/url"
 	"os"
+	"path"
 	"path/filepath"
 	"strings"
 )
@@ -20,7 +21,7 @@ func Basic(user, password string) http.Header {
 func Netrc(address string) http.Header { return netrc(address, true) }
 
 // NetrcOfHost is Netrc without the default entry, which counts for every host. The go command reads
-// .netrc so.
+// .netrc so. Since Go 1.24 a machine there may have a port and a path, and the longest one counts.
 func NetrcOfHost(address string) http.Header { return netrc(address, false) }
 
 func netrc(address string, others bool) http.Header {
@@ -44,6 +45,11 @@ func netrc(address string, others bool) http.Header {
 	text, err := io.ReadAll(io.LimitReader(f, maxNetrcBytes))
 	if err != nil {
 		return nil
+	}
+	for prefix := u.Host + u.Path; !others && u.Host != "" && prefix != "." && strings.HasPrefix(prefix, u.Host); prefix = path.Dir(prefix) {
+		if user, password, ok := login(string(text), prefix, false); ok {
+			return Basic(user, password)
+		}
 	}
 	if user, password, ok := login(string(text), u.Hostname(), others); ok {
 		return Basic(user, password)

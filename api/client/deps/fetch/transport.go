@@ -8,19 +8,20 @@ import (
 	"net/http"
 	"net/url"
 	"os"
+	"strings"
 	"sync"
 	"time"
 
 	"gavel/internal/base/webproxy"
 )
 
-// transports has one HTTP client for each way to reach a registry.
+// transports has one transport for each way to reach a registry.
 type transports struct {
 	mu    sync.Mutex
-	known map[Via]*http.Client
+	known map[Via]http.RoundTripper
 }
 
-func (t *transports) client(v Via) (*http.Client, error) {
+func (t *transports) get(v Via) (http.RoundTripper, error) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if c := t.known[v]; c != nil {
@@ -56,15 +57,15 @@ func (t *transports) client(v Via) (*http.Client, error) {
 	if v.Insecure {
 		own.TLSClientConfig = &tls.Config{InsecureSkipVerify: true} // the user's settings say so; hashes are checked all the same
 	}
-	c := &http.Client{Transport: webproxy.Named(own), CheckRedirect: redirected}
+	c := webproxy.Named(own)
 	if t.known == nil {
-		t.known = map[Via]*http.Client{}
+		t.known = map[Via]http.RoundTripper{}
 	}
 	t.known[v] = c
 	return c, nil
 }
 
-// redirected refuses to follow a registry to files of this machine. Another host, and whoever reads
+// redirected refuses to follow a registry to files of this machine. Another host or port, and whoever reads
 // a connection without TLS, gets neither credentials nor the address that led there, whose query may
 // have a token.
 func redirected(next *http.Request, before []*http.Request) error {
@@ -76,8 +77,13 @@ func redirected(next *http.Request, before []*http.Request) error {
 		return fmt.Errorf("the server redirects to the unsupported URL scheme %s", to.Scheme)
 	}
 	next.Header.Del("Referer")
-	if to.Hostname() != from.Hostname() || from.Scheme == "https" && to.Scheme != "https" {
+	if hostAndPort(to) != hostAndPort(from) || from.Scheme == "https" && to.Scheme != "https" {
 		next.Header.Del("Authorization")
 	}
 	return nil
+}
+
+// hostAndPort returns a URL's host, with its port unless that is the scheme's default.
+func hostAndPort(u *url.URL) string {
+	return strings.TrimSuffix(strings.ToLower(u.Host), map[string]string{"http": ":80", "https": ":443"}[u.Scheme])
 }

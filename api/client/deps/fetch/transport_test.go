@@ -19,12 +19,15 @@ func TestRedirections(t *testing.T) {
 	if err := os.WriteFile(file, []byte("content"), 0o600); err != nil {
 		t.Fatal(err)
 	}
+	otherPort := httptest.NewTLSServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { got = r.Header; fmt.Fprint(w, "content") }))
+	defer otherPort.Close()
 	for name, c := range map[string]struct {
 		to      string
 		ok, own bool // own: it gets the credentials
 	}{
 		"same host":       {"/there", true, true},
 		"another host":    {strings.Replace(plain, "127.0.0.1", "localhost", 1), true, false},
+		"another port":    {otherPort.URL, true, false},
 		"without TLS":     {plain, true, false},
 		"a file here":     {"file://" + file, false, false},
 		"round in circle": {"/again", false, false},

@@ -1,0 +1,66 @@
+package fetch
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"time"
+)
+
+// errSilent says that a registry has sent nothing for the client's Patience.
+var errSilent = errors.New("has sent nothing")
+
+// patient ends a request if the server sends nothing for some time, before its answer or within it.
+type patient struct {
+	base     http.RoundTripper
+	patience time.Duration
+}
+
+func (p patient) RoundTrip(request *http.Request) (*http.Response, error) {
+	w := &watched{patience: p.patience}
+	w.ctx, w.cancel = context.WithCancelCause(request.Context())
+	w.watch = time.AfterFunc(p.patience, func() { w.cancel(fmt.Errorf("%s %w for %s", request.URL.Host, errSilent, p.patience)) })
+	answer, err := p.base.RoundTrip(request.WithContext(w.ctx))
+	if err != nil {
+		defer w.stop()
+		return nil, w.explain(err)
+	}
+	w.body, answer.Body = answer.Body, w
+	return answer, nil
+}
+
+// watched is the body of an answer to patient.
+type watched struct {
+	body     io.ReadCloser
+	watch    *time.Timer
+	patience time.Duration
+	cancel   context.CancelCauseFunc
+	ctx      context.Context
+}
+
+func (w *watched) Read(b []byte) (int, error) {
+	n, err := w.body.Read(b)
+	if n > 0 {
+		w.watch.Reset(w.patience)
+	}
+	return n, w.explain(err)
+}
+
+func (w *watched) explain(err error) error {
+	if cause := context.Cause(w.ctx); err != nil && !errors.Is(err, io.EOF) && errors.Is(cause, errSilent) {
+		return cause
+	}
+	return err
+}
+
+func (w *watched) stop() {
+	w.watch.Stop()
+	w.cancel(nil)
+}
+
+func (w *watched) Close() error {
+	w.stop()
+	return w.body.Close()
+}
