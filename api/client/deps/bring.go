@@ -193,6 +193,9 @@ func (s *Set) include(ctx context.Context, family string, wanted *fetch.Wanted, 
 	if err != nil {
 		return err
 	}
+	if len(got) < len(files) {
+		o.say("%s", leftOut(files, got))
+	}
 	commits, err := s.git.Add(ctx, s.web, wanted.Commits)
 	if err != nil {
 		return err
@@ -217,6 +220,19 @@ func (s *Set) include(ctx context.Context, family string, wanted *fetch.Wanted, 
 	return nil
 }
 
+// leftOut names the optional files that Fetch did not return. got has the order of files.
+func leftOut(files []*fetch.File, got []fetch.Got) string {
+	var labels []string
+	for _, f := range files {
+		if len(got) > 0 && got[0].File == f {
+			got = got[1:]
+		} else {
+			labels = append(labels, f.Label)
+		}
+	}
+	return fmt.Sprintf("the build does not get %s, because the download failed. The project's own packages compile without it", words.Paths(labels))
+}
+
 // unique removes files that several lock files name. It refuses two that would have one place.
 func unique(files []*fetch.File) ([]*fetch.File, error) {
 	var out []*fetch.File
@@ -228,6 +244,8 @@ func unique(files []*fetch.File) ([]*fetch.File, error) {
 			out = append(out, f)
 		case !slices.ContainsFunc(f.Sums, func(s fetch.Sum) bool { return slices.Contains(was.Sums, s) }):
 			return nil, fmt.Errorf("%s and %s have different hashes for %s", was.Lock, f.Lock, f.Label)
+		default:
+			was.Optional = was.Optional && f.Optional
 		}
 	}
 	return out, nil

@@ -3,6 +3,7 @@
 package deps
 
 import (
+	"fmt"
 	"net/http"
 	"net/http/httptest"
 	"os"
@@ -104,4 +105,18 @@ func TestWorkspaceWithoutSum(t *testing.T) {
 	released(0)
 	goIn(t, s, dir, "local", "list", "-deps", "./m") // it writes go.work.sum
 	released(1)
+}
+
+// An untidy go.sum may name a module that is gone. A build goes on without it, but a release must be the same for all.
+func TestModuleThatIsGoneAndNotNeeded(t *testing.T) {
+	modules(t)
+	dir := directory(t, map[string]string{"go.mod": "module m\ngo 1.22\n", "go.sum": "example.org/gone v1.0.0 h1:47DEQpj8HBSa+/TImW+5JCeuQeRkm5NMpJWZG3hSuFU=\n"})
+	for release, fails := range map[*fetch.Release]bool{nil: false, {}: false, {ByContent: true}: true} {
+		web, said := fetch.New(t.TempDir()), ""
+		web.Release = release
+		_, err := Bring(t.Context(), web, dir, []string{"go.sum"}, Observer{Say: func(format string, args ...any) { said += fmt.Sprintf(format, args...) }})
+		if (err != nil) != fails || strings.Contains(said, "does not get example.org/gone") != (release == nil) {
+			t.Errorf("%+v: %v, and says %q", release, err, said)
+		}
+	}
 }

@@ -86,9 +86,21 @@ func TestWhatIsNeeded(t *testing.T) {
 		}, []string{"go.sum", "tools/go.sum"}, []string{"a/@v/v1.0.0.zip", "b/@v/v1.0.0.zip"}},
 	} {
 		t.Run(name, func(t *testing.T) {
-			w, err := Read(t.Context(), nil, testProject(t, c.files), c.locks, "/build/deps/go")
+			dir := testProject(t, c.files)
+			w, err := Read(t.Context(), &fetch.Client{Release: &fetch.Release{}}, dir, c.locks, "/build/deps/go")
 			if err != nil {
 				t.Fatal(err)
+			}
+			// Recipe 1 has only the files that the project's packages need. All others have the rest as optional.
+			all, err := Read(t.Context(), nil, dir, c.locks, "/build/deps/go")
+			if err != nil {
+				t.Fatal(err)
+			}
+			if more := map[string]int{"selected": 2, "replaced": 2}[name]; len(all.Files) != len(c.want)+more || w.Index != nil {
+				t.Errorf("got %q, want %d more than recipe 1", places(all), more)
+			}
+			if all.Files = slices.DeleteFunc(all.Files, func(f *fetch.File) bool { return f.Optional }); !slices.Equal(places(all), c.want) {
+				t.Errorf("%q are required, want %q", places(all), c.want)
 			}
 			if got := places(w); !slices.Equal(got, c.want) {
 				t.Errorf("got %q, want %q", got, c.want)

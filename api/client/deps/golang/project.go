@@ -9,7 +9,6 @@ import (
 	"os"
 	"path"
 	"path/filepath"
-	"slices"
 	"strings"
 
 	"golang.org/x/mod/modfile"
@@ -27,6 +26,7 @@ type listed struct {
 	// selected are the versions that go.mod selects. It is nil if go.mod does not list all
 	// modules, as before Go 1.17 and in workspaces.
 	selected map[string]string
+	replaces []*modfile.Replace
 }
 
 // project reads files of a project.
@@ -129,6 +129,9 @@ func (p *project) module(dir, given string) ([]listed, error) {
 	if l.entries, err = parseSum(name, text); err != nil {
 		return nil, err
 	}
+	if mod != nil {
+		l.replaces = mod.Replace
+	}
 	if mod != nil && mod.Go != nil && semver.Compare("v"+mod.Go.Version, "v1.17") >= 0 {
 		l.selected = selected(mod)
 	}
@@ -204,7 +207,7 @@ func (p *project) workspace(ctx context.Context, dir string) ([]listed, error) {
 		if err != nil {
 			return nil, err
 		}
-		l := listed{name: sum}
+		l := listed{name: sum, replaces: work.Replace}
 		if l.entries, err = parseSum(sum, text); err != nil {
 			return nil, err
 		}
@@ -213,16 +216,14 @@ func (p *project) workspace(ctx context.Context, dir string) ([]listed, error) {
 	return out, nil
 }
 
-// needed returns the entries whose files a build can need: all descriptions of modules, and the
-// modules that are selected. A go.sum also keeps hashes of earlier versions.
-func (l *listed) needed() []entry {
-	return slices.DeleteFunc(slices.Clone(l.entries), func(e entry) bool {
-		if e.mod || l.selected == nil {
-			return false
-		}
-		version, ok := l.selected[e.Path]
-		return !ok || semver.Compare(e.Version.Version, version) < 0
-	})
+// compiles reports whether the project's own packages can need an entry: a go.mod, or a module that is selected.
+// A go.sum also has the modules that tests of dependencies import, and may keep earlier versions.
+func (l *listed) compiles(e entry) bool {
+	if e.mod || l.selected == nil {
+		return true
+	}
+	version, ok := l.selected[e.Path]
+	return ok && semver.Compare(e.Version.Version, version) >= 0
 }
 
 // purl returns a module's package URL. Names are in lower case there.

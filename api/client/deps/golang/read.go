@@ -3,9 +3,11 @@ package golang
 import (
 	"context"
 	"encoding/json"
+	"os"
 	"path"
 	"path/filepath"
 
+	"golang.org/x/mod/modfile"
 	"golang.org/x/mod/module"
 
 	"gavel/api/client/deps/fetch"
@@ -26,26 +28,63 @@ func Read(ctx context.Context, web *fetch.Client, dir string, locks []string, at
 		return nil, err
 	}
 	for _, l := range found {
-		for _, e := range l.needed() {
+		for _, e := range l.entries {
+			if web.Recipe1() && !l.compiles(e) {
+				continue
+			}
 			f, err := s.locate(e, from, off)
 			if err != nil {
 				return nil, err
 			}
-			f.Lock = l.name
+			f.Lock, f.Optional = l.name, !l.compiles(e)
 			if goproxy == "" && f.Otherwise == nil { // a file that a cache has needs no proxy
 				f.Otherwise = func(context.Context) (string, error) { return "", errNoProxy }
 			}
 			out.Files = append(out.Files, f)
-			if !e.mod {
-				info, err := json.Marshal(struct{ Version string }{e.Version.Version})
-				if err != nil {
-					return nil, err
-				}
-				out.Written[f.Place[:len(f.Place)-len(".zip")]+".info"] = info
+			if !e.mod || !web.Recipe1() {
+				addInfo(out.Written, e.Version)
 			}
 		}
 	}
+	if !web.Recipe1() {
+		out.Index = func(got []fetch.Got) (map[string][]byte, error) { return graphInfos(found, got) }
+	}
 	return out, nil
+}
+
+// addInfo adds the file by which a proxy confirms a version. It has no time, because go.sum has no hash of that.
+func addInfo(files map[string][]byte, v module.Version) {
+	escaped, badPath := module.EscapePath(v.Path)
+	version, badVersion := module.EscapeVersion(v.Version)
+	if badPath == nil && badVersion == nil { // else it is a directory, or no proxy can have it
+		files[path.Join(escaped, "@v", version+".info")], _ = json.Marshal(struct{ Version string }{v.Version}) // a string can always be written
+	}
+}
+
+// graphInfos confirms each version that a go.mod names. go list -m all asks for them, and go.sum lacks
+// those at which the module graph is pruned.
+func graphInfos(found []listed, got []fetch.Got) (map[string][]byte, error) {
+	files := map[string][]byte{}
+	for _, l := range found {
+		for _, r := range l.replaces {
+			addInfo(files, r.New)
+		}
+	}
+	for _, g := range got {
+		if path.Ext(g.Place) != ".mod" || g.Digest.Size > maxModBytes {
+			continue
+		}
+		text, err := os.ReadFile(g.Path)
+		if err != nil {
+			return nil, err
+		}
+		if mod, err := modfile.ParseLax(g.Name, text, nil); err == nil { // else the go command reports the mistake
+			for _, r := range mod.Require {
+				addInfo(files, r.Mod)
+			}
+		}
+	}
+	return files, nil
 }
 
 // environment returns the variables by which the go command takes modules from a directory alone.
