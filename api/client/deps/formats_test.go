@@ -45,8 +45,8 @@ func formats(t testing.TB) []format {
 	}
 	fill := strings.NewReplacer("WEB", server.URL, "WHEEL", wheel, "HASH", hash, "SRI", integrity).Replace
 	return []format{
-		{"pnpm-lock.yaml", fill("lockfileVersion: '9.0'\npackages:\n  '@a/pad@1.0.0':\n    resolution: {integrity: SRI}\n  mac@1.0.0:\n    resolution: {integrity: SRI}\n    os: [darwin]\nsnapshots:\n  '@a/pad@1.0.0(b@1.0.0)': {}\n  mac@1.0.0:\n    optional: true\n"), "npm/pnpm/"},
-		{"pnpm-lock.yaml", fill("lockfileVersion: 5.4\npackages:\n  /pad/1.0.0_b@1.0.0:\n    resolution: {integrity: SRI}\n"), "npm/pnpm/"},
+		{"pnpm-lock.yaml", fill("lockfileVersion: '9.0'\npackages:\n  '@a/pad@1.0.0':\n    resolution: {integrity: SRI}\n  mac@1.0.0:\n    resolution: {integrity: SRI}\n    os: [darwin]\nsnapshots:\n  '@a/pad@1.0.0(b@1.0.0)': {}\n  mac@1.0.0:\n    optional: true\n"), "npm/pnpm/@a/pad/-/pad-1.0.0.tgz"},
+		{"pnpm-lock.yaml", fill("lockfileVersion: 5.4\npackages:\n  /pad/1.0.0_b@1.0.0:\n    resolution: {integrity: SRI}\n"), "npm/pnpm/pad/-/pad-1.0.0.tgz"},
 		{"yarn.lock", fill("# yarn lockfile v1\n\n\"@a/pad@^1\", \"@a/pad@1\":\n  version \"1.0.0\"\n  resolved \"WEB/@a/pad/-/pad-1.0.0.tgz\"\n  integrity SRI\n  dependencies:\n    own \"1\"\n\n\"own@file:own\":\n  version \"1.0.0\"\n"), "npm/yarn/@a-pad-1.0.0.tgz"},
 		// An alias has the package with another kind of hash, and Yarn before 1.0 wrote no quotes.
 		{"yarn.lock", fill("pad@1:\n  version \"1.0.0\"\n  resolved \"WEB/pad-1.0.0.tgz\"\n  integrity SRI\n\"b@npm:pad@1\":\n  version \"1.0.0\"\n  resolved \"WEB/pad-1.0.0.tgz#" + strings.Repeat("0", 40) + "\"\nown@1:\n  resolved own-1.tgz#12\n"), "npm/yarn/pad-1.0.0.tgz"},
@@ -98,7 +98,7 @@ func TestFormats(t *testing.T) {
 			if hook := "npm/headers.cjs"; strings.HasPrefix(at, "npm/") && (laid[hook] == "" || !slices.Contains(s.Env, attest.EnvVar{Name: "NODE_OPTIONS", Value: "--require " + Root + "/" + hook})) {
 				t.Errorf("node-gyp would download Node's headers: %q", s.Env)
 			}
-			rewritten := f.name == "uv.lock" || f.name == "pnpm-lock.yaml"
+			rewritten := f.name == "uv.lock"
 			if strings.Contains(laid["project/"+f.name], Root+"/"+at) != rewritten {
 				t.Errorf("the build's lock file is %q", laid["project/"+f.name])
 			}

@@ -89,12 +89,13 @@ func parsePnpm(text []byte) (documents []*yaml.Node, err error) {
 var pnpmKey = regexp.MustCompile(`^/?((?:@[^/@]+/)?[^/@]+)[@/]([^(_]*)`)
 
 // pnpm adds the packages of a pnpm-lock.yaml. pnpm's store differs from version to version, but all
-// versions install a file that the lock file names. So the build gets a lock file that names the files here.
+// versions install from a registry in files. The build gets a changed lock file only if that names a URL.
 func (r *reading) pnpm(text []byte) error {
 	documents, err := parsePnpm(text)
 	if err != nil {
 		return err
 	}
+	r.addWorkspaceRegistries()
 	top := documents[len(documents)-1]
 	optional := map[string]bool{} // since version 9 the snapshots say it, and a package may have several
 	for key, snapshot := range pairs(field(top, "snapshots")) {
@@ -104,8 +105,10 @@ func (r *reading) pnpm(text []byte) error {
 	}
 	for key, p := range pairs(field(top, "packages")) {
 		e := &entry{name: field(p, "name").Value, version: field(p, "version").Value, about: object{}}
+		mirrored := false
 		if m := pnpmKey.FindStringSubmatch(key); m != nil {
 			e.name, e.version = cmp.Or(e.name, m[1]), cmp.Or(e.version, m[2])
+			mirrored = !r.web.Recipe1() && e.name == m[1] && e.version == m[2] && pnpmVersion.MatchString(e.version)
 		}
 		for _, word := range []string{"os", "cpu", "libc"} {
 			var list []string
@@ -115,10 +118,24 @@ func (r *reading) pnpm(text []byte) error {
 		}
 		if (optional[key] || field(p, "optional").Value == "true") && !e.suits(r.processor()) {
 			r.others++
-		} else if err := r.resolution(e, field(p, "resolution")); err != nil {
+		} else if err := r.resolution(e, field(p, "resolution"), mirrored); err != nil {
 			return fmt.Errorf("line %d: %s: %w", p.Line, e.label(), err)
 		}
 	}
+	if r.edited || r.web.Recipe1() && len(field(top, "packages").Content) > 0 {
+		if err := r.writeYAML(r.name, documents...); err != nil {
+			return err
+		}
+	}
+	for name, value := range pnpmSettings {
+		r.Env["pnpm_config_"+name] = value
+	}
+	r.Env["npm_config_manage_package_manager_versions"] = "false" // pnpm before 11 reads npm's variables
+	return nil
+}
+
+// writeYAML gives the build another file in place of one of the project.
+func (w *wanted) writeYAML(name string, documents ...*yaml.Node) error {
 	var out bytes.Buffer
 	encoder := yaml.NewEncoder(&out)
 	encoder.SetIndent(2)
@@ -130,17 +147,9 @@ func (r *reading) pnpm(text []byte) error {
 			return err
 		}
 	}
-	if err := encoder.Close(); err != nil {
-		return err
-	}
-	if len(field(top, "packages").Content) > 0 {
-		r.Written[fetch.InProject(r.name)] = out.Bytes()
-	}
-	for name, value := range pnpmSettings {
-		r.Env["pnpm_config_"+name] = value
-	}
-	r.Env["npm_config_manage_package_manager_versions"] = "false" // pnpm before 11 reads npm's variables
-	return nil
+	err := encoder.Close()
+	w.Written[fetch.InProject(name)] = out.Bytes()
+	return err
 }
 
 // staysBelow reports whether a relative URL leads to something below its base.
@@ -160,11 +169,13 @@ func (r *reading) clone(e *entry, n *yaml.Node) error {
 		to = append(to, "path", below)
 	}
 	replace(n, to...)
+	r.edited = true
 	return nil
 }
 
-// resolution adds one package, and changes n to say where the build has it.
-func (r *reading) resolution(e *entry, n *yaml.Node) error {
+// resolution adds one package, and changes n if it names another place than the build's. mirrored says that the
+// package's key is NAME@VERSION. pnpm refuses a file: URL under such a key since 10.34.2.
+func (r *reading) resolution(e *entry, n *yaml.Node, mirrored bool) error {
 	kind, integrity := field(n, "type").Value, field(n, "integrity").Value
 	e.resolved = field(n, "tarball").Value
 	host, _, _ := atHost(e.resolved)
@@ -191,7 +202,15 @@ func (r *reading) resolution(e *entry, n *yaml.Node) error {
 	if err != nil {
 		return fmt.Errorf("invalid integrity hash: %w", err)
 	}
-	place := path.Join("pnpm", sum.Hex[:40]+".tgz")
+	if mirrored {
+		if e.resolved != "" || field(n, "registry").Value != "" {
+			replace(n, "integrity", integrity)
+			r.edited = true
+		}
+		return r.inMirror(e, sum)
+	}
+	r.edited = true
+	place := path.Join(pnpmDir, sum.Hex[:40]+".tgz")
 	if err := r.file(e, sum, place); err != nil {
 		return err
 	}

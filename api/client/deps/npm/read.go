@@ -51,6 +51,9 @@ func Read(ctx context.Context, web *fetch.Client, dir string, locks []string, at
 			return nil, fmt.Errorf("%s: %w", name, err)
 		}
 	}
+	if err := w.useMirror(); err != nil {
+		return nil, err
+	}
 	w.describe()
 	if w.compiles || len(w.Files)+len(w.Commits) > 0 { // a lock file need not say which packages compile something
 		w.Written["headers.cjs"], w.Env["NODE_OPTIONS"] = headers, "--require "+path.Join(at, "headers.cjs")
@@ -67,6 +70,7 @@ type wanted struct {
 	compiles bool                   // a project has a native addon itself
 	places   map[string]*fetch.File // by their path in the cache
 
+	readings []*reading
 	releases []release // of lock files that say all about them
 	olds     []old     // of the others
 }
@@ -86,6 +90,7 @@ func (w *wanted) read(name string) error {
 		}
 	}
 	r := &reading{wanted: w, name: name, settings: s}
+	w.readings = append(w.readings, r)
 	if _, err := os.Stat(filepath.Join(s.dir, "binding.gyp")); err == nil {
 		w.compiles = true
 	}
@@ -138,6 +143,9 @@ func (r *reading) npm(at string) error {
 	}
 	if r.lock, err = parseLock(raw); err != nil {
 		return err
+	}
+	if !r.web.Recipe1() { // npm 12 refuses URLs outside its registry, and the build does not have the user's
+		r.Env["npm_config_allow_remote"] = "all"
 	}
 	return r.all()
 }

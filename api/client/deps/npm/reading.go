@@ -24,6 +24,9 @@ type reading struct {
 	found  []release
 	bare   []*entry // which have no hash
 	others int      // packages for other platforms
+
+	edited bool            // the build needs a changed pnpm-lock.yaml
+	scopes map[string]bool // of the packages in pnpm's mirror; a package without a scope stands for itself
 }
 
 func (e *entry) label() string { return strings.TrimSpace(e.name + " " + e.version) }
@@ -125,11 +128,10 @@ func (r *reading) file(e *entry, sum fetch.Sum, at string) error {
 			return err
 		}
 	}
-	from, err := r.source(address)
+	from, err := r.source(e.name, address)
 	if err != nil {
 		return err
 	}
-	r.outside(r.registry(e.name), from)
 	if f := r.places[at]; f != nil && f.Sums[0] == sum {
 		if !slices.ContainsFunc(f.From, func(s fetch.Source) bool { return s.URL == address }) {
 			f.From = append(f.From, from)
@@ -152,7 +154,7 @@ func (r *reading) file(e *entry, sum fetch.Sum, at string) error {
 // ask asks the registry where a file is, and gets it. Most registries have files where one expects
 // them, but some do not.
 func (r *reading) ask(ctx context.Context, f *fetch.File, e *entry) (string, error) {
-	from, err := r.source(documentOf(r.registry(e.name), e.name))
+	from, err := r.source(e.name, documentOf(r.registry(e.name), e.name))
 	if err != nil {
 		return "", err
 	}
@@ -181,7 +183,7 @@ func (r *reading) ask(ctx context.Context, f *fetch.File, e *entry) (string, err
 	if address, err = r.replaced(address); err != nil {
 		return "", err
 	}
-	if from, err = r.source(address); err != nil {
+	if from, err = r.source(e.name, address); err != nil {
 		return "", err
 	}
 	again := *f

@@ -1,6 +1,7 @@
 package npm
 
 import (
+	"cmp"
 	"encoding/base64"
 	"fmt"
 	"maps"
@@ -75,13 +76,17 @@ func (s *settings) replaced(address string) (string, error) {
 	return u.String(), nil
 }
 
-// source returns a URL with the credentials and the way that the settings have for it.
-func (s *settings) source(address string) (fetch.Source, error) {
+// source returns a package's URL with the credentials and the way that the settings have for it. As in npm, a URL
+// without credentials gets those of the package's registry, if that has the same host and port. GitLab needs this.
+func (s *settings) source(name, address string) (fetch.Source, error) {
 	u, err := url.Parse(address)
 	if err != nil || u.Host == "" {
 		return fetch.Source{}, fmt.Errorf("%q is not a URL", fetch.Shown(address))
 	}
 	header, err := s.credentials(u)
+	if own, wrong := url.Parse(s.registry(name)); header == nil && err == nil && wrong == nil && hostOf(own) == hostOf(u) && (u.Scheme == own.Scheme || u.Scheme == "https") {
+		header, err = s.credentials(own)
+	}
 	return fetch.Source{URL: address, Header: header, Via: s.via(u.Hostname())}, err
 }
 
@@ -102,18 +107,13 @@ func (s *settings) credentials(u *url.URL) (http.Header, error) {
 	return nil, nil
 }
 
-// prefixOf returns a URL as names of settings have it, without the port that is usual.
-func prefixOf(u *url.URL) string {
-	host := strings.ToLower(u.Host)
-	if port := u.Port(); u.Scheme == "https" && port == "443" || u.Scheme == "http" && port == "80" {
-		host = strings.TrimSuffix(host, ":"+port)
-	}
-	at := u.EscapedPath()
-	if at == "" {
-		at = "/"
-	}
-	return "//" + host + at
+// hostOf returns a URL's host as names of settings have it, without the port that is usual.
+func hostOf(u *url.URL) string {
+	return strings.TrimSuffix(strings.ToLower(u.Host), map[string]string{"http": ":80", "https": ":443"}[u.Scheme])
 }
+
+// prefixOf returns a URL as names of settings have it.
+func prefixOf(u *url.URL) string { return "//" + hostOf(u) + cmp.Or(u.EscapedPath(), "/") }
 
 // credentialsAt returns the credentials in the settings that begin with at. Those that have no
 // prefix, as old versions of npm wrote them, are for the user's registry.
@@ -155,19 +155,6 @@ func (s *settings) secret(name string) string {
 		return ""
 	}
 	return value
-}
-
-// outside says so if a file is at the host of its registry, but not below what the credentials are
-// for.
-func (s *settings) outside(registry string, file fetch.Source) {
-	u, err := url.Parse(file.URL)
-	own, wrong := url.Parse(registry)
-	if err != nil || wrong != nil || file.Header != nil || u.Host != own.Host {
-		return
-	}
-	if header, err := s.credentials(own); header != nil && err == nil {
-		s.say("npm's settings have credentials for %s, but some files are elsewhere at %s and are asked for without them: if it refuses, add credentials for //%s/", prefixOf(own), u.Host, u.Host)
-	}
 }
 
 // unused says which settings do not count here.

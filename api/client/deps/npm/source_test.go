@@ -66,10 +66,12 @@ _auth=b2xk
 		"https://evil.example/token.example/a":           "",
 		"https://token.example.evil.example/a":           "",
 		"https://old.example/npm/a/-/a-1.0.0.tgz":        "Basic b2xk",
-		"https://old.example/other/a":                    "",
+		"https://old.example/other/a":                    "Basic b2xk", // the host of the package's registry
+		"https://old.example:8443/other/a":               "",
+		"http://old.example/other/a":                     "",
 		"https://corp.example/a":                         "", // the project's line counts, and its variable is not set
 	} {
-		from, err := s.source(address)
+		from, err := s.source("a", address)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -106,16 +108,16 @@ ca="PEM"
 	if err != nil {
 		t.Fatal(err)
 	}
-	file, err := s.source("https://git.example/projects/2/npm/a.tgz")
-	if err != nil || file.Header != nil {
-		t.Fatalf("%+v, %v", file, err)
+	for name, want := range map[string]string{"@a/b": "Bearer secret", "@other/b": "", "b": ""} {
+		if file, err := s.source(name, "https://git.example/projects/2/npm/a.tgz"); err != nil || file.Header.Get("Authorization") != want {
+			t.Errorf("%s: %+v, %v", name, file, err)
+		}
 	}
-	s.outside(s.registry("@a/b"), file)
 	if _, err := s.credentials(&url.URL{Scheme: "https", Host: "corp.example", Path: "/"}); err != nil {
 		t.Fatal(err)
 	}
 	s.unused()
-	for _, want := range []string{"//git.example/groups/1/npm/", "MY_TOKEN", "//mutual.example/:certfile", "setting ca"} {
+	for _, want := range []string{"MY_TOKEN", "//mutual.example/:certfile", "setting ca"} {
 		if !slices.ContainsFunc(notes, func(n string) bool { return strings.Contains(n, want) }) {
 			t.Errorf("no note names %s: %q", want, notes)
 		}
