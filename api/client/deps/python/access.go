@@ -6,6 +6,7 @@ import (
 	"net/url"
 	"os"
 	"os/exec"
+	"regexp"
 	"slices"
 	"strings"
 	"sync"
@@ -18,14 +19,14 @@ type access struct {
 	proxy, certificates string
 	trusted             []string // by --trusted-host: HOST or HOST:PORT
 
-	users map[string]*url.Userinfo // of addresses that were configured, by scheme and host
+	logins map[string][]*url.URL // configured addresses that have credentials, by origin
 
 	mu    sync.Mutex
 	asked map[string]http.Header // what .netrc and the keyring have, by scheme, user and host
 }
 
 func newAccess(s settings) *access {
-	a := &access{proxy: s["proxy"], certificates: s["cert"], users: map[string]*url.Userinfo{}, asked: map[string]http.Header{}}
+	a := &access{proxy: s["proxy"], certificates: s["cert"], logins: map[string][]*url.URL{}, asked: map[string]http.Header{}}
 	for _, name := range []string{"index-url", "extra-index-url", "find-links"} {
 		for _, at := range s.list(name) {
 			a.learn(at) // also if a requirements file names the same host without them
@@ -53,7 +54,9 @@ func (a *access) use(c *scope) {
 	}
 }
 
-func origin(u *url.URL) string { return strings.ToLower(u.Scheme + "://" + u.Host) }
+func origin(u *url.URL) string {
+	return strings.TrimSuffix(strings.ToLower(u.Scheme+"://"+u.Host), map[string]string{"http": ":80", "https": ":443"}[u.Scheme])
+}
 
 // learn remembers the credentials in an address, for files of the same host.
 func (a *access) learn(address string) {
@@ -61,10 +64,44 @@ func (a *access) learn(address string) {
 	if err != nil || u.User == nil {
 		return
 	}
-	if known := a.users[origin(u)]; known == nil || secret(known) == "" {
-		a.users[origin(u)] = u.User
+	if !slices.ContainsFunc(a.logins[origin(u)], func(known *url.URL) bool { return known.String() == u.String() }) {
+		a.logins[origin(u)] = append(a.logins[origin(u)], u)
 	}
 }
+
+// nearest returns the credentials of the index whose path shares the most with a URL's, or nil. One host may have
+// several indexes, each with its own token. Of equally near ones, the first with a password counts.
+func (a *access) nearest(u *url.URL) (user *url.Userinfo) {
+	most, parts := -1, strings.Split(u.Path, "/")
+	for _, index := range a.logins[origin(u)] {
+		shared := 0
+		for i, part := range strings.Split(index.Path, "/") {
+			if i == len(parts) || part != parts[i] {
+				break
+			}
+			shared++
+		}
+		if shared > most || shared == most && secret(user) == "" {
+			most, user = shared, index.User
+		}
+	}
+	return user
+}
+
+// withLogin returns an index's address with the credentials in the variables PREFIX_USERNAME and PREFIX_PASSWORD.
+// One of them is enough. uv and Poetry write the index's name in upper case, with _ for each other sign.
+func withLogin(address, prefix, name string) string {
+	prefix += strings.ToUpper(notAlphanumeric.ReplaceAllString(name, "_"))
+	user, password := os.Getenv(prefix+"_USERNAME"), os.Getenv(prefix+"_PASSWORD")
+	u, err := url.Parse(address)
+	if err != nil || name == "" || user+password == "" {
+		return address
+	}
+	u.User = url.UserPassword(user, password)
+	return u.String()
+}
+
+var notAlphanumeric = regexp.MustCompile(`[^A-Za-z0-9]`)
 
 func secret(u *url.Userinfo) string {
 	password, _ := u.Password()
@@ -95,7 +132,7 @@ func (a *access) header(ctx context.Context, u *url.URL, user *url.Userinfo) htt
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	if user == nil || secret(user) == "" {
-		if known := a.users[origin(u)]; known != nil {
+		if known := a.nearest(u); known != nil {
 			user = known
 		}
 	}

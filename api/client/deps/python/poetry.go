@@ -5,8 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"maps"
-	"net/url"
-	"os"
 	"path"
 	"strings"
 
@@ -66,7 +64,9 @@ func parsePoetry(text []byte, on machine) (out []locked, requires string, err er
 				l.files[i].URL = p.Source.URL
 			}
 		case "legacy":
-			l.index = p.index()
+			if l.index = withLogin(p.Source.URL, "POETRY_HTTP_BASIC_", p.Source.Reference); l.index != p.Source.URL {
+				l.login = "the source " + p.Source.Reference
+			}
 		}
 		if err != nil {
 			return nil, "", fmt.Errorf("%s %s: %w", p.Name, p.Version, err)
@@ -88,17 +88,6 @@ func (p *poetryPackage) needed(on machine) (out pythons) {
 		out |= mayHold(one, on)
 	}
 	return out
-}
-
-// index returns the address of the package's index, with the credentials that Poetry's variables have for it.
-func (p *poetryPackage) index() string {
-	prefix := "POETRY_HTTP_BASIC_" + strings.ToUpper(strings.NewReplacer("-", "_", ".", "_").Replace(p.Source.Reference))
-	u, err := url.Parse(p.Source.URL)
-	if err != nil || os.Getenv(prefix+"_PASSWORD") == "" {
-		return p.Source.URL
-	}
-	u.User = url.UserPassword(os.Getenv(prefix+"_USERNAME"), os.Getenv(prefix+"_PASSWORD"))
-	return u.String()
 }
 
 //go:embed poetry.py

@@ -25,6 +25,7 @@ type locked struct {
 	needed        pythons       // the versions of Python for which a build on Linux may need it
 	files         []lockedFile  // of all platforms
 	index         string        // that has the files without a URL; empty: that of the user's settings
+	login         string        // names the index, if that has credentials from the user's variables
 	commit        *fetch.Commit // instead of files
 	path          string        // instead of files: a directory or an archive, from the lock file's directory
 }
@@ -57,10 +58,16 @@ func (f *finder) readProject(dir, name string, s settings, set pythons) (*lock, 
 	if set == every {
 		set = cmp.Or(f.allowed(requires), every) // no package may be lost to a form that is read wrongly
 	}
+	if path.Base(name) == uvLock {
+		for _, address := range uvIndexes(f.web, dir, path.Dir(name), list) {
+			f.access.learn(address)
+		}
+	}
 	for _, p := range list {
 		if !safeName.MatchString(p.name) {
 			return nil, fmt.Errorf("%s has a package with the invalid name %.100q: restore the file from version control", name, p.name)
 		}
+		l.expanded = cmp.Or(l.expanded, p.login)
 		if err := l.add(p, set, f.on); err != nil {
 			return nil, fmt.Errorf("%s names %s %s: %w", name, p.name, p.version, err)
 		}
