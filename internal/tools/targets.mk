@@ -2,7 +2,7 @@
 
 SCRIPTS = internal/tools/scripts
 
-.PHONY: clients installed gavel-verify self sim-load sim-money lineage churn budget adversary machines real-clients chart cgroup2 container chaos cover-reapi fuzz bench-builds bench-reapi footprint profile-reapi pictures proto bin/bench
+.PHONY: clients installed gavel-verify self sim-load sim-money lineage churn budget adversary machines real-clients real-managers chart cgroup2 container chaos cover-reapi fuzz bench-builds bench-reapi footprint profile-reapi pictures proto bin/bench
 
 ## Releases
 
@@ -72,6 +72,9 @@ machines: build ## farms of a dozen machines in network namespaces: founded, dam
 # The script sees CLIENTS only if the user has set it, and so never the systems above.
 real-clients: build ## Bazel 7, Siso, recc and Justbuild build, fail and prove on a farm; CLIENTS=recc for one (needs root); not in CI
 	@root=$$(sh $(SCRIPTS)/clients-root) && testdata/machines/real-clients.sh bin/gavel "$$root"
+
+real-managers: build ## go, npm, cargo, pip, Poetry and Meson of Debian sid build and test on a farm (needs root); not in CI
+	@sh $(SCRIPTS)/real-managers
 
 # Where Docker starts no privileged container: CHART=-workers-as-processes.
 CHART ?=

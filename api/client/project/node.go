@@ -67,7 +67,7 @@ func lookNode(t *tree, file string) *Project {
 		p.Tools[1], install = tool(manager, ""), "yarnpkg install --frozen-lockfile"
 	case "pnpm":
 		p.Tools, install = p.Tools[:1], "pnpm install --frozen-lockfile"
-		p.Notes = append(p.Notes, "the project uses pnpm, which Debian does not have: name an --image that has it")
+		p.Notes = append(p.Notes, "the project uses pnpm, which Debian does not have: name an --image that has it. Gavel is untried with pnpm itself")
 	}
 	var steps []string
 	if len(n.Dependencies)+len(n.DevDependencies) > 0 || n.Workspaces != nil {

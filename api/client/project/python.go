@@ -31,6 +31,9 @@ func wheel(t *tree, settings table) *Project {
 	}
 	if lock := t.first("uv.lock", "poetry.lock"); lock != "" {
 		p.Notes = append(p.Notes, fmt.Sprintf("the wheel needs nothing of %s. A command that starts %s, such as for tests, gets its packages", lock, strings.TrimSuffix(lock, ".lock")))
+		if lock == "uv.lock" {
+			p.Notes = append(p.Notes, "gavel is untried with uv itself")
+		}
 	}
 	name, _, _ := strings.Cut(settings.table("build-system").text("build-backend"), ".")
 	if name == "" {

@@ -55,7 +55,7 @@ func TestLockFilesOfMoreTools(t *testing.T) {
 		"subprojects/pinned.wrap": fill("[wrap-git]\nurl = GIT\nrevision = COMMIT\n"),
 	})
 	lock := exec.CommandContext(t.Context(), "sh", "-ec", "yarnpkg install --modules-folder $HOME/modules; poetry lock; cargo generate-lockfile")
-	lock.Dir, lock.Env = dir, []string{"PATH=/usr/bin:/bin", debianModules, "HOME=" + t.TempDir(), "YARN_REGISTRY=" + npm.URL, "npm_config_registry=" + npm.URL, "YARN_DISABLE_SELF_UPDATE_CHECK=true", "POETRY_VIRTUALENVS_CREATE=false"}
+	lock.Dir, lock.Env = dir, []string{"PATH=/usr/bin:/bin", debianModules, "HOME=" + t.TempDir(), "YARN_CACHE_FOLDER=" + t.TempDir(), "YARN_REGISTRY=" + npm.URL, "npm_config_registry=" + npm.URL, "YARN_DISABLE_SELF_UPDATE_CHECK=true", "POETRY_VIRTUALENVS_CREATE=false"}
 	if out, err := lock.CombinedOutput(); err != nil {
 		t.Fatalf("writing the lock files: %v: %s", err, out)
 	}
