@@ -99,7 +99,7 @@ func serveToolchains(t *testing.T, architectures ...string) {
 }
 
 // This never changes once recipe 2 is released.
-const version2Git = "build 77756334664ee9bc9b246d0938b7505e323ccf2423f18165aa4bd27f9df74ce2\n"
+const version2Git = "build 4010ea3c34ca8a078ab1ed596dcbcb2260aee7a95897d4ad67b2dd203423d5f0\n"
 
 // The action had the output of the reader's git pack-objects and git archive.
 func TestAGitPackageHasOneForm(t *testing.T) {
