@@ -181,17 +181,15 @@ func (h *history) workersAgree(t *testing.T, all []settledBuild) {
 		if convictions++; convictions == 1 {
 			forger, last = b.Build.Attempts[at].Worker, b.Build.ID
 		}
-		for _, paid := range b.Build.Transfers {
-			if paid.From == forger {
-				lost += paid.Amount
-			}
-		}
 	}
 	var earned escrow.Credits
 	for _, b := range all {
 		for _, paid := range b.Build.Transfers {
 			if paid.To == forger {
 				earned += paid.Amount
+			}
+			if paid.From == forger {
+				lost += paid.Amount
 			}
 		}
 	}
