@@ -115,11 +115,16 @@ func TestAReleaseDoesNotRestOnARevokedKey(t *testing.T) {
 	}{{2, 0, "that worker built it"}, {3, 0, "that worker built it"}, {2, 1, "needs 2 workers beside the first, and 1 remain"}, {3, 1, ""}} {
 		p := newProject(t, "")
 		v1, released := p.open("v1"), builds{}
-		for _, j := range v1.All {
-			released[j.Name] = p.build(v1, j.Name, forgery{script: audittest.Script{Validators: c.validators}})
+		var proof *lineage.Proof
+		var worker build.ID
+		built := true
+		for try := 0; try == 0 || try < 10 && c.seat > 0 && built; try++ { // the draws decide whether a validator builds no job
+			for _, j := range v1.All {
+				released[j.Name] = p.build(v1, j.Name, forgery{script: audittest.Script{Validators: c.validators}})
+			}
+			proof = released.proof(p.All(), v1)
+			worker, built = seatedIn(proof, c.seat)
 		}
-		proof := released.proof(p.All(), v1)
-		worker, built := seatedIn(proof, c.seat)
 		must(0, p.World.Revoke(p.World.Worker(worker)))
 		w := Wanted{File: file("the app").Digest.Sum()}
 		w.StatusLists = [][]byte{p.All().Status}
