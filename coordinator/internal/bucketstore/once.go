@@ -19,8 +19,8 @@ type write struct {
 	abandoned bool // its caller has given up, so err says nothing about the bucket
 }
 
-// once calls do, which writes a blob or its use, and renews the blob's row. It does nothing if the row is younger than
-// sameWrite. Callers with the same name share one call.
+// once calls do, which writes a blob or its use, and renews the blob's row. It does nothing if this process has made
+// the same write within sameWrite, and the row stands. A young row alone may only record a use. Callers with the same name share one call.
 func (s *Store) once(ctx context.Context, name any, d cas.Digest, do func() error) error {
 	w := &write{done: make(chan struct{})}
 	for {
@@ -40,12 +40,23 @@ func (s *Store) once(ctx context.Context, name any, d cas.Digest, do func() erro
 	defer close(w.done)
 	defer s.writes.Delete(name)
 	began := time.Now()
-	if r, _ := s.known.Get(key(d.Hash)); r != nil && bytes.Equal(r.Content, s.content(d)) && began.Sub(r.Time).Abs() < min(sameWrite, s.trust()) {
+	r, _ := s.known.Get(key(d.Hash))
+	if r != nil && bytes.Equal(r.Content, s.content(d)) && began.Sub(r.Time).Abs() < min(sameWrite, s.trust()) && s.wroteAt(name, r.Time) {
 		return nil
 	}
 	if w.err = do(); w.err == nil {
 		s.note(d, began)
+		s.wrote.Add(name, began)
 	}
 	w.abandoned = w.err != nil && ctx.Err() != nil
 	return w.err
+}
+
+// maxWrote is how many writes are remembered. A forgotten one is only repeated.
+const maxWrote = 1 << 14
+
+// wroteAt reports whether a row's time is near that of this process's own write with that name.
+func (s *Store) wroteAt(name any, row time.Time) bool {
+	own, ok := s.wrote.Get(name)
+	return ok && row.Sub(own) < sameWrite
 }

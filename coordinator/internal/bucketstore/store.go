@@ -15,6 +15,8 @@ import (
 	"sync/atomic"
 	"time"
 
+	lru "github.com/hashicorp/golang-lru/v2"
+
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/cas"
 	"gavel/cas/remote"
@@ -66,8 +68,9 @@ type Store struct {
 	// known has a blob's sum as key, its size and Place as content, and the last use that the bucket has as time.
 	known  *rows.Table
 	small  *memory
-	writes sync.Map     // the *write under way, by a blob's digest, or by its hash for a use
-	probed atomic.Value // the hash of the blob that checks the bucket's health
+	writes sync.Map                   // the *write under way, by a blob's digest, or by its hash for a use
+	wrote  *lru.Cache[any, time.Time] // the last writes that succeeded, by the same names
+	probed atomic.Value               // the hash of the blob that checks the bucket's health
 
 	listing  atomic.Pointer[listing] // the last one
 	relist   atomic.Bool
@@ -83,7 +86,8 @@ type Store struct {
 
 // New returns the store of a bucket that was opened with NoUses.
 func New(c Config) *Store {
-	return &Store{Config: c, known: rows.New(c.DB, kv.BucketBlobs), small: newMemory()}
+	wrote, _ := lru.New[any, time.Time](maxWrote) // it fails only without a size
+	return &Store{Config: c, wrote: wrote, known: rows.New(c.DB, kv.BucketBlobs), small: newMemory()}
 }
 
 // Close implements remote.Service.

@@ -315,6 +315,10 @@ func TestEqualWritesWithinAMinuteAreOne(t *testing.T) {
 	if kinds, _ := f.Requests(); kinds["PUT used"] != 1 || kinds["PUT again"] > 0 {
 		t.Errorf("eight uses have made the requests %v", kinds)
 	}
+	f.Remove(d.Hash) // as another coordinator does with a damaged blob
+	if f.put(s, "same"); !f.Has(d.Hash) {
+		t.Error("an upload right after a use has not mended the bucket")
+	}
 }
 
 func TestAnAbandonedWriteFailsNoOther(t *testing.T) {
