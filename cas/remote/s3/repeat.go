@@ -31,6 +31,7 @@ func (b *bucket) put(ctx context.Context, object string, r io.Reader, size int64
 	if content, ok := r.(io.ReaderAt); ok && size > heldBytes {
 		_, partBytes, _, _ := minio.OptimalPartInfo(size, 0) // PutObject refuses the same sizes
 		ctx, options.DisableContentSha256 = context.WithValue(ctx, large{}, large{content, partBytes}), true
+		options.SendContentMd5 = b.client.EndpointURL().Scheme == "http" // nothing else guards the bytes on their way
 	}
 	_, err := b.client.PutObject(ctx, b.at.Host, object, r, size, options)
 	return explain(err)
