@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"errors"
+	"fmt"
 	"io"
 	"math/rand/v2"
 	"net/http"
@@ -133,4 +134,25 @@ func FuzzRetryAfter(f *testing.F) {
 			t.Errorf("a pause of %v", pause)
 		}
 	})
+}
+
+// The first answer has no length, so only Content-Range says that a short range is not the end.
+func TestAShortRangeDoesNotEndABodyWithoutALength(t *testing.T) {
+	all := content(0)
+	got, _, err := get(t, &unfriendly.Handler{Next: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		w.Header().Set("ETag", `"a"`)
+		var from int
+		if _, err := fmt.Sscanf(r.Header.Get("Range"), "bytes=%d-", &from); err != nil {
+			_, _ = w.Write(all[:1000])
+			_ = http.NewResponseController(w).Flush()
+			panic(http.ErrAbortHandler)
+		}
+		to := min(from+4000, len(all))
+		w.Header().Set("Content-Range", fmt.Sprintf("bytes %d-%d/%d", from, to-1, len(all)))
+		w.WriteHeader(http.StatusPartialContent)
+		_, _ = w.Write(all[from:to])
+	})}, false)
+	if err != nil || !bytes.Equal(got, all) {
+		t.Errorf("%d of %d bytes, %v", len(got), len(all), err)
+	}
 }

@@ -6,6 +6,7 @@ import (
 	"hash/crc32"
 	"io"
 	"net/http"
+	"strconv"
 	"strings"
 	"sync"
 )
@@ -88,6 +89,10 @@ func (r *resumed) goOn(cut error) error {
 				return fmt.Errorf("%w, and %w", cut, errChanged)
 			}
 			if r.ranges && strings.HasPrefix(answer.Header.Get("Content-Range"), fmt.Sprintf("bytes %d-", r.read)) {
+				_, total, _ := strings.Cut(answer.Header.Get("Content-Range"), "/")
+				if size, err := strconv.ParseInt(total, 10, 64); err == nil && r.size < 0 { // the range may end before the body does
+					r.size = size
+				}
 				return nil
 			}
 			r.ranges = false
