@@ -76,9 +76,9 @@ prints the two settings that the jobs need. Neither is a secret.
   gavel ci add ship --github acme/app --tag 'v*' --protected \
       --environment production --workflow release.yml
 
-Each job gets the budget from the payer, and what it does not spend returns.
-The number of jobs is limited only by the payer's credits, so give pull requests
-a payer of their own.
+Each login gets the budget from the payer, and what it does not spend returns. A
+long job logs in again. Only the payer's credits limit the number of logins, so
+give pull requests a payer of their own.
 
 --branch and --tag accept jobs that a push, a schedule, a release or a member
 started. --pull-requests accepts all other jobs, on any branch, and isolates
@@ -102,7 +102,7 @@ Branches, and tags of GitHub, must be protected only with --protected.`,
 	f.StringVar(&o.rule.Environment, "environment", "", "accept only jobs in the environment of this `NAME`")
 	f.StringVar(&o.rule.Workflow, "workflow", "", "accept only jobs of this `FILE` of the repository, such as release.yml or .gitlab-ci.yml")
 	f.StringVar(&o.rule.Payer, "payer", "requester", "the `ACCOUNT` that pays for the jobs")
-	f.Var(&o.budget, "budget", "what one job may spend, in credits (default: 100; 0 in a private farm)")
+	f.Var(&o.budget, "budget", "what one login of a job may spend, in credits (default: 100; 0 in a private farm)")
 	f.DurationVar(&o.life, "lifetime", 15*time.Minute, "how long a job can submit builds; its builds may run longer")
 	return c
 }
@@ -139,7 +139,7 @@ func (o *ruleFlags) add(ctx context.Context, f *client.Farm, call *connect.Call)
 	if (len(o.tags) > 0 || r.System == build.GitLab) && !call.Command.Flags().Changed("lifetime") {
 		call.Term.Say("all builds of a release must start within one login, and GitLab's tokens count for an hour: give slow jobs a longer --lifetime")
 	}
-	call.Term.Say("a job of %s gets %s credits of %s for %s. Set these variables in the repository:", r.Repository, escrow.Credits(*r.Budget), r.Payer, words.Lasting(o.life))
+	call.Term.Say("each login of a job of %s gets %s credits of %s for %s. Set these variables in the repository:", r.Repository, escrow.Credits(*r.Budget), r.Payer, words.Lasting(o.life))
 	_, err = fmt.Fprintf(call.Term.Out, "GAVEL_FARM=%s\n%s=%x\n", cli.Visible(strings.Join(addresses, ",")), clusterVariable, f.Cluster())
 	return err
 }

@@ -29,6 +29,8 @@ const (
 	recordSuffix = ".login"
 	// gitLabToken is the variable with GitLab's token. The token of login N is in gitLabToken_N.
 	gitLabToken = "GAVEL_ID_TOKEN"
+	// ended begins the refusal of a login that has ended. Released rules fix these words.
+	ended = "the key of this CI job has ended"
 	// maxSkew is how far this machine's clock may lag behind the farm's.
 	maxSkew = 5 * time.Minute
 )
@@ -175,7 +177,7 @@ func (s *Session) Submit(ctx context.Context, submit func(*client.Farm) error) e
 		return err
 	}
 	refusal := submit(f)
-	if refused, ok := errors.AsType[*api.RefusedError](refusal); !ok || refused.Code != build.CodeNotAllowed {
+	if refused, ok := errors.AsType[*api.RefusedError](refusal); !ok || refused.Code != build.CodeNotAllowed || !strings.HasPrefix(refused.Detail, ended) {
 		return refusal
 	}
 	next, err := s.lasting(ctx, f)
