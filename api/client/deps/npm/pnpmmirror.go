@@ -24,7 +24,7 @@ const pnpmDir = "pnpm"
 var (
 	pnpmVersion = regexp.MustCompile(`^\d+\.\d+\.\d+[\w.+-]*$`)
 	// connection matches the settings that say where a registry is and how to log in. They may have secrets.
-	connection = regexp.MustCompile(`(?i)^(//|_|key$|cert$|username$|tokenHelper$)|(registry|proxy)$`)
+	connection = regexp.MustCompile(`(?i)^(//|_|key$|cert$)|auth|token|password|secret|username|(registry|proxy)$`)
 )
 
 // inMirror adds a package at the place where pnpm looks for it.
@@ -85,7 +85,7 @@ func (w *wanted) useMirror() error {
 // user may have kept the original from the upload.
 func (r *reading) writeNpmrc(set values) {
 	for name, value := range r.project {
-		if set[name] == "" && (!connection.MatchString(name) || strings.HasSuffix(name, ":registry") && !strings.Contains(value, "@")) {
+		if set[name] == "" && !connection.MatchString(name) && !strings.Contains(value, "://") { // a URL can have a secret anywhere, and a build reaches none
 			set[name] = value
 		}
 	}
@@ -140,5 +140,6 @@ func (s *settings) addWorkspaceRegistries() {
 	}
 	// A foreign project could send a variable's secret to its host.
 	maps.DeleteFunc(found, func(_, address string) bool { return address == "" || strings.Contains(address, "${") })
+	s.plain = s.registry("")
 	s.layers = slices.Insert(s.layers, 1, found)
 }

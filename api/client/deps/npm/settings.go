@@ -19,6 +19,7 @@ const publicRegistry = "https://registry.npmjs.org/"
 // settings are npm's settings for a project, as npm itself would find them on this machine.
 type settings struct {
 	layers  []values                         // the first that has a setting counts
+	plain   string                           // the registry of credentials without a prefix, if pnpm-workspace.yaml may name another
 	project values                           // those that are in the project, and so in the build
 	dir     string                           // of the project
 	ways    map[string]fetch.Via             // by host

@@ -122,7 +122,7 @@ func (s *settings) credentialsAt(at string) (http.Header, error) {
 	if header != nil || err != nil {
 		return header, err
 	}
-	if own, err := url.Parse(s.registry("")); err == nil && prefixOf(own)+":" == at {
+	if own, err := url.Parse(cmp.Or(s.plain, s.registry(""))); err == nil && prefixOf(own)+":" == at {
 		return s.login("")
 	}
 	return nil, nil

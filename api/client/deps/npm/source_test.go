@@ -7,6 +7,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"gavel/api/client/deps/fetch"
 )
 
 func TestReplacedHosts(t *testing.T) {
@@ -124,5 +126,27 @@ ca="PEM"
 	}
 	if strings.Contains(strings.Join(notes, ""), "secret") {
 		t.Errorf("a note has a secret: %q", notes)
+	}
+}
+
+func TestAWorkspacesRegistryGetsNoCredentialsWithoutAPrefix(t *testing.T) {
+	_, project := alone(t, map[string]string{"project/pnpm-workspace.yaml": "registry: https://other.example/\n", "home/.npmrc": "registry=https://corp.example/\n_authToken=secret\n"})
+	s := settingsOf(t, project)
+	s.addWorkspaceRegistries()
+	for host, want := range map[string]string{"other.example": "", "corp.example": "Bearer secret"} {
+		if file, err := s.source("a", "https://"+host+"/a.tgz"); err != nil || file.Header.Get("Authorization") != want {
+			t.Errorf("%s: %+v, %v", host, file, err)
+		}
+	}
+}
+
+func TestTheBuildsNpmrcHasNoSecrets(t *testing.T) {
+	r := &reading{settings: &settings{project: values{
+		"@a:registry": "https://host.example/secret/", "@b:_authToken": "secret", "site": "https://me:secret@host.example", "node-linker": "hoisted",
+	}}, wanted: &wanted{}}
+	r.Written = map[string][]byte{}
+	r.writeNpmrc(values{})
+	if got := string(r.Written[fetch.InProject(".npmrc")]); got != "node-linker=hoisted\n" {
+		t.Errorf("the build gets %q", got)
 	}
 }
