@@ -41,12 +41,12 @@ func (s *Store) once(ctx context.Context, name any, d cas.Digest, do func() erro
 	defer s.writes.Delete(name)
 	began := time.Now()
 	r, _ := s.known.Get(key(d.Hash))
-	if r != nil && bytes.Equal(r.Content, s.content(d)) && began.Sub(r.Time).Abs() < min(sameWrite, s.trust()) && s.wroteAt(name, r.Time) {
+	if r != nil && bytes.Equal(r.Content, s.content(d)) && began.Sub(r.Time).Abs() < min(sameWrite, s.trust()) && s.wroteLast(name, d) {
 		return nil
 	}
 	if w.err = do(); w.err == nil {
 		s.note(d, began)
-		s.wrote.Add(name, began)
+		s.wrote.Add(d, ownWrite{name, began})
 	}
 	w.abandoned = w.err != nil && ctx.Err() != nil
 	return w.err
@@ -55,8 +55,13 @@ func (s *Store) once(ctx context.Context, name any, d cas.Digest, do func() erro
 // maxWrote is how many writes are remembered. A forgotten one is only repeated.
 const maxWrote = 1 << 14
 
-// wroteAt reports whether a row's time is near that of this process's own write with that name.
-func (s *Store) wroteAt(name any, row time.Time) bool {
-	own, ok := s.wrote.Get(name)
-	return ok && row.Sub(own) < sameWrite
+// ownWrite is this process's last write for a blob.
+type ownWrite struct {
+	name any
+	at   time.Time
+}
+
+func (s *Store) wroteLast(name any, d cas.Digest) bool {
+	own, ok := s.wrote.Get(d)
+	return ok && own.name == name && time.Since(own.at) < sameWrite
 }

@@ -68,9 +68,9 @@ type Store struct {
 	// known has a blob's sum as key, its size and Place as content, and the last use that the bucket has as time.
 	known  *rows.Table
 	small  *memory
-	writes sync.Map                   // the *write under way, by a blob's digest, or by its hash for a use
-	wrote  *lru.Cache[any, time.Time] // the last writes that succeeded, by the same names
-	probed atomic.Value               // the hash of the blob that checks the bucket's health
+	writes sync.Map // the *write under way, by a blob's digest, or by its hash for a use
+	wrote  *lru.Cache[cas.Digest, ownWrite]
+	probed atomic.Value // the hash of the blob that checks the bucket's health
 
 	listing  atomic.Pointer[listing] // the last one
 	relist   atomic.Bool
@@ -86,7 +86,7 @@ type Store struct {
 
 // New returns the store of a bucket that was opened with NoUses.
 func New(c Config) *Store {
-	wrote, _ := lru.New[any, time.Time](maxWrote) // it fails only without a size
+	wrote, _ := lru.New[cas.Digest, ownWrite](maxWrote) // it fails only without a size
 	return &Store{Config: c, wrote: wrote, known: rows.New(c.DB, kv.BucketBlobs), small: newMemory()}
 }
 
