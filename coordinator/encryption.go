@@ -73,13 +73,12 @@ func (e *encryption) warnings() []string {
 	return slices.DeleteFunc([]string{e.operator.Warning()}, func(w string) bool { return w == "" })
 }
 
-// watch adds the metrics of the operator's certificate, if there is one.
+// watch adds the metrics of the operator's certificate. The one for the alert is there without a certificate too.
 func (e *encryption) watch(r *watch.Registry) {
-	if e.operator == nil {
-		return
-	}
 	r.Gauge("gavel_certificate_left_seconds", "Time until the operator's TLS certificate expires; below 0 after that.", nil, func(set watch.Set) {
-		set(time.Until(e.operator.Current().Leaf.NotAfter).Seconds())
+		if e.operator != nil {
+			set(time.Until(e.operator.Current().Leaf.NotAfter).Seconds())
+		}
 	})
 	r.Gauge("gavel_certificate_ending", "1 while the operator's TLS certificate is not valid or expires soon, otherwise 0.", nil, func(set watch.Set) {
 		set(float64(len(e.warnings())))
