@@ -53,8 +53,8 @@ func TestMirrorOfPnpm(t *testing.T) {
 			gets: texts{"pnpm-lock.yaml": "lockfileVersion: '9.0'\npackages:\n  'pad@WEB/pad':\n    resolution: {'integrity': 'SRI', 'tarball': 'file:/build/deps/HASHED'}\n    version: 1.0.0\nsnapshots:\n  'pad@WEB/pad': {}\n"},
 		},
 		"a scope": {
-			project: texts{"pnpm-lock.yaml": lock("@a/pad@1.0.0", "}"), ".npmrc": "@a:registry=WEB/scoped/\n@b:registry=https://b.example/\n//host/:_authToken=secret\n_auth=secret\nnode-linker=hoisted\n"},
-			place:   "npm/pnpm/@a/pad/-/pad-1.0.0.tgz", gets: texts{".npmrc": "@a:registry=MIRROR\n@b:registry=https://b.example/\nnode-linker=hoisted\nregistry=MIRROR\n"},
+			project: texts{"pnpm-lock.yaml": lock("@a/pad@1.0.0", "}"), ".npmrc": "@a:registry=WEB/scoped/\n@b:registry=https://b.example/secret/\n//host/:_authToken=secret\n_auth=secret\nnode-linker=hoisted\n"},
+			place:   "npm/pnpm/@a/pad/-/pad-1.0.0.tgz", gets: texts{".npmrc": "@a:registry=MIRROR\nnode-linker=hoisted\nregistry=MIRROR\n"},
 		},
 		"a workspace's registries": {
 			project: texts{"pnpm-lock.yaml": lock("@a/pad@1.0.0", "}"), "pnpm-workspace.yaml": "registries:\n  '@a': WEB/scoped/\npackages: [a]\n"},
