@@ -19,6 +19,8 @@ var mayMatchErrorText = map[string]string{
 	"api/leaving.go isUnfit":               "released coordinators send this refusal with the code Unavailable and no detail",
 	"api/client/resubmit.go resultEvicted": "released coordinators refuse an evicted result with the general code CodeRefused",
 
+	"cmd/gavel/internal/joblogin/joblogin.go loginEnded": "released rules refuse an ended login with the general code CodeNotAllowed",
+
 	"api/client/deps/internal/locktext/locktext.go TOML": "go-toml has one type for errors of syntax and of types",
 	"internal/release/jobfile/syntax.go explain":         "go-toml has one type for errors of syntax and for repeated keys",
 	"lab/cases/read.go decodeRefusal":                    "encoding/json has no type for an unknown field",

@@ -177,7 +177,7 @@ func (s *Session) Submit(ctx context.Context, submit func(*client.Farm) error) e
 		return err
 	}
 	refusal := submit(f)
-	if refused, ok := errors.AsType[*api.RefusedError](refusal); !ok || refused.Code != build.CodeNotAllowed || !strings.HasPrefix(refused.Detail, ended) {
+	if !loginEnded(refusal) {
 		return refusal
 	}
 	next, err := s.lasting(ctx, f)
@@ -185,6 +185,12 @@ func (s *Session) Submit(ctx context.Context, submit func(*client.Farm) error) e
 		return cmp.Or(err, refusal)
 	}
 	return submit(next)
+}
+
+// loginEnded reports whether the farm refused a build because the job's login has ended.
+func loginEnded(err error) bool {
+	refused, ok := errors.AsType[*api.RefusedError](err)
+	return ok && refused.Code == build.CodeNotAllowed && strings.HasPrefix(refused.Detail, ended)
 }
 
 // lasting returns the newest connection, after a new login if its time is over. If the farm has
