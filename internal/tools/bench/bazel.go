@@ -13,16 +13,18 @@ import (
 	"time"
 )
 
+// anySalt marks the places of the salt in a compiler's output.
+const anySalt = "\x00the salt\x00"
+
 // workspace is Bazel's directory with the builds. Its .bazelrc has a --config for each way.
 type workspace struct {
 	dir      string
 	line     *line
-	compiled map[string]string // by build, the first output without its salt
+	compiled map[string]string // by build, the first output with anySalt in place of its salt
 }
 
-func newWorkspace(parent string, doors map[string]door, l *line) (*workspace, error) {
+func newWorkspace(parent string, files map[string]string, doors map[string]door, l *line) (*workspace, error) {
 	ws := &workspace{line: l, dir: filepath.Join(parent, "workspace"), compiled: map[string]string{}}
-	files := sources()
 	files[".bazelrc"] = fmt.Sprintf("startup --output_user_root=%q\nbuild:local --spawn_strategy=local --jobs=2\n", filepath.Join(parent, "bazel"))
 	for name, d := range doors {
 		files[".bazelrc"] += fmt.Sprintf("build:%s --spawn_strategy=remote --jobs=64 %s\n", name, d.flags)
@@ -86,9 +88,9 @@ func (ws *workspace) checkOutput(b build, salt string) error {
 		want = b.want(salt)
 	} else {
 		if _, known := ws.compiled[b.name]; !known {
-			ws.compiled[b.name] = strings.TrimSuffix(string(got), salt)
+			ws.compiled[b.name] = strings.ReplaceAll(string(got), salt, anySalt)
 		}
-		want = ws.compiled[b.name] + salt
+		want = strings.ReplaceAll(ws.compiled[b.name], anySalt, salt)
 	}
 	if string(got) != want {
 		return fmt.Errorf("the %d bytes of %s.out differ from the expected %d bytes", len(got), b.name, len(want))

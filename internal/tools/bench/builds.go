@@ -25,7 +25,7 @@ type build struct {
 	actions int
 	serial  bool // its actions run one after the other
 	// want returns the output for a salt. It is nil if only a compiler knows the output, which
-	// is then that of the first local build, followed by the salt.
+	// is then that of the first local build, with the new salt in place of its salt.
 	want func(salt string) string
 }
 
@@ -35,6 +35,7 @@ var builds = []build{
 	{"many", manyActions + 1, false, func(salt string) string { return numbered(manyActions, salt+"%d\n") }},
 	{"chain", chainActions, true, func(salt string) string { return salt + numbered(chainActions, "%d\n") }},
 	{"cpp", cppFiles + 1, false, nil},
+	{"abseil", 0, false, nil}, // addAbseil counts its actions
 	{"deep", deepActions, true, func(salt string) string { return salt + numbered(deepActions, "%d\n") }},
 	{"large", 1, false, func(salt string) string { return salt }},
 }

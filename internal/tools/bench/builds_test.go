@@ -14,13 +14,14 @@ func TestTable(t *testing.T) {
 	err := results{
 		{"local", "wide"}: {{9, 7, 0, 0, 0}, {2, 3, 0, 0, 0}, {4, 5, 0, 0, 0}},
 		// The median of the sums is 7, and the sum of the medians 6.
-		{"proxy-early", "wide"}: {{5, 8, 1, 0, 0}, {3, 6, 4, 0, 0}, {6, 9, 1, 0, 0}},
-		{"token-early", "wide"}: {{3, 1, 1, 0, 0}},
-		{"proxy", "wide"}:       {{9, 10, 0.5, 0, 0}, {7, 20, 0.1, 0, 0}},
-		{"priced", "wide"}:      {{12, 22, 4, 0, 0}},
-		{"local", "chain"}:      {{1, 1, 0, 0, 0}},
-		{"rate", "chain"}:       {{4, 2, 0.25, 0.3, 0.2}},
-		{"token", "chain"}:      {{3, 2, 0.25, 0, 0}},
+		{"proxy-early", "wide"}:   {{5, 8, 1, 0, 0}, {3, 6, 4, 0, 0}, {6, 9, 1, 0, 0}},
+		{"token-early", "wide"}:   {{3, 1, 1, 0, 0}},
+		{"proxy", "wide"}:         {{9, 10, 0.5, 0, 0}, {7, 20, 0.1, 0, 0}},
+		{"proxy-against", "wide"}: {{10, 12, 0, 0, 0}},
+		{"priced", "wide"}:        {{12, 22, 4, 0, 0}},
+		{"local", "chain"}:        {{1, 1, 0, 0, 0}},
+		{"rate", "chain"}:         {{4, 2, 0.25, 0.3, 0.2}},
+		{"token", "chain"}:        {{3, 2, 0.25, 0, 0}},
 	}.print(&out)
 	want := `
 		build  way          ratio  aim  wall s  processor s  confirm s  compared                ratio  aim
@@ -35,6 +36,9 @@ func TestTable(t *testing.T) {
 
 		build  way   credits paid  core-seconds at their rates  ratio  aim
 		chain  rate  0.3000        0.2000                       1.50   -
+
+		build  way    wall s  with -against  ratio  processor s  with -against  ratio
+		wide   proxy  8.00    10.00          0.80   15.00        12.00          1.25
 `
 	if err != nil || "\n"+out.String() != strings.ReplaceAll(want, "\t", "") {
 		t.Errorf("%v\n%s", err, &out)
@@ -124,7 +128,7 @@ func TestChoose(t *testing.T) {
 	if got, err := choose(builds, "chain,c"); fmt.Sprint(got) != "[c chain]" || err != nil {
 		t.Errorf("%v, %v", got, err)
 	}
-	if _, err := choose(builds, "c,long"); err == nil || !strings.Contains(err.Error(), `"long" is not one of [c wide many chain cpp deep large]`) {
+	if _, err := choose(builds, "c,long"); err == nil || !strings.Contains(err.Error(), `"long" is not one of [c wide many chain cpp abseil deep large]`) {
 		t.Error(err)
 	}
 }

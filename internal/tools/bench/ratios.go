@@ -20,6 +20,7 @@ type options struct {
 	runs, warm, workers int
 	metrics             int
 	keep                bool
+	against             string        // another program, whose farms take turns with those of -gavel
 	trip                time.Duration // between the coordinators' site and the other; 0 for one machine
 }
 
@@ -34,11 +35,14 @@ func buildsCommand() runner {
 	flag.IntVar(&o.warm, "warm", 2, "runs before these, which warm Bazel and the farms")
 	flag.IntVar(&o.workers, "workers", 4, "workers of a private farm")
 	flag.BoolVar(&o.keep, "keep", false, "afterwards keep the farms and Bazel up for profiling, until Ctrl-C")
+	flag.StringVar(&o.against, "against", "", "also time each way with this `PROGRAM`, such as the last release, and print the ratios to it")
 	flag.IntVar(&o.metrics, "metrics", 0, "the nodes serve metrics and profiles from this `PORT` on, 100 ports for each farm")
 	flag.DurationVar(&o.trip, "rtt", 0, "put workers, proxies and Bazel at another site, and time each run with a round trip of 2ms and of this `TIME` (needs root and socat)")
 	return func(ctx context.Context, f *farms) (err error) {
 		if o.trip != 0 && o.trip <= shortTrip {
 			return fmt.Errorf("-rtt must be more than %v", shortTrip)
+		} else if o.trip != 0 && o.against != "" {
+			return errors.New("-against and -rtt do not go together")
 		} else if o.trip != 0 {
 			if f.line, err = newLine(ctx, f); err != nil {
 				return fmt.Errorf("making two sites: %w", err)
@@ -83,13 +87,17 @@ func timeBuilds(ctx context.Context, f *farms, o options) (err error) {
 		}
 	}
 	f.line.setTrip(o.trip) // from the first packet on: see measureNear
-	doors := map[string]door{}
-	for _, w := range o.ways[1:] {
-		if doors[w.name], err = f.open(ctx, w); err != nil {
-			return fmt.Errorf("way %s: %w", w, err)
+	files := sources()
+	if i := slices.IndexFunc(o.builds, func(b build) bool { return b.name == "abseil" }); i >= 0 {
+		if o.builds[i].actions, err = addAbseil(ctx, files); err != nil {
+			return fmt.Errorf("getting Abseil: %w", err)
 		}
 	}
-	ws, err := newWorkspace(f.dir, doors, f.line)
+	doors, err := o.openWays(ctx, f)
+	if err != nil {
+		return err
+	}
+	ws, err := newWorkspace(f.dir, files, doors, f.line)
 	if err != nil {
 		return err
 	}
@@ -117,6 +125,31 @@ func timeBuilds(ctx context.Context, f *farms, o options) (err error) {
 	}
 	<-ctx.Done()
 	return nil
+}
+
+// openWays starts the farms of all ways. With -against, each way is followed by the same way on a farm of that program.
+func (o *options) openWays(ctx context.Context, f *farms) (doors map[string]door, err error) {
+	other := &farms{gavel: o.against, dir: f.path("against"), workers: f.workers, addresses: map[string]string{}}
+	f.stops = append(f.stops, other.stop)
+	if err := os.Mkdir(other.dir, 0o755); err != nil {
+		return nil, err
+	}
+	doors, chosen := map[string]door{}, o.ways[1:]
+	o.ways = []way{local}
+	open := func(f *farms, w way) {
+		if err == nil {
+			o.ways = append(o.ways, w)
+			if doors[w.name], err = f.open(ctx, w); err != nil {
+				err = fmt.Errorf("way %s: %w", w, err)
+			}
+		}
+	}
+	for _, w := range chosen {
+		if open(f, w); o.against != "" {
+			open(other, w.earlier())
+		}
+	}
+	return doors, err
 }
 
 // measureNear runs the builds again with the short round trip, and prints what the longer one has added. The longer

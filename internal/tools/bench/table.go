@@ -1,6 +1,7 @@
 package main
 
 import (
+	"errors"
 	"fmt"
 	"io"
 	"slices"
@@ -62,7 +63,28 @@ func (r results) print(to io.Writer) error {
 	if err := table.Flush(); err != nil {
 		return err
 	}
-	return r.printCosts(to)
+	return errors.Join(r.printCosts(to), r.printAgainst(to))
+}
+
+// printAgainst writes a row for each build and way that has also run with the program of -against.
+func (r results) printAgainst(to io.Writer) error {
+	table, head := tabwriter.NewWriter(to, 0, 0, 2, ' ', 0), "\nbuild\tway\twall s\twith -against\tratio\tprocessor s\twith -against\tratio\n"
+	for _, b := range builds {
+		for _, w := range ways {
+			runs, earlier := r[cell{w.name, b.name}], r[cell{w.earlier().name, b.name}]
+			if len(earlier) == 0 {
+				continue
+			}
+			fmt.Fprintf(table, "%s%s\t%s", head, b, w)
+			for _, figure := range []func(sample) float64{wall, processor} {
+				now, then := median(runs, figure), median(earlier, figure)
+				fmt.Fprintf(table, "\t%.2f\t%.2f\t%.2f", now, then, now/then)
+			}
+			fmt.Fprintln(table)
+			head = ""
+		}
+	}
+	return table.Flush()
 }
 
 // printCosts writes a row for each build and way that has bills.

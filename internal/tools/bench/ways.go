@@ -24,9 +24,9 @@ type way struct {
 var costAims = map[string]float64{"c": 1.3, "many": 2}
 
 var (
-	usualBuilds     = []string{"c", "wide", "chain", "cpp", "deep", "large"}
-	provisionalAims = map[string]float64{"c": 1.1, "wide": 1.0, "chain": 1.5, "cpp": 1.16}
-	confirmedAims   = map[string]float64{"c": 1.1, "cpp": 1.1, "wide": 1.1, "chain": 1.1}
+	usualBuilds     = []string{"c", "wide", "chain", "cpp", "abseil", "deep", "large"}
+	provisionalAims = map[string]float64{"c": 1.1, "wide": 1.0, "chain": 1.5, "cpp": 1.16, "abseil": 1.2}
+	confirmedAims   = map[string]float64{"c": 1.1, "cpp": 1.1, "abseil": 1.1, "wide": 1.1, "chain": 1.1}
 	waitingAims     = map[string]float64{"c": 3.3, "wide": 1.9, "chain": 3.5}
 	pricedAims      = map[string]float64{"c": 1.15, "wide": 1.3, "many": 1.3, "chain": 1.5}
 
@@ -45,3 +45,9 @@ var (
 func (w way) String() string { return w.name }
 
 func (w way) runs(b build) bool { return w.builds == nil || slices.Contains(w.builds, b.name) }
+
+// earlier returns the way that runs the same builds with the program of -against.
+func (w way) earlier() way {
+	w.name += "-against"
+	return w
+}
