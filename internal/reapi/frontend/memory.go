@@ -22,6 +22,8 @@ const (
 	offeredFor = 5 * time.Second
 	// maxOffered bounds the blobs that wait.
 	maxOffered = 1 << 14
+	// minHeldBytes of blobs stay in memory however long nobody uses them.
+	minHeldBytes = 2 << 20
 )
 
 // Memory has the small blobs that have passed through a proxy, so that its pipeline reads them without a round trip.
@@ -35,7 +37,7 @@ type Memory struct {
 // NewMemory returns an empty Memory.
 func NewMemory() *Memory {
 	offered, _ := lru.New[cas.Digest, time.Time](maxOffered) // it fails only without a size
-	return &Memory{held.New(), offered}
+	return &Memory{held.NewShrinking(minHeldBytes), offered}
 }
 
 // Serves lets the proxy beside s use m. Call it before s serves.
@@ -46,6 +48,9 @@ func (m *Memory) Offer(blobs ...[]byte) {
 	m.Add(blobs...)
 	for _, raw := range blobs {
 		m.offered.Add(cas.Of(raw), time.Now())
+	}
+	for _, at, ok := m.offered.GetOldest(); ok && time.Since(at) > offeredFor; _, at, ok = m.offered.GetOldest() {
+		m.offered.RemoveOldest()
 	}
 }
 

@@ -26,6 +26,7 @@ import (
 	"gavel/internal/protocol/annex"
 	"gavel/internal/protocol/assured"
 	"gavel/internal/protocol/sizing"
+	"gavel/internal/store/held"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/escrow"
 	"gavel/raftfsm/wire"
@@ -179,7 +180,7 @@ type Pipeline struct {
 func New(ctx context.Context, c Config) (*Pipeline, error) {
 	t := new(tasks)
 	t.ctx, t.stop = context.WithCancel(context.Background())
-	store := &blobs{Store: c.Store}
+	store := &blobs{Store: c.Store, known: held.NewShrinking(minKnownBytes)}
 	f := newFarm(c, store, t)
 	if _, err := f.info(ctx); err != nil {
 		t.stop()

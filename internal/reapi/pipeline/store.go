@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"context"
 	"io"
-	"sync"
 	"time"
 
 	"google.golang.org/grpc/codes"
@@ -18,9 +17,8 @@ import (
 )
 
 const (
-	// maxKnownBytes limits the in-memory cache of directories. The cache helps because the input trees of one
-	// invocation share most of their directories.
-	maxKnownBytes = 64 << 20
+	// minKnownBytes of directories stay in memory between two builds. They list some 80,000 files.
+	minKnownBytes = 8 << 20
 	// storePatience is how long to retry reading a build's result. It is longer
 	// than a coordinator takes to restart.
 	storePatience = time.Minute
@@ -57,48 +55,32 @@ type UserBlobs interface {
 	Share(ctx context.Context, ds []cas.Digest) error
 }
 
-// blobs is a Store that remembers the directories that it has fetched.
+// blobs is a Store that remembers the directories that it has fetched, because the input trees of one invocation
+// share most of them.
 type blobs struct {
 	Store
-
-	mu    sync.Mutex // guards the fields below
-	known map[cas.Digest][]byte
-	bytes int64
+	known *held.Blobs
 }
 
-// Tree serves tree.Load.
-func (b *blobs) Tree(root cas.Digest) cas.Fetcher { return directories{b, held.ForTree(b.Store, root)} }
+// Tree serves tree.Load. It fetches only the directories that are not known yet.
+func (b *blobs) Tree(root cas.Digest) cas.Fetcher {
+	return b.known.Before(remembering{held.ForTree(b.Store, root), b.known})
+}
 
-// directories fetches the directories of one tree that are not known yet.
-type directories struct {
-	*blobs
-	rest cas.Fetcher
+// remembering is a fetcher that keeps each blob that it fetches.
+type remembering struct {
+	from cas.Fetcher
+	in   *held.Blobs
 }
 
 // Fetch implements cas.Fetcher.
-func (b directories) Fetch(ctx context.Context, ds []cas.Digest, sink func(cas.Digest, io.Reader) error) error {
-	var unknown []cas.Digest
-	for _, d := range cas.Unique(ds) {
-		b.mu.Lock()
-		raw, ok := b.known[d]
-		b.mu.Unlock()
-		if !ok {
-			unknown = append(unknown, d)
-		} else if err := sink(d, bytes.NewReader(raw)); err != nil {
-			return err
-		}
-	}
-	return b.rest.Fetch(ctx, unknown, func(d cas.Digest, r io.Reader) error {
+func (m remembering) Fetch(ctx context.Context, ds []cas.Digest, sink func(cas.Digest, io.Reader) error) error {
+	return m.from.Fetch(ctx, ds, func(d cas.Digest, r io.Reader) error {
 		raw, err := io.ReadAll(r)
 		if err != nil {
 			return err
 		}
-		b.mu.Lock()
-		if b.bytes += d.Size; b.bytes > maxKnownBytes || b.known == nil {
-			b.known, b.bytes = map[cas.Digest][]byte{}, d.Size // clear the cache, because fetching again is cheap
-		}
-		b.known[d] = raw
-		b.mu.Unlock()
+		m.in.AddAnySize(raw)
 		return sink(d, bytes.NewReader(raw))
 	})
 }

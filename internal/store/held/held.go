@@ -8,6 +8,7 @@ import (
 	"io"
 	"math"
 	"sync"
+	"time"
 
 	"github.com/hashicorp/golang-lru/v2/simplelru"
 
@@ -20,40 +21,60 @@ const (
 	// maxBytes bounds the memory of all blobs, each with entryBytes for its digest and its place in the list.
 	maxBytes   = 64 << 20
 	entryBytes = 256
+	// unusedFor is how long a shrinking set keeps a blob that nobody uses.
+	unusedFor = 10 * time.Second
 )
 
 // Blobs forgets the blob that was used longest ago. It is safe for concurrent use. A nil Blobs keeps nothing.
 type Blobs struct {
-	mu    sync.Mutex
-	known *simplelru.LRU[cas.Digest, []byte]
-	bytes int
+	mu       sync.Mutex
+	known    *simplelru.LRU[cas.Digest, *entry]
+	bytes    int
+	minBytes int // age alone does not shrink the set below this
+}
+
+type entry struct {
+	raw  []byte
+	used time.Time
 }
 
 // New returns an empty set.
-func New() *Blobs {
-	b := &Blobs{}
-	b.known, _ = simplelru.NewLRU(math.MaxInt, func(_ cas.Digest, raw []byte) { b.bytes -= len(raw) + entryBytes }) // it fails only without a size
+func New() *Blobs { return NewShrinking(maxBytes) }
+
+// NewShrinking returns an empty set whose memory follows the work in progress. Above minBytes it forgets the blobs
+// that nobody has used for ten seconds.
+func NewShrinking(minBytes int) *Blobs {
+	b := &Blobs{minBytes: minBytes}
+	b.known, _ = simplelru.NewLRU(math.MaxInt, func(_ cas.Digest, e *entry) { b.bytes -= len(e.raw) + entryBytes }) // it fails only without a size
 	return b
 }
 
-// Add keeps blobs. The caller must not change them afterwards.
+// Add keeps the blobs of at most MaxBlobBytes. The caller must not change them afterwards.
 func (b *Blobs) Add(blobs ...[]byte) {
 	for _, raw := range blobs {
-		if b != nil && len(raw) <= MaxBlobBytes {
-			b.add(cas.Of(raw), raw)
+		if len(raw) <= MaxBlobBytes {
+			b.AddAnySize(raw)
 		}
 	}
 }
 
-func (b *Blobs) add(d cas.Digest, raw []byte) {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	if _, ok := b.known.Get(d); ok {
+// AddAnySize is Add for one blob, which may be larger than MaxBlobBytes.
+func (b *Blobs) AddAnySize(raw []byte) {
+	if b == nil {
 		return
 	}
-	b.known.Add(d, raw)
-	for b.bytes += len(raw) + entryBytes; b.bytes > maxBytes; {
-		b.known.RemoveOldest()
+	d, now := cas.Of(raw), time.Now()
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if e, ok := b.known.Get(d); ok {
+		e.used = now
+		return
+	}
+	b.known.Add(d, &entry{raw, now})
+	for b.bytes += len(raw) + entryBytes; b.bytes > b.minBytes; b.known.RemoveOldest() {
+		if _, oldest, _ := b.known.GetOldest(); b.bytes <= maxBytes && now.Sub(oldest.used) < unusedFor {
+			return
+		}
 	}
 }
 
@@ -64,7 +85,12 @@ func (b *Blobs) Get(d cas.Digest) ([]byte, bool) {
 	}
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	return b.known.Get(d)
+	e, ok := b.known.Get(d)
+	if !ok {
+		return nil, false
+	}
+	e.used = time.Now()
+	return e.raw, true
 }
 
 // Before returns a fetcher that asks next only for the blobs that are not kept.

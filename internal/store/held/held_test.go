@@ -3,9 +3,12 @@ package held
 import (
 	"bytes"
 	"context"
+	"fmt"
 	"io"
 	"slices"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"gavel/cas"
 )
@@ -34,4 +37,20 @@ func TestOnlyForgottenBlobsAreFetched(t *testing.T) {
 	if err != nil || !slices.Equal(got, []cas.Digest{used}) || !slices.Equal(next, askedFor{oldest, cas.Of(large)}) {
 		t.Errorf("from memory %v, fetched %v, %v", got, next, err)
 	}
+}
+
+// A long build passes many blobs through once, and uses a few all the time.
+func TestMemoryFollowsTheBlobsInUse(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const minBytes = 1 << 20
+		b, shared := NewShrinking(minBytes), []byte("a directory of every action")
+		b.Add(shared)
+		for i := range 50_000 {
+			time.Sleep(10 * time.Millisecond)
+			b.Add(fmt.Append(nil, i))
+			if _, ok := b.Get(cas.Of(shared)); !ok || b.bytes > minBytes {
+				t.Fatalf("after %d blobs %d bytes are kept, and the shared blob is kept: %v", i, b.bytes, ok)
+			}
+		}
+	})
 }
