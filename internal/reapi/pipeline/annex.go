@@ -78,13 +78,7 @@ func (t *translate) addStreams(ctx context.Context, a Action, answer *Answer) (s
 			continue
 		}
 		d, sealed, fits := s.Plain.Digest(), s.Sealed.Size > 0, s.Plain.Size <= room
-		open := func(ctx context.Context) ([]byte, error) {
-			raw, err := t.store.patiently(ctx, s.Stored().Digest(), 2*annex.MaxStreamBytes)
-			if err != nil {
-				return nil, fmt.Errorf("reading the command's output: %w", err)
-			}
-			return s.Open(t.key, raw)
-		}
+		open := t.opener(s.Stream)
 		secret := sealed && t.ownKey && !s.cached
 		var plain []byte
 		if fits || sealed && !secret {
@@ -111,6 +105,17 @@ func (t *translate) addStreams(ctx context.Context, a Action, answer *Answer) (s
 		err = t.store.PutAll(ctx, opened)
 	}
 	return stored, err
+}
+
+// opener returns the Opener of a stream. A proxy keeps it long after the answer, so it refers to no part of that.
+func (t *translate) opener(s annex.Stream) Opener {
+	return func(ctx context.Context) ([]byte, error) {
+		raw, err := t.store.patiently(ctx, s.Stored().Digest(), 2*annex.MaxStreamBytes)
+		if err != nil {
+			return nil, fmt.Errorf("reading the command's output: %w", err)
+		}
+		return s.Open(t.key, raw)
+	}
 }
 
 // Fault returns the reason why a finished command's result is unusable, or nil. The client still gets the
