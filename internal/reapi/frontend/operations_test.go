@@ -47,10 +47,11 @@ func TestEndedOperationsTakeLimitedMemoryAndAreListedInPages(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := New(func(context.Context) (*Session, error) { return new(Session), nil }, func() {})
 		answer := &repb.ExecuteResponse{Message: strings.Repeat("x", 1<<20-2*operationBytes)}
-		const fit = maxEndedBytes >> 20
+		const fit = maxUnseenBytes >> 20
 		var newest []string
 		for i := range fit + 20 {
 			j := s.ops.join(key{named: named{action: cas.Of([]byte{byte(i)})}}, false, func(*operation) {})
+			j.leave()
 			s.ops.end(j, answer)
 			if i >= 20 {
 				newest = append(newest, j.operation())
@@ -74,8 +75,32 @@ func TestEndedOperationsTakeLimitedMemoryAndAreListedInPages(t *testing.T) {
 		}
 		time.Sleep(keptFor)
 		synctest.Wait()
-		if len(s.ops.byKey) > 0 || s.ops.bytes != 0 {
-			t.Errorf("%d operations and %d bytes are left", len(s.ops.byKey), s.ops.bytes)
+		if len(s.ops.byKey) > 0 || s.ops.unseen.bytes != 0 {
+			t.Errorf("%d operations and %d bytes are left", len(s.ops.byKey), s.ops.unseen.bytes)
+		}
+	})
+}
+
+// The proxy kept every answered action for five minutes, so its memory grew with the size of a build.
+func TestAnsweredOperationsDoNotPileUp(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		ops := operations{byKey: map[key]*operation{}}
+		begin := func(i int) *operation {
+			return ops.join(key{named: named{action: cas.Digest{Size: int64(i)}}}, false, func(*operation) {})
+		}
+		away := begin(0)
+		away.leave()
+		ops.end(away, new(repb.ExecuteResponse))
+		var last *operation
+		for i := range 20_000 {
+			last = begin(1 + i)
+			ops.end(last, new(repb.ExecuteResponse))
+		}
+		if len(ops.byKey) > 3000 {
+			t.Errorf("%d ended operations are kept", len(ops.byKey))
+		}
+		if ops.find(away.key) != away || ops.find(last.key) != last {
+			t.Error("the operation of an absent client, or the newest one, is forgotten")
 		}
 	})
 }

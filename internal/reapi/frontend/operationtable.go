@@ -1,0 +1,115 @@
+package frontend
+
+import (
+	"container/list"
+	"sync"
+	"time"
+
+	repb "github.com/bazelbuild/remote-apis/build/bazel/remote/execution/v2"
+	"google.golang.org/protobuf/proto"
+
+	"gavel/internal/reapi/pipeline"
+	"gavel/raftfsm/build"
+)
+
+const (
+	// keptFor is how long an ended operation can still be asked for.
+	keptFor = 5 * time.Minute
+	// maxUnseenBytes bounds the operations that ended while no client followed them. Their clients poll, or reconnect.
+	maxUnseenBytes = 128 << 20
+	// maxSeenBytes bounds the other ended operations. A client asks for one only if the answer was lost on its way.
+	// If it is forgotten by then, WaitExecution finds the result in the cache or the build on the farm.
+	maxSeenBytes = 8 << 20
+	// operationBytes is the memory of an ended operation, beside its encoded response.
+	operationBytes = 3 << 10
+)
+
+// key names an operation among those of all sessions.
+type key struct {
+	session build.ID
+	named
+}
+
+// operations are those that run, and those that have ended and can still be asked for.
+type operations struct {
+	mu           sync.Mutex // guards what follows
+	byKey        map[key]*operation
+	seen, unseen endedList
+}
+
+// endedList has ended operations, the oldest first.
+type endedList struct {
+	list.List // of *ended
+	bytes     int
+}
+
+type ended struct {
+	op     *operation // nil once it is forgotten
+	bytes  int
+	expiry *time.Timer
+}
+
+// join returns an operation with one more follower. If none is under way, or with alsoEnded none is known, it makes
+// one and has start begin it.
+func (t *operations) join(k key, alsoEnded bool, start func(*operation)) *operation {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if op := t.byKey[k]; op != nil && op.join(alsoEnded) {
+		return op
+	}
+	op := &operation{key: k, Progress: pipeline.Progress{Stage: repb.ExecutionStage_CACHE_CHECK}, changed: make(chan struct{}), followers: 1}
+	t.byKey[k] = op
+	start(op)
+	return op
+}
+
+func (t *operations) find(k key) *operation {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return t.byKey[k]
+}
+
+// inSession returns the operations of a session.
+func (t *operations) inSession(session build.ID) (out []*operation) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	for k, op := range t.byKey {
+		if k.session == session {
+			out = append(out, op)
+		}
+	}
+	return out
+}
+
+// end gives an operation its response, and keeps it for keptFor. Above the limit of its list the oldest go earlier.
+func (t *operations) end(op *operation, response *repb.ExecuteResponse) {
+	l, limit := &t.unseen, maxUnseenBytes
+	op.change(func() {
+		if op.Stage, op.response = repb.ExecutionStage_COMPLETED, response; op.followers > 0 {
+			l, limit = &t.seen, maxSeenBytes
+		}
+	})
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	e := &ended{op: op, bytes: proto.Size(response) + operationBytes}
+	at := l.PushBack(e)
+	e.expiry = time.AfterFunc(keptFor, func() {
+		t.mu.Lock()
+		defer t.mu.Unlock()
+		t.forget(l, at)
+	})
+	for l.bytes += e.bytes; l.bytes > limit && l.Len() > 1; {
+		t.forget(l, l.Front())
+	}
+}
+
+// forget forgets an ended operation, once or again. t.mu is held.
+func (t *operations) forget(l *endedList, at *list.Element) {
+	e := l.Remove(at).(*ended)
+	if e.op != nil && t.byKey[e.op.key] == e.op {
+		delete(t.byKey, e.op.key)
+	}
+	e.expiry.Stop()
+	l.bytes -= e.bytes
+	e.op, e.bytes = nil, 0
+}
