@@ -33,6 +33,7 @@ import (
 // the caller removes the partial copy.
 func CollectOutputs(ctx context.Context, work *os.File, s Spec) (missing []string, detail string, err error) {
 	var res Result
+	s.InlineBytes = 0
 	err = res.collect(ctx, work, s)
 	return res.Missing, res.Detail, err
 }
@@ -74,6 +75,9 @@ func (res *Result) Collect(ctx context.Context, work *os.File, s Spec) error {
 
 func (res *Result) collect(ctx context.Context, work *os.File, s Spec) error {
 	c := collector{ctx: ctx, spec: s, root: s.OutputDir, bytesLeft: s.Limits.WithDefaults().DiskBytes, entriesLeft: maxOutputEntries}
+	if res.Status != Timeout {
+		c.inlineLeft = s.InlineBytes
+	}
 	base := int(work.Fd())
 	defer runtime.KeepAlive(work)
 	if s.outputBase() != "" {
@@ -114,6 +118,7 @@ func (res *Result) collect(ctx context.Context, work *os.File, s Spec) error {
 			return fmt.Errorf("collecting output %q: %w", out, err)
 		}
 	}
+	res.Inline = c.inline
 	details := c.refused
 	if c.refusals > maxNamed {
 		details = append(details, fmt.Sprintf("%d more outputs were refused", c.refusals-maxNamed))
@@ -174,6 +179,8 @@ type collector struct {
 	buffer                 []byte   // for copying; allocated at the first copy
 	refused                []string // the first reasons
 	refusals               int
+	inline                 []InlineFile
+	inlineLeft             int64
 }
 
 // refuse notes why an entry is not copied.
@@ -200,6 +207,9 @@ func (c *collector) collect(base int, out string) error {
 		return err
 	}
 	defer unix.Close(parent)
+	if c.fitsInline(parent, name) {
+		return c.entry(parent, toInline, name, out, 0)
+	}
 	above := filepath.Join(c.root, filepath.FromSlash(dir))
 	if err := os.MkdirAll(above, 0o755); err != nil {
 		return err
@@ -296,6 +306,9 @@ func (c *collector) file(parent, dst int, name, rel string, srcMode uint32) erro
 		return refusal{rel, "exceeds the disk limit together with the outputs before it: " + reached.Advice("disk")}
 	}
 	c.bytesLeft -= st.Size
+	if dst == toInline {
+		return c.readInline(src, rel, &st)
+	}
 	mode := uint32(0o644)
 	if srcMode&0o100 != 0 {
 		mode = 0o755

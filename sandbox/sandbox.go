@@ -60,6 +60,9 @@ type Spec struct {
 	// OutputDir is an existing empty host directory. Run copies the outputs
 	// there, under the same relative paths.
 	OutputDir string
+	// InlineBytes, unless 0, lets Run return declared outputs that are small files in Result.Inline, up to so many
+	// bytes together. OutputDir then lacks those files. No output is inline after a timeout.
+	InlineBytes int64
 	// Log receives stdout and stderr as they are written. If they exceed Limits.LogBytes, Log gets the
 	// first part at once and the last part when the command has ended; see CappedLog.
 	Log io.Writer
@@ -168,6 +171,8 @@ type Result struct {
 	Status   Status
 	ExitCode int // 0..255; set for Exited and MissingOutput
 	Signal   int // set for Signaled
+	// Inline has the outputs that are not in OutputDir; see Spec.InlineBytes.
+	Inline []InlineFile
 	// Missing lists declared outputs that were not made, in Spec order.
 	Missing []string
 	// Untouched lists the outputs in Missing that existed among the inputs and were not
@@ -185,6 +190,13 @@ type Result struct {
 	// the sandbox was killed with the command.
 	CPUNanos     int64
 	LogTruncated bool
+}
+
+// InlineFile is a declared output that is returned in memory.
+type InlineFile struct {
+	Path       string
+	Executable bool
+	Content    []byte
 }
 
 // Note adds a sentence to Detail.

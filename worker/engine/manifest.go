@@ -24,7 +24,7 @@ var Statuses = map[sandbox.Status]build.Status{
 	sandbox.OOM: build.StatusOOM, sandbox.MissingOutput: build.StatusMissingOutput,
 }
 
-// Manifest describes a result in full: how the command ended, and everything in dir below
+// Manifest describes a result in full: how the command ended, and its inline files and everything in dir below
 // the declared outputs. A tree cannot store some outputs, such as too many files or a name
 // that is not UTF-8. They then count as missing, and note says why. The command causes
 // this, so it is the same on every machine. The error is about reading dir.
@@ -43,7 +43,7 @@ func Manifest(ctx context.Context, res sandbox.Result, dir string, declared []st
 	if status.ResourceLimit() {
 		return m, "", m.Validate()
 	}
-	if m.Outputs, note, err = Files(ctx, dir, declared); err != nil {
+	if m.Outputs, note, err = filesWith(ctx, dir, declared, res.Inline); err != nil {
 		return nil, "", err
 	}
 	if note != "" && m.Status == build.StatusExited && m.ExitCode == 0 {
@@ -58,7 +58,12 @@ const notStored = "the outputs cannot be stored: %v"
 // Files lists everything in dir below the declared outputs, as a manifest does. If a tree cannot store it, Files lists
 // nothing, and note says why. The error is about reading dir.
 func Files(ctx context.Context, dir string, declared []string) (files []build.Output, note string, err error) {
-	entries, err := listOutputs(ctx, dir, declared)
+	return filesWith(ctx, dir, declared, nil)
+}
+
+// filesWith is Files for outputs of which some are inline.
+func filesWith(ctx context.Context, dir string, declared []string, inline []sandbox.InlineFile) (files []build.Output, note string, err error) {
+	entries, err := listOutputs(ctx, dir, declared, inline)
 	if err != nil {
 		return nil, "", fmt.Errorf("reading the outputs: %w", err)
 	}
@@ -101,13 +106,16 @@ func Entries(m *build.Manifest) []tree.Entry { return annex.Entries(m.Outputs) }
 
 // listOutputs lists the declared outputs in dir, which only the sandbox has written to.
 // Directories that only lead to an output are not listed.
-func listOutputs(ctx context.Context, dir string, declared []string) ([]tree.Entry, error) {
+func listOutputs(ctx context.Context, dir string, declared []string, inline []sandbox.InlineFile) ([]tree.Entry, error) {
 	root, err := os.OpenRoot(dir)
 	if err != nil {
 		return nil, err
 	}
 	defer root.Close()
 	l := &lister{ctx: ctx, root: root, found: make(map[string]tree.Entry)}
+	for _, f := range inline {
+		l.found[f.Path] = tree.Entry{Path: f.Path, Type: tree.File, Executable: f.Executable, Digest: cas.Of(f.Content)}
+	}
 	for _, p := range declared {
 		if err := l.add(p); err != nil && !errors.Is(err, fs.ErrNotExist) {
 			return nil, err

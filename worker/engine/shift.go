@@ -154,6 +154,7 @@ type shiftRun struct {
 
 // work runs rows until none is left.
 func (r *shiftRun) work(ctx context.Context) {
+	var unused string // see Shift.row
 	for {
 		r.beginning.Lock()
 		i := r.next
@@ -183,7 +184,7 @@ func (r *shiftRun) work(ctx context.Context) {
 		e := &rowEnd{err: err}
 		if err == nil {
 			lost := r.lost()
-			e.err = r.row(ctx, i, dir, left, e)
+			e.err = r.row(ctx, i, dir, left, e, &unused)
 			release()
 			r.spend(e, max(0, e.log.Took-(r.lost()-lost)))
 		}
@@ -243,12 +244,16 @@ func (r *shiftRun) end(i int, e *rowEnd) {
 	}
 }
 
-// row runs one row with the inputs in dir, for at most the given time, and notes in e what it left.
-func (s *Shift) row(ctx context.Context, i int, dir string, most time.Duration, e *rowEnd) error {
+// row runs one row with the inputs in dir, for at most the given time, and notes in e what it left. If all
+// outputs of a row are inline, its empty directory is left in unused for the next row, because renaming is cheaper than making one.
+func (s *Shift) row(ctx context.Context, i int, dir string, most time.Duration, e *rowEnd, unused *string) error {
 	out := filepath.Join(s.OutputDir, action.RowOutputs(i))
-	if err := os.Mkdir(out, 0o755); err != nil {
-		return err
+	if *unused == "" || os.Rename(*unused, out) != nil {
+		if err := os.Mkdir(out, 0o755); err != nil {
+			return err
+		}
 	}
+	*unused = ""
 	var printed bytes.Buffer
 	spec := Spec(s.Rows[i], dir, out)
 	spec.Account, spec.Log, spec.Limits.LogBytes = s.Account, &printed, rowLogBytes
@@ -256,6 +261,9 @@ func (s *Shift) row(ctx context.Context, i int, dir string, most time.Duration, 
 	p, err := Perform(ctx, s.Runner, s.Rows[i], spec, s.Spool)
 	if err != nil {
 		return err
+	}
+	if len(p.Inline) > 0 && len(p.Inline) == len(spec.Outputs) {
+		*unused = out
 	}
 	if p.Manifest.Status.ResourceLimit() {
 		if err := ClearDir(out); err != nil { // no manifest names what it left

@@ -1,0 +1,46 @@
+//go:build linux
+
+package sandbox
+
+import (
+	"fmt"
+
+	"golang.org/x/sys/unix"
+)
+
+const (
+	// toInline stands for the target directory of a file that goes to Result.Inline.
+	toInline = -1
+	// inlineEntryBytes is what an inline file counts beside its content.
+	inlineEntryBytes = 128
+)
+
+// fitsInline reports whether a declared output goes to Result.Inline. After the first output that does not, all go to
+// the disk, because they may lie inside that one.
+func (c *collector) fitsInline(parent int, name string) bool {
+	var st unix.Stat_t
+	if c.inlineLeft > 0 && unix.Fstatat(parent, name, &st, unix.AT_SYMLINK_NOFOLLOW) == nil &&
+		st.Mode&unix.S_IFMT == unix.S_IFREG && st.Size <= c.inlineLeft-inlineEntryBytes {
+		c.inlineLeft -= st.Size + inlineEntryBytes
+		return true
+	}
+	c.inlineLeft = 0
+	return false
+}
+
+// readInline adds an open file to the inline outputs.
+func (c *collector) readInline(fd int, rel string, st *unix.Stat_t) error {
+	content := make([]byte, 0, st.Size)
+	for len(content) < cap(content) {
+		n, err := unix.Read(fd, content[len(content):cap(content)])
+		if err != nil && err != unix.EINTR {
+			return fmt.Errorf("reading %q: %w", rel, err)
+		}
+		if n == 0 {
+			break
+		}
+		content = content[:len(content)+max(n, 0)]
+	}
+	c.inline = append(c.inline, InlineFile{Path: rel, Executable: st.Mode&0o100 != 0, Content: content})
+	return nil
+}

@@ -1,0 +1,65 @@
+package engine
+
+import (
+	"errors"
+	"math/rand/v2"
+	"os"
+	"path/filepath"
+	"reflect"
+	"testing"
+
+	"gavel/sandbox"
+)
+
+// Workers that take outputs inline and workers that copy them must agree on every result.
+func TestInlineOutputsGiveTheSameResult(t *testing.T) {
+	paths, inlined := []string{"a", "bb", "d", "d/x", "d/e/y", "f/long/name", "g/z"}, 0
+	for seed := range uint64(150) {
+		r, dir := rand.New(rand.NewPCG(seed, 0)), t.TempDir()
+		s := sandbox.Spec{Wide: r.IntN(2) == 0, Optional: r.IntN(2) == 0, Grace: 1, Limits: sandbox.Limits{DiskBytes: 1 + r.Int64N(3000)}}
+		for _, p := range paths {
+			at := filepath.Join(dir, p)
+			err := os.MkdirAll(filepath.Dir(at), 0o755)
+			switch kind := r.IntN(8); {
+			case p == "d" || kind == 0:
+				err = errors.Join(err, os.Mkdir(at, 0o755))
+			case kind == 1:
+				err = errors.Join(err, os.Symlink([]string{"other", "/outside"}[r.IntN(2)], at))
+			case kind > 2:
+				err = errors.Join(err, os.WriteFile(at, []byte(p + string(make([]byte, 600)))[:r.IntN(4)*200], []os.FileMode{0o600, 0o700}[r.IntN(2)]))
+			}
+			if err != nil {
+				t.Fatal(err)
+			}
+			if r.IntN(3) > 0 {
+				s.Outputs = append(s.Outputs, p)
+			}
+		}
+		status := []sandbox.Status{sandbox.Exited, sandbox.Exited, sandbox.Signaled, sandbox.Timeout}[r.IntN(4)]
+		var got [2][]any
+		for i, bytes := range []int64{0, r.Int64N(2000)} {
+			res := sandbox.Result{Status: status, Signal: 9}
+			s.OutputDir, s.InlineBytes = t.TempDir(), bytes
+			work, err := os.Open(dir)
+			err = errors.Join(err, res.Collect(t.Context(), work, s), work.Close())
+			m, note, listed := Manifest(t.Context(), res, s.OutputDir, s.Outputs)
+			if err != nil || listed != nil {
+				t.Fatalf("seed %d: %v, %v", seed, err, listed)
+			}
+			for _, f := range res.Inline {
+				inlined++
+				if bytes -= int64(len(f.Content)); bytes < 0 || status == sandbox.Timeout {
+					t.Errorf("seed %d: %s must not be inline", seed, f.Path)
+				}
+			}
+			res.Inline = nil
+			got[i] = []any{*m, note, res}
+		}
+		if !reflect.DeepEqual(got[0], got[1]) {
+			t.Errorf("seed %d:\ncopied %+v\ninline %+v", seed, got[0], got[1])
+		}
+	}
+	if inlined < 50 {
+		t.Errorf("only %d outputs were inline", inlined)
+	}
+}
