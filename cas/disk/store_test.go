@@ -250,7 +250,7 @@ func TestTrim(t *testing.T) {
 	if _, err := get(s, ds[0], t); err != nil { // the oldest becomes the youngest
 		t.Fatal(err)
 	}
-	if err := s.Trim(t.Context(), 3500); err != nil {
+	if err := s.Trim(t.Context(), 3*4096+3500); err != nil {
 		t.Fatal(err)
 	}
 	missing, err := s.Missing(t.Context(), ds)

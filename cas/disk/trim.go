@@ -8,9 +8,10 @@ import (
 	"time"
 
 	"gavel/cas"
+	"gavel/internal/store/du"
 )
 
-// Trim removes the least recently used blobs of a cache until the rest has at most maxBytes. Blobs
+// Trim removes the least recently used blobs of a cache until the rest has at most maxBytes of disk. Blobs
 // that are open can still be read.
 func (s *Store) Trim(ctx context.Context, maxBytes int64) error {
 	if !s.options.Cache {
@@ -19,12 +20,12 @@ func (s *Store) Trim(ctx context.Context, maxBytes int64) error {
 	var blobs []blobInfo
 	var total int64
 	err := s.eachOwn(ctx, func(d cas.Digest, used time.Time) error {
-		blobs, total = append(blobs, blobInfo{d, used}), total+d.Size
+		blobs, total = append(blobs, blobInfo{d, used}), total+du.Blocks(d.Size)
 		return nil
 	})
 	slices.SortFunc(blobs, func(a, b blobInfo) int { return a.used.Compare(b.used) })
 	for ; err == nil && total > maxBytes && len(blobs) > 0; blobs = blobs[1:] {
-		total -= blobs[0].Size()
+		total -= du.Blocks(blobs[0].Size())
 		err = s.remove(blobs[0].digest)
 	}
 	if err != nil {

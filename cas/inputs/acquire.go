@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math"
 	"os"
 	"path/filepath"
 	"time"
@@ -162,12 +163,13 @@ func (c *Cache) evict(bytes int64, gone *[]string) error {
 	if bytes > c.config.TreeBytes {
 		return fmt.Errorf("%w: the tree needs %d bytes, but the whole cache holds only %d; give the worker a larger cache", cas.ErrTooLarge, bytes, c.config.TreeBytes)
 	}
-	for c.used+bytes > c.config.TreeBytes {
-		var oldest *cachedTree
-		for _, t := range c.trees {
-			if t.users == 0 && (oldest == nil || t.last.Before(oldest.last)) {
-				oldest = t
+	for {
+		oldest, small := c.oldestUnused(smallTreeBytes)
+		if small < smallTrees {
+			if c.used+bytes <= c.config.TreeBytes {
+				return nil
 			}
+			oldest, _ = c.oldestUnused(math.MaxInt64)
 		}
 		if oldest == nil {
 			return fmt.Errorf("%w: the tree needs %d bytes, but the trees in use leave only %d of %d; run fewer builds at once or give the worker a larger cache",
@@ -179,7 +181,19 @@ func (c *Cache) evict(bytes int64, gone *[]string) error {
 		}
 		*gone = append(*gone, away)
 	}
-	return nil
+}
+
+// oldestUnused returns the least recently used of the trees that are not in use and have at most so many bytes, and
+// their number; c.mu is held.
+func (c *Cache) oldestUnused(bytes int64) (oldest *cachedTree, count int) {
+	for _, t := range c.trees {
+		if t.users == 0 && t.bytes <= bytes {
+			if count++; oldest == nil || t.last.Before(oldest.last) {
+				oldest = t
+			}
+		}
+	}
+	return oldest, count
 }
 
 // Empty removes the trees that are not in use, and the blobs. It is for a full disk.

@@ -17,10 +17,10 @@ import (
 	"gavel/cas/tree"
 )
 
-// Config has the limits of a cache. Zero fields mean the defaults.
+// Config has the limits of a cache, in disk space. Zero fields mean the defaults.
 type Config struct {
 	TreeBytes int64 // of materialised trees, in use or not
-	BlobBytes int64 // of blobs; may be exceeded by a sixteenth and the trees that are being written
+	BlobBytes int64 // of blobs; may be exceeded by those of the trees that are being written
 	Limits    tree.Limits
 	// Volumes, unless nil, lets the cache materialise trees of many small files as volumes. Only this process can
 	// reach their directories by name.

@@ -20,6 +20,7 @@ import (
 	"gavel/cas/disk"
 	"gavel/cas/pack"
 	"gavel/cas/tree"
+	"gavel/internal/store/du"
 	"gavel/internal/testkit/part"
 )
 
@@ -233,7 +234,7 @@ func TestBlobsAreFetchedOnce(t *testing.T) {
 
 func TestEviction(t *testing.T) {
 	r, dir := newRemote(t), t.TempDir()
-	const each = 2*blockBytes + 1000 // one file of 1000 bytes
+	const each = 3 * du.BlockBytes // one small file
 	c := openCache(t, dir, Config{TreeBytes: 3 * each, BlobBytes: 1})
 	defer c.Close()
 	var roots []cas.Digest
@@ -291,7 +292,7 @@ func TestEviction(t *testing.T) {
 
 func TestConcurrentUse(t *testing.T) {
 	r := newRemote(t)
-	const each = 2*blockBytes + 1
+	const each = 3 * du.BlockBytes
 	c := openCache(t, t.TempDir(), Config{TreeBytes: 9 * each})
 	defer c.Close()
 	var roots []cas.Digest

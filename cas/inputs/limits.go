@@ -1,12 +1,21 @@
 package inputs
 
+import "gavel/internal/store/du"
+
 const (
 	// DefaultTreeBytes limits the trees: a few of the largest, or dozens of usual ones.
 	DefaultTreeBytes = 20 << 30
 	// DefaultBlobBytes limits the blobs of which trees consist.
 	DefaultBlobBytes = 10 << 30
-	// blockBytes is the disk space of the smallest file or directory, without its inode.
-	blockBytes = 4096
+	// nameBytes is what an entry takes in its directory beside its name.
+	nameBytes = 12
+	// storeBytes is what the directories of the blob store take, and listedBytes what a small blob takes in its pack's list.
+	storeBytes  = 260 * du.BlockBytes
+	listedBytes = 40
+	// At most smallTrees trees of up to smallTreeBytes stay while nobody uses them. Each short action has a tree
+	// of its own, which is seldom wanted again and quickly written.
+	smallTrees     = 32
+	smallTreeBytes = 1 << 20
 	// 1/trimFraction of the blob limit may be fetched between two trims, because a trim reads all
 	// directories of the store.
 	trimFraction = 16

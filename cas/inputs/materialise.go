@@ -15,6 +15,7 @@ import (
 	"gavel/cas/pack"
 	"gavel/cas/small"
 	"gavel/cas/tree"
+	"gavel/internal/store/du"
 )
 
 // materialise fetches t's tree, writes it and renames it to its final path.
@@ -27,8 +28,7 @@ func (c *Cache) materialise(ctx context.Context, t *cachedTree, from cas.Fetcher
 	if err != nil {
 		return err
 	}
-	// Each entry wastes at most one block on the disk.
-	bytes := loaded.Totals.Bytes + blockBytes*(loaded.Totals.Entries+1)
+	bytes := du.BlockBytes + diskBytes(loaded, loaded.Root) // with the directory around the root
 	if err := c.reserve(t, bytes); err != nil {
 		return err
 	}
@@ -48,6 +48,9 @@ func (c *Cache) materialise(ctx context.Context, t *cachedTree, from cas.Fetcher
 	}
 	dir := filepath.Join(c.dir, shelf, t.key.name(bytes))
 	if err == nil {
+		err = c.trimIfDue(ctx)
+	}
+	if err == nil {
 		// A crash before this leaves files under building/, which Open removes. A crash after it
 		// leaves a complete tree, which is not used after a reboot.
 		err = os.Rename(building, dir)
@@ -59,6 +62,21 @@ func (c *Cache) materialise(ctx context.Context, t *cachedTree, from cas.Fetcher
 	t.dir, t.volume = dir, volume
 	c.mu.Unlock()
 	return nil
+}
+
+// diskBytes returns the disk space that a directory and all below it are expected to take.
+func diskBytes(t *tree.Tree, at cas.Digest) (bytes int64) {
+	d, names := t.Directory(at), 0
+	for _, f := range d.Files {
+		bytes, names = bytes+du.Blocks(max(1, f.Digest.Size)), names+len(f.Name.String())+nameBytes
+	}
+	for _, l := range d.Symlinks {
+		bytes, names = bytes+du.BlockBytes, names+len(l.Name.String())+nameBytes
+	}
+	for _, below := range d.Directories {
+		bytes, names = bytes+diskBytes(t, below.Digest), names+len(below.Name.String())+nameBytes
+	}
+	return bytes + du.Blocks(int64(2*names+1)) // the blocks of a directory are at least half full
 }
 
 // List returns the listing of the tree under root. Directories that Materialise has fetched are not
@@ -83,17 +101,18 @@ func (c *Cache) Prefetch(ctx context.Context, root cas.Digest, from cas.Fetcher)
 	return c.through(from).ensure(ctx, files)
 }
 
-// trimIfDue removes blobs until they are within their limit, once enough were fetched. It may
+// trimIfDue removes blobs once enough were fetched, and leaves room for those until the next time. It may
 // remove a blob of a tree that is being written; through.open then fetches it again.
 func (c *Cache) trimIfDue(ctx context.Context) error {
 	if c.fetched.Load() <= c.config.BlobBytes/trimFraction || !c.trim.TryLock() {
 		return nil
 	}
 	defer c.trim.Unlock()
-	if err := c.packs.Trim(c.config.BlobBytes / packsFraction); err != nil {
+	most := max(0, c.config.BlobBytes-c.config.BlobBytes/trimFraction-storeBytes)
+	if err := c.packs.Trim(most / packsFraction); err != nil {
 		return err
 	}
-	if err := c.blobs.Trim(ctx, c.config.BlobBytes-c.packs.Bytes()); err != nil {
+	if err := c.blobs.Trim(ctx, most-c.packs.Bytes()); err != nil {
 		return err
 	}
 	c.fetched.Store(0)

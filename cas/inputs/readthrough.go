@@ -11,6 +11,7 @@ import (
 	"gavel/cas"
 	"gavel/cas/disk"
 	"gavel/cas/pack"
+	"gavel/internal/store/du"
 	"gavel/internal/store/held"
 )
 
@@ -20,7 +21,7 @@ type through struct {
 	packs   *pack.Cache // small blobs
 	local   *disk.Store // the others
 	remote  cas.Fetcher
-	fetched *atomic.Int64 // bytes that came from remote
+	fetched *atomic.Int64 // disk space of what came from remote
 	fresh   *fresh
 }
 
@@ -83,10 +84,11 @@ func (t through) fetch(ctx context.Context, ds []cas.Digest) (last []byte, err e
 		return err
 	}
 	err = t.remote.Fetch(ctx, ds, func(d cas.Digest, r io.Reader) error {
-		t.fetched.Add(d.Size)
 		if d.Size > pack.MaxBlobBytes {
+			t.fetched.Add(du.Blocks(d.Size))
 			return t.local.Put(ctx, d, r)
 		}
+		t.fetched.Add(d.Size + listedBytes)
 		b := make([]byte, d.Size)
 		if _, err := io.ReadFull(r, b); err != nil {
 			return err

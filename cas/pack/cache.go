@@ -30,7 +30,7 @@ type Cache struct {
 	packs map[uint32]*pack            // guarded by mu
 	last  *pack                       // the one to which blobs are added, or nil; guarded by mu
 	next  uint32                      // number of the next pack; guarded by mu
-	bytes int64                       // of all packs; guarded by mu
+	bytes int64                       // of all packs and their lists; guarded by mu
 
 	buffer []byte // of the last Add; guarded by mu
 }
@@ -43,6 +43,7 @@ type pack struct {
 	content *os.File
 	list    *os.File // nil if an earlier process wrote the pack
 	bytes   int64    // guarded by Cache.mu
+	listed  int64    // bytes of the list; guarded by Cache.mu
 	blobs   int      // that this process has added; guarded by Cache.mu
 	used    atomic.Int64
 }
@@ -92,11 +93,12 @@ func (c *Cache) read(number uint32) error {
 	}
 	p.bytes = info.Size()
 	p.used.Store(info.ModTime().UnixNano())
-	c.bytes += p.bytes
 	list, err := os.ReadFile(c.path(number, "list"))
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
+	p.listed = int64(len(list))
+	c.bytes += p.bytes + p.listed
 	for _, e := range parse(list, p.bytes) {
 		// A blob that was damaged is in a newer pack again.
 		if known, ok := c.blobs[e.sum]; !ok || known.pack <= number {
@@ -203,7 +205,8 @@ func (c *Cache) Add(blobs []cas.Content) error {
 		}
 		c.last.bytes += int64(len(content))
 		c.last.blobs += len(added)
-		c.bytes += int64(len(content))
+		c.last.listed += int64(len(list))
+		c.bytes += int64(len(content) + len(list))
 		c.last.used.Store(time.Now().UnixNano())
 		for _, e := range added {
 			c.blobs[e.sum] = place{c.last.number, e.offset, e.size}
@@ -235,7 +238,7 @@ func (c *Cache) room() error {
 	return nil
 }
 
-// Bytes is the size of all packs.
+// Bytes is the size of all packs and their lists.
 func (c *Cache) Bytes() int64 {
 	c.mu.RLock()
 	defer c.mu.RUnlock()
@@ -267,7 +270,7 @@ func (c *Cache) trim(maxBytes int64) error {
 // remove removes a pack and what it has. mu is held.
 func (c *Cache) remove(p *pack) error {
 	delete(c.packs, p.number)
-	c.bytes -= p.bytes
+	c.bytes -= p.bytes + p.listed
 	if c.last == p {
 		c.last = nil
 	}

@@ -134,7 +134,7 @@ func TestTrimLeavesWhatIsUsed(t *testing.T) {
 	}
 	c = openCache(t, dir)
 	defer c.Close()
-	if err := c.Trim(2 * packBytes); err != nil {
+	if err := c.Trim(2 * (packBytes + packBytes/MaxBlobBytes*entryBytes)); err != nil { // two packs with their lists
 		t.Fatal(err)
 	}
 	for i, want := range []bool{true, false, false, true} {
