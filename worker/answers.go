@@ -3,6 +3,7 @@ package worker
 import (
 	"context"
 	"fmt"
+	"maps"
 	"os"
 	"path/filepath"
 	"sync"
@@ -12,12 +13,13 @@ import (
 
 	"gavel/api/action"
 	"gavel/cas"
+	"gavel/internal/store/du"
 	"gavel/worker/engine"
 )
 
 // A direct answer is the result of an action that the worker ran at a coordinator's request, without an
 // assignment. The farm later assigns the same action to this worker as one row of a shift (a batch of
-// actions). The worker keeps the answer until then, so that it need not run the row again. The output files
+// actions). The worker keeps the answer until then, so that it need not run the row again. Large outputs
 // stay in their work directory, and the rest of the answer is in memory. A restart therefore loses the
 // answers, and the worker runs those rows again.
 const (
@@ -46,18 +48,22 @@ type answer struct {
 	class             string // the worker's class, and behind it the sandbox profile
 	started, finished time.Time
 	ran               time.Duration
-	bytes             uint64
+	small             contents
+	bytes             int64
 }
 
 // answers holds the direct answers that the worker keeps.
 type answers struct {
-	mu    sync.Mutex
-	byKey *simplelru.LRU[answerKey, *answer] // oldest first; a lookup does not change the order
-	bytes uint64
+	mu           sync.Mutex
+	byKey        *simplelru.LRU[answerKey, *answer] // oldest first; a lookup does not change the order
+	bytes, limit int64
 }
 
-func newAnswers() *answers {
-	k := new(answers)
+// answerBytes returns the part of the budget for outputs that kept answers may take.
+func (c *Config) answerBytes() int64 { return min(maxAnswerBytes, c.CacheBytes/8) }
+
+func newAnswers(limit int64) *answers {
+	k := &answers{limit: limit}
 	k.byKey, _ = simplelru.NewLRU(maxAnswers+1, func(_ answerKey, a *answer) { k.bytes -= a.bytes }) // fails only if the size is not positive
 	return k
 }
@@ -67,14 +73,15 @@ func newAnswers() *answers {
 func (k *answers) keep(j *Job, p *Product, log []byte) {
 	a := &answer{
 		EndedRow: engine.EndedRow{Result: p.Manifest, Log: action.RowLog{Took: p.Finished.Sub(p.Started), Text: log}},
-		dir:      j.Dir, class: j.class + j.profile.String(), started: p.Started, finished: p.Finished, ran: p.ran,
+		dir:      j.Dir, class: j.class + j.profile.String(), started: p.Started, finished: p.Finished, ran: p.ran, small: p.small,
 	}
-	s := p.Manifest.Summarise()
-	a.bytes = s.OutputBytes + memoryWeight*(s.ManifestBytes+uint64(len(log)))
+	inMemory := len(p.Manifest.Bytes()) + len(log) + len(p.parcel(j).encodedAnnex())
+	for _, raw := range p.small {
+		inMemory += len(raw)
+	}
+	a.bytes = du.Bytes(j.Dir) + memoryWeight*int64(inMemory)
 	if p.Annex != nil {
 		a.Run = p.Annex.Runs[0]
-		x := p.Annex.Name()
-		a.bytes += x.BlobBytes + memoryWeight*x.Bytes
 	}
 	key := answerKey{j.Account, j.Action}
 	k.mu.Lock()
@@ -105,7 +112,7 @@ func (k *answers) tidy(now time.Time) {
 	for {
 		k.mu.Lock()
 		key, a, ok := k.byKey.GetOldest()
-		if ok = ok && (k.byKey.Len() > maxAnswers || k.bytes > maxAnswerBytes || now.Sub(a.finished) > answerAge); ok {
+		if ok = ok && (k.byKey.Len() > maxAnswers || k.bytes > k.limit || now.Sub(a.finished) > answerAge); ok {
 			k.byKey.Remove(key)
 		}
 		k.mu.Unlock()
@@ -135,13 +142,14 @@ func (k *answers) cover(account, class string, rows []*action.Action) bool {
 type answeredRows struct {
 	ended             map[int]engine.EndedRow
 	times             rowTimes
+	small             contents
 	started, finished time.Time // start of the first row and end of the last
 }
 
 // use moves the outputs of answered rows into the job's directory, and forgets those answers.
 func (k *answers) use(account, class string, rows []*action.Action, job string) (answeredRows, error) {
 	dir := filepath.Join(job, outputsName)
-	out := answeredRows{ended: map[int]engine.EndedRow{}, times: rowTimes{}}
+	out := answeredRows{ended: map[int]engine.EndedRow{}, times: rowTimes{}, small: contents{}}
 	if err := os.MkdirAll(filepath.Dir(filepath.Join(dir, action.RowOutputs(0))), 0o755); err != nil {
 		return out, fmt.Errorf("creating the directory for the shift's rows: %w", err)
 	}
@@ -152,6 +160,7 @@ func (k *answers) use(account, class string, rows []*action.Action, job string) 
 		if a != nil && a.class == class && spoolIn(job).TakeRun(spoolIn(a.dir), &a.Run) == nil &&
 			os.Rename(filepath.Join(a.dir, outputsName), filepath.Join(dir, action.RowOutputs(i))) == nil {
 			out.ended[i], out.times[i] = a.EndedRow, a.ran
+			maps.Copy(out.small, a.small)
 			if out.started.IsZero() || a.started.Before(out.started) {
 				out.started = a.started
 			}

@@ -3,6 +3,7 @@ package worker
 import (
 	"bytes"
 	"context"
+	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -12,6 +13,7 @@ import (
 	"gavel/api/action"
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/cas"
+	"gavel/internal/store/du"
 	"gavel/raftfsm/build"
 	"gavel/sandbox"
 )
@@ -88,10 +90,10 @@ func (b *answering) build(name string, answered bool) (assignment, []*build.Mani
 	ctx, cancel := context.WithTimeout(b.t.Context(), 20*time.Second)
 	defer cancel()
 	b.put(b.w.workshop.serve(ctx, l))
-	m, dir, err := b.w.kept.open(l.id)
+	kept, err := b.w.kept.readParcel(l.id)
 	b.put(err)
-	b.put(uploadOutputs(ctx, b.w.workshop.blobs, m, dir)) // which compares each file with its digest
-	rows, err := action.Split(m, len(b.rows), func(d cas.Digest) ([]byte, error) { return b.w.workshop.blobs.Read(ctx, d) })
+	b.put(kept.upload(ctx, b.w.workshop.blobs)) // which compares each file with its digest
+	rows, err := action.Split(kept.manifest, len(b.rows), func(d cas.Digest) ([]byte, error) { return b.w.workshop.blobs.Read(ctx, d) })
 	b.put(err)
 	return l, rows
 }
@@ -176,19 +178,26 @@ func TestShiftWithARowToRunWaitsForASlot(t *testing.T) {
 }
 
 func TestKeptAnswersAreBounded(t *testing.T) {
-	for name, c := range map[string]struct {
-		given, kept int
-		size        uint64
-	}{"in count": {maxAnswers + 2, maxAnswers, 1}, "in bytes": {5, 2, maxAnswerBytes / 3}, "one that is too large": {1, 0, maxAnswerBytes}} {
-		k, dir := newAnswers(), t.TempDir()
-		p := &Product{Manifest: &build.Manifest{Outputs: []build.Output{{Size: c.size}}}, Finished: time.Now()}
+	const limit = 1 << 20
+	for name, c := range map[string]struct{ given, kept, files, inMemory, limit int }{
+		"in count":              {maxAnswers + 2, maxAnswers, 0, 1, maxAnswerBytes},
+		"in memory":             {5, 2, 0, limit / memoryWeight / 3, limit},
+		"in tiny files":         {5, 2, limit / du.BlockBytes / 3, 0, limit},
+		"one that is too large": {1, 0, 0, limit / memoryWeight, limit},
+	} {
+		k, dir := newAnswers(int64(c.limit)), t.TempDir()
+		p := &Product{Manifest: new(build.Manifest), Finished: time.Now(), small: contents{{}: make([]byte, c.inMemory)}}
 		for i := range c.given {
-			k.keep(&Job{Account: fmt.Sprint(i), Dir: dir}, p, nil)
-			if i == 0 {
-				dir = filepath.Join(dir, "none")
+			j := &Job{Account: fmt.Sprint(i), Dir: filepath.Join(dir, fmt.Sprint(i))}
+			for n := 0; n < c.files || i+n == 0; n++ {
+				err := errors.Join(os.MkdirAll(j.Dir, 0o700), os.WriteFile(filepath.Join(j.Dir, fmt.Sprint(n)), []byte("x"), 0o600))
+				if err != nil {
+					t.Fatal(err)
+				}
 			}
+			k.keep(j, p, nil)
 		}
-		_, err := os.Stat(filepath.Dir(dir))
+		_, err := os.Stat(filepath.Join(dir, "0"))
 		if k.byKey.Len() != c.kept || k.byKey.Contains(answerKey{account: "0"}) || err == nil {
 			t.Errorf("%s: %d are kept, want the newest %d; the files of the oldest: %v", name, k.byKey.Len(), c.kept, err)
 		}

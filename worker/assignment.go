@@ -261,7 +261,7 @@ func (w *workshop) repeat(ctx context.Context, l assignment, j *Job) (*Product, 
 			return nil, err
 		}
 		if rows > 0 {
-			j.rows.first, j.rows.firstTimes = w.kept.firstRows(kept, rows), readRowTimes(w.kept.path(kept))
+			j.rows.first, j.rows.firstTimes = w.kept.firstRows(kept, rows)
 		}
 	}
 	var last *Product
@@ -350,9 +350,6 @@ func (w *workshop) conclude(l assignment, j *Job, p *Product, nonce build.ID, r 
 	if err != nil {
 		return err
 	}
-	if err := w.kept.keep(j.Lease, p.Manifest); err != nil {
-		return err
-	}
 	*r = attemptRecord{
 		Build: j.Build, Action: l.resoldAs(), Builder: j.Builder, Class: j.class, Commitment: commitment, Lodged: lodged,
 		LeftOut: leftOut, Opening: o, LeaseMillis: l.timeoutMillis, WallMillis: time.Now().UnixMilli(),
@@ -360,7 +357,7 @@ func (w *workshop) conclude(l assignment, j *Job, p *Product, nonce build.ID, r 
 	if leftOut != "" || l.rows.plan != "" || p.Annex != nil || p.Warm {
 		r.Action = build.ID{} // never offer this result in a bid: it may lack rows, has an annex for one requester, or used a warm cache
 	}
-	return w.stateDB.Put(shelfAttempts, j.Lease, r)
+	return w.kept.keep(j.Lease, p.parcel(j), r)
 }
 
 // commit sends the commitment until the farm accepts or refuses it. It does not wait for the answer to the start. The

@@ -41,14 +41,15 @@ func TestCommitOpensAndIsSigned(t *testing.T) {
 			if o.Commitment(b.cluster, b.signer.ID, l.build) != commits[0].Commitment {
 				t.Error("the opening does not match the commitment")
 			}
-			m, dir, err := b.w.kept.open(l.id)
+			kept, err := b.w.kept.readParcel(l.id)
+			m := kept.manifest
 			if err != nil {
 				t.Fatal(err)
 			}
 			if m.Summarise() != o.Summary || len(m.Outputs) != 2 {
 				t.Errorf("kept %+v", m)
 			}
-			if text, err := os.ReadFile(filepath.Join(dir, "bin/app")); err != nil || string(text) != "honest bytes bin/app" {
+			if text, err := kept.read(kept.blobs()[0]); err != nil || string(text) != "honest bytes bin/app" {
 				t.Errorf("kept %q, %v", text, err)
 			}
 			b.checkSignature(l, m, o)

@@ -56,7 +56,8 @@ func (b *bench) recordedClass(l assignment) string {
 	b.t.Helper()
 	_, committed := b.farm.classes()
 	class, o := committed[len(committed)-1], b.opening(b.commits()[len(committed)-1])
-	m, _, err := b.w.kept.open(l.id)
+	kept, err := b.w.kept.readParcel(l.id)
+	m := kept.manifest
 	if err != nil {
 		b.t.Fatal(err)
 	}

@@ -136,8 +136,8 @@ type Config struct {
 	// 16 GiB, and 0 keeps none.
 	WarmBytes *int64 `json:"warm_bytes,omitempty"`
 	// StoreSize is the total for CacheBytes, ImageBytes and WarmBytes: bytes such as "100GB", or a share of the disk such as "50%".
-	// It applies to those keys that are not set. Images get 3/8 of the total, and warm caches get 2/8. Input trees, input
-	// blobs and kept outputs get 1/8 each.
+	// It applies to those keys that are not set. Images get 3/8 of the total, and warm caches get 2/8, less 48 MiB for the
+	// log and the journal. Input trees, input blobs and kept outputs get 1/8 each.
 	StoreSize string `json:"store_size,omitempty"`
 	// GraceSeconds is how long the worker continues its builds after SIGTERM; 25 unless set.
 	GraceSeconds *int `json:"grace_seconds,omitempty"`
@@ -223,7 +223,7 @@ func (c Config) withDefaults() Config {
 	c.CacheBytes = cmp.Or(c.CacheBytes, size/8, 4<<30)
 	c.ImageBytes = cmp.Or(c.ImageBytes, size/8*3, 32<<30)
 	if c.WarmBytes == nil {
-		c.WarmBytes = new(cmp.Or(size/4, 16<<30))
+		c.WarmBytes = new(cmp.Or(size/4-min(size/5, ownBytes), 16<<30))
 	}
 	if c.LogFile == "" && c.Dir != "" {
 		c.LogFile = filepath.Join(c.Dir, "worker.log")

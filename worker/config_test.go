@@ -39,9 +39,9 @@ func TestReadConfig(t *testing.T) {
 func TestStoreSizeSetsTheBoundsThatAreNotGiven(t *testing.T) {
 	for keys, want := range map[string][3]int64{
 		`"store_size":"unlimited"`:                   {4 << 30, 32 << 30, 16 << 30},
-		`"store_size":"80GB"`:                        {10e9, 30e9, 20e9},
+		`"store_size":"80GB"`:                        {10e9, 30e9, 20e9 - 48<<20},
 		`"store_size":"80GB","warm_bytes":0`:         {10e9, 30e9, 0},
-		`"store_size":"80GB","cache_bytes":20000000`: {20e6, 30e9, 20e9},
+		`"store_size":"80GB","cache_bytes":20000000`: {20e6, 30e9, 20e9 - 48<<20},
 	} {
 		c, err := parseConfig([]byte("{" + keys + "," + goodConfig[1:]))
 		if err != nil {

@@ -150,7 +150,7 @@ func (d *answerer) answer(ctx context.Context, stream directStream, calls <-chan
 			err = errors.New("the coordinator did not ask for the outputs")
 		}
 		if err == nil {
-			err = parcel{p.Manifest, p.Annex, j.Dir}.upload(ctx, from)
+			err = p.parcel(j).upload(ctx, from)
 		}
 		if err != nil {
 			return errors.Join(err, os.RemoveAll(j.Dir))
@@ -185,7 +185,7 @@ func (d *answerer) execute(ctx context.Context, call *gavelv1.DirectCall, j *Job
 		return nil, nil, err
 	}
 	j.class = class()
-	m, result := p.Manifest, parcel{p.Manifest, p.Annex, j.Dir}
+	m, result := p.Manifest, p.parcel(j)
 	said := &gavelv1.DirectAnswer{Manifest: m.Bytes(), Annex: result.encodedAnnex(), Log: log.text, RunMicros: p.Finished.Sub(p.Started).Microseconds()}
 	switch {
 	case m.Status != build.StatusExited || m.ExitCode != 0:

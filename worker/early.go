@@ -3,9 +3,6 @@ package worker
 import (
 	"context"
 	"errors"
-	"fmt"
-	"os"
-	"path/filepath"
 	"time"
 
 	"google.golang.org/grpc"
@@ -13,10 +10,7 @@ import (
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/cas"
 	"gavel/cas/client"
-	"gavel/cas/tree"
-	"gavel/raftfsm/build"
 	"gavel/raftfsm/wire"
-	"gavel/worker/engine"
 )
 
 // earlyTimeout limits the time to deliver a result before its verdict. After this timeout, the
@@ -107,41 +101,4 @@ func (w *workshop) sendEarly(ctx context.Context, to earlyTaker, l assignment, r
 	}
 	in.Files = nil
 	return to.UploadEarly(ctx, in, func(store cas.Uploader) error { return p.upload(ctx, store) })
-}
-
-// uploadOutputs uploads the output files of a result from dir.
-func uploadOutputs(ctx context.Context, to cas.Uploader, m *build.Manifest, dir string) error {
-	if err := tree.UploadFiles(ctx, to, dir, engine.Entries(m), tree.Options{Limits: tree.Limits{Entries: build.MaxOutputs}}); err != nil {
-		return fmt.Errorf("uploading the outputs: %w", err)
-	}
-	return nil
-}
-
-// smallFiles returns the contents of as many output files as fit into one RPC (earlyFileBytes). It also
-// reports whether any did not fit.
-func smallFiles(m *build.Manifest, dir string) (files [][]byte, more bool, err error) {
-	root, err := os.OpenRoot(dir)
-	if err != nil {
-		return nil, false, err
-	}
-	defer root.Close()
-	room, taken := uint64(earlyFileBytes), map[build.ID]bool{}
-	for i := range m.Outputs {
-		o := &m.Outputs[i]
-		if o.Type != build.OutputFile || o.Size == 0 || taken[o.Digest] {
-			continue
-		}
-		if o.Size > room {
-			more = true
-			continue
-		}
-		raw, err := root.ReadFile(filepath.FromSlash(o.Path))
-		if err != nil {
-			return nil, false, fmt.Errorf("reading an output: %w", err)
-		}
-		room -= o.Size
-		taken[o.Digest] = true
-		files = append(files, raw)
-	}
-	return files, more, nil
 }

@@ -109,6 +109,8 @@ type Product struct {
 
 	ran   time.Duration // the command's run time without sandbox setup; for a shift, the sum over all rows
 	shift *shiftRows    // nil unless the action is a shift
+	times rowTimes      // nil unless the action is a shift
+	small contents      // the outputs that are not in the job's directory
 }
 
 // Executor builds a job.
@@ -129,6 +131,8 @@ type sandboxExecutor struct {
 	memory      *memory
 	rowsAtOnce  int // how many rows of a shift run in parallel, if memory allows
 	otherBuilds int // how many other builds may run at the same time, including extra slots
+	// inlines lets small outputs stay in memory. It is false if another Executor may look for them in Job.Outputs.
+	inlines bool
 }
 
 // Execute implements Executor. An error that wraps errUnfit must not be retried.
@@ -139,6 +143,10 @@ func (s *sandboxExecutor) Execute(ctx context.Context, j *Job) (*Product, error)
 	}
 	if j.idle != nil {
 		s.runner = yieldingRunner{s.runner, j.idle.low}
+	}
+	small := contents{}
+	if s.inlines && j.Vary == 0 { // varied builds are compared file by file
+		s.runner = &inliningRunner{Runner: s.runner, small: small}
 	}
 	runner := &sizedRunner{Runner: s.runner, allowance: j.allowance, profile: sandbox.Profile(j.profile), ran: map[string]time.Duration{}}
 	s.runner = runner
@@ -158,7 +166,7 @@ func (s *sandboxExecutor) Execute(ctx context.Context, j *Job) (*Product, error)
 		if err := s.images.ensure(ctx, a.Root); err != nil {
 			return nil, err
 		}
-		return s.shift(ctx, j, a, runner)
+		return s.shift(ctx, j, a, runner, small)
 	}
 	asked := time.Now()
 	if err := s.images.ensure(ctx, a.Root); err != nil {
@@ -188,7 +196,7 @@ func (s *sandboxExecutor) Execute(ctx context.Context, j *Job) (*Product, error)
 	}
 	defer leave()
 	cool := s.warmUp(ctx, j, &spec)
-	p := &Product{Action: a, Started: time.Now(), Fetching: fetching, Warm: spec.Warm != nil}
+	p := &Product{Action: a, Started: time.Now(), Fetching: fetching, Warm: spec.Warm != nil, small: small}
 	s.log.Info("command begins", "build", full(j.Build), "lease", short(j.Lease))
 	j.Begin(ctx)
 	lost := s.neighbours.total()

@@ -139,7 +139,7 @@ func (w *workshop) handOver(ctx context.Context, l assignment, f *finishedRecord
 	if !found {
 		return fmt.Errorf("%w: the worker's bid offered a cached result, but that result has been deleted", errUnfit)
 	}
-	m, outputs, err := w.kept.open(f.From)
+	was, err := w.kept.readParcel(f.From)
 	if err != nil {
 		return fmt.Errorf("%w: the worker's bid offered a cached result, but that result cannot be read: %w", errUnfit, err)
 	}
@@ -147,8 +147,10 @@ func (w *workshop) handOver(ctx context.Context, l assignment, f *finishedRecord
 	if err := os.RemoveAll(j.Dir); err != nil {
 		return fmt.Errorf("emptying a work directory: %w", err)
 	}
-	if err := os.CopyFS(j.Outputs(), os.DirFS(outputs)); err != nil {
-		return fmt.Errorf("copying the finished result: %w", err)
+	if was.dir != "" {
+		if err := os.CopyFS(j.Outputs(), os.DirFS(filepath.Join(was.dir, outputsName))); err != nil {
+			return fmt.Errorf("copying the finished result: %w", err)
+		}
 	}
 	a, err := engine.FetchAction(ctx, w.blobs, l.action)
 	if err != nil {
@@ -158,7 +160,7 @@ func (w *workshop) handOver(ctx context.Context, l assignment, f *finishedRecord
 	fmt.Fprintln(log, "gavel: this result was finished before the build was awarded; its log was not kept")
 	l.start()
 	end(ctx, true)
-	p := &Product{Action: a, Manifest: m, Started: time.UnixMilli(from.Opening.StartedWallMillis), Finished: time.UnixMilli(from.Opening.FinishedWallMillis)}
+	p := &Product{Action: a, Manifest: was.manifest, small: was.small, Started: time.UnixMilli(from.Opening.StartedWallMillis), Finished: time.UnixMilli(from.Opening.FinishedWallMillis)}
 	p.ran = ranFor(&from.Opening)
 	if len(from.Opening.Rows) > 0 { // the commitment in the bid includes the row digests, so the new opening needs them too
 		p.shift = new(shiftRows)
@@ -172,6 +174,6 @@ func (w *workshop) handOver(ctx context.Context, l assignment, f *finishedRecord
 	if err := w.conclude(l, j, p, f.Nonce, r); err != nil {
 		return err
 	}
-	w.log.Info("hands a finished result over", "build", full(l.build), "lease", short(l.id), "from", filepath.Base(filepath.Dir(outputs)))
+	w.log.Info("hands a finished result over", "build", full(l.build), "lease", short(l.id), "from", full(f.From))
 	return nil
 }

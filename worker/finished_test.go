@@ -75,7 +75,7 @@ func (b *bench) tidyAt(at time.Time, busy ...build.ID) {
 func (b *bench) keeps(assignment build.ID) bool {
 	b.t.Helper()
 	found, err := b.stateDB.Get(shelfAttempts, assignment, &attemptRecord{})
-	_, _, gone := b.w.kept.open(assignment)
+	_, gone := b.w.kept.readParcel(assignment)
 	if err != nil || found != (gone == nil) {
 		b.t.Fatalf("record and files disagree: %v, %v, %v", found, err, gone)
 	}
@@ -118,25 +118,25 @@ func TestFinishedResultIsBidAndHandedOver(t *testing.T) {
 	if o.Commitment(b.cluster, b.signer.ID, l.build) != made.Commitment {
 		t.Error("the opening does not match")
 	}
-	was, wasDir, err := b.w.kept.open(first.id)
+	was, err := b.w.kept.readParcel(first.id)
 	if err != nil {
 		t.Fatal(err)
 	}
-	is, isDir, err := b.w.kept.open(l.id)
-	if err != nil || is.Summarise() != was.Summarise() {
+	is, err := b.w.kept.readParcel(l.id)
+	if err != nil || is.manifest.Summarise() != was.manifest.Summarise() {
 		t.Fatalf("the result handed over is another: %v", err)
 	}
-	if want, err := saltedIn(t.Context(), wasDir, was, build.Salt(b.cluster, l.build, b.signer.ID)); err != nil || o.Work.Salted != want || want == (build.ID{}) {
+	if want, err := was.salted(t.Context(), build.Salt(b.cluster, l.build, b.signer.ID)); err != nil || o.Work.Salted != want || want == (build.ID{}) {
 		t.Errorf("the salted digest is %x, want %x for the new build: %v", o.Work.Salted, want, err)
 	}
-	for _, out := range is.Outputs {
-		x, errX := os.ReadFile(isDir + "/" + out.Path)
-		y, errY := os.ReadFile(wasDir + "/" + out.Path)
+	for _, out := range is.blobs() {
+		x, errX := is.read(out)
+		y, errY := was.read(out)
 		if errX != nil || errY != nil || string(x) != string(y) {
-			t.Errorf("%s differs from what was built: %v, %v", out.Path, errX, errY)
+			t.Errorf("%s differs from what was built: %v, %v", out.path, errX, errY)
 		}
 	}
-	b.checkSignature(l, is, o)
+	b.checkSignature(l, is.manifest, o)
 }
 
 // Without a finished result, or if its price is above the reserve, the worker bids to
@@ -291,10 +291,10 @@ func TestPinEndsEarly(t *testing.T) {
 // it may keep. Beyond that it bids to build.
 func TestPromisesAreBounded(t *testing.T) {
 	b := newBench(t, sellsFinished)
-	put := func(name string, bytes uint64) {
+	put := func(name string, bytes int64) {
 		t.Helper()
 		r := attemptRecord{Build: id("build"), Action: id("action of " + name), Class: "linux/amd64", WallMillis: time.Now().UnixMilli()}
-		r.Opening.Summary.Status, r.Opening.Summary.OutputBytes = build.StatusExited, bytes
+		r.Opening.Summary.Status, r.DiskBytes = build.StatusExited, bytes
 		if err := b.stateDB.Put(shelfAttempts, id(name), &r); err != nil {
 			t.Fatal(err)
 		}

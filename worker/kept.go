@@ -10,9 +10,11 @@ import (
 	"path/filepath"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"gavel/cas/disk"
+	"gavel/internal/store/du"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/wire"
 	"gavel/worker/engine"
@@ -21,20 +23,21 @@ import (
 // These are the file names in a work directory. They stay the same when the directory moves to
 // DIR/kept.
 const (
-	outputsName  = "outputs"
-	variedName   = "varied" // a varied build's outputs, deleted when that build ends
-	manifestName = "manifest"
-	annexName    = "annex"
-	spoolName    = "spool" // the blobs of the annex
+	outputsName = "outputs"
+	variedName  = "varied" // a varied build's outputs, deleted when that build ends
+	spoolName   = "spool"  // the blobs of the annex
+	packName    = "pack"
 )
 
 // keptResults is the worker's result store. It holds the outputs of builds that the worker committed to, for
-// as long as the farm may ask for them. Each result is made in DIR/work and then moved to DIR/kept/ASSIGNMENT.
-// A crash after this move, but before the record is written to the state database, leaves a directory without
-// a record. The next start deletes the directory, and the worker builds again.
+// as long as the farm may ask for them. Each result is made in DIR/work and then stored as DIR/kept/ASSIGNMENT;
+// see pack. A crash after that, but before the record is written to the state database, leaves a result without
+// a record. The next start deletes the result, and the worker builds again.
 type keptResults struct {
 	dir     string
-	limit   int64 // bytes
+	limit   int64 // bytes of disk
+	used    atomic.Int64
+	full    chan struct{} // asks for tidy, because used exceeds limit
 	stateDB records
 	log     *slog.Logger
 	early   sync.Map // by assignment whose result is being delivered early: a channel that is closed at the end
@@ -48,7 +51,7 @@ type keptResults struct {
 
 // openKept creates the directories and deletes leftovers from a crash.
 func openKept(dir string, limit int64, rs records, log *slog.Logger) (*keptResults, error) {
-	k := &keptResults{dir: dir, limit: limit, stateDB: rs, log: log}
+	k := &keptResults{dir: dir, limit: limit, full: make(chan struct{}, 1), stateDB: rs, log: log}
 	if err := engine.ClearDir(filepath.Join(dir, "work")); err != nil {
 		return nil, err
 	}
@@ -56,13 +59,22 @@ func openKept(dir string, limit int64, rs records, log *slog.Logger) (*keptResul
 	if err := os.MkdirAll(filepath.Join(dir, "kept"), 0o700); err != nil {
 		return nil, fmt.Errorf("creating the directory for kept outputs: %w", err)
 	}
-	records := make(map[string]bool)
-	err := rs.Each(shelfAttempts, func(key build.ID, _ []byte) error {
+	records, measured := make(map[string]bool), make(map[build.ID]wire.Record)
+	err := rs.Each(shelfAttempts, func(key build.ID, raw []byte) error {
 		records[hex.EncodeToString(key[:])] = true
+		var r attemptRecord
+		if wire.Decode(raw, &r) == nil && r.DiskBytes == 0 { // an earlier release wrote it; tidy reports a damaged one
+			k.measure(key, &r)
+			measured[key] = &r
+		}
+		k.used.Add(r.DiskBytes)
 		return nil
 	})
 	if err != nil {
 		return nil, err
+	}
+	if err := rs.PutAll(shelfAttempts, measured); err != nil { // a worker must start on a full disk
+		log.Warn("the sizes of kept results are not saved", "why", err)
 	}
 	entries, err := os.ReadDir(filepath.Join(dir, "kept"))
 	if err != nil {
@@ -78,15 +90,9 @@ func openKept(dir string, limit int64, rs records, log *slog.Logger) (*keptResul
 	return k, nil
 }
 
-// bytes returns the size of all kept outputs.
-func (k *keptResults) bytes() (sum int64, err error) {
-	err = k.stateDB.Each(shelfAttempts, func(key build.ID, raw []byte) error {
-		r := result{assignment: key}
-		err := wire.Decode(raw, &r.attemptRecord)
-		sum += r.bytes()
-		return err
-	})
-	return sum, err
+// measure notes the disk that a result takes with its record. The pages of the state database are at least half full.
+func (k *keptResults) measure(assignment build.ID, r *attemptRecord) {
+	r.DiskBytes = du.Bytes(k.path(assignment)) + 2*int64(len(wire.Encode(r)))
 }
 
 // workDir returns the directory in which an assignment is built.
@@ -98,32 +104,22 @@ func (k *keptResults) path(assignment build.ID) string {
 	return filepath.Join(k.dir, "kept", hex.EncodeToString(assignment[:]))
 }
 
-// keep stores the manifest beside the outputs and moves the work directory to DIR/kept.
-func (k *keptResults) keep(assignment build.ID, m *build.Manifest) error {
-	work, place := k.workDir(assignment), k.path(assignment)
-	if err := os.WriteFile(filepath.Join(work, manifestName), m.Bytes(), 0o600); err != nil {
-		return fmt.Errorf("storing the manifest: %w", err)
-	}
-	if err := os.RemoveAll(place); err != nil {
-		return fmt.Errorf("replacing an earlier result: %w", err)
-	}
-	if err := os.Rename(work, place); err != nil {
+// keep stores a job's result, and then its record.
+func (k *keptResults) keep(assignment build.ID, p parcel, r *attemptRecord) error {
+	if err := p.store(k.path(assignment)); err != nil {
 		return fmt.Errorf("storing the outputs: %w", err)
 	}
+	k.measure(assignment, r)
+	if err := k.stateDB.Put(shelfAttempts, assignment, r); err != nil {
+		return err
+	}
+	if k.used.Add(r.DiskBytes) > k.limit {
+		select {
+		case k.full <- struct{}{}:
+		default:
+		}
+	}
 	return nil
-}
-
-// open returns the manifest that is kept for an assignment, and the directory of its outputs.
-func (k *keptResults) open(assignment build.ID) (*build.Manifest, string, error) {
-	raw, err := os.ReadFile(filepath.Join(k.path(assignment), manifestName))
-	if err != nil {
-		return nil, "", fmt.Errorf("reading the kept manifest: %w", err)
-	}
-	var m build.Manifest
-	if err := wire.Decode(raw, &m); err != nil {
-		return nil, "", fmt.Errorf("reading the kept manifest: %w", err)
-	}
-	return &m, filepath.Join(k.path(assignment), outputsName), nil
 }
 
 // result is one kept result with its assignment's id.
@@ -135,7 +131,7 @@ type result struct {
 // tidy deletes the results that the farm can no longer ask for. It then deletes the oldest remaining results
 // until the rest fit the limits. A result is kept if the farm still lists its assignment or build, or if a bid
 // has offered the result. Files are deleted after the records and without the lock, so that bids need not
-// wait. A crash in between leaves directories without records, which the next start deletes.
+// wait. A crash in between leaves results without records, which the next start deletes.
 func (k *keptResults) tidy(now time.Time, asked, busy map[build.ID]bool) error {
 	dropped, err := k.drop(now, asked, busy)
 	for i := range dropped {
@@ -169,7 +165,7 @@ func (k *keptResults) drop(now time.Time, asked, busy map[build.ID]bool) (droppe
 		if err := wire.Decode(raw, &r.attemptRecord); err != nil {
 			return err
 		}
-		bytes += r.bytes()
+		bytes += r.DiskBytes
 		count++
 		if asked[key] || busy[r.Build] || promised[key] {
 			return nil
@@ -188,17 +184,22 @@ func (k *keptResults) drop(now time.Time, asked, busy map[build.ID]bool) (droppe
 	k.gone = gone
 	slices.SortFunc(free, func(a, b result) int { return cmp.Compare(a.WallMillis, b.WallMillis) })
 	var keys []build.ID
+	before, limit := bytes, k.limit
+	if bytes > limit {
+		limit -= limit / 8 // or each further result would ask for another round
+	}
 	for i := range free {
 		r := &free[i]
-		if now.Sub(gone[r.assignment]) < keptAfterSettled && bytes <= k.limit && count <= keptBuilds {
+		if now.Sub(gone[r.assignment]) < keptAfterSettled && bytes <= limit && count <= keptBuilds {
 			continue
 		}
 		dropped, keys = append(dropped, *r), append(keys, r.assignment)
-		bytes -= r.bytes()
+		bytes -= r.DiskBytes
 		count--
 	}
 	if err := k.stateDB.Delete(shelfAttempts, keys...); err != nil {
 		return nil, err
 	}
+	k.used.Add(bytes - before)
 	return dropped, nil
 }

@@ -114,6 +114,14 @@ const (
 	// keptAfterSettled is how long outputs stay after the farm stopped listing their
 	// build. The list may have come from a coordinator that lags behind.
 	keptAfterSettled = 10 * time.Minute
+	// inlineOutputBytes is how many bytes of one command's outputs stay in memory until the result is kept.
+	inlineOutputBytes = 64 << 10
+	// packedBytes is the most that is copied from a result's files into its pack. Each file counts with
+	// packedFileBytes more, for the time to remove it. A larger result keeps its directory.
+	packedBytes     = 4 << 20
+	packedFileBytes = 4 << 10
+	// ownBytes is the part of a store size that is left to the worker's two log files and its state database.
+	ownBytes = 2*maxLogFileBytes + 16<<20
 	// keptBuilds is the maximum number of kept results.
 	keptBuilds = 4096
 

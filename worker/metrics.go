@@ -68,9 +68,7 @@ func (m metrics) watch(w *worker, inputs func() int64) {
 	})
 	r.Gauge("gavel_worker_cache_bytes", "Size of what the worker keeps: inputs of builds, and outputs that may still be asked for.", []string{"kind"}, func(set watch.Set) {
 		set(float64(inputs()), "inputs")
-		if outputs, err := w.kept.bytes(); err == nil {
-			set(float64(outputs), "outputs")
-		}
+		set(float64(w.kept.used.Load()), "outputs")
 	})
 }
 

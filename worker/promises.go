@@ -67,7 +67,7 @@ func (k *keptResults) canReserve(assignment build.ID, now time.Time) (bool, erro
 		if err := wire.Decode(raw, &a); err != nil {
 			return err
 		}
-		bytes += a.bytes()
+		bytes += a.DiskBytes
 		return nil
 	})
 	return bytes <= k.limit && len(pins) <= keptBuilds, err

@@ -3,8 +3,6 @@ package worker
 import (
 	"fmt"
 	"maps"
-	"os"
-	"path/filepath"
 
 	"gavel/api/action"
 	"gavel/cas"
@@ -39,15 +37,9 @@ func (o *rowOrders) rowsToSkip(rows int, given map[int]engine.EndedRow) map[int]
 // shiftRows are the actions of a shift that was run.
 type shiftRows struct{ actions []*action.Action }
 
-// splitIn returns each row's result for a shift whose outputs are in dir.
-func splitIn(dir string, m *build.Manifest, rows int) ([]*build.Manifest, error) {
-	return action.Split(m, rows, func(d cas.Digest) ([]byte, error) {
-		ends, err := os.ReadFile(filepath.Join(dir, action.EndsFile))
-		if err == nil && cas.Of(ends) != d {
-			err = cas.NotFound(d)
-		}
-		return ends, err
-	})
+// split returns the result of each row of a shift.
+func (p parcel) split(rows int) ([]*build.Manifest, error) {
+	return action.Split(p.manifest, rows, func(d cas.Digest) ([]byte, error) { return p.read(parcelBlob{action.EndsFile, d}) })
 }
 
 // describe adds a product's row digests and annex to its opening. It returns the rows that this worker chose to
@@ -55,7 +47,7 @@ func splitIn(dir string, m *build.Manifest, rows int) ([]*build.Manifest, error)
 func describe(l assignment, j *Job, p *Product, o *build.Opening) (leftOut build.RowPlan, err error) {
 	var results []*build.Manifest
 	if p.shift != nil && j.Rules.Has(build.RuleRowsCompared) && p.Manifest.Status == build.StatusExited && p.Manifest.ExitCode == 0 {
-		if results, err = splitIn(j.Outputs(), p.Manifest, len(p.shift.actions)); err != nil {
+		if results, err = p.parcel(j).split(len(p.shift.actions)); err != nil {
 			return "", fmt.Errorf("reading the shift's row results: %w", err)
 		}
 		if o.Rows = action.RowDigests(p.shift.actions, results); j.rows.mayLeaveOut {
@@ -67,12 +59,12 @@ func describe(l assignment, j *Job, p *Product, o *build.Opening) (leftOut build
 }
 
 // firstRows reads the stored result of an earlier assignment of a shift, for reuse in a recheck. For each row
-// it returns the result and the annex.Run. It returns nil if the stored result cannot be read.
-func (k *keptResults) firstRows(assignment build.ID, rows int) (out []engine.EndedRow) {
+// it returns the result, the annex.Run and the run time. It returns nil if the stored result cannot be read.
+func (k *keptResults) firstRows(assignment build.ID, rows int) (out []engine.EndedRow, _ rowTimes) {
 	p, err := k.readParcel(assignment)
 	var results []*build.Manifest
 	if err == nil {
-		results, err = splitIn(p.outputs(), p.manifest, rows)
+		results, err = p.split(rows)
 	}
 	if err != nil {
 		k.log.Warn("a recheck runs all rows of its shift", "lease", short(assignment), "why", err)
@@ -82,5 +74,5 @@ func (k *keptResults) firstRows(assignment build.ID, rows int) (out []engine.End
 			out[i].Run = p.annex.Runs[i]
 		}
 	}
-	return out
+	return out, p.times
 }

@@ -227,7 +227,7 @@ func (w *worker) assemble(ctx context.Context, signer *keys.Signer, from blobs, 
 	}
 	w.logStart()
 	w.measureRoom()
-	if w.kept, err = openKept(c.Dir, c.CacheBytes, w.records, w.log); err != nil {
+	if w.kept, err = openKept(c.Dir, c.CacheBytes-c.answerBytes(), w.records, w.log); err != nil {
 		return err
 	}
 	founders, err := foundersOf(info)
@@ -255,15 +255,17 @@ func (w *worker) connect(farm build.ID, rs records, from blobs, to Farm, lodge l
 	if err != nil {
 		return err
 	}
-	p := Parts{Simulated: a.simulated, Log: w.log, Blobs: from, Farm: to, Executor: &sandboxExecutor{
+	own := &sandboxExecutor{
 		blobs: from, runner: timeExtendingRunner{w.runner, beside}, images: w.images, caches: w.caches, log: w.log, neighbours: beside, memory: shared,
 		rowsAtOnce: rowsAtOnce(c.Slots), otherBuilds: c.Slots - 1 + min(1, *c.ExtraSeats),
-	}}
+	}
+	p := Parts{Simulated: a.simulated, Log: w.log, Blobs: from, Farm: to, Executor: own}
 	if replace != nil {
 		if err := replace(&p); err != nil {
 			return err
 		}
 	}
+	own.inlines = p.Executor == Executor(own)
 	var price pricer
 	switch {
 	case c.Price != nil:
@@ -286,7 +288,7 @@ func (w *worker) connect(farm build.ID, rs records, from blobs, to Farm, lodge l
 	}
 	w.workshop = &workshop{
 		id: id, farm: farm, cluster: p.Farm, disk: &w.disk, slash: &w.slash, stateDB: rs, executor: p.Executor, blobs: from, attester: a, classes: w, lodge: lodge,
-		estimates: estimates, slots: newSlots(c.Slots), neighbours: beside, kept: w.kept, answers: newAnswers(), log: w.log,
+		estimates: estimates, slots: newSlots(c.Slots), neighbours: beside, kept: w.kept, answers: newAnswers(c.answerBytes()), log: w.log,
 		logs: newLogStore(filepath.Join(c.Dir, "logs"), p.Farm, w.log), metrics: w.metrics,
 	}
 	w.workshop.idle = newIdleTime(beside.machine, w.workshop.slots, c.Slots)

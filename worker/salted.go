@@ -8,10 +8,10 @@ import (
 	"gavel/raftfsm/build"
 )
 
-// saltedIn returns the salted digest of the outputs in dir. It fails if a file does not match the manifest,
+// salted returns the salted digest of a result. It fails if a file does not match the manifest,
 // because the farm fines a wrong digest.
-func saltedIn(ctx context.Context, dir string, m *build.Manifest, salt build.ID) (build.ID, error) {
-	sums, err := salted.Sums(ctx, m, salted.InDir(dir), salt)
+func (p parcel) salted(ctx context.Context, salt build.ID) (build.ID, error) {
+	sums, err := salted.Sums(ctx, p.manifest, p.open, salt)
 	if err != nil {
 		return build.ID{}, err
 	}
@@ -22,7 +22,7 @@ func saltedIn(ctx context.Context, dir string, m *build.Manifest, salt build.ID)
 // set it.
 func (w *workshop) salt(ctx context.Context, l assignment, j *Job, p *Product) (err error) {
 	if l.salts && p.Salted == (build.ID{}) {
-		p.Salted, err = saltedIn(ctx, j.Outputs(), p.Manifest, build.Salt(w.farm, l.build, w.id))
+		p.Salted, err = p.parcel(j).salted(ctx, build.Salt(w.farm, l.build, w.id))
 	}
 	if err != nil && ctx.Err() == nil {
 		return fmt.Errorf("%w: %w", errUnfit, err)
@@ -32,9 +32,9 @@ func (w *workshop) salt(ctx context.Context, l assignment, j *Job, p *Product) (
 
 // saltedDigest returns the salted digest of an assignment's stored result.
 func (k *keptResults) saltedDigest(assignment, salt build.ID) (build.ID, error) {
-	m, outputs, err := k.open(assignment)
+	p, err := k.readParcel(assignment)
 	if err != nil {
 		return build.ID{}, err
 	}
-	return saltedIn(context.Background(), outputs, m, salt)
+	return p.salted(context.Background(), salt)
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"runtime"
 	"time"
 
@@ -28,7 +29,7 @@ func rowsAtOnce(slots int) int {
 }
 
 // shift executes the job of a shift.
-func (s *sandboxExecutor) shift(ctx context.Context, j *Job, a *action.Action, runner *sizedRunner) (*Product, error) {
+func (s *sandboxExecutor) shift(ctx context.Context, j *Job, a *action.Action, runner *sizedRunner, small contents) (*Product, error) {
 	rows, err := a.ReadRows(func(d cas.Digest) ([]byte, error) { return s.blobs.Read(ctx, d) })
 	if errors.Is(err, action.ErrMalformed) {
 		err = fmt.Errorf("%w: %w", errUnfit, err)
@@ -79,7 +80,7 @@ func (s *sandboxExecutor) shift(ctx context.Context, j *Job, a *action.Action, r
 			l.release()
 		}
 	}()
-	p := &Product{Action: a, Started: time.Now(), shift: &shiftRows{rows}}
+	p := &Product{Action: a, Started: time.Now(), shift: &shiftRows{rows}, small: small}
 	s.log.Info("shift begins", "build", full(j.Build), "lease", short(j.Lease), "actions", len(rows), "answered", len(given.ended), "runs", len(toRun))
 	j.Begin(ctx)
 	lost := s.neighbours.total()
@@ -113,9 +114,10 @@ func (s *sandboxExecutor) shift(ctx context.Context, j *Job, a *action.Action, r
 	}
 	s.log.Info("shift ended", "build", full(j.Build), "lease", short(j.Lease), "status", p.Manifest.Status, "run_us", p.Finished.Sub(p.Started).Microseconds())
 	given.widen(p, len(rows))
-	times := runner.ofRows(j, len(rows), given.times)
-	p.ran = times.sum()
-	return p, times.write(j.Dir, len(rows))
+	p.times = runner.ofRows(j, len(rows), given.times)
+	p.ran = p.times.sum()
+	maps.Copy(small, given.small)
+	return p, nil
 }
 
 // rowInputs are the inputs of a row.

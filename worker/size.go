@@ -5,7 +5,6 @@ import (
 	"context"
 	"fmt"
 	"maps"
-	"os"
 	"path/filepath"
 	"sync"
 	"time"
@@ -147,8 +146,6 @@ func (r *sizedRunner) runTime(outputs string) time.Duration {
 // recheck may not run all rows again.
 type rowTimes map[int]time.Duration
 
-const rowTimesName = "times"
-
 // ofRows returns the run times of a job's rows. A row that did not run in this job keeps the run time of its
 // direct answer or its first run.
 func (r *sizedRunner) ofRows(j *Job, rows int, given rowTimes) rowTimes {
@@ -177,23 +174,20 @@ func (r *rowTimesRecord) Code(c *wire.Coder) {
 	wire.List(c, &r.Nanos, build.MaxRows, func(c *wire.Coder, v *int64) { c.I64(v) })
 }
 
-// write stores the times of all rows in a job's directory.
-func (t rowTimes) write(dir string, rows int) error {
-	r := rowTimesRecord{make([]int64, rows)}
-	for i := range r.Nanos {
-		r.Nanos[i] = int64(t[i])
+func (t rowTimes) encode() []byte {
+	var r rowTimesRecord
+	for i, took := range t {
+		r.Nanos = append(r.Nanos, make([]int64, max(0, i+1-len(r.Nanos)))...)
+		r.Nanos[i] = int64(took)
 	}
-	if err := os.WriteFile(filepath.Join(dir, rowTimesName), wire.Encode(&r), 0o600); err != nil {
-		return fmt.Errorf("saving the shift's action durations: %w", err)
-	}
-	return nil
+	return wire.Encode(&r)
 }
 
-// readRowTimes reads the row times from dir, or returns nil if the file is lost. A recheck then reports the
+// decodeRowTimes returns nil if the times are lost. A recheck then reports the
 // run time only of the rows that it runs again.
-func readRowTimes(dir string) rowTimes {
+func decodeRowTimes(raw []byte) rowTimes {
 	var r rowTimesRecord
-	if raw, err := os.ReadFile(filepath.Join(dir, rowTimesName)); err != nil || wire.Decode(raw, &r) != nil {
+	if wire.Decode(raw, &r) != nil {
 		return nil
 	}
 	out := rowTimes{}

@@ -79,6 +79,7 @@ type attemptRecord struct {
 	// timeout.
 	LeaseMillis int64
 	WallMillis  int64
+	DiskBytes   int64 // of the kept result and this record; 0 in records of data format 11 and older
 }
 
 // The flags of an attemptRecord.
@@ -86,6 +87,7 @@ const (
 	flagBuilder = 1 << iota
 	flagClass   // the encoding includes Class
 	flagLeftOut // the encoding includes LeftOut
+	flagDisk    // the encoding includes DiskBytes
 )
 
 func (r *attemptRecord) Code(c *wire.Coder) {
@@ -101,14 +103,20 @@ func (r *attemptRecord) Code(c *wire.Coder) {
 	if r.LeftOut != "" {
 		flags |= flagLeftOut
 	}
+	if r.DiskBytes != 0 {
+		flags |= flagDisk
+	}
 	c.U8(&flags)
+	if flags&flagDisk != 0 {
+		c.I64(&r.DiskBytes)
+	}
 	if flags&flagClass != 0 {
 		c.String(&r.Class, build.MaxClassBytes)
 	}
 	if flags&flagLeftOut != 0 {
 		r.LeftOut.Code(c)
 	}
-	if flags > flagBuilder|flagClass|flagLeftOut || flags&flagClass != 0 && r.Class == "" || flags&flagLeftOut != 0 && r.LeftOut == "" {
+	if flags > flagBuilder|flagClass|flagLeftOut|flagDisk || flags&flagDisk != 0 && r.DiskBytes <= 0 || flags&flagClass != 0 && r.Class == "" || flags&flagLeftOut != 0 && r.LeftOut == "" {
 		c.Refuse("the record's flags %#x are unknown or do not match its fields (class %q)", flags, r.Class)
 	}
 	r.Builder = flags&flagBuilder != 0
@@ -117,10 +125,6 @@ func (r *attemptRecord) Code(c *wire.Coder) {
 	r.Opening.Code(c)
 	c.I64(&r.LeaseMillis)
 	c.I64(&r.WallMillis)
-}
-
-func (r *attemptRecord) bytes() int64 {
-	return int64(r.Opening.Summary.ManifestBytes + r.Opening.Summary.OutputBytes + r.Opening.Annex.Bytes + r.Opening.Annex.BlobBytes)
 }
 
 // durationRecord holds the newest durations of an action or a platform.

@@ -137,7 +137,7 @@ func TestKeptOutputsAreTidied(t *testing.T) {
 	}
 	kept := func() (names string) {
 		for i, l := range assignments {
-			_, _, err := b.w.kept.open(l.id)
+			_, err := b.w.kept.readParcel(l.id)
 			found, jerr := b.stateDB.Get(shelfAttempts, l.id, &attemptRecord{})
 			if jerr != nil || found != (err == nil) {
 				t.Fatalf("record and files disagree: %v, %v, %v", found, err, jerr)

@@ -366,14 +366,22 @@ func (w *worker) watchRoots(ctx context.Context) {
 	}
 }
 
-// housekeep regularly deletes outputs and logs that nobody can ask for any more.
+// housekeep deletes outputs and logs that nobody can ask for any more: regularly, and when the kept results exceed their limit.
 func (w *worker) housekeep(ctx context.Context) {
-	for retry.Pause(ctx, housekeepEvery) {
+	regularly := time.NewTicker(housekeepEvery)
+	defer regularly.Stop()
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case <-regularly.C:
+			w.saveEstimates()
+		case <-w.kept.full:
+		}
 		a := w.latest.Load()
 		if a == nil {
 			continue
 		}
-		w.saveEstimates()
 		w.workshop.answers.tidy(time.Now())
 		asked, busy := listedIDs(a)
 		if err := w.kept.tidy(time.Now(), asked, busy); err != nil {

@@ -1,0 +1,107 @@
+package worker
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+
+	"gavel/cas"
+	"gavel/internal/protocol/annex"
+	"gavel/raftfsm/build"
+	"gavel/raftfsm/wire"
+)
+
+// pack is the file of a kept result. A small result is only this file. A large result is a directory with its
+// pack, and with the contents that the pack lacks.
+type pack struct {
+	Manifest, Annex, Times []byte // encoded; the last two may be empty
+	Contents               [][]byte
+}
+
+func (r *pack) Code(c *wire.Coder) {
+	part := func(c *wire.Coder, v *[]byte) { c.View(v, 2*build.MaxManifestBytes) }
+	part(c, &r.Manifest)
+	part(c, &r.Annex)
+	part(c, &r.Times)
+	wire.List(c, &r.Contents, 2*build.MaxOutputs, part)
+}
+
+// store moves a job's result to place. It syncs nothing.
+func (p parcel) store(place string) error {
+	r := pack{Manifest: p.manifest.Bytes(), Annex: p.encodedAnnex(), Times: p.times.encode()}
+	var onDisk []parcelBlob
+	var cost int64
+	for _, b := range p.blobs() {
+		if raw, has := p.small[b.digest]; has {
+			r.Contents = append(r.Contents, raw)
+		} else {
+			onDisk, cost = append(onDisk, b), cost+b.digest.Size+packedFileBytes
+		}
+	}
+	if err := os.RemoveAll(place); err != nil {
+		return err
+	}
+	if cost > packedBytes || r.add(p, onDisk) != nil { // a recheck lacks the files of the rows that it did not run
+		if err := os.WriteFile(filepath.Join(p.dir, packName), wire.Encode(&r), 0o600); err != nil {
+			return err
+		}
+		return os.Rename(p.dir, place)
+	}
+	return errors.Join(os.WriteFile(place, wire.Encode(&r), 0o600), os.RemoveAll(p.dir))
+}
+
+// add copies contents of a result into the pack.
+func (r *pack) add(from parcel, blobs []parcelBlob) error {
+	for _, b := range blobs {
+		raw, err := from.read(b)
+		if err != nil {
+			return err
+		}
+		r.Contents = append(r.Contents, raw)
+	}
+	return nil
+}
+
+// readParcel reads an assignment's kept result.
+func (k *keptResults) readParcel(assignment build.ID) (parcel, error) {
+	var r pack
+	file, dir := k.path(assignment), ""
+	if info, err := os.Stat(file); err == nil && info.IsDir() {
+		file, dir = filepath.Join(file, packName), file
+	}
+	raw, err := os.ReadFile(file)
+	if err == nil {
+		err = wire.Decode(raw, &r)
+	} else if dir != "" && errors.Is(err, fs.ErrNotExist) {
+		err = r.readParts(dir)
+	}
+	if err != nil {
+		return parcel{}, fmt.Errorf("reading the kept result: %w", err)
+	}
+	return r.parcel(dir)
+}
+
+// readParts reads a result of data format 11 or older, which has a file for each part.
+func (r *pack) readParts(dir string) (err error) {
+	r.Times, _ = os.ReadFile(filepath.Join(dir, "times")) // see decodeRowTimes
+	if r.Annex, err = os.ReadFile(filepath.Join(dir, "annex")); err == nil || errors.Is(err, fs.ErrNotExist) {
+		r.Manifest, err = os.ReadFile(filepath.Join(dir, "manifest"))
+	}
+	return err
+}
+
+func (r *pack) parcel(dir string) (p parcel, err error) {
+	p = parcel{manifest: new(build.Manifest), times: decodeRowTimes(r.Times), small: contents{}, dir: dir}
+	for _, raw := range r.Contents {
+		p.small[cas.Of(raw)] = raw
+	}
+	if err := wire.Decode(r.Manifest, p.manifest); err != nil {
+		return p, fmt.Errorf("reading the kept manifest: %w", err)
+	}
+	if len(r.Annex) > 0 {
+		p.annex, err = annex.Decode(r.Annex)
+	}
+	return p, err
+}

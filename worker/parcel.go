@@ -1,0 +1,126 @@
+package worker
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"path/filepath"
+
+	"gavel/cas"
+	"gavel/internal/protocol/annex"
+	"gavel/internal/protocol/salted"
+	"gavel/raftfsm/build"
+	"gavel/raftfsm/wire"
+)
+
+// parcel is a result on this worker.
+type parcel struct {
+	manifest *build.Manifest
+	annex    *annex.Annex // nil if there is none
+	times    rowTimes     // nil unless the action is a shift
+	small    contents
+	dir      string // has the outputs and the spool for what small lacks; empty if it lacks nothing
+}
+
+// parcel returns the result of a job.
+func (p *Product) parcel(j *Job) parcel {
+	return parcel{manifest: p.Manifest, annex: p.Annex, times: p.times, small: p.small, dir: j.Dir}
+}
+
+// encodedAnnex returns the encoded annex, or nil if there is none.
+func (p parcel) encodedAnnex() []byte {
+	if p.annex == nil {
+		return nil
+	}
+	return wire.Encode(p.annex)
+}
+
+// parcelBlob is a content of a result. Its path is that of an output, or empty for a blob of the annex.
+type parcelBlob struct {
+	path   string
+	digest cas.Digest
+}
+
+// blobs lists each content that the manifest and the annex name, except the empty one.
+func (p parcel) blobs() (out []parcelBlob) {
+	seen := map[cas.Digest]bool{}
+	add := func(path string, d cas.Digest) {
+		if d.Size > 0 && !seen[d] {
+			out, seen[d] = append(out, parcelBlob{path, d}), true
+		}
+	}
+	for i := range p.manifest.Outputs {
+		o := &p.manifest.Outputs[i]
+		add(o.Path, cas.OfSum(o.Digest, int64(o.Size)))
+	}
+	if p.annex != nil {
+		for _, d := range p.annex.Blobs() {
+			add("", d)
+		}
+	}
+	return out
+}
+
+// open opens a content. It implements salted.Source.
+func (p parcel) open(path string, d cas.Digest) (io.ReadCloser, error) {
+	switch raw, has := p.small[d]; {
+	case has:
+		return io.NopCloser(bytes.NewReader(raw)), nil
+	case p.dir == "":
+		return nil, fmt.Errorf("the kept result is damaged: it lacks the blob %s", d)
+	case path == "":
+		return spoolIn(p.dir).Blob(d).Open()
+	}
+	return salted.InDir(filepath.Join(p.dir, outputsName))(path, d)
+}
+
+// read returns a content.
+func (p parcel) read(b parcelBlob) ([]byte, error) {
+	f, err := p.open(b.path, b.digest)
+	if err != nil {
+		return nil, fmt.Errorf("reading a result: %w", err)
+	}
+	raw := make([]byte, b.digest.Size)
+	_, err = io.ReadFull(f, raw)
+	return raw, errors.Join(err, f.Close())
+}
+
+// upload uploads the blobs that the manifest and the annex name.
+func (p parcel) upload(ctx context.Context, to cas.Uploader) error {
+	var all []cas.Digest
+	paths := map[cas.Digest]string{}
+	for _, b := range p.blobs() {
+		all, paths[b.digest] = append(all, b.digest), b.path
+	}
+	missing, err := to.Missing(ctx, all)
+	if err == nil {
+		var blobs []cas.Blob
+		for _, d := range missing {
+			blobs = append(blobs, cas.Blob{Digest: d, Open: func() (io.ReadCloser, error) { return p.open(paths[d], d) }})
+		}
+		err = to.Upload(ctx, blobs, func(cas.Digest) {})
+	}
+	if err != nil {
+		return fmt.Errorf("uploading the outputs: %w", err)
+	}
+	return nil
+}
+
+// smallBlobs returns as many contents as fit into one RPC (earlyFileBytes). It also reports whether any did not fit.
+func (p parcel) smallBlobs() (files [][]byte, more bool, err error) {
+	room := int64(earlyFileBytes)
+	for _, b := range p.blobs() {
+		if b.digest.Size > room {
+			more = true
+			continue
+		}
+		raw, err := p.read(b)
+		if err != nil {
+			return nil, false, err
+		}
+		room, files = room-b.digest.Size, append(files, raw)
+	}
+	return files, more, nil
+}
