@@ -115,7 +115,7 @@ bench-builds: bin/bench ## builds of Bazel on farms, as ratios to the same build
 bench-reapi: bin/bench ## executions a second and more, beside their limits: of private farms, or of ADDRESS=HOST:PORT
 	@bin/bench reapi -address "$(ADDRESS)" $(BENCH)
 
-footprint: bin/bench ## bytes and inodes that 20,000 actions in shifts and 1,000 single builds leave on a coordinator, by directory
+footprint: bin/bench ## bytes and inodes that 20,000 actions in shifts and 1,000 single builds leave on a coordinator and the workers, by directory
 	@bin/bench footprint $(BENCH)
 
 profile-reapi: bin/bench ## where the processor time of a busy private farm goes, by cause (needs root and perf)

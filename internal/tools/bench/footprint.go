@@ -32,7 +32,13 @@ func (w workload) String() string { return w.name }
 // buildsPerInode is the aim for inodes, for actions too.
 const buildsPerInode = 10
 
-// footprintCommand prints what each workload leaves on the first coordinator, and fails if that is more than the aim.
+// workersAimBytes is the aim for what a short action leaves on all workers together.
+const workersAimBytes = 10_000
+
+// footprint is a farm's disk, by directory.
+type footprint struct{ coordinator, workers map[string]usage }
+
+// footprintCommand prints what each workload leaves on the first coordinator and on the workers, and fails if that is more than the aim.
 func footprintCommand() runner {
 	loads := []workload{
 		{"shifts", privateFarm, false, 4000},
@@ -59,24 +65,32 @@ func footprintCommand() runner {
 			}
 			fmt.Printf("%s: %d on gavel up %s\n", w, count, strings.Join(w.flags, " "))
 			aim := usage{w.aimBytes * int64(count), int64(count / buildsPerInode)}
-			if grown := printGrowth(before, after, aim, count); grown.bytes > aim.bytes || grown.inodes > aim.inodes {
+			if grown := printGrowth(before.coordinator, after.coordinator, aim, count); grown.bytes > aim.bytes || grown.inodes > aim.inodes {
 				missed = errors.Join(missed, fmt.Errorf("%s leaves more than its aim", w))
+			}
+			if w.single {
+				continue
+			}
+			fmt.Printf("%s: on all workers together\n", w)
+			aim.bytes = workersAimBytes * int64(count)
+			if grown := printGrowth(before.workers, after.workers, aim, count); grown.bytes > aim.bytes || grown.inodes > aim.inodes {
+				missed = errors.Join(missed, fmt.Errorf("%s leaves more than its aim on the workers", w))
 			}
 		}
 		return missed
 	}
 }
 
-// run starts a farm, and returns what its first coordinator has on the disk before and after the workload.
-func (w workload) run(ctx context.Context, f *farms, count int) (before, after map[string]usage, err error) {
+// run starts a farm, and returns what it has on the disk before and after the workload.
+func (w workload) run(ctx context.Context, f *farms, count int) (before, after footprint, err error) {
 	farm := filepath.Join(f.dir, w.name)
 	address, err := f.start(ctx, w.name, w.flags...)
 	if err != nil {
-		return nil, nil, err
+		return before, after, err
 	}
 	pause(ctx, 5*time.Second) // for the reserve, and for the workers to register
 	if before, err = diskUsage(farm); err != nil {
-		return nil, nil, err
+		return before, after, err
 	}
 	gc := []string{"store", "gc", "--farm", farm}
 	if w.single {
@@ -85,11 +99,11 @@ func (w workload) run(ctx context.Context, f *farms, count int) (before, after m
 		err = load.Run(ctx, load.Options{Address: address, Actions: count, InFlight: 200})
 	}
 	if err != nil {
-		return nil, nil, err
+		return before, after, err
 	}
 	pause(ctx, 15*time.Second) // for the last epoch, and for the index of files
 	if _, err := output(command(ctx, f.gavel, gc...)); err != nil {
-		return nil, nil, err
+		return before, after, err
 	}
 	f.stop()
 	after, err = diskUsage(farm)
@@ -141,24 +155,28 @@ type usage struct{ bytes, inodes int64 }
 func (u usage) plus(v usage) usage  { return usage{u.bytes + v.bytes, u.inodes + v.inodes} }
 func (u usage) minus(v usage) usage { return usage{u.bytes - v.bytes, u.inodes - v.inodes} }
 
-// diskUsage sums the first coordinator's own directory and its store, by their top entries.
-func diskUsage(farm string) (map[string]usage, error) {
-	sums := map[string]usage{}
-	for kind, dir := range map[string]string{"own": farm + "/coordinator-1", "store": farm + "/store/coordinators/coordinator-1"} {
-		err := walk(dir, func(path string, info fs.FileInfo) error {
-			parts := append(strings.Split(kind+strings.TrimPrefix(path, dir), "/"), "", "")
-			name := parts[0] + "/" + parts[1]
-			if name == "own/tlog" && (parts[2] == "history" || parts[2] == "tile") {
-				name += "/" + parts[2]
-			}
-			sums[name] = sums[name].plus(usage{info.Sys().(*syscall.Stat_t).Blocks * 512, 1})
-			return nil
-		})
-		if err != nil {
-			return nil, err
+// diskUsage sums the first coordinator's own directory, its store and all workers' directories, by their top entries.
+func diskUsage(farm string) (footprint, error) {
+	f := footprint{map[string]usage{}, map[string]usage{}}
+	err := errors.Join(addUsage(f.coordinator, "own", farm+"/coordinator-1"), addUsage(f.coordinator, "store", farm+"/store/coordinators/coordinator-1"))
+	for n := 1; err == nil; n++ {
+		if err = addUsage(f.workers, "workers", fmt.Sprint(farm, "/worker-", n)); n > 1 && errors.Is(err, fs.ErrNotExist) {
+			return f, nil
 		}
 	}
-	return sums, nil
+	return f, err
+}
+
+func addUsage(sums map[string]usage, kind, dir string) error {
+	return walk(dir, func(path string, info fs.FileInfo) error {
+		parts := append(strings.Split(kind+strings.TrimPrefix(path, dir), "/"), "", "")
+		name := parts[0] + "/" + parts[1]
+		if name == "workers/cache" || name == "own/tlog" && (parts[2] == "history" || parts[2] == "tile") {
+			name += "/" + parts[2]
+		}
+		sums[name] = sums[name].plus(usage{info.Sys().(*syscall.Stat_t).Blocks * 512, 1})
+		return nil
+	})
 }
 
 // printGrowth prints the growth for each of count builds, and returns it for all of them.
@@ -179,10 +197,12 @@ func printGrowth(before, after map[string]usage, aim usage, count int) (grown us
 		}
 	}
 	row("other", grown.minus(listed))
-	row("growth without Raft", grown.minus(after["own/raft"]).plus(before["own/raft"]))
+	if raft, has := after["own/raft"]; has {
+		row("growth without Raft", grown.minus(raft).plus(before["own/raft"]))
+	}
 	row("growth", grown)
 	row("aim", aim)
 	row("with what the new farm had", grown.plus(empty))
-	fmt.Printf("The new farm had %.1f MB, with its reserve, and %d inodes.\n\n", float64(empty.bytes)/1e6, empty.inodes)
+	fmt.Printf("The new farm had %.1f MB, with any reserve, and %d inodes.\n\n", float64(empty.bytes)/1e6, empty.inodes)
 	return grown
 }

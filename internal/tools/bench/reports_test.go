@@ -37,14 +37,18 @@ func TestCountCauses(t *testing.T) {
 
 func TestDiskUsageGroupsByTopEntry(t *testing.T) {
 	farm := t.TempDir()
-	files.Write(t, farm, map[string]string{"coordinator-1/tlog/tile/0": "x", "coordinator-1/tlog/checkpoint": "x", "store/coordinators/coordinator-1/logs/a": "x"})
+	files.Write(t, farm, map[string]string{"coordinator-1/tlog/tile/0": "x", "coordinator-1/tlog/checkpoint": "x", "store/coordinators/coordinator-1/logs/a": "x",
+		"worker-1/kept/a": "x", "worker-2/kept/b": "x"})
 	got, err := diskUsage(farm)
 	inodes := map[string]int64{}
-	for name, u := range got {
+	for name, u := range got.coordinator {
 		inodes[name] = u.inodes
 	}
 	if want := (map[string]int64{"own/": 1, "own/tlog": 2, "own/tlog/tile": 2, "store/": 1, "store/logs": 2}); err != nil || !maps.Equal(inodes, want) {
 		t.Errorf("inodes %v, %v", inodes, err)
+	}
+	if kept := got.workers["workers/kept"]; kept.inodes != 4 {
+		t.Errorf("both workers keep %+v", kept)
 	}
 	if _, err := diskUsage(t.TempDir()); err == nil {
 		t.Error("a directory without a coordinator has a usage")
