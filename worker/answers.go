@@ -73,10 +73,10 @@ func newAnswers(limit int64) *answers {
 func (k *answers) keep(j *Job, p *Product, log []byte) {
 	a := &answer{
 		EndedRow: engine.EndedRow{Result: p.Manifest, Log: action.RowLog{Took: p.Finished.Sub(p.Started), Text: log}},
-		dir:      j.Dir, class: j.class + j.profile.String(), started: p.Started, finished: p.Finished, ran: p.ran, small: p.small,
+		dir:      j.Dir, class: j.class + j.profile.String(), started: p.Started, finished: p.Finished, ran: p.ran, small: p.parcel(j).small,
 	}
 	inMemory := len(p.Manifest.Bytes()) + len(log) + len(p.parcel(j).encodedAnnex())
-	for _, raw := range p.small {
+	for _, raw := range a.small {
 		inMemory += len(raw)
 	}
 	a.bytes = du.Bytes(j.Dir) + memoryWeight*int64(inMemory)

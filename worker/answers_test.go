@@ -186,7 +186,7 @@ func TestKeptAnswersAreBounded(t *testing.T) {
 		"one that is too large": {1, 0, 0, limit / memoryWeight, limit},
 	} {
 		k, dir := newAnswers(int64(c.limit)), t.TempDir()
-		p := &Product{Manifest: new(build.Manifest), Finished: time.Now(), small: contents{{}: make([]byte, c.inMemory)}}
+		p := &Product{Manifest: new(build.Manifest), Finished: time.Now(), small: &contents{{}: make([]byte, c.inMemory)}}
 		for i := range c.given {
 			j := &Job{Account: fmt.Sprint(i), Dir: filepath.Join(dir, fmt.Sprint(i))}
 			for n := 0; n < c.files || i+n == 0; n++ {

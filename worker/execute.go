@@ -109,8 +109,7 @@ type Product struct {
 
 	ran   time.Duration // the command's run time without sandbox setup; for a shift, the sum over all rows
 	shift *shiftRows    // nil unless the action is a shift
-	times rowTimes      // nil unless the action is a shift
-	small contents      // the outputs that are not in the job's directory
+	small *contents     // the outputs that are not in the job's directory; a pointer keeps Product comparable
 }
 
 // Executor builds a job.
@@ -196,7 +195,7 @@ func (s *sandboxExecutor) Execute(ctx context.Context, j *Job) (*Product, error)
 	}
 	defer leave()
 	cool := s.warmUp(ctx, j, &spec)
-	p := &Product{Action: a, Started: time.Now(), Fetching: fetching, Warm: spec.Warm != nil, small: small}
+	p := &Product{Action: a, Started: time.Now(), Fetching: fetching, Warm: spec.Warm != nil, small: &small}
 	s.log.Info("command begins", "build", full(j.Build), "lease", short(j.Lease))
 	j.Begin(ctx)
 	lost := s.neighbours.total()

@@ -160,7 +160,7 @@ func (w *workshop) handOver(ctx context.Context, l assignment, f *finishedRecord
 	fmt.Fprintln(log, "gavel: this result was finished before the build was awarded; its log was not kept")
 	l.start()
 	end(ctx, true)
-	p := &Product{Action: a, Manifest: was.manifest, small: was.small, Started: time.UnixMilli(from.Opening.StartedWallMillis), Finished: time.UnixMilli(from.Opening.FinishedWallMillis)}
+	p := &Product{Action: a, Manifest: was.manifest, small: &was.small, Started: time.UnixMilli(from.Opening.StartedWallMillis), Finished: time.UnixMilli(from.Opening.FinishedWallMillis)}
 	p.ran = ranFor(&from.Opening)
 	if len(from.Opening.Rows) > 0 { // the commitment in the bid includes the row digests, so the new opening needs them too
 		p.shift = new(shiftRows)

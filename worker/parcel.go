@@ -26,7 +26,14 @@ type parcel struct {
 
 // parcel returns the result of a job.
 func (p *Product) parcel(j *Job) parcel {
-	return parcel{manifest: p.Manifest, annex: p.Annex, times: p.times, small: p.small, dir: j.Dir}
+	out := parcel{manifest: p.Manifest, annex: p.Annex, dir: j.Dir}
+	if p.small != nil {
+		out.small = *p.small
+	}
+	if p.shift != nil {
+		out.times = p.shift.times
+	}
+	return out
 }
 
 // encodedAnnex returns the encoded annex, or nil if there is none.

@@ -34,8 +34,11 @@ func (o *rowOrders) rowsToSkip(rows int, given map[int]engine.EndedRow) map[int]
 	return out
 }
 
-// shiftRows are the actions of a shift that was run.
-type shiftRows struct{ actions []*action.Action }
+// shiftRows are the actions of a shift that was run, and their run times.
+type shiftRows struct {
+	actions []*action.Action
+	times   rowTimes
+}
 
 // split returns the result of each row of a shift.
 func (p parcel) split(rows int) ([]*build.Manifest, error) {

@@ -80,7 +80,7 @@ func (s *sandboxExecutor) shift(ctx context.Context, j *Job, a *action.Action, r
 			l.release()
 		}
 	}()
-	p := &Product{Action: a, Started: time.Now(), shift: &shiftRows{rows}, small: small}
+	p := &Product{Action: a, Started: time.Now(), shift: &shiftRows{actions: rows}, small: &small}
 	s.log.Info("shift begins", "build", full(j.Build), "lease", short(j.Lease), "actions", len(rows), "answered", len(given.ended), "runs", len(toRun))
 	j.Begin(ctx)
 	lost := s.neighbours.total()
@@ -114,8 +114,8 @@ func (s *sandboxExecutor) shift(ctx context.Context, j *Job, a *action.Action, r
 	}
 	s.log.Info("shift ended", "build", full(j.Build), "lease", short(j.Lease), "status", p.Manifest.Status, "run_us", p.Finished.Sub(p.Started).Microseconds())
 	given.widen(p, len(rows))
-	p.times = runner.ofRows(j, len(rows), given.times)
-	p.ran = p.times.sum()
+	p.shift.times = runner.ofRows(j, len(rows), given.times)
+	p.ran = p.shift.times.sum()
 	maps.Copy(small, given.small)
 	return p, nil
 }

@@ -161,6 +161,7 @@ func diskUsage(farm string) (footprint, error) {
 	err := errors.Join(addUsage(f.coordinator, "own", farm+"/coordinator-1"), addUsage(f.coordinator, "store", farm+"/store/coordinators/coordinator-1"))
 	for n := 1; err == nil; n++ {
 		if err = addUsage(f.workers, "workers", fmt.Sprint(farm, "/worker-", n)); n > 1 && errors.Is(err, fs.ErrNotExist) {
+			delete(f.workers, "workers/sandbox") // a worker empties it when it stops, which would hide growth
 			return f, nil
 		}
 	}
