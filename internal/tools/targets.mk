@@ -2,7 +2,7 @@
 
 SCRIPTS = internal/tools/scripts
 
-.PHONY: clients installed gavel-verify self sim-load sim-money lineage churn budget adversary machines real-clients real-managers chart cgroup2 container chaos cover-reapi fuzz bench-builds bench-reapi footprint profile-reapi pictures proto bin/bench
+.PHONY: clients installed gavel-verify self sim-load sim-money lineage churn budget adversary machines real-clients real-managers chart cgroup2 container chaos cover-reapi fuzz bench-builds bench-reapi bench-ceiling footprint profile-reapi pictures proto bin/bench
 
 ## Releases
 
@@ -114,6 +114,9 @@ bench-builds: bin/bench ## builds of Bazel on farms, as ratios to the same build
 
 bench-reapi: bin/bench ## executions a second and more, beside their limits: of private farms, or of ADDRESS=HOST:PORT
 	@bin/bench reapi -address "$(ADDRESS)" $(BENCH)
+
+bench-ceiling: bin/bench ## builds a second that one cluster settles with 10, 100 and 1,000 workers; BENCH='-against FILE' compares with another gavel
+	@bin/bench ceiling $(BENCH)
 
 footprint: bin/bench ## bytes and inodes that 20,000 actions in shifts and 1,000 single builds leave on a coordinator and the workers, by directory
 	@bin/bench footprint $(BENCH)

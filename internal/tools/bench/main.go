@@ -6,6 +6,7 @@
 //	bench reapi       executions a second, latency and transfers of a server of the Remote Execution API
 //	bench profile     where the processor time of a busy farm goes
 //	bench footprint   what a load leaves on a coordinator's disk
+//	bench ceiling     builds a second that a cluster settles, and their cost, with 10 to 1,000 workers
 package main
 
 import (
@@ -33,6 +34,7 @@ var commands = map[string]func() runner{
 	"reapi":     reapiCommand,
 	"profile":   profileCommand,
 	"footprint": footprintCommand,
+	"ceiling":   ceilingCommand,
 }
 
 func main() {

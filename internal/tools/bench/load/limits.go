@@ -90,6 +90,9 @@ func usage(who int) (time.Duration, error) {
 	return time.Duration(u.Utime.Nano() + u.Stime.Nano()), err
 }
 
+// ProcessorTime returns the processor time of a process and of all below it.
+func ProcessorTime(pid int) (time.Duration, error) { return family(pid, "") }
+
 // family returns the processor time of a process, of all below it, and of those that they have
 // waited for. If a command is named, only the process's own children that run it count, with their
 // families.

@@ -1,0 +1,163 @@
+package fleet
+
+import (
+	"context"
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"sync"
+	"time"
+
+	"gavel/api"
+	"gavel/api/action"
+	gavelv1 "gavel/api/gavel/v1"
+	"gavel/api/seal"
+	"gavel/cas"
+	"gavel/internal/protocol/salted"
+	"gavel/raftfsm/build"
+	"gavel/raftfsm/escrow"
+	"gavel/raftfsm/wire"
+	"gavel/verify/attest"
+	"gavel/verify/keys"
+)
+
+// worker makes the calls that gavel worker makes for a short build, and makes the result up from the action.
+type worker struct {
+	*Fleet
+	*api.Client
+	self  build.Worker
+	key   *keys.Signer
+	price escrow.Credits // for a core-second; a bid is a hundred times as much
+	begun sync.Map       // the duties that are done or under way
+	made  sync.Map       // the action of each assignment, and the bid of each auction
+}
+
+// serve does what the farm asks, until ctx ends.
+func (w *worker) serve(ctx context.Context) {
+	for a, err := range w.Work(ctx) {
+		if err != nil {
+			w.fail(err)
+			return
+		}
+		if a.Absent {
+			w.once(fmt.Sprint("update", a.FarmMillis), func() error { return w.do(ctx, build.TypeUpdate, &build.Update{Platforms: w.self.Platforms}) })
+		}
+		for _, o := range a.Auctions {
+			w.once("bid"+string(o.Auction), func() error { return w.bid(ctx, o) })
+		}
+		for _, id := range a.Reveals {
+			if r, ok := w.made.Load(string(id)); ok {
+				w.once("reveal"+string(id), func() error { return w.do(ctx, build.TypeReveal, r.(*build.Reveal)) })
+			}
+		}
+		for _, d := range a.Asks {
+			w.ask(ctx, d)
+		}
+		for _, l := range a.Leases {
+			w.once("lease"+string(l.Lease), func() error { return w.build(ctx, l) })
+		}
+		for _, u := range a.Uploads {
+			w.once("upload"+string(u.Lease), func() error { return w.deliver(ctx, u) })
+		}
+	}
+}
+
+// once begins a duty unless it has begun before. A duty that fails begins again with the next list.
+func (w *worker) once(duty string, do func() error) {
+	if _, begun := w.begun.LoadOrStore(duty, true); !begun {
+		w.tasks.Go(func() {
+			if do() != nil {
+				w.begun.Delete(duty)
+			}
+		})
+	}
+}
+
+// do sends a command. A refusal ends the duty, as it does for a bid that comes too late.
+func (w *worker) do(ctx context.Context, kind build.Type, m wire.Record) error {
+	_, err := w.Do(ctx, kind, m)
+	if _, refused := errors.AsType[*api.RefusedError](err); refused {
+		return nil
+	}
+	return err
+}
+
+func (w *worker) bid(ctx context.Context, o *gavelv1.Auction) error {
+	r := &build.Reveal{Build: build.ID(o.Build), Auction: build.ID(o.Auction), Price: 100 * w.price, FinishMillis: 1000, Nonce: w.self.ID}
+	w.made.Store(string(o.Auction), r)
+	sealed := build.BidCommitment(w.Cluster(), r.Auction, w.self.ID, r.Price, r.FinishMillis, r.Result, r.Nonce)
+	return w.do(ctx, build.TypeBid, &build.PlaceBid{Build: r.Build, Auction: r.Auction, Commitment: sealed})
+}
+
+// ask seals and opens the worker's rate, unless it stands already.
+func (w *worker) ask(ctx context.Context, d *gavelv1.AskDuty) {
+	if d.Opens > 0 {
+		open := &build.OpenAsk{Pool: d.Pool, Epoch: d.Opens, Price: w.price, Capacity: 1, Nonce: w.self.ID}
+		w.once(fmt.Sprint("open", d.Opens), func() error { return w.do(ctx, build.TypeOpenAsk, open) })
+	} else if !d.Sealed && d.Standing == nil {
+		sealed := build.AskCommitment(w.Cluster(), build.MarketID(w.Cluster(), d.Pool), d.Epoch, w.self.ID, w.price, 1, w.self.ID)
+		w.once(fmt.Sprint("ask", d.Epoch), func() error {
+			return w.do(ctx, build.TypeAsk, &build.PlaceAsk{Pool: d.Pool, Epoch: d.Epoch, Commitment: sealed})
+		})
+	}
+}
+
+// build starts an assignment, sends the builder's empty log, and commits to the result.
+func (w *worker) build(ctx context.Context, l *gavelv1.Lease) error {
+	id, lease, began := build.ID(l.Build), build.ID(l.Lease), time.Now()
+	known, _ := w.actions.Load(build.ID(l.ActionDigest))
+	a := known.(*action.Action)
+	if err := w.do(ctx, build.TypeStart, &build.LeaseRef{Build: id, Lease: lease}); err != nil {
+		return err
+	}
+	if l.Builder {
+		end, err := seal.Log(build.ID(l.LogKey), id, lease, 0, nil)
+		if err != nil {
+			return err
+		}
+		w.tasks.Go(func() { _, _ = w.AppendLog(ctx, id, lease, 0, [][]byte{end}) }) // a build settles without its log
+	}
+	w.made.Store(string(l.Lease), a)
+	m, output := result(a)
+	o := build.Opening{Summary: m.Summarise(), StartedWallMillis: began.UnixMilli(), FinishedWallMillis: began.UnixMilli() + 1, Work: build.Work{Millis: 1}}
+	rand.Read(o.Nonce[:])
+	var err error
+	if l.Salts {
+		if o.Work.Salted, err = salted.Of(m, build.Salt(w.Cluster(), id, w.self.ID), output); err != nil {
+			return err
+		}
+	}
+	by := action.Author{
+		Cluster: w.Cluster(), Build: id, Role: attest.RoleValidator, Simulated: true, Form: attest.FormUnder(build.Rules(l.Rules)),
+		Worker: &w.self, StartedWallMillis: o.StartedWallMillis, FinishedWallMillis: o.FinishedWallMillis,
+	}
+	if l.Builder {
+		by.Role = attest.RoleBuilder
+	}
+	statement, err := a.Provenance(by, m).Statement()
+	if err != nil {
+		return err
+	}
+	if o.Signature, err = attest.Sign(statement, w.key); err != nil {
+		return err
+	}
+	c := &build.Commit{Build: id, Lease: lease, Commitment: o.Commitment(w.Cluster(), w.self.ID, id)}
+	if c.Lodged, err = seal.Lodgement(w.members, w.Cluster(), id, lease, c.Commitment, &o); err != nil {
+		return err
+	}
+	return w.do(ctx, build.TypeCommit, c)
+}
+
+// result returns what an action gives: one file with the action's digest.
+func result(a *action.Action) (m *build.Manifest, output []byte) {
+	output = []byte(a.Digest.String())
+	file := build.Output{Path: a.Outputs[0], Type: build.OutputFile, Digest: cas.Of(output).Sum(), Size: uint64(len(output))}
+	return &build.Manifest{Status: build.StatusExited, Outputs: []build.Output{file}}, output
+}
+
+func (w *worker) deliver(ctx context.Context, u *gavelv1.Upload) error {
+	a, _ := w.made.Load(string(u.Lease))
+	m, output := result(a.(*action.Action))
+	_, err := w.Farm().Deliver(ctx, &gavelv1.DeliverRequest{Build: u.Build, Lease: u.Lease, Manifest: m.Bytes(), Files: [][]byte{output}})
+	return err
+}
