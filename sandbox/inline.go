@@ -4,6 +4,8 @@ package sandbox
 
 import (
 	"fmt"
+	"slices"
+	"strings"
 
 	"golang.org/x/sys/unix"
 )
@@ -15,8 +17,17 @@ const (
 	inlineEntryBytes = 128
 )
 
-// fitsInline reports whether a declared output goes to Result.Inline. After the first output that does not, all go to
-// the disk, because they may lie inside that one.
+// nested reports whether one output lies inside another. No output is inline then, because the inner path may lead
+// to any other output through a symlink.
+func nested(outputs []string) bool {
+	sorted := slices.Sorted(slices.Values(outputs))
+	return slices.ContainsFunc(sorted, func(out string) bool {
+		i, _ := slices.BinarySearch(sorted, out+"/")
+		return out == "." || i < len(sorted) && strings.HasPrefix(sorted[i], out+"/")
+	})
+}
+
+// fitsInline reports whether a declared output goes to Result.Inline.
 func (c *collector) fitsInline(parent int, name string) bool {
 	var st unix.Stat_t
 	if c.inlineLeft > 0 && unix.Fstatat(parent, name, &st, unix.AT_SYMLINK_NOFOLLOW) == nil &&
@@ -24,7 +35,6 @@ func (c *collector) fitsInline(parent int, name string) bool {
 		c.inlineLeft -= st.Size + inlineEntryBytes
 		return true
 	}
-	c.inlineLeft = 0
 	return false
 }
 

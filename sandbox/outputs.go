@@ -75,7 +75,7 @@ func (res *Result) Collect(ctx context.Context, work *os.File, s Spec) error {
 
 func (res *Result) collect(ctx context.Context, work *os.File, s Spec) error {
 	c := collector{ctx: ctx, spec: s, root: s.OutputDir, bytesLeft: s.Limits.WithDefaults().DiskBytes, entriesLeft: maxOutputEntries}
-	if res.Status != Timeout {
+	if res.Status != Timeout && !nested(s.Outputs) {
 		c.inlineLeft = s.InlineBytes
 	}
 	base := int(work.Fd())

@@ -8,6 +8,7 @@ import (
 	"reflect"
 	"testing"
 
+	"gavel/raftfsm/build"
 	"gavel/sandbox"
 )
 
@@ -61,5 +62,26 @@ func TestInlineOutputsGiveTheSameResult(t *testing.T) {
 	}
 	if inlined < 50 {
 		t.Errorf("only %d outputs were inline", inlined)
+	}
+}
+
+// The output "link/x" was listed through the symlink only if "d/x" was on the disk. So two releases had two results.
+func TestAnOutputBehindASymlinkGivesTheSameResult(t *testing.T) {
+	dir := t.TempDir()
+	err := errors.Join(os.Mkdir(dir+"/d", 0o755), os.WriteFile(dir+"/d/x", []byte("x"), 0o644), os.Symlink("d", dir+"/link"))
+	var got [2]*build.Manifest
+	for i := range got {
+		s := sandbox.Spec{Outputs: []string{"d/x", "link", "link/x"}, OutputDir: t.TempDir(), InlineBytes: int64(i) << 10}
+		res := sandbox.Result{Status: sandbox.Exited}
+		work, opened := os.Open(dir)
+		if err := errors.Join(err, opened, res.Collect(t.Context(), work, s), work.Close()); err != nil {
+			t.Fatal(err)
+		}
+		if got[i], _, err = Manifest(t.Context(), res, s.OutputDir, s.Outputs); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if !reflect.DeepEqual(got[0], got[1]) {
+		t.Errorf("copied %+v\ninline %+v", got[0], got[1])
 	}
 }
