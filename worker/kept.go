@@ -130,8 +130,8 @@ type result struct {
 
 // tidy deletes the results that the farm can no longer ask for. It then deletes the oldest remaining results
 // until the rest fit the limits. A result is kept if the farm still lists its assignment or build, or if a bid
-// has offered the result. Files are deleted after the records and without the lock, so that bids need not
-// wait. A crash in between leaves results without records, which the next start deletes.
+// has offered the result. The lists were read at now, so a later result is kept too. Files are deleted after the records and
+// without the lock, so that bids need not wait. A crash in between leaves results without records, which the next start deletes.
 func (k *keptResults) tidy(now time.Time, asked, busy map[build.ID]bool) error {
 	dropped, err := k.drop(now, asked, busy)
 	for i := range dropped {
@@ -167,7 +167,7 @@ func (k *keptResults) drop(now time.Time, asked, busy map[build.ID]bool) (droppe
 		}
 		bytes += r.DiskBytes
 		count++
-		if asked[key] || busy[r.Build] || promised[key] {
+		if asked[key] || busy[r.Build] || promised[key] || now.UnixMilli() < r.WallMillis && r.WallMillis <= time.Now().UnixMilli() {
 			return nil
 		}
 		since, known := k.gone[key]

@@ -139,6 +139,18 @@ func TestKeptResultsStayWithinTheirLimitOfDisk(t *testing.T) {
 	}
 }
 
+// A full worker tidies after each result. It deleted a result whose assignment was newer than the lists that it had read.
+func TestAResultNewerThanTheListsStays(t *testing.T) {
+	b := &answering{bench: newBench(t, nil)}
+	b.w.kept.limit = 0
+	l, read := b.parsed(b.assignment("l", false)), time.Now().Add(-time.Millisecond)
+	b.put(b.w.workshop.serve(t.Context(), l))
+	b.put(b.w.kept.tidy(read, nil, nil))
+	if _, err := b.w.kept.readParcel(l.id); err != nil {
+		t.Error(err)
+	}
+}
+
 func TestADamagedPackDeliversNoWrongContent(t *testing.T) {
 	b := &answering{bench: newBench(t, nil)}
 	l := b.parsed(b.assignment("l", false))

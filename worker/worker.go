@@ -378,13 +378,14 @@ func (w *worker) housekeep(ctx context.Context) {
 			w.saveEstimates()
 		case <-w.kept.full:
 		}
+		now := time.Now()
 		a := w.latest.Load()
 		if a == nil {
 			continue
 		}
-		w.workshop.answers.tidy(time.Now())
+		w.workshop.answers.tidy(now)
 		asked, busy := listedIDs(a)
-		if err := w.kept.tidy(time.Now(), asked, busy); err != nil {
+		if err := w.kept.tidy(now, asked, busy); err != nil {
 			w.log.Warn("housekeeping failed", "why", err)
 		}
 		if err := w.workshop.logs.tidy(time.Now(), asked); err != nil {
