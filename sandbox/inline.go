@@ -4,8 +4,6 @@ package sandbox
 
 import (
 	"fmt"
-	"slices"
-	"strings"
 
 	"golang.org/x/sys/unix"
 )
@@ -16,16 +14,6 @@ const (
 	// inlineEntryBytes is what an inline file counts beside its content.
 	inlineEntryBytes = 128
 )
-
-// nested reports whether one output lies inside another. No output is inline then, because the inner path may lead
-// to any other output through a symlink.
-func nested(outputs []string) bool {
-	sorted := slices.Sorted(slices.Values(outputs))
-	return slices.ContainsFunc(sorted, func(out string) bool {
-		i, _ := slices.BinarySearch(sorted, out+"/")
-		return out == "." || i < len(sorted) && strings.HasPrefix(sorted[i], out+"/")
-	})
-}
 
 // fitsInline reports whether a declared output goes to Result.Inline.
 func (c *collector) fitsInline(parent int, name string) bool {

@@ -28,8 +28,7 @@ func (b *bench) collecting(repeats int) {
 		inside.OutputDir = b.t.TempDir()
 		res, err := writeOutputs(inside, strings.Repeat(s.Argv[len(s.Argv)-1], repeats))
 		work, opened := os.Open(inside.OutputDir)
-		defer work.Close()
-		err = errors.Join(err, opened, res.Collect(ctx, work, s))
+		err = errors.Join(err, opened, res.Collect(ctx, work, s), work.Close())
 		return res, err
 	}
 }

@@ -78,7 +78,7 @@ func (p parcel) open(path string, d cas.Digest) (io.ReadCloser, error) {
 	case p.dir == "":
 		return nil, fmt.Errorf("the kept result is damaged: it lacks the blob %s", d)
 	case path == "":
-		return spoolIn(p.dir).Blob(d).Open()
+		return spoolIn(p.dir).Open(d)
 	}
 	return salted.InDir(filepath.Join(p.dir, outputsName))(path, d)
 }

@@ -378,8 +378,7 @@ func (w *worker) housekeep(ctx context.Context) {
 			w.saveEstimates()
 		case <-w.kept.full:
 		}
-		now := time.Now()
-		a := w.latest.Load()
+		now, a := time.Now(), w.latest.Load() // in this order; see keptResults.tidy
 		if a == nil {
 			continue
 		}

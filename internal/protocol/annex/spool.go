@@ -22,10 +22,8 @@ type Spool string
 
 func (s Spool) path(sum build.ID) string { return filepath.Join(string(s), hex.EncodeToString(sum[:])) }
 
-// Blob returns a blob for an upload.
-func (s Spool) Blob(d cas.Digest) cas.Blob {
-	return cas.Blob{Digest: d, Open: func() (io.ReadCloser, error) { return os.Open(s.path(d.Sum())) }}
-}
+// Open opens a blob.
+func (s Spool) Open(d cas.Digest) (io.ReadCloser, error) { return os.Open(s.path(d.Sum())) }
 
 // Read returns the bytes of a blob.
 func (s Spool) Read(d cas.Digest) ([]byte, error) { return os.ReadFile(s.path(d.Sum())) }
