@@ -12,7 +12,7 @@ import (
 
 // FSM is the state machine that a node runs, entry by entry.
 type FSM struct {
-	known knownBeacons
+	known knownSignatures
 
 	mu      sync.RWMutex
 	genesis *Genesis

@@ -1,9 +1,6 @@
 package raftfsm
 
 import (
-	"slices"
-	"sync"
-
 	"gavel/raftfsm/beacon"
 	"gavel/raftfsm/wire"
 )
@@ -20,21 +17,31 @@ type verifier interface {
 }
 
 // cryptography is the verifier that checks real signatures and proofs.
-type cryptography struct{ known *knownBeacons }
+type cryptography struct{ known *knownSignatures }
 
-func (cryptography) signature(pkix, msg, sig []byte) error {
+func (c cryptography) signature(pkix, msg, sig []byte) error {
+	if c.known.has(byAccount, pkix, msg, sig) {
+		return nil
+	}
 	return wire.VerifySignature(pkix, msg, sig)
 }
 
 func (c cryptography) beacon(key beacon.GroupKey, msg []byte, sig beacon.Signature) error {
-	if c.known.has(provenBeacon{key, string(msg), sig}) {
+	if c.known.has(byGroup, key[:], msg, sig[:]) {
 		return nil
 	}
 	return beacon.Verify(key, msg, sig)
 }
 
-func (cryptography) beacons(key beacon.GroupKey, msgs [][]byte, sigs []beacon.Signature) error {
-	return beacon.VerifyBatch(key, msgs, sigs)
+func (c cryptography) beacons(key beacon.GroupKey, msgs [][]byte, sigs []beacon.Signature) error {
+	var newMsgs [][]byte
+	var newSigs []beacon.Signature
+	for i := range sigs {
+		if !c.known.has(byGroup, key[:], msgs[i], sigs[i][:]) {
+			newMsgs, newSigs = append(newMsgs, msgs[i]), append(newSigs, sigs[i])
+		}
+	}
+	return beacon.VerifyBatch(key, newMsgs, newSigs)
 }
 
 func (cryptography) deal(d *beacon.Deal, c beacon.Ceremony) error { return d.Verify(c) }
@@ -46,45 +53,4 @@ func (cryptography) justification(j *beacon.Justification, d *beacon.Deal, c bea
 
 func (cryptography) assemble(c beacon.Ceremony, deals []*beacon.Deal) (*beacon.Group, error) {
 	return beacon.Assemble(c, deals)
-}
-
-// provenBeacon is a group signature that is known to be valid, with its key and message.
-type provenBeacon struct {
-	key beacon.GroupKey
-	msg string
-	sig beacon.Signature
-}
-
-// knownBeacons caches the latest group signatures that this process has combined from partial signatures.
-// Combining includes verification, so Apply need not verify these signatures again.
-type knownBeacons struct {
-	mu   sync.Mutex
-	last []provenBeacon
-}
-
-// maxKnownBeacons is the capacity of knownBeacons. A signature is needed there only until its Raft entry
-// is applied, and fewer than this many signatures are waiting at any one time.
-const maxKnownBeacons = 16
-
-func (k *knownBeacons) has(b provenBeacon) bool {
-	if k == nil {
-		return false
-	}
-	k.mu.Lock()
-	defer k.mu.Unlock()
-	return slices.Contains(k.last, b)
-}
-
-// Combine calls g.Combine and remembers the signature, so that this node need
-// not verify it again in Apply.
-func (f *FSM) Combine(g *beacon.Group, msg []byte, partials []beacon.Partial) (beacon.Signature, error) {
-	sig, err := g.Combine(msg, partials)
-	if err != nil {
-		return sig, err
-	}
-	k := &f.known
-	k.mu.Lock()
-	defer k.mu.Unlock()
-	k.last = append(k.last[max(0, len(k.last)+1-maxKnownBeacons):], provenBeacon{g.Key, string(msg), sig})
-	return sig, nil
 }

@@ -4,6 +4,7 @@ import (
 	"crypto/ecdh"
 	"crypto/hpke"
 	"crypto/rand"
+	"fmt"
 	"testing"
 
 	"gavel/raftfsm/beacon"
@@ -41,14 +42,67 @@ func TestOnlyCombinedBeaconsAreKnown(t *testing.T) {
 	group, share := groupOfOne(t)
 	other, _ := groupOfOne(t)
 	msg, wrong := []byte("draw"), share.Sign([]byte("other"))
-	if _, err := f.Combine(group, msg, []beacon.Partial{wrong}); err == nil || len(f.known.last) > 0 {
+	if _, err := f.Combine(group, msg, []beacon.Partial{wrong}); err == nil || len(f.known.newer) > 0 {
 		t.Fatalf("a signature that did not combine (%v) is known", err)
 	}
 	sig, err := f.Combine(group, msg, []beacon.Partial{share.Sign(msg)})
-	if err != nil || !f.known.has(provenBeacon{group.Key, string(msg), sig}) || check(group.Key, msg, sig) != nil {
+	if err != nil || !f.known.has(byGroup, group.Key[:], msg, sig[:]) || check(group.Key, msg, sig) != nil {
 		t.Errorf("a signature that was combined (%v) is not known", err)
 	}
 	if check(other.Key, msg, sig) == nil || check(group.Key, []byte("other"), sig) == nil || check(group.Key, msg, wrong.Sig) == nil {
 		t.Error("a known signature counts for another key or message, or another for it")
 	}
+}
+
+// A batch leaves out the known signatures, and verifies all others.
+func TestBatchVerifiesUnknownBeacons(t *testing.T) {
+	f := new(FSM)
+	batch := cryptography{&f.known}.beacons
+	group, share := groupOfOne(t)
+	msgs := [][]byte{[]byte("a"), []byte("b"), []byte("c")}
+	var sigs []beacon.Signature
+	for _, msg := range msgs {
+		sigs = append(sigs, share.Sign(msg).Sig)
+	}
+	for known := range msgs {
+		check(t, batch(group.Key, msgs, sigs))
+		_, err := f.Combine(group, msgs[known], []beacon.Partial{share.Sign(msgs[known])})
+		check(t, err)
+		for i := range sigs {
+			forged := append([]beacon.Signature(nil), sigs...)
+			if forged[i] = sigs[(i+1)%len(sigs)]; batch(group.Key, msgs, forged) == nil {
+				t.Errorf("%d signatures are known, and a batch passes with a forgery at %d", known+1, i)
+			}
+		}
+	}
+	sigs[0] = beacon.Signature{1} // passes only if the batch leaves it out
+	f.known.add(byGroup, group.Key[:], msgs[0], sigs[0][:])
+	check(t, batch(group.Key, msgs, sigs))
+}
+
+func TestOnlyVerifiedSignaturesAreKnown(t *testing.T) {
+	f := new(FSM)
+	verify := cryptography{&f.known}.signature
+	signer, other, msg := key("worker", 0), key("worker", 1), []byte("command")
+	sig, forged := realSign(signer, msg), realSign(other, msg)
+	if f.VerifySignature(signer, msg, forged) == nil || verify(signer, msg, forged) == nil {
+		t.Error("a forgery passes")
+	}
+	check(t, f.VerifySignature(signer, msg, sig))
+	if !f.known.has(byAccount, signer, msg, sig) || f.known.has(byGroup, signer, msg, sig) {
+		t.Error("a verified signature is not known, or is known as the group's")
+	}
+	if verify(other, msg, sig) == nil || verify(signer, []byte("other"), sig) == nil || verify(signer, msg, forged) == nil {
+		t.Error("a known signature counts for another key or message, or another for it")
+	}
+	for i := range 2 * minKnownSignatures {
+		if i <= minKnownSignatures && !f.known.has(byAccount, signer, msg, sig) {
+			t.Fatalf("the signature is forgotten after %d others", i)
+		}
+		f.known.add(byAccount, signer, fmt.Append(nil, i), nil)
+	}
+	if f.known.has(byAccount, signer, msg, sig) || verify(signer, msg, sig) != nil {
+		t.Error("an old signature is never forgotten, or fails once it is forgotten")
+	}
+	check(t, verify(signer, fmt.Append(nil, 2*minKnownSignatures-1), nil)) // passes only because it is known
 }

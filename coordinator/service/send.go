@@ -109,7 +109,7 @@ func (s *Server) precheck(m *build.Command) build.Outcome {
 	if out.Code != build.Done {
 		return out
 	}
-	if err := wire.VerifySignature(key, m.SigningBytes(s.cluster), m.Signature); err != nil {
+	if err := s.FSM.VerifySignature(key, m.SigningBytes(s.cluster), m.Signature); err != nil {
 		return build.Refuse(build.CodeBadSignature, "%v", err)
 	}
 	return build.Outcome{}
