@@ -35,7 +35,7 @@ func VerifyBatch(key GroupKey, msgs [][]byte, sigs []Signature) error {
 	if len(sigs) <= 1 {
 		return verifyEach(key, msgs, sigs)
 	}
-	point, err := decodeG2(key[:])
+	point, err := decodeKey(key[:])
 	if err != nil {
 		return fmt.Errorf("reading public key: %w", err)
 	}
