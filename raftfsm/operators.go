@@ -1,6 +1,7 @@
 package raftfsm
 
 import (
+	"cmp"
 	"maps"
 	"slices"
 
@@ -21,8 +22,13 @@ func (ps *participants) admit(m *build.Admit) build.Outcome {
 }
 
 func (ps *participants) setMembers(m *build.Admit) {
+	if old := ps.operators[m.Operator]; old != nil {
+		ps.owners.remove(old)
+	}
 	ps.operators[m.Operator], ps.operatorBy[operatorID(m.Operator)] = m, m
-	ps.findOwners()
+	if ps.owners.add(m); ps.owners.shared {
+		ps.findOwners()
+	}
 	ps.touch(kindOperator, operatorID(m.Operator))
 }
 
@@ -48,19 +54,32 @@ func (ps *participants) mayAdmit(m *build.Admit) build.Outcome {
 type owners struct {
 	accounts map[ID]string
 	machines map[string]string
+	shared   bool // two operators list one account or machine, so only findOwners gives the right owners
+}
+
+func (o *owners) add(a *build.Admit) {
+	for _, m := range a.Members {
+		o.shared = o.shared || cmp.Or(o.accounts[m.Account], a.Operator) != a.Operator || cmp.Or(o.machines[m.Machine], a.Operator) != a.Operator
+		o.accounts[m.Account] = a.Operator
+		if m.Machine != "" {
+			o.machines[m.Machine] = a.Operator
+		}
+	}
+}
+
+func (o *owners) remove(a *build.Admit) {
+	for _, m := range a.Members {
+		delete(o.accounts, m.Account)
+		delete(o.machines, m.Machine)
+	}
 }
 
 // findOwners rebuilds ps.owners. Only a genesis can list an account or a machine under two operators. Such
 // an account or machine belongs to the operator whose name sorts first.
 func (ps *participants) findOwners() {
-	ps.owners = owners{map[ID]string{}, map[string]string{}}
+	ps.owners = owners{accounts: map[ID]string{}, machines: map[string]string{}}
 	for _, name := range slices.Backward(slices.Sorted(maps.Keys(ps.operators))) {
-		for _, m := range ps.operators[name].Members {
-			ps.owners.accounts[m.Account] = name
-			if m.Machine != "" {
-				ps.owners.machines[m.Machine] = name
-			}
-		}
+		ps.owners.add(ps.operators[name])
 	}
 }
 
