@@ -68,7 +68,7 @@ func (s *State) transcript(b *build.Build) TranscriptOf {
 	for _, id := range b.Named() {
 		t.Parties = append(t.Parties, s.participants.party(id))
 	}
-	raw := wire.Encode(&t)
+	raw := wire.Append(make([]byte, 0, 4096+64*(len(b.Eligible)+len(b.Names))), &t) // most transcripts fit; growing would copy
 	return TranscriptOf{b.ID, build.TranscriptDigest(raw), raw}
 }
 

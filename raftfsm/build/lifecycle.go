@@ -144,14 +144,13 @@ func (b *Build) Before(o *Build) bool {
 	return b.Sequence < o.Sequence
 }
 
-// Clone copies the record, so that a reader can keep it while the state changes.
+// Clone copies the record, so that a reader can keep it while the state changes. The copy shares the
+// lists of workers, which grow with the pool: the state replaces such a list and never changes it.
 func (b *Build) Clone() *Build {
 	c := *b
 	c.Terms.Value.Steps = slices.Clone(b.Terms.Value.Steps)
-	c.Eligible = slices.Clone(b.Eligible)
 	c.Bids = slices.Clone(b.Bids)
 	c.Penalties = slices.Clone(b.Penalties)
-	c.Names = slices.Clone(b.Names)
 	c.Attempts = slices.Clone(b.Attempts)
 	c.Draws = slices.Clone(b.Draws)
 	c.Terms.Expect = slices.Clone(b.Terms.Expect)

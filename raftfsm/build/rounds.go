@@ -18,9 +18,9 @@ func (b *Build) sample(seed [32]byte) {
 // drawSeats permutes the domains except the builder's and assigns the first k names as
 // validators.
 func (b *Build) drawSeats(e *Env, seed [32]byte) {
-	winner := b.Builder()
-	var others []Candidate
-	for _, c := range b.peers() {
+	winner, peers := b.Builder(), b.peers()
+	others := make([]Candidate, 0, len(peers))
+	for _, c := range peers {
 		if c.Domain != winner.Domain {
 			others = append(others, c)
 		}

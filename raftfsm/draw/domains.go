@@ -38,12 +38,16 @@ func Domains(seed [32]byte, candidates []Candidate) []Candidate {
 	return names
 }
 
-// groupByDomain sorts a copy of candidates, removes duplicates, and returns one slice for each domain.
-func groupByDomain(candidates []Candidate) [][]Candidate {
-	sorted := slices.Clone(candidates)
-	slices.SortFunc(sorted, Compare)
-	sorted = slices.Compact(sorted)
-	var domains [][]Candidate
+// groupByDomain returns one sorted slice without duplicates for each domain. It sorts a copy, unless the
+// candidates are in order already, as a build's eligible workers are.
+func groupByDomain(sorted []Candidate) [][]Candidate {
+	for i := 1; i < len(sorted); i++ {
+		if Compare(sorted[i-1], sorted[i]) >= 0 {
+			sorted = slices.Compact(slices.SortedFunc(slices.Values(sorted), Compare))
+			break
+		}
+	}
+	domains := make([][]Candidate, 0, len(sorted))
 	start := 0
 	for i := range sorted {
 		if i+1 == len(sorted) || sorted[i+1].Domain != sorted[i].Domain {
