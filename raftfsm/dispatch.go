@@ -78,6 +78,9 @@ func (s *State) dispatchPool(pool *build.Pool) {
 		default:
 			leased[w.LeasedTo]++
 		}
+		if idle >= open+len(waiting) && pool.Lane != build.LaneLottery { // every waiting build can start
+			break
+		}
 	}
 	if open >= idle && len(leased) == 0 && pool.Lane != build.LaneLottery { // no worker is free
 		return
