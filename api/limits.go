@@ -67,7 +67,7 @@ const (
 	// enough that nobody can replay the command much later.
 	commandValidity = 5 * time.Minute
 	// infoMaxAge is how long a cached Info is used. A command's expiry is the farm time in that Info, plus the
-	// Info's age, plus commandValidity. The farm refuses an expiry more than an hour ahead. Limiting the age keeps
+	// Info's age, plus commandValidity. A farm may refuse an expiry more than an hour ahead. Limiting the age keeps
 	// the expiry within that hour, even if farm time has stood still since the Info.
 	infoMaxAge = 10 * time.Minute
 

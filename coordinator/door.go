@@ -37,7 +37,7 @@ func (n *node) openAnswers() error {
 	if err != nil {
 		return err
 	}
-	book.Synced, book.Uptime = n.in.Synced, n.uptime
+	book.Synced, book.Uptime, book.Clock = n.in.Synced, n.uptime, &n.clock
 	n.onStop(book.Close)
 	n.answers = &answers.Server{Book: book}
 	return nil

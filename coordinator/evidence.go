@@ -50,6 +50,7 @@ func (n *node) openEvidence(ctx context.Context, g *raftfsm.Genesis, signer *key
 	}
 	n.onStop(n.evidence.Close)
 	n.fsm.Observe(func(a raftfsm.Applied) {
+		n.clock.Applied()
 		n.evidence.Take(a)
 		n.metrics.queueSettled(&a)
 		n.in.Applied(n.fsm, a)

@@ -173,7 +173,7 @@ func (n *node) watchRaft(raft *consensus.Node) error {
 		set(float64(index))
 	})
 	r.Gauge("gavel_farm_time_seconds", "Farm time. It stands still while no coordinator leads, the store fails, or nothing waits for it.", nil, func(set watch.Set) {
-		n.fsm.Read(func(st *raftfsm.State) { set(float64(st.Now()) / 1000) })
+		n.fsm.Read(func(st *raftfsm.State) { set(float64(n.clock.Now(st)) / 1000) })
 	})
 	r.Gauge("gavel_builds", "Builds that have not settled, by state.", []string{"state"}, n.buildsByState)
 	r.Gauge("gavel_queued_builds", "Builds that wait for a worker, by pool.", []string{"pool"}, n.queuedByPool)
@@ -239,10 +239,10 @@ func (n *node) queuedByPool(set watch.Set) {
 
 func (n *node) oldestByPool(set watch.Set) {
 	n.fsm.Read(func(st *raftfsm.State) {
-		millis := make(map[string]int64)
+		millis, now := make(map[string]int64), n.clock.Now(st)
 		for _, b := range st.Live() {
 			if b.State == build.Queued {
-				millis[b.Terms.Pool] = max(millis[b.Terms.Pool], st.Now()-b.SubmittedAt)
+				millis[b.Terms.Pool] = max(millis[b.Terms.Pool], now-b.SubmittedAt)
 			}
 		}
 		for _, p := range st.Pools() {

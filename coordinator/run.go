@@ -29,6 +29,7 @@ import (
 	"gavel/coordinator/internal/answers"
 	"gavel/coordinator/internal/door"
 	"gavel/coordinator/internal/explainer"
+	"gavel/coordinator/internal/farmclock"
 	"gavel/coordinator/internal/lineageindex"
 	provenance "gavel/coordinator/internal/signer"
 	"gavel/coordinator/internal/standing"
@@ -110,6 +111,7 @@ type node struct {
 	archive    *duty.Archive
 	evidence   *publish.Publisher
 	fsm        *raftfsm.FSM
+	clock      farmclock.Clock
 	health     *health.Server
 	catchUp    catchUp
 	vitals     atomic.Pointer[vitals.Monitor] // nil while the node starts
@@ -154,6 +156,10 @@ func (k commandKey) PublicPKIX() []byte { return k.Public }
 // start starts a node. On failure, it stops the parts that were already started.
 func start(ctx context.Context, c Config, in Surroundings, found *findings) (_ *node, err error) {
 	n := &node{config: c, in: in, found: found, progress: daemon.NewProgress(c.Host), metrics: newMetrics(&c), failed: make(chan error, 2)}
+	n.clock.Led = func() bool {
+		raft := n.catchUp.raft.Load()
+		return raft != nil && raft.LeaderName() != ""
+	}
 	defer func() {
 		if err != nil {
 			err = errors.Join(err, n.stop())
@@ -274,10 +280,7 @@ func (n *node) openConsensus(g *raftfsm.Genesis, links *peers) (*consensus.Node,
 			return pending
 		},
 		Due: func() (left time.Duration) {
-			n.fsm.Read(func(s *raftfsm.State) {
-				at, _ := s.NextDeadline()
-				left = time.Duration(min(at-s.Now(), time.Hour.Milliseconds())) * time.Millisecond
-			})
+			n.fsm.Read(func(s *raftfsm.State) { left, _ = farmclock.Due(s) })
 			return left
 		},
 		// Deadlines pause while workers cannot fetch or deliver files, or cannot reach the leader.
@@ -345,7 +348,7 @@ func (n *node) openService(g *raftfsm.Genesis, signer *keys.Signer, links *peers
 		return fmt.Errorf("%w (the keys are %s and %s)", err, c.Key, c.SealKey)
 	}
 	n.service = service.New(service.Config{
-		Name: c.Name, Address: c.self().Address, Signer: commandKey{signer}, RemoteKey: strings.Contains(c.Key, "://"), FSM: n.fsm, Consensus: raft, Duties: duties,
+		Name: c.Name, Address: c.self().Address, Signer: commandKey{signer}, RemoteKey: strings.Contains(c.Key, "://"), FSM: n.fsm, Clock: &n.clock, Consensus: raft, Duties: duties,
 		Archive: archive, Members: links.Set, Seats: raft.Seats, Changing: n.members.changing, Behind: n.members.storeBehind,
 		Blobs: files.access, Names: files.names, Hits: files.hits, Bazel: files.bazel, Evidence: n.evidence, LogURL: c.logURL(), Logs: files.logs, Stores: files, Log: n.log,
 		Early: c.early(), Direct: c.LocalDirect, Certificate: n.grpcMux.Foreign, Faults: n.faults, Warnings: c.warnings(), Expiring: n.encryption.warnings, Reuse: n.reuse, Standings: n.standings,

@@ -7,7 +7,8 @@ import (
 	"gavel/raftfsm/wire"
 )
 
-// maxValidAheadMillis is how far a command's expiry may be ahead of farm time.
+// maxValidAheadMillis is how far a command's expiry may be ahead of farm time. build.RuleQuietTime triples it,
+// because a client may have learned two hours of farm time that a leader has lost in a crash.
 const maxValidAheadMillis = 3_600_000
 
 // must panics on a broken invariant, because continuing would spread the damage.
@@ -108,7 +109,9 @@ func (s *State) admissible(m *build.Command) build.Outcome {
 	if m.ValidUntilMillis < s.now {
 		return build.Refuse(build.CodeStale, "the command expired at farm time %d ms; the current farm time is %d ms", m.ValidUntilMillis, s.now)
 	}
-	if m.ValidUntilMillis > s.now+maxValidAheadMillis {
+	if quiet := s.Rules().Has(build.RuleQuietTime); quiet && m.ValidUntilMillis > s.now+3*maxValidAheadMillis {
+		return build.Refuse(build.CodeMalformed, "the command's expiry is more than three hours in the future")
+	} else if !quiet && m.ValidUntilMillis > s.now+maxValidAheadMillis {
 		return build.Refuse(build.CodeMalformed, "the command's expiry is more than an hour in the future")
 	}
 	key, out := s.SenderKey(m)

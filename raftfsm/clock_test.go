@@ -56,3 +56,18 @@ func TestAJumpOfTheClockEndsNothing(t *testing.T) {
 	}
 	f.same()
 }
+
+// A client adds 15 minutes to the farm time that it has learned, and a crash may have lost two hours of that time.
+func TestAnExpiryMayRestOnLostTime(t *testing.T) {
+	for rules, hours := range map[build.Rules]int64{build.RulesTolerant: 1, build.RulesShared: 3} {
+		f := newFarm(t, farmOptions{lane: build.LaneHouse, replicas: 1, under: rules})
+		for late, want := range []build.Code{build.Done, build.CodeMalformed} {
+			m := f.command(f.admin, build.TypeStake, &build.Stake{Amount: credit})
+			m.ValidUntilMillis = f.state().Now() + hours*3_600_000 + int64(late)
+			m.Signature = f.sign(f.admin, m.SigningBytes(f.state().Cluster()))
+			if out := f.state().admissible(&m); out.Code != want {
+				t.Errorf("rules %d, %d ms over the limit: %+v", rules, late, out)
+			}
+		}
+	}
+}

@@ -248,10 +248,15 @@ func (js *jobs) close(j *Job) {
 	js.touch(kindJob, j.Account)
 }
 
-// nextDeadline requests a tick every second while any running job has a budget, so that such jobs end on
-// time and their payers get their refunds. Other jobs and tokens need no extra ticks: they expire at the
-// tick that precedes the next command.
-func (js *jobs) nextDeadline() (at int64, ok bool) { return js.now + 1000, js.funded > 0 }
+// nextDeadline requests a tick at the next end of a job while any running job has a budget, so that its payer
+// gets the refund on time. Other jobs and tokens need no extra ticks: they expire at the tick that precedes
+// the next command.
+func (js *jobs) nextDeadline() (at int64, ok bool) {
+	if js.funded == 0 {
+		return 0, false
+	}
+	return js.now + max(js.nextWall, js.wall+1000) - js.wall, true
+}
 
 func (js *jobs) record(k recordKey) wire.Record {
 	switch k.kind {

@@ -35,7 +35,7 @@ func (r *request) Code(c *wire.Coder) {
 
 // These constants limit the table of remembered requests, so that no single sender can fill it. A request
 // stays in the table until its command expires. Commands from gavel's own clients expire after five
-// minutes, and no command is valid for more than an hour.
+// minutes, and no command is valid for more than three hours.
 const (
 	// MaxRequests is the maximum number of remembered requests under rules 1 to 8.
 	MaxRequests = 65536

@@ -77,8 +77,8 @@ type Config struct {
 	// Pending reports whether the applied state has a deadline in farm time. The leader sends regular
 	// ticks only while Pending returns true.
 	Pending func() bool
-	// Due, if set, returns the farm time left until the next deadline. The leader sends fewer ticks while
-	// the deadline is far off and no commands arrive.
+	// Due, if set, returns the farm time left until the next deadline. The leader sends hardly any ticks
+	// while the deadline is far off and no commands arrive.
 	Due func() time.Duration
 	// Paused, if set, reports whether farm time must stand still. Ticks then add no time.
 	Paused func() bool

@@ -39,14 +39,22 @@ const (
 	// transportPool is how many idle connections to one peer are kept.
 	transportPool = 3
 
-	// maxTickMillis limits the farm time that one tick adds. Otherwise all assignments would expire at
-	// once after the leader's process was paused.
-	maxTickMillis = 1000
+	// maxStep limits the farm time between two readings of the leader's clock. Otherwise all assignments
+	// would expire at once after the leader's process was paused.
+	maxStep = time.Second
+
+	// maxTickMillis is the most that the rules let one tick add.
+	maxTickMillis = 60_000
+
+	// While every deadline is far, the gap between ticks is as long as this node has led, within these bounds.
+	// A crash loses the time since the last tick. So a leader that crashes often loses at most half of its time.
+	minQuiet = 30 * time.Second
+	maxQuiet = 2 * time.Hour
 
 	// restartPatience is how long farm time waits for workers after all coordinators were down.
 	restartPatience = 15 * time.Second
 
-	// lazyTicks is the number of tick intervals after which a tick is sent even if no deadline is due and no
+	// lazyTicks is the number of tick intervals after which a tick is sent while a deadline is near, even if no
 	// command has arrived. Clients that read the state then still see farm time advance.
 	lazyTicks = 5
 

@@ -181,7 +181,7 @@ func (n *Node) start(trans transport) {
 	n.ticker = &ticker{
 		interval: n.config.Tick, pending: n.config.Pending, due: n.config.Due, changed: n.config.FSM.Changed,
 		paused:  func() bool { return n.restart.waits() || n.config.Paused != nil && n.config.Paused() },
-		leading: n.raft.LeaderCh(), propose: n.tick, doubt: n.config.Doubt,
+		leading: n.raft.LeaderCh(), propose: n.tick, flush: n.flushTime, doubt: n.config.Doubt,
 	}
 	n.loops.Go(n.batchLoop)
 	n.loops.Go(n.watchLeader)

@@ -199,7 +199,7 @@ func (n *Node) decide(batch []*call) {
 // leadInTime is like lead, but first proposes a tick if farm time is stale.
 func (n *Node) leadInTime(commands []build.Command) ([]build.Outcome, uint64, error) {
 	stale, age := n.ticker.stale()
-	if len(commands) == 0 || !stale {
+	if !stale || len(commands) == 0 && !n.ticker.behind() {
 		return n.lead(commands)
 	}
 	tick := n.ticker.take(false)
@@ -332,11 +332,21 @@ func (n *Node) tick(t build.Tick) error {
 	return err
 }
 
+// flushTime writes the farm time that this leader has counted in a quiet time.
+func (n *Node) flushTime(ctx context.Context) {
+	if n.ticker.behind() {
+		_, _, _ = n.ProposeHere(ctx, nil) // leadInTime puts the tick before this barrier, and handles its failure
+	}
+}
+
 // tickOf returns the entry of a tick. The request id is the term followed by a counter, so it is
 // unique without randomness.
-func (n *Node) tickOf(t build.Tick) []build.Command {
-	c := build.Command{Version: build.Version, Type: build.TypeTick, Payload: wire.Encode(&t)}
-	binary.BigEndian.PutUint64(c.Request[:8], n.raft.CurrentTerm())
-	binary.BigEndian.PutUint64(c.Request[8:], n.ticks.Add(1))
-	return []build.Command{c}
+func (n *Node) tickOf(t build.Tick) (entry []build.Command) {
+	for _, part := range split(t) {
+		c := build.Command{Version: build.Version, Type: build.TypeTick, Payload: wire.Encode(&part)}
+		binary.BigEndian.PutUint64(c.Request[:8], n.raft.CurrentTerm())
+		binary.BigEndian.PutUint64(c.Request[8:], n.ticks.Add(1))
+		entry = append(entry, c)
+	}
+	return entry
 }

@@ -15,6 +15,7 @@ func (n *Node) Resign() bool { return n.HandOver(func(string) bool { return true
 func (n *Node) HandOver(suits func(id string) bool) bool {
 	ctx, cancel := context.WithTimeout(n.ctx, n.config.Timing.Election)
 	defer cancel()
+	n.flushTime(ctx)
 	for _, s := range n.Seats() {
 		if !n.Leads() || !s.Votes || !n.follows(s.ID) || !suits(s.ID) {
 			continue

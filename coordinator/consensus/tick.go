@@ -5,6 +5,7 @@ import (
 	"sync"
 	"time"
 
+	"gavel/coordinator/internal/farmclock"
 	"gavel/raftfsm/build"
 )
 
@@ -12,8 +13,8 @@ import (
 // with the monotonic clock, so a wrong or corrected wall clock has no effect. Time without a leader is
 // not counted.
 //
-// Each tick writes an entry to every node's disk. So the ticker sends one only at a deadline, before
-// commands, or after lazyTicks intervals with no deadline and no command.
+// Each tick writes an entry to every node's disk, and stays in the public log. So the ticker counts time in
+// memory, and sends a tick only at a deadline, before commands, or after the gap that untilNext gives.
 type ticker struct {
 	interval time.Duration
 	pending  func() bool
@@ -23,10 +24,14 @@ type ticker struct {
 	changed  func() <-chan struct{}
 	leading  <-chan bool // receives true or false when this node gains or loses the lead
 	propose  func(build.Tick) error
+	// flush has the batch loop take and propose a tick. A long tick goes that way, so that no command overtakes it.
+	flush func(context.Context)
 
-	mu   sync.Mutex // guards the fields below
-	last time.Time  // ticks have added the elapsed time up to this moment; zero while the ticker is paused
-	sent time.Time  // when the last tick was sent
+	mu      sync.Mutex    // guards the fields below
+	last    time.Time     // time is counted up to this moment; zero while the ticker is paused
+	owed    time.Duration // counted, and in no tick yet
+	skipped time.Duration // not counted since the last tick
+	sent    time.Time     // when the last tick was sent
 }
 
 // run sends ticks until ctx ends.
@@ -34,23 +39,26 @@ func (t *ticker) run(ctx context.Context) {
 	leads := false
 	timer := time.NewTimer(0)
 	defer timer.Stop()
-	var next time.Time // earliest time of the next tick
+	var next, elected time.Time // earliest time of the next tick, and start of this node's lead
 	for {
 		changed := t.changed() // must be called before pending, so that no change is missed
 		timer.Stop()
 		if !leads || !t.pending() {
 			t.pause()
-		} else if wait := max(time.Until(next), t.untilNext()); wait > 0 {
-			timer.Reset(wait)
+		} else if wait := max(time.Until(next), t.untilNext(elected)); wait > 0 {
+			timer.Reset(min(wait, maxStep/2))
 		} else {
 			next = time.Now().Add(t.interval)
-			if t.propose(t.take(true)) != nil {
+			if t.behind() {
+				t.flush(ctx)
+			} else if t.propose(t.take(true)) != nil {
 				t.markLost() // this node is losing the lead; if it leads again later, the time between is not counted
 			}
 			timer.Reset(0)
 		}
 		select {
 		case leads = <-t.leading:
+			elected = time.Now()
 			t.pause()
 		case <-changed:
 		case <-timer.C:
@@ -63,21 +71,50 @@ func (t *ticker) run(ctx context.Context) {
 func (t *ticker) pause() {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	t.last = time.Time{}
+	t.last, t.owed = time.Time{}, 0
 }
 
-// untilNext returns how long the next tick can wait if no command comes.
-func (t *ticker) untilNext() time.Duration {
-	gap := t.interval
-	if t.due != nil && (t.paused == nil || !t.paused()) { // keep the gap short during an outage, because the first tick afterwards adds the whole gap to farm time
-		gap = max(t.interval, min(t.due(), lazyTicks*t.interval, maxTickMillis*time.Millisecond/2))
+// count adds the time since its last call to t.owed, unless farm time stands still. The caller holds t.mu.
+func (t *ticker) count(stands bool) {
+	if t.last.IsZero() {
+		return
 	}
+	passed := time.Since(t.last)
+	step := min(passed, maxStep)
+	if stands {
+		step = 0
+	}
+	t.last, t.owed, t.skipped = t.last.Add(passed), t.owed+step, t.skipped+passed-step
+}
+
+func (t *ticker) stands() bool { return t.paused != nil && t.paused() }
+
+// untilNext counts time, and returns how long the next tick can wait if no command comes.
+func (t *ticker) untilNext(elected time.Time) time.Duration {
+	var due time.Duration
+	if t.due != nil {
+		due = t.due()
+	}
+	stands := t.stands()
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if t.last.IsZero() {
+	t.count(stands)
+	switch {
+	case t.last.IsZero():
 		return 0
+	case stands || t.skipped > farmclock.Near: // without a tick, coordinators would estimate that farm time goes on
+		return time.Until(t.sent.Add(t.interval))
+	case due <= farmclock.Near:
+		return max(t.interval, min(due, lazyTicks*t.interval, maxStep/2)) - t.owed
 	}
-	return time.Until(t.last.Add(gap))
+	return min(due, max(minQuiet, t.sent.Sub(elected)), maxQuiet) - t.owed
+}
+
+// behind reports whether the next tick is a long one, which ends a quiet time.
+func (t *ticker) behind() bool {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return t.owed > maxStep
 }
 
 // stale reports whether a tick must be proposed before the next commands, and returns the age of the last
@@ -96,20 +133,16 @@ func (t *ticker) take(resume bool) (tick build.Tick) {
 	if t.doubt != nil { // after the clock is read and mu is free, so that the doubt covers a jump in between
 		defer func() { tick.DoubtMillis, tick.RecentDoubtMillis = t.doubt() }()
 	}
-	stands := t.paused != nil && t.paused()
+	stands := t.stands()
 	t.mu.Lock()
 	defer t.mu.Unlock()
+	t.count(stands)
 	t.sent = time.Now()
-	tick.WallMillis = t.sent.UnixMilli()
-	switch {
-	case !t.last.IsZero() && !stands:
-		// Only whole milliseconds are added; the rest counts for the next tick.
-		elapsed := t.sent.Sub(t.last).Milliseconds()
-		t.last = t.last.Add(time.Duration(elapsed) * time.Millisecond)
-		tick.ElapsedMillis = min(elapsed, maxTickMillis)
-	case !t.last.IsZero() || resume:
+	if resume && t.last.IsZero() {
 		t.last = t.sent
 	}
+	tick.WallMillis, tick.ElapsedMillis = t.sent.UnixMilli(), min(t.owed.Milliseconds(), build.MaxBatch*maxTickMillis)
+	t.owed, t.skipped = t.owed%time.Millisecond, 0 // the rest of a millisecond counts for the next tick
 	return tick
 }
 
@@ -118,5 +151,15 @@ func (t *ticker) take(resume bool) (tick build.Tick) {
 func (t *ticker) markLost() {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	t.last, t.sent = time.Time{}, time.Time{}
+	t.last, t.sent, t.owed = time.Time{}, time.Time{}, 0
+}
+
+// split divides a tick into ticks that the rules accept. They go into one entry.
+func split(t build.Tick) (parts []build.Tick) {
+	for part := t; ; t.ElapsedMillis -= part.ElapsedMillis {
+		part.ElapsedMillis = min(t.ElapsedMillis, maxTickMillis)
+		if parts = append(parts, part); part == t {
+			return parts
+		}
+	}
 }

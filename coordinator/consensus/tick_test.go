@@ -74,6 +74,7 @@ func runTicker(t *testing.T, play func(b *tickBench)) {
 	synctest.Test(t, func(t *testing.T) {
 		b := &tickBench{ch: make(chan struct{}), begin: time.Now(), leading: make(chan bool, 1)}
 		tk := &ticker{interval: 100 * time.Millisecond, pending: b.pending, paused: b.paused.Load, changed: b.changed, leading: b.leading, propose: b.propose}
+		tk.flush = func(context.Context) { _ = b.propose(tk.take(false)) }
 		b.ticker = tk
 		ctx, cancel := context.WithCancel(t.Context())
 		done := make(chan struct{})
@@ -150,12 +151,12 @@ func TestTicksComeWhereTheyMatter(t *testing.T) {
 	runTicker(t, func(b *tickBench) {
 		stale := func() bool { is, _ := b.ticker.stale(); return is }
 		var left atomic.Int64
-		left.Store(int64(time.Hour))
+		left.Store(int64(5 * time.Second))
 		b.ticker.due = func() time.Duration { return time.Duration(left.Load()) }
 		b.leading <- true
 		b.set(true)
 		pass(1050 * time.Millisecond)
-		want(t, b, "a far deadline", 0, 500, 500)
+		want(t, b, "a deadline in five seconds", 0, 500, 500)
 		if stale() {
 			t.Error("a command 50 ms after a tick needs another")
 		}

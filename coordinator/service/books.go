@@ -30,6 +30,10 @@ func (s booksServer) Read(ctx context.Context, in *gavelv1.BooksRequest) (out *g
 			return nil, err
 		}
 	}
-	s.FSM.Read(func(st *raftfsm.State) { out, err = books.View(st, caller, in.References) })
+	s.FSM.Read(func(st *raftfsm.State) {
+		if out, err = books.View(st, caller, in.References); err == nil {
+			out.UnbondingMillis = max(0, out.UnbondingMillis-(s.Clock.Now(st)-st.Now()))
+		}
+	})
 	return out, err
 }

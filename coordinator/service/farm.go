@@ -39,7 +39,7 @@ func (s *Server) Info(ctx context.Context, in *gavelv1.InfoRequest) (*gavelv1.In
 	info.StoreOutage = s.aboutStore(StoreHealth.Outage) != ""
 	s.FSM.Read(func(st *raftfsm.State) {
 		g := st.Genesis()
-		info.FarmMillis, info.Genesis = st.Now(), wire.Encode(g)
+		info.FarmMillis, info.Genesis = s.Clock.Now(st), wire.Encode(g)
 		info.Simulated, info.Currency = g.Simulated, g.Currency
 		info.AuctioneerFee, info.ValidatorFee, info.UploadFee = int64(g.Params.AuctioneerFee), int64(g.Params.ValidatorFee), int64(g.Params.UploadFee)
 		info.ClusterPublicKey = slices.Clone(st.ClusterKey())
@@ -252,7 +252,7 @@ func (s *Server) ownStatus() *gavelv1.NodeStatus {
 	index, hash := s.FSM.Applied()
 	out := &gavelv1.NodeStatus{Name: s.Name, State: c.State, Index: index, StateHash: hash[:], Term: c.Term, Leader: c.Leader.Name, Address: s.Address, Id: raw(s.id)}
 	out.StoreTrouble, out.StoreBehind = s.aboutStore(StoreHealth.Trouble), s.Behind != nil && s.Behind()
-	s.FSM.Read(func(st *raftfsm.State) { out.FarmMillis = st.Now() })
+	s.FSM.Read(func(st *raftfsm.State) { out.FarmMillis = s.Clock.Now(st) })
 	out.Warnings = s.Warnings
 	if s.Expiring != nil {
 		out.Warnings = slices.Concat(s.Warnings, s.Expiring())

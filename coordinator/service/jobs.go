@@ -183,7 +183,7 @@ func (j *jobs) Exchange(ctx context.Context, in *gavelv1.ExchangeRequest) (*gave
 func (j *jobs) start(ctx context.Context, start *build.StartJob) (err error) {
 	m := &build.Command{Version: build.Version, Type: build.TypeStartJob, Sender: j.id, Payload: wire.Encode(start)}
 	rand.Read(m.Request[:])
-	j.FSM.Read(func(st *raftfsm.State) { m.ValidUntilMillis = st.Now() + (2 * proposeTimeout).Milliseconds() })
+	j.FSM.Read(func(st *raftfsm.State) { m.ValidUntilMillis = j.Clock.Now(st) + (2 * proposeTimeout).Milliseconds() })
 	if m.Signature, err = j.Signer.Sign(m.SigningBytes(j.cluster)); err != nil {
 		return status.Errorf(codes.Aborted, "signing a command: %v", err)
 	}

@@ -25,7 +25,7 @@ func (s *Server) Pools(ctx context.Context, r *gavelv1.PoolsRequest) (*gavelv1.P
 	out := &gavelv1.PoolsResponse{}
 	older := !build.Rules(r.ReadsRules).Has(build.RuleRates)
 	s.FSM.Read(func(st *raftfsm.State) {
-		out.FarmMillis = st.Now()
+		out.FarmMillis = s.Clock.Now(st)
 		for _, p := range st.Pools() {
 			if (r.Name == "" || r.Name == p.Name) && (p.Lane != build.LaneRate || !older) {
 				v := showMarket(st, p, older)

@@ -174,7 +174,7 @@ func (s *Server) proposeRollCall(ctx context.Context, workers []build.ID, closed
 	for some := range slices.Chunk(workers, build.MaxCalled) {
 		m := build.Command{Version: build.Version, Type: build.TypeRollCall, Sender: s.id, Payload: wire.Encode(&build.RollCall{Workers: some, Closed: closed})}
 		_, _ = rand.Read(m.Request[:]) // never fails
-		s.FSM.Read(func(st *raftfsm.State) { m.ValidUntilMillis = st.Now() + time.Minute.Milliseconds() })
+		s.FSM.Read(func(st *raftfsm.State) { m.ValidUntilMillis = s.Clock.Now(st) + time.Minute.Milliseconds() })
 		var out build.Outcome
 		var err error
 		if m.Signature, err = s.Signer.Sign(m.SigningBytes(s.cluster)); err == nil {

@@ -84,7 +84,7 @@ func (s *Server) enterFor(m *build.Command) (leave func(), err error) {
 }
 
 // maxValidAhead is how far a command's expiry may lie ahead of farm time.
-const maxValidAhead = time.Hour
+const maxValidAhead = 3 * time.Hour
 
 // precheck refuses malformed commands that Apply would refuse, so that they never reach the Raft log.
 func (s *Server) precheck(m *build.Command) build.Outcome {
@@ -95,16 +95,16 @@ func (s *Server) precheck(m *build.Command) build.Outcome {
 	var key []byte
 	var out build.Outcome
 	s.FSM.Read(func(st *raftfsm.State) {
-		now = st.Now()
+		now = s.Clock.Now(st)
 		key, out = st.SenderKey(m)
 	})
 	if m.ValidUntilMillis < now {
 		return build.Refuse(build.CodeStale, "the command expired %d ms ago, at farm time %d", now-m.ValidUntilMillis, m.ValidUntilMillis)
 	}
 	// This node may lag behind the node from which the sender got the farm time. So this check is looser
-	// than Apply's limit of exactly one hour.
+	// than Apply's limit.
 	if m.ValidUntilMillis > now+2*maxValidAhead.Milliseconds() {
-		return build.Refuse(build.CodeMalformed, "the command's expiry is more than an hour in the future")
+		return build.Refuse(build.CodeMalformed, "the command's expiry is more than three hours in the future")
 	}
 	if out.Code != build.Done {
 		return out

@@ -17,6 +17,7 @@ import (
 	"gavel/cas/names"
 	"gavel/coordinator/consensus"
 	"gavel/coordinator/duty"
+	"gavel/coordinator/internal/farmclock"
 	"gavel/coordinator/internal/farmimages"
 	"gavel/coordinator/internal/invocation"
 	"gavel/coordinator/internal/runstore"
@@ -84,6 +85,7 @@ type Config struct {
 	Signer    api.Signer
 	RemoteKey bool // each signature is a call to a KMS
 	FSM       *raftfsm.FSM
+	Clock     *farmclock.Clock // may be nil
 	Consensus Consensus
 	Duties    Duties
 	Archive   Archive

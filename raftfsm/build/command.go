@@ -123,8 +123,8 @@ type Command struct {
 	// the command.
 	Request [16]byte
 	Sender  ID
-	// ValidUntilMillis is the farm time after which the command is refused, at most an
-	// hour ahead. It keeps others from replaying a recorded command later.
+	// ValidUntilMillis is the farm time after which the command is refused, at most three
+	// hours ahead. It keeps others from replaying a recorded command later.
 	ValidUntilMillis int64
 	Payload          []byte
 	Signature        []byte

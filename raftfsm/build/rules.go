@@ -38,7 +38,7 @@ const tolerantDraft = 3
 
 // sharedDraft is the draft of RulesShared. Each amendment of a version before its release raises its draft, so that
 // two binaries which differ cannot both sign or store the same number.
-const sharedDraft = 2
+const sharedDraft = 3
 
 // Rule is one rule of the market. Its value is the version that brought it. Code asks for a rule by
 // its name, with [Rules.Has], and only this file compares versions.
@@ -175,6 +175,7 @@ const (
 	RuleRoom       = Rule(RulesShared) // a worker states its room, and a pool with prices gives it no build that is too large
 	RuleOverpaid   = Rule(RulesShared) // a lost payout that its account cannot cover becomes a debt of that account
 	RuleOneProfile = Rule(RulesShared) // a pool has one sandbox profile, and only workers that give it get its builds
+	RuleQuietTime  = Rule(RulesShared) // a far deadline gets a tick only every two hours, so a command may expire three hours ahead
 )
 
 // Has reports whether a version has a rule.

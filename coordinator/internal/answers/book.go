@@ -14,6 +14,7 @@ import (
 
 	"go.etcd.io/bbolt"
 
+	"gavel/coordinator/internal/farmclock"
 	"gavel/internal/base/uptime"
 	"gavel/raftfsm/build"
 )
@@ -81,8 +82,9 @@ func hourOf(wallMillis int64) []byte {
 
 // Book is a coordinator's file of the cache hits and the answers before their verdict that it gave.
 type Book struct {
-	Synced func()        // unless nil, it is called after each flush that writes; set it before the first use
-	Uptime *uptime.Clock // set it before the first use too
+	Synced func()           // unless nil, it is called after each flush that writes; set it before the first use
+	Uptime *uptime.Clock    // set it before the first use too
+	Clock  *farmclock.Clock // likewise
 
 	invocations invocations
 

@@ -153,7 +153,7 @@ func (s scoped) Open(_ context.Context, g *pipeline.Given) error {
 		account: s.order.Account, client: g.Client, action: g.Action, worker: g.Worker, workerName: g.WorkerName, manifest: *g.Manifest, signature: g.Signature,
 		ordered: ordered{s.order.ID, []byte(s.order.LogKey)},
 	}
-	s.farm.Read(func(st *raftfsm.State) { e.givenMillis = st.Now() })
+	s.farm.Read(func(st *raftfsm.State) { e.givenMillis = s.Clock.Now(st) })
 	s.mu.Lock()
 	s.last++
 	e.number, g.Record = s.last, s.last

@@ -94,7 +94,7 @@ func (f *farm) Do(ctx context.Context, kind build.Type, payload wire.Record) (re
 	}
 	var cluster build.ID
 	f.FSM.Read(func(st *raftfsm.State) {
-		cluster, m.ValidUntilMillis = st.Cluster(), st.Now()+commandValidity.Milliseconds()
+		cluster, m.ValidUntilMillis = st.Cluster(), f.Clock.Now(st)+commandValidity.Milliseconds()
 	})
 	if m.Signature, err = f.order.key.Sign(m.SigningBytes(cluster)); err != nil {
 		return nil, fmt.Errorf("signing a %s command: %w", kind, err)

@@ -23,7 +23,8 @@ type Options struct {
 	Bidders int    // workers of the pools with prices; 0 means 12
 	Keys    bool   // revoke and replace keys meanwhile, including the cluster's
 
-	name string // of the farm
+	name         string // of the farm
+	unbondMillis int64  // 0 means 20 s
 }
 
 // Proposed is one Raft entry as it was proposed.
@@ -120,7 +121,7 @@ func begin(o Options, coordinators int) (*World, error) {
 		plans: map[raftfsm.ID]*plan{}, orders: map[raftfsm.ID]int{}, nonces: map[raftfsm.ID]build.Reveal{}, clock: 1_790_000_000_000,
 	}
 	w.clusterKeys, w.changesKeys = map[string]*Party{string(w.ClusterKey.PKIX): w.ClusterKey}, o.Keys
-	if err := w.found(cmp.Or(o.name, "audited"), cmp.Or(o.Bidders, 12)); err != nil {
+	if err := w.found(cmp.Or(o.name, "audited"), cmp.Or(o.Bidders, 12), cmp.Or(o.unbondMillis, 20_000)); err != nil {
 		return nil, fmt.Errorf("founding a world: %w", err)
 	}
 	if err := w.generateKeys(); err != nil {
@@ -130,12 +131,12 @@ func begin(o Options, coordinators int) (*World, error) {
 }
 
 // found makes the genesis and starts the state machine from it.
-func (w *World) found(name string, bidders int) error {
+func (w *World) found(name string, bidders int, unbondMillis int64) error {
 	g := &raftfsm.Genesis{
 		Name: name, CreatedWallMillis: w.clock, Currency: "credits", Simulated: true, Params: build.DefaultParams(), Pools: pools(),
 		AdminKey: w.Admin.PKIX, ClusterKey: w.ClusterKey.PKIX, Drop: 1_000_000 * credit,
 	}
-	g.Params.RevealMillis, g.Params.UnbondMillis, g.Params.Treasury = 2_000, 20_000, build.TreasurySmooth
+	g.Params.RevealMillis, g.Params.UnbondMillis, g.Params.Treasury = 2_000, unbondMillis, build.TreasurySmooth
 	slices.SortFunc(w.Coordinators, func(a, b *Party) int { return wire.Compare32(a.ID, b.ID) })
 	for i, p := range w.Coordinators {
 		key, public, err := sealKey(p)

@@ -1,0 +1,58 @@
+// Package farmclock estimates farm time between ticks. While every deadline is far, the leader counts time without
+// writing it, so the time in the farm state lags by up to hours. The package never changes that state.
+package farmclock
+
+import (
+	"sync/atomic"
+	"time"
+
+	"gavel/raftfsm"
+	"gavel/raftfsm/build"
+)
+
+// Near is the distance from which on a deadline gets regular ticks.
+const Near = 10 * time.Second
+
+// Due returns the farm time until the state needs a tick. pending is false if the state needs none.
+//
+// Dispatch and the reasons of a wait depend on a build's age, and not all of those steps have a deadline. So a
+// state with live builds needs a tick after half the age of the youngest.
+func Due(s *raftfsm.State) (left time.Duration, pending bool) {
+	at, pending := s.NextDeadline()
+	millis := min(at-s.Now(), (24 * time.Hour).Milliseconds())
+	if !s.Rules().Has(build.RuleQuietTime) { // a coordinator of an earlier release reports only the written time
+		millis = min(millis, Near.Milliseconds())
+	}
+	if pending && millis > Near.Milliseconds() {
+		for _, b := range s.Live() {
+			millis = min(millis, max(Near.Milliseconds(), (s.Now()-b.SubmittedAt)/2))
+		}
+	}
+	return time.Duration(millis) * time.Millisecond, pending
+}
+
+// Clock follows the entries that one coordinator applies. A nil Clock gives the time in the state.
+type Clock struct {
+	// Led reports whether the farm has a leader. Farm time stands still without one.
+	Led     func() bool
+	applied atomic.Pointer[time.Time]
+}
+
+// Applied records that an entry was applied. Call it under the state's lock.
+func (c *Clock) Applied() { c.applied.Store(new(time.Now())) }
+
+// Now returns the farm time that a command would see now. Use it for expiries, deadlines and ages. The leader
+// puts a tick before every entry that ends a quiet time, so the unwritten time is the age of the last entry.
+func (c *Clock) Now(s *raftfsm.State) int64 {
+	if c == nil || c.applied.Load() == nil {
+		return s.Now()
+	}
+	quiet := time.Since(*c.applied.Load())
+	if quiet < time.Second {
+		return s.Now()
+	}
+	if left, pending := Due(s); pending && left > Near && c.Led() {
+		return s.Now() + min(quiet, left).Milliseconds()
+	}
+	return s.Now()
+}
