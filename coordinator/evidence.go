@@ -8,7 +8,9 @@ import (
 
 	"gavel/coordinator/internal/standing"
 	"gavel/coordinator/publish"
+	"gavel/internal/proof/monthstate"
 	"gavel/raftfsm"
+	"gavel/verify/evidence"
 	"gavel/verify/keys"
 	"gavel/verify/tlog"
 )
@@ -49,9 +51,17 @@ func (n *node) openEvidence(ctx context.Context, g *raftfsm.Genesis, signer *key
 		return err
 	}
 	n.onStop(n.evidence.Close)
+	n.states = monthstate.Open(filepath.Join(n.config.Dir, "states"))
+	n.begin(func(ctx context.Context) {
+		n.states.Run(ctx, func(epoch uint64) bool {
+			_, err := n.evidence.ReadFile(evidence.EpochPath(epoch), evidence.MaxEpochBytes)
+			return err == nil
+		}, n.log)
+	})
 	n.fsm.Observe(func(a raftfsm.Applied) {
 		n.clock.Applied()
 		n.evidence.Take(a)
+		n.states.Observe(&a)
 		n.metrics.queueSettled(&a)
 		n.in.Applied(n.fsm, a)
 	})

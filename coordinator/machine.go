@@ -9,6 +9,7 @@ import (
 
 	"gavel/coordinator/consensus"
 	"gavel/coordinator/internal/vitals"
+	"gavel/internal/proof/monthstate"
 	"gavel/raftfsm"
 	"gavel/raftfsm/build"
 )
@@ -20,6 +21,7 @@ type machine struct {
 	// disk. It is called before each snapshot, because Raft deletes the entries that a snapshot covers.
 	durable func(index uint64) error
 	hashes  *vitals.Hashes
+	states  *monthstate.Keeper
 }
 
 var _ consensus.FSM = machine{}
@@ -29,6 +31,7 @@ func (m machine) Apply(l *raft.Log) any {
 	defer exitAtOtherDraft()
 	outcomes := m.FSM.Apply(l.Index, l.Data)
 	m.hashes.Add(m.Applied())
+	m.states.Capture(m.FSM.Snapshot)
 	return outcomes
 }
 

@@ -40,6 +40,7 @@ import (
 	"gavel/daemon"
 	"gavel/internal/base/uptime"
 	"gavel/internal/node/localuser"
+	"gavel/internal/proof/monthstate"
 	"gavel/internal/reapi/frontend"
 	"gavel/raftfsm"
 	"gavel/raftfsm/build"
@@ -133,6 +134,7 @@ type node struct {
 	currentRetention func(context.Context) error
 
 	standings   *standing.Book
+	states      *monthstate.Keeper
 	clusterKeys []*keys.Signer // the current key, followed by the next key if one is configured
 }
 
@@ -273,7 +275,7 @@ func ignoreClosed(err error) error {
 func (n *node) openConsensus(g *raftfsm.Genesis, links *peers) (*consensus.Node, error) {
 	c := &n.config
 	config := consensus.Config{
-		Dir: c.raftDir(), Name: c.Name, Bind: c.RaftListen, FSM: machine{n.fsm, n.evidence.Durable, &n.hashes}, Forwarder: links, Log: raftLog(n.log),
+		Dir: c.raftDir(), Name: c.Name, Bind: c.RaftListen, FSM: machine{n.fsm, n.evidence.Durable, &n.hashes, n.states}, Forwarder: links, Log: raftLog(n.log),
 		Tick: time.Duration(g.Params.TickMillis) * time.Millisecond,
 		Pending: func() (pending bool) {
 			n.fsm.Read(func(s *raftfsm.State) { _, pending = s.NextDeadline() })
@@ -350,7 +352,7 @@ func (n *node) openService(g *raftfsm.Genesis, signer *keys.Signer, links *peers
 	n.service = service.New(service.Config{
 		Name: c.Name, Address: c.self().Address, Signer: commandKey{signer}, RemoteKey: strings.Contains(c.Key, "://"), FSM: n.fsm, Clock: &n.clock, Consensus: raft, Duties: duties,
 		Archive: archive, Members: links.Set, Seats: raft.Seats, Changing: n.members.changing, Behind: n.members.storeBehind,
-		Blobs: files.access, Names: files.names, Hits: files.hits, Bazel: files.bazel, Evidence: n.evidence, LogURL: c.logURL(), Logs: files.logs, Stores: files, Log: n.log,
+		Blobs: files.access, Names: files.names, Hits: files.hits, Bazel: files.bazel, Evidence: n.evidence, States: n.states, LogURL: c.logURL(), Logs: files.logs, Stores: files, Log: n.log,
 		Early: c.early(), Direct: c.LocalDirect, Certificate: n.grpcMux.Foreign, Faults: n.faults, Warnings: c.warnings(), Expiring: n.encryption.warnings, Reuse: n.reuse, Standings: n.standings,
 	})
 	n.onStop(n.service.Finder().Close)

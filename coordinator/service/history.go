@@ -5,12 +5,14 @@ import (
 	"errors"
 	"io/fs"
 	"slices"
+	"strings"
 
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
 	gavelv1 "gavel/api/gavel/v1"
+	"gavel/internal/proof/monthstate"
 	"gavel/raftfsm"
 	"gavel/raftfsm/wire"
 	"gavel/verify/tlog"
@@ -56,7 +58,7 @@ func showCoordinators(st *raftfsm.State) (out []*gavelv1.Coordinator) {
 	return out
 }
 
-// Published sends a public file of the transparency log.
+// Published sends a public file of the transparency log, or the farm state of a month.
 func (h history) Published(in *gavelv1.PublishedRequest, out grpc.ServerStreamingServer[gavelv1.PublishedPart]) error {
 	caller, leave, err := h.admit(out.Context(), h.pending)
 	if err != nil {
@@ -66,7 +68,12 @@ func (h history) Published(in *gavelv1.PublishedRequest, out grpc.ServerStreamin
 	if !h.Known(caller) {
 		return status.Error(codes.PermissionDenied, "reading the log through this API requires an account in this farm")
 	}
-	raw, err := tlog.ReadPublished(h.Evidence.ReadFile, in.Path)
+	var raw []byte
+	if strings.HasPrefix(in.Path, monthstate.Prefix) {
+		raw, err = h.States.Read(in.Path)
+	} else {
+		raw, err = tlog.ReadPublished(h.Evidence.ReadFile, in.Path)
+	}
 	if errors.Is(err, fs.ErrNotExist) || errors.Is(err, tlog.ErrMalformed) {
 		return status.Error(codes.NotFound, "no such file in the log")
 	}

@@ -25,6 +25,7 @@ import (
 	"gavel/coordinator/issuers"
 	"gavel/coordinator/members"
 	"gavel/coordinator/publish"
+	"gavel/internal/proof/monthstate"
 	"gavel/raftfsm"
 	"gavel/raftfsm/beacon"
 	"gavel/raftfsm/build"
@@ -101,7 +102,8 @@ type Config struct {
 	Names     *names.Table   // maps the BLAKE3 names of blobs
 	Hits      *runstore.Hits // the cache hits of CI jobs; may be nil
 	Evidence  Evidence
-	LogURL    string // where the log is published; empty if the log is not published
+	States    *monthstate.Keeper // may be nil
+	LogURL    string             // where the log is published; empty if the log is not published
 	Logs      *Logs
 	Stores    StoreHealth // nil if the stores are not monitored
 	Early     bool        // whether private pools give results before the verdict

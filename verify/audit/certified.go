@@ -61,6 +61,14 @@ func (a *auditor) newCertified(item *raftfsm.CertifiedItem) *certifiedBuild {
 // load reads the files of builds.
 func (a *auditor) load(ctx context.Context, builds []*certifiedBuild) error {
 	errs := make([]error, len(builds))
+	for _, c := range builds {
+		if c.raw == nil { // the build settled before a Period's first state; ReadTranscript checks the digest
+			var err error
+			if c.raw, err = a.read(ctx, evidence.TranscriptPath(c.item.Transcript), tlog.MaxFileBytes); err != nil {
+				return fmt.Errorf("%w: reading the transcript of %s: %w", ErrUnusable, c.name, err)
+			}
+		}
+	}
 	inParallel(len(builds), func(i int) {
 		builds[i].transcript, errs[i] = build.ReadTranscript(builds[i].raw, builds[i].item.Transcript)
 	})

@@ -51,19 +51,27 @@ func (s *segment) epochLeaf(number uint64) *leaf {
 // leafReader reads a log segment by segment.
 type leafReader struct {
 	walk      *tlog.Walk
+	span      *span               // replaces walk for a Period
 	bundle    []leaf              // leaves that were read but not yet returned by next
 	positions []tlog.Position     // where the recently read bundles of leaves start; empty if the walk cannot resume
 	resumed   uint64              // an earlier audit has checked the leaves below this index
 	skipped   map[uint64][32]byte // the log's root hash at each needed tree size that a resumed walk has skipped
 }
 
-func (r *leafReader) fill(ctx context.Context) error {
+func (r *leafReader) read(ctx context.Context) (first uint64, entries [][]byte, err error) {
+	if r.span != nil {
+		return r.span.next(ctx)
+	}
 	if p, ok := r.walk.Position(); ok {
 		r.positions = append(r.positions, p)
 	} else {
 		r.positions = nil
 	}
-	first, entries, err := r.walk.Next(ctx)
+	return r.walk.Next(ctx)
+}
+
+func (r *leafReader) fill(ctx context.Context) error {
+	first, entries, err := r.read(ctx)
 	if err != nil {
 		return err
 	}
@@ -79,7 +87,7 @@ func (r *leafReader) fill(ctx context.Context) error {
 			x.forged = x.of != nil && x.of.Record != nil && !ecdsaHolds(x.of.Record)
 		}
 	})
-	r.bundle = append(r.bundle, leaves...)
+	r.bundle = append(r.bundle, r.span.cut(leaves)...)
 	return nil
 }
 

@@ -45,8 +45,8 @@ func (a *auditor) keep(ctx context.Context, s *segment) error {
 
 // rootAt returns the log's root at the given size, if that size was in the marks passed to memory.start.
 func (a *auditor) rootAt(size uint64) (root [32]byte, ok bool) {
-	if root, ok = a.leaves.skipped[size]; ok {
-		return root, true
+	if root, ok = a.leaves.skipped[size]; ok || a.leaves.span != nil {
+		return root, ok
 	}
 	return a.leaves.walk.RootAt(size)
 }

@@ -53,6 +53,8 @@ type Report struct {
 	// Resumed is the number of leaves that an earlier audit had checked, or 0 if this audit did not
 	// resume. The number is not a finding, so JSON omits it.
 	Resumed uint64 `json:"-"`
+	// Start is set for a Period. The other numbers then count only a part of the log.
+	Start *Start `json:"-"`
 	// Unpublished is the number of epochs at the end of the log whose entries the farm has not published yet.
 	Unpublished uint64 `json:"unpublished_epochs"`
 

@@ -42,8 +42,9 @@ type Request struct {
 	Fresh      bool   // neither load nor save a resume state
 	Out        io.Writer
 	Live       bool // Out is a terminal
-	// Observe is as in Options.
+	// Observe and Period are as in Options.
 	Observe func(*raftfsm.State, *raftfsm.Applied)
+	Period  *Period
 }
 
 // source returns the log.
@@ -194,9 +195,9 @@ func (r *Request) Audit(ctx context.Context) (*Report, error) {
 	}
 	bar := NewBar(r.Out, r.Live)
 	defer bar.End()
-	o.Progress = bar.Show
+	o.Progress, o.Period = bar.Show, r.Period
 	report, err := Run(ctx, src, o)
-	if ctx.Err() != nil && err != nil && o.Resume != nil {
+	if ctx.Err() != nil && err != nil && o.Resume != nil && o.Period == nil {
 		err = fmt.Errorf("%w. Run the same command again: the audit continues where it stopped", err)
 	}
 	if err == nil && slices.ContainsFunc(report.Deviations, func(d Deviation) bool { return strings.HasPrefix(d.Field, earlierName) }) {

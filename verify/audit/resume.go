@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"math"
 	"slices"
 	"strings"
 	"time"
@@ -174,7 +175,7 @@ func (m *resumingMemory) save(a *auditor, ended bool) error {
 // because every audit checks those files again.
 func (a *auditor) resumeStateAt(boundary uint64, p tlog.Position) *resumeState {
 	a.prove(true)
-	seen := a.seenAhead()
+	seen := a.seenAhead(math.MaxUint64)
 	if _, err := seen.open(a.genesis); err != nil || !a.report.Clean() {
 		return nil
 	}
@@ -198,11 +199,14 @@ func (a *auditor) resumeStateAt(boundary uint64, p tlog.Position) *resumeState {
 
 // seenAhead returns the log's checkpoint, with the keys and events needed to verify its signatures. The audit
 // may not have read all leaves up to that checkpoint yet. So seenAhead takes the remaining keys and events
-// from the status list, which the audit checks against the log at the end.
-func (a *auditor) seenAhead() seenCheckpoint {
+// from the status list, which the audit checks against the log at the end. It takes only those of the first leaves.
+func (a *auditor) seenAhead(leaves uint64) seenCheckpoint {
 	seen := seenCheckpoint{Note: a.note, Keys: slices.Clip(a.clusterKeys), Events: slices.Clip(a.events), Recoveries: a.o.Recoveries}
 	if s, err := evidence.ReadUnverifiedStatus(a.status); err == nil && len(s.Events) > len(a.events) {
 		for _, e := range s.Events[len(a.events):] {
+			if e.Leaf >= leaves {
+				break
+			}
 			seen.Events = append(seen.Events, event{e.Leaf, e.Entry})
 			if x, err := evidence.Read(e.Entry); err == nil && x.Key != nil {
 				last := seen.Keys[len(seen.Keys)-1]

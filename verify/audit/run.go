@@ -38,6 +38,8 @@ type Options struct {
 	// Observe, if set, is called with the state after each entry whose replay matches the log. A resumed
 	// audit does not call Observe for the entries that it skips.
 	Observe func(*raftfsm.State, *raftfsm.Applied)
+	// Period, if set, makes Run audit only one month. List is then ignored.
+	Period *Period
 }
 
 // Note is a signed checkpoint. Name says where the checkpoint came from.
@@ -98,6 +100,9 @@ type auditor struct {
 // Run audits a log and puts every deviation into the report. The error wraps ErrUnusable if there
 // is no log. Other errors come from the context or the source.
 func Run(ctx context.Context, src tlog.Source, o Options) (*Report, error) {
+	if o.Period != nil {
+		return runPeriod(ctx, src, o)
+	}
 	if o.Resume == nil {
 		return Whole(ctx, src, o)
 	}
@@ -383,11 +388,13 @@ func (a *auditor) stop(format string, args ...any) {
 
 // finish makes the checks that need the whole log.
 func (a *auditor) finish(ctx context.Context) error {
-	faults, err := a.leaves.walk.Finish(ctx, a.checkpoint.Root)
-	if err != nil {
-		return err
+	if a.leaves.span == nil {
+		faults, err := a.leaves.walk.Finish(ctx, a.checkpoint.Root)
+		if err != nil {
+			return err
+		}
+		a.faults(faults)
 	}
-	a.faults(faults)
 	if err := a.checkRosters(); err != nil {
 		return err
 	}
@@ -453,6 +460,9 @@ func (a *auditor) listNotProven() {
 		"what the workers' statements say: the log has only their digests and signatures; check a bundle with gavel verify",
 		"that fewer than a majority of coordinators colluded: a majority could foresee draws and open sealed bids",
 	)
+	if a.leaves.span != nil {
+		r.NotProven = append(r.NotProven, "what happened before and after the month: audit the whole log")
+	}
 	if r.Simulated {
 		r.NotProven = append(r.NotProven, "that its workers are independent: the farm says that it is SIMULATED, one machine playing all parts")
 	}

@@ -25,6 +25,7 @@ import (
 	"gavel/raftfsm"
 	"gavel/raftfsm/build"
 	"gavel/verify/audit"
+	"gavel/verify/tlog"
 )
 
 // statementSettings are the flags of gavel statement.
@@ -49,8 +50,9 @@ func StatementCommand() *cobra.Command {
   gavel verify invoice-2026-12.json statement-2026-12.csv
 
 On a private farm the statement has the core-seconds of every account and team.
-Months are in UTC. All figures come from an audit of the farm's whole log, so
-this takes as long as gavel audit --fresh.
+Months are in UTC. All figures come from an audit of the month's part of the
+log. It begins at a state that the log's checkpoint vouches for, else at your
+last gavel audit, else at the genesis, and says which.
 
 Exit status:
   0  both files are written
@@ -74,6 +76,9 @@ type statementReport struct {
 	*statement.Invoice
 	StatementFile string `json:"statement_file"`
 	InvoiceFile   string `json:"invoice_file"`
+	// ReplayedFrom says where the audit began.
+	ReplayedFrom *audit.Start `json:"replayed_from"`
+	Warnings     []string     `json:"warnings"`
 }
 
 func (s *statementSettings) run(ctx context.Context, call *connect.Call) error {
@@ -97,7 +102,9 @@ func (s *statementSettings) run(ctx context.Context, call *connect.Call) error {
 	if err := os.MkdirAll(s.out, 0o777); err != nil {
 		return cli.Refused(fmt.Errorf("creating the --output directory: %w", err))
 	}
-	books, err := s.keepBooks(ctx, call, newest, func() *statement.Books { return statement.NewBooks(month, accounts...) })
+	states, _ := f.TransparencyLog(ctx) // without it the audit replays more, and says so
+	books := statement.NewBooks(month, accounts...)
+	audited, err := keepBooks(ctx, call, newest, books, states)
 	if err != nil {
 		return err
 	}
@@ -109,7 +116,7 @@ func (s *statementSettings) run(ctx context.Context, call *connect.Call) error {
 	if err != nil {
 		return cli.Refused(err)
 	}
-	r := statementReport{v, filepath.Join(s.out, "statement-"+v.Month+".csv"), filepath.Join(s.out, "invoice-"+v.Month+".json")}
+	r := statementReport{v, filepath.Join(s.out, "statement-"+v.Month+".csv"), filepath.Join(s.out, "invoice-"+v.Month+".json"), audited.Start, audited.Warnings}
 	for path, content := range map[string][]byte{r.StatementFile: lines, r.InvoiceFile: signed} {
 		if err := (durable.File{Temp: ".statement-*", Mode: durable.Ordinary}).Write(path, content); err != nil {
 			return cli.Refused(err)
@@ -119,8 +126,22 @@ func (s *statementSettings) run(ctx context.Context, call *connect.Call) error {
 		return t.JSON(r)
 	}
 	printInvoice(t, v)
+	for _, w := range r.Warnings {
+		t.Say("warning: %s", w)
+	}
+	t.Say("%s", startWords(r.ReplayedFrom))
 	t.Say("wrote %s (%s) and %s", r.StatementFile, words.Count(v.Lines, "line"), r.InvoiceFile)
 	return nil
+}
+
+func startWords(s *audit.Start) string {
+	switch at := s.Time.Format("2006-01-02 15:04:05 UTC"); s.Source {
+	case audit.FromFarm:
+		return "replayed from the farm's state of " + at + ", which the log's checkpoint vouches for"
+	case audit.FromAudit:
+		return "replayed from your last audit, which reached " + at
+	}
+	return "replayed from the genesis: no usable state from before the month was found"
 }
 
 // checked checks the flags and returns the month.
@@ -174,10 +195,9 @@ const (
 )
 
 // keepBooks audits the farm's log, if it can up to the entry newest.
-func (s *statementSettings) keepBooks(ctx context.Context, call *connect.Call, newest uint64, fresh func() *statement.Books) (*statement.Books, error) {
+func keepBooks(ctx context.Context, call *connect.Call, newest uint64, books *statement.Books, states tlog.Source) (*audit.Report, error) {
 	for until := time.Now().Add(publishingPatience); ; {
-		books := fresh()
-		r := audit.Request{Fresh: true, Observe: books.Observe, Out: call.Term.Err, Live: call.Term.Live}
+		r := audit.Request{Period: books.Period(states), Observe: books.Observe, Out: call.Term.Err, Live: call.Term.Live}
 		if err := auditSource(ctx, &r, call.Farm, call.Key); err != nil {
 			return nil, err
 		}
@@ -185,8 +205,8 @@ func (s *statementSettings) keepBooks(ctx context.Context, call *connect.Call, n
 		switch last := time.Now().After(until) || ctx.Err() != nil; {
 		case err == nil && !report.Clean(), err != nil && last:
 			return nil, showAudit(call.Term, report, err, call.JSON)
-		case err == nil && (last || books.Entry() >= newest):
-			return books, nil
+		case err == nil && (last || books.Covers(newest)):
+			return report, nil
 		}
 		retry.Pause(ctx, publishingPause)
 	}

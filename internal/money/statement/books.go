@@ -12,8 +12,12 @@ import (
 	"time"
 
 	"gavel/raftfsm"
+	"gavel/raftfsm/build"
 	"gavel/raftfsm/escrow"
 	"gavel/raftfsm/wire"
+	"gavel/verify/audit"
+	"gavel/verify/evidence"
+	"gavel/verify/tlog"
 )
 
 // MaxBytes bounds the CSV of a statement, which is kept in memory. That is about three million lines.
@@ -40,13 +44,27 @@ type Books struct {
 // NewBooks begins the books of these accounts, or of all if there are none.
 func NewBooks(month Month, accounts ...raftfsm.ID) *Books {
 	accounts = slices.Compact(slices.SortedFunc(slices.Values(accounts), wire.Compare32))
-	b := &Books{month: month, accounts: accounts, owners: owners{}, sums: map[raftfsm.ID]*Account{}, teams: map[string]*Team{}}
-	b.csv = csv.NewWriter(&b.text)
-	b.err = b.csv.Write(header)
+	b := &Books{month: month, accounts: accounts}
+	b.Begin(nil, nil)
 	return b
 }
 
-// Observe takes the next entry of the log, from its first on. It is an audit's observer.
+// Period is the part of the log that the books need.
+func (b *Books) Period(states tlog.Source) *audit.Period {
+	return &audit.Period{Month: b.month.start, States: states, Begin: b.Begin}
+}
+
+// Begin empties the books. They then go on from a state at the end of an epoch before the month, or from the genesis if s is nil.
+func (b *Books) Begin(s *raftfsm.State, e *evidence.Epoch) {
+	*b = Books{month: b.month, accounts: b.accounts, owners: owners{}, sums: map[raftfsm.ID]*Account{}, teams: map[string]*Team{}, state: s}
+	b.csv = csv.NewWriter(&b.text)
+	if b.err = b.csv.Write(header); s != nil {
+		b.invoice.Entry, b.invoice.Chain, b.invoice.Until = e.Last, hex.EncodeToString(e.Chain[:]), time.UnixMilli(e.WallMillis).UTC().Truncate(time.Second)
+		b.open(s)
+	}
+}
+
+// Observe takes the next entry of the log. It is an audit's observer.
 func (b *Books) Observe(s *raftfsm.State, a *raftfsm.Applied) {
 	if b.err == nil {
 		b.err = b.observe(s, a)
@@ -55,9 +73,11 @@ func (b *Books) Observe(s *raftfsm.State, a *raftfsm.Applied) {
 
 func (b *Books) observe(s *raftfsm.State, a *raftfsm.Applied) error {
 	if b.state == nil {
-		if err := b.found(s.Genesis()); err != nil {
+		first, err := raftfsm.NewReplay(s.Genesis())
+		if err != nil {
 			return err
 		}
+		b.open(first.State())
 	}
 	b.state = s
 	lines, err := b.owners.linesOf(s, a)
@@ -76,21 +96,35 @@ func (b *Books) observe(s *raftfsm.State, a *raftfsm.Applied) error {
 			return err
 		}
 	}
+	if a.Index == b.through {
+		b.name(s)
+	}
 	return nil
 }
 
-// found books what the founders start with.
-func (b *Books) found(g *raftfsm.Genesis) error {
-	first, err := raftfsm.NewReplay(g)
-	if err != nil {
-		return err
-	}
-	for _, a := range first.State().Ledger().Accounts() {
-		if has := a.Available + a.Held + a.Stake; has != 0 && b.keeps(a.ID) {
-			b.sum(first.State(), a.ID).Opening = has
+// open books what each account owns in the first state.
+func (b *Books) open(s *raftfsm.State) {
+	for _, live := range s.Live() {
+		id := build.EscrowID(live.ID)
+		if a, _ := s.Ledger().Account(id); a.Available+a.Held > 0 || live.Terms.Budget+live.Terms.Priority > 0 {
+			b.owners[id] = b.owners.ownerOf(s, live.Requester)
 		}
 	}
-	return nil
+	for _, a := range s.Ledger().Accounts() {
+		if owner, has := b.owners.ownerOf(s, a.ID), a.Available+a.Held+a.Stake; has != 0 && b.keeps(owner) {
+			b.sum(s, owner).Opening += has
+		}
+	}
+}
+
+// name gives the sums the names that their accounts have in s. So the names do not depend on where the replay began.
+func (b *Books) name(s *raftfsm.State) {
+	for _, id := range b.accounts {
+		b.sum(s, id)
+	}
+	for id := range b.sums {
+		b.sum(s, id)
+	}
 }
 
 func (b *Books) keeps(account raftfsm.ID) bool {
@@ -100,7 +134,9 @@ func (b *Books) keeps(account raftfsm.ID) bool {
 
 func (b *Books) sum(s *raftfsm.State, account raftfsm.ID) *Account {
 	if b.sums[account] == nil {
-		b.sums[account] = &Account{ID: hex.EncodeToString(account[:]), Name: s.Name(account), Kinds: map[string]escrow.Credits{}}
+		b.sums[account] = &Account{ID: hex.EncodeToString(account[:]), Name: s.Name(account), first: s.Name(account), Kinds: map[string]escrow.Credits{}}
+	} else if a, open := s.Account(account); open {
+		b.sums[account].Name = a.Name
 	}
 	return b.sums[account]
 }
@@ -151,8 +187,10 @@ func (u *Usage) add(l *line) (err error) {
 	return err
 }
 
-// Entry is the index of the last entry that counts so far.
-func (b *Books) Entry() uint64 { return b.invoice.Entry }
+// Covers reports whether the books have the entry with this index, or an entry after their month.
+func (b *Books) Covers(index uint64) bool {
+	return b.invoice.Entry >= index || b.month.Compare(b.invoice.Until) > 0
+}
 
 // Close returns the invoice, without an issuer, and its lines as CSV.
 func (b *Books) Close() (*Invoice, []byte, error) {
@@ -165,8 +203,8 @@ func (b *Books) Close() (*Invoice, []byte, error) {
 	v, cluster := b.invoice, b.state.Cluster()
 	v.Cluster, v.Currency, v.Simulated = hex.EncodeToString(cluster[:]), b.state.Genesis().Currency, b.state.Genesis().Simulated
 	v.Month, v.Complete, v.All = b.month.String(), b.month.Compare(v.Until) > 0, len(b.accounts) == 0
-	for _, id := range b.accounts {
-		b.sum(b.state, id)
+	if b.through == 0 {
+		b.name(b.state)
 	}
 	v.Accounts, v.Teams = []Account{}, []Team{}
 	for _, sum := range b.sums {

@@ -78,6 +78,11 @@ type Checked struct {
 
 // Close compares the invoice and its lines with the log's. The error names the first difference.
 func (c *Check) Close(lines []byte) (*Checked, error) {
+	for _, a := range c.signed.Accounts {
+		if id, _ := shortid.Whole(a.ID); c.books.sums[id] != nil && c.books.sums[id].first == a.Name {
+			c.books.sums[id].Name = a.Name
+		}
+	}
 	want, wantLines, err := c.books.Close()
 	switch v := c.signed; {
 	case err != nil:

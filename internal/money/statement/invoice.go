@@ -44,6 +44,7 @@ type Account struct {
 	Kinds   map[string]escrow.Credits `json:"sums"` // of its lines, by kind
 	Closing escrow.Credits            `json:"closing_balance"`
 	Usage
+	first string // the name at its first line, which earlier releases wrote as Name
 }
 
 // Team is the sums of the statement's builds whose requesters were in a team when they settled.

@@ -6,9 +6,11 @@ import (
 	"testing"
 	"time"
 
+	"gavel/internal/proof/monthstate"
 	"gavel/raftfsm"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/escrow"
+	"gavel/raftfsm/wire"
 )
 
 // A quiet leader writes no ticks, so the farm time in the state lags. Commands and clients must not notice.
@@ -54,6 +56,11 @@ func TestFarmTimeIsRightAfterAQuietTime(t *testing.T) {
 			t.Errorf("asking for the time has added %d entries", after-index)
 		}
 		check("a withdrawal's time", withdraw())
+		var saved monthstate.State
+		must(0, wire.Decode(must(c.Published(ctx, monthstate.Path(began), monthstate.MaxBytes)), &saved))
+		if epochs := must(raftfsm.ResumeReplay(s.farm.genesis, saved.Snapshot)).State().Evidence(); epochs.Epochs != saved.Epoch || epochs.First != 0 {
+			t.Errorf("the month's state of epoch %d is at %+v", saved.Epoch, epochs)
+		}
 
 		time.Sleep(time.Minute)
 		n.stop()

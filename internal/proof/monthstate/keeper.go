@@ -1,0 +1,117 @@
+package monthstate
+
+import (
+	"context"
+	"errors"
+	"io"
+	"io/fs"
+	"log/slog"
+	"maps"
+	"os"
+	"path/filepath"
+	"strings"
+	"sync"
+	"time"
+
+	"gavel/internal/base/durable"
+	"gavel/internal/base/retry"
+	"gavel/raftfsm"
+	"gavel/raftfsm/wire"
+)
+
+const (
+	// dayMillis is how often a month's state is replaced. So a statement replays its month and at most one more day.
+	dayMillis = 24 * 3_600_000
+	// writePause is how often the keeper looks whether the epoch of a new state is published.
+	writePause = 5 * time.Second
+)
+
+// Keeper saves the state at the end of each day's first epoch, under the name of its month.
+type Keeper struct {
+	dir string
+	// Only the goroutine that applies entries uses these three.
+	newest Header
+	latest int64
+	due    bool // the last entry has ended the epoch of newest
+
+	mu      sync.Mutex
+	waiting map[string]*State // by path, until the epoch's entries are published; guarded by mu
+}
+
+// Open returns the keeper of the states in dir. It ignores files that it cannot read, because a reader can replay instead.
+func Open(dir string) *Keeper {
+	k := &Keeper{dir: dir, waiting: map[string]*State{}}
+	files, _ := os.ReadDir(dir)
+	for _, file := range files {
+		f, err := os.Open(filepath.Join(dir, file.Name()))
+		if err != nil {
+			continue
+		}
+		var h Header
+		raw, err := io.ReadAll(io.LimitReader(f, headerBytes))
+		if errors.Join(err, f.Close(), wire.Decode(raw, &h)) == nil && Path(time.UnixMilli(h.WallMillis)) == Prefix+file.Name() && h.Epoch > k.newest.Epoch {
+			k.newest, k.latest = h, h.LatestMillis
+		}
+	}
+	return k
+}
+
+// Observe takes each applied entry. Call Capture after it, before the next entry is applied.
+func (k *Keeper) Observe(a *raftfsm.Applied) {
+	k.latest = max(k.latest, a.WallMillis)
+	for i := range a.Items {
+		if e := a.Items[i].Epoch; e != nil && e.Number > k.newest.Epoch && e.WallMillis/dayMillis != k.newest.WallMillis/dayMillis {
+			k.newest, k.due = Header{e.Number, e.WallMillis, k.latest}, true
+		}
+	}
+}
+
+// Capture calls snapshot if the state after the last entry is to be saved.
+func (k *Keeper) Capture(snapshot func() (index uint64, raw []byte)) {
+	if !k.due {
+		return
+	}
+	_, raw := snapshot()
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	k.due, k.waiting[Path(time.UnixMilli(k.newest.WallMillis))] = false, &State{k.newest, raw}
+}
+
+// Write stores the captured states whose epochs are published. An earlier state could show a bid that is still secret.
+func (k *Keeper) Write(published func(epoch uint64) bool) (err error) {
+	k.mu.Lock()
+	waiting := maps.Clone(k.waiting)
+	k.mu.Unlock()
+	for path, s := range waiting {
+		if !published(s.Epoch) {
+			continue
+		}
+		file := filepath.Join(k.dir, strings.TrimPrefix(path, Prefix))
+		err = errors.Join(err, os.MkdirAll(k.dir, 0o700), durable.File{Temp: ".state-*", Sync: durable.SyncContent}.Write(file, wire.Encode(s)))
+		k.mu.Lock()
+		if k.waiting[path] == s { // also after a failure, because tomorrow's state serves too
+			delete(k.waiting, path)
+		}
+		k.mu.Unlock()
+	}
+	return err
+}
+
+// Run calls Write until ctx ends, and then once more.
+func (k *Keeper) Run(ctx context.Context, published func(epoch uint64) bool, log *slog.Logger) {
+	for more := true; more; {
+		more = retry.Pause(ctx, writePause)
+		if err := k.Write(published); err != nil {
+			log.Warn("today's farm state is not saved, so statements may replay more of the log", "error", err)
+		}
+	}
+}
+
+// Read returns the encoded state at a path. The error wraps fs.ErrNotExist if there is none. k may be nil.
+func (k *Keeper) Read(path string) ([]byte, error) {
+	month := strings.TrimPrefix(path, Prefix)
+	if _, err := time.Parse(monthLayout, month); err != nil || k == nil {
+		return nil, fs.ErrNotExist
+	}
+	return os.ReadFile(filepath.Join(k.dir, month))
+}

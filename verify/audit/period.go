@@ -1,0 +1,172 @@
+package audit
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"time"
+
+	"gavel/internal/proof/monthstate"
+	"gavel/raftfsm"
+	"gavel/raftfsm/wire"
+	"gavel/verify/evidence"
+	"gavel/verify/tlog"
+)
+
+// Period limits an audit to the entries of one month, and a few around it. The audit begins at a state whose hash is
+// in a leaf under the log's signed checkpoint. It checks nothing before that leaf, and keeps no ledger of its own.
+type Period struct {
+	Month time.Time // its first moment, in UTC
+	// States has the states that a coordinator has saved, and may be nil. Without a state from there, the audit begins at
+	// the state in Options.Resume, or else at the genesis. Options.Resume is not changed.
+	States tlog.Source
+	// Begin is called before Options.Observe with the first state and its epoch, or with two nils for the genesis.
+	// A second call means that the audit starts again.
+	Begin func(*raftfsm.State, *evidence.Epoch)
+}
+
+// Start says where the replay of a Period began.
+type Start struct {
+	Source string    `json:"source"`
+	Leaves uint64    `json:"skipped_leaves"`
+	Time   time.Time `json:"time,omitzero"`
+}
+
+// The values of Start.Source.
+const (
+	FromGenesis = "genesis"
+	FromFarm    = "checkpoint" // a coordinator's state, for which the checkpoint vouches
+	FromAudit   = "audit"      // the state of the reader's last audit
+)
+
+// maxMonthsBack limits the search for a state. A farm saves none in a month without entries.
+const maxMonthsBack = 36
+
+// periodMemory implements memory for a Period.
+type periodMemory struct {
+	forgetfulMemory
+	whole bool // audit the whole log
+}
+
+// runPeriod is Run with a Period. Only an audit of the whole log says where a log is wrong, so it follows a failure.
+func runPeriod(ctx context.Context, src tlog.Source, o Options) (*Report, error) {
+	o.List = nil
+	a, err := run(ctx, src, o, periodMemory{})
+	if err == nil && a.report.Clean() || err != nil && !errors.Is(err, ErrUnusable) {
+		return reportOf(a, err)
+	}
+	r, err := reportOf(run(ctx, src, o, periodMemory{whole: true}))
+	if err == nil && r.Clean() {
+		r.warn("the audit of the month alone failed, so the log was audited from its beginning")
+	}
+	return r, err
+}
+
+func (m periodMemory) start(ctx context.Context, a *auditor, marks []uint64) (err error) {
+	p := a.o.Period
+	a.report.Start = &Start{Source: FromGenesis}
+	if p.Begin(nil, nil); m.whole {
+		a.startAtZero(marks)
+		return nil
+	}
+	s := &span{to: a.checkpoint.Size, untilMillis: p.Month.AddDate(0, 1, 0).UnixMilli()}
+	a.leaves = &leafReader{span: s}
+	if s.tiles, err = tlog.NewReader(ctx, a.src, a.checkpoint); err == nil {
+		a.leaves.skipped, err = a.rootsBefore(ctx, a.checkpoint.Size+1, marks)
+	}
+	if err != nil {
+		return fmt.Errorf("%w: %w", ErrUnusable, err)
+	}
+	if last := a.savedIn(ctx, p.Month); last != nil {
+		s.notBefore = last.Epoch
+	}
+	jumped := false // a state has entries of the month, because a clock had jumped ahead
+	for back := 1; back <= maxMonthsBack && p.Month.AddDate(0, 1-back, 0).UnixMilli() > a.genesis.CreatedWallMillis; back++ {
+		saved := a.savedIn(ctx, p.Month.AddDate(0, -back, 0))
+		if saved != nil && saved.LatestMillis >= p.Month.UnixMilli() {
+			jumped = true
+		} else if saved != nil && a.beginAt(ctx, FromFarm, saved.Epoch, saved.Snapshot) {
+			return nil
+		}
+	}
+	if a.o.Resume != nil && !jumped {
+		raw, _ := a.o.Resume.Load() // gavel audit reports a state that it cannot use
+		if r, err := readResume(raw); err == nil && r.Cluster == a.cluster && r.Leaves > 0 {
+			a.beginAt(ctx, FromAudit, r.Epochs, r.Snapshot)
+		}
+	}
+	return nil
+}
+
+// savedIn returns the farm's state of a month, unchecked, or nil.
+func (a *auditor) savedIn(ctx context.Context, month time.Time) *monthstate.State {
+	if a.o.Period.States == nil {
+		return nil
+	}
+	var s monthstate.State
+	raw, err := a.o.Period.States.Read(ctx, monthstate.Path(month), monthstate.MaxBytes)
+	if err == nil {
+		err = wire.Decode(raw, &s)
+	}
+	if err == nil {
+		return &s
+	}
+	if !errors.Is(err, fs.ErrNotExist) {
+		a.report.warn("the farm's %s cannot be read: %v", monthstate.Path(month), err)
+	}
+	return nil
+}
+
+// beginAt makes the audit go on from a snapshot, if the log has that state at the end of an epoch before the month.
+func (a *auditor) beginAt(ctx context.Context, source string, epoch uint64, snapshot []byte) bool {
+	var replay *raftfsm.Replay
+	index, e, err := a.leaves.span.find(ctx, epoch)
+	if err == nil && e.WallMillis >= a.o.Period.Month.UnixMilli() {
+		return false
+	}
+	if err == nil {
+		replay, err = vouched(a.genesis, snapshot, e)
+	}
+	if err != nil {
+		a.report.warn("the saved state of epoch %d is refused: %v", epoch, err)
+		return false
+	}
+	a.leaves.span.from = index + 1
+	a.takeEvents(index + 1)
+	a.takeOver(&resumeState{Leaves: index + 1, Epochs: epoch, Index: e.Last, Keys: a.clusterKeys, Events: a.events, Ledger: *a.ledger}, replay, a.leaves)
+	a.ledgerSpoiled = true
+	a.report.Start = &Start{source, index + 1, time.UnixMilli(e.WallMillis).UTC().Truncate(time.Second)}
+	a.o.Period.Begin(replay.State(), e)
+	return true
+}
+
+// vouched returns a replay that goes on from a snapshot, if that is the state at the end of epoch e.
+func vouched(g *raftfsm.Genesis, snapshot []byte, e *evidence.Epoch) (r *raftfsm.Replay, err error) {
+	defer func() {
+		if p := recover(); p != nil { // a forged state may break an invariant
+			err = fmt.Errorf("it is not a valid state: %v", p)
+		}
+	}()
+	if r, err = raftfsm.ResumeReplay(g, snapshot); err != nil {
+		return nil, err
+	}
+	if r.Hash() != raftfsm.ID(e.State) || r.Chain() != raftfsm.ID(e.Chain) || r.State().Index() != e.Last {
+		return nil, errors.New("it is not the state that the epoch's leaf describes")
+	}
+	return r, nil
+}
+
+// keep adds the events after the last leaf that is read, because the checkpoint's signers follow from them.
+func (m periodMemory) keep(_ context.Context, a *auditor, s *segment) error {
+	if !m.whole && s != nil && s.end()+1 == a.leaves.span.to && a.leaves.span.to < a.checkpoint.Size {
+		a.takeEvents(a.checkpoint.Size)
+	}
+	return nil
+}
+
+// takeEvents takes the events and keys in the log's first leaves from the status list. finish checks its signatures.
+func (a *auditor) takeEvents(leaves uint64) {
+	seen := a.seenAhead(leaves)
+	a.events, a.clusterKeys = seen.Events, seen.Keys
+}

@@ -1,0 +1,91 @@
+package audit
+
+import (
+	"context"
+	"fmt"
+	"io"
+
+	"gavel/verify/evidence"
+	"gavel/verify/tlog"
+)
+
+// bundleLeaves is the number of leaves in one file of the log.
+const bundleLeaves = 256
+
+// span reads the leaves of a Period. Each is checked against the checkpoint's root.
+type span struct {
+	tiles    *tlog.Reader
+	from, to uint64 // the leaves that are left
+	// The span ends with the first epoch after the month. A clock may have jumped ahead and back, so the span does not
+	// end before notBefore, the last epoch that the farm has saved in the month. 0 means that it ends with the log.
+	untilMillis int64
+	notBefore   uint64
+}
+
+// read returns the leaves from an index to the end of its bundle.
+func (s *span) read(ctx context.Context, from uint64) (entries [][]byte, err error) {
+	for x, err := range s.tiles.Entries(ctx, from, min(s.to, (from/bundleLeaves+1)*bundleLeaves)) {
+		if err != nil {
+			return nil, fmt.Errorf("%w: %w", ErrUnusable, err)
+		}
+		entries = append(entries, x.Entry)
+	}
+	return entries, nil
+}
+
+// next is like tlog.Walk.Next.
+func (s *span) next(ctx context.Context) (first uint64, entries [][]byte, err error) {
+	if first = s.from; first >= s.to {
+		return first, nil, io.EOF
+	}
+	entries, err = s.read(ctx, first)
+	s.from += uint64(len(entries))
+	return first, entries, err
+}
+
+// cut returns the leaves that belong to the span. s may be nil.
+func (s *span) cut(leaves []leaf) []leaf {
+	for i := 0; s != nil && s.notBefore > 0 && i < len(leaves); i++ {
+		if x := leaves[i].of; x != nil && x.Epoch != nil && x.Epoch.Number >= s.notBefore && x.Epoch.WallMillis >= s.untilMillis {
+			s.to = leaves[i].index + 1
+			return leaves[:i+1]
+		}
+	}
+	return leaves
+}
+
+// find returns an epoch's leaf and its index, by bisection.
+func (s *span) find(ctx context.Context, number uint64) (uint64, *evidence.Epoch, error) {
+	for low, high := uint64(0), s.to; low < high; {
+		middle := low + (high-low)/2
+		index, e, err := s.firstEpoch(ctx, middle, high)
+		switch {
+		case err != nil:
+			return 0, nil, err
+		case e == nil || e.Number > number:
+			high = middle
+		case e.Number < number:
+			low = index + 1
+		default:
+			return index, e, nil
+		}
+	}
+	return 0, nil, fmt.Errorf("the log's %d leaves do not have that epoch", s.to)
+}
+
+// firstEpoch returns the first epoch's leaf from an index on, or nil if there is none before high.
+func (s *span) firstEpoch(ctx context.Context, index, high uint64) (uint64, *evidence.Epoch, error) {
+	for index < high {
+		entries, err := s.read(ctx, index)
+		if err != nil {
+			return 0, nil, err
+		}
+		for _, raw := range entries[:min(uint64(len(entries)), high-index)] {
+			if x, err := evidence.Read(raw); err == nil && x.Epoch != nil {
+				return index, x.Epoch, nil
+			}
+			index++
+		}
+	}
+	return 0, nil, nil
+}
