@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"math/rand/v2"
 	"os"
 	"path/filepath"
 	"reflect"
@@ -16,6 +17,8 @@ import (
 
 	"gavel/internal/proof/monthstate"
 	"gavel/internal/testkit/audittest"
+	"gavel/internal/testkit/harms"
+	"gavel/internal/testkit/part"
 	"gavel/raftfsm"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/wire"
@@ -186,6 +189,27 @@ func TestWhereAStatementBegins(t *testing.T) {
 	)
 	if !bytes.Equal(saved, must(os.ReadFile(string(last)))) {
 		t.Error("a statement has changed the audit's state")
+	}
+}
+
+func TestADamagedStateChangesNoStatement(t *testing.T) {
+	f, random := newFarm(t, day(1, 1), day(2, 1), day(3, 1), day(3, 2), day(4, 1)), rand.New(rand.NewPCG(part.Seed(t), 0))
+	whole := f.statement(t, 3, f.states, nil)
+	for _, harm := range harms.All {
+		for _, damaged := range []string{"state/2027-02", "state/2027-03"} {
+			raw := harm.Do(must(f.states.Read(t.Context(), damaged, 0)), random)
+			got := f.statement(t, 3, source(func(path string) ([]byte, error) {
+				if path != damaged {
+					return f.states.Read(t.Context(), path, 0)
+				} else if raw == nil {
+					return nil, fs.ErrNotExist
+				}
+				return raw, nil
+			}), nil)
+			if !bytes.Equal(got.lines, whole.lines) || !reflect.DeepEqual(got.invoice.Accounts, whole.invoice.Accounts) {
+				t.Errorf("%s, %s: the statement is %+v, want %+v", damaged, harm.Name, got.invoice, whole.invoice)
+			}
+		}
 	}
 }
 

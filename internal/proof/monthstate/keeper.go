@@ -24,6 +24,8 @@ const (
 	dayMillis = 24 * 3_600_000
 	// writePause is how often the keeper looks whether the epoch of a new state is published.
 	writePause = 5 * time.Second
+	// tempPrefix begins the name of a state that is being written.
+	tempPrefix = ".state-"
 )
 
 // Keeper saves the state at the end of each day's first epoch, under the name of its month.
@@ -43,7 +45,11 @@ func Open(dir string) *Keeper {
 	k := &Keeper{dir: dir, waiting: map[string]*State{}}
 	files, _ := os.ReadDir(dir)
 	for _, file := range files {
-		f, err := os.Open(filepath.Join(dir, file.Name()))
+		path := filepath.Join(dir, file.Name())
+		if strings.HasPrefix(file.Name(), tempPrefix) {
+			_ = os.Remove(path) // a crash has left it; the next start tries again
+		}
+		f, err := os.Open(path)
 		if err != nil {
 			continue
 		}
@@ -87,7 +93,7 @@ func (k *Keeper) Write(published func(epoch uint64) bool) (err error) {
 			continue
 		}
 		file := filepath.Join(k.dir, strings.TrimPrefix(path, Prefix))
-		err = errors.Join(err, os.MkdirAll(k.dir, 0o700), durable.File{Temp: ".state-*", Sync: durable.SyncContent}.Write(file, wire.Encode(s)))
+		err = errors.Join(err, os.MkdirAll(k.dir, 0o700), durable.File{Temp: tempPrefix + "*", Sync: durable.SyncContent}.Write(file, wire.Encode(s)))
 		k.mu.Lock()
 		if k.waiting[path] == s { // also after a failure, because tomorrow's state serves too
 			delete(k.waiting, path)

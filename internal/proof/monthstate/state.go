@@ -3,6 +3,8 @@
 package monthstate
 
 import (
+	"fmt"
+	"hash/crc32"
 	"time"
 
 	"gavel/raftfsm/wire"
@@ -34,13 +36,18 @@ type Header struct {
 	LatestMillis int64
 }
 
-const headerBytes = 24
+const headerBytes = 28
 
-// Code is the canonical encoding.
+// Code is the canonical encoding. It ends with a checksum, because a keeper goes on from a header without the log.
 func (h *Header) Code(c *wire.Coder) {
 	c.U64(&h.Epoch)
 	c.I64(&h.WallMillis)
 	c.I64(&h.LatestMillis)
+	want := crc32.ChecksumIEEE(fmt.Append(nil, h.Epoch, h.WallMillis, h.LatestMillis))
+	sum := want
+	if c.U32(&sum); sum != want {
+		c.Refuse("the header is damaged")
+	}
 }
 
 // Code is the canonical encoding.
