@@ -39,6 +39,8 @@ type fileKind struct {
 	own bool
 	// same says that a recovery brings the same bytes back.
 	same bool
+	// rare says that this test's farm need not have such a file. The tests of its package damage it.
+	rare bool
 	// as is how a message names the file, unless by its base name.
 	as string
 	// unseen and unseenAlone list the harms that STORAGE.md names as limits. They must only cause no panic.
@@ -58,6 +60,10 @@ var fileKinds = []fileKind{
 	{name: "share", pattern: victim + `beacon-share\.pem`},
 	{name: "no-content", pattern: victim + `(log|output|needs-known|uptime|\.reserve)|` + victimStore + `(engine/LOCK|images/lock|sweep\.lock|\.reserve)`},
 	{name: "retention", pattern: victim + `retention`},
+	{name: "month-state", pattern: victim + `states/\d{4}-\d\d`},
+	{name: "standing", pattern: victim + `standing\.json`, rare: true},
+	{name: "rosters", pattern: victim + `rosters\.bin`, rare: true},
+	{name: "unfinished", pattern: victim + `(states/\.state|\.standing)-\d+`, rare: true},
 	{name: "raft", pattern: victim + `raft/raft\.db`},
 	{name: "snapshot", pattern: victim + `raft/snapshots/.*/state\.bin`},
 	{name: "snapshot-meta", pattern: victim + `raft/snapshots/.*/meta\.(json|sha256)`},
@@ -111,6 +117,10 @@ func newStoppedFarm(t *testing.T, coordinators int) *stoppedFarm {
 			t.Fatal(proves(t, r.Build, "--farm", f.Dir))
 		}
 	}
+	farmtest.Eventually(t, func() bool { // a short run may end before the first epoch does
+		states, _ := filepath.Glob(filepath.Join(f.Dir, victim, "states", "[0-9]*"))
+		return len(states) > 0
+	}, "the coordinator saves no state")
 	f.Stop()
 	s.rows = engineRows(t, s.copy(t))
 	mine := regexp.MustCompile(`^(` + victim + `|` + victimStore + `)`)
@@ -282,6 +292,11 @@ func (s *stoppedFarm) try(t *testing.T, k fileKind, harm harms.Harm) {
 		if err := succeeds(t, "audit", "--dir", filepath.Join(dir, victim, "tlog")); err != nil {
 			return err
 		}
+		if k.name == "month-state" {
+			if err := succeeds(t, append([]string{"statement", "--month", filepath.Base(path), "-o", t.TempDir()}, farm...)...); err != nil {
+				return err
+			}
+		}
 		return errors.Join(proves(t, s.builds[0], farm...), proves(t, s.builds[1], farm...))
 	}
 	for began := time.Now(); retry.Pause(t.Context(), 300*time.Millisecond); {
@@ -342,7 +357,7 @@ func TestEveryKindOfFileIsMendedOrRefusedByName(t *testing.T) {
 	var cells []cell
 	for _, k := range fileKinds {
 		for _, harm := range harms.All {
-			if k.name != "no-content" && k.name != "engine-marker" || harm.Name == "gone" {
+			if !k.rare && (k.name != "no-content" && k.name != "engine-marker" || harm.Name == "gone") {
 				cells = append(cells, cell{k, harm})
 			}
 		}

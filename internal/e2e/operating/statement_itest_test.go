@@ -11,6 +11,7 @@ import (
 	"strconv"
 	"strings"
 	"testing"
+	"time"
 
 	"gavel/api/client"
 	"gavel/internal/money/statement"
@@ -35,8 +36,17 @@ func statementOf(t *testing.T, f *farmtest.Farm, r *client.Report, flags ...stri
 	return s
 }
 
+// withinOneMonth waits for the next month if this one ends soon, because the tests expect all their builds in one statement.
+func withinOneMonth() {
+	year, month, _ := time.Now().UTC().Date()
+	if left := time.Until(time.Date(year, month+1, 1, 0, 0, 0, 0, time.UTC)); left < 2*time.Minute {
+		time.Sleep(left)
+	}
+}
+
 func TestAStatementIsComputedAgainFromACopyOfTheLog(t *testing.T) {
 	t.Parallel()
+	withinOneMonth()
 	f := farmtest.New(t, "--coordinators", "1")
 	before := f.Account("requester").Available
 	s := statementOf(t, f, f.Submit(farmtest.Honest).Report(client.ExitDone))
@@ -68,6 +78,7 @@ func TestAStatementIsComputedAgainFromACopyOfTheLog(t *testing.T) {
 
 func TestAPrivateFarmsStatementHasCoreSecondsByAccountAndTeam(t *testing.T) {
 	t.Parallel()
+	withinOneMonth()
 	f := farmtest.New(t, "--private", "--workers", "4", "--coordinators", "1")
 	keys := f.Colleagues("web", "alice", "007")
 	f.Cli(client.ExitDone, "team", "set", "front", "alice", "007")
@@ -89,6 +100,7 @@ func TestAPrivateFarmsStatementHasCoreSecondsByAccountAndTeam(t *testing.T) {
 // The formula is that of MONEY.md, in floating point as a spreadsheet has it.
 func TestASpreadsheetRecomputesTheLinesOfARatePool(t *testing.T) {
 	t.Parallel()
+	withinOneMonth()
 	f := farmtest.New(t, "--coordinators", "1", "--workers", "7")
 	f.Submit(farmtest.Honest, "--pool", "rate", "--cpus", "1.5").Report(client.ExitDone)
 	f.Submit("sleep 0.1; echo b >out", "--pool", "rate", "--vary").Report(client.ExitDone)
