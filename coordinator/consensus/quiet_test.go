@@ -3,6 +3,7 @@ package consensus
 import (
 	"context"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -14,8 +15,8 @@ import (
 
 // unbonding lets a ticker drive a real state machine in which stake is being withdrawn. It returns how many leaves
 // the log has gained when play ends. paid says whether the stake is back.
-func unbonding(t *testing.T, takes time.Duration, play func(b *tickBench, paid func() bool)) (leaves uint64) {
-	w, worker, err := audittest.NewUnbonding(takes)
+func unbonding(t *testing.T, rules build.Rules, takes time.Duration, play func(b *tickBench, paid func() bool)) (leaves uint64) {
+	w, worker, err := audittest.NewUnbonding(rules, takes)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -57,7 +58,7 @@ func unbonding(t *testing.T, takes time.Duration, play func(b *tickBench, paid f
 // One withdrawal kept the leader ticking twice a second, which added 70,000 leaves to the log.
 func TestAnIdleWeekAddsFewLeaves(t *testing.T) {
 	const week = 7 * 24 * time.Hour
-	leaves := unbonding(t, week, func(b *tickBench, paid func() bool) {
+	leaves := unbonding(t, build.NewestRules, week, func(b *tickBench, paid func() bool) {
 		b.leading <- true
 		if pass(week - time.Millisecond); paid() {
 			t.Error("the stake is paid early")
@@ -72,9 +73,29 @@ func TestAnIdleWeekAddsFewLeaves(t *testing.T) {
 	}
 }
 
+// A coordinator of an earlier release reports only the written time, so that time must not lag.
+func TestUnderRules10AWithdrawalTicksTwiceASecond(t *testing.T) {
+	unbonding(t, build.RulesTolerant, time.Hour, func(b *tickBench, _ func() bool) {
+		var ticks atomic.Int64
+		propose := b.ticker.propose
+		b.ticker.propose = func(tick build.Tick) error {
+			if ticks.Add(1); tick.ElapsedMillis > 500 {
+				t.Errorf("a tick adds %d ms", tick.ElapsedMillis)
+			}
+			return propose(tick)
+		}
+		b.leading <- true
+		pass(time.Minute)
+		before := ticks.Load()
+		if pass(time.Minute); ticks.Load()-before != 120 {
+			t.Errorf("%d ticks in a minute, want 120", ticks.Load()-before)
+		}
+	})
+}
+
 func TestALeaderThatCrashesOftenLosesAtMostHalf(t *testing.T) {
 	for _, life := range []time.Duration{time.Minute, 4 * time.Minute, 17 * time.Minute} {
-		unbonding(t, time.Hour, func(b *tickBench, paid func() bool) {
+		unbonding(t, build.NewestRules, time.Hour, func(b *tickBench, paid func() bool) {
 			for led := time.Duration(0); !paid(); {
 				if led > 2*time.Hour+life {
 					t.Fatalf("leaders that live for %v have not paid after %v", life, led)

@@ -32,7 +32,7 @@ func (s booksServer) Read(ctx context.Context, in *gavelv1.BooksRequest) (out *g
 	}
 	s.FSM.Read(func(st *raftfsm.State) {
 		if out, err = books.View(st, caller, in.References); err == nil {
-			out.UnbondingMillis = max(0, out.UnbondingMillis-(s.Clock.Now(st)-st.Now()))
+			out.UnbondingMillis = max(0, out.UnbondingMillis-s.Clock.UnwrittenMillis(st))
 		}
 	})
 	return out, err

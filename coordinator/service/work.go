@@ -38,8 +38,9 @@ func (s *Server) Work(in *gavelv1.WorkRequest, stream grpc.ServerStreamingServer
 		s.FSM.Read(func(st *raftfsm.State) {
 			now, revoked = s.askEarly(st, worker, assignments(st, worker)), st.KeyRevoked(worker)
 			now.Standing = s.Standings.Of(st, worker, last.GetStanding().GetIndex())
+			unwritten := s.Clock.UnwrittenMillis(st)
 			for _, l := range now.Leases { // FarmMillis never goes back, so the unwritten time is taken from the lease
-				l.LeaseUntilMillis -= s.Clock.Now(st) - st.Now()
+				l.LeaseUntilMillis -= unwritten
 			}
 			if in.TakesInputs {
 				begun = newActions(st, last, now)

@@ -41,18 +41,21 @@ type Clock struct {
 // Applied records that an entry was applied. Call it under the state's lock.
 func (c *Clock) Applied() { c.applied.Store(new(time.Now())) }
 
-// Now returns the farm time that a command would see now. Use it for expiries, deadlines and ages. The leader
-// puts a tick before every entry that ends a quiet time, so the unwritten time is the age of the last entry.
-func (c *Clock) Now(s *raftfsm.State) int64 {
+// Now returns the farm time that a command would see now. Use it for expiries, deadlines and ages.
+func (c *Clock) Now(s *raftfsm.State) int64 { return s.Now() + c.UnwrittenMillis(s) }
+
+// UnwrittenMillis returns the farm time that the leader has counted and the state lacks. The leader puts a tick
+// before every entry that ends a quiet time, so that is the age of the last entry.
+func (c *Clock) UnwrittenMillis(s *raftfsm.State) int64 {
 	if c == nil || c.applied.Load() == nil {
-		return s.Now()
+		return 0
 	}
 	quiet := time.Since(*c.applied.Load())
 	if quiet < time.Second {
-		return s.Now()
+		return 0
 	}
 	if left, pending := Due(s); pending && left > Near && c.Led() {
-		return s.Now() + min(quiet, left).Milliseconds()
+		return min(quiet, left).Milliseconds()
 	}
-	return s.Now()
+	return 0
 }

@@ -52,8 +52,10 @@ func (w *World) run(builds, live int) error {
 }
 
 // switchRules takes the farm to the newest rules, while builds are under way.
-func (w *World) switchRules() {
-	m := &build.SetRules{Rules: build.NewestRules, Reason: "a new release"}
+func (w *World) switchRules() { w.switchTo(build.NewestRules) }
+
+func (w *World) switchTo(rules build.Rules) {
+	m := &build.SetRules{Rules: rules, Reason: "a new release"}
 	for _, c := range w.Coordinators {
 		m.Known = append(m.Known, build.Vouch{Coordinator: c.ID, Signature: c.sign(build.RulesBytes(w.Cluster, m.Rules))})
 	}

@@ -8,12 +8,12 @@ import (
 )
 
 // NewUnbonding returns a world without builds in which a worker has begun to withdraw stake, and that worker.
-func NewUnbonding(takes time.Duration) (*World, raftfsm.ID, error) {
+func NewUnbonding(rules build.Rules, takes time.Duration) (*World, raftfsm.ID, error) {
 	w, err := begin(Options{unbondMillis: takes.Milliseconds()}, 3)
 	if err != nil {
 		return nil, raftfsm.ID{}, err
 	}
-	w.switchRules()
+	w.switchTo(rules)
 	w.register()
 	k := w.workers[0]
 	return w, k.ID, build.Failure(w.send(w.command(k.Party, build.TypeStake, &build.Stake{Amount: -credit}))[0])
