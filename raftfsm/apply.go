@@ -7,8 +7,7 @@ import (
 	"gavel/raftfsm/wire"
 )
 
-// maxValidAheadMillis is how far a command's expiry may be ahead of farm time. build.RuleQuietTime triples it,
-// because a client may have learned two hours of farm time that a leader has lost in a crash.
+// maxValidAheadMillis is how far a command's expiry may be ahead of farm time.
 const maxValidAheadMillis = 3_600_000
 
 // must panics on a broken invariant, because continuing would spread the damage.
@@ -104,15 +103,26 @@ func (s *State) apply(m *build.Command, proven proofs) build.Outcome {
 	return out
 }
 
+// CheckAhead refuses a command whose expiry is too far ahead of the farm time now. build.RuleQuietTime triples the
+// limit, because a client may have learned two hours of farm time that a leader has lost in a crash.
+func (s *State) CheckAhead(m *build.Command, now int64) build.Outcome {
+	limit, words := int64(maxValidAheadMillis), "an hour"
+	if s.Rules().Has(build.RuleQuietTime) {
+		limit, words = 3*limit, "three hours"
+	}
+	if m.ValidUntilMillis > now+limit {
+		return build.Refuse(build.CodeMalformed, "the command's expiry is more than %s in the future", words)
+	}
+	return build.Outcome{}
+}
+
 // admissible checks a signed command's expiry and signature.
 func (s *State) admissible(m *build.Command) build.Outcome {
 	if m.ValidUntilMillis < s.now {
 		return build.Refuse(build.CodeStale, "the command expired at farm time %d ms; the current farm time is %d ms", m.ValidUntilMillis, s.now)
 	}
-	if quiet := s.Rules().Has(build.RuleQuietTime); quiet && m.ValidUntilMillis > s.now+3*maxValidAheadMillis {
-		return build.Refuse(build.CodeMalformed, "the command's expiry is more than three hours in the future")
-	} else if !quiet && m.ValidUntilMillis > s.now+maxValidAheadMillis {
-		return build.Refuse(build.CodeMalformed, "the command's expiry is more than an hour in the future")
+	if out := s.CheckAhead(m, s.now); out.Code != build.Done {
+		return out
 	}
 	key, out := s.SenderKey(m)
 	if out.Code != build.Done {

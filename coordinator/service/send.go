@@ -83,8 +83,8 @@ func (s *Server) enterFor(m *build.Command) (leave func(), err error) {
 	return s.enter(s.pending, by)
 }
 
-// maxValidAhead is how far a command's expiry may lie ahead of farm time.
-const maxValidAhead = 3 * time.Hour
+// maxLag is how far this node's farm time may lag behind that of the node which a sender has asked.
+const maxLag = time.Hour
 
 // precheck refuses malformed commands that Apply would refuse, so that they never reach the Raft log.
 func (s *Server) precheck(m *build.Command) build.Outcome {
@@ -93,18 +93,17 @@ func (s *Server) precheck(m *build.Command) build.Outcome {
 	}
 	var now int64
 	var key []byte
-	var out build.Outcome
+	var ahead, out build.Outcome
 	s.FSM.Read(func(st *raftfsm.State) {
 		now = s.Clock.Now(st)
+		ahead = st.CheckAhead(m, now+maxLag.Milliseconds())
 		key, out = st.SenderKey(m)
 	})
 	if m.ValidUntilMillis < now {
 		return build.Refuse(build.CodeStale, "the command expired %d ms ago, at farm time %d", now-m.ValidUntilMillis, m.ValidUntilMillis)
 	}
-	// This node may lag behind the node from which the sender got the farm time. So this check is looser
-	// than Apply's limit.
-	if m.ValidUntilMillis > now+2*maxValidAhead.Milliseconds() {
-		return build.Refuse(build.CodeMalformed, "the command's expiry is more than three hours in the future")
+	if ahead.Code != build.Done {
+		return ahead
 	}
 	if out.Code != build.Done {
 		return out
