@@ -39,8 +39,8 @@ const (
 	credits = 1_000_000 * escrow.One // each worker's stake; the requester gets a thousand times as much
 	class   = "linux/amd64/v3/native/host-0123456789abcdef"
 
-	joinsAtOnce = 250 // a new connection waits for a read barrier, and many share one
-	adminCalls  = 60  // a coordinator takes 64 calls of one account at once
+	joinsAtOnce = 60  // a new connection waits for a read barrier, and many share one
+	callsAtOnce = 60  // a coordinator takes 64 calls of one account at once, and as many of all workers that are not registered yet
 )
 
 // Fleet is the workers and the requester of one farm.
@@ -52,6 +52,7 @@ type Fleet struct {
 	sandbox    build.Sandbox // that each worker states
 	requesters []*api.Client // one account, at each coordinator
 	actions    sync.Map      // by digest; the coordinators send them too, but the workers need not decode them
+	turns      chan struct{} // has a place for each command of the admin, the requester or a new worker
 	submitted  atomic.Int64
 	last       atomic.Pointer[build.ID] // the build that settled last
 
@@ -62,7 +63,7 @@ type Fleet struct {
 
 // Join registers workers in the first pool of the farm in dir, each of an operator of its own.
 func Join(ctx context.Context, dir string, workers int) (*Fleet, error) {
-	f := &Fleet{dir: farmdir.Dir(dir)}
+	f := &Fleet{dir: farmdir.Dir(dir), turns: make(chan struct{}, callsAtOnce)}
 	f.life, f.fail = context.WithCancelCause(ctx)
 	if err := f.join(ctx, workers); err != nil {
 		f.Close()
@@ -105,11 +106,8 @@ func (f *Fleet) join(ctx context.Context, workers int) error {
 	}
 	var joins errgroup.Group
 	joins.SetLimit(joinsAtOnce)
-	turns := make(chan struct{}, adminCalls)
 	asAdmin := func(kind build.Type, m wire.Record) error {
-		turns <- struct{}{}
-		defer func() { <-turns }()
-		_, err := admin.Do(ctx, kind, m)
+		_, err := f.inTurn(ctx, admin.Do, kind, m)
 		return err
 	}
 	if f.priced() {
@@ -119,6 +117,13 @@ func (f *Fleet) join(ctx context.Context, workers int) error {
 		joins.Go(func() error { return f.hire(asAdmin, i) })
 	}
 	return joins.Wait()
+}
+
+// inTurn sends a command, unless callsAtOnce others are under way. Then it waits.
+func (f *Fleet) inTurn(ctx context.Context, do func(context.Context, build.Type, wire.Record) (*gavelv1.Receipt, error), kind build.Type, m wire.Record) (*gavelv1.Receipt, error) {
+	f.turns <- struct{}{}
+	defer func() { <-f.turns }()
+	return do(ctx, kind, m)
 }
 
 func (f *Fleet) priced() bool { return f.info.Pools[0].Lane != build.LaneHouse.String() }
@@ -153,7 +158,7 @@ func (f *Fleet) hire(asAdmin func(build.Type, wire.Record) error, number int) er
 	if err := asAdmin(build.TypeAdmit, &build.Admit{Operator: name, Members: []build.Member{{Account: key.ID, Machine: name}}}); err != nil {
 		return err
 	}
-	if _, err := w.Do(f.life, build.TypeRegister, &build.Register{
+	if _, err := f.inTurn(f.life, w.Do, build.TypeRegister, &build.Register{
 		Key: key.Public, Name: name, Pool: f.info.Pools[0].Name, Operator: name, Machine: name, Class: class,
 		Platforms: w.self.Platforms, Slots: slots, Sandbox: f.sandbox,
 	}); err != nil {
@@ -223,7 +228,7 @@ func (f *Fleet) order(ctx context.Context, c *api.Client, store cas.Uploader, po
 		return err
 	}
 	terms.ActionDigest, terms.ActionBytes = o.Action.Digest.Sum(), uint64(o.Action.Digest.Size)
-	receipt, err := c.Do(ctx, build.TypeSubmit, &build.Submit{Terms: *terms})
+	receipt, err := f.inTurn(ctx, c.Do, build.TypeSubmit, &build.Submit{Terms: *terms})
 	if err != nil {
 		return err
 	}
