@@ -3,6 +3,7 @@ package api
 import (
 	"context"
 	"sync"
+	"time"
 
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
@@ -43,6 +44,7 @@ func (c *Client) askRosters(ctx context.Context, conn *link) bool {
 	if err != nil {
 		return status.Code(err) == codes.Unimplemented // an earlier release lacks this call, but then the membership cannot change either
 	}
+	conn.polled.Store(new(time.Now()))
 	_, err = c.adopt(c.Cluster(), known, answer.Changes)
 	return err == nil && answer.Led
 }

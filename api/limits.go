@@ -48,6 +48,11 @@ const (
 	// silenceLimit is how long a coordinator may take to answer a health check. After two missed checks,
 	// a client switches to another coordinator if one answers.
 	silenceLimit = time.Second
+	// workingStream is how long a stream must stay open to count as working without a message, as the log of a quiet
+	// build does. A stream to a stopped coordinator is cut sooner.
+	workingStream = 10 * time.Second
+	// pollSlack is how long a health check waits for the answer to a poll for membership changes, which replaces it.
+	pollSlack = 100 * time.Millisecond
 
 	// spreadBytes is the minimum size of a blob transfer that may go to any coordinator, for load balancing.
 	// Smaller transfers always use the client's current coordinator. They are a small part of the traffic, so

@@ -4,6 +4,7 @@ import (
 	"context"
 	"slices"
 	"sync/atomic"
+	"time"
 
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/connectivity"
@@ -19,6 +20,16 @@ type link struct {
 	who    atomic.Pointer[build.ID] // the server's id, set by Client.greet; nil if the server does not report it
 	// noTunnel says why the proxy has given no connection. It is nil if there is no proxy, or if it has given one.
 	noTunnel atomic.Pointer[webproxy.Error]
+	// polled is when the server last answered Client.askRosters. That answer serves as a health check.
+	polled atomic.Pointer[time.Time]
+}
+
+// untilProbe returns how long the answer to the last poll still replaces a health check.
+func (l *link) untilProbe() time.Duration {
+	if at := l.polled.Load(); at != nil {
+		return time.Until(at.Add(probeEvery + pollSlack))
+	}
+	return 0
 }
 
 // open greets a coordinator, and waits until its connection counts as ready. gRPC lets calls use a new connection

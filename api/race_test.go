@@ -38,6 +38,11 @@ func (n network) dial(ctx context.Context, address string) (net.Conn, error) {
 
 // serve starts coordinators of one farm.
 func (n network) serve(t *testing.T, names ...string) map[string]*fakeFarm {
+	return n.serveWith(t, nil, names...)
+}
+
+// serveWith is like serve, and lets `more` register other services.
+func (n network) serveWith(t *testing.T, more func(*grpc.Server), names ...string) map[string]*fakeFarm {
 	all := make(map[string]*fakeFarm)
 	var keys [][]byte
 	for i := range names {
@@ -48,6 +53,9 @@ func (n network) serve(t *testing.T, names ...string) map[string]*fakeFarm {
 		l := bufconn.Listen(1 << 16)
 		s := grpc.NewServer(grpc.Creds(encrypted(t, f.signer)))
 		gavelv1.RegisterFarmServer(s, f)
+		if more != nil {
+			more(s)
+		}
 		go s.Serve(l)
 		t.Cleanup(s.Stop)
 		f.stop = s.Stop

@@ -15,19 +15,25 @@ import (
 // watch closes connections to coordinators that have stopped answering, until ctx ends. If a process is stopped or
 // hung, the kernel keeps its connections open. Without watch, streams would block until gRPC's keepalive fails.
 func (f *failover) watch(ctx context.Context) {
-	for retry.Pause(ctx, probeEvery) {
+	for pause := probeEvery; retry.Pause(ctx, pause); {
+		pause = probeEvery
 		f.mu.Lock()
 		conns := slices.Clone(f.conns)
 		f.mu.Unlock()
 		var asking sync.WaitGroup
 		for at, conn := range conns {
-			if len(conns) > 1 && conn != nil && conn.GetState() == connectivity.Ready {
-				asking.Go(func() {
-					if !respondsInTime(ctx, conn) && f.otherAnswers(ctx, at) && !f.answersAnew(ctx, at) && ctx.Err() == nil {
-						conn.socket.cut()
-					}
-				})
+			if len(conns) == 1 || conn == nil || conn.GetState() != connectivity.Ready {
+				continue
 			}
+			if wait := conn.untilProbe(); wait > 0 {
+				pause = min(pause, wait)
+				continue
+			}
+			asking.Go(func() {
+				if !respondsInTime(ctx, conn) && f.otherAnswers(ctx, at) && !f.answersAnew(ctx, at) && ctx.Err() == nil {
+					conn.socket.cut()
+				}
+			})
 		}
 		asking.Wait()
 	}

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"google.golang.org/grpc"
+	"google.golang.org/grpc/health/grpc_health_v1"
 
 	gavelv1 "gavel/api/gavel/v1"
 )
@@ -60,6 +61,60 @@ func TestStreamsLeaveACoordinatorThatIsStopped(t *testing.T) {
 			}
 		})
 	}
+}
+
+// polledServer answers polls and health checks, and counts both.
+type polledServer struct {
+	gavelv1.UnimplementedHistoryServer
+	grpc_health_v1.UnimplementedHealthServer
+	calls atomic.Int64
+}
+
+func (p *polledServer) Rosters(context.Context, *gavelv1.RostersRequest) (*gavelv1.RostersResponse, error) {
+	p.calls.Add(1)
+	return &gavelv1.RostersResponse{Led: true}, nil
+}
+
+func (p *polledServer) Check(context.Context, *grpc_health_v1.HealthCheckRequest) (*grpc_health_v1.HealthCheckResponse, error) {
+	p.calls.Add(1)
+	return &grpc_health_v1.HealthCheckResponse{}, nil
+}
+
+// An idle worker makes one call a second, and still leaves a coordinator that is stopped. The stream here has been
+// quiet for longer than the client's patience, which once ended it.
+func TestAPollServesAsHealthCheck(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n, polled, stopped := network{}, new(polledServer), map[string]*atomic.Bool{"a:7300": {}, "b:7300": {}}
+		farms, moved := n.serveWith(t, func(s *grpc.Server) {
+			gavelv1.RegisterHistoryServer(s, polled)
+			grpc_health_v1.RegisterHealthServer(s, polled)
+		}, "a", "b"), make(chan string, 4)
+		for name, f := range farms {
+			f.logs = func(_ int, s grpc.ServerStreamingServer[gavelv1.LogChunk]) error {
+				moved <- name
+				<-s.Context().Done()
+				return nil
+			}
+		}
+		c, err := Dial(t.Context(), Options{Signer: newSigner(50), Follow: true, Endpoints: []string{"passthrough:///a:7300"}, Dial: func(ctx context.Context, address string) (net.Conn, error) {
+			conn, err := n.dial(ctx, address)
+			return pausable{conn, stopped[address]}, err
+		}})
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer c.Close()
+		c.conn.learn([]string{"passthrough:///b:7300"})
+		go c.ReadLog(t.Context(), cluster, true)(func(*gavelv1.LogChunk, error) bool { return false })
+		<-moved
+		if time.Sleep(30500 * time.Millisecond); polled.calls.Load() > 32 {
+			t.Errorf("%d calls in 30 s", polled.calls.Load())
+		}
+		stopped["a:7300"].Store(true)
+		if time.Sleep(3 * time.Second); len(moved) != 1 {
+			t.Errorf("the stream has moved %d times, want once", len(moved))
+		}
+	})
 }
 
 func TestStreamsLeaveACoordinatorThatTurnsThemAway(t *testing.T) {

@@ -32,6 +32,7 @@ func receive[M any](ctx context.Context, patience time.Duration, open func(conte
 	renewed := false // a token was refused since the last message; failoverStream has then dropped that token
 	for {
 		stream, err := open(ctx)
+		opened := time.Now()
 		for err == nil {
 			var m *M
 			if m, err = stream.Recv(); err == nil {
@@ -45,7 +46,7 @@ func receive[M any](ctx context.Context, patience time.Duration, open func(conte
 		if errors.Is(err, io.EOF) {
 			return
 		}
-		if broken.IsZero() {
+		if broken.IsZero() || time.Since(opened) > workingStream {
 			broken = time.Now()
 		}
 		again := retryable(err) || errors.Is(err, ErrNoCluster)
