@@ -12,11 +12,24 @@ import (
 type concernedSet struct {
 	ids      map[ID]struct{}
 	everyone bool
-	parties  map[ID][]ID // the parties of each live build, as of its last change
+	parties  map[ID][]ID       // the parties of each live build, as of its last change
+	markets  map[ID]marketNews // what each market was when it last woke everyone
 }
 
+// marketNews has the fields of a market's head that the duties of its workers depend on.
+type marketNews struct {
+	epoch uint64
+	state build.EpochState
+	late  int
+	// period counts periods of marketNewsMillis, because workers also learn which stake their pool needs.
+	period int64
+}
+
+// marketNewsMillis is how often a market wakes everyone at most, while only its prices change.
+const marketNewsMillis = 10_000
+
 func newConcerned() *concernedSet {
-	return &concernedSet{ids: map[ID]struct{}{}, parties: map[ID][]ID{}}
+	return &concernedSet{ids: map[ID]struct{}{}, parties: map[ID][]ID{}, markets: map[ID]marketNews{}}
 }
 
 func (c *concernedSet) add(ids ...ID) {
@@ -42,8 +55,28 @@ func (s *State) collectConcerned() {
 			}
 		case kindAccount, kindWorker, kindBalance, kindKeyring, kindDebt, kindPenalty:
 			s.concerned.add(k.id)
-		case kindPool, kindPoolChange, kindProfile, kindMarket, kindOperator, kindRules, kindSuccession:
+		case kindMarket:
+			s.concernMarket(k)
+		case kindPool, kindPoolChange, kindProfile, kindRules, kindSuccession:
 			s.concerned.everyone = true
+		}
+	}
+}
+
+// concernMarket adds the workers whose duties a changed record of a market may affect.
+func (s *State) concernMarket(k recordKey) {
+	switch c := s.concerned; k.part {
+	case build.PartAsk, build.PartNext:
+		c.add(k.name)
+	case build.PartClearing:
+		c.everyone = true
+	case build.PartHead:
+		var now marketNews
+		if m := s.markets.byPool[s.markets.names[k.id]]; m != nil {
+			now = marketNews{m.Epoch.Number, m.Epoch.State, len(m.Epoch.Late), s.now / marketNewsMillis}
+		}
+		if was, known := c.markets[k.id]; !known || was != now {
+			c.everyone, c.markets[k.id] = true, now
 		}
 	}
 }

@@ -27,10 +27,14 @@ func timeless(a Assignments) string {
 func TestEveryEntryWakesThoseItConcerns(t *testing.T) {
 	part.Slow(t)
 	seed := part.Seed(t)
-	for i, lane := range []build.Lane{build.LaneSpot, build.LaneHouse, build.LaneBatch, build.LaneLease, build.LaneLottery} {
+	for i, lane := range []build.Lane{build.LaneSpot, build.LaneHouse, build.LaneBatch, build.LaneLease, build.LaneLottery, build.LaneRate} {
 		t.Run(lane.String(), func(t *testing.T) {
 			t.Parallel()
-			c := newChaos(t, lane, lane == build.LaneSpot, seed+uint64(i), 1)
+			rules := build.NewestRules
+			if lane != build.LaneRate && (seed+uint64(i))%3 == 1 {
+				rules = build.Rules(1 + seed%2)
+			}
+			c := newChaosUnder(t, rules, lane, lane == build.LaneSpot, seed+uint64(i), 1)
 			f := c.replicas[0]
 			asked, versions := map[ID]string{}, map[ID]uint64{}
 			for _, k := range c.workers {
@@ -60,7 +64,7 @@ func TestEveryEntryWakesThoseItConcerns(t *testing.T) {
 					versions[b.ID] = b.Version
 				}
 			}
-			if lane == build.LaneHouse && spared == 0 {
+			if spared == 0 {
 				t.Error("every entry concerned every worker: the test shows nothing")
 			}
 		})
@@ -87,5 +91,42 @@ func TestFollowersHearOfTheirTopicAlone(t *testing.T) {
 	other.Close()
 	if len(f.replicas[0].topics) != 0 {
 		t.Errorf("%d topics are left", len(f.replicas[0].topics))
+	}
+}
+
+// With a thousand workers, each admission and each price would otherwise wake a thousand streams.
+func TestAdmissionsAndPricesWakeNoBystander(t *testing.T) {
+	f := newFarm(t, farmOptions{lane: build.LaneSpot, workers: 8, replicas: 1, seed: 1, drop: 5_000 * credit, stake: 800 * credit})
+	bystander := f.replicas[0].Follow(ID{1})
+	defer bystander.Close()
+	woken := func(by func()) bool {
+		changed := bystander.Changed()
+		by()
+		select {
+		case <-changed:
+			return true
+		default:
+			return false
+		}
+	}
+	if woken(func() { f.must(f.command(f.admin, build.TypeAdmit, &build.Admit{Operator: "newcomer"})) }) {
+		t.Error("an admission wakes everyone")
+	}
+	quotes := func() (units uint64) {
+		market, _ := f.state().markets.market("pool")
+		for _, q := range market.Index {
+			units += q.Units
+		}
+		return units
+	}
+	sell := func() {
+		before := quotes()
+		if f.auctioned(f.submit(0, f.terms(build.LaneSpot)), credit, credit, credit); quotes() == before {
+			t.Fatal("the auction has left no price")
+		}
+	}
+	f.tick(marketNewsMillis - f.state().Now()%marketNewsMillis)
+	if first, second := woken(sell), woken(sell); !first || second {
+		t.Errorf("the first price of a period wakes everyone: %v; the second: %v", first, second)
 	}
 }
