@@ -216,6 +216,7 @@ func (b *Build) drawBuilder(e *Env, seed [32]byte) {
 		b.requeue(e)
 		return
 	}
+	b.shortlist(e, &f, seed)
 	b.fix(&f)
 	if b.OpenedAt == 0 {
 		b.OpenedAt = e.Now

@@ -68,7 +68,7 @@ func Acceptable(e *Env, requester ID, operator string, t *Terms) Outcome {
 	} else if a.Available < need {
 		return Refuse(CodeFunds, "the balance of %s credits does not cover the %s that this build may cost (maximum price %s, plus fees): lower --max-price or add credits", a.Available, need, t.Reserve)
 	}
-	_, out := e.Field(t, requester, operator, e.wholeStake)
+	out := e.servable(t, requester, operator)
 	if e.patience(t, operator, out) > 0 {
 		return Outcome{}
 	}

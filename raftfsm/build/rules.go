@@ -176,6 +176,7 @@ const (
 	RuleOverpaid   = Rule(RulesShared) // a lost payout that its account cannot cover becomes a debt of that account
 	RuleOneProfile = Rule(RulesShared) // a pool has one sandbox profile, and only workers that give it get its builds
 	RuleQuietTime  = Rule(RulesShared) // a far deadline gets a tick only every two hours, so a command may expire three hours ahead
+	RuleShortlist  = Rule(RulesShared) // a large private pool draws a build's machines from a shortlist
 )
 
 // Has reports whether a version has a rule.

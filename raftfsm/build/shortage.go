@@ -72,7 +72,7 @@ func (b *Build) awaitWorkers(e *Env) {
 	if e.Outlook == nil || b.State != Queued {
 		return
 	}
-	_, out := e.Field(&b.Terms, b.Requester, b.Operator, e.wholeStake)
+	out := e.servable(&b.Terms, b.Requester, b.Operator)
 	if wait := e.patience(&b.Terms, b.Operator, out); wait > 0 {
 		b.Deadline = min(b.Deadline, e.Now+wait)
 	}

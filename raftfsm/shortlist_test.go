@@ -1,0 +1,63 @@
+package raftfsm
+
+import (
+	"slices"
+	"testing"
+
+	"gavel/raftfsm/build"
+)
+
+func TestALargePrivatePoolDrawsFromAShortlist(t *testing.T) {
+	const workers = 150
+	for under, want := range map[build.Rules]int{build.NewestRules: 64, build.NewestRules - 1: workers} {
+		f := newFarm(t, farmOptions{lane: build.LaneHouse, workers: workers, replicas: 2, under: under})
+		log, listed := f.certify(), map[ID]bool{}
+		var ids []ID
+		for i := range workers { // the last build finds one idle worker
+			id := f.submit(min(i, 1), f.terms(build.LaneHouse))
+			f.duties()
+			b := f.build(id)
+			if b.Builder() == nil || b.AuctionNumber > 0 {
+				t.Fatalf("rules %d: build %d has no builder after one draw, although a worker is idle", under, i)
+			}
+			if len(b.Eligible) != want || int(b.Domains) != want || len(b.Names) != want {
+				t.Fatalf("rules %d: %d workers and %d domains are eligible, with %d names; want %d", under, len(b.Eligible), b.Domains, len(b.Names), want)
+			}
+			for _, c := range b.Eligible {
+				if i < 30 {
+					listed[c.Worker] = true
+				}
+			}
+			ids = append(ids, id)
+		}
+		if len(listed) != workers {
+			t.Errorf("rules %d: 30 lists have only %d of %d workers", under, len(listed), workers)
+		}
+		f.snapshotRestore(1)
+		f.cancelAll(ids[1:])
+		f.agreeAll(ids[:1])
+		f.judgedAgain(log, ids[0])
+	}
+}
+
+// A submission looks at the first workers of a pool first, and they must not decide against it.
+func TestTheLastWorkersOfALargePoolCount(t *testing.T) {
+	f := newFarm(t, farmOptions{lane: build.LaneHouse, workers: 80, replicas: 1})
+	pool, _ := f.state().Pool("pool")
+	all := slices.Clone(f.state().participants.servingByDomain(pool))
+	drain := func(w *build.Worker) {
+		f.must(f.command(f.workers[f.workerIndex(w.ID)], build.TypeUpdate, &build.Update{Platforms: w.Platforms, Draining: true}))
+	}
+	terms := f.terms(build.LaneHouse)
+	needed := len(all) - 1 - int(terms.Validators)
+	for _, w := range all[:needed] {
+		drain(w)
+	}
+	requester := build.AccountID(f.requesters[0])
+	if out := f.state().CheckSubmit(requester, &terms); out.Code != build.Done {
+		t.Errorf("with just enough workers: %s", out.Detail)
+	}
+	if drain(all[needed]); f.state().CheckSubmit(requester, &terms).Code != build.CodeTooFew {
+		t.Error("a build is taken with one worker too few")
+	}
+}
