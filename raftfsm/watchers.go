@@ -72,7 +72,8 @@ func (s *State) concernMarket(k recordKey) {
 		c.everyone = true
 	case build.PartHead:
 		var now marketNews
-		if m := s.markets.byPool[s.markets.names[k.id]]; m != nil {
+		pool, _ := s.markets.poolOf(k.id)
+		if m, ok := s.markets.market(pool); ok {
 			now = marketNews{m.Epoch.Number, m.Epoch.State, len(m.Epoch.Late), s.now / marketNewsMillis}
 		}
 		if was, known := c.markets[k.id]; !known || was != now {
