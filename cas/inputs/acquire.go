@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"math"
 	"os"
 	"path/filepath"
 	"time"
@@ -164,12 +163,11 @@ func (c *Cache) evict(bytes int64, gone *[]string) error {
 		return fmt.Errorf("%w: the tree needs %d bytes, but the whole cache holds only %d; give the worker a larger cache", cas.ErrTooLarge, bytes, c.config.TreeBytes)
 	}
 	for {
-		oldest, small := c.oldestUnused(smallTreeBytes)
-		if small < smallTrees {
-			if c.used+bytes <= c.config.TreeBytes {
-				return nil
-			}
-			oldest, _ = c.oldestUnused(math.MaxInt64)
+		oldest, oldestSmall, small := c.oldestUnused()
+		if small >= smallTrees {
+			oldest = oldestSmall
+		} else if c.used+bytes <= c.config.TreeBytes {
+			return nil
 		}
 		if oldest == nil {
 			return fmt.Errorf("%w: the tree needs %d bytes, but the trees in use leave only %d of %d; run fewer builds at once or give the worker a larger cache",
@@ -183,17 +181,23 @@ func (c *Cache) evict(bytes int64, gone *[]string) error {
 	}
 }
 
-// oldestUnused returns the least recently used of the trees that are not in use and have at most so many bytes, and
-// their number; c.mu is held.
-func (c *Cache) oldestUnused(bytes int64) (oldest *cachedTree, count int) {
+// oldestUnused returns the least recently used of the trees that are not in use, the same of the small ones, and the
+// number of these; c.mu is held.
+func (c *Cache) oldestUnused() (oldest, oldestSmall *cachedTree, small int) {
 	for _, t := range c.trees {
-		if t.users == 0 && t.bytes <= bytes {
-			if count++; oldest == nil || t.last.Before(oldest.last) {
-				oldest = t
+		if t.users > 0 {
+			continue
+		}
+		if oldest == nil || t.last.Before(oldest.last) {
+			oldest = t
+		}
+		if t.bytes <= smallTreeBytes {
+			if small++; oldestSmall == nil || t.last.Before(oldestSmall.last) {
+				oldestSmall = t
 			}
 		}
 	}
-	return oldest, count
+	return oldest, oldestSmall, small
 }
 
 // Empty removes the trees that are not in use, and the blobs. It is for a full disk.
