@@ -59,9 +59,10 @@ type Cache struct {
 	trim    sync.Mutex   // held by whoever trims blobs
 	fetched atomic.Int64 // bytes since the last trim
 
-	mu    sync.Mutex
-	trees map[key]*cachedTree // guarded by mu
-	used  int64               // bytes of trees, building ones included; guarded by mu
+	mu     sync.Mutex
+	trees  map[key]*cachedTree // guarded by mu
+	used   int64               // bytes of trees, building ones included; guarded by mu
+	donors []donor             // the oldest first; guarded by mu
 }
 
 // key identifies a tree with its options.

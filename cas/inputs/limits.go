@@ -16,6 +16,10 @@ const (
 	// of its own, which is seldom wanted again and quickly written.
 	smallTrees     = 32
 	smallTreeBytes = 1 << 20
+	// The listings of the last maxDonors trees stay in memory, if they have at most donorEntries entries: some 40 MB.
+	// A shift uses up to a dozen trees at a time.
+	maxDonors    = 16
+	donorEntries = 20_000
 	// 1/trimFraction of the blob limit may be fetched between two trims, because a trim reads all
 	// directories of the store.
 	trimFraction = 16

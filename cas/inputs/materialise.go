@@ -29,12 +29,16 @@ func (c *Cache) materialise(ctx context.Context, t *cachedTree, from cas.Fetcher
 		return err
 	}
 	bytes := du.BlockBytes + diskBytes(loaded, loaded.Root) // with the directory around the root
-	if err := c.reserve(t, bytes); err != nil {
-		return err
-	}
 	building, shelf := c.newPath(), treesName
 	w := writer{dir: filepath.Join(building, rootName), options: t.key.options, blobs: through}
 	volume := !t.key.options.NoVolume && suitsVolume(loaded.Totals) && c.mounts()
+	if !volume && bytes > smallTreeBytes {
+		w.graft = c.takeDonor(t.key.options, loaded)
+		defer os.RemoveAll(w.graft.dir) // Open removes any leftovers
+	}
+	if err := c.reserve(t, bytes); err != nil {
+		return err
+	}
 	if err = through.ensure(ctx, loaded.Files()); err != nil {
 		return err
 	}
@@ -60,6 +64,7 @@ func (c *Cache) materialise(ctx context.Context, t *cachedTree, from cas.Fetcher
 	}
 	c.mu.Lock()
 	t.dir, t.volume = dir, volume
+	c.offer(t, loaded)
 	c.mu.Unlock()
 	return nil
 }
@@ -124,19 +129,27 @@ type writer struct {
 	dir     string
 	options Options
 	blobs   through
+	graft   graft
 }
 
 func (w writer) write(ctx context.Context, t *tree.Tree) error {
 	if err := w.directory(""); err != nil {
 		return err
 	}
-	var files, links, dirs []tree.Entry
+	var files, grafted, links, dirs []tree.Entry
+	var moved string // the last directory that came from the donor, with a slash at its end
 	err := t.Walk(func(e tree.Entry) error {
-		switch e.Type {
-		case tree.Dir:
-			dirs = append(dirs, e)
-			return w.directory(e.Path)
-		case tree.Symlink:
+		switch {
+		case moved != "" && strings.HasPrefix(e.Path, moved):
+			if e.Type == tree.File {
+				grafted = append(grafted, e)
+			}
+		case e.Type == tree.Dir:
+			if dirs = append(dirs, e); !w.graft.move(e.Path, w.path(e.Path)) {
+				return w.directory(e.Path)
+			}
+			moved = e.Path + "/"
+		case e.Type == tree.Symlink:
 			links = append(links, e)
 		default:
 			files = append(files, e)
@@ -155,7 +168,7 @@ func (w writer) write(ctx context.Context, t *tree.Tree) error {
 		}
 	}
 	// Directories come last, because writing into a directory changes its time.
-	newest := newestBelow(files)
+	newest := newestBelow(append(files, grafted...))
 	for _, e := range dirs {
 		if err := w.stamp(e.Path, newest[e.Path]); err != nil {
 			return err
