@@ -3,6 +3,7 @@
 package sandbox
 
 import (
+	"crypto/sha256"
 	"fmt"
 
 	"golang.org/x/sys/unix"
@@ -39,6 +40,6 @@ func (c *collector) readInline(fd int, rel string, st *unix.Stat_t) error {
 		}
 		content = content[:len(content)+max(n, 0)]
 	}
-	c.inline = append(c.inline, InlineFile{Path: rel, Executable: st.Mode&0o100 != 0, Content: content})
+	c.inline = append(c.inline, InlineFile{Path: rel, Executable: st.Mode&0o100 != 0, Content: content, Sum: sha256.Sum256(content)})
 	return nil
 }

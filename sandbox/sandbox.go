@@ -197,6 +197,7 @@ type InlineFile struct {
 	Path       string
 	Executable bool
 	Content    []byte
+	Sum        [32]byte // the SHA-256 of Content
 }
 
 // Note adds a sentence to Detail.

@@ -29,7 +29,7 @@ func (r *inliningRunner) Run(ctx context.Context, s sandbox.Spec) (sandbox.Resul
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	for _, f := range res.Inline {
-		r.small[cas.Of(f.Content)] = f.Content
+		r.small[cas.OfSum(f.Sum, int64(len(f.Content)))] = f.Content
 	}
 	return res, err
 }

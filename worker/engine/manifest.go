@@ -114,7 +114,7 @@ func listOutputs(ctx context.Context, dir string, declared []string, inline []sa
 	defer root.Close()
 	l := &lister{ctx: ctx, root: root, found: make(map[string]tree.Entry)}
 	for _, f := range inline {
-		l.found[f.Path] = tree.Entry{Path: f.Path, Type: tree.File, Executable: f.Executable, Digest: cas.Of(f.Content)}
+		l.found[f.Path] = tree.Entry{Path: f.Path, Type: tree.File, Executable: f.Executable, Digest: cas.OfSum(f.Sum, int64(len(f.Content)))}
 	}
 	for _, p := range declared {
 		if err := l.add(p); err != nil && !errors.Is(err, fs.ErrNotExist) {
