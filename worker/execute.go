@@ -128,8 +128,9 @@ type sandboxExecutor struct {
 	// neighbours tracks the commands that run at the same time.
 	neighbours  *neighbourTracker
 	memory      *memory
-	rowsAtOnce  int // how many rows of a shift run in parallel, if memory allows
-	otherBuilds int // how many other builds may run at the same time, including extra slots
+	rowsAtOnce  int         // how many rows of a shift run in parallel, if memory allows
+	otherBuilds int         // how many other builds may run at the same time, including extra slots
+	crowded     func() bool // see engine.Shift
 	// inlines lets small outputs stay in memory. It is false if another Executor may look for them in Job.Outputs.
 	inlines bool
 }
