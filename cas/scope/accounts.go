@@ -53,10 +53,24 @@ func (a *Accounts) MayRead(_ context.Context, account [32]byte, d cas.Digest) (b
 
 // Unreadable implements ManyAccess.
 func (a *Accounts) Unreadable(ctx context.Context, account [32]byte, ds []cas.Digest) ([]cas.Digest, error) {
-	return cas.Filter(ctx, ds, func(d cas.Digest) (bool, error) {
-		ok, err := a.MayRead(ctx, account, d)
-		return !ok, err
-	})
+	if err := errors.Join(ctx.Err(), validate(ds)); err != nil {
+		return nil, err
+	}
+	keys := make([][]byte, len(ds))
+	for i, d := range ds {
+		keys[i] = rows.GrantKey(account, d)
+	}
+	granted, err := a.grants.Has(keys)
+	if err != nil {
+		return nil, err
+	}
+	var closed []cas.Digest
+	for i, d := range ds {
+		if !granted[i] {
+			closed = append(closed, d)
+		}
+	}
+	return closed, nil
 }
 
 // MayWrite implements Access.

@@ -65,6 +65,18 @@ func TestGrantsAreHiddenAndThenRemoved(t *testing.T) {
 	}
 }
 
+func TestUnreadableKeepsTheOrder(t *testing.T) {
+	a, all := NewAccounts(kvtest.Open(t)), numbered(0, 30)
+	check(t, a.Grant(t.Context(), alice, all[10:20]))
+	check(t, a.Grant(t.Context(), bob, all))
+	if closed, err := a.Unreadable(t.Context(), alice, all); err != nil || !slices.Equal(closed, slices.Concat(all[:10], all[20:])) {
+		t.Errorf("got %v, %v, want the first and the last ten", closed, err)
+	}
+	if _, err := a.Unreadable(t.Context(), alice, []cas.Digest{{}}); err == nil {
+		t.Error("a malformed digest is accepted")
+	}
+}
+
 func TestSizeOfKnowsOnlyTheAccountsBlobs(t *testing.T) {
 	a, d := NewAccounts(kvtest.Open(t)), cas.Of(make([]byte, 300))
 	check(t, a.Grant(t.Context(), alice, []cas.Digest{d}))

@@ -37,7 +37,7 @@ func (m *Mirror) Blobs(name string, here *disk.Store, retain time.Duration, live
 // Missing implements cas.Store. A blob that is not missing is on a majority of the members.
 func (b *Blobs) Missing(ctx context.Context, ds []cas.Digest) ([]cas.Digest, error) {
 	ds = slices.DeleteFunc(cas.Unique(ds), func(d cas.Digest) bool { return d == cas.Empty })
-	return b.shelf.missing(ctx, ds, cas.Digest.String)
+	return b.shelf.missing(ctx, ds, cas.Digest.String, b.here.Missing)
 }
 
 // Open implements cas.Store. A blob that is absent or damaged here is first copied from a peer. A peer does not

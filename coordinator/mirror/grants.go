@@ -49,7 +49,9 @@ func (g grants) MayRead(ctx context.Context, account [32]byte, d cas.Digest) (bo
 }
 
 func (g grants) Unreadable(ctx context.Context, account [32]byte, ds []cas.Digest) ([]cas.Digest, error) {
-	return g.shelf.missing(ctx, ds, grantKey(account))
+	return g.shelf.missing(ctx, ds, grantKey(account), func(ctx context.Context, ds []cas.Digest) ([]cas.Digest, error) {
+		return g.Accounts.Unreadable(ctx, account, ds)
+	})
 }
 
 func (g grants) Grant(ctx context.Context, account [32]byte, ds []cas.Digest) error {

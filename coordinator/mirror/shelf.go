@@ -5,10 +5,10 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"time"
 
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/cas"
+	"gavel/cas/scope"
 	"gavel/coordinator/members"
 )
 
@@ -228,9 +228,10 @@ func (s *Shelf) fetch(ctx context.Context, keys []string, thorough bool) error {
 }
 
 // missing returns the digests whose items a majority lacks. The other items are on a majority when
-// it returns: it copies those that too few have. It is for shelves whose only version is 1.
-func (s *Shelf) missing(ctx context.Context, ds []cas.Digest, key func(cas.Digest) string) (missing []cas.Digest, err error) {
-	if ds, err = s.unconfirmed(ds, key); err != nil {
+// it returns: it copies those that too few have. It is for shelves whose only version is 1. lacking looks up many items on this
+// machine at once, records their use, and returns the absent ones.
+func (s *Shelf) missing(ctx context.Context, ds []cas.Digest, key func(cas.Digest) string, lacking lookup) (missing []cas.Digest, err error) {
+	if ds, err = s.unconfirmed(ctx, ds, key, lacking); err != nil {
 		return nil, err
 	}
 	return s.confirm(ctx, ds, key)
@@ -265,24 +266,27 @@ func (s *Shelf) confirm(ctx context.Context, ds []cas.Digest, key func(cas.Diges
 	return missing, nil
 }
 
+type lookup func(context.Context, []cas.Digest) ([]cas.Digest, error)
+
 // unconfirmed leaves out the digests whose items are here, and were on a majority a moment ago.
-func (s *Shelf) unconfirmed(ds []cas.Digest, key func(cas.Digest) string) (rest []cas.Digest, err error) {
-	roster, now := s.mirror.config.Members.Changed(), time.Now()
-	brief := s.uses != nil && s.uses.every() < confirmedFor // the peers' leases may end before they are asked again
-	for _, d := range ds {
-		var version uint64
-		if key := key(d); s.confirmed.has(roster, key) {
-			if version, err = s.local.Version(key, now); err != nil {
-				return nil, s.named(err)
-			}
-		}
-		if version == 0 {
-			rest = append(rest, d)
-		} else if brief {
-			s.used(d)
-		}
+func (s *Shelf) unconfirmed(ctx context.Context, ds []cas.Digest, key func(cas.Digest) string, lacking lookup) ([]cas.Digest, error) {
+	roster := s.mirror.config.Members.Changed()
+	known := slices.DeleteFunc(slices.Clone(ds), func(d cas.Digest) bool { return !s.confirmed.has(roster, key(d)) })
+	if len(known) == 0 {
+		return ds, nil
 	}
-	return rest, nil
+	lost, err := lacking(ctx, known)
+	if err != nil {
+		return nil, s.named(err)
+	}
+	known = scope.Without(known, lost)
+	if s.uses != nil && s.uses.every() < confirmedFor { // the peers' leases may end before they are asked again
+		s.used(known...)
+	}
+	if len(known) == len(ds) {
+		return nil, nil
+	}
+	return scope.Without(ds, known), nil
 }
 
 func keysOf(ds []cas.Digest, key func(cas.Digest) string) []string {

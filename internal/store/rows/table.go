@@ -53,6 +53,16 @@ func (t *Table) Get(key []byte) (*Row, error) {
 	return t.get(db, key)
 }
 
+// Has reports for each key whether it has a row. It is faster than a Get for each.
+func (t *Table) Has(keys [][]byte) ([]bool, error) {
+	db, err := t.db()
+	if err != nil {
+		return nil, err
+	}
+	has := make([]bool, len(keys))
+	return has, db.GetAll(t.id, keys, func(i int, _ []byte) { has[i] = true })
+}
+
 func (t *Table) get(db *kv.DB, key []byte) (*Row, error) {
 	value, ok, err := db.Get(t.id, key)
 	if !ok || err != nil {
