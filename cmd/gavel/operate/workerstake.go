@@ -51,6 +51,8 @@ func workerUnstakeCommand() *cobra.Command {
 		Long: `Withdraws a worker's stake, or all but --keep credits of it. The credits are
 available 48 hours later, because fines may still come. A stake that was lent
 goes back to its sponsor. Run the command again to see how long it takes.
+The hours count only while the farm runs. A crash of its leading coordinator
+can add up to two hours.
 
   gavel worker unstake worker-3 --keep 100 --farm farm
 
