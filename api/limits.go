@@ -48,9 +48,9 @@ const (
 	// silenceLimit is how long a coordinator may take to answer a health check. After two missed checks,
 	// a client switches to another coordinator if one answers.
 	silenceLimit = time.Second
-	// workingStream is how long a stream must stay open to count as working without a message, as the log of a quiet
-	// build does. A stream to a stopped coordinator is cut sooner.
-	workingStream = 10 * time.Second
+	// workingStream is how long a stream must have been open when its connection breaks, to count as working without a
+	// message. The log of a quiet build has none. A stream to a stopped coordinator is cut sooner.
+	workingStream = 15 * time.Second
 	// pollSlack is how long a health check waits for the answer to a poll for membership changes, which replaces it.
 	pollSlack = 100 * time.Millisecond
 

@@ -10,7 +10,9 @@ import (
 	"time"
 
 	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/health/grpc_health_v1"
+	"google.golang.org/grpc/status"
 
 	gavelv1 "gavel/api/gavel/v1"
 )
@@ -134,4 +136,23 @@ func TestStreamsLeaveACoordinatorThatTurnsThemAway(t *testing.T) {
 	if err := new(failover).giveUp(Unfit("it is behind")); !strings.Contains(err.Error(), "cannot act now: this coordinator serves no clients now: it is behind") {
 		t.Error(err)
 	}
+}
+
+// slowRefusal is the stream of a coordinator without a leader, which searches for a build before it gives up.
+type slowRefusal struct{ grpc.ClientStream }
+
+func (slowRefusal) Recv() (*int, error) {
+	time.Sleep(2 * workingStream)
+	return nil, status.Error(codes.Aborted, "the build is not known here")
+}
+
+func TestSlowRefusalsUseUpThePatience(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		ctx, cancel := context.WithTimeout(t.Context(), time.Hour)
+		defer cancel()
+		open := func(context.Context) (grpc.ServerStreamingClient[int], error) { return slowRefusal{}, nil }
+		if receive(ctx, DefaultPatience, open, func(*int, error) bool { return false }); ctx.Err() != nil {
+			t.Error("the client has tried for an hour")
+		}
+	})
 }

@@ -46,7 +46,7 @@ func receive[M any](ctx context.Context, patience time.Duration, open func(conte
 		if errors.Is(err, io.EOF) {
 			return
 		}
-		if broken.IsZero() || time.Since(opened) > workingStream {
+		if broken.IsZero() || status.Code(err) == codes.Unavailable && time.Since(opened) > workingStream {
 			broken = time.Now()
 		}
 		again := retryable(err) || errors.Is(err, ErrNoCluster)
