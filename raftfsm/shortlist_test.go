@@ -61,3 +61,46 @@ func TestTheLastWorkersOfALargePoolCount(t *testing.T) {
 		t.Error("a build is taken with one worker too few")
 	}
 }
+
+func TestABuildGoesBeyondItsShortlistIfAllGiveUp(t *testing.T) {
+	f := newFarm(t, farmOptions{lane: build.LaneHouse, workers: 100, replicas: 1})
+	log, id := f.certify(), f.submit(0, f.terms(build.LaneHouse))
+	f.duties()
+	for range 64 {
+		a := f.build(id).Builder()
+		f.must(f.command(f.workers[f.workerIndex(a.Worker)], build.TypeAbandon, &build.LeaseRef{Build: id, Lease: a.Lease(id)}))
+	}
+	if b := f.build(id); b.State != build.Queued {
+		t.Fatalf("the build is %v: %s", b.State, b.Reason)
+	}
+	f.tick(f.genesis.Params.RetryMillis + 1)
+	f.duties()
+	if b := f.finished(id, script("aaa", "", "")); b.Verdict != build.Agreed {
+		t.Errorf("the verdict is %v", b.Verdict)
+	}
+	f.judgedAgain(log, id)
+}
+
+// The pool shrinks while a forger builds, and only seven workers stay. None is on the list, if there is one.
+func TestAForgerGainsNothingIfTheShortlistLeaves(t *testing.T) {
+	for _, results := range []string{"fa", "faa"} {
+		f := newFarm(t, farmOptions{lane: build.LaneHouse, workers: 100, replicas: 1})
+		terms := f.terms(build.LaneHouse)
+		terms.Validators = uint32(len(results) - 1)
+		log, id := f.certify(), f.submit(0, terms)
+		f.duties()
+		b, staying := f.build(id), 0
+		for _, w := range f.state().Workers() {
+			listed := len(b.Eligible) < len(f.workers) && b.Involves(w.ID)
+			if w.ID != b.Builder().Worker && staying < 7 && !listed {
+				staying++
+			} else if w.ID != b.Builder().Worker {
+				f.state().participants.setAbsent(w, true)
+			}
+		}
+		if b = f.finished(id, script(results, results, "aaa")); b.Verdict != build.Judged || b.Delivered == result2("f") {
+			t.Errorf("results %s: the verdict is %v, and the forgery is delivered: %v", results, b.Verdict, b.Delivered == result2("f"))
+		}
+		f.judgedAgain(log, id)
+	}
+}

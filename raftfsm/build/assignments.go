@@ -236,7 +236,7 @@ func (b *Build) nextMachine(e *Env) {
 		fresh = fresh || !tried[c.Worker]
 		trusted = trusted || !tried[c.Worker] && !b.standsBy(c)
 	}
-	if !fresh {
+	if !fresh && !b.hasUnlistedBuilder(e) {
 		b.conclude(e, Failed, "every machine that could have built it gave up")
 		return
 	}

@@ -41,7 +41,7 @@ func (b *Build) Undefer(e *Env, a *Attempt) {
 // if no name is left: the worker may come back before anybody waits.
 func (b *Build) Reassign(e *Env, a *Attempt) bool {
 	present := func(c Candidate) bool { w := e.Peek(c.Worker); return w != nil && !w.Absent }
-	if !slices.ContainsFunc(b.Names[b.NextName:], present) {
+	if !slices.ContainsFunc(b.Names[b.NextName:], present) && (!b.mayBeShortlisted(e) || len(b.newcomers(e, a.Round, a)) == 0) {
 		return false
 	}
 	b.lapse(e, a)

@@ -14,10 +14,11 @@ import (
 const leastListed = 64
 
 // shortlist narrows the field of a build's first builder to some domains that the seed picks, under RuleShortlist.
-// A field with several classes stays whole, because each class must stay large enough.
+// A field with several classes stays whole, because each class must stay large enough. So does that of a build with one
+// validator: if the listed workers leave, no panel sits, and only two newcomers can outvote the builder.
 func (b *Build) shortlist(e *Env, f *Field, seed [32]byte) {
 	size := max(leastListed, 4*int(b.Terms.Validators+1))
-	if !b.Rules.Has(RuleShortlist) || !e.house() || len(b.Attempts) > 0 || f.Domains <= size || len(f.Classes.Of) > 1 || len(f.Kinds.Of) > 0 {
+	if !b.Rules.Has(RuleShortlist) || !e.house() || b.Terms.Validators < 2 || len(b.Attempts) > 0 || f.Domains <= size || len(f.Classes.Of) > 1 || len(f.Kinds.Of) > 0 {
 		return
 	}
 	starts := make([]int, 0, f.Domains+1) // of each domain in f.Eligible
@@ -42,6 +43,20 @@ func (b *Build) shortlist(e *Env, f *Field, seed [32]byte) {
 		listed = append(listed, f.Eligible[starts[domain]:starts[domain+1]]...)
 	}
 	f.Eligible, f.Domains = listed, size
+}
+
+// mayBeShortlisted says that the pool may have suitable workers which the build's eligible set lacks.
+func (b *Build) mayBeShortlisted(e *Env) bool {
+	return b.Rules.Has(RuleShortlist) && e.house() && b.Domains >= leastListed
+}
+
+// hasUnlistedBuilder says that another draw would find a worker that has not had the build.
+func (b *Build) hasUnlistedBuilder(e *Env) bool {
+	if !b.mayBeShortlisted(e) {
+		return false
+	}
+	f, out := b.field(e, b.stakeAt(e))
+	return out.Code == Done && slices.ContainsFunc(f.Eligible, func(c Candidate) bool { return !b.tried(c.Worker) })
 }
 
 // servable returns the outcome of Field. A private pool without kinds asks only for a number of domains, so its
