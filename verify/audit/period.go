@@ -113,7 +113,7 @@ func (a *auditor) savedIn(ctx context.Context, month time.Time) *monthstate.Stat
 		return &s
 	}
 	if !errors.Is(err, fs.ErrNotExist) {
-		a.report.warn("the farm's %s cannot be read: %v", monthstate.Path(month), err)
+		a.report.warn("the farm's %s cannot be read, so more of the log is replayed: %v", monthstate.Path(month), err)
 	}
 	return nil
 }
