@@ -128,9 +128,8 @@ type sandboxExecutor struct {
 	// neighbours tracks the commands that run at the same time.
 	neighbours  *neighbourTracker
 	memory      *memory
-	rowsAtOnce  int         // how many rows of a shift run in parallel, if memory allows
-	otherBuilds int         // how many other builds may run at the same time, including extra slots
-	crowded     func() bool // see engine.Shift
+	rowsAtOnce  int // how many rows of a shift run in parallel, if memory allows
+	otherBuilds int // how many other builds may run at the same time, including extra slots
 	// inlines lets small outputs stay in memory. It is false if another Executor may look for them in Job.Outputs.
 	inlines bool
 }

@@ -31,7 +31,6 @@ import (
 	"gavel/sandbox"
 	"gavel/verify/keys"
 	"gavel/worker/engine"
-	"gavel/worker/load"
 )
 
 // Run runs a worker until ctx ends, and then returns nil. Running commands are then killed, and
@@ -184,9 +183,6 @@ func open(ctx context.Context, c Config, log *slog.Logger, progress *daemon.Prog
 		config: c, key: signer.Public, runner: timedRunner{runner, counts}, images: images, inputs: cache, pushed: pushed, records: rs, log: log, wake: make(chan struct{}, 1),
 		sandbox: stated, progress: progress, metrics: counts, attendance: attendance{ends: make(chan error, 1)},
 	}
-	if in.Runner == nil { // the commands of a simulation do not use this machine's processors
-		w.crowded = crowding(load.Machine{})
-	}
 	_, _ = rand.Read(w.attendance.process[:]) // never fails
 	closeToolbox, err := w.openToolbox(ctx, runner)
 	if *closers = append(*closers, closeToolbox); err != nil {
@@ -261,7 +257,7 @@ func (w *worker) connect(farm build.ID, rs records, from blobs, to Farm, lodge l
 	}
 	own := &sandboxExecutor{
 		blobs: from, runner: timeExtendingRunner{w.runner, beside}, images: w.images, caches: w.caches, log: w.log, neighbours: beside, memory: shared,
-		rowsAtOnce: rowsAtOnce(c.Slots), crowded: w.crowded, otherBuilds: c.Slots - 1 + min(1, *c.ExtraSeats),
+		rowsAtOnce: rowsAtOnce(c.Slots), otherBuilds: c.Slots - 1 + min(1, *c.ExtraSeats),
 	}
 	p := Parts{Simulated: a.simulated, Log: w.log, Blobs: from, Farm: to, Executor: own}
 	if replace != nil {

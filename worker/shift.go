@@ -92,7 +92,7 @@ func (s *sandboxExecutor) shift(ctx context.Context, j *Job, a *action.Action, r
 	}
 	runner.heldUp = heldUp
 	work := engine.Shift{
-		Runner: s.runner, Rows: rows, Ended: ended, OutputDir: j.Outputs(), Account: j.Account, Log: j.Log, AtOnce: 1 + more, Crowded: s.crowded,
+		Runner: s.runner, Rows: rows, Ended: ended, OutputDir: j.Outputs(), Account: j.Account, Log: j.Log, AtOnce: 1 + more,
 		Limit: time.Duration(a.TimeoutMillis) * time.Millisecond, Lost: heldUp, LeaveOut: j.rows.mayLeaveOut, Spool: spool,
 		Inputs: func(ctx context.Context, _ int) (string, func(), error) {
 			j.idle.pause()

@@ -47,8 +47,6 @@ type worker struct {
 	metrics  metrics
 	disk     diskprobe.Probe
 
-	crowded func() bool // see engine.Shift
-
 	deferred   deferrals // used only by loop
 	leftOut    []string  // the farm's reasons that were logged last; used only by loop
 	attendance attendance

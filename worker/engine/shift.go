@@ -40,9 +40,6 @@ type Shift struct {
 	Log io.Writer
 	// AtOnce is how many rows may run at the same time; 0 is 1.
 	AtOnce int
-	// Crowded, unless nil, reports whether processes queue for this machine's processors. Then one row runs at a time:
-	// more would end no sooner, and each would come closer to its time limit.
-	Crowded func() bool
 	// Limit bounds the time that all rows take together, so it does not depend on AtOnce; 0 is none.
 	Limit time.Duration
 	// Lost, unless nil, is how long commands have been held up so far by others. That time does not count.
@@ -84,9 +81,12 @@ func (s *Shift) RunAnnexed(ctx context.Context) (*build.Manifest, *annex.Annex, 
 	if err := os.MkdirAll(filepath.Dir(filepath.Join(s.OutputDir, action.RowOutputs(0))), 0o755); err != nil {
 		return nil, nil, err
 	}
-	r.helpers = make(chan struct{}, max(0, min(s.AtOnce, len(s.Rows))-1))
-	r.work(ctx, true)
-	r.helping.Wait()
+	var others sync.WaitGroup
+	for range min(s.AtOnce, len(s.Rows)) - 1 {
+		others.Go(func() { r.work(ctx) })
+	}
+	r.work(ctx)
+	others.Wait()
 	x := &annex.Annex{Runs: make([]annex.Run, len(s.Rows))}
 	m, err := r.join(x)
 	if err != nil || s.Spool == "" {
@@ -142,9 +142,6 @@ type shiftRun struct {
 	*Shift
 	over atomic.Bool // a row has ended the shift
 
-	helpers chan struct{} // has a token for each goroutine that runs rows beside the first
-	helping sync.WaitGroup
-
 	beginning sync.Mutex
 	next      int // the row that begins next; guarded by beginning
 
@@ -155,26 +152,10 @@ type shiftRun struct {
 	spent, useful time.Duration
 }
 
-// addHelper starts another goroutine that runs rows, unless there are enough.
-func (r *shiftRun) addHelper(ctx context.Context) {
-	select {
-	case r.helpers <- struct{}{}:
-		r.helping.Go(func() {
-			r.work(ctx, false)
-			<-r.helpers
-		})
-	default:
-	}
-}
-
-// work runs rows until none is left. A helper also ends when the machine is crowded.
-func (r *shiftRun) work(ctx context.Context, first bool) {
+// work runs rows until none is left.
+func (r *shiftRun) work(ctx context.Context) {
 	var unused string // see Shift.row
 	for {
-		crowded := cap(r.helpers) > 0 && r.Crowded != nil && r.Crowded()
-		if crowded && !first {
-			return
-		}
 		r.beginning.Lock()
 		i := r.next
 		if i == len(r.Rows) || r.over.Load() {
@@ -202,9 +183,6 @@ func (r *shiftRun) work(ctx context.Context, first bool) {
 		r.beginning.Unlock()
 		e := &rowEnd{err: err}
 		if err == nil {
-			if !crowded {
-				r.addHelper(ctx)
-			}
 			lost := r.lost()
 			e.err = r.row(ctx, i, dir, left, e, &unused)
 			release()

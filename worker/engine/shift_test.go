@@ -167,30 +167,3 @@ func TestLimitsOfAShift(t *testing.T) {
 		})
 	}
 }
-
-func TestACrowdedMachineRunsOneRowAtATime(t *testing.T) {
-	for name, c := range map[string]struct {
-		from, until, want time.Duration // when the machine is crowded, and how long nine rows of a second take
-	}{
-		"never":      {0, 0, 3 * time.Second},
-		"always":     {0, time.Hour, 9 * time.Second},
-		"at first":   {0, 3 * time.Second, 5 * time.Second},
-		"after some": {time.Second, time.Hour, 7 * time.Second},
-	} {
-		synctest.Test(t, func(t *testing.T) {
-			runner, inputs, begun := new(script), t.TempDir(), time.Now()
-			s := Shift{
-				Runner: runner, OutputDir: t.TempDir(), AtOnce: 3,
-				Inputs:  func(context.Context, int) (string, func(), error) { return inputs, func() {}, nil },
-				Crowded: func() bool { return c.from <= time.Since(begun) && time.Since(begun) < c.until },
-			}
-			for i := range 9 {
-				runner.steps = append(runner.steps, step{takes: time.Second, status: sandbox.Exited})
-				s.Rows = append(s.Rows, &action.Action{Root: sandbox.HostRoot, Argv: []string{strconv.Itoa(i)}, Outputs: []string{"out"}, TimeoutMillis: 2000})
-			}
-			if m, err := s.Run(t.Context()); err != nil || m.Status != build.StatusExited || time.Since(begun) != c.want {
-				t.Errorf("%s: %+v, %v after %v, want %v", name, m, err, time.Since(begun), c.want)
-			}
-		})
-	}
-}

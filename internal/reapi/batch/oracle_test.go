@@ -31,11 +31,7 @@ func (o *oracle) next(t *rapid.T) bool {
 	room := len(o.builds) < o.c.width()
 	if rows == nil {
 		for _, r := range o.waiting {
-			latest := o.came[r].Add(longestWait)
-			if !r.Answered && (len(o.builds)+1)*o.c.Runs > o.c.Slots || o.c.Slots == 0 { // its shift could not run yet
-				latest = o.came[r].Add(mostLength)
-			}
-			if r.Kind != "new" && (room || r.Answered) && (!wake.After(o.now) || wake.After(latest)) {
+			if latest := o.came[r].Add(longestWait); r.Kind != "new" && (room || r.Answered) && (!wake.After(o.now) || wake.After(latest)) {
 				t.Fatalf("a row waits since %v, and the queue wakes at %v", o.now.Sub(o.came[r]), wake.Sub(o.now))
 			}
 		}
@@ -107,7 +103,7 @@ func TestQueueAgainstOracle(t *testing.T) {
 			},
 		})
 		for range 2 { // the first of a kind may leave only now
-			for o.now = o.now.Add(mostLength); o.next(t) || len(o.builds) > 0; {
+			for o.now = o.now.Add(longestWait); o.next(t) || len(o.builds) > 0; {
 				if len(o.builds) > 0 {
 					o.done(0)
 				}

@@ -17,17 +17,12 @@ const (
 	leastLength = 300 * time.Millisecond
 	// mostLength is how long a shift usually takes at most, because all its actions wait for its end.
 	mostLength = 2 * time.Second
-	// A shift may be longer while every slot has as much work waiting. Then its actions take at most backlogTakes, one
-	// after the other and at worst, which is a third of a shift's time limit.
-	backlogTakes = action.RowMillis * time.Millisecond
 	// lull is how long an idle farm, or a shift that is nearly full, waits for the client's next action.
 	lull = 30 * time.Millisecond
 	// patienceEach is how long an action waits for its shift to fill, for each row of a full one, and mostPatience
 	// how long in all.
 	patienceEach = 20 * time.Millisecond
 	mostPatience = 500 * time.Millisecond
-	// busyLull is how long a shift waits for the client's next action while the farm has no room to run it.
-	busyLull = 250 * time.Millisecond
 	// scoutFor is how long others wait for the first action of their kind. Otherwise dozens of short ones would be
 	// built alone.
 	scoutFor = 500 * time.Millisecond
@@ -48,16 +43,11 @@ func (c Capacity) width() int { return c.Slots + c.Slots/2 + 2 }
 // shifts is how many shifts the farm can run at once. With two, one runs while the other is agreed on.
 func (c Capacity) shifts() int { return max(2, c.Slots/max(1, c.Runs)) }
 
-// busy reports whether so many builds leave too few slots for the runs of another.
-func (c Capacity) busy(builds int) bool { return (builds+1)*max(1, c.Runs) > c.Slots }
-
-// share returns the rows and the length of a full shift, if a client keeps so many short actions in flight and so many
-// of them wait here. Shifts get shorter as the backlog shrinks, so that all slots end at about the same time.
-func (c Capacity) share(inFlight, waiting int, each time.Duration) (rows int, length time.Duration) {
+// share returns the rows and the length of a full shift, if a client keeps so many short actions in flight.
+func (c Capacity) share(inFlight int, each time.Duration) (rows int, length time.Duration) {
 	work := time.Duration(inFlight) * each
 	parts := min(max(1, int(work/leastLength)), c.shifts())
-	backlog := time.Duration(waiting) * each / time.Duration(max(1, c.Slots))
-	length = min(work/time.Duration(parts), max(mostLength, backlog))
+	length = min(work/time.Duration(parts), mostLength)
 	return min(max(1, int((length+each-1)/each)), action.MaxRows), max(length, leastLength)
 }
 
@@ -65,7 +55,7 @@ func (c Capacity) share(inFlight, waiting int, each time.Duration) (rows int, le
 type load struct {
 	rows           []*Row
 	most           int // rows, by the strictest of them
-	length, takes  time.Duration
+	length         time.Duration
 	bytes, entries int64
 }
 
@@ -73,10 +63,9 @@ type load struct {
 func (l *load) take(r *Row, rows int, length time.Duration) {
 	most := min(cmp.Or(l.most, rows), r.Most)
 	if len(l.rows) > 0 && (r.Group != l.rows[0].Group || len(l.rows) >= most || l.length >= length ||
-		l.length >= mostLength && l.takes+r.takes > backlogTakes ||
 		l.bytes+r.Bytes > tree.DefaultLimits.Bytes/2 || l.entries+r.Entries > tree.DefaultLimits.Entries/2) {
 		return
 	}
-	l.rows, l.most, l.takes = append(l.rows, r), most, l.takes+r.takes
+	l.rows, l.most = append(l.rows, r), most
 	l.length, l.bytes, l.entries = l.length+r.adds, l.bytes+r.Bytes, l.entries+r.Entries
 }

@@ -27,7 +27,6 @@ type Row struct {
 
 	came  time.Time
 	adds  time.Duration
-	takes time.Duration
 	short bool
 	ready time.Time // from when it may go
 	gone  bool
@@ -143,8 +142,7 @@ func (q *Queue) plan(now time.Time, c Capacity) (short []*Row, share int, length
 	var work time.Duration
 	for _, r := range slices.Concat(q.turns...) {
 		e, known := q.Expect(r.Key, now)
-		r.adds, r.takes = max(e.Adds, time.Millisecond), e.Takes
-		r.short, r.ready = known && e.Takes < shortBelow && r.Most > 1, now
+		r.adds, r.short, r.ready = max(e.Adds, time.Millisecond), known && e.Takes < shortBelow && r.Most > 1, now
 		if left, ok := q.scouts[r.Kind]; !known && ok && r.Most > 1 {
 			r.ready = left.Add(scoutFor)
 		}
@@ -155,15 +153,13 @@ func (q *Queue) plan(now time.Time, c Capacity) (short []*Row, share int, length
 	if len(short) == 0 {
 		return nil, 1, 0
 	}
-	share, length = c.share(max(q.crowd, len(short)+q.short), len(short), work/time.Duration(len(short)))
+	share, length = c.share(max(q.crowd, len(short)+q.short), work/time.Duration(len(short)))
 	if full := min(share, short[0].Most); len(short) < full {
 		byArrival := func(a, b *Row) int { return a.came.Compare(b.came) }
 		oldest, newest := slices.MinFunc(short, byArrival).came, slices.MaxFunc(short, byArrival).came
 		patience := min(time.Duration(full)*patienceEach, mostPatience)
 		if q.short == 0 || len(short) >= full-full/8 { // the last shift may have had a few more
 			patience = min(patience, newest.Sub(oldest)+lull)
-		} else if c.busy(q.builds) { // a shift that left now would wait at the farm, where it cannot fill
-			patience = max(patience, min(newest.Sub(oldest)+busyLull, mostLength))
 		}
 		for _, r := range short {
 			r.ready = oldest.Add(patience)

@@ -95,55 +95,6 @@ func TestShiftsFillALargeFarm(t *testing.T) {
 	}
 }
 
-func TestShiftsGrowWithTheBacklog(t *testing.T) {
-	const adds = mostLength / 4
-	for takes, want := range map[time.Duration][]int{
-		adds:     {16, 12, 9, 7, 5, 4, 4, 4, 3},
-		2 * adds: {10, 10, 10, 9, 7, 5, 4, 4, 4, 1}, // two run at once, so they use up the time limit sooner
-	} {
-		q, c := NewQueue(), Capacity{Slots: 4, Runs: 3}
-		q.Learn(Key{"slow", "first"}, Estimate{adds, takes})
-		add(t, q, start, 64, "slow", Row{})
-		var sizes []int
-		for rows, _ := q.Next(start, c); rows != nil; rows, _ = q.Next(start.Add(mostLength), c) {
-			sizes = append(sizes, len(rows))
-			q.Done(rows)
-		}
-		if !slices.Equal(sizes, want) {
-			t.Errorf("actions of %v: builds of %v rows, want %v", takes, sizes, want)
-		}
-	}
-}
-
-func TestAShiftFillsWhileTheFarmIsBusy(t *testing.T) {
-	for name, c := range map[string]struct {
-		slots, rows int
-		every, want time.Duration
-	}{
-		"until the client pauses": {4, 11, busyLull / 2, 5*busyLull + busyLull},
-		"at most mostLength":      {4, 40, busyLull / 2, mostLength},
-		"not beside free slots":   {6, 11, busyLull / 2, mostPatience},
-	} {
-		q, farm, now := knowing(), Capacity{Slots: c.slots, Runs: 3}, start
-		add(t, q, now, 2*int(leastLength/fast), "fast", Row{})
-		q.Next(now, farm)
-		ended, _ := q.Next(now, farm)
-		q.Done(ended)
-		for came := 0; ; now = now.Add(time.Millisecond) {
-			if came < c.rows && now.Sub(start)%c.every == 0 {
-				add(t, q, now, 1, "fast", Row{})
-				came++
-			}
-			if rows, _ := q.Next(now, farm); rows != nil {
-				break
-			}
-		}
-		if now.Sub(start) != c.want {
-			t.Errorf("%s: the shift leaves after %v, want %v", name, now.Sub(start), c.want)
-		}
-	}
-}
-
 func TestWidthFollowsTheSlots(t *testing.T) {
 	q, out := knowing(), 0
 	add(t, q, start, 1000, "long", Row{})

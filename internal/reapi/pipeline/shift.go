@@ -8,7 +8,7 @@ import (
 )
 
 // shiftMillis caps the time limit of a shift. The cap is low because a longer limit needs a larger stake, and a
-// shift usually takes a few seconds.
+// shift usually takes two seconds at most.
 const shiftMillis = 3 * action.RowMillis
 
 // groupOf returns a key that is equal for actions that may share a shift.
