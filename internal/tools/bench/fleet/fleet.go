@@ -39,8 +39,8 @@ const (
 	credits = 1_000_000 * escrow.One // each worker's stake; the requester gets a thousand times as much
 	class   = "linux/amd64/v3/native/host-0123456789abcdef"
 
-	joinsAtOnce = 60  // a new connection waits for a read barrier, and many share one
-	callsAtOnce = 60  // a coordinator takes 64 calls of one account at once, and as many of all workers that are not registered yet
+	joinsAtOnce = 60 // a new connection waits for a read barrier, and many share one
+	callsAtOnce = 60 // a coordinator takes 64 calls of one account at once, and as many of all workers that are not registered yet
 )
 
 // Fleet is the workers and the requester of one farm.
