@@ -20,8 +20,8 @@ func library(source string) map[string]string {
 	return files
 }
 
-// seen describes what a command sees of a directory, in the order of its entries.
-func seen(t *testing.T, root, dir string) (lines []string) {
+// listing describes what a command sees of a directory, in the order of its entries.
+func listing(t *testing.T, root, dir string) (lines []string) {
 	t.Helper()
 	f, err := os.Open(filepath.Join(root, dir))
 	if err != nil {
@@ -41,7 +41,7 @@ func seen(t *testing.T, root, dir string) (lines []string) {
 		content, _ := os.ReadFile(filepath.Join(root, path)) // a directory has none
 		lines = append(lines, fmt.Sprintf("%s %v %d:%d %d %d %v %.20q", path, e.Mode(), st.Uid, st.Gid, st.Nlink, e.Size(), e.ModTime(), content))
 		if e.IsDir() {
-			lines = append(lines, seen(t, root, path)...)
+			lines = append(lines, listing(t, root, path)...)
 		}
 	}
 	return lines
@@ -85,20 +85,20 @@ func TestATreeTakesDirectoriesOfAnUnusedOne(t *testing.T) {
 			defer cache.Close()
 			defer empty.Close()
 			first, was := checkOut(cache, library("one.cc"), own)
-			whole := seen(t, first.Dir, "")
+			whole := listing(t, first.Dir, "")
 			c.before(cache, first)
 			next, is := checkOut(cache, c.next, c.options)
 			if got := os.SameFile(was, is); got != c.takes {
 				t.Errorf("the second tree took a header of the first: %t, want %t", got, c.takes)
 			}
 			anew, _ := checkOut(empty, c.next, c.options)
-			if got, want := seen(t, next.Dir, ""), seen(t, anew.Dir, ""); !slices.Equal(got, want) {
+			if got, want := listing(t, next.Dir, ""), listing(t, anew.Dir, ""); !slices.Equal(got, want) {
 				t.Errorf("the tree has\n%q\nand one that was written whole\n%q", got, want)
 			}
 			if left, err := os.ReadDir(filepath.Join(cache.dir, "building")); err != nil || len(left) > 0 || c.takes && cache.Bytes() != empty.Bytes() {
 				t.Errorf("left %v, %v; the cache counts %d bytes, and the tree has %d", left, err, cache.Bytes(), empty.Bytes())
 			}
-			if again, _ := checkOut(cache, library("one.cc"), own); !slices.Equal(seen(t, again.Dir, ""), whole) {
+			if again, _ := checkOut(cache, library("one.cc"), own); !slices.Equal(listing(t, again.Dir, ""), whole) {
 				t.Error("the first tree has changed")
 			}
 		})
