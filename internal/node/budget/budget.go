@@ -280,8 +280,10 @@ func (b *Budget) await(ctx context.Context, bytes int64, try func(disk) error) e
 			b.refusals++
 			return err
 		}
-		b.wanted = max(b.wanted, bytes)
-		retry.Wake(b.wake)
+		if b.begun < pass || b.ended >= pass { // a wish that outlived its pass would hide the smaller wishes of the next pass
+			b.wanted = max(b.wanted, bytes)
+			retry.Wake(b.wake)
+		}
 		changed := b.changed
 		b.mu.Unlock()
 		select {

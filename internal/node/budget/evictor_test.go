@@ -296,6 +296,7 @@ func TestALargeUploadEvictsOnlyIfItThenFits(t *testing.T) {
 		w.add(40<<20, 0)
 		old := w.add(20<<20, 5*time.Hour)
 		w.run(t)
+		w.listingTakes = time.Millisecond // so a refused upload wakes while the pass for it runs
 		for _, size := range []int64{200 << 20, 70 << 20} {
 			if err := w.upload(t.Context(), size); status.Code(err) != codes.ResourceExhausted || w.blobs()[old].IsZero() {
 				t.Errorf("an upload of %d bytes says %v, and leaves %v", size, err, w.blobs())
