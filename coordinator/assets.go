@@ -3,13 +3,13 @@ package coordinator
 import (
 	"gavel/cas/remote"
 	"gavel/coordinator/internal/asset"
-	"gavel/coordinator/internal/door"
+	"gavel/coordinator/internal/reapiserver"
 	"gavel/raftfsm"
 	"gavel/raftfsm/build"
 )
 
 // assetServer creates the Remote Asset API server. It authenticates callers as the Remote Execution API does.
-func (n *node) assetServer(files *stores, reapi *door.Door) *asset.Server {
+func (n *node) assetServer(files *stores, reapi *reapiserver.Service) *asset.Server {
 	sizeOf := func(_ build.ID, hash string) (int64, bool, error) { return files.here.blobs.SizeOf(hash) }
 	if remote.Is(n.config.Store) {
 		sizeOf = files.here.accounts.SizeOf

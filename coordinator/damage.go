@@ -46,7 +46,7 @@ func (n *node) damaged() bool {
 	return n.losses.store.Load() || n.losses.records.Load() || n.stores.here.db.Damage() != nil
 }
 
-// damages describes the damage that is not mended yet.
+// damages describes the damage that is not repaired yet.
 func (n *node) damages() []string {
 	all := n.scrubber.faults()
 	if d := n.stores.here.db.Damage(); d != nil {
@@ -75,7 +75,7 @@ func (n *node) noteDamage(damage error) {
 
 func hasWholePeer(s vitals.Survey) bool { return s.Whole > 0 }
 
-// awaitPeers returns nil when the peers' answers are enough to mend damage, and otherwise the refusal to start.
+// awaitPeers returns nil when the peers' answers are enough to repair damage, and otherwise the refusal to start.
 func (n *node) awaitPeers(ctx context.Context, damage error, enough func(vitals.Survey) bool) error {
 	n.noteDamage(damage)
 	if !n.hasCompany() {
@@ -169,7 +169,7 @@ func (n *node) copyRecords() {
 	})
 }
 
-// openEngine opens the engine of a store. It replaces a damaged one by an empty one, which mendStore fills.
+// openEngine opens the engine of a store. It replaces a damaged one by an empty one, which repairStore fills.
 func (n *node) openEngine(ctx context.Context, store string) (db *kv.DB, err error) {
 	dir, aside := format.Engine(store), filepath.Join(store, asideName)
 	n.starting.begin("it checks its store")
@@ -195,9 +195,9 @@ func (n *node) openEngine(ctx context.Context, store string) (db *kv.DB, err err
 	return kv.Open(dir, kv.Options{Log: n.log, Synced: n.in.Synced})
 }
 
-// mendStore fills the store while a damaged engine is set aside, and restarts the node if the engine is found damaged
+// repairStore fills the store while a damaged engine is set aside, and restarts the node if the engine is found damaged
 // while it runs. Call it before the node serves.
-func (n *node) mendStore() {
+func (n *node) repairStore() {
 	s, aside := n.stores, filepath.Join(n.stores.dir, asideName)
 	if n.losses.store.Store(exists(aside)); exists(filepath.Join(aside, incompleteName)) {
 		s.mirror.Emptied()

@@ -32,10 +32,10 @@ const (
 	// first asks the coordinator that it used last, and asks the others shortly afterwards. fencedDelay is
 	// longer than that head start, so a healthy coordinator answers first.
 	fencedDelay = 500 * time.Millisecond
-	// mendedLasts is the shortest time allowed between two repairs of a node's state. A repair copies the
+	// minRepairGap is the shortest time allowed between two repairs of a node's state. A repair copies the
 	// state from the other nodes. If the state differs from theirs again within this time, the machine or the
 	// program is faulty, and the node stops.
-	mendedLasts = 10 * time.Minute
+	minRepairGap = 10 * time.Minute
 	// peersPatience is how long a node that has found damage at its start waits for peers with whole data.
 	peersPatience = 30 * time.Second
 	// refillRests is the pause between two copies of the peers' stores, as a multiple of the last copy's duration.

@@ -27,10 +27,10 @@ import (
 	"gavel/coordinator/consensus"
 	"gavel/coordinator/duty"
 	"gavel/coordinator/internal/answers"
-	"gavel/coordinator/internal/door"
 	"gavel/coordinator/internal/explainer"
 	"gavel/coordinator/internal/farmclock"
 	"gavel/coordinator/internal/lineageindex"
+	"gavel/coordinator/internal/reapiserver"
 	provenance "gavel/coordinator/internal/signer"
 	"gavel/coordinator/internal/standing"
 	"gavel/coordinator/internal/vitals"
@@ -56,7 +56,7 @@ func RunIn(ctx context.Context, c Config, in Surroundings) error {
 	if err := c.validate(); err != nil {
 		return fmt.Errorf("starting coordinator: %w", err)
 	}
-	return runMending(ctx, c, in.orMachine())
+	return runWithRepairs(ctx, c, in.orMachine())
 }
 
 // runOnce starts a node, runs it and stops it.
@@ -376,14 +376,14 @@ func (n *node) openService(g *raftfsm.Genesis, signer *keys.Signer, links *peers
 	if err := n.openLineage(files); err != nil {
 		return err
 	}
-	reapi, err := n.openDoor(files)
+	reapi, err := n.openREAPI(files)
 	if err != nil {
 		return err
 	}
 	n.beginRetaining(duties)
 	n.beginSweeping(files, reapi.Cache, raft)
 	n.beginEvicting(files, reapi.Cache)
-	n.mendStore()
+	n.repairStore()
 	n.copyRecords()
 	n.begin(n.expireLogs)
 	n.provenance = provenance.New(n.service, n.lineage.InProcess, n.clusterKeys)
@@ -419,7 +419,7 @@ func (n *node) begin(loop func(context.Context)) {
 }
 
 // serve registers all gRPC services and answers calls until the node stops.
-func (n *node) serve(reapi *door.Door, storage *server.Server) {
+func (n *node) serve(reapi *reapiserver.Service, storage *server.Server) {
 	n.callers.TransportCredentials = localuser.Credentials(secure.Serving(n.grpcMux), n.in.UserOf)
 	g := grpc.NewServer(slices.Concat(flow.Server(), n.admission, []grpc.ServerOption{
 		grpc.Creds(&n.callers),

@@ -20,7 +20,7 @@ import (
 type scrubber struct {
 	mu    sync.Mutex
 	lost  map[cas.Digest]scrubbedStore // damaged blobs that no peer has sent yet; guarded by mu
-	tiles error                        // why the transparency log or the archive is not mended yet; guarded by mu
+	tiles error                        // why the transparency log or the archive is not repaired yet; guarded by mu
 }
 
 // scrubbedStore pairs a local store with its mirrored view, which fetches missing blobs from peers.

@@ -18,7 +18,7 @@ type gate struct {
 
 	founding *founding
 	store    *store
-	owing    atomic.Bool // true from dropping damaged entries until the log has its old length again (mending.go)
+	owing    atomic.Bool // true from dropping damaged entries until the log has its old length again (logrepair.go)
 
 	running chan struct{} // closed once raft is set
 	raft    *raft.Raft    // read only after running is closed

@@ -74,7 +74,7 @@ func Open(c Config) (*Node, error) {
 		return nil, fmt.Errorf("starting node %s: %w", c.Name, err)
 	}
 	st.bolt.synced = c.Synced
-	if err := st.mend(&c); err != nil {
+	if err := st.repair(&c); err != nil {
 		return nil, errors.Join(fmt.Errorf("starting node %s: %w", c.Name, err), st.bolt.Close())
 	}
 	trans, err := newTransport(&c, c.Log)

@@ -22,7 +22,7 @@ type store struct {
 	log       raft.LogStore      // bolt, wrapped in reaching and a cache of the newest entries
 	snapshots raft.SnapshotStore // wraps the files field, and lists only the newest snapshot
 	files     *compressedSnapshots
-	owed      position // see mending.go; it does not change once raft runs
+	owed      position // see logrepair.go; it does not change once raft runs
 	damaged   atomic.Uint64
 }
 

@@ -21,14 +21,14 @@ import (
 // Scrub checks all files of this node's log, and replaces damaged ones with what peers have. It returns how
 // many it has replaced. It also moves old bundles to the bucket. pace is told the size of each file, and ends the scrub
 // by returning false.
-func (p *Publisher) Scrub(ctx context.Context, pace func(bytes int64) bool) (mended int, err error) {
+func (p *Publisher) Scrub(ctx context.Context, pace func(bytes int64) bool) (repaired int, err error) {
 	paths, err := p.log().Scrub(pace, func(path string, limit int64, check func([]byte) error) ([]byte, error) {
 		return p.readPeers(ctx, path, limit, check)
 	})
 	s := bundleScrub{Publisher: p}
 	s.run(ctx, pace)
 	s.checkpoint()
-	paths, p.remade = slices.Concat(paths, s.mended, p.remade), nil
+	paths, p.remade = slices.Concat(paths, s.repaired, p.remade), nil
 	for _, path := range paths {
 		p.config.Log.Error("a file of the transparency log was damaged on disk, and is replaced", "file", path)
 	}
@@ -41,9 +41,9 @@ func (p *Publisher) Scrub(ctx context.Context, pace func(bytes int64) bool) (men
 // bundleScrub is one pass over the bundles.
 type bundleScrub struct {
 	*Publisher
-	mended []string
-	damage error // the first that is not mended
-	bucket error // the first; the bucket is not asked again, since each try may take a minute
+	repaired []string
+	damage   error // the first that is not repaired
+	bucket   error // the first; the bucket is not asked again, since each try may take a minute
 }
 
 func (s *bundleScrub) run(ctx context.Context, pace func(int64) bool) {
@@ -59,7 +59,7 @@ func (s *bundleScrub) run(ctx context.Context, pace func(int64) bool) {
 			s.unpacked(ctx, n, paced)
 		}
 		if errors.Is(err, history.ErrDamaged) {
-			err = s.mend(ctx, n, err)
+			err = s.repair(ctx, n, err)
 		} else if err == nil && s.bucket == nil {
 			err = s.move(ctx, n)
 		}
@@ -71,7 +71,7 @@ func (s *bundleScrub) run(ctx context.Context, pace func(int64) bool) {
 	}
 	s.damage = cmp.Or(s.damage, s.packer.change(func() error {
 		names, err := bundles.MendNames()
-		s.mended = append(s.mended, names...)
+		s.repaired = append(s.repaired, names...)
 		return err
 	}))
 }
@@ -91,7 +91,7 @@ func (s *bundleScrub) unpacked(ctx context.Context, n uint64, pace func(int64) b
 		}
 		count := func(_ string, raw []byte) error { bytes += int64(len(raw)); return nil }
 		return s.addFiles(ctx, first, leaves[:shown], count, func(path string, raw []byte) error {
-			s.mended = append(s.mended, path)
+			s.repaired = append(s.repaired, path)
 			return errors.Join(os.RemoveAll(filepath.Join(LogDir(s.config.Dir), path)), s.log().PutFile(path, raw))
 		})
 	})
@@ -117,7 +117,7 @@ func (s *bundleScrub) checkpoint() {
 		_, err = trust.Open(note)
 	}
 	if err != nil && s.outbox.position().Leaves == size && !s.unsound.Swap(true) { // otherwise a new one is due anyway
-		s.mended = append(s.mended, tlog.CheckpointPath)
+		s.repaired = append(s.repaired, tlog.CheckpointPath)
 		retry.Wake(s.grown)
 	}
 }
@@ -147,8 +147,8 @@ func (p *Publisher) openLog() (err error) {
 	return err
 }
 
-// mend packs a range again. The files in undamaged blocks come from the old bundle.
-func (s *bundleScrub) mend(ctx context.Context, n uint64, damage error) error {
+// repair packs a range again. The files in undamaged blocks come from the old bundle.
+func (s *bundleScrub) repair(ctx context.Context, n uint64, damage error) error {
 	least := max(s.packer.bundles.End(n), n*history.RangeLeaves+1)
 	if n < s.packer.whole.Load() {
 		least = (n + 1) * history.RangeLeaves
@@ -156,7 +156,7 @@ func (s *bundleScrub) mend(ctx context.Context, n uint64, damage error) error {
 	if err := s.pack(ctx, n, least); err != nil {
 		return fmt.Errorf("%w; repacking the bundle failed: %v", damage, err)
 	}
-	s.mended = append(s.mended, history.Path(n))
+	s.repaired = append(s.repaired, history.Path(n))
 	return nil
 }
 

@@ -58,7 +58,7 @@ func TestComputedRatesOfTheBounds(t *testing.T) {
 		command = 2 * entryTakes
 		submit  = 2*storeTakes + command // its blobs are stored and checked first
 	)
-	validity := max(c("api.commandValidity"), c("coordinator/internal/door.commandValidity"))
+	validity := max(c("api.commandValidity"), c("coordinator/internal/reapiserver.commandValidity"))
 	for _, r := range []struct {
 		what    string
 		rate    float64

@@ -294,7 +294,7 @@ func TestDamagedEntryIsNone(t *testing.T) {
 // change changes all rows of the cache, and returns their number.
 func (w *world) change(do func(*rows.Row)) (n int) {
 	w.t.Helper()
-	table := w.server.shelf.Table
+	table := w.server.set.Table
 	if err := table.Scan(w.t.Context(), nil, func(r rows.Row) error { n++; do(&r); return table.Put(r) }); err != nil {
 		w.t.Fatal(err)
 	}

@@ -10,7 +10,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"gavel/cas"
-	"gavel/coordinator/internal/shelf"
+	"gavel/coordinator/internal/mirroredrows"
 	"gavel/coordinator/mirror"
 	"gavel/internal/store/kv"
 	"gavel/internal/store/oldstore/oldrows"
@@ -19,7 +19,7 @@ import (
 	"gavel/raftfsm/wire"
 )
 
-var actions = shelf.Kind{
+var actions = mirroredrows.Kind{
 	Name: "actions", Keys: rows.ActionKeys,
 	MaxBytes:  2 * maxResultBytes, // the list of blobs is shorter than the result
 	TwinBytes: len(build.ID{}),    // a result stays for its owner, its team and strangers while one of them uses it
@@ -39,29 +39,29 @@ var actions = shelf.Kind{
 }
 
 // Entries are the rows of a cache.
-type Entries = shelf.Shelf
+type Entries = mirroredrows.Set
 
 // OpenEntries returns the entries in a store's engine, and mirrors them unless m is nil.
 func OpenEntries(db *kv.DB, m *mirror.Mirror) *Entries {
-	return shelf.Open(actions, rows.New(db, kv.Actions), m)
+	return mirroredrows.Open(actions, rows.New(db, kv.Actions), m)
 }
 
 // Mirrored mirrors the cache in a directory of its own, and returns the shelf for Config.Copies.
 func Mirrored(m *mirror.Mirror, dir string, retain time.Duration) *mirror.Shelf {
-	return m.Add(actions.Name, shelf.Open(actions, oldrows.Actions.Alone(dir), nil), retain)
+	return m.Add(actions.Name, mirroredrows.Open(actions, oldrows.Actions.Alone(dir), nil), retain)
 }
 
 // entries names, reads and mirrors the rows of the cache.
 type entries struct {
 	config *Config
-	shelf  *shelf.Shelf
+	set    *mirroredrows.Set
 }
 
 func entriesOf(c *Config) entries {
 	if c.Entries != nil {
 		return entries{c, c.Entries}
 	}
-	return entries{c, &shelf.Shelf{Kind: actions, Table: oldrows.Actions.Alone(c.Dir), Copies: c.Copies}}
+	return entries{c, &mirroredrows.Set{Kind: actions, Table: oldrows.Actions.Alone(c.Dir), Copies: c.Copies}}
 }
 
 // parseEntry returns nil if there is no entry, or if it is damaged.
@@ -74,7 +74,7 @@ func parseEntry(raw []byte) *entry {
 
 // read returns the content of a row whose loss costs one more build, or nil. It records a use at the given time.
 func (s entries) read(key string, used time.Time) []byte {
-	raw, err := s.shelf.Read(key, used)
+	raw, err := s.set.Read(key, used)
 	if err != nil {
 		s.config.Log.Warn("an entry of the action cache cannot be read", "key", key, "error", err)
 	}
@@ -87,12 +87,12 @@ func (s entries) use(key string) { s.read(key, time.Now()) }
 // writeError logs a failed write, and returns the error for the client.
 func (s entries) writeError(err error) error {
 	s.config.Log.Error("writing to the action cache", "error", err)
-	return cmp.Or(s.shelf.Copies.Failed(err), status.Error(codes.Internal, "the action cache cannot be written; ask the farm's operator"))
+	return cmp.Or(s.set.Copies.Failed(err), status.Error(codes.Internal, "the action cache cannot be written; ask the farm's operator"))
 }
 
 // Sweep removes the entries that were not used since a time.
 func (s *Server) Sweep(ctx context.Context, before time.Time) error {
-	return s.shelf.Table.Sweep(ctx, before, nil)
+	return s.set.Table.Sweep(ctx, before, nil)
 }
 
 // SweepLost removes the results that lack an output and were not used since a time, and the lists in which every upload
@@ -101,7 +101,7 @@ func (s entries) SweepLost(ctx context.Context, before time.Time, has func(cas.D
 	whole := func(blobs []blob) bool {
 		return !slices.ContainsFunc(digestsOf(blobs), func(d cas.Digest) bool { return d.Size > 0 && !has(d) })
 	}
-	return s.shelf.Table.Sweep(ctx, before, func(r rows.Row) bool {
+	return s.set.Table.Sweep(ctx, before, func(r rows.Row) bool {
 		if key, _ := actions.Keys.Text(r.Key); isList(key) {
 			return !slices.ContainsFunc(parseList(r.Content).Uploads, func(u upload) bool { return whole(u.Blobs) })
 		}

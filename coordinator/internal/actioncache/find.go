@@ -33,10 +33,10 @@ func notFound(n name) error {
 func (s *Server) find(ctx context.Context, who reader, q Query, n name, o assurance.Order) (*repb.ActionResult, error) {
 	keys := s.places(who, n, q.Instance)
 	r, err := s.findIn(ctx, who, q, o, keys)
-	if status.Code(err) != codes.NotFound || s.shelf.Copies == nil {
+	if status.Code(err) != codes.NotFound || s.set.Copies == nil {
 		return r, err
 	}
-	if err := s.shelf.Fetch(ctx, slices.Concat(keys, s.lists(n, q.Instance, who.reads()...))...); err != nil {
+	if err := s.set.Fetch(ctx, slices.Concat(keys, s.lists(n, q.Instance, who.reads()...))...); err != nil {
 		return nil, err
 	}
 	return s.findIn(ctx, who, q, o, keys)

@@ -61,7 +61,7 @@ func (s uploads) unjudged(ctx context.Context, who reader, n name, instance stri
 	}
 	lists := s.lists(n, instance, who.writes()...)
 	if everywhere {
-		if err := s.shelf.Fetch(ctx, lists...); err != nil {
+		if err := s.set.Fetch(ctx, lists...); err != nil {
 			return nil, err
 		}
 	}
@@ -70,7 +70,7 @@ func (s uploads) unjudged(ctx context.Context, who reader, n name, instance stri
 		key := keyOf(n.Digest, new(u.idIn(n, instance, u.Circle)))
 		j, err := s.readJudgement(key)
 		if j == nil && err == nil {
-			if err = s.shelf.Fetch(ctx, key); err == nil {
+			if err = s.set.Fetch(ctx, key); err == nil {
 				j, err = s.readJudgement(key)
 			}
 		}
@@ -144,18 +144,18 @@ func (s uploads) record(ctx context.Context, n name, j *gavelv1.UploadedResult) 
 		return err
 	}
 	key := keyOf(n.Digest, (*build.ID)(j.Id))
-	if err := s.shelf.Write(wire.Encode(&entry{Result: wrapped(&judgement{raw})}), key); err != nil {
+	if err := s.set.Write(wire.Encode(&entry{Result: wrapped(&judgement{raw})}), key); err != nil {
 		return err
 	}
-	return s.shelf.Spread(ctx, key)
+	return s.set.Spread(ctx, key)
 }
 
 // unlist takes an upload from its lists.
 func (s uploads) unlist(ctx context.Context, n name, instance string, u *upload) error {
 	lists := s.lists(n, instance, slices.Compact([]build.ID{u.Owner, u.Circle})...)
-	err := s.shelf.Fetch(ctx, lists...)
+	err := s.set.Fetch(ctx, lists...)
 	err = errors.Join(err, s.changeLists(lists, func(l *list) { l.Uploads = slices.DeleteFunc(l.Uploads, u.same) }))
-	return errors.Join(err, s.shelf.Spread(ctx, lists...))
+	return errors.Join(err, s.set.Spread(ctx, lists...))
 }
 
 // hasReport reports whether a result is a test's although its action was not built as one, as by a proxy of a release.
@@ -242,7 +242,7 @@ func (j *judgement) Code(c *wire.Coder) { c.Blob(&j.shown, maxResultBytes) }
 // readJudgement returns the stored judgement of an upload, or nil, and marks its row as used. A damaged row
 // gives nil, so its upload is unverified until the next build.
 func (s uploads) readJudgement(key string) (*gavelv1.UploadedResult, error) {
-	raw, err := s.shelf.Read(key, time.Now())
+	raw, err := s.set.Read(key, time.Now())
 	return parseEntry(raw).judgement(), err
 }
 
@@ -266,7 +266,7 @@ func (s uploads) Judged(ctx context.Context, all []*gavelv1.UploadedResult) erro
 		}
 		keys = append(keys, keyOf(d, (*build.ID)(u.Id)))
 	}
-	if err := s.shelf.Fetch(ctx, keys...); err != nil {
+	if err := s.set.Fetch(ctx, keys...); err != nil {
 		return err
 	}
 	for i, u := range all {

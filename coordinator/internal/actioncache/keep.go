@@ -117,10 +117,10 @@ func (s entries) store(ctx context.Context, who reader, q Query, c *checked, ver
 		}
 		all = append(all, slices.DeleteFunc(keys, func(key string) bool { return key == "" })...)
 	}
-	if err := s.shelf.Write(wire.Encode(e), all...); err != nil {
+	if err := s.set.Write(wire.Encode(e), all...); err != nil {
 		return s.writeError(err)
 	}
-	return s.shelf.Spread(ctx, all...)
+	return s.set.Spread(ctx, all...)
 }
 
 // outcomeOf returns what an account's build has made of an action, although that is not kept. r names the build.

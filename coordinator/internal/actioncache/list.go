@@ -107,7 +107,7 @@ func parseList(raw []byte) *list {
 
 // changeLists changes some lists in one step, and raises their versions.
 func (s entries) changeLists(keys []string, change func(*list)) error {
-	return s.shelf.Change(keys, func(_ int, old []byte) []byte {
+	return s.set.Change(keys, func(_ int, old []byte) []byte {
 		l := parseList(old)
 		change(l)
 		l.Version = max(l.Version+1, uint64(time.Now().UnixMicro()))

@@ -36,7 +36,7 @@ func TestResultOutlivesTheCoordinatorThatTookIt(t *testing.T) {
 		if _, err := w.get(w.build.Requester); err != nil {
 			t.Error(err)
 		}
-		if err := w.server.shelf.Fetch(t.Context(), "../../key"); err == nil {
+		if err := w.server.set.Fetch(t.Context(), "../../key"); err == nil {
 			t.Error("a path is taken as a key")
 		}
 	})

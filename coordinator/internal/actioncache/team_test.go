@@ -225,7 +225,7 @@ func TestEachInstanceHasItsResults(t *testing.T) {
 	w = newTeam(t, build.Agreed, false)
 	raw, err := proto.Marshal(w.result)
 	w.must(err)
-	w.must(w.server.shelf.Write(wire.Encode(&entry{Owner: owner, Result: raw}), keyOf(w.digest(w.action), &owner))) // as a release does
+	w.must(w.server.set.Write(wire.Encode(&entry{Owner: owner, Result: raw}), keyOf(w.digest(w.action), &owner))) // as a release does
 	w.wants(owner, assured.Client, "b", "right")
 }
 

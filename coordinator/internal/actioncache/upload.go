@@ -48,7 +48,7 @@ func (s *Server) take(ctx context.Context, q Query, r *repb.ActionResult) (*repb
 	for _, circle := range who.reads() {
 		judgements = append(judgements, keyOf(n.Digest, new(u.idIn(n, q.Instance, circle))))
 	}
-	if err := s.shelf.Fetch(ctx, slices.Concat(lists, results, judgements)...); err != nil {
+	if err := s.set.Fetch(ctx, slices.Concat(lists, results, judgements)...); err != nil {
 		return nil, err
 	}
 	for _, key := range judgements {
@@ -61,7 +61,7 @@ func (s *Server) take(ctx context.Context, q Query, r *repb.ActionResult) (*repb
 	if err := s.changeLists(lists, func(l *list) { l.add(*u) }); err != nil {
 		return nil, s.writeError(err)
 	}
-	if err := s.shelf.Spread(ctx, lists...); err != nil {
+	if err := s.set.Spread(ctx, lists...); err != nil {
 		return nil, err
 	}
 	// The farm may have built the action before. A hit compares the uploads with its result.
@@ -213,7 +213,7 @@ func (s uploads) uploaded(ctx context.Context, who reader, q Query, n name) (*re
 			continue
 		}
 		key, r := keyOf(n.Digest, new(u.idIn(n, q.Instance, u.Circle))), &repb.ActionResult{}
-		if err := s.shelf.Fetch(ctx, key); err != nil {
+		if err := s.set.Fetch(ctx, key); err != nil {
 			return nil, err
 		}
 		if j, err := s.readJudgement(key); err != nil || j.GetDiffers() != "" || proto.Unmarshal(u.Result, r) != nil {

@@ -26,7 +26,7 @@ import (
 	"gavel/cas/disk"
 	"gavel/cas/names"
 	"gavel/cas/scope"
-	"gavel/coordinator/internal/shelf"
+	"gavel/coordinator/internal/mirroredrows"
 	"gavel/coordinator/mirror"
 	"gavel/internal/store/kv"
 	"gavel/internal/store/oldstore/oldrows"
@@ -174,7 +174,7 @@ func TestPushedNames(t *testing.T) {
 	}
 	w.pushes("two", address)
 	w.gets("two", address)
-	w.check(w.config.Records.shelf.Table.Scan(t.Context(), nil, func(r rows.Row) error {
+	w.check(w.config.Records.set.Table.Scan(t.Context(), nil, func(r rows.Row) error {
 		if bytes.Contains(r.Content, []byte("secret")) {
 			t.Errorf("a password is stored: %q", r.Content)
 		}
@@ -264,7 +264,7 @@ func TestNamesAreBounded(t *testing.T) {
 	w.pushes("a", address)
 	keys := keysOf(caller{reader: ann}.spaces(true), []build.ID{subject{}.name(address)})
 	key, _ := rows.AssetKeys.Parse(keys[0])
-	table := w.config.Records.shelf.Table
+	table := w.config.Records.set.Table
 	for i := range maxPerShard {
 		w.check(table.Put(rows.Row{Key: fmt.Append(key[:shardBytes:shardBytes], i)}))
 	}
@@ -291,7 +291,7 @@ func TestAllCoordinatorsHaveTheNewestPush(t *testing.T) {
 		w.check(records[0].Sweep(t.Context(), time.Now().Add(time.Hour)))
 		nodes[1].Stopped.Store(true)
 		w.check(nodes[0].CopyAll(t.Context()))
-		w.config.Records = &Records{shelf.Open(assets, records[0].shelf.Table, nil)}
+		w.config.Records = &Records{mirroredrows.Open(assets, records[0].set.Table, nil)}
 		w.gets("new", address)
 	})
 }
@@ -318,7 +318,7 @@ func FuzzRecordCopy(f *testing.F) {
 	f.Add(key, whole[1:])
 	f.Add("../"+key, whole)
 	f.Fuzz(func(t *testing.T, key string, sent []byte) {
-		rs := OpenRecords(kvtest.Open(t), nil).shelf
+		rs := OpenRecords(kvtest.Open(t), nil).set
 		if rs.Put(t.Context(), []mirror.Item{{Key: key, Content: bytes.NewReader(sent)}}) != nil {
 			return
 		}

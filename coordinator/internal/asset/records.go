@@ -10,7 +10,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"gavel/cas"
-	"gavel/coordinator/internal/shelf"
+	"gavel/coordinator/internal/mirroredrows"
 	"gavel/coordinator/mirror"
 	"gavel/internal/store/kv"
 	"gavel/internal/store/rows"
@@ -86,7 +86,7 @@ func parseRecord(raw []byte) *record {
 	return nil
 }
 
-var assets = shelf.Kind{
+var assets = mirroredrows.Kind{
 	Name: "assets", Keys: rows.AssetKeys, MaxBytes: maxRecordBytes,
 	Version: func(_ string, content []byte) uint64 {
 		if r := parseRecord(content); r != nil {
@@ -97,21 +97,21 @@ var assets = shelf.Kind{
 }
 
 // Records are the pushed names, a row for each.
-type Records struct{ shelf *shelf.Shelf }
+type Records struct{ set *mirroredrows.Set }
 
 // OpenRecords returns the records in a store's engine, and mirrors them unless m is nil.
 func OpenRecords(db *kv.DB, m *mirror.Mirror) *Records {
-	return &Records{shelf.Open(assets, rows.New(db, kv.Assets), m)}
+	return &Records{mirroredrows.Open(assets, rows.New(db, kv.Assets), m)}
 }
 
 // get returns the record of each key, or nil, and notes their use.
 func (rs *Records) get(ctx context.Context, keys []string) ([]*record, error) {
-	if err := rs.shelf.Fetch(ctx, keys...); err != nil {
+	if err := rs.set.Fetch(ctx, keys...); err != nil {
 		return nil, err
 	}
 	records := make([]*record, len(keys))
 	for i, key := range keys {
-		raw, err := rs.shelf.Read(key, time.Now())
+		raw, err := rs.set.Read(key, time.Now())
 		if err != nil {
 			return nil, err
 		}
@@ -134,17 +134,17 @@ func (rs *Records) put(ctx context.Context, keys []string, r *record) error {
 			return err
 		}
 	}
-	if err := rs.shelf.Write(wire.Encode(r), keys...); err != nil {
+	if err := rs.set.Write(wire.Encode(r), keys...); err != nil {
 		return err
 	}
-	return rs.shelf.Spread(ctx, keys...)
+	return rs.set.Spread(ctx, keys...)
 }
 
 // hasRoom returns nil if the shard of a key can take another record.
 func (rs *Records) hasRoom(ctx context.Context, key string) error {
 	raw, _ := assets.Keys.Parse(key)
 	n := 0
-	return rs.shelf.Table.Scan(ctx, raw[:shardBytes], func(rows.Row) error {
+	return rs.set.Table.Scan(ctx, raw[:shardBytes], func(rows.Row) error {
 		if n++; n >= maxPerShard {
 			return status.Errorf(codes.ResourceExhausted, "the account or its team has reached the limit of about %d pushed asset names. An unused name is removed when its blobs are removed", 256*maxPerShard)
 		}
@@ -154,5 +154,5 @@ func (rs *Records) hasRoom(ctx context.Context, key string) error {
 
 // Sweep removes the records that were not used since a time. Their blobs were used when they were.
 func (rs *Records) Sweep(ctx context.Context, before time.Time) error {
-	return rs.shelf.Table.Sweep(ctx, before, nil)
+	return rs.set.Table.Sweep(ctx, before, nil)
 }

@@ -31,16 +31,16 @@ const (
 )
 
 // Shelf returns what the peers may ask. It lists nothing, so no comparison of the mirrors copies it.
-func (s *Store) Shelf() mirror.Local { return shelf{s} }
+func (s *Store) Shelf() mirror.Local { return peerView{s} }
 
-type shelf struct{ of *Store }
+type peerView struct{ of *Store }
 
-func (shelf) Version(string, time.Time) (uint64, error)            { return 0, nil }
-func (shelf) List(context.Context, func(mirror.Stamp) error) error { return nil }
-func (shelf) Put(context.Context, []mirror.Item) error             { return errors.ErrUnsupported }
+func (peerView) Version(string, time.Time) (uint64, error)            { return 0, nil }
+func (peerView) List(context.Context, func(mirror.Stamp) error) error { return nil }
+func (peerView) Put(context.Context, []mirror.Item) error             { return errors.ErrUnsupported }
 
 // Open returns the age of a blob's row in nanoseconds (8 bytes), the row's content, and the blob if that is asked for and in memory.
-func (h shelf) Open(_ context.Context, asked string, _ uint64) (io.ReadCloser, int64, error) {
+func (h peerView) Open(_ context.Context, asked string, _ uint64) (io.ReadCloser, int64, error) {
 	d, err := cas.ParseDigest(asked[min(1, len(asked)):])
 	if err != nil {
 		return nil, 0, err

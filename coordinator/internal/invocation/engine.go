@@ -8,13 +8,13 @@ import (
 	"strings"
 	"time"
 
-	"gavel/coordinator/internal/shelf"
+	"gavel/coordinator/internal/mirroredrows"
 	"gavel/coordinator/mirror"
 	"gavel/internal/store/kv"
 	"gavel/internal/store/rows"
 )
 
-var shelfKind = shelf.Kind{
+var rowKind = mirroredrows.Kind{
 	Name: "invocations", Keys: rows.Form{strings.Repeat("xx", keyBytes)}, MaxBytes: maxRunBytes,
 	Volatile: func([]byte) bool { return true }, // no build waits for a sync of its notes
 	Version: func(key string, content []byte) uint64 {
@@ -29,21 +29,21 @@ var shelfKind = shelf.Kind{
 }
 
 // engine is a table in a store's engine.
-type engine struct{ shelf *shelf.Shelf }
+type engine struct{ set *mirroredrows.Set }
 
 // openEngine returns the table of s, which m mirrors unless it is nil. The mirror is told of no expiry, because a run
 // expires by the times in its heads.
 func openEngine(s *Store, db *kv.DB, m *mirror.Mirror) engine {
-	here := shelf.Open(shelfKind, rows.New(db, kv.Invocations), nil)
+	here := mirroredrows.Open(rowKind, rows.New(db, kv.Invocations), nil)
 	if m != nil {
-		here.Copies = m.Add(shelfKind.Name, copies{here, s}, 0)
+		here.Copies = m.Add(rowKind.Name, copies{here, s}, 0)
 	}
 	return engine{here}
 }
 
 // copies takes the rows of other coordinators, which count against the limit as this one's own do.
 type copies struct {
-	*shelf.Shelf
+	*mirroredrows.Set
 	store *Store
 }
 
@@ -57,7 +57,7 @@ func (c copies) Put(ctx context.Context, items []mirror.Item) error {
 		}
 		items[i].Content, size = bytes.NewReader(content), size+minRunBytes+len(content)
 	}
-	if err := c.Shelf.Put(ctx, items); err != nil {
+	if err := c.Set.Put(ctx, items); err != nil {
 		return err
 	}
 	c.store.mu.Lock()
@@ -73,20 +73,20 @@ func texts(keys [][]byte) (out []string) {
 }
 
 func (e engine) put(keys, contents [][]byte) error {
-	return e.shelf.Change(texts(keys), func(i int, _ []byte) []byte { return contents[i] })
+	return e.set.Change(texts(keys), func(i int, _ []byte) []byte { return contents[i] })
 }
 
 func (e engine) spread(ctx context.Context, keys [][]byte) {
-	_ = e.shelf.Spread(ctx, texts(keys)...) // the mirror's next comparison copies what did not arrive
+	_ = e.set.Spread(ctx, texts(keys)...) // the mirror's next comparison copies what did not arrive
 }
 
 func (e engine) scan(ctx context.Context, prefix []byte, visit func(key, content []byte)) error {
-	return e.shelf.Table.Scan(ctx, prefix, func(r rows.Row) error {
+	return e.set.Table.Scan(ctx, prefix, func(r rows.Row) error {
 		visit(slices.Clone(r.Key), slices.Clone(r.Content))
 		return nil
 	})
 }
 
 func (e engine) remove(keys [][]byte) error {
-	return e.shelf.Table.Change(keys, func(int, *rows.Row) *rows.Row { return nil })
+	return e.set.Table.Change(keys, func(int, *rows.Row) *rows.Row { return nil })
 }

@@ -9,7 +9,7 @@ import (
 	"sync"
 	"time"
 
-	"gavel/coordinator/internal/shelf"
+	"gavel/coordinator/internal/mirroredrows"
 	"gavel/coordinator/mirror"
 	"gavel/internal/base/retry"
 	"gavel/internal/store/kv"
@@ -55,13 +55,13 @@ type Hits struct {
 
 // OpenHits returns the record in a store's engine.
 func OpenHits(c HitsConfig) *Hits {
-	all := lists{shelf.Open(jobs, rows.New(c.DB, kv.JobHits), c.Mirror)}
+	all := lists{mirroredrows.Open(jobs, rows.New(c.DB, kv.JobHits), c.Mirror)}
 	return &Hits{config: c, lists: all, noted: make(chan struct{}, 1), pending: map[build.ID][]string{}}
 }
 
 // Sweep removes the lists that were last written before a time.
 func (h *Hits) Sweep(ctx context.Context, before time.Time) error {
-	return h.lists.shelf.Table.Sweep(ctx, before, nil)
+	return h.lists.set.Table.Sweep(ctx, before, nil)
 }
 
 func hitOf(of build.ID, row int) string {

@@ -45,7 +45,7 @@ func TestAllCoordinatorsKnowAllHits(t *testing.T) {
 		for round := range 12 {
 			h, job, row := all[rng.IntN(3)], rng.IntN(2), rng.IntN(20)
 			if round == 8 {
-				check(t, h.lists.shelf.Table.Sweep(t.Context(), time.Now().Add(time.Hour), nil))
+				check(t, h.lists.set.Table.Sweep(t.Context(), time.Now().Add(time.Hour), nil))
 			}
 			h.Note(jobs[job], build.ID{9}, row)
 			want[[2]int{job, row}] = true

@@ -7,7 +7,7 @@ import (
 	"slices"
 	"time"
 
-	"gavel/coordinator/internal/shelf"
+	"gavel/coordinator/internal/mirroredrows"
 	"gavel/internal/store/rows"
 	"gavel/raftfsm/build"
 )
@@ -19,9 +19,9 @@ var errFull = errors.New("the list is full")
 
 // lists are sets that only grow. Each coordinator writes its part of a set to a row of its own, so a longer copy
 // of a row is a newer one.
-type lists struct{ shelf *shelf.Shelf }
+type lists struct{ set *mirroredrows.Set }
 
-var jobs = shelf.Kind{
+var jobs = mirroredrows.Kind{
 	Name: "jobs", Keys: rows.HitKeys, MaxBytes: maxListBytes,
 	Version: func(_ string, content []byte) uint64 { return uint64(len(content)) },
 }
@@ -36,11 +36,11 @@ func (l lists) read(ctx context.Context, name build.ID, entryBytes int, writers 
 	for _, w := range writers {
 		keys = append(keys, keyOf(name, w))
 	}
-	if err := l.shelf.Fetch(ctx, keys...); err != nil {
+	if err := l.set.Fetch(ctx, keys...); err != nil {
 		return nil, nil, err
 	}
 	for _, key := range keys {
-		part, err := l.shelf.Read(key, time.Time{})
+		part, err := l.set.Read(key, time.Time{})
 		if err == nil && len(part)%entryBytes != 0 {
 			err = fmt.Errorf("the list of hits %s is damaged", key)
 		}
@@ -71,8 +71,8 @@ func (l lists) add(ctx context.Context, name, writer build.ID, entries ...string
 		return errFull
 	}
 	key := keyOf(name, writer)
-	if err := l.shelf.Write(raw, key); err != nil {
+	if err := l.set.Write(raw, key); err != nil {
 		return err
 	}
-	return l.shelf.Spread(ctx, key)
+	return l.set.Spread(ctx, key)
 }

@@ -1,4 +1,4 @@
-package door
+package reapiserver
 
 import (
 	"gavel/internal/reapi/platform"
@@ -8,7 +8,7 @@ import (
 
 // platforms returns the rules, pools and images that resolve an account's platform properties. It needs no leader, and
 // pulls no image.
-func (d *Door) platforms(account build.ID) platform.Farm {
+func (d *Service) platforms(account build.ID) platform.Farm {
 	f := platform.Farm{Images: newStore(d.Farm, account).knownImage}
 	d.Farm.FSM.Read(func(st *raftfsm.State) {
 		f.Rules, f.Settings = st.Rules(), st.Platforms()

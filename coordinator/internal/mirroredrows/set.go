@@ -1,7 +1,7 @@
-// Package shelf owns a table of rows that coordinators mirror: cache entries, pushed assets, jobs' hits. It knows of a row's
+// Package mirroredrows owns a table of rows that coordinators mirror: cache entries, pushed assets, jobs' hits. It knows of a row's
 // content only the version that its Kind reads from it. A row never gets a lower version, and one without a version counts
 // as absent, so a damaged row is copied again.
-package shelf
+package mirroredrows
 
 import (
 	"bytes"
@@ -20,7 +20,7 @@ import (
 // useEvery is how often the use of a row is recorded.
 const useEvery = 10 * time.Minute
 
-// Kind describes the rows of a shelf.
+// Kind describes the rows of a set.
 type Kind struct {
 	Name     string // between coordinators
 	Keys     rows.Form
@@ -33,16 +33,16 @@ type Kind struct {
 	TwinBytes int
 }
 
-// Shelf is the rows of one kind. It is safe for concurrent use, and implements mirror.Local.
-type Shelf struct {
+// Set is the rows of one kind. It is safe for concurrent use, and implements mirror.Local.
+type Set struct {
 	Kind
 	Table  *rows.Table
 	Copies *mirror.Shelf // nil if the rows are not mirrored
 }
 
-// Open returns the shelf in a table, and mirrors it unless m is nil. Mirror.Retain says how long unused rows stay.
-func Open(k Kind, t *rows.Table, m *mirror.Mirror) *Shelf {
-	s := &Shelf{Kind: k, Table: t}
+// Open returns the set in a table, and mirrors it unless m is nil. Mirror.Retain says how long unused rows stay.
+func Open(k Kind, t *rows.Table, m *mirror.Mirror) *Set {
+	s := &Set{Kind: k, Table: t}
 	if m != nil {
 		s.Copies = m.Add(k.Name, s, 0)
 	}
@@ -50,7 +50,7 @@ func Open(k Kind, t *rows.Table, m *mirror.Mirror) *Shelf {
 }
 
 // Fetch brings this machine's rows up to every write that has returned.
-func (s *Shelf) Fetch(ctx context.Context, keys ...string) error {
+func (s *Set) Fetch(ctx context.Context, keys ...string) error {
 	if s.Copies == nil {
 		return nil
 	}
@@ -58,14 +58,14 @@ func (s *Shelf) Fetch(ctx context.Context, keys ...string) error {
 }
 
 // Spread sends rows to the other coordinators.
-func (s *Shelf) Spread(ctx context.Context, keys ...string) error {
+func (s *Set) Spread(ctx context.Context, keys ...string) error {
 	if s.Copies == nil {
 		return nil
 	}
 	return s.Copies.Spread(ctx, keys...)
 }
 
-func (s *Shelf) parse(key string) ([]byte, error) {
+func (s *Set) parse(key string) ([]byte, error) {
 	raw, ok := s.Keys.Parse(key)
 	if !ok {
 		return nil, fmt.Errorf("%.80q is not a valid key for %s", key, s.Name)
@@ -75,7 +75,7 @@ func (s *Shelf) parse(key string) ([]byte, error) {
 
 // Read returns the content of a row on this machine, or nil. The content may be damaged. Read records a use at the
 // given time, unless one is recorded that is later or nearly as late.
-func (s *Shelf) Read(key string, used time.Time) ([]byte, error) {
+func (s *Set) Read(key string, used time.Time) ([]byte, error) {
 	raw, err := s.parse(key)
 	if err != nil {
 		return nil, err
@@ -90,7 +90,7 @@ func (s *Shelf) Read(key string, used time.Time) ([]byte, error) {
 	return r.Content, nil
 }
 
-func (s *Shelf) renew(r *rows.Row, used time.Time) (err error) {
+func (s *Set) renew(r *rows.Row, used time.Time) (err error) {
 	keys := [][]byte{r.Key}
 	if s.TwinBytes > 0 {
 		err = s.Table.Scan(context.Background(), r.Key[:s.TwinBytes], func(twin rows.Row) error {
@@ -109,18 +109,18 @@ func (s *Shelf) renew(r *rows.Row, used time.Time) (err error) {
 }
 
 // Write stores one content under some keys on this machine, unless they have a higher version.
-func (s *Shelf) Write(content []byte, keys ...string) error {
+func (s *Set) Write(content []byte, keys ...string) error {
 	return s.Change(keys, func(int, []byte) []byte { return content })
 }
 
 // Change is Write of what follows from the present contents, in one step. change gets the index of a key, and its content
-// or nil. It must not use the shelf.
-func (s *Shelf) Change(keys []string, change func(i int, old []byte) []byte) error {
+// or nil. It must not use the set.
+func (s *Set) Change(keys []string, change func(i int, old []byte) []byte) error {
 	return s.change(keys, func(string) time.Time { return time.Now() }, change)
 }
 
 // change is Change for rows that were last used at other times than now. A later use that is recorded stays.
-func (s *Shelf) change(keys []string, used func(key string) time.Time, change func(i int, old []byte) []byte) (err error) {
+func (s *Set) change(keys []string, used func(key string) time.Time, change func(i int, old []byte) []byte) (err error) {
 	raw := make([][]byte, len(keys))
 	for i, key := range keys {
 		if raw[i], err = s.parse(key); err != nil {
@@ -151,7 +151,7 @@ func (s *Shelf) change(keys []string, used func(key string) time.Time, change fu
 }
 
 // Version implements mirror.Local.
-func (s *Shelf) Version(key string, used time.Time) (uint64, error) {
+func (s *Set) Version(key string, used time.Time) (uint64, error) {
 	content, err := s.Read(key, used)
 	if content == nil {
 		return 0, err
@@ -160,7 +160,7 @@ func (s *Shelf) Version(key string, used time.Time) (uint64, error) {
 }
 
 // Open implements mirror.Local.
-func (s *Shelf) Open(_ context.Context, key string, _ uint64) (io.ReadCloser, int64, error) {
+func (s *Set) Open(_ context.Context, key string, _ uint64) (io.ReadCloser, int64, error) {
 	content, err := s.Read(key, time.Time{})
 	if content == nil || s.Kind.Version(key, content) == 0 {
 		return nil, 0, cmp.Or(err, cas.ErrNotFound)
@@ -169,7 +169,7 @@ func (s *Shelf) Open(_ context.Context, key string, _ uint64) (io.ReadCloser, in
 }
 
 // Put implements mirror.Local.
-func (s *Shelf) Put(ctx context.Context, items []mirror.Item) (err error) {
+func (s *Set) Put(ctx context.Context, items []mirror.Item) (err error) {
 	keys, contents := make([]string, len(items)), make([][]byte, len(items))
 	for i, item := range items {
 		if contents[i], err = item.ReadAll(s.MaxBytes); err != nil {
@@ -187,7 +187,7 @@ func (s *Shelf) Put(ctx context.Context, items []mirror.Item) (err error) {
 }
 
 // List implements mirror.Local.
-func (s *Shelf) List(ctx context.Context, visit func(mirror.Stamp) error) error {
+func (s *Set) List(ctx context.Context, visit func(mirror.Stamp) error) error {
 	return s.Table.Scan(ctx, nil, func(r rows.Row) error {
 		key, ok := s.Keys.Text(r.Key)
 		if version := s.Kind.Version(key, r.Content); ok && version > 0 {

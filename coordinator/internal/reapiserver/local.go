@@ -1,4 +1,4 @@
-package door
+package reapiserver
 
 import (
 	"cmp"
@@ -55,12 +55,12 @@ func fromHere(ctx context.Context) bool {
 	return ok && a.IP.IsLoopback()
 }
 
-func (d *Door) localAccount() (build.ID, error) {
+func (d *Service) localAccount() (build.ID, error) {
 	return d.Farm.AccountOf(build.AccountID(d.Local.Key.PublicPKIX()))
 }
 
 // Keyless returns the account of this machine's programs, if a call comes from this machine.
-func (d *Door) Keyless(ctx context.Context) (build.ID, bool) {
+func (d *Service) Keyless(ctx context.Context) (build.ID, bool) {
 	if d.Local == nil || !fromHere(ctx) {
 		return build.ID{}, false
 	}
@@ -70,7 +70,7 @@ func (d *Door) Keyless(ctx context.Context) (build.ID, bool) {
 
 // neighbour returns the user of this machine who makes a call. Root and the coordinator's own user can read the
 // account's key, so they have all its rights.
-func (d *Door) neighbour(ctx context.Context) (*caller, error) {
+func (d *Service) neighbour(ctx context.Context) (*caller, error) {
 	uid, err := localuser.Caller(ctx)
 	if err != nil {
 		return nil, status.Errorf(codes.Unauthenticated, "this call has no key, and the farm cannot find out which user is calling: %v. Run gavel proxy and connect to the proxy instead", err)
@@ -105,7 +105,7 @@ func validatorsAmong(domains uint32) uint32 {
 }
 
 // localOrder returns the order of this machine's programs. They take answers before the verdict if the farm gives them.
-func (d *Door) localOrder() (*order, error) {
+func (d *Service) localOrder() (*tenantConfig, error) {
 	account, err := d.localAccount()
 	l, logKey := d.Local, d.Local.LogKey.Public()
 	terms := func(info *gavelv1.InfoResponse, a *action.Action) (*build.Terms, error) {
@@ -119,7 +119,7 @@ func (d *Door) localOrder() (*order, error) {
 		return nil, errors.New("the farm has no private pool: use gavel proxy, or a token")
 	}
 	pool, _ := d.Farm.PrivatePool(0)
-	return &order{Order: answers.Order{Account: account}, pipeline: pipeline.Order{Terms: terms, LogKey: l.LogKey, Provisional: true, TestsOnce: l.TestsOnce, Validators: validatorsAmong}, pool: pool, validators: localValidators, key: l.Key, flags: l.Flags}, err
+	return &tenantConfig{Order: answers.Order{Account: account}, pipeline: pipeline.Order{Terms: terms, LogKey: l.LogKey, Provisional: true, TestsOnce: l.TestsOnce, Validators: validatorsAmong}, pool: pool, validators: localValidators, key: l.Key, flags: l.Flags}, err
 }
 
 // userBlobs implements pipeline.UserBlobs.

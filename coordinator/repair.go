@@ -35,10 +35,10 @@ func (c *Config) oddMark() string { return filepath.Join(c.Dir, "state-is-wrong"
 // StateIsWrong reports whether a stopped node will drop its state at its next start.
 func (c *Config) StateIsWrong() bool { return exists(c.oddMark()) }
 
-// runMending runs a node, and restarts the node whenever its state is found to be wrong or its engine damaged.
-func runMending(ctx context.Context, c Config, in Surroundings) error {
+// runWithRepairs runs a node, and restarts the node whenever its state is found to be wrong or its engine damaged.
+func runWithRepairs(ctx context.Context, c Config, in Surroundings) error {
 	var found findings
-	var mended time.Time
+	var repaired time.Time
 	for {
 		err := runOnce(ctx, c, in, &found)
 		// A start can also fail on damage that the engine's inspection has not reached.
@@ -49,10 +49,10 @@ func runMending(ctx context.Context, c Config, in Surroundings) error {
 		if !errors.Is(err, vitals.ErrOdd) || ctx.Err() != nil || !exists(c.oddMark()) {
 			return err
 		}
-		if time.Since(mended) < mendedLasts {
+		if time.Since(repaired) < minRepairGap {
 			return fmt.Errorf("%w. The state was just copied from the other coordinators and differs again: check this machine's memory, and check that all coordinators run the same release", err)
 		}
-		mended = time.Now()
+		repaired = time.Now()
 	}
 }
 

@@ -1,4 +1,4 @@
-package door
+package reapiserver
 
 import (
 	"cmp"
@@ -32,7 +32,7 @@ const (
 )
 
 // partsOf returns what the pipeline of an order needs of this coordinator.
-func (d *Door) partsOf(o *order) pipeline.Config {
+func (d *Service) partsOf(o *tenantConfig) pipeline.Config {
 	here, cache := &farm{d.Farm, o}, results{d.Cache, o.Account}
 	return pipeline.Config{
 		Order: o.pipeline, Farm: here, Store: newStore(d.Farm, o.Account), Cache: cache, Claims: claimsOf{cache, d.arbiter},
@@ -46,7 +46,7 @@ func (d *Door) partsOf(o *order) pipeline.Config {
 }
 
 // Parts is partsOf for the order under which a call is made. The test of the pipeline's contract uses it.
-func (d *Door) Parts(call context.Context) (pipeline.Config, error) {
+func (d *Service) Parts(call context.Context) (pipeline.Config, error) {
 	c, err := d.identify(call)
 	if err != nil {
 		return pipeline.Config{}, err
@@ -61,7 +61,7 @@ func (d *Door) Parts(call context.Context) (pipeline.Config, error) {
 // farm implements pipeline.Farm for an order, in the coordinator's process.
 type farm struct {
 	*service.Server
-	order *order
+	order *tenantConfig
 }
 
 func (f *farm) Info(ctx context.Context) (*gavelv1.InfoResponse, error) {

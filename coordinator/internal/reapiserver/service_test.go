@@ -1,4 +1,4 @@
-package door
+package reapiserver
 
 import (
 	"bytes"
@@ -258,7 +258,7 @@ func TestAnswersFromBeforeTheStartAreConfirmedWithoutAClient(t *testing.T) {
 	ctx, stop := context.WithCancel(t.Context())
 	defer running.Wait()
 	defer stop()
-	running.Go(func() { r.Door.Run(ctx) })
+	running.Go(func() { r.Service.Run(ctx) })
 	r.await(func(all []*build.Build) bool { return len(all) == 2 })
 	if all := r.builds(); all[0].Requester == all[1].Requester {
 		t.Error("one account has both builds")

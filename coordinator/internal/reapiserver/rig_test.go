@@ -1,4 +1,4 @@
-package door
+package reapiserver
 
 import (
 	"context"
@@ -70,10 +70,10 @@ func check(t *testing.T, err error) {
 	}
 }
 
-// rig is the door of a coordinator whose workers never build. It plays Raft itself, and has no socket.
+// rig is the service of a coordinator whose workers never build. It plays Raft itself, and has no socket.
 type rig struct {
 	*testing.T
-	*Door
+	*Service
 	fsm      *raftfsm.FSM
 	book     string // the file
 	listener *bufconn.Listener
@@ -97,7 +97,7 @@ func newRig(t *testing.T) *rig {
 		Name: "coordinator", Signer: coordinator, FSM: r.fsm, Consensus: r, Archive: nothing{}, Evidence: nothing{}, Blobs: blobs, Names: table,
 		Logs: must(service.OpenLogs(filepath.Join(dir, "logs"))), Early: true, Direct: true, Log: log,
 	})
-	r.Door = New(Config{
+	r.Service = New(Config{
 		Farm: farm, Book: must(answers.Open(r.book, false)), Local: &Local{Key: requester, LogKey: must(seal.GenerateKey()), Machine: "here"}, Log: log,
 		Results: actioncache.Config{Entries: actioncache.OpenEntries(db, nil), AccountOf: blobs.AccountOf, Known: farm.Known, Blobs: blobs, Names: table, Build: farm.Find, Log: log},
 	})

@@ -13,7 +13,7 @@ import (
 	"gavel/cas"
 	"gavel/coordinator/internal/actioncache"
 	"gavel/coordinator/internal/answers"
-	"gavel/coordinator/internal/door"
+	"gavel/coordinator/internal/reapiserver"
 	"gavel/internal/protocol/assured"
 	"gavel/verify/keys"
 )
@@ -53,8 +53,8 @@ func prepareAnswers(dir string) error {
 	return book.Close()
 }
 
-// openDoor starts the Remote Execution API.
-func (n *node) openDoor(files *stores) (*door.Door, error) {
+// openREAPI starts the Remote Execution API.
+func (n *node) openREAPI(files *stores) (*reapiserver.Service, error) {
 	local, err := n.config.loadLocalAccount()
 	if err != nil {
 		return nil, err
@@ -62,7 +62,7 @@ func (n *node) openDoor(files *stores) (*door.Door, error) {
 	for _, warning := range n.config.warnings() {
 		n.log.Warn("this coordinator has an unsafe setting", "why", warning)
 	}
-	d := door.New(door.Config{
+	d := reapiserver.New(reapiserver.Config{
 		Farm: n.service, Book: n.answers.Book, Note: n.answers.NoteAnswer, Local: local, Pages: secure.Pages(n.config.logURL()), Log: n.log,
 		Results: actioncache.Config{
 			Entries: files.results, AccountOf: files.access.AccountOf, Known: n.service.Known, Blobs: files.access,
@@ -82,7 +82,7 @@ func (n *node) openDoor(files *stores) (*door.Door, error) {
 
 // greet returns what GetCapabilities asks about uploads. Bazel begins each invocation with that call, so the function
 // also records the start.
-func (n *node) greet(d *door.Door, files *stores) func(context.Context) bool {
+func (n *node) greet(d *reapiserver.Service, files *stores) func(context.Context) bool {
 	return func(ctx context.Context) bool {
 		if assured.MetadataOf(ctx).GetToolInvocationId() != "" {
 			if caller, err := d.Caller(ctx); err == nil && n.service.Known(files.access.AccountOf(caller)) {
@@ -95,7 +95,7 @@ func (n *node) greet(d *door.Door, files *stores) func(context.Context) bool {
 
 // loadLocalAccount loads the account for programs on this machine that have no key of their own, such as
 // Bazel. It returns nil if no such account is configured.
-func (c *Config) loadLocalAccount() (*door.Local, error) {
+func (c *Config) loadLocalAccount() (*reapiserver.Local, error) {
 	if c.LocalKey == "" {
 		return nil, nil
 	}
@@ -111,5 +111,5 @@ func (c *Config) loadLocalAccount() (*door.Local, error) {
 	host, _ := os.Hostname()                // a changed id or host name only means that users must upload their inputs again
 	// gavel up stores the key in FARM/keys/, so the farm's directory is two levels above the key file.
 	flags := " --farm " + shellquote.Join(filepath.Dir(filepath.Dir(c.LocalKey))) + " --key " + shellquote.Join(c.LocalKey)
-	return &door.Local{Key: commandKey{key}, LogKey: logKey, VerifyPPM: c.LocalVerifyPPM, TestsOnce: c.LocalTestsOnce, Machine: string(id) + host, Flags: flags}, nil
+	return &reapiserver.Local{Key: commandKey{key}, LogKey: logKey, VerifyPPM: c.LocalVerifyPPM, TestsOnce: c.LocalTestsOnce, Machine: string(id) + host, Flags: flags}, nil
 }

@@ -1,4 +1,4 @@
-package door
+package reapiserver
 
 import (
 	"context"
@@ -23,7 +23,7 @@ var errNoKey = status.Error(codes.Unauthenticated, "this call has no key. Send a
 // source names an order, and makes it when its pipeline starts.
 type source struct {
 	id   build.ID // zero for the programs of this machine
-	load func() (*order, error)
+	load func() (*tenantConfig, error)
 }
 
 // caller is who makes a call with a token, or from this machine without a key.
@@ -45,7 +45,7 @@ func (c *caller) reader() build.ID {
 }
 
 // identify returns the caller of a call, or errNoKey.
-func (d *Door) identify(ctx context.Context) (*caller, error) {
+func (d *Service) identify(ctx context.Context) (*caller, error) {
 	if c, present, err := d.bearer(ctx); present {
 		return c, err
 	}
@@ -56,7 +56,7 @@ func (d *Door) identify(ctx context.Context) (*caller, error) {
 }
 
 // recorded returns the order of answers that an earlier process gave.
-func (d *Door) recorded(o answers.Order) (source, error) {
+func (d *Service) recorded(o answers.Order) (source, error) {
 	if o.ID != (build.ID{}) {
 		return d.recordedStanding(o)
 	}
@@ -67,7 +67,7 @@ func (d *Door) recorded(o answers.Order) (source, error) {
 }
 
 // Caller returns the account for which a call to the store or the action cache is made, or the user in its place.
-func (d *Door) Caller(ctx context.Context) ([32]byte, error) {
+func (d *Service) Caller(ctx context.Context) ([32]byte, error) {
 	c, err := d.identify(ctx)
 	if err == errNoKey && api.HasToken(ctx) {
 		return d.Farm.Caller(ctx)
@@ -79,7 +79,7 @@ func (d *Door) Caller(ctx context.Context) ([32]byte, error) {
 }
 
 // wants returns how well a caller of the action cache wants results checked. One with a key says so itself.
-func (d *Door) wants(ctx context.Context) assurance.Order {
+func (d *Service) wants(ctx context.Context) assurance.Order {
 	if c, err := d.identify(ctx); err == nil {
 		return c.wants()
 	}
@@ -89,18 +89,18 @@ func (d *Door) wants(ctx context.Context) assurance.Order {
 // notedCache notes the hits of the callers whose pipelines run here. gavel proxy notes its own.
 type notedCache struct {
 	*actioncache.Server
-	door *Door
+	service *Service
 }
 
 // GetActionResult implements repb.ActionCacheServer.
 func (c notedCache) GetActionResult(ctx context.Context, q *repb.GetActionResultRequest) (*repb.ActionResult, error) {
 	r, err := c.Server.GetActionResult(ctx, q)
 	if err == nil {
-		if s, err := c.door.session(ctx); err == nil {
+		if s, err := c.service.session(ctx); err == nil {
 			frontend.NoteHit(ctx, s.Notes, q, r)
 		}
 	} else if status.Code(err) == codes.NotFound {
-		c.door.arbiter.afterMiss(ctx)
+		c.service.arbiter.afterMiss(ctx)
 	}
 	return r, err
 }

@@ -1,4 +1,4 @@
-package door
+package reapiserver
 
 import (
 	"strings"

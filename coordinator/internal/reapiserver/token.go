@@ -1,4 +1,4 @@
-package door
+package reapiserver
 
 import (
 	"context"
@@ -28,7 +28,7 @@ import (
 const appearWithin = 2 * time.Second
 
 // check returns the order of a valid token.
-func (d *Door) check(ctx context.Context, t tokens.Token) (o build.StandingOrder, err error) {
+func (d *Service) check(ctx context.Context, t tokens.Token) (o build.StandingOrder, err error) {
 	for begun := time.Now(); ; {
 		d.Farm.FSM.Read(func(st *raftfsm.State) { o, err = tokens.Check(st, t, time.Now()) })
 		if !errors.Is(err, tokens.ErrUnknown) || time.Since(begun) > appearWithin || !retry.Pause(ctx, againAfter) {
@@ -38,7 +38,7 @@ func (d *Door) check(ctx context.Context, t tokens.Token) (o build.StandingOrder
 }
 
 // bearer returns the caller of a call that has a token.
-func (d *Door) bearer(ctx context.Context) (_ *caller, present bool, err error) {
+func (d *Service) bearer(ctx context.Context) (_ *caller, present bool, err error) {
 	t, present, err := tokens.FromCall(ctx)
 	if !present || err != nil {
 		return nil, present, err
@@ -53,7 +53,7 @@ func (d *Door) bearer(ctx context.Context) (_ *caller, present bool, err error) 
 	}
 	limits, _ := t.Limits(&o) // check has compared the secret
 	return &caller{
-		order:   source{t.Order(), func() (*order, error) { return d.standing(t.Order(), &o, t.LogKey()), nil }},
+		order:   source{t.Order(), func() (*tenantConfig, error) { return d.standingOrder(t.Order(), &o, t.LogKey()), nil }},
 		account: o.Owner, session: session.Sum(), token: actioncache.Token{Order: t.Order(), Limits: limits},
 		wants: func() assurance.Order {
 			wanted := (&build.Terms{Pool: o.Pool, Validators: o.Validators, SamplePPM: o.SamplePPM}).Order()
@@ -65,7 +65,7 @@ func (d *Door) bearer(ctx context.Context) (_ *caller, present bool, err error) 
 
 // client returns the token of a call to the action cache, and reports whether the call has one or comes from this
 // machine. A token that has ended during the call has all limits.
-func (d *Door) client(ctx context.Context) (actioncache.Token, bool) {
+func (d *Service) client(ctx context.Context) (actioncache.Token, bool) {
 	switch c, err := d.identify(ctx); err {
 	case nil:
 		return c.token, true
@@ -76,7 +76,7 @@ func (d *Door) client(ctx context.Context) (actioncache.Token, bool) {
 }
 
 // tokenValid reports whether a standing order is known and has not ended.
-func (d *Door) tokenValid(id build.ID) (valid bool) {
+func (d *Service) tokenValid(id build.ID) (valid bool) {
 	d.Farm.FSM.Read(func(st *raftfsm.State) {
 		o, known := st.StandingOrder(id)
 		valid = known && !o.Ended(time.Now().UnixMilli())
@@ -84,12 +84,12 @@ func (d *Door) tokenValid(id build.ID) (valid bool) {
 	return valid
 }
 
-// standing returns a standing order as this coordinator builds under it. The farm state keeps its budget.
-func (d *Door) standing(id build.ID, o *build.StandingOrder, logKey *seal.PrivateKey) *order {
+// standingOrder returns a standing order as this coordinator builds under it. The farm state keeps its budget.
+func (d *Service) standingOrder(id build.ID, o *build.StandingOrder, logKey *seal.PrivateKey) *tenantConfig {
 	terms := func(info *gavelv1.InfoResponse, a *action.Action) (*build.Terms, error) {
 		return tokens.Terms(o, info, a)
 	}
-	return &order{
+	return &tenantConfig{
 		Order:    answers.Order{Account: o.Owner, ID: id, LogKey: string(logKey.Bytes())},
 		pipeline: pipeline.Order{Terms: terms, Caps: tokens.Caps(o), LogKey: logKey, Provisional: o.Early, TestsOnce: o.TestsOnce}, pool: o.Pool, validators: o.Validators, key: d.Farm.Signer,
 	}
@@ -113,12 +113,12 @@ func (f *farm) submitFor(ctx context.Context, t *build.Terms) (*gavelv1.Receipt,
 }
 
 // recordedStanding is recorded for a standing order, which may have ended since.
-func (d *Door) recordedStanding(r answers.Order) (source, error) {
+func (d *Service) recordedStanding(r answers.Order) (source, error) {
 	var o build.StandingOrder
 	var known bool
 	if d.Farm.FSM.Read(func(st *raftfsm.State) { o, known = st.StandingOrder(r.ID) }); !known {
 		return source{}, errors.New("the token that received these answers has expired, and the farm no longer has its record")
 	}
 	logKey, err := seal.NewKey([]byte(r.LogKey))
-	return source{r.ID, func() (*order, error) { return d.standing(r.ID, &o, logKey), nil }}, err
+	return source{r.ID, func() (*tenantConfig, error) { return d.standingOrder(r.ID, &o, logKey), nil }}, err
 }

@@ -1,7 +1,7 @@
-// Package door serves the Remote Execution API at a coordinator. It finds out under which order a call is made, by its
+// Package reapiserver serves the Remote Execution API at a coordinator. It finds out under which order a call is made, by its
 // token or because it comes from this machine, and runs the pipeline of each order in this process. It never dials, and
 // calls only the leader, about claims.
-package door
+package reapiserver
 
 import (
 	"context"
@@ -42,8 +42,8 @@ type Config struct {
 	Log     *slog.Logger
 }
 
-// Door is the Remote Execution API of a coordinator.
-type Door struct {
+// Service is the Remote Execution API of a coordinator.
+type Service struct {
 	Config
 	// Cache is the farm's action cache.
 	Cache   *actioncache.Server
@@ -55,8 +55,8 @@ type Door struct {
 	tenants map[build.ID]*tenant
 }
 
-// order is what a caller builds under.
-type order struct {
+// tenantConfig holds the order under which a caller builds, and the key that signs for it.
+type tenantConfig struct {
 	answers.Order
 	pipeline   pipeline.Order
 	pool       string
@@ -73,9 +73,9 @@ type tenant struct {
 	used  time.Time
 }
 
-// New makes a door.
-func New(c Config) *Door {
-	d := &Door{Config: c, workers: direct.New(c.Farm, c.Book), arbiter: &arbiter{farm: c.Farm}, tenants: map[build.ID]*tenant{}}
+// New makes a service.
+func New(c Config) *Service {
+	d := &Service{Config: c, workers: direct.New(c.Farm, c.Book), arbiter: &arbiter{farm: c.Farm}, tenants: map[build.ID]*tenant{}}
 	c.Results.Caller, c.Results.Order, c.Results.Platforms = d.Caller, d.wants, d.platforms
 	c.Results.Client, c.Results.Valid = d.client, d.tokenValid
 	c.Results.Teammate = func(account build.ID, rule string) (m raftfsm.Teammate) {
@@ -88,7 +88,7 @@ func New(c Config) *Door {
 }
 
 // Register adds the services of execution, of the action cache and of build events.
-func (d *Door) Register(to *grpc.Server) {
+func (d *Service) Register(to *grpc.Server) {
 	d.server.Register(to)
 	frontend.RegisterEvents(to, d.eventSession)
 	repb.RegisterActionCacheServer(to, notedCache{d.Cache, d})
@@ -98,7 +98,7 @@ func (d *Door) Register(to *grpc.Server) {
 }
 
 // Stream serves what a command prints, if a read of ByteStream asks for that.
-func (d *Door) Stream(q *bspb.ReadRequest, to bspb.ByteStream_ReadServer) (taken bool, err error) {
+func (d *Service) Stream(q *bspb.ReadRequest, to bspb.ByteStream_ReadServer) (taken bool, err error) {
 	if !frontend.IsStdout(q.ResourceName) {
 		return false, nil
 	}
@@ -106,13 +106,13 @@ func (d *Door) Stream(q *bspb.ReadRequest, to bspb.ByteStream_ReadServer) (taken
 }
 
 // Close ends all operations and pipelines, when the gRPC server has stopped.
-func (d *Door) Close() error {
+func (d *Service) Close() error {
 	d.server.Close()
 	return nil
 }
 
 // session identifies the caller, and returns the session with the caller's pipeline.
-func (d *Door) session(ctx context.Context) (*frontend.Session, error) {
+func (d *Service) session(ctx context.Context) (*frontend.Session, error) {
 	c, err := d.identify(ctx)
 	if err != nil {
 		return nil, err
@@ -130,7 +130,7 @@ func (d *Door) session(ctx context.Context) (*frontend.Session, error) {
 }
 
 // eventSession is session for build events. Those of a known caller are dropped if its pipeline does not start.
-func (d *Door) eventSession(ctx context.Context) (*frontend.Session, error) {
+func (d *Service) eventSession(ctx context.Context) (*frontend.Session, error) {
 	c, err := d.identify(ctx)
 	if err != nil {
 		return nil, err
@@ -143,7 +143,7 @@ func (d *Door) eventSession(ctx context.Context) (*frontend.Session, error) {
 }
 
 // tenant returns the pipeline of an order, and starts it if necessary.
-func (d *Door) tenant(ctx context.Context, of source) (*tenant, error) {
+func (d *Service) tenant(ctx context.Context, of source) (*tenant, error) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if t := d.tenants[of.id]; t != nil {
@@ -171,7 +171,7 @@ func (d *Door) tenant(ctx context.Context, of source) (*tenant, error) {
 }
 
 // evict closes the pipelines that are over.
-func (d *Door) evict(over func(*tenant) bool) {
+func (d *Service) evict(over func(*tenant) bool) {
 	var closing []*tenant
 	d.mu.Lock()
 	for id, t := range d.tenants {
@@ -189,7 +189,7 @@ func (d *Door) evict(over func(*tenant) bool) {
 
 // Run has the answers confirmed that an earlier process gave, without waiting for a client. It then closes the
 // pipelines that nobody uses, until ctx ends.
-func (d *Door) Run(ctx context.Context) {
+func (d *Service) Run(ctx context.Context) {
 	for _, o := range d.Book.Orphaned() {
 		for d.Farm.CatchUp(ctx) != nil && retry.Pause(ctx, time.Second) { // it fails while the cluster starts
 		}

@@ -115,10 +115,10 @@ func bounds(log raft.LogStore) (first, last uint64, err error) {
 	return first, last, err
 }
 
-// mend checks the log and the snapshots before raft reads them, and drops the damaged parts. If no other
-// voter can resend those parts, mend changes nothing and fails. After a crash at any step, the next
+// repair checks the log and the snapshots before raft reads them, and drops the damaged parts. If no other
+// voter can resend those parts, repair changes nothing and fails. After a crash at any step, the next
 // start finds the damage again.
-func (s *store) mend(c *Config) error {
+func (s *store) repair(c *Config) error {
 	if raw, _ := s.bolt.Get(owedKey); len(raw) > 0 { // Get returns an error for a missing key, so ignore it
 		if _, err := fmt.Sscan(string(raw), &s.owed.term, &s.owed.index); err != nil {
 			return fmt.Errorf("reading the raft log's former last index: %w", err)
