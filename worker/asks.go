@@ -137,7 +137,7 @@ func (b *bidder) seal(ctx context.Context, d *gavelv1.AskDuty, stake escrow.Cred
 	}
 	key := b.askKey(d.Pool, d.Epoch)
 	var r askRecord
-	found, err := b.stateDB.Get(shelfAsks, key, &r)
+	found, err := b.stateDB.Get(bucketAsks, key, &r)
 	if err != nil {
 		return err
 	}
@@ -150,7 +150,7 @@ func (b *bidder) seal(ctx context.Context, d *gavelv1.AskDuty, stake escrow.Cred
 		if _, err := rand.Read(r.Nonce[:]); err != nil {
 			return fmt.Errorf("generating a nonce: %w", err)
 		}
-		if err := b.stateDB.Put(shelfAsks, key, &r); err != nil {
+		if err := b.stateDB.Put(bucketAsks, key, &r); err != nil {
 			return err
 		}
 	}
@@ -174,7 +174,7 @@ func (b *bidder) seal(ctx context.Context, d *gavelv1.AskDuty, stake escrow.Cred
 func (b *bidder) open(ctx context.Context, pool string, epoch uint64) error {
 	log := b.log.With("pool", pool, "epoch", epoch)
 	var r askRecord
-	found, err := b.stateDB.Get(shelfAsks, b.askKey(pool, epoch), &r)
+	found, err := b.stateDB.Get(bucketAsks, b.askKey(pool, epoch), &r)
 	if err != nil {
 		return err
 	}

@@ -50,7 +50,7 @@ func TestAskIsStoredBeforeItIsSent(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			b := newBench(t, nil)
 			b.stop()
-			b.wrap = func(r records) records { return &faulty{records: r, next: func(shelf) fault { return f }} }
+			b.wrap = func(r records) records { return &faulty{records: r, next: func(bucket) fault { return f }} }
 			b.open()
 			duty := &gavelv1.AskDuty{Pool: "burst", Epoch: 7, Reserve: int64(10 * escrow.One)}
 			err := b.w.bidder.seal(t.Context(), duty, 0)

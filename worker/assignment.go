@@ -46,9 +46,9 @@ type assignment struct {
 	early         bool   // deliver the result right after the commitment
 	answered      bool   // this worker has already run the shift's rows as direct answers
 	salts         bool   // the opening needs a salted digest
-	rows          rowOrders
+	rows          rowSelection
 	allowance     allowance
-	warm          warmOrder
+	warm          warmDirs
 	bidMillis     int64 // the declared time, if this worker has won the build's auction
 	// The context `due` is cancelled when the farm stops deferring the assignment, so that the build can no
 	// longer wait for idle time. The field is nil if the assignment is not deferred.
@@ -62,12 +62,12 @@ func assignmentOf(m *gavelv1.Lease, farmMillis int64) (assignment, error) {
 		platform: m.Platform, builder: m.Builder, again: m.Again, runs: min(m.Runs, build.RecheckRuns), started: m.Started, rules: build.Rules(m.Rules),
 		vary:    build.Dimensions(m.Vary) & build.VaryAll,
 		account: string(m.Account), early: m.Early, roster: m.Roster, isolated: m.Isolated, answered: m.Answered, salts: m.Salts,
-		rows:      rowOrders{plan: build.RowPlan(m.Rows), mayLeaveOut: m.MayLeaveOut},
+		rows:      rowSelection{plan: build.RowPlan(m.Rows), mayLeaveOut: m.MayLeaveOut},
 		allowance: allowanceOf(m), bidMillis: m.DeclaredMillis, logBytes: min(max(m.LogBytes, 0), sandbox.DefaultLimits.LogBytes),
 		timeoutMillis: m.LeaseMillis, leftMillis: m.LeaseUntilMillis - farmMillis,
 	}
 	if !l.isolated && build.CheckWarm(m.Warm) == nil && len(m.WarmOwner) > 0 {
-		l.warm = warmOrder{string(m.WarmOwner), m.Warm}
+		l.warm = warmDirs{string(m.WarmOwner), m.Warm}
 	}
 	var action build.ID
 	if err := errors.Join(idOf(m.Lease, &l.id), idOf(m.Build, &l.build), idOf(m.ActionDigest, &action)); err != nil {
@@ -131,7 +131,7 @@ func (w *workshop) serve(ctx context.Context, l assignment) error {
 		}
 	})
 	var r attemptRecord
-	found, err := w.stateDB.Get(shelfAttempts, l.id, &r)
+	found, err := w.stateDB.Get(bucketAttempts, l.id, &r)
 	if err != nil {
 		return err
 	}
@@ -249,7 +249,7 @@ func (w *workshop) repeat(ctx context.Context, l assignment, j *Job) (*Product, 
 	if l.runs > 1 {
 		var kept build.ID
 		var rows int
-		err := w.stateDB.Each(shelfAttempts, func(key build.ID, raw []byte) error {
+		err := w.stateDB.Each(bucketAttempts, func(key build.ID, raw []byte) error {
 			var r attemptRecord
 			if err := wire.Decode(raw, &r); err != nil || r.Build != l.build {
 				return err

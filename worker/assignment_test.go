@@ -85,8 +85,8 @@ func TestAssignmentIsTakenUpAfterRestart(t *testing.T) {
 			b := newBench(t, nil)
 			b.stop()
 			b.wrap = func(r records) records {
-				return &faulty{records: r, next: func(s shelf) fault {
-					if s == shelfAttempts {
+				return &faulty{records: r, next: func(s bucket) fault {
+					if s == bucketAttempts {
 						return f
 					}
 					return fault{stored: true}
@@ -128,7 +128,7 @@ func TestAssignmentIsTakenUpAfterRestart(t *testing.T) {
 				t.Fatalf("%d commits", len(commits))
 			}
 			var r attemptRecord
-			if found, err := b.stateDB.Get(shelfAttempts, l.id, &r); !found || err != nil || r.Commitment != commits[0].Commitment {
+			if found, err := b.stateDB.Get(bucketAttempts, l.id, &r); !found || err != nil || r.Commitment != commits[0].Commitment {
 				t.Errorf("committed to something else than is kept (%v, %v)", found, err)
 			}
 			if o := b.opening(commits[0]); o.Commitment(b.cluster, b.signer.ID, l.build) != commits[0].Commitment {

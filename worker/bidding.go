@@ -67,7 +67,7 @@ func callOf(a *gavelv1.Auction, farmMillis int64, stake escrow.Credits, unstarte
 // bid places the worker's bid, or logs why the worker does not bid.
 func (b *bidder) bid(ctx context.Context, c call) error {
 	var r bidRecord
-	found, err := b.stateDB.Get(shelfBids, c.auction, &r)
+	found, err := b.stateDB.Get(bucketBids, c.auction, &r)
 	if err != nil {
 		return err
 	}
@@ -80,7 +80,7 @@ func (b *bidder) bid(ctx context.Context, c call) error {
 			b.log.Info("no bid", "build", full(c.build), "auction", short(c.auction), "why", why)
 			return nil
 		}
-		if err := b.stateDB.Put(shelfBids, c.auction, &r); err != nil {
+		if err := b.stateDB.Put(bucketBids, c.auction, &r); err != nil {
 			return err
 		}
 	}
@@ -165,7 +165,7 @@ func (b *bidder) priceAndTime(c call, sells bool) (price escrow.Credits, millis 
 // reveal reads an auction's bid from the state database and reveals it to the farm.
 func (b *bidder) reveal(ctx context.Context, auction build.ID) error {
 	var r bidRecord
-	found, err := b.stateDB.Get(shelfBids, auction, &r)
+	found, err := b.stateDB.Get(bucketBids, auction, &r)
 	if err != nil {
 		return err
 	}

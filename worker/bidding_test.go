@@ -29,10 +29,10 @@ var errDisk = errors.New("the disk says no")
 type faulty struct {
 	records
 	mu   sync.Mutex
-	next func(shelf) fault
+	next func(bucket) fault
 }
 
-func (f *faulty) Put(s shelf, key build.ID, r wire.Record) error {
+func (f *faulty) Put(s bucket, key build.ID, r wire.Record) error {
 	f.mu.Lock()
 	what := fault{stored: true}
 	if f.next != nil {
@@ -107,7 +107,7 @@ func TestBidIsStoredBeforeItIsSent(t *testing.T) {
 			t.Run(fmt.Sprintf("%s, crash %v", name, crash), func(t *testing.T) {
 				b := newBench(t, nil)
 				b.stop()
-				b.wrap = func(r records) records { return &faulty{records: r, next: func(shelf) fault { return f }} }
+				b.wrap = func(r records) records { return &faulty{records: r, next: func(bucket) fault { return f }} }
 				b.open()
 				b.farm.answer = func(kind build.Type, payload wire.Record) error {
 					m, ok := payload.(*build.PlaceBid)
@@ -115,7 +115,7 @@ func TestBidIsStoredBeforeItIsSent(t *testing.T) {
 						return nil
 					}
 					var r bidRecord
-					found, err := b.stateDB.Get(shelfBids, m.Auction, &r)
+					found, err := b.stateDB.Get(bucketBids, m.Auction, &r)
 					if err != nil || !found || b.w.bidder.commitment(m.Auction, &r, build.ID{}) != m.Commitment {
 						t.Errorf("a commitment was sent that is not in the journal (found %v, %v)", found, err)
 					}
@@ -165,7 +165,7 @@ func TestBidsSurviveAnything(t *testing.T) {
 	rng := mathrand.New(mathrand.NewPCG(part.Seed(t), 0))
 	b := newBench(t, nil)
 	b.wrap = func(r records) records {
-		return &faulty{records: r, next: func(shelf) fault { return [...]fault{{false, true}, {true, false}, {true, true}}[rng.IntN(3)] }}
+		return &faulty{records: r, next: func(bucket) fault { return [...]fault{{false, true}, {true, false}, {true, true}}[rng.IntN(3)] }}
 	}
 	b.restart()
 	b.farm.answer = func(kind build.Type, _ wire.Record) error {
@@ -255,7 +255,7 @@ func TestPricePerSecondFollowsTheTerms(t *testing.T) {
 	b.restart()
 	check("after a longer build", "ann", 5000, 50_000, 5000)
 	check("after an overrun", "bob", 5000, 6*escrow.One, 5000)
-	if err := b.stateDB.Put(shelfOverruns, accountKey("bob"), &overrunRecord{time.Now().Add(-overrunAge).UnixMilli()}); err != nil {
+	if err := b.stateDB.Put(bucketOverruns, accountKey("bob"), &overrunRecord{time.Now().Add(-overrunAge).UnixMilli()}); err != nil {
 		t.Fatal(err)
 	}
 	check("a day later", "bob", 5000, 50_000, 5000)
@@ -267,7 +267,7 @@ func (b *bench) bidOn(a *gavelv1.Auction) (r bidRecord) {
 	if err := b.bid(a, 0); err != nil {
 		b.t.Fatal(err)
 	}
-	if found, err := b.stateDB.Get(shelfBids, build.ID(a.Auction), &r); err != nil || !found {
+	if found, err := b.stateDB.Get(bucketBids, build.ID(a.Auction), &r); err != nil || !found {
 		b.t.Fatalf("no bid: %v", err)
 	}
 	return r

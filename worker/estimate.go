@@ -36,7 +36,7 @@ func (e *estimator) durations(key build.ID) ([]int64, error) {
 		return r.Millis, nil
 	}
 	r = new(durationRecord)
-	_, err := e.rs.Get(shelfDurations, key, r)
+	_, err := e.rs.Get(bucketDurations, key, r)
 	return r.Millis, err
 }
 
@@ -48,7 +48,7 @@ func (e *estimator) save() error {
 		all[key] = r
 	}
 	e.mu.Unlock()
-	if err := e.rs.PutAll(shelfDurations, all); err != nil {
+	if err := e.rs.PutAll(bucketDurations, all); err != nil {
 		return err
 	}
 	e.mu.Lock()
@@ -128,14 +128,14 @@ func (e *estimator) learn(action build.ID, platform string, millis int64) error 
 // sorted by digest, so the deleted ones are effectively random.
 func (e *estimator) forget() error {
 	var keys []build.ID
-	err := e.rs.Each(shelfDurations, func(key build.ID, _ []byte) error {
+	err := e.rs.Each(bucketDurations, func(key build.ID, _ []byte) error {
 		keys = append(keys, key)
 		return nil
 	})
 	if err != nil || len(keys) <= estimateActions {
 		return err
 	}
-	return e.rs.Delete(shelfDurations, keys[estimateActions:]...)
+	return e.rs.Delete(bucketDurations, keys[estimateActions:]...)
 }
 
 // median returns the lower median.

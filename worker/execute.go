@@ -68,9 +68,9 @@ type Job struct {
 	// answered finds the rows of a shift that already have a direct answer, and moves their
 	// outputs into the job's directory. The field may be nil.
 	answered  func(rows []*action.Action, dir string) (answeredRows, error)
-	rows      rowOrders // set only for a shift
+	rows      rowSelection // set only for a shift
 	allowance allowance
-	warm      warmOrder
+	warm      warmDirs
 	profile   build.Profile // of every command of the job
 }
 

@@ -93,12 +93,12 @@ func (b *bidder) withdraw(id build.ID) error {
 	if err != nil {
 		return err
 	}
-	return b.stateDB.Delete(shelfFinished, stale...)
+	return b.stateDB.Delete(bucketFinished, stale...)
 }
 
 // eachPromise calls fn for every finishedRecord in the state database.
 func eachPromise(rs records, fn func(auction build.ID, f *finishedRecord)) error {
-	return rs.Each(shelfFinished, func(key build.ID, raw []byte) error {
+	return rs.Each(bucketFinished, func(key build.ID, raw []byte) error {
 		var f finishedRecord
 		if err := wire.Decode(raw, &f); err != nil {
 			return err
@@ -112,7 +112,7 @@ func eachPromise(rs records, fn func(auction build.ID, f *finishedRecord)) error
 // zeros if the bid offers a new build.
 func (b *bidder) offeredCommitment(auction build.ID) (build.ID, error) {
 	var r finishedRecord
-	_, err := b.stateDB.Get(shelfFinished, auction, &r)
+	_, err := b.stateDB.Get(bucketFinished, auction, &r)
 	return r.Commitment, err
 }
 
@@ -132,7 +132,7 @@ func (w *workshop) offeredResult(id build.ID) (r finishedRecord, found bool, err
 // may not commit to any other result.
 func (w *workshop) handOver(ctx context.Context, l assignment, f *finishedRecord, r *attemptRecord) error {
 	var from attemptRecord
-	found, err := w.stateDB.Get(shelfAttempts, f.From, &from)
+	found, err := w.stateDB.Get(bucketAttempts, f.From, &from)
 	if err != nil {
 		return err
 	}

@@ -41,7 +41,7 @@ func (b *bench) buildOnce(name string) assignment {
 // lose deletes a kept result, as a broken disk would.
 func (b *bench) lose(assignment build.ID) {
 	b.t.Helper()
-	if err := errors.Join(b.stateDB.Delete(shelfAttempts, assignment), os.RemoveAll(b.w.kept.path(assignment))); err != nil {
+	if err := errors.Join(b.stateDB.Delete(bucketAttempts, assignment), os.RemoveAll(b.w.kept.path(assignment))); err != nil {
 		b.t.Fatal(err)
 	}
 }
@@ -74,7 +74,7 @@ func (b *bench) tidyAt(at time.Time, busy ...build.ID) {
 // keeps says whether a result is kept.
 func (b *bench) keeps(assignment build.ID) bool {
 	b.t.Helper()
-	found, err := b.stateDB.Get(shelfAttempts, assignment, &attemptRecord{})
+	found, err := b.stateDB.Get(bucketAttempts, assignment, &attemptRecord{})
 	_, gone := b.w.kept.readParcel(assignment)
 	if err != nil || found != (gone == nil) {
 		b.t.Fatalf("record and files disagree: %v, %v, %v", found, err, gone)
@@ -295,7 +295,7 @@ func TestPromisesAreBounded(t *testing.T) {
 		t.Helper()
 		r := attemptRecord{Build: id("build"), Action: id("action of " + name), Class: "linux/amd64", WallMillis: time.Now().UnixMilli()}
 		r.Opening.Summary.Status, r.DiskBytes = build.StatusExited, bytes
-		if err := b.stateDB.Put(shelfAttempts, id(name), &r); err != nil {
+		if err := b.stateDB.Put(bucketAttempts, id(name), &r); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -335,7 +335,7 @@ func TestPromisesAreBounded(t *testing.T) {
 	err := b.stateDB.db.Update(func(tx *bolt.Tx) error {
 		for i := range keptBuilds - 2 {
 			key, r := id(fmt.Sprint(i)), finishedRecord{From: id(fmt.Sprint(i)), UntilMillis: 1 << 60}
-			if err := tx.Bucket([]byte(shelfFinished)).Put(key[:], wire.Encode(&r)); err != nil {
+			if err := tx.Bucket([]byte(bucketFinished)).Put(key[:], wire.Encode(&r)); err != nil {
 				return err
 			}
 		}
@@ -368,8 +368,8 @@ type hooked struct {
 	before func()
 }
 
-func (h *hooked) Each(s shelf, fn func(build.ID, []byte) error) error {
-	if s == shelfAttempts && h.before != nil {
+func (h *hooked) Each(s bucket, fn func(build.ID, []byte) error) error {
+	if s == bucketAttempts && h.before != nil {
 		h.before()
 	}
 	return h.records.Each(s, fn)

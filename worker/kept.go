@@ -60,7 +60,7 @@ func openKept(dir string, limit int64, rs records, log *slog.Logger) (*keptResul
 		return nil, fmt.Errorf("creating the directory for kept outputs: %w", err)
 	}
 	records, measured := make(map[string]bool), make(map[build.ID]wire.Record)
-	err := rs.Each(shelfAttempts, func(key build.ID, raw []byte) error {
+	err := rs.Each(bucketAttempts, func(key build.ID, raw []byte) error {
 		records[hex.EncodeToString(key[:])] = true
 		var r attemptRecord
 		if wire.Decode(raw, &r) == nil && r.DiskBytes == 0 { // an earlier release wrote it; tidy reports a damaged one
@@ -73,7 +73,7 @@ func openKept(dir string, limit int64, rs records, log *slog.Logger) (*keptResul
 	if err != nil {
 		return nil, err
 	}
-	if err := rs.PutAll(shelfAttempts, measured); err != nil { // a worker must start on a full disk
+	if err := rs.PutAll(bucketAttempts, measured); err != nil { // a worker must start on a full disk
 		log.Warn("the sizes of kept results are not saved", "why", err)
 	}
 	entries, err := os.ReadDir(filepath.Join(dir, "kept"))
@@ -110,7 +110,7 @@ func (k *keptResults) keep(assignment build.ID, p parcel, r *attemptRecord) erro
 		return fmt.Errorf("storing the outputs: %w", err)
 	}
 	k.measure(assignment, r)
-	if err := k.stateDB.Put(shelfAttempts, assignment, r); err != nil {
+	if err := k.stateDB.Put(bucketAttempts, assignment, r); err != nil {
 		return err
 	}
 	if k.used.Add(r.DiskBytes) > k.limit {
@@ -160,7 +160,7 @@ func (k *keptResults) drop(now time.Time, asked, busy map[build.ID]bool) (droppe
 	var bytes int64
 	count := 0
 	gone := make(map[build.ID]time.Time)
-	err = k.stateDB.Each(shelfAttempts, func(key build.ID, raw []byte) error {
+	err = k.stateDB.Each(bucketAttempts, func(key build.ID, raw []byte) error {
 		r := result{assignment: key}
 		if err := wire.Decode(raw, &r.attemptRecord); err != nil {
 			return err
@@ -197,7 +197,7 @@ func (k *keptResults) drop(now time.Time, asked, busy map[build.ID]bool) (droppe
 		bytes -= r.DiskBytes
 		count--
 	}
-	if err := k.stateDB.Delete(shelfAttempts, keys...); err != nil {
+	if err := k.stateDB.Delete(bucketAttempts, keys...); err != nil {
 		return nil, err
 	}
 	k.used.Add(bytes - before)

@@ -103,7 +103,7 @@ func TestAResultOfTheLastReleaseIsDelivered(t *testing.T) {
 	} {
 		b.put(os.WriteFile(filepath.Join(dir, name), raw, 0o600))
 	}
-	b.put(b.stateDB.Put(shelfAttempts, l.id, &attemptRecord{Build: l.build, Opening: build.Opening{Summary: m.Summarise()}, LeaseMillis: 60_000}))
+	b.put(b.stateDB.Put(bucketAttempts, l.id, &attemptRecord{Build: l.build, Opening: build.Opening{Summary: m.Summarise()}, LeaseMillis: 60_000}))
 	b.deliverKept(l, m)
 	kept, err := b.w.kept.readParcel(l.id)
 	if err != nil || kept.times[0] != 7 || string(b.store.blobs[printed.Plain.Digest()]) != "printed" || b.w.kept.used.Load() < du.Bytes(dir) {

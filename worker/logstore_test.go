@@ -49,8 +49,8 @@ func TestLogOfAResultIsWhole(t *testing.T) {
 	b.stop()
 	ctx, end := context.WithCancel(t.Context())
 	b.wrap = func(r records) records {
-		return &faulty{records: r, next: func(s shelf) fault {
-			if s == shelfAttempts {
+		return &faulty{records: r, next: func(s bucket) fault {
+			if s == bucketAttempts {
 				end()
 			}
 			return fault{stored: true}

@@ -35,7 +35,7 @@ func (w *workshop) noteOverrun(l assignment, p *Product) {
 	}
 	w.log.Warn("the build took far longer than it declared; a price per second counts the time limit of this account's builds for a day",
 		"build", full(l.build), "declared_ms", l.bidMillis, "ran_ms", p.ran.Milliseconds())
-	if err := w.stateDB.Put(shelfOverruns, accountKey(l.account), &overrunRecord{time.Now().UnixMilli()}); err != nil {
+	if err := w.stateDB.Put(bucketOverruns, accountKey(l.account), &overrunRecord{time.Now().UnixMilli()}); err != nil {
 		w.log.Warn("the overrun is not remembered", "why", err)
 	}
 }
@@ -44,7 +44,7 @@ func (w *workshop) noteOverrun(l assignment, p *Product) {
 // limit if no time is declared or the account has recently overrun.
 func (b *bidder) pricedMillis(c call) (int64, error) {
 	var r overrunRecord
-	found, err := b.stateDB.Get(shelfOverruns, accountKey(c.account), &r)
+	found, err := b.stateDB.Get(bucketOverruns, accountKey(c.account), &r)
 	if c.declaredMillis <= 0 || found && time.Since(r.written()) < overrunAge {
 		return c.timeoutMillis, err
 	}

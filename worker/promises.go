@@ -30,14 +30,14 @@ func (k *keptResults) reserveForBid(auction, action build.ID, class string, r *f
 		k.log.Warn("no finished result is bid: it cannot be read", "build", full(r.Build), "why", err)
 		return false, nil
 	}
-	return true, k.stateDB.Put(shelfFinished, auction, r)
+	return true, k.stateDB.Put(bucketFinished, auction, r)
 }
 
 // newestResult finds an action's most recent stored result in the given class. Results of other classes were
 // made with other tools than the validators have now. It skips commands that hit a limit, because they may end
 // differently on another machine.
 func (k *keptResults) newestResult(action build.ID, class string) (assignment build.ID, r attemptRecord, found bool, err error) {
-	err = k.stateDB.Each(shelfAttempts, func(key build.ID, raw []byte) error {
+	err = k.stateDB.Each(bucketAttempts, func(key build.ID, raw []byte) error {
 		var a attemptRecord
 		if err := wire.Decode(raw, &a); err != nil {
 			return err
@@ -59,7 +59,7 @@ func (k *keptResults) canReserve(assignment build.ID, now time.Time) (bool, erro
 	}
 	pins[assignment] = true
 	var bytes int64
-	err = k.stateDB.Each(shelfAttempts, func(key build.ID, raw []byte) error {
+	err = k.stateDB.Each(bucketAttempts, func(key build.ID, raw []byte) error {
 		if !pins[key] {
 			return nil
 		}
@@ -106,7 +106,7 @@ func (k *keptResults) release(now time.Time, busy map[build.ID]bool) error {
 	if err != nil {
 		return err
 	}
-	if err := k.stateDB.Delete(shelfFinished, over...); err != nil {
+	if err := k.stateDB.Delete(bucketFinished, over...); err != nil {
 		return err
 	}
 	k.awarded = awarded

@@ -10,8 +10,8 @@ import (
 	"gavel/worker/engine"
 )
 
-// rowOrders tells a job which rows of a shift to run.
-type rowOrders struct {
+// rowSelection tells a job which rows of a shift to run.
+type rowSelection struct {
 	plan        build.RowPlan
 	mayLeaveOut bool
 	first       []engine.EndedRow // in a recheck: this worker's first result of each row; if nil, all rows run again
@@ -21,7 +21,7 @@ type rowOrders struct {
 // rowsToSkip returns the rows of a shift that need not run. These are the rows in `given`, the rows that
 // the plan leaves out, and the rows for which a recheck reuses this worker's first result. Rows of the last
 // kind have no output files, because a recheck's outputs are never requested.
-func (o *rowOrders) rowsToSkip(rows int, given map[int]engine.EndedRow) map[int]engine.EndedRow {
+func (o *rowSelection) rowsToSkip(rows int, given map[int]engine.EndedRow) map[int]engine.EndedRow {
 	out := map[int]engine.EndedRow{}
 	maps.Copy(out, given)
 	for i := range rows {

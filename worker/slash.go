@@ -68,7 +68,7 @@ func (w *worker) hearSlashes(a *gavelv1.Assignments) {
 	key, r := wire.NewHasher("slash").Fixed(w.owedKey()).Var(s.Recovery).Sum(), w.slash.now()
 	known, starts := true, key != w.slash.key
 	if starts {
-		if known, _ = w.records.Get(shelfStanding, key, &r); !known { // the owner may have dealt with older slashes long ago
+		if known, _ = w.records.Get(bucketStanding, key, &r); !known { // the owner may have dealt with older slashes long ago
 			r = slashRecord{Index: s.Index}
 		}
 	}
@@ -92,7 +92,7 @@ func (w *worker) hearSlashes(a *gavelv1.Assignments) {
 		w.log.Warn("it is still drained after a slash", "go_on_with", w.command("worker", "drain", w.config.Name, "--undo"))
 	}
 	if !known || r != before {
-		if err := w.records.Put(shelfStanding, key, &r); err != nil {
+		if err := w.records.Put(bucketStanding, key, &r); err != nil {
 			w.log.Warn("a restart may drain the worker again for its last slash", "why", err)
 		}
 	}

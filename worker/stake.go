@@ -51,7 +51,7 @@ func (w *worker) registerWithout(ctx context.Context, m *build.Register) error {
 	}
 	var owed owedRecord
 	_, _ = rand.Read(owed.Request[:]) // never fails
-	if err := w.records.Put(shelfOwed, w.owedKey(), &owed); err != nil {
+	if err := w.records.Put(bucketOwed, w.owedKey(), &owed); err != nil {
 		return err
 	}
 	w.log.Warn("registered without a stake, so there is no work in auctions yet: have the admin run gavel account mint", "name", m.Name, "stake", stake)
@@ -61,12 +61,12 @@ func (w *worker) registerWithout(ctx context.Context, m *build.Register) error {
 // owesStake reports whether the worker must still deposit its stake. Once the account has any stake,
 // from any source, the worker deposits no more.
 func (w *worker) owesStake(a *gavelv1.Assignments) bool {
-	found, err := w.records.Get(shelfOwed, w.owedKey(), new(owedRecord))
+	found, err := w.records.Get(bucketOwed, w.owedKey(), new(owedRecord))
 	if !found || err != nil {
 		return false
 	}
 	if a.Stake > 0 || w.config.Stake == 0 {
-		if err := w.records.Delete(shelfOwed, w.owedKey()); err != nil {
+		if err := w.records.Delete(bucketOwed, w.owedKey()); err != nil {
 			w.log.Warn("the journal still says that a stake is missing", "why", err)
 		}
 		return false
@@ -78,7 +78,7 @@ func (w *worker) owesStake(a *gavelv1.Assignments) bool {
 // request id, so that the farm applies the deposit only once.
 func (w *worker) deposit(ctx context.Context) error {
 	var owed owedRecord
-	if found, err := w.records.Get(shelfOwed, w.owedKey(), &owed); !found || err != nil {
+	if found, err := w.records.Get(bucketOwed, w.owedKey(), &owed); !found || err != nil {
 		return err
 	}
 	if !retry.Pause(ctx, w.untilDeposit()) {
@@ -93,7 +93,7 @@ func (w *worker) deposit(ctx context.Context) error {
 		return fmt.Errorf("depositing the stake of %s credits (`gavel account mint %s %s` adds the credits to the account): %w", stake, w.config.Name, stake, err)
 	}
 	w.log.Info("deposited the stake", "stake", stake)
-	return w.records.Delete(shelfOwed, w.owedKey())
+	return w.records.Delete(bucketOwed, w.owedKey())
 }
 
 // untilDeposit returns the pause before the next try. The pause doubles after each failed try.

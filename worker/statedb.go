@@ -14,18 +14,18 @@ import (
 	"gavel/raftfsm/wire"
 )
 
-type shelf string
+type bucket string
 
 const (
-	shelfBids      shelf = "bids"      // by auction
-	shelfAsks      shelf = "asks"      // by pool and epoch
-	shelfFinished  shelf = "finished"  // results that bids offered, by auction
-	shelfAttempts  shelf = "attempts"  // by assignment
-	shelfDurations shelf = "durations" // by action, or platform
-	shelfOwed      shelf = "owed"      // the stake to deposit, under one key
-	shelfOverruns  shelf = "overruns"  // by account
-	shelfTools     shelf = "tools"     // when the machine's tools changed, under one key
-	shelfStanding  shelf = "standing"  // the losses that are logged and the last slash, by farm and account
+	bucketBids      bucket = "bids"      // by auction
+	bucketAsks      bucket = "asks"      // by pool and epoch
+	bucketFinished  bucket = "finished"  // results that bids offered, by auction
+	bucketAttempts  bucket = "attempts"  // by assignment
+	bucketDurations bucket = "durations" // by action, or platform
+	bucketOwed      bucket = "owed"      // the stake to deposit, under one key
+	bucketOverruns  bucket = "overruns"  // by account
+	bucketTools     bucket = "tools"     // when the machine's tools changed, under one key
+	bucketStanding  bucket = "standing"  // the losses that are logged and the last slash, by farm and account
 )
 
 // stateDBName is the state database's file in the worker's directory.
@@ -35,16 +35,16 @@ const stateDBName = "journal.db"
 type records interface {
 	// Put stores r under key and replaces an earlier record. If Put returns nil, the record
 	// survives a crash of the machine. If Put fails, the record may or may not be stored.
-	Put(s shelf, key build.ID, r wire.Record) error
+	Put(s bucket, key build.ID, r wire.Record) error
 	// PutAll is like Put, for any number of records in one write.
-	PutAll(s shelf, rs map[build.ID]wire.Record) error
+	PutAll(s bucket, rs map[build.ID]wire.Record) error
 	// Get fills r and returns whether there was a record.
-	Get(s shelf, key build.ID, r wire.Record) (bool, error)
+	Get(s bucket, key build.ID, r wire.Record) (bool, error)
 	// Delete removes records. Missing ones are ignored.
-	Delete(s shelf, keys ...build.ID) error
+	Delete(s bucket, keys ...build.ID) error
 	// Each calls fn for every key with its encoded record, in order of keys, and stops at
 	// the first error.
-	Each(s shelf, fn func(key build.ID, raw []byte) error) error
+	Each(s bucket, fn func(key build.ID, raw []byte) error) error
 }
 
 // bidRecord is a bid with the data needed to open it later.
@@ -150,7 +150,7 @@ func openStateDB(path string) (*stateDB, error) {
 		return nil, fmt.Errorf("opening the journal %s: %w", path, err)
 	}
 	err = db.Update(func(tx *bolt.Tx) error {
-		for _, s := range []shelf{shelfBids, shelfAsks, shelfFinished, shelfAttempts, shelfDurations, shelfOwed, shelfOverruns, shelfTools, shelfStanding} {
+		for _, s := range []bucket{bucketBids, bucketAsks, bucketFinished, bucketAttempts, bucketDurations, bucketOwed, bucketOverruns, bucketTools, bucketStanding} {
 			if _, err := tx.CreateBucketIfNotExists([]byte(s)); err != nil {
 				return err
 			}
@@ -163,8 +163,8 @@ func openStateDB(path string) (*stateDB, error) {
 	return &stateDB{db: db}, nil
 }
 
-// update changes a shelf in one transaction.
-func (j *stateDB) update(s shelf, change func(*bolt.Bucket) error) error {
+// update changes a bucket in one transaction.
+func (j *stateDB) update(s bucket, change func(*bolt.Bucket) error) error {
 	if j.synced != nil {
 		defer j.synced()
 	}
@@ -172,12 +172,12 @@ func (j *stateDB) update(s shelf, change func(*bolt.Bucket) error) error {
 }
 
 // Put implements records.
-func (j *stateDB) Put(s shelf, key build.ID, r wire.Record) error {
+func (j *stateDB) Put(s bucket, key build.ID, r wire.Record) error {
 	return j.PutAll(s, map[build.ID]wire.Record{key: r})
 }
 
 // PutAll implements records.
-func (j *stateDB) PutAll(s shelf, rs map[build.ID]wire.Record) error {
+func (j *stateDB) PutAll(s bucket, rs map[build.ID]wire.Record) error {
 	if len(rs) == 0 {
 		return nil
 	}
@@ -196,7 +196,7 @@ func (j *stateDB) PutAll(s shelf, rs map[build.ID]wire.Record) error {
 }
 
 // Get implements records.
-func (j *stateDB) Get(s shelf, key build.ID, r wire.Record) (bool, error) {
+func (j *stateDB) Get(s bucket, key build.ID, r wire.Record) (bool, error) {
 	var raw []byte
 	err := j.db.View(func(tx *bolt.Tx) error {
 		raw = bytes.Clone(tx.Bucket([]byte(s)).Get(key[:]))
@@ -212,7 +212,7 @@ func (j *stateDB) Get(s shelf, key build.ID, r wire.Record) (bool, error) {
 }
 
 // Delete implements records.
-func (j *stateDB) Delete(s shelf, keys ...build.ID) error {
+func (j *stateDB) Delete(s bucket, keys ...build.ID) error {
 	if len(keys) == 0 {
 		return nil
 	}
@@ -231,7 +231,7 @@ func (j *stateDB) Delete(s shelf, keys ...build.ID) error {
 }
 
 // Each implements records.
-func (j *stateDB) Each(s shelf, fn func(key build.ID, raw []byte) error) error {
+func (j *stateDB) Each(s bucket, fn func(key build.ID, raw []byte) error) error {
 	err := j.db.View(func(tx *bolt.Tx) error {
 		return tx.Bucket([]byte(s)).ForEach(func(k, v []byte) error {
 			if len(k) != len(build.ID{}) {
@@ -263,8 +263,8 @@ func (r *bidRecord) written() time.Time      { return time.UnixMilli(r.WallMilli
 func (r *askRecord) written() time.Time      { return time.UnixMilli(r.WallMillis) }
 func (r *finishedRecord) written() time.Time { return time.UnixMilli(r.WallMillis) }
 
-// forget deletes the records in a shelf (a database bucket) that are older than age.
-func forget[R dated](rs records, s shelf, blank func() R, now time.Time, age time.Duration) error {
+// forget deletes the records in a bucket that are older than age.
+func forget[R dated](rs records, s bucket, blank func() R, now time.Time, age time.Duration) error {
 	var old []build.ID
 	err := rs.Each(s, func(key build.ID, raw []byte) error {
 		r := blank()
@@ -285,9 +285,9 @@ func forget[R dated](rs records, s shelf, blank func() R, now time.Time, age tim
 // forgetPromises deletes old bids, asks, overruns and finishedRecords.
 func forgetPromises(rs records, now time.Time) error {
 	return errors.Join(
-		forget(rs, shelfBids, func() *bidRecord { return new(bidRecord) }, now, bidAge),
-		forget(rs, shelfAsks, func() *askRecord { return new(askRecord) }, now, askAge),
-		forget(rs, shelfOverruns, func() *overrunRecord { return new(overrunRecord) }, now, overrunAge),
-		forget(rs, shelfFinished, func() *finishedRecord { return new(finishedRecord) }, now, bidAge),
+		forget(rs, bucketBids, func() *bidRecord { return new(bidRecord) }, now, bidAge),
+		forget(rs, bucketAsks, func() *askRecord { return new(askRecord) }, now, askAge),
+		forget(rs, bucketOverruns, func() *overrunRecord { return new(overrunRecord) }, now, overrunAge),
+		forget(rs, bucketFinished, func() *finishedRecord { return new(finishedRecord) }, now, bidAge),
 	)
 }

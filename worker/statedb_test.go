@@ -35,7 +35,7 @@ func writeForever(path string) {
 	}
 	for i := int64(1); ; i++ {
 		key := wire.NewHasher("test").I64(i).I64(int64(os.Getpid())).Sum()
-		if err := j.Put(shelfBids, key, &bidRecord{Price: 7, Nonce: key, WallMillis: i}); err != nil {
+		if err := j.Put(bucketBids, key, &bidRecord{Price: 7, Nonce: key, WallMillis: i}); err != nil {
 			fmt.Println("error", err)
 			os.Exit(1)
 		}
@@ -75,7 +75,7 @@ func TestStateDBSurvivesKill(t *testing.T) {
 		}
 		for _, key := range acknowledged {
 			var r bidRecord
-			if found, err := j.Get(shelfBids, key, &r); err != nil || !found || r.Nonce != key || r.Price != 7 {
+			if found, err := j.Get(bucketBids, key, &r); err != nil || !found || r.Nonce != key || r.Price != 7 {
 				t.Fatalf("round %d: an acknowledged bid is lost (found %v, %v)", round, found, err)
 			}
 		}
@@ -101,7 +101,7 @@ func TestOldBidsAreForgotten(t *testing.T) {
 	b := newBench(t, nil)
 	now := time.Now()
 	for name, age := range map[string]time.Duration{"old": bidAge + time.Hour, "young": bidAge - time.Hour} {
-		if err := b.stateDB.Put(shelfBids, id(name), &bidRecord{WallMillis: now.Add(-age).UnixMilli()}); err != nil {
+		if err := b.stateDB.Put(bucketBids, id(name), &bidRecord{WallMillis: now.Add(-age).UnixMilli()}); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -109,7 +109,7 @@ func TestOldBidsAreForgotten(t *testing.T) {
 		t.Fatal(err)
 	}
 	for name, want := range map[string]bool{"old": false, "young": true} {
-		if found, err := b.stateDB.Get(shelfBids, id(name), &bidRecord{}); err != nil || found != want {
+		if found, err := b.stateDB.Get(bucketBids, id(name), &bidRecord{}); err != nil || found != want {
 			t.Errorf("%s: found %v, %v", name, found, err)
 		}
 	}

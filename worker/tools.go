@@ -120,7 +120,7 @@ func (w *worker) watchTools(host *native.Runner) (*toolstamp.Watcher, error) {
 		return nil, err
 	}
 	var times toolsRecord
-	if _, err := w.records.Get(shelfTools, build.ID{}, &times); err != nil {
+	if _, err := w.records.Get(bucketTools, build.ID{}, &times); err != nil {
 		return nil, err
 	}
 	logFile, err := filepath.Abs(w.config.LogFile)
@@ -138,7 +138,7 @@ func (w *worker) watchTools(host *native.Runner) (*toolstamp.Watcher, error) {
 		},
 		Marks: []string{format.Name, "genesis.bin"}, // files that mark a node's directory and a farm's directory
 		Skip:  []string{logFile, logFile + ".1"},
-		Save:  func(t toolstamp.Times) error { return w.records.Put(shelfTools, build.ID{}, (*toolsRecord)(&t)) },
+		Save:  func(t toolstamp.Times) error { return w.records.Put(bucketTools, build.ID{}, (*toolsRecord)(&t)) },
 	}
 	libraries, _ := filepath.Glob("/usr/lib/*-linux-*") // the pattern is constant and well-formed
 	for _, dir := range libraries {

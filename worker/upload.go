@@ -50,7 +50,7 @@ func (d *deliverer) Upload(ctx context.Context, u upload) error {
 	}
 	if !u.evidence {
 		var r attemptRecord
-		if found, err := d.stateDB.Get(shelfAttempts, u.assignment, &r); err != nil {
+		if found, err := d.stateDB.Get(bucketAttempts, u.assignment, &r); err != nil {
 			return err
 		} else if found {
 			// The farm expects heartbeats during the delivery too, as it does during the build.

@@ -138,7 +138,7 @@ func TestKeptOutputsAreTidied(t *testing.T) {
 	kept := func() (names string) {
 		for i, l := range assignments {
 			_, err := b.w.kept.readParcel(l.id)
-			found, jerr := b.stateDB.Get(shelfAttempts, l.id, &attemptRecord{})
+			found, jerr := b.stateDB.Get(bucketAttempts, l.id, &attemptRecord{})
 			if jerr != nil || found != (err == nil) {
 				t.Fatalf("record and files disagree: %v, %v, %v", found, err, jerr)
 			}

@@ -10,9 +10,9 @@ import (
 	"gavel/worker/internal/warm"
 )
 
-// warmOrder lists the cache directories that an assignment lets the worker keep between builds, and their
+// warmDirs lists the cache directories that an assignment lets the worker keep between builds, and their
 // owner.
-type warmOrder struct {
+type warmDirs struct {
 	owner string
 	dirs  []string
 }

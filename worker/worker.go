@@ -74,7 +74,7 @@ type worker struct {
 	told         uint64        // the last offer number sent to the farm; 0 before this process has registered
 	declared     string        // the class that the farm has on record; "" if unknown
 	stated       bool          // the farm has this process's sandbox profiles
-	standing     standing
+	stakeState   stakeState
 	statedRoom   build.Room
 	declarations uint64 // how many times this process has declared a class
 }

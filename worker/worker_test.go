@@ -87,11 +87,11 @@ func TestUploaderKeepsItsAssignment(t *testing.T) {
 	b := newBench(t, nil)
 	o := b.serve("l", false)
 	var r attemptRecord
-	if _, err := b.stateDB.Get(shelfAttempts, id("l"), &r); err != nil {
+	if _, err := b.stateDB.Get(bucketAttempts, id("l"), &r); err != nil {
 		t.Fatal(err)
 	}
 	r.LeaseMillis = 30 // a tenth of a second passes in no time
-	if err := b.stateDB.Put(shelfAttempts, id("l"), &r); err != nil {
+	if err := b.stateDB.Put(bucketAttempts, id("l"), &r); err != nil {
 		t.Fatal(err)
 	}
 	d := b.w.uploader.(*deliverer)

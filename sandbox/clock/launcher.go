@@ -26,7 +26,7 @@ const (
 type stage byte
 
 const (
-	stageOrder     stage = 1 // the order did not arrive completely
+	stageRequest   stage = 1 // the request did not arrive completely
 	stagePrivilege stage = 2 // no_new_privs could not be set
 	stageNotify    stage = 3 // the notifying filter was not installed
 	stageListening stage = 4 // the notifying filter is installed; the message carries the listener, and PID 1 answers with one byte
@@ -61,9 +61,9 @@ func launch() (stage, unix.Errno) {
 			unix.CloseOnExec(fd)
 		}
 	}
-	o, err := receiveOrder()
+	o, err := receiveRequest()
 	if err != nil {
-		return stageOrder, errnoOf(err)
+		return stageRequest, errnoOf(err)
 	}
 	if err := unix.Prctl(unix.PR_SET_NO_NEW_PRIVS, 1, 0, 0, 0); err != nil {
 		return stagePrivilege, errnoOf(err)
@@ -80,7 +80,7 @@ func launch() (stage, unix.Errno) {
 	unix.Close(listener)
 	var goAhead [1]byte
 	if err := readWhole(goAhead[:]); err != nil {
-		return stageOrder, errnoOf(err)
+		return stageRequest, errnoOf(err)
 	}
 	for fd := range 3 {
 		if err := unix.Dup3(firstFile+fd, fd, 0); err != nil {
@@ -114,20 +114,20 @@ func installFilter(f []unix.SockFilter, flags uintptr) (int, unix.Errno) {
 	return int(n), errno
 }
 
-func receiveOrder() (order, error) {
+func receiveRequest() (launchRequest, error) {
 	var head [4]byte
 	if err := readWhole(head[:]); err != nil {
-		return order{}, err
+		return launchRequest{}, err
 	}
 	n := binary.LittleEndian.Uint32(head[:])
-	if n > maxOrderBytes {
-		return order{}, unix.E2BIG
+	if n > maxRequestBytes {
+		return launchRequest{}, unix.E2BIG
 	}
 	body := make([]byte, n)
 	if err := readWhole(body); err != nil {
-		return order{}, err
+		return launchRequest{}, err
 	}
-	return decodeOrder(body)
+	return decodeRequest(body)
 }
 
 func readWhole(b []byte) error {

@@ -97,7 +97,7 @@ func Start(s Setting, c Command) (*Tree, error) {
 		return nil, &SetupError{"starting " + program + " as launcher", err}
 	}
 	t := &Tree{command: pid, face: newFace(s), waits: map[int]wait{}}
-	if err := t.launch(pair[0], order{c.Program, c.Argv, c.Env, c.Filter}); err != nil {
+	if err := t.launch(pair[0], launchRequest{c.Program, c.Argv, c.Env, c.Filter}); err != nil {
 		return nil, err
 	}
 	return t, nil
@@ -105,7 +105,7 @@ func Start(s Setting, c Command) (*Tree, error) {
 
 // launch brings the launcher, which has just started, to the command's first instruction.
 // If that fails, the launcher is ended.
-func (t *Tree) launch(socket int, o order) error {
+func (t *Tree) launch(socket int, o launchRequest) error {
 	if err := t.prepare(socket, o); err != nil {
 		t.discard()
 		return err
@@ -138,7 +138,7 @@ func (t *Tree) discard() {
 
 // prepare brings the launcher to the point where it only has to install the command's
 // filter and call execve.
-func (t *Tree) prepare(socket int, o order) error {
+func (t *Tree) prepare(socket int, o launchRequest) error {
 	if err := sendWhole(socket, o.append(nil)); err != nil {
 		return &SetupError{"sending the command to the launcher", err}
 	}
@@ -172,7 +172,7 @@ func (t *Tree) attach() error {
 // launcherFailure returns the error for what the launcher reported, or for its silence.
 func launcherFailure(at stage, errno unix.Errno, err error) error {
 	what := map[stage]string{
-		stageOrder:     "reading the order in the launcher",
+		stageRequest:   "reading the order in the launcher",
 		stagePrivilege: "giving up new privileges",
 		stageNotify:    "installing the filter that notifies gavel of clock calls (this takes Linux 5.5 or later with seccomp filters, and an outer sandbox without a seccomp listener of its own)",
 		stageFiles:     "placing the command's descriptors",

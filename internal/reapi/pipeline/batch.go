@@ -34,7 +34,7 @@ const (
 // shift. An action that is built alone is handled as a batch with one row.
 type batcher struct {
 	next    Executor
-	order   *standing
+	order   *liveOrder
 	alone   bool
 	store   *blobs
 	tasks   *tasks
@@ -73,7 +73,7 @@ type flight struct {
 	cancel context.CancelCauseFunc
 }
 
-func newBatcher(next Executor, order *standing, store *blobs, t *tasks, c Config) *batcher {
+func newBatcher(next Executor, order *liveOrder, store *blobs, t *tasks, c Config) *batcher {
 	b := &batcher{next: next, order: order, means: batch.NewMeans(), alone: c.Order.Alone, store: store, tasks: t, log: c.Log, changed: make(chan struct{}, 1), queue: batch.NewQueue()}
 	b.crowded, b.waiting = make(chan struct{}, 1), map[*row]bool{}
 	if c.Demand != nil {

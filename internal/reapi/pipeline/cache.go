@@ -35,7 +35,7 @@ type cache struct {
 	note    Note
 	claims  *claimer
 	earlier *resume
-	order   *standing
+	order   *liveOrder
 	tasks   *tasks
 	log     *slog.Logger
 	far     bool         // see Config.Far

@@ -47,7 +47,7 @@ var ErrCancelled = errors.New("the client cancelled the action")
 
 // farm submits an action, which may be a shift, and waits for its result.
 type farm struct {
-	*standing
+	*liveOrder
 	store  *blobs
 	logs   *logs
 	record Record
@@ -64,8 +64,8 @@ type farm struct {
 func newFarm(c Config, store *blobs, t *tasks) *farm {
 	own, _ := lru.New[build.ID, struct{}](2 * MaxRecent) // fails only if the size is not positive
 	return &farm{
-		own:      own,
-		standing: &standing{Order: c.Order, to: c.Farm, tasks: t}, store: store, record: c.Record, log: c.Log, workers: c.Workers,
+		own:       own,
+		liveOrder: &liveOrder{Order: c.Order, to: c.Farm, tasks: t}, store: store, record: c.Record, log: c.Log, workers: c.Workers,
 		logs:   &logs{farm: c.Farm, key: c.Order.LogKey, streams: semaphore.NewWeighted(callsAtOnce), log: c.Log},
 		budget: &budget{limit: c.Order.Total, changed: make(chan struct{})}, calls: semaphore.NewWeighted(callsAtOnce),
 	}

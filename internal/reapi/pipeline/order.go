@@ -16,8 +16,8 @@ import (
 // InfoFor is how long the farm's Info, with its pools and platforms, is cached.
 const InfoFor = time.Second
 
-// standing combines a standing order with the farm's cached Info, to derive the terms and limits that apply now.
-type standing struct {
+// liveOrder combines a standing order with the farm's cached Info, to derive the terms and limits that apply now.
+type liveOrder struct {
 	Order
 	to     Farm
 	tasks  *tasks
@@ -32,7 +32,7 @@ type heard struct {
 }
 
 // info returns an Info that is no older than InfoFor.
-func (s *standing) info(ctx context.Context) (*gavelv1.InfoResponse, error) {
+func (s *liveOrder) info(ctx context.Context) (*gavelv1.InfoResponse, error) {
 	if h := s.heard.Load(); h != nil && time.Since(h.at) < InfoFor {
 		return h.info, nil
 	}
@@ -40,7 +40,7 @@ func (s *standing) info(ctx context.Context) (*gavelv1.InfoResponse, error) {
 }
 
 // refresh asks the farm for its Info, and keeps the answer.
-func (s *standing) refresh(ctx context.Context) (*gavelv1.InfoResponse, error) {
+func (s *liveOrder) refresh(ctx context.Context) (*gavelv1.InfoResponse, error) {
 	info, err := s.to.Info(ctx)
 	if err == nil {
 		s.heard.Store(&heard{info, time.Now()})
@@ -50,7 +50,7 @@ func (s *standing) refresh(ctx context.Context) (*gavelv1.InfoResponse, error) {
 
 // lastInfo returns the cached Info. It never waits for the farm, because the action cache must keep working while
 // the farm has no leader. It starts a refresh in the background at half of InfoFor, so that info seldom waits.
-func (s *standing) lastInfo() *gavelv1.InfoResponse {
+func (s *liveOrder) lastInfo() *gavelv1.InfoResponse {
 	h := s.heard.Load()
 	if time.Since(h.at) >= InfoFor/2 && s.tasks.ctx.Err() == nil && !s.asking.Swap(true) {
 		go func() { // ends with the pipeline
@@ -63,7 +63,7 @@ func (s *standing) lastInfo() *gavelv1.InfoResponse {
 
 // defaultTerms returns the terms and the pool for an action that asks for no special platform. If s.Terms
 // fails, no action can be built, and the result is placeholder terms and a nil pool.
-func (s *standing) defaultTerms() (*build.Terms, *gavelv1.Pool) {
+func (s *liveOrder) defaultTerms() (*build.Terms, *gavelv1.Pool) {
 	info := s.lastInfo()
 	t, err := s.Terms(info, &action.Action{Root: build.PlatformHost, TimeoutMillis: action.ForeignTimeout})
 	if err != nil {
@@ -73,7 +73,7 @@ func (s *standing) defaultTerms() (*build.Terms, *gavelv1.Pool) {
 }
 
 // requiredChecks returns the checks that a result must have passed, such as the number of confirmations.
-func (s *standing) requiredChecks() assurance.Order {
+func (s *liveOrder) requiredChecks() assurance.Order {
 	t, _ := s.defaultTerms()
 	o := t.Order()
 	o.TestsOnce, o.Fitted = s.TestsOnce, s.Validators != nil
@@ -82,19 +82,19 @@ func (s *standing) requiredChecks() assurance.Order {
 
 // orderNow is like requiredChecks, for judging an earlier build of the action. It also requires the tools that the
 // pool has now, which may have changed since that build.
-func (s *standing) orderNow(a Action) assurance.Order {
+func (s *liveOrder) orderNow(a Action) assurance.Order {
 	o := s.requiredChecks().For(a.isTest(), a.Place.Pool, a.Place.Kind)
 	o.Tools = poolNamed(s.lastInfo(), o.Pool).GetTools()
 	return o
 }
 
-func (s *standing) expired() bool {
+func (s *liveOrder) expired() bool {
 	return !s.Until.IsZero() && time.Now().After(s.Until.Round(0)) // by the wall clock, which goes on in a sleep
 }
 
 // givesEarly reports whether the order accepts answers before the verdict and
 // its pool gives them.
-func (s *standing) givesEarly() bool {
+func (s *liveOrder) givesEarly() bool {
 	if !s.Provisional || s.expired() {
 		return false
 	}
@@ -104,7 +104,7 @@ func (s *standing) givesEarly() bool {
 
 // capacity returns the pool's number of slots, and how many runs each build needs. Farms on earlier releases do
 // not report slots, so the number of workers is used instead.
-func (s *standing) capacity() batch.Capacity {
+func (s *liveOrder) capacity() batch.Capacity {
 	t, pool := s.defaultTerms()
 	return batch.Capacity{Slots: int(max(pool.GetSlots(), pool.GetWorkers())), Runs: 1 + int(uint64(t.Validators)*uint64(t.SamplePPM)/draw.PPM)}
 }

@@ -21,7 +21,7 @@ func (farInfo) Info(context.Context) (*gavelv1.InfoResponse, error) {
 
 func TestABusyPipelineNeverWaitsForInfo(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s := &standing{to: farInfo{}, tasks: &tasks{ctx: t.Context()}}
+		s := &liveOrder{to: farInfo{}, tasks: &tasks{ctx: t.Context()}}
 		s.heard.Store(&heard{&gavelv1.InfoResponse{}, time.Now()})
 		for i := range 20 {
 			s.lastInfo()
@@ -35,7 +35,7 @@ func TestABusyPipelineNeverWaitsForInfo(t *testing.T) {
 }
 
 func TestAnOrderExpiresDuringASleep(t *testing.T) {
-	var s standing
+	var s liveOrder
 	if s.Until = sleeptest.Add(t, time.Now().Add(time.Hour), -2*time.Hour); !s.expired() {
 		t.Error("an order for an hour is valid after a sleep of two")
 	}

@@ -135,7 +135,7 @@ func flatTerms(t *build.Terms, pool *build.Pool, farm *build.Params, caps sizing
 // limitsOf returns an action's size if the action runs in a rate pool, and the zero size otherwise. Only actions
 // of equal size may share a shift, because a rate pool charges each row for the cores and memory of the largest
 // row.
-func (s *standing) limitsOf(a Action) (size build.Size) {
+func (s *liveOrder) limitsOf(a Action) (size build.Size) {
 	_, pool := s.defaultTerms()
 	if a.Place.Pool != "" {
 		pool = poolNamed(s.lastInfo(), a.Place.Pool)

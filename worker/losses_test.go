@@ -57,8 +57,8 @@ func TestRefill(t *testing.T) {
 			}
 			b.w.hearStanding(m, false)
 			b.restart()
-			if b.w.hearStanding(m, false); b.w.standing.refill != s.refill {
-				t.Errorf("%s, step %d: it refills %d, want %d", name, i+1, b.w.standing.refill, s.refill)
+			if b.w.hearStanding(m, false); b.w.stakeState.refill != s.refill {
+				t.Errorf("%s, step %d: it refills %d, want %d", name, i+1, b.w.stakeState.refill, s.refill)
 			}
 		}
 	}

@@ -14,8 +14,8 @@ import (
 	"gavel/raftfsm/wire"
 )
 
-// standingRecord is what the worker has logged of its standing. It survives a restart, so that each loss is logged once.
-type standingRecord struct {
+// lossRecord is what the worker has logged of its standing. It survives a restart, so that each loss is logged once.
+type lossRecord struct {
 	Index uint64         // losses up to this entry are logged
 	Stake escrow.Credits // after that entry
 	// Lacks is what fines have taken of the stake and nobody has put back. It is 0 after a slash or a withdrawal.
@@ -26,7 +26,7 @@ type standingRecord struct {
 }
 
 // Code is the canonical encoding.
-func (r *standingRecord) Code(c *wire.Coder) {
+func (r *lossRecord) Code(c *wire.Coder) {
 	c.U64(&r.Index)
 	c.I64((*int64)(&r.Stake))
 	c.I64((*int64)(&r.Lacks))
@@ -34,10 +34,10 @@ func (r *standingRecord) Code(c *wire.Coder) {
 	c.Bytes32(&r.SuspendedBy)
 }
 
-// standing is what the worker knows of its stake. Only follow writes it.
-type standing struct {
+// stakeState is what the worker knows of its stake. Only follow writes it.
+type stakeState struct {
 	key         build.ID // of record; it differs for each farm, account and recovery
-	record      standingRecord
+	record      lossRecord
 	understaked bool
 	refill      escrow.Credits // what the worker may add to its stake now
 }
@@ -48,11 +48,11 @@ func (w *worker) hearStanding(s *gavelv1.Standing, draining bool) {
 	if s == nil {
 		return
 	}
-	now, stake := w.standing, escrow.Credits(s.Stake)
+	now, stake := w.stakeState, escrow.Credits(s.Stake)
 	r, first := &now.record, false
 	if key := wire.NewHasher("standing").Fixed(w.owedKey()).Var(s.Recovery).Sum(); key != now.key {
-		now.key, *r = key, standingRecord{}
-		found, _ := w.records.Get(shelfStanding, key, r) // an unreadable record costs some repeated lines
+		now.key, *r = key, lossRecord{}
+		found, _ := w.records.Get(bucketStanding, key, r) // an unreadable record costs some repeated lines
 		first = !found
 	}
 	if s.Index < r.Index { // the coordinator lags
@@ -63,7 +63,7 @@ func (w *worker) hearStanding(s *gavelv1.Standing, draining bool) {
 	w.logSuspension(r, s.SuspendedBy)
 	if first || *r != before {
 		r.Index = s.Index
-		if err := w.records.Put(shelfStanding, now.key, r); err != nil {
+		if err := w.records.Put(bucketStanding, now.key, r); err != nil {
 			w.log.Warn("a restart will log the last losses again", "why", err)
 		}
 	}
@@ -80,12 +80,12 @@ func (w *worker) hearStanding(s *gavelv1.Standing, draining bool) {
 		now.refill = 0
 	}
 	w.mu.Lock()
-	w.standing = now
+	w.stakeState = now
 	w.mu.Unlock()
 }
 
 // logLosses logs the losses that are newer than the record, and counts them in it.
-func (w *worker) logLosses(r *standingRecord, s *gavelv1.Standing, first bool) {
+func (w *worker) logLosses(r *lossRecord, s *gavelv1.Standing, first bool) {
 	expected, slashed := r.Stake, false
 	for _, l := range s.Losses {
 		if l.Index <= r.Index {
@@ -124,7 +124,7 @@ func (w *worker) logLosses(r *standingRecord, s *gavelv1.Standing, first bool) {
 	}
 }
 
-func (w *worker) logSuspension(r *standingRecord, raw []byte) {
+func (w *worker) logSuspension(r *lossRecord, raw []byte) {
 	var by build.ID
 	if copy(by[:], raw); by == r.SuspendedBy {
 		return
@@ -146,7 +146,7 @@ func (w *worker) command(words ...string) string {
 // with the stake. So the farm applies one refill once, also if the worker restarts or a coordinator lags.
 func (w *worker) askedRefill(ds []duty) []duty {
 	w.mu.Lock()
-	s := w.standing
+	s := w.stakeState
 	w.mu.Unlock()
 	if s.refill <= 0 {
 		return ds

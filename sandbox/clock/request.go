@@ -7,22 +7,22 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// order is what the launcher is to execute.
-type order struct {
+// launchRequest is what the launcher is to execute.
+type launchRequest struct {
 	program   string
 	argv, env []string
 	filter    []unix.SockFilter
 }
 
-// maxOrderBytes is more than the kernel accepts as arguments and environment.
-const maxOrderBytes = 16 << 20
+// maxRequestBytes is more than the kernel accepts as arguments and environment.
+const maxRequestBytes = 16 << 20
 
-// errOrder means that the bytes are not the encoding of an order.
-var errOrder = errors.New("malformed request to the launcher")
+// errRequest means that the bytes are not the encoding of a launchRequest.
+var errRequest = errors.New("malformed request to the launcher")
 
 // append appends o's encoding to b: the length of what follows, the program, the
 // arguments, the environment, the filter. Lengths and numbers take 4 bytes.
-func (o order) append(b []byte) []byte {
+func (o launchRequest) append(b []byte) []byte {
 	start := len(b)
 	b = appendText(append(b, 0, 0, 0, 0), o.program)
 	for _, list := range [][]string{o.argv, o.env} {
@@ -45,12 +45,12 @@ func appendText(b []byte, s string) []byte {
 	return append(binary.LittleEndian.AppendUint32(b, uint32(len(s))), s...)
 }
 
-// decodeOrder reads what follows the length.
-func decodeOrder(b []byte) (order, error) {
+// decodeRequest reads what follows the length.
+func decodeRequest(b []byte) (launchRequest, error) {
 	d := decoder{rest: b}
-	o := order{program: d.text(), argv: d.list(), env: d.list(), filter: d.instructions()}
+	o := launchRequest{program: d.text(), argv: d.list(), env: d.list(), filter: d.instructions()}
 	if d.bad || len(d.rest) != 0 || len(o.argv) == 0 {
-		return order{}, errOrder
+		return launchRequest{}, errRequest
 	}
 	return o, nil
 }
