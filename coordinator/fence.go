@@ -34,7 +34,7 @@ func (n *node) openVitals(raft *consensus.Node) {
 		r.Total("gavel_damaged_blobs_total", "Blobs and other files that this coordinator has found damaged.", nil, func(set watch.Set) {
 			set(float64(n.found.damaged.Load() + raft.Damages()))
 		})
-		r.Gauge("gavel_damage_unmended", "1 while this coordinator has damage that is not mended, otherwise 0.", nil, func(set watch.Set) {
+		r.Gauge("gavel_damage_unmended", "1 while this coordinator has damage that is not repaired, otherwise 0.", nil, func(set watch.Set) {
 			set(float64(min(1, len(n.damages()))))
 		})
 	}

@@ -136,7 +136,7 @@ func (w *workshop) serve(ctx context.Context, l assignment) error {
 		return err
 	}
 	if found {
-		w.log.Info("commits to what it finished before", "build", full(l.build), "lease", short(l.id))
+		w.log.Info("committing to a result that was finished earlier", "build", full(l.build), "lease", short(l.id))
 	} else if err := w.fulfil(ctx, l, &r); err != nil {
 		if ctx.Err() != nil {
 			w.log.Info("assignment ended", "build", full(l.build), "lease", short(l.id), "why", context.Cause(ctx))
@@ -224,7 +224,7 @@ func (w *workshop) produce(ctx context.Context, l assignment, r *attemptRecord) 
 		return nil // do not learn from this duration: the job ran several times, began outside the slots, or was a shift
 	}
 	if err := w.estimates.learn(l.action.Sum(), l.platform, (time.Since(slotted) - p.Varying - p.Fetching - p.Lost).Milliseconds()); err != nil {
-		w.log.Warn("duration is not remembered", "why", err)
+		w.log.Warn("the build's duration could not be saved", "why", err)
 	}
 	return nil
 }
@@ -294,7 +294,7 @@ func (w *workshop) try(ctx context.Context, j *Job) (*Product, error) {
 		if n == runTries {
 			return nil, fmt.Errorf("%w: all %d tries failed: %w", errUnfit, n, err)
 		}
-		w.log.Warn("building failed, tries again", "build", full(j.Build), "lease", short(j.Lease), "why", err)
+		w.log.Warn("the build failed, trying again", "build", full(j.Build), "lease", short(j.Lease), "why", err)
 		if !retry.Pause(ctx, wait) {
 			return nil, ctx.Err()
 		}
@@ -384,7 +384,7 @@ func (w *workshop) commit(ctx context.Context, l assignment, r *attemptRecord) e
 // abandon returns the assignment to the farm, so that the farm need not wait for the assignment to
 // expire.
 func (w *workshop) abandon(ctx context.Context, l assignment, why error) error {
-	w.log.Error("gives the assignment up", "build", full(l.build), "lease", short(l.id), "why", why)
+	w.log.Error("giving up the assignment", "build", full(l.build), "lease", short(l.id), "why", why)
 	return w.insist(ctx, build.TypeAbandon, &build.LeaseRef{Build: l.build, Lease: l.id}, l)
 }
 
@@ -413,6 +413,6 @@ func (w *workshop) send(ctx context.Context, kind build.Type, m wire.Record, l a
 		if !backoff.Pause(ctx) {
 			return ctx.Err()
 		}
-		w.log.Warn("sends again", "command", kind, "build", full(l.build), "lease", short(l.id), "why", err)
+		w.log.Warn("sending the command again", "command", kind, "build", full(l.build), "lease", short(l.id), "why", err)
 	}
 }

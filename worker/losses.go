@@ -117,7 +117,7 @@ func (w *worker) logLosses(r *lossRecord, s *gavelv1.Standing, first bool) {
 		w.log.Info("its owner has withdrawn stake", "credits", -more, "stake", r.Stake)
 	case more < 0:
 		r.Lacks = 0
-		w.log.Warn("its stake has fallen by a withdrawal, or by a loss that this coordinator has no record of", "credits", -more, "see", w.command("statement"))
+		w.log.Warn("this worker's stake is lower, because of a withdrawal or a loss that this coordinator has no record of", "credits", -more, "see", w.command("statement"))
 	}
 	if r.Slashed = r.Slashed || slashed; r.Slashed {
 		r.Lacks = 0

@@ -71,12 +71,12 @@ func (d *deliverer) Upload(ctx context.Context, u upload) error {
 	defer release()
 	p, err := d.kept.readParcel(u.assignment)
 	if err != nil {
-		d.log.Error("outputs that are asked for are gone", "build", full(u.build), "lease", short(u.assignment), "why", err)
+		d.log.Error("the farm asks for outputs that this worker no longer has", "build", full(u.build), "lease", short(u.assignment), "why", err)
 		return nil
 	}
 	summary := p.manifest.Summarise()
 	if summary.Digest() != u.result {
-		d.log.Error("another result is asked for than this worker has", "build", full(u.build), "lease", short(u.assignment))
+		d.log.Error("the farm asks for a result that differs from this worker's result", "build", full(u.build), "lease", short(u.assignment))
 		return nil
 	}
 	if err := d.deliver(ctx, u, p); err != nil {

@@ -22,7 +22,7 @@ func (p *Publisher) signCheckpoints(ctx context.Context) {
 		err := p.checkpoint(ctx)
 		wait := checkpointPause
 		if err != nil && ctx.Err() == nil {
-			p.config.Log.Warn("the checkpoint waits", "error", err)
+			p.config.Log.Warn("the checkpoint is not published yet, and will be tried again", "error", err)
 			p.reopen(err)
 			wait = retryPause
 		}
@@ -185,7 +185,7 @@ func (p *Publisher) witnessed(ctx context.Context, note []byte) []byte {
 				return
 			}
 			if err != nil {
-				p.config.Log.Warn("no witness' signature under this checkpoint", "witness", w.Witness.Name, "error", err)
+				p.config.Log.Warn("a witness did not sign this checkpoint", "witness", w.Witness.Name, "error", err)
 				return
 			}
 			lines[i] = line

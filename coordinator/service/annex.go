@@ -55,7 +55,7 @@ func (l listing) read(ctx context.Context, from cas.Store) ([]cas.Digest, error)
 func checkSizes(blobs []cas.Digest, left uint64) error {
 	for _, d := range blobs {
 		if uint64(d.Size) > left {
-			return errors.New("the annex lists more bytes than the worker's revealed result says")
+			return errors.New("the side outputs list more bytes than the worker's revealed result says")
 		}
 		left -= uint64(d.Size)
 	}
@@ -75,7 +75,7 @@ func filesOf(m *build.Manifest) (out []cas.Digest) {
 func readAnnex(ctx context.Context, from cas.Store, d cas.Digest) (*annex.Annex, error) {
 	raw, err := readBlob(ctx, from, d, annex.MaxBytes)
 	if err != nil {
-		return nil, fmt.Errorf("reading the annex: %w", err)
+		return nil, fmt.Errorf("reading the side outputs: %w", err)
 	}
 	return annex.Decode(raw)
 }
@@ -92,7 +92,7 @@ func (b *Blobs) checkOpening(ctx context.Context, of *build.Build, worker build.
 		return err
 	}
 	if wanted := a.Annexed && of.Rules.Has(build.RuleAnnex); wanted != o.Annex.Present() {
-		return errors.New("the opening lacks an annex that the action requires, or has an annex that the action does not allow")
+		return errors.New("the opening lacks side outputs that the action requires, or has side outputs that the action does not allow")
 	}
 	if len(o.Rows) == 0 && !o.Annex.Present() {
 		return nil

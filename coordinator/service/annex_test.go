@@ -84,9 +84,9 @@ func TestAnAnnexIsDeliveredWithItsResult(t *testing.T) {
 // An uploader must not get another stream delivered under the digest that the others have.
 func TestAWrongAnnexIsNotStored(t *testing.T) {
 	for want, change := range map[string]func(*build.Annexed){
-		"does not match the worker's revealed result": func(x *build.Annexed) { x.Streams[0].Digest[0]++ },
-		"lacks an annex": func(x *build.Annexed) { *x = build.Annexed{} },
-		"not uploaded":   nil,
+		"do not match the worker's revealed result": func(x *build.Annexed) { x.Streams[0].Digest[0]++ },
+		"lacks side outputs":                        func(x *build.Annexed) { *x = build.Annexed{} },
+		"not uploaded":                              nil,
 	} {
 		f := newFarmUnder(t, build.RulesAssured)
 		p, m, stdout := annexedProject(t, false), &build.Manifest{Status: build.StatusExited}, []byte("hello")

@@ -70,7 +70,7 @@ func (b *Blobs) stored(ctx context.Context, of *build.Build, attempt int, grant 
 	}
 	if unconfirmed(of, a) {
 		if err := b.chargeReports(ctx, of, &a.Opening.Annex, u); err != nil {
-			return fmt.Errorf("charging the annex: %w", err)
+			return fmt.Errorf("charging for the side outputs: %w", err)
 		}
 	}
 	kept := make(chan error, 1)

@@ -298,7 +298,7 @@ func (b *Blobs) takeInline(ctx context.Context, worker build.ID, to recipient, o
 	var x *annex.Annex
 	if o.Annex.Present() {
 		if cas.Of(in.GetAnnex()) != annex.Digest(&o.Annex) {
-			return errors.New("the annex does not match the worker's commitment")
+			return errors.New("the side outputs do not match the worker's commitment")
 		}
 		if x, err = annex.Decode(in.GetAnnex()); err != nil {
 			return err

@@ -56,7 +56,7 @@ func whyUnstarted(st *raftfsm.State, b *build.Build) (out []string) {
 		n         int
 		one, many string
 	}{
-		{queued, "is busy with other builds, and begins when it has memory and a seat beside them", "are busy with other builds, and begin when they have memory and a seat beside them"},
+		{queued, "is busy with other builds, and begins when it has memory and an extra slot", "are busy with other builds, and begin when they have memory and an extra slot"},
 		{beside, "runs it beside other builds, which may slow it down", "run it beside other builds, which may slow it down"},
 		{idle, "waits for idle time", "wait for idle time"},
 	} {

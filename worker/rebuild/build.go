@@ -65,7 +65,7 @@ func (p *Plan) Build(ctx context.Context, o Options) (*Built, error) {
 	if err != nil {
 		return nil, err
 	}
-	o.Progress(fmt.Sprintf("laying out %d input files, %d bytes", p.Files, p.Bytes))
+	o.Progress(fmt.Sprintf("materialising %d input files, %d bytes", p.Files, p.Bytes))
 	cache, err := inputs.Open(filepath.Join(o.Dir, "inputs"), inputs.Config{TreeBytes: maxTreeBytes, BlobBytes: maxTreeBytes, Volumes: engine.Volumes(ctx, o.Runner, func(string) {})})
 	if err != nil {
 		return nil, err

@@ -119,7 +119,7 @@ func (s *Server) annexRun(ctx context.Context, caller build.ID, b *build.Build, 
 func (s *Server) runs(ctx context.Context, caller build.ID, b *build.Build, least int) ([]annex.Run, error) {
 	named := b.DeliveredAnnex()
 	if named == nil {
-		return nil, errors.New("the build that the result refers to delivered no annex")
+		return nil, errors.New("the build that the result refers to delivered no side outputs")
 	}
 	raw, err := s.reader(ctx, caller)(annex.Digest(named))
 	if err != nil {

@@ -47,7 +47,7 @@ func (s *Server) Note(ctx context.Context, in *gavelv1.NoteAnswerRequest) (*gave
 // NoteAnswer is Note for an account.
 func (s *Server) NoteAnswer(ctx context.Context, account build.ID, invocation string, a *gavelv1.InvocationAnswer) error {
 	if _, err := remote.Step(a.GetStep()); err != nil && (a.GetStep() != nil || len(a.GetManifest()) == 0) || proto.Size(a) > len(a.Target)+maxAnswerBytes {
-		return status.Errorf(codes.InvalidArgument, "an answer needs a step or a manifest, and may have %d bytes", maxAnswerBytes)
+		return status.Errorf(codes.InvalidArgument, "an answer needs a step or a manifest, and may have at most %d bytes", maxAnswerBytes)
 	}
 	if a = proto.CloneOf(a); a.Plain {
 		a.Target = ""
@@ -87,7 +87,7 @@ func (s *Server) share(ctx context.Context, account build.ID, invocation string,
 	}
 	part.Key = new(invocationKey(account, invocation))[:]
 	if !s.quota.take(account, proto.Size(part), time.Now()) {
-		return status.Errorf(codes.FailedPrecondition, "the answers to this account have filled their %d MiB of records for today (UTC): give each team or job its own account", dailyBytes>>20)
+		return status.Errorf(codes.FailedPrecondition, "this account has reached today's (UTC) limit of %d MiB for recorded answers: give each team or job its own account", dailyBytes>>20)
 	}
 	if !s.recordsAnswers() {
 		_ = s.Book.invocations.add(&gavelv1.InvocationRecord{Key: part.Key, Unshared: true}) // it matters only if the rules change during the invocation

@@ -119,7 +119,7 @@ func readRun(raw []byte, a *action.Action, m *build.Manifest) (*annex.Annex, *an
 		return nil, nil, err
 	}
 	if len(x.Runs) != 1 {
-		return nil, nil, fmt.Errorf("the annex has %d runs, want 1", len(x.Runs))
+		return nil, nil, fmt.Errorf("the side outputs have %d runs, want 1", len(x.Runs))
 	}
 	return x, &x.Runs[0], x.Runs[0].Check(a, m, false)
 }

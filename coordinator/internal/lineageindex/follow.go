@@ -120,7 +120,7 @@ func (s *Server) Run(ctx context.Context) {
 			forgot, err = time.Now(), s.forgetHits()
 		}
 		if err != nil && ctx.Err() == nil {
-			s.Farm.Log.Warn("the index of files waits", "error", err)
+			s.Farm.Log.Warn("the file index could not be updated, and will be tried again", "error", err)
 			retry.Pause(ctx, time.Second) // also if questions wait
 		}
 		if retry.PauseOr(ctx, batchPause, s.wanted); ctx.Err() != nil {

@@ -376,11 +376,11 @@ func (c *killCell) confirmed() bool {
 	case c.victim == theCommand:
 		return log.Says("command ended", "status=signaled")
 	case c.victim == theFirst:
-		return log.Says("building failed, tries again", "from outside")
+		return log.Says("the build failed, trying again", "from outside")
 	case c.victim == theEngine && (c.phase == commandRuns || c.phase == validatorsRuns):
-		return log.Says("building failed, tries again", c.build)
+		return log.Says("the build failed, trying again", c.build)
 	case c.victim == theEngine && c.kind == "oci":
-		return log.Says("building failed, tries again", "starting a container")
+		return log.Says("the build failed, trying again", "starting a container")
 	}
 	return true
 }

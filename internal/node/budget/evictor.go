@@ -100,7 +100,7 @@ func (e *Evictor) Run(ctx context.Context) {
 				return b.remeasure(ctx, &b.engine)
 			}))
 		}
-		e.report(ctx, "the leases of running builds were not renewed", renewed.run(min(renewEvery, time.Hour), 1, func() error {
+		e.report(ctx, "the files of running builds could not be marked as in use", renewed.run(min(renewEvery, time.Hour), 1, func() error {
 			_, err := e.renew(ctx)
 			return err
 		}))

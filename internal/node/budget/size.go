@@ -51,7 +51,7 @@ func ParseLease(text string) (time.Duration, error) {
 	}
 	d, err := typed.Duration(text)
 	if err != nil || d < leastLease {
-		return 0, fmt.Errorf("%.40q is not a valid lease duration; want a time such as 3h or 10m, at least %v", text, leastLease)
+		return 0, fmt.Errorf("%.40q is not a valid duration; want a time such as 3h or 10m, at least %v", text, leastLease)
 	}
 	return d, nil
 }

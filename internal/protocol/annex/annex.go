@@ -1,6 +1,6 @@
-// Package annex is what a run leaves beside its result: standard output, standard error, gavel's remarks, and files that
-// are not compared. It uploads and fetches nothing. An annex is its worker's own word, so it never decides a verdict,
-// and its files never count as verified. docs/spec/PROTOCOL.md, 7.10, specifies it.
+// Package annex holds the side outputs of a run: standard output, standard error, gavel's remarks, and files that are
+// not compared. The protocol calls them the annex (docs/spec/PROTOCOL.md, 7.10). The package uploads and fetches
+// nothing. Only one worker vouches for an annex, so it never decides a verdict, and its files never count as verified.
 package annex
 
 import (
@@ -113,7 +113,7 @@ func (a *Annex) Blobs() (out []cas.Digest) {
 func Decode(raw []byte) (*Annex, error) {
 	a := new(Annex)
 	if err := wire.Decode(raw, a); err != nil {
-		return nil, fmt.Errorf("reading an annex: %w", err)
+		return nil, fmt.Errorf("reading side outputs: %w", err)
 	}
 	return a, nil
 }

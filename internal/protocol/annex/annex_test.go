@@ -84,11 +84,11 @@ func TestCheck(t *testing.T) {
 		"a run too few":         {before: func(p parts) { p.Runs = p.Runs[:2] }, want: "2 runs, but the build has 3"},
 		"readable in a market":  {sealed: true, want: "not encrypted"},
 		"encrypted in private":  {before: func(p parts) { p.Runs[0].Stdout.Sealed = Blob{all(9), 54} }, want: "only non-empty streams"},
-		"another stream":        {after: func(x *build.Annexed) { x.Streams[0].Digest[0]++ }, want: "does not match the worker's revealed result"},
-		"a hidden stream":       {after: func(x *build.Annexed) { x.Streams = x.Streams[1:] }, want: "does not match the worker's revealed result"},
-		"a compared test":       {after: func(x *build.Annexed) { x.Skipped[0] = 0 }, want: "does not match the worker's revealed result"},
-		"a denied test":         {after: func(x *build.Annexed) { x.Tests[0] = 0 }, want: "does not match the worker's revealed result"},
-		"more time to upload":   {after: func(x *build.Annexed) { x.BlobBytes += 1 << 30 }, want: "does not match the worker's revealed result"},
+		"another stream":        {after: func(x *build.Annexed) { x.Streams[0].Digest[0]++ }, want: "do not match the worker's revealed result"},
+		"a hidden stream":       {after: func(x *build.Annexed) { x.Streams = x.Streams[1:] }, want: "do not match the worker's revealed result"},
+		"a compared test":       {after: func(x *build.Annexed) { x.Skipped[0] = 0 }, want: "do not match the worker's revealed result"},
+		"a denied test":         {after: func(x *build.Annexed) { x.Tests[0] = 0 }, want: "do not match the worker's revealed result"},
+		"more time to upload":   {after: func(x *build.Annexed) { x.BlobBytes += 1 << 30 }, want: "do not match the worker's revealed result"},
 	} {
 		a, actions, results := example()
 		if c.before != nil {

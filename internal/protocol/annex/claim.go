@@ -78,16 +78,16 @@ func (a *Annex) digests(x *build.Annexed) (out []build.StreamDigest) {
 // results. sealed says that streams must be encrypted.
 func (a *Annex) Check(x *build.Annexed, actions []*action.Action, results []*build.Manifest, sealed bool) error {
 	if len(a.Runs) != len(actions) {
-		return fmt.Errorf("the annex has %d runs, but the build has %d actions", len(a.Runs), len(actions))
+		return fmt.Errorf("the side outputs have %d runs, but the build has %d actions", len(a.Runs), len(actions))
 	}
 	for i := range a.Runs {
 		if err := a.Runs[i].Check(actions[i], results[i], sealed); err != nil {
-			return fmt.Errorf("run %d of the annex: %w", i, err)
+			return fmt.Errorf("run %d of the side outputs: %w", i, err)
 		}
 	}
 	want := a.Claim(actions, results, x.Skips)
 	if !slices.Equal(wire.Encode(&want), wire.Encode(x)) {
-		return errors.New("the annex does not match the worker's revealed result")
+		return errors.New("the side outputs do not match the worker's revealed result")
 	}
 	return nil
 }

@@ -9,7 +9,7 @@ import (
 )
 
 // ErrGarbled says that an uploader has lied about a stream. Coordinators cannot see that if it is encrypted.
-var ErrGarbled = errors.New("a stream's content does not match its digest in the annex")
+var ErrGarbled = errors.New("a stream's content does not match its digest in the side outputs")
 
 // Open returns the bytes of a stream, given the blob that Stored names.
 func (s Stream) Open(key *seal.PrivateKey, stored []byte) (plain []byte, err error) {

@@ -44,7 +44,7 @@ func (s Spool) TakeFiles(dir string, files []build.Output) error {
 	for i := range files {
 		if f := &files[i]; f.Size > 0 {
 			if err := s.take(filepath.Join(dir, filepath.FromSlash(f.Path)), f.Digest); err != nil {
-				return fmt.Errorf("storing %q for the annex: %w", f.Path, err)
+				return fmt.Errorf("storing %q as a side output: %w", f.Path, err)
 			}
 		}
 	}

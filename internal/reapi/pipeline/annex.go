@@ -44,18 +44,18 @@ func ResultOf(a *action.Action, m *build.Manifest, run *annex.Run) (r *repb.Acti
 // action.
 func (f *farm) readAnnex(ctx context.Context, a *action.Action, b *gavelv1.Build) ([]annex.Run, error) {
 	if len(b.Annex) != len(build.ID{}) {
-		return nil, status.Errorf(codes.Internal, "build %x was delivered without an annex", b.Id)
+		return nil, status.Errorf(codes.Internal, "build %x was delivered without its side outputs", b.Id)
 	}
 	raw, err := f.store.patiently(ctx, cas.OfSum(build.ID(b.Annex), int64(b.AnnexBytes)), annex.MaxBytes)
 	if err != nil {
-		return nil, fmt.Errorf("reading the annex: %w", err)
+		return nil, fmt.Errorf("reading the side outputs: %w", err)
 	}
 	x, err := annex.Decode(raw)
 	if err == nil && len(x.Runs) != max(1, a.Rows()) {
 		err = fmt.Errorf("it has %d runs, want %d", len(x.Runs), max(1, a.Rows()))
 	}
 	if err != nil {
-		return nil, status.Errorf(codes.Internal, "the annex of build %x: %v", b.Id, err)
+		return nil, status.Errorf(codes.Internal, "the side outputs of build %x: %v", b.Id, err)
 	}
 	return x.Runs, nil
 }

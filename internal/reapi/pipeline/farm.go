@@ -105,7 +105,7 @@ func (f *farm) build(ctx context.Context, a Action, again int) (Answer, error) {
 		}
 		if assured.Contradicted(b) != nil && early.Manifest == nil && a.earlier == (build.ID{}) {
 			if err := f.record.Withhold(ctx, id); err != nil {
-				f.log.Warn("the farm has no record that a result was kept back", "build", fmt.Sprintf("%x", id), "why", err)
+				f.log.Warn("a result was withheld from the client, but the farm could not record that", "build", fmt.Sprintf("%x", id), "why", err)
 			}
 		}
 		if !b.Delivered || again == 0 || a.Action.Rows() > 0 { // the rows of a shift are retried in smaller shifts
@@ -282,7 +282,7 @@ func (f *farm) sendOnce(rule build.Rule, kind build.Type, payload wire.Record) (
 	defer stop()
 	_, err := f.to.Do(ctx, kind, payload)
 	if err != nil {
-		f.log.Info("the farm does not take a command", "command", kind, "why", err)
+		f.log.Info("the farm did not accept a command", "command", kind, "why", err)
 	}
 	return mayPass(err)
 }

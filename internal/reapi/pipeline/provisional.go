@@ -215,9 +215,9 @@ func (p *provisional) confirm(a Action, g *Given, early *gavelv1.InvocationAnswe
 	case err != nil && p.tasks.ctx.Err() != nil:
 		return final, err
 	case err != nil: // the answer may still be right; gavel confirm lists it
-		p.log.Warn("a result that a client was given early was not confirmed", "action", a.Name, "why", err)
+		p.log.Warn("a provisional answer could not be confirmed", "action", a.Name, "why", err)
 	case final.Refuted:
-		p.log.Error("a client was given a result early that did not hold", "action", a.Name, "instead", against.source())
+		p.log.Error("a provisional answer was refuted", "action", a.Name, "instead", against.source())
 		p.refute(g, final)
 		if g.Worker != (build.ID{}) && against.Row >= 0 {
 			p.farm.insist(build.RuleDirectBuilder, build.TypeRefuteAnswer, &build.RefuteAnswer{
@@ -230,7 +230,7 @@ func (p *provisional) confirm(a Action, g *Given, early *gavelv1.InvocationAnswe
 		p.noteJudged(a, early, against, !final.Refuted)
 		<-a.kept // close the record only after the result was offered to the cache: gavel confirm then returns, and the next build may expect a hit
 		if lost := p.record.Close(g, Outcome{Held: err == nil && !final.Refuted, Build: against.Build, Row: against.Row}); lost != nil {
-			p.log.Warn("an answer is confirmed again after the next start", "action", a.Name, "why", lost)
+			p.log.Warn("the verdict of an answer could not be recorded, so the answer will be checked again after the next start", "action", a.Name, "why", lost)
 		}
 	})
 	return final, err
@@ -292,7 +292,7 @@ func (p *Pipeline) reconfirm(g *Given, c Config) {
 	for ctx := p.tasks.ctx; ; {
 		_, err := p.first.Execute(ctx, Action{Name: g.Client, Fresh: true, Resumed: true, given: g})
 		if status.Code(err) == codes.FailedPrecondition || errors.Is(err, cas.ErrNotFound) || errors.Is(err, action.ErrMalformed) {
-			c.Log.Warn("an answer from before the start cannot be confirmed", "action", g.Client, "why", errors.Join(err, c.Record.Close(g, Outcome{})))
+			c.Log.Warn("an answer that an earlier process gave cannot be confirmed", "action", g.Client, "why", errors.Join(err, c.Record.Close(g, Outcome{})))
 			return
 		}
 		if err == nil || !retry.Pause(ctx, time.Second) {
