@@ -41,8 +41,8 @@ type Spec struct {
 	// Root selects the command's root file system: HostRoot, or an image's config
 	// digest ("sha256:" and 64 hex digits).
 	Root string
-	// Profile is the behaviour that the command needs. Run refuses one that is not in Description.Profiles.
-	// With HostRoot it refuses only another number.
+	// Profile is the sandbox behaviour that the command needs. Run refuses a profile that is not in Description.Profiles.
+	// With HostRoot, only the profile's number must match.
 	Profile Profile
 	// Argv is the command. If Argv[0] has no slash, it is looked up in the sandbox's PATH.
 	Argv []string
@@ -60,8 +60,8 @@ type Spec struct {
 	// OutputDir is an existing empty host directory. Run copies the outputs
 	// there, under the same relative paths.
 	OutputDir string
-	// InlineBytes, unless 0, lets Run return declared outputs that are small files in Result.Inline, up to so many
-	// bytes together. OutputDir then lacks those files. No output is inline after a timeout.
+	// InlineBytes, unless 0, lets Run return small output files in Result.Inline instead of OutputDir. It limits their
+	// total size. No output is inline after a timeout.
 	InlineBytes int64
 	// Log receives stdout and stderr as they are written. If they exceed Limits.LogBytes, Log gets the
 	// first part at once and the last part when the command has ended; see CappedLog.
@@ -69,11 +69,11 @@ type Spec struct {
 	// Stdout and Stderr, unless nil, also receive the two streams separately, in full and without the sandbox's
 	// own messages. Set both or neither. If a writer fails, the rest of its stream is dropped.
 	Stdout, Stderr io.Writer
-	// Optional says that the command need not make its outputs. The status is then MissingOutput only if
-	// the command made an output that is refused.
+	// Optional says that declared outputs may be absent. The status is then MissingOutput only if the sandbox refuses an
+	// output.
 	Optional bool
-	// Test says that no output changes the command's status. An entry that is refused is left out of its directory,
-	// and Result.Detail names it.
+	// Test says that outputs never change the command's status. A refused entry of an output directory is skipped, and
+	// Result.Detail names it.
 	Test bool
 	// Reports lists the optional paths among Outputs. They never change the command's status.
 	Reports []string
@@ -107,8 +107,8 @@ type Spec struct {
 	// Lost returns how long other load on the machine has delayed the command so far. The runner extends the
 	// time limit by that amount. Lost may be nil.
 	Lost func() time.Duration
-	// Started, unless nil, is called when the command starts, with the machine's id of the process whose descendants
-	// are the command's. A runner that cannot find that process does not call it. It must return at once.
+	// Started, unless nil, is called when the command starts. `first` is the host's process id for the root of the
+	// command's process tree. A runner that cannot find that process does not call Started. Started must not block.
 	Started func(first int)
 	// If Yield is not nil, the command runs at the lowest priority until the Yield context ends. A runner
 	// without cgroups cannot raise the priority again.
@@ -133,7 +133,7 @@ type Warm struct {
 	Dirs []string
 }
 
-// InMemory is the Detail of a command that asked for OnDisk and did not get it.
+// InMemory is the Result.Detail of a command that asked for OnDisk, but whose files had to stay in memory.
 const InMemory = "this worker could not give the command its disk, so written files counted as memory"
 
 // Yields reports whether the command should have the lowest priority now.
@@ -175,8 +175,8 @@ type Result struct {
 	Inline []InlineFile
 	// Missing lists declared outputs that were not made, in Spec order.
 	Missing []string
-	// Untouched lists the outputs in Missing that existed among the inputs and were not
-	// touched. LeftOut counts the untouched files inside other outputs. See Spec.Anew.
+	// Untouched lists the outputs in Missing that were already among the inputs, and that the command did not touch.
+	// LeftOut counts such files inside output directories. See Spec.Anew.
 	Untouched []string
 	LeftOut   []LeftOut
 	// Detail is a human-readable explanation of why a command ended abnormally. For example, it names
@@ -231,7 +231,7 @@ type Description struct {
 	// so that the command sees them as its own. They are -1 if the caller cannot
 	// and need not change owners.
 	InputUID, InputGID int
-	// Profiles lists all profiles that the runner gives, the preferred one first.
+	// Profiles lists all profiles that the runner supports. The preferred profile comes first.
 	Profiles []Profile
 	// CannotVary names the fields of Variation that Run refuses here, such as "Clock".
 	CannotVary []string
@@ -242,8 +242,7 @@ type Description struct {
 	Notes []string
 }
 
-// InputsTrier is a Runner that can test access to an input directory
-// whose path is visible only to this process.
+// InputsTrier is a Runner that can test whether it can use an input directory that only this process can see.
 type InputsTrier interface {
 	// TryInputs builds a sandbox with the inputs in dir, and runs nothing in it.
 	TryInputs(ctx context.Context, dir string) error

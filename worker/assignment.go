@@ -37,7 +37,7 @@ type assignment struct {
 	started       bool
 	logKey        build.ID
 	logBytes      int64     // how much of the command's output the farm keeps; 0 for the default
-	sealTo        *build.ID // the key that encrypts the annex's streams; nil in a private pool
+	sealTo        *build.ID // the key that encrypts stdout and stderr; nil in a private pool
 	timeoutMillis int64
 	leftMillis    int64 // time from when the worker received the assignment until it expires
 	account       string
@@ -49,7 +49,7 @@ type assignment struct {
 	rows          rowSelection
 	allowance     allowance
 	warm          warmDirs
-	bidMillis     int64 // the declared time, if this worker has won the build's auction
+	bidMillis     int64 // the build's declared run time; set only if this worker won the auction
 	// The context `due` is cancelled when the farm stops deferring the assignment, so that the build can no
 	// longer wait for idle time. The field is nil if the assignment is not deferred.
 	due context.Context
@@ -127,7 +127,7 @@ func (w *workshop) serve(ctx context.Context, l assignment) error {
 	defer starting.Wait()
 	l.start = sync.OnceFunc(func() {
 		if !l.started {
-			starting.Go(func() { _ = w.sendStart(ctx, l) }) // it fails only when ctx ends
+			starting.Go(func() { _ = w.sendStart(ctx, l) }) // sendStart fails only when ctx ends
 		}
 	})
 	var r attemptRecord
@@ -237,7 +237,7 @@ func (w *workshop) inSlot(ctx context.Context, l assignment, j *Job) (*Product, 
 		j.logBytes = l.logBytes
 	}
 	p, err := w.repeat(ctx, l, j)
-	end(ctx, err == nil) // end the log before the result is saved; after that, a restarted worker would not reopen the log
+	end(ctx, err == nil) // end the log before the result is saved, because a restarted worker reopens the log only if it has no result
 	return p, err
 }
 
@@ -355,13 +355,13 @@ func (w *workshop) conclude(l assignment, j *Job, p *Product, nonce build.ID, r 
 		LeftOut: leftOut, Opening: o, LeaseMillis: l.timeoutMillis, WallMillis: time.Now().UnixMilli(),
 	}
 	if leftOut != "" || l.rows.plan != "" || p.Annex != nil || p.Warm {
-		r.Action = build.ID{} // never offer this result in a bid: it may lack rows, has an annex for one requester, or used a warm cache
+		r.Action = build.ID{} // never sell this result again: it may lack rows, have one requester's side outputs, or come from a warm build
 	}
 	return w.kept.keep(j.Lease, p.parcel(j), r)
 }
 
-// commit sends the commitment until the farm accepts or refuses it. It does not wait for the answer to the start. The
-// farm refuses a commitment that has overtaken the start, or whose start a crash has lost. Both are then sent again, in order.
+// commit sends the commitment until the farm accepts or refuses it. It does not wait for the reply to the Start command. The
+// farm refuses the commitment if Start has not arrived, or was lost in a crash. commit then sends both again, in order.
 func (w *workshop) commit(ctx context.Context, l assignment, r *attemptRecord) error {
 	m := &build.Commit{Build: l.build, Lease: l.id, Commitment: r.Commitment, Lodged: r.Lodged, LeftOut: r.LeftOut}
 	err := w.classes.asClass(ctx, r.Class, func() error {
@@ -388,12 +388,12 @@ func (w *workshop) abandon(ctx context.Context, l assignment, why error) error {
 	return w.insist(ctx, build.TypeAbandon, &build.LeaseRef{Build: l.build, Lease: l.id}, l)
 }
 
-// insist is like send, but fails only when ctx ends.
+// insist is like send, but only logs a refusal. So it fails only when ctx ends.
 func (w *workshop) insist(ctx context.Context, kind build.Type, m wire.Record, l assignment) error {
 	return w.passRefusal(w.send(ctx, kind, m, l), kind, l)
 }
 
-// passRefusal returns err, unless it is a refusal. A refusal is only logged, because the worker can do nothing about it.
+// passRefusal logs a refusal and returns nil, because the worker cannot act on it. Any other error is returned.
 func (w *workshop) passRefusal(err error, kind build.Type, l assignment) error {
 	if !refused(err) {
 		return err

@@ -26,8 +26,8 @@ type bidder struct {
 	estimates *estimator
 	price     pricer // nil in a private pool
 	standing  standingAsks
-	finished  *escrow.Credits // price of a result that the worker already has; if nil, the worker bids only to build
-	promises  bool            // bids promise their finish
+	finished  *escrow.Credits // the price for selling a result that the worker already has; if nil, it sells none
+	promises  bool            // each bid promises a finish time
 	offers    func(platform string) bool
 	room      func() build.Room
 	offered   func() []string // returns the offered platforms

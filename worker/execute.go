@@ -26,13 +26,13 @@ var errUnfit = engine.ErrUnfit
 type blobs interface {
 	// Read returns a small blob after verifying its digest.
 	Read(ctx context.Context, d cas.Digest) ([]byte, error)
-	// Tree returns a read-only directory with the tree under root. The files have the owner that the
-	// sandbox needs. Their times are set to epoch, which is in seconds since 1970. The directory stays
-	// until release is called. For a profile with one user, it is written as a worker without root writes it.
+	// Tree returns a read-only directory with the tree under root. The files have the owner that the sandbox needs. Their
+	// times are set to epoch, in seconds since 1970. The directory stays until release is called. If the profile has only
+	// one user, Tree writes the files as an unprivileged worker would.
 	Tree(ctx context.Context, root cas.Digest, epoch int64, p build.Profile) (dir string, release func(), err error)
 	// Files returns the files of the tree under root.
 	Files(ctx context.Context, root cas.Digest) ([]cas.Digest, error)
-	// Prefetch fetches all of the tree under root, so that Tree finds its subtrees on this machine.
+	// Prefetch downloads the whole tree under root, so that Tree finds each subtree on this machine.
 	Prefetch(ctx context.Context, root cas.Digest) error
 	cas.Uploader
 }
@@ -52,9 +52,9 @@ type Job struct {
 	Dir string
 	// Log receives the command's output.
 	Log      io.Writer
-	logBytes int64 // how much of it is kept; 0 for the default
-	// Begin tells the farm that the command is starting. It returns at once, and so does wait:
-	// the worker makes sure that the farm has the start before the commitment.
+	logBytes int64 // how many bytes of the log are kept; 0 for the default
+	// Begin tells the farm that the command is starting. Neither Begin nor wait blocks. The worker makes sure that this
+	// message reaches the farm before the commitment does.
 	Begin func(ctx context.Context) (wait func() error)
 
 	// Direct says that the job is for a direct answer. Such a job has no build yet, so Build and Lease are
@@ -71,7 +71,7 @@ type Job struct {
 	rows      rowSelection // set only for a shift
 	allowance allowance
 	warm      warmDirs
-	profile   build.Profile // of every command of the job
+	profile   build.Profile // the sandbox profile for all commands of the job
 }
 
 // beginWith returns a Job.Begin that calls start, which must not block.
@@ -89,7 +89,7 @@ func (j *Job) Outputs() string { return filepath.Join(j.Dir, outputsName) }
 type Product struct {
 	Action   *action.Action
 	Manifest *build.Manifest
-	// Annex is nil unless the action asks for one. Its blobs are in the job's Spool, and are not encrypted yet.
+	// Annex lists the side outputs, if the action asks for them. Its blobs are in the job's Spool, and are not encrypted yet.
 	Annex *annex.Annex
 	// Started and Finished are the wall-clock times before and after the command.
 	Started, Finished time.Time
@@ -109,7 +109,7 @@ type Product struct {
 
 	ran   time.Duration // the command's run time without sandbox setup; for a shift, the sum over all rows
 	shift *shiftRows    // nil unless the action is a shift
-	small *contents     // the outputs that are not in the job's directory; a pointer keeps Product comparable
+	small *contents     // small outputs that are held in memory; a pointer, so that Product stays comparable
 }
 
 // Executor builds a job.
@@ -130,7 +130,7 @@ type sandboxExecutor struct {
 	memory      *memory
 	rowsAtOnce  int // how many rows of a shift run in parallel, if memory allows
 	otherBuilds int // how many other builds may run at the same time, including extra slots
-	// inlines lets small outputs stay in memory. It is false if another Executor may look for them in Job.Outputs.
+	// inlines lets small outputs stay in memory. It is false if another Executor may expect all outputs in Job.Outputs.
 	inlines bool
 }
 

@@ -28,7 +28,7 @@ func uploadOf(m *gavelv1.Upload) (upload, error) {
 
 // uploader uploads outputs.
 type uploader interface {
-	// Upload returns nil when nothing more is to be done for u.
+	// Upload returns nil when u needs no more work.
 	Upload(ctx context.Context, u upload) error
 }
 
@@ -57,7 +57,7 @@ func (d *deliverer) Upload(ctx context.Context, u upload) error {
 			defer heartbeat{diskBound{d.cluster, d.disk}, d.log}.start(ctx, u.build, u.assignment, r.LeaseMillis, true)()
 		}
 	}
-	if over, runs := d.kept.early.Load(u.assignment); runs { // otherwise a large output would cross the line twice
+	if over, runs := d.kept.early.Load(u.assignment); runs { // wait for the early delivery, or a large output would be sent twice
 		select {
 		case <-over.(chan struct{}):
 		case <-ctx.Done():
@@ -86,8 +86,8 @@ func (d *deliverer) Upload(ctx context.Context, u upload) error {
 	return nil
 }
 
-// deliver sends a result in one call, and uploads what did not fit. If that call fails, as it does at a coordinator of
-// an earlier release, deliver uploads everything.
+// deliver sends a result in one call, and then uploads the outputs that did not fit into the call. If the call fails,
+// deliver uploads all outputs. The call always fails at a coordinator of an earlier release.
 func (d *deliverer) deliver(ctx context.Context, u upload, p parcel) error {
 	stored, err := d.sendInline(ctx, u, p)
 	switch {
@@ -109,9 +109,9 @@ func (d *deliverer) deliver(ctx context.Context, u upload, p parcel) error {
 	return err
 }
 
-// inlineTaker is a Farm that takes a result in the call that delivers it.
+// inlineTaker is a Farm that accepts a result's blobs inside the Deliver call.
 type inlineTaker interface {
-	// DeliverInline reports false without an error if the farm has the manifest and the annex, but lacks outputs.
+	// DeliverInline returns false and no error if the farm has stored the manifest and the annex, but still lacks outputs.
 	DeliverInline(ctx context.Context, in *gavelv1.DeliverRequest) (stored bool, err error)
 }
 
@@ -121,7 +121,7 @@ func (f farmClient) DeliverInline(ctx context.Context, in *gavelv1.DeliverReques
 	return r.GetStored(), err
 }
 
-// sendInline delivers the manifest, the annex and the small blobs of a result.
+// sendInline delivers a result's manifest, its annex (the list of side outputs) and its small blobs in one call.
 func (d *deliverer) sendInline(ctx context.Context, u upload, p parcel) (stored bool, err error) {
 	in := &gavelv1.DeliverRequest{Build: u.build[:], Lease: u.assignment[:], Manifest: p.manifest.Bytes(), Annex: p.encodedAnnex()}
 	to, ok := d.cluster.(inlineTaker)
@@ -134,8 +134,8 @@ func (d *deliverer) sendInline(ctx context.Context, u upload, p parcel) (stored 
 	return to.DeliverInline(ctx, in)
 }
 
-// send uploads a result. The manifest and the annex go first, because the
-// farm's store accepts only the blobs that these two list.
+// send uploads a result. The manifest and the annex go first, because the farm's store accepts only blobs that they
+// list.
 func (d *deliverer) send(ctx context.Context, p parcel) error {
 	var lists []cas.Blob
 	for _, raw := range [][]byte{p.manifest.Bytes(), p.encodedAnnex()} {

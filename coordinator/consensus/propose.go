@@ -33,7 +33,7 @@ type call struct {
 	commands []build.Command
 	bytes    int
 	direct   bool        // another node forwarded the call, so it must not be forwarded again
-	settled  atomic.Bool // set by whichever comes first: the batch that takes the call, or the caller that stops waiting
+	settled  atomic.Bool // set when a batch takes the call or when the caller stops waiting, whichever is first
 	reply    chan reply  // buffered, gets one reply
 }
 
@@ -332,10 +332,10 @@ func (n *Node) tick(t build.Tick) error {
 	return err
 }
 
-// flushTime writes the farm time that this leader has counted in a quiet time.
+// flushTime proposes a tick for the time that has passed while the cluster was idle.
 func (n *Node) flushTime(ctx context.Context) {
 	if n.ticker.behind() {
-		_, _, _ = n.ProposeHere(ctx, nil) // leadInTime puts the tick before this barrier, and handles its failure
+		_, _, _ = n.ProposeHere(ctx, nil) // this is a barrier; leadInTime proposes the tick first, and handles a failed tick
 	}
 }
 

@@ -1,12 +1,10 @@
-// Package duty carries out what the farm state asks of this coordinator: its part in key
-// generation and in beacon signatures, its acts as a drawn auctioneer, the decryption of
-// openings, its signatures that outputs are stored, and the archive of settled builds. It
-// makes no decisions. All duties are read from the applied state, so it does no harm to
-// carry one out twice, late or after a restart. The node signs and decrypts only what its
-// own applied state asks for, and its beacon share is on disk before it signs with it.
+// Package duty does the tasks that the farm state gives this coordinator: it generates keys, signs for the beacon, runs
+// auctions, decrypts openings, signs that outputs are stored, and archives settled builds. It makes no decisions. Each
+// duty is read from the applied state, so it is harmless to do a duty twice, late or after a restart. The node signs and
+// decrypts only when its own applied state asks for that. Its beacon share is on disk before the first use.
 //
-// A duty ends when the state no longer names it. Until then it is tried again. The leader
-// acts at once, and the other coordinators after a delay, in case the leader does not.
+// A duty is retried until the state no longer lists it. The leader acts at once. The other coordinators act after a
+// delay, in case the leader fails.
 package duty
 
 import (
@@ -36,8 +34,8 @@ type Proposer interface {
 type Peers interface {
 	// Partial sends a partial signature to a coordinator.
 	Partial(ctx context.Context, to ID, d raftfsm.Demand, p beacon.Partial) error
-	// Vouch asks a coordinator for its signature on build.VouchBytes of kind TypeMismatch
-	// or TypeStored. The error says why it does not sign.
+	// Vouch asks a coordinator to sign build.VouchBytes. kind is TypeMismatch or TypeStored. If the coordinator refuses,
+	// the error says why.
 	Vouch(ctx context.Context, to ID, kind build.Type, buildID, assignment ID) (signature []byte, err error)
 }
 
@@ -48,14 +46,13 @@ type Signer interface {
 
 // Store checks the outputs of builds.
 type Store interface {
-	// Stored returns nil if manifest and outputs of the attempt with this index in
-	// b.Attempts are complete and intact in the farm's store.
+	// Stored returns nil if the manifest and outputs of b.Attempts[attempt] are complete and intact in the farm's store.
 	Stored(ctx context.Context, b *build.Build, attempt int) error
 }
 
 // Salts checks the salted digests of builds.
 type Salts interface {
-	// Check returns what is signed of the attempt with this index, whose outputs are stored.
+	// Check returns the record that coordinators sign for b.Attempts[attempt]. The attempt's outputs must be stored.
 	Check(ctx context.Context, b *build.Build, attempt int) (*build.Checked, error)
 }
 
@@ -64,13 +61,13 @@ type Combiner interface {
 	Combine(g *beacon.Group, msg []byte, partials []beacon.Partial) (beacon.Signature, error)
 }
 
-// Leader knows who leads. consensus.Node implements it.
+// Leader names the cluster's leader. consensus.Node implements it.
 type Leader interface {
-	// LeaderName returns the coordinator's name, or "" if none is known.
+	// LeaderName returns the leader's name, or "" if no leader is known.
 	LeaderName() string
 }
 
-// Config configures New. All fields from Archive on are optional.
+// Config configures New. Archive and the fields after it are optional.
 type Config struct {
 	Genesis  *raftfsm.Genesis
 	Self     ID               // which coordinator this node is
@@ -81,11 +78,11 @@ type Config struct {
 	Peers    Peers
 	Sign     Signer
 	Store    Store
-	Archive  *Archive // receives settled builds; nil keeps none
+	Archive  *Archive // receives settled builds; if nil, no build is archived
 	Log      *slog.Logger
 	Combiner Combiner
 	Leader   Leader
-	Salts    Salts // nil checks no salted digest
+	Salts    Salts // if nil, salted digests are not checked
 }
 
 // Duties carries out the duties of one coordinator.
@@ -96,13 +93,13 @@ type Duties struct {
 
 	keys     *keeper
 	partials *partials
-	crypto   chan struct{}        // has a place for each processor: so many signatures and decryptions are computed at once
-	seen     atomic.Pointer[Look] // the state when it was last read; never nil, never changed
+	crypto   chan struct{}        // a semaphore that allows one signature or decryption per processor
+	seen     atomic.Pointer[Look] // the last snapshot of the farm state; never nil, and read-only
 	loops    sync.WaitGroup
 }
 
-// New prepares the duties of a coordinator. Run carries them out. A node that is in no roster yet
-// has none but the archive.
+// New prepares the duties of a coordinator, and Run does them. Until a node is in a roster, its only duty is the
+// archive.
 func New(c Config) (*Duties, error) {
 	if c.Log == nil {
 		c.Log = slog.New(slog.DiscardHandler)
@@ -120,8 +117,7 @@ func New(c Config) (*Duties, error) {
 	return d, nil
 }
 
-// Run carries out this coordinator's duties until ctx ends. It returns when all that it
-// started has ended.
+// Run does this coordinator's duties until ctx ends. It returns when all its goroutines have ended.
 func (d *Duties) Run(ctx context.Context) {
 	if d.config.Archive != nil {
 		d.loops.Go(func() { d.archiveLoop(ctx) })
@@ -132,7 +128,7 @@ func (d *Duties) Run(ctx context.Context) {
 	acts := newTasks[build.Auctioneer](ctx, &d.loops, d.act)
 	openings := newTasks[string](ctx, &d.loops, d.openRound)
 	for {
-		changed := d.config.Source.Changed() // before looking, so that no change is missed
+		changed := d.config.Source.Changed() // get the channel before reading the state, so that no change is missed
 		look := d.look()
 		d.seen.Store(look)
 		keys.reconcile(d.keys.due(look))

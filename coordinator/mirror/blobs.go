@@ -28,8 +28,7 @@ var (
 	_ cas.Noter   = (*Blobs)(nil)
 )
 
-// Blobs mirrors a store. live, unless nil, returns the hashes of the blobs that others are to copy
-// when they compare.
+// Blobs mirrors a store. live, unless nil, returns the hashes of the blobs that peers should copy in a comparison.
 func (m *Mirror) Blobs(name string, here *disk.Store, retain time.Duration, live func() (map[string]bool, error)) *Blobs {
 	return &Blobs{m.Add(name, localBlobs{here, live}, retain), here}
 }
@@ -40,8 +39,8 @@ func (b *Blobs) Missing(ctx context.Context, ds []cas.Digest) ([]cas.Digest, err
 	return b.shelf.missing(ctx, ds, cas.Digest.String, b.here.Missing)
 }
 
-// Open implements cas.Store. A blob that is absent or damaged here is first copied from a peer. A peer does not
-// say whether one blob is leased, so a copy for routine work counts as used now, unless ctx has a time for it.
+// Open implements cas.Store. A blob that is absent or damaged here is first copied from a peer. Peers do not report a
+// single blob's last use. So a copy for background work counts as used now, unless ctx carries a time of use.
 func (b *Blobs) Open(ctx context.Context, d cas.Digest) (io.ReadCloser, error) {
 	times, routine := lastuse.From(ctx)
 	r, err := b.here.Open(ctx, d)
@@ -91,8 +90,8 @@ func (b *Blobs) PutNoting(ctx context.Context, d cas.Digest, r io.Reader, note f
 	return b.shelf.send(ctx, batch, func() error { return b.here.PutNoting(ctx, d, bytes.NewBuffer(content), note) })
 }
 
-// PutAll implements cas.Batcher. As many small blobs as fit a message go to the peers while all go to this
-// machine's disk.
+// PutAll implements cas.Batcher. It writes all blobs to this machine's disk. Meanwhile it sends the peers as many small
+// blobs as fit into one message.
 func (b *Blobs) PutAll(ctx context.Context, blobs []cas.Content) (errs []error) {
 	batch, total, sent := &gavelv1.MirrorItems{Shelf: b.shelf.name}, 0, make([]bool, len(blobs))
 	for i, c := range blobs {
@@ -128,7 +127,7 @@ func (b *Blobs) PutAll(ctx context.Context, blobs []cas.Content) (errs []error) 
 	return errs
 }
 
-// Collect is that of disk.Store, on this machine alone.
+// Collect is like disk.Store.Collect, and affects only this machine.
 func (b *Blobs) Collect(ctx context.Context, unwanted func(hash string, info fs.FileInfo) bool, dry bool) (blobs int, bytes int64, err error) {
 	return b.here.Collect(ctx, unwanted, dry)
 }

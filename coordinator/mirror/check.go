@@ -28,7 +28,7 @@ func (m *Mirror) Run(ctx context.Context) {
 	}
 }
 
-// check asks a peer about its store, and tells it if it has missed a write.
+// check asks a peer about its store. It also tells the peer if the peer has missed a write.
 func (m *Mirror) check(ctx context.Context, of members.Peer) (any, error) {
 	ctx, cancel := context.WithTimeout(ctx, checkLimit)
 	defer cancel()
@@ -48,7 +48,7 @@ func (m *Mirror) check(ctx context.Context, of members.Peer) (any, error) {
 	}
 	m.peer(of.ID, func(p *peerState) {
 		if err == nil && p.away {
-			m.compareSoon() // it may have items that the last comparison could not see
+			m.compareSoon() // the peer may have items that the last comparison could not see
 		}
 		p.answers, p.away, p.trouble = err == nil, err != nil, trouble
 		p.mirrors = p.mirrors || mirrors
@@ -57,8 +57,8 @@ func (m *Mirror) check(ctx context.Context, of members.Peer) (any, error) {
 	return nil, err
 }
 
-// transfer returns the context for a transfer from a peer. It ends when progress has not been called
-// for checkLimit and the peer answers no check, long before gRPC gives the connection up.
+// transfer returns the context for a transfer from a peer. The context ends if there is no progress for checkLimit and
+// the peer answers no check. That is long before gRPC would drop the connection.
 func (m *Mirror) transfer(ctx context.Context, from members.Peer) (_ context.Context, progress, end func()) {
 	ctx, cancel := context.WithCancel(ctx)
 	idle := time.NewTimer(checkLimit)
@@ -84,8 +84,8 @@ func (m *Mirror) Trouble() error {
 	return cmp.Or(m.config.Service.Trouble(), m.config.Disk.Trouble())
 }
 
-// Outage returns why a store does not work, if for this reason no majority of the members has one
-// that works. Workers can then neither fetch nor deliver. It makes no call.
+// Outage returns the failure of a store if fewer than a majority of the members have a working store. Workers can then
+// neither fetch nor deliver. Outage calls no peer.
 func (m *Mirror) Outage() error {
 	now, why := m.roster(), m.Trouble()
 	working := 0

@@ -16,18 +16,18 @@ import (
 	"gavel/internal/store/lastuse"
 )
 
-// extent is what a comparison copies. Every comparison takes over when items were last used.
+// extent selects the items that a comparison copies. Every comparison also copies the times of last use.
 type extent int
 
 const (
 	nothing extent = iota
-	// recent leaves out items that are about to be swept, which coordinators that sweep at different
-	// times would copy back and forth.
+	// recent skips items that will soon be swept. Otherwise coordinators that sweep at different times would copy them
+	// back and forth.
 	recent
 	everything
 )
 
-// compare copies from a peer what this machine lacks of a shelf.
+// compare copies a shelf's missing items from a peer.
 func (s *Shelf) compare(ctx context.Context, with members.Peer, copies extent) error {
 	if copies == nothing && s.retained() == 0 {
 		return nil
@@ -45,11 +45,11 @@ func (s *Shelf) compare(ctx context.Context, with members.Peer, copies extent) e
 	return s.copyFrom(ctx, with, copies, wanted)
 }
 
-// copyFrom lists a peer's shelf once. It asks chosen about the items that this machine lacks and may do without.
+// copyFrom lists a peer's shelf once. chosen selects among the missing items that are optional.
 func (s *Shelf) copyFrom(ctx context.Context, with members.Peer, copies extent, chosen func(Stamp) bool) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	began := time.Now() // the peer counts ages from here, so that no use becomes later while pages wait
+	began := time.Now() // ages count from this time, so that slow pages do not make a use look more recent
 	pages, err := client(with).List(ctx, &gavelv1.MirrorListRequest{Shelf: s.name})
 	for err == nil {
 		var page *gavelv1.MirrorStamps
@@ -92,8 +92,8 @@ func (s *Shelf) comparePage(ctx context.Context, with members.Peer, stamps []*ga
 	return s.pull(lastuse.Routine(ctx, times), with, lacking, highest)
 }
 
-// compareAll compares all shelves with every peer that answers, one after the other, so that nothing
-// is copied twice. It fails unless these are a majority. failed says that one broke off.
+// compareAll compares all shelves with each peer that answers, one peer at a time, so that nothing is copied twice. It
+// fails unless it reaches a majority. `failed` says that a comparison was interrupted.
 func (m *Mirror) compareAll(ctx context.Context, copies extent) (failed bool, err error) {
 	select {
 	case m.copying <- struct{}{}:
@@ -125,19 +125,19 @@ func (m *Mirror) compareAll(ctx context.Context, copies extent) (failed bool, er
 	return failed, err
 }
 
-// CopyAll copies to this machine everything that was written before the call. What is written
-// later is sent here by its writer, who knows this node as a candidate.
+// CopyAll copies all items that were written before the call to this machine. Later items are sent here by their
+// writers, which know this node as a candidate.
 func (m *Mirror) CopyAll(ctx context.Context) error {
 	if _, err := m.compareAll(ctx, everything); err != nil {
 		return err
 	}
-	// The first pass may take hours. The second finds what did not arrive meanwhile.
+	// The first pass may take hours. The second pass copies the writes that were missed meanwhile.
 	_, err := m.compareAll(ctx, everything)
 	return errors.Join(err, m.Trouble())
 }
 
-// LearnUses records here when items were last used at other coordinators. Call it before a sweep.
-// It needs no room on the disk.
+// LearnUses copies the items' times of last use from the other coordinators. Call it before a sweep. It needs no free
+// disk space.
 func (m *Mirror) LearnUses(ctx context.Context) error {
 	_, err := m.compareAll(ctx, nothing)
 	return err

@@ -5,17 +5,17 @@ import (
 	"time"
 )
 
-// confirmed remembers for a few seconds which items a majority has and has just used. One action asks
-// about the same blobs many times, and only the first question needs the peers.
+// confirmed remembers for a few seconds which items a majority has stored and marked as used. One action asks about the
+// same blobs many times, and only the first question needs the peers.
 type confirmed struct {
-	mu     sync.Mutex // guards what follows
+	mu     sync.Mutex // guards the fields below
 	roster <-chan struct{}
-	began  time.Time           // of recent
-	recent map[string]struct{} // since began
-	before map[string]struct{} // in the half of confirmedFor before that
+	began  time.Time           // when the map `recent` was started
+	recent map[string]struct{} // the items confirmed since `began`
+	before map[string]struct{} // the items confirmed in the previous half of confirmedFor
 }
 
-// age forgets what is too old, and all that was learnt under other members. c.mu is held.
+// age drops old entries, and all entries if the members have changed. The caller holds c.mu.
 func (c *confirmed) age(roster <-chan struct{}) {
 	now := time.Now()
 	switch passed := now.Sub(c.began); {
@@ -26,7 +26,7 @@ func (c *confirmed) age(roster <-chan struct{}) {
 	}
 }
 
-// add records that a majority of a roster has the items. roster is Members.Changed from before they were asked.
+// add records that a majority has the items. roster is the value of Members.Changed from before the peers were asked.
 func (c *confirmed) add(roster <-chan struct{}, keys ...string) {
 	c.mu.Lock()
 	defer c.mu.Unlock()

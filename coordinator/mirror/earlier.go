@@ -19,9 +19,9 @@ type Earlier interface {
 	Put(ctx context.Context, items []Item) error
 }
 
-// Share lets this node work beside coordinators that share a directory and do not mirror. The directory stands for
-// their copies: each write goes there too, and each lookup asks there first. shelves has its shelves by name, and
-// nil ends the sharing.
+// Share lets this node work beside older coordinators, which share a directory and do not mirror. The directory counts
+// as their copy: each write also goes there, and each lookup asks there first. shelves maps names to the directory's
+// shelves. A nil map ends the sharing.
 func (m *Mirror) Share(shelves map[string]Earlier) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -34,12 +34,12 @@ func (m *Mirror) shared() map[string]Earlier {
 	return m.earlier
 }
 
-// shares reports whether an error is the answer of a coordinator for which the shared directory stands.
+// shares reports whether an error shows that a coordinator uses the shared directory instead of mirroring.
 func (m *Mirror) shares(err error) bool {
 	return status.Code(err) == codes.Unimplemented && m.shared() != nil
 }
 
-// Unmirrored names the members that were not heard to mirror. They may still use the shared directory.
+// Unmirrored names the members that are not known to mirror. They may still use the shared directory.
 func (m *Mirror) Unmirrored() (names []string) {
 	for _, of := range m.config.Members.Others() {
 		m.peer(of.ID, func(p *peerState) {

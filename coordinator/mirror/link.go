@@ -9,8 +9,8 @@ import (
 	"gavel/coordinator/members"
 )
 
-// Beside says where other coordinators of this machine have the files of this store. Large blobs are then
-// hard links to theirs, so they are not transferred and the disk holds them once. Call it before Register.
+// Beside names the directories in which other coordinators on this machine keep this store. Large blobs then become hard
+// links to their files, so they are not transferred and are stored once. Call it before Register.
 func (b *Blobs) Beside(dir func(coordinator string) string) { b.shelf.links = &links{b.here, dir} }
 
 // links makes the hard links of one store.
@@ -30,8 +30,8 @@ func (l *links) possible(key string) bool {
 
 // take links a peer's blob, and reports whether that has worked. l may be nil.
 //
-// A blob that is not fresh from an upload is read first. It may be the very file that this node has set aside as
-// damaged. The transfer that follows then shows the damage to the peer too.
+// Read the blob first, unless it was just uploaded. It may be the same file that this node has set aside as damaged. In
+// that case a normal transfer follows, and the peer finds the damage too.
 func (l *links) take(ctx context.Context, from members.Peer, key string, fresh bool) bool {
 	d, err := cas.ParseDigest(key)
 	if l == nil || err != nil {

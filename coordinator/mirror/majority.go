@@ -15,12 +15,12 @@ import (
 	"gavel/raftfsm/build"
 )
 
-// roster is the coordinators at one moment.
+// roster is a snapshot of the coordinators.
 type roster struct {
-	others   []members.Peer // of every standing
+	others   []members.Peer // all other coordinators, whether or not they count for a majority
 	own      int            // this node's weight
 	majority int
-	changed  <-chan struct{} // is closed when the roster no longer holds
+	changed  <-chan struct{} // is closed when the members change
 }
 
 // alone reports whether this node is the only member, and nobody is joining.
@@ -46,21 +46,21 @@ func (m *Mirror) roster() roster {
 
 func client(p members.Peer) gavelv1.MirrorClient { return gavelv1.NewMirrorClient(p.Conn) }
 
-// answer is how a call of one peer has ended.
+// answer is the outcome of a call to one peer.
 type answer[T any] struct {
 	from  members.Peer
 	value T
 	err   error
 }
 
-// round is one call of every peer. One goroutine owns it.
+// round sends the same call to every peer. One goroutine owns it.
 type round[T any] struct {
 	roster
 	answers chan answer[T]
 	open    map[build.ID]context.CancelFunc // the calls whose answers have not been taken
 	good    []answer[T]
 	count   int      // the weight of good and of this node
-	reasons []string // of the calls that failed
+	reasons []string // the errors of the failed calls
 }
 
 // ask calls all peers at once.
@@ -90,7 +90,7 @@ func (r *round[T]) take(a answer[T]) {
 
 func reason(p members.Peer, err error) string { return p.Name + ": " + status.Convert(err).Message() }
 
-// while takes answers as long as more is true, calls are open and ctx has not ended.
+// while collects answers until more returns false, no call is open, or ctx ends.
 func (r *round[T]) while(ctx context.Context, more func() bool) {
 	for len(r.open) > 0 && more() {
 		select {
@@ -114,8 +114,8 @@ func (r *round[T]) await(ctx context.Context) error {
 	return unavailable(fmt.Sprintf("it needs %d coordinators and has %d", r.majority, r.count), slices.Sorted(slices.Values(r.reasons)))
 }
 
-// linger waits a little for the peers that have answered their last check. After a change of
-// members or the loss of a copy, an item may be on less than a majority of the present ones.
+// linger waits briefly for the remaining peers that passed their last check. After a change of members or the loss of a
+// copy, only a minority of the current members may have an item.
 func (r *round[T]) linger(ctx context.Context, m *Mirror) {
 	ctx, cancel := context.WithTimeout(ctx, minorityGrace)
 	defer cancel()
@@ -134,7 +134,7 @@ func (r *round[T]) stop() {
 	}
 }
 
-// leave lets the open calls go on, unless their peer has too many such calls.
+// leave lets the open calls continue in the background, unless a peer already has too many such calls.
 func (r *round[T]) leave(m *Mirror) {
 	if len(r.open) == 0 {
 		return

@@ -6,12 +6,12 @@ import (
 	"time"
 )
 
-// merger joins the items of concurrent callers, so that one call of each peer serves them all. A caller that is
-// alone waits for nothing. While a call lacks its majority, the next one gathers items for at most mergeWait.
+// merger joins the items of concurrent callers, so that one call to each peer serves them all. A single caller does not
+// wait. While one call waits for its majority, the next call collects items for at most mergeWait.
 type merger[I, R any] struct {
-	mu   sync.Mutex    // guards what follows, and the items of next
-	next *merged[I, R] // has not begun; nil if there is none
-	last chan struct{} // done of the newest call
+	mu   sync.Mutex    // guards the fields below, and the items of next
+	next *merged[I, R] // the call that is collecting items; may be nil
+	last chan struct{} // the channel `done` of the newest call
 }
 
 // merged is one call.
@@ -19,13 +19,13 @@ type merged[I, R any] struct {
 	items []I
 	bytes int
 
-	done   chan struct{} // closed when what follows is set
+	done   chan struct{} // closed when the fields below are set
 	result R
 	err    error
 }
 
-// join adds items to a call that has not begun, and returns the index of the first. If it starts a new call,
-// that calls run. All callers must give the same run.
+// join adds items to the next call, and returns the index of the first item. If there is no next call, join creates one
+// that calls run. All callers must pass the same run.
 func (g *merger[I, R]) join(items []I, bytes int, run func([]I) (R, error)) (call *merged[I, R], at int) {
 	g.mu.Lock()
 	defer g.mu.Unlock()

@@ -20,10 +20,10 @@ type Local interface {
 	// Version returns an item's version, or 0 if it is absent. It records a use at the given time,
 	// unless a later one is recorded.
 	Version(key string, used time.Time) (uint64, error)
-	// Open returns what brings a copy with version from up to date, or an error that wraps
-	// cas.ErrNotFound. size is in bytes, and negative if the content depends on from.
+	// Open returns the data that updates a copy at version `from`, or an error that wraps cas.ErrNotFound. size is in
+	// bytes. It is negative if the content depends on `from`.
 	Open(ctx context.Context, key string, from uint64) (content io.ReadCloser, size int64, err error)
-	// Put stores what Open has returned on another machine. It never lowers a version.
+	// Put stores data that Open returned on another machine. It never lowers a version.
 	Put(ctx context.Context, items []Item) error
 	// List calls visit for every item, until visit fails.
 	List(ctx context.Context, visit func(Stamp) error) error
@@ -49,57 +49,57 @@ type Stamp struct {
 	Used    time.Time // zero on a shelf that is not swept
 }
 
-// Config is what New needs.
+// Config configures New.
 type Config struct {
 	Members *members.Set
 	// Disk is told when this machine's files fail.
 	Disk *health.Watch
-	// Service is the health of the service that has the blobs; nil if they are mirrored too.
+	// Service is the health of the external service that stores the blobs. It is nil if the blobs are mirrored.
 	Service *health.Watch
-	// Place says where the blobs are. Coordinators that differ in it cannot work together.
+	// Place says where the blobs are stored. All coordinators must have the same Place.
 	Place string
 	Log   *slog.Logger
 }
 
 // Mirror is one coordinator's part in mirroring. It is safe for concurrent use.
 type Mirror struct {
-	// Wanted, unless nil, returns a function that says which items of a shelf a comparison copies, of those that this
-	// machine lacks. The function is asked about items that are then copied together. Reads copy what they need anyway.
-	// Set it before the first comparison.
+	// Wanted, unless nil, returns a filter that selects which missing items of a shelf a comparison copies. The filter
+	// gets the items that would be copied together. A read always copies the items that it needs. Set Wanted before the
+	// first comparison.
 	Wanted func(shelf string) func(Stamp) bool
 	// Retain, unless nil, returns how long the unused items of a shelf stay now. It replaces the time that Add was given.
 	// Set it before the first comparison.
 	Retain func(shelf string) time.Duration
-	// Choose has a function for each shelf that may not fit this machine. A comparison lets it list what is lacking, and
-	// copies the items that its result accepts; nil accepts none. Set it before the first comparison.
+	// Choose has a function for each shelf that may be too large for this machine. The function can list the missing
+	// items, and returns a filter for those to copy. A nil filter accepts none. Set Choose before the first comparison.
 	Choose map[string]func(ctx context.Context, lacking func(visit func(Stamp))) func(Stamp) bool
-	// Evidence, unless nil, reports whether a comparison copies an item whatever its age and the room.
+	// Evidence, unless nil, reports whether a comparison must copy an item regardless of its age and of free space.
 	Evidence func(shelf, key string) bool
 
 	config  Config
 	life    context.Context // ends with Close
 	end     context.CancelFunc
 	missed  chan struct{} // has a token if a write has not reached this node
-	copying chan struct{} // has a token during a comparison, so that two do not copy the same
+	copying chan struct{} // a lock that allows one comparison at a time, so that nothing is copied twice
 
 	loss atomic.Int32 // whole, partial or emptied
 
-	mu       sync.Mutex // guards what follows
+	mu       sync.Mutex // guards the fields below
 	shelves  []*Shelf
 	earlier  map[string]Earlier // see Share
 	peers    map[build.ID]*peerState
-	reading  map[string]chan struct{} // large items on their way here; closed at the end
+	reading  map[string]chan struct{} // large items that are being copied here; a channel is closed when its copy ends
 	compared <-chan struct{}          // Members.Changed from before the last complete comparison
 }
 
 // peerState is what this node knows about another one.
 type peerState struct {
-	answers bool   // it has answered the last check
-	away    bool   // it has not; before the first check both are false
-	mirrors bool   // it has ever answered a check
-	trouble string // what it said then
-	late    int    // writes to it that nobody waits for
-	missed  bool   // a write has not reached it, and it has not been told
+	answers bool   // the peer answered the last check
+	away    bool   // the peer did not answer the last check; both flags are false before the first check
+	mirrors bool   // the peer has answered at least one check
+	trouble string // the problem that the peer last reported
+	late    int    // the number of background writes to the peer
+	missed  bool   // the peer missed a write, and has not been told yet
 }
 
 // New returns a mirror without shelves. Add all of them before Register and Run.
@@ -118,14 +118,14 @@ func (m *Mirror) Close() error {
 	return nil
 }
 
-// Shelf is one kind of items on all coordinators.
+// Shelf is the set of items of one kind, on all coordinators.
 type Shelf struct {
 	mirror *Mirror
 	name   string
 	local  Local
 	retain time.Duration
 	links  *links // nil unless peers have their files on this machine
-	uses   *uses  // nil unless they are shared
+	uses   *uses  // nil unless ShareUses was called
 
 	confirmed *confirmed
 	takes     merger[*gavelv1.MirrorItem, roster]
@@ -165,7 +165,7 @@ func (m *Mirror) peer(id build.ID, use func(*peerState)) {
 	use(m.peers[id])
 }
 
-// named gives an error of this machine's files the name of the store.
+// named adds the store's name to an error of this machine's files.
 func (s *Shelf) named(err error) error { return s.mirror.config.Disk.OfFiles(err) }
 
 // Failed returns an error of this machine's files as a *cas.StoreError, which sends clients to
@@ -179,7 +179,7 @@ func (s *Shelf) Failed(err error) error {
 	return nil
 }
 
-// versions returns this machine's versions, and counts as a use of the items.
+// versions returns this machine's versions of the items, and marks the items as used.
 func (s *Shelf) versions(keys []string) (out []uint64, err error) {
 	out = make([]uint64, len(keys))
 	now := time.Now()

@@ -16,29 +16,29 @@ import (
 // The values of Mirror.loss.
 const (
 	whole = iota
-	// partial is a store that has copied a majority. Builds go on, but an item that it had confirmed may be only
-	// on a peer that was away.
+	// partial means that the store has copied the stores of a majority. Builds continue, but an item that this node had
+	// confirmed may exist only on a peer that was away.
 	partial
 	emptied
 )
 
-// certainHeader marks a call that only a whole store may answer.
+// certainHeader marks a call that a store may answer only if it has lost no items.
 const certainHeader = "gavel-mirror-certain"
 
 var errEmptied = status.Error(codes.Unavailable, "its store was damaged, and is still being copied from the others")
 
-// Emptied says that this machine has lost items which it had confirmed. Until it has copied a majority, it counts for
-// no majority that calls an item absent. Until Refill succeeds, it counts for none under Certain.
+// Emptied records that this machine has lost items which it had confirmed. Its answer "absent" does not count until it
+// has copied the stores of a majority. Under Certain, that answer does not count until Refill succeeds.
 func (m *Mirror) Emptied() { m.loss.Store(emptied) }
 
 type certainKey struct{}
 
-// Certain returns the context for a reader that records for good that a blob is absent. The read fails unless a
-// majority of whole stores lacks the blob.
+// Certain returns a context for a reader that will permanently record a blob as absent. With this context, only stores
+// that have lost no items count towards the majority that lacks the blob.
 func Certain(ctx context.Context) context.Context { return context.WithValue(ctx, certainKey{}, true) }
 
-// Refill copies what this machine lacks. After Emptied it fails unless it has copied all other members, or a whole
-// store of every majority. all says that it has copied all other members.
+// Refill copies this machine's missing items. After Emptied it succeeds only if it has copied all other members, or at
+// least one undamaged store from every possible majority. `all` says that it has copied all other members.
 func (m *Mirror) Refill(ctx context.Context) (all bool, err error) {
 	failed, err := m.compareAll(ctx, everything)
 	if err != nil {
@@ -65,7 +65,7 @@ func (m *Mirror) isWhole(ctx context.Context, p members.Peer) bool {
 	return err == nil
 }
 
-// lossAfter returns what a store may lack after it has copied a majority. wholes is the weight of the whole ones among them.
+// lossAfter returns the value of Mirror.loss after copying from a majority. wholes counts the undamaged stores in it.
 func lossAfter(r *round[any], wholes int) int32 {
 	all := r.own
 	for _, p := range r.others {
@@ -87,7 +87,7 @@ func asksCertain(ctx context.Context) bool {
 	return slices.Contains(metadata.ValueFromIncomingContext(ctx, certainHeader), "1")
 }
 
-// witnesses returns the context and the roster for a question about what exists.
+// witnesses returns the context and the roster for asking whether items exist.
 func (m *Mirror) witnesses(ctx context.Context) (context.Context, roster) {
 	r, certain := m.roster(), ctx.Value(certainKey{}) != nil
 	if certain {

@@ -27,7 +27,7 @@ func (m *Mirror) Register(g grpc.ServiceRegistrar, caller func(context.Context) 
 	gavelv1.RegisterMirrorServer(g, &server{mirror: m, caller: caller})
 }
 
-// admit returns the shelf of a call about so many keys, and the caller.
+// admit checks a call with the given number of keys, and returns its shelf and its caller.
 func (s *server) admit(ctx context.Context, name string, keys int) (*Shelf, build.ID, error) {
 	id, err := s.caller(ctx)
 	if err != nil {

@@ -16,7 +16,7 @@ import (
 // majority of the members has them.
 func (s *Shelf) Spread(ctx context.Context, keys ...string) error { return s.spread(ctx, keys, 0) }
 
-// spread is Spread. A peer that has a large item in version enough, if that is not 0, does not read it.
+// spread is like Spread. If `enough` is not 0, a peer that has a large item in that version does not read the item.
 func (s *Shelf) spread(ctx context.Context, keys []string, enough uint64) error {
 	for len(keys) > 0 && !s.mirror.roster().alone() {
 		batch, err := s.pack(ctx, keys)
@@ -34,8 +34,8 @@ func (s *Shelf) spread(ctx context.Context, keys []string, enough uint64) error 
 	return nil
 }
 
-// send gives a batch to all peers. It calls here meanwhile, which must store the batch on this machine. It returns
-// nil when that has succeeded and a majority has the batch.
+// send sends a batch to all peers. Meanwhile it calls `here`, which must store the batch on this machine. send returns
+// nil when `here` has succeeded and a majority has the batch.
 func (s *Shelf) send(ctx context.Context, batch *gavelv1.MirrorItems, here func() error) error {
 	if s.mirror.roster().alone() {
 		return s.named(here())
@@ -65,13 +65,13 @@ func (s *Shelf) send(ctx context.Context, batch *gavelv1.MirrorItems, here func(
 	return err
 }
 
-// offer returns when so many peers have taken a batch that they are a majority with this node.
+// offer waits until a majority, counting this node, has accepted a batch.
 func (s *Shelf) offer(ctx context.Context, batch *gavelv1.MirrorItems) (roster, error) {
 	m := s.mirror
 	r := ask(m.life, m.roster(), func(ctx context.Context, p members.Peer) (any, error) {
 		_, err := client(p).Take(ctx, batch)
 		if m.shares(err) {
-			return nil, nil // level gives it the batch
+			return nil, nil // level writes the batch to the shared directory
 		}
 		if err != nil {
 			m.peer(p.ID, func(p *peerState) { p.missed = true })
@@ -82,14 +82,14 @@ func (s *Shelf) offer(ctx context.Context, batch *gavelv1.MirrorItems) (roster, 
 	return r.roster, r.await(ctx)
 }
 
-// survey is which versions of some items this node and a majority have.
+// survey holds the versions of some items on this node and on a majority.
 type survey struct {
 	*round[[]uint64]
 	keys []string
 	here []uint64
 }
 
-// survey asks for the versions of items. thorough also hears a minority before an item is absent.
+// survey asks for the versions of items. With thorough, it also waits briefly for the minority before it calls an item absent.
 func (s *Shelf) survey(ctx context.Context, keys []string, thorough bool) (*survey, error) {
 	if err := s.level(ctx, keys...); err != nil {
 		return nil, err
@@ -122,7 +122,7 @@ func (s *Shelf) have(ctx context.Context, keys []string) *round[[]uint64] {
 	return ask(ctx, of, func(ctx context.Context, p members.Peer) ([]uint64, error) {
 		a, err := client(p).Have(ctx, &gavelv1.MirrorKeys{Shelf: s.name, Keys: keys})
 		if s.mirror.shares(err) {
-			return make([]uint64, len(keys)), nil // level has copied what it has
+			return make([]uint64, len(keys)), nil // level has already copied the shared directory's items
 		}
 		if err == nil && len(a.Versions) != len(keys) {
 			err = fmt.Errorf("the peer returned %d versions for %d keys", len(a.Versions), len(keys))
@@ -131,8 +131,8 @@ func (s *Shelf) have(ctx context.Context, keys []string) *round[[]uint64] {
 	})
 }
 
-// haveMerged is have in a call that other callers share. It returns the round when a majority has answered, and
-// the caller may only read it.
+// haveMerged is like have, but shares the call with other callers. It returns the round when a majority has answered.
+// The caller must not change the round.
 func (s *Shelf) haveMerged(ctx context.Context, keys []string) (*round[[]uint64], error) {
 	call, at := s.haves.join(keys, 0, func(all []string) (*round[[]uint64], error) {
 		r := s.have(s.mirror.life, all)
@@ -150,7 +150,7 @@ func (s *Shelf) haveMerged(ctx context.Context, keys []string) (*round[[]uint64]
 	return own, nil
 }
 
-// holders returns the weight of those that had item i.
+// holders counts the members that had item i.
 func (v *survey) holders(i int) (n int) {
 	if v.here[i] > 0 {
 		n = v.own
@@ -210,8 +210,8 @@ func (s *Shelf) catchUp(ctx context.Context, v *survey) (here []uint64, err erro
 	return here, nil
 }
 
-// Fetch brings this machine's copies of items up to every write that has returned. Items that
-// nobody has stay absent.
+// Fetch updates this machine's copies of items, so that they include every completed write. Items that no coordinator
+// has stay absent.
 func (s *Shelf) Fetch(ctx context.Context, keys ...string) error { return s.fetch(ctx, keys, false) }
 
 func (s *Shelf) fetch(ctx context.Context, keys []string, thorough bool) error {
@@ -227,9 +227,9 @@ func (s *Shelf) fetch(ctx context.Context, keys []string, thorough bool) error {
 	return nil
 }
 
-// missing returns the digests whose items a majority lacks. The other items are on a majority when
-// it returns: it copies those that too few have. It is for shelves whose only version is 1. lacking looks up many items on this
-// machine at once, records their use, and returns the absent ones.
+// missing returns the digests whose items a majority lacks. It copies the other items until a majority has them. It is
+// for shelves whose only version is 1. `lacking` looks up many items on this machine at once, records their use, and
+// returns the absent ones.
 func (s *Shelf) missing(ctx context.Context, ds []cas.Digest, key func(cas.Digest) string, lacking lookup) (missing []cas.Digest, err error) {
 	if ds, err = s.unconfirmed(ctx, ds, key, lacking); err != nil {
 		return nil, err
@@ -237,7 +237,7 @@ func (s *Shelf) missing(ctx context.Context, ds []cas.Digest, key func(cas.Diges
 	return s.confirm(ctx, ds, key)
 }
 
-// confirm is missing, but always asks the peers.
+// confirm is like missing, but always asks the peers.
 func (s *Shelf) confirm(ctx context.Context, ds []cas.Digest, key func(cas.Digest) string) (missing []cas.Digest, err error) {
 	for part := range slices.Chunk(ds, maxKeys) {
 		v, err := s.survey(ctx, keysOf(part, key), false)
@@ -280,7 +280,7 @@ func (s *Shelf) unconfirmed(ctx context.Context, ds []cas.Digest, key func(cas.D
 		return nil, s.named(err)
 	}
 	known = scope.Without(known, lost)
-	if s.uses != nil && s.uses.every() < confirmedFor { // the peers' leases may end before they are asked again
+	if s.uses != nil && s.uses.every() < confirmedFor { // the peers might evict the items before they are asked again
 		s.used(known...)
 	}
 	if len(known) == len(ds) {

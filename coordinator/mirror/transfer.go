@@ -36,7 +36,7 @@ func (s *Shelf) pack(ctx context.Context, keys []string) (*gavelv1.MirrorItems, 
 	return batch, nil
 }
 
-// item returns an item of this machine as a part of a batch.
+// item returns a local item in the form that a batch needs.
 func (s *Shelf) item(ctx context.Context, key string) (*gavelv1.MirrorItem, error) {
 	item := &gavelv1.MirrorItem{Key: key, Large: true}
 	if s.links.possible(key) {
@@ -84,7 +84,7 @@ func (s *Shelf) unpack(ctx context.Context, from members.Peer, batch *gavelv1.Mi
 	return !gone.Load(), err
 }
 
-// pull copies items from a peer, as far as it still has them.
+// pull copies items from a peer, and skips those that the peer no longer has.
 func (s *Shelf) pull(ctx context.Context, from members.Peer, keys []string, enough uint64) error {
 	for len(keys) > 0 {
 		call, _, end := s.mirror.transfer(ctx, from)
@@ -104,8 +104,8 @@ func (s *Shelf) pull(ctx context.Context, from members.Peer, keys []string, enou
 	return nil
 }
 
-// read copies a large item from a peer. Many callers may miss it at once, so they take turns, and
-// those that find version enough here do nothing.
+// read copies a large item from a peer. Many callers may need the item at once, so they take turns. A caller does
+// nothing if this machine already has the version `enough`.
 func (s *Shelf) read(ctx context.Context, from members.Peer, key string, enough uint64) error {
 	leave, err := s.mirror.turn(ctx, s.name+"/"+key)
 	if err != nil {

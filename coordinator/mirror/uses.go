@@ -13,7 +13,7 @@ import (
 	"gavel/internal/base/retry"
 )
 
-// uses has the blobs that were used here without a question to the peers.
+// uses tracks the blobs that were used here without asking the peers.
 type uses struct {
 	every func() time.Duration
 	told  *lru.Cache[cas.Digest, time.Time]
@@ -23,9 +23,9 @@ type uses struct {
 	untold map[cas.Digest]struct{} // guarded by mu
 }
 
-// ShareUses returns a loop that tells a majority which blobs are read here, and copies them to a majority again if
-// others have evicted them. So a blob that is in use outlasts any one coordinator. The peers hear of a blob at most once
-// in the time that every returns. Call ShareUses before the first read.
+// ShareUses returns a loop that tells a majority which blobs are read here. If peers have evicted such a blob, the loop
+// copies it to a majority again. So a blob in use survives the loss of any one coordinator. every returns the shortest
+// time between two reports of one blob. Call ShareUses before the first read.
 func (b *Blobs) ShareUses(every func() time.Duration) (run func(context.Context)) {
 	u := &uses{every: every, wake: make(chan struct{}, 1), untold: map[cas.Digest]struct{}{}}
 	u.told, _ = lru.New[cas.Digest, time.Time](maxUses) // fails only without a size
@@ -67,7 +67,7 @@ func (s *Shelf) used(ds ...cas.Digest) {
 	}
 }
 
-// copyUnused copies an item from the first peer that has it, which is no use of the item there. It reports whether that has worked.
+// copyUnused copies an item from the first peer that has it, without marking the item as used there. It reports success.
 func (s *Shelf) copyUnused(ctx context.Context, key string) bool {
 	for _, p := range s.mirror.roster().others {
 		var away bool

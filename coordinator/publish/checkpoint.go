@@ -40,7 +40,7 @@ func (p *Publisher) signCheckpoints(ctx context.Context) {
 	}
 }
 
-// checkpoint signs the present log, has the checkpoint cosigned and publishes it.
+// checkpoint signs a checkpoint of the current log, collects cosignatures, and publishes the checkpoint.
 func (p *Publisher) checkpoint(ctx context.Context) error {
 	at := p.outbox.position()
 	if at.Leaves == p.log().Published().Size && !p.unsound.Load() {
@@ -62,7 +62,7 @@ func (p *Publisher) checkpoint(ctx context.Context) error {
 		return err
 	}
 	note = p.witnessed(ctx, note)
-	// Whoever finds a build in the log gets a status list with it, which gavel verify --strict demands.
+	// Publish a status list before the first checkpoint, because gavel verify --strict needs one for every build.
 	if p.log().Published().Size == 0 {
 		if err := p.statusAt(ctx, at.Leaves); err != nil {
 			return err
@@ -72,7 +72,7 @@ func (p *Publisher) checkpoint(ctx context.Context) error {
 	if events, _, err := p.events(p.rooted, at.Leaves); err != nil {
 		return err
 	} else if len(events) > 0 {
-		// Readers learn new members and group keys from the status list, so it comes first too.
+		// Readers learn new members and group keys from the status list, so publish that list first too.
 		if slices.ContainsFunc(events, handsOver) {
 			if err := p.statusAt(ctx, at.Leaves); err != nil {
 				return err
@@ -99,8 +99,8 @@ func (p *Publisher) Unsigned() uint64 {
 	return max(p.outbox.position().Leaves, signed) - signed
 }
 
-// gather collects the cosignatures of a majority of the roster in force for a note about size leaves.
-// This node's comes first, if it is in that roster.
+// gather collects cosignatures for a note from a majority of the coordinators. It uses the roster that applies to a log
+// of `size` leaves. If this node is in that roster, its own signature comes first.
 func (p *Publisher) gather(ctx context.Context, note []byte, origin string, size uint64, clusterKey []byte) ([]byte, error) {
 	members, err := p.cosigners(size)
 	if err != nil {
@@ -163,7 +163,7 @@ func (p *Publisher) gather(ctx context.Context, note []byte, origin string, size
 	return signed, nil
 }
 
-// checkLine checks that line is one signature of the cosigner under the note.
+// checkLine checks that line is exactly one valid signature of the note by the cosigner.
 func checkLine(by *tlog.Cosigner, note, line []byte) error {
 	if _, err := tlog.AddSignatures(note, line); err != nil {
 		return err
@@ -171,8 +171,8 @@ func checkLine(by *tlog.Cosigner, note, line []byte) error {
 	return by.Verify(note, line)
 }
 
-// witnessed adds the signatures of the witnesses that answer in time. A witness that has
-// already signed a larger checkpoint of another coordinator does not sign.
+// witnessed adds the signatures of the witnesses that answer in time. A witness does not sign if it has already signed a
+// larger checkpoint for another coordinator.
 func (p *Publisher) witnessed(ctx context.Context, note []byte) []byte {
 	ctx, cancel := context.WithTimeout(ctx, witnessTimeout)
 	defer cancel()
@@ -212,14 +212,13 @@ type cosigned struct {
 // Code is the canonical encoding.
 func (c *cosigned) Code(w *wire.Coder) { w.U64(&c.Size); w.Bytes32(&c.Root) }
 
-// ErrInconsistent is wrapped if a checkpoint does not belong to this node's log. One of the
-// two coordinators then has a wrong log. Keep both checkpoints, because they prove it.
+// ErrInconsistent means that a checkpoint does not match this node's log. So either this coordinator or the sender has a
+// wrong log. Keep both checkpoints as evidence.
 var ErrInconsistent = errors.New("the checkpoint is not consistent with this coordinator's log")
 
-// Cosign signs a checkpoint of the cluster's log if this node's own log begins with the
-// same leaves. If the checkpoint is ahead, it waits a little for this node to catch up. The
-// last cosigned checkpoint is on disk, and if this node's log no longer matches it, the
-// node signs nothing.
+// Cosign signs a checkpoint of the cluster's log if this node's own log begins with the same leaves. If the checkpoint
+// is ahead, Cosign waits briefly for this node to catch up. The node keeps its last cosigned checkpoint on disk, and
+// signs nothing if its log no longer matches that checkpoint.
 func (p *Publisher) Cosign(ctx context.Context, note []byte) ([]byte, error) {
 	if c, err := tlog.ReadUnverified(note); err == nil && c.Origin == evidence.StatusOrigin(p.origin) {
 		return p.cosignStatus(ctx, note)
@@ -263,8 +262,7 @@ func (p *Publisher) Cosign(ctx context.Context, note []byte) ([]byte, error) {
 	return p.cosign(p.origin, opened.Size, note)
 }
 
-// openOwn checks that a note of an origin is signed by a key of the cluster, and returns
-// that key.
+// openOwn checks that a note has the given origin and is signed by one of the cluster's keys. It returns that key.
 func (p *Publisher) openOwn(origin string, note []byte) (opened *tlog.Opened, by []byte, err error) {
 	for _, s := range p.config.Cluster {
 		only := tlog.Trust{Origin: origin, LogKey: s.Public}
@@ -275,7 +273,7 @@ func (p *Publisher) openOwn(origin string, note []byte) (opened *tlog.Opened, by
 	return nil, nil, err
 }
 
-// await waits until this node's log and outbox have as many leaves as a checkpoint.
+// await waits until this node's log and outbox have at least `size` leaves.
 func (p *Publisher) await(ctx context.Context, size uint64) error {
 	ctx, cancel := context.WithTimeout(ctx, awaitTimeout)
 	defer cancel()

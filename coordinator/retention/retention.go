@@ -22,17 +22,16 @@ type Store interface {
 	Sweep(ctx context.Context, before time.Time, keep func(hash string) bool) (blobs int, bytes int64, err error)
 }
 
-// Config is what New needs.
+// Config configures New.
 type Config struct {
 	// Retain is how long a blob stays after its last use; at least Least.
 	Retain time.Duration
-	// Dir is shared by all that sweep the same store; it takes a lock.
+	// Dir holds a lock file. All sweepers of one store share the directory.
 	Dir   string
 	Store Store
-	// Also removes what else was not used since a time; nil if there is nothing else.
+	// Also, unless nil, removes other data that has been unused since the given time.
 	Also func(ctx context.Context, before time.Time) error
-	// Needed lists the hashes of the blobs that must stay. It reads a farm state that has
-	// every command acknowledged before the call.
+	// Needed lists the hashes of the blobs that must stay. It must see every command acknowledged before the call.
 	Needed func(ctx context.Context) (hashes map[string]bool, err error)
 	Log    *slog.Logger
 	// Now is the wall clock; time.Now unless set.
@@ -70,8 +69,7 @@ func Repeat(ctx context.Context, log *slog.Logger, retain func() time.Duration, 
 
 func (s *Sweeper) retain() time.Duration { return s.config.Retain }
 
-// Sweep removes what may go now. It does nothing if another coordinator is sweeping the
-// same store.
+// Sweep removes expired blobs. It does nothing if another coordinator is sweeping the same store.
 func (s *Sweeper) Sweep(ctx context.Context) (blobs int, bytes int64, err error) {
 	release, ok, err := s.lock()
 	if err != nil || !ok {

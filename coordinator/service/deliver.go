@@ -47,7 +47,7 @@ func readManifest(ctx context.Context, from cas.Store, d cas.Digest) (*build.Man
 // them after the verdict anyway.
 func (b *Blobs) Stored(ctx context.Context, of *build.Build, attempt int) error {
 	return b.stored(ctx, of, attempt, func(ctx context.Context, account [32]byte, ds []cas.Digest) error {
-		closed, err := b.accounts.Unreadable(ctx, account, ds) // usually none, because Deliver has granted all
+		closed, err := b.accounts.Unreadable(ctx, account, ds) // usually none, because Deliver has already granted all outputs
 		if err != nil || len(closed) == 0 {
 			return err
 		}
@@ -55,7 +55,7 @@ func (b *Blobs) Stored(ctx context.Context, of *build.Build, attempt int) error 
 	})
 }
 
-// stored is Stored with the function that lets the requester read the outputs.
+// stored is like Stored, but calls grant to let the requester read the outputs.
 func (b *Blobs) stored(ctx context.Context, of *build.Build, attempt int, grant func(context.Context, [32]byte, []cas.Digest) error) error {
 	a := &of.Attempts[attempt]
 	if of.Verdict == 0 || a.State != build.AttemptOpened {
@@ -147,9 +147,9 @@ func (b *Blobs) uploaded(ctx context.Context, worker build.ID, o *build.Opening)
 	return u, nil
 }
 
-// Deliver takes the outputs of an assignment, or checks that they are uploaded. It returns when enough coordinators
-// have signed that the outputs are stored. If the request has a manifest and some outputs are missing, the answer says
-// "not stored", and the worker uploads them and calls again. The call is safe to repeat.
+// Deliver stores the outputs of an assignment, or checks that they are uploaded. It returns when enough coordinators
+// have signed that the outputs are stored. If the request has a manifest and some outputs are missing, the answer is
+// "not stored". The worker then uploads them and calls again. The call is safe to repeat.
 func (s *Server) Deliver(ctx context.Context, in *gavelv1.DeliverRequest) (*gavelv1.DeliverResponse, error) {
 	caller, err := s.Caller(ctx)
 	if err != nil {
@@ -179,7 +179,7 @@ func (s *Server) Deliver(ctx context.Context, in *gavelv1.DeliverRequest) (*gave
 	}
 	inline := len(in.Manifest) > 0
 	if o := &b.Attempts[attempt].Opening; inline {
-		// Every validator has an opened attempt, but only a worker that the farm asks may store anything.
+		// Every validator has an opened attempt, but a worker may store outputs only if the farm has asked for them.
 		asked := s.Blobs.rightsOf(caller).uploads
 		if slices.ContainsFunc(listingsOf(o), func(l listing) bool {
 			return !slices.ContainsFunc(asked, func(u awaited) bool { return u.listing == l })
@@ -190,8 +190,8 @@ func (s *Server) Deliver(ctx context.Context, in *gavelv1.DeliverRequest) (*gave
 			return nil, err
 		}
 	}
-	// Check here first, so that the worker gets a clear error if it has not uploaded everything. All outputs are granted,
-	// because that renews the grants that the requester has already.
+	// Check here first, so that the worker gets a clear error if it has not uploaded everything. Grant all outputs, even
+	// those that the requester can already read, because that renews the old grants.
 	if err = s.Blobs.stored(ctx, b, attempt, s.Blobs.accounts.Grant); err == nil {
 		_, err = s.Blobs.Check(ctx, b, attempt)
 	}

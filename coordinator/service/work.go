@@ -15,8 +15,8 @@ import (
 	"gavel/raftfsm/build"
 )
 
-// Work sends a worker the full list of its duties, at once and after every change. A
-// change during a send is included in the next message. The message that first lists an assignment has its inputs too.
+// Work sends a worker the full list of its duties, at once and after every change. A change during a send goes into the
+// next message. The first message that lists an assignment also carries the assignment's inputs.
 func (s *Server) Work(in *gavelv1.WorkRequest, stream grpc.ServerStreamingServer[gavelv1.Assignments]) error {
 	ctx := stream.Context()
 	worker, leave, err := s.admit(ctx, s.streams)
@@ -39,7 +39,7 @@ func (s *Server) Work(in *gavelv1.WorkRequest, stream grpc.ServerStreamingServer
 			now, revoked = s.askEarly(st, worker, assignments(st, worker)), st.KeyRevoked(worker)
 			now.Standing = s.Standings.Of(st, worker, last.GetStanding().GetIndex())
 			unwritten := s.Clock.UnwrittenMillis(st)
-			for _, l := range now.Leases { // FarmMillis never goes back, so the unwritten time is taken from the lease
+			for _, l := range now.Leases { // FarmMillis must never go back, so shorten the deadline by the time that Raft has not recorded yet
 				l.LeaseUntilMillis -= unwritten
 			}
 			if in.TakesInputs {
@@ -64,7 +64,7 @@ func (s *Server) Work(in *gavelv1.WorkRequest, stream grpc.ServerStreamingServer
 			}
 		}
 		var again <-chan time.Time
-		if now.Attendance.GetNeeding() > 0 { // poll: the count includes builds that may yet choose this worker, and their changes do not wake this stream
+		if now.Attendance.GetNeeding() > 0 { // poll, because the count includes builds whose changes do not wake this stream
 			again = time.After(needingEvery)
 		}
 		select {
@@ -76,7 +76,7 @@ func (s *Server) Work(in *gavelv1.WorkRequest, stream grpc.ServerStreamingServer
 	}
 }
 
-// newActions returns the actions of the assignments that a worker must begin, and did not have to begin in its last list.
+// newActions returns the actions of the assignments that the worker must begin and that are new since the list `last`.
 func newActions(st *raftfsm.State, last, now *gavelv1.Assignments) (out []assignedAction) {
 	told := map[string]bool{}
 	for _, l := range last.GetLeases() {

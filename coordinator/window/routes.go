@@ -1,6 +1,6 @@
 package window
 
-// tabs are the links at the top of every page. A farm without prices does not show those of the market.
+// tabs are the links at the top of every page. A farm without prices hides the tabs that have Market set.
 var tabs = []struct {
 	Name, Path string
 	Market     bool
@@ -9,13 +9,13 @@ var tabs = []struct {
 	{"Market", "/market", true}, {"Check", "/check", false},
 }
 
-// routes lists all paths. Those that are registered at w.mux need no login.
+// routes registers all paths. A path that is registered directly at w.mux needs no login.
 func (w *Window) routes() {
 	w.handleAnybody("GET /login", w.askLogin)
 	w.handleAnybody("POST /login", w.logIn)
 	w.handleAnybody("POST /logout", w.logOut)
 
-	// Now, and one build.
+	// The front page, and the pages of one build.
 	w.page("/{$}", w.now)
 	w.page("/build/{id}", w.oneBuild)
 	w.page("/build/{id}/action/{row}", w.oneBuild)
@@ -38,6 +38,6 @@ func (w *Window) routes() {
 	w.page("/bazel/{invocation}/console", w.consolePage)
 	w.page("/bazel/{invocation}/action/{key}", w.unbuiltAction)
 
-	// Checking.
+	// The pages that check a file.
 	w.checkRoutes()
 }

@@ -75,8 +75,8 @@ func setLimits() error {
 	return nil
 }
 
-// dropCapabilities leaves root a user like any other. With no_new_privs no program brings a capability back, so the
-// bounding set may stay where this process cannot change it.
+// dropCapabilities makes root an ordinary user. With no_new_privs no program regains a capability, so it is safe to keep
+// the bounding set if this process cannot change it.
 func dropCapabilities() error {
 	for c := uintptr(0); unix.Prctl(unix.PR_CAPBSET_DROP, c, 0, 0, 0) == nil; c++ {
 	}

@@ -63,7 +63,7 @@ func New(scratch string) (*Runner, error) {
 	return r, nil
 }
 
-// directories returns those of this runner's commands.
+// directories returns the directories of this runner's commands.
 func (r *Runner) directories() (dirs []string) {
 	parent, prefix := filepath.Split(r.prefix)
 	entries, _ := os.ReadDir(parent) // Run reports a directory that cannot be used
@@ -96,7 +96,7 @@ func (r *Runner) Describe() sandbox.Description {
 	}
 }
 
-// profiles has both kinds of owners, because this runner shows no image.
+// profiles lists the profiles for both kinds of file ownership. They do not differ here, because this runner has no images.
 var profiles = []sandbox.Profile{{Number: 1, OneUser: true}, {Number: 1}}
 
 // Roots implements sandbox.Runner.
@@ -128,7 +128,7 @@ func (r *Runner) Run(ctx context.Context, s sandbox.Spec) (sandbox.Result, error
 	return r.run(ctx, s)
 }
 
-// lacking names what a Spec needs and only a full sandbox has, or returns "".
+// lacking names a feature that the Spec needs and that only a full sandbox has, or returns "".
 func lacking(s sandbox.Spec) string {
 	switch {
 	case s.Root != sandbox.HostRoot:

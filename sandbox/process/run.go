@@ -63,13 +63,13 @@ func (r *Runner) run(ctx context.Context, s sandbox.Spec) (res sandbox.Result, e
 	return res, nil
 }
 
-// environment returns the command's variables. In its own, root stands for WorkRoot. Git would fail at the machine's
-// configuration, which it can find and not read.
+// environment returns the command's variables, with root in place of WorkRoot. It turns off Git's system configuration,
+// because Git would find that file and fail to read it.
 func environment(s sandbox.Spec, root, tmp string) []string {
 	fixed := sandbox.Environment(sandbox.Spec{SourceDateEpoch: s.SourceDateEpoch})
 	moved := sandbox.Environment(sandbox.Spec{SourceDateEpoch: s.SourceDateEpoch, Env: s.Env, Variation: sandbox.Variation{WorkRoot: root}})
 	s.Env = []string{"PATH=" + hostgo.Path(sandbox.SearchPath), "HOME=" + tmp, "TMPDIR=" + tmp, "GIT_CONFIG_NOSYSTEM=1"}
-	// The fixed values of these do not hold here, also if the command names them.
+	// Drop variables that have their fixed value, even if the command sets them. Those values are wrong in this sandbox.
 	s.Env = append(s.Env, slices.DeleteFunc(moved, func(v string) bool { return slices.Contains(fixed, v) })...)
 	return sandbox.Environment(s)
 }

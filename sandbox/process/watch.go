@@ -97,8 +97,8 @@ func (w *watch) note(res *sandbox.Result) {
 	}
 }
 
-// judge returns the result of a command that has ended with own. A limit that it reached has precedence. The disk is
-// measured once more, so that a quick command gets the same result on every machine.
+// judge returns the command's result. That is `own`, unless the command reached a limit. judge measures the disk once
+// more, so that a quick command gets the same result on every machine.
 func (w *watch) judge(own sandbox.Result) sandbox.Result {
 	w.note(w.disk())
 	w.mu.Lock()
@@ -112,7 +112,7 @@ func (w *watch) judge(own sandbox.Result) sandbox.Result {
 func (w *watch) processes(supervisor int) *sandbox.Result {
 	var pids []int
 	var threads int64
-	// The count begins with a new look, because the launcher may become the command during the first.
+	// Look again before counting, because the launcher may have become the command during the first look.
 	if !w.launched {
 		all := descendants.Of(supervisor)
 		if w.launched = len(all) > 1 || len(all) == 1 && !isLauncher(all[0].ID); !w.launched {

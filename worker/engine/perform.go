@@ -13,7 +13,7 @@ import (
 	"gavel/sandbox"
 )
 
-// Performed is what the command of an action left.
+// Performed is the result of running an action's command.
 type Performed struct {
 	sandbox.Result
 	Manifest *build.Manifest
@@ -24,8 +24,8 @@ type Performed struct {
 	Run annex.Run
 }
 
-// Perform runs an action and reads its result. With a spool, which is for annexed actions, the streams and the files
-// that are not compared go there.
+// Perform runs an action and reads its result. An action with side outputs needs a spool. The spool then receives
+// stdout, stderr and the files that are not compared.
 func Perform(ctx context.Context, runner sandbox.Runner, a *action.Action, spec sandbox.Spec, spool annex.Spool) (*Performed, error) {
 	stdout, stderr := spool.Writer(), spool.Writer()
 	if spool != "" {
@@ -46,7 +46,7 @@ func Perform(ctx context.Context, runner sandbox.Runner, a *action.Action, spec 
 	return p, nil
 }
 
-// read fills in what follows from the outputs of a command that has ended.
+// read sets the manifest, the notes and the side outputs after the command has ended.
 func (p *Performed) read(ctx context.Context, a *action.Action, spec sandbox.Spec, spool annex.Spool) (err error) {
 	var note string
 	if p.Manifest, note, err = Manifest(ctx, p.Result, spec.OutputDir, Compared(a)); err != nil {
@@ -76,8 +76,8 @@ func (p *Performed) read(ctx context.Context, a *action.Action, spec sandbox.Spe
 	return spool.TakeFiles(spec.OutputDir, p.Run.Files)
 }
 
-// reports lists the outputs that are not compared. It leaves out each declared one that cannot be stored, and note
-// says why. So a test keeps its test.xml, whatever else it has left.
+// reports lists the outputs that are not compared. It skips each declared output that cannot be stored, and note says
+// why. So a test keeps its test.xml even if another of its outputs is refused.
 func reports(ctx context.Context, dir string, declared []string) (files []build.Output, note string, err error) {
 	if files, note, err = annexFiles(ctx, dir, declared); err != nil || note == "" {
 		return files, note, err
@@ -90,11 +90,11 @@ func reports(ctx context.Context, dir string, declared []string) (files []build.
 			good = append(good, output)
 		}
 	}
-	files, _, err = annexFiles(ctx, dir, good) // none, if they are too many together
+	files, _, err = annexFiles(ctx, dir, good) // returns no files if their total is over the limit
 	return files, note, err
 }
 
-// annexFiles is Files for an annex, which takes no link that leads through an input.
+// annexFiles is like Files, for side outputs. It also refuses a symlink that leads through an input.
 func annexFiles(ctx context.Context, dir string, declared []string) (files []build.Output, note string, err error) {
 	if files, note, err = Files(ctx, dir, declared); err != nil {
 		return nil, "", err
@@ -113,7 +113,7 @@ func (p *Performed) Remarks() (text []byte) {
 	return text
 }
 
-// Compared returns the declared outputs that belong to an action's result. Those of a test do not.
+// Compared returns the declared outputs that workers compare. A test's outputs are never compared.
 func Compared(a *action.Action) []string {
 	if a.Test {
 		return nil

@@ -26,7 +26,7 @@ const (
 	// maxTargetBytes bounds a target's name, and maxAnswerBytes the rest of an answer.
 	maxTargetBytes = 1024
 	maxAnswerBytes = 2048
-	// partAnswers is how many answers one message has at most.
+	// partAnswers is the maximum number of answers in one message.
 	partAnswers = 500
 	// copyTimeout bounds one call of Copy.
 	copyTimeout = 10 * time.Second
@@ -44,7 +44,7 @@ func (s *Server) Note(ctx context.Context, in *gavelv1.NoteAnswerRequest) (*gave
 	return &gavelv1.RecordResponse{}, s.NoteAnswer(ctx, account, in.Invocation, in.Answer)
 }
 
-// NoteAnswer is Note for an account.
+// NoteAnswer is like Note, but takes the account as an argument.
 func (s *Server) NoteAnswer(ctx context.Context, account build.ID, invocation string, a *gavelv1.InvocationAnswer) error {
 	if _, err := remote.Step(a.GetStep()); err != nil && (a.GetStep() != nil || len(a.GetManifest()) == 0) || proto.Size(a) > len(a.Target)+maxAnswerBytes {
 		return status.Errorf(codes.InvalidArgument, "an answer needs a step or a manifest, and may have at most %d bytes", maxAnswerBytes)
@@ -57,30 +57,30 @@ func (s *Server) NoteAnswer(ctx context.Context, account build.ID, invocation st
 	return s.share(ctx, account, invocation, &gavelv1.InvocationRecord{Answers: []*gavelv1.InvocationAnswer{a}}, a.Plain)
 }
 
-// NoteHit records that the action cache gives a result to the invocation of a call.
+// NoteHit records a hit of the action cache for the caller's Bazel invocation.
 func (s *Server) NoteHit(ctx context.Context, account, id build.ID, row int) error {
 	m := assured.MetadataOf(ctx)
 	if m.GetToolInvocationId() == "" {
 		return nil
 	}
-	b, _ := s.Farm.FindHere(ctx, id) // without it the gate reads the build
+	b, _ := s.Farm.FindHere(ctx, id) // if this fails, gavel confirm reads the build itself
 	plain := b != nil && b.Verdict == build.Agreed && confirmed(b, row)
 	return s.NoteAnswer(ctx, account, m.ToolInvocationId, &gavelv1.InvocationAnswer{Step: remote.StepMessage(lineage.Step{Build: id, Row: row}), Plain: plain, Target: m.TargetId})
 }
 
-// NoteStart gives the invocation of a call a record, so that it is known although it may need no answer.
+// NoteStart creates a record for the caller's invocation. The invocation is then known even if it gets no answer.
 func (s *Server) NoteStart(ctx context.Context, account build.ID) {
-	_ = s.share(ctx, account, assured.MetadataOf(ctx).GetToolInvocationId(), &gavelv1.InvocationRecord{Some: true}, true) // the gate then ends with 2
+	_ = s.share(ctx, account, assured.MetadataOf(ctx).GetToolInvocationId(), &gavelv1.InvocationRecord{Some: true}, true) // if this fails, gavel confirm may exit with status 2
 }
 
-// recordsAnswers reports whether the farm's rules make sure that all coordinators keep the records of invocations.
+// recordsAnswers reports whether the farm's rules require all coordinators to keep the records of invocations.
 func (s *Server) recordsAnswers() (has bool) {
 	s.Farm.FSM.Read(func(st *raftfsm.State) { has = st.Rules().Has(build.RuleAnswersRecorded) })
 	return has
 }
 
-// share returns when a majority has a part of an invocation's record. A plain answer may do without, because the cache
-// must give confirmed results also while the coordinators are apart.
+// share stores part of an invocation's record on a majority of the coordinators. For a plain (already confirmed) answer
+// it tries only once and ignores a failure, because the cache must serve confirmed results during a network partition.
 func (s *Server) share(ctx context.Context, account build.ID, invocation string, part *gavelv1.InvocationRecord, plain bool) error {
 	if invocation == "" {
 		return nil
@@ -90,7 +90,7 @@ func (s *Server) share(ctx context.Context, account build.ID, invocation string,
 		return status.Errorf(codes.FailedPrecondition, "this account has reached today's (UTC) limit of %d MiB for recorded answers: give each team or job its own account", dailyBytes>>20)
 	}
 	if !s.recordsAnswers() {
-		_ = s.Book.invocations.add(&gavelv1.InvocationRecord{Key: part.Key, Unshared: true}) // it matters only if the rules change during the invocation
+		_ = s.Book.invocations.add(&gavelv1.InvocationRecord{Key: part.Key, Unshared: true}) // this mark matters only if the rules change during the invocation
 		return nil
 	}
 	if plain {
@@ -100,8 +100,8 @@ func (s *Server) share(ctx context.Context, account build.ID, invocation string,
 	return members.Patiently(ctx, func() error { return s.copyOnce(ctx, part, false) })
 }
 
-// copyOnce gives a part to all coordinators, and waits for a majority. If hurried is set, it does not wait for a
-// coordinator whose last call has failed.
+// copyOnce sends part of a record to all coordinators, and waits for a majority. If hurried is set, it does not wait for
+// a coordinator whose last call has failed.
 func (s *Server) copyOnce(ctx context.Context, part *gavelv1.InvocationRecord, hurried bool) error {
 	counts, others, lacking := s.quorum()
 	results, awaited := make(chan error, len(others)), 0
@@ -131,7 +131,7 @@ func (s *Server) copyOnce(ctx context.Context, part *gavelv1.InvocationRecord, h
 	return nil
 }
 
-// quorum reports whether this coordinator counts for a majority, and returns the others that do and the majority's size.
+// quorum returns whether this coordinator counts towards a majority, the other coordinators that count, and the majority's size.
 func (s *Server) quorum() (counts bool, others []members.Peer, majority int) {
 	self, others := s.Farm.Members.Now()
 	others = slices.DeleteFunc(slices.Clone(others), func(p members.Peer) bool { return p.Standing != members.Counting })
@@ -141,9 +141,9 @@ func (s *Server) quorum() (counts bool, others []members.Peer, majority int) {
 	return false, others, len(others)/2 + 1
 }
 
-// outbox sends parts to one coordinator. Those that come during a call share the next call.
+// outbox sends parts of records to one coordinator. Parts that arrive during a call are sent together in the next call.
 type outbox struct {
-	mu      sync.Mutex // guards what follows
+	mu      sync.Mutex // guards the fields below
 	parts   []*gavelv1.InvocationRecord
 	results []chan<- error // one for each part; nil if nobody waits
 	sending bool
@@ -167,7 +167,7 @@ func (o *outbox) put(to members.Peer, part *gavelv1.InvocationRecord, result cha
 	}
 	if o.parts, o.results = append(o.parts, part), append(o.results, result); !o.sending {
 		o.sending = true
-		go o.send(to) // it ends when the connection is closed
+		go o.send(to) // the goroutine ends at the latest when the connection is closed
 	}
 	return result != nil
 }

@@ -12,7 +12,7 @@ import (
 	"gavel/raftfsm/build"
 )
 
-// question is one call, with what it has found out about its caller. One goroutine uses it.
+// question holds one call and the facts found about its caller. Only one goroutine uses it.
 type question struct {
 	*Server
 	ctx    context.Context
@@ -22,7 +22,7 @@ type question struct {
 
 	rules  map[owner]string // see ruleOf
 	owners map[owner]right
-	steps  map[lineage.Step]right // beyond what the owner gives
+	steps  map[lineage.Step]right // rights to single steps, in addition to the rights by owner
 	silent []string               // the coordinators that did not answer
 	listed map[build.ID]bool      // the withdrawals of the status list; nil until it is read
 	failed error                  // why some right or withdrawal is not known; the call must fail
@@ -38,15 +38,15 @@ func (s *Server) ask(ctx context.Context, caller build.ID) *question {
 	return q
 }
 
-// right is what a step is to a caller.
+// right says how much of a step a caller may see.
 type right uint8
 
 const (
-	// public is a step of which the caller sees what the log has.
+	// public lets the caller see only the facts in the transparency log.
 	public right = iota
-	// readable is one whose command and inputs the caller may have too.
+	// readable also lets the caller read the step's command and inputs.
 	readable
-	// own is a readable one whose result the caller's builds may have used.
+	// own is like readable, and the caller's builds may have used the step's result.
 	own
 )
 
@@ -102,8 +102,8 @@ func (q *question) jobOf(o owner) (rule string, payer build.ID) {
 // right returns the caller's right to a run that look has seen.
 func (q *question) right(r *run) right { return max(q.towards(r.owner), q.steps[r.Step]) }
 
-// look finds out the caller's rights to runs of other accounts. A step is its own if the cache gave it the result. It
-// is readable if the caller has uploaded the same action and inputs, which is what the cache asks of a stranger.
+// look finds the caller's rights to runs of other accounts. The right is own if the cache gave the caller the result. It
+// is readable if the caller has uploaded the same action and inputs. The cache requires the same of other accounts.
 func (q *question) look(runs []*run) error {
 	var steps []lineage.Step
 	var strange []*run

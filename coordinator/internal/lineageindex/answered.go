@@ -21,7 +21,7 @@ import (
 	"gavel/raftfsm/wire"
 )
 
-// The log knows neither cache hits nor direct answers. Each coordinator has its own in its book, so a question asks all.
+// The log has no cache hits and no direct answers. Each coordinator records the ones it gave, so a question asks all of them.
 
 // Answered implements gavelv1.LineageServer.
 func (s *Server) Answered(ctx context.Context, in *gavelv1.AnsweredRequest) (*gavelv1.AnsweredResponse, error) {
@@ -132,15 +132,14 @@ func (q *question) filterGiven(account build.ID, steps []lineage.Step) (out []li
 	return out, nil
 }
 
-// unlogged is a result that the index cannot have: one whose build has not settled, or a refuted direct answer.
+// unlogged is a result that is not in the index: its build has not settled, or it is a refuted direct answer.
 type unlogged struct {
 	run       *run
 	result    *build.Manifest
 	signature []byte // of a direct answer
 }
 
-// provisional returns the answers of the caller and its team that have no verdict or were refuted, as far as a request
-// asks for them.
+// provisional returns the requested answers of the caller and its team that have no verdict or were refuted.
 func (q *question) provisional(in *gavelv1.AnsweredRequest) (out []unlogged, err error) {
 	all, err := q.everywhere(in)
 	for _, a := range all.GetAnswers() {
@@ -150,7 +149,7 @@ func (q *question) provisional(in *gavelv1.AnsweredRequest) (out []unlogged, err
 		if step, err := remote.Step(a.RefutedBy); err == nil {
 			u.run.Step, u.run.Assurance.Verdict = step, assurance.Undecided
 			if b, _ := q.Farm.FindHere(q.ctx, step.Build); b != nil && b.Requester == u.run.Account {
-				u.run.owner = ownerOf(b) // it knows the CI job
+				u.run.owner = ownerOf(b) // the build names the CI job
 			}
 		}
 		if q.towards(u.run.owner) != public && wire.Decode(a.Manifest, u.result) == nil {

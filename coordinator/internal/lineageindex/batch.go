@@ -20,7 +20,7 @@ import (
 	"gavel/verify/attest"
 )
 
-// batch gathers what some builds add to the index. It reads the store outside of any transaction.
+// batch collects the index entries of several builds. It reads the store outside of any transaction.
 type batch struct {
 	*Index
 	store  cas.Opener
@@ -41,13 +41,13 @@ func (b *batch) put(in bucket, value []byte, key ...[]byte) {
 	b.count++
 }
 
-// commit writes the batch together with the first item that it lacks. After a crash the index goes on from there.
+// commit writes the batch, and the number of the next log item to index. After a crash, indexing resumes at that item.
 func (b *batch) commit(next uint64) error {
 	return b.db.Update(func(tx *bbolt.Tx) error {
 		for name, writes := range b.writes {
 			in := tx.Bucket([]byte(name))
 			if name == bucketRuns || name == bucketResults {
-				in.FillPercent = 1 // they only grow at the end
+				in.FillPercent = 1 // these buckets grow only at the end
 			}
 			for _, k := range slices.Sorted(maps.Keys(writes)) { // in any other order bbolt takes quadratic time
 				if err := in.Put([]byte(k), writes[k]); err != nil {
@@ -59,12 +59,12 @@ func (b *batch) commit(next uint64) error {
 	})
 }
 
-// ran is a run with all that the index takes of it.
+// ran is a run with all the data that the index needs.
 type ran struct {
 	run
-	worker []build.ID      // whose result it is
+	worker []build.ID      // the workers that produced the result
 	action *action.Action  // nil if it is gone
-	result *build.Manifest // of the step alone
+	result *build.Manifest // the result of this step only
 	upheld *build.Manifest // for a refuted run: the delivered result, or nil
 }
 
@@ -150,7 +150,7 @@ func (b *batch) addDirectory(ctx context.Context, d cas.Digest, day uint32, lack
 	case lacking[d]:
 		return errGone
 	}
-	lacking[d] = true // until it is whole
+	lacking[d] = true // until the directory is fully indexed
 	raw, err := readBlob(ctx, b.store, d)
 	if err != nil {
 		return err
@@ -182,15 +182,15 @@ func (b *batch) keep(d cas.Digest, day uint32) error {
 	sum := d.Sum()
 	known, err := b.markOf(sum)
 	if err == nil && known.day < day {
-		b.put(bucketBlobs, mark{day: day}.bytes(), sum[:]) // if it is a directory too, those below have older marks
+		b.put(bucketBlobs, mark{day: day}.bytes(), sum[:]) // if the blob is also a directory, its children keep their older marks
 	}
 	return err
 }
 
-// mark is what the index knows of a blob that is evidence. The zero value stands for any other blob.
+// mark is the index entry of a blob that is evidence. All other blobs have the zero mark.
 type mark struct {
-	day   uint32 // on which the last build with it settled
-	whole bool   // it is a directory that is indexed with all below it
+	day   uint32 // the day on which the last build that used the blob settled
+	whole bool   // the blob is a directory, and its whole tree is indexed
 }
 
 // dayOf counts days from 1, so that no build has the day of a blob without a mark.
@@ -226,7 +226,7 @@ func (b *batch) markOf(sum lineage.Sum) (mark, error) {
 	return b.storedMark(sum)
 }
 
-// errGone says that a blob is not in the store, or is of no use. Any other failure to read it may pass.
+// errGone says that a blob is missing from the store, or is unusable. Any other read error may be temporary.
 var errGone = errors.New("gone from the store")
 
 func readBlob(ctx context.Context, store cas.Opener, d cas.Digest) ([]byte, error) {

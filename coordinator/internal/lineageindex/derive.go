@@ -70,7 +70,7 @@ func endsOf(ctx context.Context, store cas.Opener, m *build.Manifest) ([]byte, e
 	return nil, nil
 }
 
-// stepResults returns the result of each step of a build that has so many rows.
+// stepResults returns the result of each step of a build with the given number of rows.
 func stepResults(ctx context.Context, store cas.Opener, m *build.Manifest, rows int) ([]*build.Manifest, error) {
 	if rows == 0 {
 		return []*build.Manifest{m}, nil
@@ -100,7 +100,7 @@ func readManifest(ctx context.Context, store cas.Opener, s *build.Summary) (*bui
 
 func manifestOf(s *build.Summary) cas.Digest { return cas.OfSum(s.Content, int64(s.ManifestBytes)) }
 
-// unlessGone returns nil for errGone: the index takes what there is.
+// unlessGone returns nil for errGone, because the index skips missing blobs.
 func unlessGone(err error) error {
 	if errors.Is(err, errGone) {
 		return nil
@@ -151,7 +151,7 @@ func (b *batch) addBuild(ctx context.Context, item uint64, t *build.Transcript, 
 	for i, result := range s.upheld {
 		r := s.ran(i, 0, result)
 		r.worker = authors(&t.Build, r.Row)
-		if r.Row != lineage.Alone && result.Status.ResourceLimit() { // it was left out
+		if r.Row != lineage.Alone && result.Status.ResourceLimit() { // the row was left out of the shift
 			continue
 		}
 		if err := b.add(ctx, r); err != nil {
@@ -199,8 +199,8 @@ func ownerOf(b *build.Build) owner {
 	return owner{Account: b.Requester, Job: b.Job, Isolated: b.Isolated}
 }
 
-// authors returns the workers from which a requester may have a step's delivered result: the one that uploaded
-// it, the builder if it agrees, and a worker that gave direct answers and then was replaced.
+// authors returns the workers that may have given a requester a step's delivered result: the uploader, the builder if
+// its result is the same, and a worker that gave direct answers and was then replaced.
 func authors(b *build.Build, row int) (out []build.ID) {
 	if int(b.Uploader) < len(b.Attempts) {
 		out = append(out, b.Attempts[b.Uploader].Worker)
@@ -215,8 +215,7 @@ func authors(b *build.Build, row int) (out []build.ID) {
 	return out
 }
 
-// otherAnswers returns the attempts whose results were not delivered, and which a requester may have been given before
-// the verdict.
+// otherAnswers returns the attempts whose results were not delivered, but may have been provisional answers.
 func otherAnswers(t *build.Transcript) (attempts []int) {
 	for i := range t.Build.Attempts {
 		a := &t.Build.Attempts[i]

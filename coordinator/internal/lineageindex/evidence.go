@@ -21,11 +21,11 @@ import (
 	"gavel/verify/evidence"
 )
 
-// gathering is a call of Evidence.
+// gathering holds the state of one call of Evidence.
 type gathering struct {
 	*question
 	send func(*gavelv1.EvidenceResponse) error
-	sent map[cas.Digest]bool // directories, with all below them
+	sent map[cas.Digest]bool // the directories whose whole trees were sent
 }
 
 func (q *question) answerEvidence(in *gavelv1.EvidenceRequest, send func(*gavelv1.EvidenceResponse) error) error {
@@ -58,8 +58,8 @@ func (q *question) answerEvidence(in *gavelv1.EvidenceRequest, send func(*gavelv
 	return send(last)
 }
 
-// statusFor returns the status list, when it has the withdrawals of these builds that the farm state has. A reader
-// trusts only the list, which is signed a moment after a withdrawal.
+// statusFor waits until the status list shows all withdrawals of these builds, and returns the list. A reader trusts
+// only the list, which is signed a moment after a withdrawal.
 func (q *question) statusFor(builds []build.ID) ([]byte, error) {
 	var awaited []build.ID
 	q.Farm.FSM.Read(func(st *raftfsm.State) {
@@ -137,7 +137,7 @@ func (q *question) delivered(s lineage.Step) (*run, error) {
 			r, err = q.Index.delivered(s)
 		}
 	}
-	if err == nil { // a run that outlasts its expiry proves nothing, because the steps below it are gone
+	if err == nil { // an expired run that is still indexed proves nothing, because the steps that made its inputs are gone
 		var expired bool
 		if expired, err = q.Index.expired(s.Build); expired {
 			return nil, status.Errorf(codes.FailedPrecondition, "the farm cannot prove %s, because it is older than the farm's --retain-proofs. Build the file again without the cache", named(s))
@@ -194,8 +194,8 @@ func (g *gathering) sendBuild(id build.ID, steps []producer, known bool) error {
 	return g.send(&gavelv1.EvidenceResponse{Builds: []*gavelv1.BuildEvidence{out}})
 }
 
-// addFiles adds the files of a build's dossier, when a checkpoint covers it. The workers' statements have its command, so
-// they come only with an action. The command of a shift is only the number of its rows.
+// addFiles adds the files of a build's dossier, once a checkpoint covers the build. The workers' statements contain the
+// command, so they are sent only with an action. A shift's command shows only the number of rows.
 func (g *gathering) addFiles(out *gavelv1.BuildEvidence, b *build.Build) error {
 	ctx, cancel := g.forLog()
 	defer cancel()
@@ -277,7 +277,7 @@ func (g *gathering) sendDirectory(d cas.Digest, path []string, of lineage.Step) 
 	return err
 }
 
-// lacks says which part of a step's evidence is gone. Other errors stay as they are.
+// lacks returns an error that names the missing part of a step's evidence. It returns other errors unchanged.
 func (g *gathering) lacks(err error, what string, of lineage.Step) error {
 	if !errors.Is(err, errGone) {
 		return err

@@ -12,12 +12,12 @@ import (
 	"gavel/raftfsm/wire"
 )
 
-// Four buckets have the state of the expiry as their sequences. bucketGone has the first day that stays, and bucketBuilds the
-// first item. bucketResults has that item when the removal is complete, and bucketRuns counts the runs that were removed.
+// The expiry keeps its state in the sequence numbers of four buckets. bucketGone has the first day to keep, and bucketBuilds
+// the first item to keep. bucketResults gets that item when the removal is complete. bucketRuns counts the removed runs.
 
-// Expire removes the steps of builds that settled more than a day before a time, and the directories that only they had. It
-// keeps each build's item, which tells an expired step from one that is not indexed yet, and the runs that survey names. It reads
-// the whole index, so it waits until one part in expireShare of the indexed items may go. After a crash the next call goes on.
+// Expire removes the steps of builds that settled more than a day before `before`, and directories that only those steps used.
+// It keeps the runs that survey returns. It also keeps each build's item, to tell expired steps from steps not yet indexed. It
+// reads the whole index, so it acts only when 1/expireShare of the items have expired. After a crash the next call resumes.
 func (s *Server) Expire(ctx context.Context, before time.Time) error {
 	x, day := s.Index, dayOf(before.UnixMilli())
 	end, err := x.beginExpiry(day)
@@ -30,7 +30,7 @@ func (s *Server) Expire(ctx context.Context, before time.Time) error {
 	}
 	old := func(k runKey) bool { return k.item() < end.item() && !stays[k] && !x.revived[k.item()] }
 	oldRun := func(_ reading, k, _ []byte) bool { return old(runKey(k)) }
-	// Whatever leads to a run goes before the run. A directory's mark goes before its entries, because it says that they are there.
+	// Delete references to a run before the run. Delete a directory's mark before its entries, because the mark says they exist.
 	for _, step := range []struct {
 		in   bucket
 		goes func(r reading, k, v []byte) bool
@@ -64,8 +64,8 @@ func (s *Server) Expire(ctx context.Context, before time.Time) error {
 // makerKey returns the run of a key of bucketMade.
 func makerKey(k []byte) runKey { return runKey(k[len(k)-len(runKey{}):]).inverted() }
 
-// beginExpiry returns the key of the first run that stays, or nil if too few may go. It records the day first, so that a recall
-// never claims more than the index has.
+// beginExpiry returns the key of the first run to keep, or nil if too few runs have expired. It records the day first,
+// so that a recall never claims to cover more than the index has.
 func (x *Index) beginExpiry(day uint32) (end *runKey, err error) {
 	err = x.read(func(r reading) error {
 		c, next := r.in(bucketRuns).Cursor(), r.in(bucketLayout).Sequence()
@@ -99,7 +99,7 @@ func (x *Index) beginExpiry(day uint32) (end *runKey, err error) {
 	})
 }
 
-// remove deletes keys of a bucket in short transactions, between which follow goes on.
+// remove deletes keys of a bucket in short transactions, so that follow can write between them.
 func (x *Index) remove(ctx context.Context, in bucket, goes func(r reading, k, v []byte) bool) (err error) {
 	for from := []byte{}; from != nil && err == nil; {
 		if err := ctx.Err(); err != nil {
@@ -131,7 +131,7 @@ func (x *Index) remove(ctx context.Context, in bucket, goes func(r reading, k, v
 	return err
 }
 
-// expired reports whether a build is past the time for which the index has all steps.
+// expired reports whether a build is so old that its steps may have left the index.
 func (x *Index) expired(id [32]byte) (is bool, err error) {
 	_, is, err = x.expiredItem(id)
 	return is, err
@@ -159,8 +159,8 @@ func (b *batch) revive(ctx context.Context, log Log, id build.ID) error {
 	return err
 }
 
-// unsearched returns the wall time before which steps that may have used a node have left the index, and how many have
-// left. Both are 0 if there is no such step. noted says that the node is of a kind that bucketExpired has.
+// unsearched describes the expired steps that may have used a node: the wall time before which they settled, and their
+// number. Both are 0 if there is no such step. noted says that bucketExpired records nodes of this type.
 func (x *Index) unsearched(of node, noted bool) (sinceMillis int64, steps uint64, err error) {
 	err = x.read(func(r reading) error {
 		k, _ := r.in(bucketExpired).Cursor().Seek(of[:])

@@ -42,7 +42,7 @@ func (x *Index) follow(ctx context.Context, log Log, store cas.Opener) error {
 	return err
 }
 
-// addBatch indexes one batch from an item on, and returns the item to go on with.
+// addBatch indexes one batch, starting at the given item. It returns the next item to index.
 func (x *Index) addBatch(ctx context.Context, log Log, store cas.Opener, next, end uint64) (_ uint64, err error) {
 	x.writing.Lock()
 	defer x.writing.Unlock()
@@ -55,7 +55,7 @@ func (x *Index) addBatch(ctx context.Context, log Log, store cas.Opener, next, e
 	return next, b.commit(next)
 }
 
-// addLogged adds some builds from an item on, and returns the item to go on with.
+// addLogged adds some builds, starting at the given item. It returns the next item to index.
 func (b *batch) addLogged(ctx context.Context, log Log, from, to uint64) (next uint64, err error) {
 	builds, err := log.LoggedBuilds(from, to)
 	if err != nil || len(builds) == 0 {
@@ -121,7 +121,7 @@ func (s *Server) Run(ctx context.Context) {
 		}
 		if err != nil && ctx.Err() == nil {
 			s.Farm.Log.Warn("the file index could not be updated, and will be tried again", "error", err)
-			retry.Pause(ctx, time.Second) // also if questions wait
+			retry.Pause(ctx, time.Second) // pause even if questions are waiting
 		}
 		if retry.PauseOr(ctx, batchPause, s.wanted); ctx.Err() != nil {
 			return
@@ -137,7 +137,7 @@ func (s *Server) wake() {
 	}
 }
 
-// current returns when this coordinator's farm state has all that the farm had committed.
+// current waits until this coordinator has applied all entries that the farm had committed.
 func (q *question) current() error {
 	if err := q.Farm.CatchUp(q.ctx); err != nil {
 		return status.Errorf(codes.Unavailable, "%s could not catch up with the farm, so it may lack the newest builds: %s", q.Farm.Name, status.Convert(err).Message())

@@ -1,6 +1,6 @@
-// Package lineageindex is what a coordinator knows about the lineage of files, and its service Lineage. The index is derived
-// from the log and the store, away from the path of builds, so its file may be deleted. It holds no command and no
-// directory: these stay in the store, where the index keeps the sweeper from them.
+// Package lineageindex records which steps made and used each file, and implements the service Lineage. The index is
+// derived from the log and the store in the background, so its file may be deleted. It holds no commands and no
+// directories. They stay in the store, and the index protects them from sweeps.
 package lineageindex
 
 import (
@@ -39,12 +39,12 @@ const (
 
 var buckets = []bucket{bucketLayout, bucketBuilds, bucketRuns, bucketResults, bucketMade, bucketUses, bucketBlobs, bucketGone, bucketWorkers, bucketExpired}
 
-// Index is a coordinator's file of who made and who used what. It is safe for concurrent use.
+// Index records which steps made and used each file. It is safe for concurrent use.
 type Index struct {
 	db *bbolt.DB
 	// writing is held from the first read of a batch to its commit, because a batch relies on the marks that it has read.
 	writing sync.Mutex
-	// revived has the items that were indexed again, which an Expire under way must leave. It needs writing.
+	// revived lists the items that were indexed again. A running Expire must keep them. The lock `writing` guards it.
 	revived map[uint64]bool
 }
 
@@ -138,8 +138,8 @@ type maker struct {
 	path string
 }
 
-// makers returns runs that made a file, those of one account first. near says which owners the caller cares about
-// most. It may ask other coordinators, so it is called between two transactions.
+// makers returns runs that made a file, with the runs of one account first. near selects the owners that matter most to
+// the caller. near may ask other coordinators, so it is called between two transactions.
 func (x *Index) makers(file lineage.Sum, first build.ID, near func(owner) bool) (out []maker, err error) {
 	prefixOf := func(account build.ID) []byte { return slices.Concat(file[:], account[:8]) }
 	owners, err := x.ownersOf(file)
@@ -193,8 +193,8 @@ func after(prefix []byte) []byte {
 	return append(bytes.Clone(prefix), bytes.Repeat([]byte{255}, 2+len(runKey{}))...)
 }
 
-// makersOf returns the best and newest runs of one account that made a file. They may all be copies, so it adds what they
-// may have copied: the oldest of the weakest runs, and a refuted one.
+// makersOf returns one account's best and newest runs that made a file. These runs may only have copied the file. So
+// makersOf adds the possible origins: the oldest of the least checked runs, and a refuted run.
 func (r reading) makersOf(prefix []byte) (out []maker, err error) {
 	var keys [][]byte
 	made := r.in(bucketMade)
@@ -226,7 +226,7 @@ func (r reading) makersOf(prefix []byte) (out []maker, err error) {
 	return out, nil
 }
 
-// hasRefuted reports whether the index has this result as a refuted one of a step.
+// hasRefuted reports whether the index lists this result of a step as refuted.
 func (x *Index) hasRefuted(s lineage.Step, m *build.Manifest) (found bool, err error) {
 	err = x.read(func(r reading) error {
 		item := r.in(bucketBuilds).Get(s.Build[:])

@@ -7,7 +7,7 @@ import (
 	"gavel/internal/base/retry"
 )
 
-// waiting returns a context that ends after limit. It ends earlier if hopeless, which is asked every hopePause, says so.
+// waiting returns a context that ends after limit, or when hopeless returns true. hopeless is called every hopePause.
 func waiting(ctx context.Context, limit time.Duration, hopeless func() bool) (context.Context, context.CancelFunc) {
 	ctx, cancel := context.WithTimeout(ctx, limit)
 	go func() {
@@ -20,8 +20,8 @@ func waiting(ctx context.Context, limit time.Duration, hopeless func() bool) (co
 	return ctx, cancel
 }
 
-// forLog bounds the wait of a question for the log and the index. Neither grows on a full disk, and the caller then
-// does better to ask another coordinator.
+// forLog limits how long a question waits for the log and the index. Neither grows while the disk is full, and the
+// caller should then ask another coordinator.
 func (q *question) forLog() (context.Context, context.CancelFunc) {
 	return waiting(q.ctx, askPatience, func() bool { return q.Full != nil && q.Full() })
 }

@@ -16,14 +16,14 @@ import (
 	"gavel/verify/evidence"
 )
 
-// producer is a run that made a file, as the caller is told.
+// producer is a run that made a file, in the form that the caller sees.
 type producer struct {
 	maker
 	right right
-	// mine says that the caller had the run's action, and beside that the owner of one of the question's steps had.
+	// mine says that the caller requested the run's action. beside says that the owner of a step in the question did.
 	mine, beside bool
 	expired      bool // the run has no evidence any more
-	// wrong is the result that has the file, unless the index has it under the run's key.
+	// wrong is the result that contains the file. It is not set if the index stores that result under the run's key.
 	wrong     *build.Manifest
 	signature []byte
 }
@@ -69,8 +69,8 @@ func (q *question) answerProducers(in *gavelv1.ProducersRequest, send func(*gave
 	return send(&gavelv1.ProducersResponse{Silent: q.silent})
 }
 
-// producers returns the producers of each file, the best first. A result moves from the books to the farm state to the
-// index, so they are read in that order.
+// producers returns the producers of each file, the best first. A result moves from the record of answers to the farm
+// state, and then to the index. They are read in that order, so that no result is missed.
 func (q *question) producers(files []lineage.Sum) (map[lineage.Sum][]producer, error) {
 	found, asked := map[lineage.Sum][]producer{}, &gavelv1.AnsweredRequest{}
 	for _, file := range files {
@@ -125,7 +125,7 @@ func (q *question) producers(files []lineage.Sum) (map[lineage.Sum][]producer, e
 	return found, nil
 }
 
-// choose returns the producers of a file that the caller may know of, as they stand now, the best first.
+// choose returns the producers of a file that the caller may see, with their current status, the best first.
 func (q *question) choose(file lineage.Sum, all []producer) (out []producer, err error) {
 	settled := math.MaxInt // the distance of the nearest sound producer
 	for _, p := range all {
@@ -151,9 +151,9 @@ func (q *question) choose(file lineage.Sum, all []producer) (out []producer, err
 	return q.best(slices.DeleteFunc(out, needless)), nil
 }
 
-// best sorts and bounds the producers of a file. The caller's own come first, and a refuted one always stays, so that
-// nobody hides a forgery by making the same file often. Of equally strong runs the caller's is first, because the log
-// names the CI job only for builds that it ordered.
+// best sorts and limits the producers of a file. The caller's own come first. A refuted producer is always kept, so that
+// nobody can hide a forgery by making the same file often. Among equally checked runs the caller's run is first, because
+// the log names a CI job only for builds that the job submitted.
 func (q *question) best(all []producer) []producer {
 	slices.SortStableFunc(all, func(a, b producer) int {
 		return cmp.Or(cmp.Compare(b.right, a.right), trueFirst(!a.Refuted, !b.Refuted), a.distance()-b.distance(), trueFirst(!a.expired, !b.expired),
@@ -187,7 +187,7 @@ func trueFirst(a, b bool) int {
 	return 1
 }
 
-// now returns a run as refuted if a challenge has withdrawn its result since it was indexed.
+// now marks a run as refuted if a challenge has withdrawn its result since the run was indexed.
 func (q *question) now(r *run) *run {
 	if r.Refuted || !q.withdrawn(r.Build) {
 		return r

@@ -16,7 +16,7 @@ import (
 	"gavel/raftfsm/escrow"
 )
 
-// suspect is something whose users are recalled. through is zero unless it is the output of a recalled run.
+// suspect is a node whose users are recalled. `through` is set only if the node is an output of a recalled run.
 type suspect struct {
 	node    node
 	through lineage.Sum
@@ -30,9 +30,9 @@ type recalled struct {
 	through lineage.Sum
 }
 
-// recall goes from suspects to the runs that used them, and on through the outputs of those, level by level. So its cost
-// follows its answer, and not the size of the index. wanted returns the runs of a level to go on with. more are further
-// suspects of depth 1.
+// recall finds the runs that used the suspects, then the runs that used their outputs, and so on. So its cost depends on
+// the size of the answer, not of the index. wanted selects the runs to follow at each level. `more` adds suspects at
+// depth 1.
 func (x *Index) recall(first node, more []suspect, wanted func(runs []*run, depth int) ([]*run, error), visit func(recalled) error) error {
 	seen, through := map[node]bool{}, map[runKey]lineage.Sum{}
 	for depth, level := 0, []suspect{{node: first}}; len(level)+len(more) > 0; depth, level, more = depth+1, more, nil {
@@ -71,7 +71,7 @@ func (x *Index) recall(first node, more []suspect, wanted func(runs []*run, dept
 	return nil
 }
 
-// suspectsOf returns the files of a result. An empty file carries nothing to the steps that read it.
+// suspectsOf returns the files of a result. It skips empty files, because they pass no data to later steps.
 func suspectsOf(m *build.Manifest) (out []suspect) {
 	for _, o := range m.Outputs {
 		if o.Type == build.OutputFile && o.Size > 0 {
@@ -105,8 +105,8 @@ func asked(in *gavelv1.RecallRequest) (n node, inLog bool, err error) {
 	return n, false, errors.New("the request names no worker, image, file or package")
 }
 
-// answerRecall goes through the steps that the caller may read. It also goes through a stranger's step if the log shows
-// that it used the worker or image, and lists such a step for the admin.
+// answerRecall follows the steps that the caller may read. It also follows another account's step if the log shows that
+// the step used the worker or image. It lists such a step for the admin.
 func (q *question) answerRecall(in *gavelv1.RecallRequest, send func(*gavelv1.RecallResponse) error) error {
 	if !q.Farm.Known(q.caller) {
 		return status.Error(codes.PermissionDenied, "your key has no account in this farm, so it cannot see any build steps: give the key that you built with")
@@ -171,8 +171,8 @@ func (q *question) recallDirect(worker []byte, visit func(recalled) error) (file
 	return files, err
 }
 
-// recallGaps reports the gaps of a recall: silent coordinators, steps with unknown inputs and unsettled builds. Expired steps
-// count as steps with unknown inputs, so clients that do not know SinceMillis see the gap too. inLog is as from asked.
+// recallGaps reports the gaps of a recall: silent coordinators, steps with unknown inputs and unsettled builds. Expired
+// steps count as steps with unknown inputs, so that clients without SinceMillis see the gap too. asked returns inLog.
 func (q *question) recallGaps(of node, inLog bool) (*gavelv1.RecallResponse, error) {
 	out := &gavelv1.RecallResponse{Silent: q.silent}
 	gone, err := q.Index.gone()

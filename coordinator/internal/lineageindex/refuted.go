@@ -9,11 +9,11 @@ import (
 	"gavel/raftfsm/build"
 )
 
-// A result that nobody built again, or that was only built warm, is refuted if the caller's account or team has had its
-// action reproduced cold, with the same tools and another result. gavel confirm makes such runs. Proofs, the signer and
-// the caches all decide by rival.
+// An unchecked or warm result can be refuted later. That happens if the caller's account or team has reproduced the
+// action cold, with the same tools, and got another result. gavel confirm makes such runs. Proofs, the signer and the
+// caches all call rival to decide this.
 
-// contradicted returns p, unless its file is refuted. Then the file is a refuted answer for the rival's step.
+// contradicted returns p. If another run refutes p's file, it returns the file as a refuted answer for that run's step.
 func (q *question) contradicted(file lineage.Sum, p producer) (producer, error) {
 	against, err := q.rival(p.run, func(m *build.Manifest) bool {
 		_, agrees := has(m, file)
@@ -49,7 +49,7 @@ func (s *Server) Refuted(ctx context.Context, account build.ID, step lineage.Ste
 	return against != nil, err
 }
 
-// rival returns a run that refutes r, or nil. One run whose result agrees is enough for r to stand.
+// rival returns a run that refutes r, or nil. It returns nil if any run confirms r's result.
 func (q *question) rival(r *run, agrees func(*build.Manifest) bool) (against *run, _ error) {
 	if !r.refutable() {
 		return nil, nil

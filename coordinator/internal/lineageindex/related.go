@@ -8,7 +8,7 @@ import (
 
 // A team may read all its steps, but a proof follows those of one account. See package walk.
 
-// distance is 0 for a producer of the caller, 1 for one beside the question's steps, and else 2.
+// distance is 0 for the caller's own producer, 1 if the owner of a step in the question has the producer, and otherwise 2.
 func (p *producer) distance() int {
 	if p.mine {
 		return 0
@@ -93,7 +93,7 @@ func (q *question) had(o owner, runs []*run, marked map[*run]bool) error {
 	for _, s := range hits {
 		given[s] = true
 	}
-	if err == nil && rule != "" && len(steps) > 0 && q.Farm.Hits != nil { // the books forget a job with its account
+	if err == nil && rule != "" && len(steps) > 0 && q.Farm.Hits != nil { // the records of answers forget a job when its account ends
 		got, err := q.Farm.Hits.Of(q.ctx, o.Job)
 		if err != nil {
 			return err

@@ -32,7 +32,7 @@ func (k runKey) inverted() runKey {
 	return k
 }
 
-// owner is who ordered a build.
+// owner identifies the requester of a build.
 type owner struct {
 	Account  build.ID
 	Job      build.ID // the digest of the record of its CI job; zero without one
@@ -85,7 +85,7 @@ func (r *run) action() cas.Digest { return cas.OfSum(r.Action.SHA256, r.Action.S
 
 const rankRefuted = 255
 
-// rank orders runs by how well they were checked, the best with the lowest.
+// rank orders runs by how well they were checked. The best run has the lowest rank.
 func (r *run) rank() byte {
 	switch {
 	case r.Refuted:

@@ -43,7 +43,7 @@ type Server struct {
 	wanted chan struct{} // ends the pause of Run
 }
 
-// New makes a server. Its questions wait for Run.
+// New creates a server. Its calls block until Run has indexed the log.
 func New(c Config) *Server { return &Server{Config: c, wanted: make(chan struct{}, 1)} }
 
 // Producers implements gavelv1.LineageServer.
@@ -67,7 +67,7 @@ type message[T any] interface {
 	proto.Message
 }
 
-// serve answers a call in parts, which it joins to messages of about partBytes.
+// serve answers a streaming call. It joins the parts of the answer into messages of about partBytes.
 func serve[In, Out any, P message[Out]](s *Server, out grpc.ServerStreamingServer[Out], in In, answer func(*question, In, func(P) error) error) error {
 	caller, leave, err := s.Farm.Admit(out.Context())
 	if err != nil {

@@ -12,7 +12,7 @@ import (
 	"gavel/raftfsm/build"
 )
 
-// Keeping returns a store whose sweeps leave the evidence of steps alone, for as long as Config.Retain says.
+// Keeping wraps a store, so that its sweeps keep the evidence of steps for the time that Config.Retain returns.
 func (s *Server) Keeping(store retention.Store) retention.Store { return keeping{s, store} }
 
 type keeping struct {
@@ -40,10 +40,10 @@ func (x *Index) Empty() bool {
 	return next == 0 || err != nil
 }
 
-// IsEvidence reports whether a blob may be evidence of an indexed build, for as long as Config.Retain says.
+// IsEvidence reports whether a blob may be evidence of an indexed build that is within Config.Retain.
 func (s *Server) IsEvidence(d cas.Digest) bool { return s.Index.needs(d.Hash, s.keptSince()) }
 
-// keptSince returns the wall time from which on the evidence of builds is kept.
+// keptSince returns the wall time of the oldest build whose evidence must be kept.
 func (s *Server) keptSince() (wallMillis int64) {
 	if retain := s.Retain(); retain > 0 {
 		return time.Now().Add(-retain).UnixMilli()

@@ -10,9 +10,8 @@ import (
 	"gavel/raftfsm/wire"
 )
 
-// node is something that steps use: a file, a directory, a package, a list of packages, an image, a worker or an
-// action. It is half a digest, because most of the index is pairs of nodes. Whoever makes two blobs with one node
-// only adds steps to the recall of these blobs.
+// node identifies something that steps use: a file, a directory, a package, a list of packages, an image, a worker or an
+// action. It is half a digest, to save space. A collision of two blobs only adds steps to their recalls.
 type node [16]byte
 
 const (
@@ -30,11 +29,11 @@ func workerNode(id build.ID) node { return namedNode("worker", string(id[:])) }
 
 func imageNode(digest string) node { return namedNode("image", digest) }
 
-// actionNode leads to the reproduced runs of an action.
+// actionNode returns the node under which an action's reproduced runs are indexed.
 func actionNode(sum lineage.Sum) node { return namedNode("action", string(sum[:])) }
 
-// packageNodes returns the node of a package URL, and that of all its versions. Qualifiers, case and escapes do not
-// count, nor the separators that PyPI treats as equal.
+// packageNodes returns the node of a package URL, and the node for all versions of the package. It ignores qualifiers,
+// case, escapes, and differences between separators that PyPI treats as equal.
 func packageNodes(purl string) (exact, anyVersion node) {
 	purl, _, _ = strings.Cut(purl, "#")
 	purl, _, _ = strings.Cut(purl, "?")
@@ -55,8 +54,8 @@ func unescaped(s string) string {
 	return s
 }
 
-// users calls visit with the runs that use a node, itself or within other nodes. It leaves out the nodes in seen and
-// adds to them, so a recall reads each directory once. visit must not read the index.
+// users calls visit with the runs that use a node, directly or inside another node. It skips the nodes in seen and adds
+// the visited nodes to seen, so a recall reads each directory once. visit must not read the index.
 func (x *Index) users(of node, seen map[node]bool, visit func(runKey) error) error {
 	for todo := []node{of}; len(todo) > 0; {
 		n := todo[len(todo)-1]
@@ -97,7 +96,7 @@ func (x *Index) runs(keys []runKey) (out []*run, err error) {
 	return out, err
 }
 
-// reproduced returns the runs of an action that other machines have confirmed cold, the last ones if there are many.
+// reproduced returns the runs of an action that other machines confirmed cold. If there are many, it returns the newest.
 func (x *Index) reproduced(action lineage.Sum) ([]*run, error) {
 	var keys []runKey
 	err := x.users(actionNode(action), map[node]bool{}, func(k runKey) error {

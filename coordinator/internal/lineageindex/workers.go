@@ -19,7 +19,7 @@ import (
 	"gavel/raftfsm/wire"
 )
 
-// known is a worker as its last build shows it. The farm state forgets a worker when its record is closed.
+// known describes a worker as of its last build. The farm state forgets a worker when its record is closed.
 type known struct {
 	id         build.ID // not encoded
 	Name       string
@@ -29,7 +29,7 @@ type known struct {
 // Code implements wire.Record.
 func (w *known) Code(c *wire.Coder) { c.String(&w.Name, math.MaxUint16); c.I64(&w.WallMillis) }
 
-// fits reports whether a text is the worker's name, its name after its record has expired, or the beginning of its id.
+// fits reports whether a text is the worker's name, the name that it gets when its record expires, or a prefix of its id.
 func (w *known) fits(text string) bool {
 	id := hex.EncodeToString(w.id[:])
 	return text == w.Name || text == w.Name+"."+id[:8] || len(text) >= 8 && strings.HasPrefix(id, strings.ToLower(text))
@@ -44,7 +44,7 @@ func (b *batch) addWorkers(t *build.Transcript) {
 	}
 }
 
-// worker returns the only worker that a text fits, of those in the index and those that have accounts.
+// worker returns the only worker that matches a text. It searches the index and the accounts.
 func (x *Index) worker(text string, accounts []known) (build.ID, error) {
 	found := map[build.ID]known{}
 	for _, w := range accounts {
@@ -88,7 +88,7 @@ func (x *Index) worker(text string, accounts []known) (build.ID, error) {
 	return build.ID{}, status.Errorf(codes.FailedPrecondition, "%d workers have had the name %.80q, so give the id of one: %s", len(all), text, strings.Join(list, ", "))
 }
 
-// workerNamed returns the worker that a user means, who may be gone.
+// workerNamed returns the worker that a user names. The worker may have left the farm.
 func (q *question) workerNamed(text string) (build.ID, error) {
 	if err := q.catchUp(); err != nil {
 		return build.ID{}, err

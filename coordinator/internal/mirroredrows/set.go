@@ -1,6 +1,6 @@
-// Package mirroredrows owns a table of rows that coordinators mirror: cache entries, pushed assets, jobs' hits. It knows of a row's
-// content only the version that its Kind reads from it. A row never gets a lower version, and one without a version counts
-// as absent, so a damaged row is copied again.
+// Package mirroredrows keeps rows that coordinators copy to each other: cache entries, pushed assets and the hits of
+// jobs. It reads only a row's version, through the row's Kind. A row never gets a lower version. A row without a version
+// counts as absent, so a damaged row is copied again.
 package mirroredrows
 
 import (
@@ -33,7 +33,7 @@ type Kind struct {
 	TwinBytes int
 }
 
-// Set is the rows of one kind. It is safe for concurrent use, and implements mirror.Local.
+// Set holds the rows of one kind. It is safe for concurrent use, and implements mirror.Local.
 type Set struct {
 	Kind
 	Table  *rows.Table

@@ -1,6 +1,6 @@
-// Package reapiserver serves the Remote Execution API at a coordinator. It finds out under which order a call is made, by its
-// token or because it comes from this machine, and runs the pipeline of each order in this process. It never dials, and
-// calls only the leader, about claims.
+// Package reapiserver serves the Remote Execution API at a coordinator. A call's order comes from its token, or is the
+// local order if the call comes from this machine. Each order has a pipeline in this process. The package opens no
+// connection. It calls only the leader, and only about claims.
 package reapiserver
 
 import (

@@ -1,6 +1,6 @@
-// Package standing keeps what the farm state forgets of each worker: its newest losses with their reasons, and how much
-// of its available credits it has earned. It follows the entries that this coordinator applies, and decides nothing. A
-// coordinator knows nothing of the entries that it has skipped by a snapshot, so it may know fewer losses than another.
+// Package standing records each worker's newest losses with their reasons, and how much of its available credits it has
+// earned. The farm state keeps neither. The package follows the entries that this coordinator applies, and decides
+// nothing. A coordinator that skipped entries by loading a snapshot may know fewer losses than another.
 package standing
 
 import (
@@ -36,7 +36,7 @@ const (
 	neededLasts = time.Second
 )
 
-// Book is safe for concurrent use. The zero Book is empty and is never saved.
+// Book stores the losses and earnings of workers. It is safe for concurrent use. The zero Book is empty and is never saved.
 type Book struct {
 	path string
 	lost chan struct{} // signals Run

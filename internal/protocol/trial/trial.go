@@ -1,6 +1,6 @@
-// Package trial recognises a farm whose workers have the weak sandbox process. Such a farm is for trying gavel on
-// one's own code. Its pools admit only the class of that sandbox, so the rules of every release keep other workers
-// out, and every client can see what the farm is.
+// Package trial recognises a trial farm, whose workers use the weak sandbox "process". Such a farm is only for trying
+// gavel on one's own code. Its pools admit only the class of that sandbox. So every release keeps other workers out, and
+// every client can see that the farm is a trial farm.
 package trial
 
 import (
@@ -20,17 +20,17 @@ import (
 // Sandbox is the name of the weak sandbox.
 const Sandbox = "process"
 
-// Class begins the class of this machine's workers if they have that sandbox. It names neither processor nor kernel,
-// so that the farm outlasts an upgrade of the machine.
+// Class is the prefix of the class of workers that use the weak sandbox. It names neither processor nor kernel, so that
+// the farm still works after an upgrade of the machine.
 const Class = runtime.GOOS + "/" + runtime.GOARCH + "/" + Sandbox
 
-// Founded reports whether a genesis is that of such a farm. A pool that the admin of another farm makes later does not
-// count, whatever its class.
+// Founded reports whether a genesis belongs to a trial farm. Pools that are created later do not count, whatever their
+// class.
 func Founded(g *raftfsm.Genesis) bool {
 	return slices.ContainsFunc(g.Pools, func(p build.Pool) bool { return admitsOnlyIt(p.Class) })
 }
 
-// Farm is Founded for the farm that has sent this answer. It reads the genesis only if a pool has such a class.
+// Farm is like Founded, for the farm that sent this Info. It reads the genesis only if a pool has a trial class.
 func Farm(info *gavelv1.InfoResponse) bool {
 	if !slices.ContainsFunc(info.Pools, func(p *gavelv1.Pool) bool { return admitsOnlyIt(p.Class) }) {
 		return false
@@ -44,8 +44,8 @@ func admitsOnlyIt(class string) bool {
 	return len(parts) == 3 && parts[2] == Sandbox
 }
 
-// Lacks returns the refusal of something that such a farm cannot do. The farm serves only its own machine, so the
-// advice is for this one.
+// Lacks returns the refusal for a feature that a trial farm lacks. A trial farm serves only its own machine, so the
+// advice is for this machine.
 func Lacks(what string) error {
 	return fmt.Errorf("this farm has only the weaker sandbox, so it takes no %s. Make a new farm with the full sandbox. For that, %s", what,
 		cmp.Or(userns.Change(), "see what gavel doctor says"))

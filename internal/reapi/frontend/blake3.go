@@ -34,8 +34,7 @@ func (n named) function() repb.DigestFunction_Value {
 	return repb.DigestFunction_SHA256
 }
 
-// Untranslated returns the status for an error of cas/names. What is not the client's to know is
-// logged.
+// Untranslated returns the status for an error of cas/names. Internal details are logged, and not sent to the client.
 func Untranslated(ctx context.Context, log *slog.Logger, err error) error {
 	if s := statusOf(err); s.Code() != codes.Internal {
 		return s.Err()
@@ -47,7 +46,7 @@ func Untranslated(ctx context.Context, log *slog.Logger, err error) error {
 	return status.Error(codes.Internal, "the farm cannot translate BLAKE3 digests; ask its operator")
 }
 
-// rename calls the session's Rename when it is its turn.
+// rename waits for a free slot, and then calls the session's Rename.
 func (s *Server) rename(ctx context.Context, session *Session, q *gavelv1.RenameRequest) (*gavelv1.RenameResponse, error) {
 	if err := s.renames.Acquire(ctx, 1); err != nil {
 		return nil, err

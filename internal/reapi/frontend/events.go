@@ -19,9 +19,9 @@ import (
 	"gavel/internal/reapi/buildevents"
 )
 
-// events is the Build Event Service, for Bazel's --bes_backend. Bazel's events hold the user's environment, which
-// must not reach the farm, so only what package buildevents reads of them goes on. Bazel fails if an event is
-// refused, so a caller who is let in gets every event acknowledged.
+// events is the Build Event Service, for Bazel's --bes_backend. Bazel's events hold the user's environment, which must
+// not reach the farm. So only the fields that package buildevents extracts are passed on. Bazel fails if an event is
+// refused, so every event of an admitted caller is acknowledged.
 type events struct {
 	admit func(context.Context) (*Session, error)
 	large *semaphore.Weighted // of largeEventsAtOnce

@@ -14,13 +14,13 @@ import (
 )
 
 const (
-	// Every stream reads smallEventBytes of an event. largeEventsAtOnce streams read up to api.MaxMessageBytes.
+	// Any stream may read smallEventBytes of an event. Only largeEventsAtOnce streams at a time read up to api.MaxMessageBytes.
 	smallEventBytes   = 64 << 10
 	largeEventsAtOnce = 16
 )
 
-// rawStream is gRPC's transport of one call. gRPC has one limit for the messages of all methods, and ends a call that
-// exceeds it. Reading below that limit lets one method skip a message of any size, and leaves the limit to all others.
+// rawStream is gRPC's transport of one call. gRPC has one size limit for all methods, and ends a call that exceeds it.
+// Reading the transport directly lets one method skip a message of any size, while the other methods keep the limit.
 type rawStream interface {
 	Read(n int) (mem.BufferSlice, error)
 }
@@ -46,8 +46,8 @@ func (f *frame) Read(to []byte) (int, error) {
 	return piece.CopyTo(to), f.err
 }
 
-// nextEvent gives the beginning of a stream's next message to take, and drops the rest. large has largeEventsAtOnce
-// turns. The error is io.EOF after the last message.
+// nextEvent passes the start of a stream's next message to take, and drops the rest. The semaphore `large` has
+// largeEventsAtOnce slots. The error is io.EOF after the last message.
 func nextEvent(from rawStream, large *semaphore.Weighted, take func(request []byte, whole bool)) error {
 	prefix, err := from.Read(5) // whether it is compressed, and its length
 	if err != nil {
@@ -57,7 +57,7 @@ func nextEvent(from rawStream, large *semaphore.Weighted, take func(request []by
 	prefix.Free()
 	f := &frame{from: from, left: int64(binary.BigEndian.Uint32(header[1:]))}
 	var plain io.Reader = f
-	if header[0] != 0 { // gRPC has refused a call with another compression
+	if header[0] != 0 { // gRPC has already refused any other compression
 		plain, err = gzip.NewReader(f)
 	}
 	var kept bytes.Buffer

@@ -50,7 +50,7 @@ func Guard() []grpc.ServerOption {
 	}
 }
 
-// listsBlobs reports whether a request may have up to api.MaxListMessageBytes. All others end at api.MaxMessageBytes.
+// listsBlobs reports whether a request's size limit is api.MaxListMessageBytes instead of api.MaxMessageBytes.
 func listsBlobs(request proto.Message) bool {
 	switch request.(type) {
 	case *repb.FindMissingBlobsRequest, *repb.BatchUpdateBlobsRequest, *repb.BatchReadBlobsRequest, *repb.UpdateActionResultRequest,
@@ -72,9 +72,8 @@ func guarded(name string) bool {
 	return false
 }
 
-// guardCodec decodes requests. gRPC answers every error of a codec with INTERNAL, which clients try
-// again. So a refused request is passed on with the reason in refusalField, and the
-// interceptors refuse it.
+// guardCodec decodes requests. gRPC turns every codec error into INTERNAL, which clients retry. So the codec does not
+// fail. It puts the reason for a refusal into refusalField, and the interceptors refuse the request.
 type guardCodec struct{ encoding.CodecV2 }
 
 // refusalField is a field number that protobuf reserves, so no message has it.
@@ -108,7 +107,7 @@ func (c guardCodec) Unmarshal(data mem.BufferSlice, to any) (err error) {
 	return nil
 }
 
-// refuse notes in a request why it is refused: one byte with the code, and the text.
+// refuse stores the reason for a refusal in a request: one byte with the code, and then the text.
 func refuse(request proto.Message, why *status.Status) {
 	if _, ok := request.(*bespb.PublishLifecycleEventRequest); ok { // it only feeds a page, and a refusal would fail the build
 		proto.Reset(request)
@@ -170,7 +169,7 @@ func (s guardedStream) RecvMsg(m any) error {
 // maxStatusBytes bounds the message of a status.
 const maxStatusBytes = 2048
 
-// offline is what programs print that find no network.
+// offline lists messages that programs print when they have no network.
 var offline = []string{
 	"Could not resolve host", "Temporary failure in name resolution", "Name or service not known",
 	"Network is unreachable", "unable to resolve host address", "EAI_AGAIN", "dial tcp: lookup",
@@ -180,8 +179,8 @@ func wantsNetwork(log []byte) bool {
 	return slices.ContainsFunc(offline, func(sign string) bool { return bytes.Contains(log, []byte(sign)) })
 }
 
-// statusOf gives an error the status that a client of REAPI gets. The code is never UNKNOWN: an error
-// that has no meaning for clients is a fault of the farm, and so INTERNAL.
+// statusOf converts an error to the status for a REAPI client. The code is never UNKNOWN. An error that has no meaning
+// for clients is a fault of the farm, and becomes INTERNAL.
 func statusOf(err error) *status.Status {
 	if missing, ok := errors.AsType[*names.MissingError](err); ok {
 		err = pipeline.Missing(true, missing.Digests...)

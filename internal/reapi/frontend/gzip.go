@@ -7,8 +7,8 @@ import (
 	"google.golang.org/grpc/encoding/gzip"
 )
 
-// inflatingAtOnce bounds how many messages are inflated at once: a small one can inflate up to gRPC's limit before its
-// caller is known. gRPC then decodes it like any message of that size.
+// inflatingAtOnce limits concurrent decompressions, because a small message can grow to gRPC's size limit before its
+// caller is authenticated. gRPC then decodes it like any message of that size.
 const inflatingAtOnce = 4
 
 // Siso can compress its calls with gzip. gRPC has one list of compressors for the whole program.
@@ -21,7 +21,7 @@ type boundedGzip struct {
 	turns chan struct{}
 }
 
-// Decompress implements encoding.Compressor. gRPC has the whole message by now, so no sender can hold a turn.
+// Decompress implements encoding.Compressor. gRPC has already received the whole message, so a slow sender blocks nobody.
 func (g boundedGzip) Decompress(from io.Reader) (io.Reader, error) {
 	g.turns <- struct{}{}
 	plain, err := g.Compressor.Decompress(from)
@@ -37,7 +37,7 @@ type inflating struct {
 	turns chan struct{}
 }
 
-// Close ends the turn. gRPC calls it once.
+// Close frees the decompression slot. gRPC calls it once.
 func (i inflating) Close() error {
 	<-i.turns
 	if c, ok := i.Reader.(io.Closer); ok {

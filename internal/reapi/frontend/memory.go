@@ -20,14 +20,14 @@ import (
 const (
 	// offeredFor is how long a blob of a result waits for its download. Clients download right after their answer.
 	offeredFor = 5 * time.Second
-	// maxOffered bounds the blobs that wait.
+	// maxOffered limits the blobs that wait for their download.
 	maxOffered = 1 << 14
-	// minHeldBytes of blobs stay in memory however long nobody uses them.
+	// minHeldBytes is how many bytes of blobs stay in memory even if they are unused.
 	minHeldBytes = 2 << 20
 )
 
-// Memory has the small blobs that have passed through a proxy, so that its pipeline reads them without a round trip.
-// A client gets a blob from here only once, just after the farm has shown that it has the blob. All other reads go to
+// Memory caches the small blobs that have passed through a proxy, so that the pipeline reads them without a round trip.
+// A client gets a blob from Memory only once, just after the farm has shown that it has the blob. All other reads go to
 // the farm, which may have lost the blob since. A proxy without a pipeline has a nil Memory.
 type Memory struct {
 	*held.Blobs
@@ -40,7 +40,7 @@ func NewMemory() *Memory {
 	return &Memory{held.NewShrinking(minHeldBytes), offered}
 }
 
-// Serves lets the proxy beside s use m. Call it before s serves.
+// Serves makes the proxy of server s use m. Call it before s starts serving.
 func (m *Memory) Serves(s *Server) { s.memory = m }
 
 // Offer keeps blobs that the farm has just sent or accepted, for the next download.
@@ -88,7 +88,7 @@ func (m *Memory) uploaded(r cas.Resource, data []byte, zstd bool) {
 	}
 }
 
-// upload collects the messages of a ByteStream write, while its blob may be kept.
+// upload collects the messages of a ByteStream write, as long as the blob can still be kept in memory.
 type upload struct {
 	name cas.Resource
 	zstd bool
@@ -111,7 +111,7 @@ func inBatch(instance string, by repb.DigestFunction_Value, d *repb.Digest) cas.
 	return cas.Resource{Instance: instance, Blake3: by != repb.DigestFunction_UNKNOWN && by != repb.DigestFunction_SHA256, Digest: cas.Digest{Hash: d.GetHash(), Size: d.GetSizeBytes()}}
 }
 
-// batch answers a read of blobs that are all offered. It returns nil otherwise.
+// batch answers a batch read from memory if all its blobs are offered. Otherwise it returns nil.
 func (m *Memory) batch(q *repb.BatchReadBlobsRequest) *repb.BatchReadBlobsResponse {
 	out, room := new(repb.BatchReadBlobsResponse), int64(cas.MaxBatchBytes)
 	for _, d := range q.Digests {

@@ -44,11 +44,11 @@ func under(instance, name string) string {
 	return instance + "/" + name
 }
 
-// named is an execution of an action as its client names it.
+// named identifies an execution of an action, with the names that the client uses.
 type named struct {
 	instance string
 	action   cas.Digest
-	blake3   bool   // the name is by BLAKE3, and so are those in the action
+	blake3   bool   // the digest is BLAKE3, as are the digests inside the action
 	apart    string // random if the execution runs beside another of the same action; else empty
 }
 
@@ -79,12 +79,12 @@ func actionOf(operation string) (n named, err error) {
 	return n, nil
 }
 
-// What a command prints can be read while it runs, as the stream [INSTANCE/]stdout/BUILD.
+// A command's output can be read while the command runs, as the stream [INSTANCE/]stdout/BUILD.
 const stdoutSegment = "stdout/"
 
 func stdoutOf(id [32]byte) string { return stdoutSegment + hex.EncodeToString(id[:]) }
 
-// IsStdout reports whether a resource of ByteStream is what a command prints. An instance may be called stdout too.
+// IsStdout reports whether a ByteStream resource is a command's output. An instance may also be named stdout.
 func IsStdout(resource string) bool {
 	above := resource[:strings.LastIndex(resource, "/")+1]
 	return strings.HasSuffix("/"+above, "/"+stdoutSegment) && reservedIn(above) == ""

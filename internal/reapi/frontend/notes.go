@@ -28,7 +28,7 @@ const (
 	MaxNotes       = 1000
 	maxNoteText    = 160
 	maxCallConsole = 1 << 20
-	// These bound what waits while the farm is away. Later notes are dropped.
+	// These limit the notes that wait while the farm is unreachable. Later notes are dropped.
 	maxWaitingNotes   = 20 * MaxNotes
 	maxWaitingConsole = 16 * maxCallConsole
 	// notesPause is how long notes are gathered, so that a busy farm gets few calls.
@@ -37,8 +37,8 @@ const (
 	notesTimeout = 5 * time.Second
 )
 
-// Notes tells the farm what became of the actions of each invocation, for its web pages. No action
-// waits for that, and notes that the farm does not take are dropped; its next call says whose. A nil *Notes tells nothing.
+// Notes sends the farm the outcome of each invocation's actions, for the web pages. No action waits for that. Notes that
+// the farm does not accept are dropped, and the next call names their invocations. A nil *Notes sends nothing.
 type Notes struct {
 	// Console is the key to which Bazel's console is encrypted. Without one the console is dropped. Set it
 	// before the first call.
@@ -49,13 +49,13 @@ type Notes struct {
 	send    func(context.Context, *gavelv1.InvocationNotes) error
 	sending sync.Mutex // held by Flush, so that notes stay in order
 
-	mu      sync.Mutex // guards what follows
+	mu      sync.Mutex // guards the fields below
 	waiting []*gavelv1.InvocationNote
-	console int             // bytes in waiting
+	console int             // the bytes of console text in the waiting notes
 	lost    map[string]bool // up to MaxNotes invocations of which notes were dropped
 }
 
-// NewNotes makes Notes that reach the farm by send.
+// NewNotes returns Notes that use send to reach the farm.
 func NewNotes(send func(context.Context, *gavelv1.InvocationNotes) error) *Notes {
 	return &Notes{send: send, lost: map[string]bool{}}
 }
@@ -70,7 +70,7 @@ func (n *Notes) consoleKey(ctx context.Context) *buildevents.Key {
 	return n.Console
 }
 
-// Bounded returns a copy of a note whose size is bounded: long texts keep their ends.
+// Bounded returns a copy of a note with a limited size. Long texts are shortened, and keep their ends.
 func Bounded(n *gavelv1.InvocationNote) *gavelv1.InvocationNote {
 	cut := func(s string) string {
 		if len(s) > maxNoteText {
@@ -159,7 +159,7 @@ func (n *Notes) Flush() {
 // Cached notes that the action cache answered the call of ctx with a result.
 func (n *Notes) Cached(ctx context.Context, r *repb.ActionResult) { NoteHit(ctx, n, nil, r) }
 
-// NoteHit is Notes.Cached with the request, which names the action.
+// NoteHit is like Notes.Cached, but also takes the request, which names the action.
 func NoteHit(ctx context.Context, n *Notes, q *repb.GetActionResultRequest, r *repb.ActionResult) {
 	m := assured.MetadataOf(ctx)
 	note := noteOf(gavelv1.InvocationNote_KIND_CACHED, m, r)
@@ -184,8 +184,8 @@ func (n *Notes) stillDiffers(m *repb.RequestMetadata, r *repb.ActionResult) {
 	}
 }
 
-// whenVerified notes an action whose results differ, or of which a result was rejected, when its answer has a verdict.
-// It also notes how long the verdict of an early answer took.
+// whenVerified waits for an answer's verdict, and adds a note if the results differed or one was rejected. It also notes
+// how long the verdict of an early answer took.
 func (n *Notes) whenVerified(m *repb.RequestMetadata, a pipeline.Answer, step uint64) {
 	note := func(final pipeline.Answer) {
 		differs := noteOf(gavelv1.InvocationNote_KIND_DIFFERS, m, a.Result)
@@ -223,7 +223,7 @@ func (n *Notes) whenVerified(m *repb.RequestMetadata, a pipeline.Answer, step ui
 	}
 }
 
-// answered notes how an operation ended whose answer a client has got.
+// answered notes the outcome of an operation after a client has received its answer.
 func (n *Notes) answered(m *repb.RequestMetadata, op *operation, asked time.Time) {
 	op.mu.Lock()
 	answer, id, runMillis, times, output := op.response, op.Build, op.runMillis, op.times, op.output

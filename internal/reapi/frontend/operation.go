@@ -19,8 +19,8 @@ import (
 )
 
 const (
-	// abandonedAfter is how long an action goes on that nobody follows. Bazel comes back within seconds if only its
-	// connection broke.
+	// abandonedAfter is how long an action continues while no client follows it. Bazel reconnects within seconds after a
+	// broken connection.
 	abandonedAfter = 15 * time.Second
 	// aliveEvery is how often a client is told that its action is still under way.
 	aliveEvery = 10 * time.Second
@@ -32,18 +32,18 @@ var errAbandoned = fmt.Errorf("%w: no client has watched it for %v", pipeline.Er
 type operation struct {
 	key
 	cancel context.CancelCauseFunc
-	fresh  bool        // it takes no result from the cache
-	hit    atomic.Bool // its result is from the cache; a client that has waited for it is told that it was executed
+	fresh  bool        // the operation skips the cache
+	hit    atomic.Bool // the result came from the cache; a client that had to wait for it is still told "executed"
 
 	invocation string                    // of the request that started it
-	noted      *gavelv1.InvocationAnswer // its answer, for the other invocations that get it; set before it ends
+	noted      *gavelv1.InvocationAnswer // the answer, for other invocations that share the operation; set before the operation ends
 
-	mu sync.Mutex // guards what follows
+	mu sync.Mutex // guards the fields below
 	pipeline.Progress
 	response  *repb.ExecuteResponse // nil until it has ended
-	runMillis int64                 // of its command
+	runMillis int64                 // the command's run time
 	times     *gavelv1.ActionTimes  // nil unless a worker has run it
-	output    string                // the first one that its action declares
+	output    string                // the action's first declared output
 	changed   chan struct{}         // closed at the next change
 	followers int
 	abandon   *time.Timer // runs while nobody follows
@@ -59,7 +59,7 @@ func (op *operation) change(do func()) {
 	op.changed = make(chan struct{})
 }
 
-// advance notes where the action is. Its shift may go on after it has ended.
+// advance records the action's stage. A shift may still report progress after the action has ended.
 func (op *operation) advance(p pipeline.Progress) {
 	op.change(func() {
 		if op.response == nil {
@@ -74,7 +74,7 @@ func (op *operation) progress() pipeline.Progress {
 	return op.Progress
 }
 
-// took notes the build that has answered, and its times.
+// took records the build that gave the answer, and the build's times.
 func (op *operation) took(a pipeline.Answer, times *gavelv1.ActionTimes, runMillis int64) {
 	op.mu.Lock()
 	defer op.mu.Unlock()
@@ -104,7 +104,7 @@ func (op *operation) report() (out *longrunningpb.Operation, changed <-chan stru
 	return out, op.changed, err
 }
 
-// join adds a follower, and reports whether there is something to follow.
+// join adds a follower, and reports whether the operation can still be followed.
 func (op *operation) join(alsoEnded bool) bool {
 	op.mu.Lock()
 	defer op.mu.Unlock()
@@ -135,7 +135,7 @@ func (op *operation) leave() {
 	})
 }
 
-// follow sends an operation that was joined until it has ended, and leaves it.
+// follow sends the state of a joined operation until the operation ends, and then leaves it.
 func (op *operation) follow(ctx context.Context, send func(*longrunningpb.Operation) error) error {
 	defer op.leave()
 	alive := time.NewTicker(aliveEvery)

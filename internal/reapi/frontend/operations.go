@@ -91,8 +91,8 @@ func (s *Server) WaitOperation(ctx context.Context, q *longrunningpb.WaitOperati
 	return last, err
 }
 
-// ListOperations implements Operations. It lists those of the call's session by their names, in pages of
-// maxListBytes: all of them, or those of the instance that the request names. A page token is the name at which the page begins.
+// ListOperations implements Operations. It lists the session's operations by name, in pages of maxListBytes. If the
+// request names an instance, only that instance is listed. A page token is the first name of its page.
 func (s *Server) ListOperations(ctx context.Context, q *longrunningpb.ListOperationsRequest) (*longrunningpb.ListOperationsResponse, error) {
 	session, err := s.admit(ctx)
 	if err != nil {
@@ -118,14 +118,14 @@ func (s *Server) ListOperations(ctx context.Context, q *longrunningpb.ListOperat
 	return out, nil
 }
 
-// ReadStdout sends what a command prints, until it has ended.
+// ReadStdout sends a command's output until the command ends.
 func (s *Server) ReadStdout(q *bspb.ReadRequest, to bspb.ByteStream_ReadServer) error {
 	session, err := s.admit(to.Context())
 	if err != nil {
 		return err
 	}
 	raw, err := hex.DecodeString(path.Base(q.ResourceName))
-	// The log of a shift has the actions of others too.
+	// The log of a shift also contains the output of other actions.
 	own := func(op *operation) bool { p := op.progress(); return p.Build == [32]byte(raw) && !p.Shared }
 	if err != nil || len(raw) != 32 || !session.Owner && !slices.ContainsFunc(s.ops.inSession(session.ID), own) {
 		return status.Errorf(codes.NotFound, "there is no stream %.100q", q.ResourceName)

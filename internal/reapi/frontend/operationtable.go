@@ -13,7 +13,7 @@ import (
 )
 
 const (
-	// keptFor is how long an ended operation can still be asked for.
+	// keptFor is how long clients can still look up an ended operation.
 	keptFor = 5 * time.Minute
 	// maxUnseenBytes bounds the operations that ended while no client followed them. Their clients poll, or reconnect.
 	maxUnseenBytes = 128 << 20
@@ -30,9 +30,9 @@ type key struct {
 	named
 }
 
-// operations are those that run, and those that have ended and can still be asked for.
+// operations holds the running operations, and the ended ones that clients can still look up.
 type operations struct {
-	mu           sync.Mutex // guards what follows
+	mu           sync.Mutex // guards the fields below
 	byKey        map[key]*operation
 	seen, unseen endedList
 }
@@ -49,8 +49,8 @@ type ended struct {
 	expiry *time.Timer
 }
 
-// join returns an operation with one more follower. If none is under way, or with alsoEnded none is known, it makes
-// one and has start begin it.
+// join adds a follower to a running operation, and returns the operation. With alsoEnded, an ended operation counts too.
+// If there is none, join creates one and calls start.
 func (t *operations) join(k key, alsoEnded bool, start func(*operation)) *operation {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -81,7 +81,7 @@ func (t *operations) inSession(session build.ID) (out []*operation) {
 	return out
 }
 
-// end gives an operation its response, and keeps it for keptFor. Above the limit of its list the oldest go earlier.
+// end sets an operation's response, and keeps the operation for keptFor. If its list is full, the oldest are dropped.
 func (t *operations) end(op *operation, response *repb.ExecuteResponse) {
 	l, limit := &t.unseen, maxUnseenBytes
 	op.change(func() {
@@ -103,7 +103,7 @@ func (t *operations) end(op *operation, response *repb.ExecuteResponse) {
 	}
 }
 
-// forget forgets an ended operation, once or again. t.mu is held.
+// forget drops an ended operation. It is safe to repeat. The caller holds t.mu.
 func (t *operations) forget(l *endedList, at *list.Element) {
 	e := l.Remove(at).(*ended)
 	if e.op != nil && t.byKey[e.op.key] == e.op {

@@ -27,7 +27,7 @@ type Proxy struct {
 	results repb.ActionCacheClient
 	streams bspb.ByteStreamClient
 	assets  assetProxy
-	server  *Server // nil if the farm executes too
+	server  *Server // nil if executions are also passed on to the farm
 }
 
 // NewProxy makes a proxy to the farm at conn, beside s.
@@ -35,7 +35,7 @@ func NewProxy(conn grpc.ClientConnInterface, s *Server) *Proxy {
 	return &Proxy{offers: repb.NewCapabilitiesClient(conn), blobs: repb.NewContentAddressableStorageClient(conn), results: repb.NewActionCacheClient(conn), streams: bspb.NewByteStreamClient(conn), assets: assetProxy{farm: conn}, server: s}
 }
 
-// memory returns nil if the farm executes too.
+// memory returns the server's Memory, or nil if the proxy has no server.
 func (p *Proxy) memory() *Memory {
 	if p.server == nil {
 		return nil
@@ -43,7 +43,7 @@ func (p *Proxy) memory() *Memory {
 	return p.server.memory
 }
 
-// Register adds the services to a gRPC server, those of execution too.
+// Register adds the proxy's services and the execution services to a gRPC server.
 func (p *Proxy) Register(to *grpc.Server) {
 	repb.RegisterCapabilitiesServer(to, p)
 	repb.RegisterContentAddressableStorageServer(to, p)
@@ -56,10 +56,10 @@ func (p *Proxy) Register(to *grpc.Server) {
 	}
 }
 
-// GetCapabilities implements repb.CapabilitiesServer: it offers what the farm does, and execution.
+// GetCapabilities implements repb.CapabilitiesServer. It returns the farm's capabilities, and adds execution.
 func (p *Proxy) GetCapabilities(ctx context.Context, q *repb.GetCapabilitiesRequest) (*repb.ServerCapabilities, error) {
 	out, err := p.offers.GetCapabilities(assured.WithMetadata(assured.AsClient(ctx), assured.MetadataOf(ctx)), q)
-	if status.Code(err) == codes.Unimplemented { // an earlier release, which offers what all do
+	if status.Code(err) == codes.Unimplemented { // the farm runs an earlier release, so offer the capabilities of all releases
 		return server.Capabilities(true), nil
 	}
 	if err == nil && out.ExecutionCapabilities != nil {
@@ -85,7 +85,7 @@ func (p *Proxy) GetActionResult(ctx context.Context, q *repb.GetActionResultRequ
 	return r, err
 }
 
-// UpdateActionResult implements repb.ActionCacheServer. Its receiver is a value, as in the releases.
+// UpdateActionResult implements repb.ActionCacheServer. It keeps a value receiver for compatibility.
 func (p Proxy) UpdateActionResult(ctx context.Context, q *repb.UpdateActionResultRequest) (*repb.ActionResult, error) {
 	return p.results.UpdateActionResult(assured.AsClient(ctx), q)
 }

@@ -17,9 +17,9 @@ import (
 // UserHeader keeps the operations of a token's users apart. It gives no rights.
 const UserHeader = "gavel-user-bin"
 
-// RegisterRelay adds the services of REAPI to a gRPC server, and passes all their calls on to the farm with a token.
-// The coordinators then run the token's pipeline, so answers get their verdicts although this process has ended.
-// token returns the token for a call, and user returns who makes it.
+// RegisterRelay adds the REAPI services to a gRPC server, and forwards all their calls to the farm with a token. The
+// coordinators then run the token's pipeline, so answers get their verdicts even after this process has ended. token
+// returns the token for a call, and user returns the caller.
 func RegisterRelay(to *grpc.Server, farm grpc.ClientConnInterface, token func(context.Context) (string, error), user func(context.Context) build.ID, n *Notes) {
 	r := &relay{conn: withToken{farm, token, user}}
 	NewProxy(r.conn, nil).Register(to)
@@ -28,7 +28,7 @@ func RegisterRelay(to *grpc.Server, farm grpc.ClientConnInterface, token func(co
 	longrunningpb.RegisterOperationsServer(to, r)
 }
 
-// withToken is a connection whose calls have a token, and what the client said about the call that they serve.
+// withToken is a connection that adds a token and the client's metadata to each call.
 type withToken struct {
 	to    grpc.ClientConnInterface
 	token func(context.Context) (string, error)
@@ -64,14 +64,14 @@ func (c withToken) NewStream(ctx context.Context, desc *grpc.StreamDesc, method 
 	return c.to.NewStream(ctx, desc, method, opts...)
 }
 
-// relay implements the services Execution and Operations by the farm's.
+// relay implements the services Execution and Operations by forwarding calls to the farm.
 type relay struct {
 	repb.UnimplementedExecutionServer
 	longrunningpb.UnimplementedOperationsServer
 	conn grpc.ClientConnInterface
 }
 
-// call passes the unary call of ctx on.
+// call forwards the unary call that ctx belongs to.
 func call[M any](ctx context.Context, to grpc.ClientConnInterface, q proto.Message) (*M, error) {
 	method, _ := grpc.Method(ctx)
 	out := new(M)

@@ -22,13 +22,13 @@ import (
 	"gavel/raftfsm/build"
 )
 
-// maxRemarksBytes bounds the remarks in an answer's message. Its server log has all.
+// maxRemarksBytes limits the remarks in an answer's message. The answer's server log has all remarks.
 const maxRemarksBytes = 8 << 10
 
 // notReproducible is a remark on a result, also if it comes from the cache.
 const notReproducible = "This result is not reproducible: the same inputs gave different results. gavel flaky names the cause\n"
 
-// respond executes an action and returns what its client is told.
+// respond executes an action and returns the response for the client.
 func (s *Server) respond(ctx context.Context, session *Session, op *operation, a pipeline.Action) *repb.ExecuteResponse {
 	began := time.Now()
 	answer, err := s.execute(ctx, session, a, op.blake3)
@@ -99,10 +99,10 @@ func remarksOn(a pipeline.Answer) string {
 	return text
 }
 
-// wantsRoom reports whether a command's output speaks of a full disk. Only advice depends on it.
+// wantsRoom reports whether a command's output mentions a full disk. The result affects only a hint.
 func wantsRoom(log []byte) bool { return bytes.Contains(log, []byte("No space left on device")) }
 
-// whereToLook says where a person finds more about a build, or a row of it. Bazel prints it if the action fails.
+// whereToLook tells the user where to find details of a build or row. Bazel prints the text if the action fails.
 func (s *Session) whereToLook(id build.ID, row int, m *repb.RequestMetadata) string {
 	if id == (build.ID{}) {
 		return ""
@@ -121,7 +121,7 @@ func (s *Session) whereToLook(id build.ID, row int, m *repb.RequestMetadata) str
 	return text
 }
 
-// execute executes an action. If it is named by BLAKE3, the farm translates it, and its result.
+// execute runs an action. If the client uses BLAKE3, the farm translates the digests of the action and its result.
 func (s *Server) execute(ctx context.Context, session *Session, a pipeline.Action, blake3 bool) (answer pipeline.Answer, err error) {
 	if !blake3 {
 		answer, err = session.Pipeline.Execute(ctx, a)
@@ -141,7 +141,7 @@ func (s *Server) execute(ctx context.Context, session *Session, a pipeline.Actio
 	}
 	answer, err = session.Pipeline.Execute(ctx, a)
 	if status.Code(err) == codes.FailedPrecondition {
-		// An input may have gone meanwhile, and the client knows it only by BLAKE3.
+		// An input may have been evicted meanwhile, and the client knows only its BLAKE3 digest.
 		if _, gone := s.rename(ctx, session, client); gone != nil {
 			err = gone
 		}
@@ -155,7 +155,7 @@ func (s *Server) execute(ctx context.Context, session *Session, a pipeline.Actio
 	return answer, nil
 }
 
-// renameAnswer gives an answer the names by BLAKE3. The farm cannot name the streams that it has only encrypted.
+// renameAnswer translates an answer's digests to BLAKE3. The farm cannot do that for streams that it stores encrypted.
 func (s *Server) renameAnswer(ctx context.Context, session *Session, answer *pipeline.Answer) error {
 	own, sealed := proto.CloneOf(answer.Result), [2]*repb.Digest{}
 	for i, d := range []**repb.Digest{&own.StdoutDigest, &own.StderrDigest} {

@@ -26,8 +26,8 @@ const (
 	sealedChunkBytes = 1 << 20
 )
 
-// sealedStreams are the streams of answers that the farm has only encrypted. A proxy has the key, and serves them by
-// the digests that its clients were given. The zero value has none.
+// sealedStreams holds the streams that the farm stores only in encrypted form. A proxy has the key, and serves them
+// under the digests that its clients received. The zero value is empty.
 type sealedStreams struct {
 	once    sync.Once
 	openers *lru.Cache[cas.Digest, pipeline.Opener]

@@ -1,6 +1,6 @@
-// Package frontend speaks the Remote Execution API v2 to clients such as Bazel: operations, names by BLAKE3, build
-// events, and a proxy for the rest. One server serves local callers, tokens and gavel proxy alike; a [Session] says
-// whose pipeline a call uses. It holds no state that matters, because an operation's name follows from its action.
+// Package frontend serves the Remote Execution API v2 to clients such as Bazel: operations, BLAKE3 digests, build events, and
+// a proxy for the other calls. The same server handles local callers, tokens and gavel proxy. A [Session] selects each call's
+// pipeline. The server keeps no durable state, because an operation's name is derived from its action.
 package frontend
 
 import (
@@ -34,16 +34,16 @@ type Pipeline interface {
 	ReadLog(ctx context.Context, id build.ID, take func(text []byte, anew bool) error) error
 }
 
-// Session is what a caller may use.
+// Session holds a caller's pipeline and rights.
 type Session struct {
 	ID       build.ID // callers with the same id share their operations
-	Owner    bool     // it may follow the log of every build of the account
+	Owner    bool     // the caller may follow the log of every build of the account
 	Pipeline Pipeline
-	User     *pipeline.User // nil if it has all rights of the account
-	// Rename translates between names by BLAKE3 and the farm's own.
+	User     *pipeline.User // nil if the caller has all rights of the account
+	// Rename translates between BLAKE3 digests and the farm's SHA-256 digests.
 	Rename func(context.Context, *gavelv1.RenameRequest) (*gavelv1.RenameResponse, error)
 	Notes  *Notes // may be nil
-	Flags  string // what gavel status needs to find a build of the account, with a space before it
+	Flags  string // the flags with which gavel status finds the account's builds, with a leading space
 	Pages  string // the address of the farm's web pages, for links; may be empty
 }
 
@@ -63,8 +63,8 @@ type Server struct {
 	work      sync.WaitGroup
 }
 
-// New makes a server. admit returns the session of a call, or why it has none. Close calls onClose when no operation
-// runs any more.
+// New creates a server. admit returns a call's session, or an error if the call has none. Close calls onClose after all
+// operations have ended.
 func New(admit func(context.Context) (*Session, error), onClose func()) *Server {
 	s := &Server{admit: admit, onClose: onClose, ops: operations{byKey: map[key]*operation{}}, producers: newProducers(), renames: semaphore.NewWeighted(renamesAtOnce)}
 	s.ctx, s.stop = context.WithCancel(context.Background())
@@ -77,14 +77,14 @@ func (s *Server) Register(to *grpc.Server) {
 	longrunningpb.RegisterOperationsServer(to, s)
 }
 
-// Close ends all operations, when the gRPC server has stopped. The farm goes on with their builds.
+// Close ends all operations. Call it after the gRPC server has stopped. The builds continue on the farm.
 func (s *Server) Close() {
 	s.stop()
 	s.work.Wait()
 	s.onClose()
 }
 
-// Execute implements REAPI. A client that asks for an action which is under way follows that, if it may.
+// Execute implements REAPI. If the action is already running, the client follows that operation; see mayShare.
 func (s *Server) Execute(q *repb.ExecuteRequest, stream grpc.ServerStreamingServer[longrunningpb.Operation]) error {
 	session, err := s.admit(stream.Context())
 	if err != nil {
@@ -101,8 +101,8 @@ func (s *Server) Execute(q *repb.ExecuteRequest, stream grpc.ServerStreamingServ
 	return s.attend(session, n, pipeline.Action{Fresh: q.SkipCacheLookup, Priority: q.GetExecutionPolicy().GetPriority()}, stream)
 }
 
-// WaitExecution implements REAPI. If this process does not know the operation, it goes on with it: the farm may still
-// have its build.
+// WaitExecution implements REAPI. If this process does not know the operation, it resumes the action, because the farm
+// may still have the build.
 func (s *Server) WaitExecution(q *repb.WaitExecutionRequest, stream grpc.ServerStreamingServer[longrunningpb.Operation]) error {
 	session, err := s.admit(stream.Context())
 	if err != nil {
@@ -112,7 +112,7 @@ func (s *Server) WaitExecution(q *repb.WaitExecutionRequest, stream grpc.ServerS
 	if err != nil {
 		return err
 	}
-	if n.apart != "" && s.ops.find(key{session.ID, n}) == nil { // any build that the farm has may be another's
+	if n.apart != "" && s.ops.find(key{session.ID, n}) == nil { // a build of this action on the farm may belong to another request
 		return status.Errorf(codes.NotFound, "there is no operation %q any more: execute the action again", q.Name)
 	}
 	return s.attend(session, n, pipeline.Action{Resumed: true}, stream)

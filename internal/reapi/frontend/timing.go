@@ -15,8 +15,8 @@ import (
 	"gavel/raftfsm/build"
 )
 
-// maxProduced bounds the paths and digests of outputs that are remembered, to about 15 MB. An action waits for
-// recent outputs, so the old ones are not missed.
+// maxProduced limits the remembered paths and digests of outputs to about 15 MB. Actions wait only for recent outputs,
+// so old ones can be dropped.
 const maxProduced = 1 << 17
 
 // producer is the action that made an output.
@@ -42,8 +42,9 @@ type invocationKey struct {
 	id      string
 }
 
-// record remembers the outputs of an action that was asked for at began. It returns the action's new step number,
-// and that of the action whose output was the last of its inputs to be ready, or 0.
+// record remembers the outputs of an action that was requested at `began`. It returns the action's new step number. It
+// also returns the step number of the action that made the last input to be ready, or 0. Inputs are matched by path. If
+// no path matches, they are matched by digest, because a test has its files at other paths.
 //
 // An input is found by its path. If none is, a digest counts too, because a test has its files at other paths.
 func (p producers) record(of invocationKey, a pipeline.Answer, began time.Time) (step, after uint64) {

@@ -23,8 +23,8 @@ import (
 )
 
 const (
-	// A new action gets a direct answer only while fewer than directBelow actions are in flight. With more
-	// actions, a shift is cheaper.
+	// An action gets a direct answer only while fewer than directBelow actions are in flight. With more, a shift is
+	// cheaper.
 	directBelow = 8
 	// directWithin is the longest expected run time of an action that gets a direct answer.
 	directWithin = 500 * time.Millisecond
@@ -129,8 +129,7 @@ func (b *batcher) finish(ctx context.Context, a Action, o outcome) (Answer, erro
 	return o.answer, o.err
 }
 
-// try queues an action for one build, and waits for the outcome. The parameter
-// `most` limits the rows of that build.
+// try queues an action for a build of at most `most` rows, and waits for the outcome.
 func (b *batcher) try(ctx context.Context, a Action, most int) (o outcome) {
 	a.report(Progress{Stage: repb.ExecutionStage_QUEUED})
 	r := &row{Action: a, done: make(chan outcome, 1)}

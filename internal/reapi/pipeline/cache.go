@@ -23,12 +23,12 @@ type Cache interface {
 // uploaded for the action against that build's result.
 const Unkept = -1
 
-// maxAhead is how many actions may be under way for one to be stored during its lookup. More actions probably share
-// a shift, which is stored as a whole.
+// maxAhead limits early uploads. An action is uploaded during its cache lookup only if at most maxAhead actions are
+// running. More actions will probably share a shift, which is uploaded as a whole.
 const maxAhead = 4
 
-// cache answers actions from the action cache, and offers the cache each result that has a verdict. If another request
-// builds an equal action, it waits for that, and then asks the cache again.
+// cache answers actions from the action cache, and offers each result to the cache once it has a verdict. If another
+// request is building an equal action, this stage waits for that request and then asks the cache again.
 type cache struct {
 	next    *translate
 	results Cache
@@ -39,7 +39,7 @@ type cache struct {
 	tasks   *tasks
 	log     *slog.Logger
 	far     bool         // see Config.Far
-	running atomic.Int64 // calls of execute
+	running atomic.Int64 // the number of calls of execute in progress
 }
 
 // Execute implements Executor.
@@ -51,8 +51,8 @@ func (c *cache) Execute(ctx context.Context, a Action) (Answer, error) {
 func (c *cache) execute(ctx context.Context, a Action) (Answer, error) {
 	few := c.running.Add(1) <= maxAhead
 	defer c.running.Add(-1)
-	// The client's own lookup does not replace this one: only an account that has uploaded the inputs gets the
-	// verified result of another.
+	// Look the action up even if the client has already done so. An account gets another account's verified result only
+	// after it has uploaded the inputs.
 	if !a.Fresh {
 		if c.far && few {
 			a.ahead = c.next.begin(ctx, a)
@@ -106,8 +106,8 @@ func (c *cache) lookup(ctx context.Context, a Action) (known *repb.ActionResult,
 	return known, false, err
 }
 
-// mayFollow translates an action, and reports whether it should wait for another request. It should not if it has
-// do_not_cache, or can resume a build: the other request may be that of a process which has died.
+// mayFollow translates an action, and reports whether it should wait for another request. An action with do_not_cache
+// does not wait. Nor does an action that can resume a build, because the other request's process may have died.
 func (c *cache) mayFollow(ctx context.Context, a *Action) bool {
 	if a.ahead == nil {
 		p, err := c.next.prepare(ctx, *a)

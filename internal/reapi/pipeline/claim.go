@@ -21,21 +21,21 @@ import (
 )
 
 const (
-	// claimsEvery is how often changed claims, and those of followers, are sent in one call.
+	// claimsEvery is how often one call sends the claims that have changed or that wait for another request.
 	claimsEvery = 100 * time.Millisecond
-	// claimsTimeout is the timeout of that call. It leaves time for a second try before the claims end.
+	// claimsTimeout is the timeout of that call. It leaves time for a second try before the claims expire.
 	claimsTimeout = (claims.Lasts - claims.RenewEvery) / 2
-	// A follower builds its action itself when no worker has had a build that this pipeline follows for stalledAfter,
-	// or when no worker has had its own action's build for queuedAtMost. A busy farm would not start a second build sooner.
+	// A follower is a request that waits for an equal action's build. It builds the action itself after queuedAtMost without a
+	// worker, or after stalledAfter if no followed build has a worker. A busy farm would not start a second build sooner.
 	stalledAfter = 30 * time.Second
 	queuedAtMost = 5 * time.Minute
 )
 
-// Claims tells the farm which actions a pipeline builds, so that equal actions which run at once are one build.
+// Claims tells the farm which actions a pipeline is building, so that concurrent equal actions share one build.
 type Claims interface {
-	// Ask is Cache.Lookup. After a miss it also states a claim, and returns the answer or nil.
+	// Ask is like Cache.Lookup. After a miss it also sends the claim c, and returns the claim's state or nil.
 	Ask(ctx context.Context, a Action, o assurance.Order, c *gavelv1.Claim) (*repb.ActionResult, *gavelv1.ClaimState, error)
-	// Renew states claims, and returns an answer for each.
+	// Renew sends claims to the farm, and returns the state of each.
 	Renew(ctx context.Context, all []*gavelv1.Claim) ([]*gavelv1.ClaimState, error)
 }
 
@@ -45,22 +45,22 @@ type claimer struct {
 	farm   *farm
 	tasks  *tasks
 	opened chan struct{} // wakes renew
-	left   chan struct{} // ends its pause, so that a build is cancelled without delay
+	left   chan struct{} // ends the pause of renew, so that a build is cancelled without delay
 
 	mu      sync.Mutex // guards the fields below, and those of all claims
 	open    map[*claim]bool
-	awarded time.Time // when a followed build was last seen at a worker
+	awarded time.Time // the last time that a followed build had a worker
 }
 
-// claim is the claim of one request.
+// claim tells the farm that one request is building an action, or is waiting for it.
 type claim struct {
 	*claimer
 	says    *gavelv1.Claim
-	state   *gavelv1.ClaimState // the last answer; nil before the first
-	stated  bool                // the farm may know the claim
-	due     time.Time           // when it must be stated again
-	heard   chan struct{}       // takes a value after each try to state it
-	early   bool                // its build's rebuilds may wait for idle workers
+	state   *gavelv1.ClaimState // the farm's last reply; nil before the first reply
+	stated  bool                // the claim may have reached the farm
+	due     time.Time           // when the claim must be sent again
+	heard   chan struct{}       // is signalled after each try to send the claim
+	early   bool                // the validators of the claim's build may wait for idle time
 	hurried build.ID
 	decided func(wanted bool) // see leave
 }
@@ -71,7 +71,7 @@ func newClaimer(to Claims, f *farm, t *tasks) *claimer {
 	return c
 }
 
-// claim makes the claim of an action. The farm hears of it by ask, or when it builds for RenewEvery.
+// claim creates an action's claim. The claim is first sent by ask, or after the action has been building for RenewEvery.
 func (all *claimer) claim(a Action, o assurance.Order) *claim {
 	action := wire.NewHasher("claim").Text(a.Instance).Text(a.Name.String()).Sum()
 	says := &gavelv1.Claim{Ticket: rand.Uint64(), Action: action[:], Stage: gavelv1.Claim_STAGE_ASKS, Pool: o.Pool, Validators: uint32(o.Validators), TestsOnce: o.TestsOnce}
@@ -90,7 +90,7 @@ func (c *claim) ask(ctx context.Context, a Action, o assurance.Order) (known *re
 	return known, state.GetOther() != gavelv1.ClaimState_OTHER_UNSPECIFIED, err
 }
 
-// enter moves a claim to a stage, which the farm hears after a delay at the latest. The caller holds c.mu.
+// enter moves a claim to a stage, and schedules the claim to be sent within delay. The caller holds c.mu.
 func (c *claim) enter(stage gavelv1.Claim_Stage, delay time.Duration) {
 	c.says.Stage, c.due, c.open[c] = stage, time.Now().Add(delay), true
 	wake(c.opened)
@@ -103,7 +103,7 @@ func wake(c chan struct{}) {
 	}
 }
 
-// translated notes what the action is. Like advance, it does nothing for an action without a claim.
+// translated records whether the action is a test. Like advance, it does nothing if c is nil.
 func (c *claim) translated(p *Prepared) {
 	if c != nil {
 		c.mu.Lock()
@@ -112,7 +112,7 @@ func (c *claim) translated(p *Prepared) {
 	}
 }
 
-// advance notes the action's build.
+// advance records the id of the action's build.
 func (c *claim) advance(p Progress) {
 	if c != nil && p.Build != (build.ID{}) {
 		c.mu.Lock()
@@ -121,8 +121,8 @@ func (c *claim) advance(p Progress) {
 	}
 }
 
-// follow waits until the request that builds the action has finished, until this one must build it, or until the wait is
-// too long. A build that a worker has is bounded by its own time limits.
+// follow waits for the request that builds the action. It returns when that request has finished, when this request must
+// build the action, or when the build has been queued too long. A running build is bounded by its own time limits.
 func (c *claim) follow(ctx context.Context) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -147,12 +147,12 @@ func (c *claim) follow(ctx context.Context) {
 	}
 }
 
-// build says that the request builds its action.
+// build marks the request as the one that builds its action.
 func (c *claim) build() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	delay := claims.RenewEvery
-	if c.state.GetOther() != gavelv1.ClaimState_OTHER_UNSPECIFIED { // the farm takes it for a follower
+	if c.state.GetOther() != gavelv1.ClaimState_OTHER_UNSPECIFIED { // the farm still lists this request as a follower
 		delay = 0
 	}
 	c.enter(gavelv1.Claim_STAGE_BUILDS, delay)
@@ -172,8 +172,8 @@ func (c *claim) end(finished bool) {
 	}
 }
 
-// outlast calls execute, and returns when ctx ends. If the client has cancelled, execute goes on for as long as another
-// request waits for its build.
+// outlast calls execute, and returns at the latest when ctx ends. If the client has cancelled, execute continues in the
+// background while another request waits for its build.
 func (c *claim) outlast(ctx context.Context, execute func(context.Context) (Answer, error)) (Answer, error) {
 	work, stop := context.WithCancelCause(context.WithoutCancel(ctx))
 	var answer Answer
@@ -208,8 +208,8 @@ func (c *claim) outlast(ctx context.Context, execute func(context.Context) (Answ
 	return Answer{}, ctx.Err()
 }
 
-// leave asks the farm, again and again, whether another request waits for the build, and calls decided with each answer.
-// It reports false if no request can be waiting.
+// leave makes each renewal ask the farm whether another request waits for the build. decided is called with each reply.
+// leave returns false if no request can be waiting.
 func (c *claim) leave(decided func(wanted bool)) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -222,7 +222,7 @@ func (c *claim) leave(decided func(wanted bool)) bool {
 	return true
 }
 
-// renew states the claims that are due, until the pipeline stops. It sleeps while there are none.
+// renew sends the claims that are due, until the pipeline stops. It sleeps while no claim is open.
 func (all *claimer) renew() {
 	for {
 		select {
@@ -240,7 +240,7 @@ func (all *claimer) renew() {
 	}
 }
 
-// dueNow returns the claims that must be stated, and reports whether any claim is open.
+// dueNow returns the claims that must be sent now, and reports whether any claim is open.
 func (all *claimer) dueNow() (due []*claim, more bool) {
 	all.mu.Lock()
 	defer all.mu.Unlock()
@@ -248,7 +248,7 @@ func (all *claimer) dueNow() (due []*claim, more bool) {
 	return slices.DeleteFunc(slices.Collect(maps.Keys(all.open)), func(c *claim) bool { return c.due.After(now) }), len(all.open) > 0
 }
 
-// send states claims, and acts on the answers.
+// send sends claims to the farm, and acts on the replies.
 func (all *claimer) send(due []*claim) {
 	said := make([]*gavelv1.Claim, len(due))
 	all.mu.Lock()
@@ -270,13 +270,13 @@ func (all *claimer) send(due []*claim) {
 	for i, c := range due {
 		if err == nil && len(states) == len(due) {
 			c.state = states[i]
-		} else if c.state.GetOther() == gavelv1.ClaimState_OTHER_AWARDED { // nobody says so any more
+		} else if c.state.GetOther() == gavelv1.ClaimState_OTHER_AWARDED { // the call failed, so the build may no longer have a worker
 			c.state = &gavelv1.ClaimState{Other: gavelv1.ClaimState_OTHER_QUEUED}
 		}
 		if said[i].Stage == gavelv1.Claim_STAGE_LEAVES {
 			c.decided(c.state.GetWanted())
 		}
-		if id := said[i].Build; c.early && c.state.GetWanted() && len(id) > 0 && build.ID(id) != c.hurried { // followers wait for the verdict
+		if id := said[i].Build; c.early && c.state.GetWanted() && len(id) > 0 && build.ID(id) != c.hurried { // followers need the verdict, so start the validators now
 			c.hurried, hurried[build.ID(id)] = build.ID(id), true
 		}
 		wake(c.heard)

@@ -57,8 +57,8 @@ type farm struct {
 
 	workers func(context.Context) ([]*gavelv1.Worker, error)
 
-	unsettled atomic.Int64                   // builds that hold credits of the account
-	own       *lru.Cache[build.ID, struct{}] // the newest builds that this process has submitted, unless it has lost sight of them
+	unsettled atomic.Int64                   // the number of builds that have the account's credits in escrow
+	own       *lru.Cache[build.ID, struct{}] // the newest builds that this process submitted, except those that it failed to follow or read
 }
 
 func newFarm(c Config, store *blobs, t *tasks) *farm {
@@ -151,8 +151,7 @@ func isEarly(b *gavelv1.Build) bool { return len(b.EarlyManifest) > 0 }
 // failed reports whether a command has not succeeded.
 func failed(m *build.Manifest) bool { return m.Status != build.StatusExited || m.ExitCode != 0 }
 
-// settled reports whether the cost of a build is known. ended reports whether
-// its result is known.
+// settled reports whether a build's cost is known. ended reports whether its result is known.
 func settled(b *gavelv1.Build) bool { return b.State == build.Settled.String() }
 func ended(b *gavelv1.Build) bool   { return settled(b) || b.State == build.Pricing.String() }
 
@@ -162,7 +161,7 @@ func (f *farm) await(ctx context.Context, a Action, id build.ID) (*gavelv1.Build
 	hurry := time.AfterFunc(math.MaxInt64, func() { f.sendOnce(build.RuleIdleRebuilds, build.TypeHurry, &build.Hurry{Build: id}) })
 	defer hurry.Stop()
 	return f.watch(ctx, id, func(b *gavelv1.Build) bool {
-		if b.CommittedMillis > 0 && !committed && (a.provisional || a.earlier != build.ID{}) { // an earlier build's rebuilds may wait too
+		if b.CommittedMillis > 0 && !committed && (a.provisional || a.earlier != build.ID{}) { // the validators of a resumed build may also be waiting for idle time
 			committed = true
 			hurry.Reset(earlyPatience)
 		}
@@ -233,8 +232,8 @@ func deliverable(b *gavelv1.Build, o assurance.Order) error {
 	return status.Errorf(code, "build %x ended %s: %s%s", b.Id, b.Verdict, b.Reason, hint)
 }
 
-// read returns the result of a build. `early` is the answer that was read before the verdict, if any. Its
-// manifest, annex and log are reused where they still apply.
+// read returns the result of a build. `early` is the answer that was read before the verdict, if any. Its manifest, side
+// outputs and log are reused where they still apply.
 func (f *farm) read(ctx context.Context, a Action, b *gavelv1.Build, early Answer) (answer Answer, err error) {
 	answer = Answer{Assurance: assured.Of(b), Build: b, Row: -1, Manifest: early.Manifest, log: early.log, runs: early.runs}
 	sum, size := b.Manifest, b.ManifestBytes

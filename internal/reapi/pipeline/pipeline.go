@@ -60,7 +60,7 @@ type Action struct {
 	earlier     build.ID                  // an existing build to follow instead of submitting a new one, or zero
 	claim       *claim                    // nil for a shift, and for a build that is repeated
 	kept        chan struct{}             // closed when the result has been offered to the cache
-	ahead       func() (*Prepared, error) // unless nil, it waits for a translation that has begun
+	ahead       func() (*Prepared, error) // waits for a translation that has already begun; may be nil
 
 	rows     []*action.Action // set for a shift
 	expected sizing.Estimate  // how long the build is expected to run
@@ -84,7 +84,7 @@ func (a Action) report(p Progress) {
 type Answer struct {
 	Result    *repb.ActionResult
 	Cached    bool // if true, only Result and Followed are set
-	Followed  bool // the cache got the result from another request, for which this one has waited
+	Followed  bool // this request waited while another request built the action
 	Of        *Prepared
 	Assurance assurance.Assurance
 	Manifest  *build.Manifest
@@ -101,7 +101,7 @@ type Answer struct {
 	// Sealed has the streams that the store holds only in encrypted form, by digest.
 	Sealed map[cas.Digest]Opener
 
-	run     *annex.Run  // nil if the farm's rules have no annex; log is then used instead
+	run     *annex.Run  // the side outputs; nil if the farm's rules have none, and log is then used
 	runs    []annex.Run // the runs of a shift's rows
 	log     []byte
 	cut     bool   // part of the log did not arrive
@@ -122,10 +122,10 @@ type Order struct {
 	Alone       bool             // build each action alone, never in a shift
 	Provisional bool             // accept answers before the verdict, if the pool gives them
 	TestsOnce   bool             // do not run tests again
-	// Validators, unless nil, returns the number of validators for an action whose platform
-	// names a pool or a kind. domains is the number of domains that can build the action.
+	// Validators, unless nil, returns the number of validators for an action whose platform names a pool or a kind.
+	// `domains` counts the independent operators or machines that can build the action.
 	Validators func(domains uint32) uint32
-	// Spent, unless nil, is called when a build is refused because the rest of Total is too little for usual work.
+	// Spent, unless nil, is called when a build is refused because too little of Total is left for a typical build.
 	Spent func(left escrow.Credits)
 }
 
@@ -153,13 +153,13 @@ type Config struct {
 	// OwnKey says that the coordinators lack the order's LogKey. Command output that was encrypted for this key is
 	// then not stored as plaintext, unless the action cache needs it (see addStreams).
 	OwnKey bool
-	// Far says that each call to the farm takes a round trip. An action is then stored while it is looked up.
+	// Far says that calls to the farm go over the network. An action is then uploaded during its cache lookup.
 	Far bool
 	// Recent lists the order's newest builds, newest first. The list must include every recent build whose submission
 	// the farm has accepted. Each has its id, state, action, times of submission and settlement, and whether it was
 	// delivered. It also has its pool and terms, except on a farm of an earlier release.
 	Recent func(context.Context) ([]*gavelv1.Build, error)
-	// RecentHere, unless nil, is Recent without waiting for anybody. It may lack the very newest builds.
+	// RecentHere, unless nil, is like Recent, but reads only local state. It may miss the newest builds.
 	RecentHere func() []*gavelv1.Build
 	// Workers lists the farm's workers, at least with their pools and whether they are absent or draining.
 	Workers func(context.Context) ([]*gavelv1.Worker, error)
@@ -207,7 +207,7 @@ func (p *Pipeline) Execute(ctx context.Context, a Action) (Answer, error) {
 	return p.first.Execute(assured.WithMetadata(ctx, a.Metadata), a)
 }
 
-// Order returns how well a cached result must be checked.
+// Order returns the checks that a cached result must have passed.
 func (p *Pipeline) Order() assurance.Order { return p.farm.requiredChecks() }
 
 // ReadLog calls take with the output of a build's command as it arrives. anew is true for the first text from

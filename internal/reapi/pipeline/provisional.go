@@ -25,11 +25,9 @@ import (
 )
 
 const (
-	// maxOpen limits an order's provisional answers that wait for their verdicts.
-	// Further actions get no provisional answer.
+	// maxOpen limits how many provisional answers of one order may wait for a verdict. Further actions get none.
 	maxOpen = 20_000
-	// maxRefuted limits how many refuted files are remembered. These are the output files of provisional answers
-	// that turned out to be wrong.
+	// maxRefuted limits how many output files of refuted provisional answers are remembered.
 	maxRefuted = 100_000
 	// After confirmTries builds without a verified result, an answer counts as not confirmed.
 	// The pause between tries grows by confirmPause each time.
@@ -56,7 +54,7 @@ type Given struct {
 	Signature  []byte
 	Log        []byte        // not recorded
 	Took       time.Duration // not recorded
-	Run        *annex.Run    // not recorded; nil unless the action has an annex. The run's blobs are in the store
+	Run        *annex.Run    // the side outputs, or nil; not recorded, but their blobs are in the store
 }
 
 // Outcome is the farm's finding about a provisional answer.
@@ -179,7 +177,7 @@ func (p *provisional) mayGive(ctx context.Context, a Action, g *Given, answer *A
 	noted := p.note.begin(ctx, a.Metadata, early)
 	err := p.record.Open(ctx, g)
 	if unnoted := noted(); err == nil && unnoted != nil {
-		err = errors.Join(unnoted, p.record.Close(g, Outcome{Held: true})) // nobody has it
+		err = errors.Join(unnoted, p.record.Close(g, Outcome{Held: true})) // the client never gets this answer
 	}
 	if err == nil {
 		answer.early = early
@@ -228,7 +226,7 @@ func (p *provisional) confirm(a Action, g *Given, early *gavelv1.InvocationAnswe
 	}
 	p.tasks.run(func() {
 		p.noteJudged(a, early, against, !final.Refuted)
-		<-a.kept // close the record only after the result was offered to the cache: gavel confirm then returns, and the next build may expect a hit
+		<-a.kept // offer the result to the cache first: gavel confirm returns when the record closes, and the next build expects a hit
 		if lost := p.record.Close(g, Outcome{Held: err == nil && !final.Refuted, Build: against.Build, Row: against.Row}); lost != nil {
 			p.log.Warn("the verdict of an answer could not be recorded, so the answer will be checked again after the next start", "action", a.Name, "why", lost)
 		}

@@ -33,11 +33,10 @@ const (
 	readsAtOnce = 16
 )
 
-// resume is the stage that answers an action from a build that another process has submitted under the order, so that
-// the account does not pay for the action twice. It fetches the list of those builds from the farm in three cases: for
-// the first action, when a client resumes an execution that this process does not know, and after the farm was
-// unreachable. In a coordinator it also reads the list every InfoFor, because a load balancer may send it the clients
-// of another coordinator at any time.
+// resume is the stage that reuses a build which another process has submitted under the same order. So the account does
+// not pay for an action twice. The stage fetches the list of those builds in three cases: for the first action, when a
+// client resumes an execution that this process does not know, and after the farm was unreachable. In a coordinator it
+// also reads the list every InfoFor, because a load balancer may move clients between coordinators at any time.
 type resume struct {
 	next       Executor
 	farm       *farm
@@ -49,9 +48,9 @@ type resume struct {
 	stale   atomic.Bool         // the next action must fetch the list again
 	turn    *semaphore.Weighted // guards the fields below, and is held while the farm is asked
 	fetched time.Time           // when the last call of recent began
-	listed  time.Time           // when the last list of either kind was read
+	listed  time.Time           // when recent or recentHere was last read
 	builds  map[build.ID]*earlierBuild
-	rows    map[build.ID]*earlierAction // of the newest build of each action
+	rows    map[build.ID]*earlierAction // by action digest; each entry belongs to the action's newest build
 }
 
 // earlierBuild is a build that another process has submitted.
@@ -59,10 +58,10 @@ type earlierBuild struct {
 	id      build.ID
 	terms   *build.Terms // only the pool is known on a farm of an earlier release
 	whole   bool         // all terms are known
-	running bool         // in the last list; resume.turn guards it
+	running bool         // the last list showed the build as running; resume.turn guards this field
 	actions []*earlierAction
 	all     func() ([]outcome, error) // waits for the answers of all actions in the build
-	lost    atomic.Bool               // all has failed, because the farm was unreachable
+	lost    atomic.Bool               // the function `all` failed because the farm was unreachable
 }
 
 // earlierAction is one action of an earlier build.
@@ -70,7 +69,7 @@ type earlierAction struct {
 	*earlierBuild
 	sum  build.ID
 	row  int         // -1 if the action was built alone
-	used atomic.Bool // a client has received the answer, or no further client may have it
+	used atomic.Bool // the answer must not be given to another client
 }
 
 // Execute implements Executor.
@@ -123,7 +122,7 @@ func (r *resume) find(ctx context.Context, a Action) (e *earlierAction, own bool
 	}
 	running := e.running && time.Since(r.listed) < runningFor
 	switch {
-	case a.cacheless: // a build that has ended may be an earlier request's, and no two requests may share one
+	case a.cacheless: // requests must not share a build, and an ended build may belong to an earlier request
 		if own = a.Resumed && running && !e.used.Swap(true); !own {
 			return nil, false, nil
 		}
@@ -138,7 +137,7 @@ func (r *resume) find(ctx context.Context, a Action) (e *earlierAction, own bool
 	return e, own, nil
 }
 
-// suits reports whether a build runs where an action must, and is checked as well as its order asks.
+// suits reports whether a build has the pool and kind that the action needs, and as many validators as the order requires.
 func (b *earlierBuild) suits(a Action, o assurance.Order) bool {
 	return b.terms.Pool == o.Pool && (a.Place.Kind == "" || a.Place.Kind == b.terms.Kind) && (!b.whole || b.terms.Order().Validators >= o.Validators)
 }
@@ -164,7 +163,7 @@ func (r *resume) refresh(ctx context.Context, fetch bool) (err error) {
 	return err
 }
 
-// take notes the actions of the listed builds that are running or have just settled.
+// take records the actions of the listed builds that are running or have just settled.
 func (r *resume) take(ctx context.Context, list []*gavelv1.Build) error {
 	var last int64
 	for _, b := range list {
@@ -239,8 +238,7 @@ func (r *resume) read(ctx context.Context, b *gavelv1.Build) (*earlierBuild, err
 	return e, nil
 }
 
-// actionsOf returns the action of a build, and its rows. If the action is not a
-// shift, rows has only the action itself.
+// actionsOf returns a build's action and its rows. If the action is not a shift, rows has only the action itself.
 func (r *resume) actionsOf(ctx context.Context, b *gavelv1.Build) (of *action.Action, rows []*action.Action, err error) {
 	if len(b.ActionDigest) != len(build.ID{}) {
 		return nil, nil, cas.ErrNotFound

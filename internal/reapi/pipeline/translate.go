@@ -26,15 +26,14 @@ import (
 )
 
 const (
-	// maxMissingNamed limits the number of missing blobs that one error lists. A full list is about 1 MiB, which
-	// every client accepts. The client uploads the listed blobs, and retries, and the next error lists more.
+	// maxMissingNamed limits the number of missing blobs that one error lists. A full list is about 1 MiB, which every
+	// client accepts. The client uploads the listed blobs and retries. The next error then lists more.
 	maxMissingNamed = 10_000
 	// translationsAtOnce is the maximum number of input trees that are read concurrently. A tree may be large.
 	translationsAtOnce = 28
 )
 
-// translate converts a client's action to the farm's form, and the farm's
-// result back to the client's form.
+// translate converts a client's action to the farm's form, and the farm's result back to the client's form.
 type translate struct {
 	next   Executor
 	store  *blobs
@@ -82,7 +81,7 @@ func (t *translate) begin(ctx context.Context, a Action) func() (*Prepared, erro
 	done := make(chan struct{})
 	t.tasks.run(func() {
 		defer close(done)
-		if p, err = t.prepare(ctx, a); err == nil && t.store.PutAll(ctx, p.Blobs) == nil { // farm.send tries again
+		if p, err = t.prepare(ctx, a); err == nil && t.store.PutAll(ctx, p.Blobs) == nil { // if storing fails, farm.send tries again
 			p.stored = time.Now()
 		}
 	})
@@ -127,8 +126,7 @@ func (t *translate) image(ctx context.Context, name string) (platform.Image, err
 	return t.store.Image(ctx, name)
 }
 
-// readAction reads an action and its command. It reports a missing blob in the
-// form that REAPI prescribes.
+// readAction reads an action and its command. It reports a missing blob in the form that REAPI prescribes.
 func readAction(ctx context.Context, from *blobs, d cas.Digest) (raw, command []byte, err error) {
 	if raw, err = from.read(ctx, d, cas.MaxActionBytes); err == nil {
 		if d, err = action.CommandDigest(raw); err == nil {
@@ -141,8 +139,7 @@ func readAction(ctx context.Context, from *blobs, d cas.Digest) (raw, command []
 	return raw, command, err
 }
 
-// missingInputsError returns an error that lists the missing inputs of an action. If no input is missing, it
-// returns the error `why`.
+// missingInputsError returns an error that lists the action's missing inputs. If no input is missing, it returns `why`.
 func (t *translate) missingInputsError(ctx context.Context, a Action, why error) error {
 	var m repb.Action
 	if raw, err := t.store.read(ctx, a.Name, cas.MaxActionBytes); err != nil || proto.Unmarshal(raw, &m) != nil {
@@ -166,8 +163,7 @@ func (t *translate) missingInputsError(ctx context.Context, a Action, why error)
 	return why
 }
 
-// Missing tells a client which blobs it must upload, in the form that REAPI prescribes. It lists at
-// most maxMissingNamed of them.
+// Missing returns the REAPI error that tells a client which blobs to upload. It lists at most maxMissingNamed blobs.
 func Missing(blake3 bool, ds ...cas.Digest) error {
 	detail := &errdetails.PreconditionFailure{}
 	for _, d := range ds[:min(len(ds), maxMissingNamed)] {
