@@ -23,16 +23,16 @@ type idleTime struct {
 	processors int
 	slots      *slots
 
-	door     chan struct{}  // a lock: one rebuild at a time checks for idle time, and the others queue in order
-	turns    chan struct{}  // holds a token for each rebuild that has begun
-	handover chan *idleTurn // passes the turn of a finished rebuild to the rebuild that holds the door lock
+	checkLock chan struct{}  // a lock: one rebuild at a time checks for idle time, and the others queue in order
+	turns     chan struct{}  // holds a token for each rebuild that has begun
+	handover  chan *idleTurn // passes the turn of a finished rebuild to the rebuild that holds checkLock
 }
 
 // newIdleTime returns an idleTime that runs at most one rebuild per slot.
 func newIdleTime(m machine, s *slots, size int) *idleTime {
 	return &idleTime{
 		machine: m, processors: runtime.NumCPU(), slots: s,
-		door: make(chan struct{}, 1), turns: make(chan struct{}, size), handover: make(chan *idleTurn, size),
+		checkLock: make(chan struct{}, 1), turns: make(chan struct{}, size), handover: make(chan *idleTurn, size),
 	}
 }
 
@@ -60,8 +60,8 @@ func (i *idleTime) enter(ctx, due context.Context) *idleTurn {
 	t.patient = patient
 	since := time.Now()
 	select {
-	case i.door <- struct{}{}:
-		defer func() { <-i.door }()
+	case i.checkLock <- struct{}{}:
+		defer func() { <-i.checkLock }()
 	case <-patient.Done():
 	}
 	for patient.Err() == nil {
