@@ -122,7 +122,7 @@ func buyersBid() []member {
 func sellersBid() []member {
 	return []member{
 		{Mechanism: Mechanism{Name: "score", Title: "score auction: value of the finish less price", Reverse: true, Controls: rule,
-			Sells: "the finished result: a bid may commit to it, and its value falls with time", When: "before or after the work", Signal: "the best score of another domain",
+			Sells: "the finished result: a bid may commit to it, and its value falls with time", When: "before or after the work", Signal: "the best score of another operator",
 			Chosen: "the highest score", Lane: "spot"},
 			instead: "a finish is no cost; with a constant value it is vickrey"},
 		{Mechanism: Mechanism{Name: "vickrey", Title: "sealed second price for one build", Reverse: true, Controls: rule,

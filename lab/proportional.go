@@ -60,13 +60,13 @@ func solveProportionalWinnerPays(g *Game) (*Outcome, error) {
 		b := x * sum
 		others := rest * sum
 		if off := math.Abs(winnerPaysResponse(v, others) - b); !(off <= residual*v) {
-			return nil, refuse("the solver did not converge: the bid of bidder %d differs from its best response by %v; bring the values closer together", i, off)
+			return nil, refuse("the solver did not converge: the bid of bidder %d differs from its best response by %v; choose values that are closer together", i, off)
 		}
 		out.Allocations[i], out.Bids[i] = x, b
 		total += x
 	}
 	if !(math.Abs(total-1) <= residual) {
-		return nil, refuse("the solver did not converge: the winning chances sum to %v instead of 1; bring the values closer together", total)
+		return nil, refuse("the solver did not converge: the winning chances sum to %v instead of 1; choose values that are closer together", total)
 	}
 	for i, v := range g.Values {
 		x := out.Allocations[i] / total

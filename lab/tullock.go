@@ -172,7 +172,7 @@ func (c *contest) outcome(g *Game, k int) (*Outcome, error) {
 	y := make([]float64, k)
 	sum := c.shares(k, high, y)
 	if !(math.Abs(sum-1) <= residual) {
-		return nil, refuse("the solver did not converge: shares sum to %v instead of 1; bring the values closer together", sum)
+		return nil, refuse("the solver did not converge: shares sum to %v instead of 1; choose values that are closer together", sum)
 	}
 	if k < len(c.order) && c.enters(k, high) {
 		return nil, refuse("there is no pure equilibrium when alpha is %v, and no mixed one is known; use a lower alpha", c.alpha)

@@ -57,9 +57,8 @@ func (s *State) seal(pool *build.Pool) {
 	}
 }
 
-// dispatchPool starts one queued build for each idle worker that no running auction needs. Builds that pay
-// more for priority start first, and then older builds. In a batch pool, builds are instead matched to the
-// workers' asks immediately.
+// dispatchPool starts one queued build for each idle worker that no running auction needs. Builds that pay more for
+// priority start first, and then older builds. A batch pool instead matches builds to the workers' asks at once.
 func (s *State) dispatchPool(pool *build.Pool) {
 	if pool.Lane == build.LaneBatch {
 		s.dispatchBatch(pool)

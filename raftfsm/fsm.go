@@ -27,7 +27,7 @@ type FSM struct {
 // fn must return quickly. Call Observe before the first Apply.
 func (f *FSM) Observe(fn func(Applied)) { f.observe = fn }
 
-// Inspect is like Observe, for a second function that also reads the state after the entry.
+// Inspect is like Observe, but sets a second function, which also gets the state after the entry.
 func (f *FSM) Inspect(fn func(*State, *Applied)) { f.inspect = fn }
 
 // New returns a cluster's state machine with no entries applied.

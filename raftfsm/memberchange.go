@@ -82,9 +82,9 @@ func (ms *membership) roomInChain() build.Outcome {
 	return build.Outcome{}
 }
 
-// openCoordinator opens a candidate's account. The caller has checked that no member has the name. If a
-// removed coordinator's account still has the name, that account is renamed and keeps its credits. Its new
-// name contains "~", so no other account can choose it.
+// openCoordinator opens a candidate's account. The caller has checked that no member has the name. If a removed
+// coordinator's account still has the name, that account is renamed and keeps its credits. The new name contains "~",
+// so no other account can choose it.
 func (ps *participants) openCoordinator(id ID, key []byte, name, operator string) build.Outcome {
 	var former *Account
 	for _, a := range ps.accounts { // at most one account has the name, so the order does not matter

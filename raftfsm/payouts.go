@@ -24,9 +24,9 @@ type Payout struct {
 	Number  uint64
 	Amount  escrow.Credits
 	State   build.PayoutState
-	// Before is how many builds had been submitted when the payout was requested. A worker's payout waits
-	// until the worker's builds among those have settled. It does not wait for later builds, because a busy
-	// worker would then never be paid.
+	// Before is the number of builds that had been submitted when the payout was requested. A worker's payout waits until
+	// the worker's builds among those have settled. It does not wait for later builds, or a busy worker would never be
+	// paid.
 	Before     uint64
 	WallMillis int64 // when the payout was requested
 	SentBy     ID    // the treasurer that sent the payout to the bank, or zero

@@ -1,6 +1,6 @@
-// Package assurance says how well a result was checked, and whether that is as well as an order asks.
-// The front end, both caches, gavel confirm and gavel verify all decide by [Assurance.Meets]; nobody else
-// compares verdicts or counts validators. It is pure, because the state machine imports it.
+// Package assurance says how well a result was checked, and whether that meets a reader's requirement. The front end,
+// both caches, gavel confirm and gavel verify all decide by [Assurance.Meets]. No other code compares verdicts or
+// counts validators. The package is pure, because the state machine imports it.
 package assurance
 
 import (
@@ -9,13 +9,13 @@ import (
 	"slices"
 )
 
-// Verdict is what a build's verdict says about its result.
+// Verdict classifies a result by the verdict of its build.
 type Verdict uint8
 
 const (
 	// Pending means that there is no verdict yet, as for an early or a direct answer.
 	Pending Verdict = 0
-	// Undecided means that the build ended without a result that stands.
+	// Undecided means that the build ended without an accepted result.
 	Undecided Verdict = 1
 	// Unsampled means that nobody built the result again.
 	Unsampled Verdict = 2
@@ -37,41 +37,41 @@ type Assurance struct {
 	Pool           string
 	// Image is the config digest of the image that had the tools, or "" for the workers' own tools.
 	Image string
-	// Tools name the workers' own tools of each machine that got this result. They are sorted.
+	// Tools identify the installed tools of each machine that got this result. They are sorted.
 	Tools []string
-	// Failed says that the command did not succeed, so its files are only what it left behind.
+	// Failed says that the command did not succeed, so its output files may be incomplete.
 	Failed bool
 	// Withdrawn says that a challenge has refuted the result.
 	Withdrawn bool
-	// Warm says that all machines that got the result had a cache which earlier builds have written.
+	// Warm says that every machine that got the result used a cache from earlier builds.
 	Warm bool
 }
 
-// Order is how well a reader wants a result checked. The zero value takes any result with a verdict,
-// unless it is contradicted or withdrawn.
+// Order is a reader's requirement for how well a result must be checked. The zero value accepts any result with a
+// verdict, unless the result is contradicted or withdrawn.
 type Order struct {
-	// Provisional also takes a result that has no verdict yet.
+	// Provisional also accepts a result that has no verdict yet.
 	Provisional bool
-	// Validators is how many machines must have been drawn to build again. An order that samples has 0.
+	// Validators is how many machines must have been drawn to build again. It is 0 if sampling is allowed.
 	Validators int
-	// Confirmations, unless 0, takes only a reproduced result that so many further machines got.
+	// Confirmations is how many machines besides the first must have reproduced the result.
 	Confirmations int
-	// Succeeded refuses what a failed command left.
+	// Succeeded refuses the result of a failed command.
 	Succeeded bool
 	// Cold refuses a result that was only built warm.
 	Cold bool
 	// Pool, unless "", is the pool that must have built the result.
 	Pool string
-	// Tools, unless nil, name the own tools that workers have now. A result that was built without an
-	// image counts only if one of its machines had one of these.
+	// Tools, unless nil, identify the tools that are installed on the workers now. A result that was built without an
+	// image counts only if one of its machines had such tools.
 	Tools []string
 	// TestsOnce says that tests need no rebuild. See [Order.For].
 	TestsOnce bool
-	// Fitted says that Validators follows the size of Pool, so other machines may have room for fewer.
+	// Fitted says that Validators was chosen for the size of Pool. Another pool or kind of machine may allow fewer.
 	Fitted bool
 }
 
-// For returns the order for one action. pool and kind are those that its platform asks for, or empty.
+// For returns the requirement for one action. pool and kind come from the action's platform, and may be empty.
 func (o Order) For(test bool, pool, kind string) Order {
 	if o.Fitted && (kind != "" || pool != "" && pool != o.Pool) {
 		o.Validators = min(o.Validators, 1)
@@ -85,14 +85,14 @@ func (o Order) For(test bool, pool, kind string) Order {
 	return o
 }
 
-// Strict is the order of --strict, and of a result that another account gets: the command succeeded,
-// another machine got the same files, and one of them built cold.
+// Strict is the requirement of --strict, and for sharing a result with another account. The command must have
+// succeeded, a second machine must have got the same files, and one of the machines must have built cold.
 func Strict() Order { return Order{Confirmations: 1, Succeeded: true, Cold: true} }
 
-// Confirmed is Strict for a command that may have failed. No other run refutes a result that meets it.
+// Confirmed is like Strict, but the command may have failed. No other run can refute a result that meets it.
 func Confirmed() Order { return Order{Confirmations: 1, Cold: true} }
 
-// The errors that Meets wraps. Each is a predicate whose subject is the result.
+// Meets wraps these errors. Each text continues the words "the result".
 var (
 	ErrWithdrawn       = errors.New("was withdrawn by a challenge")
 	ErrContradicted    = errors.New("is contradicted by more machines than confirm it")
@@ -107,8 +107,7 @@ var (
 	ErrTools           = errors.New("was built with tools that no worker has now")
 )
 
-// Meets returns nil if the result is checked as well as the order asks. Otherwise the error says what is
-// lacking, the gravest first.
+// Meets returns nil if the result meets the requirement. Otherwise the error names the most serious shortfall.
 func (a Assurance) Meets(o Order) error {
 	switch {
 	case a.Withdrawn:
@@ -137,8 +136,8 @@ func (a Assurance) Meets(o Order) error {
 	return nil
 }
 
-// contradicted reports whether more machines contradict the result than confirm it. One machine alone
-// contradicts nothing: results that all differ from each other, such as time stamps, are only not reproducible.
+// contradicted reports whether more machines contradict the result than confirm it. A contradiction needs two machines
+// that agree. If all results differ, as with time stamps, the build is merely not reproducible.
 func (a Assurance) contradicted() bool {
 	return a.Contradictions > 1 && a.Contradictions > a.Confirmations
 }
@@ -147,7 +146,7 @@ func lacks(what error, format string, args ...any) error {
 	return fmt.Errorf("the result %w%s", what, fmt.Sprintf(format, args...))
 }
 
-// ReproducedBy says how many machines besides the first got the same bytes. Every report says it in these words.
+// ReproducedBy says how many machines besides the first got the same bytes. All reports share this wording.
 func ReproducedBy(others int) string {
 	if others == 1 {
 		return "reproduced by 1 other machine"

@@ -2,22 +2,22 @@ package assurance
 
 import "slices"
 
-// Run is an opened result of one machine in a build.
+// Run is the result that one machine revealed in a build.
 type Run struct {
 	// Party names the machine. A party counts once for each result.
 	Party  string
 	Result [32]byte
 	// Recheck says that the party built again after its first result.
 	Recheck bool
-	// Limited says that the run hit a limit of time or memory. It then says nothing against another result.
+	// Limited says that the run hit a time or memory limit. Such a run contradicts no other result.
 	Limited bool
 	// Copied says that the party had only the result's digest, and not its bytes.
 	Copied bool
-	// Warm says that the run had a cache which earlier builds have written.
+	// Warm says that the run used a cache from earlier builds.
 	Warm bool
 }
 
-// OnlyWarm reports whether a result has warm runs and no cold one. Rechecks make no statement, so they do not count.
+// OnlyWarm reports whether a result has warm runs and no cold run. Rechecks do not count, because they have no provenance.
 func OnlyWarm(result [32]byte, runs []Run) (warm bool) {
 	for _, r := range runs {
 		if r.Result != result || r.Recheck || r.Copied {
@@ -31,13 +31,13 @@ func OnlyWarm(result [32]byte, runs []Run) (warm bool) {
 	return warm
 }
 
-// Backed returns the runs that were really made.
+// Backed returns the runs without the copied ones.
 func Backed(runs []Run) []Run {
 	return slices.DeleteFunc(slices.Clone(runs), func(r Run) bool { return r.Copied })
 }
 
-// WithoutCopies lowers an assurance whose verdict counted copied runs. A validator that copied has checked nothing,
-// and a result that only copies confirm was not built again.
+// WithoutCopies lowers an assurance so that copied runs do not count. A validator that copied has checked nothing. If
+// all confirmations are copies, the result counts as not built again.
 func (a Assurance) WithoutCopies(runs []Run) Assurance {
 	if !slices.ContainsFunc(runs, func(r Run) bool { return r.Copied }) {
 		return a
@@ -64,8 +64,8 @@ func Wavering(runs []Run) map[string]bool {
 	return wavers
 }
 
-// Tally counts the machines that confirm a result, and the largest group that agrees on another one. A
-// machine that wavers contradicts nothing, because it does not even agree with itself.
+// Tally counts the machines that confirm a result, and the largest group that agrees on another result. A machine whose
+// recheck differs from its own first result contradicts nothing.
 func Tally(result [32]byte, runs []Run) (confirmations, contradictions int) {
 	wavers := Wavering(runs)
 	groups := map[[32]byte][]string{}

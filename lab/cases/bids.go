@@ -75,7 +75,7 @@ func need(list string, bids []Bid, amounts ...amount) error {
 			return err
 		}
 		if len(b.Domain) > maxIDBytes {
-			return refuse("out-of-range", "the domain of %q is longer than %d bytes", b.ID, maxIDBytes)
+			return refuse("out-of-range", "the field `domain` of %q is longer than %d bytes", b.ID, maxIDBytes)
 		}
 		for _, a := range amounts {
 			if a.of(b) == nil {

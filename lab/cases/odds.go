@@ -69,7 +69,7 @@ func OddsOf(n, c, k, panel int) (auction.Odds, error) {
 	}
 	o, err := auction.OddsOf(n, c, k, panel)
 	if err != nil {
-		return o, refuse("out-of-range", "a number is out of range in N = %d domains, c = %d colluding, k = %d validators, a panel of %d: N must be 1 to %d, c must be 0 to N, k must be 1 to min(N, %d), and the panel must be 0 to min(2k+1, N-k)", n, c, k, panel, auction.MaxDomains, auction.MaxValidators)
+		return o, refuse("out-of-range", "a number is out of range in N = %d independent parties, c = %d colluding, k = %d validators, a panel of %d: N must be 1 to %d, c must be 0 to N, k must be 1 to min(N, %d), and the panel must be 0 to min(2k+1, N-k)", n, c, k, panel, auction.MaxDomains, auction.MaxValidators)
 	}
 	return o, nil
 }

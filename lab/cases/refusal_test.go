@@ -150,7 +150,7 @@ func TestRefusals(t *testing.T) {
 		{`{"rule":"odds","N":20,"c":21,"k":1}`, "out-of-range", "21 colluding"},
 		{`{"rule":"odds","N":20,"c":-1,"k":1}`, "out-of-range", "-1 colluding"},
 		{`{"rule":"odds","N":20,"c":1,"k":0}`, "out-of-range", "0 validators"},
-		{`{"rule":"odds","N":2000000,"c":1,"k":1}`, "out-of-range", "2000000 domains"},
+		{`{"rule":"odds","N":2000000,"c":1,"k":1}`, "out-of-range", "2000000 independent parties"},
 		{stake(`"N":20,"c":6,"k":3`), "malformed", "R is missing"},
 		{stake(`"N":20,"c":6,"k":3,"R":-1,"X":0`), "out-of-range", "R is -1"},
 		{stake(`"N":20,"c":6,"k":3,"R":4611686018427387904,"X":1`), "overflow", "2^62"},

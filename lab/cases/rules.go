@@ -54,7 +54,7 @@ func buying() []Rule {
 		{Names: []string{"score"}, clear: score, Does: "buys the best value less price, at the value less the best other score",
 			Forms: []Form{{"seller_bids[id value price domain?] cap? floor? c_l?", "scores winner reference? payment? payment_uncapped? net_of_true_cost?",
 				`{"rule":"score","cap":5,"seller_bids":[{"id":"a","value":9,"price":1}]}`}},
-			Note: "The payment is held to floor and cap, and to -c_l at least; what it is without them is told where a floor or a cap is given. winner is null where every score is below 0. Of one domain, the id where none is given, only the best bid counts."},
+			Note: "The payment is held to floor and cap, and to -c_l at least; what it is without them is told where a floor or a cap is given. winner is null where every score is below 0. Only the best bid of each operator counts. The field `domain` names the operator, and defaults to the id."},
 		{Names: []string{"score-realized", "score-realized-cost-covered"}, clear: realized, Does: "the same, paid by what came of it",
 			Forms: []Form{
 				{"seller_bids[id value price domain?] realized cap? floor? c_l?", "scores winner reference? payment? winner_total_loss?",
@@ -66,7 +66,7 @@ func buying() []Rule {
 		{Names: []string{"vickrey"}, clear: vickrey, Does: "buys one build from the lowest price, at the second lowest",
 			Forms: []Form{{"seller_bids[id price domain?] reserve?", "winner payment?",
 				`{"rule":"vickrey","reserve":10,"seller_bids":[{"id":"a","price":1},{"id":"b","price":3}]}`}},
-			Note: "reserve is the most that is paid; it may be absent where another domain's bid sets the price."},
+			Note: "reserve is the most that is paid; it may be absent where another operator's bid sets the price."},
 		{Names: []string{"batch"}, clear: batch, Does: "buys units, cheapest first",
 			Forms: []Form{{"seller_bids[id price capacity?] units reserve? pricing?", "allocation payments",
 				`{"rule":"batch","pricing":"uniform","reserve":10,"units":2,"seller_bids":[{"id":"a","price":3,"capacity":2},{"id":"b","price":5}]}`}},
@@ -120,7 +120,7 @@ func draws() []Rule {
 			Note: "seed_hex is 32 bytes in hex. The farm draws from owners in the order of their keys, 32 bytes in hex: give all of them or none, and none is the order listed. draws is 1 if absent; each ticket is drawn once at most, and an owner for most slots, if that is given and not 0."},
 		{Names: []string{"draw"}, clear: permutation, Does: "draws an order of n things, numbered from 0",
 			Forms: []Form{{"seed_hex n", "permutation", `{"rule":"draw",` + seed + `,"n":5}`}}},
-		{Names: []string{"odds"}, clear: odds, Does: "the chance that all of k validators drawn from N domains collude when c do",
+		{Names: []string{"odds"}, clear: odds, Does: "the chance that all of k validators drawn from N operators collude when c do",
 			Forms: []Form{
 				{"N k c?", "rows", `{"rule":"odds","N":20,"c":6,"k":3}`},
 				{"rows[N k c?]", "rows", `{"rule":"odds","rows":[{"N":20,"c":6,"k":3},{"N":20,"c":4,"k":2}]}`},
@@ -129,7 +129,7 @@ func draws() []Rule {
 		{Names: []string{"stake"}, clear: stake, Does: "the stake that makes a forgery a loss",
 			Forms: []Form{{"N k R X c? panel? sample_ppm?", "stake panel p_all p_flip p_slash p_split",
 				`{"rule":"stake","N":20,"c":6,"k":3,"R":1000,"X":999000}`}},
-			Note: "R is the most that a build pays, X what a forgery is worth beside. panel is the farm's if absent: the largest odd number of at most 2k+1 seats that N-k domains fill; panels are odd, and 0 is none. sample_ppm of a million builds are validated, all if absent. Chances are [numerator, denominator]: all validators collude, the panel convicts the honest (flip) or the forger (slash), or decides nothing (split)."},
+			Note: "R is the most that a build pays, X what a forgery is worth beside. panel is the farm's if absent: the largest odd number of at most 2k+1 seats that N-k operators fill; panels are odd, and 0 is none. sample_ppm of a million builds are validated, all if absent. Chances are [numerator, denominator]: all validators collude, the panel convicts the honest (flip) or the forger (slash), or decides nothing (split)."},
 	}
 }
 

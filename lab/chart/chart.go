@@ -115,7 +115,7 @@ func withoutPath(err error) error {
 // validate returns an error if a figure cannot be drawn.
 func (f *Figure) validate() error {
 	if len(f.Panels) == 0 || f.Columns < 0 {
-		return fmt.Errorf("%w: the figure has %d panels and %d columns, want at least 1 panel and 0 or more columns", ErrChart, len(f.Panels), f.Columns)
+		return fmt.Errorf("%w: the chart has %d panels and %d columns, want at least 1 panel and 0 or more columns", ErrChart, len(f.Panels), f.Columns)
 	}
 	for i := range f.Panels {
 		if err := f.Panels[i].validate(); err != nil {

@@ -13,13 +13,12 @@ import (
 type Bid struct {
 	Worker       [32]byte
 	Operator     [32]byte       // the operator's key, which is used to break ties
-	Domain       string         // the worker's independence domain
+	Domain       string         // the independent party that owns the worker: an operator or a machine
 	Price        escrow.Credits // below 0 if the bidder would pay for the work
 	FinishMillis uint64         // the promised finish time, in farm time since bidding opened
 }
 
-// Validate checks the bid's fields. A bidder that reveals an invalid bid forfeits its
-// bond, and Clear refuses such a bid.
+// Validate checks the bid's fields. Clear refuses an invalid bid, and the bidder forfeits its bond.
 func (b Bid) Validate() error {
 	if !b.Price.Valid() || b.Domain == "" || len(b.Domain) > MaxDomainBytes {
 		return fmt.Errorf("checking bid of %x: %w: a bid needs a price within range and a domain of 1 to %d bytes", b.Worker[:4], ErrRefused, MaxDomainBytes)
@@ -53,12 +52,11 @@ type Ranked struct {
 type Outcome struct {
 	Ranking   []Ranked       // every bid, best first
 	Awarded   bool           // whether the first bid in Ranking has a score of at least 0
-	Reference escrow.Credits // the best score among bids from other domains than the winner's; at least 0
+	Reference escrow.Credits // the best score of any independent party other than the winner's; at least 0
 	drawn     int            // the winner's index in Ranking; 0 unless [Outcome.Among] drew the winner
 }
 
-// Winner returns the winning bid, if there is one. A bid needs a score of at least 0
-// to win.
+// Winner returns the winning bid, if there is one. A bid needs a score of at least 0 to win.
 func (o Outcome) Winner() (Ranked, bool) {
 	if !o.Awarded {
 		return Ranked{}, false
@@ -66,10 +64,9 @@ func (o Outcome) Winner() (Ranked, bool) {
 	return o.Ranking[o.drawn], true
 }
 
-// Clear ranks bids by score. It breaks ties by the lowest H(σ ‖ operator key), and within one operator by
-// the lowest worker id. The order of bids does not matter. If a winner defaults, call Clear again without
-// that bid to get the next winner and reference score. Clear fails if any bid is invalid or a worker bids
-// twice, because the caller should have refused that bid earlier.
+// Clear ranks bids by score. It breaks ties by the lowest H(σ ‖ operator key), and then by the lowest worker id. The
+// order of bids does not matter. If a winner defaults, call Clear again without that bid. Clear fails if a bid is
+// invalid or a worker bids twice: the caller should have refused such a bid earlier.
 func Clear(bids []Bid, value ValueFunction, sigma []byte) (Outcome, error) {
 	if len(bids) > MaxAsks {
 		return Outcome{}, fmt.Errorf("clearing auction: %w: %d bids, want at most %d", ErrRefused, len(bids), MaxAsks)

@@ -9,7 +9,7 @@ import (
 	"gavel/raftfsm/wire"
 )
 
-// New checks terms with Acceptable and takes them with Take.
+// New calls Acceptable, and then Take if the terms are acceptable.
 //
 // Deprecated: use [Acceptable], and then [Take].
 func New(e *Env, requester ID, operator string, request [16]byte, t *Terms, sequence uint64) (*Build, Outcome) {
@@ -20,8 +20,8 @@ func New(e *Env, requester ID, operator string, request [16]byte, t *Terms, sequ
 	return b, Outcome{Subject: b.ID}
 }
 
-// Take makes a build of a submission that is Acceptable and moves its budget and
-// priority extra into its escrow. Sequence is the order of submissions.
+// Take creates a build from a submission that has passed Acceptable, and funds the build's escrow. sequence is the
+// build's position among all submissions.
 func Take(e *Env, requester ID, operator string, request [16]byte, t *Terms, sequence uint64) *Build {
 	b := &Build{
 		ID: BuildID(e.Cluster, requester, request, t), Requester: requester, Operator: operator, Request: request,
@@ -33,17 +33,17 @@ func Take(e *Env, requester ID, operator string, request [16]byte, t *Terms, seq
 	return b
 }
 
-// lockEscrow moves budget and priority extra into an escrow account of the build.
+// lockEscrow opens the build's escrow account, and moves the budget and the priority fee into it.
 func (b *Build) lockEscrow(e *Env) {
 	esc := EscrowID(b.ID)
 	must(e.Ledger.Open(esc, escrow.Escrow, ""))
 	if amount := b.Terms.Budget + b.Terms.Priority; amount > 0 {
 		id := b.transfer(e, b.Requester, due{to: esc, amount: amount, purpose: "escrow"})
-		must(e.Ledger.Retire(id)) // it cannot be made twice, because the state machine makes each build only once
+		must(e.Ledger.Retire(id)) // the transfer cannot be repeated, because each build is created only once
 	}
 }
 
-// Acceptable checks whether a submission would be taken. Its outcome says why not.
+// Acceptable checks a submission. If the submission is refused, the outcome says why.
 func Acceptable(e *Env, requester ID, operator string, t *Terms) Outcome {
 	if err := t.validateUnder(e.Rules, e.Params, e.Pool); err != nil {
 		return Refuse(CodeRefused, "%v", err)
@@ -75,8 +75,8 @@ func Acceptable(e *Env, requester ID, operator string, t *Terms) Outcome {
 	return out
 }
 
-// drawAuctioneer picks a coordinator uniformly. If a worker of its operator has bid
-// already, the next coordinator without such a bid is taken.
+// drawAuctioneer picks a coordinator at random. It skips to the next coordinator if a worker of the same operator has
+// already bid.
 func (b *Build) drawAuctioneer(e *Env, seed [32]byte) ID {
 	n := len(e.Coordinators)
 	first := int(draw.NewStream(seed).Below(uint64(n)))
@@ -94,7 +94,7 @@ func (b *Build) drawAuctioneer(e *Env, seed [32]byte) ID {
 	return e.Coordinators[first].ID
 }
 
-// Act returns what the auctioneer must do now, if anything.
+// Act returns the auctioneer's next step, or false if no step is due.
 func (b *Build) Act() (Act, bool) {
 	switch {
 	case b.Auctioneer == (ID{}):
@@ -109,7 +109,7 @@ func (b *Build) Act() (Act, bool) {
 	return 0, false
 }
 
-// arm sets the auctioneer's deadline if it has something to do, and else clears it.
+// arm sets the auctioneer's deadline if a step is due, and otherwise clears the deadline.
 func (b *Build) arm(e *Env) {
 	_, due := b.Act()
 	switch {
@@ -120,7 +120,7 @@ func (b *Build) arm(e *Env) {
 	}
 }
 
-// Perform carries out an auctioneer's act.
+// Perform carries out the auctioneer's next step.
 func (b *Build) Perform(e *Env, coordinator ID, m *Auctioneer) Outcome {
 	act, due := b.Act()
 	if !due || act != m.Act || b.Auction() != m.Auction {
@@ -142,7 +142,7 @@ func (b *Build) Perform(e *Env, coordinator ID, m *Auctioneer) Outcome {
 	return Outcome{Subject: b.ID}
 }
 
-// open fixes the eligible workers and S, and starts the bidding.
+// open fixes the eligible workers and the stake, and starts the bidding.
 func (b *Build) open(e *Env) {
 	f, out := b.field(e, b.stakeAt(e))
 	if out.Code != Done {
@@ -155,9 +155,8 @@ func (b *Build) open(e *Env) {
 	b.watchCrowding(e)
 }
 
-// requeue sends the build back to wait for its next auction. It retires this auction's
-// transfers in the ledger. A build that has had too many auctions fails, so that
-// bidders who never keep their bids cannot keep it waiting for ever.
+// requeue returns the build to the queue, and retires this auction's transfers in the ledger. A build fails after too
+// many auctions. Otherwise bidders who never honour their bids could delay it for ever.
 func (b *Build) requeue(e *Env) {
 	for i := range b.Bids {
 		b.void(e, &b.Bids[i].Bond)
@@ -178,7 +177,7 @@ func (b *Build) requeue(e *Env) {
 	b.Used = held
 	b.State, b.Deadline = Queued, b.Terms.DeadlineMillis
 	b.Dispatched, b.NotBefore = false, e.Now+e.Params.RetryMillis
-	if e.Pool.Lane == LaneRate { // it leaves the queue only when a worker is free, so it needs no pause
+	if e.Pool.Lane == LaneRate { // the build leaves the queue only when a worker is free, so no pause is needed
 		b.NotBefore = 0
 	}
 	b.AuctionNumber++
@@ -189,9 +188,8 @@ func (b *Build) requeue(e *Env) {
 	b.Draws = nil
 }
 
-// appoint gives a build to a worker without an auction, at a price that the lane sets.
-// If that is not possible now, it changes nothing. able is false if waiting does not
-// help, because the worker is not eligible for the build.
+// appoint gives a build to a worker without an auction, at a price that the lane sets. If that is not possible now,
+// nothing changes. able is false if the worker is not eligible for the build, so waiting will not help.
 func (b *Build) appoint(e *Env, worker ID, price escrow.Credits) (begun, able bool) {
 	f := e.kindField(b)
 	if !f.ok {
@@ -217,7 +215,7 @@ func (b *Build) appoint(e *Env, worker ID, price escrow.Credits) (begun, able bo
 	return true, true
 }
 
-// Bid takes a sealed bid, and before RulesGuarded its bond of S.
+// Bid accepts a sealed bid. Before RulesGuarded it also holds the build's stake as the bid's bond.
 func (b *Build) Bid(e *Env, worker *Worker, m *PlaceBid) Outcome {
 	if b.State != Bidding || b.BiddingDone || e.Now >= b.Deadline || b.Auction() != m.Auction {
 		return Refuse(CodeWrongState, "the auction is not accepting bids now")
@@ -262,13 +260,12 @@ func (b *Build) close(e *Env) {
 	b.State, b.Deadline = Revealing, e.Now+e.Params.RevealMillis
 }
 
-// quietAuctions is after how many auctions a build ends if nobody bids. The bidding
-// time is short, and a machine under load may miss it.
+// quietAuctions is the number of auctions without a bid after which a build ends. One auction is not enough, because a
+// machine under load may miss the short bidding time.
 const quietAuctions = 4
 
-// noBids ends an auction without an award. The build goes back to the queue if nobody
-// has bid and this was one of its first auctions, or if an eligible worker is busy.
-// Otherwise it ends.
+// noBids ends an auction without an award. The build returns to the queue if an eligible worker is busy, or if nobody
+// bid and the build has had fewer than quietAuctions auctions. Otherwise the build ends.
 func (b *Build) noBids(e *Env, why string) {
 	if len(b.Bids) == 0 && b.AuctionNumber+1 < quietAuctions || b.hasLeased(e) {
 		b.requeue(e)
@@ -283,8 +280,8 @@ func (b *Build) noBids(e *Env, why string) {
 	b.conclude(e, NoBids, why)
 }
 
-// Reveal opens a sealed bid. An opening that does not match is refused, and the bond is
-// lost unless a matching one comes before the deadline.
+// Reveal opens a sealed bid. It refuses values that do not match the commitment. The bidder loses its bond unless it
+// reveals matching values before the deadline.
 func (b *Build) Reveal(e *Env, worker ID, m *Reveal) Outcome {
 	if b.State != Revealing || b.Auction() != m.Auction {
 		return Refuse(CodeWrongState, "the auction is not in its phase for revealing bids")
@@ -321,8 +318,8 @@ func (b *Build) Reveal(e *Env, worker ID, m *Reveal) Outcome {
 	return Outcome{Subject: m.Auction}
 }
 
-// endReveals ends the time for opening bids. Bidders who did not open theirs forfeit
-// their bonds. The beacon signature that breaks ties is demanded next.
+// endReveals ends the reveal phase. Bidders who did not reveal their bids forfeit their bonds. Next, the auction waits
+// for the beacon signature that breaks ties.
 func (b *Build) endReveals(e *Env) {
 	b.RevealsDone, b.Deadline = true, 0
 	opened := 0
@@ -359,10 +356,9 @@ func (b *Build) standing(e *Env) []auction.Bid {
 	return bids
 }
 
-// award clears the auction among the standing bids and gives the build to the winner.
-// It skips a bidder that has no S free, has no slot left because it won another auction
-// meanwhile, or asks more than the ceiling, and clears again without it. Now the successor
-// of earlier winners that defaulted is known, so their penalties are paid.
+// award clears the auction and gives the build to the winner. It skips a winner that lacks free stake, has no free slot
+// any more, or asks more than the ceiling, and then clears again. award also collects the penalties of earlier winners
+// that defaulted, because a penalty depends on the new winner's bid.
 func (b *Build) award(e *Env) {
 	for i := range b.Bids {
 		if b.Bids[i].Revealed {
@@ -399,7 +395,7 @@ func (b *Build) award(e *Env) {
 				b.void(e, &b.Bids[i].Bond)
 			}
 		}
-		bid.Bond = escrow.TransferID{} // the attempt holds it from now on
+		bid.Bond = escrow.TransferID{} // the attempt holds the bond from now on
 		return
 	}
 }
@@ -413,8 +409,8 @@ func (b *Build) bidOf(worker ID) int {
 	panic("build: broken invariant: the winner has not bid")
 }
 
-// unawarded ends an auction without a winner. The build goes back to the queue if a
-// bidder was skipped only because it is busy, or if one was silent and may be tried again.
+// unawarded ends an auction without a winner. The build returns to the queue if a bidder was skipped only because it is
+// busy, or if a bidder was silent and may get another try.
 func (b *Build) unawarded(e *Env, busy bool) {
 	if busy || b.hasLeased(e) || b.bidderWasSilent(e) {
 		b.retryBusy(e)
@@ -431,8 +427,8 @@ func (b *Build) unawarded(e *Env, busy bool) {
 	b.conclude(e, NoBids, "no bid was at or below what the build is worth")
 }
 
-// payPenalties charges each winner that defaulted what its successor costs more: the
-// difference between their reference scores, at most S.
+// payPenalties charges each winner that defaulted for the extra cost of its successor. The penalty is the difference
+// between their reference scores, and at most the build's stake.
 func (b *Build) payPenalties(e *Env, reference escrow.Credits) {
 	for i := range b.Penalties {
 		p := &b.Penalties[i]
@@ -447,7 +443,7 @@ func (b *Build) payPenalties(e *Env, reference escrow.Credits) {
 // engageWinner records the award and assigns the build to the winner.
 func (b *Build) engageWinner(e *Env, worker ID, domain string, hold escrow.TransferID) {
 	b.State, b.AwardedAt, b.Deadline = Awarded, e.Now, 0
-	if b.FirstAwardedAt == 0 || b.FirstAwardedAt < b.OpenedAt { // an award before this auction opened does not count for its time
+	if b.FirstAwardedAt == 0 || b.FirstAwardedAt < b.OpenedAt { // an award from an earlier auction does not count
 		b.FirstAwardedAt = e.Now
 	}
 	if b.Earner == (ID{}) {

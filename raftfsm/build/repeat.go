@@ -8,17 +8,15 @@ import (
 	"gavel/raftfsm/wire"
 )
 
-// This file holds what RulesRepeat changed: which workers are slashed, what a worker
-// pays for a result that only it has, and which ends of a run cost nothing.
-// docs/spec/PROTOCOL.md, section 8.1, has the reasons and the odds.
+// This file has the rules for disputes since RulesRepeat: who is slashed, who is fined for a differing result, and
+// which failed runs cost nothing. docs/spec/PROTOCOL.md, section 8.1, has the reasons and the odds.
 
-// RecheckRuns is how often a worker builds again at most in a recheck. It stops at the
-// first result that differs from its first one, and commits to that. Three runs keep
-// honest workers from looking guilty: if a first result came from a race that shows in
-// one of eight runs, the same result hardly ever comes out three more times.
+// RecheckRuns is the maximum number of runs in a recheck. The worker stops at the first result that differs from its
+// original result, and commits to the new one. Three runs protect honest workers: a race that shows in one of eight
+// runs will hardly ever show three more times in a row.
 const RecheckRuns = 3
 
-// rechecks is how often the worker of an attempt may build.
+// rechecks returns the maximum number of runs for one worker in a round.
 func (b *Build) rechecks(round Round) int {
 	if b.Rules.Has(RuleGuiltNeedsRepeat) && round == RoundRecheck {
 		return RecheckRuns
@@ -26,7 +24,7 @@ func (b *Build) rechecks(round Round) int {
 	return 1
 }
 
-// Runs is how often the worker of an attempt builds again, or 0 if it builds once.
+// Runs returns the maximum number of runs for a recheck, and 0 for any other attempt.
 func (b *Build) Runs(a *Attempt) uint32 {
 	if a.Round != RoundRecheck {
 		return 0
@@ -34,14 +32,12 @@ func (b *Build) Runs(a *Attempt) uint32 {
 	return uint32(b.rechecks(a.Round))
 }
 
-// limited says that the run hit a limit of time or memory. Its result then tells
-// nothing about the build.
+// limited reports whether the run hit a time or memory limit. The result of such a run says nothing about the build.
 func (a *Attempt) limited() bool {
 	return a.State == AttemptOpened && a.Opening.Summary.Status.ResourceLimit()
 }
 
-// alike says that all parties opened and agree: all have one result, or all ran into a
-// limit, whichever it was.
+// alike reports whether all parties revealed the same result. Runs that all hit a limit count as the same.
 func alike(parties []*Attempt) bool {
 	for _, a := range parties {
 		if a.State != AttemptOpened || a.Result() != parties[0].Result() && !(a.limited() && parties[0].limited()) {
@@ -53,11 +49,10 @@ func alike(parties []*Attempt) bool {
 
 // JudgeRepeat is Judge under RulesRepeat. limited holds the results that hit a limit.
 //
-// Results that hit a limit do not vote. Two thirds of the others decide, if they are
-// more than half of the panel. If two thirds of the panel hit a limit, the build is
-// judged not to end within its limits, and the first limited result in first stands for
-// that. If all first results but one hit a limit, the panel's result counts as right
-// even if it is not the one that was left.
+// Results that hit a limit do not vote. A result wins with two thirds of the votes, if those are more than half of the
+// panel. If two thirds of the panel hit a limit, the build is judged to exceed its limits. The judged result is then
+// the earliest limited result in first. If only one result in first hit no limit, the panel's result wins even if it
+// differs from that one.
 func JudgeRepeat(first, panel []ID, limited map[ID]bool) Judgement {
 	if len(panel) < 3 {
 		return Judgement{Verdict: Unverified}
@@ -99,7 +94,7 @@ func JudgeRepeat(first, panel []ID, limited map[ID]bool) Judgement {
 	return Judgement{Verdict: EnvironmentDependent}
 }
 
-// judgement judges the first results by the panel's opened ones.
+// judgement compares the first results with the panel's revealed results.
 func (b *Build) judgement() Judgement {
 	limited := map[ID]bool{}
 	results := func(list []*Attempt) (out []ID) {
@@ -118,7 +113,7 @@ func (b *Build) judgement() Judgement {
 	return Judge(first, panel)
 }
 
-// again is a worker's opened recheck, or nil.
+// again returns a worker's revealed recheck, or nil.
 func (b *Build) again(worker ID) *Attempt {
 	for _, a := range b.Round(RoundRecheck) {
 		if a.Worker == worker && a.State == AttemptOpened {
@@ -128,25 +123,24 @@ func (b *Build) again(worker ID) *Attempt {
 	return nil
 }
 
-// changes says that a worker's recheck differs from its own first result and neither
-// hit a limit. Either the build is not deterministic or the worker made the difference.
+// changes reports whether a worker's recheck differs from its first result, although neither run hit a limit. Then
+// either the build is not deterministic, or the worker caused the difference.
 func (b *Build) changes(a *Attempt) bool {
 	r := b.again(a.Worker)
 	return r != nil && a.State == AttemptOpened && r.Result() != a.Result() && !r.limited() && !a.limited()
 }
 
-// random says that some worker's recheck differs from its own first result.
+// random reports whether any worker's recheck differs from its own first result.
 func (b *Build) random() bool { return slices.ContainsFunc(b.parties(), b.changes) }
 
-// strays says that an attempt did not hit a limit and differs from the judged result.
+// strays reports whether an attempt differs from the judged result without having hit a limit.
 func (a *Attempt) strays(judged ID) bool {
 	return a.State == AttemptOpened && !a.limited() && a.Result() != judged
 }
 
-// convict slashes workers whose first result and recheck are the same and differ from
-// the judged result. It slashes nobody if anything suggests that the build is not
-// deterministic: a worker that does not repeat its own result, or a panel that is not
-// unanimous. It spares a result that a kind of machine has confirmed.
+// convict slashes each worker that repeated a wrong result in its recheck. It slashes nobody if the build may be
+// non-deterministic: a worker did not repeat its own result, or the panel is not unanimous. It also spares a result
+// that other machines of the same kind have confirmed.
 func (b *Build) convict(judged ID) {
 	if b.limits(judged) {
 		return
@@ -184,8 +178,8 @@ func (b *Build) judgedReason(judged ID, opened int) string {
 	return b.flaky(fmt.Sprintf("results differed; a panel of %d has one of them", opened))
 }
 
-// flaky is the reason for a build whose runs differ at random: it counts runs and
-// results. For all other builds it returns otherwise.
+// flaky returns the Reason for a build whose runs differ at random, with the numbers of runs and results. For any other
+// build it returns the argument.
 func (b *Build) flaky(otherwise string) string {
 	if !b.Rules.Has(RuleGuiltNeedsRepeat) || !b.random() {
 		return otherwise
@@ -200,15 +194,12 @@ func (b *Build) flaky(otherwise string) string {
 	return fmt.Sprintf("flaky: %d runs of the same command gave %d different results", runs, len(results))
 }
 
-// oddFees is the most that a validator or a panel seat is fined for a result that
-// others do not have, as a multiple of the validator's fee. It is high enough that
-// committing to anything but one's own result is a loss. It is low enough that an
-// honest worker loses less than one fee on average, even with the worst of builds
-// (TestFineIsBearable).
+// oddFees is the highest fine for a validator or panel member with a differing result, in validator fees. The fine is
+// high enough that a worker loses money if it commits to a made-up result. It is low enough that an honest worker loses
+// less than one fee on average, even with the worst builds (TestFineIsBearable).
 const oddFees = 3
 
-// fine is what a worker pays for a result that differs from the judged one, if it is
-// not slashed for it. The builder pays twice what a forger could expect to gain,
+// fine returns the fine for a wrong result that is not slashed. A builder pays twice a forger's expected gain, which is
 // computed from the same odds as the stake.
 func (b *Build) fine(e *Env, a *Attempt) escrow.Credits {
 	fees := b.oddFine()
@@ -226,7 +217,7 @@ func (b *Build) fine(e *Env, a *Attempt) escrow.Credits {
 	return min(b.Stake, max(least, forPrice+forRisk))
 }
 
-// ends returns the judged result under RulesRepeat if it did not hit a limit.
+// ends returns the judged result, unless that result hit a limit. It returns false before RulesRepeat.
 func (b *Build) ends() (ID, bool) {
 	if !b.Rules.Has(RuleOddResultFined) {
 		return ID{}, false
@@ -235,7 +226,7 @@ func (b *Build) ends() (ID, bool) {
 	return judged, ok && !b.limits(judged)
 }
 
-// judged is the result for which a panel decided, in a build or a challenge.
+// judged returns the result that a panel chose, in a build or a challenge.
 func (b *Build) judged() (ID, bool) {
 	if b.toolsDiffer() {
 		return ID{}, false
@@ -251,9 +242,8 @@ func (b *Build) judged() (ID, bool) {
 	return j.Result, j.Verdict == Judged
 }
 
-// confirmed says that others have the delivered result too: all first results are
-// alike, or a panel decided for it. If nobody could deliver it, the result that should
-// have been delivered counts.
+// confirmed reports whether other workers also got the delivered result: all first results are alike, or a panel chose
+// it. The answer is the same if the upload of that result failed.
 func (b *Build) confirmed() bool {
 	if b.Sampling == SampledOut || b.Delivered == (ID{}) {
 		return false
@@ -262,9 +252,8 @@ func (b *Build) confirmed() bool {
 	return judged || alike(b.parties())
 }
 
-// wages is what the builder earns under RulesRepeat. If its run hit a limit it earns
-// and owes nothing, unless the build is judged to run into its limits. A confirmed
-// result is paid even if nobody could store it.
+// wages returns the builder's pay under RulesRepeat. A builder whose run hit a limit earns and owes nothing, unless the
+// build is judged to exceed its limits. A confirmed result is paid even if nobody could store it.
 func (b *Build) wages(e *Env, a *Attempt) escrow.Credits {
 	right := a.Result() == b.Delivered || a.limited() && b.limits(b.Delivered)
 	switch b.Verdict {
@@ -283,7 +272,7 @@ func (b *Build) wages(e *Env, a *Attempt) escrow.Credits {
 	return 0
 }
 
-// limits says that a result hit a limit.
+// limits reports whether a result comes from a run that hit a limit.
 func (b *Build) limits(result ID) bool {
 	for i := range b.Attempts {
 		if a := &b.Attempts[i]; a.limited() && a.Result() == result {
@@ -293,9 +282,8 @@ func (b *Build) limits(result ID) bool {
 	return false
 }
 
-// seenElsewhere says that some other worker's run, in any round, had the same shape as
-// this one. A test that fails at random changes the shape on every machine now and
-// then, so one match is enough.
+// seenElsewhere reports whether another worker's result, in any round, has the same shape as this attempt's. One match
+// is enough, because a flaky test sometimes changes the shape on every machine.
 func (b *Build) seenElsewhere(a *Attempt) bool {
 	for i := range b.Attempts {
 		o := &b.Attempts[i]
@@ -306,8 +294,7 @@ func (b *Build) seenElsewhere(a *Attempt) bool {
 	return false
 }
 
-// losses is what workers lose of their stake, by index of the attempt: all of it, or a
-// fine.
+// losses returns the stake that each worker loses to a slash or a fine, by the index of its attempt.
 func (b *Build) losses(e *Env) map[int]escrow.Credits {
 	out := map[int]escrow.Credits{}
 	judged, ends := b.ends() // computed once, because there may be thousands of attempts
@@ -319,7 +306,7 @@ func (b *Build) losses(e *Env) map[int]escrow.Credits {
 		} else if ends && !e.house() && a.Round != RoundRecheck && a.strays(judged) && !a.among(confirmed) && !b.onlyWarm(a) {
 			switch fine := b.fine(e, a); {
 			case b.uncontradicted(a, judged):
-				out[i] = 0 // it earns no fee either
+				out[i] = 0 // the worker earns no fee either
 			case fine > 0 && b.KindOf(a) != "":
 				out[i] = min(b.Stake, fine+b.kindCosts(e, a))
 			case fine > 0:

@@ -4,8 +4,8 @@ import (
 	"gavel/raftfsm/draw"
 )
 
-// sample decides after the commitment, by a beacon signature, whether validators are
-// drawn at all. A build across classes always has them, because no fine deters a builder that claims a class of its own.
+// sample decides whether the build gets validators. The seed is a beacon signature made after the builder's commitment.
+// A build across machine classes always gets validators, because no fine deters a builder that claims its own class.
 func (b *Build) sample(seed [32]byte) {
 	if draw.Sampled(seed, uint64(b.Terms.SamplePPM)) || b.Classes.across() && !b.Terms.once() {
 		b.Sampling = Sampled
@@ -15,8 +15,7 @@ func (b *Build) sample(seed [32]byte) {
 	b.State = Unsealing
 }
 
-// drawSeats permutes the domains except the builder's and assigns the first k names as
-// validators.
+// drawSeats shuffles the independent parties other than the builder's, and assigns the first ones as validators.
 func (b *Build) drawSeats(e *Env, seed [32]byte) {
 	winner, peers := b.Builder(), b.peers()
 	others := make([]Candidate, 0, len(peers))
@@ -38,8 +37,7 @@ func (b *Build) drawSeats(e *Env, seed [32]byte) {
 	}
 }
 
-// fillSeat gives a seat to the next name of the permutation whose worker is present and
-// has S free. Workers that are skipped pay nothing.
+// fillSeat gives a seat to the next worker in the drawn order that can take it. Skipped workers pay nothing.
 func (b *Build) fillSeat(e *Env, round Round, seat uint32) bool {
 	for b.NextName < uint32(len(b.Names)) || b.nameNewcomer(e, round) {
 		c := b.Names[b.NextName]
@@ -51,10 +49,11 @@ func (b *Build) fillSeat(e *Env, round Round, seat uint32) bool {
 	return false
 }
 
-// seat gives a seat to a worker, unless it is away, has changed its tools, lacks the stake, or is suspended and not needed on the panel.
+// seat gives a seat to a worker. It returns false if the worker is absent, has changed its tools, or lacks the stake. A
+// suspended worker joins a panel only as a last resort.
 func (b *Build) seat(e *Env, round Round, seat uint32, c Candidate) bool {
 	w := e.Worker(c.Worker)
-	if w == nil || w.Absent || b.changedMachine(e, w) || !b.Rules.Has(RuleLeasedValidateForAll) && !w.Serves(b.Requester) { // a leased worker validates for all
+	if w == nil || w.Absent || b.changedMachine(e, w) || !b.Rules.Has(RuleLeasedValidateForAll) && !w.Serves(b.Requester) { // a leased worker validates for every requester
 		return false
 	}
 	if round == RoundPanel && b.standsBy(c) && !b.lastResort(e) {
@@ -68,11 +67,11 @@ func (b *Build) seat(e *Env, round Round, seat uint32, c Candidate) bool {
 	return true
 }
 
-// silentSeat replaces a worker that did not commit. It pays a fine.
+// silentSeat fines and replaces a worker that did not commit to a result.
 func (b *Build) silentSeat(e *Env, a *Attempt) {
 	round, seat := a.Round, a.Seat
 	b.forfeitSilence(e, a)
-	// A kind's panel asks others when its votes are counted.
+	// The panel for a kind of machine replaces silent workers later, when its votes are counted.
 	filled := !b.OnKindPanel(a) && b.fillSeat(e, round, seat) // do not use a any more: Attempts may have moved
 	if !filled && round == RoundFirst && !b.awaitSeats(e) {
 		b.conclude(e, TooFew, "a drawn validator fell silent and nobody was left to replace it")
@@ -81,16 +80,16 @@ func (b *Build) silentSeat(e *Env, a *Attempt) {
 	b.advance(e)
 }
 
-// forfeitSilence fines a worker that did not answer in time, unless the fine must wait for the paid time.
+// forfeitSilence fines a worker that did not answer in time. A fine that depends on the paid time is taken later.
 func (b *Build) forfeitSilence(e *Env, a *Attempt) {
 	if !b.finesByTime(e) {
 		b.fineLapse(e, a)
 	}
 }
 
-// fineLapse takes the fine for a lapse, at most S, and releases the rest of the stake.
+// fineLapse fines a worker that did not finish its assignment, and releases the rest of the held stake.
 func (b *Build) fineLapse(e *Env, a *Attempt) {
-	if a.Round == RoundRecheck { // it has no hold
+	if a.Round == RoundRecheck { // no stake is held for a recheck
 		e.owe(a.Worker, b.lapseFine(e, a))
 		return
 	}
@@ -103,8 +102,8 @@ func (b *Build) fineLapse(e *Env, a *Attempt) {
 	b.post(e, &a.Hold, a.Worker, []due{{to: e.Treasury, amount: fine, purpose: "silence", round: a.Round}})
 }
 
-// advance moves a round on if nobody works on it any more: first to the openings, and
-// after them to its decision.
+// advance moves the current round on once no worker is active in it. First the results are revealed, and then the round
+// is decided.
 func (b *Build) advance(e *Env) {
 	round, ok := b.deciding()
 	if !ok {
@@ -137,7 +136,7 @@ func (b *Build) advance(e *Env) {
 	}
 }
 
-// deciding is the build's present round. ok is false until its seats are assigned.
+// deciding returns the build's current round. It returns false until the round's seats are assigned.
 func (b *Build) deciding() (Round, bool) {
 	switch b.State {
 	case Drawn, Validating, Unsealing:
@@ -150,8 +149,8 @@ func (b *Build) deciding() (Round, bool) {
 	return 0, false
 }
 
-// OpenNow lists the attempts whose lodged openings may be decrypted now: all of a
-// round, after everybody has stopped working on it.
+// OpenNow lists the attempts whose sealed results may be decrypted now. The list is empty while any worker of the
+// current round is still active.
 func (b *Build) OpenNow() []*Attempt {
 	round, ok := b.deciding()
 	if !ok {
@@ -169,7 +168,7 @@ func (b *Build) OpenNow() []*Attempt {
 	return sealed
 }
 
-// opens finds an attempt among those that may be opened now.
+// opens returns the attempt of an assignment, if its result may be revealed now.
 func (b *Build) opens(lease ID) (*Attempt, Outcome) {
 	for _, a := range b.OpenNow() {
 		if a.Lease(b.ID) == lease {
@@ -182,8 +181,7 @@ func (b *Build) opens(lease ID) (*Attempt, Outcome) {
 	return nil, Refuse(CodeWrongState, "this assignment's result cannot be revealed now")
 }
 
-// Open publishes the result behind a commitment. An opening that does not match is
-// refused.
+// Open publishes the result behind a commitment. It refuses a result that does not match the commitment.
 func (b *Build) Open(e *Env, m *OpeningOf) Outcome {
 	a, out := b.opens(m.Lease)
 	if a == nil {
@@ -200,9 +198,8 @@ func (b *Build) Open(e *Env, m *OpeningOf) Outcome {
 	return Outcome{Subject: m.Lease}
 }
 
-// Mismatch records that t coordinators found no opening that matches the commitment.
-// The worker is slashed, and its result counts as different from all others. The caller
-// has checked the signatures.
+// Mismatch records that a threshold of coordinators found that a sealed result does not match its commitment. The
+// worker is slashed, and its result counts as different from all others. The caller has checked the signatures.
 func (b *Build) Mismatch(e *Env, m *Vouched) Outcome {
 	a, out := b.opens(m.Lease)
 	if a == nil {
@@ -217,7 +214,7 @@ func (b *Build) Mismatch(e *Env, m *Vouched) Outcome {
 	return Outcome{Subject: m.Lease}
 }
 
-// slash marks a worker's attempt. It loses its stake at the settlement.
+// slash marks a worker's attempt as slashed. The worker loses its stake at the settlement.
 func (b *Build) slash(worker ID) {
 	for i := range b.Attempts {
 		a := &b.Attempts[i]
@@ -228,10 +225,10 @@ func (b *Build) slash(worker ID) {
 	}
 }
 
-// parties are the builder and the validators of the first round, in seat order.
+// parties returns the builder and the validators of the first round, in seat order.
 func (b *Build) parties() []*Attempt {
 	var out []*Attempt
-	for seat := uint32(0); seat <= b.Terms.Validators+1; seat++ { // the last one makes up for a builder, since RulesSecured
+	for seat := uint32(0); seat <= b.Terms.Validators+1; seat++ { // since RulesSecured, one extra seat can replace the builder
 		for _, a := range b.Round(RoundFirst) {
 			if a.Seat == seat && a.State != AttemptSilent && a.State != AttemptLimited {
 				out = append(out, a)
@@ -241,8 +238,7 @@ func (b *Build) parties() []*Attempt {
 	return out
 }
 
-// decideFirst compares the first results. If all are equal the verdict is Agreed,
-// otherwise everybody builds again.
+// decideFirst compares the first results. If all are equal, the verdict is Agreed. Otherwise every worker builds again.
 func (b *Build) decideFirst(e *Env) {
 	parties := b.parties()
 	if b.Sampling == SampledOut {
@@ -260,7 +256,7 @@ func (b *Build) decideFirst(e *Env) {
 	if b.Rules.Has(RuleLimitedRunsSetAside) && b.firstLimits(e, parties) {
 		return
 	}
-	if len(parties) > int(b.Terms.Validators)+1 { // to build again would tell nothing of the runs that hit a limit
+	if len(parties) > int(b.Terms.Validators)+1 { // a recheck would say nothing about the runs that hit a limit
 		b.callPanel(e)
 		return
 	}
@@ -273,8 +269,8 @@ func (b *Build) decideFirst(e *Env) {
 	b.advance(e)
 }
 
-// decideUnsampled takes the builder's word. Since RulesOperated a run that hit a limit is validated
-// after all: it is never fined, so a builder could claim a timeout and earn the price without building.
+// decideUnsampled accepts the builder's result unchecked. Since RulesOperated, a run that hit a limit gets validators
+// anyway. Such a run is never fined, so a builder could otherwise claim a timeout and be paid without building.
 func (b *Build) decideUnsampled(e *Env, builder *Attempt) {
 	switch {
 	case builder.State != AttemptOpened:
@@ -288,7 +284,7 @@ func (b *Build) decideUnsampled(e *Env, builder *Attempt) {
 	}
 }
 
-// unanimous says that all first results are equal.
+// unanimous reports whether all first results are equal.
 func (b *Build) unanimous(parties []*Attempt) bool {
 	if b.Rules.Has(RuleLimitsDoNotVote) {
 		return alike(parties)
@@ -301,8 +297,8 @@ func (b *Build) unanimous(parties []*Attempt) bool {
 	return true
 }
 
-// decideRecheck ends the build as NonDeterministic if every worker's recheck differs
-// from its own first result. Otherwise it calls a panel.
+// decideRecheck ends the build as NonDeterministic if no worker repeated its own first result. Otherwise it calls a
+// panel.
 func (b *Build) decideRecheck(e *Env) {
 	changed := true
 	for _, a := range b.parties() {
@@ -320,9 +316,8 @@ func (b *Build) decideRecheck(e *Env) {
 	b.callPanel(e)
 }
 
-// callPanel calls a panel of the next names in the permutation. Its size is the largest
-// odd number of at most 2k+1, and at least 3 unless it only breaks a tie. It starts some
-// time after the first round.
+// callPanel forms a panel from the next workers in the drawn order. With k validators, the panel has an odd size of at
+// most 2k+1. It has at least 3 seats, unless it only breaks a tie. It starts after a pause of PanelGapMillis.
 func (b *Build) callPanel(e *Env) {
 	left := len(b.Names) - int(b.NextName)
 	seats := panelOf(b.Terms.Validators, left)
@@ -343,8 +338,7 @@ func (b *Build) callPanel(e *Env) {
 	}
 }
 
-// noPanel ends a build whose results differ and that has too few workers left for a
-// panel.
+// noPanel ends a build whose results differ, when too few workers are left for a panel.
 func (b *Build) noPanel(e *Env) {
 	if b.Contest != nil {
 		b.conclude(e, Undecided, "fewer than three of those that were drawn were there")

@@ -14,9 +14,9 @@ func (b *Build) conclude(e *Env, verdict State, reason string) {
 	b.settle(e)
 }
 
-// settle moves all money of the build and ends its life, exactly once. Slashed stake
-// first pays the fees that a dispute costs, and the rest goes to the treasury. Escrow pays the fees
-// that are left and the price. What remains in escrow returns to the requester.
+// settle makes all payments of the build and ends it, exactly once. Slashed stake pays the fees of a dispute, and the
+// rest of that stake goes to the treasury. Escrow pays the other fees and the price. The requester gets the rest of the
+// escrow.
 func (b *Build) settle(e *Env) {
 	if b.State == Settled {
 		panic("build: broken invariant: settled twice")
@@ -56,7 +56,7 @@ func (b *Build) settle(e *Env) {
 	b.Payment = price
 	if price > 0 && !b.Priced { // a batch epoch and a rate pool have quoted their own prices
 		e.quote(QuotePaid, price, 1)
-		if b.Ceiling == 0 { // or each price at the ceiling would raise the next ceiling
+		if b.Ceiling == 0 { // otherwise each price at the ceiling would raise the next ceiling
 			e.sold(b.Builder().Worker, price)
 		}
 	}
@@ -77,8 +77,7 @@ func (b *Build) settle(e *Env) {
 	b.closeBooks(e)
 }
 
-// closeBooks returns all holds and the rest of escrow, closes the escrow account, and
-// retires the build's transfers in the ledger.
+// closeBooks releases all holds, refunds and closes the escrow account, and retires the build's ledger transfers.
 func (b *Build) closeBooks(e *Env) {
 	for i := range b.Bids {
 		b.void(e, &b.Bids[i].Bond)
@@ -98,18 +97,17 @@ func (b *Build) closeBooks(e *Env) {
 	b.Deadline, b.ActDeadline = 0, 0
 }
 
-// seatPurposes are the purposes of the fees of each round.
+// seatPurposes are the ledger's labels for the fees of each round.
 var seatPurposes = [...]string{RoundFirst: "validator", RoundRecheck: "recheck", RoundPanel: "panel"}
 
-// leftover is what is left of the budget. The extra for the place in the queue is no part of it.
+// leftover returns the unspent budget, without the priority fee.
 func (b *Build) leftover(e *Env) escrow.Credits {
 	a, _ := e.Ledger.Account(EscrowID(b.ID))
 	return a.Available - b.Terms.Priority
 }
 
-// fees lists what the build owes beside the price: to the auctioneer, to validators by
-// round and seat, and to the uploader. Slashed stake pays them in this order. A worker
-// that loses stake in this build gets no fee.
+// fees lists the build's fees: the auctioneer's, the validators' by round and seat, and the uploader's. Slashed stake
+// pays them in this order. A worker that loses stake in this build gets no fee.
 func (b *Build) fees(e *Env, losses map[int]escrow.Credits) []due {
 	if e.house() || b.toolsDiffer() {
 		return nil
@@ -130,11 +128,10 @@ func (b *Build) fees(e *Env, losses map[int]escrow.Credits) []due {
 	}
 	_, ends := b.ends()
 	kindFee := b.kindFee(e)
-	unearned := b.sparedFees(e) // by validators; the requester owes it all the same
+	unearned := b.sparedFees(e) // fees that no validator earned; the requester still owes them
 	for _, round := range []Round{RoundFirst, RoundRecheck, RoundPanel} {
 		for _, a := range b.Round(round) {
-			// If the panel saw the build end, a worker whose run hit a limit may not have run it
-			// at all.
+			// If the panel's runs stayed within the limits, a worker that reports a limit may not have built at all.
 			worked := a.State == AttemptOpened && !(ends && a.limited()) || a.State == AttemptCommitted
 			paidByPrice := round == RoundFirst && a.Seat == 0
 			fee := b.seatRuns(round, a.Seat) * b.fee(e, a)
@@ -161,8 +158,8 @@ func (b *Build) fees(e *Env, losses map[int]escrow.Credits) []due {
 	return dues
 }
 
-// payFromSlashes pays dues, in order, from what workers lose of their stake. What is
-// left of it goes to the treasury. It returns the dues that are not paid yet.
+// payFromSlashes pays the dues of a dispute, in order, from the stake that workers lose. The rest of that stake goes to
+// the treasury. The result is the dues that are still unpaid.
 func (b *Build) payFromSlashes(e *Env, dues []due, losses map[int]escrow.Credits) []due {
 	for i := range b.Attempts {
 		a := &b.Attempts[i]
@@ -192,8 +189,7 @@ func (b *Build) payFromSlashes(e *Env, dues []due, losses map[int]escrow.Credits
 	return dues
 }
 
-// winnerPayment is what the builder earns by the verdict. If it is negative, the
-// builder owes it.
+// winnerPayment returns the builder's pay under the verdict. A negative amount is the builder's debt.
 func (b *Build) winnerPayment(e *Env) escrow.Credits {
 	a := b.Builder()
 	if a != nil && b.Verdict == Cancelled && !e.house() {
@@ -212,8 +208,7 @@ func (b *Build) winnerPayment(e *Env) escrow.Credits {
 		if a.Result() == b.Delivered {
 			return b.earned(e, a)
 		}
-		// It differs from the judged result but hit a limit, so it is not slashed. It counts
-		// as failed.
+		// The builder's result is wrong, but its run hit a limit. So the run counts as failed, and is not slashed.
 		owed, err := auction.FailurePayment(b.Reference, b.Terms.Reserve)
 		must(err)
 		return owed
@@ -225,12 +220,13 @@ func (b *Build) winnerPayment(e *Env) escrow.Credits {
 	return 0
 }
 
-// earned is what the builder earns for a right result.
+// earned returns the builder's pay for a correct result.
 func (b *Build) earned(e *Env, a *Attempt) escrow.Credits {
 	return b.capped(b.lanePrice(e, a)) - b.keptBackCosts(e)
 }
 
-// lanePrice is the price that the lane sets, or the worth less the reference, within [−R, R].
+// lanePrice returns the price that the lane sets. After an auction, the price is the result's value minus the reference
+// score, limited to ± the reserve price.
 func (b *Build) lanePrice(e *Env, a *Attempt) escrow.Credits {
 	if price := e.drawnPrice(b.Rules); price > 0 {
 		return price
@@ -243,7 +239,7 @@ func (b *Build) lanePrice(e *Env, a *Attempt) escrow.Credits {
 	return paid
 }
 
-// sameShape says whether the first results differ only in contents.
+// sameShape reports whether the first results differ only in the contents of files.
 func (b *Build) sameShape() bool {
 	var shapes []ID
 	for _, a := range b.parties() {

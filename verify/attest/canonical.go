@@ -8,10 +8,10 @@ import (
 	"github.com/cyberphone/json-canonicalization/go/src/webpki.org/jsoncanonicalizer"
 )
 
-// canonicalJSON returns v as RFC 8785 JSON. Package jsoncanonicalizer is ten times slower than encoding/json,
-// so it is used only where necessary. This package's structs declare their fields in alphabetical order, so
-// encoding/json writes the canonical form with two exceptions: it escapes U+2028 and U+2029, and it sorts map
-// keys as UTF-8, not UTF-16. Set plain if all map keys are ASCII (see isPlain): then both orders agree.
+// canonicalJSON returns v as RFC 8785 JSON. It avoids package jsoncanonicalizer, which is ten times slower than
+// encoding/json. This package's structs declare their fields in alphabetical order, so encoding/json is almost
+// canonical. There are two exceptions: it escapes U+2028 and U+2029, and it sorts map keys as UTF-8, not UTF-16. Set
+// plain if all map keys are ASCII (see isPlain), because both orders then agree.
 func canonicalJSON(v any, plain bool) ([]byte, error) {
 	var out bytes.Buffer
 	e := json.NewEncoder(&out)

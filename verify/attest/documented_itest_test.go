@@ -52,18 +52,18 @@ func TestDocumentedCosignCommand(t *testing.T) {
 		change func(*attest.Summary)
 		passes bool
 	}{
-		"agreed":                        {func(*attest.Summary) {}, true},
-		"judged, in the first form":     {func(s *attest.Summary) { s.Verdict, s.Form = build.Judged, attest.FormFirst }, true},
-		"a row that succeeded":          {shift(ends, "outputs/0001/app", "app"), true},
-		"another file":                  {func(s *attest.Summary) { s.Subjects[0].SHA256[0]++ }, false},
-		"unsampled":                     {func(s *attest.Summary) { s.Verdict, s.Agreed = build.Unsampled, s.Agreed[:1] }, false},
-		"contested":                     {func(s *attest.Summary) { s.Verdict = build.NonDeterministic }, false},
-		"not what was published":        {func(s *attest.Summary) { s.Expected = []attest.Expectation{{Path: "app"}} }, false},
-		"failed":                        {func(s *attest.Summary) { s.ExitCode = 1 }, false},
-		"failed, in the first form":     {func(s *attest.Summary) { s.ExitCode, s.Form = 1, attest.FormFirst }, false},
-		"killed, in the first form":     {func(s *attest.Summary) { s.Status, s.Signal, s.Form = build.StatusSignaled, 9, attest.FormFirst }, false},
-		"a row that failed":             {shift(ends, "outputs/0001/other", "other"), false},
-		"a row that failed, in rules 8": {shift("", "outputs/0000/app", "app"), false},
+		"agreed":                              {func(*attest.Summary) {}, true},
+		"judged, in the first form":           {func(s *attest.Summary) { s.Verdict, s.Form = build.Judged, attest.FormFirst }, true},
+		"a row that succeeded":                {shift(ends, "outputs/0001/app", "app"), true},
+		"another file":                        {func(s *attest.Summary) { s.Subjects[0].SHA256[0]++ }, false},
+		"unsampled":                           {func(s *attest.Summary) { s.Verdict, s.Agreed = build.Unsampled, s.Agreed[:1] }, false},
+		"contested":                           {func(s *attest.Summary) { s.Verdict = build.NonDeterministic }, false},
+		"does not match the published digest": {func(s *attest.Summary) { s.Expected = []attest.Expectation{{Path: "app"}} }, false},
+		"failed":                              {func(s *attest.Summary) { s.ExitCode = 1 }, false},
+		"failed, in the first form":           {func(s *attest.Summary) { s.ExitCode, s.Form = 1, attest.FormFirst }, false},
+		"killed, in the first form":           {func(s *attest.Summary) { s.Status, s.Signal, s.Form = build.StatusSignaled, 9, attest.FormFirst }, false},
+		"a row that failed":                   {shift(ends, "outputs/0001/other", "other"), false},
+		"a row that failed, in rules 8":       {shift("", "outputs/0000/app", "app"), false},
 	} {
 		s := stated(sampleSummary())
 		s.Expected, s.Subjects = nil, []attest.Subject{{Name: "app", SHA256: sum("app")}}

@@ -12,12 +12,11 @@ import (
 type Form uint32
 
 const (
-	// FormFirst uses URLs below gavel.dev, a domain that no farm owns. Its summaries say PASSED
-	// for every result that was reproduced.
+	// FormFirst uses URLs below gavel.dev, which no farm owns. Its summaries say PASSED for every reproduced result.
 	FormFirst Form = 0
-	// FormStated uses URIs of the scheme gavel:, so nobody has to own a domain. This form is also safer for
-	// verifiers that read only SLSA's standard fields: its summaries say FAILED if the command failed or an
-	// output differs from a published digest, and a simulated farm has its own verifier id.
+	// FormStated uses URIs of the scheme gavel:, so nobody has to own a DNS name. It is also safer for verifiers that read
+	// only SLSA's standard fields. A summary says FAILED if the command failed or an output differs from a published
+	// digest. A simulated farm has its own verifier id.
 	FormStated Form = 1
 )
 
@@ -61,12 +60,11 @@ func (f Form) Accepted() []Form {
 
 func (f Form) known() bool { return int(f) < len(forms) }
 
-// BuildType returns buildDefinition.buildType in this form. The constant BuildType documents
-// its meaning.
+// BuildType returns buildDefinition.buildType in this form. The constant BuildType documents its meaning.
 func (f Form) BuildType() string { return forms[f].buildType }
 
-// GitTreeRule returns the URI by which statements of this form name the rule that turns a commit into an
-// input root. The constant GitTreeRule describes that rule.
+// GitTreeRule returns this form's URI for the rule that turns a commit into an input root. See the constant
+// GitTreeRule.
 func (f Form) GitTreeRule() string { return forms[f].gitTree }
 
 // BuilderID returns runDetails.builder.id for the machine whose key has this id.
@@ -115,8 +113,7 @@ func isSimulatedBuilder(id string) bool {
 	return false
 }
 
-// clusterOf returns the form and the cluster of a verifier.id. ok is false if
-// the id is not a gavel cluster's.
+// clusterOf returns the form and the cluster of a verifier.id. ok is false if the id is not a Gavel cluster's.
 func clusterOf(id string) (f Form, cluster string, ok bool) {
 	for f := range forms {
 		for _, prefix := range []string{forms[f].verifier, forms[f].simulatedVerifier} {

@@ -49,7 +49,7 @@ func TestSLSAFieldsAloneDoNotMislead(t *testing.T) {
 		"killed":           {func(s *attest.Summary) { s.Status, s.Signal = build.StatusSignaled, 9 }, "signaled"},
 		"time ran out":     {func(s *attest.Summary) { s.Status = build.StatusTimeout }, "timeout"},
 		"output missing":   {func(s *attest.Summary) { s.Status = build.StatusMissingOutput }, "missing-output"},
-		"other digest":     {func(s *attest.Summary) { s.Expected[1].Match = false }, "log is not what was published"},
+		"other digest":     {func(s *attest.Summary) { s.Expected[1].Match = false }, "log does not match the published digest"},
 		"contested":        {func(s *attest.Summary) { s.Verdict = build.NonDeterministic }, "no independent party"},
 		"unsampled":        {func(s *attest.Summary) { s.Verdict = build.Unsampled }, ""},
 		"unsampled failed": {func(s *attest.Summary) { s.Verdict, s.ExitCode = build.Unsampled, 2 }, "exit code 2"},

@@ -63,8 +63,7 @@ type leafPublicKey struct {
 	RawBytes []byte `json:"rawBytes"`
 }
 
-// Record is the content of a hashedrekord leaf: a payload's digest, its
-// signature and the signer's key.
+// Record is the content of a hashedrekord leaf: a payload's digest, its signature and the signer's key.
 type Record struct {
 	Digest    []byte // SHA-256 of the payload for P-256, SHA-512 for Ed25519
 	Signature []byte
@@ -81,8 +80,7 @@ func Leaf(statement, sig, pkix []byte) ([]byte, error) {
 	return leafBody(details, algorithm, &Record{Digest: digest, Signature: sig, PKIX: pkix})
 }
 
-// payloadDigest returns the hash algorithm for a kind of key, and the digest of the statement's
-// payload.
+// payloadDigest returns the hash algorithm for a kind of key, and the digest of the statement's payload.
 func payloadDigest(statement, pkix []byte) (details, algorithm string, digest []byte, err error) {
 	details, algorithm, _, err = recordedBy(pkix)
 	if err != nil {

@@ -21,12 +21,10 @@ import (
 	"gavel/verify/keys"
 )
 
-// ErrLogEntry says that the log entry in a bundle cannot be used, or is not about the bundle's
-// statement.
+// ErrLogEntry says that the log entry in a bundle cannot be used, or is not about the bundle's statement.
 var ErrLogEntry = errors.New("the bundle's log entry does not match the bundle")
 
-// LogEntry is the position of a signed statement in the log, with the data needed to check its
-// inclusion offline.
+// LogEntry is the position of a signed statement in the log, with the data to check its inclusion offline.
 type LogEntry struct {
 	LogID [32]byte // the result of LogID for the log's origin and key
 	Index uint64   // the leaf's index
@@ -116,9 +114,8 @@ func (e *LogEntry) message() *rekorpb.TransparencyLogEntry {
 	}
 }
 
-// logEntry returns a bundle's log entry, or nil if the bundle has no entry of a kind that this package can
-// read. The entry must match the bundle's statement and signature. The entry's proof and checkpoint are
-// not checked.
+// logEntry returns a bundle's log entry, or nil if the bundle has none that this package can read. The entry must match
+// the bundle's statement and signature. Its proof and checkpoint are not checked.
 func logEntry(b *bundlepb.Bundle, pkix []byte) (*LogEntry, error) {
 	list := b.VerificationMaterial.TlogEntries
 	if len(list) != 1 || list[0].GetKindVersion().GetKind() != leafKind || list[0].GetKindVersion().GetVersion() != leafVersion {
@@ -168,11 +165,10 @@ type LogKey struct {
 	UntilMillis int64 // when the key was revoked or replaced; 0 while it is in use
 }
 
-// TrustedRoot returns the trusted_root.json from which cosign learns a log's keys, including former ones.
-// origin is both the host name in the log's base URL and the key name in checkpoints. cosign 3 still accepts
-// entries signed by an expired key. It finds the key by the entry's log id, and checks the key's validity
-// period only against a signed entry timestamp (Sigstore's "inclusion promise"). Gavel's log entries have no
-// such timestamp.
+// TrustedRoot returns the trusted_root.json from which cosign learns a log's present and former keys. origin is both
+// the host name in the log's base URL and the key name in checkpoints. cosign 3 still accepts entries signed by an
+// expired key. The reason is that cosign checks a key's validity period only against a signed entry timestamp
+// (Sigstore's "inclusion promise"), and Gavel's log entries have none.
 func TrustedRoot(origin string, logKeys []LogKey) ([]byte, error) {
 	root := &trustrootpb.TrustedRoot{MediaType: "application/vnd.dev.sigstore.trustedroot+json;version=0.1"}
 	for _, k := range logKeys {

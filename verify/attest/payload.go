@@ -11,8 +11,8 @@ import (
 
 var payloadStart = regexp.MustCompile(`"payload"\s*:\s*"`)
 
-// cutPayload takes the payload's base64 out of a large bundle, and returns a small bundle as it is. Package protojson
-// needs up to 100 times the size of its input, and it reads a bundle before the signature can be checked.
+// cutPayload splits a large bundle into its base64 payload and the rest, the frame. A small bundle stays whole. The
+// split saves memory: protojson needs up to 100 times the size of its input, and runs before the signature is checked.
 func cutPayload(raw []byte) (frame, payload []byte, _ error) {
 	if raw = bytes.TrimRight(raw, " \t\r\n"); len(raw) <= maxFrameBytes {
 		return raw, nil, nil
@@ -28,7 +28,7 @@ func cutPayload(raw []byte) (frame, payload []byte, _ error) {
 	return slices.Concat(raw[:at[1]], raw[at[1]+len(payload):]), payload, nil
 }
 
-// decodePayload takes either alphabet, with or without padding, as protojson does.
+// decodePayload accepts standard or URL base64, with or without padding, as protojson does.
 func decodePayload(text []byte) ([]byte, error) {
 	has := func(b byte) bool { return bytes.IndexByte(text, b) >= 0 }
 	encoding := base64.StdEncoding

@@ -11,8 +11,7 @@ import (
 	"gavel/raftfsm/build"
 )
 
-// ErrProvenance says that no provenance can be made, because the build or its result contains
-// something that a statement cannot express.
+// ErrProvenance says that the build or its result contains something that a provenance statement cannot express.
 var ErrProvenance = errors.New("the provenance cannot be written")
 
 // Role is the author's role in the build. A panel is a group of workers that decides when results differ. Its
@@ -47,8 +46,7 @@ type Builder struct {
 	Class          string   // the machine's class
 }
 
-// Provenance is the content of a statement. Equal provenances give equal bytes; the order of Env
-// does not matter.
+// Provenance is the content of a statement. Equal provenances give equal bytes; the order of Env does not matter.
 type Provenance struct {
 	Form           Form // FormUnder(rules), for the rules in force when the build was submitted
 	Cluster, Build [32]byte
@@ -65,9 +63,8 @@ type Provenance struct {
 	// Source is the commit that the requester claims to have built, as git+URL@COMMIT. GitTreeRule
 	// converts the commit's tree to the input root. Source may be empty.
 	Source string
-	// Dependencies are the packages among the inputs, sorted by URL. DependencyRoot is the digest
-	// of DependenciesDir, or zero if the input root does not consist of SourceDir and
-	// DependenciesDir.
+	// Dependencies are the packages among the inputs, sorted by URL. DependencyRoot is the digest of DependenciesDir. It
+	// is zero unless the input root consists of SourceDir and DependenciesDir.
 	Dependencies   []Dependency
 	DependencyRoot Digest
 	// Withheld is set if the requester keeps the command secret. It is a salted hash that replaces Command,
@@ -78,8 +75,7 @@ type Provenance struct {
 	SourceDateEpoch int64 // seconds since 1970
 	Network         bool
 	Limits          Limits
-	// Test says that only the exit status is compared. The outputs are reports,
-	// which are not part of Result.
+	// Test says that only the exit status is compared. The outputs are reports, which are not part of Result.
 	Test bool
 	// OutputsAtRoot says that Outputs are relative to the input root, and not to WorkingDirectory.
 	OutputsAtRoot bool

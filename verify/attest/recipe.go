@@ -17,8 +17,7 @@ import (
 	"gavel/verify/keys"
 )
 
-// Recipe is a parsed provenance statement. It says how to repeat the build, and which result the
-// author claims.
+// Recipe is a parsed provenance statement. It says how to repeat the build, and which result the author claims.
 type Recipe struct {
 	// Provenance holds the fields that were read from the statement. Its Result and its times are not set.
 	Provenance
@@ -31,8 +30,7 @@ type Recipe struct {
 	ManifestDigest [32]byte
 	// Files are the result's regular files, sorted by path.
 	Files []RecipeFile
-	// Key is the fingerprint of the key that verified the signature. It is empty if no signature was
-	// checked.
+	// Key is the fingerprint of the key that verified the signature. It is empty if no signature was checked.
 	Key string
 }
 
@@ -42,11 +40,10 @@ type RecipeFile struct {
 	SHA256 [32]byte
 }
 
-// ReadRecipe reads a provenance statement of Gavel's build type from a Sigstore bundle or a raw DSSE
-// envelope. If pub is nil, no signature is checked, so anybody may have written the recipe; the build can
-// still be repeated. Unknown external parameters are refused, as SLSA demands, because they could change
-// the recipe's meaning. Other unknown fields are ignored. Errors wrap ErrBundle, ErrSignature or
-// ErrStatement.
+// ReadRecipe reads a provenance statement of Gavel's build type from a Sigstore bundle or a raw DSSE envelope. If pub
+// is nil, no signature is checked, so anybody may have written the recipe. Unknown external parameters are refused, as
+// SLSA demands, because they could change the recipe's meaning. Other unknown fields are ignored. Errors wrap
+// ErrBundle, ErrSignature or ErrStatement.
 func ReadRecipe(raw []byte, pub crypto.PublicKey) (*Recipe, error) {
 	payload, key, err := recipePayload(raw, pub)
 	if err != nil {
@@ -63,14 +60,13 @@ func ReadRecipe(raw []byte, pub crypto.PublicKey) (*Recipe, error) {
 	return r, nil
 }
 
-// errSummary says that a statement is the cluster's summary. A summary describes the result,
-// but not how to build it.
+// errSummary says that a statement is the cluster's summary, which does not say how to build the result.
 var errSummary error = isSummary{}
 
 type isSummary struct{}
 
 func (isSummary) Error() string {
-	return "it is the cluster's verification summary, which does not say how to build: take the provenance of a machine that built, such as worker-1" + bundleSuffix + " beside it"
+	return "it is the cluster's verification summary, which does not say how to build: use a worker's provenance from the same directory, such as worker-1" + bundleSuffix
 }
 
 func (isSummary) Unwrap() error { return ErrStatement }
@@ -184,8 +180,7 @@ func (r *Recipe) readExternal(x *externalParameters) error {
 	return errors.Join(r.readSource(x.Source), r.readCommand(x), readBlob("action", x.Action, &r.Action), readBlob("input root", x.InputRoot, &r.InputRoot))
 }
 
-// readCommand reads the command's digest, or the commitment that replaces a
-// withheld command.
+// readCommand reads the command's digest, or the commitment that replaces a withheld command.
 func (r *Recipe) readCommand(x *externalParameters) error {
 	if x.Withheld == "" {
 		if len(x.Arguments) == 0 {

@@ -115,7 +115,7 @@ func FuzzReadRecipe(f *testing.F) {
 // For the cluster's summary, the error says which file to give instead.
 func TestNoRecipeInASummary(t *testing.T) {
 	_, err := attest.ReadRecipe([]byte(`{"payloadType":"application/vnd.in-toto+json","payload":"eyJfdHlwZSI6Imh0dHBzOi8vaW4tdG90by5pby9TdGF0ZW1lbnQvdjEiLCJwcmVkaWNhdGVUeXBlIjoiaHR0cHM6Ly9zbHNhLmRldi92ZXJpZmljYXRpb25fc3VtbWFyeS92MSJ9","signatures":[{"sig":"AA=="}]}`), nil)
-	if !errors.Is(err, attest.ErrStatement) || !strings.Contains(err.Error(), "take the provenance of a machine") || strings.Contains(err.Error(), "neither") {
+	if !errors.Is(err, attest.ErrStatement) || !strings.Contains(err.Error(), "use a worker's provenance") || strings.Contains(err.Error(), "neither") {
 		t.Errorf("got %v", err)
 	}
 }

@@ -32,8 +32,7 @@ type Report struct {
 	// Finished is when the build ended, by the signer's clock. It is zero for a verification summary, and
 	// for a provenance that gives no end time.
 	Finished time.Time `json:"-"`
-	// VerifierID, ResourceURI, Result (PASSED or FAILED) and Levels are the
-	// signer's claims in a verification summary.
+	// VerifierID, ResourceURI, Result (PASSED or FAILED) and Levels are the signer's claims in a verification summary.
 	VerifierID  string   `json:"verifier_id,omitempty"`
 	ResourceURI string   `json:"resource_uri,omitempty"`
 	Result      string   `json:"result,omitempty"`
@@ -55,8 +54,7 @@ type Report struct {
 	Summary                    *Summary  `json:"-"`
 }
 
-// parsedStatement is a statement with its predicate, which is either a provenance or a
-// verification summary.
+// parsedStatement is a statement with its predicate, which is either a provenance or a verification summary.
 type parsedStatement struct {
 	statement    *intoto.Statement
 	provenance   *slsa.Provenance
@@ -198,7 +196,7 @@ func (r *Report) listNotProven() {
 		log = fmt.Sprintf("the log entries that the bundle carries (%d) were not checked", r.LogEntries)
 	}
 	r.NotProven = append(r.NotProven,
-		"that the key belongs to whom you think: this was not checked",
+		"that the key belongs to the expected signer: this was not checked",
 		"that the statement is in a public log: "+log)
 	if r.Predicate == PredicateVSA {
 		r.NotProven = append(r.NotProven, r.doubtVerification()...)
@@ -228,8 +226,7 @@ func (r *Report) String() string {
 
 func stamp(t *timestamppb.Timestamp) string { return t.AsTime().Format(time.RFC3339) }
 
-// printable makes text from a statement safe to print: it shortens the text, and quotes the text if
-// any character is unprintable.
+// printable makes a statement's text safe to print. It shortens long text, and quotes unprintable text.
 func printable(s string) string {
 	cut := s
 	if len(cut) > maxClaimBytes {

@@ -89,8 +89,8 @@ func (r *Report) doubtVerification() []string {
 	}
 	return append(guessed,
 		fmt.Sprintf("that the parties were drawn by lot: the draw's signatures (%d) were not checked", len(r.Summary.Draws)),
-		fmt.Sprintf("that the verdict follows from what they committed to: the transcript %x was not checked", r.Summary.Transcript),
-		fmt.Sprintf("that the parties themselves say so: their %d provenance statements were not checked", len(r.Summary.Inputs)),
-		"that the parties are independent of each other: only the cluster says whom they belong to",
+		fmt.Sprintf("that the verdict follows from the workers' commitments: the transcript %x was not checked", r.Summary.Transcript),
+		fmt.Sprintf("that the workers themselves confirm the result: their %d provenance statements were not checked", len(r.Summary.Inputs)),
+		"that the parties are independent of each other: only the cluster says who owns them",
 	)
 }

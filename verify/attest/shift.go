@@ -25,8 +25,7 @@ const (
 	MaxEndsBytes = 64 * MaxRows
 )
 
-// Ends is the content of a shift's ends file (EndsSubject). It has a line for each row, such as "0007
-// exited 1".
+// Ends is the content of a shift's ends file (EndsSubject). It has a line for each row, such as "0007 exited 1".
 type Ends string
 
 // succeededLine returns the line of a row whose command succeeded.
@@ -85,9 +84,8 @@ func (e Ends) Kept(files []Subject) []Subject {
 	})
 }
 
-// EndsToRead returns a shift's ends file if the caller must read that file to learn which rows failed.
-// EndsToRead returns nil if m is not a shift's result, or if the file's digest already shows that all rows
-// succeeded.
+// EndsToRead returns a shift's ends file if the caller must read that file to learn which rows failed. It returns nil
+// if m is not a shift's result, or if the file's digest already shows that all rows succeeded.
 func EndsToRead(m *build.Manifest) *build.Output {
 	if len(m.Outputs) == 0 || m.Outputs[0].Path != EndsSubject || m.Outputs[0].Size > MaxEndsBytes {
 		return nil

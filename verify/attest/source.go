@@ -20,8 +20,7 @@ const (
 	maxSourceBytes = 4 << 10 // the longest URL that servers accept, plus a commit id
 )
 
-// ErrSource says that a text does not name a commit. The required form is git+URL@COMMIT, with the full
-// commit id.
+// ErrSource says that a text does not name a commit in the form git+URL@COMMIT, with the full commit id.
 var ErrSource = errors.New("the source is not git+URL@COMMIT with a full commit id")
 
 // ParseSource splits "git+URL@COMMIT", the form in SLSA and package URLs, into the repository's

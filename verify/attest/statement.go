@@ -69,8 +69,7 @@ type blob struct {
 	SizeBytes int64  `json:"sizeBytes,string"`
 }
 
-// externalParameters are set by the requester. They hold everything that another machine needs to repeat
-// the build.
+// externalParameters are set by the requester. They hold everything that another machine needs to repeat the build.
 type externalParameters struct {
 	Action           blob              `json:"action"`
 	Arguments        []string          `json:"arguments,omitzero"`

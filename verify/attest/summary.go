@@ -11,8 +11,7 @@ import (
 	"gavel/raftfsm/wire"
 )
 
-// ErrSummary says that input is not a Gavel cluster's verification summary, or that no summary can
-// be made.
+// ErrSummary says that the input is not a Gavel cluster's verification summary, or that no summary can be made.
 var ErrSummary = errors.New("not a cluster's verification summary")
 
 // Subject is a file that a statement is about.
@@ -44,8 +43,7 @@ type Agreement struct {
 	Warm     bool       // the worker reports that it used a cache from earlier builds
 }
 
-// ByHost groups parties by host, and skips parties that have no host. The groups are in the order of their
-// first members.
+// ByHost groups parties by host, in order of first appearance. It skips parties that have no host.
 func ByHost(parties []Agreement) (groups [][]Agreement) {
 	for _, a := range parties {
 		if i := slices.IndexFunc(groups, func(g []Agreement) bool { return g[0].Host == a.Host }); i >= 0 {
@@ -57,8 +55,7 @@ func ByHost(parties []Agreement) (groups [][]Agreement) {
 	return groups
 }
 
-// LeftOut is a party that produced the delivered result, but whose provenance
-// is not among the summary's inputs.
+// LeftOut is a party that produced the delivered result, but whose provenance is not among the summary's inputs.
 type LeftOut struct {
 	Worker [32]byte
 	Why    string
@@ -87,7 +84,7 @@ type Summary struct {
 	Validators uint32      // k, the number of validators requested
 	Domains    uint32      // N, the number of independent parties that were eligible
 	DomainKind build.Domain
-	Agreed     []Agreement // sorted by domain, then worker
+	Agreed     []Agreement // sorted by Domain, then Worker
 	LeftOut    []LeftOut
 	// Inputs identifies the provenance statements that the summary is based on, in log order. Each element is
 	// the SHA-256 of a raw DSSE envelope.
@@ -98,11 +95,9 @@ type Summary struct {
 	Result           [32]byte  // the result digest that the workers committed to
 	Manifest         [32]byte  // SHA-256 of the canonical manifest
 	Subjects         []Subject // the delivered files, as in each provenance
-	// Ends is set for a shift under rules version 9 or later. Subjects then omits the files of failed
-	// rows.
+	// Ends is set for a shift under rules version 9 or later. Subjects then omits the files of failed rows.
 	Ends Ends
-	// Tests lists the rows that are tests. A test that ran alone is row 0. Only
-	// the exit status of a test is compared.
+	// Tests lists the rows that are tests. A test that ran alone is row 0. Only a test's exit status is compared.
 	Tests []uint32
 	// Guessable lists the rows that produced no output bytes. A command that ran alone is row 0. The field
 	// is set only under RuleSaltedOutputs.
@@ -171,7 +166,7 @@ func (s *Summary) Shortcoming() string {
 	}
 	for i := range s.Expected {
 		if e := &s.Expected[i]; !e.Match {
-			return fmt.Sprintf("%s is not what was published, sha256:%x", printable(e.Path), e.SHA256)
+			return fmt.Sprintf("%s does not match the published digest, sha256:%x", printable(e.Path), e.SHA256)
 		}
 	}
 	return ""
@@ -191,8 +186,7 @@ func (s *Summary) Level() string {
 	}
 }
 
-// deliveringVerdicts holds, by name, the verdicts under which the requester gets a result. Only those verdicts
-// can be in a summary.
+// deliveringVerdicts holds the verdicts that deliver a result, by name. A summary can have no other verdict.
 var deliveringVerdicts = map[string]build.State{}
 
 func init() {
@@ -209,7 +203,7 @@ func (s *Summary) validate() error {
 		return fmt.Errorf("the verdict is %v, so no result was delivered", s.Verdict)
 	}
 	if s.DomainKind != build.DomainOperator && s.DomainKind != build.DomainMachine {
-		return fmt.Errorf("unknown domain kind %d", s.DomainKind)
+		return fmt.Errorf("unknown kind of independent party %d", s.DomainKind)
 	}
 	if s.WallMillis < 0 || s.WallMillis > maxWallMillis {
 		return fmt.Errorf("the summary's time is %d ms since 1970, want 0 to %d", s.WallMillis, int64(maxWallMillis))
@@ -224,7 +218,7 @@ func (s *Summary) validate() error {
 		}
 	}
 	if !slices.IsSortedFunc(s.Agreed, compareAgreements) {
-		return errors.New("the parties that agreed are not sorted by domain and worker")
+		return errors.New("the parties that agreed are not sorted by name and worker")
 	}
 	for i := range s.Expected {
 		if i > 0 && s.Expected[i-1].Path >= s.Expected[i].Path {

@@ -206,18 +206,18 @@ func TestEveryFieldOfASummaryIsSaid(t *testing.T) {
 
 func TestSummaryRefusals(t *testing.T) {
 	for says, change := range map[string]func(*attest.Summary){
-		"no result was delivered":  func(s *attest.Summary) { s.Verdict = build.TooFew },
-		"domain kind":              func(s *attest.Summary) { s.DomainKind = 0 },
-		"summary's time":           func(s *attest.Summary) { s.WallMillis = -1 },
-		"no subject":               func(s *attest.Summary) { s.Subjects = nil },
-		"not sorted":               func(s *attest.Summary) { slices.Reverse(s.Agreed) },
-		"not sorted by path":       func(s *attest.Summary) { slices.Reverse(s.Expected) },
-		`"\xff" is not UTF-8`:      func(s *attest.Summary) { s.Pool = "\xff" },
-		`"bin/\xfe" is not UTF-8`:  func(s *attest.Summary) { s.Subjects[0].Name = "bin/\xfe" },
-		`"\xfd" is not UTF-8`:      func(s *attest.Summary) { s.LeftOut[0].Why = "\xfd" },
-		`"op\xfc" is not UTF-8`:    func(s *attest.Summary) { s.Agreed[2].Operator = "op\xfc" },
-		`"log\xfb" is not UTF-8`:   func(s *attest.Summary) { s.Expected[1].Path = "log\xfb" },
-		`"award\xfa" is not UTF-8`: func(s *attest.Summary) { s.Draws[0].Purpose = "award\xfa" },
+		"no result was delivered":   func(s *attest.Summary) { s.Verdict = build.TooFew },
+		"kind of independent party": func(s *attest.Summary) { s.DomainKind = 0 },
+		"summary's time":            func(s *attest.Summary) { s.WallMillis = -1 },
+		"no subject":                func(s *attest.Summary) { s.Subjects = nil },
+		"not sorted":                func(s *attest.Summary) { slices.Reverse(s.Agreed) },
+		"not sorted by path":        func(s *attest.Summary) { slices.Reverse(s.Expected) },
+		`"\xff" is not UTF-8`:       func(s *attest.Summary) { s.Pool = "\xff" },
+		`"bin/\xfe" is not UTF-8`:   func(s *attest.Summary) { s.Subjects[0].Name = "bin/\xfe" },
+		`"\xfd" is not UTF-8`:       func(s *attest.Summary) { s.LeftOut[0].Why = "\xfd" },
+		`"op\xfc" is not UTF-8`:     func(s *attest.Summary) { s.Agreed[2].Operator = "op\xfc" },
+		`"log\xfb" is not UTF-8`:    func(s *attest.Summary) { s.Expected[1].Path = "log\xfb" },
+		`"award\xfa" is not UTF-8`:  func(s *attest.Summary) { s.Draws[0].Purpose = "award\xfa" },
 	} {
 		s := sampleSummary()
 		change(s)

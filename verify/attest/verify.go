@@ -50,7 +50,7 @@ func VerifyBundle(bundleJSON []byte, artifact [32]byte, pub crypto.PublicKey) (*
 	return verifyBundle(bundleJSON, &artifact, pub)
 }
 
-// VerifyFirstSubject is VerifyBundle for the first file that the statement is about.
+// VerifyFirstSubject is like VerifyBundle, but takes the statement's first subject as the file.
 func VerifyFirstSubject(bundleJSON []byte, pub crypto.PublicKey) (*Report, error) {
 	return verifyBundle(bundleJSON, nil, pub)
 }
@@ -94,8 +94,7 @@ func Hint(bundleJSON []byte) (id [32]byte, ok bool) {
 	return [32]byte(hint), true
 }
 
-// VerifyEnvelope is like VerifyBundle, for a raw DSSE envelope as Envelope writes it. An envelope
-// has no log entry.
+// VerifyEnvelope is like VerifyBundle, but reads a raw DSSE envelope. An envelope has no log entry.
 func VerifyEnvelope(dsseJSON []byte, artifact [32]byte, pub crypto.PublicKey) (*Report, error) {
 	pkix, err := keys.PKIX(pub)
 	if err != nil {
@@ -238,8 +237,7 @@ func parseAnyStatement(payload []byte) (*parsedStatement, error) {
 	return nil, fmt.Errorf("its predicate type is %s, want %s or %s", printable(st.PredicateType), PredicateSLSA, PredicateVSA)
 }
 
-// FirstSubject returns the SHA-256 of the first file that a bundle is about. It checks no
-// signature.
+// FirstSubject returns the SHA-256 of the first file that a bundle is about. It checks no signature.
 func FirstSubject(bundleJSON []byte) (digest [32]byte, err error) {
 	b, err := parseBundle(bundleJSON)
 	if err != nil {

@@ -244,9 +244,8 @@ func (r *hexReader) after(prefix, text string) string {
 	return rest
 }
 
-// summary reads the fields of a statement. It skips the type, the levels and the draws' messages, which
-// are derived from the other fields. The caller checks the skipped fields by encoding the summary again
-// and comparing the bytes.
+// summary reads the fields of a statement. It skips the derived fields: the type, the levels and the draws' messages.
+// The caller checks those by encoding the summary again and comparing the bytes.
 func (r *hexReader) summary(st *summaryStatement) *Summary {
 	p := &st.Predicate
 	form, cluster, ours := clusterOf(p.Verifier.ID)

@@ -88,9 +88,9 @@ func (l *aligner) key(j int) [32]byte {
 	return keyOf(l.leaves[j].of)
 }
 
-// leafFitsSlot reports whether leaf j belongs in slot i. A slot has a zero key if its build's summary file
-// is missing or invalid. Such a slot accepts any summary signed by the cluster's key. An unreadable leaf fits
-// any slot, so that the leaf is not reported a second time.
+// leafFitsSlot reports whether leaf j belongs in slot i. A slot has a zero key if its build's summary file is missing
+// or invalid. Such a slot accepts any summary signed by the cluster's key. An unreadable leaf fits any slot, so that
+// the leaf is not reported twice.
 func (l *aligner) leafFitsSlot(i, j int) bool {
 	x := &l.leaves[j]
 	if x.raw == nil {
@@ -102,8 +102,7 @@ func (l *aligner) leafFitsSlot(i, j int) bool {
 	return l.slots[i].key == l.key(j)
 }
 
-// inPlace reports whether every leaf fits the slot at the same position. If so, it also checks the content of
-// each leaf.
+// inPlace reports whether every leaf fits the slot at the same position. If so, it also checks each leaf's content.
 func (l *aligner) inPlace() bool {
 	if len(l.slots) != len(l.leaves) {
 		return false

@@ -7,8 +7,7 @@ import (
 	"gavel/raftfsm/escrow"
 )
 
-// Books holds the totals of a farm that has a treasurer, in micro-credits. The totals are computed only
-// from the movements in the log.
+// Books holds the totals of a farm that has a treasurer, in micro-credits. They are computed from the log's movements.
 type Books struct {
 	Deposits int64 `json:"deposits"`
 	Payouts  int64 `json:"payouts"`

@@ -31,11 +31,10 @@ type certifiedBuild struct {
 
 	content  *raftfsm.ID // digest of the delivered result's manifest
 	manifest *build.Manifest
-	// These fields hold the summary that was read from the summary file. envelope is nil if there is no
-	// valid file.
+	// These fields hold the contents of the summary file. envelope is nil if there is no valid file.
 	envelope, statement, signature []byte
 	summary                        *attest.Summary
-	faults                         []Deviation // deviations found in the files; the leaf's index is added later
+	faults                         []Deviation // violations found in the files; the leaf's index is added later
 }
 
 func (c *certifiedBuild) fault(field, want, got string) {
@@ -49,8 +48,7 @@ type file struct {
 	err  error
 }
 
-// newCertified removes item's build from the list of builds that wait for a certificate, and returns the
-// build.
+// newCertified removes item's build from the builds that wait for a certificate, and returns the build.
 func (a *auditor) newCertified(item *raftfsm.CertifiedItem) *certifiedBuild {
 	c := &certifiedBuild{a: a, item: item, raw: a.transcripts[item.Transcript], name: fmt.Sprintf("build %x", item.Build[:8]), key: a.clusterKey()}
 	delete(a.transcripts, item.Transcript)
@@ -98,8 +96,7 @@ func (a *auditor) load(ctx context.Context, builds []*certifiedBuild) error {
 	return nil
 }
 
-// check collects the faults in the build's files. reportFileFaults reports them later, when the leaf's index is
-// known.
+// check collects the faults in the build's files. reportFileFaults reports them once the leaf's index is known.
 func (c *certifiedBuild) check() {
 	if f := c.files.transcript; c.has(f) && !bytes.Equal(f.raw, c.raw) {
 		c.fault(f.path, "the transcript whose digest is its name", fmt.Sprintf("%d bytes that hash to %x", len(f.raw), build.TranscriptDigest(f.raw)))
@@ -155,7 +152,7 @@ func (c *certifiedBuild) checkEnvelope(path string, raw []byte) {
 	}
 }
 
-// reportFileFaults reports the faults in the build's files as deviations of the leaf with index `at`.
+// reportFileFaults reports the faults in the build's files as violations of the leaf with index `at`.
 func (c *certifiedBuild) reportFileFaults(at uint64) {
 	for _, f := range c.faults {
 		c.a.report.deviate(at, f.Field, f.Want, f.Got)

@@ -1,7 +1,7 @@
 package audit
 
 // Outvoted describes a worker whose direct answers were contradicted by a verdict or a refutation. A direct
-// answer is a result that a worker gives before the farm has verified it. A wrong answer is not a deviation,
+// answer is a result that a worker gives before the farm has verified it. A wrong answer is not a violation,
 // because the log records the event correctly.
 type Outvoted struct {
 	Worker string `json:"worker"`

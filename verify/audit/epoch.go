@@ -15,7 +15,7 @@ import (
 )
 
 // epochEntries reads an epoch's entries. The result `there` is false if the entries are not published (yet).
-// If the epoch's file is invalid, epochEntries returns nil entries and reports one deviation at leaf `at`,
+// If the epoch's file is invalid, epochEntries returns nil entries and reports one violation at leaf `at`,
 // which records the epoch.
 func (a *auditor) epochEntries(ctx context.Context, number, at uint64) (entries evidence.EpochEntries, there bool, err error) {
 	if a.lastRead.number == number {
@@ -86,9 +86,9 @@ func (a *auditor) replayEpoch(ctx context.Context, at uint64) (items []raftfsm.I
 	return items, nil
 }
 
-// stopIfReplayedOtherEntries ends the replay if the segment's last epoch has another chain and another state than its
-// leaf. Then a file of entries was changed in a way that the state machine accepts, and every later epoch would differ
-// too. If only one of them differs, the leaf is wrong, and the replay goes on.
+// stopIfReplayedOtherEntries ends the replay if both the chain and the state of the segment's last epoch differ from
+// its leaf. Somebody then changed a file of entries, so every later epoch would differ too. If only one value differs,
+// the leaf is wrong, and the replay goes on.
 func (a *auditor) stopIfReplayedOtherEntries(s *segment, items []raftfsm.Item) {
 	replayed := slices.IndexFunc(items, func(x raftfsm.Item) bool { return x.Epoch != nil && x.Epoch.Number == s.last })
 	logged := s.epochLeaf(s.last)
@@ -102,10 +102,9 @@ func (a *auditor) stopIfReplayedOtherEntries(s *segment, items []raftfsm.Item) {
 	}
 }
 
-// replayEntry applies one entry and compares the result with the log's record of that entry. An error means
-// that this binary cannot replay the log, which is not a deviation. An error also ends the audit without a
-// report. So if the audit has already found deviations, replayEntry reports the failure as one more deviation
-// instead.
+// replayEntry applies one entry and compares the result with the log's record of that entry. An error means that this
+// binary cannot replay the log, and ends the audit without a report. If the audit has already found violations, the
+// error becomes one more violation instead, so that the report is not lost.
 func (a *auditor) replayEntry(at uint64, e *raftfsm.Entry) (items []raftfsm.Item, ok bool, err error) {
 	if e.Index <= a.index {
 		a.report.deviate(at, fmt.Sprintf("entry %d index", e.Index), fmt.Sprintf("more than %d", a.index), fmt.Sprint(e.Index))
@@ -142,8 +141,7 @@ func (a *auditor) replayEntry(at uint64, e *raftfsm.Entry) (items []raftfsm.Item
 	return applied.Items, true, nil
 }
 
-// apply runs the state machine. apply turns a panic into an error, because a forged entry may cause a
-// panic.
+// apply runs the state machine. It turns a panic into an error, because a forged entry may cause a panic.
 func (a *auditor) apply(e *raftfsm.Entry) (out raftfsm.Applied, err error) {
 	defer func() {
 		switch p := recover().(type) {
@@ -160,8 +158,7 @@ func (a *auditor) apply(e *raftfsm.Entry) (out raftfsm.Applied, err error) {
 	return a.replay.Apply(e.Index, e.Data), nil
 }
 
-// recordTransfers records an entry's money movements in the audit's own ledger. It works even if the replay
-// has stopped.
+// recordTransfers records an entry's movements in the audit's own ledger. It works even if the replay has stopped.
 func (a *auditor) recordTransfers(at uint64, e *raftfsm.Entry) {
 	left := maxFields
 	a.ledger.record(e, func(field, want, got string) {

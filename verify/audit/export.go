@@ -12,13 +12,12 @@ import (
 	"gavel/verify/tlog"
 )
 
-// ErrTarget says that the export cannot be written to the target directory. The caller should choose
-// another directory.
+// ErrTarget says that the export cannot be written to the target directory. The caller should choose another one.
 var ErrTarget = errors.New("cannot export to this directory")
 
 // Export audits a log and copies into dir every file that the audit read. Another audit needs exactly
-// those files. The directory must be empty or not exist. A log with deviations is copied too, as proof of
-// the deviations. If the audit ends with an error, dir is left as it was.
+// those files. The directory must be empty or not exist. A log with violations is copied too, as proof of
+// the violations. If the audit ends with an error, dir is left as it was.
 func Export(ctx context.Context, src tlog.Source, dir string, o Options) (*Report, error) {
 	entries, err := os.ReadDir(dir)
 	made := errors.Is(err, fs.ErrNotExist)
@@ -55,9 +54,8 @@ func removeExport(dir string, made bool) error {
 	return err
 }
 
-// ownSignaturesOnly returns the checkpoint with only the signatures of the cluster and its coordinators. Other
-// signatures are dropped, because an audit of the exported copy could not check them and would report them as
-// a deviation.
+// ownSignaturesOnly returns the checkpoint with only the signatures of the cluster and its coordinators. An audit of
+// the exported copy could not check other signatures, and would report them as a violation.
 func (a *auditor) ownSignaturesOnly(opened *tlog.Opened) []byte {
 	text, lines, _ := bytes.Cut(a.note, []byte("\n\n"))
 	out := append(bytes.Clone(text), "\n\n"...)

@@ -60,8 +60,7 @@ func (a *auditor) read(ctx context.Context, path string, limit int64) ([]byte, e
 	return raw, err
 }
 
-// misshapen is the error for a path that holds a directory, a pipe or an oversized file instead of the
-// expected file.
+// misshapen is the error for a path that holds a directory, a pipe or an oversized file.
 type misshapen struct {
 	path  string
 	limit int64
@@ -93,7 +92,7 @@ func (a *auditor) checkTrustedRoot() {
 	}
 	want, err := evidence.TrustedRoot(a.genesis, a.logged())
 	if err != nil {
-		a.report.deviateOutsideLeaves(evidence.TrustedRootPath, "what follows from genesis and the leaves about the cluster's key", err.Error())
+		a.report.deviateOutsideLeaves(evidence.TrustedRootPath, "the cluster's keys from the genesis and the log", err.Error())
 		return
 	}
 	switch {

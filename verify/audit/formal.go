@@ -14,8 +14,7 @@ import (
 	"gavel/verify/tlog"
 )
 
-// checkWithoutReplay checks the leaves after the end of the replay, as far as that is possible without the
-// replayed state.
+// checkWithoutReplay checks the leaves after the end of the replay. It makes only the checks that need no farm state.
 func (a *auditor) checkWithoutReplay(ctx context.Context, leaves []leaf) error {
 	for i := range leaves {
 		x := &leaves[i]
@@ -83,14 +82,12 @@ func (a *auditor) formalEpoch(ctx context.Context, x *leaf) error {
 	return nil
 }
 
-// withheldEpoch identifies an epoch whose entries are not in the log's directory, by the epoch's number
-// and leaf index.
+// withheldEpoch identifies an epoch whose entries are not in the log's directory, by its number and leaf index.
 type withheldEpoch struct{ number, at uint64 }
 
-// publishedMeanwhile reports whether the first missing epoch file has appeared since the audit looked for
-// it. If so, the farm is publishing epochs during the audit, and the files of later epochs do not prove that
-// an earlier file was removed. This audit then treats the later epochs as unpublished too, and the next audit
-// checks them.
+// publishedMeanwhile reports whether the first missing epoch file has appeared during the audit. If so, the farm is
+// still publishing, and later files do not prove that an earlier file was removed. This audit then treats the later
+// epochs as unpublished too, and the next audit checks them.
 func (a *auditor) publishedMeanwhile(ctx context.Context) bool {
 	if len(a.withheld) == 0 {
 		return false
@@ -99,11 +96,11 @@ func (a *auditor) publishedMeanwhile(ctx context.Context) bool {
 	return err == nil
 }
 
-// publishedAfter is called when an epoch's entries are found. It reports a deviation for each earlier epoch
+// publishedAfter is called when an epoch's entries are found. It reports a violation for each earlier epoch
 // whose entries are missing, because the farm publishes epochs in order.
 func (a *auditor) publishedAfter() {
 	for _, w := range a.withheld {
-		a.report.deviate(w.at, evidence.EpochPath(w.number), "the epoch's entries, because those of later epochs are published", "no such file")
+		a.report.deviate(w.at, evidence.EpochPath(w.number), "the epoch's entries, because later epochs are published", "no such file")
 		a.report.Stopped = fmt.Sprintf("at epoch %d, whose entries are missing", w.number)
 		a.ledgerSpoiled = true
 	}
@@ -153,8 +150,7 @@ func (a *auditor) groupKey() (key beacon.GroupKey, known bool) {
 	return k.Group.Key, k.Done
 }
 
-// formalHandover checks a handover that the replay does not reach. The current
-// group key must have signed it.
+// formalHandover checks a handover that the replay does not reach. The current group key must have signed it.
 func (a *auditor) formalHandover(x *leaf) {
 	before, after, err := x.of.Handover.Check(a.cluster)
 	if key, known := a.groupKey(); err == nil && known && key != before {

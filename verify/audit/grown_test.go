@@ -163,7 +163,7 @@ func TestStateOfOtherTermsGivesAWholeAudit(t *testing.T) {
 		{"the saved state belongs to cluster", func(r *resumeState, _ *Options) { r.Cluster[0]++ }},
 		{"other options", func(_ *resumeState, o *Options) { o.List = list }},
 		{"other options", func(_ *resumeState, o *Options) { o.Recoveries = []raftfsm.ID{{1}} }},
-		{"failed when it went on", func(r *resumeState, _ *Options) { r.Ledger.minted++ }},
+		{"failed when it resumed", func(r *resumeState, _ *Options) { r.Ledger.minted++ }},
 	} {
 		state, o := must(readResume(k.raw)), Options{}
 		c.change(state, &o)

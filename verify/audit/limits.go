@@ -1,20 +1,17 @@
 package audit
 
 const (
-	// MaxDeviations limits how many deviations a report lists; further ones are only counted.
+	// MaxDeviations limits how many violations a report lists; further ones are only counted.
 	MaxDeviations = 1000
-	// maxFields limits how many fields of one leaf or record are listed. A completely different
-	// leaf would otherwise fill the report.
+	// maxFields limits how many fields of one leaf or record are listed, so that one bad leaf cannot fill the report.
 	maxFields = 6
-	// maxShown limits the length of a value in a deviation. It leaves room for a hash, which has 64
-	// characters.
+	// maxShown limits the length of a value in a violation. It leaves room for a hash, which has 64 characters.
 	maxShown = 160
 	// maxSegmentLeaves is the maximum number of leaves between two epoch leaves. An epoch has up to 4,096
 	// entries. Each entry certifies at most 64 builds, with about a dozen leaves each.
 	maxSegmentLeaves = 1 << 22
-	// proveAt is how many beacon signatures are collected before they are verified in one batch. Each batch
-	// has a fixed cost of two BLS pairings. With a few hundred signatures, that cost is a small part of the
-	// total.
+	// proveAt is how many beacon signatures are verified in one batch. Each batch has a fixed cost of two BLS pairings,
+	// which is small beside the cost of a few hundred signatures.
 	proveAt = 512
 	// MaxResumeBytes limits a resume state, which contains a snapshot of the farm state.
 	MaxResumeBytes = 1 << 30

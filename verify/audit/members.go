@@ -56,9 +56,8 @@ type unusable struct{ error }
 
 func (u unusable) Unwrap() []error { return []error{u.error, ErrUnusable} }
 
-// lostIn returns the recovery that discarded some of the leaves covered by checkpoint c. Such a checkpoint
-// does not match this log, extends past the recovery's leaf, and is signed by the roster in force before the
-// recovery. lost is false if there is no such recovery.
+// lostIn returns the recovery that discarded some of the leaves of checkpoint c, or false. It looks for three signs: c
+// does not match this log, c extends past the recovery's leaf, and the roster before the recovery signed c.
 func (a *auditor) lostIn(note []byte, c tlog.Checkpoint) (_ Recovery, lost bool) {
 	if root, ok := a.rootAt(c.Size); ok && root == c.Root {
 		return Recovery{}, false
@@ -133,8 +132,7 @@ func (a *auditor) waitingBuildOf(x *leaf) (raftfsm.TranscriptOf, bool) {
 	return raftfsm.TranscriptOf{}, false
 }
 
-// signedByAgreeingWorker reports whether the signature is from one of the workers that agreed on the result of
-// build w.
+// signedByAgreeingWorker reports whether the signature is from a worker that agreed on the result of build w.
 func (a *auditor) signedByAgreeingWorker(w raftfsm.TranscriptOf, signature []byte) bool {
 	raw := a.transcripts[w.Digest]
 	if !bytes.Contains(raw, signature) {

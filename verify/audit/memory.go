@@ -36,8 +36,7 @@ func (a *auditor) startAtZero(marks []uint64) {
 	a.leaves = &leafReader{walk: tlog.NewWalk(a.src, a.checkpoint.Size, marks...)}
 }
 
-// keep calls a.memory.keep, which may save the audit's progress. If ctx has ended, keep returns ctx's error,
-// which stops the audit.
+// keep calls a.memory.keep, which may save the audit's progress. If ctx has ended, keep returns ctx's error.
 func (a *auditor) keep(ctx context.Context, s *segment) error {
 	interrupted := ctx.Err() // read before memory.keep, so that the audit never stops without a chance to save
 	return cmp.Or(a.memory.keep(ctx, a, s), interrupted)

@@ -14,11 +14,11 @@ import (
 	"gavel/verify/tlog"
 )
 
-// Period limits an audit to the entries of one month, and a few around it. The audit begins at a state whose hash is
-// in a leaf under the log's signed checkpoint. It checks nothing before that leaf, and keeps no ledger of its own.
+// Period limits an audit to the entries of one month, and a few entries around it. The audit begins at a saved state,
+// whose hash must be in the log. It checks no earlier leaf, and keeps no ledger of its own.
 type Period struct {
-	Month time.Time // its first moment, in UTC
-	// States has the states that a coordinator has saved, and may be nil. Without a state from there, the audit begins at
+	Month time.Time // the start of the month, in UTC
+	// States holds the states that a coordinator has saved, and may be nil. If it has no usable state, the audit begins at
 	// the state in Options.Resume, or else at the genesis. Options.Resume is not changed.
 	States tlog.Source
 	// Begin is called before Options.Observe with the first state and its epoch, or with two nils for the genesis.
@@ -49,7 +49,7 @@ type periodMemory struct {
 	whole bool // audit the whole log
 }
 
-// runPeriod is Run with a Period. Only an audit of the whole log says where a log is wrong, so it follows a failure.
+// runPeriod is Run with a Period. If the month's audit fails, runPeriod audits the whole log to locate the fault.
 func runPeriod(ctx context.Context, src tlog.Source, o Options) (*Report, error) {
 	o.List = nil
 	a, err := run(ctx, src, o, periodMemory{})
@@ -81,7 +81,7 @@ func (m periodMemory) start(ctx context.Context, a *auditor, marks []uint64) (er
 	if last := a.savedIn(ctx, p.Month); last != nil {
 		s.notBefore = last.Epoch
 	}
-	jumped := false // a state has entries of the month, because a clock had jumped ahead
+	jumped := false // a saved state already has entries of the month, because a clock jumped ahead
 	for back := 1; back <= maxMonthsBack && p.Month.AddDate(0, 1-back, 0).UnixMilli() > a.genesis.CreatedWallMillis; back++ {
 		saved := a.savedIn(ctx, p.Month.AddDate(0, -back, 0))
 		if saved != nil && saved.LatestMillis >= p.Month.UnixMilli() {
@@ -118,7 +118,7 @@ func (a *auditor) savedIn(ctx context.Context, month time.Time) *monthstate.Stat
 	return nil
 }
 
-// beginAt makes the audit go on from a snapshot, if the log has that state at the end of an epoch before the month.
+// beginAt starts the audit from a snapshot. The log must show that state at the end of an epoch before the month.
 func (a *auditor) beginAt(ctx context.Context, source string, epoch uint64, snapshot []byte) bool {
 	var replay *raftfsm.Replay
 	index, e, err := a.leaves.span.find(ctx, epoch)
@@ -141,7 +141,7 @@ func (a *auditor) beginAt(ctx context.Context, source string, epoch uint64, snap
 	return true
 }
 
-// vouched returns a replay that goes on from a snapshot, if that is the state at the end of epoch e.
+// vouched returns a replay that starts from a snapshot. The snapshot must be the state at the end of epoch e.
 func vouched(g *raftfsm.Genesis, snapshot []byte, e *evidence.Epoch) (r *raftfsm.Replay, err error) {
 	defer func() {
 		if p := recover(); p != nil { // a forged state may break an invariant
@@ -157,7 +157,7 @@ func vouched(g *raftfsm.Genesis, snapshot []byte, e *evidence.Epoch) (r *raftfsm
 	return r, nil
 }
 
-// keep adds the events after the last leaf that is read, because the checkpoint's signers follow from them.
+// keep adds the events that follow the period's last leaf, because they determine who must sign the checkpoint.
 func (m periodMemory) keep(_ context.Context, a *auditor, s *segment) error {
 	if !m.whole && s != nil && s.end()+1 == a.leaves.span.to && a.leaves.span.to < a.checkpoint.Size {
 		a.takeEvents(a.checkpoint.Size)
@@ -165,7 +165,7 @@ func (m periodMemory) keep(_ context.Context, a *auditor, s *segment) error {
 	return nil
 }
 
-// takeEvents takes the events and keys in the log's first leaves from the status list. finish checks its signatures.
+// takeEvents copies the events and keys of the given number of leaves from the status list. finish verifies the list.
 func (a *auditor) takeEvents(leaves uint64) {
 	seen := a.seenAhead(leaves)
 	a.events, a.clusterKeys = seen.Events, seen.Keys

@@ -12,8 +12,7 @@ import (
 	"gavel/raftfsm/wire"
 )
 
-// unverifiedEntry is a replayed entry whose beacon signatures were accepted without a check. The next call
-// to prove that runs a batch verifies them.
+// unverifiedEntry is a replayed entry whose beacon signatures are not verified yet. prove verifies them in a batch.
 type unverifiedEntry struct {
 	at    uint64 // index of the log leaf that records this entry's epoch
 	index uint64
@@ -35,8 +34,7 @@ func (a *auditor) prove(last bool) {
 	a.credit = nil
 }
 
-// reportForgedSignature finds the command that contained an invalid group signature, and reports a deviation for
-// that command.
+// reportForgedSignature finds the command that contained an invalid group signature, and reports a violation.
 func (a *auditor) reportForgedSignature(msg []byte, sig beacon.Signature, why error) {
 	for _, c := range a.credit {
 		var batch build.Batch

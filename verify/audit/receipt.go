@@ -77,8 +77,7 @@ func (r *Receipt) check(cluster raftfsm.ID, members []build.Coordinator) error {
 	return nil
 }
 
-// laterReceipts checks the receipts of coordinators that joined after the genesis. Call it after the
-// rosters have been read.
+// laterReceipts checks the receipts of coordinators that joined after the genesis. The rosters must have been read.
 func (a *auditor) laterReceipts() error {
 	m, _ := a.membership() // checkRosters reports the error
 	var joined []build.Coordinator
@@ -93,8 +92,7 @@ func (a *auditor) laterReceipts() error {
 	return nil
 }
 
-// newReceipts adds the receipts to the audit, and checks those that name a coordinator listed in the
-// genesis.
+// newReceipts adds the receipts to the audit, and checks the receipts of the coordinators in the genesis.
 func (a *auditor) newReceipts(all []*Receipt) error {
 	for _, r := range all {
 		if build.MemberIndex(a.genesis.Coordinators, r.Coordinator) < 0 {

@@ -24,11 +24,11 @@ func (r *Report) String() string {
 		say("log %s of cluster %s", r.Origin, r.Cluster)
 		say("checkpoint of %d leaves, root %s, cosigned by %s", r.Leaves, r.Root, orNobody(r.Cosigners))
 		for _, v := range r.Recoveries {
-			say("recovery %s in leaf %d: the farm may have lost what it did after entry %d, its first %d builds and %s. Reason: %q",
+			say("recovery %s in leaf %d: the farm kept its history up to entry %d (%d builds, %s), and may have lost the rest. Reason: %q",
 				v.ID, v.Leaf, v.Entry, v.Builds, time.UnixMilli(v.KeptMillis).UTC().Format(time.RFC3339), v.Reason)
 		}
 		if r.Rosters > 0 && len(r.Recoveries) > 0 {
-			say("roster %d of the coordinators is in force; the admin signed each recovery, and a majority of the one before each other roster", r.Rosters)
+			say("roster %d of the coordinators is in force; the admin signed each recovery, and a majority of the previous roster signed every other change", r.Rosters)
 		} else if r.Rosters > 0 {
 			say("roster %d of the coordinators is in force; a majority of each roster signed the next", r.Rosters)
 		}
@@ -54,11 +54,11 @@ func (r *Report) String() string {
 	list("warnings", r.Warnings)
 	switch {
 	case r.Clean() && r.Unpublished > 0:
-		say("nothing deviates in the published entries; those of %s are not published yet", epochs(r.Unpublished))
+		say("no violation found in the published entries; the entries of %s are not published yet", epochs(r.Unpublished))
 	case r.Clean():
-		say("nothing deviates")
+		say("no violation found")
 	default:
-		say("DEVIATIONS: %d", uint64(len(r.Deviations))+r.MoreDeviations)
+		say("VIOLATIONS: %d", uint64(len(r.Deviations))+r.MoreDeviations)
 		for i := range r.Deviations {
 			say("  - %s", r.Deviations[i].String())
 		}
@@ -67,7 +67,7 @@ func (r *Report) String() string {
 		}
 	}
 	if r.Stopped != "" {
-		say("the replay stopped %s: later leaves were only checked as far as possible without it", r.Stopped)
+		say("the replay stopped %s: later leaves got only the checks that need no replay", r.Stopped)
 	}
 	list("not proven", r.NotProven)
 	return b.String()
@@ -75,7 +75,7 @@ func (r *Report) String() string {
 
 // Part returns a sentence that says which leaves a resumed audit checked in this run.
 func (r *Report) Part() string {
-	return fmt.Sprintf("%d leaves were checked by an earlier audit, and not again; this one checked the %d after them, and counts all", r.Resumed, r.Leaves-r.Resumed)
+	return fmt.Sprintf("%d leaves were checked by an earlier audit; this audit checked the %d after them, and its totals include both", r.Resumed, r.Leaves-r.Resumed)
 }
 
 func epochs(n uint64) string {
@@ -121,7 +121,7 @@ func (b *Bar) Show(p Progress) {
 		return
 	}
 	b.last, b.any = time.Now(), true
-	done := fmt.Sprintf("%d of %d leaves, %d builds, %d deviations", p.Leaves, p.Size, p.Builds, p.Deviations)
+	done := fmt.Sprintf("%d of %d leaves, %d builds, %d violations", p.Leaves, p.Size, p.Builds, p.Deviations)
 	if !b.live {
 		fmt.Fprintf(b.out, "audited %s\n", done)
 		return

@@ -9,9 +9,9 @@ import (
 // ErrUnusable says that there is no log to audit. The caller should give another directory or address.
 var ErrUnusable = errors.New("cannot audit the log")
 
-// Deviation is a mismatch that the audit found: a value in the log differs from the expected value.
+// Deviation is a violation that the audit found: a value in the log differs from the expected value.
 type Deviation struct {
-	// Leaf is the index of the affected leaf. It is null if the deviation is elsewhere,
+	// Leaf is the index of the affected leaf. It is null if the violation is elsewhere,
 	// such as in the checkpoint or in a file that the log does not need.
 	Leaf  *uint64 `json:"leaf"`
 	Field string  `json:"field"`
@@ -83,15 +83,15 @@ type Recovery struct {
 	Reason     string `json:"reason"`
 }
 
-// Clean reports whether the audit found no deviation.
+// Clean reports whether the audit found no violation.
 func (r *Report) Clean() bool { return len(r.Deviations) == 0 }
 
-// deviate adds a deviation at the given leaf.
+// deviate adds a violation at the given leaf.
 func (r *Report) deviate(leaf uint64, field, want, got string) {
 	r.add(Deviation{Leaf: &leaf, Field: field, Want: want, Got: got})
 }
 
-// deviateOutsideLeaves adds a deviation that concerns no leaf, such as one in the checkpoint.
+// deviateOutsideLeaves adds a violation that concerns no leaf, such as one in the checkpoint.
 func (r *Report) deviateOutsideLeaves(field, want, got string) {
 	r.add(Deviation{Field: field, Want: want, Got: got})
 }

@@ -20,13 +20,13 @@ import (
 // saveEvery is how often a running audit saves its state. Each save encodes the whole farm state.
 const saveEvery = 30 * time.Second
 
-// earlierName is the name that deviations use for the checkpoint in a saved state.
+// earlierName is the name that violations use for the checkpoint in a saved state.
 const earlierName = "the checkpoint of the audit that this one continues"
 
-// resumingMemory implements memory for an audit with a Resumer. A saved state has two parts: the audit's
-// progress, and the signed checkpoint that the audit saw. A later audit uses the progress only if the rules
-// and options are unchanged (see auditTerms). But it always checks that the log extends the saved
-// checkpoint. That checkpoint is replaced only after the check has passed.
+// resumingMemory implements memory for an audit with a Resumer. A saved state has two parts: the audit's progress, and
+// the signed checkpoint that the audit saw. A later audit uses the progress only if the rules and options are unchanged
+// (see auditTerms). It always checks that the log extends the saved checkpoint, and replaces the checkpoint only after
+// that check.
 type resumingMemory struct {
 	to    Resumer
 	again bool // set after resuming; if that run fails, the second run starts at the beginning
@@ -38,7 +38,7 @@ type resumingMemory struct {
 	leaves uint64
 	stored seenCheckpoint
 
-	// These fields say where a later audit can resume: at the end of the last epoch before any deviation.
+	// These fields say where a later audit can resume: at the end of the last epoch before any violation.
 	// boundary is the index of that epoch's leaf. stoppable says that the audit is still at that point, so
 	// its state can be saved.
 	boundary  uint64
@@ -58,7 +58,7 @@ func runResuming(ctx context.Context, src tlog.Source, o Options) (*Report, erro
 	// The saved state may have caused the failure, so start again without it.
 	m.stoppable, m.state = false, nil
 	if r, err = reportOf(run(ctx, src, o, m)); err == nil && r.Clean() {
-		r.warn("the audit failed when it went on from the saved state, so the log was audited from its beginning")
+		r.warn("the audit failed when it resumed from the saved state, so the log was audited from its beginning")
 	}
 	return r, err
 }
@@ -113,7 +113,7 @@ func (m *resumingMemory) read(a *auditor, raw []byte) (*resumeState, error) {
 	return r, nil
 }
 
-// compare reports a deviation if the log does not extend the checkpoint of the earlier audit. If the leaves
+// compare reports a violation if the log does not extend the checkpoint of the earlier audit. If the leaves
 // were lost in a recovery that the user has accepted, compare only adds a warning.
 func (m *resumingMemory) compare(a *auditor) {
 	if m.seen == nil {
@@ -127,8 +127,8 @@ func (m *resumingMemory) compare(a *auditor) {
 }
 
 // keep saves the state periodically and when ctx ends. When the replay ends (s is nil), keep only captures
-// the state, and m.save writes it at the end of the audit. No state is captured after a deviation, so the
-// next audit starts before the deviation and finds it again.
+// the state, and m.save writes it at the end of the audit. No state is captured after a violation, so the
+// next audit starts before the violation and finds it again.
 func (m *resumingMemory) keep(ctx context.Context, a *auditor, s *segment) error {
 	if s != nil {
 		p, ok := a.leaves.positionOf(s.end())
@@ -147,9 +147,9 @@ func (m *resumingMemory) keep(ctx context.Context, a *auditor, s *segment) error
 	return m.save(a, false)
 }
 
-// save writes the captured state, unless a deviation was found. Only a completed audit replaces the earlier
-// checkpoint. If the state that is already stored would skip a leaf with a deviation, save erases the stored
-// progress and keeps only the checkpoint. Otherwise the next audit would miss that deviation.
+// save writes the captured state, unless a violation was found. Only a completed audit replaces the earlier
+// checkpoint. If the state that is already stored would skip a leaf with a violation, save erases the stored
+// progress and keeps only the checkpoint. Otherwise the next audit would miss that violation.
 func (m *resumingMemory) save(a *auditor, ended bool) error {
 	r := m.state
 	switch {
@@ -170,7 +170,7 @@ func (m *resumingMemory) save(a *auditor, ended bool) error {
 }
 
 // resumeStateAt returns the state from which a later audit can continue after the leaf with index
-// `boundary`. It returns nil if a deviation was found, or if the checkpoint's signatures cannot be verified
+// `boundary`. It returns nil if a violation was found, or if the checkpoint's signatures cannot be verified
 // with the keys known so far. The state has no digests of the genesis, the status list and the trusted root,
 // because every audit checks those files again.
 func (a *auditor) resumeStateAt(boundary uint64, p tlog.Position) *resumeState {
@@ -197,9 +197,9 @@ func (a *auditor) resumeStateAt(boundary uint64, p tlog.Position) *resumeState {
 	return r
 }
 
-// seenAhead returns the log's checkpoint, with the keys and events needed to verify its signatures. The audit
-// may not have read all leaves up to that checkpoint yet. So seenAhead takes the remaining keys and events
-// from the status list, which the audit checks against the log at the end. It takes only those of the first leaves.
+// seenAhead returns the log's checkpoint, with the keys and events needed to verify its signatures. The audit may not
+// have read all leaves yet. So seenAhead takes the missing keys and events from the status list, up to the given number
+// of leaves. The audit checks that list against the log at the end.
 func (a *auditor) seenAhead(leaves uint64) seenCheckpoint {
 	seen := seenCheckpoint{Note: a.note, Keys: slices.Clip(a.clusterKeys), Events: slices.Clip(a.events), Recoveries: a.o.Recoveries}
 	if s, err := evidence.ReadUnverifiedStatus(a.status); err == nil && len(s.Events) > len(a.events) {
@@ -223,7 +223,7 @@ func (a *auditor) seenAhead(leaves uint64) seenCheckpoint {
 func (a *auditor) checkResumable(r *resumeState) error {
 	switch now := termsOf(&a.o); {
 	case r.Leaves == 0:
-		return errors.New("the last audit found a deviation")
+		return errors.New("the last audit found a violation")
 	case r.Terms.Rules != now.Rules:
 		return errors.New("the state was saved by a gavel version with other rules")
 	case r.Terms.Options != now.Options:
@@ -241,8 +241,7 @@ func (a *auditor) checkResumable(r *resumeState) error {
 	return nil
 }
 
-// resumeFrom continues the audit from the saved state r. If r does not fit the log, resumeFrom changes
-// nothing.
+// resumeFrom continues the audit from the saved state r. If r does not fit the log, nothing changes.
 func (a *auditor) resumeFrom(ctx context.Context, r *resumeState, marks []uint64) error {
 	if err := a.checkResumable(r); err != nil {
 		return err

@@ -39,8 +39,7 @@ func (f ResumeFile) Load() ([]byte, error) {
 	return state, err
 }
 
-// foreign reports whether the file exists and is not an audit state file. Save must not overwrite such a
-// file.
+// foreign reports whether the file exists and is not an audit state file. Save must not overwrite such a file.
 func (f ResumeFile) foreign() bool {
 	file, err := os.Open(string(f))
 	if err != nil {

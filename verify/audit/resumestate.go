@@ -16,13 +16,12 @@ import (
 // resumeVersion is the version of the state's encoding.
 const resumeVersion = 2
 
-// resumeState is the state of an audit at the end of an epoch, without any deviation so far.
+// resumeState is the state of an audit at the end of an epoch, without any violation so far.
 type resumeState struct {
 	Cluster raftfsm.ID
 	Seen    seenCheckpoint
 	Terms   auditTerms
-	// Leaves is the number of compared leaves. The last of those leaves ends the epoch. If Leaves is 0,
-	// only Seen is valid.
+	// Leaves is the number of compared leaves. The last one ends the epoch. If Leaves is 0, only Seen is valid.
 	Leaves   uint64
 	Position tlog.Position
 	Epochs   uint64

@@ -33,7 +33,7 @@ type Options struct {
 	// Progress, if set, is called from time to time.
 	Progress func(Progress)
 	// Resume saves the audit's state, so that the next audit can continue from that state. If Resume is
-	// nil, nothing is saved. A log that does not extend the saved checkpoint is a deviation.
+	// nil, nothing is saved. A log that does not extend the saved checkpoint is a violation.
 	Resume Resumer
 	// Observe, if set, is called with the state after each entry whose replay matches the log. A resumed
 	// audit does not call Observe for the entries that it skips.
@@ -97,7 +97,7 @@ type auditor struct {
 	digests       map[string][32]byte // SHA-256 of the files read
 }
 
-// Run audits a log and puts every deviation into the report. The error wraps ErrUnusable if there
+// Run audits a log and puts every violation into the report. The error wraps ErrUnusable if there
 // is no log. Other errors come from the context or the source.
 func Run(ctx context.Context, src tlog.Source, o Options) (*Report, error) {
 	if o.Period != nil {
@@ -145,8 +145,7 @@ func (a *auditor) audit(ctx context.Context) error {
 	return errors.Join(err, a.memory.save(a, err == nil))
 }
 
-// begin reads the genesis and the checkpoint. ok is false if errors in the genesis make a replay
-// impossible.
+// begin reads the genesis and the checkpoint. ok is false if errors in the genesis make a replay impossible.
 func (a *auditor) begin(ctx context.Context) (ok bool, err error) {
 	raw, err := a.read(ctx, evidence.GenesisPath, raftfsm.MaxGenesisBytes)
 	if err != nil {
@@ -168,7 +167,7 @@ func (a *auditor) begin(ctx context.Context) (ok bool, err error) {
 		return false, nil
 	}
 	if a.o.Cluster == nil {
-		a.report.warn("the genesis is the log's own: compare cluster %x… with an id that you trust, or give it with --cluster", a.cluster[:8])
+		a.report.warn("the genesis is the log's own, so it is unconfirmed: compare cluster %x… with an id that you trust, or give it with --cluster", a.cluster[:8])
 	}
 	a.ledger, a.clusterKeys = newLedger(g), [][]byte{g.ClusterKey}
 	a.report.Origin = tlog.Origin(a.cluster)
@@ -207,8 +206,7 @@ func (a *auditor) readCheckpoints(ctx context.Context) error {
 
 var errOrigin = errors.New("its first line must be the log's name")
 
-// signatures checks that a checkpoint is signed by the log's key and by a majority of the roster in force
-// at that checkpoint.
+// signatures checks that a checkpoint is signed by the log's key and by a majority of the roster at that time.
 func (a *auditor) signatures(note []byte) (opened *tlog.Opened, err error) {
 	c, err := tlog.ReadUnverified(note)
 	if err != nil {
@@ -217,8 +215,7 @@ func (a *auditor) signatures(note []byte) (opened *tlog.Opened, err error) {
 	return a.signaturesAt(note, c.Size)
 }
 
-// signaturesAt is like signatures, but uses the roster that was in force when
-// the log had size leaves.
+// signaturesAt is like signatures, but uses the roster that was in force when the log had size leaves.
 func (a *auditor) signaturesAt(note []byte, size uint64) (opened *tlog.Opened, err error) {
 	trust := evidence.Unrevoked(a.trustAt(size), size, a.logged())
 	for _, key := range slices.Backward(a.clusterKeys) {
@@ -256,17 +253,16 @@ func (a *auditor) checkCheckpoints() error {
 	return nil
 }
 
-// reportUnknownSigners reports signatures on a note that are from neither the cluster nor its current
-// coordinators. In a copy of the log, such a signature is a deviation, because the audit must verify every
-// byte of a copy. In a log that a server provides, it causes only a warning, because outside witnesses may
-// add their signatures.
+// reportUnknownSigners reports signatures on a note that are from neither the cluster nor its current coordinators. In
+// a copy of the log, such a signature is a violation, because the audit must verify every byte of a copy. In a served
+// log it causes only a warning, because outside witnesses may add signatures.
 func (a *auditor) reportUnknownSigners(name string, note []byte, opened *tlog.Opened) {
 	_, lines, _ := bytes.Cut(note, []byte("\n\n"))
 	known, all := 1+len(opened.Cosigners)+len(opened.Witnesses), bytes.Count(lines, []byte("\n"))
 	switch {
 	case known == all:
 	case a.o.List == nil:
-		a.report.warn("%s has %d signatures by others than the cluster and its coordinators, which were not checked", name, all-known)
+		a.report.warn("%s has %d signatures from outside the cluster, which were not checked", name, all-known)
 	default:
 		a.report.deviateOutsideLeaves(name+" signatures", fmt.Sprintf("%d, by the cluster and its coordinators", known), fmt.Sprint(all))
 	}
@@ -404,7 +400,7 @@ func (a *auditor) finish(ctx context.Context) error {
 	a.checkStatus()
 	a.checkTrustedRoot()
 	if why := a.ledger.sum(); why != "" && !a.ledgerSpoiled {
-		a.report.deviateOutsideLeaves("sum of all accounts", "what was minted and not burned", why)
+		a.report.deviateOutsideLeaves("sum of all accounts", "the credits minted and not burned", why)
 	}
 	a.checkBooks()
 	a.receipts.warnUnpublished(a)
@@ -417,8 +413,7 @@ func (a *auditor) finish(ctx context.Context) error {
 	return a.nothingReplayed()
 }
 
-// nothingReplayed returns an error if the log has results but not one epoch was replayed. A clean
-// report would then be misleading.
+// nothingReplayed returns an error if the log has results but no epoch was replayed. A clean report would mislead.
 func (a *auditor) nothingReplayed() error {
 	if a.report.Builds == 0 || a.report.Epochs > 0 || !a.report.Clean() {
 		return nil
@@ -440,7 +435,7 @@ func (a *auditor) faults(faults []tlog.Fault) {
 	}
 }
 
-// checkExtends reports a deviation if the log does not extend the signed checkpoint c.
+// checkExtends reports a violation if the log does not extend the signed checkpoint c.
 func (a *auditor) checkExtends(name string, c tlog.Checkpoint) {
 	root, ok := a.rootAt(c.Size)
 	switch {
@@ -464,7 +459,7 @@ func (a *auditor) listNotProven() {
 		r.NotProven = append(r.NotProven, "what happened before and after the month: audit the whole log")
 	}
 	if r.Simulated {
-		r.NotProven = append(r.NotProven, "that its workers are independent: the farm says that it is SIMULATED, one machine playing all parts")
+		r.NotProven = append(r.NotProven, "that its workers are independent: the farm says that it is SIMULATED on one machine")
 	}
 	if r.Unpublished > 0 {
 		r.NotProven = append(r.NotProven, fmt.Sprintf("what happened in the last %s, whose entries are not published yet", epochs(r.Unpublished)))

@@ -16,8 +16,8 @@ const bundleLeaves = 256
 type span struct {
 	tiles    *tlog.Reader
 	from, to uint64 // the leaves that are left
-	// The span ends with the first epoch after the month. A clock may have jumped ahead and back, so the span does not
-	// end before notBefore, the last epoch that the farm has saved in the month. 0 means that it ends with the log.
+	// The span ends with the first epoch after the month, but not before the epoch notBefore, because a clock may have
+	// jumped. notBefore is the last epoch that the farm saved in the month. If it is 0, the span ends with the log.
 	untilMillis int64
 	notBefore   uint64
 }
@@ -73,7 +73,7 @@ func (s *span) find(ctx context.Context, number uint64) (uint64, *evidence.Epoch
 	return 0, nil, fmt.Errorf("the log's %d leaves do not have that epoch", s.to)
 }
 
-// firstEpoch returns the first epoch's leaf from an index on, or nil if there is none before high.
+// firstEpoch returns the first epoch leaf in the range [index, high), or nil.
 func (s *span) firstEpoch(ctx context.Context, index, high uint64) (uint64, *evidence.Epoch, error) {
 	for index < high {
 		entries, err := s.read(ctx, index)

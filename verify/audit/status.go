@@ -11,8 +11,7 @@ import (
 	"gavel/verify/evidence"
 )
 
-// An event is a leaf that must also be in the status list: a key change, a withdrawn result, a handover or a
-// new roster.
+// An event is a leaf that must also be in the status list: a key change, a withdrawal, a handover or a new roster.
 type event struct {
 	index uint64
 	raw   []byte
@@ -61,15 +60,13 @@ func (a *auditor) loadStatus(ctx context.Context) (size uint64, ok bool, err err
 	return 0, false, err
 }
 
-// checkStatus checks that the status list has every key change and every withdrawal in the log, and
-// nothing else.
+// checkStatus checks that the status list has every key change and every withdrawal in the log, and nothing else.
 func (a *auditor) checkStatus() {
 	if a.status == nil {
 		return
 	}
 	say := func(field, want, got string) { a.report.deviateOutsideLeaves(evidence.StatusPath+" "+field, want, got) }
-	// The list may be older or newer than the checkpoint, so any of the cluster's keys may have signed the
-	// list.
+	// The list may be older or newer than the checkpoint, so any of the cluster's keys may have signed it.
 	_, trust, err := a.founders().OfStatus(a.status)
 	if err != nil {
 		say("rosters", "each signed by a majority of the one before", err.Error())

@@ -53,7 +53,7 @@ func TestWhatIsNotPublishedYetIsNoDeviation(t *testing.T) {
 		if !r.Clean() || r.Unpublished != last-from+1 {
 			t.Errorf("from epoch %d of %d on: %d unpublished, %v", from, last, r.Unpublished, r.Deviations[:min(3, len(r.Deviations))])
 		}
-		if says := fmt.Sprintf("nothing deviates in the published entries; those of %s are not published yet", epochs(r.Unpublished)); !strings.Contains(r.String(), says) {
+		if says := fmt.Sprintf("no violation found in the published entries; the entries of %s are not published yet", epochs(r.Unpublished)); !strings.Contains(r.String(), says) {
 			t.Errorf("from epoch %d of %d on: %s", from, last, r)
 		}
 	}

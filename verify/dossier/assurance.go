@@ -10,16 +10,16 @@ import (
 
 // Assurance says how well the file was checked. It means nothing if the report has failures.
 type Assurance struct {
-	// Confirmations is how many parties besides the first got the file. Contradictions is the size of the
-	// largest group that agrees on another result; only the transcript shows it.
+	// Confirmations is how many parties besides the first got the file. Contradictions is the size of the largest group
+	// that agrees on another result. It is 0 without the transcript.
 	Confirmations  int `json:"confirmations"`
 	Contradictions int `json:"contradictions"`
-	// Machines is how many machines the workers that got the file say they ran on; 0 where unknown.
+	// Machines counts the machines that produced the file, as the workers report them. It is 0 if unknown.
 	Machines int    `json:"machines"`
 	Pool     string `json:"pool,omitempty"`
-	Image    string `json:"image,omitempty"` // its config digest
-	OwnTools bool   `json:"own_tools"`       // it was built without an image
-	// Failed says that the command did not succeed, or that nothing shows that it did.
+	Image    string `json:"image,omitempty"` // the image's config digest
+	OwnTools bool   `json:"own_tools"`       // the file was built without an image
+	// Failed says that the command failed, or that the dossier does not show its success.
 	Failed    bool `json:"failed"`
 	Withdrawn bool `json:"withdrawn"`
 	Warm      bool `json:"warm,omitempty"` // no machine built it cold
@@ -29,14 +29,14 @@ type Assurance struct {
 	brief string // Lacks in a few words; empty if only a part of the dossier is missing
 }
 
-// Confirmed reports whether the file is verified in the strict sense: there are no failures, its command
-// succeeded, others built it again and got the same file, and the dossier has the parts that show this.
+// Confirmed reports whether the file passes --strict. The report must have no failures, and the command must have
+// succeeded. Other machines must have reproduced the file, and the dossier must be complete.
 func (r *Report) Confirmed() bool {
 	return r.Verified() && r.Assurance != nil && r.Assurance.Lacks == ""
 }
 
-// Headline returns the words that stand before the file's name in the first line of a report. They are
-// "verified" only for a file that others built again. [Report.Confirmed] also demands a whole dossier.
+// Headline returns the words before the file's name in a report's first line. It returns "verified" only for a file
+// that other machines reproduced. [Report.Confirmed] also demands a complete dossier.
 func (r *Report) Headline() string {
 	switch {
 	case !r.Verified() || r.Assurance == nil:
@@ -47,8 +47,8 @@ func (r *Report) Headline() string {
 	return "verified"
 }
 
-// Weaken notes that the file does not pass --strict because of something outside the dossier, such as a step that made
-// an input. brief ends the headline "genuine, but …". The reason that was found first counts.
+// Weaken records a reason outside the dossier why the file fails --strict, such as an unchecked input. brief ends the
+// headline "genuine, but …", and lacks is the full sentence. The headline keeps the first reason.
 func (r *Report) Weaken(brief, lacks string) {
 	r.notProven("that the file is right: %s", lacks)
 	if a := r.Assurance; a != nil && a.brief == "" {
@@ -56,19 +56,19 @@ func (r *Report) Weaken(brief, lacks string) {
 	}
 }
 
-// demandConfirmed makes it a failure if the report is not Confirmed.
+// demandConfirmed adds a failure if the report is not Confirmed.
 func (r *Report) demandConfirmed() {
 	if r.Verified() && !r.Confirmed() {
 		r.fail("--strict: %s", r.Assurance.Lacks)
 	}
 }
 
-// assure finds out how well the file was checked, and what it lacks for the strict order.
+// assure works out how well the file was checked, and whether it passes --strict.
 func (q *inquiry) assure() {
 	recipe := q.recipe
 	var a assurance.Assurance
 	var files []attest.Subject
-	var names []string // of the file among them
+	var names []string // the file's names in files
 	switch {
 	case q.summary != nil:
 		s := q.summary.Summary
@@ -107,26 +107,26 @@ func (q *inquiry) assure() {
 	q.report.Assurance = out
 }
 
-// missingPart says which part of a dossier is missing, and how to get it. It returns "" for a whole dossier.
-// Whoever hands over a dossier could leave out the part that contradicts the summary.
+// missingPart says which part of a dossier is missing, and how to get it. It returns "" for a complete dossier. A
+// missing part matters, because the sender could have left out the part that contradicts the summary.
 func (q *inquiry) missingPart() string {
 	const get = ". Put it beside the bundle: gavel download BUILD --inputs DIR saves all parts in DIR/attestations"
 	switch {
 	case q.trust.Genesis == nil:
-		return "without the farm's genesis nothing shows that the result was not withdrawn" + get + ". Do not give --alone"
+		return "the farm's genesis is missing, so withdrawals cannot be checked" + get + ". Do not give --alone"
 	case q.status == nil:
-		return "without the status list, " + FileStatus + ", nothing shows that the result was not withdrawn" + get + ". Or name one with --status FILE"
+		return "the status list, " + FileStatus + ", is missing, so withdrawals cannot be checked" + get + ". Or name one with --status FILE"
 	case len(q.files.Transcript) == 0:
 		return "without the file " + FileTranscript + " the verdict cannot be checked" + get
 	case len(q.files.Manifest) == 0:
-		return "without the file " + FileManifest + " nothing shows that this file is in the result that the workers agreed on" + get
+		return "the file " + FileManifest + " is missing, so your file cannot be compared with the agreed result" + get
 	case q.summaryAt == nil:
-		return "without a summary that has its log entry nothing shows that a majority of the coordinators signed for it" + get
+		return "a summary with its log entry is missing, so the coordinators' signatures cannot be checked" + get
 	}
 	return ""
 }
 
-// lacking puts an error of Meets into words: a few for the first line, and a sentence.
+// lacking describes an error of Meets twice: briefly for the headline, and as a sentence.
 func (q *inquiry) lacking(err, row error, failed bool) (brief, sentence string) {
 	switch {
 	case errors.Is(row, errEndsMissing):
@@ -134,9 +134,9 @@ func (q *inquiry) lacking(err, row error, failed bool) (brief, sentence string) 
 	case row != nil:
 		return "left by a failed command", row.Error()
 	case failed:
-		return "left by a failed command", "the command failed, and the file is what it left"
+		return "left by a failed command", "the command failed, and the file is its output"
 	case q.summary == nil:
-		return "only its signer's word", "without the cluster's summary nothing shows that the result was built again"
+		return "only its signer's word", "the cluster's summary is missing, so nothing shows that the result was built again"
 	case errors.Is(err, assurance.ErrNotRebuilt):
 		return "not built again", err.Error()
 	case errors.Is(err, assurance.ErrWarm):

@@ -31,7 +31,7 @@ func TestOnlyRebuiltFilesAreCalledVerified(t *testing.T) {
 		f := l.dossier(t, b)
 		r, err := dossier.Check(f, l.trust())
 		check(t, err)
-		if r.Level == "FAILED" { // also for an output that is not what was published
+		if r.Level == "FAILED" { // also for an output that does not match the published digest
 			want = "NOT verified"
 		}
 		if seen[want]++; r.Headline() != want || r.Confirmed() != (want == "verified") {
@@ -157,7 +157,7 @@ func (d summarised) says(file, want string) *dossier.Report {
 	request.Strict = true
 	strict, err := request.Check(d.t.Context())
 	check(d.t, err)
-	if r.Headline() != want || strict.Verified() || said(strict.Failures, "without the farm's genesis") != (want == "verified") {
+	if r.Headline() != want || strict.Verified() || said(strict.Failures, "the farm's genesis is missing") != (want == "verified") {
 		d.t.Errorf("%s: %q, want %q; with --strict %q\n%s", filepath.Base(file), r.Headline(), want, strict.Failures, r)
 	}
 	return r
@@ -223,7 +223,7 @@ func TestReportNamesSharedMachines(t *testing.T) {
 		{[3]build.Host{1, 1, 1}, 1, "3 of the 3 workers that got this result share one machine", 0},
 		{[3]build.Host{1, 2, 1}, 2, "2 of the 3 workers that got this result share one machine", 1},
 		{[3]build.Host{0, 2, 2}, 0, "2 of the 3 workers that got this result share one machine", 1},
-		{[3]build.Host{1, 2, 3}, 3, "each names another one, but that is its own word", 2},
+		{[3]build.Host{1, 2, 3}, 3, "each worker names a different machine, but nobody can check that", 2},
 		{[3]build.Host{}, 0, "3 of 3 did not say where they ran", 2},
 	} {
 		d := summarise(t, build.NewestRules, func(s *attest.Summary) {

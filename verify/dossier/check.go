@@ -24,18 +24,18 @@ import (
 // Files are the parts of a dossier. Only Bundle is required.
 type Files struct {
 	Artifact    [32]byte // SHA-256 of the file in question
-	Bundle      []byte   // a provenance's or the summary's, Sigstore v0.3
+	Bundle      []byte   // a Sigstore v0.3 bundle with a provenance or the summary
 	Summary     []byte   // the summary's bundle, if Bundle is a provenance
 	Provenances [][]byte // bundles of the workers that built
 	Transcript  []byte   // canonical build.Transcript
 	Manifest    []byte   // canonical build.Manifest of the delivered result
 	Status      []byte   // a status list, as the log serves it
-	// Ends are files that may be the output FileEnds of a shift. One counts only if it has the attested digest.
+	// Ends are candidates for a shift's ends file (FileEnds). Only a file with the attested digest is used.
 	Ends [][]byte
 }
 
-// ErrUnusable says that nothing could be checked: the bundle is not readable as one, or the caller
-// named neither a genesis nor a key to trust.
+// ErrUnusable says that nothing could be checked. Either the bundle is unreadable, or the caller named no genesis or
+// key to trust.
 var ErrUnusable = errors.New("not a usable dossier")
 
 // inquiry is the state of one Check.
@@ -44,34 +44,32 @@ type inquiry struct {
 	trust  *Trust
 	report *Report
 
-	members evidence.Membership // by the status list; unset without a genesis
+	members evidence.Membership // from the status list; unset without a genesis
 	status  *evidence.Status
 	asOf    *tlog.Opened // the signed note of the status list
-	cluster [][]byte     // the cluster's key of genesis, then its replacements by a checked status list
+	cluster [][]byte     // the cluster's first key, then the replacements in a checked status list
 	bundle  *attest.Report
 	summary *attest.Report
 	record  *transcript.Report
-	recipe  *attest.Recipe // what a worker states; may be nil
+	recipe  *attest.Recipe // a worker's provenance; may be nil
 	// bundleAt and summaryAt are the places of the two statements in the log; nil if not proven.
 	bundleAt, summaryAt *Logged
-	// signed holds, by key id, the keys of workers whose provenance for the file was checked and
-	// is among the summary's inputs.
+	// signed holds workers' keys, by key id. Each has signed a checked provenance that the summary lists as an input.
 	signed map[ID][]byte
 	// recomputed says that the transcript follows the rules and that the summary agrees with it.
 	recomputed bool
-	byRows     bool // the summary says FAILED of a shift that did not reproduce as a whole, so the file's row decides
-	// withdrawal says when and why the result was withdrawn, if it was at the date that was asked about.
+	byRows     bool // the shift as a whole did not reproduce, so the file's own row decides
+	// withdrawal says when and why the result was withdrawn. It is empty if the result was valid at Trust.AsOf.
 	withdrawal string
-	// whole says that the question is about the build and not about one file. A summary that says FAILED
-	// and a withdrawal are then no failures, because the caller judges each action.
+	// whole says that the check is for a whole build, not for one file. The caller then judges each action, so a FAILED
+	// summary or a withdrawal is not a failure.
 	whole    bool
 	manifest *build.Manifest
 	accepted int // provenances that were checked
 }
 
-// Check compares the parts of a dossier with each other and with what the reader trusts. It lists
-// contradictions in Report.Failures. It returns an error, which wraps ErrUnusable, only if nothing
-// could be checked.
+// Check compares the parts of a dossier with each other and with the reader's Trust. It lists contradictions in
+// Report.Failures. It returns an error, which wraps ErrUnusable, only if nothing could be checked.
 func Check(f *Files, t *Trust) (*Report, error) {
 	q := &inquiry{files: f, trust: t, report: &Report{SHA256: hex.EncodeToString(f.Artifact[:]), Failures: []string{}}}
 	if t.Genesis == nil && len(t.Key) == 0 {
@@ -100,7 +98,7 @@ func Check(f *Files, t *Trust) (*Report, error) {
 		q.report.Log = q.summaryAt
 	}
 	if t.WitnessQuorum > 0 && q.report.Log == nil && q.report.Verified() {
-		q.report.fail("no witness has signed for it: that takes the farm's genesis and a bundle with its log entry")
+		q.report.fail("no witness has signed for the file: checking witnesses needs the farm's genesis and a bundle with its log entry")
 	}
 	q.judge()
 	q.ordered()
@@ -115,9 +113,8 @@ func Check(f *Files, t *Trust) (*Report, error) {
 	return q.report, nil
 }
 
-// openStatus reads the status list, if there is one. It accepts the cluster's key of genesis and
-// any key that the list names as its replacement, because a majority of coordinators must have
-// signed the list too.
+// openStatus reads the status list, if there is one. The list may be signed by the cluster's first key, or by a
+// replacement that the list itself names. That is safe, because a majority of coordinators must sign the list too.
 func (q *inquiry) openStatus() {
 	g := q.trust.Genesis
 	if g == nil {
@@ -143,7 +140,7 @@ func (q *inquiry) openStatus() {
 	}
 }
 
-// claimedKeys returns the last changes of the cluster's key in an unchecked status list, and parses nothing else.
+// claimedKeys extracts only the latest changes of the cluster's key from an unchecked status list.
 func claimedKeys(g *raftfsm.Genesis, status []byte) *evidence.Status {
 	s := new(evidence.Status)
 	if f, err := statusfile.Split(status); err == nil {
@@ -154,7 +151,7 @@ func claimedKeys(g *raftfsm.Genesis, status []byte) *evidence.Status {
 	return s
 }
 
-// clusterKeys returns the cluster's key of genesis, then the replacements that a status list names.
+// clusterKeys returns the cluster's key from the genesis, followed by the replacements that a status list names.
 func clusterKeys(g *raftfsm.Genesis, s *evidence.Status) [][]byte {
 	out := [][]byte{g.ClusterKey}
 	events, _ := s.KeyEvents(build.ClusterKeyID(g.Digest()))
@@ -243,8 +240,7 @@ func (q *inquiry) openSummary() {
 	}
 	if q.summary == nil || q.summary.Summary == nil {
 		q.summary = nil
-		// This needs the builder's own clock, which may be wrong. With a summary, the farm's clock
-		// decides.
+		// Without a summary, only the builder's own clock gives the date, and that clock may be wrong.
 		if as := q.trust.AsOf; !as.IsZero() && q.bundle != nil && q.bundle.Finished.After(as) {
 			q.report.fail("the statement did not exist yet on %s: it says that the build ended on %s", date(as.Unix()), date(q.bundle.Finished.Unix()))
 		}
@@ -282,8 +278,8 @@ func contains(list [][32]byte, x [32]byte) bool {
 	return false
 }
 
-// inLog checks that a statement is in the log under a checkpoint that a majority signed. It
-// returns the statement's place, or nil if that is not proven.
+// inLog checks that a statement is in the log, under a checkpoint that a majority of coordinators signed. It returns
+// the statement's position, or nil if that is not proven.
 func (q *inquiry) inLog(what string, r *attest.Report) *Logged {
 	switch {
 	case r == nil:
@@ -292,7 +288,7 @@ func (q *inquiry) inLog(what string, r *attest.Report) *Logged {
 		q.report.notProven("that %s is in the log: its bundle carries no log entry", what)
 		return nil
 	case q.trust.Genesis == nil:
-		q.report.notProven("that %s is in the log: the farm's genesis, which says whose checkpoints count, is not at hand", what)
+		q.report.notProven("that %s is in the log: the farm's genesis is missing, so the checkpoint's signers are unknown", what)
 		return nil
 	}
 	e := r.Log
@@ -357,12 +353,12 @@ func date(unix int64) string { return time.Unix(unix, 0).UTC().Format(time.RFC33
 // judge recomputes the build from its transcript.
 func (q *inquiry) judge() {
 	if q.summary == nil {
-		q.report.notProven("that anyone else built it and got the same file: the cluster's summary is not at hand")
+		q.report.notProven("that anyone else built it and got the same file: the cluster's summary is missing")
 		return
 	}
 	s := q.summary.Summary
 	if len(q.files.Transcript) == 0 {
-		q.report.notProven("that the draw was fair and the verdict follows from what was committed to: the transcript %x is not at hand", s.Transcript)
+		q.report.notProven("that the draw was fair and the verdict follows from the commitments: the transcript %x is missing", s.Transcript)
 		return
 	}
 	trust := transcript.Trust{GroupKeys: q.groupKeys(), Cluster: s.Cluster}
@@ -379,7 +375,7 @@ func (q *inquiry) judge() {
 	}
 	q.record = record
 	for _, d := range record.Deviations {
-		q.report.fail("the transcript deviates from the rules in %v", d)
+		q.report.fail("the transcript violates the rules in %v", d)
 	}
 	if len(record.Deviations) > 0 {
 		return
@@ -393,7 +389,7 @@ func (q *inquiry) judge() {
 	q.compareSummary(record.Transcript)
 }
 
-// ordered says who chose the command, and what it was.
+// ordered adds the requester's account and the command to the report.
 func (q *inquiry) ordered() {
 	if q.recomputed {
 		t := q.record.Transcript
@@ -411,12 +407,12 @@ func (q *inquiry) ordered() {
 	}
 }
 
-// groupKeys returns the group keys that the reader trusts and those that follow from them by
-// handovers. If the reader names none, it begins with the one in the summary, unchecked.
+// groupKeys returns the group keys that the reader trusts, and their successors by handover. If the reader names no
+// key, groupKeys starts from the summary's key, unchecked.
 func (q *inquiry) groupKeys() [][96]byte {
 	s := q.summary.Summary
 	switch {
-	case len(q.trust.GroupKeys) == 0 && q.status != nil: // a later group certifies for one that is lost
+	case len(q.trust.GroupKeys) == 0 && q.status != nil: // a later group may certify the builds of a lost group
 		return q.members.GroupKeys(q.status, s.GroupKey)
 	case len(q.trust.GroupKeys) == 0:
 		return [][96]byte{s.GroupKey}
@@ -445,8 +441,7 @@ func (q *inquiry) replacedKeys() map[[32]byte][][]byte {
 	return out
 }
 
-// compareSummary compares the summary with the transcript, because whoever has the cluster's key
-// can sign a summary that the transcript does not support.
+// compareSummary compares the summary with the transcript. Anybody with the cluster's key could sign a false summary.
 func (q *inquiry) compareSummary(t *build.Transcript) {
 	s := q.summary.Summary
 	item := &raftfsm.CertifiedItem{Build: s.Build, Transcript: s.Transcript, Certificate: s.Certificate}
@@ -472,7 +467,7 @@ func (q *inquiry) compareSummary(t *build.Transcript) {
 	q.recomputed = true
 	q.report.proven("the summary agrees with the transcript: %v, %s, %d parties, counted by %s name", s.Verdict, s.Level(), q.report.Domains, q.report.DomainKind)
 	if m == nil {
-		q.report.notProven("that the file is in the result that was agreed on: its manifest is not at hand, and the summary's list of files is the cluster's word")
+		q.report.notProven("that the file is in the result that was agreed on: the manifest is missing, and only the cluster vouches for the summary's list of files")
 	} else {
 		q.report.proven("the file is in the result %x that was agreed on", s.Result[:8])
 	}
@@ -481,17 +476,17 @@ func (q *inquiry) compareSummary(t *build.Transcript) {
 	}
 }
 
-// remarks adds what no check of a dossier can prove.
+// remarks lists the facts that no check of a dossier can prove.
 func (q *inquiry) remarks() {
 	if q.trust.Genesis != nil && !q.trust.Pinned {
 		q.report.notProven("that the genesis belongs to the farm you mean: compare its cluster %x with the id that you know", q.trust.Genesis.Digest())
 	}
 	if len(q.trust.Key) > 0 && q.trust.Genesis == nil {
-		q.report.notProven("that the key belongs to whom you think: this was not checked")
+		q.report.notProven("that the key belongs to the expected signer: this was not checked")
 	}
 	if q.bundle != nil && q.bundle.Predicate == attest.PredicateSLSA {
 		q.report.notProven("that its claims about command, inputs and machine are true: run gavel rebuild to check them")
 	}
-	q.report.notProven("that the parties are independent of each other: only the farm says whom they belong to")
+	q.report.notProven("that the parties are independent of each other: only the farm says who owns them")
 	q.report.notProven("that the file is harmless: a build that others reproduced can still contain harmful code")
 }

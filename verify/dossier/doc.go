@@ -1,8 +1,6 @@
-// Package dossier checks one attestation bundle together with the files saved beside it: the log's
-// proof and checkpoint, the cluster's summary, the workers' provenances, the transcript and the
-// status list. It also names these files and reads them from a directory. It never asks a farm or
-// a network, and it reads no clock. Its report lists separately what is proven, what is only
-// claimed and what is not proven. A dossier fails if any part contradicts another part or a rule.
-// A missing part is no failure; the report names it. Only the log decides what was true at a given
-// date.
+// Package dossier checks a dossier: one attestation bundle and the files saved beside it. These files are the log's
+// proof and checkpoint, the cluster's summary, the workers' provenances, the transcript and the status list. The
+// package never uses a farm or a network, and only the log decides whether a fact was true at a given date. A report
+// has separate lists of proven, claimed and unproven facts. A dossier fails if any part contradicts another part or a
+// rule. A missing part is not a failure, but the report names it.
 package dossier

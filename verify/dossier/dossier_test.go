@@ -231,16 +231,16 @@ func TestEveryDossierVerifies(t *testing.T) {
 func TestWhatIsMissingIsNamed(t *testing.T) {
 	l := books(t)
 	for what, take := range map[string]func(*dossier.Files, *dossier.Trust){
-		"transcript":           func(f *dossier.Files, _ *dossier.Trust) { f.Transcript = nil },
-		"manifest":             func(f *dossier.Files, _ *dossier.Trust) { f.Manifest = nil },
-		"no status list":       func(f *dossier.Files, _ *dossier.Trust) { f.Status = nil },
-		"statements are not":   func(f *dossier.Files, _ *dossier.Trust) { f.Provenances = nil },
-		"group key":            func(_ *dossier.Files, t *dossier.Trust) { t.GroupKeys = nil },
-		"genesis belongs to":   func(_ *dossier.Files, t *dossier.Trust) { t.Pinned = false },
-		"no log entry":         func(f *dossier.Files, _ *dossier.Trust) { f.Bundle = unlogged(t, l, l.agreed(t)) },
-		"genesis, which says":  func(_ *dossier.Files, t *dossier.Trust) { t.Genesis, t.Key = nil, l.world.ClusterKey.PKIX },
-		"between 2027-01-15T0": func(_ *dossier.Files, t *dossier.Trust) { t.AsOf = time.Unix(signedUnix+9, 0) },
-		"was in the log on":    func(_ *dossier.Files, trust *dossier.Trust) { trust.AsOf = made(t, l) },
+		"transcript":                            func(f *dossier.Files, _ *dossier.Trust) { f.Transcript = nil },
+		"manifest":                              func(f *dossier.Files, _ *dossier.Trust) { f.Manifest = nil },
+		"no status list":                        func(f *dossier.Files, _ *dossier.Trust) { f.Status = nil },
+		"statements are not":                    func(f *dossier.Files, _ *dossier.Trust) { f.Provenances = nil },
+		"group key":                             func(_ *dossier.Files, t *dossier.Trust) { t.GroupKeys = nil },
+		"genesis belongs to":                    func(_ *dossier.Files, t *dossier.Trust) { t.Pinned = false },
+		"no log entry":                          func(f *dossier.Files, _ *dossier.Trust) { f.Bundle = unlogged(t, l, l.agreed(t)) },
+		"genesis is missing, so the checkpoint": func(_ *dossier.Files, t *dossier.Trust) { t.Genesis, t.Key = nil, l.world.ClusterKey.PKIX },
+		"between 2027-01-15T0":                  func(_ *dossier.Files, t *dossier.Trust) { t.AsOf = time.Unix(signedUnix+9, 0) },
+		"was in the log on":                     func(_ *dossier.Files, trust *dossier.Trust) { trust.AsOf = made(t, l) },
 	} {
 		f, trust := l.dossier(t, l.agreed(t)), l.trust()
 		take(f, trust)

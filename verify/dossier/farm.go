@@ -17,18 +17,18 @@ import (
 
 // Farm checks many builds of one farm against one status list. It is safe for concurrent use.
 type Farm struct {
-	// Status is the checked list. SignedAt is when a majority had signed it, or zero if they do not say.
+	// Status is the checked status list. SignedAt is when a majority had signed it, or zero if the signatures have no date.
 	Status   *evidence.Status
 	SignedAt time.Time
-	// Recovery is the newest one in the list, which the reader accepts, or nil.
+	// Recovery is the newest recovery in the status list, or nil. The reader has accepted it.
 	Recovery *build.Roster
 
 	opened      inquiry
-	others      []evidence.Event // of Status, without the withdrawals
+	others      []evidence.Event // the events of Status, except withdrawals
 	withdrawals map[ID][]evidence.Event
 }
 
-// OpenFarm checks a status list. The trust must have a genesis.
+// OpenFarm checks a status list. t.Genesis must be set.
 func OpenFarm(t *Trust, status []byte) (*Farm, error) {
 	if t.Genesis == nil || len(status) == 0 {
 		return nil, fmt.Errorf("%w: the farm's genesis or its status list is missing", ErrUnusable)
@@ -58,8 +58,8 @@ func OpenFarm(t *Trust, status []byte) (*Farm, error) {
 
 // Build is a build whose evidence was checked.
 type Build struct {
-	// Report is about the evidence alone. If it has no failures, the log has the summary, and the summary follows
-	// from the transcript and the manifest. The result may be bad all the same: ask Standing.
+	// Report covers only the evidence. If it has no failures, the summary is in the log and matches the transcript and the
+	// manifest. The result may still be bad: call Standing.
 	Report     *Report
 	Transcript *build.Transcript // nil if Report has failures
 
@@ -68,8 +68,8 @@ type Build struct {
 	shortcoming, withdrawal string
 }
 
-// Check checks the evidence of a build. It reads Summary, Transcript and Manifest of the files, and demands them.
-// Each of the Provenances must count.
+// Check checks the evidence of a build. files must have Summary, Transcript and Manifest. All Provenances must be
+// valid.
 func (f *Farm) Check(id ID, files *Files) *Build {
 	q, own, status := f.opened, *files, *f.Status
 	status.Events = slices.Concat(f.others, f.withdrawals[id])
@@ -124,9 +124,9 @@ func (q *inquiry) openNamed() {
 	}
 }
 
-// Standing returns how well a row of a shift was checked, or the whole build for row -1, and what a policy needs
-// to know of it but its commit and packages. The error says that the farm does not stand by the result. How a row's
-// command ended is not looked at.
+// Standing returns how well one row of a shift was checked. Row -1 means the whole build. It also returns the evidence
+// for a policy, without commit and packages. An error says that the farm does not vouch for the result. Standing
+// ignores the row's exit status.
 func (b *Build) Standing(row int) (assurance.Assurance, policy.Evidence, error) {
 	record, e := &b.Transcript.Build, b.Report.evidence
 	a, byRow := b.assurance, false
@@ -147,7 +147,7 @@ func (b *Build) Standing(row int) (assurance.Assurance, policy.Evidence, error) 
 	return a, e, nil
 }
 
-// agreeOn replaces the verdict and the parties of a shift that did not reproduce with those of a row that did.
+// agreeOn puts the verdict and the parties of one reproduced row into e. The shift as a whole did not reproduce.
 func (b *Build) agreeOn(row int, e *policy.Evidence) {
 	record, whole := &b.Transcript.Build, e.Agreed
 	digest := record.DeliveredRows()[row]

@@ -12,23 +12,21 @@ import (
 	"gavel/verify/attest"
 )
 
-// Given is a check of files that lie in no directory, as a browser has them.
+// Given describes a check of files that are not in a directory, such as files in a browser.
 type Given struct {
-	// Parts are the files by name. Those that belong to no dossier are not read.
+	// Parts are the files by name. Files that are not part of a dossier are not read.
 	Parts  map[string]io.ReaderAt
 	Bundle string // the name of the bundle among Parts
 	Key    string // the name of the signer's public key among Parts, or empty
-	// File is the file in question. If it is nil, the bundle's first subject stands for it, and
-	// the report says so.
+	// File is the file to check. If it is nil, the bundle's first subject is checked, and the report says so.
 	File    io.Reader
 	Cluster *ID // the farm that the reader trusts, or nil
 	// Recoveries is as in Trust.
 	Recoveries []ID
-	Build      *ID // the build that the dossier must be of, or nil
+	Build      *ID // the build that the dossier must describe, or nil
 }
 
-// Check makes the checks that a Request makes of the same files in a directory. It returns an error
-// only if nothing was checked.
+// Check makes the same checks as [Request.Check]. It returns an error only if nothing was checked.
 func (g *Given) Check() (_ *Report, err error) {
 	files, t := &Files{}, &Trust{Recoveries: g.Recoveries}
 	if files.Bundle, err = g.read(g.Bundle); err != nil {
@@ -64,7 +62,7 @@ func (g *Given) Check() (_ *Report, err error) {
 		report.fail("the dossier is not for build %x: its summary names build %q", g.Build[:], report.Build)
 	}
 	if g.File == nil {
-		report.notProven("that a file which you have is this one: none was given, so the first that the bundle names was taken. Compare your file's SHA-256 with %x", files.Artifact)
+		report.notProven("that your own file is the attested one: no file was given, so the bundle's first subject was checked. Compare your file's SHA-256 with %x", files.Artifact)
 	}
 	return report, nil
 }

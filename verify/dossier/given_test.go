@@ -21,7 +21,7 @@ func TestGivenFiles(t *testing.T) {
 		verified bool
 		says     string
 	}{
-		{func(*dossier.Given) {}, true, "none was given, so the first"},
+		{func(*dossier.Given) {}, true, "no file was given, so the bundle's first"},
 		{func(g *dossier.Given) { g.Bundle = "a.sigstore.json" }, true, "counts this provenance"},
 		{func(g *dossier.Given) { g.Cluster = nil }, true, "that the genesis belongs to the farm you mean"},
 		{func(g *dossier.Given) { g.Cluster = &dossier.ID{1} }, false, "belongs to another farm"},

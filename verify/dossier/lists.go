@@ -9,8 +9,8 @@ import (
 	"gavel/verify/evidence"
 )
 
-// With returns the farm as the newest of its status list and the given ones shows it. Each list must be usable, and
-// the newest must have the entries of all others. Only a recovery may have lost entries.
+// With returns the farm with the newest status list: its own, or one of the given lists. Each list must be usable. The
+// newest list must contain the entries of all others, except entries that a recovery lost.
 func (f *Farm) With(lists ...[]byte) (*Farm, error) {
 	for _, raw := range lists {
 		given, err := OpenFarm(f.opened.trust, raw)
@@ -23,7 +23,7 @@ func (f *Farm) With(lists ...[]byte) (*Farm, error) {
 		case newer && continues(has.Events, had.Events), has.Size >= had.Size && given.Recovery != nil && f.Recovery == nil:
 			f = given
 		case !continues(had.Events, has.Events), has.Size > had.Size && f.Recovery == nil: // a list from before a recovery may be the longer one
-			return nil, errors.New("the status lists contradict each other: the one that claims to be newer than another lacks some of its entries")
+			return nil, errors.New("the status lists contradict each other: the newer list lacks some entries of the older list")
 		}
 	}
 	return f, nil
@@ -34,7 +34,7 @@ func continues(later, earlier []evidence.Event) bool {
 	return len(later) >= len(earlier) && slices.EqualFunc(later[:len(earlier)], earlier, same)
 }
 
-// newest returns the list that counts among those that a reader gave. Check says what is wrong with a single one.
+// newest returns the newest of the reader's status lists. A single list is returned unchecked, and Check checks it later.
 func newest(t *Trust, lists [][]byte) ([]byte, error) {
 	if len(lists) == 1 || t.Genesis == nil {
 		return lists[0], nil

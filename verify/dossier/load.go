@@ -26,7 +26,7 @@ const (
 	FileGenesis     = "genesis"
 	FileTrustedRoot = "trusted_root.json" // for cosign
 	FileClusterKey  = "cluster.pub"
-	FileEnds        = attest.EndsSubject // of a shift: how each row ended
+	FileEnds        = attest.EndsSubject // says how each row of a shift ended
 	BundleSuffix    = ".sigstore.json"
 )
 
@@ -38,9 +38,8 @@ const (
 	maxBesideBytes = 4 * maxPartBytes
 )
 
-// Load reads the bundle at path and the other parts that exist in dir; with an empty dir it reads
-// the bundle alone. It also returns the genesis in dir, or nil if there is none. That genesis is
-// not trusted yet: the caller decides.
+// Load reads the bundle at path, and the other parts that exist in dir. If dir is empty, it reads only the bundle. It
+// also returns the genesis in dir, or nil. The caller must decide whether to trust that genesis.
 func Load(path, dir string) (*Files, *raftfsm.Genesis, error) {
 	f := &Files{}
 	var err error
@@ -68,8 +67,7 @@ func Load(path, dir string) (*Files, *raftfsm.Genesis, error) {
 	return f, g, nil
 }
 
-// gather reads the parts beside the bundle from a place that has files of these names. It returns
-// the genesis among them, or nil.
+// gather reads the dossier's other parts, given the names of the available files. It returns the genesis, or nil.
 func (f *Files) gather(place string, names []string, read func(name string) ([]byte, error)) (_ *raftfsm.Genesis, err error) {
 	var genesis []byte
 	for name, into := range map[string]*[]byte{ // order does not matter: each is a file of its own
@@ -79,7 +77,7 @@ func (f *Files) gather(place string, names []string, read func(name string) ([]b
 			return nil, fmt.Errorf("reading the dossier: %w", err)
 		}
 	}
-	if ends, err := read(FileEnds); err == nil { // anything else of that name is no part of the dossier
+	if ends, err := read(FileEnds); err == nil { // an unreadable file of that name is ignored
 		f.Ends = append(f.Ends, ends)
 	}
 	total := 0
@@ -102,7 +100,7 @@ func (f *Files) gather(place string, names []string, read func(name string) ([]b
 	return ReadGenesis(genesis)
 }
 
-// endsAbove returns the ends of the shifts among whose downloaded outputs a file may lie.
+// endsAbove looks for the ends files of shifts in the directories above a downloaded file, and returns their contents.
 func endsAbove(file string) (found [][]byte) {
 	abs, err := filepath.Abs(file)
 	if err != nil {
@@ -130,8 +128,8 @@ func ReadGenesis(raw []byte) (*raftfsm.Genesis, error) {
 	return g, nil
 }
 
-// readBeside reads a part that the reader has not named. Somebody else may have filled the
-// directory, so it does not wait for a pipe, and it quotes names that could control a terminal.
+// readBeside reads a part that the reader has not named. The directory may come from somebody else. So readBeside never
+// waits for a pipe, and quotes names that could control a terminal.
 func readBeside(path string) ([]byte, error) {
 	f, err := os.OpenFile(path, os.O_RDONLY|openflag.NonBlocking, 0)
 	if at := new(fs.PathError); errors.As(err, &at) {

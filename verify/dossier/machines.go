@@ -6,8 +6,8 @@ import (
 	"gavel/verify/attest"
 )
 
-// machines reports which of the workers that got the result share a machine. It returns how many machines
-// they name, or 0 if a worker names none.
+// machines adds to the report whether the agreeing workers share a machine. It returns the number of their machines, or
+// 0 if a worker names no machine.
 func (q *inquiry) machines() int {
 	if q.summary == nil {
 		return 0
@@ -25,7 +25,7 @@ func (q *inquiry) machines() int {
 	case unnamed > 0:
 		q.report.notProven("that the workers ran on different machines: %d of %d did not say where they ran, so they may share one machine. Workers say it since rules 9", unnamed, len(agreed))
 	default:
-		q.report.notProven("that the workers ran on different machines: each names another one, but that is its own word")
+		q.report.notProven("that the workers ran on different machines: each worker names a different machine, but nobody can check that")
 	}
 	if unnamed > 0 {
 		return 0

@@ -29,7 +29,7 @@ func (r *Report) Hold(p *policy.Policy, now time.Time) {
 	}
 }
 
-// evidence returns what the check found, in the form that a policy takes.
+// evidence converts the check's findings to the input of a policy.
 func (q *inquiry) evidence() policy.Evidence {
 	// A named builder's key vouches for its own provenance only, not for a summary.
 	q.report.named = q.trust.Pinned || len(q.trust.Key) > 0 && (q.summary == nil || bytes.Equal(q.summary.PKIX, q.trust.Key))
@@ -39,8 +39,8 @@ func (q *inquiry) evidence() policy.Evidence {
 	if b, s := q.bundleAt, q.summaryAt; b != nil && s != nil && q.trust.Pinned {
 		e.Logged, e.Cosigners, e.Witnesses = true, both(b.Cosigners, s.Cosigners), both(b.Witnesses, s.Witnesses)
 	}
-	// The group key must come from the reader, or from a summary that a majority cosigned.
-	// Otherwise whoever has the cluster's key could invent a group and a transcript for it.
+	// The group key must come from the reader, or from a summary that a majority cosigned. Otherwise anybody with the
+	// cluster's key could invent a group and its transcript.
 	e.Recomputed = q.recomputed && (len(q.trust.GroupKeys) > 0 || e.Logged)
 	statement := q.recipe
 	if q.summary == nil {
@@ -74,7 +74,7 @@ func (q *inquiry) evidence() policy.Evidence {
 	return e
 }
 
-// state adds to the evidence what a provenance says and no summary does. r may be nil.
+// state adds a provenance's source and dependencies to the evidence, because a summary has neither. r may be nil.
 func state(e *policy.Evidence, r *attest.Recipe) {
 	if r == nil {
 		return
@@ -95,9 +95,8 @@ func both(a, b []string) (out []string) {
 	return out
 }
 
-// readRecipe returns what a machine that built states: the bundle's own statement, or one beside it
-// that is among the summary's inputs. All provenances of a build contain the digest of the same
-// action, so they name the same command, commit and packages. It returns nil if there is none.
+// readRecipe returns a worker's provenance, or nil. It takes the bundle's own statement, or else a provenance that the
+// summary lists. Any of them will do, because all provenances of a build name the same action.
 func (q *inquiry) readRecipe() *attest.Recipe {
 	if q.bundle != nil && q.bundle.Summary == nil {
 		if r, err := attest.ReadRecipe(q.files.Bundle, nil); err == nil { // its signature was checked

@@ -20,20 +20,19 @@ type Report struct {
 	Level    string   `json:"level,omitempty"` // GAVEL_REPRODUCED_k, GAVEL_UNVERIFIED_SAMPLED, GAVEL_WARM or FAILED
 	// Account is the name of the account that ordered the build, and so chose its command. Only the transcript shows it.
 	Account string `json:"account,omitempty"`
-	// Domains is the number of parties that got this result. DomainKind says what
-	// counts as a party (operator or machine). Operators is the number of distinct operators among
-	// them.
+	// Domains is the number of independent parties that got this result. DomainKind says whether a party is an operator or
+	// a machine. Operators is the number of distinct operators among the parties.
 	Domains    int    `json:"domains"`
 	DomainKind string `json:"domain_kind,omitempty"`
 	Operators  int    `json:"operators"`
-	Validators int    `json:"validators"` // number demanded
-	Eligible   int    `json:"eligible"`   // number of parties from which they were drawn
+	Validators int    `json:"validators"` // number of validators requested
+	Eligible   int    `json:"eligible"`   // number of parties from which the validators were drawn
 	Simulated  bool   `json:"simulated"`
-	// Guessable says that the file's command left no bytes, so rebuilds prove little.
+	// Guessable says that the file's command produced no output bytes, so rebuilds prove little.
 	Guessable bool `json:"guessable,omitempty"`
-	// Assurance says how well the file was checked; nil if the bundle does not hold.
+	// Assurance says how well the file was checked; nil if the bundle is invalid.
 	Assurance *Assurance `json:"assurance,omitempty"`
-	// Dependencies are the packages that its lock files brought, as those who built it state.
+	// Dependencies are the packages from the build's lock files, according to the workers.
 	Dependencies []Dependency `json:"dependencies,omitempty"`
 	// Log is the statement's place in the log; nil if not proven.
 	Log *Logged `json:"log,omitempty"`
@@ -57,7 +56,7 @@ type Report struct {
 	NotProven []string `json:"not_proven"`
 }
 
-// failureKinds is an alias, so that the field of Report is private.
+// failureKinds is an alias that keeps Report's embedded field private.
 //
 //lint:ignore U1000 as the field
 type failureKinds = failure.Kinds
@@ -78,8 +77,8 @@ type Logged struct {
 	CosignedUnix int64 `json:"cosigned_unix,string"`
 }
 
-// Verified reports whether there are no failures, so the file is genuine. That is also true of a file that
-// nobody built again: ask [Report.Confirmed] before you publish it.
+// Verified reports whether there are no failures, so the file is genuine. A genuine file may never have been built
+// again: call [Report.Confirmed] before you publish the file.
 func (r *Report) Verified() bool { return len(r.Failures) == 0 }
 
 func (r *Report) fail(format string, args ...any) {

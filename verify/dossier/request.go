@@ -23,8 +23,7 @@ import (
 
 // BadRequest is an error in a request. Nothing was checked.
 type BadRequest struct {
-	// Malformed means that the request itself is wrong. Otherwise a file that it names cannot be
-	// read.
+	// Malformed means that the request itself is wrong. Otherwise a file that it names cannot be read.
 	Malformed bool
 	Err       error
 }
@@ -46,30 +45,30 @@ const (
 	maxKeyBytes = 64 << 10
 )
 
-// Request is a check as a command line describes it. An empty field was not given.
+// Request holds the command-line options of a check. An empty field was not given.
 type Request struct {
 	Bundle, File string
 	Key          string // public key in PEM
 	Genesis      string
 	Cluster      string   // id in hex
 	GroupKey     string   // in hex
-	With         string   // directory of the other parts; empty means that of Bundle
+	With         string   // directory of the other parts; empty means the bundle's directory
 	Status       string   // a status list to read in place of the one in With
 	Alone        bool     // do not read other parts
 	Policy       string   // file with a policy
 	AsOf         string   // a date, or RFC 3339
 	Witnesses    []string // NAME=KEY
-	Quorum       int      // of witnesses; 0 means all, unless the policy says how many
+	Quorum       int      // how many witnesses must sign; 0 means all, unless the policy gives a number
 	Recoveries   []ID     // as in Trust
-	Strict       bool     // it is a failure unless the report is Confirmed
-	// MoreStatus and MorePolicies are further files beside Status and Policy. Each counts.
+	Strict       bool     // fail unless the report is Confirmed
+	// MoreStatus and MorePolicies are further files in addition to Status and Policy. All of them are applied.
 	MoreStatus, MorePolicies []string
 
 	read *sync.Map // see ReadOnce; a func() ([]byte, error) for each path
 }
 
-// ReadOnce makes the request and its later copies keep the policy, the genesis, the status list and the keys when they
-// first read them. Call it before a request is used for several checks, because a pipe is empty the second time.
+// ReadOnce makes the request and its later copies cache the policy, the genesis, the status list and the keys. Call it
+// before you use a request for several checks, because a pipe can be read only once.
 func (r *Request) ReadOnce() {
 	if r.read == nil {
 		r.read = new(sync.Map)
@@ -166,18 +165,18 @@ func (r *Request) check() (*Report, error) {
 	return report, nil
 }
 
-// Demands are the contents of a request, for a check whose evidence lies in no directory.
+// Demands holds the contents of the files that a request names. It serves checks that get their evidence elsewhere.
 type Demands struct {
 	Artifact [32]byte // SHA-256 of the file
 	Trust    Trust
 	// These are nil unless the request names them.
 	Cluster     *ID
 	Status      []byte         // the first of StatusLists
-	Policy      *policy.Policy // all of them as one
+	Policy      *policy.Policy // all policies, combined
 	StatusLists [][]byte
 }
 
-// Demands reads all that the request names but the dossier. Errors are of the type *BadRequest.
+// Demands reads every file that the request names, except the dossier. Errors have the type *BadRequest.
 func (r *Request) Demands() (*Demands, error) {
 	t, rules, err := r.trust()
 	if err != nil {
@@ -235,7 +234,7 @@ func (r *Request) statusLists() (lists [][]byte, _ error) {
 	return lists, nil
 }
 
-// policy returns the policies as one, or nil. witnesses says that one of them has a number of witnesses.
+// policy returns all policies combined, or nil. witnesses is true if a policy sets a number of witnesses.
 func (r *Request) policy() (_ *policy.Policy, witnesses bool, _ error) {
 	var each []*policy.Policy
 	for _, path := range given(r.Policy, r.MorePolicies) {
@@ -265,7 +264,7 @@ func digestOfFile(path string) ([32]byte, error) {
 	return digest, errors.Join(err, f.Close())
 }
 
-// trust reads what the reader trusts, and the policy if there is one.
+// trust reads the reader's trusted inputs, and the policy if there is one.
 func (r *Request) trust() (t *Trust, rules *policy.Policy, err error) {
 	counted := false
 	if t, err = r.named(); err == nil {
@@ -325,7 +324,7 @@ func (r *Request) named() (*Trust, error) {
 		if t.AsOf.IsZero() { // the zero time means that no date was given
 			return nil, malformed("--as-of %q: the date is too early: use a date after 0001-01-01", r.AsOf)
 		}
-		if t.AsOf.Nanosecond() == 0 { // reports print whole seconds, so such a time means all of its second
+		if t.AsOf.Nanosecond() == 0 { // reports print whole seconds, so include the whole second
 			t.AsOf = t.AsOf.Add(time.Second - time.Millisecond)
 		}
 	}
@@ -351,7 +350,7 @@ func parsePublicKey(path string, pem []byte) ([]byte, error) {
 	return keys.PKIX(public)
 }
 
-// hold checks the report against a policy, at the time that was asked about.
+// hold checks the report against a policy, at the time asOf or else now.
 func (r *Request) hold(report *Report, rules *policy.Policy, files *Files, asOf time.Time) {
 	if asOf.IsZero() {
 		asOf = time.Now()
@@ -362,8 +361,8 @@ func (r *Request) hold(report *Report, rules *policy.Policy, files *Files, asOf 
 	}
 }
 
-// lacking returns what the user must add to the command for rules that are broken because the
-// farm's record of the build is missing.
+// lacking returns the options that the user must add, if rules failed because the farm's record of the build is
+// missing.
 func (r *Request) lacking(report *Report, files *Files) (give []string) {
 	broken := func(rules ...string) bool {
 		return slices.ContainsFunc(report.Violations, func(v policy.Violation) bool { return slices.Contains(rules, v.Rule) })
@@ -378,7 +377,7 @@ func (r *Request) lacking(report *Report, files *Files) (give []string) {
 		give = append(give, "--with DIR, where gavel submit saved the build's "+FileSummary+", "+FileTranscript+" and the rest")
 	}
 	if logged && r.Cluster == "" && r.Genesis == "" {
-		give = append(give, "--cluster ID or --genesis FILE, the farm's as you know it from elsewhere")
+		give = append(give, "--cluster ID or --genesis FILE from a source that you trust")
 	}
 	return give
 }

@@ -13,8 +13,8 @@ import (
 	"gavel/verify/attest"
 )
 
-// verifyBundle checks a bundle about the file. A shift's summary leaves the files of failed rows out of its
-// subjects. Such a file is genuine all the same if the manifest that the summary names has it.
+// verifyBundle checks a bundle about the file. A shift's summary omits the files of failed rows from its subjects. Such
+// a file is still genuine if the summary's manifest lists it.
 func (q *inquiry) verifyBundle(raw []byte, pub crypto.PublicKey) (*attest.Report, error) {
 	if q.whole {
 		return attest.VerifyFirstSubject(raw, pub)
@@ -47,8 +47,8 @@ func (q *inquiry) verifyBundle(raw []byte, pub crypto.PublicKey) (*attest.Report
 var errEndsMissing = errors.New("the file is from a shift in which a command failed, and only the shift's output " + FileEnds +
 	" says which. Put that file beside the bundle, as gavel download BUILD --inputs DIR does")
 
-// rowFault returns an error if the file is from a shift, unless a row that succeeded made it. files are
-// the result's, and names are the file's among them.
+// rowFault returns an error if the file comes from a shift, and no successful row made it. files lists the result's
+// files, and names are this file's names in that list.
 func (q *inquiry) rowFault(files []attest.Subject, names []string) error {
 	digest, isShift := attest.ShiftEnds(files)
 	var ends attest.Ends
@@ -56,7 +56,7 @@ func (q *inquiry) rowFault(files []attest.Subject, names []string) error {
 		ends = q.summary.Summary.Ends
 	}
 	other := ends == "" && q.recipe != nil && len(q.recipe.Argv) > 0 && q.recipe.Argv[0] != attest.ShiftCommand
-	if !isShift || other || slices.Contains(names, attest.EndsSubject) { // the last is the shift's own file
+	if !isShift || other || slices.Contains(names, attest.EndsSubject) { // the ends file belongs to no row
 		return nil
 	}
 	if ends = attest.FindEnds(digest, append(slices.Clip(q.files.Ends), []byte(ends))...); ends == "" {
@@ -72,8 +72,8 @@ func (q *inquiry) rowFault(files []attest.Subject, names []string) error {
 	return fmt.Errorf("the file comes from the failed command of row %d of the shift", row)
 }
 
-// rowReproduced reports whether others reproduced a row that made the file, in a shift that did not reproduce as a
-// whole. That row's verdict then replaces the one in a. Only transcript and manifest together show it.
+// rowReproduced reports whether other machines reproduced the file's row, although the whole shift did not reproduce.
+// If so, it puts the row's verdict into a. It needs both the transcript and the manifest.
 func (q *inquiry) rowReproduced(a *assurance.Assurance, names []string) bool {
 	if !q.recomputed || len(q.files.Manifest) == 0 {
 		return false
@@ -87,13 +87,13 @@ func (q *inquiry) rowReproduced(a *assurance.Assurance, names []string) bool {
 		of := b.RowAssurance(row)
 		a.Verdict, a.Confirmations, a.Contradictions = of.Verdict, of.Confirmations, of.Contradictions
 		q.report.proven("the summary says FAILED because other rows of the shift differ: the digest of row %d was %s", row, assurance.ReproducedBy(of.Confirmations))
-		q.report.notProven("that this digest is that of the row's files: the coordinators compared them before they signed that the result is stored")
+		q.report.notProven("that this digest matches the row's files: only the coordinators compared them, when they stored the result")
 		return true
 	}
 	return false
 }
 
-// guessed says that rebuilds prove little, if the summary says that the file's result can be guessed.
+// guessed warns that rebuilds prove little, if the summary says that the file's result can be guessed.
 func (q *inquiry) guessed() {
 	if q.summary == nil {
 		return
@@ -104,7 +104,7 @@ func (q *inquiry) guessed() {
 	}
 }
 
-// tests says that the statements cover no report, if the build is a test or a shift with one.
+// tests warns that test reports were not compared, if the build is a test or a shift with a test.
 func (q *inquiry) tests() {
 	if q.summary != nil && len(q.summary.Summary.Tests) > 0 || q.recipe != nil && q.recipe.Test {
 		q.report.notProven("anything about the reports of a test in this build: only its exit status was compared")

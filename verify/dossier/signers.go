@@ -27,12 +27,11 @@ func (q *inquiry) party() (out [][]byte) {
 	return out
 }
 
-// maxTried limits how many keys are tried on a bundle that does not say which key signed it.
-// Gavel's bundles do say it, and a forged transcript may list thousands of keys.
+// maxTried limits how many keys are tried on a bundle that does not name its key. A forged transcript may list
+// thousands of keys. Gavel's own bundles always name their key.
 const maxTried = 64
 
-// likely returns the keys that may have signed a bundle: the one that the bundle names, or else
-// the first maxTried.
+// likely returns the keys to try on a bundle: the key that the bundle names, or else the first maxTried candidates.
 func likely(candidates [][]byte, bundle []byte) [][]byte {
 	if len(candidates) == 1 {
 		return candidates
@@ -72,7 +71,7 @@ func (q *inquiry) statements() {
 		bundles = append([][]byte{q.files.Bundle}, bundles...)
 	}
 	for i, raw := range bundles {
-		if q.whole && (q.accepted < i || i == len(all)) { // each must count, so the build has failed already
+		if q.whole && (q.accepted < i || i == len(all)) { // every provenance must be valid, so the build has already failed
 			break
 		}
 		id, _ := attest.Hint(raw)
@@ -100,6 +99,6 @@ func (q *inquiry) statements() {
 		q.report.proven("%d of the %d workers that got this result signed a provenance for it", len(signed), len(all))
 	}
 	if len(signed) < len(all) {
-		q.report.notProven("that the other %d workers signed a provenance: their statements are not at hand", len(all)-len(signed))
+		q.report.notProven("that the other %d workers signed a provenance: their statements are missing", len(all)-len(signed))
 	}
 }

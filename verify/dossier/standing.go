@@ -12,7 +12,7 @@ import (
 	"gavel/verify/internal/failure"
 )
 
-// stoodBy reports a failure if the summary says FAILED, or was made after the date asked about.
+// stoodBy reports a failure if the summary says FAILED, or was made after Trust.AsOf.
 func (q *inquiry) stoodBy(r *attest.Report) {
 	if as := q.trust.AsOf; !as.IsZero() && r.Summary != nil && r.Summary.WallMillis > as.UnixMilli() {
 		q.report.fail("the summary did not exist yet on %s: it says that it was made on %s", date(as.Unix()), date(r.Summary.WallMillis/1000))
@@ -41,7 +41,7 @@ func (q *inquiry) refuseFailed(r *attest.Report) {
 // standing reports whether the result was withdrawn or a signer's key revoked.
 func (q *inquiry) standing() {
 	if q.status == nil {
-		q.report.notProven("that the result was not withdrawn and no key revoked since: no status list is at hand")
+		q.report.notProven("that the result was not withdrawn and no key revoked since: no status list was given")
 		return
 	}
 	when := q.asOf
@@ -74,9 +74,8 @@ func (q *inquiry) standing() {
 	q.revocations(stands)
 }
 
-// statusTime returns the time at which a majority of coordinators had signed the status list. It
-// counts from the latest signature back, so a minority that signs an old list again cannot make it
-// look newer.
+// statusTime returns the latest time at or after which a majority of coordinators signed the status list. So a minority
+// cannot make an old list look newer by signing it again.
 func (q *inquiry) statusTime() (unix int64, dated bool) {
 	var times []int64
 	for _, name := range q.asOf.Cosigners {
@@ -92,9 +91,8 @@ func (q *inquiry) statusTime() (unix int64, dated bool) {
 	return times[len(times)-quorum], true
 }
 
-// revocations reports signers whose keys were revoked before their statement was logged, and the
-// cluster's key if it was replaced before: somebody else may have signed with it. A worker's key
-// that was replaced, but not revoked, may still sign what is logged later.
+// revocations fails a statement whose key was revoked before the statement was logged, because somebody else may have
+// signed it. A replaced cluster key counts as revoked. A replaced worker key does not.
 func (q *inquiry) revocations(stands func(wallMillis int64) bool) {
 	for _, e := range q.status.Events {
 		leaf, err := evidence.Read(e.Entry)
@@ -118,7 +116,7 @@ func (q *inquiry) revocations(stands func(wallMillis int64) bool) {
 			case !stands(k.WallMillis):
 				q.report.claimed("the key that signed %s was %s later, on %s%s", what, became, date(k.WallMillis/1000), why)
 			case before:
-				q.report.claimed("the key that signed %s was %s on %s, after the statement was logged (leaf %d against %d)%s", what, became, date(k.WallMillis/1000), r.Log.Index, e.Leaf, why)
+				q.report.claimed("the key that signed %s was %s on %s, after the statement was logged (statement in leaf %d, key change in leaf %d)%s", what, became, date(k.WallMillis/1000), r.Log.Index, e.Leaf, why)
 			default:
 				q.report.fail("the key that signed %s was %s on %s (leaf %d of the log), and the statement was not logged before then%s", what, became, date(k.WallMillis/1000), e.Leaf, why)
 			}
@@ -126,7 +124,7 @@ func (q *inquiry) revocations(stands func(wallMillis int64) bool) {
 	}
 }
 
-// coordinators says how many they are.
+// coordinators formats a number of coordinators.
 func coordinators(n int) string {
 	if n == 1 {
 		return "1 coordinator"

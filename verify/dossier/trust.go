@@ -12,29 +12,27 @@ import (
 	"gavel/verify/tlog"
 )
 
-// Trust is what the reader trusts independently of the dossier.
+// Trust holds the inputs that the reader trusts independently of the dossier.
 type Trust struct {
-	// Genesis names the coordinators and the cluster's key; nil if only Key is known. Pinned says
-	// that the reader knows that it belongs to the farm, for example by its digest.
+	// Genesis names the coordinators and the cluster's key; nil if only Key is known. Pinned says that the reader has
+	// confirmed the genesis, for example by its digest.
 	Genesis *raftfsm.Genesis
 	Pinned  bool
-	// Key is the public key of the bundle's signer, as PKIX DER. If it is empty, a summary is
-	// checked with the genesis' key and a provenance with the keys in the transcript. If there is a
-	// genesis, a summary counts only with a key of that cluster.
+	// Key is the public key of the bundle's signer, as PKIX DER. If it is empty, a summary is checked with the key in the
+	// genesis, and a provenance with the keys in the transcript. With a genesis, only that cluster's keys may sign a
+	// summary.
 	Key []byte
-	// GroupKeys are the beacon's group keys, compressed. If there are none, the summary's is used,
-	// unchecked.
+	// GroupKeys are the beacon's group keys, compressed. If there are none, the summary's key is used unchecked.
 	GroupKeys     [][96]byte
 	Witnesses     []tlog.Cosigner
 	WitnessQuorum int
 	// Recoveries are the ids of the farm's recoveries that the reader accepts.
 	Recoveries []ID
-	// AsOf asks what was true at this time; zero means the latest that the files show.
+	// AsOf is the time for which the check answers. Zero means the latest time that the files cover.
 	AsOf time.Time
 }
 
-// pin compares the genesis with the cluster's id that the reader knows. It returns a report only if
-// they differ.
+// pin compares the genesis with the cluster id that the reader knows. It returns a report only if they differ.
 func (t *Trust) pin(cluster string) (failed *Report) {
 	if got := t.Genesis.Digest(); hex.EncodeToString(got[:]) != strings.ToLower(cluster) {
 		failed = &Report{}

@@ -20,14 +20,14 @@ const (
 	TypeEpoch = "gavel.epoch/v1" // an epoch of the replicated log has ended
 	TypeBuild = "gavel.build/v1" // a build has settled without a result
 	TypeKey   = "gavel.key/v1"   // a key was revoked or replaced
-	// TypeWithdrawal: a challenge has refuted an old result.
+	// TypeWithdrawal says that a challenge has refuted an old result.
 	TypeWithdrawal = "gavel.withdrawal/v1"
-	// TypeHandover: another group key has come into use.
+	// TypeHandover says that a new group key has come into use.
 	TypeHandover = "gavel.handover/v1"
 )
 
-// Epoch is the leaf of an epoch: it has entries First to Last of the replicated log, which Chain
-// identifies, and the state after them.
+// Epoch is the leaf of an epoch, which consists of the Raft entries First to Last. Chain is a hash chain over the
+// entries.
 type Epoch struct {
 	Type       string `json:"type"`
 	Number     uint64 `json:"number,string"`
@@ -35,8 +35,8 @@ type Epoch struct {
 	Last       uint64 `json:"last,string"`
 	Entries    uint64 `json:"entries,string"`
 	Before     Hex    `json:"before"` // the chain before the first entry
-	Chain      Hex    `json:"chain"`  // the chain after the last
-	State      Hex    `json:"state"`  // the state hash after the last
+	Chain      Hex    `json:"chain"`  // the chain after the last entry
+	State      Hex    `json:"state"`  // the state hash after the last entry
 	FarmMillis int64  `json:"farm_millis,string"`
 	WallMillis int64  `json:"wall_millis,string"`
 }
@@ -100,19 +100,18 @@ func KeyLeaf(i *raftfsm.KeyItem) ([]byte, error) {
 	})
 }
 
-// Withdrawal is the leaf of a withdrawn result. The result's verification summary is void from
-// this leaf on.
+// Withdrawal is the leaf of a withdrawn result. The result's verification summary is void from this leaf on.
 type Withdrawal struct {
 	Type       string `json:"type"`
 	Build      Hex    `json:"build"`
-	Transcript Hex    `json:"transcript"` // of that build
-	Result     Hex    `json:"result"`     // that was delivered
-	Challenge  Hex    `json:"challenge"`  // the build that refuted it
-	Found      Hex    `json:"found"`      // the result that its panel found instead
+	Transcript Hex    `json:"transcript"` // the build's transcript
+	Result     Hex    `json:"result"`     // the delivered result
+	Challenge  Hex    `json:"challenge"`  // the build that refuted the result
+	Found      Hex    `json:"found"`      // the result that the challenge's panel found instead
 	Panel      Hex    `json:"panel"`      // transcript of the challenge
 	Reason     string `json:"reason"`
-	Number     uint64 `json:"number,string"` // of withdrawals, from 1
-	Chain      Hex    `json:"chain"`         // over all of them
+	Number     uint64 `json:"number,string"` // counts withdrawals, from 1
+	Chain      Hex    `json:"chain"`         // a hash chain over all withdrawals
 	Index      uint64 `json:"index,string"`
 	FarmMillis int64  `json:"farm_millis,string"`
 	WallMillis int64  `json:"wall_millis,string"`

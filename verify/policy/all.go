@@ -6,8 +6,8 @@ import (
 	"slices"
 )
 
-// All returns the policy that is met if each of the policies is. Its fields are those of the first, but it has the
-// release_farms and the workflow of all. It returns nil for no policy.
+// All combines policies into one that demands all of them. The result has the first policy's fields, except that
+// ReleaseFarms and Workflow come from all policies. All returns nil if there is no policy.
 func All(policies ...*Policy) (*Policy, error) {
 	if len(policies) == 0 {
 		return nil, nil
@@ -34,14 +34,14 @@ func All(policies ...*Policy) (*Policy, error) {
 		}
 	}
 	for i := range all.more {
-		if all.Workflow != nil && all.more[i].ToolInputs == nil { // the workflow's job answers for them
+		if all.Workflow != nil && all.more[i].ToolInputs == nil { // the workflow's CI job is responsible for the tool inputs
 			all.more[i].ToolInputs = []Input{{Pattern: "*"}}
 		}
 	}
 	return &all, nil
 }
 
-// each returns the policies of which p consists.
+// each returns the policies that were combined into p.
 func (p *Policy) each() []Policy { return append([]Policy{*p}, p.more...) }
 
 // NamesFarm reports whether only farms or builders with certain keys can meet the policy.

@@ -19,26 +19,24 @@ type Party struct {
 	Key [32]byte
 }
 
-// Evidence is what is known about one result. Whoever fills it in must have checked the
-// signatures.
+// Evidence holds the known facts about one result. The caller must have checked the signatures.
 type Evidence struct {
-	// Summarised says that there is a cluster's verification summary. Without it, Agreed lists
-	// whoever signed a provenance, and there is no verdict.
+	// Summarised says that there is a cluster's verification summary. Without a summary, Agreed lists the signers of
+	// provenances, and there is no verdict.
 	Summarised bool
 	ClusterKey [32]byte // SHA-256 of the key, in PKIX DER, that signed the summary
 	Verdict    string   // from the summary
 	DomainKind string   // operator or machine; empty where unknown
 	Agreed     []Party  // all parties that got this result, including the builder
 	Simulated  bool     // according to the signer
-	// Hosts has, for the parties that name one, the machine that they say they ran on.
+	// Hosts maps each party to the machine that the party reports, if any.
 	Hosts map[Party]string
-	// Warm has the parties that had a cache which earlier builds have written.
+	// Warm marks the parties that used a cache from earlier builds.
 	Warm map[Party]bool
 
 	Platform string // "host" or an image's config digest; empty where unknown
 	Source   string // git+URL@COMMIT; empty where none is named
-	// Dependencies are the packages among the inputs, as a provenance states them. Stated says that
-	// there is such a provenance.
+	// Dependencies are the packages among the inputs, according to a provenance. Stated says that a provenance was read.
 	Dependencies []Package
 	Stated       bool
 
@@ -49,8 +47,7 @@ type Evidence struct {
 	// log's key, Cosigners and Witnesses signed.
 	Logged               bool
 	Cosigners, Witnesses []string
-	// Recomputed says that draw and verdict were recomputed from a transcript that the
-	// coordinators' group key has certified.
+	// Recomputed says that the draw and the verdict were recomputed from a transcript that the group key has certified.
 	Recomputed bool
 
 	// Expected is the number of digests that somebody else published for the outputs. Matched is
@@ -61,7 +58,7 @@ type Evidence struct {
 // Violation is a rule that the evidence breaks.
 type Violation struct {
 	Rule string `json:"rule"` // its key in the file
-	Why  string `json:"why"`  // a sentence that says what is wanted and what was found
+	Why  string `json:"why"`  // a sentence with the required and the actual value
 }
 
 func (v Violation) String() string { return v.Rule + ": " + v.Why }
@@ -70,7 +67,7 @@ func (v Violation) String() string { return v.Rule + ": " + v.Why }
 type checker struct {
 	policy   *Policy
 	evidence *Evidence
-	parties  []Party // that count
+	parties  []Party // the parties that count under the policy
 	found    []Violation
 }
 
@@ -128,8 +125,7 @@ func (c *checker) cold() {
 	}
 }
 
-// apart returns the parties that count as independent: the first of each machine, unless the policy allows
-// the processes of one machine.
+// apart returns one party for each machine. It returns all parties if the policy allows a simulated farm.
 func (c *checker) apart() (out []Party) {
 	for _, party := range c.parties {
 		host := c.evidence.Hosts[party]
@@ -141,7 +137,7 @@ func (c *checker) apart() (out []Party) {
 	return out
 }
 
-// Machines counts the parties with this result as min_validators does: those of one domain, or on one machine, are one.
+// Machines counts the independent parties with this result, as min_validators does. Parties on one machine count once.
 func (e *Evidence) Machines() int {
 	c := &checker{policy: new(Policy), evidence: e, parties: e.Agreed}
 	return len(distinct(c.apart(), func(p Party) string { return p.Domain }))
@@ -170,12 +166,12 @@ func (c *checker) agreement() {
 		if !e.Summarised {
 			c.violated("min_validators", "%d independent rebuilds are wanted, but only a cluster's verification summary can show them, and there is none", p.MinValidators)
 		} else if counted.Meets(assurance.Order{Confirmations: p.MinValidators}) != nil {
-			c.violated("min_validators", "%d independent rebuilds with this result are wanted, there are %d%s%s", p.MinValidators, counted.Confirmations, named(domains), once)
+			c.violated("min_validators", "%d independent rebuilds with this result are wanted, but there are %d%s%s", p.MinValidators, counted.Confirmations, named(domains), once)
 		}
 	}
 	if p.MinOperators > 0 {
 		if operators := distinct(c.parties, func(p Party) string { return p.Operator }); len(operators) < p.MinOperators {
-			c.violated("min_operators", "%d distinct operators with this result are wanted, there are %d%s", p.MinOperators, len(operators), named(operators))
+			c.violated("min_operators", "%d distinct operators with this result are wanted, but there are %d%s", p.MinOperators, len(operators), named(operators))
 		}
 	}
 	if p.DomainKind != "" && e.DomainKind != p.DomainKind {
@@ -211,25 +207,25 @@ func (c *checker) verdict() {
 	p, e := c.policy, c.evidence
 	switch allowed := p.verdicts(); {
 	case e.Summarised && !slices.Contains(allowed, e.Verdict):
-		c.violated("verdicts", "the verdict is %s, allowed are %s", orUnknown(e.Verdict), strings.Join(allowed, ", "))
+		c.violated("verdicts", "the verdict is %s, but the policy allows only %s", orUnknown(e.Verdict), strings.Join(allowed, ", "))
 	case !e.Summarised && p.Verdicts != nil:
-		c.violated("verdicts", "a verdict is wanted (%s), and without a cluster's verification summary there is none", strings.Join(allowed, ", "))
+		c.violated("verdicts", "a verdict is wanted (%s), but the cluster's verification summary is missing", strings.Join(allowed, ", "))
 	}
 	if p.Clusters != nil {
 		if !e.Summarised {
-			c.violated("clusters", "a verification summary by one of %d clusters is wanted, there is none", len(p.Clusters))
+			c.violated("clusters", "a verification summary by one of %d clusters is wanted, but there is none", len(p.Clusters))
 		} else if !slices.Contains(p.Clusters, e.ClusterKey) {
 			c.violated("clusters", "the verification summary is signed by %s, which is not the key of one of the %d allowed clusters (give their keys, not their ids)", fingerprint(e.ClusterKey), len(p.Clusters))
 		}
 	}
 	if e.Simulated && !p.Simulated {
-		c.violated("simulated", "the farm was simulated: its machines were one machine's processes, with one owner")
+		c.violated("simulated", "the farm was simulated: all its workers ran on one machine, with one owner")
 	}
 	if p.Transcript && !e.Recomputed {
-		c.violated("transcript", "draw and verdict should be recomputed from the transcript, and were not")
+		c.violated("transcript", "the draw and the verdict were not recomputed from the transcript")
 	}
 	if p.Expected && (e.Expected == 0 || e.Matched != e.Expected) {
-		c.violated("expected", "the result should match digests that somebody else published: %d digests were given, it has %d of them", e.Expected, e.Matched)
+		c.violated("expected", "the result should match digests that somebody else published: %d digests were given, and %d of them match", e.Expected, e.Matched)
 	}
 }
 
@@ -265,11 +261,11 @@ func (c *checker) age() {
 	old := e.NowMillis - e.WallMillis
 	switch {
 	case e.WallMillis == 0:
-		c.violated("max_age", "at most %s are allowed, and nothing says when it was built", days(p.MaxAgeMillis))
+		c.violated("max_age", "the build may be at most %s old, but its date is unknown", days(p.MaxAgeMillis))
 	case old < -clockSkewMillis:
 		c.violated("max_age", "it says that it was built at %s, which is in the future", stamp(e.WallMillis))
 	case old > p.MaxAgeMillis:
-		c.violated("max_age", "at most %s are allowed, it is of %s, %s ago", days(p.MaxAgeMillis), stamp(e.WallMillis), days(old))
+		c.violated("max_age", "the build may be at most %s old, but it ran at %s, %s ago", days(p.MaxAgeMillis), stamp(e.WallMillis), days(old))
 	}
 }
 
@@ -296,7 +292,7 @@ func (c *checker) log() {
 		case !e.Logged:
 			c.violated(r.rule, "a log checkpoint signed by %d %s is wanted, but it was not proven that the log has this build", r.want, r.who)
 		case len(names) < r.want:
-			c.violated(r.rule, "%d %s should have signed the log's checkpoint, %d have%s", r.want, r.who, len(names), named(names))
+			c.violated(r.rule, "%d %s should have signed the log's checkpoint, but only %d did%s", r.want, r.who, len(names), named(names))
 		}
 	}
 }

@@ -16,14 +16,13 @@ type Package struct {
 
 // Allowed is an entry of a policy's list of dependencies.
 type Allowed struct {
-	// URL is a package URL. Without a version it stands for all versions, and with * at its end
-	// for all packages that begin so.
+	// URL is a package URL. A URL without a version matches all versions. A final * matches any remaining text.
 	URL string
 	// SHA256 is the file's digest; nil allows any.
 	SHA256 *[32]byte
 }
 
-// parseAllowed reads "pkg:npm/left-pad@1.3.0", with or without " sha256:…" behind it.
+// parseAllowed reads entries such as "pkg:npm/left-pad@1.3.0", optionally followed by " sha256:…".
 func parseAllowed(list []string) ([]Allowed, error) {
 	out := make([]Allowed, len(list))
 	for i, text := range list {
@@ -53,7 +52,7 @@ func (a *Allowed) allows(p Package) bool {
 		return strings.HasPrefix(p.URL, prefix)
 	}
 	rest, same := strings.CutPrefix(p.URL, a.URL)
-	// Behind the name there is a version, or qualifiers if there is none.
+	// The name is followed by a version, or else by qualifiers.
 	return same && (rest == "" || rest[0] == '?' || rest[0] == '@' && !strings.Contains(a.URL[strings.LastIndexByte(a.URL, '/')+1:], "@"))
 }
 
@@ -64,7 +63,7 @@ func (c *checker) dependencies() {
 		return
 	}
 	if !e.Stated {
-		c.violated("dependencies", "only the provenance of a machine that built says which packages were used, and none is at hand")
+		c.violated("dependencies", "only a worker's provenance says which packages were used, and none was given")
 		return
 	}
 	exact := map[string]bool{}

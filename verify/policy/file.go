@@ -28,7 +28,7 @@ type Policy struct {
 	Images        []string
 	Repositories  []string
 	Dependencies  []Allowed  // nil for any; empty for none
-	ToolInputs    []Input    // for the proof of a file; none unless listed
+	ToolInputs    []Input    // allowed tool inputs in a file's proof; none unless listed
 	Workflow      *Workflow  // for the release of a file that has no recipe
 	Builders      [][32]byte // SHA-256 of keys in PKIX DER
 	Clusters      [][32]byte
@@ -42,7 +42,7 @@ type Policy struct {
 	Cold          bool
 	ReleaseFarms  []ReleaseFarm
 
-	more []Policy // that must be met too; see All
+	more []Policy // further policies that must be met; see All
 }
 
 func (p *Policy) verdicts() []string {
@@ -52,8 +52,7 @@ func (p *Policy) verdicts() []string {
 	return p.Verdicts
 }
 
-// knownVerdicts are the verdicts with which a result is delivered. defaultVerdicts are those with which it
-// can meet the strict order.
+// knownVerdicts are the verdicts that deliver a result. defaultVerdicts are the verdicts that can pass --strict.
 var knownVerdicts, defaultVerdicts = func() (known, strict []string) {
 	for _, v := range []build.State{build.Agreed, build.Judged, build.Unsampled, build.NonDeterministic, build.EnvironmentDependent} {
 		known = append(known, v.String())
@@ -89,19 +88,19 @@ type written struct {
 	Images []string `json:"images"`
 	// Repositories are the URLs whose commits the result may be built from (gavel submit --source).
 	Repositories []string `json:"repositories"`
-	// Dependencies are the package URLs that the build's lock files may have brought. An empty list allows no package.
+	// Dependencies are the package URLs that the build's lock files may name. An empty list allows no package.
 	Dependencies []string `json:"dependencies"`
-	// ToolInputs are the inputs in the proof of a file that a build tool may write itself or bring from its
-	// repositories: patterns of paths, digests, or both. None is allowed unless set. An entry with a digest also
-	// explains any other input that no step made.
+	// ToolInputs are the inputs in a file's proof that a build tool may write itself or fetch from its repositories:
+	// patterns of paths, digests, or both. None is allowed unless set. An entry with a digest also explains any other
+	// input that no step made.
 	ToolInputs []string `json:"tool_inputs"`
 	// Builders are keys, as "SHA256:…" or hex. A party counts only if it signed with one of them, and its
 	// signature is at hand.
 	Builders []string `json:"builders"`
-	// Clusters are keys of which one must have signed the verification summary.
+	// Clusters are keys. One of them must have signed the verification summary.
 	Clusters []string `json:"clusters"`
-	// ReleaseFarms are farms that must all have built a release (gavel verify --release), each with a proof of its own:
-	// "CLUSTER", or "CLUSTER/ACCOUNT" if another account than the commit's orders there. They replace the commit's farm.
+	// ReleaseFarms are farms that must all have built a release (gavel verify --release), each with its own proof. They
+	// replace the commit's farm. Write "CLUSTER", or "CLUSTER/ACCOUNT" to replace the commit's account too.
 	ReleaseFarms []string `json:"release_farms"`
 	// MaxAge is how old the build may be by the clock of the cluster's leader, such as "30d" or "12h".
 	MaxAge string `json:"max_age"`
@@ -113,14 +112,14 @@ type written struct {
 	LogQuorum int `json:"log_quorum"`
 	// Witnesses is how many witnesses must have cosigned the checkpoint.
 	Witnesses int `json:"witnesses"`
-	// Transcript demands that draw and verdict are recomputed from the transcript, under a group key that is
-	// known, or by a summary that is logged.
+	// Transcript demands that draw and verdict are recomputed from the transcript. The group key must be known, or come
+	// from a logged summary.
 	Transcript bool `json:"transcript"`
-	// Expected demands that the result is what somebody else published (gavel submit --expect).
+	// Expected demands that the result matches digests that somebody else published (gavel submit --expect).
 	Expected bool `json:"expected"`
-	// Cold counts only parties that built without a warm directory, and demands one.
+	// Cold counts only parties that built without a warm directory, and demands at least one.
 	Cold bool `json:"cold"`
-	// ReleaseRepository is the URL of the repository whose CI job must have had a file of Bazel, for gavel verify --release.
+	// ReleaseRepository is the URL of the repository whose CI job must have built a Bazel file, for gavel verify --release.
 	ReleaseRepository string `json:"release_repository"`
 	// ReleaseRef is the pattern of the tags for which that job may run, such as "refs/tags/v*".
 	ReleaseRef string `json:"release_ref"`
@@ -133,8 +132,7 @@ func parse(raw []byte) (*Policy, error) {
 		return nil, fmt.Errorf("it has %d bytes, but the limit is %d", len(raw), MaxFileBytes)
 	}
 	var f written
-	// Null values and keys in other capitals are refused, because a rule could be silently
-	// ignored.
+	// Null values and keys in the wrong case are refused, because a rule could be silently ignored.
 	lines, err := typed.JSON(raw, &f, typed.Options{ExactCase: true, NoNull: true})
 	if err != nil {
 		return nil, err

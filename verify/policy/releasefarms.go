@@ -8,7 +8,7 @@ import (
 	"gavel/verify/typed"
 )
 
-// ReleaseFarm is a farm that must have built a release. If Account is zero, the commit says who orders there.
+// ReleaseFarm is a farm that must have built a release. If Account is zero, the commit names the account.
 type ReleaseFarm struct{ Cluster, Account [32]byte }
 
 // parseReleaseFarms reads CLUSTER or CLUSTER/ACCOUNT.
@@ -32,8 +32,8 @@ func parseReleaseFarms(list []string) (farms []ReleaseFarm, _ error) {
 	return farms, nil
 }
 
-// releaseFarms refuses the rule, because the evidence of one build cannot meet it. The check of a release takes the
-// rule out of the policy, and applies it to its proofs.
+// releaseFarms fails if the policy has release_farms, because one build cannot meet that rule. The check of a release
+// removes the rule from the policy, and applies the rule itself.
 func (c *checker) releaseFarms() {
 	if c.policy.ReleaseFarms != nil {
 		c.violated("release_farms", "only gavel verify --release can apply this rule, for a commit with a gavel.toml")

@@ -8,7 +8,7 @@ import (
 	"gavel/verify/typed"
 )
 
-// Workflow names the CI jobs that may release a file. It stands in place of a recipe, for tools such as Bazel.
+// Workflow names the CI jobs that may release a file. It replaces a recipe, for tools such as Bazel.
 type Workflow struct {
 	Repository string // its URL, without .git
 	Ref        string // a pattern that begins with refs/tags/
@@ -32,8 +32,8 @@ func (f *written) workflow() (*Workflow, error) {
 	return w, nil
 }
 
-// workflow refuses the rule, because the evidence of one build cannot meet it. The check of a release takes the rule
-// out of the policy, and applies it to the file's CI job.
+// workflow fails if the policy has release_workflow, because one build cannot meet that rule. The check of a release
+// removes the rule from the policy, and applies the rule to the file's CI job.
 func (c *checker) workflow() {
 	if c.policy.Workflow != nil {
 		c.violated("release_workflow", "only gavel verify --release can apply this rule")

@@ -345,7 +345,7 @@ func (j *judge) winning() {
 		expect(j, w.attempt.field("Commitment"), promised, w.attempt.Commitment)
 	}
 	if j.chance() == 1 {
-		j.proven("the auction: the winner has the best score V(finish) − price, and the reference is the best of another domain")
+		j.proven("the auction: the winner has the best score V(finish) − price, and the reference is the best of another independent party")
 	}
 }
 

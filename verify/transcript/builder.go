@@ -96,7 +96,7 @@ func (j *judge) drawnBuilder() {
 			}
 		}
 	}
-	j.proven("the builder stands in the permutation that the draw makes of the eligible domains")
+	j.proven("the builder stands in the permutation that the draw makes of the eligible independent parties")
 }
 
 // stale reports whether the recorded permutation may be from an earlier draw, whose signature the

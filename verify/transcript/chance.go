@@ -29,7 +29,7 @@ func (j *judge) drawnAward(n int, left []scored, at int) (passed []scored) {
 		w.reference = b.Penalties[n].Reference
 		sets := func(s scored) bool { return s.domain != left[at].domain && s.score == w.reference }
 		if w.reference < 0 || w.reference > 0 && !slices.ContainsFunc(left[at+1:], sets) {
-			j.deviate(fmt.Sprintf("Build.Penalties[%d].Reference", n), "0, or the score of a worse bid of another domain", show(w.reference))
+			j.deviate(fmt.Sprintf("Build.Penalties[%d].Reference", n), "0, or the score of a worse bid of another independent party", show(w.reference))
 		}
 		j.notChecked("that %s was drawn before it defaulted: the record does not say who was busy then", j.who(w.attempt.Worker))
 		return nil
@@ -59,7 +59,7 @@ func (j *judge) drawnAward(n int, left []scored, at int) (passed []scored) {
 	}
 	drawn := slices.MinFunc(best[:m], func(x, y scored) int { return bytes.Compare(lot(x), lot(y)) })
 	expect(j, w.attempt.field("Worker"), drawn.worker, w.attempt.Worker)
-	j.proven("the auction: the winner was drawn among the %d best scores V(finish) − price of different domains, and the reference is the next", m)
+	j.proven("the auction: the winner was drawn among the %d best scores V(finish) − price of different independent parties, and the reference is the next", m)
 	return passed
 }
 
@@ -92,6 +92,6 @@ func (j *judge) loneBid() {
 		return
 	}
 	if j.awards[0].attempt.AssignedAt < b.OpenedAt+j.t.Params.BiddingMillis+biddingGrace {
-		j.notChecked("that no other invited worker was free when bidding closed with the bids of one domain")
+		j.notChecked("that no other invited worker was free when bidding closed with the bids of one independent party")
 	}
 }

@@ -71,7 +71,7 @@ func (j *judge) contestTerms() {
 func (j *judge) challenged() {
 	b, x, t := j.b, j.b.Contest, &j.b.Terms
 	if j.trust.Challenged == nil {
-		j.notProven("what the challenged transcript %s claims, and whether its stake, domains and result are the same as here: it was not given", show(x.Transcript)[:16])
+		j.notProven("what the challenged transcript %s claims, and whether its stake, independent parties and result are the same as here: it was not given", show(x.Transcript)[:16])
 		return
 	}
 	m, ok := j.trust.Challenged(x.Transcript)
@@ -103,7 +103,7 @@ func (j *judge) challenged() {
 	expect(j, "Build.Stake", m.Stake, b.Stake)
 	for i, c := range b.Eligible {
 		if contains(m.Took, c.Domain) {
-			j.deviate(fmt.Sprintf("Build.Eligible[%d].Domain", i), "a domain that had no part in the challenged build", show(c.Domain))
+			j.deviate(fmt.Sprintf("Build.Eligible[%d].Domain", i), "an independent party that had no role in the challenged build", show(c.Domain))
 		}
 	}
 }

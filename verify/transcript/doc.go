@@ -1,10 +1,8 @@
-// Package transcript checks one build by its transcript alone: identity and certificate, terms,
-// eligible set and stake, every draw, the auction, the seats, the verdict, and each transfer. It
-// is a second, simple implementation of docs/spec/PROTOCOL.md, to find mistakes in the first. It never
-// calls the state machine's own rules; it shares only the record's codec, its hashes, the table
-// that says which version has which rule, the stream of a draw and the beacon's verification.
-// It never asks the farm, a clock or a network. No input
-// makes it panic, and it accepts nothing that it has not recomputed. It names a difference by the
-// record's field, with the required and the recorded value. Every report lists what one build's
-// record cannot show, such as who was away and what others bid at the same time.
+// Package transcript checks one build from its transcript alone: identity and certificate, terms, eligible workers and
+// stake, every draw, the auction, the seats, the verdict, and each transfer. It is a second, simple implementation of
+// docs/spec/PROTOCOL.md, which finds mistakes in the state machine. So it never calls the state machine's rules. The
+// two share only the record's codec and hashes, the table of rule versions, the random stream of a draw, and the
+// beacon's verification. The package uses no farm, clock or network. No input makes it panic, and it accepts only
+// values that it has recomputed. A violation names the record's field, with the required and the recorded value. Every
+// report also lists the facts that one build's record cannot show, such as which workers were absent.
 package transcript

@@ -30,7 +30,7 @@ func (j *judge) readKinds() {
 			j.deviate("Build.Kinds.Of", "no list, unless the build has a stake and a worker has a kind", "a list")
 		}
 		j.between("Build.Kinds.Colluders", int64(k.Colluders), int64(j.colluders(int(b.Domains))), build.MaxWorkers)
-		j.notChecked("the kinds of %d workers, and that %d domains of the pool are assumed to collude: the log has the admin's commands", len(j.kinds), k.Colluders)
+		j.notChecked("the kinds of %d workers, and that %d independent parties of the pool are assumed to collude: the log has the admin's commands", len(j.kinds), k.Colluders)
 	}
 	if asked := b.Terms.Kind; asked != "" {
 		if slices.ContainsFunc(k.Of, func(kind string) bool { return kind != asked }) || b.Stake > 0 && len(k.Of) != len(b.Eligible) {
@@ -132,7 +132,7 @@ func (j *judge) hearKinds(judged [32]byte) {
 	for _, v := range p.odd {
 		if int64(p.votes[v]) > int64(j.b.Kinds.Colluders) {
 			j.ending.confirmed[v.result] = true
-			j.proven("%d domains of kind %q have another result than the panel, more than are assumed to collude", p.votes[v], v.kind)
+			j.proven("%d independent parties of kind %q have another result than the panel, more than are assumed to collude", p.votes[v], v.kind)
 		} else if left := len(j.unasked(p, v.kind)); j.open(p, v) && left > 0 {
 			j.notChecked("that %d more workers of kind %q were away or without stake when an odd result needed them", left, v.kind)
 		}
@@ -147,7 +147,7 @@ func (j *judge) seatOfKind(p *poll, a at) {
 	}
 	switch skipped := slices.Index(j.unasked(p, kind), build.Candidate{Domain: a.Domain, Worker: a.Worker}); {
 	case skipped < 0:
-		j.deviate(a.field("Domain"), "a domain that has had no machine of this kind in the build", show(a.Domain))
+		j.deviate(a.field("Domain"), "an independent party that has had no machine of this kind in the build", show(a.Domain))
 	case skipped > 0:
 		j.notChecked("that %d workers of kind %q before %s were away or without stake at their turn", skipped, kind, j.who(a.Worker))
 	}

@@ -21,7 +21,7 @@ func (j *judge) withNewcomers(drawn []build.Candidate) []build.Candidate {
 		domain, _ := j.domainOf(c.Worker)
 		if eligible || !seated || domain != c.Domain || b.Operator != "" && j.operators[c.Worker] == b.Operator ||
 			slices.ContainsFunc(b.Attempts[:first], func(a build.Attempt) bool { return a.Domain == c.Domain && a.State != build.AttemptSilent }) {
-			j.deviate(fmt.Sprintf("Build.Names[%d]", len(drawn)+i), "a validator that came later, of a domain without another part", show(c.Worker))
+			j.deviate(fmt.Sprintf("Build.Names[%d]", len(drawn)+i), "a validator that came later, of an independent party with no other role in the build", show(c.Worker))
 		}
 	}
 	j.notChecked("the draw of %d validators that came while the build ran: the farm's log shows who was there", len(b.Names)-len(drawn))

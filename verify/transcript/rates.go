@@ -251,7 +251,7 @@ func (j *judge) leadingAsks() {
 			seen[operator] = true
 		}
 		if want := (build.Bid{Worker: ask.Worker, Domain: domain, Revealed: true, Price: ask.Price}); ask != want {
-			j.deviate(fmt.Sprintf("Build.Bids[%d]", i), "an open ask, with only its worker, domain and rate", "more")
+			j.deviate(fmt.Sprintf("Build.Bids[%d]", i), "an open ask, with only its worker, party and rate", "more")
 		}
 		j.between(bidField(i, "Price"), int64(ask.Price), 0, int64(j.t.Pool.Rate.ValidatorRate))
 		if i > 0 && cmp.Or(cmp.Compare(b.Bids[i-1].Price, ask.Price), bytes.Compare(tie(i-1), tie(i))) > 0 {

@@ -320,7 +320,7 @@ func (j *judge) panel(parties []at) {
 	case left > 0 && j.tied():
 		seated = j.seatPanel(used, left)
 	default:
-		j.noMore(j.attempts.panel, "fewer than three domains are left")
+		j.noMore(j.attempts.panel, "fewer than three independent parties are left")
 	}
 	switch opened, _ := j.openedPanel(); {
 	case len(opened) < 3 && j.byMajority():

@@ -26,9 +26,9 @@ func (j *judge) present() {
 	case b.Contest != nil || b.Terms.ValueAtRisk == 0 || len(b.Eligible) == 0:
 		expect(j, "Build.Present", 0, b.Present)
 	case b.Present < domains || int64(b.Present-domains)*ppm > int64(j.t.Params.GammaPPM)*int64(b.Present):
-		j.deviatef("Build.Present", fmt.Sprintf("the %d eligible domains, and at most the share γ more", domains), "%d", b.Present)
+		j.deviatef("Build.Present", fmt.Sprintf("the %d eligible independent parties, and at most the share γ more", domains), "%d", b.Present)
 	default:
-		j.notChecked("that %d domains could have served the build but for its stake", b.Present)
+		j.notChecked("that %d independent parties could have served the build but for its stake", b.Present)
 	}
 }
 

@@ -33,7 +33,7 @@ func (j *judge) lateSeat(a at, name int, drawn []build.Candidate) {
 	newcomer := j.house && !eligible && (b.Operator == "" || j.operators[c.Worker] != b.Operator)
 	taken := slices.ContainsFunc(b.Attempts[:a.index], func(x build.Attempt) bool { return x.Domain == c.Domain && x.State != build.AttemptSilent })
 	if taken || !j.mayRetry(c.Worker, a.index) || !newcomer && !slices.Contains(drawn, c) {
-		j.deviate(fmt.Sprintf("Build.Names[%d]", name), "a newcomer or a drawn name that may be tried again, of a domain without another part", show(c.Worker))
+		j.deviate(fmt.Sprintf("Build.Names[%d]", name), "a newcomer or a drawn name that may be tried again, of an independent party with no other role in the build", show(c.Worker))
 	}
 	madeUp := func(x at) bool { return x.State == build.AttemptLimited || x.Seat > b.Terms.Validators }
 	seed, _ := j.seed(build.PurposeSample)

@@ -199,7 +199,7 @@ func (j *judge) field() {
 		field := fmt.Sprintf("Build.Eligible[%d]", i)
 		if i > 0 {
 			if before := b.Eligible[i-1]; before.Domain > c.Domain || before.Domain == c.Domain && show(before.Worker) >= show(c.Worker) {
-				j.deviate(field, "ascending by domain, then worker", fmt.Sprintf("%q, %s", c.Domain, show(c.Worker)))
+				j.deviate(field, "ascending by party, then worker", fmt.Sprintf("%q, %s", c.Domain, show(c.Worker)))
 			}
 		}
 		if _, twice := j.eligible[c.Worker]; twice {

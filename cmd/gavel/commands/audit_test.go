@@ -53,7 +53,7 @@ func TestAuditCommand(t *testing.T) {
 		return out.String(), errs.String()
 	}
 	text, _ := gavel(0, "audit", "--dir", dir)
-	for _, says := range []string{"nothing deviates", "not proven:", "SIMULATED", "compare cluster"} {
+	for _, says := range []string{"no violation found", "not proven:", "SIMULATED", "compare cluster"} {
 		if !strings.Contains(text, says) {
 			t.Errorf("the report does not say %q:\n%s", says, text)
 		}

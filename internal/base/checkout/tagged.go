@@ -44,7 +44,7 @@ func FindTag(ctx context.Context, dir, name string) (*Tag, error) {
 	}
 	id, err := r.git(ctx, "", "show-ref", "--verify", "--hash", "refs/tags/"+name) // rev-parse would also take v1~2
 	if err != nil {
-		return nil, fmt.Errorf("the clone %s has no tag %.200q: `git fetch --tags` brings new tags", dir, name)
+		return nil, fmt.Errorf("the clone %s has no tag %.200q: `git fetch --tags` fetches new tags", dir, name)
 	}
 	commit, err := r.git(ctx, "", "rev-parse", "--verify", strings.TrimSpace(id)+"^{commit}")
 	if err != nil {

@@ -162,7 +162,7 @@ func (s *scene) changedLogIsNamed(t *testing.T) {
 		return strings.Contains(out, name)
 	}, "the farm did not publish the build's epoch")
 	b.open(s.url + "/check#audit")
-	b.checked("tampered", "DEVIATIONS", "vsa/"+name)
+	b.checked("tampered", "VIOLATIONS", "vsa/"+name)
 	undo()
 	b.press("#check-audit button", "")
 	b.checked("genuine", "The log is correct")
@@ -220,7 +220,7 @@ func (s *scene) savedPageChecks(t *testing.T) {
 	b.setOffline(false)
 	b.press("#farm", s.url)
 	b.press("#build-id", s.agreed[:8])
-	if report := b.checked("genuine", "their statements are not at hand"); strings.Contains(report, "signed a provenance for it") {
+	if report := b.checked("genuine", "their statements are missing"); strings.Contains(report, "signed a provenance for it") {
 		t.Errorf("a stranger got the workers' statements:\n%s", report)
 	}
 }

@@ -5,16 +5,16 @@ import (
 	"fmt"
 )
 
-// budget counts the work that a proof's blobs cause, in entries of directories. Blobs can name each other many times,
-// so their size alone limits nothing. Signed steps count too, because anybody can start a farm that signs them.
+// budget limits the work that a proof causes, counted in directory entries. A size limit is not enough, because blobs
+// can refer to each other many times. Signed steps count too, because anybody can start a farm that signs them.
 type budget struct {
 	blobs   [][]byte
 	spent   int
 	allowed int   // 0 until freeEntries are spent
-	err     error // once it is exceeded
+	err     error // set once the budget is exceeded
 }
 
-// spend returns an error if the proof asks for too much.
+// spend counts entries, and returns an error if the budget is exceeded.
 func (b *budget) spend(entries int) error {
 	if b.spent += entries; b.spent <= freeEntries || b.err != nil {
 		return b.err
@@ -34,7 +34,7 @@ func (b *budget) spend(entries int) error {
 	return b.err
 }
 
-// misread counts a parse that failed, and may have read a large blob.
+// misread charges the budget for a failed parse, which may have read a large blob.
 func (b *budget) misread() error { return b.spend(freeEntries / 100) }
 
 // counter counts the bytes that are written.

@@ -15,14 +15,14 @@ const noGraph = "there is no " + lineage.GraphFile + " beside the bundle. gavel 
 
 // Bundle is the check of a file against one build's attestations, and against the steps that made that build's inputs.
 type Bundle struct {
-	// Report has the failures of Below too.
+	// Report includes the failures of Below.
 	*dossier.Report
-	// Below and Graph are as Trace returns them. They are nil if no steps were at hand.
+	// Below and Graph are the results of Trace for the steps that made the inputs. They are nil without such steps.
 	Below *Report
 	Graph *Graph
 }
 
-// Given checks a bundle and the files beside it, as a browser has them. It returns an error only if nothing was checked.
+// Given checks a bundle and its files that are not in a directory. It returns an error only if nothing was checked.
 func Given(g *dossier.Given) (*Bundle, error) {
 	report, err := g.Check()
 	if err != nil {
@@ -52,12 +52,12 @@ func Given(g *dossier.Given) (*Bundle, error) {
 	return b, nil
 }
 
-// open reports whether the steps below the build can still change the answer.
+// open reports whether the steps that made the build's inputs can still change the answer.
 func (b *Bundle) open() bool { return b.Verified() && b.Assurance != nil && !b.Assurance.Failed }
 
 // file returns the digest of the file in question.
 func (b *Bundle) file() (sum lineage.Sum) {
-	sum, _ = shortid.Whole(b.SHA256) // the report has written it
+	sum, _ = shortid.Whole(b.SHA256) // the report's digest is always valid
 	return sum
 }
 
@@ -75,15 +75,15 @@ func (b *Bundle) unusable(err error) {
 	b.Failures = append(b.Failures, b.Below.Failures...)
 }
 
-// follow checks the steps that led to the file. A policy stays with the bundle's own build, except for its pins. An input
-// that no step made fails only --strict.
+// follow checks the steps that led to the file. It applies only a policy's pins to these steps, and no other rule. An
+// input that no step made is a failure only with --strict.
 func (b *Bundle) follow(graph *lineage.Proof, from string, o Options) {
 	p := *graph
 	if p.File != b.file() {
 		p.File, p.Provenance = b.file(), nil
 	}
 	if cluster, ok := shortid.Whole(b.Cluster); ok {
-		o.Cluster = (*dossier.ID)(&cluster) // the bundle's check has compared it with the reader's
+		o.Cluster = (*dossier.ID)(&cluster) // the bundle's check has compared this cluster with the reader's
 	}
 	o.AllowUnexplained, o.shared = true, true
 	q := begin(&p, p.File, o)
@@ -104,7 +104,7 @@ func (b *Bundle) follow(graph *lineage.Proof, from string, o Options) {
 	}
 }
 
-// unseen notes why the steps below the build were not checked.
+// unseen records why the steps that made the build's inputs were not checked.
 func (b *Bundle) unseen(why string) {
 	b.NotProven = append(b.NotProven, "that no input came from a refuted step: "+why)
 }

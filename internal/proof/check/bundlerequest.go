@@ -22,8 +22,8 @@ import (
 // Today asks a farm for the steps that led to a file. It returns nil and a reason if the farm has none for this reader.
 type Today func(ctx context.Context, file lineage.Sum) (_ *lineage.Proof, lacking string, _ error)
 
-// CheckBundle checks the request's file against its bundle, and then the steps that made the build's inputs: those that
-// the farm has today, or else those that were saved beside the bundle. today may be nil. The error is a
+// CheckBundle checks the request's file against its bundle. Then it checks the steps that made the build's inputs. It
+// gets those steps from today, or else from the graph file beside the bundle. today may be nil. An error is a
 // *dossier.BadRequest.
 func (r *Request) CheckBundle(ctx context.Context, today Today) (*dossier.Report, error) {
 	r = new(*r)
@@ -54,14 +54,14 @@ func (r *Request) CheckBundle(ctx context.Context, today Today) (*dossier.Report
 	return report, nil
 }
 
-// listsWithdrawal reports whether the request's status list has the withdrawal of a build. If so, the bundle's check has
-// compared its date with AsOf.
+// listsWithdrawal reports whether the request's status list has the withdrawal of a build. If so, the bundle's check
+// has already compared the withdrawal's date with AsOf.
 func (r *Request) listsWithdrawal(id string) bool {
 	o, err := r.optionsBelow(cmp.Or(r.With, filepath.Dir(r.Bundle)))
 	if err != nil {
 		return false
 	}
-	build, _ := shortid.Whole(id) // zeros are no build's id
+	build, _ := shortid.Whole(id) // an invalid id gives zeros, which match no build
 	return slices.ContainsFunc(o.StatusLists, func(raw []byte) (listed bool) {
 		if list, err := evidence.ReadUnverifiedStatus(raw); err == nil {
 			_, _, listed = list.Withdrawn(build)
@@ -82,7 +82,7 @@ func (r *Request) checkBelow(ctx context.Context, b *Bundle, today Today) error 
 			b.unseen(lacking)
 		default:
 			o, err := r.optionsBelow(dir)
-			if o.lenient = true; err == nil { // as a saved graph, which leaves such steps out
+			if o.lenient = true; err == nil { // a saved graph omits failed steps, so treat the farm's graph alike
 				b.follow(p, "the farm", o)
 			}
 			return err
@@ -106,10 +106,10 @@ func (r *Request) checkBelow(ctx context.Context, b *Bundle, today Today) error 
 	return nil
 }
 
-// optionsBelow returns what the reader trusts, and the status list that the bundle was checked with.
+// optionsBelow returns the reader's trusted inputs, and the status list that the bundle was checked with.
 func (r *Request) optionsBelow(dir string) (Options, error) {
 	asked := r.Request
-	asked.File, asked.Key = os.DevNull, "" // the file was read, and may be a pipe. The key is only the bundle's
+	asked.File, asked.Key = os.DevNull, "" // the file may be a pipe that was already read; the key is only for the bundle
 	d, err := asked.Demands()
 	if err != nil {
 		return Options{}, err
@@ -122,8 +122,7 @@ func (r *Request) optionsBelow(dir string) (Options, error) {
 	return Options{Trust: d.Trust, Cluster: d.Cluster, StatusLists: d.StatusLists, pins: d.Policy}, nil
 }
 
-// readBeside does not wait for a pipe, because somebody else may have filled the directory. It reads one byte more than
-// the limit at most.
+// readBeside reads at most limit+1 bytes of a file. It refuses a pipe, because the directory may come from anybody.
 func readBeside(path string, limit int64) ([]byte, error) {
 	if info, err := os.Stat(path); err != nil {
 		return nil, err

@@ -18,28 +18,28 @@ import (
 	"gavel/verify/policy"
 )
 
-// Options are what the reader trusts and demands. The zero value takes the proof's word for which farm it is.
+// Options holds the reader's trusted inputs and demands. With the zero value, the proof itself says which farm made it.
 type Options struct {
-	Trust   dossier.Trust // without a genesis, the proof's is used; Key is not read
+	Trust   dossier.Trust // if it has no genesis, the proof's genesis is used; Key is ignored
 	Cluster *build.ID
-	// StatusLists are from elsewhere. The newest of these and the proof's counts.
+	// StatusLists are lists from outside the proof. The newest list is used, which may be the proof's own.
 	StatusLists [][]byte
 	Policy      *policy.Policy
 	Now         time.Time // for a policy's max_age
 	Checkout    *Checkout
-	// Known are the farms that the reader uses. Unlike Cluster they refuse no other farm.
+	// Known are the farms that the reader uses. Unlike Cluster, Known does not refuse other farms.
 	Known []build.ID
-	// Strict makes it a failure if the report has Lacks, or if the reader has not named the farm.
+	// Strict adds a failure if Report.Lacks is set, or if the reader has not named the farm.
 	Strict bool
-	// AllowUnexplained only lists the inputs that no step made. Those of faulty steps still fail.
+	// AllowUnexplained lists the inputs that no step made, and does not fail for them. Outputs of faulty steps still fail.
 	AllowUnexplained bool
-	// Tag, unless empty, demands that a job of the policy's workflow had the file in a run for this tag. Checkout has
-	// the tag's commit.
+	// Tag, unless empty, demands that a CI job of the policy's workflow had the file in a run for this tag. Checkout must
+	// then hold the tag's commit.
 	Tag string
 
 	shared  bool           // the proof may also have steps of other files
 	lenient bool           // an input counts as unexplained if its command failed or does not reproduce
-	pins    *policy.Policy // without Policy, one of which only the pins count
+	pins    *policy.Policy // if Policy is nil, only the pins of this policy are applied
 }
 
 // inquiry is the state of one check.
@@ -51,7 +51,7 @@ type inquiry struct {
 	graph  *graph
 	builds map[build.ID]*dossier.Build
 
-	answered    bool // a release's CI job answers for the build tool's inputs
+	answered    bool // a release's CI job is responsible for the build tool's inputs
 	untraceable bool // Trace returns no graph
 	unmade      bool // the only failure is that no step made the file
 }
@@ -75,8 +75,8 @@ func Failed(file lineage.Sum, err error) *Report {
 // Proof checks that p shows where the file with this SHA-256 came from.
 func Proof(p *lineage.Proof, file lineage.Sum, o Options) *Report { return begin(p, file, o).finish() }
 
-// Steps checks the evidence of steps that need not belong to one file, and returns how well each was checked. A step
-// that would fail a file has no confirmations. It reads no inputs, and only Cluster and Trust of the options.
+// Steps checks the evidence of steps, and returns how well each step was checked. The steps may belong to several
+// files. A faulty step has no confirmations. Steps reads no inputs, and uses only o.Cluster and o.Trust.
 func Steps(p *lineage.Proof, o Options) (map[lineage.Step]assurance.Assurance, error) {
 	q := newInquiry(p, p.File, o)
 	if q.inTurn(q.openFarm, q.openBuilds, q.bindSteps); !q.report.Verified() {
@@ -145,7 +145,7 @@ func (q *inquiry) finish() *Report {
 	return q.report
 }
 
-// demandStrict is --strict. Anybody can start a farm that signs what they like, so the reader must know the farm.
+// demandStrict applies --strict. The reader must name the farm, because anybody can start a farm that signs anything.
 func (q *inquiry) demandStrict() {
 	r := q.report
 	if r.Lacks != "" {
@@ -154,12 +154,12 @@ func (q *inquiry) demandStrict() {
 	for _, lacks := range r.alsoLacks {
 		r.fail("--strict: %s", lacks)
 	}
-	if !r.Farm.Named && q.Policy == nil { // hold says the same of a policy
+	if !r.Farm.Named && q.Policy == nil { // with a policy, hold reports this failure
 		r.fail("--strict: only the proof says which farm it is from, and anybody can start a farm. Name the farm that you trust with --cluster ID or --genesis FILE")
 	}
 }
 
-// openFarm settles which farm it is, and which status list counts.
+// openFarm identifies the farm, and chooses the newest status list.
 func (q *inquiry) openFarm() {
 	g, err := dossier.ReadGenesis(q.proof.Genesis)
 	if err != nil {
@@ -191,7 +191,7 @@ func (q *inquiry) openFarm() {
 }
 
 // checkEvidence checks the builds, binds the steps to them, reads their inputs, and refuses records that the file does
-// not need. Each of these begins only if all was well before, so nothing is unfolded that the farm has not signed.
+// not need. It stops at the first stage that fails, so it expands only inputs that the farm has signed.
 func (q *inquiry) checkEvidence() {
 	q.inTurn(q.openBuilds, q.bindSteps, q.weighRevoked, q.needMaker, q.readInputs, q.refuseUnneeded)
 }
@@ -208,7 +208,7 @@ func (q *inquiry) openBuilds() {
 	q.builds = map[build.ID]*dossier.Build{}
 	for i, b := range checkBuilds(q.farm, q.proof.Builds) {
 		id := q.proof.Builds[i].ID
-		if q.builds[id] = b; b != nil && len(q.report.Failures) < maxBriefFailures { // the later ones depend on chance
+		if q.builds[id] = b; b != nil && len(q.report.Failures) < maxBriefFailures { // which later builds were checked depends on timing
 			for _, failure := range b.Report.Failures {
 				q.report.fail("build %x: %s", id[:6], failure)
 			}
@@ -253,7 +253,7 @@ func (q *inquiry) readInputs() {
 		switch {
 		case s.Row == lineage.Alone && s.recipe != nil && s.recipe.IsShift():
 			q.report.fail("step %s: its build is a shift (a batch of actions), so the step must name one of its rows", s.name())
-		case s.broken != nil && s.fault == "": // nobody follows the inputs of the others
+		case s.broken != nil && s.fault == "": // the inputs of a faulty step are not followed
 			q.report.fail("step %s: %v", s.name(), s.broken)
 		}
 	}
@@ -291,7 +291,7 @@ func (q *inquiry) refuseUnneeded() {
 	}
 }
 
-// refuseClaims fails for images that no step of a release ran in, and for a record of a CI job that cannot be read.
+// refuseClaims fails if a release's proof has an image that no step used, or an unreadable record of a CI job.
 func (q *inquiry) refuseClaims(r *lineage.Release) {
 	ran := map[string]bool{}
 	for _, s := range q.graph.steps {
@@ -309,7 +309,7 @@ func (q *inquiry) refuseClaims(r *lineage.Release) {
 	}
 }
 
-// endsOf says that a build's Ends are its first output.
+// endsOf reports whether a build's Ends match its first output.
 func endsOf(b *lineage.Build) bool {
 	var m build.Manifest
 	return wire.Decode(b.Manifest, &m) == nil && len(m.Outputs) > 0 && m.Outputs[0].Digest == sha256.Sum256(b.Ends)

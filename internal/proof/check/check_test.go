@@ -250,9 +250,9 @@ func TestALongerStatusListCannotHideAWithdrawal(t *testing.T) {
 	}
 	p := hiding.prove("app")
 	passes(t, p, Options{})
-	fails(t, p, Options{StatusLists: [][]byte{seen}}, "lacks some of its entries")
-	fails(t, early, Options{StatusLists: [][]byte{seen, p.Status}}, "lacks some of its entries")
-	fails(t, early, Options{StatusLists: [][]byte{p.Status, seen}}, "lacks some of its entries")
+	fails(t, p, Options{StatusLists: [][]byte{seen}}, "lacks some entries")
+	fails(t, early, Options{StatusLists: [][]byte{seen, p.Status}}, "lacks some entries")
+	fails(t, early, Options{StatusLists: [][]byte{p.Status, seen}}, "lacks some entries")
 }
 
 func TestFailedAndFlakyStepsExplainNothing(t *testing.T) {

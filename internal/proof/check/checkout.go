@@ -14,23 +14,23 @@ import (
 	"gavel/verify/typed"
 )
 
-// Checkout is the files of a commit.
+// Checkout holds the files of a commit.
 type Checkout struct {
 	Commit string // in hex
 
-	dir   string // that the reader named, relative to the top of the repository
+	dir   string // the directory that the reader named, relative to the top of the repository
 	files map[string]committed
 	paths map[identity][]string
 
-	// read returns a file of the commit, or nil. deriveGit returns the small .git of an upload of a directory. Both are
-	// nil without a clone.
+	// read returns a file of the commit, or nil. deriveGit returns the small .git that gavel adds to an uploaded
+	// directory. Both functions are nil without a clone.
 	read      func(name string) []byte
 	deriveGit func(dir string, u *upload) (smallGit, error)
-	ignores   map[string]ignore.Patterns // by directory, once they are read
-	jobs      []string                   // the texts of its files gavel.toml in lower case, once they are read
+	ignores   map[string]ignore.Patterns // a cache, by directory
+	jobs      []string                   // a cache of the commit's gavel.toml files, in lower case
 }
 
-// committed is a file of a commit. written is the digest of another form that Git gives it in a work tree, or zeros.
+// committed is a file of a commit. written is the file's digest in a work tree if Git converts the file, or else zero.
 type committed struct {
 	sum, written lineage.Sum
 	target       string
@@ -49,14 +49,14 @@ func newCheckout(commit, dir string, files map[string]committed) *Checkout {
 	return c
 }
 
-// fetches reports whether a gavel.toml of the commit names a file to fetch by this digest. The requester's list of
-// packages is not enough, because it would let anybody add a file to the sources.
+// fetches reports whether a gavel.toml of the commit names a file to fetch by this digest. The requester's own list of
+// packages is not trusted, because a requester could use it to add any file to the sources.
 func (c *Checkout) fetches(sum lineage.Sum) bool {
 	if c.jobs == nil && c.read != nil {
 		c.jobs = []string{}
 		for name := range c.files {
 			if path.Base(name) == jobsName {
-				text, _ := typed.Text(c.read(name)) // one that cannot be read explains nothing
+				text, _ := typed.Text(c.read(name)) // an unreadable file explains nothing
 				c.jobs = append(c.jobs, strings.ToLower(string(text)))
 			}
 		}
@@ -65,8 +65,8 @@ func (c *Checkout) fetches(sum lineage.Sum) bool {
 	return slices.ContainsFunc(c.jobs, func(text string) bool { return strings.Contains(text, named) })
 }
 
-// Has reports whether the commit has an input, in any of its directories. Nobody needs to explain such a file, nor
-// one of a .git at this commit.
+// Has reports whether an input is a file in any directory of the commit, or in a .git at this commit. Such an input
+// needs no step that made it.
 func (c *Checkout) Has(f lineage.File) bool {
 	name := strings.TrimPrefix(f.Path, attest.SourceDir+"/")
 	if rest, ok := strings.CutPrefix(name, ".git/"); ok {
@@ -81,15 +81,15 @@ func (c *Checkout) Has(f lineage.File) bool {
 // head returns the digest of the file HEAD in a small .git.
 func (c *Checkout) head() lineage.Sum { return sha256.Sum256([]byte(c.Commit + "\n")) }
 
-// above returns the directory below which a path of the commit is called name.
+// above returns dir if the path own consists of dir followed by name.
 func above(own, name string) (dir string, ok bool) {
 	dir, ok = strings.CutSuffix(own, name)
 	return dir, ok && (dir == "" || dir[len(dir)-1] == '/')
 }
 
-// locate returns the directory of the commit that has the most inputs of a tree. Nothing records it, because a
-// workspace or a submitted directory can lie anywhere in a repository. Of equal ones it takes the reader's. top is where
-// that directory lies among the inputs: a client may put the repository at or above a step's working directory.
+// locate finds the commit's directory that a tree was built from, and returns it as prefix. No record names that
+// directory, so locate takes the one with the most matching inputs. The reader's directory wins a tie. top is the
+// directory's path among the inputs, because a client may put the repository at or above a step's working directory.
 func (c *Checkout) locate(t *tree) (top, prefix string) {
 	type choice struct{ top, prefix string }
 	votes := map[choice]int{}
@@ -117,8 +117,8 @@ func (c *Checkout) locate(t *tree) (top, prefix string) {
 	return best.top, best.prefix
 }
 
-// compare says whether the commit has a file's content, and whether it is executable there. Bazel sends the content of
-// a link's target in place of the link.
+// compare reports whether the commit has a file with this content, and whether that file is executable. It follows
+// symbolic links, because Bazel sends the target's content in place of a link.
 func (c *Checkout) compare(name string, id identity) (_ class, executable bool) {
 	f, ok := c.files[name]
 	switch {

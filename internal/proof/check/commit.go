@@ -13,35 +13,35 @@ import (
 	"gavel/verify/typed"
 )
 
-// The files in which a commit names what is not uploaded, and its jobs.
+// These files of a commit list the paths that are not uploaded, and the commit's jobs.
 const ignoreName, jobsName = ".gavelignore", "gavel.toml"
 
-// wholeMarks are files that only the upload of a project's whole directory has. Other steps may take what they need.
+// wholeMarks are files that show that a project's whole directory was uploaded. Other steps may have only some files.
 var wholeMarks = []string{".git/HEAD", ignoreName, ".gitignore", jobsName}
 
-// upload is the directory that a submitted build was given.
+// upload is the input directory of a submitted build.
 type upload struct {
 	sizes map[string]int64       // of its files, links and directories
 	git   map[string]lineage.Sum // the files in a .git
 }
 
-// smallGit is what a clone gives for the .git that gavel wrote into an upload.
+// smallGit is the .git that gavel writes into an upload, as recomputed from the reader's clone.
 type smallGit struct {
 	files        map[string]lineage.Sum
-	lacks        []string // tags of the clone
+	lacks        []string // the clone's tags that the upload lacks
 	otherHistory bool
 }
 
 func inGit(name string) bool { return strings.Contains("/"+name+"/", "/.git/") }
 
-// derived says that an input is a file of a small .git, and that the clone gives the same file.
+// derived reports whether an input is a file of a small .git, and matches the file recomputed from the clone.
 func (in *input) derived() bool {
 	name, ok := in.sourcePath()
 	sum, known := in.tree.git.files[name]
 	return ok && known && in.identity == identity{sum: sum} && !in.executable
 }
 
-// upload returns the inputs of a tree, or nil unless it is a whole directory of a project.
+// upload returns the inputs of a tree, or nil if the tree is not a project's whole directory.
 func (t *tree) upload() *upload {
 	marked := func(in *input) bool {
 		name, ok := in.sourcePath()
@@ -66,7 +66,7 @@ func (t *tree) upload() *upload {
 	return u
 }
 
-// place finds the directory of the commit for each tree, and derives the small .git of those that have one.
+// place finds each tree's directory in the commit. If a tree has a small .git, place recomputes that from the clone.
 func (g *graph) place(c *Checkout) (err error) {
 	if c == nil {
 		return nil
@@ -92,7 +92,7 @@ func (g *graph) place(c *Checkout) (err error) {
 	return nil
 }
 
-// refuseGit fails for the files in a .git that the clone does not give.
+// refuseGit adds a failure for the files in a .git that do not match the clone.
 func (q *inquiry) refuseGit(files []*input) {
 	first, why := files[0], "It is a clone's own .git: build again with gavel run or gavel submit --git, which put a small one in its place"
 	small := slices.ContainsFunc(first.tree.inputs, func(in *input) bool { return strings.HasSuffix(in.path, ".git/refs/.keep") })
@@ -101,7 +101,7 @@ func (q *inquiry) refuseGit(files []*input) {
 	} else if small {
 		why = "The build had tags, commits or staged changes that the clone lacks. If your clone is not complete, run git fetch --tags, with --unshallow if it is shallow"
 	}
-	q.report.fail("the inputs include files of Git's own directory that the clone does not give: %s, such as %s of step %s. %s",
+	q.report.fail("the inputs include files in .git that do not match the clone: %s, such as %s of step %s. %s",
 		count(len(files), "input"), quoted(first.path), first.by.name(), why)
 }
 
@@ -110,7 +110,7 @@ func (q *inquiry) checkCommit(file *content, steps []*step) {
 	r := q.report
 	r.Commit = cmp.Or(q.proof.Commit, file.needs[0].step.commit())
 	if q.Checkout == nil {
-		steps = []*step{file.needs[0].step} // the others may be from other repositories
+		steps = []*step{file.needs[0].step} // other steps may come from other repositories
 	} else if r.Commit, r.Compared = cmp.Or(r.Commit, q.Checkout.Commit), true; r.Commit != q.Checkout.Commit {
 		r.fail("the checkout has commit %s, but the proof is for commit %s: check out the proof's commit", q.Checkout.Commit, r.Commit)
 	}
@@ -121,13 +121,13 @@ func (q *inquiry) checkCommit(file *content, steps []*step) {
 	}
 }
 
-// commit returns the one that a step's action names, or "".
+// commit returns the commit that a step's action names, or "".
 func (s *step) commit() string {
 	_, commit, _ := attest.ParseSource(s.recipe.Source) // most steps name none
 	return commit
 }
 
-// checkLeftOut lists the files of the commit that no step had. It fails for those that a whole upload lacks.
+// checkLeftOut lists the commit's files that no step had. It fails if an upload of a whole directory lacks such a file.
 func (q *inquiry) checkLeftOut(steps []*step, inputs []*input) {
 	r, c := q.report, q.Checkout
 	if c == nil {
@@ -135,7 +135,7 @@ func (q *inquiry) checkLeftOut(steps []*step, inputs []*input) {
 	}
 	had := map[string]bool{}
 	for _, in := range inputs {
-		if in.class == classSource || in.class == classRewritten || in.class == classDiffers { // the last has its own failure
+		if in.class == classSource || in.class == classRewritten || in.class == classDiffers { // classDiffers is reported elsewhere
 			had[in.pathIn(c)] = true
 		}
 	}
@@ -160,7 +160,7 @@ func (q *inquiry) checkLeftOut(steps []*step, inputs []*input) {
 	r.GitLacks = slices.Compact(r.GitLacks)
 }
 
-// lacking returns the quoted paths of the files that a whole upload should have, and has not.
+// lacking returns the quoted paths of the commit's files that are missing from an upload of a whole directory.
 func (c *Checkout) lacking(t *tree) (paths []string) {
 	u := t.upload()
 	if u == nil {
@@ -180,7 +180,7 @@ func (c *Checkout) lacking(t *tree) (paths []string) {
 	return paths
 }
 
-// ignored reports whether the commit's own ignore files keep a file back when the directory top is uploaded.
+// ignored reports whether the commit's ignore files exclude a file from an upload of the directory top.
 func (c *Checkout) ignored(top, name string) bool {
 	var rules *ignore.Rules
 	dir := "."
@@ -193,7 +193,7 @@ func (c *Checkout) ignored(top, name string) bool {
 	return false
 }
 
-// patterns reads an ignore file of the commit. One that cannot be read excuses nothing.
+// patterns reads an ignore file of the commit. An unreadable ignore file excludes nothing.
 func (c *Checkout) patterns(name string) ignore.Patterns {
 	p, known := c.ignores[name]
 	if _, has := c.files[name]; has && !known && c.read != nil {

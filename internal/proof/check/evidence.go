@@ -16,8 +16,8 @@ import (
 	"gavel/verify/dossier"
 )
 
-// checkBuilds checks each build's evidence once, on all processors. A build stays nil if it has only refuted steps
-// and no summary: those steps explain nothing anyway. The builds after maxBriefFailures failed ones may stay nil too.
+// checkBuilds checks each build's evidence once, on all processors. It returns nil for a build that has only refuted steps
+// and no summary, because such steps explain nothing. After maxBriefFailures failures it may skip the other builds.
 func checkBuilds(farm *dossier.Farm, builds []lineage.Build) []*dossier.Build {
 	out := make([]*dossier.Build, len(builds))
 	var next, failed atomic.Int64
@@ -45,12 +45,12 @@ func checkBuilds(farm *dossier.Farm, builds []lineage.Build) []*dossier.Build {
 type binder struct {
 	graph  *graph
 	build  *dossier.Build
-	whole  *lineage.WholeShift // of a shift without row digests, once it is read
-	unread error               // says why it cannot be
+	whole  *lineage.WholeShift // caches the actions of a shift that has no row digests
+	unread error               // why the shift's actions cannot be read
 }
 
-// bind returns an error if the build does not show that a step's action gave its result. Otherwise it notes how well
-// the result was checked, and why it may be bad.
+// bind returns an error unless the build shows that the step's action produced the step's result. It also records in
+// the step how well the result was checked, and any fault.
 func (b *binder) bind(s *step) error {
 	if len(s.action.Refuted) > 0 {
 		return b.blame(s)
@@ -60,7 +60,7 @@ func (b *binder) bind(s *step) error {
 		return err
 	}
 	for i := range t.Build.Attempts {
-		if a := &t.Build.Attempts[i]; t.Build.Has(a) { // the first is the builder, unless it was outvoted
+		if a := &t.Build.Attempts[i]; t.Build.Has(a) { // the first such worker is the builder, unless the builder was outvoted
 			s.worker = nameOf(t, a.Worker)
 			break
 		}
@@ -81,7 +81,7 @@ func (b *binder) bind(s *step) error {
 	return nil
 }
 
-// dissenters names the workers that opened another result than the delivered one.
+// dissenters names the workers whose result differs from the delivered result.
 func dissenters(t *build.Transcript, row int) (names []string) {
 	for i := range t.Build.Attempts {
 		a := &t.Build.Attempts[i]
@@ -98,7 +98,7 @@ func gave(b *build.Build, a *build.Attempt, row int) bool {
 	return b.Has(a) || row != lineage.Alone && row < min(len(rows), len(a.Opening.Rows)) && a.Opening.Rows[row] == rows[row]
 }
 
-// ran checks that a step's action is the one that gave its result.
+// ran checks that a step's action produced the step's result.
 func (b *binder) ran(s *step, record *build.Build) error {
 	var own bool
 	switch rows := record.DeliveredRows(); {
@@ -132,7 +132,7 @@ func (b *binder) readWhole(record *build.Build) (err error) {
 	return b.unread
 }
 
-// blame names the worker that gave a refuted result, if its commitment or its signature shows that it did.
+// blame records which worker produced a refuted result, if the worker's commitment or signature proves it.
 func (b *binder) blame(s *step) error {
 	s.fault = "the farm refuted this result, and the proof does not show which worker gave it"
 	if b.build == nil {

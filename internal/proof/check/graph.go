@@ -14,11 +14,11 @@ import (
 	"gavel/verify/policy"
 )
 
-// The graph has four kinds of nodes. A step needs its input root. A directory needs its directories and its inputs.
-// An input needs its content, unless it is a leaf. A content needs one of the steps that made it. Steps share the
-// nodes of equal directories at equal paths, so a tree of headers that a thousand steps read is looked at once.
+// The graph has four kinds of nodes. A step needs its input root. A directory needs its subdirectories and its inputs.
+// An input needs its content, unless the input is a leaf: no step made it. A content needs one of the steps that made
+// it. Steps share the nodes of equal directories at equal paths, so a common tree of headers is checked only once.
 
-// graph is what a proof says.
+// graph holds a proof's steps and their inputs.
 type graph struct {
 	proof    *lineage.Proof
 	blobs    lineage.Blobs
@@ -28,7 +28,7 @@ type graph struct {
 	listings map[lineage.Sum]*lineage.Directory
 	work     budget
 	usedBlob map[lineage.Sum]bool
-	shared   [2]*tree // of other clients, and of Bazel
+	shared   [2]*tree // one for other Remote Execution clients, and one for Bazel
 	trees    []*tree
 }
 
@@ -38,18 +38,18 @@ type step struct {
 	lineage.Step
 	action *lineage.Action
 	result *build.Manifest // nil if it cannot be read
-	recipe *lineage.Recipe // nil until the file reaches the step
-	tree   *tree           // the same
+	recipe *lineage.Recipe // nil unless the file depends on the step
+	tree   *tree           // set together with recipe
 	called string          // see name
 	needed bool
-	// broken says why its result or its blobs cannot be read.
+	// broken says why the step's result or blobs cannot be read.
 	broken error
 
-	// These are known once its build is checked. A step with a fault explains nothing.
+	// These fields are set once the step's build is checked. A step with a fault does not explain its outputs.
 	fault      string
 	worker     string
 	dissenters []string    // workers that got another result
-	account    build.Party // that ordered its build
+	account    build.Party // the requester of the step's build
 	assurance  assurance.Assurance
 	evidence   policy.Evidence
 }
@@ -74,34 +74,34 @@ type input struct {
 	class     class
 	made      *content // nil if no step has it among its outputs
 	sizeBytes int64
-	// otherMode says that it differs from the commit's file only in its executable bit.
+	// otherMode says that the input differs from the commit's file only in its executable bit.
 	otherMode bool
 }
 
 // place is a directory or an input in a tree.
 type place struct {
 	tree *tree
-	path string // of a directory with a slash at its end
+	path string // a directory's path ends in a slash
 	identity
 	executable bool
 	// workspace is set for an input root in Bazel's sibling layout. Its entries get the paths of the usual layout.
 	workspace string
 }
 
-// tree is a group of steps whose inputs are from the same directory of a commit: the actions of one client of the
-// Remote Execution API, or one submitted build.
+// tree is a group of steps whose inputs come from the same directory of a commit. It is either one submitted build, or
+// all actions of one Remote Execution client.
 type tree struct {
 	bazel    bool
 	whole    bool // the requester says that the inputs are a commit's tree
-	beside   bool // the sources lie beside packages
+	beside   bool // the input root has a directory of sources and a directory of packages
 	packages map[lineage.Sum]bool
 	inputs   []*input
-	dirs     []string        // with a slash at their ends
-	workDirs map[string]bool // of its steps, and the directories above them
-	top      string          // among the inputs; it is the directory prefix of the commit
+	dirs     []string        // each ends in a slash
+	workDirs map[string]bool // the steps' working directories, and the directories above them
+	top      string          // the path among the inputs that corresponds to prefix in the commit
 	prefix   string
 	shared   bool
-	git      smallGit // what the clone gives for the .git among its inputs
+	git      smallGit // the inputs' .git, as recomputed from the clone
 }
 
 // newGraph reads the steps' results.
@@ -113,7 +113,7 @@ func newGraph(p *lineage.Proof) *graph {
 	return g
 }
 
-// unfold reads the inputs of all steps that the file reaches.
+// unfold reads the inputs of all steps that the file depends on.
 func (g *graph) unfold(file lineage.Sum) *graph {
 	g.places, g.listings = map[place]*node{}, map[lineage.Sum]*lineage.Directory{}
 	defer func() { g.places, g.listings = nil, nil }()
@@ -136,7 +136,7 @@ func (g *graph) addBuild(b *lineage.Build) {
 	var rows []*build.Manifest
 	var errWhole error
 	whole := new(build.Manifest)
-	if slices.ContainsFunc(b.Actions, func(a lineage.Action) bool { return len(a.Refuted) == 0 }) { // else nobody need have signed it
+	if slices.ContainsFunc(b.Actions, func(a lineage.Action) bool { return len(a.Refuted) == 0 }) { // otherwise the manifest may be unsigned, so it is not parsed
 		errWhole = wire.Decode(b.Manifest, whole)
 	}
 	errRows := errWhole
@@ -183,7 +183,7 @@ func (g *graph) produced(id identity, by *step) {
 	}
 }
 
-// load reads a step's action and inputs, and appends the inputs that steps made to found.
+// load reads a step's action and inputs. If another step made an input, load appends its content to found.
 func (g *graph) load(s *step, found *[]*content) (err error) {
 	if len(s.action.Refuted) > 0 {
 		return nil
@@ -195,7 +195,7 @@ func (g *graph) load(s *step, found *[]*content) (err error) {
 	if err := g.use(s.action.Digest, r.Command.SHA256); err != nil {
 		return err
 	}
-	if err := g.work.spend((len(r.Argv) + len(r.Env) + len(r.Outputs) + len(r.Packages)) / 16); err != nil { // each takes far less than an entry
+	if err := g.work.spend((len(r.Argv) + len(r.Env) + len(r.Outputs) + len(r.Packages)) / 16); err != nil { // each of these costs far less than a directory entry
 		return err
 	}
 	s.tree = g.treeOf(s)
@@ -211,7 +211,7 @@ func (g *graph) load(s *step, found *[]*content) (err error) {
 	return err
 }
 
-// use notes that blobs were parsed, and counts those that had been before.
+// use marks blobs as used. It charges the budget for each blob that is parsed a second time.
 func (g *graph) use(sums ...lineage.Sum) error {
 	again := 0
 	for _, sum := range sums {
@@ -299,7 +299,7 @@ func (g *graph) input(at place, sizeBytes int64, found *[]*content) *node {
 	return &in.node
 }
 
-// digest returns what a policy and a report call an input's digest. That of a link is of its target's text.
+// digest returns an input's digest for policies and reports. For a symbolic link, it is the digest of the target path.
 func (id identity) digest() lineage.Sum {
 	if id.target != "" {
 		return sha256.Sum256([]byte(id.target))
@@ -307,19 +307,18 @@ func (id identity) digest() lineage.Sum {
 	return id.sum
 }
 
-// generated says that a path is among the outputs of Bazel.
+// generated reports whether a path is in Bazel's output directory.
 func generated(path string) bool { return lineage.Generated(path) }
 
-// Narrow returns the proof of one file among those that p has steps for. It leaves out the steps, builds and blobs
-// that the file does not reach, and a provenance of another file. It checks no signature, so p must be from a farm that
-// the caller has chosen.
+// Narrow cuts a proof down to the steps, builds and blobs that one file depends on. It also drops the provenance of any
+// other file. Narrow checks no signature, so p must come from a farm that the caller has chosen.
 func Narrow(p *lineage.Proof, file lineage.Sum) *lineage.Proof {
 	out := *p
 	if out.File, out.Builds = file, nil; p.File != file {
 		out.Provenance = nil
 	}
 	g := newGraph(p).unfold(file)
-	if g.work.err != nil { // the check says so
+	if g.work.err != nil { // the later check reports the error
 		out.Builds = p.Builds
 		return &out
 	}
@@ -328,7 +327,7 @@ func Narrow(p *lineage.Proof, file lineage.Sum) *lineage.Proof {
 		own := steps[:len(b.Actions)]
 		steps, b.Actions = steps[len(own):], nil
 		for _, s := range own {
-			if s.needed || s.broken != nil { // the check says what is wrong with it
+			if s.needed || s.broken != nil { // the later check reports a broken step
 				b.Actions = append(b.Actions, *s.action)
 			}
 		}

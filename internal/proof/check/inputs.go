@@ -9,7 +9,7 @@ import (
 	"strings"
 )
 
-// checkLeaves lists the inputs that no step made, and fails for those that nothing explains.
+// checkLeaves lists the inputs that no step made. It adds a failure for each unexplained input.
 func (q *inquiry) checkLeaves(inputs []*input) {
 	r := q.report
 	inputs = slices.DeleteFunc(slices.Clone(inputs), func(in *input) bool { return in.class == classMade || in.class == classPackage })
@@ -19,7 +19,7 @@ func (q *inquiry) checkLeaves(inputs []*input) {
 		class class
 	}
 	listed := map[named]bool{}
-	var history []*input // one failure names them all, or they would hide the others
+	var history []*input // inputs in .git share one failure, so that they do not hide other failures
 	for _, in := range inputs {
 		sum := in.digest()
 		leaf := Leaf{Path: in.path, SHA256: hex.EncodeToString(sum[:])}
@@ -65,8 +65,8 @@ func (q *inquiry) checkLeaves(inputs []*input) {
 	}
 }
 
-// pinned reports whether the policy names a leaf that needs explaining by its digest. If the commit has another file at
-// the leaf's path, the policy must name that path too.
+// pinned reports whether the policy allows an otherwise unexplained input by its digest. If the commit has a different
+// file at the input's path, the policy must name that path too.
 func (q *inquiry) pinned(in *input) bool {
 	p := cmp.Or(q.Policy, q.pins)
 	if p == nil || in.class < classTool || in.class == classFaulty {
@@ -103,7 +103,7 @@ func (q *inquiry) fault(in *input) string {
 	case in.class == classDiffers:
 		return fmt.Sprintf("differs from the commit %.12s: it has sha256:%x", q.Checkout.Commit, sum)
 	case in.class == classCircular:
-		return fmt.Sprintf("is unexplained: only a cycle of steps made it, which need it themselves. %s", in.pin())
+		return fmt.Sprintf("is unexplained: only a cycle of steps made it, and those steps need it as an input. %s", in.pin())
 	case q.Checkout != nil && in.tree.packages[in.sum]:
 		return fmt.Sprintf("is unexplained: the build fetched it, and no %s of the commit names its digest. %s", jobsName, in.pin())
 	case q.Checkout != nil:
@@ -129,7 +129,7 @@ func cameFrom(c *content) string {
 	return c.faults
 }
 
-// countFailed counts the failure about a content, if only commands that failed have made it.
+// countFailed increments r.failedCommands if only failed commands made the content.
 func (r *Report) countFailed(c *content) {
 	worse := func(s *step) bool { return len(s.action.Refuted) > 0 || FaultOf(s.assurance) != FaultFailed }
 	if !slices.ContainsFunc(c.producers, worse) {

@@ -8,10 +8,10 @@ import (
 	"gavel/internal/proof/provenance"
 )
 
-// Job is the CI job that had the file. Its commit is a fact about the job, and none about the files.
+// Job is the CI job that had the file. The job's commit does not prove which sources the file was built from.
 type Job struct {
 	*cirun.Run
-	Cached bool `json:"cached"` // it got the file from a cache
+	Cached bool `json:"cached"` // the job got the file from a cache
 	// Logged says that the log has the job's claims. Otherwise they rest on the cluster's key alone.
 	Logged bool `json:"logged"`
 }
@@ -39,8 +39,8 @@ func (q *inquiry) checkProvenance(file *content) {
 	}
 }
 
-// jobSource returns git+URL@COMMIT for steps that name no commit themselves, such as Bazel's. A job shows the
-// repository only if its commit is the checkout's, with which the leaves were compared.
+// jobSource returns git+URL@COMMIT for steps that name no commit themselves, such as Bazel's. It uses the CI job's
+// repository only if the job ran for the commit that the inputs were compared with.
 func (q *inquiry) jobSource() string {
 	if q.report.byRecipe() {
 		return q.report.Release.Source
@@ -51,7 +51,7 @@ func (q *inquiry) jobSource() string {
 	return ""
 }
 
-// said is the job's part of the line that says where a file is from.
+// said describes the CI job for the report's "from" line.
 func (j *Job) said(commit string) string {
 	text := "ordered by " + j.String()
 	if j.Cached {

@@ -13,23 +13,23 @@ import (
 type class uint8
 
 const (
-	classMade       class = iota // by a step
+	classMade       class = iota // the output of a step
 	classSource                  // a file of the commit
-	classRewritten               // the same, as Git writes it into some work trees
-	classPackage                 // of a lock file, or a file that a job of the commit fetches
-	classGit                     // of gavel's small .git, as the clone gives it too
-	classEmpty                   // it has no bytes to explain
-	classUncompared              // it may be a source, and there is no checkout
-	classTool                    // the build tool wrote it, or brought it from a repository
-	// The rest fail.
+	classRewritten               // a file of the commit, as Git converts it in some work trees
+	classPackage                 // a package from a lock file, or a file that a job of the commit fetches
+	classGit                     // a file of gavel's small .git that matches the clone
+	classEmpty                   // an empty file, which needs no explanation
+	classUncompared              // possibly a source, but there is no checkout to compare with
+	classTool                    // a file that the build tool wrote, or fetched from a repository
+	// The remaining classes are failures.
 	classDiffers // the commit has another file at its path
 	classUnexplained
 	classFaulty   // only steps with a fault made it
-	classCircular // only steps that need it made it
+	classCircular // only steps that depend on this input made it
 )
 
-// resolve gives every input its class, and returns the steps and the inputs that the file depends on. A step comes
-// after those that made its inputs. checkout may be nil. Call place first.
+// resolve classifies every input, and returns the steps and the inputs that the file depends on. Each step comes after
+// the steps that made its inputs. checkout may be nil. Call place first.
 func (g *graph) resolve(file *content, checkout *Checkout) (steps []*step, inputs []*input) {
 	for _, c := range g.contents {
 		for _, s := range c.producers {
@@ -56,8 +56,8 @@ func (g *graph) resolve(file *content, checkout *Checkout) (steps []*step, input
 	return steps, inputs
 }
 
-// adoptLinks gives a file below bazel-out/ the class of an equal leaf outside it. Bazel runs a script through such a
-// link. The leaf is listed, so the link hides nothing.
+// adoptLinks gives a file below bazel-out/ the class of an equal input outside that directory. Bazel runs scripts
+// through such links. The report lists the original, so the link hides nothing.
 func adoptLinks(inputs []*input) {
 	originals := map[identity]class{}
 	for _, in := range inputs {
@@ -106,9 +106,9 @@ func (in *input) unmade(checkout *Checkout) class {
 	return classUncompared
 }
 
-// breakCycle decides about inputs that only steps made which wait for these same inputs. A step that copies a source
-// is such a cycle, so an input that could be a leaf is one. The output of a faulty step comes first, because copying
-// must not clean it.
+// breakCycle chooses which inputs of a cycle count as leaves. For example, a step that copies a source forms a cycle,
+// because its input equals its output. Outputs of faulty steps are chosen first, so that a copy cannot hide a fault.
+// Otherwise breakCycle prefers inputs that need no step, such as sources.
 func breakCycle(waiting []*input, checkout *Checkout) (leaves []*input) {
 	var faulty, harmless []*input
 	for _, in := range waiting {
@@ -148,7 +148,7 @@ func (t *tree) sourcePath(path string) (string, bool) {
 	return strings.CutPrefix(path, t.top)
 }
 
-// pathIn returns the path of a source in its commit. A link below bazel-out/ keeps its own if several files fit.
+// pathIn returns a source's path in the commit. A link below bazel-out/ keeps its own path if several files match.
 func (in *input) pathIn(checkout *Checkout) string {
 	name, _ := in.sourcePath()
 	if !generated(name) {
@@ -178,17 +178,17 @@ func (in *input) compare(checkout *Checkout) class {
 	return c
 }
 
-// bazelWrites are the ends of the names of files that Bazel writes without running a command.
+// bazelWrites are the name suffixes of the files that Bazel writes without running a command.
 var bazelWrites = []string{
 	".params", ".param", ".cppmap", ".modulemap", ".genrule_script.sh", ".runfiles_manifest", ".repo_mapping", ".instrumented_files",
 	"/stable-status.txt", "/volatile-status.txt", "/build-info-redacted.h", "/build-info-nonvolatile.h", "/build-info-volatile.h",
 	"/build-info-redacted.properties", "/build-info-nonvolatile.properties", "/build-info-volatile.properties",
 }
 
-// bazelsOwn are the repositories that come with Bazel, or that it writes about the machine.
+// bazelsOwn are the repositories that come with Bazel, or that Bazel generates to describe the machine.
 var bazelsOwn = []string{"bazel_tools", "local_config_cc", "local_config_platform", "local_config_sh", "local_config_xcode", "local_jdk"}
 
-// foreign says that an input from the build tool is a file of another repository than Bazel's own, or a link to one.
+// foreign reports whether a tool input is a file of an external repository, or a link to one. bazelsOwn do not count.
 func (in *input) foreign() bool {
 	name, ok := repositoryOf(in.path)
 	if generated(in.path) && (in.target != "" || !strings.Contains(in.path, "/_virtual_includes/") && !strings.Contains(in.path, ".runfiles/")) {
@@ -200,7 +200,7 @@ func (in *input) foreign() bool {
 	return ok && in.sum != lineage.EmptySum && !slices.Contains(bazelsOwn, name)
 }
 
-// repositoryOf returns the other repository of Bazel that a path names, if it names one.
+// repositoryOf returns the name of the external Bazel repository that a path belongs to, if any.
 func repositoryOf(path string) (name string, ok bool) {
 	rest, ok := strings.CutPrefix(path, lineage.External)
 	if generated(path) {
@@ -214,7 +214,7 @@ func repositoryOf(path string) (name string, ok bool) {
 	return name, ok
 }
 
-// fromTool says that an input's path is one of those at which a build tool puts files by itself.
+// fromTool reports whether an input is at a path where a build tool writes its own files.
 func (in *input) fromTool(compared bool) bool {
 	switch {
 	case in.tree.beside:

@@ -4,12 +4,12 @@ const (
 	// maxEntries limits the entries of all steps' directories together. A directory counts once for each path at
 	// which it lies, so a small proof cannot unfold into a huge graph.
 	maxEntries = 8_000_000
-	// freeEntries is how many entries any proof may have. It may have one more for each byte of its compressed blobs. An
-	// entry takes about 700 bytes of memory, and a file's digest 32 bytes that do not compress.
+	// freeEntries is how many entries any proof may have. A proof gets one more entry for each byte of its compressed blobs. An
+	// entry takes about 700 bytes of memory. A real file adds at least its digest, 32 bytes that do not compress.
 	freeEntries = 250_000
 	// entryBytes is how many bytes of a path, or of a message that is parsed again, count as one entry.
 	entryBytes = 256
-	// maxUploads limits the steps whose inputs are compared with the whole commit, because each takes runs of git.
+	// maxUploads limits the steps whose inputs are compared with the whole commit, because each comparison runs git.
 	maxUploads = 1000
 	// maxBriefCommandBytes limits the command that the short form of a report prints.
 	maxBriefCommandBytes = 240

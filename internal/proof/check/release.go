@@ -15,43 +15,43 @@ const ReleaseConfirmations = 2
 // AsRelease tells the reader of a release's file how to check it.
 const AsRelease = "the file belongs to a release. To compare it with the project's commit, run gavel verify FOLDER in a clone, or gavel verify FILE --release TAG"
 
-// Release is what a report says about a file of a release. The caller of OfRelease fills it in.
+// Release is the part of a report that describes a release. The caller of OfRelease fills it in.
 type Release struct {
 	Tag    string `json:"tag"`
 	Commit string `json:"commit"`
 	File   string `json:"file"`   // the path of the commit's gavel.toml
 	Recipe int    `json:"recipe"` // the version of the function that makes the actions
-	// Workflow is the path of the CI job's file if the reader trusts that in place of a recipe. File is then empty.
+	// Workflow is the path of the CI workflow file, if the reader trusts a workflow instead of a recipe. File is then empty.
 	Workflow string `json:"workflow,omitempty"`
 	// Job made the file, at the path Output. Both are empty if no released job did.
 	Job    string `json:"job,omitempty"`
 	Output string `json:"output,omitempty"`
-	// Path is where the release's folder has that output. Renamed says that the reader has it at another path.
+	// Path is the output's path in the release's folder. Renamed says that the reader's file has another path.
 	Path    string `json:"path,omitempty"`
 	Renamed bool   `json:"renamed,omitempty"`
 	// Files are the paths of all released files, if the whole folder was checked. Job is then empty.
 	Files []string `json:"files,omitempty"`
 	// Dissent has a sentence for each job in which a worker got another result.
 	Dissent []string `json:"dissent,omitempty"`
-	// Notes say what else the reader should know before relying on the check.
+	// Notes are warnings for a reader who relies on the check.
 	Notes []string `json:"notes,omitempty"`
 	// CIJob describes the job that ordered the builds. It is empty if the commit or the policy names an account.
 	CIJob string `json:"ci_job,omitempty"`
-	// LeftOut are the paths that the commit's .gavelignore names, and its links that lead out.
+	// LeftOut are the paths that the commit's .gavelignore excludes, and symbolic links that point outside the project.
 	LeftOut []string `json:"left_out"`
-	// LFS are the files whose content a pointer of Git LFS names.
+	// LFS are the files that are stored in Git LFS.
 	LFS []string `json:"lfs,omitempty"`
-	// Addresses are those in the commit's list of images that the proof follows to a pinned image.
+	// Addresses are the commit's image addresses that the proof resolves to a pinned image.
 	Addresses []ImageAddress `json:"addresses,omitempty"`
 	// Farms are the clusters whose proofs have passed. It is empty unless the file is verified.
 	Farms []string `json:"farms,omitempty"`
 
-	Recoveries   []string `json:"-"` // that the commit accepts, in hex
+	Recoveries   []string `json:"-"` // the ids of the recoveries that the commit accepts, in hex
 	FarmByCommit bool     `json:"-"` // the reader has named no farm
 	Source       string   `json:"-"` // git+URL@COMMIT if a CI job of that repository must have ordered the builds
 }
 
-// Project returns the directory in the commit of the project whose recipe counts, or ".".
+// Project returns the released project's directory in the commit, or ".".
 func (x *Release) Project() string {
 	if dir := path.Dir(x.File); path.Base(dir) != ".ci" {
 		return dir
@@ -59,15 +59,15 @@ func (x *Release) Project() string {
 	return path.Dir(path.Dir(x.File))
 }
 
-// ImageAddress is an address with a digest in a registry, and the digest of the image that it has.
+// ImageAddress is a registry address with a digest, and the digest of the image at that address.
 type ImageAddress struct {
 	Address string `json:"address"`
 	Image   string `json:"image"`
 }
 
-// OfRelease checks the evidence of all jobs in the proof of a release, and applies the policy to each. It reads no
-// inputs: the caller must compare each step's action with the one that it computes from the commit, and add the
-// differences to the failures. The report has no steps if the evidence is bad.
+// OfRelease checks the evidence of all jobs in a release's proof, and applies the policy to each job. It reads no
+// inputs. So the caller must compute each job's action from the commit, and add a failure if the step's action differs.
+// The report has no steps if the evidence is bad.
 func OfRelease(p *lineage.Proof, file lineage.Sum, about *Release, o Options) *Report {
 	q := newInquiry(p, file, o)
 	r := q.report
@@ -103,7 +103,7 @@ func OfRelease(p *lineage.Proof, file lineage.Sum, about *Release, o Options) *R
 	return r
 }
 
-// newInquiry lets the proof of a release stand for the proof of any of its outputs.
+// newInquiry starts a check. The proof of a release is accepted for any of the release's outputs.
 func newInquiry(p *lineage.Proof, file lineage.Sum, o Options) *inquiry {
 	if p.Release != nil {
 		p, o.shared = new(*p), true
@@ -124,14 +124,14 @@ func (q *inquiry) readRecipes() {
 	}
 }
 
-// MadeBy says which step's command the report shows, because several jobs may have the file among their outputs.
+// MadeBy selects the step whose command the report shows. Several jobs may have the same file as an output.
 func (r *Report) MadeBy(id build.ID) {
 	if at := slices.IndexFunc(r.Steps, func(s Step) bool { return s.Build == id }); at >= 0 {
 		r.last = &r.Steps[at]
 	}
 }
 
-// noteDissent names the workers that got other results. place says where a step stands in the release.
+// noteDissent records the workers that got a different result. place returns a step's name in the release.
 func (r *Report) noteDissent(place func(*Step) string) {
 	for i := range r.Steps {
 		if s := &r.Steps[i]; len(s.Dissenters) > 0 {

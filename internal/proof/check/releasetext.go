@@ -38,7 +38,7 @@ func (r *Report) OfTag(name string) string {
 	return name
 }
 
-// releaseLines returns what follows the first line of a report on a release.
+// releaseLines returns a release report's text after its first line.
 func (r *Report) releaseLines() string {
 	var b strings.Builder
 	add := func(label string, lines ...string) {
@@ -59,20 +59,20 @@ func (r *Report) releaseLines() string {
 	add("log", r.logged())
 	add("farm", r.trusted())
 	if r.byRecipe() {
-		add("trust", "this is the word of that farm, whose owner can have any bytes signed. gavel rebuild needs nobody's word")
+		add("trust", "you rely on that farm, whose owner could sign any file. gavel rebuild checks the release without the farm")
 	} else {
-		add("trust", "this is the word of that farm, and of the CI job that chose the commands")
+		add("trust", "you rely on that farm, and on the CI job that chose the commands")
 	}
 	add("note", r.Release.Notes...)
 	return b.String()
 }
 
-// FewestMachines returns the step whose result the fewest independent machines got. The report must have steps.
+// FewestMachines returns the step that has the fewest independent machines. The report must have steps.
 func (r *Report) FewestMachines() Step {
 	return slices.MinFunc(r.Steps, func(a, b Step) int { return cmp.Or(a.Machines-b.Machines, a.Confirmations-b.Confirmations) })
 }
 
-// Machines says how many independent machines got the result of that step.
+// Machines says how many independent machines got the result of the step that FewestMachines returns.
 func (r *Report) Machines() string {
 	s := r.FewestMachines()
 	workers := count(s.Confirmations+1, "worker") + " got the same bytes"
@@ -88,7 +88,7 @@ func (r *Report) Machines() string {
 	return fmt.Sprintf("%d independent: %s, each on its own", s.Machines, workers)
 }
 
-// recipe is the beginning of the line that says where a file of a release is from.
+// recipe returns the start of the "from" line in a release report.
 func (r *Report) recipe() string {
 	x := r.Release
 	if !r.Verified() {

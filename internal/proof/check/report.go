@@ -15,10 +15,10 @@ import (
 	"gavel/verify/policy"
 )
 
-// Report is the result of checking a proof. If the evidence itself is bad, it has little besides its failures.
+// Report is the result of checking a proof. If the evidence itself is bad, most fields except Failures are empty.
 type Report struct {
 	SHA256 string `json:"sha256"` // of the file; empty for a release's folder
-	// Commit is the proof's. Compared says that the leaves were compared with a checkout.
+	// Commit is the commit that the proof names. Compared says that the inputs were compared with a checkout.
 	Commit   string `json:"commit,omitempty"`
 	Compared bool   `json:"compared"`
 	Job      *Job   `json:"job,omitempty"`
@@ -26,25 +26,25 @@ type Report struct {
 	Release *Release `json:"release,omitempty"`
 	// LeftOut are the files of the commit that no step had. It is empty unless Compared.
 	LeftOut []string `json:"left_out,omitempty"`
-	// Git are the files of gavel's small .git. The clone gives the same. GitLacks are the clone's tags that it lacks.
+	// Git lists the files of gavel's small .git, which match the clone. GitLacks lists the clone's tags that this .git lacks.
 	Git      []Leaf   `json:"git,omitempty"`
 	GitLacks []string `json:"git_lacks,omitempty"`
 	// Pinned are inputs that only the policy explains.
 	Pinned []Leaf `json:"pinned,omitempty"`
 
-	// Sources are files of the commit if Compared, and otherwise the leaves that may be. Rewritten is how many of
-	// them have CRLF for LF, or are named by a pointer of Git LFS.
+	// Sources are the commit's files if Compared, and otherwise the inputs that may be sources. Rewritten counts the
+	// sources that have CRLF in place of LF, or that come from Git LFS.
 	Sources   []Leaf               `json:"sources"`
 	Rewritten int                  `json:"rewritten,omitempty"`
 	Packages  []dossier.Dependency `json:"packages"`
 	Images    []string             `json:"images"`    // config digests
 	OwnTools  bool                 `json:"own_tools"` // a step had no image
-	// ToolInputs were written by the build tool or brought from its repositories. Nothing explains them.
+	// ToolInputs were written by the build tool or fetched from its repositories. No step or commit explains them.
 	ToolInputs  []Leaf `json:"tool_inputs"`
 	Empty       []Leaf `json:"empty"`
-	Unexplained []Leaf `json:"unexplained"` // each is among the failures; those in .git share one
+	Unexplained []Leaf `json:"unexplained"` // each is also a failure; inputs in .git share one failure
 
-	// Steps are those that the file depends on, each after the steps that made its inputs.
+	// Steps are the steps that the file depends on. Each step comes after the steps that made its inputs.
 	Steps   []Step `json:"steps"`
 	Weakest *Step  `json:"weakest,omitempty"`
 	// Lacks says why the file does not pass --strict. It is empty if all steps were built again, and no input is in doubt.
@@ -55,7 +55,7 @@ type Report struct {
 	Revoked []string `json:"revoked,omitempty"`
 
 	Violations []Violation `json:"violations,omitempty"`
-	// Failures lists all that is wrong. If there is any, the file is not verified.
+	// Failures lists every problem found. If there is any, the file is not verified.
 	Failures  []string `json:"failures"`
 	NotProven []string `json:"not_proven"`
 
@@ -65,12 +65,12 @@ type Report struct {
 	failedCommands int                      // how many of the failures say only that a command failed
 	doubt          string                   // Lacks in a few words
 	alsoLacks      []string                 // further reasons
-	last           *Step                    // that made the file
+	last           *Step                    // the step that made the file
 	revokedKeys    map[string]*evidence.Key // see revocations
-	otherHistory   bool                     // a small .git has other commits than the clone would give it
+	otherHistory   bool                     // a small .git has different commits than the one recomputed from the clone
 }
 
-// Leaf is an input that no step made. The digest of a symbolic link is that of its target's text.
+// Leaf is an input that no step made. For a symbolic link, SHA256 is the digest of the target path.
 type Leaf struct {
 	Path   string `json:"path"`
 	SHA256 string `json:"sha256"`
@@ -90,36 +90,36 @@ type Step struct {
 	Environment  []string `json:"environment"`         // NAME=VALUE
 	Directory    string   `json:"directory,omitempty"` // in which the command ran
 	Outputs      []string `json:"outputs"`             // as declared
-	// Account ordered the step, and so chose its command. Its name is the farm's word; AccountID follows from its key.
+	// Account ordered the step, and so chose its command. Only the farm vouches for the name. AccountID comes from the key.
 	Account       string `json:"account"`
 	AccountID     string `json:"account_id"`
 	Worker        string `json:"worker"`
 	Confirmations int    `json:"confirmations"`
-	// Machines is how many independent machines got the result, as a policy counts them. Dissenters got another one.
+	// Machines is how many independent machines got the result, as a policy counts them. Dissenters got a different result.
 	Machines   int      `json:"machines"`
 	Dissenters []string `json:"dissenters,omitempty"`
-	// NoInputs says that all it wrote came from its command and its image.
+	// NoInputs says that the step had no input files, so its outputs came only from its command and its image.
 	NoInputs bool `json:"no_inputs,omitempty"`
 
 	name string
 }
 
-// Log says where the builds' summaries are.
+// Log describes the log entries of the builds' summaries.
 type Log struct {
 	Builds    int `json:"builds"`
-	Cosigners int `json:"cosigners"` // the fewest that signed a build's checkpoint
+	Cosigners int `json:"cosigners"` // the lowest number of coordinators that signed any build's checkpoint
 	Witnesses int `json:"witnesses"`
 	// StatusAt is the date of the status list. Later withdrawals are not known.
 	StatusAt time.Time `json:"status_at,omitzero"`
 }
 
-// Farm is the farm whose word the proof is.
+// Farm is the farm that vouches for the proof.
 type Farm struct {
 	Name      string `json:"name"`
 	Cluster   string `json:"cluster"`
-	Named     bool   `json:"named"` // by the reader; otherwise only the proof says which farm it is
+	Named     bool   `json:"named"` // the reader named the farm; otherwise only the proof names it
 	Simulated bool   `json:"simulated"`
-	// Recovery is the id of the newest recovery, which the reader accepts. What the farm did after KeptUntil may be lost.
+	// Recovery is the id of the newest recovery. The reader has accepted it. The farm's records after KeptUntil may be lost.
 	Recovery  string    `json:"recovery,omitempty"`
 	KeptUntil time.Time `json:"kept_until,omitzero"`
 }
@@ -137,7 +137,7 @@ func newReport(file lineage.Sum) *Report {
 	}
 }
 
-// Verified reports whether there are no failures. That is also true of a file with steps that nobody built again.
+// Verified reports whether there are no failures. A verified file may still have steps that nobody built again.
 func (r *Report) Verified() bool { return len(r.Failures) == 0 }
 
 // OfFailedBuild reports whether the record is genuine, and its only fault is that a command failed.
@@ -150,7 +150,7 @@ func (r *Report) fail(format string, args ...any) {
 	r.Failures = append(r.Failures, fmt.Sprintf(format, args...))
 }
 
-// lack notes a reason for which --strict fails. The first decides the headline.
+// lack records a reason why --strict fails. The headline shows the first reason.
 func (r *Report) lack(brief, sentence string) {
 	if r.Lacks == "" {
 		r.doubt, r.Lacks = brief, sentence
@@ -170,7 +170,7 @@ func (s *step) idOf(bytes int) string {
 	return fmt.Sprintf("%s/%d", id, s.Row)
 }
 
-// name is a short id, and an output by which the reader knows the step.
+// name returns a short id and the step's largest output, so that the reader can recognise the step.
 func (s *step) name() string {
 	if s.result == nil || len(s.result.Outputs) == 0 {
 		return s.idOf(6)
@@ -210,11 +210,11 @@ func (r *Report) describeSteps(steps []*step, last *step) {
 	weakest := slices.MinFunc(r.Steps, func(a, b Step) int { return cmp.Compare(strength(a.Assurance), strength(b.Assurance)) })
 	r.Weakest, r.last = &weakest, &r.Steps[slices.Index(steps, last)]
 	if err := weakest.Assurance.Meets(assurance.Strict()); err != nil {
-		r.lack(weakest.checked(), fmt.Sprintf("step %s: %v. gavel confirm FILE has such steps built again", weakest.name, err))
+		r.lack(weakest.checked(), fmt.Sprintf("step %s: %v. gavel confirm FILE rebuilds such steps", weakest.name, err))
 	}
 }
 
-// strength orders results. Those that --strict refuses come first.
+// strength ranks results. It is 0 for a result that --strict refuses.
 func strength(a assurance.Assurance) int {
 	if a.Meets(assurance.Strict()) != nil {
 		return 0
@@ -241,7 +241,7 @@ func (q *inquiry) describeLog() {
 	}
 }
 
-// remark lists what the proof does not show.
+// remark lists the facts that the proof does not show.
 func (q *inquiry) remark() {
 	r := q.report
 	say := func(applies bool, sentence string) {
@@ -252,30 +252,30 @@ func (q *inquiry) remark() {
 	say(r.byRecipe(), "that your clone and its tag are the project's: clone from an address that you trust")
 	say(q.answered, "that the workflow is sound: its job chose the commands, and wrote or fetched the build tool's inputs")
 	say(r.Release == nil, "that the commands and their variables are the project's: "+r.accounts()+" chose them, and a command can hold any bytes")
-	say(len(r.LeftOut) > 0, "that the files of the commit which no step had do not belong in the file")
+	say(len(r.LeftOut) > 0, "that the build needed none of the commit's files that were left out")
 	say(len(r.Git) > 0, "that your clone's tags are the project's: a build can take its version from them")
-	say(len(r.GitLacks) > 0, "that git describe gave the build what it gives you: the build's .git lacks your clone's tags "+few(r.GitLacks, ", "))
-	say(r.otherHistory, "that git describe counted the commits that it counts for you: the build's .git has another part of the history")
-	say(len(r.Pinned) > 0, "what the inputs hold that your policy pins")
+	say(len(r.GitLacks) > 0, "that git describe gave the same version in the build as in your clone: the build's .git lacks your clone's tags "+few(r.GitLacks, ", "))
+	say(r.otherHistory, "that git describe counted the same commits in the build as in your clone: the build's .git has another part of the history")
+	say(len(r.Pinned) > 0, "the contents of the inputs that your policy pins")
 	say(!r.Compared && len(r.Sources) > 0, "where the sources came from: give a clone with --source")
-	say(len(r.ToolInputs) > 0, "what the build tool's own inputs hold: a policy can pin them by digest")
-	say(len(r.Packages) > 0 && !r.byRecipe(), "that each package's file is that package: the requester says so, by its lock file")
+	say(len(r.ToolInputs) > 0, "the contents of the build tool's own inputs: a policy can pin them by digest")
+	say(len(r.Packages) > 0 && !r.byRecipe(), "that each package file is genuine: only the requester's lock file says so")
 	say(r.OwnTools, "which tools built it: a step had no image and used the workers' own tools, which no digest covers")
 	say(!r.Farm.Named, "that the genesis belongs to the farm you mean: compare its cluster with the id that you know")
 	say(true, "that no step was withdrawn and no key revoked after the date of the status list: give a recent one with --status")
 	say(r.Farm.Recovery != "", "that the farm lost nothing, such as a withdrawal: "+r.accepts()+" recovery "+r.Farm.Recovery)
 	say(r.byRecipe(), "that the farm is honest: gavel rebuild builds the release on your machine")
 	say(r.byRecipe(), "that the commit, its packages and its image are harmless: review them")
-	say(!r.byRecipe(), "that the parties are independent of each other: only the farm says whom they belong to")
+	say(!r.byRecipe(), "that the parties are independent of each other: only the farm says who owns them")
 	say(!r.byRecipe(), "that the file is harmless: a build that others reproduced can still contain harmful code")
 	if r.byRecipe() && len(q.Trust.Witnesses) == 0 && q.Trust.AsOf.IsZero() {
-		return // the recipe and the lines above answer the builds' own caveats, except those on witnesses and dates
+		return // the lines above cover the builds' own caveats, except for witnesses and dates
 	}
 	said := map[string]bool{}
 	for _, s := range r.Steps {
 		for _, sentence := range q.builds[s.Build].Report.NotProven {
 			if !said[sentence] {
-				said[sentence], r.NotProven = true, append(r.NotProven, fmt.Sprintf("of build %.12s and any like it: %s", s.ID, sentence))
+				said[sentence], r.NotProven = true, append(r.NotProven, fmt.Sprintf("for build %.12s and similar builds: %s", s.ID, sentence))
 			}
 		}
 	}

@@ -20,23 +20,23 @@ import (
 	"gavel/verify/source"
 )
 
-// Request is a check as a command line describes it.
+// Request holds the command-line options of a check.
 type Request struct {
 	dossier.Request // without Bundle, Key, With and Alone
-	// Proof is the path of a proof. Gathered stands in its place.
+	// Proof is the path of a proof. Gathered, if set, is used instead.
 	Proof    string
 	Gathered *lineage.Proof
-	// Build, unless zero, is the build that must have the last step when the proof is gathered from a farm.
+	// Build, unless zero, is the build that must contain the last step of a proof that is gathered from a farm.
 	Build [32]byte
 	// WithdrawnBy is for CheckBundle: the challenge that has withdrawn the bundle's result, if the farm names one.
 	WithdrawnBy string
-	// Source is the path of a clone. Checkout stands in its place.
+	// Source is the path of a clone. Checkout, if set, is used instead.
 	Source   string
 	Checkout *Checkout
 	// These are as in Options.
 	AllowUnexplained bool
 	Known            []build.ID
-	Tag              string // Source is read at its commit
+	Tag              string // Source is read at this tag's commit
 }
 
 // OpenCheckout reads the commit that a clone has checked out.
@@ -44,7 +44,7 @@ func OpenCheckout(ctx context.Context, dir string) (*Checkout, error) {
 	return openCheckout(ctx, dir, "")
 }
 
-// openCheckout reads the commit of a tag, or without one the commit that is checked out.
+// openCheckout reads the commit of a tag. If tag is empty, it reads the commit that is checked out.
 func openCheckout(ctx context.Context, dir, tag string) (*Checkout, error) {
 	revision := "HEAD"
 	if tag != "" {
@@ -62,7 +62,7 @@ func openCheckout(ctx context.Context, dir, tag string) (*Checkout, error) {
 	for name, f := range c.Files {
 		files[name] = committed{f.SHA256, f.Written, f.Target, f.Executable}
 	}
-	top, err := filepath.EvalSymlinks(dir) // or ".." would lead elsewhere
+	top, err := filepath.EvalSymlinks(dir) // otherwise ".." could lead to the wrong directory
 	if err != nil {
 		return nil, err
 	}

@@ -10,12 +10,12 @@ import (
 	"gavel/verify/policy"
 )
 
-// What a key signed before its revocation stands (PROTOCOL 5.1), so the proof of a file only names such a worker. But a
-// key is revoked some time after it was stolen, so a release must not rest on it: the release fails if it is the
-// builder's, and another worker with such a key is no confirmation.
+// A signature made before its key was revoked stays valid (PROTOCOL 5.1), so the report on a file only names such a
+// worker. A release is stricter, because a key may have been stolen long before its revocation. A release fails if the
+// builder's key is revoked, and a validator with a revoked key does not count.
 
-// revocations returns the revoked keys by their hex, as of the date that the reader asks about. The keys that a revoked
-// one replaced count too: a thief can replace a stolen key, and only the present key can be revoked.
+// revocations returns the keys that were revoked by Trust.AsOf, indexed by the key in hex. The predecessors of a
+// revoked key count too, because a thief can replace a stolen key, and only the present key can be revoked.
 func (q *inquiry) revocations() map[string]*evidence.Key {
 	revoked := map[string]*evidence.Key{}
 	for _, e := range slices.Backward(q.farm.Status.Events) {
@@ -64,10 +64,10 @@ func (q *inquiry) weighRevoked() {
 	}
 }
 
-// KeyRevoked reports whether the newest status list revokes a key in PKIX DER, or one that replaced it.
+// KeyRevoked reports whether the newest status list revokes a key (in PKIX DER) or one of its successors.
 func (r *Report) KeyRevoked(pkix []byte) bool { return r.revokedKeys[hex.EncodeToString(pkix)] != nil }
 
-// refuseRevoked gives a step of a release a fault, if it rests on a worker whose key was revoked.
+// refuseRevoked marks a release's step as faulty if the step relies on a worker whose key was revoked.
 func (s *step) refuseRevoked(worker, fact string) {
 	switch {
 	case s.fault != "":

@@ -2,12 +2,12 @@ package check
 
 import "slices"
 
-// node is a step, a directory, an input or a content. It is settled when all that it needs is, so a file is made by
-// a step only if that step's inputs were there before.
+// node is a step, a directory, an input or a content. A node is settled once all nodes that it needs are settled. So a
+// step explains a file only if the step's own inputs are already explained.
 type node struct {
 	needs    []*node
 	either   bool // one of its needs is enough
-	hasFiles bool // of a directory
+	hasFiles bool // for a directory: it contains a file at some depth
 	step     *step
 	input    *input
 
@@ -15,15 +15,15 @@ type node struct {
 	neededBy   []*node
 	waitsFor   int
 	settled    bool
-	by         *step // the first step that was seen to need it
+	by         *step // the first step found that needs this node
 	index, low int   // of Tarjan's algorithm; index is 0 until the node is visited
 	stacked    bool
 }
 
-// settle visits all that root needs, and returns the nodes in the order in which they were settled. If inputs wait
-// for each other, it passes them to cycle, which returns those that are to count as leaves, at least one.
+// settle visits every node that root needs, and returns the nodes in the order in which they were settled. If inputs form a
+// cycle, settle passes them to the function cycle. That function must return at least one input to treat as a leaf.
 //
-// It finds the strongly connected components as Tarjan does, each after those that it needs. It does not recurse,
+// settle finds the strongly connected components with Tarjan's algorithm, dependencies first. It does not recurse,
 // because a browser's stack is short and a chain of steps may be long.
 func settle(root *node, cycle func(waiting []*input) []*input) (order []*node) {
 	type frame struct {
@@ -69,7 +69,7 @@ func settle(root *node, cycle func(waiting []*input) []*input) (order []*node) {
 	return order
 }
 
-// settleComponent settles nodes whose needs are among them or settled, and appends them to order.
+// settleComponent settles the nodes of one component, and appends them to order. Their other needs must be settled.
 func settleComponent(nodes, order []*node, cycle func([]*input) []*input) []*node {
 	next := len(order)
 	release := func(n *node) {

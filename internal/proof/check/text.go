@@ -26,7 +26,7 @@ func (r *Report) Headline() string {
 	return "genuine, but " + r.doubt
 }
 
-// Brief returns the first lines of a report, and the first failures. Lines that bad evidence leaves open are left out.
+// Brief returns the first lines of a report, and the first failures. It omits lines that need valid evidence.
 func (r *Report) Brief(name string) string {
 	var b strings.Builder
 	if r.SHA256 == "" {
@@ -137,7 +137,7 @@ func (r *Report) work() string {
 // Chosen is a sentence that says who chose the commands of a verified file.
 func (r *Report) Chosen() string { return "T" + r.accounts()[1:] + " chose the commands." }
 
-// accounts names those who ordered the steps, beginning with the last step's.
+// accounts names the accounts that ordered the steps, beginning with the last step's account.
 func (r *Report) accounts() string {
 	var names []string
 	seen := map[string]bool{}
@@ -154,7 +154,7 @@ func (r *Report) accounts() string {
 
 func (s *Step) account() string { return fmt.Sprintf("%s (%.12s)", quoted(s.Account), s.AccountID) }
 
-// command returns all of the command, with its directory and its variables.
+// command returns the full command line, with its directory and its variables.
 func (s *Step) command() string {
 	var words []string
 	if s.Directory != "" {
@@ -176,7 +176,7 @@ func CommandLine(arguments []string) string {
 	return strings.Join(words, " ")
 }
 
-// briefCommand never shows a part of a command, because the rest could change its meaning.
+// briefCommand returns the command if it is short. It never cuts a command, because the rest could change the meaning.
 func (s *Step) briefCommand() string {
 	if line := s.command(); len(line) <= maxBriefCommandBytes {
 		return line
@@ -184,7 +184,7 @@ func (s *Step) briefCommand() string {
 	return fmt.Sprintf("too long for this line, with %s and %s; -v shows it", count(len(s.Arguments), "word"), count(len(s.Environment), "variable"))
 }
 
-// word quotes a word of a command if its ends would be unclear. It cuts nothing off.
+// word quotes an argument if it is empty or contains a space or a quote. It never shortens the argument.
 func word(text string) string {
 	if text == "" || strings.ContainsAny(text, ` "`) {
 		return strconv.Quote(text)
@@ -242,7 +242,7 @@ func (r *Report) trusted() string {
 	return fmt.Sprintf("%s, by the proof's own word; if that is your farm, give --cluster %s", line, f.Cluster)
 }
 
-// String returns what Brief leaves out.
+// String returns the details that Brief leaves out.
 func (r *Report) String() string {
 	var b strings.Builder
 	same := func(s string) string { return s }
@@ -265,7 +265,7 @@ func (r *Report) String() string {
 	return b.String()
 }
 
-// describe returns a step's line. The report on a release counts machines as a policy does, so it speaks of workers here.
+// describe returns a step's line. For a release it says "workers", because that report uses "machines" for independent ones.
 func (s *Step) describe(ofRelease bool) string {
 	checked := s.checked()
 	if ofRelease && strength(s.Assurance) > 0 {
@@ -312,7 +312,7 @@ func quoted(text string) string {
 	return strconv.Quote(text)
 }
 
-// shown quotes somebody's text only if it is long or could control a terminal.
+// shown quotes untrusted text only if it is long or could control a terminal.
 func shown(text string) string {
 	if len(text) > maxShownBytes {
 		return quoted(text)

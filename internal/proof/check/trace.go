@@ -20,11 +20,11 @@ const (
 	FaultDisowned   Fault = "not accepted"     // the farm's summary says FAILED for another reason
 )
 
-// Graph is what a picture of a proof shows. All its texts are escaped as those of a report are.
+// Graph holds the data for drawing a proof. All its texts are escaped, as in a report.
 type Graph struct {
 	// Source is git+URL@COMMIT if the requester of the last step says that its inputs are that commit's tree.
 	Source string
-	// Nodes begin with the steps that made the file. Unlike a report's steps, they include those with a fault.
+	// Nodes begin with the steps that made the file. Unlike Report.Steps, Nodes includes faulty steps.
 	Nodes []Node
 	// Leaves are the paths of the inputs that no step made, sorted.
 	Leaves []string
@@ -50,7 +50,7 @@ type Node struct {
 	Level int `json:"level"`
 }
 
-// Trace is Proof, and also returns the graph. The graph is nil if the evidence is bad or is about another file.
+// Trace is like Proof, but also returns the graph. The graph is nil if the evidence is bad or is about another file.
 func Trace(p *lineage.Proof, file lineage.Sum, o Options) (*Report, *Graph) {
 	return begin(p, file, o).trace()
 }
@@ -85,12 +85,12 @@ func (q *inquiry) trace() (*Report, *Graph) {
 type tracer struct {
 	*inquiry
 	Graph
-	steps   []*step // of the nodes
+	steps   []*step // one for each node
 	numbers map[*step]int
-	below   map[*node]reach // of the directories and inputs that were seen
+	below   map[*node]reach // a cache for the directories and inputs already visited
 }
 
-// reach is what lies below a directory or an input.
+// reach holds the steps and the number of leaves below a directory or an input.
 type reach struct {
 	steps  []int
 	leaves int
@@ -152,7 +152,7 @@ func (t *tracer) node(s *step, made identity) Node {
 	return n
 }
 
-// FaultOf returns the fault of a delivered result that the farm does not stand by.
+// FaultOf returns the fault of a delivered result that the farm does not vouch for.
 func FaultOf(a assurance.Assurance) Fault {
 	switch {
 	case a.Withdrawn:
@@ -165,8 +165,8 @@ func FaultOf(a assurance.Assurance) Fault {
 	return FaultDisowned
 }
 
-// Workers names the workers that got the delivered result of a row or of a whole build, and those that lost the
-// verdict with another result.
+// Workers names the workers that got the delivered result of a row or of a whole build. It also names the workers whose
+// different result was rejected.
 func Workers(t *build.Transcript, row int) (agreed, rejected []string) {
 	rows := t.Build.DeliveredRows()
 	for i := range t.Build.Attempts {
@@ -186,8 +186,8 @@ func Workers(t *build.Transcript, row int) (agreed, rejected []string) {
 	return agreed, rejected
 }
 
-// setLevels gives each node the length of its longest path to the file. The first tops nodes made the file. It drops
-// the needs that close a cycle, as those of a step that copies a file do.
+// setLevels sets each node's level to the length of its longest path to the file. nodes[:tops] made the file. setLevels
+// drops edges that close a cycle, such as the edge of a step that copies a file.
 func setLevels(nodes []Node, tops int) {
 	readers, placed := make([]int, len(nodes)), make([]bool, len(nodes))
 	for _, n := range nodes {
@@ -221,5 +221,5 @@ func setLevels(nodes []Node, tops int) {
 	}
 }
 
-// Shown returns somebody's text as a report prints it: quoted if it is long or has control characters.
+// Shown returns untrusted text as a report prints it: quoted if it is long or has control characters.
 func Shown(text string) string { return shown(text) }

@@ -5,8 +5,8 @@ import (
 	"gavel/verify/policy"
 )
 
-// trustWorkflow begins the check of a release that has no recipe, such as one of Bazel. It takes the workflow out of the
-// policy. The job answers for the build tool's inputs, unless the policy lists them.
+// trustWorkflow begins the check of a release that has no recipe, such as a Bazel release. It removes the workflow from
+// the policy and returns it. All inputs from the build tool are then allowed, unless the policy has its own list.
 func (q *inquiry) trustWorkflow() *policy.Workflow {
 	p := *q.Policy
 	w := p.Workflow
@@ -17,8 +17,8 @@ func (q *inquiry) trustWorkflow() *policy.Workflow {
 	return w
 }
 
-// checkWorkflow demands that a majority of the coordinators has signed that a job of the policy's workflow had the
-// file, in a run for Options.Tag. The checkout has the tag's commit.
+// checkWorkflow demands that a CI job of the policy's workflow had the file, in a run for Options.Tag. A majority of
+// the coordinators must have signed that fact. The checkout holds the tag's commit.
 func (q *inquiry) checkWorkflow(steps []*step, inputs []*input) {
 	if q.Policy == nil || q.Policy.Workflow == nil || q.Checkout == nil {
 		q.report.fail("--release needs a clone and a policy with release_workflow, because the file has no recipe")
@@ -30,7 +30,7 @@ func (q *inquiry) checkWorkflow(steps []*step, inputs []*input) {
 		r.fail("the tag %s does not match the policy's release_ref, %s", quoted(q.Tag), quoted(w.Ref))
 	}
 	if job == nil {
-		r.fail("the proof names no CI job that had the file, so nobody answers for its commands. The release's job must run gavel confirm FILE and then gavel prove FILE")
+		r.fail("the proof names no CI job that had the file, so nobody is responsible for its commands. The release's job must run gavel confirm FILE and then gavel prove FILE")
 	} else if err := job.Released(w.Repository, w.Path, q.Tag, q.Checkout.Commit); err != nil {
 		r.fail("the CI job that had the file %v", err)
 	} else if !job.Logged {
@@ -39,7 +39,7 @@ func (q *inquiry) checkWorkflow(steps []*step, inputs []*input) {
 		r.Release.CIJob, q.answered = job.String(), true
 	}
 	for _, s := range steps {
-		if s.assurance.Meets(assurance.Strict()) == nil && s.assurance.Confirmations < ReleaseConfirmations { // --strict names the others
+		if s.assurance.Meets(assurance.Strict()) == nil && s.assurance.Confirmations < ReleaseConfirmations { // --strict reports the weaker steps
 			r.fail("step %s was built by only one other machine, and a release needs %d: run gavel confirm FILE", s.name(), ReleaseConfirmations)
 			break
 		}

@@ -20,8 +20,8 @@ import (
 	"gavel/verify/keys"
 )
 
-// checkAttached checks a file that the proof lists. Nobody has signed that list, so the bundle and the key must also
-// be the farm's.
+// checkAttached checks a file that the proof lists as attached. That list is unsigned, so checkAttached also checks
+// that the bundle and the key belong to the farm.
 func (c *Checked) checkAttached(of *lineage.Proof, a lineage.Attached, name string, d fs.DirEntry) error {
 	if a.Name == InputsArchive || a.Name == InputsName {
 		return checkInputs(name, d, &a.SHA256)
@@ -32,7 +32,7 @@ func (c *Checked) checkAttached(of *lineage.Proof, a lineage.Attached, name stri
 	key, err := c.signerOf(of, filepath.Join(filepath.Dir(name), BundleName))
 	switch {
 	case err != nil && a.Name == KeyName:
-		return fmt.Errorf("cannot be checked without a sound %s", BundleName)
+		return fmt.Errorf("cannot be checked without a valid %s", BundleName)
 	case err != nil:
 		return fmt.Errorf("is not the farm's statement about this release: %w", err)
 	case a.Name == KeyName:
@@ -43,7 +43,7 @@ func (c *Checked) checkAttached(of *lineage.Proof, a lineage.Attached, name stri
 	return nil
 }
 
-// signerOf is CheckBundle for a file. It does not wait for a pipe, because somebody else has filled the folder.
+// signerOf reads a file and calls CheckBundle. It refuses a pipe, because the folder may come from anybody.
 func (c *Checked) signerOf(of *lineage.Proof, name string) (key []byte, _ error) {
 	if info, err := os.Lstat(name); err != nil || !info.Mode().IsRegular() {
 		return nil, errNoFile
@@ -65,8 +65,8 @@ func ReleasedBuilds(c *recipe.Commit, p *lineage.Proof) (ids []build.ID) {
 	return ids
 }
 
-// CheckBundle returns the signer's key in PKIX DER if a bundle is the farm's statement about the released builds of a proof
-// that has passed Check.
+// CheckBundle checks that a bundle is the farm's statement about a proof's released builds. It returns the signer's key
+// in PKIX DER. The proof must have passed Check.
 func CheckBundle(c *recipe.Commit, p *lineage.Proof, bundle []byte) (key []byte, _ error) {
 	genesis, err := dossier.ReadGenesis(p.Genesis)
 	if err != nil {

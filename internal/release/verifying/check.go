@@ -1,6 +1,6 @@
-// Package verifying checks a release. Package check judges the evidence, and this one compares each step
-// with the action that package recipe computes from the reader's clone. Whom it trusts comes from the commit or from the
-// reader, and nothing in a proof or in its folder makes the check less strict.
+// Package verifying checks a release. Package check judges the evidence. This package then compares each step with the
+// action that package recipe computes from the reader's clone. Only the commit and the reader say whom to trust.
+// Nothing in a proof or its folder can make the check less strict.
 package verifying
 
 import (
@@ -36,13 +36,13 @@ func ImageDir(image string) string {
 	return fmt.Sprintf("%s/image-%.12s", InputsName, image[len("sha256:"):])
 }
 
-// Wanted is what the reader asks about one proof.
+// Wanted holds the reader's demands on one proof.
 type Wanted struct {
-	check.Options // Cluster is the farm; without it, the commit's
+	check.Options // if Cluster is nil, the commit names the farm
 	File          lineage.Sum
-	Name          string   // the file's path, with slashes. Its end must not be the path or the name of another released file
-	Whole         bool     // the question is about all released files, and File and Name are not read
-	Account       build.ID // that must have ordered the builds; if it is zero, the commit says who
+	Name          string   // the file's path, with slashes; it must not end in the name of another released file
+	Whole         bool     // check all released files, and ignore File and Name
+	Account       build.ID // the account that must have ordered the builds; if zero, the commit names it
 }
 
 // inquiry is the state of one check.
@@ -54,8 +54,8 @@ type inquiry struct {
 	results recipe.Results
 }
 
-// Check reports whether a proof shows that a commit's own recipe made a file. An error says that the check could not
-// be made, as when a package cannot be fetched. Afterwards the commit uses the proof's recipe, if it accepts that.
+// Check reports whether a proof shows that a commit's own recipe made a file. An error says that the check could not be
+// made, as when a package cannot be fetched. Check switches c to the proof's recipe version, if c accepts that version.
 func Check(ctx context.Context, c *recipe.Commit, p *lineage.Proof, w Wanted) (*check.Report, error) {
 	about := &check.Release{Tag: c.Tag, Commit: c.ID, File: c.File, Recipe: int(c.Version), FarmByCommit: w.Cluster == nil, LeftOut: []string{}}
 	if w.Cluster = cmp.Or(w.Cluster, &c.Farm); c.Repository != "" && w.Account == (build.ID{}) {
@@ -86,7 +86,7 @@ func Check(ctx context.Context, c *recipe.Commit, p *lineage.Proof, w Wanted) (*
 	return q.report, nil
 }
 
-// claims returns an error unless the proof says that it is of this release. It makes the commit use the proof's recipe.
+// claims returns an error unless the proof claims to be for this release. It switches c to the proof's recipe version.
 func claims(c *recipe.Commit, p *lineage.Proof) error {
 	switch r := p.Release; {
 	case r == nil:
@@ -106,7 +106,7 @@ func (q *inquiry) fail(format string, args ...any) {
 	q.report.Failures = append(q.report.Failures, fmt.Sprintf(format, args...))
 }
 
-// refuseOthers fails for jobs and builds that are no part of the release.
+// refuseOthers adds a failure for each job or build that is not part of the release.
 func (q *inquiry) refuseOthers() {
 	for _, claimed := range q.proof.Release.Jobs {
 		if !slices.ContainsFunc(q.commit.All, func(j *jobfile.Job) bool { return j.Name == claimed.Name }) {
@@ -140,7 +140,7 @@ func ConfigOf(p *lineage.Proof, image string) []byte {
 	return nil
 }
 
-// Made returns the outputs of a result as inputs of other jobs.
+// Made converts the outputs of a result to inputs for other jobs.
 func Made(m *build.Manifest) (all []upload.Made) {
 	for _, e := range annex.Entries(m.Outputs) {
 		all = append(all, upload.Made{Entry: e})

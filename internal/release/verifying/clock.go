@@ -6,12 +6,12 @@ import (
 	"gavel/raftfsm/build"
 )
 
-// Clock counts the validators of one job that built it with another clock. Their findings are their own word, so one
-// alone neither stops a release nor clears it.
+// Clock counts the validators that built one job with a different clock. Nobody can check their findings, so a single
+// validator can neither block nor clear a release.
 type Clock struct {
 	Asked     bool // the build's terms vary the clock
-	Same      int  // got the same result
-	Dependent int  // found that the clock alone changes the result
+	Same      int  // validators that got the same result
+	Dependent int  // validators that found that the clock alone changes the result
 }
 
 // Dated reports whether the result depends on the clock.
@@ -46,8 +46,8 @@ func clockOf(b *build.Build) Clock {
 	return c
 }
 
-// checkClock fails if the commit demands that the clock is varied, and the build was not or is dated. Any other doubt
-// becomes a note.
+// checkClock fails if the commit sets vary-clock, and either the clock was not varied or the result depends on the
+// clock. Any other doubt becomes a note.
 func (q *inquiry) checkClock(b *build.Build, wrong func(format string, args ...any)) {
 	switch c, about := clockOf(b), q.report.Release; {
 	case q.commit.VaryClock && !c.Asked:

@@ -12,18 +12,18 @@ import (
 	"gavel/internal/release/recipe"
 )
 
-// maxDifferences limits what is named of one job.
+// maxDifferences limits how many differences are listed for one job.
 const maxDifferences = 6
 
-// comparison gathers how a build's action differs from the commit's. It only explains: the digests have decided.
+// comparison lists how a build's action differs from the commit's action. It only explains a mismatch of their digests.
 type comparison struct {
-	other string        // with which it is compared
+	other string        // names the other side in messages, such as "the commit"
 	blobs lineage.Blobs // of both actions
 	found []string
-	git   []string // a changed commit changes its .git too, so these come last
+	git   []string // differences in .git; listed last, because any change to a commit changes its .git too
 }
 
-// differences returns at least one sentence.
+// differences describes how two actions differ, in at least one sentence.
 func differences(want *recipe.Action, got lineage.Sum, blobs lineage.Blobs) []string {
 	r, err := blobs.Recipe(got)
 	var a *action.Action
@@ -56,7 +56,7 @@ func (c *comparison) add(format string, args ...any) {
 	c.found = append(c.found, fmt.Sprintf(format, args...))
 }
 
-// named compares two tables of texts.
+// named compares two maps, and records each name that is extra, missing or different.
 func (c *comparison) named(noun string, got, want map[string]string) {
 	both := maps.Clone(got)
 	maps.Copy(both, want)
@@ -106,7 +106,7 @@ func settings(a *action.Action) map[string]string {
 	return all
 }
 
-// directory descends only into directories that both sides have, so the commit bounds how many are read.
+// directory compares two directories. It enters only subdirectories that both sides have, so the commit bounds the work.
 func (c *comparison) directory(prefix string, got, want lineage.Sum) {
 	if got == want || len(c.found) > maxDifferences {
 		return
@@ -116,7 +116,7 @@ func (c *comparison) directory(prefix string, got, want lineage.Sum) {
 		c.add("its directory %q has other files, which cannot be listed: %v", "/"+prefix, err)
 		return
 	}
-	should, shouldBelow, _ := c.list(prefix, want) // the recipe has made it
+	should, shouldBelow, _ := c.list(prefix, want) // cannot fail: the recipe made this directory
 	c.named("input", is, should)
 	for _, p := range slices.Sorted(maps.Keys(shouldBelow)) {
 		if below, ok := isBelow[p]; ok {
@@ -125,7 +125,7 @@ func (c *comparison) directory(prefix string, got, want lineage.Sum) {
 	}
 }
 
-// list describes the entries of a directory, and returns the digests of its directories. Both are by path.
+// list returns a description of each entry in a directory, and the digest of each subdirectory. Both maps are by path.
 func (c *comparison) list(prefix string, sum lineage.Sum) (entries map[string]string, below map[string]lineage.Sum, _ error) {
 	d, err := c.blobs.Directory(lineage.Digest{SHA256: sum})
 	if err != nil {

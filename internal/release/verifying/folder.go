@@ -21,20 +21,20 @@ import (
 	"gavel/verify/attest"
 )
 
-// folder compares a directory with the release that its proofs have shown.
+// folder compares a directory with the verified release.
 type folder struct {
 	dir         string
 	report      *check.Report
-	proofs      []string // that were checked
+	proofs      []string // the paths of the proofs that were checked
 	layout      []Placed
 	olderRecipe bool // the proof is of recipe 1, and lists no attached files
-	// wanted has the check of each entry that the folder must have. The walk removes those that it finds.
+	// wanted holds a check for each entry that the folder must have. The walk removes each entry that it finds.
 	wanted map[string]func(name string, d fs.DirEntry) error
-	dirs   map[string]bool // that it may have
+	dirs   map[string]bool // the directories that the folder may have
 }
 
-// checkFolder adds a failure for each entry that differs from the release, that is missing, or that is no part of it.
-// of is the proof that came with the folder. An error says that the folder cannot be read.
+// checkFolder adds a failure for each entry that is changed, missing, or not part of the release. The argument `of` is
+// the proof that came with the folder. An error says that the folder cannot be read.
 func (c *Checked) checkFolder(ctx context.Context, proofs []string, of *lineage.Proof) (err error) {
 	f := &folder{report: c.Report, proofs: proofs, olderRecipe: of.Release.Recipe < 2, dirs: map[string]bool{".": true}}
 	if f.layout, err = layoutOf(c.Commit, of); err != nil {
@@ -106,7 +106,7 @@ func (f *folder) visit(c *Checked, name string, d fs.DirEntry) error {
 		f.fail(p, err)
 	}
 	if err == nil && (p == InputsName || p == InputsArchive) {
-		f.note("no farm has signed %s. A check or a rebuild takes a part of it only by its digest", p)
+		f.note("no farm has signed %s. A check or a rebuild verifies each part by its digest before use", p)
 	}
 	if d.IsDir() {
 		return fs.SkipDir
@@ -114,7 +114,7 @@ func (f *folder) visit(c *Checked, name string, d fs.DirEntry) error {
 	return nil
 }
 
-// stray says what to do about an entry that the release does not have. Browsers change the names of downloads.
+// stray returns the error for an entry that is not in the release. It detects renamed files, as browsers rename downloads.
 func (f *folder) stray(name string, d fs.DirEntry) error {
 	if sum, err := digestOf(name, d); err == nil && sum != lineage.EmptySum {
 		if at := slices.IndexFunc(f.layout, func(p Placed) bool { return p.Type == tree.File && p.Digest.Sum() == sum }); at >= 0 {
@@ -139,7 +139,7 @@ func digestOf(name string, d fs.DirEntry) (lineage.Sum, error) {
 	return attest.DigestOf(in)
 }
 
-// hasContent returns the error otherwise if a file has another digest.
+// hasContent checks a file's digest. If the digest differs, the error has the text `otherwise`.
 func hasContent(name string, d fs.DirEntry, want lineage.Sum, otherwise string) error {
 	got, err := digestOf(name, d)
 	if err == nil && got != want {
@@ -165,7 +165,7 @@ func (f *folder) checkOutput(want Placed, name string, d fs.DirEntry) error {
 	return fmt.Errorf("is not the file that job %s made", want.Job.Name)
 }
 
-// checkSums compares the list with the one that follows from the proof, and names the first line that differs.
+// checkSums compares SHA256SUMS with the list computed from the proof, and names the first line that differs.
 func (f *folder) checkSums(name string, d fs.DirEntry) error {
 	if !d.Type().IsRegular() {
 		return errNoFile
@@ -188,7 +188,7 @@ func (f *folder) checkSums(name string, d fs.DirEntry) error {
 	return fmt.Errorf("does not follow from the proof: its line %d is %.200q, and should be %.200q", line+1, is[line], should[line])
 }
 
-// checkProof accepts a proof that the reader has had checked. The proof of a further farm is named as unchecked.
+// checkProof accepts a proof file that was part of this check. For another farm's proof, it notes that it is unchecked.
 func (f *folder) checkProof(c *Checked, name string, d fs.DirEntry) error {
 	info, err := d.Info()
 	if err != nil {

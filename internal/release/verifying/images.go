@@ -18,10 +18,12 @@ import (
 	"gavel/sandbox"
 )
 
-// ErrOtherImage says that a reviewer of the commit's images would review an image in which no job runs.
-var ErrOtherImage = errors.New("the commit pins another image than its images address has")
+// ErrOtherImage says that the commit's image address does not lead to the pinned image. A reviewer would then inspect
+// the wrong image.
+var ErrOtherImage = errors.New("the commit's images address does not lead to the pinned image")
 
-// ImageSource returns how gavel image add names an image of a release's folder, and whether the folder has such inputs.
+// ImageSource returns the argument for gavel image add that names an image in a release's folder. exists says whether
+// the folder has that path.
 func ImageSource(c *recipe.Commit, folder, image string) (source string, exists bool) {
 	at, chosen := filepath.Join(folder, ImageDir(image)), ""
 	if c.Flat {
@@ -31,7 +33,7 @@ func ImageSource(c *recipe.Commit, folder, image string) (source string, exists 
 	return "oci:" + at + chosen, err == nil
 }
 
-// withDigest returns those addresses of the commit's images that have a digest.
+// withDigest returns the commit's image addresses that have a digest.
 func withDigest(c *recipe.Commit) (all []ociimage.Reference) {
 	for _, address := range c.Images {
 		if ref, _ := ociimage.ParseReference(address); ref.Digest != "" { // package jobfile has checked it
@@ -41,14 +43,14 @@ func withDigest(c *recipe.Commit) (all []ociimage.Reference) {
 	return all
 }
 
-// FollowAddresses returns the pinned image of each address of the commit that has a digest. configs are those of the
-// pinned images, by digest. get returns the manifest or index of an address.
+// FollowAddresses resolves each of the commit's addresses with a digest to a pinned image. configs holds the pinned
+// images' configurations, by digest. get returns the manifest or index of an address.
 func FollowAddresses(c *recipe.Commit, configs map[string][]byte, get func(ociimage.Reference) ([]byte, error)) (all []check.ImageAddress, _ error) {
 	pinned := slices.Sorted(maps.Keys(configs))
 	for _, ref := range withDigest(c) {
-		has := digest.Digest(ref.Digest) // it may be the image's own
+		has := digest.Digest(ref.Digest) // the digest may already be the image's own
 		for i := 0; i < len(pinned) && configs[has.String()] == nil; i++ {
-			var image struct{ Architecture string } // the reader's machine may have another
+			var image struct{ Architecture string } // the image's, because the reader's machine may differ
 			err := json.Unmarshal(configs[pinned[i]], &image)
 			if err == nil {
 				has, err = ociimage.Follow(digest.Digest(ref.Digest), image.Architecture, func(d digest.Digest) ([]byte, error) {

@@ -33,7 +33,7 @@ func TestAnAddressMustLeadToAPinnedImage(t *testing.T) {
 			"": {both, own}, "the proof lacks the manifest " + ociDigest(own): {both, other}, "to which no address of the commit leads": {both, own, other},
 		}},
 		{[]string{address(own), address(swapped)}, map[string][]string{
-			"the commit pins another image than its images address has": {swapped, own, other}, "lacks the manifest " + ociDigest(other): {swapped, own},
+			"the commit's images address does not lead to the pinned image": {swapped, own, other}, "lacks the manifest " + ociDigest(other): {swapped, own},
 		}},
 	} {
 		p := newProject(t, "")

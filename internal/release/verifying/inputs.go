@@ -17,8 +17,8 @@ import (
 // inputName matches the paths of the files that gavel release writes into the directory of inputs.
 var inputName = regexp.MustCompile(`^((packages|lfs)/[a-z0-9]+-[0-9a-f]+(\.stored)?|image-[0-9a-f]{12}/(index\.json|oci-layout|blobs/sha256/[0-9a-f]{64}))$`)
 
-// SumOfInputs returns one digest of the paths and the contents of the files in a directory of inputs. The error names an
-// entry that gavel release does not write.
+// SumOfInputs returns one digest over the paths and contents of all files in a directory of inputs. It returns an error
+// for an entry that gavel release would not write.
 func SumOfInputs(dir string) (lineage.Sum, error) {
 	list := sha256.New()
 	err := filepath.WalkDir(dir, func(name string, d fs.DirEntry, err error) error { // in lexical order
@@ -36,8 +36,8 @@ func SumOfInputs(dir string) (lineage.Sum, error) {
 	return lineage.Sum(list.Sum(nil)), err
 }
 
-// checkInputs checks the archive or the directory of inputs. listed is nil if the proof does not list the directory, as
-// one of recipe 1 cannot.
+// checkInputs checks the archive or the directory of inputs. listed is the digest that the proof lists. It is nil for
+// recipe 1, which lists none.
 func checkInputs(name string, d fs.DirEntry, listed *lineage.Sum) error {
 	sum, err := digestOf(name, d)
 	if d.Name() == InputsName {
@@ -49,8 +49,8 @@ func checkInputs(name string, d fs.DirEntry, listed *lineage.Sum) error {
 	return err
 }
 
-// blameInputs names the inputs if they have changed, because that explains why a check found no package. A
-// folder is then not verified, so the error becomes its report. A single file needs no inputs, and keeps the error.
+// blameInputs checks whether changed release inputs explain an error, such as a missing package. For a folder, the
+// error then becomes a failed report. A single file needs no such inputs, so the result is still an error.
 func (c *Checked) blameInputs(w Wanted, cause error) error {
 	p, err := c.first()
 	if err != nil || p.Release == nil {

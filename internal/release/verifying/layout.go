@@ -39,8 +39,8 @@ type Placed struct {
 	Output string // its path in the project
 }
 
-// Layout lists what a release's folder has of the results, sorted by path. A flat folder has only the files. The error
-// says that two of them cannot lie side by side.
+// Layout lists the results that belong in a release's folder, sorted by path. A flat folder has only regular files. An
+// error says that two files would get the same name.
 func Layout(c *recipe.Commit, results recipe.Results) (all []Placed, _ error) {
 	taken := map[string]string{}
 	for _, name := range slices.Concat([]string{ProofName, SumsName}, attachable) {

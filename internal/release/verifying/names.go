@@ -45,9 +45,9 @@ func (q *inquiry) findOutputs() {
 
 func endsWith(name, end string) bool { return strings.HasSuffix("/"+name, "/"+end) }
 
-// namedBy returns the released files that a reader may mean by a path: the one whose path is its longest end, or else all
-// with its last part. A link stands for the file that it leads to. Where the proof lies does not matter, because
-// anybody can copy it into a subdirectory.
+// namedBy returns the released files that a reader may mean by a path. It prefers the file whose path is the longest
+// suffix of name. Otherwise it returns all files with the same base name. It follows links. The proof's location is
+// ignored, because anybody can copy a proof into a subdirectory.
 func namedBy(layout []Placed, name string) (files []Placed) {
 	entries := slices.DeleteFunc(slices.Clone(layout), func(p Placed) bool { return p.Type == tree.Dir || !endsWith(name, p.Path) })
 	if len(entries) > 0 {
@@ -71,7 +71,7 @@ func namedBy(layout []Placed, name string) (files []Placed) {
 	return files
 }
 
-// refuseUnknown fails a file that no released job made.
+// refuseUnknown adds the failure for a file that no released job made.
 func (q *inquiry) refuseUnknown() {
 	made := func(j *jobfile.Job) bool {
 		return slices.ContainsFunc(q.results[j], func(m upload.Made) bool { return m.Type == tree.File && m.Digest.Sum() == q.File })

@@ -12,8 +12,8 @@ import (
 	"gavel/internal/release/recipe"
 )
 
-// openProject opens the project in which the directory source lies. If that has no release, the proof in a file chooses
-// among the commit's projects. It may not choose otherwise: a vendored project has its own farm and account.
+// openProject opens the project that contains the directory source. Only if that project has no release may the proof
+// choose another project of the commit. The choice matters, because a vendored project has its own farm and account.
 func openProject(ctx context.Context, source, tag string, proof proofFile) (*recipe.Commit, error) {
 	c, none := recipe.Open(ctx, source, tag)
 	if !errors.Is(none, recipe.ErrNoRelease) {
@@ -30,7 +30,7 @@ func openProject(ctx context.Context, source, tag string, proof proofFile) (*rec
 	return recipe.OpenFile(ctx, source, tag, file)
 }
 
-// foreignDirs are the usual places of other people's projects. Their owners can have any bytes signed for the commit.
+// foreignDirs are the usual directories of other people's projects. Those people could get any file signed for the commit.
 var foreignDirs = []string{"vendor", "vendored", "node_modules", "third_party", "third-party", "thirdparty", "3rdparty", "external", "extern", "deps", "subprojects", "testdata"}
 
 // claimedFile returns the path of the gavel.toml that a proof's actions name, or "".
@@ -43,7 +43,7 @@ func claimedFile(p *lineage.Proof) string {
 	return ""
 }
 
-// sameProject returns an error if a proof is of another project of the commit.
+// sameProject returns an error if a proof is for another project of the commit.
 func sameProject(c *recipe.Commit, p *lineage.Proof) error {
 	if file := claimedFile(p); file != "" && file != c.File {
 		return fmt.Errorf("the proof is of the project %.400q, but the check is of %s: if you trust that project, run the check in %.400q of the clone", file, c.File, path.Dir(file))

@@ -23,11 +23,11 @@ import (
 	"gavel/verify/policy"
 )
 
-// Request is a check as a command line describes it.
+// Request holds the command-line options of a check.
 type Request struct {
 	dossier.Request
 	Tag, Source string
-	Proofs      []string // without any, the one of the file's folder
+	Proofs      []string // if empty, the proof in the file's folder is used
 	// Online demands a recent status list of each farm. It comes from one of Logs, or from the log that the commit names.
 	Online bool
 	Logs   []string
@@ -36,23 +36,23 @@ type Request struct {
 // Checked is a release whose proofs were checked.
 type Checked struct {
 	Report *check.Report
-	Commit *recipe.Commit // nil if a damaged proof was to name the tag
-	Proof  *lineage.Proof // the first one; nil if it is damaged
-	Folder string         // the release's: the one that was checked, or in which that proof lies
+	Commit *recipe.Commit // nil if the tag had to come from a proof, and that proof is damaged
+	Proof  *lineage.Proof // the first proof; nil if it is damaged
+	Folder string         // the folder that was checked, or else the folder of the first proof
 
 	first proofFile
 	lists *statusLists
 }
 
-// proofFile returns a proof, which it reads only once: a proof may be large, or come from a pipe.
+// proofFile returns a proof. It reads the file only once, because a proof may be large or come from a pipe.
 type proofFile func() (*lineage.Proof, error)
 
 func proofAt(path string) proofFile {
 	return sync.OnceValues(func() (*lineage.Proof, error) { return readProof(path) })
 }
 
-// ByWorkflow reports whether the policy trusts a workflow in place of a recipe. It does not read the file, which may
-// be a pipe.
+// ByWorkflow reports whether the policy trusts a workflow instead of a recipe. It does not read File, which may be a
+// pipe.
 func (r *Request) ByWorkflow() (bool, error) {
 	asked := r.Request
 	asked.File = os.DevNull
@@ -73,14 +73,14 @@ func IsFolder(name string) bool {
 	return err == nil && info.IsDir()
 }
 
-// Check reads the files and checks them. File may be the release's folder, and without Tag the proof names the tag. The
-// caller closes the result unless there is an error. The error wraps recipe.ErrNoRelease if the commit has no recipe.
-// The file is then not verified.
+// Check reads the files and checks them. File may be the release's folder. If Tag is empty, the proof names the tag.
+// The caller must close the result. If the commit has no recipe, the error wraps recipe.ErrNoRelease, and the file is
+// not verified.
 func (r *Request) Check(ctx context.Context) (*Checked, error) {
 	whole := IsFolder(r.File)
 	out, err := r.check(ctx, whole)
 	if err == nil && whole {
-		out.Report.SHA256 = "" // a folder has none
+		out.Report.SHA256 = "" // a folder has no digest
 	}
 	return out, err
 }
@@ -216,7 +216,7 @@ func proofAbove(file string) ([]string, error) {
 	return nil, fmt.Errorf("there is no %s beside %s or in a directory above it: name the proof with --proof", ProofName, file)
 }
 
-// check wants each proof to pass, and one proof of each farm that the policy names.
+// check checks every proof. Each must pass, and each farm that the policy names must have a proof.
 func (out *Checked) check(ctx context.Context, proofs []string, d *dossier.Demands, w Wanted) error {
 	w.Options = check.Options{Trust: d.Trust, Cluster: d.Cluster, Now: cmp.Or(d.Trust.AsOf, time.Now())}
 	if w.Cluster == nil && d.Trust.Genesis != nil {
@@ -228,7 +228,7 @@ func (out *Checked) check(ctx context.Context, proofs []string, d *dossier.Deman
 		farms, w.Policy.ReleaseFarms = w.Policy.ReleaseFarms, nil
 	}
 	var passed []string
-	var published *lineage.Proof // that came with the folder
+	var published *lineage.Proof // the proof that came with the folder
 	for i, path := range proofs {
 		proof := out.first
 		if i > 0 {
@@ -263,7 +263,7 @@ func (out *Checked) check(ctx context.Context, proofs []string, d *dossier.Deman
 		return nil
 	}
 	out.Report.Release.Farms = passed
-	defer out.lists.refuseUnused(out.Report) // after a missing proof, which is the likelier cause
+	defer out.lists.refuseUnused(out.Report) // deferred, so that a missing proof, the likelier cause, is reported first
 	for _, f := range farms {
 		if !slices.Contains(passed, fmt.Sprintf("%x", f.Cluster)) {
 			v := policy.Violation{Rule: "release_farms", Why: fmt.Sprintf("no proof of the farm %x was given: add it with another --proof", f.Cluster)}
@@ -276,7 +276,7 @@ func (out *Checked) check(ctx context.Context, proofs []string, d *dossier.Deman
 	return nil
 }
 
-// join adds what a further farm's verified report says. For a whole folder all its results must be the first farm's.
+// join merges another farm's verified report into the first report. For a whole folder, both farms' results must be equal.
 func (out *Checked) join(p *lineage.Proof, report *check.Report, whole bool) {
 	for _, j := range out.Commit.Jobs {
 		if differences := DifferingJob(out.Proof, j, ResultOf(p, j)); whole && len(differences) > 0 {
@@ -300,7 +300,7 @@ func (out *Checked) checkOne(ctx context.Context, path string, proof proofFile, 
 		return nil, nil, err
 	}
 	if len(farms) > 0 {
-		var says build.ID // it only chooses among the policy's farms, and the check compares it again
+		var says build.ID // unverified; it only selects one of the policy's farms, and Check verifies it later
 		if g, err := dossier.ReadGenesis(p.Genesis); err == nil {
 			says = g.Digest()
 		}

@@ -19,7 +19,7 @@ func ResultOf(p *lineage.Proof, j *jobfile.Job) *build.Manifest {
 	return m
 }
 
-// BuiltAt returns about when a job was built, by the farm's word. The proof has passed Check.
+// BuiltAt returns the approximate time of a job's build, according to the farm. The proof has passed Check.
 func BuiltAt(p *lineage.Proof, j *jobfile.Job) time.Time {
 	return time.UnixMilli(transcriptOf(p, j).WallMillis)
 }
@@ -35,7 +35,7 @@ func transcriptOf(p *lineage.Proof, j *jobfile.Job) *build.Transcript {
 	return t
 }
 
-// Differing names the outputs in which two proofs of a release differ. Both have passed Check.
+// Differing names the outputs in which two proofs of a release differ. Both proofs have passed Check.
 func Differing(c *recipe.Commit, first, second *lineage.Proof) (all []string) {
 	for _, j := range c.All {
 		all = append(all, DifferingJob(first, j, ResultOf(second, j))...)

@@ -20,15 +20,15 @@ import (
 const (
 	// fetchPatience limits the fetching of one status list.
 	fetchPatience = 30 * time.Second
-	// recent is the age up to which a list counts as the farm's present one. A farm signs one each minute, and the
-	// reader's clock may be some minutes off.
+	// recent is the maximum age of a current status list. A farm signs a list each minute, and the reader's clock may be
+	// some minutes off.
 	recent = 15 * time.Minute
 )
 
 // ErrOffline says that a check was to fetch a recent status list, and got none.
 var ErrOffline = errors.New("later withdrawals are unknown, so nothing was verified")
 
-// statusLists gives each farm of a check its own status lists.
+// statusLists holds the status lists of all farms in a check.
 type statusLists struct {
 	online bool
 	all    []statusList
@@ -40,13 +40,13 @@ type statusList struct {
 	fetched, used bool
 }
 
-// of reports whether a list says that it is a farm's. The check compares its signatures.
+// of reports whether a list claims to be from this farm. The signatures are checked later.
 func (l *statusList) of(farm build.ID) bool {
 	f, err := statusfile.Split(l.raw)
 	return err == nil && f.Says.Origin == evidence.StatusOrigin(tlog.Origin(farm))
 }
 
-// SortAddresses moves the addresses among the paths of status lists to Logs. Only a check that is online may have some.
+// SortAddresses moves URLs from Status and MoreStatus to Logs. It refuses a URL unless Online is set.
 func (r *Request) SortAddresses() error {
 	paths := append([]string{r.Status}, r.MoreStatus...)
 	r.Status, r.MoreStatus = "", nil
@@ -63,7 +63,7 @@ func (r *Request) SortAddresses() error {
 	return nil
 }
 
-// statusLists returns the lists that the reader names. read are those of the request's files.
+// statusLists returns the lists that the reader names. read holds the contents of the request's status files.
 func (r *Request) statusLists(ctx context.Context, read [][]byte) (*statusLists, error) {
 	s, paths := &statusLists{online: r.Online}, append([]string{r.Status}, r.MoreStatus...)
 	for i, raw := range read {
@@ -90,7 +90,7 @@ func (s *statusLists) fetch(ctx context.Context, log string) error {
 	return nil
 }
 
-// take returns the lists of a farm. Online it asks the log that the commit names, unless the reader has named one.
+// take returns a farm's lists. An online check fetches one from the commit's log, unless the reader has named a log.
 func (s *statusLists) take(ctx context.Context, c *recipe.Commit, farm build.ID) (lists [][]byte, _ error) {
 	if s.online && !slices.ContainsFunc(s.all, func(l statusList) bool { return l.fetched && l.of(farm) }) {
 		if farm != c.Farm || c.Log == "" {
@@ -109,8 +109,8 @@ func (s *statusLists) take(ctx context.Context, c *recipe.Commit, farm build.ID)
 	return lists, nil
 }
 
-// age notes in the report shown if the list of a verified report is old at the date that was asked about. Online such a
-// list is an error, because anybody who has kept it can serve it again.
+// age adds a note to shown if the status list of the verified report r is old at the time now. In an online check an
+// old list is an error, because anybody can serve an old copy.
 func (s *statusLists) age(r, shown *check.Report, c *recipe.Commit, now time.Time) error {
 	if !r.Verified() || !shown.Verified() {
 		return nil
@@ -146,7 +146,7 @@ func roughly(d time.Duration) string {
 	return words.Count(int(d/time.Minute), "minute")
 }
 
-// refuseUnused fails for each list that fits no farm of the check, because the reader relies on it.
+// refuseUnused adds a failure for each list that belongs to no farm of the check, because the reader relies on that list.
 func (s *statusLists) refuseUnused(r *check.Report) {
 	for _, l := range s.all {
 		if !l.used {

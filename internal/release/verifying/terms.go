@@ -15,7 +15,7 @@ import (
 // Validators is the least number of machines that build each job again.
 const Validators = 2
 
-// checkTerms refuses terms with which the requester could choose who builds, or get a result that is checked less.
+// checkTerms refuses terms that let the requester choose the builder, or weaken the checking of the result.
 func checkTerms(step *check.Step, t *build.Terms, pool string, wrong func(format string, args ...any)) {
 	order := assurance.Strict()
 	order.Validators, order.Confirmations, order.Pool = Validators, check.ReleaseConfirmations, pool
@@ -25,7 +25,7 @@ func checkTerms(step *check.Step, t *build.Terms, pool string, wrong func(format
 	case len(t.Warm) > 0:
 		wrong("was ordered with warm directories, but a release is built cold")
 	case t.SamplePPM != draw.PPM:
-		wrong("was ordered with only a chance of being built again")
+		wrong("was ordered with sampling, so it had only a chance of being built again")
 	case errors.Is(err, assurance.ErrTooFew) && len(step.Dissenters) > 0:
 		wrong("is disputed: %s got another result, and too few workers confirm this one. A release needs %d beside the first, and it has %d", strings.Join(step.Dissenters, " and "), order.Confirmations, step.Confirmations)
 	case err != nil && !errors.Is(err, assurance.ErrFailed): // package check names a failed job
@@ -33,7 +33,7 @@ func checkTerms(step *check.Step, t *build.Terms, pool string, wrong func(format
 	}
 }
 
-// checkOrderer compares who ordered a build with whom the reader or the commit names.
+// checkOrderer compares a build's requester with the account or CI job that the reader or the commit names.
 func (q *inquiry) checkOrderer(b *build.Build, wrong func(format string, args ...any)) {
 	if account := cmp.Or(q.Account, q.commit.Account); account != (build.ID{}) {
 		if b.Requester != account {

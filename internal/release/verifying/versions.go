@@ -9,7 +9,7 @@ import (
 	"gavel/internal/release/recipe"
 )
 
-// listLFS adds the files of Git LFS that a job gets to the report.
+// listLFS adds a job's Git LFS files to the report.
 func (q *inquiry) listLFS(j *recipe.Job) {
 	about := q.report.Release
 	for _, p := range j.FromLFS() {
@@ -19,7 +19,7 @@ func (q *inquiry) listLFS(j *recipe.Job) {
 	about.LFS = slices.Compact(about.LFS)
 }
 
-// checkVersion checks what only recipe 2 can show. For recipe 1 it says what stays unchecked.
+// checkVersion makes the checks that need recipe 2. For recipe 1, it notes which facts stay unchecked.
 func (q *inquiry) checkVersion() {
 	about := q.report.Release
 	if q.commit.Version >= 2 {
@@ -28,7 +28,7 @@ func (q *inquiry) checkVersion() {
 	}
 	var open []string
 	if len(about.LFS) > 0 {
-		open = append(open, "whether the commit means Git LFS for "+words.Paths(about.LFS)+", whose bytes came through a pointer and are not in the commit")
+		open = append(open, "whether the commit intends Git LFS for "+words.Paths(about.LFS)+", whose bytes came through a pointer and are not in the commit")
 	}
 	for _, ref := range withDigest(q.commit) {
 		open = append(open, "whether "+ref.Source()+" has the pinned image")

@@ -54,7 +54,7 @@ func TestAuditFromTheCommandLine(t *testing.T) {
 		}
 		return out.String(), errs.String()
 	}
-	if text, _ := call(exitGood, "audit", "--state", state, "--dir", dir); !strings.Contains(text, "nothing deviates") {
+	if text, _ := call(exitGood, "audit", "--state", state, "--dir", dir); !strings.Contains(text, "no violation found") {
 		t.Error(text)
 	}
 	if _, said := call(exitUnusable, "audit", "--dir", dir, "--cluster="); !strings.Contains(said, "--cluster has an empty value") {

@@ -83,7 +83,7 @@ func releaseTable() map[string]evidenceRow {
 		}},
 		"another image at the address": {
 			order:  releasetest.Order{Release: fmt.Sprintf("images = ['docker://registry.invalid/tools@%s']", cas.Of([]byte(reviewed)).OCI())},
-			proved: func(p *published) { p.proof.Release.Manifests = [][]byte{[]byte(reviewed)} }, wrong: withClone, says: "pins another image",
+			proved: func(p *published) { p.proof.Release.Manifests = [][]byte{[]byte(reviewed)} }, wrong: withClone, says: "does not lead to the pinned image",
 		},
 		"a pointer, recipe 1": {order: releasetest.Order{Files: pointer, Recipe: 1}, says: "sample.txt, whose bytes came through a pointer"},
 		"a pointer, recipe 2": {order: releasetest.Order{Files: pointer}},

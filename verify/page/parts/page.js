@@ -121,7 +121,7 @@ function hear(job, message) {
   } else if (message.progress) {
     const p = message.progress;
     $("bar").value = p.leaves / Math.max(p.size, 1);
-    $("count").textContent = `${p.leaves} of ${p.size} leaves, ${p.builds} builds, ${p.deviations} deviations`;
+    $("count").textContent = `${p.leaves} of ${p.size} leaves, ${p.builds} builds, ${p.deviations} violations`;
   } else if (message.login) {
     end({ending: "unusable", title: "Log in to check this file", lines: [served
       ? "this farm is private. Run gavel login --web, open the link that it prints, and drop the file again."
