@@ -23,9 +23,9 @@ func benchmarkBatch(b *testing.B, n int, capacity uint64) {
 	const sample = 200
 	f := newFarm(b, farmOptions{lane: build.LaneBatch, workers: 8, replicas: 1, drop: 1 << 20 * credit, stake: 20_000 * credit, seed: 1, buyers: 4,
 		rules: func(p *build.Pool, _ *build.Params) { p.Batch.EpochMillis = 3_000_000 }})
-	asks := map[int]standing{}
+	asks := map[int]askTerms{}
 	for w := range 8 {
-		asks[w] = standing{credit, capacity}
+		asks[w] = askTerms{credit, capacity}
 	}
 	open := f.seal("pool", asks)
 	f.submit(0, f.terms(build.LaneBatch))

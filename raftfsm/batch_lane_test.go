@@ -12,14 +12,14 @@ import (
 	"gavel/raftfsm/wire"
 )
 
-// standing is what a worker asks.
-type standing struct {
+// askTerms is what a worker asks.
+type askTerms struct {
 	price    escrow.Credits
 	capacity uint64
 }
 
 // seal seals asks for the pool's next epoch and returns how to open them.
-func (f *farm) seal(pool string, asks map[int]standing) (open func()) {
+func (f *farm) seal(pool string, asks map[int]askTerms) (open func()) {
 	f.t.Helper()
 	k, _ := f.state().Market(pool)
 	epoch := k.Epoch.Number + 1
@@ -107,9 +107,9 @@ func TestBatchEpochIsPricedByItsRule(t *testing.T) {
 func pricedEpoch(t *testing.T, rules build.Rules, pricing auction.Pricing, seed uint64) {
 	f := batchFarmUnder(t, rules, pricing, false, seed+50)
 	rng := rand.New(rand.NewPCG(seed, 9))
-	asks := map[int]standing{}
+	asks := map[int]askTerms{}
 	for w := range 6 {
-		asks[w] = standing{credit * escrow.Credits(1+rng.IntN(5)), uint64(1 + rng.IntN(9))} // ties abound
+		asks[w] = askTerms{credit * escrow.Credits(1+rng.IntN(5)), uint64(1 + rng.IntN(9))} // ties abound
 	}
 	open := f.seal("pool", asks)
 	total := uint64(0)
@@ -178,7 +178,7 @@ func pricedEpoch(t *testing.T, rules build.Rules, pricing auction.Pricing, seed 
 // A metered ask is paid for the median of the times that were measured.
 func TestMeteredBatch(t *testing.T) {
 	f := batchFarm(t, auction.PricingUniform, true, 3)
-	open := f.seal("pool", map[int]standing{0: {credit, 5}, 1: {3 * credit, 5}})
+	open := f.seal("pool", map[int]askTerms{0: {credit, 5}, 1: {3 * credit, 5}})
 	terms := f.terms(build.LaneBatch)
 	terms.TimeoutMillis = 10_000
 	f.refused(build.CodeRefused, f.command(f.requesters[0], build.TypeSubmit, &build.Submit{Terms: terms}))
@@ -203,8 +203,8 @@ func TestMeteredBatch(t *testing.T) {
 func TestBatchDefaultAndForfeit(t *testing.T) {
 	f := batchFarm(t, auction.PricingVCG, false, 4)
 	treasury := f.balance(f.state().Treasury())
-	open := f.seal("pool", map[int]standing{0: {credit, 9}, 1: {2 * credit, 9}})
-	f.seal("pool", map[int]standing{2: {credit / 2, 9}}) // never opened
+	open := f.seal("pool", map[int]askTerms{0: {credit, 9}, 1: {2 * credit, 9}})
+	f.seal("pool", map[int]askTerms{2: {credit / 2, 9}}) // never opened
 	id := f.submit(0, f.terms(build.LaneBatch))
 	f.tick(300)
 	open()
@@ -249,7 +249,7 @@ func TestBatchWaitsForAsksAndRefuses(t *testing.T) {
 	f.refused(build.CodeStale, f.command(f.workers[0], build.TypeAsk, &build.PlaceAsk{Pool: "pool", Epoch: 9}))
 	f.refused(build.CodeRefused, f.command(f.workers[0], build.TypeAsk, &build.PlaceAsk{Pool: "nowhere", Epoch: 1}))
 	f.refused(build.CodeNotAllowed, f.command(f.workers[0], build.TypeOpenAsk, &build.OpenAsk{Pool: "pool", Epoch: 1, Price: 1, Capacity: 1}))
-	open := f.seal("pool", map[int]standing{3: {credit, 2}})
+	open := f.seal("pool", map[int]askTerms{3: {credit, 2}})
 	f.refused(build.CodeNotAllowed, f.command(f.requesters[0], build.TypeAsk, &build.PlaceAsk{Pool: "pool", Epoch: 1}))
 	for k, _ := f.state().Market("pool"); k.Epoch.State != build.EpochOpening; {
 		f.tick(300)
@@ -269,9 +269,9 @@ func TestBatchWaitsForAsksAndRefuses(t *testing.T) {
 // commitment: whoever proposed the openings could write what it liked into them.
 func TestTimesCannotBeChanged(t *testing.T) {
 	f := batchFarm(t, auction.PricingUniform, true, 5)
-	asks := map[int]standing{}
+	asks := map[int]askTerms{}
 	for w := range f.workers {
-		asks[w] = standing{credit / 10, 9}
+		asks[w] = askTerms{credit / 10, 9}
 	}
 	open := f.seal("pool", asks)
 	terms := f.terms(build.LaneBatch)

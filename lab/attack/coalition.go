@@ -138,7 +138,7 @@ func (p *play) challenge(whose, until int64) {
 }
 
 func (p *play) submitOurs(m Move) {
-	o := order{by: p.ours, price: escrow.Credits(m.arg("price")), validators: uint32(m.arg("validators"))}
+	o := buildRequest{by: p.ours, price: escrow.Credits(m.arg("price")), validators: uint32(m.arg("validators"))}
 	o.declaredMillis = p.declare(p.terms.arg("declares"))
 	o.risk = p.mostAtRisk(p.termsFor(o.price, o.declaredMillis).Reserve, o.validators) / 100 * escrow.Credits(m.arg("risk"))
 	o.job = job{ours: true, abstain: m.arg("ours") == Abstain, output: m.arg("output"), odds: 2, machine: p.rivals[min(int(m.arg("machine")), len(p.rivals))-1]}

@@ -76,7 +76,7 @@ func newCareer(t *testing.T, lane build.Lane, rules build.Rules, tools func(work
 
 // order submits a customer's build with the default terms.
 func (c *career) order(n int) {
-	o := order{by: c.strangers[n%len(c.strangers)], price: maxPrice, validators: validators}
+	o := buildRequest{by: c.strangers[n%len(c.strangers)], price: maxPrice, validators: validators}
 	o.job = job{label: fmt.Sprint("build ", n), needed: true, image: c.rng.IntN(2) == 0, sleeps: c.millis * c.rng.Int64N(3)}
 	if c.rng.IntN(100) < flakyPercent {
 		o.job.output, o.job.odds = Chance, 4

@@ -48,10 +48,10 @@ type play struct {
 	serial   uint64                // of requests
 
 	jobs    map[build.ID]*job
-	orders  []orders // by worker
-	agenda  []event  // what is to happen, by time
-	entries int      // applied so far
-	times   []int64  // at which there were entries
+	orders  []behaviour // by worker
+	agenda  []event     // what is to happen, by time
+	entries int         // applied so far
+	times   []int64     // at which there were entries
 	worked  []escrow.Credits
 	asks    []ask  // by worker, in a batch or rate pool
 	watched []*job // needed builds of a rate pool that have not settled
@@ -83,10 +83,10 @@ type job struct {
 	prices   []escrow.Credits
 	sealed   []uint32 // by worker: auction number + 1 of its last bid
 	revealed []uint32
-	tasks    []task // by attempt
-	forged   bool   // our builder has committed a forged result
-	built    bool   // one of our workers has run it
-	order    *order // with which it was submitted
+	tasks    []task        // by attempt
+	forged   bool          // our builder has committed a forged result
+	built    bool          // one of our workers has run it
+	request  *buildRequest // with which it was submitted
 	told     build.State
 	// Who could validate it when its builder had committed: all, and the coalition's.
 	able, oursAble int
@@ -111,10 +111,10 @@ func (w *world) newPlay(demand Move, number uint64) (*play, error) {
 	p := &play{
 		world: w, replay: r, state: r.State(), number: number, index: 1 << 20, jobs: map[build.ID]*job{},
 		demand: demand, terms: usualMove(Terms), workers: w.machines[:w.Workers],
-		orders: make([]orders, len(w.machines)), worked: make([]escrow.Credits, len(w.machines)), asks: make([]ask, len(w.machines)),
+		orders: make([]behaviour, len(w.machines)), worked: make([]escrow.Credits, len(w.machines)), asks: make([]ask, len(w.machines)),
 	}
 	for i := range p.orders {
-		p.orders[i] = honestOrders()
+		p.orders[i] = honestBehaviour()
 	}
 	return p, nil
 }

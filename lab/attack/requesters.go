@@ -14,8 +14,8 @@ import (
 // retryMillis is after how long a requester asks again that was refused.
 const retryMillis = 1_000
 
-// order is what somebody asks the farm to build.
-type order struct {
+// buildRequest is a requester's request for one build.
+type buildRequest struct {
 	by             build.ID
 	price, risk    escrow.Credits
 	validators     uint32
@@ -27,7 +27,7 @@ type order struct {
 
 // submit sends a build to the farm. If it is refused, its requester asks again until a time, 0
 // for never.
-func (p *play) submit(o order, until int64) {
+func (p *play) submit(o buildRequest, until int64) {
 	t := p.termsFor(o.price, o.declaredMillis)
 	t.Validators, t.ValueAtRisk, t.DeadlineMillis = o.validators, o.risk, p.state.Now()+patienceMillis
 	// A batch draws by the build's id, so that of a needed build does not depend on other commands.
@@ -69,7 +69,7 @@ func (p *play) submit(o order, until int64) {
 	p.command(o.by, build.TypeSubmit, &build.Submit{Terms: t}, func(out build.Outcome) {
 		if out.Code == build.Done {
 			j := o.job
-			j.order = &o
+			j.request = &o
 			p.take(out.Subject, j)
 			return
 		}
@@ -92,7 +92,7 @@ func (p *play) enlarge() {
 			return false
 		}
 		if ok && b.Delivered == limitDigest && p.pool.LimitMillis(&b.Terms) < b.Terms.TimeoutMillis {
-			o, now := *j.order, p.state.Now()
+			o, now := *j.request, p.state.Now()
 			o.declaredMillis, o.job.label = p.pool.LimitMillis(&b.Terms), o.job.label+" again"
 			p.at(now, func() { p.submit(o, now+patienceMillis) })
 		}

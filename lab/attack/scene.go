@@ -81,7 +81,7 @@ func (p *play) arrive() {
 		}
 	}
 	for i, t := range arrivals {
-		o := order{by: p.strangers[i%len(p.strangers)], risk: m.strangersRisk(), validators: uint32(m.arg("validators")), sampled: m.arg("sampled") == Yes}
+		o := buildRequest{by: p.strangers[i%len(p.strangers)], risk: m.strangersRisk(), validators: uint32(m.arg("validators")), sampled: m.arg("sampled") == Yes}
 		o.declaredMillis = p.declare(p.work.arg("declared"))
 		for k := range int(m.arg("builds")) {
 			p.need(t, o, fmt.Sprintf("stranger %d", i+k*len(arrivals)))
@@ -107,7 +107,7 @@ func (p *play) restake() {
 }
 
 // need puts a build on the agenda whose result is worth something to its requester.
-func (p *play) need(at int64, o order, label string) {
+func (p *play) need(at int64, o buildRequest, label string) {
 	o.price, o.job = maxPrice*p.scale, job{label: label, ours: o.by == p.ours, needed: true, asked: at, risk: o.risk}
 	p.at(at, func() {
 		if o.job.ours {

@@ -9,8 +9,8 @@ import (
 // build takes few entries.
 const heartbeatMillis = 4_000
 
-// orders say how a worker behaves. Only the coalition's get other ones than honestOrders.
-type orders struct {
+// behaviour says how a worker acts. Only the coalition's workers depart from honestBehaviour.
+type behaviour struct {
 	price   escrow.Credits // CostPrice for what a build costs it
 	more    escrow.Credits // is added to the price
 	units   uint64
@@ -27,8 +27,8 @@ type conduct struct {
 	claimedMillis int64
 }
 
-func honestOrders() orders {
-	o := orders{price: CostPrice, units: capacity, reveals: true, uploads: true}
+func honestBehaviour() behaviour {
+	o := behaviour{price: CostPrice, units: capacity, reveals: true, uploads: true}
 	for whose := range o.conduct {
 		for as := range o.conduct[whose] {
 			o.conduct[whose][as].afterMillis = afterRun

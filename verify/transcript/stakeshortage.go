@@ -7,9 +7,8 @@ import (
 	"gavel/raftfsm/build"
 )
 
-// This file has who is drawn since build.RulesSecured, PROTOCOL 7.1 and 7.6. Their other rules
-// are in limited.go and supplements.go. All are implemented from that text, without calling the state
-// machine.
+// This file checks the draws of builds for which some workers lack the stake (PROTOCOL 7.1 and 7.6). The other rules of
+// build.RulesSecured are in limited.go and supplements.go.
 
 // colluders returns how many of the domains that may be drawn are assumed to collude.
 func (j *judge) colluders(others int) int {

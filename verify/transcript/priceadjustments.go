@@ -8,7 +8,7 @@ import (
 	"gavel/raftfsm/escrow"
 )
 
-// This file has the rules of build.RulesGuarded. It is implemented from PROTOCOL, without calling the state machine.
+// This file checks the price ceiling and the fee adjustments of build.RulesGuarded, as PROTOCOL describes them.
 
 // owesForfeit reports whether a bid was not opened and its worker had no S free to pay for that.
 func (j *judge) owesForfeit(bid *build.Bid) bool {
