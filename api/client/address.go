@@ -13,7 +13,7 @@ import (
 	"gavel/api/client/access"
 	"gavel/api/client/farmdir"
 	"gavel/api/refusal"
-	"gavel/internal/base/recoveries"
+	"gavel/internal/base/recoveryids"
 )
 
 // toAddress connects to a farm by its address, without a farm directory. The expected farm id comes from the key
@@ -44,7 +44,7 @@ func toAddress(ctx context.Context, at *access.Place, named string) (*Farm, erro
 	o := api.Options{Endpoints: at.Addresses, Signer: key, Cluster: cluster, ReadGenesis: access.ReadGenesis, NoProxy: at.NoProxy}
 	kept := access.Keep(cluster)
 	kept.Follow(&o, nil) // if the rosters cannot be saved, the client asks the farm for them each time
-	o.Recoveries = func() [][32]byte { return append(recoveries.Accepted(), at.Recoveries...) }
+	o.Recoveries = func() [][32]byte { return append(recoveryids.Accepted(), at.Recoveries...) }
 	if err := reachable(ctx, &o); err != nil {
 		return nil, refusal.NoFarm(fmt.Errorf("no farm answers at %s (%w). Is the address right, and does the farm listen on that address (`gavel up --listen`)?", strings.Join(at.Addresses, ","), err))
 	}

@@ -35,7 +35,7 @@ import (
 	"gavel/api/seal"
 	"gavel/cas"
 	"gavel/cas/client"
-	"gavel/internal/base/recoveries"
+	"gavel/internal/base/recoveryids"
 	"gavel/internal/base/retry"
 	"gavel/internal/base/webproxy"
 )
@@ -181,7 +181,7 @@ func toDir(ctx context.Context, at *access.Place, named string) (*Farm, error) {
 		return nil, refusal.Because(fmt.Errorf("the key is for farm %x, but the farm in %s is %x. Nothing was sent. Use --key with a key for the farm in that directory", key.Cluster[:4], dir, o.Cluster[:4]))
 	}
 	dir.Follow(&o, nil) // ignore errors from caching the rosters in dir: the next client can ask the farm again
-	o.Recoveries = func() [][32]byte { return append(recoveries.Accepted(string(dir)), at.Recoveries...) }
+	o.Recoveries = func() [][32]byte { return append(recoveryids.Accepted(string(dir)), at.Recoveries...) }
 	if err := reachable(ctx, &o); err != nil {
 		return nil, refusal.NoFarm(fmt.Errorf("the farm in %s does not answer at %s (%w). All accepted work is safe in that directory. Start the farm with `%s`",
 			dir, strings.Join(o.Addresses(), ", "), err, dir.Start()))

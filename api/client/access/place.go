@@ -11,7 +11,7 @@ import (
 
 	"gavel/api/client/farmdir"
 	"gavel/api/refusal"
-	"gavel/internal/base/recoveries"
+	"gavel/internal/base/recoveryids"
 )
 
 // Place is where a farm is: a directory of this machine, or addresses.
@@ -75,6 +75,6 @@ func (p *Place) String() string {
 
 // Keep is the directory in which attestations of a farm are kept that is named by its addresses.
 func Keep(cluster [32]byte) farmdir.Dir {
-	data := cmp.Or(recoveries.UserDir(), filepath.Join(os.TempDir(), fmt.Sprintf("gavel-%d", os.Getuid()), "gavel"))
+	data := cmp.Or(recoveryids.UserDir(), filepath.Join(os.TempDir(), fmt.Sprintf("gavel-%d", os.Getuid()), "gavel"))
 	return farmdir.Dir(filepath.Join(data, hex.EncodeToString(cluster[:8])))
 }

@@ -10,7 +10,7 @@ import (
 
 	"gavel/api"
 	"gavel/api/client/farmdir"
-	"gavel/internal/base/recoveries"
+	"gavel/internal/base/recoveryids"
 	"gavel/verify/typed"
 )
 
@@ -60,7 +60,7 @@ func (p *Place) followWorker() error {
 	}
 	o := api.Options{Endpoints: c.Endpoints, Cluster: p.Cluster}
 	farmdir.Dir(beside(c.Dir)).Follow(&o, nil) // the coordinators of the configuration may all have been replaced
-	p.Dir, p.Addresses, p.Recoveries = "", o.Addresses(), recoveries.Accepted(beside(c.Dir))
+	p.Dir, p.Addresses, p.Recoveries = "", o.Addresses(), recoveryids.Accepted(beside(c.Dir))
 	return nil
 }
 

@@ -7,7 +7,7 @@ import (
 	"path/filepath"
 
 	"gavel/api"
-	"gavel/internal/base/recoveries"
+	"gavel/internal/base/recoveryids"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/wire"
 )
@@ -33,7 +33,7 @@ func (d Dir) Remembered() (chain build.Rosters) {
 // the next connection. If failed is not nil, it is told when they cannot be written.
 func (d Dir) Follow(o *api.Options, failed func(error)) {
 	o.Follow, o.Rosters = true, d.Remembered()
-	o.Recoveries = func() []build.ID { return recoveries.Accepted(string(d)) }
+	o.Recoveries = func() []build.ID { return recoveryids.Accepted(string(d)) }
 	o.Remember = func(chain build.Rosters) {
 		n := len(chain)
 		if have := d.Remembered(); len(have) >= n && have[n-1].GroupKey == chain[n-1].GroupKey && len(have) > len(o.Rosters) {

@@ -17,7 +17,7 @@ import (
 	"gavel/api/client/farmdir"
 	"gavel/api/refusal"
 	"gavel/cmd/gavel/cli"
-	"gavel/internal/base/recoveries"
+	"gavel/internal/base/recoveryids"
 )
 
 // confirmFlags are the flags of confirm.
@@ -126,7 +126,7 @@ Exit status without FILE:
 	f.addAmounts(c, "default: no limit")
 	c.Flags().StringVar(&f.pool, "pool", "", "the pool that builds the steps again (default: each step's own)")
 	c.Flags().StringVar(&f.source, "source", "", "the `CLONE` from which FILE was built; no step is needed for a file of its commit")
-	c.Flags().Var(recoveries.Flag{IDs: &f.recoveries}, "recovery", recoveries.FlagUsage)
+	c.Flags().Var(recoveryids.Flag{IDs: &f.recoveries}, "recovery", recoveryids.FlagUsage)
 	c.Flags().BoolVar(&f.asJSON, "json", false, "print JSON")
 	return c
 }

@@ -26,7 +26,7 @@ import (
 	"gavel/cmd/gavel/founding"
 	"gavel/coordinator"
 	"gavel/coordinator/members"
-	"gavel/internal/base/recoveries"
+	"gavel/internal/base/recoveryids"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/escrow"
 	"gavel/verify/dossier"
@@ -165,7 +165,7 @@ func (n *newcomer) settle(ctx context.Context, f *client.Farm, info *gavelv1.Inf
 		return err
 	}
 	if n.invited.Recovery != (build.ID{}) { // the client has checked the chain, and Take refuses a recovery
-		if err := errors.Join(members.WriteChain(n.Dir.Node(founding.MachineNode), f.Rosters()), recoveries.Accept(string(n.Dir), n.invited.Recovery)); err != nil {
+		if err := errors.Join(members.WriteChain(n.Dir.Node(founding.MachineNode), f.Rosters()), recoveryids.Accept(string(n.Dir), n.invited.Recovery)); err != nil {
 			return err
 		}
 	}

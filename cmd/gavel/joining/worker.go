@@ -25,7 +25,7 @@ import (
 	"gavel/cmd/gavel/internal/leftout"
 	"gavel/cmd/gavel/internal/toolclass"
 	"gavel/internal/base/format"
-	"gavel/internal/base/recoveries"
+	"gavel/internal/base/recoveryids"
 	"gavel/internal/node/budget"
 	"gavel/internal/protocol/profiles"
 	"gavel/raftfsm"
@@ -136,7 +136,7 @@ func (n *newcomer) join(ctx context.Context, term *cli.Terminal, v *invitation.I
 		Endpoints: v.Addresses, Cluster: cluster, Pool: v.Pool, Operator: v.Operator, Slots: machineSlots(), StoreSize: cmp.Or(n.storeSize, diskShare),
 	}
 	c.Machine = cmp.Or(n.machine, old.Machine, c.Name)
-	if err := recoveries.Accept(n.dir, v.Recovery); err != nil {
+	if err := recoveryids.Accept(n.dir, v.Recovery); err != nil {
 		return err
 	}
 	f, err := client.ConnectAt(ctx, &access.Place{Addresses: v.Addresses, Cluster: v.Cluster, Recoveries: [][32]byte{v.Recovery}}, keyFile)

@@ -18,7 +18,7 @@ import (
 	"gavel/api/client/farmdir"
 	"gavel/cmd/gavel/cli"
 	"gavel/internal/base/format"
-	"gavel/internal/base/recoveries"
+	"gavel/internal/base/recoveryids"
 	"gavel/internal/proof/history"
 	"gavel/verify/audit"
 	"gavel/verify/tlog"
@@ -128,7 +128,7 @@ func auditFlags(c *cobra.Command, r *audit.Request, farm, key *string, asJSON *b
 	c.Flags().StringVar(&r.Dir, "dir", "", "audit the copy of a log in `DIR`; every byte in it is checked")
 	c.Flags().StringVar(&r.Cluster, "cluster", "", "the `ID` of the cluster that you trust, in hex")
 	c.Flags().StringVar(&r.Genesis, "genesis", "", "the genesis `FILE` that you trust")
-	c.Flags().Var(recoveries.Flag{IDs: &r.Recoveries}, "recovery", recoveries.FlagUsage)
+	c.Flags().Var(recoveryids.Flag{IDs: &r.Recoveries}, "recovery", recoveryids.FlagUsage)
 	c.Flags().StringArrayVar(&r.Since, "since", nil, "a checkpoint `FILE` that you kept: it must be of the same log; repeat it for more")
 	c.Flags().StringArrayVar(&r.Receipts, "receipt", nil, "a receipt `FILE` that you kept: its command must be in the log; repeat it for more")
 	c.Flags().BoolVar(asJSON, "json", false, "print JSON")
@@ -136,7 +136,7 @@ func auditFlags(c *cobra.Command, r *audit.Request, farm, key *string, asJSON *b
 
 // auditSource decides which log is audited. Without --url and --dir it is the log of a farm.
 func auditSource(ctx context.Context, r *audit.Request, farm, key string) error {
-	r.Recoveries = append(r.Recoveries, recoveries.Accepted()...)
+	r.Recoveries = append(r.Recoveries, recoveryids.Accepted()...)
 	if r.Dir != "" || r.URL != "" {
 		if farm != "" || r.Dir != "" && r.URL != "" {
 			return cli.Usage("more than one log was given: give only one of --farm, --url and --dir")
@@ -151,7 +151,7 @@ func auditSource(ctx context.Context, r *audit.Request, farm, key string) error 
 	if dir == "" {
 		return servedLog(ctx, r, farm, key)
 	}
-	r.Recoveries = append(r.Recoveries, recoveries.Accepted(string(dir))...)
+	r.Recoveries = append(r.Recoveries, recoveryids.Accepted(string(dir))...)
 	if err := format.Check(string(dir)); err != nil {
 		return err
 	}

@@ -13,7 +13,7 @@ import (
 	"gavel/cmd/gavel/cli"
 	"gavel/cmd/gavel/internal/proving"
 	"gavel/internal/base/durable"
-	"gavel/internal/base/recoveries"
+	"gavel/internal/base/recoveryids"
 	"gavel/internal/proof/lineage"
 )
 
@@ -75,7 +75,7 @@ Exit status:
 	f.StringVar(&s.provenance, "provenance", "", "also write the SLSA provenance to this `FILE`")
 	f.BoolVar(&s.statement, "statement", false, "write the statement of one action, and no proof")
 	f.BoolVar(&s.Provenances, "builders", false, "add the workers' own attestations, which a policy with builders needs")
-	f.Var(recoveries.Flag{IDs: &s.Recoveries}, "recovery", recoveries.FlagUsage)
+	f.Var(recoveryids.Flag{IDs: &s.Recoveries}, "recovery", recoveryids.FlagUsage)
 	f.BoolVarP(&s.verbose, "verbose", "v", false, "also list all steps with their commands, and all inputs")
 	f.BoolVar(&s.asJSON, "json", false, "print what verify --json prints")
 	return c

@@ -28,7 +28,7 @@ import (
 	"gavel/cmd/gavel/internal/releasing"
 	"gavel/cmd/gavel/internal/running"
 	"gavel/internal/base/format"
-	"gavel/internal/base/recoveries"
+	"gavel/internal/base/recoveryids"
 	"gavel/internal/release/verifying"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/wire"
@@ -280,7 +280,7 @@ func rebuildRelease(ctx context.Context, c *cobra.Command, f *rebuildFlags, file
 		}
 		defer func() { err = errors.Join(err, b.Close()) }()
 	}
-	f.release.File, f.release.Recoveries = file, recoveries.Accepted()
+	f.release.File, f.release.Recoveries = file, recoveryids.Accepted()
 	checked, err := f.release.Check(ctx)
 	if err != nil {
 		return cli.Refused(err)

@@ -12,7 +12,7 @@ import (
 
 	"gavel/cmd/gavel/cli"
 	"gavel/cmd/gavel/internal/proving"
-	"gavel/internal/base/recoveries"
+	"gavel/internal/base/recoveryids"
 	"gavel/internal/base/repeated"
 	"gavel/internal/proof/check"
 	"gavel/internal/release/verifying"
@@ -139,7 +139,7 @@ Exit status:
 			return cli.Wants("BUNDLE", "FILE")(c, args)
 		},
 		RunE: cli.Action(func(ctx context.Context, c *cobra.Command, args []string) error {
-			s.request.Recoveries = append(s.request.Recoveries, recoveries.Accepted()...)
+			s.request.Recoveries = append(s.request.Recoveries, recoveryids.Accepted()...)
 			if s.request.ReadOnce(); s.release != "" || len(args) == 1 && verifying.IsFolder(args[0]) {
 				return s.verifyRelease(ctx, c, args)
 			}
@@ -194,7 +194,7 @@ Exit status:
 	f.IntVar(&s.request.Quorum, "witness-quorum", 0, "how many of these witnesses must have signed the checkpoint (default: all, or as many as the policy says)")
 	f.StringVar(&s.further.open, "open", "", "for a builder's attestation: show and prove the command that was withheld, with the requester's `FILE` withheld.json")
 	f.StringVar(&s.further.source, "source", "", "compare the inputs with the commit of a local `CLONE`: the one that it has checked out, or that a builder's attestation names")
-	f.Var(recoveries.Flag{IDs: &s.request.Recoveries}, "recovery", recoveries.FlagUsage)
+	f.Var(recoveryids.Flag{IDs: &s.request.Recoveries}, "recovery", recoveryids.FlagUsage)
 	s.invoice.flags(f)
 	f.BoolVar(&s.asJSON, "json", false, "print JSON")
 	return c

@@ -24,7 +24,7 @@ import (
 	"strings"
 	"syscall"
 
-	"gavel/internal/base/recoveries"
+	"gavel/internal/base/recoveryids"
 	"gavel/internal/base/repeated"
 	"gavel/internal/proof/check"
 	"gavel/verify/audit"
@@ -138,7 +138,7 @@ func parse(f *flag.FlagSet, args []string) (err error) {
 
 // demands defines the flags that say what the reader trusts and demands. where is the place of the farm's own files.
 func demands(f *flag.FlagSet, r *dossier.Request, where string) {
-	r.Recoveries = recoveries.Accepted()
+	r.Recoveries = recoveryids.Accepted()
 	f.BoolVar(&r.Strict, "strict", false, "pass only a file whose steps all succeeded and were reproduced by other machines; with --proof, name the farm too")
 	f.StringVar(&r.Cluster, "cluster", "", "the farm's `ID` in hex: the genesis must have it")
 	f.StringVar(&r.Genesis, "genesis", "", "the farm's genesis `FILE` (default: the one "+where+", taken as given)")
@@ -146,7 +146,7 @@ func demands(f *flag.FlagSet, r *dossier.Request, where string) {
 	f.Var(repeated.Flag{First: &r.Status, More: &r.MoreStatus}, "status", "a recent status list, `FILE`, that you have from the farm itself; repeat it (default: the one "+where+")")
 	f.Var(repeated.Flag{First: &r.Policy, More: &r.MorePolicies}, "policy", "a `FILE` of demands that must all be kept; repeat it")
 	f.StringVar(&r.AsOf, "as-of", "", "what stood on `DATE`: 2026-01-31, at its end in UTC, or RFC 3339")
-	f.Var(recoveries.Flag{IDs: &r.Recoveries}, "recovery", recoveries.FlagUsage)
+	f.Var(recoveryids.Flag{IDs: &r.Recoveries}, "recovery", recoveryids.FlagUsage)
 	f.Var((*list)(&r.Witnesses), "witness", "a witness of the log as `NAME=KEY`, its public key in PEM; repeat it")
 	f.IntVar(&r.Quorum, "witness-quorum", 0, "how many witnesses must have cosigned the checkpoint (default: all, or as many as the policy says)")
 }
@@ -185,14 +185,14 @@ type headed struct {
 func (h headed) String() string { return fmt.Sprintf("%s: %s\n%s", h.Headline(), h.file, h.Report) }
 
 func auditing(ctx context.Context, args []string, stderr io.Writer, live bool) (fmt.Stringer, bool, bool, error) {
-	r := audit.Request{Out: stderr, Live: live, Recoveries: recoveries.Accepted()}
+	r := audit.Request{Out: stderr, Live: live, Recoveries: recoveryids.Accepted()}
 	var since, receipts list
 	f := flags("audit", "[flags] --dir DIR | --url URL", stderr)
 	f.StringVar(&r.Dir, "dir", "", "a copy of a log in `DIR`, in which every file must be accounted for")
 	f.StringVar(&r.URL, "url", "", "the `URL` of a served log")
 	f.StringVar(&r.Cluster, "cluster", "", "the cluster's `ID` that you trust, in hex")
 	f.StringVar(&r.Genesis, "genesis", "", "a genesis `FILE` that you trust")
-	f.Var(recoveries.Flag{IDs: &r.Recoveries}, "recovery", recoveries.FlagUsage)
+	f.Var(recoveryids.Flag{IDs: &r.Recoveries}, "recovery", recoveryids.FlagUsage)
 	f.Var(&since, "since", "a checkpoint `FILE` that the log must be consistent with; repeat it")
 	f.Var(&receipts, "receipt", "a receipt `FILE` whose command must be in the log; repeat it")
 	f.StringVar(&r.State, "state", "", "keep the progress for the next audit in `FILE` (default: in the user's cache)")

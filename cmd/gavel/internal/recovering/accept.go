@@ -11,7 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"gavel/cmd/gavel/cli"
-	"gavel/internal/base/recoveries"
+	"gavel/internal/base/recoveryids"
 )
 
 // AcceptCommand makes gavel cluster accept.
@@ -31,18 +31,18 @@ earlier ones. Programs that run need no restart, and no farm is asked.
 GAVEL_RECOVERY=ID does the same for one process, such as a CI job.`,
 		Args: cli.Wants("ID"),
 		RunE: cli.Action(func(_ context.Context, c *cobra.Command, args []string) error {
-			id, err := recoveries.Parse(args[0])
+			id, err := recoveryids.Parse(args[0])
 			if err != nil {
 				return cli.Usage("%v", err)
 			}
-			where := cmp.Or(dir, recoveries.UserDir())
+			where := cmp.Or(dir, recoveryids.UserDir())
 			if where == "" {
-				return cli.Refused(errors.New("this user has no home directory: give --dir, or set " + recoveries.Variable))
+				return cli.Refused(errors.New("this user has no home directory: give --dir, or set " + recoveryids.Variable))
 			}
 			if dir != "" && !isDir(dir) {
 				return cli.Usage("--dir %s is not a directory: give the directory of a worker or a farm", dir)
 			}
-			if err := recoveries.Accept(where, id); err != nil {
+			if err := recoveryids.Accept(where, id); err != nil {
 				return err
 			}
 			cli.NewTerminal(c).Say("recovery %x is accepted in %s", id[:4], where)

@@ -25,7 +25,7 @@ import (
 	"gavel/cmd/gavel/founding"
 	"gavel/cmd/gavel/internal/recovery"
 	"gavel/coordinator"
-	"gavel/internal/base/recoveries"
+	"gavel/internal/base/recoveryids"
 	"gavel/raftfsm/build"
 )
 
@@ -75,9 +75,9 @@ func (o *common) write(p *recovery.Plan) error {
 	if err := p.Write(); err != nil {
 		return err
 	}
-	err := recoveries.Accept(string(o.dir), p.Recovery)
+	err := recoveryids.Accept(string(o.dir), p.Recovery)
 	for i := 1; o.up != nil && i <= o.up.Workers; i++ {
-		err = errors.Join(err, recoveries.Accept(o.dir.Node(founding.WorkerName(i)), p.Recovery))
+		err = errors.Join(err, recoveryids.Accept(o.dir.Node(founding.WorkerName(i)), p.Recovery))
 	}
 	for i := 1; o.up != nil && i <= o.up.Coordinators; i++ {
 		if name := founding.CoordinatorName(i); name != p.Coordinator {

@@ -23,7 +23,7 @@ import (
 	"gavel/cmd/gavel/cli"
 	"gavel/cmd/gavel/internal/proving"
 	"gavel/internal/base/durable"
-	"gavel/internal/base/recoveries"
+	"gavel/internal/base/recoveryids"
 	"gavel/internal/proof/lineage"
 	"gavel/internal/proof/provenance"
 	"gavel/internal/protocol/fetch"
@@ -140,7 +140,7 @@ func (r *run) proveRelease(ctx context.Context) (p *lineage.Proof, farm string, 
 	p.Trim()
 	p.Commit, p.Release = c.ID, claim
 	cluster, w := r.farm.Cluster(), verifying.Wanted{Whole: true}
-	w.Cluster, w.Trust.Recoveries = &cluster, append(recoveries.Accepted(), r.newestRecovery())
+	w.Cluster, w.Trust.Recoveries = &cluster, append(recoveryids.Accepted(), r.newestRecovery())
 	if r.release.first != nil {
 		w.Account = account
 	} else if c.Repository != "" {

@@ -1,6 +1,6 @@
-// Package recoveries keeps the ids of the recoveries that a user has accepted. An id belongs to one farm, so
+// Package recoveryids keeps the ids of the recoveries that a user has accepted. An id belongs to one farm, so
 // one list serves all farms. The package never asks a farm: an id must come from the farm's admin.
-package recoveries
+package recoveryids
 
 import (
 	"encoding/hex"

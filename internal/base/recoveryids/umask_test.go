@@ -1,6 +1,6 @@
 //go:build unix
 
-package recoveries
+package recoveryids
 
 import (
 	"os"
