@@ -90,12 +90,12 @@ func TestEachRuleBothWays(t *testing.T) {
 		{``, nothing, func(e *Evidence) { e.Simulated = true }, "simulated", "ran on one machine"},
 		{`"simulated":false`, nothing, func(e *Evidence) { e.Simulated = true }, "simulated", "ran on one machine"},
 		{`"simulated":true`, func(e *Evidence) { e.Simulated = true }, func(e *Evidence) { e.Verdict = "" }, "verdicts", ""},
-		{`"log_quorum":2`, nothing, func(e *Evidence) { e.Cosigners = []string{"c1", "c1"} }, "log_quorum", `1 have ("c1")`},
+		{`"log_quorum":2`, nothing, func(e *Evidence) { e.Cosigners = []string{"c1", "c1"} }, "log_quorum", `only 1 did ("c1")`},
 		{`"log_quorum":1`, nothing, func(e *Evidence) { e.Logged = false }, "log_quorum", "not proven"},
-		{`"witnesses":1`, nothing, func(e *Evidence) { e.Witnesses = nil }, "witnesses", "0 have"},
+		{`"witnesses":1`, nothing, func(e *Evidence) { e.Witnesses = nil }, "witnesses", "only 0 did"},
 		{`"transcript":true`, nothing, func(e *Evidence) { e.Recomputed = false }, "transcript", "were not"},
 		{`"transcript":false`, func(e *Evidence) { e.Recomputed = false }, func(e *Evidence) { e.Simulated = true }, "simulated", ""},
-		{`"expected":true`, nothing, func(e *Evidence) { e.Matched = 1 }, "expected", "it has 1"},
+		{`"expected":true`, nothing, func(e *Evidence) { e.Matched = 1 }, "expected", "1 of them match"},
 		{`"expected":true`, nothing, func(e *Evidence) { e.Expected, e.Matched = 0, 0 }, "expected", "0 digests were given"},
 	} {
 		p, err := Parse(file(c.rules))
