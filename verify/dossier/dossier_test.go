@@ -234,7 +234,7 @@ func TestWhatIsMissingIsNamed(t *testing.T) {
 		"transcript":                            func(f *dossier.Files, _ *dossier.Trust) { f.Transcript = nil },
 		"manifest":                              func(f *dossier.Files, _ *dossier.Trust) { f.Manifest = nil },
 		"no status list":                        func(f *dossier.Files, _ *dossier.Trust) { f.Status = nil },
-		"statements are not":                    func(f *dossier.Files, _ *dossier.Trust) { f.Provenances = nil },
+		"statements are missing":                func(f *dossier.Files, _ *dossier.Trust) { f.Provenances = nil },
 		"group key":                             func(_ *dossier.Files, t *dossier.Trust) { t.GroupKeys = nil },
 		"genesis belongs to":                    func(_ *dossier.Files, t *dossier.Trust) { t.Pinned = false },
 		"no log entry":                          func(f *dossier.Files, _ *dossier.Trust) { f.Bundle = unlogged(t, l, l.agreed(t)) },
