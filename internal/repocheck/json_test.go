@@ -25,7 +25,7 @@ var encoded = []struct{ by, name string }{
 	{"builds (each)", "api/client.Listed"},
 	{"challenge", "cmd/gavel.challengeReport"},
 	{"ci list (each)", "api/client.CIRule"},
-	{"cluster recover", "cmd/gavel/internal/recovery.Report"},
+	{"cluster recover", "cmd/gavel/internal/survivor.Report"},
 	{"cluster status", "cmd/gavel.clusterReport"},
 	{"cluster handover", "cmd/gavel.handoverReport"},
 	{"cluster rules", "cmd/gavel/operate.RulesReport"},

@@ -21,8 +21,8 @@ import (
 	"gavel/cmd/gavel/builds"
 	"gavel/cmd/gavel/ci"
 	"gavel/cmd/gavel/cli"
+	"gavel/cmd/gavel/internal/disaster"
 	"gavel/cmd/gavel/internal/explaining"
-	"gavel/cmd/gavel/internal/recovering"
 	"gavel/cmd/gavel/internal/running"
 	"gavel/cmd/gavel/internal/storing"
 	"gavel/cmd/gavel/market"
@@ -116,6 +116,6 @@ func groups() []group {
 		{"Builds:", []*cobra.Command{builds.SubmitCommand(), running.Command(), running.ReleaseCommand(), builds.QuoteCommand(), builds.InitCommand(), builds.WaitCommand(), builds.StatusCommand(), operate.BuildsCommand(), builds.LogsCommand(), builds.DownloadCommand(), builds.CancelCommand(), explaining.Command(), builds.DiffCommand(), bazel.FlakyCommand(), bazel.ConfirmCommand(), linux.proxy, bazel.BazelrcCommand(), bazel.HelperCommand(), bazel.PushCommand()}},
 		{"Proofs:", []*cobra.Command{proof.VerifyCommand(), proof.ProveCommand(), proof.RecallCommand(), proof.AuditCommand(), linux.rebuild, proof.ChallengeCommand(), proof.WitnessCommand()}},
 		{"Market:", []*cobra.Command{market.AccountCommand(), proof.StatementCommand(), market.TreasurerCommand(), market.PoolCommand(), market.LeaseCommand(), market.TicketCommand(), linux.lab}},
-		{"A farm:", []*cobra.Command{access.LoginCommand(), access.LogoutCommand(), ci.Command(), bazel.TeamCommand(), linux.up, linux.down, linux.demo, operate.ImageCommand(), bazel.PlatformCommand(), operate.ClusterCommand(), storing.Command(), recovering.BackupCommand(), recovering.RestoreCommand(), operate.KeysCommand(), linux.coordinator, operate.WorkerCommand(), linux.doctor}},
+		{"A farm:", []*cobra.Command{access.LoginCommand(), access.LogoutCommand(), ci.Command(), bazel.TeamCommand(), linux.up, linux.down, linux.demo, operate.ImageCommand(), bazel.PlatformCommand(), operate.ClusterCommand(), storing.Command(), disaster.BackupCommand(), disaster.RestoreCommand(), operate.KeysCommand(), linux.coordinator, operate.WorkerCommand(), linux.doctor}},
 	}
 }

@@ -22,7 +22,7 @@ import (
 	"gavel/cmd/gavel/cli"
 	"gavel/cmd/gavel/cluster"
 	"gavel/cmd/gavel/internal/connect"
-	"gavel/cmd/gavel/internal/recovering"
+	"gavel/cmd/gavel/internal/disaster"
 	"gavel/cmd/gavel/internal/table"
 	"gavel/cmd/gavel/joining"
 	"gavel/internal/base/retry"
@@ -91,7 +91,7 @@ the group key, or switches the farm to newer market rules.
 		}),
 	}
 	c.AddCommand(machineCommands()...)
-	c.AddCommand(recovering.RecoverCommand(), recovering.AcceptCommand())
+	c.AddCommand(disaster.RecoverCommand(), disaster.AcceptCommand())
 	c.AddCommand(joining.InviteCommand(), cluster.RemoveCommand(), clusterStatusCommand(), clusterHandoverCommand(), clusterRulesCommand())
 	return c
 }

@@ -16,7 +16,7 @@ import (
 	"gavel/cmd/gavel/access"
 	"gavel/cmd/gavel/bazel"
 	"gavel/cmd/gavel/cli"
-	"gavel/cmd/gavel/internal/recovering"
+	"gavel/cmd/gavel/internal/disaster"
 	"gavel/verify/keys"
 )
 
@@ -40,7 +40,7 @@ Each account belongs to a key: its id is the SHA-256 of its first public key.`,
 			return cli.Usage("the subcommand is missing: gavel keys new, show, export, token, revoke, rotate or history")
 		}),
 	}
-	c.AddCommand(keysNewCommand(), keysShowCommand(), keysRevokeCommand(), keysRotateCommand(), recovering.VouchCommand(), keysHistoryCommand(), access.ExportCommand(), bazel.TokenCommand())
+	c.AddCommand(keysNewCommand(), keysShowCommand(), keysRevokeCommand(), keysRotateCommand(), disaster.VouchCommand(), keysHistoryCommand(), access.ExportCommand(), bazel.TokenCommand())
 	return c
 }
 

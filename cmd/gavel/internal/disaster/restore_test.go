@@ -1,6 +1,6 @@
 //go:build linux
 
-package recovering
+package disaster
 
 import (
 	"bytes"
@@ -14,7 +14,7 @@ import (
 
 	"gavel/api/client/farmdir"
 	"gavel/cmd/gavel/cli"
-	"gavel/cmd/gavel/internal/recovery"
+	"gavel/cmd/gavel/internal/survivor"
 	"gavel/internal/node/backup"
 )
 
@@ -42,7 +42,7 @@ func TestARestoreTellsTheNewCoordinatorFromItsNamesake(t *testing.T) {
 	c, o := &cobra.Command{}, common{dir: "farm", restored: true}
 	c.SetOut(&out)
 	c.SetErr(&out)
-	err := o.report(cli.NewTerminal(c), &recovery.Report{ID: "5be0", Coordinator: "one", Former: []string{"two", "one"}})
+	err := o.report(cli.NewTerminal(c), &survivor.Report{ID: "5be0", Coordinator: "one", Former: []string{"two", "one"}})
 	said := strings.Join(strings.Fields(out.String()), " ")
 	if err != nil || !strings.Contains(said, "is new, has new keys, and is called one") || !strings.Contains(said, "whatever their names: one, two") {
 		t.Errorf("%v: %s", err, said)

@@ -1,4 +1,4 @@
-package recovering
+package disaster
 
 import (
 	"bufio"

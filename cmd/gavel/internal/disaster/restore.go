@@ -1,6 +1,6 @@
 //go:build linux
 
-package recovering
+package disaster
 
 import (
 	"cmp"
@@ -21,7 +21,7 @@ import (
 	"gavel/cas/remote"
 	"gavel/cmd/gavel/cli"
 	"gavel/cmd/gavel/founding"
-	"gavel/cmd/gavel/internal/recovery"
+	"gavel/cmd/gavel/internal/survivor"
 	"gavel/coordinator"
 	"gavel/internal/base/format"
 	"gavel/internal/node/backup"
@@ -97,7 +97,7 @@ type restoration struct {
 }
 
 // restore writes the file that makes the directory a farm last.
-func (r *restoration) restore(ctx context.Context, file string) (*recovery.Report, error) {
+func (r *restoration) restore(ctx context.Context, file string) (*survivor.Report, error) {
 	if err := os.MkdirAll(string(r.dir), 0o755); err != nil {
 		return nil, err
 	}
@@ -125,7 +125,7 @@ func (r *restoration) restore(ctx context.Context, file string) (*recovery.Repor
 	if r.up == nil {
 		c.Key = r.dir.Key(founding.MachineNode) // LoadConfig takes a key that is not there yet for a URI
 	}
-	s, err := recovery.Restore(ctx, string(r.dir), head, &c)
+	s, err := survivor.Restore(ctx, string(r.dir), head, &c)
 	if err != nil {
 		return nil, err
 	}

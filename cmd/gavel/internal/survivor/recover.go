@@ -1,7 +1,7 @@
-// Package recovery lets one coordinator go on without the others, from its own directory or from a backup. It
+// Package survivor lets one coordinator go on without the others, from its own directory or from a backup. It
 // works on the files of a node that does not run, and appends one entry that the admin has signed. It changes
 // nothing unless the farm state takes that entry, and it never removes history that the node has.
-package recovery
+package survivor
 
 import (
 	"context"

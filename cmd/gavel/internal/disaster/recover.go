@@ -1,6 +1,6 @@
 //go:build linux
 
-package recovering
+package disaster
 
 import (
 	"cmp"
@@ -23,7 +23,7 @@ import (
 	"gavel/api/client/farmdir"
 	"gavel/cmd/gavel/cli"
 	"gavel/cmd/gavel/founding"
-	"gavel/cmd/gavel/internal/recovery"
+	"gavel/cmd/gavel/internal/survivor"
 	"gavel/coordinator"
 	"gavel/internal/base/recoveryids"
 	"gavel/raftfsm/build"
@@ -54,7 +54,7 @@ func (o *common) check() error {
 }
 
 // plan has the admin sign a recovery.
-func (o *common) plan(ctx context.Context, s *recovery.Survivor) (*recovery.Plan, error) {
+func (o *common) plan(ctx context.Context, s *survivor.Survivor) (*survivor.Plan, error) {
 	named := o.key
 	if _, err := os.Stat(o.dir.Key(farmdir.KeyAdmin)); named == "" && err == nil {
 		named = o.dir.Key(farmdir.KeyAdmin)
@@ -71,7 +71,7 @@ func (o *common) plan(ctx context.Context, s *recovery.Survivor) (*recovery.Plan
 
 // write carries a plan out. The farm's directory and its own workers accept the recovery, and gavel up no
 // longer starts the other coordinators.
-func (o *common) write(p *recovery.Plan) error {
+func (o *common) write(p *survivor.Plan) error {
 	if err := p.Write(); err != nil {
 		return err
 	}
@@ -91,7 +91,7 @@ func (o *common) write(p *recovery.Plan) error {
 }
 
 // report prints what was kept, and what must be done now. A report without an id is of a trial.
-func (o *common) report(term *cli.Terminal, r *recovery.Report) error {
+func (o *common) report(term *cli.Terminal, r *survivor.Report) error {
 	if o.asJSON {
 		return term.JSON(r)
 	}
@@ -179,7 +179,7 @@ says which coordinator goes on.`,
 	return c
 }
 
-func (o *common) openSurvivor(ctx context.Context, config, name string) (_ *recovery.Survivor, err error) {
+func (o *common) openSurvivor(ctx context.Context, config, name string) (_ *survivor.Survivor, err error) {
 	if o.up, err = founding.ReadSettings(o.dir); err != nil {
 		return nil, err
 	}
@@ -202,7 +202,7 @@ func (o *common) openSurvivor(ctx context.Context, config, name string) (_ *reco
 	if o.up != nil && !sameDir(c.Dir, o.dir.Node(c.Name)) {
 		return nil, fmt.Errorf("the farm was moved, and %s still names the old path %s: run gavel up --dir %s once, then stop the farm", config, c.Dir, o.dir)
 	}
-	return recovery.Open(ctx, &c)
+	return survivor.Open(ctx, &c)
 }
 
 func sameDir(a, b string) bool {
@@ -215,7 +215,7 @@ func sameDir(a, b string) bool {
 const answerPatience = 30 * time.Second
 
 // answering returns the names of the other members at whose address this farm answers.
-func answering(ctx context.Context, s *recovery.Survivor) (names []string) {
+func answering(ctx context.Context, s *survivor.Survivor) (names []string) {
 	ctx, cancel := context.WithTimeout(ctx, answerPatience)
 	defer cancel()
 	others := s.Others()

@@ -1,6 +1,6 @@
 //go:build !linux
 
-package recovering
+package disaster
 
 import (
 	"github.com/spf13/cobra"

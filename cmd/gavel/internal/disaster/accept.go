@@ -1,7 +1,7 @@
-// Package recovering has the commands for a farm that has lost too much to go on by itself: backup, restore,
+// Package disaster has the commands for a farm that has lost too much to go on by itself: backup, restore,
 // cluster recover, cluster accept and keys vouch. It owns their flags and what they print, and starts no node.
 // No command sends a coordinator's own keys or the admin's anywhere, unless a flag asks for it.
-package recovering
+package disaster
 
 import (
 	"cmp"
