@@ -423,7 +423,7 @@ func (a *Action) validate() error {
 		return errors.New("the memory, cpus, pids or disk limit is negative")
 	}
 	if (a.Test || a.OutputsAtRoot) && !a.Annexed {
-		return errors.New("the action is a test or has outputs at the input root, but lacks the annex property, which such actions require")
+		return fmt.Errorf("the action is a test or has outputs at the input root, so it needs side outputs: set the platform property %q", propertyAnnex)
 	}
 	if strings.HasPrefix(a.Silo, withheldSalt) {
 		return errors.New("the action's salt begins with a prefix that only withheld commands may use")

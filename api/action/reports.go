@@ -41,7 +41,7 @@ func (a *Action) checkReports() error {
 	case len(a.Reports) == 0:
 		return nil
 	case !a.Annexed || a.Test || a.OutputsAtRoot || a.Rows() > 0:
-		return errors.New("an action with reports needs an annex, must not be a test or a shift, and must not have outputs at the input root")
+		return fmt.Errorf("an action with reports needs side outputs (the platform property %q). It must not be a test or a shift, and must not have outputs at the input root", propertyAnnex)
 	case len(a.Reports) > MaxReports:
 		return fmt.Errorf("the action declares %d reports, but at most %d are allowed: declare their directory instead", len(a.Reports), MaxReports)
 	}

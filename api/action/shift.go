@@ -103,7 +103,7 @@ func NewShiftWithin(of []*Action, timeoutMillis int64) (*Action, map[cas.Digest]
 	root := &tree.Directory{}
 	for i, a := range of {
 		if a.Root != of[0].Root || a.Rows() > 0 || a.Annexed != of[0].Annexed {
-			return nil, nil, fmt.Errorf("%w: the actions of one shift must have the same platform and annex setting, and must not be shifts themselves", ErrMalformed)
+			return nil, nil, fmt.Errorf("%w: the actions of one shift must have the same platform, and must not be shifts themselves. Either all of them have side outputs, or none", ErrMalformed)
 		}
 		var err error
 		if encoded[i].action, encoded[i].command, err = a.Encode(); err != nil {
@@ -172,7 +172,7 @@ func (a *Action) ReadRows(read func(cas.Digest) ([]byte, error)) ([]*Action, err
 		}
 		d := root.Directories[i]
 		if one.Rows() > 0 || one.Root != a.Root || one.Annexed != a.Annexed || d.Name.String() != nameOf(i) || d.Digest != one.InputRoot {
-			return nil, fmt.Errorf("%w: action %d does not match its shift's platform, annex setting or inputs", ErrMalformed, i)
+			return nil, fmt.Errorf("%w: action %d does not match its shift's platform, inputs or setting for side outputs", ErrMalformed, i)
 		}
 		out[i] = one
 	}

@@ -13,8 +13,8 @@ import (
 	"gavel/raftfsm/build"
 )
 
-// notComparedDir is the subdirectory into which Download writes a result's annex: the files, such as test reports,
-// that are not compared between machines.
+// notComparedDir is the subdirectory into which Download writes a result's side outputs. These are files, such as test
+// reports, that are not compared between machines.
 const notComparedDir = "not-compared"
 
 // Stream is the stdout or stderr of a command that Bazel or another REAPI client submitted.
@@ -35,11 +35,11 @@ func readAnnex(ctx context.Context, from *client.Client, b *gavelv1.Build) (stre
 		return nil, nil, nil
 	}
 	if len(b.Annex) != len(build.ID{}) || b.AnnexBytes > annex.MaxBytes {
-		return nil, nil, fmt.Errorf("reading the result: its annex is invalid (digest length %d, size %d bytes)", len(b.Annex), b.AnnexBytes)
+		return nil, nil, fmt.Errorf("reading the result: its list of side outputs is invalid (digest length %d, size %d bytes)", len(b.Annex), b.AnnexBytes)
 	}
 	raw, err := cas.ReadAll(ctx, from, cas.OfSum(build.ID(b.Annex), int64(b.AnnexBytes)))
 	if err != nil {
-		return nil, nil, fmt.Errorf("reading the result's annex: %w", err)
+		return nil, nil, fmt.Errorf("reading the result's side outputs: %w", err)
 	}
 	x, err := annex.Decode(raw)
 	if err != nil {

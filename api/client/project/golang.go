@@ -61,7 +61,7 @@ func lookGo(t *tree, file string) *Project {
 		p.Env = append(p.Env, "GOTOOLCHAIN=local")
 	}
 	if g.toolchain != nil && g.toolchain.Name != "default" {
-		p.Notes = append(p.Notes, "the project asks for the toolchain "+g.toolchain.Name+", and the build uses the Go of its image: --env GOTOOLCHAIN="+g.toolchain.Name+" brings that release instead")
+		p.Notes = append(p.Notes, "the project asks for the toolchain "+g.toolchain.Name+", and the build uses the Go of its image: --env GOTOOLCHAIN="+g.toolchain.Name+" fetches that release instead")
 	}
 	g.command(p)
 	p.Test = g.test()

@@ -117,8 +117,8 @@ func poolListCommand() *cobra.Command {
 	return connect.Command(&cobra.Command{
 		Use:   "list",
 		Short: "show all pools",
-		Long: `Shows all pools: the lane, how many workers and independent domains serve the
-pool now, the pool whose workers it shares, and its rules.
+		Long: `Shows all pools: the lane, how many workers and independent operators or machines
+serve the pool now, the pool whose workers it shares, and its rules.
 
   gavel pool list --json
 
@@ -137,7 +137,7 @@ the default pool.`,
 			}
 			return json.NewEncoder(call.Term.Out).Encode(list)
 		}
-		t := table.New("pool", "lane", "workers", "domains", "shares", "rules")
+		t := table.New("pool", "lane", "workers", "independent", "shares", "rules")
 		for _, v := range views {
 			t.Row(v.Pool.Name, v.Pool.Lane, v.Pool.Workers, words.Count(v.Pool.Domains, v.Pool.Domain), v.Pool.Shares, strings.Join(append([]string{v.sentence()}, v.settings()...), "; "))
 		}

@@ -122,7 +122,7 @@ func defaultPoolFlags() *poolFlags {
 func (f *poolFlags) add(c *cobra.Command) {
 	flags := c.Flags()
 	flags.StringVar(&f.lane, "lane", "spot", "spot, rate, house, batch, lease or lottery")
-	flags.StringVar(&f.domain, "domain", "operator", "what counts as one independent domain: operator or machine")
+	flags.StringVar(&f.domain, "domain", "operator", "what counts as one independent party: operator or machine")
 	flags.StringVar(&f.class, "class", "", "take only workers whose fingerprint class begins with this")
 	flags.StringSliceVar(&f.operators, "operators", nil, "take only workers of these operators, with commas between them (default: all that are admitted)")
 	flags.StringVar(&f.shares, "shares", "", "the workers of `POOL` serve this pool too (default: those of the default pool)")

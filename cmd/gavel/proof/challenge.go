@@ -91,8 +91,8 @@ You pay a bond and the panel's fees first. Then it depends on the panel:
   anything else                     nothing is decided; you get the bond back
 
 The farm must still have the build's inputs, and at least three independent
-domains that had no part in it. If it does not have the inputs any more, use
-gavel rebuild.
+operators or machines that had no part in the build. If the farm no longer has
+the inputs, use gavel rebuild.
 
 Exit status:
   0  the old result stands (with --detach: the challenge was accepted)

@@ -50,7 +50,7 @@ func StatementCommand() *cobra.Command {
   gavel verify invoice-2026-12.json statement-2026-12.csv
 
 On a private farm the statement has the core-seconds of every account and team.
-Months are in UTC. All figures come from an audit of the month's part of the
+Months are in UTC. All numbers come from an audit of the month's part of the
 log. It begins at a state that the log's checkpoint vouches for, else at your
 last gavel audit, else at the genesis, and says which.
 

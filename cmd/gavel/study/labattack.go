@@ -69,7 +69,7 @@ paid at most 10 credits, and a forged result is worth 400 to the coalition. Each
 worker has a stake of 200. A run takes 0.5 s, and costs half of a validator's
 fee or a little more. That fee is 1 credit, also in a rate pool. The commands
 "market", "work" and "pool" change these circumstances, for honest play too.
-Prices, stakes and bounds grow with the cost of a run. Figures are means of at
+Prices, stakes and bounds grow with the cost of a run. Results are means of at
 least 100 plays that the search has not seen. A search proves nothing by what it
 does not find.
 
@@ -118,7 +118,7 @@ A strategy is a list of commands, separated by semicolons, with these arguments:
 	flags.DurationVar(&f.span, "for", 5*time.Minute, "how long to search, for all farms together")
 	flags.IntVar(&f.trials, "trials", 0, "how many strategies to try on each farm (default: as many as --for allows)")
 	flags.StringVar(&f.play, "play", "", "play this `STRATEGY` and tell what happens, in place of a search")
-	flags.BoolVar(&f.deviations, "deviations", false, "print what one operator gains by simple deviations, in place of a search; in the lane rate unless --lane is given")
+	flags.BoolVar(&f.deviations, "deviations", false, "print what one operator gains by simple ways to cheat, in place of a search; in the lane rate unless --lane is given")
 	return c
 }
 

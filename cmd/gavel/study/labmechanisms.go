@@ -79,9 +79,9 @@ first, then those in which sellers bid.
 Honest bids are those of gavel lab simulate: sellers ask their costs. So they
 earn nothing under "first", and nobody can take anything from them. GRIEFING
 depends on the bids that are tried: a smaller change of a bid can give a higher
-figure.
+value.
 
-In JSON, the figures are "fairness" and "griefing", where 0 stands for "none".
+In JSON, the metrics are "fairness" and "griefing", where 0 stands for "none".
 If hurting the others is free, "griefing_free" is true and "griefing" is
 missing.
 

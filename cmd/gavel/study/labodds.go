@@ -24,10 +24,10 @@ type oddsFlags struct {
 }
 
 func (f *oddsFlags) define(c *cobra.Command) {
-	c.Flags().IntVar(&f.workers, "workers", 0, "`N` independent domains that can be drawn, without the winner's")
-	c.Flags().IntVar(&f.colluders, "colluders", 0, "`C` of these domains collude")
+	c.Flags().IntVar(&f.workers, "workers", 0, "`N` independent parties that can be drawn, without the winner's")
+	c.Flags().IntVar(&f.colluders, "colluders", 0, "`C` of these parties collude")
 	c.Flags().IntVar(&f.validators, "validators", 2, "`K` validators are drawn")
-	c.Flags().IntVar(&f.panel, "panel", 0, "the number of panel seats: an odd number, or 0 for no panel (default: 2K+1, or the largest odd number that the remaining domains allow)")
+	c.Flags().IntVar(&f.panel, "panel", 0, "the number of panel seats: an odd number, or 0 for no panel (default: 2K+1, or the largest odd number that the remaining parties allow)")
 	c.Flags().StringVar(&f.sample, "sample", "", "the share of builds that is validated, such as 5%, or several: 100%,10%,1%")
 }
 
@@ -101,8 +101,8 @@ The chances are exact.
   gavel lab odds --workers 20 --colluders 6 --validators 3 --sample 100%,10%,1%
   gavel lab odds --workers 20 --colluders 6 --validators 3 --plot odds.svg
 
-C of N independent domains collude. K validators are drawn from the N, and then
-a panel from the rest. A forged build can end in four ways:
+C of N independent parties (operators or machines) collude. K validators are
+drawn from the N, then a panel from the rest. A forgery can end in four ways:
   all     all K validators collude, and the forgery is accepted
   flip    an honest validator objects, and the panel judges the honest one wrong
   slash   the panel judges the forger wrong
@@ -188,7 +188,7 @@ func percentOf(p *big.Rat) string {
 func rateText(ppm uint32) string { return percentOf(big.NewRat(int64(ppm), auction.PPM)) }
 
 func (f *oddsFlags) sentence() string {
-	return fmt.Sprintf("%d of %d domains collude; %d validators are drawn, then a panel of %d", f.colluders, f.workers, f.validators, f.panel)
+	return fmt.Sprintf("%d of %d parties collude; %d validators are drawn, then a panel of %d", f.colluders, f.workers, f.validators, f.panel)
 }
 
 func (f *oddsFlags) write(w *tabwriter.Writer, o auction.Odds) {
@@ -264,7 +264,7 @@ func (f *oddsFlags) colluderPanel() (chart.Panel, error) {
 	p, _ := o.PSlash.Float64()
 	return chart.Panel{
 		Title: fmt.Sprintf("How a forged build ends: %d validators, a panel of %d", f.validators, f.panel),
-		X:     fmt.Sprintf("colluding domains of %d", f.workers), Y: "chance, %", Series: series,
+		X:     fmt.Sprintf("colluding parties of %d", f.workers), Y: "chance, %", Series: series,
 		Marks: []chart.Mark{{Name: fmt.Sprintf("%d collude: slash %s", f.colluders, percentOf(o.PSlash)), X: float64(f.colluders), Y: 100 * p}},
 	}, nil
 }
@@ -283,7 +283,7 @@ func (f *oddsFlags) figure() (*chart.Figure, error) {
 		return nil, labRefused(err)
 	}
 	return &chart.Figure{
-		Title: fmt.Sprintf("Validators of a pool of %d domains", f.workers),
+		Title: fmt.Sprintf("Validators of a pool of %d parties", f.workers),
 		Panels: []chart.Panel{over, {
 			Title: fmt.Sprintf("The same with %d colluders, by how many validators are drawn", f.colluders),
 			X:     "validators, each with the farm's panel", Y: "chance, %", Series: series,

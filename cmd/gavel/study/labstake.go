@@ -130,7 +130,7 @@ func (f *stakeFlags) write(w *tabwriter.Writer) {
 // colluders.
 func (f *stakeFlags) figure() (*chart.Figure, error) {
 	byRate := chart.Panel{
-		Title: fmt.Sprintf("%d of %d domains collude", f.colluders, f.workers),
+		Title: fmt.Sprintf("%d of %d parties collude", f.colluders, f.workers),
 		X:     "builds that are validated, %", Y: "stake, credits", LogX: true, Series: []chart.Series{{Name: "stake"}},
 	}
 	for i := range figurePoints {
@@ -147,7 +147,7 @@ func (f *stakeFlags) figure() (*chart.Figure, error) {
 	}
 	byColluders := chart.Panel{
 		Title: fmt.Sprintf("%s of builds are validated; beyond the end of the line no stake is high enough", rateText(f.rates[0])),
-		X:     fmt.Sprintf("colluding domains of %d", f.workers), Y: "stake, credits", Series: []chart.Series{{Name: "stake"}},
+		X:     fmt.Sprintf("colluding parties of %d", f.workers), Y: "stake, credits", Series: []chart.Series{{Name: "stake"}},
 	}
 	for _, colluders := range spread(0, f.workers) {
 		if x, err := f.stake(colluders, f.rates[0]); err == nil {

@@ -153,7 +153,7 @@ func (r *run) proveRelease(ctx context.Context) (p *lineage.Proof, farm string, 
 		err = fmt.Errorf("nothing was written, because the release would not be verified: %s", strings.Join(report.Failures, "; "))
 	}
 	if err != nil && report != nil && len(report.Release.Dissent) > 0 {
-		err = fmt.Errorf("%w. Find out which workers are right with gavel diff BUILD, and mend or drain the others. With validators = 3 in the job, one worker cannot stop a release", err)
+		err = fmt.Errorf("%w. Find out which workers are right with gavel diff BUILD, and repair or drain the others. With validators = 3 in the job, one worker cannot stop a release", err)
 	}
 	r.release.report = report
 	return p, fmt.Sprintf("%x/%x", cluster, account), err

@@ -80,7 +80,7 @@ coordinator lists its store for this, which takes minutes if it is large.
   evidence   what statements and proofs need. It is never evicted, and comes on
              top of the size
   running    inputs and results of running builds
-  leased     files that were used within the lease
+  leased     files that were used within --store-lease
   evictable  files that go when room is needed, the least recently used first
   other      images, logs of builds, and records
   free       what the disk has left
@@ -104,8 +104,8 @@ It also packs the newest files of the transparency log.
   gavel store gc --farm farm
   gavel store gc --farm farm --all
 
-Evidence, the files of running builds and leased files always stay. In a farm
-without --store-size, files stay for as long as --retain says. For images see
+Evidence, running builds' files and files used within --store-lease always stay.
+Without --store-size, files stay for as long as --retain says. For images see
 gavel image gc. The exit status is 1 if a coordinator fails or does not answer.`,
 	}, func(ctx context.Context, s gavelv1.StoreClient) (*gavelv1.StoreReports, error) {
 		return s.Collect(ctx, &gavelv1.StoreCollectRequest{All: all})
