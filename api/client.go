@@ -24,8 +24,7 @@ var reconnect = backoff.Config{BaseDelay: backoffFirst, Multiplier: 2, Jitter: 0
 
 // Options holds the address of a farm and the identity of the caller.
 type Options struct {
-	// Endpoints lists at least one coordinator, as HOST:PORT. The addresses that
-	// the farm reports are tried after these.
+	// Endpoints lists at least one coordinator, as HOST:PORT. The client tries them before any that it learns.
 	Endpoints []string
 	// Signer signs commands and tokens. If Signer is nil, calls are anonymous. The farm accepts only Info from an
 	// anonymous caller.
@@ -41,8 +40,7 @@ type Options struct {
 	// Cluster must be set too. Each coordinator must then sign a challenge to prove its membership before the
 	// client sends anything else. CoordinatorKeys are then taken from the genesis.
 	ReadGenesis func(genesis []byte) (cluster [32]byte, coordinators [][]byte, err error)
-	// Patience is how long a call is retried while no coordinator can serve it. 0
-	// means DefaultPatience.
+	// Patience is how long a call is retried while no coordinator can serve it. 0 means DefaultPatience.
 	Patience time.Duration
 	// Secure makes the client refuse plain-text connections to other machines. Coordinators of earlier releases
 	// use plain text, so they are refused too. Setting ReadGenesis implies Secure.
@@ -68,12 +66,11 @@ type Options struct {
 	Recoveries func() []build.ID
 	// TakesInputs makes Work ask for the inputs of new assignments too (Assignments.Inputs).
 	TakesInputs bool
-	// Sandbox is what Work tells the coordinator about the worker's program. It may be nil.
+	// Sandbox describes the worker's release and sandbox. Work sends it to the coordinator. It may be nil.
 	Sandbox *gavelv1.Sandbox
 }
 
-// Client speaks to one cluster through any of its coordinators. It is safe for
-// concurrent use.
+// Client speaks to one cluster through any of its coordinators. It is safe for concurrent use.
 type Client struct {
 	conn        *failover
 	turns       *transferTurns
@@ -98,12 +95,12 @@ type Client struct {
 	asked    time.Time // when info was received
 }
 
-// UserAgent names this client to coordinators. A farm with the weak sandbox refuses clients without it, because those
-// of earlier releases do not know what that sandbox lacks.
+// UserAgent names this client to coordinators. A farm with the weak sandbox refuses clients that do not send it,
+// because clients of earlier releases do not know the limits of that sandbox.
 const UserAgent = "gavel-client"
 
-// Dial finds a coordinator that answers and learns its cluster. It fails with
-// ErrNoCluster when ctx ends or Patience runs out, and at once if a proxy gives no connection.
+// Dial finds a coordinator that answers, and learns the cluster's id. It returns ErrNoCluster when ctx ends or Patience
+// runs out. It returns that error at once if a proxy refuses to connect.
 func Dial(ctx context.Context, o Options) (*Client, error) {
 	if len(o.Endpoints) == 0 || len(o.Endpoints) > MaxEndpoints {
 		return nil, fmt.Errorf("%d endpoints given, want 1 to %d: choose a farm with --farm DIR", len(o.Endpoints), MaxEndpoints)

@@ -32,7 +32,7 @@ type strangerError string
 func (e strangerError) Error() string              { return e.GRPCStatus().Err().Error() }
 func (e strangerError) GRPCStatus() *status.Status { return status.New(codes.Unavailable, string(e)) }
 
-// MetStranger marks the error for farmdir's advice.
+// MetStranger lets package farmdir recognise this error and add advice.
 func (strangerError) MetStranger() {}
 
 // greetingBytes returns the message that a coordinator signs to answer a challenge: H("greeting" ‖ cluster ‖

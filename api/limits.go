@@ -48,10 +48,10 @@ const (
 	// silenceLimit is how long a coordinator may take to answer a health check. After two missed checks,
 	// a client switches to another coordinator if one answers.
 	silenceLimit = time.Second
-	// workingStream is how long a stream must have been open when its connection breaks, to count as working without a
-	// message. The log of a quiet build has none. A stream to a stopped coordinator is cut sooner.
+	// workingStream is how long a stream without messages must stay open to count as working. The log stream of a quiet
+	// build has no messages. A stream to a stopped coordinator breaks sooner.
 	workingStream = 15 * time.Second
-	// pollSlack is how long a health check waits for the answer to a poll for membership changes, which replaces it.
+	// pollSlack is how long a health check waits for a membership poll. An answered poll replaces the check.
 	pollSlack = 100 * time.Millisecond
 
 	// spreadBytes is the minimum size of a blob transfer that may go to any coordinator, for load balancing.

@@ -26,8 +26,7 @@ func (c *Client) Recall(ctx context.Context, in *gavelv1.RecallRequest) (*gavelv
 	return askLineage(ctx, c, gavelv1.Lineage_Recall_FullMethodName, gavelv1.LineageClient.Recall, in)
 }
 
-// Provenance returns the gRPC client of the service that signs statements about
-// steps and files.
+// Provenance returns the gRPC client of the service that signs statements about steps and files.
 func (c *Client) Provenance() gavelv1.ProvenanceClient { return gavelv1.NewProvenanceClient(c.conn) }
 
 // Explain says why a build, or the actions of one build tool invocation, ran again.

@@ -5,8 +5,7 @@ import (
 	"gavel/raftfsm/escrow"
 )
 
-// MaxAmount is the highest amount that the farm accepts for a build or a pool, so that sums do
-// not overflow.
+// MaxAmount is the highest amount that the farm accepts for a build or a pool, so that sums do not overflow.
 const MaxAmount = escrow.Credits(1) << 55
 
 func CheckAmount(flag string, amount, low, high escrow.Credits) error {

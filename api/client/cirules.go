@@ -21,8 +21,7 @@ const DefaultJobBudget = 100 * escrow.One
 // ciRules names the feature in errors.
 const ciRules = "rules for CI jobs"
 
-// CIRule is build.CIRule with the payer's name. Farm.AddCIRule fills in Issuer and Budget if they are
-// not set.
+// CIRule is build.CIRule with the payer's name. Farm.AddCIRule fills in Issuer and Budget if they are not set.
 type CIRule struct {
 	Name         string   `json:"name"`
 	System       string   `json:"system"`

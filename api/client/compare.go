@@ -24,8 +24,7 @@ type DiffAnswer struct {
 	// Build is the build's id in hex; empty for two paths.
 	Build string `json:"build,omitempty"`
 	Same  bool   `json:"same"`
-	// Comparisons compare the delivered result with each other result. For two paths
-	// there is one comparison.
+	// Comparisons compare the delivered result with each other result. For two paths there is one comparison.
 	Comparisons []*diff.Report `json:"comparisons"`
 	// Missing lists the workers whose results differ but were not uploaded, and so cannot be compared.
 	Missing []string `json:"missing,omitempty"`

@@ -39,7 +39,7 @@ func (f *Farm) compareLists(ctx context.Context, store cas.Store, b *gavelv1.Bui
 		}
 		x, y, note := a.manifest, o.manifest, "Only the account that submitted the build can read its files"
 		if x == nil || y == nil {
-			x, y, note = a.outline(), o.outline(), "The files are not listed, because this key cannot read both lists"
+			x, y, note = a.outline(), o.outline(), "The files are not listed, because this key cannot read the file lists of both results"
 		}
 		r := diff.Manifests(a.name, namesOf(group), x, y)
 		r.Notes, answer.Comparisons = append(r.Notes, note), append(answer.Comparisons, r)

@@ -29,16 +29,15 @@ type Confirmed struct {
 	// Fallen lists the refuted results and the results that were built from them. A result is listed after the
 	// result that it depends on.
 	Fallen []Fallen `json:"fallen"`
-	// Unchecked is the number of actions whose result differs on each run or on
-	// each machine. Their results cannot be confirmed.
+	// Unchecked counts the actions whose result differs on each run or on each machine. Nobody can confirm them.
 	Unchecked int `json:"unchecked,omitempty"`
 	// NotReproducible lists the actions that Unchecked counts.
 	NotReproducible []Unconfirmed `json:"not_reproducible,omitempty"`
-	// NotRebuilt are the results that nobody built again, or only warm, and those that rest on an older, unconfirmed one.
+	// NotRebuilt lists the results that were not rebuilt, were rebuilt only warm, or have an older, unconfirmed input.
 	NotRebuilt []Unconfirmed `json:"not_rebuilt,omitempty"`
-	// Uploads are the results that a client has uploaded and the account has used. No verified build has confirmed them.
+	// Uploads lists the uploaded results that the account used. No verified build has confirmed them.
 	Uploads []UsedUpload `json:"uploads,omitempty"`
-	// TestsOnce is the number of tests that their order asked to run once. Their status is one worker's word.
+	// TestsOnce counts the tests that ran only once, as their order asked. No second worker checked their status.
 	TestsOnce int `json:"tests_once,omitempty"`
 	// Answers is the number of different answers that an invocation got. Only ConfirmInvocation sets it.
 	Answers int `json:"answers,omitempty"`
@@ -52,7 +51,7 @@ type Confirmed struct {
 	// Partial says that a coordinator's record of cache hits does not cover the whole period, for example because
 	// the coordinator was upgraded.
 	Partial bool `json:"partial,omitempty"`
-	// Unfollowed says why the inputs of the results and the evidence of their steps were not all checked, or is empty.
+	// Unfollowed says why some inputs or steps could not be checked. It is empty if all were checked.
 	Unfollowed string `json:"unfollowed,omitempty"`
 }
 
@@ -79,22 +78,21 @@ type Fallen struct {
 	Upload *WithdrawnUpload `json:"upload,omitempty"`
 	// Warm says that no machine built the result cold.
 	Warm bool `json:"warm,omitempty"`
-	// Target is Bazel's name for what the action belongs to, if an invocation has recorded it.
+	// Target is the Bazel target of the action. It is set only if an invocation recorded it.
 	Target string `json:"target,omitempty"`
 }
 
-// Unconfirmed is a result that is neither refuted nor confirmed by another
-// machine. Its fields mean the same as in Fallen.
+// Unconfirmed is a result that no other machine has refuted or confirmed. Its fields mean the same as in Fallen.
 type Unconfirmed struct {
 	Build   string   `json:"build"`
 	Action  int      `json:"action"`
 	Command []string `json:"command"`
 	Outputs []string `json:"outputs"`
 	Warm    bool     `json:"warm,omitempty"`
-	// With names an input, at any depth, whose own step is not confirmed.
+	// With names a direct or indirect input that came from an unconfirmed step.
 	With   string `json:"with,omitempty"`
 	Target string `json:"target,omitempty"`
-	// Outvoted says of a flaky test that Bazel was told early that it passed, and that the verdict has another status.
+	// Outvoted is set for a flaky test if Bazel got the early answer "passed", but the verdict has another status.
 	Outvoted bool `json:"outvoted,omitempty"`
 }
 
@@ -114,11 +112,10 @@ func (c *Confirmed) Add(o *Confirmed) {
 	c.NotReproducible, c.NotRebuilt = append(c.NotReproducible, o.NotReproducible...), append(c.NotRebuilt, o.NotRebuilt...)
 }
 
-// Confirm waits until all of this account's builds in the given recent period have a verdict. While Confirm waits,
-// the farm runs the rebuilds that verify those builds before new builds. Confirm returns the refuted results that
-// the account may have received, the results built from them, and the results that nobody has confirmed. The
-// period chooses only these results: their inputs are followed to steps of any age. Confirm
-// returns an error if a coordinator or a build is missing.
+// Confirm waits until all of this account's builds in the given recent period have a verdict. Meanwhile the farm runs
+// their rebuilds before new builds. Confirm returns the refuted results that the account may have received, the results
+// built from them, and the results that nobody has confirmed. It also checks the inputs of those builds, even if the
+// inputs are older than the period. It returns an error if a coordinator or a build is missing.
 func (f *Farm) Confirm(ctx context.Context, since time.Duration) (*Confirmed, error) {
 	begun := time.Now()
 	info, err := f.Info(ctx)

@@ -10,7 +10,7 @@ import (
 	"gavel/cas"
 )
 
-// UsedUpload is a result that a client has uploaded to the action cache, and that a look-up has returned.
+// UsedUpload is a result that a client uploaded to the action cache, and that the account later got from the cache.
 type UsedUpload struct {
 	Uploader string   `json:"uploader"`      // the name of the uploader's account
 	Action   string   `json:"action_digest"` // the action digest that the client sent, as HASH/SIZE

@@ -19,7 +19,7 @@ import (
 	"gavel/raftfsm/build"
 )
 
-// CheckTarget refuses a directory that is not empty.
+// CheckTarget returns an error if a directory to download into is not empty.
 func CheckTarget(dir string) error {
 	entries, err := os.ReadDir(dir)
 	switch {

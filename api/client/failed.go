@@ -180,7 +180,7 @@ func noBidAdvice(b *gavelv1.Build) string {
 		return ""
 	}
 	if b.GetScoring().GetFalls() {
-		return fmt.Sprintf("you offered a builder %v credits, less for each minute: offer more with --max-price, or give a smaller --worth-per-minute", escrow.Credits(b.MaximumPrice))
+		return fmt.Sprintf("you offered a builder %v credits, and the offer falls each minute: offer more with --max-price, or give a smaller --worth-per-minute", escrow.Credits(b.MaximumPrice))
 	}
 	return fmt.Sprintf("you offered a builder at most %v credits: offer more with --max-price", escrow.Credits(b.MaximumPrice))
 }

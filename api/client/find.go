@@ -23,8 +23,7 @@ const (
 	ListedBuilds = 500
 )
 
-// ShortID returns the prefix of a build's id that is shown to people. Every
-// command accepts it.
+// ShortID returns the prefix of a build's id that is shown to people. Every command accepts it.
 func ShortID(id string) string { return id[:min(len(id), MinBuildPrefix+4)] }
 
 // OnBuild connects to the farm in dir and calls `do` with the named build. If key is empty, OnBuild connects as

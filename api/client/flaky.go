@@ -33,11 +33,11 @@ type Flaky struct {
 	Verdict string `json:"verdict"`
 	// Causes explains why the results differ. It covers only results that could be compared.
 	Causes []diff.Cause `json:"causes"`
-	// Test says that the action is a test, so only its exit status differed. Target is the label that Bazel gave the
-	// test. All runs and shards of a target are one entry, whose other fields are those of the newest.
+	// Test says that the action is a test, so only its exit status differed. Target is the test's Bazel label. All runs
+	// and shards of a target share one entry. The entry's other fields describe the newest run.
 	Test   bool   `json:"test,omitempty"`
 	Target string `json:"target,omitempty"`
-	// Convicted says that each of these builds has convicted a worker of a wrong result.
+	// Convicted says that a worker was convicted of a wrong result in each of these builds.
 	Convicted bool `json:"convicted,omitempty"`
 }
 

@@ -24,12 +24,13 @@ import (
 	"gavel/raftfsm/build"
 )
 
-// ConfirmInvocation is Confirm for the answers that one run of Bazel got with this account, and for all steps below
-// them. id is Bazel's invocation id. A majority of the coordinators is enough. Nothing is set if there is no record.
+// ConfirmInvocation is like Confirm, for one run of Bazel. It checks the answers that the run got with this account,
+// and all steps that made their inputs. id is Bazel's invocation id. A majority of the coordinators must answer. If the
+// farm has no record of the invocation, the field Nothing is true.
 //
-// A test whose runs differ is listed as flaky. It is refuted only if Bazel got another result than the verdict's, and its
-// worker was convicted for that. If nobody has confirmed an answer that was given before its verdict, as when its
-// coordinator has died, ConfirmInvocation has the action built again.
+// A test whose runs differ is listed as flaky. A test is refuted only if Bazel got a result that differs from the
+// verdict, and the worker was convicted for it. An early or direct answer may have no verdict, for example because its
+// coordinator died. ConfirmInvocation then submits the action again.
 func (f *Farm) ConfirmInvocation(ctx context.Context, id string) (*Confirmed, error) {
 	info, err := f.Info(ctx)
 	if err != nil {
@@ -67,7 +68,8 @@ func (f *Farm) ConfirmInvocation(ctx context.Context, id string) (*Confirmed, er
 	return out, nil
 }
 
-// closedRecord returns the record of an invocation, when no coordinator is confirming one of its direct answers any more.
+// closedRecord waits until no coordinator is still confirming a direct answer of the invocation, and returns its
+// record.
 func (f *Farm) closedRecord(ctx context.Context, id string) (*gavelv1.InvocationRecord, error) {
 	for pauses := (retry.Backoff{First: 200 * time.Millisecond, Most: 2 * time.Second}); ; {
 		record, err := f.Invocation(ctx, id)
@@ -89,7 +91,7 @@ func (f *Farm) closedRecord(ctx context.Context, id string) (*gavelv1.Invocation
 	}
 }
 
-// distinct returns each answer once, and gives a direct answer the step that was noted for it later.
+// distinct removes duplicate answers. It also fills in the step of each direct answer, which is recorded later.
 func distinct(all []*gavelv1.InvocationAnswer) (out []*gavelv1.InvocationAnswer) {
 	type result struct{ action, manifest string }
 	type key struct {
@@ -120,27 +122,27 @@ func distinct(all []*gavelv1.InvocationAnswer) (out []*gavelv1.InvocationAnswer)
 	return out
 }
 
-// judgeAnswers sorts the answers of an invocation into c's lists. results and made are those of walk.Inspect. Unless
-// checked is set, the evidence has failed its check, and only what is refuted counts.
+// judgeAnswers sorts the answers of an invocation into c's lists. results and made come from walk.Inspect. If checked
+// is false, the evidence failed its check, so only refuted answers are listed.
 func (c *Confirmed) judgeAnswers(answers []*answer, results []walk.Result, made map[lineage.Sum]*walk.Flaw, checked bool) {
 	steps := map[lineage.Step]*walk.Result{}
 	for i := range results {
 		steps[results[i].Step] = &results[i]
 	}
 	flaky := flakyActions(answers, steps)
-	var heirs []Fallen // they come after the results that they were built from
+	var heirs []Fallen // results built from a refuted input; they are listed last
 	for _, a := range answers {
 		s := steps[a.step]
 		if s == nil || a.unknown != nil {
 			continue
 		}
 		if len(a.Action) > 0 && !bytes.Equal(a.Action, s.Action[:]) {
-			c.Unfollowed = fmt.Sprintf("the farm names build %x for an answer, but that build has another action", a.step.Build[:6])
+			c.Unfollowed = fmt.Sprintf("the farm says that an answer came from build %x, but that build ran a different action", a.step.Build[:6])
 			continue
 		}
 		x := Unconfirmed{Build: hex.EncodeToString(a.step.Build[:]), Action: a.step.Row, Command: s.Recipe.Argv, Outputs: s.Recipe.Outputs, Target: a.Target}
 		if s.Recipe.Test && x.Target != "" {
-			x.Outputs = []string{} // they are only reports, and the target names the test better
+			x.Outputs = []string{} // a test's outputs are only reports, so its target is a better name
 		}
 		lacks := s.Assurance.Meets(assurance.Confirmed())
 		switch {
@@ -166,7 +168,7 @@ func (c *Confirmed) judgeAnswers(answers []*answer, results []walk.Result, made 
 	c.Fallen, c.Unchecked = append(c.Fallen, heirs...), len(c.NotReproducible)
 }
 
-// addFlaky lists a test once for its target.
+// addFlaky adds a test to c.Flaky, unless the test's target is already listed.
 func (c *Confirmed) addFlaky(x Unconfirmed, outvoted bool) {
 	at := slices.IndexFunc(c.Flaky, func(y Unconfirmed) bool {
 		return y.Target == x.Target && (x.Target != "" || slices.Equal(x.Outputs, y.Outputs))
@@ -190,7 +192,7 @@ func flakyActions(answers []*answer, steps map[lineage.Step]*walk.Result) map[li
 	return flaky
 }
 
-// runsDiffer reports whether two runs of a build have different results in a row.
+// runsDiffer reports whether two runs of a build got different results for the given row.
 func runsDiffer(b *gavelv1.Build, row int) bool {
 	if row != wholeBuild {
 		return slices.Contains(b.DifferingRows, uint32(row))

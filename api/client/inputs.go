@@ -146,7 +146,7 @@ func (f *Farm) writeImage(ctx context.Context, dir, root string) error {
 		return err
 	}
 	if found == nil {
-		f.Tell("the farm's store does not have image %s: to build again, you need this image from elsewhere, and name it with --image", root)
+		f.Tell("the farm's store does not have image %s: to build again, get this image elsewhere and give it with --image", root)
 		return nil
 	}
 	f.Tell("fetching image %s, %s", root, words.Size(int64(found.Bytes)))

@@ -17,8 +17,7 @@ type Listed struct {
 	Build     string `json:"build"`
 	Requester string `json:"requester"`
 	Pool      string `json:"pool"`
-	// State is the build's current state, and Verdict says how it ended. Verdict
-	// is empty until then.
+	// State is the build's current state. Verdict says how the build ended, and is empty until then.
 	State   string `json:"state"`
 	Verdict string `json:"verdict"`
 	// Status is how the command of the delivered result ended, and ExitCode its exit status.

@@ -68,14 +68,13 @@ type Order struct {
 	Products []string
 	// Made lists results of other builds that are added to this build's Dir.
 	Made []upload.Made
-	// Upload, unless nil, says that Action is finished and is submitted unchanged. The function stores the action's
-	// inputs and returns their size. Nothing of Dir is uploaded then, and no package is brought.
+	// Upload, if set, replaces the upload of Dir: it stores the action's inputs and returns their size. Action must
+	// then be complete, because it is submitted unchanged. No package is fetched.
 	Upload func(context.Context, cas.Uploader) (sizeBytes int64, _ error)
 
-	// Reports are paths relative to Dir that are kept if the command makes them, and are not compared.
+	// Reports are paths relative to Dir. The farm keeps these files if the command makes them, but never compares them.
 	Reports []string
-	// Warm lists directories below the command's home that each worker keeps for
-	// this account. CleanWarm defines their format.
+	// Warm lists directories below the command's home. Each worker keeps them for this account. See CleanWarm.
 	Warm []string
 	// Once runs the command only once, with no rebuild to verify the result. All pools allow this for a test (a
 	// command without outputs). Private pools allow it for any build.
@@ -95,8 +94,7 @@ type Order struct {
 
 	// These amounts are in micro-credits. nil selects the pool's default.
 	MaxPrice, Budget, ValueAtRisk, Priority *escrow.Credits
-	// WorthPerMinute is how much value the result loses for each minute that the build takes. The pool must have
-	// auctions.
+	// WorthPerMinute is the value that the result loses in each minute of the build. The pool must have auctions.
 	WorthPerMinute *escrow.Credits
 }
 
@@ -211,8 +209,7 @@ func (f *Farm) Submit(ctx context.Context, o *Order) ([32]byte, error) {
 	return placed.ID, nil
 }
 
-// Place is like Submit, but also returns the pool and the receipt. It does not
-// change the order.
+// Place is like Submit, but also returns the pool and the receipt. It does not change the order.
 func (f *Farm) Place(ctx context.Context, order *Order) (*Placed, error) {
 	d, err := f.draft(ctx, order)
 	if err != nil {
@@ -243,7 +240,7 @@ func (f *Farm) Place(ctx context.Context, order *Order) (*Placed, error) {
 	if refused, ok := errors.AsType[*api.RefusedError](err); ok && refused.Code == build.CodeFunds && f.afford(ctx, d) {
 		receipt, err = f.submit(ctx, d.terms, d.pool, send)
 	} else if fees := terms.Budget - terms.Reserve; ok && refused.Code == build.CodeFunds && o.MaxPrice == nil && o.Budget == nil && d.rules.Lane.Auctions() && sizing.DefaultPool(d.info.Pools) != "" {
-		err = fmt.Errorf("%w. The fees alone may be %s; --pool %s charges by time", err, fees, sizing.DefaultPool(d.info.Pools))
+		err = fmt.Errorf("%w. The fees alone may be %s credits. With --pool %s you pay for the run time instead", err, fees, sizing.DefaultPool(d.info.Pools))
 	}
 	if err != nil {
 		return nil, f.withoutWorkers(ctx, refusal.OfOption(d.refusedOption(err), err))
@@ -257,7 +254,7 @@ func (f *Farm) Place(ctx context.Context, order *Order) (*Placed, error) {
 	return placed, nil
 }
 
-// refusedOption returns the option for which the farm has refused a draft's terms, or "" if no option is at fault.
+// refusedOption returns the option that made the farm refuse the build, or "" if no option is at fault.
 func (d *draft) refusedOption(err error) string {
 	refused, ok := errors.AsType[*api.RefusedError](err)
 	if !ok {
@@ -272,7 +269,7 @@ func (d *draft) refusedOption(err error) string {
 		return "timeout"
 	case refused.Code == build.CodeFunds && d.order.Budget != nil, invalid && t.Budget < d.rules.LeastBudget(sizing.Params(d.info), t):
 		return "budget"
-	case refused.Code == build.CodeFunds && d.rules.Lane != build.LaneRate: // a rate pool asks for the build's size
+	case refused.Code == build.CodeFunds && d.rules.Lane != build.LaneRate: // in a rate pool the escrow depends on the build's size
 		return "max-price"
 	}
 	return ""
@@ -338,7 +335,7 @@ func (o *Order) Terms(info *gavelv1.InfoResponse, logKey [32]byte) (*build.Terms
 	if err != nil {
 		return nil, nil, err
 	}
-	e := sizing.Estimate{Millis: shortGuess.Milliseconds(), Guess: pool.Lane != build.LaneRate.String()} // not a guess in a rate pool, where a guess would force a rebuild regardless of SamplePPM
+	e := sizing.Estimate{Millis: shortGuess.Milliseconds(), Guess: pool.Lane != build.LaneRate.String()} // in a rate pool, Guess would force a rebuild whatever SamplePPM says
 	t, err := o.terms(info, pool, o.expects(e))
 	if t != nil {
 		t.LogKey = logKey
@@ -398,7 +395,8 @@ func (o *Order) terms(info *gavelv1.InfoResponse, pool *gavelv1.Pool, e sizing.E
 	return t, o.worth(t, pool)
 }
 
-// coverRisk raises a budget that the user has not named, under rules in which a smaller one buys a smaller fine.
+// coverRisk raises the default budget to cover the value at risk. Under RuleFinesFollowPay, a smaller budget would mean
+// a smaller fine for a forger.
 func coverRisk(t *build.Terms, info *gavelv1.InfoResponse, caps sizing.Caps) {
 	if caps.Budget == nil && build.Rules(info.Rules).Has(build.RuleFinesFollowPay) {
 		t.Budget = max(t.Budget, t.RiskBudget())

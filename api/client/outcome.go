@@ -13,12 +13,11 @@ const (
 	ExitUnverified = 3 // a build without a verified result
 	ExitNoFarm     = 4 // no farm answers
 	ExitUnexpected = 5 // a verified result that differs from the published digest
-	// ExitInterrupted says that a signal ended the command. A submitted build continues. Shells
-	// report the same status for Ctrl-C.
+	// ExitInterrupted says that a signal, such as Ctrl-C, ended gavel. A submitted build continues.
 	ExitInterrupted = 130
 )
 
-// ExitStatus returns the exit status that submit ends with.
+// ExitStatus returns the exit status of gavel submit for this report. warn is true for --on-unverified warn.
 func (r *Report) ExitStatus(warn bool) int {
 	if r.Contradicted || r.WithdrawnBy != "" || r.Stopped() {
 		return ExitUnverified

@@ -65,10 +65,10 @@ func (f *Farm) bring(ctx context.Context, o *Order, rules build.Rules) (*extraIn
 		if where := o.namesWorkRoot(); where != "" && o.NeedPackages {
 			return nil, refusal.Unsubmitted(fmt.Errorf("%s names a path in %s, but a build with packages from %s has its sources in %[2]s/%[4]s: change the path and give the lock file with --lock, or give --lock %[5]s", where, sandbox.WorkRoot, named, attest.SourceDir, deps.None))
 		} else if where != "" {
-			f.Tell("%s names a path in %s, so the build gets no packages: with --lock %s the directory is in %s/%s", where, sandbox.WorkRoot, named, sandbox.WorkRoot, attest.SourceDir)
+			f.Tell("%s names a path in %s, so the build gets no packages. To get them, give --lock %s: the sources are then in %s/%s", where, sandbox.WorkRoot, named, sandbox.WorkRoot, attest.SourceDir)
 			locks, toolchain = nil, ""
 		} else if len(locks) > 0 {
-			f.TellDetail("%s belongs to the command, so the build gets the packages that it names (--lock %s: none)", words.Paths(locks), deps.None)
+			f.TellDetail("the build gets the packages of %s, which the command's tool reads (--lock %s turns this off)", words.Paths(locks), deps.None)
 		}
 	}
 	out.set, err = deps.BringWith(ctx, web, o.Dir, locks, toolchain, observer)
@@ -81,7 +81,7 @@ func (f *Farm) bring(ctx context.Context, o *Order, rules build.Rules) (*extraIn
 		if refused, ok := errors.AsType[*refusal.Error](err); ok {
 			err = refused.Err
 		}
-		f.Tell("the build gets no packages, because %v. It goes on with what %s and the image have; --lock %s makes this an error", err, o.Dir, named)
+		f.Tell("the build gets no packages, because %v. It runs with only the files of %s and the image. With --lock %s, this is an error", err, o.Dir, named)
 		out.set, err = &deps.Set{}, nil
 	}
 	if err != nil {

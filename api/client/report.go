@@ -26,8 +26,8 @@ import (
 	"gavel/raftfsm/wire"
 )
 
-// Report is the JSON output of gavel submit and gavel status. Amounts are micro-credits.
-// Builds of a private pool have no amounts.
+// Report describes a build and its result. It is the JSON output of gavel submit and gavel status. Amounts are
+// micro-credits. Builds of a private pool have no amounts.
 type Report struct {
 	Build   string `json:"build"`
 	State   string `json:"state"`
@@ -51,19 +51,16 @@ type Report struct {
 	// NotCompared lists the reports, and the files that a command had written when it timed out. These files come
 	// from a single machine, and no attestation covers them.
 	NotCompared []Output `json:"not_compared,omitempty"`
-	// Tests summarises the JUnit reports in NotCompared. MissingReports lists
-	// declared reports that the command did not make.
+	// Tests summarises the JUnit reports in NotCompared. MissingReports lists declared reports that were not made.
 	Tests          *Tests   `json:"tests,omitempty"`
 	MissingReports []string `json:"missing_reports,omitempty"`
-	// Warm lists the workers that had warm directories. WarmOnly says that only
-	// those workers produced the delivered result.
+	// Warm lists the workers that had warm directories. WarmOnly says that no other worker got the delivered result.
 	Warm     []string `json:"warm,omitempty"`
 	WarmOnly bool     `json:"warm_only,omitempty"`
 	// Poisoned lists the workers that got one result with their warm cache and another when they rebuilt without
 	// it. These workers have deleted their warm cache. A non-deterministic build causes the same symptom.
 	Poisoned []string `json:"poisoned,omitempty"`
-	// Streams lists the non-empty stdout and stderr streams. It is set for commands from a Remote Execution
-	// client.
+	// Streams lists the non-empty stdout and stderr streams. Only builds from a Remote Execution client have them.
 	Streams []Stream `json:"streams,omitempty"`
 	// Expected are the digests that submit --expect named.
 	Expected []Expected `json:"expected,omitempty"`
@@ -77,9 +74,9 @@ type Report struct {
 	// building, so its agreement proves little. For a shift, GuessableRows lists the rows that produced no bytes.
 	Guessable     bool     `json:"guessable,omitempty"`
 	GuessableRows []uint32 `json:"guessable_rows,omitempty"`
-	// DeadLinks are outputs that are links to a path that is not an output.
+	// DeadLinks lists the output links whose target is not an output.
 	DeadLinks []DeadLink `json:"dead_links,omitempty"`
-	// LogError has the error that a failed command printed, with its context, if that stands above the log's last lines.
+	// LogError has a failed command's error and the lines around it. It is set only if the error comes before LogEnd.
 	LogError []string `json:"log_error,omitempty"`
 	// LogEnd has the last lines that a failed command printed.
 	LogEnd       []string `json:"log_end,omitempty"`
@@ -93,8 +90,7 @@ type Report struct {
 	Contradicted bool `json:"contradicted,omitempty"`
 	// Waiting explains, in sentences, why a queued build has no builder yet.
 	Waiting []string `json:"waiting,omitempty"`
-	// Token is set if a coordinator submitted the build for a token's holder, and is that token's id. It is empty
-	// if the requester signed the build.
+	// Token is the id of the token with which a coordinator submitted the build, or empty if the requester signed it.
 	Token string `json:"token,omitempty"`
 	Pool  string `json:"pool"`
 	Lane  string `json:"lane"`
@@ -102,8 +98,7 @@ type Report struct {
 	Bids []Bid `json:"bids,omitempty"`
 	// Finish is set after the verdict if the requester pays for speed.
 	Finish *Finish `json:"finish,omitempty"`
-	// Priority is the highest amount offered for moving up in the queue. PriorityCharge is
-	// the amount charged.
+	// Priority is the highest amount offered for moving up in the queue. PriorityCharge is the amount charged.
 	Priority       int64  `json:"priority,omitempty"`
 	PriorityCharge int64  `json:"priority_charge,omitempty"`
 	Epoch          uint64 `json:"epoch,omitempty"` // set in a batch pool
@@ -116,11 +111,9 @@ type Report struct {
 	// Replaces lists the stopped or interrupted builds that this build replaces, oldest first. The requester paid for those too.
 	Replaces []*Report `json:"replaces,omitempty"`
 
-	// Fined lists the workers whose result differed from the panel's choice, in a build that may be
-	// non-deterministic.
+	// Fined lists the workers whose result differed from the panel's choice, if the build may be non-deterministic.
 	Fined []Fine `json:"fined,omitempty"`
-	// KindsLeftOut lists the machine kinds that were excluded because they have too few domains (operators or
-	// machines).
+	// KindsLeftOut lists the machine kinds that were excluded because too few operators or machines have them.
 	KindsLeftOut []string `json:"kinds_left_out,omitempty"`
 
 	// Varied lists the dimensions that validators were asked to vary. DependsOn lists the
@@ -128,13 +121,12 @@ type Report struct {
 	Varied    []string     `json:"varied,omitempty"`
 	DependsOn []Dependence `json:"depends_on,omitempty"`
 
-	// Overview has the build's outcome and trust, as the farm's web pages show them. [NewReport] does not set this
-	// field.
+	// Overview has the build's outcome and trust, as the farm's web pages show them. [NewReport] leaves it nil.
 	Overview *overview.Overview `json:"overview,omitempty"`
 
 	Command   []string `json:"-"` // set if the build failed because a program was not found
 	Slashed   []string `json:"-"`
-	Lapsed    []Fine   `json:"-"` // what workers paid that did not finish their runs or open their bids
+	Lapsed    []Fine   `json:"-"` // the fines of workers that did not finish a run or open a bid
 	Delivered bool     `json:"-"`
 	Unsaved   bool     `json:"-"` // the attestations were not saved, because this user may not write to their directory
 	Reused    bool     `json:"-"` // an earlier build's result was reused; Run sets it
@@ -149,9 +141,8 @@ type Fine struct {
 	LackedBytes bool `json:"lacked_bytes,omitempty"`
 }
 
-// fines returns the amounts that a build's workers paid to the treasury or for other workers' runs. It omits
-// slashed workers. Workers that were silent or defaulted do not appear either, because the switch below does not
-// match the Purpose of their transfers.
+// fines returns the amounts that a build's workers paid to the treasury or for other workers' runs. It omits slashed
+// workers, and the payments that Report.Lapsed lists.
 func fines(b *gavelv1.Build) (out []Fine) {
 	for _, a := range b.Attempts {
 		if slices.Contains(b.Slashed, a.Worker) || slices.ContainsFunc(out, func(f Fine) bool { return f.Worker == a.Worker }) {
@@ -194,8 +185,8 @@ type Seat struct {
 	// LackedBytes says that the worker had the delivered result's digest, but not the files. Such a worker does
 	// not count as agreeing.
 	LackedBytes bool `json:"lacked_bytes,omitempty"`
-	// Kind is the worker's machine kind. KindPanel says that the worker was on a panel of machines of that kind,
-	// which was called because one such machine got a result that differed from the others.
+	// Kind is the worker's machine kind. KindPanel says that the worker sat on a panel of machines of that kind. Such a
+	// panel is drawn when one machine of the kind gets a different result.
 	Kind      string `json:"kind,omitempty"`
 	KindPanel bool   `json:"kind_panel,omitempty"`
 	// Finding is the outcome of the worker's varied builds ("same", "depends", …). Tried lists the dimensions that
@@ -289,7 +280,7 @@ func Gather(ctx context.Context, f *Farm, b *gavelv1.Build, wait time.Duration) 
 	if err != nil {
 		return nil, err
 	}
-	var beside sync.WaitGroup // the overview's round trips overlap the others
+	var beside sync.WaitGroup // fetches the overview in parallel with the other calls
 	defer beside.Wait()
 	beside.Go(func() { r.Overview = f.overviewOf(ctx, b) })
 	if !f.owns(b) && (f.atWorker || f.worksOn(b)) { // a worker may read neither outputs nor attestations
@@ -335,16 +326,14 @@ func Gather(ctx context.Context, f *Farm, b *gavelv1.Build, wait time.Duration) 
 	return r, nil
 }
 
-// notWritable reports whether an error means that this user cannot write to a directory. The
-// directory may belong to another user, be read-only, or not be a directory, as with the home
-// directory /dev/null.
+// notWritable reports whether an error means that this user cannot write to a directory. The directory may belong to
+// another user, be read-only, or not be a directory, as with the home directory /dev/null.
 func notWritable(err error) bool {
 	return errors.Is(err, fs.ErrPermission) || errors.Is(err, syscall.EROFS) || errors.Is(err, syscall.ENOTDIR)
 }
 
-// Tell extends the report's reason. It adds how the command failed, advice if nobody bid,
-// and the dimensions that the result depends on. It also compares the outputs with the
-// published digests.
+// Tell extends the report's reason. It adds how the command failed, advice if nobody bid, and the dimensions that the
+// result depends on. It also compares the outputs with the published digests.
 func (r *Report) Tell(b *gavelv1.Build) {
 	if r.expect(b.Expected); r.Stopped() {
 		return
@@ -390,12 +379,10 @@ func sentences(a, b string) string {
 	return a + ". " + strings.ToUpper(b[:1]) + b[1:]
 }
 
-// maxManifestBytes limits the size of a manifest that is read into memory. It
-// is enough for 200,000 outputs.
+// maxManifestBytes limits the size of a manifest that is read into memory. It is enough for 200,000 outputs.
 const maxManifestBytes = 256 << 20
 
-// readManifest reads the manifest of a result. The manifest must already be stored, and only the requester may
-// read it.
+// readManifest reads the manifest of a result. The manifest must be stored already. Only the requester may read it.
 func readManifest(ctx context.Context, from cas.Store, sum []byte, size uint64) (*build.Manifest, error) {
 	if len(sum) != 32 || size > maxManifestBytes {
 		return nil, fmt.Errorf("reading the result: its manifest is invalid (digest length %d, size %d bytes)", len(sum), size)

@@ -34,10 +34,10 @@ type Watch struct {
 	Ended func(*Report)
 }
 
-// Run carries out an order as gavel submit does, and returns the last build's report. It places the order and waits
-// like Finish. It places the order again without warm directories if they may have spoiled the result, and up to three
-// times if more machines contradict the result than confirm it. An order with a Budget is placed only once, because
-// the budget limits the total cost.
+// Run builds an order as gavel submit does, and returns the last build's report. It places the order and waits like
+// Finish. If warm directories may have spoiled the result, Run places the order again without them. If more machines
+// contradict the result than confirm it, Run places the order again, up to three times. An order with a Budget is
+// placed only once, because the budget limits the total cost.
 func (f *Farm) Run(ctx context.Context, order *Order, w Watch) (*Report, error) {
 	var poisoned []string
 	for t := (tries{order: new(*order)}); ; t.placements++ {
@@ -54,7 +54,7 @@ func (f *Farm) Run(ctx context.Context, order *Order, w Watch) (*Report, error) 
 		}
 		r.Reused, r.Poisoned = placed.Reused, append(r.Poisoned, poisoned...)
 		if id, _ := hex.DecodeString(r.Build); r.Contradicted && !t.order.Cached {
-			_ = f.Record(ctx, id, false) // without the record gavel confirm names the result
+			_ = f.Record(ctx, id, false) // if this fails, gavel confirm lists the result as refuted
 		}
 		if t.order.ranCold(r) {
 			f.Tell("--warm had no effect, so the build ran cold. A worker keeps such directories only if it runs as root with the sandbox native")
@@ -64,7 +64,7 @@ func (f *Farm) Run(ctx context.Context, order *Order, w Watch) (*Report, error) 
 		}
 		switch why {
 		case againCold:
-			f.Tell("%s got another result cold than warm, so the build is submitted again, cold", strings.Join(r.Poisoned, ", "))
+			f.Tell("%s got different results with and without the warm cache, so the build is submitted again without --warm", strings.Join(r.Poisoned, ", "))
 			t.order.Warm, poisoned = nil, r.Poisoned
 		case againContradicted:
 			f.Tell("more machines contradict the result of %s than confirm it, so the build is submitted again", r.Winner)
@@ -91,25 +91,25 @@ type again int
 
 const (
 	notAgain          again = iota
-	againStopped            // a rate pool stopped it; its terms get more time
-	againInterrupted        // workers were silent; its terms stay
-	againCold               // its order is placed without warm directories
-	againContradicted       // its order is placed without the cache
+	againStopped            // a rate pool stopped the build; the next one gets more time
+	againInterrupted        // workers were silent; the next build has the same terms
+	againCold               // the warm cache may be wrong; the next build does not use it
+	againContradicted       // most machines got another result; the next build ignores cached results
 )
 
 // maxInterruptions is how often a build is submitted again because workers were silent.
 const maxInterruptions = 3
 
-// tries is what a caller knows about the earlier tries of a build.
+// tries records the earlier tries of a build.
 type tries struct {
 	order         *Order // nil if the caller has only the build's id
 	live          bool   // the caller has seen the build without a verdict
-	interruptions int    // since the order was last placed
-	placements    int    // after the first one
+	interruptions int    // builds that silent workers ended since the order was last placed
+	placements    int    // how often the order was placed again
 }
 
-// next decides whether a build that has ended runs again, and counts an interruption. own says that the caller's
-// account submitted the build.
+// next decides whether a finished build runs again, and counts interruptions. own is true if the caller's account
+// submitted the build.
 func (t *tries) next(b *gavelv1.Build, r *Report, own bool) again {
 	replaceable := own && len(b.Order) == 0 && b.Size.GetRows() == 0 // a REAPI front end resubmits its own builds
 	switch {
@@ -128,8 +128,8 @@ func (t *tries) next(b *gavelv1.Build, r *Report, own bool) again {
 	return notAgain
 }
 
-// finish waits for a build, and replaces it while it is stopped or interrupted. It returns the last report, and
-// whether the order must be placed again.
+// finish waits for a build, and resubmits it each time it is stopped or interrupted. It returns the last report, and
+// the reason to place the order again, if there is one.
 func (f *Farm) finish(ctx context.Context, id [32]byte, t tries, seen func(*gavelv1.Build)) (*Report, again, error) {
 	for replaces := []*Report(nil); ; t.live = true {
 		var last *gavelv1.Build

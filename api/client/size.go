@@ -141,12 +141,12 @@ func (f *Farm) estimate(ctx context.Context, d *draft) error {
 // guessed returns a message that tells the user that the run time was guessed, and how that affects the build in a
 // rate pool.
 func (d *draft) guessed() string {
-	text := fmt.Sprintf("no earlier build says how long this command takes, so pool %s is told %s (--expect-time)", d.pool.Name, words.LastingMillis(d.terms.Size.Millis))
+	text := fmt.Sprintf("no earlier build shows how long this command takes, so gavel tells pool %s to expect %s (set it with --expect-time)", d.pool.Name, words.LastingMillis(d.terms.Size.Millis))
 	if d.order.Once {
-		return text + ". Nobody builds it again, so you pay for all of that time"
+		return text + ". The command runs only once, so you pay for all of that time"
 	}
 	if sample := d.order.SamplePPM; sample != 0 && sample != d.terms.SamplePPM {
-		text += ". It is built again whatever --verify says, so that you pay for its true time"
+		text += ". The farm rebuilds the command in spite of --verify, so that you pay for its real run time"
 	}
 	return text
 }

@@ -22,8 +22,7 @@ type Team struct {
 	CIRules  []string `json:"ci_rules"` // the CI rules whose jobs are members
 	// Operator says that the team is named after an operator and includes all of that operator's requesters.
 	Operator bool `json:"operator"`
-	// SharedUploads says that results uploaded by a member are shared with the whole team. SetTeam ignores this
-	// field.
+	// SharedUploads says that the whole team gets the results that a member uploads. SetTeam ignores this field.
 	SharedUploads bool `json:"shared_uploads"`
 	// SharedLogs says that the members read each other's logs in private pools. SetTeam ignores this field.
 	SharedLogs bool `json:"shared_logs"`
@@ -80,8 +79,7 @@ func (f *Farm) RemoveTeam(ctx context.Context, name string) error {
 	return f.changeTeam(ctx, build.RuleTeams, "teams", build.TypeTeam, &build.SetTeam{Name: name, Remove: true})
 }
 
-// ShareUploads sets whether results uploaded by a member are shared with the
-// whole team. It needs the admin's key.
+// ShareUploads sets whether the whole team gets the results that a member uploads. It needs the admin's key.
 func (f *Farm) ShareUploads(ctx context.Context, team string, shared bool) error {
 	return f.changeTeam(ctx, build.RuleTeams, "teams", build.TypeTeamUploads, &build.SetTeamUploads{Name: team, Shared: shared})
 }

@@ -93,8 +93,7 @@ func readTests(ctx context.Context, from cas.Store, files []build.Output) *Tests
 	return t
 }
 
-// CheckReports refuses reports that are not paths inside the directory, or that
-// overlap an output.
+// CheckReports returns an error if a path in Reports is outside Dir or overlaps an output.
 func (o *Order) CheckReports() error {
 	reports, err := cleanPaths("report", o.Reports)
 	if err != nil {

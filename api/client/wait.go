@@ -112,10 +112,9 @@ func (f *Farm) Report(ctx context.Context, id [32]byte) (*Report, error) {
 	return r, nil
 }
 
-// Verify checks an output file of this build against the farm's summary, and against
-// everything that was saved beside the summary: signatures, the log, the draw and the verdict.
-// It also asks the farm for the steps that made the build's inputs, and checks them as gavel verify BUILD does.
-// Publish the file only if the answer is Confirmed.
+// Verify checks an output file of this build against the farm's summary and the saved evidence: signatures, the log,
+// the draw and the verdict. It also fetches the steps that made the build's inputs, and checks them as gavel verify
+// BUILD does. Publish the file only if the returned report's Confirmed method returns true.
 func (f *Farm) Verify(ctx context.Context, r *Report, file string) (*dossier.Report, error) {
 	if r.Unsaved {
 		return nil, refusal.Because(fmt.Errorf("the attestations of build %s are not saved, because you may not write to the attestation directory: use DownloadInputs to save them in a directory of your own", r.Build))

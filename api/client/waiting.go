@@ -76,7 +76,7 @@ func WhyQueued(b *gavelv1.Build, info *gavelv1.InfoResponse, workers []*gavelv1.
 		}
 	}
 	if free > 0 && b.Lane == build.LaneBatch.String() {
-		return []string{fmt.Sprintf("it gets a worker once one asks for no more than the reserve of pool %s: see gavel pool show %s", b.Pool, b.Pool)}
+		return []string{fmt.Sprintf("the build waits until a worker asks for at most the reserve price of pool %s: see gavel pool show %s", b.Pool, b.Pool)}
 	}
 	if free > 0 {
 		before := 0

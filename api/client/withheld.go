@@ -43,5 +43,5 @@ func (f *Farm) keepWithheld(o *Order, id [32]byte) {
 		f.Tell("the build was accepted, but the file that shows its withheld command could not be written: %v", err)
 		return
 	}
-	f.Tell("the attestations do not show the command and its environment. Keep the file %s: whoever you give it to can see and check them", path)
+	f.Tell("the attestations do not show the command and its environment. Keep the file %s: anybody who has this file can see and check both", path)
 }

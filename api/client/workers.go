@@ -53,15 +53,15 @@ type Worker struct {
 	DrainedByAdmin bool `json:"drained_by_admin,omitempty"`
 	// TwinWallMillis is the last wall-clock time at which two processes used the worker's key at once.
 	TwinWallMillis int64 `json:"twin_wall_millis,omitempty"`
-	// Stake is in micro-credits. Understaked says that it is below StakeNeeded, which a build with default terms needs
-	// in the worker's pool. State does not show that.
+	// Stake and StakeNeeded are in micro-credits. StakeNeeded is the stake that a build with default terms needs in the
+	// worker's pool. Understaked says that Stake is lower. State does not show this.
 	Stake       int64 `json:"stake,omitempty"`
 	StakeNeeded int64 `json:"stake_needed,omitempty"`
 	Understaked bool  `json:"understaked,omitempty"`
-	// Slashes are those among the worker's last 128 losses that the coordinator remembers, oldest first.
+	// Slashes lists the worker's slashes, oldest first. The coordinator remembers only the last 128 losses.
 	Slashes []Slash `json:"slashes,omitempty"`
-	// Release and Profiles are what the worker has stated about its program and its sandbox, since rules 11.
-	// LeftOut says which builds it does not get for its profiles, and what to change.
+	// Release and Profiles are the gavel release and the sandbox profiles that the worker reports, since rules 11.
+	// LeftOut says which builds the worker misses because of its profiles, and how to get them.
 	Release  string   `json:"release,omitempty"`
 	Profiles []string `json:"sandbox_profiles,omitempty"`
 	LeftOut  []string `json:"left_out,omitempty"`
@@ -153,8 +153,7 @@ func (f *Farm) withoutWorkers(ctx context.Context, err error) error {
 	return &api.RefusedError{Code: build.CodePlatform, Detail: "the farm has no workers. Its admin invites one with `gavel cluster invite --worker --operator NAME`"}
 }
 
-// Itself returns the worker that owns this connection's key. It returns an error if that worker is not called
-// `name`.
+// Itself returns the worker that owns this connection's key, or an error if that worker has another name.
 func (f *Farm) Itself(ctx context.Context, name string) (*Worker, error) {
 	all, err := f.Workers(ctx)
 	if err != nil {
@@ -171,8 +170,7 @@ func (f *Farm) Itself(ctx context.Context, name string) (*Worker, error) {
 	return nil, refusal.Because(fmt.Errorf("the farm has no worker with this key: nothing was done. Run the command on the machine of %s, with --farm set to the worker's directory. If that machine is lost, the admin runs `gavel worker remove %[1]s` (since rules 9) or `gavel keys revoke %[1]s`", name))
 }
 
-// Drain stops this connection's worker from taking new work. If drain is false,
-// it lets the worker take work again.
+// Drain stops this connection's worker from taking new work. If drain is false, the worker takes work again.
 func (f *Farm) Drain(ctx context.Context, w *Worker, drain bool) error {
 	platforms := w.Platforms
 	if !drain && len(platforms) == 0 {

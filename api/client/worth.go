@@ -54,8 +54,8 @@ func fallingValue(most, perMinute escrow.Credits, lastMillis int64) auction.Valu
 	return v
 }
 
-// Finish holds the time at which an auction's winner finished, and the worth for which it is paid by a requester
-// who pays for speed. Under rules 10 the worth follows from that time only if the winner promised a finish.
+// Finish says when an auction's winner finished, and how much the result is worth to a requester who pays for speed.
+// Under rules 10 the worth depends on that time only if the winner promised a finish time.
 type Finish struct {
 	Millis int64 `json:"millis"` // since bidding opened
 	Worth  int64 `json:"worth"`  // in micro-credits; the payment is Worth minus the report's Reference

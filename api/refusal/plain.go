@@ -27,7 +27,7 @@ func (e *plainError) Error() string {
 
 func (e *plainError) Unwrap() error { return e.cause }
 
-// Plain makes an error that the farm returned readable. It returns other errors unchanged.
+// Plain removes the gRPC prefix from the text of a farm's error. It returns other errors unchanged.
 func Plain(err error) error {
 	if err == nil || errors.Is(err, api.ErrNoCluster) {
 		return err

@@ -1,7 +1,6 @@
-// Package refusal has the errors of calls that a farm's client did not carry out: a request
-// that the caller must write differently, one that is well-formed and cannot be carried out,
-// and a farm that does not answer. An error of this package means that nothing was changed.
-// It never decides what is refused; the packages that check a request do.
+// Package refusal has the errors of calls that a farm's client did not carry out. There are three causes: the request
+// is malformed, the request is well-formed but impossible, or the farm does not answer. An error of this package means
+// that nothing was changed. Other packages decide which requests to refuse.
 package refusal
 
 import (
@@ -13,14 +12,13 @@ import (
 // Error is the error of a call that was not carried out; nothing was changed.
 type Error struct {
 	Err error
-	// Malformed says that the caller must write the request differently, such as with other
-	// flags.
+	// Malformed says that the caller must write the request differently, for example with other flags.
 	Malformed bool
 
 	tail string // follows the text of Err
 }
 
-// Error is the text of the wrapped error, and what Unsubmitted adds to it.
+// Error returns the text of the wrapped error, followed by the sentence that Unsubmitted adds.
 func (r *Error) Error() string { return r.Err.Error() + r.tail }
 
 // Unwrap returns the wrapped error.
@@ -34,7 +32,7 @@ func Malformed(format string, args ...any) error {
 // Because returns the error for a request that is well-formed but cannot be carried out.
 func Because(err error) error { return &Error{Err: err} }
 
-// Unsubmitted is Because for a build. Its text adds that nothing was submitted, and its Err has only the reason.
+// Unsubmitted is like Because, for a build. It adds "Nothing was submitted" to the text, but not to the field Err.
 func Unsubmitted(reason error) error { return &Error{Err: reason, tail: ". Nothing was submitted"} }
 
 // OptionError says which option of an order caused an error. It has the text of the wrapped error.

@@ -1,6 +1,6 @@
-// Package release checks a release of gavel against a clone of its project, as gavel verify FOLDER does. It needs the
-// program git, and no farm and no account. It fetches only those packages that the release's folder lacks, and
-// on request the farm's status list.
+// Package release checks a release against a clone of its project, as gavel verify FOLDER does. The check needs git,
+// but no farm and no account. It downloads only the packages that the release's folder lacks, and the farm's status
+// list if Request.Online is set.
 package release
 
 import (
@@ -14,49 +14,50 @@ import (
 	"gavel/verify/dossier"
 )
 
-// Request says what to check, and whom the reader trusts.
+// Request names the release to check, and the farms and keys to trust.
 type Request struct {
-	// File is the release's folder, or one of its files. Cluster, Policy, Status and the other demands are optional.
-	// Bundle, Key, With and Alone are not read.
+	// File is the release's folder, or one of its files. Cluster, Policy, Status and the other requirements are
+	// optional. Check ignores Bundle, Key, With and Alone.
 	dossier.Request
 	// Clone is a directory of a clone that has the tag. Empty means the working directory.
 	Clone string
-	// Tag is the release that the reader wants. If it is empty, the proof names it, so compare the report's Tag.
+	// Tag is the release to check. If it is empty, Check takes the tag from the proof: then compare Report.Tag
+	// yourself.
 	Tag string
-	// Proofs are the paths of the proofs. Without any, the one of the folder counts.
+	// Proofs are the paths of the proofs. If there are none, Check uses the proof in the folder.
 	Proofs []string
-	// Online demands a recent list of withdrawals and revoked keys of each farm. Check fetches it from one of Logs, which are
-	// addresses, or else from the log that the commit names. Without such a list it returns an error.
+	// Online requires each farm's recent status list of withdrawn results and revoked keys. Check fetches the list from
+	// an address in Logs, or else from the log that the commit names. Check returns an error if it gets no list.
 	Online bool
 	Logs   []string
 }
 
 // Report is the result of a check.
 type Report struct {
-	// Failures lists all that is wrong. If there is any, the release is not verified, and only Text is set.
+	// Failures lists every problem. If there is one, the release is not verified, and Text is the only other field set.
 	Failures []string
-	// Text is what gavel verify prints.
+	// Text is the output of gavel verify.
 	Text string
 
 	Tag, Commit string
-	// Project is the directory in the commit whose gavel.toml counts, or ".". If Clone lies in no project with a
-	// release, the proof chooses one, so compare it.
+	// Project is the directory of the gavel.toml that was used, or ".". If Clone is not inside a project that has a
+	// release, the proof chooses the project: then compare Project yourself.
 	Project string
-	// Files are the paths in the release's folder of the files that were checked.
+	// Files lists the checked files, by their paths in the release's folder.
 	Files []string
-	// Farms are the ids, in hex, of the farms whose word the result is.
+	// Farms are the ids, in hex, of the farms that built the release. The check trusts these farms.
 	Farms []string
-	// Machines is how many independent machines of the first farm got the result of the weakest job.
+	// Machines counts the first farm's independent machines that got the same result, in the job that has the fewest.
 	Machines int
-	// Dissent has a sentence for each job in which a worker got another result. Notes name what the check leaves open.
+	// Dissent has a sentence for each job in which a worker got another result. Notes lists the points not checked.
 	Dissent, Notes []string
 }
 
 // Verified reports whether the recipe of the tag's commit made the files.
 func (r *Report) Verified() bool { return len(r.Failures) == 0 }
 
-// Check checks a release. An error says that no check could be made, as when a file cannot be read or the clone lacks
-// the tag. A release that is wrong gives a report with failures.
+// Check checks a release. A wrong release gives a report with failures, not an error. An error means that no check was
+// possible, for example because a file cannot be read or the clone lacks the tag.
 func Check(ctx context.Context, r Request) (*Report, error) {
 	checked, err := (&verifying.Request{Request: r.Request, Tag: r.Tag, Source: r.Clone, Proofs: r.Proofs, Online: r.Online, Logs: r.Logs}).Check(ctx)
 	if errors.Is(err, recipe.ErrNoRelease) {

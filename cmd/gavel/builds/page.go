@@ -189,7 +189,7 @@ func (r page) writeWarm(term *cli.Terminal) {
 		term.Print("  warm: %s", strings.Join(r.Warm, ", "))
 	}
 	if len(r.Poisoned) > 0 {
-		term.Print("  %s %s got another result cold than warm. An earlier build has poisoned the cache, or this one is not deterministic. The cache was removed",
+		term.Print("  %s %s got different results with and without the warm cache. An earlier build has poisoned the cache, or this one is not deterministic. The cache was removed",
 			term.Paint(cli.Yellow, "warning:"), strings.Join(r.Poisoned, ", "))
 	}
 }

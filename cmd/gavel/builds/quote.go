@@ -50,7 +50,7 @@ func (f *SubmitFlags) quote(ctx context.Context, term *cli.Terminal, farm *clien
 		term.Print("%s", line)
 	}
 	if order.Cached && q.Lane != build.LaneHouse.String() {
-		term.Print("with --cache you pay nothing if you had the same build verified before")
+		term.Print("with --cache you pay nothing if an equal build of yours was verified before")
 	}
 	return nil
 }

@@ -1,6 +1,5 @@
-// Package builds has the commands about builds: submit, quote, init, wait, status, logs, download,
-// cancel and diff. It owns their flags and how a report is shown; package gavel/api/client does the
-// work. It never decides anything about a build.
+// Package builds has the commands about builds: submit, quote, init, wait, status, logs, download, cancel and diff. It
+// owns their flags and prints their reports. It decides nothing about a build: gavel/api/client does the work.
 package builds
 
 import (
@@ -49,7 +48,7 @@ type SubmitFlags struct {
 	git          bool
 	withhold     bool
 	voice        console.Voice
-	set          *pflag.FlagSet // has the flags that only package ordering reads
+	set          *pflag.FlagSet // for the flags that have no field here
 
 	Given func(flag string) bool
 }
@@ -58,7 +57,7 @@ func SubmitCommand() *cobra.Command {
 	f := &SubmitFlags{}
 	c := &cobra.Command{
 		Use:   "submit [--output PATH]… DIR -- COMMAND…",
-		Short: "build a directory on the farm and have the result verified",
+		Short: "build a directory on the farm, and verify the result",
 		Long:  submitHelp,
 	}
 	f.command(c, (*SubmitFlags).CarryOut)
@@ -67,7 +66,7 @@ func SubmitCommand() *cobra.Command {
 	return c
 }
 
-// command gives c the arguments and the flags of submit.
+// command adds the arguments and flags of submit to c.
 func (f *SubmitFlags) command(c *cobra.Command, run func(*SubmitFlags, context.Context, *cli.Terminal, *client.Farm, *client.Order) error) *cobra.Command {
 	c.Args = func(c *cobra.Command, args []string) error {
 		switch {
@@ -103,55 +102,55 @@ func (f *SubmitFlags) command(c *cobra.Command, run func(*SubmitFlags, context.C
 	flags := c.Flags()
 	flags.SetInterspersed(true)
 	flags.StringVar(&f.Image, "image", "host", "run COMMAND in this image, by `NAME` or digest (sha256:…); host: with the machine's own tools")
-	flags.StringSliceVar(&f.vary, "vary", nil, "have validators also build in other environments; all, or some of "+build.VaryAll.String())
+	flags.StringSliceVar(&f.vary, "vary", nil, "validators also build in other environments; vary all, or some of "+build.VaryAll.String())
 	flags.Lookup("vary").NoOptDefVal = VaryDefault
-	flags.StringArrayVar(&f.Outputs, "output", nil, "a file or directory that COMMAND makes, by its `PATH` relative to DIR; repeat it for more")
-	flags.StringArrayVar(&f.Reports, "report", nil, "a file or directory that is kept and not compared, such as a JUnit report, by its `PATH` relative to DIR; repeat it for more")
+	flags.StringArrayVar(&f.Outputs, "output", nil, "the `PATH`, relative to DIR, of a file or directory that COMMAND makes; repeat it for more")
+	flags.StringArrayVar(&f.Reports, "report", nil, "the `PATH`, relative to DIR, of a file or directory to keep but not compare, such as a JUnit report; repeat it for more")
 	flags.StringArrayVar(&f.Warm, "warm", nil, "a cache `DIR` below /tmp that each worker keeps for your next builds, such as /tmp/.cache/go-build; repeat it for more")
-	flags.String("disk", "", "how much the command may write, such as 20GiB, to the worker's disk (default: 4GiB, in its --memory)")
+	flags.String("disk", "", "how much the command may write to the worker's disk, such as 20GiB (default: 4GiB in memory, which counts against --memory)")
 	flags.String("pids", "", "how many processes and threads the command may have at once (default 512)")
-	flags.StringArray("lock", nil, "a lock file in DIR, such as go.sum, whose packages the build gets, by its `PATH` relative to DIR; repeat it for more; none: no packages (default: that of COMMAND's tool)")
-	flags.StringArray("fetch", nil, "`URL=sha256:HEX[=PATH]`, a file that this machine downloads and the build gets in DIR; repeat it for more")
+	flags.StringArray("lock", nil, "the `PATH`, relative to DIR, of a lock file such as go.sum. The build gets its packages; none means no packages; repeat it for more (default: the lock file of COMMAND's tool)")
+	flags.StringArray("fetch", nil, "`URL=sha256:HEX[=PATH]`, a file that this machine downloads and adds to the inputs in DIR; repeat it for more")
 	flags.StringArrayVar(&f.Expect, "expect", nil, "`PATH=sha256:HEX`, the published digest of an output, or a file such as SHA256SUMS; repeat it for more")
 	flags.BoolVar(&f.git, "git", false, "upload only the files that git tracks or does not ignore, in the same form from every clone")
-	flags.StringVar(&f.source, "source", "", "DIR is a clean checkout of this commit, `git+URL@COMMIT`, with the commit's whole id")
+	flags.StringVar(&f.source, "source", "", "state that DIR is a clean checkout of `git+URL@COMMIT`; COMMIT is the full id")
 	flags.BoolVar(&f.withhold, "withhold", false, "do not show the command and its environment in attestations")
-	flags.Bool("cache", false, "if you had the same build verified before, take its result and pay nothing")
+	flags.Bool("cache", false, "reuse the verified result of an equal build of yours, and pay nothing")
 	flags.DurationVar(&f.Timeout, "timeout", client.DefaultTimeout, "how long the command may run")
 	return c
 }
 
-// AddMarket adds the flags that all commands have that submit builds.
+// AddMarket adds the flags that are common to all commands that submit builds.
 func (f *SubmitFlags) AddMarket(c *cobra.Command) {
 	f.addMarket(c)
 	f.voice.AddVerbose(c)
 }
 
-// addMarket adds those of the flags that gavel quote has too.
+// addMarket adds the flags of AddMarket without --verbose. gavel quote has these flags too.
 func (f *SubmitFlags) addMarket(c *cobra.Command) {
 	flags := c.Flags()
 	f.set = flags
 	cli.FarmFlag(c, &f.Farm)
 	flags.BoolVar(&f.JSON, "json", false, "print the result as JSON; progress goes to standard error")
 	flags.Var(&cli.Credits{Value: client.DefaultMaxPrice}, "max-price", "the most that the winner is paid, in credits")
-	flags.Var(&f.worth, "worth-per-minute", "pay for speed: the result is worth --max-price at once, and so many credits less for each minute")
+	flags.Var(&f.worth, "worth-per-minute", "pay for speed: your offer starts at --max-price, and falls by this many credits each minute")
 	flags.Var(new(cli.Credits), "budget", "the most that you pay in total, in credits (default: --max-price and all fees)")
 	flags.String("pool", "", "the pool that builds it (default: the farm's default pool; gavel pool list shows all)")
-	flags.Var(&f.priority, "priority", "the most that you pay to move up in the queue, in credits; you pay what the next build behind yours offers")
+	flags.Var(&f.priority, "priority", "the most that you pay to move up in the queue, in credits; you pay the offer of the next build behind yours")
 	cli.KeyFlag(c, &f.Key)
 	flags.BoolVar(&f.detach, "detach", false, "do not wait for the result: print the build's id and end")
-	flags.Var(&f.valueAtRisk, "value-at-risk", "what a wrong result could be worth to a forger, in credits; a higher value means higher stakes for the workers")
+	flags.Var(&f.valueAtRisk, "value-at-risk", "the most that a forger could gain from a wrong result, in credits; a higher value means higher stakes for the workers")
 	flags.Uint32("validators", client.DefaultValidators, "how many other machines build it again")
 	flags.String("verify", "100%", "the chance that other machines build it again, such as 5%, or never")
 	flags.StringVar(&f.receipt, "receipt", "", "save the farm's signed receipt in `FILE`: gavel audit --receipt checks that the log has the build")
 	flags.StringVar(&f.onUnverified, "on-unverified", "fail", "the exit status if the result is not verified: fail (3) or warn (0)")
 	flags.StringArrayVar(&f.Env, "env", nil, "set the variable K to V, as `K=V`; repeat it for more")
 	flags.String("memory", "", "how much memory the command may use, such as 4GiB (default 2GiB)")
-	flags.Duration("expect-time", 0, "how long the command will run, for bids and for a rate pool's price (default: as your earlier builds of it)")
+	flags.Duration("expect-time", 0, "how long the command will run; bids and a rate pool's price depend on it (default: the time of your earlier builds)")
 	flags.String("cpus", "", "how many CPUs the command may use, such as 1.5 (default: all, but 1 in a rate pool)")
 }
 
-// checkedOrder returns the order of a command line, and warns of the usual mistakes in one.
+// checkedOrder makes an order from the command line, and warns about common mistakes.
 func (f *SubmitFlags) checkedOrder(term *cli.Terminal, dir string, command []string) (*client.Order, error) {
 	order, err := f.Order(dir, command)
 	if err != nil {
@@ -177,7 +176,7 @@ func (f *SubmitFlags) CarryOut(ctx context.Context, term *cli.Terminal, farm *cl
 		stream, term.Quiet, farm.Detail = &console.Stream{Term: term}, true, term.Detail
 	}
 	if f.receipt != "" {
-		if err := writable(f.receipt); err != nil { // now, since a build costs something
+		if err := writable(f.receipt); err != nil { // check first, because the build costs credits
 			return cli.Refused(fmt.Errorf("the receipt cannot be saved: %w. Nothing was submitted", err))
 		}
 	}
@@ -196,13 +195,13 @@ func (f *SubmitFlags) CarryOut(ctx context.Context, term *cli.Terminal, farm *cl
 	return nil
 }
 
-// Build submits an order and returns its report, or none with --detach. It shows the command's output on stream,
-// unless that is nil.
+// Build submits an order and returns its report. With --detach the report is nil. If stream is not nil, Build shows the
+// command's output there.
 func (f *SubmitFlags) Build(ctx context.Context, term *cli.Terminal, farm *client.Farm, order *client.Order, stream *console.Stream) (*client.Report, error) {
 	if f.detach {
 		placed, err := farm.Place(ctx, order)
 		if err != nil {
-			return nil, refusedUnless(err)
+			return nil, notSubmitted(err)
 		}
 		f.announce(ctx, term, farm, placed)
 		return nil, printDetached(ctx, farm, term, f.JSON, placed.ID)
@@ -214,7 +213,7 @@ func (f *SubmitFlags) Build(ctx context.Context, term *cli.Terminal, farm *clien
 			f.announce(ctx, term, farm, placed)
 			output := stream
 			if placed.Reused {
-				term.Detail("you had this build verified before. Its result is used again, and you pay nothing. This is its history:")
+				term.Detail("an equal build of yours was verified before. Its result is used again, and you pay nothing. This is its history:")
 				if stream != nil && stream.OnlyNew {
 					output = nil
 				}
@@ -224,7 +223,7 @@ func (f *SubmitFlags) Build(ctx context.Context, term *cli.Terminal, farm *clien
 		Changed: func(b *gavelv1.Build) { w.changed(b) },
 		Ended: func(report *client.Report) {
 			if w.end(report); f.receipt != "" && w.id != first {
-				term.Say("the receipt is that of the first build, %s", client.ShortID(hex.EncodeToString(first[:])))
+				term.Say("the saved receipt is for the first build, %s", client.ShortID(hex.EncodeToString(first[:])))
 			}
 			w = nil
 		},
@@ -233,7 +232,7 @@ func (f *SubmitFlags) Build(ctx context.Context, term *cli.Terminal, farm *clien
 	case err == nil:
 		return report, nil
 	case w == nil:
-		return nil, refusedUnless(err)
+		return nil, notSubmitted(err)
 	}
 	w.end(nil)
 	return nil, Undecided(ctx, farm, hex.EncodeToString(w.id[:]), err)
@@ -255,13 +254,13 @@ func (f *SubmitFlags) announce(ctx context.Context, term *cli.Terminal, farm *cl
 	f.voice.Show(ctx, farm, console.BuildPage(id))
 }
 
-// refusedUnless returns the error for a build that was not accepted. Its exit status is 2,
-// unless no farm answers.
-func refusedUnless(err error) error {
+// notSubmitted returns the error for a build that the farm did not accept. RefusedAs chooses the exit status.
+func notSubmitted(err error) error {
 	return RefusedAs("the build was not submitted, and you pay nothing", err)
 }
 
-// RefusedAs is refusedUnless for other requests. what says what was not accepted.
+// RefusedAs returns the error for a request that the farm did not accept. The text `what` names the request. The exit
+// status is 2, unless the user interrupted the call or the farm cannot serve it.
 func RefusedAs(what string, err error) error {
 	var e *cli.Exit
 	var r *refusal.Error
@@ -282,7 +281,7 @@ func RefusedAs(what string, err error) error {
 	return cli.Refused(fmt.Errorf("%s: %w", what, refusal.Plain(err)))
 }
 
-// Undecided returns the error for a build that was accepted but whose end is not known.
+// Undecided returns the error for an accepted build whose outcome is not known.
 func Undecided(ctx context.Context, f *client.Farm, text string, err error) error {
 	next := fmt.Sprintf("The build goes on: `gavel wait %s%s` waits for it again, `gavel status` shows it, and `gavel cancel` cancels it", client.ShortID(text), f.Again())
 	var told *cli.Exit

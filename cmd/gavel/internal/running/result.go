@@ -116,7 +116,7 @@ func (r *run) show(t *task) {
 		colour, word = cli.Yellow, t.state
 	}
 	if t.report != nil && len(t.report.Poisoned) > 0 {
-		r.term.Say("warning: in job %s, %s got another result cold than warm. The cache was poisoned, or the job is not deterministic", t.Name, strings.Join(t.report.Poisoned, ", "))
+		r.term.Say("warning: in job %s, %s got different results with and without the warm cache. The cache was poisoned, or the job is not deterministic", t.Name, strings.Join(t.report.Poisoned, ", "))
 	}
 	if t.state == passed && len(t.report.MissingReports) > 0 {
 		r.term.Say("job %s did not make these reports: %s", t.Name, words.Paths(t.report.MissingReports))
