@@ -14,9 +14,12 @@ import (
 	"testing"
 
 	"gavel/api/client"
+	"gavel/api/client/release"
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/api/refusal"
 	"gavel/internal/testkit/farmtest"
+	"gavel/verify/audit"
+	"gavel/verify/dossier"
 )
 
 // The examples run in a directory with a farm in ./farm and a project in ./src, as a user's
@@ -25,7 +28,7 @@ func TestMain(m *testing.M) {
 	farmtest.Beside(m, map[string]string{"src/Makefile": "app: main.txt\n\tcp main.txt app\n", "src/main.txt": "hello\n"}, "--coordinators", "1", "--workers", "6")
 }
 
-// Have a directory built, and fetch what came out.
+// Submit a directory, wait for the build, and download its output.
 func Example() {
 	ctx := context.Background()
 	farm, err := client.Connect(ctx, "farm")
@@ -75,6 +78,59 @@ func ExampleFarm_Wait() {
 	}
 	fmt.Println(states[len(states)-1], report.ExitCode, report.LogEnd)
 	// Output: settled 3 [no such member]
+}
+
+// Check a downloaded release against a clone of its project. This needs no farm.
+func Example_checkRelease() {
+	folder, clone := downloadRelease()
+	report, err := release.Check(context.Background(), release.Request{Request: dossier.Request{File: folder}, Clone: clone, Tag: "image"})
+	if err != nil {
+		log.Fatal(err) // no check was possible
+	}
+	fmt.Println(report.Verified(), report.Files, report.Failures)
+	// Output: true [hello] []
+}
+
+// publishedRelease has the folder that gavel release wrote for the tag "image", and the project's repository. The path
+// is resolved before TestMain changes the directory.
+var publishedRelease, _ = filepath.Abs("../../testdata/released/folders/0b7fcf57.tar.xz")
+
+// downloadRelease puts the release's folder and a clone of its project into the working directory.
+func downloadRelease() (folder, clone string) {
+	for _, command := range [][]string{{"tar", "--no-same-owner", "-xJf", publishedRelease}, {"git", "clone", "-q", "app.git", "clone"}} {
+		if out, err := exec.Command(command[0], command[1:]...).CombinedOutput(); err != nil {
+			log.Fatalf("%s: %v: %s", command[0], err, out)
+		}
+	}
+	return "image", "clone"
+}
+
+// Audit a farm: replay its log, and check every auction, draw, verdict and payment.
+func Example_audit() {
+	ctx := context.Background()
+	farm, err := client.Connect(ctx, "farm")
+	if err != nil {
+		log.Fatal(err)
+	}
+	defer farm.Close()
+	order, err := client.NewOrder("src", []string{"make"}, "app")
+	if err != nil {
+		log.Fatal(err)
+	}
+	if _, err := farm.Run(ctx, order, client.Watch{}); err != nil { // so that the log has a build
+		log.Fatal(err)
+	}
+	source, err := farm.TransparencyLog(ctx)
+	if err != nil {
+		log.Fatal(err)
+	}
+	cluster := farm.Cluster() // an outside auditor gets this id from somebody they trust
+	report, err := audit.Run(ctx, source, audit.Options{Cluster: &cluster})
+	if err != nil {
+		log.Fatal(err)
+	}
+	fmt.Println(report.Clean(), report.Deviations)
+	// Output: true []
 }
 
 // A request that cannot be carried out is refused before anything is sent.
