@@ -54,7 +54,7 @@ func (f *Farm) Run(ctx context.Context, order *Order, w Watch) (*Report, error) 
 		}
 		r.Reused, r.Poisoned = placed.Reused, append(r.Poisoned, poisoned...)
 		if id, _ := hex.DecodeString(r.Build); r.Contradicted && !t.order.Cached {
-			_ = f.Record(ctx, id, false) // if this fails, gavel confirm lists the result as refuted
+			_ = f.Record(ctx, id, false) // without this record, gavel confirm assumes that the result was used
 		}
 		if t.order.ranCold(r) {
 			f.Tell("--warm had no effect, so the build ran cold. A worker keeps such directories only if it runs as root with the sandbox native")

@@ -48,7 +48,7 @@ type SubmitFlags struct {
 	git          bool
 	withhold     bool
 	voice        console.Voice
-	set          *pflag.FlagSet // for the flags that have no field here
+	set          *pflag.FlagSet // has the flags without a field here, which package ordering reads
 
 	Given func(flag string) bool
 }
