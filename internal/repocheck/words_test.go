@@ -27,7 +27,17 @@ var replacedWords = map[string]string{
 }
 
 // keptWords lists the files whose texts may have a replaced word.
-var keptWords = map[string]string{}
+var keptWords = map[string]string{
+	"raftfsm/auction/clear.go": storedText,
+	"raftfsm/auction/stake.go": storedText,
+	"raftfsm/build/annex.go":   storedText,
+	"raftfsm/build/pool.go":    storedText,
+	"raftfsm/build/rows.go":    storedText,
+	"lab/cases/rules.go":       "it lists the fields of a released JSON format",
+	"lab/deviation.go":         "a deviation from a strategy is the term of game theory",
+}
+
+const storedText = "a refusal's text is part of the farm state"
 
 // notProse matches what only looks like a word of a text: a flag, a key, a path, a piece of code or of a template.
 var notProse = regexp.MustCompile("`[^`]*`" + `|\{\{.*?\}\}|<[^<>]*>|\]\([^)]*\)|--?\b[\w-]+=|--[\w-]+|\w*[_/.]\w[\w/.]*|\b(?i:DNS|trust|Unix) domains?`)
