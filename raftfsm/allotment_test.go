@@ -13,7 +13,7 @@ import (
 // deadline. Now they go to the next cheapest ask.
 func TestAllottedBuildsLeaveAWorkerThatWentAway(t *testing.T) {
 	f := batchFarmUnder(t, build.RulesGuarded, auction.PricingVCG, false, 11)
-	open := f.seal("pool", map[int]standing{0: {credit, 9}, 1: {2 * credit, 9}})
+	open := f.seal("pool", map[int]askTerms{0: {credit, 9}, 1: {2 * credit, 9}})
 	var ids []ID
 	for range 6 {
 		ids = append(ids, f.submit(0, f.terms(build.LaneBatch)))
@@ -58,7 +58,7 @@ func TestAllottedBuildsLeaveAWorkerThatWentAway(t *testing.T) {
 // could move an epoch's price with builds that were never run.
 func TestAllottedBuildsDoNotRunOut(t *testing.T) {
 	f := batchFarmUnder(t, build.RulesGuarded, auction.PricingUniform, false, 13)
-	open := f.seal("pool", map[int]standing{0: {credit, 5}, 1: {5 * credit, 10}})
+	open := f.seal("pool", map[int]askTerms{0: {credit, 5}, 1: {5 * credit, 10}})
 	var ids []ID
 	for range 10 {
 		terms := f.terms(build.LaneBatch)
@@ -113,7 +113,7 @@ func TestAllottedBuildsLeaveAWorkerOfAnotherClass(t *testing.T) {
 	f.must(f.command(f.admin, build.TypePool, &build.MakePool{Pool: build.Pool{
 		Name: "b", Lane: build.LaneBatch, Domain: build.DomainOperator, Class: "linux/amd64", Shares: "pool",
 		Batch: build.BatchRules{EpochMillis: 10_000, Reserve: 10 * credit, Pricing: auction.PricingVCG}}}))
-	open := f.seal("b", map[int]standing{0: {credit, 50}, 1: {9 * credit, 50}})
+	open := f.seal("b", map[int]askTerms{0: {credit, 50}, 1: {9 * credit, 50}})
 	var ids []ID
 	for range 4 {
 		terms := f.terms(build.LaneBatch)
@@ -143,7 +143,7 @@ func TestManyKindsOfBuilds(t *testing.T) {
 	for w := range 6 {
 		f.must(f.command(f.workers[w], build.TypeUpdate, &build.Update{Platforms: []string{"host", "other"}}))
 	}
-	open := f.seal("pool", map[int]standing{6: {credit, 1000}}) // does not offer the other platform
+	open := f.seal("pool", map[int]askTerms{6: {credit, 1000}}) // does not offer the other platform
 	var hopeless []ID
 	for n := range 100 {
 		terms := f.terms(build.LaneBatch)
@@ -173,7 +173,7 @@ func TestManyKindsOfBuilds(t *testing.T) {
 // queue when the epoch is over, with the deadline of its terms.
 func TestAllottedBuildsThatCannotBegin(t *testing.T) {
 	f := batchFarmUnder(t, build.RulesGuarded, auction.PricingVCG, false, 15)
-	open := f.seal("pool", map[int]standing{0: {credit, 9}})
+	open := f.seal("pool", map[int]askTerms{0: {credit, 9}})
 	var ids []ID
 	for range 4 {
 		terms := f.terms(build.LaneBatch)

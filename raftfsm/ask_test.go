@@ -13,8 +13,8 @@ import (
 // at once, and one that is away gets it back when the epoch opens.
 func TestAskBondsAreReturnedToThoseWhoLeave(t *testing.T) {
 	f := batchFarm(t, auction.PricingVCG, false, 12)
-	open := f.seal("pool", map[int]standing{0: {credit, 9}})
-	f.seal("pool", map[int]standing{1: {credit, 9}, 2: {credit, 9}})
+	open := f.seal("pool", map[int]askTerms{0: {credit, 9}})
+	f.seal("pool", map[int]askTerms{1: {credit, 9}, 2: {credit, 9}})
 	held := func(w int) bool {
 		a, _ := f.state().Ledger().Account(build.AccountID(f.workers[w]))
 		return a.Held != 0
@@ -29,7 +29,7 @@ func TestAskBondsAreReturnedToThoseWhoLeave(t *testing.T) {
 		t.Error("a draining worker's bond is still held")
 	}
 	leave(false)
-	f.seal("pool", map[int]standing{1: {2 * credit, 9}}) // for the same epoch again
+	f.seal("pool", map[int]askTerms{1: {2 * credit, 9}}) // for the same epoch again
 	if !held(1) {
 		t.Error("a second ask for an epoch has no bond")
 	}

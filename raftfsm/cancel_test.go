@@ -54,7 +54,7 @@ func TestNobodyCancelsAfterTheCommitment(t *testing.T) {
 
 func TestCancelInAMeteredPool(t *testing.T) {
 	f := batchFarm(t, auction.PricingFirst, true, 13)
-	open := f.seal("pool", map[int]standing{0: {credit / 100, 5}})
+	open := f.seal("pool", map[int]askTerms{0: {credit / 100, 5}})
 	terms := f.terms(build.LaneBatch)
 	terms.TimeoutMillis, terms.Reserve, terms.Budget = 4_000, 40*credit, 100*credit
 	id := f.submit(0, terms)

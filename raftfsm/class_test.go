@@ -67,10 +67,10 @@ func (f *tooledFarm) install(tools string) {
 }
 
 // asks make the last worker the cheapest.
-func (f *tooledFarm) asks() map[int]standing {
-	asks := map[int]standing{}
+func (f *tooledFarm) asks() map[int]askTerms {
+	asks := map[int]askTerms{}
 	for w := range f.workers {
-		asks[w] = standing{1_000 - escrow.Credits(w), 1}
+		asks[w] = askTerms{1_000 - escrow.Credits(w), 1}
 	}
 	return asks
 }

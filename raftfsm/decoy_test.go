@@ -214,7 +214,7 @@ func TestOverdueBuildGoesToAFreeWorker(t *testing.T) {
 		for _, busy := range []bool{true, false} {
 			f := newFarm(t, farmOptions{lane: build.LaneBatch, workers: 8, replicas: 2, drop: 10_000 * credit, stake: 1_000 * credit, seed: 7, under: rules,
 				rules: func(_ *build.Pool, p *build.Params) { p.LeaseMillis = 3_600_000 }})
-			asks := map[int]standing{0: {credit, 5}, 1: {2 * credit, 5}}
+			asks := map[int]askTerms{0: {credit, 5}, 1: {2 * credit, 5}}
 			if busy {
 				f.submit(1, f.terms(build.LaneBatch))
 			} else { // the ask's bond leaves less than S free

@@ -140,10 +140,10 @@ func TestBiddingWaitsOnlyForFreeWorkers(t *testing.T) {
 
 func TestEpochWaitsForASecondAsk(t *testing.T) {
 	f := flatFarm(t, build.LaneBatch, build.Settings{})
-	first := f.seal("pool", map[int]standing{0: {credit, 5}})
+	first := f.seal("pool", map[int]askTerms{0: {credit, 5}})
 	id := f.submit(0, f.terms(build.LaneBatch))
 	f.tick(2_000)
-	second := f.seal("pool", map[int]standing{1: {2 * credit, 5}})
+	second := f.seal("pool", map[int]askTerms{1: {2 * credit, 5}})
 	first()
 	second()
 	f.duties()
@@ -162,7 +162,7 @@ func TestBatchBuildsGoToFreeWorkers(t *testing.T) {
 			rules: func(pool *build.Pool, p *build.Params) {
 				pool.Batch.Metered, pool.Batch.EpochMillis, p.LeaseMillis = metered, 100_000, 3_600_000
 			}})
-		open := f.seal("pool", map[int]standing{0: {credit, 9}, 1: {2 * credit, 9}, 2: {3 * credit, 9}})
+		open := f.seal("pool", map[int]askTerms{0: {credit, 9}, 1: {2 * credit, 9}, 2: {3 * credit, 9}})
 		var ids []ID
 		for range 4 {
 			terms := f.terms(build.LaneBatch)

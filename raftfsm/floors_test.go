@@ -20,7 +20,7 @@ func awardedUnder(t *testing.T, rules build.Rules, lane build.Lane, samplePPM ui
 		f.must(f.ticketCommand(0, 1))
 		id = f.submit(0, terms)
 	case build.LaneBatch:
-		open := f.seal("pool", map[int]standing{0: {credit / 8, 1}, 1: {credit / 4, 1}})
+		open := f.seal("pool", map[int]askTerms{0: {credit / 8, 1}, 1: {credit / 4, 1}})
 		id = f.submit(0, terms)
 		f.tick(300)
 		open()
@@ -119,15 +119,15 @@ func TestUnsampledLimitWithoutValidators(t *testing.T) {
 // Under rules 6 the cheapest worker of a batch pool took a build in every epoch and gave it up, until
 // the build expired. Now it gets the build again only if nobody else asks.
 func TestBatchPassesOverWhoGaveUp(t *testing.T) {
-	cheap, dear := standing{credit / 8, 1}, standing{credit, 1}
+	cheap, dear := askTerms{credit / 8, 1}, askTerms{credit, 1}
 	for _, c := range []struct {
 		rules build.Rules
-		asks  map[int]standing
+		asks  map[int]askTerms
 		want  int
 	}{
-		{build.RulesSecured, map[int]standing{0: cheap, 1: dear}, 0},
-		{build.NewestRules, map[int]standing{0: cheap, 1: dear}, 1},
-		{build.NewestRules, map[int]standing{0: cheap}, 0},
+		{build.RulesSecured, map[int]askTerms{0: cheap, 1: dear}, 0},
+		{build.NewestRules, map[int]askTerms{0: cheap, 1: dear}, 1},
+		{build.NewestRules, map[int]askTerms{0: cheap}, 0},
 	} {
 		f, id, _ := awardedUnder(t, c.rules, build.LaneBatch, 1_000_000)
 		lease := &build.LeaseRef{Build: id, Lease: f.build(id).Builder().Lease(id)}

@@ -46,7 +46,7 @@ func TestCancelledDemandIsPaidFor(t *testing.T) {
 			f := newFarm(t, farmOptions{lane: build.LaneBatch, workers: 8, replicas: 2, drop: 10_000 * credit, stake: 2_000 * credit, seed: 7, under: rules,
 				rules: func(p *build.Pool, _ *build.Params) { p.Batch.Metered = true }})
 			had := f.balance(build.AccountID(f.requesters[0]))
-			open := f.seal("pool", map[int]standing{0: {credit / 100, 5}})
+			open := f.seal("pool", map[int]askTerms{0: {credit / 100, 5}})
 			terms := f.terms(build.LaneBatch)
 			terms.TimeoutMillis, terms.SamplePPM = 1_000, rate
 			id := f.submit(0, terms)

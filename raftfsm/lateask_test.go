@@ -10,9 +10,9 @@ import (
 // its eight operators are assumed to collude.
 func lateFarm(t *testing.T, rules build.Rules, shut int) (f *farm, id ID, open []func()) {
 	f = newFarm(t, farmOptions{lane: build.LaneBatch, workers: 8, replicas: 2, drop: 10_000 * credit, stake: 1_000 * credit, seed: 1, under: rules})
-	prompt := f.seal("pool", map[int]standing{0: {2 * credit, 9}, 1: {3 * credit, 9}})
+	prompt := f.seal("pool", map[int]askTerms{0: {2 * credit, 9}, 1: {3 * credit, 9}})
 	for w := range shut {
-		open = append(open, f.seal("pool", map[int]standing{2 + w: {credit, 9}}))
+		open = append(open, f.seal("pool", map[int]askTerms{2 + w: {credit, 9}}))
 	}
 	id = f.submit(0, f.terms(build.LaneBatch))
 	f.tick(300)
@@ -70,8 +70,8 @@ func TestLateWorkerDoesNotDelayTheNextEpoch(t *testing.T) {
 	f, id, _ := lateFarm(t, build.NewestRules, 1)
 	f.work([]ID{id})
 	f.tick(10_000)
-	open := f.seal("pool", map[int]standing{0: {credit, 9}})
-	f.seal("pool", map[int]standing{2: {credit, 9}})
+	open := f.seal("pool", map[int]askTerms{0: {credit, 9}})
+	f.seal("pool", map[int]askTerms{2: {credit, 9}})
 	id = f.submit(0, f.terms(build.LaneBatch))
 	f.tick(300)
 	open()

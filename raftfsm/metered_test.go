@@ -22,7 +22,7 @@ func TestMeteredTimeIsCappedByTheFarmsClock(t *testing.T) {
 	} {
 		f := newFarm(t, farmOptions{lane: build.LaneBatch, workers: 8, replicas: 2, drop: 1_000_000 * credit, stake: 900_000 * credit, seed: 7, under: c.rules,
 			rules: func(p *build.Pool, _ *build.Params) { p.Batch.Metered, p.Batch.Reserve = true, rate }})
-		open := f.seal("pool", map[int]standing{0: {rate, 1}})
+		open := f.seal("pool", map[int]askTerms{0: {rate, 1}})
 		terms := f.terms(build.LaneBatch)
 		terms.TimeoutMillis, terms.Reserve, terms.SamplePPM = hours, 144*credit, 10_000
 		terms.Value = auction.Constant(terms.Reserve)

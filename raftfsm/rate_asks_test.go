@@ -29,7 +29,7 @@ func (f *farm) wantSilence() {
 func TestRatesStandUntilTheyAreReplaced(t *testing.T) {
 	f := rateFarm(t, farmOptions{}, risingRates(8)...)
 	f.wantSilence()
-	open := f.seal("pool", map[int]standing{0: {9_000, 1}, 7: {500, 1}})
+	open := f.seal("pool", map[int]askTerms{0: {9_000, 1}, 7: {500, 1}})
 	if d := f.askDuty(0); d.Stands || !d.Sealed {
 		t.Errorf("a worker that has sealed a new ask has the duty %+v", d)
 	}
@@ -56,8 +56,8 @@ func TestUnopenedRateCostsItsBond(t *testing.T) {
 	f := rateFarm(t, farmOptions{}, risingRates(8)...)
 	worker := build.AccountID(f.workers[0])
 	before := f.balance(worker)
-	f.seal("pool", map[int]standing{0: {9_000, 1}})
-	f.standRates(map[int]standing{1: {7_777, 1}})
+	f.seal("pool", map[int]askTerms{0: {9_000, 1}})
+	f.standRates(map[int]askTerms{1: {7_777, 1}})
 	f.snapshotRestore(1)
 	public := f.market("pool").Public()
 	if rate, _ := public.Rate(build.AccountID(f.workers[1])); rate != 2_000 || public.Epoch.Asks[0].Price+public.Epoch.Asks[1].Price != 0 || len(f.state().secrets()) != 1 {
@@ -81,12 +81,12 @@ func TestFirstBuildWaitsForFirstRates(t *testing.T) {
 	for _, late := range []bool{true, false} {
 		f := newFarm(t, farmOptions{lane: build.LaneRate, workers: 6, replicas: 2, drop: 1_000 * credit, stake: 100 * credit})
 		id := f.submit(0, f.sized(50))
-		f.standRates(map[int]standing{5: {6_000, 1}})
+		f.standRates(map[int]askTerms{5: {6_000, 1}})
 		if b := f.build(id); b.State != build.Queued {
 			t.Fatalf("after one ask the build is %v", b.State)
 		}
 		if late { // first asks do not wait for the epoch's end
-			f.standRates(map[int]standing{0: {1_000, 1}, 1: {2_000, 1}, 2: {3_000, 1}, 3: {4_000, 1}, 4: {5_000, 1}})
+			f.standRates(map[int]askTerms{0: {1_000, 1}, 1: {2_000, 1}, 2: {3_000, 1}, 3: {4_000, 1}, 4: {5_000, 1}})
 			f.wantAward(id, 0, 2_000)
 		} else {
 			f.tick(5_000)
@@ -106,7 +106,7 @@ func TestDearWorkersAreNotEligible(t *testing.T) {
 	if b.Verdict != build.Agreed || b.Domains != 6 || b.Builder().Worker != build.AccountID(f.workers[0]) {
 		t.Errorf("the build is %v among %d domains", b.Verdict, b.Domains)
 	}
-	f.standRates(map[int]standing{5: {validatorRate + 1, 1}})
+	f.standRates(map[int]askTerms{5: {validatorRate + 1, 1}})
 	why := f.refused(build.CodeTooFew, f.command(f.requesters[0], build.TypeSubmit, &build.Submit{Terms: f.sized(50)}))
 	if !strings.Contains(why, "ask more than the validators' rate of 0.02") {
 		t.Errorf("the refusal is %q", why)

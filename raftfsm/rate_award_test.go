@@ -100,9 +100,9 @@ func TestLeasedWorkerBuildsForItsHolderAtARate(t *testing.T) {
 	f := leaseFarm(t, 3, 8)
 	f.extraPool(build.Pool{Name: "rate", Lane: build.LaneRate, Rate: build.DefaultRateRules()})
 	leased := f.buyLease(0, 2, 5*credit)
-	asks := map[int]standing{}
+	asks := map[int]askTerms{}
 	for w := range f.workers {
-		asks[(leased+w)%8] = standing{1_000 * escrow.Credits(w+1), 1}
+		asks[(leased+w)%8] = askTerms{1_000 * escrow.Credits(w+1), 1}
 	}
 	open := f.seal("rate", asks)
 	f.tick(300)

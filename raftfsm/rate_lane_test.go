@@ -19,9 +19,9 @@ func rateFarm(t *testing.T, o farmOptions, rates ...escrow.Credits) *farm {
 	o.lane, o.workers, o.replicas = build.LaneRate, cmp.Or(o.workers, len(rates)), cmp.Or(o.replicas, 2)
 	o.drop, o.stake = cmp.Or(o.drop, 100_000*credit), cmp.Or(o.stake, 20_000*credit)
 	f := newFarm(t, o)
-	asks := map[int]standing{}
+	asks := map[int]askTerms{}
 	for w, rate := range rates {
-		asks[w] = standing{rate, 1}
+		asks[w] = askTerms{rate, 1}
 	}
 	f.standRates(asks)
 	return f
@@ -36,7 +36,7 @@ func risingRates(n int) (rates []escrow.Credits) {
 }
 
 // standRates runs an epoch with these asks.
-func (f *farm) standRates(asks map[int]standing) {
+func (f *farm) standRates(asks map[int]askTerms) {
 	f.t.Helper()
 	open := f.seal("pool", asks)
 	f.tick(max(1, f.market("pool").Epoch.Deadline-f.state().Now()))

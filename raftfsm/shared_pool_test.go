@@ -47,9 +47,9 @@ func TestLeasedWorkerOpensItsAsk(t *testing.T) {
 	for _, during := range []bool{false, true} {
 		f := leaseFarm(t, 81, 9)
 		f.extraPool(build.Pool{Name: "batch", Lane: build.LaneBatch, Batch: build.BatchRules{EpochMillis: 10_000, Reserve: 10 * credit, Pricing: auction.PricingVCG}})
-		asks := map[int]standing{}
+		asks := map[int]askTerms{}
 		for w := range f.workers {
-			asks[w] = standing{credit, 3}
+			asks[w] = askTerms{credit, 3}
 		}
 		nonce := ID{9}
 		k := f.market("batch")

@@ -68,7 +68,7 @@ func TestAskIsKeptOrCostsItsBond(t *testing.T) {
 			rules: func(p *build.Pool, _ *build.Params) {
 				p.Batch = build.BatchRules{EpochMillis: 20_000, Reserve: 10 * credit, Pricing: auction.PricingVCG}
 			}})
-		open := f.seal("pool", map[int]standing{0: {credit, 5}, 1: {2 * credit, 5}})
+		open := f.seal("pool", map[int]askTerms{0: {credit, 5}, 1: {2 * credit, 5}})
 		var ids []ID
 		for range 3 { // one begins, and two wait for the same worker
 			ids = append(ids, f.submit(0, f.terms(build.LaneBatch)))
