@@ -100,7 +100,7 @@ type Client struct {
 const UserAgent = "gavel-client"
 
 // Dial finds a coordinator that answers, and learns the cluster's id. It returns ErrNoCluster when ctx ends or Patience
-// runs out. It returns that error at once if a proxy refuses to connect.
+// runs out. It returns that error at once if a proxy gives no connection.
 func Dial(ctx context.Context, o Options) (*Client, error) {
 	if len(o.Endpoints) == 0 || len(o.Endpoints) > MaxEndpoints {
 		return nil, fmt.Errorf("%d endpoints given, want 1 to %d: choose a farm with --farm DIR", len(o.Endpoints), MaxEndpoints)

@@ -5,7 +5,7 @@ import "time"
 const (
 	// MaxTokenLifetime limits how long a stolen token can be used.
 	MaxTokenLifetime = 10 * time.Minute
-	// renewPause is the least time between two signatures for tokens that the farm refuses.
+	// renewPause is how old a refused token must be before the client signs a new one.
 	renewPause = time.Second
 	// maxClockSkew is how far a caller's clock may run ahead of a coordinator's.
 	maxClockSkew = 2 * time.Minute

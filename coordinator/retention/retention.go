@@ -69,7 +69,7 @@ func Repeat(ctx context.Context, log *slog.Logger, retain func() time.Duration, 
 
 func (s *Sweeper) retain() time.Duration { return s.config.Retain }
 
-// Sweep removes expired blobs. It does nothing if another coordinator is sweeping the same store.
+// Sweep removes expired blobs that are not needed. It does nothing if another coordinator is sweeping the same store.
 func (s *Sweeper) Sweep(ctx context.Context) (blobs int, bytes int64, err error) {
 	release, ok, err := s.lock()
 	if err != nil || !ok {

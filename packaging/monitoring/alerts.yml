@@ -48,7 +48,7 @@ groups:
         for: 10m
         labels: {severity: critical}
         annotations:
-          summary: "{{ $labels.instance }} has damaged data that is not mended."
+          summary: "{{ $labels.instance }} has damaged data that is not repaired."
       - alert: GavelClockOffset
         expr: abs(gavel_clock_offset_seconds) > 5
         for: 5m

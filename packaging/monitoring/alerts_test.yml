@@ -104,7 +104,7 @@ tests:
         eval_time: 15m
         exp_alerts:
           - exp_labels: {severity: critical, job: gavel, instance: a}
-            exp_annotations: {summary: "a has damaged data that is not mended."}
+            exp_annotations: {summary: "a has damaged data that is not repaired."}
   - interval: 1m
     input_series:
       - {series: 'gavel_clock_offset_seconds{job="gavel",instance="a",peer="second"}', values: 0x4 -8x15}

@@ -215,7 +215,7 @@ func (b *Build) appoint(e *Env, worker ID, price escrow.Credits) (begun, able bo
 	return true, true
 }
 
-// Bid accepts a sealed bid. Before RulesGuarded it also holds the build's stake as the bid's bond.
+// Bid accepts a sealed bid. Under rules older than RulesGuarded, it also locks the required stake as the bidder's bond.
 func (b *Build) Bid(e *Env, worker *Worker, m *PlaceBid) Outcome {
 	if b.State != Bidding || b.BiddingDone || e.Now >= b.Deadline || b.Auction() != m.Auction {
 		return Refuse(CodeWrongState, "the auction is not accepting bids now")

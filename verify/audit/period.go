@@ -58,7 +58,7 @@ func runPeriod(ctx context.Context, src tlog.Source, o Options) (*Report, error)
 	}
 	r, err := reportOf(run(ctx, src, o, periodMemory{whole: true}))
 	if err == nil && r.Clean() {
-		r.warn("the audit of the month alone failed, so the log was audited from its beginning")
+		r.warn("the month could not be verified by itself, so the log was audited from its beginning")
 	}
 	return r, err
 }

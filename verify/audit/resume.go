@@ -29,7 +29,7 @@ const earlierName = "the checkpoint of the audit that this one continues"
 // that check.
 type resumingMemory struct {
 	to    Resumer
-	again bool // set after resuming; if that run fails, the second run starts at the beginning
+	again bool // the audit has resumed from a saved state, so a retry must start at leaf 0
 
 	seen    *seenCheckpoint // the checkpoint of an earlier audit; nil if there is none
 	earlier tlog.Checkpoint // the parsed form of seen

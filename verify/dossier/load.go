@@ -38,7 +38,7 @@ const (
 	maxBesideBytes = 4 * maxPartBytes
 )
 
-// Load reads the bundle at path, and the other parts that exist in dir. If dir is empty, it reads only the bundle. It
+// Load reads the bundle at path, and the other parts that exist in dir. If dir is "", it reads only the bundle. It
 // also returns the genesis in dir, or nil. The caller must decide whether to trust that genesis.
 func Load(path, dir string) (*Files, *raftfsm.Genesis, error) {
 	f := &Files{}

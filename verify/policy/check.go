@@ -175,7 +175,7 @@ func (c *checker) agreement() {
 		}
 	}
 	if p.DomainKind != "" && e.DomainKind != p.DomainKind {
-		c.violated("domain_kind", "each party should be one %s, but it is %s", p.DomainKind, orUnknown(e.DomainKind))
+		c.violated("domain_kind", "the policy counts independent parties by %s, but this build counts them by %s", p.DomainKind, orUnknown(e.DomainKind))
 	}
 }
 

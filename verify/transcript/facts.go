@@ -98,7 +98,7 @@ func (j *judge) remarks() {
 	if len(b.Bids)+len(b.Attempts) > 0 {
 		j.notChecked("that bids and commitments are those that their authors sent, and that none was left out: the log has the signed commands")
 	}
-	j.notChecked("that the eligible set is complete: who was registered, present and had the stake when it was fixed")
+	j.notChecked("that the eligible set lists every worker that was registered, present and had enough stake when the set was fixed")
 	if b.Operator != "" || j.operators[b.Requester] != "" {
 		j.notChecked("that the requester belonged to operator %q when it submitted", b.Operator)
 	}

@@ -253,7 +253,7 @@ func (j *judge) partyKey(field string, p *build.Party) {
 	case j.trust.Keys == nil:
 		j.notProven("that the key shown is that of %s: its account was opened with another key, and the log's key leaves were not given", j.who(p.ID))
 	case !slices.ContainsFunc(j.trust.Keys[p.ID], func(key []byte) bool { return bytes.Equal(key, p.Key) }):
-		j.deviatef(field+".Key", "the key with which the account was opened, or one that replaced it", "one of SHA-256 %x", sha256.Sum256(p.Key))
+		j.deviatef(field+".Key", "the key with which the account was opened, or one that replaced it", "a key with SHA-256 %x", sha256.Sum256(p.Key))
 	}
 }
 

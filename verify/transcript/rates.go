@@ -187,7 +187,7 @@ func (j *judge) rateAward() {
 	j.noAuctioneer()
 	expect(j, "Build.Sigma", j.proofs[build.PurposeBuilder].Signature, b.Sigma)
 	if b.Epoch == 0 {
-		j.deviate("Build.Epoch", "the epoch since which the asks stood", "0")
+		j.deviate("Build.Epoch", "the number of the epoch that fixed the asks (at least 1)", "0")
 	}
 	if !j.between("Build.Bids", int64(len(b.Bids)), 1, int64(max(1, j.t.Pool.Settings.Chance))+1) {
 		return

@@ -49,7 +49,7 @@ type Report struct {
 	Farms []string
 	// Machines counts the first farm's independent machines that got the same result, in the job that has the fewest.
 	Machines int
-	// Dissent has a sentence for each job in which a worker got another result. Notes lists the points not checked.
+	// Dissent has a sentence for each job in which a worker got another result. Notes lists warnings that do not fail the check.
 	Dissent, Notes []string
 }
 

@@ -121,7 +121,7 @@ func (q *question) resolve(of []*gavelv1.Producer) (out []producer, err error) {
 			p = found[a.File][i]
 		} else if p.run, err = q.delivered(a.Step); err != nil {
 			return nil, err
-		} else if a.Refuted && !q.now(p.run).Refuted {
+		} else if a.Refuted && !q.withStatus(p.run).Refuted {
 			return nil, status.Errorf(codes.NotFound, "%s has no refuted result with the file %x", named(a.Step), a.File)
 		}
 		out, runs = append(out, p), append(runs, p.run)

@@ -287,11 +287,11 @@ func TestAWithdrawalThatOnlyTheStatusListHas(t *testing.T) {
 	f.files[evidence.StatusPath] = built.All().Status
 	s := New(Config{Logged: f, Farm: &service.Server{Config: service.Config{FSM: must(raftfsm.New(built.World.Genesis))}}})
 	old, q := &run{Step: lineage.Step{Build: id}}, s.ask(t.Context(), build.ID{1})
-	if r := q.now(old); !r.Refuted || !r.Assurance.Withdrawn || q.now(&run{}).Refuted || q.failed != nil {
+	if r := q.withStatus(old); !r.Refuted || !r.Assurance.Withdrawn || q.withStatus(&run{}).Refuted || q.failed != nil {
 		t.Errorf("the withdrawn step is %+v: %v", r, q.failed)
 	}
 	f.files[evidence.StatusPath], q = []byte("damaged"), s.ask(t.Context(), build.ID{1})
-	if q.now(old); q.failed == nil {
+	if q.withStatus(old); q.failed == nil {
 		t.Error("a question is answered although the withdrawals are not known")
 	}
 }

@@ -132,7 +132,7 @@ func (q *question) choose(file lineage.Sum, all []producer) (out []producer, err
 		if p.right = q.right(p.run); p.right == public && (p.Refuted || p.pending()) { // the log does not show these
 			continue
 		}
-		if p.run = q.now(p.run); !p.Refuted && !p.pending() && p.right != public {
+		if p.run = q.withStatus(p.run); !p.Refuted && !p.pending() && p.right != public {
 			if p, err = q.contradicted(file, p); err != nil {
 				return nil, err
 			}
@@ -187,8 +187,8 @@ func trueFirst(a, b bool) int {
 	return 1
 }
 
-// now marks a run as refuted if a challenge has withdrawn its result since the run was indexed.
-func (q *question) now(r *run) *run {
+// withStatus returns r, or a copy marked as refuted if a challenge has withdrawn the result since r was indexed.
+func (q *question) withStatus(r *run) *run {
 	if r.Refuted || !q.withdrawn(r.Build) {
 		return r
 	}

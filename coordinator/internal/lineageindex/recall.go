@@ -134,7 +134,7 @@ func (q *question) answerRecall(in *gavelv1.RecallRequest, send func(*gavelv1.Re
 		if !admin && q.right(r.run) == public {
 			return nil
 		}
-		r.run = q.now(r.run)
+		r.run = q.withStatus(r.run)
 		return send(&gavelv1.RecallResponse{Steps: []*gavelv1.RecalledStep{r.message()}})
 	}
 	more, err := q.recallDirect(in.GetWorker(), visit)

@@ -116,7 +116,7 @@ func (q *inquiry) checkCommit(file *content, steps []*step) {
 	}
 	for _, s := range steps {
 		if signed := s.commit(); signed != "" && signed != r.Commit {
-			r.fail("step %s was built from commit %s, as the farm has signed, and not from commit %s", s.name(), signed, r.Commit)
+			r.fail("the farm has signed that step %s was built from commit %s, and not from commit %s", s.name(), signed, r.Commit)
 		}
 	}
 }

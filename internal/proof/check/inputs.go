@@ -101,7 +101,7 @@ func (q *inquiry) fault(in *input) string {
 	case in.class == classDiffers && in.otherMode:
 		return fmt.Sprintf("is not executable, and in the commit %.12s it is", q.Checkout.Commit)
 	case in.class == classDiffers:
-		return fmt.Sprintf("differs from the commit %.12s: it has sha256:%x", q.Checkout.Commit, sum)
+		return fmt.Sprintf("differs from the commit %.12s: the build's input has sha256:%x", q.Checkout.Commit, sum)
 	case in.class == classCircular:
 		return fmt.Sprintf("is unexplained: only a cycle of steps made it, and those steps need it as an input. %s", in.pin())
 	case q.Checkout != nil && in.tree.packages[in.sum]:

@@ -46,7 +46,7 @@ type operation struct {
 	output    string                // the action's first declared output
 	changed   chan struct{}         // closed at the next change
 	followers int
-	abandon   *time.Timer // runs while nobody follows
+	abandon   *time.Timer // cancels the operation once no client has waited for it for some time
 	abandoned bool
 	cancelled bool
 }

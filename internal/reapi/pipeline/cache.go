@@ -51,7 +51,7 @@ func (c *cache) Execute(ctx context.Context, a Action) (Answer, error) {
 func (c *cache) execute(ctx context.Context, a Action) (Answer, error) {
 	few := c.running.Add(1) <= maxAhead
 	defer c.running.Add(-1)
-	// Look the action up even if the client has already done so. An account gets another account's verified result only
+	// Repeat the client's lookup, because it may hit now: an account gets another account's verified result only
 	// after it has uploaded the inputs.
 	if !a.Fresh {
 		if c.far && few {

@@ -122,7 +122,7 @@ func (l *logs) read(ctx context.Context, id build.ID, all bool, most int) (text 
 	return p.bytes(), cut
 }
 
-// addLog sets an answer's stdout to the command's log. Rules 8 and older have no annex, so addLog parses the log
+// addLog sets an answer's stdout to the command's log. Version 8 of the rules has no side outputs, so addLog parses the log
 // to learn whether the worker refused an output file.
 func (a *Answer) addLog() error {
 	if a.Result.StdoutRaw = a.log; a.Manifest.Status != build.StatusMissingOutput {
