@@ -48,6 +48,7 @@ func Open(dir string) *Keeper {
 		path := filepath.Join(dir, file.Name())
 		if strings.HasPrefix(file.Name(), tempPrefix) {
 			_ = os.Remove(path) // a crash has left it; the next start tries again
+			continue
 		}
 		f, err := os.Open(path)
 		if err != nil {
