@@ -13,8 +13,8 @@ import (
 	"gavel/raftfsm/escrow"
 )
 
-// afford fits a draft that the farm has refused for lack of credits to the account's balance, and says so. It
-// returns false if nothing fits.
+// afford lowers a draft's cost to fit the account's balance, and tells the user. It is called after the farm has
+// refused the draft for lack of credits. It returns false if the draft cannot be made to fit.
 func (f *Farm) afford(ctx context.Context, d *draft) bool {
 	all, err := f.Farm().Accounts(ctx, &gavelv1.AccountsRequest{})
 	i := slices.IndexFunc(all.GetAccounts(), func(a *gavelv1.Account) bool { return bytes.Equal(a.Id, f.account[:]) })
@@ -37,14 +37,14 @@ func (f *Farm) afford(ctx context.Context, d *draft) bool {
 	if fitted.rules.Lane == build.LaneRate {
 		told = "pool " + t.Pool + " builds it, and stops it after " + words.LastingMillis(fitted.rules.LimitMillis(t))
 	}
-	f.Tell("a balance of %s credits does not cover the %s that pool %s would hold for this build, so %s", balance, d.terms.Budget, d.pool.Name, told)
+	f.Tell("a balance of %s credits does not cover the %s that pool %s would hold in escrow for this build, so %s", balance, d.terms.Budget, d.pool.Name, told)
 	t.LogKey, t.ActionDigest, t.ActionBytes, t.InputBytes = d.terms.LogKey, d.terms.ActionDigest, d.terms.ActionBytes, d.terms.InputBytes
 	*d, d.terms = fitted, t
 	return true
 }
 
-// within returns the draft's terms within a balance, or nil. It lowers only what nobody has stated: the time that
-// is guessed for a first build, down to shortGuess, or the maximum price of an auction, down to a validator's fee.
+// within returns terms for the draft that cost at most balance, or nil. It lowers only defaults: the guessed time of a
+// first build (at most down to shortGuess), or an auction's maximum price (at most down to a validator's fee).
 func (d *draft) within(balance escrow.Credits) *build.Terms {
 	o, e := *d.order, d.estimate
 	fits := func() *build.Terms {

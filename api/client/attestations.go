@@ -66,15 +66,13 @@ func expectedAttestations(b *gavelv1.Build) (n int) {
 	return n
 }
 
-// savedEvidence says where a build's attestations were saved.
 type savedEvidence struct {
 	bundles []string // bundles of the workers that built, in the order of their attempts
 	summary string   // the verification summary's path; empty if the log has none
 }
 
-// saveAttestations keeps a build's attestations in the farm's directory.
 func saveAttestations(ctx, patience context.Context, f *Farm, b *gavelv1.Build) (*savedEvidence, error) {
-	_ = os.MkdirAll(f.Dir.Attestations(""), 0o700) // they have commands with their environment; a failure shows below
+	_ = os.MkdirAll(f.Dir.Attestations(""), 0o700) // 0o700 hides the commands' environments; errors show up below
 	return saveAttestationsTo(ctx, patience, f, b, f.Dir.Attestations(hex.EncodeToString(b.Id)))
 }
 
@@ -116,7 +114,7 @@ func saveAttestationsTo(ctx, patience context.Context, f *Farm, b *gavelv1.Build
 	}
 	saved, unread := farmdir.ReadFile(filepath.Join(abs, dossier.FileStatus), evidence.MaxStatusBytes)
 	if unread == nil && isBehind(got, saved, f.Rosters().RecoveryID(f.Cluster())) {
-		got.Status = "" // another coordinator was ahead of this one, and a withdrawn result must not pass again
+		got.Status = "" // the saved list is newer; replacing it could hide a withdrawal
 	}
 	for name, content := range map[string]string{ // each is a separate file, so the order does not matter
 		dossier.FileSummary: got.SummaryBundle, dossier.FileEnvelope: got.SummaryEnvelope, dossier.FileTranscript: string(got.Transcript),
@@ -134,8 +132,8 @@ func saveAttestationsTo(ctx, patience context.Context, f *Farm, b *gavelv1.Build
 	return out, nil
 }
 
-// isBehind reports whether the farm has signed a saved status list that has all events of the fetched list, and more
-// after them. recovery is the id of the farm's last recovery.
+// isBehind reports whether the fetched status list is older than the saved one. The saved list must be signed by the
+// farm, and must extend the fetched list's events. recovery is the id of the farm's last recovery.
 func isBehind(got *gavelv1.AttestationsResponse, saved []byte, recovery build.ID) bool {
 	fetched, err := evidence.ReadUnverifiedStatus([]byte(got.Status))
 	if err != nil {

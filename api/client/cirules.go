@@ -78,7 +78,7 @@ func (f *Farm) AddCIRule(ctx context.Context, o *CIRule) error {
 	return err
 }
 
-// RemoveCIRule removes a rule and ends the rule's jobs. It needs the admin's key.
+// RemoveCIRule removes a rule, and ends the CI jobs that the rule admitted. It needs the admin's key.
 func (f *Farm) RemoveCIRule(ctx context.Context, name string) error {
 	if _, err := f.takesNewcomers(ctx, ciRules); err != nil {
 		return err

@@ -62,7 +62,7 @@ func DiffBuild(ctx context.Context, farm, key, name string, o diff.Options) (*Di
 	return answer, err
 }
 
-// isAdmin is false if the farm does not say.
+// isAdmin reports whether this account is the admin. It returns false if the request fails.
 func (f *Farm) isAdmin(ctx context.Context) bool {
 	ledger, _ := f.Farm().Accounts(ctx, &gavelv1.AccountsRequest{})
 	return slices.ContainsFunc(ledger.GetAccounts(), func(a *gavelv1.Account) bool {
@@ -147,7 +147,6 @@ func compareOnce(ctx context.Context, store cas.Store, a *party, group []*party,
 	return nil, fmt.Errorf("reading the result from %s: %w", namesOf(group), cas.ErrNotFound)
 }
 
-// opener reads outputs from a store.
 func opener(store cas.Store) diff.Opener {
 	return func(ctx context.Context, sum [32]byte, size uint64) (io.ReadCloser, error) {
 		return store.Open(ctx, cas.OfSum(sum, int64(size)))

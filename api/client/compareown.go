@@ -21,19 +21,20 @@ func (f *Farm) ran(a *gavelv1.Attempt) bool {
 	return bytes.Equal(a.WorkerId, f.account[:]) && len(a.Result) > 0
 }
 
-// compareLists compares the chosen results with the delivered one, for another account than the requester. It names files
-// and shows none. The public log has the delivered manifest. A worker may read its own, and the admin that of a slash.
+// compareLists compares the file lists of the chosen results with that of the delivered result. It serves accounts
+// other than the requester, which may not read the files. The delivered manifest is in the public log. A worker may
+// also read its own manifest, and the admin may read that of a slashed worker.
 func (f *Farm) compareLists(ctx context.Context, store cas.Store, b *gavelv1.Build, chosen func(*gavelv1.Attempt) bool) *DiffAnswer {
 	a, others := sides(b)
 	answer := &DiffAnswer{Build: hex.EncodeToString(b.Id), Same: len(others) == 0, Comparisons: []*diff.Report{}}
 	if own := slices.DeleteFunc(slices.Clone(others), func(p *party) bool { return !chosen(p.attempt) }); len(own) > 0 {
-		others = own // otherwise the worker has the result of a, and the others differ from it
+		others = own // if none is chosen, the worker's result equals a, so compare all the others
 	}
 	patience, cancel := context.WithTimeout(ctx, EvidencePatience)
 	defer cancel()
 	for _, group := range byResult(others) {
 		o := group[0]
-		// The log and the worker's upload come a moment after the verdict. A second try is never uploaded.
+		// The log entry and the worker's upload arrive shortly after the verdict. A recheck's result is never uploaded.
 		comes := b.Delivered && chosen(o.attempt) && o.attempt.Round != build.RoundRecheck.String()
 		for !(f.readDelivered(ctx, a) && o.read(ctx, store)) && comes && retry.Pause(patience, evidenceEvery) {
 		}
@@ -47,7 +48,7 @@ func (f *Farm) compareLists(ctx context.Context, store cas.Store, b *gavelv1.Bui
 	return answer
 }
 
-// readDelivered reads a party's manifest from the log, which has those of delivered results.
+// readDelivered reads a party's manifest from the transparency log, which holds only delivered results' manifests.
 func (f *Farm) readDelivered(ctx context.Context, p *party) bool {
 	if p.manifest == nil && len(p.attempt.Manifest) == sha256.Size {
 		sum, m := build.ID(p.attempt.Manifest), new(build.Manifest)
@@ -59,7 +60,7 @@ func (f *Farm) readDelivered(ctx context.Context, p *party) bool {
 	return p.manifest != nil
 }
 
-// outline returns what every account sees of a result: how its command ended, and one digest for all the rest.
+// outline returns a manifest with only the public facts of a result: the command's exit status and the result's digest.
 func (p *party) outline() *build.Manifest {
 	whole := build.Output{Path: "the whole result", Type: build.OutputFile, Size: p.attempt.ManifestBytes}
 	copy(whole.Digest[:], p.attempt.Manifest)

@@ -37,7 +37,7 @@ type Confirmed struct {
 	NotRebuilt []Unconfirmed `json:"not_rebuilt,omitempty"`
 	// Uploads lists the uploaded results that the account used. No verified build has confirmed them.
 	Uploads []UsedUpload `json:"uploads,omitempty"`
-	// TestsOnce counts the tests that ran only once, as their order asked. No second worker checked their status.
+	// TestsOnce counts the tests that ran only once, at the requester's wish. No second worker checked their status.
 	TestsOnce int `json:"tests_once,omitempty"`
 	// Answers is the number of different answers that an invocation got. Only ConfirmInvocation sets it.
 	Answers int `json:"answers,omitempty"`
@@ -64,8 +64,8 @@ type Fallen struct {
 	Command []string `json:"command"`
 	Outputs []string `json:"outputs"`
 	Verdict string   `json:"verdict"`
-	// With is the name of the refuted input file that this result was built from. The field is set if other
-	// machines reproduced the result, which means that only the input is at fault.
+	// With names the refuted input file that this result was built from. It is set if other machines reproduced the
+	// result, so that only the input is at fault.
 	With string `json:"with,omitempty"`
 	// Direct is set if the result was a direct answer: one worker's result, handed out before the farm built the
 	// action. Build and Verdict then describe the later build that got a different result. Build is empty if the
@@ -161,7 +161,7 @@ func (f *Farm) Confirm(ctx context.Context, since time.Duration) (*Confirmed, er
 		err = c.follow(f.survey(ctx), given, hits)
 	}
 	if err == nil && list.Some && !list.AllHits {
-		err = errors.New("a coordinator runs an earlier release, or ran one in that time, and cannot list the results that came from its cache. Upgrade all coordinators, and build again")
+		err = errors.New("a coordinator cannot list the results that came from its cache, because it runs an earlier release or ran one during the checked period. Upgrade all coordinators, and build again")
 	}
 	if err != nil && ctx.Err() != nil {
 		return nil, ctx.Err()

@@ -106,7 +106,7 @@ type confirmation struct {
 	wrong   map[cas.Digest]string          // file name by digest, for refuted files and files built from them
 	named   map[place]bool                 // the refuted actions, by build and row
 	listed  map[cas.Digest]bool            // the actions that the field `refuted` already lists
-	once    map[place]bool                 // the tests that an order asked to run once
+	once    map[place]bool                 // the tests that ran only once, at the requester's wish
 
 	refuted                     []Fallen
 	notRebuilt, notReproducible []Unconfirmed
@@ -162,7 +162,6 @@ func (c *confirmation) look(ctx context.Context, given []*givenBuild, direct []*
 	return nil
 }
 
-// read reads the actions and results of a build.
 func (c *confirmation) read(ctx context.Context, b *givenBuild) (err error) {
 	if b.actions, err = c.actions(ctx, b.Build); err == nil && b.Delivered {
 		b.results, err = c.results(ctx, b.Manifest, b.ManifestBytes, b.actions)
@@ -174,7 +173,7 @@ func (c *confirmation) read(ctx context.Context, b *givenBuild) (err error) {
 	return err
 }
 
-// learn reads a build, and records its valid results.
+// learn reads a build, and records the results that its verdict accepted.
 func (c *confirmation) learn(ctx context.Context, b *givenBuild) error {
 	if err := c.read(ctx, b); err != nil {
 		return err
@@ -268,7 +267,7 @@ func succeeded(m *build.Manifest) bool {
 	return m.Status == build.StatusMissingOutput || m.Status == build.StatusExited && m.ExitCode == 0
 }
 
-// inherit records the results of a build that were made from a refuted file.
+// inherit marks a build's results as refuted if one of their input files is refuted.
 func (c *confirmation) inherit(ctx context.Context, b *givenBuild) error {
 	for i, m := range b.results {
 		if c.named[place{string(b.Id), b.actions[i].number}] {
@@ -356,7 +355,6 @@ type numberedAction struct {
 // unknownAction is a placeholder for actions that the account cannot read.
 var unknownAction = numberedAction{&action.Action{Argv: []string{}, Outputs: []string{}}, -1}
 
-// actions returns the actions of a build.
 func (c *confirmation) actions(ctx context.Context, b *gavelv1.Build) ([]numberedAction, error) {
 	a, err := stored.Action(ctx, storedReader{c.store}, cas.OfSum([32]byte(b.ActionDigest), int64(b.ActionBytes)))
 	if err != nil || a.Rows() == 0 {

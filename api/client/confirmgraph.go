@@ -17,16 +17,16 @@ import (
 	"gavel/verify/dossier"
 )
 
-// inputPatience is how long Confirm waits for the verdict of an input that a later build has made too.
+// inputPatience is how long Confirm waits for the verdict of a later build that also produced an input file.
 const inputPatience = 2 * time.Minute
 
 // survey is walk.Survey for one farm.
 type survey func(steps []lineage.Step, files []lineage.Sum) ([]walk.Finding, map[lineage.Sum]*walk.Flaw, error)
 
-// checker checks the farm's evidence as gavel verify FILE does.
+// checker returns a function that checks the farm's evidence in the same way as gavel verify FILE.
 func (f *Farm) checker() walk.Checker {
 	cluster := build.ID(f.Cluster())
-	o := check.Options{Cluster: &cluster, Trust: dossier.Trust{Recoveries: []build.ID{f.Rosters().RecoveryID(cluster)}}} // the connection takes only accepted ones
+	o := check.Options{Cluster: &cluster, Trust: dossier.Trust{Recoveries: []build.ID{f.Rosters().RecoveryID(cluster)}}} // the user has accepted this recovery
 	return func(p *lineage.Proof) (map[lineage.Step]assurance.Assurance, error) { return check.Steps(p, o) }
 }
 
@@ -36,12 +36,12 @@ func (f *Farm) survey(ctx context.Context) survey {
 	}
 }
 
-// follow adds what the evidence of the given results, the cache hits and all steps below them shows, however old these
-// steps are. Call it after look. The error says why some steps were not checked.
+// follow checks the evidence for the given results, the cache hits, and all steps that produced their inputs, however
+// old. It adds its findings to c. Call it after look. The error says why some steps were not checked.
 func (c *confirmation) follow(ask survey, given []*givenBuild, hits []lineage.Step) (unfollowed error) {
 	steps := slices.Clone(hits)
 	var warm []lineage.Sum
-	judged := map[lineage.Step]bool{} // by look; true if the action's results vary, so that none of them is wrong
+	judged := map[lineage.Step]bool{} // the steps that look has judged; true if the action is not reproducible
 	for _, b := range given {
 		for i, m := range b.results {
 			a := b.actions[i]
@@ -50,7 +50,7 @@ func (c *confirmation) follow(ask survey, given []*givenBuild, hits []lineage.St
 			case !succeeded(m), b.refuted(a.number):
 				continue
 			case b.State == build.Pricing.String():
-				unfollowed = fmt.Errorf("build %x has no price yet, so it is not in the log", b.Id[:6])
+				unfollowed = fmt.Errorf("build %x has no price yet, so it is not in the log and cannot be checked", b.Id[:6])
 				continue
 			}
 			if steps = append(steps, s); b.assurance.Warm {
@@ -67,16 +67,16 @@ func (c *confirmation) follow(ask survey, given []*givenBuild, hits []lineage.St
 	for _, f := range found {
 		id, at := hex.EncodeToString(f.Build[:]), place{string(f.Build[:]), f.Row}
 		settled, listed := judged[f.Flaw.Step]
-		b, verdict := views[f.Build], "" // the farm sends no view of a confirmed cache hit
+		b, verdict := views[f.Build], "" // b is nil for a confirmed cache hit
 		if b != nil {
 			verdict = b.Verdict
 		}
-		if f.Flaw.Input == "" { // look has judged the step itself, unless the farm's view says more than the evidence
+		if f.Flaw.Input == "" { // the flaw is in the step itself; look has listed it only if b shows it too
 			settled, listed = b != nil && b.lacks(f.Row) != nil, false
 		}
 		switch {
 		case f.Flaw.Input == "" && !f.Flaw.Refuted && f.Recipe.Test && b != nil && b.Once:
-			c.unlist(id, wholeBuild) // look cannot read a colleague's action
+			c.unlist(id, wholeBuild) // look lists a teammate's build as a whole, as it cannot read the action
 			c.once[at] = true
 		case c.named[at], settled:
 		case f.Flaw.Refuted:
@@ -91,7 +91,7 @@ func (c *confirmation) follow(ask survey, given []*givenBuild, hits []lineage.St
 	return cmp.Or(err, unfollowed)
 }
 
-// judgeWarm applies to warm results what cold runs before the period, or those of colleagues, have shown.
+// judgeWarm confirms or refutes warm results by cold runs, including teammates' runs and runs before the checked period.
 func (c *confirmation) judgeWarm(given []*givenBuild, made map[lineage.Sum]*walk.Flaw) {
 	refuted := func(file lineage.Sum) bool { return made[file] != nil && made[file].Refuted && made[file].File == file }
 	doubtful := func(file lineage.Sum) bool {
@@ -111,7 +111,6 @@ func (c *confirmation) judgeWarm(given []*givenBuild, made map[lineage.Sum]*walk
 	}
 }
 
-// unlist removes a result from c.notRebuilt.
 func (c *confirmation) unlist(id string, row int) {
 	c.notRebuilt = slices.DeleteFunc(c.notRebuilt, func(u Unconfirmed) bool { return u.Build == id && u.Action == row })
 }

@@ -63,7 +63,7 @@ type Farm struct {
 	// key from that line.
 	logKey     string
 	lineLogKey *seal.PrivateKey
-	again      string // see Again
+	again      string // the flags that Again returns
 	atWorker   bool   // the farm was given by a worker's directory
 	// account is the account to which the signing key belongs.
 	account [32]byte
@@ -107,7 +107,7 @@ func ConnectAs(ctx context.Context, farm, name string) (*Farm, error) {
 	if err != nil {
 		return nil, err
 	}
-	if name != "" && at.Dir == "" && at.WorkerKey != "" { // $GAVEL_KEY is more likely the key that is asked for
+	if name != "" && at.Dir == "" && at.WorkerKey != "" { // the caller did not ask for the worker's key
 		return ConnectAt(ctx, at, os.Getenv(access.KeyVariable))
 	}
 	if name == "" || at.Dir == "" {
@@ -212,8 +212,8 @@ func toDir(ctx context.Context, at *access.Place, named string) (*Farm, error) {
 // shorter than the timeout for calls, so that users learn quickly that the farm is not running.
 const ReachTimeout = 3 * time.Second
 
-// reachable returns as soon as one endpoint accepts a connection. It tries all endpoints in
-// parallel, so a dead machine causes no delay. An endpoint behind a proxy is left to api.Dial, which is as quick then.
+// reachable returns as soon as one endpoint accepts a connection. It tries all endpoints in parallel, so a dead machine
+// causes no delay. If an endpoint is behind a proxy, reachable skips the check, because api.Dial is as quick.
 func reachable(ctx context.Context, o *api.Options) error {
 	endpoints := o.Addresses()
 	if !o.NoProxy && slices.ContainsFunc(endpoints, func(e string) bool { return webproxy.For(e) != nil }) {
@@ -257,7 +257,6 @@ func (f *Farm) blobs() (*client.Client, error) {
 	return client.New([]grpc.ClientConnInterface{f.BlobConn()}, client.Options{})
 }
 
-// images returns the farm's store of images.
 func (f *Farm) images() (*client.Client, error) {
 	return client.New([]grpc.ClientConnInterface{f.BlobConn()}, client.Options{Instance: api.ImagesInstance})
 }

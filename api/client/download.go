@@ -81,7 +81,7 @@ func (f *Farm) Download(ctx context.Context, id [32]byte, to string) error {
 	}
 	f.TellDetail("wrote %s, %s, to %s (%s)", words.Count(len(entries), "path"), words.Size(bytes), to, b.Verdict)
 	if len(notCompared) > 0 {
-		f.TellDetail("the files below %s are NOT compared and not attested: one machine wrote them, as reports or before a time limit", filepath.Join(to, notComparedDir))
+		f.TellDetail("the files below %s are NOT compared and not attested: one machine wrote them. They are reports, or files left by a command that hit its time limit", filepath.Join(to, notComparedDir))
 	}
 	for _, line := range DeadLinkLines(DeadLinks(m)) {
 		f.Tell("%s", line)

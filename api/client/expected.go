@@ -8,10 +8,10 @@ import (
 	gavelv1 "gavel/api/gavel/v1"
 )
 
-// Expected is a published digest, and whether the result matches it.
+// Expected holds the published digest of an output, and says whether the result matches it.
 type Expected struct {
 	Path   string        `json:"path"`
-	Digest digest.Digest `json:"digest"` // as published
+	Digest digest.Digest `json:"digest"` // the published digest
 	Match  bool          `json:"match"`  // the delivered file at this path has this digest
 }
 

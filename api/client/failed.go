@@ -44,7 +44,7 @@ func (r *Report) ending(b *gavelv1.Build) string {
 	case build.StatusTimeout.String():
 		return "the command hit its timeout: give it more time with --timeout"
 	case build.StatusOOM.String():
-		return "the command ran out of memory: give it more with --memory. Without --disk the files that it writes count too"
+		return "the command ran out of memory: give it more with --memory. Without --disk, the files that it writes count as memory too"
 	case build.StatusMissingOutput.String():
 		return r.unmade()
 	}
@@ -72,10 +72,10 @@ func exited(code uint32) string {
 	return text
 }
 
-// logAdvice returns the words that send the reader to the log of a command with this exit status.
+// logAdvice returns the end of a message that refers the user to gavel logs. The text depends on the exit status.
 func logAdvice(code uint32) string {
 	if code == notExecutable || code == notFound {
-		return ". gavel logs shows which"
+		return ". gavel logs shows which program"
 	}
 	return "; gavel logs shows what it printed"
 }
@@ -130,7 +130,7 @@ func (r *Report) similarOutput(missing string) string {
 	return ""
 }
 
-// PatternAdvice explains --output to somebody who used a pattern such as *.o.
+// PatternAdvice is the advice for a user who gave --output a pattern such as *.o.
 const PatternAdvice = "--output takes one path and does not expand *, ? or []: name the file itself, or the directory that it is in"
 
 // IsPattern reports whether a path looks like a pattern that a shell would expand.

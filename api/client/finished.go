@@ -13,7 +13,7 @@ import (
 	"gavel/sandbox"
 )
 
-// complete adds to an order's action what follows from the farm's rules and from the image.
+// complete fills in the parts of an order's action that depend on the farm's rules and on the image.
 func (f *Farm) complete(ctx context.Context, o *Order, rules build.Rules) error {
 	if o.Upload != nil {
 		if !rules.Has(build.RuleAnnex) {
@@ -28,8 +28,8 @@ func (f *Farm) complete(ctx context.Context, o *Order, rules build.Rules) error 
 	return f.surround(ctx, o)
 }
 
-// uploadInputs stores an order's files and packages, makes them the inputs of its action, and returns their size. own
-// is the order as the user gave it.
+// uploadInputs uploads an order's files and packages, sets them as the action's inputs, and returns their size. `own`
+// is the user's original order.
 func (f *Farm) uploadInputs(ctx context.Context, d *draft, own *Order, store cas.Uploader) (sizeBytes int64, _ error) {
 	o, rules := d.order, build.Rules(d.info.Rules)
 	if o.Upload != nil {

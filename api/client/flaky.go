@@ -82,13 +82,13 @@ func (f *Farm) Flaky(ctx context.Context, o diff.Options) ([]*Flaky, error) {
 
 type flakyList []*Flaky
 
-// flakyRow is a new entry with the number of its action in the build.
+// flakyRow pairs a new entry of a flakyList with its action's row in the build.
 type flakyRow struct {
 	*Flaky
 	row int
 }
 
-// add counts a build whose actions differ, and returns the entries that are new.
+// add records a build's actions whose results differ, and returns the entries that it added to the list.
 func (l *flakyList) add(b *gavelv1.Build, actions []numberedAction) (added []flakyRow) {
 	counted := map[*Flaky]bool{}
 	for _, a := range actions {

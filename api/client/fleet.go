@@ -91,8 +91,8 @@ func (f *Farm) WorkerID(ctx context.Context, name string) (id [32]byte, err erro
 	return id, err
 }
 
-// AwaitUnneeded waits until no build needs a worker that the admin has drained or removed. It calls
-// `seen` whenever the number of such builds changes.
+// AwaitUnneeded waits until no build needs a worker that the admin has drained or removed. It calls `seen` whenever the
+// number of builds that need the worker changes.
 func (f *Farm) AwaitUnneeded(ctx context.Context, worker [32]byte, seen func(builds int)) error {
 	for last := 0; ; {
 		all, err := f.Workers(ctx)

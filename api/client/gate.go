@@ -74,7 +74,7 @@ func (f *Farm) closedRecord(ctx context.Context, id string) (*gavelv1.Invocation
 	for pauses := (retry.Backoff{First: 200 * time.Millisecond, Most: 2 * time.Second}); ; {
 		record, err := f.Invocation(ctx, id)
 		if status.Code(err) == codes.Unimplemented {
-			return nil, refusal.Because(errors.New("the farm runs an earlier release, which does not record the answers of an invocation: upgrade its coordinators, or leave --invocation out"))
+			return nil, refusal.Because(errors.New("the farm runs an earlier release, which does not record the answers of an invocation: upgrade its coordinators, or omit --invocation"))
 		} else if err != nil {
 			return nil, refusal.Plain(err)
 		}
@@ -91,7 +91,7 @@ func (f *Farm) closedRecord(ctx context.Context, id string) (*gavelv1.Invocation
 	}
 }
 
-// distinct removes duplicate answers. It also fills in the step of each direct answer, which is recorded later.
+// distinct removes duplicate answers. It also copies each direct answer's step from the later record of its verdict.
 func distinct(all []*gavelv1.InvocationAnswer) (out []*gavelv1.InvocationAnswer) {
 	type result struct{ action, manifest string }
 	type key struct {

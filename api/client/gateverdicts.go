@@ -21,29 +21,29 @@ import (
 	"gavel/raftfsm/build"
 )
 
-// verdictsAtOnce is how many answers wait for their verdicts at once. An account may have 64 streams, and other jobs
-// may use the same key.
+// verdictsAtOnce limits how many verdicts are awaited in parallel. An account may have only 64 open streams, and other
+// CI jobs may use the same key.
 const verdictsAtOnce = 16
 
-// answer is one answer of an invocation, with the step that has the verdict on it.
+// answer pairs one answer of an invocation with the step whose verdict applies to that answer.
 type answer struct {
 	*gavelv1.InvocationAnswer
 	step    lineage.Step
-	view    *gavelv1.Build // of the step's build; nil for a plain answer
-	guilty  bool           // its worker was convicted in the answer's own build
-	differs bool           // the client got another result than the step has
-	files   []lineage.Sum  // of a result that nobody built again; a later run may have refuted them
-	unknown error          // why it has no verdict
+	view    *gavelv1.Build // the step's build; nil if all runs succeeded with this result
+	guilty  bool           // the answering worker was slashed in the answer's own build
+	differs bool           // the client's result differs from the step's result
+	files   []lineage.Sum  // the outputs, if nobody rebuilt the result; a later run may have refuted them
+	unknown error          // why the answer has no verdict
 }
 
 // verdicts finds the verdicts on the answers of an invocation.
 type verdicts struct {
 	farm   *Farm
 	reader *confirmation
-	builds sync.Map // of func() (*givenBuild, error), by build.ID
+	builds sync.Map // maps a build.ID to a func() (*givenBuild, error) that runs once
 }
 
-// verdictsOn waits until each answer has a verdict, or can get none.
+// verdictsOn waits until each answer has a verdict, or is known never to get one.
 func (f *Farm) verdictsOn(ctx context.Context, recorded []*gavelv1.InvocationAnswer) (all []*answer, _ error) {
 	store, err := f.blobs()
 	if err != nil {
@@ -56,7 +56,7 @@ func (f *Farm) verdictsOn(ctx context.Context, recorded []*gavelv1.InvocationAns
 	return all, cas.Parallel(ctx, verdictsAtOnce, all, v.find)
 }
 
-// find gives an answer its step.
+// find waits for the verdict on an answer, and fills in the answer's fields. It rebuilds an action that got no verdict.
 func (v *verdicts) find(ctx context.Context, a *answer) (err error) {
 	var b *givenBuild
 	if a.Step != nil {
@@ -83,12 +83,12 @@ func (v *verdicts) find(ctx context.Context, a *answer) (err error) {
 		a.files = filesOf(result)
 	}
 	if b.State == build.Pricing.String() {
-		a.unknown = fmt.Errorf("build %x has no price yet, so it is not in the log", b.Id[:6])
+		a.unknown = fmt.Errorf("build %x has no price yet, so it is not in the log and cannot be checked", b.Id[:6])
 	}
 	return nil
 }
 
-// givenBy reports whether a run of the answer's build is that of the worker who gave the answer before the verdict.
+// givenBy reports whether an attempt belongs to the worker that gave this provisional answer.
 func (a *answer) givenBy(run *gavelv1.Attempt) bool {
 	if len(a.Worker) > 0 {
 		return bytes.Equal(run.WorkerId, a.Worker)
@@ -104,7 +104,7 @@ func (b *givenBuild) resultOf(row int) *build.Manifest {
 	return b.results[max(0, row)]
 }
 
-// decides reports whether a build, which may be nil, has a verdict on a row. A run that hit a limit decides nothing.
+// decides reports whether b has a usable verdict on a row. It is false if b is nil or if the run hit a resource limit.
 func (b *givenBuild) decides(row int) bool {
 	m := b.resultOf(row)
 	if m == nil || m.Status.ResourceLimit() {
@@ -131,14 +131,14 @@ func (v *verdicts) ended(ctx context.Context, id build.ID) (*givenBuild, error) 
 	return once.(func() (*givenBuild, error))()
 }
 
-// repeat has the action of an answer built alone. earlier is the answer's own build, or nil.
+// repeat builds an answer's action again, outside a shift. `earlier` is the answer's original build, or nil.
 func (v *verdicts) repeat(ctx context.Context, a *answer, earlier *givenBuild) (*givenBuild, error) {
 	var of *action.Action
 	var err error
 	if row := max(0, a.step.Row); earlier != nil && row < len(earlier.actions) {
 		of = earlier.actions[row].Action
 	} else if len(a.Action) != len(build.ID{}) {
-		return nil, errors.New("its record names no action")
+		return nil, errors.New("the farm's record of the answer has no action digest")
 	} else if of, err = stored.Action(ctx, storedReader{v.reader.store}, cas.OfSum(build.ID(a.Action), int64(a.ActionBytes))); err != nil {
 		return nil, err
 	}
@@ -157,8 +157,8 @@ func (v *verdicts) repeat(ctx context.Context, a *answer, earlier *givenBuild) (
 	}
 }
 
-// submit submits an action whose inputs are in the store. Only private pools give answers before the verdict, so
-// that costs nothing.
+// submit submits an action whose inputs are already in the store. The build is free, because only private pools give
+// provisional answers.
 func (v *verdicts) submit(ctx context.Context, a action.Action, pool, kind string) (id build.ID, _ error) {
 	f := v.farm
 	info, err := f.Info(ctx)
@@ -174,7 +174,7 @@ func (v *verdicts) submit(ctx context.Context, a action.Action, pool, kind strin
 	if err != nil {
 		return id, err
 	} else if in.Lane != build.LaneHouse.String() {
-		return id, fmt.Errorf("its pool %s has prices", in.Name)
+		return id, fmt.Errorf("the action's pool %s is not private, so a new build would cost credits", in.Name)
 	}
 	inputs, err := tree.Load(ctx, v.reader.store, a.InputRoot, tree.Limits{})
 	if err != nil {

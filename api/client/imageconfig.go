@@ -58,7 +58,7 @@ func (o *Order) take(s ociimage.Surroundings, say func(format string, args ...an
 		return err == nil
 	})
 	if command[0] != a.Argv[0] {
-		say("%s is not in %s: the command is %s, from the image's working directory", a.Argv[0], o.Dir, command[0])
+		say("%s is not in %s, so the build runs %s from the image's working directory", a.Argv[0], o.Dir, command[0])
 	}
 	a.Argv = command
 }

@@ -71,7 +71,6 @@ func (f *Farm) PutImageWithManifests(ctx context.Context, name, source string, i
 	}
 }
 
-// uploadMissing uploads the blobs that the store does not have.
 func (f *Farm) uploadMissing(ctx context.Context, name string, store cas.Uploader, blobs []cas.Blob) error {
 	var all []cas.Digest
 	for _, b := range blobs {

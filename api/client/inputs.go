@@ -25,7 +25,7 @@ import (
 // AttestationsDir is the subdirectory in which DownloadInputs saves the attestations.
 const AttestationsDir = "attestations"
 
-// storedReader reads small blobs of the farm.
+// storedReader reads small blobs from the farm's store into memory.
 type storedReader struct{ from cas.Opener }
 
 // Read implements stored.Reader.

@@ -18,8 +18,7 @@ import (
 )
 
 const (
-	// DefaultLoan is the stake that is lent to an invited worker. The credits that one coordinator starts with are
-	// enough for twenty such loans.
+	// DefaultLoan is the stake that is lent to an invited worker. One coordinator's initial credits cover twenty such loans.
 	DefaultLoan = 500 * escrow.One
 	// MaxInvitationLife is the maximum lifetime of a single-use invitation. It limits how long the farm state must
 	// remember a used invitation.

@@ -30,7 +30,7 @@ const (
 	gitHubRequest = "ACTIONS_ID_TOKEN_REQUEST_TOKEN"
 )
 
-// gitHubTimeout bounds all tries to get a token from GitHub.
+// gitHubTimeout limits the total time for getting a token from GitHub, including retries.
 const gitHubTimeout = 2 * time.Minute
 
 // NewJobKey creates a key for a CI job, as a line of text that ConnectKey accepts.
@@ -101,7 +101,7 @@ func askGitHub(ctx context.Context, audience string) (string, error) {
 	return answer.Value, err
 }
 
-// wholeAnswers fails a request whose answer is cut. Each answer has another token, so none can be resumed.
+// wholeAnswers fails a request whose response is truncated. A retry returns a new token, so a response cannot be resumed.
 type wholeAnswers struct{ http.RoundTripper }
 
 func (w wholeAnswers) RoundTrip(q *http.Request) (*http.Response, error) {

@@ -31,7 +31,6 @@ func (f *Farm) SetKind(ctx context.Context, kind string, names ...string) error 
 	return err
 }
 
-// workerIDs returns the account ids of the named workers.
 func (f *Farm) workerIDs(ctx context.Context, names ...string) (ids []build.ID, _ error) {
 	all, err := f.Workers(ctx)
 	if err != nil {

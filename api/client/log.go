@@ -18,7 +18,7 @@ import (
 type LogPart struct {
 	Text  []byte
 	First bool // the first part from this builder
-	Anew  bool // the earlier parts came from another builder, which gave up
+	Anew  bool // the builder of the earlier parts gave up, and this part starts a new log
 	// Assignment and Offset identify the part: the builder's assignment, and the part's number in its log.
 	Assignment [32]byte
 	Offset     uint64
@@ -28,7 +28,7 @@ type LogPart struct {
 // user's team shares.
 func (f *Farm) OpenLog(ctx context.Context, id [32]byte, followIt bool) iter.Seq2[LogPart, error] {
 	return func(yield func(LogPart, error) bool) {
-		keys, noKey := f.logKeys() // a shared log needs none
+		keys, noKey := f.logKeys() // a log that the team shares needs none of these keys
 		var assignment []byte
 		for chunk, err := range f.ReadTeamLog(ctx, id, followIt) {
 			if err != nil {
@@ -56,7 +56,7 @@ func (f *Farm) OpenLog(ctx context.Context, id [32]byte, followIt bool) iter.Seq
 			var opened error
 			for i, k := range keys {
 				if part.Text, opened = seal.OpenLog(k, id, part.Assignment, part.Offset, chunk.Data); opened == nil {
-					keys[0], keys[i] = k, keys[0] // it fits the rest of this builder's log
+					keys[0], keys[i] = k, keys[0] // try this key first for the next chunks
 					break
 				}
 			}

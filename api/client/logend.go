@@ -41,14 +41,14 @@ func (r *Report) explainLog(ctx context.Context, f *Farm, b *gavelv1.Build) {
 		_, _ = io.MultiWriter(end, finder).Write(part.Text) // never fails
 	}
 	r.LogEnd = readable(end.Lines(ShownLogLines))
-	if b.Status == build.StatusExited.String() { // a limit or a signal strikes at the end
+	if b.Status == build.StatusExited.String() { // after a limit or a signal, only the last lines matter
 		r.LogError = errorAboveEnd(finder.Lines())
 	}
 }
 
-// errorAboveEnd returns the lines as text if they have an error that the log's end may not show.
+// errorAboveEnd returns the text of the lines if they contain an error that is too far up to appear in the log's end.
 func errorAboveEnd(lines []errorlines.Line) (text []string) {
-	const alwaysShown = 5 // last lines, also by a run in which many jobs fail
+	const alwaysShown = 5 // this many last lines are always shown, even if many jobs fail
 	at, count := slices.IndexFunc(lines, errorlines.IsError), 0
 	for _, l := range lines {
 		text, count = append(text, l.Text), max(count, l.Number)
@@ -59,7 +59,7 @@ func errorAboveEnd(lines []errorlines.Line) (text []string) {
 	return readable(text)
 }
 
-// emptySubmodules names the submodules that a build's inputs lack, or returns "".
+// emptySubmodules returns a message that names the empty submodules in a build's inputs, or "" if there are none.
 func emptySubmodules(ctx context.Context, store *client.Client, b *gavelv1.Build) string {
 	ctx, cancel := context.WithTimeout(ctx, logPatience)
 	defer cancel()

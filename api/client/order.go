@@ -43,7 +43,7 @@ const (
 	deadlineMillis = 3_600_000
 )
 
-// Order is a build to submit. NewOrder makes one with the usual terms.
+// Order describes a build to submit. NewOrder returns one with the default terms.
 type Order struct {
 	Dir    string
 	Whole  bool         // upload all of Dir unchanged; set when gavel itself created Dir from published files
@@ -119,7 +119,7 @@ func NewOrder(dir string, command []string, outputs ...string) (*Order, error) {
 	return o, o.check()
 }
 
-// check refuses an order that cannot be carried out, before anything is uploaded.
+// check validates an order before anything is uploaded.
 func (o *Order) check() error {
 	if err := checkDir(o.Dir); err != nil {
 		return err
@@ -136,7 +136,7 @@ func (o *Order) check() error {
 	return refusal.OfOption("report", o.CheckReports())
 }
 
-// suitsTrial refuses an order that needs a full sandbox, if the farm has only the weak one.
+// suitsTrial returns an error if the order needs a full sandbox but the farm has only the weak sandbox/process.
 func (o *Order) suitsTrial(info *gavelv1.InfoResponse) error {
 	switch {
 	case !trial.Farm(info):
@@ -248,7 +248,7 @@ func (f *Farm) Place(ctx context.Context, order *Order) (*Placed, error) {
 	placed := &Placed{ID: [32]byte(receipt.Subject), Pool: d.pool, Receipt: receipt}
 	f.keepWithheld(o, placed.ID)
 	if d.terms.Cached {
-		b, _ := f.Farm().GetBuild(ctx, &gavelv1.GetBuildRequest{Build: receipt.Subject}) // without an answer the build counts as new
+		b, _ := f.Farm().GetBuild(ctx, &gavelv1.GetBuildRequest{Build: receipt.Subject}) // on an error, Reused is false
 		placed.Reused = b.GetState() == build.Settled.String()
 	}
 	return placed, nil
@@ -403,7 +403,6 @@ func coverRisk(t *build.Terms, info *gavelv1.InfoResponse, caps sizing.Caps) {
 	}
 }
 
-// amountOrZero returns *amount, or 0 if amount is nil.
 func amountOrZero(amount *escrow.Credits) escrow.Credits {
 	if amount == nil {
 		return 0

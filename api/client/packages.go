@@ -68,7 +68,7 @@ func (f *Farm) bring(ctx context.Context, o *Order, rules build.Rules) (*extraIn
 			f.Tell("%s names a path in %s, so the build gets no packages. To get them, give --lock %s: the sources are then in %s/%s", where, sandbox.WorkRoot, named, sandbox.WorkRoot, attest.SourceDir)
 			locks, toolchain = nil, ""
 		} else if len(locks) > 0 {
-			f.TellDetail("the build gets the packages of %s, which the command's tool reads (--lock %s turns this off)", words.Paths(locks), deps.None)
+			f.TellDetail("the build gets the packages of %s, because the command's tool reads them (--lock %s turns this off)", words.Paths(locks), deps.None)
 		}
 	}
 	out.set, err = deps.BringWith(ctx, web, o.Dir, locks, toolchain, observer)
@@ -81,7 +81,7 @@ func (f *Farm) bring(ctx context.Context, o *Order, rules build.Rules) (*extraIn
 		if refused, ok := errors.AsType[*refusal.Error](err); ok {
 			err = refused.Err
 		}
-		f.Tell("the build gets no packages, because %v. It runs with only the files of %s and the image. With --lock %s, this is an error", err, o.Dir, named)
+		f.Tell("the build gets no packages, because %v. It runs with only the files of %s and the image. Give --lock %s to make missing packages an error", err, o.Dir, named)
 		out.set, err = &deps.Set{}, nil
 	}
 	if err != nil {
@@ -172,7 +172,7 @@ func (f *Farm) place(ctx context.Context, a *reapi.Action, b *extraInputs, given
 	a.InputRoot, a.WorkDir = cas.Of(raw), path.Join(attest.SourceDir, a.WorkDir)
 	b.set.Apply(a, given)
 	if !rules.Has(build.RulePackagesListed) {
-		f.Tell("this farm has older rules, so attestations do not list the packages: gavel cluster rules newest switches it")
+		f.Tell("this farm has older rules, so attestations do not list the packages: switch the farm with gavel cluster rules newest")
 		return totals.Bytes, nil
 	}
 	a.DependencyRoot, a.Dependencies = root, slices.Clone(b.set.Packages)

@@ -14,7 +14,7 @@ import (
 	"gavel/raftfsm/wire"
 )
 
-// salesAsked is how many of a pool's newest builds are used to estimate a builder's price.
+// salesAsked is the number of a pool's most recent paid builds from which a builder's price is estimated.
 const salesAsked = 5
 
 // Quote is the estimated cost of a build. Amounts are micro-credits, and all

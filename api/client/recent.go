@@ -13,7 +13,7 @@ import (
 	"gavel/internal/protocol/sizing"
 )
 
-// Recent is a build in a list.
+// Recent is one entry in the list that Farm.Recent returns.
 type Recent struct {
 	Build string `json:"build"`
 	// State is the build's current state. Verdict is empty until the build has a verdict.
@@ -26,7 +26,7 @@ type Recent struct {
 	// Command and Outputs are empty if the farm no longer has them.
 	Command []string `json:"command"`
 	Outputs []string `json:"outputs"`
-	// Overview has the build's outcome and trust, as the farm's web pages show them.
+	// Overview says how the build ended and how well its result was checked, as on the farm's web pages.
 	Overview *overview.Overview `json:"overview"`
 	// Submitted is estimated from farm time, which stands still while a farm is down.
 	Submitted time.Time `json:"-"`

@@ -62,7 +62,7 @@ type Report struct {
 	Poisoned []string `json:"poisoned,omitempty"`
 	// Streams lists the non-empty stdout and stderr streams. Only builds from a Remote Execution client have them.
 	Streams []Stream `json:"streams,omitempty"`
-	// Expected are the digests that submit --expect named.
+	// Expected lists the digests that were given with gavel submit --expect.
 	Expected []Expected `json:"expected,omitempty"`
 	ExitCode uint32     `json:"exit_code"`
 	// Signal names the signal that ended the command. If the command is a shell, this may be the signal that ended
@@ -94,7 +94,7 @@ type Report struct {
 	Token string `json:"token,omitempty"`
 	Pool  string `json:"pool"`
 	Lane  string `json:"lane"`
-	// Bids are the opened bids, after the verdict.
+	// Bids lists the revealed bids. It is set after the verdict.
 	Bids []Bid `json:"bids,omitempty"`
 	// Finish is set after the verdict if the requester pays for speed.
 	Finish *Finish `json:"finish,omitempty"`
@@ -105,7 +105,7 @@ type Report struct {
 	Seal           uint64 `json:"seal,omitempty"`  // identifies the draw signature that seeds the build's random draws
 	Slot           uint64 `json:"slot,omitempty"`  // set in a lottery
 
-	// ExpectedMillis is the time that the terms declare. Bill is the cost of a settled build in a rate pool.
+	// ExpectedMillis is the run time that the requester declared. Bill is the cost of a settled build in a rate pool.
 	ExpectedMillis int64 `json:"expected_millis,omitempty"`
 	Bill           *Bill `json:"bill,omitempty"`
 	// Replaces lists the stopped or interrupted builds that this build replaces, oldest first. The requester paid for those too.
@@ -121,7 +121,7 @@ type Report struct {
 	Varied    []string     `json:"varied,omitempty"`
 	DependsOn []Dependence `json:"depends_on,omitempty"`
 
-	// Overview has the build's outcome and trust, as the farm's web pages show them. [NewReport] leaves it nil.
+	// Overview summarises the build's outcome and how well it was checked, as in the window. [NewReport] leaves it nil.
 	Overview *overview.Overview `json:"overview,omitempty"`
 
 	Command   []string `json:"-"` // set if the build failed because a program was not found
@@ -234,7 +234,7 @@ func NewReport(b *gavelv1.Build) *Report {
 		r.Contradicted, r.Delivered, r.Reason = false, false, stopReason(b)
 	}
 	if b.Verdict != build.Unsampled.String() && assured.Of(b).Verdict == assurance.Unsampled {
-		r.Reason = sentences(r.Reason, "No other machine built it again: the others had only its digest")
+		r.Reason = sentences(r.Reason, "No other machine built it again: the others had only the result's digest, not its files")
 	}
 	if r.noteWarm(b); !b.House {
 		r.Price, r.Payment, r.Reference, r.Auctioneer = &b.Price, &b.Payment, &b.Reference, &b.Auctioneer
@@ -370,7 +370,6 @@ func (r *Report) explainLabel(b *gavelv1.Build) {
 	}
 }
 
-// sentences joins two sentences.
 func sentences(a, b string) string {
 	a, b = strings.TrimRight(a, ". "), strings.TrimRight(b, ". ")
 	if a == "" || b == "" {

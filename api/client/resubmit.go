@@ -28,8 +28,8 @@ const (
 	absentPause    = time.Second
 )
 
-// submit sends terms by calling send, and repeats that while the farm's refusal can pass. It waits for absent
-// workers, and clears t.Cached if the cached result has left the store.
+// submit calls send to submit the terms t, and retries while the farm's refusal is temporary. It waits for absent
+// workers, and clears t.Cached if the cached result was evicted from the store.
 func (f *Farm) submit(ctx context.Context, t *build.Terms, pool *gavelv1.Pool, send func() (*gavelv1.Receipt, error)) (*gavelv1.Receipt, error) {
 	absent := func() bool {
 		all, err := f.Farm().Workers(ctx, &gavelv1.WorkersRequest{})
@@ -40,7 +40,7 @@ func (f *Farm) submit(ctx context.Context, t *build.Terms, pool *gavelv1.Pool, s
 		refused, ok := errors.AsType[*api.RefusedError](err)
 		switch {
 		case ok && t.Cached && resultEvicted(refused):
-			f.Tell("the cached result of this build has left the farm's store or was refuted, so it is built again")
+			f.Tell("the cached result of this build was removed from the farm's store or was refuted, so it is built again")
 			t.Cached = false
 			continue
 		case !ok || !t.MayPass(refused.Code) || time.Since(begun) >= absentPatience:
@@ -57,13 +57,14 @@ func (f *Farm) submit(ctx context.Context, t *build.Terms, pool *gavelv1.Pool, s
 	}
 }
 
-// resultEvicted recognises a refusal by its text, because released coordinators send it without a code of its own.
+// resultEvicted reports whether the farm refused a build because its cached result is gone. It matches the text,
+// because released coordinators have no separate code for this refusal.
 func resultEvicted(refused *api.RefusedError) bool {
 	return strings.HasPrefix(refused.Detail, assured.ResultEvicted)
 }
 
-// replace returns the build that follows a stopped or interrupted one, and submits it if none exists yet. The inputs
-// are already uploaded.
+// replace returns the id of the build that replaces a stopped or interrupted build. It submits the replacement if none
+// exists yet. The inputs are already uploaded.
 func (f *Farm) replace(ctx context.Context, ended *gavelv1.Build) (id [32]byte, err error) {
 	if ended.Status == sizing.Stopped {
 		own, err := f.ownBuilds(ctx)
@@ -95,8 +96,8 @@ func (f *Farm) replace(ctx context.Context, ended *gavelv1.Build) (id [32]byte, 
 	return [32]byte(receipt.Subject), nil
 }
 
-// nextTerms returns the terms of the build that follows a stopped or interrupted one, and their pool. A stopped build
-// gets more time. A budget above the least one is the user's limit for all tries, so it loses what the build has cost.
+// nextTerms returns the terms and the pool for the replacement of a stopped or interrupted build. A stopped build gets
+// more time. A budget above the minimum is the user's limit for all tries, so the ended build's cost is subtracted.
 func nextTerms(ended *gavelv1.Build, info *gavelv1.InfoResponse) (*build.Terms, *gavelv1.Pool, error) {
 	t := new(build.Terms)
 	if err := wire.Decode(ended.Terms, t); err != nil {

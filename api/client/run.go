@@ -24,13 +24,13 @@ func stopReason(b *gavelv1.Build) string {
 	return fmt.Sprintf("pool %s stopped the command after %s, because it was expected to take %s", b.Pool, words.LastingMillis(b.LimitMillis), words.LastingMillis(b.Size.GetMillis()))
 }
 
-// Watch has the functions that Run calls while it works. Each may be nil.
+// Watch holds the progress callbacks of Run. Each may be nil.
 type Watch struct {
 	// Placed is called each time the farm accepts the order.
 	Placed func(*Placed)
-	// Changed is called for each change of that build, and of the builds that replace it.
+	// Changed is called for each change of the placed build, and of the builds that replace it.
 	Changed func(*gavelv1.Build)
-	// Ended is called with the report of the last of these builds, unless waiting for it fails.
+	// Ended is called with the last build's report each time that Run has waited for a placed order without an error.
 	Ended func(*Report)
 }
 
@@ -57,7 +57,7 @@ func (f *Farm) Run(ctx context.Context, order *Order, w Watch) (*Report, error) 
 			_ = f.Record(ctx, id, false) // without this record, gavel confirm assumes that the result was used
 		}
 		if t.order.ranCold(r) {
-			f.Tell("--warm had no effect, so the build ran cold. A worker keeps such directories only if it runs as root with the sandbox native")
+			f.Tell("--warm had no effect, so the build ran cold. A worker keeps such directories only if it runs as root and uses the native sandbox")
 		}
 		if w.Ended != nil {
 			w.Ended(r)
@@ -80,7 +80,7 @@ func (f *Farm) Run(ctx context.Context, order *Order, w Watch) (*Report, error) 
 // build, and its Budget limits their total cost. If these limits or the account's credits allow no further build,
 // Finish returns the stopped build's report.
 //
-// Finish also resubmits a build that ends during the call because workers were silent, at most three times.
+// Finish also resubmits a build, at most three times, if it ends during the call because workers stopped responding.
 func (f *Farm) Finish(ctx context.Context, id [32]byte, seen func(*gavelv1.Build)) (*Report, error) {
 	r, _, err := f.finish(ctx, id, tries{}, seen)
 	return r, err
@@ -92,19 +92,19 @@ type again int
 const (
 	notAgain          again = iota
 	againStopped            // a rate pool stopped the build; the next one gets more time
-	againInterrupted        // workers were silent; the next build has the same terms
+	againInterrupted        // workers stopped responding; the next build has the same terms
 	againCold               // the warm cache may be wrong; the next build does not use it
 	againContradicted       // most machines got another result; the next build ignores cached results
 )
 
-// maxInterruptions is how often a build is submitted again because workers were silent.
+// maxInterruptions is the maximum number of times that a build is resubmitted because workers stopped responding.
 const maxInterruptions = 3
 
 // tries records the earlier tries of a build.
 type tries struct {
 	order         *Order // nil if the caller has only the build's id
 	live          bool   // the caller has seen the build without a verdict
-	interruptions int    // builds that silent workers ended since the order was last placed
+	interruptions int    // builds lost to unresponsive workers since the order was last placed
 	placements    int    // how often the order was placed again
 }
 

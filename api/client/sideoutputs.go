@@ -66,7 +66,7 @@ func readAnnex(ctx context.Context, from *client.Client, b *gavelv1.Build) (stre
 	return streams, files, nil
 }
 
-// withNotCompared returns a manifest that also has the files of an annex, below notComparedDir.
+// withNotCompared returns a manifest with m's outputs and the given side outputs, which it puts below notComparedDir.
 func withNotCompared(m *build.Manifest, files []build.Output) *build.Manifest {
 	out := &build.Manifest{Outputs: slices.Clone(m.Outputs)}
 	for _, f := range files {
@@ -77,7 +77,6 @@ func withNotCompared(m *build.Manifest, files []build.Output) *build.Manifest {
 	return out
 }
 
-// regularFiles returns the regular files among outputs.
 func regularFiles(outputs []build.Output) (out []Output) {
 	for _, o := range outputs {
 		if o.Type == build.OutputFile {

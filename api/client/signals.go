@@ -21,7 +21,6 @@ var linuxSignals = map[uint32]struct{ name, means string }{
 // signalName returns a signal's name, such as SIGSEGV, or "" if there is no such signal.
 func signalName(number uint32) string { return linuxSignals[number].name }
 
-// signalText returns a human-readable description of a signal.
 func signalText(number uint32) string {
 	s, ok := linuxSignals[number]
 	if !ok {

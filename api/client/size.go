@@ -52,7 +52,7 @@ type tooLow struct{ error }
 
 func (e tooLow) Unwrap() error { return e.error }
 
-// draft finds an order's image, pool and size. It changes nothing on the farm.
+// draft resolves an order's image, pool, expected run time and terms. It changes nothing on the farm.
 func (f *Farm) draft(ctx context.Context, order *Order) (d *draft, err error) {
 	if err := order.check(); err != nil {
 		return nil, err

@@ -28,8 +28,7 @@ type Team struct {
 	SharedLogs bool `json:"shared_logs"`
 }
 
-// withoutTeams converts the error of a call. It explains the error if the
-// farm's release does not support teams.
+// withoutTeams converts the error of a call. If the farm's release is too old for teams, the result says so.
 func withoutTeams(err error) error {
 	if status.Code(err) == codes.Unimplemented {
 		return refusal.Because(errors.New("the farm runs an earlier release, which supports neither teams nor uploads: upgrade its coordinators"))
@@ -89,7 +88,7 @@ func (f *Farm) ShareLogs(ctx context.Context, team string, shared bool) error {
 	return f.changeTeam(ctx, build.RuleTeamLogs, "shared logs", build.TypeTeamLogs, &build.SetTeamLogs{Name: team, Shared: shared})
 }
 
-// changeTeam sends a command that needs a rule. `what` names the rule's subject in the error.
+// changeTeam sends a team command if the farm has the rule `needs`. `what` names the feature in the error.
 func (f *Farm) changeTeam(ctx context.Context, needs build.Rule, what string, kind build.Type, m wire.Record) error {
 	info, err := f.Info(ctx)
 	if err != nil {

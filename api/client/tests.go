@@ -40,7 +40,7 @@ func (t *Tests) String() string {
 		text += fmt.Sprintf(", %d skipped", t.Skipped)
 	}
 	if len(t.Unread) > 0 {
-		text += ", without " + words.Count(len(t.Unread), "unread report")
+		text += ", not counting " + words.Count(len(t.Unread), "unread report")
 	}
 	return text
 }

@@ -22,7 +22,7 @@ const maxNamedWorkers = 5
 // the farm's worker, account and build lists.
 func (f *Farm) whyWaits(ctx context.Context, b *gavelv1.Build, info *gavelv1.InfoResponse) []string {
 	if info.StoreOutage && b.State != build.Settled.String() {
-		return []string{f.storeTrouble(ctx) + "; no deadline passes until it works again"}
+		return []string{f.storeTrouble(ctx) + "; all deadlines are paused until the store works again"}
 	}
 	if b.Waiting != nil {
 		return b.Waiting.Reasons
@@ -45,7 +45,7 @@ func (f *Farm) whyWaits(ctx context.Context, b *gavelv1.Build, info *gavelv1.Inf
 	return WhyQueued(b, info, workers.Workers, accounts.Accounts, queue.Builds)
 }
 
-// storeTrouble says which store of the farm does not work.
+// storeTrouble returns a message that describes the failure of the farm's store.
 func (f *Farm) storeTrouble(ctx context.Context) string {
 	cluster, _ := f.Farm().Cluster(ctx, &gavelv1.ClusterRequest{}) // if this fails, the general sentence below is used
 	for _, n := range cluster.GetNodes() {
@@ -61,7 +61,7 @@ func (f *Farm) storeTrouble(ctx context.Context) string {
 // Report.Waiting.
 func WhyQueued(b *gavelv1.Build, info *gavelv1.InfoResponse, workers []*gavelv1.Worker, accounts []*gavelv1.Account, queue []*gavelv1.Build) []string {
 	if info.Handover == raftfsm.HandoverDraining.String() {
-		return []string{"the coordinators change their group key, and begin no build until those under way have ended"}
+		return []string{"the coordinators are changing their group key, so no build starts until the running builds have ended"}
 	}
 	serving := workersOfPool(b.Pool, info.Pools, workers)
 	if len(serving) == 0 {
@@ -88,7 +88,7 @@ func WhyQueued(b *gavelv1.Build, info *gavelv1.InfoResponse, workers []*gavelv1.
 		if before == 0 {
 			return nil // the build is about to begin
 		}
-		return []string{fmt.Sprintf("%s of pool %s can take it, and %s before it", words.Count(free, "free worker"), b.Pool, areOr(before, "build"))}
+		return []string{fmt.Sprintf("%s of pool %s can take it, but %s ahead of it in the queue", words.Count(free, "free worker"), b.Pool, areOr(before, "build"))}
 	}
 	out := []string{"no worker of pool " + b.Pool + " can take it now"}
 	for _, why := range hindrances {
@@ -104,10 +104,10 @@ const (
 	isBusy      = "busy with other builds"
 	isLeased    = "leased to somebody else"
 	hasNoStake  = "too little free stake"
-	isDraining  = "draining, so without new work"
-	isAbsent    = "absent, without an answer to the farm"
+	isDraining  = "draining, so not taking new work"
+	isAbsent    = "absent, not answering the farm"
 	isSuspended = "suspended for wrong results (gavel worker list)"
-	isYours     = "of the requester's own operator"
+	isYours     = "owned by the requester's own operator"
 	hasNoImage  = "without the image that the build runs in"
 	isRareKind  = "of a kind of machine that is too rare for staked work (gavel worker list)"
 )

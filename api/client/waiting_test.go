@@ -47,13 +47,13 @@ func TestWhyABuildWaits(t *testing.T) {
 			},
 			want: []string{
 				"no worker of pool default can take it now", "busy with other builds: worker-1, worker-2", "leased to somebody else: worker-8", "too little free stake: worker-3",
-				"draining, so without new work: worker-5", "absent, without an answer to the farm: worker-4", "of the requester's own operator: worker-7", "without the image that the build runs in: worker-6",
+				"draining, so not taking new work: worker-5", "absent, not answering the farm: worker-4", "owned by the requester's own operator: worker-7", "without the image that the build runs in: worker-6",
 			},
 		},
-		"others before it":  {workers: []*gavelv1.Worker{worker(1, nil), worker(2, busy)}, queue: []*gavelv1.Build{b, older}, want: []string{"1 free worker of pool default can take it, and 1 build is before it"}},
+		"others before it":  {workers: []*gavelv1.Worker{worker(1, nil), worker(2, busy)}, queue: []*gavelv1.Build{b, older}, want: []string{"1 free worker of pool default can take it, but 1 build is ahead of it in the queue"}},
 		"about to begin":    {workers: []*gavelv1.Worker{worker(1, nil)}, queue: []*gavelv1.Build{b}},
 		"shared workers":    {workers: []*gavelv1.Worker{worker(1, func(w *gavelv1.Worker) { w.Pool = "other" })}, info: &gavelv1.InfoResponse{Pools: []*gavelv1.Pool{{Name: "default", Shares: "other"}}}},
-		"another group key": {info: &gavelv1.InfoResponse{Handover: "draining"}, want: []string{"the coordinators change their group key, and begin no build until those under way have ended"}},
+		"another group key": {info: &gavelv1.InfoResponse{Handover: "draining"}, want: []string{"the coordinators are changing their group key, so no build starts until the running builds have ended"}},
 	} {
 		if c.info == nil {
 			c.info = &gavelv1.InfoResponse{}

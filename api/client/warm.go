@@ -69,7 +69,7 @@ func (r *Report) noteWarm(b *gavelv1.Build) {
 	r.WarmOnly = assured.Of(b).Warm
 }
 
-// ranCold reports whether the order asked for warm directories, and its build ran without them on every worker.
+// ranCold reports whether the order asked for warm directories, but no worker used them.
 func (o *Order) ranCold(r *Report) bool {
 	return len(o.Warm) > 0 && len(r.Warm) == 0 && r.Delivered && !r.Reused
 }

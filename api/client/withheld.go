@@ -35,7 +35,7 @@ func (f *Farm) keepWithheld(o *Order, id [32]byte) {
 	if err == nil {
 		err = errors.Join(os.MkdirAll(dir, 0o700), farmdir.WriteFile(path, raw, 0o600))
 	}
-	if errors.Is(err, fs.ErrPermission) { // the farm's directory is another user's
+	if errors.Is(err, fs.ErrPermission) { // the farm's directory belongs to another user
 		path = "withheld-" + hex.EncodeToString(id[:4]) + ".json"
 		err = farmdir.WriteFile(path, raw, 0o600)
 	}

@@ -18,7 +18,7 @@ import (
 	"gavel/raftfsm/escrow"
 )
 
-// Worker is a worker in a list.
+// Worker is one entry in the list that Farm.Workers returns.
 type Worker struct {
 	ID       string `json:"id"` // the id of the worker's account
 	Name     string `json:"name"`
@@ -32,7 +32,7 @@ type Worker struct {
 	Busy      uint32   `json:"busy"` // assignments that the worker has not answered yet
 	Slots     uint32   `json:"slots"`
 	Platforms []string `json:"platforms"`
-	// SeatsHidden says that State and Busy do not count the validations that the worker runs for other accounts.
+	// SeatsHidden says that State and Busy omit the worker's runs as a validator of other accounts' builds.
 	SeatsHidden bool `json:"seats_hidden,omitempty"`
 	// Kind is the kind of machine that the admin has assigned. KindTooSmall lists the pools in
 	// which that kind gets no staked work.
@@ -54,14 +54,14 @@ type Worker struct {
 	// TwinWallMillis is the last wall-clock time at which two processes used the worker's key at once.
 	TwinWallMillis int64 `json:"twin_wall_millis,omitempty"`
 	// Stake and StakeNeeded are in micro-credits. StakeNeeded is the stake that a build with default terms needs in the
-	// worker's pool. Understaked says that Stake is lower. State does not show this.
+	// worker's pool. Understaked says that Stake is less than StakeNeeded; State does not reflect that.
 	Stake       int64 `json:"stake,omitempty"`
 	StakeNeeded int64 `json:"stake_needed,omitempty"`
 	Understaked bool  `json:"understaked,omitempty"`
 	// Slashes lists the worker's slashes, oldest first. The coordinator remembers only the last 128 losses.
 	Slashes []Slash `json:"slashes,omitempty"`
 	// Release and Profiles are the gavel release and the sandbox profiles that the worker reports, since rules 11.
-	// LeftOut says which builds the worker misses because of its profiles, and how to get them.
+	// LeftOut explains which builds the worker cannot get because it lacks a profile, and how to fix that.
 	Release  string   `json:"release,omitempty"`
 	Profiles []string `json:"sandbox_profiles,omitempty"`
 	LeftOut  []string `json:"left_out,omitempty"`
@@ -246,7 +246,7 @@ func (f *Farm) awaitOver(ctx context.Context, id [32]byte) error {
 	return ctx.Err()
 }
 
-// awaitNone waits until the worker has no duties.
+// awaitNone waits until no build needs this connection's worker. It calls `seen` when the number of such builds changes.
 func (f *Farm) awaitNone(ctx context.Context, seen func(builds int)) error {
 	last := 0
 	for ctx.Err() == nil {

@@ -55,7 +55,7 @@ func fallingValue(most, perMinute escrow.Credits, lastMillis int64) auction.Valu
 }
 
 // Finish says when an auction's winner finished, and how much the result is worth to a requester who pays for speed.
-// Under rules 10 the worth depends on that time only if the winner promised a finish time.
+// Under rules 10, Worth depends on the finish time only if the winner promised one.
 type Finish struct {
 	Millis int64 `json:"millis"` // since bidding opened
 	Worth  int64 `json:"worth"`  // in micro-credits; the payment is Worth minus the report's Reference

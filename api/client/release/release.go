@@ -21,8 +21,8 @@ type Request struct {
 	dossier.Request
 	// Clone is a directory of a clone that has the tag. Empty means the working directory.
 	Clone string
-	// Tag is the release to check. If it is empty, Check takes the tag from the proof: then compare Report.Tag
-	// yourself.
+	// Tag is the release to check. If it is empty, Check takes the tag from the proof. The caller must then check that
+	// Report.Tag is the expected one.
 	Tag string
 	// Proofs are the paths of the proofs. If there are none, Check uses the proof in the folder.
 	Proofs []string
@@ -34,26 +34,27 @@ type Request struct {
 
 // Report is the result of a check.
 type Report struct {
-	// Failures lists every problem. If there is one, the release is not verified, and Text is the only other field set.
+	// Failures lists every problem. If it is not empty, the release is not verified, and only Text is also set.
 	Failures []string
 	// Text is the output of gavel verify.
 	Text string
 
 	Tag, Commit string
 	// Project is the directory of the gavel.toml that was used, or ".". If Clone is not inside a project that has a
-	// release, the proof chooses the project: then compare Project yourself.
+	// release, Check takes the project from the proof. The caller must then check that Project is the expected one.
 	Project string
 	// Files lists the checked files, by their paths in the release's folder.
 	Files []string
 	// Farms are the ids, in hex, of the farms that built the release. The check trusts these farms.
 	Farms []string
-	// Machines counts the first farm's independent machines that got the same result, in the job that has the fewest.
+	// Machines is the number of independent machines of the first farm that got the same result. It is the minimum over
+	// all jobs.
 	Machines int
 	// Dissent has a sentence for each job in which a worker got another result. Notes lists warnings that do not fail the check.
 	Dissent, Notes []string
 }
 
-// Verified reports whether the recipe of the tag's commit made the files.
+// Verified reports whether the files were built by the recipe in the tagged commit.
 func (r *Report) Verified() bool { return len(r.Failures) == 0 }
 
 // Check checks a release. A wrong release gives a report with failures, not an error. An error means that no check was
