@@ -24,7 +24,7 @@ var reconnect = backoff.Config{BaseDelay: backoffFirst, Multiplier: 2, Jitter: 0
 
 // Options holds the address of a farm and the identity of the caller.
 type Options struct {
-	// Endpoints lists at least one coordinator, as HOST:PORT. The client tries them before any that it learns.
+	// Endpoints lists at least one coordinator, as HOST:PORT. The client tries these before addresses that it discovers.
 	Endpoints []string
 	// Signer signs commands and tokens. If Signer is nil, calls are anonymous. The farm accepts only Info from an
 	// anonymous caller.
@@ -100,7 +100,7 @@ type Client struct {
 const UserAgent = "gavel-client"
 
 // Dial finds a coordinator that answers, and learns the cluster's id. It returns ErrNoCluster when ctx ends or Patience
-// runs out. It returns that error at once if a proxy gives no connection.
+// runs out. If an HTTP proxy fails to connect, it returns that error immediately.
 func Dial(ctx context.Context, o Options) (*Client, error) {
 	if len(o.Endpoints) == 0 || len(o.Endpoints) > MaxEndpoints {
 		return nil, fmt.Errorf("%d endpoints given, want 1 to %d: choose a farm with --farm DIR", len(o.Endpoints), MaxEndpoints)
@@ -204,7 +204,6 @@ func (c *Client) Info(ctx context.Context) (*gavelv1.InfoResponse, error) {
 	return info, nil
 }
 
-// wrapInfoError adds context to the error of a failed Info call.
 func wrapInfoError(err error) error {
 	if errors.Is(err, ErrStranger) || Unaccepted(err) {
 		return err
@@ -245,7 +244,7 @@ func (c *Client) learn(info *gavelv1.InfoResponse) {
 // new one.
 func (c *Client) recent(ctx context.Context) (*gavelv1.InfoResponse, time.Duration, error) {
 	c.mu.Lock()
-	info, age := c.info, max(time.Since(c.asked), time.Since(c.asked.Round(0))) // the farm goes on while this machine sleeps
+	info, age := c.info, max(time.Since(c.asked), time.Since(c.asked.Round(0))) // the monotonic clock stops in suspend
 	c.mu.Unlock()
 	if age <= infoMaxAge {
 		return info, age, nil

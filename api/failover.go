@@ -33,7 +33,7 @@ type failover struct {
 	greet     func(context.Context, *link) error
 	keepalive keepalive.ClientParameters
 	secure    bool // coordinators on other machines must speak TLS
-	given     int  // how many of the endpoints the caller gave
+	given     int  // the number of endpoints from Options; the rest were discovered
 
 	mu        sync.Mutex // guards the fields below
 	racing    *race      // the running search for a coordinator that answers, or nil
@@ -45,7 +45,7 @@ type failover struct {
 	fallbacks map[string]*secure.Fallback // plain-text fallback for each endpoint
 	creds     *Credentials                // nil for anonymous callers and until the cluster is known
 	members   []build.Coordinator         // the coordinators that may be called; nil (any) until the membership changes
-	greeting  time.Duration               // how long the newest connection that won a race took to open
+	greeting  time.Duration               // the time that the last race's winner took to connect
 	closed    bool
 }
 
@@ -66,7 +66,7 @@ func (f *failover) authenticate(c *Credentials) {
 	f.creds = c
 }
 
-// renews reports whether err refuses the caller's token or key. If so, the next call has a new token.
+// renews reports whether err is an authentication failure. If so, it discards the token, so the next call gets a new one.
 func (f *failover) renews(err error) bool {
 	if status.Code(err) != codes.Unauthenticated {
 		return false
@@ -182,7 +182,6 @@ func (f *failover) doubt(at int) {
 	f.doubted[at] = true
 }
 
-// known returns how many endpoints there are now.
 func (f *failover) known() int {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -213,14 +212,14 @@ func (f *failover) each(ctx context.Context, method string, perTry time.Duration
 			}
 			return f.giveUp(cmp.Or(last, err))
 		}
-		if !renewed && f.renews(err) { // the token may have been signed just before a sleep
+		if !renewed && f.renews(err) { // the token may have expired while this machine was suspended
 			renewed = true
 			continue
 		}
 		if err == nil || !retryable(err) {
 			return err
 		}
-		if errors.As(err, new(proxyError)) && !f.everReached() { // a wrong setting is likelier than a restart
+		if errors.As(err, new(proxyError)) && !f.everReached() { // a wrong proxy setting is likelier than a restart
 			return f.giveUp(err)
 		}
 		roundEnds := !picked
@@ -283,7 +282,7 @@ type unservedError struct {
 func (e *unservedError) Error() string {
 	at := strings.Join(e.endpoints, ", ")
 	if cas.StoreFailed(e.last) {
-		return fmt.Sprintf("the farm at %s cannot act now: %s; builds wait until it works again", at, status.Convert(e.last).Message())
+		return fmt.Sprintf("the farm at %s cannot act now: %s; builds wait until the store works again", at, status.Convert(e.last).Message())
 	}
 	if isUnfit(e.last) {
 		return fmt.Sprintf("the farm at %s cannot act now: %s (see `gavel cluster status`)", at, status.Convert(e.last).Message())

@@ -25,8 +25,8 @@ const challengeBytes = 32
 // sent that server nothing but an Info request.
 var ErrStranger = errors.New("this server does not prove that it is the expected farm")
 
-// strangerError says that a server was a stranger, but that another one may still answer. So it has the code
-// Unavailable, and does not wrap ErrStranger, at which callers give up.
+// strangerError says that a server did not prove its identity, but that another server may still answer. It has the
+// code Unavailable, so that the call is retried. It does not wrap ErrStranger, because callers give up on that error.
 type strangerError string
 
 func (e strangerError) Error() string              { return e.GRPCStatus().Err().Error() }

@@ -5,7 +5,7 @@ import "time"
 const (
 	// MaxTokenLifetime limits how long a stolen token can be used.
 	MaxTokenLifetime = 10 * time.Minute
-	// renewPause is how old a refused token must be before the client signs a new one.
+	// renewPause is the minimum age of a refused token before the client signs a new one.
 	renewPause = time.Second
 	// maxClockSkew is how far a caller's clock may run ahead of a coordinator's.
 	maxClockSkew = 2 * time.Minute
@@ -14,7 +14,7 @@ const (
 	maxTokenBytes = 2048
 	// maxKeyBytes is far above the PKIX DER size of an Ed25519 key (44 bytes) or a P-256 key (91 bytes).
 	maxKeyBytes = 512
-	// maxAudienceBytes fits "node/" and an id in hex.
+	// maxAudienceBytes is enough for "node/" and an id in hex.
 	maxAudienceBytes = 128
 
 	// DefaultPatience is how long a call is retried while no coordinator can
@@ -48,10 +48,10 @@ const (
 	// silenceLimit is how long a coordinator may take to answer a health check. After two missed checks,
 	// a client switches to another coordinator if one answers.
 	silenceLimit = time.Second
-	// workingStream is how long a stream without messages must stay open to count as working. The log stream of a quiet
-	// build has no messages. A stream to a stopped coordinator breaks sooner.
+	// workingStream is how long a stream without messages must stay open to count as healthy. The log stream of a build
+	// that prints nothing has no messages. A stream to a stopped coordinator breaks before this time.
 	workingStream = 15 * time.Second
-	// pollSlack is how long a health check waits for a membership poll. An answered poll replaces the check.
+	// pollSlack is how long a health check waits for a late membership poll, whose answer makes the check unnecessary.
 	pollSlack = 100 * time.Millisecond
 
 	// spreadBytes is the minimum size of a blob transfer that may go to any coordinator, for load balancing.

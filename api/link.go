@@ -18,13 +18,13 @@ type link struct {
 	*grpc.ClientConn
 	socket oneShotCredentials
 	who    atomic.Pointer[build.ID] // the server's id, set by Client.greet; nil if the server does not report it
-	// noTunnel says why the proxy has given no connection. It is nil if there is no proxy, or if it has given one.
+	// noTunnel says why the HTTP proxy has not opened a tunnel. It is nil without a proxy, or once the tunnel is open.
 	noTunnel atomic.Pointer[webproxy.Error]
 	// polled is when the server last answered Client.askRosters. That answer serves as a health check.
 	polled atomic.Pointer[time.Time]
 }
 
-// untilProbe returns how long the answer to the last poll still replaces a health check.
+// untilProbe returns the time until the next health check is due. An answered membership poll postpones the check.
 func (l *link) untilProbe() time.Duration {
 	if at := l.polled.Load(); at != nil {
 		return time.Until(at.Add(probeEvery + pollSlack))
@@ -32,8 +32,8 @@ func (l *link) untilProbe() time.Duration {
 	return 0
 }
 
-// open greets a coordinator, and waits until its connection counts as ready. gRPC lets calls use a new connection
-// a moment before it reports that state.
+// open checks a coordinator's identity, and waits until gRPC reports the connection as ready. The wait is needed
+// because gRPC lets calls use a new connection shortly before it reports that state.
 func (f *failover) open(ctx context.Context, l *link) error {
 	err := f.greet(ctx, l)
 	if err == nil {

@@ -12,10 +12,10 @@ import (
 	"gavel/internal/base/webproxy"
 )
 
-// proxyError says that a proxy gave no connection to a coordinator. It has the code Unavailable, because a proxy
-// also refuses while the coordinator restarts.
+// proxyError says that an HTTP proxy did not connect to a coordinator. It has the retryable code Unavailable, because a
+// proxy also fails while the coordinator restarts.
 type proxyError struct {
-	text string // about all coordinators that were tried
+	text string // describes the failures of all coordinators that were tried
 	one  *webproxy.Error
 }
 
@@ -25,8 +25,8 @@ func (e proxyError) GRPCStatus() *status.Status { return status.New(codes.Unavai
 
 var errProxySilent = errors.New("it does not answer")
 
-// route returns the dialer for an endpoint, which uses the environment's proxy if there is one. gRPC keeps only
-// the text of a dialer's error, so the dialer also notes it in l.noTunnel.
+// route returns the dialer for an endpoint, which uses the environment's proxy if there is one. The dialer also stores
+// its error in l.noTunnel, because gRPC keeps only the error's text.
 func (l *link) route(endpoint string) func(context.Context, string) (net.Conn, error) {
 	proxy := webproxy.For(endpoint)
 	if proxy == nil {

@@ -32,7 +32,7 @@ func (o *Options) Addresses() []string {
 	return all
 }
 
-// addressesOf returns where the members of the newest roster listen.
+// addressesOf returns the API addresses of the newest roster's members.
 func addressesOf(chain build.Rosters) (out []string) {
 	if len(chain) == 0 {
 		return nil

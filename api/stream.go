@@ -102,8 +102,8 @@ func (c *Client) ReadLog(ctx context.Context, id [32]byte, follow bool) iter.Seq
 	return c.readLog(ctx, &gavelv1.ReadLogRequest{Build: id[:], Follow: follow})
 }
 
-// ReadTeamLog is like ReadLog, and also reads a colleague's log. The chunks of a log that a team shares are
-// encrypted to the team key (docs/spec/PROTOCOL.md, 5.8).
+// ReadTeamLog is like ReadLog, but can also read a teammate's log. The chunks of a log that a team shares are encrypted
+// to the team key (docs/spec/PROTOCOL.md, 5.8).
 func (c *Client) ReadTeamLog(ctx context.Context, id [32]byte, follow bool) iter.Seq2[*gavelv1.LogChunk, error] {
 	return c.readLog(ctx, &gavelv1.ReadLogRequest{Build: id[:], Follow: follow, Team: true})
 }

@@ -135,7 +135,7 @@ type Credentials struct {
 
 	mu     sync.Mutex // guards the fields below; held while a token is signed
 	text   string
-	signed time.Time // by the wall clock
+	signed time.Time // the wall-clock time at which text was signed
 }
 
 // NewCredentials makes credentials for a cluster and audience.
@@ -147,7 +147,7 @@ func NewCredentials(cluster [32]byte, audience string, signer Signer) *Credentia
 func (c *Credentials) GetRequestMetadata(context.Context, ...string) (map[string]string, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	now := c.now().Round(0) // a coordinator judges by wall time, and the monotonic clock stops while a machine sleeps
+	now := c.now().Round(0) // use wall time as coordinators do; the monotonic clock stops during suspend
 	if age := now.Sub(c.signed); c.text == "" || age < 0 || age > MaxTokenLifetime/2 {
 		t := Token{Cluster: c.cluster, Key: c.signer.PublicPKIX(), Audience: c.audience, ExpiresWallMillis: now.Add(MaxTokenLifetime).UnixMilli()}
 		t.Account = build.AccountID(t.Key)
@@ -161,8 +161,8 @@ func (c *Credentials) GetRequestMetadata(context.Context, ...string) (map[string
 	return map[string]string{tokenKey: c.text}, nil
 }
 
-// refused makes the next call sign a new token. A token that was just signed stays, because many calls may report
-// the same refusal, and a revoked key is refused with any token.
+// refused discards the cached token, so that the next call signs a new one. It keeps a token that was just signed,
+// because many calls may report the same refusal, and because a revoked key is refused with any token.
 func (c *Credentials) refused() {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -9,10 +9,10 @@ import (
 	"gavel/api"
 )
 
-// plainError replaces the text of a gRPC status in an error by the message in the status.
+// plainError wraps an error, and prints the gRPC status in it as only the status's message.
 type plainError struct {
 	cause error
-	said  statusError // of the cause, or wrapped in it
+	said  statusError // the gRPC status error: cause itself, or an error that cause wraps
 }
 
 // statusError is an error that the farm returned over gRPC.

@@ -15,7 +15,7 @@ type Error struct {
 	// Malformed says that the caller must write the request differently, for example with other flags.
 	Malformed bool
 
-	tail string // follows the text of Err
+	tail string // a suffix for the text of Err
 }
 
 // Error returns the text of the wrapped error, followed by the sentence that Unsubmitted adds.
@@ -56,7 +56,7 @@ func OfOption(option string, err error) error {
 	return &OptionError{Option: option, Err: err}
 }
 
-// absent is an error that counts as api.ErrNoCluster but keeps its own text.
+// absent wraps an error so that it matches api.ErrNoCluster but keeps its own text.
 type absent struct{ error }
 
 // Is makes the error match api.ErrNoCluster.
