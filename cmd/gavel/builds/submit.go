@@ -48,7 +48,7 @@ type SubmitFlags struct {
 	git          bool
 	withhold     bool
 	voice        console.Voice
-	set          *pflag.FlagSet // has the flags without a field here, which package ordering reads
+	set          *pflag.FlagSet // all flags; package ordering reads those that have no field here
 
 	Given func(flag string) bool
 }
@@ -101,7 +101,7 @@ func (f *SubmitFlags) command(c *cobra.Command, run func(*SubmitFlags, context.C
 	f.addMarket(c)
 	flags := c.Flags()
 	flags.SetInterspersed(true)
-	flags.StringVar(&f.Image, "image", "host", "run COMMAND in this image, by `NAME` or digest (sha256:…); host: with the machine's own tools")
+	flags.StringVar(&f.Image, "image", "host", "run COMMAND in this image, by `NAME` or digest (sha256:…); host means the worker's own tools")
 	flags.StringSliceVar(&f.vary, "vary", nil, "validators also build in other environments; vary all, or some of "+build.VaryAll.String())
 	flags.Lookup("vary").NoOptDefVal = VaryDefault
 	flags.StringArrayVar(&f.Outputs, "output", nil, "the `PATH`, relative to DIR, of a file or directory that COMMAND makes; repeat it for more")
@@ -109,7 +109,7 @@ func (f *SubmitFlags) command(c *cobra.Command, run func(*SubmitFlags, context.C
 	flags.StringArrayVar(&f.Warm, "warm", nil, "a cache `DIR` below /tmp that each worker keeps for your next builds, such as /tmp/.cache/go-build; repeat it for more")
 	flags.String("disk", "", "how much the command may write to the worker's disk, such as 20GiB (default: 4GiB in memory, which counts against --memory)")
 	flags.String("pids", "", "how many processes and threads the command may have at once (default 512)")
-	flags.StringArray("lock", nil, "the `PATH`, relative to DIR, of a lock file such as go.sum. The build gets its packages; none means no packages; repeat it for more (default: the lock file of COMMAND's tool)")
+	flags.StringArray("lock", nil, "the `PATH`, relative to DIR, of a lock file such as go.sum. The build gets the packages that it lists; none means no packages; repeat it for more (default: the lock file of COMMAND's tool)")
 	flags.StringArray("fetch", nil, "`URL=sha256:HEX[=PATH]`, a file that this machine downloads and adds to the inputs in DIR; repeat it for more")
 	flags.StringArrayVar(&f.Expect, "expect", nil, "`PATH=sha256:HEX`, the published digest of an output, or a file such as SHA256SUMS; repeat it for more")
 	flags.BoolVar(&f.git, "git", false, "upload only the files that git tracks or does not ignore, in the same form from every clone")
@@ -138,7 +138,7 @@ func (f *SubmitFlags) addMarket(c *cobra.Command) {
 	flags.String("pool", "", "the pool that builds it (default: the farm's default pool; gavel pool list shows all)")
 	flags.Var(&f.priority, "priority", "the most that you pay to move up in the queue, in credits; you pay the offer of the next build behind yours")
 	cli.KeyFlag(c, &f.Key)
-	flags.BoolVar(&f.detach, "detach", false, "do not wait for the result: print the build's id and end")
+	flags.BoolVar(&f.detach, "detach", false, "do not wait for the result: print the build's id and exit")
 	flags.Var(&f.valueAtRisk, "value-at-risk", "the most that a forger could gain from a wrong result, in credits; a higher value means higher stakes for the workers")
 	flags.Uint32("validators", client.DefaultValidators, "how many other machines build it again")
 	flags.String("verify", "100%", "the chance that other machines build it again, such as 5%, or never")
@@ -160,7 +160,7 @@ func (f *SubmitFlags) checkedOrder(term *cli.Terminal, dir string, command []str
 		term.Say("--output %s: %s", order.Action.Outputs[i], client.PatternAdvice)
 	}
 	if text := client.OneWord(dir, command); text != "" {
-		if !strings.Contains(command[0], "/") { // an image may have the file
+		if !strings.Contains(command[0], "/") { // with a slash, it may be the path of a file in the image
 			return nil, cli.Usage("%s", text)
 		}
 		term.Say("%s", text)
@@ -206,7 +206,7 @@ func (f *SubmitFlags) Build(ctx context.Context, term *cli.Terminal, farm *clien
 		f.announce(ctx, term, farm, placed)
 		return nil, printDetached(ctx, farm, term, f.JSON, placed.ID)
 	}
-	var first [32]byte // the build of the receipt
+	var first [32]byte // the id of the build that the saved receipt is for
 	var w *follower    // nil unless a build is under way
 	report, err := farm.Run(ctx, order, client.Watch{
 		Placed: func(placed *client.Placed) {
@@ -248,7 +248,7 @@ func (f *SubmitFlags) announce(ctx context.Context, term *cli.Terminal, farm *cl
 	term.Detail("build %s", id)
 	if f.receipt != "" {
 		if err := KeepReceipt(f.receipt, placed.Receipt); err != nil {
-			term.Say("the build goes on, but %v", err)
+			term.Say("the build continues, but %v", err)
 		}
 	}
 	f.voice.Show(ctx, farm, console.BuildPage(id))
