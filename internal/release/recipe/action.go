@@ -16,7 +16,7 @@ import (
 	"gavel/verify/attest"
 )
 
-// Results has the outputs of jobs, by their paths in each job's directory. A check needs no Local.
+// Results maps each job to its outputs, with paths relative to the job's directory. A check may leave Made.Local empty.
 type Results map[*jobfile.Job][]upload.Made
 
 // Action is the action of one job, with its digest.
@@ -25,7 +25,7 @@ type Action struct {
 	// Blobs are the encoded action, command and directories.
 	Blobs map[cas.Digest][]byte
 
-	open      map[cas.Digest]opener // the files, but for the packages
+	open      map[cas.Digest]opener // opens each input file, except those of packages
 	packages  *deps.Set
 	sizeBytes int64
 }
@@ -67,7 +67,8 @@ func (j *Job) Action(results Results) (*Action, error) {
 	return a, nil
 }
 
-// besidePackages returns the inputs of a build with packages, and tells the action where they are.
+// besidePackages returns the input tree of a build with packages: one directory for the sources and one for the
+// packages. It also sets the action's working directory, variables and dependencies.
 func (j *Job) besidePackages(a *action.Action, sources []tree.Entry) (all []tree.Entry, err error) {
 	for dir, entries := range map[string][]tree.Entry{attest.SourceDir: sources, attest.DependenciesDir: j.packages.Entries()} {
 		all = append(all, tree.Entry{Path: dir, Type: tree.Dir})

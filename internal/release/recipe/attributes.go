@@ -11,24 +11,24 @@ import (
 	"gavel/cas/tree/ignore"
 )
 
-// This file reads .gitattributes as gitattributes(5) describes them. git check-attr cannot do that for a release: it
-// also reads the work tree and the clone's info/attributes, and its answers may change with git's version.
+// This file parses .gitattributes as gitattributes(5) specifies. A release cannot use git check-attr, because that
+// command also reads the work tree and the clone's info/attributes, and its answers may change with git's version.
 
 const (
 	attributesName = ".gitattributes"
 	// maxAttributesBytes is enough for a line for each of 100,000 files.
 	maxAttributesBytes = 16 << 20
-	// maxAttributesLineBytes is the length from which git ignores a line.
+	// maxAttributesLineBytes is git's limit: git ignores lines of this length or more.
 	maxAttributesLineBytes = 2048
 )
 
 // attributeState matches NAME, -NAME, !NAME and NAME=VALUE.
 var attributeState = regexp.MustCompile(`^[-!]?([\w.][\w.-]*)(=|$)`)
 
-// attributeFile is one .gitattributes.
+// attributeFile is a parsed .gitattributes file.
 type attributeFile struct {
 	lines  []attributeLine
-	macros map[string][]string // they count only at the top of a repository
+	macros map[string][]string // only the macros in the repository's top-level file apply
 }
 
 type attributeLine struct {
@@ -36,7 +36,7 @@ type attributeLine struct {
 	states  []string
 }
 
-// parseAttributes reads the file of a directory. As git does, it skips the lines that are wrong.
+// parseAttributes parses the .gitattributes file of dir. Like git, it skips invalid lines.
 func parseAttributes(dir, text string) *attributeFile {
 	f := &attributeFile{macros: map[string][]string{}}
 	text, _, _ = strings.Cut(strings.TrimPrefix(text, "\ufeff"), "\x00")
@@ -63,7 +63,8 @@ func parseAttributes(dir, text string) *attributeFile {
 	return f
 }
 
-// asPattern reads a pattern. In a .gitignore it could be a comment or a byte-order mark, or lose its last space.
+// asPattern parses a .gitattributes pattern with the .gitignore parser. It escapes the text first, because that parser
+// would treat a leading # as a comment, and would drop a byte-order mark or a trailing space.
 func asPattern(text string) ignore.Patterns {
 	if strings.HasPrefix(text, "#") {
 		text = `\` + text
@@ -74,7 +75,7 @@ func asPattern(text string) ignore.Patterns {
 	return ignore.Parse([]byte("\n" + text))
 }
 
-// attributesIn returns the file of a directory of the commit. Git follows no link of that name.
+// attributesIn returns the parsed .gitattributes of a directory in the commit. Like git, it ignores a symlink of that name.
 func (w *walk) attributesIn(dir string) (*attributeFile, error) {
 	if w.attributes[dir] == nil {
 		var text strings.Builder
@@ -91,8 +92,8 @@ func (w *walk) attributesIn(dir string) (*attributeFile, error) {
 	return w.attributes[dir], nil
 }
 
-// hasLFSFilter reports whether a file of the commit has the attribute filter=lfs. For each attribute the nearest file
-// decides, and in it the last line. A macro counts if it is set.
+// hasLFSFilter reports whether a file in the commit has the attribute filter=lfs. For each attribute, the nearest
+// .gitattributes wins, and within that file the last matching line. A macro is expanded only where it is set.
 func (w *walk) hasLFSFilter(p string) (bool, error) {
 	top, err := w.attributesIn(".")
 	if err != nil {

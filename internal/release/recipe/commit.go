@@ -1,6 +1,6 @@
-// Package recipe makes the actions of a release from a clone's objects, a tag, and the jobs of that commit's gavel.toml.
-// It reads nothing of the work tree, of git's settings or of a farm, so the builder and every verifier get the same
-// digests. A released Version never changes: vectors pin it, also against changes in the packages that this one calls.
+// Package recipe computes a release's actions from a clone's git objects, a tag, and the jobs in that commit's
+// gavel.toml. It does not depend on the work tree, git's settings or a farm, so the builder and all verifiers get the
+// same digests. A released Version never changes. Test vectors check that, and also catch changes in imported packages.
 package recipe
 
 import (
@@ -21,41 +21,41 @@ import (
 	"gavel/verify/source"
 )
 
-// Version is the newest version of the function. A version is in every action and in the proof.
+// Version is the newest version of the recipe. Every action and every proof records the version that it uses.
 const Version = 2
 
 // ErrNoRelease says that a commit has no gavel.toml with a table [release].
 var ErrNoRelease = errors.New("has no " + jobfile.Name + " with a table [release]")
 
-// Commit is a tagged commit that says how it is released. It is not safe for concurrent use.
+// Commit is a tagged commit with the release settings from its gavel.toml. It is not safe for concurrent use.
 type Commit struct {
 	Tag, ID string
 	File    string // the path of its gavel.toml
-	Named   bool   // OpenFile chose File, and not the user's directory
+	Named   bool   // File was passed to OpenFile, not found from the user's directory
 	*jobfile.Release
-	// Version is the recipe with which Prepare makes actions: the one that the commit names, or the newest. Use changes it.
+	// Version is the recipe version that Prepare uses: the one that the commit names, or else the newest. Use changes it.
 	Version uint8
-	// All are the released jobs and those that they need, each after its needs.
+	// All lists the released jobs and their dependencies. Each job comes after its dependencies.
 	All []*jobfile.Job
-	// Packages and Observer are for the packages of the jobs. Set them before the first Prepare.
+	// Packages and Observer configure the download of the jobs' packages. Set them before the first Prepare.
 	Packages fetch.Release
 	Observer deps.Observer
 
 	clone    string // the top of the work tree, or a bare clone
-	top      string // of the project in the commit, or "."
-	seconds  string // the committer's time
+	top      string // the project's directory in the commit, or "."
+	seconds  string // the commit time, in Unix seconds
 	temp     string
-	trees    map[string]*directory   // of Version, by directory in the commit
-	prepared map[*jobfile.Job]*Job   // of Version
-	inputs   string                  // the directory with copies of packages and of the content of Git LFS, or empty
-	unpack   map[string]func() error // fills a directory of inputs from their archive
+	trees    map[string]*directory   // caches filesOf by directory; Use resets it
+	prepared map[*jobfile.Job]*Job   // caches Prepare; Use resets it
+	inputs   string                  // the directory with copies of packages and Git LFS files, or empty
+	unpack   map[string]func() error // extracts the named subdirectory of inputs from the archive
 }
 
-// Open reads a tag's commit. An empty tag means the one of HEAD. It takes the gavel.toml that the commit has in dir, or in
-// the nearest directory above. The caller closes the commit unless there is an error.
+// Open reads the commit of a tag. An empty tag means the tag at HEAD. Open uses the commit's gavel.toml in dir, or in
+// the nearest parent directory. If Open succeeds, the caller must close the commit.
 func Open(ctx context.Context, dir, tag string) (*Commit, error) { return OpenFile(ctx, dir, tag, "") }
 
-// OpenFile is Open for the gavel.toml at a path of the commit, unless that path is empty. dir is anywhere in the clone.
+// OpenFile is like Open, but uses the gavel.toml at the path `file` in the commit, if set. dir may be anywhere in the clone.
 func OpenFile(ctx context.Context, dir, tag, file string) (*Commit, error) {
 	t, err := checkout.FindTag(ctx, dir, tag)
 	if err != nil {
@@ -98,10 +98,10 @@ func (c *Commit) Use(version uint8) error {
 	return nil
 }
 
-// Close removes the commit's files from this machine.
-func (c *Commit) Close() { _ = os.RemoveAll(c.temp) } // the system cleans its temporary directory
+// Close removes the temporary copies of the commit's files.
+func (c *Commit) Close() { _ = os.RemoveAll(c.temp) } // on an error, the system cleans up later
 
-// Locate says in which file of which tag a mistake is.
+// Locate prefixes err with the path of the gavel.toml and the tag.
 func (c *Commit) Locate(err error) error { return fmt.Errorf("%s of %s: %w", c.File, c.Tag, err) }
 
 func (c *Commit) readJobs(r *source.Repository, dir string) error {
@@ -120,7 +120,7 @@ func (c *Commit) readJobs(r *source.Repository, dir string) error {
 		return none
 	}
 	var raw strings.Builder
-	if _, err := r.Blob(id, 2*jobfile.MaxBytes+2, &raw); err != nil { // as in UTF-16
+	if _, err := r.Blob(id, 2*jobfile.MaxBytes+2, &raw); err != nil { // UTF-16 doubles the size, and adds a BOM
 		return c.Locate(err)
 	}
 	if _, c.Release, err = jobfile.ReadRelease([]byte(raw.String())); err != nil {
@@ -141,7 +141,7 @@ func (c *Commit) readJobs(r *source.Repository, dir string) error {
 	return nil
 }
 
-// findFile sets File and top, and returns the id of the file, or "".
+// findFile searches dir and its parents for a gavel.toml. It sets c.File and c.top, and returns the file's blob id, or "".
 func (c *Commit) findFile(r *source.Repository, dir string) (string, error) {
 	for ; ; dir = path.Dir(dir) {
 		for _, name := range []string{jobfile.Name, jobfile.Aside} {
@@ -164,7 +164,7 @@ func (c *Commit) findFile(r *source.Repository, dir string) (string, error) {
 }
 
 // descend follows a clean path through the directories of a commit. It returns the last entry that it found, and the
-// part of the path that lies behind that entry.
+// rest of the path after that entry.
 func descend(r *source.Repository, p string) (e source.Entry, rest string, _ error) {
 	e = source.Entry{ID: r.Tree, Mode: modeDirectory}
 	for p != "" && p != "." && e.Mode == modeDirectory {

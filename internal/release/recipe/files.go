@@ -24,7 +24,7 @@ import (
 	"gavel/verify/typed"
 )
 
-// The modes of git.
+// These are the file modes in git's tree objects.
 const (
 	modeFile       = 0o100644
 	modeExecutable = 0o100755
@@ -34,9 +34,9 @@ const (
 )
 
 const (
-	// maxIgnoreBytes limits a .gavelignore, as gavel submit does.
+	// maxIgnoreBytes limits the size of a .gavelignore file. gavel submit has the same limit.
 	maxIgnoreBytes = 1 << 20
-	// maxPointerBytes is the limit of Git LFS for a pointer.
+	// maxPointerBytes is the maximum size of a Git LFS pointer file.
 	maxPointerBytes = 1024
 )
 
@@ -52,19 +52,19 @@ func inMemory(content []byte) opener {
 
 func onDisk(name string) opener { return func() (io.ReadCloser, error) { return os.Open(name) } }
 
-// directory is one directory of a commit, as a build gets it.
+// directory holds the build inputs that come from one directory of a commit.
 type directory struct {
 	commit *Commit
-	// dir has a copy, from which lock files and scripts are read. Names, modes and links come only from git's objects,
-	// because a file system may lack some of them.
+	// dir is a temporary copy on disk, from which lock files and scripts are read. Names, modes and links come only
+	// from git's objects, because a file system may not support all of them.
 	dir     string
-	root    *os.Root // of dir, while it is written
+	root    *os.Root // dir, opened while the copy is written
 	entries []tree.Entry
 	open    map[cas.Digest]opener
-	leftOut []string     // the topmost paths that a .gavelignore names, and links that lead out
-	lfs     []tree.Entry // the files whose content a pointer of Git LFS names
+	leftOut []string     // the topmost paths that a .gavelignore excludes, and links that point outside the tree
+	lfs     []tree.Entry // the files that are stored in Git LFS
 
-	seen  int64 // entries, also those that are left out
+	seen  int64 // the number of entries so far, including excluded ones
 	bytes int64
 }
 
@@ -91,25 +91,25 @@ func (c *Commit) filesOf(ctx context.Context, dir string) (f *directory, err err
 
 func byPath(a, b tree.Entry) int { return strings.Compare(a.Path, b.Path) }
 
-// walk is one repository while it is read.
+// walk holds the state for reading one repository or submodule.
 type walk struct {
 	*source.Repository
-	clone string // the directory of the work tree that the build gets
-	at    string // its path in the build: empty, or with a slash at its end
+	clone string // the work tree's directory that corresponds to the build's files
+	at    string // the repository's path in the build: empty, or ending in a slash
 	git   checkout.Committed
 
-	dir        string                    // of the commit that the build gets
-	blobs      map[string]copied         // of the files that the build gets, by id
-	attributes map[string]*attributeFile // by directory of the commit, once they are read
+	dir        string                    // the commit's directory that the build gets
+	blobs      map[string]copied         // the copies of the build's files, by blob id
+	attributes map[string]*attributeFile // caches attributesIn, by directory
 }
 
-// copied is the content of a blob on this machine.
+// copied is a local file that holds the content of a git blob.
 type copied struct {
 	name      string
 	sizeBytes int64
 }
 
-// addRepository adds a directory of a commit, with its small .git.
+// addRepository adds a directory of a commit to the inputs, together with a minimal .git directory.
 func (f *directory) addRepository(ctx context.Context, w *walk, dir string, rules *ignore.Rules) (err error) {
 	if w.Repository, err = source.OpenRepository(ctx, w.clone, w.git.ID); err != nil {
 		return err
@@ -132,8 +132,8 @@ func (f *directory) addRepository(ctx context.Context, w *walk, dir string, rule
 	return f.addGit(w)
 }
 
-// addGit adds the small .git. From recipe 2 on it has the content of the build's files too, which git archive reads. Each
-// blob is a loose object, so the farm has most of them from the last release.
+// addGit adds the minimal .git directory. Since recipe 2 it also holds the blobs of the build's files, so that git
+// archive works. Each blob is a loose object, so the farm already has most of them from the previous release.
 func (f *directory) addGit(w *walk) error {
 	all := map[string]opener{}
 	for name, content := range w.git.GitFiles() {
@@ -181,15 +181,15 @@ func (f *directory) addSubmodule(ctx context.Context, w *walk, dir string, rules
 	return f.addRepository(ctx, w, dir, rules)
 }
 
-// addDirectory adds a tree, and returns the rules that count in it. Of a tree that is left out only the small .git
-// learns.
+// addDirectory adds a git tree, and returns the ignore rules that apply in it. If leftOut is true, the tree is recorded
+// only in the minimal .git directory.
 func (f *directory) addDirectory(ctx context.Context, w *walk, id, prefix string, rules *ignore.Rules, leftOut bool) (*ignore.Rules, error) {
 	raw, list, err := w.Directory(id)
 	if err != nil {
 		return nil, err
 	}
 	if f.seen += int64(len(list)); f.seen > tree.DefaultLimits.Entries || strings.Count(w.at+prefix, "/") > tree.MaxDepth {
-		return nil, fmt.Errorf("it has more than %d entries or %d levels", tree.DefaultLimits.Entries, tree.MaxDepth)
+		return nil, fmt.Errorf("the tree has more than %d entries or %d levels", tree.DefaultLimits.Entries, tree.MaxDepth)
 	}
 	w.git.Trees = append(w.git.Trees, string(raw))
 	if at := slices.IndexFunc(list, func(e source.Entry) bool { return e.Name == upload.IgnoreName && regular(e) }); at >= 0 && !leftOut {
@@ -210,7 +210,7 @@ func (f *directory) addDirectory(ctx context.Context, w *walk, id, prefix string
 	return rules, nil
 }
 
-// add adds an entry, whose name is its path in the repository.
+// add adds one entry of a git tree. e.Name must be the entry's path in the repository.
 func (f *directory) add(ctx context.Context, w *walk, e source.Entry, rules *ignore.Rules, leftOut bool) (err error) {
 	p, isDir := w.at+e.Name, e.Mode == modeDirectory || e.Mode == modeSubmodule
 	if !leftOut && rules.Ignored(p, isDir) {
@@ -218,7 +218,7 @@ func (f *directory) add(ctx context.Context, w *walk, e source.Entry, rules *ign
 	}
 	if isDir && !leftOut {
 		f.entries = append(f.entries, tree.Entry{Path: p, Type: tree.Dir})
-		_ = f.root.Mkdir(p, 0o700) // see create
+		_ = f.root.Mkdir(p, 0o700) // create handles a missing directory
 	}
 	t := checkout.Tracked{Path: e.Name, ID: e.ID, Mode: e.Mode, Unchanged: leftOut, Absent: leftOut}
 	switch {
@@ -247,7 +247,7 @@ func (f *directory) addLink(w *walk, t *checkout.Tracked) error {
 	} else {
 		t.Target, t.SizeBytes = target.String(), size
 		f.entries = append(f.entries, tree.Entry{Path: p, Type: tree.Symlink, Target: t.Target})
-		_ = f.root.Symlink(t.Target, p) // see create
+		_ = f.root.Symlink(t.Target, p) // an error affects only the local copy
 	}
 	return err
 }
@@ -260,7 +260,7 @@ func (f *directory) addFile(ctx context.Context, w *walk, t *checkout.Tracked) e
 	sum := sha256.New()
 	size, err := w.Blob(t.ID, tree.DefaultLimits.Bytes-f.bytes, io.MultiWriter(out, sum))
 	head := make([]byte, maxPointerBytes)
-	n, _ := out.ReadAt(head, 0) // most files are shorter
+	n, _ := out.ReadAt(head, 0) // ignore io.EOF, because most files are shorter than head
 	if err = errors.Join(err, out.Close()); err != nil {
 		return err
 	}
@@ -269,7 +269,7 @@ func (f *directory) addFile(ctx context.Context, w *walk, t *checkout.Tracked) e
 	}
 	d, open := cas.OfSum([32]byte(sum.Sum(nil)), size), onDisk(out.Name())
 	pointer := lfsPointer.FindSubmatch(head[:n])
-	if t.Unchanged = pointer != nil; t.Unchanged && f.commit.Version >= 2 { // recipe 1 follows every pointer
+	if t.Unchanged = pointer != nil; t.Unchanged && f.commit.Version >= 2 { // recipe 1 ignores .gitattributes
 		if t.Unchanged, err = w.hasLFSFilter(path.Join(w.dir, t.Path)); err != nil {
 			return err
 		}
@@ -287,8 +287,8 @@ func (f *directory) addFile(ctx context.Context, w *walk, t *checkout.Tracked) e
 	return nil
 }
 
-// create makes the copy of a file. If this machine cannot have the name, or takes it for another one, the copy lies
-// outside of dir.
+// create creates the local copy of a file. If the file system rejects the name or confuses it with another name, the
+// copy gets a temporary name outside f.dir.
 func (f *directory) create(p string) (*os.File, error) {
 	if out, err := f.root.OpenFile(p, os.O_RDWR|os.O_CREATE|os.O_EXCL, 0o600); err == nil {
 		return out, nil

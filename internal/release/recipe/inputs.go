@@ -20,7 +20,8 @@ import (
 	"gavel/internal/base/durable"
 )
 
-// The inputs in a release's folder are a directory, or an archive if the folder is flat. Both have these directories.
+// A release's folder keeps its inputs in InputsDir, or in InputsArchive if the folder is flat. Either one has the
+// subdirectories packagesDir and lfsDir.
 const (
 	InputsDir     = "release.inputs"
 	InputsArchive = InputsDir + ".tar"
@@ -28,18 +29,18 @@ const (
 	lfsDir        = "lfs"
 )
 
-// MaxInputs limits the files in an archive of inputs. The reader of images has the same limit.
+// MaxInputs limits the number of files in an archive of inputs. The same limit applies to image archives.
 const MaxInputs = 100_000
 
-// copyName matches the names of packages and of the content of Git LFS. They are hashes, so none leads elsewhere.
+// copyName matches the file names of packages and Git LFS files. The names are hashes, so they cannot escape a directory.
 var copyName = regexp.MustCompile(`^[a-z0-9]{1,8}-[0-9a-f]{40,128}(\.stored)?$`)
 
-// KeepInputs makes Prepare copy the packages into a directory. KeepLFS adds the content of Git LFS.
+// KeepInputs makes Prepare copy the packages into dir. Call KeepLFS to add the Git LFS files.
 func (c *Commit) KeepInputs(dir string) {
 	c.inputs, c.Packages = dir, fetch.Release{Copies: filepath.Join(dir, packagesDir), Keep: true}
 }
 
-// KeepLFS copies the content of Git LFS that the prepared jobs get into the directory of KeepInputs.
+// KeepLFS copies the prepared jobs' Git LFS files into the directory that was passed to KeepInputs.
 func (c *Commit) KeepLFS() error {
 	for _, f := range c.trees {
 		for _, e := range f.lfs {
@@ -55,20 +56,20 @@ func (c *Commit) KeepLFS() error {
 	return nil
 }
 
-// TakeInputs lets a reader take packages and the content of Git LFS from a release's folder, if it has them. Each file
-// counts only with the hash that the commit has for it.
+// TakeInputs makes c use the packages and Git LFS files in a release's folder, if there are any. A file is used only if
+// it matches the hash in the commit.
 func (c *Commit) TakeInputs(folder string) {
 	if c.inputs = filepath.Join(folder, InputsDir); c.Flat {
 		c.inputs = filepath.Join(c.temp, InputsDir)
-		for _, dir := range []string{packagesDir, lfsDir} { // a check needs no content of Git LFS
+		for _, dir := range []string{packagesDir, lfsDir} { // separately, because a check needs no Git LFS files
 			c.unpack[dir] = sync.OnceValue(func() error { return extractFile(filepath.Join(folder, InputsArchive), dir, c.inputs) })
 		}
 	}
 	c.Packages = fetch.Release{Copies: filepath.Join(c.inputs, packagesDir), Foreign: true}
 }
 
-// unpacked brings a directory of the archive into the inputs, if there is an archive. After an error some files are
-// missing, and may come from elsewhere.
+// unpacked extracts one directory of the inputs archive, if there is an archive. After an error some files are missing,
+// but the caller may still find them elsewhere.
 func (c *Commit) unpacked(dir string) error {
 	if once := c.unpack[dir]; once != nil {
 		return once()
@@ -92,7 +93,7 @@ func extractFile(archive, dir, to string) error {
 	return nil
 }
 
-// extract writes the copies in one directory of an archive below to. It writes no more bytes than the archive has.
+// extract extracts the files in the archive's directory dir into `to`. It writes at most leftBytes, the archive's size.
 func extract(archive io.Reader, leftBytes int64, dir, to string) error {
 	in := tar.NewReader(archive)
 	for range MaxInputs + 1 {
@@ -106,7 +107,7 @@ func extract(archive io.Reader, leftBytes int64, dir, to string) error {
 		if h.Typeflag != tar.TypeReg || above != dir+"/" || !copyName.MatchString(name) {
 			continue
 		}
-		if leftBytes -= h.Size; leftBytes < 0 { // as a sparse file can
+		if leftBytes -= h.Size; leftBytes < 0 { // possible with a sparse file
 			return fmt.Errorf("its file %s is larger than the archive", h.Name)
 		}
 		if err := writeCopy(filepath.Join(to, dir, name), in); err != nil {
@@ -130,8 +131,8 @@ func (c *Commit) lfsCopy(d cas.Digest) string {
 	return filepath.Join(c.inputs, lfsDir, "sha256-"+d.Hash)
 }
 
-// inLFS opens the content that a pointer names. Only a build needs it. It is the first file with the pointer's digest:
-// in the clone's store, in the work tree, or among the inputs.
+// inLFS returns an opener for a Git LFS file. Only a build calls the opener; a check does not. The opener uses the
+// first file with digest d that it finds in the clone's LFS store, the work tree or the release's inputs.
 func (c *Commit) inLFS(ctx context.Context, clone, p string, d cas.Digest) opener {
 	fits := func(name string) bool {
 		if info, err := os.Stat(name); err != nil || !info.Mode().IsRegular() || info.Size() != d.Size {

@@ -28,30 +28,30 @@ import (
 	"gavel/verify/attest"
 )
 
-// The limits of a job that sets none. A build can see them, so they are in the action and no sandbox chooses them.
+// These are a job's default limits. They are part of the action, not left to the sandbox, because a build can see them.
 const (
 	memoryBytes = 2 << 30
 	diskBytes   = 4 << 30
 	pids        = 512
 )
 
-// maxPathBytes limits the path of a gavel.toml, as Linux limits all paths.
+// maxPathBytes limits the path of a gavel.toml. It is Linux's PATH_MAX.
 const maxPathBytes = 4096
 
-// Job has all that a job's action depends on, but for the outputs of the jobs that it needs.
+// Job holds everything that a job's action depends on, except the outputs of other jobs.
 type Job struct {
 	*jobfile.Job
-	// Order has the job's terms as the file states them. Its action lacks the inputs.
+	// Order holds the job's settings from gavel.toml. Its action has no inputs yet.
 	Order *client.Order
 
 	files    *directory
-	own      []attest.EnvVar // the variables of the file
+	own      []attest.EnvVar // the environment variables that gavel.toml sets
 	packages *deps.Set
 	fetched  []deps.Here
 }
 
-// Image returns the job's image as the file names it, or sandbox.HostRoot. pinned says that no name can mean another
-// image later.
+// Image returns the job's image as gavel.toml names it, or sandbox.HostRoot. pinned is false if the image is given by a
+// name, which could later refer to another image.
 func Image(j *jobfile.Job) (image string, pinned bool) {
 	image = sandbox.HostRoot
 	if at := slices.IndexFunc(j.Options, func(o jobfile.Option) bool { return o.Flag == "image" }); at >= 0 {
@@ -60,10 +60,10 @@ func Image(j *jobfile.Job) (image string, pinned bool) {
 	return image, sandbox.ValidRoot(image)
 }
 
-// Prepare reads a job's files and brings its packages. config is the configuration of its image, or nil without one.
+// Prepare reads a job's files and fetches its packages. config is its image's configuration, or nil if it has no image.
 func (c *Commit) Prepare(ctx context.Context, of *jobfile.Job, config []byte) (j *Job, err error) {
 	if image, _ := Image(of); image != sandbox.HostRoot && image != cas.Of(config).OCI().String() {
-		return nil, fmt.Errorf("the configuration of image %.100q is not at hand", image)
+		return nil, fmt.Errorf("the configuration of image %.100q is not available", image)
 	}
 	if j = c.prepared[of]; j != nil {
 		return j, nil
@@ -87,7 +87,7 @@ func (c *Commit) Prepare(ctx context.Context, of *jobfile.Job, config []byte) (j
 	return j, nil
 }
 
-// command sets all of the action but its inputs and packages.
+// command fills in the job's action, except for its inputs and packages.
 func (j *Job) command(c *Commit, config []byte) (err error) {
 	options := ordering.Options{}
 	for _, o := range j.Options {
@@ -97,7 +97,7 @@ func (j *Job) command(c *Commit, config []byte) (err error) {
 		return err
 	}
 	a := &j.Order.Action
-	// With this salt no other tag, commit or job has the action, even if its files and command are the same.
+	// This salt makes the action unique to the tag, commit and job, even if others have the same files and command.
 	a.Silo = fmt.Sprintf("gavel release %d: job %s of %s, commit %s, tag %s", c.Version, j.Name, c.File, c.ID, c.Tag)
 	a.LaterInputs, j.own = true, slices.Clone(a.Env)
 	a.Limits.MemoryBytes, a.Limits.DiskBytes, a.Limits.Pids = cmp.Or(a.Limits.MemoryBytes, memoryBytes), cmp.Or(a.Limits.DiskBytes, diskBytes), cmp.Or(a.Limits.Pids, pids)
@@ -124,7 +124,7 @@ func (j *Job) command(c *Commit, config []byte) (err error) {
 	return nil
 }
 
-// FileIn returns the path of the gavel.toml that the salt of a job's encoded action names, or "".
+// FileIn returns the path of the gavel.toml that is recorded in the salt of a job's encoded action, or "".
 func FileIn(action []byte, job, commit string) string {
 	before, _, isAction := bytes.Cut(action, []byte(", commit "+commit+", tag "))
 	if _, file, found := bytes.Cut(before, []byte(": job "+job+" of ")); isAction && found && len(file) <= maxPathBytes {
@@ -133,7 +133,7 @@ func FileIn(action []byte, job, commit string) string {
 	return ""
 }
 
-// hasInput reports whether a path leads into a file of the commit, or into an output of a needed job.
+// hasInput reports whether p is a file of the commit or an output of a needed job, or lies below one.
 func (j *Job) hasInput(p string) bool {
 	leads := func(top string) bool { return strings.HasPrefix(path.Clean(p)+"/", top+"/") }
 	for _, need := range j.Needs {
@@ -146,8 +146,8 @@ func (j *Job) hasInput(p string) bool {
 	return slices.ContainsFunc(j.files.entries, func(e tree.Entry) bool { return e.Type != tree.Dir && leads(e.Path) })
 }
 
-// bring gets the files that the job fetches and the packages of its lock files. Each is checked against its hash in the
-// commit.
+// bring downloads the files in the job's fetch list and the packages in its lock files. It verifies each against the
+// hash in the commit.
 func (j *Job) bring(ctx context.Context, c *Commit, config []byte) (err error) {
 	o, locks, toolchain := j.Order, j.Order.Locks, ""
 	if locks == nil || len(locks) > 0 {
@@ -167,19 +167,19 @@ func (j *Job) bring(ctx context.Context, c *Commit, config []byte) (err error) {
 	}
 	unread := c.unpacked(packagesDir)
 	if _, err := os.Stat(c.Packages.Copies); err == nil && c.Packages.Foreign {
-		cache = filepath.Join(c.temp, fmt.Sprint("packages-", c.Version)) // a folder's archive of a Go module must not replace the registry's for later checks
+		cache = filepath.Join(c.temp, fmt.Sprint("packages-", c.Version)) // keeps the folder's Go module archives out of the shared cache
 	}
 	web := fetch.New(cache)
 	web.Release = new(c.Packages)
 	if web.Release.ByContent = c.Version >= 2; web.Release.ByContent {
 		var image struct{ Architecture string }
 		if o.Action.Root != sandbox.HostRoot {
-			_ = json.Unmarshal(config, &image) // command has read it
+			_ = json.Unmarshal(config, &image) // j.command has already parsed config
 		}
-		web.Release.Arch = cmp.Or(image.Architecture, "amd64") // a commit does not say which processors its farm has
+		web.Release.Arch = cmp.Or(image.Architecture, "amd64") // a commit does not name its farm's architecture
 	}
 	if at := slices.IndexFunc(o.Action.Env, func(v attest.EnvVar) bool { return v.Name == "PYTHON_VERSION" }); at >= 0 {
-		web.Release.Python = o.Action.Env[at].Value // Python's own images set it
+		web.Release.Python = o.Action.Env[at].Value // the official Python images set this variable
 	}
 	if j.fetched, err = deps.Files(ctx, web, o.Fetch, c.Observer); err != nil {
 		return refusal.OfOption("fetch", errors.Join(err, unread))
@@ -190,7 +190,7 @@ func (j *Job) bring(ctx context.Context, c *Commit, config []byte) (err error) {
 	return nil
 }
 
-// FromLFS lists the paths in the job's directory whose content a pointer of Git LFS names.
+// FromLFS lists the files in the job's directory that are stored in Git LFS.
 func (j *Job) FromLFS() (paths []string) {
 	for _, e := range j.files.lfs {
 		paths = append(paths, e.Path)
@@ -198,10 +198,10 @@ func (j *Job) FromLFS() (paths []string) {
 	return paths
 }
 
-// LeftOut lists the paths of the job's directory that the commit has and the build does not get.
+// LeftOut lists the paths in the job's directory that are in the commit but excluded from the build.
 func (j *Job) LeftOut() []string { return j.files.leftOut }
 
-// Secrets lists the files that gavel submit would keep back, such as the keys of a farm that was committed.
+// Secrets lists the files that gavel submit would not upload because they are secret, such as a farm's committed keys.
 func (j *Job) Secrets() (paths []string) {
 	for _, e := range j.files.entries {
 		local := filepath.Join(j.files.dir, filepath.FromSlash(e.Path))

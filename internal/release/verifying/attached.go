@@ -38,12 +38,12 @@ func (c *Checked) checkAttached(of *lineage.Proof, a lineage.Attached, name stri
 	case a.Name == KeyName:
 		return hasContent(name, d, sha256.Sum256(keys.PEM(key)), "is not the farm's key that signed "+BundleName)
 	case c.Report.KeyRevoked(key):
-		c.Report.Release.Notes = append(c.Report.Release.Notes, "the farm has revoked the key in "+KeyName+" since, so do not rely on cosign with it")
+		c.Report.Release.Notes = append(c.Report.Release.Notes, "the farm has revoked the key in "+KeyName+" after this release, so do not trust a cosign check with that key")
 	}
 	return nil
 }
 
-// signerOf reads a file and calls CheckBundle. It refuses a pipe, because the folder may come from anybody.
+// signerOf reads a bundle file and calls CheckBundle. It accepts only a regular file, because the folder is untrusted.
 func (c *Checked) signerOf(of *lineage.Proof, name string) (key []byte, _ error) {
 	if info, err := os.Lstat(name); err != nil || !info.Mode().IsRegular() {
 		return nil, errNoFile
@@ -55,7 +55,7 @@ func (c *Checked) signerOf(of *lineage.Proof, name string) (key []byte, _ error)
 	return CheckBundle(c.Commit, of, bundle)
 }
 
-// ReleasedBuilds returns the builds of the jobs whose outputs are published, in a proof that has passed Check.
+// ReleasedBuilds returns the builds of the jobs whose outputs are published. The proof must have passed Check.
 func ReleasedBuilds(c *recipe.Commit, p *lineage.Proof) (ids []build.ID) {
 	for _, j := range c.All {
 		if slices.Contains(c.Jobs, j) && len(j.Outputs()) > 0 {
@@ -86,7 +86,7 @@ func CheckBundle(c *recipe.Commit, p *lineage.Proof, bundle []byte) (key []byte,
 		return nil, err
 	}
 	if claims.Commit != c.ID || claims.Tag != c.Tag || !slices.Equal(claims.Builds, ReleasedBuilds(c, p)) {
-		return nil, fmt.Errorf("it is about other builds, of tag %.200q and commit %.12s", claims.Tag, claims.Commit)
+		return nil, fmt.Errorf("it is about other builds, which belong to tag %.200q and commit %.12s", claims.Tag, claims.Commit)
 	}
 	var released []string
 	for _, f := range files {

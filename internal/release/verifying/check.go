@@ -1,6 +1,6 @@
-// Package verifying checks a release. Package check judges the evidence. This package then compares each step with the
-// action that package recipe computes from the reader's clone. Only the commit and the reader say whom to trust.
-// Nothing in a proof or its folder can make the check less strict.
+// Package verifying checks a release. Package check first verifies the evidence. This package then compares each step
+// with the action that package recipe computes from the user's clone. Only the commit and the user decide whom to
+// trust. Nothing in a proof or its folder can make the check less strict.
 package verifying
 
 import (
@@ -22,7 +22,7 @@ import (
 	"gavel/sandbox"
 )
 
-// The names in a release's folder, beside the outputs.
+// These are the files in a release's folder other than the outputs.
 const (
 	ProofName  = "release.proof"
 	SumsName   = "SHA256SUMS"
@@ -31,18 +31,18 @@ const (
 	InputsArchive = recipe.InputsArchive
 )
 
-// ImageDir returns the OCI layout of an image in a release's folder.
+// ImageDir returns the path of an image's OCI layout in a release's folder.
 func ImageDir(image string) string {
 	return fmt.Sprintf("%s/image-%.12s", InputsName, image[len("sha256:"):])
 }
 
-// Wanted holds the reader's demands on one proof.
+// Wanted holds the user's requirements for one proof.
 type Wanted struct {
 	check.Options // if Cluster is nil, the commit names the farm
 	File          lineage.Sum
-	Name          string   // the file's path, with slashes; it must not end in the name of another released file
+	Name          string   // the file's path, with slashes; the check fails if it ends in another released file's name
 	Whole         bool     // check all released files, and ignore File and Name
-	Account       build.ID // the account that must have ordered the builds; if zero, the commit names it
+	Account       build.ID // the account that must have submitted the builds; if zero, the commit names it
 }
 
 // inquiry is the state of one check.
@@ -54,8 +54,9 @@ type inquiry struct {
 	results recipe.Results
 }
 
-// Check reports whether a proof shows that a commit's own recipe made a file. An error says that the check could not be
-// made, as when a package cannot be fetched. Check switches c to the proof's recipe version, if c accepts that version.
+// Check reports whether a proof shows that a file was built by the commit's recipe. An error means that no check was
+// possible, for example because a package cannot be fetched. Check switches c to the proof's recipe version, if c
+// accepts that version.
 func Check(ctx context.Context, c *recipe.Commit, p *lineage.Proof, w Wanted) (*check.Report, error) {
 	about := &check.Release{Tag: c.Tag, Commit: c.ID, File: c.File, Recipe: int(c.Version), FarmByCommit: w.Cluster == nil, LeftOut: []string{}}
 	if w.Cluster = cmp.Or(w.Cluster, &c.Farm); c.Repository != "" && w.Account == (build.ID{}) {
@@ -71,7 +72,7 @@ func Check(ctx context.Context, c *recipe.Commit, p *lineage.Proof, w Wanted) (*
 	}
 	about.Recipe = int(c.Version)
 	q := &inquiry{Wanted: w, commit: c, proof: p, report: check.OfRelease(p, w.File, about, w.Options), results: recipe.Results{}}
-	if len(q.report.Steps) == 0 { // the evidence is bad
+	if len(q.report.Steps) == 0 { // the evidence failed verification
 		return q.report, nil
 	}
 	q.refuseOthers()
@@ -97,7 +98,7 @@ func claims(c *recipe.Commit, p *lineage.Proof) error {
 		return fmt.Errorf("the tag %s points at commit %s in the clone, but the proof is for commit %s", c.Tag, c.ID, p.Commit)
 	}
 	if err := c.Use(p.Release.Recipe); err != nil {
-		return fmt.Errorf("the proof is of recipe %d, but %w", p.Release.Recipe, err)
+		return fmt.Errorf("the proof uses recipe %d, but %w", p.Release.Recipe, err)
 	}
 	return sameProject(c, p)
 }
@@ -115,7 +116,7 @@ func (q *inquiry) refuseOthers() {
 	}
 	for _, b := range q.proof.Builds {
 		if !slices.ContainsFunc(q.proof.Release.Jobs, func(j lineage.Job) bool { return j.Build == b.ID }) {
-			q.fail("the proof has build %x, which is no job of the release", b.ID[:6])
+			q.fail("the proof has build %x, which belongs to no job of the release", b.ID[:6])
 		}
 	}
 }
@@ -157,7 +158,7 @@ func (q *inquiry) checkJob(ctx context.Context, j *jobfile.Job) error {
 	}
 	step := &q.report.Steps[at]
 	if err := wire.Decode(b.Transcript, transcript); err != nil {
-		return err // the evidence was checked
+		return err // cannot happen, because the evidence was verified
 	}
 	wrong := func(format string, args ...any) { q.fail("job %s %s", j.Name, fmt.Sprintf(format, args...)) }
 	if len(j.Outputs()) > 0 {

@@ -6,8 +6,8 @@ import (
 	"gavel/raftfsm/build"
 )
 
-// Clock counts the validators that built one job with a different clock. Nobody can check their findings, so a single
-// validator can neither block nor clear a release.
+// Clock counts the validators that built one job with a different clock. A single validator's finding can neither fail
+// nor pass a release, because nobody can check that finding.
 type Clock struct {
 	Asked     bool // the build's terms vary the clock
 	Same      int  // validators that got the same result

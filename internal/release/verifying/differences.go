@@ -18,7 +18,7 @@ const maxDifferences = 6
 // comparison lists how a build's action differs from the commit's action. It only explains a mismatch of their digests.
 type comparison struct {
 	other string        // names the other side in messages, such as "the commit"
-	blobs lineage.Blobs // of both actions
+	blobs lineage.Blobs // the blobs of both actions
 	found []string
 	git   []string // differences in .git; listed last, because any change to a commit changes its .git too
 }
@@ -106,7 +106,8 @@ func settings(a *action.Action) map[string]string {
 	return all
 }
 
-// directory compares two directories. It enters only subdirectories that both sides have, so the commit bounds the work.
+// directory compares two directories. It enters only subdirectories that both have, so a proof cannot make it do more
+// work than the commit's size allows.
 func (c *comparison) directory(prefix string, got, want lineage.Sum) {
 	if got == want || len(c.found) > maxDifferences {
 		return

@@ -27,7 +27,7 @@ type folder struct {
 	report      *check.Report
 	proofs      []string // the paths of the proofs that were checked
 	layout      []Placed
-	olderRecipe bool // the proof is of recipe 1, and lists no attached files
+	olderRecipe bool // the proof uses recipe 1, which lists no attached files
 	// wanted holds a check for each entry that the folder must have. The walk removes each entry that it finds.
 	wanted map[string]func(name string, d fs.DirEntry) error
 	dirs   map[string]bool // the directories that the folder may have
@@ -48,7 +48,7 @@ func (c *Checked) checkFolder(ctx context.Context, proofs []string, of *lineage.
 		for dir := path.Dir(p.Path); !f.dirs[dir]; dir = path.Dir(dir) {
 			f.dirs[dir] = true
 		}
-		if p.Type == tree.Dir { // many archives lose an empty directory
+		if p.Type == tree.Dir { // a directory may be missing, because many archives drop empty ones
 			f.dirs[p.Path] = true
 		} else {
 			f.wanted[p.Path] = func(name string, d fs.DirEntry) error { return f.checkOutput(p, name, d) }
@@ -81,7 +81,7 @@ func (f *folder) note(format string, args ...any) {
 	f.report.Release.Notes = append(f.report.Release.Notes, fmt.Sprintf(format, args...))
 }
 
-// visit judges one entry. It returns an error if the entry cannot be read.
+// visit checks one entry of the folder. It returns an error if the entry cannot be read.
 func (f *folder) visit(c *Checked, name string, d fs.DirEntry) error {
 	p, err := filepath.Rel(f.dir, name)
 	if p = filepath.ToSlash(p); err != nil || d.IsDir() && f.dirs[p] {
@@ -106,7 +106,7 @@ func (f *folder) visit(c *Checked, name string, d fs.DirEntry) error {
 		f.fail(p, err)
 	}
 	if err == nil && (p == InputsName || p == InputsArchive) {
-		f.note("no farm has signed %s. A check or a rebuild verifies each part by its digest before use", p)
+		f.note("no farm has signed %s. A check or a rebuild verifies each file in it by its digest before using that file", p)
 	}
 	if d.IsDir() {
 		return fs.SkipDir
@@ -114,7 +114,8 @@ func (f *folder) visit(c *Checked, name string, d fs.DirEntry) error {
 	return nil
 }
 
-// stray returns the error for an entry that is not in the release. It detects renamed files, as browsers rename downloads.
+// stray returns the error for an entry that is not in the release. It recognises a released file under another name,
+// because browsers rename downloads.
 func (f *folder) stray(name string, d fs.DirEntry) error {
 	if sum, err := digestOf(name, d); err == nil && sum != lineage.EmptySum {
 		if at := slices.IndexFunc(f.layout, func(p Placed) bool { return p.Type == tree.File && p.Digest.Sum() == sum }); at >= 0 {
@@ -124,8 +125,8 @@ func (f *folder) stray(name string, d fs.DirEntry) error {
 	return errors.New("is no part of the release: move it out of the folder")
 }
 
-// errNoFile is for a link, a directory or a pipe in the place of a file.
-var errNoFile = errors.New("is not a regular file, as it is in the release")
+// errNoFile says that an entry is a link, a directory or a pipe, where the release has a regular file.
+var errNoFile = errors.New("is not a regular file, but the release has a regular file there")
 
 func digestOf(name string, d fs.DirEntry) (lineage.Sum, error) {
 	if !d.Type().IsRegular() {
@@ -151,7 +152,7 @@ func hasContent(name string, d fs.DirEntry, want lineage.Sum, otherwise string) 
 func (f *folder) checkOutput(want Placed, name string, d fs.DirEntry) error {
 	if want.Type == tree.Symlink {
 		if target, err := os.Readlink(name); err != nil || filepath.ToSlash(target) != want.Target {
-			return fmt.Errorf("is not a link to %q, as it is in the release", want.Target)
+			return fmt.Errorf("is not a link to %q, but the release has that link there", want.Target)
 		}
 		return nil
 	}
@@ -182,13 +183,14 @@ func (f *folder) checkSums(name string, d fs.DirEntry) error {
 	}
 	is, should := strings.SplitAfter(string(got), "\n"), strings.SplitAfter(string(want), "\n")
 	line := 0
-	for is[line] == should[line] { // they differ at the latest where the shorter one ends
+	for is[line] == should[line] { // ends within both slices, because the contents differ
 		line++
 	}
 	return fmt.Errorf("does not follow from the proof: its line %d is %.200q, and should be %.200q", line+1, is[line], should[line])
 }
 
-// checkProof accepts a proof file that was part of this check. For another farm's proof, it notes that it is unchecked.
+// checkProof accepts a proof file that this check has used. For another proof of the release, it adds a note that the
+// proof was not checked.
 func (f *folder) checkProof(c *Checked, name string, d fs.DirEntry) error {
 	info, err := d.Info()
 	if err != nil {

@@ -18,9 +18,9 @@ import (
 	"gavel/sandbox"
 )
 
-// ErrOtherImage says that the commit's image address does not lead to the pinned image. A reviewer would then inspect
-// the wrong image.
-var ErrOtherImage = errors.New("the commit's images address does not lead to the pinned image")
+// ErrOtherImage says that an image address in the commit does not resolve to the pinned image. A reviewer who follows
+// the address would inspect the wrong image.
+var ErrOtherImage = errors.New("an address in the commit's images setting does not lead to the pinned image")
 
 // ImageSource returns the argument for gavel image add that names an image in a release's folder. exists says whether
 // the folder has that path.
@@ -36,7 +36,7 @@ func ImageSource(c *recipe.Commit, folder, image string) (source string, exists 
 // withDigest returns the commit's image addresses that have a digest.
 func withDigest(c *recipe.Commit) (all []ociimage.Reference) {
 	for _, address := range c.Images {
-		if ref, _ := ociimage.ParseReference(address); ref.Digest != "" { // package jobfile has checked it
+		if ref, _ := ociimage.ParseReference(address); ref.Digest != "" { // package jobfile has validated the address
 			all = append(all, ref)
 		}
 	}
@@ -50,7 +50,7 @@ func FollowAddresses(c *recipe.Commit, configs map[string][]byte, get func(ociim
 	for _, ref := range withDigest(c) {
 		has := digest.Digest(ref.Digest) // the digest may already be the image's own
 		for i := 0; i < len(pinned) && configs[has.String()] == nil; i++ {
-			var image struct{ Architecture string } // the image's, because the reader's machine may differ
+			var image struct{ Architecture string } // use the image's architecture, not this machine's
 			err := json.Unmarshal(configs[pinned[i]], &image)
 			if err == nil {
 				has, err = ociimage.Follow(digest.Digest(ref.Digest), image.Architecture, func(d digest.Digest) ([]byte, error) {
@@ -58,12 +58,12 @@ func FollowAddresses(c *recipe.Commit, configs map[string][]byte, get func(ociim
 				})
 			}
 			if err != nil {
-				return nil, fmt.Errorf("nothing shows that the address %s has a pinned image: %w", ref.Source(), err)
+				return nil, fmt.Errorf("cannot confirm that the address %s has a pinned image: %w", ref.Source(), err)
 			}
 		}
 		switch {
 		case len(pinned) == 0:
-			return nil, fmt.Errorf("%w: no job of the release has an image, but images names %s", ErrOtherImage, ref.Source())
+			return nil, fmt.Errorf("%w: no job of the release has an image, but that setting names %s", ErrOtherImage, ref.Source())
 		case has == "":
 			return nil, fmt.Errorf("%w: %s has no image for the architecture of %s", ErrOtherImage, ref.Source(), strings.Join(pinned, " and "))
 		case configs[has.String()] == nil:
@@ -74,13 +74,13 @@ func FollowAddresses(c *recipe.Commit, configs map[string][]byte, get func(ociim
 	return all, nil
 }
 
-// checkAddresses follows the commit's addresses through the proof's manifests.
+// checkAddresses checks that the commit's image addresses resolve to the pinned images, using the proof's manifests.
 func (q *inquiry) checkAddresses() {
 	configs, manifests, used := map[string][]byte{}, map[string][]byte{}, map[string]bool{}
 	for _, j := range q.commit.All {
 		if image, _ := recipe.Image(j); image != sandbox.HostRoot {
 			if configs[image] = ConfigOf(q.proof, image); configs[image] == nil {
-				return // checkJob has failed
+				return // checkJob has already reported this failure
 			}
 		}
 	}
@@ -97,6 +97,6 @@ func (q *inquiry) checkAddresses() {
 	if err != nil {
 		q.fail("%v", err)
 	} else if len(used) != len(manifests) {
-		q.fail("the proof has a manifest to which no address of the commit leads")
+		q.fail("the proof has a manifest that no image address in the commit refers to")
 	}
 }

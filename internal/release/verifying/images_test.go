@@ -30,10 +30,10 @@ func TestAnAddressMustLeadToAPinnedImage(t *testing.T) {
 		shown     map[string][]string // the proof's manifests, by the words of the failure
 	}{
 		{[]string{address(both), address(own), "docker://registry.invalid/tools:1"}, map[string][]string{
-			"": {both, own}, "the proof lacks the manifest " + ociDigest(own): {both, other}, "to which no address of the commit leads": {both, own, other},
+			"": {both, own}, "the proof lacks the manifest " + ociDigest(own): {both, other}, "that no image address in the commit refers to": {both, own, other},
 		}},
 		{[]string{address(own), address(swapped)}, map[string][]string{
-			"the commit's images address does not lead to the pinned image": {swapped, own, other}, "lacks the manifest " + ociDigest(other): {swapped, own},
+			"an address in the commit's images setting does not lead to the pinned image": {swapped, own, other}, "lacks the manifest " + ociDigest(other): {swapped, own},
 		}},
 	} {
 		p := newProject(t, "")

@@ -25,7 +25,7 @@ func SumOfInputs(dir string) (lineage.Sum, error) {
 		if err != nil || d.IsDir() {
 			return err
 		}
-		p, _ := filepath.Rel(dir, name) // the walk has joined them
+		p, _ := filepath.Rel(dir, name) // cannot fail: name is below dir
 		if p = filepath.ToSlash(p); !inputName.MatchString(p) || !d.Type().IsRegular() {
 			return fmt.Errorf("has %.400q, which is no part of the release", p)
 		}
@@ -49,8 +49,9 @@ func checkInputs(name string, d fs.DirEntry, listed *lineage.Sum) error {
 	return err
 }
 
-// blameInputs checks whether changed release inputs explain an error, such as a missing package. For a folder, the
-// error then becomes a failed report. A single file needs no such inputs, so the result is still an error.
+// blameInputs checks whether modified release inputs explain an error, such as a missing package. If so, and a whole
+// folder is checked, it turns the error into a failed report. For a single file it still returns an error, because that
+// check does not require the folder's inputs to be intact.
 func (c *Checked) blameInputs(w Wanted, cause error) error {
 	p, err := c.first()
 	if err != nil || p.Release == nil {
@@ -74,6 +75,6 @@ func (c *Checked) blameInputs(w Wanted, cause error) error {
 	case !w.Whole:
 		return fmt.Errorf("%v, and %w", err, cause)
 	}
-	c.Report = check.Failed(w.File, fmt.Errorf("%v, so the check could not go on: %w", err, cause))
+	c.Report = check.Failed(w.File, fmt.Errorf("%v, so the check could not continue: %w", err, cause))
 	return nil
 }

@@ -14,29 +14,29 @@ import (
 	"gavel/internal/release/recipe"
 )
 
-// The names of the Sigstore bundle in a flat folder, and of the key that signed it.
+// These are the file names of a flat folder's Sigstore bundle, and of the key that signed the bundle.
 const (
 	BundleName = "release.sigstore.json"
 	KeyName    = "release.pub"
 )
 
-// IgnoreNames are the files that keep a folder in a work tree out of commits and uploads. Each holds IgnoreAll.
+// IgnoreNames are the ignore files that keep a release's folder out of commits and uploads. Each contains IgnoreAll.
 var IgnoreNames = []string{".gitignore", upload.IgnoreName}
 
-// IgnoreAll is the content of the files of IgnoreNames.
+// IgnoreAll is the content of each file in IgnoreNames.
 const IgnoreAll = "*\n"
 
-// attachable are the files that a proof may list as attached.
+// attachable lists the files that a proof may name as attached.
 var attachable = []string{BundleName, KeyName, InputsArchive, InputsName}
 
 // furtherProof matches the name that gavel rebuild --farm gives its proof.
 var furtherProof = regexp.MustCompile(`^release-[0-9a-f]{12}\.proof$`)
 
-// Placed is an output of a released job. Its Path is the one in the release's folder.
+// Placed is an output of a released job. Its Path is relative to the release's folder.
 type Placed struct {
 	upload.Made
 	Job    *jobfile.Job
-	Output string // its path in the project
+	Output string // the output's path in the project
 }
 
 // Layout lists the results that belong in a release's folder, sorted by path. A flat folder has only regular files. An
@@ -53,11 +53,11 @@ func Layout(c *recipe.Commit, results recipe.Results) (all []Placed, _ error) {
 			}
 			p := Placed{m, j, path.Join(j.Dir, m.Path)}
 			p.Path = c.Place(c.Tag, j, m.Path)
-			folded := strings.ToLower(p.Path) // as GitHub, macOS and Windows compare names
+			folded := strings.ToLower(p.Path) // GitHub, macOS and Windows ignore case in names
 			if other, twice := taken[folded]; twice && c.Flat {
 				advice := `Add a pattern such as names = "{path}" or names = "{stem}-{job}{ext}" to [release]`
 				if c.Names != "" || !strings.EqualFold(p.Path, path.Base(m.Path)) {
-					advice = "Its names have only letters of ASCII, digits and ._+-, so change names in [release], let the job rename the files or pack them into an archive, or remove flat"
+					advice = "A flat folder's names have only ASCII letters, digits and ._+-, so change names in [release], let the job rename the files or pack them into an archive, or remove flat"
 				}
 				return nil, fmt.Errorf("the output %q and %s would both be named %s in the flat folder. %s. Then commit, and tag the new commit", p.Output, other, p.Path, advice)
 			}
@@ -84,7 +84,7 @@ func Files(layout []Placed) []Placed {
 	return slices.DeleteFunc(slices.Clone(layout), func(p Placed) bool { return p.Type != tree.File })
 }
 
-// sumsEscaper writes a name as sha256sum does.
+// sumsEscaper escapes a file name in the same way as sha256sum.
 var sumsEscaper = strings.NewReplacer(`\`, `\\`, "\n", `\n`, "\r", `\r`)
 
 // Sums returns the content of a folder's SHA256SUMS.

@@ -10,10 +10,10 @@ import (
 	"gavel/internal/release/jobfile"
 )
 
-// maxLinks limits the links that lead to one file, as Linux does.
+// maxLinks limits the length of a chain of symlinks. Linux has the same limit.
 const maxLinks = 40
 
-// findOutputs names the released file that the reader has, or all of them.
+// findOutputs records in the report which released file the user's file is. For a whole folder, it lists all files.
 func (q *inquiry) findOutputs() {
 	layout, err := Layout(q.commit, q.results)
 	about, files := q.report.Release, Files(layout)
@@ -45,7 +45,7 @@ func (q *inquiry) findOutputs() {
 
 func endsWith(name, end string) bool { return strings.HasSuffix("/"+name, "/"+end) }
 
-// namedBy returns the released files that a reader may mean by a path. It prefers the file whose path is the longest
+// namedBy returns the released files that the user's path may refer to. It prefers the file whose path is the longest
 // suffix of name. Otherwise it returns all files with the same base name. It follows links. The proof's location is
 // ignored, because anybody can copy a proof into a subdirectory.
 func namedBy(layout []Placed, name string) (files []Placed) {

@@ -12,8 +12,8 @@ import (
 	"gavel/internal/release/recipe"
 )
 
-// openProject opens the project that contains the directory source. Only if that project has no release may the proof
-// choose another project of the commit. The choice matters, because a vendored project has its own farm and account.
+// openProject opens the project that contains the directory `source`. The proof may choose another project of the commit
+// only if that project has no release. The choice matters, because a vendored project has its own farm and account.
 func openProject(ctx context.Context, source, tag string, proof proofFile) (*recipe.Commit, error) {
 	c, none := recipe.Open(ctx, source, tag)
 	if !errors.Is(none, recipe.ErrNoRelease) {
@@ -21,16 +21,17 @@ func openProject(ctx context.Context, source, tag string, proof proofFile) (*rec
 	}
 	p, err := proof()
 	if err != nil {
-		return nil, fmt.Errorf("%w for this directory, and the proof names no other (%w)", none, err)
+		return nil, fmt.Errorf("%w for this directory, and the proof names no other project (%w)", none, err)
 	}
 	file := claimedFile(p)
 	if slices.ContainsFunc(strings.Split(file, "/"), func(dir string) bool { return slices.Contains(foreignDirs, strings.ToLower(dir)) }) {
-		return nil, fmt.Errorf("%w for this directory, and the proof is of %.400q, which may be a copy of somebody else's project. If you trust that project, run the check in its directory", none, file)
+		return nil, fmt.Errorf("%w for this directory, and the proof is for %.400q, which may be a copy of somebody else's project. If you trust that project, run the check in its directory", none, file)
 	}
 	return recipe.OpenFile(ctx, source, tag, file)
 }
 
-// foreignDirs are the usual directories of other people's projects. Those people could get any file signed for the commit.
+// foreignDirs are the usual directories for vendored projects. A proof may not choose a project there, because that
+// project's authors could get any file signed for the commit.
 var foreignDirs = []string{"vendor", "vendored", "node_modules", "third_party", "third-party", "thirdparty", "3rdparty", "external", "extern", "deps", "subprojects", "testdata"}
 
 // claimedFile returns the path of the gavel.toml that a proof's actions name, or "".
@@ -46,14 +47,14 @@ func claimedFile(p *lineage.Proof) string {
 // sameProject returns an error if a proof is for another project of the commit.
 func sameProject(c *recipe.Commit, p *lineage.Proof) error {
 	if file := claimedFile(p); file != "" && file != c.File {
-		return fmt.Errorf("the proof is of the project %.400q, but the check is of %s: if you trust that project, run the check in %.400q of the clone", file, c.File, path.Dir(file))
+		return fmt.Errorf("the proof is for the project %.400q, but the check is for %s: if you trust that project, run the check in %.400q of the clone", file, c.File, path.Dir(file))
 	}
 	return nil
 }
 
-// noteProject tells the reader if the proof has chosen the project.
+// noteProject adds a note to the report if the proof, not the user, chose the project.
 func (q *inquiry) noteProject() {
 	if q.commit.Named {
-		q.report.Release.Notes = append(q.report.Release.Notes, fmt.Sprintf("the proof chose the project %s, which names the farm and the account. To demand a project, run the check in its directory", q.commit.File))
+		q.report.Release.Notes = append(q.report.Release.Notes, fmt.Sprintf("the proof chose the project %s, which names the farm and the account. To require a particular project, run the check in its directory", q.commit.File))
 	}
 }

@@ -29,7 +29,7 @@ func TestAProofChoosesItsProjectUnlessTheReaderIsInOne(t *testing.T) {
 		{"none", "two/.ci/gavel.toml", "apps", ""},
 		{"unreleased", "apps/one/gavel.toml", ".", ""},
 		{"none", "apps/one/gavel.toml", "apps/one/src", ""},
-		{"none", "apps/one/gavel.toml", "two", `the proof is of the project "apps/one/gavel.toml", but the check is of two/.ci/gavel.toml`},
+		{"none", "apps/one/gavel.toml", "two", `the proof is for the project "apps/one/gavel.toml", but the check is for two/.ci/gavel.toml`},
 		{"vendored", "apps/one/gavel.toml", ".", `run the check in "apps/one"`},
 	} {
 		c := must(recipe.Open(t.Context(), filepath.Join(p.dir, filepath.Dir(x.project)), x.tag))

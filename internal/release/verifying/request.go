@@ -28,7 +28,7 @@ type Request struct {
 	dossier.Request
 	Tag, Source string
 	Proofs      []string // if empty, the proof in the file's folder is used
-	// Online demands a recent status list of each farm. It comes from one of Logs, or from the log that the commit names.
+	// Online requires a recent status list from each farm. The list is fetched from Logs, or else from the commit's log.
 	Online bool
 	Logs   []string
 }
@@ -60,7 +60,7 @@ func (r *Request) ByWorkflow() (bool, error) {
 	return err == nil && d.Policy != nil && d.Policy.Workflow != nil, err
 }
 
-// Close removes the commit's files from this machine.
+// Close removes the temporary copies of the commit's files.
 func (c *Checked) Close() {
 	if c.Commit != nil {
 		c.Commit.Close()
@@ -139,7 +139,7 @@ func adviseRecipe(none error) error {
 	return fmt.Errorf("%w, so it has no recipe to compare with. `gavel init --write` writes one, also for Bazel. If you trust the CI job that built the file, give a --policy with release_workflow", none)
 }
 
-// lacksRecipe returns an error if the reader names a tag whose commit has no recipe. That explains a missing proof.
+// lacksRecipe returns an error if the user names a tag whose commit has no recipe, which explains why a proof is missing.
 func (r *Request) lacksRecipe(ctx context.Context) error {
 	c, err := recipe.Open(ctx, cmp.Or(r.Source, "."), r.Tag)
 	if err == nil {
@@ -150,7 +150,8 @@ func (r *Request) lacksRecipe(ctx context.Context) error {
 	return nil
 }
 
-// proofs returns the paths of the proofs to check. A policy with release_farms takes all proofs of a folder.
+// proofs returns the paths of the proofs to check. If the policy lists several release_farms, it returns all proofs in
+// the folder.
 func (r *Request) proofs(rules *policy.Policy) ([]string, error) {
 	if len(r.Proofs) > 0 {
 		return r.Proofs, nil
@@ -189,7 +190,7 @@ func readProof(path string) (*lineage.Proof, error) {
 	return lineage.Decode(raw)
 }
 
-// InFolder reports whether a file lies in the folder of a release.
+// InFolder reports whether a file is inside the folder of a release.
 func InFolder(file string) bool {
 	proofs, err := proofAbove(file)
 	if err != nil {
@@ -200,11 +201,11 @@ func InFolder(file string) bool {
 		return false
 	}
 	defer f.Close()
-	start, _ := io.ReadAll(io.LimitReader(f, 64)) // gavel prove may have written another proof under that name
+	start, _ := io.ReadAll(io.LimitReader(f, 64)) // the file may be another kind of proof, from gavel prove
 	return lineage.IsRelease(start)
 }
 
-// proofAbove finds the proof of the folder in which a file lies.
+// proofAbove searches the file's directory and its parents for a release's proof.
 func proofAbove(file string) ([]string, error) {
 	at, err := filepath.Abs(file)
 	for ; err == nil && at != filepath.Dir(at); at = filepath.Dir(at) {
@@ -306,7 +307,7 @@ func (out *Checked) checkOne(ctx context.Context, path string, proof proofFile, 
 		}
 		at := slices.IndexFunc(farms, func(f policy.ReleaseFarm) bool { return f.Cluster == says })
 		if at < 0 {
-			return p, check.Failed(w.File, fmt.Errorf("the proof is of the farm %x, which the policy's release_farms does not name", says)), nil
+			return p, check.Failed(w.File, fmt.Errorf("the proof comes from the farm %x, which the policy's release_farms does not name", says)), nil
 		}
 		w.Cluster, w.Account = cmp.Or(w.Cluster, &says), farms[at].Account
 	}

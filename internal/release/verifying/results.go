@@ -15,7 +15,7 @@ import (
 // ResultOf returns a job's result in a proof that has passed Check.
 func ResultOf(p *lineage.Proof, j *jobfile.Job) *build.Manifest {
 	m := new(build.Manifest)
-	_ = wire.Decode(buildOf(p, j).Manifest, m) // the check has read it
+	_ = wire.Decode(buildOf(p, j).Manifest, m) // cannot fail: Check has decoded it
 	return m
 }
 
@@ -31,7 +31,7 @@ func ProfileOf(p *lineage.Proof, j *jobfile.Job) build.Profile {
 
 func transcriptOf(p *lineage.Proof, j *jobfile.Job) *build.Transcript {
 	t := new(build.Transcript)
-	_ = wire.Decode(buildOf(p, j).Transcript, t) // the check has read it
+	_ = wire.Decode(buildOf(p, j).Transcript, t) // cannot fail: Check has decoded it
 	return t
 }
 

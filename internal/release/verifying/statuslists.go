@@ -18,14 +18,14 @@ import (
 )
 
 const (
-	// fetchPatience limits the fetching of one status list.
+	// fetchPatience is the timeout for fetching one status list.
 	fetchPatience = 30 * time.Second
-	// recent is the maximum age of a current status list. A farm signs a list each minute, and the reader's clock may be
-	// some minutes off.
+	// recent is the maximum age of a current status list. A farm signs a list each minute, but the user's clock may be
+	// wrong by a few minutes.
 	recent = 15 * time.Minute
 )
 
-// ErrOffline says that a check was to fetch a recent status list, and got none.
+// ErrOffline says that an online check could not get a recent status list.
 var ErrOffline = errors.New("later withdrawals are unknown, so nothing was verified")
 
 // statusLists holds the status lists of all farms in a check.
@@ -35,7 +35,7 @@ type statusLists struct {
 }
 
 type statusList struct {
-	name          string // its path or address
+	name          string // the list's path or URL
 	raw           []byte
 	fetched, used bool
 }
@@ -58,12 +58,12 @@ func (r *Request) SortAddresses() error {
 		}
 	}
 	if len(r.Logs) > 0 && !r.Online {
-		return errors.New("--status names an address, and the check is offline: add --online")
+		return errors.New("--status names an address, but the check is offline: add --online")
 	}
 	return nil
 }
 
-// statusLists returns the lists that the reader names. read holds the contents of the request's status files.
+// statusLists returns the status lists that the user names. `read` holds the contents of the request's status files.
 func (r *Request) statusLists(ctx context.Context, read [][]byte) (*statusLists, error) {
 	s, paths := &statusLists{online: r.Online}, append([]string{r.Status}, r.MoreStatus...)
 	for i, raw := range read {
@@ -90,11 +90,12 @@ func (s *statusLists) fetch(ctx context.Context, log string) error {
 	return nil
 }
 
-// take returns a farm's lists. An online check fetches one from the commit's log, unless the reader has named a log.
+// take returns a farm's status lists. An online check fetches one from the commit's log, unless a list of that farm was
+// already fetched.
 func (s *statusLists) take(ctx context.Context, c *recipe.Commit, farm build.ID) (lists [][]byte, _ error) {
 	if s.online && !slices.ContainsFunc(s.all, func(l statusList) bool { return l.fetched && l.of(farm) }) {
 		if farm != c.Farm || c.Log == "" {
-			return nil, fmt.Errorf("%w: the commit names no log of the farm %.6x, and no --status URL has its list. Ask the project for its address", ErrOffline, farm)
+			return nil, fmt.Errorf("%w: the commit names no log of the farm %.6x, and no --status URL has its list. Ask the project for the log's address", ErrOffline, farm)
 		} else if err := s.fetch(ctx, c.Log); err != nil {
 			return nil, err
 		} else if !s.all[len(s.all)-1].of(farm) {
@@ -109,8 +110,8 @@ func (s *statusLists) take(ctx context.Context, c *recipe.Commit, farm build.ID)
 	return lists, nil
 }
 
-// age adds a note to shown if the status list of the verified report r is old at the time now. In an online check an
-// old list is an error, because anybody can serve an old copy.
+// age checks the age of the status list in the verified report r at the time `now`. If the list is old, age adds a note
+// to `shown`. In an online check it returns an error instead, because anybody can serve an old copy.
 func (s *statusLists) age(r, shown *check.Report, c *recipe.Commit, now time.Time) error {
 	if !r.Verified() || !shown.Verified() {
 		return nil
@@ -118,14 +119,14 @@ func (s *statusLists) age(r, shown *check.Report, c *recipe.Commit, now time.Tim
 		now = today
 	}
 	list, old := fmt.Sprintf("the list of withdrawals and revoked keys of the farm %.12s", r.Farm.Cluster), now.Sub(r.Log.StatusAt)
-	switch how := "--status FILE takes a recent one"; {
+	switch how := "Give a recent one with --status FILE"; {
 	case r.Log.StatusAt.IsZero() && s.online:
 		return fmt.Errorf("%w: %s has no date, so it may be an old copy", ErrOffline, list)
 	case r.Log.StatusAt.IsZero():
 		shown.Release.Notes = append(shown.Release.Notes, list+" has no date, so it may be old")
 	case old <= recent:
 	case s.online:
-		return fmt.Errorf("%w: %s is %s old, and a running farm signs one each minute. The server has an old copy, or your clock is wrong", ErrOffline, list, roughly(old))
+		return fmt.Errorf("%w: %s is %s old, but a running farm signs one each minute. The server has an old copy, or your clock is wrong", ErrOffline, list, roughly(old))
 	default:
 		if c.Log != "" && r.Farm.Cluster == fmt.Sprintf("%x", c.Farm) {
 			how = "--online fetches a recent one"
@@ -146,11 +147,12 @@ func roughly(d time.Duration) string {
 	return words.Count(int(d/time.Minute), "minute")
 }
 
-// refuseUnused adds a failure for each list that belongs to no farm of the check, because the reader relies on that list.
+// refuseUnused adds a failure for each status list that belongs to none of the checked farms. Ignoring the list would
+// mislead the user, who expects it to be applied.
 func (s *statusLists) refuseUnused(r *check.Report) {
 	for _, l := range s.all {
 		if !l.used {
-			r.Failures = append(r.Failures, fmt.Sprintf("%s is not a status list of a farm of this check", l.name))
+			r.Failures = append(r.Failures, fmt.Sprintf("%s is not a status list of a farm that this check covers", l.name))
 		}
 	}
 }

@@ -12,7 +12,7 @@ import (
 	"gavel/raftfsm/draw"
 )
 
-// Validators is the least number of machines that build each job again.
+// Validators is the minimum number of machines that must rebuild each job.
 const Validators = 2
 
 // checkTerms refuses terms that let the requester choose the builder, or weaken the checking of the result.
@@ -21,19 +21,19 @@ func checkTerms(step *check.Step, t *build.Terms, pool string, wrong func(format
 	order.Validators, order.Confirmations, order.Pool = Validators, check.ReleaseConfirmations, pool
 	switch err := step.Assurance.Meets(order); {
 	case t.Builder != build.ID{} || t.Kind != "" || t.Provisional:
-		wrong("was ordered with a chosen builder, a kind of machine or a provisional result")
+		wrong("was ordered with a chosen builder, a kind of machine or a provisional result, but a release allows none of these")
 	case len(t.Warm) > 0:
 		wrong("was ordered with warm directories, but a release is built cold")
 	case t.SamplePPM != draw.PPM:
 		wrong("was ordered with sampling, so it had only a chance of being built again")
 	case errors.Is(err, assurance.ErrTooFew) && len(step.Dissenters) > 0:
-		wrong("is disputed: %s got another result, and too few workers confirm this one. A release needs %d beside the first, and it has %d", strings.Join(step.Dissenters, " and "), order.Confirmations, step.Confirmations)
-	case err != nil && !errors.Is(err, assurance.ErrFailed): // package check names a failed job
-		wrong("is not verified as a release must be: %v", err)
+		wrong("is disputed: %s got another result, and too few workers confirm this one. A release needs %d confirmations besides the first result, but this job has %d", strings.Join(step.Dissenters, " and "), order.Confirmations, step.Confirmations)
+	case err != nil && !errors.Is(err, assurance.ErrFailed): // package check reports a failed job
+		wrong("is not verified well enough for a release: %v", err)
 	}
 }
 
-// checkOrderer compares a build's requester with the account or CI job that the reader or the commit names.
+// checkOrderer compares a build's requester with the account or CI job that the user or the commit names.
 func (q *inquiry) checkOrderer(b *build.Build, wrong func(format string, args ...any)) {
 	if account := cmp.Or(q.Account, q.commit.Account); account != (build.ID{}) {
 		if b.Requester != account {

@@ -19,7 +19,7 @@ func (q *inquiry) listLFS(j *recipe.Job) {
 	about.LFS = slices.Compact(about.LFS)
 }
 
-// checkVersion makes the checks that need recipe 2. For recipe 1, it notes which facts stay unchecked.
+// checkVersion runs the checks that need recipe 2. For recipe 1, it adds a note that says which checks are missing.
 func (q *inquiry) checkVersion() {
 	about := q.report.Release
 	if q.commit.Version >= 2 {
@@ -33,7 +33,7 @@ func (q *inquiry) checkVersion() {
 	for _, ref := range withDigest(q.commit) {
 		open = append(open, "whether "+ref.Source()+" has the pinned image")
 	}
-	note := "the proof is of the older recipe 1, which checks neither pointers of Git LFS nor the digests of images' addresses. This release has none"
+	note := "the proof is of the older recipe 1, which checks neither Git LFS pointers nor the digests in image addresses. This release uses neither"
 	if len(open) > 0 {
 		note = "the proof is of the older recipe 1, which does not check " + strings.Join(open, "; nor ")
 	}
