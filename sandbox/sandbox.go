@@ -61,7 +61,7 @@ type Spec struct {
 	// there, under the same relative paths.
 	OutputDir string
 	// InlineBytes, unless 0, lets Run return small output files in Result.Inline instead of OutputDir. It limits their
-	// total size. No output is inline after a timeout.
+	// total size. After a timeout, Run returns no outputs inline.
 	InlineBytes int64
 	// Log receives stdout and stderr as they are written. If they exceed Limits.LogBytes, Log gets the
 	// first part at once and the last part when the command has ended; see CappedLog.
@@ -110,15 +110,15 @@ type Spec struct {
 	// Started, unless nil, is called when the command starts. `first` is the host's process id for the root of the
 	// command's process tree. A runner that cannot find that process does not call Started. Started must not block.
 	Started func(first int)
-	// If Yield is not nil, the command runs at the lowest priority until the Yield context ends. A runner
-	// without cgroups cannot raise the priority again.
+	// Yield, unless nil, makes the command run at the lowest priority until this context ends. A runner without cgroups
+	// cannot raise the priority again.
 	Yield context.Context
 	// Network gives the command the host's network; off by default.
 	Network bool
 	// Variation changes parts of the fixed environment. Its zero value changes nothing.
 	Variation Variation
-	// With Anew, an output that already exists among the inputs counts as made only if the command
-	// writes, replaces or links it, or changes one of its attributes.
+	// Anew says that an output that already exists among the inputs counts as made only if the command writes, replaces
+	// or links it, or changes one of its attributes.
 	Anew bool
 
 	before map[string]mark // the outputs that existed before the command, by path below WorkDir; see Observed

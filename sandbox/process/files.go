@@ -7,9 +7,9 @@ import (
 	"gavel/internal/base/hostgo"
 )
 
-// tools are the machine's files that a command may read and run, as patterns of filepath.Glob. /usr/src is left out,
-// because containers keep their projects there. Of /etc a command gets the public files that tools need. Landlock
-// keeps it from the memory, the environment and the descriptors of other processes in /proc.
+// tools lists the host files that a command may read and run, as filepath.Glob patterns. It omits /usr/src, because
+// containers keep their projects there. From /etc it includes only the public files that tools need. /proc is safe to
+// include, because Landlock blocks access to other processes' memory, environment and file descriptors.
 var tools = []string{
 	"/bin", "/sbin", "/lib*", "/usr/bin", "/usr/sbin", "/usr/lib*", "/usr/include", "/usr/share", "/usr/local", "/usr/*-linux-*",
 	"/etc/ld.so.*", "/etc/passwd", "/etc/group", "/etc/nsswitch.conf", "/etc/os-release", "/etc/debian_version", "/etc/mime.types", "/etc/magic",
@@ -17,10 +17,10 @@ var tools = []string{
 	"/proc", "/sys/devices/system/cpu",
 }
 
-// devices may be read and written.
+// devices lists the device files that a command may read and write.
 var devices = []string{"/dev/null", "/dev/zero", "/dev/full", "/dev/random", "/dev/urandom"}
 
-// readable returns the tools that this machine has, and its Go, without symlinks.
+// readable returns the paths in tools that exist on this machine, with symlinks resolved, and the Go installation.
 func readable() (paths []string) {
 	for _, pattern := range tools {
 		found, _ := filepath.Glob(pattern) // the patterns are constants and well-formed
@@ -36,7 +36,7 @@ func readable() (paths []string) {
 	return paths
 }
 
-// treeWith returns the tree that holds dir, or "".
+// treeWith returns the directory in trees that contains dir, or "".
 func treeWith(trees []string, dir string) string {
 	for _, tree := range trees {
 		if strings.HasPrefix(dir+"/", tree+"/") {

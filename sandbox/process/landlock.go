@@ -8,14 +8,14 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// These versions of Landlock brought what the sandbox uses (landlock(7)).
+// These are the Landlock ABI versions that introduced the features that the sandbox uses; see landlock(7).
 const (
-	landlockMoves    = 2 // before it, no file can be moved or linked into another directory
+	landlockMoves    = 2 // earlier versions forbid moving or linking a file into another directory
 	landlockTruncate = 3
 	landlockSignals  = 6
 )
 
-// The rights to files, in groups.
+// These are sets of Landlock's file access rights.
 const (
 	mayRead = unix.LANDLOCK_ACCESS_FS_EXECUTE | unix.LANDLOCK_ACCESS_FS_READ_FILE | unix.LANDLOCK_ACCESS_FS_READ_DIR
 	// ofFiles are the rights that a rule for a single file may have.
@@ -36,7 +36,7 @@ func landlockVersion() (int, error) {
 	return 0, fmt.Errorf("this kernel or container has no Landlock, which came with Linux 5.13 and Docker 20.10.18: %w", errno)
 }
 
-// restrict lets this thread and its programs read only the readable paths, and change only the writable ones.
+// restrict limits this thread, and the programs that it runs, to reading `readable` and to reading and writing `writable`.
 func restrict(version int, readable, writable []string) error {
 	handled := unix.LandlockRulesetAttr{Access_fs: firstRights}
 	if version >= landlockMoves {
@@ -48,7 +48,7 @@ func restrict(version int, readable, writable []string) error {
 	if version >= landlockSignals {
 		handled.Scoped = unix.LANDLOCK_SCOPE_SIGNAL | unix.LANDLOCK_SCOPE_ABSTRACT_UNIX_SOCKET
 	}
-	// An older kernel takes the longer structure, because the fields that it does not know are zero.
+	// An older kernel accepts the longer struct, because the fields that it does not know are zero.
 	ruleset, _, errno := unix.Syscall(unix.SYS_LANDLOCK_CREATE_RULESET, uintptr(unsafe.Pointer(&handled)), unsafe.Sizeof(handled), 0)
 	if errno != 0 {
 		return errno
@@ -67,7 +67,7 @@ func restrict(version int, readable, writable []string) error {
 	return nil
 }
 
-// allow adds a rule for a file, or for all below a directory. A path that is out of reach needs none.
+// allow adds a rule for a file or a directory tree. It skips a path that does not exist or is inaccessible.
 func allow(ruleset uintptr, path string, rights uint64) error {
 	fd, err := unix.Open(path, unix.O_PATH|unix.O_CLOEXEC, 0)
 	if err == unix.ENOENT || err == unix.EACCES {

@@ -18,9 +18,9 @@ import (
 	"gavel/sandbox/signals"
 )
 
-// launch gives up this process's rights and replaces it with the command. It returns only if that fails.
+// launch drops this process's privileges and execs the command. It returns only if that fails.
 func launch() report {
-	runtime.LockOSThread() // the restrictions are this thread's, and execve ends all others
+	runtime.LockOSThread() // the restrictions apply only to this thread, so it must call execve
 	var p plan
 	err := gob.NewDecoder(os.NewFile(planFD, "plan")).Decode(&p)
 	if err == nil {
@@ -40,7 +40,7 @@ func launch() report {
 	return report{Launch: errno}
 }
 
-// confine prepares this thread for the command. The filter comes last, because it may deny the other steps.
+// confine applies the sandbox to this thread. The seccomp filter comes last, because it may block the other steps.
 func (p *plan) confine() error {
 	unix.Umask(sandbox.Umask)
 	for _, step := range []struct {
@@ -75,8 +75,8 @@ func setLimits() error {
 	return nil
 }
 
-// dropCapabilities makes root an ordinary user. With no_new_privs no program regains a capability, so it is safe to keep
-// the bounding set if this process cannot change it.
+// dropCapabilities drops all capabilities, so that root has no special privileges. A failure to clear the bounding set
+// is harmless, because no_new_privs keeps programs from regaining a capability.
 func dropCapabilities() error {
 	for c := uintptr(0); unix.Prctl(unix.PR_CAPBSET_DROP, c, 0, 0, 0) == nil; c++ {
 	}

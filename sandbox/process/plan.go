@@ -7,23 +7,23 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// The names with which this program is started as a helper.
+// These are the values of argv[0] that make this program run as a helper.
 const (
 	supervisorName = "gavel-process-supervisor"
 	launcherName   = "gavel-process-launcher"
 )
 
-// self is this program, also after an upgrade has replaced its file.
+// self is the path of the running executable. It stays valid after an upgrade has replaced the file.
 const self = "/proc/self/exe"
 
-// The helpers' descriptors. The launcher gets the first two.
+// These are the file descriptors that the helpers inherit. The launcher gets only the first two.
 const (
 	planFD   = 3 + iota // the plan, from the runner to the launcher
 	reportFD            // reports, to the runner
-	leashFD             // a byte from the runner grants a grace; the end of the pipe kills the command
+	leashFD             // a byte from the runner starts the grace period; EOF kills the command
 )
 
-// plan is what the launcher must do. It travels as gob, which keeps strings that are not UTF-8.
+// plan holds the launcher's instructions. It is encoded as gob, because gob preserves strings that are not UTF-8.
 type plan struct {
 	Argv, Env          []string
 	Dir                string
@@ -31,19 +31,20 @@ type plan struct {
 	Landlock           int
 }
 
-// report says how a command ended. Only the first report counts, so the launcher's failure comes before its exit.
+// report says how a command ended. The runner reads only the first report, so a launcher's own error report overrides
+// the supervisor's later report of the launcher's exit.
 type report struct {
-	Setup    string          // why the sandbox has failed
+	Setup    string          // why the sandbox failed
 	Launch   unix.Errno      // why the program could not be started
-	Status   unix.WaitStatus // of the command, if it has run
+	Status   unix.WaitStatus // the command's wait status, if it ran
 	CPUNanos int64
 }
 
-// send reports to the runner. It fails only if the runner is gone.
+// send writes the report to the runner. It ignores errors, which occur only if the runner is gone.
 func (r report) send() { _ = gob.NewEncoder(os.NewFile(reportFD, "report")).Encode(r) }
 
-// MaybeInit runs a helper if this process was started as one, and then never returns. A program that uses New must
-// call it at the beginning of main. So must its tests.
+// MaybeInit runs a helper if this process was started as one, and then never returns. A program or test that uses New
+// must call MaybeInit at the start of main or TestMain.
 func MaybeInit() {
 	switch os.Args[0] {
 	case supervisorName:

@@ -1,10 +1,10 @@
-// Package process runs commands without namespaces, on Landlock and seccomp, which both work in an ordinary container.
-// It is weaker than the other sandboxes, and only for trying gavel on one's own code: a command runs as the worker's
-// user, in a directory of its own. It can read the machine's tools, write its own directories, and open no socket.
-// When Run returns, the command's processes and files are gone, unless its supervisor got SIGKILL.
+// Package process runs commands without namespaces. It uses Landlock and seccomp, which both work in an ordinary
+// container. It is weaker than the other sandboxes, so use it only to try gavel on your own code. A command runs as the
+// worker's user. It can read the machine's tools and write its own directories, but cannot open sockets. When Run
+// returns, the command's processes and files are gone, unless its supervisor got SIGKILL.
 //
-// Each command has two helpers, which are this program again. The supervisor adopts and ends the command's processes.
-// The launcher gives up its rights and becomes the command.
+// For each command, this program runs again as two helper processes. The supervisor adopts and kills the command's
+// processes. The launcher drops its privileges and execs the command.
 package process
 
 import (
@@ -23,7 +23,7 @@ import (
 
 // Runner is the sandbox.Runner without namespaces.
 type Runner struct {
-	prefix   string   // begins the path of each command's directory
+	prefix   string   // the path prefix of each command's directory
 	readable []string // the machine's files that commands may read
 	landlock int      // the kernel's version of Landlock
 
@@ -32,11 +32,11 @@ type Runner struct {
 	running sync.WaitGroup
 }
 
-// New starts the runner of the worker that owns the directory scratch, and removes what an earlier one has left. Only
-// one runner may use scratch at a time. Errors wrap ErrUnavailable.
+// New returns a runner for the worker that owns the directory scratch. It removes the files that an earlier runner
+// left. Only one runner may use scratch at a time. Errors wrap ErrUnavailable.
 //
-// Commands run in the machine's temporary directory. A farm often lies in a project, and tools that search upwards
-// would find that project's go.mod or .git, which they may not read.
+// Commands run in the machine's temporary directory, because a farm's directory is often inside a project. Tools that
+// search parent directories would find that project's go.mod or .git, and fail to read it.
 func New(scratch string) (*Runner, error) {
 	version, err := landlockVersion()
 	if err != nil {
@@ -55,10 +55,10 @@ func New(scratch string) (*Runner, error) {
 	owner := sha256.Sum256([]byte(scratch))
 	r := &Runner{prefix: filepath.Join(temporary, fmt.Sprintf("gavel-build-%x-", owner[:6])), readable: readable(), landlock: version}
 	if tree := treeWith(r.readable, scratch); tree != "" {
-		return nil, unavailable(fmt.Errorf("builds may read all of %s, so they could read the keys beside %s. Choose a directory elsewhere", tree, scratch))
+		return nil, unavailable(fmt.Errorf("builds may read all of %s, so they could read the keys beside %s. Choose a directory outside that tree", tree, scratch))
 	}
 	for _, dir := range r.directories() {
-		_ = rootfs.Remove(dir) // another user may have made it
+		_ = rootfs.Remove(dir) // ignore errors: the directory may belong to another user
 	}
 	return r, nil
 }
@@ -66,7 +66,7 @@ func New(scratch string) (*Runner, error) {
 // directories returns the directories of this runner's commands.
 func (r *Runner) directories() (dirs []string) {
 	parent, prefix := filepath.Split(r.prefix)
-	entries, _ := os.ReadDir(parent) // Run reports a directory that cannot be used
+	entries, _ := os.ReadDir(parent) // if parent is unusable, Run reports that later
 	for _, e := range entries {
 		if strings.HasPrefix(e.Name(), prefix) {
 			dirs = append(dirs, parent+e.Name())
@@ -75,11 +75,11 @@ func (r *Runner) directories() (dirs []string) {
 	return dirs
 }
 
-// Describe implements sandbox.Runner. Its notes say what the sandbox does not stop on this kernel.
+// Describe implements sandbox.Runner. The notes list the protections that the sandbox lacks on this kernel.
 func (r *Runner) Describe() sandbox.Description {
 	notes := []string{
 		"builds run as your user, without namespaces: they have no /build, /tmp or loopback, and a result that records its path does not reproduce",
-		"a build can see your other processes and the names of your files, and can change the modes and times of your files. Memory, processes and disk are polled, and CPU is not bounded",
+		"a build can see your other processes and the names of your files, and can change the modes and times of your files. Limits on memory, processes and disk are enforced by polling, and CPU is not bounded",
 	}
 	if r.landlock < landlockSignals {
 		notes = append(notes, "a build can send signals to your other processes, because this kernel is older than Linux 6.12")
@@ -112,7 +112,7 @@ func (r *Runner) Run(ctx context.Context, s sandbox.Spec) (sandbox.Result, error
 		return sandbox.Result{}, err
 	}
 	if what := lacking(s); what != "" {
-		return sandbox.Result{}, fmt.Errorf("%w: the sandbox process has no %s", sandbox.ErrRefused, what)
+		return sandbox.Result{}, fmt.Errorf("%w: the sandbox \"process\" has no %s", sandbox.ErrRefused, what)
 	}
 	if err := s.ValidateInputs(); err != nil {
 		return sandbox.Result{}, err

@@ -56,7 +56,7 @@ func TestContract(t *testing.T) {
 	var r *Runner
 	sandboxtest.Contract(t, sandboxtest.Config{
 		New:  func(t testing.TB) sandbox.Runner { r = newRunner(t); return r },
-		Root: sandbox.HostRoot, ForeignRoot: "sha256:" + strings.Repeat("0", 64), ForeignRootSays: "the sandbox process has no images",
+		Root: sandbox.HostRoot, ForeignRoot: "sha256:" + strings.Repeat("0", 64), ForeignRootSays: `the sandbox "process" has no images`,
 		// These ask for namespaces or cgroups. The tests below check what stands in their place.
 		Lacks: []string{
 			"isolation", "variation", "yielding", "inputs/seen", "inputs/not shared between runs", "lifetime/zombies",

@@ -24,8 +24,8 @@ import (
 // supervisor was killed.
 const logPatience = 30 * time.Second
 
-// run runs a valid Spec in a new directory. Its path is random, so a build that records it differs from run to run,
-// and the farm blames the build and not a worker.
+// run runs a valid Spec in a new directory with a random path. A build that records the path therefore differs on each
+// run, so the farm blames the build and not a worker.
 func (r *Runner) run(ctx context.Context, s sandbox.Spec) (res sandbox.Result, err error) {
 	began := time.Now()
 	dir, err := os.MkdirTemp(filepath.Split(r.prefix))
@@ -74,7 +74,7 @@ func environment(s sandbox.Spec, root, tmp string) []string {
 	return sandbox.Environment(s)
 }
 
-// copyInputs makes the command's two directories, and returns the open one with the inputs.
+// copyInputs creates the command's directories root and tmp, copies the inputs into root, and opens root.
 func copyInputs(s sandbox.Spec, root, tmp string) (*os.File, error) {
 	if err := errors.Join(os.Mkdir(root, 0o755), os.Mkdir(tmp, 0o700)); err != nil {
 		return nil, err
@@ -90,7 +90,7 @@ func copyInputs(s sandbox.Spec, root, tmp string) (*os.File, error) {
 
 // execute starts the supervisor, and returns its report when all processes have ended.
 func execute(ctx context.Context, s sandbox.Spec, p plan, log *sandbox.CappedLog, limits *watch) (end report, err error) {
-	var readers, writers [3]*os.File // of the plan, the reports and the leash
+	var readers, writers [3]*os.File // the pipes for planFD, reportFD and leashFD
 	for i := range readers {
 		if readers[i], writers[i], err = os.Pipe(); err != nil {
 			return end, err
@@ -112,7 +112,7 @@ func execute(ctx context.Context, s sandbox.Spec, p plan, log *sandbox.CappedLog
 	for _, theirs := range c.ExtraFiles {
 		theirs.Close()
 	}
-	_ = gob.NewEncoder(plans).Encode(p) // it fails only if a helper has, and the report says why
+	_ = gob.NewEncoder(plans).Encode(p) // fails only if a helper has failed; its report then says why
 	if s.Started != nil {
 		s.Started(c.Process.Pid)
 	}
@@ -128,7 +128,7 @@ func execute(ctx context.Context, s sandbox.Spec, p plan, log *sandbox.CappedLog
 	return end, nil
 }
 
-// result says how the command ended, whatever its limits.
+// result converts the report to a Result, without checking the command's limits.
 func (r report) result(s sandbox.Spec, log *sandbox.CappedLog) sandbox.Result {
 	switch {
 	case r.Launch != 0:

@@ -18,9 +18,9 @@ import (
 // killPause is the time between two rounds of SIGKILL. A process that started during one round dies in the next.
 const killPause = 2 * time.Millisecond
 
-// supervise starts the launcher, and returns when the command and all its descendants have ended. As a subreaper this
-// process becomes the parent of every orphan, so none gets away. It is outside the command's Landlock domain, so the
-// command cannot trace it.
+// supervise starts the launcher, and returns when the command and all its descendants have ended. This process is a
+// subreaper, so it adopts every orphan and no process escapes. The command cannot trace this process, because it is
+// outside the command's Landlock domain.
 func supervise() report {
 	if err := unix.Prctl(unix.PR_SET_CHILD_SUBREAPER, 1, 0, 0, 0); err != nil {
 		return report{Setup: "adopting orphans: " + err.Error()}
@@ -46,7 +46,7 @@ func supervise() report {
 		if n, _ := leash.Read(make([]byte, 1)); n > 0 {
 			inGrace.Store(true)
 			descendants.Signal(os.Getpid(), unix.SIGTERM)
-			_, _ = io.Copy(io.Discard, leash) // any end of the pipe counts
+			_, _ = io.Copy(io.Discard, leash) // wait for EOF; an error means the same
 		}
 		killAll()
 	}()
@@ -54,8 +54,8 @@ func supervise() report {
 	for {
 		var status unix.WaitStatus
 		switch pid, err := unix.Wait4(-1, &status, unix.WALL, nil); {
-		case err == unix.ECHILD && signalled.Load(): // the command's status would be this machine's alone
-			return report{Setup: "another process has told the command's supervisor to end"}
+		case err == unix.ECHILD && signalled.Load(): // the signal was local, so the status is not a reproducible result
+			return report{Setup: "another process sent the command's supervisor a signal to terminate"}
 		case err == unix.ECHILD:
 			r.CPUNanos = cpus.ChildrenNanos()
 			return r
@@ -73,7 +73,7 @@ func killAll() {
 	for ; ; time.Sleep(killPause) {
 		for _, p := range descendants.Of(os.Getpid()) {
 			if p.Group > 1 { // kill(-1) would mean all processes of the user
-				_ = unix.Kill(-p.Group, unix.SIGKILL) // ESRCH means that it has ended
+				_ = unix.Kill(-p.Group, unix.SIGKILL) // ESRCH means that the group has already exited
 			}
 		}
 	}

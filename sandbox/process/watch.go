@@ -19,41 +19,41 @@ import (
 )
 
 const (
-	// A command may exceed a limit for pollInterval. After a slow poll the pause is pollShare times as long as the
-	// poll, which bounds the processor time of polling.
+	// pollInterval is the usual pause between polls, so a command may exceed a limit for that long. After a slow poll,
+	// the pause is pollShare times the poll's duration, which limits the CPU time that polling uses.
 	pollInterval = 25 * time.Millisecond
 	pollShare    = 5
-	// entryBytes is what an empty file counts against the disk limit.
+	// entryBytes is the minimum size that a file counts against the disk limit.
 	entryBytes = 512
 )
 
 // watch ends a command that reaches a limit.
 type watch struct {
 	spec       sandbox.Spec
-	dir        string // with all files of the command
+	dir        string // holds all of the command's files
 	inputBytes int64
-	launched   bool // the launcher has become the command
+	launched   bool // the launcher has exec'd the command
 	memory     procmem.Meter
 
 	mu      sync.Mutex
-	reached *sandbox.Result // by the first limit that was reached; guarded by mu
+	reached *sandbox.Result // the result for the first limit that was reached; guarded by mu
 }
 
 func newWatch(s sandbox.Spec, dir string) *watch {
 	return &watch{spec: s, dir: dir, inputBytes: diskBytes(dir)}
 }
 
-// start watches the processes below a supervisor, until stop is called. Closing the leash kills them.
+// start monitors the supervisor's descendants until stop is called. It kills them by closing the pipe `leash`.
 func (w *watch) start(ctx context.Context, supervisor *os.Process, leash *os.File) (stop func()) {
 	ctx, cancel := context.WithCancel(ctx)
 	context.AfterFunc(ctx, func() {
 		leash.Close()
-		_ = supervisor.Signal(unix.SIGCONT) // before Linux 6.12 the command can stop it; after its end this fails
+		_ = supervisor.Signal(unix.SIGCONT) // before Linux 6.12 the command can SIGSTOP it; fails if it has exited
 	})
 	inTime := w.spec.AtTimeLimit(func() {
 		w.note(&sandbox.Result{Status: sandbox.Timeout, Detail: w.spec.TimeoutDetail()})
 		if w.spec.Grace > 0 {
-			_, _ = leash.Write([]byte{0}) // it fails if the command has ended
+			_, _ = leash.Write([]byte{0}) // fails only if the command has ended
 		}
 		time.AfterFunc(w.spec.Grace, cancel)
 	})
@@ -73,7 +73,7 @@ func (w *watch) start(ctx context.Context, supervisor *os.Process, leash *os.Fil
 	}
 }
 
-// poll returns the first result of look, or nil when ctx has ended.
+// poll calls look repeatedly, and returns its first non-nil result. It returns nil when ctx ends.
 func poll(ctx context.Context, look func() *sandbox.Result) *sandbox.Result {
 	for pause := pollInterval; ; {
 		select {
@@ -112,7 +112,7 @@ func (w *watch) judge(own sandbox.Result) sandbox.Result {
 func (w *watch) processes(supervisor int) *sandbox.Result {
 	var pids []int
 	var threads int64
-	// Look again before counting, because the launcher may have become the command during the first look.
+	// Do not count the launcher. List the processes again afterwards, because the first list may predate the exec.
 	if !w.launched {
 		all := descendants.Of(supervisor)
 		if w.launched = len(all) > 1 || len(all) == 1 && !isLauncher(all[0].ID); !w.launched {
@@ -131,7 +131,8 @@ func (w *watch) processes(supervisor int) *sandbox.Result {
 	return nil
 }
 
-// isLauncher reports whether a process is still this program, whose threads and memory are not the command's.
+// isLauncher reports whether a process still runs this executable. Its threads and memory then do not count as the
+// command's.
 func isLauncher(pid int) bool {
 	own, err := os.Stat(self)
 	theirs, theirErr := os.Stat(fmt.Sprintf("/proc/%d/exe", pid))
@@ -149,7 +150,7 @@ func killed(detail string) *sandbox.Result {
 	return &sandbox.Result{Status: sandbox.Signaled, Signal: int(unix.SIGKILL), Detail: detail}
 }
 
-// diskBytes returns how much disk the files below dir take. It leaves out those that vanish or cannot be listed.
+// diskBytes returns the disk usage of the files below dir. It skips files that vanish or cannot be listed.
 func diskBytes(dir string) (total int64) {
 	const blockBytes = 512 // the unit of stat(2)
 	_ = filepath.WalkDir(dir, func(_ string, e fs.DirEntry, err error) error {
