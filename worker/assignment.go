@@ -41,11 +41,11 @@ type assignment struct {
 	timeoutMillis int64
 	leftMillis    int64 // time from when the worker received the assignment until it expires
 	account       string
-	isolated      bool   // the result must not be sold again
+	isolated      bool   // the result must not be offered for another build
 	roster        uint64 // the coordinators' roster when the build began
 	early         bool   // deliver the result right after the commitment
 	answered      bool   // this worker has already run the shift's rows as direct answers
-	salts         bool   // the opening needs a salted digest
+	salts         bool   // the revealed result must include a salted digest of the outputs
 	rows          rowSelection
 	allowance     allowance
 	warm          warmDirs
@@ -119,8 +119,8 @@ type workshop struct {
 	metrics    metrics
 }
 
-// serve builds an assignment and commits to the result. It reuses a result that an earlier
-// process or try has finished. It returns nil when the assignment needs no more work.
+// serve builds an assignment and commits to the result. It reuses a result that an earlier process or an earlier call
+// has finished. It returns nil when the assignment needs no more work.
 func (w *workshop) serve(ctx context.Context, l assignment) error {
 	defer w.renew(ctx, l)()
 	var starting sync.WaitGroup
@@ -308,7 +308,7 @@ func (w *workshop) try(ctx context.Context, j *Job) (*Product, error) {
 func (w *workshop) openLog(l assignment) (log io.Writer, end func(ctx context.Context, built bool)) {
 	s, again, err := w.logs.open(l)
 	if err != nil {
-		w.log.Warn("the build has no log", "build", full(l.build), "lease", short(l.id), "why", err)
+		w.log.Warn("the build's log could not be opened, so its output is discarded", "build", full(l.build), "lease", short(l.id), "why", err)
 		return io.Discard, func(context.Context, bool) {}
 	}
 	if l.started || again {
@@ -323,7 +323,7 @@ func (w *workshop) openLog(l assignment) (log io.Writer, end func(ctx context.Co
 	}
 }
 
-// sendStart tells the farm that the command has started. The farm accepts that any number of times.
+// sendStart tells the farm that the command has started. It is safe to call more than once.
 func (w *workshop) sendStart(ctx context.Context, l assignment) error {
 	return w.insist(ctx, build.TypeStart, &build.LeaseRef{Build: l.build, Lease: l.id}, l)
 }

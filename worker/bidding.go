@@ -33,10 +33,10 @@ type bidder struct {
 	offered   func() []string // returns the offered platforms
 	class     func() string   // returns the worker's current class
 	log       *slog.Logger
-	unasked   sync.Map // rate pools for which the worker has logged why it gets no work
+	unasked   sync.Map // the rate pools for which the worker has already logged why it gets no work
 }
 
-// A call (a call for bids) is one open auction, decoded and checked.
+// call is a call for bids: one open auction, decoded and checked.
 type call struct {
 	auction, build, action   build.ID
 	platform                 string
@@ -110,7 +110,7 @@ func (b *bidder) decide(c call, r *bidRecord) (why string, err error) {
 	case !b.offers(c.platform):
 		return fmt.Sprintf("platform %s is not offered here", c.platform), nil
 	case b.room().TooSmall(c.platform, c.inputBytes):
-		return fmt.Sprintf("its %d bytes of inputs do not fit into this worker's caches or its disk", c.inputBytes), nil
+		return fmt.Sprintf("the build's %d bytes of inputs do not fit into this worker's caches or its disk", c.inputBytes), nil
 	case c.unstarted >= c.slots:
 		return fmt.Sprintf("all %d slots are taken", c.slots), nil
 	case b.price == nil:
@@ -170,7 +170,7 @@ func (b *bidder) reveal(ctx context.Context, auction build.ID) error {
 		return err
 	}
 	if !found {
-		b.log.Error("cannot open a bid that is not in the journal; its bond will be forfeit", "auction", short(auction))
+		b.log.Error("cannot open a bid that is not in the state database; its bond will be forfeit", "auction", short(auction))
 		return nil
 	}
 	result, err := b.offeredCommitment(auction)

@@ -37,7 +37,7 @@ type blobs interface {
 	cas.Uploader
 }
 
-// Job is an assignment that is being built.
+// Job holds the parameters of an assignment while it is being built.
 type Job struct {
 	Lease, Build build.ID
 	Action       cas.Digest
@@ -100,7 +100,7 @@ type Product struct {
 	// Fetching is how long the download of the image took. It does not count towards the build's usual
 	// duration, because the worker keeps the image for the next build.
 	Fetching time.Duration
-	// Lost is how long the command may have been delayed by builds in extra slots.
+	// Lost is the longest that builds in extra slots may have delayed the command.
 	Lost time.Duration
 	// Salted is the salted digest of the outputs. If an executor leaves it zero, the worker hashes the job's Outputs.
 	Salted build.ID

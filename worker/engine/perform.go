@@ -20,7 +20,7 @@ type Performed struct {
 	// Notes are gavel's remarks about the run.
 	Notes []string
 	Took  time.Duration
-	// Run is the zero value unless there is a spool.
+	// Run holds the side outputs. It is the zero value if Perform got no spool.
 	Run annex.Run
 }
 
