@@ -12,11 +12,11 @@ import (
 	"gavel/cas"
 )
 
-// renamesAtOnce bounds the actions and results that are renamed at the same time. Each reads whole trees, and an
-// account may have 64 calls at a coordinator, of which the pipeline takes 32.
+// renamesAtOnce limits concurrent translations of digests between BLAKE3 and SHA-256. Each translation reads whole
+// trees. A coordinator allows an account 64 concurrent calls, and the pipeline already uses 32.
 const renamesAtOnce = 24
 
-// ActionOf reads the name of the action that a request is about.
+// ActionOf parses the action digest of a request, and reports whether the digest is BLAKE3.
 func ActionOf(p *repb.Digest, f repb.DigestFunction_Value) (d cas.Digest, blake3 bool, err error) {
 	if f != repb.DigestFunction_UNKNOWN && f != repb.DigestFunction_SHA256 && f != repb.DigestFunction_BLAKE3 {
 		return d, false, status.Errorf(codes.InvalidArgument, "digest function %v is not supported: use SHA256 or BLAKE3", f)

@@ -24,10 +24,10 @@ import (
 // refused, so every event of an admitted caller is acknowledged.
 type events struct {
 	admit func(context.Context) (*Session, error)
-	large *semaphore.Weighted // of largeEventsAtOnce
+	large *semaphore.Weighted // has largeEventsAtOnce slots
 }
 
-// RegisterEvents adds the Build Event Service to a gRPC server. admit returns a session with the notes of a call.
+// RegisterEvents adds the Build Event Service to a gRPC server. admit returns a call's session; only its Notes are used.
 func RegisterEvents(to *grpc.Server, admit func(context.Context) (*Session, error)) {
 	bespb.RegisterPublishBuildEventServer(to, events{admit, semaphore.NewWeighted(largeEventsAtOnce)})
 }
@@ -70,7 +70,7 @@ func (e events) PublishBuildToolEventStream(stream bespb.PublishBuildEvent_Publi
 	}
 	raw, ok := grpc.ServerTransportStreamFromContext(stream.Context()).(rawStream)
 	if !ok {
-		return errors.New("this version of gRPC does not let build events be read in pieces")
+		return errors.New("this version of gRPC cannot read a build event in pieces")
 	}
 	var reader *buildevents.Reader
 	var beating sync.WaitGroup
@@ -115,7 +115,7 @@ func (e events) PublishBuildToolEventStream(stream bespb.PublishBuildEvent_Publi
 		go func() { session.Notes.Flush(); close(sent) }()
 		select {
 		case <-sent:
-		case <-time.After(notesTimeout): // a disk hangs
+		case <-time.After(notesTimeout): // do not block Bazel if the farm's disk hangs
 		}
 	}
 	if errors.Is(err, io.EOF) {

@@ -14,7 +14,8 @@ import (
 )
 
 const (
-	// Any stream may read smallEventBytes of an event. Only largeEventsAtOnce streams at a time read up to api.MaxMessageBytes.
+	// Every stream may buffer smallEventBytes of an event. Only largeEventsAtOnce streams at a time may buffer more, up to
+	// api.MaxMessageBytes.
 	smallEventBytes   = 64 << 10
 	largeEventsAtOnce = 16
 )
@@ -29,7 +30,7 @@ type rawStream interface {
 type frame struct {
 	from rawStream
 	left int64
-	err  error // of the stream
+	err  error // the stream's last error
 }
 
 // Read implements io.Reader.
@@ -49,7 +50,7 @@ func (f *frame) Read(to []byte) (int, error) {
 // nextEvent passes the start of a stream's next message to take, and drops the rest. The semaphore `large` has
 // largeEventsAtOnce slots. The error is io.EOF after the last message.
 func nextEvent(from rawStream, large *semaphore.Weighted, take func(request []byte, whole bool)) error {
-	prefix, err := from.Read(5) // whether it is compressed, and its length
+	prefix, err := from.Read(5) // gRPC's header: a compression flag and the message's length
 	if err != nil {
 		return err
 	}

@@ -29,18 +29,18 @@ import (
 )
 
 const (
-	// maxStreamsPerConnection bounds the calls of one connection; a client queues further ones. Each action that runs or
-	// waits has a call, so a low bound would hold up the uploads of the next ones.
+	// maxStreamsPerConnection limits the concurrent calls of one connection. A client queues further calls. Each running
+	// or queued action keeps a call open, so a low limit would block the uploads of later actions.
 	maxStreamsPerConnection = 16384
 	// minPing is the shortest time between two keepalive pings of a client. gRPC's default of 5 minutes would end the
 	// connections of Siso and Buck2.
 	minPing = 5 * time.Second
 )
 
-// Guard returns the options of a gRPC server that serves REAPI, with the limits of its messages and connections. A
-// request that cannot be decoded, that has more than cas.MaxListItems items or that names an impossible instance gets
-// INVALID_ARGUMENT. No call ends with UNKNOWN. Other services of the server keep their statuses. Interceptors of earlier
-// options see the final status.
+// Guard returns the options for a gRPC server that serves REAPI. They limit messages and connections. A request gets
+// INVALID_ARGUMENT if it cannot be decoded, has more than cas.MaxListItems items or has an invalid instance name. No
+// REAPI call ends with UNKNOWN. The statuses of the server's other services are not changed. Interceptors that earlier
+// options have installed see the final status.
 func Guard() []grpc.ServerOption {
 	return []grpc.ServerOption{
 		grpc.MaxRecvMsgSize(api.MaxListMessageBytes), grpc.MaxSendMsgSize(api.MaxAnswerBytes), grpc.MaxConcurrentStreams(maxStreamsPerConnection),
@@ -60,8 +60,8 @@ func listsBlobs(request proto.Message) bool {
 	return false
 }
 
-// guarded reports whether a method or a message belongs to REAPI, to Google's services that it uses,
-// or to the call by which the farm translates its actions.
+// guarded reports whether a method or message name belongs to REAPI, to the Google services that REAPI uses, or to the
+// farm's Rename call.
 func guarded(name string) bool {
 	name = strings.TrimPrefix(name, "/")
 	for _, prefix := range []string{"build.bazel.", "google.bytestream.", "google.longrunning.", "google.devtools.build.", "gavel.v1.Farm/Rename", "gavel.v1.RenameRequest"} {
@@ -93,7 +93,7 @@ func (c guardCodec) Unmarshal(data mem.BufferSlice, to any) (err error) {
 	if !guarded(string(of.FullName())) {
 		return c.CodecV2.Unmarshal(data, to)
 	}
-	if of.ParentFile().Package() != "google.bytestream" { // it has no lists, and a copy would slow uploads down
+	if of.ParentFile().Package() != "google.bytestream" { // ByteStream messages have no lists, and a copy would slow uploads
 		whole := data.MaterializeToBuffer(mem.DefaultBufferPool())
 		defer whole.Free()
 		data, err = mem.BufferSlice{whole}, cas.CheckItems(whole.ReadOnlyData(), m)
@@ -109,7 +109,7 @@ func (c guardCodec) Unmarshal(data mem.BufferSlice, to any) (err error) {
 
 // refuse stores the reason for a refusal in a request: one byte with the code, and then the text.
 func refuse(request proto.Message, why *status.Status) {
-	if _, ok := request.(*bespb.PublishLifecycleEventRequest); ok { // it only feeds a page, and a refusal would fail the build
+	if _, ok := request.(*bespb.PublishLifecycleEventRequest); ok { // only a web page needs it; a refusal would fail the build
 		proto.Reset(request)
 		return
 	}
@@ -126,7 +126,7 @@ func refusalIn(request any) error {
 	unknown := m.ProtoReflect().GetUnknown()
 	if number, _, n := protowire.ConsumeTag(unknown); n > 0 && number == refusalField {
 		why, _ := protowire.ConsumeBytes(unknown[n:])
-		code := codes.InvalidArgument // also if the client itself has sent the field
+		code := codes.InvalidArgument // the default, because a client could also set this field itself
 		if len(why) > 0 && codes.Code(why[0]) == codes.ResourceExhausted {
 			code = codes.ResourceExhausted
 		}
@@ -206,7 +206,7 @@ func statusOf(err error) *status.Status {
 	default:
 		code = codes.Internal
 	}
-	// A message may quote megabytes of a request. It travels in a header, and must be UTF-8.
+	// A message may quote megabytes of a request. gRPC sends the message in a header, so it must be short and valid UTF-8.
 	if len(s.Message) > maxStatusBytes {
 		s.Message = s.Message[:maxStatusBytes/2] + "…" + s.Message[len(s.Message)-maxStatusBytes/2:]
 	}

@@ -11,7 +11,7 @@ import (
 // caller is authenticated. gRPC then decodes it like any message of that size.
 const inflatingAtOnce = 4
 
-// Siso can compress its calls with gzip. gRPC has one list of compressors for the whole program.
+// Siso can compress its calls with gzip. The compressor is registered in init, because gRPC's registry is global.
 func init() {
 	encoding.RegisterCompressor(boundedGzip{encoding.GetCompressor(gzip.Name), make(chan struct{}, inflatingAtOnce)})
 }

@@ -18,9 +18,9 @@ import (
 )
 
 const (
-	// offeredFor is how long a blob of a result waits for its download. Clients download right after their answer.
+	// offeredFor is how long a result's blob is served from memory. Clients download it right after they get the result.
 	offeredFor = 5 * time.Second
-	// maxOffered limits the blobs that wait for their download.
+	// maxOffered limits the number of blobs that are offered for download at one time.
 	maxOffered = 1 << 14
 	// minHeldBytes is how many bytes of blobs stay in memory even if they are unused.
 	minHeldBytes = 2 << 20
@@ -36,14 +36,14 @@ type Memory struct {
 
 // NewMemory returns an empty Memory.
 func NewMemory() *Memory {
-	offered, _ := lru.New[cas.Digest, time.Time](maxOffered) // it fails only without a size
+	offered, _ := lru.New[cas.Digest, time.Time](maxOffered) // fails only if the size is not positive
 	return &Memory{held.NewShrinking(minHeldBytes), offered}
 }
 
 // Serves makes the proxy of server s use m. Call it before s starts serving.
 func (m *Memory) Serves(s *Server) { s.memory = m }
 
-// Offer keeps blobs that the farm has just sent or accepted, for the next download.
+// Offer caches blobs that the farm has just sent or accepted. Each may be served from memory for one download.
 func (m *Memory) Offer(blobs ...[]byte) {
 	m.Add(blobs...)
 	for _, raw := range blobs {
@@ -54,7 +54,7 @@ func (m *Memory) Offer(blobs ...[]byte) {
 	}
 }
 
-// covers reports whether a blob with this name is kept. Images have a store of their own.
+// covers reports whether m can cache the blob r. Blobs of images are excluded, because they are in a separate store.
 func (m *Memory) covers(r cas.Resource) bool {
 	return m != nil && !r.Blake3 && r.Instance != api.ImagesInstance && r.Digest.Size <= held.MaxBlobBytes
 }
@@ -81,7 +81,7 @@ func (m *Memory) uploaded(r cas.Resource, data []byte, zstd bool) {
 			return
 		}
 		defer plain.Close()
-		data, _ = io.ReadAll(io.LimitReader(plain, r.Digest.Size)) // an error leaves it too short
+		data, _ = io.ReadAll(io.LimitReader(plain, r.Digest.Size)) // after an error, data is too short and is not cached
 	}
 	if int64(len(data)) == r.Digest.Size {
 		m.Add(data)
@@ -99,14 +99,14 @@ func (u *upload) add(m *Memory, q *bspb.WriteRequest) {
 	if u.data == nil && q.ResourceName != "" {
 		var plain string
 		plain, u.zstd = cas.PlainName(q.ResourceName)
-		u.name, _ = cas.ParseWriteName(plain) // the farm refuses a wrong name
+		u.name, _ = cas.ParseWriteName(plain) // an invalid name needs no check here: the farm refuses it
 	}
 	if m.covers(u.name) && len(u.data) <= held.MaxBlobBytes {
 		u.data = append(u.data, q.Data...)
 	}
 }
 
-// inBatch names a blob of a batch. Any digest function but SHA-256 counts as BLAKE3.
+// inBatch returns the resource of a blob in a batch request. Any digest function except SHA-256 counts as BLAKE3.
 func inBatch(instance string, by repb.DigestFunction_Value, d *repb.Digest) cas.Resource {
 	return cas.Resource{Instance: instance, Blake3: by != repb.DigestFunction_UNKNOWN && by != repb.DigestFunction_SHA256, Digest: cas.Digest{Hash: d.GetHash(), Size: d.GetSizeBytes()}}
 }
@@ -128,10 +128,10 @@ func (m *Memory) batch(q *repb.BatchReadBlobsRequest) *repb.BatchReadBlobsRespon
 	return out
 }
 
-// read serves a read of ByteStream if it names an offered blob.
+// read serves a ByteStream read from memory if the blob is offered.
 func (m *Memory) read(q *bspb.ReadRequest, to bspb.ByteStream_ReadServer) (taken bool, err error) {
 	name, zstd := cas.PlainName(q.ResourceName)
-	resource, _ := cas.ParseReadName(name) // the farm refuses a wrong name
+	resource, _ := cas.ParseReadName(name) // an invalid name needs no check here: the farm refuses it
 	raw, ok := m.take(resource)
 	if !ok {
 		return false, nil

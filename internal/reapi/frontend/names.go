@@ -11,10 +11,10 @@ import (
 	"gavel/cas"
 )
 
-// maxInstanceBytes bounds the name of an instance, so that a resource name of ByteStream has room for it.
+// maxInstanceBytes limits the length of an instance name, so that the name fits into a ByteStream resource name.
 const maxInstanceBytes = 1024
 
-// reservedIn returns the first segment of a name that REAPI forbids in the name of an instance, or "".
+// reservedIn returns the first path segment of name that REAPI forbids in instance names, or "".
 func reservedIn(name string) string {
 	reserved := cas.ReservedSegments()
 	for segment := range strings.SplitSeq(name, "/") {
@@ -25,7 +25,7 @@ func reservedIn(name string) string {
 	return ""
 }
 
-// checkInstance refuses the name of an instance that cannot begin the names of blobs and operations.
+// checkInstance returns an error if an instance name is too long or has a reserved segment.
 func checkInstance(name string) error {
 	if len(name) > maxInstanceBytes {
 		return status.Errorf(codes.InvalidArgument, "the instance name has %d bytes, at most %d are allowed", len(name), maxInstanceBytes)
@@ -36,7 +36,7 @@ func checkInstance(name string) error {
 	return nil
 }
 
-// under returns a name within an instance.
+// under prefixes name with the instance name, if there is one.
 func under(instance, name string) string {
 	if instance == "" {
 		return name
@@ -49,10 +49,10 @@ type named struct {
 	instance string
 	action   cas.Digest
 	blake3   bool   // the digest is BLAKE3, as are the digests inside the action
-	apart    string // random if the execution runs beside another of the same action; else empty
+	apart    string // a random suffix if another execution of the same action is running; otherwise empty
 }
 
-// An operation's name is [INSTANCE/]operations/[blake3/]HASH/SIZE[~APART], so that every process finds the action again.
+// An operation's name is [INSTANCE/]operations/[blake3/]HASH/SIZE[~APART], so any process can derive the action from it.
 const operationsSegment, blake3Segment, apartMark = "operations/", "blake3/", "~"
 
 // operation returns the name of the operation that executes the action.
@@ -67,7 +67,7 @@ func (n named) operation() string {
 	return under(n.instance, operationsSegment+name)
 }
 
-// actionOf reads the name of an operation.
+// actionOf parses the name of an operation.
 func actionOf(operation string) (n named, err error) {
 	instance, rest, _ := strings.Cut("/"+operation, "/"+operationsSegment)
 	n.instance = strings.TrimPrefix(instance, "/")

@@ -23,27 +23,28 @@ import (
 )
 
 const (
-	// MaxNotes bounds the notes of one call, maxNoteText each text in a note, and maxCallConsole the parts of
-	// consoles. So a call has at most about two megabytes.
+	// MaxNotes limits the number of notes in one call. maxNoteText limits each text in a note, and maxCallConsole limits a
+	// call's console output. So a call has at most about two megabytes.
 	MaxNotes       = 1000
 	maxNoteText    = 160
 	maxCallConsole = 1 << 20
 	// These limit the notes that wait while the farm is unreachable. Later notes are dropped.
 	maxWaitingNotes   = 20 * MaxNotes
 	maxWaitingConsole = 16 * maxCallConsole
-	// notesPause is how long notes are gathered, so that a busy farm gets few calls.
+	// notesPause is how long notes are collected before they are sent, so that a busy farm gets few calls.
 	notesPause = 500 * time.Millisecond
-	// notesTimeout bounds the sending of all notes that wait.
+	// notesTimeout is the timeout for sending all queued notes.
 	notesTimeout = 5 * time.Second
 )
 
-// Notes sends the farm the outcome of each invocation's actions, for the web pages. No action waits for that. Notes that
-// the farm does not accept are dropped, and the next call names their invocations. A nil *Notes sends nothing.
+// Notes reports the outcomes of each invocation's actions to the farm, for the web pages. No action waits for a report.
+// If the farm does not accept notes, they are dropped, and the next call marks their invocations as incomplete. A nil
+// *Notes sends nothing.
 type Notes struct {
 	// Console is the key to which Bazel's console is encrypted. Without one the console is dropped. Set it
 	// before the first call.
 	Console *buildevents.Key
-	// Shared reports whether the account's team reads its consoles now. It may be nil. Set it before the first call.
+	// Shared reports whether the account's team may read console output now. It may be nil. Set it before the first call.
 	Shared func(context.Context) bool
 
 	send    func(context.Context, *gavelv1.InvocationNotes) error
@@ -52,7 +53,7 @@ type Notes struct {
 	mu      sync.Mutex // guards the fields below
 	waiting []*gavelv1.InvocationNote
 	console int             // the bytes of console text in the waiting notes
-	lost    map[string]bool // up to MaxNotes invocations of which notes were dropped
+	lost    map[string]bool // the invocations that have lost notes; at most MaxNotes
 }
 
 // NewNotes returns Notes that use send to reach the farm.
@@ -70,7 +71,7 @@ func (n *Notes) consoleKey(ctx context.Context) *buildevents.Key {
 	return n.Console
 }
 
-// Bounded returns a copy of a note with a limited size. Long texts are shortened, and keep their ends.
+// Bounded returns a copy of a note with a limited size. Long texts are cut in the middle.
 func Bounded(n *gavelv1.InvocationNote) *gavelv1.InvocationNote {
 	cut := func(s string) string {
 		if len(s) > maxNoteText {
@@ -110,7 +111,7 @@ func (n *Notes) add(note *gavelv1.InvocationNote) {
 	}
 }
 
-// lose remembers the invocations of notes that are dropped; n.mu is held.
+// lose records the invocations of dropped notes. The caller holds n.mu.
 func (n *Notes) lose(notes ...*gavelv1.InvocationNote) {
 	for _, note := range notes {
 		if len(n.lost) < MaxNotes {
@@ -123,7 +124,7 @@ func incomplete(invocation string) *gavelv1.InvocationNote {
 	return &gavelv1.InvocationNote{Invocation: invocation, Detail: buildevents.Incomplete}
 }
 
-// Flush sends the notes that wait.
+// Flush sends the queued notes.
 func (n *Notes) Flush() {
 	if n == nil {
 		return
@@ -146,7 +147,7 @@ func (n *Notes) Flush() {
 		for console := 0; count < min(len(rest), MaxNotes) && console < maxCallConsole; count++ {
 			console += len(rest[count].Console)
 		}
-		if n.send(ctx, &gavelv1.InvocationNotes{Batch: rand.Uint64() | 1, Notes: rest[:count]}) != nil { // the farm is away, full or of an earlier release
+		if n.send(ctx, &gavelv1.InvocationNotes{Batch: rand.Uint64() | 1, Notes: rest[:count]}) != nil { // the farm is unreachable, full or too old
 			n.mu.Lock()
 			n.lose(rest...)
 			n.mu.Unlock()
@@ -156,7 +157,7 @@ func (n *Notes) Flush() {
 	}
 }
 
-// Cached notes that the action cache answered the call of ctx with a result.
+// Cached records that the action cache returned r. The invocation is taken from the request metadata in ctx.
 func (n *Notes) Cached(ctx context.Context, r *repb.ActionResult) { NoteHit(ctx, n, nil, r) }
 
 // NoteHit is like Notes.Cached, but also takes the request, which names the action.
@@ -170,12 +171,12 @@ func NoteHit(ctx context.Context, n *Notes, q *repb.GetActionResultRequest, r *r
 	n.stillDiffers(m, r)
 }
 
-// addTo names the action in its note, so that a later run can be compared with it.
+// addTo stores the action's digest in a note, so that a later run can be compared with this one.
 func (n named) addTo(note *gavelv1.InvocationNote) {
 	note.Action, note.ActionBytes, note.Blake3 = new(n.action.Sum())[:], n.action.Size, n.blake3
 }
 
-// stillDiffers notes a result from the cache that did not reproduce when it was built.
+// stillDiffers adds a note if a cached result was found not reproducible when it was built.
 func (n *Notes) stillDiffers(m *repb.RequestMetadata, r *repb.ActionResult) {
 	if pipeline.IsNotReproducible(r) {
 		note := noteOf(gavelv1.InvocationNote_KIND_DIFFERS, m, r)
@@ -209,7 +210,7 @@ func (n *Notes) whenVerified(m *repb.RequestMetadata, a pipeline.Answer, step ui
 	if a.Final == nil {
 		note(a)
 	} else if n != nil {
-		go func() { // it ends with the pipeline
+		go func() { // this goroutine ends at the latest when the pipeline stops
 			answered := time.Now()
 			if final, err := a.Final(); err == nil {
 				note(final)
@@ -240,7 +241,7 @@ func (n *Notes) answered(m *repb.RequestMetadata, op *operation, asked time.Time
 		note.Kind = gavelv1.InvocationNote_KIND_CACHED
 		n.stillDiffers(m, answer.Result)
 	case end.Code() == codes.FailedPrecondition && len(answer.Status.Details) > 0:
-		return // the client uploads what is missing and asks again
+		return // the client will upload the missing blobs and retry
 	case end.Code() != codes.OK:
 		note.Kind, note.Detail = gavelv1.InvocationNote_KIND_FAILED, end.Message()
 	case answer.Result.GetExitCode() != 0:

@@ -33,16 +33,16 @@ type operation struct {
 	key
 	cancel context.CancelCauseFunc
 	fresh  bool        // the operation skips the cache
-	hit    atomic.Bool // the result came from the cache; a client that had to wait for it is still told "executed"
+	hit    atomic.Bool // the result came from the cache, even if a client that waited for it is told "executed"
 
-	invocation string                    // of the request that started it
+	invocation string                    // the invocation whose request started the operation
 	noted      *gavelv1.InvocationAnswer // the answer, for other invocations that share the operation; set before the operation ends
 
 	mu sync.Mutex // guards the fields below
 	pipeline.Progress
-	response  *repb.ExecuteResponse // nil until it has ended
+	response  *repb.ExecuteResponse // nil until the operation has ended
 	runMillis int64                 // the command's run time
-	times     *gavelv1.ActionTimes  // nil unless a worker has run it
+	times     *gavelv1.ActionTimes  // nil unless a worker has run the action
 	output    string                // the action's first declared output
 	changed   chan struct{}         // closed at the next change
 	followers int
@@ -104,7 +104,7 @@ func (op *operation) report() (out *longrunningpb.Operation, changed <-chan stru
 	return out, op.changed, err
 }
 
-// join adds a follower, and reports whether the operation can still be followed.
+// join adds a follower. It returns false if the operation was abandoned, or, without alsoEnded, has ended or was cancelled.
 func (op *operation) join(alsoEnded bool) bool {
 	op.mu.Lock()
 	defer op.mu.Unlock()
@@ -118,7 +118,7 @@ func (op *operation) join(alsoEnded bool) bool {
 	return true
 }
 
-// leave takes a follower away. The action is cancelled if nobody comes back for it.
+// leave removes a follower. The action is cancelled if it then has no follower for abandonedAfter.
 func (op *operation) leave() {
 	op.mu.Lock()
 	defer op.mu.Unlock()
@@ -135,7 +135,7 @@ func (op *operation) leave() {
 	})
 }
 
-// follow sends the state of a joined operation until the operation ends, and then leaves it.
+// follow sends an operation's state until the operation ends, and then calls leave. The caller must have called join.
 func (op *operation) follow(ctx context.Context, send func(*longrunningpb.Operation) error) error {
 	defer op.leave()
 	alive := time.NewTicker(aliveEvery)

@@ -17,10 +17,10 @@ import (
 	"gavel/internal/reapi/pipeline"
 )
 
-// maxListBytes bounds a page of operations, with its framing, below the 4 MiB that gRPC's clients take.
+// maxListBytes limits a page of operations, so that the page with its framing fits gRPC's default limit of 4 MiB.
 const maxListBytes = 4<<20 - 128<<10
 
-// find returns an operation of a call's session.
+// find returns the named operation from the caller's session.
 func (s *Server) find(ctx context.Context, name string) (*operation, error) {
 	session, err := s.admit(ctx)
 	if err != nil {
@@ -49,7 +49,7 @@ func (s *Server) GetOperation(ctx context.Context, q *longrunningpb.GetOperation
 	return out, err
 }
 
-// CancelOperation implements Operations: the farm gives the build up, unless others want it too.
+// CancelOperation implements Operations. The farm cancels the build unless other clients still wait for it.
 func (s *Server) CancelOperation(ctx context.Context, q *longrunningpb.CancelOperationRequest) (*emptypb.Empty, error) {
 	op, err := s.find(ctx, q.Name)
 	if err != nil {
@@ -64,7 +64,7 @@ func (s *Server) CancelOperation(ctx context.Context, q *longrunningpb.CancelOpe
 	return &emptypb.Empty{}, nil
 }
 
-// DeleteOperation implements Operations: the client is no longer interested, and the action goes on for the others.
+// DeleteOperation implements Operations. It only checks that the operation exists. The action continues for other clients.
 func (s *Server) DeleteOperation(ctx context.Context, q *longrunningpb.DeleteOperationRequest) (*emptypb.Empty, error) {
 	_, err := s.find(ctx, q.Name)
 	return &emptypb.Empty{}, err
@@ -85,7 +85,7 @@ func (s *Server) WaitOperation(ctx context.Context, q *longrunningpb.WaitOperati
 		defer cancel()
 	}
 	err = op.follow(ctx, func(now *longrunningpb.Operation) error { last = now; return nil })
-	if last != nil { // also when the time is over
+	if last != nil { // after a timeout, return the last state instead of an error
 		err = nil
 	}
 	return last, err
@@ -136,7 +136,7 @@ func (s *Server) ReadStdout(q *bspb.ReadRequest, to bspb.ByteStream_ReadServer) 
 	skip := q.ReadOffset
 	return session.Pipeline.ReadLog(to.Context(), [32]byte(raw), func(text []byte, anew bool) error {
 		if anew {
-			text = append([]byte("\ngavel: another worker begins the command again\n"), text...)
+			text = append([]byte("\ngavel: the command was restarted on another worker\n"), text...)
 		}
 		cut := min(skip, int64(len(text)))
 		if skip -= cut; int64(len(text)) == cut {

@@ -15,16 +15,16 @@ import (
 const (
 	// keptFor is how long clients can still look up an ended operation.
 	keptFor = 5 * time.Minute
-	// maxUnseenBytes bounds the operations that ended while no client followed them. Their clients poll, or reconnect.
+	// maxUnseenBytes limits the memory of operations that ended with no client connected. Their clients poll or reconnect.
 	maxUnseenBytes = 128 << 20
-	// maxSeenBytes bounds the other ended operations. A client asks for one only if the answer was lost on its way.
-	// If it is forgotten by then, WaitExecution finds the result in the cache or the build on the farm.
+	// maxSeenBytes limits the memory of the other ended operations. A client asks for one only if the response was lost.
+	// If the operation has been dropped by then, WaitExecution finds the result in the cache or the build on the farm.
 	maxSeenBytes = 8 << 20
-	// operationBytes is the memory of an ended operation, beside its encoded response.
+	// operationBytes estimates the memory that an ended operation uses in addition to its encoded response.
 	operationBytes = 3 << 10
 )
 
-// key names an operation among those of all sessions.
+// key identifies an operation across all sessions.
 type key struct {
 	session build.ID
 	named
@@ -37,14 +37,14 @@ type operations struct {
 	seen, unseen endedList
 }
 
-// endedList has ended operations, the oldest first.
+// endedList holds ended operations, oldest first.
 type endedList struct {
 	list.List // of *ended
 	bytes     int
 }
 
 type ended struct {
-	op     *operation // nil once it is forgotten
+	op     *operation // nil after forget has dropped the operation
 	bytes  int
 	expiry *time.Timer
 }
@@ -69,7 +69,6 @@ func (t *operations) find(k key) *operation {
 	return t.byKey[k]
 }
 
-// inSession returns the operations of a session.
 func (t *operations) inSession(session build.ID) (out []*operation) {
 	t.mu.Lock()
 	defer t.mu.Unlock()

@@ -15,8 +15,8 @@ import (
 	"gavel/internal/protocol/assured"
 )
 
-// Proxy passes calls for blobs and cached results on to the farm, with the account's key. With a
-// Server it serves all that a client of REAPI needs.
+// Proxy forwards calls for blobs and cached results to the farm, and authenticates them with the account's key. A Proxy
+// and a Server together provide all services that a REAPI client needs.
 type Proxy struct {
 	repb.UnimplementedCapabilitiesServer
 	repb.UnimplementedContentAddressableStorageServer
@@ -30,7 +30,7 @@ type Proxy struct {
 	server  *Server // nil if executions are also passed on to the farm
 }
 
-// NewProxy makes a proxy to the farm at conn, beside s.
+// NewProxy returns a proxy that forwards calls over conn. s executes actions, and may be nil.
 func NewProxy(conn grpc.ClientConnInterface, s *Server) *Proxy {
 	return &Proxy{offers: repb.NewCapabilitiesClient(conn), blobs: repb.NewContentAddressableStorageClient(conn), results: repb.NewActionCacheClient(conn), streams: bspb.NewByteStreamClient(conn), assets: assetProxy{farm: conn}, server: s}
 }
@@ -59,7 +59,7 @@ func (p *Proxy) Register(to *grpc.Server) {
 // GetCapabilities implements repb.CapabilitiesServer. It returns the farm's capabilities, and adds execution.
 func (p *Proxy) GetCapabilities(ctx context.Context, q *repb.GetCapabilitiesRequest) (*repb.ServerCapabilities, error) {
 	out, err := p.offers.GetCapabilities(assured.WithMetadata(assured.AsClient(ctx), assured.MetadataOf(ctx)), q)
-	if status.Code(err) == codes.Unimplemented { // the farm runs an earlier release, so offer the capabilities of all releases
+	if status.Code(err) == codes.Unimplemented { // the farm is older, so offer what every release supports
 		return server.Capabilities(true), nil
 	}
 	if err == nil && out.ExecutionCapabilities != nil {
@@ -142,7 +142,7 @@ func (p *Proxy) Read(q *bspb.ReadRequest, to bspb.ByteStream_ReadServer) error {
 	return pass(from, err, to.Send)
 }
 
-// pass sends all messages of a stream on.
+// pass forwards all messages of a stream to send.
 func pass[M any](from interface{ Recv() (*M, error) }, err error, send func(*M) error) error {
 	for err == nil {
 		var m *M
@@ -167,7 +167,7 @@ func (p *Proxy) Write(from bspb.ByteStream_WriteServer) error {
 		seen.add(p.memory(), q)
 		return to.Send(q)
 	}
-	if err := pass(from, nil, send); err != nil { // Send gives io.EOF if the farm has answered: it has the blob, or an error
+	if err := pass(from, nil, send); err != nil { // Send returns io.EOF if the farm already has the blob or has failed
 		return err
 	}
 	answer, err := to.CloseAndRecv()

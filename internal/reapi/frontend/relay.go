@@ -14,7 +14,7 @@ import (
 	"gavel/raftfsm/build"
 )
 
-// UserHeader keeps the operations of a token's users apart. It gives no rights.
+// UserHeader is the header that identifies a token's user, so that users do not share operations. It grants no rights.
 const UserHeader = "gavel-user-bin"
 
 // RegisterRelay adds the REAPI services to a gRPC server, and forwards all their calls to the farm with a token. The

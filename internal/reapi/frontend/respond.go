@@ -22,10 +22,10 @@ import (
 	"gavel/raftfsm/build"
 )
 
-// maxRemarksBytes limits the remarks in an answer's message. The answer's server log has all remarks.
+// maxRemarksBytes limits how much of gavel's remarks goes into a response's message. The server log has the full text.
 const maxRemarksBytes = 8 << 10
 
-// notReproducible is a remark on a result, also if it comes from the cache.
+// notReproducible is the remark for a result that does not reproduce, whether it is new or cached.
 const notReproducible = "This result is not reproducible: the same inputs gave different results. gavel flaky names the cause\n"
 
 // respond executes an action and returns the response for the client.
@@ -41,7 +41,7 @@ func (s *Server) respond(ctx context.Context, session *Session, op *operation, a
 	case err == nil && answer.Cached:
 		op.hit.Store(true)
 		if pipeline.IsNotReproducible(answer.Result) {
-			id, row, _ := pipeline.BuildOf(answer.Result.ExecutionMetadata.Worker) // without a build there is no link
+			id, row, _ := pipeline.BuildOf(answer.Result.ExecutionMetadata.Worker) // if this fails, id is zero and the message has no link
 			out.Message = strings.TrimSpace(notReproducible + session.whereToLook(id, row, a.Metadata))
 		}
 		return out
@@ -54,7 +54,7 @@ func (s *Server) respond(ctx context.Context, session *Session, op *operation, a
 			out.ServerLogs = map[string]*repb.LogFile{"gavel": {Digest: answer.RemarksDigest.Proto(), HumanReadable: true}}
 		}
 		if answer.Of.Action.Test && err == nil && remarks == "" && answer.Result.ExitCode != 0 {
-			return out // Bazel would write a message into the test's log
+			return out // add no message, because Bazel would write it into the test's log
 		}
 		if pipeline.IsNotReproducible(answer.Result) {
 			remarks += notReproducible
@@ -71,13 +71,13 @@ func (s *Server) respond(ctx context.Context, session *Session, op *operation, a
 	}
 	where := session.whereToLook(op.progress().Build, row, a.Metadata)
 	out.Status, out.Message = statusOf(err).Proto(), strings.TrimSpace(remarks+where)
-	if out.Status.GetCode() == int32(codes.FailedPrecondition) && where != "" { // Bazel prints only the status then
+	if out.Status.GetCode() == int32(codes.FailedPrecondition) && where != "" { // Bazel prints only the status for this code
 		out.Status.Message += "\n" + where
 	}
 	return out
 }
 
-// remarksOn returns gavel's own lines about an answer.
+// remarksOn returns gavel's remarks on an answer, followed by a hint if one applies.
 func remarksOn(a pipeline.Answer) string {
 	text := strings.ToValidUTF8(string(a.Remarks[:min(len(a.Remarks), maxRemarksBytes)]), "")
 	if text != "" && !strings.HasSuffix(text, "\n") {
@@ -86,13 +86,13 @@ func remarksOn(a pipeline.Answer) string {
 	switch r := a.Result; {
 	case a.Manifest.Status == build.StatusTimeout:
 		text += fmt.Sprintf("The command was stopped at its time limit of %v: raise the action's own timeout, such as a test's, "+
-			"or if it has none the platform property default-timeout\n", time.Duration(a.Of.Action.TimeoutMillis)*time.Millisecond)
+			"or the platform property default-timeout if the action has no timeout\n", time.Duration(a.Of.Action.TimeoutMillis)*time.Millisecond)
 	case a.Manifest.Status == build.StatusOOM:
 		text += "The command ran out of memory: raise its limit with the platform property memory\n"
-	case r.ExitCode != 0 && (wantsRoom(r.StdoutRaw) || wantsRoom(r.StderrRaw)): // a worker sees no full disk if the command has cleaned up
+	case r.ExitCode != 0 && (wantsRoom(r.StdoutRaw) || wantsRoom(r.StderrRaw)): // the worker misses a full disk if the command cleans up
 		text += "If the command has filled /build or /tmp, the platform property disk gives it more room\n"
 	case r.ExitCode != 0 && (wantsNetwork(r.StdoutRaw) || wantsNetwork(r.StderrRaw)):
-		text += "Builds see no network: what an action needs must be among its inputs\n"
+		text += "Builds see no network: declare every file that the action needs as an input\n"
 	case r.ExitCode == 0 && a.Of.Action.Test:
 		text += "This is a test: its reports and streams are not compared\n"
 	}
@@ -107,7 +107,7 @@ func (s *Session) whereToLook(id build.ID, row int, m *repb.RequestMetadata) str
 	if id == (build.ID{}) {
 		return ""
 	}
-	text := fmt.Sprintf("gavel status %x%s shows what became of it", id, s.Flags)
+	text := fmt.Sprintf("gavel status %x%s shows the state of this build", id, s.Flags)
 	if s.Pages == "" {
 		return text
 	}
@@ -181,6 +181,6 @@ func (s *Server) renameAnswer(ctx context.Context, session *Session, answer *pip
 		return err
 	}
 	r.StdoutDigest, r.StderrDigest = cmp.Or(sealed[0], r.StdoutDigest), cmp.Or(sealed[1], r.StderrDigest)
-	answer.Result, answer.RemarksDigest = r, cas.Empty // the message has the remarks
+	answer.Result, answer.RemarksDigest = r, cas.Empty // the remarks are already in the response's message
 	return nil
 }

@@ -20,9 +20,9 @@ import (
 )
 
 const (
-	// maxSealed bounds the streams that a proxy remembers. Clients read one right after their answer.
+	// maxSealed limits how many encrypted streams a proxy remembers. Clients read a stream right after they get its result.
 	maxSealed = 1 << 16
-	// sealedChunkBytes is the most that one message of ByteStream carries.
+	// sealedChunkBytes is the maximum size of the data in one ByteStream message.
 	sealedChunkBytes = 1 << 20
 )
 
@@ -34,11 +34,11 @@ type sealedStreams struct {
 }
 
 func (s *sealedStreams) all() *lru.Cache[cas.Digest, pipeline.Opener] {
-	s.once.Do(func() { s.openers, _ = lru.New[cas.Digest, pipeline.Opener](maxSealed) }) // it fails only without a size
+	s.once.Do(func() { s.openers, _ = lru.New[cas.Digest, pipeline.Opener](maxSealed) }) // fails only if the size is not positive
 	return s.openers
 }
 
-// read serves a read of ByteStream if it names a sealed stream.
+// read serves a ByteStream read if the requested blob is a known encrypted stream.
 func (s *sealedStreams) read(q *bspb.ReadRequest, to bspb.ByteStream_ReadServer) (taken bool, err error) {
 	name, zstd := cas.PlainName(q.ResourceName)
 	resource, err := cas.ParseReadName(name)
@@ -47,7 +47,7 @@ func (s *sealedStreams) read(q *bspb.ReadRequest, to bspb.ByteStream_ReadServer)
 		return false, nil
 	}
 	plain, err := open(to.Context())
-	if errors.Is(err, annex.ErrGarbled) { // its worker may have named a blob that the farm has
+	if errors.Is(err, annex.ErrGarbled) { // ask the farm instead: the worker may have claimed the digest of another blob
 		s.all().Remove(resource.Digest)
 		return false, nil
 	}
@@ -57,7 +57,7 @@ func (s *sealedStreams) read(q *bspb.ReadRequest, to bspb.ByteStream_ReadServer)
 	return true, sendBlob(q, to, resource.Digest, plain, zstd)
 }
 
-// sendBlob answers a read of ByteStream with a blob in memory.
+// sendBlob answers a ByteStream read with a blob that is in memory.
 func sendBlob(q *bspb.ReadRequest, to bspb.ByteStream_ReadServer, d cas.Digest, plain []byte, zstd bool) error {
 	if q.ReadOffset < 0 || q.ReadOffset > d.Size {
 		return status.Errorf(codes.OutOfRange, "the offset %d lies outside blob %s", q.ReadOffset, d)
@@ -83,7 +83,7 @@ func sendBlob(q *bspb.ReadRequest, to bspb.ByteStream_ReadServer, d cas.Digest, 
 	}
 }
 
-// fill adds sealed streams to the farm's answer to a batch.
+// fill adds the decrypted streams to a batch response, in place of the farm's NOT_FOUND for them.
 func (s *sealedStreams) fill(ctx context.Context, batch *repb.BatchReadBlobsResponse) {
 	for _, r := range batch.GetResponses() {
 		if r.Status.GetCode() != int32(codes.NotFound) {

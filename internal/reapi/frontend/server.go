@@ -57,8 +57,8 @@ type Server struct {
 	sealed    sealedStreams
 	memory    *Memory // nil except in a proxy
 	producers producers
-	renames   *semaphore.Weighted // of renamesAtOnce
-	ctx       context.Context     // of all operations
+	renames   *semaphore.Weighted // has renamesAtOnce slots
+	ctx       context.Context     // the parent context of all operations
 	stop      context.CancelFunc
 	work      sync.WaitGroup
 }
@@ -118,7 +118,7 @@ func (s *Server) WaitExecution(q *repb.WaitExecutionRequest, stream grpc.ServerS
 	return s.attend(session, n, pipeline.Action{Resumed: true}, stream)
 }
 
-// attend follows the operation of an action for a client, and starts it if there is none.
+// attend streams the state of an action's operation to a client. It starts the operation if there is none.
 func (s *Server) attend(session *Session, n named, a pipeline.Action, stream grpc.ServerStreamingServer[longrunningpb.Operation]) error {
 	began := time.Now()
 	a.Name, a.Instance, a.User, a.Metadata = n.action, n.instance, session.User, assured.MetadataOf(stream.Context())
@@ -153,8 +153,8 @@ func (s *Server) attend(session *Session, n named, a pipeline.Action, stream grp
 	return err
 }
 
-// mayShare reports whether a request may follow an operation that another has started. It may not if the action has
-// do_not_cache, or if the request skips the cache and the operation may still answer from it.
+// mayShare reports whether a request may follow an operation that another request has started. It returns false if the
+// action has do_not_cache, or if the request skips the cache but the operation may still return a cached result.
 func (s *Server) mayShare(ctx context.Context, session *Session, op *operation, fresh bool) bool {
 	if fresh && !op.fresh && op.progress().Stage == repb.ExecutionStage_CACHE_CHECK {
 		return false

@@ -32,21 +32,19 @@ type producers struct {
 }
 
 func newProducers() producers {
-	byHash, _ := lru.New[uint64, producer](maxProduced) // it fails only without a size
+	byHash, _ := lru.New[uint64, producer](maxProduced) // fails only if the size is not positive
 	return producers{maphash.MakeSeed(), byHash}
 }
 
-// invocationKey names an invocation among those of all sessions.
+// invocationKey identifies an invocation across all sessions.
 type invocationKey struct {
 	session build.ID
 	id      string
 }
 
-// record remembers the outputs of an action that was requested at `began`. It returns the action's new step number. It
-// also returns the step number of the action that made the last input to be ready, or 0. Inputs are matched by path. If
-// no path matches, they are matched by digest, because a test has its files at other paths.
-//
-// An input is found by its path. If none is, a digest counts too, because a test has its files at other paths.
+// record remembers the outputs of an action that was requested at `began`. step is a new id for the action. after is
+// the id of the action whose output was the last input to become ready, or 0. Inputs are matched by path. If no path
+// matches, they are matched by digest, because a test has its files at other paths.
 func (p producers) record(of invocationKey, a pipeline.Answer, began time.Time) (step, after uint64) {
 	base := maphash.Comparable(p.seed, of)
 	hash := func(name string) uint64 { return base ^ maphash.String(p.seed, name) }
@@ -71,7 +69,7 @@ func (p producers) record(of invocationKey, a pipeline.Answer, began time.Time) 
 	return made.step, cmp.Or(byPath.step, byDigest.step)
 }
 
-// timesOf measures an answer that is not from the cache. It also returns how long the command ran.
+// timesOf returns the timings of an answer that is not from the cache. It also returns how long the command ran.
 func (s *Server) timesOf(session *Session, invocation string, a pipeline.Answer, began time.Time) (_ *gavelv1.ActionTimes, runMillis int64) {
 	phases := a.Phases(time.Since(began).Milliseconds())
 	t := &gavelv1.ActionTimes{FetchMillis: phases.FetchMillis, VerifyMillis: phases.VerifyMillis, Early: a.Final != nil}
@@ -84,7 +82,7 @@ func (s *Server) timesOf(session *Session, invocation string, a pipeline.Answer,
 	return t, phases.RunMillis
 }
 
-// copyTimes returns the known fields of t, or nil.
+// copyTimes copies t without its unknown protobuf fields. It returns nil if t is nil.
 func copyTimes(t *gavelv1.ActionTimes) *gavelv1.ActionTimes {
 	if t == nil {
 		return nil

@@ -25,9 +25,9 @@ const MaxInlineBytes = 1 << 20
 type Opener func(context.Context) ([]byte, error)
 
 // ResultOf converts a command's result to a REAPI ActionResult. It also returns the Tree messages that the result
-// refers to, and all its files. `run` is nil on a farm whose rules have no annex.
+// refers to, and all its files. `run` is nil on a farm whose rules have no side outputs.
 func ResultOf(a *action.Action, m *build.Manifest, run *annex.Run) (r *repb.ActionResult, trees map[cas.Digest][]byte, files []cas.Digest, err error) {
-	if run != nil && len(m.Outputs) == 0 { // use the annex's files: test reports, or what the command had written when it timed out
+	if run != nil && len(m.Outputs) == 0 { // use the side outputs: test reports, or the files written before a timeout
 		m = &build.Manifest{Status: m.Status, ExitCode: m.ExitCode, Signal: m.Signal, Outputs: run.Files}
 	}
 	if r, trees, err = a.Result(m); err != nil || run == nil {
@@ -40,8 +40,7 @@ func ResultOf(a *action.Action, m *build.Manifest, run *annex.Run) (r *repb.Acti
 	return r, trees, filesOf(m), nil
 }
 
-// readAnnex reads a build's annex and returns its run records: one for each row of a shift, or one for a lone
-// action.
+// readAnnex reads a build's side outputs. It returns one run for each row of a shift, or one run for a single action.
 func (f *farm) readAnnex(ctx context.Context, a *action.Action, b *gavelv1.Build) ([]annex.Run, error) {
 	if len(b.Annex) != len(build.ID{}) {
 		return nil, status.Errorf(codes.Internal, "build %x was delivered without its side outputs", b.Id)
@@ -52,7 +51,7 @@ func (f *farm) readAnnex(ctx context.Context, a *action.Action, b *gavelv1.Build
 	}
 	x, err := annex.Decode(raw)
 	if err == nil && len(x.Runs) != max(1, a.Rows()) {
-		err = fmt.Errorf("it has %d runs, want %d", len(x.Runs), max(1, a.Rows()))
+		err = fmt.Errorf("they describe %d runs, want %d", len(x.Runs), max(1, a.Rows()))
 	}
 	if err != nil {
 		return nil, status.Errorf(codes.Internal, "the side outputs of build %x: %v", b.Id, err)
@@ -107,7 +106,7 @@ func (t *translate) addStreams(ctx context.Context, a Action, answer *Answer) (s
 	return stored, err
 }
 
-// opener returns the Opener of a stream. A proxy keeps it long after the answer, so it refers to no part of that.
+// opener returns a stream's Opener. A proxy keeps the Opener for a long time, so it must not hold on to the Answer.
 func (t *translate) opener(s annex.Stream) Opener {
 	return func(ctx context.Context) ([]byte, error) {
 		raw, err := t.store.patiently(ctx, s.Stored().Digest(), 2*annex.MaxStreamBytes)

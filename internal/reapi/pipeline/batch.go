@@ -23,8 +23,7 @@ import (
 )
 
 const (
-	// An action gets a direct answer only while fewer than directBelow actions are in flight. With more, a shift is
-	// cheaper.
+	// An action gets a direct answer only while fewer than directBelow actions are in flight. Otherwise a shift is cheaper.
 	directBelow = 8
 	// directWithin is the longest expected run time of an action that gets a direct answer.
 	directWithin = 500 * time.Millisecond
@@ -66,8 +65,7 @@ type outcome struct {
 	final  func() outcome // waits for the outcome with the verdict; nil unless the answer is provisional
 }
 
-// flight is a batch that is in flight, which means that the farm is building it. The build is cancelled when no
-// client waits for any of the rows.
+// flight is a batch that the farm is building. The build is cancelled when no client waits for any of its rows.
 type flight struct {
 	wanted int
 	cancel context.CancelCauseFunc

@@ -9,8 +9,8 @@ import (
 	"gavel/raftfsm/escrow"
 )
 
-// budget is the total that a standing order may spend. Each build reserves its maximum cost until the actual cost
-// is known. If too few credits are left for that, the build waits until other builds release enough credits.
+// budget tracks the total that an order may spend. Each build reserves its maximum cost until the actual cost is known.
+// If too few credits are unreserved, the build waits until other builds release enough.
 type budget struct {
 	limit escrow.Credits // 0 means no limit
 
@@ -51,8 +51,8 @@ func (b *budget) spend(most, cost escrow.Credits) {
 	b.changed = make(chan struct{})
 }
 
-// unpaid returns the error for a build that may cost `most`, and that the budget has refused with err. It calls
-// Order.Spent if no usual action can be paid any more. Otherwise a shift is tried again in smaller ones.
+// unpaid returns the error for a build of maximum cost `most` that the budget has refused with err. If the budget
+// cannot pay for a typical action any more, unpaid calls Order.Spent. Otherwise a shift is retried as smaller shifts.
 func (f *farm) unpaid(a Action, most escrow.Credits, err error) error {
 	f.budget.mu.Lock()
 	left := f.budget.limit - f.budget.spent

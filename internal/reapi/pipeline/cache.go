@@ -97,7 +97,7 @@ func (c *cache) execute(ctx context.Context, a Action) (Answer, error) {
 	return answer, nil
 }
 
-// lookup asks the cache. After a miss in a private pool, it reports whether another request builds the action.
+// lookup queries the cache. After a miss in a private pool, `follows` says whether another request builds the action.
 func (c *cache) lookup(ctx context.Context, a Action) (known *repb.ActionResult, follows bool, err error) {
 	if _, pool := c.order.defaultTerms(); private(pool) {
 		return a.claim.ask(ctx, a, c.order.requiredChecks())

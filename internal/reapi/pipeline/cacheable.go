@@ -8,7 +8,7 @@ import (
 	"gavel/cas"
 )
 
-// Cacheable reports whether an action can be read and lacks do_not_cache. Only then may two requests share its result.
+// Cacheable reports whether an action is readable and lacks do_not_cache. Only then may two requests share its result.
 func (p *Pipeline) Cacheable(ctx context.Context, action cas.Digest) bool {
 	var m repb.Action
 	raw, err := p.farm.store.read(ctx, action, cas.MaxActionBytes)

@@ -21,12 +21,13 @@ import (
 )
 
 const (
-	// claimsEvery is how often one call sends the claims that have changed or that wait for another request.
+	// claimsEvery is the interval at which changed claims and the claims of waiting requests are sent to the farm.
 	claimsEvery = 100 * time.Millisecond
-	// claimsTimeout is the timeout of that call. It leaves time for a second try before the claims expire.
+	// claimsTimeout is the timeout for sending claims. It leaves time for a second try before the claims expire.
 	claimsTimeout = (claims.Lasts - claims.RenewEvery) / 2
-	// A follower is a request that waits for an equal action's build. It builds the action itself after queuedAtMost without a
-	// worker, or after stalledAfter if no followed build has a worker. A busy farm would not start a second build sooner.
+	// A follower is a request that waits for the build of an equal action. If that build has no worker for queuedAtMost,
+	// the follower builds the action itself. It does so after only stalledAfter if no other followed build has a worker
+	// either. The first limit is long, because a busy farm would not start a second build sooner.
 	stalledAfter = 30 * time.Second
 	queuedAtMost = 5 * time.Minute
 )
@@ -39,7 +40,7 @@ type Claims interface {
 	Renew(ctx context.Context, all []*gavelv1.Claim) ([]*gavelv1.ClaimState, error)
 }
 
-// claimer keeps the claims of a pipeline's actions alive.
+// claimer renews the claims of a pipeline's actions, so that they do not expire.
 type claimer struct {
 	to     Claims
 	farm   *farm
@@ -59,8 +60,8 @@ type claim struct {
 	state   *gavelv1.ClaimState // the farm's last reply; nil before the first reply
 	stated  bool                // the claim may have reached the farm
 	due     time.Time           // when the claim must be sent again
-	heard   chan struct{}       // is signalled after each try to send the claim
-	early   bool                // the validators of the claim's build may wait for idle time
+	heard   chan struct{}       // signalled after each attempt to send the claim
+	early   bool                // the build's validators may be delayed until workers are idle
 	hurried build.ID
 	decided func(wanted bool) // see leave
 }
@@ -81,7 +82,7 @@ func (all *claimer) claim(a Action, o assurance.Order) *claim {
 	return &claim{claimer: all, says: says, heard: make(chan struct{}, 1), early: a.provisional}
 }
 
-// ask looks an action up. After a miss it reports whether another request builds the action.
+// ask looks an action up in the cache. After a miss it reports whether another request is building the action.
 func (c *claim) ask(ctx context.Context, a Action, o assurance.Order) (known *repb.ActionResult, follows bool, err error) {
 	known, state, err := c.to.Ask(ctx, a, o, proto.CloneOf(c.says))
 	c.mu.Lock()
@@ -158,7 +159,7 @@ func (c *claim) build() {
 	c.enter(gavelv1.Claim_STAGE_BUILDS, delay)
 }
 
-// end ends a claim. finished says that the request has built its action, with or without a result.
+// end releases a claim. finished is true if the request has built its action, with or without a result.
 func (c *claim) end(finished bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()

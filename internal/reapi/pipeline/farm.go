@@ -35,7 +35,7 @@ const (
 	// callsAtOnce limits concurrent submissions, and also concurrent log reads. A coordinator allows 64 concurrent
 	// calls per account. Earlier releases also allow only 64 streams.
 	callsAtOnce = 32
-	// tellTimeout is the timeout for sending a command that no client waits for.
+	// tellTimeout is the timeout for background calls to the farm, for which no client waits.
 	tellTimeout = 10 * time.Second
 	// insistFor is how long farm.insist retries a command about a build. Retrying forever would not help, because
 	// the farm forgets a build some time after the build ends.
@@ -92,7 +92,7 @@ func (f *farm) build(ctx context.Context, a Action, again int) (Answer, error) {
 		again = 0
 	}
 	conclude := func(ctx context.Context, b *gavelv1.Build, early Answer) (Answer, error) {
-		if b.Status == sizing.Stopped && a.Action.Rows() == 0 { // for a shift, split finds the slow rows instead
+		if b.Status == sizing.Stopped && a.Action.Rows() == 0 { // for a shift, the function split finds the slow rows
 			return Answer{}, stoppedError{time.Duration(b.LimitMillis) * time.Millisecond}
 		}
 		err := deliverable(b, order)
@@ -148,7 +148,6 @@ func (f *farm) build(ctx context.Context, a Action, again int) (Answer, error) {
 // isEarly reports whether a build has no verdict yet, but has a result that its builder has committed to.
 func isEarly(b *gavelv1.Build) bool { return len(b.EarlyManifest) > 0 }
 
-// failed reports whether a command has not succeeded.
 func failed(m *build.Manifest) bool { return m.Status != build.StatusExited || m.ExitCode != 0 }
 
 // settled reports whether a build's cost is known. ended reports whether its result is known.
@@ -161,7 +160,7 @@ func (f *farm) await(ctx context.Context, a Action, id build.ID) (*gavelv1.Build
 	hurry := time.AfterFunc(math.MaxInt64, func() { f.sendOnce(build.RuleIdleRebuilds, build.TypeHurry, &build.Hurry{Build: id}) })
 	defer hurry.Stop()
 	return f.watch(ctx, id, func(b *gavelv1.Build) bool {
-		if b.CommittedMillis > 0 && !committed && (a.provisional || a.earlier != build.ID{}) { // the validators of a resumed build may also be waiting for idle time
+		if b.CommittedMillis > 0 && !committed && (a.provisional || a.earlier != build.ID{}) { // a resumed build's validators may be delayed too
 			committed = true
 			hurry.Reset(earlyPatience)
 		}
@@ -177,7 +176,7 @@ func (f *farm) await(ctx context.Context, a Action, id build.ID) (*gavelv1.Build
 func (f *farm) watch(ctx context.Context, id build.ID, enough func(*gavelv1.Build) bool) (*gavelv1.Build, error) {
 	for {
 		for b, err := range f.to.WatchBuild(ctx, id) {
-			if status.Code(err) == codes.ResourceExhausted { // the account is at its stream limit, because of another process with this key
+			if status.Code(err) == codes.ResourceExhausted { // another process with this key has used up the account's streams
 				break
 			}
 			if err != nil || enough(b) {
@@ -222,7 +221,7 @@ func deliverable(b *gavelv1.Build, o assurance.Order) error {
 	switch b.Verdict {
 	case build.NoBids.String():
 		if code = codes.Unavailable; b.Lane != build.LaneRate.String() {
-			hint = "; a larger --max-price offers more"
+			hint = "; raise --max-price to offer workers more"
 		}
 	case build.Expired.String(), build.TooFew.String():
 		code = codes.Unavailable

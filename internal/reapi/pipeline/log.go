@@ -83,7 +83,7 @@ func (p *printed) bytes() []byte {
 	if p.left == 0 {
 		return append(p.begin, p.end...)
 	}
-	return fmt.Appendf(p.begin, "\ngavel: %d bytes are left out here; gavel logs has all\n%s", p.left, p.end)
+	return fmt.Appendf(p.begin, "\ngavel: %d bytes are left out here; gavel logs shows the whole output\n%s", p.left, p.end)
 }
 
 // errEnough stops reading a log at the size limit.

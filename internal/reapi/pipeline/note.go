@@ -14,12 +14,12 @@ import (
 	"gavel/raftfsm/build"
 )
 
-// Note adds an answer to the farm's record of an invocation, which gavel confirm --invocation judges. The action cache
-// notes its hits itself.
+// Note adds an answer to the farm's record of an invocation. gavel confirm --invocation checks that record. The action
+// cache records its own hits.
 type Note func(ctx context.Context, invocation string, a *gavelv1.InvocationAnswer) error
 
-// begin starts to note an answer for a request, so that the call shares a round trip with another one. The client may
-// have the answer only if wait returns nil. A nil answer, a nil Note and a request without an invocation note nothing.
+// begin records an answer in the background, so that the call overlaps with another round trip. The client may get the
+// answer only if wait returns nil. Nothing is recorded if n or a is nil, or if the request has no invocation id.
 func (n Note) begin(ctx context.Context, m *repb.RequestMetadata, a *gavelv1.InvocationAnswer) (wait func() error) {
 	if n == nil || a == nil || m.GetToolInvocationId() == "" {
 		return func() error { return nil }
@@ -41,8 +41,8 @@ func (p *Pipeline) NoteShared(ctx context.Context, m *repb.RequestMetadata, a *g
 	return p.note.begin(ctx, m, a)()
 }
 
-// Noted returns an answer of Execute as the record of an invocation has it. It returns nil for a failure that is no
-// test's, because nothing is built on that.
+// Noted converts an answer to an entry of the invocation's record. It returns nil for a failed action that is not a
+// test, because no other action uses that result.
 func (a Answer) Noted() *gavelv1.InvocationAnswer {
 	switch {
 	case a.early != nil:
@@ -60,7 +60,7 @@ func (a Answer) Noted() *gavelv1.InvocationAnswer {
 	return &gavelv1.InvocationAnswer{Step: a.step(), Plain: plain}
 }
 
-// step returns nil if an answer has no build.
+// step returns the build and row of an answer, or nil if the answer has no build.
 func (a Answer) step() *gavelv1.Step {
 	if a.Build == nil {
 		return nil
@@ -68,7 +68,7 @@ func (a Answer) step() *gavelv1.Step {
 	return &gavelv1.Step{Build: a.Build.Id, Row: int32(a.Row)}
 }
 
-// notedEarly is Noted for an answer before its verdict.
+// notedEarly is like Noted, for an answer that has no verdict yet.
 func (p *provisional) notedEarly(a Action, g *Given, answer Answer) *gavelv1.InvocationAnswer {
 	out := &gavelv1.InvocationAnswer{
 		Step: answer.step(), Manifest: new(cas.Of(g.Manifest.Bytes()).Sum())[:], Action: new(a.Action.Digest.Sum())[:], ActionBytes: uint64(a.Action.Digest.Size),
@@ -80,8 +80,8 @@ func (p *provisional) notedEarly(a Action, g *Given, answer Answer) *gavelv1.Inv
 	return out
 }
 
-// noteJudged notes a direct answer again, with the step that has its verdict. Without this note gavel confirm has the
-// action built once more.
+// noteJudged records a direct answer again, now with the build that gave its verdict. Without this entry, gavel confirm
+// would rebuild the action.
 func (p *provisional) noteJudged(a Action, early *gavelv1.InvocationAnswer, against Answer, held bool) {
 	if early == nil || early.Step != nil || against.Build == nil {
 		return

@@ -16,7 +16,7 @@ import (
 // InfoFor is how long the farm's Info, with its pools and platforms, is cached.
 const InfoFor = time.Second
 
-// liveOrder combines a standing order with the farm's cached Info, to derive the terms and limits that apply now.
+// liveOrder combines an Order with the farm's cached Info, to derive the terms and limits that apply now.
 type liveOrder struct {
 	Order
 	to     Farm
@@ -39,7 +39,6 @@ func (s *liveOrder) info(ctx context.Context) (*gavelv1.InfoResponse, error) {
 	return s.refresh(ctx)
 }
 
-// refresh asks the farm for its Info, and keeps the answer.
 func (s *liveOrder) refresh(ctx context.Context) (*gavelv1.InfoResponse, error) {
 	info, err := s.to.Info(ctx)
 	if err == nil {
@@ -48,8 +47,8 @@ func (s *liveOrder) refresh(ctx context.Context) (*gavelv1.InfoResponse, error) 
 	return info, err
 }
 
-// lastInfo returns the cached Info. It never waits for the farm, because the action cache must keep working while
-// the farm has no leader. It starts a refresh in the background at half of InfoFor, so that info seldom waits.
+// lastInfo returns the cached Info. It never waits for the farm, because the action cache must keep working while the
+// farm has no leader. It refreshes an Info older than InfoFor/2 in the background, so the method info seldom blocks.
 func (s *liveOrder) lastInfo() *gavelv1.InfoResponse {
 	h := s.heard.Load()
 	if time.Since(h.at) >= InfoFor/2 && s.tasks.ctx.Err() == nil && !s.asking.Swap(true) {
@@ -89,11 +88,10 @@ func (s *liveOrder) orderNow(a Action) assurance.Order {
 }
 
 func (s *liveOrder) expired() bool {
-	return !s.Until.IsZero() && time.Now().After(s.Until.Round(0)) // by the wall clock, which goes on in a sleep
+	return !s.Until.IsZero() && time.Now().After(s.Until.Round(0)) // use the wall clock, which also advances during suspend
 }
 
-// givesEarly reports whether the order accepts answers before the verdict and
-// its pool gives them.
+// givesEarly reports whether the order accepts provisional answers and its pool provides them.
 func (s *liveOrder) givesEarly() bool {
 	if !s.Provisional || s.expired() {
 		return false

@@ -32,14 +32,12 @@ import (
 	"gavel/raftfsm/wire"
 )
 
-// Executor is one stage of the pipeline. If ctx ends with the cause
-// ErrCancelled, the farm cancels the action.
+// Executor is one stage of the pipeline. If ctx ends with the cause ErrCancelled, the farm cancels the action.
 type Executor interface {
 	Execute(ctx context.Context, a Action) (Answer, error)
 }
 
-// Action is a client's request to execute an action. Each stage fills in the
-// fields that later stages need.
+// Action is a client's request to execute an action. Each stage fills in the fields that later stages need.
 type Action struct {
 	Name     cas.Digest // the SHA-256 digest of the client's action
 	Blake3   cas.Digest // the client's own digest of the action, if it uses BLAKE3
@@ -90,8 +88,8 @@ type Answer struct {
 	Manifest  *build.Manifest
 	Build     *gavelv1.Build // nil for a direct answer
 	Row       int            // the action's number in a shift, or -1
-	// Final waits for the answer with the verdict. It is nil if this answer
-	// already has a verdict. All calls return the same answer.
+	// Final waits for the final answer, which has a verdict. It is nil if this answer is final. All calls return the same
+	// answer.
 	Final func() (Answer, error)
 	// Refuted is set in a final answer if the provisional answer for the same action was wrong.
 	Refuted bool
@@ -101,7 +99,7 @@ type Answer struct {
 	// Sealed has the streams that the store holds only in encrypted form, by digest.
 	Sealed map[cas.Digest]Opener
 
-	run     *annex.Run  // the side outputs; nil if the farm's rules have none, and log is then used
+	run     *annex.Run  // the side outputs; nil if the farm's rules have none, in which case the field log is used
 	runs    []annex.Run // the runs of a shift's rows
 	log     []byte
 	cut     bool   // part of the log did not arrive
@@ -129,8 +127,7 @@ type Order struct {
 	Spent func(left escrow.Credits)
 }
 
-// Farm runs builds for the order's account. It is implemented by api.Client,
-// and by a coordinator for the coordinator's own front end.
+// Farm runs builds for the order's account. api.Client implements it, and so does a coordinator for its own front end.
 type Farm interface {
 	Info(ctx context.Context) (*gavelv1.InfoResponse, error)
 	// Do sends a command. An *api.RefusedError means that the command changed nothing.
@@ -161,7 +158,7 @@ type Config struct {
 	Recent func(context.Context) ([]*gavelv1.Build, error)
 	// RecentHere, unless nil, is like Recent, but reads only local state. It may miss the newest builds.
 	RecentHere func() []*gavelv1.Build
-	// Workers lists the farm's workers, at least with their pools and whether they are absent or draining.
+	// Workers lists the farm's workers. Each entry must have the worker's pools and whether it is absent or draining.
 	Workers func(context.Context) ([]*gavelv1.Worker, error)
 	Log     *slog.Logger
 }

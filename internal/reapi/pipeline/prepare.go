@@ -20,7 +20,7 @@ import (
 // its own shift, so it cannot make other actions fail.
 const outputWeight = 5
 
-// Prepared is a client's action as the farm builds it.
+// Prepared is a client's action after translation to the farm's form.
 type Prepared struct {
 	Action     *action.Action
 	InputBytes int64

@@ -39,9 +39,8 @@ const (
 	opinionPause = time.Second
 )
 
-// Given is an answer that a client received before its verdict. An early answer is the result that a build's
-// builder has committed to. A direct answer is a result that a worker signed before the farm knew of the
-// action.
+// Given is an answer that a client received before its verdict. An early answer is the result that a build's builder
+// has committed to. A direct answer is a result that a worker signed before the action was submitted to the farm.
 type Given struct {
 	Record   uint64     // the answer's number in the Record
 	Client   cas.Digest // the digest of the client's action
@@ -82,7 +81,7 @@ type Record interface {
 
 // Direct asks workers for direct answers.
 type Direct interface {
-	// Idle reports whether some worker could run an action with the given root now.
+	// Idle reports whether a worker is free now to run an action with the given root file system.
 	Idle(root string) bool
 	// Ask runs an action on an idle worker. The action's blobs must be in the store. client is the client's digest
 	// of the action. When Ask returns, the outputs are in the store. Only a successful command gives an answer.

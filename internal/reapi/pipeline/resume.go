@@ -122,7 +122,7 @@ func (r *resume) find(ctx context.Context, a Action) (e *earlierAction, own bool
 	}
 	running := e.running && time.Since(r.listed) < runningFor
 	switch {
-	case a.cacheless: // requests must not share a build, and an ended build may belong to an earlier request
+	case a.cacheless: // a do_not_cache build is never shared, and an ended one may belong to an earlier request
 		if own = a.Resumed && running && !e.used.Swap(true); !own {
 			return nil, false, nil
 		}
@@ -142,7 +142,7 @@ func (b *earlierBuild) suits(a Action, o assurance.Order) bool {
 	return b.terms.Pool == o.Pool && (a.Place.Kind == "" || a.Place.Kind == b.terms.Kind) && (!b.whole || b.terms.Order().Validators >= o.Validators)
 }
 
-// refresh reads the list of builds again if that is due, or if fetch is set.
+// refresh reloads the list of builds if the list is out of date, or if fetch is true.
 func (r *resume) refresh(ctx context.Context, fetch bool) (err error) {
 	var list []*gavelv1.Build
 	switch now := time.Now(); {

@@ -10,7 +10,6 @@ import (
 	"gavel/raftfsm/build"
 )
 
-// poolNamed returns a pool of the farm, or nil.
 func poolNamed(info *gavelv1.InfoResponse, name string) *gavelv1.Pool {
 	if i := slices.IndexFunc(info.Pools, func(p *gavelv1.Pool) bool { return p.Name == name }); i >= 0 {
 		return info.Pools[i]

@@ -16,7 +16,6 @@ func groupOf(a Action, limits build.Size) string {
 	return fmt.Sprintf("%q %q %s %t %t %x %t %t %v", a.Place.Pool, a.Place.Kind, a.Action.Root, a.Action.Annexed, a.Action.Test, a.builder, a.provisional, a.verified, limits)
 }
 
-// isTest reports whether an action is a test, or a shift of tests.
 func (a Action) isTest() bool { return a.tests || a.Action.Test }
 
 // inShift returns the number of rows in the shift to submit, or 0 if `rows` is a single action that is submitted

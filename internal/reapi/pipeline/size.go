@@ -20,7 +20,9 @@ const unknownTakes = time.Second
 // Clients never see this error.
 type stoppedError struct{ after time.Duration }
 
-func (e stoppedError) Error() string { return fmt.Sprintf("the pool stopped it after %v", e.after) }
+func (e stoppedError) Error() string {
+	return fmt.Sprintf("the pool stopped the build after %v", e.after)
+}
 
 // expect estimates the total run time of one build's rows. The caller holds b.mu.
 func (b *batcher) expect(rows []*row) sizing.Estimate {
@@ -40,10 +42,9 @@ func (b *batcher) expect(rows []*row) sizing.Estimate {
 	return sizing.Estimate{Millis: sum.Round(time.Millisecond).Milliseconds(), Guess: 2*guessed > sum}
 }
 
-// learnTimes records how long the rows of a build ran. The annex has each row's time, including the sandbox
-// overhead. The builder's opening has the total time without that overhead, and a pool pays for this total. Both
-// numbers are only the builder's claims, so learnTimes corrects them with the validators' times. The caller holds
-// b.mu.
+// learnTimes records how long the rows of a build ran. The side outputs have each row's time, including the sandbox
+// overhead. The builder's revealed result has the total time without that overhead, and a pool pays for this total. Both
+// numbers are only the builder's claims, so learnTimes corrects them with the validators' times. The caller holds b.mu.
 func (b *batcher) learnTimes(rows []*row, whole Answer, out []outcome) {
 	took := func(r *annex.Run) float64 { return float64(min(r.TookMillis, build.MaxTimeoutMillis)) }
 	var all, ran float64
@@ -52,7 +53,7 @@ func (b *batcher) learnTimes(rows []*row, whole Answer, out []outcome) {
 			all, ran = all+t, ran+1
 		}
 	}
-	if ran == 0 { // rules that have no annex do not use declared sizes either
+	if ran == 0 { // rules without side outputs do not use declared sizes either
 		return
 	}
 	own := all
@@ -96,8 +97,7 @@ func othersRan(b *gavelv1.Build) (sum int64) {
 	return sum / int64(max(1, len(times)))
 }
 
-// declare sets an action's size in its terms, and the amounts that depend on
-// the size. `from` is the order's own pool.
+// declare sets an action's size in its terms, and the amounts that depend on the size. `from` is the order's own pool.
 func (o *Order) declare(info *gavelv1.InfoResponse, t *build.Terms, from string, a Action) error {
 	pool, caps := sizing.Rules(poolNamed(info, t.Pool)), o.Caps
 	switch own := poolNamed(info, from); {

@@ -11,9 +11,9 @@ import (
 	"gavel/raftfsm/build"
 )
 
-// split divides the answer of a shift among its rows. rows is 0 for a lone action. A row is retried alone if it
-// hit a limit or its result is not checked well enough. If a limit ended the whole shift, the annex says which row
-// caused that. Without an annex, the last row in the log is assumed to be the cause. If the row is unknown, all
+// split divides the answer of a shift among its rows. rows is 0 for a single action. A row is retried alone if it hit a
+// limit or its result is not checked well enough. If a limit ended the whole shift, the side outputs say which row
+// caused that. Without side outputs, the last row in the log is assumed to be the cause. If the row is unknown, all
 // rows are retried in smaller shifts.
 func split(ctx context.Context, store *blobs, whole Answer, rows int) []outcome {
 	if rows == 0 {
@@ -63,8 +63,7 @@ func split(ctx context.Context, store *blobs, whole Answer, rows int) []outcome 
 	return out
 }
 
-// rowLogs returns the rows of a shift that have run, by number. `last` is the
-// row that may have ended the shift, or -1.
+// rowLogs returns the rows of a shift that have run, by number. `last` is the row that may have ended the shift, or -1.
 func (a Answer) rowLogs() (ran map[int]action.RowLog, last int) {
 	if a.runs == nil {
 		return action.ReadRowLogs(a.log)

@@ -17,15 +17,13 @@ import (
 )
 
 const (
-	// minKnownBytes of directories stay in memory between two builds. They list some 80,000 files.
+	// minKnownBytes is how many bytes of directories stay cached between builds. That is enough to list about 80,000 files.
 	minKnownBytes = 8 << 20
-	// storePatience is how long to retry reading a build's result. It is longer
-	// than a coordinator takes to restart.
+	// storePatience is how long to retry reading a build's result. It is longer than a coordinator takes to restart.
 	storePatience = time.Minute
 )
 
-// Readable is one reader's view of the store. A blob that the reader may not
-// read counts as missing.
+// Readable is one reader's view of the store. A blob that the reader may not read counts as missing.
 type Readable interface {
 	cas.Fetcher
 	Missing(ctx context.Context, ds []cas.Digest) ([]cas.Digest, error)
@@ -62,7 +60,7 @@ type blobs struct {
 	known *held.Blobs
 }
 
-// Tree serves tree.Load. It fetches only the directories that are not known yet.
+// Tree returns a fetcher for tree.Load. It fetches only the directories that are not cached yet.
 func (b *blobs) Tree(root cas.Digest) cas.Fetcher {
 	return b.known.Before(remembering{held.ForTree(b.Store, root), b.known})
 }
@@ -97,8 +95,7 @@ func (b *blobs) read(ctx context.Context, d cas.Digest, limit int64) (raw []byte
 	return raw, err
 }
 
-// reader returns a function that reads a build's manifest or a part of a
-// shift, using b.patiently.
+// reader returns a function that reads a build's manifest or a part of a shift, with the retries of b.patiently.
 func (b *blobs) reader(ctx context.Context) func(cas.Digest) ([]byte, error) {
 	return func(d cas.Digest) ([]byte, error) { return b.patiently(ctx, d, build.MaxManifestBytes) }
 }

@@ -25,7 +25,7 @@ const (
 	// submitTimeout is the timeout for a submission. A submission continues when its client
 	// disconnects, because otherwise nobody would know which build to cancel.
 	submitTimeout = 2 * time.Minute
-	// storedFor is how long blobs that were stored ahead count as present. The store may evict them later.
+	// storedFor is how long blobs uploaded before the submission are assumed to be present. The store may evict them later.
 	storedFor = time.Second
 )
 
@@ -86,7 +86,7 @@ func (f *farm) submit(ctx context.Context, a Action) (*build.Terms, build.ID, er
 		case !terms.MayPass(refused.Code):
 			return nil, id, refusedError{refused.Detail}
 		case time.Since(begun) < workersPatience:
-			absent = absent || f.awaitsAbsent(ctx, terms) // they may come back just after the last refusal
+			absent = absent || f.awaitsAbsent(ctx, terms) // absent workers may return just after the last refusal
 		case absent || f.awaitsAbsent(ctx, terms):
 			return nil, id, status.Error(codes.Unavailable, refused.Detail)
 		default:
@@ -98,13 +98,13 @@ func (f *farm) submit(ctx context.Context, a Action) (*build.Terms, build.ID, er
 	}
 }
 
-// repriced reports whether the admin has changed a pool since the farm gave the known Info.
+// repriced reports whether the pool's rules now differ from those in `known`, because the admin has changed them.
 func (f *farm) repriced(ctx context.Context, known *gavelv1.InfoResponse, pool string) bool {
 	info, err := f.to.Info(ctx)
 	return err == nil && !slices.Equal(poolNamed(info, pool).GetRules(), poolNamed(known, pool).GetRules())
 }
 
-// awaitsAbsent reports whether absent workers may make up for those that the terms lack. If the farm does not say, they may.
+// awaitsAbsent reports whether the build could run once absent workers return. It returns true if the farm cannot be asked.
 func (f *farm) awaitsAbsent(ctx context.Context, t *build.Terms) bool {
 	all, err := f.workers(ctx)
 	pools := f.lastInfo().Pools

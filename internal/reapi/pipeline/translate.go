@@ -95,7 +95,7 @@ func (t *translate) prepare(ctx context.Context, a Action) (p *Prepared, err err
 		return nil, err
 	}
 	defer t.turns.Release(1)
-	info, err := t.info(ctx) // not lastInfo, which could have an outdated table of platforms
+	info, err := t.info(ctx) // do not use lastInfo, whose table of platforms could be outdated
 	if err != nil {
 		return nil, err
 	}
