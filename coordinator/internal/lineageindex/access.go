@@ -12,7 +12,7 @@ import (
 	"gavel/raftfsm/build"
 )
 
-// question holds one call and the facts found about its caller. Only one goroutine uses it.
+// question holds the state of one Lineage call, and caches facts about its caller. Only one goroutine uses it.
 type question struct {
 	*Server
 	ctx    context.Context
@@ -20,13 +20,13 @@ type question struct {
 	self   owner // the caller
 	mate   raftfsm.Teammate
 
-	rules  map[owner]string // see ruleOf
+	rules  map[owner]string // caches the results of ruleOf
 	owners map[owner]right
 	steps  map[lineage.Step]right // rights to single steps, in addition to the rights by owner
 	silent []string               // the coordinators that did not answer
-	listed map[build.ID]bool      // the withdrawals of the status list; nil until it is read
-	failed error                  // why some right or withdrawal is not known; the call must fail
-	beside []lineage.Step         // of a ProducersRequest
+	listed map[build.ID]bool      // the withdrawn builds in the status list; nil until the list is read
+	failed error                  // the first error in looking up a right or a withdrawal; it fails the call
+	beside []lineage.Step         // the steps in ProducersRequest.Beside
 }
 
 func (s *Server) ask(ctx context.Context, caller build.ID) *question {
@@ -50,7 +50,7 @@ const (
 	own
 )
 
-// towards returns the caller's right to all steps of an owner.
+// towards returns the access right that the caller has to all steps of the owner o.
 func (q *question) towards(o owner) right {
 	r, known := q.owners[o]
 	if !known {
@@ -64,8 +64,8 @@ func (q *question) relation(o owner) right {
 	if o.Account == q.caller {
 		return own
 	}
-	// An isolated job may run a stranger's code, and commands may hold secrets. A key without an account has no team
-	// and pays for no job, so no peer is asked for its sake.
+	// An isolated job gets only public rights, because it may run a stranger's code and commands may hold secrets. A key
+	// without an account has no team and pays for no job, so there is no need to ask the peers about it.
 	if q.mate.Isolated || !q.Farm.Known(q.caller) {
 		return public
 	}
@@ -75,14 +75,14 @@ func (q *question) relation(o owner) right {
 	switch {
 	case (team == "" || team != q.mate.Team) && payer != q.caller:
 		return public
-	case o.Isolated: // its results answer nobody else
+	case o.Isolated: // an isolated job's results are never given to other accounts
 		return readable
 	}
 	return own
 }
 
-// jobOf returns the rule and the payer of an owner that is a CI job. Under rules before 9 they are known only while the
-// job has an account.
+// jobOf returns the CI rule and the payer of an owner that is a CI job. Before version 9 of the farm's rules, they are
+// known only while the job has an account.
 func (q *question) jobOf(o owner) (rule string, payer build.ID) {
 	run, err := q.Farm.Runs.Get(q.ctx, o.Job)
 	if run != nil {
@@ -99,11 +99,11 @@ func (q *question) jobOf(o owner) (rule string, payer build.ID) {
 	return "", payer
 }
 
-// right returns the caller's right to a run that look has seen.
+// right returns the caller's access right to a run. The run must have been passed to look.
 func (q *question) right(r *run) right { return max(q.towards(r.owner), q.steps[r.Step]) }
 
-// look finds the caller's rights to runs of other accounts. The right is own if the cache gave the caller the result. It
-// is readable if the caller has uploaded the same action and inputs. The cache requires the same of other accounts.
+// look determines the caller's rights to runs of other accounts. The right is `own` if the cache gave the caller the
+// result. It is `readable` if the caller has uploaded the same action and inputs. The cache uses the same condition.
 func (q *question) look(runs []*run) error {
 	var steps []lineage.Step
 	var strange []*run

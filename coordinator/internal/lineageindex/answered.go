@@ -21,14 +21,14 @@ import (
 	"gavel/raftfsm/wire"
 )
 
-// The log has no cache hits and no direct answers. Each coordinator records the ones it gave, so a question asks all of them.
+// The log records neither cache hits nor direct answers. Each coordinator records its own, so a query asks all coordinators.
 
 // Answered implements gavelv1.LineageServer.
 func (s *Server) Answered(ctx context.Context, in *gavelv1.AnsweredRequest) (*gavelv1.AnsweredResponse, error) {
 	if _, err := s.Farm.Coordinator(ctx); err != nil {
 		return nil, err
 	}
-	if len(in.Files) > 0 { // the caller may have refuted a result, which this coordinator's cache must then refuse
+	if len(in.Files) > 0 { // update the index now, so that the cache refuses a result that the caller has just refuted
 		s.wake()
 	}
 	out, err := s.answered(in)
@@ -81,7 +81,7 @@ func malformed(err error) error {
 	return status.Errorf(codes.InvalidArgument, "invalid request: %v", err)
 }
 
-// everywhere asks all coordinators, and notes those that do not answer.
+// everywhere sends a request to all coordinators and merges their answers. It adds those that do not answer to q.silent.
 func (q *question) everywhere(in *gavelv1.AnsweredRequest) (*gavelv1.AnsweredResponse, error) {
 	if in.Account == nil {
 		in.Account = q.caller[:]
@@ -136,10 +136,10 @@ func (q *question) filterGiven(account build.ID, steps []lineage.Step) (out []li
 type unlogged struct {
 	run       *run
 	result    *build.Manifest
-	signature []byte // of a direct answer
+	signature []byte // the worker's signature of a direct answer
 }
 
-// provisional returns the requested answers of the caller and its team that have no verdict or were refuted.
+// provisional returns the matching answers that have no verdict or were refuted, if the caller or its team received them.
 func (q *question) provisional(in *gavelv1.AnsweredRequest) (out []unlogged, err error) {
 	all, err := q.everywhere(in)
 	for _, a := range all.GetAnswers() {

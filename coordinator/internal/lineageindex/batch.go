@@ -49,7 +49,7 @@ func (b *batch) commit(next uint64) error {
 			if name == bucketRuns || name == bucketResults {
 				in.FillPercent = 1 // these buckets grow only at the end
 			}
-			for _, k := range slices.Sorted(maps.Keys(writes)) { // in any other order bbolt takes quadratic time
+			for _, k := range slices.Sorted(maps.Keys(writes)) { // sorted, because bbolt takes quadratic time for any other order
 				if err := in.Put([]byte(k), writes[k]); err != nil {
 					return err
 				}
@@ -59,11 +59,11 @@ func (b *batch) commit(next uint64) error {
 	})
 }
 
-// ran is a run with all the data that the index needs.
+// ran is a run together with the data that is needed to index it.
 type ran struct {
 	run
 	worker []build.ID      // the workers that produced the result
-	action *action.Action  // nil if it is gone
+	action *action.Action  // nil if the action is no longer in the store
 	result *build.Manifest // the result of this step only
 	upheld *build.Manifest // for a refuted run: the delivered result, or nil
 }
@@ -116,7 +116,7 @@ func (b *batch) addInputs(ctx context.Context, r *ran) ([]node, error) {
 	return nodes, b.addDirectory(ctx, r.action.InputRoot, day, map[cas.Digest]bool{})
 }
 
-// addPackages indexes a list of packages, unless an earlier run had the same, and renews its mark once a day.
+// addPackages indexes a list of packages, unless an earlier run had the same list. It renews the list's mark once a day.
 func (b *batch) addPackages(list []attest.Dependency, day uint32) (node, error) {
 	h := wire.NewHasher("lineage packages")
 	for _, d := range list {
@@ -139,8 +139,8 @@ func (b *batch) addPackages(list []attest.Dependency, day uint32) (node, error) 
 
 func (b *batch) hold(holder, part node) { b.put(bucketUses, nil, part[:], []byte{toNode}, holder[:]) }
 
-// addDirectory indexes the entries of a directory once, and renews its mark once a day. It goes on past directories that
-// are gone, which it notes in lacking, and returns errGone at the end.
+// addDirectory indexes the entries of a directory once, and renews the directory's mark once a day. If a subdirectory
+// is missing from the store, addDirectory records it in lacking, indexes the rest, and then returns errGone.
 func (b *batch) addDirectory(ctx context.Context, d cas.Digest, day uint32, lacking map[cas.Digest]bool) error {
 	sum := d.Sum()
 	known, err := b.markOf(sum)
@@ -150,7 +150,7 @@ func (b *batch) addDirectory(ctx context.Context, d cas.Digest, day uint32, lack
 	case lacking[d]:
 		return errGone
 	}
-	lacking[d] = true // until the directory is fully indexed
+	lacking[d] = true // stays set, but is ignored once the directory is fully indexed
 	raw, err := readBlob(ctx, b.store, d)
 	if err != nil {
 		return err
@@ -177,7 +177,7 @@ func (b *batch) addDirectory(ctx context.Context, d cas.Digest, day uint32, lack
 	return gone
 }
 
-// keep marks a blob as evidence of a build that settled on a day.
+// keep marks a blob as evidence of a build that settled on the given day, so that sweeps keep the blob.
 func (b *batch) keep(d cas.Digest, day uint32) error {
 	sum := d.Sum()
 	known, err := b.markOf(sum)
@@ -193,7 +193,7 @@ type mark struct {
 	whole bool   // the blob is a directory, and its whole tree is indexed
 }
 
-// dayOf counts days from 1, so that no build has the day of a blob without a mark.
+// dayOf converts a wall time to a day number. Days count from 1, because day 0 means that a blob has no mark.
 func dayOf(wallMillis int64) uint32 { return uint32(max(0, wallMillis)/dayMillis) + 1 }
 
 func (m mark) bytes() []byte {

@@ -18,15 +18,15 @@ import (
 
 // recipes are the actions of a build's steps, with the blobs that they were read from.
 type recipes struct {
-	rows    int              // 0 unless it is a shift
-	actions []*action.Action // one for each step; nil if they are gone
+	rows    int              // 0 unless the build is a shift
+	actions []*action.Action // one for each step; nil if they are no longer in the store
 	blobs   map[cas.Digest][]byte
 }
 
-// readRecipes reads the action of a build, and the rows if it is a shift. With errGone it returns what it has.
+// readRecipes reads a build's action, and its rows if it is a shift. If the error is errGone, out holds the parts found.
 func readRecipes(ctx context.Context, store cas.Opener, t *build.Terms) (out recipes, err error) {
 	out.blobs = map[cas.Digest][]byte{}
-	var failed error // of the store
+	var failed error // the store's error from the last read
 	read := func(d cas.Digest) (raw []byte, _ error) {
 		if raw, failed = readBlob(ctx, store, d); failed == nil {
 			out.blobs[d] = raw
@@ -62,7 +62,7 @@ func readAction(read func(cas.Digest) ([]byte, error), d cas.Digest) (*action.Ac
 	return action.Decode(raw, command)
 }
 
-// endsOf reads how the rows of a shift ended. It returns nothing if all succeeded.
+// endsOf reads the exit statuses of a shift's rows. It returns nil if all rows succeeded.
 func endsOf(ctx context.Context, store cas.Opener, m *build.Manifest) ([]byte, error) {
 	if o := attest.EndsToRead(m); o != nil {
 		return readBlob(ctx, store, cas.OfSum(o.Digest, int64(o.Size)))
@@ -116,11 +116,11 @@ type settled struct {
 	upheld []*build.Manifest // the delivered result of each step; nil if there is none
 }
 
-// addBuild indexes the steps of a build of the log. delivered is the manifest that the log has, or nil.
+// addBuild indexes the steps of a logged build. delivered is the build's manifest from the log, or nil.
 func (b *batch) addBuild(ctx context.Context, item uint64, t *build.Transcript, delivered *build.Manifest) (err error) {
 	b.put(bucketBuilds, binary.BigEndian.AppendUint64(nil, item), t.Build.ID[:])
 	others := otherAnswers(t)
-	if t.Build.Contest != nil || delivered == nil && len(others) == 0 { // nobody builds on the result of a challenge
+	if t.Build.Contest != nil || delivered == nil && len(others) == 0 { // a challenge's result is never an input of another build
 		return nil
 	}
 	s := &settled{Transcript: t, item: item}
@@ -136,7 +136,7 @@ func (b *batch) addBuild(ctx context.Context, item uint64, t *build.Transcript, 
 		if s.upheld, err = stepResults(ctx, b.store, delivered, s.rows); unlessGone(err) != nil {
 			return err
 		}
-		if o := ownerOf(&t.Build); err != nil && attest.EndsToRead(delivered) != nil { // a recall must say that it lacks these rows
+		if o := ownerOf(&t.Build); err != nil && attest.EndsToRead(delivered) != nil { // so that a recall reports these rows as a gap
 			for row := range s.rows {
 				key := keyOf(item, row, 0)
 				b.put(bucketGone, wire.Encode(&o), key[:])
@@ -166,7 +166,7 @@ func (b *batch) addBuild(ctx context.Context, item uint64, t *build.Transcript, 
 	return nil
 }
 
-// keepEnds marks the list of how a shift's rows ended. Earlier releases stored it like any output.
+// keepEnds marks a shift's list of exit statuses as evidence. Earlier releases stored that list as an ordinary output.
 func (b *batch) keepEnds(s *settled, m *build.Manifest) error {
 	if o := attest.EndsToRead(m); o != nil && s.rows > 0 {
 		return b.keep(cas.OfSum(o.Digest, int64(o.Size)), dayOf(s.WallMillis))
@@ -199,8 +199,8 @@ func ownerOf(b *build.Build) owner {
 	return owner{Account: b.Requester, Job: b.Job, Isolated: b.Isolated}
 }
 
-// authors returns the workers that may have given a requester a step's delivered result: the uploader, the builder if
-// its result is the same, and a worker that gave direct answers and was then replaced.
+// authors returns the workers that may have given a step's delivered result to the requester. These are the uploader,
+// the builder if its result is the same, and a worker that gave direct answers and was then replaced.
 func authors(b *build.Build, row int) (out []build.ID) {
 	if int(b.Uploader) < len(b.Attempts) {
 		out = append(out, b.Attempts[b.Uploader].Worker)
@@ -226,8 +226,8 @@ func otherAnswers(t *build.Transcript) (attempts []int) {
 	return attempts
 }
 
-// addRefuted indexes the steps in which an attempt differs from the delivered result. The store has its manifest only
-// if the worker gave it before the verdict.
+// addRefuted indexes the steps in which an attempt differs from the delivered result. The store has the attempt's
+// manifest only if the worker uploaded it before the verdict.
 func (b *batch) addRefuted(ctx context.Context, s *settled, attempt int) error {
 	a := &s.Build.Attempts[attempt]
 	m, err := readManifest(ctx, b.store, &a.Opening.Summary)

@@ -58,8 +58,8 @@ func (q *question) answerEvidence(in *gavelv1.EvidenceRequest, send func(*gavelv
 	return send(last)
 }
 
-// statusFor waits until the status list shows all withdrawals of these builds, and returns the list. A reader trusts
-// only the list, which is signed a moment after a withdrawal.
+// statusFor waits until the status list shows all withdrawals of these builds, and returns the list. The wait is needed
+// because a reader trusts only the list, and the list is signed a moment after a withdrawal.
 func (q *question) statusFor(builds []build.ID) ([]byte, error) {
 	var awaited []build.ID
 	q.Farm.FSM.Read(func(st *raftfsm.State) {
@@ -92,10 +92,10 @@ func (q *question) statusFor(builds []build.ID) ([]byte, error) {
 	}
 }
 
-// resolve finds the runs that a request names, each once.
+// resolve returns the run for each producer in a request, and determines the caller's rights to those runs.
 func (q *question) resolve(of []*gavelv1.Producer) (out []producer, err error) {
 	if len(of) > remote.MaxAsked {
-		return nil, malformed(fmt.Errorf("it has %d steps, but at most %d are allowed", len(of), remote.MaxAsked))
+		return nil, malformed(fmt.Errorf("the request has %d steps, but at most %d are allowed", len(of), remote.MaxAsked))
 	}
 	var asked []lineage.Producer
 	var refuted []lineage.Sum
@@ -129,7 +129,7 @@ func (q *question) resolve(of []*gavelv1.Producer) (out []producer, err error) {
 	return out, q.look(runs)
 }
 
-// delivered returns the run of a step's delivered result. It waits for the index if that lacks it.
+// delivered returns the run of a step's delivered result. If the index lacks the run, delivered waits for it to catch up.
 func (q *question) delivered(s lineage.Step) (*run, error) {
 	r, err := q.Index.delivered(s)
 	if r == nil && err == nil {
@@ -137,7 +137,7 @@ func (q *question) delivered(s lineage.Step) (*run, error) {
 			r, err = q.Index.delivered(s)
 		}
 	}
-	if err == nil { // an expired run that is still indexed proves nothing, because the steps that made its inputs are gone
+	if err == nil { // an expired run proves nothing even if it is still indexed, because the steps that made its inputs are gone
 		var expired bool
 		if expired, err = q.Index.expired(s.Build); expired {
 			return nil, status.Errorf(codes.FailedPrecondition, "the farm cannot prove %s, because it is older than the farm's --retain-proofs. Build the file again without the cache", named(s))
@@ -194,8 +194,8 @@ func (g *gathering) sendBuild(id build.ID, steps []producer, known bool) error {
 	return g.send(&gavelv1.EvidenceResponse{Builds: []*gavelv1.BuildEvidence{out}})
 }
 
-// addFiles adds the files of a build's dossier, once a checkpoint covers the build. The workers' statements contain the
-// command, so they are sent only with an action. A shift's command shows only the number of rows.
+// addFiles waits until a checkpoint covers a build, and then adds the build's attestation files. The workers' statements
+// contain the command, so they are sent only if an action is sent too. A shift's command reveals only the number of rows.
 func (g *gathering) addFiles(out *gavelv1.BuildEvidence, b *build.Build) error {
 	ctx, cancel := g.forLog()
 	defer cancel()
@@ -224,7 +224,7 @@ func (g *gathering) addFiles(out *gavelv1.BuildEvidence, b *build.Build) error {
 		return err
 	}
 	if alone, err := g.Index.delivered(lineage.Step{Build: b.ID, Row: lineage.Alone}); err != nil || alone != nil {
-		return err // a command of its own can name an output like a shift's, and the log has only the digest of that
+		return err // not a shift: its output may be named like a shift's exit statuses, but only its digest is public
 	}
 	out.Ends, err = endsOf(g.ctx, g.Store, m)
 	return g.lacks(err, "the exit statuses of its rows", lineage.Step{Build: b.ID, Row: lineage.Alone})
@@ -237,7 +237,7 @@ func (g *gathering) sendRecipes(b *build.Build, steps []lineage.Step) error {
 		return g.lacks(err, "its action and command", steps[0])
 	}
 	out := &gavelv1.EvidenceResponse{}
-	if all.rows == 0 || len(steps) == all.rows && len(b.DeliveredRows()) == 0 { // without row digests only the whole list binds a row
+	if all.rows == 0 || len(steps) == all.rows && len(b.DeliveredRows()) == 0 { // without row digests, a row needs the whole list as proof
 		for _, raw := range all.blobs {
 			out.Blobs = append(out.Blobs, raw)
 		}

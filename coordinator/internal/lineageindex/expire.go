@@ -12,12 +12,12 @@ import (
 	"gavel/raftfsm/wire"
 )
 
-// The expiry keeps its state in the sequence numbers of four buckets. bucketGone has the first day to keep, and bucketBuilds
-// the first item to keep. bucketResults gets that item when the removal is complete. bucketRuns counts the removed runs.
+// Expire stores its state in the sequence numbers of four buckets. bucketGone has the first day to keep, and bucketBuilds
+// the first log item to keep. bucketResults gets that item once the removal is complete. bucketRuns counts removed runs.
 
-// Expire removes the steps of builds that settled more than a day before `before`, and directories that only those steps used.
-// It keeps the runs that survey returns. It also keeps each build's item, to tell expired steps from steps not yet indexed. It
-// reads the whole index, so it acts only when 1/expireShare of the items have expired. After a crash the next call resumes.
+// Expire removes the steps of builds that settled more than a day before `before`, and the directories that only they used.
+// It keeps the runs that survey returns, and each build's item number, which tells an expired step from an unindexed one. It
+// reads the whole index, so it acts only once 1/expireShare of the items have expired. After a crash the next call resumes.
 func (s *Server) Expire(ctx context.Context, before time.Time) error {
 	x, day := s.Index, dayOf(before.UnixMilli())
 	end, err := x.beginExpiry(day)
@@ -37,7 +37,7 @@ func (s *Server) Expire(ctx context.Context, before time.Time) error {
 	}{
 		{bucketMade, func(_ reading, k, _ []byte) bool { return old(makerKey(k)) }},
 		{bucketBlobs, func(_ reading, _, v []byte) bool {
-			m := readMark(v) // a list of packages has no day if an earlier release has indexed it
+			m := readMark(v) // a package list that an earlier release indexed has day 0
 			return m.day > 0 && m.day < day
 		}},
 		{bucketUses, func(r reading, k, _ []byte) bool {
@@ -61,11 +61,11 @@ func (s *Server) Expire(ctx context.Context, before time.Time) error {
 	return x.db.Update(func(tx *bbolt.Tx) error { return reading{tx}.in(bucketResults).SetSequence(end.item()) })
 }
 
-// makerKey returns the run of a key of bucketMade.
+// makerKey extracts the run's key from a key of bucketMade.
 func makerKey(k []byte) runKey { return runKey(k[len(k)-len(runKey{}):]).inverted() }
 
-// beginExpiry returns the key of the first run to keep, or nil if too few runs have expired. It records the day first,
-// so that a recall never claims to cover more than the index has.
+// beginExpiry returns the key of the first run to keep, or nil if too few runs have expired. It records the first day
+// to keep before anything is removed, so that a recall never claims to cover more than the index has.
 func (x *Index) beginExpiry(day uint32) (end *runKey, err error) {
 	err = x.read(func(r reading) error {
 		c, next := r.in(bucketRuns).Cursor(), r.in(bucketLayout).Sequence()
@@ -131,7 +131,7 @@ func (x *Index) remove(ctx context.Context, in bucket, goes func(r reading, k, v
 	return err
 }
 
-// expired reports whether a build is so old that its steps may have left the index.
+// expired reports whether a build is so old that its steps may have been removed from the index.
 func (x *Index) expired(id [32]byte) (is bool, err error) {
 	_, is, err = x.expiredItem(id)
 	return is, err
@@ -148,7 +148,7 @@ func (x *Index) expiredItem(id [32]byte) (item uint64, is bool, err error) {
 	return item, is, err
 }
 
-// revive indexes a build again if it has expired, because a challenge has withdrawn its result.
+// revive indexes a build again after a challenge has withdrawn its result. It does nothing unless the build has expired.
 func (b *batch) revive(ctx context.Context, log Log, id build.ID) error {
 	item, expired, err := b.expiredItem(id)
 	if !expired {
@@ -159,8 +159,8 @@ func (b *batch) revive(ctx context.Context, log Log, id build.ID) error {
 	return err
 }
 
-// unsearched describes the expired steps that may have used a node: the wall time before which they settled, and their
-// number. Both are 0 if there is no such step. noted says that bucketExpired records nodes of this type.
+// unsearched describes the expired steps that may have used a node. It returns the wall time before which they settled,
+// and their number. Both are 0 if there is no such step. noted is true if bucketExpired records nodes of this type.
 func (x *Index) unsearched(of node, noted bool) (sinceMillis int64, steps uint64, err error) {
 	err = x.read(func(r reading) error {
 		k, _ := r.in(bucketExpired).Cursor().Seek(of[:])

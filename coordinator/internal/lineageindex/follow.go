@@ -23,14 +23,14 @@ import (
 
 // Log is a coordinator's transparency log. publish.Publisher implements it.
 type Log interface {
-	// Logged returns how many items it has.
+	// Logged returns the number of items in the log.
 	Logged() uint64
 	LoggedBuilds(from, to uint64) ([]publish.LoggedBuild, error)
 	SettledBuild(id build.ID) (*build.Transcript, error)
 	ReadFile(path string, limit int64) ([]byte, error)
 }
 
-// follow indexes the items that the log has now.
+// follow indexes all log items that are not indexed yet.
 func (x *Index) follow(ctx context.Context, log Log, store cas.Opener) error {
 	next, err := x.next()
 	if err != nil {
@@ -55,7 +55,7 @@ func (x *Index) addBatch(ctx context.Context, log Log, store cas.Opener, next, e
 	return next, b.commit(next)
 }
 
-// addLogged adds some builds, starting at the given item. It returns the next item to index.
+// addLogged adds logged builds to the batch, starting at the item `from`. It returns the next item to index.
 func (b *batch) addLogged(ctx context.Context, log Log, from, to uint64) (next uint64, err error) {
 	builds, err := log.LoggedBuilds(from, to)
 	if err != nil || len(builds) == 0 {
@@ -121,7 +121,7 @@ func (s *Server) Run(ctx context.Context) {
 		}
 		if err != nil && ctx.Err() == nil {
 			s.Farm.Log.Warn("the file index could not be updated, and will be tried again", "error", err)
-			retry.Pause(ctx, time.Second) // pause even if questions are waiting
+			retry.Pause(ctx, time.Second) // pause even if queries are waiting for the index
 		}
 		if retry.PauseOr(ctx, batchPause, s.wanted); ctx.Err() != nil {
 			return
@@ -145,7 +145,7 @@ func (q *question) current() error {
 	return nil
 }
 
-// catchUp returns when the index has all builds that have settled in the farm.
+// catchUp waits until the index has every build that has settled in the farm.
 func (q *question) catchUp() error {
 	if err := q.current(); err != nil {
 		return err
@@ -153,13 +153,13 @@ func (q *question) catchUp() error {
 	return q.awaitIndex()
 }
 
-// indexed returns when the index has all builds that have settled in this coordinator's farm state.
+// indexed waits until the index has every build that has settled in this coordinator's farm state.
 func (s *Server) indexed(ctx context.Context, patience time.Duration) error {
 	ctx, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()
 	var items uint64
 	awaited := map[build.ID]bool{}
-	for first, waits := true, true; waits; first = false { // a settled build becomes an item when it is certified
+	for first, waits := true, true; waits; first = false { // a settled build enters the log only once it is certified
 		if !first && !retry.Pause(ctx, askPause) {
 			return status.Errorf(codes.Unavailable, "the coordinators have not signed the newest builds yet: try again later")
 		}

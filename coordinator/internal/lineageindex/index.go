@@ -23,8 +23,8 @@ import (
 type bucket string
 
 const (
-	// bucketLayout is empty. Its sequence is the number of the first item of the log that is not indexed. A release
-	// that changes the buckets renames it, so that the index is made again.
+	// bucketLayout has no keys. Its sequence number is the first log item that is not indexed. A release that changes the
+	// buckets must rename this one, so that the index is rebuilt.
 	bucketLayout  bucket = "layout 2"
 	bucketBuilds  bucket = "builds"  // build → its item
 	bucketRuns    bucket = "runs"    // runKey → run
@@ -33,7 +33,7 @@ const (
 	bucketUses    bucket = "uses"    // node ‖ 'n' ‖ the node that holds it, or node ‖ 'r' ‖ runKey → nothing
 	bucketBlobs   bucket = "blobs"   // SHA-256 of evidence → mark
 	bucketGone    bucket = "gone"    // runKey → owner, for steps whose inputs or results could not be read
-	bucketWorkers bucket = "workers" // worker → known
+	bucketWorkers bucket = "workers" // worker → its name and last build, as the type known
 	bucketExpired bucket = "expired" // node of a worker or an image that an expired step used → nothing
 )
 
@@ -48,7 +48,7 @@ type Index struct {
 	revived map[uint64]bool
 }
 
-// Open opens the file at path. It begins an empty index if there is none, or one that it cannot open.
+// Open opens the index file at path. If the file is missing or unusable, Open creates an empty index in its place.
 func Open(path string) (*Index, error) {
 	x, err := open(path)
 	if err != nil && !errors.Is(err, bolterrors.ErrTimeout) && os.Remove(path) == nil {
@@ -85,7 +85,7 @@ func open(path string) (*Index, error) {
 // Close closes the file.
 func (x *Index) Close() error { return x.db.Close() }
 
-// reading is one transaction. It must be short, because it holds up the writer when the file grows.
+// reading wraps one bbolt transaction. Keep it short, because an open transaction blocks the writer when the file grows.
 type reading struct{ tx *bbolt.Tx }
 
 func (x *Index) read(f func(reading) error) error {
@@ -138,8 +138,8 @@ type maker struct {
 	path string
 }
 
-// makers returns runs that made a file, with the runs of one account first. near selects the owners that matter most to
-// the caller. near may ask other coordinators, so it is called between two transactions.
+// makers returns runs that made a file, beginning with the runs of the account `first`. near reports whether an owner
+// is close to the caller. near may call other coordinators, so it is called outside of any transaction.
 func (x *Index) makers(file lineage.Sum, first build.ID, near func(owner) bool) (out []maker, err error) {
 	prefixOf := func(account build.ID) []byte { return slices.Concat(file[:], account[:8]) }
 	owners, err := x.ownersOf(file)
@@ -188,7 +188,7 @@ func (x *Index) ownersOf(file lineage.Sum) (owners []owner, err error) {
 	return owners, err
 }
 
-// after returns a key that follows all keys of bucketMade with this file and account.
+// after returns a key that sorts after all bucketMade keys with this prefix, which is a file and an account.
 func after(prefix []byte) []byte {
 	return append(bytes.Clone(prefix), bytes.Repeat([]byte{255}, 2+len(runKey{}))...)
 }

@@ -14,13 +14,13 @@ import (
 	"gavel/raftfsm/build"
 )
 
-// survey returns the runs that outlast an expiry, because a bad file would pass without them:
+// survey returns the runs that Expire must keep, because without them a bad file would pass verification:
 //
-//   - one that is refuted or withdrawn;
-//   - one that a reproduced run contradicts, with all reproduced runs of its action;
-//   - an account's best run of a file that a younger step reads. The file is then no source, and its proof fails.
+//   - a run that is refuted or withdrawn;
+//   - a run that a reproduced run contradicts, and all reproduced runs of its action;
+//   - an account's best run of a file that a newer step reads, so that the file cannot pass as a source.
 //
-// end is the first run of day, which is the first day that stays. survey also fills bucketExpired.
+// day is the first day to keep, and end is the first run of that day. survey also fills bucketExpired.
 func (s *Server) survey(ctx context.Context, end runKey, day uint32) (map[runKey]bool, error) {
 	x, q := s.Index, s.ask(ctx, build.ID{})
 	stays, used := map[runKey]bool{}, map[node]bool{}
@@ -100,7 +100,7 @@ func (x *Index) dispute(r *run) ([]*run, error) {
 	return append(others, r), nil
 }
 
-// readSince reports whether a step of this day or a later one has a file among its inputs.
+// readSince reports whether any step on or after the given day has the file among its inputs.
 func (r reading) readSince(file lineage.Sum, day uint32) bool {
 	n := blobNode(file)
 	prefix, c := append(n[:], toNode), r.in(bucketUses).Cursor()

@@ -20,13 +20,13 @@ func waiting(ctx context.Context, limit time.Duration, hopeless func() bool) (co
 	return ctx, cancel
 }
 
-// forLog limits how long a question waits for the log and the index. Neither grows while the disk is full, and the
-// caller should then ask another coordinator.
+// forLog returns a context that limits a query's wait for the log and the index. The context ends early if the disk is
+// full, because neither can grow then. The caller should ask another coordinator.
 func (q *question) forLog() (context.Context, context.CancelFunc) {
 	return waiting(q.ctx, askPatience, func() bool { return q.Full != nil && q.Full() })
 }
 
-// awaitIndex returns when the index has all builds that have settled in this coordinator's farm state.
+// awaitIndex waits until the index has every build that has settled in this coordinator's farm state.
 func (q *question) awaitIndex() error {
 	ctx, cancel := q.forLog()
 	defer cancel()

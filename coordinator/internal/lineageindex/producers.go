@@ -20,10 +20,10 @@ import (
 type producer struct {
 	maker
 	right right
-	// mine says that the caller requested the run's action. beside says that the owner of a step in the question did.
+	// mine is true if the caller requested the run's action. beside is true if the owner of a step in question.beside did.
 	mine, beside bool
-	expired      bool // the run has no evidence any more
-	// wrong is the result that contains the file. It is not set if the index stores that result under the run's key.
+	expired      bool // the run's evidence is no longer kept
+	// wrong is the unsettled or refuted result that has the file. It is nil if the index has that result under the run's key.
 	wrong     *build.Manifest
 	signature []byte
 }
@@ -32,7 +32,7 @@ func (p *producer) pending() bool { return p.Assurance.Verdict == assurance.Pend
 
 func (q *question) answerProducers(in *gavelv1.ProducersRequest, send func(*gavelv1.ProducersResponse) error) error {
 	if len(in.Files) > remote.MaxAsked {
-		return malformed(fmt.Errorf("it has %d files, but at most %d are allowed", len(in.Files), remote.MaxAsked))
+		return malformed(fmt.Errorf("the request has %d files, but at most %d are allowed", len(in.Files), remote.MaxAsked))
 	}
 	var files []lineage.Sum
 	for _, raw := range in.Files {
@@ -46,7 +46,7 @@ func (q *question) answerProducers(in *gavelv1.ProducersRequest, send func(*gave
 	if q.beside, err = remote.Steps(in.Beside); err != nil {
 		return malformed(err)
 	} else if len(q.beside) > lineage.MaxBeside {
-		return malformed(fmt.Errorf("it has %d steps, but at most %d are allowed", len(q.beside), lineage.MaxBeside))
+		return malformed(fmt.Errorf("the request has %d steps, but at most %d are allowed", len(q.beside), lineage.MaxBeside))
 	}
 	found, err := q.producers(files)
 	if err != nil {
@@ -69,8 +69,8 @@ func (q *question) answerProducers(in *gavelv1.ProducersRequest, send func(*gave
 	return send(&gavelv1.ProducersResponse{Silent: q.silent})
 }
 
-// producers returns the producers of each file, the best first. A result moves from the record of answers to the farm
-// state, and then to the index. They are read in that order, so that no result is missed.
+// producers returns the producers of each file, best first. A result moves from the record of answers to the farm
+// state, and then to the index. producers reads these three in the same order, so that it misses no result.
 func (q *question) producers(files []lineage.Sum) (map[lineage.Sum][]producer, error) {
 	found, asked := map[lineage.Sum][]producer{}, &gavelv1.AnsweredRequest{}
 	for _, file := range files {
@@ -127,9 +127,9 @@ func (q *question) producers(files []lineage.Sum) (map[lineage.Sum][]producer, e
 
 // choose returns the producers of a file that the caller may see, with their current status, the best first.
 func (q *question) choose(file lineage.Sum, all []producer) (out []producer, err error) {
-	settled := math.MaxInt // the distance of the nearest sound producer
+	settled := math.MaxInt // the smallest distance of an own producer that is settled, unrefuted and unexpired
 	for _, p := range all {
-		if p.right = q.right(p.run); p.right == public && (p.Refuted || p.pending()) { // the log does not show these
+		if p.right = q.right(p.run); p.right == public && (p.Refuted || p.pending()) { // refuted and pending results are not public
 			continue
 		}
 		if p.run = q.withStatus(p.run); !p.Refuted && !p.pending() && p.right != public {
@@ -151,9 +151,9 @@ func (q *question) choose(file lineage.Sum, all []producer) (out []producer, err
 	return q.best(slices.DeleteFunc(out, needless)), nil
 }
 
-// best sorts and limits the producers of a file. The caller's own come first. A refuted producer is always kept, so that
-// nobody can hide a forgery by making the same file often. Among equally checked runs the caller's run is first, because
-// the log names a CI job only for builds that the job submitted.
+// best sorts and limits the producers of a file. The caller's own come first. One refuted producer is always kept, so
+// that nobody can hide a forgery by making the same file often. Among equally checked runs the caller's run is first,
+// because the log names a CI job only for builds that the job submitted.
 func (q *question) best(all []producer) []producer {
 	slices.SortStableFunc(all, func(a, b producer) int {
 		return cmp.Or(cmp.Compare(b.right, a.right), trueFirst(!a.Refuted, !b.Refuted), a.distance()-b.distance(), trueFirst(!a.expired, !b.expired),

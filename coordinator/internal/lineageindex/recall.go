@@ -16,7 +16,7 @@ import (
 	"gavel/raftfsm/escrow"
 )
 
-// suspect is a node whose users are recalled. `through` is set only if the node is an output of a recalled run.
+// suspect is a node that taints every run that used it. `through` is set only if the node is an output of a recalled run.
 type suspect struct {
 	node    node
 	through lineage.Sum
@@ -30,8 +30,8 @@ type recalled struct {
 	through lineage.Sum
 }
 
-// recall finds the runs that used the suspects, then the runs that used their outputs, and so on. So its cost depends on
-// the size of the answer, not of the index. wanted selects the runs to follow at each level. `more` adds suspects at
+// recall finds the runs that used the node `first`, then the runs that used their outputs, and so on. Its cost depends
+// on the size of the answer, not of the index. wanted selects the runs to follow at each depth. `more` adds suspects at
 // depth 1.
 func (x *Index) recall(first node, more []suspect, wanted func(runs []*run, depth int) ([]*run, error), visit func(recalled) error) error {
 	seen, through := map[node]bool{}, map[runKey]lineage.Sum{}
@@ -81,7 +81,7 @@ func suspectsOf(m *build.Manifest) (out []suspect) {
 	return out
 }
 
-// asked returns the node that a request names. inLog says that the public log shows which steps use it.
+// asked returns the node that a recall request names. inLog is true if the public log shows which steps used the node.
 func asked(in *gavelv1.RecallRequest) (n node, inLog bool, err error) {
 	var sum lineage.Sum
 	switch of := in.Of.(type) {
@@ -105,11 +105,11 @@ func asked(in *gavelv1.RecallRequest) (n node, inLog bool, err error) {
 	return n, false, errors.New("the request names no worker, image, file or package")
 }
 
-// answerRecall follows the steps that the caller may read. It also follows another account's step if the log shows that
-// the step used the worker or image. It lists such a step for the admin.
+// answerRecall serves Recall. It follows the steps that the caller may read. It also follows another account's step if
+// the log shows that the step used the worker or image, but lists such a step only for the admin.
 func (q *question) answerRecall(in *gavelv1.RecallRequest, send func(*gavelv1.RecallResponse) error) error {
 	if !q.Farm.Known(q.caller) {
-		return status.Error(codes.PermissionDenied, "your key has no account in this farm, so it cannot see any build steps: give the key that you built with")
+		return status.Error(codes.PermissionDenied, "your key has no account in this farm, so it cannot see any build steps: use the key that you built with")
 	}
 	if name := in.GetWorkerName(); name != "" {
 		id, err := q.workerNamed(name)
@@ -171,8 +171,8 @@ func (q *question) recallDirect(worker []byte, visit func(recalled) error) (file
 	return files, err
 }
 
-// recallGaps reports the gaps of a recall: silent coordinators, steps with unknown inputs and unsettled builds. Expired
-// steps count as steps with unknown inputs, so that clients without SinceMillis see the gap too. asked returns inLog.
+// recallGaps reports what a recall may have missed: unreachable coordinators, steps with unknown inputs and unsettled
+// builds. Expired steps count as steps with unknown inputs, so that clients without SinceMillis see that gap too.
 func (q *question) recallGaps(of node, inLog bool) (*gavelv1.RecallResponse, error) {
 	out := &gavelv1.RecallResponse{Silent: q.silent}
 	gone, err := q.Index.gone()

@@ -13,7 +13,7 @@ import (
 // action cold, with the same tools, and got another result. gavel confirm makes such runs. Proofs, the signer and the
 // caches all call rival to decide this.
 
-// contradicted returns p. If another run refutes p's file, it returns the file as a refuted answer for that run's step.
+// contradicted returns p, unless another run refutes p's file. Then it returns a refuted producer at that run's step.
 func (q *question) contradicted(file lineage.Sum, p producer) (producer, error) {
 	against, err := q.rival(p.run, func(m *build.Manifest) bool {
 		_, agrees := has(m, file)
@@ -74,7 +74,7 @@ func (r *run) refutable() bool {
 	return r.Assurance.Meets(assurance.Confirmed()) != nil && r.Assurance.Verdict != assurance.NotReproducible
 }
 
-// canRefute reports whether a reproduced run counts against another run. An index of an earlier release also lists warm runs.
+// canRefute reports whether the reproduced run r counts against other. It must be cold, since old indexes list warm runs.
 func (r *run) canRefute(other *run) bool {
 	return r.Assurance.Meets(assurance.Order{Tools: other.Assurance.Tools, Cold: true}) == nil
 }

@@ -6,9 +6,9 @@ import (
 	"gavel/internal/proof/lineage"
 )
 
-// A team may read all its steps, but a proof follows those of one account. See package walk.
+// A team's members may read each other's steps, but a proof follows the steps of only one account. See package walk.
 
-// distance is 0 for the caller's own producer, 1 if the owner of a step in the question has the producer, and otherwise 2.
+// distance is 0 if the caller requested the producer's action, 1 if the owner of a step in question.beside did, and else 2.
 func (p *producer) distance() int {
 	if p.mine {
 		return 0
@@ -18,7 +18,7 @@ func (p *producer) distance() int {
 	return 2
 }
 
-// addBeside adds the question's steps to the producers of their files, and returns those that the index has.
+// addBeside adds the steps in q.beside to the producers of their files. It returns the runs of those that are indexed.
 func (q *question) addBeside(found map[lineage.Sum][]producer) (runs []*run, _ error) {
 	for _, s := range q.beside {
 		r, err := q.Index.delivered(s)
@@ -41,7 +41,7 @@ func (q *question) addBeside(found map[lineage.Sum][]producer) (runs []*run, _ e
 	return runs, nil
 }
 
-// relate sets mine and beside of the producers that the caller may read. last are the runs of the question's steps.
+// relate sets the fields mine and beside in each producer that the caller may read. last holds the runs of q.beside.
 func (q *question) relate(found map[lineage.Sum][]producer, last []*run) error {
 	var runs []*run
 	for _, all := range found {
@@ -60,7 +60,7 @@ func (q *question) relate(found map[lineage.Sum][]producer, last []*run) error {
 	}
 	asker := slices.ContainsFunc(last, func(r *run) bool { return r.Account == q.caller })
 	for _, all := range found {
-		ofMine, ofBeside := map[lineage.Sum]bool{}, map[lineage.Sum]bool{} // any run of an action stands for the others
+		ofMine, ofBeside := map[lineage.Sum]bool{}, map[lineage.Sum]bool{} // all runs of one action get the same flags
 		for _, p := range all {
 			if a := p.Action.SHA256; a != (lineage.Sum{}) {
 				ofMine[a], ofBeside[a] = ofMine[a] || mine[p.run], ofBeside[a] || beside[p.run]
@@ -76,7 +76,7 @@ func (q *question) relate(found map[lineage.Sum][]producer, last []*run) error {
 	return err
 }
 
-// had marks the runs that an owner ordered, or whose results it got from the cache. The jobs of one CI rule count as
+// had marks the runs that an owner requested, or whose results it got from the cache. The jobs of one CI rule count as
 // one owner, because a runner may keep Bazel's outputs for the next job.
 func (q *question) had(o owner, runs []*run, marked map[*run]bool) error {
 	rule := q.ruleOf(o)
@@ -93,7 +93,7 @@ func (q *question) had(o owner, runs []*run, marked map[*run]bool) error {
 	for _, s := range hits {
 		given[s] = true
 	}
-	if err == nil && rule != "" && len(steps) > 0 && q.Farm.Hits != nil { // the records of answers forget a job when its account ends
+	if err == nil && rule != "" && len(steps) > 0 && q.Farm.Hits != nil { // the answer records drop a job when its account closes
 		got, err := q.Farm.Hits.Of(q.ctx, o.Job)
 		if err != nil {
 			return err
@@ -108,7 +108,7 @@ func (q *question) had(o owner, runs []*run, marked map[*run]bool) error {
 	return err
 }
 
-// ruleOf returns the rule of an owner that is a CI job and not isolated, or "".
+// ruleOf returns an owner's CI rule. It returns "" if the owner is not a CI job, or is isolated.
 func (q *question) ruleOf(o owner) string {
 	rule, known := q.rules[o]
 	if !known && !o.Isolated && o.Job != (lineage.Sum{}) {

@@ -11,8 +11,8 @@ import (
 	"gavel/raftfsm/wire"
 )
 
-// runKey names a run: the item of its build in the log (8 bytes), its row plus 1 (2 bytes), and 0 for the delivered
-// result or else the attempt plus 1 (2 bytes). Numbers are big-endian, so keys are in the order of the log.
+// runKey identifies a run. Its parts are the build's item number in the log (8 bytes), the row plus 1 (2 bytes), and the
+// attempt plus 1, or 0 for the delivered result (2 bytes). Numbers are big-endian, so keys sort in the order of the log.
 type runKey [12]byte
 
 func keyOf(item uint64, row, variant int) (k runKey) {
@@ -24,7 +24,7 @@ func keyOf(item uint64, row, variant int) (k runKey) {
 
 func (k runKey) item() uint64 { return binary.BigEndian.Uint64(k[:]) }
 
-// inverted returns a key that sorts the newest first. It is its own inverse.
+// inverted flips all bits of a key, so that the newest run sorts first. A second call restores the key.
 func (k runKey) inverted() runKey {
 	for i := range k {
 		k[i] = ^k[i]
@@ -35,23 +35,23 @@ func (k runKey) inverted() runKey {
 // owner identifies the requester of a build.
 type owner struct {
 	Account  build.ID
-	Job      build.ID // the digest of the record of its CI job; zero without one
+	Job      build.ID // the digest of the CI job's record; zero if the requester is not a CI job
 	Isolated bool
 }
 
 // Code implements wire.Record.
 func (o *owner) Code(c *wire.Coder) { c.Bytes32(&o.Account); c.Bytes32(&o.Job); c.Bool(&o.Isolated) }
 
-// run is one result of a step: the delivered one, or an answer that the farm did not uphold.
+// run is one result of a step: either the delivered result or a refuted answer.
 type run struct {
 	key runKey // not encoded
 	lineage.Step
 	owner
-	Requester  string // its name
+	Requester  string // the requester's account name
 	WallMillis int64
 	Assurance  assurance.Assurance
 	Refuted    bool
-	// Action is the farm's action. It is zero if the rows of the shift were gone when it was indexed.
+	// Action is the digest of the farm's action. It is zero if the shift's rows had left the store before the run was indexed.
 	Action lineage.Digest
 }
 
@@ -98,7 +98,7 @@ func (r *run) rank() byte {
 	return 252
 }
 
-// has returns the first path at which a result has a file.
+// has returns the first output path at which the result m contains the file.
 func has(m *build.Manifest, file lineage.Sum) (path string, ok bool) {
 	for _, o := range m.Outputs {
 		if o.Type == build.OutputFile && o.Digest == file {
@@ -108,7 +108,7 @@ func has(m *build.Manifest, file lineage.Sum) (path string, ok bool) {
 	return "", false
 }
 
-// filesOf returns the first path of each file of a result, which may be nil.
+// filesOf maps each file of the result m to its first output path. m may be nil.
 func filesOf(m *build.Manifest) map[lineage.Sum]string {
 	paths := map[lineage.Sum]string{}
 	for i := 0; m != nil && i < len(m.Outputs); i++ {

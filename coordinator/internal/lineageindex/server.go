@@ -26,13 +26,13 @@ type Config struct {
 	Index  *Index
 	Farm   *service.Server
 	Logged Log
-	Store  cas.Opener // with the blobs of all accounts
+	Store  cas.Opener // reads the blobs of all accounts
 	Book   *answers.Book
-	// Retain returns how long after a build the store keeps its actions, commands and directories; 0 is for ever.
+	// Retain returns how long the store keeps a build's actions, commands and directories. 0 means forever.
 	Retain func() time.Duration
 	// Silent, if set, reports whether a coordinator has stopped answering other calls.
 	Silent func(members.Peer) bool
-	// Full, if set, reports whether this coordinator's disk or store takes no writes.
+	// Full, if set, reports whether this coordinator's disk or store refuses writes.
 	Full func() bool
 }
 
@@ -67,7 +67,7 @@ type message[T any] interface {
 	proto.Message
 }
 
-// serve answers a streaming call. It joins the parts of the answer into messages of about partBytes.
+// serve answers a streaming call. It merges the parts of the answer into messages of about partBytes.
 func serve[In, Out any, P message[Out]](s *Server, out grpc.ServerStreamingServer[Out], in In, answer func(*question, In, func(P) error) error) error {
 	caller, leave, err := s.Farm.Admit(out.Context())
 	if err != nil {
@@ -101,19 +101,19 @@ func (s *Server) publicError(err error) error {
 	if code := status.FromContextError(err); code.Code() != codes.Unknown {
 		return code.Err()
 	}
-	s.Farm.Log.Warn("a question about the lineage of files fails", "error", err)
+	s.Farm.Log.Warn("a query of the file index failed", "error", err)
 	return status.Errorf(codes.Unavailable, "%s cannot read its file index or its store at the moment", s.Farm.Name)
 }
 
-// InProcess returns the service for other services of this coordinator. It takes the caller from each context, and does
-// not wait for verdicts. Make one for each call: it waits only once for a coordinator that does not answer.
+// InProcess returns a client for other services of this coordinator. The client takes the caller from each context, and
+// does not wait for verdicts. Create one for each call, because it skips a coordinator that has once failed to answer.
 func (s *Server) InProcess() lineage.Farm { return &remote.Farm{Client: &inProcess{s: s}} }
 
 type inProcess struct {
 	s *Server
 
-	mu     sync.Mutex // held for each question
-	silent []string   // as in question
+	mu     sync.Mutex // held during each query
+	silent []string   // the coordinators that did not answer
 }
 
 func (p *inProcess) Producers(ctx context.Context, in *gavelv1.ProducersRequest) (*gavelv1.ProducersResponse, error) {
@@ -141,7 +141,7 @@ func merged[In, Out any, P message[Out]](ctx context.Context, p *inProcess, in I
 	return all, p.s.publicError(cmp.Or(err, q.failed))
 }
 
-// Made returns builds whose delivered results have a file, as the public log shows. It waits only a moment for the index.
+// Made returns builds whose delivered results contain a file, which is public. It waits up to searchPatience for the index.
 func (s *Server) Made(ctx context.Context, file lineage.Sum, limit int) (ids []build.ID, err error) {
 	behind := s.indexed(ctx, searchPatience)
 	makers, err := s.Index.makers(file, build.ID{}, func(owner) bool { return false })

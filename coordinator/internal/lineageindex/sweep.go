@@ -20,7 +20,7 @@ type keeping struct {
 	store retention.Store
 }
 
-// Sweep implements retention.Store. It sweeps nothing while the index is behind.
+// Sweep implements retention.Store. It deletes nothing while the index lags behind the settled builds.
 func (k keeping) Sweep(ctx context.Context, before time.Time, keep func(hash string) bool) (blobs int, bytes int64, err error) {
 	if err := k.indexed(ctx, askPatience); err != nil {
 		return 0, 0, fmt.Errorf("cannot list the blobs that proofs need: %w", err)
@@ -29,18 +29,18 @@ func (k keeping) Sweep(ctx context.Context, before time.Time, keep func(hash str
 	return k.store.Sweep(ctx, before, func(hash string) bool { return keep(hash) || k.Index.needs(hash, since) })
 }
 
-// AwaitIndexed returns when the index has all builds that have settled in this coordinator's farm state.
+// AwaitIndexed waits until the index has every build that has settled in this coordinator's farm state.
 func (s *Server) AwaitIndexed(ctx context.Context, patience time.Duration) error {
 	return s.indexed(ctx, patience)
 }
 
-// Empty reports whether the index has no item of the log, or cannot tell.
+// Empty reports whether no log item has been indexed. It also returns true if the index cannot be read.
 func (x *Index) Empty() bool {
 	next, err := x.next()
 	return next == 0 || err != nil
 }
 
-// IsEvidence reports whether a blob may be evidence of an indexed build that is within Config.Retain.
+// IsEvidence reports whether a blob may be evidence of an indexed build that is younger than Config.Retain.
 func (s *Server) IsEvidence(d cas.Digest) bool { return s.Index.needs(d.Hash, s.keptSince()) }
 
 // keptSince returns the wall time of the oldest build whose evidence must be kept.

@@ -11,7 +11,7 @@ import (
 )
 
 // node identifies something that steps use: a file, a directory, a package, a list of packages, an image, a worker or an
-// action. It is half a digest, to save space. A collision of two blobs only adds steps to their recalls.
+// action. It is the first half of a digest, to save space. A collision is harmless: it only adds extra steps to a recall.
 type node [16]byte
 
 const (
@@ -81,7 +81,6 @@ func (x *Index) users(of node, seen map[node]bool, visit func(runKey) error) err
 	return nil
 }
 
-// runs reads some runs.
 func (x *Index) runs(keys []runKey) (out []*run, err error) {
 	err = x.read(func(r reading) error {
 		for _, k := range keys {
@@ -96,7 +95,7 @@ func (x *Index) runs(keys []runKey) (out []*run, err error) {
 	return out, err
 }
 
-// reproduced returns the runs of an action that other machines confirmed cold. If there are many, it returns the newest.
+// reproduced returns the cold runs of an action that other machines confirmed, up to the newest maxCandidates.
 func (x *Index) reproduced(action lineage.Sum) ([]*run, error) {
 	var keys []runKey
 	err := x.users(actionNode(action), map[node]bool{}, func(k runKey) error {

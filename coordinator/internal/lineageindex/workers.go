@@ -19,11 +19,11 @@ import (
 	"gavel/raftfsm/wire"
 )
 
-// known describes a worker as of its last build. The farm state forgets a worker when its record is closed.
+// known describes a worker as of its last build. The index stores it because the farm state forgets closed workers.
 type known struct {
 	id         build.ID // not encoded
 	Name       string
-	WallMillis int64 // zero if it has had no build
+	WallMillis int64 // the time of the worker's last build; zero if it has had none
 }
 
 // Code implements wire.Record.
@@ -35,7 +35,7 @@ func (w *known) fits(text string) bool {
 	return text == w.Name || text == w.Name+"."+id[:8] || len(text) >= 8 && strings.HasPrefix(id, strings.ToLower(text))
 }
 
-// addWorkers notes the workers that ran a build.
+// addWorkers records the workers that ran a build.
 func (b *batch) addWorkers(t *build.Transcript) {
 	for i := range t.Build.Attempts {
 		if p, ok := t.Party(t.Build.Attempts[i].Worker); ok {
@@ -44,7 +44,7 @@ func (b *batch) addWorkers(t *build.Transcript) {
 	}
 }
 
-// worker returns the only worker that matches a text. It searches the index and the accounts.
+// worker returns the worker that matches text, from the index or from accounts. It fails unless exactly one matches.
 func (x *Index) worker(text string, accounts []known) (build.ID, error) {
 	found := map[build.ID]known{}
 	for _, w := range accounts {
