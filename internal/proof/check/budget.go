@@ -5,7 +5,7 @@ import (
 	"fmt"
 )
 
-// budget limits the work that a proof causes, counted in directory entries. A size limit is not enough, because blobs
+// budget limits the work of checking a proof, counted in directory entries. A size limit is not enough, because blobs
 // can refer to each other many times. Signed steps count too, because anybody can start a farm that signs them.
 type budget struct {
 	blobs   [][]byte
@@ -29,7 +29,7 @@ func (b *budget) spend(entries int) error {
 		b.allowed = min(freeEntries+int(packed), maxEntries)
 	}
 	if b.spent > b.allowed {
-		b.err = fmt.Errorf("the steps' inputs and commands exceed one of the limits: they unfold into more than %d entries, which is too many for a proof of this size", b.allowed)
+		b.err = fmt.Errorf("the steps' inputs and commands exceed one of the limits: they expand to more than %d entries, which is too many for a proof of this size", b.allowed)
 	}
 	return b.err
 }
@@ -37,7 +37,6 @@ func (b *budget) spend(entries int) error {
 // misread charges the budget for a failed parse, which may have read a large blob.
 func (b *budget) misread() error { return b.spend(freeEntries / 100) }
 
-// counter counts the bytes that are written.
 type counter int
 
 func (c *counter) Write(p []byte) (int, error) {

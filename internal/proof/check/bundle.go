@@ -13,7 +13,7 @@ import (
 
 const noGraph = "there is no " + lineage.GraphFile + " beside the bundle. gavel download saves it if other builds made some of the inputs"
 
-// Bundle is the check of a file against one build's attestations, and against the steps that made that build's inputs.
+// Bundle is the result of checking a file against one build's attestations, and the steps that made that build's inputs.
 type Bundle struct {
 	// Report includes the failures of Below.
 	*dossier.Report
@@ -22,7 +22,7 @@ type Bundle struct {
 	Graph *Graph
 }
 
-// Given checks a bundle and its files that are not in a directory. It returns an error only if nothing was checked.
+// Given checks a bundle whose files are passed in g, not read from a directory. An error means that nothing was checked.
 func Given(g *dossier.Given) (*Bundle, error) {
 	report, err := g.Check()
 	if err != nil {
@@ -52,16 +52,16 @@ func Given(g *dossier.Given) (*Bundle, error) {
 	return b, nil
 }
 
-// open reports whether the steps that made the build's inputs can still change the answer.
+// open reports whether the bundle has passed so far, so that the steps that made its inputs still need to be checked.
 func (b *Bundle) open() bool { return b.Verified() && b.Assurance != nil && !b.Assurance.Failed }
 
-// file returns the digest of the file in question.
+// file returns the digest of the file that is being checked.
 func (b *Bundle) file() (sum lineage.Sum) {
 	sum, _ = shortid.Whole(b.SHA256) // the report's digest is always valid
 	return sum
 }
 
-// followSaved checks the steps in a graph's file.
+// followSaved decodes a saved graph file, and checks its steps.
 func (b *Bundle) followSaved(raw []byte, o Options) {
 	if p, err := lineage.Decode(raw); err != nil {
 		b.unusable(err)
@@ -75,15 +75,15 @@ func (b *Bundle) unusable(err error) {
 	b.Failures = append(b.Failures, b.Below.Failures...)
 }
 
-// follow checks the steps that led to the file. It applies only a policy's pins to these steps, and no other rule. An
-// input that no step made is a failure only with --strict.
+// follow checks the steps that led to the file. Of a policy, only the pinned inputs apply to these steps. An input that
+// no step made is a failure only with --strict.
 func (b *Bundle) follow(graph *lineage.Proof, from string, o Options) {
 	p := *graph
 	if p.File != b.file() {
 		p.File, p.Provenance = b.file(), nil
 	}
 	if cluster, ok := shortid.Whole(b.Cluster); ok {
-		o.Cluster = (*dossier.ID)(&cluster) // the bundle's check has compared this cluster with the reader's
+		o.Cluster = (*dossier.ID)(&cluster) // the bundle check has already compared this cluster with the reader's
 	}
 	o.AllowUnexplained, o.shared = true, true
 	q := begin(&p, p.File, o)

@@ -72,12 +72,12 @@ func (r *Request) listsWithdrawal(id string) bool {
 
 func (r *Request) checkBelow(ctx context.Context, b *Bundle, today Today) error {
 	dir := cmp.Or(r.With, filepath.Dir(r.Bundle))
-	if today != nil && b.file() != lineage.EmptySum { // an empty file leads to no step
+	if today != nil && b.file() != lineage.EmptySum { // an empty file needs no step that made it
 		switch p, lacking, err := today(ctx, b.file()); {
 		case ctx.Err() != nil:
 			return &dossier.BadRequest{Err: fmt.Errorf("interrupted before everything was read: %w", ctx.Err())}
 		case err != nil:
-			b.Weaken("its inputs are not checked", "the farm did not give the steps that made its inputs: "+plain(err.Error()))
+			b.Weaken("its inputs are not checked", "the farm did not return the steps that made its inputs: "+plain(err.Error()))
 		case p == nil:
 			b.unseen(lacking)
 		default:
@@ -106,7 +106,7 @@ func (r *Request) checkBelow(ctx context.Context, b *Bundle, today Today) error 
 	return nil
 }
 
-// optionsBelow returns the reader's trusted inputs, and the status list that the bundle was checked with.
+// optionsBelow returns the options for checking earlier steps: the reader's trust settings and the bundle's status list.
 func (r *Request) optionsBelow(dir string) (Options, error) {
 	asked := r.Request
 	asked.File, asked.Key = os.DevNull, "" // the file may be a pipe that was already read; the key is only for the bundle
@@ -115,7 +115,7 @@ func (r *Request) optionsBelow(dir string) (Options, error) {
 		return Options{}, err
 	}
 	if d.Status == nil {
-		if beside, _ := readBeside(filepath.Join(dir, dossier.FileStatus), evidence.MaxStatusBytes); len(beside) > 0 { // the bundle's check says if it is missing
+		if beside, _ := readBeside(filepath.Join(dir, dossier.FileStatus), evidence.MaxStatusBytes); len(beside) > 0 { // the bundle check reports a missing list
 			d.StatusLists = [][]byte{beside}
 		}
 	}

@@ -18,11 +18,11 @@ import (
 	"gavel/verify/policy"
 )
 
-// Options holds the reader's trusted inputs and demands. With the zero value, the proof itself says which farm made it.
+// Options says whom the reader trusts and what the reader requires. The zero value trusts the farm that the proof names.
 type Options struct {
 	Trust   dossier.Trust // if it has no genesis, the proof's genesis is used; Key is ignored
 	Cluster *build.ID
-	// StatusLists are lists from outside the proof. The newest list is used, which may be the proof's own.
+	// StatusLists are status lists from outside the proof. The check uses the newest of these and the proof's own list.
 	StatusLists [][]byte
 	Policy      *policy.Policy
 	Now         time.Time // for a policy's max_age
@@ -31,10 +31,10 @@ type Options struct {
 	Known []build.ID
 	// Strict adds a failure if Report.Lacks is set, or if the reader has not named the farm.
 	Strict bool
-	// AllowUnexplained lists the inputs that no step made, and does not fail for them. Outputs of faulty steps still fail.
+	// AllowUnexplained makes an input that no step made a listed item instead of a failure. Outputs of faulty steps still fail.
 	AllowUnexplained bool
-	// Tag, unless empty, demands that a CI job of the policy's workflow had the file in a run for this tag. Checkout must
-	// then hold the tag's commit.
+	// Tag, unless empty, requires that a CI job of the policy's workflow built or fetched the file in a run for this tag.
+	// Checkout must then hold the tag's commit.
 	Tag string
 
 	shared  bool           // the proof may also have steps of other files
@@ -56,7 +56,7 @@ type inquiry struct {
 	unmade      bool // the only failure is that no step made the file
 }
 
-// File checks the file of a proof.
+// File decodes the proof in raw, and checks it like Proof.
 func File(raw []byte, file lineage.Sum, o Options) *Report {
 	p, err := lineage.Decode(raw)
 	if err != nil {
@@ -103,7 +103,7 @@ func begin(p *lineage.Proof, file lineage.Sum, o Options) *inquiry {
 	return q
 }
 
-// finish follows the graph, if the evidence is good.
+// finish checks where each input came from, and completes the report. It does nothing if the evidence has already failed.
 func (q *inquiry) finish() *Report {
 	if !q.report.Verified() {
 		return q.report
@@ -134,7 +134,7 @@ func (q *inquiry) finish() *Report {
 		q.hold(steps, inputs)
 	}
 	if r := q.report; q.proof.Release != nil && r.Release == nil {
-		if r.InRelease = true; !r.Farm.Named { // anybody can make such a proof, of any repository
+		if r.InRelease = true; !r.Farm.Named { // anybody can make such a proof for any repository
 			r.lack("not checked as a release", "only the proof says which farm and which commands made the file")
 		}
 	}
@@ -154,7 +154,7 @@ func (q *inquiry) demandStrict() {
 	for _, lacks := range r.alsoLacks {
 		r.fail("--strict: %s", lacks)
 	}
-	if !r.Farm.Named && q.Policy == nil { // with a policy, hold reports this failure
+	if !r.Farm.Named && q.Policy == nil { // with a policy, the method hold reports this failure
 		r.fail("--strict: only the proof says which farm it is from, and anybody can start a farm. Name the farm that you trust with --cluster ID or --genesis FILE")
 	}
 }
@@ -208,7 +208,7 @@ func (q *inquiry) openBuilds() {
 	q.builds = map[build.ID]*dossier.Build{}
 	for i, b := range checkBuilds(q.farm, q.proof.Builds) {
 		id := q.proof.Builds[i].ID
-		if q.builds[id] = b; b != nil && len(q.report.Failures) < maxBriefFailures { // which later builds were checked depends on timing
+		if q.builds[id] = b; b != nil && len(q.report.Failures) < maxBriefFailures { // timing decides which later builds were checked
 			for _, failure := range b.Report.Failures {
 				q.report.fail("build %x: %s", id[:6], failure)
 			}
@@ -309,7 +309,7 @@ func (q *inquiry) refuseClaims(r *lineage.Release) {
 	}
 }
 
-// endsOf reports whether a build's Ends match its first output.
+// endsOf reports whether a build's list of exit statuses has the digest of the build's first output.
 func endsOf(b *lineage.Build) bool {
 	var m build.Manifest
 	return wire.Decode(b.Manifest, &m) == nil && len(m.Outputs) > 0 && m.Outputs[0].Digest == sha256.Sum256(b.Ends)

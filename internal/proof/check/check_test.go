@@ -79,7 +79,7 @@ farm: "audited" (SIMULATED on one machine), cluster %s, which you named
 	if slices.ContainsFunc(p.Blobs, func(b []byte) bool { return bytes.Contains(bytes.ToLower(b), []byte("secret")) }) {
 		t.Error("the proof shows the command or the inputs of another row")
 	}
-	says(t, passes(t, p, Options{}).Brief("app"), "said to be of commit 111111111111 and not compared", fmt.Sprintf("give --cluster %x", f.World.Cluster))
+	says(t, passes(t, p, Options{}).Brief("app"), "said to be of commit 111111111111 but not compared with it", fmt.Sprintf("give --cluster %x", f.World.Cluster))
 
 	fails(t, p, Options{Cluster: &build.ID{1}}, "belongs to another farm")
 	other := *f.World.Genesis
@@ -415,7 +415,7 @@ func TestTheProvenanceNamesTheJob(t *testing.T) {
 	o := f.under(fmt.Sprintf(`"repositories": [%q]`, job.RepositoryURL()))
 	fails(t, p, o, "repositories") // a job's commit says nothing about the files
 	o.Checkout = checkoutOf(sources)
-	says(t, passes(t, p, o).Brief("a.o"), "taken from the cache by", "team/app", "as the cluster's key says")
+	says(t, passes(t, p, o).Brief("a.o"), "taken from the cache by", "team/app", "according to the cluster's key alone")
 	p.Commit = strings.Repeat("2", 40)
 	says(t, passes(t, p, Options{}).Brief("a.o"), "ANOTHER commit")
 	sign(lineage.Step{Build: last.Build, Row: 1})

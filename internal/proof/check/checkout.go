@@ -65,8 +65,8 @@ func (c *Checkout) fetches(sum lineage.Sum) bool {
 	return slices.ContainsFunc(c.jobs, func(text string) bool { return strings.Contains(text, named) })
 }
 
-// Has reports whether an input is a file in any directory of the commit, or in a .git at this commit. Such an input
-// needs no step that made it.
+// Has reports whether an input is a file in any directory of the commit, or in a .git at this commit. No step needs to
+// have made such an input.
 func (c *Checkout) Has(f lineage.File) bool {
 	name := strings.TrimPrefix(f.Path, attest.SourceDir+"/")
 	if rest, ok := strings.CutPrefix(name, ".git/"); ok {
@@ -78,7 +78,7 @@ func (c *Checkout) Has(f lineage.File) bool {
 	})
 }
 
-// head returns the digest of the file HEAD in a small .git.
+// head returns the digest of the file HEAD in the .git that gavel adds to an upload.
 func (c *Checkout) head() lineage.Sum { return sha256.Sum256([]byte(c.Commit + "\n")) }
 
 // above returns dir if the path own consists of dir followed by name.
@@ -117,8 +117,8 @@ func (c *Checkout) locate(t *tree) (top, prefix string) {
 	return best.top, best.prefix
 }
 
-// compare reports whether the commit has a file with this content, and whether that file is executable. It follows
-// symbolic links, because Bazel sends the target's content in place of a link.
+// compare classifies an input against the commit's file at the same path, and reports whether that file is executable.
+// It follows symbolic links, because Bazel sends the target's content in place of a link.
 func (c *Checkout) compare(name string, id identity) (_ class, executable bool) {
 	f, ok := c.files[name]
 	switch {

@@ -13,15 +13,15 @@ import (
 	"gavel/verify/typed"
 )
 
-// These files of a commit list the paths that are not uploaded, and the commit's jobs.
+// ignoreName is the file that lists the paths to leave out of an upload. jobsName is the file that defines the jobs.
 const ignoreName, jobsName = ".gavelignore", "gavel.toml"
 
-// wholeMarks are files that show that a project's whole directory was uploaded. Other steps may have only some files.
+// wholeMarks are files whose presence shows that a whole project directory was uploaded, and not only some of its files.
 var wholeMarks = []string{".git/HEAD", ignoreName, ".gitignore", jobsName}
 
 // upload is the input directory of a submitted build.
 type upload struct {
-	sizes map[string]int64       // of its files, links and directories
+	sizes map[string]int64       // the size of each file, link and directory, by path
 	git   map[string]lineage.Sum // the files in a .git
 }
 
@@ -94,7 +94,7 @@ func (g *graph) place(c *Checkout) (err error) {
 
 // refuseGit adds a failure for the files in a .git that do not match the clone.
 func (q *inquiry) refuseGit(files []*input) {
-	first, why := files[0], "It is a clone's own .git: build again with gavel run or gavel submit --git, which put a small one in its place"
+	first, why := files[0], "It is a clone's own .git: build again with gavel run or gavel submit --git, which replace it with a minimal .git"
 	small := slices.ContainsFunc(first.tree.inputs, func(in *input) bool { return strings.HasSuffix(in.path, ".git/refs/.keep") })
 	if head := slices.IndexFunc(files, func(in *input) bool { return path.Base(in.path) == "HEAD" }); small && head >= 0 {
 		first, why = files[head], "The build had another commit checked out"
@@ -105,7 +105,7 @@ func (q *inquiry) refuseGit(files []*input) {
 		count(len(files), "input"), quoted(first.path), first.by.name(), why)
 }
 
-// checkCommit compares the commits that the proof, its steps and the checkout name.
+// checkCommit checks that the proof, its steps and the checkout all name the same commit.
 func (q *inquiry) checkCommit(file *content, steps []*step) {
 	r := q.report
 	r.Commit = cmp.Or(q.proof.Commit, file.needs[0].step.commit())
@@ -127,7 +127,7 @@ func (s *step) commit() string {
 	return commit
 }
 
-// checkLeftOut lists the commit's files that no step had. It fails if an upload of a whole directory lacks such a file.
+// checkLeftOut lists the commit's files that were not an input of any step. It fails if a whole-directory upload lacks one.
 func (q *inquiry) checkLeftOut(steps []*step, inputs []*input) {
 	r, c := q.report, q.Checkout
 	if c == nil {
@@ -171,7 +171,7 @@ func (c *Checkout) lacking(t *tree) (paths []string) {
 		if _, has := u.sizes[name]; has || !below {
 			continue
 		}
-		leadsOut := f.target != "" && (path.IsAbs(f.target) || strings.HasPrefix(path.Join(path.Dir(name), f.target)+"/", "../")) // no upload has such a link
+		leadsOut := f.target != "" && (path.IsAbs(f.target) || strings.HasPrefix(path.Join(path.Dir(name), f.target)+"/", "../")) // uploads omit such links
 		if !leadsOut && !c.ignored(t.prefix, name) {
 			paths = append(paths, quoted(own))
 		}

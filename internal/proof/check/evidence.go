@@ -41,7 +41,7 @@ func checkBuilds(farm *dossier.Farm, builds []lineage.Build) []*dossier.Build {
 	return out
 }
 
-// binder ties the steps of one checked build to its transcript.
+// binder checks the steps of one verified build against the build's transcript.
 type binder struct {
 	graph  *graph
 	build  *dossier.Build

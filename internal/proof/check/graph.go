@@ -37,10 +37,10 @@ type step struct {
 	node
 	lineage.Step
 	action *lineage.Action
-	result *build.Manifest // nil if it cannot be read
+	result *build.Manifest // nil if the result cannot be read
 	recipe *lineage.Recipe // nil unless the file depends on the step
 	tree   *tree           // set together with recipe
-	called string          // see name
+	called string          // caches the result of the method name
 	needed bool
 	// broken says why the step's result or blobs cannot be read.
 	broken error
@@ -60,11 +60,11 @@ type identity struct {
 	target string
 }
 
-// content is an output of steps.
+// content is the node of a file or link that at least one step has produced.
 type content struct {
 	node
 	producers []*step
-	faults    string // see cameFrom
+	faults    string // caches the result of cameFrom
 }
 
 // input is a file at one path.
@@ -72,7 +72,7 @@ type input struct {
 	node
 	place
 	class     class
-	made      *content // nil if no step has it among its outputs
+	made      *content // nil if no step produced the input
 	sizeBytes int64
 	// otherMode says that the input differs from the commit's file only in its executable bit.
 	otherMode bool
@@ -104,7 +104,7 @@ type tree struct {
 	git      smallGit // the inputs' .git, as recomputed from the clone
 }
 
-// newGraph reads the steps' results.
+// newGraph creates a graph with a proof's steps and their results. It reads no inputs.
 func newGraph(p *lineage.Proof) *graph {
 	g := &graph{proof: p, blobs: lineage.NewBlobs(p.Blobs), contents: map[identity]*content{}, work: budget{blobs: p.Blobs}, usedBlob: map[lineage.Sum]bool{}}
 	for i := range p.Builds {
@@ -183,7 +183,7 @@ func (g *graph) produced(id identity, by *step) {
 	}
 }
 
-// load reads a step's action and inputs. If another step made an input, load appends its content to found.
+// load reads a step's action and inputs. For each input that a step made, load appends the content node to found.
 func (g *graph) load(s *step, found *[]*content) (err error) {
 	if len(s.action.Refuted) > 0 {
 		return nil
@@ -248,7 +248,7 @@ func (g *graph) directory(at place, depth int, found *[]*content) (*node, error)
 		return n, nil
 	}
 	if depth > lineage.MaxDepth || len(at.path) > lineage.MaxPathBytes {
-		return nil, fmt.Errorf("the inputs exceed one of the limits: %d levels, %d bytes in a path", lineage.MaxDepth, lineage.MaxPathBytes)
+		return nil, fmt.Errorf("the inputs exceed one of the limits: %d directory levels, or %d bytes in a path", lineage.MaxDepth, lineage.MaxPathBytes)
 	}
 	d := g.listings[at.sum]
 	if d == nil {

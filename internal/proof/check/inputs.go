@@ -9,7 +9,7 @@ import (
 	"strings"
 )
 
-// checkLeaves lists the inputs that no step made. It adds a failure for each unexplained input.
+// checkLeaves adds the inputs that no step made to the report. It adds a failure for each unexplained input.
 func (q *inquiry) checkLeaves(inputs []*input) {
 	r := q.report
 	inputs = slices.DeleteFunc(slices.Clone(inputs), func(in *input) bool { return in.class == classMade || in.class == classPackage })
@@ -76,10 +76,10 @@ func (q *inquiry) pinned(in *input) bool {
 	return byPath || pinned && in.class != classDiffers
 }
 
-// pin returns a sentence with the line of a policy that pins the input.
+// pin returns a hint that shows the policy entry which would allow the input.
 func (in *input) pin() string {
 	entry := fmt.Sprintf("sha256:%x", in.digest())
-	if quoted(in.path) == `"`+in.path+`"` && in.path == strings.TrimSpace(in.path) { // JSON needs no escapes then
+	if quoted(in.path) == `"`+in.path+`"` && in.path == strings.TrimSpace(in.path) { // the path needs no JSON escapes
 		entry = in.path + " " + entry
 	}
 	return `If you trust it, pin it in a --policy: "tool_inputs": [` + strconv.Quote(entry) + `]`
@@ -90,7 +90,7 @@ func (c *content) contradicted() bool {
 	return slices.ContainsFunc(c.producers, func(s *step) bool { return len(s.action.Refuted) > 0 || s.assurance.Withdrawn })
 }
 
-// fault says what is wrong with an input.
+// fault describes an input's problem, as the end of a sentence that begins with the input's name.
 func (q *inquiry) fault(in *input) string {
 	sum := in.digest()
 	switch {

@@ -8,11 +8,11 @@ import (
 	"gavel/internal/proof/provenance"
 )
 
-// Job is the CI job that had the file. The job's commit does not prove which sources the file was built from.
+// Job is the CI job that built the file or got it from a cache. The job's commit does not prove the file's sources.
 type Job struct {
 	*cirun.Run
 	Cached bool `json:"cached"` // the job got the file from a cache
-	// Logged says that the log has the job's claims. Otherwise they rest on the cluster's key alone.
+	// Logged is true if the transparency log confirms the job's claims. Otherwise only the cluster's key vouches for them.
 	Logged bool `json:"logged"`
 }
 
@@ -58,7 +58,7 @@ func (j *Job) said(commit string) string {
 		text = "taken from the cache by " + j.String()
 	}
 	if !j.Logged {
-		text += ", as the cluster's key says"
+		text += ", according to the cluster's key alone"
 	}
 	if commit != "" && j.Commit != commit {
 		text += fmt.Sprintf(", which ran for ANOTHER commit than %.12s", commit)

@@ -22,9 +22,9 @@ const (
 	classUncompared              // possibly a source, but there is no checkout to compare with
 	classTool                    // a file that the build tool wrote, or fetched from a repository
 	// The remaining classes are failures.
-	classDiffers // the commit has another file at its path
+	classDiffers // the commit has a different file at the input's path
 	classUnexplained
-	classFaulty   // only steps with a fault made it
+	classFaulty   // only faulty steps made the input
 	classCircular // only steps that depend on this input made it
 )
 
@@ -89,7 +89,7 @@ func (in *input) classify(checkout *Checkout) class {
 	return classMade
 }
 
-// unmade returns the class of an input that no step explains, and that is no file of the commit.
+// unmade classifies an input that no step explains and that does not match a file of the commit.
 func (in *input) unmade(checkout *Checkout) class {
 	switch {
 	case in.compare(checkout) == classDiffers:
@@ -138,7 +138,7 @@ func breakCycle(waiting []*input, checkout *Checkout) (leaves []*input) {
 	return waiting
 }
 
-// sourcePath returns an input's path in the directory that was built, if it lies there.
+// sourcePath returns an input's path relative to the source directory, and false if the input is outside that directory.
 func (in *input) sourcePath() (string, bool) { return in.tree.sourcePath(in.path) }
 
 func (t *tree) sourcePath(path string) (string, bool) {
@@ -160,8 +160,8 @@ func (in *input) pathIn(checkout *Checkout) string {
 	return name
 }
 
-// compare returns classSource, classRewritten, classDiffers, or classUnexplained if the commit has no such file. It sets
-// in.otherMode.
+// compare compares an input with the commit. It returns classSource, classRewritten or classDiffers, or
+// classUnexplained if the commit has no such file. It also sets in.otherMode.
 func (in *input) compare(checkout *Checkout) class {
 	name, ok := in.sourcePath()
 	switch {
@@ -188,14 +188,14 @@ var bazelWrites = []string{
 // bazelsOwn are the repositories that come with Bazel, or that Bazel generates to describe the machine.
 var bazelsOwn = []string{"bazel_tools", "local_config_cc", "local_config_platform", "local_config_sh", "local_config_xcode", "local_jdk"}
 
-// foreign reports whether a tool input is a file of an external repository, or a link to one. bazelsOwn do not count.
+// foreign reports whether a tool input is a file of an external repository outside bazelsOwn, or a link to such a file.
 func (in *input) foreign() bool {
 	name, ok := repositoryOf(in.path)
 	if generated(in.path) && (in.target != "" || !strings.Contains(in.path, "/_virtual_includes/") && !strings.Contains(in.path, ".runfiles/")) {
 		return false
 	}
 	if at := strings.LastIndexAny(name, "~+"); at >= 0 && (strings.HasPrefix(name, "bazel_tools") || strings.HasPrefix(name, "rules_")) {
-		name = name[at+1:] // of a module extension, such as rules_cc++cc_configure_extension+local_config_cc
+		name = name[at+1:] // strip a module extension's prefix, as in rules_cc++cc_configure_extension+local_config_cc
 	}
 	return ok && in.sum != lineage.EmptySum && !slices.Contains(bazelsOwn, name)
 }
@@ -221,7 +221,7 @@ func (in *input) fromTool(compared bool) bool {
 		return strings.HasPrefix(in.path, attest.DependenciesDir+"/") // the indexes that package managers read
 	case !generated(in.path):
 		return in.tree.bazel && strings.HasPrefix(in.path, lineage.External)
-	case strings.Contains(in.path, "/_virtual_includes/"): // links to headers; a checkout has those of the workspace
+	case strings.Contains(in.path, "/_virtual_includes/"): // links to headers; a checkout can explain the workspace's own
 		_, external := repositoryOf(in.path)
 		return !compared || external
 	}

@@ -1,13 +1,13 @@
 package check
 
 const (
-	// maxEntries limits the entries of all steps' directories together. A directory counts once for each path at
-	// which it lies, so a small proof cannot unfold into a huge graph.
+	// maxEntries limits the total number of entries in all steps' directories. A directory counts once for each path at
+	// which it appears, so a small proof cannot expand to a huge graph.
 	maxEntries = 8_000_000
-	// freeEntries is how many entries any proof may have. A proof gets one more entry for each byte of its compressed blobs. An
-	// entry takes about 700 bytes of memory. A real file adds at least its digest, 32 bytes that do not compress.
+	// freeEntries is the number of entries that every proof may have. Each byte of its compressed blobs allows one more. An
+	// entry takes about 700 bytes of memory. Honest proofs fit, because each real file adds a 32-byte incompressible digest.
 	freeEntries = 250_000
-	// entryBytes is how many bytes of a path, or of a message that is parsed again, count as one entry.
+	// entryBytes is the number of bytes that count as one entry. It applies to paths, and to messages that are parsed twice.
 	entryBytes = 256
 	// maxUploads limits the steps whose inputs are compared with the whole commit, because each comparison runs git.
 	maxUploads = 1000

@@ -9,10 +9,10 @@ import (
 	"gavel/raftfsm/build"
 )
 
-// ReleaseConfirmations is how many workers besides the first must have got each result of a release.
+// ReleaseConfirmations is how many workers besides the builder must have reproduced each result of a release.
 const ReleaseConfirmations = 2
 
-// AsRelease tells the reader of a release's file how to check it.
+// AsRelease is the hint that tells the reader how to check a file that belongs to a release.
 const AsRelease = "the file belongs to a release. To compare it with the project's commit, run gavel verify FOLDER in a clone, or gavel verify FILE --release TAG"
 
 // Release is the part of a report that describes a release. The caller of OfRelease fills it in.
@@ -23,7 +23,7 @@ type Release struct {
 	Recipe int    `json:"recipe"` // the version of the function that makes the actions
 	// Workflow is the path of the CI workflow file, if the reader trusts a workflow instead of a recipe. File is then empty.
 	Workflow string `json:"workflow,omitempty"`
-	// Job made the file, at the path Output. Both are empty if no released job did.
+	// Job is the job that made the file, and Output is the file's path in that job. Both are empty if no released job made it.
 	Job    string `json:"job,omitempty"`
 	Output string `json:"output,omitempty"`
 	// Path is the output's path in the release's folder. Renamed says that the reader's file has another path.
@@ -43,11 +43,11 @@ type Release struct {
 	LFS []string `json:"lfs,omitempty"`
 	// Addresses are the commit's image addresses that the proof resolves to a pinned image.
 	Addresses []ImageAddress `json:"addresses,omitempty"`
-	// Farms are the clusters whose proofs have passed. It is empty unless the file is verified.
+	// Farms lists the clusters whose proofs passed the check. It is empty unless the file is verified.
 	Farms []string `json:"farms,omitempty"`
 
 	Recoveries   []string `json:"-"` // the ids of the recoveries that the commit accepts, in hex
-	FarmByCommit bool     `json:"-"` // the reader has named no farm
+	FarmByCommit bool     `json:"-"` // the farm was taken from the commit, because the reader named none
 	Source       string   `json:"-"` // git+URL@COMMIT if a CI job of that repository must have ordered the builds
 }
 
@@ -135,7 +135,7 @@ func (r *Report) MadeBy(id build.ID) {
 func (r *Report) noteDissent(place func(*Step) string) {
 	for i := range r.Steps {
 		if s := &r.Steps[i]; len(s.Dissenters) > 0 {
-			r.Release.Dissent = append(r.Release.Dissent, fmt.Sprintf("in %s, %s got another result, against %s with this one", place(s), shown(few(s.Dissenters, " and ")), count(s.Confirmations+1, "worker")))
+			r.Release.Dissent = append(r.Release.Dissent, fmt.Sprintf("in %s, %s got another result, while %s got this one", place(s), shown(few(s.Dissenters, " and ")), count(s.Confirmations+1, "worker")))
 		}
 	}
 }

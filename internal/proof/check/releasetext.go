@@ -7,7 +7,7 @@ import (
 	"strings"
 )
 
-// OfTag returns the name of a file or a folder with the tag and the commit, for the first line of a report on a release.
+// OfTag returns the first line of a release report. It combines the name of a file or folder with the tag and the commit.
 func (r *Report) OfTag(name string) string {
 	x := r.Release
 	if x == nil {
@@ -85,7 +85,7 @@ func (r *Report) Machines() string {
 	case s.Machines <= s.Confirmations:
 		return fmt.Sprintf("%d independent: %s, and some share a machine", s.Machines, workers)
 	}
-	return fmt.Sprintf("%d independent: %s, each on its own", s.Machines, workers)
+	return fmt.Sprintf("%d independent: %s, each on its own machine", s.Machines, workers)
 }
 
 // recipe returns the start of the "from" line in a release report.

@@ -17,28 +17,28 @@ import (
 
 // Report is the result of checking a proof. If the evidence itself is bad, most fields except Failures are empty.
 type Report struct {
-	SHA256 string `json:"sha256"` // of the file; empty for a release's folder
+	SHA256 string `json:"sha256"` // the file's digest; empty for a release's folder
 	// Commit is the commit that the proof names. Compared says that the inputs were compared with a checkout.
 	Commit   string `json:"commit,omitempty"`
 	Compared bool   `json:"compared"`
 	Job      *Job   `json:"job,omitempty"`
 	// Release is set if the file was checked as the release of a tag.
 	Release *Release `json:"release,omitempty"`
-	// LeftOut are the files of the commit that no step had. It is empty unless Compared.
+	// LeftOut lists the commit's files that were not an input of any step. It is empty unless Compared is true.
 	LeftOut []string `json:"left_out,omitempty"`
 	// Git lists the files of gavel's small .git, which match the clone. GitLacks lists the clone's tags that this .git lacks.
 	Git      []Leaf   `json:"git,omitempty"`
 	GitLacks []string `json:"git_lacks,omitempty"`
-	// Pinned are inputs that only the policy explains.
+	// Pinned lists the inputs that are accepted only because the policy pins them.
 	Pinned []Leaf `json:"pinned,omitempty"`
 
-	// Sources are the commit's files if Compared, and otherwise the inputs that may be sources. Rewritten counts the
-	// sources that have CRLF in place of LF, or that come from Git LFS.
+	// Sources lists the inputs that match the commit's files. Without Compared, it lists the inputs that may be sources.
+	// Rewritten counts the sources that have CRLF in place of LF, or that come from Git LFS.
 	Sources   []Leaf               `json:"sources"`
 	Rewritten int                  `json:"rewritten,omitempty"`
 	Packages  []dossier.Dependency `json:"packages"`
 	Images    []string             `json:"images"`    // config digests
-	OwnTools  bool                 `json:"own_tools"` // a step had no image
+	OwnTools  bool                 `json:"own_tools"` // a step had no image, and used the workers' own tools
 	// ToolInputs were written by the build tool or fetched from its repositories. No step or commit explains them.
 	ToolInputs  []Leaf `json:"tool_inputs"`
 	Empty       []Leaf `json:"empty"`
@@ -63,8 +63,8 @@ type Report struct {
 	InRelease bool `json:"-"`
 
 	failedCommands int                      // how many of the failures say only that a command failed
-	doubt          string                   // Lacks in a few words
-	alsoLacks      []string                 // further reasons
+	doubt          string                   // a short form of Lacks, for the headline
+	alsoLacks      []string                 // further reasons why --strict fails
 	last           *Step                    // the step that made the file
 	revokedKeys    map[string]*evidence.Key // see revocations
 	otherHistory   bool                     // a small .git has different commits than the one recomputed from the clone
@@ -88,8 +88,8 @@ type Step struct {
 	ActionSHA256 string   `json:"action"`
 	Arguments    []string `json:"arguments"`
 	Environment  []string `json:"environment"`         // NAME=VALUE
-	Directory    string   `json:"directory,omitempty"` // in which the command ran
-	Outputs      []string `json:"outputs"`             // as declared
+	Directory    string   `json:"directory,omitempty"` // the command's working directory
+	Outputs      []string `json:"outputs"`             // the output paths that the action declares
 	// Account ordered the step, and so chose its command. Only the farm vouches for the name. AccountID comes from the key.
 	Account       string `json:"account"`
 	AccountID     string `json:"account_id"`
@@ -119,7 +119,7 @@ type Farm struct {
 	Cluster   string `json:"cluster"`
 	Named     bool   `json:"named"` // the reader named the farm; otherwise only the proof names it
 	Simulated bool   `json:"simulated"`
-	// Recovery is the id of the newest recovery. The reader has accepted it. The farm's records after KeptUntil may be lost.
+	// Recovery is the id of the farm's newest recovery, which the reader has accepted. Records after KeptUntil may be lost.
 	Recovery  string    `json:"recovery,omitempty"`
 	KeptUntil time.Time `json:"kept_until,omitzero"`
 }
@@ -137,7 +137,7 @@ func newReport(file lineage.Sum) *Report {
 	}
 }
 
-// Verified reports whether there are no failures. A verified file may still have steps that nobody built again.
+// Verified reports whether there are no failures. A verified file may still have steps that no other machine rebuilt.
 func (r *Report) Verified() bool { return len(r.Failures) == 0 }
 
 // OfFailedBuild reports whether the record is genuine, and its only fault is that a command failed.
@@ -241,7 +241,7 @@ func (q *inquiry) describeLog() {
 	}
 }
 
-// remark lists the facts that the proof does not show.
+// remark adds to Report.NotProven the facts that the proof does not show.
 func (q *inquiry) remark() {
 	r := q.report
 	say := func(applies bool, sentence string) {

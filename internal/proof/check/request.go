@@ -22,18 +22,18 @@ import (
 
 // Request holds the command-line options of a check.
 type Request struct {
-	dossier.Request // without Bundle, Key, With and Alone
+	dossier.Request // its Bundle, Key, With and Alone are only for CheckBundle
 	// Proof is the path of a proof. Gathered, if set, is used instead.
 	Proof    string
 	Gathered *lineage.Proof
 	// Build, unless zero, is the build that must contain the last step of a proof that is gathered from a farm.
 	Build [32]byte
-	// WithdrawnBy is for CheckBundle: the challenge that has withdrawn the bundle's result, if the farm names one.
+	// WithdrawnBy names the challenge that withdrew the bundle's result, if the farm reports one. Only CheckBundle uses it.
 	WithdrawnBy string
 	// Source is the path of a clone. Checkout, if set, is used instead.
 	Source   string
 	Checkout *Checkout
-	// These are as in Options.
+	// These fields have the same meaning as in Options.
 	AllowUnexplained bool
 	Known            []build.ID
 	Tag              string // Source is read at this tag's commit
@@ -85,7 +85,7 @@ func openCheckout(ctx context.Context, dir, tag string) (*Checkout, error) {
 // is a *dossier.BadRequest. Check stops waiting when ctx ends, because a file may be a pipe that nobody writes to.
 func (r *Request) Check(ctx context.Context) (*Report, error) {
 	if r.Bundle != "" || r.Key != "" || r.With != "" || r.Alone {
-		return nil, &dossier.BadRequest{Malformed: true, Err: errors.New("a proof needs no other files: leave BUNDLE, --key, --with and --alone out")}
+		return nil, &dossier.BadRequest{Malformed: true, Err: errors.New("a proof needs no other files: omit BUNDLE, --key, --with and --alone")}
 	}
 	var report *Report
 	done := make(chan error, 1)
@@ -132,7 +132,7 @@ func (r *Request) check(ctx context.Context) (*Report, error) {
 	if o.Now.IsZero() {
 		o.Now = time.Now()
 	}
-	q := begin(p, d.Artifact, o) // while git reads the commit
+	q := begin(p, d.Artifact, o) // check the evidence while git reads the commit
 	if err := <-opened; err != nil {
 		return nil, err
 	}

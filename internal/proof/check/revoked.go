@@ -14,8 +14,8 @@ import (
 // worker. A release is stricter, because a key may have been stolen long before its revocation. A release fails if the
 // builder's key is revoked, and a validator with a revoked key does not count.
 
-// revocations returns the keys that were revoked by Trust.AsOf, indexed by the key in hex. The predecessors of a
-// revoked key count too, because a thief can replace a stolen key, and only the present key can be revoked.
+// revocations returns the keys that were revoked up to the time Trust.AsOf, indexed by the key in hex. The predecessors
+// of a revoked key count too, because a thief can replace a stolen key, and only the current key can be revoked.
 func (q *inquiry) revocations() map[string]*evidence.Key {
 	revoked := map[string]*evidence.Key{}
 	for _, e := range slices.Backward(q.farm.Status.Events) {
@@ -31,7 +31,7 @@ func (q *inquiry) revocations() map[string]*evidence.Key {
 	return revoked
 }
 
-// weighRevoked looks for revoked keys among the workers that got the results of the steps.
+// weighRevoked reports the workers with revoked keys that got a step's result. For a release, it also discounts them.
 func (q *inquiry) weighRevoked() {
 	revoked, said := q.revocations(), map[string]bool{}
 	q.report.revokedKeys = revoked

@@ -6,17 +6,17 @@ import "slices"
 // step explains a file only if the step's own inputs are already explained.
 type node struct {
 	needs    []*node
-	either   bool // one of its needs is enough
+	either   bool // the node is settled as soon as one of its needs is
 	hasFiles bool // for a directory: it contains a file at some depth
 	step     *step
 	input    *input
 
-	// These belong to settle.
+	// Only the function settle sets these fields.
 	neededBy   []*node
 	waitsFor   int
 	settled    bool
 	by         *step // the first step found that needs this node
-	index, low int   // of Tarjan's algorithm; index is 0 until the node is visited
+	index, low int   // for Tarjan's algorithm; index is 0 until the node is visited
 	stacked    bool
 }
 
@@ -69,7 +69,7 @@ func settle(root *node, cycle func(waiting []*input) []*input) (order []*node) {
 	return order
 }
 
-// settleComponent settles the nodes of one component, and appends them to order. Their other needs must be settled.
+// settleComponent settles the nodes of one component, and appends them to order. All needs outside it must be settled.
 func settleComponent(nodes, order []*node, cycle func([]*input) []*input) []*node {
 	next := len(order)
 	release := func(n *node) {
@@ -104,7 +104,7 @@ func settleComponent(nodes, order []*node, cycle func([]*input) []*input) []*nod
 				waiting = append(waiting, n.input)
 			}
 		}
-		if len(waiting) == 0 { // every cycle has an input
+		if len(waiting) == 0 { // every cycle contains an input, so no cycle is left
 			return order
 		}
 		for _, in := range cycle(waiting) {

@@ -64,7 +64,7 @@ func (r *Report) origin() string {
 	case r.Compared:
 		parts = append(parts, fmt.Sprintf("%s of commit %.12s", sources, r.Commit))
 	case r.Commit != "":
-		parts = append(parts, fmt.Sprintf("%s, said to be of commit %.12s and not compared", sources, r.Commit))
+		parts = append(parts, fmt.Sprintf("%s, said to be of commit %.12s but not compared with it", sources, r.Commit))
 	default:
 		parts = append(parts, sources+", not compared with a commit")
 	}
@@ -75,9 +75,9 @@ func (r *Report) origin() string {
 	case len(r.GitLacks) > 0:
 		parts = append(parts, "a .git without your clone's tags "+few(r.GitLacks, ", "))
 	case r.otherHistory:
-		parts = append(parts, "a .git with another part of the history than your clone gives")
+		parts = append(parts, "a .git with another part of the history than your clone has")
 	case len(r.Git) > 0:
-		parts = append(parts, "a .git as your clone gives it")
+		parts = append(parts, "a .git that matches your clone")
 	}
 	if n := len(r.Packages); n > 0 {
 		parts = append(parts, count(n, "package"))
@@ -134,7 +134,7 @@ func (r *Report) work() string {
 	return line
 }
 
-// Chosen is a sentence that says who chose the commands of a verified file.
+// Chosen returns a sentence that says which accounts chose the commands of a verified file.
 func (r *Report) Chosen() string { return "T" + r.accounts()[1:] + " chose the commands." }
 
 // accounts names the accounts that ordered the steps, beginning with the last step's account.
@@ -181,7 +181,7 @@ func (s *Step) briefCommand() string {
 	if line := s.command(); len(line) <= maxBriefCommandBytes {
 		return line
 	}
-	return fmt.Sprintf("too long for this line, with %s and %s; -v shows it", count(len(s.Arguments), "word"), count(len(s.Environment), "variable"))
+	return fmt.Sprintf("too long for this line (%s and %s); -v shows it", count(len(s.Arguments), "word"), count(len(s.Environment), "variable"))
 }
 
 // word quotes an argument if it is empty or contains a space or a quote. It never shortens the argument.
@@ -239,7 +239,7 @@ func (r *Report) trusted() string {
 	if f.Named {
 		return fmt.Sprintf("%s, cluster %.12s, which you named", line, f.Cluster)
 	}
-	return fmt.Sprintf("%s, by the proof's own word; if that is your farm, give --cluster %s", line, f.Cluster)
+	return fmt.Sprintf("%s, named only by the proof itself; if that is your farm, give --cluster %s", line, f.Cluster)
 }
 
 // String returns the details that Brief leaves out.
@@ -254,8 +254,8 @@ func (r *Report) String() string {
 	section(&b, "also FAILED", r.Failures[min(len(r.Failures), maxBriefFailures):], same)
 	section(&b, "steps", r.Steps, func(s Step) string { return s.describe(r.Release != nil) })
 	section(&b, sources, r.Sources, leaf)
-	section(&b, "files of the commit that no step had", r.LeftOut, shown)
-	section(&b, "files of .git, as your clone gives them", r.Git, leaf)
+	section(&b, "files of the commit that no step used", r.LeftOut, shown)
+	section(&b, "files of .git, which match your clone", r.Git, leaf)
 	section(&b, "inputs that your policy pins", r.Pinned, leaf)
 	section(&b, "packages", r.Packages, func(d dossier.Dependency) string { return shown(d.URL) + " sha256:" + d.SHA256 })
 	section(&b, "images", r.Images, same)
@@ -265,7 +265,7 @@ func (r *Report) String() string {
 	return b.String()
 }
 
-// describe returns a step's line. For a release it says "workers", because that report uses "machines" for independent ones.
+// describe returns a step's line. For a release it says "workers", because there "machines" means independent machines.
 func (s *Step) describe(ofRelease bool) string {
 	checked := s.checked()
 	if ofRelease && strength(s.Assurance) > 0 {
@@ -297,7 +297,7 @@ func count(n int, noun string) string {
 	return strconv.Itoa(n) + " " + noun
 }
 
-// few joins the first three items.
+// few joins the first three items, and says how many more there are.
 func few(items []string, between string) string {
 	if more := len(items) - 3; more > 0 {
 		return strings.Join(items[:3], between) + between + strconv.Itoa(more) + " more"
@@ -320,7 +320,7 @@ func shown(text string) string {
 	return plain(text)
 }
 
-// plain escapes a line that could control a terminal, or pass for two lines.
+// plain quotes a line if it has characters that could control a terminal or start a new line.
 func plain(line string) string {
 	if utf8.ValidString(line) && !strings.ContainsFunc(line, func(r rune) bool { return !strconv.IsPrint(r) }) {
 		return line

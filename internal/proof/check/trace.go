@@ -11,7 +11,7 @@ import (
 // Fault says why a step does not explain its outputs.
 type Fault string
 
-// The faults. A good step has none.
+// The possible faults. A good step has the empty Fault.
 const (
 	FaultFailed     Fault = "failed"           // its command did not succeed
 	FaultRefuted    Fault = "refuted"          // a worker gave this result, and the farm delivered another
@@ -38,15 +38,15 @@ type Node struct {
 	Command string `json:"command"`
 	Fault   Fault  `json:"fault,omitempty"`
 	Why     string `json:"why,omitempty"` // the fault as a sentence
-	// Workers got the result; the first one built it. Rejected sent another result, and lost the verdict.
+	// Workers lists the workers that got the result, the builder first. Rejected lists those whose different result lost.
 	Workers  []string `json:"workers,omitempty"`
 	Rejected []string `json:"rejected,omitempty"`
 	// Reproduced counts the parties besides the first that got the result.
 	Reproduced int `json:"reproduced"`
-	// Needs are the nodes that made its inputs. Leaves counts its other inputs.
+	// Needs lists the indexes of the nodes that made this step's inputs. Leaves counts the inputs that no step made.
 	Needs  []int `json:"needs,omitempty"`
 	Leaves int   `json:"leaves"`
-	// Level is 0 for a step that made the file. A step's level is above those of the steps that need it.
+	// Level is 0 for a step that made the file. Every other step has a higher level than the steps that need it.
 	Level int `json:"level"`
 }
 
@@ -96,7 +96,7 @@ type reach struct {
 	leaves int
 }
 
-// makers returns the nodes that made a content. Steps with a fault count only if no good step made it.
+// makers returns the indexes of the nodes that produced c. Faulty steps are included only if no good step produced c.
 func (t *tracer) makers(c *content, sum lineage.Sum, target string) (numbers []int) {
 	for _, s := range c.producers {
 		if s.fault != "" && len(c.needs) > 0 {
@@ -202,7 +202,7 @@ func setLevels(nodes []Node, tops int) {
 		}
 	}
 	for next := 0; next < len(nodes); {
-		if len(queue) == 0 { // all nodes that are left lie in or below a cycle
+		if len(queue) == 0 { // all remaining nodes are in a cycle or below one
 			queue, next = append(queue, next), next+1
 		}
 		i := queue[0]

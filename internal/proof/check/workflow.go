@@ -17,8 +17,8 @@ func (q *inquiry) trustWorkflow() *policy.Workflow {
 	return w
 }
 
-// checkWorkflow demands that a CI job of the policy's workflow had the file, in a run for Options.Tag. A majority of
-// the coordinators must have signed that fact. The checkout holds the tag's commit.
+// checkWorkflow requires that a CI job of the policy's workflow built or fetched the file, in a run for Options.Tag. A
+// majority of the coordinators must have signed that fact. The checkout holds the tag's commit.
 func (q *inquiry) checkWorkflow(steps []*step, inputs []*input) {
 	if q.Policy == nil || q.Policy.Workflow == nil || q.Checkout == nil {
 		q.report.fail("--release needs a clone and a policy with release_workflow, because the file has no recipe")
