@@ -44,7 +44,7 @@ func (s *State) dispatchRates(pool *build.Pool, pools []*build.Pool) {
 	}
 	e, done := s.env(pool)
 	e.Market.Award(e, waiting, s.builds.auctioned(pool.Name), spared)
-	done() // Award iterates over the queue, so only done updates it
+	done() // done updates the queue only now, because Award iterates over it
 }
 
 // seal groups the builds of a batch pool whose builders have committed to a result, and requests one
@@ -57,8 +57,8 @@ func (s *State) seal(pool *build.Pool) {
 	}
 }
 
-// dispatchPool starts one queued build for each idle worker that no running auction needs. Builds that pay more for
-// priority start first, and then older builds. A batch pool instead matches builds to the workers' asks at once.
+// dispatchPool starts one queued build for each idle worker that no running auction needs. Builds with a higher priority fee
+// start first, and then older builds. A batch pool instead matches all builds to the workers' price offers at once.
 func (s *State) dispatchPool(pool *build.Pool) {
 	if pool.Lane == build.LaneBatch {
 		s.dispatchBatch(pool)
@@ -108,7 +108,7 @@ func (s *State) dispatchBatch(pool *build.Pool) {
 		if allotted := s.builds.allotted(pool.Name); len(allotted) > 0 {
 			e, done := s.env(pool)
 			e.Market.Begin(e, allotted)
-			done() // this changes the queue
+			done() // done updates the queue
 		}
 	}
 	begin() // builds that cannot begin go back to the queue

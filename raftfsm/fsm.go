@@ -10,7 +10,7 @@ import (
 	"gavel/raftfsm/wire"
 )
 
-// FSM is the state machine that a node runs, entry by entry.
+// FSM is the farm's state machine. Each node applies the Raft entries to it in order.
 type FSM struct {
 	known knownSignatures
 
@@ -20,7 +20,7 @@ type FSM struct {
 	changed chan struct{} // closed, and replaced, by every Apply and Restore
 	observe func(Applied)
 	inspect func(*State, *Applied)
-	topics  map[ID]*topic // the topics that watchers follow
+	topics  map[ID]*topic // the subscriptions of watchers, by the id that they follow
 }
 
 // Observe sets a function that is called for every entry from now on, in order and under the state's lock.
@@ -59,7 +59,7 @@ func (f *FSM) Apply(index uint64, data []byte) []build.Outcome {
 	return out.Outcomes
 }
 
-// announce wakes everybody who waits for a change.
+// announce wakes all goroutines that wait on the channel from Changed.
 func (f *FSM) announce() {
 	close(f.changed)
 	f.changed = make(chan struct{})

@@ -22,8 +22,7 @@ func (s *State) applyRoster(m *build.Command) build.Outcome {
 	return s.applyAdmin(m)
 }
 
-// joinCluster adds the holder of an invitation as a candidate. Repeating the command only
-// updates the candidate's addresses.
+// joinCluster adds the holder of an invitation as a candidate coordinator. A repeated command only updates the addresses.
 func (s *State) joinCluster(sender ID, m *build.Join) build.Outcome {
 	if had := s.membership.find(sender); had != nil && had.Standing < StandingRemoving {
 		if had.Name != m.Name || !bytes.Equal(had.SealKey, m.SealKey) {
@@ -74,7 +73,7 @@ func (ms *membership) roomFor(name string) build.Outcome {
 	return ms.roomInChain()
 }
 
-// roomInChain refuses a membership change if the roster chain is full.
+// roomInChain refuses a membership change if the farm has reached its limit of build.MaxRosters rosters.
 func (ms *membership) roomInChain() build.Outcome {
 	if len(ms.chain)+len(ms.planned) >= build.MaxRosters {
 		return build.Refuse(build.CodeRefused, "the cluster's membership has changed %d times, which is the limit for a farm", build.MaxRosters)
@@ -118,7 +117,7 @@ func (ms *membership) ready(sender ID, m *build.Ready) build.Outcome {
 	return build.Outcome{Subject: sender}
 }
 
-// removeMember removes a candidate at once. A full member is removed at the next handover.
+// removeMember removes a candidate at once. A full member is removed at the next handover of the coordinators' group key.
 func (s *State) removeMember(m *build.Remove) build.Outcome {
 	ms := &s.membership
 	member := ms.find(m.Member)

@@ -24,15 +24,14 @@ type Payout struct {
 	Number  uint64
 	Amount  escrow.Credits
 	State   build.PayoutState
-	// Before is the number of builds that had been submitted when the payout was requested. A worker's payout waits until
-	// the worker's builds among those have settled. It does not wait for later builds, or a busy worker would never be
-	// paid.
+	// Before is the number of builds that had been submitted when the payout was requested. A worker's payout waits until the
+	// worker's builds among those have settled. Later builds do not delay it, because a busy worker would never be paid.
 	Before     uint64
 	WallMillis int64 // when the payout was requested
 	SentBy     ID    // the treasurer that sent the payout to the bank, or zero
 }
 
-// Code is the canonical encoding.
+// Code encodes or decodes a payout in its canonical form.
 func (p *Payout) Code(c *wire.Coder) {
 	c.Bytes32(&p.Account)
 	c.U64(&p.Number)
@@ -136,8 +135,7 @@ func (bk *treasuryBooks) payingOut(account ID) (sum escrow.Credits) {
 	return sum
 }
 
-// askPayout checks a payout request. If the request is valid, askPayout puts the amount on hold in the
-// ledger.
+// askPayout checks a payout request. If the request is valid, askPayout puts the amount on hold in the ledger.
 func (bk *treasuryBooks) askPayout(s *spender, id escrow.TransferID, m *build.Spend) build.Outcome {
 	switch {
 	case bk.head.Treasurer == ID{}:

@@ -9,7 +9,7 @@ import (
 	"gavel/raftfsm/wire"
 )
 
-// Bid is an opened bid.
+// Bid is a bid that its worker has revealed.
 type Bid struct {
 	Worker       [32]byte
 	Operator     [32]byte       // the operator's key, which is used to break ties
@@ -44,11 +44,11 @@ func (b *Bid) Code(c *wire.Coder) {
 // Ranked is a bid with its score and tie-breaker.
 type Ranked struct {
 	Bid
-	Score escrow.Credits // V(finish) − price; a bid with a score below 0 cannot win
-	Tie   [32]byte       // H("tie": σ ‖ operator key); lower wins among equal scores
+	Score escrow.Credits // the value at the finish time minus the price; a bid with a negative score cannot win
+	Tie   [32]byte       // the hash of the beacon signature and the operator key; the lowest wins a tie
 }
 
-// Outcome is a cleared auction.
+// Outcome is the result of clearing an auction.
 type Outcome struct {
 	Ranking   []Ranked       // every bid, best first
 	Awarded   bool           // whether the first bid in Ranking has a score of at least 0
@@ -64,9 +64,9 @@ func (o Outcome) Winner() (Ranked, bool) {
 	return o.Ranking[o.drawn], true
 }
 
-// Clear ranks bids by score. It breaks ties by the lowest H(σ ‖ operator key), and then by the lowest worker id. The
-// order of bids does not matter. If a winner defaults, call Clear again without that bid. Clear fails if a bid is
-// invalid or a worker bids twice: the caller should have refused such a bid earlier.
+// Clear ranks bids by score. It breaks ties by the lowest hash of sigma and the operator key, and then by the lowest
+// worker id. The order of bids does not matter. If a winner defaults, call Clear again without that bid. Clear fails if
+// a bid is invalid or a worker bids twice, because the caller should have refused such a bid earlier.
 func Clear(bids []Bid, value ValueFunction, sigma []byte) (Outcome, error) {
 	if len(bids) > MaxAsks {
 		return Outcome{}, fmt.Errorf("clearing auction: %w: %d bids, want at most %d", ErrRefused, len(bids), MaxAsks)

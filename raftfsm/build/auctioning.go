@@ -59,7 +59,7 @@ func Acceptable(e *Env, requester ID, operator string, t *Terms) Outcome {
 		return Refuse(CodeUnknownAccount, "the requester has no account")
 	}
 	if need := t.Budget + t.Priority; a.Available < need && e.Rules.Has(RuleFinesFollowPay) && t.ValueAtRisk > 0 && t.Budget == t.RiskBudget() {
-		if _, out := e.Field(t, requester, operator, e.wholeStake); out.Code != Done { // more credits would not help
+		if _, out := e.Field(t, requester, operator, e.wholeStake); out.Code != Done { // more credits would not help, so report this instead
 			return out
 		}
 		return Refuse(CodeFunds, "the balance of %s credits does not cover the %s that a build with a value at risk of %s may cost: lower --value-at-risk or add credits", a.Available, need, t.ValueAtRisk)
@@ -75,8 +75,7 @@ func Acceptable(e *Env, requester ID, operator string, t *Terms) Outcome {
 	return out
 }
 
-// drawAuctioneer picks a coordinator at random. It skips to the next coordinator if a worker of the same operator has
-// already bid.
+// drawAuctioneer picks a coordinator at random. If one of its operator's workers has bid, the next coordinator is tried.
 func (b *Build) drawAuctioneer(e *Env, seed [32]byte) ID {
 	n := len(e.Coordinators)
 	first := int(draw.NewStream(seed).Below(uint64(n)))
@@ -142,7 +141,7 @@ func (b *Build) Perform(e *Env, coordinator ID, m *Auctioneer) Outcome {
 	return Outcome{Subject: b.ID}
 }
 
-// open fixes the eligible workers and the stake, and starts the bidding.
+// open records the eligible workers and the required stake, and starts the bidding.
 func (b *Build) open(e *Env) {
 	f, out := b.field(e, b.stakeAt(e))
 	if out.Code != Done {
@@ -167,7 +166,7 @@ func (b *Build) requeue(e *Env) {
 		b.conclude(e, NoBids, "too many auctions ended without a worker that keeps its promise")
 		return
 	}
-	var held []escrow.TransferID // for fines that wait for the settlement
+	var held []escrow.TransferID // these holds stay, because their fines are taken at the settlement
 	for i := range b.Attempts {
 		if hold := b.Attempts[i].Hold; hold != noHold {
 			held = append(held, hold)
@@ -188,8 +187,8 @@ func (b *Build) requeue(e *Env) {
 	b.Draws = nil
 }
 
-// appoint gives a build to a worker without an auction, at a price that the lane sets. If that is not possible now,
-// nothing changes. able is false if the worker is not eligible for the build, so waiting will not help.
+// appoint gives a build to a worker without an auction, at a price that the lane sets. If that is not possible now, nothing
+// changes and begun is false. able is false if the worker is not eligible for the build, so waiting will not help.
 func (b *Build) appoint(e *Env, worker ID, price escrow.Credits) (begun, able bool) {
 	f := e.kindField(b)
 	if !f.ok {
@@ -251,7 +250,6 @@ func (b *Build) Bid(e *Env, worker *Worker, m *PlaceBid) Outcome {
 	return Outcome{Subject: m.Auction}
 }
 
-// close ends the bidding.
 func (b *Build) close(e *Env) {
 	if len(b.Bids) == 0 {
 		b.noBids(e, "nobody bid")
@@ -336,7 +334,7 @@ func (b *Build) endReveals(e *Env) {
 	}
 }
 
-// standing returns the opened bids that can still win.
+// standing returns the revealed bids that can still win.
 func (b *Build) standing(e *Env) []auction.Bid {
 	var bids []auction.Bid
 	for i := range b.Bids {
@@ -410,7 +408,7 @@ func (b *Build) bidOf(worker ID) int {
 }
 
 // unawarded ends an auction without a winner. The build returns to the queue if a bidder was skipped only because it is
-// busy, or if a bidder was silent and may get another try.
+// busy, or if a bidder did not answer in time and may get another try.
 func (b *Build) unawarded(e *Env, busy bool) {
 	if busy || b.hasLeased(e) || b.bidderWasSilent(e) {
 		b.retryBusy(e)
@@ -427,8 +425,8 @@ func (b *Build) unawarded(e *Env, busy bool) {
 	b.conclude(e, NoBids, "no bid was at or below what the build is worth")
 }
 
-// payPenalties charges each winner that defaulted for the extra cost of its successor. The penalty is the difference
-// between their reference scores, and at most the build's stake.
+// payPenalties makes each winner that defaulted pay the requester for the extra cost of the next winner. The penalty is
+// the difference between their reference scores, and at most the build's stake.
 func (b *Build) payPenalties(e *Env, reference escrow.Credits) {
 	for i := range b.Penalties {
 		p := &b.Penalties[i]

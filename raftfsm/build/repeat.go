@@ -11,9 +11,9 @@ import (
 // This file has the rules for disputes since RulesRepeat: who is slashed, who is fined for a differing result, and
 // which failed runs cost nothing. docs/spec/PROTOCOL.md, section 8.1, has the reasons and the odds.
 
-// RecheckRuns is the maximum number of runs in a recheck. The worker stops at the first result that differs from its
-// original result, and commits to the new one. Three runs protect honest workers: a race that shows in one of eight
-// runs will hardly ever show three more times in a row.
+// RecheckRuns is the maximum number of runs in a recheck, in which a worker repeats a disputed build. The worker stops
+// at the first result that differs from its original, and commits to the new one. Three runs protect honest workers
+// from a slash: a race that shows in one of eight runs will hardly ever show three more times in a row.
 const RecheckRuns = 3
 
 // rechecks returns the maximum number of runs for one worker in a round.
@@ -24,7 +24,7 @@ func (b *Build) rechecks(round Round) int {
 	return 1
 }
 
-// Runs returns the maximum number of runs for a recheck, and 0 for any other attempt.
+// Runs returns the maximum number of runs if the attempt is a recheck, and 0 otherwise.
 func (b *Build) Runs(a *Attempt) uint32 {
 	if a.Round != RoundRecheck {
 		return 0
@@ -37,7 +37,7 @@ func (a *Attempt) limited() bool {
 	return a.State == AttemptOpened && a.Opening.Summary.Status.ResourceLimit()
 }
 
-// alike reports whether all parties revealed the same result. Runs that all hit a limit count as the same.
+// alike reports whether all the attempts revealed the same result. Runs that all hit a limit count as the same.
 func alike(parties []*Attempt) bool {
 	for _, a := range parties {
 		if a.State != AttemptOpened || a.Result() != parties[0].Result() && !(a.limited() && parties[0].limited()) {
@@ -47,12 +47,12 @@ func alike(parties []*Attempt) bool {
 	return true
 }
 
-// JudgeRepeat is Judge under RulesRepeat. limited holds the results that hit a limit.
+// JudgeRepeat replaces Judge since RulesRepeat. first and panel hold each round's results; limited marks those at a limit.
 //
-// Results that hit a limit do not vote. A result wins with two thirds of the votes, if those are more than half of the
-// panel. If two thirds of the panel hit a limit, the build is judged to exceed its limits. The judged result is then
-// the earliest limited result in first. If only one result in first hit no limit, the panel's result wins even if it
-// differs from that one.
+// Results that hit a limit do not vote. A result wins if it has two thirds of the votes and more than half of the
+// panel. It must also be one of the first results, unless exactly one of those stayed within the limits. If two thirds
+// of the panel hit a limit, the build is judged to exceed its limits. The judged result is then the earliest entry of
+// `first` that hit a limit.
 func JudgeRepeat(first, panel []ID, limited map[ID]bool) Judgement {
 	if len(panel) < 3 {
 		return Judgement{Verdict: Unverified}
@@ -113,7 +113,7 @@ func (b *Build) judgement() Judgement {
 	return Judge(first, panel)
 }
 
-// again returns a worker's revealed recheck, or nil.
+// again returns the worker's recheck attempt if its result has been revealed, and otherwise nil.
 func (b *Build) again(worker ID) *Attempt {
 	for _, a := range b.Round(RoundRecheck) {
 		if a.Worker == worker && a.State == AttemptOpened {
@@ -139,8 +139,8 @@ func (a *Attempt) strays(judged ID) bool {
 }
 
 // convict slashes each worker that repeated a wrong result in its recheck. It slashes nobody if the build may be
-// non-deterministic: a worker did not repeat its own result, or the panel is not unanimous. It also spares a result
-// that other machines of the same kind have confirmed.
+// non-deterministic: a worker did not repeat its own result, or the panel is not unanimous. It also spares a worker
+// whose result other machines of the same kind have confirmed.
 func (b *Build) convict(judged ID) {
 	if b.limits(judged) {
 		return
@@ -161,7 +161,7 @@ func (b *Build) convict(judged ID) {
 	}
 }
 
-// judgedReason explains a panel's judgement.
+// judgedReason returns the Reason text for a build that a panel has judged.
 func (b *Build) judgedReason(judged ID, opened int) string {
 	guilty := 0
 	for i := range b.Attempts {
@@ -179,7 +179,7 @@ func (b *Build) judgedReason(judged ID, opened int) string {
 }
 
 // flaky returns the Reason for a build whose runs differ at random, with the numbers of runs and results. For any other
-// build it returns the argument.
+// build it returns `otherwise`.
 func (b *Build) flaky(otherwise string) string {
 	if !b.Rules.Has(RuleGuiltNeedsRepeat) || !b.random() {
 		return otherwise
@@ -217,7 +217,7 @@ func (b *Build) fine(e *Env, a *Attempt) escrow.Credits {
 	return min(b.Stake, max(least, forPrice+forRisk))
 }
 
-// ends returns the judged result, unless that result hit a limit. It returns false before RulesRepeat.
+// ends returns the judged result. It returns false if there is none, if that result hit a limit, or before RulesRepeat.
 func (b *Build) ends() (ID, bool) {
 	if !b.Rules.Has(RuleOddResultFined) {
 		return ID{}, false
@@ -242,8 +242,8 @@ func (b *Build) judged() (ID, bool) {
 	return j.Result, j.Verdict == Judged
 }
 
-// confirmed reports whether other workers also got the delivered result: all first results are alike, or a panel chose
-// it. The answer is the same if the upload of that result failed.
+// confirmed reports whether other workers also got the delivered result: either all first results are alike, or a panel
+// chose it. A failed upload of the result does not change the answer.
 func (b *Build) confirmed() bool {
 	if b.Sampling == SampledOut || b.Delivered == (ID{}) {
 		return false
@@ -272,7 +272,7 @@ func (b *Build) wages(e *Env, a *Attempt) escrow.Credits {
 	return 0
 }
 
-// limits reports whether a result comes from a run that hit a limit.
+// limits reports whether a result comes from a run that hit a time or memory limit.
 func (b *Build) limits(result ID) bool {
 	for i := range b.Attempts {
 		if a := &b.Attempts[i]; a.limited() && a.Result() == result {
@@ -282,8 +282,8 @@ func (b *Build) limits(result ID) bool {
 	return false
 }
 
-// seenElsewhere reports whether another worker's result, in any round, has the same shape as this attempt's. One match
-// is enough, because a flaky test sometimes changes the shape on every machine.
+// seenElsewhere reports whether another worker's result, in any round, equals this attempt's except for the contents of
+// files. One match is enough, because a flaky test sometimes changes more than contents on every machine.
 func (b *Build) seenElsewhere(a *Attempt) bool {
 	for i := range b.Attempts {
 		o := &b.Attempts[i]
@@ -306,7 +306,7 @@ func (b *Build) losses(e *Env) map[int]escrow.Credits {
 		} else if ends && !e.house() && a.Round != RoundRecheck && a.strays(judged) && !a.among(confirmed) && !b.onlyWarm(a) {
 			switch fine := b.fine(e, a); {
 			case b.uncontradicted(a, judged):
-				out[i] = 0 // the worker earns no fee either
+				out[i] = 0 // a zero entry takes no stake, but still denies the worker its fee
 			case fine > 0 && b.KindOf(a) != "":
 				out[i] = min(b.Stake, fine+b.kindCosts(e, a))
 			case fine > 0:

@@ -4,8 +4,8 @@ import (
 	"gavel/raftfsm/draw"
 )
 
-// sample decides whether the build gets validators. The seed is a beacon signature made after the builder's commitment.
-// A build across machine classes always gets validators, because no fine deters a builder that claims its own class.
+// sample decides whether the build gets validators. The seed is a beacon signature made after the builder's commitment. A
+// build across worker classes always gets validators, because a builder could claim other tools and so avoid any fine.
 func (b *Build) sample(seed [32]byte) {
 	if draw.Sampled(seed, uint64(b.Terms.SamplePPM)) || b.Classes.across() && !b.Terms.once() {
 		b.Sampling = Sampled
@@ -67,12 +67,12 @@ func (b *Build) seat(e *Env, round Round, seat uint32, c Candidate) bool {
 	return true
 }
 
-// silentSeat fines and replaces a worker that did not commit to a result.
+// silentSeat fines and replaces a drawn worker that did not commit to a result in time.
 func (b *Build) silentSeat(e *Env, a *Attempt) {
 	round, seat := a.Round, a.Seat
 	b.forfeitSilence(e, a)
-	// The panel for a kind of machine replaces silent workers later, when its votes are counted.
-	filled := !b.OnKindPanel(a) && b.fillSeat(e, round, seat) // do not use a any more: Attempts may have moved
+	// A panel that checks a kind of machine replaces its silent workers later, when its votes are counted.
+	filled := !b.OnKindPanel(a) && b.fillSeat(e, round, seat) // fillSeat may reallocate b.Attempts, so `a` is invalid now
 	if !filled && round == RoundFirst && !b.awaitSeats(e) {
 		b.conclude(e, TooFew, "a drawn validator fell silent and nobody was left to replace it")
 		return
@@ -80,7 +80,7 @@ func (b *Build) silentSeat(e *Env, a *Attempt) {
 	b.advance(e)
 }
 
-// forfeitSilence fines a worker that did not answer in time. A fine that depends on the paid time is taken later.
+// forfeitSilence fines a worker that did not answer in time. A fine that depends on the paid run time is taken later.
 func (b *Build) forfeitSilence(e *Env, a *Attempt) {
 	if !b.finesByTime(e) {
 		b.fineLapse(e, a)
@@ -102,8 +102,8 @@ func (b *Build) fineLapse(e *Env, a *Attempt) {
 	b.post(e, &a.Hold, a.Worker, []due{{to: e.Treasury, amount: fine, purpose: "silence", round: a.Round}})
 }
 
-// advance moves the current round on once no worker is active in it. First the results are revealed, and then the round
-// is decided.
+// advance continues the current round once no worker is active in it. It waits until all sealed results are revealed,
+// and then decides the round.
 func (b *Build) advance(e *Env) {
 	round, ok := b.deciding()
 	if !ok {
@@ -256,7 +256,7 @@ func (b *Build) decideFirst(e *Env) {
 	if b.Rules.Has(RuleLimitedRunsSetAside) && b.firstLimits(e, parties) {
 		return
 	}
-	if len(parties) > int(b.Terms.Validators)+1 { // a recheck would say nothing about the runs that hit a limit
+	if len(parties) > int(b.Terms.Validators)+1 { // skip the recheck: it says nothing about runs that hit a limit
 		b.callPanel(e)
 		return
 	}

@@ -14,9 +14,9 @@ func (b *Build) conclude(e *Env, verdict State, reason string) {
 	b.settle(e)
 }
 
-// settle makes all payments of the build and ends it, exactly once. Slashed stake pays the fees of a dispute, and the
-// rest of that stake goes to the treasury. Escrow pays the other fees and the price. The requester gets the rest of the
-// escrow.
+// settle makes all payments of the build and ends it. It must not be called for a settled build. Slashed stake pays the
+// fees of a dispute, and the rest of that stake goes to the treasury. Escrow pays the other fees and the price. The
+// requester gets the rest of the escrow.
 func (b *Build) settle(e *Env) {
 	if b.State == Settled {
 		panic("build: broken invariant: settled twice")
@@ -54,9 +54,9 @@ func (b *Build) settle(e *Env) {
 		b.settleBond(e, fees)
 	}
 	b.Payment = price
-	if price > 0 && !b.Priced { // a batch epoch and a rate pool have quoted their own prices
+	if price > 0 && !b.Priced { // batch pools and rate pools have already recorded their prices
 		e.quote(QuotePaid, price, 1)
-		if b.Ceiling == 0 { // otherwise each price at the ceiling would raise the next ceiling
+		if b.Ceiling == 0 { // skip capped prices, or each would raise the next ceiling
 			e.sold(b.Builder().Worker, price)
 		}
 	}
@@ -131,7 +131,7 @@ func (b *Build) fees(e *Env, losses map[int]escrow.Credits) []due {
 	unearned := b.sparedFees(e) // fees that no validator earned; the requester still owes them
 	for _, round := range []Round{RoundFirst, RoundRecheck, RoundPanel} {
 		for _, a := range b.Round(round) {
-			// If the panel's runs stayed within the limits, a worker that reports a limit may not have built at all.
+			// Pay no fee for a run that reports a limit if the panel stayed within it, because that worker may not have built at all.
 			worked := a.State == AttemptOpened && !(ends && a.limited()) || a.State == AttemptCommitted
 			paidByPrice := round == RoundFirst && a.Seat == 0
 			fee := b.seatRuns(round, a.Seat) * b.fee(e, a)
@@ -158,8 +158,8 @@ func (b *Build) fees(e *Env, losses map[int]escrow.Credits) []due {
 	return dues
 }
 
-// payFromSlashes pays the dues of a dispute, in order, from the stake that workers lose. The rest of that stake goes to
-// the treasury. The result is the dues that are still unpaid.
+// payFromSlashes pays the fees of a dispute, in order, from the stake that workers lose. The rest of that stake goes to
+// the treasury. It returns the amounts that are still unpaid.
 func (b *Build) payFromSlashes(e *Env, dues []due, losses map[int]escrow.Credits) []due {
 	for i := range b.Attempts {
 		a := &b.Attempts[i]
