@@ -196,7 +196,7 @@ func (n *Node) decide(batch []*call) {
 	}
 }
 
-// leadInTime is like lead, but first proposes a tick if farm time is stale.
+// leadInTime is like lead, but first proposes a tick, the command that advances farm time, if that time is stale.
 func (n *Node) leadInTime(commands []build.Command) ([]build.Outcome, uint64, error) {
 	stale, age := n.ticker.stale()
 	if !stale || len(commands) == 0 && !n.ticker.behind() {
@@ -332,14 +332,14 @@ func (n *Node) tick(t build.Tick) error {
 	return err
 }
 
-// flushTime proposes a tick for the time that has passed while the cluster was idle.
+// flushTime proposes a tick that advances farm time by the time that has passed while the cluster was idle.
 func (n *Node) flushTime(ctx context.Context) {
 	if n.ticker.behind() {
 		_, _, _ = n.ProposeHere(ctx, nil) // this is a barrier; leadInTime proposes the tick first, and handles a failed tick
 	}
 }
 
-// tickOf returns the entry of a tick. The request id is the term followed by a counter, so it is
+// tickOf returns the commands of a tick's Raft entry. Each request id is the Raft term followed by a counter, so it is
 // unique without randomness.
 func (n *Node) tickOf(t build.Tick) (entry []build.Command) {
 	for _, part := range split(t) {

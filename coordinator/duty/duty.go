@@ -1,7 +1,7 @@
-// Package duty does the tasks that the farm state gives this coordinator: it generates keys, signs for the beacon, runs
-// auctions, decrypts openings, signs that outputs are stored, and archives settled builds. It makes no decisions. Each
+// Package duty performs the tasks that the farm state gives this coordinator: it generates keys, signs for the beacon, runs
+// auctions, decrypts sealed results, signs that outputs are stored, and archives settled builds. It makes no decisions. Each
 // duty is read from the applied state, so it is harmless to do a duty twice, late or after a restart. The node signs and
-// decrypts only when its own applied state asks for that. Its beacon share is on disk before the first use.
+// decrypts only when its own applied state asks for that. It writes its share of the beacon key to disk before using it.
 //
 // A duty is retried until the state no longer lists it. The leader acts at once. The other coordinators act after a
 // delay, in case the leader fails.
@@ -70,8 +70,8 @@ type Leader interface {
 // Config configures New. Archive and the fields after it are optional.
 type Config struct {
 	Genesis  *raftfsm.Genesis
-	Self     ID               // which coordinator this node is
-	Dir      string           // for the beacon's secret files; must exist
+	Self     ID               // this coordinator's id
+	Dir      string           // an existing directory for the beacon's secret files
 	SealKey  *seal.PrivateKey // the private half of this coordinator's SealKey
 	Source   Source
 	Propose  Proposer
@@ -98,8 +98,8 @@ type Duties struct {
 	loops    sync.WaitGroup
 }
 
-// New prepares the duties of a coordinator, and Run does them. Until a node is in a roster, its only duty is the
-// archive.
+// New prepares the duties of a coordinator. Run performs them. Until the node is in a roster of the cluster's members,
+// it only archives builds.
 func New(c Config) (*Duties, error) {
 	if c.Log == nil {
 		c.Log = slog.New(slog.DiscardHandler)
@@ -149,7 +149,7 @@ func (d *Duties) Run(ctx context.Context) {
 
 type assignmentKey struct{ Build, Lease ID }
 
-// compute runs fn in one of the slots for heavy computation.
+// compute runs fn once the semaphore d.crypto has a free slot.
 func (d *Duties) compute(ctx context.Context, fn func()) error {
 	select {
 	case d.crypto <- struct{}{}:

@@ -17,7 +17,7 @@ import (
 	"gavel/internal/store/lastuse"
 )
 
-// Blobs is a store of blobs on all coordinators.
+// Blobs is a blob store that is mirrored on all coordinators.
 type Blobs struct {
 	shelf *Shelf
 	here  *disk.Store
@@ -33,14 +33,14 @@ func (m *Mirror) Blobs(name string, here *disk.Store, retain time.Duration, live
 	return &Blobs{m.Add(name, localBlobs{here, live}, retain), here}
 }
 
-// Missing implements cas.Store. A blob that is not missing is on a majority of the members.
+// Missing implements cas.Store. Every blob that it does not return is stored on a majority of the coordinators.
 func (b *Blobs) Missing(ctx context.Context, ds []cas.Digest) ([]cas.Digest, error) {
 	ds = slices.DeleteFunc(cas.Unique(ds), func(d cas.Digest) bool { return d == cas.Empty })
 	return b.shelf.missing(ctx, ds, cas.Digest.String, b.here.Missing)
 }
 
-// Open implements cas.Store. A blob that is absent or damaged here is first copied from a peer. Peers do not report a
-// single blob's last use. So a copy for background work counts as used now, unless ctx carries a time of use.
+// Open implements cas.Store. If a blob is absent or damaged here, Open first copies it from a peer. Peers do not report when
+// a single blob was last used. So a copy that background work makes counts as used now, unless ctx carries a time of use.
 func (b *Blobs) Open(ctx context.Context, d cas.Digest) (io.ReadCloser, error) {
 	times, routine := lastuse.From(ctx)
 	r, err := b.here.Open(ctx, d)
@@ -51,7 +51,7 @@ func (b *Blobs) Open(ctx context.Context, d cas.Digest) (io.ReadCloser, error) {
 		r, err = b.here.Open(ctx, d)
 	}
 	if errors.Is(err, cas.ErrNotFound) {
-		// The majority that has the blob may have included this machine's lost copy.
+		// Ask the minority too, because this machine's lost copy may have been part of the blob's majority.
 		if err = b.shelf.fetch(ctx, []string{d.String()}, true); err == nil {
 			r, err = b.here.Open(ctx, d)
 		}
@@ -74,7 +74,7 @@ func (b *Blobs) Put(ctx context.Context, d cas.Digest, r io.Reader) error {
 	return b.PutNoting(ctx, d, r, nil)
 }
 
-// PutNoting implements cas.Noter. A small blob goes to the peers while it goes to this machine's disk.
+// PutNoting implements cas.Noter. It sends a small blob to the peers while it writes the blob to this machine's disk.
 func (b *Blobs) PutNoting(ctx context.Context, d cas.Digest, r io.Reader, note func() error) error {
 	if d.Validate() != nil || d.Size == 0 || d.Size > linkBytes {
 		if err := b.here.PutNoting(ctx, d, r, note); err != nil || d == cas.Empty {
@@ -82,7 +82,7 @@ func (b *Blobs) PutNoting(ctx context.Context, d cas.Digest, r io.Reader, note f
 		}
 		return b.shelf.Spread(ctx, d.String())
 	}
-	content := make([]byte, d.Size) // a slow peer may get it after this call has returned
+	content := make([]byte, d.Size) // use a new buffer, because a slow peer may be sent it after this call returns
 	if _, err := io.ReadFull(cas.Verify(d, r), content); err != nil {
 		return err
 	}
@@ -132,13 +132,13 @@ func (b *Blobs) Collect(ctx context.Context, unwanted func(hash string, info fs.
 	return b.here.Collect(ctx, unwanted, dry)
 }
 
-// localBlobs is a Local whose keys are digests. The store checks all content against them.
+// localBlobs is a Local whose keys are digests. The store verifies each blob against its digest.
 type localBlobs struct {
 	store *disk.Store
 	live  func() (map[string]bool, error)
 }
 
-// present is the version of an item that never changes.
+// present returns the version of an immutable item: 1 if it exists, and otherwise 0.
 func present(there bool, err error) (uint64, error) {
 	if there {
 		return 1, err

@@ -23,7 +23,7 @@ func (m *Mirror) Run(ctx context.Context) {
 	running.Go(func() { m.repair(ctx) })
 	for retry.Pause(ctx, checkEvery) {
 		for _, p := range m.config.Members.Others() {
-			running.Go(func() { _, _ = m.check(ctx, p) }) // it records the answer
+			running.Go(func() { _, _ = m.check(ctx, p) }) // check records the answer itself
 		}
 	}
 }
@@ -58,7 +58,7 @@ func (m *Mirror) check(ctx context.Context, of members.Peer) (any, error) {
 }
 
 // transfer returns the context for a transfer from a peer. The context ends if there is no progress for checkLimit and
-// the peer answers no check. That is long before gRPC would drop the connection.
+// the peer has failed its last check. gRPC would take much longer to drop the connection.
 func (m *Mirror) transfer(ctx context.Context, from members.Peer) (_ context.Context, progress, end func()) {
 	ctx, cancel := context.WithCancel(ctx)
 	idle := time.NewTimer(checkLimit)
@@ -84,8 +84,8 @@ func (m *Mirror) Trouble() error {
 	return cmp.Or(m.config.Service.Trouble(), m.config.Disk.Trouble())
 }
 
-// Outage returns the failure of a store if fewer than a majority of the members have a working store. Workers can then
-// neither fetch nor deliver. Outage calls no peer.
+// Outage returns one store's error if fewer than a majority of the members have a working store. Workers can then
+// neither fetch inputs nor deliver outputs. Outage calls no peer.
 func (m *Mirror) Outage() error {
 	now, why := m.roster(), m.Trouble()
 	working := 0

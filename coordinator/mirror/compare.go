@@ -27,7 +27,7 @@ const (
 	everything
 )
 
-// compare copies a shelf's missing items from a peer.
+// compare copies the items of a shelf that a peer has and this machine lacks.
 func (s *Shelf) compare(ctx context.Context, with members.Peer, copies extent) error {
 	if copies == nothing && s.retained() == 0 {
 		return nil
@@ -45,15 +45,15 @@ func (s *Shelf) compare(ctx context.Context, with members.Peer, copies extent) e
 	return s.copyFrom(ctx, with, copies, wanted)
 }
 
-// copyFrom lists a peer's shelf once. chosen selects among the missing items that are optional.
+// copyFrom lists a peer's shelf once, and copies missing items. chosen filters the items that need not be copied.
 func (s *Shelf) copyFrom(ctx context.Context, with members.Peer, copies extent, chosen func(Stamp) bool) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	began := time.Now() // ages count from this time, so that slow pages do not make a use look more recent
+	began := time.Now() // count ages from now, so that a slow listing does not make a use look more recent
 	pages, err := client(with).List(ctx, &gavelv1.MirrorListRequest{Shelf: s.name})
 	for err == nil {
 		var page *gavelv1.MirrorStamps
-		// A coordinator of an earlier release lacks a newer shelf, so it has nothing to copy.
+		// A coordinator of an earlier release may not have this shelf. There is then nothing to copy.
 		if page, err = pages.Recv(); err == io.EOF || status.Code(err) == codes.FailedPrecondition || s.mirror.shares(err) {
 			return nil
 		}
@@ -125,8 +125,8 @@ func (m *Mirror) compareAll(ctx context.Context, copies extent) (failed bool, er
 	return failed, err
 }
 
-// CopyAll copies all items that were written before the call to this machine. Later items are sent here by their
-// writers, which know this node as a candidate.
+// CopyAll copies to this machine all items that were written before the call. Later items need no copy, because their
+// writers already know this node as a candidate and send them here.
 func (m *Mirror) CopyAll(ctx context.Context) error {
 	if _, err := m.compareAll(ctx, everything); err != nil {
 		return err
@@ -150,8 +150,8 @@ func (m *Mirror) compareSoon() {
 	}
 }
 
-// Compared reports whether the stores were compared since the members last changed. Until then an item
-// may be on less than a majority, so the removal of a further member could lose it.
+// Compared reports whether the stores have been compared since the members last changed. Until then, fewer than a
+// majority may have an item, so removing another member could lose it.
 func (m *Mirror) Compared() bool {
 	changed := m.config.Members.Changed()
 	m.mu.Lock()
@@ -159,8 +159,8 @@ func (m *Mirror) Compared() bool {
 	return m.compared == changed
 }
 
-// repair compares the stores until ctx ends: at the start, after a change of members, after a
-// missed write, and from time to time.
+// repair compares the stores until ctx ends: at the start, after a change of members, after a missed write, and
+// periodically.
 func (m *Mirror) repair(ctx context.Context) {
 	for {
 		changed, began := m.config.Members.Changed(), time.Now()
@@ -171,7 +171,7 @@ func (m *Mirror) repair(ctx context.Context) {
 			m.mu.Unlock()
 		}
 		if err != nil || failed {
-			m.config.Log.Debug("the stores are compared again soon", "why", err)
+			m.config.Log.Debug("the comparison of the stores failed, and will be retried soon", "why", err)
 			m.compareSoon()
 		}
 		retry.PauseOr(ctx, min(comparePause+compareShare*time.Since(began), compareEvery), changed)

@@ -5,8 +5,8 @@ import (
 	"time"
 )
 
-// confirmed remembers for a few seconds which items a majority has stored and marked as used. One action asks about the
-// same blobs many times, and only the first question needs the peers.
+// confirmed caches for a few seconds which items a majority has stored and marked as used. One action looks up the same
+// blobs many times, and only the first lookup needs to ask the peers.
 type confirmed struct {
 	mu     sync.Mutex // guards the fields below
 	roster <-chan struct{}

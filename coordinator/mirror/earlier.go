@@ -12,7 +12,7 @@ import (
 	"gavel/cas"
 )
 
-// Earlier is a shelf in the directory that coordinators of earlier releases share. Its methods are those of Local.
+// Earlier is a shelf in the shared directory that coordinators of earlier releases use. It has the methods of Local.
 type Earlier interface {
 	Version(key string, used time.Time) (uint64, error)
 	Open(ctx context.Context, key string, from uint64) (content io.ReadCloser, size int64, err error)
@@ -39,7 +39,7 @@ func (m *Mirror) shares(err error) bool {
 	return status.Code(err) == codes.Unimplemented && m.shared() != nil
 }
 
-// Unmirrored names the members that are not known to mirror. They may still use the shared directory.
+// Unmirrored lists the members that have not yet shown that they mirror. They may still use the shared directory.
 func (m *Mirror) Unmirrored() (names []string) {
 	for _, of := range m.config.Members.Others() {
 		m.peer(of.ID, func(p *peerState) {
@@ -51,7 +51,7 @@ func (m *Mirror) Unmirrored() (names []string) {
 	return names
 }
 
-// level gives this machine and the shared directory the same versions of items.
+// level syncs items between this machine and the shared directory, so that both have the newer version of each.
 func (s *Shelf) level(ctx context.Context, keys ...string) error {
 	old := s.mirror.shared()[s.name]
 	if old == nil {
@@ -67,14 +67,14 @@ func (s *Shelf) level(ctx context.Context, keys ...string) error {
 		case err == nil && there > here:
 			err = copyItem(ctx, old, s.local, key, here)
 		}
-		if err != nil && !errors.Is(err, cas.ErrNotFound) && !errors.Is(err, cas.ErrDigestMismatch) { // a sweep has removed the item, or it is damaged
+		if err != nil && !errors.Is(err, cas.ErrNotFound) && !errors.Is(err, cas.ErrDigestMismatch) { // ignore swept and damaged items
 			return s.named(err)
 		}
 	}
 	return nil
 }
 
-// copyItem updates a copy that has a lower version.
+// copyItem updates an item in `to` from `from`. version is the item's current version in `to`.
 func copyItem(ctx context.Context, from, to Earlier, key string, version uint64) error {
 	r, _, err := from.Open(ctx, key, version)
 	if err != nil {

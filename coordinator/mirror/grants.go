@@ -14,7 +14,7 @@ import (
 	"gavel/internal/base/later"
 )
 
-// Grants mirrors which blobs each account may read.
+// Grants mirrors the records that say which blobs each account may read.
 func (m *Mirror) Grants(here *scope.Accounts) scope.ManyAccess {
 	return grants{here, m.Add("grants", localGrants{here}, 0)}
 }

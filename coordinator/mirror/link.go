@@ -9,8 +9,8 @@ import (
 	"gavel/coordinator/members"
 )
 
-// Beside names the directories in which other coordinators on this machine keep this store. Large blobs then become hard
-// links to their files, so they are not transferred and are stored once. Call it before Register.
+// Beside sets the directories in which other coordinators on this machine keep this store. Large blobs are then
+// hard-linked from there, so they need no transfer and are stored only once. Call Beside before Register.
 func (b *Blobs) Beside(dir func(coordinator string) string) { b.shelf.links = &links{b.here, dir} }
 
 // links makes the hard links of one store.
@@ -19,7 +19,7 @@ type links struct {
 	dir  func(coordinator string) string
 }
 
-// possible reports whether an item is a file of this store. l may be nil.
+// possible reports whether an item has its own file in this store, so that a peer can link it. l may be nil.
 func (l *links) possible(key string) bool {
 	if l == nil {
 		return false
@@ -28,10 +28,10 @@ func (l *links) possible(key string) bool {
 	return err == nil && d.Size > linkBytes && l.here.Has(d)
 }
 
-// take links a peer's blob, and reports whether that has worked. l may be nil.
+// take hard-links a peer's blob, and reports whether it succeeded. l may be nil.
 //
-// Read the blob first, unless it was just uploaded. It may be the same file that this node has set aside as damaged. In
-// that case a normal transfer follows, and the peer finds the damage too.
+// Unless the blob was just uploaded (fresh), take verifies it by reading it. The peer's file may be the same one that
+// this node has set aside as damaged. In that case a normal transfer follows, and the peer finds the damage too.
 func (l *links) take(ctx context.Context, from members.Peer, key string, fresh bool) bool {
 	d, err := cas.ParseDigest(key)
 	if l == nil || err != nil {

@@ -18,7 +18,7 @@ import (
 // roster is a snapshot of the coordinators.
 type roster struct {
 	others   []members.Peer // all other coordinators, whether or not they count for a majority
-	own      int            // this node's weight
+	own      int            // 1 if this node counts for a majority, else 0
 	majority int
 	changed  <-chan struct{} // is closed when the members change
 }
@@ -53,13 +53,13 @@ type answer[T any] struct {
 	err   error
 }
 
-// round sends the same call to every peer. One goroutine owns it.
+// round tracks one call that is sent to every peer. One goroutine owns it.
 type round[T any] struct {
 	roster
 	answers chan answer[T]
-	open    map[build.ID]context.CancelFunc // the calls whose answers have not been taken
+	open    map[build.ID]context.CancelFunc // the calls whose answers have not been collected yet
 	good    []answer[T]
-	count   int      // the weight of good and of this node
+	count   int      // how many of the successful peers and this node count for a majority
 	reasons []string // the errors of the failed calls
 }
 
@@ -102,7 +102,7 @@ func (r *round[T]) while(ctx context.Context, more func() bool) {
 	}
 }
 
-// await returns nil as soon as a majority has succeeded. This node is taken to have succeeded.
+// await returns nil as soon as a majority has succeeded. This node counts as having succeeded.
 func (r *round[T]) await(ctx context.Context) error {
 	r.while(ctx, func() bool { return r.count < r.majority })
 	if r.count >= r.majority {
@@ -111,7 +111,7 @@ func (r *round[T]) await(ctx context.Context) error {
 	if err := ctx.Err(); err != nil {
 		return err
 	}
-	return unavailable(fmt.Sprintf("it needs %d coordinators and has %d", r.majority, r.count), slices.Sorted(slices.Values(r.reasons)))
+	return unavailable(fmt.Sprintf("it needs %d coordinators, but has only %d", r.majority, r.count), slices.Sorted(slices.Values(r.reasons)))
 }
 
 // linger waits briefly for the remaining peers that passed their last check. After a change of members or the loss of a
@@ -127,7 +127,7 @@ func (r *round[T]) linger(ctx context.Context, m *Mirror) {
 	})
 }
 
-// stop ends the open calls.
+// stop cancels the calls that are still open.
 func (r *round[T]) stop() {
 	for _, cancel := range r.open {
 		cancel()

@@ -14,7 +14,7 @@ type merger[I, R any] struct {
 	last chan struct{} // the channel `done` of the newest call
 }
 
-// merged is one call.
+// merged is one call that carries the items of several callers.
 type merged[I, R any] struct {
 	items []I
 	bytes int
@@ -55,7 +55,7 @@ func (g *merger[I, R]) run(call *merged[I, R], previous <-chan struct{}, run fun
 	call.result, call.err = run(call.items)
 }
 
-// wait returns the call's result. The call goes on for the others if ctx ends first.
+// wait returns the call's result. If ctx ends first, the call continues for the other callers.
 func (call *merged[I, R]) wait(ctx context.Context) (none R, _ error) {
 	select {
 	case <-call.done:

@@ -15,7 +15,7 @@ import (
 	"gavel/raftfsm/build"
 )
 
-// Local is this machine's copy of a shelf. Keys come from other machines, so it must check them.
+// Local is this machine's copy of a shelf. It must validate keys, because they come from other machines.
 type Local interface {
 	// Version returns an item's version, or 0 if it is absent. It records a use at the given time,
 	// unless a later one is recorded.
@@ -31,18 +31,18 @@ type Local interface {
 
 // Estimator is a Local whose Version is too slow to call for every item.
 type Estimator interface {
-	// Estimate returns the version that List gives for an item, which is mostly the true one.
+	// Estimate returns the version that List reports for an item. That version is usually, but not always, the true one.
 	Estimate(key string) uint64
 }
 
-// Item is an item on its way into a Local.
+// Item is an item that is passed to Local.Put.
 type Item struct {
 	Key     string
-	From    uint64 // as given to Open
+	From    uint64 // the version that was passed to Open
 	Content io.Reader
 }
 
-// Stamp describes an item.
+// Stamp is an item's key, version and time of last use.
 type Stamp struct {
 	Key     string
 	Version uint64
@@ -52,7 +52,7 @@ type Stamp struct {
 // Config configures New.
 type Config struct {
 	Members *members.Set
-	// Disk is told when this machine's files fail.
+	// Disk receives the errors of this machine's files.
 	Disk *health.Watch
 	// Service is the health of the external service that stores the blobs. It is nil if the blobs are mirrored.
 	Service *health.Watch
@@ -63,12 +63,11 @@ type Config struct {
 
 // Mirror is one coordinator's part in mirroring. It is safe for concurrent use.
 type Mirror struct {
-	// Wanted, unless nil, returns a filter that selects which missing items of a shelf a comparison copies. The filter
-	// gets the items that would be copied together. A read always copies the items that it needs. Set Wanted before the
-	// first comparison.
+	// Wanted, unless nil, returns a filter that selects which of a shelf's missing items a comparison copies. It is called once
+	// for each group of items that would be copied together. Reads ignore the filter. Set Wanted before the first comparison.
 	Wanted func(shelf string) func(Stamp) bool
-	// Retain, unless nil, returns how long the unused items of a shelf stay now. It replaces the time that Add was given.
-	// Set it before the first comparison.
+	// Retain, unless nil, returns the current retention time of a shelf's unused items. It overrides the time that was
+	// passed to Add. Set it before the first comparison.
 	Retain func(shelf string) time.Duration
 	// Choose has a function for each shelf that may be too large for this machine. The function can list the missing
 	// items, and returns a filter for those to copy. A nil filter accepts none. Set Choose before the first comparison.
@@ -79,10 +78,10 @@ type Mirror struct {
 	config  Config
 	life    context.Context // ends with Close
 	end     context.CancelFunc
-	missed  chan struct{} // has a token if a write has not reached this node
+	missed  chan struct{} // signalled when a comparison is due, as after a missed write
 	copying chan struct{} // a lock that allows one comparison at a time, so that nothing is copied twice
 
-	loss atomic.Int32 // whole, partial or emptied
+	loss atomic.Int32 // whether this store has lost items: whole, partial or emptied
 
 	mu       sync.Mutex // guards the fields below
 	shelves  []*Shelf
@@ -92,7 +91,7 @@ type Mirror struct {
 	compared <-chan struct{}          // Members.Changed from before the last complete comparison
 }
 
-// peerState is what this node knows about another one.
+// peerState holds this node's knowledge of one peer.
 type peerState struct {
 	answers bool   // the peer answered the last check
 	away    bool   // the peer did not answer the last check; both flags are false before the first check
@@ -112,7 +111,7 @@ func New(c Config) *Mirror {
 	return m
 }
 
-// Close ends the writes that still go on to slow peers.
+// Close cancels the background writes to slow peers.
 func (m *Mirror) Close() error {
 	m.end()
 	return nil
@@ -132,7 +131,7 @@ type Shelf struct {
 	haves     merger[string, *round[[]uint64]]
 }
 
-// Add mirrors a shelf. retain is how long its unused items stay; 0 is for ever.
+// Add starts to mirror a shelf. retain is how long its unused items are kept; 0 means forever.
 func (m *Mirror) Add(name string, local Local, retain time.Duration) *Shelf {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -141,7 +140,7 @@ func (m *Mirror) Add(name string, local Local, retain time.Duration) *Shelf {
 	return s
 }
 
-// retained returns how long unused items stay; 0 is for ever.
+// retained returns how long unused items are kept; 0 means forever.
 func (s *Shelf) retained() time.Duration {
 	if s.mirror.Retain != nil {
 		return s.mirror.Retain(s.name)
@@ -165,11 +164,11 @@ func (m *Mirror) peer(id build.ID, use func(*peerState)) {
 	use(m.peers[id])
 }
 
-// named adds the store's name to an error of this machine's files.
+// named adds the store's name to an error if the error comes from this machine's files.
 func (s *Shelf) named(err error) error { return s.mirror.config.Disk.OfFiles(err) }
 
-// Failed returns an error of this machine's files as a *cas.StoreError, which sends clients to
-// another coordinator. It returns nil for any other error, and if s is nil.
+// Failed converts an error of this machine's files to a *cas.StoreError, which makes clients try another coordinator.
+// It returns nil for any other error, and if s is nil.
 func (s *Shelf) Failed(err error) error {
 	if s != nil {
 		if err = s.named(err); cas.StoreFailed(err) {

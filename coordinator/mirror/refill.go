@@ -16,8 +16,8 @@ import (
 // The values of Mirror.loss.
 const (
 	whole = iota
-	// partial means that the store has copied the stores of a majority. Builds continue, but an item that this node had
-	// confirmed may exist only on a peer that was away.
+	// partial means that a damaged store has been refilled from a majority, but may still lack items. Builds continue, but
+	// an item that this node once confirmed may exist only on a peer that was unreachable.
 	partial
 	emptied
 )
@@ -27,8 +27,8 @@ const certainHeader = "gavel-mirror-certain"
 
 var errEmptied = status.Error(codes.Unavailable, "its store was damaged, and is still being copied from the others")
 
-// Emptied records that this machine has lost items which it had confirmed. Its answer "absent" does not count until it
-// has copied the stores of a majority. Under Certain, that answer does not count until Refill succeeds.
+// Emptied records that this machine has lost items which it had confirmed. Its answer that an item is absent then does not
+// count until it has copied the stores of a majority. For a Certain context, it does not count until Refill succeeds.
 func (m *Mirror) Emptied() { m.loss.Store(emptied) }
 
 type certainKey struct{}
@@ -37,15 +37,15 @@ type certainKey struct{}
 // that have lost no items count towards the majority that lacks the blob.
 func Certain(ctx context.Context) context.Context { return context.WithValue(ctx, certainKey{}, true) }
 
-// Refill copies this machine's missing items. After Emptied it succeeds only if it has copied all other members, or at
-// least one undamaged store from every possible majority. `all` says that it has copied all other members.
+// Refill copies the items that this machine lacks. After Emptied, it succeeds only if it has copied the stores of all other
+// members, or an undamaged store from every possible majority. `all` is true if it has copied all other members' stores.
 func (m *Mirror) Refill(ctx context.Context) (all bool, err error) {
 	failed, err := m.compareAll(ctx, everything)
 	if err != nil {
 		return false, err
 	}
 	if m.loss.Load() != whole {
-		return false, errors.New("a coordinator that was not copied may have the only copy of a blob: start it, or remove it from the farm")
+		return false, errors.New("a coordinator whose store could not be copied may have the only copy of a blob: start it, or remove it from the farm")
 	}
 	for _, of := range m.config.Members.Others() {
 		m.peer(of.ID, func(p *peerState) { failed = failed || weight(of.Member) > 0 && !p.answers })
@@ -65,7 +65,7 @@ func (m *Mirror) isWhole(ctx context.Context, p members.Peer) bool {
 	return err == nil
 }
 
-// lossAfter returns the value of Mirror.loss after copying from a majority. wholes counts the undamaged stores in it.
+// lossAfter returns the value of Mirror.loss after copying from a majority. wholes counts that majority's undamaged stores.
 func lossAfter(r *round[any], wholes int) int32 {
 	all := r.own
 	for _, p := range r.others {
@@ -77,7 +77,7 @@ func lossAfter(r *round[any], wholes int) int32 {
 	return partial
 }
 
-// testifies reports whether this store may say that it lacks an item.
+// testifies reports whether this store is complete enough to answer that an item is absent.
 func (m *Mirror) testifies(certain bool) bool {
 	loss := m.loss.Load()
 	return loss == whole || loss == partial && !certain
@@ -87,7 +87,7 @@ func asksCertain(ctx context.Context) bool {
 	return slices.Contains(metadata.ValueFromIncomingContext(ctx, certainHeader), "1")
 }
 
-// witnesses returns the context and the roster for asking whether items exist.
+// witnesses returns the context and the roster for an existence check. This node does not count if it has lost items.
 func (m *Mirror) witnesses(ctx context.Context) (context.Context, roster) {
 	r, certain := m.roster(), ctx.Value(certainKey{}) != nil
 	if certain {

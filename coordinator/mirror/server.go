@@ -15,14 +15,14 @@ import (
 	"gavel/raftfsm/build"
 )
 
-// server answers from this machine's copies alone.
+// server implements the gRPC service Mirror. It answers only from this machine's copies.
 type server struct {
 	gavelv1.UnimplementedMirrorServer
 	mirror *Mirror
 	caller func(context.Context) (build.ID, error)
 }
 
-// Register serves the mirror. caller returns which coordinator makes a call, and refuses all others.
+// Register adds the Mirror service to g. caller must return the calling coordinator's id, or an error for anybody else.
 func (m *Mirror) Register(g grpc.ServiceRegistrar, caller func(context.Context) (build.ID, error)) {
 	gavelv1.RegisterMirrorServer(g, &server{mirror: m, caller: caller})
 }
@@ -111,7 +111,7 @@ func (s *server) Read(q *gavelv1.MirrorReadRequest, to grpc.ServerStreamingServe
 }
 
 func sendParts(r io.Reader, size int64, to grpc.ServerStreamingServer[gavelv1.MirrorPart]) error {
-	// The rest of a log is mostly a few lines, so parts begin small where the size is unknown.
+	// Start with small parts if the size is unknown, because the new part of a log is usually only a few lines.
 	for room := max(size, 4<<10); ; room *= 2 {
 		room = min(room, partBytes)
 		part := make([]byte, room)
@@ -133,7 +133,7 @@ func (s *server) List(q *gavelv1.MirrorListRequest, to grpc.ServerStreamingServe
 	if !s.mirror.testifies(false) {
 		return errEmptied
 	}
-	// A directory that is gone would look empty, and the caller would believe that it has everything.
+	// Report a disk error, because a missing directory would look empty and the caller would believe that it lacks nothing.
 	if trouble, ok := errors.AsType[*cas.StoreError](s.mirror.config.Disk.Trouble()); ok && !trouble.Full {
 		return trouble
 	}

@@ -12,11 +12,11 @@ import (
 	"gavel/coordinator/members"
 )
 
-// Spread sends items of this machine to all coordinators, candidates too. It returns nil when a
-// majority of the members has them.
+// Spread sends items from this machine to all coordinators, including those that are still joining. It returns nil when
+// a majority of the members has the items.
 func (s *Shelf) Spread(ctx context.Context, keys ...string) error { return s.spread(ctx, keys, 0) }
 
-// spread is like Spread. If `enough` is not 0, a peer that has a large item in that version does not read the item.
+// spread is like Spread. If `enough` is not 0, a peer skips a large item that it already has in at least that version.
 func (s *Shelf) spread(ctx context.Context, keys []string, enough uint64) error {
 	for len(keys) > 0 && !s.mirror.roster().alone() {
 		batch, err := s.pack(ctx, keys)
@@ -44,7 +44,7 @@ func (s *Shelf) send(ctx context.Context, batch *gavelv1.MirrorItems, here func(
 	for i, item := range batch.Items {
 		keys[i], bytes = item.Key, bytes+len(item.Content)
 	}
-	// A large item may take minutes, so nobody shares its call.
+	// Calls with a large item are not merged with others, because a large item may take minutes.
 	wait := func(ctx context.Context) (roster, error) { return s.offer(ctx, batch) }
 	if !slices.ContainsFunc(batch.Items, (*gavelv1.MirrorItem).GetLarge) {
 		call, _ := s.takes.join(batch.Items, bytes, func(items []*gavelv1.MirrorItem) (roster, error) {
@@ -71,7 +71,7 @@ func (s *Shelf) offer(ctx context.Context, batch *gavelv1.MirrorItems) (roster, 
 	r := ask(m.life, m.roster(), func(ctx context.Context, p members.Peer) (any, error) {
 		_, err := client(p).Take(ctx, batch)
 		if m.shares(err) {
-			return nil, nil // level writes the batch to the shared directory
+			return nil, nil // the method level writes the batch to the shared directory
 		}
 		if err != nil {
 			m.peer(p.ID, func(p *peerState) { p.missed = true })
@@ -89,12 +89,12 @@ type survey struct {
 	here []uint64
 }
 
-// survey asks for the versions of items. With thorough, it also waits briefly for the minority before it calls an item absent.
+// survey asks a majority for the versions of items. With thorough, it waits briefly for the rest if an item seems absent.
 func (s *Shelf) survey(ctx context.Context, keys []string, thorough bool) (*survey, error) {
 	if err := s.level(ctx, keys...); err != nil {
 		return nil, err
 	}
-	here, err := s.versions(keys) // first, so that a malformed key fails nobody else
+	here, err := s.versions(keys) // check locally first, so that a malformed key cannot fail a merged call
 	if err != nil {
 		return nil, err
 	}
@@ -122,7 +122,7 @@ func (s *Shelf) have(ctx context.Context, keys []string) *round[[]uint64] {
 	return ask(ctx, of, func(ctx context.Context, p members.Peer) ([]uint64, error) {
 		a, err := client(p).Have(ctx, &gavelv1.MirrorKeys{Shelf: s.name, Keys: keys})
 		if s.mirror.shares(err) {
-			return make([]uint64, len(keys)), nil // level has already copied the shared directory's items
+			return make([]uint64, len(keys)), nil // the method level has already copied the shared directory's items
 		}
 		if err == nil && len(a.Versions) != len(keys) {
 			err = fmt.Errorf("the peer returned %d versions for %d keys", len(a.Versions), len(keys))
@@ -150,7 +150,7 @@ func (s *Shelf) haveMerged(ctx context.Context, keys []string) (*round[[]uint64]
 	return own, nil
 }
 
-// holders counts the members that had item i.
+// holders counts the members that have the item v.keys[i].
 func (v *survey) holders(i int) (n int) {
 	if v.here[i] > 0 {
 		n = v.own
@@ -163,7 +163,7 @@ func (v *survey) holders(i int) (n int) {
 	return n
 }
 
-// behind returns the keys of which a peer has a higher version than here.
+// behind returns the keys whose version in `there` is higher than in `here`.
 func (v *survey) behind(here, there []uint64) (keys []string) {
 	for i, key := range v.keys {
 		if there[i] > here[i] {
@@ -173,8 +173,8 @@ func (v *survey) behind(here, there []uint64) (keys []string) {
 	return keys
 }
 
-// catchUp reads the items that peers have in a higher version, and returns this machine's
-// versions afterwards. If a peer does not deliver, all others are tried.
+// catchUp copies the items of which peers have a higher version, and returns this machine's new versions. If a copy
+// from one peer fails, catchUp tries all other peers.
 func (s *Shelf) catchUp(ctx context.Context, v *survey) (here []uint64, err error) {
 	here, newest := v.here, slices.Clone(v.here)
 	var reasons []string
@@ -268,7 +268,7 @@ func (s *Shelf) confirm(ctx context.Context, ds []cas.Digest, key func(cas.Diges
 
 type lookup func(context.Context, []cas.Digest) ([]cas.Digest, error)
 
-// unconfirmed leaves out the digests whose items are here, and were on a majority a moment ago.
+// unconfirmed filters out the digests whose items are on this machine and were recently confirmed on a majority.
 func (s *Shelf) unconfirmed(ctx context.Context, ds []cas.Digest, key func(cas.Digest) string, lacking lookup) ([]cas.Digest, error) {
 	roster := s.mirror.config.Members.Changed()
 	known := slices.DeleteFunc(slices.Clone(ds), func(d cas.Digest) bool { return !s.confirmed.has(roster, key(d)) })

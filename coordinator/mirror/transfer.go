@@ -18,7 +18,7 @@ import (
 	"gavel/coordinator/members"
 )
 
-// pack returns the first items of keys, as many as fit a message.
+// pack reads the items for a prefix of keys, as many as fit into one message.
 func (s *Shelf) pack(ctx context.Context, keys []string) (*gavelv1.MirrorItems, error) {
 	batch, total := &gavelv1.MirrorItems{Shelf: s.name}, 0
 	for _, key := range keys[:min(len(keys), maxKeys)] {
@@ -36,7 +36,7 @@ func (s *Shelf) pack(ctx context.Context, keys []string) (*gavelv1.MirrorItems, 
 	return batch, nil
 }
 
-// item returns a local item in the form that a batch needs.
+// item reads a local item for a batch. A large item is only marked as large, and has no content.
 func (s *Shelf) item(ctx context.Context, key string) (*gavelv1.MirrorItem, error) {
 	item := &gavelv1.MirrorItem{Key: key, Large: true}
 	if s.links.possible(key) {
@@ -128,7 +128,7 @@ func (s *Shelf) read(ctx context.Context, from members.Peer, key string, enough 
 	return s.local.Put(ctx, []Item{{Key: key, From: version, Content: &parts{stream: stream, progress: progress}}})
 }
 
-// turn waits until nobody else reads an item.
+// turn waits until no other goroutine is copying the item, and then reserves the item until leave is called.
 func (m *Mirror) turn(ctx context.Context, item string) (leave func(), err error) {
 	for {
 		m.mu.Lock()
@@ -174,7 +174,7 @@ func (p *parts) Read(to []byte) (int, error) {
 	return n, nil
 }
 
-// Bytes returns content as Local.Open does.
+// Bytes wraps content in the results of Local.Open.
 func Bytes(content []byte) (io.ReadCloser, int64, error) {
 	return io.NopCloser(bytes.NewReader(content)), int64(len(content)), nil
 }

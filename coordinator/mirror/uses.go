@@ -13,7 +13,7 @@ import (
 	"gavel/internal/base/retry"
 )
 
-// uses tracks the blobs that were used here without asking the peers.
+// uses tracks the blobs that were read on this machine, so that the peers can be told about them.
 type uses struct {
 	every func() time.Duration
 	told  *lru.Cache[cas.Digest, time.Time]
@@ -28,7 +28,7 @@ type uses struct {
 // time between two reports of one blob. Call ShareUses before the first read.
 func (b *Blobs) ShareUses(every func() time.Duration) (run func(context.Context)) {
 	u := &uses{every: every, wake: make(chan struct{}, 1), untold: map[cas.Digest]struct{}{}}
-	u.told, _ = lru.New[cas.Digest, time.Time](maxUses) // fails only without a size
+	u.told, _ = lru.New[cas.Digest, time.Time](maxUses) // fails only if the size is not positive
 	b.shelf.uses = u
 	return func(ctx context.Context) {
 		for retry.Pause(ctx, usesPause) && retry.PauseOr(ctx, compareEvery, u.wake) {
@@ -38,14 +38,14 @@ func (b *Blobs) ShareUses(every func() time.Duration) (run func(context.Context)
 			u.mu.Unlock()
 			if _, err := b.shelf.confirm(ctx, ds, cas.Digest.String); err != nil {
 				for _, d := range ds {
-					u.told.Remove(d) // the next read or comparison tells them
+					u.told.Remove(d) // the next read or comparison reports the use again
 				}
 			}
 		}
 	}
 }
 
-// used notes blobs for ShareUses.
+// used queues blobs for the next report of ShareUses.
 func (s *Shelf) used(ds ...cas.Digest) {
 	u := s.uses
 	if u == nil || len(ds) == 0 {

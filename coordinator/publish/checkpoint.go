@@ -135,7 +135,7 @@ func (p *Publisher) gather(ctx context.Context, note []byte, origin string, size
 			asked++
 			go func() {
 				line, err := p.config.Peers.Cosign(ctx, m.ID, note)
-				if err == nil { // a wrong line must not count for the majority
+				if err == nil { // an invalid signature must not count towards the majority
 					err = checkLine(&trust.Cosigners[i], note, line)
 				}
 				if err != nil {
@@ -209,7 +209,7 @@ type cosigned struct {
 	Root ID
 }
 
-// Code is the canonical encoding.
+// Code encodes or decodes c in its canonical form.
 func (c *cosigned) Code(w *wire.Coder) { w.U64(&c.Size); w.Bytes32(&c.Root) }
 
 // ErrInconsistent means that a checkpoint does not match this node's log. So either this coordinator or the sender has a

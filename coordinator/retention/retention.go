@@ -24,7 +24,7 @@ type Store interface {
 
 // Config configures New.
 type Config struct {
-	// Retain is how long a blob stays after its last use; at least Least.
+	// Retain is how long a blob is kept after its last use. It must not be less than Least.
 	Retain time.Duration
 	// Dir holds a lock file. All sweepers of one store share the directory.
 	Dir   string
@@ -34,7 +34,7 @@ type Config struct {
 	// Needed lists the hashes of the blobs that must stay. It must see every command acknowledged before the call.
 	Needed func(ctx context.Context) (hashes map[string]bool, err error)
 	Log    *slog.Logger
-	// Now is the wall clock; time.Now unless set.
+	// Now returns the wall-clock time. The default is time.Now.
 	Now func() time.Time
 }
 
@@ -55,14 +55,14 @@ func New(c Config) (*Sweeper, error) {
 // UseEvery returns how often the store must record that a blob is used.
 func UseEvery(retain time.Duration) time.Duration { return min(seldom, retain/usesPerRetain) }
 
-// Repeat calls sweep until ctx ends. retain returns how long unused blobs stay now; 0 is for ever. The first sweep comes
-// after a pause, because a node that starts has more urgent work.
+// Repeat calls sweep periodically until ctx ends. retain returns the current retention period; 0 means forever. The
+// first sweep comes after a pause, because a node that starts has more urgent work.
 func Repeat(ctx context.Context, log *slog.Logger, retain func() time.Duration, sweep func(context.Context) (blobs int, bytes int64, err error)) {
 	for retry.Pause(ctx, min(seldom, cmp.Or(retain(), Default)/sweepsPerRetain)) {
 		if blobs, bytes, err := sweep(ctx); err != nil && ctx.Err() == nil {
-			log.Warn("the sweep has failed", "why", err)
+			log.Warn("removing unused blobs failed", "why", err)
 		} else if blobs > 0 {
-			log.Info("swept what was not used", "blobs", blobs, "bytes", bytes)
+			log.Info("removed unused blobs", "blobs", blobs, "bytes", bytes)
 		}
 	}
 }
@@ -105,8 +105,8 @@ func (s *Sweeper) lock() (release func(), ok bool, err error) {
 	return func() { _ = f.Close() }, true, nil // this also releases the lock
 }
 
-// Parse reads for how long unused blobs are kept: "forever" (0), or a duration that
-// typed.Duration reads, such as "30d" or "36h". Empty is Default.
+// Parse parses a retention period: "forever", which gives 0, or a duration in the syntax of typed.Duration, such as
+// "30d" or "36h". An empty text gives Default.
 func Parse(text string) (time.Duration, error) {
 	switch strings.ToLower(strings.TrimSpace(text)) {
 	case "":

@@ -39,12 +39,10 @@ func readManifest(ctx context.Context, from cas.Store, d cas.Digest) (*build.Man
 	return &m, nil
 }
 
-// Stored checks that the outputs of an opened attempt are in the store, and that the attempt's worker
-// uploaded all of them. Stored then copies the blobs of the attempt's statement to the kept store, and
-// lets the requester read the outputs. The worker must have uploaded the blobs itself. Otherwise a
-// worker could reveal another account's blob by listing that blob's digest as an output. A crash
-// during the call may leave some outputs readable. That is harmless, because the requester may read
-// them after the verdict anyway.
+// Stored checks that the outputs of a revealed attempt are in the store, and that the attempt's worker uploaded all of them.
+// Otherwise a worker could expose another account's blob by listing that blob's digest as an output. Stored then copies the
+// blobs of the attempt's statement to the kept store, and lets the requester read the outputs. A crash during the call may
+// leave some outputs readable. That is harmless, because the requester may read them after the verdict anyway.
 func (b *Blobs) Stored(ctx context.Context, of *build.Build, attempt int) error {
 	return b.stored(ctx, of, attempt, func(ctx context.Context, account [32]byte, ds []cas.Digest) error {
 		closed, err := b.accounts.Unreadable(ctx, account, ds) // usually none, because Deliver has already granted all outputs
@@ -108,7 +106,7 @@ type missingError struct {
 }
 
 func (e *missingError) Error() string {
-	return fmt.Sprintf("%d of %d blobs are not uploaded, the first is %s", e.n, e.from, e.first)
+	return fmt.Sprintf("%d of %d blobs are not uploaded; the first is %s", e.n, e.from, e.first)
 }
 
 // uploadedResult is a result that a worker has uploaded.
@@ -179,7 +177,7 @@ func (s *Server) Deliver(ctx context.Context, in *gavelv1.DeliverRequest) (*gave
 	}
 	inline := len(in.Manifest) > 0
 	if o := &b.Attempts[attempt].Opening; inline {
-		// Every validator has an opened attempt, but a worker may store outputs only if the farm has asked for them.
+		// Every validator has a revealed result, but a worker may store outputs only if the farm has asked it for them.
 		asked := s.Blobs.rightsOf(caller).uploads
 		if slices.ContainsFunc(listingsOf(o), func(l listing) bool {
 			return !slices.ContainsFunc(asked, func(u awaited) bool { return u.listing == l })

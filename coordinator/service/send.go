@@ -83,7 +83,7 @@ func (s *Server) enterFor(m *build.Command) (leave func(), err error) {
 	return s.enter(s.pending, by)
 }
 
-// maxLag is how far this node's farm time may lag behind the node from which the sender got the time.
+// maxLag is how far this node's farm time may lag behind that of the node which told the sender the time.
 const maxLag = time.Hour
 
 // precheck refuses malformed commands that Apply would refuse, so that they never reach the Raft log.

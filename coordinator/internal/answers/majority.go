@@ -63,7 +63,7 @@ func (s *Server) NoteHit(ctx context.Context, account, id build.ID, row int) err
 	if m.GetToolInvocationId() == "" {
 		return nil
 	}
-	b, _ := s.Farm.FindHere(ctx, id) // if this fails, gavel confirm reads the build itself
+	b, _ := s.Farm.FindHere(ctx, id) // if this fails, gavel confirm looks the build up itself
 	plain := b != nil && b.Verdict == build.Agreed && confirmed(b, row)
 	return s.NoteAnswer(ctx, account, m.ToolInvocationId, &gavelv1.InvocationAnswer{Step: remote.StepMessage(lineage.Step{Build: id, Row: row}), Plain: plain, Target: m.TargetId})
 }
@@ -90,7 +90,7 @@ func (s *Server) share(ctx context.Context, account build.ID, invocation string,
 		return status.Errorf(codes.FailedPrecondition, "this account has reached today's (UTC) limit of %d MiB for recorded answers: give each team or job its own account", dailyBytes>>20)
 	}
 	if !s.recordsAnswers() {
-		_ = s.Book.invocations.add(&gavelv1.InvocationRecord{Key: part.Key, Unshared: true}) // this mark matters only if the rules change during the invocation
+		_ = s.Book.invocations.add(&gavelv1.InvocationRecord{Key: part.Key, Unshared: true}) // this mark matters only if the rules are upgraded mid-invocation
 		return nil
 	}
 	if plain {
@@ -158,7 +158,7 @@ func (s *Server) outboxOf(p members.Peer) *outbox {
 	return o.(*outbox)
 }
 
-// put queues a part, and reports whether result will get the outcome.
+// put queues a part for sending. It reports whether the outcome will be sent on the channel result.
 func (o *outbox) put(to members.Peer, part *gavelv1.InvocationRecord, result chan<- error, hurried bool) bool {
 	o.mu.Lock()
 	defer o.mu.Unlock()
