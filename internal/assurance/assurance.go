@@ -28,14 +28,14 @@ const (
 // Assurance is how well a result was checked. The zero value is the weakest.
 type Assurance struct {
 	Verdict Verdict
-	// Validators is how many machines were drawn to build again; 0 if the build was not sampled.
+	// Validators is how many machines were drawn to rebuild the action. It is 0 if the build was not sampled.
 	Validators int
 	// Confirmations is how many machines besides the first got this result.
 	Confirmations int
 	// Contradictions is the size of the largest group of machines that agree on one other result.
 	Contradictions int
 	Pool           string
-	// Image is the config digest of the image that had the tools, or "" for the workers' own tools.
+	// Image is the config digest of the image that the build ran in, or "" if the build used the workers' own tools.
 	Image string
 	// Tools identify the installed tools of each machine that got this result. They are sorted.
 	Tools []string
@@ -67,7 +67,7 @@ type Order struct {
 	Tools []string
 	// TestsOnce says that tests need no rebuild. See [Order.For].
 	TestsOnce bool
-	// Fitted says that Validators was chosen for the size of Pool. Another pool or kind of machine may allow fewer.
+	// Fitted says that Validators was chosen for the size of Pool. An action routed to another pool or kind may need fewer.
 	Fitted bool
 }
 
@@ -92,7 +92,7 @@ func Strict() Order { return Order{Confirmations: 1, Succeeded: true, Cold: true
 // Confirmed is like Strict, but the command may have failed. No other run can refute a result that meets it.
 func Confirmed() Order { return Order{Confirmations: 1, Cold: true} }
 
-// Meets wraps these errors. Each text continues the words "the result".
+// Meets wraps these errors. Each text completes a sentence that begins with "the result".
 var (
 	ErrWithdrawn       = errors.New("was withdrawn by a challenge")
 	ErrContradicted    = errors.New("is contradicted by more machines than confirm it")
@@ -123,9 +123,9 @@ func (a Assurance) Meets(o Order) error {
 	case a.Verdict == NotReproducible && o.Confirmations > 0:
 		return lacks(ErrNotReproducible, "")
 	case a.Verdict != Pending && a.Validators < o.Validators:
-		return lacks(ErrTooFew, ": %d drawn, %d ordered", a.Validators, o.Validators)
+		return lacks(ErrTooFew, ": %d drawn, %d required", a.Validators, o.Validators)
 	case a.Confirmations < o.Confirmations:
-		return lacks(ErrTooFew, ": %d confirm it, %d ordered", a.Confirmations, o.Confirmations)
+		return lacks(ErrTooFew, ": %d confirm it, %d required", a.Confirmations, o.Confirmations)
 	case a.Warm && o.Cold:
 		return lacks(ErrWarm, "")
 	case o.Pool != "" && a.Pool != o.Pool:

@@ -31,7 +31,7 @@ func OnlyWarm(result [32]byte, runs []Run) (warm bool) {
 	return warm
 }
 
-// Backed returns the runs without the copied ones.
+// Backed returns the runs whose parties had the result's bytes, that is, those that are not Copied.
 func Backed(runs []Run) []Run {
 	return slices.DeleteFunc(slices.Clone(runs), func(r Run) bool { return r.Copied })
 }

@@ -1,6 +1,6 @@
 // Package trial recognises a trial farm, whose workers use the weak sandbox "process". Such a farm is only for trying
-// gavel on one's own code. Its pools admit only the class of that sandbox. So every release keeps other workers out, and
-// every client can see that the farm is a trial farm.
+// gavel on one's own code. Its pools admit only the class of that sandbox. So coordinators of every release keep other
+// workers out, and every client can see that the farm is a trial farm.
 package trial
 
 import (
@@ -44,8 +44,8 @@ func admitsOnlyIt(class string) bool {
 	return len(parts) == 3 && parts[2] == Sandbox
 }
 
-// Lacks returns the refusal for a feature that a trial farm lacks. A trial farm serves only its own machine, so the
-// advice is for this machine.
+// Lacks returns the error for a feature that a trial farm does not have. The error's advice is about this machine,
+// because a trial farm serves only the machine that it runs on.
 func Lacks(what string) error {
 	return fmt.Errorf("this farm has only the weaker sandbox, so it takes no %s. Make a new farm with the full sandbox. For that, %s", what,
 		cmp.Or(userns.Change(), "see what gavel doctor says"))

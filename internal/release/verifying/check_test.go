@@ -52,7 +52,7 @@ func TestEachForgeryFailsAndIsNamed(t *testing.T) {
 		`the setting "memory"`:                                  {action: func(a *action.Action) { a.Limits.MemoryBytes *= 2 }},
 		fmt.Sprintf("the account %x", p.World.Requesters[1].ID): {script: audittest.Script{By: p.World.Requesters[1]}},
 		"job test, step":                                        {job: "test", exit: 1},
-		"1 drawn, 2 ordered":                                    {script: audittest.Script{Validators: 1}},
+		"1 drawn, 2 required":                                   {script: audittest.Script{Validators: 1}},
 		"warm directories":                                      terms(func(t *build.Terms) { t.Warm = []string{".cache"} }),
 		"only a chance":                                         terms(func(t *build.Terms) { t.SamplePPM-- }),
 		`the package "pkg:golang/example.org/lib@v1.0.0" is sha2`: {
