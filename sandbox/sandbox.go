@@ -226,7 +226,7 @@ type mark struct {
 
 // Description describes a Runner's abilities and its requirements for input files.
 type Description struct {
-	Name string // "native", "docker" or "oci"
+	Name string // "native", "docker", "oci" or "process"
 	// InputUID and InputGID are the owner that input files must have on the host,
 	// so that the command sees them as its own. They are -1 if the caller cannot
 	// and need not change owners.
