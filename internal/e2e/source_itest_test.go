@@ -143,7 +143,7 @@ func checkPolicies(t *testing.T, summary, hello string) {
 	genesis := filepath.Join(filepath.Dir(summary), dossier.FileGenesis)
 	for rules, says := range map[string]string{
 		`"simulated":true,"domain_kind":"machine","min_validators":2,"images":["host"],"log_quorum":1,"transcript":true,"max_age":"1h","repositories":["https://example.org/project.git"]`: "",
-		`"simulated":true,"min_validators":3`:                                 "the policy's min_validators: 3 independent rebuilds with this result are wanted, but there are 2",
+		`"simulated":true,"min_validators":3`:                                 "the policy's min_validators: the policy requires 3 independent rebuilds with this result, but there are 2",
 		`"simulated":true,"min_operators":4`:                                  "the policy's min_operators",
 		`"simulated":true,"repositories":["https://example.org/another.git"]`: "the policy's repositories",
 		`"min_validators":2`:                                                  "the policy's simulated",

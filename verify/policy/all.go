@@ -6,8 +6,8 @@ import (
 	"slices"
 )
 
-// All combines policies into one that demands all of them. The result has the first policy's fields, except that
-// ReleaseFarms and Workflow come from all policies. All returns nil if there is no policy.
+// All combines policies into one that is met only if each of them is met. The result has the first policy's fields, except
+// that ReleaseFarms and Workflow come from all policies. All returns nil if there is no policy.
 func All(policies ...*Policy) (*Policy, error) {
 	if len(policies) == 0 {
 		return nil, nil
@@ -44,7 +44,7 @@ func All(policies ...*Policy) (*Policy, error) {
 // each returns the policies that were combined into p.
 func (p *Policy) each() []Policy { return append([]Policy{*p}, p.more...) }
 
-// NamesFarm reports whether only farms or builders with certain keys can meet the policy.
+// NamesFarm reports whether the policy requires the key of a particular farm or builder.
 func (p *Policy) NamesFarm() bool {
 	return slices.ContainsFunc(p.each(), func(p Policy) bool { return p.Clusters != nil || p.Builders != nil })
 }

@@ -10,7 +10,7 @@ import (
 	"gavel/internal/assurance"
 )
 
-// Party is a party that got the result in question.
+// Party is an operator or machine that got the result under check.
 type Party struct {
 	Domain   string // operator or machine that counts as one party
 	Operator string
@@ -28,7 +28,7 @@ type Evidence struct {
 	Verdict    string   // from the summary
 	DomainKind string   // operator or machine; empty where unknown
 	Agreed     []Party  // all parties that got this result, including the builder
-	Simulated  bool     // according to the signer
+	Simulated  bool     // the signer says that the farm is simulated
 	// Hosts maps each party to the machine that the party reports, if any.
 	Hosts map[Party]string
 	// Warm marks the parties that used a cache from earlier builds.
@@ -36,34 +36,32 @@ type Evidence struct {
 
 	Platform string // "host" or an image's config digest; empty where unknown
 	Source   string // git+URL@COMMIT; empty where none is named
-	// Dependencies are the packages among the inputs, according to a provenance. Stated says that a provenance was read.
+	// Dependencies are the packages among the inputs, according to a provenance. Stated is true if a provenance was read.
 	Dependencies []Package
 	Stated       bool
 
-	WallMillis int64 // time of settlement, or else of the build, since 1970; 0 where unknown
+	WallMillis int64 // time of settlement, or else of the build, in Unix milliseconds; 0 if unknown
 	NowMillis  int64 // the reader's clock
 
-	// Logged says that the statement was proven to be in the log, under a checkpoint that the
-	// log's key, Cosigners and Witnesses signed.
+	// Logged is true if the statement was proven to be in the log, under a checkpoint signed by the log's key, Cosigners and
+	// Witnesses.
 	Logged               bool
 	Cosigners, Witnesses []string
 	// Recomputed says that the draw and the verdict were recomputed from a transcript that the group key has certified.
 	Recomputed bool
 
-	// Expected is the number of digests that somebody else published for the outputs. Matched is
-	// how many of them the result has.
+	// Expected is the number of output digests that a third party published. Matched is how many of them the result has.
 	Expected, Matched int
 }
 
 // Violation is a rule that the evidence breaks.
 type Violation struct {
-	Rule string `json:"rule"` // its key in the file
+	Rule string `json:"rule"` // the rule's key in the policy file
 	Why  string `json:"why"`  // a sentence with the required and the actual value
 }
 
 func (v Violation) String() string { return v.Rule + ": " + v.Why }
 
-// checker gathers violations.
 type checker struct {
 	policy   *Policy
 	evidence *Evidence
@@ -110,7 +108,7 @@ func (c *checker) count() {
 		}
 	}
 	if len(c.parties) == 0 {
-		c.violated("builders", "none of the %d workers that got this result has signed it with one of the %d allowed keys", len(c.evidence.Agreed), len(c.policy.Builders))
+		c.violated("builders", "none of the %d workers that got this result has signed it with one of the %d keys that the policy allows", len(c.evidence.Agreed), len(c.policy.Builders))
 	}
 }
 
@@ -121,11 +119,11 @@ func (c *checker) cold() {
 	}
 	all := len(c.parties)
 	if c.parties = slices.DeleteFunc(slices.Clone(c.parties), func(p Party) bool { return c.evidence.Warm[p] }); len(c.parties) == 0 {
-		c.violated("cold", "none of the %d workers that got this result built cold", all)
+		c.violated("cold", "the policy requires a cold build, but none of the %d workers that got this result built cold", all)
 	}
 }
 
-// apart returns one party for each machine. It returns all parties if the policy allows a simulated farm.
+// apart returns one party for each machine, or all parties if the policy allows a simulated farm.
 func (c *checker) apart() (out []Party) {
 	for _, party := range c.parties {
 		host := c.evidence.Hosts[party]
@@ -164,14 +162,14 @@ func (c *checker) agreement() {
 		// Only the count matters here, because the verdict has a rule of its own.
 		counted := assurance.Assurance{Verdict: assurance.Reproduced, Confirmations: max(0, len(domains)-1)}
 		if !e.Summarised {
-			c.violated("min_validators", "%d independent rebuilds are wanted, but only a cluster's verification summary can show them, and there is none", p.MinValidators)
+			c.violated("min_validators", "the policy requires %d independent rebuilds, but only the cluster's verification summary can show them, and it is missing", p.MinValidators)
 		} else if counted.Meets(assurance.Order{Confirmations: p.MinValidators}) != nil {
-			c.violated("min_validators", "%d independent rebuilds with this result are wanted, but there are %d%s%s", p.MinValidators, counted.Confirmations, named(domains), once)
+			c.violated("min_validators", "the policy requires %d independent rebuilds with this result, but there are %d%s%s", p.MinValidators, counted.Confirmations, named(domains), once)
 		}
 	}
 	if p.MinOperators > 0 {
 		if operators := distinct(c.parties, func(p Party) string { return p.Operator }); len(operators) < p.MinOperators {
-			c.violated("min_operators", "%d distinct operators with this result are wanted, but there are %d%s", p.MinOperators, len(operators), named(operators))
+			c.violated("min_operators", "the policy requires %d distinct operators with this result, but there are %d%s", p.MinOperators, len(operators), named(operators))
 		}
 	}
 	if p.DomainKind != "" && e.DomainKind != p.DomainKind {
@@ -209,23 +207,23 @@ func (c *checker) verdict() {
 	case e.Summarised && !slices.Contains(allowed, e.Verdict):
 		c.violated("verdicts", "the verdict is %s, but the policy allows only %s", orUnknown(e.Verdict), strings.Join(allowed, ", "))
 	case !e.Summarised && p.Verdicts != nil:
-		c.violated("verdicts", "a verdict is wanted (%s), but the cluster's verification summary is missing", strings.Join(allowed, ", "))
+		c.violated("verdicts", "the policy requires a verdict (%s), but the cluster's verification summary is missing", strings.Join(allowed, ", "))
 	}
 	if p.Clusters != nil {
 		if !e.Summarised {
-			c.violated("clusters", "a verification summary by one of %d clusters is wanted, but there is none", len(p.Clusters))
+			c.violated("clusters", "the policy requires a verification summary from one of %d clusters, but there is none", len(p.Clusters))
 		} else if !slices.Contains(p.Clusters, e.ClusterKey) {
-			c.violated("clusters", "the verification summary is signed by %s, which is not the key of one of the %d allowed clusters (give their keys, not their ids)", fingerprint(e.ClusterKey), len(p.Clusters))
+			c.violated("clusters", "the verification summary is signed by %s, which is not the key of one of the %d allowed clusters (the policy must list their keys, not their ids)", fingerprint(e.ClusterKey), len(p.Clusters))
 		}
 	}
 	if e.Simulated && !p.Simulated {
 		c.violated("simulated", "the farm was simulated: all its workers ran on one machine, with one owner")
 	}
 	if p.Transcript && !e.Recomputed {
-		c.violated("transcript", "the draw and the verdict were not recomputed from the transcript")
+		c.violated("transcript", "the policy requires a transcript, but the draw and the verdict were not recomputed from a trusted transcript")
 	}
 	if p.Expected && (e.Expected == 0 || e.Matched != e.Expected) {
-		c.violated("expected", "the result should match digests that somebody else published: %d digests were given, and %d of them match", e.Expected, e.Matched)
+		c.violated("expected", "the policy requires that the result matches published digests (gavel submit --expect): %d digests were given, and %d of them match", e.Expected, e.Matched)
 	}
 }
 
@@ -236,7 +234,7 @@ func fingerprint(key [32]byte) string {
 func (c *checker) origin() {
 	p, e := c.policy, c.evidence
 	if p.Images != nil && !slices.Contains(p.Images, e.Platform) {
-		c.violated("images", "it was built in %s, which is not one of the %d allowed images", orUnknown(e.Platform), len(p.Images))
+		c.violated("images", "the result was built in %s, which is not one of the %d allowed images", orUnknown(e.Platform), len(p.Images))
 	}
 	if p.Repositories == nil {
 		return
@@ -244,9 +242,9 @@ func (c *checker) origin() {
 	repository, isGit := strings.CutPrefix(e.Source, "git+")
 	at := strings.LastIndexByte(repository, '@')
 	if !isGit || at < 0 {
-		c.violated("repositories", "it names no commit that it was built from")
+		c.violated("repositories", "the policy allows only certain repositories, but the build names no commit as its source")
 	} else if !slices.Contains(p.Repositories, repository[:at]) {
-		c.violated("repositories", "it was built from %s, which is not one of the %d allowed repositories", orUnknown(repository[:at]), len(p.Repositories))
+		c.violated("repositories", "the result was built from %s, which is not one of the %d allowed repositories", orUnknown(repository[:at]), len(p.Repositories))
 	}
 }
 
@@ -263,7 +261,7 @@ func (c *checker) age() {
 	case e.WallMillis == 0:
 		c.violated("max_age", "the build may be at most %s old, but its date is unknown", days(p.MaxAgeMillis))
 	case old < -clockSkewMillis:
-		c.violated("max_age", "it says that it was built at %s, which is in the future", stamp(e.WallMillis))
+		c.violated("max_age", "the build is dated %s, which is in the future, so its age is unknown", stamp(e.WallMillis))
 	case old > p.MaxAgeMillis:
 		c.violated("max_age", "the build may be at most %s old, but it ran at %s, %s ago", days(p.MaxAgeMillis), stamp(e.WallMillis), days(old))
 	}
@@ -290,9 +288,9 @@ func (c *checker) log() {
 		switch {
 		case r.want == 0:
 		case !e.Logged:
-			c.violated(r.rule, "a log checkpoint signed by %d %s is wanted, but it was not proven that the log has this build", r.want, r.who)
+			c.violated(r.rule, "the policy requires a log checkpoint signed by %d %s, but it was not proven that the log has this build", r.want, r.who)
 		case len(names) < r.want:
-			c.violated(r.rule, "%d %s should have signed the log's checkpoint, but only %d did%s", r.want, r.who, len(names), named(names))
+			c.violated(r.rule, "the policy requires that %d %s sign the log's checkpoint, but only %d did%s", r.want, r.who, len(names), named(names))
 		}
 	}
 }

@@ -43,7 +43,6 @@ func parseAllowed(list []string) ([]Allowed, error) {
 	return out, nil
 }
 
-// allows reports whether the entry allows a package.
 func (a *Allowed) allows(p Package) bool {
 	if a.SHA256 != nil && *a.SHA256 != p.SHA256 {
 		return false
@@ -52,18 +51,17 @@ func (a *Allowed) allows(p Package) bool {
 		return strings.HasPrefix(p.URL, prefix)
 	}
 	rest, same := strings.CutPrefix(p.URL, a.URL)
-	// The name is followed by a version, or else by qualifiers.
+	// A name in the list may be followed by qualifiers, or by a version if the entry has none.
 	return same && (rest == "" || rest[0] == '?' || rest[0] == '@' && !strings.Contains(a.URL[strings.LastIndexByte(a.URL, '/')+1:], "@"))
 }
 
-// dependencies checks that every package is in the policy's list.
 func (c *checker) dependencies() {
 	p, e := c.policy, c.evidence
 	if p.Dependencies == nil {
 		return
 	}
 	if !e.Stated {
-		c.violated("dependencies", "only a worker's provenance says which packages were used, and none was given")
+		c.violated("dependencies", "the build's packages cannot be checked: only a worker's provenance lists them, and none was given")
 		return
 	}
 	exact := map[string]bool{}
@@ -83,6 +81,6 @@ func (c *checker) dependencies() {
 		}
 	}
 	if len(others) > 0 {
-		c.violated("dependencies", "%d of the %d packages that were used are not in the list%s", len(others), len(e.Dependencies), named(others))
+		c.violated("dependencies", "%d of the %d packages that were used are not in the list of allowed packages%s", len(others), len(e.Dependencies), named(others))
 	}
 }

@@ -23,13 +23,13 @@ const Type = "gavel.policy/v1"
 // Policy is a set of rules; Parse reads it from a file.
 type Policy struct {
 	MinValidators int // independent parties besides the first that got the result
-	MinOperators  int // distinct operators among all parties that got it
+	MinOperators  int // distinct operators among all parties that got the result
 	DomainKind    string
 	Images        []string
 	Repositories  []string
 	Dependencies  []Allowed  // nil for any; empty for none
 	ToolInputs    []Input    // allowed tool inputs in a file's proof; none unless listed
-	Workflow      *Workflow  // for the release of a file that has no recipe
+	Workflow      *Workflow  // the CI job that must have built a release without a recipe
 	Builders      [][32]byte // SHA-256 of keys in PKIX DER
 	Clusters      [][32]byte
 	MaxAgeMillis  int64
@@ -129,7 +129,7 @@ type written struct {
 
 func parse(raw []byte) (*Policy, error) {
 	if len(raw) > MaxFileBytes {
-		return nil, fmt.Errorf("it has %d bytes, but the limit is %d", len(raw), MaxFileBytes)
+		return nil, fmt.Errorf("the file has %d bytes, but the limit is %d", len(raw), MaxFileBytes)
 	}
 	var f written
 	// Null values and keys in the wrong case are refused, because a rule could be silently ignored.
@@ -138,7 +138,7 @@ func parse(raw []byte) (*Policy, error) {
 		return nil, err
 	}
 	if f.Type != Type {
-		return nil, fmt.Errorf("its type is %q, want \"type\": %q", f.Type, Type)
+		return nil, fmt.Errorf("its type is %q, but a policy file must have \"type\": %q", f.Type, Type)
 	}
 	p, err := f.policy(func(key string) bool { return lines[key] > 0 })
 	if err != nil {
@@ -147,13 +147,13 @@ func parse(raw []byte) (*Policy, error) {
 	return p, nil
 }
 
-// policy checks the rules that are given.
+// policy validates the rules that the file sets, and returns them as a Policy.
 func (f *written) policy(given func(key string) bool) (p *Policy, err error) {
 	p = &Policy{
 		MinValidators: f.MinValidators, MinOperators: f.MinOperators, DomainKind: f.DomainKind, Images: f.Images, Repositories: f.Repositories,
 		Verdicts: f.Verdicts, Simulated: f.Simulated, LogQuorum: f.LogQuorum, Witnesses: f.Witnesses, Transcript: f.Transcript, Expected: f.Expected, Cold: f.Cold,
 	}
-	// The values of fixed sets may be written in capitals.
+	// A value from a fixed set, such as a verdict, may be written in upper case.
 	p.DomainKind = typed.Word(p.DomainKind)
 	for i := range p.Verdicts {
 		p.Verdicts[i] = typed.Word(p.Verdicts[i])
@@ -211,7 +211,6 @@ func keyIDs(name string, list []string) ([][32]byte, error) {
 	return out, nil
 }
 
-// parseAge reads a time such as "30d".
 func parseAge(text string) (int64, error) {
 	d, err := typed.Duration(text)
 	if err != nil && !errors.Is(err, typed.ErrTooLong) {
@@ -226,14 +225,14 @@ func parseAge(text string) (int64, error) {
 func (p *Policy) validate(given func(key string) bool) error {
 	for name, n := range map[string]int{"min_validators": p.MinValidators, "min_operators": p.MinOperators, "log_quorum": p.LogQuorum, "witnesses": p.Witnesses} {
 		if given(name) && (n < 1 || n > maxCount) {
-			return typed.At(name, "is %d, want 1 to %d, or leave it out", n, maxCount)
+			return typed.At(name, "is %d, want 1 to %d; omit the key to turn the rule off", n, maxCount)
 		}
 	}
 	for name, n := range map[string]int{
 		"images": len(p.Images), "repositories": len(p.Repositories), "builders": len(p.Builders), "clusters": len(p.Clusters), "verdicts": len(p.Verdicts),
 	} {
 		if given(name) && (n == 0 || n > maxListed) {
-			return typed.At(name, "lists %d, want 1 to %d: an empty list would allow nothing; leave it out to allow all", n, maxListed)
+			return typed.At(name, "lists %d entries, want 1 to %d: an empty list would allow nothing; leave it out to allow all", n, maxListed)
 		}
 	}
 	if given("domain_kind") && p.DomainKind != "operator" && p.DomainKind != "machine" {
@@ -241,14 +240,14 @@ func (p *Policy) validate(given func(key string) bool) error {
 	}
 	for _, v := range p.Verdicts {
 		if !slices.Contains(knownVerdicts, v) {
-			return typed.At("verdicts", "has %q, which delivers no result; there are %s%s", v, strings.Join(knownVerdicts, ", "), typed.Meant(v, knownVerdicts))
+			return typed.At("verdicts", "has %q, which delivers no result or is not a verdict; choose from %s%s", v, strings.Join(knownVerdicts, ", "), typed.Meant(v, knownVerdicts))
 		}
 	}
 	for i, image := range p.Images {
-		p.Images[i] = typed.Word(image) // as in Evidence
+		p.Images[i] = typed.Word(image) // the same spelling as Evidence.Platform
 		digest, isDigest := strings.CutPrefix(p.Images[i], "sha256:")
 		if _, whole := shortid.Whole(digest); p.Images[i] != "host" && (!isDigest || !whole) {
-			return typed.At("images", "has %q, want host, or sha256: and 64 hex digits; an image's name can later mean another image", image)
+			return typed.At("images", "has %q, want host, or sha256: and 64 hex digits; names are refused, because a name can later point to another image", image)
 		}
 	}
 	return nil

@@ -10,7 +10,7 @@ import (
 
 // Input is an entry of a policy's tool_inputs.
 type Input struct {
-	// Pattern is a path, in which * stands for any characters, also for slashes.
+	// Pattern is a path in which * matches any characters, including slashes.
 	Pattern string
 	// SHA256 is the file's digest; nil allows any.
 	SHA256 *[32]byte
@@ -19,7 +19,7 @@ type Input struct {
 // parseInputs reads "PATTERN", "sha256:…" or "PATTERN sha256:…".
 func parseInputs(list []string) (out []Input, err error) {
 	if len(list) > maxListed {
-		return nil, typed.At("tool_inputs", "lists %d, want at most %d", len(list), maxListed)
+		return nil, typed.At("tool_inputs", "lists %d entries, want at most %d", len(list), maxListed)
 	}
 	for _, text := range list {
 		in := Input{Pattern: strings.TrimSpace(text)}
@@ -48,8 +48,8 @@ func (p *Policy) AllowsToolInput(path string, sha256 [32]byte) bool {
 	}) && !slices.ContainsFunc(p.more, func(also Policy) bool { return !also.AllowsToolInput(path, sha256) })
 }
 
-// Pins reports whether an entry of tool_inputs has a file's digest and matches its path. byPath says that the entry
-// names exactly that path. If policies were combined, one must pin the file and all must allow it.
+// Pins reports whether an entry of tool_inputs has a file's digest and matches its path. byPath is true if the entry names
+// exactly that path. If policies were combined, one must pin the file and all must allow it.
 func (p *Policy) Pins(path string, sha256 [32]byte) (pinned, byPath bool) {
 	for _, one := range p.each() {
 		for _, in := range one.ToolInputs {

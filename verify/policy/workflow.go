@@ -10,9 +10,9 @@ import (
 
 // Workflow names the CI jobs that may release a file. It replaces a recipe, for tools such as Bazel.
 type Workflow struct {
-	Repository string // its URL, without .git
-	Ref        string // a pattern that begins with refs/tags/
-	Path       string // in the repository
+	Repository string // the repository's URL, without .git
+	Ref        string // a tag pattern that begins with refs/tags/
+	Path       string // path of the workflow file in the repository
 }
 
 // AllowsTag reports whether Ref matches a tag.
