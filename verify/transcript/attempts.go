@@ -15,7 +15,7 @@ type at struct {
 
 func (a at) field(name string) string { return attemptField(a.index, name) }
 
-// committed reports whether the attempt's author published a commitment.
+// committed reports whether the attempt's worker published a commitment.
 func (a at) committed() bool {
 	switch a.State {
 	case build.AttemptCommitted, build.AttemptOpened, build.AttemptMismatched, build.AttemptLimited:
@@ -26,8 +26,8 @@ func (a at) committed() bool {
 
 func (a at) opened() bool { return a.State == build.AttemptOpened }
 
-// result returns the digest of an opened attempt's result: H("result" ‖ status ‖ exit code ‖
-// signal ‖ shape ‖ content ‖ manifest bytes ‖ output bytes).
+// result returns the digest of an opened attempt's result: H("result" ‖ status ‖ exit code ‖ signal ‖ shape ‖ content ‖
+// manifest bytes ‖ output bytes).
 func (a at) result() [32]byte {
 	s := &a.Opening.Summary
 	return wire.NewHasher("result").U64(uint64(s.Status)).U64(uint64(s.ExitCode)).U64(uint64(s.Signal)).
@@ -39,19 +39,18 @@ func (a at) limited() bool {
 	return a.Opening.Summary.Status == build.StatusTimeout || a.Opening.Summary.Status == build.StatusOOM
 }
 
-// sorted has a build's attempts by role, in the order in which they were assigned.
+// sorted groups a build's attempts by role. Each group is in the order of assignment.
 type sorted struct {
 	builders []at // seat 0 of the first round: builders that failed, then the winner
-	seats    []at // the validators'
+	seats    []at // the validators of the first round
 	rechecks []at
 	panel    []at
-	kin      []at // the seats of kinds' panels
-	late     int  // how many of the last seats were given after the drawn names had run out, since rules 10
+	kin      []at // seats on the second panel, which asks workers of one kind (PROTOCOL 8.3)
+	late     int  // how many of the last seats were filled after the permutation was used up (since rules version 10)
 	winner   *at  // the builder that committed, or was stopped
 }
 
-// sortAttempts sorts the attempts by round and seat, and checks what must be true of every
-// attempt.
+// sortAttempts groups the attempts by round and seat, and applies the checks that are common to all attempts.
 func (j *judge) sortAttempts() {
 	before := map[[32]byte]uint32{}
 	for i := range j.b.Attempts {
@@ -89,12 +88,12 @@ func (j *judge) sortAttempts() {
 		if i+1 < len(j.attempts.builders) {
 			expect(j, a.field("State"), build.AttemptSilent, a.State)
 		} else if a.State != build.AttemptSilent && !a.committed() && !j.stopped() {
-			j.deviate(a.field("State"), "silent, or committed", stateName(a.State))
+			j.deviate(a.field("State"), "a builder that went silent or committed to a result", stateName(a.State))
 		}
 	}
 	j.leftOut()
 	if len(j.b.Attempts) > 0 {
-		j.proven("%d openings match the commitments, which were made before anybody's result was known", j.openings())
+		j.proven("%d revealed results match their commitments, which were made before any result was known", j.openings())
 	}
 }
 
@@ -110,28 +109,28 @@ func (j *judge) chronological(before, a at) {
 		return 2 * int(a.Round)
 	}
 	if stage(before) > stage(a) {
-		j.deviate(a.field("Round"), "no earlier than "+before.Round.String()+": attempts are in the order of their assignment", a.Round.String())
+		j.deviate(a.field("Round"), "a round no earlier than "+before.Round.String()+": attempts are in the order of their assignment", a.Round.String())
 	}
-	j.after(a.field("AssignedAt"), a.AssignedAt, "the attempt before", before.AssignedAt)
+	j.after(a.field("AssignedAt"), a.AssignedAt, "the previous attempt", before.AssignedAt)
 }
 
-// together checks that attempts which one command assigned have the same time.
+// together checks that the attempts have the same assignment time, because one command assigned them all.
 func (j *judge) together(list []at) {
 	for _, a := range list {
 		expect(j, a.field("AssignedAt"), list[0].AssignedAt, a.AssignedAt)
 	}
 }
 
-// attempt checks one attempt alone: its state, times and opening.
+// attempt checks the state, times and opening of a single attempt.
 func (j *judge) attempt(a at) {
 	switch a.State {
 	case build.AttemptCommitted, build.AttemptOpened, build.AttemptMismatched, build.AttemptSilent, build.AttemptReleased:
 	case build.AttemptLimited:
 		if !j.has(build.RuleLimitedRunsSetAside) || a.Round != build.RoundFirst || a.Seat == 0 || !a.limited() {
-			j.deviate(a.field("State"), "limited only for a validator whose run hit a limit, since rules 6", stateName(a.State))
+			j.deviate(a.field("State"), "another state, because only a validator whose run hit a limit can be limited (since rules version 6)", stateName(a.State))
 		}
 	default:
-		j.deviate(a.field("State"), "a state in which no work is in progress", stateName(a.State))
+		j.deviate(a.field("State"), "a final state, because the build has settled", stateName(a.State))
 	}
 	if a.State != build.AttemptSilent || !j.has(build.RuleSilentTriedAgain) {
 		expect(j, a.field("GaveUp"), false, a.GaveUp)
@@ -160,8 +159,8 @@ func (j *judge) attempt(a at) {
 	}
 }
 
-// opening recomputes a commitment from its opening: H("commit" ‖ cluster ‖ result digest ‖ worker
-// ‖ build ‖ nonce). Findings, row digests, the annex and times, if there are any, are hashed into the nonce.
+// opening recomputes a commitment from its opening: H("commit" ‖ cluster ‖ result digest ‖ worker ‖ build ‖ nonce). Any
+// findings, row digests, side outputs and times are hashed into the nonce.
 func (j *judge) opening(a at) {
 	o := &a.Opening
 	nonce := o.Nonce
@@ -175,19 +174,19 @@ func (j *judge) opening(a at) {
 		}
 		nonce = h.Sum()
 		if !j.has(build.RuleRowsCompared) {
-			j.deviatef(a.field("Opening.Rows"), "none before rules 9", "%d", len(o.Rows))
+			j.deviatef(a.field("Opening.Rows"), "no row digests before rules version 9", "%d", len(o.Rows))
 		}
 	}
 	if o.Annex.Bytes > 0 {
 		nonce = wire.NewHasher("annex").Fixed(nonce).Var(wire.Encode(&o.Annex)).Sum()
 		if !j.has(build.RuleAnnex) {
-			j.deviatef(a.field("Opening.Annex"), "none before rules 9", "%d bytes", o.Annex.Bytes)
+			j.deviatef(a.field("Opening.Annex"), "no side outputs before rules version 9", "%d bytes", o.Annex.Bytes)
 		}
 	}
 	if w := o.Work; w != (build.Work{}) {
 		nonce = wire.NewHasher("work").Fixed(nonce).U64(uint64(w.Millis)).Fixed(w.Salted).Sum()
 		if w.Millis > 0 && !j.has(build.RuleDeclaredSize) || w.Salted != ([32]byte{}) && !j.has(build.RuleSaltedOutputs) {
-			j.deviate(a.field("Opening.Work"), "none before rules 9", "a time or a salted digest")
+			j.deviate(a.field("Opening.Work"), "neither a time nor a salted digest before rules version 9", "a time or a salted digest")
 		}
 	}
 	if o.Warm {

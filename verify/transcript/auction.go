@@ -12,15 +12,14 @@ import (
 	"gavel/raftfsm/wire"
 )
 
-// award is one award of the auction that the build ended in.
+// award is one award of the build's last auction.
 type award struct {
 	bid       int // index of the winning bid
 	attempt   at
 	reference escrow.Credits
 }
 
-// dispatched says whether the build must have left the queue. ok is false if the record does not
-// show it.
+// dispatched returns the required value of Build.Dispatched. ok is false if the record does not determine that value.
 func (j *judge) dispatched() (want, ok bool) {
 	_, auctioneer := j.proofs[build.PurposeAuctioneer]
 	_, builder := j.proofs[build.PurposeBuilder]
@@ -61,10 +60,10 @@ func (j *judge) allocation() {
 	case j.t.Pool.Lane != build.LaneLottery:
 		expect(j, "Build.Slot", 0, b.Slot)
 	case len(j.attempts.builders) > 0 && b.Slot == 0:
-		j.deviate("Build.Slot", "a slot that a ticket won", "0")
+		j.deviate("Build.Slot", "the number of the slot that a lottery ticket won", "0")
 	}
 	if b.Slot > 0 {
-		j.notChecked("that a ticket of the requester's won slot %d: the draws of tickets say so", b.Slot)
+		j.notChecked("that a lottery ticket of the requester won slot %d: the ticket draws in the farm's log show it", b.Slot)
 	}
 	if w := j.attempts.winner; w != nil {
 		if domain, ok := j.eligible[w.Worker]; !ok || domain != w.Domain {
@@ -82,7 +81,7 @@ func (j *judge) unauctioned(price escrow.Credits) {
 	expect(j, "Build.Winner", 0, b.Winner)
 	expect(j, "Build.Price", price, b.Price)
 	if j.t.Pool.Lane == build.LaneLease && b.AuctionNumber > 0 {
-		return // an earlier auction may have an earner
+		return // Earner may be set by an earlier auction
 	}
 	expect(j, "Build.Earner", [32]byte{}, b.Earner)
 }
@@ -91,7 +90,7 @@ func (j *judge) unauctioned(price escrow.Credits) {
 func (j *judge) auction() {
 	j.invitation()
 	if j.has(build.RuleLeasedValidateForAll) && len(j.b.Bids) > 0 {
-		j.notChecked("that no bidder was leased to somebody else")
+		j.notChecked("that no bidder was leased to another requester")
 	}
 	j.bids()
 	j.auctioneer()
@@ -109,7 +108,7 @@ func (j *judge) bids() {
 	for i := range b.Bids {
 		bid := &b.Bids[i]
 		if seen[bid.Worker] {
-			j.deviate(bidField(i, "Worker"), "one bid of each worker", show(bid.Worker))
+			j.deviate(bidField(i, "Worker"), "at most one bid from each worker", show(bid.Worker))
 		}
 		seen[bid.Worker] = true
 		if domain, ok := j.eligible[bid.Worker]; !ok {
@@ -120,7 +119,7 @@ func (j *judge) bids() {
 		expect(j, bidField(i, "Bond"), [32]byte{}, bid.Bond)
 		if !bid.Revealed {
 			if j.owesForfeit(bid) {
-				j.notChecked("that %s had no stake free for its forfeit, and has paid it since", j.who(bid.Worker))
+				j.notChecked("that %s had no free stake to pay the fine for its unopened bid, and has paid the fine since", j.who(bid.Worker))
 			}
 			expect(j, bidField(i, "Price"), 0, bid.Price)
 			expect(j, bidField(i, "Finish"), 0, bid.Finish)
@@ -146,7 +145,7 @@ func (j *judge) bids() {
 		expect(j, "Build.RevealsDone", false, b.RevealsDone)
 	}
 	if revealed > 0 {
-		j.proven("%d of %d bids were opened, each as it had been sealed", revealed, len(b.Bids))
+		j.proven("%d of %d bids were opened, and each matches its sealed commitment", revealed, len(b.Bids))
 	}
 }
 
@@ -159,10 +158,9 @@ func (j *judge) revealed() (n int) {
 	return n
 }
 
-// auctioneer recomputes the draw of the auctioneer. It is uniform, but a coordinator whose
-// operator bids is replaced by the next one whose operator does not. The record does not say who
-// had bid at the time of the draw. That makes no difference, because the auctioneer's operator may
-// not bid later either.
+// auctioneer recomputes the draw of the auctioneer. The draw is uniform, but it skips to the next coordinator if the drawn
+// one's operator has a bid. The record does not say who had bid at the time of the draw. That makes no difference, because
+// the auctioneer's operator may not bid later either.
 func (j *judge) auctioneer() {
 	b := j.b
 	seed, made := j.seed(build.PurposeAuctioneer)
@@ -172,7 +170,7 @@ func (j *judge) auctioneer() {
 	}
 	if !made || b.Auctioneer == ([32]byte{}) || n == 0 {
 		if b.Auctioneer != ([32]byte{}) {
-			j.deviate("Build.Auctioneer", "none, because none was drawn", show(b.Auctioneer))
+			j.deviate("Build.Auctioneer", "no auctioneer, because none was drawn", show(b.Auctioneer))
 		}
 		if len(b.Bids) > 0 && !made {
 			j.deviate("Build.Draws", "the draw of an auctioneer", "none, although there are bids")
@@ -199,8 +197,8 @@ func (j *judge) operatorBids(operator string) bool {
 	return false
 }
 
-// splitAwards separates the awards of the last auction from earlier ones. Each failed award of the
-// last auction has a penalty.
+// splitAwards finds the awards of the last auction among the builders' attempts. Each failed award of the last auction has a
+// penalty.
 func (j *judge) splitAwards() {
 	builders := j.attempts.builders
 	n := len(j.b.Penalties)
@@ -213,7 +211,7 @@ func (j *judge) splitAwards() {
 	}
 	earlier, current := builders[:len(builders)-n], builders[len(builders)-n:]
 	if len(earlier) > 0 && j.b.AuctionNumber == 0 {
-		j.deviate("Build.Penalties", "one for each award that failed", fmt.Sprint(len(j.b.Penalties)))
+		j.deviate("Build.Penalties", "one penalty for each award that failed", fmt.Sprint(len(j.b.Penalties)))
 	}
 	for i, a := range current {
 		if i < len(j.b.Penalties) {
@@ -239,8 +237,7 @@ type scored struct {
 	worker [32]byte
 }
 
-// ranking returns the opened bids, best first: by score, then by lowest H("tie" ‖ σ ‖ operator),
-// then by lowest worker.
+// ranking returns the opened bids, best first: by score, then by lowest H("tie" ‖ σ ‖ operator), then by lowest worker id.
 func (j *judge) ranking() []scored {
 	var all []scored
 	for i := range j.b.Bids {
@@ -261,9 +258,8 @@ func (j *judge) ranking() []scored {
 	return all
 }
 
-// clear recomputes the awards, one after the other. Better bids than a winner's were passed over;
-// for the last award the record says which. The reference is the best score of another domain
-// among the bids below, at least 0.
+// clear recomputes the awards in order. Bids that rank above a winner's bid were skipped, and the record marks them only for
+// the last award. The reference is the best lower-ranked score of another independent party, and at least 0.
 func (j *judge) clear() {
 	b := j.b
 	_, made := j.seed(build.PurposeAward)
@@ -271,10 +267,10 @@ func (j *judge) clear() {
 		expect(j, "Build.Sigma", p.Signature, b.Sigma)
 	}
 	if made && (!b.RevealsDone || j.revealed() == 0) {
-		j.deviate("Build.RevealsDone", "true, and an opened bid, because the award was drawn", fmt.Sprint(b.RevealsDone))
+		j.deviate("Build.RevealsDone", "true, with at least one opened bid, because the award was drawn", fmt.Sprint(b.RevealsDone))
 	}
 	if len(j.awards) > 0 && !made {
-		j.deviate("Build.Draws", "the draw that breaks ties of the award", "none")
+		j.deviate("Build.Draws", "the draw that breaks ties between bids", "none")
 	}
 	left := j.ranking()
 	skipped, defaulted := map[int]bool{}, map[int]bool{}
@@ -283,11 +279,11 @@ func (j *judge) clear() {
 		w := &j.awards[n]
 		at := slices.IndexFunc(left, func(s scored) bool { return s.index == w.bid })
 		if at < 0 {
-			j.deviate(w.attempt.field("Worker"), "a worker whose bid was opened and that had not failed this build before", show(w.attempt.Worker))
+			j.deviate(w.attempt.field("Worker"), "a worker with an opened bid that has not failed this build before", show(w.attempt.Worker))
 			return
 		}
 		if left[at].score < 0 {
-			j.deviatef(w.attempt.field("Worker"), "a price at or below the build's value", "a score of %v", left[at].score)
+			j.deviatef(w.attempt.field("Worker"), "a bid whose price is at most the build's value", "a score of %v", left[at].score)
 		}
 		over := left[:at]
 		if j.chance() > 1 {
@@ -306,7 +302,7 @@ func (j *judge) clear() {
 			left = slices.Delete(left, at, at+1)
 		}
 	}
-	if made && j.attempts.winner == nil && b.Verdict != build.Cancelled { // nobody was left: all remaining bids were passed over
+	if made && j.attempts.winner == nil && b.Verdict != build.Cancelled { // no bidder could take the build, so all remaining bids were skipped
 		clear(skipped)
 		for _, s := range left {
 			if s.score >= 0 {
@@ -320,7 +316,7 @@ func (j *judge) clear() {
 		expect(j, bidField(i, "Defaulted"), defaulted[i], b.Bids[i].Defaulted)
 	}
 	if passed > 0 {
-		j.notChecked("that the workers of %d better bids had no free slot or not enough stake at that time, unless they bid above the ceiling", passed)
+		j.notChecked("that %d better bids were rightly skipped: their workers had no free slot or too little stake, or bid above the price ceiling", passed)
 	}
 	j.winning()
 }
@@ -335,7 +331,7 @@ func (j *judge) winning() {
 		return
 	}
 	if b.Auctioneer == ([32]byte{}) {
-		j.deviate("Build.Auctioneer", "one that made the award", "none")
+		j.deviate("Build.Auctioneer", "the auctioneer that made the award", "none")
 	}
 	w := j.awards[len(j.awards)-1]
 	expect(j, "Build.Winner", uint32(w.bid), b.Winner)
@@ -345,12 +341,11 @@ func (j *judge) winning() {
 		expect(j, w.attempt.field("Commitment"), promised, w.attempt.Commitment)
 	}
 	if j.chance() == 1 {
-		j.proven("the auction: the winner has the best score V(finish) − price, and the reference is the best of another independent party")
+		j.proven("the auction: the winner has the best score (value minus price), and the reference for its pay is the best score of another independent party")
 	}
 }
 
-// earner checks the coordinator that is paid for the auction: the auctioneer of the first auction
-// with an award.
+// earner checks which coordinator is paid for the auction. It must be the auctioneer of the first auction with an award.
 func (j *judge) earner() {
 	b := j.b
 	builders := len(j.attempts.builders)
@@ -359,10 +354,10 @@ func (j *judge) earner() {
 		expect(j, "Build.Earner", [32]byte{}, b.Earner)
 	case builders == len(j.awards):
 		expect(j, "Build.Earner", b.Auctioneer, b.Earner)
-	case b.Earner == ([32]byte{}) && len(j.awards) == 0 && j.t.Pool.Lane == build.LaneLease: // first given to a leased worker, which failed
+	case b.Earner == ([32]byte{}) && len(j.awards) == 0 && j.t.Pool.Lane == build.LaneLease: // the build first went to a leased worker, which failed
 	case !slices.ContainsFunc(j.t.Coordinators, func(m build.Coordinator) bool { return m.ID == b.Earner }):
-		j.deviate("Build.Earner", "a coordinator", show(b.Earner))
+		j.deviate("Build.Earner", "the id of a coordinator", show(b.Earner))
 	default:
-		j.notChecked("that %s was the auctioneer of the first award: that auction is no longer in the record", show(b.Earner)[:16])
+		j.notChecked("that %s was the auctioneer of the first award: the record no longer has that auction", show(b.Earner)[:16])
 	}
 }

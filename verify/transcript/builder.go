@@ -7,32 +7,32 @@ import (
 	"gavel/raftfsm/build"
 )
 
-// leased checks a build that went to a worker which its requester had leased.
+// leased checks a build that went to a worker leased by the requester.
 func (j *judge) leased() {
 	j.unauctioned(0)
 	expect(j, "Build.PriorityCharge", 0, j.b.PriorityCharge)
 	j.posted()
 	for _, purpose := range []string{build.PurposeAuctioneer, build.PurposeAward} {
 		if _, made := j.proofs[purpose]; made {
-			j.deviate("Build.Draws", "no draw of an auction, because the build went to a leased worker", show(purpose))
+			j.deviate("Build.Draws", "no draw for an auction, because the build went to a leased worker", show(purpose))
 		}
 	}
 	j.notChecked("that the requester had leased the worker at that time: the market's records show it")
 }
 
-// posted checks the builder in a lane that sets the price. If a builder fails, the build returns
-// to the queue, so only the last builder can have kept it.
+// posted checks the builder of a build whose price was set without an auction. If a builder fails, the build returns to the
+// queue, so only the last builder can have kept it.
 func (j *judge) posted() {
 	builders := j.attempts.builders
 	if j.attempts.winner == nil {
 		j.deviate("Build.Posted", "false, because no worker has the build", "true")
 	}
 	if len(builders) > 1 && j.b.AuctionNumber == 0 {
-		j.deviatef("Build.AuctionNumber", "one more for each builder that failed", "%d after %d builders", j.b.AuctionNumber, len(builders))
+		j.deviatef("Build.AuctionNumber", "a number that rises with each builder that failed", "%d, although the build had %d builders", j.b.AuctionNumber, len(builders))
 	}
 }
 
-// drawnBuilder checks the builder of a house or lottery pool: the first one of the drawn
+// drawnBuilder checks the builder of a private or lottery pool. The builder must be the first worker in the drawn
 // permutation that was idle and had not failed this build.
 func (j *judge) drawnBuilder() {
 	b := j.b
@@ -56,7 +56,7 @@ func (j *judge) drawnBuilder() {
 			first = len(builders) // this draw had only workers that had failed before
 		}
 		if first > 0 {
-			j.notChecked("the places of the %d builders before the last: earlier draws may have chosen them", first)
+			j.notChecked("the draws of the %d builders before the last: they may come from earlier draws, which the record does not keep", first)
 		}
 	}
 	last := -1
@@ -66,7 +66,7 @@ func (j *judge) drawnBuilder() {
 			j.deviate(a.field("Worker"), "a worker that had not failed this build before, or may be tried again", show(a.Worker))
 		}
 		if tried[a.Worker] && a.State != build.AttemptSilent && slices.ContainsFunc(b.Eligible, func(c build.Candidate) bool { return !tried[c.Worker] }) {
-			j.deviate(a.field("Worker"), "an eligible worker that had not had this build, because there is one", show(a.Worker))
+			j.deviate(a.field("Worker"), "an eligible worker that has not tried this build yet, because such a worker exists", show(a.Worker))
 		}
 		tried[a.Worker] = true
 		if i < first {
@@ -74,41 +74,40 @@ func (j *judge) drawnBuilder() {
 		}
 		at := place(order, a.Attempt)
 		if at <= last {
-			j.deviate(a.field("Worker"), fmt.Sprintf("a name of the permutation after place %d", last), fmt.Sprintf("%s, place %d", show(a.Worker), at))
+			j.deviate(a.field("Worker"), fmt.Sprintf("a worker that the draw put after place %d", last), fmt.Sprintf("%s, place %d", show(a.Worker), at))
 		}
 		last = max(at, last)
 	}
 	if len(builders) == 0 {
-		j.deviate("Build.Draws", "no draw of a builder, because no builder followed from it", show(build.PurposeBuilder))
+		j.deviate("Build.Draws", "no draw of a builder, because the build has no builder", show(build.PurposeBuilder))
 	}
 	if _, redrawn := j.seed(build.PurposeSeats); !redrawn {
 		j.expectNames(order)
 		expect(j, "Build.NextName", uint32(last+1), b.NextName)
 	}
 	if skipped := last + 1 - len(builders) + first; skipped > 0 {
-		j.notChecked("that %d names before the builder's were busy, away or without stake at their turn", skipped)
+		j.notChecked("that the %d workers drawn before the builder were busy, offline or short of stake at their turn", skipped)
 	}
 	if j.attempts.winner == nil { // the build fails only if no worker is left to try
 		for _, c := range b.Eligible {
 			if !tried[c.Worker] || j.mayRetry(c.Worker, len(b.Attempts)) {
-				j.deviate("Build.Attempts", "every eligible worker tried before the build fails", show(c.Worker)+" was not")
+				j.deviate("Build.Attempts", "an attempt by every eligible worker before the build fails", show(c.Worker)+" could still be tried")
 				break
 			}
 		}
 	}
-	j.proven("the builder stands in the permutation that the draw makes of the eligible independent parties")
+	j.proven("the builder follows from the random draw among the eligible independent parties")
 }
 
-// stale reports whether the recorded permutation may be from an earlier draw, whose signature the
-// record no longer has.
+// stale reports whether the recorded permutation may come from an earlier draw. The record does not keep that draw's
+// signature.
 func (j *judge) stale() bool {
 	_, builder := j.seed(build.PurposeBuilder)
 	_, seats := j.seed(build.PurposeSeats)
 	return j.drawLane() && j.b.AuctionNumber > 0 && !builder && !seats
 }
 
-// allotted checks a build of a batch pool, as far as one build shows it. Its worker and its price
-// depend on the whole epoch.
+// allotted checks a build of a batch pool. The check is partial, because the worker and the price depend on the whole epoch.
 func (j *judge) allotted() {
 	b := j.b
 	ask := b.Price
@@ -125,7 +124,7 @@ func (j *judge) allotted() {
 		return
 	}
 	if b.Epoch == 0 {
-		j.deviate("Build.Epoch", "the epoch that allotted the build", "0")
+		j.deviate("Build.Epoch", "the number of the epoch that assigned the build", "0")
 	}
 	j.between("Build.Price", int64(b.Price), 0, int64(j.t.Pool.Batch.Reserve))
 	expect(j, "Build.Posted", j.attempts.winner != nil, b.Posted)
@@ -133,7 +132,7 @@ func (j *judge) allotted() {
 		expect(j, "Build.Allotted", w.Worker, b.Allotted)
 		expect(j, "Build.Priced", true, b.Priced)
 		if b.Seal == 0 && !j.stopped() {
-			j.deviate("Build.Seal", "the seal that drew its seats", "0")
+			j.deviate("Build.Seal", "the number of the batch draw that chose the validators", "0")
 		}
 		j.posted()
 	} else {
@@ -144,13 +143,13 @@ func (j *judge) allotted() {
 	} else {
 		expect(j, "Build.Share", 0, b.Share)
 	}
-	j.notChecked("that the build went to the cheapest ask, and the share of %v that the clearing of epoch %d pays: they follow from all asks and builds of the epoch", b.Share, b.Epoch)
+	j.notChecked("that the build went to the cheapest ask, and that its price of %v in epoch %d is right: both depend on all asks and builds of the epoch", b.Share, b.Epoch)
 }
 
-// earlier reports the auctions and draws whose details the record no longer has.
+// earlier notes that earlier auctions and draws were not checked, because the record no longer has their details.
 func (j *judge) earlier() {
 	if n := j.b.AuctionNumber; n > 0 {
-		j.notChecked("the %d auctions or draws before the last: the record has only their transfers, not their bids", n)
+		j.notChecked("the %d auctions or draws before the last one: the record has only their transfers, not their bids", n)
 	}
 }
 

@@ -10,10 +10,10 @@ import (
 	"gavel/raftfsm/wire"
 )
 
-// This file has RuleEqualChance, RuleNegativePrices and RuleBiddingWaits. It is implemented from their text, without
-// calling the state machine.
+// This file checks RuleEqualChance, RuleNegativePrices and RuleBiddingWaits. It follows the protocol's text, and does not
+// call the state machine.
 
-// chance returns the pool's m.
+// chance returns m, the number of best bids among which the pool draws the builder.
 func (j *judge) chance() int {
 	if !j.has(build.RuleEqualChance) {
 		return 1
@@ -21,20 +21,21 @@ func (j *judge) chance() int {
 	return max(1, int(j.t.Pool.Settings.Chance))
 }
 
-// drawnAward checks award n of a pool that draws the builder, and returns the bids that were passed over. left are the bids that
-// had not defaulted, best first, and the winner's is left[at]. The record says only for the last award who was passed over.
+// drawnAward checks award n in a pool that draws the builder among the best bids, and returns the skipped bids. left holds
+// the bids that had not defaulted, best first, and left[at] is the winner's. The record marks skipped bids only for the last
+// award.
 func (j *judge) drawnAward(n int, left []scored, at int) (passed []scored) {
 	b, w := j.b, &j.awards[n]
 	if n < len(b.Penalties) {
 		w.reference = b.Penalties[n].Reference
 		sets := func(s scored) bool { return s.domain != left[at].domain && s.score == w.reference }
 		if w.reference < 0 || w.reference > 0 && !slices.ContainsFunc(left[at+1:], sets) {
-			j.deviate(fmt.Sprintf("Build.Penalties[%d].Reference", n), "0, or the score of a worse bid of another independent party", show(w.reference))
+			j.deviate(fmt.Sprintf("Build.Penalties[%d].Reference", n), "0, or the score of a lower-ranked bid from another independent party", show(w.reference))
 		}
-		j.notChecked("that %s was drawn before it defaulted: the record does not say who was busy then", j.who(w.attempt.Worker))
+		j.notChecked("that %s, which then failed the build, was rightly drawn as builder: the record does not say who was busy at that time", j.who(w.attempt.Worker))
 		return nil
 	}
-	var best []scored // of each domain
+	var best []scored // the best bid of each independent party
 	for _, s := range left {
 		switch {
 		case s.score < 0:
@@ -45,7 +46,7 @@ func (j *judge) drawnAward(n int, left []scored, at int) (passed []scored) {
 		}
 	}
 	if len(best) == 0 {
-		j.deviate(w.attempt.field("Worker"), "a bidder that was not passed over", show(w.attempt.Worker))
+		j.deviate(w.attempt.field("Worker"), "a bidder that was not skipped", show(w.attempt.Worker))
 		return passed
 	}
 	m := max(1, min(j.chance(), len(best)-1))
@@ -59,11 +60,11 @@ func (j *judge) drawnAward(n int, left []scored, at int) (passed []scored) {
 	}
 	drawn := slices.MinFunc(best[:m], func(x, y scored) int { return bytes.Compare(lot(x), lot(y)) })
 	expect(j, w.attempt.field("Worker"), drawn.worker, w.attempt.Worker)
-	j.proven("the auction: the winner was drawn among the %d best scores V(finish) − price of different independent parties, and the reference is the next", m)
+	j.proven("the auction: the winner was drawn among the %d best scores (value minus price) of different independent parties, and the next score is the reference for its pay", m)
 	return passed
 }
 
-// leastBid returns the lowest price of an opened bid.
+// leastBid returns the lowest price that a bid may have.
 func (j *judge) leastBid() int64 {
 	if j.has(build.RuleNegativePrices) {
 		return -mostAmount
@@ -71,10 +72,11 @@ func (j *judge) leastBid() int64 {
 	return 0
 }
 
-// counted returns a bid's price, at least −R.
+// counted returns the price at which a bid is ranked: its own price, but no less than minus the reserve price.
 func (j *judge) counted(bid *build.Bid) escrow.Credits { return max(bid.Price, -j.b.Terms.Reserve) }
 
-// owedAtLimit returns what a winner of an auction still owes whose run hit a limit, while others confirmed a result.
+// owedAtLimit returns the debt of an auction's winner, as a negative amount, if its run hit a limit and other workers
+// confirmed a result. Otherwise it returns 0.
 func (j *judge) owedAtLimit(w at, confirmed bool) escrow.Credits {
 	if !j.has(build.RuleNegativePrices) || j.b.Posted || !w.limited() || !confirmed {
 		return 0
@@ -85,13 +87,13 @@ func (j *judge) owedAtLimit(w at, confirmed bool) escrow.Credits {
 // biddingGrace is how much longer bidding stays open for a second bid, in milliseconds.
 const biddingGrace = 3_000
 
-// loneBid notes an award to the only domain that bid, if the auction did not wait its whole time for another.
+// loneBid adds a note to the report if only one independent party bid, and bidding closed before the grace period ended.
 func (j *judge) loneBid() {
 	b := j.b
 	if !j.has(build.RuleBiddingWaits) || len(j.awards) == 0 || slices.ContainsFunc(b.Bids, func(x build.Bid) bool { return x.Domain != b.Bids[0].Domain }) {
 		return
 	}
 	if j.awards[0].attempt.AssignedAt < b.OpenedAt+j.t.Params.BiddingMillis+biddingGrace {
-		j.notChecked("that no other invited worker was free when bidding closed with the bids of one independent party")
+		j.notChecked("that no other invited worker was free when bidding closed early, with bids from only one independent party")
 	}
 }

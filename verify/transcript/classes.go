@@ -9,9 +9,9 @@ import (
 	"gavel/raftfsm/build"
 )
 
-// This file has PROTOCOL 8.6. It is implemented from that text, without calling the state machine.
+// This file checks classes of tools (PROTOCOL 8.6). It follows that text, and does not call the state machine.
 
-// toolsOf returns the class of tools of a worker's class.
+// toolsOf reduces a worker's class to the part that identifies its tools.
 func toolsOf(class string) string {
 	class, _, _ = strings.Cut(class, "/tools-")
 	at := strings.Index(class, "/host-")
@@ -21,10 +21,10 @@ func toolsOf(class string) string {
 	return class
 }
 
-// across reports whether the record says that no class was large enough.
+// across reports whether the build mixed workers of several classes, because no single class had enough workers.
 func (j *judge) across() bool { return len(j.b.Classes.Of) > 1 && j.b.Classes.Domains == 0 }
 
-// readClasses checks the record's classes, and that every worker committed with the class that was fixed for it.
+// readClasses checks the record's classes, and that every worker committed with the class recorded for it.
 func (j *judge) readClasses() {
 	b, k := j.b, &j.b.Classes
 	if !j.has(build.RuleOneClass) || b.Terms.Platform != "host" || len(b.Eligible) == 0 {
@@ -33,7 +33,7 @@ func (j *judge) readClasses() {
 		return
 	}
 	if len(k.Of) != 1 && (len(k.Of) != len(b.Eligible) || len(slices.Compact(slices.Clone(k.Of))) < 2) {
-		j.deviatef("Build.Classes.Of", "one class, or that of each eligible worker if they differ", "%d classes", len(k.Of))
+		j.deviatef("Build.Classes.Of", "one class for all eligible workers, or one for each worker if their classes differ", "%d classes", len(k.Of))
 		return
 	}
 	j.classes = map[[32]byte]string{}
@@ -41,15 +41,15 @@ func (j *judge) readClasses() {
 		j.classes[c.Worker] = k.Of[min(i, len(k.Of)-1)]
 	}
 	if k.Domains > 0 && b.Contest != nil {
-		j.deviatef("Build.Classes.Domains", "0 in a challenge", "%d", k.Domains)
+		j.deviatef("Build.Classes.Domains", "0, because the build is a challenge", "%d", k.Domains)
 	} else if k.Domains > 0 {
 		j.between("Build.Classes.Domains", int64(k.Domains), int64(b.Domains), build.MaxWorkers)
 	}
 	if j.across() && b.Terms.ValueAtRisk > 0 {
-		j.deviate("Build.Classes.Of", "a class that is large enough, because the build has a value at risk", "workers of all classes")
+		j.deviate("Build.Classes.Of", "a single class with enough workers, because the build has a value at risk", "workers of all classes")
 	}
 	if k.Domains > 0 || j.across() {
-		j.notChecked("which classes of tools were large enough, and the classes of workers that committed to nothing: the farm's log shows it")
+		j.notChecked("which classes of tools had enough workers, and the classes of workers that sent no commitment: the farm's log shows it")
 	}
 	var builders string
 	for i := range b.Attempts {
@@ -64,12 +64,12 @@ func (j *judge) readClasses() {
 			fixed, eligible = builders, true
 		}
 		if eligible && toolsOf(a.Class) != fixed {
-			j.deviate(attemptField(i, "Class"), fmt.Sprintf("the tools %q, as fixed with the eligible workers", fixed), show(a.Class))
+			j.deviate(attemptField(i, "Class"), fmt.Sprintf("the tools %q, as recorded when the eligible workers were chosen", fixed), show(a.Class))
 		}
 	}
 }
 
-// domainsOf counts the domains of workers.
+// domainsOf counts the independent parties among workers.
 func domainsOf(workers []build.Candidate) int {
 	domains := map[string]bool{}
 	for _, c := range workers {
@@ -78,7 +78,8 @@ func domainsOf(workers []build.Candidate) int {
 	return len(domains)
 }
 
-// classSizes returns the number of domains in each set of eligible workers that are drawn together, ascending.
+// classSizes returns the distinct sizes of the classes, in ascending order. A size counts independent parties. A build that
+// mixes classes has one size.
 func (j *judge) classSizes() (sizes []int) {
 	groups := map[string][]build.Candidate{}
 	for _, c := range j.b.Eligible {
@@ -101,12 +102,13 @@ func (j *judge) peers() []build.Candidate {
 	return slices.DeleteFunc(slices.Clone(j.b.Eligible), func(c build.Candidate) bool { return !j.across() && j.classes[c.Worker] != class })
 }
 
-// poolColluders returns c: the colluders of all classes.
+// poolColluders returns c, the number of parties that are assumed to collude, over all classes.
 func (j *judge) poolColluders() int {
 	return j.colluders(max(0, int(max(j.b.Domains, j.b.Classes.Domains))-1))
 }
 
-// betweenClasses ends a build across classes whose first votes differ, though no two of one class do.
+// betweenClasses ends a build that mixes classes as unverified, if first-round results differ only between classes. It
+// reports whether it ended the build.
 func (j *judge) betweenClasses(parties []at) bool {
 	results, pairs, classes := map[[32]byte]bool{}, map[string]bool{}, map[string]bool{}
 	for _, a := range parties {
@@ -123,7 +125,8 @@ func (j *judge) betweenClasses(parties []at) bool {
 	return true
 }
 
-// unrefuted ends a build across classes if a vote against the found result may be due to its worker's tools.
+// unrefuted ends a build that mixes classes as unverified, if a worker's tools may explain its vote against the result
+// found. It reports whether it ended the build.
 func (j *judge) unrefuted(found [32]byte) bool {
 	votes := slices.DeleteFunc(j.opened(), func(a at) bool { return a.limited() || j.kindSeat(a) })
 	for _, odd := range votes {
@@ -143,7 +146,8 @@ func (j *judge) unrefuted(found [32]byte) bool {
 	return false
 }
 
-// withoutJudgement ends a build whose panel has judged no result. Across classes, and with prices, nobody is paid for that.
+// withoutJudgement ends a build whose panel decided on no result. If the votes come from several classes in a pool with
+// prices, the build is unverified and nobody is paid.
 func (j *judge) withoutJudgement(verdict build.State) {
 	classes := map[string]bool{}
 	for _, a := range j.opened() {

@@ -8,8 +8,8 @@ import (
 	"gavel/raftfsm/wire"
 )
 
-// contest checks a challenge, PROTOCOL section 9.3: a build without auction and winner, for which
-// only a panel builds.
+// contest checks a challenge (PROTOCOL 9.3). A challenge is a build that only a panel runs, so it has no auction and no
+// winner.
 func (j *judge) contest() {
 	b, x := j.b, j.b.Contest
 	id := wire.NewHasher("challenge").Fixed(j.t.Cluster).Fixed(b.Requester).Var(b.Request[:]).Fixed(x.Transcript).Sum()
@@ -38,8 +38,7 @@ func (j *judge) contest() {
 	j.freshPanel()
 }
 
-// contestTerms checks the terms: they must be those of the challenged transcript's claim, with a
-// budget for the bond and the panel's fees. A challenge has no price.
+// contestTerms checks a challenge's terms. The budget must equal the bond plus the panel's fees, and there must be no price.
 func (j *judge) contestTerms() {
 	b, x, t := j.b, j.b.Contest, &j.b.Terms
 	j.between("Build.Terms.Validators", int64(t.Validators), 1, build.MaxSeats)
@@ -67,20 +66,20 @@ func (j *judge) contestTerms() {
 	expect(j, "Build.Terms.Builder", [32]byte{}, t.Builder)
 }
 
-// challenged compares the challenge with the challenged transcript.
+// challenged checks that the challenge's terms, stake and result match the challenged transcript's claim.
 func (j *judge) challenged() {
 	b, x, t := j.b, j.b.Contest, &j.b.Terms
 	if j.trust.Challenged == nil {
-		j.notProven("what the challenged transcript %s claims, and whether its stake, independent parties and result are the same as here: it was not given", show(x.Transcript)[:16])
+		j.notProven("that this challenge has the same stake, independent parties and result as the challenged transcript %s: that transcript was not given", show(x.Transcript)[:16])
 		return
 	}
 	m, ok := j.trust.Challenged(x.Transcript)
 	if !ok {
-		j.deviate("Build.Contest.Transcript", "a transcript that the reader has", show(x.Transcript))
+		j.deviate("Build.Contest.Transcript", "the digest of a transcript that was given to this check", show(x.Transcript))
 		return
 	}
 	if !m.Delivers || m.Verdict != build.Agreed && m.Verdict != build.Judged && m.Verdict != build.Unsampled {
-		j.deviatef("Build.Contest.Transcript", "one that delivered a result as agreed, judged or unsampled", "%v", m.Verdict)
+		j.deviatef("Build.Contest.Transcript", "the transcript of a build that delivered a result as agreed, judged or unsampled", "%v", m.Verdict)
 	}
 	expect(j, "Build.Contest.Build", m.Build, x.Build)
 	expect(j, "Build.Contest.Requester", m.Requester, x.Requester)
@@ -91,7 +90,7 @@ func (j *judge) challenged() {
 	expect(j, "Build.Terms.ActionBytes", m.ActionBytes, t.ActionBytes)
 	expect(j, "Build.Terms.Platform", m.Platform, t.Platform)
 	expect(j, "Build.Terms.Kind", m.Kind, t.Kind)
-	if m.Profile.Number == 0 && j.has(build.RuleOneProfile) { // older builds had number 1, with or without owners
+	if m.Profile.Number == 0 && j.has(build.RuleOneProfile) { // older builds had profile 1, with any value of OneUser
 		expect(j, "Build.Profile.Number", 1, b.Profile.Number)
 	} else {
 		expect(j, "Build.Profile", m.Profile, b.Profile)
@@ -108,14 +107,14 @@ func (j *judge) challenged() {
 	}
 }
 
-// freshPanel checks the draw of the panel, and decides by its opened results: two thirds with the
-// old result uphold it, two thirds with another result that hit no limit refute it.
+// freshPanel checks the draw of a challenge's panel, and computes the verdict from the panel's opened results. The old
+// result is upheld if two thirds have it. It is refuted if two thirds share another result that hit no limit.
 func (j *judge) freshPanel() {
 	b, x := j.b, j.b.Contest
 	j.ending.verdict = build.Undecided
 	size := panelSize(b.Terms.Validators, int(b.Domains))
 	if size < 3 {
-		j.deviatef("Build.Domains", "at least 3, or the challenge would have been refused", "%d", b.Domains)
+		j.deviatef("Build.Domains", "at least 3 independent parties, because a challenge with fewer is refused", "%d", b.Domains)
 	}
 	seed, made := j.seed(build.PurposePanel)
 	if !made {
@@ -144,8 +143,8 @@ func (j *judge) freshPanel() {
 	expect(j, "Build.Contest.Found", found, x.Found)
 }
 
-// reimbursed replaces the amount that the treasury refunds to a successful challenger. The
-// treasury refunds as much of the fees as it has, which one build's record cannot show.
+// reimbursed adds the treasury's refund to a successful challenger to the settlement. The amount comes from the record,
+// because it depends on the treasury's balance, which one build's record cannot show.
 func (j *judge) reimbursed(settlement []movement) []movement {
 	b := j.b
 	if b.Contest == nil || b.Verdict != build.Refuted {
@@ -166,12 +165,12 @@ func (j *judge) reimbursed(settlement []movement) []movement {
 		if t.Purpose != "reimbursement" {
 			continue
 		}
-		j.notChecked("that the treasury had only %v to refund fees of %v", t.Amount, fees)
+		j.notChecked("that the treasury had only %v when it refunded the challenger's fees of %v", t.Amount, fees)
 		m := movement{"reimbursement", j.treasury, b.Requester, max(1, min(t.Amount, fees)), 0}
 		return append(settlement[:at:at], append([]movement{m}, settlement[at:]...)...)
 	}
 	if fees > 0 {
-		j.notChecked("that the treasury had nothing to refund fees of %v", fees)
+		j.notChecked("that the treasury was empty, and so could not refund the challenger's fees of %v", fees)
 	}
 	return settlement
 }

@@ -6,22 +6,22 @@ import (
 	"gavel/raftfsm/build"
 )
 
-// namedTerms checks that the terms name a builder only where they may.
+// namedTerms checks that the terms name a builder only if the rules allow it.
 func (j *judge) namedTerms() {
 	if t := &j.b.Terms; t.Builder != ([32]byte{}) && !(j.house && t.Provisional && j.has(build.RuleDirectBuilder)) {
-		j.deviate("Build.Terms.Builder", "a builder only in provisional terms of a private pool, since rules 9", show(t.Builder))
+		j.deviate("Build.Terms.Builder", "no named builder, except for a provisional answer in a private pool (since rules version 9)", show(t.Builder))
 	}
 	if w := j.b.Builder(); w != nil && w.Worker == j.b.Terms.Builder {
 		expect(j, "Build.LeftOut", "", j.b.LeftOut)
 	}
-	expect(j, "Build.AnswerRefuted", false, j.b.AnswerRefuted) // a refutation follows the transcript
+	expect(j, "Build.AnswerRefuted", false, j.b.AnswerRefuted) // an answer can be refuted only after the transcript is made
 }
 
-// namedBuilder checks a builder that no draw chose: it is the worker that the terms name, and it got the build at
-// the submission.
+// namedBuilder checks a builder that was not drawn. It must be the worker that the terms name, and it must have got the
+// build at submission.
 func (j *judge) namedBuilder() {
 	b, a := j.b, j.attempts.builders[0]
-	j.noMore(j.attempts.builders[1:], "a builder after the named one needs a draw")
+	j.noMore(j.attempts.builders[1:], "any builder after the named one must be drawn")
 	expect(j, a.field("Worker"), b.Terms.Builder, a.Worker)
 	expect(j, a.field("AssignedAt"), b.SubmittedAt, a.AssignedAt)
 	expect(j, "Build.OpenedAt", b.SubmittedAt, b.OpenedAt)
@@ -32,5 +32,5 @@ func (j *judge) namedBuilder() {
 	if j.attempts.winner == nil {
 		j.deviate("Build.AuctionNumber", "1 or more, because the named builder failed and the build went back to the queue", "0")
 	}
-	j.notProven("that chance chose the builder: the terms name %s, and only the validators were drawn", j.who(a.Worker))
+	j.notProven("that the builder was chosen at random: the terms name %s, and only the validators were drawn", j.who(a.Worker))
 }

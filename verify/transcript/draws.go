@@ -11,8 +11,8 @@ import (
 	"gavel/raftfsm/wire"
 )
 
-// draws collects the signatures of the build's draws, and checks for which subject and round each
-// was made. What follows from a draw is recomputed elsewhere.
+// draws collects the signatures of the build's draws, and checks the subject and round of each. Other methods recompute the
+// draws' outcomes.
 func (j *judge) draws() {
 	b := j.b
 	j.proofs = map[string]build.DrawProof{}
@@ -21,7 +21,7 @@ func (j *judge) draws() {
 	for i, p := range b.Draws {
 		field := fmt.Sprintf("Build.Draws[%d]", i)
 		if _, twice := j.proofs[p.Purpose]; twice {
-			j.deviate(field+".Purpose", "one draw of each purpose", show(p.Purpose))
+			j.deviate(field+".Purpose", "at most one draw for each purpose", show(p.Purpose))
 			continue
 		}
 		if !slices.Contains(j.purposes(), p.Purpose) {
@@ -46,7 +46,7 @@ func (j *judge) draws() {
 		j.sign(field+".Signature", p.Purpose, p.Subject, p.Round, p.Signature)
 	}
 	if n := len(b.Draws); n > 0 {
-		j.proven("%d draws: the signed messages name this build (or its market), and what each decided was recomputed", n)
+		j.proven("%d draws: each signed message names this build or its pool, and each outcome was recomputed", n)
 	}
 }
 
@@ -64,8 +64,8 @@ func (j *judge) purposes() []string {
 	return []string{build.PurposeAuctioneer, build.PurposeAward, build.PurposeSample, build.PurposeSeats}
 }
 
-// seed returns the randomness of a draw; ok is false if there was none. In a batch pool it is
-// derived from the draw signature that all builds share.
+// seed returns the randomness of a draw; ok is false if the draw was not made. In a batch pool, the seed is derived from one
+// signature that several builds share.
 func (j *judge) seed(purpose string) (seed [32]byte, ok bool) {
 	if j.t.Pool.Lane == build.LaneBatch && j.b.Contest == nil {
 		p, made := j.proofs[build.PurposeSeal]
@@ -79,9 +79,9 @@ func (j *judge) seed(purpose string) (seed [32]byte, ok bool) {
 	return beacon.Randomness(beacon.Signature(p.Signature)), made
 }
 
-// names returns the permutation of PROTOCOL section 6: the domains, sorted by bytes and permuted
-// by Fisher and Yates from the front, and one worker of each. The workers are drawn from the same
-// stream, in permuted order, among the domain's workers sorted by id.
+// names returns the permutation of PROTOCOL section 6, with one worker for each independent party. The parties are sorted by
+// bytes, then shuffled by Fisher-Yates from the front. The same random stream then picks each party's worker, in the
+// shuffled order, from that party's workers sorted by id.
 func names(seed [32]byte, eligible []build.Candidate) []build.Candidate {
 	workers := map[string][][32]byte{}
 	var domains []string
@@ -107,8 +107,8 @@ func names(seed [32]byte, eligible []build.Candidate) []build.Candidate {
 	return out
 }
 
-// sampled recomputes whether a build was sampled: H("sample" ‖ seed) starts a stream of its own,
-// and a number below a million must be below the rate.
+// sampled recomputes whether a build was sampled. It draws a number below a million from a stream seeded with H("sample" ‖
+// seed). The build is sampled if the number is below rate.
 func sampled(seed [32]byte, rate uint32) bool {
 	stream := draw.NewStream(wire.NewHasher("sample").Fixed(seed).Sum())
 	return stream.Below(ppm) < uint64(rate)
@@ -117,7 +117,7 @@ func sampled(seed [32]byte, rate uint32) bool {
 // expectNames compares the recorded permutation with the drawn one.
 func (j *judge) expectNames(want []build.Candidate) {
 	if len(want) != len(j.b.Names) {
-		j.deviatef("Build.Names", fmt.Sprintf("%d names", len(want)), "%d", len(j.b.Names))
+		j.deviatef("Build.Names", fmt.Sprintf("%d drawn workers", len(want)), "%d", len(j.b.Names))
 		return
 	}
 	for i, c := range want {

@@ -10,11 +10,10 @@ type Agreement struct {
 	Name, Operator, Machine   string
 	Domain                    string
 	Builder, Panel            bool
-	StartedWall, FinishedWall int64 // its own clock, milliseconds since 1970
+	StartedWall, FinishedWall int64 // by the worker's clock, in Unix milliseconds
 }
 
-// Facts are the data that a policy needs. They are the record's, and mean nothing if there are
-// deviations.
+// Facts are the data that a policy needs. They are copied from the record, and mean nothing if the report has violations.
 type Facts struct {
 	Cluster, Build, Transcript [32]byte
 	Pool                       string
@@ -27,25 +26,24 @@ type Facts struct {
 	Reason                     string
 	Delivers                   bool
 	Delivered                  [32]byte // the result digest
-	Validators                 int      // k, the number demanded
-	Seats, PanelSeats          int      // seats that opened a result: in the first round without the builder, and in the panel
+	Validators                 int      // k, the number of validators requested
+	Seats, PanelSeats          int      // validators and panel members that opened a result
 	DomainKind                 build.Domain
-	Eligible                   int // N: independent domains that could serve the build
-	// Agreed are the participants with the delivered result: the builder, if it has it, then seats
-	// and panel.
+	Eligible                   int // N, the number of independent parties that could serve the build
+	// Agreed lists the workers that got the delivered result, in the order builder, validators, panel.
 	Agreed []Agreement
-	// Domains and Operators are the numbers of distinct ones among Agreed.
+	// Domains and Operators count the distinct independent parties and operators in Agreed.
 	Domains, Operators int
 	Winner             [32]byte // the builder; zero where nobody built
 	Sampling           build.Sampling
 	SamplePPM          uint32
-	Vary               build.Dimensions // what validators varied in the environment
+	Vary               build.Dimensions // the aspects of the environment that validators varied
 	Draws              []build.DrawProof
 	Simulated          bool
-	WallMillis         int64 // the leader's clock at settlement, milliseconds since 1970; informative
+	WallMillis         int64 // the leader's clock at settlement, in Unix milliseconds; for information only
 	Expected           []build.Expected
 	Contest            *build.Contest // only for a challenge
-	Paid               int64          // to the builder, in micro-credits; negative if the builder paid
+	Paid               int64          // the builder's pay in micro-credits; negative if the builder had to pay
 }
 
 // facts collects the facts from the record.
@@ -91,23 +89,23 @@ func (j *judge) facts() {
 	j.report.Facts = f
 }
 
-// remarks lists what the record of one build cannot show.
+// remarks lists the facts that the record of one build cannot show.
 func (j *judge) remarks() {
 	b := j.b
 	j.earlier()
 	if len(b.Bids)+len(b.Attempts) > 0 {
-		j.notChecked("that bids and commitments are those that their authors sent, and that none was left out: the log has the signed commands")
+		j.notChecked("that the recorded bids and commitments are the ones that the workers sent, and that none was left out: the log has the signed commands")
 	}
-	j.notChecked("that the eligible set lists every worker that was registered, present and had enough stake when the set was fixed")
+	j.notChecked("that the record lists as eligible every worker that was registered, online and had enough stake at that time")
 	if b.Operator != "" || j.operators[b.Requester] != "" {
-		j.notChecked("that the requester belonged to operator %q when it submitted", b.Operator)
+		j.notChecked("that the requester belonged to operator %q when it submitted the build", b.Operator)
 	}
-	j.notChecked("the farm times: only their order was checked; the log has the ticks")
-	j.notProven("that a result is harmless, or that its provenance statements are signed: the bundles show the latter")
+	j.notChecked("that the recorded times are right: only their order was checked, and the log has the farm's clock ticks")
+	j.notProven("that a result is harmless, or that its provenance statements are signed: the signatures are in the bundles")
 	if j.t.Simulated {
 		j.notProven("that the workers are independent: one machine plays all of them (simulated)")
 	}
 	if len(j.t.Coordinators) == 1 {
-		j.notProven("that the only coordinator could not predict draws: they can be verified, but it can know them before")
+		j.notProven("that the draws were unpredictable: the farm has only one coordinator, which can compute them in advance")
 	}
 }

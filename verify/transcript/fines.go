@@ -8,9 +8,8 @@ import (
 	"gavel/raftfsm/escrow"
 )
 
-// fines checks the transfers before the settlement: bonds of unopened bids, what defaulters pay
-// for their successors, and fines of silent seats. Of earlier auctions the record has only the
-// transfers.
+// fines checks the transfers before the settlement: fines for unopened bids, payments by builders that defaulted, and fines
+// for silent workers. For earlier auctions, the record has only the transfers.
 func (j *judge) fines(first int, got []build.Transfer) {
 	want := j.demanded()
 	earlier := len(got) - len(want)
@@ -60,8 +59,8 @@ func (j *judge) demanded() []movement {
 	return append(out, j.silences()...)
 }
 
-// silences returns the fines of workers that let an assignment expire. Before rules 10 an auction's
-// winner pays for its successor instead. A house pool has none.
+// silences returns the fines of workers that let an assignment expire. Before rules version 10, an auction's winner pays the
+// extra cost of its replacement instead. A private pool has no fines.
 func (j *judge) silences() []movement {
 	if j.house {
 		return nil
@@ -86,7 +85,7 @@ func (j *judge) silences() []movement {
 	return out
 }
 
-// finedFee returns the f from which the fines of an attempt are computed.
+// finedFee returns the validator fee from which an attempt's fines are computed.
 func (j *judge) finedFee(a at) escrow.Credits {
 	if j.has(build.RuleFinesFollowPay) {
 		return j.runFee(a)
@@ -94,7 +93,7 @@ func (j *judge) finedFee(a at) escrow.Credits {
 	return j.t.Params.ValidatorFee
 }
 
-// hadByAnother reports whether an odd result has the lower fine, because another worker has opened it too.
+// hadByAnother reports whether another worker opened the same result. An outvoted result then gets the lower fine.
 func (j *judge) hadByAnother(a at) bool {
 	for i := range j.b.Attempts {
 		if o := (at{&j.b.Attempts[i], i}); o.opened() && o.Worker != a.Worker && o.result() == a.result() {
@@ -104,7 +103,7 @@ func (j *judge) hadByAnother(a at) bool {
 	return false
 }
 
-// lapseFine returns the fine for leaving a run.
+// lapseFine returns the fine for abandoning a run.
 func (j *judge) lapseFine(a at) escrow.Credits {
 	most := min(j.b.Stake, j.mostFee())
 	if !j.rated() || !j.has(build.RuleFinesFollowPay) {
@@ -137,7 +136,7 @@ func (j *judge) forfeit() escrow.Credits {
 	return min(j.b.Stake, fine)
 }
 
-// riskCharge returns what the requester pays beyond its bill, because its value at risk has raised a loss.
+// riskCharge returns the extra amount that the requester pays if its value at risk has raised a worker's fine or slash.
 func (j *judge) riskCharge(w at, losses map[int]escrow.Credits, bill escrow.Credits) escrow.Credits {
 	var lost escrow.Credits
 	if !w.limited() {
@@ -166,8 +165,8 @@ func (j *judge) takeSilences(first int, got []build.Transfer) {
 	}
 }
 
-// closestFine returns the index of the demanded fine that a transfer stands for, or 0 if there is none. A worker that
-// was silent twice in the first round has two fines with one id, and their amounts may differ.
+// closestFine returns the index of the required fine that matches a transfer, or 0 if there is none. It compares amounts
+// too, because a worker that was silent twice in the first round has two fines with one id.
 func (j *judge) closestFine(want []movement, t *build.Transfer) int {
 	same := func(m movement) bool { return m.from == t.From && j.transferID(m) == t.ID }
 	if at := slices.IndexFunc(want, func(m movement) bool { return same(m) && m.amount == t.Amount }); at >= 0 {
@@ -187,7 +186,7 @@ func (j *judge) earlierFine(field string, t *build.Transfer) {
 	case "forfeit":
 	case "default":
 		if m.to = j.b.Requester; j.has(build.RuleFinesFollowPay) {
-			j.deviate(field+".Purpose", "forfeit or silence, because a default costs a fee", show(t.Purpose))
+			j.deviate(field+".Purpose", "forfeit or silence, because under these rules a builder that defaults pays the fine for silence", show(t.Purpose))
 		}
 	case "silence":
 		m.amount = min(t.Amount, j.mostFee())

@@ -5,9 +5,10 @@ import (
 	"gavel/raftfsm/escrow"
 )
 
-// This file has the least stake and the lottery's price, PROTOCOL 7.1 and 10.5. It is implemented from that text, without calling the state machine.
+// This file checks the minimum stake and the lottery's price (PROTOCOL 7.1 and 10.5). It follows that text, and does not
+// call the state machine.
 
-// leastStake returns (k + 1)·f + (2k + 1)·F.
+// leastStake returns the minimum stake: k + 1 validator fees plus 2k + 1 panel fees.
 func (j *judge) leastStake(k int) escrow.Credits {
 	if !j.priced(build.RuleLeastStake) {
 		return 0
@@ -15,7 +16,8 @@ func (j *judge) leastStake(k int) escrow.Credits {
 	return escrow.Credits(k+1)*j.t.Params.ValidatorFee + escrow.Credits(2*k+1)*j.panelFee(j.t.Params.ValidatorFee)
 }
 
-// lotteryPrice returns min(f, u) in a lottery, and 0 in other lanes.
+// lotteryPrice returns the builder's pay in a lottery, the lower of the validator fee and the upload fee. In other lanes it
+// is 0.
 func (j *judge) lotteryPrice() escrow.Credits {
 	if !j.priced(build.RuleLotteryPaysBuilder) || j.t.Pool.Lane != build.LaneLottery {
 		return 0
@@ -23,17 +25,17 @@ func (j *judge) lotteryPrice() escrow.Credits {
 	return min(j.t.Params.ValidatorFee, j.t.Params.UploadFee)
 }
 
-// bidPrice returns the builder's bid, or the price that stands for it in a lottery.
+// bidPrice returns the builder's bid. A lottery has no bids, so there it returns lotteryPrice.
 func (j *judge) bidPrice() escrow.Credits { return j.metered(j.b.Price) + j.lotteryPrice() }
 
-// sampledAnyway reports whether validators are drawn whatever the sampling says, because the
-// builder's run hit a limit, or because it did not deliver (8.2).
+// sampledAnyway reports whether validators are drawn regardless of the sampling. That happens if the builder's run hit a
+// limit, or if the builder did not deliver (PROTOCOL 8.2).
 func (j *judge) sampledAnyway() bool {
 	w := j.attempts.winner
 	return j.priced(build.RuleLimitAlwaysValidated) && j.b.Terms.SamplePPM < ppm && !j.once() && w.opened() && (w.limited() || j.b.KeptBack)
 }
 
-// once reports whether the terms ask for no rebuild at all (7.10).
+// once reports whether the terms ask for no rebuild at all (PROTOCOL 7.10).
 func (j *judge) once() bool { return j.b.Terms.SamplePPM == 0 && j.has(build.RuleTestsOnce) }
 
 // stakedRate returns the sampling rate from which the stake is computed.

@@ -12,8 +12,7 @@ import (
 	"gavel/raftfsm/wire"
 )
 
-// identity checks that the transcript has the expected digest, and that the certificate has this
-// digest.
+// identity checks that the transcript has the expected digest, and that the certificate lists this digest.
 func (j *judge) identity(raw []byte, digest [32]byte, cert build.Certificate) {
 	name := j.claim(raw)
 	expect(j, "digest", digest, name)
@@ -25,15 +24,15 @@ func (j *judge) identity(raw []byte, digest [32]byte, cert build.Certificate) {
 	if j.trust.Cluster != ([32]byte{}) {
 		expect(j, "Cluster", j.trust.Cluster, j.t.Cluster)
 	} else {
-		j.notProven("which cluster this is: the reader named none, so only the group key identifies it")
+		j.notProven("which cluster ran the build: no cluster id was given, so only the group key identifies it")
 	}
 	if j.keyAt() < 0 {
-		j.deviate("GroupKey", "a group key that the reader trusts", show(j.t.GroupKey))
+		j.deviate("GroupKey", "one of the trusted group keys", show(j.t.GroupKey))
 	}
 }
 
-// claim checks that the claim at the beginning follows from the rest, and returns the transcript's
-// digest: H("transcript" ‖ version ‖ claim ‖ SHA-256(rest)).
+// claim checks that the claim in the transcript's header matches the transcript's body. It returns the transcript's digest:
+// H("transcript" ‖ version ‖ claim ‖ SHA-256(rest)).
 func (j *judge) claim(raw []byte) [32]byte {
 	b := j.b
 	requester := b.Requester
@@ -61,7 +60,7 @@ func (j *judge) claim(raw []byte) [32]byte {
 	n := binary.BigEndian.Uint32(raw[1:])
 	claim, rest := raw[head:head+n], raw[head+n:]
 	if !bytes.Equal(claim, wire.Encode(&want)) {
-		j.deviate("claim", "the claim that follows from the rest", "another claim")
+		j.deviate("claim", "a header that matches the transcript's body", "a different header")
 	}
 	return wire.NewHasher("transcript").U64(uint64(raw[0])).Var(claim).Fixed(sha256.Sum256(rest)).Sum()
 }
@@ -84,7 +83,7 @@ func (j *judge) certificate(name [32]byte, cert build.Certificate) {
 		}
 	}
 	if listed != 1 {
-		j.deviatef("certificate.Transcripts", "this transcript, once: "+show(name), "it is listed %d times", listed)
+		j.deviatef("certificate.Transcripts", "exactly one entry for the transcript "+show(name), "%d entries", listed)
 	}
 	h := wire.NewHasher("certificate").U64(uint64(len(cert.Transcripts)))
 	for _, t := range cert.Transcripts {
@@ -96,18 +95,18 @@ func (j *judge) certificate(name [32]byte, cert build.Certificate) {
 // keyAt returns the index of the transcript's group key among the trusted ones, or −1.
 func (j *judge) keyAt() int { return slices.Index(j.trust.GroupKeys, j.t.GroupKey) }
 
-// sign records a signature that the group must have made, to be verified later.
+// sign queues a signature that the group must have made. The method signatures verifies the queue later.
 func (j *judge) sign(field, purpose string, subject [32]byte, round uint64, signature [48]byte) {
 	msg := beacon.Message(j.t.Cluster, purpose, subject, round)
 	j.report.Signatures = append(j.report.Signatures, Signature{field, msg, signature})
 }
 
-// signatures verifies all recorded signatures in one batch. If that fails, it verifies them one by
-// one, with every key that may have made them: for the build's draws the key at its settlement or
-// an earlier one, for the certificate that key or a later one.
+// signatures verifies all queued signatures in one batch. If the batch fails, it verifies them one by one, with every key
+// that may have made them. A draw may be signed by the group key at the build's settlement, or by an earlier key. The
+// certificate may be signed by that key or a later one.
 func (j *judge) signatures() {
 	if j.trust.Defer {
-		j.notProven("the group's %d signatures: they must be verified later, with those of other builds", len(j.report.Signatures))
+		j.notProven("the group's %d signatures: they must be verified later, in a batch with the signatures of other builds", len(j.report.Signatures))
 		return
 	}
 	var msgs [][]byte
@@ -144,7 +143,7 @@ func (j *judge) signatures() {
 func (j *judge) founding() {
 	f := j.trust.Founding
 	if f == nil {
-		j.notProven("that parameters, pool and coordinators are the cluster's: the genesis was not given")
+		j.notProven("that the parameters, the pool and the coordinators belong to the cluster: the genesis was not given")
 	} else {
 		expect(j, "Simulated", f.Simulated, j.t.Simulated)
 		expect(j, "Params", f.Params, j.t.Params)
@@ -159,7 +158,7 @@ func (j *judge) founding() {
 		}
 	}
 	if len(j.t.Coordinators) == 0 {
-		j.deviate("Coordinators", "at least one", "none")
+		j.deviate("Coordinators", "at least one coordinator", "none")
 	}
 	expect(j, "Pool.Name", j.b.Terms.Pool, j.t.Pool.Name)
 	j.prices()
@@ -170,7 +169,7 @@ func (j *judge) founding() {
 	}
 }
 
-// repriced returns a pool with the prices that the build's record has, if the admin had set some.
+// repriced returns the pool with the prices from the build's record, if the admin had set prices.
 func (j *judge) repriced(p build.Pool) build.Pool {
 	if x, s := j.b.Prices, &p.Settings; x.Set && p.Lane == build.LaneRate {
 		p.Rate.ValidatorRate = x.ValidatorRate
@@ -180,7 +179,7 @@ func (j *judge) repriced(p build.Pool) build.Pool {
 	return p
 }
 
-// prices checks that the pool is shown with the build's prices, and that it is one that can change.
+// prices checks that the transcript's pool has the build's prices, and that the pool's lane lets the admin set prices.
 func (j *judge) prices() {
 	x, lane := j.b.Prices, j.t.Pool.Lane
 	if !x.Set {
@@ -189,7 +188,7 @@ func (j *judge) prices() {
 	want := j.repriced(j.t.Pool)
 	fits := lane == build.LaneRate && x.AuctioneerFee|x.ValidatorFee|x.UploadFee == 0 || (lane == build.LaneSpot || lane == build.LaneBatch) && x.ValidatorRate == 0
 	if !fits || want.Settings != j.t.Pool.Settings || want.Rate != j.t.Pool.Rate {
-		j.deviatef("Build.Prices", "those of the pool, whose lane is spot, batch or rate", "%+v", x)
+		j.deviatef("Build.Prices", "the pool's own prices, in a spot, batch or rate pool", "%+v", x)
 	}
 	j.notChecked("that the admin had set these prices for pool %q: the farm's log shows it", j.t.Pool.Name)
 }
@@ -204,7 +203,7 @@ func (j *judge) foundingPool(f *Founding) {
 		}
 		return
 	}
-	j.notProven("that pool %q has the rules shown: the pool was made after the genesis; the log has the command", j.t.Pool.Name)
+	j.notProven("that pool %q has the recorded rules: the pool was created after the genesis, so only the log shows them", j.t.Pool.Name)
 }
 
 func sameRecords(a, b []build.Coordinator) bool {
@@ -213,8 +212,7 @@ func sameRecords(a, b []build.Coordinator) bool {
 	})
 }
 
-// parties checks the list of participants: it must have exactly those in the record, with their
-// keys and independence domains.
+// parties checks that the list of participants has exactly the accounts that the record names, each with a valid key.
 func (j *judge) parties() {
 	named := map[[32]byte]bool{j.b.Requester: true}
 	for i := range j.b.Bids {
@@ -251,13 +249,13 @@ func (j *judge) partyKey(field string, p *build.Party) {
 	switch {
 	case sha256.Sum256(p.Key) == p.ID:
 	case j.trust.Keys == nil:
-		j.notProven("that the key shown is that of %s: its account was opened with another key, and the log's key leaves were not given", j.who(p.ID))
+		j.notProven("that the recorded key belongs to %s: the account was opened with another key, and the log's key changes were not given", j.who(p.ID))
 	case !slices.ContainsFunc(j.trust.Keys[p.ID], func(key []byte) bool { return bytes.Equal(key, p.Key) }):
-		j.deviatef(field+".Key", "the key with which the account was opened, or one that replaced it", "a key with SHA-256 %x", sha256.Sum256(p.Key))
+		j.deviatef(field+".Key", "the account's first key, or a key that replaced it", "a key with SHA-256 %x", sha256.Sum256(p.Key))
 	}
 }
 
-// domainOf returns the independence domain of a worker in this pool.
+// domainOf returns the independent party that a worker belongs to in this pool: its operator or its machine.
 func (j *judge) domainOf(worker [32]byte) (string, bool) {
 	for i := range j.t.Parties {
 		if p := &j.t.Parties[i]; p.ID == worker {

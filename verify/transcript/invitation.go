@@ -8,31 +8,31 @@ import (
 	"gavel/raftfsm/wire"
 )
 
-// invitation checks who was invited to bid, PROTOCOL 7.2: the drawn order follows from the signature
-// that had drawn the auctioneer by then.
+// invitation checks which workers were invited to bid (PROTOCOL 7.2). Their order is drawn from the signature that chose the
+// auctioneer at that time.
 func (j *judge) invitation() {
 	b, i := j.b, j.b.Invitation
 	many := b.Rules.Has(build.RuleInvitedBidders) && len(b.Eligible) > build.MaxInvited
 	switch {
-	case i == nil && (!many || len(b.Bids) == 0): // a build that went back to the queue has none
+	case i == nil && (!many || len(b.Bids) == 0): // a build that went back to the queue has no invitation
 		return
 	case i == nil:
-		j.deviate("Build.Invitation", fmt.Sprintf("at most %d of %d workers", build.MaxInvited, len(b.Eligible)), "nobody in particular")
+		j.deviate("Build.Invitation", fmt.Sprintf("an invitation to at most %d of %d workers", build.MaxInvited, len(b.Eligible)), "no invitation")
 		return
 	case !many:
-		j.deviate("Build.Invitation", "none, because every eligible worker may bid", "one")
+		j.deviate("Build.Invitation", "no invitation, because every eligible worker may bid", "an invitation")
 		return
 	}
 	number := uint64(b.AuctionNumber) << 32
 	if i.Round < number || i.Round > number|uint64(b.AuctioneerRound) {
-		j.deviatef("Build.Invitation.Round", "one of this auction's", "%d", i.Round)
+		j.deviatef("Build.Invitation.Round", "a round of this auction", "%d", i.Round)
 	}
 	j.sign("Build.Invitation.Signature", build.PurposeAuctioneer, b.ID, i.Round, i.Signature)
 	order, last := invitationOrder(i.Signature, b.Eligible), -1
 	for n, w := range i.Workers {
 		at := slices.Index(order, w)
 		if at <= last {
-			j.deviate(fmt.Sprintf("Build.Invitation.Workers[%d]", n), fmt.Sprintf("a worker of the drawn order after place %d", last), fmt.Sprintf("%s, place %d", show(w), at))
+			j.deviate(fmt.Sprintf("Build.Invitation.Workers[%d]", n), fmt.Sprintf("a worker that the draw put after place %d", last), fmt.Sprintf("%s, place %d", show(w), at))
 		}
 		last = max(last, at)
 	}
@@ -46,18 +46,18 @@ func (j *judge) invitation() {
 	}
 	j.proven("%d of %d eligible workers were invited to bid, in the drawn order", len(i.Workers), len(b.Eligible))
 	if passed := last + 1 - len(i.Workers); passed > 0 || len(i.Workers) < build.MaxInvited {
-		why := "busy, or of the auctioneer's operator"
+		why := "busy, or owned by the auctioneer's operator"
 		if j.has(build.RuleLeasedValidateForAll) {
-			why = "busy, leased, or of the auctioneer's operator"
+			why = "busy, leased, or owned by the auctioneer's operator"
 		}
-		j.notChecked("that the workers which were passed over in the drawn order were %s", why)
+		j.notChecked("that the workers who were skipped for the invitation to bid were %s", why)
 	}
 }
 
-// drawnToBid is how many workers the farm looks at for an invitation.
+// drawnToBid is the most workers that the farm considers for one invitation.
 const drawnToBid = 64
 
-// invitationOrder draws one worker of each domain, then one more of those that are left, and so on.
+// invitationOrder draws workers in passes. Each pass draws one remaining worker of each independent party.
 func invitationOrder(signature [48]byte, eligible []build.Candidate) (order [][32]byte) {
 	left := eligible
 	for pass := uint64(0); len(left) > 0 && len(order) < drawnToBid; pass++ {

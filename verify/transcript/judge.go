@@ -12,7 +12,7 @@ import (
 // this program can read, or no trusted group key was given.
 var ErrUnusable = errors.New("not a usable transcript")
 
-// Trust is what the reader trusts independently of the farm.
+// Trust holds the keys and facts that the reader trusts independently of the farm.
 type Trust struct {
 	// GroupKeys are the trusted group keys of the beacon, compressed points of G2, oldest first.
 	// There are several if the coordinators have handed over to a new key. At least one is
@@ -28,8 +28,8 @@ type Trust struct {
 	// Challenged returns the claim of a challenged transcript, by its digest; nil if no other
 	// transcripts are available.
 	Challenged func(transcript [32]byte) (build.Claim, bool)
-	// Defer leaves the group's signatures to the caller, who can verify those of many builds in
-	// one batch. They are in Report.Signatures, and are not proven before.
+	// Defer makes Judge return the group's signatures unverified, in Report.Signatures. The caller must verify them, and can
+	// do so for many builds in one batch.
 	Defer bool
 }
 
@@ -44,7 +44,7 @@ type Founding struct {
 	Rosters build.Rosters
 }
 
-// judge is the state of one judgement. It never changes the record.
+// judge is the state of one call of Judge. It never changes the record.
 type judge struct {
 	t      *build.Transcript
 	b      *build.Build
@@ -52,20 +52,20 @@ type judge struct {
 	report *Report
 
 	treasury, escrow [32]byte
-	house            bool // a house pool: no money
+	house            bool // the pool is private, so no money moves
 	eligible         map[[32]byte]string
-	operators        map[[32]byte]string // of parties
-	kinds            map[[32]byte]string // of eligible workers that have one
-	classes          map[[32]byte]string // of eligible workers, if the build has no image
+	operators        map[[32]byte]string // each participant's operator
+	kinds            map[[32]byte]string // each eligible worker's kind, if it has one
+	classes          map[[32]byte]string // each eligible worker's class, if the build has no image
 	proofs           map[string]build.DrawProof
 	attempts         sorted
 	awards           []award
 	ending           ending
 }
 
-// Judge recomputes a build from the canonical bytes of its transcript. digest is the transcript's
-// expected digest, cert the group's certificate. A report without deviations means that the record
-// follows the rules, as far as Report.Proven says. An error wraps ErrUnusable.
+// Judge recomputes a build from the canonical bytes of its transcript. digest is the transcript's expected digest, and cert
+// is the group's certificate. A report without violations means that the record follows the rules that Report.Proven lists.
+// An error wraps ErrUnusable.
 func Judge(raw []byte, digest [32]byte, cert build.Certificate, trust Trust) (*Report, error) {
 	if len(raw) > build.MaxTranscriptBytes {
 		return nil, fmt.Errorf("judging a transcript: %w: it has %d bytes, but the limit is %d", ErrUnusable, len(raw), build.MaxTranscriptBytes)
@@ -127,7 +127,7 @@ func (j *judge) build() {
 	j.allocation()
 	j.validation()
 	if j.ending.confirmed == nil {
-		j.noMore(j.attempts.kin, "no panel has judged a result")
+		j.noMore(j.attempts.kin, "the first panel decided on no result")
 	}
 	j.ending.kindFee = j.kindFee()
 }
@@ -135,5 +135,5 @@ func (j *judge) build() {
 // has reports whether the build was submitted under a rule.
 func (j *judge) has(rule build.Rule) bool { return j.b.Rules.Has(rule) }
 
-// priced is has for a rule that holds in every lane but house.
+// priced reports whether the build was submitted under a rule, in a pool with prices.
 func (j *judge) priced(rule build.Rule) bool { return j.has(rule) && !j.house }

@@ -8,13 +8,13 @@ import (
 	"gavel/raftfsm/escrow"
 )
 
-// This file has kinds of machines since build.RulesOperated, PROTOCOL 8.3. It is implemented from
-// that text, without calling the state machine.
+// This file checks the rules for kinds of machines (build.RulesOperated, PROTOCOL 8.3). It follows that text, and does not
+// call the state machine.
 
-// fullPanel returns 2k + 1.
+// fullPanel returns the size of a full panel: 2k + 1 for k validators.
 func (j *judge) fullPanel() int { return 2*int(min(j.b.Terms.Validators, build.MaxSeats)) + 1 }
 
-// readKinds checks the record's kinds and notes them by worker.
+// readKinds checks the record's kinds, and fills j.kinds.
 func (j *judge) readKinds() {
 	b, k := j.b, &j.b.Kinds
 	j.kinds = map[[32]byte]string{}
@@ -27,25 +27,25 @@ func (j *judge) readKinds() {
 			}
 		}
 		if len(j.kinds) == 0 || b.Stake == 0 {
-			j.deviate("Build.Kinds.Of", "no list, unless the build has a stake and a worker has a kind", "a list")
+			j.deviate("Build.Kinds.Of", "an empty list, unless the build has a stake and a worker has a kind", "a list")
 		}
 		j.between("Build.Kinds.Colluders", int64(k.Colluders), int64(j.colluders(int(b.Domains))), build.MaxWorkers)
-		j.notChecked("the kinds of %d workers, and that %d independent parties of the pool are assumed to collude: the log has the admin's commands", len(j.kinds), k.Colluders)
+		j.notChecked("that the kinds of %d workers are right, and that %d independent parties of the pool are assumed to collude: the log has the admin's commands", len(j.kinds), k.Colluders)
 	}
 	if asked := b.Terms.Kind; asked != "" {
 		if slices.ContainsFunc(k.Of, func(kind string) bool { return kind != asked }) || b.Stake > 0 && len(k.Of) != len(b.Eligible) {
-			j.deviate("Build.Kinds.Of", "only the kind "+show(asked)+", which the terms name", "another kind, or none")
+			j.deviate("Build.Kinds.Of", "only the kind "+show(asked)+", which the build asks for", "another kind, or none")
 		}
 		j.notChecked("that all eligible workers are of the kind %s: the log has the admin's commands", show(asked))
 	}
 	for i, kind := range k.LeftOut {
 		if kind == "" || b.Stake == 0 || slices.Contains(k.Of, kind) || i > 0 && k.LeftOut[i-1] >= kind {
-			j.deviate(fmt.Sprintf("Build.Kinds.LeftOut[%d]", i), "kinds of no eligible worker, ascending, in a build with a stake", show(kind))
+			j.deviate(fmt.Sprintf("Build.Kinds.LeftOut[%d]", i), "kinds in ascending order that no eligible worker has, and only in a build with a stake", show(kind))
 		}
 	}
 }
 
-// panelFee returns the whole fee of a panel's seat.
+// panelFee returns the fee of a panel seat, given the validator fee f. It is doubled if the environment is varied.
 func (j *judge) panelFee(f escrow.Credits) escrow.Credits {
 	if j.b.Terms.Vary != 0 {
 		return 2 * f
@@ -53,7 +53,7 @@ func (j *judge) panelFee(f escrow.Credits) escrow.Credits {
 	return f
 }
 
-// kindStake returns what S grows by where eligible workers have kinds.
+// kindStake returns the extra stake that pays for a second panel. It is 0 unless an eligible worker has a kind.
 func (j *judge) kindStake() escrow.Credits {
 	if len(j.kinds) == 0 {
 		return 0
@@ -61,28 +61,28 @@ func (j *judge) kindStake() escrow.Credits {
 	return escrow.Credits(j.fullPanel()) * j.panelFee(j.t.Params.ValidatorFee)
 }
 
-// kindSeat reports whether an attempt sits on the panel of a kind.
+// kindSeat reports whether an attempt is on the second panel, which asks workers of one kind.
 func (j *judge) kindSeat(a at) bool {
 	return len(j.kinds) > 0 && j.b.Contest == nil && a.Round == build.RoundPanel && int64(a.Seat) > int64(j.fullPanel())
 }
 
-// vote is a result that a machine of a kind had.
+// vote is a result, with the kind of the machine that got it.
 type vote struct {
 	kind   string
 	result [32]byte
 }
 
-// poll counts the votes of a build's attempts from the first on.
+// poll tallies the votes of a build's attempts, in their order.
 type poll struct {
-	counted int // attempts
+	counted int // number of attempts counted so far
 	judged  int // runs with the judged result, of any kind or none
 	odd     []vote
 	votes   map[vote]int
 	ofKind  map[string]int
-	asked   map[[2]string]bool // kind and domain
+	asked   map[[2]string]bool // the pairs of kind and independent party that have had an attempt
 }
 
-// count adds the attempts before an index to the poll.
+// count adds the attempts before index end to the poll.
 func (j *judge) count(p *poll, end int, judged [32]byte) {
 	for ; p.counted < end; p.counted++ {
 		a := at{&j.b.Attempts[p.counted], p.counted}
@@ -102,16 +102,16 @@ func (j *judge) count(p *poll, end int, judged [32]byte) {
 	}
 }
 
-// open reports whether an odd result is neither confirmed nor refuted, or is confirmed and ties with the
-// judged one (8.3).
+// open reports whether a result that differs from the judged one needs more votes. It does if it is neither confirmed nor
+// refuted, or if it is confirmed and ties with the judged result (PROTOCOL 8.3).
 func (j *judge) open(p *poll, v vote) bool {
 	c, yes := int(j.b.Kinds.Colluders), p.votes[v]
 	no := p.ofKind[v.kind] - yes
 	return yes <= c && no <= c && no < j.fullPanel()*yes || j.has(build.RuleNeverContradicted) && yes > c && yes == p.judged
 }
 
-// hearKinds checks the panels of kinds and notes the odd results that they confirm. The farm seats
-// at once only as many as could decide, so each seat was needed after all votes before it.
+// hearKinds checks the second panel, and records the dissenting results that it confirms. The farm never fills more seats at
+// once than a decision needs. So each seat must still be needed after all earlier votes are counted.
 func (j *judge) hearKinds(judged [32]byte) {
 	j.ending.confirmed = map[[32]byte]bool{}
 	if len(j.kinds) == 0 {
@@ -132,9 +132,9 @@ func (j *judge) hearKinds(judged [32]byte) {
 	for _, v := range p.odd {
 		if int64(p.votes[v]) > int64(j.b.Kinds.Colluders) {
 			j.ending.confirmed[v.result] = true
-			j.proven("%d independent parties of kind %q have another result than the panel, more than are assumed to collude", p.votes[v], v.kind)
+			j.proven("%d independent parties of kind %q agree on a result that differs from the panel's, and that is more parties than are assumed to collude", p.votes[v], v.kind)
 		} else if left := len(j.unasked(p, v.kind)); j.open(p, v) && left > 0 {
-			j.notChecked("that %d more workers of kind %q were away or without stake when an odd result needed them", left, v.kind)
+			j.notChecked("that %d more workers of kind %q were offline or short of stake when they were needed to check a dissenting result", left, v.kind)
 		}
 	}
 }
@@ -143,20 +143,20 @@ func (j *judge) hearKinds(judged [32]byte) {
 func (j *judge) seatOfKind(p *poll, a at) {
 	kind := j.kinds[a.Worker]
 	if !slices.ContainsFunc(p.odd, func(v vote) bool { return v.kind == kind && j.open(p, v) }) {
-		j.deviate(a.field("Worker"), "a worker of a kind whose odd result is not decided", j.who(a.Worker))
+		j.deviate(a.field("Worker"), "a worker of a kind whose dissenting result is still undecided", j.who(a.Worker))
 	}
 	switch skipped := slices.Index(j.unasked(p, kind), build.Candidate{Domain: a.Domain, Worker: a.Worker}); {
 	case skipped < 0:
-		j.deviate(a.field("Domain"), "an independent party that has had no machine of this kind in the build", show(a.Domain))
+		j.deviate(a.field("Domain"), "an independent party that has not yet run this build on a machine of this kind", show(a.Domain))
 	case skipped > 0:
-		j.notChecked("that %d workers of kind %q before %s were away or without stake at their turn", skipped, kind, j.who(a.Worker))
+		j.notChecked("that the %d workers of kind %q drawn before %s were offline or short of stake at their turn", skipped, kind, j.who(a.Worker))
 	}
 	if !a.opened() && a.State != build.AttemptMismatched && a.State != build.AttemptSilent {
-		j.deviate(a.field("State"), "opened, found not to match its commitment, or silent", stateName(a.State))
+		j.deviate(a.field("State"), "the state opened, mismatched or silent", stateName(a.State))
 	}
 }
 
-// unasked returns the workers that may still sit for a kind, in their turn.
+// unasked returns the workers of a kind that may still get a seat on the second panel, in the order in which they are asked.
 func (j *judge) unasked(p *poll, kind string) []build.Candidate {
 	turn := map[string]int{j.attempts.winner.Domain: len(j.b.Names)}
 	for i, c := range j.b.Names {
@@ -169,7 +169,7 @@ func (j *judge) unasked(p *poll, kind string) []build.Candidate {
 	return left
 }
 
-// dependsOnKind changes the verdict if a kind has confirmed an odd result.
+// dependsOnKind sets the verdict to environment-dependent if workers of one kind have confirmed a dissenting result.
 func (j *judge) dependsOnKind() {
 	e, w := &j.ending, j.attempts.winner
 	if len(e.confirmed) == 0 {
@@ -181,7 +181,7 @@ func (j *judge) dependsOnKind() {
 	}
 }
 
-// kindFee returns φ, the fee of a seat on the panel of a kind.
+// kindFee returns the fee of a seat on the second panel (φ in PROTOCOL 8.3).
 func (j *judge) kindFee() escrow.Credits {
 	t, p, w := &j.b.Terms, &j.t.Params, j.attempts.winner
 	if len(j.attempts.kin) == 0 || w == nil {
@@ -197,7 +197,7 @@ func (j *judge) kindFee() escrow.Credits {
 	return min(seat, max(0, spare)/escrow.Credits(len(j.attempts.kin)))
 }
 
-// kindCosts returns what a worker's fine grows by.
+// kindCosts returns the part of a worker's fine that pays for the second panel.
 func (j *judge) kindCosts(a at) escrow.Credits {
 	if j.kinds[a.Worker] == "" {
 		return 0
@@ -205,8 +205,8 @@ func (j *judge) kindCosts(a at) escrow.Credits {
 	return escrow.Credits(min(len(j.attempts.kin), j.fullPanel())) * min(j.ending.kindFee, j.panelFee(j.finedFee(a)))
 }
 
-// excused reports whether a challenge's seat is not fined, because nobody of its kind has the
-// decided result.
+// excused reports whether a member of a challenge's panel is exempt from a fine. It is exempt if no member of its kind got
+// the result that the panel decided on.
 func (j *judge) excused(a at) bool {
 	kind := j.kinds[a.Worker]
 	return j.b.Contest != nil && kind != "" && !slices.ContainsFunc(j.attempts.panel, func(o at) bool {

@@ -7,17 +7,17 @@ import (
 	"gavel/raftfsm/build"
 )
 
-// This file has what happens since build.RulesSecured where some first runs hit a limit and all others
-// have one result, PROTOCOL 8.1, point 2.
+// This file checks builds in which some first-round runs hit a limit and all others agree (build.RulesSecured, PROTOCOL 8.1,
+// point 2).
 
-// gone reports whether another worker may take the seat of an attempt: it fell silent, or it hit a
-// limit and passed the seat on.
+// gone reports whether another worker may take an attempt's seat, because the attempt went silent or was set aside at a
+// limit.
 func (a at) gone() bool {
 	return a.State == build.AttemptSilent || a.State == build.AttemptLimited
 }
 
-// aside splits the holders of the first round's seats, the builder first, into those that hit a limit
-// and the others. one says that all have opened and that the others have one result.
+// aside splits the first round's attempts, builder first, into those that hit a limit and the others. one is true if all
+// attempts have opened and the others agree on one result.
 func aside(holders []at) (limited, others []at, one bool) {
 	one = true
 	for _, a := range holders {
@@ -34,12 +34,13 @@ func aside(holders []at) (limited, others []at, one bool) {
 	return limited, others, one && len(others) > 0
 }
 
-// disputes reports whether these runs that hit a limit lead to a dispute: in a rate pool no validator's is set aside.
+// disputes reports whether the runs that hit a limit lead to a dispute. They do if one of them is a validator's run in a
+// rate pool, because a rate pool never sets such a run aside.
 func (j *judge) disputes(limited []at) bool {
 	return j.rated() && slices.ContainsFunc(limited, func(a at) bool { return a.Seat != 0 })
 }
 
-// madeUp reports whether a validator more than were asked for makes up for a builder that hit a limit.
+// madeUp reports whether an extra validator was seated because the builder hit a limit.
 func (j *judge) madeUp() bool {
 	for _, a := range j.attempts.seats {
 		if j.has(build.RuleLimitedRunsSetAside) && int64(a.Seat) == int64(j.b.Terms.Validators)+1 {
@@ -49,8 +50,8 @@ func (j *judge) madeUp() bool {
 	return false
 }
 
-// passes follows the seats from holder to holder, and checks that they passed on only where this was
-// due. It returns how many runs were set aside.
+// passes checks that a validator's seat went to another worker only when the rules require it. It returns how many runs were
+// set aside.
 func (j *judge) passes() (passed int) {
 	seats, k := j.attempts.drawnSeats(), int(min(j.b.Terms.Validators, build.MaxSeats))
 	if !j.has(build.RuleLimitedRunsSetAside) || len(seats) < k {
@@ -60,7 +61,7 @@ func (j *judge) passes() (passed int) {
 	for next := k; next < len(seats); {
 		a := seats[next]
 		if a.Seat < 1 || int64(a.Seat) > int64(k)+1 {
-			return passed // reported by seats
+			return passed // the method seats reports this violation
 		}
 		if int(a.Seat) < len(holders) && holders[a.Seat].State != build.AttemptLimited {
 			holders[a.Seat] = a
@@ -82,14 +83,14 @@ func (j *judge) passes() (passed int) {
 	return passed
 }
 
-// passOn gives the seats whose runs hit a limit to the next attempts, lowest seat first, and one more if
-// the builder's did. It returns how many were given, and how many runs were left behind: if
-// nobody can take a seat, nobody can take a higher one.
+// passOn gives each seat whose run hit a limit to the next attempt, lowest seat first. It adds one seat if the builder's run
+// hit a limit. It returns how many seats were given, and how many runs were replaced. It stops at the first seat that nobody
+// took, because then nobody can take a higher one.
 func (j *judge) passOn(holders, next []at) (after []at, given, left int) {
 	if limited, _, one := aside(holders); !one {
-		j.deviatef(next[0].field("Seat"), "a seat that fell silent: others pass on only if all runs that hit no limit have one result", "%d", next[0].Seat)
+		j.deviatef(next[0].field("Seat"), "the seat of a silent worker, because other seats are reassigned only if all runs that hit no limit agree", "%d", next[0].Seat)
 	} else if j.disputes(limited) {
-		j.deviatef(next[0].field("Seat"), "a seat that fell silent: in a rate pool a validator's limit is disputed", "%d", next[0].Seat)
+		j.deviatef(next[0].field("Seat"), "the seat of a silent worker, because a rate pool does not replace a validator that hit a limit", "%d", next[0].Seat)
 	}
 	var opened int64
 	for _, h := range holders {
@@ -105,7 +106,7 @@ func (j *judge) passOn(holders, next []at) (after []at, given, left int) {
 		if int64(a.Seat) != int64(seat) {
 			break
 		}
-		j.after(a.field("AssignedAt"), a.AssignedAt, "all commitments of the round", opened)
+		j.after(a.field("AssignedAt"), a.AssignedAt, "the round's last commitment", opened)
 		if fresh {
 			holders = append(holders, a)
 			given++
@@ -118,7 +119,8 @@ func (j *judge) passOn(holders, next []at) (after []at, given, left int) {
 	return holders, given, left
 }
 
-// spared decides where nobody builds again for the runs that hit a limit. If it returns false, others do.
+// spared ends the build as judged if only the builder hit a limit, and k + 1 validators agree. It reports whether it ended
+// the build.
 func (j *judge) spared(parties []at) bool {
 	if !j.has(build.RuleLimitedRunsSetAside) {
 		return false
@@ -138,19 +140,20 @@ func (j *judge) spared(parties []at) bool {
 	return true
 }
 
-// stuck notes that seats whose runs hit a limit could not pass on.
+// stuck adds a note to the report if runs that hit a limit were not replaced, although the permutation had workers left.
 func (j *judge) stuck(limited []at) {
 	last := -1
 	for _, a := range j.attempts.seats {
 		last = max(last, place(j.b.Names, a.Attempt))
 	}
 	if !j.ending.ranOut && last+4 < len(j.b.Names) && j.ending.passed <= int(min(j.b.Terms.Validators, build.MaxSeats)) {
-		j.notChecked("that nobody else was there for %d runs that hit a limit", len(limited))
+		j.notChecked("that no other worker was available to replace %d runs that hit a limit", len(limited))
 	}
 }
 
-// ranOut reports whether the names were used up by a search for somebody to take the seat of a run that hit a limit.
-// The record cannot show that they were away, and ranOut notes that. last is the place of the last seat's name.
+// ranOut reports whether the permutation was used up in the search for a worker to replace a run that hit a limit. The
+// record cannot show that the skipped workers were unavailable, so ranOut adds a note. last is the last validator's index in
+// the permutation.
 func (j *judge) ranOut(last int) bool {
 	b := j.b
 	if !j.has(build.RuleLimitedRunsSetAside) || b.Panelled || int(b.NextName) != len(b.Names) || last+4 >= len(b.Names) ||
@@ -162,11 +165,12 @@ func (j *judge) ranOut(last int) bool {
 	if len(waiting) == 0 || j.disputes(waiting) || !one && !slices.ContainsFunc(waiting, j.leftBehind) {
 		return false
 	}
-	j.notChecked("that the last %d names were away or without stake at their turn, so that none was left for a panel", len(b.Names)-last-1)
+	j.notChecked("that the last %d drawn workers were offline or short of stake at their turn, so that none was left for a panel", len(b.Names)-last-1)
 	return true
 }
 
-// leftBehind reports whether a lower seat passed on after this run that hit a limit was assigned. A builder's turn comes last.
+// leftBehind reports whether a lower seat was reassigned after the given run, which hit a limit, was assigned. The builder's
+// seat counts as the highest.
 func (j *judge) leftBehind(run at) bool {
 	return slices.ContainsFunc(j.attempts.seats, func(before at) bool {
 		next := slices.IndexFunc(j.attempts.seats, func(a at) bool { return a.Seat == before.Seat && a.index > before.index })

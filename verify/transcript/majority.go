@@ -6,7 +6,8 @@ import (
 	"gavel/raftfsm/build"
 )
 
-// This file has PROTOCOL 8.4 and 8.5. It is implemented from that text, without calling the state machine.
+// This file checks majorities and suspensions (PROTOCOL 8.4 and 8.5). It follows that text, and does not call the state
+// machine.
 
 // recheckOf returns the opened recheck of an attempt's worker.
 func (j *judge) recheckOf(a at) (at, bool) {
@@ -24,7 +25,7 @@ func (j *judge) wavers(a at) bool {
 	return ok && j.differs(a, r)
 }
 
-// opened returns all opened runs but rechecks, in the order of the attempts.
+// opened returns all opened runs except rechecks, in the order of the attempts.
 func (j *judge) opened() (out []at) {
 	for i := range j.b.Attempts {
 		if a := (at{&j.b.Attempts[i], i}); a.opened() && a.Round != build.RoundRecheck {
@@ -34,7 +35,8 @@ func (j *judge) opened() (out []at) {
 	return out
 }
 
-// contradicted reports whether two or more machines, and no fewer than have a result, agree on another one.
+// contradicted reports whether at least two machines agree on another result, and are at least as many as the machines with
+// this result.
 func (j *judge) contradicted(result [32]byte) bool {
 	with, against := 0, map[[32]byte]int{}
 	for _, a := range j.opened() {
@@ -52,7 +54,8 @@ func (j *judge) contradicted(result [32]byte) bool {
 	return false
 }
 
-// uncontradicted replaces a contradicted result by that of the largest group, or by none.
+// uncontradicted replaces a contradicted result with the result of the largest group. If that is not allowed, the build ends
+// as unverified.
 func (j *judge) uncontradicted() {
 	e := &j.ending
 	if !j.has(build.RuleNeverContradicted) || !e.delivers || !j.contradicted(e.result) {
@@ -79,13 +82,13 @@ func (j *judge) uncontradicted() {
 	e.verdict, e.delivers, e.result = build.Unverified, false, [32]byte{}
 }
 
-// byMajority reports whether a majority decides where no panel can.
+// byMajority reports whether a simple majority may decide the build when there is no panel of three.
 func (j *judge) byMajority() bool {
 	return j.has(build.RuleMajorityDecides) && j.house && j.b.Contest == nil
 }
 
-// majority returns the result that two or more machines have, and more than half of those whose run ended.
-// Builder and validators count for it only if their recheck has it too.
+// majority returns the result that has at least two votes, and more than half of the runs that hit no limit. The builder and
+// the validators vote only if their recheck repeats their result.
 func (j *judge) majority(runs []at) (result [32]byte, ok bool) {
 	ended, votes := 0, map[[32]byte]int{}
 	for _, a := range runs {
@@ -105,7 +108,7 @@ func (j *judge) majority(runs []at) (result [32]byte, ok bool) {
 	return result, false
 }
 
-// tied reports whether a panel of one or two seats is asked.
+// tied reports whether the first round has no majority, so that a panel of one or two must break the tie.
 func (j *judge) tied() bool {
 	if !j.byMajority() {
 		return false
@@ -114,8 +117,8 @@ func (j *judge) tied() bool {
 	return !decided
 }
 
-// outvote ends a build of a house pool of whose panel fewer than three seats opened. seated is how many
-// were asked.
+// outvote decides a build of a private pool by majority, when fewer than three panel members opened a result. seated is the
+// number of panel members that were asked.
 func (j *judge) outvote(seated int) {
 	opened, _ := j.openedPanel()
 	if result, ok := j.majority(j.opened()); ok {
@@ -129,7 +132,7 @@ func (j *judge) outvote(seated int) {
 	}
 }
 
-// suspended checks the list of suspended workers, and that they worked only where nobody else could.
+// suspended checks the list of suspended workers, and that they were used only when no other worker was available.
 func (j *judge) suspended() {
 	b := j.b
 	if len(b.Suspended) == 0 {
@@ -145,7 +148,7 @@ func (j *judge) suspended() {
 		}
 	}
 	if !slices.Equal(listed, b.Suspended) {
-		j.deviatef("Build.Suspended", "eligible workers of a house pool, in their order", "%d workers", len(b.Suspended))
+		j.deviatef("Build.Suspended", "only eligible workers of a private pool, in the order of Build.Eligible", "%d workers", len(b.Suspended))
 	}
 	for _, a := range j.attempts.builders {
 		delete(others, a.Worker)
@@ -155,10 +158,10 @@ func (j *judge) suspended() {
 	}
 	for _, a := range j.attempts.panel {
 		if slices.Contains(listed, a.Worker) && (len(j.attempts.panel) > 1 || j.attempts.winner == nil || !j.tied()) {
-			j.deviate(a.field("Worker"), "a panel seat that is not suspended, unless it breaks a tie alone", show(a.Worker))
+			j.deviate(a.field("Worker"), "a worker that is not suspended, unless it is the only panel member and breaks a tie", show(a.Worker))
 		}
 	}
-	j.notChecked("that %d eligible workers were suspended: that follows from earlier builds", len(b.Suspended))
+	j.notChecked("that %d eligible workers were suspended: their suspension follows from earlier builds", len(b.Suspended))
 }
 
 // suspendedLast returns a permutation with the suspended workers at its end.

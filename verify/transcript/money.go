@@ -9,7 +9,7 @@ import (
 	"gavel/raftfsm/wire"
 )
 
-// movement is a transfer that the rules demand.
+// movement is a transfer that the rules require.
 type movement struct {
 	purpose  string
 	from, to [32]byte
@@ -23,7 +23,7 @@ func (j *judge) money() {
 	priority := int64(b.Terms.Priority)
 	j.between("Build.PriorityCharge", int64(b.PriorityCharge), 0, max(0, priority))
 	if b.PriorityCharge > 0 {
-		j.notChecked("the charge of %v for the build's place in the queue: it depends on who waited behind it", b.PriorityCharge)
+		j.notChecked("the charge of %v for the build's place in the queue: it depends on the builds that waited behind it", b.PriorityCharge)
 	}
 	price := j.payment()
 	if w := j.attempts.winner; w != nil && w.LackedBytes {
@@ -39,11 +39,11 @@ func (j *judge) money() {
 	j.fines(len(first), early)
 	j.balance()
 	if len(b.Transfers) > 0 {
-		j.proven("all %d transfers: purpose, accounts and amounts; all money that went into escrow has left it", len(b.Transfers))
+		j.proven("all %d transfers have the right purpose, accounts and amounts, and all money that went into escrow has left it", len(b.Transfers))
 	}
 }
 
-// intoEscrow returns the transfer into escrow at submission: T + e.
+// intoEscrow returns the transfer into escrow at submission: the budget plus the offer for priority.
 func (j *judge) intoEscrow() []movement {
 	t := &j.b.Terms
 	if t.Budget+t.Priority == 0 {
@@ -60,7 +60,7 @@ func (j *judge) split(first, last int) (early, settlement []build.Transfer) {
 	return all[first:at], all[at:]
 }
 
-// compare compares transfers with the demanded ones, one by one.
+// compare compares the recorded transfers with the required ones, one by one.
 func (j *judge) compare(field string, at int, want []movement, got []build.Transfer) {
 	if len(want) > len(got) {
 		for _, m := range want[len(got):] {
@@ -73,8 +73,8 @@ func (j *judge) compare(field string, at int, want []movement, got []build.Trans
 	}
 }
 
-// transfer compares one transfer with the demanded one, including its id: H("transfer" ‖ cluster ‖
-// build ‖ round ‖ purpose ‖ from ‖ to).
+// transfer compares one recorded transfer with the required one, including its id: H("transfer" ‖ cluster ‖ build ‖ round ‖
+// purpose ‖ from ‖ to).
 func (j *judge) transfer(field string, m movement, t *build.Transfer) {
 	expect(j, field+".Purpose", m.purpose, t.Purpose)
 	expect(j, field+".From", m.from, t.From)
@@ -91,7 +91,8 @@ func describe(m movement) string {
 	return fmt.Sprintf("%s of %v from %s to %s", m.purpose, m.amount, show(m.from)[:16], show(m.to)[:16])
 }
 
-// fee returns the fee for an attempt: f for each time that it always builds.
+// fee returns the fee for an attempt. If the environment is varied, validators and panel members build twice and earn
+// double.
 func (j *judge) fee(a at) escrow.Credits {
 	fee := j.runFee(a)
 	if j.b.Terms.Vary != 0 && a.Round != build.RoundRecheck && a.Seat != 0 {
@@ -103,8 +104,8 @@ func (j *judge) fee(a at) escrow.Credits {
 	return fee
 }
 
-// fees returns the fees that a build owes, in the order in which slashes pay them: the auctioneer,
-// validators, rechecks, the panel, before rules 6 the uploader. earners are the seats that earn one.
+// fees returns the fees that a build owes, in the order in which slashes pay them: the auctioneer, validators, rechecks, the
+// panel and, before rules version 6, the uploader. earners are the attempts that earn a fee.
 func (j *judge) fees(losses map[int]escrow.Credits) (dues []movement, earners []at) {
 	b := j.b
 	if j.house || j.ending.unpaid {
@@ -124,7 +125,7 @@ func (j *judge) fees(losses map[int]escrow.Credits) (dues []movement, earners []
 	if w := j.attempts.winner; w != nil && w.LackedBytes {
 		loses[w.Worker] = true
 	}
-	ends := j.ending.judged && !j.ending.atLimit // then workers that hit a limit get no fee
+	ends := j.ending.judged && !j.ending.atLimit // if true, workers that hit a limit get no fee
 	for _, kind := range []struct {
 		purpose  string
 		attempts []at
@@ -158,9 +159,9 @@ func (j *judge) fees(losses map[int]escrow.Credits) (dues []movement, earners []
 	return dues, earners
 }
 
-// settlement returns the transfers at the end of the build, in order. Slashes pay fees first, and
-// the rest of them goes to the treasury. Escrow pays the remaining fees, then the price or the
-// winner's debt, and the place in the queue. The rest returns to the requester.
+// settlement returns the transfers at the end of the build, in order. Slashes pay fees first, and their remainder goes to
+// the treasury. Escrow pays the remaining fees, the builder's price and the charge for priority. A negative price is paid by
+// the builder. Any money left in escrow returns to the requester.
 func (j *judge) settlement(price escrow.Credits) []movement {
 	b := j.b
 	var out []movement
@@ -199,7 +200,7 @@ func (j *judge) settlement(price escrow.Credits) []movement {
 		move(m)
 		rest -= m.amount
 	}
-	dispute := j.ending.instead // what it costs beyond slashes and fines
+	dispute := j.ending.instead // the cost of the dispute that slashes and fines do not cover
 	for _, d := range dues {
 		pay(d)
 		if disputed(d.purpose) {
@@ -262,17 +263,17 @@ func (j *judge) payment() escrow.Credits {
 	return 0
 }
 
-// debt limits what a winner owes to its stake, of which the fee of an upload that it left to another is
-// taken first.
+// debt caps a negative price, so that the winner owes at most its stake. If another worker had to upload for the winner,
+// that fee comes out of the stake first.
 func (j *judge) debt(price escrow.Credits) escrow.Credits {
 	return max(price, j.carriage()-j.b.Stake)
 }
 
-// earned returns what the builder earns for a right result.
+// earned returns the builder's pay for a correct result.
 func (j *judge) earned(w at) escrow.Credits { return j.guardedPrice(j.fullPrice(w)) }
 
-// fullPrice returns the worth less the reference, limited to [−R, R], or the payment from the lane's
-// clearing.
+// fullPrice returns the build's value minus the reference score, limited to plus or minus the reserve price. Without an
+// auction, it returns the price that the lane has set.
 func (j *judge) fullPrice(w at) escrow.Credits {
 	b := j.b
 	if price := j.lotteryPrice(); price > 0 {
@@ -295,7 +296,7 @@ func (j *judge) fullPrice(w at) escrow.Credits {
 	return max(-r, min(r, price))
 }
 
-// offered returns V of the finish with which a bid competes, and whether the bid promises that finish.
+// offered returns the build's value at the finish time by which a bid is ranked, and whether the bid promises that time.
 func (j *judge) offered(bid *build.Bid) (worth escrow.Credits, promised bool) {
 	switch {
 	case !j.has(build.RuleSpeedPromised):
@@ -307,8 +308,8 @@ func (j *judge) offered(bid *build.Bid) (worth escrow.Credits, promised bool) {
 	return j.value(bid.Finish), true
 }
 
-// metered returns, in a pool that meters, the rate times the median of the times that builder and
-// validators measured, at most R. In other pools it returns the rate.
+// metered returns the cost of the build at a rate. In a pool that charges by time, this is the rate times the median run
+// time, at most the reserve price. In other pools, the rate is the cost.
 func (j *judge) metered(rate escrow.Credits) escrow.Credits {
 	if w := j.attempts.winner; j.rated() && w != nil {
 		return j.cost(rate, j.paidTime(*w))
@@ -328,7 +329,7 @@ func (j *judge) metered(rate escrow.Credits) escrow.Credits {
 	if r := big.NewInt(int64(j.b.Terms.Reserve)); cost.Cmp(r) > 0 {
 		cost = r
 	}
-	j.notProven("the times that builder and validators measured: only they say so")
+	j.notProven("that the run times are true: the builder and the validators measured them, and nobody else can check them")
 	return escrow.Credits(cost.Int64())
 }
 
@@ -343,7 +344,7 @@ func (j *judge) sameShape() bool {
 	return len(shapes) <= 1
 }
 
-// balance checks that escrow ends with zero.
+// balance checks that the escrow account ends at zero.
 func (j *judge) balance() {
 	var in, out big.Int
 	for i := range j.b.Transfers {
@@ -359,6 +360,6 @@ func (j *judge) balance() {
 		}
 	}
 	if in.Cmp(&out) != 0 {
-		j.deviatef("Build.Transfers", "as much out of escrow as into it", "%v in, %v out", &in, &out)
+		j.deviatef("Build.Transfers", "equal totals into and out of escrow", "%v in, %v out", &in, &out)
 	}
 }

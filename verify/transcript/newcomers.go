@@ -7,8 +7,8 @@ import (
 	"gavel/raftfsm/build"
 )
 
-// withNewcomers returns a permutation with the recorded names behind it, if they may be those of workers who came
-// to a private pool while the build ran. Each must hold a seat, in a domain that has no other part in the build.
+// withNewcomers appends the record's extra workers to the drawn permutation. These must be workers that joined a private
+// pool while the build ran. Each must hold a seat, and its independent party must have no other role in the build.
 func (j *judge) withNewcomers(drawn []build.Candidate) []build.Candidate {
 	b := j.b
 	if !j.house || !j.has(build.RuleNewcomersValidate) || len(b.Names) <= len(drawn) {
@@ -21,14 +21,14 @@ func (j *judge) withNewcomers(drawn []build.Candidate) []build.Candidate {
 		domain, _ := j.domainOf(c.Worker)
 		if eligible || !seated || domain != c.Domain || b.Operator != "" && j.operators[c.Worker] == b.Operator ||
 			slices.ContainsFunc(b.Attempts[:first], func(a build.Attempt) bool { return a.Domain == c.Domain && a.State != build.AttemptSilent }) {
-			j.deviate(fmt.Sprintf("Build.Names[%d]", len(drawn)+i), "a validator that came later, of an independent party with no other role in the build", show(c.Worker))
+			j.deviate(fmt.Sprintf("Build.Names[%d]", len(drawn)+i), "a validator that joined during the build, from an independent party with no other role in the build", show(c.Worker))
 		}
 	}
-	j.notChecked("the draw of %d validators that came while the build ran: the farm's log shows who was there", len(b.Names)-len(drawn))
+	j.notChecked("the draw of %d validators that joined while the build ran: the farm's log shows which workers were online", len(b.Names)-len(drawn))
 	return slices.Concat(drawn, b.Names[len(drawn):])
 }
 
-// lackedWorkers says that a build may have ended before its deadline, because no workers came for it.
+// lackedWorkers reports whether the build was allowed to end before its deadline, because the pool had too few workers.
 func (j *judge) lackedWorkers() bool {
 	if !j.has(build.RuleBuildsAwaitWorkers) || j.b.Reason != build.ReasonNoWorkers || len(j.b.Attempts) > 0 {
 		return false

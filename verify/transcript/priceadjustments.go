@@ -10,13 +10,13 @@ import (
 
 // This file checks the price ceiling and the fee adjustments of build.RulesGuarded, as PROTOCOL describes them.
 
-// owesForfeit reports whether a bid was not opened and its worker had no S free to pay for that.
+// owesForfeit reports whether a bid was not opened, and its worker had too little free stake to pay the fine.
 func (j *judge) owesForfeit(bid *build.Bid) bool {
 	return j.priced(build.RuleBidHoldsNothing) && j.b.RevealsDone && !bid.Revealed && bid.Skipped && j.b.Stake > 0
 }
 
-// ceiling checks that only an auction has a ceiling, that it opened early enough for one, and that the
-// winner's bid is within it.
+// ceiling checks the price ceiling. Only an auction that opened early enough may have one, and the winner's bid must not
+// exceed it.
 func (j *judge) ceiling() {
 	b := j.b
 	_, auctioned := j.proofs[build.PurposeAuctioneer]
@@ -29,11 +29,12 @@ func (j *judge) ceiling() {
 		if j.attempts.winner != nil && b.Price > b.Ceiling {
 			j.deviate("Build.Price", fmt.Sprintf("at most the ceiling of %v", b.Ceiling), show(b.Price))
 		}
-		j.notChecked("that few workers were free, and that the ceiling of %v is twice the going price", b.Ceiling)
+		j.notChecked("that few workers were free, and that the price ceiling of %v is twice the going price", b.Ceiling)
 	}
 }
 
-// keptBack checks that only a build that the sampling left out says that its builder did not deliver.
+// keptBack checks Build.KeptBack, which says that the builder did not deliver. Only a build that the sampling skipped may
+// have it set.
 func (j *judge) keptBack() {
 	w := j.attempts.winner
 	if !j.b.KeptBack {
@@ -46,10 +47,10 @@ func (j *judge) keptBack() {
 	if seed, made := j.seed(build.PurposeSample); made && j.t.Pool.Lane != build.LaneBatch && sampled(seed, j.b.Terms.SamplePPM) {
 		expect(j, "Build.KeptBack", false, j.b.KeptBack)
 	}
-	j.notChecked("that the builder did not deliver in time before validators were drawn")
+	j.notChecked("that the builder missed its upload deadline, which caused validators to be drawn")
 }
 
-// validatorsFees returns k·F, in a rate pool for the builder's time.
+// validatorsFees returns the fees of all k validators. In a rate pool, it uses the builder's run time.
 func (j *judge) validatorsFees() escrow.Credits {
 	fee := j.runFee(*j.attempts.winner)
 	if j.b.Terms.Vary != 0 {
@@ -58,8 +59,8 @@ func (j *judge) validatorsFees() escrow.Credits {
 	return escrow.Credits(min(j.b.Terms.Validators, build.MaxSeats)) * fee
 }
 
-// guardedPrice returns a builder's price within the ceiling, less the fees of validators that were drawn
-// because it did not deliver.
+// guardedPrice caps a builder's price at the ceiling. If validators were drawn because the builder did not deliver, it
+// subtracts their fees.
 func (j *judge) guardedPrice(price escrow.Credits) escrow.Credits {
 	if j.b.Ceiling > 0 {
 		price = min(price, j.b.Ceiling)
@@ -70,7 +71,8 @@ func (j *judge) guardedPrice(price escrow.Credits) escrow.Credits {
 	return price
 }
 
-// sparedFees returns ⌊s·k·F⌋ for a build that was cancelled after its award.
+// sparedFees returns the validators' fees times the sampling rate, rounded down. A build owes this amount if it was
+// cancelled after its award.
 func (j *judge) sparedFees() escrow.Credits {
 	if !j.priced(build.RuleCancelPaysValidators) || !j.stopped() {
 		return 0
@@ -80,8 +82,8 @@ func (j *judge) sparedFees() escrow.Credits {
 	return escrow.Credits(fees.Int64())
 }
 
-// shareDispute raises each fine to an equal share of the fees of rechecks and a full panel. Seats without
-// a stake count, and owe their share.
+// shareDispute raises each fine to an equal share of the fees for rechecks and a full panel. Workers without a locked stake
+// count among the sharers, and owe their share as a debt.
 func (j *judge) shareDispute(losses map[int]escrow.Credits) {
 	if !j.priced(build.RuleFinesPayDispute) || j.b.Contest != nil {
 		return

@@ -12,19 +12,19 @@ import (
 	"gavel/raftfsm/wire"
 )
 
-// This file has build.RuleRates, and the sizes and settings that go with it. It is implemented from the
-// protocol's text, without calling the state machine.
+// This file checks rate pools (build.RuleRates), declared sizes and pool settings. It follows the protocol's text, and does
+// not call the state machine.
 
 // rated reports whether the pool pays by rate and time.
 func (j *judge) rated() bool { return j.t.Pool.Lane == build.LaneRate }
 
-// ownParams checks the pool's settings and the declared size. From then on the judge has the parameters
-// as they hold for this build.
+// ownParams checks the pool's settings and the declared size. It then replaces the parameters in j.t with those that apply
+// to this build.
 func (j *judge) ownParams() {
 	t := *j.t
 	s, p := &t.Pool.Settings, &t.Params
 	if *s != (build.Settings{}) && (j.house || !j.has(build.RulePoolSettings)) {
-		j.deviate("Pool.Settings", "none in a private pool, or before rules 9", "some")
+		j.deviate("Pool.Settings", "no settings in a private pool, or before rules version 9", "settings")
 	}
 	if s.OwnFees {
 		p.AuctioneerFee, p.ValidatorFee, p.UploadFee = s.AuctioneerFee, s.ValidatorFee, s.UploadFee
@@ -43,14 +43,14 @@ func (j *judge) ownParams() {
 	}
 }
 
-// size checks the ranges of the declared size, which a rate pool demands.
+// size checks the ranges of the declared size. A rate pool requires a size.
 func (j *judge) size() {
 	s := j.b.Terms.Size
 	if s == (build.Size{}) && !j.rated() {
 		return
 	}
 	if !j.has(build.RuleDeclaredSize) {
-		j.deviate("Build.Terms.Size", "none before rules 9", "one")
+		j.deviate("Build.Terms.Size", "no declared size before rules version 9", "a declared size")
 	}
 	j.between("Build.Terms.Size.Millis", s.Millis, 1, j.b.Terms.TimeoutMillis)
 	j.between("Build.Terms.Size.CPUMillis", int64(s.CPUMillis), 1, 1_024_000)
@@ -90,7 +90,7 @@ func (j *judge) cost(rate escrow.Credits, millis int64) escrow.Credits {
 	return escrow.Credits(cost.Int64())
 }
 
-// mostFee returns the most that one run on a seat can earn.
+// mostFee returns the highest fee that a validator can earn for one run.
 func (j *judge) mostFee() escrow.Credits {
 	if !j.rated() {
 		return j.t.Params.ValidatorFee
@@ -98,7 +98,8 @@ func (j *judge) mostFee() escrow.Credits {
 	return j.cost(j.t.Pool.Rate.ValidatorRate, j.limit())
 }
 
-// paidTime returns the lower median of the declaration and of the times that others reported.
+// paidTime returns the run time for which an attempt is paid: the lower median of the declared time and the times that other
+// workers reported.
 func (j *judge) paidTime(a at) int64 {
 	b := j.b
 	if j.stopped() {
@@ -110,8 +111,8 @@ func (j *judge) paidTime(a at) int64 {
 	return lowerMedian(append(j.othersTimes(a), b.Terms.Size.Millis))
 }
 
-// othersTimes returns the times that others reported in the first round and on panels. A report counts up to the
-// limit, and up to the farm time of its assignment and 2 s, for each row.
+// othersTimes returns the run times that other workers reported in the first round and on panels. Each time is capped at the
+// run's limit. It is also capped at the assignment's duration in farm time plus 2 s, multiplied by the number of rows.
 func (j *judge) othersTimes(a at) (times []int64) {
 	for _, o := range slices.Concat(j.attempts.builders, j.attempts.seats, j.attempts.panel, j.attempts.kin) {
 		if reported := int64(o.Opening.Work.Millis); o.opened() && o.Worker != a.Worker && reported > 0 {
@@ -121,7 +122,7 @@ func (j *judge) othersTimes(a at) (times []int64) {
 	return times
 }
 
-// lowerMedian returns 0 if there are no times.
+// lowerMedian returns the median, or the lower of the two middle values. It returns 0 if there are no times.
 func lowerMedian(times []int64) int64 {
 	if len(times) == 0 {
 		return 0
@@ -129,7 +130,7 @@ func lowerMedian(times []int64) int64 {
 	return slices.Sorted(slices.Values(times))[(len(times)-1)/2]
 }
 
-// runFee returns what one run of an attempt earns on a seat.
+// runFee returns the validator fee for one run of an attempt.
 func (j *judge) runFee(a at) escrow.Credits {
 	if !j.rated() {
 		return j.t.Params.ValidatorFee
@@ -137,7 +138,7 @@ func (j *judge) runFee(a at) escrow.Credits {
 	return j.cost(j.t.Pool.Rate.ValidatorRate, j.paidTime(a))
 }
 
-// limitFines adds the fines of runs that hit a limit, in a build whose result hit none.
+// limitFines adds fines for runs that hit a limit although the build's result did not. It applies only to rate pools.
 func (j *judge) limitFines(losses map[int]escrow.Credits) {
 	if !j.rated() {
 		return
@@ -151,7 +152,7 @@ func (j *judge) limitFines(losses map[int]escrow.Credits) {
 		if _, loses := losses[a.index]; loses || !a.limited() || !a.opened() {
 			continue
 		}
-		losses[a.index] = 0 // it earns no fee either
+		losses[a.index] = 0 // an entry, even of 0, cancels the worker's fee
 		unchecked := a.Round == build.RoundFirst && a.Seat == 0 && j.b.Terms.SamplePPM < ppm
 		if j.staked(a.index) && len(j.b.Terms.Warm) == 0 && (2*j.paidTime(a) <= j.limit() || unchecked) {
 			losses[a.index] = min(j.b.Stake, j.runFee(a))
@@ -159,14 +160,14 @@ func (j *judge) limitFines(losses map[int]escrow.Credits) {
 	}
 }
 
-// unpaidRecheck reports whether an attempt is the recheck of a party whose first run hit no limit, in a build
-// that is judged to hit one.
+// unpaidRecheck reports whether an attempt is a recheck that earns no fee. That is so in a rate pool if the panel found that
+// the command hits a limit, but this worker's first run did not.
 func (j *judge) unpaidRecheck(a at) bool {
 	return j.rated() && a.Round == build.RoundRecheck && j.ending.judged && j.ending.atLimit &&
 		slices.ContainsFunc(j.firstParties(), func(p at) bool { return p.Worker == a.Worker && !p.limited() })
 }
 
-// rateAward checks the builder of a rate pool and its rate, against the leading asks that the record keeps.
+// rateAward checks the builder of a rate pool and its rate against the lowest asks, which the record keeps.
 func (j *judge) rateAward() {
 	b, w := j.b, j.attempts.winner
 	expect(j, "Build.Allotted", [32]byte{}, b.Allotted)
@@ -179,7 +180,7 @@ func (j *judge) rateAward() {
 		expect(j, "Build.Epoch", 0, b.Epoch)
 		expect(j, "Build.Share", 0, b.Share)
 		if drawn {
-			j.deviate("Build.Draws", "no draw of a builder, because no builder followed from it", show(build.PurposeBuilder))
+			j.deviate("Build.Draws", "no draw of a builder, because the build has no builder", show(build.PurposeBuilder))
 		}
 		return
 	}
@@ -214,16 +215,16 @@ func (j *judge) rateAward() {
 	expect(j, w.field("Worker"), among[winner].Worker, w.Worker)
 	expect(j, "Build.Price", among[winner].Price, b.Price)
 	expect(j, "Build.Share", rate, b.Share)
-	j.proven("the award: the builder's ask is among the lowest of the record, and its rate is the next operator's")
-	j.notChecked("that these were the lowest asks of free workers after epoch %d: the log has the asks", b.Epoch)
-	j.notProven("the times that builder and validators reported: only they say so")
+	j.proven("the award: the builder's ask is among the lowest recorded asks, and the builder is paid the next operator's rate")
+	j.notChecked("that the recorded asks were the lowest of all free workers after epoch %d: the log has the asks", b.Epoch)
+	j.notProven("that the run times are true: the builder and the validators reported them, and nobody else can check them")
 }
 
-// noAuctioneer checks that the fields are empty which only a sealed auction has.
+// noAuctioneer checks that the fields of a sealed auction are empty.
 func (j *judge) noAuctioneer() {
 	b := j.b
 	if b.Invitation != nil {
-		j.deviate("Build.Invitation", "none, because nobody bids", "one")
+		j.deviate("Build.Invitation", "no invitation, because this build has no auction", "an invitation")
 	}
 	expect(j, "Build.Penalties", 0, len(b.Penalties))
 	expect(j, "Build.BiddingDone", false, b.BiddingDone)
@@ -233,8 +234,8 @@ func (j *judge) noAuctioneer() {
 	expect(j, "Build.Reference", 0, b.Reference)
 }
 
-// leadingAsks checks that the asks are of eligible workers of different operators, in the order of rate, then
-// of H("tie" ‖ σ ‖ operator).
+// leadingAsks checks that the asks come from eligible workers of different operators. They must be sorted by rate, then by
+// H("tie" ‖ σ ‖ operator).
 func (j *judge) leadingAsks() {
 	b := j.b
 	expect(j, "Build.Earner", [32]byte{}, b.Earner)
@@ -246,16 +247,16 @@ func (j *judge) leadingAsks() {
 	for i, ask := range b.Bids {
 		domain, eligible := j.eligible[ask.Worker]
 		if operator := j.operators[ask.Worker]; !eligible || seen[operator] {
-			j.deviate(bidField(i, "Worker"), "an eligible worker, and one of each operator", show(ask.Worker))
+			j.deviate(bidField(i, "Worker"), "an eligible worker whose operator has no other ask in the list", show(ask.Worker))
 		} else {
 			seen[operator] = true
 		}
 		if want := (build.Bid{Worker: ask.Worker, Domain: domain, Revealed: true, Price: ask.Price}); ask != want {
-			j.deviate(fmt.Sprintf("Build.Bids[%d]", i), "an open ask, with only its worker, party and rate", "more")
+			j.deviate(fmt.Sprintf("Build.Bids[%d]", i), "a public ask that has only a worker, an independent party and a rate", "other values")
 		}
 		j.between(bidField(i, "Price"), int64(ask.Price), 0, int64(j.t.Pool.Rate.ValidatorRate))
 		if i > 0 && cmp.Or(cmp.Compare(b.Bids[i-1].Price, ask.Price), bytes.Compare(tie(i-1), tie(i))) > 0 {
-			j.deviate(bidField(i, "Price"), "asks in the order of rate, then of their ties", show(ask.Price))
+			j.deviate(bidField(i, "Price"), "asks sorted by rate, then by their tie-break hash", show(ask.Price))
 		}
 	}
 }

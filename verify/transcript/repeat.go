@@ -7,8 +7,8 @@ import (
 	"gavel/raftfsm/escrow"
 )
 
-// This file has the rules since build.RulesRepeat, PROTOCOL section 8.1. They are implemented from
-// that text, without calling the state machine.
+// This file checks the verdict rules since build.RulesRepeat (PROTOCOL 8.1). It follows that text, and does not call the
+// state machine.
 
 // same reports whether two results of the first round agree. Results that hit a limit agree,
 // whichever limit it was.
@@ -28,7 +28,7 @@ func (j *judge) differs(first, second at) bool {
 	return !j.has(build.RuleLimitsDoNotVote) || !first.limited() && !second.limited()
 }
 
-// decideRepeat decides by the opened seats of the panel. Those that hit a limit have no vote.
+// decideRepeat computes the verdict from the panel's opened results. Runs that hit a limit have no vote.
 func (j *judge) decideRepeat(parties []at) {
 	opened, _ := j.openedPanel()
 	var voters []at
@@ -89,8 +89,8 @@ func (j *judge) decideRepeat(parties []at) {
 	j.withoutJudgement(build.EnvironmentDependent)
 }
 
-// guilty slashes the parties that twice got the same result, but not the judged one. It slashes
-// nobody if any party's own results differ or the panel disagrees.
+// guilty slashes the workers that got the same wrong result twice. It slashes nobody if any worker's two results differ, or
+// if the panel is not unanimous.
 func (j *judge) guilty(parties, voters []at, judged [32]byte) {
 	if j.rowsBelied(judged) {
 		return
@@ -119,8 +119,8 @@ func (j *judge) guilty(parties, voters []at, judged [32]byte) {
 	}
 }
 
-// losses returns what attempts lose of their stake, by index: S if slashed, and a fine for others
-// that differ from the panel's result.
+// losses returns how much stake each attempt loses, by index. A slashed attempt loses the build's whole stake. Other
+// attempts whose result differs from the panel's pay a fine.
 func (j *judge) losses() map[int]escrow.Credits {
 	out := map[int]escrow.Credits{}
 	if j.house {
@@ -132,7 +132,7 @@ func (j *judge) losses() map[int]escrow.Credits {
 		case j.staked(i):
 			out[i] = j.b.Stake
 		default:
-			out[i] = 0 // it owes its stake, and earns no fee
+			out[i] = 0 // the worker owes its stake as a debt, and earns no fee
 		}
 	}
 	if !j.has(build.RuleOddResultFined) || !j.ending.judged || j.ending.atLimit {
@@ -142,7 +142,7 @@ func (j *judge) losses() map[int]escrow.Credits {
 	if w := j.attempts.winner; w != nil {
 		seats = append(seats, *w)
 	}
-	var spared []int // they share no dispute
+	var spared []int // attempts excused by a warm cache, which pay no share of the dispute
 	for _, a := range seats {
 		if _, slashed := out[a.index]; slashed || !a.opened() || a.limited() || a.result() == j.ending.found {
 			continue
@@ -155,7 +155,7 @@ func (j *judge) losses() map[int]escrow.Credits {
 			continue
 		}
 		if !j.staked(a.index) || j.excused(a) {
-			out[a.index] = 0 // it earns no fee either
+			out[a.index] = 0 // an entry, even of 0, cancels the worker's fee
 			continue
 		}
 		fine := j.fineOf(a)
@@ -172,13 +172,13 @@ func (j *judge) losses() map[int]escrow.Credits {
 	}
 	j.shareDispute(out)
 	for _, i := range spared {
-		out[i] = 0 // it earns no fee either
+		out[i] = 0 // an entry, even of 0, cancels the worker's fee
 	}
 	return out
 }
 
-// deterrent returns twice the profit that a forger could have expected, given the builder's pay, and how much of
-// that is for the value at risk. The odds are those from which the stake is computed.
+// deterrent returns twice the expected profit of a forger with the builder's pay. added is the part that comes from the
+// value at risk. It uses the same probabilities as the computation of the stake.
 func (j *judge) deterrent(w at) (all, added escrow.Credits) {
 	t := &j.b.Terms
 	price := max(0, j.earned(w), j.bidPrice())
@@ -194,8 +194,8 @@ func (j *judge) deterrent(w at) (all, added escrow.Credits) {
 	return all, all - plain
 }
 
-// wages returns the winner's pay. For a result that others confirmed it is the price, even if
-// nobody could store the result.
+// wages returns the winner's pay. If other workers confirmed the result, the winner gets its price even if nobody could
+// store the result.
 func (j *judge) wages(w at) escrow.Credits {
 	confirmed := j.ending.judged || j.ending.agreed
 	right := w.result() == j.ending.result || w.limited() && j.ending.atLimit

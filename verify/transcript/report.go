@@ -7,7 +7,7 @@ import (
 	"gavel/raftfsm/build"
 )
 
-// Deviation is a field of the record that differs from what the rules demand.
+// Deviation is a violation: a field of the record whose value differs from the one that the rules require.
 type Deviation struct {
 	Field string // as in build.Transcript, such as "Build.Attempts[2].Slashed"
 	Want  string // the required value
@@ -25,17 +25,16 @@ type Signature struct {
 	Signature [48]byte
 }
 
-// Report is the result of a judgement.
+// Report is the result of Judge.
 type Report struct {
 	Transcript *build.Transcript
 	Facts      Facts
 	Deviations []Deviation
-	// Signatures are the group's signatures. They are verified, or, with Trust.Defer, the caller
-	// must verify them.
+	// Signatures are the group's signatures. Judge has verified them, unless Trust.Defer is set. Then the caller must verify
+	// them.
 	Signatures []Signature
-	// Proven lists what was recomputed; it means nothing if there are deviations. NotProven lists
-	// what the reader needs more data for. NotChecked lists what one build's record cannot show,
-	// but a replay of the log can.
+	// Proven lists the facts that were recomputed; it means nothing if there are violations. NotProven lists facts that need
+	// more data from the reader. NotChecked lists facts that only a replay of the log can show.
 	Proven, NotProven, NotChecked []string
 }
 

@@ -6,8 +6,8 @@ import (
 	"gavel/raftfsm/build"
 )
 
-// roster checks that the transcript's coordinators are one of the cluster's rosters. If the chain
-// names the transcript's group key, they must be the roster that had this key.
+// roster checks that the transcript's coordinators are one of the cluster's rosters. If a roster change names the
+// transcript's group key, they must be the roster that had this key.
 func (j *judge) roster(f *Founding) {
 	first, last := 0, len(f.Rosters)
 	for i := range f.Rosters {
@@ -23,18 +23,18 @@ func (j *judge) roster(f *Founding) {
 			return
 		}
 	}
-	want := "those of the genesis or of a later roster"
+	want := "the coordinators of the genesis or of a later roster"
 	switch {
 	case last == 0:
-		want = fmt.Sprintf("the %d of the genesis", len(f.Coordinators))
+		want = fmt.Sprintf("the %d coordinators of the genesis", len(f.Coordinators))
 	case first == last:
-		want = fmt.Sprintf("those of roster %d, which had this group key", first)
+		want = fmt.Sprintf("the coordinators of roster %d, which had this group key", first)
 	}
-	j.deviatef("Coordinators", want, "%d, which differ", len(j.t.Coordinators))
+	j.deviatef("Coordinators", want, "a different list of %d", len(j.t.Coordinators))
 }
 
-// stranded checks a build that ended because its group was lost: it has no result, nobody is
-// slashed or paid, and the requester has the whole escrow back.
+// stranded checks a build that ended because its coordinators were lost. The build has no result, nobody is slashed or paid,
+// and the requester gets the whole escrow back.
 func (j *judge) stranded() {
 	b := j.b
 	verdict := build.Failed
@@ -59,9 +59,9 @@ func (j *judge) stranded() {
 	j.compare("Build.Transfers", len(b.Transfers)-len(settlement), last, settlement)
 	for i := range early {
 		if t := &early[i]; t.From == j.escrow || t.To != j.treasury && t.To != b.Requester {
-			j.deviate(fmt.Sprintf("Build.Transfers[%d]", len(first)+i), "a worker's fine from before the end", t.Purpose)
+			j.deviate(fmt.Sprintf("Build.Transfers[%d]", len(first)+i), "only fines that workers paid before the build ended", t.Purpose)
 		}
 	}
 	j.proven("the build has no result, and its requester has paid nothing")
-	j.notChecked("that the coordinators that the build began with stopped answering, and its steps and fines until then: gavel audit replays them from the log")
+	j.notChecked("that the coordinators that the build began with stopped answering, and that its steps and fines until then are right: gavel audit replays them from the log")
 }

@@ -8,29 +8,30 @@ import (
 	"gavel/raftfsm/escrow"
 )
 
-// ending is the end of the build that follows from the openings by the rules.
+// ending is the outcome of the build, as recomputed from the opened results.
 type ending struct {
-	verdict  build.State // 0 if the record allows several, which are in among
+	verdict  build.State // 0 if the record allows several verdicts; among then lists them
 	among    []build.State
 	delivers bool
 	result   [32]byte
 	slashed  map[int]bool // attempts, by index
-	// agreed: all results of the first round are equal. judged: a panel decided for found.
-	// atLimit: that decision is that the command runs into a limit.
+	// agreed is true if all first-round results are equal. judged is true if a panel decided for the result in found.
+	// atLimit is true if the panel decided that the command hits a limit.
 	agreed, judged, atLimit bool
 	found                   [32]byte
 	passed                  int            // runs of validators that were set aside, because they hit a limit
-	instead                 escrow.Credits // the fee of the validator that made up for the builder
-	// confirmed are the odd results that a kind of machine confirms; nil if no panel judged a result.
+	instead                 escrow.Credits // the fee of the extra validator, if the builder hit a limit
+	// confirmed holds the dissenting results that workers of one kind confirmed. It is nil if no panel judged a result.
 	confirmed map[[32]byte]bool
 	kindFee   escrow.Credits
-	// ranOut: nobody was there to take the seat of a run that hit a limit, so no name is left for a panel.
+	// ranOut is true if the search to replace a run that hit a limit used up the permutation, so no worker is left for a
+	// panel.
 	ranOut bool
-	// displaced: the builder's result was to be delivered, and is contradicted.
+	// displaced is true if the builder's result would have been delivered, but other machines contradict it.
 	displaced bool
-	// unpaid: results differ between classes of tools.
+	// unpaid is true if results differ between classes of tools. Nobody is paid then.
 	unpaid bool
-	// panelSeats and panelled are the required fields of a panel.
+	// panelled and panelSeats are the required values of Build.Panelled and Build.PanelSeats.
 	panelled   bool
 	panelSeats uint32
 }
@@ -58,7 +59,7 @@ func (j *judge) validation() {
 			expect(j, "Build.NextName", 0, j.b.NextName)
 		}
 		if _, made := j.proofs[build.PurposeSeats]; made {
-			j.deviate("Build.Draws", "no draw of seats: the build was not sampled", show(build.PurposeSeats))
+			j.deviate("Build.Draws", "no draw of validators, because the build was not sampled", show(build.PurposeSeats))
 		}
 		if w.opened() {
 			j.deliver(build.Unsampled, w.result())
@@ -70,8 +71,8 @@ func (j *judge) validation() {
 	}
 	if !j.seats() {
 		j.ending.verdict = build.TooFew
-		j.noMore(j.attempts.rechecks, "too few were drawn")
-		j.noMore(j.attempts.panel, "too few were drawn")
+		j.noMore(j.attempts.rechecks, "too few validators were found")
+		j.noMore(j.attempts.panel, "too few validators were found")
 		return
 	}
 	j.firstRound()
@@ -82,8 +83,8 @@ func (j *judge) deliver(verdict build.State, result [32]byte) {
 	j.ending.verdict, j.ending.delivers, j.ending.result, j.ending.found = verdict, true, result, result
 }
 
-// deliverBuilders sets the delivered result for verdicts that confirm none: the builder's own, if
-// it opened one and was not slashed.
+// deliverBuilders sets a verdict that confirms no result. It delivers the builder's own result, if the builder opened one
+// and was not slashed.
 func (j *judge) deliverBuilders(verdict build.State) {
 	j.ending.verdict = verdict
 	if w := j.attempts.winner; w.opened() && !j.ending.slashed[w.index] {
@@ -97,8 +98,8 @@ func (j *judge) noMore(list []at, why string) {
 	}
 }
 
-// mismatches slashes workers whose opening does not match the commitment. The amount was held for
-// the worker's seat in the first round or the panel, whichever attempt it was.
+// mismatches slashes workers whose opening does not match their commitment. The slash always applies to the worker's attempt
+// in the first round or on the panel, because rechecks lock no stake.
 func (j *judge) mismatches() {
 	for i := range j.b.Attempts {
 		m := &j.b.Attempts[i]
@@ -112,7 +113,7 @@ func (j *judge) mismatches() {
 				break
 			}
 		}
-		j.notProven("that the opening lodged by %s did not match its commitment: enough coordinators signed this, and the log has their signatures", j.who(m.Worker))
+		j.notProven("that the result which %s revealed did not match its commitment: enough coordinators signed this, and the log has their signatures", j.who(m.Worker))
 	}
 }
 
@@ -123,7 +124,7 @@ func (j *judge) sampling() {
 		seed, made := j.seed(build.PurposeSample)
 		switch {
 		case !made:
-			j.deviate("Build.Draws", "the draw of the sampling", "none")
+			j.deviate("Build.Draws", "the sampling draw", "none")
 			return
 		case sampled(seed, j.b.Terms.SamplePPM), j.sampledAnyway(), j.across() && !j.once():
 			want = build.Sampled
@@ -131,18 +132,17 @@ func (j *judge) sampling() {
 			want = build.SampledOut
 		}
 	} else if _, made := j.proofs[build.PurposeSample]; made {
-		j.deviate("Build.Draws", "no draw of a sampling, because every build is validated", show(build.PurposeSample))
+		j.deviate("Build.Draws", "no sampling draw, because this build is always validated", show(build.PurposeSample))
 	}
 	expect(j, "Build.Sampling", want, j.b.Sampling)
 }
 
-// seats checks the validators against the permutation. It reports whether all seats were filled
-// until the end.
+// seats checks the validators against the permutation. It reports whether every seat had a worker at the end of the round.
 func (j *judge) seats() bool {
 	b, k := j.b, j.b.Terms.Validators
 	seed, made := j.seed(build.PurposeSeats)
 	if !made {
-		j.deviate("Build.Draws", "the draw of seats", "none")
+		j.deviate("Build.Draws", "the draw of the validators", "none")
 		return false
 	}
 	w := j.attempts.winner
@@ -159,12 +159,12 @@ func (j *judge) seats() bool {
 		}
 		before, taken := holders[a.Seat]
 		switch {
-		case late && !taken && a.Seat <= k: // it has been empty since the draw
+		case late && !taken && a.Seat <= k: // the seat has been empty since the draw
 		case i < int(k) && !late:
 			expect(j, a.field("Seat"), uint32(i+1), a.Seat)
-		case !taken && j.has(build.RuleLimitedRunsSetAside) && w.limited() && int64(a.Seat) == int64(k)+1: // it makes up for the builder
+		case !taken && j.has(build.RuleLimitedRunsSetAside) && w.limited() && int64(a.Seat) == int64(k)+1: // the extra seat for a builder that hit a limit
 		case !taken || !before.gone():
-			j.deviatef(a.field("Seat"), "a seat that fell silent", "%d", a.Seat)
+			j.deviatef(a.field("Seat"), "the seat of a worker that went silent", "%d", a.Seat)
 		}
 		holders[a.Seat] = a
 	}
@@ -177,10 +177,10 @@ func (j *judge) seats() bool {
 	}
 	j.ending.passed = j.passes()
 	if (empty > 1 || empty == 1 && missing > 0) && !j.has(build.RuleSilentTriedAgain) {
-		j.deviatef("Build.Attempts", "that the build ends as soon as one seat cannot be filled", "%d seats fell silent and were not filled, %d never were", empty, missing)
+		j.deviatef("Build.Attempts", "at most one empty seat, because the build ends when a seat cannot be filled", "%d seats left empty by silent workers, and %d seats never filled", empty, missing)
 	}
 	full := missing == 0 && empty == 0
-	_, extra := holders[k+1] // the seat that makes up for a builder is given after the openings
+	_, extra := holders[k+1] // the extra seat for a builder that hit a limit is filled after the results are opened
 	setAside := slices.ContainsFunc(j.attempts.seats, func(a at) bool { return a.State == build.AttemptLimited })
 	j.ending.ranOut = full && j.ranOut(last)
 	j.nextName(last, !full || j.ending.ranOut)
@@ -188,38 +188,37 @@ func (j *judge) seats() bool {
 		switch {
 		case a.gone() && a.index != w.index:
 		case full && a.State != build.AttemptOpened && a.State != build.AttemptMismatched:
-			j.deviate(a.field("State"), "opened, or found not to match its commitment", stateName(a.State))
+			j.deviate(a.field("State"), "the state opened or mismatched", stateName(a.State))
 		case !full && a.opened() && (setAside || extra):
 		case !full && a.index == w.index && j.sampledAnyway():
 		case !full && a.State != build.AttemptCommitted && a.State != build.AttemptReleased:
-			j.deviate(a.field("State"), "committed or released, but not opened: seats were missing", stateName(a.State))
+			j.deviate(a.field("State"), "the state committed or released, because results are not opened while a seat is empty", stateName(a.State))
 		}
 	}
 	if skipped := last + 1 - len(j.attempts.seats); skipped > 0 {
-		j.notChecked("that %d names before the last seat's were away or without stake at their turn", skipped)
+		j.notChecked("that the %d drawn workers that were skipped as validators were offline or short of stake at their turn", skipped)
 	}
 	if full {
-		j.proven("%d validators hold the seats of the permutation in its order, silent ones replaced by the next names", k)
+		j.proven("%d validators were seated in the drawn order, and any silent one was replaced by the next drawn worker", k)
 	}
 	return full
 }
 
-// inOrder checks that an attempt's worker has a later place in the permutation than the one
-// before.
+// inOrder checks that an attempt's worker comes after index last in the permutation, and returns the new last index.
 func (j *judge) inOrder(a at, last int) int {
 	here := place(j.b.Names, a.Attempt)
 	if here <= last {
-		j.deviate(a.field("Worker"), fmt.Sprintf("a name of the permutation after place %d", last), fmt.Sprintf("%s, place %d", show(a.Worker), here))
+		j.deviate(a.field("Worker"), fmt.Sprintf("a worker that the draw put after place %d", last), fmt.Sprintf("%s, place %d", show(a.Worker), here))
 		return last
 	}
 	return here
 }
 
-// nextName checks the index of the first unused name: after the last used one, or the end of the
-// permutation if a seat could not be filled.
+// nextName checks Build.NextName, the first unused index of the permutation. If a seat could not be filled, the whole
+// permutation is used.
 func (j *judge) nextName(last int, exhausted bool) {
 	if len(j.attempts.panel) > 0 || j.b.Panelled {
-		return // the panel used the next names
+		return // seatPanel checks the field instead
 	}
 	want := uint32(last + 1)
 	if exhausted {
@@ -231,7 +230,7 @@ func (j *judge) nextName(last int, exhausted bool) {
 // firstParties returns builder and validators in the order of their seats.
 func (j *judge) firstParties() []at {
 	out := []at{*j.attempts.winner}
-	for seat := uint32(1); seat <= j.b.Terms.Validators+1; seat++ { // the last one makes up for the builder
+	for seat := uint32(1); seat <= j.b.Terms.Validators+1; seat++ { // seat k + 1 is the extra seat for a builder that hit a limit
 		for _, a := range j.attempts.seats {
 			if a.Seat == seat && !a.gone() {
 				out = append(out, a)
@@ -241,7 +240,7 @@ func (j *judge) firstParties() []at {
 	return out
 }
 
-// firstRound compares the results of the first round. If they differ, everybody must build again.
+// firstRound compares the results of the first round. If they differ, it checks the rechecks and the panel.
 func (j *judge) firstRound() {
 	parties := j.firstParties()
 	equal := true
@@ -259,12 +258,12 @@ func (j *judge) firstRound() {
 		return
 	}
 	if j.madeUp() {
-		j.noMore(j.attempts.rechecks, "a panel decides about runs that hit a limit")
+		j.noMore(j.attempts.rechecks, "a panel decides at once when runs hit a limit")
 		j.panel(parties)
 		return
 	}
 	if changed := j.recheck(parties); changed {
-		j.noMore(j.attempts.panel, "every recheck differs from its author's first result")
+		j.noMore(j.attempts.panel, "every recheck differs from its worker's first result")
 		j.deliverBuilders(build.NonDeterministic)
 		return
 	}
@@ -281,7 +280,7 @@ func (j *judge) recheck(parties []at) bool {
 			continue
 		}
 		if n >= len(again) {
-			j.deviatef("Build.Attempts", "a recheck by each worker that opened", "%d rechecks", len(again))
+			j.deviatef("Build.Attempts", "a recheck by each worker that revealed a result", "%d rechecks", len(again))
 			return false
 		}
 		r := again[n]
@@ -292,18 +291,17 @@ func (j *judge) recheck(parties []at) bool {
 		switch r.State {
 		case build.AttemptOpened, build.AttemptMismatched, build.AttemptSilent:
 		default:
-			j.deviate(r.field("State"), "opened, found not to match its commitment, or silent", stateName(r.State))
+			j.deviate(r.field("State"), "the state opened, mismatched or silent", stateName(r.State))
 		}
 		changed = changed && j.differs(a, r)
 	}
 	for _, r := range again[n:] {
-		j.deviate(r.field("Round"), "one recheck by each that opened", "one more")
+		j.deviate(r.field("Round"), "one recheck by each worker that revealed a result", "an extra recheck")
 	}
 	return changed
 }
 
-// panel checks the panel, which has the next domains of the permutation, and decides by its
-// openings.
+// panel checks that the panel consists of the next workers in the permutation, and computes the verdict from their results.
 func (j *judge) panel(parties []at) {
 	used := -1
 	for _, a := range j.attempts.seats {
@@ -332,8 +330,7 @@ func (j *judge) panel(parties []at) {
 	}
 }
 
-// panelSize returns the largest odd number that is at most 2k+1 and at most the number of domains
-// left.
+// panelSize returns the largest odd number that is at most 2k+1 and at most left, the number of unused independent parties.
 func panelSize(k uint32, left int) int {
 	size := int(min(2*int64(k)+1, int64(left)))
 	if size%2 == 0 {
@@ -342,9 +339,8 @@ func panelSize(k uint32, left int) int {
 	return size
 }
 
-// seatPanel checks that the panel has the next names after the last used one. It returns how many
-// of its seats count: the last one of an even panel does not, and a panel of fewer than three is
-// asked to build only to break a tie.
+// seatPanel checks that the panel consists of the workers after index used in the permutation. It returns how many seats
+// count. The last seat of an even panel does not count. A panel of fewer than three counts only if it breaks a tie.
 func (j *judge) seatPanel(used, size int) int {
 	seated, last, replacing := 0, used, false
 	for _, a := range j.attempts.panel {
@@ -355,7 +351,7 @@ func (j *judge) seatPanel(used, size int) int {
 		}
 		replacing = true
 		if before := j.seatBefore(a); before == nil || before.State != build.AttemptSilent {
-			j.deviatef(a.field("Seat"), "the next seat, or one that fell silent", "%d", a.Seat)
+			j.deviatef(a.field("Seat"), "the next seat, or the seat of a worker that went silent", "%d", a.Seat)
 		}
 	}
 	j.ending.panelled, j.ending.panelSeats = true, uint32(size)
@@ -382,18 +378,18 @@ func (j *judge) seatPanel(used, size int) int {
 		switch a.State {
 		case build.AttemptReleased:
 			if int64(a.Seat) <= int64(counts) {
-				j.deviate(a.field("State"), "opened, found not to match its commitment, or silent", stateName(a.State))
+				j.deviate(a.field("State"), "the state opened, mismatched or silent", stateName(a.State))
 			}
 		case build.AttemptOpened, build.AttemptMismatched, build.AttemptSilent:
 			if int64(a.Seat) > int64(counts) {
-				j.deviate(a.field("State"), "released: the seat does not count", stateName(a.State))
+				j.deviate(a.field("State"), "the state released, because the panel does not need this seat", stateName(a.State))
 			}
 		default:
-			j.deviate(a.field("State"), "opened, found not to match its commitment, silent or released", stateName(a.State))
+			j.deviate(a.field("State"), "the state opened, mismatched, silent or released", stateName(a.State))
 		}
 	}
 	if counts > 0 {
-		j.proven("a panel of %d holds the next names of the permutation in its order", counts)
+		j.proven("a panel of %d was seated from the next workers in the drawn order", counts)
 	}
 	return counts
 }
@@ -409,7 +405,7 @@ func (j *judge) seatBefore(a at) *at {
 	return before
 }
 
-// unfilled reports whether a seat of the panel fell silent and was not filled again.
+// unfilled reports whether a panel member went silent and was not replaced.
 func (j *judge) unfilled() bool {
 	last := map[uint32]build.AttemptState{}
 	for _, a := range j.attempts.panel {

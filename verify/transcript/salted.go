@@ -7,10 +7,10 @@ import (
 	"gavel/raftfsm/escrow"
 )
 
-// This file has build.RuleSaltedOutputs.
+// This file checks build.RuleSaltedOutputs, by which workers prove that they had the output bytes.
 
-// salted checks who is said to have lacked the outputs' bytes. That can be only an attempt in a pool with prices that
-// opened a delivered result with bytes, and neither a recheck nor the uploader.
+// salted checks which attempts are marked as LackedBytes. The mark is allowed only in a pool with prices, on an attempt that
+// opened the delivered, non-empty result. It is never allowed on a recheck or on the uploader.
 func (j *judge) salted() {
 	b, checked := j.b, false
 	for i := range b.Attempts {
@@ -21,30 +21,30 @@ func (j *judge) salted() {
 		}
 	}
 	if checked {
-		j.notChecked("whose salted digests fit the outputs' bytes: enough coordinators signed this, and the log has their signatures")
+		j.notChecked("which workers proved by a salted digest that they had the outputs: enough coordinators signed this, and the log has their signatures")
 	}
 }
 
-// lackingFine returns the fine of a worker that lacked the bytes.
+// lackingFine returns the fine of a worker that could not prove that it had the output bytes.
 func (j *judge) lackingFine(a at) escrow.Credits {
 	return min(j.b.Stake, max(j.fineOf(a), j.lapseFine(a)))
 }
 
-// withLacking adds the fines of validators and panel seats that lacked the bytes and lose nothing else.
+// withLacking adds fines for validators and panel members that lacked the output bytes, unless they already lose stake.
 func (j *judge) withLacking(losses map[int]escrow.Credits) map[int]escrow.Credits {
 	for _, a := range slices.Concat(j.attempts.seats, j.attempts.panel, j.attempts.kin) {
 		if _, loses := losses[a.index]; loses || !a.LackedBytes {
 			continue
 		}
-		if losses[a.index] = 0; j.staked(a.index) { // or else it owes the fine
+		if losses[a.index] = 0; j.staked(a.index) { // without a locked stake, the worker owes the fine as a debt
 			losses[a.index] = j.lackingFine(a)
 		}
 	}
 	return losses
 }
 
-// builderLacking returns the fine of a builder that lacked the bytes. It is taken from what its debt and the fee of
-// the upload have left of its stake. A builder that has lost stake for its result pays no more.
+// builderLacking returns the fine of a builder that lacked the output bytes. The fine is capped at the stake that remains
+// after the builder's debt and the upload fee. A builder that has lost stake for its result pays no more.
 func (j *judge) builderLacking(w at, price escrow.Credits, losses map[int]escrow.Credits) escrow.Credits {
 	if _, lost := losses[w.index]; lost || !w.LackedBytes {
 		return 0

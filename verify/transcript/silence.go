@@ -23,8 +23,9 @@ func (j *judge) mayRetry(worker [32]byte, n int) bool {
 	return j.has(build.RuleSilentTriedAgain) && had < tries
 }
 
-// lateSeat checks a seat that was given after the drawn names had run out. Its worker has the name that was added
-// for it, and its domain has no other part in the build. It is a newcomer, or may be tried again.
+// lateSeat checks a seat that was filled after the permutation was used up. The worker must be the one at index name of
+// Build.Names, and its independent party must have no other role in the build. It must be new to the pool, or be allowed a
+// retry.
 func (j *judge) lateSeat(a at, name int, drawn []build.Candidate) {
 	b, c := j.b, j.b.Names[name]
 	expect(j, a.field("Worker"), c.Worker, a.Worker)
@@ -33,17 +34,17 @@ func (j *judge) lateSeat(a at, name int, drawn []build.Candidate) {
 	newcomer := j.house && !eligible && (b.Operator == "" || j.operators[c.Worker] != b.Operator)
 	taken := slices.ContainsFunc(b.Attempts[:a.index], func(x build.Attempt) bool { return x.Domain == c.Domain && x.State != build.AttemptSilent })
 	if taken || !j.mayRetry(c.Worker, a.index) || !newcomer && !slices.Contains(drawn, c) {
-		j.deviate(fmt.Sprintf("Build.Names[%d]", name), "a newcomer or a drawn name that may be tried again, of an independent party with no other role in the build", show(c.Worker))
+		j.deviate(fmt.Sprintf("Build.Names[%d]", name), "a newly joined worker, or a drawn worker that may be tried again, from an independent party with no other role in the build", show(c.Worker))
 	}
 	madeUp := func(x at) bool { return x.State == build.AttemptLimited || x.Seat > b.Terms.Validators }
 	seed, _ := j.seed(build.PurposeSample)
-	openedFirst := j.sampledAnyway() && (b.KeptBack || !sampled(seed, b.Terms.SamplePPM)) // the builder's result, before the draw
+	openedFirst := j.sampledAnyway() && (b.KeptBack || !sampled(seed, b.Terms.SamplePPM)) // the builder's result was opened before the draw
 	if !newcomer && (openedFirst || slices.ContainsFunc(j.attempts.seats, madeUp)) {
-		j.deviate(a.field("Worker"), "no second try after a result was opened", show(a.Worker))
+		j.deviate(a.field("Worker"), "no retry of a worker after a result was opened", show(a.Worker))
 	}
 }
 
-// addedNames returns a permutation with the recorded names behind it, and checks the seat of each added name.
+// addedNames appends the record's extra workers to the drawn permutation, and checks the seat of each.
 func (j *judge) addedNames(drawn []build.Candidate) []build.Candidate {
 	added, seats := len(j.b.Names)-len(drawn), j.attempts.seats
 	if !j.has(build.RuleSilentTriedAgain) {
@@ -56,9 +57,9 @@ func (j *judge) addedNames(drawn []build.Candidate) []build.Candidate {
 	for i, a := range seats[len(seats)-added:] {
 		j.lateSeat(a, len(drawn)+i, drawn)
 	}
-	j.notChecked("the choice of %d validators after the drawn names had run out: the farm's log shows who was there", added)
+	j.notChecked("the choice of %d validators after the drawn workers had run out: the farm's log shows which workers were online", added)
 	return slices.Concat(drawn, j.b.Names[len(drawn):])
 }
 
-// drawnSeats returns the seats that were given to drawn names at their first turn.
+// drawnSeats returns the seats that were filled from the drawn permutation, without the late ones.
 func (s *sorted) drawnSeats() []at { return s.seats[:len(s.seats)-s.late] }

@@ -10,13 +10,13 @@ import (
 // This file checks the draws of builds for which some workers lack the stake (PROTOCOL 7.1 and 7.6). The other rules of
 // build.RulesSecured are in limited.go and supplements.go.
 
-// colluders returns how many of the domains that may be drawn are assumed to collude.
+// colluders returns how many of the given number of independent parties are assumed to collude.
 func (j *judge) colluders(others int) int {
 	return int(min(uint64(others), (uint64(j.t.Params.GammaPPM)*uint64(others)+ppm-1)/ppm))
 }
 
-// present checks how many domains could have served a build with a value at risk but for its stake. The
-// eligible ones are a part of them.
+// present checks Build.Present of a build with a value at risk. The field counts the independent parties that could have
+// served the build if stake were ignored, so it includes the eligible ones.
 func (j *judge) present() {
 	b := j.b
 	domains := max(b.Domains, b.Classes.Domains)
@@ -25,9 +25,9 @@ func (j *judge) present() {
 	case b.Contest != nil || b.Terms.ValueAtRisk == 0 || len(b.Eligible) == 0:
 		expect(j, "Build.Present", 0, b.Present)
 	case b.Present < domains || int64(b.Present-domains)*ppm > int64(j.t.Params.GammaPPM)*int64(b.Present):
-		j.deviatef("Build.Present", fmt.Sprintf("the %d eligible independent parties, and at most the share γ more", domains), "%d", b.Present)
+		j.deviatef("Build.Present", fmt.Sprintf("the %d eligible independent parties, plus others that are at most the share Params.GammaPPM of the total", domains), "%d", b.Present)
 	default:
-		j.notChecked("that %d independent parties could have served the build but for its stake", b.Present)
+		j.notChecked("that %d independent parties could have served the build if all had had enough stake", b.Present)
 	}
 }
 
@@ -40,14 +40,14 @@ func (j *judge) unstaked() {
 		case int64(n) <= last:
 			j.deviatef(field, fmt.Sprintf("an index above %d", last), "%d", n)
 		case int64(n) >= int64(len(j.b.Attempts)) || j.b.Attempts[n].Round == build.RoundRecheck || j.b.Attempts[n].Seat == 0 || j.b.Stake == 0:
-			j.deviatef(field, "a drawn seat, for which a stake is due", "%d", n)
+			j.deviatef(field, "the index of a validator's or panel member's attempt, in a build with a stake", "%d", n)
 		}
 		last = max(last, int64(n))
 	}
 	if n := len(j.b.Unstaked); n > 0 {
-		j.notChecked("that the stake of %d drawn workers was held elsewhere, and that they have paid since what they lost", n)
+		j.notChecked("that the stake of %d drawn workers was locked by other builds, and that they have since paid any fine or slash", n)
 	}
 }
 
-// staked reports whether an attempt's worker had a stake held for it.
+// staked reports whether stake was locked for an attempt.
 func (j *judge) staked(index int) bool { return !slices.Contains(j.b.Unstaked, uint32(index)) }

@@ -8,10 +8,10 @@ import (
 	"gavel/raftfsm/escrow"
 )
 
-// This file has who pays for a build since build.RulesSecured, PROTOCOL 9.1.
+// This file checks who pays for a build since build.RulesSecured (PROTOCOL 9.1).
 
-// slashPays reports whether slashes and fines may pay a fee. Since rules 6 auctioneer and validators are
-// always paid by the requester.
+// slashPays reports whether slashes and fines may pay a fee. Since rules version 6, the requester always pays the auctioneer
+// and the validators.
 func (j *judge) slashPays(purpose string) bool {
 	return !j.has(build.RuleRequesterAlwaysPays) || disputed(purpose)
 }
@@ -19,8 +19,8 @@ func (j *judge) slashPays(purpose string) bool {
 // disputed reports whether a fee is owed only because results differed.
 func disputed(purpose string) bool { return purpose == "recheck" || purpose == "panel" }
 
-// leftUpload reports whether a worker was asked for the delivered result and left the upload to another,
-// who was asked after it. A validator or a panel seat then earns no fee.
+// leftUpload reports whether a worker was asked to upload the delivered result but did not, so that a later worker was
+// asked. A validator or panel member then earns no fee.
 func (j *judge) leftUpload(a at) bool {
 	if !j.has(build.RuleUploadIsWork) || !j.ending.delivers || !a.UploadTried || a.Stored {
 		return false
@@ -38,7 +38,7 @@ func (j *judge) forfeited(a at) escrow.Credits {
 	return 0
 }
 
-// fineOf returns the least fine for a result that differs from the judged one.
+// fineOf returns the minimum fine for a result that differs from the judged one.
 func (j *judge) fineOf(a at) escrow.Credits {
 	times := int64(3)
 	if j.has(build.RuleFineGrowsWithValidators) {
@@ -48,8 +48,7 @@ func (j *judge) fineOf(a at) escrow.Credits {
 	return escrow.Credits(times) * j.finedFee(a)
 }
 
-// unearned returns the price that the treasury gets, because a result is delivered for which the builder
-// has not earned it.
+// unearned returns the price that goes to the treasury when a result is delivered but the builder has earned nothing.
 func (j *judge) unearned(price escrow.Credits) escrow.Credits {
 	w := j.attempts.winner
 	if !j.has(build.RuleRequesterAlwaysPays) || j.house || w == nil || price != 0 || !j.ending.delivers {
@@ -61,8 +60,7 @@ func (j *judge) unearned(price escrow.Credits) escrow.Credits {
 	return max(0, j.earned(*w))
 }
 
-// carriage returns what the builder pays for an upload that it left to another, though it had the
-// delivered result and was asked for it.
+// carriage returns the fee that the builder pays if it was asked to upload its result, and another worker had to do it.
 func (j *judge) carriage() escrow.Credits {
 	w, b := j.attempts.winner, j.b
 	if j.house || w == nil || !j.leftUpload(*w) || int64(b.Uploader) >= int64(len(b.Attempts)) {
@@ -74,12 +72,12 @@ func (j *judge) carriage() escrow.Credits {
 	return min(b.Stake, j.t.Params.UploadFee)
 }
 
-// term is the time for which a fee pays, in milliseconds. A validator earns it again for each further one
-// that has begun.
+// term is the run time that one fee pays for, in milliseconds. A validator earns the fee again for each further term that
+// starts.
 const term = 600_000
 
-// supplements returns what long builds and held stake earn, paid out of what is left of the budget. earners
-// are the seats that earn a fee.
+// supplements returns the extra pay for long builds and for locked stake. The extra pay is capped at left, the unspent
+// budget. earners are the attempts that earn a fee.
 func (j *judge) supplements(earners []at, left escrow.Credits) []movement {
 	w := j.attempts.winner
 	if !j.has(build.RuleSupplements) || j.house || w == nil {
@@ -127,15 +125,15 @@ func (j *judge) supplements(earners []at, left escrow.Credits) []movement {
 	return out
 }
 
-// worked returns the median of the times that builder and validators measured, each at most the farm time
-// from its start to its commitment.
+// worked returns the median of the run times that the builder and the validators measured. Each time is capped at the farm
+// time between the attempt's start and its commitment.
 func (j *judge) worked() int64 {
 	took, _ := j.medianOf(func(a at) int64 { return a.CommittedAt - a.StartedAt })
 	return took
 }
 
-// median returns the median of the times that builder and validators measured, each at most the timeout.
-// Since rules 9 each is also at most the farm time from its start to its commitment.
+// median returns the median of the run times that the builder and the validators measured. Each time is capped at the
+// timeout. Since rules version 9, it is also capped at the farm time between the attempt's start and its commitment.
 func (j *judge) median() (took int64, measured bool) {
 	return j.medianOf(func(a at) int64 {
 		if j.has(build.RuleMeteredByFarmTime) {

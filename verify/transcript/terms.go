@@ -13,17 +13,17 @@ import (
 	"gavel/raftfsm/wire"
 )
 
-// Ranges of PROTOCOL sections 1, 2 and 7.1.
+// These limits come from PROTOCOL sections 1, 2 and 7.1.
 const (
 	day        = 86_400_000 // milliseconds
 	mostAmount = 1 << 55    // largest amount in terms
 	mostFee    = 1 << 50
-	mostPeriod = 1 << 40 // milliseconds of a parameter
+	mostPeriod = 1 << 40 // longest duration of a parameter, in milliseconds
 	mostInputs = 1 << 50 // bytes
 	ppm        = 1_000_000
 )
 
-// bounds checks the ranges of the parameters, within which sums cannot overflow.
+// bounds checks that the parameters are in their ranges, so that later sums cannot overflow.
 func (j *judge) bounds() {
 	p := &j.t.Params
 	for _, v := range []struct {
@@ -67,13 +67,13 @@ func (j *judge) between(field string, v, low, high int64) bool {
 	return true
 }
 
-// terms checks that the terms match the build's id, and that the farm accepts them.
+// terms checks that the terms match the build's id, and that they are valid.
 func (j *judge) terms() {
 	t := &j.b.Terms
 	id := wire.NewHasher("build").Fixed(j.t.Cluster).Fixed(j.b.Requester).Var(j.b.Request[:]).Var(wire.Encode(t)).Sum()
 	expect(j, "Build.ID", id, j.b.ID)
 	if j.b.Order != ([32]byte{}) {
-		j.notChecked("that the terms are within the requester's standing order %x, under which a coordinator signed them: an audit of the log shows it", j.b.Order[:6])
+		j.notChecked("that the terms are allowed by the requester's standing order %x, under which a coordinator signed them: an audit of the log shows it", j.b.Order[:6])
 	}
 	j.between("Build.Terms.TimeoutMillis", t.TimeoutMillis, 1, day)
 	j.between("Build.Terms.Validators", int64(t.Validators), 1, build.MaxSeats)
@@ -91,7 +91,7 @@ func (j *judge) terms() {
 		j.between("Build.Terms.TimeoutMillis", t.TimeoutMillis, 1, day/15)
 	}
 	if t.Platform == "" || t.Platform == "images" {
-		j.deviate("Build.Terms.Platform", "host, or one image", show(t.Platform))
+		j.deviate("Build.Terms.Platform", "the word host, or a single image", show(t.Platform))
 	}
 	for i := range t.Expect {
 		if p := t.Expect[i].Path; !cleanPath(p) || i > 0 && t.Expect[i-1].Path >= p {
@@ -101,11 +101,11 @@ func (j *judge) terms() {
 	j.namedTerms()
 	j.warmTerms()
 	if t.Once && !(j.house && j.once() && j.has(build.RuleBuildsOnce)) {
-		j.deviate("Build.Terms.Once", "true only in a private pool at a sampling rate of 0, since rules 9", "true")
+		j.deviate("Build.Terms.Once", "false, except in a private pool with a sampling rate of 0 (since rules version 9)", "true")
 	}
 	if j.house {
 		if t.Reserve != 0 || t.Budget != 0 || t.Priority != 0 || t.ValueAtRisk != 0 || len(t.Value.Steps) != 0 {
-			j.deviate("Build.Terms", "no amounts in a private pool", "some")
+			j.deviate("Build.Terms", "no prices or budgets in a private pool", "an amount")
 		}
 		return
 	}
@@ -116,7 +116,7 @@ func (j *judge) terms() {
 	j.valueFunction()
 	j.lanePrice()
 	if need := j.leastBudget(); inRange && t.Budget < need {
-		j.deviate("Build.Terms.Budget", fmt.Sprintf("at least R + a + %d·f + u = %v", j.rebuilds(), need), show(t.Budget))
+		j.deviate("Build.Terms.Budget", fmt.Sprintf("at least the reserve price, the auctioneer's fee, %d validator fees and the upload fee: %v", j.rebuilds(), need), show(t.Budget))
 	}
 }
 
@@ -132,7 +132,7 @@ func (j *judge) rebuilds() int64 {
 
 func (j *judge) leastBudget() escrow.Credits {
 	p := &j.t.Params
-	if j.rated() { // R + (rebuilds + 1) runs to the limit
+	if j.rated() { // the reserve price, plus the highest possible fee for rebuilds + 1 runs
 		runs := escrow.Credits(j.rebuilds() + 1)
 		return j.b.Terms.Reserve + min(j.mostFee(), mostAmount/runs+1)*runs
 	}
@@ -148,7 +148,7 @@ func (j *judge) valueFunction() {
 		bound = s.Value
 	}
 	if !ok {
-		j.deviate("Build.Terms.Value", "steps from 0 ms on, never above R, never rising, never below 0", fmt.Sprint(t.Value.Steps))
+		j.deviate("Build.Terms.Value", "steps that start at 0 ms, with values that never rise and lie between 0 and the reserve price", fmt.Sprint(t.Value.Steps))
 	}
 }
 
@@ -163,7 +163,7 @@ func (j *judge) value(finish int64) escrow.Credits {
 	return worth
 }
 
-// lanePrice checks what a lane demands of R.
+// lanePrice checks the lane's requirements for the reserve price.
 func (j *judge) lanePrice() {
 	t := &j.b.Terms
 	switch j.t.Pool.Lane {
@@ -190,7 +190,7 @@ func cleanPath(p string) bool {
 	return p != "" && utf8.ValidString(p) && !strings.ContainsRune(p, 0) && !path.IsAbs(p) && path.Clean(p) == p && p != "." && p != ".." && !strings.HasPrefix(p, "../")
 }
 
-// field checks the eligible set, its size and the stake.
+// field checks the list of eligible workers, the number of their independent parties, and the stake.
 func (j *judge) field() {
 	b := j.b
 	j.eligible = map[[32]byte]string{}
@@ -199,7 +199,7 @@ func (j *judge) field() {
 		field := fmt.Sprintf("Build.Eligible[%d]", i)
 		if i > 0 {
 			if before := b.Eligible[i-1]; before.Domain > c.Domain || before.Domain == c.Domain && show(before.Worker) >= show(c.Worker) {
-				j.deviate(field, "ascending by party, then worker", fmt.Sprintf("%q, %s", c.Domain, show(c.Worker)))
+				j.deviate(field, "workers sorted by independent party, then by id", fmt.Sprintf("%q, %s", c.Domain, show(c.Worker)))
 			}
 		}
 		if _, twice := j.eligible[c.Worker]; twice {
@@ -213,7 +213,7 @@ func (j *judge) field() {
 			operator, known = j.operators[c.Worker]
 		}
 		if known && operator == b.Operator && b.Operator != "" {
-			j.deviate(field+".Domain", "no worker of the requester's own operator", show(c.Domain))
+			j.deviate(field+".Domain", "a worker that does not belong to the requester's operator", show(c.Domain))
 		}
 		if known && len(j.t.Pool.Operators) > 0 && !contains(j.t.Pool.Operators, operator) {
 			j.deviate(field+".Domain", "an operator that the pool admits", show(operator))
@@ -241,11 +241,11 @@ func contains(list []string, s string) bool {
 	return false
 }
 
-// stake recomputes S of n eligible domains, PROTOCOL section 9.
+// stake recomputes the build's stake for n eligible independent parties (PROTOCOL section 9).
 func (j *judge) stake(n int) {
 	t := &j.b.Terms
 	k := int(t.Validators)
-	if k < 1 || k > build.MaxSeats || n > build.MaxWorkers { // reported by terms, or refused by the decoder
+	if k < 1 || k > build.MaxSeats || n > build.MaxWorkers { // the method terms or the decoder reports this
 		return
 	}
 	least := 1 + k
@@ -253,7 +253,7 @@ func (j *judge) stake(n int) {
 		least += 3
 	}
 	if n = min(n, slices.Min(j.classSizes())); n < least {
-		j.deviatef("Build.Domains", fmt.Sprintf("at least %d for %d validators", least, k), "%d", n)
+		j.deviatef("Build.Domains", fmt.Sprintf("at least %d independent parties for %d validators", least, k), "%d", n)
 		return
 	}
 	if j.house {
@@ -272,13 +272,14 @@ func (j *judge) stake(n int) {
 		return min(max(s, j.leastStake(k))+j.kindStake(), escrow.MaxCredits)
 	}
 	if half := whole(max(t.Reserve+j.lotteryPrice(), s/2+1)); j.priced(build.RuleHalfStake) && j.b.Stake == half && half < whole(s) {
-		j.notChecked("that too few workers had the full stake of %v: the build has %v, at which forging is still a loss", whole(s), half)
+		j.notChecked("that too few workers had the full stake of %v: the build has a reduced stake of %v, at which forging still loses money", whole(s), half)
 		return
 	}
 	expect(j, "Build.Stake", whole(s), j.b.Stake)
 }
 
-// stakeAmong checks the odds among n domains that are drawn together, and returns their S₀.
+// stakeAmong checks the chance of collusion in a class of n independent parties, and returns the stake S₀ that the class
+// needs.
 func (j *judge) stakeAmong(n, k int) (escrow.Credits, bool) {
 	t := &j.b.Terms
 	others := n - 1
@@ -286,23 +287,23 @@ func (j *judge) stakeAmong(n, k int) (escrow.Credits, bool) {
 	all := new(big.Int).Binomial(int64(others), int64(k))
 	bad := new(big.Int).Mul(new(big.Int).Binomial(int64(colluders), int64(k)), big.NewInt(ppm))
 	if bad.Cmp(new(big.Int).Mul(all, big.NewInt(int64(j.t.Params.PMaxPPM)))) > 0 {
-		j.deviatef("Build.Domains", fmt.Sprintf("enough that the chance of %d colluding validators is at most %d ppm", k, j.t.Params.PMaxPPM), "%d, of which %d may collude", n, colluders)
+		j.deviatef("Build.Domains", fmt.Sprintf("so many independent parties that the chance of %d colluding validators is at most %d ppm", k, j.t.Params.PMaxPPM), "%d parties, of which %d may collude", n, colluders)
 	}
 	s, ok := stakeOf(others, colluders, k, t.Reserve+j.lotteryPrice(), t.ValueAtRisk, j.stakedRate())
 	if !ok {
-		j.deviatef("Build.Stake", "a stake that makes cheating unprofitable", "%v, but no stake can do that", j.b.Stake)
+		j.deviatef("Build.Stake", "a stake that makes cheating unprofitable", "%v, but no stake is high enough for that", j.b.Stake)
 	}
 	return s, ok
 }
 
-// stakeOf returns S = max(R, ⌈2·(G·(1 − s + s·(P_all + P_flip)) + s·R·P_split) / (s·P_slash)⌉) in
-// exact fractions: n domains of which c collude, k seats drawn and then a panel.
+// stakeOf returns the stake S = max(R, ⌈2·(G·(1 − s + s·(P_all + P_flip)) + s·R·P_split) / (s·P_slash)⌉), computed in exact
+// fractions. There are n independent parties, of which c collude. First k validators are drawn, then a panel.
 func stakeOf(n, c, k int, reserve, risk escrow.Credits, sample int64) (escrow.Credits, bool) {
 	least, ok := lossOf(n, c, k, reserve, risk, sample)
 	return max(reserve, least), ok
 }
 
-// lossOf returns the second part of S, for a builder that is paid reserve.
+// lossOf returns the second argument of the max in stakeOf's formula, for a builder whose pay is reserve.
 func lossOf(n, c, k int, reserve, risk escrow.Credits, sample int64) (escrow.Credits, bool) {
 	if reserve+risk == 0 {
 		return 0, true
@@ -321,12 +322,12 @@ func lossOf(n, c, k int, reserve, risk escrow.Credits, sample int64) (escrow.Cre
 		return new(big.Int).Binomial(int64(n), int64(k))
 	}
 	all, flip, slash, split := new(big.Int), new(big.Int), new(big.Int), new(big.Int)
-	for first := 0; first <= k; first++ { // colluders among the seats
+	for first := 0; first <= k; first++ { // colluders among the validators
 		seats := new(big.Int).Mul(choose(c, first), choose(n-c, k-first))
 		if seats.Sign() == 0 {
 			continue
 		}
-		for second := 0; second <= panel; second++ { // and on the panel
+		for second := 0; second <= panel; second++ { // colluders on the panel
 			ways := new(big.Int).Mul(choose(c-first, second), choose(n-c-(k-first), panel-second))
 			ways.Mul(ways, seats)
 			end := split

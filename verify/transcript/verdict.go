@@ -19,7 +19,7 @@ func (j *judge) openedPanel() (opened []at, count map[[32]byte]int) {
 	return opened, count
 }
 
-// decide decides by the opened seats of the panel, PROTOCOL section 8.
+// decide computes the verdict from the panel's opened results (PROTOCOL section 8).
 func (j *judge) decide(parties []at) {
 	if j.has(build.RuleLimitsDoNotVote) {
 		j.decideRepeat(parties)
@@ -56,8 +56,8 @@ func (j *judge) decide(parties []at) {
 	j.deliverBuilders(build.EnvironmentDependent)
 }
 
-// slash takes S from everybody whose result differs from the decided one, except those that hit a
-// limit.
+// slash marks as slashed every attempt whose result differs from the decided one, unless it hit a limit. Under
+// RuleGuiltNeedsRepeat it only records the decision.
 func (j *judge) slash(list []at, decided [32]byte) {
 	if j.has(build.RuleGuiltNeedsRepeat) { // a challenge's panel builds only once, so nobody can have repeated a result
 		j.ending.judged, j.ending.found = true, decided
@@ -73,21 +73,21 @@ func (j *judge) slash(list []at, decided [32]byte) {
 	}
 }
 
-// uncommitted checks that nothing has happened that follows a builder's commitment.
+// uncommitted checks that the record has none of the steps that come after a builder's commitment.
 func (j *judge) uncommitted() {
 	b := j.b
 	for _, list := range [][]at{j.attempts.seats, j.attempts.rechecks, j.attempts.panel} {
-		j.noMore(list, "nobody committed as builder")
+		j.noMore(list, "no builder committed to a result")
 	}
 	expect(j, "Build.Sampling", 0, b.Sampling)
 	for _, purpose := range []string{build.PurposeSample, build.PurposeSeats, build.PurposeSeal} {
 		if _, made := j.proofs[purpose]; made {
-			j.deviate("Build.Draws", "no draw that follows a commitment, because there is none", show(purpose))
+			j.deviate("Build.Draws", "no such draw, because no builder committed to a result", show(purpose))
 		}
 	}
 	if _, made := j.proofs[build.PurposeBuilder]; !made || j.rated() {
 		if j.stale() {
-			j.notChecked("the permutation, which is from an earlier draw")
+			j.notChecked("the drawn order of workers: it comes from an earlier draw, which the record does not keep")
 		} else {
 			expect(j, "Build.Names", 0, len(b.Names))
 			expect(j, "Build.NextName", 0, b.NextName)
@@ -101,14 +101,14 @@ func (j *judge) unbuilt() {
 	j.uncommitted()
 	j.ending.among = j.unbuiltEnds()
 	if b.Verdict == build.NoBids && (len(b.Attempts) > build.MaxAttempts-build.MaxWorkers || len(b.Transfers) > build.MaxTransfers-2*build.MaxWorkers) {
-		j.ending.among = append(j.ending.among, build.NoBids) // given up after too many auctions
+		j.ending.among = append(j.ending.among, build.NoBids) // the farm gave up after too many auctions
 	}
 	_, auctioneer := j.proofs[build.PurposeAuctioneer]
 	if b.Verdict == build.Cancelled && !auctioneer && b.VerdictAt >= b.Terms.DeadlineMillis {
-		j.deviatef("Build.VerdictAt", fmt.Sprintf("before the deadline %d, at which the build expires in the queue", b.Terms.DeadlineMillis), "%d", b.VerdictAt)
+		j.deviatef("Build.VerdictAt", fmt.Sprintf("a time before the deadline %d, because a queued build expires then", b.Terms.DeadlineMillis), "%d", b.VerdictAt)
 	}
 	if (b.Verdict == build.NoBids || b.Verdict == build.Failed && !j.drawLane()) && b.Auctioneer == ([32]byte{}) {
-		j.deviate("Build.Auctioneer", "one that closed or cleared the auction", "none")
+		j.deviate("Build.Auctioneer", "the auctioneer that closed or decided the auction", "none")
 	}
 	if b.Verdict == build.Expired && b.VerdictAt < b.Terms.DeadlineMillis && !j.lackedWorkers() {
 		j.deviatef("Build.VerdictAt", fmt.Sprintf("the deadline %d or later", b.Terms.DeadlineMillis), "%d", b.VerdictAt)
@@ -158,8 +158,7 @@ func (j *judge) unbuiltEnds() []build.State {
 	return []build.State{build.Cancelled, build.Expired}
 }
 
-// settled checks the verdict, what is delivered, and the fields that must be empty after the
-// settlement.
+// settled checks the verdict, the delivered result, and the fields that must be empty after the settlement.
 func (j *judge) settled() {
 	b, e := j.b, &j.ending
 	expect(j, "Build.State", build.Settled, b.State)
@@ -167,7 +166,7 @@ func (j *judge) settled() {
 	expect(j, "Build.ActDeadline", 0, b.ActDeadline)
 	expect(j, "Build.Used", 0, len(b.Used))
 	if e.unpaid != (b.Reason == build.ReasonToolsDiffer) {
-		j.deviate("Build.Reason", "that tools differ if, and only if, results differ between classes", show(b.Reason))
+		j.deviate("Build.Reason", "the reason that tools differ, if and only if results differ between classes", show(b.Reason))
 	}
 	if want, ok := j.dispatched(); ok {
 		expect(j, "Build.Dispatched", want, b.Dispatched)
@@ -191,7 +190,7 @@ func (j *judge) settled() {
 		return
 	}
 	if expect(j, "Build.Verdict", e.verdict, b.Verdict) && len(e.among) == 0 {
-		j.proven("the verdict %v follows from the openings", b.Verdict)
+		j.proven("the verdict %v follows from the revealed results", b.Verdict)
 	}
 	expect(j, "Build.Delivers", e.delivers, b.Delivers)
 	expect(j, "Build.Delivered", e.result, b.Delivered)
@@ -205,8 +204,9 @@ func (j *judge) settled() {
 	j.delivered()
 }
 
-// holders returns the attempts with the delivered result, in the order in which their workers are
-// asked to upload it: the builder, the seats, the panel. The first is asked last if only the next two agree on the streams (7.10).
+// holders returns the attempts with the delivered result, in the order in which they are asked to upload: builder,
+// validators, panel. The first moves to the end if its printed text differs from that of the next two, and those two agree
+// (PROTOCOL 7.10).
 func (j *judge) holders() []at {
 	var out []at
 	add := func(a at) {
@@ -231,7 +231,7 @@ func (j *judge) holders() []at {
 	return out
 }
 
-// asked checks who was asked to upload: the first holders in order, and nobody else.
+// asked checks that the workers who were asked to upload are the first ones of holders, and no others.
 func (j *judge) asked() (holders []at, tried int) {
 	holders = j.holders()
 	asked := map[int]bool{}
@@ -249,27 +249,27 @@ func (j *judge) asked() (holders []at, tried int) {
 	return holders, tried
 }
 
-// delivered checks that the uploader has the result. The first upload that was stored settled the
-// build.
+// delivered checks that the uploader has the delivered result. Only its upload may be stored, because the first stored
+// upload settles the build.
 func (j *judge) delivered() {
 	b := j.b
 	if _, tried := j.asked(); tried == 0 {
-		j.deviate("Build.Attempts", "a worker with the result that was asked for it", "none was")
+		j.deviate("Build.Attempts", "an upload request to a worker that has the result", "none")
 	}
 	if int64(b.Uploader) >= int64(len(b.Attempts)) {
-		j.deviatef("Build.Uploader", "an attempt", "%d of %d", b.Uploader, len(b.Attempts))
+		j.deviatef("Build.Uploader", "the index of an attempt", "%d of %d", b.Uploader, len(b.Attempts))
 		return
 	}
 	for i := range b.Attempts {
 		a := at{&b.Attempts[i], i}
 		switch holds := a.opened() && a.Round != build.RoundRecheck && a.result() == j.ending.result; {
 		case i == int(b.Uploader) && !holds:
-			j.deviatef("Build.Uploader", "an attempt that holds what is delivered", "%d", i)
+			j.deviatef("Build.Uploader", "an attempt that has the delivered result", "%d", i)
 		case holds:
 			expect(j, a.field("Stored"), i == int(b.Uploader), a.Stored)
 		}
 	}
-	j.notProven("that the outputs are stored: enough coordinators signed this, and the log has their signatures")
+	j.notProven("that the outputs are stored: enough coordinators confirmed it, and the log has their signatures")
 }
 
 // undelivered checks a build that failed because no worker with the result uploaded it.
@@ -277,7 +277,7 @@ func (j *judge) undelivered() {
 	b := j.b
 	holders, tried := j.asked()
 	if tried < len(holders) || len(holders) == 0 {
-		j.deviatef("Build.Verdict", j.ending.verdict.String(), "%v, though only %d of %d holders were asked for the result", b.Verdict, tried, len(holders))
+		j.deviatef("Build.Verdict", j.ending.verdict.String(), "%v, although only %d of the %d workers with the result were asked to upload it", b.Verdict, tried, len(holders))
 	} else {
 		expect(j, "Build.Uploader", uint32(holders[len(holders)-1].index), b.Uploader)
 	}
@@ -287,5 +287,5 @@ func (j *judge) undelivered() {
 	expect(j, "Build.Delivers", false, b.Delivers)
 	expect(j, "Build.Delivered", j.ending.result, b.Delivered)
 	j.ending.verdict, j.ending.delivers = build.Failed, false
-	j.notChecked("that nobody who held the result delivered it in time")
+	j.notChecked("that no worker with the result delivered it in time")
 }

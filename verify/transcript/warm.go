@@ -9,7 +9,7 @@ import (
 
 // This file has warm builds, PROTOCOL section 7.11.
 
-// warmTerms checks the warm directories of the terms, and what they exclude.
+// warmTerms checks the warm directories of the terms, and that the terms have no option that conflicts with them.
 func (j *judge) warmTerms() {
 	t := &j.b.Terms
 	if len(t.Warm) == 0 {
@@ -17,7 +17,7 @@ func (j *judge) warmTerms() {
 	}
 	sampled := t.SamplePPM > 0 && t.SamplePPM < ppm
 	if !j.has(build.RuleWarmBuilds) || t.ValueAtRisk != 0 || t.Vary != 0 || t.Provisional || sampled && !j.house {
-		j.deviate("Build.Terms.Warm", "none before rules 9, or with a value at risk, a varied environment, early answers or paid sampling", "some")
+		j.deviate("Build.Terms.Warm", "no warm directories before rules version 9, or together with a value at risk, a varied environment, early answers or paid sampling", "warm directories")
 	}
 	for i, dir := range t.Warm {
 		covers := func(earlier string) bool { return earlier >= dir || strings.HasPrefix(dir, earlier+"/") }
@@ -27,7 +27,8 @@ func (j *judge) warmTerms() {
 	}
 }
 
-// blamesCache reports whether an attempt was warm, and its worker did not get the same result cold.
+// blamesCache reports whether a warm cache may explain an attempt's result: the attempt was warm, and its cold recheck did
+// not repeat the result.
 func (j *judge) blamesCache(a at) bool {
 	if !a.Opening.Warm || len(j.b.Terms.Warm) == 0 || j.b.Isolated || a.Round != build.RoundFirst {
 		return false
