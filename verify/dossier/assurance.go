@@ -10,8 +10,8 @@ import (
 
 // Assurance says how well the file was checked. It means nothing if the report has failures.
 type Assurance struct {
-	// Confirmations is how many parties besides the first got the file. Contradictions is the size of the largest group
-	// that agrees on another result. It is 0 without the transcript.
+	// Confirmations is how many parties besides the first got the file. Contradictions is the size of the largest group that
+	// agrees on another result, or 0 if the transcript is missing.
 	Confirmations  int `json:"confirmations"`
 	Contradictions int `json:"contradictions"`
 	// Machines counts the machines that produced the file, as the workers report them. It is 0 if unknown.
@@ -26,7 +26,7 @@ type Assurance struct {
 	// Lacks says why the file does not pass --strict. It is empty if the file passes.
 	Lacks string `json:"lacks,omitempty"`
 
-	brief string // Lacks in a few words; empty if only a part of the dossier is missing
+	brief string // a short form of Lacks for the headline; empty if the only fault is a missing part of the dossier
 }
 
 // Confirmed reports whether the file passes --strict. The report must have no failures, and the command must have
@@ -47,7 +47,7 @@ func (r *Report) Headline() string {
 	return "verified"
 }
 
-// Weaken records a reason outside the dossier why the file fails --strict, such as an unchecked input. brief ends the
+// Weaken records a reason outside the dossier why the file fails --strict, such as an unchecked input. brief completes the
 // headline "genuine, but …", and lacks is the full sentence. The headline keeps the first reason.
 func (r *Report) Weaken(brief, lacks string) {
 	r.notProven("that the file is right: %s", lacks)
@@ -126,7 +126,7 @@ func (q *inquiry) missingPart() string {
 	return ""
 }
 
-// lacking describes an error of Meets twice: briefly for the headline, and as a sentence.
+// lacking describes an error of Assurance.Meets in two forms: a short one for the headline, and a full sentence.
 func (q *inquiry) lacking(err, row error, failed bool) (brief, sentence string) {
 	switch {
 	case errors.Is(row, errEndsMissing):

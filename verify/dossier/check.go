@@ -44,7 +44,7 @@ type inquiry struct {
 	trust  *Trust
 	report *Report
 
-	members evidence.Membership // from the status list; unset without a genesis
+	members evidence.Membership // the coordinators, according to the status list; unset without a genesis
 	status  *evidence.Status
 	asOf    *tlog.Opened // the signed note of the status list
 	cluster [][]byte     // the cluster's first key, then the replacements in a checked status list
@@ -54,18 +54,18 @@ type inquiry struct {
 	recipe  *attest.Recipe // a worker's provenance; may be nil
 	// bundleAt and summaryAt are the places of the two statements in the log; nil if not proven.
 	bundleAt, summaryAt *Logged
-	// signed holds workers' keys, by key id. Each has signed a checked provenance that the summary lists as an input.
+	// signed holds the keys of the workers that signed a verified provenance which the summary lists, by key id.
 	signed map[ID][]byte
 	// recomputed says that the transcript follows the rules and that the summary agrees with it.
 	recomputed bool
 	byRows     bool // the shift as a whole did not reproduce, so the file's own row decides
 	// withdrawal says when and why the result was withdrawn. It is empty if the result was valid at Trust.AsOf.
 	withdrawal string
-	// whole says that the check is for a whole build, not for one file. The caller then judges each action, so a FAILED
+	// whole is true if the check covers a whole build instead of one file. The caller then judges each action, so a FAILED
 	// summary or a withdrawal is not a failure.
 	whole    bool
 	manifest *build.Manifest
-	accepted int // provenances that were checked
+	accepted int // number of provenances that passed the check
 }
 
 // Check compares the parts of a dossier with each other and with the reader's Trust. It lists contradictions in
@@ -134,13 +134,13 @@ func (q *inquiry) openStatus() {
 	}
 	q.members, q.cluster = members, clusterKeys(g, q.status)
 	if r := members.Rosters().LastRecovery(); r != nil {
-		q.report.notProven("that the farm lost nothing after %s, such as a withdrawal: you accept recovery %x", date(r.Recovery.KeptMillis/1000), r.ID(g.Digest()))
+		q.report.notProven("that the farm lost no record after %s, such as a withdrawal: you accept recovery %x, which may have dropped later records", date(r.Recovery.KeptMillis/1000), r.ID(g.Digest()))
 	} else if n := len(members.Rosters()); n > 0 {
 		q.report.proven("roster %d of the coordinators follows from the genesis: a majority of each roster signed the next", n)
 	}
 }
 
-// claimedKeys extracts only the latest changes of the cluster's key from an unchecked status list.
+// claimedKeys extracts the latest changes of the cluster's key from a status list that is not verified yet.
 func claimedKeys(g *raftfsm.Genesis, status []byte) *evidence.Status {
 	s := new(evidence.Status)
 	if f, err := statusfile.Split(status); err == nil {
@@ -320,12 +320,12 @@ func (q *inquiry) inLog(what string, r *attest.Report) *Logged {
 	q.report.proven("%s is leaf %d of %d of the log, under a checkpoint that %d of %d coordinators signed%s",
 		what, e.Index, e.Size, len(opened.Cosigners), len(q.members.At(e.Size)), witnessed(opened))
 	if v := q.members.Version(e.Size); v < uint64(len(q.members.Rosters())) {
-		q.report.notProven("that the present coordinators have %s in their log: roster %d signed its checkpoint, and members have changed since", what, v)
+		q.report.notProven("that the present coordinators have %s in their log: an earlier set of coordinators (roster %d) signed its checkpoint", what, v)
 	} else if g := q.trust.Genesis; v == 0 && len(g.Coordinators) == 1 && !g.Simulated {
 		q.report.notProven("that the farm still had only its first coordinator when %s was logged: name a recent status list with --status", what)
 	}
 	if len(q.trust.Witnesses) > 0 && len(opened.Witnesses) == 0 {
-		q.report.notProven("that any witness saw the log with %s: none of the %d named witnesses cosigned its checkpoint, and none had to", what, len(q.trust.Witnesses))
+		q.report.notProven("that any witness saw the log with %s: none of the %d named witnesses cosigned its checkpoint, and no witness was required", what, len(q.trust.Witnesses))
 	}
 	if as := q.trust.AsOf; !as.IsZero() && at.CosignedUnix > as.Unix() {
 		q.report.notProven("that %s was in the log on %s: its checkpoint was signed on %s", what, date(as.Unix()), date(at.CosignedUnix))
@@ -342,7 +342,7 @@ func witnessed(o *tlog.Opened) string {
 
 // latest returns the latest time at which a cosigner signed.
 func latest(o *tlog.Opened) (unix int64) {
-	for _, t := range o.Times { // order does not matter: a maximum
+	for _, t := range o.Times { // map order does not affect the maximum
 		unix = max(unix, t)
 	}
 	return unix
@@ -389,7 +389,7 @@ func (q *inquiry) judge() {
 	q.compareSummary(record.Transcript)
 }
 
-// ordered adds the requester's account and the command to the report.
+// ordered adds the requester's account and the build's command to the report.
 func (q *inquiry) ordered() {
 	if q.recomputed {
 		t := q.record.Transcript
@@ -412,7 +412,7 @@ func (q *inquiry) ordered() {
 func (q *inquiry) groupKeys() [][96]byte {
 	s := q.summary.Summary
 	switch {
-	case len(q.trust.GroupKeys) == 0 && q.status != nil: // a later group may certify the builds of a lost group
+	case len(q.trust.GroupKeys) == 0 && q.status != nil: // a later group of coordinators may certify the builds of a group that was lost
 		return q.members.GroupKeys(q.status, s.GroupKey)
 	case len(q.trust.GroupKeys) == 0:
 		return [][96]byte{s.GroupKey}
@@ -421,12 +421,12 @@ func (q *inquiry) groupKeys() [][96]byte {
 	}
 	known := q.members.GroupKeys(q.status, q.trust.GroupKeys...)
 	if slices.Contains(known, s.GroupKey) && !slices.Contains(q.trust.GroupKeys, s.GroupKey) {
-		q.report.proven("the group key %x… follows from the trusted one: each group key signed the next one", s.GroupKey[:8])
+		q.report.proven("the group key %x… follows from the trusted group key: each group key signed the next one", s.GroupKey[:8])
 	}
 	return known
 }
 
-// replacedKeys returns the keys that replaced others, by account.
+// replacedKeys returns each account's replacement keys, according to the status list.
 func (q *inquiry) replacedKeys() map[[32]byte][][]byte {
 	out := map[[32]byte][][]byte{}
 	for _, e := range q.status.Events {
@@ -441,7 +441,8 @@ func (q *inquiry) replacedKeys() map[[32]byte][][]byte {
 	return out
 }
 
-// compareSummary compares the summary with the transcript. Anybody with the cluster's key could sign a false summary.
+// compareSummary compares the summary with the transcript, because anybody with the cluster's key could sign a false
+// summary.
 func (q *inquiry) compareSummary(t *build.Transcript) {
 	s := q.summary.Summary
 	item := &raftfsm.CertifiedItem{Build: s.Build, Transcript: s.Transcript, Certificate: s.Certificate}
@@ -479,13 +480,13 @@ func (q *inquiry) compareSummary(t *build.Transcript) {
 // remarks lists the facts that no check of a dossier can prove.
 func (q *inquiry) remarks() {
 	if q.trust.Genesis != nil && !q.trust.Pinned {
-		q.report.notProven("that the genesis belongs to the farm you mean: compare its cluster %x with the id that you know", q.trust.Genesis.Digest())
+		q.report.notProven("that the genesis belongs to the farm you mean: compare its cluster id %x with the id that you know", q.trust.Genesis.Digest())
 	}
 	if len(q.trust.Key) > 0 && q.trust.Genesis == nil {
 		q.report.notProven("that the key belongs to the expected signer: this was not checked")
 	}
 	if q.bundle != nil && q.bundle.Predicate == attest.PredicateSLSA {
-		q.report.notProven("that its claims about command, inputs and machine are true: run gavel rebuild to check them")
+		q.report.notProven("that the provenance's claims about command, inputs and machine are true: run gavel rebuild to check them")
 	}
 	q.report.notProven("that the parties are independent of each other: only the farm says who owns them")
 	q.report.notProven("that the file is harmless: a build that others reproduced can still contain harmful code")

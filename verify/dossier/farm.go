@@ -20,7 +20,7 @@ type Farm struct {
 	// Status is the checked status list. SignedAt is when a majority had signed it, or zero if the signatures have no date.
 	Status   *evidence.Status
 	SignedAt time.Time
-	// Recovery is the newest recovery in the status list, or nil. The reader has accepted it.
+	// Recovery is the newest recovery in the status list, or nil. It is one of Trust.Recoveries.
 	Recovery *build.Roster
 
 	opened      inquiry
@@ -59,7 +59,7 @@ func OpenFarm(t *Trust, status []byte) (*Farm, error) {
 // Build is a build whose evidence was checked.
 type Build struct {
 	// Report covers only the evidence. If it has no failures, the summary is in the log and matches the transcript and the
-	// manifest. The result may still be bad: call Standing.
+	// manifest. The result may still be withdrawn or unconfirmed, so call Standing too.
 	Report     *Report
 	Transcript *build.Transcript // nil if Report has failures
 
@@ -124,9 +124,9 @@ func (q *inquiry) openNamed() {
 	}
 }
 
-// Standing returns how well one row of a shift was checked. Row -1 means the whole build. It also returns the evidence
-// for a policy, without commit and packages. An error says that the farm does not vouch for the result. Standing
-// ignores the row's exit status.
+// Standing returns how well one row of a shift was checked, or the whole build if row is -1. It also returns the evidence
+// for a policy, without commit and packages. It returns an error if the farm does not vouch for the result. It ignores the
+// row's exit status.
 func (b *Build) Standing(row int) (assurance.Assurance, policy.Evidence, error) {
 	record, e := &b.Transcript.Build, b.Report.evidence
 	a, byRow := b.assurance, false
@@ -147,7 +147,8 @@ func (b *Build) Standing(row int) (assurance.Assurance, policy.Evidence, error) 
 	return a, e, nil
 }
 
-// agreeOn puts the verdict and the parties of one reproduced row into e. The shift as a whole did not reproduce.
+// agreeOn puts the verdict and the parties of one row into e. It is used when the row was reproduced, but the whole shift
+// was not.
 func (b *Build) agreeOn(row int, e *policy.Evidence) {
 	record, whole := &b.Transcript.Build, e.Agreed
 	digest := record.DeliveredRows()[row]
@@ -160,7 +161,7 @@ func (b *Build) agreeOn(row int, e *policy.Evidence) {
 		}
 		party := policy.Party{Domain: a.Domain, Operator: worker.Operator}
 		if at := slices.IndexFunc(whole, func(p policy.Party) bool { return p.Domain == a.Domain }); at >= 0 {
-			party = whole[at] // with its key, if its provenance was checked
+			party = whole[at] // this entry also has the key, if the party's provenance was checked
 		}
 		e.Agreed, e.Hosts[party] = append(e.Agreed, party), worker.Host.String()
 	}

@@ -9,8 +9,8 @@ import (
 	"gavel/verify/evidence"
 )
 
-// With returns the farm with the newest status list: its own, or one of the given lists. Each list must be usable. The
-// newest list must contain the entries of all others, except entries that a recovery lost.
+// With returns a Farm that uses the newest status list among f's own and the given ones. Each list must be valid. The newest
+// list must contain the entries of all others, except entries that were lost in a recovery.
 func (f *Farm) With(lists ...[]byte) (*Farm, error) {
 	for _, raw := range lists {
 		given, err := OpenFarm(f.opened.trust, raw)
@@ -22,7 +22,7 @@ func (f *Farm) With(lists ...[]byte) (*Farm, error) {
 		switch {
 		case newer && continues(has.Events, had.Events), has.Size >= had.Size && given.Recovery != nil && f.Recovery == nil:
 			f = given
-		case !continues(had.Events, has.Events), has.Size > had.Size && f.Recovery == nil: // a list from before a recovery may be the longer one
+		case !continues(had.Events, has.Events), has.Size > had.Size && f.Recovery == nil: // a list from before a recovery may be longer than a later list
 			return nil, errors.New("the status lists contradict each other: the newer list lacks some entries of the older list")
 		}
 	}

@@ -70,7 +70,7 @@ func Load(path, dir string) (*Files, *raftfsm.Genesis, error) {
 // gather reads the dossier's other parts, given the names of the available files. It returns the genesis, or nil.
 func (f *Files) gather(place string, names []string, read func(name string) ([]byte, error)) (_ *raftfsm.Genesis, err error) {
 	var genesis []byte
-	for name, into := range map[string]*[]byte{ // order does not matter: each is a file of its own
+	for name, into := range map[string]*[]byte{ // map order does not matter, because the files are independent
 		FileSummary: &f.Summary, FileTranscript: &f.Transcript, FileManifest: &f.Manifest, FileStatus: &f.Status, FileGenesis: &genesis,
 	} {
 		if *into, err = read(name); err != nil && !errors.Is(err, fs.ErrNotExist) {
@@ -128,8 +128,8 @@ func ReadGenesis(raw []byte) (*raftfsm.Genesis, error) {
 	return g, nil
 }
 
-// readBeside reads a part that the reader has not named. The directory may come from somebody else. So readBeside never
-// waits for a pipe, and quotes names that could control a terminal.
+// readBeside reads a part of the dossier that the user did not name. The directory may come from an untrusted sender. So
+// readBeside never blocks on a pipe, and quotes names that could control a terminal.
 func readBeside(path string) ([]byte, error) {
 	f, err := os.OpenFile(path, os.O_RDONLY|openflag.NonBlocking, 0)
 	if at := new(fs.PathError); errors.As(err, &at) {

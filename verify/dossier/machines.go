@@ -23,7 +23,7 @@ func (q *inquiry) machines() int {
 		q.report.notProven("that the workers are independent of each other: some share one machine, and a fault of that machine misleads all of them")
 	case len(agreed) < 2:
 	case unnamed > 0:
-		q.report.notProven("that the workers ran on different machines: %d of %d did not say where they ran, so they may share one machine. Workers say it since rules 9", unnamed, len(agreed))
+		q.report.notProven("that the workers ran on different machines: %d of %d did not say where they ran, so they may share one machine. Workers report their machine since rules version 9", unnamed, len(agreed))
 	default:
 		q.report.notProven("that the workers ran on different machines: each worker names a different machine, but nobody can check that")
 	}

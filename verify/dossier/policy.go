@@ -31,11 +31,11 @@ func (r *Report) Hold(p *policy.Policy, now time.Time) {
 
 // evidence converts the check's findings to the input of a policy.
 func (q *inquiry) evidence() policy.Evidence {
-	// A named builder's key vouches for its own provenance only, not for a summary.
+	// A builder's key that the reader named vouches only for that builder's provenance, not for a summary.
 	q.report.named = q.trust.Pinned || len(q.trust.Key) > 0 && (q.summary == nil || bytes.Equal(q.summary.PKIX, q.trust.Key))
 	e := policy.Evidence{Simulated: q.report.Simulated, Warm: map[policy.Party]bool{}}
-	// The genesis lists the coordinators, so an unconfirmed genesis proves nothing about the log.
-	// A summary must itself be in the log, even if the provenance that it lists is.
+	// The genesis lists the coordinators, so an unconfirmed genesis proves nothing about the log. The summary itself must be
+	// in the log. It is not enough that a provenance which it lists is logged.
 	if b, s := q.bundleAt, q.summaryAt; b != nil && s != nil && q.trust.Pinned {
 		e.Logged, e.Cosigners, e.Witnesses = true, both(b.Cosigners, s.Cosigners), both(b.Witnesses, s.Witnesses)
 	}
@@ -85,7 +85,6 @@ func state(e *policy.Evidence, r *attest.Recipe) {
 	}
 }
 
-// both returns the names that are in both lists.
 func both(a, b []string) (out []string) {
 	for _, name := range a {
 		if slices.Contains(b, name) {
@@ -95,11 +94,11 @@ func both(a, b []string) (out []string) {
 	return out
 }
 
-// readRecipe returns a worker's provenance, or nil. It takes the bundle's own statement, or else a provenance that the
-// summary lists. Any of them will do, because all provenances of a build name the same action.
+// readRecipe returns a worker's provenance, or nil. It takes the bundle's own statement, or else any provenance that the
+// summary lists. The choice does not matter, because all provenances of a build name the same action.
 func (q *inquiry) readRecipe() *attest.Recipe {
 	if q.bundle != nil && q.bundle.Summary == nil {
-		if r, err := attest.ReadRecipe(q.files.Bundle, nil); err == nil { // its signature was checked
+		if r, err := attest.ReadRecipe(q.files.Bundle, nil); err == nil { // openBundle has checked the signature
 			return r
 		}
 	}

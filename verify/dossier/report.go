@@ -12,7 +12,7 @@ import (
 
 // Report is the result of checking a dossier.
 type Report struct {
-	SHA256   string   `json:"sha256"` // of the file
+	SHA256   string   `json:"sha256"` // the file's digest, in hex
 	Subjects []string `json:"subjects"`
 	Build    string   `json:"build,omitempty"`   // hex
 	Cluster  string   `json:"cluster,omitempty"` // hex
@@ -103,7 +103,6 @@ func (r *Report) notProven(format string, args ...any) {
 	r.NotProven = append(r.NotProven, fmt.Sprintf(format, args...))
 }
 
-// list reports the packages among the inputs.
 func (r *Report) list(packages []policy.Package) {
 	for _, p := range packages {
 		r.Dependencies = append(r.Dependencies, Dependency{URL: p.URL, SHA256: hex.EncodeToString(p.SHA256[:])})

@@ -59,12 +59,12 @@ type Request struct {
 	AsOf         string   // a date, or RFC 3339
 	Witnesses    []string // NAME=KEY
 	Quorum       int      // how many witnesses must sign; 0 means all, unless the policy gives a number
-	Recoveries   []ID     // as in Trust
+	Recoveries   []ID     // the same as Trust.Recoveries
 	Strict       bool     // fail unless the report is Confirmed
 	// MoreStatus and MorePolicies are further files in addition to Status and Policy. All of them are applied.
 	MoreStatus, MorePolicies []string
 
-	read *sync.Map // see ReadOnce; a func() ([]byte, error) for each path
+	read *sync.Map // caches each file's content by path, as a func() ([]byte, error); see ReadOnce
 }
 
 // ReadOnce makes the request and its later copies cache the policy, the genesis, the status list and the keys. Call it
@@ -99,7 +99,7 @@ func (r *Request) Check(ctx context.Context) (*Report, error) {
 	case x := <-done:
 		return x.report, x.err
 	case <-ctx.Done():
-		return nil, unreadable("interrupted before all was read: %w", ctx.Err())
+		return nil, unreadable("interrupted while reading the files: %w", ctx.Err())
 	}
 }
 
@@ -165,7 +165,8 @@ func (r *Request) check() (*Report, error) {
 	return report, nil
 }
 
-// Demands holds the contents of the files that a request names. It serves checks that get their evidence elsewhere.
+// Demands holds the contents of the files that a request names. It is for checks that get their evidence from another place
+// than a dossier.
 type Demands struct {
 	Artifact [32]byte // SHA-256 of the file
 	Trust    Trust
@@ -212,7 +213,7 @@ func (r *Request) cluster() (*ID, error) {
 	return (*ID)(&id), nil
 }
 
-// given returns the paths of a flag that may be repeated.
+// given returns all paths that were given for a repeatable flag.
 func given(first string, more []string) []string {
 	if first == "" {
 		return more
@@ -372,7 +373,7 @@ func (r *Request) lacking(report *Report, files *Files) (give []string) {
 	switch {
 	case !(summed && !report.evidence.Summarised || logged && len(files.Transcript) == 0):
 	case r.Alone:
-		give = append(give, "BUNDLE without --alone, beside the rest that gavel submit saved")
+		give = append(give, "BUNDLE without --alone, in the directory with the other files that gavel submit saved")
 	default:
 		give = append(give, "--with DIR, where gavel submit saved the build's "+FileSummary+", "+FileTranscript+" and the rest")
 	}

@@ -40,12 +40,12 @@ func (q *inquiry) verifyBundle(raw []byte, pub crypto.PublicKey) (*attest.Report
 		return nil, err
 	}
 	r.Subjects, r.SHA256 = names, q.report.SHA256
-	r.Proven = []string{fmt.Sprintf("the owner of key %s signed a verification summary of a result that has the file. The file is not among its subjects", r.Key)}
+	r.Proven = []string{fmt.Sprintf("the owner of key %s signed a verification summary of a result that contains the file, although the summary does not list the file as a subject", r.Key)}
 	return r, nil
 }
 
 var errEndsMissing = errors.New("the file is from a shift in which a command failed, and only the shift's output " + FileEnds +
-	" says which. Put that file beside the bundle, as gavel download BUILD --inputs DIR does")
+	" says which command. Put that file beside the bundle, as gavel download BUILD --inputs DIR does")
 
 // rowFault returns an error if the file comes from a shift, and no successful row made it. files lists the result's
 // files, and names are this file's names in that list.

@@ -12,8 +12,8 @@ import (
 	"gavel/verify/keys"
 )
 
-// party returns the keys of the workers that agreed, according to the unchecked transcript. One of
-// them should have signed the bundle.
+// party returns the keys of the workers that agreed, according to the unverified transcript. They are the candidates for the
+// bundle's signer.
 func (q *inquiry) party() (out [][]byte) {
 	var t build.Transcript
 	if q.whole || wire.Decode(q.files.Transcript, &t) != nil {
@@ -71,7 +71,7 @@ func (q *inquiry) statements() {
 		bundles = append([][]byte{q.files.Bundle}, bundles...)
 	}
 	for i, raw := range bundles {
-		if q.whole && (q.accepted < i || i == len(all)) { // every provenance must be valid, so the build has already failed
+		if q.whole && (q.accepted < i || i == len(all)) { // one provenance was invalid or surplus, so the build has already failed
 			break
 		}
 		id, _ := attest.Hint(raw)

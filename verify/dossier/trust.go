@@ -28,11 +28,12 @@ type Trust struct {
 	WitnessQuorum int
 	// Recoveries are the ids of the farm's recoveries that the reader accepts.
 	Recoveries []ID
-	// AsOf is the time for which the check answers. Zero means the latest time that the files cover.
+	// AsOf is the time at which the result must have been valid. Zero means the latest time that the files cover.
 	AsOf time.Time
 }
 
-// pin compares the genesis with the cluster id that the reader knows. It returns a report only if they differ.
+// pin compares the genesis with the cluster id that the reader knows. It sets Pinned if they match, and returns a failed
+// report if they differ.
 func (t *Trust) pin(cluster string) (failed *Report) {
 	if got := t.Genesis.Digest(); hex.EncodeToString(got[:]) != strings.ToLower(cluster) {
 		failed = &Report{}
@@ -43,7 +44,7 @@ func (t *Trust) pin(cluster string) (failed *Report) {
 	return nil
 }
 
-// usable returns an error if no dossier could satisfy the reader's demands.
+// usable returns an error if t is invalid, so that no dossier could pass.
 func (t *Trust) usable() error {
 	if t.WitnessQuorum < 0 || t.WitnessQuorum > len(t.Witnesses) {
 		return fmt.Errorf("%w: the witness quorum is %d, but %d witnesses are named: the quorum must be between 0 and the number of witnesses", ErrUnusable, t.WitnessQuorum, len(t.Witnesses))

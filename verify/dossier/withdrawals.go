@@ -38,7 +38,7 @@ func (q *inquiry) refuseFailed(r *attest.Report) {
 	}
 }
 
-// standing reports whether the result was withdrawn or a signer's key revoked.
+// standing adds to the report whether the result was withdrawn or a signer's key was revoked.
 func (q *inquiry) standing() {
 	if q.status == nil {
 		q.report.notProven("that the result was not withdrawn and no key revoked since: no status list was given")
@@ -74,8 +74,8 @@ func (q *inquiry) standing() {
 	q.revocations(stands)
 }
 
-// statusTime returns the latest time at or after which a majority of coordinators signed the status list. So a minority
-// cannot make an old list look newer by signing it again.
+// statusTime returns the date of the status list: the latest time such that a majority of coordinators signed at or after
+// it. So a minority cannot make an old list look newer by signing it again.
 func (q *inquiry) statusTime() (unix int64, dated bool) {
 	var times []int64
 	for _, name := range q.asOf.Cosigners {
@@ -91,8 +91,8 @@ func (q *inquiry) statusTime() (unix int64, dated bool) {
 	return times[len(times)-quorum], true
 }
 
-// revocations fails a statement whose key was revoked before the statement was logged, because somebody else may have
-// signed it. A replaced cluster key counts as revoked. A replaced worker key does not.
+// revocations reports a failure if a statement's key was revoked before the statement was logged, because somebody else may
+// have signed the statement. A replaced cluster key counts as revoked. A replaced worker key does not.
 func (q *inquiry) revocations(stands func(wallMillis int64) bool) {
 	for _, e := range q.status.Events {
 		leaf, err := evidence.Read(e.Entry)
@@ -124,7 +124,6 @@ func (q *inquiry) revocations(stands func(wallMillis int64) bool) {
 	}
 }
 
-// coordinators formats a number of coordinators.
 func coordinators(n int) string {
 	if n == 1 {
 		return "1 coordinator"
