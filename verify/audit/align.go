@@ -9,9 +9,9 @@ import (
 	"gavel/raftfsm"
 )
 
-// An aligner compares a segment's leaves with the slots, which describe the leaves that the replay expects. A
-// leaf is in place if it belongs to the longest common subsequence of leaves and slots. All other leaves are
-// missing, added, repeated, out of order or changed.
+// An aligner compares a segment's leaves with the expected leaves from the replay, which the type slot describes. A leaf is
+// in place if it belongs to the longest common subsequence of leaves and slots. All other leaves are missing, added,
+// repeated, out of order or changed.
 type aligner struct {
 	a      *auditor
 	slots  []slot
@@ -46,7 +46,7 @@ func (a *auditor) slotsOf(ctx context.Context, items []raftfsm.Item) ([]slot, er
 	return slices.Concat(slots...), cmp.Or(errs...)
 }
 
-// align compares a segment with the items that belong to it.
+// align compares a segment's leaves with the items that the replay produced for that segment.
 func (a *auditor) align(ctx context.Context, items []raftfsm.Item, leaves []leaf) error {
 	slots, err := a.slotsOf(ctx, items)
 	if err != nil {
@@ -180,7 +180,7 @@ func (l *aligner) leavesInOrder() (leaves []int) {
 	return leaves
 }
 
-// compare checks the leaves that are in place (the anchors), and the gaps between them.
+// compare checks the leaves that are in place, and the gaps between them.
 func (l *aligner) compare() {
 	i, j := 0, 0
 	for _, at := range l.leavesInOrder() {
@@ -193,7 +193,7 @@ func (l *aligner) compare() {
 
 // gap compares the slots in [i, n) with the leaves in [j, m). None of these leaves is in place.
 func (l *aligner) gap(i, n, j, m int) {
-	what := "nothing more"
+	what := "no further leaf"
 	if i < len(l.slots) {
 		what = l.slots[i].what
 	}
@@ -257,9 +257,9 @@ func (l *aligner) extra(j int) {
 	switch {
 	case x.raw == nil: // tlog.Walk reports unreadable leaves
 	case l.repeats(j):
-		l.a.report.deviate(x.index, "leaf", "no leaf here: it repeats another", l.a.describe(x))
+		l.a.report.deviate(x.index, "leaf", "no leaf here: this leaf repeats another", l.a.describe(x))
 	default:
-		l.a.report.deviate(x.index, "leaf", "no leaf here: nothing in the replay leads to it", l.a.describe(x))
+		l.a.report.deviate(x.index, "leaf", "no leaf here: the replay does not produce this leaf", l.a.describe(x))
 	}
 }
 

@@ -7,7 +7,8 @@ import (
 	"gavel/raftfsm/escrow"
 )
 
-// Books holds the totals of a farm that has a treasurer, in micro-credits. They are computed from the log's movements.
+// Books holds the money totals of a farm that has a treasurer, in micro-credits. They are computed from the transfers in the
+// log.
 type Books struct {
 	Deposits int64 `json:"deposits"`
 	Payouts  int64 `json:"payouts"`

@@ -56,11 +56,10 @@ func (a *auditor) newCertified(item *raftfsm.CertifiedItem) *certifiedBuild {
 	return c
 }
 
-// load reads the files of builds.
 func (a *auditor) load(ctx context.Context, builds []*certifiedBuild) error {
 	errs := make([]error, len(builds))
 	for _, c := range builds {
-		if c.raw == nil { // the build settled before a Period's first state; ReadTranscript checks the digest
+		if c.raw == nil { // the build settled before the audited Period; ReadTranscript checks the digest
 			var err error
 			if c.raw, err = a.read(ctx, evidence.TranscriptPath(c.item.Transcript), tlog.MaxFileBytes); err != nil {
 				return fmt.Errorf("%w: reading the transcript of %s: %w", ErrUnusable, c.name, err)
@@ -96,7 +95,7 @@ func (a *auditor) load(ctx context.Context, builds []*certifiedBuild) error {
 	return nil
 }
 
-// check collects the faults in the build's files. reportFileFaults reports them once the leaf's index is known.
+// check collects the faults in the build's files. reportFileFaults reports them later, when the leaf's index is known.
 func (c *certifiedBuild) check() {
 	if f := c.files.transcript; c.has(f) && !bytes.Equal(f.raw, c.raw) {
 		c.fault(f.path, "the transcript whose digest is its name", fmt.Sprintf("%d bytes that hash to %x", len(f.raw), build.TranscriptDigest(f.raw)))
@@ -148,7 +147,7 @@ func (c *certifiedBuild) checkEnvelope(path string, raw []byte) {
 	}
 	c.envelope, c.statement, c.signature = raw, statement, sig
 	if c.summary, err = attest.ParseSummary(statement); err != nil {
-		c.fault(path, "a summary of the cluster", err.Error())
+		c.fault(path, "a verification summary by the cluster", err.Error())
 	}
 }
 
@@ -159,7 +158,6 @@ func (c *certifiedBuild) reportFileFaults(at uint64) {
 	}
 }
 
-// checkSummary compares the summary with the build.
 func (c *certifiedBuild) checkSummary() {
 	of, err := evidence.NewCertified(c.item, c.transcript, c.manifest)
 	if err != nil {
@@ -191,7 +189,7 @@ func (c *certifiedBuild) leftOut(logged int) {
 	b := &c.transcript.Build
 	agreeing := b.Agreeing()
 	if len(agreeing) != logged+len(c.summary.LeftOut) {
-		c.fault("predicate.gavel_left_out", fmt.Sprintf("of %d workers that agree, all but the %d with a provenance in the log", len(agreeing), logged), fmt.Sprint(len(c.summary.LeftOut)))
+		c.fault("predicate.gavel_left_out", fmt.Sprintf("the %d workers that agree, minus the %d whose provenance is in the log", len(agreeing), logged), fmt.Sprint(len(c.summary.LeftOut)))
 		return
 	}
 	next := 0
@@ -200,7 +198,7 @@ func (c *certifiedBuild) leftOut(logged int) {
 			next++
 		}
 		if next == len(agreeing) {
-			c.fault("predicate.gavel_left_out", "the workers that agree, in order", hexOf(l.Worker))
+			c.fault("predicate.gavel_left_out", "only workers that agree on the result, in the transcript's order", hexOf(l.Worker))
 			return
 		}
 		attempt := &b.Attempts[agreeing[next]]

@@ -46,7 +46,7 @@ func outcome(code uint32) string {
 func (d *differ) outcomes(want, got *raftfsm.Entry) {
 	d.say("outcomes", fmt.Sprint(len(want.Codes)), fmt.Sprint(len(got.Codes)))
 	var batch build.Batch
-	_ = wire.Decode(got.Data, &batch) // an unreadable batch has one outcome
+	_ = wire.Decode(got.Data, &batch) // if the batch is unreadable, the entry has a single outcome
 	for i := range min(len(want.Codes), len(got.Codes)) {
 		command := fmt.Sprintf("command %d", i)
 		if i < len(batch.Commands) {

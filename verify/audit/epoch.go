@@ -71,13 +71,13 @@ func (a *auditor) replayEpoch(ctx context.Context, at uint64) (items []raftfsm.I
 		}
 		ends := slices.ContainsFunc(left, func(x raftfsm.Item) bool { return x.Epoch != nil })
 		if last := i == len(entries)-1; ends != last {
-			a.report.deviate(at, evidence.EpochPath(number)+" entries", fmt.Sprintf("exactly one entry that ends the epoch, as the last one (see entry %d)", entries[i].Index), fmt.Sprintf("%d up to %d", len(entries), entries[len(entries)-1].Index))
+			a.report.deviate(at, evidence.EpochPath(number)+" entries", fmt.Sprintf("exactly one entry that ends the epoch, as the last one (see entry %d)", entries[i].Index), fmt.Sprintf("%d entries, ending with entry %d", len(entries), entries[len(entries)-1].Index))
 			a.stop("at entry %d of epoch %d", entries[i].Index, number)
 			return items, nil
 		}
 	}
 	if len(entries) == 0 {
-		a.report.deviate(at, evidence.EpochPath(number)+" entries", "at least one", "none")
+		a.report.deviate(at, evidence.EpochPath(number)+" entries", "at least one entry", "none")
 		a.stop("at epoch %d", number)
 		return nil, nil
 	}
@@ -86,9 +86,9 @@ func (a *auditor) replayEpoch(ctx context.Context, at uint64) (items []raftfsm.I
 	return items, nil
 }
 
-// stopIfReplayedOtherEntries ends the replay if both the chain and the state of the segment's last epoch differ from
-// its leaf. Somebody then changed a file of entries, so every later epoch would differ too. If only one value differs,
-// the leaf is wrong, and the replay goes on.
+// stopIfReplayedOtherEntries ends the replay if the segment's last epoch differs from its leaf in both the chain hash and
+// the state hash. That means that a file of entries was changed, so every later epoch would differ too. If only one hash
+// differs, the leaf is wrong, and the replay continues.
 func (a *auditor) stopIfReplayedOtherEntries(s *segment, items []raftfsm.Item) {
 	replayed := slices.IndexFunc(items, func(x raftfsm.Item) bool { return x.Epoch != nil && x.Epoch.Number == s.last })
 	logged := s.epochLeaf(s.last)
@@ -98,7 +98,7 @@ func (a *auditor) stopIfReplayedOtherEntries(s *segment, items []raftfsm.Item) {
 	if want, got := items[replayed].Epoch, logged.of.Epoch; want.Chain != raftfsm.ID(got.Chain) && want.State != raftfsm.ID(got.State) {
 		a.epochs, a.lastChain = s.last-1, raftfsm.ID(got.Chain)
 		a.report.Epochs, a.ledgerSpoiled = a.epochs, true
-		a.stop("at epoch %d, whose entries are not those that its leaf describes", s.last)
+		a.stop("at epoch %d, whose entries are not the ones that the epoch's leaf describes", s.last)
 	}
 }
 

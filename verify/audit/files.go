@@ -98,7 +98,7 @@ func (a *auditor) checkTrustedRoot() {
 	switch {
 	case equal(raw, want):
 	case !json.Valid(raw):
-		a.report.deviateOutsideLeaves(evidence.TrustedRootPath, "the JSON that follows from genesis and log", "no JSON")
+		a.report.deviateOutsideLeaves(evidence.TrustedRootPath, "the JSON derived from the genesis and the log", "invalid JSON")
 	default:
 		named := false
 		diffJSON(want, raw, func(field, want, got string) {
@@ -142,7 +142,7 @@ func (a *auditor) reportStrayFiles(ctx context.Context) error {
 		case strings.HasSuffix(path, "/"):
 			a.report.deviateOutsideLeaves(path, "no such directory: the log does not need it", "an empty directory")
 		case strings.HasPrefix(path, "tile/"):
-			a.report.deviateOutsideLeaves(path, fmt.Sprintf("no such file: a log of %d leaves, as signed, does not have it", a.checkpoint.Size), "a file")
+			a.report.deviateOutsideLeaves(path, fmt.Sprintf("no such file: the checkpoint covers %d leaves, and a log of that size does not have this file", a.checkpoint.Size), "a file")
 		default:
 			a.report.deviateOutsideLeaves(path, "no such file: the log does not need it", "a file")
 		}

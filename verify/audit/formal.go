@@ -182,7 +182,7 @@ func (a *auditor) certificate(at uint64, transcript raftfsm.ID, began beacon.Gro
 			}
 		}
 	default:
-		a.report.warn("the certificate under transcript %x… is not checked: the entries that made the group's key are not published yet", transcript[:8])
+		a.report.warn("the certificate of transcript %x… was not checked: the log entries that created the group key are not published yet", transcript[:8])
 	}
 	if err != nil {
 		a.report.deviate(at, "certificate", "the group's signature on the build's transcript", err.Error())
@@ -220,8 +220,8 @@ func (a *auditor) checkUnpublished(ctx context.Context, leaves []leaf) error {
 	return nil
 }
 
-// pendingItem returns the item for a settled build that waits for its certificate. It
-// takes the certificate from the build's leaf or summary.
+// pendingItem returns the item for a settled build that waits for its certificate. It takes the certificate from the build's
+// leaf or summary.
 func (a *auditor) pendingItem(ctx context.Context, x *leaf, w raftfsm.TranscriptOf) (*raftfsm.CertifiedItem, error) {
 	item := &raftfsm.CertifiedItem{Build: w.Build, Transcript: w.Digest}
 	if b := x.of.Build; b != nil {
@@ -256,7 +256,7 @@ func (a *auditor) pendingItem(ctx context.Context, x *leaf, w raftfsm.Transcript
 	return item, nil
 }
 
-// slotCount returns how many leaves an item has.
+// slotCount returns how many leaves the log must have for a certified build.
 func (a *auditor) slotCount(ctx context.Context, item *raftfsm.CertifiedItem) (int, error) {
 	raw := a.transcripts[item.Transcript]
 	slots, err := a.slotsOf(ctx, []raftfsm.Item{{Certified: item}})

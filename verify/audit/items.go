@@ -60,7 +60,7 @@ func (a *auditor) describe(x *leaf) string {
 	case x.of.Build != nil:
 		return fmt.Sprintf("build %x without a result", x.of.Build.Build[:8])
 	case x.of.Record != nil && a.isClusterKey(x.of.Record.PKIX):
-		return fmt.Sprintf("a summary signed %x…", x.of.Record.Signature[:8])
+		return fmt.Sprintf("a summary with the signature %x…", x.of.Record.Signature[:8])
 	case x.of.Record != nil:
 		return fmt.Sprintf("a provenance signed by %s", a.keyName(x.of.Record.PKIX))
 	case x.of.Key != nil:

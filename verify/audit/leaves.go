@@ -13,7 +13,7 @@ import (
 // leaf is one entry of the log. If the entry is not valid in a farm's log, err says why.
 type leaf struct {
 	index uint64
-	raw   []byte // nil if the leaf could not be read; the walk reports that failure
+	raw   []byte // nil if the leaf could not be read; tlog.Walk reports that failure
 	of    *evidence.Leaf
 	err   error
 	// forged says that the leaf is a record whose signature does not match the recorded digest.
@@ -53,9 +53,9 @@ type leafReader struct {
 	walk      *tlog.Walk
 	span      *span               // replaces walk for a Period
 	bundle    []leaf              // leaves that were read but not yet returned by next
-	positions []tlog.Position     // where the recently read bundles of leaves start; empty if the walk cannot resume
+	positions []tlog.Position     // start positions of the recently read bundles of leaves; empty if the walk cannot resume
 	resumed   uint64              // an earlier audit has checked the leaves below this index
-	skipped   map[uint64][32]byte // the log's root hash at each needed tree size that a resumed walk has skipped
+	skipped   map[uint64][32]byte // root hashes by tree size, for the needed sizes that a resumed walk has skipped
 }
 
 func (r *leafReader) read(ctx context.Context) (first uint64, entries [][]byte, err error) {

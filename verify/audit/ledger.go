@@ -22,7 +22,7 @@ type ledger struct {
 	balances       map[raftfsm.ID]balance
 	pending        map[escrow.TransferID]escrow.Credits
 	minted, burned escrow.Credits
-	// deposits and payouts are the parts of minted and burned that a treasurer has booked.
+	// deposits is the part of minted that a treasurer paid in. payouts is the part of burned that a treasurer paid out.
 	deposits, payouts escrow.Credits
 }
 
@@ -64,7 +64,7 @@ func (l *ledger) record(e *raftfsm.Entry, fault func(field, want, got string)) {
 		case x.Available < 0 || x.Held < 0 || x.Stake < 0 || err != nil:
 			fault(l.field(e, x.Account), "no negative amount", fmt.Sprintf("%v available, %v held, %v stake", x.Available, x.Held, x.Stake))
 		case free != p.Free || x.Held != p.Held:
-			fault(l.field(e, x.Account), fmt.Sprintf("%v free, %v held by the movements", p.Free, p.Held), fmt.Sprintf("%v free, %v held", free, x.Held))
+			fault(l.field(e, x.Account), fmt.Sprintf("%v free and %v held, according to the movements", p.Free, p.Held), fmt.Sprintf("%v free, %v held", free, x.Held))
 		case x.Gone && p != balance{}:
 			fault(l.field(e, x.Account), "an empty account, because it is closed", fmt.Sprintf("%v free, %v held", p.Free, p.Held))
 		}
@@ -124,7 +124,7 @@ func (l *ledger) post(m *escrow.Movement, moved map[raftfsm.ID]bool) string {
 		put(m.From, 0, 0)
 	case escrow.HeldBack:
 		if _, twice := l.pending[m.ID]; twice {
-			return "a transfer whose amount is held already"
+			return "a second hold for the same transfer"
 		}
 		l.pending[m.ID] = m.Amount
 		put(m.From, -m.Amount, m.Amount)
@@ -140,7 +140,7 @@ func (l *ledger) post(m *escrow.Movement, moved map[raftfsm.ID]bool) string {
 		}
 		put(m.From, m.Amount, -m.Amount)
 	default:
-		return "an unknown kind"
+		return "an unknown kind of movement"
 	}
 	return why
 }
@@ -150,12 +150,12 @@ func (l *ledger) post(m *escrow.Movement, moved map[raftfsm.ID]bool) string {
 func (l *ledger) release(m *escrow.Movement, last bool) string {
 	held, ok := l.pending[m.ID]
 	if !ok {
-		return "a transfer for which nothing is held"
+		return "a release of credits that were never held for this transfer"
 	}
 	held -= m.Amount
 	switch {
 	case held < 0 || last && held != 0:
-		return fmt.Sprintf("parts whose sum differs by %v from the amount held", held)
+		return fmt.Sprintf("releases whose total differs by %v from the amount held", held)
 	case last:
 		delete(l.pending, m.ID)
 	default:
@@ -168,7 +168,7 @@ func (l *ledger) release(m *escrow.Movement, last bool) string {
 // difference in words, or "".
 func (l *ledger) sum() string {
 	if total := l.total(); total != l.minted-l.burned {
-		return fmt.Sprintf("%v in all accounts, %v was minted and not burned", total, l.minted-l.burned)
+		return fmt.Sprintf("%v in all accounts, but %v minted and not burned", total, l.minted-l.burned)
 	}
 	return ""
 }

@@ -38,7 +38,7 @@ func (a *auditor) checkRosters() error {
 		return unusable{err}
 	}
 	if err != nil {
-		a.report.deviateOutsideLeaves("rosters", "each signed by a majority of the one before", err.Error())
+		a.report.deviateOutsideLeaves("rosters", "each roster signed by a majority of the previous roster", err.Error())
 	}
 	a.report.Rosters = uint64(len(m.Rosters()))
 	for _, r := range m.Rosters() {
@@ -56,8 +56,8 @@ type unusable struct{ error }
 
 func (u unusable) Unwrap() []error { return []error{u.error, ErrUnusable} }
 
-// lostIn returns the recovery that discarded some of the leaves of checkpoint c, or false. It looks for three signs: c
-// does not match this log, c extends past the recovery's leaf, and the roster before the recovery signed c.
+// lostIn returns the recovery that discarded some of the leaves of checkpoint c, if there is one. Three conditions must
+// hold: c does not match this log, c extends past the recovery's leaf, and the roster before the recovery signed c.
 func (a *auditor) lostIn(note []byte, c tlog.Checkpoint) (_ Recovery, lost bool) {
 	if root, ok := a.rootAt(c.Size); ok && root == c.Root {
 		return Recovery{}, false

@@ -16,7 +16,7 @@ type memory interface {
 	keep(ctx context.Context, a *auditor, s *segment) error
 	// compare is called when all leaves are read.
 	compare(a *auditor)
-	// save is called last. ended says that the audit has made all its checks.
+	// save is called last. ended is true if the audit has made all its checks.
 	save(a *auditor, ended bool) error
 }
 

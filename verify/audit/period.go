@@ -14,15 +14,15 @@ import (
 	"gavel/verify/tlog"
 )
 
-// Period limits an audit to the entries of one month, and a few entries around it. The audit begins at a saved state,
-// whose hash must be in the log. It checks no earlier leaf, and keeps no ledger of its own.
+// Period limits an audit to the entries of one month, and a few entries around it. The audit begins at a saved state, whose
+// hash must be in the log. Such an audit checks no earlier leaf, and keeps no ledger of its own.
 type Period struct {
 	Month time.Time // the start of the month, in UTC
 	// States holds the states that a coordinator has saved, and may be nil. If it has no usable state, the audit begins at
 	// the state in Options.Resume, or else at the genesis. Options.Resume is not changed.
 	States tlog.Source
-	// Begin is called before Options.Observe with the first state and its epoch, or with two nils for the genesis.
-	// A second call means that the audit starts again.
+	// Begin is called once before Options.Observe, with the starting state and its epoch. Both are nil if the audit starts
+	// at the genesis. Begin is called again whenever the audit changes its starting point.
 	Begin func(*raftfsm.State, *evidence.Epoch)
 }
 
@@ -36,11 +36,11 @@ type Start struct {
 // The values of Start.Source.
 const (
 	FromGenesis = "genesis"
-	FromFarm    = "checkpoint" // a coordinator's state, for which the checkpoint vouches
+	FromFarm    = "checkpoint" // a state that a coordinator saved, verified against the log's checkpoint
 	FromAudit   = "audit"      // the state of the reader's last audit
 )
 
-// maxMonthsBack limits the search for a state. A farm saves none in a month without entries.
+// maxMonthsBack limits how many months are searched for a saved state. A farm saves no state in a month without entries.
 const maxMonthsBack = 36
 
 // periodMemory implements memory for a Period.
@@ -81,7 +81,7 @@ func (m periodMemory) start(ctx context.Context, a *auditor, marks []uint64) (er
 	if last := a.savedIn(ctx, p.Month); last != nil {
 		s.notBefore = last.Epoch
 	}
-	jumped := false // a saved state already has entries of the month, because a clock jumped ahead
+	jumped := false // true if a saved state already has entries of the month, because a clock jumped ahead
 	for back := 1; back <= maxMonthsBack && p.Month.AddDate(0, 1-back, 0).UnixMilli() > a.genesis.CreatedWallMillis; back++ {
 		saved := a.savedIn(ctx, p.Month.AddDate(0, -back, 0))
 		if saved != nil && saved.LatestMillis >= p.Month.UnixMilli() {
@@ -91,7 +91,7 @@ func (m periodMemory) start(ctx context.Context, a *auditor, marks []uint64) (er
 		}
 	}
 	if a.o.Resume != nil && !jumped {
-		raw, _ := a.o.Resume.Load() // gavel audit reports a state that it cannot use
+		raw, _ := a.o.Resume.Load() // the error is ignored here, because gavel audit reports an unusable state
 		if r, err := readResume(raw); err == nil && r.Cluster == a.cluster && r.Leaves > 0 {
 			a.beginAt(ctx, FromAudit, r.Epochs, r.Snapshot)
 		}
@@ -99,7 +99,7 @@ func (m periodMemory) start(ctx context.Context, a *auditor, marks []uint64) (er
 	return nil
 }
 
-// savedIn returns the farm's state of a month, unchecked, or nil.
+// savedIn returns the state that the farm saved in a month, or nil. The state is not verified.
 func (a *auditor) savedIn(ctx context.Context, month time.Time) *monthstate.State {
 	if a.o.Period.States == nil {
 		return nil
@@ -113,7 +113,7 @@ func (a *auditor) savedIn(ctx context.Context, month time.Time) *monthstate.Stat
 		return &s
 	}
 	if !errors.Is(err, fs.ErrNotExist) {
-		a.report.warn("the farm's %s cannot be read, so more of the log is replayed: %v", monthstate.Path(month), err)
+		a.report.warn("the farm's saved state %s cannot be read, so the audit replays more of the log: %v", monthstate.Path(month), err)
 	}
 	return nil
 }
@@ -157,7 +157,7 @@ func vouched(g *raftfsm.Genesis, snapshot []byte, e *evidence.Epoch) (r *raftfsm
 	return r, nil
 }
 
-// keep adds the events that follow the period's last leaf, because they determine who must sign the checkpoint.
+// keep loads the events after the period's last leaf, because they determine who must sign the checkpoint.
 func (m periodMemory) keep(_ context.Context, a *auditor, s *segment) error {
 	if !m.whole && s != nil && s.end()+1 == a.leaves.span.to && a.leaves.span.to < a.checkpoint.Size {
 		a.takeEvents(a.checkpoint.Size)
@@ -165,7 +165,8 @@ func (m periodMemory) keep(_ context.Context, a *auditor, s *segment) error {
 	return nil
 }
 
-// takeEvents copies the events and keys of the given number of leaves from the status list. finish verifies the list.
+// takeEvents copies the events and keys of the log's first leaves from the status list. The method finish verifies that list
+// later.
 func (a *auditor) takeEvents(leaves uint64) {
 	seen := a.seenAhead(leaves)
 	a.events, a.clusterKeys = seen.Events, seen.Keys

@@ -43,10 +43,10 @@ func (r *Report) String() string {
 		say("money: %v", r.Books)
 	}
 	if r.Withdrawn > 0 {
-		say("withdrawn since: the results of %d", r.Withdrawn)
+		say("withdrawn since: the results of %d builds", r.Withdrawn)
 	}
 	for _, o := range r.Outvoted {
-		say("outvoted: the direct answers of %s in %d of the builds, last in %.12s", o.Worker, o.Builds, o.Last)
+		say("outvoted: the direct answers of %s in %d of the builds, most recently in build %.12s", o.Worker, o.Builds, o.Last)
 	}
 	if r.Receipts > 0 {
 		say("receipts: %d, each with its command in the log", r.Receipts)

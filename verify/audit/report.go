@@ -50,8 +50,8 @@ type Report struct {
 	Draws       uint64 `json:"draws"`     // draws made from a group signature
 	Transfers   uint64 `json:"transfers"` // movements of money
 	Receipts    uint64 `json:"receipts"`  // receipts whose commands were found in the log
-	// Resumed is the number of leaves that an earlier audit had checked, or 0 if this audit did not
-	// resume. The number is not a finding, so JSON omits it.
+	// Resumed is the number of leaves that an earlier audit had checked, or 0 if this audit did not resume. JSON omits it,
+	// because it is not a finding about the log.
 	Resumed uint64 `json:"-"`
 	// Start is set for a Period. The other numbers then count only a part of the log.
 	Start *Start `json:"-"`
@@ -86,7 +86,6 @@ type Recovery struct {
 // Clean reports whether the audit found no violation.
 func (r *Report) Clean() bool { return len(r.Deviations) == 0 }
 
-// deviate adds a violation at the given leaf.
 func (r *Report) deviate(leaf uint64, field, want, got string) {
 	r.add(Deviation{Leaf: &leaf, Field: field, Want: want, Got: got})
 }

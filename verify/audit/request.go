@@ -33,7 +33,7 @@ type Request struct {
 
 	Cluster string // id of the trusted cluster, in hex
 	Genesis string // a genesis file whose cluster is trusted
-	// Recoveries is as in Options.
+	// Recoveries has the same meaning as Options.Recoveries.
 	Recoveries []raftfsm.ID
 	Since      []string
 	Notes      []Note // more checkpoints to compare with
@@ -42,12 +42,11 @@ type Request struct {
 	Fresh      bool   // neither load nor save a resume state
 	Out        io.Writer
 	Live       bool // Out is a terminal
-	// Observe and Period are as in Options.
+	// Observe and Period have the same meaning as in Options.
 	Observe func(*raftfsm.State, *raftfsm.Applied)
 	Period  *Period
 }
 
-// source returns the log.
 func (r *Request) source() (tlog.Source, error) {
 	switch {
 	case r.Source != nil:

@@ -38,9 +38,8 @@ type resumingMemory struct {
 	leaves uint64
 	stored seenCheckpoint
 
-	// These fields say where a later audit can resume: at the end of the last epoch before any violation.
-	// boundary is the index of that epoch's leaf. stoppable says that the audit is still at that point, so
-	// its state can be saved.
+	// These fields say where a later audit can resume: at the end of the last epoch before any violation. boundary is the
+	// index of that epoch's leaf. stoppable is true while the audit is still at that point, so that its state can be saved.
 	boundary  uint64
 	position  tlog.Position
 	stoppable bool
@@ -227,7 +226,7 @@ func (a *auditor) checkResumable(r *resumeState) error {
 	case r.Terms.Rules != now.Rules:
 		return errors.New("the state was saved by a gavel version with other rules")
 	case r.Terms.Options != now.Options:
-		return errors.New("the earlier audit used other options: it accepted other recoveries, or one audit reads a copy of the log and the other reads the original")
+		return errors.New("the earlier audit used other options: it accepted other recoveries, or only one of the two audits reads a copy of the log")
 	case r.Leaves > a.checkpoint.Size || r.Position.Size >= r.Leaves:
 		return fmt.Errorf("the saved state covers %d leaves, but the log has %d", r.Leaves, a.checkpoint.Size)
 	case len(r.Keys) == 0 || !equal(r.Keys[0], a.genesis.ClusterKey):

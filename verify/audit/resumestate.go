@@ -109,7 +109,7 @@ func termsOf(o *Options) auditTerms {
 		options = options.Var([]byte("copy"))
 	}
 	for _, id := range slices.Compact(slices.SortedFunc(slices.Values(o.Recoveries), wire.Compare32)) {
-		if id != (raftfsm.ID{}) { // a zero id stands for a farm that was never recovered
+		if id != (raftfsm.ID{}) { // a zero id means that the farm was never recovered
 			options = options.Fixed(id)
 		}
 	}

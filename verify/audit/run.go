@@ -74,7 +74,7 @@ type auditor struct {
 	// field lists those builds in order.
 	transcripts map[raftfsm.ID][]byte
 	waiting     []raftfsm.TranscriptOf
-	recent      map[[32]byte]bool // keys of the last segment's leaves
+	recent      map[[32]byte]bool // lookup keys of the previous segment's leaves; see keyOf
 
 	epochs    uint64 // number of replayed epochs
 	index     uint64 // index of the last entry read
@@ -109,8 +109,8 @@ func Run(ctx context.Context, src tlog.Source, o Options) (*Report, error) {
 	return runResuming(ctx, src, o)
 }
 
-// Whole is Run without Options.Resume. A program that calls only Whole is smaller, because it does not link
-// the code that saves states.
+// Whole is Run without Options.Resume and Options.Period. A program that calls only Whole is smaller, because it does not
+// link the code that saves states.
 func Whole(ctx context.Context, src tlog.Source, o Options) (*Report, error) {
 	return reportOf(run(ctx, src, o, forgetfulMemory{}))
 }
@@ -167,7 +167,7 @@ func (a *auditor) begin(ctx context.Context) (ok bool, err error) {
 		return false, nil
 	}
 	if a.o.Cluster == nil {
-		a.report.warn("the genesis is the log's own, so it is unconfirmed: compare cluster %x… with an id that you trust, or give it with --cluster", a.cluster[:8])
+		a.report.warn("the genesis comes from the log itself, so it is unconfirmed: compare cluster %x… with an id that you trust, or give it with --cluster", a.cluster[:8])
 	}
 	a.ledger, a.clusterKeys = newLedger(g), [][]byte{g.ClusterKey}
 	a.report.Origin = tlog.Origin(a.cluster)
@@ -413,7 +413,8 @@ func (a *auditor) finish(ctx context.Context) error {
 	return a.nothingReplayed()
 }
 
-// nothingReplayed returns an error if the log has results but no epoch was replayed. A clean report would mislead.
+// nothingReplayed returns an error if the log has results but no epoch was replayed, because a clean report would then
+// mislead.
 func (a *auditor) nothingReplayed() error {
 	if a.report.Builds == 0 || a.report.Epochs > 0 || !a.report.Clean() {
 		return nil
@@ -452,17 +453,17 @@ func (a *auditor) listNotProven() {
 	r.NotProven = append(r.NotProven,
 		"that the log shows every command: check your own commands by their receipts (--receipt)",
 		"that everybody sees the same log: compare checkpoints (--since), and ask for witnesses",
-		"what the workers' statements say: the log has only their digests and signatures; check a bundle with gavel verify",
+		"the contents of the workers' statements: the log has only their digests and signatures; check a bundle with gavel verify",
 		"that fewer than a majority of coordinators colluded: a majority could foresee draws and open sealed bids",
 	)
 	if a.leaves.span != nil {
-		r.NotProven = append(r.NotProven, "what happened before and after the month: audit the whole log")
+		r.NotProven = append(r.NotProven, "the farm's activity before and after the month: audit the whole log")
 	}
 	if r.Simulated {
-		r.NotProven = append(r.NotProven, "that its workers are independent: the farm says that it is SIMULATED on one machine")
+		r.NotProven = append(r.NotProven, "that the workers are independent: the farm says that it is SIMULATED on one machine")
 	}
 	if r.Unpublished > 0 {
-		r.NotProven = append(r.NotProven, fmt.Sprintf("what happened in the last %s, whose entries are not published yet", epochs(r.Unpublished)))
+		r.NotProven = append(r.NotProven, fmt.Sprintf("the farm's activity in the last %s, whose entries are not published yet", epochs(r.Unpublished)))
 	}
 }
 

@@ -12,12 +12,12 @@ import (
 // bundleLeaves is the number of leaves in one file of the log.
 const bundleLeaves = 256
 
-// span reads the leaves of a Period. Each is checked against the checkpoint's root.
+// span reads the leaves of a Period, and checks each leaf against the checkpoint's root.
 type span struct {
 	tiles    *tlog.Reader
-	from, to uint64 // the leaves that are left
-	// The span ends with the first epoch after the month, but not before the epoch notBefore, because a clock may have
-	// jumped. notBefore is the last epoch that the farm saved in the month. If it is 0, the span ends with the log.
+	from, to uint64 // the range of leaves that are not read yet
+	// The span ends with the first epoch after the month. A clock may have jumped, so the span never ends before the epoch
+	// notBefore, which is the last epoch that the farm saved in the month. If notBefore is 0, the span ends with the log.
 	untilMillis int64
 	notBefore   uint64
 }
@@ -70,7 +70,7 @@ func (s *span) find(ctx context.Context, number uint64) (uint64, *evidence.Epoch
 			return index, e, nil
 		}
 	}
-	return 0, nil, fmt.Errorf("the log's %d leaves do not have that epoch", s.to)
+	return 0, nil, fmt.Errorf("that epoch is not among the log's %d leaves", s.to)
 }
 
 // firstEpoch returns the first epoch leaf in the range [index, high), or nil.

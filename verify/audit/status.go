@@ -69,7 +69,7 @@ func (a *auditor) checkStatus() {
 	// The list may be older or newer than the checkpoint, so any of the cluster's keys may have signed it.
 	_, trust, err := a.founders().OfStatus(a.status)
 	if err != nil {
-		say("rosters", "each signed by a majority of the one before", err.Error())
+		say("rosters", "each roster signed by a majority of the previous roster", err.Error())
 		return
 	}
 	s, opened, err := evidence.OpenStatus(a.status, trust, a.clusterKeys...)
@@ -88,7 +88,7 @@ func (a *auditor) checkStatus() {
 		say("root", hexOf(root), s.Root.String())
 	}
 	if s.Size > a.checkpoint.Size {
-		a.report.warn("the status list covers %d leaves, the checkpoint only %d: the rest of the list was not checked", s.Size, a.checkpoint.Size)
+		a.report.warn("the status list covers %d leaves, but the checkpoint covers only %d: the rest of the list was not checked", s.Size, a.checkpoint.Size)
 	}
 	want := a.events
 	for len(want) > 0 && want[len(want)-1].index >= s.Size {

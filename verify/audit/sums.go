@@ -24,7 +24,6 @@ const sumsName = "SHA256SUMS"
 // maxSumsBytes limits the size of the checksum list, which takes about a hundred bytes per file.
 const maxSumsBytes = 256 << 20
 
-// writeSums writes the list of checksums for an export.
 func writeSums(dir string) error {
 	paths, err := ListDir(dir)
 	if err != nil {
@@ -41,7 +40,6 @@ func writeSums(dir string) error {
 	return write(dir, sumsName, out.Bytes())
 }
 
-// readSumsFile reads an export's checksum list.
 func readSumsFile(dir string) ([]byte, error) {
 	name := filepath.Join(dir, sumsName)
 	info, err := os.Lstat(name)
@@ -86,7 +84,7 @@ func (a *auditor) checkSums(ctx context.Context, all []string) error {
 		a.report.deviateOutsideLeaves(sumsName, "a list of the copy's files", err.Error())
 		return nil
 	}
-	clean := a.report.Clean() // other checks have reported changed files already
+	clean := a.report.Clean() // if the report is not clean, other checks have already reported any changed files
 	for _, path := range all {
 		want, ok := sums[path]
 		switch got, read := a.digests[path]; {
