@@ -12,7 +12,8 @@ import (
 type Form uint32
 
 const (
-	// FormFirst uses URLs below gavel.dev, which no farm owns. Its summaries say PASSED for every reproduced result.
+	// FormFirst uses URLs below gavel.dev, a DNS name that no farm owns. Its summaries say PASSED for every reproduced
+	// result.
 	FormFirst Form = 0
 	// FormStated uses URIs of the scheme gavel:, so nobody has to own a DNS name. It is also safer for verifiers that read
 	// only SLSA's standard fields. A summary says FAILED if the command failed or an output differs from a published

@@ -22,9 +22,9 @@ const (
 
 	hashSHA256 = "SHA2_256"
 	hashSHA512 = "SHA2_512"
-	// A log entry holds the digest of the signed payload, but pure Ed25519 cannot sign a digest. So the
-	// entry names the pre-hashed variant, Ed25519ph, and uses that variant's hash function. The signature
-	// is still pure Ed25519 over the DSSE payload. cosign 2.6 and 3 expect this combination.
+	// A log entry holds the digest of the signed payload, but pure Ed25519 cannot sign a digest. So the entry names the
+	// pre-hashed variant, Ed25519ph, and uses that variant's hash function. The signature is still pure Ed25519 over the
+	// DSSE payload. cosign 2.6 and 3 expect this combination.
 	detailsEd25519 = "PKIX_ED25519_PH"
 	detailsP256    = "PKIX_ECDSA_P256_SHA_256"
 )

@@ -11,8 +11,9 @@ import (
 
 var payloadStart = regexp.MustCompile(`"payload"\s*:\s*"`)
 
-// cutPayload splits a large bundle into its base64 payload and the rest, the frame. A small bundle stays whole. The
-// split saves memory: protojson needs up to 100 times the size of its input, and runs before the signature is checked.
+// cutPayload splits a large bundle into its base64 payload and the frame, which is everything else. A small bundle stays
+// whole. The split saves memory, because protojson needs up to 100 times the size of its input, and runs before the
+// signature is checked.
 func cutPayload(raw []byte) (frame, payload []byte, _ error) {
 	if raw = bytes.TrimRight(raw, " \t\r\n"); len(raw) <= maxFrameBytes {
 		return raw, nil, nil
@@ -23,7 +24,7 @@ func cutPayload(raw []byte) (frame, payload []byte, _ error) {
 	}
 	payload, _, _ = bytes.Cut(raw[at[1]:], []byte(`"`))
 	if len(raw)-len(payload) > maxFrameBytes {
-		return nil, nil, fmt.Errorf("it has more than %d bytes beside its payload", maxFrameBytes)
+		return nil, nil, fmt.Errorf("it has more than %d bytes outside its payload", maxFrameBytes)
 	}
 	return slices.Concat(raw[:at[1]], raw[at[1]+len(payload):]), payload, nil
 }

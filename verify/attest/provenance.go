@@ -14,9 +14,8 @@ import (
 // ErrProvenance says that the build or its result contains something that a provenance statement cannot express.
 var ErrProvenance = errors.New("the provenance cannot be written")
 
-// Role is the author's role in the build. A panel is a group of workers that decides when results differ. Its
-// members sign as validators, because they must not know that they are on a panel
-// (docs/spec/PROTOCOL.md, panel).
+// Role is the role of a statement's author in the build. Panel members sign as validators, because they must not know that
+// they are on a panel (docs/spec/PROTOCOL.md, panel).
 type Role string
 
 // The roles of authors.
@@ -31,19 +30,19 @@ type Digest struct {
 	SizeBytes int64
 }
 
-// EnvVar is one variable that the build asked for.
+// EnvVar is an environment variable of the build's command.
 type EnvVar struct{ Name, Value string }
 
-// Limits are the command's limits, as in the sandbox.
+// Limits are the resource limits that the sandbox applies to the command.
 type Limits struct {
 	MemoryBytes, CPUMillis, Pids, DiskBytes int64
 }
 
-// Builder is the machine that makes the statement.
+// Builder is the machine that signs the statement.
 type Builder struct {
 	Name, Operator string
 	Key            [32]byte // SHA-256 of the machine's key in PKIX DER
-	Class          string   // the machine's class
+	Class          string   // the worker's class, which names its installed tools
 }
 
 // Provenance is the content of a statement. Equal provenances give equal bytes; the order of Env does not matter.

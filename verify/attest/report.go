@@ -177,12 +177,12 @@ func (r *Report) prove(kind string, subjects int) {
 func (r *Report) claim(run *slsa.RunDetails, role string) {
 	r.Claimed = append(r.Claimed, "the builder was "+printable(r.BuilderID))
 	if _, ours := formOfBuildType(r.BuildType); ours && role != "" {
-		r.Claimed = append(r.Claimed, "it built as "+printable(role)+" of build "+printable(r.InvocationID))
+		r.Claimed = append(r.Claimed, "the signer built as "+printable(role)+" of build "+printable(r.InvocationID))
 	} else if r.InvocationID != "" {
 		r.Claimed = append(r.Claimed, "the invocation was "+printable(r.InvocationID))
 	}
 	if started, finished := run.GetMetadata().GetStartedOn(), run.GetMetadata().GetFinishedOn(); started != nil && finished != nil {
-		r.Claimed = append(r.Claimed, "it built from "+stamp(started)+" to "+stamp(finished)+" by its own clock")
+		r.Claimed = append(r.Claimed, "the signer built from "+stamp(started)+" to "+stamp(finished)+" by its own clock")
 	}
 }
 
@@ -202,9 +202,9 @@ func (r *Report) listNotProven() {
 		r.NotProven = append(r.NotProven, r.doubtVerification()...)
 	} else {
 		r.NotProven = append(r.NotProven,
-			"that the builder was chosen by auction or draw and not by itself",
+			"that the builder was chosen by auction or draw, and did not choose itself",
 			"that anyone else built it and got the same file",
-			"that its claims about command, inputs and machine are true: rebuild it to check them")
+			"that the statement's claims about command, inputs and machine are true: rebuild the file to check them")
 	}
 	r.NotProven = append(r.NotProven, "that the file is harmless")
 }

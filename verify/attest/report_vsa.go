@@ -24,7 +24,7 @@ func (r *Report) claimVerification(v *vsa.VerificationSummary) {
 		"the verifier was "+printable(r.VerifierID),
 		fmt.Sprintf("its verification of %s %s, at %s", printable(r.ResourceURI), r.Result, strings.Join(levels, ", ")))
 	if t := v.GetTimeVerified(); t != nil {
-		r.Claimed = append(r.Claimed, "it verified at "+stamp(t)+" by its own clock")
+		r.Claimed = append(r.Claimed, "the verifier made its check at "+stamp(t)+" by its own clock")
 	}
 	if r.Summary != nil {
 		r.Simulated = r.Summary.Simulated
@@ -80,7 +80,7 @@ func (r *Report) doubtVerification() []string {
 	if r.Summary == nil {
 		return []string{
 			"that the verifier checked anything: only the verifier says so",
-			"that the input attestations say what the summary says: they were not checked",
+			"that the input attestations agree with the summary: they were not checked",
 		}
 	}
 	var guessed []string
@@ -88,7 +88,7 @@ func (r *Report) doubtVerification() []string {
 		guessed = []string{"that anybody built it again: " + why}
 	}
 	return append(guessed,
-		fmt.Sprintf("that the parties were drawn by lot: the draw's signatures (%d) were not checked", len(r.Summary.Draws)),
+		fmt.Sprintf("that the parties were drawn at random: the draw's signatures (%d) were not checked", len(r.Summary.Draws)),
 		fmt.Sprintf("that the verdict follows from the workers' commitments: the transcript %x was not checked", r.Summary.Transcript),
 		fmt.Sprintf("that the workers themselves confirm the result: their %d provenance statements were not checked", len(r.Summary.Inputs)),
 		"that the parties are independent of each other: only the cluster says who owns them",

@@ -17,7 +17,7 @@ const GitTreeRule = "https://gavel.dev/git-tree/v1"
 
 const (
 	sourcePrefix   = "git+"
-	maxSourceBytes = 4 << 10 // the longest URL that servers accept, plus a commit id
+	maxSourceBytes = 4 << 10 // room for the longest URL that servers accept, plus a commit id
 )
 
 // ErrSource says that a text does not name a commit in the form git+URL@COMMIT, with the full commit id.
@@ -47,12 +47,12 @@ func ParseSource(source string) (repository, commit string, err error) {
 		return bad("the repository is not a URL such as https://example.org/project.git")
 	}
 	if _, has := u.User.Password(); has || u.RawQuery != "" || u.Fragment != "" {
-		return bad("the URL has a password, a query or a fragment, but it will be published")
+		return bad("the URL has a password, a query or a fragment: remove it, because the URL will be published")
 	}
 	return repository, commit, nil
 }
 
-// dependency is an entry of resolvedDependencies: something that the build used.
+// dependency is an entry of resolvedDependencies, which lists the build's inputs.
 type dependency struct {
 	Digest dependencyDigest `json:"digest,omitzero"`
 	Name   string           `json:"name,omitempty"` // packages have none

@@ -299,7 +299,6 @@ func (r *hexReader) millis(text string) int64 {
 	return t.UnixMilli()
 }
 
-// status reads the name of a status.
 func (r *hexReader) status(name string) build.Status {
 	for s := build.StatusExited; s <= build.StatusMissingOutput; s++ {
 		if s.String() == name {

@@ -17,7 +17,7 @@ type ID = build.ID
 
 // The types of JSON leaves.
 const (
-	TypeEpoch = "gavel.epoch/v1" // an epoch of the replicated log has ended
+	TypeEpoch = "gavel.epoch/v1" // an epoch, which is a range of Raft entries, has ended
 	TypeBuild = "gavel.build/v1" // a build has settled without a result
 	TypeKey   = "gavel.key/v1"   // a key was revoked or replaced
 	// TypeWithdrawal says that a challenge has refuted an old result.
@@ -57,13 +57,13 @@ type Build struct {
 	Certificate Certificate `json:"certificate"`
 }
 
-// Certificate is the group's signature on transcripts.
+// Certificate is the coordinators' joint signature on a list of transcripts.
 type Certificate struct {
 	Transcripts []Hex     `json:"transcripts"`
 	Signature   HexString `json:"signature"`
 }
 
-// CertificateOf returns a certificate in the form for leaves and statements.
+// CertificateOf converts a certificate to the JSON form that leaves and statements use.
 func CertificateOf(c *build.Certificate) Certificate {
 	out := Certificate{Transcripts: make([]Hex, len(c.Transcripts)), Signature: HexString(hex.EncodeToString(c.Signature[:]))}
 	for i, t := range c.Transcripts {
@@ -100,7 +100,8 @@ func KeyLeaf(i *raftfsm.KeyItem) ([]byte, error) {
 	})
 }
 
-// Withdrawal is the leaf of a withdrawn result. The result's verification summary is void from this leaf on.
+// Withdrawal is the leaf of a withdrawn result. Once this leaf is logged, the result's verification summary is no longer
+// valid.
 type Withdrawal struct {
 	Type       string `json:"type"`
 	Build      Hex    `json:"build"`
@@ -125,11 +126,11 @@ func WithdrawalLeaf(i *raftfsm.WithdrawalItem) ([]byte, error) {
 	})
 }
 
-// Handover is the leaf of a new group key. The old group key has signed H("draw" ‖ cluster ‖
-// "handover" ‖ H("handover" ‖ cluster ‖ old ‖ new) ‖ round).
+// Handover is the leaf that records a change of the group key. The old group key has signed H("draw" ‖ cluster ‖ "handover"
+// ‖ H("handover" ‖ cluster ‖ old ‖ new) ‖ round).
 type Handover struct {
 	Type       string    `json:"type"`
-	Old        HexString `json:"old"` // compressed, in G2
+	Old        HexString `json:"old"` // a compressed point of the curve group G2
 	New        HexString `json:"new"`
 	Round      uint64    `json:"round,string"`
 	Signature  HexString `json:"signature"`
