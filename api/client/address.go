@@ -58,7 +58,9 @@ func toAddress(ctx context.Context, at *access.Place, named string) (*Farm, erro
 	f := &Farm{Client: c, Dir: kept, File: &farmdir.File{Endpoints: at.Addresses}, lineLogKey: key.LogKey, account: key.ID, signer: key}
 	if f.logKey = key.File + access.LogKeySuffix; strings.Contains(key.File, "://") {
 		f.logKey = f.Dir.Node("log-" + hex.EncodeToString(key.ID[:8]))
-		err = os.MkdirAll(string(f.Dir), 0o700)
+		if err := os.MkdirAll(string(f.Dir), 0o700); err != nil {
+			return nil, errors.Join(err, c.Close())
+		}
 	}
-	return f, err
+	return f, nil
 }
