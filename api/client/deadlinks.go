@@ -65,7 +65,7 @@ func DeadLinkLines(dead []DeadLink) (lines []string) {
 		lines = append(lines, fmt.Sprintf("the link %s leads to nothing in the result, because its target is not an --output. If the command makes the target, add --output %s", diff.QuoteWhole(l.Path), diff.QuoteWhole(l.Target)))
 	}
 	if more := len(dead) - len(lines); more > 0 {
-		lines = append(lines, fmt.Sprintf("%d more links lead to nothing, for the same reason", more))
+		lines = append(lines, "the same is true of "+words.Count(more, "more link"))
 	}
 	return lines
 }

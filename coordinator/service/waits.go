@@ -80,7 +80,7 @@ type hindrance struct {
 // caller who may not see the validators, the counts of busy workers ignore hidden validations.
 func whyQueued(st *raftfsm.State, pool *build.Pool, b *build.Build, seen *sight) []string {
 	if stage, _ := st.HandoverUnderWay(); stage == raftfsm.HandoverDraining {
-		return []string{"the coordinators change their group key, and begin no build until those under way have ended"}
+		return []string{"the coordinators are changing their group key, so no build starts until the running builds have ended"}
 	}
 	if b.Allotted != (build.ID{}) {
 		return []string{fmt.Sprintf("it got a worker in epoch %d, which is busy with other builds", b.Epoch)}
@@ -182,9 +182,9 @@ func hinders(st *raftfsm.State, pool *build.Pool, market *build.Market, b *build
 	stake := max(b.Stake, b.Terms.Reserve, 1) // a build's stake is at least its maximum price
 	switch {
 	case w.Absent || st.Presence(w.ID).Gone:
-		return hindrance{"absent, without an answer to the farm", true}
+		return hindrance{"absent, not answering the farm", true}
 	case w.Draining:
-		return hindrance{"draining, so without new work", true}
+		return hindrance{"draining, so not taking new work", true}
 	case private && st.Suspended(w.ID):
 		return hindrance{"suspended for wrong results (gavel worker list)", true}
 	case !w.Offers(b.Terms.Platform):
@@ -196,7 +196,7 @@ func hinders(st *raftfsm.State, pool *build.Pool, market *build.Market, b *build
 	case b.Terms.Kind != "" && st.Kind(w.ID) != b.Terms.Kind:
 		return hindrance{"not of the kind " + b.Terms.Kind, true}
 	case b.Operator != "" && b.Operator == w.Operator:
-		return hindrance{"of the requester's own operator", true}
+		return hindrance{"owned by the requester's own operator", true}
 	case !w.Serves(b.Requester):
 		return hindrance{"leased to somebody else", true}
 	case pool.Lane == build.LaneRate && b.Bars(w.DomainIn(pool)):

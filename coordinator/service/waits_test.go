@@ -71,7 +71,7 @@ func TestQueuedBuildHasItsLanesReasons(t *testing.T) {
 				market.Epoch.Last.Asks = append(market.Epoch.Last.Asks, build.Ask{Worker: w.ID, Price: escrow.Credits(price * 1000)})
 			}
 		}
-		const none = "no worker of pool house can take it now; absent, without an answer to the farm: worker-5; "
+		const none = "no worker of pool house can take it now; absent, not answering the farm: worker-5; "
 		for lane, want := range map[build.Lane]string{
 			build.LaneHouse: "",
 			build.LaneSpot:  none + "busy with other builds: 1 worker; too little free stake: 3 workers",
