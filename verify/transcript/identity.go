@@ -199,7 +199,7 @@ func (j *judge) foundingPool(f *Founding) {
 			continue
 		}
 		if want := j.repriced(f.Pools[i]); !bytes.Equal(wire.Encode(&want), wire.Encode(&j.t.Pool)) {
-			j.deviate("Pool", fmt.Sprintf("the genesis' pool %q: %+v", f.Pools[i].Name, f.Pools[i]), fmt.Sprintf("%+v", j.t.Pool))
+			j.deviate("Pool", fmt.Sprintf("the genesis' pool %q: %+v", want.Name, want), fmt.Sprintf("%+v", j.t.Pool))
 		}
 		return
 	}
