@@ -150,7 +150,7 @@ func (l *ledger) post(m *escrow.Movement, moved map[raftfsm.ID]bool) string {
 func (l *ledger) release(m *escrow.Movement, last bool) string {
 	held, ok := l.pending[m.ID]
 	if !ok {
-		return "a release of credits that were never held for this transfer"
+		return "a release for a transfer that has no credits on hold"
 	}
 	held -= m.Amount
 	switch {

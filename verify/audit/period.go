@@ -21,8 +21,8 @@ type Period struct {
 	// States holds the states that a coordinator has saved, and may be nil. If it has no usable state, the audit begins at
 	// the state in Options.Resume, or else at the genesis. Options.Resume is not changed.
 	States tlog.Source
-	// Begin is called once before Options.Observe, with the starting state and its epoch. Both are nil if the audit starts
-	// at the genesis. Begin is called again whenever the audit changes its starting point.
+	// Begin is called before Options.Observe, with the starting state and its epoch, or with two nils for the genesis.
+	// It may be called several times. Each call means that the audit starts again from that point.
 	Begin func(*raftfsm.State, *evidence.Epoch)
 }
 
@@ -165,8 +165,8 @@ func (m periodMemory) keep(_ context.Context, a *auditor, s *segment) error {
 	return nil
 }
 
-// takeEvents copies the events and keys of the log's first leaves from the status list. The method finish verifies that list
-// later.
+// takeEvents copies events and keys from the status list, up to the given number of leaves. The method finish verifies that
+// list later.
 func (a *auditor) takeEvents(leaves uint64) {
 	seen := a.seenAhead(leaves)
 	a.events, a.clusterKeys = seen.Events, seen.Keys

@@ -320,7 +320,7 @@ func (q *inquiry) inLog(what string, r *attest.Report) *Logged {
 	q.report.proven("%s is leaf %d of %d of the log, under a checkpoint that %d of %d coordinators signed%s",
 		what, e.Index, e.Size, len(opened.Cosigners), len(q.members.At(e.Size)), witnessed(opened))
 	if v := q.members.Version(e.Size); v < uint64(len(q.members.Rosters())) {
-		q.report.notProven("that the present coordinators have %s in their log: an earlier set of coordinators (roster %d) signed its checkpoint", what, v)
+		q.report.notProven("that the present coordinators have %s in their log: roster %d signed its checkpoint, and the members have changed since", what, v)
 	} else if g := q.trust.Genesis; v == 0 && len(g.Coordinators) == 1 && !g.Simulated {
 		q.report.notProven("that the farm still had only its first coordinator when %s was logged: name a recent status list with --status", what)
 	}

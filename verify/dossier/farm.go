@@ -59,7 +59,7 @@ func OpenFarm(t *Trust, status []byte) (*Farm, error) {
 // Build is a build whose evidence was checked.
 type Build struct {
 	// Report covers only the evidence. If it has no failures, the summary is in the log and matches the transcript and the
-	// manifest. The result may still be withdrawn or unconfirmed, so call Standing too.
+	// manifest. The result may still be withdrawn, FAILED or unconfirmed, so call Standing too.
 	Report     *Report
 	Transcript *build.Transcript // nil if Report has failures
 

@@ -51,7 +51,7 @@ func (a *Allowed) allows(p Package) bool {
 		return strings.HasPrefix(p.URL, prefix)
 	}
 	rest, same := strings.CutPrefix(p.URL, a.URL)
-	// A name in the list may be followed by qualifiers, or by a version if the entry has none.
+	// The package's URL may extend the entry with qualifiers, or with a version if the entry has none.
 	return same && (rest == "" || rest[0] == '?' || rest[0] == '@' && !strings.Contains(a.URL[strings.LastIndexByte(a.URL, '/')+1:], "@"))
 }
 
@@ -81,6 +81,6 @@ func (c *checker) dependencies() {
 		}
 	}
 	if len(others) > 0 {
-		c.violated("dependencies", "%d of the %d packages that were used are not in the list of allowed packages%s", len(others), len(e.Dependencies), named(others))
+		c.violated("dependencies", "the policy lists the allowed packages, but %d of the %d packages that were used are not in the list%s", len(others), len(e.Dependencies), named(others))
 	}
 }

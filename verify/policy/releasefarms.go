@@ -14,7 +14,7 @@ type ReleaseFarm struct{ Cluster, Account [32]byte }
 // parseReleaseFarms reads CLUSTER or CLUSTER/ACCOUNT.
 func parseReleaseFarms(list []string) (farms []ReleaseFarm, _ error) {
 	if len(list) == 0 || len(list) > maxListed {
-		return nil, typed.At("release_farms", "lists %d farms, want 1 to %d; omit the key to turn the rule off", len(list), maxListed)
+		return nil, typed.At("release_farms", "lists %d farms, want 1 to %d; omit the key to use the farm that the commit names", len(list), maxListed)
 	}
 	for _, text := range list {
 		var ids [2][32]byte

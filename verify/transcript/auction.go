@@ -158,9 +158,9 @@ func (j *judge) revealed() (n int) {
 	return n
 }
 
-// auctioneer recomputes the draw of the auctioneer. The draw is uniform, but it skips to the next coordinator if the drawn
-// one's operator has a bid. The record does not say who had bid at the time of the draw. That makes no difference, because
-// the auctioneer's operator may not bid later either.
+// auctioneer recomputes the draw of the auctioneer. The draw is uniform. If the drawn coordinator's operator has a bid, the
+// next coordinator whose operator has none replaces it. The record does not say who had bid at the time of the draw. That
+// makes no difference, because the auctioneer's operator may not bid later either.
 func (j *judge) auctioneer() {
 	b := j.b
 	seed, made := j.seed(build.PurposeAuctioneer)
@@ -279,7 +279,7 @@ func (j *judge) clear() {
 		w := &j.awards[n]
 		at := slices.IndexFunc(left, func(s scored) bool { return s.index == w.bid })
 		if at < 0 {
-			j.deviate(w.attempt.field("Worker"), "a worker with an opened bid that has not failed this build before", show(w.attempt.Worker))
+			j.deviate(w.attempt.field("Worker"), "a worker that has an opened bid and had not failed this build before", show(w.attempt.Worker))
 			return
 		}
 		if left[at].score < 0 {
@@ -341,7 +341,7 @@ func (j *judge) winning() {
 		expect(j, w.attempt.field("Commitment"), promised, w.attempt.Commitment)
 	}
 	if j.chance() == 1 {
-		j.proven("the auction: the winner has the best score (value minus price), and the reference for its pay is the best score of another independent party")
+		j.proven("the auction: the winner has the best score (value at its finish time minus price), and the reference for its pay is the best score of another independent party")
 	}
 }
 

@@ -143,7 +143,7 @@ func (j *judge) allotted() {
 	} else {
 		expect(j, "Build.Share", 0, b.Share)
 	}
-	j.notChecked("that the build went to the cheapest ask, and that its price of %v in epoch %d is right: both depend on all asks and builds of the epoch", b.Share, b.Epoch)
+	j.notChecked("that the build went to the cheapest ask, and that the clearing price of %v in epoch %d is right: both depend on all asks and builds of the epoch", b.Share, b.Epoch)
 }
 
 // earlier notes that earlier auctions and draws were not checked, because the record no longer has their details.

@@ -60,7 +60,7 @@ func (j *judge) drawnAward(n int, left []scored, at int) (passed []scored) {
 	}
 	drawn := slices.MinFunc(best[:m], func(x, y scored) int { return bytes.Compare(lot(x), lot(y)) })
 	expect(j, w.attempt.field("Worker"), drawn.worker, w.attempt.Worker)
-	j.proven("the auction: the winner was drawn among the %d best scores (value minus price) of different independent parties, and the next score is the reference for its pay", m)
+	j.proven("the auction: the winner was drawn among the %d best scores (value at the finish time minus price) of different independent parties, and the next score is the reference for its pay", m)
 	return passed
 }
 

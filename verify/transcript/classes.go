@@ -146,8 +146,8 @@ func (j *judge) unrefuted(found [32]byte) bool {
 	return false
 }
 
-// withoutJudgement ends a build whose panel decided on no result. If the votes come from several classes in a pool with
-// prices, the build is unverified and nobody is paid.
+// withoutJudgement ends a build whose panel decided on no result. If the build mixes classes in a pool with prices, and
+// the votes come from several classes, the build is unverified and nobody is paid.
 func (j *judge) withoutJudgement(verdict build.State) {
 	classes := map[string]bool{}
 	for _, a := range j.opened() {

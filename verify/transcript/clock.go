@@ -144,7 +144,7 @@ func (j *judge) attemptTimes(a at) {
 	}
 	bound := builds*j.limit() + p.GraceMillis + megabytes(b.Terms.InputBytes)*p.MillisPerMB
 	if a.StartedAt != 0 || a.committed() {
-		added := int64(0) // extra time for a worker that also runs other builds, which this record does not show
+		added := int64(0) // heartbeats add time if the worker also runs other builds; less than the time up to the last one
 		if j.has(build.RuleSeatsBeside) {
 			added = max(0, min(a.BoundUntil-a.StartedAt-bound, a.LeaseUntil-p.LeaseMillis-a.StartedAt-1))
 		}
@@ -165,18 +165,18 @@ func (j *judge) uploadTimes(a at) {
 	asked, b := j.askedAt(a), j.b
 	j.after(a.field("LeaseUntil"), a.LeaseUntil, "the earliest timeout of the upload request", asked+j.t.Params.LeaseMillis)
 	if asked > b.SettledAt {
-		j.deviatef(a.field("BoundUntil"), fmt.Sprintf("an upload request no later than the settlement at %d", b.SettledAt), "%d", asked)
+		j.deviatef(a.field("BoundUntil"), fmt.Sprintf("an upload request no later than the settlement at %d", b.SettledAt), "a limit that implies a request at %d", asked)
 	}
 	holders := j.holders()
 	at := slices.IndexFunc(holders, func(h at) bool { return h.index == a.index })
 	switch {
 	case at == 0 && j.ending.delivers:
 		expect(j, a.field("BoundUntil"), b.VerdictAt-asked+a.BoundUntil, a.BoundUntil)
-	case at > 0 && j.house && j.has(build.RuleAttendance): // a private pool pays nothing, so the previous worker may leave early
-		j.after(a.field("BoundUntil"), asked, "the previous upload request", j.askedAt(holders[at-1]))
+	case at > 0 && j.house && j.has(build.RuleAttendance): // the previous worker may have left early, and a private pool has no fine for that
+		j.after(a.field("BoundUntil"), asked, "the previous upload request (both request times are computed from BoundUntil)", j.askedAt(holders[at-1]))
 	case at > 0:
 		before := holders[at-1]
-		j.after(a.field("BoundUntil"), asked, "the timeout of the previous upload request", min(before.LeaseUntil, before.BoundUntil))
+		j.after(a.field("BoundUntil"), asked, "the timeout of the previous upload request (this request's time is computed from BoundUntil)", min(before.LeaseUntil, before.BoundUntil))
 	}
 	validated := !j.house && j.b.Sampling == build.SampledOut && !j.once() // validators are drawn if the unchecked builder does not deliver
 	if at == len(holders)-1 && j.has(build.RuleLastUploaderWaits) && !validated {

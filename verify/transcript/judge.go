@@ -127,7 +127,7 @@ func (j *judge) build() {
 	j.allocation()
 	j.validation()
 	if j.ending.confirmed == nil {
-		j.noMore(j.attempts.kin, "the first panel decided on no result")
+		j.noMore(j.attempts.kin, "a second panel sits only after a first panel has judged a result")
 	}
 	j.ending.kindFee = j.kindFee()
 }

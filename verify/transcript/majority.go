@@ -54,8 +54,8 @@ func (j *judge) contradicted(result [32]byte) bool {
 	return false
 }
 
-// uncontradicted replaces a contradicted result with the result of the largest group. If that is not allowed, the build ends
-// as unverified.
+// uncontradicted replaces a contradicted result with the result of the largest group. If that one is contradicted too and a
+// recheck differs, the verdict becomes non-deterministic. If no replacement is allowed, the build ends as unverified.
 func (j *judge) uncontradicted() {
 	e := &j.ending
 	if !j.has(build.RuleNeverContradicted) || !e.delivers || !j.contradicted(e.result) {

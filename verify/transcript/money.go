@@ -308,8 +308,8 @@ func (j *judge) offered(bid *build.Bid) (worth escrow.Credits, promised bool) {
 	return j.value(bid.Finish), true
 }
 
-// metered returns the cost of the build at a rate. In a pool that charges by time, this is the rate times the median run
-// time, at most the reserve price. In other pools, the rate is the cost.
+// metered returns the cost of the build at a rate. A rate pool charges for paidTime. A metered batch pool charges for the
+// median time of builder and validators, up to the reserve price. In other pools, the rate is the cost.
 func (j *judge) metered(rate escrow.Credits) escrow.Credits {
 	if w := j.attempts.winner; j.rated() && w != nil {
 		return j.cost(rate, j.paidTime(*w))

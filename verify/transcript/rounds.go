@@ -177,7 +177,7 @@ func (j *judge) seats() bool {
 	}
 	j.ending.passed = j.passes()
 	if (empty > 1 || empty == 1 && missing > 0) && !j.has(build.RuleSilentTriedAgain) {
-		j.deviatef("Build.Attempts", "at most one empty seat, because the build ends when a seat cannot be filled", "%d seats left empty by silent workers, and %d seats never filled", empty, missing)
+		j.deviatef("Build.Attempts", "no other empty seat beside a silent worker's, because the build ends as soon as a seat cannot be filled", "%d seats left empty by silent workers, and %d seats never filled", empty, missing)
 	}
 	full := missing == 0 && empty == 0
 	_, extra := holders[k+1] // the extra seat for a builder that hit a limit is filled after the results are opened
@@ -340,7 +340,7 @@ func panelSize(k uint32, left int) int {
 }
 
 // seatPanel checks that the panel consists of the workers after index used in the permutation. It returns how many seats
-// count. The last seat of an even panel does not count. A panel of fewer than three counts only if it breaks a tie.
+// count. A panel of fewer than three counts only if it breaks a tie. In a larger even panel, the last seat does not count.
 func (j *judge) seatPanel(used, size int) int {
 	seated, last, replacing := 0, used, false
 	for _, a := range j.attempts.panel {

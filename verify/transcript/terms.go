@@ -105,7 +105,7 @@ func (j *judge) terms() {
 	}
 	if j.house {
 		if t.Reserve != 0 || t.Budget != 0 || t.Priority != 0 || t.ValueAtRisk != 0 || len(t.Value.Steps) != 0 {
-			j.deviate("Build.Terms", "no prices or budgets in a private pool", "an amount")
+			j.deviate("Build.Terms", "no price, budget or other amount in a private pool", "an amount")
 		}
 		return
 	}
