@@ -45,8 +45,8 @@ type Options struct {
 	// Secure makes the client refuse plain-text connections to other machines. Coordinators of earlier releases
 	// use plain text, so they are refused too. Setting ReadGenesis implies Secure.
 	Secure bool
-	// Dial opens a connection to HOST:PORT. If Dial is nil, the client uses TCP, through the proxy in HTTPS_PROXY
-	// unless NO_PROXY has the host.
+	// Dial opens a connection to HOST:PORT. If Dial is nil, the client uses TCP, through the proxy in HTTPS_PROXY unless
+	// NO_PROXY lists the host.
 	Dial func(ctx context.Context, address string) (net.Conn, error)
 	// NoProxy makes the client ignore HTTPS_PROXY.
 	NoProxy bool
@@ -99,8 +99,8 @@ type Client struct {
 // because clients of earlier releases do not know the limits of that sandbox.
 const UserAgent = "gavel-client"
 
-// Dial finds a coordinator that answers, and learns the cluster's id. It returns ErrNoCluster when ctx ends or Patience
-// runs out. If an HTTP proxy fails to connect, it returns that error immediately.
+// Dial finds a coordinator that answers, and learns the cluster's id. It returns ErrNoCluster when ctx ends or Patience runs
+// out. If an HTTP proxy fails to connect, Dial returns ErrNoCluster immediately.
 func Dial(ctx context.Context, o Options) (*Client, error) {
 	if len(o.Endpoints) == 0 || len(o.Endpoints) > MaxEndpoints {
 		return nil, fmt.Errorf("%d endpoints given, want 1 to %d: choose a farm with --farm DIR", len(o.Endpoints), MaxEndpoints)

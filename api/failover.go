@@ -45,7 +45,7 @@ type failover struct {
 	fallbacks map[string]*secure.Fallback // plain-text fallback for each endpoint
 	creds     *Credentials                // nil for anonymous callers and until the cluster is known
 	members   []build.Coordinator         // the coordinators that may be called; nil (any) until the membership changes
-	greeting  time.Duration               // the time that the last race's winner took to connect
+	greeting  time.Duration               // the time to connect, for the last new connection that won a race
 	closed    bool
 }
 
@@ -66,7 +66,7 @@ func (f *failover) authenticate(c *Credentials) {
 	f.creds = c
 }
 
-// renews reports whether err is an authentication failure. If so, it discards the token, so the next call gets a new one.
+// renews reports whether err is an authentication failure. If so, it discards the token; see Credentials.refused.
 func (f *failover) renews(err error) bool {
 	if status.Code(err) != codes.Unauthenticated {
 		return false
@@ -305,7 +305,7 @@ func (e *unservedError) Unwrap() []error { return []error{ErrNoCluster, e.last} 
 // call has already been retried for the whole of failover.patience.
 func (e *unservedError) GRPCStatus() *status.Status {
 	s := status.New(codes.DeadlineExceeded, e.Error()).Proto()
-	s.Details = status.Convert(e.last).Proto().GetDetails() // for cas.StoreFailed
+	s.Details = status.Convert(e.last).Proto().GetDetails() // lets cas.StoreFailed recognise the error
 	return status.FromProto(s)
 }
 

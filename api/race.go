@@ -27,7 +27,7 @@ type entrant struct {
 
 // race is one round of parallel connection attempts to the coordinators. The first coordinator that answers wins.
 type race struct {
-	without map[int]bool  // endpoints that are not asked
+	without map[int]bool  // the endpoints that the race skips
 	over    chan struct{} // closed when the race ends
 	err     error         // set if all attempts failed; the waiting calls read it after over is closed
 }
@@ -56,7 +56,7 @@ func (f *failover) finish(r *race, err error, whole bool) {
 	close(r.over)
 }
 
-// asked reports whether the race included every endpoint that the caller has not tried.
+// asked reports whether the race contacted all endpoints that the caller has not tried yet.
 func (r *race) asked(tried map[int]bool) bool {
 	for at := range r.without {
 		if !tried[at] {

@@ -129,9 +129,9 @@ func (f *failover) readyAt(at int) *link {
 	return f.conns[at]
 }
 
-// connect opens a connection to address and checks the coordinator's identity. The connection is stored in f.conns, so
-// that it is health-checked and closed like the others, but it does not become the current one. connect returns nil on
-// a timeout. The timeout grows with the time that the client's own coordinator took to connect.
+// connect opens a connection to address and checks the coordinator's identity. The connection is stored in f.conns, so that
+// it is health-checked and closed like the others, but it does not become the current one. connect returns nil on a failure
+// or a timeout. The timeout grows with f.greeting, because the farm may be far away.
 func (f *failover) connect(ctx context.Context, address string) *link {
 	f.mu.Lock()
 	conn, err := f.dial(address)

@@ -308,7 +308,7 @@ func (w *workshop) try(ctx context.Context, j *Job) (*Product, error) {
 func (w *workshop) openLog(l assignment) (log io.Writer, end func(ctx context.Context, built bool)) {
 	s, again, err := w.logs.open(l)
 	if err != nil {
-		w.log.Warn("the build's log could not be opened, so its output is discarded", "build", full(l.build), "lease", short(l.id), "why", err)
+		w.log.Warn("the build's log could not be opened, so the text that the command prints is lost", "build", full(l.build), "lease", short(l.id), "why", err)
 		return io.Discard, func(context.Context, bool) {}
 	}
 	if l.started || again {

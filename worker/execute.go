@@ -100,7 +100,7 @@ type Product struct {
 	// Fetching is how long the download of the image took. It does not count towards the build's usual
 	// duration, because the worker keeps the image for the next build.
 	Fetching time.Duration
-	// Lost is the longest that builds in extra slots may have delayed the command.
+	// Lost is an upper bound on the delay that builds in extra slots caused the command.
 	Lost time.Duration
 	// Salted is the salted digest of the outputs. If an executor leaves it zero, the worker hashes the job's Outputs.
 	Salted build.ID
@@ -144,7 +144,7 @@ func (s *sandboxExecutor) Execute(ctx context.Context, j *Job) (*Product, error)
 		s.runner = yieldingRunner{s.runner, j.idle.low}
 	}
 	small := contents{}
-	if s.inlines && j.Vary == 0 { // varied builds are compared file by file
+	if s.inlines && j.Vary == 0 { // builds in varied environments are compared file by file
 		s.runner = &inliningRunner{Runner: s.runner, small: small}
 	}
 	runner := &sizedRunner{Runner: s.runner, allowance: j.allowance, profile: sandbox.Profile(j.profile), ran: map[string]time.Duration{}}

@@ -96,7 +96,7 @@ func (d *deliverer) deliver(ctx context.Context, u upload, p parcel) error {
 	case err == nil:
 		err = p.upload(ctx, d.blobs)
 	default:
-		d.log.Debug("the outputs are uploaded one by one", "build", full(u.build), "lease", short(u.assignment), "why", err)
+		d.log.Debug("delivering the result in one call failed, so the outputs are uploaded separately", "build", full(u.build), "lease", short(u.assignment), "why", err)
 		err = d.send(ctx, p)
 	}
 	if err != nil {

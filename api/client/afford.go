@@ -43,8 +43,8 @@ func (f *Farm) afford(ctx context.Context, d *draft) bool {
 	return true
 }
 
-// within returns terms for the draft that cost at most balance, or nil. It lowers only defaults: the guessed time of a
-// first build (at most down to shortGuess), or an auction's maximum price (at most down to a validator's fee).
+// within returns terms for the draft that cost at most balance, or nil. It lowers only defaults: a first build's guessed
+// time, which stays at least shortGuess, or an auction's maximum price, which stays at least a validator's fee.
 func (d *draft) within(balance escrow.Credits) *build.Terms {
 	o, e := *d.order, d.estimate
 	fits := func() *build.Terms {

@@ -72,13 +72,13 @@ type savedEvidence struct {
 }
 
 func saveAttestations(ctx, patience context.Context, f *Farm, b *gavelv1.Build) (*savedEvidence, error) {
-	_ = os.MkdirAll(f.Dir.Attestations(""), 0o700) // 0o700 hides the commands' environments; errors show up below
+	_ = os.MkdirAll(f.Dir.Attestations(""), 0o700) // private, because attestations show environments; a failure recurs below
 	return saveAttestationsTo(ctx, patience, f, b, f.Dir.Attestations(hex.EncodeToString(b.Id)))
 }
 
-// saveAttestationsTo fetches a build's attestations and writes them into dir, so that they can be verified without
-// the farm. Each attestation is saved as NAME.sigstore.json and NAME.pub. The log's files about the build are
-// saved too. A second call replaces them, but keeps the status list if it is genuine and has more events.
+// saveAttestationsTo fetches a build's attestations and writes them into dir, so that they can be verified without the farm.
+// Each attestation is saved as NAME.sigstore.json and NAME.pub. The log's files about the build are saved too. A second call
+// replaces the files, except for a saved status list that is genuine and newer.
 func saveAttestationsTo(ctx, patience context.Context, f *Farm, b *gavelv1.Build, dir string) (*savedEvidence, error) {
 	out := &savedEvidence{bundles: []string{}}
 	got, err := fetchAttestations(ctx, patience, f, b)

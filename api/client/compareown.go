@@ -28,7 +28,7 @@ func (f *Farm) compareLists(ctx context.Context, store cas.Store, b *gavelv1.Bui
 	a, others := sides(b)
 	answer := &DiffAnswer{Build: hex.EncodeToString(b.Id), Same: len(others) == 0, Comparisons: []*diff.Report{}}
 	if own := slices.DeleteFunc(slices.Clone(others), func(p *party) bool { return !chosen(p.attempt) }); len(own) > 0 {
-		others = own // if none is chosen, the worker's result equals a, so compare all the others
+		others = own // if own is empty, the chosen result equals a, so all the others are compared
 	}
 	patience, cancel := context.WithTimeout(ctx, EvidencePatience)
 	defer cancel()
@@ -40,7 +40,7 @@ func (f *Farm) compareLists(ctx context.Context, store cas.Store, b *gavelv1.Bui
 		}
 		x, y, note := a.manifest, o.manifest, "Only the account that submitted the build can read its files"
 		if x == nil || y == nil {
-			x, y, note = a.outline(), o.outline(), "The files are not listed, because this key cannot read the file lists of both results"
+			x, y, note = a.outline(), o.outline(), "The files are not listed, because this key cannot read the file list of at least one result"
 		}
 		r := diff.Manifests(a.name, namesOf(group), x, y)
 		r.Notes, answer.Comparisons = append(r.Notes, note), append(answer.Comparisons, r)

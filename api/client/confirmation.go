@@ -44,8 +44,7 @@ func (b *givenBuild) assuranceOf(row int) assurance.Assurance {
 	return assured.OfRow(b.Build, row)
 }
 
-// lacks returns nil if other machines confirm a delivered row. Otherwise the error says why the row is
-// unconfirmed.
+// lacks returns an error that says why a delivered row is unconfirmed, or nil if other machines confirm the row.
 func (b *givenBuild) lacks(row int) error {
 	return b.assuranceOf(row).Meets(assurance.Confirmed())
 }

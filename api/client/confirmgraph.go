@@ -41,7 +41,7 @@ func (f *Farm) survey(ctx context.Context) survey {
 func (c *confirmation) follow(ask survey, given []*givenBuild, hits []lineage.Step) (unfollowed error) {
 	steps := slices.Clone(hits)
 	var warm []lineage.Sum
-	judged := map[lineage.Step]bool{} // the steps that look has judged; true if the action is not reproducible
+	judged := map[lineage.Step]bool{} // the steps that look has judged; true if the results vary, so that none counts as wrong
 	for _, b := range given {
 		for i, m := range b.results {
 			a := b.actions[i]
@@ -50,7 +50,7 @@ func (c *confirmation) follow(ask survey, given []*givenBuild, hits []lineage.St
 			case !succeeded(m), b.refuted(a.number):
 				continue
 			case b.State == build.Pricing.String():
-				unfollowed = fmt.Errorf("build %x has no price yet, so it is not in the log and cannot be checked", b.Id[:6])
+				unfollowed = fmt.Errorf("build %x cannot be checked yet: it enters the log only when the farm has set its price", b.Id[:6])
 				continue
 			}
 			if steps = append(steps, s); b.assurance.Warm {

@@ -107,7 +107,7 @@ func ConnectAs(ctx context.Context, farm, name string) (*Farm, error) {
 	if err != nil {
 		return nil, err
 	}
-	if name != "" && at.Dir == "" && at.WorkerKey != "" { // the caller did not ask for the worker's key
+	if name != "" && at.Dir == "" && at.WorkerKey != "" { // $GAVEL_KEY is likelier to be the named key than the worker's key is
 		return ConnectAt(ctx, at, os.Getenv(access.KeyVariable))
 	}
 	if name == "" || at.Dir == "" {

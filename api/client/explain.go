@@ -100,8 +100,8 @@ func compareSides(ctx context.Context, store cas.Store, a *party, others []*part
 	return ""
 }
 
-// causeAt returns a sentence about why the files at path differ, or "" if a quick comparison proves no cause.
-// gavel diff takes longer and says more.
+// causeAt returns a sentence about why the files at path differ, or "" if a quick comparison proves no cause. gavel diff
+// makes a slower, fuller comparison.
 func causeAt(ctx context.Context, store cas.Store, a, b *build.Manifest, path string) string {
 	only := func(m *build.Manifest) *build.Manifest {
 		out := &build.Manifest{Status: build.StatusExited}

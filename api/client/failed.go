@@ -102,7 +102,7 @@ func (r *Report) unmade() string {
 	text := "the command exited but did not make an --output"
 	switch n := len(r.MissingOutputs); n {
 	case 0:
-		return text + ": compare --output with the log"
+		return text + ": check in gavel logs which paths the command wrote"
 	case 1:
 	default:
 		text = fmt.Sprintf("the command exited but did not make %d outputs", n)

@@ -17,7 +17,7 @@ import (
 func (f *Farm) complete(ctx context.Context, o *Order, rules build.Rules) error {
 	if o.Upload != nil {
 		if !rules.Has(build.RuleAnnex) {
-			return refusal.Because(errors.New("this farm cannot build a prepared action, which a release needs: " + reapi.NeedsRules9))
+			return refusal.Because(errors.New("this farm cannot build a release, or any other prepared action: " + reapi.NeedsRules9))
 		}
 		return nil
 	}

@@ -122,8 +122,8 @@ func distinct(all []*gavelv1.InvocationAnswer) (out []*gavelv1.InvocationAnswer)
 	return out
 }
 
-// judgeAnswers sorts the answers of an invocation into c's lists. results and made come from walk.Inspect. If checked
-// is false, the evidence failed its check, so only refuted answers are listed.
+// judgeAnswers sorts the answers of an invocation into c's lists. `results` and `made` come from walk.Inspect. If checked is
+// false, the evidence failed its check, so only refuted answers are listed.
 func (c *Confirmed) judgeAnswers(answers []*answer, results []walk.Result, made map[lineage.Sum]*walk.Flaw, checked bool) {
 	steps := map[lineage.Step]*walk.Result{}
 	for i := range results {

@@ -83,7 +83,7 @@ func (v *verdicts) find(ctx context.Context, a *answer) (err error) {
 		a.files = filesOf(result)
 	}
 	if b.State == build.Pricing.String() {
-		a.unknown = fmt.Errorf("build %x has no price yet, so it is not in the log and cannot be checked", b.Id[:6])
+		a.unknown = fmt.Errorf("build %x cannot be checked yet: it enters the log only when the farm has set its price", b.Id[:6])
 	}
 	return nil
 }
@@ -152,7 +152,7 @@ func (v *verdicts) repeat(ctx context.Context, a *answer, earlier *givenBuild) (
 			return b, err
 		}
 		if tries == assured.MaxResubmissions {
-			return nil, fmt.Errorf("build %x ended %s: %s", id[:6], b.Verdict, b.Reason)
+			return nil, fmt.Errorf("build %x ended with the verdict %s: %s", id[:6], b.Verdict, b.Reason)
 		}
 	}
 }

@@ -28,7 +28,7 @@ func TestImagesSurroundingsComeBehindTheRequesters(t *testing.T) {
 	if !slices.Equal(o.Action.Env, want) || !slices.Equal(o.Action.Argv, []string{"/app/tool", "x"}) {
 		t.Errorf("%v %v", o.Action.Env, o.Action.Argv)
 	}
-	for _, part := range []string{"HOME is /tmp", "the command is /app/tool"} {
+	for _, part := range []string{"HOME is /tmp", "the build runs /app/tool"} {
 		if !strings.Contains(said.String(), part) {
 			t.Errorf("says %q, not %q", said.String(), part)
 		}

@@ -21,8 +21,8 @@ import (
 	"gavel/sandbox"
 )
 
-// withoutPassword matches the user and password in the address of a mirror or registry. Both are removed, because
-// an image's source is public.
+// withoutPassword matches the user and password in the address of a mirror or registry. They are removed from the image's
+// recorded source, because that source is public.
 var withoutPassword = regexp.MustCompile(`://[^/@\s]*@`)
 
 // PutImage uploads the parts of an image that the farm does not have, and names the image. If gavel image gc

@@ -70,7 +70,7 @@ func emptySubmodules(ctx context.Context, store *client.Client, b *gavelv1.Build
 	return fmt.Sprintf("a submodule is empty: %s. If the build needs it, run `%s` and submit again", words.Paths(empty), checkout.FetchSubmodules)
 }
 
-// readable returns lines as a terminal would show them, without empty ones.
+// readable returns the lines as a terminal would show them, and drops empty lines.
 func readable(lines []string) (out []string) {
 	for _, line := range lines {
 		line = strings.TrimRight(line, "\r\t ")

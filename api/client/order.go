@@ -63,8 +63,8 @@ type Order struct {
 	NeedPackages bool
 	// Fetch lists extra files for the build. They are downloaded and verified like packages.
 	Fetch []deps.File
-	// Products are the paths in Dir to which builds write their results. Below these paths, only files that git
-	// tracks are uploaded.
+	// Products are the paths in Dir to which builds write their results. Below these paths, only files that git tracks are
+	// uploaded.
 	Products []string
 	// Made lists results of other builds that are added to this build's Dir.
 	Made []upload.Made
@@ -335,7 +335,7 @@ func (o *Order) Terms(info *gavelv1.InfoResponse, logKey [32]byte) (*build.Terms
 	if err != nil {
 		return nil, nil, err
 	}
-	e := sizing.Estimate{Millis: shortGuess.Milliseconds(), Guess: pool.Lane != build.LaneRate.String()} // in a rate pool, Guess would force a rebuild whatever SamplePPM says
+	e := sizing.Estimate{Millis: shortGuess.Milliseconds(), Guess: pool.Lane != build.LaneRate.String()} // a rate pool would rebuild a build with a guessed time, regardless of SamplePPM
 	t, err := o.terms(info, pool, o.expects(e))
 	if t != nil {
 		t.LogKey = logKey

@@ -68,7 +68,7 @@ func (f *Farm) bring(ctx context.Context, o *Order, rules build.Rules) (*extraIn
 			f.Tell("%s names a path in %s, so the build gets no packages. To get them, give --lock %s: the sources are then in %s/%s", where, sandbox.WorkRoot, named, sandbox.WorkRoot, attest.SourceDir)
 			locks, toolchain = nil, ""
 		} else if len(locks) > 0 {
-			f.TellDetail("the build gets the packages of %s, because the command's tool reads them (--lock %s turns this off)", words.Paths(locks), deps.None)
+			f.TellDetail("the build gets the packages of %s, because the command's tool reads such lock files (--lock %s turns this off)", words.Paths(locks), deps.None)
 		}
 	}
 	out.set, err = deps.BringWith(ctx, web, o.Dir, locks, toolchain, observer)

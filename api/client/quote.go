@@ -55,7 +55,7 @@ func (f *Farm) Quote(ctx context.Context, order *Order) (*Quote, error) {
 		return nil, err
 	}
 	if d.pool.Closed {
-		return nil, refusal.Because(fmt.Errorf("pool %s is closed, so it takes no build: name another with --pool", d.pool.Name))
+		return nil, refusal.Because(fmt.Errorf("pool %s is closed, so it takes no builds: choose another pool with --pool", d.pool.Name))
 	}
 	pools, err := f.Farm().Pools(ctx, &gavelv1.PoolsRequest{Name: d.pool.Name, ReadsRules: uint32(build.NewestRules)})
 	if err != nil {

@@ -30,7 +30,7 @@ type Watch struct {
 	Placed func(*Placed)
 	// Changed is called for each change of the placed build, and of the builds that replace it.
 	Changed func(*gavelv1.Build)
-	// Ended is called with the last build's report each time that Run has waited for a placed order without an error.
+	// Ended is called once for each call of Placed, with the last build's report. It is not called if waiting fails.
 	Ended func(*Report)
 }
 

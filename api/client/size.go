@@ -133,7 +133,7 @@ func (f *Farm) estimate(ctx context.Context, d *draft) error {
 	}
 	if d.basis == basisEarlier && d.rules.Lane == build.LaneRate && d.estimate.Millis > firstGuess.Milliseconds() &&
 		!slices.ContainsFunc(list.Builds, func(b *gavelv1.Build) bool { return bytes.Equal(b.Requester, f.account[:]) }) {
-		d.estimate.Guess = true // the long times are all from other accounts, such as a CI job of a larger project
+		d.estimate.Guess = true // only other accounts took this long, perhaps for a larger project
 	}
 	return nil
 }
@@ -146,7 +146,7 @@ func (d *draft) guessed() string {
 		return text + ". The command runs only once, so you pay for all of that time"
 	}
 	if sample := d.order.SamplePPM; sample != 0 && sample != d.terms.SamplePPM {
-		text += ". The farm rebuilds the command in spite of --verify, so that you pay for its real run time"
+		text += ". The farm rebuilds the command despite --verify, so that you pay for the measured run time and not for this guess"
 	}
 	return text
 }

@@ -93,7 +93,7 @@ func slowestWarm(earlier []*gavelv1.Build) (millis int64) {
 	if !warm {
 		return 0
 	}
-	if len(earlier) == earlierAsked { // the list may be truncated and lack the last cold run, so keep the time declared last
+	if len(earlier) == earlierAsked { // a full list may lack the last cold run, so keep at least the newest build's declared time
 		return max(millis, earlier[0].Size.GetMillis())
 	}
 	return millis

@@ -70,7 +70,7 @@ type Worker struct {
 	needing int
 }
 
-// Slash is stake that a worker has lost for a wrong result.
+// Slash records the stake that a worker has lost for a wrong result.
 type Slash struct {
 	Build      string `json:"build"`
 	Requester  string `json:"requester"` // the name of the account that has paid for the build; empty if it is not known
@@ -78,7 +78,7 @@ type Slash struct {
 	WallMillis int64  `json:"wall_millis"`
 }
 
-// The states of a worker.
+// These are the values of Worker.State.
 const (
 	WorkerIdle      = "idle"
 	WorkerBusy      = "busy"
@@ -153,7 +153,7 @@ func (f *Farm) withoutWorkers(ctx context.Context, err error) error {
 	return &api.RefusedError{Code: build.CodePlatform, Detail: "the farm has no workers. Its admin invites one with `gavel cluster invite --worker --operator NAME`"}
 }
 
-// Itself returns the worker that owns this connection's key, or an error if that worker has another name.
+// Itself returns the worker that owns this connection's key. It fails if that worker does not have the given name.
 func (f *Farm) Itself(ctx context.Context, name string) (*Worker, error) {
 	all, err := f.Workers(ctx)
 	if err != nil {

@@ -96,7 +96,7 @@ func (r *Runner) Describe() sandbox.Description {
 	}
 }
 
-// profiles lists the profiles for both kinds of file ownership. They do not differ here, because this runner has no images.
+// profiles has a profile for each kind of file ownership. The two behave alike, because this runner has no images.
 var profiles = []sandbox.Profile{{Number: 1, OneUser: true}, {Number: 1}}
 
 // Roots implements sandbox.Runner.

@@ -34,7 +34,7 @@ func supervise() report {
 	if err != nil {
 		return report{Setup: "starting the launcher: " + err.Error()}
 	}
-	unix.Close(planFD) // the runner's write then fails if the launcher has died
+	unix.Close(planFD) // so that the runner's write of the plan fails if the launcher has died
 	var inGrace, signalled atomic.Bool
 	go func() {
 		<-signals
@@ -54,7 +54,7 @@ func supervise() report {
 	for {
 		var status unix.WaitStatus
 		switch pid, err := unix.Wait4(-1, &status, unix.WALL, nil); {
-		case err == unix.ECHILD && signalled.Load(): // the signal was local, so the status is not a reproducible result
+		case err == unix.ECHILD && signalled.Load(): // report no status, because other machines would not reproduce it
 			return report{Setup: "another process sent the command's supervisor a signal to terminate"}
 		case err == unix.ECHILD:
 			r.CPUNanos = cpus.ChildrenNanos()

@@ -48,7 +48,7 @@ func (w *watch) start(ctx context.Context, supervisor *os.Process, leash *os.Fil
 	ctx, cancel := context.WithCancel(ctx)
 	context.AfterFunc(ctx, func() {
 		leash.Close()
-		_ = supervisor.Signal(unix.SIGCONT) // before Linux 6.12 the command can SIGSTOP it; fails if it has exited
+		_ = supervisor.Signal(unix.SIGCONT) // before Linux 6.12 the command can stop the supervisor; an error means that it has exited
 	})
 	inTime := w.spec.AtTimeLimit(func() {
 		w.note(&sandbox.Result{Status: sandbox.Timeout, Detail: w.spec.TimeoutDetail()})

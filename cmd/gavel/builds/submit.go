@@ -72,7 +72,7 @@ func (f *SubmitFlags) command(c *cobra.Command, run func(*SubmitFlags, context.C
 		switch {
 		case len(args) == 0:
 			return cli.Usage("the directory and the command are missing: give DIR -- COMMAND…")
-		case c.ArgsLenAtDash() == 0 && (len(args) == 1 || !isDir(args[0])): // -- DIR COMMAND is valid too
+		case c.ArgsLenAtDash() == 0 && (len(args) == 1 || !isDir(args[0])): // the form `-- DIR COMMAND` is valid too
 			return cli.Usage("the directory is missing: write DIR before --, such as . for the current directory")
 		case len(args) == 1:
 			return cli.Usage("the command that builds %s is missing: give it after --, such as -- make", args[0])
@@ -102,7 +102,7 @@ func (f *SubmitFlags) command(c *cobra.Command, run func(*SubmitFlags, context.C
 	flags := c.Flags()
 	flags.SetInterspersed(true)
 	flags.StringVar(&f.Image, "image", "host", "run COMMAND in this image, by `NAME` or digest (sha256:…); host means the worker's own tools")
-	flags.StringSliceVar(&f.vary, "vary", nil, "validators also build in other environments; vary all, or some of "+build.VaryAll.String())
+	flags.StringSliceVar(&f.vary, "vary", nil, "make validators also build in changed environments; the value is all, or some of "+build.VaryAll.String())
 	flags.Lookup("vary").NoOptDefVal = VaryDefault
 	flags.StringArrayVar(&f.Outputs, "output", nil, "the `PATH`, relative to DIR, of a file or directory that COMMAND makes; repeat it for more")
 	flags.StringArrayVar(&f.Reports, "report", nil, "the `PATH`, relative to DIR, of a file or directory to keep but not compare, such as a JUnit report; repeat it for more")
@@ -132,16 +132,16 @@ func (f *SubmitFlags) addMarket(c *cobra.Command) {
 	f.set = flags
 	cli.FarmFlag(c, &f.Farm)
 	flags.BoolVar(&f.JSON, "json", false, "print the result as JSON; progress goes to standard error")
-	flags.Var(&cli.Credits{Value: client.DefaultMaxPrice}, "max-price", "the most that the winner is paid, in credits")
+	flags.Var(&cli.Credits{Value: client.DefaultMaxPrice}, "max-price", "the most that the builder is paid, in credits")
 	flags.Var(&f.worth, "worth-per-minute", "pay for speed: your offer starts at --max-price, and falls by this many credits each minute")
 	flags.Var(new(cli.Credits), "budget", "the most that you pay in total, in credits (default: --max-price and all fees)")
-	flags.String("pool", "", "the pool that builds it (default: the farm's default pool; gavel pool list shows all)")
+	flags.String("pool", "", "the pool that runs the build (default: the farm's default pool; gavel pool list shows all)")
 	flags.Var(&f.priority, "priority", "the most that you pay to move up in the queue, in credits; you pay the offer of the next build behind yours")
 	cli.KeyFlag(c, &f.Key)
 	flags.BoolVar(&f.detach, "detach", false, "do not wait for the result: print the build's id and exit")
 	flags.Var(&f.valueAtRisk, "value-at-risk", "the most that a forger could gain from a wrong result, in credits; a higher value means higher stakes for the workers")
-	flags.Uint32("validators", client.DefaultValidators, "how many other machines build it again")
-	flags.String("verify", "100%", "the chance that other machines build it again, such as 5%, or never")
+	flags.Uint32("validators", client.DefaultValidators, "how many other machines repeat the build to check it")
+	flags.String("verify", "100%", "the chance that other machines repeat the build, such as 5%, or never")
 	flags.StringVar(&f.receipt, "receipt", "", "save the farm's signed receipt in `FILE`: gavel audit --receipt checks that the log has the build")
 	flags.StringVar(&f.onUnverified, "on-unverified", "fail", "the exit status if the result is not verified: fail (3) or warn (0)")
 	flags.StringArrayVar(&f.Env, "env", nil, "set the variable K to V, as `K=V`; repeat it for more")

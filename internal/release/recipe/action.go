@@ -62,7 +62,7 @@ func (j *Job) Action(results Results) (*Action, error) {
 		err = a.encode(entries)
 	}
 	if err != nil {
-		return nil, fmt.Errorf("the inputs of job %s cannot be built: %w", j.Name, err)
+		return nil, fmt.Errorf("the inputs of job %s cannot be assembled: %w", j.Name, err)
 	}
 	return a, nil
 }

@@ -69,7 +69,7 @@ func OpenFile(ctx context.Context, dir, tag, file string) (*Commit, error) {
 	c := &Commit{Tag: t.Name, ID: t.Commit, File: file, Named: file != "", clone: t.Top, unpack: map[string]func() error{}}
 	committer := strings.Fields(checkout.Committer(string(r.Commit)))
 	if len(committer) < 3 {
-		return nil, fmt.Errorf("commit %.12s has no committer with a time", c.ID)
+		return nil, fmt.Errorf("commit %.12s has no valid commit time in its committer line", c.ID)
 	}
 	c.seconds = committer[len(committer)-2]
 	if err := c.readJobs(r, path.Clean(t.Prefix)); err != nil {
@@ -91,7 +91,7 @@ func (c *Commit) Use(version uint8) error {
 	case c.Recipe != 0 && version != c.Recipe:
 		return fmt.Errorf("the commit's %s accepts only recipe %d", c.File, c.Recipe)
 	case version < 1 || version > Version:
-		return fmt.Errorf("this gavel does not know recipe %d, and its newest is %d: upgrade gavel", version, Version)
+		return fmt.Errorf("this gavel does not know recipe %d, only recipes up to %d: upgrade gavel", version, Version)
 	case version != c.Version:
 		c.Version, c.trees, c.prepared = version, map[string]*directory{}, map[*jobfile.Job]*Job{}
 	}

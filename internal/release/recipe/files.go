@@ -269,7 +269,7 @@ func (f *directory) addFile(ctx context.Context, w *walk, t *checkout.Tracked) e
 	}
 	d, open := cas.OfSum([32]byte(sum.Sum(nil)), size), onDisk(out.Name())
 	pointer := lfsPointer.FindSubmatch(head[:n])
-	if t.Unchanged = pointer != nil; t.Unchanged && f.commit.Version >= 2 { // recipe 1 ignores .gitattributes
+	if t.Unchanged = pointer != nil; t.Unchanged && f.commit.Version >= 2 { // recipe 1 resolves every pointer, whatever .gitattributes says
 		if t.Unchanged, err = w.hasLFSFilter(path.Join(w.dir, t.Path)); err != nil {
 			return err
 		}

@@ -155,6 +155,6 @@ func (c *Commit) inLFS(ctx context.Context, clone, p string, d cas.Digest) opene
 		if c.inputs != "" && fits(c.lfsCopy(d)) {
 			return os.Open(c.lfsCopy(d))
 		}
-		return nil, errors.Join(fmt.Errorf("%q is a pointer of Git LFS, and the clone lacks its content: run `git lfs fetch`, or name the file in %s", p, upload.IgnoreName), unread)
+		return nil, errors.Join(fmt.Errorf("%q is stored in Git LFS, but the clone lacks its content: run `git lfs fetch`, or exclude the file in %s", p, upload.IgnoreName), unread)
 	}
 }

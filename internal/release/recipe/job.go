@@ -167,7 +167,7 @@ func (j *Job) bring(ctx context.Context, c *Commit, config []byte) (err error) {
 	}
 	unread := c.unpacked(packagesDir)
 	if _, err := os.Stat(c.Packages.Copies); err == nil && c.Packages.Foreign {
-		cache = filepath.Join(c.temp, fmt.Sprint("packages-", c.Version)) // keeps the folder's Go module archives out of the shared cache
+		cache = filepath.Join(c.temp, fmt.Sprint("packages-", c.Version)) // later checks must not get the folder's Go modules in place of the registry's
 	}
 	web := fetch.New(cache)
 	web.Release = new(c.Packages)

@@ -38,7 +38,7 @@ func (c *Checked) checkAttached(of *lineage.Proof, a lineage.Attached, name stri
 	case a.Name == KeyName:
 		return hasContent(name, d, sha256.Sum256(keys.PEM(key)), "is not the farm's key that signed "+BundleName)
 	case c.Report.KeyRevoked(key):
-		c.Report.Release.Notes = append(c.Report.Release.Notes, "the farm has revoked the key in "+KeyName+" after this release, so do not trust a cosign check with that key")
+		c.Report.Release.Notes = append(c.Report.Release.Notes, "the farm has since revoked the key in "+KeyName+", so do not trust a cosign check with that key")
 	}
 	return nil
 }
@@ -72,7 +72,7 @@ func CheckBundle(c *recipe.Commit, p *lineage.Proof, bundle []byte) (key []byte,
 	if err != nil {
 		return nil, err
 	}
-	status, err := evidence.ReadUnverifiedStatus(p.Status) // Check has verified it
+	status, err := evidence.ReadUnverifiedStatus(p.Status) // cannot fail: Check has verified the proof
 	if err != nil {
 		return nil, err
 	}

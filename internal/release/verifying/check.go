@@ -91,7 +91,7 @@ func Check(ctx context.Context, c *recipe.Commit, p *lineage.Proof, w Wanted) (*
 func claims(c *recipe.Commit, p *lineage.Proof) error {
 	switch r := p.Release; {
 	case r == nil:
-		return fmt.Errorf("the proof is of an older kind, which does not show the recipe: --release needs the %s that gavel release writes", ProofName)
+		return fmt.Errorf("the proof is of an older kind, which does not record the recipe: --release needs the %s that gavel release writes", ProofName)
 	case r.Tag != c.Tag:
 		return fmt.Errorf("the proof is for the tag %.200q, not for %s", r.Tag, c.Tag)
 	case p.Commit != c.ID:
@@ -169,13 +169,13 @@ func (q *inquiry) checkJob(ctx context.Context, j *jobfile.Job) error {
 	config := ConfigOf(q.proof, image)
 	switch {
 	case !pinned:
-		wrong("names the image %.200q, which the commit does not pin by its digest, so the requester chose it", image)
+		wrong("names the image %.200q, which the commit does not pin by its digest, so the requester could choose any image", image)
 		return nil
 	case image != step.Recipe.Root:
 		wrong("ran in the image %.200q, but the commit has %s", step.Recipe.Root, image)
 		return nil
 	case image != sandbox.HostRoot && config == nil:
-		wrong("runs in the image %s, and the proof lacks its configuration", image)
+		wrong("runs in the image %s, but the proof lacks that image's configuration", image)
 		return nil
 	}
 	prepared, err := q.commit.Prepare(ctx, j, config)
@@ -192,7 +192,7 @@ func (q *inquiry) checkJob(ctx context.Context, j *jobfile.Job) error {
 	q.listLFS(prepared)
 	want, err := prepared.Action(q.results)
 	if err != nil {
-		wrong("cannot have run: %v", err)
+		wrong("cannot have run as the commit describes it: %v", err)
 	} else if want.Digest.Sum() != step.Action {
 		for _, difference := range differences(want, step.Action, lineage.NewBlobs(q.proof.Blobs)) {
 			wrong("is not the commit's recipe: %s", difference)

@@ -28,7 +28,7 @@ func (c Clock) Doubt() string {
 	case c.Dependent > 0:
 		return "one validator found that a result depends on the clock" + follows
 	case c.Same < Validators:
-		return "validators could not show that the clock does not matter" + follows
+		return "validators could not show that the results are independent of the clock" + follows
 	}
 	return ""
 }
@@ -53,7 +53,7 @@ func (q *inquiry) checkClock(b *build.Build, wrong func(format string, args ...a
 	case q.commit.VaryClock && !c.Asked:
 		wrong("was ordered without varying the clock, but the commit has vary-clock = true")
 	case q.commit.VaryClock && c.Dated():
-		wrong("depends on the clock, as %d validators found, and the commit has vary-clock = true", c.Dependent)
+		wrong("depends on the clock, as %d validators found. The commit forbids that with vary-clock = true", c.Dependent)
 	case c.Doubt() != "" && !slices.Contains(about.Notes, c.Doubt()):
 		about.Notes = append(about.Notes, c.Doubt())
 	}

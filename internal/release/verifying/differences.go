@@ -31,7 +31,7 @@ func differences(want *recipe.Action, got lineage.Sum, blobs lineage.Blobs) []st
 		a, err = action.Decode(blobs[got], blobs[r.Command.SHA256])
 	}
 	if err != nil {
-		return []string{fmt.Sprintf("it has another action, which cannot be read: %v", err)}
+		return []string{fmt.Sprintf("its action differs from the commit's, and cannot be read: %v", err)}
 	}
 	c := &comparison{other: "the commit", blobs: blobs}
 	blobs.Add(slices.Collect(maps.Values(want.Blobs))...)
@@ -114,7 +114,7 @@ func (c *comparison) directory(prefix string, got, want lineage.Sum) {
 	}
 	is, isBelow, err := c.list(prefix, got)
 	if err != nil {
-		c.add("its directory %q has other files, which cannot be listed: %v", "/"+prefix, err)
+		c.add("its directory %q differs from the commit's, and cannot be listed: %v", "/"+prefix, err)
 		return
 	}
 	should, shouldBelow, _ := c.list(prefix, want) // cannot fail: the recipe made this directory

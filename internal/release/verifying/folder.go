@@ -68,7 +68,7 @@ func (c *Checked) checkFolder(ctx context.Context, proofs []string, of *lineage.
 		return f.visit(c, name, d)
 	})
 	for _, p := range slices.Sorted(maps.Keys(f.wanted)) {
-		f.fail(p, errors.New("is missing. gavel verify FILE --release TAG checks a single file"))
+		f.fail(p, errors.New("is missing. To check only a single file, run gavel verify FILE --release TAG"))
 	}
 	return err
 }
@@ -183,7 +183,7 @@ func (f *folder) checkSums(name string, d fs.DirEntry) error {
 	}
 	is, should := strings.SplitAfter(string(got), "\n"), strings.SplitAfter(string(want), "\n")
 	line := 0
-	for is[line] == should[line] { // ends within both slices, because the contents differ
+	for is[line] == should[line] { // stays in range, because the contents differ in some line
 		line++
 	}
 	return fmt.Errorf("does not follow from the proof: its line %d is %.200q, and should be %.200q", line+1, is[line], should[line])

@@ -12,8 +12,8 @@ import (
 	"gavel/internal/release/recipe"
 )
 
-// openProject opens the project that contains the directory `source`. The proof may choose another project of the commit
-// only if that project has no release. The choice matters, because a vendored project has its own farm and account.
+// openProject opens the project that contains the directory `source`. If that project has a release, the proof may not
+// choose another project of the commit. The choice matters, because a vendored project has its own farm and account.
 func openProject(ctx context.Context, source, tag string, proof proofFile) (*recipe.Commit, error) {
 	c, none := recipe.Open(ctx, source, tag)
 	if !errors.Is(none, recipe.ErrNoRelease) {

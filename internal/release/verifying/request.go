@@ -28,7 +28,7 @@ type Request struct {
 	dossier.Request
 	Tag, Source string
 	Proofs      []string // if empty, the proof in the file's folder is used
-	// Online requires a recent status list from each farm. The list is fetched from Logs, or else from the commit's log.
+	// Online requires each farm's recent status list, fetched from Logs or else from the log that the commit names.
 	Online bool
 	Logs   []string
 }
@@ -177,7 +177,7 @@ func tagOf(proof proofFile) (string, error) {
 	if err != nil {
 		return "", err
 	} else if p.Release == nil || p.Release.Tag == "" {
-		return "", fmt.Errorf("%w: it is the proof of one file, and gavel release did not write it", lineage.ErrProof)
+		return "", fmt.Errorf("%w: the proof is for a single file, not for a release", lineage.ErrProof)
 	}
 	return p.Release.Tag, nil
 }
@@ -281,7 +281,7 @@ func (out *Checked) check(ctx context.Context, proofs []string, d *dossier.Deman
 func (out *Checked) join(p *lineage.Proof, report *check.Report, whole bool) {
 	for _, j := range out.Commit.Jobs {
 		if differences := DifferingJob(out.Proof, j, ResultOf(p, j)); whole && len(differences) > 0 {
-			report.Failures = append(report.Failures, "its farm got other results: "+strings.Join(differences, "; "))
+			report.Failures = append(report.Failures, "its farm got other results than the first farm: "+strings.Join(differences, "; "))
 		}
 	}
 	about := out.Report.Release

@@ -90,8 +90,8 @@ func (s *statusLists) fetch(ctx context.Context, log string) error {
 	return nil
 }
 
-// take returns a farm's status lists. An online check fetches one from the commit's log, unless a list of that farm was
-// already fetched.
+// take returns a farm's status lists. An online check fetches one from the log that the commit names, unless a list of that
+// farm was already fetched.
 func (s *statusLists) take(ctx context.Context, c *recipe.Commit, farm build.ID) (lists [][]byte, _ error) {
 	if s.online && !slices.ContainsFunc(s.all, func(l statusList) bool { return l.fetched && l.of(farm) }) {
 		if farm != c.Farm || c.Log == "" {

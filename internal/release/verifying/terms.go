@@ -43,7 +43,7 @@ func (q *inquiry) checkOrderer(b *build.Build, wrong func(format string, args ..
 	}
 	run, err := cirun.Read(q.proof.Release.Run)
 	if err != nil || run.Digest() != b.Job || run.Account != b.Requester {
-		wrong("was ordered by the account %x, and the proof does not show that a CI job of %s had that account", b.Requester, q.commit.Repository)
+		wrong("was ordered by the account %x, but the proof does not show that a CI job of %s owned that account", b.Requester, q.commit.Repository)
 		return
 	}
 	q.report.Release.CIJob = run.String()
