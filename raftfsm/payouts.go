@@ -25,7 +25,7 @@ type Payout struct {
 	Amount  escrow.Credits
 	State   build.PayoutState
 	// Before is the number of builds that had been submitted when the payout was requested. A worker's payout waits until the
-	// worker's builds among those have settled. Later builds do not delay it, because a busy worker would never be paid.
+	// worker's builds among those have settled. If later builds delayed it too, a busy worker would never be paid.
 	Before     uint64
 	WallMillis int64 // when the payout was requested
 	SentBy     ID    // the treasurer that sent the payout to the bank, or zero

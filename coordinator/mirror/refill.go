@@ -87,7 +87,7 @@ func asksCertain(ctx context.Context) bool {
 	return slices.Contains(metadata.ValueFromIncomingContext(ctx, certainHeader), "1")
 }
 
-// witnesses returns the context and the roster for an existence check. This node does not count if it has lost items.
+// witnesses returns the context and the roster for an existence check. This node counts only if testifies allows it.
 func (m *Mirror) witnesses(ctx context.Context) (context.Context, roster) {
 	r, certain := m.roster(), ctx.Value(certainKey{}) != nil
 	if certain {

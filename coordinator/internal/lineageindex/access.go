@@ -102,8 +102,8 @@ func (q *question) jobOf(o owner) (rule string, payer build.ID) {
 // right returns the caller's access right to a run. The run must have been passed to look.
 func (q *question) right(r *run) right { return max(q.towards(r.owner), q.steps[r.Step]) }
 
-// look determines the caller's rights to runs of other accounts. The right is `own` if the cache gave the caller the
-// result. It is `readable` if the caller has uploaded the same action and inputs. The cache uses the same condition.
+// look determines the caller's rights to runs of other accounts. The right is `own` if the cache gave the caller the result.
+// It is `readable` if the caller has uploaded the same action and inputs, as the cache requires for such a hit.
 func (q *question) look(runs []*run) error {
 	var steps []lineage.Step
 	var strange []*run

@@ -139,7 +139,7 @@ type unlogged struct {
 	signature []byte // the worker's signature of a direct answer
 }
 
-// provisional returns the matching answers that have no verdict or were refuted, if the caller or its team received them.
+// provisional returns the matching answers that have no verdict or were refuted. It omits those the caller may not read.
 func (q *question) provisional(in *gavelv1.AnsweredRequest) (out []unlogged, err error) {
 	all, err := q.everywhere(in)
 	for _, a := range all.GetAnswers() {

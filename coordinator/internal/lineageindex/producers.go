@@ -20,7 +20,8 @@ import (
 type producer struct {
 	maker
 	right right
-	// mine is true if the caller requested the run's action. beside is true if the owner of a step in question.beside did.
+	// mine is true if the caller requested the run's action, or got its result from the cache. beside says the same of the
+	// owners of the steps in question.beside.
 	mine, beside bool
 	expired      bool // the run's evidence is no longer kept
 	// wrong is the unsettled or refuted result that has the file. It is nil if the index has that result under the run's key.

@@ -171,8 +171,8 @@ func (q *question) recallDirect(worker []byte, visit func(recalled) error) (file
 	return files, err
 }
 
-// recallGaps reports what a recall may have missed: unreachable coordinators, steps with unknown inputs and unsettled
-// builds. Expired steps count as steps with unknown inputs, so that clients without SinceMillis see that gap too.
+// recallGaps reports a recall's gaps: unreachable coordinators, steps with unknown inputs and unsettled builds. Expired
+// steps count as steps with unknown inputs, so that clients without SinceMillis see that gap too. For inLog, see asked.
 func (q *question) recallGaps(of node, inLog bool) (*gavelv1.RecallResponse, error) {
 	out := &gavelv1.RecallResponse{Silent: q.silent}
 	gone, err := q.Index.gone()

@@ -74,7 +74,7 @@ func (r *run) refutable() bool {
 	return r.Assurance.Meets(assurance.Confirmed()) != nil && r.Assurance.Verdict != assurance.NotReproducible
 }
 
-// canRefute reports whether the reproduced run r counts against other. It must be cold, since old indexes list warm runs.
+// canRefute reports whether the reproduced run r counts against other. r must be cold: old indexes also list warm runs.
 func (r *run) canRefute(other *run) bool {
 	return r.Assurance.Meets(assurance.Order{Tools: other.Assurance.Tools, Cold: true}) == nil
 }

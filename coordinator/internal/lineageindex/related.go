@@ -8,7 +8,7 @@ import (
 
 // A team's members may read each other's steps, but a proof follows the steps of only one account. See package walk.
 
-// distance is 0 if the caller requested the producer's action, 1 if the owner of a step in question.beside did, and else 2.
+// distance is 0 if p.mine is set, 1 if only p.beside is set, and otherwise 2. Nearer producers are preferred.
 func (p *producer) distance() int {
 	if p.mine {
 		return 0

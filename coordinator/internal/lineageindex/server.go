@@ -141,7 +141,7 @@ func merged[In, Out any, P message[Out]](ctx context.Context, p *inProcess, in I
 	return all, p.s.publicError(cmp.Or(err, q.failed))
 }
 
-// Made returns builds whose delivered results contain a file, which is public. It waits up to searchPatience for the index.
+// Made returns builds that delivered a file. The log makes this fact public. Made waits up to searchPatience for the index.
 func (s *Server) Made(ctx context.Context, file lineage.Sum, limit int) (ids []build.ID, err error) {
 	behind := s.indexed(ctx, searchPatience)
 	makers, err := s.Index.makers(file, build.ID{}, func(owner) bool { return false })

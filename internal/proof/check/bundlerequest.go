@@ -106,7 +106,7 @@ func (r *Request) checkBelow(ctx context.Context, b *Bundle, today Today) error 
 	return nil
 }
 
-// optionsBelow returns the options for checking earlier steps: the reader's trust settings and the bundle's status list.
+// optionsBelow returns the options for earlier steps: the reader's trust settings, and the bundle check's status list.
 func (r *Request) optionsBelow(dir string) (Options, error) {
 	asked := r.Request
 	asked.File, asked.Key = os.DevNull, "" // the file may be a pipe that was already read; the key is only for the bundle

@@ -7,7 +7,7 @@ import (
 	"strings"
 )
 
-// OfTag returns the first line of a release report. It combines the name of a file or folder with the tag and the commit.
+// OfTag returns the name of a file or folder together with the tag and the commit, for the first line of a release report.
 func (r *Report) OfTag(name string) string {
 	x := r.Release
 	if x == nil {

@@ -254,7 +254,7 @@ func (r *Report) String() string {
 	section(&b, "also FAILED", r.Failures[min(len(r.Failures), maxBriefFailures):], same)
 	section(&b, "steps", r.Steps, func(s Step) string { return s.describe(r.Release != nil) })
 	section(&b, sources, r.Sources, leaf)
-	section(&b, "files of the commit that no step used", r.LeftOut, shown)
+	section(&b, "files of the commit that were not inputs of any step", r.LeftOut, shown)
 	section(&b, "files of .git, which match your clone", r.Git, leaf)
 	section(&b, "inputs that your policy pins", r.Pinned, leaf)
 	section(&b, "packages", r.Packages, func(d dossier.Dependency) string { return shown(d.URL) + " sha256:" + d.SHA256 })

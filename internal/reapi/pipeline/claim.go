@@ -25,9 +25,9 @@ const (
 	claimsEvery = 100 * time.Millisecond
 	// claimsTimeout is the timeout for sending claims. It leaves time for a second try before the claims expire.
 	claimsTimeout = (claims.Lasts - claims.RenewEvery) / 2
-	// A follower is a request that waits for the build of an equal action. If that build has no worker for queuedAtMost,
-	// the follower builds the action itself. It does so after only stalledAfter if no other followed build has a worker
-	// either. The first limit is long, because a busy farm would not start a second build sooner.
+	// A follower is a request that waits for the build of an equal action. If that build has no worker for queuedAtMost, the
+	// follower builds the action itself. It does so after only stalledAfter if no other followed build has a worker either.
+	// queuedAtMost is long, because a busy farm would not start a second build sooner.
 	stalledAfter = 30 * time.Second
 	queuedAtMost = 5 * time.Minute
 )

@@ -104,7 +104,7 @@ func (f *farm) repriced(ctx context.Context, known *gavelv1.InfoResponse, pool s
 	return err == nil && !slices.Equal(poolNamed(info, pool).GetRules(), poolNamed(known, pool).GetRules())
 }
 
-// awaitsAbsent reports whether the build could run once absent workers return. It returns true if the farm cannot be asked.
+// awaitsAbsent reports whether the pool has enough workers, but some are absent. It returns true if it cannot list them.
 func (f *farm) awaitsAbsent(ctx context.Context, t *build.Terms) bool {
 	all, err := f.workers(ctx)
 	pools := f.lastInfo().Pools
