@@ -99,7 +99,7 @@ func (n *Node) enqueue(ctx context.Context, commands []build.Command, direct boo
 		return reply{}, fmt.Errorf("waiting to propose: %w", why)
 	}
 	select {
-	case r := <-c.reply: // the reply came at the same moment
+	case r := <-c.reply: // prefer a reply that arrived at the same moment
 		return r, r.err
 	default:
 		return reply{}, fmt.Errorf("%w: %w", ErrOutcomeUnknown, why)

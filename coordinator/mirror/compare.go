@@ -107,7 +107,7 @@ func (m *Mirror) compareAll(ctx context.Context, copies extent) (failed bool, er
 	}
 	r := ask(ctx, m.roster(), m.check)
 	for len(r.open) > 0 {
-		a := <-r.answers // a check has its own time limit
+		a := <-r.answers // check sets its own timeout
 		wasWhole := refills && a.err == nil && m.isWhole(ctx, a.from)
 		for _, s := range m.allShelves() {
 			if a.err == nil {

@@ -20,7 +20,7 @@ type roster struct {
 	others   []members.Peer // all other coordinators, whether or not they count for a majority
 	own      int            // 1 if this node counts for a majority, else 0
 	majority int
-	changed  <-chan struct{} // is closed when the members change
+	changed  <-chan struct{} // closed when the members change
 }
 
 // alone reports whether this node is the only member, and nobody is joining.
@@ -63,7 +63,7 @@ type round[T any] struct {
 	reasons []string // the errors of the failed calls
 }
 
-// ask calls all peers at once.
+// ask starts the call to all peers concurrently, and returns without waiting.
 func ask[T any](ctx context.Context, of roster, call func(context.Context, members.Peer) (T, error)) *round[T] {
 	r := &round[T]{roster: of, answers: make(chan answer[T], len(of.others)), open: map[build.ID]context.CancelFunc{}, count: of.own}
 	for _, p := range of.others {

@@ -61,7 +61,7 @@ type Config struct {
 	Log   *slog.Logger
 }
 
-// Mirror is one coordinator's part in mirroring. It is safe for concurrent use.
+// Mirror keeps one coordinator's stores in sync with those of its peers. It is safe for concurrent use.
 type Mirror struct {
 	// Wanted, unless nil, returns a filter that selects which of a shelf's missing items a comparison copies. It is called once
 	// for each group of items that would be copied together. Reads ignore the filter. Set Wanted before the first comparison.
@@ -76,7 +76,7 @@ type Mirror struct {
 	Evidence func(shelf, key string) bool
 
 	config  Config
-	life    context.Context // ends with Close
+	life    context.Context // cancelled by Close
 	end     context.CancelFunc
 	missed  chan struct{} // signalled when a comparison is due, as after a missed write
 	copying chan struct{} // a lock that allows one comparison at a time, so that nothing is copied twice
@@ -85,10 +85,10 @@ type Mirror struct {
 
 	mu       sync.Mutex // guards the fields below
 	shelves  []*Shelf
-	earlier  map[string]Earlier // see Share
+	earlier  map[string]Earlier // the shared directory's shelves; set by Share
 	peers    map[build.ID]*peerState
 	reading  map[string]chan struct{} // large items that are being copied here; a channel is closed when its copy ends
-	compared <-chan struct{}          // Members.Changed from before the last complete comparison
+	compared <-chan struct{}          // the value of Members.Changed when the last complete comparison began
 }
 
 // peerState holds this node's knowledge of one peer.

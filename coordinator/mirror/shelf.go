@@ -65,7 +65,7 @@ func (s *Shelf) send(ctx context.Context, batch *gavelv1.MirrorItems, here func(
 	return err
 }
 
-// offer waits until a majority, counting this node, has accepted a batch.
+// offer sends a batch to all peers, and waits until a majority has accepted it. This node counts as having accepted it.
 func (s *Shelf) offer(ctx context.Context, batch *gavelv1.MirrorItems) (roster, error) {
 	m := s.mirror
 	r := ask(m.life, m.roster(), func(ctx context.Context, p members.Peer) (any, error) {
@@ -280,7 +280,7 @@ func (s *Shelf) unconfirmed(ctx context.Context, ds []cas.Digest, key func(cas.D
 		return nil, s.named(err)
 	}
 	known = scope.Without(known, lost)
-	if s.uses != nil && s.uses.every() < confirmedFor { // the peers might evict the items before they are asked again
+	if s.uses != nil && s.uses.every() < confirmedFor { // report the use, or the peers might evict the items meanwhile
 		s.used(known...)
 	}
 	if len(known) == len(ds) {

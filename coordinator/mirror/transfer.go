@@ -153,7 +153,7 @@ func (m *Mirror) turn(ctx context.Context, item string) (leave func(), err error
 	}
 }
 
-// parts reads a large item from its stream.
+// parts is an io.Reader over the stream in which a peer sends a large item.
 type parts struct {
 	stream   grpc.ServerStreamingClient[gavelv1.MirrorPart]
 	progress func()

@@ -94,7 +94,7 @@ func (b *Blobs) checkedRows(ctx context.Context, shift *action.Action, worker bu
 		return nil, nil, fmt.Errorf("reading the shift's rows to check their digests: %w", err)
 	}
 	if !slices.Equal(o.Rows, action.RowDigests(rows, results)) {
-		return nil, nil, errors.New("the row digests in the opening do not match the manifest")
+		return nil, nil, errors.New("the row digests that the worker revealed do not match the manifest")
 	}
 	return rows, results, nil
 }
@@ -113,10 +113,10 @@ func (e *missingError) Error() string {
 type uploadedResult struct {
 	manifest *build.Manifest
 	annex    *annex.Annex // nil if there is none
-	blobs    []cas.Digest // the manifest, the annex, and all blobs that they list
+	blobs    []cas.Digest // the manifest, the side outputs, and all blobs that they list
 }
 
-// uploaded returns the result of an opening, if the worker has uploaded all of its blobs.
+// uploaded returns a worker's revealed result, if the worker has uploaded all of its blobs.
 func (b *Blobs) uploaded(ctx context.Context, worker build.ID, o *build.Opening) (u *uploadedResult, err error) {
 	digest := manifestDigest(&o.Summary)
 	u = new(uploadedResult)
@@ -201,7 +201,7 @@ func (s *Server) Deliver(ctx context.Context, in *gavelv1.DeliverRequest) (*gave
 		return nil, status.Errorf(codes.FailedPrecondition, "the outputs are not complete: %v", err)
 	}
 	if err := s.Duties.CollectStored(ctx, id, lease); err != nil {
-		return nil, status.Errorf(codes.Aborted, "gathering the coordinators' signatures: %v: try again", err)
+		return nil, status.Errorf(codes.Aborted, "the coordinators' signatures could not be collected (%v): try again", err)
 	}
 	return &gavelv1.DeliverResponse{Stored: true}, nil
 }

@@ -103,7 +103,7 @@ var (
 	ErrFailed          = errors.New("comes from a failed command")
 	ErrWarm            = errors.New("was only built warm")
 	ErrPool            = errors.New("was built in another pool")
-	ErrProfile         = errors.New("was built under another sandbox profile than its pool has now")
+	ErrProfile         = errors.New("was built under a sandbox profile that its pool no longer has")
 	ErrTools           = errors.New("was built with tools that no worker has now")
 )
 

@@ -393,7 +393,7 @@ func (b *Build) award(e *Env) {
 				b.void(e, &b.Bids[i].Bond)
 			}
 		}
-		bid.Bond = escrow.TransferID{} // the attempt holds the bond from now on
+		bid.Bond = escrow.TransferID{} // the bond now belongs to the attempt, not to the bid
 		return
 	}
 }

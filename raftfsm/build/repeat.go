@@ -47,7 +47,7 @@ func alike(parties []*Attempt) bool {
 	return true
 }
 
-// JudgeRepeat replaces Judge since RulesRepeat. first and panel hold each round's results; limited marks those at a limit.
+// JudgeRepeat replaces Judge since RulesRepeat. limited is the set of results that hit a time or memory limit.
 //
 // Results that hit a limit do not vote. A result wins if it has two thirds of the votes and more than half of the
 // panel. It must also be one of the first results, unless exactly one of those stayed within the limits. If two thirds

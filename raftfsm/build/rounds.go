@@ -168,7 +168,7 @@ func (b *Build) OpenNow() []*Attempt {
 	return sealed
 }
 
-// opens returns the attempt of an assignment, if its result may be revealed now.
+// opens returns the attempt of an assignment. It refuses if the attempt's result may not be revealed now.
 func (b *Build) opens(lease ID) (*Attempt, Outcome) {
 	for _, a := range b.OpenNow() {
 		if a.Lease(b.ID) == lease {

@@ -208,7 +208,7 @@ func (b *Build) winnerPayment(e *Env) escrow.Credits {
 		if a.Result() == b.Delivered {
 			return b.earned(e, a)
 		}
-		// The builder's result is wrong, but its run hit a limit. So the run counts as failed, and is not slashed.
+		// The builder's result differs, but its run hit a limit. So the run counts as failed, and the builder is not slashed.
 		owed, err := auction.FailurePayment(b.Reference, b.Terms.Reserve)
 		must(err)
 		return owed

@@ -70,7 +70,7 @@ func (s *Server) NoteHit(ctx context.Context, account, id build.ID, row int) err
 
 // NoteStart creates a record for the caller's invocation. The invocation is then known even if it gets no answer.
 func (s *Server) NoteStart(ctx context.Context, account build.ID) {
-	_ = s.share(ctx, account, assured.MetadataOf(ctx).GetToolInvocationId(), &gavelv1.InvocationRecord{Some: true}, true) // if this fails, gavel confirm may exit with status 2
+	_ = s.share(ctx, account, assured.MetadataOf(ctx).GetToolInvocationId(), &gavelv1.InvocationRecord{Some: true}, true) // if this fails, gavel confirm may not find the invocation
 }
 
 // recordsAnswers reports whether the farm's rules require all coordinators to keep the records of invocations.

@@ -182,7 +182,7 @@ func (b *batch) keep(d cas.Digest, day uint32) error {
 	sum := d.Sum()
 	known, err := b.markOf(sum)
 	if err == nil && known.day < day {
-		b.put(bucketBlobs, mark{day: day}.bytes(), sum[:]) // if the blob is also a directory, its children keep their older marks
+		b.put(bucketBlobs, mark{day: day}.bytes(), sum[:]) // this does not renew the marks of a directory's children
 	}
 	return err
 }

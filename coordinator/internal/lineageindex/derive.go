@@ -174,7 +174,7 @@ func (b *batch) keepEnds(s *settled, m *build.Manifest) error {
 	return nil
 }
 
-// ran returns the run of a build's step number i.
+// ran returns the data for indexing step i of the build.
 func (s *settled) ran(i, variant int, result *build.Manifest) *ran {
 	row := i
 	if s.rows == 0 {

@@ -277,7 +277,7 @@ func (g *gathering) sendDirectory(d cas.Digest, path []string, of lineage.Step) 
 	return err
 }
 
-// lacks returns an error that names the missing part of a step's evidence. It returns other errors unchanged.
+// lacks converts errGone to an error that names the missing part of a step's evidence. It returns other errors unchanged.
 func (g *gathering) lacks(err error, what string, of lineage.Step) error {
 	if !errors.Is(err, errGone) {
 		return err

@@ -30,7 +30,8 @@ func (s *Server) Expire(ctx context.Context, before time.Time) error {
 	}
 	old := func(k runKey) bool { return k.item() < end.item() && !stays[k] && !x.revived[k.item()] }
 	oldRun := func(_ reading, k, _ []byte) bool { return old(runKey(k)) }
-	// Delete references to a run before the run. Delete a directory's mark before its entries, because the mark says they exist.
+	// Delete the references to a run first, and then the run. A directory's mark says that its entries exist, so delete the
+	// mark before the entries.
 	for _, step := range []struct {
 		in   bucket
 		goes func(r reading, k, v []byte) bool

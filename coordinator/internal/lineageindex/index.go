@@ -33,7 +33,7 @@ const (
 	bucketUses    bucket = "uses"    // node ‖ 'n' ‖ the node that holds it, or node ‖ 'r' ‖ runKey → nothing
 	bucketBlobs   bucket = "blobs"   // SHA-256 of evidence → mark
 	bucketGone    bucket = "gone"    // runKey → owner, for steps whose inputs or results could not be read
-	bucketWorkers bucket = "workers" // worker → its name and last build, as the type known
+	bucketWorkers bucket = "workers" // worker → its name and the time of its last build
 	bucketExpired bucket = "expired" // node of a worker or an image that an expired step used → nothing
 )
 
@@ -48,7 +48,7 @@ type Index struct {
 	revived map[uint64]bool
 }
 
-// Open opens the index file at path. If the file is missing or unusable, Open creates an empty index in its place.
+// Open opens the index file at path. It replaces a missing or unusable file with an empty index.
 func Open(path string) (*Index, error) {
 	x, err := open(path)
 	if err != nil && !errors.Is(err, bolterrors.ErrTimeout) && os.Remove(path) == nil {
@@ -193,8 +193,8 @@ func after(prefix []byte) []byte {
 	return append(bytes.Clone(prefix), bytes.Repeat([]byte{255}, 2+len(runKey{}))...)
 }
 
-// makersOf returns one account's best and newest runs that made a file. These runs may only have copied the file. So
-// makersOf adds the possible origins: the oldest of the least checked runs, and a refuted run.
+// makersOf returns one account's best and newest runs that made a file. These runs may only have copied the file. So it adds
+// two runs that may have created the file: the oldest of the least checked runs, and a refuted run.
 func (r reading) makersOf(prefix []byte) (out []maker, err error) {
 	var keys [][]byte
 	made := r.in(bucketMade)

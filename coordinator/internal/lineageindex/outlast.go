@@ -77,7 +77,7 @@ func (s *Server) survey(ctx context.Context, end runKey, day uint32) (map[runKey
 	})
 }
 
-// dispute returns r and the reproduced runs of its action, if one of those runs could refute r for some caller.
+// dispute returns r and the reproduced runs of its action. It returns nil unless one of them could refute r for some caller.
 func (x *Index) dispute(r *run) ([]*run, error) {
 	if r.Refuted || !r.refutable() {
 		return nil, nil

@@ -61,7 +61,7 @@ func (s *Server) Recall(in *gavelv1.RecallRequest, out grpc.ServerStreamingServe
 	return serve(s, out, in, (*question).answerRecall)
 }
 
-// message is a pointer to a message of type T.
+// message constrains a type parameter to *T, which must be a protobuf message.
 type message[T any] interface {
 	*T
 	proto.Message

@@ -51,7 +51,7 @@ func (s *Server) keptSince() (wallMillis int64) {
 	return 0
 }
 
-// needs reports whether a blob may be evidence of a build that settled since a wall time.
+// needs reports whether a blob may be evidence of a build that settled at or after the given wall time.
 func (x *Index) needs(hash string, sinceMillis int64) bool {
 	sum, err := hex.DecodeString(hash)
 	if err != nil || len(sum) != len(lineage.Sum{}) {

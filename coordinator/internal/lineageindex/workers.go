@@ -29,7 +29,7 @@ type known struct {
 // Code implements wire.Record.
 func (w *known) Code(c *wire.Coder) { c.String(&w.Name, math.MaxUint16); c.I64(&w.WallMillis) }
 
-// fits reports whether a text is the worker's name, the name that it gets when its record expires, or a prefix of its id.
+// fits reports whether text names the worker: by its name, by the name of its expired record, or by a prefix of its id.
 func (w *known) fits(text string) bool {
 	id := hex.EncodeToString(w.id[:])
 	return text == w.Name || text == w.Name+"."+id[:8] || len(text) >= 8 && strings.HasPrefix(id, strings.ToLower(text))

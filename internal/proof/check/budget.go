@@ -21,9 +21,9 @@ func (b *budget) spend(entries int) error {
 	}
 	if b.allowed == 0 {
 		var packed counter
-		w, _ := flate.NewWriter(&packed, flate.BestSpeed) // the level is valid
+		w, _ := flate.NewWriter(&packed, flate.BestSpeed) // fails only for an invalid compression level
 		for _, blob := range b.blobs {
-			_, _ = w.Write(blob) // a counter never fails
+			_, _ = w.Write(blob) // writing to a counter never fails
 		}
 		_ = w.Close()
 		b.allowed = min(freeEntries+int(packed), maxEntries)

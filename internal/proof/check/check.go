@@ -27,17 +27,17 @@ type Options struct {
 	Policy      *policy.Policy
 	Now         time.Time // for a policy's max_age
 	Checkout    *Checkout
-	// Known are the farms that the reader uses. Unlike Cluster, Known does not refuse other farms.
+	// Known lists the farms that the reader uses. Unlike Cluster, it does not make the check fail for another farm.
 	Known []build.ID
 	// Strict adds a failure if Report.Lacks is set, or if the reader has not named the farm.
 	Strict bool
-	// AllowUnexplained makes an input that no step made a listed item instead of a failure. Outputs of faulty steps still fail.
+	// AllowUnexplained reports unexplained inputs, but does not fail for them. Outputs of faulty steps still fail.
 	AllowUnexplained bool
 	// Tag, unless empty, requires that a CI job of the policy's workflow built or fetched the file in a run for this tag.
 	// Checkout must then hold the tag's commit.
 	Tag string
 
-	shared  bool           // the proof may also have steps of other files
+	shared  bool           // allow the proof to contain steps of other files too
 	lenient bool           // an input counts as unexplained if its command failed or does not reproduce
 	pins    *policy.Policy // if Policy is nil, only the pins of this policy are applied
 }
@@ -52,7 +52,7 @@ type inquiry struct {
 	builds map[build.ID]*dossier.Build
 
 	answered    bool // a release's CI job is responsible for the build tool's inputs
-	untraceable bool // Trace returns no graph
+	untraceable bool // the check failed so early that Trace returns no graph
 	unmade      bool // the only failure is that no step made the file
 }
 

@@ -26,7 +26,7 @@ type Checkout struct {
 	// directory. Both functions are nil without a clone.
 	read      func(name string) []byte
 	deriveGit func(dir string, u *upload) (smallGit, error)
-	ignores   map[string]ignore.Patterns // a cache, by directory
+	ignores   map[string]ignore.Patterns // caches the ignore patterns of each directory
 	jobs      []string                   // a cache of the commit's gavel.toml files, in lower case
 }
 
@@ -56,7 +56,7 @@ func (c *Checkout) fetches(sum lineage.Sum) bool {
 		c.jobs = []string{}
 		for name := range c.files {
 			if path.Base(name) == jobsName {
-				text, _ := typed.Text(c.read(name)) // an unreadable file explains nothing
+				text, _ := typed.Text(c.read(name)) // an unreadable file counts as empty
 				c.jobs = append(c.jobs, strings.ToLower(string(text)))
 			}
 		}
@@ -81,7 +81,7 @@ func (c *Checkout) Has(f lineage.File) bool {
 // head returns the digest of the file HEAD in the .git that gavel adds to an upload.
 func (c *Checkout) head() lineage.Sum { return sha256.Sum256([]byte(c.Commit + "\n")) }
 
-// above returns dir if the path own consists of dir followed by name.
+// above reports whether the path `own` consists of a directory followed by name, and returns that directory.
 func above(own, name string) (dir string, ok bool) {
 	dir, ok = strings.CutSuffix(own, name)
 	return dir, ok && (dir == "" || dir[len(dir)-1] == '/')

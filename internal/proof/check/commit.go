@@ -116,14 +116,14 @@ func (q *inquiry) checkCommit(file *content, steps []*step) {
 	}
 	for _, s := range steps {
 		if signed := s.commit(); signed != "" && signed != r.Commit {
-			r.fail("the farm has signed that step %s was built from commit %s, and not from commit %s", s.name(), signed, r.Commit)
+			r.fail("the farm's signed record says that step %s was built from commit %s, and not from commit %s", s.name(), signed, r.Commit)
 		}
 	}
 }
 
 // commit returns the commit that a step's action names, or "".
 func (s *step) commit() string {
-	_, commit, _ := attest.ParseSource(s.recipe.Source) // most steps name none
+	_, commit, _ := attest.ParseSource(s.recipe.Source) // most steps name no commit
 	return commit
 }
 
@@ -152,7 +152,7 @@ func (q *inquiry) checkLeftOut(steps []*step, inputs []*input) {
 		}
 		r.otherHistory = r.otherHistory || t.git.otherHistory
 		if lacking := c.lacking(t); len(lacking) > 0 {
-			r.fail("step %s had a whole directory as its input, but not %s of the commit %.12s: %s. It was built from another commit, or with files deleted. A committed %s can name files that no build needs",
+			r.fail("step %s had a whole directory as its input, but that directory lacks %s of the commit %.12s: %s. It was built from another commit, or with files deleted. To leave files out on purpose, list them in a committed %s",
 				s.name(), count(len(lacking), "file"), c.Commit, few(lacking, ", "), ignoreName)
 		}
 	}

@@ -126,7 +126,7 @@ func (b *binder) readWhole(record *build.Build) (err error) {
 		return b.graph.use(b.whole.Blobs...)
 	}
 	if missing := new(lineage.MissingError); errors.As(err, &missing) {
-		err = fmt.Errorf("its shift is too old: under rules %d a proof needs the shift's list of actions, and this proof lacks it. Build the file again", record.Rules)
+		err = fmt.Errorf("its shift is too old: under version %d of the farm's rules, a proof needs the shift's list of actions, and this proof lacks it. Build the file again", record.Rules)
 	}
 	b.unread = cmp.Or(b.graph.work.misread(), err)
 	return b.unread

@@ -78,7 +78,7 @@ type input struct {
 	otherMode bool
 }
 
-// place is a directory or an input in a tree.
+// place identifies a directory or an input by its position in a tree.
 type place struct {
 	tree *tree
 	path string // a directory's path ends in a slash
@@ -136,7 +136,7 @@ func (g *graph) addBuild(b *lineage.Build) {
 	var rows []*build.Manifest
 	var errWhole error
 	whole := new(build.Manifest)
-	if slices.ContainsFunc(b.Actions, func(a lineage.Action) bool { return len(a.Refuted) == 0 }) { // otherwise the manifest may be unsigned, so it is not parsed
+	if slices.ContainsFunc(b.Actions, func(a lineage.Action) bool { return len(a.Refuted) == 0 }) { // a build with only refuted steps may have an unsigned manifest
 		errWhole = wire.Decode(b.Manifest, whole)
 	}
 	errRows := errWhole
@@ -195,7 +195,7 @@ func (g *graph) load(s *step, found *[]*content) (err error) {
 	if err := g.use(s.action.Digest, r.Command.SHA256); err != nil {
 		return err
 	}
-	if err := g.work.spend((len(r.Argv) + len(r.Env) + len(r.Outputs) + len(r.Packages)) / 16); err != nil { // each of these costs far less than a directory entry
+	if err := g.work.spend((len(r.Argv) + len(r.Env) + len(r.Outputs) + len(r.Packages)) / 16); err != nil { // an argument, variable, output or package costs 1/16 of an entry
 		return err
 	}
 	s.tree = g.treeOf(s)

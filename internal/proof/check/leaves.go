@@ -15,7 +15,7 @@ type class uint8
 const (
 	classMade       class = iota // the output of a step
 	classSource                  // a file of the commit
-	classRewritten               // a file of the commit, as Git converts it in some work trees
+	classRewritten               // a file of the commit after Git's conversion (CRLF or LFS)
 	classPackage                 // a package from a lock file, or a file that a job of the commit fetches
 	classGit                     // a file of gavel's small .git that matches the clone
 	classEmpty                   // an empty file, which needs no explanation

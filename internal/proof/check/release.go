@@ -33,7 +33,7 @@ type Release struct {
 	Files []string `json:"files,omitempty"`
 	// Dissent has a sentence for each job in which a worker got another result.
 	Dissent []string `json:"dissent,omitempty"`
-	// Notes are warnings for a reader who relies on the check.
+	// Notes lists warnings to show to the reader.
 	Notes []string `json:"notes,omitempty"`
 	// CIJob describes the job that ordered the builds. It is empty if the commit or the policy names an account.
 	CIJob string `json:"ci_job,omitempty"`
@@ -76,7 +76,7 @@ func OfRelease(p *lineage.Proof, file lineage.Sum, about *Release, o Options) *R
 		return len(b.Actions) != 1 || b.Actions[0].Row != lineage.Alone || len(b.Actions[0].Refuted) > 0
 	}
 	if len(p.Builds) == 0 || len(p.Builds) > len(p.Release.Jobs) || slices.ContainsFunc(p.Builds, other) {
-		r.fail("the proof must have one whole build for each of its jobs, and nothing else")
+		r.fail("a release's proof must have one whole build for each job, and nothing else")
 	} else if q.openFarm(); r.Verified() {
 		q.checkEvidence()
 	}

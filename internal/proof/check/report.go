@@ -66,7 +66,7 @@ type Report struct {
 	doubt          string                   // a short form of Lacks, for the headline
 	alsoLacks      []string                 // further reasons why --strict fails
 	last           *Step                    // the step that made the file
-	revokedKeys    map[string]*evidence.Key // see revocations
+	revokedKeys    map[string]*evidence.Key // the result of inquiry.revocations
 	otherHistory   bool                     // a small .git has different commits than the one recomputed from the clone
 }
 
@@ -159,7 +159,7 @@ func (r *Report) lack(brief, sentence string) {
 	}
 }
 
-// id is BUILD or BUILD/ROW.
+// id returns the step's id, in the form BUILD or BUILD/ROW.
 func (s *step) id() string { return s.idOf(len(s.Build)) }
 
 func (s *step) idOf(bytes int) string {
@@ -250,7 +250,7 @@ func (q *inquiry) remark() {
 		}
 	}
 	say(r.byRecipe(), "that your clone and its tag are the project's: clone from an address that you trust")
-	say(q.answered, "that the workflow is sound: its job chose the commands, and wrote or fetched the build tool's inputs")
+	say(q.answered, "that the workflow is trustworthy: its CI job chose the commands, and wrote or fetched the build tool's inputs")
 	say(r.Release == nil, "that the commands and their variables are the project's: "+r.accounts()+" chose them, and a command can hold any bytes")
 	say(len(r.LeftOut) > 0, "that the build needed none of the commit's files that were left out")
 	say(len(r.Git) > 0, "that your clone's tags are the project's: a build can take its version from them")
@@ -269,7 +269,7 @@ func (q *inquiry) remark() {
 	say(!r.byRecipe(), "that the parties are independent of each other: only the farm says who owns them")
 	say(!r.byRecipe(), "that the file is harmless: a build that others reproduced can still contain harmful code")
 	if r.byRecipe() && len(q.Trust.Witnesses) == 0 && q.Trust.AsOf.IsZero() {
-		return // the lines above cover the builds' own caveats, except for witnesses and dates
+		return // without witnesses or a date, the builds' own caveats add nothing to the lines above
 	}
 	said := map[string]bool{}
 	for _, s := range r.Steps {

@@ -216,7 +216,7 @@ func (r *Report) logged() string {
 	return line + "; withdrawals are known up to " + l.StatusAt.Format(time.RFC3339)
 }
 
-// accepts says who accepts the farm's recovery.
+// accepts returns the words that say who has accepted the farm's recovery.
 func (r *Report) accepts() string {
 	if r.Release != nil && slices.Contains(r.Release.Recoveries, r.Farm.Recovery) {
 		return "the commit accepts"

@@ -40,7 +40,7 @@ func (q *inquiry) checkWorkflow(steps []*step, inputs []*input) {
 	}
 	for _, s := range steps {
 		if s.assurance.Meets(assurance.Strict()) == nil && s.assurance.Confirmations < ReleaseConfirmations { // --strict reports the weaker steps
-			r.fail("step %s was built by only one other machine, and a release needs %d: run gavel confirm FILE", s.name(), ReleaseConfirmations)
+			r.fail("step %s was reproduced by only one other machine, but a release needs %d: run gavel confirm FILE", s.name(), ReleaseConfirmations)
 			break
 		}
 	}

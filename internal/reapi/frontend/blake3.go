@@ -42,7 +42,7 @@ func Untranslated(ctx context.Context, log *slog.Logger, err error) error {
 	if ctx.Err() != nil {
 		return status.FromContextError(ctx.Err()).Err()
 	}
-	log.Error("translating names of blobs", "error", err)
+	log.Error("translating digests between BLAKE3 and SHA-256 failed", "error", err)
 	return status.Error(codes.Internal, "the farm cannot translate BLAKE3 digests; ask its operator")
 }
 

@@ -41,8 +41,8 @@ const (
 // If the farm does not accept notes, they are dropped, and the next call marks their invocations as incomplete. A nil
 // *Notes sends nothing.
 type Notes struct {
-	// Console is the key to which Bazel's console is encrypted. Without one the console is dropped. Set it
-	// before the first call.
+	// Console is the key that encrypts Bazel's console output. If it is nil, that output is dropped. Set it before the first
+	// call.
 	Console *buildevents.Key
 	// Shared reports whether the account's team may read console output now. It may be nil. Set it before the first call.
 	Shared func(context.Context) bool

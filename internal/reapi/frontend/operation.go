@@ -74,7 +74,7 @@ func (op *operation) progress() pipeline.Progress {
 	return op.Progress
 }
 
-// took records the build that gave the answer, and the build's times.
+// took stores an answer's build and timings in the operation.
 func (op *operation) took(a pipeline.Answer, times *gavelv1.ActionTimes, runMillis int64) {
 	op.mu.Lock()
 	defer op.mu.Unlock()

@@ -36,7 +36,7 @@ func (s *Server) find(ctx context.Context, name string) (*operation, error) {
 	return nil, status.Errorf(codes.NotFound, "there is no operation %q", name)
 }
 
-// GetOperation implements Operations. A client that polls counts as following.
+// GetOperation implements Operations. A poll counts as following the operation, so the action is not abandoned.
 func (s *Server) GetOperation(ctx context.Context, q *longrunningpb.GetOperationRequest) (*longrunningpb.Operation, error) {
 	op, err := s.find(ctx, q.Name)
 	if err != nil {

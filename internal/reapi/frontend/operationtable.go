@@ -80,7 +80,7 @@ func (t *operations) inSession(session build.ID) (out []*operation) {
 	return out
 }
 
-// end sets an operation's response, and keeps the operation for keptFor. If its list is full, the oldest are dropped.
+// end sets an operation's response, and keeps the operation for keptFor. A full list drops its oldest operations.
 func (t *operations) end(op *operation, response *repb.ExecuteResponse) {
 	l, limit := &t.unseen, maxUnseenBytes
 	op.change(func() {

@@ -98,7 +98,7 @@ func (p *Proxy) FindMissingBlobs(ctx context.Context, q *repb.FindMissingBlobsRe
 // BatchUpdateBlobs implements repb.ContentAddressableStorageServer.
 func (p *Proxy) BatchUpdateBlobs(ctx context.Context, q *repb.BatchUpdateBlobsRequest) (*repb.BatchUpdateBlobsResponse, error) {
 	answer, err := p.blobs.BatchUpdateBlobs(ctx, q)
-	for i, r := range answer.GetResponses() { // the farm answers in the order of the request
+	for i, r := range answer.GetResponses() { // the responses have the same order as the requests
 		if i < len(q.Requests) && r.Status.GetCode() == int32(codes.OK) {
 			sent := q.Requests[i]
 			p.memory().uploaded(inBatch(q.InstanceName, q.DigestFunction, sent.GetDigest()), sent.GetData(), sent.GetCompressor() == repb.Compressor_ZSTD)

@@ -90,11 +90,11 @@ func remarksOn(a pipeline.Answer) string {
 	case a.Manifest.Status == build.StatusOOM:
 		text += "The command ran out of memory: raise its limit with the platform property memory\n"
 	case r.ExitCode != 0 && (wantsRoom(r.StdoutRaw) || wantsRoom(r.StderrRaw)): // the worker misses a full disk if the command cleans up
-		text += "If the command has filled /build or /tmp, the platform property disk gives it more room\n"
+		text += "If the command has filled /build or /tmp, raise its limit with the platform property disk\n"
 	case r.ExitCode != 0 && (wantsNetwork(r.StdoutRaw) || wantsNetwork(r.StderrRaw)):
 		text += "Builds see no network: declare every file that the action needs as an input\n"
 	case r.ExitCode == 0 && a.Of.Action.Test:
-		text += "This is a test: its reports and streams are not compared\n"
+		text += "This is a test: its reports, stdout and stderr are not compared\n"
 	}
 	return text
 }

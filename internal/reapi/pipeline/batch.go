@@ -214,7 +214,7 @@ func (b *batcher) outcomes(rows []*row, whole Answer, err error) []outcome {
 			b.log.Info("an action runs longer than expected, and is submitted again with more time", "action", rows[0].Name, "stopped_after", stop.after)
 			o = outcome{again: 1, outran: stop.after}
 		} else if inShift(rows) > 0 && !errors.Is(err, api.ErrOutcomeUnknown) && !errors.Is(err, api.ErrNoCluster) && !errors.As(err, new(orderError)) {
-			b.log.Info("a shift has no result; its actions are tried again", "actions", len(rows), "why", err)
+			b.log.Info("a shift ended without a result, so its actions are retried", "actions", len(rows), "why", err)
 			o = outcome{again: max(1, len(rows)/2)}
 		}
 		return slices.Repeat([]outcome{o}, len(rows))

@@ -131,7 +131,7 @@ func (c *cache) keep(ctx context.Context, a Action, answer Answer) {
 		return
 	}
 	if err := c.results.Keep(ctx, a, answer.Result); err != nil {
-		c.log.Warn("a result is not in the action cache", "action", a.Name, "why", err)
+		c.log.Warn("a result could not be stored in the action cache", "action", a.Name, "why", err)
 	} else if answer.earlier { // the lookup records a cache hit, so that gavel confirm checks this build even if it is old
 		_, _ = c.results.Lookup(ctx, a, c.order.requiredChecks())
 	}

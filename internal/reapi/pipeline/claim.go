@@ -63,7 +63,7 @@ type claim struct {
 	heard   chan struct{}       // signalled after each attempt to send the claim
 	early   bool                // the build's validators may be delayed until workers are idle
 	hurried build.ID
-	decided func(wanted bool) // see leave
+	decided func(wanted bool) // called with each reply after the client has cancelled; see leave
 }
 
 func newClaimer(to Claims, f *farm, t *tasks) *claimer {

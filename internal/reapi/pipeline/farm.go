@@ -214,7 +214,7 @@ func deliverable(b *gavelv1.Build, o assurance.Order) error {
 	if b.Interrupted {
 		return status.Errorf(codes.Unavailable, "build %x ended %s: %s; workers were silent, so another try may succeed", b.Id, b.Verdict, b.Reason)
 	}
-	if b.Reason == build.ReasonNoWorkers { // a retry would wait just as long
+	if b.Reason == build.ReasonNoWorkers { // use a code that Bazel does not retry, because a retry would wait just as long
 		return orderError{refusedError{fmt.Sprintf("build %x ended %s: %s", b.Id, b.Verdict, b.Reason)}}
 	}
 	code, hint := codes.FailedPrecondition, "" // Bazel does not retry after FailedPrecondition

@@ -117,7 +117,7 @@ func (l *logs) read(ctx context.Context, id build.ID, all bool, most int) (text 
 		err = l.follow(ctx, id, take)
 	}
 	if cut = err != nil && !errors.Is(err, errEnough); cut {
-		l.log.Warn("a log is not complete", "build", fmt.Sprintf("%x", id), "why", err)
+		l.log.Warn("part of a build's log could not be read", "build", fmt.Sprintf("%x", id), "why", err)
 	}
 	return p.bytes(), cut
 }

@@ -58,9 +58,9 @@ type Action struct {
 	earlier     build.ID                  // an existing build to follow instead of submitting a new one, or zero
 	claim       *claim                    // nil for a shift, and for a build that is repeated
 	kept        chan struct{}             // closed when the result has been offered to the cache
-	ahead       func() (*Prepared, error) // waits for a translation that has already begun; may be nil
+	ahead       func() (*Prepared, error) // waits for a translation that was started early; may be nil
 
-	rows     []*action.Action // set for a shift
+	rows     []*action.Action // the rows, if the action is a shift
 	expected sizing.Estimate  // how long the build is expected to run
 	outran   time.Duration    // if not 0, an earlier run was stopped after this time
 }

@@ -25,7 +25,7 @@ import (
 )
 
 const (
-	// maxOpen limits how many provisional answers of one order may wait for a verdict. Further actions get none.
+	// maxOpen limits an order's provisional answers that have no verdict yet. At the limit, actions wait for their verdicts.
 	maxOpen = 20_000
 	// maxRefuted limits how many output files of refuted provisional answers are remembered.
 	maxRefuted = 100_000

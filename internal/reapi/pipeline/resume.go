@@ -128,7 +128,7 @@ func (r *resume) find(ctx context.Context, a Action) (e *earlierAction, own bool
 		}
 	case a.Resumed:
 		own = true
-	default: // a client that runs a test again wants another run
+	default: // a client that repeats a test wants a new run, not the old result
 		own = running && !a.Action.Test && !a.verified && a.builder == build.ID{}
 	}
 	if a.Fresh && !own {
@@ -210,7 +210,7 @@ func (r *resume) read(ctx context.Context, b *gavelv1.Build) (*earlierBuild, err
 	if e.whole = wire.Decode(b.Terms, e.terms) == nil; !e.whole {
 		e.terms = &build.Terms{Pool: b.Pool}
 	}
-	if e.terms.Pool == "" { // release 0b7fcf57 lists no pool
+	if e.terms.Pool == "" { // release 0b7fcf57 does not report a build's pool
 		view, err := r.farm.watch(ctx, e.id, func(*gavelv1.Build) bool { return true })
 		if err != nil {
 			return nil, err

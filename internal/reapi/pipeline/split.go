@@ -49,7 +49,7 @@ func split(ctx context.Context, store *blobs, whole Answer, rows int) []outcome 
 			}
 		case limit.ResourceLimit():
 			out[i].again = max(1, rows-1)
-		case err != nil, is.Verdict == assurance.NotReproducible && whole.Build.RowChecks == nil: // rules 8 and older compare only whole results
+		case err != nil, is.Verdict == assurance.NotReproducible && whole.Build.RowChecks == nil: // up to version 8 of the rules, only whole results are compared
 			out[i].again = max(1, rows/4)
 		case !logged, is.Meets(assurance.Order{Provisional: whole.Final != nil}) != nil:
 			out[i].again = 1

@@ -155,7 +155,7 @@ func (t *translate) missingInputsError(ctx context.Context, a Action, why error)
 	}
 	gone, err := tree.Missing(ctx, view, root)
 	switch {
-	case errors.Is(err, cas.ErrMalformed), errors.Is(err, cas.ErrTooLarge): // no upload would help
+	case errors.Is(err, cas.ErrMalformed), errors.Is(err, cas.ErrTooLarge): // an upload cannot fix a malformed or oversized tree
 		return err
 	case err == nil && len(gone) > 0:
 		return Missing(false, gone...)
