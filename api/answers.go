@@ -9,7 +9,7 @@ import (
 	"gavel/internal/protocol/assured"
 )
 
-// Given lists the builds whose results this account may have received.
+// Given returns a list of the builds whose results this account may have received.
 func (c *Client) Given(ctx context.Context, in *gavelv1.GivenRequest) (all *gavelv1.GivenBuilds, err error) {
 	err = c.conn.each(ctx, gavelv1.Answers_Given_FullMethodName, 0, func(ctx context.Context, conn *grpc.ClientConn, opts []grpc.CallOption) error {
 		ctx, cancel := context.WithCancel(ctx)

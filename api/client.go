@@ -64,9 +64,9 @@ type Options struct {
 	// list nor in Rosters, the client fails with a *build.UnacceptedError. The client does not cache the list: it
 	// calls Recoveries each time it checks a recovery.
 	Recoveries func() []build.ID
-	// TakesInputs makes Work ask for the inputs of new assignments too (Assignments.Inputs).
+	// TakesInputs makes Client.Work also request the inputs of new assignments (Assignments.Inputs).
 	TakesInputs bool
-	// Sandbox describes the worker's release and sandbox. Work sends it to the coordinator. It may be nil.
+	// Sandbox describes the worker's release and sandbox. Client.Work sends it to the coordinator. It may be nil.
 	Sandbox *gavelv1.Sandbox
 }
 
@@ -87,7 +87,7 @@ type Client struct {
 	adopting sync.Mutex // held while rosters are added
 
 	mu       sync.Mutex          // guards the fields below
-	founders []build.Coordinator // ids and keys from the genesis; nil if the client trusts Info
+	founders []build.Coordinator // the coordinators in the genesis; nil if the client trusts the keys from Info
 	rosters  build.Rosters
 	account  [32]byte // zero until it is known
 	cluster  [32]byte
@@ -244,7 +244,8 @@ func (c *Client) learn(info *gavelv1.InfoResponse) {
 // new one.
 func (c *Client) recent(ctx context.Context) (*gavelv1.InfoResponse, time.Duration, error) {
 	c.mu.Lock()
-	info, age := c.info, max(time.Since(c.asked), time.Since(c.asked.Round(0))) // the monotonic clock stops in suspend
+	// Use the wall clock too, because the monotonic clock stops while the machine is suspended.
+	info, age := c.info, max(time.Since(c.asked), time.Since(c.asked.Round(0)))
 	c.mu.Unlock()
 	if age <= infoMaxAge {
 		return info, age, nil

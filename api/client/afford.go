@@ -33,9 +33,9 @@ func (f *Farm) afford(ctx context.Context, d *draft) bool {
 	if t == nil {
 		return false
 	}
-	told := "the maximum price is " + t.Reserve.String()
+	told := "the maximum price is lowered to " + t.Reserve.String()
 	if fitted.rules.Lane == build.LaneRate {
-		told = "pool " + t.Pool + " builds it, and stops it after " + words.LastingMillis(fitted.rules.LimitMillis(t))
+		told = "pool " + t.Pool + " runs the build, with a time limit of " + words.LastingMillis(fitted.rules.LimitMillis(t))
 	}
 	f.Tell("a balance of %s credits does not cover the %s that pool %s would hold in escrow for this build, so %s", balance, d.terms.Budget, d.pool.Name, told)
 	t.LogKey, t.ActionDigest, t.ActionBytes, t.InputBytes = d.terms.LogKey, d.terms.ActionDigest, d.terms.ActionBytes, d.terms.InputBytes
@@ -43,8 +43,9 @@ func (f *Farm) afford(ctx context.Context, d *draft) bool {
 	return true
 }
 
-// within returns terms for the draft that cost at most balance, or nil. It lowers only defaults: a first build's guessed
-// time, which stays at least shortGuess, or an auction's maximum price, which stays at least a validator's fee.
+// The method within returns terms for the draft that cost at most balance, or nil if there are none. It lowers only default
+// values. In a rate pool it lowers the guessed run time of a first build, but not below shortGuess. In an auction it lowers
+// the maximum price, but not below a validator's fee.
 func (d *draft) within(balance escrow.Credits) *build.Terms {
 	o, e := *d.order, d.estimate
 	fits := func() *build.Terms {

@@ -26,8 +26,8 @@ import (
 	"gavel/verify/evidence"
 )
 
-// fetchAttestations fetches a build's attestations. Until the context `patience` is done, it waits for the build
-// and its withdrawal to appear in the log, and for workers to upload results that differ.
+// fetchAttestations fetches a build's attestations. It retries until the log has the build and any withdrawal of its result,
+// and workers have uploaded any results that differ. It stops retrying when the context `patience` is done.
 func fetchAttestations(ctx, patience context.Context, f *Farm, b *gavelv1.Build) (*gavelv1.AttestationsResponse, error) {
 	for {
 		answer, err := f.Farm().Attestations(ctx, &gavelv1.GetBuildRequest{Build: b.Id})
@@ -41,8 +41,8 @@ func fetchAttestations(ctx, patience context.Context, f *Farm, b *gavelv1.Build)
 	}
 }
 
-// lacksWithdrawal reports whether a build's result was withdrawn and a status list does not show that. Coordinators
-// sign a new list a moment after the withdrawal.
+// lacksWithdrawal reports whether the build's result was withdrawn, but the status list does not record the withdrawal yet.
+// This can happen because coordinators sign a new list a moment after the withdrawal.
 func lacksWithdrawal(list []byte, b *gavelv1.Build) bool {
 	if len(b.WithdrawnBy) == 0 || len(b.Id) != len(build.ID{}) {
 		return false
@@ -72,7 +72,8 @@ type savedEvidence struct {
 }
 
 func saveAttestations(ctx, patience context.Context, f *Farm, b *gavelv1.Build) (*savedEvidence, error) {
-	_ = os.MkdirAll(f.Dir.Attestations(""), 0o700) // private, because attestations show environments; a failure recurs below
+	// Only the owner may read the directory, because attestations show environments. If this fails, saving fails too.
+	_ = os.MkdirAll(f.Dir.Attestations(""), 0o700)
 	return saveAttestationsTo(ctx, patience, f, b, f.Dir.Attestations(hex.EncodeToString(b.Id)))
 }
 
@@ -101,7 +102,7 @@ func saveAttestationsTo(ctx, patience context.Context, f *Farm, b *gavelv1.Build
 		}
 	}
 	for _, a := range got.Attestations {
-		if !raftfsm.ValidName(a.Name) { // the name becomes a file name
+		if !raftfsm.ValidName(a.Name) { // check the name, because it is used as a file name
 			return nil, fmt.Errorf("saving the attestations: %q is not a valid worker name", a.Name)
 		}
 		name := a.Name
@@ -116,7 +117,7 @@ func saveAttestationsTo(ctx, patience context.Context, f *Farm, b *gavelv1.Build
 	if unread == nil && isBehind(got, saved, f.Rosters().RecoveryID(f.Cluster())) {
 		got.Status = "" // the saved list is newer; replacing it could hide a withdrawal
 	}
-	for name, content := range map[string]string{ // each is a separate file, so the order does not matter
+	for name, content := range map[string]string{ // map order is harmless, because each entry is a separate file
 		dossier.FileSummary: got.SummaryBundle, dossier.FileEnvelope: got.SummaryEnvelope, dossier.FileTranscript: string(got.Transcript),
 		dossier.FileTrustedRoot: got.TrustedRoot, dossier.FileGenesis: string(got.Genesis), dossier.FileClusterKey: got.ClusterKey,
 		dossier.FileManifest: string(got.Manifest), dossier.FileStatus: got.Status, dossier.FileEnds: fetchEnds(ctx, f, got.Manifest),

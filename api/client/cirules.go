@@ -18,7 +18,7 @@ import (
 // DefaultJobBudget is enough for a few builds at once at the default price.
 const DefaultJobBudget = 100 * escrow.One
 
-// ciRules names the feature in errors.
+// ciRules is the name of this feature in error messages.
 const ciRules = "rules for CI jobs"
 
 // CIRule is build.CIRule with the payer's name. Farm.AddCIRule fills in Issuer and Budget if they are not set.

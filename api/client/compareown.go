@@ -16,19 +16,18 @@ import (
 	"gavel/verify/evidence"
 )
 
-// ran reports whether this account is the worker of an attempt that has a result.
 func (f *Farm) ran(a *gavelv1.Attempt) bool {
 	return bytes.Equal(a.WorkerId, f.account[:]) && len(a.Result) > 0
 }
 
-// compareLists compares the file lists of the chosen results with that of the delivered result. It serves accounts
-// other than the requester, which may not read the files. The delivered manifest is in the public log. A worker may
-// also read its own manifest, and the admin may read that of a slashed worker.
+// compareLists compares the file lists of the chosen results with the delivered result's file list. It is for accounts other
+// than the requester, because those accounts may not read the files themselves. Anybody can read the delivered manifest in
+// the public log. A worker may also read its own manifest, and the admin may read a slashed worker's.
 func (f *Farm) compareLists(ctx context.Context, store cas.Store, b *gavelv1.Build, chosen func(*gavelv1.Attempt) bool) *DiffAnswer {
 	a, others := sides(b)
 	answer := &DiffAnswer{Build: hex.EncodeToString(b.Id), Same: len(others) == 0, Comparisons: []*diff.Report{}}
 	if own := slices.DeleteFunc(slices.Clone(others), func(p *party) bool { return !chosen(p.attempt) }); len(own) > 0 {
-		others = own // if own is empty, the chosen result equals a, so all the others are compared
+		others = own // if own is empty, no chosen result differs from `a`, so compare all differing results
 	}
 	patience, cancel := context.WithTimeout(ctx, EvidencePatience)
 	defer cancel()

@@ -33,7 +33,8 @@ type Confirmed struct {
 	Unchecked int `json:"unchecked,omitempty"`
 	// NotReproducible lists the actions that Unchecked counts.
 	NotReproducible []Unconfirmed `json:"not_reproducible,omitempty"`
-	// NotRebuilt lists the results that were not rebuilt, were rebuilt only warm, or have an older, unconfirmed input.
+	// NotRebuilt lists the results that nobody rebuilt, that no machine built cold, or that were built from an older,
+	// unconfirmed input.
 	NotRebuilt []Unconfirmed `json:"not_rebuilt,omitempty"`
 	// Uploads lists the uploaded results that the account used. No verified build has confirmed them.
 	Uploads []UsedUpload `json:"uploads,omitempty"`
@@ -41,9 +42,9 @@ type Confirmed struct {
 	TestsOnce int `json:"tests_once,omitempty"`
 	// Answers is the number of different answers that an invocation got. Only ConfirmInvocation sets it.
 	Answers int `json:"answers,omitempty"`
-	// Flaky lists the tests whose runs differ, each once. Only ConfirmInvocation lists them here.
+	// Flaky lists the tests whose runs gave different results. Each test appears once. Only ConfirmInvocation sets it.
 	Flaky []Unconfirmed `json:"flaky,omitempty"`
-	// Nothing says that the account was given no result at all, not even from the cache.
+	// Nothing is true if the account received no result at all, not even from the cache.
 	Nothing bool `json:"nothing,omitempty"`
 	// Keyless says that programs on this machine called the farm without a key and received results that may be
 	// wrong. Such programs use another account, which this check did not cover.
@@ -58,7 +59,7 @@ type Confirmed struct {
 // Fallen is a result that a client received and that was later refuted.
 type Fallen struct {
 	Build string `json:"build"`
-	// Action is the number of the action if the build had several, or -1.
+	// Action is the action's row number if the build is a shift, and -1 otherwise.
 	Action int `json:"action"`
 	// Command and Outputs are empty if the farm no longer has them, or if another account built the result.
 	Command []string `json:"command"`
@@ -92,7 +93,8 @@ type Unconfirmed struct {
 	// With names a direct or indirect input that came from an unconfirmed step.
 	With   string `json:"with,omitempty"`
 	Target string `json:"target,omitempty"`
-	// Outvoted is set for a flaky test if Bazel got the early answer "passed", but the verdict has another status.
+	// Outvoted is true for a flaky test if Bazel was told before the verdict that the test passed, but the verdict's result
+	// has a different status.
 	Outvoted bool `json:"outvoted,omitempty"`
 }
 
@@ -174,7 +176,7 @@ func (f *Farm) Confirm(ctx context.Context, since time.Duration) (*Confirmed, er
 	return out, nil
 }
 
-// countDistinct counts a step once, although several coordinators may have handed it out.
+// countDistinct returns the number of distinct steps. Several coordinators may report the same step.
 func countDistinct(steps []lineage.Step) int {
 	seen := map[lineage.Step]bool{}
 	for _, s := range steps {

@@ -25,7 +25,7 @@ type givenBuild struct {
 	*gavelv1.Build
 	assurance assurance.Assurance
 	early     bool // the account may have read the builder's result before the verdict
-	recorded  bool // a coordinator has recorded such an early read
+	recorded  bool // a coordinator recorded that the account read the result before the verdict
 	withheld  bool // the result was contradicted, and the account's REAPI front end did not hand it out
 
 	actions []numberedAction  // nil if the account cannot read the actions
@@ -44,12 +44,12 @@ func (b *givenBuild) assuranceOf(row int) assurance.Assurance {
 	return assured.OfRow(b.Build, row)
 }
 
-// lacks returns an error that says why a delivered row is unconfirmed, or nil if other machines confirm the row.
+// The method lacks returns an error that says why a delivered row is unconfirmed, or nil if other machines confirm it.
 func (b *givenBuild) lacks(row int) error {
 	return b.assuranceOf(row).Meets(assurance.Confirmed())
 }
 
-// weak reports whether nobody built the delivered result again, or no machine built it cold.
+// weak reports whether the delivered result is poorly checked: either nobody rebuilt it, or no machine built it cold.
 func (b *givenBuild) weak() bool {
 	err := b.lacks(wholeBuild)
 	return errors.Is(err, assurance.ErrNotRebuilt) || errors.Is(err, assurance.ErrWarm)
@@ -64,7 +64,7 @@ func (b *givenBuild) refuted(row int) bool {
 // shift's row that is contradicted or has no verdict.
 func (b *givenBuild) keptBack(row int) bool {
 	a := b.assuranceOf(row)
-	a.Withdrawn = false // ignore a withdrawal: it comes later, when clients may already have the row
+	a.Withdrawn = false // ignore a withdrawal, because clients may have received the row before it was withdrawn
 	return b.withheld && b.RowChecks == nil || row != wholeBuild && a.Meets(assurance.Order{}) != nil
 }
 
@@ -73,8 +73,8 @@ func (b *givenBuild) notReproducible(row int) bool {
 	return errors.Is(b.lacks(row), assurance.ErrNotReproducible)
 }
 
-// doubted lists the builder's attempts whose result may have been handed out before the verdict, and which the
-// verdict then did not confirm.
+// The method doubted returns the builder's attempts whose results the verdict did not confirm. It returns none unless the
+// account may have received the builder's result before the verdict.
 func (b *givenBuild) doubted() (out []*gavelv1.Attempt) {
 	for _, a := range b.Attempts {
 		builder := a.Round == build.RoundFirst.String() && a.Seat == 0 && len(a.Commitment) > 0
@@ -85,7 +85,6 @@ func (b *givenBuild) doubted() (out []*gavelv1.Attempt) {
 	return out
 }
 
-// blobSource reads an account's blobs.
 type blobSource interface {
 	cas.Store
 	cas.Fetcher
@@ -100,7 +99,7 @@ type confirmation struct {
 	// covers all builds, because an action that gets no verdict in one build may get one in a later build.
 	held    map[cas.Digest]map[string]bool
 	rebuilt map[cas.Digest]map[string]bool // the results in held that other machines have rebuilt
-	varied  map[cas.Digest]bool            // actions whose verified builds disagree with each other; see stands
+	varied  map[cas.Digest]bool            // actions whose verified builds disagree with each other; set by c.stands
 	differs map[cas.Digest]bool            // actions whose result differs on each run; gavel flaky lists them
 	wrong   map[cas.Digest]string          // file name by digest, for refuted files and files built from them
 	named   map[place]bool                 // the refuted actions, by build and row
@@ -119,13 +118,12 @@ func newConfirmation(store blobSource) *confirmation {
 	}
 }
 
-// place identifies one action of a build.
 type place struct {
 	build  string
 	number int
 }
 
-// look finds the refuted and unconfirmed results. It checks the builds in `given`, oldest first, and the direct
+// The method look finds the refuted and unconfirmed results. It checks the builds in `given`, oldest first, and the direct
 // answers that the farm did not confirm.
 func (c *confirmation) look(ctx context.Context, given []*givenBuild, direct []*gavelv1.FallenAnswer) error {
 	each := func(do func(context.Context, *givenBuild) error) error {
@@ -223,7 +221,7 @@ func (c *confirmation) stands(b *givenBuild, a numberedAction, m *build.Manifest
 	return false
 }
 
-// judge records the refuted results of a build that the account may have received.
+// judge records those results of build b that are refuted and that the account may have received.
 func (c *confirmation) judge(ctx context.Context, b *givenBuild) error {
 	if b.actions == nil {
 		if b.refuted(wholeBuild) && !b.keptBack(wholeBuild) || len(b.doubted()) > 0 {
@@ -233,7 +231,7 @@ func (c *confirmation) judge(ctx context.Context, b *givenBuild) error {
 	}
 	for i, m := range b.results {
 		a := b.actions[i]
-		overtaken := b.weak() && len(c.rebuilt[a.Digest]) == 1 // a verified build of the same action exists
+		overtaken := b.weak() && len(c.rebuilt[a.Digest]) == 1 // verified builds of the same action exist, and they agree
 		if (b.refuted(a.number) && !b.keptBack(a.number) || overtaken) && succeeded(m) && !c.stands(b, a, m) {
 			c.recordRefuted(b, a, m, "")
 		}
@@ -290,7 +288,7 @@ func (c *confirmation) inherit(ctx context.Context, b *givenBuild) error {
 // empty.
 func (c *confirmation) recordRefuted(b *givenBuild, a numberedAction, m *build.Manifest, with string) {
 	at := place{string(b.Id), a.number}
-	if !c.named[at] && (with == "" || !c.listed[a.Digest]) { // an action may have been built several times
+	if !c.named[at] && (with == "" || !c.listed[a.Digest]) { // list an action with a refuted input only once, even if it was built again
 		c.refuted = append(c.refuted, Fallen{
 			Build: hex.EncodeToString(b.Id), Action: a.number, Command: a.Argv, Outputs: a.Outputs, Verdict: b.Verdict, With: with,
 			WithdrawnBy: hex.EncodeToString(b.WithdrawnBy), Warm: b.assurance.Warm,
@@ -339,8 +337,8 @@ func (c *confirmation) listUnconfirmed(given []*givenBuild) {
 	}
 }
 
-// varies reports whether an action gives different results. If two verified builds of an action differ, the action's
-// direct answer is neither refuted nor confirmed.
+// varies reports whether an action gives different results from run to run. On a farm that gives direct answers, two
+// verified builds with different results are enough. The action's direct answer is then neither refuted nor confirmed.
 func (c *confirmation) varies(action cas.Digest) bool {
 	return c.differs[action] || c.varied[action] || c.hasDirect && len(c.rebuilt[action]) > 1
 }

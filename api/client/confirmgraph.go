@@ -20,7 +20,7 @@ import (
 // inputPatience is how long Confirm waits for the verdict of a later build that also produced an input file.
 const inputPatience = 2 * time.Minute
 
-// survey is walk.Survey for one farm.
+// survey is the type of walk.Survey with its context, farm and checker already supplied.
 type survey func(steps []lineage.Step, files []lineage.Sum) ([]walk.Finding, map[lineage.Sum]*walk.Flaw, error)
 
 // checker returns a function that checks the farm's evidence in the same way as gavel verify FILE.
@@ -36,12 +36,13 @@ func (f *Farm) survey(ctx context.Context) survey {
 	}
 }
 
-// follow checks the evidence for the given results, the cache hits, and all steps that produced their inputs, however
-// old. It adds its findings to c. Call it after look. The error says why some steps were not checked.
+// The method follow checks the evidence for the results in `given`, for the cache hits, and for all steps that produced
+// their inputs, however old. It adds its findings to c. Call c.look first. The error says why some steps were not checked.
 func (c *confirmation) follow(ask survey, given []*givenBuild, hits []lineage.Step) (unfollowed error) {
 	steps := slices.Clone(hits)
 	var warm []lineage.Sum
-	judged := map[lineage.Step]bool{} // the steps that look has judged; true if the results vary, so that none counts as wrong
+	// The map judged has the steps that c.look has checked. A value is true if the step's action is not reproducible.
+	judged := map[lineage.Step]bool{}
 	for _, b := range given {
 		for i, m := range b.results {
 			a := b.actions[i]
@@ -50,7 +51,7 @@ func (c *confirmation) follow(ask survey, given []*givenBuild, hits []lineage.St
 			case !succeeded(m), b.refuted(a.number):
 				continue
 			case b.State == build.Pricing.String():
-				unfollowed = fmt.Errorf("build %x cannot be checked yet: it enters the log only when the farm has set its price", b.Id[:6])
+				unfollowed = fmt.Errorf("build %x cannot be checked yet: the farm must first set its price and add it to the transparency log", b.Id[:6])
 				continue
 			}
 			if steps = append(steps, s); b.assurance.Warm {
@@ -71,12 +72,13 @@ func (c *confirmation) follow(ask survey, given []*givenBuild, hits []lineage.St
 		if b != nil {
 			verdict = b.Verdict
 		}
-		if f.Flaw.Input == "" { // the flaw is in the step itself; look has listed it only if b shows it too
+		// If the flaw is in the step itself, not in an input, c.look has listed the step only if b is unconfirmed too.
+		if f.Flaw.Input == "" {
 			settled, listed = b != nil && b.lacks(f.Row) != nil, false
 		}
 		switch {
 		case f.Flaw.Input == "" && !f.Flaw.Refuted && f.Recipe.Test && b != nil && b.Once:
-			c.unlist(id, wholeBuild) // look lists a teammate's build as a whole, as it cannot read the action
+			c.unlist(id, wholeBuild) // c.look listed the whole build if it could not read the action, as for a teammate's build
 			c.once[at] = true
 		case c.named[at], settled:
 		case f.Flaw.Refuted:
@@ -91,7 +93,8 @@ func (c *confirmation) follow(ask survey, given []*givenBuild, hits []lineage.St
 	return cmp.Or(err, unfollowed)
 }
 
-// judgeWarm confirms or refutes warm results by cold runs, including teammates' runs and runs before the checked period.
+// judgeWarm confirms or refutes each warm result by comparing it with cold runs. The cold runs may be a teammate's, and may
+// be older than the checked period.
 func (c *confirmation) judgeWarm(given []*givenBuild, made map[lineage.Sum]*walk.Flaw) {
 	refuted := func(file lineage.Sum) bool { return made[file] != nil && made[file].Refuted && made[file].File == file }
 	doubtful := func(file lineage.Sum) bool {
@@ -115,7 +118,6 @@ func (c *confirmation) unlist(id string, row int) {
 	c.notRebuilt = slices.DeleteFunc(c.notRebuilt, func(u Unconfirmed) bool { return u.Build == id && u.Action == row })
 }
 
-// filesOf returns the files of a result that are not empty.
 func filesOf(m *build.Manifest) (files []lineage.Sum) {
 	for _, o := range m.Outputs {
 		if o.Type == build.OutputFile && o.Size > 0 {

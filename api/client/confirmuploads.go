@@ -23,7 +23,7 @@ type WithdrawnUpload struct {
 	Uploader string `json:"uploader"`
 	Action   string `json:"action_digest"`
 	Instance string `json:"instance,omitempty"`
-	Why      string `json:"why"` // the first difference
+	Why      string `json:"why"` // the first difference between the upload and the build's result
 }
 
 // sortUploads separates the withdrawn uploads from those that no build has checked.

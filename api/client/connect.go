@@ -58,16 +58,14 @@ type Farm struct {
 	// attestations.
 	Dir  farmdir.Dir
 	File *farmdir.File
-	// logKey is the path of the key to which this account's logs are encrypted. The file may
-	// not exist yet. If the account's key came as an exported line, lineLogKey is the log
-	// key from that line.
+	// logKey is the path of the key to which this account's logs are encrypted. The file may not exist yet. If the account's
+	// key is a line from gavel keys export, lineLogKey is the log key in that line.
 	logKey     string
 	lineLogKey *seal.PrivateKey
-	again      string // the flags that Again returns
-	atWorker   bool   // the farm was given by a worker's directory
-	// account is the account to which the signing key belongs.
-	account [32]byte
-	signer  api.Signer
+	again      string // the command-line flags that Farm.Again returns
+	atWorker   bool   // the user named a worker's directory instead of the farm's
+	account    [32]byte
+	signer     api.Signer
 	// Observer receives messages and progress during calls. Set it before the first call.
 	upload.Observer
 }
@@ -75,10 +73,8 @@ type Farm struct {
 // Signer returns the signer of this account's key.
 func (f *Farm) Signer() api.Signer { return f.signer }
 
-// owns reports whether this account submitted a build.
 func (f *Farm) owns(b *gavelv1.Build) bool { return bytes.Equal(b.Requester, f.account[:]) }
 
-// worksOn reports whether this account is one of a build's workers.
 func (f *Farm) worksOn(b *gavelv1.Build) bool {
 	return slices.ContainsFunc(b.Attempts, func(a *gavelv1.Attempt) bool { return bytes.Equal(a.WorkerId, f.account[:]) })
 }
@@ -107,7 +103,7 @@ func ConnectAs(ctx context.Context, farm, name string) (*Farm, error) {
 	if err != nil {
 		return nil, err
 	}
-	if name != "" && at.Dir == "" && at.WorkerKey != "" { // $GAVEL_KEY is likelier to be the named key than the worker's key is
+	if name != "" && at.Dir == "" && at.WorkerKey != "" { // prefer $GAVEL_KEY, because the worker's own key is unlikely to be the named key
 		return ConnectAt(ctx, at, os.Getenv(access.KeyVariable))
 	}
 	if name == "" || at.Dir == "" {
@@ -213,7 +209,8 @@ func toDir(ctx context.Context, at *access.Place, named string) (*Farm, error) {
 const ReachTimeout = 3 * time.Second
 
 // reachable returns as soon as one endpoint accepts a connection. It tries all endpoints in parallel, so a dead machine
-// causes no delay. If an endpoint is behind a proxy, reachable skips the check, because api.Dial is as quick.
+// causes no delay. If an endpoint is behind a proxy, reachable skips the check, because api.Dial itself fails quickly when
+// the proxy cannot connect.
 func reachable(ctx context.Context, o *api.Options) error {
 	endpoints := o.Addresses()
 	if !o.NoProxy && slices.ContainsFunc(endpoints, func(e string) bool { return webproxy.For(e) != nil }) {
@@ -252,7 +249,6 @@ func waitForListener(ctx context.Context, endpoint string) error {
 	}
 }
 
-// blobs returns the farm's blob store as this account sees it.
 func (f *Farm) blobs() (*client.Client, error) {
 	return client.New([]grpc.ClientConnInterface{f.BlobConn()}, client.Options{})
 }

@@ -65,7 +65,7 @@ func DeadLinkLines(dead []DeadLink) (lines []string) {
 		lines = append(lines, fmt.Sprintf("the link %s leads to nothing in the result, because its target is not an --output. If the command makes the target, add --output %s", diff.QuoteWhole(l.Path), diff.QuoteWhole(l.Target)))
 	}
 	if more := len(dead) - len(lines); more > 0 {
-		lines = append(lines, "the same is true of "+words.Count(more, "more link"))
+		lines = append(lines, "the result also lacks the target of "+words.Count(more, "more link"))
 	}
 	return lines
 }

@@ -19,8 +19,8 @@ import (
 const (
 	// EvidencePatience is how long gavel waits for workers to upload a result that differs.
 	EvidencePatience = 5 * time.Second
-	// shownPatience is the shorter wait that Farm.Report uses instead of EvidencePatience. The build has usually
-	// settled some time ago by then, so results that are still missing will probably never be uploaded.
+	// shownPatience is the shorter wait that Farm.Report uses instead of EvidencePatience. Farm.Report is usually called
+	// long after the build has settled, so results that are still missing will probably never be uploaded.
 	shownPatience = time.Second
 	evidenceEvery = 200 * time.Millisecond
 )
@@ -121,8 +121,8 @@ func causeAt(ctx context.Context, store cas.Store, a, b *build.Manifest, path st
 
 func (p *party) read(ctx context.Context, store cas.Store) bool {
 	if p.manifest == nil {
-		// If the manifest is not found, it may come later. Other errors are ignored too,
-		// because the verdict is more important than its explanation.
+		// All errors are ignored. A missing manifest may still be uploaded later, and other errors must not keep the user
+		// from seeing the verdict.
 		p.manifest, _ = readManifest(ctx, store, p.attempt.Manifest, p.attempt.ManifestBytes)
 	}
 	return p.manifest != nil

@@ -18,7 +18,7 @@ import (
 	"gavel/verify/diff"
 )
 
-// These are the exit statuses of POSIX shells, and of the sandbox, if a command cannot be run.
+// POSIX shells and the sandbox exit with these statuses if a command cannot be run.
 const (
 	notExecutable = 126
 	notFound      = 127
@@ -36,7 +36,7 @@ func (r *Report) explainEnd(b *gavelv1.Build) {
 	}
 }
 
-// ending returns how the command of the delivered result failed, or "" if it succeeded.
+// The method ending describes how the delivered result's command failed. It returns "" if the command succeeded.
 func (r *Report) ending(b *gavelv1.Build) string {
 	switch b.Status {
 	case build.StatusExited.String():
@@ -51,7 +51,7 @@ func (r *Report) ending(b *gavelv1.Build) string {
 	return "the command was ended by " + signalText(b.Signal)
 }
 
-// exited explains a command's exit status.
+// The function exited returns a message that explains a command's exit status, or "" for status 0.
 func exited(code uint32) string {
 	switch code {
 	case 0:
@@ -59,7 +59,7 @@ func exited(code uint32) string {
 	case notExecutable:
 		return "the command exited with status 126: a program that it runs cannot be executed" + logAdvice(code)
 	case notFound:
-		return "the command exited with status 127: a program was not found in the build's root or in DIR" + logAdvice(code)
+		return "the command exited with status 127: a program was not found in the build's root file system or in the uploaded directory" + logAdvice(code)
 	}
 	text := fmt.Sprintf("the command exited with status %d", code)
 	if signalName(code-bySignal) == "" {
@@ -67,7 +67,7 @@ func exited(code uint32) string {
 	}
 	text += ", which is how a shell reports that a command was ended by " + signalText(code-bySignal)
 	if signalName(code-bySignal) == "SIGKILL" {
-		text += "; often the reason is too little memory, and --memory gives more"
+		text += "; this often means that memory ran out, so try a larger --memory"
 	}
 	return text
 }
@@ -75,7 +75,7 @@ func exited(code uint32) string {
 // logAdvice returns the end of a message that refers the user to gavel logs. The text depends on the exit status.
 func logAdvice(code uint32) string {
 	if code == notExecutable || code == notFound {
-		return ". gavel logs shows which program"
+		return ". Run gavel logs to see which program"
 	}
 	return "; gavel logs shows what it printed"
 }

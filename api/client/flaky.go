@@ -82,7 +82,6 @@ func (f *Farm) Flaky(ctx context.Context, o diff.Options) ([]*Flaky, error) {
 
 type flakyList []*Flaky
 
-// flakyRow pairs a new entry of a flakyList with its action's row in the build.
 type flakyRow struct {
 	*Flaky
 	row int
@@ -112,8 +111,8 @@ func (l *flakyList) add(b *gavelv1.Build, actions []numberedAction) (added []fla
 	return added
 }
 
-// differing returns the rows of a shift whose results differ. If those rows are
-// unknown, it returns the build's action.
+// The function differing returns the rows of a shift whose results differ. If those rows are unknown, it returns the build's
+// action.
 func differing(ctx context.Context, store blobSource, b *gavelv1.Build) ([]numberedAction, error) {
 	if len(b.DifferingRows) > 0 {
 		rows, err := newConfirmation(store).actions(ctx, b)

@@ -26,16 +26,16 @@ const (
 
 // Reuse makes a worker's invitation valid for any number of machines.
 type Reuse struct {
-	AtOnce      int           // how many of the machines may be present at once
-	Wait        time.Duration // how long a build waits for such a machine; 0 means DefaultLinger
+	AtOnce      int           // how many machines that joined with the invitation may be present at once
+	Wait        time.Duration // how long a build waits for one of these machines; 0 means DefaultLinger
 	ForgetAfter time.Duration // how long the farm remembers a worker that has left; 0 means DefaultLinger
 	// Payee names the account that gets an expired worker's remaining credits. If Payee is empty, Farm.Invite uses
 	// the sponsor.
 	Payee string
 }
 
-// attended checks that the caller is the admin and that the farm's rules include build.RuleAttendance. It returns
-// the farm's accounts. `what` names the feature in error messages.
+// The method attended returns the farm's accounts. It fails unless the caller is the admin and the farm's rules include
+// build.RuleAttendance. The parameter `what` names the feature in error messages.
 func (f *Farm) attended(ctx context.Context, what string) ([]*gavelv1.Account, error) {
 	info, accounts, err := f.administered(ctx, what)
 	if err == nil && !build.Rules(info.Rules).Has(build.RuleAttendance) {
@@ -44,7 +44,6 @@ func (f *Farm) attended(ctx context.Context, what string) ([]*gavelv1.Account, e
 	return accounts, err
 }
 
-// reuse tells the farm that an invitation is reusable.
 func (f *Farm) reuse(ctx context.Context, v *invitation.Invitation, o *Invite) error {
 	accounts, err := f.attended(ctx, "reusable invitations")
 	if err != nil {

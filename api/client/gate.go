@@ -68,8 +68,8 @@ func (f *Farm) ConfirmInvocation(ctx context.Context, id string) (*Confirmed, er
 	return out, nil
 }
 
-// closedRecord waits until no coordinator is still confirming a direct answer of the invocation, and returns its
-// record.
+// closedRecord returns the farm's record of an invocation. It first waits until the coordinators have finished verifying the
+// invocation's direct answers.
 func (f *Farm) closedRecord(ctx context.Context, id string) (*gavelv1.InvocationRecord, error) {
 	for pauses := (retry.Backoff{First: 200 * time.Millisecond, Most: 2 * time.Second}); ; {
 		record, err := f.Invocation(ctx, id)
@@ -91,7 +91,8 @@ func (f *Farm) closedRecord(ctx context.Context, id string) (*gavelv1.Invocation
 	}
 }
 
-// distinct removes duplicate answers. It also copies each direct answer's step from the later record of its verdict.
+// The function distinct removes duplicate answers. A direct answer is recorded without a step, and is recorded again with a
+// step once it has a verdict. The function copies that step to the first record.
 func distinct(all []*gavelv1.InvocationAnswer) (out []*gavelv1.InvocationAnswer) {
 	type result struct{ action, manifest string }
 	type key struct {
@@ -192,7 +193,6 @@ func flakyActions(answers []*answer, steps map[lineage.Step]*walk.Result) map[li
 	return flaky
 }
 
-// runsDiffer reports whether two runs of a build got different results for the given row.
 func runsDiffer(b *gavelv1.Build, row int) bool {
 	if row != wholeBuild {
 		return slices.Contains(b.DifferingRows, uint32(row))
@@ -213,7 +213,7 @@ func (a *answer) refuted(s *walk.Result, made map[lineage.Sum]*walk.Flaw) bool {
 	return !a.Held && assured.OfRow(a.view, a.step.Row).Verdict != assurance.NotReproducible
 }
 
-// fallen describes a refuted answer. with names the refuted input, or is empty if the answer itself is wrong.
+// The method fallen describes a refuted answer. `with` names the refuted input, or is empty if the answer itself is wrong.
 func (a *answer) fallen(x Unconfirmed, with string) Fallen {
 	out := Fallen{
 		Build: x.Build, Action: x.Action, Command: x.Command, Outputs: x.Outputs, Target: x.Target, With: with,

@@ -29,14 +29,14 @@ const verdictsAtOnce = 16
 type answer struct {
 	*gavelv1.InvocationAnswer
 	step    lineage.Step
-	view    *gavelv1.Build // the step's build; nil if all runs succeeded with this result
-	guilty  bool           // the answering worker was slashed in the answer's own build
+	view    *gavelv1.Build // the step's build; nil (not fetched) if all runs succeeded with this result
+	guilty  bool           // the worker that gave the answer was slashed in the answer's original build
 	differs bool           // the client's result differs from the step's result
-	files   []lineage.Sum  // the outputs, if nobody rebuilt the result; a later run may have refuted them
+	files   []lineage.Sum  // the outputs, if the result was not rebuilt or is only warm; a later run may refute them
 	unknown error          // why the answer has no verdict
 }
 
-// verdicts finds the verdicts on the answers of an invocation.
+// The type verdicts looks up the verdict for each answer of an invocation.
 type verdicts struct {
 	farm   *Farm
 	reader *confirmation
@@ -70,7 +70,7 @@ func (v *verdicts) find(ctx context.Context, a *answer) (err error) {
 	}
 	if len(a.Manifest) > 0 && !b.decides(a.step.Row) {
 		if b, a.unknown = v.repeat(ctx, a, b); a.unknown != nil {
-			a.unknown = fmt.Errorf("a result that Bazel got early has no verdict, and building it again failed: %w", a.unknown)
+			a.unknown = fmt.Errorf("a provisional answer to Bazel has no verdict, and rebuilding its action failed: %w", a.unknown)
 			return ctx.Err()
 		}
 		a.step = lineage.Step{Build: build.ID(b.Id), Row: lineage.Alone}
@@ -83,7 +83,7 @@ func (v *verdicts) find(ctx context.Context, a *answer) (err error) {
 		a.files = filesOf(result)
 	}
 	if b.State == build.Pricing.String() {
-		a.unknown = fmt.Errorf("build %x cannot be checked yet: it enters the log only when the farm has set its price", b.Id[:6])
+		a.unknown = fmt.Errorf("build %x cannot be checked yet: the farm must first set its price and add it to the transparency log", b.Id[:6])
 	}
 	return nil
 }
@@ -115,7 +115,7 @@ func (b *givenBuild) decides(row int) bool {
 	return is.Meets(assurance.Order{}) == nil
 }
 
-// ended waits for the end of a build, and reads its actions and results.
+// The method ended waits for a build's verdict, and reads the build's actions and results.
 func (v *verdicts) ended(ctx context.Context, id build.ID) (*givenBuild, error) {
 	once, _ := v.builds.LoadOrStore(id, sync.OnceValues(func() (*givenBuild, error) {
 		view, err := v.farm.verdictOf(ctx, &gavelv1.Build{Id: id[:]})

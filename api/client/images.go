@@ -130,7 +130,7 @@ func (f *Farm) FindImage(ctx context.Context, ref string) (*gavelv1.Image, error
 		return nil, fmt.Errorf("asking for image %s: %w", ref, refusal.Plain(err))
 	}
 	if len(r.Images) != 1 {
-		return nil, errors.New("the farm did not answer with exactly one image")
+		return nil, errors.New("the farm's answer is invalid: it must list exactly one image")
 	}
 	return r.Images[0], nil
 }

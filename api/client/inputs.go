@@ -25,7 +25,6 @@ import (
 // AttestationsDir is the subdirectory in which DownloadInputs saves the attestations.
 const AttestationsDir = "attestations"
 
-// storedReader reads small blobs from the farm's store into memory.
 type storedReader struct{ from cas.Opener }
 
 // Read implements stored.Reader.
@@ -153,7 +152,6 @@ func (f *Farm) writeImage(ctx context.Context, dir, root string) error {
 	return refusal.Plain(ociimage.WriteLayout(ctx, dir, img))
 }
 
-// imageIn opens the image that the farm's record `found` describes.
 func imageIn(ctx context.Context, store cas.Store, found *gavelv1.Image) (sandbox.Image, error) {
 	name, err := digest.Parse(found.Digest)
 	if err != nil {

@@ -57,7 +57,7 @@ func (f *Farm) Invite(ctx context.Context, o *Invite) (*invitation.Invitation, e
 	if o.Role == escrow.Worker {
 		if ledger, err := f.Farm().Accounts(ctx, &gavelv1.AccountsRequest{}); err != nil {
 			return nil, fmt.Errorf("asking for the accounts: %w", refusal.Plain(err))
-		} else if ledger.Treasurer != "" && o.Sponsor == "" { // credits are real money here, so lend none by default
+		} else if ledger.Treasurer != "" && o.Sponsor == "" { // with a treasurer, credits are real money, so lend no stake by default
 			o.Stake = cmp.Or(o.Stake, new(escrow.Credits))
 		}
 		if err := o.ofWorker(&v, info.Pools, accounts); err != nil {
@@ -103,8 +103,8 @@ func (f *Farm) takesNewcomers(ctx context.Context, what string) (*gavelv1.InfoRe
 	return info, refusal.Plain(err)
 }
 
-// administered checks that the caller is the admin and that the farm's rules include build.RuleNewcomers. It
-// returns the farm's Info and accounts. `what` names the feature in error messages.
+// The method administered returns the farm's Info and accounts. It fails unless the caller is the admin and the farm's rules
+// include build.RuleNewcomers. The parameter `what` names the feature in error messages.
 func (f *Farm) administered(ctx context.Context, what string) (*gavelv1.InfoResponse, []*gavelv1.Account, error) {
 	info, err := f.takesNewcomers(ctx, what)
 	if err != nil {

@@ -101,7 +101,8 @@ func askGitHub(ctx context.Context, audience string) (string, error) {
 	return answer.Value, err
 }
 
-// wholeAnswers fails a request whose response is truncated. A retry returns a new token, so a response cannot be resumed.
+// wholeAnswers is a RoundTripper that reads each response completely, so that a truncated response fails the request. A
+// truncated response cannot be resumed, because each request returns a new token.
 type wholeAnswers struct{ http.RoundTripper }
 
 func (w wholeAnswers) RoundTrip(q *http.Request) (*http.Response, error) {

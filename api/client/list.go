@@ -24,8 +24,7 @@ type Listed struct {
 	Status   string  `json:"status,omitempty"`
 	ExitCode *uint32 `json:"exit_code,omitempty"`
 	Worker   string  `json:"worker,omitempty"` // the builder
-	// RunMillis is how long the command took. Doing describes an unfinished build's current step and how long that
-	// step has lasted.
+	// RunMillis is how long the command took. The field Doing says what an unfinished build is doing now, and for how long.
 	RunMillis int64  `json:"run_millis,omitempty"`
 	Doing     string `json:"doing,omitempty"`
 	// Submitted is estimated from farm time, which stands still while a farm is down.
@@ -40,7 +39,6 @@ func (f *Farm) OverviewOf(ctx context.Context, l *Listed) *overview.Overview {
 	return f.overviewOf(ctx, l.view)
 }
 
-// submittedAt estimates the time of day at which a build was submitted.
 func submittedAt(b *gavelv1.Build, farmMillis int64) time.Time {
 	return time.Now().Add(time.Duration(b.SubmittedMillis-farmMillis) * time.Millisecond)
 }

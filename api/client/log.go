@@ -17,9 +17,9 @@ import (
 // LogPart is a decrypted piece of a log.
 type LogPart struct {
 	Text  []byte
-	First bool // the first part from this builder
+	First bool // true for the first part of a builder's log
 	Anew  bool // the builder of the earlier parts gave up, and this part starts a new log
-	// Assignment and Offset identify the part: the builder's assignment, and the part's number in its log.
+	// Assignment and Offset identify the part. Assignment is the builder's assignment, and Offset is the part's number.
 	Assignment [32]byte
 	Offset     uint64
 }
@@ -28,7 +28,7 @@ type LogPart struct {
 // user's team shares.
 func (f *Farm) OpenLog(ctx context.Context, id [32]byte, followIt bool) iter.Seq2[LogPart, error] {
 	return func(yield func(LogPart, error) bool) {
-		keys, noKey := f.logKeys() // a log that the team shares needs none of these keys
+		keys, noKey := f.logKeys() // noKey is not fatal yet, because a log that the team shares needs none of these keys
 		var assignment []byte
 		for chunk, err := range f.ReadTeamLog(ctx, id, followIt) {
 			if err != nil {

@@ -46,7 +46,8 @@ func (r *Report) explainLog(ctx context.Context, f *Farm, b *gavelv1.Build) {
 	}
 }
 
-// errorAboveEnd returns the text of the lines if they contain an error that is too far up to appear in the log's end.
+// errorAboveEnd returns the text of `lines` if their first error may be too early to appear among the last lines of the log
+// that are shown. Otherwise it returns nil.
 func errorAboveEnd(lines []errorlines.Line) (text []string) {
 	const alwaysShown = 5 // this many last lines are always shown, even if many jobs fail
 	at, count := slices.IndexFunc(lines, errorlines.IsError), 0

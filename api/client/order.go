@@ -39,7 +39,7 @@ const (
 	DefaultTimeout = 10 * time.Minute
 	// DefaultValidators is the number of validators, unless the order sets one.
 	DefaultValidators = 2
-	// deadlineMillis is how long, in farm time, a build may wait for an award.
+	// deadlineMillis is how long, in farm time, a build may wait to be awarded to a builder.
 	deadlineMillis = 3_600_000
 )
 
@@ -63,10 +63,10 @@ type Order struct {
 	NeedPackages bool
 	// Fetch lists extra files for the build. They are downloaded and verified like packages.
 	Fetch []deps.File
-	// Products are the paths in Dir to which builds write their results. Below these paths, only files that git tracks are
-	// uploaded.
+	// Products are the paths in Dir where builds write their results. Files under these paths are uploaded only if git
+	// tracks them.
 	Products []string
-	// Made lists results of other builds that are added to this build's Dir.
+	// Made is a list of results of other builds. They are added to the files of Dir as inputs of this build.
 	Made []upload.Made
 	// Upload, if set, replaces the upload of Dir: it stores the action's inputs and returns their size. Action must
 	// then be complete, because it is submitted unchanged. No package is fetched.
@@ -74,7 +74,8 @@ type Order struct {
 
 	// Reports are paths relative to Dir. The farm keeps these files if the command makes them, but never compares them.
 	Reports []string
-	// Warm lists directories below the command's home. Each worker keeps them for this account. See CleanWarm.
+	// Warm lists directories under the command's home directory. Each worker keeps their contents between this account's
+	// builds. See CleanWarm.
 	Warm []string
 	// Once runs the command only once, with no rebuild to verify the result. All pools allow this for a test (a
 	// command without outputs). Private pools allow it for any build.
@@ -85,7 +86,7 @@ type Order struct {
 	SamplePPM  uint32 // the probability of a rebuild, in millionths; 0 means always
 	Vary       build.Dimensions
 	Expect     []build.Expected // published digests of the outputs
-	Cached     bool             // accept an earlier verified result of this account
+	Cached     bool             // reuse this account's earlier verified result, if there is one
 
 	// ExpectTime is the command's expected run time. If it is 0, Place estimates the time from the account's
 	// earlier builds of the command. ExpectTime is not part of the action, and is not sent to farms with rules
@@ -94,7 +95,7 @@ type Order struct {
 
 	// These amounts are in micro-credits. nil selects the pool's default.
 	MaxPrice, Budget, ValueAtRisk, Priority *escrow.Credits
-	// WorthPerMinute is the value that the result loses in each minute of the build. The pool must have auctions.
+	// WorthPerMinute is how much each minute of waiting for the result costs the requester. It needs a pool with auctions.
 	WorthPerMinute *escrow.Credits
 }
 
@@ -119,7 +120,6 @@ func NewOrder(dir string, command []string, outputs ...string) (*Order, error) {
 	return o, o.check()
 }
 
-// check validates an order before anything is uploaded.
 func (o *Order) check() error {
 	if err := checkDir(o.Dir); err != nil {
 		return err
@@ -136,7 +136,7 @@ func (o *Order) check() error {
 	return refusal.OfOption("report", o.CheckReports())
 }
 
-// suitsTrial returns an error if the order needs a full sandbox but the farm has only the weak sandbox/process.
+// suitsTrial returns an error if the order needs a full sandbox, but the farm has only the weak one (sandbox/process).
 func (o *Order) suitsTrial(info *gavelv1.InfoResponse) error {
 	switch {
 	case !trial.Farm(info):
@@ -168,7 +168,7 @@ func OneWord(dir string, command []string) string {
 	if shown == word {
 		shown = `"` + word + `"`
 	}
-	return fmt.Sprintf("%s is one word, so the farm looks for a program with spaces in its name: did you mean -- %s?", shown, instead)
+	return fmt.Sprintf("%s was passed as one argument, so the farm looks for a program with spaces in its name: did you mean -- %s?", shown, instead)
 }
 
 // checkDir refuses a path that is not a directory, or that is a farm's directory.
@@ -290,8 +290,8 @@ func choosePool(pools []*gavelv1.Pool, name string) (*gavelv1.Pool, error) {
 	return nil, refusal.OfOption("pool", refusal.Malformed("there is no pool %q on this farm: the pools are %s", name, strings.Join(names, ", ")))
 }
 
-// price returns the maximum payment to the winner: the amount in the order, or else a default for the pool's lane.
-// A lottery has no prices. In a batch pool the default is the highest price that the reserve allows.
+// price returns the maximum payment to the builder: the amount in the order, or else a default for the pool's lane. A
+// lottery has no prices. In a batch pool the default is the most that the build can cost at the pool's reserve price.
 func (o *Order) price(pool *gavelv1.Pool) (escrow.Credits, error) {
 	switch pool.Lane {
 	case build.LaneLottery.String():
@@ -335,7 +335,8 @@ func (o *Order) Terms(info *gavelv1.InfoResponse, logKey [32]byte) (*build.Terms
 	if err != nil {
 		return nil, nil, err
 	}
-	e := sizing.Estimate{Millis: shortGuess.Milliseconds(), Guess: pool.Lane != build.LaneRate.String()} // a rate pool would rebuild a build with a guessed time, regardless of SamplePPM
+	// In a rate pool, do not mark the time as a guess, because the pool would then always rebuild and ignore SamplePPM.
+	e := sizing.Estimate{Millis: shortGuess.Milliseconds(), Guess: pool.Lane != build.LaneRate.String()}
 	t, err := o.terms(info, pool, o.expects(e))
 	if t != nil {
 		t.LogKey = logKey
@@ -395,8 +396,8 @@ func (o *Order) terms(info *gavelv1.InfoResponse, pool *gavelv1.Pool, e sizing.E
 	return t, o.worth(t, pool)
 }
 
-// coverRisk raises the default budget to cover the value at risk. Under RuleFinesFollowPay, a smaller budget would mean
-// a smaller fine for a forger.
+// coverRisk raises the default budget to cover the order's ValueAtRisk. Under RuleFinesFollowPay, a smaller budget would
+// mean a smaller fine for a worker that forges the result.
 func coverRisk(t *build.Terms, info *gavelv1.InfoResponse, caps sizing.Caps) {
 	if caps.Budget == nil && build.Rules(info.Rules).Has(build.RuleFinesFollowPay) {
 		t.Budget = max(t.Budget, t.RiskBudget())
@@ -421,7 +422,6 @@ func (o *Order) uploadAction(ctx context.Context, to cas.Uploader) error {
 	return nil
 }
 
-// uploadSmall stores blobs that are in memory.
 func uploadSmall(ctx context.Context, to cas.Uploader, list ...[]byte) error {
 	var blobs []cas.Blob
 	for _, raw := range list {

@@ -30,7 +30,7 @@ type extraInputs struct {
 	files []deps.Here
 }
 
-// bring downloads the packages in an order's lock files, and the files in the order's Fetch list. It returns nil
+// The method bring downloads the packages in an order's lock files, and the files in the order's Fetch list. It returns nil
 // if there is nothing to download. `rules` is the farm's rules version.
 func (f *Farm) bring(ctx context.Context, o *Order, rules build.Rules) (*extraInputs, error) {
 	locks, found, err := o.lockFiles(f.Tell)
@@ -63,12 +63,12 @@ func (f *Farm) bring(ctx context.Context, o *Order, rules build.Rules) (*extraIn
 	}
 	if found && len(locks)+len(toolchain) > 0 {
 		if where := o.namesWorkRoot(); where != "" && o.NeedPackages {
-			return nil, refusal.Unsubmitted(fmt.Errorf("%s names a path in %s, but a build with packages from %s has its sources in %[2]s/%[4]s: change the path and give the lock file with --lock, or give --lock %[5]s", where, sandbox.WorkRoot, named, attest.SourceDir, deps.None))
+			return nil, refusal.Unsubmitted(fmt.Errorf("%s names a path in %s, but adding the packages from %s moves the sources to %[2]s/%[4]s. Change the path and give the lock file with --lock, or build without packages with --lock %[5]s", where, sandbox.WorkRoot, named, attest.SourceDir, deps.None))
 		} else if where != "" {
-			f.Tell("%s names a path in %s, so the build gets no packages. To get them, give --lock %s: the sources are then in %s/%s", where, sandbox.WorkRoot, named, sandbox.WorkRoot, attest.SourceDir)
+			f.Tell("%s names a path in %s, so the build gets no packages, because adding them would move the sources. To add them anyway, give --lock %s: the sources are then in %s/%s", where, sandbox.WorkRoot, named, sandbox.WorkRoot, attest.SourceDir)
 			locks, toolchain = nil, ""
 		} else if len(locks) > 0 {
-			f.TellDetail("the build gets the packages of %s, because the command's tool reads such lock files (--lock %s turns this off)", words.Paths(locks), deps.None)
+			f.TellDetail("the build gets the packages listed in %s, because the command runs a tool that uses this kind of lock file (--lock %s turns this off)", words.Paths(locks), deps.None)
 		}
 	}
 	out.set, err = deps.BringWith(ctx, web, o.Dir, locks, toolchain, observer)
@@ -111,8 +111,7 @@ func (o *Order) namesWorkRoot() string {
 	return ""
 }
 
-// lockFiles returns the lock files of an order. `found` says that they were
-// detected automatically.
+// lockFiles returns the lock files of an order. `found` is true if they were detected automatically.
 func (o *Order) lockFiles(say func(string, ...any)) (locks []string, found bool, err error) {
 	switch {
 	case o.Whole:
@@ -128,8 +127,8 @@ func (o *Order) lockFiles(say func(string, ...any)) (locks []string, found bool,
 	return locks, false, refusal.OfOption("lock", err)
 }
 
-// statable refuses an order with both a source commit and packages if the farm's rules do not support the
-// combination. Under those rules, the attestation would wrongly say that the inputs are only the commit's files.
+// The method statable returns an error if the order has a source commit and the farm's rules cannot attest packages together
+// with a commit. Under those rules, the attestation would wrongly say that the inputs are only the commit's files.
 func (o *Order) statable(rules build.Rules) error {
 	if o.Action.Source == "" || rules.Has(build.RulePackagesListed) {
 		return nil
@@ -184,7 +183,6 @@ func (f *Farm) place(ctx context.Context, a *reapi.Action, b *extraInputs, given
 	return totals.Bytes, nil
 }
 
-// added returns the fetched files in the form that the upload needs.
 func (b *extraInputs) added() (out []upload.Added) {
 	if b == nil {
 		return nil

@@ -13,8 +13,8 @@ import (
 // Passed formats an elapsed time, such as "for 1m20s".
 func Passed(d time.Duration) string { return "for " + words.Lasting(max(0, d).Truncate(time.Second)) }
 
-// Doing describes a build's current step, and returns the farm time at which the step began.
-// It returns nothing for a finished build.
+// Doing says what a build is doing now, and returns the farm time at which that activity began. It returns zero
+// values for a finished build.
 func Doing(b *gavelv1.Build) (what string, sinceMillis int64) {
 	switch b.State {
 	case build.Queued.String():

@@ -36,7 +36,7 @@ func (f *Farm) TransparencyLog(ctx context.Context) (tlog.Source, error) {
 	return tlog.HTTPSource(info.LogUrl, nil), nil
 }
 
-// published reads a log from a farm's coordinators.
+// The type published is a tlog.Source that reads the transparency log from a farm's coordinators.
 type published struct{ from *api.Client }
 
 // Read implements tlog.Source.

@@ -14,7 +14,7 @@ import (
 	"gavel/raftfsm/wire"
 )
 
-// salesAsked is the number of a pool's most recent paid builds from which a builder's price is estimated.
+// salesAsked is how many of a pool's most recent paid builds are used to estimate a builder's price.
 const salesAsked = 5
 
 // Quote is the estimated cost of a build. Amounts are micro-credits, and all
@@ -88,7 +88,7 @@ func (f *Farm) Quote(ctx context.Context, order *Order) (*Quote, error) {
 	return q, nil
 }
 
-// quoteRate estimates a draft's price from the available workers' standing asks.
+// quoteRate estimates a draft's price in a rate pool, from the rates that the available workers currently offer.
 func (f *Farm) quoteRate(ctx context.Context, d *draft, market *build.Market, q *Quote) error {
 	list, err := f.Farm().Workers(ctx, &gavelv1.WorkersRequest{})
 	if err != nil {
@@ -113,7 +113,7 @@ func (f *Farm) quoteFlat(ctx context.Context, d *draft, q *Quote) error {
 	unpaid := func(b *gavelv1.Build) bool {
 		return b.Pool != d.pool.Name || b.Payment <= 0 || b.State != build.Settled.String()
 	}
-	sales := slices.DeleteFunc(list.Builds, unpaid) // filter here too, because earlier releases ignore SoldIn
+	sales := slices.DeleteFunc(list.Builds, unpaid) // filter here too, because coordinators of earlier releases ignore the request's SoldIn filter
 	usual := func(figure func(*gavelv1.Build) int64, most escrow.Credits) escrow.Credits {
 		var all []int64
 		for _, b := range sales {

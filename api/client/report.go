@@ -54,7 +54,7 @@ type Report struct {
 	// Tests summarises the JUnit reports in NotCompared. MissingReports lists declared reports that were not made.
 	Tests          *Tests   `json:"tests,omitempty"`
 	MissingReports []string `json:"missing_reports,omitempty"`
-	// Warm lists the workers that had warm directories. WarmOnly says that no other worker got the delivered result.
+	// Warm lists the workers that had warm directories. WarmOnly says that no machine built the delivered result cold.
 	Warm     []string `json:"warm,omitempty"`
 	WarmOnly bool     `json:"warm_only,omitempty"`
 	// Poisoned lists the workers that got one result with their warm cache and another when they rebuilt without
@@ -76,7 +76,8 @@ type Report struct {
 	GuessableRows []uint32 `json:"guessable_rows,omitempty"`
 	// DeadLinks lists the output links whose target is not an output.
 	DeadLinks []DeadLink `json:"dead_links,omitempty"`
-	// LogError has a failed command's error and the lines around it. It is set only if the error comes before LogEnd.
+	// LogError holds a failed command's error message and the lines around it. It is set only if the error was printed
+	// before the lines in LogEnd.
 	LogError []string `json:"log_error,omitempty"`
 	// LogEnd has the last lines that a failed command printed.
 	LogEnd       []string `json:"log_end,omitempty"`
@@ -96,14 +97,14 @@ type Report struct {
 	Lane  string `json:"lane"`
 	// Bids lists the revealed bids. It is set after the verdict.
 	Bids []Bid `json:"bids,omitempty"`
-	// Finish is set after the verdict if the requester pays for speed.
+	// Finish is set only if the requester pays for speed (Order.WorthPerMinute), and only after the verdict.
 	Finish *Finish `json:"finish,omitempty"`
 	// Priority is the highest amount offered for moving up in the queue. PriorityCharge is the amount charged.
 	Priority       int64  `json:"priority,omitempty"`
 	PriorityCharge int64  `json:"priority_charge,omitempty"`
-	Epoch          uint64 `json:"epoch,omitempty"` // set in a batch pool
-	Seal           uint64 `json:"seal,omitempty"`  // identifies the draw signature that seeds the build's random draws
-	Slot           uint64 `json:"slot,omitempty"`  // set in a lottery
+	Epoch          uint64 `json:"epoch,omitempty"` // the build's epoch, if the pool is a batch pool
+	Seal           uint64 `json:"seal,omitempty"`  // identifies the beacon signature that seeds the build's random draws
+	Slot           uint64 `json:"slot,omitempty"`  // the build's lottery slot, if the pool is a lottery
 
 	// ExpectedMillis is the run time that the requester declared. Bill is the cost of a settled build in a rate pool.
 	ExpectedMillis int64 `json:"expected_millis,omitempty"`
@@ -111,13 +112,14 @@ type Report struct {
 	// Replaces lists the stopped or interrupted builds that this build replaces, oldest first. The requester paid for those too.
 	Replaces []*Report `json:"replaces,omitempty"`
 
-	// Fined lists the workers whose result differed from the panel's choice, if the build may be non-deterministic.
+	// Fined lists the workers that lost some stake but were not slashed. For example, if the build may be non-deterministic,
+	// a worker whose result differs from the panel's choice is fined instead of slashed.
 	Fined []Fine `json:"fined,omitempty"`
 	// KindsLeftOut lists the machine kinds that were excluded because too few operators or machines have them.
 	KindsLeftOut []string `json:"kinds_left_out,omitempty"`
 
-	// Varied lists the dimensions that validators were asked to vary. DependsOn lists the
-	// dimensions that changed a validator's result, and is set after the verdict.
+	// Varied lists the dimensions (properties of the build environment) that validators were asked to vary. DependsOn lists
+	// the dimensions that changed a validator's result, and is set after the verdict.
 	Varied    []string     `json:"varied,omitempty"`
 	DependsOn []Dependence `json:"depends_on,omitempty"`
 
@@ -130,7 +132,7 @@ type Report struct {
 	Delivered bool     `json:"-"`
 	Unsaved   bool     `json:"-"` // the attestations were not saved, because this user may not write to their directory
 	Reused    bool     `json:"-"` // an earlier build's result was reused; Run sets it
-	Doing     string   `json:"-"` // an unfinished build's current step, and how long that step has lasted
+	Doing     string   `json:"-"` // what an unfinished build is doing now, and for how long
 }
 
 // Fine is an amount of stake that a worker lost.
@@ -141,8 +143,8 @@ type Fine struct {
 	LackedBytes bool `json:"lacked_bytes,omitempty"`
 }
 
-// fines returns the amounts that a build's workers paid to the treasury or for other workers' runs. It omits slashed
-// workers, and the payments that Report.Lapsed lists.
+// The function fines returns the amounts that a build's workers had to pay, to the treasury or for other workers' runs. It
+// omits slashed workers, and the payments that Report.Lapsed lists.
 func fines(b *gavelv1.Build) (out []Fine) {
 	for _, a := range b.Attempts {
 		if slices.Contains(b.Slashed, a.Worker) || slices.ContainsFunc(out, func(f Fine) bool { return f.Worker == a.Worker }) {
@@ -189,8 +191,8 @@ type Seat struct {
 	// panel is drawn when one machine of the kind gets a different result.
 	Kind      string `json:"kind,omitempty"`
 	KindPanel bool   `json:"kind_panel,omitempty"`
-	// Finding is the outcome of the worker's varied builds ("same", "depends", …). Tried lists the dimensions that
-	// the worker varied. DependsOn lists the dimensions that changed the result when varied one at a time.
+	// Finding is the outcome ("same", "depends", …) of the worker's extra builds in a varied environment. Tried lists the
+	// properties of the environment that the worker varied. DependsOn lists those that changed the result when varied alone.
 	Finding   string   `json:"finding,omitempty"`
 	Tried     []string `json:"tried,omitempty"`
 	DependsOn []string `json:"depends_on,omitempty"`
@@ -228,13 +230,13 @@ func NewReport(b *gavelv1.Build) *Report {
 		r.Verdict = build.Unverified.String()
 	}
 	if err := assured.Contradicted(b); err != nil {
-		r.Contradicted, r.Delivered, r.Reason = true, false, sentences(r.Reason, err.Error()+". It is not handed out")
+		r.Contradicted, r.Delivered, r.Reason = true, false, sentences(r.Reason, err.Error()+". The farm does not hand out this result")
 	}
 	if r.ExpectedMillis, r.Bill = b.Size.GetMillis(), NewBill(b); r.Stopped() {
 		r.Contradicted, r.Delivered, r.Reason = false, false, stopReason(b)
 	}
 	if b.Verdict != build.Unsampled.String() && assured.Of(b).Verdict == assurance.Unsampled {
-		r.Reason = sentences(r.Reason, "No other machine built it again: the others had only the result's digest, not its files")
+		r.Reason = sentences(r.Reason, "No other machine rebuilt the result: the other workers had only its digest, not its files")
 	}
 	if r.noteWarm(b); !b.House {
 		r.Price, r.Payment, r.Reference, r.Auctioneer = &b.Price, &b.Payment, &b.Reference, &b.Auctioneer
@@ -283,7 +285,7 @@ func Gather(ctx context.Context, f *Farm, b *gavelv1.Build, wait time.Duration) 
 	var beside sync.WaitGroup // fetches the overview in parallel with the other calls
 	defer beside.Wait()
 	beside.Go(func() { r.Overview = f.overviewOf(ctx, b) })
-	if !f.owns(b) && (f.atWorker || f.worksOn(b)) { // a worker may read neither outputs nor attestations
+	if !f.owns(b) && (f.atWorker || f.worksOn(b)) { // a build's worker may not read its outputs or attestations
 		r.Tell(b)
 		return r, nil
 	}

@@ -16,25 +16,26 @@ import (
 
 // Request names the release to check, and the farms and keys to trust.
 type Request struct {
-	// File is the release's folder, or one of its files. Cluster, Policy, Status and the other requirements are
-	// optional. Check ignores Bundle, Key, With and Alone.
+	// The embedded Request's File is the release's folder, or one file in that folder. The fields Cluster, Policy, Status
+	// and the other requirements are optional. Check ignores the fields Bundle, Key, With and Alone.
 	dossier.Request
-	// Clone is a directory of a clone that has the tag. Empty means the working directory.
+	// Clone is a directory inside a git clone that has the release's tag. If it is empty, the working directory is used.
 	Clone string
 	// Tag is the release to check. If it is empty, Check takes the tag from the proof. The caller must then check that
 	// Report.Tag is the expected one.
 	Tag string
 	// Proofs are the paths of the proofs. If there are none, Check uses the proof in the folder.
 	Proofs []string
-	// Online requires each farm's recent status list of withdrawn results and revoked keys. Check fetches the list from
-	// an address in Logs, or else from the log that the commit names. Check returns an error if it gets no list.
+	// Online makes Check fetch each farm's recent status list, which names withdrawn results and revoked keys. Check uses an
+	// address in Logs, or else the log that the commit names. Check returns an error if it gets no list.
 	Online bool
 	Logs   []string
 }
 
 // Report is the result of a check.
 type Report struct {
-	// Failures lists every problem. If it is not empty, the release is not verified, and only Text is also set.
+	// Failures lists every problem. If there is any, the release is not verified, and all other fields except Text are
+	// empty.
 	Failures []string
 	// Text is the output of gavel verify.
 	Text string
@@ -47,8 +48,8 @@ type Report struct {
 	Files []string
 	// Farms are the ids, in hex, of the farms that built the release. The check trusts these farms.
 	Farms []string
-	// Machines is the number of independent machines of the first farm that got the same result. It is the minimum over
-	// all jobs.
+	// Machines is how many independent machines got the same result, in the job with the fewest such machines. Only the
+	// first farm is counted.
 	Machines int
 	// Dissent has a sentence for each job in which a worker got another result. Notes lists warnings that do not fail the check.
 	Dissent, Notes []string
