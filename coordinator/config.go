@@ -99,7 +99,7 @@ type Config struct {
 	// or "unlimited" (the default). The least recently used blobs are evicted first, even before Retain has passed.
 	StoreSize string `json:"store_size,omitempty"`
 	// StoreLease is how long a blob is safe from eviction after it was stored, read or reported as present.
-	// The lease takes precedence over StoreSize. The default is "3h".
+	// Above 102% of StoreSize, the largest holder loses leased blobs too. The default is "3h".
 	StoreLease string `json:"store_lease,omitempty"`
 	// Listen is the HOST:PORT that gRPC listens on. The default is this node's address in Peers.
 	Listen string `json:"listen,omitempty"`

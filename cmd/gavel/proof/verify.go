@@ -68,7 +68,7 @@ The first line begins with one of:
                   a failed command left it, or the farm's summary is missing,
                   or an input is not explained
   NOT verified:   something is wrong
---strict passes only "verified", and only with the genesis, status list,
+--strict passes only the first two, and only with the genesis, status list,
 transcript and manifest at hand. Use it before you publish a file. A saved
 status list knows no later withdrawal: give a recent one with --status.
 With --proof it needs a farm that you name: by --cluster, --genesis, $GAVEL_FARM,
