@@ -28,8 +28,8 @@ const (
 	absentPause    = time.Second
 )
 
-// submit calls send to submit the terms t, and retries while the farm's refusal is temporary. It waits for absent
-// workers, and clears t.Cached if the cached result was evicted from the store.
+// submit calls send, which submits the terms t. If the farm refuses because workers are absent, submit retries for up to
+// absentPatience. If the cached result is gone from the store, submit clears t.Cached and retries.
 func (f *Farm) submit(ctx context.Context, t *build.Terms, pool *gavelv1.Pool, send func() (*gavelv1.Receipt, error)) (*gavelv1.Receipt, error) {
 	absent := func() bool {
 		all, err := f.Farm().Workers(ctx, &gavelv1.WorkersRequest{})
@@ -40,7 +40,7 @@ func (f *Farm) submit(ctx context.Context, t *build.Terms, pool *gavelv1.Pool, s
 		refused, ok := errors.AsType[*api.RefusedError](err)
 		switch {
 		case ok && t.Cached && resultEvicted(refused):
-			f.Tell("the cached result of this build was removed from the farm's store or was refuted, so it is built again")
+			f.Tell("the cached result of this build was removed from the farm's store or was found wrong, so the build runs again")
 			t.Cached = false
 			continue
 		case !ok || !t.MayPass(refused.Code) || time.Since(begun) >= absentPatience:
@@ -96,8 +96,9 @@ func (f *Farm) replace(ctx context.Context, ended *gavelv1.Build) (id [32]byte, 
 	return [32]byte(receipt.Subject), nil
 }
 
-// nextTerms returns the terms and the pool for the replacement of a stopped or interrupted build. A stopped build gets
-// more time. A budget above the minimum is the user's limit for all tries, so the ended build's cost is subtracted.
+// nextTerms returns the terms and the pool for the replacement of a stopped or interrupted build. A stopped build gets more
+// time. If the budget is above the minimum, the user has set it as a limit for all tries together, so nextTerms subtracts
+// the cost of the ended build.
 func nextTerms(ended *gavelv1.Build, info *gavelv1.InfoResponse) (*build.Terms, *gavelv1.Pool, error) {
 	t := new(build.Terms)
 	if err := wire.Decode(ended.Terms, t); err != nil {

@@ -34,10 +34,10 @@ type Watch struct {
 	Ended func(*Report)
 }
 
-// Run builds an order as gavel submit does, and returns the last build's report. It places the order and waits like
-// Finish. If warm directories may have spoiled the result, Run places the order again without them. If more machines
-// contradict the result than confirm it, Run places the order again, up to three times. An order with a Budget is
-// placed only once, because the budget limits the total cost.
+// Run builds an order as gavel submit does, and returns the last build's report. It submits the order with Place and waits
+// like Finish. If warm directories may have spoiled the result, Run submits the order again without them. If more machines
+// contradict the result than confirm it, Run submits the order again, up to three times. An order with a Budget is not
+// submitted again for these two reasons, because the budget limits the total cost.
 func (f *Farm) Run(ctx context.Context, order *Order, w Watch) (*Report, error) {
 	var poisoned []string
 	for t := (tries{order: new(*order)}); ; t.placements++ {
@@ -54,10 +54,10 @@ func (f *Farm) Run(ctx context.Context, order *Order, w Watch) (*Report, error) 
 		}
 		r.Reused, r.Poisoned = placed.Reused, append(r.Poisoned, poisoned...)
 		if id, _ := hex.DecodeString(r.Build); r.Contradicted && !t.order.Cached {
-			_ = f.Record(ctx, id, false) // without this record, gavel confirm assumes that the result was used
+			_ = f.Record(ctx, id, false) // record the result as unused; otherwise gavel confirm assumes it was used
 		}
 		if t.order.ranCold(r) {
-			f.Tell("--warm had no effect, so the build ran cold. A worker keeps such directories only if it runs as root and uses the native sandbox")
+			f.Tell("--warm had no effect, so the build ran cold. A worker keeps warm directories only if it runs as root and uses the native sandbox")
 		}
 		if w.Ended != nil {
 			w.Ended(r)
@@ -67,7 +67,7 @@ func (f *Farm) Run(ctx context.Context, order *Order, w Watch) (*Report, error) 
 			f.Tell("%s got different results with and without the warm cache, so the build is submitted again without --warm", strings.Join(r.Poisoned, ", "))
 			t.order.Warm, poisoned = nil, r.Poisoned
 		case againContradicted:
-			f.Tell("more machines contradict the result of %s than confirm it, so the build is submitted again", r.Winner)
+			f.Tell("more machines contradict the result that %s built than confirm it, so the build is submitted again", r.Winner)
 			t.order.Cached = false
 		default:
 			return r, nil
@@ -100,7 +100,6 @@ const (
 // maxInterruptions is the maximum number of times that a build is resubmitted because workers stopped responding.
 const maxInterruptions = 3
 
-// tries records the earlier tries of a build.
 type tries struct {
 	order         *Order // nil if the caller has only the build's id
 	live          bool   // the caller has seen the build without a verdict
@@ -108,8 +107,8 @@ type tries struct {
 	placements    int    // how often the order was placed again
 }
 
-// next decides whether a finished build runs again, and counts interruptions. own is true if the caller's account
-// submitted the build.
+// next returns the reason to run a finished build again, or notAgain. It also counts interruptions in t. The argument own is
+// true if the caller's account submitted the build.
 func (t *tries) next(b *gavelv1.Build, r *Report, own bool) again {
 	replaceable := own && len(b.Order) == 0 && b.Size.GetRows() == 0 // a REAPI front end resubmits its own builds
 	switch {
@@ -143,13 +142,13 @@ func (f *Farm) finish(ctx context.Context, id [32]byte, t tries, seen func(*gave
 		}
 		why := t.next(last, r, f.owns(last))
 		if why == againInterrupted {
-			f.Tell("workers were silent, so build %s has no result and is submitted again (%d of %d times)", ShortID(r.Build), t.interruptions, maxInterruptions)
+			f.Tell("workers stopped responding, so build %s has no result and is submitted again (%d of %d times)", ShortID(r.Build), t.interruptions, maxInterruptions)
 		} else if why != againStopped {
 			r.Replaces = replaces
 			return r, why, nil
 		}
 		id, err = f.replace(ctx, last)
-		unsent := why == againInterrupted && err != nil && ctx.Err() != nil && !errors.Is(err, api.ErrOutcomeUnknown) // the caller has stopped waiting for workers
+		unsent := why == againInterrupted && err != nil && ctx.Err() != nil && !errors.Is(err, api.ErrOutcomeUnknown) // ctx ended before the replacement was submitted
 		if unsent || errors.As(err, new(tooLow)) || errors.As(err, new(*api.RefusedError)) {
 			r.Replaces, r.Reason = replaces, sentences(r.Reason, "it was not submitted again: "+refusal.Plain(err).Error())
 			return r, notAgain, nil

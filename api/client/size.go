@@ -26,14 +26,14 @@ const (
 	earlierAsked = 16
 )
 
-// These are the possible sources of an expected time.
+// These are the values of draft.basis, which says where the expected run time came from.
 const (
 	basisGiven   = "given"
 	basisEarlier = "earlier builds"
 	basisGuess   = "guess"
 )
 
-// draft is an order with its terms, before anything is uploaded.
+// draft holds an order and the build terms computed from it, before anything is uploaded.
 type draft struct {
 	order      *Order // a copy of the order, with the image's settings added
 	info       *gavelv1.InfoResponse
@@ -125,15 +125,15 @@ func (f *Farm) estimate(ctx context.Context, d *draft) error {
 			break
 		}
 	}
-	// If earlier builds ran with a warm cache, declare enough time for a cold run, so that the rate pool does not
-	// stop one. A warm order without rebuilds is exempt: it is charged for all of its declared time, and stopping
-	// it causes no dispute between workers.
+	// If earlier builds ran with a warm cache, declare enough time for a cold run, so that the rate pool does not stop a
+	// cold run. The exception is a warm build with --verify never. Its requester pays for all of the declared time, and only
+	// one worker runs it, so stopping it causes no dispute between workers.
 	if d.rules.Lane == build.LaneRate && !(d.order.Once && len(d.order.Warm) > 0) {
 		d.estimate.Millis = max(d.estimate.Millis, slowestWarm(d.earlier))
 	}
 	if d.basis == basisEarlier && d.rules.Lane == build.LaneRate && d.estimate.Millis > firstGuess.Milliseconds() &&
 		!slices.ContainsFunc(list.Builds, func(b *gavelv1.Build) bool { return bytes.Equal(b.Requester, f.account[:]) }) {
-		d.estimate.Guess = true // only other accounts took this long, perhaps for a larger project
+		d.estimate.Guess = true // the estimate comes only from other accounts, whose projects may be larger
 	}
 	return nil
 }
@@ -146,7 +146,7 @@ func (d *draft) guessed() string {
 		return text + ". The command runs only once, so you pay for all of that time"
 	}
 	if sample := d.order.SamplePPM; sample != 0 && sample != d.terms.SamplePPM {
-		text += ". The farm rebuilds the command despite --verify, so that you pay for the measured run time and not for this guess"
+		text += ". This build is verified by a rebuild whatever --verify says, so that you pay for the measured run time and not for the expected time"
 	}
 	return text
 }

@@ -19,7 +19,7 @@ import (
 type Team struct {
 	Name     string   `json:"name"`
 	Accounts []string `json:"accounts"`
-	CIRules  []string `json:"ci_rules"` // the CI rules whose jobs are members
+	CIRules  []string `json:"ci_rules"` // CI jobs that match these rules are members too
 	// Operator says that the team is named after an operator and includes all of that operator's requesters.
 	Operator bool `json:"operator"`
 	// SharedUploads says that the whole team gets the results that a member uploads. SetTeam ignores this field.
@@ -28,7 +28,7 @@ type Team struct {
 	SharedLogs bool `json:"shared_logs"`
 }
 
-// withoutTeams converts the error of a call. If the farm's release is too old for teams, the result says so.
+// withoutTeams explains an Unimplemented error: the farm's release is too old for teams. Other errors go to refusal.Plain.
 func withoutTeams(err error) error {
 	if status.Code(err) == codes.Unimplemented {
 		return refusal.Because(errors.New("the farm runs an earlier release, which supports neither teams nor uploads: upgrade its coordinators"))
@@ -88,7 +88,8 @@ func (f *Farm) ShareLogs(ctx context.Context, team string, shared bool) error {
 	return f.changeTeam(ctx, build.RuleTeamLogs, "shared logs", build.TypeTeamLogs, &build.SetTeamLogs{Name: team, Shared: shared})
 }
 
-// changeTeam sends a team command if the farm has the rule `needs`. `what` names the feature in the error.
+// changeTeam sends a command that changes a team. If the farm lacks the rule `needs`, changeTeam returns an error that names
+// the feature `what`.
 func (f *Farm) changeTeam(ctx context.Context, needs build.Rule, what string, kind build.Type, m wire.Record) error {
 	info, err := f.Info(ctx)
 	if err != nil {

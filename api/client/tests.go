@@ -108,8 +108,7 @@ func (o *Order) CheckReports() error {
 	return nil
 }
 
-// declare copies the order's report paths into the order's action, and marks an action without outputs as a test.
-// The order must already have passed check.
+// declare copies o.Reports into o.Action, and marks an action without outputs as a test. Call o.check first.
 func (o *Order) declare(rules build.Rules) error {
 	a := &o.Action
 	if !rules.Has(build.RuleAnnex) {
@@ -143,9 +142,9 @@ func (o *Order) verifyNever(t *build.Terms, private bool) error {
 	case o.Vary != 0 || o.ValueAtRisk != nil:
 		return refusal.Malformed("--verify never cannot be combined with --vary or --value-at-risk, which need rebuilds")
 	case !o.Action.Test && !private:
-		return refusal.Malformed("--verify never: pool %s has prices, so only a test (a command without --output) may skip rebuilds. Rebuild only a sample instead, for example with --verify 5%%", t.Pool)
+		return refusal.Malformed("pool %s is not private, so it allows --verify never only for a test (a command without --output). To verify only a sample of your builds, give a share such as --verify 5%%", t.Pool)
 	}
-	if t.SamplePPM, t.Once = 0, !o.Action.Test; private { // in a priced pool, Validators stays unchanged, because it determines the stake and a challenge's panel
+	if t.SamplePPM, t.Once = 0, !o.Action.Test; private { // a priced pool still needs t.Validators, to size the stake and a challenge's panel
 		t.Validators = 1
 	}
 	return nil

@@ -9,13 +9,13 @@ import (
 	"gavel/raftfsm/build"
 )
 
-// DimensionWords maps each dimension of the environment to a human-readable name.
+// DimensionWords has a readable name for each dimension: a setting that validators can vary, such as the number of CPUs.
 var DimensionWords = map[string]string{
 	"path": "the build path", "hostname": "the host name", "uid": "the user id", "umask": "the umask", "locale": "the locale",
 	"timezone": "the time zone", "clock": "the clock", "cpus": "the number of CPUs", "order": "the directory order", "addresses": "address randomisation",
 }
 
-// Dependence is a dimension of the environment that changes the result.
+// Dependence names a setting of the environment (a dimension) that changed the result when validators varied it.
 type Dependence struct {
 	Dimension string `json:"dimension"`
 	Found     uint32 `json:"found"` // number of validators whose result changed with this dimension
@@ -74,7 +74,7 @@ func (r *Report) Failed() bool {
 	return r.Status != "" && !r.Stopped() && Failure(r.Status, r.ExitCode) != ""
 }
 
-// explainVaried extends the reason with the dimensions that changed the validators' results.
+// explainVaried appends to r.Reason the settings of the environment that changed the validators' results.
 func (r *Report) explainVaried() {
 	var on []string
 	for _, d := range r.DependsOn {

@@ -54,8 +54,8 @@ func (f *Farm) Wait(ctx context.Context, id [32]byte, seen func(*gavelv1.Build))
 	return Gather(ctx, f, last, EvidencePatience)
 }
 
-// cutOff returns the context's cause if err comes from the context's deadline, and otherwise err.
-// The server may end a stream a moment before the context itself expires.
+// cutOff returns context.Cause(ctx) if the deadline of ctx caused err. Otherwise it returns err. The server may end a stream
+// a moment before ctx itself expires.
 func cutOff(ctx context.Context, err error) error {
 	if deadline, ok := ctx.Deadline(); !ok || time.Until(deadline) > deadlineSlack {
 		return err
@@ -75,8 +75,8 @@ const (
 	majorityPatience = 30 * time.Second
 )
 
-// watchMajority cancels a wait when the farm has lost its majority. An isolated
-// coordinator keeps showing its last known state, so the wait would never end.
+// watchMajority cancels a wait when a majority of the coordinators is no longer running. Without this check the wait would
+// never end, because an isolated coordinator keeps reporting its last known state.
 func (f *Farm) watchMajority(ctx context.Context, lost context.CancelCauseFunc) {
 	since := time.Now()
 	for ctx.Err() == nil {

@@ -17,9 +17,9 @@ import (
 // maxNamedWorkers is the maximum number of worker names in one message.
 const maxNamedWorkers = 5
 
-// whyWaits returns the reasons why a build makes no progress. A broken store delays every build. Coordinators of
-// earlier releases give no reasons. In that case, if the build has no builder, whyWaits derives the reasons from
-// the farm's worker, account and build lists.
+// whyWaits returns the reasons why a build makes no progress, such as a broken store, which delays every build. Coordinators
+// of earlier releases report no reasons. On such a farm, whyWaits derives the reasons for a build without a builder from the
+// farm's lists of workers, accounts and builds.
 func (f *Farm) whyWaits(ctx context.Context, b *gavelv1.Build, info *gavelv1.InfoResponse) []string {
 	if info.StoreOutage && b.State != build.Settled.String() {
 		return []string{f.storeTrouble(ctx) + "; all deadlines are paused until the store works again"}

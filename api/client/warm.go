@@ -23,8 +23,8 @@ func CleanWarm(list []string) (dirs []string, err error) {
 		}
 		dir, ok := strings.CutPrefix(path.Clean(dir), "/tmp/")
 		if !ok {
-			return nil, refusal.Malformed("--warm %q: want a directory below the build's home, which is /tmp, such as /tmp/.cache/go-build. Put ~/… in quotes, or your "+
-				"shell replaces ~. If the cache is in DIR, move the cache to /tmp, for example with --env CARGO_TARGET_DIR=/tmp/target", given)
+			return nil, refusal.Malformed("--warm %q: want a directory below the build's home, which is /tmp, such as /tmp/.cache/go-build. Quote a path that begins with ~, so that your "+
+				"shell does not expand it. If the cache is in the source directory, move the cache to /tmp, for example with --env CARGO_TARGET_DIR=/tmp/target", given)
 		}
 		dirs = append(dirs, dir)
 	}
@@ -35,7 +35,7 @@ func CleanWarm(list []string) (dirs []string, err error) {
 	return dirs, nil
 }
 
-// warm writes the order's warm directories into terms.
+// warm checks o.Warm against the order's other options, and copies the directories into t.
 func (o *Order) warm(t *build.Terms, private bool) (err error) {
 	switch {
 	case len(o.Warm) == 0:
@@ -93,7 +93,7 @@ func slowestWarm(earlier []*gavelv1.Build) (millis int64) {
 	if !warm {
 		return 0
 	}
-	if len(earlier) == earlierAsked { // a full list may lack the last cold run, so keep at least the newest build's declared time
+	if len(earlier) == earlierAsked { // the list may be cut off before the last cold run, so also use the newest declared time
 		return max(millis, earlier[0].Size.GetMillis())
 	}
 	return millis

@@ -22,8 +22,8 @@ func (o *Order) Withhold() {
 // saved beside the build's attestations.
 const withheldName = "withheld.json"
 
-// keepWithheld writes the file that reveals a withheld command. If writing fails, the build continues, because the
-// farm's copy of the action has the salt too.
+// keepWithheld saves the file that reveals a command which Withhold has hidden. If saving fails, the build continues,
+// because the salt can still be read from the farm's copy of the action.
 func (f *Farm) keepWithheld(o *Order, id [32]byte) {
 	w := o.Action.Withheld()
 	if w == nil {
@@ -43,5 +43,5 @@ func (f *Farm) keepWithheld(o *Order, id [32]byte) {
 		f.Tell("the build was accepted, but the file that shows its withheld command could not be written: %v", err)
 		return
 	}
-	f.Tell("the attestations do not show the command and its environment. Keep the file %s: anybody who has this file can see and check both", path)
+	f.Tell("the attestations do not show the command and its environment. Keep the file %s: it reveals both, and lets anybody who has it check them against the attestations", path)
 }

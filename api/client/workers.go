@@ -29,13 +29,13 @@ type Worker struct {
 	// State is idle, busy, draining (it takes no new work), absent (it does not answer),
 	// suspended, or removed.
 	State     string   `json:"state"`
-	Busy      uint32   `json:"busy"` // assignments that the worker has not answered yet
+	Busy      uint32   `json:"busy"` // the number of assignments that the worker has not answered yet
 	Slots     uint32   `json:"slots"`
 	Platforms []string `json:"platforms"`
 	// SeatsHidden says that State and Busy omit the worker's runs as a validator of other accounts' builds.
 	SeatsHidden bool `json:"seats_hidden,omitempty"`
-	// Kind is the kind of machine that the admin has assigned. KindTooSmall lists the pools in
-	// which that kind gets no staked work.
+	// Kind is the machine kind that the admin has set for the worker. KindTooSmall lists the pools in which too few
+	// independent parties have that kind. There the worker gets no work that needs a stake.
 	Kind         string      `json:"kind,omitempty"`
 	KindTooSmall []SmallKind `json:"kind_too_small,omitempty"`
 	// Suspended says that the worker sent wrong results. Private pools then use the worker only if no verdict is
@@ -45,8 +45,8 @@ type Worker struct {
 	Reinstate     string `json:"reinstate,omitempty"`
 	PenaltyPoints uint32 `json:"penalty_points,omitempty"`
 	PenaltyBuild  string `json:"penalty_build,omitempty"`
-	// OutvotedShifts counts the builds in which the worker's direct answers were
-	// outvoted. LastOutvotedShift is the last such build.
+	// OutvotedShifts counts the builds in which other workers outvoted a result that this worker had given to Bazel as a
+	// direct (provisional) answer. LastOutvotedShift is the last such build.
 	OutvotedShifts    uint32 `json:"outvoted_shifts,omitempty"`
 	LastOutvotedShift string `json:"last_outvoted_shift,omitempty"`
 	// DrainedByAdmin says that the worker takes no work until the admin resumes it.
@@ -60,7 +60,7 @@ type Worker struct {
 	Understaked bool  `json:"understaked,omitempty"`
 	// Slashes lists the worker's slashes, oldest first. The coordinator remembers only the last 128 losses.
 	Slashes []Slash `json:"slashes,omitempty"`
-	// Release and Profiles are the gavel release and the sandbox profiles that the worker reports, since rules 11.
+	// Release and Profiles are the worker's gavel release and sandbox profiles. Workers report them since rules version 11.
 	// LeftOut explains which builds the worker cannot get because it lacks a profile, and how to fix that.
 	Release  string   `json:"release,omitempty"`
 	Profiles []string `json:"sandbox_profiles,omitempty"`
@@ -140,8 +140,8 @@ func (f *Farm) Workers(ctx context.Context) ([]*Worker, error) {
 	return out, nil
 }
 
-// withoutWorkers rewrites the error of a refused build if the farm has no workers at all, which is usual for a new
-// farm. The farm's own message wrongly suggests another platform.
+// withoutWorkers replaces the farm's refusal of a build's platform if the farm has no workers at all, as is usual for a new
+// farm. The original message would mislead, because it suggests choosing another platform.
 func (f *Farm) withoutWorkers(ctx context.Context, err error) error {
 	if refused, ok := errors.AsType[*api.RefusedError](err); !ok || refused.Code != build.CodePlatform {
 		return err
@@ -275,7 +275,7 @@ func countBuildsNeeding(a *gavelv1.Assignments) int {
 		builds[string(l.Build)] = true
 	}
 	for _, u := range a.Uploads {
-		if !u.Evidence { // skip evidence uploads, because they only explain a difference
+		if !u.Evidence { // evidence uploads only show why results differ, so they do not count
 			builds[string(u.Build)] = true
 		}
 	}

@@ -10,7 +10,7 @@ import (
 	"gavel/raftfsm/escrow"
 )
 
-// worth makes the build's value in t fall over time, if the order sets WorthPerMinute.
+// worth sets t.Value so that the requester's offer falls over time, if the order sets WorthPerMinute.
 func (o *Order) worth(t *build.Terms, pool *gavelv1.Pool) error {
 	if o.WorthPerMinute == nil {
 		return nil
@@ -54,8 +54,8 @@ func fallingValue(most, perMinute escrow.Credits, lastMillis int64) auction.Valu
 	return v
 }
 
-// Finish says when an auction's winner finished, and how much the result is worth to a requester who pays for speed.
-// Under rules 10, Worth depends on the finish time only if the winner promised one.
+// Finish holds the time at which an auction's winner finished, and the result's value to a requester who pays for speed.
+// Under rules version 10, Worth depends on that time only if the winner promised a finish time.
 type Finish struct {
 	Millis int64 `json:"millis"` // since bidding opened
 	Worth  int64 `json:"worth"`  // in micro-credits; the payment is Worth minus the report's Reference
