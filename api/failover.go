@@ -42,10 +42,10 @@ type failover struct {
 	current   int                         // index of the endpoint that answered last
 	doubted   map[int]bool                // endpoints at which a call timed out
 	replaced  []*link                     // broken connections, oldest first
-	fallbacks map[string]*secure.Fallback // plain-text fallback for each endpoint
+	fallbacks map[string]*secure.Fallback // for each endpoint, the fallback to a connection without TLS
 	creds     *Credentials                // nil for anonymous callers and until the cluster is known
-	members   []build.Coordinator         // the coordinators that may be called; nil (any) until the membership changes
-	greeting  time.Duration               // the time to connect, for the last new connection that won a race
+	members   []build.Coordinator         // the coordinators that may be called; nil allows all, until the first membership change
+	greeting  time.Duration               // how long the last connection that f.run opened and chose took to connect
 	closed    bool
 }
 
@@ -66,7 +66,7 @@ func (f *failover) authenticate(c *Credentials) {
 	f.creds = c
 }
 
-// renews reports whether err is an authentication failure. If so, it discards the token; see Credentials.refused.
+// renews reports whether err is an authentication failure that a new token may cure. If so, it calls Credentials.refused.
 func (f *failover) renews(err error) bool {
 	if status.Code(err) != codes.Unauthenticated {
 		return false
@@ -128,7 +128,7 @@ func (f *failover) take(method string, tried map[int]bool) (*link, int, []grpc.C
 	switch {
 	case f.creds == nil || conn == nil || method == gavelv1.Farm_Info_FullMethodName:
 		return conn, at, nil, nil
-	case method == gavelv1.Membership_Backup_FullMethodName: // a backup's token is valid for this coordinator only
+	case method == gavelv1.Membership_Backup_FullMethodName: // the token for a backup must be valid at this coordinator only
 		who := cmp.Or(conn.who.Load(), new(build.ID))
 		return conn, at, []grpc.CallOption{grpc.PerRPCCredentials(NewCredentials(f.creds.cluster, AudienceNode(*who), f.creds.signer))}, nil
 	}
@@ -219,7 +219,7 @@ func (f *failover) each(ctx context.Context, method string, perTry time.Duration
 		if err == nil || !retryable(err) {
 			return err
 		}
-		if errors.As(err, new(proxyError)) && !f.everReached() { // a wrong proxy setting is likelier than a restart
+		if errors.As(err, new(proxyError)) && !f.everReached() { // no coordinator ever answered, so the proxy setting is probably wrong
 			return f.giveUp(err)
 		}
 		roundEnds := !picked
@@ -227,9 +227,9 @@ func (f *failover) each(ctx context.Context, method string, perTry time.Duration
 			tried[at] = true
 			roundEnds = len(tried) >= f.known()
 		}
-		// Choose the error to report if the call finally fails. An error that a coordinator sent is more useful
-		// than pick's error that no coordinator answered. The last try may also time out only because the deadline
-		// shortened it (`hurried`), so its error does not replace an earlier one.
+		// Choose the error to report if the call finally fails. Prefer an error that a coordinator sent to the error from
+		// f.pick, which only says that nobody answered. Also keep the earlier error if the deadline shortened the last try
+		// (`hurried`), because that try may have failed only for lack of time.
 		hurried := last != nil && limit < infoTimeout && !time.Now().Before(deadline)
 		if picked || len(tried) == 0 && !cas.StoreFailed(last) && !isUnfit(last) && !hurried {
 			last = err
@@ -247,7 +247,6 @@ func (f *failover) each(ctx context.Context, method string, perTry time.Duration
 	}
 }
 
-// errSlow says that a try took too long.
 var errSlow = status.Error(codes.Unavailable, "no answer in time")
 
 // shareOf returns the time limit for one try. It is at most half of the caller's remaining time,
@@ -288,7 +287,7 @@ func (e *unservedError) Error() string {
 		return fmt.Sprintf("the farm at %s cannot act now: %s (see `gavel cluster status`)", at, status.Convert(e.last).Message())
 	}
 	if issuerFailed(e.last) {
-		return fmt.Sprintf("the farm at %s cannot check the token: %s; try again when its coordinators reach the issuer", at, status.Convert(e.last).Message())
+		return fmt.Sprintf("the farm at %s cannot check the token: %s; try again when the coordinators can reach the token's issuer", at, status.Convert(e.last).Message())
 	}
 	if status.Code(e.last) == codes.Aborted {
 		return fmt.Sprintf("the farm at %s cannot act now: %s; more than half of its coordinators must run (see `gavel cluster status`)", at, status.Convert(e.last).Message())
@@ -328,7 +327,6 @@ func tryLimit(method string) time.Duration {
 	return 0
 }
 
-// Invoke makes a unary call.
 func (f *failover) Invoke(ctx context.Context, method string, args, reply any, opts ...grpc.CallOption) error {
 	return f.each(ctx, method, tryLimit(method), func(ctx context.Context, conn *grpc.ClientConn, extra []grpc.CallOption) error {
 		return conn.Invoke(ctx, method, args, reply, append(extra, opts...)...)
@@ -340,7 +338,6 @@ func (f *failover) reach(ctx context.Context) error {
 	return f.each(ctx, gavelv1.Farm_Info_FullMethodName, 0, func(context.Context, *grpc.ClientConn, []grpc.CallOption) error { return nil })
 }
 
-// NewStream opens a stream.
 func (f *failover) NewStream(ctx context.Context, desc *grpc.StreamDesc, method string, opts ...grpc.CallOption) (grpc.ClientStream, error) {
 	var stream grpc.ClientStream
 	err := f.each(ctx, method, 0, func(ctx context.Context, conn *grpc.ClientConn, extra []grpc.CallOption) error {

@@ -12,9 +12,9 @@ import (
 	"gavel/internal/base/retry"
 )
 
-// follow polls for membership changes until ctx ends. A removed coordinator may not know that it was removed, or
-// may hide the fact. So follow also asks the other coordinators periodically, and whenever the current one has no
-// leader or does not answer.
+// follow polls the current coordinator for membership changes until ctx ends. It also asks the other coordinators
+// periodically, because a removed coordinator may not know of its removal or may hide it. It asks them at once if the
+// current coordinator has no leader or does not answer.
 func (c *Client) follow(ctx context.Context) {
 	for turn := 1; retry.Pause(ctx, followEvery); turn++ {
 		c.conn.mu.Lock()
@@ -42,7 +42,7 @@ func (c *Client) askRosters(ctx context.Context, conn *link) bool {
 	known := len(c.Rosters())
 	answer, err := gavelv1.NewHistoryClient(conn).Rosters(ctx, &gavelv1.RostersRequest{Known: uint64(known)})
 	if err != nil {
-		return status.Code(err) == codes.Unimplemented // an earlier release lacks this call, but then the membership cannot change either
+		return status.Code(err) == codes.Unimplemented // an earlier release lacks this call, and its membership never changes
 	}
 	conn.polled.Store(new(time.Now()))
 	_, err = c.adopt(c.Cluster(), known, answer.Changes)

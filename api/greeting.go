@@ -32,7 +32,7 @@ type strangerError string
 func (e strangerError) Error() string              { return e.GRPCStatus().Err().Error() }
 func (e strangerError) GRPCStatus() *status.Status { return status.New(codes.Unavailable, string(e)) }
 
-// MetStranger lets package farmdir recognise this error and add advice.
+// MetStranger is a marker method. Package farmdir uses it to recognise this error and add advice.
 func (strangerError) MetStranger() {}
 
 // greetingBytes returns the message that a coordinator signs to answer a challenge: H("greeting" ‖ cluster ‖
@@ -85,7 +85,7 @@ func (c *Client) greet(ctx context.Context, conn *link) error {
 		return err
 	}
 	id, err := c.identify(info, in.Challenge, &server)
-	if err != nil && grown { // the server failed the check but reported new members; Unavailable makes the caller try those
+	if err != nil && grown { // the check failed, but the server named new members; return a retryable error to try them
 		return strangerError(err.Error())
 	}
 	if err != nil {
@@ -105,7 +105,7 @@ func (c *Client) identify(info *gavelv1.InfoResponse, challenge []byte, server *
 	case c.removed(info.Coordinator):
 		return id, fmt.Errorf("%w: it is not a coordinator of the farm any more", ErrStranger)
 	case challenge != nil && wire.VerifySignature(members[id], greetingBytes(c.Cluster(), id, challenge), info.Signature) != nil:
-		return id, fmt.Errorf("%w: none of the farm's coordinators signed the challenge", ErrStranger)
+		return id, fmt.Errorf("%w: no coordinator of the farm signed the challenge (the random bytes sent to test the server's identity)", ErrStranger)
 	}
 	if who, encrypted := secure.IdentityOf(server); encrypted {
 		if id, err = who.Coordinator, c.recognise(who, info, members); err != nil {
@@ -126,7 +126,7 @@ func (c *Client) identify(info *gavelv1.InfoResponse, challenge []byte, server *
 func (c *Client) recognise(who secure.Identity, info *gavelv1.InfoResponse, members map[[32]byte][]byte) error {
 	switch {
 	case !bytes.Equal(who.Cluster[:], info.Cluster):
-		return fmt.Errorf("%w: its certificate is for cluster %x, but it answers for another cluster; check the address", ErrStranger, who.Cluster[:4])
+		return fmt.Errorf("%w: its certificate is for cluster %x, but its reply names another cluster; check the address", ErrStranger, who.Cluster[:4])
 	case c.readGenesis != nil && !bytes.Equal(who.Coordinator[:], info.Coordinator):
 		return fmt.Errorf("%w: the TLS certificate and the reply are from different coordinators, so a man in the middle may read the traffic; use another network or address", ErrStranger)
 	case members != nil && members[who.Coordinator] == nil:
@@ -146,7 +146,7 @@ func (c *Client) meet(info *gavelv1.InfoResponse) error {
 	case cluster != expected || len(keys) == 0:
 		return fmt.Errorf("%w: its genesis belongs to cluster %x, but this client expects cluster %x", ErrStranger, cluster[:4], expected[:4])
 	case len(info.Signature) == 0:
-		return fmt.Errorf("%w: it did not sign the challenge. If the farm's coordinators run an earlier release, upgrade them", ErrStranger)
+		return fmt.Errorf("%w: it sent no signature to prove its identity. If the farm's coordinators run an earlier release, upgrade them", ErrStranger)
 	}
 	c.anchor(keys)
 	return nil

@@ -20,9 +20,8 @@ func Unfit(why string) error { return status.Error(codes.Unavailable, unfitPrefi
 
 func isUnfit(err error) bool { return strings.HasPrefix(status.Convert(err).Message(), unfitPrefix) }
 
-// failoverStream wraps a stream. If the coordinator is still connected but fails the stream with a retryable
-// error, the client switches to another coordinator. Otherwise the caller's retry would reach the same
-// coordinator again.
+// failoverStream wraps a stream. If a coordinator ends the stream with a retryable error but stays connected, the wrapper
+// switches the client to another coordinator. Without the switch, the caller's retry would reach the same coordinator.
 type failoverStream struct {
 	grpc.ClientStream
 	ctx  context.Context

@@ -5,7 +5,7 @@ import "time"
 const (
 	// MaxTokenLifetime limits how long a stolen token can be used.
 	MaxTokenLifetime = 10 * time.Minute
-	// renewPause is the minimum age of a refused token before the client signs a new one.
+	// renewPause limits how often a client replaces a token that coordinators refuse: the token must be at least this old.
 	renewPause = time.Second
 	// maxClockSkew is how far a caller's clock may run ahead of a coordinator's.
 	maxClockSkew = 2 * time.Minute
@@ -48,10 +48,10 @@ const (
 	// silenceLimit is how long a coordinator may take to answer a health check. After two missed checks,
 	// a client switches to another coordinator if one answers.
 	silenceLimit = time.Second
-	// workingStream is how long a stream without messages must stay open to count as healthy. The log stream of a build
-	// that prints nothing has no messages. A stream to a stopped coordinator breaks before this time.
+	// workingStream is how long a stream must stay open to count as healthy if it delivers no message. A healthy stream can
+	// be silent, such as the log of a build that prints nothing. A stream to a stopped coordinator breaks sooner.
 	workingStream = 15 * time.Second
-	// pollSlack is how long a health check waits for a late membership poll, whose answer makes the check unnecessary.
+	// pollSlack delays a health check a little, because an answer to a membership poll would make the check unnecessary.
 	pollSlack = 100 * time.Millisecond
 
 	// spreadBytes is the minimum size of a blob transfer that may go to any coordinator, for load balancing.

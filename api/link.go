@@ -20,7 +20,8 @@ type link struct {
 	who    atomic.Pointer[build.ID] // the server's id, set by Client.greet; nil if the server does not report it
 	// noTunnel says why the HTTP proxy has not opened a tunnel. It is nil without a proxy, or once the tunnel is open.
 	noTunnel atomic.Pointer[webproxy.Error]
-	// polled is when the server last answered Client.askRosters. That answer serves as a health check.
+	// polled is when the server last answered a membership poll (Client.askRosters). Such an answer counts as a health
+	// check.
 	polled atomic.Pointer[time.Time]
 }
 
@@ -63,8 +64,8 @@ func (f *failover) restrictTo(members []build.Coordinator) {
 	}
 }
 
-// learn appends the endpoints that the cluster reports to those that the caller gave. If the list is full, a new
-// endpoint replaces a learned one that is no longer reported and not in use.
+// learn adds the endpoints that the cluster reports to f.endpoints. If that list is full, a new endpoint replaces one that
+// is unused and no longer reported. The endpoints from Options are never replaced.
 func (f *failover) learn(endpoints []string) {
 	f.mu.Lock()
 	defer f.mu.Unlock()

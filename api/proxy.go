@@ -25,8 +25,8 @@ func (e proxyError) GRPCStatus() *status.Status { return status.New(codes.Unavai
 
 var errProxySilent = errors.New("it does not answer")
 
-// route returns the dialer for an endpoint, which uses the environment's proxy if there is one. The dialer also stores
-// its error in l.noTunnel, because gRPC keeps only the error's text.
+// route returns the dialer for an endpoint. The dialer uses the HTTP proxy that the environment sets, if any. It stores the
+// proxy's error in l.noTunnel, because gRPC keeps only the error's text.
 func (l *link) route(endpoint string) func(context.Context, string) (net.Conn, error) {
 	proxy := webproxy.For(endpoint)
 	if proxy == nil {

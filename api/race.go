@@ -29,7 +29,7 @@ type entrant struct {
 type race struct {
 	without map[int]bool  // the endpoints that the race skips
 	over    chan struct{} // closed when the race ends
-	err     error         // set if all attempts failed; the waiting calls read it after over is closed
+	err     error         // set if all attempts failed; read it only after the channel `over` is closed
 }
 
 // join returns the running race. If no race is running, join creates one and returns own = true. The caller must
@@ -44,8 +44,8 @@ func (f *failover) join(tried map[int]bool) (r *race, own bool) {
 	return f.racing, true
 }
 
-// finish ends a race and wakes the calls that wait for it. `whole` is false if the call that started the race was
-// cancelled. The waiting calls then do not get err, because the cancellation does not apply to them.
+// finish ends a race and passes err to the calls that wait for the race. If the call that started the race was cancelled,
+// `whole` is false. The waiting calls then do not get err, because they were not cancelled themselves.
 func (f *failover) finish(r *race, err error, whole bool) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -151,7 +151,7 @@ func (f *failover) entrants(tried map[int]bool) (all []entrant, headStart time.D
 		e.open = e.conn != nil && e.conn.GetState() == connectivity.Ready
 		if !e.open {
 			var bad error
-			if e.conn, bad = f.dial(f.endpoints[at]); bad != nil { // not a valid address; the other endpoints still race
+			if e.conn, bad = f.dial(f.endpoints[at]); bad != nil { // skip an invalid address, and try the other endpoints
 				err = status.Errorf(codes.Unavailable, "%s: %v", f.endpoints[at], bad)
 				continue
 			}
@@ -210,9 +210,9 @@ func (f *failover) replace(old *link) {
 	}
 }
 
-// allFailedError returns the error to report when all parallel connection attempts have failed. The error is
-// normally retryable. It is permanent if every attempt failed with a permanent error, such as "wrong cluster", and
-// the caller has tried no other endpoints (`others` is false). An unaccepted recovery is always a permanent error.
+// allFailedError returns the error to report when all parallel connection attempts have failed. The error is normally
+// retryable, but it is permanent in two cases. One: the farm was recovered, and the caller has not accepted that. Two: every
+// attempt failed permanently, as with "wrong cluster", and no other endpoints were tried (`others` is false).
 func (f *failover) allFailedError(lost []entrant, others bool) error {
 	slices.SortFunc(lost, func(a, b entrant) int { return a.at - b.at })
 	f.mu.Lock()

@@ -10,8 +10,7 @@ import (
 	"gavel/raftfsm/wire"
 )
 
-// ErrReceipt is wrapped by the error for an invalid receipt. Do not rely on that answer;
-// ask another coordinator.
+// ErrReceipt says that a coordinator's receipt is invalid. Do not rely on that receipt; ask another coordinator.
 var ErrReceipt = errors.New("the receipt is invalid")
 
 // receiptBytes returns the message that a coordinator signs for a receipt: H("receipt" ‖ cluster ‖ coordinator ‖

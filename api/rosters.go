@@ -86,8 +86,8 @@ func (c *Client) removed(id []byte) bool {
 	return was && build.MemberIndex(c.rosters.Newest(nil), build.ID(id)) < 0
 }
 
-// adopt adds the rosters that a server reports, and returns true if any was new. `changes` omits the first `known`
-// rosters. The client never goes back to an earlier roster, except through an accepted recovery.
+// adopt adds the rosters that a server reports, and returns true if any was new. The server has left the first `known`
+// rosters out of `changes`. The client returns to an earlier roster only if the caller has accepted a recovery of the farm.
 func (c *Client) adopt(cluster [32]byte, known int, changes [][]byte) (grown bool, err error) {
 	c.adopting.Lock()
 	defer c.adopting.Unlock()
@@ -120,7 +120,7 @@ func extend(cluster [32]byte, founders []build.Coordinator, have build.Rosters, 
 	if n := known + len(changes); n > build.MaxRosters {
 		return nil, fmt.Errorf("the server lists %d membership changes, but a farm can have at most %d", n, build.MaxRosters)
 	}
-	if known > len(have) { // the client adopted a recovery, and so a shorter roster list, while the request was in flight
+	if known > len(have) { // during the request, the client accepted a recovery that shortened its list of rosters
 		return nil, nil
 	}
 	chain, same := slices.Clip(have[:known]), known
@@ -151,7 +151,7 @@ func extend(cluster [32]byte, founders []build.Coordinator, have build.Rosters, 
 	return chain, nil
 }
 
-// unaccepted returns an error if a chain contains a new recovery that the caller has not accepted.
+// unaccepted returns an error if the rosters in `chain` record a new recovery of the farm that the caller has not accepted.
 func (c *Client) unaccepted(cluster [32]byte, have, chain build.Rosters) error {
 	if chain.LastRecovery() == nil {
 		return nil

@@ -27,7 +27,6 @@ func onlyOnce(c credentials.TransportCredentials) oneShotCredentials {
 	return oneShotCredentials{c, new(atomic.Pointer[net.Conn])}
 }
 
-// cut breaks the connection.
 func (o oneShotCredentials) cut() {
 	if c := o.used.Load(); c != nil {
 		_ = (*c).Close() // the connection may already be broken
@@ -55,7 +54,6 @@ func (o oneShotCredentials) ClientHandshake(ctx context.Context, authority strin
 	return o.TransportCredentials.ClientHandshake(ctx, authority, c)
 }
 
-// Clone implements credentials.TransportCredentials.
 func (o oneShotCredentials) Clone() credentials.TransportCredentials {
 	return oneShotCredentials{o.TransportCredentials.Clone(), o.used}
 }

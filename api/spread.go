@@ -31,7 +31,6 @@ const (
 	writeMethod = "/google.bytestream.ByteStream/Write"
 )
 
-// Invoke makes a unary call.
 func (s spreading) Invoke(ctx context.Context, method string, in, out any, opts ...grpc.CallOption) error {
 	var size int64
 	switch q := in.(type) {
@@ -91,8 +90,8 @@ func firstFailure(answer any) error {
 	return nil
 }
 
-// keepUploads makes all uploads use the client's own coordinator for restTime. It is called when an upload is
-// about to be retried or resumed. That upload cannot be told apart from the others, so all are redirected.
+// keepUploads sends all uploads to the client's current coordinator for restTime. It is called before an upload is retried
+// or resumed. All uploads are redirected because the client cannot tell which one is the retry.
 func (t *transferTurns) keepUploads() {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -105,7 +104,6 @@ func (t *transferTurns) keepsUploads() bool {
 	return time.Now().Before(t.uploadsStay)
 }
 
-// NewStream opens a stream.
 func (s spreading) NewStream(ctx context.Context, desc *grpc.StreamDesc, method string, opts ...grpc.CallOption) (grpc.ClientStream, error) {
 	open := func(conn grpc.ClientConnInterface) (grpc.ClientStream, error) {
 		return conn.NewStream(ctx, desc, method, opts...)
@@ -126,7 +124,7 @@ type transfer struct {
 
 	stream  grpc.ClientStream
 	err     error             // the error from opening the stream
-	at      *otherCoordinator // nil if the stream goes to the client's own coordinator
+	at      *otherCoordinator // nil if the stream goes to the client's current coordinator
 	request *bspb.ReadRequest // a download's request, kept until the first bytes arrive
 }
 
@@ -183,7 +181,7 @@ func (t *transfer) RecvMsg(m any) error {
 	case t.upload && status.Code(err) != codes.InvalidArgument: // InvalidArgument means wrong content, which every coordinator refuses
 		t.from.turns.keepUploads()
 		return status.Errorf(codes.Unavailable, "the coordinator at %s did not accept the blob, so upload the blob again: %s", t.at.address, status.Convert(err).Message())
-	case request == nil: // the caller resumes an interrupted download itself
+	case request == nil: // no request is kept to repeat; the caller resumes a broken download itself
 		return err
 	}
 	if err := t.beginAtOwn(); err != nil {

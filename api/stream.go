@@ -29,7 +29,7 @@ func receive[M any](ctx context.Context, patience time.Duration, open func(conte
 	ctx, cancel := context.WithCancel(ctx) // ends the stream when the consumer stops
 	defer cancel()
 	broken, backoff := time.Now(), retry.Backoff{First: backoffFirst, Most: backoffLast}
-	renewed := false // a token was refused since the last message; failoverStream has then dropped that token
+	renewed := false // true if the token was refused, and so discarded by failoverStream, since the last message
 	for {
 		stream, err := open(ctx)
 		opened := time.Now()

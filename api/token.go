@@ -40,7 +40,7 @@ type Token struct {
 	Cluster           [32]byte
 	Account           [32]byte
 	Key               []byte // PKIX DER
-	ExpiresWallMillis int64  // since 1970, at most MaxTokenLifetime ahead
+	ExpiresWallMillis int64  // Unix time; at most MaxTokenLifetime in the future
 	Audience          string
 	Signature         []byte
 }
@@ -92,7 +92,7 @@ func (t *Token) check(cluster [32]byte, audience string, now time.Time) error {
 func Authenticate(ctx context.Context, cluster [32]byte, audience string, now time.Time) ([32]byte, error) {
 	values := metadata.ValueFromIncomingContext(ctx, tokenKey)
 	if len(values) != 1 {
-		return [32]byte{}, status.Errorf(codes.Unauthenticated, "the call's metadata has %d values of %q, want one: this call needs a key", len(values), tokenKey)
+		return [32]byte{}, status.Errorf(codes.Unauthenticated, "the call's metadata has %d values of %q, want one: this call needs a key to sign its token", len(values), tokenKey)
 	}
 	t, err := parseToken(values[0])
 	if err == nil {
@@ -161,8 +161,8 @@ func (c *Credentials) GetRequestMetadata(context.Context, ...string) (map[string
 	return map[string]string{tokenKey: c.text}, nil
 }
 
-// refused discards the cached token, so that the next call signs a new one. It keeps a token that was just signed,
-// because many calls may report the same refusal, and because a revoked key is refused with any token.
+// refused discards the cached token after a coordinator has refused it, so that the next call signs a new one. A token
+// younger than renewPause is kept: many calls may report the same refusal, and no new token helps a revoked key.
 func (c *Credentials) refused() {
 	c.mu.Lock()
 	defer c.mu.Unlock()

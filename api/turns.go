@@ -19,9 +19,9 @@ import (
 // fastest to answer the initial Info call.
 type transferTurns struct {
 	mu      sync.Mutex
-	next    uint32               // starts at a random value, so that clients with one large blob use different coordinators
+	next    uint32               // the round-robin counter; it starts at random, so that clients do not all pick the same coordinator
 	resting map[string]time.Time // maps a coordinator's address to the time until which it is skipped
-	// uploadsStay is the time until which all uploads go to the client's own coordinator.
+	// uploadsStay is the time until which all uploads go to the client's current coordinator.
 	uploadsStay time.Time
 }
 

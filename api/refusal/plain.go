@@ -9,10 +9,10 @@ import (
 	"gavel/api"
 )
 
-// plainError wraps an error, and prints the gRPC status in it as only the status's message.
+// plainError wraps an error that contains a gRPC status. Its text omits gRPC's prefix before the status message.
 type plainError struct {
 	cause error
-	said  statusError // the gRPC status error: cause itself, or an error that cause wraps
+	said  statusError // the gRPC status error; it is the field `cause`, or is wrapped by that field
 }
 
 // statusError is an error that the farm returned over gRPC.

@@ -1,6 +1,6 @@
-// Package refusal has the errors of calls that a farm's client did not carry out. There are three causes: the request
-// is malformed, the request is well-formed but impossible, or the farm does not answer. An error of this package means
-// that nothing was changed. Other packages decide which requests to refuse.
+// Package refusal defines the errors that a farm's client returns when it does not carry out a call. There are three causes:
+// the request is malformed, the request is well-formed but impossible, or the farm does not answer. An error of this package
+// means that nothing was changed. Other packages decide which requests to refuse.
 package refusal
 
 import (
@@ -15,7 +15,7 @@ type Error struct {
 	// Malformed says that the caller must write the request differently, for example with other flags.
 	Malformed bool
 
-	tail string // a suffix for the text of Err
+	tail string // text that the Error method appends to the text of Err
 }
 
 // Error returns the text of the wrapped error, followed by the sentence that Unsubmitted adds.
@@ -32,7 +32,8 @@ func Malformed(format string, args ...any) error {
 // Because returns the error for a request that is well-formed but cannot be carried out.
 func Because(err error) error { return &Error{Err: err} }
 
-// Unsubmitted is like Because, for a build. It adds "Nothing was submitted" to the text, but not to the field Err.
+// Unsubmitted returns the same error as the function Because, for a refused build. Its text ends with "Nothing was
+// submitted"; the field Err stays unchanged.
 func Unsubmitted(reason error) error { return &Error{Err: reason, tail: ". Nothing was submitted"} }
 
 // OptionError says which option of an order caused an error. It has the text of the wrapped error.
@@ -42,7 +43,7 @@ type OptionError struct {
 	Err    error
 }
 
-// Error is the text of the wrapped error.
+// Error returns the text of the wrapped error.
 func (e *OptionError) Error() string { return e.Err.Error() }
 
 // Unwrap returns the wrapped error.
@@ -59,10 +60,8 @@ func OfOption(option string, err error) error {
 // absent wraps an error so that it matches api.ErrNoCluster but keeps its own text.
 type absent struct{ error }
 
-// Is makes the error match api.ErrNoCluster.
 func (absent) Is(target error) bool { return target == api.ErrNoCluster }
 
-// Unwrap returns the error that says which farm is absent.
 func (a absent) Unwrap() error { return a.error }
 
 // NoFarm marks an error as caused by a farm that does not answer.
