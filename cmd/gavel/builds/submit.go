@@ -48,7 +48,7 @@ type SubmitFlags struct {
 	git          bool
 	withhold     bool
 	voice        console.Voice
-	set          *pflag.FlagSet // all flags; package ordering reads those that have no field here
+	set          *pflag.FlagSet // all flags; package ordering reads from here the flags that have no field in this struct
 
 	Given func(flag string) bool
 }
@@ -66,7 +66,7 @@ func SubmitCommand() *cobra.Command {
 	return c
 }
 
-// command adds the arguments and flags of submit to c.
+// command defines the arguments and flags of gavel submit on c, and makes c call `run`.
 func (f *SubmitFlags) command(c *cobra.Command, run func(*SubmitFlags, context.Context, *cli.Terminal, *client.Farm, *client.Order) error) *cobra.Command {
 	c.Args = func(c *cobra.Command, args []string) error {
 		switch {
@@ -102,20 +102,20 @@ func (f *SubmitFlags) command(c *cobra.Command, run func(*SubmitFlags, context.C
 	flags := c.Flags()
 	flags.SetInterspersed(true)
 	flags.StringVar(&f.Image, "image", "host", "run COMMAND in this image, by `NAME` or digest (sha256:…); host means the worker's own tools")
-	flags.StringSliceVar(&f.vary, "vary", nil, "make validators also build in changed environments; the value is all, or some of "+build.VaryAll.String())
+	flags.StringSliceVar(&f.vary, "vary", nil, "make validators also build with a changed environment, to test whether the result depends on it; give all, or some of "+build.VaryAll.String())
 	flags.Lookup("vary").NoOptDefVal = VaryDefault
 	flags.StringArrayVar(&f.Outputs, "output", nil, "the `PATH`, relative to DIR, of a file or directory that COMMAND makes; repeat it for more")
 	flags.StringArrayVar(&f.Reports, "report", nil, "the `PATH`, relative to DIR, of a file or directory to keep but not compare, such as a JUnit report; repeat it for more")
 	flags.StringArrayVar(&f.Warm, "warm", nil, "a cache `DIR` below /tmp that each worker keeps for your next builds, such as /tmp/.cache/go-build; repeat it for more")
 	flags.String("disk", "", "how much the command may write to the worker's disk, such as 20GiB (default: 4GiB in memory, which counts against --memory)")
 	flags.String("pids", "", "how many processes and threads the command may have at once (default 512)")
-	flags.StringArray("lock", nil, "the `PATH`, relative to DIR, of a lock file such as go.sum. The build gets the packages that it lists; none means no packages; repeat it for more (default: the lock file of COMMAND's tool)")
-	flags.StringArray("fetch", nil, "`URL=sha256:HEX[=PATH]`, a file that this machine downloads and adds to the inputs in DIR; repeat it for more")
-	flags.StringArrayVar(&f.Expect, "expect", nil, "`PATH=sha256:HEX`, the published digest of an output, or a file such as SHA256SUMS; repeat it for more")
-	flags.BoolVar(&f.git, "git", false, "upload only the files that git tracks or does not ignore, in the same form from every clone")
+	flags.StringArray("lock", nil, "give the build the packages listed in the lock file at `PATH` (relative to DIR), such as go.sum; repeat it for more; --lock none fetches no packages (default: the lock file of COMMAND's tool)")
+	flags.StringArray("fetch", nil, "download a file on this machine and add it to the build's inputs, given as `URL=sha256:HEX[=PATH]`; repeat it for more")
+	flags.StringArrayVar(&f.Expect, "expect", nil, "compare outputs with published checksums, given as `PATH=sha256:HEX` or as a file such as SHA256SUMS; repeat it for more")
+	flags.BoolVar(&f.git, "git", false, "upload only the files that git tracks or does not ignore, so that every clone of a commit gives the same inputs")
 	flags.StringVar(&f.source, "source", "", "state that DIR is a clean checkout of `git+URL@COMMIT`; COMMIT is the full id")
 	flags.BoolVar(&f.withhold, "withhold", false, "do not show the command and its environment in attestations")
-	flags.Bool("cache", false, "reuse the verified result of an equal build of yours, and pay nothing")
+	flags.Bool("cache", false, "if an equal build of yours was verified before, reuse its result and pay nothing")
 	flags.DurationVar(&f.Timeout, "timeout", client.DefaultTimeout, "how long the command may run")
 	return c
 }
@@ -126,7 +126,7 @@ func (f *SubmitFlags) AddMarket(c *cobra.Command) {
 	f.voice.AddVerbose(c)
 }
 
-// addMarket adds the flags of AddMarket without --verbose. gavel quote has these flags too.
+// addMarket adds the same flags as AddMarket, except --verbose. The command gavel quote uses them too.
 func (f *SubmitFlags) addMarket(c *cobra.Command) {
 	flags := c.Flags()
 	f.set = flags
@@ -136,7 +136,7 @@ func (f *SubmitFlags) addMarket(c *cobra.Command) {
 	flags.Var(&f.worth, "worth-per-minute", "pay for speed: your offer starts at --max-price, and falls by this many credits each minute")
 	flags.Var(new(cli.Credits), "budget", "the most that you pay in total, in credits (default: --max-price and all fees)")
 	flags.String("pool", "", "the pool that runs the build (default: the farm's default pool; gavel pool list shows all)")
-	flags.Var(&f.priority, "priority", "the most that you pay to move up in the queue, in credits; you pay the offer of the next build behind yours")
+	flags.Var(&f.priority, "priority", "the most that you pay to move up in the queue, in credits; the actual charge is the --priority of the build that waits behind yours")
 	cli.KeyFlag(c, &f.Key)
 	flags.BoolVar(&f.detach, "detach", false, "do not wait for the result: print the build's id and exit")
 	flags.Var(&f.valueAtRisk, "value-at-risk", "the most that a forger could gain from a wrong result, in credits; a higher value means higher stakes for the workers")
@@ -144,7 +144,7 @@ func (f *SubmitFlags) addMarket(c *cobra.Command) {
 	flags.String("verify", "100%", "the chance that other machines repeat the build, such as 5%, or never")
 	flags.StringVar(&f.receipt, "receipt", "", "save the farm's signed receipt in `FILE`: gavel audit --receipt checks that the log has the build")
 	flags.StringVar(&f.onUnverified, "on-unverified", "fail", "the exit status if the result is not verified: fail (3) or warn (0)")
-	flags.StringArrayVar(&f.Env, "env", nil, "set the variable K to V, as `K=V`; repeat it for more")
+	flags.StringArrayVar(&f.Env, "env", nil, "set an environment variable for the command, as `K=V`; repeat it for more")
 	flags.String("memory", "", "how much memory the command may use, such as 4GiB (default 2GiB)")
 	flags.Duration("expect-time", 0, "how long the command will run; bids and a rate pool's price depend on it (default: the time of your earlier builds)")
 	flags.String("cpus", "", "how many CPUs the command may use, such as 1.5 (default: all, but 1 in a rate pool)")
@@ -160,7 +160,7 @@ func (f *SubmitFlags) checkedOrder(term *cli.Terminal, dir string, command []str
 		term.Say("--output %s: %s", order.Action.Outputs[i], client.PatternAdvice)
 	}
 	if text := client.OneWord(dir, command); text != "" {
-		if !strings.Contains(command[0], "/") { // with a slash, it may be the path of a file in the image
+		if !strings.Contains(command[0], "/") { // a command with a slash may be a valid path in the image, so it only gets a warning
 			return nil, cli.Usage("%s", text)
 		}
 		term.Say("%s", text)
@@ -213,7 +213,7 @@ func (f *SubmitFlags) Build(ctx context.Context, term *cli.Terminal, farm *clien
 			f.announce(ctx, term, farm, placed)
 			output := stream
 			if placed.Reused {
-				term.Detail("an equal build of yours was verified before. Its result is used again, and you pay nothing. This is its history:")
+				term.Detail("an equal build of yours was verified before. Its result is used again, and you pay nothing. The history of that build follows:")
 				if stream != nil && stream.OnlyNew {
 					output = nil
 				}
@@ -223,7 +223,7 @@ func (f *SubmitFlags) Build(ctx context.Context, term *cli.Terminal, farm *clien
 		Changed: func(b *gavelv1.Build) { w.changed(b) },
 		Ended: func(report *client.Report) {
 			if w.end(report); f.receipt != "" && w.id != first {
-				term.Say("the saved receipt is for the first build, %s", client.ShortID(hex.EncodeToString(first[:])))
+				term.Say("the build was submitted again, but the saved receipt is for the first build, %s", client.ShortID(hex.EncodeToString(first[:])))
 			}
 			w = nil
 		},
@@ -254,13 +254,12 @@ func (f *SubmitFlags) announce(ctx context.Context, term *cli.Terminal, farm *cl
 	f.voice.Show(ctx, farm, console.BuildPage(id))
 }
 
-// notSubmitted returns the error for a build that the farm did not accept. RefusedAs chooses the exit status.
 func notSubmitted(err error) error {
 	return RefusedAs("the build was not submitted, and you pay nothing", err)
 }
 
-// RefusedAs returns the error for a request that the farm did not accept. The text `what` names the request. The exit
-// status is 2, unless the user interrupted the call or the farm cannot serve it.
+// RefusedAs returns the error for a request that the farm did not accept. The argument `what` tells the user what did not
+// happen. The exit status is 2, unless the user interrupted the call or the farm cannot serve it.
 func RefusedAs(what string, err error) error {
 	var e *cli.Exit
 	var r *refusal.Error
@@ -296,12 +295,11 @@ func Undecided(ctx context.Context, f *client.Farm, text string, err error) erro
 	case ctx.Err() != nil:
 		return &cli.Exit{Code: client.ExitUnverified, Err: fmt.Errorf("stopped waiting for build %s. %s", text, next)}
 	case errors.Is(err, api.ErrNoCluster):
-		return &cli.Exit{Code: client.ExitNoFarm, Err: fmt.Errorf("%w. Everything that the farm accepted is safe. %s", err, next)}
+		return &cli.Exit{Code: client.ExitNoFarm, Err: fmt.Errorf("%w. Builds that the farm has accepted are not lost. %s", err, next)}
 	}
 	return &cli.Exit{Code: client.ExitUnverified, Err: fmt.Errorf("following build %s: %w. %s", text, refusal.Plain(err), next)}
 }
 
-// printDetached prints a build that was submitted with --detach.
 func printDetached(ctx context.Context, f *client.Farm, term *cli.Terminal, asJSON bool, id [32]byte) error {
 	report, err := f.Report(ctx, id)
 	if err != nil {
