@@ -196,7 +196,8 @@ func (n *Node) decide(batch []*call) {
 	}
 }
 
-// leadInTime is like lead, but first proposes a tick, the command that advances farm time, if that time is stale.
+// leadInTime is like n.lead, but if the farm's clock is stale, it first proposes a tick: the command that advances the
+// clock.
 func (n *Node) leadInTime(commands []build.Command) ([]build.Outcome, uint64, error) {
 	stale, age := n.ticker.stale()
 	if !stale || len(commands) == 0 && !n.ticker.behind() {
@@ -206,11 +207,11 @@ func (n *Node) leadInTime(commands []build.Command) ([]build.Outcome, uint64, er
 	if age > clockAge { // wait for the tick, or the commands might see an old time and accept an expired invitation
 		if err := n.tick(tick); err != nil {
 			n.ticker.markLost()
-			return nil, 0, fmt.Errorf("%w: the wall time could not be updated: %v", ErrNoLeader, err)
+			return nil, 0, fmt.Errorf("%w: the farm's clock could not be updated: %v", ErrNoLeader, err)
 		}
 		return n.lead(commands)
 	}
-	ticked := n.apply(n.tickOf(tick)) // do not wait, so that the tick and the commands reach the disks together
+	ticked := n.apply(n.tickOf(tick)) // do not wait, so that Raft writes the tick and the commands to disk together
 	outcomes, index, err := n.lead(commands)
 	if n.await(ticked) != nil {
 		n.ticker.markLost()
@@ -226,7 +227,7 @@ func concat(batch []*call) []build.Command {
 	return out
 }
 
-// answer divides the outcomes of a batch among its calls.
+// answer sends each call of a batch the outcomes of that call's own commands.
 func answer(batch []*call, outcomes []build.Outcome, index uint64, forwarded bool, err error) {
 	for _, c := range batch {
 		r := reply{index: index, forwarded: forwarded, err: err}
@@ -238,8 +239,8 @@ func answer(batch []*call, outcomes []build.Outcome, index uint64, forwarded boo
 	}
 }
 
-// lead proposes commands as one Raft entry and waits until it is applied here.
-// Raft ends the wait itself when leadership is lost.
+// lead proposes commands as one Raft entry, and waits until this node has applied the entry. If this node loses leadership,
+// Raft ends the wait.
 func (n *Node) lead(commands []build.Command) ([]build.Outcome, uint64, error) {
 	future := n.apply(commands)
 	switch err := n.await(future); {
@@ -255,7 +256,7 @@ func (n *Node) lead(commands []build.Command) ([]build.Outcome, uint64, error) {
 	outcomes, ok := future.Response().([]build.Outcome)
 	if !ok || len(outcomes) != len(commands) {
 		// A retry would not help, because the state machine has a bug.
-		panic(fmt.Sprintf("consensus: state machine answered %d commands with %T of length %d", len(commands), future.Response(), len(outcomes)))
+		panic(fmt.Sprintf("consensus: the state machine got %d commands but returned a %T of length %d, want one outcome for each command", len(commands), future.Response(), len(outcomes)))
 	}
 	return outcomes, future.Index(), nil
 }
@@ -265,8 +266,8 @@ func (n *Node) apply(commands []build.Command) raft.ApplyFuture {
 	return n.raft.Apply(wire.Encode(&build.Batch{Commands: commands}), enqueueTimeout)
 }
 
-// await is like future.Error, but also returns when the node stops. Raft never resolves the future of
-// an entry that was committed and not yet applied when raft shut down.
+// await is like future.Error, but also returns when the node stops. This is needed because Raft never resolves the future of
+// an entry that is committed but not yet applied at shutdown.
 func (n *Node) await(future raft.Future) error {
 	answer := make(chan error, 1)
 	go func() { answer <- future.Error() }()
@@ -325,17 +326,17 @@ func (n *Node) whileLeading(ctx context.Context, leader Peer) {
 	}
 }
 
-// tick proposes a tick directly. The tick bypasses the queue, so it never waits for other commands and
+// tick proposes a command that advances farm time. The command bypasses the queue, so it never waits for other commands and
 // is never forwarded.
 func (n *Node) tick(t build.Tick) error {
 	_, _, err := n.lead(n.tickOf(t))
 	return err
 }
 
-// flushTime proposes a tick that advances farm time by the time that has passed while the cluster was idle.
+// flushTime proposes a tick, so that farm time catches up after the cluster was idle.
 func (n *Node) flushTime(ctx context.Context) {
 	if n.ticker.behind() {
-		_, _, _ = n.ProposeHere(ctx, nil) // this is a barrier; leadInTime proposes the tick first, and handles a failed tick
+		_, _, _ = n.ProposeHere(ctx, nil) // an empty call makes leadInTime propose the tick, and handle its failure
 	}
 }
 
