@@ -142,7 +142,7 @@ func (f *Farm) finish(ctx context.Context, id [32]byte, t tries, seen func(*gave
 		}
 		why := t.next(last, r, f.owns(last))
 		if why == againInterrupted {
-			f.Tell("workers stopped responding, so build %s has no result and is submitted again (%d of %d times)", ShortID(r.Build), t.interruptions, maxInterruptions)
+			f.Tell("workers were silent (they stopped responding), so build %s has no result and is submitted again (%d of %d times)", ShortID(r.Build), t.interruptions, maxInterruptions)
 		} else if why != againStopped {
 			r.Replaces = replaces
 			return r, why, nil
