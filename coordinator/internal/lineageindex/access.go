@@ -46,7 +46,7 @@ const (
 	public right = iota
 	// readable also lets the caller read the step's command and inputs.
 	readable
-	// own is like readable, and the caller's builds may have used the step's result.
+	// own is like readable. It also means that the step's result may be an input of the caller's builds.
 	own
 )
 
@@ -99,7 +99,7 @@ func (q *question) jobOf(o owner) (rule string, payer build.ID) {
 	return "", payer
 }
 
-// right returns the caller's access right to a run. The run must have been passed to look.
+// right returns the caller's access right to a run. Call q.look on the run first.
 func (q *question) right(r *run) right { return max(q.towards(r.owner), q.steps[r.Step]) }
 
 // look determines the caller's rights to runs of other accounts. The right is `own` if the cache gave the caller the result.

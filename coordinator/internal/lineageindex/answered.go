@@ -28,7 +28,7 @@ func (s *Server) Answered(ctx context.Context, in *gavelv1.AnsweredRequest) (*ga
 	if _, err := s.Farm.Coordinator(ctx); err != nil {
 		return nil, err
 	}
-	if len(in.Files) > 0 { // update the index now, so that the cache refuses a result that the caller has just refuted
+	if len(in.Files) > 0 { // update the index now: the caller may just have refuted a cached result
 		s.wake()
 	}
 	out, err := s.answered(in)
@@ -149,7 +149,7 @@ func (q *question) provisional(in *gavelv1.AnsweredRequest) (out []unlogged, err
 		if step, err := remote.Step(a.RefutedBy); err == nil {
 			u.run.Step, u.run.Assurance.Verdict = step, assurance.Undecided
 			if b, _ := q.Farm.FindHere(q.ctx, step.Build); b != nil && b.Requester == u.run.Account {
-				u.run.owner = ownerOf(b) // the build names the CI job
+				u.run.owner = ownerOf(b) // unlike the answer, the build also identifies the CI job
 			}
 		}
 		if q.towards(u.run.owner) != public && wire.Decode(a.Manifest, u.result) == nil {

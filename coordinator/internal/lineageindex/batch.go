@@ -68,7 +68,6 @@ type ran struct {
 	upheld *build.Manifest // for a refuted run: the delivered result, or nil
 }
 
-// add indexes a run.
 func (b *batch) add(ctx context.Context, r *ran) error {
 	b.put(bucketRuns, wire.Encode(&r.run), r.key[:])
 	b.put(bucketResults, r.result.Bytes(), r.key[:])
@@ -116,7 +115,7 @@ func (b *batch) addInputs(ctx context.Context, r *ran) ([]node, error) {
 	return nodes, b.addDirectory(ctx, r.action.InputRoot, day, map[cas.Digest]bool{})
 }
 
-// addPackages indexes a list of packages, unless an earlier run had the same list. It renews the list's mark once a day.
+// addPackages indexes a list of packages, unless an earlier run had the same list. It also records the list's day of last use.
 func (b *batch) addPackages(list []attest.Dependency, day uint32) (node, error) {
 	h := wire.NewHasher("lineage packages")
 	for _, d := range list {
@@ -139,8 +138,8 @@ func (b *batch) addPackages(list []attest.Dependency, day uint32) (node, error) 
 
 func (b *batch) hold(holder, part node) { b.put(bucketUses, nil, part[:], []byte{toNode}, holder[:]) }
 
-// addDirectory indexes the entries of a directory once, and renews the directory's mark once a day. If a subdirectory
-// is missing from the store, addDirectory records it in lacking, indexes the rest, and then returns errGone.
+// addDirectory indexes the entries of a directory once, and updates the directory's day of last use. If a subdirectory is
+// missing from the store, addDirectory adds it to the map `lacking`, indexes the rest, and returns errGone.
 func (b *batch) addDirectory(ctx context.Context, d cas.Digest, day uint32, lacking map[cas.Digest]bool) error {
 	sum := d.Sum()
 	known, err := b.markOf(sum)
@@ -150,7 +149,7 @@ func (b *batch) addDirectory(ctx context.Context, d cas.Digest, day uint32, lack
 	case lacking[d]:
 		return errGone
 	}
-	lacking[d] = true // stays set, but is ignored once the directory is fully indexed
+	lacking[d] = true // assume the worst; the entry is ignored once the directory is fully indexed
 	raw, err := readBlob(ctx, b.store, d)
 	if err != nil {
 		return err
@@ -182,12 +181,12 @@ func (b *batch) keep(d cas.Digest, day uint32) error {
 	sum := d.Sum()
 	known, err := b.markOf(sum)
 	if err == nil && known.day < day {
-		b.put(bucketBlobs, mark{day: day}.bytes(), sum[:]) // this does not renew the marks of a directory's children
+		b.put(bucketBlobs, mark{day: day}.bytes(), sum[:]) // the files and subdirectories of a directory keep their old marks
 	}
 	return err
 }
 
-// mark is the index entry of a blob that is evidence. All other blobs have the zero mark.
+// mark is the index entry that protects a blob from sweeps, because proofs need the blob. Other blobs have the zero mark.
 type mark struct {
 	day   uint32 // the day on which the last build that used the blob settled
 	whole bool   // the blob is a directory, and its whole tree is indexed

@@ -136,7 +136,7 @@ func (b *batch) addBuild(ctx context.Context, item uint64, t *build.Transcript, 
 		if s.upheld, err = stepResults(ctx, b.store, delivered, s.rows); unlessGone(err) != nil {
 			return err
 		}
-		if o := ownerOf(&t.Build); err != nil && attest.EndsToRead(delivered) != nil { // so that a recall reports these rows as a gap
+		if o := ownerOf(&t.Build); err != nil && attest.EndsToRead(delivered) != nil { // record the unreadable rows, so that a recall reports them as not searched
 			for row := range s.rows {
 				key := keyOf(item, row, 0)
 				b.put(bucketGone, wire.Encode(&o), key[:])
@@ -199,8 +199,8 @@ func ownerOf(b *build.Build) owner {
 	return owner{Account: b.Requester, Job: b.Job, Isolated: b.Isolated}
 }
 
-// authors returns the workers that may have given a step's delivered result to the requester. These are the uploader,
-// the builder if its result is the same, and a worker that gave direct answers and was then replaced.
+// authors returns the workers that may have given a step's delivered result to the requester: the uploader, the builder if
+// it had the same result, and a worker that gave direct answers before another builder replaced it.
 func authors(b *build.Build, row int) (out []build.ID) {
 	if int(b.Uploader) < len(b.Attempts) {
 		out = append(out, b.Attempts[b.Uploader].Worker)

@@ -21,7 +21,6 @@ import (
 	"gavel/verify/evidence"
 )
 
-// gathering holds the state of one call of Evidence.
 type gathering struct {
 	*question
 	send func(*gavelv1.EvidenceResponse) error
@@ -122,7 +121,7 @@ func (q *question) resolve(of []*gavelv1.Producer) (out []producer, err error) {
 		} else if p.run, err = q.delivered(a.Step); err != nil {
 			return nil, err
 		} else if a.Refuted && !q.withStatus(p.run).Refuted {
-			return nil, status.Errorf(codes.NotFound, "%s has no refuted result with the file %x", named(a.Step), a.File)
+			return nil, status.Errorf(codes.NotFound, "%s has no refuted result that contains the file %x", named(a.Step), a.File)
 		}
 		out, runs = append(out, p), append(runs, p.run)
 	}
@@ -194,8 +193,9 @@ func (g *gathering) sendBuild(id build.ID, steps []producer, known bool) error {
 	return g.send(&gavelv1.EvidenceResponse{Builds: []*gavelv1.BuildEvidence{out}})
 }
 
-// addFiles waits until a checkpoint covers a build, and then adds the build's attestation files. The workers' statements
-// contain the command, so they are sent only if an action is sent too. A shift's command reveals only the number of rows.
+// addFiles waits until a checkpoint covers a build, and then adds the build's attestation files to out. The workers'
+// statements reveal the command, so addFiles adds them only if out already has an action. For a shift, the statements reveal
+// only the number of rows.
 func (g *gathering) addFiles(out *gavelv1.BuildEvidence, b *build.Build) error {
 	ctx, cancel := g.forLog()
 	defer cancel()
@@ -224,7 +224,7 @@ func (g *gathering) addFiles(out *gavelv1.BuildEvidence, b *build.Build) error {
 		return err
 	}
 	if alone, err := g.Index.delivered(lineage.Step{Build: b.ID, Row: lineage.Alone}); err != nil || alone != nil {
-		return err // not a shift: its output may be named like a shift's exit statuses, but only its digest is public
+		return err // not a shift, so do not send the content of an output that is merely named like the exit statuses
 	}
 	out.Ends, err = endsOf(g.ctx, g.Store, m)
 	return g.lacks(err, "the exit statuses of its rows", lineage.Step{Build: b.ID, Row: lineage.Alone})
@@ -237,7 +237,7 @@ func (g *gathering) sendRecipes(b *build.Build, steps []lineage.Step) error {
 		return g.lacks(err, "its action and command", steps[0])
 	}
 	out := &gavelv1.EvidenceResponse{}
-	if all.rows == 0 || len(steps) == all.rows && len(b.DeliveredRows()) == 0 { // without row digests, a row needs the whole list as proof
+	if all.rows == 0 || len(steps) == all.rows && len(b.DeliveredRows()) == 0 { // without row digests, a reader can check a row only against the list of all rows
 		for _, raw := range all.blobs {
 			out.Blobs = append(out.Blobs, raw)
 		}

@@ -12,12 +12,16 @@ import (
 	"gavel/raftfsm/wire"
 )
 
-// Expire stores its state in the sequence numbers of four buckets. bucketGone has the first day to keep, and bucketBuilds
-// the first log item to keep. bucketResults gets that item once the removal is complete. bucketRuns counts removed runs.
+// Expire stores its state in the bbolt sequence numbers of four buckets:
+//   - bucketGone: the first day to keep
+//   - bucketBuilds: the first log item to keep
+//   - bucketResults: the same item, written once the removal is complete
+//   - bucketRuns: the number of removed runs
 
-// Expire removes the steps of builds that settled more than a day before `before`, and the directories that only they used.
-// It keeps the runs that survey returns, and each build's item number, which tells an expired step from an unindexed one. It
-// reads the whole index, so it acts only once 1/expireShare of the items have expired. After a crash the next call resumes.
+// Expire removes the steps of builds that settled more than a day before the given time, and the directories that only they
+// used. It keeps the runs that s.survey returns. It also keeps each build's position in the log, so that an expired step can
+// be told from one that is not indexed yet. Expire reads the whole index, so it does nothing until 1/expireShare of the log
+// items have expired. After a crash, the next call resumes the work.
 func (s *Server) Expire(ctx context.Context, before time.Time) error {
 	x, day := s.Index, dayOf(before.UnixMilli())
 	end, err := x.beginExpiry(day)
@@ -30,8 +34,8 @@ func (s *Server) Expire(ctx context.Context, before time.Time) error {
 	}
 	old := func(k runKey) bool { return k.item() < end.item() && !stays[k] && !x.revived[k.item()] }
 	oldRun := func(_ reading, k, _ []byte) bool { return old(runKey(k)) }
-	// Delete the references to a run first, and then the run. A directory's mark says that its entries exist, so delete the
-	// mark before the entries.
+	// Delete the references to a run before the run itself. Delete a directory's mark before the directory's entries, because
+	// the mark promises that the entries exist.
 	for _, step := range []struct {
 		in   bucket
 		goes func(r reading, k, v []byte) bool
@@ -160,8 +164,8 @@ func (b *batch) revive(ctx context.Context, log Log, id build.ID) error {
 	return err
 }
 
-// unsearched describes the expired steps that may have used a node. It returns the wall time before which they settled,
-// and their number. Both are 0 if there is no such step. noted is true if bucketExpired records nodes of this type.
+// unsearched returns a time before which all expired steps settled, and the number of those steps. Both are 0 if no expired
+// step can have used the node. Set `noted` if the node is of a type that bucketExpired records.
 func (x *Index) unsearched(of node, noted bool) (sinceMillis int64, steps uint64, err error) {
 	err = x.read(func(r reading) error {
 		k, _ := r.in(bucketExpired).Cursor().Seek(of[:])

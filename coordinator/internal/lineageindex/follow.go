@@ -78,7 +78,6 @@ func (b *batch) addLogged(ctx context.Context, log Log, from, to uint64) (next u
 	return next, nil
 }
 
-// addFromLog adds one build, and returns its transcript.
 func (b *batch) addFromLog(ctx context.Context, log Log, item uint64, id build.ID) (*build.Transcript, error) {
 	t, err := log.SettledBuild(id)
 	if t == nil || err != nil {

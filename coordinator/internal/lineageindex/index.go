@@ -94,7 +94,6 @@ func (x *Index) read(f func(reading) error) error {
 
 func (r reading) in(b bucket) *bbolt.Bucket { return r.tx.Bucket([]byte(b)) }
 
-// next returns the number of the first item of the log that is not indexed.
 func (x *Index) next() (item uint64, err error) {
 	err = x.read(func(r reading) error {
 		item = r.in(bucketLayout).Sequence()
@@ -138,8 +137,8 @@ type maker struct {
 	path string
 }
 
-// makers returns runs that made a file, beginning with the runs of the account `first`. near reports whether an owner
-// is close to the caller. near may call other coordinators, so it is called outside of any transaction.
+// makers returns runs that made a file, beginning with the runs of the account `first`. The callback `near` sorts the other
+// owners into two groups, each limited by maxCandidates. It may call other coordinators, so it runs outside any transaction.
 func (x *Index) makers(file lineage.Sum, first build.ID, near func(owner) bool) (out []maker, err error) {
 	prefixOf := func(account build.ID) []byte { return slices.Concat(file[:], account[:8]) }
 	owners, err := x.ownersOf(file)
@@ -193,8 +192,8 @@ func after(prefix []byte) []byte {
 	return append(bytes.Clone(prefix), bytes.Repeat([]byte{255}, 2+len(runKey{}))...)
 }
 
-// makersOf returns one account's best and newest runs that made a file. These runs may only have copied the file. So it adds
-// two runs that may have created the file: the oldest of the least checked runs, and a refuted run.
+// makersOf returns one account's best-checked and newest runs that made a file. These runs may only have copied the file, so
+// makersOf adds two that may have created it: the oldest of the least checked runs, and a refuted run.
 func (r reading) makersOf(prefix []byte) (out []maker, err error) {
 	var keys [][]byte
 	made := r.in(bucketMade)

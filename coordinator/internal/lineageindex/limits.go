@@ -6,9 +6,8 @@ const (
 	// maxProducers limits the producers that are returned for one file. maxOfOwner limits those of one account.
 	maxProducers = 32
 	maxOfOwner   = 16
-	// maxOwners limits the other accounts that are searched for one file. Only a very common file, such as the empty one,
-	// has more. maxCandidates limits the steps that are compared. It applies once to the caller's team, and once to all
-	// other accounts.
+	// maxOwners limits the other accounts searched for one file. Only a very common file, such as the empty one, has more.
+	// maxCandidates limits the steps compared. The caller's team and the remaining accounts each have this limit.
 	maxOwners     = 4096
 	maxCandidates = 256
 	// maxRecalled limits the steps that one recall visits, because the recall keeps them in memory.

@@ -17,8 +17,8 @@ import (
 // survey returns the runs that Expire must keep, because without them a bad file would pass verification:
 //
 //   - a run that is refuted or withdrawn;
-//   - a run that a reproduced run contradicts, and all reproduced runs of its action;
-//   - an account's best run of a file that a newer step reads, so that the file cannot pass as a source.
+//   - a run whose result differs from a reproduced run of the same action, and all reproduced runs of that action;
+//   - each account's best run that made an input of a newer step, so that the input is not mistaken for a source file.
 //
 // day is the first day to keep, and end is the first run of that day. survey also fills bucketExpired.
 func (s *Server) survey(ctx context.Context, end runKey, day uint32) (map[runKey]bool, error) {

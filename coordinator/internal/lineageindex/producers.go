@@ -20,11 +20,11 @@ import (
 type producer struct {
 	maker
 	right right
-	// mine is true if the caller requested the run's action, or got its result from the cache. beside says the same of the
-	// owners of the steps in question.beside.
+	// The flag `mine` is set if the caller requested the run's action, or got its result from the cache. The flag `beside` is
+	// set if the owner of a step in ProducersRequest.Beside did so.
 	mine, beside bool
 	expired      bool // the run's evidence is no longer kept
-	// wrong is the unsettled or refuted result that has the file. It is nil if the index has that result under the run's key.
+	// wrong is the manifest of an unsettled or refuted result. It is nil if the index has the manifest under the run's key.
 	wrong     *build.Manifest
 	signature []byte
 }
@@ -128,7 +128,7 @@ func (q *question) producers(files []lineage.Sum) (map[lineage.Sum][]producer, e
 
 // choose returns the producers of a file that the caller may see, with their current status, the best first.
 func (q *question) choose(file lineage.Sum, all []producer) (out []producer, err error) {
-	settled := math.MaxInt // the smallest distance of an own producer that is settled, unrefuted and unexpired
+	settled := math.MaxInt // the least p.distance among producers with the right `own` that are settled, unrefuted and unexpired
 	for _, p := range all {
 		if p.right = q.right(p.run); p.right == public && (p.Refuted || p.pending()) { // refuted and pending results are not public
 			continue

@@ -9,11 +9,11 @@ import (
 	"gavel/raftfsm/build"
 )
 
-// An unchecked or warm result can be refuted later. That happens if the caller's account or team has reproduced the
-// action cold, with the same tools, and got another result. gavel confirm makes such runs. Proofs, the signer and the
-// caches all call rival to decide this.
+// An unchecked or warm result is refuted if the caller's account or team later reproduces the action cold, with the same
+// tools, and gets another result. gavel confirm makes such runs. Proofs, the signer and the caches all ask question.rival.
 
-// contradicted returns p, unless another run refutes p's file. Then it returns a refuted producer at that run's step.
+// contradicted returns p unchanged, unless another run refutes p's file. In that case it returns a producer that is marked
+// as refuted and names the step of the refuting run.
 func (q *question) contradicted(file lineage.Sum, p producer) (producer, error) {
 	against, err := q.rival(p.run, func(m *build.Manifest) bool {
 		_, agrees := has(m, file)
@@ -74,7 +74,7 @@ func (r *run) refutable() bool {
 	return r.Assurance.Meets(assurance.Confirmed()) != nil && r.Assurance.Verdict != assurance.NotReproducible
 }
 
-// canRefute reports whether the reproduced run r counts against other. r must be cold: old indexes also list warm runs.
+// canRefute reports whether the reproduced run r can refute `other`. r must be cold: old indexes list warm runs too.
 func (r *run) canRefute(other *run) bool {
 	return r.Assurance.Meets(assurance.Order{Tools: other.Assurance.Tools, Cold: true}) == nil
 }

@@ -18,7 +18,7 @@ func (p *producer) distance() int {
 	return 2
 }
 
-// addBeside adds the steps in q.beside to the producers of their files. It returns the runs of those that are indexed.
+// addBeside adds each step in q.beside to `found`, as a producer of its outputs. It returns the runs of the indexed steps.
 func (q *question) addBeside(found map[lineage.Sum][]producer) (runs []*run, _ error) {
 	for _, s := range q.beside {
 		r, err := q.Index.delivered(s)
@@ -41,7 +41,7 @@ func (q *question) addBeside(found map[lineage.Sum][]producer) (runs []*run, _ e
 	return runs, nil
 }
 
-// relate sets the fields mine and beside in each producer that the caller may read. last holds the runs of q.beside.
+// relate sets p.mine and p.beside in each producer p that the caller may read. `last` holds the runs of the steps in q.beside.
 func (q *question) relate(found map[lineage.Sum][]producer, last []*run) error {
 	var runs []*run
 	for _, all := range found {
@@ -76,8 +76,8 @@ func (q *question) relate(found map[lineage.Sum][]producer, last []*run) error {
 	return err
 }
 
-// had marks the runs that an owner requested, or whose results it got from the cache. The jobs of one CI rule count as
-// one owner, because a runner may keep Bazel's outputs for the next job.
+// had sets marked[r] for each run r that the owner requested, or whose result the owner got from the cache. The jobs of one
+// CI rule count as one owner, because a runner may keep Bazel's outputs for the next job.
 func (q *question) had(o owner, runs []*run, marked map[*run]bool) error {
 	rule := q.ruleOf(o)
 	var steps []lineage.Step
@@ -93,7 +93,7 @@ func (q *question) had(o owner, runs []*run, marked map[*run]bool) error {
 	for _, s := range hits {
 		given[s] = true
 	}
-	if err == nil && rule != "" && len(steps) > 0 && q.Farm.Hits != nil { // the answer records drop a job when its account closes
+	if err == nil && rule != "" && len(steps) > 0 && q.Farm.Hits != nil { // q.filterGiven no longer knows a job's hits once the job's account has closed
 		got, err := q.Farm.Hits.Of(q.ctx, o.Job)
 		if err != nil {
 			return err

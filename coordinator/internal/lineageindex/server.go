@@ -105,8 +105,8 @@ func (s *Server) publicError(err error) error {
 	return status.Errorf(codes.Unavailable, "%s cannot read its file index or its store at the moment", s.Farm.Name)
 }
 
-// InProcess returns a client for other services of this coordinator. The client takes the caller from each context, and
-// does not wait for verdicts. Create one for each call, because it skips a coordinator that has once failed to answer.
+// InProcess returns a client for other services of this coordinator. The client takes the caller from each context, and does
+// not wait for verdicts. Create a new client for each call, because a client never asks a coordinator again after a failure.
 func (s *Server) InProcess() lineage.Farm { return &remote.Farm{Client: &inProcess{s: s}} }
 
 type inProcess struct {

@@ -35,7 +35,6 @@ func (w *known) fits(text string) bool {
 	return text == w.Name || text == w.Name+"."+id[:8] || len(text) >= 8 && strings.HasPrefix(id, strings.ToLower(text))
 }
 
-// addWorkers records the workers that ran a build.
 func (b *batch) addWorkers(t *build.Transcript) {
 	for i := range t.Build.Attempts {
 		if p, ok := t.Party(t.Build.Attempts[i].Worker); ok {
