@@ -28,12 +28,13 @@ var (
 	_ cas.Noter   = (*Blobs)(nil)
 )
 
-// Blobs mirrors a store. live, unless nil, returns the hashes of the blobs that peers should copy in a comparison.
+// Blobs mirrors a store. The optional callback `live` returns the hashes of the blobs that peers should copy from this store
+// when they compare their stores with it.
 func (m *Mirror) Blobs(name string, here *disk.Store, retain time.Duration, live func() (map[string]bool, error)) *Blobs {
 	return &Blobs{m.Add(name, localBlobs{here, live}, retain), here}
 }
 
-// Missing implements cas.Store. Every blob that it does not return is stored on a majority of the coordinators.
+// Missing implements cas.Store. It guarantees that all other blobs of ds are stored on a majority of the coordinators.
 func (b *Blobs) Missing(ctx context.Context, ds []cas.Digest) ([]cas.Digest, error) {
 	ds = slices.DeleteFunc(cas.Unique(ds), func(d cas.Digest) bool { return d == cas.Empty })
 	return b.shelf.missing(ctx, ds, cas.Digest.String, b.here.Missing)
@@ -51,7 +52,7 @@ func (b *Blobs) Open(ctx context.Context, d cas.Digest) (io.ReadCloser, error) {
 		r, err = b.here.Open(ctx, d)
 	}
 	if errors.Is(err, cas.ErrNotFound) {
-		// Ask the minority too, because this machine's lost copy may have been part of the blob's majority.
+		// Wait for the slower peers too: now that the local copy is lost, only a minority may still have the blob.
 		if err = b.shelf.fetch(ctx, []string{d.String()}, true); err == nil {
 			r, err = b.here.Open(ctx, d)
 		}

@@ -45,7 +45,8 @@ func (s *Shelf) compare(ctx context.Context, with members.Peer, copies extent) e
 	return s.copyFrom(ctx, with, copies, wanted)
 }
 
-// copyFrom lists a peer's shelf once, and copies missing items. chosen filters the items that need not be copied.
+// copyFrom lists a peer's shelf once, and copies missing items. An absent item is copied only if the filter `chosen` accepts
+// it or Mirror.Evidence requires it.
 func (s *Shelf) copyFrom(ctx context.Context, with members.Peer, copies extent, chosen func(Stamp) bool) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -93,7 +94,7 @@ func (s *Shelf) comparePage(ctx context.Context, with members.Peer, stamps []*ga
 }
 
 // compareAll compares all shelves with each peer that answers, one peer at a time, so that nothing is copied twice. It
-// fails unless it reaches a majority. `failed` says that a comparison was interrupted.
+// returns an error unless it reaches a majority. The result `failed` is true if any comparison was interrupted.
 func (m *Mirror) compareAll(ctx context.Context, copies extent) (failed bool, err error) {
 	select {
 	case m.copying <- struct{}{}:
@@ -126,7 +127,7 @@ func (m *Mirror) compareAll(ctx context.Context, copies extent) (failed bool, er
 }
 
 // CopyAll copies to this machine all items that were written before the call. Later items need no copy, because their
-// writers already know this node as a candidate and send them here.
+// writers already know that this node is joining the cluster, and send them here.
 func (m *Mirror) CopyAll(ctx context.Context) error {
 	if _, err := m.compareAll(ctx, everything); err != nil {
 		return err

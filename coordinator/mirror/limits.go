@@ -9,8 +9,8 @@ const (
 	batchBytes = 2 << 20
 	// linkBytes is the size up to which a blob has no file of its own in the store, and so cannot be hard-linked.
 	linkBytes = 64 << 10
-	// confirmedFor is how long this node remembers that a majority has an item. The peers' times of last use may lag by
-	// that much. maxConfirmed limits the keys that a shelf remembers in half of that time.
+	// confirmedFor is how long this node remembers that a majority has an item. The peers may learn of a use that much later.
+	// maxConfirmed limits how many keys a shelf adds to this cache per confirmedFor/2.
 	confirmedFor = 4 * time.Second
 	maxConfirmed = 32 << 10
 	// usesPause is the shortest time between two reports of used blobs to the peers. maxUses limits the blobs that are tracked.
@@ -31,7 +31,7 @@ const (
 	// take to answer.
 	checkEvery = time.Second
 	checkLimit = 3 * time.Second
-	// minorityGrace is how long a lookup waits for the remaining peers, if a majority lacks an item that one of them may have.
+	// minorityGrace is how long a lookup waits for the remaining peers after a majority has answered that it lacks an item.
 	minorityGrace = time.Second
 	// compareEvery is the interval of routine comparisons of the stores. A comparison lists whole stores, so a pause
 	// follows each one. The pause is comparePause, plus compareShare times the comparison's duration.

@@ -46,7 +46,6 @@ func (m *Mirror) roster() roster {
 
 func client(p members.Peer) gavelv1.MirrorClient { return gavelv1.NewMirrorClient(p.Conn) }
 
-// answer is the outcome of a call to one peer.
 type answer[T any] struct {
 	from  members.Peer
 	value T
@@ -59,7 +58,7 @@ type round[T any] struct {
 	answers chan answer[T]
 	open    map[build.ID]context.CancelFunc // the calls whose answers have not been collected yet
 	good    []answer[T]
-	count   int      // how many of the successful peers and this node count for a majority
+	count   int      // the votes towards a majority so far: this node's, and those of the peers that succeeded
 	reasons []string // the errors of the failed calls
 }
 
@@ -111,7 +110,7 @@ func (r *round[T]) await(ctx context.Context) error {
 	if err := ctx.Err(); err != nil {
 		return err
 	}
-	return unavailable(fmt.Sprintf("it needs %d coordinators, but has only %d", r.majority, r.count), slices.Sorted(slices.Values(r.reasons)))
+	return unavailable(fmt.Sprintf("it needs a majority of %d coordinators, but the call succeeded on only %d", r.majority, r.count), slices.Sorted(slices.Values(r.reasons)))
 }
 
 // linger waits briefly for the remaining peers that passed their last check. After a change of members or the loss of a
@@ -127,7 +126,6 @@ func (r *round[T]) linger(ctx context.Context, m *Mirror) {
 	})
 }
 
-// stop cancels the calls that are still open.
 func (r *round[T]) stop() {
 	for _, cancel := range r.open {
 		cancel()

@@ -14,7 +14,6 @@ type merger[I, R any] struct {
 	last chan struct{} // the channel `done` of the newest call
 }
 
-// merged is one call that carries the items of several callers.
 type merged[I, R any] struct {
 	items []I
 	bytes int

@@ -20,8 +20,8 @@ type Local interface {
 	// Version returns an item's version, or 0 if it is absent. It records a use at the given time,
 	// unless a later one is recorded.
 	Version(key string, used time.Time) (uint64, error)
-	// Open returns the data that updates a copy at version `from`, or an error that wraps cas.ErrNotFound. size is in
-	// bytes. It is negative if the content depends on `from`.
+	// Open returns the data that updates a copy at version `from`, or an error that wraps cas.ErrNotFound. The result `size` is
+	// the data's length in bytes, or negative if the data depends on `from`.
 	Open(ctx context.Context, key string, from uint64) (content io.ReadCloser, size int64, err error)
 	// Put stores data that Open returned on another machine. It never lowers a version.
 	Put(ctx context.Context, items []Item) error
@@ -69,8 +69,8 @@ type Mirror struct {
 	// Retain, unless nil, returns the current retention time of a shelf's unused items. It overrides the time that was
 	// passed to Add. Set it before the first comparison.
 	Retain func(shelf string) time.Duration
-	// Choose has a function for each shelf that may be too large for this machine. The function can list the missing
-	// items, and returns a filter for those to copy. A nil filter accepts none. Set Choose before the first comparison.
+	// Choose has a function for each shelf that may be too large for this machine. The function may call `lacking` to list the
+	// missing items. It returns a filter for the items to copy; nil copies none. Set Choose before the first comparison.
 	Choose map[string]func(ctx context.Context, lacking func(visit func(Stamp))) func(Stamp) bool
 	// Evidence, unless nil, reports whether a comparison must copy an item regardless of its age and of free space.
 	Evidence func(shelf, key string) bool
@@ -81,7 +81,7 @@ type Mirror struct {
 	missed  chan struct{} // signalled when a comparison is due, as after a missed write
 	copying chan struct{} // a lock that allows one comparison at a time, so that nothing is copied twice
 
-	loss atomic.Int32 // whether this store has lost items: whole, partial or emptied
+	loss atomic.Int32 // whether this store has lost items; one of the constants `whole`, `partial` and `emptied`
 
 	mu       sync.Mutex // guards the fields below
 	shelves  []*Shelf
@@ -91,7 +91,6 @@ type Mirror struct {
 	compared <-chan struct{}          // the value of Members.Changed when the last complete comparison began
 }
 
-// peerState holds this node's knowledge of one peer.
 type peerState struct {
 	answers bool   // the peer answered the last check
 	away    bool   // the peer did not answer the last check; both flags are false before the first check
@@ -154,7 +153,6 @@ func (m *Mirror) allShelves() []*Shelf {
 	return m.shelves
 }
 
-// peer calls use with the state of a peer, under the lock.
 func (m *Mirror) peer(id build.ID, use func(*peerState)) {
 	m.mu.Lock()
 	defer m.mu.Unlock()

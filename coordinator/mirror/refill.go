@@ -16,8 +16,8 @@ import (
 // The values of Mirror.loss.
 const (
 	whole = iota
-	// partial means that a damaged store has been refilled from a majority, but may still lack items. Builds continue, but
-	// an item that this node once confirmed may exist only on a peer that was unreachable.
+	// partial means that a damaged store has been refilled from a majority, but may still lack items. An item that this node
+	// once acknowledged may now exist only on a peer that was unreachable. Builds continue in this state.
 	partial
 	emptied
 )
@@ -25,10 +25,11 @@ const (
 // certainHeader marks a call that a store may answer only if it has lost no items.
 const certainHeader = "gavel-mirror-certain"
 
-var errEmptied = status.Error(codes.Unavailable, "its store was damaged, and is still being copied from the others")
+var errEmptied = status.Error(codes.Unavailable, "this coordinator's store was damaged, and is still being restored from the other coordinators")
 
-// Emptied records that this machine has lost items which it had confirmed. Its answer that an item is absent then does not
-// count until it has copied the stores of a majority. For a Certain context, it does not count until Refill succeeds.
+// Emptied records that this machine has lost items whose writes it had acknowledged. Lookups then do not trust this
+// machine's answer "absent" until it has copied the stores of a majority. Lookups with a context from [Certain] do not trust
+// that answer until Refill succeeds.
 func (m *Mirror) Emptied() { m.loss.Store(emptied) }
 
 type certainKey struct{}
@@ -38,14 +39,15 @@ type certainKey struct{}
 func Certain(ctx context.Context) context.Context { return context.WithValue(ctx, certainKey{}, true) }
 
 // Refill copies the items that this machine lacks. After Emptied, it succeeds only if it has copied the stores of all other
-// members, or an undamaged store from every possible majority. `all` is true if it has copied all other members' stores.
+// members, or so many undamaged stores that every majority includes one of them. The result `all` is true if it has copied
+// all other members' stores.
 func (m *Mirror) Refill(ctx context.Context) (all bool, err error) {
 	failed, err := m.compareAll(ctx, everything)
 	if err != nil {
 		return false, err
 	}
 	if m.loss.Load() != whole {
-		return false, errors.New("a coordinator whose store could not be copied may have the only copy of a blob: start it, or remove it from the farm")
+		return false, errors.New("another coordinator's store could not be copied, and may have the only copy of a blob: start that coordinator, or remove it from the farm")
 	}
 	for _, of := range m.config.Members.Others() {
 		m.peer(of.ID, func(p *peerState) { failed = failed || weight(of.Member) > 0 && !p.answers })
@@ -65,7 +67,7 @@ func (m *Mirror) isWhole(ctx context.Context, p members.Peer) bool {
 	return err == nil
 }
 
-// lossAfter returns the value of Mirror.loss after copying from a majority. wholes counts that majority's undamaged stores.
+// lossAfter returns the new value of Mirror.loss after a refill from a majority. `wholes` counts the undamaged stores copied.
 func lossAfter(r *round[any], wholes int) int32 {
 	all := r.own
 	for _, p := range r.others {

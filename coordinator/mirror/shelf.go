@@ -71,7 +71,7 @@ func (s *Shelf) offer(ctx context.Context, batch *gavelv1.MirrorItems) (roster, 
 	r := ask(m.life, m.roster(), func(ctx context.Context, p members.Peer) (any, error) {
 		_, err := client(p).Take(ctx, batch)
 		if m.shares(err) {
-			return nil, nil // the method level writes the batch to the shared directory
+			return nil, nil // Shelf.level writes the batch to the shared directory
 		}
 		if err != nil {
 			m.peer(p.ID, func(p *peerState) { p.missed = true })
@@ -122,7 +122,7 @@ func (s *Shelf) have(ctx context.Context, keys []string) *round[[]uint64] {
 	return ask(ctx, of, func(ctx context.Context, p members.Peer) ([]uint64, error) {
 		a, err := client(p).Have(ctx, &gavelv1.MirrorKeys{Shelf: s.name, Keys: keys})
 		if s.mirror.shares(err) {
-			return make([]uint64, len(keys)), nil // the method level has already copied the shared directory's items
+			return make([]uint64, len(keys)), nil // Shelf.level has already copied the shared directory's items
 		}
 		if err == nil && len(a.Versions) != len(keys) {
 			err = fmt.Errorf("the peer returned %d versions for %d keys", len(a.Versions), len(keys))
@@ -227,8 +227,8 @@ func (s *Shelf) fetch(ctx context.Context, keys []string, thorough bool) error {
 	return nil
 }
 
-// missing returns the digests whose items a majority lacks. It copies the other items until a majority has them. It is
-// for shelves whose only version is 1. `lacking` looks up many items on this machine at once, records their use, and
+// missing returns the digests whose items a majority lacks. It copies the other items until a majority has them. Use it only
+// for shelves of immutable items. The callback `lacking` looks up many items on this machine at once, records their use, and
 // returns the absent ones.
 func (s *Shelf) missing(ctx context.Context, ds []cas.Digest, key func(cas.Digest) string, lacking lookup) (missing []cas.Digest, err error) {
 	if ds, err = s.unconfirmed(ctx, ds, key, lacking); err != nil {

@@ -18,7 +18,7 @@ import (
 	"gavel/coordinator/members"
 )
 
-// pack reads the items for a prefix of keys, as many as fit into one message.
+// pack reads the items of keys in order, and stops when one message is full.
 func (s *Shelf) pack(ctx context.Context, keys []string) (*gavelv1.MirrorItems, error) {
 	batch, total := &gavelv1.MirrorItems{Shelf: s.name}, 0
 	for _, key := range keys[:min(len(keys), maxKeys)] {
@@ -153,7 +153,6 @@ func (m *Mirror) turn(ctx context.Context, item string) (leave func(), err error
 	}
 }
 
-// parts is an io.Reader over the stream in which a peer sends a large item.
 type parts struct {
 	stream   grpc.ServerStreamingClient[gavelv1.MirrorPart]
 	progress func()
