@@ -98,8 +98,7 @@ type Duties struct {
 	loops    sync.WaitGroup
 }
 
-// New prepares the duties of a coordinator. Run performs them. Until the node is in a roster of the cluster's members,
-// it only archives builds.
+// New prepares the duties of a coordinator, and Run performs them. A node that is not in a roster only archives builds.
 func New(c Config) (*Duties, error) {
 	if c.Log == nil {
 		c.Log = slog.New(slog.DiscardHandler)
@@ -149,7 +148,6 @@ func (d *Duties) Run(ctx context.Context) {
 
 type assignmentKey struct{ Build, Lease ID }
 
-// compute runs fn once the semaphore d.crypto has a free slot.
 func (d *Duties) compute(ctx context.Context, fn func()) error {
 	select {
 	case d.crypto <- struct{}{}:

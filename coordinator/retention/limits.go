@@ -8,7 +8,8 @@ const (
 	// Least is the shortest time that can be configured. Uses are recorded with a delay, and
 	// inputs are uploaded some time before their build is submitted.
 	Least = time.Hour
-	// Each retention period has at least sweepsPerRetain sweeps, and at least usesPerRetain records of a busy blob's use.
+	// Per retention period, at least sweepsPerRetain sweeps run, and a busy blob's use is recorded at least usesPerRetain
+	// times.
 	sweepsPerRetain = 4
 	usesPerRetain   = 8
 	// seldom is the longest time between two sweeps, and between two records of a blob's use.

@@ -31,7 +31,8 @@ type Config struct {
 	Store Store
 	// Also, unless nil, removes other data that has been unused since the given time.
 	Also func(ctx context.Context, before time.Time) error
-	// Needed lists the hashes of the blobs that must stay. It must see every command acknowledged before the call.
+	// Needed lists the hashes of the blobs that must stay. The list must reflect every farm command that was acknowledged
+	// before the call.
 	Needed func(ctx context.Context) (hashes map[string]bool, err error)
 	Log    *slog.Logger
 	// Now returns the wall-clock time. The default is time.Now.

@@ -99,7 +99,6 @@ func (b *Blobs) checkedRows(ctx context.Context, shift *action.Action, worker bu
 	return rows, results, nil
 }
 
-// missingError says that outputs of a result are not uploaded.
 type missingError struct {
 	first   cas.Digest
 	n, from int
@@ -109,7 +108,6 @@ func (e *missingError) Error() string {
 	return fmt.Sprintf("%d of %d blobs are not uploaded; the first is %s", e.n, e.from, e.first)
 }
 
-// uploadedResult is a result that a worker has uploaded.
 type uploadedResult struct {
 	manifest *build.Manifest
 	annex    *annex.Annex // nil if there is none
@@ -177,7 +175,7 @@ func (s *Server) Deliver(ctx context.Context, in *gavelv1.DeliverRequest) (*gave
 	}
 	inline := len(in.Manifest) > 0
 	if o := &b.Attempts[attempt].Opening; inline {
-		// Every validator has a revealed result, but a worker may store outputs only if the farm has asked it for them.
+		// A revealed result is not enough, because every validator has one. The farm must have asked this worker for the outputs.
 		asked := s.Blobs.rightsOf(caller).uploads
 		if slices.ContainsFunc(listingsOf(o), func(l listing) bool {
 			return !slices.ContainsFunc(asked, func(u awaited) bool { return u.listing == l })

@@ -63,9 +63,9 @@ func (s *Server) Send(ctx context.Context, in *gavelv1.SendRequest) (*gavelv1.Re
 	return receipt, nil
 }
 
-// enterFor counts a command against its sender's limit of concurrent calls. A coordinator also sends submissions
-// and cancellations for clients that use a token. Those count against the token's standing order instead, so that
-// one token's client cannot block the others.
+// enterFor counts a command against its sender's limit of concurrent calls. A coordinator also sends submissions and
+// cancellations for clients that use a token. Each token's standing order has its own limit for those, so that one client
+// cannot use up the coordinator's limit and block the others.
 func (s *Server) enterFor(m *build.Command) (leave func(), err error) {
 	var by build.ID
 	s.FSM.Read(func(st *raftfsm.State) {
@@ -83,7 +83,7 @@ func (s *Server) enterFor(m *build.Command) (leave func(), err error) {
 	return s.enter(s.pending, by)
 }
 
-// maxLag is how far this node's farm time may lag behind that of the node which told the sender the time.
+// maxLag is how far this node's farm time may lag behind the farm time that a command's sender got from another node.
 const maxLag = time.Hour
 
 // precheck refuses malformed commands that Apply would refuse, so that they never reach the Raft log.

@@ -64,7 +64,7 @@ func (s *Server) Work(in *gavelv1.WorkRequest, stream grpc.ServerStreamingServer
 			}
 		}
 		var again <-chan time.Time
-		if now.Attendance.GetNeeding() > 0 { // poll, because the count includes builds whose changes do not wake this stream
+		if now.Attendance.GetNeeding() > 0 { // poll, because a build can stop needing this worker without waking this stream
 			again = time.After(needingEvery)
 		}
 		select {

@@ -47,7 +47,7 @@ func (s *Server) Note(ctx context.Context, in *gavelv1.NoteAnswerRequest) (*gave
 // NoteAnswer is like Note, but takes the account as an argument.
 func (s *Server) NoteAnswer(ctx context.Context, account build.ID, invocation string, a *gavelv1.InvocationAnswer) error {
 	if _, err := remote.Step(a.GetStep()); err != nil && (a.GetStep() != nil || len(a.GetManifest()) == 0) || proto.Size(a) > len(a.Target)+maxAnswerBytes {
-		return status.Errorf(codes.InvalidArgument, "an answer needs a step or a manifest, and may have at most %d bytes", maxAnswerBytes)
+		return status.Errorf(codes.InvalidArgument, "the answer to record must have a step or a manifest, and may have at most %d bytes", maxAnswerBytes)
 	}
 	if a = proto.CloneOf(a); a.Plain {
 		a.Target = ""
@@ -79,8 +79,8 @@ func (s *Server) recordsAnswers() (has bool) {
 	return has
 }
 
-// share stores part of an invocation's record on a majority of the coordinators. For a plain (already confirmed) answer
-// it tries only once and ignores a failure, because the cache must serve confirmed results during a network partition.
+// share stores part of an invocation's record on a majority of the coordinators. If plain is set, the answer is already
+// confirmed. Then share tries once and ignores a failure, so that the cache still serves it in a network partition.
 func (s *Server) share(ctx context.Context, account build.ID, invocation string, part *gavelv1.InvocationRecord, plain bool) error {
 	if invocation == "" {
 		return nil
@@ -90,7 +90,7 @@ func (s *Server) share(ctx context.Context, account build.ID, invocation string,
 		return status.Errorf(codes.FailedPrecondition, "this account has reached today's (UTC) limit of %d MiB for recorded answers: give each team or job its own account", dailyBytes>>20)
 	}
 	if !s.recordsAnswers() {
-		_ = s.Book.invocations.add(&gavelv1.InvocationRecord{Key: part.Key, Unshared: true}) // this mark matters only if the rules are upgraded mid-invocation
+		_ = s.Book.invocations.add(&gavelv1.InvocationRecord{Key: part.Key, Unshared: true}) // Unshared matters only if the farm upgrades its rules during the invocation
 		return nil
 	}
 	if plain {
