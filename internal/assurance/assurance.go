@@ -67,7 +67,8 @@ type Order struct {
 	Tools []string
 	// TestsOnce says that tests need no rebuild. See [Order.For].
 	TestsOnce bool
-	// Fitted says that Validators was chosen for the size of Pool. An action routed to another pool or kind may need fewer.
+	// Fitted says that Validators was chosen to suit the number of workers in Pool. If it is set, [Order.For] requires at most
+	// one validator for an action that names another pool or a kind of worker.
 	Fitted bool
 }
 

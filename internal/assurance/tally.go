@@ -7,7 +7,7 @@ type Run struct {
 	// Party names the machine. A party counts once for each result.
 	Party  string
 	Result [32]byte
-	// Recheck says that the party built again after its first result.
+	// Recheck says that this run is the party's second build of the action.
 	Recheck bool
 	// Limited says that the run hit a time or memory limit. Such a run contradicts no other result.
 	Limited bool
@@ -17,7 +17,8 @@ type Run struct {
 	Warm bool
 }
 
-// OnlyWarm reports whether a result has warm runs and no cold run. Rechecks do not count, because they have no provenance.
+// OnlyWarm reports whether a result has warm runs and no cold run. It ignores copied runs, and also rechecks, because no
+// provenance statement says whether a recheck was warm.
 func OnlyWarm(result [32]byte, runs []Run) (warm bool) {
 	for _, r := range runs {
 		if r.Result != result || r.Recheck || r.Copied {

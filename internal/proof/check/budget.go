@@ -5,16 +5,15 @@ import (
 	"fmt"
 )
 
-// budget limits the work of checking a proof, counted in directory entries. A size limit is not enough, because blobs
-// can refer to each other many times. Signed steps count too, because anybody can start a farm that signs them.
+// budget limits the work of checking a proof, counted in directory entries. A limit on the proof's size is not enough,
+// because blobs can refer to each other many times. Signed steps count too, as anybody can start a farm and sign them.
 type budget struct {
 	blobs   [][]byte
 	spent   int
-	allowed int   // 0 until freeEntries are spent
+	allowed int   // the limit; 0 until b.spent exceeds freeEntries
 	err     error // set once the budget is exceeded
 }
 
-// spend counts entries, and returns an error if the budget is exceeded.
 func (b *budget) spend(entries int) error {
 	if b.spent += entries; b.spent <= freeEntries || b.err != nil {
 		return b.err

@@ -52,10 +52,9 @@ func Given(g *dossier.Given) (*Bundle, error) {
 	return b, nil
 }
 
-// open reports whether the bundle has passed so far, so that the steps that made its inputs still need to be checked.
+// open reports whether the steps that made the inputs should be checked: the bundle has passed, and its command succeeded.
 func (b *Bundle) open() bool { return b.Verified() && b.Assurance != nil && !b.Assurance.Failed }
 
-// file returns the digest of the file that is being checked.
 func (b *Bundle) file() (sum lineage.Sum) {
 	sum, _ = shortid.Whole(b.SHA256) // the report's digest is always valid
 	return sum
@@ -75,15 +74,15 @@ func (b *Bundle) unusable(err error) {
 	b.Failures = append(b.Failures, b.Below.Failures...)
 }
 
-// follow checks the steps that led to the file. Of a policy, only the pinned inputs apply to these steps. An input that
-// no step made is a failure only with --strict.
+// follow checks the steps that led to the file. It applies only a policy's pinned inputs to them, and not its other rules.
+// An input that no step made is a failure only with --strict.
 func (b *Bundle) follow(graph *lineage.Proof, from string, o Options) {
 	p := *graph
 	if p.File != b.file() {
 		p.File, p.Provenance = b.file(), nil
 	}
 	if cluster, ok := shortid.Whole(b.Cluster); ok {
-		o.Cluster = (*dossier.ID)(&cluster) // the bundle check has already compared this cluster with the reader's
+		o.Cluster = (*dossier.ID)(&cluster) // the bundle's cluster was already checked against the one that the reader named
 	}
 	o.AllowUnexplained, o.shared = true, true
 	q := begin(&p, p.File, o)
@@ -100,7 +99,7 @@ func (b *Bundle) follow(graph *lineage.Proof, from string, o Options) {
 		b.Weaken(r.doubt, r.Lacks)
 	}
 	if slices.ContainsFunc(b.Below.Steps, func(s Step) bool { return s.AccountID != b.Below.last.AccountID }) {
-		b.NotProven = append(b.NotProven, "that the commands which made its inputs are the project's: "+b.Below.accounts()+" chose them")
+		b.NotProven = append(b.NotProven, "that the build's inputs were made by the project's own commands: "+b.Below.accounts()+" chose those commands")
 	}
 }
 

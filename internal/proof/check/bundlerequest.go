@@ -19,11 +19,12 @@ import (
 	"gavel/verify/evidence"
 )
 
-// Today asks a farm for the steps that led to a file. It returns nil and a reason if the farm has none for this reader.
+// Today is a callback that asks a running farm for the steps that led to a file. If the farm has none for this reader, it
+// returns a nil proof and the reason.
 type Today func(ctx context.Context, file lineage.Sum) (_ *lineage.Proof, lacking string, _ error)
 
-// CheckBundle checks the request's file against its bundle. Then it checks the steps that made the build's inputs. It
-// gets those steps from today, or else from the graph file beside the bundle. today may be nil. An error is a
+// CheckBundle checks the request's file against its bundle. Then it checks the steps that made the build's inputs. It gets
+// those steps from the callback `today`, which may be nil, or else from the graph file beside the bundle. Every error is a
 // *dossier.BadRequest.
 func (r *Request) CheckBundle(ctx context.Context, today Today) (*dossier.Report, error) {
 	r = new(*r)
@@ -46,7 +47,7 @@ func (r *Request) CheckBundle(ctx context.Context, today Today) (*dossier.Report
 		return nil, err
 	}
 	if b.Below != nil && r.Policy != "" && len(b.Below.Steps) > 1 {
-		b.NotProven = append(b.NotProven, "that the steps which made its inputs meet the policy: gavel verify FILE applies it to every step")
+		b.NotProven = append(b.NotProven, "that the steps which made the build's inputs meet the policy: run gavel verify FILE to apply the policy to every step")
 	}
 	if r.Strict && b.Verified() && !b.Confirmed() {
 		b.Failures = append(b.Failures, "--strict: "+b.Assurance.Lacks)
@@ -82,7 +83,7 @@ func (r *Request) checkBelow(ctx context.Context, b *Bundle, today Today) error 
 			b.unseen(lacking)
 		default:
 			o, err := r.optionsBelow(dir)
-			if o.lenient = true; err == nil { // a saved graph omits failed steps, so treat the farm's graph alike
+			if o.lenient = true; err == nil { // tolerate failed steps in the farm's graph, because a saved graph would omit them
 				b.follow(p, "the farm", o)
 			}
 			return err
@@ -109,7 +110,7 @@ func (r *Request) checkBelow(ctx context.Context, b *Bundle, today Today) error 
 // optionsBelow returns the options for earlier steps: the reader's trust settings, and the bundle check's status list.
 func (r *Request) optionsBelow(dir string) (Options, error) {
 	asked := r.Request
-	asked.File, asked.Key = os.DevNull, "" // the file may be a pipe that was already read; the key is only for the bundle
+	asked.File, asked.Key = os.DevNull, "" // File may be a pipe that was already read, and Key applies only to the bundle
 	d, err := asked.Demands()
 	if err != nil {
 		return Options{}, err

@@ -20,7 +20,7 @@ import (
 
 // Options says whom the reader trusts and what the reader requires. The zero value trusts the farm that the proof names.
 type Options struct {
-	Trust   dossier.Trust // if it has no genesis, the proof's genesis is used; Key is ignored
+	Trust   dossier.Trust // if Trust has no genesis, the proof's genesis is used; Trust.Key is ignored
 	Cluster *build.ID
 	// StatusLists are status lists from outside the proof. The check uses the newest of these and the proof's own list.
 	StatusLists [][]byte
@@ -29,20 +29,19 @@ type Options struct {
 	Checkout    *Checkout
 	// Known lists the farms that the reader uses. Unlike Cluster, it does not make the check fail for another farm.
 	Known []build.ID
-	// Strict adds a failure if Report.Lacks is set, or if the reader has not named the farm.
+	// Strict fails the check if the report names a shortfall in Report.Lacks, or if the reader has not said which farm to trust.
 	Strict bool
-	// AllowUnexplained reports unexplained inputs, but does not fail for them. Outputs of faulty steps still fail.
+	// AllowUnexplained lists inputs of unknown origin without failing the check. An input that a faulty step made still fails it.
 	AllowUnexplained bool
-	// Tag, unless empty, requires that a CI job of the policy's workflow built or fetched the file in a run for this tag.
-	// Checkout must then hold the tag's commit.
+	// Tag is an optional Git tag. If it is set, a CI job must have built or fetched the file while it ran the policy's workflow
+	// for this tag. Checkout must then hold the tag's commit.
 	Tag string
 
 	shared  bool           // allow the proof to contain steps of other files too
-	lenient bool           // an input counts as unexplained if its command failed or does not reproduce
-	pins    *policy.Policy // if Policy is nil, only the pins of this policy are applied
+	lenient bool           // treat an input as unexplained, not as faulty, if the command that made it failed or is not reproducible
+	pins    *policy.Policy // used if Policy is nil; only its pinned inputs apply
 }
 
-// inquiry is the state of one check.
 type inquiry struct {
 	Options
 	proof  *lineage.Proof
@@ -51,7 +50,7 @@ type inquiry struct {
 	graph  *graph
 	builds map[build.ID]*dossier.Build
 
-	answered    bool // a release's CI job is responsible for the build tool's inputs
+	answered    bool // a release's CI job was verified, and vouches for the inputs that the build tool wrote or fetched
 	untraceable bool // the check failed so early that Trace returns no graph
 	unmade      bool // the only failure is that no step made the file
 }
@@ -134,8 +133,8 @@ func (q *inquiry) finish() *Report {
 		q.hold(steps, inputs)
 	}
 	if r := q.report; q.proof.Release != nil && r.Release == nil {
-		if r.InRelease = true; !r.Farm.Named { // anybody can make such a proof for any repository
-			r.lack("not checked as a release", "only the proof says which farm and which commands made the file")
+		if r.InRelease = true; !r.Farm.Named { // without a named farm, anybody could have made this proof, for any repository
+			r.lack("not checked as a release", "nothing outside the proof confirms which farm and which commands made the file")
 		}
 	}
 	if q.Strict {
@@ -154,8 +153,8 @@ func (q *inquiry) demandStrict() {
 	for _, lacks := range r.alsoLacks {
 		r.fail("--strict: %s", lacks)
 	}
-	if !r.Farm.Named && q.Policy == nil { // with a policy, the method hold reports this failure
-		r.fail("--strict: only the proof says which farm it is from, and anybody can start a farm. Name the farm that you trust with --cluster ID or --genesis FILE")
+	if !r.Farm.Named && q.Policy == nil { // with a policy, q.hold reports this failure
+		r.fail("--strict: nothing outside the proof confirms which farm it is from, and anybody can start a farm. Name the farm that you trust with --cluster ID or --genesis FILE")
 	}
 }
 
@@ -208,7 +207,7 @@ func (q *inquiry) openBuilds() {
 	q.builds = map[build.ID]*dossier.Build{}
 	for i, b := range checkBuilds(q.farm, q.proof.Builds) {
 		id := q.proof.Builds[i].ID
-		if q.builds[id] = b; b != nil && len(q.report.Failures) < maxBriefFailures { // timing decides which later builds were checked
+		if q.builds[id] = b; b != nil && len(q.report.Failures) < maxBriefFailures { // beyond this limit, checkBuilds skips builds unpredictably
 			for _, failure := range b.Report.Failures {
 				q.report.fail("build %x: %s", id[:6], failure)
 			}
@@ -309,13 +308,13 @@ func (q *inquiry) refuseClaims(r *lineage.Release) {
 	}
 }
 
-// endsOf reports whether a build's list of exit statuses has the digest of the build's first output.
+// endsOf reports whether the SHA-256 of a build's list of exit statuses equals the digest of the build's first output.
 func endsOf(b *lineage.Build) bool {
 	var m build.Manifest
 	return wire.Decode(b.Manifest, &m) == nil && len(m.Outputs) > 0 && m.Outputs[0].Digest == sha256.Sum256(b.Ends)
 }
 
-// hold applies the policy to every step, and to the build tool's inputs.
+// hold applies the policy to every step, and to the inputs that the build tool wrote or fetched itself.
 func (q *inquiry) hold(steps []*step, inputs []*input) {
 	r, p := q.report, q.Policy
 	if !q.Trust.Pinned && !p.NamesFarm() {
@@ -339,7 +338,7 @@ func (q *inquiry) hold(steps []*step, inputs []*input) {
 	for _, in := range inputs {
 		if sum := in.digest(); in.class == classTool && !p.AllowsToolInput(in.path, sum) && !refused[identity{sum, in.path}] {
 			refused[identity{sum, in.path}] = true
-			v := policy.Violation{Rule: "tool_inputs", Why: fmt.Sprintf("the build tool's input %s is not in the list. %s", quoted(in.path), in.pin())}
+			v := policy.Violation{Rule: "tool_inputs", Why: fmt.Sprintf("the build tool's input %s is not in the list of allowed inputs. %s", quoted(in.path), in.pin())}
 			r.Violations = append(r.Violations, Violation{Violation: v, Step: in.by.id()})
 			r.fail("step %s breaks the policy's %s", in.by.name(), v)
 		}
