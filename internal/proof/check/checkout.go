@@ -18,19 +18,19 @@ import (
 type Checkout struct {
 	Commit string // in hex
 
-	dir   string // the directory that the reader named, relative to the top of the repository
+	dir   string // the directory that the user gave, relative to the repository's root
 	files map[string]committed
 	paths map[identity][]string
 
-	// read returns a file of the commit, or nil. deriveGit returns the small .git that gavel adds to an uploaded
-	// directory. Both functions are nil without a clone.
+	// The function read returns a file of the commit, or nil. deriveGit recomputes the minimal .git that gavel adds to an
+	// uploaded directory. Both functions are nil without a clone.
 	read      func(name string) []byte
 	deriveGit func(dir string, u *upload) (smallGit, error)
 	ignores   map[string]ignore.Patterns // caches the ignore patterns of each directory
 	jobs      []string                   // a cache of the commit's gavel.toml files, in lower case
 }
 
-// committed is a file of a commit. written is the file's digest in a work tree if Git converts the file, or else zero.
+// committed is a file of a commit. If Git converts the file on checkout, `written` is the converted file's digest.
 type committed struct {
 	sum, written lineage.Sum
 	target       string
@@ -49,8 +49,8 @@ func newCheckout(commit, dir string, files map[string]committed) *Checkout {
 	return c
 }
 
-// fetches reports whether a gavel.toml of the commit names a file to fetch by this digest. The requester's own list of
-// packages is not trusted, because a requester could use it to add any file to the sources.
+// fetches reports whether a gavel.toml in the commit lists a download with this digest. The requester's own list of packages
+// is not trusted, because a requester could use it to add any file to the sources.
 func (c *Checkout) fetches(sum lineage.Sum) bool {
 	if c.jobs == nil && c.read != nil {
 		c.jobs = []string{}
@@ -65,8 +65,8 @@ func (c *Checkout) fetches(sum lineage.Sum) bool {
 	return slices.ContainsFunc(c.jobs, func(text string) bool { return strings.Contains(text, named) })
 }
 
-// Has reports whether an input is a file in any directory of the commit, or in a .git at this commit. No step needs to
-// have made such an input.
+// Has reports whether the input f needs no step to explain it. That is so if f is a file in any directory of the commit, or
+// a file in .git. A .git/HEAD must name this commit.
 func (c *Checkout) Has(f lineage.File) bool {
 	name := strings.TrimPrefix(f.Path, attest.SourceDir+"/")
 	if rest, ok := strings.CutPrefix(name, ".git/"); ok {
@@ -81,15 +81,15 @@ func (c *Checkout) Has(f lineage.File) bool {
 // head returns the digest of the file HEAD in the .git that gavel adds to an upload.
 func (c *Checkout) head() lineage.Sum { return sha256.Sum256([]byte(c.Commit + "\n")) }
 
-// above reports whether the path `own` consists of a directory followed by name, and returns that directory.
+// above reports whether the path `own` has the form DIR/name or equals name. It returns the part before name.
 func above(own, name string) (dir string, ok bool) {
 	dir, ok = strings.CutSuffix(own, name)
 	return dir, ok && (dir == "" || dir[len(dir)-1] == '/')
 }
 
-// locate finds the commit's directory that a tree was built from, and returns it as prefix. No record names that
-// directory, so locate takes the one with the most matching inputs. The reader's directory wins a tie. top is the
-// directory's path among the inputs, because a client may put the repository at or above a step's working directory.
+// locate finds the commit's directory that t's inputs came from, and returns it as prefix. No record names that directory,
+// so locate picks the one with the most matching inputs, and c.dir in a tie. The result top is the same directory's path in
+// the input root. It is needed because a client may put the repository at or above a step's working directory.
 func (c *Checkout) locate(t *tree) (top, prefix string) {
 	type choice struct{ top, prefix string }
 	votes := map[choice]int{}
@@ -123,7 +123,7 @@ func (c *Checkout) compare(name string, id identity) (_ class, executable bool) 
 	f, ok := c.files[name]
 	switch {
 	case ok && id.target == "" && f.sum == id.sum, ok && id.target != "" && f.target == id.target:
-		return classSource, f.executable // a clone without symbolic links has the target's text in a file
+		return classSource, f.executable // without symlink support, Git writes a link as a file that holds the target path
 	case id.target == "" && (!ok || f.target != ""):
 		if to, leads := c.follow(name); leads {
 			f, ok = to, true

@@ -25,7 +25,7 @@ type upload struct {
 	git   map[string]lineage.Sum // the files in a .git
 }
 
-// smallGit is the .git that gavel writes into an upload, as recomputed from the reader's clone.
+// smallGit is the minimal .git that gavel writes into an upload, recomputed from the user's clone.
 type smallGit struct {
 	files        map[string]lineage.Sum
 	lacks        []string // the clone's tags that the upload lacks
@@ -34,7 +34,7 @@ type smallGit struct {
 
 func inGit(name string) bool { return strings.Contains("/"+name+"/", "/.git/") }
 
-// derived reports whether an input is a file of a small .git, and matches the file recomputed from the clone.
+// derived reports whether an input is a file of gavel's minimal .git, and equals the file recomputed from the clone.
 func (in *input) derived() bool {
 	name, ok := in.sourcePath()
 	sum, known := in.tree.git.files[name]
@@ -66,7 +66,7 @@ func (t *tree) upload() *upload {
 	return u
 }
 
-// place finds each tree's directory in the commit. If a tree has a small .git, place recomputes that from the clone.
+// place finds each tree's directory in the commit. It also recomputes a tree's .git from the clone, for comparison.
 func (g *graph) place(c *Checkout) (err error) {
 	if c == nil {
 		return nil
@@ -94,7 +94,7 @@ func (g *graph) place(c *Checkout) (err error) {
 
 // refuseGit adds a failure for the files in a .git that do not match the clone.
 func (q *inquiry) refuseGit(files []*input) {
-	first, why := files[0], "It is a clone's own .git: build again with gavel run or gavel submit --git, which replace it with a minimal .git"
+	first, why := files[0], "The build's inputs include a full .git: build again with gavel run or gavel submit --git, which replace it with a minimal .git"
 	small := slices.ContainsFunc(first.tree.inputs, func(in *input) bool { return strings.HasSuffix(in.path, ".git/refs/.keep") })
 	if head := slices.IndexFunc(files, func(in *input) bool { return path.Base(in.path) == "HEAD" }); small && head >= 0 {
 		first, why = files[head], "The build had another commit checked out"
@@ -110,7 +110,7 @@ func (q *inquiry) checkCommit(file *content, steps []*step) {
 	r := q.report
 	r.Commit = cmp.Or(q.proof.Commit, file.needs[0].step.commit())
 	if q.Checkout == nil {
-		steps = []*step{file.needs[0].step} // other steps may come from other repositories
+		steps = []*step{file.needs[0].step} // check only the last step: the others may come from other repositories
 	} else if r.Commit, r.Compared = cmp.Or(r.Commit, q.Checkout.Commit), true; r.Commit != q.Checkout.Commit {
 		r.fail("the checkout has commit %s, but the proof is for commit %s: check out the proof's commit", q.Checkout.Commit, r.Commit)
 	}
@@ -121,13 +121,12 @@ func (q *inquiry) checkCommit(file *content, steps []*step) {
 	}
 }
 
-// commit returns the commit that a step's action names, or "".
 func (s *step) commit() string {
 	_, commit, _ := attest.ParseSource(s.recipe.Source) // most steps name no commit
 	return commit
 }
 
-// checkLeftOut lists the commit's files that were not an input of any step. It fails if a whole-directory upload lacks one.
+// checkLeftOut lists the commit's files that no step had as input. It is a failure if a whole-directory upload lacks one.
 func (q *inquiry) checkLeftOut(steps []*step, inputs []*input) {
 	r, c := q.report, q.Checkout
 	if c == nil {
@@ -135,7 +134,7 @@ func (q *inquiry) checkLeftOut(steps []*step, inputs []*input) {
 	}
 	had := map[string]bool{}
 	for _, in := range inputs {
-		if in.class == classSource || in.class == classRewritten || in.class == classDiffers { // classDiffers is reported elsewhere
+		if in.class == classSource || in.class == classRewritten || in.class == classDiffers { // a file that differs has its own failure
 			had[in.pathIn(c)] = true
 		}
 	}
@@ -171,7 +170,7 @@ func (c *Checkout) lacking(t *tree) (paths []string) {
 		if _, has := u.sizes[name]; has || !below {
 			continue
 		}
-		leadsOut := f.target != "" && (path.IsAbs(f.target) || strings.HasPrefix(path.Join(path.Dir(name), f.target)+"/", "../")) // uploads omit such links
+		leadsOut := f.target != "" && (path.IsAbs(f.target) || strings.HasPrefix(path.Join(path.Dir(name), f.target)+"/", "../")) // an upload omits links that point outside it
 		if !leadsOut && !c.ignored(t.prefix, name) {
 			paths = append(paths, quoted(own))
 		}

@@ -1,6 +1,8 @@
-// Package check verifies the proof of a file. It checks each build's evidence, that each action belongs to its result,
-// and where every input came from. Use Proof or Request.Check for a proof, and Given or Request.CheckBundle for a
-// bundle. The package contacts no farm, and only Request and OpenCheckout read files or the clock. It links an input to
-// a step only by their equal digests, never by the proof's claim. It checks every step that the file depends on, so a
-// proof cannot hide a weak step behind a strong one.
+// Package check verifies the proof of a file. It checks each build's evidence, that each action belongs to its result, and
+// where every input came from. Call [Proof] or [Request.Check] for a proof, and [Given] or [Request.CheckBundle] for a
+// bundle.
+//
+// The package contacts no farm. Only Request and OpenCheckout read files or the clock. An input counts as a step's output
+// only if the digests are equal, whatever the proof claims. Every step that the file depends on is checked, so a proof
+// cannot hide a poorly verified step behind a well verified one.
 package check

@@ -16,8 +16,8 @@ import (
 	"gavel/verify/dossier"
 )
 
-// checkBuilds checks each build's evidence once, on all processors. It returns nil for a build that has only refuted steps
-// and no summary, because such steps explain nothing. After maxBriefFailures failures it may skip the other builds.
+// checkBuilds checks each build's evidence once, in parallel. A build's entry is nil if the build has no summary and only
+// refuted steps, because such steps explain no input. After maxBriefFailures failed builds, the rest may be skipped.
 func checkBuilds(farm *dossier.Farm, builds []lineage.Build) []*dossier.Build {
 	out := make([]*dossier.Build, len(builds))
 	var next, failed atomic.Int64
@@ -49,8 +49,8 @@ type binder struct {
 	unread error               // why the shift's actions cannot be read
 }
 
-// bind returns an error unless the build shows that the step's action produced the step's result. It also records in
-// the step how well the result was checked, and any fault.
+// bind returns an error unless the build's transcript shows that the action of s produced the result of s. It also stores in
+// s how well the result was checked, and the step's fault if there is one.
 func (b *binder) bind(s *step) error {
 	if len(s.action.Refuted) > 0 {
 		return b.blame(s)
@@ -60,7 +60,7 @@ func (b *binder) bind(s *step) error {
 		return err
 	}
 	for i := range t.Build.Attempts {
-		if a := &t.Build.Attempts[i]; t.Build.Has(a) { // the first such worker is the builder, unless the builder was outvoted
+		if a := &t.Build.Attempts[i]; t.Build.Has(a) { // the first worker with the delivered result: the builder, unless it was outvoted
 			s.worker = nameOf(t, a.Worker)
 			break
 		}
@@ -98,7 +98,6 @@ func gave(b *build.Build, a *build.Attempt, row int) bool {
 	return b.Has(a) || row != lineage.Alone && row < min(len(rows), len(a.Opening.Rows)) && a.Opening.Rows[row] == rows[row]
 }
 
-// ran checks that a step's action produced the step's result.
 func (b *binder) ran(s *step, record *build.Build) error {
 	var own bool
 	switch rows := record.DeliveredRows(); {
@@ -134,7 +133,7 @@ func (b *binder) readWhole(record *build.Build) (err error) {
 
 // blame records which worker produced a refuted result, if the worker's commitment or signature proves it.
 func (b *binder) blame(s *step) error {
-	s.fault = "the farm refuted this result, and the proof does not show which worker gave it"
+	s.fault = "the farm refuted this result, and the proof does not show which worker produced it"
 	if b.build == nil {
 		return nil
 	}

@@ -14,11 +14,11 @@ import (
 	"gavel/verify/policy"
 )
 
-// The graph has four kinds of nodes. A step needs its input root. A directory needs its subdirectories and its inputs.
-// An input needs its content, unless the input is a leaf: no step made it. A content needs one of the steps that made
-// it. Steps share the nodes of equal directories at equal paths, so a common tree of headers is checked only once.
+// The graph has four kinds of nodes: steps, directories, inputs (a file at a path) and contents (a file's bytes). A step
+// depends on its input root, and a directory on its entries. An input depends on its content, unless no step made the input;
+// such an input is a leaf. A content depends on any one of the steps that made it. Steps share the nodes of equal
+// directories at equal paths, so a common tree of headers is checked only once.
 
-// graph holds a proof's steps and their inputs.
 type graph struct {
 	proof    *lineage.Proof
 	blobs    lineage.Blobs
@@ -28,11 +28,10 @@ type graph struct {
 	listings map[lineage.Sum]*lineage.Directory
 	work     budget
 	usedBlob map[lineage.Sum]bool
-	shared   [2]*tree // one for other Remote Execution clients, and one for Bazel
+	shared   [2]*tree // the trees that steps share: [1] for Bazel, [0] for other Remote Execution clients
 	trees    []*tree
 }
 
-// step is an action of the proof.
 type step struct {
 	node
 	lineage.Step
@@ -40,12 +39,12 @@ type step struct {
 	result *build.Manifest // nil if the result cannot be read
 	recipe *lineage.Recipe // nil unless the file depends on the step
 	tree   *tree           // set together with recipe
-	called string          // caches the result of the method name
+	called string          // caches the result of step.name
 	needed bool
 	// broken says why the step's result or blobs cannot be read.
 	broken error
 
-	// These fields are set once the step's build is checked. A step with a fault does not explain its outputs.
+	// These fields are set once the step's build is checked. A step with a fault is not accepted as the origin of a file.
 	fault      string
 	worker     string
 	dissenters []string    // workers that got another result
@@ -67,7 +66,6 @@ type content struct {
 	faults    string // caches the result of cameFrom
 }
 
-// input is a file at one path.
 type input struct {
 	node
 	place
@@ -84,7 +82,8 @@ type place struct {
 	path string // a directory's path ends in a slash
 	identity
 	executable bool
-	// workspace is set for an input root in Bazel's sibling layout. Its entries get the paths of the usual layout.
+	// workspace is the workspace's directory if this is an input root with Bazel's sibling repository layout. The paths of its
+	// entries are then converted to Bazel's default layout.
 	workspace string
 }
 
@@ -98,7 +97,7 @@ type tree struct {
 	inputs   []*input
 	dirs     []string        // each ends in a slash
 	workDirs map[string]bool // the steps' working directories, and the directories above them
-	top      string          // the path among the inputs that corresponds to prefix in the commit
+	top      string          // top in the input root and prefix in the commit are the same directory
 	prefix   string
 	shared   bool
 	git      smallGit // the inputs' .git, as recomputed from the clone
@@ -136,7 +135,7 @@ func (g *graph) addBuild(b *lineage.Build) {
 	var rows []*build.Manifest
 	var errWhole error
 	whole := new(build.Manifest)
-	if slices.ContainsFunc(b.Actions, func(a lineage.Action) bool { return len(a.Refuted) == 0 }) { // a build with only refuted steps may have an unsigned manifest
+	if slices.ContainsFunc(b.Actions, func(a lineage.Action) bool { return len(a.Refuted) == 0 }) { // skip the manifest if all steps are refuted, because it may be unsigned
 		errWhole = wire.Decode(b.Manifest, whole)
 	}
 	errRows := errWhole
@@ -195,7 +194,7 @@ func (g *graph) load(s *step, found *[]*content) (err error) {
 	if err := g.use(s.action.Digest, r.Command.SHA256); err != nil {
 		return err
 	}
-	if err := g.work.spend((len(r.Argv) + len(r.Env) + len(r.Outputs) + len(r.Packages)) / 16); err != nil { // an argument, variable, output or package costs 1/16 of an entry
+	if err := g.work.spend((len(r.Argv) + len(r.Env) + len(r.Outputs) + len(r.Packages)) / 16); err != nil { // 16 arguments, variables, outputs or packages count as one directory entry
 		return err
 	}
 	s.tree = g.treeOf(s)
@@ -211,7 +210,7 @@ func (g *graph) load(s *step, found *[]*content) (err error) {
 	return err
 }
 
-// use marks blobs as used. It charges the budget for each blob that is parsed a second time.
+// use marks blobs as used. A blob that was already used is parsed again, so its size counts against g.work.
 func (g *graph) use(sums ...lineage.Sum) error {
 	again := 0
 	for _, sum := range sums {
@@ -282,7 +281,6 @@ func (g *graph) directory(at place, depth int, found *[]*content) (*node, error)
 	return n, nil
 }
 
-// entry returns the path of a directory's entry.
 func (at *place) entry(name string) string { return lineage.Usual(at.workspace, at.path+name) }
 
 func (g *graph) input(at place, sizeBytes int64, found *[]*content) *node {
@@ -307,7 +305,6 @@ func (id identity) digest() lineage.Sum {
 	return id.sum
 }
 
-// generated reports whether a path is in Bazel's output directory.
 func generated(path string) bool { return lineage.Generated(path) }
 
 // Narrow cuts a proof down to the steps, builds and blobs that one file depends on. It also drops the provenance of any
@@ -318,7 +315,7 @@ func Narrow(p *lineage.Proof, file lineage.Sum) *lineage.Proof {
 		out.Provenance = nil
 	}
 	g := newGraph(p).unfold(file)
-	if g.work.err != nil { // the later check reports the error
+	if g.work.err != nil { // keep all builds, so that checking the proof reports the error
 		out.Builds = p.Builds
 		return &out
 	}
@@ -327,7 +324,7 @@ func Narrow(p *lineage.Proof, file lineage.Sum) *lineage.Proof {
 		own := steps[:len(b.Actions)]
 		steps, b.Actions = steps[len(own):], nil
 		for _, s := range own {
-			if s.needed || s.broken != nil { // the later check reports a broken step
+			if s.needed || s.broken != nil { // keep a broken step, so that checking the proof reports it
 				b.Actions = append(b.Actions, *s.action)
 			}
 		}

@@ -9,7 +9,7 @@ import (
 	"strings"
 )
 
-// checkLeaves adds the inputs that no step made to the report. It adds a failure for each unexplained input.
+// checkLeaves lists in the report the inputs that no step made. It adds a failure for each input of unknown origin.
 func (q *inquiry) checkLeaves(inputs []*input) {
 	r := q.report
 	inputs = slices.DeleteFunc(slices.Clone(inputs), func(in *input) bool { return in.class == classMade || in.class == classPackage })
@@ -43,7 +43,7 @@ func (q *inquiry) checkLeaves(inputs []*input) {
 			list = &r.Empty
 		case in.class == classTool:
 			if list = &r.ToolInputs; !pinned && !q.answered && q.Checkout != nil && in.foreign() {
-				r.lack("an input is not explained", fmt.Sprintf("the input %s of step %s is from another repository, and nothing explains it. %s", quoted(in.path), in.by.name(), in.pin()))
+				r.lack("an input is not explained", fmt.Sprintf("the input %s of step %s is from another repository, and neither a step nor the commit explains it. %s", quoted(in.path), in.by.name(), in.pin()))
 			}
 		case pinned:
 			list = &r.Pinned
@@ -112,7 +112,6 @@ func (q *inquiry) fault(in *input) string {
 	return fmt.Sprintf("is unexplained: no step made it, so it was built outside the farm. %s", in.pin())
 }
 
-// cameFrom names the faulty steps that made a file.
 func cameFrom(c *content) string {
 	if c.faults != "" {
 		return c.faults

@@ -8,7 +8,8 @@ import (
 	"gavel/internal/proof/provenance"
 )
 
-// Job is the CI job that built the file or got it from a cache. The job's commit does not prove the file's sources.
+// Job is the CI job that built the file or got it from a cache. That the job ran for a commit does not prove that the file
+// was built from that commit.
 type Job struct {
 	*cirun.Run
 	Cached bool `json:"cached"` // the job got the file from a cache
@@ -16,7 +17,7 @@ type Job struct {
 	Logged bool `json:"logged"`
 }
 
-// checkProvenance compares the cluster's provenance of the file with the step that made it.
+// checkProvenance verifies the provenance that the cluster signed for the file. It must name a step that made the file.
 func (q *inquiry) checkProvenance(file *content) {
 	if len(q.proof.Provenance) == 0 {
 		return
@@ -61,7 +62,7 @@ func (j *Job) said(commit string) string {
 		text += ", according to the cluster's key alone"
 	}
 	if commit != "" && j.Commit != commit {
-		text += fmt.Sprintf(", which ran for ANOTHER commit than %.12s", commit)
+		text += fmt.Sprintf(", which ran for ANOTHER commit, not for %.12s", commit)
 	}
 	return text
 }

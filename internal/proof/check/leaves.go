@@ -17,7 +17,7 @@ const (
 	classSource                  // a file of the commit
 	classRewritten               // a file of the commit after Git's conversion (CRLF or LFS)
 	classPackage                 // a package from a lock file, or a file that a job of the commit fetches
-	classGit                     // a file of gavel's small .git that matches the clone
+	classGit                     // a file of gavel's minimal .git that matches the clone
 	classEmpty                   // an empty file, which needs no explanation
 	classUncompared              // possibly a source, but there is no checkout to compare with
 	classTool                    // a file that the build tool wrote, or fetched from a repository
@@ -56,8 +56,8 @@ func (g *graph) resolve(file *content, checkout *Checkout) (steps []*step, input
 	return steps, inputs
 }
 
-// adoptLinks gives a file below bazel-out/ the class of an equal input outside that directory. Bazel runs scripts
-// through such links. The report lists the original, so the link hides nothing.
+// adoptLinks gives an unexplained input below bazel-out/ the class of an equal input outside bazel-out/. Such an input is a
+// link to the other, as Bazel makes to run a script. This hides nothing, because the report lists the original.
 func adoptLinks(inputs []*input) {
 	originals := map[identity]class{}
 	for _, in := range inputs {
@@ -89,7 +89,7 @@ func (in *input) classify(checkout *Checkout) class {
 	return classMade
 }
 
-// unmade classifies an input that no step explains and that does not match a file of the commit.
+// unmade classifies an input as if no step had made it. The caller has found that it matches no file of the commit.
 func (in *input) unmade(checkout *Checkout) class {
 	switch {
 	case in.compare(checkout) == classDiffers:
@@ -148,7 +148,8 @@ func (t *tree) sourcePath(path string) (string, bool) {
 	return strings.CutPrefix(path, t.top)
 }
 
-// pathIn returns a source's path in the commit. A link below bazel-out/ keeps its own path if several files match.
+// pathIn returns a source's path in the commit. An input below bazel-out/ is looked up by its content, and keeps its own
+// path unless exactly one file of the commit matches.
 func (in *input) pathIn(checkout *Checkout) string {
 	name, _ := in.sourcePath()
 	if !generated(name) {
@@ -168,7 +169,7 @@ func (in *input) compare(checkout *Checkout) class {
 	case checkout == nil || !ok:
 		return classUnexplained
 	case generated(name) && len(checkout.paths[in.identity]) > 0 && in.sum != lineage.EmptySum:
-		return classSource // Bazel links headers, scripts and data to such paths
+		return classSource // Bazel puts links to headers, scripts and data below bazel-out/
 	}
 	c, executable := checkout.compare(in.tree.prefix+name, in.identity)
 	marked := in.tree.bazel && in.executable // Bazel marks all inputs as executable
@@ -188,7 +189,7 @@ var bazelWrites = []string{
 // bazelsOwn are the repositories that come with Bazel, or that Bazel generates to describe the machine.
 var bazelsOwn = []string{"bazel_tools", "local_config_cc", "local_config_platform", "local_config_sh", "local_config_xcode", "local_jdk"}
 
-// foreign reports whether a tool input is a file of an external repository outside bazelsOwn, or a link to such a file.
+// foreign reports whether an input is, or links to, a file of an external Bazel repository that is not in bazelsOwn.
 func (in *input) foreign() bool {
 	name, ok := repositoryOf(in.path)
 	if generated(in.path) && (in.target != "" || !strings.Contains(in.path, "/_virtual_includes/") && !strings.Contains(in.path, ".runfiles/")) {
@@ -221,7 +222,7 @@ func (in *input) fromTool(compared bool) bool {
 		return strings.HasPrefix(in.path, attest.DependenciesDir+"/") // the indexes that package managers read
 	case !generated(in.path):
 		return in.tree.bazel && strings.HasPrefix(in.path, lineage.External)
-	case strings.Contains(in.path, "/_virtual_includes/"): // links to headers; a checkout can explain the workspace's own
+	case strings.Contains(in.path, "/_virtual_includes/"): // links to headers; the workspace's own headers must match the checkout, if there is one
 		_, external := repositoryOf(in.path)
 		return !compared || external
 	}

@@ -4,10 +4,11 @@ const (
 	// maxEntries limits the total number of entries in all steps' directories. A directory counts once for each path at
 	// which it appears, so a small proof cannot expand to a huge graph.
 	maxEntries = 8_000_000
-	// freeEntries is the number of entries that every proof may have. Each byte of its compressed blobs allows one more. An
-	// entry takes about 700 bytes of memory. Honest proofs fit, because each real file adds a 32-byte incompressible digest.
+	// freeEntries is the number of directory entries that every proof may have. A proof may have one more entry for each byte
+	// of its compressed blobs. The limit bounds memory, since an entry takes about 700 bytes. Honest proofs stay below it,
+	// because each real file adds a 32-byte digest that cannot be compressed.
 	freeEntries = 250_000
-	// entryBytes is the number of bytes that count as one entry. It applies to paths, and to messages that are parsed twice.
+	// entryBytes is how many bytes of paths, or of messages that are parsed again, count as one directory entry.
 	entryBytes = 256
 	// maxUploads limits the steps whose inputs are compared with the whole commit, because each comparison runs git.
 	maxUploads = 1000

@@ -20,13 +20,13 @@ type Release struct {
 	Tag    string `json:"tag"`
 	Commit string `json:"commit"`
 	File   string `json:"file"`   // the path of the commit's gavel.toml
-	Recipe int    `json:"recipe"` // the version of the function that makes the actions
-	// Workflow is the path of the CI workflow file, if the reader trusts a workflow instead of a recipe. File is then empty.
+	Recipe int    `json:"recipe"` // the version of the rules that turn the commit's jobs into actions
+	// Workflow is the path of the CI workflow file, if the policy trusts a workflow instead of a recipe. File is then empty.
 	Workflow string `json:"workflow,omitempty"`
 	// Job is the job that made the file, and Output is the file's path in that job. Both are empty if no released job made it.
 	Job    string `json:"job,omitempty"`
 	Output string `json:"output,omitempty"`
-	// Path is the output's path in the release's folder. Renamed says that the reader's file has another path.
+	// Path is the output's path in the release's folder. Renamed is true if the checked file has a different path.
 	Path    string `json:"path,omitempty"`
 	Renamed bool   `json:"renamed,omitempty"`
 	// Files are the paths of all released files, if the whole folder was checked. Job is then empty.
@@ -41,14 +41,14 @@ type Release struct {
 	LeftOut []string `json:"left_out"`
 	// LFS are the files that are stored in Git LFS.
 	LFS []string `json:"lfs,omitempty"`
-	// Addresses are the commit's image addresses that the proof resolves to a pinned image.
+	// Addresses are the registry addresses in the commit, each with the pinned image that the proof shows it to resolve to.
 	Addresses []ImageAddress `json:"addresses,omitempty"`
 	// Farms lists the clusters whose proofs passed the check. It is empty unless the file is verified.
 	Farms []string `json:"farms,omitempty"`
 
-	Recoveries   []string `json:"-"` // the ids of the recoveries that the commit accepts, in hex
-	FarmByCommit bool     `json:"-"` // the farm was taken from the commit, because the reader named none
-	Source       string   `json:"-"` // git+URL@COMMIT if a CI job of that repository must have ordered the builds
+	Recoveries   []string `json:"-"` // the hex ids of the farm's disaster recoveries that the commit accepts
+	FarmByCommit bool     `json:"-"` // the farm was taken from the commit, because the user named none
+	Source       string   `json:"-"` // git+URL@COMMIT; set if the builds must have been ordered by a CI job of that repository
 }
 
 // Project returns the released project's directory in the commit, or ".".
@@ -76,7 +76,7 @@ func OfRelease(p *lineage.Proof, file lineage.Sum, about *Release, o Options) *R
 		return len(b.Actions) != 1 || b.Actions[0].Row != lineage.Alone || len(b.Actions[0].Refuted) > 0
 	}
 	if len(p.Builds) == 0 || len(p.Builds) > len(p.Release.Jobs) || slices.ContainsFunc(p.Builds, other) {
-		r.fail("a release's proof must have one whole build for each job, and nothing else")
+		r.fail("a release's proof must have exactly one build for each job, and no shifts or refuted results")
 	} else if q.openFarm(); r.Verified() {
 		q.checkEvidence()
 	}
@@ -103,7 +103,7 @@ func OfRelease(p *lineage.Proof, file lineage.Sum, about *Release, o Options) *R
 	return r
 }
 
-// newInquiry starts a check. The proof of a release is accepted for any of the release's outputs.
+// newInquiry starts a check. A release's proof covers all its outputs, so it is treated as a proof of the given file.
 func newInquiry(p *lineage.Proof, file lineage.Sum, o Options) *inquiry {
 	if p.Release != nil {
 		p, o.shared = new(*p), true
@@ -124,18 +124,18 @@ func (q *inquiry) readRecipes() {
 	}
 }
 
-// MadeBy selects the step whose command the report shows. Several jobs may have the same file as an output.
+// MadeBy makes the report show the command of build id. The caller must choose, because several jobs may output the file.
 func (r *Report) MadeBy(id build.ID) {
 	if at := slices.IndexFunc(r.Steps, func(s Step) bool { return s.Build == id }); at >= 0 {
 		r.last = &r.Steps[at]
 	}
 }
 
-// noteDissent records the workers that got a different result. place returns a step's name in the release.
+// noteDissent records the workers that got a different result. The function place names a step in the message.
 func (r *Report) noteDissent(place func(*Step) string) {
 	for i := range r.Steps {
 		if s := &r.Steps[i]; len(s.Dissenters) > 0 {
-			r.Release.Dissent = append(r.Release.Dissent, fmt.Sprintf("in %s, %s got another result, while %s got this one", place(s), shown(few(s.Dissenters, " and ")), count(s.Confirmations+1, "worker")))
+			r.Release.Dissent = append(r.Release.Dissent, fmt.Sprintf("in %s, %s got another result, while %s got the accepted result", place(s), shown(few(s.Dissenters, " and ")), count(s.Confirmations+1, "worker")))
 		}
 	}
 }

@@ -21,7 +21,7 @@ func (r *Report) OfTag(name string) string {
 	case !r.Verified():
 		return name + " as a release of " + tag
 	case x.Workflow != "":
-		name += fmt.Sprintf(" is from %s, as a job of the workflow %s built it", tag, x.Workflow)
+		name += fmt.Sprintf(" is from %s, built by a CI job of the workflow %s", tag, x.Workflow)
 	case x.Files != nil:
 		name += " is the whole release of " + tag
 	case x.Renamed:
@@ -72,7 +72,7 @@ func (r *Report) FewestMachines() Step {
 	return slices.MinFunc(r.Steps, func(a, b Step) int { return cmp.Or(a.Machines-b.Machines, a.Confirmations-b.Confirmations) })
 }
 
-// Machines says how many independent machines got the result of the step that FewestMachines returns.
+// Machines returns the text of the report's "machines" line, which describes the step with the fewest independent machines.
 func (r *Report) Machines() string {
 	s := r.FewestMachines()
 	workers := count(s.Confirmations+1, "worker") + " got the same bytes"

@@ -26,13 +26,13 @@ type Report struct {
 	Release *Release `json:"release,omitempty"`
 	// LeftOut lists the commit's files that were not an input of any step. It is empty unless Compared is true.
 	LeftOut []string `json:"left_out,omitempty"`
-	// Git lists the files of gavel's small .git, which match the clone. GitLacks lists the clone's tags that this .git lacks.
+	// Git lists the inputs in gavel's minimal .git, which match the clone. GitLacks lists the clone's tags missing there.
 	Git      []Leaf   `json:"git,omitempty"`
 	GitLacks []string `json:"git_lacks,omitempty"`
 	// Pinned lists the inputs that are accepted only because the policy pins them.
 	Pinned []Leaf `json:"pinned,omitempty"`
 
-	// Sources lists the inputs that match the commit's files. Without Compared, it lists the inputs that may be sources.
+	// Sources lists the inputs that match the commit's files. If Compared is false, it lists the inputs that may be sources.
 	// Rewritten counts the sources that have CRLF in place of LF, or that come from Git LFS.
 	Sources   []Leaf               `json:"sources"`
 	Rewritten int                  `json:"rewritten,omitempty"`
@@ -47,7 +47,7 @@ type Report struct {
 	// Steps are the steps that the file depends on. Each step comes after the steps that made its inputs.
 	Steps   []Step `json:"steps"`
 	Weakest *Step  `json:"weakest,omitempty"`
-	// Lacks says why the file does not pass --strict. It is empty if all steps were built again, and no input is in doubt.
+	// Lacks says why the file does not pass --strict. It is empty if all steps were reproduced and all inputs are explained.
 	Lacks string `json:"lacks,omitempty"`
 	Log   *Log   `json:"log,omitempty"`
 	Farm  *Farm  `json:"farm,omitempty"`
@@ -59,7 +59,7 @@ type Report struct {
 	Failures  []string `json:"failures"`
 	NotProven []string `json:"not_proven"`
 
-	// InRelease says that the file or its proof belongs to a release, and was not checked against that release's commit.
+	// InRelease is true if the file or its proof belongs to a release, but was not checked against that release's commit.
 	InRelease bool `json:"-"`
 
 	failedCommands int                      // how many of the failures say only that a command failed
@@ -67,7 +67,7 @@ type Report struct {
 	alsoLacks      []string                 // further reasons why --strict fails
 	last           *Step                    // the step that made the file
 	revokedKeys    map[string]*evidence.Key // the result of inquiry.revocations
-	otherHistory   bool                     // a small .git has different commits than the one recomputed from the clone
+	otherHistory   bool                     // the build's .git has different commits than the .git recomputed from the clone
 }
 
 // Leaf is an input that no step made. For a symbolic link, SHA256 is the digest of the target path.
@@ -90,7 +90,8 @@ type Step struct {
 	Environment  []string `json:"environment"`         // NAME=VALUE
 	Directory    string   `json:"directory,omitempty"` // the command's working directory
 	Outputs      []string `json:"outputs"`             // the output paths that the action declares
-	// Account ordered the step, and so chose its command. Only the farm vouches for the name. AccountID comes from the key.
+	// Account names the account that ordered the step and so chose its command. Only the farm vouches for that name. AccountID
+	// is derived from the account's key.
 	Account       string `json:"account"`
 	AccountID     string `json:"account_id"`
 	Worker        string `json:"worker"`
@@ -117,9 +118,10 @@ type Log struct {
 type Farm struct {
 	Name      string `json:"name"`
 	Cluster   string `json:"cluster"`
-	Named     bool   `json:"named"` // the reader named the farm; otherwise only the proof names it
+	Named     bool   `json:"named"` // the user named the farm; otherwise only the proof names it
 	Simulated bool   `json:"simulated"`
-	// Recovery is the id of the farm's newest recovery, which the reader has accepted. Records after KeptUntil may be lost.
+	// Recovery is the id of the farm's newest disaster recovery, which the user has accepted. The farm may have lost the
+	// records made after KeptUntil.
 	Recovery  string    `json:"recovery,omitempty"`
 	KeptUntil time.Time `json:"kept_until,omitzero"`
 }
@@ -140,7 +142,7 @@ func newReport(file lineage.Sum) *Report {
 // Verified reports whether there are no failures. A verified file may still have steps that no other machine rebuilt.
 func (r *Report) Verified() bool { return len(r.Failures) == 0 }
 
-// OfFailedBuild reports whether the record is genuine, and its only fault is that a command failed.
+// OfFailedBuild reports whether the evidence is genuine, and verification failed only because a command failed.
 func (r *Report) OfFailedBuild() bool { return !r.Verified() && r.failedCommands == len(r.Failures) }
 
 // Confirmed reports whether the file is verified, and other machines reproduced each of its steps.
@@ -159,7 +161,6 @@ func (r *Report) lack(brief, sentence string) {
 	}
 }
 
-// id returns the step's id, in the form BUILD or BUILD/ROW.
 func (s *step) id() string { return s.idOf(len(s.Build)) }
 
 func (s *step) idOf(bytes int) string {
@@ -214,7 +215,7 @@ func (r *Report) describeSteps(steps []*step, last *step) {
 	}
 }
 
-// strength ranks results. It is 0 for a result that --strict refuses.
+// strength ranks a result by its number of confirmations. It returns 0 for a result that --strict refuses.
 func strength(a assurance.Assurance) int {
 	if a.Meets(assurance.Strict()) != nil {
 		return 0
@@ -251,25 +252,25 @@ func (q *inquiry) remark() {
 	}
 	say(r.byRecipe(), "that your clone and its tag are the project's: clone from an address that you trust")
 	say(q.answered, "that the workflow is trustworthy: its CI job chose the commands, and wrote or fetched the build tool's inputs")
-	say(r.Release == nil, "that the commands and their variables are the project's: "+r.accounts()+" chose them, and a command can hold any bytes")
+	say(r.Release == nil, "that the commands and their variables are the project's: "+r.accounts()+" chose them, and a command can itself write any bytes to the output")
 	say(len(r.LeftOut) > 0, "that the build needed none of the commit's files that were left out")
 	say(len(r.Git) > 0, "that your clone's tags are the project's: a build can take its version from them")
 	say(len(r.GitLacks) > 0, "that git describe gave the same version in the build as in your clone: the build's .git lacks your clone's tags "+few(r.GitLacks, ", "))
 	say(r.otherHistory, "that git describe counted the same commits in the build as in your clone: the build's .git has another part of the history")
 	say(len(r.Pinned) > 0, "the contents of the inputs that your policy pins")
 	say(!r.Compared && len(r.Sources) > 0, "where the sources came from: give a clone with --source")
-	say(len(r.ToolInputs) > 0, "the contents of the build tool's own inputs: a policy can pin them by digest")
+	say(len(r.ToolInputs) > 0, "the contents of inputs that the build tool wrote or fetched itself: a policy can pin them by digest")
 	say(len(r.Packages) > 0 && !r.byRecipe(), "that each package file is genuine: only the requester's lock file says so")
-	say(r.OwnTools, "which tools built it: a step had no image and used the workers' own tools, which no digest covers")
-	say(!r.Farm.Named, "that the genesis belongs to the farm you mean: compare its cluster with the id that you know")
+	say(r.OwnTools, "which tools built the file: a step had no image and used the workers' own tools, which no digest covers")
+	say(!r.Farm.Named, "that the genesis belongs to the farm you mean: compare its cluster id with the id that you know for that farm")
 	say(true, "that no step was withdrawn and no key revoked after the date of the status list: give a recent one with --status")
-	say(r.Farm.Recovery != "", "that the farm lost nothing, such as a withdrawal: "+r.accepts()+" recovery "+r.Farm.Recovery)
-	say(r.byRecipe(), "that the farm is honest: gavel rebuild builds the release on your machine")
+	say(r.Farm.Recovery != "", "that the farm lost no record, such as a result's withdrawal, when it was recovered: "+r.accepts()+" recovery "+r.Farm.Recovery)
+	say(r.byRecipe(), "that the farm is honest: to check without the farm, run gavel rebuild, which builds the release on your machine")
 	say(r.byRecipe(), "that the commit, its packages and its image are harmless: review them")
-	say(!r.byRecipe(), "that the parties are independent of each other: only the farm says who owns them")
+	say(!r.byRecipe(), "that the parties are independent of each other: only the farm says who owns the workers")
 	say(!r.byRecipe(), "that the file is harmless: a build that others reproduced can still contain harmful code")
 	if r.byRecipe() && len(q.Trust.Witnesses) == 0 && q.Trust.AsOf.IsZero() {
-		return // without witnesses or a date, the builds' own caveats add nothing to the lines above
+		return // each build's own NotProven lines add something only if the user gave witnesses or a date
 	}
 	said := map[string]bool{}
 	for _, s := range r.Steps {

@@ -22,11 +22,11 @@ import (
 
 // Request holds the command-line options of a check.
 type Request struct {
-	dossier.Request // its Bundle, Key, With and Alone are only for CheckBundle
-	// Proof is the path of a proof. Gathered, if set, is used instead.
+	dossier.Request // its fields Bundle, Key, With and Alone are used only by CheckBundle
+	// Proof is the path of a proof file. Gathered is a proof fetched from a farm; if it is set, Proof is ignored.
 	Proof    string
 	Gathered *lineage.Proof
-	// Build, unless zero, is the build that must contain the last step of a proof that is gathered from a farm.
+	// Build applies when the proof is fetched from a farm. If it is not zero, the proof's last step must be in this build.
 	Build [32]byte
 	// WithdrawnBy names the challenge that withdrew the bundle's result, if the farm reports one. Only CheckBundle uses it.
 	WithdrawnBy string

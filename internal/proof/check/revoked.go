@@ -10,12 +10,13 @@ import (
 	"gavel/verify/policy"
 )
 
-// A signature made before its key was revoked stays valid (PROTOCOL 5.1), so the report on a file only names such a
-// worker. A release is stricter, because a key may have been stolen long before its revocation. A release fails if the
-// builder's key is revoked, and a validator with a revoked key does not count.
+// A signature made before its key was revoked stays valid (PROTOCOL 5.1). So an ordinary file still passes if a worker's key
+// was revoked later, and the report just names the worker. A release is checked more strictly, because a key may have been
+// stolen long before its revocation. It fails if the builder's key is revoked, and a validator with a revoked key does not
+// count.
 
-// revocations returns the keys that were revoked up to the time Trust.AsOf, indexed by the key in hex. The predecessors
-// of a revoked key count too, because a thief can replace a stolen key, and only the current key can be revoked.
+// revocations returns the keys that were revoked up to the time Trust.AsOf, indexed by the key in hex. The keys that a
+// revoked key replaced are included, because a thief can rotate a stolen key, and only the current key can be revoked.
 func (q *inquiry) revocations() map[string]*evidence.Key {
 	revoked := map[string]*evidence.Key{}
 	for _, e := range slices.Backward(q.farm.Status.Events) {
@@ -31,7 +32,8 @@ func (q *inquiry) revocations() map[string]*evidence.Key {
 	return revoked
 }
 
-// weighRevoked reports the workers with revoked keys that got a step's result. For a release, it also discounts them.
+// weighRevoked adds a note for each worker that got a step's result and whose key was revoked. In a release, such a worker
+// no longer counts as confirming the result.
 func (q *inquiry) weighRevoked() {
 	revoked, said := q.revocations(), map[string]bool{}
 	q.report.revokedKeys = revoked

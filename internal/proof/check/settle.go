@@ -2,11 +2,11 @@ package check
 
 import "slices"
 
-// node is a step, a directory, an input or a content. A node is settled once all nodes that it needs are settled. So a
-// step explains a file only if the step's own inputs are already explained.
+// node is a step, a directory, an input or a content. A node is called settled (resolved) once all its dependencies are. So
+// a step is accepted as a file's origin only after the origins of its own inputs are known.
 type node struct {
 	needs    []*node
-	either   bool // the node is settled as soon as one of its needs is
+	either   bool // one settled dependency is enough to settle this node
 	hasFiles bool // for a directory: it contains a file at some depth
 	step     *step
 	input    *input
@@ -20,11 +20,11 @@ type node struct {
 	stacked    bool
 }
 
-// settle visits every node that root needs, and returns the nodes in the order in which they were settled. If inputs form a
-// cycle, settle passes them to the function cycle. That function must return at least one input to treat as a leaf.
+// settle visits every node that root depends on, and returns the nodes in the order in which they were settled. If inputs
+// form a cycle, settle passes them to the callback `cycle`, which must return at least one input to treat as a leaf.
 //
-// settle finds the strongly connected components with Tarjan's algorithm, dependencies first. It does not recurse,
-// because a browser's stack is short and a chain of steps may be long.
+// settle finds the strongly connected components with Tarjan's algorithm, dependencies first. It does not recurse, because
+// it also runs in browsers, whose stack is small, and a chain of steps may be long.
 func settle(root *node, cycle func(waiting []*input) []*input) (order []*node) {
 	type frame struct {
 		*node
@@ -69,7 +69,8 @@ func settle(root *node, cycle func(waiting []*input) []*input) (order []*node) {
 	return order
 }
 
-// settleComponent settles the nodes of one component, and appends them to order. All needs outside it must be settled.
+// settleComponent settles one strongly connected component, and appends its nodes to order. The component's dependencies
+// must already be settled.
 func settleComponent(nodes, order []*node, cycle func([]*input) []*input) []*node {
 	next := len(order)
 	release := func(n *node) {
@@ -104,7 +105,7 @@ func settleComponent(nodes, order []*node, cycle func([]*input) []*input) []*nod
 				waiting = append(waiting, n.input)
 			}
 		}
-		if len(waiting) == 0 { // every cycle contains an input, so no cycle is left
+		if len(waiting) == 0 { // no input is waiting, so no cycle is left: every cycle contains an input
 			return order
 		}
 		for _, in := range cycle(waiting) {

@@ -26,11 +26,11 @@ func (r *Report) Headline() string {
 	return "genuine, but " + r.doubt
 }
 
-// Brief returns the first lines of a report, and the first failures. It omits lines that need valid evidence.
+// Brief returns a report's summary and its first failures. If the evidence is bad, it omits the lines about the steps.
 func (r *Report) Brief(name string) string {
 	var b strings.Builder
 	if r.SHA256 == "" {
-		fmt.Fprintf(&b, "%s: %s\n", r.Headline(), shown(name)) // a folder has no digest
+		fmt.Fprintf(&b, "%s: %s\n", r.Headline(), shown(name)) // a release's folder has no digest
 	} else {
 		fmt.Fprintf(&b, "%s: %s (sha256:%s)\n", r.Headline(), shown(name), r.SHA256)
 	}
@@ -119,7 +119,7 @@ func (r *Report) work() string {
 	}
 	line := fmt.Sprintf("%d, whose commands %s chose; the weakest is %s, %s", len(r.Steps), r.accounts(), r.Weakest.name, r.Weakest.checked())
 	if r.byRecipe() && r.Verified() {
-		line = fmt.Sprintf("%d, whose commands the commit chose and %s ordered", len(r.Steps), cmp.Or(r.Release.CIJob, r.accounts()))
+		line = fmt.Sprintf("%d, whose commands come from the commit, ordered by %s", len(r.Steps), cmp.Or(r.Release.CIJob, r.accounts()))
 	} else if r.byRecipe() {
 		line = fmt.Sprintf("%d, which %s ordered", len(r.Steps), r.accounts())
 	}
@@ -154,7 +154,6 @@ func (r *Report) accounts() string {
 
 func (s *Step) account() string { return fmt.Sprintf("%s (%.12s)", quoted(s.Account), s.AccountID) }
 
-// command returns the full command line, with its directory and its variables.
 func (s *Step) command() string {
 	var words []string
 	if s.Directory != "" {
@@ -216,7 +215,7 @@ func (r *Report) logged() string {
 	return line + "; withdrawals are known up to " + l.StatusAt.Format(time.RFC3339)
 }
 
-// accepts returns the words that say who has accepted the farm's recovery.
+// accepts returns "the commit accepts" or "you accept", for a message about the farm's recovery.
 func (r *Report) accepts() string {
 	if r.Release != nil && slices.Contains(r.Release.Recoveries, r.Farm.Recovery) {
 		return "the commit accepts"
@@ -265,7 +264,7 @@ func (r *Report) String() string {
 	return b.String()
 }
 
-// describe returns a step's line. For a release it says "workers", because there "machines" means independent machines.
+// describe returns a step's line. A release's report says "workers", because it keeps "machines" for independent ones.
 func (s *Step) describe(ofRelease bool) string {
 	checked := s.checked()
 	if ofRelease && strength(s.Assurance) > 0 {

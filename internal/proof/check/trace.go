@@ -8,7 +8,7 @@ import (
 	"gavel/raftfsm/build"
 )
 
-// Fault says why a step does not explain its outputs.
+// Fault says why a step is not accepted as the origin of its outputs.
 type Fault string
 
 // The possible faults. A good step has the empty Fault.
@@ -17,7 +17,7 @@ const (
 	FaultRefuted    Fault = "refuted"          // a worker gave this result, and the farm delivered another
 	FaultWithdrawn  Fault = "withdrawn"        // a challenge found another result
 	FaultUnrepeated Fault = "not reproducible" // machines got different results
-	FaultDisowned   Fault = "not accepted"     // the farm's summary says FAILED for another reason
+	FaultDisowned   Fault = "not accepted"     // the build's signed summary says FAILED for any other reason
 )
 
 // Graph holds the data for drawing a proof. All its texts are escaped, as in a report.
@@ -30,7 +30,7 @@ type Graph struct {
 	Leaves []string
 }
 
-// Node is a step of a graph.
+// Node is a step in a Graph.
 type Node struct {
 	Build   string `json:"build"` // in hex
 	Row     int    `json:"row"`
@@ -38,10 +38,10 @@ type Node struct {
 	Command string `json:"command"`
 	Fault   Fault  `json:"fault,omitempty"`
 	Why     string `json:"why,omitempty"` // the fault as a sentence
-	// Workers lists the workers that got the result, the builder first. Rejected lists those whose different result lost.
+	// Workers lists the workers that got the result, the builder first. Rejected lists those whose result was rejected.
 	Workers  []string `json:"workers,omitempty"`
 	Rejected []string `json:"rejected,omitempty"`
-	// Reproduced counts the parties besides the first that got the result.
+	// Reproduced is how many other independent parties got the same result.
 	Reproduced int `json:"reproduced"`
 	// Needs lists the indexes of the nodes that made this step's inputs. Leaves counts the inputs that no step made.
 	Needs  []int `json:"needs,omitempty"`
@@ -81,7 +81,7 @@ func (q *inquiry) trace() (*Report, *Graph) {
 	return q.report, &t.Graph
 }
 
-// tracer makes the graph of a finished inquiry.
+// tracer builds the Graph after a proof has been checked.
 type tracer struct {
 	*inquiry
 	Graph
@@ -152,7 +152,7 @@ func (t *tracer) node(s *step, made identity) Node {
 	return n
 }
 
-// FaultOf returns the fault of a delivered result that the farm does not vouch for.
+// FaultOf classifies the fault of a delivered result. Call it only for a result that the farm does not vouch for.
 func FaultOf(a assurance.Assurance) Fault {
 	switch {
 	case a.Withdrawn:
@@ -186,8 +186,8 @@ func Workers(t *build.Transcript, row int) (agreed, rejected []string) {
 	return agreed, rejected
 }
 
-// setLevels sets each node's level to the length of its longest path to the file. nodes[:tops] made the file. setLevels
-// drops edges that close a cycle, such as the edge of a step that copies a file.
+// setLevels sets each node's level to the length of its longest path to the file. The first `tops` nodes made the file.
+// setLevels drops edges that close a cycle, such as the edge of a step that copies a file.
 func setLevels(nodes []Node, tops int) {
 	readers, placed := make([]int, len(nodes)), make([]bool, len(nodes))
 	for _, n := range nodes {

@@ -30,11 +30,11 @@ func (q *inquiry) checkWorkflow(steps []*step, inputs []*input) {
 		r.fail("the tag %s does not match the policy's release_ref, %s", quoted(q.Tag), quoted(w.Ref))
 	}
 	if job == nil {
-		r.fail("the proof names no CI job that had the file, so nobody is responsible for its commands. The release's job must run gavel confirm FILE and then gavel prove FILE")
+		r.fail("the proof names no CI job that built or fetched the file, so nobody is responsible for the build's commands. The release's job must run gavel confirm FILE and then gavel prove FILE")
 	} else if err := job.Released(w.Repository, w.Path, q.Tag, q.Checkout.Commit); err != nil {
-		r.fail("the CI job that had the file %v", err)
+		r.fail("the CI job that built or fetched the file %v", err)
 	} else if !job.Logged {
-		r.fail("only the cluster's key says that the CI job had the file, because the job did not order its last step. The job must run gavel confirm FILE before gavel prove FILE")
+		r.fail("only the cluster's key says that the CI job built or fetched the file. The log does not confirm it, because the job did not order the file's last step. The job must run gavel confirm FILE before gavel prove FILE")
 	} else {
 		r.Release.CIJob, q.answered = job.String(), true
 	}
