@@ -1,6 +1,6 @@
-// Package trial recognises a trial farm, whose workers use the weak sandbox "process". Such a farm is only for trying
-// gavel on one's own code. Its pools admit only the class of that sandbox. So coordinators of every release keep other
-// workers out, and every client can see that the farm is a trial farm.
+// Package trial recognises a trial farm, whose workers use the weak sandbox "process". Such a farm is only for trying gavel
+// on one's own code. Its pools admit only workers of that sandbox's class. The class marks the farm: coordinators of any
+// gavel version enforce it, and every client can see it.
 package trial
 
 import (
@@ -30,7 +30,7 @@ func Founded(g *raftfsm.Genesis) bool {
 	return slices.ContainsFunc(g.Pools, func(p build.Pool) bool { return admitsOnlyIt(p.Class) })
 }
 
-// Farm is like Founded, for the farm that sent this Info. It reads the genesis only if a pool has a trial class.
+// Farm reports whether the farm that sent info is a trial farm. It parses the genesis only if a pool has a trial class.
 func Farm(info *gavelv1.InfoResponse) bool {
 	if !slices.ContainsFunc(info.Pools, func(p *gavelv1.Pool) bool { return admitsOnlyIt(p.Class) }) {
 		return false
@@ -47,6 +47,6 @@ func admitsOnlyIt(class string) bool {
 // Lacks returns the error for a feature that a trial farm does not have. The error's advice is about this machine,
 // because a trial farm serves only the machine that it runs on.
 func Lacks(what string) error {
-	return fmt.Errorf("this farm has only the weaker sandbox, so it takes no %s. Make a new farm with the full sandbox. For that, %s", what,
+	return fmt.Errorf("this farm has only the weaker sandbox, so it takes no %s. Make a new farm with the full sandbox. To enable that sandbox, %s", what,
 		cmp.Or(userns.Change(), "see what gavel doctor says"))
 }
