@@ -34,7 +34,8 @@ func (n named) function() repb.DigestFunction_Value {
 	return repb.DigestFunction_SHA256
 }
 
-// Untranslated returns the status for an error of cas/names. Internal details are logged, and not sent to the client.
+// Untranslated converts an error from translating digests to a gRPC status. It logs internal details instead of sending
+// them.
 func Untranslated(ctx context.Context, log *slog.Logger, err error) error {
 	if s := statusOf(err); s.Code() != codes.Internal {
 		return s.Err()

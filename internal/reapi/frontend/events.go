@@ -19,15 +19,16 @@ import (
 	"gavel/internal/reapi/buildevents"
 )
 
-// events is the Build Event Service, for Bazel's --bes_backend. Bazel's events hold the user's environment, which must
-// not reach the farm. So only the fields that package buildevents extracts are passed on. Bazel fails if an event is
-// refused, so every event of an admitted caller is acknowledged.
+// events is the Build Event Service, for Bazel's --bes_backend. Bazel's events hold the user's environment, which must not
+// reach the farm. So only the fields that package buildevents extracts are passed on. Bazel fails if an event is refused, so
+// every event from an authorised caller is acknowledged.
 type events struct {
 	admit func(context.Context) (*Session, error)
 	large *semaphore.Weighted // has largeEventsAtOnce slots
 }
 
-// RegisterEvents adds the Build Event Service to a gRPC server. admit returns a call's session; only its Notes are used.
+// RegisterEvents adds the Build Event Service to a gRPC server. The function admit returns a call's session, of which only
+// the field Notes is used.
 func RegisterEvents(to *grpc.Server, admit func(context.Context) (*Session, error)) {
 	bespb.RegisterPublishBuildEventServer(to, events{admit, semaphore.NewWeighted(largeEventsAtOnce)})
 }
@@ -61,8 +62,8 @@ func stateAfter(e *bespb.BuildEvent) string {
 	return buildevents.Ended
 }
 
-// PublishBuildToolEventStream implements bespb.PublishBuildEventServer. It waits up to notesTimeout for its notes to
-// be sent, so the invocation's page is complete when Bazel ends.
+// PublishBuildToolEventStream implements bespb.PublishBuildEventServer. Before it returns, it waits up to notesTimeout for
+// the queued notes to reach the farm, so that the invocation's web page is complete when Bazel exits.
 func (e events) PublishBuildToolEventStream(stream bespb.PublishBuildEvent_PublishBuildToolEventStreamServer) error {
 	session, err := e.admit(stream.Context())
 	if err != nil {
@@ -70,7 +71,7 @@ func (e events) PublishBuildToolEventStream(stream bespb.PublishBuildEvent_Publi
 	}
 	raw, ok := grpc.ServerTransportStreamFromContext(stream.Context()).(rawStream)
 	if !ok {
-		return errors.New("this version of gRPC cannot read a build event in pieces")
+		return errors.New("this version of gRPC does not expose the raw stream, which gavel needs to read build events")
 	}
 	var reader *buildevents.Reader
 	var beating sync.WaitGroup

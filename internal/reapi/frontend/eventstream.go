@@ -47,8 +47,8 @@ func (f *frame) Read(to []byte) (int, error) {
 	return piece.CopyTo(to), f.err
 }
 
-// nextEvent passes the start of a stream's next message to take, and drops the rest. The semaphore `large` has
-// largeEventsAtOnce slots. The error is io.EOF after the last message.
+// nextEvent reads a stream's next message, passes its first bytes to the callback `take`, and discards the rest. The
+// semaphore `large` has largeEventsAtOnce slots. The error is io.EOF after the last message.
 func nextEvent(from rawStream, large *semaphore.Weighted, take func(request []byte, whole bool)) error {
 	prefix, err := from.Read(5) // gRPC's header: a compression flag and the message's length
 	if err != nil {

@@ -107,9 +107,9 @@ func (c guardCodec) Unmarshal(data mem.BufferSlice, to any) (err error) {
 	return nil
 }
 
-// refuse stores the reason for a refusal in a request: one byte with the code, and then the text.
+// refuse stores the reason for a refusal in the request's refusalField: one byte for the status code, then the text.
 func refuse(request proto.Message, why *status.Status) {
-	if _, ok := request.(*bespb.PublishLifecycleEventRequest); ok { // only a web page needs it; a refusal would fail the build
+	if _, ok := request.(*bespb.PublishLifecycleEventRequest); ok { // ignore the event: it only feeds a web page, and an error would fail Bazel
 		proto.Reset(request)
 		return
 	}
@@ -126,7 +126,7 @@ func refusalIn(request any) error {
 	unknown := m.ProtoReflect().GetUnknown()
 	if number, _, n := protowire.ConsumeTag(unknown); n > 0 && number == refusalField {
 		why, _ := protowire.ConsumeBytes(unknown[n:])
-		code := codes.InvalidArgument // the default, because a client could also set this field itself
+		code := codes.InvalidArgument // allow only two codes, because a client could set this field itself
 		if len(why) > 0 && codes.Code(why[0]) == codes.ResourceExhausted {
 			code = codes.ResourceExhausted
 		}
@@ -179,8 +179,8 @@ func wantsNetwork(log []byte) bool {
 	return slices.ContainsFunc(offline, func(sign string) bool { return bytes.Contains(log, []byte(sign)) })
 }
 
-// statusOf converts an error to the status for a REAPI client. The code is never UNKNOWN. An error that has no meaning
-// for clients is a fault of the farm, and becomes INTERNAL.
+// statusOf converts an error to the status for a REAPI client. An unrecognised error counts as a fault of the farm and
+// becomes INTERNAL, never UNKNOWN.
 func statusOf(err error) *status.Status {
 	if missing, ok := errors.AsType[*names.MissingError](err); ok {
 		err = pipeline.Missing(true, missing.Digests...)

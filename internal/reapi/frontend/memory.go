@@ -26,9 +26,10 @@ const (
 	minHeldBytes = 2 << 20
 )
 
-// Memory caches the small blobs that have passed through a proxy, so that the pipeline reads them without a round trip.
-// A client gets a blob from Memory only once, just after the farm has shown that it has the blob. All other reads go to
-// the farm, which may have lost the blob since. A proxy without a pipeline has a nil Memory.
+// Memory caches the small blobs that have passed through a proxy, so that the pipeline reads them without a round trip. A
+// client may download a blob from Memory only once, and only just after the farm has sent or accepted the blob. All other
+// downloads go to the farm, so that the client notices if the farm has lost the blob. A proxy without a pipeline has a nil
+// Memory.
 type Memory struct {
 	*held.Blobs
 	offered *lru.Cache[cas.Digest, time.Time]
@@ -59,7 +60,7 @@ func (m *Memory) covers(r cas.Resource) bool {
 	return m != nil && !r.Blake3 && r.Instance != api.ImagesInstance && r.Digest.Size <= held.MaxBlobBytes
 }
 
-// take returns an offered blob, and ends the offer.
+// take returns a blob that was recently passed to Offer. It succeeds only once for each offer.
 func (m *Memory) take(r cas.Resource) ([]byte, bool) {
 	if !m.covers(r) {
 		return nil, false

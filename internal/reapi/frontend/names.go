@@ -25,7 +25,6 @@ func reservedIn(name string) string {
 	return ""
 }
 
-// checkInstance returns an error if an instance name is too long or has a reserved segment.
 func checkInstance(name string) error {
 	if len(name) > maxInstanceBytes {
 		return status.Errorf(codes.InvalidArgument, "the instance name has %d bytes, at most %d are allowed", len(name), maxInstanceBytes)
@@ -36,7 +35,6 @@ func checkInstance(name string) error {
 	return nil
 }
 
-// under prefixes name with the instance name, if there is one.
 func under(instance, name string) string {
 	if instance == "" {
 		return name
@@ -44,7 +42,7 @@ func under(instance, name string) string {
 	return instance + "/" + name
 }
 
-// named identifies an execution of an action, with the names that the client uses.
+// named identifies an execution of an action by the client's instance name and action digest.
 type named struct {
 	instance string
 	action   cas.Digest
@@ -55,7 +53,6 @@ type named struct {
 // An operation's name is [INSTANCE/]operations/[blake3/]HASH/SIZE[~APART], so any process can derive the action from it.
 const operationsSegment, blake3Segment, apartMark = "operations/", "blake3/", "~"
 
-// operation returns the name of the operation that executes the action.
 func (n named) operation() string {
 	name := n.action.String()
 	if n.blake3 {
@@ -67,7 +64,6 @@ func (n named) operation() string {
 	return under(n.instance, operationsSegment+name)
 }
 
-// actionOf parses the name of an operation.
 func actionOf(operation string) (n named, err error) {
 	instance, rest, _ := strings.Cut("/"+operation, "/"+operationsSegment)
 	n.instance = strings.TrimPrefix(instance, "/")

@@ -37,9 +37,9 @@ const (
 	notesTimeout = 5 * time.Second
 )
 
-// Notes reports the outcomes of each invocation's actions to the farm, for the web pages. No action waits for a report.
-// If the farm does not accept notes, they are dropped, and the next call marks their invocations as incomplete. A nil
-// *Notes sends nothing.
+// Notes reports the outcomes of each Bazel invocation's actions to the farm, for the web pages. Each report is a note, and
+// no action waits for one. Notes that the farm does not accept are dropped, and the next call to the farm marks their
+// invocations as incomplete. A nil *Notes sends nothing.
 type Notes struct {
 	// Console is the key that encrypts Bazel's console output. If it is nil, that output is dropped. Set it before the first
 	// call.
@@ -111,7 +111,7 @@ func (n *Notes) add(note *gavelv1.InvocationNote) {
 	}
 }
 
-// lose records the invocations of dropped notes. The caller holds n.mu.
+// lose remembers the invocations whose notes were dropped. The caller holds n.mu.
 func (n *Notes) lose(notes ...*gavelv1.InvocationNote) {
 	for _, note := range notes {
 		if len(n.lost) < MaxNotes {
@@ -185,8 +185,8 @@ func (n *Notes) stillDiffers(m *repb.RequestMetadata, r *repb.ActionResult) {
 	}
 }
 
-// whenVerified waits for an answer's verdict, and adds a note if the results differed or one was rejected. It also notes
-// how long the verdict of an early answer took.
+// whenVerified adds notes once an answer has its verdict: if the results differed, or if a worker's result was rejected. For
+// a provisional answer it waits in the background, and also notes how long the verdict took.
 func (n *Notes) whenVerified(m *repb.RequestMetadata, a pipeline.Answer, step uint64) {
 	note := func(final pipeline.Answer) {
 		differs := noteOf(gavelv1.InvocationNote_KIND_DIFFERS, m, a.Result)

@@ -33,7 +33,7 @@ type operation struct {
 	key
 	cancel context.CancelCauseFunc
 	fresh  bool        // the operation skips the cache
-	hit    atomic.Bool // the result came from the cache, even if a client that waited for it is told "executed"
+	hit    atomic.Bool // the result came from the cache; also true if the response says "not cached" because it waited for a build
 
 	invocation string                    // the invocation whose request started the operation
 	noted      *gavelv1.InvocationAnswer // the answer, for other invocations that share the operation; set before the operation ends
@@ -59,7 +59,7 @@ func (op *operation) change(do func()) {
 	op.changed = make(chan struct{})
 }
 
-// advance records the action's stage. A shift may still report progress after the action has ended.
+// advance records the action's stage. It ignores progress that a shift reports after the action has ended.
 func (op *operation) advance(p pipeline.Progress) {
 	op.change(func() {
 		if op.response == nil {
@@ -74,7 +74,6 @@ func (op *operation) progress() pipeline.Progress {
 	return op.Progress
 }
 
-// took stores an answer's build and timings in the operation.
 func (op *operation) took(a pipeline.Answer, times *gavelv1.ActionTimes, runMillis int64) {
 	op.mu.Lock()
 	defer op.mu.Unlock()
@@ -87,7 +86,6 @@ func (op *operation) took(a pipeline.Answer, times *gavelv1.ActionTimes, runMill
 	}
 }
 
-// report returns the operation as clients see it.
 func (op *operation) report() (out *longrunningpb.Operation, changed <-chan struct{}, err error) {
 	op.mu.Lock()
 	defer op.mu.Unlock()
@@ -104,7 +102,8 @@ func (op *operation) report() (out *longrunningpb.Operation, changed <-chan stru
 	return out, op.changed, err
 }
 
-// join adds a follower. It returns false if the operation was abandoned, or, without alsoEnded, has ended or was cancelled.
+// join adds a client that follows the operation. It returns false if the operation was abandoned. Unless alsoEnded is set,
+// it also returns false if the operation has ended or was cancelled.
 func (op *operation) join(alsoEnded bool) bool {
 	op.mu.Lock()
 	defer op.mu.Unlock()

@@ -20,7 +20,6 @@ import (
 // maxListBytes limits a page of operations, so that the page with its framing fits gRPC's default limit of 4 MiB.
 const maxListBytes = 4<<20 - 128<<10
 
-// find returns the named operation from the caller's session.
 func (s *Server) find(ctx context.Context, name string) (*operation, error) {
 	session, err := s.admit(ctx)
 	if err != nil {

@@ -15,7 +15,7 @@ import (
 const (
 	// keptFor is how long clients can still look up an ended operation.
 	keptFor = 5 * time.Minute
-	// maxUnseenBytes limits the memory of operations that ended with no client connected. Their clients poll or reconnect.
+	// maxUnseenBytes limits the memory of operations that ended with no client connected, and await a poll or a reconnect.
 	maxUnseenBytes = 128 << 20
 	// maxSeenBytes limits the memory of the other ended operations. A client asks for one only if the response was lost.
 	// If the operation has been dropped by then, WaitExecution finds the result in the cache or the build on the farm.
@@ -24,7 +24,6 @@ const (
 	operationBytes = 3 << 10
 )
 
-// key identifies an operation across all sessions.
 type key struct {
 	session build.ID
 	named
@@ -49,8 +48,8 @@ type ended struct {
 	expiry *time.Timer
 }
 
-// join adds a follower to a running operation, and returns the operation. With alsoEnded, an ended operation counts too.
-// If there is none, join creates one and calls start.
+// join adds a follower to the running operation with key k, and returns the operation. If alsoEnded is set, an ended
+// operation is accepted too. If there is no such operation, join creates one and calls start.
 func (t *operations) join(k key, alsoEnded bool, start func(*operation)) *operation {
 	t.mu.Lock()
 	defer t.mu.Unlock()

@@ -35,7 +35,6 @@ func NewProxy(conn grpc.ClientConnInterface, s *Server) *Proxy {
 	return &Proxy{offers: repb.NewCapabilitiesClient(conn), blobs: repb.NewContentAddressableStorageClient(conn), results: repb.NewActionCacheClient(conn), streams: bspb.NewByteStreamClient(conn), assets: assetProxy{farm: conn}, server: s}
 }
 
-// memory returns the server's Memory, or nil if the proxy has no server.
 func (p *Proxy) memory() *Memory {
 	if p.server == nil {
 		return nil
@@ -56,10 +55,10 @@ func (p *Proxy) Register(to *grpc.Server) {
 	}
 }
 
-// GetCapabilities implements repb.CapabilitiesServer. It returns the farm's capabilities, and adds execution.
+// GetCapabilities implements repb.CapabilitiesServer. It returns the farm's capabilities, with remote execution enabled.
 func (p *Proxy) GetCapabilities(ctx context.Context, q *repb.GetCapabilitiesRequest) (*repb.ServerCapabilities, error) {
 	out, err := p.offers.GetCapabilities(assured.WithMetadata(assured.AsClient(ctx), assured.MetadataOf(ctx)), q)
-	if status.Code(err) == codes.Unimplemented { // the farm is older, so offer what every release supports
+	if status.Code(err) == codes.Unimplemented { // an older farm lacks this call, so report the capabilities of all versions
 		return server.Capabilities(true), nil
 	}
 	if err == nil && out.ExecutionCapabilities != nil {
@@ -142,7 +141,6 @@ func (p *Proxy) Read(q *bspb.ReadRequest, to bspb.ByteStream_ReadServer) error {
 	return pass(from, err, to.Send)
 }
 
-// pass forwards all messages of a stream to send.
 func pass[M any](from interface{ Recv() (*M, error) }, err error, send func(*M) error) error {
 	for err == nil {
 		var m *M

@@ -14,12 +14,12 @@ import (
 	"gavel/raftfsm/build"
 )
 
-// UserHeader is the header that identifies a token's user, so that users do not share operations. It grants no rights.
+// UserHeader tells apart the users of one token, so that they do not share operations. It grants no rights.
 const UserHeader = "gavel-user-bin"
 
-// RegisterRelay adds the REAPI services to a gRPC server, and forwards all their calls to the farm with a token. The
-// coordinators then run the token's pipeline, so answers get their verdicts even after this process has ended. token
-// returns the token for a call, and user returns the caller.
+// RegisterRelay adds the REAPI services to a gRPC server, and forwards all their calls to the farm with an access token. The
+// pipeline then runs in the coordinators, so provisional answers get their verdicts even after this process has ended. The
+// callbacks `token` and `user` return the token and the caller's id for a call.
 func RegisterRelay(to *grpc.Server, farm grpc.ClientConnInterface, token func(context.Context) (string, error), user func(context.Context) build.ID, n *Notes) {
 	r := &relay{conn: withToken{farm, token, user}}
 	NewProxy(r.conn, nil).Register(to)
@@ -64,14 +64,13 @@ func (c withToken) NewStream(ctx context.Context, desc *grpc.StreamDesc, method 
 	return c.to.NewStream(ctx, desc, method, opts...)
 }
 
-// relay implements the services Execution and Operations by forwarding calls to the farm.
 type relay struct {
 	repb.UnimplementedExecutionServer
 	longrunningpb.UnimplementedOperationsServer
 	conn grpc.ClientConnInterface
 }
 
-// call forwards the unary call that ctx belongs to.
+// call forwards a unary request to the farm. It takes the method's name from ctx.
 func call[M any](ctx context.Context, to grpc.ClientConnInterface, q proto.Message) (*M, error) {
 	method, _ := grpc.Method(ctx)
 	out := new(M)

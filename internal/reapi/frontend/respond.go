@@ -22,13 +22,12 @@ import (
 	"gavel/raftfsm/build"
 )
 
-// maxRemarksBytes limits how much of gavel's remarks goes into a response's message. The server log has the full text.
+// maxRemarksBytes limits the remarks (gavel's own messages about a command) in a response. Its server log has them in full.
 const maxRemarksBytes = 8 << 10
 
 // notReproducible is the remark for a result that does not reproduce, whether it is new or cached.
 const notReproducible = "This result is not reproducible: the same inputs gave different results. gavel flaky names the cause\n"
 
-// respond executes an action and returns the response for the client.
 func (s *Server) respond(ctx context.Context, session *Session, op *operation, a pipeline.Action) *repb.ExecuteResponse {
 	began := time.Now()
 	answer, err := s.execute(ctx, session, a, op.blake3)
@@ -71,7 +70,7 @@ func (s *Server) respond(ctx context.Context, session *Session, op *operation, a
 	}
 	where := session.whereToLook(op.progress().Build, row, a.Metadata)
 	out.Status, out.Message = statusOf(err).Proto(), strings.TrimSpace(remarks+where)
-	if out.Status.GetCode() == int32(codes.FailedPrecondition) && where != "" { // Bazel prints only the status for this code
+	if out.Status.GetCode() == int32(codes.FailedPrecondition) && where != "" { // for this code, Bazel prints the status but not out.Message
 		out.Status.Message += "\n" + where
 	}
 	return out
@@ -89,10 +88,10 @@ func remarksOn(a pipeline.Answer) string {
 			"or the platform property default-timeout if the action has no timeout\n", time.Duration(a.Of.Action.TimeoutMillis)*time.Millisecond)
 	case a.Manifest.Status == build.StatusOOM:
 		text += "The command ran out of memory: raise its limit with the platform property memory\n"
-	case r.ExitCode != 0 && (wantsRoom(r.StdoutRaw) || wantsRoom(r.StderrRaw)): // the worker misses a full disk if the command cleans up
-		text += "If the command has filled /build or /tmp, raise its limit with the platform property disk\n"
+	case r.ExitCode != 0 && (wantsRoom(r.StdoutRaw) || wantsRoom(r.StderrRaw)): // the worker cannot detect a full disk if the command deleted its files
+		text += "If the command has filled /build or /tmp, raise its disk limit with the platform property disk\n"
 	case r.ExitCode != 0 && (wantsNetwork(r.StdoutRaw) || wantsNetwork(r.StderrRaw)):
-		text += "Builds see no network: declare every file that the action needs as an input\n"
+		text += "Builds have no network access: declare every file that the action needs as an input\n"
 	case r.ExitCode == 0 && a.Of.Action.Test:
 		text += "This is a test: its reports, stdout and stderr are not compared\n"
 	}
@@ -141,7 +140,7 @@ func (s *Server) execute(ctx context.Context, session *Session, a pipeline.Actio
 	}
 	answer, err = session.Pipeline.Execute(ctx, a)
 	if status.Code(err) == codes.FailedPrecondition {
-		// An input may have been evicted meanwhile, and the client knows only its BLAKE3 digest.
+		// An input may have been evicted. Translate again, so that the error names the input by its BLAKE3 digest.
 		if _, gone := s.rename(ctx, session, client); gone != nil {
 			err = gone
 		}
@@ -155,7 +154,7 @@ func (s *Server) execute(ctx context.Context, session *Session, a pipeline.Actio
 	return answer, nil
 }
 
-// renameAnswer translates an answer's digests to BLAKE3. The farm cannot do that for streams that it stores encrypted.
+// renameAnswer translates an answer's digests to BLAKE3. It hashes an encrypted stdout or stderr itself, as the farm cannot.
 func (s *Server) renameAnswer(ctx context.Context, session *Session, answer *pipeline.Answer) error {
 	own, sealed := proto.CloneOf(answer.Result), [2]*repb.Digest{}
 	for i, d := range []**repb.Digest{&own.StdoutDigest, &own.StderrDigest} {

@@ -26,8 +26,8 @@ const (
 	sealedChunkBytes = 1 << 20
 )
 
-// sealedStreams holds the streams that the farm stores only in encrypted form. A proxy has the key, and serves them
-// under the digests that its clients received. The zero value is empty.
+// sealedStreams tracks the stdout and stderr streams that the farm stores only in encrypted form. A proxy has the key, so it
+// serves the plain text under the digests that its clients received. The zero value is empty.
 type sealedStreams struct {
 	once    sync.Once
 	openers *lru.Cache[cas.Digest, pipeline.Opener]
@@ -57,7 +57,6 @@ func (s *sealedStreams) read(q *bspb.ReadRequest, to bspb.ByteStream_ReadServer)
 	return true, sendBlob(q, to, resource.Digest, plain, zstd)
 }
 
-// sendBlob answers a ByteStream read with a blob that is in memory.
 func sendBlob(q *bspb.ReadRequest, to bspb.ByteStream_ReadServer, d cas.Digest, plain []byte, zstd bool) error {
 	if q.ReadOffset < 0 || q.ReadOffset > d.Size {
 		return status.Errorf(codes.OutOfRange, "the offset %d lies outside blob %s", q.ReadOffset, d)

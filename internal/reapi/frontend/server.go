@@ -25,7 +25,7 @@ import (
 	"gavel/raftfsm/build"
 )
 
-// Pipeline executes the actions of an order. *pipeline.Pipeline implements it.
+// Pipeline executes actions and verifies them as its Order requires. *pipeline.Pipeline implements it.
 type Pipeline interface {
 	pipeline.Executor
 	Order() assurance.Order
@@ -43,7 +43,7 @@ type Session struct {
 	// Rename translates between BLAKE3 digests and the farm's SHA-256 digests.
 	Rename func(context.Context, *gavelv1.RenameRequest) (*gavelv1.RenameResponse, error)
 	Notes  *Notes // may be nil
-	Flags  string // the flags with which gavel status finds the account's builds, with a leading space
+	Flags  string // flags to append to a suggested gavel status command, with a leading space
 	Pages  string // the address of the farm's web pages, for links; may be empty
 }
 
@@ -112,7 +112,7 @@ func (s *Server) WaitExecution(q *repb.WaitExecutionRequest, stream grpc.ServerS
 	if err != nil {
 		return err
 	}
-	if n.apart != "" && s.ops.find(key{session.ID, n}) == nil { // a build of this action on the farm may belong to another request
+	if n.apart != "" && s.ops.find(key{session.ID, n}) == nil { // do not resume: the action's build on the farm may be another request's
 		return status.Errorf(codes.NotFound, "there is no operation %q any more: execute the action again", q.Name)
 	}
 	return s.attend(session, n, pipeline.Action{Resumed: true}, stream)

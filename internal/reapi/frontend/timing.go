@@ -15,8 +15,8 @@ import (
 	"gavel/raftfsm/build"
 )
 
-// maxProduced limits the remembered paths and digests of outputs to about 15 MB. Actions wait only for recent outputs,
-// so old ones can be dropped.
+// maxProduced limits how many output paths and digests are remembered, which is about 15 MB. Old ones can be dropped,
+// because only a recent output can have delayed an action.
 const maxProduced = 1 << 17
 
 // producer is the action that made an output.
@@ -36,15 +36,14 @@ func newProducers() producers {
 	return producers{maphash.MakeSeed(), byHash}
 }
 
-// invocationKey identifies an invocation across all sessions.
 type invocationKey struct {
 	session build.ID
 	id      string
 }
 
-// record remembers the outputs of an action that was requested at `began`. step is a new id for the action. after is
-// the id of the action whose output was the last input to become ready, or 0. Inputs are matched by path. If no path
-// matches, they are matched by digest, because a test has its files at other paths.
+// record remembers the outputs of an action that was requested at `began`. The result `step` is a new id for the action. The
+// result `after` is the id of the action that made the last input to become ready, or 0. Inputs are matched to outputs by
+// path. If no path matches, they are matched by digest, because a test sees its files under other paths.
 func (p producers) record(of invocationKey, a pipeline.Answer, began time.Time) (step, after uint64) {
 	base := maphash.Comparable(p.seed, of)
 	hash := func(name string) uint64 { return base ^ maphash.String(p.seed, name) }
