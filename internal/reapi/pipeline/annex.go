@@ -51,7 +51,7 @@ func (f *farm) readAnnex(ctx context.Context, a *action.Action, b *gavelv1.Build
 	}
 	x, err := annex.Decode(raw)
 	if err == nil && len(x.Runs) != max(1, a.Rows()) {
-		err = fmt.Errorf("they describe %d runs, want %d", len(x.Runs), max(1, a.Rows()))
+		err = fmt.Errorf("found the records of %d commands, but the build has %d", len(x.Runs), max(1, a.Rows()))
 	}
 	if err != nil {
 		return nil, status.Errorf(codes.Internal, "the side outputs of build %x: %v", b.Id, err)
@@ -81,7 +81,7 @@ func (t *translate) addStreams(ctx context.Context, a Action, answer *Answer) (s
 		secret := sealed && t.ownKey && !s.cached
 		var plain []byte
 		if fits || sealed && !secret {
-			if plain, err = open(ctx); errors.Is(err, annex.ErrGarbled) { // clients retry after Unavailable
+			if plain, err = open(ctx); errors.Is(err, annex.ErrGarbled) { // use Unavailable, because clients retry on that code
 				return nil, status.Errorf(codes.Unavailable, "%s: %v. The worker is at fault: execute the action again", answer.source(), err)
 			} else if err != nil {
 				return nil, err

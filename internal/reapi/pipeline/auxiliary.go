@@ -14,15 +14,15 @@ import (
 	"gavel/raftfsm/build"
 )
 
-// Compared says which parts of a result other machines have checked. The other
-// parts come from one worker and are unchecked, whatever the verdict.
+// Compared says which parts of a result were compared between machines. The other parts come from one worker and are
+// unchecked, whatever the verdict.
 type Compared struct {
 	Stdout, Stderr bool // other machines printed the same bytes
 	Reports        bool // the outputs were not compared, because they are test reports or the command hit a limit
 }
 
-// ComparedOf returns the compared parts of one result. `all` is the build's
-// streams_compared field. row is the action's number in a shift, or -1.
+// ComparedOf returns which parts of one result were compared between machines. `all` is the build's streams_compared field,
+// and `row` is the action's number in a shift, or -1.
 func ComparedOf(a *action.Action, m *build.Manifest, all []byte, row int) *Compared {
 	var streams byte
 	if row = max(0, row); row < len(all) {
@@ -60,7 +60,6 @@ func Describe(m *repb.ExecutedActionMetadata, provisional bool, c *Compared) {
 // reproducibleProperty is "false" for a result that does not reproduce. Other results do not have this property.
 const reproducibleProperty = "gavel-reproducible"
 
-// described returns the properties that Describe has set.
 func described(m *repb.ExecutedActionMetadata) *repb.Platform {
 	list := new(repb.Platform)
 	if all := m.GetAuxiliaryMetadata(); len(all) > 0 {

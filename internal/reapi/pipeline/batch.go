@@ -38,13 +38,13 @@ type batcher struct {
 	store   *blobs
 	tasks   *tasks
 	log     *slog.Logger
-	changed chan struct{} // wakes dispatch
-	crowded chan struct{} // wakes reportDemand
+	changed chan struct{} // wakes the dispatch goroutine
+	crowded chan struct{} // wakes the reportDemand goroutine
 
 	mu      sync.Mutex // guards the fields below, and row.batch
 	queue   *batch.Queue
 	means   *batch.Means
-	waiting map[*row]bool // the queued rows that a client waits for
+	waiting map[*row]bool // the queued rows for which a client is waiting
 }
 
 // row is an action in the queue.
@@ -98,7 +98,7 @@ func (b *batcher) quiet(a Action) bool {
 	return !b.alone && known && e.Takes < directWithin && b.queue.InFlight() < directBelow
 }
 
-// change calls do under the lock, and then wakes dispatch.
+// change runs the given function with b.mu held, and then wakes the dispatch goroutine.
 func (b *batcher) change(do func()) {
 	b.mu.Lock()
 	do()
@@ -114,7 +114,6 @@ func (b *batcher) Execute(ctx context.Context, a Action) (Answer, error) {
 	return b.finish(ctx, a, b.try(ctx, a, action.MaxRows))
 }
 
-// finish retries an action until it has an answer or an error.
 func (b *batcher) finish(ctx context.Context, a Action, o outcome) (Answer, error) {
 	for a.builder = (build.ID{}); o.again > 0; {
 		a.outran = max(a.outran, o.outran)
@@ -172,7 +171,7 @@ func (b *batcher) dispatch() {
 			pause = time.Until(at)
 		}
 		if b.queue.InFlight() > 0 {
-			pause = min(pause, InfoFor) // more workers may have arrived
+			pause = min(pause, InfoFor) // check again, because more workers may have joined
 		}
 		b.mu.Unlock()
 		if !retry.PauseOr(b.tasks.ctx, pause, b.changed) {
