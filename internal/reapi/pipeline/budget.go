@@ -9,8 +9,8 @@ import (
 	"gavel/raftfsm/escrow"
 )
 
-// budget tracks the total that an order may spend. Each build reserves its maximum cost until the actual cost is known.
-// If too few credits are unreserved, the build waits until other builds release enough.
+// budget limits an order's total spending. Each build reserves its maximum cost until the actual cost is known. If too few
+// credits are unreserved, the build waits until other builds release enough.
 type budget struct {
 	limit escrow.Credits // 0 means no limit
 
@@ -32,7 +32,7 @@ func (b *budget) hold(ctx context.Context, most escrow.Credits) error {
 		}
 		b.mu.Unlock()
 		if most > left {
-			return orderError{refusedError{fmt.Sprintf("the standing order has %s credits left, and this action may cost %s: start gavel proxy again with a larger --total, or ask for fewer rebuilds (--validators, --verify 5%%)", left, most)}}
+			return orderError{refusedError{fmt.Sprintf("only %s credits of --total are left, and this action may cost %s: start gavel proxy again with a larger --total, or ask for fewer rebuilds (--validators, --verify 5%%)", left, most)}}
 		}
 		select {
 		case <-changed:
@@ -51,8 +51,9 @@ func (b *budget) spend(most, cost escrow.Credits) {
 	b.changed = make(chan struct{})
 }
 
-// unpaid returns the error for a build of maximum cost `most` that the budget has refused with err. If the budget
-// cannot pay for a typical action any more, unpaid calls Order.Spent. Otherwise a shift is retried as smaller shifts.
+// unpaid handles the error err of budget.hold. `most` is the refused build's maximum cost. If too few credits are left even
+// for a typical action, unpaid calls Order.Spent. If the credits suffice for such an action but not for the refused shift,
+// the returned error lets the shift be retried as smaller shifts.
 func (f *farm) unpaid(a Action, most escrow.Credits, err error) error {
 	f.budget.mu.Lock()
 	left := f.budget.limit - f.budget.spent
@@ -67,7 +68,6 @@ func (f *farm) unpaid(a Action, most escrow.Credits, err error) error {
 	return err
 }
 
-// costOf returns the amount that a settled build's requester paid.
 func costOf(b *gavelv1.Build) (cost escrow.Credits) {
 	for _, t := range b.Transfers {
 		if t.From == b.RequesterName {

@@ -18,13 +18,13 @@ type Cache interface {
 	Keep(ctx context.Context, a Action, r *repb.ActionResult) error
 }
 
-// Unkept is a special exit code for a result that is passed to Keep but must not be cached, for example because
-// its build failed. Such a result only identifies a build. The cache then checks the results that clients have
-// uploaded for the action against that build's result.
+// Unkept is a special exit code that tells Keep not to cache a result, for example because the build failed. Keep then uses
+// the result only to find the build. It compares the build's real result with any results that clients have uploaded for the
+// same action.
 const Unkept = -1
 
-// maxAhead limits early uploads. An action is uploaded during its cache lookup only if at most maxAhead actions are
-// running. More actions will probably share a shift, which is uploaded as a whole.
+// maxAhead is the most actions that may be running for an action to be uploaded during its cache lookup. When more are
+// running, they will probably share a shift, which is uploaded as a whole.
 const maxAhead = 4
 
 // cache answers actions from the action cache, and offers each result to the cache once it has a verdict. If another
@@ -39,7 +39,7 @@ type cache struct {
 	tasks   *tasks
 	log     *slog.Logger
 	far     bool         // see Config.Far
-	running atomic.Int64 // the number of calls of execute in progress
+	running atomic.Int64 // the number of c.execute calls in progress
 }
 
 // Execute implements Executor.
@@ -97,7 +97,8 @@ func (c *cache) execute(ctx context.Context, a Action) (Answer, error) {
 	return answer, nil
 }
 
-// lookup queries the cache. After a miss in a private pool, `follows` says whether another request builds the action.
+// lookup queries the cache. The result `follows` is true after a miss in a private pool, if another request is already
+// building the action.
 func (c *cache) lookup(ctx context.Context, a Action) (known *repb.ActionResult, follows bool, err error) {
 	if _, pool := c.order.defaultTerms(); private(pool) {
 		return a.claim.ask(ctx, a, c.order.requiredChecks())
@@ -106,8 +107,9 @@ func (c *cache) lookup(ctx context.Context, a Action) (known *repb.ActionResult,
 	return known, false, err
 }
 
-// mayFollow translates an action, and reports whether it should wait for another request. An action with do_not_cache
-// does not wait. Nor does an action that can resume a build, because the other request's process may have died.
+// mayFollow translates an action, and reports whether the action should wait for the request that is building an equal one.
+// An action with do_not_cache does not wait. An action that can resume an earlier build does not wait either, because the
+// other request's process may have died.
 func (c *cache) mayFollow(ctx context.Context, a *Action) bool {
 	if a.ahead == nil {
 		p, err := c.next.prepare(ctx, *a)
@@ -125,7 +127,7 @@ func (c *cache) mayFollow(ctx context.Context, a *Action) bool {
 
 func (c *cache) keep(ctx context.Context, a Action, answer Answer) {
 	if a.Prepared = answer.Of; !answer.keepable() {
-		if !a.cacheless && answer.Fault() == nil { // farms on earlier releases refuse this call
+		if !a.cacheless && answer.Fault() == nil { // farms on earlier releases refuse the exit code Unkept
 			_ = c.results.Keep(ctx, a, &repb.ActionResult{ExitCode: Unkept, ExecutionMetadata: answer.Result.ExecutionMetadata})
 		}
 		return

@@ -8,7 +8,8 @@ import (
 	"gavel/cas"
 )
 
-// Cacheable reports whether an action is readable and lacks do_not_cache. Only then may two requests share its result.
+// Cacheable reports whether two requests may share an action's result. The action must be readable, and must not set
+// do_not_cache.
 func (p *Pipeline) Cacheable(ctx context.Context, action cas.Digest) bool {
 	var m repb.Action
 	raw, err := p.farm.store.read(ctx, action, cas.MaxActionBytes)

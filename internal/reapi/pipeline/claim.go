@@ -25,9 +25,9 @@ const (
 	claimsEvery = 100 * time.Millisecond
 	// claimsTimeout is the timeout for sending claims. It leaves time for a second try before the claims expire.
 	claimsTimeout = (claims.Lasts - claims.RenewEvery) / 2
-	// A follower is a request that waits for the build of an equal action. If that build has no worker for queuedAtMost, the
-	// follower builds the action itself. It does so after only stalledAfter if no other followed build has a worker either.
-	// queuedAtMost is long, because a busy farm would not start a second build sooner.
+	// A follower is a request that waits for the build of an equal action. The follower builds the action itself once that
+	// build has had no worker for the time queuedAtMost. If none of the followed builds has a worker, the shorter limit
+	// stalledAfter applies. queuedAtMost is long, because a busy farm would not start a second build sooner.
 	stalledAfter = 30 * time.Second
 	queuedAtMost = 5 * time.Minute
 )
@@ -45,8 +45,8 @@ type claimer struct {
 	to     Claims
 	farm   *farm
 	tasks  *tasks
-	opened chan struct{} // wakes renew
-	left   chan struct{} // ends the pause of renew, so that a build is cancelled without delay
+	opened chan struct{} // wakes the goroutine claimer.renew when a claim is opened or changed
+	left   chan struct{} // interrupts the pause in claimer.renew, so that a build is cancelled without delay
 
 	mu      sync.Mutex // guards the fields below, and those of all claims
 	open    map[*claim]bool
@@ -63,7 +63,7 @@ type claim struct {
 	heard   chan struct{}       // signalled after each attempt to send the claim
 	early   bool                // the build's validators may be delayed until workers are idle
 	hurried build.ID
-	decided func(wanted bool) // called with each reply after the client has cancelled; see leave
+	decided func(wanted bool) // called with each reply after the client has cancelled; see claim.leave
 }
 
 func newClaimer(to Claims, f *farm, t *tasks) *claimer {
@@ -72,7 +72,8 @@ func newClaimer(to Claims, f *farm, t *tasks) *claimer {
 	return c
 }
 
-// claim creates an action's claim. The claim is first sent by ask, or after the action has been building for RenewEvery.
+// claim creates an action's claim, but does not send it. claim.ask sends it with the cache lookup. Otherwise it is first
+// sent when the action has been building for claims.RenewEvery.
 func (all *claimer) claim(a Action, o assurance.Order) *claim {
 	action := wire.NewHasher("claim").Text(a.Instance).Text(a.Name.String()).Sum()
 	says := &gavelv1.Claim{Ticket: rand.Uint64(), Action: action[:], Stage: gavelv1.Claim_STAGE_ASKS, Pool: o.Pool, Validators: uint32(o.Validators), TestsOnce: o.TestsOnce}
@@ -104,7 +105,7 @@ func wake(c chan struct{}) {
 	}
 }
 
-// translated records whether the action is a test. Like advance, it does nothing if c is nil.
+// translated records whether the action is a test. It does nothing if c is nil.
 func (c *claim) translated(p *Prepared) {
 	if c != nil {
 		c.mu.Lock()
@@ -113,7 +114,6 @@ func (c *claim) translated(p *Prepared) {
 	}
 }
 
-// advance records the id of the action's build.
 func (c *claim) advance(p Progress) {
 	if c != nil && p.Build != (build.ID{}) {
 		c.mu.Lock()
@@ -148,7 +148,6 @@ func (c *claim) follow(ctx context.Context) {
 	}
 }
 
-// build marks the request as the one that builds its action.
 func (c *claim) build() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -173,8 +172,8 @@ func (c *claim) end(finished bool) {
 	}
 }
 
-// outlast calls execute, and returns at the latest when ctx ends. If the client has cancelled, execute continues in the
-// background while another request waits for its build.
+// outlast calls execute, and returns at the latest when ctx ends. If the client has cancelled, the call continues in the
+// background for as long as another request waits for the same build.
 func (c *claim) outlast(ctx context.Context, execute func(context.Context) (Answer, error)) (Answer, error) {
 	work, stop := context.WithCancelCause(context.WithoutCancel(ctx))
 	var answer Answer
@@ -209,8 +208,8 @@ func (c *claim) outlast(ctx context.Context, execute func(context.Context) (Answ
 	return Answer{}, ctx.Err()
 }
 
-// leave makes each renewal ask the farm whether another request waits for the build. decided is called with each reply.
-// leave returns false if no request can be waiting.
+// leave is called after the client has cancelled. Each later renewal asks the farm whether another request waits for the
+// build, and passes the reply to `decided`. leave returns false if no other request can be waiting.
 func (c *claim) leave(decided func(wanted bool)) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -241,7 +240,6 @@ func (all *claimer) renew() {
 	}
 }
 
-// dueNow returns the claims that must be sent now, and reports whether any claim is open.
 func (all *claimer) dueNow() (due []*claim, more bool) {
 	all.mu.Lock()
 	defer all.mu.Unlock()
@@ -249,7 +247,6 @@ func (all *claimer) dueNow() (due []*claim, more bool) {
 	return slices.DeleteFunc(slices.Collect(maps.Keys(all.open)), func(c *claim) bool { return c.due.After(now) }), len(all.open) > 0
 }
 
-// send sends claims to the farm, and acts on the replies.
 func (all *claimer) send(due []*claim) {
 	said := make([]*gavelv1.Claim, len(due))
 	all.mu.Lock()

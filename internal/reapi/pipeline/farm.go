@@ -45,7 +45,7 @@ const (
 // ErrCancelled is the cancellation cause of a context whose action is no longer wanted.
 var ErrCancelled = errors.New("the client cancelled the action")
 
-// farm submits an action, which may be a shift, and waits for its result.
+// farm is the last stage. It submits an action, which may be a shift, and waits for the result.
 type farm struct {
 	*liveOrder
 	store  *blobs
@@ -57,8 +57,8 @@ type farm struct {
 
 	workers func(context.Context) ([]*gavelv1.Worker, error)
 
-	unsettled atomic.Int64                   // the number of builds that have the account's credits in escrow
-	own       *lru.Cache[build.ID, struct{}] // the newest builds that this process submitted, except those that it failed to follow or read
+	unsettled atomic.Int64                   // the number of submitted builds that still hold credits in escrow
+	own       *lru.Cache[build.ID, struct{}] // this process's newest builds; one is removed if watching or reading it fails
 }
 
 func newFarm(c Config, store *blobs, t *tasks) *farm {
@@ -92,13 +92,13 @@ func (f *farm) build(ctx context.Context, a Action, again int) (Answer, error) {
 		again = 0
 	}
 	conclude := func(ctx context.Context, b *gavelv1.Build, early Answer) (Answer, error) {
-		if b.Status == sizing.Stopped && a.Action.Rows() == 0 { // for a shift, the function split finds the slow rows
+		if b.Status == sizing.Stopped && a.Action.Rows() == 0 { // a stopped shift goes to split(), which finds the slow rows
 			return Answer{}, stoppedError{time.Duration(b.LimitMillis) * time.Millisecond}
 		}
 		err := deliverable(b, order)
 		if err == nil {
 			answer, err := f.read(ctx, a, b, early)
-			if err != nil { // the client's next try resumes the build
+			if err != nil { // forget the build, so that the client's retry can resume it
 				f.own.Remove(id)
 			}
 			return answer, err
@@ -111,7 +111,7 @@ func (f *farm) build(ctx context.Context, a Action, again int) (Answer, error) {
 		if !b.Delivered || again == 0 || a.Action.Rows() > 0 { // the rows of a shift are retried in smaller shifts
 			return Answer{}, err
 		}
-		f.log.Warn("an action is submitted again", "why", status.Convert(err).Message())
+		f.log.Warn("an action is submitted again, because its result was not checked well enough", "why", status.Convert(err).Message())
 		a.provisional = false
 		return f.build(ctx, a, again-1)
 	}
@@ -160,7 +160,7 @@ func (f *farm) await(ctx context.Context, a Action, id build.ID) (*gavelv1.Build
 	hurry := time.AfterFunc(math.MaxInt64, func() { f.sendOnce(build.RuleIdleRebuilds, build.TypeHurry, &build.Hurry{Build: id}) })
 	defer hurry.Stop()
 	return f.watch(ctx, id, func(b *gavelv1.Build) bool {
-		if b.CommittedMillis > 0 && !committed && (a.provisional || a.earlier != build.ID{}) { // a resumed build's validators may be delayed too
+		if b.CommittedMillis > 0 && !committed && (a.provisional || a.earlier != build.ID{}) { // the validators of a resumed build may also be waiting for idle workers
 			committed = true
 			hurry.Reset(earlyPatience)
 		}
@@ -212,7 +212,7 @@ func deliverable(b *gavelv1.Build, o assurance.Order) error {
 		return nil
 	}
 	if b.Interrupted {
-		return status.Errorf(codes.Unavailable, "build %x ended %s: %s; workers were silent, so another try may succeed", b.Id, b.Verdict, b.Reason)
+		return status.Errorf(codes.Unavailable, "build %x ended %s: %s; workers were silent (they stopped responding), so a retry may succeed", b.Id, b.Verdict, b.Reason)
 	}
 	if b.Reason == build.ReasonNoWorkers { // use a code that Bazel does not retry, because a retry would wait just as long
 		return orderError{refusedError{fmt.Sprintf("build %x ended %s: %s", b.Id, b.Verdict, b.Reason)}}
@@ -285,7 +285,7 @@ func (f *farm) sendOnce(rule build.Rule, kind build.Type, payload wire.Record) (
 	return mayPass(err)
 }
 
-// insist is like sendOnce, for an idempotent command that must arrive. It retries in the background.
+// insist is like sendOnce, but retries in the background. The command must be idempotent.
 func (f *farm) insist(rule build.Rule, kind build.Type, payload wire.Record) {
 	if !f.sendOnce(rule, kind, payload) {
 		return

@@ -49,7 +49,7 @@ func (l *logs) follow(ctx context.Context, id build.ID, take func(text []byte, a
 		}
 		plain, err := seal.OpenLog(l.key, id, build.ID(chunk.Lease), chunk.Offset, chunk.Data)
 		if err != nil {
-			return status.Errorf(codes.Internal, "opening the log: %v", err)
+			return status.Errorf(codes.Internal, "decrypting the build's log: %v", err)
 		}
 		anew := assignment != nil && !bytes.Equal(assignment, chunk.Lease)
 		assignment = chunk.Lease
@@ -68,7 +68,6 @@ type printed struct {
 	most       int // the size limit of begin
 }
 
-// add appends new output.
 func (p *printed) add(more []byte) {
 	room := min(p.most-len(p.begin), len(more))
 	p.begin = append(p.begin, more[:room]...)
@@ -86,7 +85,7 @@ func (p *printed) bytes() []byte {
 	return fmt.Appendf(p.begin, "\ngavel: %d bytes are left out here; gavel logs shows the whole output\n%s", p.left, p.end)
 }
 
-// errEnough stops reading a log at the size limit.
+// errEnough is returned to stop reading a log when the size limit is reached.
 var errEnough = errors.New("enough")
 
 // read returns a command's output, up to `most` bytes. If `all` is true, it adds the end of the output too. `cut`
@@ -113,7 +112,7 @@ func (l *logs) read(ctx context.Context, id build.ID, all bool, most int) (text 
 		return nil
 	}
 	err := l.follow(ctx, id, take)
-	for status.Code(err) == codes.ResourceExhausted && retry.Pause(ctx, logPatience/10) { // no stream was free
+	for status.Code(err) == codes.ResourceExhausted && retry.Pause(ctx, logPatience/10) { // the account has too many open streams, so retry
 		err = l.follow(ctx, id, take)
 	}
 	if cut = err != nil && !errors.Is(err, errEnough); cut {
@@ -149,12 +148,12 @@ var (
 	untouched  = []byte("lay in DIR already")
 )
 
-// whyMissing parses a log to find out why declared outputs are missing. refused says that the command
-// made an output that the farm does not accept, such as a link that points outside the build. The action must
-// then fail. An output that was not made may be optional, so the client decides whether that
-// matters. rest is the log without the lines about outputs that were not made.
+// whyMissing parses a log to find out why declared outputs are missing. The result `refused` is true if the command made an
+// output that the farm does not accept, such as a link that points outside the build. The action must then fail. An output
+// that was not made may be optional, so the client decides whether that matters. The result `rest` is the log without the
+// lines about outputs that were not made.
 func whyMissing(log []byte) (refused bool, rest []byte) {
-	var notes [][]byte // the worker's lines that are kept, last first
+	var notes [][]byte // the worker's notes to keep, in reverse order
 	for len(log) > 0 {
 		start := bytes.LastIndexByte(log[:len(log)-1], '\n') + 1
 		at := bytes.Index(log[start:], fromWorker)

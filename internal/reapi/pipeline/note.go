@@ -14,8 +14,8 @@ import (
 	"gavel/raftfsm/build"
 )
 
-// Note adds an answer to the farm's record of an invocation. gavel confirm --invocation checks that record. The action
-// cache records its own hits.
+// Note adds an answer to the farm's record of an invocation, which `gavel confirm --invocation` checks. Cache hits need no
+// Note, because the action cache records them itself.
 type Note func(ctx context.Context, invocation string, a *gavelv1.InvocationAnswer) error
 
 // begin records an answer in the background, so that the call overlaps with another round trip. The client may get the
@@ -29,14 +29,14 @@ func (n Note) begin(ctx context.Context, m *repb.RequestMetadata, a *gavelv1.Inv
 	ended := make(chan error, 1)
 	go func() { ended <- n(ctx, m.ToolInvocationId, a) }()
 	return func() error {
-		if err := <-ended; err != nil && status.Code(err) != codes.Unimplemented { // earlier releases keep no record
+		if err := <-ended; err != nil && status.Code(err) != codes.Unimplemented { // Unimplemented means an earlier release, which keeps no record
 			return status.Errorf(codes.Unavailable, "the result cannot be recorded for gavel confirm: %s", status.Convert(err).Message())
 		}
 		return nil
 	}
 }
 
-// NoteShared records that a request gets the answer of another request. Answer.Noted returns the answer in this form.
+// NoteShared records that a request shares the answer of another request. Get the argument `a` from Answer.Noted.
 func (p *Pipeline) NoteShared(ctx context.Context, m *repb.RequestMetadata, a *gavelv1.InvocationAnswer) error {
 	return p.note.begin(ctx, m, a)()
 }
@@ -60,7 +60,6 @@ func (a Answer) Noted() *gavelv1.InvocationAnswer {
 	return &gavelv1.InvocationAnswer{Step: a.step(), Plain: plain}
 }
 
-// step returns the build and row of an answer, or nil if the answer has no build.
 func (a Answer) step() *gavelv1.Step {
 	if a.Build == nil {
 		return nil

@@ -25,13 +25,11 @@ type liveOrder struct {
 	asking atomic.Bool // a background refresh is running
 }
 
-// heard is the farm's last Info and the time when it arrived.
 type heard struct {
 	info *gavelv1.InfoResponse
 	at   time.Time
 }
 
-// info returns an Info that is no older than InfoFor.
 func (s *liveOrder) info(ctx context.Context) (*gavelv1.InfoResponse, error) {
 	if h := s.heard.Load(); h != nil && time.Since(h.at) < InfoFor {
 		return h.info, nil
@@ -47,12 +45,12 @@ func (s *liveOrder) refresh(ctx context.Context) (*gavelv1.InfoResponse, error) 
 	return info, err
 }
 
-// lastInfo returns the cached Info. It never waits for the farm, because the action cache must keep working while the
-// farm has no leader. It refreshes an Info older than InfoFor/2 in the background, so the method info seldom blocks.
+// lastInfo returns the cached Info. It never waits for the farm, because the action cache must keep working while the farm
+// has no leader. It refreshes an Info older than InfoFor/2 in the background, so that s.info seldom blocks.
 func (s *liveOrder) lastInfo() *gavelv1.InfoResponse {
 	h := s.heard.Load()
 	if time.Since(h.at) >= InfoFor/2 && s.tasks.ctx.Err() == nil && !s.asking.Swap(true) {
-		go func() { // ends with the pipeline
+		go func() { // the call is cancelled when the pipeline stops
 			defer s.asking.Store(false)
 			_, _ = s.refresh(s.tasks.ctx)
 		}()
@@ -60,8 +58,8 @@ func (s *liveOrder) lastInfo() *gavelv1.InfoResponse {
 	return h.info
 }
 
-// defaultTerms returns the terms and the pool for an action that asks for no special platform. If s.Terms
-// fails, no action can be built, and the result is placeholder terms and a nil pool.
+// defaultTerms returns the terms and the pool for an action that asks for no special platform. If s.Terms fails, it returns
+// placeholder terms and a nil pool. No action can be built in that case.
 func (s *liveOrder) defaultTerms() (*build.Terms, *gavelv1.Pool) {
 	info := s.lastInfo()
 	t, err := s.Terms(info, &action.Action{Root: build.PlatformHost, TimeoutMillis: action.ForeignTimeout})
@@ -79,8 +77,8 @@ func (s *liveOrder) requiredChecks() assurance.Order {
 	return o
 }
 
-// orderNow is like requiredChecks, for judging an earlier build of the action. It also requires the tools that the
-// pool has now, which may have changed since that build.
+// orderNow returns the checks that an earlier build of the action must pass. They are s.requiredChecks, plus the pool's
+// current tools, which may have changed since that build.
 func (s *liveOrder) orderNow(a Action) assurance.Order {
 	o := s.requiredChecks().For(a.isTest(), a.Place.Pool, a.Place.Kind)
 	o.Tools = poolNamed(s.lastInfo(), o.Pool).GetTools()

@@ -44,7 +44,7 @@ type Action struct {
 	Instance string     // the client's instance name; each instance has its own cached results
 	User     *User      // nil for a caller with all rights of the account
 	Fresh    bool       // do not reuse any earlier result
-	Resumed  bool       // the client is resuming an execution that this process did not start, and accepts its result even if it failed
+	Resumed  bool       // the client resumes an execution that this process did not start; even a failed result is reused
 	Priority int32
 	Metadata *repb.RequestMetadata
 	Progress func(Progress) // may be nil
@@ -56,7 +56,7 @@ type Action struct {
 	given       *Given                    // a provisional answer that an earlier process gave to the client
 	builder     build.ID                  // the worker that gave a direct answer, or zero
 	earlier     build.ID                  // an existing build to follow instead of submitting a new one, or zero
-	claim       *claim                    // nil for a shift, and for a build that is repeated
+	claim       *claim                    // nil for a shift, and in Pipeline.Repeat
 	kept        chan struct{}             // closed when the result has been offered to the cache
 	ahead       func() (*Prepared, error) // waits for a translation that was started early; may be nil
 
@@ -91,22 +91,23 @@ type Answer struct {
 	// Final waits for the final answer, which has a verdict. It is nil if this answer is final. All calls return the same
 	// answer.
 	Final func() (Answer, error)
-	// Refuted is set in a final answer if the provisional answer for the same action was wrong.
+	// Refuted is true in a final answer if the provisional answer for the same action was wrong.
 	Refuted bool
 	// Remarks are gavel's own messages about the run. RemarksDigest is their digest.
 	Remarks       []byte
 	RemarksDigest cas.Digest
-	// Sealed has the streams that the store holds only in encrypted form, by digest.
+	// Sealed maps the plaintext digest of a stream, such as stdout, to a function that decrypts the stream. It has only the
+	// streams that the store does not hold as plaintext.
 	Sealed map[cas.Digest]Opener
 
-	run     *annex.Run  // the side outputs; nil if the farm's rules have none, in which case the field log is used
-	runs    []annex.Run // the runs of a shift's rows
+	run     *annex.Run  // the side outputs; nil if the farm's rules have none, and Answer.log is used instead
+	runs    []annex.Run // the side outputs of each row of a shift
 	log     []byte
 	cut     bool   // part of the log did not arrive
 	direct  *Given // set instead of Build for a direct answer
 	earlier bool   // another process submitted the build
 
-	early *gavelv1.InvocationAnswer // set if the answer has no verdict yet; see Noted
+	early *gavelv1.InvocationAnswer // the value that Noted returns for a provisional answer, or nil
 }
 
 // Order holds the terms and limits for all actions of a pipeline.
@@ -119,7 +120,7 @@ type Order struct {
 	LogKey      *seal.PrivateKey // decrypts the logs of the order's builds
 	Alone       bool             // build each action alone, never in a shift
 	Provisional bool             // accept answers before the verdict, if the pool gives them
-	TestsOnce   bool             // do not run tests again
+	TestsOnce   bool             // do not have validators rerun tests
 	// Validators, unless nil, returns the number of validators for an action whose platform names a pool or a kind.
 	// `domains` counts the independent operators or machines that can build the action.
 	Validators func(domains uint32) uint32
@@ -147,10 +148,10 @@ type Config struct {
 	Note   Note   // may be nil
 	Direct Direct // nil if there are no direct answers
 	Demand Demand // may be nil
-	// OwnKey says that the coordinators lack the order's LogKey. Command output that was encrypted for this key is
-	// then not stored as plaintext, unless the action cache needs it (see addStreams).
+	// OwnKey is true if the coordinators do not have Order.LogKey. Command output that was encrypted for this key is then
+	// not stored as plaintext, unless the action cache needs it (see addStreams).
 	OwnKey bool
-	// Far says that calls to the farm go over the network. An action is then uploaded during its cache lookup.
+	// Far is true if calls to the farm go over the network. An action is then uploaded during its cache lookup.
 	Far bool
 	// Recent lists the order's newest builds, newest first. The list must include every recent build whose submission
 	// the farm has accepted. Each has its id, state, action, times of submission and settlement, and whether it was
@@ -224,7 +225,7 @@ func (p *Pipeline) Close() {
 
 // tasks tracks background work that outlasts a client's call.
 type tasks struct {
-	ctx    context.Context // ends with the pipeline
+	ctx    context.Context // cancelled when the pipeline stops
 	stop   context.CancelFunc
 	all    sync.WaitGroup
 	active atomic.Int64

@@ -15,9 +15,9 @@ import (
 	"gavel/internal/reapi/platform"
 )
 
-// outputWeight is used to measure a shift's size: each output counts as this many inputs, because a shift may have
-// only a fifth as many result entries as input entries. With this weight, an action with very many outputs gets
-// its own shift, so it cannot make other actions fail.
+// outputWeight is how many inputs one output counts as when a shift's size is measured. A shift may have only a fifth as
+// many result entries as input entries. With this weight, an action with very many outputs gets its own shift, so it cannot
+// make other actions fail.
 const outputWeight = 5
 
 // Prepared is a client's action after translation to the farm's form.
@@ -26,11 +26,11 @@ type Prepared struct {
 	InputBytes int64
 	Platform   *repb.Platform        // the platform as the client sent it
 	Place      action.Place          // Platform translated to this farm's image, pool and limits
-	Blobs      map[cas.Digest][]byte // the action's blobs that the client did not upload
+	Blobs      map[cas.Digest][]byte // the blobs that translation created, which the client has not uploaded
 	inputs     int64                 // the number of input files, directories and links, plus outputWeight per output
 	files      func() []cas.Digest   // returns the input files
 	inputTree  *tree.Tree            // the input tree as the client sent it
-	stored     time.Time             // when Blobs were stored ahead of the submission, or zero
+	stored     time.Time             // the time when Blobs were uploaded ahead of the submission, or zero
 	cacheless  bool                  // the result must not be cached
 }
 

@@ -25,7 +25,8 @@ import (
 )
 
 const (
-	// maxOpen limits an order's provisional answers that have no verdict yet. At the limit, actions wait for their verdicts.
+	// maxOpen limits how many of an order's provisional answers may be without a verdict. At the limit, further actions get
+	// no provisional answer, and wait for their verdicts.
 	maxOpen = 20_000
 	// maxRefuted limits how many output files of refuted provisional answers are remembered.
 	maxRefuted = 100_000
@@ -51,15 +52,15 @@ type Given struct {
 	Worker     build.ID
 	WorkerName string
 	Signature  []byte
-	Log        []byte        // not recorded
-	Took       time.Duration // not recorded
-	Run        *annex.Run    // the side outputs, or nil; not recorded, but their blobs are in the store
+	Log        []byte        // not saved in the Record
+	Took       time.Duration // not saved in the Record
+	Run        *annex.Run    // the side outputs, or nil; not saved in the Record, but their blobs are in the store
 }
 
 // Outcome is the farm's finding about a provisional answer.
 type Outcome struct {
-	// Held is true if the answer was not refuted: either the farm got the same result, or the action gives a
-	// different result each time.
+	// Held is true if the answer stands: either the farm got the same result, or the action gives a different result each
+	// time. It is false if the answer was refuted or could not be confirmed.
 	Held bool
 	// Build is the build that ran the action, or nil if the farm could not build
 	// it. Row is the action's number in that build, or -1.
@@ -83,8 +84,8 @@ type Record interface {
 type Direct interface {
 	// Idle reports whether a worker is free now to run an action with the given root file system.
 	Idle(root string) bool
-	// Ask runs an action on an idle worker. The action's blobs must be in the store. client is the client's digest
-	// of the action. When Ask returns, the outputs are in the store. Only a successful command gives an answer.
+	// Ask runs an action on an idle worker. The action's blobs must be in the store. The argument `client` is the digest of
+	// the client's action. When Ask returns, the outputs are in the store. Only a successful command gives an answer.
 	Ask(ctx context.Context, a *action.Action, client cas.Digest) (*Given, error)
 }
 
@@ -176,12 +177,12 @@ func (p *provisional) mayGive(ctx context.Context, a Action, g *Given, answer *A
 	noted := p.note.begin(ctx, a.Metadata, early)
 	err := p.record.Open(ctx, g)
 	if unnoted := noted(); err == nil && unnoted != nil {
-		err = errors.Join(unnoted, p.record.Close(g, Outcome{Held: true})) // the client never gets this answer
+		err = errors.Join(unnoted, p.record.Close(g, Outcome{Held: true})) // close the record, because the client never gets this answer
 	}
 	if err == nil {
 		answer.early = early
 	} else if ctx.Err() == nil {
-		p.log.Warn("an answer waits for its verdict, because it cannot be recorded", "action", a.Name, "why", err)
+		p.log.Warn("a provisional answer cannot be recorded, so the client must wait for the verdict", "action", a.Name, "why", err)
 	}
 	return err == nil
 }
@@ -199,7 +200,7 @@ func (p *provisional) give(a Action, g *Given, answer Answer) Answer {
 	p.open.Add(1)
 	p.tasks.run(func() {
 		defer p.open.Add(-1)
-		_, _ = answer.Final() // confirm logs its errors
+		_, _ = answer.Final() // p.confirm logs any error
 	})
 	return answer
 }
@@ -225,7 +226,7 @@ func (p *provisional) confirm(a Action, g *Given, early *gavelv1.InvocationAnswe
 	}
 	p.tasks.run(func() {
 		p.noteJudged(a, early, against, !final.Refuted)
-		<-a.kept // offer the result to the cache first: gavel confirm returns when the record closes, and the next build expects a hit
+		<-a.kept // wait until the result is offered to the cache: gavel confirm returns when the record closes, and a build after that expects a cache hit
 		if lost := p.record.Close(g, Outcome{Held: err == nil && !final.Refuted, Build: against.Build, Row: against.Row}); lost != nil {
 			p.log.Warn("the verdict of an answer could not be recorded, so the answer will be checked again after the next start", "action", a.Name, "why", lost)
 		}
@@ -284,7 +285,6 @@ func (p *provisional) clear(right Answer) {
 	}
 }
 
-// reconfirm confirms an answer that an earlier process gave.
 func (p *Pipeline) reconfirm(g *Given, c Config) {
 	for ctx := p.tasks.ctx; ; {
 		_, err := p.first.Execute(ctx, Action{Name: g.Client, Fresh: true, Resumed: true, given: g})

@@ -21,13 +21,13 @@ import (
 )
 
 const (
-	// MaxRecent is how many of an order's newest builds are searched.
+	// MaxRecent is how many of an order's newest builds are searched for a build to resume.
 	MaxRecent = 500
-	// A process can die before it caches its last results, so recently settled builds are resumed too.
-	// tailMillis is how far to look back from the order's last submission.
+	// tailMillis is how long before the order's last submission a build may have settled and still be resumed. Settled
+	// builds are resumed because a process can die before it caches its last results.
 	tailMillis = 2 * 60_000
-	// runningFor applies to a build that was still running when the list of builds was fetched. For this long
-	// after the fetch, a request for the same action is treated as resuming that build.
+	// runningFor is how long a build counts as running after a list of builds showed it as running. During that time, a
+	// request for the same action is treated as resuming the build.
 	runningFor = 5 * time.Minute
 	// readsAtOnce is the maximum number of builds whose actions are read concurrently.
 	readsAtOnce = 16
@@ -47,8 +47,8 @@ type resume struct {
 
 	stale   atomic.Bool         // the next action must fetch the list again
 	turn    *semaphore.Weighted // guards the fields below, and is held while the farm is asked
-	fetched time.Time           // when the last call of recent began
-	listed  time.Time           // when recent or recentHere was last read
+	fetched time.Time           // when the last call of r.recent began
+	listed  time.Time           // when the list was last read, from r.recent or r.recentHere
 	builds  map[build.ID]*earlierBuild
 	rows    map[build.ID]*earlierAction // by action digest; each entry belongs to the action's newest build
 }
@@ -56,7 +56,7 @@ type resume struct {
 // earlierBuild is a build that another process has submitted.
 type earlierBuild struct {
 	id      build.ID
-	terms   *build.Terms // only the pool is known on a farm of an earlier release
+	terms   *build.Terms // if the farm runs an earlier release, only the pool is set
 	whole   bool         // all terms are known
 	running bool         // the last list showed the build as running; resume.turn guards this field
 	actions []*earlierAction
@@ -64,7 +64,6 @@ type earlierBuild struct {
 	lost    atomic.Bool               // the function `all` failed because the farm was unreachable
 }
 
-// earlierAction is one action of an earlier build.
 type earlierAction struct {
 	*earlierBuild
 	sum  build.ID
@@ -122,7 +121,7 @@ func (r *resume) find(ctx context.Context, a Action) (e *earlierAction, own bool
 	}
 	running := e.running && time.Since(r.listed) < runningFor
 	switch {
-	case a.cacheless: // a do_not_cache build is never shared, and an ended one may belong to an earlier request
+	case a.cacheless: // a do_not_cache build is never shared; if it has ended, it may belong to an earlier request
 		if own = a.Resumed && running && !e.used.Swap(true); !own {
 			return nil, false, nil
 		}
@@ -182,7 +181,7 @@ func (r *resume) take(ctx context.Context, list []*gavelv1.Build) error {
 		if errors.Is(err, api.ErrNoCluster) || cas.StoreFailed(err) {
 			return err
 		}
-		if err != nil { // the action is gone from the store, or the build challenges another account's build
+		if err != nil { // skip the build: its action is no longer stored, or it is a challenge of another account's build
 			return ctx.Err()
 		}
 		mu.Lock()
@@ -204,7 +203,6 @@ func (r *resume) take(ctx context.Context, list []*gavelv1.Build) error {
 	return nil
 }
 
-// read reads the terms and the actions of a listed build.
 func (r *resume) read(ctx context.Context, b *gavelv1.Build) (*earlierBuild, error) {
 	e := &earlierBuild{id: build.ID(b.Id), terms: new(build.Terms)}
 	if e.whole = wire.Decode(b.Terms, e.terms) == nil; !e.whole {

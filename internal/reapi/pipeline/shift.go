@@ -18,8 +18,8 @@ func groupOf(a Action, limits build.Size) string {
 
 func (a Action) isTest() bool { return a.tests || a.Action.Test }
 
-// inShift returns the number of rows in the shift to submit, or 0 if `rows` is a single action that is submitted
-// as it is. An action that got a direct answer is always submitted in a shift, even if it is the only row.
+// inShift returns the number of rows in the shift to submit. It returns 0 for a single action that needs no shift. An action
+// that got a direct answer always needs a shift, even if it is the only row.
 func inShift(rows []*row) int {
 	if len(rows) == 1 && rows[0].builder == (build.ID{}) {
 		return 0
@@ -43,14 +43,14 @@ func shiftOf(rows []*row) (Action, error) {
 	}
 	p := &Prepared{Action: a, Blobs: blobs, Place: first.Place}
 	for d := range blobs {
-		if d != a.Digest && d != a.Command && d != a.InputRoot { // d is the rows file in the input root
+		if d != a.Digest && d != a.Command && d != a.InputRoot { // d is the file that lists the shift's rows
 			p.InputBytes += d.Size
 		}
 	}
 	for _, r := range rows {
 		p.InputBytes += r.InputBytes
 		for d, raw := range r.Blobs {
-			if d != r.Action.Action.Digest && d != r.Action.Action.Command { // the shift's rows file already contains the action and its command
+			if d != r.Action.Action.Digest && d != r.Action.Action.Command { // skip the action and its command, because the file that lists the rows contains both
 				blobs[d] = raw
 			}
 		}

@@ -11,9 +11,9 @@ import (
 	"gavel/raftfsm/build"
 )
 
-// unknownTakes is the time declared for a kind of action that has never run. The value is low because most actions
-// are short. In a rate pool, a build with a guessed time is rebuilt unless its sampling rate is 0. The builder is
-// then paid for the actual time, not for the guess.
+// unknownTakes is the run time that is assumed for a kind of action that has never run. The value is low because most
+// actions are short. A low guess does not underpay the builder in a rate pool: validators rebuild a build with a guessed
+// time, unless its sampling rate is 0, and the builder is then paid for the actual time.
 const unknownTakes = time.Second
 
 // stoppedError says that a rate pool stopped a build after the given time.
@@ -43,8 +43,8 @@ func (b *batcher) expect(rows []*row) sizing.Estimate {
 }
 
 // learnTimes records how long the rows of a build ran. The side outputs have each row's time, including the sandbox
-// overhead. The builder's revealed result has the total time without that overhead, and a pool pays for this total. Both
-// numbers are only the builder's claims, so learnTimes corrects them with the validators' times. The caller holds b.mu.
+// overhead. The builder's result has the total time without that overhead, and a pool pays for this total. The builder
+// reports both numbers and could lie, so learnTimes corrects them with the validators' times. The caller holds b.mu.
 func (b *batcher) learnTimes(rows []*row, whole Answer, out []outcome) {
 	took := func(r *annex.Run) float64 { return float64(min(r.TookMillis, build.MaxTimeoutMillis)) }
 	var all, ran float64
@@ -53,7 +53,7 @@ func (b *batcher) learnTimes(rows []*row, whole Answer, out []outcome) {
 			all, ran = all+t, ran+1
 		}
 	}
-	if ran == 0 { // rules without side outputs do not use declared sizes either
+	if ran == 0 { // no times are known; if the farm's rules have no side outputs, they need no time estimates either
 		return
 	}
 	own := all
@@ -97,7 +97,8 @@ func othersRan(b *gavelv1.Build) (sum int64) {
 	return sum / int64(max(1, len(times)))
 }
 
-// declare sets an action's size in its terms, and the amounts that depend on the size. `from` is the order's own pool.
+// declare sets the action's size in the terms t, and the amounts that depend on that size. `from` is the order's pool, which
+// differs from t.Pool if the action was routed elsewhere.
 func (o *Order) declare(info *gavelv1.InfoResponse, t *build.Terms, from string, a Action) error {
 	pool, caps := sizing.Rules(poolNamed(info, t.Pool)), o.Caps
 	switch own := poolNamed(info, from); {

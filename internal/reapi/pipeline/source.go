@@ -47,7 +47,6 @@ func BuildOf(worker string) (id [32]byte, row int, err error) {
 	return [32]byte(raw), row, nil
 }
 
-// source returns the value of REAPI's worker field for an answer.
 func (a Answer) source() string {
 	switch {
 	case a.direct != nil:
@@ -67,7 +66,6 @@ func (a Answer) Took() time.Duration {
 	return time.Duration(max(1, millis)) * time.Millisecond
 }
 
-// keepable reports whether an answer may be stored in the action cache.
 func (a Answer) keepable() bool {
 	_, stdout := a.Sealed[cas.Digest{Hash: a.Result.StdoutDigest.GetHash(), Size: a.Result.StdoutDigest.GetSizeBytes()}]
 	_, stderr := a.Sealed[cas.Digest{Hash: a.Result.StderrDigest.GetHash(), Size: a.Result.StderrDigest.GetSizeBytes()}]

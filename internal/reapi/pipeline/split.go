@@ -11,10 +11,10 @@ import (
 	"gavel/raftfsm/build"
 )
 
-// split divides the answer of a shift among its rows. rows is 0 for a single action. A row is retried alone if it hit a
-// limit or its result is not checked well enough. If a limit ended the whole shift, the side outputs say which row
-// caused that. Without side outputs, the last row in the log is assumed to be the cause. If the row is unknown, all
-// rows are retried in smaller shifts.
+// split divides the answer of a shift among its rows. The argument `rows` is 0 for a single action. A row is retried alone
+// if it hit a limit or its result is not checked well enough. If a limit ended the whole shift, the side outputs say which
+// row hit the limit. Without side outputs, the last row in the log is blamed. If no row can be blamed, all rows are retried
+// in smaller shifts.
 func split(ctx context.Context, store *blobs, whole Answer, rows int) []outcome {
 	if rows == 0 {
 		return []outcome{{answer: whole, seen: batch.Estimate{Adds: whole.Took(), Takes: whole.Took()}}}
@@ -41,7 +41,7 @@ func split(ctx context.Context, store *blobs, whole Answer, rows int) []outcome 
 			limit = results[i].Status
 		}
 		const rowLimit = action.RowMillis * time.Millisecond
-		switch own := limit == build.StatusOOM || log.Took >= rowLimit/2; { // if own is false, the shift hit the limit, not the row
+		switch own := limit == build.StatusOOM || log.Took >= rowLimit/2; { // `own` is true if this row hit the limit itself, rather than the shift as a whole
 		case limit.ResourceLimit() && own && (err == nil || i == last && !whole.cut):
 			out[i].again, out[i].seen = 1, batch.Estimate{Adds: rowLimit, Takes: rowLimit}
 			if limit == build.StatusTimeout {

@@ -17,7 +17,7 @@ import (
 )
 
 const (
-	// minKnownBytes is how many bytes of directories stay cached between builds. That is enough to list about 80,000 files.
+	// minKnownBytes is how many bytes of directory listings stay cached between builds: enough for about 80,000 files.
 	minKnownBytes = 8 << 20
 	// storePatience is how long to retry reading a build's result. It is longer than a coordinator takes to restart.
 	storePatience = time.Minute
@@ -83,7 +83,6 @@ func (m remembering) Fetch(ctx context.Context, ds []cas.Digest, sink func(cas.D
 	})
 }
 
-// read returns a blob of at most limit bytes.
 func (b *blobs) read(ctx context.Context, d cas.Digest, limit int64) (raw []byte, err error) {
 	if d.Size > limit {
 		return nil, status.Errorf(codes.InvalidArgument, "blob %s is larger than the limit of %d bytes", d, limit)
@@ -100,8 +99,8 @@ func (b *blobs) reader(ctx context.Context) func(cas.Digest) ([]byte, error) {
 	return func(d cas.Digest) ([]byte, error) { return b.patiently(ctx, d, build.MaxManifestBytes) }
 }
 
-// patiently is like read, for a part of a result. It retries while the store fails, because after an error the
-// client would run the action again and pay a second time.
+// patiently is like b.read, but retries after temporary errors for up to storePatience. It is used for the parts of a
+// result, because after an error the client would run the action again and pay a second time.
 func (b *blobs) patiently(ctx context.Context, d cas.Digest, limit int64) ([]byte, error) {
 	for begun := time.Now(); ; {
 		raw, err := b.read(ctx, d, limit)

@@ -79,14 +79,14 @@ func (f *farm) submit(ctx context.Context, a Action) (*build.Terms, build.ID, er
 			return terms, id, err
 		case refused.Code == build.CodeBusy, refused.Code == build.CodeNotReady:
 		case refused.Code == build.CodeFunds && (hope || f.unsettled.Load() > 0): // other builds will return the unspent part of their escrow
-			hope = f.unsettled.Load() > 0 // once no build is unsettled, try once more: a receipt or a settlement may still be in transit
+			hope = f.unsettled.Load() > 0 // when all builds have settled, retry only once more, because a receipt or a settlement may still be in transit
 		case refused.Code == build.CodeFunds:
 			return nil, id, orderError{refusedError{refused.Detail}}
 		case refused.Code == build.CodeRefused && f.repriced(ctx, known, terms.Pool):
 		case !terms.MayPass(refused.Code):
 			return nil, id, refusedError{refused.Detail}
 		case time.Since(begun) < workersPatience:
-			absent = absent || f.awaitsAbsent(ctx, terms) // absent workers may return just after the last refusal
+			absent = absent || f.awaitsAbsent(ctx, terms) // remember any absence, because the workers may return just after the last refusal
 		case absent || f.awaitsAbsent(ctx, terms):
 			return nil, id, status.Error(codes.Unavailable, refused.Detail)
 		default:
@@ -104,7 +104,8 @@ func (f *farm) repriced(ctx context.Context, known *gavelv1.InfoResponse, pool s
 	return err == nil && !slices.Equal(poolNamed(info, pool).GetRules(), poolNamed(known, pool).GetRules())
 }
 
-// awaitsAbsent reports whether the pool has enough workers, but some are absent. It returns true if it cannot list them.
+// awaitsAbsent reports whether the pool has absent workers, and would have enough workers if they returned. It also returns
+// true if the workers cannot be listed.
 func (f *farm) awaitsAbsent(ctx context.Context, t *build.Terms) bool {
 	all, err := f.workers(ctx)
 	pools := f.lastInfo().Pools
@@ -112,7 +113,6 @@ func (f *farm) awaitsAbsent(ctx context.Context, t *build.Terms) bool {
 	return err != nil || i >= 0 && poolsize.AwaitsAbsent(all, pools[i], t)
 }
 
-// terms returns the terms under which an action is submitted now.
 func (f *farm) terms(ctx context.Context, a Action) (*build.Terms, error) {
 	info, err := f.info(ctx)
 	if err != nil {
@@ -165,7 +165,7 @@ func (f *farm) send(ctx context.Context, a Action, terms *build.Terms) (id build
 		}
 	}
 	if f.expired() {
-		return id, orderError{refusedError{"the standing order expired at " + f.Until.Format(time.DateTime) + ": start gavel proxy again"}}
+		return id, orderError{refusedError{"the permission to submit builds expired at " + f.Until.Format(time.DateTime) + ": start gavel proxy again"}}
 	}
 	ctx, stop := context.WithTimeout(f.tasks.ctx, submitTimeout)
 	defer stop()

@@ -38,8 +38,8 @@ type translate struct {
 	next   Executor
 	store  *blobs
 	info   func(context.Context) (*gavelv1.InfoResponse, error)
-	key    *seal.PrivateKey // decrypts the streams of a priced pool
-	ownKey bool             // the coordinators do not have the key above
+	key    *seal.PrivateKey // decrypts the commands' stdout and stderr in a pool with prices
+	ownKey bool             // see Config.OwnKey
 	tasks  *tasks
 	turns  *semaphore.Weighted // limits translations to translationsAtOnce
 }
@@ -118,8 +118,8 @@ func (t *translate) prepare(ctx context.Context, a Action) (p *Prepared, err err
 	return p, err
 }
 
-// image finds an image for prepare. It releases the translation slot during the lookup,
-// because the farm may take minutes to pull the image.
+// image looks up an image for t.prepare. It releases its slot in t.turns during the lookup, because the farm may take
+// minutes to pull the image.
 func (t *translate) image(ctx context.Context, name string) (platform.Image, error) {
 	t.turns.Release(1)
 	defer t.turns.Acquire(context.WithoutCancel(ctx), 1) // Acquire fails only when its context ends
@@ -139,7 +139,8 @@ func readAction(ctx context.Context, from *blobs, d cas.Digest) (raw, command []
 	return raw, command, err
 }
 
-// missingInputsError returns an error that lists the action's missing inputs. If no input is missing, it returns `why`.
+// missingInputsError returns an error that lists the action's missing inputs. If none is missing, it returns the error
+// `why`.
 func (t *translate) missingInputsError(ctx context.Context, a Action, why error) error {
 	var m repb.Action
 	if raw, err := t.store.read(ctx, a.Name, cas.MaxActionBytes); err != nil || proto.Unmarshal(raw, &m) != nil {
